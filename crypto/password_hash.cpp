@@ -15,7 +15,8 @@ constexpr std::size_t password_memory_bytes = 64U << 20U;
 
 Result<std::string> hash_password(std::string_view password) {
     if (password.empty() || password.size() > password_bytes_max) {
-        return fail(Errc::invalid_argument, "a password must have 1 to " + std::to_string(password_bytes_max) + " bytes");
+        return fail(Errc::invalid_argument,
+                    "a password must have 1 to " + std::to_string(password_bytes_max) + " bytes");
     }
     std::array<char, crypto_pwhash_argon2id_STRBYTES> hash{};
     if (crypto_pwhash_argon2id_str(hash.data(), password.data(), password.size(), password_passes,

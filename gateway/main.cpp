@@ -323,7 +323,8 @@ void serve(const Arguments& arguments) {
     }
     spdlog::info("event=listening url={} cluster={} key={:?}", *url, cluster.cluster_id.short_hex(),
                  crypto::is_token_uri(key) ? "token" : key);  // A URI may hold a PIN.
-    const auto awaits_cleanups = [&own, &shared, end = std::optional<std::chrono::steady_clock::time_point>()]() mutable {
+    const auto awaits_cleanups = [&own, &shared,
+                                  end = std::optional<std::chrono::steady_clock::time_point>()]() mutable {
         const auto now = std::chrono::steady_clock::now();
         // Allows for two writes in a row: one that joins a queue, and one that leaves it.
         const auto deadline = end.value_or(now + std::chrono::milliseconds(own.backend->with_round_trips(2'000, 8)));

@@ -37,6 +37,10 @@ std::string attempt_host(const std::string& address) {
     return is_local ? "localhost" : host_of_address(address);
 }
 
+void log_failure(const std::string& address, const std::string& name) {
+    spdlog::warn("event=authentication_failed address={} user={:?}", address, name);
+}
+
 }  // namespace
 
 // Signatures are deterministic, and this one never leaves the process. The protocol's messages start with "LKV1", so
@@ -55,7 +59,6 @@ Authenticator::Authenticator(std::vector<Account> accounts, std::chrono::millise
     : token_ttl_(token_ttl), environment_(std::move(environment)), forgiven_at_(attempt_counters) {
     crypto::fill_random(secret_.bytes);
     for (Account& account : accounts) {
-        decoy_hash_ = account.password_hash.empty() ? decoy_hash_ : account.password_hash;
         users_.push_back({std::move(account)});
     }
 }
@@ -75,9 +78,12 @@ crypto::Digest Authenticator::secret_hash(std::string_view first, std::string_vi
 
 void Authenticator::authenticate(const std::string& address, const std::string& name, const std::string& password,
                                  OnToken done) {
-    if (decoy_hash_.empty() || std::max(name.size(), password.size()) > crypto::password_bytes_max) {
+    // As in etcd, names are no secret. An unknown one takes no counter and no check, so it cannot delay any user.
+    const std::optional<std::size_t> index = find(name);
+    if (!index || users_[*index].account.password_hash.empty() || password.size() > crypto::password_bytes_max) {
         return done(errors::wrong_password);
     }
+    User& user = users_[*index];
     // The limit comes first, and applies to the right password too. Otherwise a refusal would reveal a wrong guess.
     const std::string host = attempt_host(address);
     const Time now = environment_.now();
@@ -85,11 +91,9 @@ void Authenticator::authenticate(const std::string& address, const std::string& 
     if (forgiven_at > now + (attempts_max - 1) * attempt_interval) {
         return done(errors::too_many_requests);
     }
-    const std::optional<std::size_t> index = find(name);
-    User* const user = index && !users_[*index].account.password_hash.empty() ? &users_[*index] : nullptr;
     const crypto::Digest offered = secret_hash(name, password);
-    if (user != nullptr && user->verified == offered) {
-        return done(issue_token(*user));
+    if (user.verified == offered) {
+        return done(issue_token(user));
     }
     const crypto::Digest id = secret_hash(host, text_of(offered.view()));
     if (const auto same = checks_.find(id); same != checks_.end()) {
@@ -100,24 +104,25 @@ void Authenticator::authenticate(const std::string& address, const std::string& 
     forgiven_at = std::max(forgiven_at, now) + attempt_interval;
     const auto of_host = std::ranges::count_if(checks_, [&](const auto& each) { return each.second.host == host; });
     if (checks_.size() == checks_max || static_cast<std::size_t>(of_host) == checks_per_host_max) {
+        if (user.verified) {  // The caller can tell that the password was wrong.
+            log_failure(address, name);
+        }
         return done(errors::too_many_requests);
     }
     checks_.emplace(id, Check{host, {std::move(done)}});
-    auto on_verified = [this, id, user, offered, address, &forgiven_at](bool matches) {
-        const bool is_right = matches && user != nullptr;
+    auto on_verified = [this, id, &user, offered, address, &forgiven_at](bool is_right) {
         if (is_right) {
-            user->verified = offered;
+            user.verified = offered;
             forgiven_at -= attempt_interval;
-        } else {  // An unknown name is not logged, because it may be a misplaced password.
-            spdlog::warn("event=authentication_failed address={} user={:?}", address,
-                         user != nullptr ? user->account.name : "");
+        } else {
+            log_failure(address, user.account.name);
         }
         const Check check = std::move(checks_.extract(id).mapped());
         for (const OnToken& each : check.waiting) {
-            each(is_right ? Reply<std::string>(issue_token(*user)) : Reply<std::string>(errors::wrong_password));
+            each(is_right ? Reply<std::string>(issue_token(user)) : Reply<std::string>(errors::wrong_password));
         }
     };
-    environment_.verify(user != nullptr ? user->account.password_hash : decoy_hash_, password, std::move(on_verified));
+    environment_.verify(user.account.password_hash, password, std::move(on_verified));
 }
 
 // ---- Tokens

@@ -73,7 +73,6 @@ class Authenticator {
     std::chrono::milliseconds token_ttl_;
     Environment environment_;
     crypto::Digest secret_;
-    std::string decoy_hash_;  // Verified for unknown names, so that they take as long as wrong passwords.
     // For each pair of a host and a name, by hash: the time by which its failed attempts are all forgiven.
     std::vector<Time> forgiven_at_;
     std::map<crypto::Digest, Check> checks_;                // By the hash of the host, the name and the password.

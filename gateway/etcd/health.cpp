@@ -76,8 +76,9 @@ bool serve_health_page(Backend& backend, std::string_view path, std::string_view
     }
     const bool is_verbose = has_parameter(query, "verbose");
     if (std::ranges::any_of(checks, &HealthCheck::needs_quorum)) {
-        backend.check_quorum(
-            [checks, is_verbose, done](const auto& works) { done(checks_page(checks, is_verbose, works.has_value())); });
+        backend.check_quorum([checks, is_verbose, done](const auto& works) {
+            done(checks_page(checks, is_verbose, works.has_value()));
+        });
     } else {
         done(checks_page(checks, is_verbose, true));
     }

@@ -69,7 +69,9 @@ struct LeasePages {
 // governed cluster, the replicas show every reader the keys of any lease. etcd requires permission to read them.
 void check_lease_keys(Backend& backend, const CallPtr& call, const kvstore::LeaseReport& report,
                       std::function<void()> done) {
-    if (!backend.user || report.keys.empty() || report.leases.back().owner == backend.user->client) {
+    // Each page names the lease, whose ID may have passed to another owner in between.
+    const auto is_own = [&](const kvstore::LeaseState& lease) { return lease.owner == backend.user->client; };
+    if (!backend.user || report.keys.empty() || std::ranges::all_of(report.leases, is_own)) {
         return done();
     }
     const auto [first, last] = std::minmax_element(report.keys.begin(), report.keys.end());
@@ -78,8 +80,9 @@ void check_lease_keys(Backend& backend, const CallPtr& call, const kvstore::Leas
             done();
         }
     };
-    backend.client().read(kvstore::Range{.begin = *first, .end = kvstore::key_after(*last), .limit = 1, .keys_only = true},
-                          backend.back<client::ReadResult>(std::move(take)), Backend::options_of(*call));
+    backend.client().read(
+        kvstore::Range{.begin = *first, .end = kvstore::key_after(*last), .limit = 1, .keys_only = true},
+        backend.back<client::ReadResult>(std::move(take)), Backend::options_of(*call));
 }
 
 class KeepAlives final : public Handler, public std::enable_shared_from_this<KeepAlives> {

@@ -6,6 +6,7 @@
 #include "gateway/etcd/health.h"
 #include "gateway/etcd/metrics.h"
 #include "gateway/etcd/services.h"
+#include "gateway/transport/protocol.h"
 
 namespace loyal::gateway {
 
@@ -26,8 +27,9 @@ Service unary(Reply<void> (*serve)(Backend&, const CallPtr&, const Request&)) {
         Serve serve_;
         CallPtr call_;
     };
-    return {&Request::default_instance(), false,
-            [serve](Backend& backend, CallPtr call) { return std::make_shared<Once>(backend, serve, std::move(call)); }};
+    return {&Request::default_instance(), false, [serve](Backend& backend, CallPtr call) {
+                return std::make_shared<Once>(backend, serve, std::move(call));
+            }};
 }
 
 using Begin = std::shared_ptr<Handler> (*)(Backend&, CallPtr);
@@ -58,6 +60,36 @@ class Refused final : public Handler {
     void take(const Message&) override {}
 };
 
+// Keeps the stream of a caller without a user open and cancels each of its watches, as etcd does. python-etcd3 would
+// reopen a failed stream in a busy loop.
+class RefusedWatches final : public Handler {
+ public:
+    RefusedWatches(CallPtr call, Ending why) : call_(std::move(call)), why_(std::move(why)) {}
+
+    void take(const Message& request) override {
+        if (!static_cast<const etcd::WatchRequest&>(request).has_create_request() ||
+            call_->backlog() > anonymous_request_bytes_max) {
+            return call_->end(why_);
+        }
+        etcd::WatchResponse response;
+        response.mutable_header();
+        response.set_watch_id(-1);
+        response.set_created(true);
+        response.set_canceled(true);
+        // etcd's Go client recognizes an expired token by this text.
+        const char* code = why_.code == Code::unauthenticated     ? "Unauthenticated"
+                           : why_.code == Code::permission_denied ? "PermissionDenied"
+                                                                  : "InvalidArgument";
+        response.set_cancel_reason(fmt::format("rpc error: code = {} desc = {}", code, why_.message));
+        call_->send(response);
+    }
+    void requests_ended() override { call_->end(why_); }
+
+ private:
+    CallPtr call_;
+    Ending why_;
+};
+
 // Unsupported etcd methods, by path prefix, with the advice that their error message gives.
 struct Elsewhere {
     std::string_view grpc, post, advice;
@@ -85,8 +117,7 @@ EtcdRoutes::EtcdRoutes(Backend& backend, std::vector<Backend*> users) : backend_
     add("etcdserverpb.Lease/LeaseRevoke", {"lease/revoke", "kv/lease/revoke"}, unary(serve_revoke));
     add("etcdserverpb.Lease/LeaseKeepAlive", {"lease/keepalive"},
         stream(etcd::LeaseRequest::default_instance(), serve_keep_alive));
-    add("etcdserverpb.Lease/LeaseTimeToLive", {"lease/timetolive", "kv/lease/timetolive"},
-        unary(serve_time_to_live));
+    add("etcdserverpb.Lease/LeaseTimeToLive", {"lease/timetolive", "kv/lease/timetolive"}, unary(serve_time_to_live));
     add("etcdserverpb.Lease/LeaseLeases", {"lease/leases", "kv/lease/leases"}, unary(serve_leases));
     add("v3lockpb.Lock/Lock", {"lock/lock"}, blocking(etcd::LockRequest::default_instance(), serve_lock));
     add("v3lockpb.Lock/Unlock", {"lock/unlock"}, unary(serve_unlock));
@@ -113,6 +144,10 @@ void EtcdRoutes::add(const std::string& name, std::initializer_list<const char*>
         ++count;
         count_by_api_version(*call, service.streams);
         const Reply<Backend*> backend = service.is_public ? Reply<Backend*>(&backend_) : backend_for(call->caller);
+        if (!backend && service.request == &etcd::WatchRequest::default_instance()) {
+            ++backend_.shared.failures[backend.error().code];
+            return std::make_shared<RefusedWatches>(std::move(call), backend.error());
+        }
         if (!backend_.goes_on(*call, backend)) {
             return std::make_shared<Refused>();
         }

@@ -116,7 +116,8 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
             drained();
         }
         read_for_progress();
-        const auto quiet_since = std::chrono::steady_clock::now() - std::chrono::milliseconds(backend_.shared.progress_ms);
+        const auto quiet_since =
+            std::chrono::steady_clock::now() - std::chrono::milliseconds(backend_.shared.progress_ms);
         for (auto& [id, watch] : watches_) {
             if (watch.request.progress_notify() && watch.last_word <= quiet_since && !is_clogged()) {
                 tell_progress(id, watch);
