@@ -7,7 +7,7 @@ loyal_proto(etcd_proto gateway/etcd/etcd.proto protobuf::libprotobuf)
 loyal_library(loyal_gateway_transport
     SOURCES transport/authority.cpp transport/buffers.cpp transport/call.cpp transport/connection.cpp transport/grpc.cpp
         transport/grpc_call.cpp transport/gzip.cpp transport/http.cpp transport/json_messages.cpp transport/protocol.cpp
-        transport/server.cpp
+        transport/server.cpp transport/websocket.cpp
     PUBLIC loyal_daemon protobuf::libprotobuf
     PRIVATE loyal_tls Boost::headers OpenSSL::SSL PkgConfig::nghttp2 PkgConfig::zlib nlohmann_json::nlohmann_json
         spdlog::spdlog)

@@ -13,18 +13,22 @@ namespace loyal::gateway {
 namespace {
 
 constexpr std::uint32_t streams_max = 16'384;
+// The limit until a caller has authenticated. RFC 9113 recommends at least this many.
+constexpr std::uint32_t anonymous_streams_max = 100;
 constexpr std::size_t frame_header_bytes = 9;
 constexpr std::int32_t window_bytes = 4 << 20;
-// The connection stops reading while this many frames wait for a client that does not read. Open streams alone never
-// queue as many.
-constexpr std::size_t queued_frames_max = 4 * streams_max;
+// The connection stops reading while this many frames per allowed stream wait for a client that does not read. Open
+// streams alone never queue as many.
+constexpr std::size_t queued_frames_per_stream_max = 4;
 // A cancelled call frees its stream at once, but the work that it started may continue ("rapid reset"). A client may
 // therefore cancel all its streams together, and beyond that, the connection reads slowly enough to keep this spacing.
 constexpr std::chrono::microseconds cancellation_spacing(100);
 
 class Grpc final : public Protocol {
  public:
-    explicit Grpc(Line line) : session_{std::move(line)} {
+    explicit Grpc(Line line)
+        : session_{std::move(line)},
+          streams_max_(session_.line.routes.knows(session_.line.caller) ? streams_max : anonymous_streams_max) {
         nghttp2_session_callbacks* callbacks = nullptr;
         nghttp2_option* options = nullptr;
         const bool made = nghttp2_session_callbacks_new(&callbacks) == 0 && nghttp2_option_new(&options) == 0;
@@ -45,7 +49,7 @@ class Grpc final : public Protocol {
         nghttp2_option_del(options);
         nghttp2_session_callbacks_del(callbacks);
         const std::array<nghttp2_settings_entry, 3> settings{{
-            {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, streams_max},
+            {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, streams_max_},
             {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, window_bytes},
             {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, header_bytes_max},
         }};
@@ -61,6 +65,10 @@ class Grpc final : public Protocol {
 
     void receive(std::string_view bytes) override {
         broken_ = broken_ || nghttp2_session_mem_recv(session_.http2, view_of(bytes).data(), bytes.size()) < 0;
+        if (session_.has_known_caller && std::exchange(streams_max_, streams_max) != streams_max) {
+            const nghttp2_settings_entry raised{NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, streams_max};
+            nghttp2_submit_settings(session_.http2, NGHTTP2_FLAG_NONE, &raised, 1);
+        }
     }
     void produce(std::string& out) override {
         out_ = &out;
@@ -79,7 +87,8 @@ class Grpc final : public Protocol {
                (nghttp2_session_want_read(session_.http2) == 0 && nghttp2_session_want_write(session_.http2) == 0);
     }
     [[nodiscard]] bool wants_input() const override {
-        return !is_throttled_ && nghttp2_session_get_outbound_queue_size(session_.http2) <= queued_frames_max;
+        return !is_throttled_ &&
+               nghttp2_session_get_outbound_queue_size(session_.http2) <= queued_frames_per_stream_max * streams_max_;
     }
 
     [[nodiscard]] std::optional<Clock::time_point> next_timer() const override {
@@ -198,6 +207,7 @@ class Grpc final : public Protocol {
     }
 
     GrpcSession session_;
+    std::uint32_t streams_max_;
     std::string* out_ = nullptr;  // The argument of produce(), valid only during that call.
     std::unordered_map<std::int32_t, std::shared_ptr<GrpcCall>> calls_;
     Clock::time_point next_cancellation_ = Clock::time_point::min();  // Reading pauses while this is in the future.

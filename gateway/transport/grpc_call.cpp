@@ -128,6 +128,10 @@ void GrpcCall::on_headers_end() {
         return end(method_ ? *bad_header_ : method_.error());
     }
     session_.line.requested(caller);
+    if (session_.line.routes.knows(caller)) {
+        session_.has_known_caller = true;
+        request_bytes_max_ = request_bytes_max;
+    }
     if (timeout_ms != 0) {
         set_timer(session_.line.now() + std::chrono::milliseconds(timeout_ms));
     }
@@ -144,8 +148,8 @@ void GrpcCall::on_data(std::string_view data) {
     std::string_view rest = received.append(data);
     while (takes_requests() && rest.size() >= prefix_bytes) {
         const std::size_t size = read_big_endian<std::uint32_t>(view_of(rest).subspan(1));
-        if (size > request_bytes_max) {
-            return end(request_too_large(size, request_bytes_max));
+        if (size > request_bytes_max_) {
+            return end(request_too_large(size, request_bytes_max_));
         }
         if (rest.size() < prefix_bytes + size) {
             break;
@@ -167,12 +171,12 @@ Reply<void> GrpcCall::take(std::string_view bytes, char compressed) {
         if (compressed != 1 || !uses_gzip_) {
             return refuse(Code::internal, "grpc: compressed flag set with identity or empty encoding");
         }
-        inflated = gunzip(bytes, request_bytes_max + 1);
+        inflated = gunzip(bytes, request_bytes_max_ + 1);
         if (!inflated) {
             return refuse(Code::internal, "grpc: failed to decompress the received message: invalid gzip data");
         }
-        if (inflated->size() > request_bytes_max) {
-            return tl::unexpected(request_too_large(inflated->size(), request_bytes_max, true));
+        if (inflated->size() > request_bytes_max_) {
+            return tl::unexpected(request_too_large(inflated->size(), request_bytes_max_, true));
         }
         bytes = *inflated;
     }

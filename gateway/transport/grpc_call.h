@@ -14,6 +14,7 @@ namespace loyal::gateway {
 struct GrpcSession {
     Line line;
     nghttp2_session* http2 = nullptr;
+    bool has_known_caller = false;  // True once Routes::knows() has accepted a caller on this connection.
     std::set<std::pair<Clock::time_point, std::int32_t>> timers{};  // When to call on_timer(), and for which stream.
 };
 
@@ -58,6 +59,7 @@ class GrpcCall final : public Call, public std::enable_shared_from_this<GrpcCall
     std::optional<Ending> bad_header_;
     std::shared_ptr<Handler> handler_;
     bool is_grpc_ = false, uses_gzip_ = false, has_request_ = false, responds_ = false, is_reset_ = false;
+    std::size_t request_bytes_max_ = anonymous_request_bytes_max;
     std::string in_;  // The beginning of a request that has not fully arrived.
     BufferBudget::Account in_account_;
     SendQueue out_;

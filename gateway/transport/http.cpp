@@ -1,5 +1,6 @@
 // Implements etcd's JSON API over HTTP/1.1 with Boost.Beast. A connection serves one call at a time. A streaming call
-// responds in chunks, with one JSON object per line.
+// responds in chunks, with one JSON object per line. A client can also upgrade the connection to WebSocket for one
+// call, and then send and receive each JSON object as a message.
 #include <google/protobuf/message.h>
 
 #include <algorithm>
@@ -11,10 +12,12 @@
 #include <fmt/format.h>
 #include <boost/beast/http/parser.hpp>
 #include <boost/beast/http/string_body.hpp>
+#include <boost/beast/websocket/rfc6455.hpp>
 
 #include "gateway/transport/authority.h"
 #include "gateway/transport/json_messages.h"
 #include "gateway/transport/protocol.h"
+#include "gateway/transport/websocket.h"
 
 namespace loyal::gateway {
 
@@ -38,6 +41,10 @@ class HttpCall final : public Call {
         if (ended) {
             return;
         }
+        if (is_websocket_) {
+            write_frame(Opcode::text, streams ? R"({"result":)" + json_of(answer) + "}" : json_of(answer));
+            return streams ? void() : end({});
+        }
         if (!streams) {
             return give({200, json_of(answer)});
         }
@@ -47,6 +54,9 @@ class HttpCall final : public Call {
         write_chunk(R"({"result":)" + json_of(answer) + "}\n");
     }
     void end(const Ending& ending) override {
+        if (is_websocket_) {
+            return end_websocket(ending);
+        }
         const std::string error = ending.code == Code::ok ? "" : json_of(ending, streams) + "\n";
         if (!responds_) {
             return give({http_status_of(ending.code), error});
@@ -64,6 +74,16 @@ class HttpCall final : public Call {
         write(head_only ? "" : page.body);
         ended = true;
     }
+    // `has_bearer` says that the client sent its token as a subprotocol, which the response then has to name.
+    void accept_websocket(std::string_view key, bool has_bearer) {
+        write(
+            fmt::format("HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
+                        "Sec-WebSocket-Accept: {}\r\n{}\r\n",
+                        websocket_accept(key), has_bearer ? "Sec-WebSocket-Protocol: Bearer\r\n" : ""));
+        is_websocket_ = true;
+        close_after_response();
+    }
+    void write_frame(Opcode opcode, std::string_view payload) { write(websocket_frame(opcode, payload)); }
     [[nodiscard]] bool keeps_alive() const { return keeps_alive_; }
     void close_after_response() { keeps_alive_ = false; }
 
@@ -72,6 +92,13 @@ class HttpCall final : public Call {
     SendQueue out;
 
  private:
+    void end_websocket(const Ending& ending) {
+        if (ending.code != Code::ok) {
+            write_frame(Opcode::text, json_of(ending, streams));
+        }
+        write_frame(Opcode::close, "\x03\xE8");  // Status 1000, a normal closure.
+        ended = true;
+    }
     void on_evicted() {
         ended = true;
         close_after_response();
@@ -94,7 +121,7 @@ class HttpCall final : public Call {
 
     const Line& line_;
     bool is_http_1_1_, keeps_alive_;
-    bool responds_ = false;
+    bool responds_ = false, is_websocket_ = false;
 };
 
 class Http final : public Protocol {
@@ -108,6 +135,7 @@ class Http final : public Protocol {
         }
         if (!over_) {
             in_ += bytes;
+            has_unread_input_ = true;
             in_account_.note_progress();
             count_input();
         }
@@ -118,6 +146,9 @@ class Http final : public Protocol {
         }
         if (!call_) {
             return;
+        }
+        if (websocket_) {
+            read_messages();
         }
         const std::size_t bytes = std::min(call_->out.size(), write_bytes_target);
         call_->out.pop_into(out, bytes);
@@ -132,6 +163,8 @@ class Http final : public Protocol {
         }
     }
     [[nodiscard]] bool is_over() const override { return over_; }
+    // One read of messages is allowed per write, so a client that does not read cannot pile up responses.
+    [[nodiscard]] bool wants_input() const override { return !websocket_ || !has_unread_input_; }
 
     [[nodiscard]] std::optional<Clock::time_point> next_timer() const override { return deadline_; }
     void on_timer() override {
@@ -147,7 +180,7 @@ class Http final : public Protocol {
             return;
         }
         call_->close_after_response();
-        if (call_->streams) {
+        if (call_->streams || (websocket_ && !has_request_)) {
             call_->end(server_stopped);
         }
     }
@@ -168,15 +201,17 @@ class Http final : public Protocol {
     }
 
     void count_input() {
-        if (in_.empty()) {
+        if (in_.size() <= in_.capacity() / 4) {
             in_.shrink_to_fit();
         }
-        in_account_.resize(in_.size() + (parser_ ? header_bytes_ + parser_->get().body().size() : 0));
+        in_account_.resize(in_.size() + (parser_ ? header_bytes_ + parser_->get().body().size() : 0) +
+                           (websocket_ ? websocket_->buffered_bytes() : 0));
     }
     void abort() {
         over_ = true;
         in_.clear();
         parser_.reset();
+        websocket_.reset();
         count_input();
         line_.abort();
     }
@@ -207,11 +242,16 @@ class Http final : public Protocol {
         }
         in_.erase(0, parsed);
         const bool is_invalid = error && error != http::error::need_more;
-        if (!is_invalid && !parser_->is_done()) {
+        // Such a body is neither read nor parsed.
+        const bool is_too_large = !is_invalid && parser_->is_header_done() &&
+                                  std::max<std::uint64_t>(parser_->content_length().value_or(0),
+                                                          parser_->get().body().size()) > anonymous_request_bytes_max &&
+                                  !line_.routes.knows(caller_of(parser_->get()));
+        if (!is_invalid && !is_too_large && !parser_->is_done()) {
             return count_input();
         }
         // Take the request out of the budget, so that a handler's response cannot evict it while it is in use.
-        const bool keeps_alive = !is_invalid && parser_->keep_alive();
+        const bool keeps_alive = !is_invalid && !is_too_large && parser_->keep_alive();
         const http::request<http::string_body> request = parser_->release();
         parser_.reset();
         count_input();
@@ -219,13 +259,26 @@ class Http final : public Protocol {
         if (is_invalid) {
             return call_->end(error_of(error, request[http::field::content_length]));
         }
-        call_->caller = line_.caller;
-        const std::string_view token = request["Grpc-Metadata-token"];
-        call_->caller.set_token(token.empty() ? std::string_view(request[http::field::authorization]) : token);
+        call_->caller = caller_of(request);
         line_.requested(call_->caller);
-        if (const Reply<void> begun = begin(request); !begun) {
+        if (const Reply<void> begun = begin(request, is_too_large); !begun) {
             call_->end(begun.error());
         }
+    }
+
+    // etcd also takes the token from the subprotocols `Bearer, TOKEN`, for WebSocket clients that cannot set headers.
+    static std::string_view subprotocol_token_in(const http::request<http::string_body>& request) {
+        constexpr std::string_view bearer = "Bearer,";
+        const std::string_view list = request[http::field::sec_websocket_protocol];
+        return list.starts_with(bearer) ? list.substr(std::min(list.find_first_not_of(' ', bearer.size()), list.size()))
+                                        : "";
+    }
+    [[nodiscard]] Caller caller_of(const http::request<http::string_body>& request) const {
+        std::string_view token = request["Grpc-Metadata-token"];
+        token = token.empty() ? std::string_view(request[http::field::authorization]) : token;
+        Caller caller = line_.caller;
+        caller.set_token(token.empty() ? subprotocol_token_in(request) : token);
+        return caller;
     }
 
     static Ending error_of(const boost::system::error_code& error, std::string_view content_length) {
@@ -237,19 +290,30 @@ class Http final : public Protocol {
         return request_too_large(bytes, body_bytes_max);
     }
 
-    Reply<void> begin(const http::request<http::string_body>& request) {
+    Reply<void> begin(const http::request<http::string_body>& request, bool is_too_large) {
         const std::string path(request.target().substr(0, request.target().find('?')));
         call_->head_only = request.method() == http::verb::head;
         // Without this check, any web page open in a browser on this machine could write with the gateway's key.
-        if (request.count(http::field::origin) != 0) {
+        // Many WebSocket libraries send the server's own address, from which no web page can come.
+        const bool upgrades = boost::beast::websocket::is_upgrade(request);
+        if (request.count(http::field::origin) != 0 && !(upgrades && request[http::field::origin] == line_.url)) {
             return refuse(Code::permission_denied, "requests from web pages (with an Origin header) are not allowed");
         }
-        if (request.method() != http::verb::post) {
+        if (request.method() != http::verb::post && !upgrades) {
             line_.routes.get(request.target(), [call = call_](const Page& page) { call->give(page); });
             return {};
         }
         const Method* method = TRY(line_.routes.method(path));
-        const auto requests = TRY(requests_in(request.body(), *method));
+        const std::string_view key = request[http::field::sec_websocket_key];
+        if (upgrades && (key.empty() || request[http::field::sec_websocket_version] != "13")) {
+            return refuse(Code::invalid_argument, "a WebSocket request needs a key and protocol version 13");
+        }
+        if (upgrades && in_.size() > anonymous_request_bytes_max) {
+            return refuse(Code::invalid_argument,
+                          "a WebSocket client must wait for the upgrade before it sends frames");
+        }
+        static const std::string no_body;
+        const auto requests = TRY(requests_in(is_too_large ? no_body : request.body(), *method));
         if (const std::string_view timeout = request["Grpc-Timeout"]; !timeout.empty()) {
             call_->timeout_ms = TRY(timeout_ms_of(timeout));
             deadline_ = line_.now() + std::chrono::milliseconds(call_->timeout_ms);
@@ -258,23 +322,76 @@ class Http final : public Protocol {
         call_->url = url_used(request[http::field::host], line_.url, false);
         call_->streams = method->streams;
         call_->needs_leader = request["Grpc-Metadata-hasleader"] == "true";
+        method_ = method;
+        if (upgrades) {
+            call_->accept_websocket(key, !subprotocol_token_in(request).empty());
+            websocket_.emplace(line_.routes.knows(call_->caller) ? body_bytes_max : anonymous_request_bytes_max);
+        }
         handler_ = method->begin(call_);
+        if (is_too_large) {  // Unless the method has already refused the caller, which says more.
+            return refuse(Code::unauthenticated, "a request of this size needs a valid token or client certificate");
+        }
+        if (!upgrades) {
+            take(requests);
+            handler_->requests_ended();
+        }
+        return {};
+    }
+
+    void take(const std::vector<std::unique_ptr<Message>>& requests) {
         for (auto each = requests.begin(); each != requests.end() && !call_->ended; ++each) {
             handler_->take(**each);
         }
-        handler_->requests_ended();
+    }
+
+    void read_messages() {
+        // A response can evict the input and so clear `in_`, so all messages are decoded before the first is handled.
+        std::vector<WebSocketReader::Received> messages;
+        has_unread_input_ = false;
+        std::string_view rest = in_;
+        Reply<std::optional<WebSocketReader::Received>> next;
+        while ((next = websocket_->next(rest)) && *next) {
+            messages.push_back(std::move(**next));
+        }
+        in_.erase(0, in_.size() - rest.size());
+        count_input();
+        for (const WebSocketReader::Received& message : messages) {
+            if (const Reply<void> taken = take(message); !taken) {
+                call_->end(taken.error());
+            }
+        }
+        if (!next) {
+            call_->end(next.error());
+        }
+    }
+
+    Reply<void> take(const WebSocketReader::Received& message) {
+        if (message.opcode == Opcode::close) {
+            call_->end({});
+        } else if (message.opcode == Opcode::ping) {
+            call_->write_frame(Opcode::pong, message.payload);
+        } else if (message.opcode != Opcode::pong && !call_->ended && (call_->streams || !has_request_)) {
+            has_request_ = true;
+            take(TRY(requests_in(message.payload, *method_)));
+            if (!call_->streams) {
+                handler_->requests_ended();
+            }
+        }
         return {};
     }
 
     const Line line_;
     std::string in_;
     std::optional<http::request_parser<http::string_body>> parser_;
-    std::size_t header_bytes_ = 0;      // Size of the header in `parser_`.
-    BufferBudget::Account in_account_;  // Counts `in_` and the request in `parser_`.
+    std::size_t header_bytes_ = 0;              // Size of the header in `parser_`.
+    std::optional<WebSocketReader> websocket_;  // Present after an upgrade.
+    BufferBudget::Account in_account_;  // Counts `in_`, and the incomplete request in `parser_` or `websocket_`.
+    const Method* method_ = nullptr;
     std::optional<Clock::time_point> deadline_;
     std::shared_ptr<HttpCall> call_;
     std::shared_ptr<Handler> handler_;
-    bool over_ = false;
+    bool over_ = false, has_unread_input_ = false;
+    bool has_request_ = false;  // True once a WebSocket message has brought a request.
 };
 
 }  // namespace

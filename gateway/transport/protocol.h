@@ -56,6 +56,8 @@ inline constexpr std::string_view http2_mark = "PRI ";
 // produce() stops at about this size. These bytes leave the buffer budget, so each connection may hold only a few.
 inline constexpr std::size_t write_bytes_target = 64U << 10U;
 inline constexpr std::uint32_t header_bytes_max = 64U << 10U;
+// The request limit for a caller that Routes::knows() rejects. It has space for the longest name and password.
+inline constexpr std::size_t anonymous_request_bytes_max = 8U << 10U;
 
 // Parses a grpc-timeout header such as "4999m". The result is at least 1.
 [[nodiscard]] Reply<std::uint64_t> timeout_ms_of(std::string_view header);

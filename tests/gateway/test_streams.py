@@ -5,6 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import grpc
 import pytest
+import websocket
 from etcd3 import etcdrpc
 from rig import PATIENCE_S, b64, prefix, soon
 
@@ -40,6 +41,24 @@ def test_watches_are_numbered_filtered_and_cancelled(gateway, at_end):
     assert watches.ask(cancel_request={"watch_id": 0}).canceled
     assert gateway.put("b") == next(watches.told).events[0].kv.mod_revision == 5
     watches.told.cancel()
+    soon(lambda: gateway.metric("loyal_gateway_watches") == 0)
+
+
+def test_a_websocket_adds_and_cancels_watches(gateway, at_end):
+    link = websocket.create_connection(f"ws://127.0.0.1:{gateway.port}/v3/watch", PATIENCE_S, http_no_proxy=["*"])
+    at_end.callback(link.close)
+
+    def ask(**request):
+        link.send(json.dumps(request))
+        return json.loads(link.recv())["result"]
+
+    assert ask(create_request={"key": b64("a")})["created"]
+    assert ask(create_request={"key": b64("b")})["watch_id"] == "1"
+    assert ask(cancel_request={"watch_id": 0})["canceled"]
+    gateway.put("a")
+    gateway.put("b", "v" * 100_000)
+    assert [event["kv"]["value"] for event in json.loads(link.recv())["result"]["events"]] == [b64("v" * 100_000)]
+    link.close()
     soon(lambda: gateway.metric("loyal_gateway_watches") == 0)
 
 

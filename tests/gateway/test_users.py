@@ -9,6 +9,7 @@ from pathlib import Path
 import etcd3
 import grpc
 import pytest
+import websocket
 from rig import GATEWAY, PATIENCE_S, Endpoint, Running, b64, prefix, run, soon
 from test_tls import SERVER, issue
 
@@ -68,7 +69,7 @@ def test_etcdctl_users_cannot_read_watch_or_lock_each_others_keys(start):
                 assert done.returncode != 0 and done.stdout == "" and "permission denied" in done.stderr, done
         assert gateway.etcdctl(f"{own} lock {name}/l echo held") == "held\n"
     assert "user name is empty" in gateway.etcdctl("get alice/k", code=1)
-    assert "invalid user ID or password" in run(*gateway.ctl, "--user=alice:bob-secret", "get", "alice/k", code=1)
+    assert "invalid user ID or password" in run(*gateway.ctl, "--user=alice:bob-secret", "get", "alice/k", code=2)
 
 
 @pytest.mark.filterwarnings("ignore::pytest.PytestUnhandledThreadExceptionWarning")  # how its watcher ends
@@ -134,7 +135,20 @@ def test_a_token_works_at_every_gateway_until_it_expires(start):
     alice.gateway = start("--auth-token-ttl=1ms")
     assert alice.post("kv/put", key=b64("alice/k")) == {
         "http": 401, "code": 16, "error": "etcdserver: invalid auth token", "message": "etcdserver: invalid auth token"}
+    assert "invalid auth token" in alice.post("kv/put", key=b64("alice/k"), value=b64("v" * 20_000))["error"]
+    watch = json.loads(alice.stream("watch", create_request=prefix("alice/")).readline())["result"]
+    assert watch["canceled"] and watch["cancel_reason"].endswith("desc = etcdserver: invalid auth token")
     assert alice.post("cluster/member/list")["members"]  # Patroni calls it before it authenticates.
+
+
+def test_a_websocket_can_send_its_token_as_a_subprotocol(start, at_end):
+    gateway = start()
+    link = websocket.create_connection(f"ws://127.0.0.1:{gateway.port}/v3/watch", PATIENCE_S, http_no_proxy=["*"],
+                                       subprotocols=["Bearer", Session(gateway, "alice").token])
+    at_end.callback(link.close)
+    for name, reason in ("alice", None), ("bob", DENIED):
+        link.send(json.dumps({"create_request": prefix(f"{name}/")}))
+        assert json.loads(link.recv())["result"].get("cancel_reason") == reason
 
 
 def test_only_the_member_list_and_the_pages_need_no_user(start):

@@ -280,5 +280,27 @@ TEST_F(GatewayGrpc, incomplete_requests_count_against_the_budget) {
     EXPECT_EQ(buffers_.evictions(), 1U);
 }
 
+TEST_F(GatewayGrpc, an_unknown_caller_gets_few_streams_and_small_requests) {
+    token_ = "secret";
+    GrpcClient client(line());
+    const std::string large = txn_with(anonymous_request_bytes_max).SerializeAsString();
+    EXPECT_EQ(client.call(frame_of(large))["grpc-status"], "8");
+    EXPECT_EQ(client.call(frame_of(gzip(large), true), {{"grpc-encoding", "gzip"}})["grpc-status"], "8");
+    const auto open_streams = [this](GrpcClient& by) {
+        const std::size_t before = begun_.size();
+        for (int i = 0; i < 200; ++i) {
+            by.open("/stream", "");
+        }
+        by.exchange();
+        return begun_.size() - before;
+    };
+    EXPECT_EQ(open_streams(client), 100U);
+
+    GrpcClient known(line());
+    known.call(frame_of(large), {{"token", "secret"}});
+    EXPECT_EQ(begun_.back().requests.size(), 1U);
+    EXPECT_EQ(open_streams(known), 200U);
+}
+
 }  // namespace
 }  // namespace loyal::gateway

@@ -2,6 +2,7 @@
 #include "base/limits.h"
 #include "gateway/transport/authority.h"
 #include "gateway/transport/json_messages.h"
+#include "gateway/transport/websocket.h"
 #include "tests/unit/gateway/transport_rig.h"
 
 namespace loyal::gateway {
@@ -43,6 +44,18 @@ TEST_F(GatewayHttp, requests_have_the_size_limit_of_etcd) {
                 AllOf(StartsWith("HTTP/1.1 429"), HasSubstr("larger than max (2097153 vs. 2097152)")));
     EXPECT_THAT(send("POST /unary HTTP/1.1\r\nContent-Length: 9000000\r\n\r\n"),
                 AllOf(StartsWith("HTTP/1.1 429"), HasSubstr("larger than max (9000000 vs.")));
+}
+
+TEST_F(GatewayHttp, a_large_body_is_read_only_from_a_known_caller) {
+    token_ = "secret";
+    const std::string large = json_of(txn_with(anonymous_request_bytes_max));
+    EXPECT_THAT(send("POST /unary HTTP/1.1\r\nContent-Length: 100000\r\n\r\n"), StartsWith("HTTP/1.1 401"));
+    EXPECT_THAT(send("POST /unary HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\nFFFF\r\n" + large),
+                StartsWith("HTTP/1.1 401"));
+    EXPECT_TRUE(server_->is_over() && begun_.back().requests.empty());
+    EXPECT_EQ(post("/unary", "{}"), "");
+    EXPECT_EQ(post("/unary", large, "Authorization: secret\r\n"), "");
+    EXPECT_EQ(begun_.back().requests.size(), 1U);
 }
 
 TEST_F(GatewayHttp, base64_may_have_line_breaks) {
@@ -98,6 +111,96 @@ TEST_F(GatewayHttp, a_stream_responds_with_one_line_per_message_until_shutdown) 
     server_->drain();
     EXPECT_THAT(read(), AllOf(HasSubstr("\"grpc_code\":14"), EndsWith("0\r\n\r\n")));
     EXPECT_TRUE(server_->is_over());
+}
+
+class GatewayWebSocket : public GatewayHttp {
+ protected:
+    std::string upgrade(const std::string& path, const std::string& headers = "", const std::string& frames = "") {
+        return send("GET " + path + " HTTP/1.1\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n" + headers +
+                    "Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n" + frames);
+    }
+    // `first` is the frame's first byte, which holds the opcode and 0x80 for a final frame.
+    static std::string masked(unsigned first, std::string payload) {
+        const std::string mask = "mask", plain = websocket_frame(Opcode::text, payload);
+        std::string header = plain.substr(0, plain.size() - payload.size());
+        header[0] = static_cast<char>(first);
+        header[1] = static_cast<char>(header[1] | 0x80);
+        for (std::size_t i = 0; i < payload.size(); ++i) {
+            payload[i] = static_cast<char>(payload[i] ^ mask[i % 4]);
+        }
+        return header + mask + payload;
+    }
+    std::string exchange(const std::string& bytes) {
+        server_->receive(bytes);
+        return read();
+    }
+    const std::string closure = "\x88\x02\x03\xE8";
+};
+
+TEST_F(GatewayWebSocket, a_stream_takes_fragments_and_pings_byte_by_byte) {
+    // The key and its answer are the example of RFC 6455, section 1.3.
+    EXPECT_THAT(upgrade("/stream"), AllOf(StartsWith("HTTP/1.1 101"), HasSubstr("s3pPLMBiTxaQ9kYGzzhZRbK+xOo=")));
+    std::string responses;
+    for (const char byte : masked(0x01, "{") + masked(0x89, "hi") + masked(0x80, "}") + masked(0x82, "{}")) {
+        responses += exchange({byte});
+    }
+    EXPECT_EQ(responses, "\x8A\x02hi");
+    EXPECT_EQ(begun_.at(0).requests.size(), 2U);
+    begun_.at(0).call->send(etcd::TxnRequest());
+    EXPECT_EQ(read(), "\x81\x0D{\"result\":{}}");
+    EXPECT_EQ(exchange(masked(0x88, "")), closure);
+    EXPECT_TRUE(server_->is_over() && begun_.at(0).is_released());
+}
+
+TEST_F(GatewayWebSocket, a_unary_call_takes_one_message_of_any_length) {
+    for (const std::size_t bytes : {200, 70'000}) {
+        upgrade("/unary");
+        EXPECT_EQ(exchange(masked(0x81, json_of(txn_with(bytes))) + masked(0x81, "{}")), "");
+        ASSERT_EQ(begun_.back().requests.size(), 1U);
+        EXPECT_EQ(begun_.back().requests.at(0).ByteSizeLong(), txn_with(bytes).ByteSizeLong());
+        begun_.back().call->send(etcd::TxnRequest());
+        EXPECT_EQ(read(), "\x81\x02{}" + closure);
+    }
+}
+
+TEST_F(GatewayWebSocket, a_bad_frame_ends_the_call_with_its_reason) {
+    const std::string half(request_bytes_max + 1, ' ');
+    for (const auto& [bytes, reason] : std::vector<std::pair<std::string, std::string>>{
+             {"\x81\x02{}", "must mask"},
+             {masked(0xC1, "{}"), "reserved"},
+             {masked(0x83, "{}"), "reserved"},
+             {masked(0x80, "{}"), "out of order"},
+             {masked(0x01, "{") + masked(0x81, "}"), "out of order"},
+             {masked(0x09, ""), "control frame"},
+             {masked(0x89, std::string(126, 'a')), "control frame"},
+             {masked(0x81, "{"), "not valid JSON"},
+             {"\x81" + std::string(13, '\xFF'), "larger than max"},
+             {masked(0x01, half) + masked(0x00, half).substr(0, 14), "larger than max"}}) {
+        upgrade("/stream");
+        EXPECT_THAT(exchange(bytes), AllOf(HasSubstr(reason), EndsWith(closure)));
+        EXPECT_TRUE(server_->is_over());
+    }
+}
+
+TEST_F(GatewayWebSocket, input_is_taken_once_per_write_even_behind_a_backlog) {
+    upgrade("/stream");
+    begun_.at(0).call->send(txn_with(4 * write_bytes_target));
+    server_->receive(masked(0x81, "{}"));
+    EXPECT_TRUE(!server_->wants_input() && begun_.at(0).requests.empty());
+    std::string out;
+    server_->produce(out);
+    EXPECT_TRUE(server_->wants_input() && begun_.at(0).requests.size() == 1);
+    EXPECT_NE(begun_.at(0).call->backlog(), 0U);
+}
+
+TEST_F(GatewayWebSocket, frames_cannot_pile_up_before_the_upgrade) {
+    EXPECT_THAT(upgrade("/stream", "", masked(0x81, std::string(anonymous_request_bytes_max, ' '))),
+                StartsWith("HTTP/1.1 400"));
+}
+
+TEST_F(GatewayWebSocket, a_web_page_is_refused) {
+    EXPECT_THAT(upgrade("/stream", "Host: page.example\r\nOrigin: http://page.example\r\n"),
+                StartsWith("HTTP/1.1 403"));
 }
 
 TEST_F(GatewayHttp, a_blocked_call_ends_only_at_its_deadline_or_with_its_connection) {

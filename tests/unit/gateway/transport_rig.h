@@ -27,6 +27,7 @@ class TransportRig : public ::testing::Test, public Routes {
         return path == "/stream" ? &stream_ : &unary_;
     }
     void get(std::string_view, std::function<void(const Page&)> done) override { done({}); }
+    [[nodiscard]] bool knows(const Caller& caller) override { return caller.token == token_; }
 
     [[nodiscard]] Line line() {
         return {*this, buffers_, "", [] {}, [this] { ++aborts_; }, [this] { return now_; }};
@@ -49,6 +50,7 @@ class TransportRig : public ::testing::Test, public Routes {
     BufferBudget buffers_{budget_bytes, {}};
     Clock::time_point now_{std::chrono::hours(1)};
     int aborts_ = 0;
+    std::string token_;  // The token of a known caller.
     std::deque<Begun> begun_;
 
  private:
