@@ -60,6 +60,24 @@ void add_shared_disks(Scenario& s, Random& random) {
     s.judges_view_changes = false;  // The first stall of fast disks may cost a view change (T8).
 }
 
+// Returns the most checks that one replica skips because it is paused after `from` (wire::SilenceDetector).
+std::uint64_t paused_checks(const Scenario& scenario, TimeUs from) {
+    std::vector<std::uint64_t> checks(scenario.n);
+    for (const PlannedFault& planned : scenario.plan) {
+        const auto* order = std::get_if<faults::Order>(&planned.what);
+        const auto* fault = order != nullptr ? std::get_if<faults::Fault>(&order->what) : nullptr;
+        const auto* pause = std::get_if<faults::Pause>(fault);
+        if (pause != nullptr && planned.at + pause->ms * ms > from) {
+            for (std::uint16_t id = 0; id < scenario.n; ++id) {
+                checks[id] += order->who.ids.empty() || std::ranges::count(order->who.ids, id) != 0
+                                  ? 1 + pause->ms * ms / second
+                                  : 0;
+            }
+        }
+    }
+    return std::ranges::max(checks);
+}
+
 }  // namespace
 
 // The limits count whole checks, and the first check may still find a frame that came before the fault.
@@ -78,8 +96,10 @@ TimeUs silence_max_us(const Scenario& scenario, const PlannedFault& planned) {
         checks += wire::ClientKeepalive::upload_checks(scenario.workload.bytes_in_flight());
         // While the client receives watch events, only the replica notices that the other direction is silent.
         if (static_cast<Silenced>(fault->arg) == Silenced::outgoing) {
-            checks = std::max(checks, wire::ReplicaKeepalive::client_limit);
+            checks = std::max(checks, wire::ReplicaKeepalive::client_limit + paused_checks(scenario, planned.at));
         }
+    } else {
+        checks += paused_checks(scenario, planned.at);
     }
     return (checks + 1) * second;
 }

@@ -34,6 +34,9 @@ void World::on_starting(Host& host) {
     if (scenario_.geography && chain_.height() > consensus::Height()) {
         host.record.behind_since = now();
     }
+    if (lone_clock_ && lone_clock_->host == &host) {  // It learns only from proposals that this process receives (H4).
+        lone_clock_ = {&host, chain_.height()};
+    }
     observe(Observer::Happening::restart, host, "started");
 }
 

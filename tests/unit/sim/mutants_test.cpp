@@ -119,6 +119,14 @@ INSTANTIATE_TEST_SUITE_P(LateCrash, FoundSeeds, ::testing::Values(FoundSeed{5'67
 // The simulator's own: an operation with long keys was larger than the whole pool of the scenario.
 INSTANTIATE_TEST_SUITE_P(SmallPool, FoundSeeds, ::testing::Values(FoundSeed{772'000'905, MixKind::ordinary, false}));
 
+// The simulator's own: it expected a restarted replica to learn the time from the blocks that it executed again.
+INSTANTIATE_TEST_SUITE_P(RestartedLoneClock, FoundSeeds,
+                         ::testing::Values(FoundSeed{777'021'581, MixKind::ordinary, false, Mix::geography_some}));
+
+// The simulator's own: it expected a paused replica to keep counting a client's silence.
+INSTANTIATE_TEST_SUITE_P(SilenceDuringPause, FoundSeeds,
+                         ::testing::Values(FoundSeed{777'048'190, MixKind::ordinary, false, Mix::geography_some}));
+
 // The simulator's own: it compared a state that is larger than one page with a single read.
 INSTANTIATE_TEST_SUITE_P(LargeState, FoundSeeds,
                          ::testing::Values(FoundSeed{774'013'200, MixKind::ordinary, false, Mix::geography_some}));
