@@ -153,7 +153,7 @@ TEST_F(GatewayWebSocket, a_stream_takes_fragments_and_pings_byte_by_byte) {
 }
 
 TEST_F(GatewayWebSocket, a_unary_call_takes_one_message_of_any_length) {
-    for (const std::size_t bytes : {200, 70'000}) {
+    for (const std::size_t bytes : {200U, 70'000U}) {
         upgrade("/unary");
         EXPECT_EQ(exchange(masked(0x81, json_of(txn_with(bytes))) + masked(0x81, "{}")), "");
         ASSERT_EQ(begun_.back().requests.size(), 1U);
