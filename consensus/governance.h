@@ -22,12 +22,21 @@ struct Proposal {
     // True if the proposal has enough approvals. No other proposal exists alongside an approved one.
     bool approved = false;
     std::vector<Approval> approvals = {};
+    // The approvers that want to withdraw the approved proposal. See replaces_another() for its use before that.
     std::vector<crypto::PublicKey> withdrawals = {};
     std::vector<Readiness> ready = {};
 
+    // Returns true if the author had retracted another proposal, which had not expired when this one was made.
+    [[nodiscard]] bool replaces_another() const { return !approved && !withdrawals.empty(); }
     // Returns the readiness (READY) statement of the replica with this key, or null if it has sent none.
     [[nodiscard]] const Readiness* readiness(const crypto::PublicKey& key) const;
     [[nodiscard]] bool is_ready(const crypto::PublicKey& key, Hlc at) const;
+};
+
+// An approver has withdrawn or replaced a proposal of its own, which would have been open until that time.
+struct Retraction {
+    crypto::PublicKey author;
+    Hlc until;
 };
 
 struct Governance {
@@ -35,6 +44,7 @@ struct Governance {
     std::vector<Proposal> proposals;  // Open proposals, at most one per author.
     std::optional<Decision> decision;
     Height last;  // Height of the current epoch's last block. Valid only once a membership change has been decided.
+    std::vector<Retraction> retractions = {};  // At most one per author, from cluster feature version 7 on.
 
     // Returns the number of the current membership epoch. It changes when the first block of the next epoch is
     // executed.

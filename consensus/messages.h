@@ -73,7 +73,8 @@ enum HeaderFlags : std::uint8_t { flag_none = 0, flag_end = 1, flag_empty = 2, f
 // - 7: In state format 3, a read of the current state is not charged for deleted keys, erasure takes checkpoints
 //   between the regular ones (protocol rule S8), and readers can request snapshots for state proofs (S7).
 //   A governed cluster limits guests, and applies its limits and budgets per organization (G22). A long gap
-//   between two blocks, such as a step of the clocks, uses up no lease time and no retention (H6).
+//   between two blocks, such as a step of the clocks, uses up no lease time and no retention (H6). Adds prefix rules
+//   (G23) and proposals that start no epoch (G24). Withdrawing removes only the caller's approval (G3).
 inline constexpr std::uint8_t execution_rules_newest = 7;
 inline constexpr std::uint8_t execution_rules_fast_commits = 2;
 inline constexpr std::uint8_t execution_rules_lean_results = 3;
@@ -91,6 +92,7 @@ inline constexpr std::uint8_t execution_rules_proof_snapshots = 7;
 inline constexpr std::uint8_t execution_rules_organization_limits = 7;
 inline constexpr std::uint8_t execution_rules_provisional_nodes = 7;
 inline constexpr std::uint8_t execution_rules_clock_steps = 7;
+inline constexpr std::uint8_t execution_rules_shared_records = 7;
 
 struct Header {
     View view;

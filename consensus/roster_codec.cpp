@@ -136,8 +136,12 @@ void lay_out(auto& bytes, Is<Handover> auto& of) {
 void lay_out(auto& bytes, Is<Proposal> auto& of) {
     bytes(of.roster, of.author, of.since.packed, of.approved, of.approvals, of.withdrawals, of.ready);
 }
+void lay_out(auto& bytes, Is<Retraction> auto& of) {
+    bytes(of.author, of.until.packed);
+}
 void lay_out(auto& bytes, Is<Governance> auto& of) {
     bytes(of.roster, of.proposals, of.decision, of.last.value);
+    bytes.unless_empty(of.retractions);
 }
 
 struct LayoutWriter {
@@ -145,6 +149,12 @@ struct LayoutWriter {
 
     void operator()(const auto&... fields) { (put(fields), ...); }
     void format(const std::optional<Policy>& policy) { out.number(policy ? governed_roster_format : roster_format); }
+    // Only for the last field, so that a record without entries has the layout of the releases that lack the field.
+    void unless_empty(const auto& list) {
+        if (!list.empty()) {
+            put(list);
+        }
+    }
 
     void put(ClientAction::Kind kind) { out.number(static_cast<std::uint8_t>(kind)); }
     void put(const std::string& text) { out.sized(view_of(text)); }
@@ -189,6 +199,13 @@ struct LayoutReader {
         expect(number == roster_format || number == governed_roster_format);
         if (number == governed_roster_format) {
             policy.emplace();
+        }
+    }
+
+    void unless_empty(auto& list) {
+        if (in.left() > 0) {
+            take(list);
+            expect(!list.empty());
         }
     }
 

@@ -1,4 +1,5 @@
 #include "replica/admin_requests.h"
+#include "kvstore/operation/system_keys.h"
 
 #include <utility>
 
@@ -142,7 +143,7 @@ void AdminRequests::backup(LinkId link, const consensus::ClientId& client, Serve
 void AdminRequests::prove(LinkId link, const consensus::ClientId& client, wire::StateProofAsk ask) {
     const kvstore::ClientRecord* record = current_record(client);
     const std::uint64_t nonce = ask.nonce;
-    if (record == nullptr || !kvstore::may(*record, {ask.key, ask.end}, kvstore::right_read)) {
+    if (record == nullptr || !kvstore::may_read(*record, {ask.key, ask.end})) {
         audit_.denied(caller_of(clients_, link, client), "proof", kvstore::Range{ask.key, ask.end});
         return refuse(link, nonce, wire::RefusalCode::denied,
                       ask.end ? "this client does not have permission to read that range"

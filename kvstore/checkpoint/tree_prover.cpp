@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "kvstore/operation/system_keys.h"
 #include "kvstore/tree/segments.h"
 #include "kvstore/tree/tree_digests.h"
 #include "kvstore/tree/tree_reader.h"
@@ -81,7 +82,7 @@ Result<ByteView> version_at(const KeptTree& tree, const TreeCursor& cursor) {
 // `meta` are the same in every cluster.
 bool may_see_tree_key(const ClientRecord& reader, ByteView key) {
     const auto table = static_cast<StateTable>(key.front());
-    return table == StateTable::keys ? may(reader, {key.subspan(1), std::nullopt}, right_read)
+    return table == StateTable::keys ? may_read(reader, {key.subspan(1), std::nullopt})
                                      : table == StateTable::meta || is_operator(reader);
 }
 

@@ -55,14 +55,17 @@ std::optional<ClientRecord> carried_over(ClientRecord client, const Policy& befo
     const Organization* own = policy.named(was.organization);
     const bool has_left = own == nullptr && !was.organization.empty();
     const bool stays_admin = own != nullptr && approver != nullptr && own->admin == approver->name;
-    if (has_left || (was.manages && !stays_admin)) {
+    const bool has_lost_sponsor = !was.sponsor.empty() && policy.named(was.sponsor) == nullptr;
+    if (has_left || has_lost_sponsor || (was.manages && !stays_admin)) {
         client.grants.clear();
         return approver != nullptr ? std::optional(unaffiliated(std::move(client))) : std::nullopt;
     }
     std::erase_if(client.grants, [&](const Grant& grant) {
         return owner_name(before, grant.prefix) != owner_name(policy, grant.prefix);
     });
-    return affiliated(std::move(client), own);
+    client = affiliated(std::move(client), own);
+    client.affiliation->sponsor = approver == nullptr ? was.sponsor : "";
+    return client;
 }
 
 // Gives an organization's admin all permissions on its prefixes. Other grants are kept as far as they fit.
@@ -100,6 +103,15 @@ void appoint(ClientDirectory& clients, const consensus::Approver& approver, cons
     clients.put(id, std::move(client));
 }
 
+// Removes the clients that have registered the name of a new approver.
+void free_name_of(ClientDirectory& clients, const consensus::Approver& approver, const consensus::Roster& next) {
+    for (const consensus::ClientId& id : clients.all_named(approver.name)) {
+        if (next.approver(clients.find(id)->key) == nullptr) {
+            clients.remove(id);
+        }
+    }
+}
+
 // Returns the clients that have the name or the key of an action.
 std::vector<consensus::ClientId> clients_matching(const ClientDirectory& clients, const ClientAction& action) {
     std::vector<consensus::ClientId> ids = clients.all_named(action.client);
@@ -112,7 +124,7 @@ std::vector<consensus::ClientId> clients_matching(const ClientDirectory& clients
 
 // The name and the key were free when the change was proposed. A client that has taken either since then is removed, or
 // one organization could block the action.
-bool add_approved_client(ClientDirectory& clients, const ClientAction& action) {
+bool add_approved_client(ClientDirectory& clients, const ClientAction& action, const std::string& sponsor) {
     const std::vector<consensus::ClientId> taken = clients_matching(clients, action);
     const auto approves = [&](const consensus::ClientId& id) { return clients.find(id)->affiliation->approves; };
     if (std::any_of(taken.begin(), taken.end(), approves) || clients.all().size() >= limits::known_clients_max) {
@@ -121,14 +133,15 @@ bool add_approved_client(ClientDirectory& clients, const ClientAction& action) {
     for (const consensus::ClientId& id : taken) {
         clients.remove(id);
     }
-    clients.put(consensus::client_id_of(action.key), {action.client, action.key, {}, Affiliation()});
+    clients.put(consensus::client_id_of(action.key), {action.client, action.key, {}, Affiliation{.sponsor = sponsor}});
     return true;
 }
 
 // Returns false, and changes nothing, if the action does not apply.
-bool apply_action(ClientDirectory& clients, const ClientAction& action, const Policy& policy) {
+bool apply_action(ClientDirectory& clients, const ClientAction& action, const Policy& policy,
+                  const std::string& sponsor) {
     if (action.kind == ClientAction::Kind::add) {
-        return add_approved_client(clients, action);
+        return add_approved_client(clients, action, sponsor);
     }
     const std::vector<consensus::ClientId> named = clients.all_named(action.client);
     const auto id = std::find_if(named.begin(), named.end(), [&](const consensus::ClientId& each) {
@@ -157,6 +170,16 @@ bool apply_action(ClientDirectory& clients, const ClientAction& action, const Po
     return true;
 }
 
+ClientDirectory clients_affected(const ClientDirectory& clients, const std::vector<ClientAction>& actions) {
+    ClientDirectory affected;
+    for (const ClientAction& action : actions) {
+        for (const consensus::ClientId& id : clients_matching(clients, action)) {
+            affected.put(id, *clients.find(id));
+        }
+    }
+    return affected;
+}
+
 }  // namespace
 
 ClientDirectory founding_clients(const ClientDirectory& listed, const consensus::Roster& founders) {
@@ -171,7 +194,7 @@ ClientDirectory founding_clients(const ClientDirectory& listed, const consensus:
 }
 
 ClientDirectory clients_after_change(const ClientDirectory& clients, const consensus::Roster& now,
-                                     const consensus::Roster& next) {
+                                     const consensus::Roster& next, const std::optional<std::string>& sponsor) {
     ClientDirectory after;
     for (const auto& [id, client] : clients.all()) {
         if (!now.policy) {
@@ -181,12 +204,51 @@ ClientDirectory clients_after_change(const ClientDirectory& clients, const conse
         }
     }
     for (const consensus::Approver& approver : next.approvers) {
+        if (sponsor && now.policy && now.approver(approver.key) == nullptr) {
+            free_name_of(after, approver, next);
+        }
         appoint(after, approver, *next.policy);
     }
     for (const ClientAction& action : next.actions.clients) {
-        (void)apply_action(after, action, *next.policy);
+        (void)apply_action(after, action, *next.policy,
+                           sponsor && next.policy->named(*sponsor) != nullptr ? *sponsor : "");
     }
     return after;
+}
+
+std::map<consensus::ClientId, std::optional<ClientRecord>> changes_by(const ClientDirectory& clients,
+                                                                      const std::vector<ClientAction>& actions,
+                                                                      const Policy& policy,
+                                                                      const std::string& sponsor) {
+    const ClientDirectory before = clients_affected(clients, actions);
+    ClientDirectory after = before;
+    const std::size_t others = clients.all().size() - before.all().size();
+    for (const ClientAction& action : actions) {
+        if (action.kind != ClientAction::Kind::add || others + after.all().size() < limits::known_clients_max) {
+            (void)apply_action(after, action, policy, policy.named(sponsor) != nullptr ? sponsor : "");
+        }
+    }
+    std::map<consensus::ClientId, std::optional<ClientRecord>> changes;
+    for (const auto& [id, client] : before.all()) {
+        if (after.find(id) == nullptr) {
+            changes.emplace(id, std::nullopt);
+        }
+    }
+    for (const auto& [id, client] : after.all()) {
+        if (const ClientRecord* old = before.find(id); old == nullptr || *old != client) {
+            changes.emplace(id, client);
+        }
+    }
+    return changes;
+}
+
+// The longest matching name decides, because one organization's name can start with another's.
+bool is_foreign_name(const std::string& name, const std::string& organization, const Policy& policy) {
+    const Organization* owner = nullptr;
+    for (const Organization& each : policy.organizations) {  // A name sorts before those that start with it.
+        owner = !each.admin.empty() && name.starts_with(each.name + "-") ? &each : owner;
+    }
+    return owner != nullptr && owner->name != organization;
 }
 
 bool has_valid_rights(const ClientAction& action) {
@@ -194,16 +256,11 @@ bool has_valid_rights(const ClientAction& action) {
                                   (action.kind != ClientAction::Kind::grant || (action.rights & right_admin) == 0));
 }
 
-bool actions_apply(const ClientDirectory& clients, const consensus::Roster& next) {
-    ClientDirectory affected;
-    for (const ClientAction& action : next.actions.clients) {
-        for (const consensus::ClientId& id : clients_matching(clients, action)) {
-            affected.put(id, *clients.find(id));
-        }
-    }
-    return std::all_of(next.actions.clients.begin(), next.actions.clients.end(), [&](const ClientAction& action) {
+bool actions_apply(const ClientDirectory& clients, const std::vector<ClientAction>& actions, const Policy& policy) {
+    ClientDirectory affected = clients_affected(clients, actions);
+    return std::all_of(actions.begin(), actions.end(), [&](const ClientAction& action) {
         const bool is_taken = action.kind == ClientAction::Kind::add && !clients_matching(affected, action).empty();
-        return !is_taken && apply_action(affected, action, *next.policy);
+        return !is_taken && apply_action(affected, action, policy, "");
     });
 }
 

@@ -13,14 +13,25 @@ namespace loyal::kvstore {
 [[nodiscard]] ClientDirectory founding_clients(const ClientDirectory& listed, const consensus::Roster& founders);
 
 // Returns the clients after the configuration `now` is replaced by `next`, which must have a policy. The actions of
-// `next` are executed too, except for those that no longer apply.
+// `next` are executed too, except for those that no longer apply. From cluster feature version 7 on, `sponsor` is the
+// organization that proposed the change, or empty for none, and a new approver takes its name from any client that has
+// it.
 [[nodiscard]] ClientDirectory clients_after_change(const ClientDirectory& clients, const consensus::Roster& now,
-                                                   const consensus::Roster& next);
+                                                   const consensus::Roster& next,
+                                                   const std::optional<std::string>& sponsor = {});
+// Returns the records that the actions change, with nullopt for a removed client. Skips actions that do not apply.
+[[nodiscard]] std::map<consensus::ClientId, std::optional<ClientRecord>> changes_by(
+    const ClientDirectory& clients, const std::vector<consensus::ClientAction>& actions,
+    const consensus::Policy& policy, const std::string& sponsor);
+// Returns true if `name` starts with the name of another organization and a hyphen, and so looks like its client.
+[[nodiscard]] bool is_foreign_name(const std::string& name, const std::string& organization,
+                                   const consensus::Policy& policy);
 
 // Returns true if an approved change may grant or revoke the permissions of this action.
 [[nodiscard]] bool has_valid_rights(const consensus::ClientAction& action);
-// Returns true if every action of `next`, which must have a policy, would succeed on these clients.
-[[nodiscard]] bool actions_apply(const ClientDirectory& clients, const consensus::Roster& next);
+// Returns true if every action would succeed on these clients.
+[[nodiscard]] bool actions_apply(const ClientDirectory& clients, const std::vector<consensus::ClientAction>& actions,
+                                 const consensus::Policy& policy);
 
 // Returns true if the client's permissions on `prefix` cannot be revoked, because it is the admin of the prefix's
 // owner.

@@ -5,6 +5,7 @@
 #include "base/big_endian.h"
 #include "base/limits.h"
 #include "crypto/canonical.h"
+#include "kvstore/operation/seal.h"
 
 namespace loyal::kvstore {
 
@@ -97,7 +98,8 @@ Change to_change(const ChangeView& view) {
         change.previous = to_record(*view.previous);
     }
     change.previous_dropped = view.previous_dropped;
-    change.author = text_of(view.author);
+    change.author = author_name(view.author);
+    change.organization = change.author.size() < view.author.size() ? seal_in(view.author).organization : "";
     return change;
 }
 

@@ -86,6 +86,7 @@ struct Change {
     // The name of the client that signed the operation. Empty if the change was caused by a lease expiry or was made
     // before cluster feature version 4.
     std::string author{};
+    std::string organization{};  // The author's organization, if the version's seal has one (seal.h).
     friend bool operator==(const Change&, const Change&) = default;
 };
 // A Change that points into the stored history record instead of copying it. It is valid as long as that record is.
@@ -97,7 +98,7 @@ struct ChangeView {
     // True if the key's previous value is so large that it is stored in a separate history record. `previous` then
     // lacks the value.
     bool previous_apart = false;
-    ByteView author{};
+    ByteView author{};  // Includes the seal.
 };
 [[nodiscard]] Change to_change(const ChangeView& view);
 

@@ -3,6 +3,7 @@
 #include <set>
 
 #include "base/limits.h"
+#include "kvstore/operation/proposal.h"
 
 namespace loyal::kvstore {
 
@@ -76,6 +77,12 @@ std::string explain_exhausted(const Operation& operation) {
                " entries (try again later), or the lease is at its limit of " + std::to_string(limits::lease_keys_max) +
                " keys and locks (use another lease)";
     }
+    if (std::holds_alternative<ProposalStep>(operation)) {
+        return "this party is at its limit of " + std::to_string(proposals_per_approver_max) + " proposals or " +
+               std::to_string(changes_per_party_max) +
+               " proposed changes, which count until they are executed or expire, or the cluster is at its limit of " +
+               std::to_string(prefix_rules_max) + " prefix rules";
+    }
     if (std::holds_alternative<ClientAdd>(operation)) {
         return "the cluster is at its limit of " + std::to_string(limits::known_clients_max) +
                " clients, or the organization is at its share of them; remove an unused client first";
@@ -146,6 +153,9 @@ std::string explain_too_large_write(const Operation& operation) {
 std::string explain_status(const Operation& operation, Status status, ByteView result) {
     if (status == Status::too_large) {
         return is_query(operation) ? explain_too_large_read(result) : explain_too_large_write(operation);
+    }
+    if (const auto violation = decode_violation(result); violation && status == Status::denied) {
+        return violation->text();
     }
     if (const auto quota = decode_exceeded_quota(result); quota && status == Status::exhausted) {
         return explain_quota(*quota);

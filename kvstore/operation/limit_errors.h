@@ -10,7 +10,7 @@ namespace loyal::kvstore {
 
 // Returns a message that names the limit that `operation` exceeded, and the remedy. If the operation could have
 // exceeded more than one limit, the message lists only those. `status` and `result` are from the replicas' response.
-// For a status that is not about a limit, returns the name of the status.
+// It also explains the violation of a prefix rule. For any other status, it returns the name of the status.
 [[nodiscard]] std::string explain_status(const Operation& operation, Status status, ByteView result);
 
 }  // namespace loyal::kvstore

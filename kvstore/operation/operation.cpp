@@ -214,6 +214,13 @@ struct Encoder {
             out.number(*limit.bytes);
         }
     }
+    void operator()(const ProposalStep& step) const {
+        write_head(out, Kind::proposal_step, static_cast<std::uint8_t>(step.kind));
+        write_key(out, step.key);
+        if (step.kind == ProposalStep::Kind::propose) {
+            out.sized(step.proposal);
+        }
+    }
 
  private:
     template <class Right>

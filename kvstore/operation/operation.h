@@ -36,6 +36,7 @@
 //   22 usage query    flags 1: guests
 //   23 suspend right  flags 1: resume | as 16
 //   24 guest limit    flags 1: has bytes | organization: like a client name, which may be empty | [bytes u64]
+//   25 proposal       flags hold the step: 0 propose, 1 approve, 2 withdraw | key | [if 0: proposal u32+bytes]
 //   fence: name | token u64
 // Keys and names must not be empty, except for the bounds of a range that has an end and the prefix of a permission.
 // All functions in this file are pure and thread-safe.
@@ -206,7 +207,8 @@ struct LockQuery {
 };
 
 // Adds a client that has no permissions yet. Only an operator (a client with admin permission on all keys) may do this.
-// Fails with Status::exists if the name or the key is already registered.
+// Fails with Status::exists if the name or the key is already registered, or if the name is reserved for another
+// organization (is_foreign_name).
 //
 // In a governed cluster, an organization's admin adds and removes its clients. Removing, granting and revoking fail
 // with Status::denied for a client outside the caller's organization. From cluster feature version 7 on, a client with
@@ -251,8 +253,8 @@ struct GuestLimit {
 struct ClientQuery {
     std::string after{};  // Return only clients whose name sorts after this one.
     std::uint32_t limit = 0;
-    // If true, the result includes suspended permissions, which releases up to 0.3.0 cannot decode. Requires cluster
-    // feature version 7.
+    // If true, the result includes suspended permissions and sponsors, which releases up to 0.3.0 cannot decode.
+    // Requires cluster feature version 7.
     bool suspended = false;
 };
 
@@ -280,6 +282,15 @@ struct MembersStep {
     crypto::Digest folder{};
 };
 
+// One step of a proposal that starts no epoch (proposal.h). kvstore/state/proposal_desk.h lists the results. Requires
+// state format 3 and cluster feature version 7.
+struct ProposalStep {
+    enum class Kind : std::uint8_t { propose, approve, withdraw };
+    Kind kind = Kind::propose;
+    Bytes key;         // The proposal's key (proposal_key).
+    Bytes proposal{};  // The encoded proposal. Set only when proposing.
+};
+
 // Returns the current configuration and pending membership changes, encoded by consensus::encode_governance. Only an
 // operator, an approver or an auditor may do this.
 struct MembersQuery {};
@@ -290,10 +301,10 @@ struct UsageQuery {
     bool guests = false;  // If true, the result includes the usage of guests. Requires cluster feature version 7.
 };
 
-using Operation =
-    std::variant<Put, Delete, CompareAndSet, Range, Txn, LeaseGrant, LeaseRevoke, LeaseKeepAlive, LockAcquire,
-                 LockRelease, Compact, LeaseQuery, LockQuery, ClientAdd, ClientRemove, RightGrant, RightRevoke,
-                 ClientQuery, SnapshotTake, MembersStep, MembersQuery, UsageQuery, RightSuspend, GuestLimit>;
+using Operation = std::variant<Put, Delete, CompareAndSet, Range, Txn, LeaseGrant, LeaseRevoke, LeaseKeepAlive,
+                               LockAcquire, LockRelease, Compact, LeaseQuery, LockQuery, ClientAdd, ClientRemove,
+                               RightGrant, RightRevoke, ClientQuery, SnapshotTake, MembersStep, MembersQuery,
+                               UsageQuery, RightSuspend, GuestLimit, ProposalStep>;
 // The read-only operations. A replica can serve them without ordering them through consensus.
 using Query = std::variant<Range, LeaseQuery, LockQuery, ClientQuery, MembersQuery, UsageQuery>;
 [[nodiscard]] bool is_query(const Operation& operation);
@@ -323,8 +334,8 @@ struct EncodedOperation {
 [[nodiscard]] Range range_of(const ChangeQuery& query);
 
 // Returns true if the client has the permissions that the operation needs. A transaction needs the permissions for both
-// of its branches.
-[[nodiscard]] bool allows(const ClientRecord& client, const Operation& operation);
+// of its branches. `rules` is the cluster feature version; the default stands for the newest.
+[[nodiscard]] bool allows(const ClientRecord& client, const Operation& operation, std::uint8_t rules = UINT8_MAX);
 [[nodiscard]] bool allows(const ClientRecord& client, const Query& query);
 
 // Returns true if the operation needs no additional disk space in the state, so that replicas accept it even when their

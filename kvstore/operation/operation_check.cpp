@@ -246,6 +246,11 @@ struct Checker {
     Result<void> operator()(const MembersStep& step) const {
         return check_value(step.roster, "proposed configuration", limits::roster_bytes_max);
     }
+    Result<void> operator()(const ProposalStep& step) const {
+        TRY(check_key(step.key, "proposal's key"));
+        return check_value(step.proposal, "proposal",
+                           step.kind == ProposalStep::Kind::propose ? limits::value_bytes_max : 0);
+    }
     Result<void> operator()(const MembersQuery&) const { return {}; }
     Result<void> operator()(const UsageQuery&) const { return {}; }
     Result<void> operator()(const RightSuspend& suspend) const { return check_right(suspend); }

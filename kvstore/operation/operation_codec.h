@@ -33,6 +33,7 @@ enum class OperationKind : std::uint8_t {
     usage_query = 22,
     right_suspend = 23,
     guest_limit = 24,
+    proposal_step = 25,
 };
 
 inline constexpr std::uint8_t put_has_lease = 1;
@@ -66,6 +67,15 @@ inline constexpr std::uint8_t guest_limit_has_bytes = 1;
 inline void write_key(crypto::CanonicalWriter& out, ByteView key) {
     LOYAL_ASSERT(key.size() <= limits::tree_key_bytes_max, "a key must be validated before it is encoded");
     out.number(static_cast<std::uint16_t>(key.size())).raw(key);
+}
+
+// These two functions handle the layout u8+bytes.
+inline void write_short(crypto::CanonicalWriter& out, ByteView bytes) {
+    LOYAL_ASSERT(bytes.size() <= UINT8_MAX, "a short field must be validated before it is encoded");
+    out.number(static_cast<std::uint8_t>(bytes.size())).raw(bytes);
+}
+[[nodiscard]] inline ByteView read_short(crypto::CanonicalReader& in) {
+    return in.raw(in.number<std::uint8_t>());
 }
 
 // Reads a key of at most limits::tree_key_bytes_max bytes. An empty key is rejected unless `may_be_empty` is set, as it

@@ -324,6 +324,16 @@ MembersStep read_members_step(CanonicalReader& in, std::uint8_t flags) {
     return step;
 }
 
+ProposalStep read_proposal_step(CanonicalReader& in, std::uint8_t flags) {
+    ProposalStep step{static_cast<ProposalStep::Kind>(flags), read_key(in, false)};
+    if (step.kind == ProposalStep::Kind::propose) {
+        step.proposal = read_value(in);
+    } else if (step.kind > ProposalStep::Kind::withdraw) {
+        in.reject();
+    }
+    return step;
+}
+
 }  // namespace
 
 Operation read_operation(CanonicalReader& in) {
@@ -344,6 +354,7 @@ Operation read_operation(CanonicalReader& in) {
                            (flags & compact_erases) != 0};
         case Kind::snapshot_take: allow(in, flags, snapshot_for_proof); return SnapshotTake{flags != 0};
         case Kind::members_step: return read_members_step(in, flags);
+        case Kind::proposal_step: return read_proposal_step(in, flags);
         case Kind::lease_query: allow(in, flags, lease_query_after_key); return read_lease_query(in, flags);
         case Kind::client_query: allow(in, flags, client_query_suspended); return read_client_query(in, flags);
         case Kind::usage_query: allow(in, flags, usage_query_guests); return UsageQuery{flags != 0};

@@ -1,7 +1,9 @@
 // Defines which permissions each operation needs, and on which keys (rights.h).
 #include <algorithm>
 
+#include "consensus/messages.h"
 #include "kvstore/operation/operation.h"
+#include "kvstore/operation/system_keys.h"
 
 namespace loyal::kvstore {
 
@@ -24,6 +26,7 @@ bool reveals_values(const Range& range) {
 
 struct Needs {
     const ClientRecord& client;
+    bool has_system_keys = true;
 
     // The status of a fenced write reveals the lock's token, which may belong to another organization.
     [[nodiscard]] bool may_use(const std::optional<Fence>& fence) const {
@@ -47,7 +50,8 @@ struct Needs {
         return may(client, {cas.key, {}}, right_write) && may_use(cas.fence);
     }
     bool operator()(const Range& range) const {
-        return may(client, {range.begin, end_of(range.end)}, right_read) ||
+        const KeySpan keys{range.begin, end_of(range.end)};
+        return may(client, keys, right_read) || (has_system_keys && may_read_system_keys(client, keys)) ||
                (!reveals_values(range) && may_anything(client, right_auditor));
     }
     bool operator()(const Txn& txn) const {
@@ -79,7 +83,7 @@ struct Needs {
     }
     bool operator()(const ClientQuery&) const { return may_inspect(client); }
     bool operator()(const SnapshotTake& take) const {
-        return take.for_proof ? may_anything(client, right_read) : may_back_up(client);
+        return take.for_proof ? may_anything(client, right_read) || may_inspect(client) : may_back_up(client);
     }
     bool operator()(const MembersStep&) const { return is_operator_or_approver(client); }
     bool operator()(const MembersQuery&) const { return may_inspect(client); }
@@ -88,6 +92,9 @@ struct Needs {
         return client.affiliation && may(client, below(suspend.prefix), right_admin);
     }
     bool operator()(const GuestLimit&) const { return client.affiliation && client.affiliation->manages; }
+    bool operator()(const ProposalStep& step) const {
+        return is_change_key(step.key) ? may_anything(client, right_write) : is_operator_or_approver(client);
+    }
 };
 
 }  // namespace
@@ -99,8 +106,8 @@ Range range_of(const ChangeQuery& query) {
     return range;
 }
 
-bool allows(const ClientRecord& client, const Operation& operation) {
-    return std::visit(Needs{client}, operation);
+bool allows(const ClientRecord& client, const Operation& operation, std::uint8_t rules) {
+    return std::visit(Needs{client, rules >= consensus::execution_rules_shared_records}, operation);
 }
 
 bool allows(const ClientRecord& client, const Query& query) {

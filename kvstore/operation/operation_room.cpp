@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "kvstore/operation/operation.h"
+#include "kvstore/operation/system_keys.h"
 
 namespace loyal::kvstore {
 
@@ -42,6 +43,8 @@ struct TakesNoRoom {
     bool operator()(const UsageQuery&) const { return true; }
     bool operator()(const RightSuspend&) const { return true; }
     bool operator()(const GuestLimit&) const { return true; }
+    // The cluster's proposals are bounded too, and are needed to compact.
+    bool operator()(const ProposalStep& step) const { return !is_change_key(step.key); }
 };
 
 }  // namespace

@@ -67,6 +67,7 @@ struct LowestVersion {
     }
     std::uint8_t operator()(const RightSuspend&) const { return consensus::execution_rules_organization_limits; }
     std::uint8_t operator()(const GuestLimit&) const { return consensus::execution_rules_organization_limits; }
+    std::uint8_t operator()(const ProposalStep&) const { return consensus::execution_rules_shared_records; }
     std::uint8_t operator()(const RightGrant& grant) const { return version_for_rights(grant.rights); }
     std::uint8_t operator()(const RightRevoke& revoke) const { return version_for_rights(revoke.rights); }
     std::uint8_t operator()(const auto&) const { return 0; }

@@ -30,7 +30,9 @@ enum class Status : std::uint8_t {
     // - The client has too many sessions, and none is idle enough to evict.
     // - The block has reached its limit on work or on the bytes of values overwritten or deleted.
     no_session = 7,
-    denied = 8,  // The client lacks the required permission.
+    // The client lacks the required permission, or the operation violates a prefix rule. In the latter case, the result
+    // holds a RuleViolation.
+    denied = 8,
     // The operation exceeds a size or work limit, in one of these ways:
     // - A read's result does not fit in the response alongside the other results of its batch or block. Retry the read
     //   on its own.

@@ -9,31 +9,10 @@ namespace loyal::kvstore {
 
 namespace {
 
-constexpr unsigned affiliation_approves = 1, affiliation_manages = 2, has_suspended_rights = 4;
+constexpr unsigned affiliation_approves = 1, affiliation_manages = 2, has_suspended_rights = 4, has_sponsor = 8;
 
 bool begins_with(ByteView bytes, ByteView prefix) {
     return bytes.size() >= prefix.size() && std::equal(prefix.begin(), prefix.end(), bytes.begin());
-}
-
-// Returns true if every key in the span starts with `prefix`.
-bool is_below(const KeySpan& keys, ByteView prefix) {
-    if (!begins_with(keys.begin, prefix)) {
-        return false;
-    }
-    if (!keys.end || prefix.empty()) {
-        return true;
-    }
-    // Compute the first key after all keys with the prefix. If the prefix is all 0xff, there is none and any end fits.
-    Bytes behind(prefix.begin(), prefix.end());
-    while (!behind.empty() && behind.back() == 0xFF) {
-        behind.pop_back();
-    }
-    if (behind.empty()) {
-        return true;
-    }
-    ++behind.back();
-    return !keys.end->empty() &&
-           !std::lexicographical_compare(behind.begin(), behind.end(), keys.end->begin(), keys.end->end());
 }
 
 bool has_suspension(const ClientRecord& client) {
@@ -58,6 +37,26 @@ ClientRecord client_with(std::string name, const crypto::PublicKey& key, std::ui
         client.grants.push_back({{}, rights});
     }
     return client;
+}
+
+bool is_below(const KeySpan& keys, ByteView prefix) {
+    if (!begins_with(keys.begin, prefix)) {
+        return false;
+    }
+    if (!keys.end || prefix.empty()) {
+        return true;
+    }
+    // Compute the first key after all keys with the prefix. If the prefix is all 0xff, there is none and any end fits.
+    Bytes behind(prefix.begin(), prefix.end());
+    while (!behind.empty() && behind.back() == 0xFF) {
+        behind.pop_back();
+    }
+    if (behind.empty()) {
+        return true;
+    }
+    ++behind.back();
+    return !keys.end->empty() &&
+           !std::lexicographical_compare(behind.begin(), behind.end(), keys.end->begin(), keys.end->end());
 }
 
 bool may(const ClientRecord& client, const KeySpan& keys, std::uint8_t rights) {
@@ -138,11 +137,15 @@ Bytes encode_client(const ClientRecord& client, bool present) {
     }
     if (const std::optional<Affiliation>& own = client.affiliation) {
         const unsigned flags = (own->approves ? affiliation_approves : 0) | (own->manages ? affiliation_manages : 0) |
-                               (has_suspension(client) ? has_suspended_rights : 0);
+                               (has_suspension(client) ? has_suspended_rights : 0) |
+                               (own->sponsor.empty() ? 0 : has_sponsor);
         out.numbers(static_cast<std::uint8_t>(flags), static_cast<std::uint8_t>(own->organization.size()));
         out.raw(view_of(own->organization));
         for (std::size_t i = 0; (flags & has_suspended_rights) != 0 && i < client.grants.size(); ++i) {
             out.number(client.grants[i].suspended);
+        }
+        if (!own->sponsor.empty()) {
+            out.number(static_cast<std::uint8_t>(own->sponsor.size())).raw(view_of(own->sponsor));
         }
     }
     return out.take();
@@ -178,8 +181,11 @@ Result<StoredClient> decode_client(ByteView content) {
         for (Grant& grant : stored.client.grants) {
             grant.suspended = has_suspended ? in.number<std::uint8_t>() : std::uint8_t{0};
         }
-        sound = flags <= (affiliation_approves | affiliation_manages | has_suspended_rights) &&
-                organization_size <= limits::client_name_bytes_max && has_suspended == has_suspension(stored.client);
+        const std::size_t sponsor_size = (flags & has_sponsor) != 0 ? in.number<std::uint8_t>() : 0;
+        stored.client.affiliation->sponsor = string_of(in.raw(sponsor_size));
+        sound = flags < 2 * has_sponsor && (sponsor_size != 0) == ((flags & has_sponsor) != 0) &&
+                sponsor_size <= limits::client_name_bytes_max && organization_size <= limits::client_name_bytes_max &&
+                has_suspended == has_suspension(stored.client);
     }
     const auto is_valid = [](const Grant& grant) {
         return (grant.rights & grant.suspended) == 0 &&

@@ -4,8 +4,8 @@
 //
 // Changes are stored in the table `clients`, which is covered by the state's Merkle root:
 //   client ID 16 -> present u8 | name u8+bytes | key 32 | grants u16, each (prefix u16+bytes | rights u8)
-//                   | [in a governed cluster: flags u8, 1: approves, 2: manages, 4: has suspended permissions
-//                      | organization u8+bytes | [for each grant: suspended u8]]
+//                   | [in a governed cluster: flags u8, 1: approves, 2: manages, 4: has suspended permissions,
+//                      8: has a sponsor | organization u8+bytes | [for each grant: suspended u8] | [sponsor u8+bytes]]
 // Grants are sorted by prefix, and `present` is 0 for a removed client. A genesis client has a record only after it has
 // been changed. ClientDirectory is built from the cluster file and this table when the state is opened. The types here
 // are plain values, owned by the executor, and are not synchronized.
@@ -50,6 +50,8 @@ struct Affiliation {
     std::string organization = {};  // Empty if only an approved change can modify the client.
     bool approves = false;          // True if the client is an approver.
     bool manages = false;           // True if the client is its organization's admin, which adds and removes clients.
+    // The organization whose proposal added the client, which is removed together with it. Empty for other clients.
+    std::string sponsor = {};
     friend bool operator==(const Affiliation&, const Affiliation&) = default;
 };
 struct ClientRecord {
@@ -66,6 +68,8 @@ struct KeySpan {
     ByteView begin;
     std::optional<ByteView> end;
 };
+// Returns true if every key in the span starts with `prefix`.
+[[nodiscard]] bool is_below(const KeySpan& keys, ByteView prefix);
 [[nodiscard]] bool may(const ClientRecord& client, const KeySpan& keys, std::uint8_t rights);
 // Returns true if the client has at least one of `rights` on at least one prefix.
 [[nodiscard]] bool may_anything(const ClientRecord& client, std::uint8_t rights);

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "base/limits.h"
+#include "kvstore/operation/system_keys.h"
 
 namespace loyal::kvstore {
 namespace {
@@ -25,9 +26,11 @@ BlockBudget::Account& BlockBudget::account_of(const consensus::ClientId& id, con
     if (rules < consensus::execution_rules_organization_limits || !client.affiliation) {
         return accounts_[id];
     }
+    const auto* step = std::get_if<ProposalStep>(&operation);
     if (client.affiliation->approves &&
-        is_any_kind_of<MembersStep, MembersQuery, ClientAdd, ClientRemove, ClientQuery, RightGrant, RightRevoke,
-                       RightSuspend, GuestLimit, UsageQuery>(operation)) {
+        (step != nullptr ? !is_change_key(step->key)
+                         : is_any_kind_of<MembersStep, MembersQuery, ClientAdd, ClientRemove, ClientQuery, RightGrant,
+                                          RightRevoke, RightSuspend, GuestLimit, UsageQuery>(operation))) {
         return administrative_accounts_.try_emplace(id, Account{.is_administrative = true}).first->second;
     }
     const std::string& organization = client.affiliation->organization;

@@ -319,10 +319,10 @@ Result<Applied> BlockExecutor::apply(Submission& submission, std::size_t index) 
     const Operation& operation = (*submission.operations)[index].operation;
     // Looked up each time: an operation before this one may have changed it.
     const ClientRecord* client = context_.live.clients.find(submission.key.client);
-    if (client == nullptr || !allows(*client, operation)) {
+    if (client == nullptr || !allows(*client, operation, writer_.rules())) {
         return Applied{Status::denied, {}, false};
     }
-    writer_.begin_operation(client);
+    writer_.begin_operation(client, submission.key.client);
     return has_budget() ? apply_within_budget(submission, *client, operation)
                         : applier_.apply(submission.caller, operation);
 }

@@ -58,6 +58,10 @@ Result<Applied> OperationApplier::add(const Caller& caller, const ClientAdd& add
     if (const consensus::Policy* policy = governor_.policy()) {
         client.affiliation = Affiliation{clients.find(caller.client)->affiliation->organization};
         writer_.meter().add(clients.all().size() / price::entries_per_unit);
+        if (writer_.rules() >= consensus::execution_rules_shared_records &&
+            is_foreign_name(add.name, client.affiliation->organization, *policy)) {
+            return done(Status::exists);
+        }
         if (is_at_client_limit(clients, client.affiliation->organization, *policy)) {
             return done(Status::exhausted);
         }

@@ -10,11 +10,9 @@
 namespace loyal::kvstore {
 namespace {
 
-using consensus::Proposal;
-
 auto find_proposal(auto& proposals, const crypto::Digest& change) {
     return std::find_if(proposals.begin(), proposals.end(),
-                        [&](const Proposal& each) { return each.roster.id() == change; });
+                        [&](const consensus::Proposal& each) { return each.roster.id() == change; });
 }
 
 }  // namespace
@@ -35,7 +33,7 @@ std::optional<MembersStep> ready_in(const consensus::Envelope& envelope) {
 // view change.
 bool is_awaited(const consensus::Governance& governance, const consensus::Envelope& envelope, const MembersStep& ready,
                 consensus::Hlc now) {
-    const Proposal* change = governance.approved();
+    const consensus::Proposal* change = governance.approved();
     return change != nullptr && !governance.decision && change->roster.member(envelope.key) != nullptr &&
            envelope.session.value == 1 && envelope.seq0.value == 1 && envelope.not_after >= now &&
            !change->is_ready(envelope.key, envelope.not_after) && change->roster.id() == ready.change;
@@ -46,7 +44,9 @@ Governor::Governor(const Charter& charter, std::shared_ptr<const consensus::Gove
     : charter_(charter), governance_(governance), writer_(writer) {}
 
 void Governor::begin_block() {
-    const auto is_expired = [this](const Proposal& each) { return each.roster.expires < writer_.meta().hlc; };
+    const auto is_expired = [this](const consensus::Proposal& each) {
+        return each.roster.expires < writer_.meta().hlc;
+    };
     if (governance_->decision) {
         if (writer_.meta().height > governance_->last) {
             enter_epoch();
@@ -77,7 +77,7 @@ bool Governor::needs(const crypto::PublicKey& client) const {
     if (!charter_.founders) {
         return false;
     }
-    const Proposal* change = governance_->approved();
+    const consensus::Proposal* change = governance_->approved();
     return (roster().approvals != 0 && roster().approver(client) != nullptr) ||
            (change != nullptr && change->roster.approver(client) != nullptr);
 }
@@ -122,7 +122,9 @@ Status Governor::check_actions(const consensus::Roster& next) {
         return Status::future_revision;
     }
     writer_.meter().add(actions.clients.size() * limits::grants_per_client_max);
-    return actions.clients.empty() || actions_apply(writer_.clients(), next) ? Status::ok : Status::no_client;
+    return actions.clients.empty() || actions_apply(writer_.clients(), actions.clients, *next.policy)
+               ? Status::ok
+               : Status::no_client;
 }
 
 Status Governor::propose(const consensus::Approval& approval, ByteView encoded) {
@@ -163,14 +165,20 @@ Status Governor::propose(const consensus::Approval& approval, ByteView encoded) 
         if (const Status status = check_actions(*next); status != Status::ok) {
             return status;
         }
-        std::erase_if(changed().proposals, [&](const Proposal& each) { return each.author == approval.key; });
-        changed().proposals.push_back({*next, approval.key, now});
+        retract(approval.key);
+        consensus::Proposal& made = changed().proposals.emplace_back(consensus::Proposal{*next, approval.key, now});
+        const auto is_recent = [&](const consensus::Retraction& each) {
+            return each.author == approval.key && each.until >= now;
+        };
+        if (std::ranges::any_of(changed_->retractions, is_recent)) {
+            made.withdrawals.push_back(approval.key);
+        }
     }
     return approve(approval, next->id());
 }
 
 Status Governor::approve(const consensus::Approval& approval, const crypto::Digest& change) {
-    std::vector<Proposal>& proposals = changed().proposals;
+    std::vector<consensus::Proposal>& proposals = changed().proposals;
     const auto proposal = find_proposal(proposals, change);
     if (proposal == proposals.end()) {
         return Status::not_found;
@@ -185,14 +193,48 @@ Status Governor::approve(const consensus::Approval& approval, const crypto::Dige
     proposal->approvals.push_back(approval);
     if (proposal->approvals.size() >= roster().approvals_needed()) {
         proposal->approved = true;
-        std::erase_if(proposals, [](const Proposal& each) { return !each.approved; });
+        proposal->withdrawals.clear();
+        std::erase_if(proposals, [](const consensus::Proposal& each) { return !each.approved; });
     }
     return Status::ok;
 }
 
-// Until a proposal is approved, only its author can withdraw it; other callers retract just their own approval.
+bool Governor::keeps_proposals_of_others() const {
+    return writer_.rules() >= consensus::execution_rules_shared_records;
+}
+
+// Removes an approver from the pending proposal that it is the author of. Another approver of that proposal becomes its
+// author, unless all of them have proposals of their own.
+void Governor::retract(const crypto::PublicKey& author) {
+    std::vector<consensus::Proposal>& proposals = changed().proposals;
+    const auto own = std::ranges::find(proposals, author, &consensus::Proposal::author);
+    if (own == proposals.end()) {
+        return;
+    }
+    std::erase_if(own->approvals, [&](const auto& each) { return each.key == author; });
+    const auto heir = std::ranges::find_if(own->approvals, [&](const consensus::Approval& each) {
+        return std::ranges::find(proposals, each.key, &consensus::Proposal::author) == proposals.end();
+    });
+    if (keeps_proposals_of_others()) {
+        std::vector<consensus::Retraction>& all = changed_->retractions;
+        consensus::Retraction added{author, own->roster.expires};
+        if (const auto earlier = std::ranges::find(all, author, &consensus::Retraction::author); earlier != all.end()) {
+            added.until = std::max(added.until, earlier->until);
+            all.erase(earlier);
+        } else if (all.size() == limits::approvers_max) {
+            all.erase(all.begin());
+        }
+        all.push_back(added);
+    }
+    if (keeps_proposals_of_others() && heir != own->approvals.end()) {
+        own->author = heir->key;
+    } else {
+        proposals.erase(own);
+    }
+}
+
 Status Governor::withdraw(const crypto::PublicKey& caller, const crypto::Digest& change) {
-    std::vector<Proposal>& proposals = changed().proposals;
+    std::vector<consensus::Proposal>& proposals = changed().proposals;
     const auto proposal = find_proposal(proposals, change);
     if (proposal == proposals.end()) {
         return Status::not_found;
@@ -200,11 +242,13 @@ Status Governor::withdraw(const crypto::PublicKey& caller, const crypto::Digest&
     if (proposal->approved) {
         std::erase(proposal->withdrawals, caller);
         proposal->withdrawals.push_back(caller);
+        if (proposal->withdrawals.size() >= roster().approvals_needed()) {
+            proposals.erase(proposal);
+        }
+    } else if (proposal->author == caller) {
+        retract(caller);
     } else {
         std::erase_if(proposal->approvals, [&](const auto& each) { return each.key == caller; });
-    }
-    if (proposal->approved ? proposal->withdrawals.size() >= roster().approvals_needed() : proposal->author == caller) {
-        proposals.erase(proposal);
     }
     return Status::ok;
 }
@@ -221,7 +265,7 @@ void Governor::take_ready(const consensus::Envelope& envelope, const MembersStep
     }
 }
 
-void Governor::decide(const Proposal& proposal) {
+void Governor::decide(const consensus::Proposal& proposal) {
     consensus::Decision decision{proposal.roster, proposal.approvals, {}};
     std::size_t ready = 0;
     for (const consensus::Member& member : proposal.roster.members) {
@@ -255,7 +299,15 @@ void Governor::end_block() {
 void Governor::enter_epoch() {
     consensus::Roster next = governance_->decision->roster;
     if (next.policy) {
-        writer_.set_clients(clients_after_change(writer_.clients(), roster(), next));
+        std::optional<std::string> sponsor;
+        if (writer_.rules() >= consensus::execution_rules_shared_records) {
+            const consensus::Proposal* change = governance_->approved();
+            const ClientRecord* author =
+                change != nullptr ? writer_.clients().find(consensus::client_id_of(change->author)) : nullptr;
+            sponsor = author != nullptr && author->affiliation ? author->affiliation->organization : "";
+            note_departures(*next.policy);
+        }
+        writer_.set_clients(clients_after_change(writer_.clients(), roster(), next, sponsor));
         writer_.ledger().follow(*next.policy, writer_.meta().hlc);
     } else {
         for (const consensus::Approver& approver : next.approvers) {
@@ -268,6 +320,16 @@ void Governor::enter_epoch() {
         compaction_ = Compact{.revision = Revision(next.actions.compact_revision), .erase = next.actions.erase};
     }
     changed() = {std::move(next), {}, {}, {}};
+}
+
+void Governor::note_departures(const consensus::Policy& next) {
+    const auto leaves = [&](const std::string& name) { return !name.empty() && next.named(name) == nullptr; };
+    departed_ = writer_.holdings().clients_where(leaves);
+    for (const auto& [id, client] : writer_.clients().all()) {
+        if (client.affiliation && (leaves(client.affiliation->organization) || leaves(client.affiliation->sponsor))) {
+            departed_.push_back(id);
+        }
+    }
 }
 
 void Governor::make_operator(const consensus::Approver& approver) {

@@ -73,18 +73,27 @@ class Governor {
         return governance_->roster ? governance_->roster->history_revisions : at_genesis;
     }
 
- private:
+    [[nodiscard]] bool has_roster() const { return charter_.founders != nullptr; }
+    // These three functions require has_roster().
     [[nodiscard]] const consensus::Roster& roster() const {
         return governance_->roster ? *governance_->roster : *charter_.founders;
     }
+    [[nodiscard]] const crypto::Digest& cluster_id() const { return charter_.founders->previous; }
+    [[nodiscard]] bool may_approve(const crypto::PublicKey& key) const;
+    // Returns the clients of the organizations that left with the start of this block, including removed clients.
+    [[nodiscard]] const std::vector<consensus::ClientId>& departed() const { return departed_; }
+
+ private:
     [[nodiscard]] consensus::Governance& changed();
     [[nodiscard]] bool operates(const crypto::PublicKey& key) const;
-    [[nodiscard]] bool may_approve(const crypto::PublicKey& key) const;
     [[nodiscard]] bool holds(const consensus::Approval& approval, const crypto::Digest& change) const;
     [[nodiscard]] Status check_actions(const consensus::Roster& next);
     [[nodiscard]] Status propose(const consensus::Approval& approval, ByteView encoded);
     [[nodiscard]] Status approve(const consensus::Approval& approval, const crypto::Digest& change);
     [[nodiscard]] Status withdraw(const crypto::PublicKey& caller, const crypto::Digest& change);
+    [[nodiscard]] bool keeps_proposals_of_others() const;
+    void retract(const crypto::PublicKey& author);
+    void note_departures(const consensus::Policy& next);
     void decide(const consensus::Proposal& proposal);
     void enter_epoch();
     void make_operator(const consensus::Approver& approver);
@@ -95,6 +104,7 @@ class Governor {
     // A copy of the membership state with this block's modifications, or null if the block has not modified it.
     std::shared_ptr<consensus::Governance> changed_;
     std::optional<Compact> compaction_;
+    std::vector<consensus::ClientId> departed_;
 };
 
 }  // namespace loyal::kvstore

@@ -42,6 +42,17 @@ class Holdings {
     [[nodiscard]] std::optional<SessionKey> evictable(const SessionKey& key, const SessionDirectory& sessions,
                                                       consensus::Hlc now) const;
 
+    // Returns the clients that hold something, including removed ones, of the organizations that `is_wanted` accepts.
+    [[nodiscard]] std::vector<consensus::ClientId> clients_where(const auto& is_wanted) const {
+        std::vector<consensus::ClientId> ids;
+        for (const auto& [id, client] : clients_) {
+            if (is_wanted(client.organization)) {
+                ids.push_back(id);
+            }
+        }
+        return ids;
+    }
+
     // Adopts a new or changed client record. The caller must call recount() next.
     void enroll(const consensus::ClientId& id, const ClientRecord& client, bool present);
     // Updates the totals after the client's leases or sessions changed. Returns true if the client was removed and has

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/limits.h"
 #include "consensus/messages.h"
+#include "kvstore/operation/seal.h"
 #include "kvstore/operation/selector.h"
 #include "kvstore/tree/read_result.h"
 
@@ -402,7 +403,7 @@ Result<void> KeyReader::history(const Range& range, Page& page) {
         }
         auto change = TRY(view_.layout().change(view->id));
         if (wanted && range.authors) {
-            page.result.items.back().author = text_of(change.author);
+            page.result.items.back().author = author_name(change.author);
         }
         view = change.previous;
     }

@@ -3,6 +3,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "kvstore/operation/system_keys.h"
+#include "kvstore/state/tree_records.h"
+#include "kvstore/tree/tree_entries.h"
+
 namespace loyal::kvstore {
 
 namespace {
@@ -65,6 +69,18 @@ void load_holdings(const ClientDirectory::Clients& clients, bool present, LiveSt
     }
 }
 
+Result<RuleBook> load_prefix_rules(StoredRecords& stored) {
+    auto* tree = dynamic_cast<TreeRecords*>(&stored);
+    const auto record = TRY(stored.find(StateTable::keys, view_of(rules_key)));
+    if (tree == nullptr || !record) {
+        return RuleBook();
+    }
+    const KeyEntry entry = TRY(decode_key_entry(*record));
+    const ByteView encoded = TRY(tree->encoded_version(entry.version.id));
+    const Version version = TRY(decode_version(encoded));
+    return seal_in(version.author).has(seal_system) ? decode_rule_book(version.now.value) : RuleBook();
+}
+
 }  // namespace
 
 Result<LiveState> load_state(StoredRecords& stored, const ClientDirectory::Clients& clients,
@@ -93,6 +109,7 @@ Result<LiveState> load_state(StoredRecords& stored, const ClientDirectory::Clien
     if (ledger) {
         live.ledger = TRY(StorageLedger::decode(*ledger));
     }
+    live.prefix_rules = TRY(load_prefix_rules(stored));
     return live;
 }
 

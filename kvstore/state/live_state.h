@@ -5,6 +5,7 @@
 #include <set>
 
 #include "consensus/governance.h"
+#include "kvstore/operation/prefix_rules.h"
 #include "kvstore/operation/rights.h"
 #include "kvstore/state/holdings.h"
 #include "kvstore/state/storage_ledger.h"
@@ -25,6 +26,7 @@ struct LiveState {
     StorageLedger ledger = {};
     Holdings holdings = Holdings();
     std::set<consensus::ClientId> genesis_clients = {};
+    RuleBook prefix_rules = {};
 };
 
 // Loads the in-memory state from the store. An empty store yields the genesis state, with `clients` as its clients.

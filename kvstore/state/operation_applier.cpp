@@ -6,6 +6,8 @@
 #include "base/limits.h"
 #include "kvstore/operation/long_keys.h"
 #include "kvstore/state/block_budget.h"
+#include "kvstore/state/proposal_desk.h"
+#include "kvstore/state/protection.h"
 #include "kvstore/state/queries.h"
 #include "kvstore/state/tree_records.h"
 
@@ -77,6 +79,7 @@ Result<Applied> OperationApplier::apply(Caller& caller, const Operation& operati
         Result<Applied> operator()(const UsageQuery& each) const { return applier.query(caller, each); }
         Result<Applied> operator()(const RightSuspend& each) const { return applier.suspend(each); }
         Result<Applied> operator()(const GuestLimit& each) const { return applier.limit_guest(caller, each); }
+        Result<Applied> operator()(const ProposalStep& each) const { return applier.take_step(each); }
     };
     return std::visit(Dispatch{*this, caller}, operation);
 }
@@ -95,6 +98,10 @@ bool OperationApplier::fits_block(std::size_t replaced_bytes) {
 
 Applied OperationApplier::over_quota(const ExceededQuota& exceeded) {
     return {Status::exhausted, encode_exceeded_quota(exceeded), false};
+}
+
+Applied OperationApplier::violates(const RuleViolation& violation) {
+    return {Status::denied, encode_violation(violation), false};
 }
 
 // ---- Keys
@@ -121,6 +128,9 @@ Result<Applied> OperationApplier::put(Caller& caller, const Put& put) {
     }
     if (*status != Status::ok) {
         return refused(*status);
+    }
+    if (const auto violation = TRY(violation_by(writer_, put))) {
+        return violates(*violation);
     }
     if (writer_.ledger().is_active()) {
         const Growth growth = TRY(growth_of(put));
@@ -186,6 +196,9 @@ Result<Applied> OperationApplier::erase(const Delete& erase) {
         return refused(status);
     }
     if (!erase.end) {
+        if (const auto violation = TRY(violation_by(writer_, erase.key, Intent::erase))) {
+            return violates(*violation);
+        }
         const bool deleted = TRY(writer_.delete_key(erase.key));
         return refused(deleted ? Status::ok : Status::not_found);
     }
@@ -194,12 +207,18 @@ Result<Applied> OperationApplier::erase(const Delete& erase) {
     }
     WorkMeter& meter = writer_.meter();
     std::optional<Erased> erased;
-    const auto find_keys = [&] {
-        return keys_of(erase).map([&](std::optional<Erased>&& found) { erased = std::move(found); });
+    std::optional<RuleViolation> violation;
+    const auto find_keys = [&]() -> Result<void> {
+        erased = TRY(keys_of(erase));
+        violation = TRY(violation_by_deleting(writer_, erased ? erased->keys : std::span<const Bytes>()));
+        return {};
     };
     const bool whole = TRY(meter.try_read(find_keys));
-    if (!erased) {
+    if (!whole || !erased) {
         return whole ? refused(Status::too_large) : out_of_work();
+    }
+    if (violation) {
+        return violates(*violation);
     }
     std::uint64_t units = erased->bytes / price::bytes_per_unit;
     for (const Bytes& key : erased->keys) {
@@ -225,6 +244,9 @@ Result<Applied> OperationApplier::compare_and_set(const CompareAndSet& cas) {
     const bool matches = cas.expect ? previous && equal_bytes(previous->value, *cas.expect) : !previous;
     if (!matches) {
         return refused(Status::mismatch);
+    }
+    if (const auto violation = TRY(violation_by(writer_, cas.key, cas.value ? Intent::put : Intent::erase))) {
+        return violates(*violation);
     }
     if (cas.value) {
         const Growth growth = Growth::of_key(cas.key, cas.value->size());
@@ -317,6 +339,12 @@ Result<Applied> OperationApplier::revoke(const Caller& caller, const LeaseRevoke
     if (!meter.can_afford(units)) {
         return out_of_work();
     }
+    if (lease->owner != caller.client && writer_.has_seals()) {  // An operator is bound by the rules too.
+        const std::vector<Bytes> keys = TRY(writer_.items_of(revoke.lease, LeaseItem::key));
+        if (const auto violation = TRY(violation_by_deleting(writer_, keys))) {
+            return violates(*violation);
+        }
+    }
     // With a work budget, a lease that fits into one block loses its keys now, whatever others replaced before.
     bool all_keys = false;
     if (writer_.rules() >= consensus::execution_rules_block_budget) {
@@ -351,11 +379,12 @@ Result<std::uint64_t> OperationApplier::end_lease(LeaseId id, bool all_keys) {
     if (!keys || !locks) {
         return tl::unexpected(keys ? locks.error() : keys.error());
     }
+    const bool is_abandoned = writer_.leases().owned_by(consensus::ClientId()).contains(id);
     for (const Bytes& key : *keys) {
         if (!all_keys && writer_.is_full()) {
             return put_off(id).map([&] { return keys->size(); });
         }
-        TRY(writer_.delete_key(key));
+        TRY(end_leased_key(key, is_abandoned));
     }
     for (const Bytes& name : *locks) {
         if (writer_.meter().is_spent() && &name != &locks->front()) {
@@ -375,6 +404,27 @@ Result<void> OperationApplier::put_off(LeaseId id) {
     lease->expires_ms = 0;
     writer_.put_lease(id, *lease);
     return {};
+}
+
+// The leases of an organization end when it leaves, and not at some later time. Having no owner marks them.
+Result<void> OperationApplier::abandon_leases_of(const consensus::ClientId& owner) {
+    while (writer_.leases().count_of(owner) > 0) {
+        const LeaseId id = *writer_.leases().owned_by(owner).begin();
+        const auto lease = TRY(writer_.lease(id));
+        writer_.remove_lease(id);
+        writer_.put_lease(id, {consensus::ClientId(), 0, 0, lease->items});
+    }
+    return {};
+}
+
+Result<void> OperationApplier::end_leased_key(const Bytes& key, bool is_abandoned) {
+    if (is_abandoned && writer_.has_seals() && governor_.policy() != nullptr) {
+        const SealedVersion current = TRY(writer_.sealed_version(key));
+        if (governor_.policy()->named(current.seal.organization) != nullptr) {
+            return writer_.keep_without_lease(key);
+        }
+    }
+    return writer_.delete_key(key).map([](bool) {});
 }
 
 Result<Applied> OperationApplier::keep_alive(const Caller& caller, const LeaseKeepAlive& keep) {
@@ -412,6 +462,33 @@ Result<Applied> OperationApplier::release(const Caller& caller, const LockReleas
         }
     }
     return release_lock(writer_, release.name, release.lease).map([](Status done) { return refused(done); });
+}
+
+// ---- Proposals
+
+Result<Applied> OperationApplier::take_step(const ProposalStep& step) {
+    WorkMeter& meter = writer_.meter();
+    ProposalDesk desk(writer_, governor_, step);
+    const bool planned = TRY(meter.try_read([&] { return desk.plan(); }));
+    if (!planned) {
+        return out_of_work();
+    }
+    if (desk.status() != Status::ok) {
+        return Applied{desk.status(), desk.result(), false};
+    }
+    const std::uint64_t units = desk.work_units();
+    if (!meter.can_afford(units)) {
+        return out_of_work();
+    }
+    if (!fits_block(desk.replaced_bytes())) {
+        return refused(Status::no_session);
+    }
+    meter.add(units);
+    const std::optional<Compact> compaction = TRY(meter.run_prepaid([&] { return desk.apply(); }));
+    if (compaction) {
+        TRY(compact(*compaction));
+    }
+    return Applied{Status::ok, desk.result(), false};
 }
 
 // ---- Compaction and snapshots
@@ -462,6 +539,9 @@ Result<void> OperationApplier::end_block() {
     governor_.end_block();
     if (const std::optional<Compact>& approved = governor_.approved_compaction()) {
         TRY(compact(*approved));
+    }
+    for (const consensus::ClientId& owner : governor_.departed()) {
+        TRY(abandon_leases_of(owner));
     }
     std::uint64_t deleted = 0;
     const LeaseDirectory& leases = writer_.leases();

@@ -55,6 +55,7 @@ class OperationApplier {
     [[nodiscard]] Result<Applied> release(const Caller& caller, const LockRelease& release);
     [[nodiscard]] Result<Applied> compact(const Compact& compact);
     [[nodiscard]] Applied take_snapshot(const SnapshotTake& take);
+    [[nodiscard]] Result<Applied> take_step(const ProposalStep& step);
 
     // ---- Operations that manage clients and their permissions, defined in client_applier.cpp
     [[nodiscard]] Result<Applied> add(const Caller& caller, const ClientAdd& add);
@@ -72,6 +73,7 @@ class OperationApplier {
     struct TxnPlan {
         Status status = Status::ok;
         std::optional<ExceededQuota> exceeded_quota;
+        std::optional<RuleViolation> violation;
         bool succeeded = false;
         TxnPath path;
         Steps steps;
@@ -88,11 +90,9 @@ class OperationApplier {
     [[nodiscard]] Result<bool> decide(const Txn& txn, std::vector<bool>& decisions);
     [[nodiscard]] Result<RangeResult> read_part(const Range& range, std::size_t& bytes_left);
     // Checks a transaction's operations without applying them. Returns ok if all of them would succeed, and otherwise
-    // the status of one that would fail. It also adds to two output parameters:
-    // - `keys`: the number of keys that the operations would change
-    // - `replaced`: the total size of the values that they would overwrite or delete
-    [[nodiscard]] Result<Status> check_branch(const Caller& caller, const Steps& steps, std::uint64_t& keys,
-                                              std::size_t& replaced);
+    // the status of one that would fail. It fills in the plan's `violation` and `replaced_bytes`, and adds the number
+    // of keys that the operations would change to `keys`.
+    [[nodiscard]] Result<Status> check_branch(const Caller& caller, TxnPlan& plan, std::uint64_t& keys);
     [[nodiscard]] Bytes oldest_for(const Steps& steps);
     [[nodiscard]] Result<TxnPart> apply_part(const Caller& caller, const TxnOperation& operation,
                                              std::size_t& bytes_left);
@@ -111,6 +111,7 @@ class OperationApplier {
     // Returns the bytes that a put adds to the storage usage of its key's owner.
     [[nodiscard]] Result<Growth> growth_of(const Put& put);
     [[nodiscard]] static Applied over_quota(const ExceededQuota& exceeded);
+    [[nodiscard]] static Applied violates(const RuleViolation& violation);
     // Deletes the keys and returns how many of them existed.
     [[nodiscard]] Result<std::uint64_t> delete_keys(const std::vector<Bytes>& keys);
     // Applies a put whose fence and lease have already been checked.
@@ -134,6 +135,9 @@ class OperationApplier {
     // may delete (limits::replaced_block_bytes).
     [[nodiscard]] Result<void> measure_values(LeaseId id, std::size_t& bytes);
     [[nodiscard]] Result<void> put_off(LeaseId id);
+    [[nodiscard]] Result<void> abandon_leases_of(const consensus::ClientId& owner);
+    // Deletes a key of a lease that ends, unless the lease was abandoned and a remaining organization wrote the key.
+    [[nodiscard]] Result<void> end_leased_key(const Bytes& key, bool is_abandoned);
     struct Erased {
         std::vector<Bytes> keys;
         std::size_t bytes = 0;  // Total size of the values that the delete would remove.

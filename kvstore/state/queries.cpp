@@ -131,7 +131,11 @@ std::optional<ClientRecord> visible_part(const QuerySource& source, const Client
     return part.grants.empty() ? std::nullopt : std::optional(std::move(part));
 }
 
+// Removes what releases up to 0.3.0 cannot decode.
 void hide_suspended(ClientRecord& client) {
+    if (client.affiliation) {
+        client.affiliation->sponsor.clear();
+    }
     std::erase_if(client.grants, [](const Grant& grant) { return grant.rights == 0; });
     for (Grant& grant : client.grants) {
         grant.suspended = 0;
@@ -210,8 +214,9 @@ Result<QueryAnswer> answer_query(const QuerySource& source, const Query& query, 
     }
     if (std::holds_alternative<MembersQuery>(query)) {
         const auto stored = TRY(source.view.find(StateTable::meta, view_of(governance_key)));
-        return QueryAnswer{Status::ok,
-                           stored ? Bytes(stored->begin(), stored->end()) : consensus::encode_governance({})};
+        auto governance = TRY(stored ? consensus::decode_governance(*stored) : consensus::Governance());
+        governance.retractions.clear();  // Releases up to 0.3.0 cannot decode them.
+        return QueryAnswer{Status::ok, consensus::encode_governance(governance)};
     }
     return answer_lock(source.view, std::get<LockQuery>(query));
 }

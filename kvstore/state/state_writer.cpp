@@ -7,7 +7,9 @@
 #include "base/limits.h"
 #include "consensus/messages.h"
 #include "kvstore/operation/long_keys.h"
+#include "kvstore/operation/system_keys.h"
 #include "kvstore/state/erasure.h"
+#include "kvstore/tree/read_result.h"
 
 namespace loyal::kvstore {
 
@@ -20,12 +22,16 @@ StateWriter::StateWriter(StateView& view, Overlay& overlay, LiveState& live, std
       ledger_(live.ledger),
       live_(live),
       reader_(view, live.meta, rules),
+      has_seals_(rules >= consensus::execution_rules_shared_records && view.layout().can_erase()),
       recorder_(view.layout().recorder(overlay, live.meta, rules)),
       rules_(rules),
       changes_(changes == Changes::listed ? std::make_shared<std::vector<Change>>() : nullptr) {}
 
-void StateWriter::begin_operation(const ClientRecord* author) {
+void StateWriter::begin_operation(const ClientRecord* author, const consensus::ClientId& id) {
     in_operation_ = false;
+    author_seal_.client = id;
+    author_seal_.organization =
+        author != nullptr && author->affiliation ? std::string_view(author->affiliation->organization) : "";
     if (rules_ >= consensus::execution_rules_authors) {
         author_ = author != nullptr ? std::string_view(author->name) : std::string_view();
     }
@@ -51,7 +57,7 @@ Result<std::optional<ByteView>> StateWriter::read_previous(ChangeView& change) {
     return content;
 }
 
-Result<void> StateWriter::put_key(ByteView key, ByteView value, LeaseId lease) {
+Result<void> StateWriter::put_key(ByteView key, ByteView value, LeaseId lease, const Seal& extra) {
     ChangeView change;
     change.key = key;
     const auto replaced = TRY(read_previous(change));
@@ -64,7 +70,7 @@ Result<void> StateWriter::put_key(ByteView key, ByteView value, LeaseId lease) {
     change.now.timestamp = meta_.hlc;
     change.now.lease = lease;
     change.now.value = value;
-    TRY(record(change, replaced));
+    TRY(record(change, replaced, extra));
     if (old_lease == lease) {
         return {};
     }
@@ -75,7 +81,7 @@ Result<void> StateWriter::put_key(ByteView key, ByteView value, LeaseId lease) {
     return done && lease.value != 0 ? attach(lease, LeaseItem::key, key) : done;
 }
 
-Result<bool> StateWriter::delete_key(ByteView key) {
+Result<bool> StateWriter::delete_key(ByteView key, const Seal& extra) {
     ChangeView change;
     change.key = key;
     const auto replaced = TRY(read_previous(change));
@@ -85,8 +91,59 @@ Result<bool> StateWriter::delete_key(ByteView key) {
     const LeaseId lease = change.previous->lease;
     change.now.id = next_change();
     change.now.timestamp = meta_.hlc;
-    TRY(record(change, replaced));
+    TRY(record(change, replaced, extra));
     return lease.value == 0 ? Result<bool>(true) : detach(lease, LeaseItem::key, key).map([] { return true; });
+}
+
+Result<void> StateWriter::keep_without_lease(ByteView key) {
+    const auto content = TRY(view_.find(StateTable::keys, key));
+    LOYAL_ASSERT(content.has_value(), "a key that is attached to a lease must exist");
+    const Version version = TRY(newest_version(*content));
+    const Bytes value(version.now.value.begin(), version.now.value.end());
+    const std::string name = std::exchange(author_, std::string(author_name(version.author)));
+    const Seal seal = std::exchange(author_seal_, seal_in(version.author));
+    const std::string guest = std::exchange(organization_, guest_name(author_seal_.organization));
+    TRY(put_key(key, value, LeaseId()));
+    author_ = name;
+    author_seal_ = seal;
+    organization_ = guest;
+    return {};
+}
+
+// ---- Prefix rules
+
+Result<Version> StateWriter::newest_version(ByteView key_record) {
+    const KeyView now = TRY(view_.layout().version_in(key_record));
+    const StoredVersion stored = TRY(view_.layout().stored_version(now.id));
+    return decode_version(stored.encoded);
+}
+
+Result<SealedVersion> StateWriter::sealed_version(ByteView key) {
+    const auto content = TRY(view_.find(StateTable::keys, key));
+    if (!content) {
+        return SealedVersion();
+    }
+    const Version version = TRY(newest_version(*content));
+    return SealedVersion{version.now, seal_in(version.author)};
+}
+
+Result<void> StateWriter::set_prefix_rules(RuleBook book) {
+    live_.prefix_rules = std::move(book);
+    return put_key(view_of(rules_key), encode_rule_book(live_.prefix_rules), LeaseId(), Seal{seal_system});
+}
+
+ByteView StateWriter::sealed_author(const ChangeView& change, const Seal& extra) {
+    const PrefixRule* rule = change.now.deleted() ? nullptr : live_.prefix_rules.covering(change.key);
+    const auto flags = static_cast<std::uint8_t>(extra.flags | (rule != nullptr ? rule->kinds : 0));
+    if (!has_seals_ || (flags == 0 && author_seal_.organization.empty())) {
+        return view_of(author_);
+    }
+    author_seal_.flags = flags;
+    author_seal_.approvers = extra.approvers;
+    sealed_author_.clear();
+    append_author(sealed_author_, author_, author_seal_);
+    LOYAL_ASSERT(sealed_author_.size() <= UINT8_MAX, "the limits of a rule must keep a seal within its field");
+    return sealed_author_;
 }
 
 // ---- Leases
@@ -109,6 +166,12 @@ Result<LeaseId> StateWriter::grant(const consensus::ClientId& owner, std::uint64
     put_lease(id, {owner, ttl_ms, meta_.lease_clock_ms + ttl_ms, 0, has_chosen_id});
     recount(owner);
     return id;
+}
+
+// An operator may do nothing but revoke a lease with a chosen ID, and the keys on this one forbid that.
+Result<LeaseId> StateWriter::grant_unowned(const consensus::ClientId& owner, std::uint64_t ttl_ms) {
+    meta_.leases_granted = leases_.first_free(LeaseId(meta_.leases_granted + 1)).value;
+    return grant(owner, ttl_ms, LeaseId(meta_.leases_granted));
 }
 
 void StateWriter::put_lease(LeaseId id, const LeaseRecord& lease) {
@@ -250,14 +313,26 @@ Result<void> StateWriter::charge(const ChangeView& change) {
     return {};
 }
 
+Result<void> StateWriter::charge_proposed(const ChangeView& change, const Seal& extra) {
+    const SealedVersion before = TRY(sealed_version(change.key));
+    if (before.is_system()) {
+        ledger_.retain_proposed(before.seal.organization, charged_bytes(change.key, before.now.value.size()),
+                                change.now.id.revision, meta_.hlc);
+    }
+    if (extra.has(seal_system)) {
+        ledger_.add_proposed(author_seal_.organization, charged_bytes(change.key, change.now.value.size()));
+    }
+    return {};
+}
+
 // ---- History
 
-Result<void> StateWriter::record(ChangeView change, std::optional<ByteView> replaced) {
+Result<void> StateWriter::record(ChangeView change, std::optional<ByteView> replaced, const Seal& extra) {
     view_.meter().add(price::change + long_key_units(change.key));
-    change.author = view_of(author_);
+    change.author = sealed_author(change, extra);
     const std::size_t previous_bytes = change.previous ? change.previous->value.size() : 0;
     if (ledger_.is_active()) {
-        TRY(charge(change));
+        TRY(has_seals_ && is_change_key(change.key) ? charge_proposed(change, extra) : charge(change));
     }
     const bool may_drop_previous = rules_ == 0 && !ledger_.is_active();
     if (may_drop_previous && previous_bytes > 0 && replaced_bytes_ + previous_bytes > limits::history_block_bytes_max) {
@@ -300,9 +375,11 @@ Result<void> StateWriter::drop(const Dropped& dropped) {
         recorder_->release(id);
     }
     for (const auto& [key, deletion] : dropped.deletions) {
-        // Remove the key's tombstone once the history no longer refers to it.
+        // Remove the key's tombstone once the history no longer refers to it, unless it marks an erased record.
         const auto record = TRY(reader_.record(key));
-        if (record && record->id == deletion) {
+        const SealedVersion sealed =
+            TRY(live_.prefix_rules.covering(key) != nullptr ? sealed_version(key) : SealedVersion());
+        if (record && record->id == deletion && !sealed.seal.has(seal_erased)) {
             overlay_.erase(StateTable::keys, key);
             recorder_->release(deletion);
         }

@@ -15,8 +15,17 @@
 #include "kvstore/state/overlay.h"
 #include "kvstore/state/state_view.h"
 #include "kvstore/tables/leases.h"
+#include "kvstore/tree/tree_entries.h"
 
 namespace loyal::kvstore {
+
+// The newest version of a key with its seal. A key without a record looks like a tombstone without a seal.
+struct SealedVersion {
+    KeyView now = {};
+    Seal seal = {};
+    [[nodiscard]] bool exists() const { return !now.deleted(); }
+    [[nodiscard]] bool is_system() const { return exists() && seal.has(seal_system); }
+};
 
 class StateWriter {
  public:
@@ -26,16 +35,33 @@ class StateWriter {
 
     // Starts a new operation on behalf of `author`, which is null for a lease expiry. The operation's first change
     // creates a new revision, and all of its further changes share that revision.
-    void begin_operation(const ClientRecord* author = nullptr);
+    void begin_operation(const ClientRecord* author = nullptr, const consensus::ClientId& id = {});
+    // Makes the operation's next change create another revision.
+    void end_revision() { in_operation_ = false; }
 
-    [[nodiscard]] Result<void> put_key(ByteView key, ByteView value, LeaseId lease);
-    // Deletes a key. Returns false if the key does not exist.
-    [[nodiscard]] Result<bool> delete_key(ByteView key);
+    // These two functions do not check the prefix rules (protection.h). The new version's seal gets the flags and
+    // approvers of `extra`, and that of a put also gets the rules of its prefix.
+    [[nodiscard]] Result<void> put_key(ByteView key, ByteView value, LeaseId lease, const Seal& extra = {});
+    // Returns false if the key does not exist.
+    [[nodiscard]] Result<bool> delete_key(ByteView key, const Seal& extra = {});
+    // Writes a key again without its lease, and keeps its author.
+    [[nodiscard]] Result<void> keep_without_lease(ByteView key);
+
+    // ---- Methods for prefix rules (protocol rule G23)
+    [[nodiscard]] bool has_seals() const { return has_seals_; }
+    // Returns the organization and the ID of the current operation's author.
+    [[nodiscard]] const Seal& author() const { return author_seal_; }
+    // Requires has_seals(). The value is valid until the next change.
+    [[nodiscard]] Result<SealedVersion> sealed_version(ByteView key);
+    [[nodiscard]] const RuleBook& prefix_rules() const { return live_.prefix_rules; }
+    [[nodiscard]] Result<void> set_prefix_rules(RuleBook book);
 
     // ---- Methods that read and modify leases
     [[nodiscard]] Result<std::optional<LeaseRecord>> lease(LeaseId id);
     // Creates a lease with the ID `chosen`, which must be free, or with the next free sequential ID if `chosen` is 0.
     [[nodiscard]] Result<LeaseId> grant(const consensus::ClientId& owner, std::uint64_t ttl_ms, LeaseId chosen = {});
+    // Creates a lease that only expires. `owner` must be no client's ID.
+    [[nodiscard]] Result<LeaseId> grant_unowned(const consensus::ClientId& owner, std::uint64_t ttl_ms);
     void put_lease(LeaseId id, const LeaseRecord& lease);
     // Attaches a key or lock to a lease. The caller must have checked that the lease exists and is below its item
     // limit.
@@ -118,14 +144,18 @@ class StateWriter {
     [[nodiscard]] WorkMeter& meter() { return view_.meter(); }
     [[nodiscard]] const StateMeta& meta() const { return meta_; }
     [[nodiscard]] const LeaseDirectory& leases() const { return leases_; }
+    [[nodiscard]] const Holdings& holdings() const { return live_.holdings; }
     [[nodiscard]] StorageLedger& ledger() { return ledger_; }
 
  private:
     [[nodiscard]] ChangeId next_change();
     // Reads the key's record into `change.previous`, and returns the record's content.
     [[nodiscard]] Result<std::optional<ByteView>> read_previous(ChangeView& change);
-    [[nodiscard]] Result<void> record(ChangeView change, std::optional<ByteView> replaced);
+    [[nodiscard]] Result<void> record(ChangeView change, std::optional<ByteView> replaced, const Seal& extra);
+    [[nodiscard]] Result<Version> newest_version(ByteView key_record);
+    [[nodiscard]] ByteView sealed_author(const ChangeView& change, const Seal& extra);
     [[nodiscard]] Result<void> charge(const ChangeView& change);
+    [[nodiscard]] Result<void> charge_proposed(const ChangeView& change, const Seal& extra);
     [[nodiscard]] Result<void> drop_old_history(std::uint64_t revisions_max);
     struct Dropped;
     [[nodiscard]] Result<void> drop(const Dropped& dropped);
@@ -141,6 +171,9 @@ class StateWriter {
     KeyReader reader_;
     bool in_operation_ = false;
     std::string author_;
+    Seal author_seal_;
+    Bytes sealed_author_;  // A buffer for the author of one change.
+    bool has_seals_;
     std::string organization_;  // The name that the author has as a guest.
     std::uint32_t next_part_ = 0;
     std::unique_ptr<ChangeRecorder> recorder_;

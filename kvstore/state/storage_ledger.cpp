@@ -66,7 +66,7 @@ Result<std::string> read_guest_mark(StateView& view, StateTable table, ByteView 
 // ---- Usage
 
 std::uint64_t StorageLedger::Account::data_bytes() const {
-    std::uint64_t bytes = 0;
+    std::uint64_t bytes = proposed_bytes;
     for (const Prefix& each : prefixes) {
         bytes += each.bytes + (each.uncounted ? each.uncounted->written_bytes : 0);
     }
@@ -183,6 +183,19 @@ std::optional<ExceededQuota> StorageLedger::exceeded_quota(std::span<const Growt
     return std::nullopt;
 }
 
+std::optional<ExceededQuota> StorageLedger::exceeded_by_proposal(const std::string& organization,
+                                                                 std::uint64_t bytes) const {
+    if (!is_active()) {
+        return std::nullopt;
+    }
+    const auto account = std::ranges::find(accounts_, organization, &Account::organization);
+    if (account == accounts_.end()) {
+        return ExceededQuota();
+    }
+    const bool fits = account->data_bytes() + account->history_bytes() + bytes <= account->quota_bytes;
+    return fits ? std::nullopt : std::optional(ExceededQuota{account->quota_bytes});
+}
+
 UsageReport StorageLedger::report(const ClientRecord* reader, bool with_guests) const {
     const auto is_accessible = [reader](const Prefix& owned) {
         return reader == nullptr || std::any_of(reader->grants.begin(), reader->grants.end(), [&](const Grant& grant) {
@@ -238,6 +251,7 @@ void StorageLedger::follow(const consensus::Policy& policy, consensus::Hlc now) 
             if (before.organization == organization.name) {
                 account.history = before.history;
                 account.guests = before.guests;
+                account.proposed_bytes = before.proposed_bytes;
             }
         }
         account.has_admin = !organization.admin.empty();
@@ -341,6 +355,25 @@ void StorageLedger::retain(ByteView key, const Charge& charge, Revision revision
         add_to_history(guest.history, added, limit, guest_periods_max);
     }
     is_changed_ = true;
+}
+
+void StorageLedger::add_proposed(const std::string& organization, std::uint64_t bytes) {
+    if (const auto account = std::ranges::find(accounts_, organization, &Account::organization);
+        account != accounts_.end()) {
+        account->proposed_bytes += bytes;
+        is_changed_ = true;
+    }
+}
+
+// A restored cluster does not count the proposals in its backup, so there may be less to subtract.
+void StorageLedger::retain_proposed(const std::string& organization, std::uint64_t bytes, Revision revision,
+                                    consensus::Hlc now) {
+    if (const auto account = std::ranges::find(accounts_, organization, &Account::organization);
+        account != accounts_.end()) {
+        account->proposed_bytes -= std::min(account->proposed_bytes, bytes);
+        add_to_history(account->history, {now.wall_ms(), revision, bytes}, account->quota_bytes, periods_max);
+        is_changed_ = true;
+    }
 }
 
 // ---- The time that counts towards the retention (H6)
@@ -523,7 +556,7 @@ void StorageLedger::read_guests(crypto::CanonicalReader& in, Account& account) {
     }
 }
 
-// A ledger without guests and gaps has the same encoding as in release 0.3.0.
+// A ledger without guests, gaps and proposed changes has the same encoding as in release 0.3.0.
 Bytes StorageLedger::encode() const {
     bool has_guests = false;
     crypto::CanonicalWriter out;
@@ -542,14 +575,20 @@ Bytes StorageLedger::encode() const {
         write_history(out, account.history);
         has_guests = has_guests || !account.guests.empty();
     }
-    for (std::size_t i = 0; (has_guests || !gaps_.empty()) && i < accounts_.size(); ++i) {
+    const bool has_proposed =
+        std::ranges::any_of(accounts_, [](const Account& each) { return each.proposed_bytes != 0; });
+    const bool has_gap_list = has_proposed || !gaps_.empty();
+    for (std::size_t i = 0; (has_guests || has_gap_list) && i < accounts_.size(); ++i) {
         write_guests(out, accounts_[i]);
     }
-    if (!gaps_.empty()) {
+    if (has_gap_list) {
         out.number(static_cast<std::uint8_t>(gaps_.size()));
         for (const Gap& gap : gaps_) {
             out.numbers(gap.begin_ms, gap.end_ms);
         }
+    }
+    for (std::size_t i = 0; has_proposed && i < accounts_.size(); ++i) {
+        out.number(accounts_[i].proposed_bytes);
     }
     return out.take();
 }
@@ -586,6 +625,10 @@ Result<StorageLedger> StorageLedger::decode(ByteView content) {
         if (gap.end_ms <= gap.begin_ms) {
             in.reject();
         }
+    }
+    const bool has_proposed = in.ok() && in.left() > 0;
+    for (std::size_t i = 0; has_proposed && i < ledger.accounts_.size(); ++i) {
+        ledger.accounts_[i].proposed_bytes = in.number<std::uint64_t>();
     }
     if (!in.finish() || (!ledger.is_active() && !has_guests)) {
         return fail(Errc::corrupted, "the state's record of storage quotas is malformed");

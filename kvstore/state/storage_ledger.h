@@ -5,6 +5,8 @@
 // until the retention has passed. Automatic compaction keeps those versions that long, so the quotas bound the history
 // that it cannot drop.
 //
+// A proposed change of a key and its approvals are charged to the organizations that wrote them.
+//
 // A prefix may already hold data when it gets an owner. Blocks then count that data a part at a time.
 //
 // From cluster feature version 7 on, an organization that writes below another one's prefixes is its guest, and has a
@@ -74,6 +76,9 @@ class StorageLedger {
     // owner has the quota 0. `writer` is a guest_name().
     [[nodiscard]] std::optional<ExceededQuota> exceeded_quota(std::span<const Growth> writes,
                                                               const std::string& writer) const;
+    // Returns the quota that the organization would exceed with this many more bytes of proposed changes, or nullopt.
+    [[nodiscard]] std::optional<ExceededQuota> exceeded_by_proposal(const std::string& organization,
+                                                                    std::uint64_t bytes) const;
     // Returns `writer` if it is a guest of the owner of `key`, and otherwise an empty string.
     [[nodiscard]] std::string guest_for(ByteView key, const std::string& writer) const;
     // Returns false if the record with this key certainly has no guest mark.
@@ -95,6 +100,10 @@ class StorageLedger {
     void resize(StateTable table, ByteView key, const Charge& before, const Charge& after);
     // Charges the owner of `key` for what the change at `revision` moved into the history.
     void retain(ByteView key, const Charge& charge, Revision revision, consensus::Hlc now);
+    // Charges an organization for a key of a proposed change, and for what the change at `revision` moved from such a
+    // key into the history.
+    void add_proposed(const std::string& organization, std::uint64_t bytes);
+    void retain_proposed(const std::string& organization, std::uint64_t bytes, Revision revision, consensus::Hlc now);
     // Excludes the time between two consecutive blocks from the retention if it is too long to count. Every block of
     // feature version 7 or later must call this before release().
     void skip_long_gap(consensus::Hlc parent, consensus::Hlc now);
@@ -142,6 +151,7 @@ class StorageLedger {
         std::vector<Prefix> prefixes = {};
         std::vector<Period> history = {};  // Oldest first.
         std::map<std::string, Guest> guests = {};
+        std::uint64_t proposed_bytes = 0;
         bool has_admin = false;  // Not stored.
 
         [[nodiscard]] std::uint64_t data_bytes() const;

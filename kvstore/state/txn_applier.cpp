@@ -6,6 +6,7 @@
 #include "base/limits.h"
 #include "kvstore/operation/long_keys.h"
 #include "kvstore/state/operation_applier.h"
+#include "kvstore/state/protection.h"
 
 namespace loyal::kvstore {
 
@@ -74,11 +75,11 @@ Result<std::optional<bool>> OperationApplier::succeeds(const Txn& txn) {
 }
 
 // Checks everything that could reject one of the operations before any of them is applied.
-Result<Status> OperationApplier::check_branch(const Caller& caller, const Steps& steps, std::uint64_t& keys,
-                                              std::size_t& replaced) {
+Result<Status> OperationApplier::check_branch(const Caller& caller, TxnPlan& plan, std::uint64_t& keys) {
+    std::size_t& replaced = plan.replaced_bytes;
     std::map<LeaseId, std::size_t> attached;
     std::size_t grants = 0;
-    for (const TxnOperation* step : steps) {
+    for (const TxnOperation* step : plan.steps) {
         const TxnOperation& operation = *step;
         Result<Status> status = Status::ok;
         if (const auto* put = std::get_if<Put>(&operation)) {
@@ -94,6 +95,7 @@ Result<Status> OperationApplier::check_branch(const Caller& caller, const Steps&
                 status = Status::not_found;
             }
             replaced += before ? replaced_size(put->key, before->value) : 0;
+            plan.violation = TRY(violation_by(writer_, *put));
         } else if (const auto* erase = std::get_if<Delete>(&operation)) {
             status = check_fence(writer_.view(), erase->fence);
             if (status && *status == Status::ok) {
@@ -101,12 +103,16 @@ Result<Status> OperationApplier::check_branch(const Caller& caller, const Steps&
                 status = erased ? Status::ok : Status::too_large;
                 replaced += erased ? erased->bytes : 0;
                 keys += erased ? erased->keys.size() : 0;
+                plan.violation = TRY(violation_by_deleting(writer_, erased ? erased->keys : std::span<const Bytes>()));
             }
         } else {
             status = writer_.reader().check(std::get<Range>(operation));
         }
         if (!status || *status != Status::ok) {
             return status;
+        }
+        if (plan.violation) {
+            return Status::denied;
         }
     }
     if (!writer_.may_replace(replaced)) {
@@ -186,7 +192,7 @@ Result<void> OperationApplier::make_plan(const Caller& caller, const Txn& txn, T
     plan.steps = *steps_of(txn, plan.succeeded, plan.path.inner);
     const std::uint64_t before = writer_.meter().used();
     std::uint64_t keys = 0;
-    plan.status = TRY(check_branch(caller, plan.steps, keys, plan.replaced_bytes));
+    plan.status = TRY(check_branch(caller, plan, keys));
     // The writes read again what the check has read, and once more for previous values.
     plan.write_units = 2 * (writer_.meter().used() - before) + keys * price::key_change;
     if (plan.status == Status::ok && writer_.ledger().is_active()) {
@@ -246,6 +252,9 @@ Result<Applied> OperationApplier::txn(Caller& caller, const Txn& txn) {
     const bool planned = TRY(meter.try_read([&] { return make_plan(caller, txn, plan); }));
     if (!planned) {
         return out_of_work();
+    }
+    if (plan.status == Status::denied) {
+        return violates(*plan.violation);
     }
     if (plan.status != Status::ok) {
         return Applied{plan.status, plan.status == Status::compacted ? oldest_for(plan.steps) : Bytes{}, false};

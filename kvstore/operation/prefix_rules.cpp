@@ -1,0 +1,148 @@
+#include "kvstore/operation/prefix_rules.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <bit>
+#include <functional>
+#include <numeric>
+
+#include "crypto/identity.h"
+#include "kvstore/operation/operation_codec.h"
+#include "kvstore/operation/system_keys.h"
+
+namespace loyal::kvstore {
+namespace {
+
+Result<void> check_parties(const PrefixRule& rule) {
+    if (rule.approvals == 0 || rule.approvals > rule.parties.size() || rule.parties.size() > rule_parties_max) {
+        return fail(Errc::invalid_argument,
+                    fmt::format("the rule `approved` needs 1 to {} parties, and between 1 and that many approvals",
+                                rule_parties_max));
+    }
+    if (!std::ranges::all_of(rule.parties, crypto::is_valid_key_name) ||
+        std::ranges::adjacent_find(rule.parties, std::greater_equal()) != rule.parties.end()) {
+        return fail(Errc::invalid_argument, "the parties of a rule must be valid names, sorted and without duplicates");
+    }
+    std::vector<std::size_t> sizes;
+    for (const std::string& party : rule.parties) {
+        sizes.push_back(party.size() + 1);
+    }
+    std::ranges::sort(sizes, std::greater());
+    if (std::accumulate(sizes.begin(), sizes.begin() + rule.approvals, std::size_t{0}) > sealed_approvers_bytes_max) {
+        return fail(Errc::invalid_argument,
+                    fmt::format("a record has space for {} bytes of approvers' names, counting one more per name; "
+                                "require fewer approvals",
+                                sealed_approvers_bytes_max));
+    }
+    return {};
+}
+
+}  // namespace
+
+Result<void> check_rule(const PrefixRule& rule) {
+    if (rule.prefix.empty() || rule.prefix.size() > rule_prefix_bytes_max ||
+        overlap(rule.prefix, view_of(system_prefix))) {
+        return fail(Errc::invalid_argument,
+                    fmt::format("a rule's prefix must have 1 to {} bytes, and must not overlap {}",
+                                rule_prefix_bytes_max, system_prefix));
+    }
+    if (rule.kinds != seal_creator_only && (rule.kinds & ~(seal_write_once | seal_approved)) != 0) {
+        return fail(Errc::invalid_argument, "only the rules write-once and approved can be combined");
+    }
+    if (!rule.has(seal_approved) && (rule.approvals != 0 || !rule.parties.empty())) {
+        return fail(Errc::invalid_argument, "only the rule `approved` has parties and a number of approvals");
+    }
+    return rule.has(seal_approved) ? check_parties(rule) : Result<void>();
+}
+
+void write_rule(crypto::CanonicalWriter& out, const PrefixRule& rule) {
+    write_short(out, rule.prefix);
+    out.numbers(rule.kinds, rule.approvals, static_cast<std::uint8_t>(rule.parties.size()));
+    for (const std::string& party : rule.parties) {
+        write_short(out, view_of(party));
+    }
+}
+
+PrefixRule read_rule(crypto::CanonicalReader& in) {
+    const ByteView prefix = read_short(in);
+    PrefixRule rule{{prefix.begin(), prefix.end()}, in.number<std::uint8_t>(), in.number<std::uint8_t>()};
+    for (auto left = in.number<std::uint8_t>(); left > 0 && in.ok(); --left) {
+        rule.parties.push_back(string_of(read_short(in)));
+    }
+    if (!check_rule(rule)) {
+        in.reject();
+    }
+    return rule;
+}
+
+const PrefixRule* RuleBook::covering(ByteView key) const {
+    const PrefixRule* found = nullptr;
+    for (const PrefixRule& rule : rules) {
+        if (text_of(key).starts_with(text_of(rule.prefix)) && (found == nullptr || rule.kinds != 0)) {
+            found = &rule;
+        }
+    }
+    return found;
+}
+
+Bytes encode_rule_book(const RuleBook& book) {
+    crypto::CanonicalWriter out;
+    out.number(static_cast<std::uint8_t>(book.rules.size()));
+    for (const PrefixRule& rule : book.rules) {
+        write_rule(out, rule);
+        out.number(static_cast<std::uint8_t>(rule.clients.size()));
+        for (const consensus::ClientId& client : rule.clients) {
+            out.raw(client.bytes);
+        }
+    }
+    return out.take();
+}
+
+Result<RuleBook> decode_rule_book(ByteView bytes) {
+    crypto::CanonicalReader in(bytes);
+    RuleBook book;
+    for (auto left = in.number<std::uint8_t>(); left > 0 && in.ok(); --left) {
+        PrefixRule& rule = book.rules.emplace_back(read_rule(in));
+        rule.clients.resize(in.number<std::uint8_t>());
+        for (consensus::ClientId& client : rule.clients) {
+            std::ranges::copy(in.raw(client.bytes.size()), client.bytes.begin());
+        }
+        if (!rule.clients.empty() && rule.clients.size() != rule.parties.size()) {
+            in.reject();
+        }
+    }
+    if (!in.finish() || book.rules.size() > prefix_rules_max) {
+        return fail(Errc::corrupted, "the record of the prefix rules is malformed");
+    }
+    return book;
+}
+
+std::string RuleViolation::text() const {
+    if (flag == seal_system) {
+        return fmt::format("the replicas maintain this key below {}, so no client can change it", system_prefix);
+    }
+    const char* why = flag == seal_erased ? "the record was erased, and its key cannot be created again"
+                      : flag == seal_write_once
+                          ? "a record cannot be changed, deleted or attached to a lease; use a new key"
+                      : flag == seal_approved ? "a change needs approvals; propose it with `loyal propose put` or `del`"
+                                              : "only the creator of a record can change or delete it";
+    return fmt::format("the prefix {:?} has the rule {}: {}", text_of(prefix),
+                       rule_names(flag == seal_erased ? seal_write_once : flag), why);
+}
+
+Bytes encode_violation(const RuleViolation& violation) {
+    const ByteView prefix =
+        ByteView(violation.prefix).first(std::min(violation.prefix.size(), rule_violation_prefix_bytes_max));
+    return crypto::CanonicalWriter().number(violation.flag).raw(prefix).take();
+}
+
+std::optional<RuleViolation> decode_violation(ByteView result) {
+    if (result.empty() || !std::has_single_bit(result.front()) || result.front() > seal_system ||
+        result.size() > 1 + rule_violation_prefix_bytes_max) {
+        return std::nullopt;
+    }
+    return RuleViolation{result.front(), {result.begin() + 1, result.end()}};
+}
+
+}  // namespace loyal::kvstore

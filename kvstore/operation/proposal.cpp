@@ -1,0 +1,168 @@
+#include "kvstore/operation/proposal.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "kvstore/operation/governed_clients.h"
+#include "kvstore/operation/operation_codec.h"
+#include "kvstore/operation/system_keys.h"
+
+namespace loyal::kvstore {
+namespace {
+
+enum class ActionKind : std::uint8_t { client = 1, rule = 2, erasure = 3, compaction = 4, key_change = 5 };
+
+// A proposal is stored as one value. This leaves space for the longest key and the other fields.
+constexpr std::size_t proposed_value_bytes_max = limits::value_bytes_max - 2 * limits::tree_key_bytes_max;
+
+struct ActionWriter {
+    crypto::CanonicalWriter& out;
+
+    void begin(ActionKind kind) const { out.number(static_cast<std::uint8_t>(kind)); }
+    void operator()(const consensus::ClientAction& action) const {
+        begin(ActionKind::client);
+        write_short(out.number(static_cast<std::uint8_t>(action.kind)), view_of(action.client));
+        write_short(out, view_of(action.organization));
+        write_short(out.raw(action.key.bytes), view_of(action.prefix));
+        out.number(action.rights);
+    }
+    void operator()(const PrefixRule& rule) const {
+        begin(ActionKind::rule);
+        write_rule(out, rule);
+    }
+    void operator()(const RecordErasure& erasure) const {
+        begin(ActionKind::erasure);
+        write_key(out, erasure.key);
+        out.number(erasure.revision.value);
+    }
+    void operator()(const Compact& compact) const {
+        begin(ActionKind::compaction);
+        out.numbers(compact.revision.value, static_cast<std::uint8_t>(compact.erase));
+    }
+    void operator()(const KeyChange& change) const {
+        begin(ActionKind::key_change);
+        write_key(out, change.key);
+        out.numbers(change.revision.value, static_cast<std::uint8_t>(change.value.has_value()));
+        if (change.value) {
+            out.sized(*change.value);
+        }
+    }
+};
+
+bool read_boolean(crypto::CanonicalReader& in) {
+    const auto number = in.number<std::uint8_t>();
+    if (number > 1) {
+        in.reject();
+    }
+    return number == 1;
+}
+
+consensus::ClientAction read_client_action(crypto::CanonicalReader& in) {
+    consensus::ClientAction action{static_cast<consensus::ClientAction::Kind>(in.number<std::uint8_t>()),
+                                   string_of(read_short(in)), string_of(read_short(in))};
+    std::ranges::copy(in.raw(action.key.bytes.size()), action.key.bytes.begin());
+    action.prefix = string_of(read_short(in));
+    action.rights = in.number<std::uint8_t>();
+    return action;
+}
+
+Action read_action(crypto::CanonicalReader& in) {
+    switch (static_cast<ActionKind>(in.number<std::uint8_t>())) {
+        case ActionKind::client: return read_client_action(in);
+        case ActionKind::rule: return read_rule(in);
+        case ActionKind::erasure: return RecordErasure{read_key(in, false), Revision(in.number<std::uint64_t>())};
+        case ActionKind::compaction: return Compact{Revision(in.number<std::uint64_t>()), false, read_boolean(in)};
+        case ActionKind::key_change:
+            return KeyChange{read_key(in, false), Revision(in.number<std::uint64_t>()),
+                             read_boolean(in) ? std::optional(read_value(in)) : std::nullopt};
+    }
+    in.reject();
+    return {};
+}
+
+Result<void> demand_of_action(bool holds, const std::string& otherwise) {
+    return holds ? Result<void>() : fail(Errc::invalid_argument, otherwise);
+}
+
+struct ActionChecker {
+    std::size_t actions;
+
+    Result<void> operator()(const consensus::ClientAction& action) const {
+        TRY(consensus::check_actions({{action}}));
+        return demand_of_action(has_valid_rights(action), "a proposal cannot grant these permissions on this prefix");
+    }
+    Result<void> operator()(const PrefixRule& rule) const { return check_rule(rule); }
+    Result<void> operator()(const RecordErasure& erasure) const { return check_operation(Delete{erasure.key}); }
+    Result<void> operator()(const Compact& compact) const { return check_operation(compact); }
+    Result<void> operator()(const KeyChange& change) const {
+        TRY(check_operation(Delete{change.key}));
+        TRY(demand_of_action(actions == 1, "a put or delete must be the only action of its proposal"));
+        TRY(demand_of_action(change.value || change.revision.value != 0, "the key to delete does not exist"));
+        return demand_of_action(!change.value || change.value->size() <= proposed_value_bytes_max,
+                                fmt::format("a proposed value may have at most {} bytes", proposed_value_bytes_max));
+    }
+};
+
+}  // namespace
+
+Result<void> check_proposal(const Proposal& proposal) {
+    const std::vector<Action>& actions = proposal.actions;
+    TRY(demand_of_action(!actions.empty() && actions.size() <= proposal_actions_max,
+                         fmt::format("a proposal must have 1 to {} actions", proposal_actions_max)));
+    const auto is_compaction = [](const Action& each) { return std::holds_alternative<Compact>(each); };
+    TRY(demand_of_action(std::ranges::count_if(actions, is_compaction) <= 1, "a proposal can compact only once"));
+    for (const Action& action : actions) {
+        TRY(std::visit(ActionChecker{actions.size()}, action));
+    }
+    return {};
+}
+
+Bytes encode_proposal(const Proposal& proposal) {
+    crypto::CanonicalWriter out;
+    out.digest(proposal.cluster).raw(proposal.nonce).number(proposal.expires_ms).digest(proposal.approvers);
+    out.number(static_cast<std::uint8_t>(proposal.actions.size()));
+    for (const Action& action : proposal.actions) {
+        std::visit(ActionWriter{out}, action);
+    }
+    return out.take();
+}
+
+Result<Proposal> decode_proposal(ByteView bytes) {
+    crypto::CanonicalReader in(bytes);
+    Proposal proposal;
+    proposal.cluster = in.digest();
+    std::ranges::copy(in.raw(proposal.nonce.size()), proposal.nonce.begin());
+    proposal.expires_ms = in.number<std::uint64_t>();
+    proposal.approvers = in.digest();
+    for (auto left = in.number<std::uint8_t>(); left > 0 && in.ok(); --left) {
+        proposal.actions.push_back(read_action(in));
+    }
+    TRY(demand_of_action(in.finish(), "malformed proposal"));
+    TRY(check_proposal(proposal));
+    return proposal;
+}
+
+crypto::Digest proposal_id(ByteView encoded) {
+    return crypto::digest_of("proposal", encoded);
+}
+
+Bytes proposal_key(const crypto::Digest& id, const PrefixRule* rule) {
+    return bytes_of((rule != nullptr ? string_of(changes_prefix_of(rule->prefix)) : std::string(proposals_prefix)) +
+                    id.hex());
+}
+
+crypto::Digest approvers_digest(const consensus::Roster& roster) {
+    crypto::CanonicalWriter out;
+    out.number(roster.approvals);
+    for (const consensus::Approver& approver : roster.approvers) {
+        out.raw(approver.key.bytes).sized(view_of(approver.name));
+    }
+    return crypto::digest_of("approvers", out.view());
+}
+
+crypto::Digest approvers_digest(const PrefixRule& rule) {
+    return crypto::digest_of("rule-approvers", encode_rule_book({{rule}}));
+}
+
+}  // namespace loyal::kvstore

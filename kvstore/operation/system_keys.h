@@ -1,0 +1,41 @@
+// The keys in which the replicas keep prefix rules and proposals (protocol rules G23 and G24). They are ordinary keys,
+// so clients list, watch and prove them like any others. No organization can own a prefix that starts with `!`.
+//
+//   !loyal/rules                   the RuleBook
+//   !loyal/proposals/ID            a Proposal that needs the cluster's approvers; ID is its hash in hexadecimal
+//   !loyal/changes/PREFIX!ID       a Proposal to change a key under the `approved` rule of PREFIX
+//   (a proposal's key)/PARTY       "approved" or "withdrawn"
+//
+// Only a version with the flag seal_system counts. A client with permission on all keys can write other keys there.
+#pragma once
+
+#include <string_view>
+
+#include "kvstore/operation/rights.h"
+
+namespace loyal::kvstore {
+
+inline constexpr std::string_view system_prefix = "!loyal/";
+inline constexpr std::string_view rules_key = "!loyal/rules";
+inline constexpr std::string_view proposals_prefix = "!loyal/proposals/";
+inline constexpr std::string_view changes_prefix = "!loyal/changes/";
+inline constexpr std::string_view approval_given = "approved", approval_withdrawn = "withdrawn";
+
+[[nodiscard]] inline bool is_system_key(ByteView key) {
+    return text_of(key).starts_with(system_prefix);
+}
+[[nodiscard]] inline bool is_change_key(ByteView key) {
+    return text_of(key).starts_with(changes_prefix);
+}
+// Returns the prefix of the keys of all proposals under the `approved` rule of `rule_prefix`.
+[[nodiscard]] Bytes changes_prefix_of(ByteView rule_prefix);
+
+// Returns true if the client may read these keys without a permission on them, from cluster feature version 7 on. Every
+// client may read the rules. Approvers and auditors may read the cluster's proposals. A client that may read a rule's
+// whole prefix may read the proposed changes under it.
+[[nodiscard]] bool may_read_system_keys(const ClientRecord& client, const KeySpan& keys);
+[[nodiscard]] inline bool may_read(const ClientRecord& client, const KeySpan& keys) {
+    return may(client, keys, right_read) || may_read_system_keys(client, keys);
+}
+
+}  // namespace loyal::kvstore

@@ -1,0 +1,388 @@
+#include "kvstore/state/proposal_desk.h"
+
+#include <algorithm>
+
+#include "kvstore/operation/governed_clients.h"
+#include "kvstore/operation/long_keys.h"
+#include "kvstore/operation/system_keys.h"
+#include "kvstore/state/protection.h"
+
+namespace loyal::kvstore {
+namespace {
+
+// The cluster's proposals are charged to no quota, so that an organization with a full one can still take part. Each
+// counts toward its author's limit for at least this long, which bounds how fast they fill the history.
+constexpr std::uint64_t cluster_proposal_ttl_ms_min = 600'000;
+
+template <class Kind>
+bool is_action(const Action& action) {
+    return std::holds_alternative<Kind>(action);
+}
+
+}  // namespace
+
+// ---- Planning a step
+
+Result<void> ProposalDesk::plan() {
+    status_ = TRY(make_plan());
+    return {};
+}
+
+Result<Status> ProposalDesk::make_plan() {
+    if (!writer_.has_seals() || !governor_.has_roster()) {
+        return Status::invalid;
+    }
+    if (const Status status = TRY(load()); status != Status::ok) {
+        return status;
+    }
+    if (step_.kind == ProposalStep::Kind::withdraw) {
+        return plan_withdrawal();
+    }
+    const Status status = check_approvers();
+    return status == Status::ok ? plan_approval() : status;
+}
+
+// Proposing what is already pending approves it.
+Result<Status> ProposalDesk::load() {
+    const bool proposes = step_.kind == ProposalStep::Kind::propose;
+    const SealedVersion stored = TRY(writer_.sealed_version(step_.key));
+    if (!stored.is_system() && !proposes) {
+        return Status::not_found;
+    }
+    const ByteView encoded = stored.is_system() ? stored.now.value : ByteView(step_.proposal);
+    proposal_bytes_ = encoded.size();
+    writer_.meter().add(price::key_change + proposal_bytes_ / price::result_bytes_per_unit);
+    auto decoded = decode_proposal(encoded);
+    if (!decoded || !text_of(step_.key).ends_with(proposal_id(encoded).hex())) {
+        return proposes ? Status::invalid : Status::not_found;
+    }
+    proposal_ = std::move(*decoded);
+    lease_ = stored.is_system() ? stored.now.lease : LeaseId();
+    sponsor_ = (stored.is_system() ? stored.seal : writer_.author()).organization;
+    const std::vector<Bytes> keys =
+        TRY(stored.is_system() ? writer_.items_of(lease_, LeaseItem::key) : std::vector<Bytes>());
+    for (const Bytes& key : keys) {
+        if (key.size() > step_.key.size()) {
+            SealedVersion approval = TRY(writer_.sealed_version(key));
+            approvals_.push_back({string_of(ByteView(key).subspan(step_.key.size() + 1)), std::move(approval.seal),
+                                  text_of(approval.now.value) != approval_given});
+        }
+    }
+    return Status::ok;
+}
+
+Status ProposalDesk::check_approvers() {
+    const bool is_new = lease_.value == 0;
+    const std::uint64_t now_ms = writer_.meta().hlc.wall_ms();
+    if (proposal_.cluster != governor_.cluster_id() || proposal_.expires_ms <= now_ms) {
+        return is_new ? Status::invalid : Status::not_found;
+    }
+    if (is_new && proposal_.expires_ms > now_ms + limits::proposal_ms_max) {
+        return Status::invalid;
+    }
+    if (const KeyChange* change = proposal_.key_change()) {
+        const PrefixRule* rule = writer_.prefix_rules().covering(change->key);
+        if (rule == nullptr || !rule->has(seal_approved)) {
+            return Status::mismatch;
+        }
+        rule_ = *rule;
+    }
+    if (proposal_.approvers != (rule_ ? approvers_digest(*rule_) : approvers_digest(governor_.roster()))) {
+        return Status::mismatch;
+    }
+    const bool has_its_key =
+        !is_new || step_.key == proposal_key(proposal_id(step_.proposal), rule_ ? &*rule_ : nullptr);
+    return has_its_key ? Status::ok : Status::invalid;
+}
+
+// Without governance, one operator can change the rules.
+std::size_t ProposalDesk::approvals_needed() const {
+    if (rule_) {
+        return rule_->approvals;
+    }
+    const bool is_up_to_operator =
+        governor_.policy() == nullptr && std::ranges::all_of(proposal_.actions, is_action<PrefixRule>);
+    return is_up_to_operator ? 1 : governor_.roster().approvals_needed();
+}
+
+std::string ProposalDesk::party_of(const consensus::ClientId& id) const {
+    const ClientRecord* client = writer_.clients().find(id);
+    if (client == nullptr) {
+        return "";
+    }
+    if (rule_) {
+        const auto is_party = [&](std::size_t i) {
+            return rule_->clients.empty()
+                       ? client->affiliation && client->affiliation->organization == rule_->parties[i]
+                       : rule_->clients[i] == id;
+        };
+        for (std::size_t i = 0; i < rule_->parties.size(); ++i) {
+            if (is_party(i) && may(*client, {proposal_.key_change()->key, std::nullopt}, right_write)) {
+                return rule_->parties[i];
+            }
+        }
+        return "";
+    }
+    if (!is_operator_or_approver(*client)) {
+        return "";
+    }
+    if (const consensus::Approver* approver = governor_.roster().approver(client->key)) {
+        return approver->name;
+    }
+    const bool sets_rules =
+        governor_.policy() == nullptr && std::ranges::all_of(proposal_.actions, is_action<PrefixRule>);
+    return sets_rules || governor_.may_approve(client->key) ? client->name : "";
+}
+
+// No client has this ID, so nobody can renew the lease or attach keys to it.
+consensus::ClientId ProposalDesk::lease_owner() const {
+    consensus::ClientId owner;
+    const crypto::Digest hash = crypto::digest_of(rule_ ? "change-party" : "proposal-party", view_of(party_));
+    std::copy_n(hash.bytes.begin(), owner.bytes.size(), owner.bytes.begin());
+    return owner;
+}
+
+Result<Status> ProposalDesk::plan_approval() {
+    const bool is_new = lease_.value == 0;
+    party_ = party_of(writer_.author().client);
+    if (party_.empty()) {
+        return Status::denied;
+    }
+    if (!is_new && std::ranges::all_of(approvals_, &Approval::is_withdrawn)) {
+        return Status::not_found;
+    }
+    for (const Approval& each : approvals_) {
+        if (each.party == party_ && each.is_withdrawn) {
+            return Status::exists;
+        }
+        if (!each.is_withdrawn && party_of(each.author.client) == each.party) {
+            approvers_.push_back(each.party);
+        }
+    }
+    if (is_new &&
+        writer_.leases().count_of(lease_owner()) >= (rule_ ? changes_per_party_max : proposals_per_approver_max)) {
+        return Status::exhausted;
+    }
+    if (std::ranges::find(approvers_, party_) != approvers_.end()) {
+        party_.clear();
+    } else {
+        approvers_.insert(std::ranges::upper_bound(approvers_, party_), party_);
+    }
+    if (rule_ && !party_.empty()) {
+        const std::uint64_t bytes = charged_bytes(step_.key, party_.size() + approval_given.size() + 1) +
+                                    (is_new ? charged_bytes(step_.key, proposal_bytes_) : 0);
+        if (const auto exceeded = writer_.ledger().exceeded_by_proposal(writer_.author().organization, bytes)) {
+            return over_quota(*exceeded);
+        }
+    }
+    const std::size_t needed = approvals_needed();
+    executes_ = approvers_.size() >= needed;
+    approvers_.resize(std::min(approvers_.size(), needed));
+    result_ = encode_count(needed - approvers_.size());
+    const Status status = TRY(plan_actions());
+    if (status != Status::ok && status != Status::denied && status != Status::exhausted) {
+        result_.clear();
+    }
+    return status;
+}
+
+// A party can withdraw even if the approvers have changed, in case they change back.
+Status ProposalDesk::plan_withdrawal() {
+    const Seal& caller = writer_.author();
+    const KeyChange* change = proposal_.key_change();
+    const bool speaks_for_organization =
+        change != nullptr && !caller.organization.empty() &&
+        may(*writer_.clients().find(caller.client), {change->key, std::nullopt}, right_write);
+    const auto own = std::ranges::find_if(approvals_, [&](const Approval& each) {
+        return !each.is_withdrawn &&
+               (each.author.client == caller.client || (speaks_for_organization && each.party == caller.organization));
+    });
+    if (own == approvals_.end()) {
+        return Status::not_found;
+    }
+    party_ = own->party;
+    return Status::ok;
+}
+
+Status ProposalDesk::over_quota(const ExceededQuota& exceeded) {
+    result_ = encode_exceeded_quota(exceeded);
+    return Status::exhausted;
+}
+
+// ---- Planning the actions. Every approval checks them, and the last one executes them.
+
+Result<Status> ProposalDesk::plan_actions() {
+    const consensus::Policy* policy = governor_.policy();
+    replaced_bytes_ = executes_ ? proposal_bytes_ : 0;
+    for (const Action& action : proposal_.actions) {
+        Status status = Status::ok;
+        if (const auto* rule = std::get_if<PrefixRule>(&action)) {
+            status = TRY(plan_rule(*rule));
+        } else if (const auto* erasure = std::get_if<RecordErasure>(&action)) {
+            status = TRY(plan_erasure(*erasure));
+        } else if (const auto* change = std::get_if<KeyChange>(&action)) {
+            status = TRY(plan_key_change(*change));
+        } else if (policy == nullptr) {
+            status = Status::invalid;
+        } else if (const auto* compact = std::get_if<Compact>(&action)) {
+            compaction_ = *compact;
+            status = compact->revision > writer_.meta().revision ? Status::future_revision : Status::ok;
+        } else {
+            client_actions_.push_back(std::get<consensus::ClientAction>(action));
+        }
+        if (status != Status::ok) {
+            return status;
+        }
+    }
+    // As in a membership change, one organization must not be able to block these by changing its clients later.
+    writer_.meter().add(client_actions_.size() * limits::grants_per_client_max);
+    const bool applies =
+        lease_.value != 0 || client_actions_.empty() || actions_apply(writer_.clients(), client_actions_, *policy);
+    return applies ? Status::ok : Status::no_client;
+}
+
+Result<Status> ProposalDesk::plan_rule(PrefixRule rule) {
+    if (!book_) {
+        book_ = writer_.prefix_rules();
+        const SealedVersion stored = TRY(writer_.sealed_version(view_of(rules_key)));
+        if (stored.exists() && !stored.is_system()) {
+            return Status::exists;  // A client wrote this key before it had a meaning.
+        }
+    }
+    writer_.meter().add(book_->rules.size() + rule.parties.size());
+    if (rule.kinds == 0) {
+        return plan_rule_removal(rule.prefix);
+    }
+    for (const std::string& party : rule.parties) {
+        if (const consensus::Policy* policy = governor_.policy()) {
+            const consensus::Organization* organization = policy->named(party);
+            if (organization == nullptr || organization->admin.empty()) {
+                return Status::no_client;
+            }
+        } else if (const auto id = writer_.clients().find_name(party)) {
+            rule.clients.push_back(*id);
+        } else {
+            return Status::no_client;
+        }
+    }
+    for (PrefixRule& other : book_->rules) {
+        if (other.prefix == rule.prefix && other.kinds == rule.kinds && rule.has(seal_approved)) {
+            other = std::move(rule);  // Only the parties change, so the prefix may have keys.
+            return Status::ok;
+        }
+        if (other.kinds != 0 && overlap(other.prefix, rule.prefix)) {
+            return Status::exists;
+        }
+    }
+    bool is_empty = true;
+    const auto note_key = [&](ByteView, const KeyView&) { return is_empty = false; };
+    TRY(writer_.reader().walk(rule.prefix, end_of_prefix(rule.prefix), false, note_key));
+    if (!is_empty) {
+        return Status::exists;
+    }
+    if (book_->rules.size() == prefix_rules_max) {
+        result_.clear();
+        return Status::exhausted;
+    }
+    book_->rules.push_back(std::move(rule));
+    return Status::ok;
+}
+
+// A write-once rule stays in the book without effect if its prefix has records or markers, so that writes check them.
+Result<Status> ProposalDesk::plan_rule_removal(const Bytes& prefix) {
+    std::vector<PrefixRule>& rules = book_->rules;
+    const auto rule =
+        std::ranges::find_if(rules, [&](const PrefixRule& each) { return each.prefix == prefix && each.kinds != 0; });
+    if (rule == rules.end()) {
+        return Status::not_found;
+    }
+    const bool was_write_once = rule->has(seal_write_once);
+    rules.erase(rule);
+    bool has_records = false;
+    const auto note_record = [&](ByteView, ByteView) -> Result<bool> { return !(has_records = true); };
+    TRY(writer_.view().walk(StateTable::keys, prefix, end_of_prefix(prefix), false, note_record));
+    if (was_write_once && has_records && std::ranges::find(rules, PrefixRule{prefix}) == rules.end()) {
+        rules.push_back({prefix});
+    }
+    return Status::ok;
+}
+
+Result<Status> ProposalDesk::plan_erasure(const RecordErasure& erasure) {
+    const SealedVersion current = TRY(writer_.sealed_version(erasure.key));
+    if (!current.exists() || !current.seal.has(seal_write_once) || current.now.id.revision != erasure.revision) {
+        return Status::mismatch;
+    }
+    replaced_bytes_ += replaced_size(erasure.key, current.now.value);
+    return writer_.may_replace(replaced_bytes_) ? Status::ok : Status::too_large;
+}
+
+Result<Status> ProposalDesk::plan_key_change(const KeyChange& change) {
+    if (const auto violation = TRY(violation_by(writer_, change.key, Intent::approved_change))) {
+        result_ = encode_violation(*violation);
+        return Status::denied;
+    }
+    const SealedVersion current = TRY(writer_.sealed_version(change.key));
+    if (change.revision != (current.exists() ? current.now.id.revision : Revision())) {
+        return Status::mismatch;
+    }
+    replaced_bytes_ += executes_ && current.exists() ? replaced_size(change.key, current.now.value) : 0;
+    const Growth growth = Growth::of_key(change.key, change.value ? change.value->size() : 0);
+    const auto exceeded = change.value ? writer_.exceeded_quota({&growth, 1}) : std::nullopt;
+    return exceeded ? over_quota(*exceeded) : Status::ok;
+}
+
+// ---- Applying a step
+
+std::uint64_t ProposalDesk::work_units() const {
+    const std::size_t keys = 2 + (executes_ ? 2 + approvals_.size() + proposal_.actions.size() : 0);
+    return writer_.meter().used() + keys * price::key_change +
+           (proposal_bytes_ + replaced_bytes_) / price::bytes_per_unit;
+}
+
+Result<std::optional<Compact>> ProposalDesk::apply() {
+    const Seal system{seal_system};
+    if (lease_.value == 0) {
+        const std::uint64_t ttl_ms = proposal_.expires_ms - writer_.meta().hlc.wall_ms();
+        lease_ = TRY(writer_.grant_unowned(lease_owner(), std::max(ttl_ms, rule_ ? 0 : cluster_proposal_ttl_ms_min)));
+        TRY(writer_.put_key(step_.key, step_.proposal, lease_, system));
+    }
+    if (!party_.empty()) {
+        const bool withdraws = step_.kind == ProposalStep::Kind::withdraw;
+        TRY(writer_.put_key(view_of(string_of(step_.key) + "/" + party_),
+                            view_of(withdraws ? approval_withdrawn : approval_given), lease_, system));
+    }
+    if (!executes_) {
+        return std::nullopt;
+    }
+    writer_.end_revision();
+    TRY(execute());
+    const std::vector<Bytes> keys = TRY(writer_.items_of(lease_, LeaseItem::key));
+    for (const Bytes& key : keys) {
+        TRY(writer_.delete_key(key));
+    }
+    writer_.remove_lease(lease_);
+    return compaction_;
+}
+
+Result<void> ProposalDesk::execute() {
+    for (const Action& action : proposal_.actions) {
+        if (const auto* erasure = std::get_if<RecordErasure>(&action)) {
+            TRY(writer_.delete_key(erasure->key, Seal{seal_write_once | seal_erased}));
+        } else if (const auto* change = std::get_if<KeyChange>(&action)) {
+            const Seal approved{.flags = seal_approved, .approvers = approvers_};
+            TRY(change->value ? writer_.put_key(change->key, *change->value, LeaseId(), approved)
+                              : writer_.delete_key(change->key, approved).map([](bool) {}));
+        }
+    }
+    if (book_) {
+        TRY(writer_.set_prefix_rules(std::move(*book_)));
+    }
+    if (!client_actions_.empty()) {
+        for (auto& [id, client] : changes_by(writer_.clients(), client_actions_, *governor_.policy(), sponsor_)) {
+            client ? writer_.put_client(id, std::move(*client)) : writer_.remove_client(id);
+        }
+    }
+    return {};
+}
+
+}  // namespace loyal::kvstore
