@@ -234,7 +234,7 @@ class ValueEncryption::ComparingWrite : public std::enable_shared_from_this<Comp
         if (!answer || !remove_guard(*answer, txn.want_path)) {
             return finish({Certainty::maybe_applied, {}, {}, "a quorum of replicas agreed on a malformed result"});
         }
-        finish(with_decrypted_parts(layer_.decrypter(), &txn, std::move(*answer),
+        finish(with_decrypted_parts(layer_.decrypter(returns_range(txn)), &txn, std::move(*answer),
                                     with_stored_form(written, std::move(sent_))));
     }
 
@@ -284,14 +284,15 @@ std::shared_ptr<const crypto::Keyring> ValueEncryption::keyring_with(const crypt
     return keyring_;
 }
 
-DecryptValue ValueEncryption::decrypter() {
-    return [this, in_use = keyring()](ByteView key, Bytes& value, crypto::ValueOf kind) mutable {
+DecryptValue ValueEncryption::decrypter(bool is_range) {
+    const DecryptValue decrypt = [this, in_use = keyring()](ByteView key, Bytes& value, crypto::ValueOf kind) mutable {
         if (const auto id = crypto::encryption_key_of(value);
             id && in_use->covers(key) && in_use->find(*id) == nullptr) {
             in_use = keyring_with(*id);
         }
         return crypto::decrypt_value(*in_use, key, value, kind);
     };
+    return is_range ? with_placeholders(decrypt) : decrypt;
 }
 
 Result<void> ValueEncryption::use_keyring(const crypto::Keyring& keyring) {
@@ -341,25 +342,28 @@ void ValueEncryption::write(kvstore::Operation operation, OnWrite done, const Ca
     const bool is_txn = std::holds_alternative<kvstore::Txn>(operation);
     const auto* range = std::get_if<kvstore::Range>(&operation);
     const bool returns_values = is_txn || (range != nullptr && reads_values(*range));
+    const bool is_range = returns_range(operation);
     if (!in_use->prefixes().empty()) {
-        done = [this, is_txn, returns_values, sent = operation,
+        done = [this, is_txn, is_range, returns_values, sent = operation,
                 done = std::move(done)](const WriteResult& written) mutable {
             WriteResult result = with_stored_form(written, std::move(sent));
             if (returns_values && result.stored) {
                 const auto stored = result.stored;
-                result = with_decrypted_values(decrypter(), is_txn, std::get_if<kvstore::Txn>(&stored->operation),
-                                               std::move(result));
+                result = with_decrypted_values(decrypter(is_range), is_txn,
+                                               std::get_if<kvstore::Txn>(&stored->operation), std::move(result));
             }
             done(result);
         };
     } else if (returns_values) {
-        done = [in_use, is_txn, done = std::move(done)](const WriteResult& written) {
+        done = [in_use, is_txn, is_range, done = std::move(done)](const WriteResult& written) {
+            if (!contains_marker(written.outcome.result)) {
+                return done(written);
+            }
             // This keyring has no prefixes, even if the client has been given another one in the meantime.
-            const auto decrypt = [&](ByteView key, Bytes& value, crypto::ValueOf kind) {
+            const DecryptValue decrypt = [&](ByteView key, Bytes& value, crypto::ValueOf kind) {
                 return crypto::decrypt_value(*in_use, key, value, kind);
             };
-            contains_marker(written.outcome.result) ? done(with_decrypted_values(decrypt, is_txn, nullptr, written))
-                                                    : done(written);
+            done(with_decrypted_values(is_range ? with_placeholders(decrypt) : decrypt, is_txn, nullptr, written));
         };
     }
     store_.write(std::move(operation), std::move(done), call);
@@ -389,7 +393,7 @@ bool ValueEncryption::prepare_read(const kvstore::Query& query, OnRead& done, co
     if (!reads_values(*range)) {
         return true;
     }
-    done = [this, done = std::move(done)](const ReadResult& read) {
+    done = [this, is_range = range->end.has_value(), done = std::move(done)](const ReadResult& read) {
         const auto in_use = keyring();
         const auto is_affected = [&](const kvstore::Item& item) {
             return needs_decryption(*in_use, item.key, item.value);
@@ -398,7 +402,7 @@ bool ValueEncryption::prepare_read(const kvstore::Query& query, OnRead& done, co
             return done(read);  // A page can have megabytes, so it is not copied.
         }
         ReadResult result = read;
-        if (const Result<void> decrypted = decrypt_items(decrypter(), result.range); !decrypted) {
+        if (const Result<void> decrypted = decrypt_items(decrypter(is_range), result.range); !decrypted) {
             return done(invalid_read(decrypted.error().message, true));
         }
         result.result = kvstore::encode_range_result(result.range);
@@ -407,11 +411,12 @@ bool ValueEncryption::prepare_read(const kvstore::Query& query, OnRead& done, co
     return true;
 }
 
-OnWatch ValueEncryption::decrypting(WatchId id, OnWatch told) {
+OnWatch ValueEncryption::decrypting(WatchId id, OnWatch told, bool is_range) {
     if (is_raw_) {
         return told;
     }
-    return [this, id, told = std::move(told), has_ended = std::make_shared<bool>(false)](const WatchNews& stored) {
+    return [this, id, is_range, told = std::move(told),
+            has_ended = std::make_shared<bool>(false)](const WatchNews& stored) {
         if (*has_ended) {
             return;
         }
@@ -424,7 +429,7 @@ OnWatch ValueEncryption::decrypting(WatchId id, OnWatch told) {
             return told(stored);
         }
         WatchNews news = stored;
-        const std::optional<WatchNews> end = decrypt_news(decrypter(), news);
+        const std::optional<WatchNews> end = decrypt_news(decrypter(is_range), news);
         if (!news.changes.empty()) {
             told(news);
         }

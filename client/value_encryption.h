@@ -36,8 +36,9 @@ class ValueEncryption {
     void write(kvstore::Operation operation, OnWrite done, const CallOptions& call);
     // Call this before sending `query`. It makes `done` decrypt the result, or else fails the read and returns false.
     [[nodiscard]] bool prepare_read(const kvstore::Query& query, OnRead& done, const CallOptions& call);
-    // Returns a callback that decrypts the notifications of a watch and passes them to `told`.
-    [[nodiscard]] OnWatch decrypting(WatchId id, OnWatch told);
+    // Returns a callback that decrypts the notifications of a watch and passes them to `told`. A value that cannot be
+    // decrypted ends the watch of one key, and becomes a placeholder in the watch of a range.
+    [[nodiscard]] OnWatch decrypting(WatchId id, OnWatch told, bool is_range = false);
 
  private:
     class ComparingWrite;
@@ -47,7 +48,8 @@ class ValueEncryption {
     [[nodiscard]] std::shared_ptr<const crypto::Keyring> keyring_with(const crypto::EncryptionKeyId& id);
     // Returns a function that decrypts the values of one response. Another process may rotate the key and write with
     // it before this one has reloaded the keyring, so the function looks for an unknown key in the keyring's file.
-    [[nodiscard]] DecryptValue decrypter();
+    // For the values of a range, the function yields placeholders instead of errors.
+    [[nodiscard]] DecryptValue decrypter(bool is_range = false);
     void reject(OnWrite done, WriteResult result) const;
 
     const Store store_;

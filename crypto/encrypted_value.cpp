@@ -63,6 +63,12 @@ std::optional<EncryptionKeyId> encryption_key_of(ByteView stored) {
 Result<void> check_plain_value(const Keyring& keyring, ByteView key, ByteView value, ValueOf kind) {
     const std::size_t bytes_max = (kind == ValueOf::lock ? limits::lock_value_bytes_max : limits::value_bytes_max) -
                                   encrypted_value_overhead_bytes;
+    if (is_undecryptable_placeholder(value)) {
+        return fail(Errc::invalid_argument,
+                    value_named(key, kind) +
+                        " is the placeholder for a value that could not be decrypted; read the original with its "
+                        "keyring, or copy it with --raw-values");
+    }
     const bool is_encrypted = keyring.covers(key);
     if (is_encrypted && value.size() > bytes_max) {
         return fail(Errc::invalid_argument, value_named(key, kind) + " is " + std::to_string(value.size()) +

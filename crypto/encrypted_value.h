@@ -11,6 +11,7 @@
 #include <array>
 #include <cstdint>
 #include <optional>
+#include <string_view>
 
 #include "crypto/keyring.h"
 
@@ -19,6 +20,13 @@ namespace loyal::crypto {
 inline constexpr std::array<std::uint8_t, 7> encrypted_value_marker{0x89, 'L', 'K', 'V', 'E', 'N', 'C'};
 // An encrypted value is this much longer than its plaintext.
 inline constexpr std::size_t encrypted_value_overhead_bytes = 68;
+
+// A read or watch of a range returns this in place of each value that cannot be decrypted, so that one writer's value
+// cannot block the other keys. Clients refuse to write it, so it cannot replace the stored value by accident.
+inline constexpr std::string_view undecryptable_placeholder = "\x89LKVENC-UNDECRYPTABLE";
+[[nodiscard]] inline bool is_undecryptable_placeholder(ByteView value) {
+    return text_of(value) == undecryptable_placeholder;
+}
 
 // Keys and locks have separate names, but the same prefixes. The empty value of a lock is not encrypted, so that
 // clients that publish no value can share a lock whether or not they have the keyring.
@@ -29,7 +37,8 @@ enum class ValueOf : std::uint8_t { key, lock };
 [[nodiscard]] std::optional<EncryptionKeyId> encryption_key_of(ByteView stored);
 
 // Checks that `value` can be written under `key`. Fails with Errc::invalid_argument if the key is under an encrypted
-// prefix and the value is too large to encrypt, or if it is not and the value starts with the marker.
+// prefix and the value is too large to encrypt, if it is not and the value starts with the marker, or if the value is
+// undecryptable_placeholder.
 [[nodiscard]] Result<void> check_plain_value(const Keyring& keyring, ByteView key, ByteView value,
                                              ValueOf kind = ValueOf::key);
 

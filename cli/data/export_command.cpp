@@ -16,6 +16,7 @@
 #include "cli/command.h"
 #include "cli/data/export_file.h"
 #include "cli/data/transfer_progress.h"
+#include "cli/data/undecryptable_values.h"
 #include "cli/records/csv_record.h"
 #include "cli/records/export_format.h"
 #include "cli/records/file_names.h"
@@ -90,7 +91,8 @@ struct Exported {
 // Reads a key range page by page and writes it to the sink, until the range is exhausted or an error occurs.
 class Exporter {
  public:
-    Exporter(client::Client& client, Sink& sink, FileFormat format) : client_(client), sink_(sink), format_(format) {
+    Exporter(client::Client& client, Sink& sink, FileFormat format, UndecryptableValues& undecryptable)
+        : client_(client), sink_(sink), format_(format), undecryptable_(undecryptable) {
         if (sink_.is_file()) {  // On standard output, Ctrl-C simply terminates the process, as with any Unix filter.
             stop_ = &catch_interrupt(SecondInterrupt::ends_program);
         } else if (output_is_terminal()) {
@@ -140,10 +142,14 @@ class Exporter {
 
     [[nodiscard]] Answer<void> take(const client::ReadResult& page, Exported& exported) {
         std::string text;
+        const std::uint64_t lines_before = lines_;
         if (!exported.first && sink_.began_empty() && !export_opening(format_).empty()) {
             text.append(export_opening(format_)).push_back('\n');
         }
         for (const kvstore::Item& item : page.range.items) {
+            if (undecryptable_.note(item.key, item.value)) {
+                continue;
+            }
             const std::string entry = export_entry(item.key, item.value, format_, sink_.records_before() + lines_ == 0);
             ++lines_;
             if (format_ == FileFormat::tsv) {
@@ -155,7 +161,7 @@ class Exporter {
         exported.first = exported.first.value_or(page.revision);
         exported.last = page.revision;
         TRY(sink_.append(text));
-        exported.records += page.range.items.size();
+        exported.records += lines_ - lines_before;
         exported.bytes += text.size();
         return {};
     }
@@ -189,6 +195,7 @@ class Exporter {
     client::Client& client_;
     Sink& sink_;
     FileFormat format_;
+    UndecryptableValues& undecryptable_;
     std::uint64_t lines_ = 0;
     const std::atomic<bool>* stop_ = nullptr;
     std::optional<std::uint64_t> all_;
@@ -251,9 +258,11 @@ Answer<Exit> export_records(const Globals& globals, ExportOptions options) {
             range.end = range.begin = *last;  // the last possible key was exported, so the range is empty
         }
     }
-    const Exported exported = TRY(Exporter(*connection.client, sink, format).run(range));
+    UndecryptableValues undecryptable(globals);
+    const Exported exported = TRY(Exporter(*connection.client, sink, format, undecryptable).run(range));
     note_moments(exported, sink.records_before());
     note_reading(exported, options.path, format);
+    TRY(undecryptable.check());
     if (sink.is_file() && globals.format == OutputFormat::json) {
         print_json(Json{{"file", options.path},
                         {"records", sink.records_before() + exported.records},

@@ -11,6 +11,7 @@
 #include "cli/data/key_range.h"
 #include "cli/data/proof_commands.h"
 #include "cli/data/replica_responses.h"
+#include "cli/data/undecryptable_values.h"
 #include "cli/terminal/choice.h"
 #include "cli/terminal/model_arguments.h"
 #include "client/recipes/range_pages.h"
@@ -218,6 +219,7 @@ Answer<Exit> get(const Globals& globals, const GetOptions& options) {
     }
     client::RangePages pages(*connection.client, range, options.limit, stale);
     RangePrinter printer(options, globals.format);
+    UndecryptableValues undecryptable(globals);
     for (bool first = true;; first = false) {
         const auto failed = [first](const client::Failure& failure) {
             const bool is_cut = !first && failure.status == kvstore::Status::compacted;
@@ -227,11 +229,13 @@ Answer<Exit> get(const Globals& globals, const GetOptions& options) {
         const bool got = TRY(pages.next(page).map_error(failed));
         if (!got) {
             printer.finish(pages.more());
+            TRY(undecryptable.check());
             return Exit::done;
         }
         if (!range.end) {
             return print_one(globals, options, page);
         }
+        undecryptable.remove_from(page.range.items);
         printer.take(std::move(page));
         TRY(finish_output());
     }

@@ -9,6 +9,7 @@
 #include <nlohmann/json.hpp>
 
 #include "cli/data/item_text.h"
+#include "cli/data/undecryptable_values.h"
 #include "cli/terminal/keyring_option.h"
 #include "client/proof/collect.h"
 #include "client/proof/proof_file.h"
@@ -144,7 +145,12 @@ Answer<void> decrypt_proven(const Globals& globals, proof::Proven& proven) {
     if (const Result<void> decrypted = proof::decrypt_values(keyring, proven); !decrypted) {
         return refuse(Exit::integrity, "cannot_decrypt", "the proof is valid, but " + decrypted.error().message);
     }
-    return {};
+    UndecryptableValues undecryptable(globals);
+    const auto warn = [&undecryptable](ByteView key, Bytes& value) -> Result<void> {
+        undecryptable.note(key, value);
+        return {};
+    };
+    return proof::for_each_value(proven, warn).map_error(failure_of);
 }
 
 void add_proof_option(CLI::App* command, std::string& file) {

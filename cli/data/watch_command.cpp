@@ -13,6 +13,7 @@
 #include "cli/command.h"
 #include "cli/data/item_text.h"
 #include "cli/data/key_range.h"
+#include "cli/data/undecryptable_values.h"
 #include "cli/records/record_format.h"
 #include "cli/terminal/interrupt.h"
 
@@ -82,7 +83,8 @@ Json json_of_change(const kvstore::Change& change, const WatchArguments& argumen
 // Prints on the client's thread, so that a slow reader of the output delays the watch instead of filling memory.
 class WatchPrinter {
  public:
-    WatchPrinter(const WatchArguments& arguments, OutputFormat format) : arguments_(arguments), format_(format) {}
+    WatchPrinter(const WatchArguments& arguments, const Globals& globals)
+        : arguments_(arguments), format_(globals.format), undecryptable_(globals) {}
 
     void on(const WatchNews& news) {
         if (over_) {
@@ -157,9 +159,19 @@ class WatchPrinter {
         const std::string line = write_record(bytes, {}, RecordFormat::tsv);
         return line.substr(0, line.size() - 1);
     }
-    void show(const kvstore::Change& change) const {
+    void show(const kvstore::Change& change) {
+        const bool lacks_value = undecryptable_.note(change.key, change.now.value);
+        const bool lacks_previous =
+            arguments_.previous && change.previous && undecryptable_.note(change.key, change.previous->value);
         if (format_ == OutputFormat::json) {
-            return print_json(json_of_change(change, arguments_));
+            Json document = json_of_change(change, arguments_);
+            if (lacks_value) {
+                document["undecryptable"] = true;
+            }
+            if (lacks_previous) {
+                document["previous"]["undecryptable"] = true;
+            }
+            return print_json(document);
         }
         const bool deleted = change.now.version == 0;
         std::string line = arguments_.authors ? author_text(change.author) + "\t" : "";
@@ -185,6 +197,7 @@ class WatchPrinter {
 
     const WatchArguments& arguments_;
     OutputFormat format_;
+    UndecryptableValues undecryptable_;
     std::uint64_t told_ = 0;
     std::mutex mutex_;
     std::condition_variable ended_;
@@ -196,7 +209,7 @@ Answer<Exit> watch(const Globals& globals, const WatchArguments& arguments) {
     const client::WatchOptions options = TRY(watched(arguments));
     Connection connection = TRY(connect(globals));
     const std::atomic<bool>& interrupted = catch_interrupt(SecondInterrupt::ends_program);
-    WatchPrinter printer(arguments, globals.format);
+    WatchPrinter printer(arguments, globals);
     (void)connection.client->watch(options, [&printer](const WatchNews& news) { printer.on(news); });
     while (!interrupted && !printer.wait(std::chrono::milliseconds(50))) {
     }

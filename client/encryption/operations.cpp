@@ -1,5 +1,8 @@
 #include "client/encryption/operations.h"
 
+#include <algorithm>
+#include <utility>
+
 #include "kvstore/operation/branches.h"
 
 namespace loyal::client {
@@ -33,6 +36,20 @@ struct WriteEncrypter {
     }
 };
 
+struct RangeFinder {
+    bool operator()(const kvstore::Range& range) const { return range.end && reads_values(range); }
+    bool operator()(const kvstore::Delete& erase) const { return erase.end && erase.want_previous; }
+    bool operator()(const kvstore::Txn& txn) const {
+        const auto has_range = [this](const kvstore::TxnOperation& step) { return std::visit(*this, step); };
+        return std::any_of(txn.then.begin(), txn.then.end(), has_range) ||
+               std::any_of(txn.otherwise.begin(), txn.otherwise.end(), has_range);
+    }
+    template <class Other>
+    bool operator()(const Other& /*other*/) const {
+        return false;
+    }
+};
+
 // Returns the items that one step of a transaction has read, or null.
 kvstore::RangeResult* items_in(kvstore::TxnPart& part) {
     if (auto* put = std::get_if<kvstore::PutDone>(&part)) {
@@ -45,6 +62,23 @@ kvstore::RangeResult* items_in(kvstore::TxnPart& part) {
 }
 
 }  // namespace
+
+DecryptValue with_placeholders(DecryptValue decrypt) {
+    return [strict = std::move(decrypt)](ByteView key, Bytes& value, crypto::ValueOf kind) -> Result<void> {
+        if (!strict(key, value, kind)) {
+            value = bytes_of(crypto::undecryptable_placeholder);
+        }
+        return {};
+    };
+}
+
+bool returns_range(const kvstore::Operation& operation) {
+    return std::visit(RangeFinder{}, operation);
+}
+
+bool returns_range(const kvstore::Txn& txn) {
+    return RangeFinder{}(txn);
+}
 
 Result<void> check_sort_order(const crypto::Keyring& keyring, const kvstore::Range& range) {
     if (range.selection && range.selection->order == kvstore::SortBy::value && range.end &&
@@ -70,8 +104,10 @@ Result<void> decrypt_items(const DecryptValue& decrypt, kvstore::RangeResult& re
 
 Result<void> decrypt_lock_report(const DecryptValue& decrypt, ByteView name, Bytes& result) {
     if (Result<kvstore::LockReport> report = kvstore::decode_lock_report(result)) {
+        const DecryptValue of_waiter = with_placeholders(decrypt);
         for (kvstore::LockWaiter& waiter : report->queue) {
-            TRY(decrypt(name, waiter.value, crypto::ValueOf::lock));
+            const DecryptValue& chosen = &waiter == &report->queue.front() ? decrypt : of_waiter;
+            TRY(chosen(name, waiter.value, crypto::ValueOf::lock));
         }
         result = kvstore::encode_lock_report(*report);
     }

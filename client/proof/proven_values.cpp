@@ -42,8 +42,18 @@ Result<void> for_each_value(Proven& proven, const ValueVisitor& visit) {
 }
 
 Result<void> decrypt_values(const crypto::Keyring& keyring, Proven& proven) {
-    return for_each_value(proven,
-                          [&](ByteView key, Bytes& value) { return crypto::decrypt_value(keyring, key, value); });
+    const auto* operation = std::get_if<ProvenOperation>(&proven.what);
+    const auto* read = operation != nullptr ? std::get_if<kvstore::Range>(&operation->operation) : nullptr;
+    const bool is_range = operation != nullptr ? read != nullptr && read->end.has_value()
+                                               : std::get<ProvenRecord>(proven.what).range.has_value();
+    return for_each_value(proven, [&](ByteView key, Bytes& value) -> Result<void> {
+        Result<void> decrypted = crypto::decrypt_value(keyring, key, value);
+        if (decrypted || !is_range) {
+            return decrypted;
+        }
+        value = bytes_of(crypto::undecryptable_placeholder);
+        return {};
+    });
 }
 
 }  // namespace loyal::proof

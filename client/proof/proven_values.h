@@ -14,7 +14,8 @@ using ValueVisitor = std::function<Result<void>(ByteView key, Bytes& value)>;
 // not visit the values of a transaction.
 [[nodiscard]] Result<void> for_each_value(Proven& proven, const ValueVisitor& visit);
 
-// Decrypts those values in place. Fails like decrypt_value() in crypto/encrypted_value.h.
+// Decrypts those values in place. Fails like decrypt_value() in crypto/encrypted_value.h, except that in the proof of a
+// range, a value that cannot be decrypted becomes crypto::undecryptable_placeholder.
 [[nodiscard]] Result<void> decrypt_values(const crypto::Keyring& keyring, Proven& proven);
 
 }  // namespace loyal::proof

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "crypto/encrypted_value.h"
 #include "gateway/etcd/translation.h"
 
 namespace loyal::gateway {
@@ -48,6 +49,18 @@ EncodedRange encode_range(const client::WholeRange& whole) {
         encoded.kvs.push_back(encode_kv(item));
     }
     return encoded;
+}
+
+// A placeholder must not be cached, because a read of that key alone has to fail with the cause.
+bool has_placeholder(const kvstore::RangeResult& result) {
+    return std::any_of(result.items.begin(), result.items.end(),
+                       [](const kvstore::Item& item) { return crypto::is_undecryptable_placeholder(item.value); });
+}
+
+bool has_placeholder(const WatchNews& news) {
+    return std::any_of(news.changes.begin(), news.changes.end(), [](const kvstore::Change& change) {
+        return crypto::is_undecryptable_placeholder(change.now.value);
+    });
 }
 
 std::int64_t cost_of(const EncodedRange& result) {
@@ -104,7 +117,7 @@ void ReadCache::read_from_cluster(Read read) {
     auto take = [this, prefix = covering(read.range), range = read.range,
                  done = std::move(read.done)](const client::Answer<client::WholeRange>& whole) {
         const client::Answer<EncodedRange> result = whole.map(encode_range);
-        if (!result || result->bytes() >= bytes_max_ / 2 || !is_cacheable(range)) {
+        if (!result || result->bytes() >= bytes_max_ / 2 || !is_cacheable(range) || has_placeholder(whole->range)) {
             return done(result);
         }
         if (prefix && prefix->content) {
@@ -189,7 +202,7 @@ void ReadCache::open(std::string text, Revision start) {
 }
 
 void ReadCache::on_news(Prefix& prefix, const WatchNews& news) {
-    if (news.kind == WatchNews::Kind::ended || news.kind == WatchNews::Kind::behind) {
+    if (news.kind == WatchNews::Kind::ended || news.kind == WatchNews::Kind::behind || has_placeholder(news)) {
         return drop(prefix, true);
     }
     prefix.content->apply(news);

@@ -196,7 +196,9 @@ def test_a_new_keyring_applies_to_cached_values(cluster, tmp_path):
     fill(gateway)
     assert values(cached(gateway, **ALL)) == dict.fromkeys(KEYS, "old")
     (tmp_path / "other").rename(tmp_path / "keyring")
-    soon(lambda: "error" in gateway.post("kv/range", **ALL))
+    placeholder = base64.b64encode(b"\x89LKVENC-UNDECRYPTABLE").decode()
+    soon(lambda: {each["value"] for each in gateway.post("kv/range", **ALL)["kvs"]} == {placeholder})
+    assert "error" in gateway.post("kv/range", key=gateway.post("kv/range", **ALL)["kvs"][0]["key"])
 
 
 def test_a_rollback_that_new_writes_conceal_empties_the_cache(cluster, at_end):

@@ -6,7 +6,7 @@ import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from rig import GATEWAY, Endpoint, Running, b64, prefix, run, soon
+from rig import ENVIRONMENT, GATEWAY, Endpoint, Running, b64, prefix, run, soon
 
 SECRET, PUBLIC = "marker-that-must-stay-secret", "marker-that-is-public"
 
@@ -165,7 +165,7 @@ def test_a_missing_key_plaintext_and_a_moved_value_are_errors(cluster, keyring, 
     gateway.etcdctl("del secret/moved")
 
     plain_gateway.put("secret/plain", "p")
-    assert "is plaintext" in gateway.etcdctl("get --prefix secret/", code=1)
+    assert "is plaintext" in gateway.etcdctl("get secret/plain", code=1)
     watch = gateway.http("/v3/watch", json.dumps({"create_request": {"key": b64("secret/plain"), "start_revision": 1}}))
     assert json.loads(watch.readline())["result"]["created"]
     assert "is plaintext" in json.loads(watch.readline())["result"]["cancel_reason"]
@@ -186,6 +186,41 @@ def test_a_missing_key_plaintext_and_a_moved_value_are_errors(cluster, keyring, 
     assert "is not a keyring" in owner("get secret/a", code=6)
     gateway.put("secret/a", "w")
     assert key_of(cluster, "secret/a") == key
+
+
+@pytest.mark.parametrize("has_keyring", [False, True])
+def test_a_value_that_looks_encrypted_blocks_no_other_key(cluster, keyring, tmp_path, has_keyring):
+    option = f"--keyring={keyring}" if has_keyring else ""
+    gateway, placeholder = cluster.gateway(*option.split()), base64.b64encode(b"\x89LKVENC-UNDECRYPTABLE").decode()
+    cluster.loyal(f"put secret/a before {option}")
+    cluster.loyal(f"put --raw-values --hex {b'secret/b'.hex()} 894c4b56454e43")
+    cluster.loyal(f"put secret/c after {option}")
+
+    def loyal(line, code):
+        done = subprocess.run(["loyal", "--cluster", cluster.folder, *f"{option} {line}".split()], env=ENVIRONMENT,
+                              capture_output=True, text=True, errors="replace", timeout=120, check=False)
+        assert done.returncode == code and '"secret/b" cannot be decrypted' in done.stderr, done.stderr
+        return done.stdout
+
+    assert loyal("get --prefix secret/", 6).split() == ["secret/a", "before", "secret/c", "after"]
+    assert "after" in loyal(f"get --prefix secret/ --proof-state {tmp_path}/proof", 0)
+    loyal(f"export {tmp_path}/all.json", 6)
+    assert [each["value"] for each in json.loads((tmp_path / "all.json").read_text())] == ["before", "after"]
+    changes = loyal("watch --prefix secret/ --rev 1 --limit 3 -w json", 0).splitlines()
+    assert [json.loads(each).get("undecryptable", False) for each in changes] == [False, True, False]
+
+    expected = [b64("before"), placeholder, b64("after")]
+    assert [each["value"] for each in gateway.post("kv/range", **prefix("secret/"))["kvs"]] == expected
+    assert "message" in gateway.post("kv/range", key=b64("secret/b"))
+    assert "placeholder" in gateway.post("kv/put", key=b64("secret/b"), value=placeholder)["message"]
+    watch = gateway.http("/v3/watch", json.dumps({"create_request": {**prefix("secret/"), "start_revision": 1}}))
+    events = []
+    while len(events) < 3:
+        events += json.loads(watch.readline())["result"].get("events", [])
+    watch.close()
+    assert [each["kv"]["value"] for each in events] == expected
+    deleted = gateway.post("kv/deleterange", **prefix("secret/"), prev_kv=True)
+    assert [each["value"] for each in deleted["prev_kvs"]] == expected
 
 
 def test_receipts_import_export_and_sharing(cluster, keyring, owner, tmp_path):

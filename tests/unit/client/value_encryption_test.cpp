@@ -297,6 +297,41 @@ TEST(ValueEncryption, without_a_keyring_returns_ciphertext_only_on_request) {
     EXPECT_TRUE(crypto::has_encrypted_value_marker(view_of(stranger.get("s/k"))));
 }
 
+TEST(ValueEncryption, returns_a_placeholder_in_a_range_and_refuses_to_write_it) {
+    const Bytes marker(crypto::encrypted_value_marker.begin(), crypto::encrypted_value_marker.end());
+    const Bytes placeholder = bytes_of(crypto::undecryptable_placeholder);
+    const kvstore::Range all{bytes_of("s/"), bytes_of("s0")};
+    const auto check = [&](EncryptingClient& client) {
+        ASSERT_EQ(client.write(kvstore::Put{secret_key, marker}, {.raw_values = true}).verdict(), Verdict::success);
+        client.put_directly(bytes_of("s/z"), bytes_of("v"));
+        const auto parts = kvstore::decode_txn_result(client.write(kvstore::Txn{{}, {all}, {}}).outcome.result);
+        for (const kvstore::RangeResult& range :
+             {client.read(all).range, kvstore::decode_range_result(client.write(all).outcome.result).value(),
+              std::get<kvstore::RangeResult>(parts.value().parts->at(0))}) {
+            ASSERT_EQ(range.items.size(), 2U);
+            EXPECT_EQ(range.items[0].value, placeholder);
+            EXPECT_EQ(range.items[1].value, bytes_of("v"));
+        }
+        EXPECT_TRUE(client.read(kvstore::Range{secret_key}).undecryptable);
+        EXPECT_EQ(client.write(kvstore::Put{secret_key, placeholder}).verdict(), Verdict::refused);
+
+        WatchNews news;
+        news.changes.resize(1);
+        news.changes[0].key = secret_key;
+        news.changes[0].now.version = 1;
+        news.changes[0].now.value = marker;
+        std::vector<WatchNews> told;
+        client.layer.decrypting(
+            WatchId(7), [&](const WatchNews& each) { told.push_back(each); }, true)(news);
+        ASSERT_EQ(told.size(), 1U);
+        EXPECT_EQ(told[0].changes.at(0).now.value, placeholder);
+        EXPECT_TRUE(client.unwatched.empty());
+    };
+    EncryptingClient owner, stranger(std::nullopt);
+    check(owner);
+    check(stranger);
+}
+
 TEST(ValueEncryption, refuses_a_keyring_that_stops_encrypting_a_prefix) {
     EncryptingClient client;
     EXPECT_FALSE(client.layer.use_keyring(EncryptingClient("s/longer").keyring));
