@@ -304,6 +304,12 @@ Result<void> ValueEncryption::use_keyring(const crypto::Keyring& keyring) {
                                                     "\"; add the prefix, or restart the client to stop encrypting it");
         }
     }
+    for (const crypto::Keyring::Key& key : keyring.keys()) {
+        if (keyring_->is_retired(key.id)) {
+            return fail(Errc::invalid_argument, "the new keyring holds key " + key.id.hex() +
+                                                    ", which is retired; use a current copy of the keyring");
+        }
+    }
     keyring_ = std::make_shared<const crypto::Keyring>(keyring);
     return {};
 }

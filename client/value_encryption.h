@@ -29,7 +29,8 @@ class ValueEncryption {
 
     explicit ValueEncryption(Store store) : store_(std::move(store)) {}
 
-    // Fails if `keyring` lacks a prefix of the keyring in use, because values under it would be sent in plaintext.
+    // Fails if `keyring` lacks a prefix of the keyring in use, because values under it would be sent in plaintext, or
+    // if it holds a key that the keyring in use has retired.
     [[nodiscard]] Result<void> use_keyring(const crypto::Keyring& keyring);
     void use_raw_values() { is_raw_ = true; }
 

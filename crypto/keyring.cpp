@@ -16,6 +16,26 @@ tl::unexpected<Error> unknown_encryption_key(const EncryptionKeyId& id) {
     return fail(Errc::invalid_argument, "the keyring has no key " + id.hex() + "; `loyal keyring show` lists its keys");
 }
 
+bool is_known_to(const Keyring& keyring, const EncryptionKeyId& id) {
+    return keyring.find(id) != nullptr || keyring.is_retired(id);
+}
+
+// Returns true if `keyring` holds both keys, and `key` is the older one.
+bool is_older_in(const Keyring& keyring, const EncryptionKeyId& key, const EncryptionKeyId& other) {
+    const Keyring::Key* first = keyring.find(key);
+    const Keyring::Key* second = keyring.find(other);
+    return first != nullptr && second != nullptr && first < second;
+}
+
+EncryptionKeyId active_after_merge(const Keyring& received, const Keyring& own) {
+    if (own.is_retired(received.active())) {
+        return own.active();
+    }
+    const bool is_older =
+        is_older_in(own, received.active(), own.active()) || is_older_in(received, received.active(), own.active());
+    return is_older && !received.is_retired(own.active()) ? own.active() : received.active();
+}
+
 }  // namespace
 
 Keyring Keyring::generate(const Digest& cluster) {
@@ -28,6 +48,10 @@ Keyring Keyring::generate(const Digest& cluster) {
 const Keyring::Key* Keyring::find(const EncryptionKeyId& id) const {
     const auto found = std::find_if(keys_.begin(), keys_.end(), [&](const Key& key) { return key.id == id; });
     return found == keys_.end() ? nullptr : &*found;
+}
+
+bool Keyring::is_retired(const EncryptionKeyId& id) const {
+    return std::binary_search(retired_.begin(), retired_.end(), id);
 }
 
 bool Keyring::covers(ByteView key) const {
@@ -91,6 +115,10 @@ Result<EncryptionKeyId> Keyring::add_key(std::shared_ptr<const SecretBytes> secr
     if (find(id) != nullptr) {
         return id;
     }
+    if (is_retired(id)) {
+        return fail(Errc::invalid_argument,
+                    "key " + id.hex() + " is retired; to read old values, use an archived copy of the keyring");
+    }
     if (keys_.size() == keys_max) {
         return fail(Errc::invalid_argument, "a keyring has at most " + std::to_string(keys_max) +
                                                 " keys; remove an old one with `loyal keyring retire`");
@@ -114,7 +142,25 @@ Result<void> Keyring::remove_key(const EncryptionKeyId& id) {
     if (id == active_) {
         return fail(Errc::invalid_argument, "key " + id.hex() + " is the active key; run `loyal keyring rotate` first");
     }
-    std::erase_if(keys_, [&](const Key& key) { return key.id == id; });
+    Keyring changed = *this;
+    std::erase_if(changed.keys_, [&](const Key& key) { return key.id == id; });
+    TRY(changed.add_retired(id));
+    *this = std::move(changed);
+    return {};
+}
+
+Result<void> Keyring::add_retired(const EncryptionKeyId& id) {
+    if (find(id) != nullptr) {
+        return fail(Errc::invalid_argument, "key " + id.hex() + " is still in the keyring; run `loyal keyring retire`");
+    }
+    if (is_retired(id)) {
+        return {};
+    }
+    if (retired_.size() == retired_max) {
+        return fail(Errc::invalid_argument, "a keyring has at most " + std::to_string(retired_max) +
+                                                " retired keys; export the values, and import them with a new keyring");
+    }
+    retired_.insert(std::upper_bound(retired_.begin(), retired_.end(), id), id);
     return {};
 }
 
@@ -131,13 +177,34 @@ Result<void> Keyring::adopt(const Digest& cluster) {
 }
 
 Result<void> Keyring::merge(const Keyring& earlier) {
-    if (std::none_of(keys_.begin(), keys_.end(), [&](const Key& key) { return earlier.find(key.id) != nullptr; })) {
+    const auto is_shared = [&](const EncryptionKeyId& id) { return is_known_to(earlier, id); };
+    if (std::none_of(keys_.begin(), keys_.end(), [&](const Key& key) { return is_shared(key.id); }) &&
+        std::none_of(retired_.begin(), retired_.end(), is_shared)) {
         return fail(Errc::conflict, "the two keyrings have no key in common; keep them in separate files");
     }
     Keyring merged = *this;
+    merged.keys_.clear();
+    merged.retired_ = earlier.retired_;
+    // The keys stay in the order of their age. Those that precede all common keys are older than this copy's.
     for (const Key& key : earlier.keys_) {
+        if (find(key.id) != nullptr) {
+            break;
+        }
         TRY(merged.add_key(key.secret));
     }
+    for (const std::vector<Key>* some : {&std::as_const(keys_), &earlier.keys_}) {
+        for (const Key& key : *some) {
+            if (!earlier.is_retired(key.id)) {
+                TRY(merged.add_key(key.secret));
+            }
+        }
+    }
+    for (const EncryptionKeyId& id : retired_) {
+        if (merged.find(id) == nullptr) {
+            TRY(merged.add_retired(id));
+        }
+    }
+    merged.active_ = active_after_merge(*this, earlier);
     for (const Bytes& prefix : earlier.prefixes_) {
         TRY(merged.add_prefix(prefix));
     }

@@ -31,7 +31,7 @@ struct EncryptionKeyId {
 class Keyring {
  public:
     static constexpr std::size_t secret_bytes = 32;
-    static constexpr std::size_t keys_max = 1024, prefixes_max = 64, clusters_max = 256;
+    static constexpr std::size_t keys_max = 1024, prefixes_max = 64, clusters_max = 256, retired_max = 4096;
 
     struct Key {
         EncryptionKeyId id;
@@ -49,7 +49,11 @@ class Keyring {
     [[nodiscard]] const std::vector<Digest>& clusters() const { return clusters_; }
     // Returns the encrypted prefixes in ascending order. None of them starts with another.
     [[nodiscard]] const std::vector<Bytes>& prefixes() const { return prefixes_; }
+    // Returns the keys, oldest first.
     [[nodiscard]] const std::vector<Key>& keys() const { return keys_; }
+    // Returns the IDs of the keys that were removed and can never be added again, in ascending order.
+    [[nodiscard]] const std::vector<EncryptionKeyId>& retired() const { return retired_; }
+    [[nodiscard]] bool is_retired(const EncryptionKeyId& id) const;
     // Returns the ID of the key that encrypts new values. The other keys only decrypt.
     [[nodiscard]] const EncryptionKeyId& active() const { return active_; }
     [[nodiscard]] const Key* find(const EncryptionKeyId& id) const;
@@ -69,22 +73,29 @@ class Keyring {
 
     // Encrypts the values under `prefix` too. An empty prefix means all keys.
     [[nodiscard]] Result<void> add_prefix(ByteView prefix);
-    // Adds a random key, or the given one, without activating it.
+    // Adds a random key, or the given one, without activating it. Fails if that key is retired.
     [[nodiscard]] Result<EncryptionKeyId> add_key();
     [[nodiscard]] Result<EncryptionKeyId> add_key(std::shared_ptr<const SecretBytes> secret);
     [[nodiscard]] Result<void> activate(const EncryptionKeyId& id);
-    // Removes a key that is not active. The values that it encrypted can no longer be read.
+    // Retires a key that is not active. The values that it encrypted can no longer be read.
     [[nodiscard]] Result<void> remove_key(const EncryptionKeyId& id);
+    // Records that a key which the keyring does not hold is retired.
+    [[nodiscard]] Result<void> add_retired(const EncryptionKeyId& id);
     // Moves the keyring to `cluster`, which was restored from its present cluster. Existing values stay readable.
     [[nodiscard]] Result<void> adopt(const Digest& cluster);
     // Adds the keys, prefixes and clusters of an earlier copy of this keyring, so that replacing that copy loses
-    // nothing. Fails with Errc::conflict if the two have no key in common.
+    // nothing. Fails with Errc::conflict if the two have no key in common, counting retired ones.
+    // - The keys that `earlier` has retired are removed. A key that it still holds is kept even if this copy has
+    // retired
+    //   it, because only the holder may decide to make its values unreadable.
+    // - The active key of `earlier` stays active if this copy's is older or retired.
     [[nodiscard]] Result<void> merge(const Keyring& earlier);
 
  private:
     std::vector<Digest> clusters_;
     std::vector<Bytes> prefixes_;
     std::vector<Key> keys_;
+    std::vector<EncryptionKeyId> retired_;
     EncryptionKeyId active_;
     std::filesystem::path file_;
 };

@@ -44,6 +44,9 @@ class KeyringText {
                                      key.secret->size(), sodium_base64_VARIANT_ORIGINAL));
             append("\n");
         }
+        for (const EncryptionKeyId& id : keyring.retired()) {
+            append("retired: " + id.hex() + "\n");
+        }
         append("active: " + keyring.active().hex() + "\n");
         append("checksum: " + digest_of("keyring", view()).hex() + "\n");
     }
@@ -101,6 +104,13 @@ Result<Keyring> parse_keyring_fields(std::string_view rest) {
             return malformed_keyring("a key is not 32 bytes of base64");
         }
         TRY(keyring.add_key(secret));
+    }
+    while (const auto text = take_labeled_line(rest, "retired: ")) {
+        EncryptionKeyId id;
+        if (!decode_hex_into(*text, id.bytes)) {
+            return malformed_keyring("the ID of a retired key is not 32 hexadecimal digits");
+        }
+        TRY(keyring.add_retired(id));
     }
     EncryptionKeyId active;
     if (keyring.clusters().empty() ||

@@ -3,7 +3,8 @@
 //   loyal-keyring 1
 //   cluster: <hex of a cluster ID>      one line per cluster; the keyring's own cluster is the last
 //   prefix: <base64>                    one line per prefix, in ascending order
-//   key: <base64 of 32 bytes>           one line per key
+//   key: <base64 of 32 bytes>           one line per key, oldest first
+//   retired: <hex of a key's ID>        one line per retired key, in ascending order
 //   active: <hex of a key's ID>
 //   checksum: <hex of H("keyring", all lines above)>
 //
@@ -22,7 +23,7 @@
 namespace loyal::crypto {
 
 // A keyring within its limits fits in this size, even when it is sealed.
-inline constexpr std::size_t keyring_file_bytes_max = 640U << 10U;
+inline constexpr std::size_t keyring_file_bytes_max = 832U << 10U;
 
 // Parses the text of a keyring file. It accepts exactly one text per keyring, and otherwise returns Errc::corrupted.
 [[nodiscard]] Result<Keyring> parse_keyring(std::string_view text);

@@ -23,7 +23,7 @@ struct KeyringArguments {
     std::string prefix, key_id, public_key, file, fingerprint;
     TextForm form = TextForm::plain;
     client::ReencryptOptions reencrypt;
-    bool stage = false, yes = false;
+    bool stage = false, yes = false, retire = false;
 };
 
 template <std::size_t N>
@@ -58,6 +58,11 @@ Answer<Exit> print_keyring(const Globals& globals, const crypto::Keyring& keyrin
     for (const crypto::Keyring::Key& key : keyring.keys()) {
         document["keys"].push_back(key.id.hex());
         rows.push_back({"key", key.id.hex() + (key.id == keyring.active() ? " (active)" : "")});
+    }
+    document["retired"] = Json::array();
+    for (const crypto::EncryptionKeyId& id : keyring.retired()) {
+        document["retired"].push_back(id.hex());
+        rows.push_back({"retired", id.hex()});
     }
     if (globals.format == OutputFormat::json) {
         print_json(document);
@@ -192,6 +197,37 @@ Answer<Exit> share_keyring(const Globals& globals, const KeyringArguments& argum
     return Exit::done;
 }
 
+// Updates `own` from the sender's copy, and reports where the result differs from that copy.
+Result<void> merge_received(const crypto::Keyring& received, bool retires, crypto::Keyring& own) {
+    crypto::Keyring merged = received;
+    TRY(merged.merge(own));
+    for (const crypto::Keyring::Key& key : received.keys()) {
+        if (merged.is_retired(key.id)) {
+            print_error(fmt::format(
+                "warning: the sender still has key {}, which stays retired here; share your keyring with the sender\n",
+                key.id.hex()));
+        }
+    }
+    for (const crypto::EncryptionKeyId& id : received.retired()) {
+        if (merged.find(id) == nullptr) {
+            continue;
+        }
+        if (retires) {
+            TRY(merged.remove_key(id));
+        } else {
+            print_error(fmt::format(
+                "warning: the sender has retired key {}; to remove it here too, repeat the command with --retire\n",
+                id.hex()));
+        }
+    }
+    if (merged.active() != received.active()) {
+        print_error(fmt::format("note: key {} stays active, because the sender's active key is older or retired\n",
+                                merged.active().hex()));
+    }
+    own = std::move(merged);
+    return {};
+}
+
 Answer<Exit> accept_keyring(const Globals& globals, const KeyringArguments& arguments) {
     std::array<std::uint8_t, 16> fingerprint{};
     TRY(hex_argument(arguments.fingerprint, "fingerprint", fingerprint));
@@ -201,11 +237,11 @@ Answer<Exit> accept_keyring(const Globals& globals, const KeyringArguments& argu
     const config::Cluster cluster = TRY(load_cluster_of(globals.cluster));
     const crypto::Identity identity =
         TRY(decryption_key(key_path_of(globals, cluster, "default")).map_error(input_failure_of));
-    crypto::Keyring received =
+    const crypto::Keyring received =
         TRY(crypto::open_sealed_keyring(text_of(text), identity, to_hex(fingerprint)).map_error(failure_of));
     if (std::error_code ignored; std::filesystem::exists(globals.keyring, ignored)) {
         return change_keyring(globals, arguments, [&](crypto::Keyring& keyring) {
-            return received.merge(keyring).map([&] { keyring = received; });
+            return merge_received(received, arguments.retire, keyring);
         });
     }
     TRY(crypto::write_keyring_file(globals.keyring, received).map_error(input_failure_of));
@@ -284,6 +320,8 @@ void add_sharing_commands(KeyringCommands& commands) {
         ->add_option("--fingerprint", arguments.fingerprint,
                      "The fingerprint that the sender reported, which proves that the keyring is the sender's")
         ->required();
+    command->add_flag("--retire", arguments.retire,
+                      "Also retire the keys that the sender has retired. Values that use them become unreadable");
 }
 
 }  // namespace

@@ -256,3 +256,25 @@ def test_receipts_import_export_and_sharing(cluster, keyring, owner, tmp_path):
         assert cluster.loyal(f"get secret/a --as reader {received}").strip() == "2"
         owner("keyring rotate")
         owner("keyring reencrypt")
+
+
+def test_a_retired_key_stays_retired(cluster, keyring, owner, tmp_path):
+    clients = json.loads(cluster.loyal("auth list -w json"))["clients"]
+    reader = next(each["public_key"] for each in clients if each["name"] == "reader")
+    partner, leaked = shutil.copy(keyring, tmp_path / "partner.keyring"), active_key(owner)
+
+    def hand_over(sender, recipient, options=""):
+        sealed = tmp_path / "sealed"
+        sealed.unlink(missing_ok=True)
+        shared = json.loads(cluster.loyal(f"keyring share {sealed} --to {reader} --keyring {sender} -w json"))
+        cluster.loyal(f"keyring accept {sealed} --fingerprint {shared['fingerprint']} --as reader "
+                      f"--keyring {recipient} {options}")
+        shown = json.loads(cluster.loyal(f"keyring show --keyring {recipient} -w json"))
+        return shown["keys"], shown["active"], shown["retired"]
+
+    owner("keyring rotate")
+    owner(f"keyring retire {leaked} --yes")
+    new = active_key(owner)
+    assert hand_over(partner, keyring) == ([new], new, [leaked])
+    assert hand_over(keyring, partner) == ([leaked, new], new, [])
+    assert hand_over(keyring, partner, "--retire") == ([new], new, [leaked])

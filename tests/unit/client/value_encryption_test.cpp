@@ -338,6 +338,15 @@ TEST(ValueEncryption, refuses_a_keyring_that_stops_encrypting_a_prefix) {
     EXPECT_TRUE(client.layer.use_keyring(EncryptingClient("s").keyring));
 }
 
+TEST(ValueEncryption, refuses_a_keyring_that_brings_back_a_retired_key) {
+    EncryptingClient client;
+    crypto::Keyring rotated = client.keyring;
+    ASSERT_TRUE(rotated.activate(rotated.add_key().value()));
+    ASSERT_TRUE(rotated.remove_key(client.keyring.active()));
+    ASSERT_TRUE(client.layer.use_keyring(rotated));
+    EXPECT_FALSE(client.layer.use_keyring(client.keyring));
+}
+
 TEST(ValueEncryption, finds_a_rotated_key_in_the_keyring_file_and_uses_it_only_to_decrypt) {
     const loyal::test::TemporaryFolder directory;
     const auto path = directory / "app.keyring";

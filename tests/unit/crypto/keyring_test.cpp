@@ -84,6 +84,35 @@ TEST(Keyring, merging_keeps_the_keys_prefixes_and_cluster_of_the_earlier_copy) {
     EXPECT_EQ(received.merge(keyring_for("s/")).error().code, Errc::conflict);
 }
 
+TEST(Keyring, merging_neither_activates_an_older_key_nor_brings_back_a_retired_one) {
+    Keyring own = keyring_for("s/");
+    const Keyring oldest = own;
+    const EncryptionKeyId leaked = own.active(), next = own.add_key().value();
+    const Keyring staged = own;
+    const auto merged = [](Keyring received, const Keyring& earlier) {
+        EXPECT_TRUE(received.merge(earlier));
+        return received;
+    };
+    ASSERT_TRUE(own.activate(next));
+    EXPECT_EQ(merged(oldest, own).active(), next);
+    EXPECT_EQ(merged(staged, own).active(), next);
+    EXPECT_EQ(merged(own, staged).active(), next);
+
+    ASSERT_TRUE(own.remove_key(leaked));
+    EXPECT_FALSE(own.add_key(oldest.find(leaked)->secret));
+    const Identity recipient = Identity::from_seed({1});
+    const std::string sealed = seal_keyring(own, recipient.public_key()).value();
+    own = open_sealed_keyring(sealed, recipient, keyring_fingerprint(own)).value();
+    for (const Keyring& partner : {oldest, staged}) {
+        EXPECT_EQ(keyring_fingerprint(merged(partner, own)), keyring_fingerprint(own));
+        // The partner keeps the key for reading, as its oldest.
+        const Keyring updated = merged(own, partner);
+        EXPECT_EQ(updated.active(), next);
+        EXPECT_EQ(updated.keys().front().id, leaked);
+        EXPECT_FALSE(updated.is_retired(leaked));
+    }
+}
+
 TEST(EncryptedValue, has_a_fixed_overhead_and_a_new_nonce_each_time) {
     const Keyring keyring = keyring_for("s/");
     for (const std::string plain : {"", "plaintext"}) {
@@ -235,6 +264,10 @@ TEST(KeyringFile, holds_a_keyring_at_all_its_limits) {
         EXPECT_TRUE(keyring.adopt(Digest{{byte}}));
         EXPECT_EQ(keyring.add_prefix(Bytes(limits::tree_key_bytes_max, byte)).has_value(),
                   byte < Keyring::prefixes_max);
+    }
+    for (std::size_t i = 0; i <= Keyring::retired_max; ++i) {
+        const EncryptionKeyId id{{static_cast<std::uint8_t>(i >> 8U), static_cast<std::uint8_t>(i)}};
+        EXPECT_EQ(keyring.add_retired(id).has_value(), i < Keyring::retired_max);
     }
     EXPECT_FALSE(keyring.adopt(Digest{{1, 1}}));
     const Identity recipient = Identity::from_seed({1});
