@@ -20,6 +20,7 @@
 #include "cli/terminal/broken_pipe.h"
 #include "cli/terminal/progress.h"
 #include "client/backup/backup_directory.h"
+#include "client/backup/restore.h"
 #include "client/backup/take.h"
 #include "client/backup/verify.h"
 
@@ -38,6 +39,8 @@ struct BackupArguments {
     std::vector<std::string> encrypt_to;
     std::string decrypt_with;
     std::string directory, metrics_file;
+    std::string restored;
+    std::uint64_t skipped = 0;
     std::size_t keep = 0;  // 0 keeps all backups.
 };
 
@@ -311,6 +314,35 @@ void print_facts(const std::string& file, const backup::BackupFacts& facts) {
     }
 }
 
+Answer<Exit> verify_restored(const Globals& globals, const BackupArguments& arguments, const backup::BackupFacts& facts,
+                             const backup::Decryption& decryption) {
+    const config::Cluster restored = TRY(load_cluster_of(arguments.restored));
+    const backup::RestoreCheck check =
+        TRY(backup::check_restored(arguments.file, decryption, facts, restored, arguments.skipped)
+                .map_error(input_failure_of));
+    const bool is_governed = restored.founded().policy.has_value();
+    if (!is_governed && facts.cluster.membership().roster().policy) {
+        print_error("warning: the old cluster was governed, but the restored one is not\n");
+    }
+    Json new_clients = Json::array();
+    std::string text = fmt::format("cluster {} starts with the state of this backup\n", restored.cluster_id.hex());
+    for (const config::ClientEntry& client : check.new_clients) {
+        const std::string key = to_hex(client.public_key.bytes);
+        new_clients.push_back(Json{{"name", client.name}, {"public_key", key}});
+        text += fmt::format("  new or changed client {}, with key {}\n", client.name, key);
+    }
+    if (globals.format == OutputFormat::json) {
+        Json document = document_of(facts);
+        document["restored"] =
+            Json{{"cluster_id", restored.cluster_id.hex()}, {"governed", is_governed}, {"new_clients", new_clients}};
+        print_json(document);
+    } else {
+        print_facts(arguments.file, facts);
+        print(text);
+    }
+    return Exit::done;
+}
+
 Answer<Exit> verify_file(const Globals& globals, const BackupArguments& arguments, bool cluster_given) {
     std::optional<config::Cluster> expected;
     if (cluster_given) {
@@ -330,6 +362,9 @@ Answer<Exit> verify_file(const Globals& globals, const BackupArguments& argument
         return refuse(Exit::integrity, "another_cluster",
                       fmt::format("{} does not belong to the cluster given with --cluster: {}", arguments.file,
                                   is_of.error().message));
+    }
+    if (arguments.skipped != 0) {
+        return verify_restored(globals, arguments, facts, decryption);
     }
     if (globals.format == OutputFormat::json) {
         print_json(document_of(facts));
@@ -387,6 +422,17 @@ void add_backup_command(CLI::App& app, CommandContext& context) {
         "loyal backup verify monday.lkv\n  loyal backup verify monday.lkv --cluster ./loyal-cluster");
     verify_command->add_option("file", verify_arguments->file, "Backup file written by `loyal backup`")->required();
     add_decrypt_option(verify_command, verify_arguments->decrypt_with);
+    CLI::Option* restored =
+        verify_command
+            ->add_option("--restored", verify_arguments->restored,
+                         "Also check that this cluster, which `loyal restore` created, starts with the backup's state")
+            ->type_name("CLUSTER");
+    restored->needs(verify_command
+                        ->add_option("--skipped", verify_arguments->skipped,
+                                     "The number of skipped revisions, as `loyal restore` printed it")
+                        ->type_name("N")
+                        ->check(CLI::PositiveNumber)
+                        ->needs(restored));
     const CLI::Option* cluster = app.get_option("--cluster");
     when_chosen(verify_command, context, [&context, verify_arguments, cluster] {
         return verify_file(context.globals, *verify_arguments, cluster->count() > 0);

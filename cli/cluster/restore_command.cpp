@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cstdlib>
 #include <cstring>
 #include <memory>
 #include <set>
@@ -32,6 +33,7 @@ struct RestoreArguments {
     std::string decrypt_with;
     std::vector<std::string> data, members;
     bool keep_clients = false, new_clients = false, may_lose_writes = false, trust_folders = false;
+    bool cluster_given = false;  // True with --cluster or LOYAL_CLUSTER.
     InitArguments init;
     EtcdArguments etcd;
 };
@@ -186,11 +188,29 @@ void print_restored(const RestoreArguments& arguments, const Restored& restored)
 
 // ---- From a backup
 
+// Returns the cluster to which the backup must belong. LOYAL_CLUSTER may name a directory without a cluster, such as
+// that of the lost or of the new one.
+Answer<std::optional<config::Cluster>> expected_cluster(const Globals& globals, const RestoreArguments& arguments) {
+    if (!arguments.cluster_given) {
+        return std::nullopt;
+    }
+    const char* variable = std::getenv("LOYAL_CLUSTER");
+    if (variable != nullptr && globals.cluster == variable) {
+        if (const auto named = config::load_cluster(globals.cluster); !named && named.error().code == Errc::not_found) {
+            print_error("warning: LOYAL_CLUSTER names no cluster, so the backup's origin is not checked\n");
+            return std::nullopt;
+        }
+    }
+    config::Cluster cluster = TRY(load_cluster_of(globals.cluster));
+    return std::optional(std::move(cluster));
+}
+
 Answer<Exit> restore_file(const Globals& globals, const RestoreArguments& arguments) {
     ProgressLine progress;
     backup::RestoreOptions options;
     options.file = arguments.file;
     options.decryption = TRY(decryption_of(arguments.decrypt_with));
+    options.expected = TRY(expected_cluster(globals, arguments));
     options.keep_clients = arguments.keep_clients;
     options.directory = arguments.directory;
     options.init = arguments.init.options;
@@ -213,12 +233,17 @@ Answer<Exit> restore_file(const Globals& globals, const RestoreArguments& argume
     if (globals.format == OutputFormat::json) {
         Json document = restored_json(arguments, restored);
         document["clients_kept"] = report.clients_kept;
+        document["skipped"] = report.skipped;
         print_json(document);
     } else {
         if (report.clients_kept > 0) {
             print(fmt::format("{} clients keep their keys and permissions, and need the new cluster.toml\n",
                               report.clients_kept));
         }
+        print(
+            fmt::format("members can check the new state with: loyal backup verify {} --cluster OLD_CLUSTER "
+                        "--restored {} --skipped {}\n",
+                        arguments.file, arguments.directory, report.skipped));
         print_restored(arguments, restored);
     }
     return Exit::done;
@@ -232,6 +257,12 @@ Answer<Exit> restore_etcd_file(const Globals& globals, const RestoreArguments& a
         arguments.init.options.state_format != consensus::StateFormat::tree) {
         return refuse_input(
             "restore: --keep-clients, --decrypt-with and --state-format 2 do not apply to an etcd snapshot; omit them");
+    }
+    if (arguments.cluster_given && config::load_cluster(globals.cluster)) {
+        return refuse(Exit::integrity, "another_cluster",
+                      fmt::format("{} is an etcd snapshot, and not a backup of the cluster {}; to restore it, omit "
+                                  "--cluster and unset LOYAL_CLUSTER",
+                                  arguments.file, globals.cluster));
     }
     const auto members = TRY(described_members(arguments));
     TRY(restore_from_etcd(globals, file, arguments.directory, arguments.init.options, members, arguments.etcd));
@@ -418,7 +449,8 @@ void add_restore_command(CLI::App& app, CommandContext& context) {
         "Create a new cluster from a backup file, an etcd snapshot, or the data directories of surviving replicas. "
         "--replicas, "
         "--fault-model, --history-revisions and --checkpoint-interval default to the old cluster's values. A state of "
-        "format 2 is converted to format 3, unless you give --state-format 2",
+        "format 2 is converted to format 3, unless you give --state-format 2. With --cluster, a backup must belong to "
+        "that cluster",
         "loyal restore monday.lkv --replicas 4 ./new\n  loyal restore --from-data DATA-0 --from-data DATA-3 --cluster "
         "cluster.toml --replicas 4 ./new\n  loyal restore etcd-snapshot.db ./new\n  loyal cluster up ./new");
     command->add_option("file", arguments->file,
@@ -467,7 +499,11 @@ void add_restore_command(CLI::App& app, CommandContext& context) {
         ->type_name("CLIENT");
     add_policy_options(command, arguments->etcd.policy);
     add_init_options(command, arguments->init);
-    when_chosen(command, context, [&context, arguments] { return restore_cluster(context.globals, *arguments); });
+    const CLI::Option* cluster = app.get_option("--cluster");
+    when_chosen(command, context, [&context, arguments, cluster] {
+        arguments->cluster_given = cluster->count() > 0;
+        return restore_cluster(context.globals, *arguments);
+    });
 }
 
 }  // namespace loyal::cli

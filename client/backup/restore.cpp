@@ -1,5 +1,6 @@
 #include "client/backup/restore.h"
 
+#include <algorithm>
 #include <chrono>
 #include <utility>
 
@@ -7,6 +8,7 @@
 #include "client/backup/kept_clients.h"
 #include "client/backup/root_calculator.h"
 #include "client/backup/scratch_store.h"
+#include "config/assemble.h"
 #include "kvstore/operation/answers.h"
 #include "kvstore/state/conversion.h"
 #include "kvstore/state/storage_ledger.h"
@@ -20,11 +22,25 @@ using consensus::StateFormat;
 
 class Restoring {
  public:
-    explicit Restoring(const RestoreOptions& options) : options_(options) {}
+    // Without `skipped`, the counters skip ahead according to the age of the backup.
+    explicit Restoring(const RestoreOptions& options, std::uint64_t skipped = 0)
+        : options_(options), skipped_(skipped) {}
 
     [[nodiscard]] Result<RestoreReport> run();
+    // Returns nullopt unless a restore with these options can have created `made`.
+    [[nodiscard]] Result<std::optional<RestoreCheck>> compare_with(const config::Cluster& made);
 
  private:
+    using Clients = std::vector<kvstore::ClientRecord>;
+    // The initial state of the new cluster. It has `stream` in state format 3, and `records` in format 2.
+    struct Genesis {
+        crypto::Digest root;
+        TreeStream stream = {};
+        Records records = {};
+        std::shared_ptr<ScratchStore> scratch = {};  // Holds a converted state.
+    };
+
+    [[nodiscard]] Result<Genesis> genesis(const BackupFacts& from, StateFormat format, const Clients& clients) const;
     [[nodiscard]] Result<BackupFacts> verify();
     [[nodiscard]] Result<void> read_again(const TakeRecord& take, const OnVersion& take_version = {}) const;
     [[nodiscard]] Result<config::InitReport> found(const BackupFacts& from, const config::InitOptions& init);
@@ -36,7 +52,7 @@ class Restoring {
 
     const RestoreOptions& options_;
     crypto::Digest root_;  // Of the restored records, in the format of the backup.
-    std::uint64_t skipped_ = 0;
+    std::uint64_t skipped_;
     std::optional<ClientCollector> old_clients_;  // Set only if they are kept.
     std::size_t clients_kept_ = 0;
 };
@@ -50,7 +66,9 @@ Result<BackupFacts> Restoring::verify() {
         if (!linked) {
             TRY(restored_format(so_far.format, options_.state_format, so_far.format));  // Fail before the slow part.
             linked.emplace(kvstore::salt_of(so_far.cluster.salt_id()));
-            skipped_ = numbers_to_skip(age_ms_of(so_far.proof.block.hlc, options_.now_ms));
+            if (skipped_ == 0) {
+                skipped_ = numbers_to_skip(age_ms_of(so_far.proof.block.hlc, options_.now_ms));
+            }
             if (options_.keep_clients) {
                 old_clients_.emplace(so_far.cluster);
             }
@@ -67,6 +85,11 @@ Result<BackupFacts> Restoring::verify() {
     };
     BackupFacts facts = TRY(verify_backup(
         options_.file, add, [this](double fraction) { show(0, fraction); }, {}, options_.decryption));
+    if (const auto is_of = options_.expected ? check_is_of(facts, *options_.expected) : Result<void>(); !is_of) {
+        return fail(Errc::unauthentic, options_.file.string() +
+                                           " does not belong to the cluster given with --cluster or LOYAL_CLUSTER: " +
+                                           is_of.error().message);
+    }
     if (facts.format == StateFormat::tree) {
         const kvstore::NodeRef root = TRY(tree.finish());
         root_ = root.digest;
@@ -95,28 +118,90 @@ Result<config::InitReport> Restoring::found(const BackupFacts& from, const confi
         clients = TRY(keep_clients(old, old_clients_->roster(), init.clients, founders));
         clients_kept_ = count_kept(old, founders, clients);
     }
+    const Genesis state = TRY(genesis(from, format, clients));
+    return format == StateFormat::tree
+               ? found_tree_cluster(options_.directory, init, founders, from.cluster, state.root, state.stream)
+               : found_cluster(options_.directory, init, founders, from.cluster, state.root, state.records);
+}
+
+Result<Restoring::Genesis> Restoring::genesis(const BackupFacts& from, StateFormat format,
+                                              const Clients& clients) const {
     // Client records change the root, and computing it again takes another pass over the file.
     if (from.format == StateFormat::tree) {
         const TreeStream stream = tree_with_clients(
             [this](const TreeVisitor& visitor) { return read_again(visitor.record, visitor.version); }, clients);
         const crypto::Digest root = TRY(clients.empty() ? Result<crypto::Digest>(root_) : tree_root_of(stream));
-        return found_tree_cluster(options_.directory, init, founders, from.cluster, root, stream);
+        return Genesis{.root = root, .stream = stream};
     }
     const kvstore::Salt salt = kvstore::salt_of(from.cluster.salt_id());
     const Records records =
         records_with_clients([this](const TakeRecord& take) { return read_again(take); }, salt, clients);
     const crypto::Digest root = TRY(clients.empty() ? Result<crypto::Digest>(root_) : root_of(salt, records));
     if (format == StateFormat::linked_tables) {
-        return found_cluster(options_.directory, init, founders, from.cluster, root, records);
+        return Genesis{.root = root, .records = records};
     }
     // The conversion leaves the tables of format 2 in its store, so the new cluster gets a copy of the tree alone.
-    const auto scratch = TRY(ScratchStore::open(scratch_folder_for(options_.directory)));
+    const std::shared_ptr<ScratchStore> scratch = TRY(ScratchStore::open(scratch_folder_for(options_.directory)));
     TRY(build_state(scratch->store(), {salt, from.cluster.checkpoint_interval}, {consensus::Height(0), root}, records));
     TRY(kvstore::convert_to_tree(scratch->store()));
     const kvstore::TreeRoots roots =
         TRY(scratch->store().begin_read().and_then([](const auto& txn) { return kvstore::read_tree_roots(*txn); }));
-    return found_tree_cluster(options_.directory, init, founders, from.cluster, roots.current.node.digest,
-                              stream_of(scratch->store()));
+    return Genesis{.root = roots.current.node.digest, .stream = stream_of(scratch->store()), .scratch = scratch};
+}
+
+// Returns the clients of `made` that can be the admin keys of the members' descriptions.
+std::vector<config::ClientEntry> admins_of_members(const config::Cluster& made) {
+    std::vector<config::ClientEntry> admins;
+    for (const config::ClientEntry& client : made.clients) {
+        const auto is_its_member = [&client](const config::ReplicaEntry& member) {
+            return client.name == config::admin_name_of(member.name);
+        };
+        if (std::any_of(made.replicas.begin(), made.replicas.end(), is_its_member)) {
+            admins.push_back(client);
+        }
+    }
+    return admins;
+}
+
+std::vector<config::ClientEntry> clients_beyond(const std::vector<config::ClientEntry>& known,
+                                                std::vector<config::ClientEntry> clients) {
+    std::erase_if(clients, [&known](const config::ClientEntry& client) {
+        return std::any_of(known.begin(), known.end(), [&client](const config::ClientEntry& each) {
+            return each.name == client.name && each.public_key == client.public_key && each.rights == client.rights;
+        });
+    });
+    return clients;
+}
+
+Result<std::optional<RestoreCheck>> Restoring::compare_with(const config::Cluster& made) {
+    const BackupFacts from = TRY(verify());
+    const StateFormat format = made.first_state_format();
+    if (!old_clients_) {
+        if (made.policy) {
+            return std::nullopt;
+        }
+        const Genesis state = TRY(genesis(from, format, {}));
+        return state.root == made.genesis_state ? std::optional(RestoreCheck{made.clients}) : std::nullopt;
+    }
+    // cluster.toml does not record whether the approvers are those of the backup or came with the new members.
+    const kvstore::ClientDirectory old = old_clients_->clients();
+    config::Founders with_old_approvers;
+    TRY(keep_clients(old, old_clients_->roster(), {}, with_old_approvers));
+    std::vector<config::Founders> candidates(1);
+    if (auto admins = admins_of_members(made); !admins.empty()) {
+        candidates.emplace(candidates.begin())->clients = std::move(admins);
+    }
+    for (config::Founders& founders : candidates) {
+        const Clients clients = TRY(keep_clients(old, old_clients_->roster(), {}, founders));
+        if (founders.policy != made.policy) {
+            continue;
+        }
+        const Genesis state = TRY(genesis(from, format, clients));
+        if (state.root == made.genesis_state) {
+            return RestoreCheck{clients_beyond(with_old_approvers.clients, made.clients)};
+        }
+    }
+    return std::nullopt;
 }
 
 Result<RestoreReport> Restoring::run() {
@@ -127,7 +212,7 @@ Result<RestoreReport> Restoring::run() {
         options_.settle(facts, init);
     }
     auto made = TRY(found(facts, init));
-    return RestoreReport{std::move(facts), std::move(made), clients_kept_};
+    return RestoreReport{std::move(facts), std::move(made), clients_kept_, skipped_};
 }
 
 }  // namespace
@@ -198,6 +283,35 @@ Result<std::optional<kvstore::StateRecord>> restored_record(const kvstore::State
     meta.snapshot = {};
     meta.erasure = {};  // Its height belongs to the old chain.
     return kvstore::StateRecord{record.table, record.key, kvstore::encode_meta(meta)};
+}
+
+Result<RestoreCheck> check_restored(const std::filesystem::path& file, const Decryption& decryption,
+                                    const BackupFacts& from, const config::Cluster& restored, std::uint64_t skipped) {
+    // The number comes from the party that restored. Too small a skip would reuse the old cluster's fencing tokens.
+    constexpr std::uint64_t clock_error_ms = 86'400'000;
+    if (skipped < numbers_to_skip(0) || skipped > numbers_to_skip(age_ms_of(from.proof.block.hlc) + clock_error_ms)) {
+        return fail(Errc::unauthentic, "no restore of this backup can have skipped " + std::to_string(skipped) +
+                                           " revisions; use the number that `loyal restore` printed");
+    }
+    const config::Cluster& made = restored.founded();
+    if (made.genesis_cluster != from.cluster.salt_id() ||
+        !restored_format(from.format, made.first_state_format(), from.format)) {
+        return fail(Errc::unauthentic, "the cluster was not restored from a backup of this backup's cluster");
+    }
+    RestoreOptions options;
+    options.file = file;
+    options.decryption = decryption;
+    options.directory = restored.directory / "restore-check";
+    for (const bool keeps_clients : {true, false}) {
+        options.keep_clients = keeps_clients;
+        auto check = TRY(Restoring(options, skipped).compare_with(made));
+        if (check) {
+            return std::move(*check);
+        }
+    }
+    return fail(Errc::unauthentic,
+                "the restored cluster's initial state or policy differs from the backup; check the backup file and "
+                "--skipped, and otherwise do not start the cluster");
 }
 
 Result<RestoreReport> restore_backup(const RestoreOptions& options) {

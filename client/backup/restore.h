@@ -45,17 +45,32 @@ struct RestoreOptions {
     // If true, the old clients keep their keys and permissions (kept_clients.h). Otherwise new clients are created.
     bool keep_clients = false;
     Decryption decryption = {};
+    // If set, the restore fails with Errc::unauthentic unless the backup belongs to this cluster (check_is_of).
+    std::optional<config::Cluster> expected = {};
 };
 struct RestoreReport {
     BackupFacts from;
     config::InitReport made;
     std::size_t clients_kept = 0;
+    std::uint64_t skipped = 0;  // How far the counters skipped ahead. check_restored() needs it.
 };
 
 // Creates a new cluster from a backup. Verifies the whole file before writing anything, and leaves nothing behind on
 // failure. Returns the errors of verify_backup and init_cluster, and Errc::invalid_argument if format 2 is requested
 // for a backup of format 3.
 [[nodiscard]] Result<RestoreReport> restore_backup(const RestoreOptions& options);
+
+struct RestoreCheck {
+    // The clients in the new cluster.toml that the backup does not have with the same name, key and permissions.
+    std::vector<config::ClientEntry> new_clients;
+};
+// Checks that `restored` starts with the state that restore_backup() makes of the backup `file` when it skips `skipped`
+// numbers, and that it has no policy but the backup's. `from` is the result of verify_backup() for that file. Fails
+// with Errc::unauthentic otherwise. Only a conversion from state format 2 writes files, temporarily, in
+// `restored.directory`.
+[[nodiscard]] Result<RestoreCheck> check_restored(const std::filesystem::path& file, const Decryption& decryption,
+                                                  const BackupFacts& from, const config::Cluster& restored,
+                                                  std::uint64_t skipped);
 
 // Returns the milliseconds from `time` to `now_ms`, or 0 if `time` is later. A `now_ms` of 0 means the system clock.
 [[nodiscard]] std::uint64_t age_ms_of(consensus::Hlc time, std::uint64_t now_ms = 0);

@@ -77,6 +77,27 @@ def test_a_compacted_and_already_restored_cluster_restores_again(tmp_path: Path,
         assert cluster.loyal(f"get a --rev {compacted}") == "22"
 
 
+def test_a_restore_checks_the_cluster_and_members_check_the_restore(
+        tmp_path: Path, at_end: contextlib.ExitStack) -> None:
+    cluster = Cluster(tmp_path / "cluster", at_end)
+    for line in ("put balance 1", "backup agreed.lkv", "put balance 1000", "backup later.lkv", "cluster down"):
+        cluster.loyal(line)
+    run("loyal cluster init other --base-port 0", cwd=tmp_path)
+    for line in ("loyal --cluster other", "env LOYAL_CLUSTER=other loyal"):
+        assert "does not belong" in run(f"{line} restore agreed.lkv new --base-port 0", 6, tmp_path)
+        assert not (tmp_path / "new").exists()
+
+    for name, option, new_clients in (("new", "", ["admin", "default"]), ("kept", "--keep-clients", [])):
+        skipped = cluster.json(f"restore agreed.lkv {name} --base-port 0 {option}")["skipped"]
+        checked = cluster.json(f"backup verify agreed.lkv --restored {name} --skipped {skipped}")["restored"]
+        assert sorted(each["name"] for each in checked["new_clients"]) == new_clients
+        assert "differs" in cluster.loyal(f"backup verify later.lkv --restored {name} --skipped {skipped}", 6)
+        assert "differs" in cluster.loyal(f"backup verify agreed.lkv --restored {name} --skipped {skipped + 1}", 6)
+    assert "can have skipped" in cluster.loyal("backup verify agreed.lkv --restored new --skipped 1", 6)
+    assert "not restored" in cluster.loyal(f"backup verify agreed.lkv --restored other --skipped {skipped}", 6)
+    cluster.loyal("backup verify agreed.lkv --restored new", 2)
+
+
 @pytest.mark.parametrize("release", ["2c1d6a4", "9ec6c4c"])
 def test_the_backup_of_a_release_restores_alike_into_both_formats(
         tmp_path: Path, at_end: contextlib.ExitStack, release: str) -> None:
@@ -86,6 +107,7 @@ def test_the_backup_of_a_release_restores_alike_into_both_formats(
         folder = tmp_path / f"new{state_format}"
         made = json.loads(run(f"loyal -w json restore b.lkv {folder} --base-port 0 {option}", cwd=tmp_path))
         assert made["state_format"] == state_format
+        run(f"loyal backup verify b.lkv --restored {folder} --skipped {made['skipped']}", cwd=tmp_path)
         new = Cluster(folder, at_end)
         answers.append([new.json("get --prefix ''")["items"], new.loyal("history a")])
         new.loyal("cluster down")
