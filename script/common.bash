@@ -52,12 +52,16 @@ find_clang() {
     return 1
 }
 
-# Runs a command in lab/player, after installing the tools in its package-lock.json if necessary.
-in_player() (
-    cd "$root/lab/player" || exit
+# in_npm_package DIRECTORY COMMAND...: runs a command there, after installing its package-lock.json if necessary.
+in_npm_package() (
+    cd "$root/$1" || exit
+    shift
     [[ node_modules/.package-lock.json -nt package-lock.json ]] || npm ci --silent --no-audit --no-fund || exit
     "$@"
 )
+
+# Runs a command in each npm package.
+in_npm_packages() { in_npm_package lab/player "$@" && in_npm_package client/verifier "$@"; }
 
 # Configures a CMake preset if it is not configured yet, or if CMakePresets.json or the arguments have changed.
 configure() {

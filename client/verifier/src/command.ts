@@ -1,0 +1,74 @@
+#!/usr/bin/env node
+import { readFileSync } from 'node:fs';
+import { parseArgs } from 'node:util';
+import { hex } from './bytes.js';
+import { printable } from './describe.js';
+import { describe, parseCluster, type Proof, VerifyError, verifyProof } from './index.js';
+
+const USAGE = `Usage: loyal-verify FILE... --cluster cluster.toml [--json]
+
+Verifies LoyalKV proofs offline. --json prints one line per file, with bytes in hexadecimal and 64-bit integers as strings.
+Exit code: 0 if all proofs are valid, 6 if one is invalid, otherwise 2 for unusable input.`;
+
+function toJson(this: Record<string, unknown>, key: string, value: unknown): unknown {
+  const original = this[key]; // A Buffer has already converted itself in `value`.
+  return original instanceof Uint8Array ? hex(original) : typeof value === 'bigint' ? String(value) : value;
+}
+
+function toText(file: string, proof: Proof): string {
+  const { proven, records, signedBy, notProven } = describe(proof);
+  const section = (title: string, lines: string[]) => [title, ...lines.map((line) => `  ${line}`)].join('\n');
+  return [
+    section(`${printable(file)} is valid. It proves:`, proven),
+    ...records.map((fields) =>
+      section(
+        'Record:',
+        fields.map((field) => field.join(': ')),
+      ),
+    ),
+    section('Signed by:', signedBy),
+    section('Not proven:', notProven),
+  ].join('\n');
+}
+
+function report(file: string, error: unknown, json = false): number {
+  const code = error instanceof VerifyError ? error.code : 'unreadable';
+  const message = error instanceof Error ? error.message : String(error);
+  const exit = code === 'invalid' ? 6 : 2;
+  if (json) console.log(JSON.stringify({ file, proven: false, code, message, exit }));
+  else console.error(printable(`${file}: ${code === 'invalid' ? 'invalid proof: ' : ''}${message}`));
+  return exit;
+}
+
+function main(): number {
+  const { values, positionals } = parseArgs({
+    allowPositionals: true,
+    options: { cluster: { type: 'string' }, json: { type: 'boolean' }, help: { type: 'boolean', short: 'h' } },
+  });
+  if (values.help || !values.cluster || positionals.length === 0) {
+    (values.help ? console.log : console.error)(USAGE);
+    return values.help ? 0 : 2;
+  }
+  let cluster;
+  try {
+    cluster = parseCluster(readFileSync(values.cluster, 'utf8'));
+  } catch (error) {
+    return report(values.cluster, error, values.json);
+  }
+  let exit = 0;
+  for (const file of positionals) {
+    try {
+      const proof = verifyProof(readFileSync(file), cluster);
+      console.log(values.json ? JSON.stringify({ file, proven: true, ...proof }, toJson) : toText(file, proof));
+    } catch (error) {
+      exit = Math.max(exit, report(file, error, values.json));
+    }
+  }
+  return exit;
+}
+
+try {
+  process.exitCode = main();
+} catch (error) {
+  process.exitCode = report('loyal-verify', error);
+}

@@ -1,0 +1,38 @@
+// docs/internals/protocol/encodings.md, "Primitives".
+import { ed25519 } from '@noble/curves/ed25519.js';
+import { bytesToNumberLE } from '@noble/curves/utils.js';
+import { blake2b } from '@noble/hashes/blake2.js';
+import { sha512 } from '@noble/hashes/sha2.js';
+import { type Bytes, concat, equal, utf8 } from './bytes.js';
+
+const { Point } = ed25519;
+const ORDER = Point.Fn.ORDER;
+
+export function hash(tag: string, ...parts: Bytes[]): Bytes {
+  const personalization = new Uint8Array(16);
+  personalization.set(utf8(tag));
+  const state = blake2b.create({ dkLen: 32, personalization });
+  for (const part of parts) state.update(part);
+  return state.digest();
+}
+
+/**
+ * Accepts exactly the Ed25519 signatures that libsodium 1.0.18 accepts. The library's own `verify` multiplies by the
+ * cofactor and allows an R of small order, so it would accept signatures that the replicas reject.
+ */
+export function verifySignature(key: Bytes, message: Bytes, signature: Bytes): boolean {
+  if (key.length !== 32 || signature.length !== 64) return false;
+  const r = signature.subarray(0, 32);
+  const s = bytesToNumberLE(signature.subarray(32));
+  if (s >= ORDER) return false;
+  let point;
+  try {
+    point = Point.fromBytes(key, false);
+  } catch {
+    return false; // The key is not the canonical encoding of a point.
+  }
+  if (point.isSmallOrder()) return false;
+  const challenge = bytesToNumberLE(sha512(concat(r, key, message))) % ORDER;
+  const expected = Point.BASE.multiplyUnsafe(s).subtract(point.multiplyUnsafe(challenge));
+  return !expected.isSmallOrder() && equal(expected.toBytes(), r);
+}

@@ -1,0 +1,11 @@
+export { type ErrorCode, VerifyError } from './bytes.js';
+export { parseCluster } from './cluster.js';
+export type { Member } from './configuration.js';
+export { verifySignature } from './crypto.js';
+export { describe, type Description } from './describe.js';
+export type { Cluster } from './membership.js';
+export type { Operation } from './operation.js';
+export { type Proof, verifyProof } from './proof.js';
+export type { Receipt } from './receipt.js';
+export { decodeAuthor, type Item, type Seal } from './records.js';
+export type { StateProof } from './state.js';

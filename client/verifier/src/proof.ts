@@ -1,0 +1,45 @@
+// docs/internals/protocol/proofs.md, "File layout" and "Verifying a file".
+import { type Bytes, check, decode, EMPTY, equal, utf8, VerifyError, within } from './bytes.js';
+import { hash } from './crypto.js';
+import { type Cluster, verifyChain } from './membership.js';
+import { type Receipt, verifyReceipt } from './receipt.js';
+import type { Epoch } from './signatures.js';
+import { type StateProof, verifyState } from './state.js';
+
+/** `epochs` has epoch 0, and one more entry for each membership change in the proof. */
+export type Proof = (Receipt | StateProof) & { clusterId: Bytes; byzantine: boolean; epochs: Epoch[] };
+
+export const MAX_FILE_BYTES = 1 << 30;
+export const looksLikeProof = (file: Bytes): boolean => equal(file.subarray(0, 8), utf8('LKVPROOF'));
+
+/** Returns what `file` proves, or throws a `VerifyError`. Byte strings in the result are views into `file`. */
+export function verifyProof(file: Bytes, cluster: Cluster): Proof {
+  if (!looksLikeProof(file)) throw new VerifyError('not_a_proof', 'the file is not a LoyalKV proof');
+  check(file.length >= 10, 'the file is truncated');
+  const version = file[8]! + 256 * file[9]!;
+  if (!within(version, 1, 6))
+    throw new VerifyError('not_a_proof', `the file has version ${version}; use a newer verifier`);
+  check(file.length <= (version <= 2 ? 32 << 20 : MAX_FILE_BYTES), 'the file is too large');
+  const body = file.subarray(0, -32);
+  check(
+    equal(hash('proof-file', body), file.subarray(-32)),
+    'the checksum is wrong, so the file is corrupt or truncated',
+  );
+  const { kind, clusterId, content, chain } = decode(body.subarray(10), (r) => ({
+    kind: r.uint(1),
+    clusterId: r.take(32),
+    content: r.sized(4),
+    chain: version % 2 === 0 ? r.sized(4, 32 << 20) : EMPTY,
+  }));
+  check(kind === 2 || (kind === 1 && version <= 2), 'the kind of proof is unknown');
+  check(version % 2 === 1 || chain.length > 0, 'the membership changes are missing');
+  check(equal(clusterId, cluster.id), 'the proof is from a different cluster than this cluster.toml');
+
+  const epochs = verifyChain(cluster, chain, false);
+  const proven = decode(content, (r) =>
+    kind === 1 ? verifyReceipt(r, cluster, epochs.at(-1)!) : verifyState(r, cluster, epochs, version),
+  );
+  const end = cluster.epochs[proven.signingEpoch + 1]?.last;
+  check(!end || proven.height <= end.height, 'the replicas signed a block after the end of their epoch');
+  return { ...proven, clusterId, byzantine: cluster.byzantine, epochs };
+}
