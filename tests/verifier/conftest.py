@@ -1,0 +1,36 @@
+"""Builds the TypeScript verifier for the tests of this directory."""
+import os
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+ROOT = Path(__file__).resolve().parents[2]
+
+
+@pytest.fixture(scope="session")
+def tarball(tmp_path_factory):
+    """Packs a copy of the package, so that parallel test processes do not share dist/."""
+    source, copy = ROOT / "client/verifier", tmp_path_factory.mktemp("source")
+    assert (source / "node_modules").is_dir(), "run `npm ci` in client/verifier, or use script/test"
+    shutil.copytree(source, copy, dirs_exist_ok=True, ignore=shutil.ignore_patterns("node_modules", "dist", "*.tgz"))
+    (copy / "node_modules").symlink_to(source / "node_modules")
+    subprocess.run(["npm", "pack", "--silent"], cwd=copy, check=True)
+    return next(copy.glob("*.tgz"))
+
+
+@pytest.fixture(scope="session")
+def dist(tarball):
+    return tarball.parent / "dist"
+
+
+@pytest.fixture(scope="session")
+def loyal():
+    return Path(os.environ.get("LOYAL_BIN", ROOT / "build/release/bin")) / "loyal"
+
+
+def pytest_unconfigure(config):
+    """The line that script/test counts."""
+    stats = config.pluginmanager.get_plugin("terminalreporter").stats
+    print(f"{len(stats.get('passed', []))} passed, {len(stats.get('failed', [])) + len(stats.get('error', []))} failed")

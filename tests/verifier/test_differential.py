@@ -1,0 +1,190 @@
+"""`loyal verify` and the TypeScript verifier agree. VERIFIER_MUTATIONS sets the count, LOYAL_TEST_SEED the seed."""
+import base64
+import collections
+import json
+import os
+import random
+import shutil
+import subprocess
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import pytest
+
+import signed_proofs as signed
+from signed_proofs import flat, sized, with_checksum
+
+HERE = Path(__file__).parent
+COUNT = int(os.environ.get("VERIFIER_MUTATIONS", 1000))
+SEED = int(os.environ.get("LOYAL_TEST_SEED", 1))
+BATCH = 500
+
+
+@pytest.fixture(scope="module")
+def corpus(tmp_path_factory):
+    """Maps the text of each cluster.toml to that cluster's proofs."""
+    unpacked = tmp_path_factory.mktemp("released")
+    archives = sorted((HERE.parent / "released").rglob("*.tar.zst"))
+    assert len(archives) >= 4
+    for archive in archives:
+        target = unpacked / f"{archive.parent.name}-{archive.name}"
+        target.mkdir()
+        subprocess.run(["tar", "xf", archive, "-C", target, "--wildcards", "*.bin", "*/cluster.toml"], check=True)
+    return {next(d.rglob("cluster.toml")).read_text():
+            [p.read_bytes() for p in sorted(d.glob("*.bin")) if p.name != "evidence.bin"]
+            for d in sorted(unpacked.iterdir()) + sorted((HERE / "proofs").iterdir())}
+
+
+@pytest.fixture
+def compare(loyal, dist, tmp_path):
+    """Returns a function that verifies proofs with both programs, and returns the exit codes on which they agree."""
+    def reference(path):
+        # `loyal verify` would also trust epochs that are cached beside cluster.toml or in the user's cache.
+        done = subprocess.run([loyal, "verify", path, "--cluster", path.with_name("cluster.toml"), "-w", "json"],
+                              env={"HOME": str(path.parent)}, capture_output=True, timeout=60)
+        if done.returncode:
+            return done.returncode, done.stdout + done.stderr
+        r = json.loads(done.stdout)
+        return 0, (r["revision"], r["sequence"], r["block"], r["replicas"], r.get("status"), r["timestamp"]["hlc"])
+
+    def second(line):
+        r = json.loads(line)
+        if not r["proven"]:
+            assert r["code"] != "unreadable", r
+            return r["exit"], r["message"]
+        return 0, (int(r["revision"]), int(r["height"]), r["block"], [m["id"] for m in r["signers"]],
+                   r.get("statusName"), "%d.%d" % divmod(int(r["hlc"]), 1 << 16))
+
+    def run(cluster, proofs):
+        directory = tmp_path / "batch"
+        directory.mkdir()
+        (directory / "cluster.toml").write_text(cluster)
+        paths = [directory / f"{i}.bin" for i in range(len(proofs))]
+        for path, proof in zip(paths, proofs):
+            path.write_bytes(proof)
+        with ThreadPoolExecutor(2) as pool:
+            ours = pool.submit(subprocess.run, ["node", dist / "command.js", "--json", "--cluster",
+                                                directory / "cluster.toml", *paths], capture_output=True)
+            expected = list(pool.map(reference, paths))
+        actual = [second(line) for line in ours.result().stdout.splitlines()]
+        differences = [f"{path}: C++ {a}, TypeScript {b}" for path, a, b in zip(paths, expected, actual, strict=True)
+                       if a[0] != b[0] or (a[0] == 0 and a != b)]
+        assert not differences, f"seed {SEED}:\n" + "\n".join(differences)
+        shutil.rmtree(directory)
+        return collections.Counter(code for code, _ in expected)
+    return run
+
+
+def mutate_bytes(rng, data):
+    at, size = rng.randrange(len(data) or 1), rng.choice([1, 1, 2, 4, 8, 32, 66])
+    old = data[at:at + size]
+    number, limit = int.from_bytes(old, "little"), 1 << 8 * len(old)
+    changed = rng.choice([0, 1, -1, number + 1, number - 1, number ^ 1 << rng.randrange(8 * size)]) % limit
+    new = rng.choice([changed.to_bytes(len(old), "little")] * 5 + [b"", old * 2, rng.randbytes(len(old))])
+    return data[:at] + new + data[at + size:]
+
+
+def mutate_field(rng, structure):
+    """Changes one field of a structure, mostly to a neighboring or extreme number."""
+    def leaves(part):
+        return [part] if isinstance(part, bytes) else [leaf for child in part for leaf in leaves(child)]
+    fields = leaves(structure)
+    i = rng.randrange(len(fields))
+    old = fields[i]
+    number = int.from_bytes(old, "little")
+    if 0 < len(old) <= 8 and rng.random() < 0.8:
+        new = rng.choice([0, -1, number + 1, number - 1, number ^ 1 << rng.randrange(8), rng.randrange(34)])
+        fields[i] = (new % (1 << 8 * len(old))).to_bytes(len(old), "little")
+    else:
+        fields[i] = mutate_bytes(rng, old)
+    return flat(fields)
+
+
+def split(proof):
+    end = 47 + int.from_bytes(proof[43:47], "little")
+    return proof[:43], proof[47:end], proof[end + 4:-32]
+
+
+def mutate_file(rng, proofs):
+    """Changes a real proof, mostly with its outer lengths and its checksum repaired."""
+    proof = rng.choice(proofs)
+    (head, content, chain), (_, other_content, other_chain) = split(proof), split(rng.choice(proofs))
+    choice = rng.randrange(20)
+    if choice == 0:
+        return rng.choice([mutate_bytes(rng, proof), proof[:rng.randrange(rng.choice([80, len(proof)]))]])
+    if choice == 1:
+        return with_checksum(mutate_bytes(rng, proof[:11]) + proof[11:-32])
+    if choice == 2:
+        chain = rng.choice([b"", chain * 2, other_chain])
+        head = head[:8] + bytes([(head[8] - 1 | 1) + bool(chain)]) + head[9:]
+    elif choice == 3:
+        at = rng.randrange(len(content))
+        content = content[:at] + other_content[at:]
+    elif choice == 4:  # Swaps the last two signatures or votes.
+        size, part = (154, chain) if chain else (66, content)
+        part = part[:-2 * size] + part[-size:] + part[-2 * size:-size]
+        content, chain = (content, part) if chain else (part, chain)
+    elif choice < 11 and chain:
+        chain = mutate_bytes(rng, chain)
+    else:
+        content = mutate_bytes(rng, content)
+    return with_checksum(head + sized(4, content) + (sized(4, chain) if chain else b""))
+
+
+def mutate_and_sign(rng):
+    def edit(structure):
+        return mutate_field(rng, structure) if rng.random() < 0.75 else flat(structure)
+    choice = rng.randrange(4)
+    if choice == 0:
+        return signed.state(edit)
+    if choice == 1:
+        return signed.after_change(edit, rng.choice(signed.SETTINGS), rng.random() < 0.5)
+    return signed.receipt(rng.choice(signed.OPERATIONS), edit, status=rng.choice([0, 0, rng.randrange(22)]))
+
+
+def batches(count):
+    return [min(BATCH, count - start) for start in range(0, count, BATCH)]
+
+
+def test_both_accept_every_released_and_recorded_proof(corpus, compare):
+    for cluster, proofs in corpus.items():
+        assert proofs and compare(cluster, proofs) == {0: len(proofs)}
+
+
+def test_both_accept_every_kind_of_operation_and_setting(compare):
+    proofs = [signed.state(), *map(signed.receipt, signed.OPERATIONS)]
+    proofs += [signed.after_change(flat, setting, governed) for setting in signed.SETTINGS for governed in (0, 1)]
+    assert compare(signed.CLUSTER_TOML, proofs) == {0: len(proofs)}
+
+
+def test_cluster_files_that_name_epochs_or_change_unhashed_settings(corpus, compare):
+    def knowing(cluster, chain):
+        return f'{cluster}\n[members]\nhandovers = "{base64.b64encode(chain).decode()}"\n'
+    for cluster, proofs in corpus.items():
+        chain = max((split(proof)[2] for proof in proofs), key=len)
+        if chain and "[members]" not in cluster:
+            assert compare(knowing(cluster, chain * 2), proofs) == {0: len(proofs)}
+    # The receipt is for block 9, but its signer's epoch ended at block 5.
+    proofs = [signed.receipt(signed.PUT), signed.after_change(flat, b"", False)]
+    assert compare(knowing(signed.CLUSTER_TOML, split(proofs[1])[2]), proofs) == {6: 1, 0: 1}
+    for interval, code in (0, 2), (149_716, 0), (149_717, 2):
+        assert compare(f"{signed.CLUSTER_TOML}[limits]\ncheckpoint_interval = {interval}\n", proofs[:1]) == {code: 1}
+    shifted = signed.CLUSTER_TOML.replace("replicas = 3", "replicas = 3\nepoch = 1")
+    assert compare(shifted, proofs) == {6: 2}
+
+
+def test_mutated_files(corpus, compare):
+    rng, codes = random.Random(SEED), collections.Counter()
+    for cluster, proofs in corpus.items():
+        for size in batches(-(-COUNT // (2 * len(corpus)))):
+            codes += compare(cluster, [mutate_file(rng, proofs) for _ in range(size)])
+    print("exit codes:", dict(codes))
+    assert codes[6]
+
+
+def test_mutated_and_signed_again(compare):
+    rng, codes = random.Random(SEED), collections.Counter()
+    for size in batches(COUNT // 2):
+        codes += compare(signed.CLUSTER_TOML, [mutate_and_sign(rng) for _ in range(size)])
+    print("exit codes:", dict(codes))
+    assert codes[0] and codes[6]

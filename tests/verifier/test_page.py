@@ -1,0 +1,86 @@
+"""The offline page, opened from file:// in a real browser. Screenshots are left in pytest's temporary directory."""
+import os
+import shutil
+from pathlib import Path
+
+import pytest
+
+import signed_proofs as signed
+
+webdriver = pytest.importorskip("selenium.webdriver", reason="no Selenium; script/bootstrap installs it")
+waiting = pytest.importorskip("selenium.webdriver.support.wait")
+PROOFS = Path(__file__).parent / "proofs"
+
+
+@pytest.fixture(scope="module")
+def browser():
+    if not shutil.which("chromium") or not shutil.which("chromedriver"):
+        pytest.skip("no chromium and chromedriver in the PATH")
+    options = webdriver.ChromeOptions()
+    options.binary_location = shutil.which("chromium")
+    flags = "headless disable-gpu no-first-run disable-background-networking disable-component-update disable-sync"
+    for flag in flags.split() + ["no-sandbox"] * (os.geteuid() == 0):
+        options.add_argument("--" + flag)
+    options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
+    with webdriver.Chrome(service=webdriver.chrome.service.Service(shutil.which("chromedriver")),
+                          options=options) as driver:
+        yield driver
+
+
+def result(browser):
+    waiting.WebDriverWait(browser, 60, 0.05).until(lambda b: b.find_elements("css selector", ".valid, .invalid"))
+    return browser.find_element("tag name", "main").text
+
+
+@pytest.fixture
+def pick(browser, dist, tmp_path):
+    def run(proof, cluster=signed.CLUSTER_TOML):
+        browser.get((dist / "verify.html").as_uri())
+        for field, name, content in ("proof", "a.proof", proof), ("cluster", "cluster.toml", cluster.encode()):
+            (tmp_path / name).write_bytes(content)
+            browser.find_element("id", field).send_keys(str(tmp_path / name))
+        return result(browser)
+    yield run
+    assert browser.get_log("browser") == []
+    assert browser.execute_script("return performance.getEntriesByType('resource')") == []
+
+
+def test_a_sealed_record_with_a_hostile_value(pick, browser, tmp_path):
+    text = pick(signed.state(value="<img src=x>\u202e\n".encode() + b"w" * 90, author=b"app\0\5\5org-a\2\1A\1B"))
+    for words in ("The proof is valid", r'"<img src=x>\u{202e}\nww', '"app" of the organization "org-a"', '"A", "B"',
+                  "Write-once", "2023-11-14 22:13:20", "only as trustworthy as", "later changes", "single dishonest"):
+        assert words in text
+    assert not browser.find_elements("tag name", "img")
+    assert "default-src 'none'" in browser.find_element("css selector", "[http-equiv]").get_attribute("content")
+    for width, height in (1280, 1150), (360, 1750):
+        browser.execute_cdp_cmd("Emulation.setDeviceMetricsOverride",
+                                dict(width=width, height=height, deviceScaleFactor=1, mobile=False))
+        assert browser.execute_script("return document.documentElement.scrollWidth") <= width
+        browser.save_screenshot(str(tmp_path / f"{width}.png"))
+
+
+def test_claims_are_qualified(pick):
+    assert "had been erased" in pick(signed.state(value=b"", author=b"app\0\x09\0", version=0))
+    assert "nor that the range became empty" in pick(signed.receipt(signed.OPERATIONS[3]))
+    assert "did not take effect" in pick(signed.receipt(signed.PUT, status=8))
+    text = pick(signed.receipt(signed.OPERATIONS[7]))
+    assert "had filters" in text and "no value is proven" in text and "past state" in text and '"v"' not in text
+
+
+def test_bad_files_prove_nothing(pick):
+    assert "cluster file cannot be used" in pick(signed.state(), "[")
+    assert "not a LoyalKV proof" in pick(b"hello")
+    text = pick(signed.with_checksum(signed.state(value=b"100 EUR")[:-32].replace(b"100 EUR", b"900 EUR")))
+    assert "The proof is not valid" in text and "EUR" not in text
+
+
+def test_keyboard_and_drop(browser, dist):
+    browser.get((dist / "verify.html").as_uri())
+    for field in "proof", "cluster":
+        webdriver.ActionChains(browser).send_keys(webdriver.Keys.TAB).perform()
+        assert browser.switch_to.active_element.get_attribute("id") == field
+    browser.execute_script("""const dataTransfer = new DataTransfer();
+        for (const [name, bytes] of arguments[0]) dataTransfer.items.add(new File([new Uint8Array(bytes)], name));
+        document.body.dispatchEvent(new DragEvent('drop', {dataTransfer, bubbles: true}));""",
+                           [[n, list((PROOFS / "checkpoint" / n).read_bytes())] for n in ("cluster.toml", "range.bin")])
+    assert "held exactly 3 keys" in result(browser)
