@@ -65,7 +65,8 @@ class Machine(Site):
 
 class Consortium:
     """With `release`, the folder of older programs, these make the cluster and run it. They know no other way than
-    `cluster init`, whose keys are then handed out, and no approvals: see `share_approvals`."""
+    `cluster init`, whose keys are then handed out, and no approvals: see `share_approvals`. A governed cluster
+    is always assembled."""
 
     def __init__(self, folder: Path, at_end: contextlib.ExitStack, options: str = "",
                  release: Path | None = None) -> None:
@@ -75,28 +76,30 @@ class Consortium:
         self.admins = [Desk(f"{name}-admin", folder, self.office) for name in ORGANISATIONS]
         self.admin, self.app = self.admins[0], Desk("app", folder, self.office)
         self.members = {number: self.machine(name) for number, name in enumerate(ORGANISATIONS)}
-        self.approvals = 1 if release else 3
+        self.governed = "--governed" in options
+        self.approvals = 1 if release and not self.governed else 3
         shared = Site("shared", folder, self.office)
-        if release:
+        if release and not self.governed:
             self._init(shared, options, release)
         else:
-            self._assemble(shared, options)
+            self._assemble(shared, options, release or rig.PROGRAMS)
         for site in [*self.members.values(), *self.admins, self.app]:
             shutil.copy(shared.folder / "cluster/cluster.toml", site.folder)
         shutil.rmtree(shared.folder)
         for machine in self.members.values():
             machine.run(f"{machine.loyald} --init", programs=machine.programs)
 
-    def _assemble(self, shared: Site, options: str) -> None:
+    def _assemble(self, shared: Site, options: str, programs: Path) -> None:
         for machine, admin in zip(self.members.values(), self.admins):
-            machine.run(f"loyal key new {machine.name} --host {machine.host.address}")
+            machine.programs = programs
+            machine.run(f"loyal key new {machine.name} --host {machine.host.address}", programs=programs)
             (machine.folder / admin.key.name).rename(admin.key)
             shutil.copy(machine.description, shared.folder)
-        self.app.run("loyal key new app --client")
+        self.app.run("loyal key new app --client", programs=programs)
         shutil.copy(self.app.description, shared.folder)
         files = " ".join(machine.description.name for machine in self.members.values())
-        usual = "--client app.toml=auditor" if "--governed" in options else "--client app.toml=read,write --experiments"
-        shared.run(f"loyal cluster assemble cluster {files} {usual} {options}")
+        usual = "--client app.toml=auditor" if self.governed else "--client app.toml=read,write --experiments"
+        shared.run(f"loyal cluster assemble cluster {files} {usual} {options}", programs=programs)
 
     def _init(self, shared: Site, options: str, release: Path) -> None:
         hosts = ",".join(machine.host.address for machine in self.members.values())

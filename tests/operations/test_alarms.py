@@ -1,5 +1,6 @@
 """Each alarm is raised by the fault that it is for, and ended by the commands of its runbook. One organisation's
-Prometheus looks at that organisation's replica, number 0, and at no other. With LOYAL_LONG=1 the slow ones run, too."""
+Prometheus looks at that organisation's replica, number 0, and at no other. With LOYAL_LONG=1 the slow ones run, too,
+and every runbook is also followed on a governed cluster."""
 import contextlib
 import json
 import os
@@ -14,7 +15,7 @@ import pytest
 import network
 import rig
 from backup_service import BackupService
-from consortium import Consortium, Desk, Site
+from consortium import Consortium, Desk, Machine, Site
 from monitor import MONITORING, Monitor
 from runbook import Operators, commands
 
@@ -22,6 +23,7 @@ MIB = 2**20
 lacking = network.why_not() or (not shutil.which("prometheus") and "prometheus is not installed")
 pytestmark = pytest.mark.skipif(bool(lacking), reason=str(lacking))
 long = pytest.mark.skipif(not os.environ.get("LOYAL_LONG"), reason="slow: runs with LOYAL_LONG=1")
+KINDS = [pytest.param("", id="plain"), pytest.param("--governed", id="governed", marks=long)]
 
 
 class Watched(Consortium):
@@ -33,17 +35,25 @@ class Watched(Consortium):
         self.own.run(f"{self.own.loyald} --init", programs=self.own.programs)
         self.monitor = Monitor(Site("prometheus", folder, self.office), self.own, at_end)
         self.raises, self.follow = self.monitor.raises, Operators(self).follow
+        self.app_name = self.app.name
         self.start()
+
+    def adds_application(self):
+        """In a governed cluster, the client `app` is only an auditor."""
+        self.becomes_whole()
+        self.app_name, self.app.key = "org-a-app", self.app.folder / "org-a-app.key"
+        public = json.loads(self.app.run(f"loyal -w json key new {self.app_name} --client"))["public_key"]
+        self.admin.loyal(f"--timeout 60s auth add-client {self.app_name} --public-key {public} --rights rw --prefix a/")
 
     def is_well(self):
         self.becomes_whole()
-        self.app.loyal("--timeout 60s put well yes")
+        self.app.loyal("--timeout 60s put a/well yes")
         self.monitor.falls_silent()
 
     def writes(self):
         """Somebody writes until the end of the `with`."""
         stack = contextlib.ExitStack()
-        rig.Running(f"{self.app.command} bench --clients 2 --rate 20 --keys 100 --seconds 600",
+        rig.Running(f"{self.app.command} bench --clients 2 --rate 20 --keys 100 --seconds 600 --prefix a/bench/",
                     self.app.folder / "bench.log", stack)
         return stack
 
@@ -53,23 +63,33 @@ class Watched(Consortium):
         self.members[number] = new
 
 
-@pytest.fixture(scope="module")
-def kept():
+@pytest.fixture(scope="module", params=KINDS)
+def kept(request):
     with contextlib.ExitStack() as at_end:
-        yield at_end, []
+        yield at_end, [], request.param
 
 
 @pytest.fixture
 def cluster(kept, request, tmp_path_factory):
     """One for all tests, as long as they pass: each begins and ends without an alarm."""
-    at_end, clusters = kept
+    at_end, clusters, options = kept
     cluster = clusters.pop() if clusters else None
     if cluster is None or cluster.failures != request.session.testsfailed:
         at_end.close()
-        cluster = Watched(tmp_path_factory.mktemp("watched"), at_end)
+        cluster = Watched(tmp_path_factory.mktemp("watched"), at_end, options=options)
+        if cluster.governed:
+            cluster.adds_application()
         cluster.failures = request.session.testsfailed
         cluster.is_well()
     clusters.append(cluster)
+    return cluster
+
+
+@pytest.fixture
+def faulty(cluster):
+    """For the tests that inject a fault."""
+    if cluster.governed:
+        pytest.skip("a governed cluster refuses fault injection; see test_the_runbooks_for_injected_faults")
     return cluster
 
 
@@ -101,7 +121,7 @@ def test_clone(cluster):
 
 def test_rollback_of_all_replicas(cluster, tmp_path, at_end):
     app, address = cluster.app, "127.0.0.1:2379"  # In the test's own network namespace, where Prometheus scrapes it.
-    key = "cm9sbGVk"  # "rolled" in base64
+    key = "YS9yb2xsZWQ="  # "a/rolled" in base64
 
     def restart_all(while_stopped):
         for machine in cluster.members.values():
@@ -128,7 +148,7 @@ def test_rollback_of_all_replicas(cluster, tmp_path, at_end):
     gateway = start("gateway", f"{app.host.run} loyal-gateway {options}")
     gateway.says("event=listening")
     kept = put()  # The gateway's revisions are one above the store's.
-    watch = start("watch", f"{app.command} watch rolled --rev {kept - 1}")
+    watch = start("watch", f"{app.command} watch a/rolled --rev {kept - 1}")
     stream = start("stream", f"{app.host.run} {curl('watch', create_request={'key': key, 'start_revision': kept})}")
     watch.says("PUT")
     stream.says("events")
@@ -195,6 +215,7 @@ def test_replica_down(cluster):
 
 
 @long
+@pytest.mark.usefixtures("faulty")
 def test_no_commit(cluster):
     with cluster.writes():
         cluster.admin.loyal("disk 1,2 slow 60s")
@@ -216,6 +237,7 @@ def test_takes_no_part(cluster):
     cluster.is_well()
 
 
+@pytest.mark.usefixtures("faulty")
 def test_a_clock_that_ran_away(cluster):
     cluster.admin.loyal("clock 0 offset 1h")
     cluster.raises("LoyalClockOff")
@@ -225,9 +247,10 @@ def test_a_clock_that_ran_away(cluster):
 
 
 @long
+@pytest.mark.usefixtures("faulty")
 def test_clocks_that_ran_away_together(cluster):
     cluster.admin.loyal("clock all offset 25s")
-    cluster.app.loyal("--timeout 60s put early yes")
+    cluster.app.loyal("--timeout 60s put a/early yes")
     for machine in cluster.members.values():
         machine.stop()
     cluster.start()
@@ -254,7 +277,7 @@ def test_a_full_disk_is_freed_by_deleting(cluster):
     disk = cluster.own.data.parent
     (cluster.app.folder / "value").write_bytes(random.Random(rig.SEED).randbytes(MIB // 2))
     for number in range(64):
-        cluster.app.loyal(f"--timeout 60s put logs/{number} @value")
+        cluster.app.loyal(f"--timeout 60s put a/logs/{number} @value")
     rig.soon(lambda: cluster.monitor.query(f"loyal_db_bytes > {32 * MIB}"), "a state on disk")
     rig.run(f"mount -o remount,size=1G {disk}")
 
@@ -267,8 +290,9 @@ def test_a_full_disk_is_freed_by_deleting(cluster):
 
     rig.soon(is_just_too_full, "a full disk")
     cluster.raises("LoyalDiskFull")
-    deleted = json.loads(cluster.follow("disk-full.md", "Delete keys and compact", only=slice(1), PREFIX="logs/"))
-    cluster.follow("disk-full.md", "Delete keys and compact", only=slice(1, 2), REVISION=deleted["revision"])
+    heading = "Delete keys and compact" + (" in a governed cluster" if cluster.governed else "")
+    deleted = json.loads(cluster.follow("disk-full.md", heading, only=slice(1), PREFIX="a/logs/"))
+    cluster.follow("disk-full.md", heading, only=slice(1, None), REVISION=deleted["revision"])
     rig.soon(lambda: cluster.monitor.query('up == 1 unless on () ALERTS{alertname="LoyalDiskFull"}'), "room")
     (disk / "other").unlink()
     cluster.follow("disk-full.md", "Enlarge the disk", VOLUME=disk)
@@ -332,6 +356,7 @@ def test_throttled(governed, tmp_path, at_end):
 
 
 @long
+@pytest.mark.usefixtures("faulty")
 def test_disk_damaged(cluster):
     cluster.admin.loyal("disk 0 rot 20")
     cluster.app.loyal("get --prefix ''")
@@ -375,7 +400,12 @@ def test_backup_old(cluster, tmp_path, at_end):
     service.start(5)
     cluster.raises("LoyalBackupOld")
     assert "backup role" in follow("Diagnose")
-    cluster.admin.loyal("auth grant app backup")
+    if cluster.governed:
+        cluster.admin.loyal(f"propose grant {cluster.app_name} backup --no-wait", 4)
+        cluster.admins[1].loyal("members approve --yes --no-wait", 4)
+        cluster.admins[2].loyal("--timeout 60s members approve --yes")
+    else:
+        cluster.admin.loyal("auth grant app backup")
     assert "the state after block" in follow("Take a backup now")
     cluster.is_well()
 
@@ -400,6 +430,7 @@ def test_peer_missing(cluster):
     cluster.is_well()
 
 
+@pytest.mark.usefixtures("faulty")
 def test_liar_found(cluster):
     liar = cluster.members[3]
     with cluster.writes():
@@ -417,28 +448,45 @@ def test_liar_found(cluster):
     cluster.is_well()
 
 
+def test_the_runbooks_for_injected_faults(cluster):
+    """A governed cluster refuses fault injection, so these runbooks are followed there without their alerts."""
+    if not cluster.governed:
+        pytest.skip("the tests of the alerts follow these runbooks")
+    for page, remedy in (("no-commit.md", "Restart the affected replicas"), ("clock.md", "Fix one wrong clock"),
+                         ("disk-damaged.md", "Replace the disk")):
+        assert "healthy" in cluster.follow(page, "Diagnose")
+        cluster.follow(page, remedy, peer=[cluster.members[1]])
+        cluster.is_well()
+    cluster.follow("liar.md", "Share the evidence", only=slice(1))  # There is no evidence to save.
+
+
 @long
 def test_leaked_keys_of_an_admin_and_a_client(cluster):
     old, kept = cluster.admin, ",".join(admin.name for admin in cluster.admins[1:])
-    cluster.follow("leaked-key.md", "Replace an admin key", OLD=old.name, NEW="fresh-admin", KEPT=kept)
-    old.loyal("get well", 5)
-    old.key = old.folder / "fresh-admin.key"
+    heading = "Replace an admin key" + (" in a governed cluster" if cluster.governed else "")
+    cluster.follow("leaked-key.md", heading, OLD=old.name, NEW="org-a-admin2", KEPT=kept, ORG="org-a")
+    old.loyal("get a/well", 5)
+    old.key = old.folder / "org-a-admin2.key"
 
-    public = json.loads(cluster.app.run("loyal -w json key new fresh-app --client"))["public_key"]
-    cluster.follow("leaked-key.md", "Replace a client's key", OLD="app", NEW="fresh-app", PUBLIC=public)
-    cluster.app.loyal("get well", 5)
-    cluster.app.key = cluster.app.folder / "fresh-app.key"
+    public = json.loads(cluster.app.run("loyal -w json key new org-a-app2 --client"))["public_key"]
+    cluster.follow("leaked-key.md", "Replace a client's key", OLD=cluster.app_name, NEW="org-a-app2", PUBLIC=public,
+                   PREFIX="a/")
+    cluster.app.loyal("get a/well", 5)
+    cluster.app.key = cluster.app.folder / "org-a-app2.key"
     cluster.is_well()
 
 
 @long
-def test_upgrade_waits(tmp_path, at_end):
+@pytest.mark.parametrize("options", KINDS)
+def test_upgrade_waits(options, tmp_path, at_end):
     release = os.popen(str(rig.ROOT / "tests/released/build")).read().strip()
     if not release:
         pytest.skip("git does not have the last release here")
-    cluster = Watched(tmp_path, at_end, Path(release))
+    cluster = Watched(tmp_path, at_end, Path(release), options)
+    if cluster.governed:
+        cluster.adds_application()
     cluster.becomes_whole()
-    cluster.app.loyal("--timeout 60s put old release")
+    cluster.app.loyal("--timeout 60s put a/old release")
     cluster.follow("upgrade-waits.md", "Finish the upgrade", peer=[cluster.own])
     cluster.raises("LoyalUpgradeWaits")
     assert "upgrade" in cluster.follow("upgrade-waits.md", "Diagnose")
@@ -449,15 +497,19 @@ def test_upgrade_waits(tmp_path, at_end):
 
 
 @long
-def test_two_of_four_disks_lost(tmp_path, at_end):
-    cluster = Consortium(tmp_path, at_end)
+@pytest.mark.parametrize("options", KINDS)
+def test_two_of_four_disks_lost(options, tmp_path, at_end):
+    cluster = Consortium(tmp_path, at_end, options)
     follow = Operators(cluster).follow
     cluster.start()
     cluster.becomes_whole()
-    cluster.app.loyal("--timeout 60s put last word")
+    cluster.admin.loyal("--timeout 60s put a/last word")
     for number in (0, 2):
         cluster.discard(cluster.members[number])
-    left, new = [cluster.members[1], cluster.members[3]], [cluster.machine() for _ in range(4)]
+    left = [cluster.members[1], cluster.members[3]]
+    (tmp_path / "new").mkdir()
+    new = [Machine(old.name, tmp_path / "new", cluster.network.add(), at_end) if cluster.governed else cluster.machine()
+           for old in cluster.members.values()]  # The organizations of a governed cluster keep their names.
     follow("majority-lost.md", "Stop the surviving replicas", peer=left)
     follow("majority-lost.md", "Create the new cluster", new=new, DATA1=left[0].data, DATA2=left[1].data,
            **{letter: machine.description.name for letter, machine in zip("ABCD", new)})
@@ -467,6 +519,6 @@ def test_two_of_four_disks_lost(tmp_path, at_end):
     for site in [*new, app]:
         shutil.copy(restored / "cluster.toml", site.folder)
     follow("majority-lost.md", "Start the new cluster", new=new)
-    app.key = cluster.app.key
+    app.key = new[0].folder / "org-a-admin.key" if cluster.governed else cluster.app.key
     rig.soon(lambda: "healthy: 4 replicas" in app.loyal("status", None))
-    assert app.loyal("--timeout 60s get last") == "word"
+    assert app.loyal("--timeout 60s get a/last") == "word"

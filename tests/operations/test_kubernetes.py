@@ -39,7 +39,8 @@ def assemble(directory):
     rig.run("loyal key new org-a --host a.example", cwd=directory)
     for number, name in enumerate(OTHERS, 1):
         rig.run(f"loyal key new {name} --host 127.0.0.1 --base-port {7400 + number}", cwd=directory)
-    rig.run(f"loyal cluster assemble . org-a.toml {' '.join(f'{name}.toml' for name in OTHERS)}", cwd=directory)
+    others = " ".join(f"{name}.toml" for name in OTHERS)
+    rig.run(f"loyal cluster assemble . org-a.toml {others} --governed", cwd=directory)
     shutil.copy(MANIFEST, directory)
 
 
@@ -178,7 +179,7 @@ def test_the_life_of_a_pod(operator):
     operator.follow("Connect an application")
     pod = operator.pod
     assert not operator.is_amnesiac_at_start()
-    assert operator.etcdctl("get app/greeting --print-value-only") == "hello"
+    assert operator.etcdctl("get a/app/greeting --print-value-only") == "hello"
     version = f"curl -s --cacert ca.crt https://{GATEWAY_HOST}:2379/version"
     assert operator.run(f"{version} --cert app-tls.crt --key app-tls.key") and not operator.run(version, None)
     assert pod.exec("replica", ["id", "-u"]).stdout == "10001\n"
@@ -186,7 +187,7 @@ def test_the_life_of_a_pod(operator):
 
     # With org-d stopped, a write needs the vote of the replica in the pod.
     operator.others["org-d"].kill()
-    operator.etcdctl("put app/greeting again")
+    operator.etcdctl("put a/app/greeting again")
 
     # Without a quorum, both containers are unready but alive. Only one that does not respond fails its liveness probe.
     operator.others["org-c"].kill()
@@ -200,7 +201,7 @@ def test_the_life_of_a_pod(operator):
     operator.await_ready()
 
     operator.follow("Rotate the replica's key")
-    operator.etcdctl("put app/greeting rotated")
+    operator.etcdctl("put a/app/greeting rotated")
     rig.soon(lambda: list((pod.directory / "gateway-cache").rglob("*.epochs")), "the gateway's cache")
 
     operator.follow("After losing the volume")
@@ -221,7 +222,7 @@ def test_the_life_of_a_pod(operator):
     operator.type("kubectl exec loyalkv-0 --container hold -- loyal inspect /var/lib/loyalkv --cluster /etc/loyalkv")
     operator.type("kubectl delete configmap loyalkv-hold")
     operator.await_ready()
-    assert operator.etcdctl("get app/greeting --print-value-only") == "rotated"
+    assert operator.etcdctl("get a/app/greeting --print-value-only") == "rotated"
 
     pod.signal("replica", signal.SIGSTOP)
     assert not pod.probe("replica", "liveness")
