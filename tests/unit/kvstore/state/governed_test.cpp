@@ -4,7 +4,7 @@
 #include <rapidcheck/gtest.h>
 
 #include "kvstore/operation/limit_errors.h"
-#include "tests/unit/kvstore/plain_signatures.h"
+#include "tests/unit/kvstore/state/consortium.h"
 #include "tests/unit/kvstore/state/due_time.h"
 #include "tests/unit/kvstore/state/operation_generator.h"
 #include "tests/unit/kvstore/support.h"
@@ -13,156 +13,14 @@ namespace loyal::kvstore {
 namespace {
 
 using consensus::ClientAction;
+using test::Consortium;
+using test::granting;
+using test::read_write;
+using test::retained_ms;
+using test::roomy_quota;
+using test::three_organizations;
 using testing::ElementsAre;
 using testing::HasSubstr;
-
-constexpr std::uint64_t retained_ms = 600'000, roomy_quota = 1U << 20;
-constexpr std::uint8_t read_write = right_read | right_write;
-
-// The approvers 'x', 'y' and 'z' manage the organizations a, b and c, which own the prefixes of those names.
-consensus::Policy three_organizations() {
-    return {retained_ms, {{"a", "x", {"a"}, roomy_quota}, {"b", "y", {"b"}, roomy_quota}, {"c", "z", {"c"}, 1'000}}};
-}
-
-class Consortium {
- public:
-    explicit Consortium(std::optional<consensus::Policy> policy = three_organizations(),
-                        StateFormat format = tested_format(), WorkLimits work = {},
-                        Holding held = organization_holding_max)
-        : machine(options(std::move(policy), format, work, held)) {}
-
-    // Returns an envelope that opens a new session, and acknowledges nothing.
-    consensus::Envelope in_new_session(char client, std::vector<Operation> operations) {
-        return test::envelope_of({test::key_of(client), 1'000 + ++sent_, 1, std::move(operations), soon()});
-    }
-    // Executes the envelopes in one block, and returns the status of the last operation of each.
-    std::vector<Status> in_one_block(const std::vector<consensus::Envelope>& envelopes) {
-        const ExecutedBlock block = machine.execute(envelopes);
-        std::vector<Status> statuses;
-        for (const Replies& each : block.replies) {
-            statuses.push_back(each.outcomes.back().status);
-        }
-        return statuses;
-    }
-    void restart() {
-        machine.flush();
-        machine.reopen();
-    }
-    std::vector<GuestUsage> guests(char client) {
-        return test::must(decode_usage_report(ask(client, UsageQuery{true}).result)).guests;
-    }
-
-    Outcome by(char client, Operation operation, std::uint8_t rules = consensus::execution_rules_newest) {
-        const auto envelope =
-            test::envelope_of({test::key_of(client), 2, ++sent_, {std::move(operation)}, soon(), sent_});
-        const auto parent = machine.chain().empty() ? nullptr : machine.chain().back();
-        const ExecutedBlock block =
-            rules == consensus::execution_rules_newest
-                ? machine.execute({envelope})
-                : machine.execute(test::block_on(parent, {envelope}, machine.now_ms(), {}, rules));
-        return block.replies.at(0).outcomes.at(0);
-    }
-    Status status(char client, Operation operation) { return by(client, std::move(operation)).status; }
-    void add(char admin, char client, std::string_view prefix, std::uint8_t rights = read_write) {
-        EXPECT_EQ(status(admin, ClientAdd{{client}, test::key_of(client)}), Status::ok);
-        EXPECT_EQ(status(admin, RightGrant{{client}, bytes_of(prefix), rights}), Status::ok);
-    }
-    QueryAnswer ask(char client, const Query& query) {
-        return test::must(decode_query_answer(test::must(machine->read(test::client_of(client), query)).result));
-    }
-    std::string clients_seen_by(char client) {
-        const ClientReport report = test::must(decode_client_report(ask(client, ClientQuery{}).result));
-        std::string names;
-        for (const ClientRecord& each : report.clients) {
-            names += each.name;
-        }
-        return names;
-    }
-    StorageUsage usage(char admin) {
-        return test::must(decode_usage_report(ask(admin, UsageQuery{}).result)).organizations.at(0);
-    }
-    // Executes one empty block `ms` after the previous one.
-    void jump(std::uint64_t ms) { machine.execute_at({}, machine.now_ms() + ms); }
-    // Executes empty blocks for `ms`, close enough together for the time to count.
-    void wait(std::uint64_t ms) {
-        for (; ms > counted_gap_ms_max; ms -= counted_gap_ms_max) {
-            jump(counted_gap_ms_max);
-        }
-        jump(ms);
-    }
-
-    consensus::Roster next() {
-        consensus::Roster roster = machine->governance()->roster.value_or(*founders_).successor();
-        roster.expires = soon();
-        return roster;
-    }
-    consensus::Roster with(std::vector<ClientAction> actions) {
-        consensus::Roster roster = next();
-        roster.actions.clients = std::move(actions);
-        return roster;
-    }
-    MembersStep proposal(char signer, const consensus::Roster& roster) {
-        const Bytes approved = consensus::approval_bytes(founders_->id(), roster.id());
-        return {MembersStep::Kind::propose,
-                encode_roster(roster),
-                {},
-                test::PlainSignatures::of(test::key_of(signer), approved)};
-    }
-    void approve(const consensus::Roster& roster) {
-        EXPECT_EQ(status('x', proposal('x', roster)), Status::ok);
-        EXPECT_EQ(status('y', proposal('y', roster)), Status::ok);
-    }
-    // Reports the replicas ready, and executes empty blocks until the epoch would have begun.
-    void enter(const consensus::Roster& roster) {
-        for (const char replica : {'0', '1', '2'}) {
-            machine.submit(
-                {test::key_of(replica), 1, 1, {MembersStep{MembersStep::Kind::ready, {}, roster.id()}}, soon()});
-        }
-        wait(1);
-        wait(1);
-    }
-    void change(const consensus::Roster& roster) {
-        approve(roster);
-        enter(roster);
-        EXPECT_EQ(machine->governance()->epoch(), roster.epoch);
-    }
-
- private:
-    [[nodiscard]] consensus::Hlc soon() const { return {machine.now_ms() + 50'000, 0}; }
-    StateMachineOptions options(std::optional<consensus::Policy> policy, StateFormat format, WorkLimits work,
-                                Holding held) {
-        StateMachineOptions made;
-        made.organization_limit = held;
-        founders_->previous = test::test_context().cluster_id;
-        founders_->approvals = 2;
-        founders_->window = 1;
-        made.history_revisions = founders_->history_revisions = limits::history_revisions_min;
-        for (const char name : {'x', 'y', 'z'}) {
-            made.clients[test::client_of(name)] =
-                client_with({name}, test::key_of(name), policy ? right_admin : rights_all);
-            founders_->approvers.push_back({{name}, test::key_of(name)});
-        }
-        for (std::uint16_t& number = founders_->unused_number; number < 4; ++number) {
-            founders_->members.push_back({number, "", test::key_of(static_cast<char>('0' + number)), {}});
-        }
-        founders_->policy = std::move(policy);
-        made.charter = {consensus::FaultModel::byzantine, founders_, &signatures_};
-        made.formats = StateFormats::always(format);
-        made.work_limits = work;
-        return made;
-    }
-
-    test::PlainSignatures signatures_;
-    std::shared_ptr<consensus::Roster> founders_ = std::make_shared<consensus::Roster>();
-    std::uint64_t sent_ = 0;
-
- public:
-    test::Machine machine;
-};
-
-ClientAction granting(char client, const std::string& organization, const std::string& prefix, std::uint8_t rights) {
-    return {ClientAction::Kind::grant, {client}, organization, {}, prefix, rights};
-}
 
 Range versions_of(std::string_view key, bool keys_only = false) {
     return {.begin = bytes_of(key), .keys_only = keys_only, .history = true, .authors = true};
@@ -363,6 +221,70 @@ TEST(GovernedCluster, an_organization_that_leaves_loses_its_clients_and_its_pref
     roster = cluster.next();
     roster.policy.reset();
     EXPECT_EQ(cluster.status('x', cluster.proposal('x', roster)), Status::invalid);
+}
+
+consensus::Roster without_organization_c(Consortium& cluster) {
+    consensus::Roster roster = cluster.next();
+    roster.approvers.pop_back();
+    roster.policy->organizations.pop_back();
+    return roster;
+}
+
+TEST(GovernedCluster, a_client_leaves_with_the_organization_that_proposed_it) {
+    Consortium cluster;
+    cluster.change(cluster.with({{ClientAction::Kind::add, "j", "", test::key_of('j')}}));
+    const consensus::Roster roster = cluster.with({{ClientAction::Kind::add, "k", "", test::key_of('k')}});
+    EXPECT_EQ(cluster.status('z', cluster.proposal('z', roster)), Status::ok);
+    EXPECT_EQ(cluster.status('y', cluster.proposal('y', roster)), Status::ok);
+    cluster.enter(roster);
+    cluster.change(cluster.next());
+    cluster.restart();
+    const auto listed_sponsor = [&](bool suspended) {
+        const QueryAnswer answer = cluster.ask('x', ClientQuery{"j", 0, suspended});
+        return test::must(decode_client_report(answer.result)).clients.at(0).affiliation->sponsor;
+    };
+    EXPECT_EQ(listed_sponsor(true), "c");
+    EXPECT_EQ(listed_sponsor(false), "") << "release 0.3.0 cannot decode a sponsor";
+    cluster.change(without_organization_c(cluster));
+    EXPECT_EQ(cluster.clients_seen_by('x'), "jx");
+}
+
+TEST(GovernedCluster, the_leases_of_an_organization_end_when_it_leaves_and_spare_the_keys_of_others) {
+    Consortium cluster;
+    cluster.add('z', 'p', "c");
+    cluster.change(cluster.with({granting('z', "c", "a", read_write), granting('p', "c", "a", read_write)}));
+    EXPECT_EQ(cluster.status('z', Put{bytes_of("a1"), {}, {}, limits::lease_ttl_ms_max}), Status::ok);
+    EXPECT_EQ(cluster.status('p', Put{bytes_of("a2"), {}, {}, limits::lease_ttl_ms_max}), Status::ok);
+    EXPECT_EQ(cluster.status('x', Put{.key = bytes_of("a2"), .value = bytes_of("2"), .keep_lease = true}), Status::ok);
+    EXPECT_EQ(cluster.status('z', ClientRemove{"p"}), Status::ok);
+    cluster.restart();
+    cluster.change(without_organization_c(cluster));
+    EXPECT_TRUE(test::must(decode_lease_report(cluster.machine.ask(LeaseQuery{}).result)).leases.empty());
+    EXPECT_FALSE(cluster.machine.value("a1"));
+    if (tests_format_2()) {  // It does not record who wrote a key.
+        EXPECT_FALSE(cluster.machine.value("a2"));
+        return;
+    }
+    const Item kept = cluster.machine.read(versions_of("a2")).items.at(0);
+    EXPECT_EQ(string_of(kept.value), "2");
+    EXPECT_EQ(kept.lease, LeaseId());
+    EXPECT_EQ(kept.author, "x");
+}
+
+TEST(GovernedCluster, names_cannot_be_taken_across_organizations) {
+    Consortium cluster;
+    EXPECT_EQ(cluster.by('x', ClientAdd{"b-old", test::key_of('o')}, consensus::execution_rules_governed).status,
+              Status::ok);
+    EXPECT_EQ(cluster.status('x', ClientAdd{"b-app", test::key_of('q')}), Status::exists);
+    EXPECT_EQ(cluster.status('y', ClientAdd{"b-app", test::key_of('q')}), Status::ok);
+
+    EXPECT_EQ(cluster.status('x', ClientAdd{"w", test::key_of('p')}), Status::ok);
+    consensus::Roster roster = cluster.next();
+    roster.approvers.insert(roster.approvers.begin(), {"w", test::key_of('w')});
+    roster.policy->organizations.push_back({"d", "w", {"d"}});
+    cluster.change(roster);
+    EXPECT_TRUE(cluster.machine->clients()->find_name("w") == test::client_of('w'));
+    EXPECT_EQ(cluster.machine->clients()->find(test::client_of('p')), nullptr);
 }
 
 // ---- Retention and quotas

@@ -170,7 +170,7 @@ TEST(Governor, each_approver_has_one_proposal_and_the_first_that_is_approved_end
     EXPECT_EQ(cluster.state().approved()->roster, second);
 }
 
-TEST(Governor, a_proposal_is_its_authors_to_withdraw_and_an_approved_one_takes_as_many_as_approved_it) {
+TEST(Governor, a_withdrawal_removes_one_approval_and_an_approved_change_takes_as_many_as_approved_it) {
     Governed cluster(3);
     const Roster roster = cluster.next();
     cluster.agree_on(roster);
@@ -178,6 +178,9 @@ TEST(Governor, a_proposal_is_its_authors_to_withdraw_and_an_approved_one_takes_a
     EXPECT_EQ(cluster.approve('z', roster), Status::ok);
     EXPECT_EQ(cluster.state().approved(), nullptr) << "y took its approval back";
     EXPECT_EQ(cluster.withdraw('x', roster), Status::ok);
+    EXPECT_EQ(cluster.state().proposals.at(0).author, test::key_of('z'));
+    EXPECT_EQ(cluster.state().proposals.at(0).approvals.size(), 1U);
+    EXPECT_EQ(cluster.withdraw('z', roster), Status::ok);
     EXPECT_TRUE(cluster.state().proposals.empty());
 
     cluster.agree_on(roster);
@@ -187,6 +190,40 @@ TEST(Governor, a_proposal_is_its_authors_to_withdraw_and_an_approved_one_takes_a
         EXPECT_EQ(cluster.withdraw(approver, roster), Status::ok);
     }
     EXPECT_TRUE(cluster.state().proposals.empty());
+}
+
+TEST(Governor, a_proposal_is_marked_while_one_that_its_author_retracted_would_be_open) {
+    Governed cluster(3);
+    cluster.agree_on(cluster.next(10'000));
+    EXPECT_FALSE(cluster.state().proposals.at(0).replaces_another());
+    const Roster swapped = cluster.next(1'000);
+    EXPECT_EQ(cluster.propose('x', swapped), Status::ok);
+    EXPECT_EQ(cluster.state().proposals.at(0).author, test::key_of('y'));
+    EXPECT_TRUE(cluster.state().proposals.at(1).replaces_another());
+
+    EXPECT_EQ(cluster.withdraw('x', swapped), Status::ok);
+    cluster.wait(5'000);
+    cluster.machine.flush();
+    cluster.machine.reopen();
+    EXPECT_EQ(cluster.propose('x', cluster.next(1'000)), Status::ok);
+    EXPECT_TRUE(cluster.state().proposals.at(1).replaces_another());
+    EXPECT_TRUE(test::must(consensus::decode_governance(cluster.machine.ask(MembersQuery{}).result)).retractions.empty())
+        << "release 0.3.0 cannot decode them";
+
+    cluster.wait(10'000);
+    EXPECT_EQ(cluster.propose('x', cluster.next()), Status::ok);
+    EXPECT_FALSE(cluster.state().proposals.at(0).replaces_another());
+}
+
+TEST(Governor, below_feature_version_7_an_author_deletes_its_proposal_with_all_approvals) {
+    Governed cluster(3);
+    const Roster roster = cluster.next();
+    cluster.machine.execute(test::block_on(nullptr,
+                                           {cluster.envelope('x', cluster.step(Step::propose, 'x', roster)),
+                                            cluster.envelope('y', cluster.step(Step::approve, 'y', roster)),
+                                            cluster.envelope('x', cluster.step(Step::withdraw, 'x', roster))},
+                                           cluster.machine.now_ms(), {}, consensus::execution_rules_governed));
+    EXPECT_EQ(encode_governance(cluster.state()), consensus::encode_governance({}));
 }
 
 TEST(Governor, no_operator_dismisses_an_approver) {

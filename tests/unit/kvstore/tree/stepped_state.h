@@ -77,9 +77,17 @@ class SteppedState {
     int step_ = 0;  // 1 once a generation is frozen, and 2 once it is written.
 };
 
+// Only state format 3 records the organization of an author.
+inline std::vector<Change> without_organizations(std::vector<Change> changes) {
+    for (Change& change : changes) {
+        change.organization.clear();
+    }
+    return changes;
+}
+
 inline void expect_same_block(const ExecutedBlock& actual, const ExecutedBlock& expected) {
     EXPECT_EQ(actual.digest, expected.digest);  // It covers all responses.
-    EXPECT_TRUE(*actual.changes == *expected.changes);
+    EXPECT_TRUE(without_organizations(*actual.changes) == without_organizations(*expected.changes));
 }
 
 inline std::vector<Change> history_of(const StateMachine& machine) {
@@ -91,7 +99,7 @@ inline std::vector<Change> history_of(const StateMachine& machine) {
         query.after = page.upto;
         more = page.more;
     }
-    return changes;
+    return without_organizations(std::move(changes));
 }
 
 inline void expect_same_reads(const StateMachine& actual, const StateMachine& expected, BlockGenerator& generate) {
