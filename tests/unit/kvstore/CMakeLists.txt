@@ -49,6 +49,13 @@ loyal_test(tree_test
     LINK loyal_state_transfer rapidcheck
     LABELS unit memory)
 
+# Tests of prefix rules and of proposals that start no epoch.
+loyal_test(shared_records_test
+    SOURCES operation/proposal_test.cpp state/prefix_rules_test.cpp state/proposal_desk_test.cpp
+            state/protection_property_test.cpp
+    LINK loyal_kvstore
+    LABELS unit memory)
+
 # Tests of defragmentation and erasure, which search real files.
 loyal_test(erasure_test
     SOURCES tree/erasure_test.cpp log/log_erasure_test.cpp store/unused_space_test.cpp

@@ -1,0 +1,184 @@
+// Proposals that start no epoch (G24), through the state machine.
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "kvstore/state/storage_ledger.h"
+#include "tests/unit/kvstore/state/shared_records.h"
+
+namespace loyal::kvstore {
+namespace {
+
+class Proposals : public testing::Test {
+ protected:
+    Proposals() { cluster.enact({test::two_of("s/k")}); }
+    ProposalStep putting(const std::string& value, std::uint64_t within_ms = 60'000) {
+        return cluster.proposing({cluster.changing("s/k", value)}, within_ms);
+    }
+    Status propose(std::vector<Action> actions) { return cluster.status('x', cluster.proposing(std::move(actions))); }
+
+    test::SharedRecords cluster;
+};
+
+TEST_F(Proposals, an_organization_counts_once_and_approvals_outlive_compaction_and_a_restart) {
+    cluster.add_writer('x', 'p');
+    const ProposalStep step = putting("1"), rival = putting("2");
+    EXPECT_EQ(cluster.missing_after('x', step), 1U);
+    EXPECT_EQ(cluster.missing_after('p', step), 1U);
+    EXPECT_EQ(cluster.missing_after('p', test::approval_of(step)), 1U);
+    EXPECT_THAT(cluster.keys_below(changes_prefix), testing::ElementsAre(string_of(step.key), string_of(step.key) + "/a"));
+    EXPECT_EQ(cluster.missing_after('z', rival), 1U);
+    cluster.enact({Compact{cluster.machine->revision()}});
+    cluster.restart();
+    EXPECT_FALSE(cluster.machine.value("s/k"));
+    EXPECT_EQ(cluster.missing_after('y', test::approval_of(step)), 0U);
+    EXPECT_EQ(cluster.machine.value("s/k"), "1");
+    EXPECT_EQ(cluster.status('y', test::approval_of(step)), Status::not_found);
+    EXPECT_EQ(cluster.status('y', test::approval_of(rival)), Status::mismatch);
+    EXPECT_EQ(cluster.machine->governance()->epoch().value, 0U);
+}
+
+TEST_F(Proposals, an_executed_one_needs_new_approvals_to_run_again) {
+    const ProposalStep step = cluster.proposing({test::granting('z', "c", "a", right_read)});
+    EXPECT_EQ(cluster.missing_after('z', step), 1U);
+    EXPECT_EQ(cluster.missing_after('y', step), 0U);
+    EXPECT_EQ(cluster.status('z', test::get("a")), Status::ok);
+    EXPECT_EQ(cluster.status('x', RightRevoke{"z", bytes_of("a"), right_read}), Status::ok);
+    EXPECT_EQ(cluster.missing_after('z', step), 1U);
+    EXPECT_EQ(cluster.status('z', test::get("a")), Status::denied);
+}
+
+TEST_F(Proposals, only_parties_with_permission_approve_and_a_removed_client_no_longer_counts) {
+    cluster.add_writer('x', 'p');
+    cluster.add('y', 'q', "b");
+    const ProposalStep step = putting("1");
+    EXPECT_EQ(cluster.status('q', step), Status::denied);
+    EXPECT_EQ(cluster.status('p', cluster.proposing({test::rule_on("s/k", 0)})), Status::denied);
+    EXPECT_EQ(cluster.missing_after('p', step), 1U);
+    EXPECT_EQ(cluster.status('x', ClientRemove{"p"}), Status::ok);
+    cluster.add_writer('y', 'p');
+    EXPECT_EQ(cluster.missing_after('p', step), 1U) << "one key must not count for two organizations";
+    EXPECT_EQ(cluster.missing_after('x', step), 0U);
+}
+
+TEST_F(Proposals, a_withdrawal_is_final_and_removes_only_one_approval) {
+    cluster.enact({PrefixRule{bytes_of("s/k"), seal_approved, 3, {"a", "b", "c"}}});
+    const ProposalStep step = putting("1");
+    EXPECT_EQ(cluster.missing_after('x', step), 2U);
+    EXPECT_EQ(cluster.status('y', test::withdrawal_of(step)), Status::not_found);
+    EXPECT_EQ(cluster.missing_after('y', step), 1U);
+    EXPECT_EQ(cluster.status('x', test::withdrawal_of(step)), Status::ok);
+    EXPECT_EQ(cluster.status('x', step), Status::exists);
+    EXPECT_EQ(cluster.missing_after('z', step), 1U);
+    EXPECT_EQ(cluster.status('y', test::withdrawal_of(step)), Status::ok);
+    EXPECT_EQ(cluster.status('z', test::withdrawal_of(step)), Status::ok);
+    EXPECT_EQ(cluster.status('z', step), Status::not_found);
+}
+
+TEST_F(Proposals, one_expires_by_the_block_time_and_its_keys_follow) {
+    const ProposalStep step = putting("1", 5'000);
+    EXPECT_EQ(cluster.missing_after('x', step), 1U);
+    cluster.jump(5'000);
+    EXPECT_EQ(cluster.status('y', test::approval_of(step)), Status::not_found);
+    EXPECT_EQ(cluster.keys_below(changes_prefix).size(), 2U);
+    cluster.tick(8'000);
+    EXPECT_TRUE(cluster.keys_below(changes_prefix).empty());
+    EXPECT_EQ(cluster.usage('x').data_bytes, 0U);
+    EXPECT_EQ(cluster.status('y', step), Status::invalid);
+}
+
+TEST_F(Proposals, they_bind_the_cluster_their_key_and_the_approvers) {
+    Proposal foreign = cluster.draft({cluster.changing("s/k", "1")});
+    foreign.cluster = {};
+    ProposalStep misplaced = putting("1"), malformed = putting("1");
+    misplaced.key.insert(misplaced.key.begin() + changes_prefix.size(), 'x');
+    malformed.proposal.pop_back();
+    for (const ProposalStep& step :
+         {cluster.step_of(foreign), misplaced, malformed, putting("1", 2 * limits::proposal_ms_max)}) {
+        EXPECT_EQ(cluster.status('x', step), Status::invalid);
+    }
+
+    const ProposalStep change = putting("1"), removal = cluster.proposing({test::rule_on("s/k", 0)});
+    EXPECT_EQ(cluster.missing_after('x', change), 1U);
+    EXPECT_EQ(cluster.missing_after('x', removal), 1U);
+    cluster.enact({test::two_of("s/k", {"a", "b"})});
+    EXPECT_EQ(cluster.status('y', change), Status::mismatch);
+    consensus::Roster roster = cluster.next();
+    roster.approvals = 3;
+    cluster.change(roster);
+    EXPECT_EQ(cluster.status('y', removal), Status::mismatch);
+    EXPECT_EQ(cluster.status('x', test::withdrawal_of(removal)), Status::ok);
+}
+
+TEST_F(Proposals, their_actions_are_checked_at_every_approval) {
+    EXPECT_EQ(propose({test::rule_on("s/", seal_write_once)}), Status::exists);
+    EXPECT_EQ(propose({test::rule_on("s/x", 0)}), Status::not_found);
+    EXPECT_EQ(propose({test::two_of("s/x", {"a", "shared"})}), Status::no_client);
+    EXPECT_EQ(propose({test::granting('p', "a", "b", right_read)}), Status::no_client);
+    EXPECT_EQ(propose({Compact{cluster.machine->revision().next()}}), Status::future_revision);
+    EXPECT_EQ(propose({cluster.changing("s/x", "1")}), Status::mismatch);
+    const ProposalStep step = cluster.proposing({test::rule_on("s/x", seal_write_once)});
+    EXPECT_EQ(cluster.missing_after('x', step), 1U);
+    EXPECT_EQ(cluster.status('z', test::put("s/x1", "")), Status::ok);
+    EXPECT_EQ(cluster.status('y', step), Status::exists);
+}
+
+TEST_F(Proposals, a_pending_change_counts_toward_the_quota_of_its_proposer) {
+    const std::string large(test::roomy_quota * 3 / 5, 'v');
+    const ProposalStep step = putting(large);
+    EXPECT_EQ(cluster.missing_after('x', step), 1U);
+    cluster.restart();
+    const std::uint64_t charged = charged_bytes(step.key, step.proposal.size()) +
+                                  charged_bytes(view_of(string_of(step.key) + "/a"), approval_given.size());
+    EXPECT_EQ(cluster.usage('x').data_bytes, charged);
+    const Outcome refused = cluster.by('x', putting(large));
+    EXPECT_EQ(refused.status, Status::exhausted);
+    EXPECT_TRUE(decode_exceeded_quota(refused.result));
+    EXPECT_EQ(cluster.missing_after('y', step), 0U);
+    EXPECT_EQ(cluster.usage('x'), (StorageUsage{"a", test::roomy_quota, 0, charged}));
+}
+
+TEST_F(Proposals, an_approver_has_a_limited_number_including_withdrawn_ones) {
+    for (std::size_t i = 0; i < proposals_per_approver_max; ++i) {
+        const ProposalStep step = cluster.proposing({test::rule_on("s/k", 0)});
+        ASSERT_EQ(cluster.status('x', step), Status::ok);
+        ASSERT_EQ(cluster.status('x', test::withdrawal_of(step)), Status::ok);
+    }
+    EXPECT_EQ(propose({test::rule_on("s/k", 0)}), Status::exhausted);
+    EXPECT_EQ(cluster.status('y', cluster.proposing({test::rule_on("s/k", 0)})), Status::ok);
+}
+
+TEST_F(Proposals, an_added_client_is_sponsored_by_the_proposer) {
+    cluster.enact({consensus::ClientAction{consensus::ClientAction::Kind::add, "k", "", test::key_of('k')}});
+    cluster.restart();
+    EXPECT_EQ(cluster.machine->clients()->all().at(test::client_of('k')).affiliation->sponsor, "a");
+}
+
+TEST(UngovernedProposals, an_operator_can_neither_forge_an_approval_nor_take_over_a_party) {
+    test::SharedRecords cluster(false);
+    cluster.add('x', 'p', "s/");
+    cluster.enact({test::two_of("s/k", {"p", "x"})});
+    EXPECT_EQ(cluster.status('x', cluster.proposing({Compact{Revision(1)}})), Status::invalid);
+    const ProposalStep step = cluster.proposing({cluster.changing("s/k", "1")});
+    EXPECT_EQ(cluster.missing_after('x', step), 1U);
+    const LeaseId lease = cluster.machine.read({step.key}).items.at(0).lease;
+    const std::string forged = string_of(step.key) + "/p";
+    EXPECT_EQ(cluster.status('x', Put{bytes_of(forged), bytes_of(approval_given), lease}), Status::no_lease);
+    EXPECT_EQ(cluster.status('x', test::put(forged, approval_given)), Status::ok);
+    EXPECT_EQ(cluster.missing_after('x', step), 1U);
+    EXPECT_EQ(cluster.violated('y', LeaseRevoke{lease}), seal_system);
+    EXPECT_EQ(cluster.status('x', ClientRemove{"p"}), Status::ok);
+    EXPECT_EQ(cluster.status('x', ClientAdd{"p", test::key_of('q')}), Status::ok);
+    EXPECT_EQ(cluster.status('x', RightGrant{"p", {}, right_write}), Status::ok);
+    EXPECT_EQ(cluster.status('q', step), Status::denied);
+}
+
+TEST(UngovernedProposals, the_number_of_rules_is_limited) {
+    test::SharedRecords cluster(false);
+    for (std::size_t i = 0; i < prefix_rules_max; ++i) {
+        cluster.enact({test::rule_on(std::to_string(1'000 + i), seal_write_once)});
+    }
+    EXPECT_EQ(cluster.status('x', cluster.proposing({test::rule_on("s/", seal_write_once)})), Status::exhausted);
+}
+
+}  // namespace
+}  // namespace loyal::kvstore
