@@ -22,7 +22,7 @@ std::uint8_t violated_flag(const PrefixRule& rule, const SealedVersion& current,
     }
     // Every author of such a key passed this check, so the newest one stands for the creator.
     const bool is_creator =
-        seal.client == author.client || (!seal.organization.empty() && seal.organization == author.organization);
+        seal.organization.empty() ? seal.client == author.client : seal.organization == author.organization;
     return rule.has(seal_creator_only) && current.exists() && !is_creator ? seal_creator_only : 0;
 }
 

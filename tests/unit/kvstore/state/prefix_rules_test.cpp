@@ -113,5 +113,15 @@ TEST(PrefixRules, they_need_state_format_3_and_feature_version_7) {
     EXPECT_EQ(cluster.status('x', step), Status::ok);
 }
 
+TEST(PrefixRules, a_client_key_that_moves_to_another_organization_leaves_its_records_behind) {
+    test::SharedRecords cluster;
+    cluster.add_writer('x', 'p');
+    cluster.enact({test::rule_on("s/k", seal_creator_only)});
+    EXPECT_EQ(cluster.status('p', test::put("s/k", "1")), Status::ok);
+    EXPECT_EQ(cluster.status('x', ClientRemove{"p"}), Status::ok);
+    cluster.add_writer('y', 'p');
+    expect_protected(cluster, 'p', seal_creator_only);
+}
+
 }  // namespace
 }  // namespace loyal::kvstore
