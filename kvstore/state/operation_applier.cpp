@@ -340,8 +340,17 @@ Result<Applied> OperationApplier::revoke(const Caller& caller, const LeaseRevoke
         return out_of_work();
     }
     if (lease->owner != caller.client && writer_.has_seals()) {  // An operator is bound by the rules too.
-        const std::vector<Bytes> keys = TRY(writer_.items_of(revoke.lease, LeaseItem::key));
-        if (const auto violation = TRY(violation_by_deleting(writer_, keys))) {
+        std::optional<RuleViolation> violation;
+        const auto check_keys = [&]() -> Result<void> {
+            const std::vector<Bytes> keys = TRY(writer_.items_of(revoke.lease, LeaseItem::key));
+            violation = TRY(violation_by_deleting(writer_, keys));
+            return {};
+        };
+        const bool checked = TRY(meter.try_read(check_keys));
+        if (!checked) {
+            return out_of_work();
+        }
+        if (violation) {
             return violates(*violation);
         }
     }

@@ -123,5 +123,15 @@ TEST(PrefixRules, a_client_key_that_moves_to_another_organization_leaves_its_rec
     expect_protected(cluster, 'p', seal_creator_only);
 }
 
+TEST(PrefixRules, checking_the_keys_of_a_revoked_lease_stops_at_the_work_limit) {
+    test::SharedRecords cluster(false, {.own = 8, .operation = 1'000, .client = 1'250});
+    cluster.enact({test::rule_on("s/", seal_creator_only)});
+    const LeaseId lease(*decode_count(cluster.by('y', Put{bytes_of("s/z"), {}, {}, 60'000}).result));
+    for (int i = 0; i < 8; ++i) {
+        ASSERT_EQ(cluster.status('x', Put{bytes_of("s/" + std::to_string(i)), Bytes(1U << 20U), lease}), Status::ok);
+    }
+    EXPECT_EQ(cluster.status('x', LeaseRevoke{lease}), Status::too_large);
+}
+
 }  // namespace
 }  // namespace loyal::kvstore
