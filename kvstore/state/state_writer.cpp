@@ -22,7 +22,9 @@ StateWriter::StateWriter(StateView& view, Overlay& overlay, LiveState& live, std
       ledger_(live.ledger),
       live_(live),
       reader_(view, live.meta, rules),
-      has_seals_(rules >= consensus::execution_rules_shared_records && view.layout().can_erase()),
+      // A restored cluster can have prefix rules before it has activated their feature version.
+      has_seals_((rules >= consensus::execution_rules_shared_records || !live.prefix_rules.rules.empty()) &&
+                 view.layout().can_erase()),
       recorder_(view.layout().recorder(overlay, live.meta, rules)),
       rules_(rules),
       changes_(changes == Changes::listed ? std::make_shared<std::vector<Change>>() : nullptr) {}

@@ -133,5 +133,14 @@ TEST(PrefixRules, checking_the_keys_of_a_revoked_lease_stops_at_the_work_limit) 
     EXPECT_EQ(cluster.status('x', LeaseRevoke{lease}), Status::too_large);
 }
 
+TEST(PrefixRules, existing_rules_hold_in_a_block_of_an_older_feature_version) {
+    test::SharedRecords cluster(false);
+    cluster.enact({test::rule_on("s/k", seal_write_once)});
+    EXPECT_EQ(cluster.status('x', test::put("s/k", "1")), Status::ok);
+    for (const std::string_view key : {std::string_view("s/k"), rules_key}) {
+        EXPECT_EQ(cluster.by('x', test::del(key), consensus::execution_rules_governed).status, Status::denied);
+    }
+}
+
 }  // namespace
 }  // namespace loyal::kvstore
