@@ -115,5 +115,16 @@ TEST(SystemKeys, a_client_reads_the_rules_and_the_proposed_changes_of_its_prefix
     EXPECT_TRUE(allows(client_with("r", test::key_of('r'), right_auditor), Query(test::get("!loyal/proposals/0"))));
 }
 
+TEST(SystemKeys, a_permission_on_part_of_a_prefix_reveals_no_proposed_change) {
+    const PrefixRule rule = test::two_of("s!/");
+    const Bytes key = proposal_key(proposal_id({}), &rule);
+    const auto may_read_with = [&](const std::string& prefix) {
+        return may_read({"p", test::key_of('p'), {{bytes_of(prefix), right_read}}}, {key, std::nullopt});
+    };
+    EXPECT_TRUE(may_read_with("s!/"));
+    EXPECT_FALSE(may_read_with("s!/!"));
+    EXPECT_FALSE(may_read_with("s!/!" + proposal_id({}).hex().substr(0, 1)));
+}
+
 }  // namespace
 }  // namespace loyal::kvstore
