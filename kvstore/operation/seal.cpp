@@ -41,7 +41,7 @@ Seal seal_in(ByteView author) {
     for (auto left = seal.has(seal_approved) ? in.number<std::uint8_t>() : 0; left > 0 && in.ok(); --left) {
         seal.approvers.push_back(string_of(read_short(in)));
     }
-    return in.finish() ? seal : Seal();
+    return in.finish() && seal.flags < 2 * seal_system ? seal : Seal();
 }
 
 std::string rule_names(std::uint8_t flags) {

@@ -126,5 +126,11 @@ TEST(SystemKeys, a_permission_on_part_of_a_prefix_reveals_no_proposed_change) {
     EXPECT_FALSE(may_read_with("s!/!" + proposal_id({}).hex().substr(0, 1)));
 }
 
+TEST(SealCodec, a_seal_with_an_unknown_flag_is_absent) {
+    Bytes author;
+    append_author(author, "p", Seal{2 * seal_system | seal_write_once, "a"});
+    EXPECT_EQ(seal_in(author), Seal());
+}
+
 }  // namespace
 }  // namespace loyal::kvstore
