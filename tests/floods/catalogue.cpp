@@ -5,6 +5,7 @@
 
 #include "consensus/view_change_safety.h"
 #include "crypto/random.h"
+#include "kvstore/operation/proposal.h"
 #include "kvstore/transfer/tree_parts.h"
 #include "wire/keepalive.h"
 
@@ -128,6 +129,15 @@ Operations many_steps() {
     }
     Operations operations(limits::envelope_ops_max, txn);
     return operations;
+}
+
+// Returns a proposed change that the replicas must decode and hash before they find that it has expired.
+Operations large_proposal(const Sender& sender) {
+    const kvstore::PrefixRule rule{bytes_of("d/")};
+    const kvstore::KeyChange change{bytes_of("d/proposed"), {}, Bytes(limits::early_value_bytes_max / 2, 'v')};
+    const Bytes encoded = kvstore::encode_proposal({sender.membership.context.cluster_id, {}, 0, {}, {change}});
+    return {kvstore::ProposalStep{kvstore::ProposalStep::Kind::propose,
+                                  kvstore::proposal_key(kvstore::proposal_id(encoded), &rule), encoded}};
 }
 
 StateRequest root_request(const Sender& sender) {
@@ -510,6 +520,7 @@ Variants variants(Of<wire::Submit> /*type*/) {
              {"invalid", [](const Sender& s) { return only(Submit{forged(s.envelope(puts(1, 0)))}); }},
              {"expired", expired},
              {"retries", retries},
+             {"proposals", [](const Sender& s) { return envelopes<Submit>(s, large_proposal(s), 100); }},
              {"steps", [](const Sender& s) { return envelopes<Submit>(s, many_steps(), 10); }},
              {"retried_steps", [](const Sender& s) { return retries_of(s, many_steps()); }}}};
 }

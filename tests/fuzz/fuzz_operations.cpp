@@ -3,6 +3,7 @@
 #include <cstdlib>
 
 #include "kvstore/operation/operation.h"
+#include "kvstore/operation/proposal.h"
 #include "kvstore/tree/read_result.h"
 
 namespace {
@@ -53,6 +54,16 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     expect_same(bytes, decode_client_report(bytes), encode_client_report);
     expect_same(bytes, decode_usage_report(bytes), encode_usage_report);
     expect_same(bytes, decode_exceeded_quota(bytes), encode_exceeded_quota);
+    expect_same(bytes, decode_proposal(bytes), encode_proposal);
+    expect_same(bytes, decode_rule_book(bytes), encode_rule_book);
+    expect_same(bytes, decode_violation(bytes), encode_violation);
+    if (const Seal seal = seal_in(bytes); seal != Seal()) {
+        expect_same(bytes, &seal, [&](const Seal& decoded) {
+            loyal::Bytes author;
+            append_author(author, author_name(bytes), decoded);
+            return author;
+        });
+    }
     // Only a page of versions may be hashed in parts, and it must decode.
     if (read_digest(bytes) != loyal::crypto::digest_of("read", bytes) && !decode_read_result(bytes)) {
         std::abort();

@@ -196,6 +196,11 @@ TEST(EpochBytes, are_canonical) {
     expect_canonical(encode_governance({}), decode_governance, encode_governance);
     expect_canonical(encode_governance({roster, {proposal}, decision, Height(7)}), decode_governance,
                      encode_governance);
+    const Bytes with_retraction = encode_governance({roster, {}, {}, Height(7), {{key, Hlc(8)}}});
+    EXPECT_EQ(encode_governance(decode_governance(with_retraction).value()), with_retraction);
+    Bytes with_empty_list = encode_governance({});
+    with_empty_list.insert(with_empty_list.end(), {0, 0});
+    EXPECT_FALSE(decode_governance(with_empty_list));
 }
 
 TEST(EpochBytes, a_roster_is_laid_out_as_documented) {

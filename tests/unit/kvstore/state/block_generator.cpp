@@ -1,6 +1,7 @@
 #include "tests/unit/kvstore/state/block_generator.h"
 
 #include "kvstore/operation/branches.h"
+#include "kvstore/operation/system_keys.h"
 #include "tests/unit/kvstore/state/operation_generator.h"
 
 namespace loyal::kvstore::test {
@@ -48,10 +49,16 @@ struct KeyPadding {
     }
 };
 
+// Returns an empty item if the key does not exist, or if reading it exceeds the work limit.
+Item current_item(const StateMachine& state, std::string_view key) {
+    const auto found = decode_range_result(must(decode_query_answer(must(state.read(get(key))).result)).result);
+    return found && !found->items.empty() ? found->items.front() : Item();
+}
+
 }  // namespace
 
-BlockGenerator::BlockGenerator(std::uint64_t seed, bool long_keys)
-    : dice_(seed), long_keys_(long_keys), governs_(seed % 4 >= 2), options_(two_clients()) {
+BlockGenerator::BlockGenerator(std::uint64_t seed, bool long_keys, bool proposals)
+    : dice_(seed), long_keys_(long_keys), proposals_(proposals), governs_(seed % 4 >= 2), options_(two_clients()) {
     auto founders = std::make_shared<consensus::Roster>();
     founders->previous = test_context().cluster_id;
     founders->window = 2;
@@ -110,6 +117,9 @@ bool BlockGenerator::affords_heavy_operations() const {
 consensus::Envelope BlockGenerator::envelope(const StateMachine& state) {
     if (!sent_.empty() && dice_.one_in(10)) {
         return sent_[sent_.size() - 1 - dice_.below(std::min<std::size_t>(sent_.size(), 12))];
+    }
+    if (proposals_ && dice_.one_in(3)) {
+        return proposal_envelope(state);
     }
     if (dice_.one_in(4)) {
         return membership_envelope(state);
@@ -266,6 +276,63 @@ Operation BlockGenerator::guest_operation(const StateMachine& state) {
         case 3: return RightGrant{"c", bytes_of(dice_.one_in(2) ? "a" : "b"), right_read | right_write};
         default: return grants.empty() ? RightSuspend{client_name(), bytes_of("a"), right_write} : dice_.any_of(grants);
     }
+}
+
+// ---- Proposals that start no epoch
+
+std::vector<Action> BlockGenerator::proposed_actions(const StateMachine& state, const RuleBook& book) {
+    const auto key = dice_.any_of<std::string>({"aa", "ab", "ba"});
+    const Revision revision = current_item(state, key).revision;
+    const PrefixRule* rule = book.covering(view_of(key));
+    if (rule != nullptr && rule->kinds != 0 && !dice_.one_in(8)) {
+        if (rule->has(seal_write_once) && revision.value != 0) {
+            return {RecordErasure{bytes_of(key), revision}};
+        }
+        if (rule->has(seal_approved)) {
+            const bool deletes = revision.value != 0 && dice_.one_in(3);
+            return {KeyChange{bytes_of(key), revision, deletes ? std::nullopt : std::optional(bytes_of("1"))}};
+        }
+        const std::string name = client_name();
+        return {consensus::ClientAction{consensus::ClientAction::Kind::add, name, "", client_key()},
+                Compact{Revision(1 + dice_.below(state.revision().value + 1))}};
+    }
+    PrefixRule made{bytes_of(key)};
+    if (rule == nullptr || rule->kinds == 0) {
+        made.kinds =
+            dice_.any_of<std::uint8_t>({seal_write_once, seal_creator_only, seal_approved, seal_write_once | seal_approved});
+    }
+    if (made.has(seal_approved)) {
+        const bool is_governed = state.governance()->roster && state.governance()->roster->policy;
+        made.approvals = static_cast<std::uint8_t>(1 + dice_.below(2));
+        made.parties = is_governed ? std::vector<std::string>{"one", "two"} : std::vector<std::string>{"x", "y"};
+    }
+    return {made};
+}
+
+consensus::Envelope BlockGenerator::proposal_envelope(const StateMachine& state) {
+    const crypto::PublicKey key = dice_.one_in(10) ? client_key() : key_of(dice_.any_of<char>({'x', 'y'}));
+    if (last_proposal_ && dice_.one_in(2)) {
+        const auto kind = dice_.one_in(4) ? ProposalStep::Kind::withdraw : ProposalStep::Kind::approve;
+        return wrap(key, {dice_.one_in(4) ? *last_proposal_ : ProposalStep{kind, last_proposal_->key}});
+    }
+    const RuleBook book = decode_rule_book(current_item(state, rules_key).value).value_or(RuleBook());
+    Proposal proposal{test_context().cluster_id,
+                      {static_cast<std::uint8_t>(sent_.size())},
+                      now_ms_ + dice_.any_of<std::uint64_t>({0, 2'000, 2'000, 10 * horizon_ms, 10 * horizon_ms}),
+                      approvers_digest(state.governance()->roster.value_or(*options_.charter.founders)),
+                      proposed_actions(state, book)};
+    const PrefixRule* rule = proposal.key_change() != nullptr ? book.covering(proposal.key_change()->key) : nullptr;
+    proposal.approvers = rule != nullptr ? approvers_digest(*rule) : proposal.approvers;
+    Bytes encoded = encode_proposal(proposal);
+    if (dice_.one_in(10)) {
+        encoded.at(dice_.below(encoded.size())) ^= 1U;
+    }
+    last_proposal_ = ProposalStep{ProposalStep::Kind::propose, proposal_key(proposal_id(encoded), rule), encoded};
+    std::vector<Operation> operations{*last_proposal_};
+    if (const auto* set = std::get_if<PrefixRule>(&proposal.actions.front())) {  // A rule needs an empty prefix.
+        operations.insert(operations.begin(), Delete{set->prefix, end_of_prefix(set->prefix)});
+    }
+    return wrap(key, std::move(operations));
 }
 
 // ---- Membership changes

@@ -6,6 +6,7 @@
 #include <random>
 #include <vector>
 
+#include "kvstore/operation/proposal.h"
 #include "tests/unit/kvstore/plain_signatures.h"
 #include "tests/unit/kvstore/support.h"
 
@@ -29,8 +30,9 @@ class Dice {
 
 class BlockGenerator {
  public:
-    // With `long_keys`, some keys and lock names are longer than state format 2 allows.
-    explicit BlockGenerator(std::uint64_t seed, bool long_keys = false);
+    // With `long_keys`, some keys and lock names are longer than state format 2 allows. With `proposals`, the chain
+    // also has prefix rules and proposals, which only format 3 executes.
+    explicit BlockGenerator(std::uint64_t seed, bool long_keys = false, bool proposals = false);
 
     // The cluster that the chain belongs to. Its limits are often small, so that short chains reach them.
     [[nodiscard]] const StateMachineOptions& options() const { return options_; }
@@ -48,6 +50,8 @@ class BlockGenerator {
     [[nodiscard]] Operation admin_operation();
     [[nodiscard]] Operation guest_operation(const StateMachine& state);
     [[nodiscard]] consensus::Envelope membership_envelope(const StateMachine& state);
+    [[nodiscard]] consensus::Envelope proposal_envelope(const StateMachine& state);
+    [[nodiscard]] std::vector<Action> proposed_actions(const StateMachine& state, const RuleBook& book);
     [[nodiscard]] consensus::Roster next_roster(const consensus::Roster& current);
     void draw_policy(const consensus::Roster& current, consensus::Roster& next);
     [[nodiscard]] crypto::PublicKey client_key();
@@ -55,6 +59,7 @@ class BlockGenerator {
 
     Dice dice_;
     bool long_keys_;
+    bool proposals_;
     bool governs_;  // True if membership changes make the cluster governed.
     PlainSignatures signatures_;
     StateMachineOptions options_;
@@ -63,6 +68,7 @@ class BlockGenerator {
     consensus::BlockPtr last_;
     std::map<std::pair<crypto::PublicKey, std::uint64_t>, std::uint64_t> next_seq_;  // by client and session
     std::vector<consensus::Envelope> sent_;
+    std::optional<ProposalStep> last_proposal_;
 };
 
 }  // namespace loyal::kvstore::test

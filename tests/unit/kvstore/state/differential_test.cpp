@@ -145,7 +145,9 @@ struct Coverage {
 
 class DifferentialRun {
  public:
-    DifferentialRun(std::uint64_t seed, Coverage& coverage) : dice_(~seed), generate_(seed), coverage_(coverage) {}
+    // Every second group of 16 seeds has prefix rules and proposals.
+    DifferentialRun(std::uint64_t seed, Coverage& coverage)
+        : dice_(~seed), generate_(seed, /*long_keys=*/false, (seed - 1) / 16 % 2 == 1), coverage_(coverage) {}
 
     void run(std::uint64_t blocks) {
         while (chain_.size() < blocks) {
@@ -180,6 +182,7 @@ class DifferentialRun {
         coverage_.rules.insert(block->header.execution_rules);
         for (const ExecutedOperationRef& each : chain_.back().second.results->operations) {
             coverage_.statuses.insert(each.outcome.status);
+            coverage_.events["violation"] += each.outcome.status == Status::denied && !each.outcome.result.empty() ? 1 : 0;
         }
         note_successes(chain_.back().second);
     }
@@ -298,11 +301,13 @@ TEST(DifferentialExecution, a_disturbed_state_machine_equals_a_steady_one) {
         (void)run_seeds(first, last);
         return;
     }
-    Coverage coverage = run_seeds(1, 16);
+    Coverage coverage = run_seeds(1, tests_format_2() ? 17 : 24);
     if (HasFailure()) {
         return;
     }
-    EXPECT_EQ(coverage.succeeded.size(), std::variant_size_v<Operation>) << "BlockGenerator lacks an operation";
+    EXPECT_EQ(coverage.succeeded.size(), std::variant_size_v<Operation> - (tests_format_2() ? 1U : 0U))
+        << "BlockGenerator lacks an operation; only format 2 has no proposals";
+    EXPECT_EQ(coverage.events["violation"] > 0, !tests_format_2());
     for (const Operation& added : std::vector<Operation>{Put{}, Txn{}, LeaseGrant{}, Compact{}}) {
         EXPECT_TRUE(coverage.succeeded_since_6.contains(added.index())) << added.index();
     }
