@@ -186,6 +186,7 @@ void add(RunNumbers& total, const RunNumbers& one) {
     total.installs += one.installs;
     total.amnesias += one.amnesias;
     total.epochs += one.epochs;
+    total.executed_proposals += one.executed_proposals;
     total.evictions += one.evictions;
     total.accusations += one.accusations;
     total.undecided += one.undecided;

@@ -223,7 +223,9 @@ void World::make_guests(std::uint8_t rights) {
         },
         [this](ReplicaId to, const consensus::ClientId& from, const wire::ClientMessage& message) {
             rogue_send(to, from, message);
-        }});
+        },
+        &chain_.model(),
+        [this](kvstore::Operation operation) { clients_.front()->submit(std::move(operation), [](const auto&) {}); }});
 }
 
 // ---- The run
@@ -310,6 +312,7 @@ void World::count(RunNumbers& numbers) const {
     numbers.accusations = accusations_;
     numbers.view = numbers.view_changes = highest_view_.value % limits::views_per_epoch;
     numbers.epochs = membership_.epoch().value;
+    numbers.executed_proposals = chain_.executed_proposals();
     numbers.evictions = chain_.evictions();
     numbers.completed = completed_ && !failure_ ? 1 : 0;
     numbers.disagreed = disagreed_ ? 1 : 0;

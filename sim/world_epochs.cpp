@@ -29,6 +29,7 @@ void World::make_reconfigurable() {
         make_governed(founders);
     }
     membership_.founders = std::make_shared<const consensus::Roster>(std::move(founders));
+    chain_.set_founders(membership_.founders);
     state_options_.charter = {membership_.fault_model, membership_.founders, &signatures_};
 }
 

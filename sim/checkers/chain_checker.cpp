@@ -116,7 +116,10 @@ Finding ChainChecker::first_execution(const consensus::Block& block, const kvsto
     if (result.governance && result.governance->epoch() > epoch_) {
         epoch_ = result.governance->epoch();
         heights_.back().actions = result.governance->roster->actions;
+        roster_ = std::make_shared<const consensus::Roster>(*result.governance->roster);
     }
+    heights_.back().roster = formats_.at(block.header.height) == consensus::StateFormat::tree ? roster_ : nullptr;
+    model_.set_configuration(cluster_id_, heights_.back().roster);
     heights_.back().rules = block.header.execution_rules;
     model_.begin_block(block.header.hlc, heights_.back().lease_margin_ms, heights_.back().actions,
                        heights_.back().rules);
@@ -323,6 +326,7 @@ Finding ChainChecker::query_returned(const Mark& mark, const kvstore::Query& que
             was_true = was_true || same;
             is_current = is_current || (same && is_recent_enough);
         };
+        past.set_configuration(cluster_id_, heights_[height].roster);
         past.begin_block(heights_[height].hlc, heights_[height].lease_margin_ms, heights_[height].actions,
                          heights_[height].rules);
         compare(height > mark.height.value);  // an ordered query executes in the middle of a block

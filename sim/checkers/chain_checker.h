@@ -36,6 +36,12 @@ class ChainChecker {
         model_.add_genesis_client(client);
     }
 
+    // Sets the configuration of epoch 0. A cluster without one has no proposals.
+    void set_founders(std::shared_ptr<const consensus::Roster> founders) {
+        cluster_id_ = founders->previous;
+        roster_ = std::move(founders);
+    }
+
     // Sets the state format of each height, which determines the longest valid key. The default is format 2.
     void set_formats(const consensus::StateFormats& formats) { formats_ = formats; }
 
@@ -79,6 +85,7 @@ class ChainChecker {
     [[nodiscard]] bool disagreed() const { return disagreed_; }
     [[nodiscard]] std::uint64_t operations() const { return operations_; }
     [[nodiscard]] std::uint64_t evictions() const { return model_.evictions(); }
+    [[nodiscard]] std::uint64_t executed_proposals() const { return model_.executed_proposals(); }
     [[nodiscard]] const ReferenceModel& model() const { return model_.data(); }
 
  private:
@@ -90,6 +97,7 @@ class ChainChecker {
         std::vector<std::pair<kvstore::Operation, consensus::ClientId>> applied;
         consensus::Actions actions = {};  // The approved actions, if this block started an epoch.
         std::uint8_t rules = 0;
+        std::shared_ptr<const consensus::Roster> roster = {};  // Null if the block cannot execute proposals.
     };
     struct Execution {
         kvstore::Outcome outcome;
@@ -123,6 +131,8 @@ class ChainChecker {
 
     std::uint64_t lease_margin_ms_;
     consensus::StateFormats formats_;
+    crypto::Digest cluster_id_;
+    std::shared_ptr<const consensus::Roster> roster_;
     consensus::Epoch epoch_;         // The epoch of the last executed block.
     std::vector<AtHeight> heights_;  // What the checker has recorded about each executed block, indexed by height.
     StoreModel genesis_, model_;

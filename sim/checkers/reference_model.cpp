@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/limits.h"
+#include "kvstore/operation/system_keys.h"
 
 namespace loyal::sim {
 
@@ -302,6 +303,11 @@ void ReferenceModel::set(const Bytes& key, const Bytes& value, LeaseId lease) {
     item.lease = lease;
     item.created = before != nullptr ? before->created : Revision();
     item.version = before != nullptr ? before->version + 1 : 1;
+    if (const PrefixRule* rule = rule_of(key); rule != nullptr && rule->has(seal_write_once)) {
+        write_once_.insert(key);
+    } else if (rule != nullptr && rule->has(seal_creator_only) && before == nullptr) {
+        creators_[key] = {organization_, client_};
+    }
     add(std::move(item));
 }
 
@@ -310,6 +316,7 @@ bool ReferenceModel::remove(const Bytes& key) {
         return false;
     }
     step();
+    system_keys_.erase(key);
     Item item;
     item.key = key;
     add(std::move(item));
@@ -367,10 +374,92 @@ Status ReferenceModel::lease_status(LeaseId id, const consensus::ClientId& clien
     return lease->second.owner == client || as_operator ? Status::ok : Status::no_lease;
 }
 
+// ---- Prefix rules
+
+const PrefixRule* ReferenceModel::rule_of(const Bytes& key) const {
+    for (const bool is_in_force : {true, false}) {
+        for (const PrefixRule& rule : rules_.rules) {
+            if ((rule.kinds != 0) == is_in_force && text_of(key).starts_with(text_of(rule.prefix))) {
+                return &rule;
+            }
+        }
+    }
+    return nullptr;
+}
+
+std::optional<ReferenceModel::Answer> ReferenceModel::violation(const Bytes& key, Write write,
+                                                                const consensus::ClientId& client) const {
+    if (system_keys_.contains(key)) {
+        return Answer{Status::denied, encode_violation({seal_system})};
+    }
+    const PrefixRule* rule = rule_of(key);
+    const bool exists = current(key) != nullptr;
+    if (rule == nullptr || (!exists && write == Write::erase)) {
+        return std::nullopt;
+    }
+    std::uint8_t flag = 0;
+    if (write_once_.contains(key)) {
+        flag = exists ? seal_write_once : seal_erased;
+    } else if (rule->has(seal_write_once) && write == Write::leased_put) {
+        flag = seal_write_once;
+    } else if (rule->has(seal_approved) && write != Write::approved) {
+        flag = seal_approved;
+    } else if (rule->has(seal_creator_only) && exists) {
+        const auto& [organization, creator] = creators_.at(key);
+        if (organization.empty() ? creator != client : organization != organization_) {
+            flag = seal_creator_only;
+        }
+    }
+    return flag == 0 ? std::nullopt : std::optional(Answer{Status::denied, encode_violation({flag, rule->prefix})});
+}
+
+std::optional<ReferenceModel::Answer> ReferenceModel::violation(const TxnOperation& operation,
+                                                                const consensus::ClientId& client) const {
+    if (const auto* put = std::get_if<Put>(&operation)) {
+        return violation(put->key, put->lease.value != 0 || put->ttl_ms != 0 ? Write::leased_put : Write::put, client);
+    }
+    if (const auto* erase = std::get_if<Delete>(&operation); erase != nullptr && !system_keys_.empty()) {
+        for (const Item& item : live(erase->key, erase->end, revision())) {
+            if (auto refused = violation(item.key, Write::erase, client)) {
+                return refused;
+            }
+        }
+    }
+    return std::nullopt;
+}
+
+LeaseId ReferenceModel::grant_for_proposal(const consensus::ClientId& owner, std::uint64_t ttl_ms) {
+    const LeaseId id = grant(owner, ttl_ms);
+    leases_.at(id).has_chosen_id = true;
+    return id;
+}
+
+void ReferenceModel::set_system_key(const Bytes& key, const Bytes& value, LeaseId lease) {
+    set(key, value, lease);
+    system_keys_.insert(key);
+}
+
+void ReferenceModel::set_rules(RuleBook book) {
+    rules_ = std::move(book);
+    set_system_key(bytes_of(rules_key), encode_rule_book(rules_), LeaseId());
+}
+
+void ReferenceModel::write_approved(const Bytes& key, const std::optional<Bytes>& value) {
+    if (value) {
+        set(key, *value, LeaseId());
+    } else {
+        remove(key);
+    }
+}
+
 // ---- Operations
 
 ReferenceModel::Answer ReferenceModel::apply_one(const Put& put, const consensus::ClientId& client) {
-    if (const Status status = refusal(put, client); status != Status::ok) {
+    const Status status = refusal(put, client);
+    if (auto refused = status == Status::ok || status == Status::not_found ? violation(put, client) : std::nullopt) {
+        return *refused;
+    }
+    if (status != Status::ok) {
         return {status, {}};
     }
     const Item* before = at(put.key, revision());
@@ -382,6 +471,9 @@ ReferenceModel::Answer ReferenceModel::apply_one(const Put& put, const consensus
 ReferenceModel::Answer ReferenceModel::apply_one(const Delete& erase) {
     if (const Status status = fence(erase.fence); status != Status::ok) {
         return {status, {}};
+    }
+    if (auto refused = violation(erase, client_)) {
+        return *refused;
     }
     std::uint64_t deleted = 0;
     for (const Item& item : live(erase.key, erase.end, revision())) {
@@ -401,6 +493,9 @@ ReferenceModel::Answer ReferenceModel::apply_one(const CompareAndSet& cas) {
     const bool matches = cas.expect ? item != nullptr && item->value == *cas.expect : item == nullptr;
     if (!matches) {
         return {Status::mismatch, {}};
+    }
+    if (auto refused = violation(cas.key, cas.value ? Write::put : Write::erase, client_)) {
+        return *refused;
     }
     if (cas.value) {
         set(cas.key, *cas.value, LeaseId());
@@ -462,6 +557,9 @@ ReferenceModel::Answer ReferenceModel::apply_one(const Txn& txn, const consensus
         if (const Status status = refusal(each, client); status != Status::ok) {
             return {status, status == Status::compacted ? encode_count(compacted_.value) : Bytes{}};
         }
+        if (auto refused = violation(each, client)) {
+            return *refused;
+        }
     }
     result.parts.emplace();
     for (const TxnOperation& each : branch) {
@@ -518,6 +616,7 @@ ReferenceModel::Answer ReferenceModel::apply_one(const Compact& compact) {
 
 ReferenceModel::Answer ReferenceModel::apply(const Operation& operation, const consensus::ClientId& client) {
     stepped_ = false;
+    client_ = client;
     if (is_query(operation)) {
         return query(to_query(operation));
     }
@@ -564,6 +663,11 @@ ReferenceModel::Answer ReferenceModel::apply(const Operation& operation, const c
         return {Status::no_lease, {}};
     }
     if (revoke != nullptr) {
+        for (const Bytes& key : leases_.at(id).owner != client ? keys_of(id) : std::vector<Bytes>()) {
+            if (auto refused = violation(key, Write::erase, client)) {
+                return *refused;
+            }
+        }
         return {Status::ok, encode_count(end(id))};
     }
     if (keep != nullptr) {

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "kvstore/operation/operation.h"
+#include "kvstore/operation/prefix_rules.h"
 
 namespace loyal::sim {
 
@@ -57,6 +58,25 @@ class ReferenceModel {
     };
     [[nodiscard]] const std::vector<Expired>& expired() const { return expired_; }
 
+    // ---- Prefix rules (G23), and the writes with which StoreModel executes proposals (G24)
+    // Sets the organization for which the following operations act. It is empty for a client without one.
+    void act_for(std::string organization) { organization_ = std::move(organization); }
+    [[nodiscard]] const kvstore::RuleBook& rules() const { return rules_; }
+    // Returns the key's current version, or null.
+    [[nodiscard]] const kvstore::Item* current(const Bytes& key) const { return at(key, revision()); }
+    [[nodiscard]] const kvstore::PrefixRule* rule_of(const Bytes& key) const;
+    enum class Write : std::uint8_t { put, leased_put, erase, approved };
+    // Returns the response with which a rule refuses the write, or nullopt.
+    [[nodiscard]] std::optional<Answer> violation(const Bytes& key, Write write, const consensus::ClientId& client) const;
+    [[nodiscard]] bool is_write_once(const Bytes& key) const { return write_once_.contains(key); }
+    void begin_revision() { stepped_ = false; }
+    [[nodiscard]] kvstore::LeaseId grant_for_proposal(const consensus::ClientId& owner, std::uint64_t ttl_ms);
+    void end_proposal(kvstore::LeaseId lease) { (void)end(lease); }
+    void set_system_key(const Bytes& key, const Bytes& value, kvstore::LeaseId lease);
+    void set_rules(kvstore::RuleBook book);
+    // Deletes the key if `value` is nullopt. A write-once key can then never be created again.
+    void write_approved(const Bytes& key, const std::optional<Bytes>& value);
+
  private:
     struct Lease {
         consensus::ClientId owner;
@@ -85,6 +105,8 @@ class ReferenceModel {
     [[nodiscard]] kvstore::Status refusal(const kvstore::Put& put, const consensus::ClientId& client) const;
     [[nodiscard]] kvstore::Status refusal(const kvstore::TxnOperation& operation,
                                           const consensus::ClientId& client) const;
+    [[nodiscard]] std::optional<Answer> violation(const kvstore::TxnOperation& operation,
+                                                  const consensus::ClientId& client) const;
     void step();
     void add(kvstore::Item item);
     void set(const Bytes& key, const Bytes& value, kvstore::LeaseId lease);
@@ -116,6 +138,14 @@ class ReferenceModel {
     std::map<kvstore::LeaseId, Lease> leases_;
     std::map<Bytes, kvstore::LockReport> locks_;
     std::set<consensus::ClientId> operators_;
+
+    // The author of the current operation.
+    consensus::ClientId client_;
+    std::string organization_;
+    kvstore::RuleBook rules_;
+    std::set<Bytes> write_once_;  // Includes the erased keys.
+    std::set<Bytes> system_keys_;
+    std::map<Bytes, std::pair<std::string, consensus::ClientId>> creators_;  // Of the creator-only keys.
 };
 
 }  // namespace loyal::sim

@@ -20,7 +20,7 @@ void StoreModel::add_genesis_client(const kvstore::ClientRecord& client) {
 
 bool StoreModel::allows(const consensus::ClientId& client, const kvstore::Operation& operation) const {
     const auto found = clients_.find(client);
-    return found != clients_.end() && kvstore::allows(found->second, operation);
+    return found != clients_.end() && kvstore::allows(found->second, operation, rules_);
 }
 
 // The reference model knows neither authors, pages of leases nor storage usage. World judges membership changes.
@@ -112,26 +112,33 @@ Status StoreModel::refusal_in_governed_cluster(const kvstore::Operation& operati
     return target->affiliation->manages && takes_from_admin ? Status::last_operator : Status::ok;
 }
 
+bool StoreModel::apply_action(const consensus::ClientAction& action, const std::string& sponsor) {
+    using Kind = consensus::ClientAction::Kind;
+    const kvstore::ClientRecord* target = named(action.client);
+    if (action.kind != Kind::add && (target == nullptr || target->affiliation->organization != action.organization)) {
+        return false;
+    }
+    if (action.kind == Kind::grant || action.kind == Kind::revoke) {
+        const std::uint8_t granted = action.kind == Kind::grant ? action.rights : std::uint8_t{0};
+        return change_rights(action.client, bytes_of(action.prefix), granted, action.rights ^ granted) == Status::ok;
+    }
+    const bool was_named = std::erase_if(clients_, [&](const auto& each) { return each.second.name == action.client; }) > 0;
+    if (action.kind == Kind::remove) {
+        return true;
+    }
+    const kvstore::ClientRecord added{action.client, action.key, {}, kvstore::Affiliation{.sponsor = sponsor}};
+    return clients_.insert_or_assign(consensus::client_id_of(action.key), added).second && !was_named;
+}
+
+// The operator proposes all membership changes and has no organization, so the clients that they add have no sponsor.
 void StoreModel::begin_block(consensus::Hlc now, std::uint64_t lease_margin_ms, const consensus::Actions& actions,
                              std::uint8_t rules) {
-    using Kind = consensus::ClientAction::Kind;
     rules_ = rules;
+    now_ = now;
     data_.begin_block(now, lease_margin_ms, rules >= consensus::execution_rules_clock_steps);
+    std::erase_if(pending_, [&](const auto& each) { return data_.current(each.first) == nullptr; });
     for (const consensus::ClientAction& action : actions.clients) {
-        const kvstore::ClientRecord* target = named(action.client);
-        if (action.kind != Kind::add &&
-            (target == nullptr || target->affiliation->organization != action.organization)) {
-            continue;
-        }
-        if (action.kind == Kind::grant || action.kind == Kind::revoke) {
-            const std::uint8_t granted = action.kind == Kind::grant ? action.rights : std::uint8_t{0};
-            (void)change_rights(action.client, bytes_of(action.prefix), granted, action.rights ^ granted);
-            continue;
-        }
-        std::erase_if(clients_, [&](const auto& each) { return each.second.name == action.client; });
-        if (action.kind == Kind::add) {
-            clients_[consensus::client_id_of(action.key)] = {action.client, action.key, {}, kvstore::Affiliation()};
-        }
+        apply_action(action, "");
     }
 }
 
@@ -146,6 +153,10 @@ StoreModel::Answer StoreModel::apply(const kvstore::Operation& operation, const 
     if (kvstore::is_query(operation)) {
         return query(kvstore::to_query(operation), client);
     }
+    if (const auto* step = std::get_if<kvstore::ProposalStep>(&operation)) {
+        return take_step(*step, client);
+    }
+    data_.act_for(clients_.at(client).affiliation.value_or(kvstore::Affiliation()).organization);
     std::optional<kvstore::Affiliation> affiliation;
     if (const std::optional<kvstore::Affiliation>& caller = clients_.at(client).affiliation) {
         if (const Status status = refusal_in_governed_cluster(operation, *caller); status != Status::ok) {
@@ -217,6 +228,9 @@ StoreModel::Answer StoreModel::list_clients(const kvstore::ClientQuery& listing,
     for (const auto& [id, client] : clients_) {
         if (client.name > listing.after && (sees_all || client.affiliation->organization.empty())) {
             std::vector<kvstore::Grant>& grants = report.clients.emplace_back(client).grants;
+            if (client.affiliation && !listing.suspended) {
+                report.clients.back().affiliation->sponsor.clear();
+            }
             for (kvstore::Grant& grant : grants) {
                 grant.suspended = listing.suspended ? grant.suspended : std::uint8_t{0};
             }

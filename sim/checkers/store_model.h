@@ -3,9 +3,11 @@
 #pragma once
 
 #include <map>
+#include <memory>
 #include <string>
 
 #include "consensus/policy.h"
+#include "kvstore/operation/proposal.h"
 #include "sim/checkers/reference_model.h"
 
 namespace loyal::sim {
@@ -26,6 +28,11 @@ class StoreModel {
     // Executes `operation` on the model. The caller must have checked the client's permissions with allows().
     [[nodiscard]] Answer apply(const kvstore::Operation& operation, const consensus::ClientId& client);
     [[nodiscard]] Answer query(const kvstore::Query& query, const consensus::ClientId& client) const;
+    // Sets the configuration that applies from the next block on. It is null if the cluster cannot have proposals.
+    void set_configuration(const crypto::Digest& cluster_id, std::shared_ptr<const consensus::Roster> roster) {
+        cluster_id_ = cluster_id;
+        roster_ = std::move(roster);
+    }
     // These two functions enclose a block. `actions` are those of the epoch that the block starts, if any.
     void begin_block(consensus::Hlc now, std::uint64_t lease_margin_ms, const consensus::Actions& actions,
                      std::uint8_t rules);
@@ -33,6 +40,7 @@ class StoreModel {
 
     // Returns how often a client has removed another client from a lock's queue.
     [[nodiscard]] std::uint64_t evictions() const { return evictions_; }
+    [[nodiscard]] std::uint64_t executed_proposals() const { return executed_proposals_; }
     [[nodiscard]] ReferenceModel& data() { return data_; }
     [[nodiscard]] const ReferenceModel& data() const { return data_; }
 
@@ -44,7 +52,29 @@ class StoreModel {
     [[nodiscard]] kvstore::Status change_rights(const std::string& name, const Bytes& prefix, std::uint8_t granted,
                                                 std::uint8_t revoked);
     [[nodiscard]] kvstore::Status suspend(const kvstore::RightSuspend& suspend);
+    // Returns false if the action does not apply, or adds a client whose name or key was taken.
+    bool apply_action(const consensus::ClientAction& action, const std::string& sponsor);
 
+    // ---- Proposals that start no epoch (G24), defined in store_model_proposals.cpp
+    struct Pending {
+        kvstore::Proposal proposal;
+        kvstore::LeaseId lease = {};
+        std::map<std::string, std::optional<consensus::ClientId>> signers = {};  // By party; nullopt once withdrawn.
+    };
+    [[nodiscard]] Answer take_step(const kvstore::ProposalStep& step, const consensus::ClientId& client);
+    [[nodiscard]] Answer withdraw(const Bytes& key, const consensus::ClientId& client);
+    [[nodiscard]] Answer approve(const kvstore::ProposalStep& step, Pending pending, const consensus::ClientId& client);
+    [[nodiscard]] std::string party_of(const consensus::ClientId& id, const kvstore::Proposal& proposal) const;
+    // Applies the actions to `book` and to the clients, and checks the others.
+    [[nodiscard]] Answer try_actions(const kvstore::Proposal& proposal, const std::string& sponsor, kvstore::RuleBook& book);
+    [[nodiscard]] kvstore::Status change_rule(kvstore::PrefixRule rule, kvstore::RuleBook& book);
+    void execute(const Pending& pending, const kvstore::RuleBook& book);
+
+    crypto::Digest cluster_id_;
+    std::shared_ptr<const consensus::Roster> roster_;
+    consensus::Hlc now_;
+    std::map<Bytes, Pending> pending_;
+    std::uint64_t executed_proposals_ = 0;
     ReferenceModel data_;
     std::map<consensus::ClientId, kvstore::ClientRecord> clients_;
     std::uint64_t evictions_ = 0;

@@ -25,6 +25,9 @@ class HostileClient {
         std::function<consensus::ReplicaId()> primary;
         std::function<OperationSource::Present()> present;
         std::function<void(consensus::ReplicaId to, const consensus::ClientId& from, const wire::ClientMessage&)> send;
+        // These two are needed only in a reconfigurable scenario. `operate` submits an operation as an operator.
+        const ReferenceModel* store = nullptr;
+        std::function<void(kvstore::Operation)> operate = {};
     };
     explicit HostileClient(Outside outside) : outside_(std::move(outside)) {}
 
@@ -37,6 +40,7 @@ class HostileClient {
     struct Episode;
 
     void attempt_eviction(Random& random, std::uint64_t number);
+    void attempt_proposal(std::uint64_t number);
     void step(const std::shared_ptr<Episode>& episode);
     [[nodiscard]] consensus::Envelope draw_envelope(Episode& episode);
     [[nodiscard]] Bytes draw_operations(Episode& episode, std::size_t count);

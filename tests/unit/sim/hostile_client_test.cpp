@@ -15,10 +15,14 @@ TEST(OperationSourceTest, draws_valid_operations_of_every_kind_and_of_old_and_ne
     Random random(1);
     std::set<std::size_t> kinds;
     std::set<std::uint8_t> rules;
+    const consensus::Roster roster{};
+    const ReferenceModel store{};
     for (int i = 0; i < 1'000; ++i) {
         OperationSource source(random, "h", {kvstore::Revision(9), 10'000}, i % 2 == 0);
         for (const kvstore::Operation& operation :
-             {source.write(), kvstore::to_operation(source.query()), source.administration(), source.guest_control()}) {
+             {source.write(), kvstore::to_operation(source.query()), source.administration(), source.guest_control(),
+              kvstore::Operation(source.rule_proposal({{}, roster, store})),
+              kvstore::Operation(source.proposal_step({{}, roster, store}))}) {
             ASSERT_TRUE(kvstore::check_operation(operation)) << kvstore::check_operation(operation).error().message;
             ASSERT_TRUE(kvstore::decode_operations(kvstore::encode_operation(operation), 1));
             kinds.insert(operation.index());
