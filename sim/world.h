@@ -66,9 +66,9 @@ struct RunNumbers {
     std::uint64_t installs = 0;
     // Number of times that a replica detected that it had lost the record of its own votes.
     std::uint64_t amnesias = 0;
-    std::uint64_t epochs = 0;       // Number of completed membership changes.
+    std::uint64_t epochs = 0;              // Number of completed membership changes.
     std::uint64_t executed_proposals = 0;  // Those that start no epoch.
-    std::uint64_t evictions = 0;    // Number of times that a client was evicted from a lock's queue.
+    std::uint64_t evictions = 0;           // Number of times that a client was evicted from a lock's queue.
     std::uint64_t accusations = 0;  // Number of times that a replica obtained evidence against a Byzantine replica.
     // Number of keys for which the linearizability check was inconclusive, because it reached its search limit.
     std::uint64_t undecided = 0;

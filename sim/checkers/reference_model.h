@@ -67,7 +67,8 @@ class ReferenceModel {
     [[nodiscard]] const kvstore::PrefixRule* rule_of(const Bytes& key) const;
     enum class Write : std::uint8_t { put, leased_put, erase, approved };
     // Returns the response with which a rule refuses the write, or nullopt.
-    [[nodiscard]] std::optional<Answer> violation(const Bytes& key, Write write, const consensus::ClientId& client) const;
+    [[nodiscard]] std::optional<Answer> violation(const Bytes& key, Write write,
+                                                  const consensus::ClientId& client) const;
     [[nodiscard]] bool is_write_once(const Bytes& key) const { return write_once_.contains(key); }
     void begin_revision() { stepped_ = false; }
     [[nodiscard]] kvstore::LeaseId grant_for_proposal(const consensus::ClientId& owner, std::uint64_t ttl_ms);

@@ -122,7 +122,8 @@ bool StoreModel::apply_action(const consensus::ClientAction& action, const std::
         const std::uint8_t granted = action.kind == Kind::grant ? action.rights : std::uint8_t{0};
         return change_rights(action.client, bytes_of(action.prefix), granted, action.rights ^ granted) == Status::ok;
     }
-    const bool was_named = std::erase_if(clients_, [&](const auto& each) { return each.second.name == action.client; }) > 0;
+    const bool was_named =
+        std::erase_if(clients_, [&](const auto& each) { return each.second.name == action.client; }) > 0;
     if (action.kind == Kind::remove) {
         return true;
     }

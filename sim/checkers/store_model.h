@@ -66,7 +66,8 @@ class StoreModel {
     [[nodiscard]] Answer approve(const kvstore::ProposalStep& step, Pending pending, const consensus::ClientId& client);
     [[nodiscard]] std::string party_of(const consensus::ClientId& id, const kvstore::Proposal& proposal) const;
     // Applies the actions to `book` and to the clients, and checks the others.
-    [[nodiscard]] Answer try_actions(const kvstore::Proposal& proposal, const std::string& sponsor, kvstore::RuleBook& book);
+    [[nodiscard]] Answer try_actions(const kvstore::Proposal& proposal, const std::string& sponsor,
+                                     kvstore::RuleBook& book);
     [[nodiscard]] kvstore::Status change_rule(kvstore::PrefixRule rule, kvstore::RuleBook& book);
     void execute(const Pending& pending, const kvstore::RuleBook& book);
 

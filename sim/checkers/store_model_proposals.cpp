@@ -51,7 +51,8 @@ StoreModel::Answer StoreModel::take_step(const kvstore::ProposalStep& step, cons
     const kvstore::KeyChange* change = proposal->key_change();
     const kvstore::PrefixRule* rule = change != nullptr ? data_.rule_of(change->key) : nullptr;
     if ((change != nullptr && (rule == nullptr || !rule->has(kvstore::seal_approved))) ||
-        proposal->approvers != (rule != nullptr ? kvstore::approvers_digest(*rule) : kvstore::approvers_digest(*roster_))) {
+        proposal->approvers !=
+            (rule != nullptr ? kvstore::approvers_digest(*rule) : kvstore::approvers_digest(*roster_))) {
         return {Status::mismatch, {}};
     }
     const std::string directory =
@@ -127,7 +128,8 @@ StoreModel::Answer StoreModel::approve(const kvstore::ProposalStep& step, Pendin
     }
     if (is_new) {
         consensus::ClientId owner;
-        const crypto::Digest hash = crypto::digest_of(change != nullptr ? "change-party" : "proposal-party", view_of(party));
+        const crypto::Digest hash =
+            crypto::digest_of(change != nullptr ? "change-party" : "proposal-party", view_of(party));
         std::copy_n(hash.bytes.begin(), owner.bytes.size(), owner.bytes.begin());
         pending.lease = data_.grant_for_proposal(owner, proposal.expires_ms - now_.wall_ms());
         data_.set_system_key(step.key, step.proposal, pending.lease);

@@ -63,7 +63,8 @@ void HostileClient::begin_episode(std::uint64_t number, std::uint64_t envelopes_
         attempt_eviction(random, number);
     }
     for (std::uint64_t i = 0; outside_.scenario.is_reconfigurable() && i < proposals_per_episode; ++i) {
-        outside_.scheduler.after(i * 60 * ms, [this, attempt = number * proposals_per_episode + i] { attempt_proposal(attempt); });
+        outside_.scheduler.after(i * 60 * ms,
+                                 [this, attempt = number * proposals_per_episode + i] { attempt_proposal(attempt); });
     }
 }
 

@@ -270,8 +270,9 @@ kvstore::ProposalStep OperationSource::rule_proposal(const Cluster& cluster) {
         approved.parties = {"guest1", "guest2", "hostile"};
     }
     std::vector<kvstore::Action> actions;
-    for (kvstore::PrefixRule rule : {kvstore::PrefixRule{bytes_of(prefix_ + "1"), kvstore::seal_write_once},
-                                     kvstore::PrefixRule{bytes_of(prefix_ + "2"), kvstore::seal_creator_only}, approved}) {
+    for (kvstore::PrefixRule rule :
+         {kvstore::PrefixRule{bytes_of(prefix_ + "1"), kvstore::seal_write_once},
+          kvstore::PrefixRule{bytes_of(prefix_ + "2"), kvstore::seal_creator_only}, approved}) {
         if (cluster.store.rule_of(rule.prefix) == nullptr) {
             actions.emplace_back(std::move(rule));
         } else if (!rule.has(kvstore::seal_write_once) && random_.one_in(6)) {
@@ -287,7 +288,8 @@ kvstore::ProposalStep OperationSource::rule_proposal(const Cluster& cluster) {
 kvstore::ProposalStep OperationSource::proposal_step(const Cluster& cluster) {
     const ReferenceModel& store = cluster.store;
     const Bytes changes = bytes_of(kvstore::changes_prefix);
-    const std::vector<kvstore::Item> pending = store.read({changes, kvstore::end_of_prefix(changes)}, store.revision()).items;
+    const std::vector<kvstore::Item> pending =
+        store.read({changes, kvstore::end_of_prefix(changes)}, store.revision()).items;
     if (!pending.empty() && !random_.one_in(4)) {  // The key may be that of an approval.
         using Kind = kvstore::ProposalStep::Kind;
         const kvstore::Item& item = pending[random_.below(pending.size())];
@@ -305,11 +307,14 @@ kvstore::ProposalStep OperationSource::proposal_step(const Cluster& cluster) {
     }
     const Bytes target = random_.one_in(6) ? key() : bytes_of(prefix_ + (choice < 3 ? "1" : "3"));
     const kvstore::Item* item = store.current(target);
-    const kvstore::Revision at = random_.one_in(8) ? revision() : item != nullptr ? item->revision : kvstore::Revision();
+    const kvstore::Revision at = random_.one_in(8) ? revision()
+                                 : item != nullptr ? item->revision
+                                                   : kvstore::Revision();
     if (choice < 3) {
         return propose(cluster, {kvstore::RecordErasure{target, at}});
     }
-    return propose(cluster, {kvstore::KeyChange{target, at, random_.one_in(4) ? std::nullopt : std::optional(value())}});
+    return propose(cluster,
+                   {kvstore::KeyChange{target, at, random_.one_in(4) ? std::nullopt : std::optional(value())}});
 }
 
 kvstore::Operation OperationSource::guest_control() {

@@ -298,8 +298,8 @@ std::vector<Action> BlockGenerator::proposed_actions(const StateMachine& state, 
     }
     PrefixRule made{bytes_of(key)};
     if (rule == nullptr || rule->kinds == 0) {
-        made.kinds =
-            dice_.any_of<std::uint8_t>({seal_write_once, seal_creator_only, seal_approved, seal_write_once | seal_approved});
+        made.kinds = dice_.any_of<std::uint8_t>(
+            {seal_write_once, seal_creator_only, seal_approved, seal_write_once | seal_approved});
     }
     if (made.has(seal_approved)) {
         const bool is_governed = state.governance()->roster && state.governance()->roster->policy;

@@ -182,7 +182,8 @@ class DifferentialRun {
         coverage_.rules.insert(block->header.execution_rules);
         for (const ExecutedOperationRef& each : chain_.back().second.results->operations) {
             coverage_.statuses.insert(each.outcome.status);
-            coverage_.events["violation"] += each.outcome.status == Status::denied && !each.outcome.result.empty() ? 1 : 0;
+            coverage_.events["violation"] +=
+                each.outcome.status == Status::denied && !each.outcome.result.empty() ? 1 : 0;
         }
         note_successes(chain_.back().second);
     }

@@ -207,7 +207,8 @@ TEST(Governor, a_proposal_is_marked_while_one_that_its_author_retracted_would_be
     cluster.machine.reopen();
     EXPECT_EQ(cluster.propose('x', cluster.next(1'000)), Status::ok);
     EXPECT_TRUE(cluster.state().proposals.at(1).replaces_another());
-    EXPECT_TRUE(test::must(consensus::decode_governance(cluster.machine.ask(MembersQuery{}).result)).retractions.empty())
+    EXPECT_TRUE(
+        test::must(consensus::decode_governance(cluster.machine.ask(MembersQuery{}).result)).retractions.empty())
         << "release 0.3.0 cannot decode them";
 
     cluster.wait(10'000);

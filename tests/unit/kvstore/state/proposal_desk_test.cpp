@@ -25,7 +25,8 @@ TEST_F(Proposals, an_organization_counts_once_and_approvals_outlive_compaction_a
     EXPECT_EQ(cluster.missing_after('x', step), 1U);
     EXPECT_EQ(cluster.missing_after('p', step), 1U);
     EXPECT_EQ(cluster.missing_after('p', test::approval_of(step)), 1U);
-    EXPECT_THAT(cluster.keys_below(changes_prefix), testing::ElementsAre(string_of(step.key), string_of(step.key) + "/a"));
+    EXPECT_THAT(cluster.keys_below(changes_prefix),
+                testing::ElementsAre(string_of(step.key), string_of(step.key) + "/a"));
     EXPECT_EQ(cluster.missing_after('z', rival), 1U);
     cluster.enact({Compact{cluster.machine->revision()}});
     cluster.restart();

@@ -11,7 +11,8 @@
 namespace loyal::kvstore {
 namespace {
 
-// The third byte of a key selects its rule: w(rite-once), c(reator-only), a(pproved), or b(oth write-once and approved).
+// The third byte of a key selects its rule: w(rite-once), c(reator-only), a(pproved), or b(oth write-once and
+// approved).
 class ProtectionRun {
  public:
     ProtectionRun(std::uint64_t seed, std::map<std::string, int>& reached) : dice_(seed), reached_(reached) {
@@ -29,7 +30,8 @@ class ProtectionRun {
             cluster_.tick(4'000);  // All leases of records end now, and none between these steps.
             cluster_.restart();
             Records expected = before;
-            std::erase_if(expected, [](const auto& each) { return each.first[2] == 'c' && each.second.lease.value != 0; });
+            std::erase_if(expected,
+                          [](const auto& each) { return each.first[2] == 'c' && each.second.lease.value != 0; });
             EXPECT_TRUE(records() == expected);
             return;
         }
@@ -122,7 +124,8 @@ class ProtectionRun {
         }
         if (dice_.one_in(8)) {
             const RangeResult found = cluster_.machine.read(test::get(key));
-            return LeaseRevoke{LeaseId(found.items.empty() ? 1 : std::max<std::uint64_t>(found.items[0].lease.value, 1))};
+            return LeaseRevoke{
+                LeaseId(found.items.empty() ? 1 : std::max<std::uint64_t>(found.items[0].lease.value, 1))};
         }
         return std::visit([](auto each) { return Operation(std::move(each)); }, txn_step(0));
     }
@@ -134,7 +137,8 @@ class ProtectionRun {
                                             : PrefixRule{bytes_of("s/a"), seal_approved, 1, {"c"}});
         }
         if (!recent_.empty() && !dice_.one_in(3)) {
-            const ProposalStep& old = recent_[recent_.size() - 1 - dice_.below(std::min<std::size_t>(recent_.size(), 2))];
+            const ProposalStep& old =
+                recent_[recent_.size() - 1 - dice_.below(std::min<std::size_t>(recent_.size(), 2))];
             return dice_.one_in(5) ? test::withdrawal_of(old) : dice_.one_in(2) ? test::approval_of(old) : old;
         }
         const std::string key = any_key();

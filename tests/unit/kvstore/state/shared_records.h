@@ -1,5 +1,5 @@
-// A Consortium in state format 3 whose three approvers may write below the shared prefix "s/", for tests of prefix rules
-// and proposals (G23, G24).
+// A Consortium in state format 3 whose three approvers may write below the shared prefix "s/", for tests of prefix
+// rules and proposals (G23, G24).
 #pragma once
 
 #include "kvstore/operation/proposal.h"

@@ -49,7 +49,8 @@ TEST(TreeState, gives_the_same_responses_as_format_2) {
 
 class DisturbedRun {
  public:
-    explicit DisturbedRun(std::uint64_t seed) : dice_(~seed), generate_(seed, /*long_keys=*/true, /*proposals=*/seed % 2 == 0) {}
+    explicit DisturbedRun(std::uint64_t seed)
+        : dice_(~seed), generate_(seed, /*long_keys=*/true, /*proposals=*/seed % 2 == 0) {}
 
     void step(std::map<std::string, int>& events) {
         const consensus::BlockPtr block = generate_.next_block(*steady_);
