@@ -62,6 +62,7 @@ class BlockExecutor {
     [[nodiscard]] const ReadCounts& reads() const { return view_.reads(); }
     [[nodiscard]] bool changed_clients() const { return writer_.changed_clients(); }
     [[nodiscard]] std::shared_ptr<const std::vector<Change>> take_changes() { return writer_.take_changes(); }
+    [[nodiscard]] std::vector<Bytes> take_executed_proposals() { return std::move(writer_.executed_proposals()); }
     // Returns the operations that the block has executed or rejected so far, in order, and clears the list. They become
     // the leaves of the Merkle tree of the block's results.
     [[nodiscard]] std::vector<ExecutedOperationRef> take_results();

@@ -72,6 +72,8 @@ struct ExecutedBlock {
     std::shared_ptr<const consensus::Governance> governance = nullptr;
     BlockWork work = {};
     bool is_extra_checkpoint = false;  // True if the state after the block is an extra checkpoint (protocol rule S8).
+    // The encoded proposals that the block executed, in order, for the audit log (protocol rule G24).
+    std::vector<Bytes> executed_proposals = {};
 };
 
 // Switches that let tests disable individual protocol rules during execution (StateMachineOptions::rules_off).

@@ -356,6 +356,7 @@ Result<std::optional<Compact>> ProposalDesk::apply() {
     }
     writer_.end_revision();
     TRY(execute());
+    writer_.executed_proposals().push_back(encode_proposal(proposal_));
     const std::vector<Bytes> keys = TRY(writer_.items_of(lease_, LeaseItem::key));
     for (const Bytes& key : keys) {
         TRY(writer_.delete_key(key));

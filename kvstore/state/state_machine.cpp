@@ -159,6 +159,7 @@ Result<ExecutedBlock> StateMachine::execute_all(const consensus::Block& block, C
     TRY(executor.finish());
     executed.work.total = executor.reads();
     executed.changes = executor.take_changes();
+    executed.executed_proposals = executor.take_executed_proposals();
     executed.revision = live_.meta.revision;
     last_rules_ = block.header.execution_rules;
     if (last_rules_ >= consensus::execution_rules_extra_checkpoints) {

@@ -137,6 +137,8 @@ class StateWriter {
     void mark_snapshot() { meta_.snapshot = meta_.hlc; }
     // Returns the key changes that the block made, for delivery to watches. Call it only once.
     [[nodiscard]] std::shared_ptr<const std::vector<Change>> take_changes();
+    // The caller moves them into ExecutedBlock::executed_proposals.
+    [[nodiscard]] std::vector<Bytes>& executed_proposals() { return executed_proposals_; }
 
     [[nodiscard]] std::uint8_t rules() const { return rules_; }
     [[nodiscard]] KeyReader& reader() { return reader_; }
@@ -180,6 +182,7 @@ class StateWriter {
     std::uint8_t rules_;
     std::size_t replaced_bytes_ = 0;  // Total size of the values that this block has overwritten or deleted.
     std::shared_ptr<std::vector<Change>> changes_;
+    std::vector<Bytes> executed_proposals_;
 };
 
 }  // namespace loyal::kvstore

@@ -10,6 +10,9 @@
 #include "base/overloaded.h"
 #include "config/cluster.h"
 #include "crypto/identity.h"
+#include "kvstore/operation/operation_codec.h"
+#include "kvstore/operation/proposal.h"
+#include "kvstore/operation/system_keys.h"
 
 namespace loyal::replica {
 namespace {
@@ -20,13 +23,20 @@ constexpr std::string_view operation_names[] = {
     "put",          "delete",           "cas",           "get",          "txn",           "lease_grant",
     "lease_revoke", "lease_keep_alive", "lock_acquire",  "lock_release", "compact",       "lease_query",
     "lock_query",   "client_add",       "client_remove", "right_grant",  "right_revoke",  "client_query",
-    "snapshot",     "members",          "members_query", "usage_query",  "right_suspend", "guest_limit"};
+    "snapshot",     "members",          "members_query", "usage_query",  "right_suspend", "guest_limit",
+    "proposal"};
 static_assert(std::size(operation_names) == std::variant_size_v<kvstore::Operation>);
 
 // `denied` can result from any operation. The other statuses are audited only for administrative operations.
 bool is_refusal(Status status) {
     return status == Status::denied || status == Status::invalid || status == Status::exhausted ||
            status == Status::no_client || status == Status::exists || status == Status::last_operator;
+}
+
+// The state machine lists each operation in a run of its own.
+bool is_taken_proposal_step(const kvstore::ExecutedOperationRef& executed) {
+    return executed.outcome.status == Status::ok && !executed.operations.empty() &&
+           executed.operations.front() == static_cast<std::uint8_t>(kvstore::OperationKind::proposal_step);
 }
 
 bool ends_epoch(const consensus::Governance& governance, consensus::Height height) {
@@ -111,6 +121,12 @@ std::string_view event_of(const kvstore::Operation& operation) {
                                             : step.kind == Kind::approve ? "change_approved"
                                                                          : "change_withdrawn";
                                  },
+                                 [](const kvstore::ProposalStep& step) {
+                                     using Step = kvstore::ProposalStep::Kind;
+                                     return step.kind == Step::propose   ? "proposal_made"
+                                            : step.kind == Step::approve ? "proposal_approved"
+                                                                         : "proposal_withdrawn";
+                                 },
                                  [](const auto&) { return ""; }},
                       operation);
 }
@@ -152,6 +168,51 @@ void add_actions(AuditFields& fields, const consensus::Actions& actions) {
     if (actions.compact_revision != 0) {
         fields["actions"].push_back(
             AuditFields{{"operation", "compact"}, {"revision", actions.compact_revision}, {"erase", actions.erase}});
+    }
+}
+
+struct ProposedActionFields {
+    AuditFields& fields;
+
+    AuditFields& begin(std::string_view operation) const {
+        return fields["actions"].emplace_back(AuditFields{{"operation", operation}});
+    }
+    void operator()(const consensus::ClientAction& action) const { add_actions(fields, {{action}}); }
+    void operator()(const kvstore::Compact& compact) const {
+        add_actions(fields, {{}, compact.revision.value, compact.erase});
+    }
+    void operator()(const kvstore::PrefixRule& rule) const {
+        AuditFields& action = begin(rule.kinds == 0 ? "rule_remove" : "rule_set");
+        add_bytes(action, "prefix", rule.prefix);
+        if (rule.kinds != 0) {
+            action["rule"] = kvstore::rule_names(rule.kinds);
+        }
+        if (rule.has(kvstore::seal_approved)) {
+            action["approvals"] = rule.approvals;
+            action["parties"] = rule.parties;
+        }
+    }
+    void operator()(const kvstore::RecordErasure& erasure) const {
+        AuditFields& action = begin("erase");
+        add_bytes(action, "key", erasure.key);
+        action["revision"] = erasure.revision.value;
+    }
+    void operator()(const kvstore::KeyChange& change) const {
+        AuditFields& action = begin(change.value ? "put" : "delete");
+        add_bytes(action, "key", change.key);
+        action["revision"] = change.revision.value;
+        if (change.value) {
+            action["value_bytes"] = change.value->size();
+        }
+    }
+};
+
+void add_proposal(AuditFields& fields, ByteView encoded) {
+    if (const auto proposal = kvstore::decode_proposal(encoded)) {
+        fields["expires"] = utc_text(proposal->expires_ms);
+        for (const kvstore::Action& action : proposal->actions) {
+            std::visit(ProposedActionFields{fields}, action);
+        }
     }
 }
 
@@ -245,7 +306,7 @@ class BlockEntries {
         const kvstore::ExecutedOperationRef& executed = block_.results->operations[index];
         const Status status = executed.outcome.status;
         const kvstore::ClientRecord& client = record_of(executed.client);
-        const bool is_done = status == Status::ok && block_.changes_rules();
+        const bool is_done = (status == Status::ok && block_.changes_rules()) || is_taken_proposal_step(executed);
         if (status == Status::denied ? !may_tell_(client.name) : !is_done && !is_refusal(status)) {
             return;
         }
@@ -257,12 +318,19 @@ class BlockEntries {
         const kvstore::ClientRecord* after = block_.after.clients->find(executed.client);
         const bool by_operator =
             kvstore::is_operator_or_approver(client) || (after != nullptr && kvstore::is_operator_or_approver(*after));
-        AuditFields& fields = begin(is_done ? event_of(*operation) : "refused", is_done && by_operator);
+        const auto* proposal_step = std::get_if<kvstore::ProposalStep>(operation);
+        const bool is_essential =
+            is_done && by_operator && (proposal_step == nullptr || !kvstore::is_change_key(proposal_step->key));
+        AuditFields& fields = begin(is_done ? event_of(*operation) : "refused", is_essential);
         fields["index"] = index;
         add_client(fields, client);
         add_operation(fields, *operation);
         if (!is_done) {
             fields["why"] = kvstore::to_string(status);
+            if (const auto violation = kvstore::decode_violation(executed.outcome.result);
+                violation && status == Status::denied) {
+                fields["violation"] = violation->text();
+            }
             return;
         }
         fields.erase("operation");
@@ -272,6 +340,26 @@ class BlockEntries {
             if (const auto next = consensus::decode_roster(step->roster)) {
                 add_roster_change(fields, roster_, *next);
             }
+        } else if (proposal_step != nullptr) {
+            add_proposal_step(*proposal_step, executed.outcome, index);
+        }
+    }
+
+    // Completes the last entry, and adds another one if the step executed the proposal.
+    void add_proposal_step(const kvstore::ProposalStep& step, const kvstore::Outcome& outcome, std::size_t index) {
+        const auto missing = kvstore::decode_count(outcome.result);
+        if (!missing) {
+            return;  // A withdrawal has no result.
+        }
+        AuditEntry& entry = entries_.back();
+        entry.fields["approvals_missing"] = *missing;
+        add_proposal(entry.fields, step.proposal);
+        if (*missing == 0 && next_proposal_ < block_.executed_proposals.size()) {
+            AuditFields& fields = begin("proposal_executed", entry.is_essential);
+            fields["index"] = index;
+            add_bytes(fields, "key", step.key);
+            fields["revision"] = outcome.revision.value;
+            add_proposal(fields, block_.executed_proposals[next_proposal_++]);
         }
     }
 
@@ -327,7 +415,7 @@ class BlockEntries {
     std::vector<AuditEntry> entries_;
     std::map<consensus::ClientId, kvstore::ClientRecord> added_;
     Result<std::vector<kvstore::EncodedOperation>> decoded_;
-    std::size_t next_write_ = 0;
+    std::size_t next_write_ = 0, next_proposal_ = 0;
 };
 
 // A change belongs to the first operation that has its revision. Lease expiries come after all operations.
@@ -365,6 +453,9 @@ std::size_t AuditedBlock::bytes() const {
     for (const Write& write : writes) {
         all += sizeof(write) + write.key.size();
     }
+    for (const Bytes& proposal : executed_proposals) {
+        all += proposal.size();
+    }
     return all;
 }
 
@@ -376,13 +467,20 @@ std::optional<AuditedBlock> audited(const kvstore::ExecutedBlock& block, Audited
             has_refusals = has_refusals || is_refusal(outcome.status);
         }
     }
-    const bool administers = block.clients || block.governance || ends_epoch(*rules.governance, block.height);
+    const bool administers = block.clients || block.governance || ends_epoch(*rules.governance, block.height) ||
+                             (block.results && std::ranges::any_of(block.results->operations, is_taken_proposal_step));
     auto writes = prefixes.empty() || !block.changes ? std::vector<AuditedBlock::Write>() : writes_of(block, prefixes);
     if (!has_refusals && !administers && writes.empty()) {
         return std::nullopt;
     }
-    AuditedBlock made{block.height, block.hlc,        rules, {}, has_refusals || administers ? block.results : nullptr,
-                      {},           std::move(writes)};
+    AuditedBlock made{block.height,
+                      block.hlc,
+                      rules,
+                      {},
+                      has_refusals || administers ? block.results : nullptr,
+                      {},
+                      std::move(writes),
+                      block.executed_proposals};
     rules = {block.clients ? block.clients : rules.clients, block.governance ? block.governance : rules.governance};
     made.after = rules;
     for (const kvstore::Replies& replies : block.replies) {

@@ -37,11 +37,12 @@ struct AuditedBlock {
     consensus::Height height;
     consensus::Hlc hlc;
     Rules before, after;
-    // The block's operations and their results. They are kept only if the block contains a refused operation, or one
-    // that changed permissions or membership. Null otherwise.
+    // The block's operations and their results. They are kept only if the block contains a refused operation, a step
+    // of a proposal, or an operation that changed permissions or membership. Null otherwise.
     std::shared_ptr<const kvstore::BlockResults> results;
     std::vector<consensus::ClientId> unknown_clients;
     std::vector<Write> writes;
+    std::vector<Bytes> executed_proposals = {};
 
     [[nodiscard]] bool changes_rules() const;
     [[nodiscard]] std::size_t bytes() const;  // Returns the approximate memory use of this object.

@@ -1,6 +1,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "kvstore/operation/proposal.h"
 #include "replica/operations/audit_entries.h"
 #include "replica/operations/entry_budget.h"
 
@@ -113,6 +114,17 @@ TEST_F(AuditEntries, tell_of_a_proposal_that_has_run_out) {
     block_.governance = std::make_shared<const consensus::Governance>();
     block_.hlc = consensus::Hlc(86'400'001, 0);
     EXPECT_THAT(told({}, {"event", "block_time"}), ElementsAre(R"(!"change_expired""1970-01-02T00:00:00.001Z")"));
+}
+
+TEST_F(AuditEntries, record_the_last_approval_and_the_actions_without_values) {
+    kvstore::Proposal proposal;
+    proposal.actions.emplace_back(kvstore::KeyChange{bytes_of("k"), {}, bytes_of("secret")});
+    execute(2, kvstore::ProposalStep{kvstore::ProposalStep::Kind::approve, bytes_of("!loyal/changes/k!1")});
+    results_->operations.back().outcome.result = kvstore::encode_count(0);
+    block_.executed_proposals.push_back(kvstore::encode_proposal(proposal));
+    EXPECT_THAT(told({}, {"event", "actions"}),
+                ElementsAre(R"("proposal_approved"-)",
+                            R"("proposal_executed"[{"operation":"put","key":"k","revision":0,"value_bytes":6}])"));
 }
 
 TEST(EntryBudget, no_source_uses_up_anothers_and_what_is_over_is_counted) {
