@@ -275,8 +275,9 @@ void Client::state_proof_part(ReplicaId replica, wire::StateProofAsk ask, OnStat
 
 WatchId Client::watch(WatchOptions watched, OnWatch told) {
     const WatchId id(state_->next_watch++);
-    auto shared =
-        std::make_shared<OnWatch>(state_->encryption.decrypting(id, std::move(told), watched.end.has_value()));
+    auto shared = std::make_shared<OnWatch>(
+        watched.keys_only ? std::move(told)
+                          : state_->encryption.decrypting(id, std::move(told), watched.end.has_value()));
     if (!state_->submit([state = state_.get(), id, watched = std::move(watched), shared]() mutable {
             state->session.watch(id, std::move(watched), state->now_ms(), std::move(*shared));
             state->session.tick(state->now_ms());  // Delivers the notification now if the watch was rejected.

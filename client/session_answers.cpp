@@ -7,6 +7,7 @@
 #include "client/long_keys.h"
 #include "client/session_writes.h"
 #include "kvstore/operation/limit_errors.h"
+#include "kvstore/operation/prefix_rules.h"
 
 namespace loyal::client {
 
@@ -30,6 +31,14 @@ std::string limit_message(const SentEnvelope& envelope, const SentOperation& ope
     }
     const auto sent = operation_in(envelope, operation);
     return sent ? kvstore::explain_status(*sent, outcome.status, outcome.result) : "";
+}
+
+WriteResult result_of_denied(const Agreed& agreed) {
+    const auto violation = kvstore::decode_violation(agreed.outcome.result);
+    WriteResult result{Certainty::not_applied, agreed.outcome, members_of(agreed.replicas), not_applied_prefix, true};
+    result.why += violation ? violation->text() : "this client does not have permission for this operation";
+    result.violates_rule = violation.has_value();
+    return result;
 }
 
 // Handles Status::invalid. Returns the operation's result, or nullopt if it must be sent again as `operation.asked`.
@@ -133,11 +142,7 @@ void SessionWrites::on_agreed(Stream& stream, SentEnvelope& envelope, SentOperat
                 ask_again_alone(envelope, operation);
             }
             return;
-        case Status::denied:
-            settle(envelope, operation,
-                   {Certainty::not_applied, outcome, members_of(agreed.replicas),
-                    std::string(not_applied_prefix) + "this client does not have permission for this operation", true});
-            return;
+        case Status::denied: settle(envelope, operation, result_of_denied(agreed)); return;
         case Status::too_large:
             // A query is retried in another block, unless the result names the work limit that it exceeds. Any other
             // operation is retried once, alone in its envelope.

@@ -23,6 +23,11 @@ bool names_long_key(const kvstore::Query& query) {
     return kvstore::has_long_key(shortened);
 }
 
+bool requests_seals(const kvstore::Query& query) {
+    const auto* range = std::get_if<kvstore::Range>(&query);
+    return range != nullptr && range->seals;
+}
+
 // Returns true if the read was linearizable, and the replicas agreed on its revision.
 bool has_exact_revision(const ReadResult& result, bool was_requested) {
     const bool is_denial_of_earlier_release = result.denied && result.revision.value == 0;  // It has no revision.
@@ -48,6 +53,11 @@ void SessionReads::read(kvstore::Query query, OnRead done, std::optional<Replica
     if (PendingRead* added = add(std::move(query), std::move(done), stale_from, call)) {
         if (names_long_key(added->query) && !takes_long_keys(cluster_.membership)) {
             added->stale_from.reset();
+            return order(*added);
+        }
+        // An older replica drops a read with an unknown flag without a response, but rejects it when it is ordered.
+        if (requests_seals(added->query) && !stale_from &&
+            writes_.feature_version() < consensus::execution_rules_shared_records) {
             return order(*added);
         }
         enqueue(*added, window_.share_for(added->query));
@@ -261,6 +271,10 @@ void SessionReads::order(PendingRead& read) {
 }
 
 void SessionReads::ordered_answer(PendingRead& read, const WriteResult& result) {
+    if (result.malformed && requests_seals(read.query)) {
+        std::get<kvstore::Range>(read.query).seals = false;
+        return order(read);
+    }
     ReadResult answer;
     if (result.certainty != Certainty::done) {
         answer = failure(read);

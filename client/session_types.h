@@ -134,6 +134,8 @@ struct WriteResult {
     bool undecryptable = false;
     // What the replicas executed, which is needed to fetch the receipt. Set only if the client has a keyring.
     std::shared_ptr<const StoredWrite> stored = {};
+    // True if a prefix rule, and not a missing permission, is why the write was denied. `why` names the rule.
+    bool violates_rule = false;
 
     [[nodiscard]] Verdict verdict() const {
         if (certainty == Certainty::maybe_applied) {

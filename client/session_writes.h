@@ -54,6 +54,8 @@ class SessionWrites {
     void write(kvstore::Operation operation, Patience patience, OnWrite done, Order order = Order::any);
     // Signs and sends queued writes, up to the limit on envelopes in flight.
     void launch();
+    // Returns the highest cluster feature version that the replicas are known to support.
+    [[nodiscard]] std::uint8_t feature_version() const { return feature_version_; }
 
     void enter_epoch();
     void connected(consensus::ReplicaId replica);

@@ -5,6 +5,7 @@
 
 #include "base/safe_text.h"
 #include "client/encryption/comparisons.h"
+#include "client/encryption/system_values.h"
 #include "crypto/keyring_file.h"
 
 namespace loyal::client {
@@ -290,7 +291,8 @@ DecryptValue ValueEncryption::decrypter(bool is_range) {
             id && in_use->covers(key) && in_use->find(*id) == nullptr) {
             in_use = keyring_with(*id);
         }
-        return crypto::decrypt_value(*in_use, key, value, kind);
+        const bool is_plain = kind == crypto::ValueOf::key && is_system_value(key, value);
+        return is_plain ? Result<void>() : crypto::decrypt_value(*in_use, key, value, kind);
     };
     return is_range ? with_placeholders(decrypt) : decrypt;
 }

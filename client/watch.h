@@ -24,13 +24,15 @@ struct WatchOptions {
     std::optional<kvstore::Revision> from;
     bool want_previous = false;     // If true, each change includes the key's previous version.
     std::uint64_t progress_ms = 0;  // Minimum interval between progress notifications. 0 disables them.
-    bool want_authors = false;      // If true, each change includes the name of the client that made it.
+    bool want_authors = false;      // If true, each change includes its author's name and organization.
     bool whole_revisions = false;   // If true, all changes of one revision arrive in a single notification.
     // A prompt watch is meant to keep a cache up to date (docs/internals/protocol/watches.md). It needs `progress_ms`.
     // - It also reports progress as soon as f+1 replicas have sent it, without waiting for that interval.
     // - It reports `behind` once f+1 replicas have reconnected. The whole cluster may have been rolled back meanwhile,
     //   which no read reveals if new writes have already used the lost revisions.
     bool prompt = false;
+    // If true, the values and previous values are empty. From cluster feature version 7 on, the auditor role suffices.
+    bool keys_only = false;
 };
 
 // One notification of a watch.

@@ -165,7 +165,8 @@ void WatchTable::ask(WatchId id, Watch& watch, std::size_t replica) {
     request.begin = watch.options.begin;
     request.end = watch.options.end;
     request.want_previous = watch.options.want_previous;
-    request.want_authors = watch.options.want_authors;
+    request.want_authors = request.want_organizations = watch.options.want_authors;
+    request.keys_only = watch.options.keys_only;
     outgoing_.push_back({ReplicaId(static_cast<std::uint16_t>(replica)), std::move(request)});
 }
 

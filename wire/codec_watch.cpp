@@ -1,5 +1,6 @@
 #include "wire/codec_watch.h"
 
+#include "kvstore/operation/seal.h"
 #include "wire/codec_numbers.h"
 
 namespace loyal::wire::detail {
@@ -30,7 +31,9 @@ Bytes encode_change(const Change& change) {
         view.previous = change.previous->view();
     }
     view.previous_dropped = change.previous_dropped;
-    view.author = view_of(change.author);
+    Bytes author;
+    kvstore::append_author(author, change.author, {.organization = change.organization});
+    view.author = author;
     kvstore::append_change(content, view);
     return content;
 }

@@ -38,6 +38,11 @@ struct Watch {
     // If true, each event includes the client that made the change. It is opt-in because 0.1.0 clients cannot parse
     // that.
     bool want_authors = false;
+    // If true, each author includes its organization, which clients of releases up to 0.3.0 may be unable to parse.
+    bool want_organizations = false;
+    // If true, the events have no values, so the auditor role suffices. A replica of a release up to 0.3.0 ignores the
+    // field, and therefore still requires the permission to read the values.
+    bool keys_only = false;
 };
 struct Unwatch {
     WatchId id;

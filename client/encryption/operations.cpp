@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "kvstore/operation/branches.h"
+#include "kvstore/operation/proposal.h"
 
 namespace loyal::client {
 
@@ -22,6 +23,18 @@ struct WriteEncrypter {
         return crypto::encrypt_value(keyring, acquire.name, acquire.value, crypto::ValueOf::lock);
     }
     Result<void> operator()(kvstore::Range& range) const { return check_sort_order(keyring, range); }
+    // A proposal's key holds the hash of its value, so only the caller can encrypt that value.
+    Result<void> operator()(kvstore::ProposalStep& step) const {
+        const auto proposal = kvstore::decode_proposal(step.proposal);
+        const kvstore::KeyChange* change = proposal ? proposal->key_change() : nullptr;
+        if (change != nullptr && change->value && keyring.covers(change->key) &&
+            !crypto::has_encrypted_value_marker(*change->value)) {
+            return fail(Errc::invalid_argument,
+                        "the keyring covers the key of the proposed change, but the value is plaintext; encrypt it "
+                        "with encrypt_value() before you encode the proposal");
+        }
+        return {};
+    }
     Result<void> operator()(kvstore::Txn& txn) const {
         for (auto* branch : {&txn.then, &txn.otherwise}) {
             for (kvstore::TxnOperation& step : *branch) {

@@ -43,12 +43,13 @@ struct ProofRange {
     // `reverse` is set.
     std::uint64_t limit = 0;
     bool reverse = false;
-    bool from_snapshot = false;  // If true, a snapshot is used even if there is a stable checkpoint.
+    bool from_snapshot = false;                     // If true, a snapshot is used even if there is a stable checkpoint.
+    std::size_t bytes_max = range_proof_bytes_max;  // A lower limit on the size of the range's keys, values and paths.
 };
 // Collects a proof of all keys in a range, page by page, at one stable checkpoint. It starts again at a newer
 // checkpoint if the replicas discard that one meanwhile. `timeout_ms` applies to each page. Fails like
 // collect_state_proof(), and with Errc::invalid_argument if the cluster has state format 2 or the proof would exceed
-// range_proof_bytes_max.
+// `bytes_max`.
 [[nodiscard]] Result<Proof> collect_range_proof(client::Client& client, const ProofVerifier& verifier,
                                                 const ProofRange& range, std::uint64_t timeout_ms);
 

@@ -371,10 +371,11 @@ Result<Proof> StateCollection::other_pages(Proof first, const ProofRange& range,
             return !kvstore::decode_version(each)->now.deleted();
         }));
         bytes += kvstore::encode_range_proof(page).size();
-        if (bytes > range_proof_bytes_max - proof_bytes_max) {
-            return fail(Errc::invalid_argument, "the proof of this range would exceed the limit of " +
-                                                    std::to_string(range_proof_bytes_max >> 20U) +
-                                                    " MiB; prove it in smaller ranges");
+        if (bytes > std::min(range.bytes_max, range_proof_bytes_max - proof_bytes_max)) {
+            return fail(Errc::invalid_argument,
+                        "the proof of this range would exceed the limit of " +
+                            std::to_string(std::min(range.bytes_max, range_proof_bytes_max) >> 20U) +
+                            " MiB; prove it in smaller ranges");
         }
         const bool is_last = (range.reverse ? page.begin == range.begin : page.end == range.end) ||
                              (range.limit != 0 && keys >= range.limit);

@@ -2,7 +2,10 @@
 // had a certain result (a receipt signed by f+1 replicas, protocol.md P3), or that the state held a certain record, or
 // none, under a key (kvstore/checkpoint/state_proof.h).
 //
-// Each proof has exactly one encoding, and integers are little-endian. In the layout below, a number after a field is
+// A proof has one valid encoding, except for the commit certificates in `handovers`. One fact can still have several
+// proofs, for example with other signers, so do not compare files to compare facts.
+//
+// Integers are little-endian. In the layout below, a number after a field is
 // its size in bytes, `u32+bytes` is a length followed by that many bytes, and `*` means repetition. The last field is a
 // checksum: H(tag, data) is a tagged hash. The lines "kind 1" and "kind 2" give the two forms of `content`.
 //   magic "LKVPROOF" | version u16 = 1 | kind u8 | cluster id 32 | content u32+bytes | H("proof-file", all before) 32

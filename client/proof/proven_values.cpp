@@ -1,5 +1,6 @@
 #include "client/proof/proven_values.h"
 
+#include "client/encryption/system_values.h"
 #include "crypto/encrypted_value.h"
 
 namespace loyal::proof {
@@ -47,6 +48,9 @@ Result<void> decrypt_values(const crypto::Keyring& keyring, Proven& proven) {
     const bool is_range = operation != nullptr ? read != nullptr && read->end.has_value()
                                                : std::get<ProvenRecord>(proven.what).range.has_value();
     return for_each_value(proven, [&](ByteView key, Bytes& value) -> Result<void> {
+        if (client::is_system_value(key, value)) {
+            return {};
+        }
         Result<void> decrypted = crypto::decrypt_value(keyring, key, value);
         if (decrypted || !is_range) {
             return decrypted;

@@ -67,18 +67,16 @@ Result<void> check_word(const consensus::MessageVerifier& verifier, const kvstor
 
 // ---- Records
 
-// Returns nullopt for a tombstone.
-std::optional<kvstore::Item> item_of(ByteView key, const kvstore::KeyView& view) {
-    if (view.deleted()) {
-        return std::nullopt;
-    }
+kvstore::Item item_of(ByteView key, const kvstore::KeyView& view, ByteView author = {}) {
     return kvstore::Item{Bytes(key.begin(), key.end()),
                          Bytes(view.value.begin(), view.value.end()),
                          view.id.revision,
                          view.created,
                          view.version,
                          view.timestamp,
-                         view.lease};
+                         view.lease,
+                         std::string(kvstore::author_name(author)),
+                         kvstore::seal_in(author)};
 }
 
 Result<ProvenRecord> linked_record_of(const kvstore::StateProof& proof, const kvstore::Salt& salt) {
@@ -92,7 +90,9 @@ Result<ProvenRecord> linked_record_of(const kvstore::StateProof& proof, const kv
         if (!view) {
             return not_proven(view.error().message);
         }
-        record.item = item_of(record.key, *view);
+        if (!view->deleted()) {
+            record.item = item_of(record.key, *view);
+        }
     }
     return record;
 }
@@ -135,15 +135,22 @@ Result<ProvenRecord> tree_record_of(const kvstore::StateProof& proof, const Proo
     const auto checked = TRY(kvstore::check_range_proof(range, proof.root().root));
     ProvenRecord record{range.begin, std::nullopt, facts, consensus::StateFormat::tree};
     record.gap_signers = TRY(check_gaps(proof, checked.gaps, verifier));
-    if (!checked.versions.empty() && text_of(checked.versions.front().key) == text_of(range.begin)) {
-        record.item = item_of(range.begin, checked.versions.front().now);
-    }
     if (range.end) {
         record.range = ProvenRange{*range.end, {}};
-        for (const kvstore::Version& version : checked.versions) {
-            if (auto item = item_of(version.key, version.now)) {
-                record.range->items.push_back(std::move(*item));
+    }
+    for (const kvstore::Version& version : checked.versions) {
+        kvstore::Item item = item_of(version.key, version.now, version.author);
+        if (version.now.deleted()) {
+            if (item.seal.has(kvstore::seal_erased)) {
+                record.erased.push_back(std::move(item));
             }
+            continue;
+        }
+        if (item.key == range.begin) {
+            record.item = item;
+        }
+        if (record.range) {
+            record.range->items.push_back(std::move(item));
         }
     }
     return record;

@@ -39,6 +39,9 @@ struct ProvenRecord {
     std::optional<ProvenRange> range = {};  // Set if the proof covers a range. `item` then describes its first bound.
     // Permanent IDs of the replicas that signed for a gap, because the client could not read the key next to it.
     std::vector<consensus::ReplicaId> gap_signers = {};
+    // The markers of the erased write-once records among the proven keys. Each names the author and time of the
+    // erasure.
+    std::vector<kvstore::Item> erased = {};
 };
 struct Proven {
     std::variant<ProvenOperation, ProvenRecord> what;

@@ -25,7 +25,7 @@ Answer<void> answer_to(const WriteResult& result) {
     }
     const kvstore::Outcome& outcome = result.outcome;
     return in_words({result.verdict(), outcome.status, result.why, outcome.revision, false, result.malformed,
-                     result.timed_out, result.undecryptable},
+                     result.timed_out, result.undecryptable, result.violates_rule},
                     result.denied, outcome.result);
 }
 

@@ -22,6 +22,7 @@ struct Failure {
     // True if the write timed out. The error message then already advises the user to read before retrying.
     bool timed_out = false;
     bool undecryptable = false;  // True if a value that the operation needs or returns cannot be decrypted.
+    bool violates_rule = false;  // True if a prefix rule is the reason for Status::denied.
 };
 
 template <class T>

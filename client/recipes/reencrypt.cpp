@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "client/encryption/system_values.h"
 #include "client/recipes/page_read.h"
 #include "client/recipes/range_pages.h"
 #include "crypto/encrypted_value.h"
@@ -50,6 +51,9 @@ class Reencryption {
 
     // Returns the new ciphertext of `item`, or nullopt if it needs none.
     [[nodiscard]] Result<std::optional<Bytes>> replacement_for(const kvstore::Item& item) const {
+        if (is_system_value(item.key, item.value)) {
+            return std::optional<Bytes>();
+        }
         Bytes value = item.value;
         if (!options_.plaintext || crypto::has_encrypted_value_marker(value)) {
             TRY(crypto::decrypt_value(keyring_, item.key, value));
@@ -61,6 +65,12 @@ class Reencryption {
         return std::optional(std::move(value));
     }
 
+    void count_unchanged(const kvstore::Item& item) {
+        if (const auto id = crypto::encryption_key_of(item.value)) {
+            ++report_.values_by_key[*id];
+        }
+    }
+
     // Starts to rewrite `item` if that is needed and allowed, and otherwise counts it and returns nullopt.
     [[nodiscard]] std::optional<std::future<WriteResult>> start_rewrite(const kvstore::Item& item, bool may_write) {
         Result<std::optional<Bytes>> value = replacement_for(item);
@@ -70,9 +80,7 @@ class Reencryption {
             kvstore::Put put{.key = item.key, .value = std::move(**value), .keep_lease = true};
             return client_.write(kvstore::Txn{{unchanged}, {std::move(put)}, {}}, call_);
         }
-        if (const auto id = crypto::encryption_key_of(item.value)) {
-            ++report_.values_by_key[*id];
-        }
+        count_unchanged(item);
         report_.outdated += value && *value ? 1U : 0U;
         if (!value && report_.unreadable++ == 0) {
             report_.first_unreadable = value.error().message;
@@ -82,14 +90,19 @@ class Reencryption {
 
     // Rewrites `items` concurrently. A key that has changed is read again, because its writer may use an old key.
     [[nodiscard]] Answer<void> visit(const std::vector<kvstore::Item>& items, int attempt = 0) {
-        std::vector<std::pair<const Bytes*, std::future<WriteResult>>> writes;
+        std::vector<std::pair<const kvstore::Item*, std::future<WriteResult>>> writes;
         for (const kvstore::Item& item : items) {
             if (auto write = start_rewrite(item, !options_.dry_run && attempt < attempts_max)) {
-                writes.emplace_back(&item.key, std::move(*write));
+                writes.emplace_back(&item, std::move(*write));
             }
         }
-        for (auto& [key, write] : writes) {
+        for (auto& [item, write] : writes) {
             const WriteResult written = write.get();
+            if (written.violates_rule) {
+                report_.protected_keys.push_back(item->key);
+                count_unchanged(*item);
+                continue;
+            }
             TRY(answer_to(written));
             const auto result = TRY(kvstore::decode_txn_result(written.outcome.result).map_error(undecodable));
             if (result.succeeded) {
@@ -97,7 +110,7 @@ class Reencryption {
                 ++report_.values_by_key[keyring_.active()];
                 continue;
             }
-            const ReadResult changed = read({*key});
+            const ReadResult changed = read({item->key});
             TRY(answer_to(changed));
             TRY(visit(changed.range.items, attempt + 1));
         }

@@ -2,12 +2,13 @@
 //
 // Each value is replaced by a transaction that checks the key's revision, so a concurrent write is never lost. The key
 // keeps its lease, and gets a new revision that watches report. The history keeps the old ciphertext until it is
-// compacted. It is safe to interrupt a run and to repeat it.
+// compacted. It is safe to interrupt a run and to repeat it. It skips the keys that a prefix rule protects.
 #pragma once
 
 #include <cstdint>
 #include <map>
 #include <string>
+#include <vector>
 
 #include "client/recipes/answer.h"
 #include "crypto/keyring.h"
@@ -29,6 +30,8 @@ struct ReencryptReport {
     std::uint64_t outdated = 0;
     std::uint64_t unreadable = 0;  // Values that cannot be decrypted or encrypted, and were left unchanged.
     std::string first_unreadable;  // The error message for the first of them.
+    // The keys that a prefix rule kept from being rewritten. A dry run counts them as outdated instead.
+    std::vector<Bytes> protected_keys = {};
 };
 
 // Blocks until all values have been visited. `call` applies to each request.

@@ -55,13 +55,23 @@ bool read_flag(CanonicalReader& in) {
     return flag == 1;
 }
 
-constexpr unsigned page_has_more = 1, page_has_total = 2, page_has_authors = 4;
+constexpr unsigned page_has_more = 1, page_has_total = 2, page_has_authors = 4, page_has_seals = 8;
+
+// A page holds a seal like the author field of a version without the name.
+Bytes page_field_of(const Seal& seal) {
+    Bytes field;
+    append_author(field, "", seal);
+    return field;
+}
 
 std::uint8_t page_flags(const RangeResult& result) {
     const bool authors =
         std::any_of(result.items.begin(), result.items.end(), [](const Item& item) { return !item.author.empty(); });
+    const bool seals = std::any_of(result.items.begin(), result.items.end(), [](const Item& item) {
+        return item.seal.flags != 0 || !item.seal.organization.empty();
+    });
     return static_cast<std::uint8_t>((result.more ? page_has_more : 0) | (result.total ? page_has_total : 0) |
-                                     (authors ? page_has_authors : 0));
+                                     (authors ? page_has_authors : 0) | (seals ? page_has_seals : 0));
 }
 
 void write_range_result(CanonicalWriter& out, const RangeResult& result) {
@@ -72,6 +82,9 @@ void write_range_result(CanonicalWriter& out, const RangeResult& result) {
                    {{{item.revision, 0}, item.created, item.version, item.timestamp, item.lease}, item.value});
         if ((flags & page_has_authors) != 0) {
             out.sized(view_of(item.author));
+        }
+        if ((flags & page_has_seals) != 0) {
+            write_short(out, page_field_of(item.seal));
         }
     }
 }
@@ -94,6 +107,13 @@ RangeResult read_range_result(CanonicalReader& in) {
         result.items.push_back(read_item(in));
         if ((flags & page_has_authors) != 0) {
             result.items.back().author = text_of(in.sized(limits::client_name_bytes_max));
+        }
+        if ((flags & page_has_seals) != 0) {
+            const ByteView field = read_short(in);
+            result.items.back().seal = seal_in(field);
+            if (!std::ranges::equal(field, page_field_of(result.items.back().seal))) {
+                in.reject();
+            }
         }
     }
     if (flags != page_flags(result)) {

@@ -28,6 +28,7 @@
 #include "consensus/types.h"
 #include "kvstore/operation/outcome.h"
 #include "kvstore/operation/rights.h"
+#include "kvstore/operation/seal.h"
 
 namespace loyal::kvstore {
 
@@ -40,8 +41,10 @@ struct Item {
     std::uint64_t version = 0;
     consensus::Hlc timestamp;
     LeaseId lease{};
-    // Name of the client that made the change. Set only if the read requested authors (Range::authors).
+    // Name of the client that made the change. Set only with Range::authors, and in a state proof of format 3.
     std::string author{};
+    // The author's organization, the rules and the approvers. Set only with Range::seals, and in such a state proof.
+    Seal seal{};
     friend bool operator==(const Item&, const Item&) = default;
 };
 // Maximum number of keys that one count-only range read counts.

@@ -78,7 +78,7 @@ ChangeView read_change(crypto::CanonicalReader& in, consensus::Hlc timestamp) {
     }
     if ((flags & change_has_author) != 0) {
         change.author = in.raw(in.number<std::uint8_t>());
-        if (change.author.empty() || change.author.size() > limits::client_name_bytes_max) {
+        if (change.author.empty() || author_name(change.author).size() > limits::client_name_bytes_max) {
             in.reject();
         }
     }
@@ -101,6 +101,16 @@ Change to_change(const ChangeView& view) {
     change.author = author_name(view.author);
     change.organization = change.author.size() < view.author.size() ? seal_in(view.author).organization : "";
     return change;
+}
+
+Change without_values(const Change& change) {
+    const auto metadata_of = [](const KeyVersion& version) { return KeyRecord{version, {}}; };
+    return {change.key,
+            metadata_of(change.now),
+            change.previous ? std::optional(metadata_of(*change.previous)) : std::nullopt,
+            change.previous_dropped,
+            change.author,
+            change.organization};
 }
 
 void write_version(crypto::CanonicalWriter& out, const KeyVersion& version) {

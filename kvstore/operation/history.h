@@ -89,6 +89,8 @@ struct Change {
     std::string organization{};  // The author's organization, if the version's seal has one (seal.h).
     friend bool operator==(const Change&, const Change&) = default;
 };
+// Returns a copy of `change` whose value and previous value are empty.
+[[nodiscard]] Change without_values(const Change& change);
 // A Change that points into the stored history record instead of copying it. It is valid as long as that record is.
 struct ChangeView {
     ByteView key;
@@ -134,6 +136,7 @@ struct ChangeQuery {
     // Limit on the total size of keys and values in a page. The first change is returned even if it is larger.
     std::size_t bytes_max = 1U << 20;
     std::size_t records_max = 256;  // Maximum number of history records to scan for one page.
+    bool keys_only = false;  // True if the caller removes the values, so that the client needs no permission for them.
 };
 // The response to a ChangeQuery.
 struct ChangePage {

@@ -88,7 +88,7 @@ struct Encoder {
                    flags_of({{range.end.has_value(), range_has_end},
                              {range.reverse, range_reverse},
                              {range.keys_only, range_keys_only},
-                             {range.count_only, range_count_only},
+                             {range.count_only || range.seals, range_count_only},
                              {range.revision.has_value(), range_has_revision},
                              {range.at.has_value(), range_has_time},
                              {range.history, range_history},

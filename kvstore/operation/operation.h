@@ -10,7 +10,7 @@
 //    3 cas         flags 1: has expect, 2: has value, 4: fence
 //                  | key | [expect u32+bytes] | [value u32+bytes] | [fence]
 //    4 range       flags 1: has end, 2: reverse, 4: keys only, 8: count only, 16: at a revision, 32: at a time,
-//                  64: history, 128: selection (with flag 64: authors)
+//                  64: history, 128: selection (with flag 64: authors); with flags 64 and 128, flag 8 means seals
 //                  | key | [end] | limit u32 | [revision u64] | [hlc u64] | [selection]
 //                  selection: order u8 | created from u64, to u64 | modified from u64, to u64
 //    5 txn         flags 1: path | compares u16, then u16, else u16, and these: put, delete, range, txn
@@ -128,6 +128,9 @@ struct Range {
     // If true, each version includes the name of the client that wrote it. Allowed only in a history read.
     bool authors = false;
     std::optional<Selection> selection{};  // Sorting and revision filters. Cannot be combined with `history`.
+    // If true, each version also includes its seal, and keeps its author after a compaction. It needs `authors`, and
+    // cluster feature version 7. On an older cluster, a linearizable read of the client library omits the seals.
+    bool seals = false;
 };
 
 enum class CompareTarget : std::uint8_t { value = 1, version = 2, created = 3, modified = 4, lease = 5 };

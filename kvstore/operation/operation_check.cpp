@@ -176,6 +176,9 @@ struct Checker {
         if (range.authors && !range.history) {
             return out_of_bounds("authors are available only in a history read; request the key's history");
         }
+        if (range.seals && !range.authors) {
+            return out_of_bounds("seals are available only together with authors; request the authors too");
+        }
         if (range.history) {
             TRY(check_history_read(range));
         }

@@ -122,6 +122,8 @@ Range read_range(CanonicalReader& in, std::uint8_t flags) {
     }
     if ((flags & range_selection_or_authors) != 0) {
         range.authors = range.history;
+        range.seals = range.history && range.count_only;
+        range.count_only = range.count_only && !range.history;
         range.selection = range.history ? std::nullopt : std::optional(read_selection(in));
     }
     const bool odd_history = range.history && (range.end || range.reverse || range.count_only || range.at);

@@ -103,6 +103,7 @@ Range range_of(const ChangeQuery& query) {
     Range range;
     range.begin = query.begin;
     range.end = query.end;
+    range.keys_only = query.keys_only;
     return range;
 }
 

@@ -36,7 +36,10 @@ struct LowestVersion {
     std::uint8_t operator()(const CompareAndSet& cas) const {
         return std::max(version_for(cas.expect), version_for(cas.value));
     }
-    std::uint8_t operator()(const Range& range) const { return etcd_version_if(range.selection || range.authors); }
+    std::uint8_t operator()(const Range& range) const {
+        return range.seals ? consensus::execution_rules_shared_records
+                           : etcd_version_if(range.selection || range.authors);
+    }
     std::uint8_t operator()(const Txn& txn) const {
         std::uint8_t version = std::max(etcd_version_if(txn.want_path || depth > 0), limits_version_if(depth > 1));
         for (const Compare& compare : txn.compares) {

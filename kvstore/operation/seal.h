@@ -37,7 +37,7 @@ struct Seal {
 // Appends the name, and the seal unless it has neither a flag nor an organization.
 void append_author(Bytes& out, std::string_view name, const Seal& seal);
 [[nodiscard]] std::string_view author_name(ByteView author);
-// Returns an empty seal if `author` has none, or a malformed one.
+// Returns an empty seal if `author` has none, or a malformed one, such as one with an unknown flag.
 [[nodiscard]] Seal seal_in(ByteView author);
 // Returns the names of the rules among `flags`, such as "write-once, approved".
 [[nodiscard]] std::string rule_names(std::uint8_t flags);

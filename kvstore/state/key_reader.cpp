@@ -9,6 +9,7 @@
 #include "kvstore/operation/seal.h"
 #include "kvstore/operation/selector.h"
 #include "kvstore/tree/read_result.h"
+#include "kvstore/tree/tree_entries.h"
 
 namespace loyal::kvstore {
 
@@ -66,6 +67,7 @@ struct KeyReader::Page {
     bool add(ByteView key, const KeyView& view) {
         bytes += item_bytes(key, range.keys_only ? ByteView{} : view.value);
         bytes += range.authors ? 4 + limits::client_name_bytes_max : 0;
+        bytes += range.seals ? 1 + UINT8_MAX : 0;
         const bool fits = bytes <= bytes_max || (size() == 0 && first_fits);
         if (size() == items_max || !fits) {
             result.more = true;
@@ -390,21 +392,34 @@ Result<void> KeyReader::history(const Range& range, Page& page) {
     std::optional<KeyView> view = newest;
     while (view) {
         view_.count_scanned(1);
-        if (view->deleted() && view->id.revision <= meta_.compacted) {
+        const bool is_compacted = view->id.revision <= meta_.compacted;
+        // In state format 3, a version that compaction has kept still has its author.
+        Bytes kept_author;
+        if (is_compacted && range.seals && view_.layout().can_erase()) {
+            const StoredVersion stored = TRY(view_.layout().stored_version(view->id));
+            const Version version = TRY(decode_version(stored.encoded));
+            kept_author.assign(version.author.begin(), version.author.end());
+        }
+        if (view->deleted() && is_compacted && !seal_in(kept_author).has(seal_erased)) {
             return {};
         }
         const bool wanted = !range.revision || view->id.revision <= *range.revision;
         if (wanted && !page.add(range.begin, *view)) {
             return {};
         }
+        const auto set_author = [&](ByteView author) {
+            if (wanted && range.authors) {
+                page.result.items.back().author = author_name(author);
+                page.result.items.back().seal = range.seals ? seal_in(author) : Seal();
+            }
+        };
         // The change that created this version has been compacted, so the history ends here.
-        if (view->id.revision <= meta_.compacted) {
+        if (is_compacted) {
+            set_author(kept_author);
             return {};
         }
         auto change = TRY(view_.layout().change(view->id));
-        if (wanted && range.authors) {
-            page.result.items.back().author = author_name(change.author);
-        }
+        set_author(change.author);
         view = change.previous;
     }
     return {};

@@ -34,7 +34,7 @@ constexpr std::uint64_t heartbeat_ms = 1'000;
 constexpr std::uint64_t read_retry_ms = 100;
 
 std::size_t bytes_of_change(const Change& change) {
-    return 64 + change.author.size() + change.key.size() + change.now.value.size() +
+    return 64 + change.author.size() + change.organization.size() + change.key.size() + change.now.value.size() +
            (change.previous ? change.previous->value.size() : 0);
 }
 
@@ -65,6 +65,7 @@ kvstore::ChangeQuery query_of(const wire::Watch& asked) {
     kvstore::ChangeQuery query;
     query.begin = asked.begin;
     query.end = asked.end;
+    query.keys_only = asked.keys_only;
     return query;
 }
 
@@ -76,11 +77,23 @@ void sort_by_watch(auto& matches) {
 // Collects changes for one WatchEvents message, up to the message's size limit.
 class Run {
  public:
-    explicit Run(const wire::Watch& asked) : want_previous_(asked.want_previous), want_authors_(asked.want_authors) {}
+    explicit Run(const wire::Watch& asked)
+        : want_previous_(asked.want_previous),
+          want_authors_(asked.want_authors),
+          want_organizations_(asked.want_organizations),
+          keys_only_(asked.keys_only) {}
     [[nodiscard]] bool full() const {
         return changes.size() >= limits::watch_run_changes_max || bytes >= limits::watch_run_bytes_max;
     }
-    void add(const Change& change) {
+    void add(const Change& change) { keys_only_ ? append(kvstore::without_values(change)) : append(change); }
+    [[nodiscard]] std::size_t cost() const {
+        return message_cost + changes.size() * event_cost + bytes / bytes_per_cost;
+    }
+    std::vector<Change> changes;
+    std::size_t bytes = 0;
+
+ private:
+    void append(const Change& change) {
         bytes += bytes_of_change(change);
         Change& told = changes.emplace_back();
         told.key = change.key;
@@ -92,15 +105,12 @@ class Run {
         if (want_authors_) {
             told.author = change.author;
         }
+        if (want_authors_ && want_organizations_) {
+            told.organization = change.organization;
+        }
     }
-    [[nodiscard]] std::size_t cost() const {
-        return message_cost + changes.size() * event_cost + bytes / bytes_per_cost;
-    }
-    std::vector<Change> changes;
-    std::size_t bytes = 0;
 
- private:
-    bool want_previous_, want_authors_;
+    bool want_previous_, want_authors_, want_organizations_, keys_only_;
 };
 
 }  // namespace
@@ -129,7 +139,9 @@ void WatchHub::ask(std::uint64_t link, wire::Watch request) {
         if (request.nonce <= watch.asked.nonce) {
             return;  // A newer request for this watch has already arrived.
         }
-        if (request.begin == watch.asked.begin && request.end == watch.asked.end) {
+        // The watch keeps its confirmed permission, so the request must need the same one.
+        if (request.begin == watch.asked.begin && request.end == watch.asked.end &&
+            request.keys_only == watch.asked.keys_only) {
             watch.ticket = watch.retry_at = 0;
             watch.told = request.after;
             set_live(watch, false);

@@ -294,6 +294,18 @@ TEST_F(SessionWrite, a_missing_right_is_believed_from_w_replicas_that_executed_i
     EXPECT_EQ(result()->certainty, Certainty::not_applied);
 }
 
+TEST_F(SessionWrite, a_violation_is_definite_and_names_the_rule) {
+    const consensus::Envelope envelope = launched();
+    kvstore::Outcome outcome = ScriptedCluster::outcome(envelope.seq0, Status::denied);
+    outcome.result = {kvstore::seal_write_once, 'k'};
+    cluster.reply(0, envelope, outcome);
+    cluster.reply(1, envelope, outcome);
+    ASSERT_TRUE(result());
+    EXPECT_TRUE(result()->violates_rule);
+    EXPECT_EQ(result()->verdict(), Verdict::refused);
+    EXPECT_NE(result()->why.find("rule write-once"), std::string::npos);
+}
+
 // Two backups have yet to execute the grant; the others order the write.
 TEST(SessionWriteDoor, what_is_refused_there_may_be_applied_a_moment_later) {
     for (const bool with_rule : {true, false}) {

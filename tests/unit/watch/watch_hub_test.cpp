@@ -66,6 +66,26 @@ TEST(WatchHub, tells_the_history_first_and_then_what_happens) {
     EXPECT_EQ(world.hub.counters().reads, 1U);  // the rest was at hand
 }
 
+TEST(WatchHub, keys_only_omits_values_and_dropping_the_flag_checks_the_permission_again) {
+    const Committed log = some_writes(4);
+    HubWorld world(log);
+    world.execute_all();
+    wire::Watch watch = watch_of(1, "a");
+    watch.want_previous = watch.keys_only = true;
+    world.hub.ask(link, watch);
+    world.answer_reads();
+    const auto told = world.changes_told(link, WatchId(1));
+    ASSERT_EQ(told.size(), 2U);
+    for (const kvstore::Change& change : told) {
+        EXPECT_TRUE(change.now.value.empty() && (!change.previous || change.previous->value.empty()));
+    }
+    const std::size_t messages = world.told_of<WatchEvents>(link).size();
+    world.hub.ask(link, watch_of(1, "a", {}, 4, 2));
+    world.tick();
+    EXPECT_EQ(world.told_of<WatchEvents>(link).size(), messages);
+    EXPECT_EQ(world.hub.counters().reads, 2U);
+}
+
 TEST(WatchHub, many_runs_of_a_long_history_continue_each_other) {
     const Committed log = some_writes(100);
     WatchBounds bounds;
