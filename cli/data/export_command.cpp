@@ -27,6 +27,7 @@
 #include "cli/terminal/interrupt.h"
 #include "cli/terminal/progress.h"
 #include "client/recipes/page_read.h"
+#include "kvstore/operation/system_keys.h"
 
 namespace loyal::cli {
 
@@ -84,7 +85,8 @@ struct Exported {
     std::uint64_t bytes = 0;
     std::optional<kvstore::Revision> first;
     kvstore::Revision last;
-    std::uint64_t marked = 0;  // records with a CSV cell that differs from the stored bytes
+    std::uint64_t marked = 0;       // records with a CSV cell that differs from the stored bytes
+    std::uint64_t system_keys = 0;  // keys below !loyal/ that were left out
     TsvSurvey survey;
 };
 
@@ -100,7 +102,8 @@ class Exporter {
         }
     }
 
-    [[nodiscard]] Answer<Exported> run(kvstore::Range range) {
+    [[nodiscard]] Answer<Exported> run(kvstore::Range range, bool with_system_keys) {
+        with_system_keys_ = with_system_keys;
         count(range);
         Exported exported;
         for (bool more = true; more;) {
@@ -147,6 +150,10 @@ class Exporter {
             text.append(export_opening(format_)).push_back('\n');
         }
         for (const kvstore::Item& item : page.range.items) {
+            if (!with_system_keys_ && kvstore::is_system_key(item.key)) {
+                ++exported.system_keys;
+                continue;
+            }
             if (undecryptable_.note(item.key, item.value)) {
                 continue;
             }
@@ -196,6 +203,7 @@ class Exporter {
     Sink& sink_;
     FileFormat format_;
     UndecryptableValues& undecryptable_;
+    bool with_system_keys_ = false;
     std::uint64_t lines_ = 0;
     const std::atomic<bool>* stop_ = nullptr;
     std::optional<std::uint64_t> all_;
@@ -219,6 +227,12 @@ void note_moments(const Exported& exported, std::uint64_t records_before) {
 void note_reading(const Exported& exported, const std::string& path, FileFormat format) {
     if (!exported.survey.reads_back()) {
         print_error("note: format detection could misread these records; import them with `loyal import --exact`\n");
+    }
+    if (exported.system_keys > 0) {
+        print_error(
+            fmt::format("note: {0} keys below {1} were left out, because the replicas keep rules and proposals "
+                        "there; --prefix '{1}' exports them\n",
+                        exported.system_keys, kvstore::system_prefix));
     }
     if (exported.marked > 0) {
         print_error(fmt::format(
@@ -259,7 +273,8 @@ Answer<Exit> export_records(const Globals& globals, ExportOptions options) {
         }
     }
     UndecryptableValues undecryptable(globals);
-    const Exported exported = TRY(Exporter(*connection.client, sink, format, undecryptable).run(range));
+    const Exported exported =
+        TRY(Exporter(*connection.client, sink, format, undecryptable).run(range, kvstore::is_system_key(prefix)));
     note_moments(exported, sink.records_before());
     note_reading(exported, options.path, format);
     TRY(undecryptable.check());
@@ -288,7 +303,8 @@ void add_export_command(CLI::App& app, CommandContext& context) {
         ->check(standard_stream());
     command->add_flag("--resume", options->resume,
                       "Continue an interrupted export after the last complete record in the file");
-    command->add_option("--prefix", options->prefix, "Export only the keys with this prefix (default: all keys)");
+    command->add_option("--prefix", options->prefix,
+                        "Export only the keys with this prefix (default: all keys except those below !loyal/)");
     command
         ->add_option("--format", options->format,
                      "Output format (default: the file's extension; jsonl for standard output with -w json; "

@@ -238,6 +238,9 @@ class Sender {
           reader_(reader) {
         pipeline_.stop_when(stop_);
         reader_.lines().stop_when(stop_);
+        if (resumption_ != nullptr) {
+            pipeline_.accept_stored_records();  // The state file can lag behind the records that an earlier run stored.
+        }
     }
 
     Sent send() {
@@ -332,7 +335,9 @@ std::optional<Failure> failure_in(const Sent& sent, const Input& input, const Re
         Failure failure = *summary.failure;
         failure.message = fmt::format(
             "{} records were imported, and {} more may have been; the first failure was at {} {}: {} {}", summary.done,
-            summary.unknown, input.unit(), summary.failed_tag, failure.message, remedy(input, resumption));
+            summary.unknown, input.unit(), summary.failed_tag, failure.message,
+            failure.code == rule_violation_code ? "(remove such records from the input, and continue with --resume)"
+                                                : remedy(input, resumption));
         return failure;
     }
     if (sent.interrupted) {

@@ -52,12 +52,46 @@ std::string item_table(const std::vector<kvstore::Item>& items, TextForm form, b
     return table(rows);
 }
 
-Json author_json(const std::string& author) {
-    return author.empty() ? Json() : Json(author);
+Json author_json(const std::string& author, const std::string& organization) {
+    const auto name_or_null = [](const std::string& name) { return name.empty() ? Json() : json_of(view_of(name)); };
+    return Json{{"author", name_or_null(author)}, {"organization", name_or_null(organization)}};
 }
 
-std::string author_text(const std::string& author) {
-    return author.empty() ? "-" : printable(view_of(author), TextForm::plain);
+std::string author_text(const std::string& author, const std::string& organization) {
+    const std::string text = (author.empty() ? "-" : author) + (organization.empty() ? "" : " (" + organization + ")");
+    return printable(view_of(text), TextForm::plain);
+}
+
+Json provenance_json(const kvstore::Item& item) {
+    const kvstore::Seal& seal = item.seal;
+    Json document = author_json(item.author, seal.organization);
+    document["rules"] = Json::array();
+    for (const std::uint8_t rule : {kvstore::seal_write_once, kvstore::seal_creator_only, kvstore::seal_approved}) {
+        if (seal.has(rule)) {
+            document["rules"].push_back(kvstore::rule_names(rule));
+        }
+    }
+    document["approvers"] = Json::array();
+    for (const std::string& approver : seal.approvers) {
+        document["approvers"].push_back(json_of(view_of(approver)));
+    }
+    document["erased"] = seal.has(kvstore::seal_erased);
+    document["maintained_by_replicas"] = seal.has(kvstore::seal_system);
+    return document;
+}
+
+std::string provenance_text(const kvstore::Item& item) {
+    const kvstore::Seal& seal = item.seal;
+    std::string text = seal.has(kvstore::seal_erased) ? "erased" : item.version == 0 ? "deleted" : "written";
+    text += item.author.empty() ? "" : " by " + author_text(item.author, seal.organization);
+    text += " at " + rfc3339(item.timestamp.wall_ms());
+    if (const std::string rules = kvstore::rule_names(seal.flags); !rules.empty()) {
+        text += "; rules: " + rules;
+    }
+    for (std::size_t i = 0; i < seal.approvers.size(); ++i) {
+        text += (i == 0 ? "; approved by " : ", ") + printable(view_of(seal.approvers[i]), TextForm::plain);
+    }
+    return text + (seal.has(kvstore::seal_system) ? "; maintained by the replicas" : "");
 }
 
 Json write_json(const client::WriteResult& result) {

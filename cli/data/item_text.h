@@ -23,10 +23,14 @@ namespace loyal::cli {
 // value. A newline is added on a terminal, in `loyal shell`, and with --hex or --base64.
 void print_value(const Globals& globals, ByteView value, TextForm form);
 
-// These two functions format the author of a write, which is the name of the client that signed it. For an unknown
-// author (an empty name), author_json() returns JSON null and author_text() returns "-".
-[[nodiscard]] Json author_json(const std::string& author);
-[[nodiscard]] std::string author_text(const std::string& author);
+// These two functions format the author of a write, which is the name of the client that signed it. The JSON has the
+// fields "author" and "organization", which are null if empty. The text is "NAME (ORGANIZATION)", "NAME" or "-".
+[[nodiscard]] Json author_json(const std::string& author, const std::string& organization);
+[[nodiscard]] std::string author_text(const std::string& author, const std::string& organization);
+// Returns the fields of author_json(), and "rules", "approvers", "erased" and "maintained_by_replicas".
+[[nodiscard]] Json provenance_json(const kvstore::Item& item);
+// Returns one line, such as "written by app (org-a) at TIME; rules: approved; approved by org-a, org-b".
+[[nodiscard]] std::string provenance_text(const kvstore::Item& item);
 
 // Returns the JSON fields that describe a completed write: "revision", "timestamp", "sequence", "view" and "replicas".
 [[nodiscard]] Json write_json(const client::WriteResult& result);

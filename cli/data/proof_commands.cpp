@@ -100,6 +100,28 @@ void report_checkpoint(const Globals& globals, const config::Cluster& cluster, c
     }
 }
 
+// Adds the markers of erased records to the JSON document, or prints notes about them and about the authors. Of a
+// range, only the records under a rule get a note.
+void report_provenance(const Globals& globals, const proof::ProvenRecord& record, TextForm form, Json& document) {
+    if (globals.format == OutputFormat::json) {
+        document["erased_records"] = proven_versions_json(record.erased);
+        return;
+    }
+    const auto note = [form](const kvstore::Item& item) {
+        print_error(fmt::format("note: {} was {}\n", printable(item.key, form), provenance_text(item)));
+    };
+    if (record.range) {
+        for (const kvstore::Item& item : record.range->items) {
+            if (item.seal.flags != 0) {
+                note(item);
+            }
+        }
+    } else if (record.item && !record.item->author.empty()) {
+        note(*record.item);
+    }
+    std::ranges::for_each(record.erased, note);
+}
+
 Answer<Exit> get_at_checkpoint(const Globals& globals, const Connection& connection, const Bytes& key, TextForm form,
                                const ProofFiles& files) {
     const std::string& file = files.state;
@@ -112,7 +134,11 @@ Answer<Exit> get_at_checkpoint(const Globals& globals, const Connection& connect
     TRY(save(proof, file));
     const auto& record = std::get<proof::ProvenRecord>(proven.what);
     Json document = proven_item(key, record.item);
+    if (record.item) {
+        document.update(provenance_json(*record.item));
+    }
     report_checkpoint(globals, connection.client->cluster(), proven, file, document);
+    report_provenance(globals, record, form, document);
     return print_item(globals, document, record.item, form);
 }
 
@@ -122,8 +148,9 @@ void print_proven_items(const Globals& globals, const std::vector<kvstore::Item>
     if (globals.format == OutputFormat::json) {
         print("{\"items\":[");
         for (const kvstore::Item& item : items) {
-            print((&item == items.data() ? "" : ",") +
-                  item_json(item, false).dump(-1, ' ', false, Json::error_handler_t::replace));
+            Json entry = item_json(item, false);
+            entry.update(provenance_json(item));
+            print((&item == items.data() ? "" : ",") + entry.dump(-1, ' ', false, Json::error_handler_t::replace));
         }
         print("]," + rest.dump(-1, ' ', false, Json::error_handler_t::replace).substr(1) + "\n");
     } else if (globals.format == OutputFormat::table) {
@@ -136,6 +163,24 @@ void print_proven_items(const Globals& globals, const std::vector<kvstore::Item>
 }
 
 }  // namespace
+
+Json proven_version_json(const kvstore::Item& item, bool has_value) {
+    Json document{{"key", json_of(item.key)},
+                  {"value", has_value && item.version != 0 ? json_of(item.value) : Json()},
+                  {"revision", item.revision.value},
+                  {"version", item.version},
+                  {"timestamp", json_of(item.timestamp)}};
+    document.update(provenance_json(item));
+    return document;
+}
+
+Json proven_versions_json(const std::vector<kvstore::Item>& items, bool has_values) {
+    Json list = Json::array();
+    for (const kvstore::Item& item : items) {
+        list.push_back(proven_version_json(item, has_values));
+    }
+    return list;
+}
 
 Answer<void> decrypt_proven(const Globals& globals, proof::Proven& proven) {
     if (globals.raw_values) {
@@ -225,6 +270,7 @@ Answer<Exit> get_range_with_proof(const Globals& globals, const kvstore::Range& 
               {"revision", record.facts.revision.value},
               {"snapshot", true}};
     report_checkpoint(globals, connection.client->cluster(), proven, file, rest);
+    report_provenance(globals, record, form, rest);
     print_proven_items(globals, items, form, rest);
     return Exit::done;
 }

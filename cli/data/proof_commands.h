@@ -47,6 +47,10 @@ void add_get_proof_options(CLI::App* command, ProofFiles& files);
 [[nodiscard]] Answer<Exit> get_range_with_proof(const Globals& globals, const kvstore::Range& range,
                                                 std::uint64_t limit, TextForm form, const ProofFiles& files);
 
+// Formats a version with its provenance (item_text.h). The value is null for a deletion, or if `has_value` is false.
+[[nodiscard]] Json proven_version_json(const kvstore::Item& item, bool has_value = true);
+[[nodiscard]] Json proven_versions_json(const std::vector<kvstore::Item>& items, bool has_values = true);
+
 // Decrypts the values in a verified proof with --keyring. With --raw-values, it leaves them unchanged.
 [[nodiscard]] Answer<void> decrypt_proven(const Globals& globals, proof::Proven& proven);
 

@@ -32,12 +32,52 @@ struct OneOf : Handlers... {
 template <class... Handlers>
 OneOf(Handlers...) -> OneOf<Handlers...>;
 
-Json json_of_item(const kvstore::Item& item) {
-    return Json{{"key", json_of(item.key)},
-                {"value", json_of(item.value)},
-                {"revision", item.revision.value},
-                {"version", item.version},
-                {"timestamp", json_of(item.timestamp)}};
+// Returns true if the result of the read is the value or the absence of one key, and not a list.
+bool proves_one_key(const kvstore::Range& range) {
+    return !range.end && !range.count_only && !range.history && !range.selection;
+}
+
+const char* sort_order_name(kvstore::SortBy order) {
+    constexpr const char* names[] = {"key", "version", "created", "modified", "value"};
+    return names[static_cast<std::size_t>(order)];
+}
+
+Json json_of_read(const kvstore::Range& range) {
+    Json document = {{"op", "get"}, {"key", json_of(range.begin)}};
+    if (range.end) {
+        document["to"] = json_of(*range.end);
+    }
+    if (range.revision) {
+        document["as_of"] = range.revision->value;
+    }
+    if (range.at) {
+        document["as_of_time"] = json_of(*range.at);
+    }
+    if (range.limit != 0) {
+        document["limit"] = range.limit;
+    }
+    for (const auto& [name, is_set] :
+         {std::pair("history", range.history), std::pair("keys_only", range.keys_only),
+          std::pair("count_only", range.count_only), std::pair("reverse", range.reverse)}) {
+        if (is_set) {
+            document[name] = true;
+        }
+    }
+    if (range.selection) {
+        const auto& [order, created, modified] = *range.selection;
+        document["sort_by"] = sort_order_name(order);
+        document["created"] = Json::array({created.first.value, created.last.value});
+        document["modified"] = Json::array({modified.first.value, modified.last.value});
+    }
+    return document;
+}
+
+// Returns the number of keys that a successful range delete removed.
+std::optional<std::uint64_t> deleted_by(const proof::ProvenOperation& proven) {
+    const auto* erase = std::get_if<kvstore::Delete>(&proven.operation);
+    const auto count = kvstore::decode_count(proven.outcome.result);
+    const bool has_count = erase != nullptr && erase->end && proven.outcome.status == kvstore::Status::ok && count;
+    return has_count ? std::optional(*count) : std::nullopt;
 }
 
 Json json_of_operation(const kvstore::Operation& operation) {
@@ -47,6 +87,9 @@ Json json_of_operation(const kvstore::Operation& operation) {
                      },
                      [&](const kvstore::Delete& erase) {
                          document = {{"op", "del"}, {"key", json_of(erase.key)}};
+                         if (erase.end) {
+                             document["to"] = json_of(*erase.end);
+                         }
                      },
                      [&](const kvstore::CompareAndSet& cas) {
                          document = {{"op", "cas"},
@@ -54,15 +97,7 @@ Json json_of_operation(const kvstore::Operation& operation) {
                                      {"expect", cas.expect ? json_of(*cas.expect) : Json()},
                                      {"value", cas.value ? json_of(*cas.value) : Json()}};
                      },
-                     [&](const kvstore::Range& range) {
-                         document = {{"op", "get"}, {"key", json_of(range.begin)}};
-                         if (range.end) {
-                             document["to"] = json_of(*range.end);
-                         }
-                         if (range.revision) {
-                             document["as_of"] = range.revision->value;
-                         }
-                     },
+                     [&](const kvstore::Range& range) { document = json_of_read(range); },
                      [&](const auto&) {
                          document = {{"op", "other"}, {"operation", to_hex(kvstore::encode_operation(operation))}};
                      }},
@@ -90,23 +125,41 @@ std::string name_of_client(const config::Cluster& cluster, const consensus::Clie
     return {};
 }
 
+// A receipt does not name an organization. The cluster file does, for the admins of its first and its last epoch.
+std::string organization_of_client(const config::Cluster& cluster, consensus::Epoch epoch,
+                                   const consensus::ClientId& id) {
+    const consensus::Membership members = cluster.membership();
+    const consensus::Roster roster = epoch == members.epoch() ? members.roster() : *members.founders;
+    if (roster.epoch != epoch || !roster.policy) {
+        return {};
+    }
+    for (const consensus::Approver& approver : roster.approvers) {
+        const consensus::Organization* managed = roster.policy->managed_by(approver.name);
+        if (managed != nullptr && consensus::client_id_of(approver.key) == id) {
+            return managed->name;
+        }
+    }
+    return {};
+}
+
 // Describes a proven operation as JSON. If a read proves that a key was absent, "value" is null.
-Json document_of_operation(const config::Cluster& cluster, const proof::ProvenOperation& proven) {
+Json document_of_operation(const config::Cluster& cluster, const proof::ProvenOperation& proven,
+                           const std::string& organization) {
     const kvstore::Outcome& outcome = proven.outcome;
     Json document = json_of_operation(proven.operation);
     if (const auto* range = std::get_if<kvstore::Range>(&proven.operation); range != nullptr && proven.range) {
-        if (range->end || range->count_only) {
-            document["items"] = Json::array();
-            for (const kvstore::Item& item : proven.range->items) {
-                document["items"].push_back(json_of_item(item));
-            }
+        if (!proves_one_key(*range)) {
+            document["items"] = proven_versions_json(proven.range->items, !range->keys_only && !range->count_only);
             document["count"] = proven.range->count;
             document["more"] = proven.range->more;
         } else {
             const bool found = !proven.range->items.empty();
-            document["value"] = found ? json_of(proven.range->items.front().value) : Json();
-            document["item"] = found ? json_of_item(proven.range->items.front()) : Json();
+            document["value"] = found && !range->keys_only ? json_of(proven.range->items.front().value) : Json();
+            document["item"] = found ? proven_version_json(proven.range->items.front(), !range->keys_only) : Json();
         }
+    }
+    if (const auto deleted = deleted_by(proven)) {
+        document["deleted"] = *deleted;
     }
     document["status"] = kvstore::to_string(outcome.status);
     document["revision"] = outcome.revision.value;
@@ -115,6 +168,7 @@ Json document_of_operation(const config::Cluster& cluster, const proof::ProvenOp
     document["view"] = outcome.view.value;
     const std::string name = name_of_client(cluster, proven.client);
     document["client"] = Json{{"id", to_hex(proven.client.bytes)}, {"name", name.empty() ? Json() : Json(name)}};
+    document["client"]["organization"] = organization.empty() ? Json() : Json(organization);
     document["client_id"] = to_hex(proven.client.bytes);
     document["block"] = proven.block.hex();
     return document;
@@ -126,15 +180,13 @@ Json document_of_record(const proof::ProvenRecord& proven) {
         document = {{"op", "state"},
                     {"key", json_of(proven.key)},
                     {"to", proven.range->end.empty() ? Json() : json_of(proven.range->end)},
-                    {"items", Json::array()},
+                    {"items", proven_versions_json(proven.range->items)},
                     {"count", proven.range->items.size()}};
-        for (const kvstore::Item& item : proven.range->items) {
-            document["items"].push_back(json_of_item(item));
-        }
     } else if (proven.item) {
         document["value"] = json_of(proven.item->value);
-        document["item"] = json_of_item(*proven.item);
+        document["item"] = proven_version_json(*proven.item);
     }
+    document["erased_records"] = proven_versions_json(proven.erased);
     document["revision"] = proven.facts.revision.value;
     document["timestamp"] = json_of(proven.facts.hlc);
     document["sequence"] = proven.facts.height.value;
@@ -152,49 +204,86 @@ std::string text_of_signers(const std::vector<consensus::ReplicaId>& signers) {
     return text;
 }
 
-// Formats the value and metadata of a key, or its absence, in one or two lines.
-std::string text_of_item(const std::optional<kvstore::Item>& item, TextForm form) {
+// Formats the value and metadata of a key, or its absence.
+std::string text_of_item(const std::optional<kvstore::Item>& item, TextForm form, bool has_value = true) {
     if (!item) {
         return "  value      none: the key was absent\n";
     }
-    return fmt::format("  value      {}\n  written    revision {}, version {}, {}\n", printable(item->value, form),
-                       item->revision.value, item->version, rfc3339(item->timestamp.wall_ms()));
+    return fmt::format("  value      {}\n  written    revision {}, version {}, {}\n{}",
+                       has_value ? printable(item->value, form) : "not proven: the read requested only the key",
+                       item->revision.value, item->version, rfc3339(item->timestamp.wall_ms()),
+                       item->author.empty() ? "" : "  record     " + provenance_text(*item) + "\n");
 }
 
-std::string text_of_operation(const config::Cluster& cluster, const proof::ProvenOperation& proven, TextForm form) {
+std::string text_of_end(const std::optional<Bytes>& end, TextForm form) {
+    return !end ? "" : " up to " + (end->empty() ? "(no upper bound)" : printable(*end, form));
+}
+
+std::string text_of_read(const kvstore::Range& range, TextForm form) {
+    std::string text = fmt::format("  {:<11}{}{}", range.history ? "history" : "get", printable(range.begin, form),
+                                   text_of_end(range.end, form));
+    text += range.revision ? fmt::format(" as of revision {}", range.revision->value) : "";
+    text += range.at ? " as of " + rfc3339(range.at->wall_ms()) : "";
+    text += range.reverse ? ", in descending order\n" : "\n";
+    if (range.selection) {
+        const auto& [order, created, modified] = *range.selection;
+        text += fmt::format(
+            "  filter     created at revisions {} to {}, modified at {} to {}, sorted by {}; other keys may have "
+            "existed\n",
+            created.first.value, created.last.value, modified.first.value, modified.last.value, sort_order_name(order));
+    }
+    return text;
+}
+
+std::string text_of_page(const kvstore::Range& range, const kvstore::RangeResult& page, TextForm form) {
+    if (proves_one_key(range)) {
+        return text_of_item(page.items.empty() ? std::nullopt : std::optional(page.items.front()), form,
+                            !range.keys_only);
+    }
+    std::string text = fmt::format("  {:<11}{}{}{}\n", range.history ? "versions" : "items", page.count,
+                                   range.keys_only || range.count_only ? " (no value is proven)" : "",
+                                   page.more ? " (incomplete: the read reached a limit)" : "");
+    if (range.count_only) {
+        return text;  // An item would only be the key at which the count stopped.
+    }
+    for (const kvstore::Item& item : page.items) {
+        const std::string value = range.keys_only || item.version == 0 ? "" : "\t" + printable(item.value, form);
+        text += range.history
+                    ? fmt::format("    revision {}, {}{}\n", item.revision.value, provenance_text(item), value)
+                    : fmt::format("    {}{}\n", printable(item.key, form), value);
+    }
+    return text;
+}
+
+std::string text_of_operation(const config::Cluster& cluster, const proof::ProvenOperation& proven,
+                              const std::string& organization, TextForm form) {
     const auto shown = [form](const Bytes& bytes) { return printable(bytes, form); };
     std::string text;
-    std::visit(
-        OneOf{[&](const kvstore::Put& put) {
-                  text = fmt::format("  put        {}\n  value      {}\n", shown(put.key),
-                                     put.keep_value ? "(unchanged)" : shown(put.value));
-              },
-              [&](const kvstore::Delete& erase) { text = fmt::format("  del        {}\n", shown(erase.key)); },
-              [&](const kvstore::CompareAndSet& cas) {
-                  text = fmt::format("  cas        {}\n  expected   {}\n  value      {}\n", shown(cas.key),
-                                     cas.expect ? shown(*cas.expect) : "none", cas.value ? shown(*cas.value) : "none");
-              },
-              [&](const kvstore::Range& range) {
-                  text = fmt::format("  get        {}{}{}\n", shown(range.begin),
-                                     range.end ? " up to " + shown(*range.end) : "",
-                                     range.revision ? fmt::format(" as of revision {}", range.revision->value) : "");
-              },
-              [&](const auto&) {
-                  text = fmt::format("  operation  {}\n", to_hex(kvstore::encode_operation(proven.operation)));
-              }},
-        proven.operation);
+    std::visit(OneOf{[&](const kvstore::Put& put) {
+                         text = fmt::format("  put        {}\n  value      {}\n", shown(put.key),
+                                            put.keep_value ? "(unchanged)" : shown(put.value));
+                     },
+                     [&](const kvstore::Delete& erase) {
+                         text = fmt::format("  del        {}{}\n", shown(erase.key), text_of_end(erase.end, form));
+                     },
+                     [&](const kvstore::CompareAndSet& cas) {
+                         text = fmt::format("  cas        {}\n  expected   {}\n  value      {}\n", shown(cas.key),
+                                            cas.expect ? shown(*cas.expect) : "none",
+                                            cas.value ? shown(*cas.value) : "none");
+                     },
+                     [&](const kvstore::Range& range) { text = text_of_read(range, form); },
+                     [&](const auto&) {
+                         text = fmt::format("  operation  {}\n", to_hex(kvstore::encode_operation(proven.operation)));
+                     }},
+               proven.operation);
     if (const auto* range = std::get_if<kvstore::Range>(&proven.operation); range != nullptr && proven.range) {
-        if (!range->end && !range->count_only) {
-            text += text_of_item(
-                proven.range->items.empty() ? std::nullopt : std::optional(proven.range->items.front()), form);
-        } else {
-            text += fmt::format("  items      {}\n", proven.range->count);
-            for (const kvstore::Item& item : proven.range->items) {
-                text += fmt::format("    {}\t{}\n", shown(item.key), shown(item.value));
-            }
-        }
+        text += text_of_page(*range, *proven.range, form);
     }
-    const std::string name = name_of_client(cluster, proven.client);
+    if (const auto deleted = deleted_by(proven)) {
+        text += fmt::format("  deleted    {} keys\n", *deleted);
+    }
+    std::string name = name_of_client(cluster, proven.client);
+    name += organization.empty() ? "" : (name.empty() ? "admin of " : ", admin of ") + organization;
     text +=
         fmt::format("  outcome    {}\n  revision   {}\n  sequence   {}, view {}\n  time       {}\n  client     {}{}\n",
                     kvstore::to_string(proven.outcome.status), proven.outcome.revision.value,
@@ -210,6 +299,7 @@ std::string text_of_proven_range(const Bytes& begin, const proof::ProvenRange& r
                     range.end.empty() ? "(no upper bound)" : printable(range.end, form), range.items.size());
     for (const kvstore::Item& item : range.items) {
         text += fmt::format("    {}\n", item_line(item, form, false));
+        text += item.author.empty() ? "" : fmt::format("      {}\n", provenance_text(item));
     }
     return text;
 }
@@ -218,6 +308,10 @@ std::string text_of_record(const proof::ProvenRecord& proven, TextForm form) {
     std::string text =
         proven.range ? text_of_proven_range(proven.key, *proven.range, form)
                      : fmt::format("  state of   {}\n{}", printable(proven.key, form), text_of_item(proven.item, form));
+    for (const kvstore::Item& marker : proven.erased) {
+        text += fmt::format("  marker     {} was {}; the key cannot be created again\n", printable(marker.key, form),
+                            provenance_text(marker));
+    }
     text += fmt::format("  revision   {} (of the store)\n  sequence   {}\n  time       {}\n",
                         proven.facts.revision.value, proven.facts.height.value, rfc3339(proven.facts.hlc.wall_ms()));
     if (!proven.gap_signers.empty()) {
@@ -263,9 +357,11 @@ Answer<Exit> verify(const Globals& globals, const VerifyOptions& options) {
     const bool has_ciphertext = TRY(prepare_proven_values(globals, options.form, *proven));
     const auto* operation = std::get_if<proof::ProvenOperation>(&proven->what);
     const auto* record = std::get_if<proof::ProvenRecord>(&proven->what);
+    const std::string organization =
+        operation != nullptr ? organization_of_client(cluster, proven->epoch, operation->client) : "";
     if (globals.format == OutputFormat::json) {
         Json document{{"proven", true}, {"kind", operation != nullptr ? "operation" : "state"}};
-        document.update(operation != nullptr ? document_of_operation(cluster, *operation)
+        document.update(operation != nullptr ? document_of_operation(cluster, *operation, organization)
                                              : document_of_record(*record));
         document["cluster_id"] = cluster.cluster_id.hex();
         document["replicas"] = json_of(proven->signers);
@@ -277,7 +373,7 @@ Answer<Exit> verify(const Globals& globals, const VerifyOptions& options) {
         return Exit::done;
     }
     print(fmt::format("proven: {}\n", options.file));
-    print(operation != nullptr ? text_of_operation(cluster, *operation, options.form)
+    print(operation != nullptr ? text_of_operation(cluster, *operation, organization, options.form)
                                : text_of_record(*record, options.form));
     print(fmt::format(
         "  signed by  replica {} of {}{}\n  cluster    {}\n", text_of_signers(proven->signers), proven->replicas,

@@ -29,6 +29,7 @@ struct WatchArguments {
     std::optional<std::uint64_t> revision;
     bool previous = false;
     bool authors = false;
+    bool keys_only = false;
     bool progress = false;
     std::uint64_t limit = 0;
     TextForm form = TextForm::plain;
@@ -48,12 +49,13 @@ Answer<client::WatchOptions> watched(const WatchArguments& arguments) {
     }
     options.want_previous = arguments.previous;
     options.want_authors = arguments.authors;
+    options.keys_only = arguments.keys_only;
     options.progress_ms = arguments.progress ? progress_every_ms : 0;
     return options;
 }
 
-Json json_of_record(const kvstore::KeyRecord& record) {
-    return {{"value", json_of(record.value)},
+Json json_of_record(const kvstore::KeyRecord& record, bool keys_only) {
+    return {{"value", keys_only ? Json() : json_of(record.value)},
             {"revision", record.id.revision.value},
             {"version", record.version},
             {"timestamp", json_of(record.timestamp)}};
@@ -63,7 +65,7 @@ Json json_of_change(const kvstore::Change& change, const WatchArguments& argumen
     const bool deleted = change.now.version == 0;
     Json document = {{"type", deleted ? "delete" : "put"},
                      {"key", json_of(change.key)},
-                     {"value", deleted ? Json() : json_of(change.now.value)},
+                     {"value", deleted || arguments.keys_only ? Json() : json_of(change.now.value)},
                      {"revision", change.now.id.revision.value},
                      {"part", change.now.id.part},
                      {"created", deleted ? Json() : Json(change.now.created.value)},
@@ -72,10 +74,10 @@ Json json_of_change(const kvstore::Change& change, const WatchArguments& argumen
                      {"lease", change.now.lease.value == 0 ? Json() : Json(change.now.lease.value)}};
     document["create_revision"] = Json(document["created"]);
     if (arguments.authors) {
-        document["author"] = author_json(change.author);
+        document.update(author_json(change.author, change.organization));
     }
     if (arguments.previous) {
-        document["previous"] = change.previous ? json_of_record(*change.previous) : Json();
+        document["previous"] = change.previous ? json_of_record(*change.previous, arguments.keys_only) : Json();
     }
     return document;
 }
@@ -174,15 +176,15 @@ class WatchPrinter {
             return print_json(document);
         }
         const bool deleted = change.now.version == 0;
-        std::string line = arguments_.authors ? author_text(change.author) + "\t" : "";
+        std::string line = arguments_.authors ? author_text(change.author, change.organization) + "\t" : "";
         if (format_ == OutputFormat::table) {
             line += fmt::format("{:>10}  {}  ", change.now.id.revision.value, rfc3339(change.now.timestamp.wall_ms()));
         }
         line += fmt::format("{}\t{}", deleted ? "DELETE" : "PUT", field(change.key));
-        if (!deleted) {
+        if (!deleted && !arguments_.keys_only) {
             line += "\t" + field(change.now.value);
         }
-        if (arguments_.previous) {
+        if (arguments_.previous && !arguments_.keys_only) {
             line += "\t" + (change.previous ? field(change.previous->value) : std::string());
         }
         print(line + "\n");
@@ -232,7 +234,9 @@ void add_watch_command(CLI::App& app, CommandContext& context) {
     command->add_option("--rev", arguments->revision,
                         "Start with the changes made at this revision (default: only future changes)");
     command->add_flag("--prev", arguments->previous, "Also print the previous value for each change");
-    command->add_flag("--authors", arguments->authors, "Show the client that signed each change, as the first column");
+    command->add_flag("--authors", arguments->authors,
+                      "Show the client that signed each change and its organization, as the first column");
+    command->add_flag("--keys-only", arguments->keys_only, "Omit the values, which the auditor role may not read");
     command->add_flag("--progress", arguments->progress,
                       "Also print, at most once per second, the revision up to which all changes have been delivered");
     command->add_option("--limit", arguments->limit, "Exit after this many changes (default: 0, no limit)");

@@ -5,6 +5,8 @@
 #include <mutex>
 #include <set>
 
+#include "kvstore/operation/prefix_rules.h"
+
 namespace loyal::cli {
 
 struct WritePipeline::State {
@@ -77,8 +79,16 @@ bool WritePipeline::submit(kvstore::Put put, std::uint64_t tag) {
         state_->tags.insert(tag);
         state_->bytes += size;
     }
-    auto complete = [state = state_, key, size, tag](const client::WriteResult& result) {
-        state->complete(key, size, tag, result);
+    const auto value = accepts_stored_ ? std::make_shared<const Bytes>(put.value) : nullptr;
+    auto complete = [state = state_, reader = &client_, key, value, size, tag](const client::WriteResult& result) {
+        const auto violation = result.violates_rule ? kvstore::decode_violation(result.outcome.result) : std::nullopt;
+        if (!value || !violation || violation->flag != kvstore::seal_write_once) {
+            return state->complete(key, size, tag, result);
+        }
+        reader->read(kvstore::Range{key}, [state, key, value, size, tag, result](const client::ReadResult& read) {
+            const bool is_stored = read.ok && !read.range.items.empty() && read.range.items.front().value == *value;
+            state->complete(key, size, tag, is_stored ? client::WriteResult() : result);
+        });
     };
     client_.write(std::move(put), std::move(complete), {.order = order});
     return true;

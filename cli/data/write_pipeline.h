@@ -37,6 +37,8 @@ class WritePipeline {
 
     // Registers a cancellation flag. Once `stop` is true, submit() stops blocking and returns false.
     void stop_when(const std::atomic<bool>& stop);
+    // Makes a put count as applied if the rule write-once refuses it and the key already has its value.
+    void accept_stored_records() { accepts_stored_ = true; }
     // Sends a put, blocking while the pipeline is full. `tag` identifies the put, for example by its line number.
     // Returns false without sending if an earlier put has failed or the cancellation flag is set.
     bool submit(kvstore::Put put, std::uint64_t tag);
@@ -56,6 +58,7 @@ class WritePipeline {
     struct State;
     client::Client& client_;
     std::shared_ptr<State> state_;
+    bool accepts_stored_ = false;
 };
 
 }  // namespace loyal::cli

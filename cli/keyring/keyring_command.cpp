@@ -139,10 +139,16 @@ Answer<Exit> reencrypt_values(const Globals& globals, const KeyringArguments& ar
         by_key[id.hex()] = count;
         text += fmt::format("key {}: {} values{}\n", id.hex(), count, id == keyring.active() ? " (active)" : "");
     }
+    Json skipped = Json::array();
+    for (const Bytes& key : report.protected_keys) {
+        skipped.push_back(json_of(key));
+        text += fmt::format("skipped, because a prefix rule protects it: {}\n", printable(key, TextForm::plain));
+    }
     if (globals.format == OutputFormat::json) {
         print_json({{"rewritten", report.rewritten},
                     {"outdated", report.outdated},
                     {"unreadable", report.unreadable},
+                    {"protected", skipped},
                     {"values_by_key", by_key}});
     } else {
         print(text);
@@ -168,7 +174,8 @@ Answer<Exit> retire_keyring_key(const Globals& globals, const KeyringArguments& 
     const client::ReencryptReport report = TRY(visit_encrypted_values(globals, before, {.dry_run = true}));
     if (const auto used = report.values_by_key.find(id); used != report.values_by_key.end()) {
         return refuse(Exit::negative, "key_in_use",
-                      fmt::format("{} values are still encrypted with key {}; run `loyal keyring reencrypt` first",
+                      fmt::format("{} values are still encrypted with key {}; run `loyal keyring reencrypt` first, "
+                                  "and keep the key if that command skips protected values",
                                   used->second, id.hex()));
     }
     if (!arguments.yes) {

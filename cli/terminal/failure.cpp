@@ -172,6 +172,9 @@ Failure failure_of_write(const client::Failure& failure) {
     if (failure.verdict == client::Verdict::not_applied) {
         return {Exit::not_applied, "unavailable", definitely_not_applied(failure.why)};
     }
+    if (failure.violates_rule) {
+        return {Exit::not_allowed, std::string(rule_violation_code), failure.why};
+    }
     if (failure.status == kvstore::Status::denied) {
         return {Exit::not_allowed, "not_allowed", failure.why + "; use --as or --key to select another client"};
     }

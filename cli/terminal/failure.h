@@ -4,6 +4,7 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 
 #include <tl/expected.hpp>
 
@@ -25,7 +26,7 @@ enum class Exit : int {
     usage = 2,          // The command line or the command's input is invalid.
     not_applied = 3,    // The cluster was unavailable, and the operation was definitely not applied.
     maybe_applied = 4,  // The operation timed out and may have been applied.
-    not_allowed = 5,    // The client key is unknown or lacks the required permission.
+    not_allowed = 5,    // The client key is unknown or lacks a permission, or a prefix rule forbids the write.
     integrity = 6,      // A proof or checksum failed verification, or the replicas' responses did not agree.
     internal = 7,
 };
@@ -35,6 +36,8 @@ struct Failure {
     std::string code;     // Stable error code for scripts, such as "not_found" or "unavailable".
     std::string message;  // Message for the user that explains the cause of the failure and how to fix it.
 };
+
+inline constexpr std::string_view rule_violation_code = "rule_violation";
 
 template <class T>
 using Answer = tl::expected<T, Failure>;
