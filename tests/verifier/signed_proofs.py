@@ -75,7 +75,7 @@ http_port = {7600 + i}
 KEY, VALUE, NAME = sized(2, b"k"), sized(4, b"v"), sized(1, b"app")
 PUT, GRANT = [u(1, 1, 0), KEY, VALUE], [NAME, KEY, u(1, 3)]
 RANGE = [KEY, sized(2, b"l")]
-PAGE = [u(1, 6), u(8, 1, 1), u(4, 1), KEY, VALUE, u(8, 2, 2, 1, HLC, 0), sized(4, b"app")]
+PAGE = [u(1, 14), u(8, 1, 1), u(4, 1), KEY, VALUE, u(8, 2, 2, 1, HLC, 0), sized(4, b"app"), sized(1, b"\0\1\1A")]
 OPERATIONS = [
     PUT, [u(1, 1, 6), KEY, VALUE, u(8, 1000), KEY, u(8, 1)], [u(1, 1, 48), KEY, sized(4, b"")], [u(1, 2, 1), RANGE],
     [u(1, 3, 3), KEY, VALUE, VALUE], [u(1, 4, 0), KEY, u(4, 0)], [u(1, 4, 32), KEY, u(4, 0), u(8, HLC)],
@@ -87,7 +87,10 @@ OPERATIONS = [
     [u(1, 14, 0), NAME, ADMIN.public], [u(1, 15, 0), NAME], [u(1, 16, 0), GRANT], [u(1, 17, 0), GRANT],
     [u(1, 18, 1), NAME, u(4, 1)], u(1, 19, 1), [u(1, 20, 0), VALUE, bytes(64)], [u(1, 20, 3), bytes(64)], u(1, 21, 0),
     u(1, 22, 1), [u(1, 23, 1), GRANT], [u(1, 24, 1), NAME, u(8, 1)],
+    [u(1, 25, 0), KEY, VALUE], [u(1, 25, 2), KEY], [u(1, 4, 200), KEY, u(4, 0)],
 ]
+AUTHORS = [b"app" + seal for seal in (b"", b"\0\0\1A", b"\0\2\1A" + bytes(16), b"\0\5\1A\2\1A\1B", b"\0\x09\0",
+                                      b"\0\x10\0" + bytes(16), b"\0\x21\1A")]
 
 
 def signature(domain: int, body: Any, epoch: int = 0) -> bytes:

@@ -35,6 +35,33 @@ def corpus(tmp_path_factory):
             for d in sorted(unpacked.iterdir()) + sorted((HERE / "proofs").iterdir())}
 
 
+def cpp_records(r):
+    """Returns the records that `loyal verify` reports, in the form of ts_records()."""
+    def raw(field):
+        return base64.b64decode(field["base64"]) if isinstance(field, dict) else (field or "").encode()
+    items = r.get("items", [r["item"]] if r.get("item") else []) + r.get("erased_records", [])
+    return [(raw(i["key"]), raw(i["value"]), i["revision"], raw(i["author"]), raw(i["organization"]), i["rules"],
+             list(map(raw, i["approvers"])), i["erased"], i["maintained_by_replicas"]) for i in items]
+
+
+def ts_records(r):
+    items = r.get("items", []) + [i for i in r.get("tombstones", []) if i.get("seal", {}).get("erased")]
+    read, records = r.get("operation", {}), []
+    if "page" in r:
+        is_list = "end" in read or "selection" in read or read["history"] or read["countOnly"]
+        items = r["page"]["items"][:None if is_list else 1]
+    for i in items:
+        seal, raw = i.get("seal", {}), bytes.fromhex
+        rules = {"write-once": seal.get("writeOnce"), "creator-only": seal.get("creatorOnly"),
+                 "approved": "approvers" in seal}
+        has_value = i["version"] != "0" and not read.get("keysOnly") and not read.get("countOnly")
+        records.append((raw(i["key"]), raw(i["value"]) * has_value, int(i["revision"]), raw(i["author"]),
+                        raw(seal.get("organization", "")), [name for name, holds in rules.items() if holds],
+                        list(map(raw, seal.get("approvers", []))), seal.get("erased", False),
+                        seal.get("maintainedByReplicas", False)))
+    return records
+
+
 @pytest.fixture
 def compare(loyal, dist, tmp_path):
     """Returns a function that verifies proofs with both programs, and returns the exit codes on which they agree."""
@@ -45,7 +72,8 @@ def compare(loyal, dist, tmp_path):
         if done.returncode:
             return done.returncode, done.stdout + done.stderr
         r = json.loads(done.stdout)
-        return 0, (r["revision"], r["sequence"], r["block"], r["replicas"], r.get("status"), r["timestamp"]["hlc"])
+        return 0, (r["revision"], r["sequence"], r["block"], r["replicas"], r.get("status"), r["timestamp"]["hlc"],
+                   cpp_records(r))
 
     def second(line):
         r = json.loads(line)
@@ -53,7 +81,7 @@ def compare(loyal, dist, tmp_path):
             assert r["code"] != "unreadable", r
             return r["exit"], r["message"]
         return 0, (int(r["revision"]), int(r["height"]), r["block"], [m["id"] for m in r["signers"]],
-                   r.get("statusName"), "%d.%d" % divmod(int(r["hlc"]), 1 << 16))
+                   r.get("statusName"), "%d.%d" % divmod(int(r["hlc"]), 1 << 16), ts_records(r))
 
     def run(cluster, proofs):
         directory = tmp_path / "batch"
@@ -136,7 +164,7 @@ def mutate_and_sign(rng):
         return mutate_field(rng, structure) if rng.random() < 0.75 else flat(structure)
     choice = rng.randrange(4)
     if choice == 0:
-        return signed.state(edit)
+        return signed.state(edit, author=rng.choice(signed.AUTHORS), version=rng.randrange(2))
     if choice == 1:
         return signed.after_change(edit, rng.choice(signed.SETTINGS), rng.random() < 0.5)
     return signed.receipt(rng.choice(signed.OPERATIONS), edit, status=rng.choice([0, 0, rng.randrange(22)]))
@@ -153,6 +181,7 @@ def test_both_accept_every_released_and_recorded_proof(corpus, compare):
 
 def test_both_accept_every_kind_of_operation_and_setting(compare):
     proofs = [signed.state(), *map(signed.receipt, signed.OPERATIONS)]
+    proofs += [signed.state(author=author, version=version) for author in signed.AUTHORS for version in (0, 1)]
     proofs += [signed.after_change(flat, setting, governed) for setting in signed.SETTINGS for governed in (0, 1)]
     assert compare(signed.CLUSTER_TOML, proofs) == {0: len(proofs)}
 

@@ -97,18 +97,24 @@ const OTHERS: Record<number, [string, number, ((r: Reader, flags: number) => unk
   22: ['query storage usage', 1],
   23: ['suspend or resume permissions', 1, checkGrant],
   24: ['limit a guest', 1, (r, flags) => [checkName(r, true), flags && r.u64()]],
+  25: [
+    'make, approve or withdraw a proposal',
+    3,
+    (r, step) => [valid(step <= 2), readKey(r), step === 0 && readValue(r)],
+  ],
 };
 
 function readRead(r: Reader, flags: number): Read {
   const history = Boolean(flags & 64);
-  valid((flags & 48) !== 48 && !(history && flags & (1 | 2 | 8 | 32)));
+  const countOnly = Boolean(flags & 8) && !(history && flags & 128); // With authors, flag 8 requests seals.
+  valid((flags & 48) !== 48 && !(history && (countOnly || flags & (1 | 2 | 32))));
   return {
     kind: 'read',
     ...readSpan(r, flags & 1),
     limit: r.uint(4),
     reverse: Boolean(flags & 2),
     keysOnly: Boolean(flags & 4),
-    countOnly: Boolean(flags & 8),
+    countOnly,
     history,
     revision: flags & 16 ? readId(r) : undefined,
     hlc: flags & 32 ? r.u64() : undefined,

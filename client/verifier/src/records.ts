@@ -80,8 +80,16 @@ export function decodeContent(key: Bytes, content: Bytes): Item {
   return { key, revision: readVersionId(r) >> 32n, ...readCounters(r), author: EMPTY, value: r.rest() };
 }
 
+function readPageSeal(r: Reader): Seal | undefined {
+  const field = r.sized(1);
+  if (field.length === 0) return undefined;
+  const { seal } = decodeAuthor(field);
+  check(field[0] === 0 && seal && !isZero(field), 'a seal in the page is malformed');
+  return seal;
+}
+
 export function readPage(r: Reader): Page {
-  const flags = r.uint(1, 7);
+  const flags = r.uint(1, 15);
   const [count, total] = [r.u64(), flags & 2 ? r.u64() : undefined];
   const items = r.list(
     4,
@@ -91,10 +99,12 @@ export function readPage(r: Reader): Page {
       revision: r.u64(),
       ...readCounters(r),
       author: flags & 4 ? r.sized(4, 64) : EMPTY,
+      seal: flags & 8 ? readPageSeal(r) : undefined,
     }),
     1000,
   );
   check(!(flags & 4) || items.some(({ author }) => author.length > 0), 'a page announces authors but has none');
+  check(!(flags & 8) || items.some(({ seal }) => seal), 'a page announces seals but has none');
   return { more: Boolean(flags & 1), count, total, items };
 }
 
