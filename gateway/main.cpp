@@ -279,6 +279,7 @@ void serve(const Arguments& arguments) {
     SharedState shared;
     shared.post = [&running](Backend::Task task) { running->post(std::move(task)); };
     shared.progress_ms = duration_ms("--progress-interval", arguments.progress);
+    shared.timeout_ms = own_options.timeout_ms;
     shared.etcd_version = arguments.etcd_version;
     shared.members =
         or_end(Members::of(cluster.cluster_id, arguments.advertise_url, arguments.gateway_urls), FatalCode::config);
@@ -344,6 +345,7 @@ void serve(const Arguments& arguments) {
     passwords.reset();
     for (KeyHolder& holder : holders) {
         holder.client->close();
+        holder.backend->proof_thread.stop();
     }
     spdlog::info("event=stopped");
 }

@@ -150,7 +150,7 @@ void Backend::fail(Call& call, const Ending& ending) {
 
 Ending Backend::ending_of(const client::Failure& failure) {
     spdlog::debug("event=failed why={:?}", failure.why);
-    if (failure.undecryptable) {
+    if (failure.undecryptable || failure.violates_rule) {
         return {Code::failed_precondition, failure.why};  // etcd clients do not retry this code.
     }
     if (failure.malformed) {

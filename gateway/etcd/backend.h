@@ -11,6 +11,7 @@
 #include "gateway/etcd/connection_loss.h"
 #include "gateway/etcd/members.h"
 #include "gateway/etcd/translation.h"
+#include "gateway/job_thread.h"
 
 namespace loyal::gateway {
 
@@ -34,11 +35,13 @@ struct SharedState {
     Members members;
     std::string etcd_version;       // The version that the gateway reports, as MAJOR.MINOR.PATCH.
     std::uint64_t progress_ms = 0;  // Interval between progress notifications for watches that request them.
+    std::uint64_t timeout_ms = 0;   // How long to wait for the cluster if a request has no deadline.
 
     Cleanups cleanups;  // The writes that add waiters to their queues or remove canceled ones.
     // The member IDs of the NOSPACE alarms that clients have activated on this gateway.
     std::set<std::uint64_t> manual_alarms;
     std::size_t watches = 0;
+    std::size_t pending_proofs = 0;
     std::size_t watch_requests = 0;       // Number of requests that wait in all watch streams.
     std::size_t batched_event_bytes = 0;  // Size of the events that all watches have collected while catching up.
     // Size of the large results that all read caches have served and that are not sent yet.
@@ -143,6 +146,9 @@ class Backend {
     const std::optional<EtcdUser> user;  // Absent for the gateway's own key.
     // The last database sizes that the replicas reported. They are never 0, because etcdctl divides by the first.
     std::int64_t db_bytes = 4096, db_used_bytes = 4096;
+    std::size_t pending_proofs = 0;
+    // Collects this user's state proofs. Stop it after closing the client, while the server still exists.
+    JobThread proof_thread{"proofs"};
 
  private:
     void fill_header(etcd::ResponseHeader& header, kvstore::Revision revision);

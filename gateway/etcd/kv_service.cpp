@@ -75,6 +75,9 @@ class Deletion : public std::enable_shared_from_this<Deletion> {
 
     void give_up(client::Failure failure) {
         failure.verdict = response_.deleted() > 0 ? client::Verdict::maybe_applied : failure.verdict;
+        if (failure.violates_rule && response_.deleted() > 0) {
+            failure.why = std::to_string(response_.deleted()) + " keys were deleted; the rest was " + failure.why;
+        }
         backend_.fail(*call_, failure);
     }
 

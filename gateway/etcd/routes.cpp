@@ -135,6 +135,7 @@ EtcdRoutes::EtcdRoutes(Backend& backend, std::vector<Backend*> users) : backend_
     add("etcdserverpb.Maintenance/HashKV", {"maintenance/hashkv"}, unary(serve_hash));
     add("etcdserverpb.Maintenance/Defragment", {"maintenance/defragment"}, unary(serve_defragment));
     add("etcdserverpb.Auth/Authenticate", {"auth/authenticate"}, for_anyone(unary(serve_authenticate)));
+    add("loyalkv.Proofs/Prove", {"loyal/proof"}, blocking(etcd::ProofRequest::default_instance(), serve_proof));
     add("grpc.health.v1.Health/Check", {}, for_anyone(unary(serve_health)));
 }
 

@@ -43,6 +43,9 @@ namespace loyal::gateway {
 // ---- Handler of etcd's Hash and HashKV methods (hash_service.cpp)
 [[nodiscard]] Reply<void> serve_hash(Backend& backend, const CallPtr& call, const etcd::HashRequest& request);
 
+// ---- Handler of LoyalKV's own method for state proofs (proof_service.cpp)
+[[nodiscard]] std::shared_ptr<Handler> serve_proof(Backend& backend, CallPtr call);
+
 // ---- Handlers of etcd's streaming methods: lease keep-alive and watch
 [[nodiscard]] std::shared_ptr<Handler> serve_keep_alive(Backend& backend, CallPtr call);
 [[nodiscard]] std::shared_ptr<Handler> serve_watch(Backend& backend, CallPtr call);

@@ -77,6 +77,8 @@ class Call {
     virtual void send(const Message& answer) = 0;
     // Sends one message that consists of `answer` and the further `fields`.
     virtual void send_with(const Message& answer, std::span<const EncodedField> fields);
+    // Sends `answer`, except that a plain HTTP request gets only `content`, as a binary body.
+    virtual void send_file(const Message& answer, const std::string& /*content*/) { send(answer); }
     virtual void end(const Ending& ending) = 0;
     // Returns the number of response bytes that are buffered and not yet sent to the client. While the buffers of all
     // calls together are congested, even a small backlog is reported as more than limits::watch_backlog_bytes_max, so

@@ -53,6 +53,9 @@ class HttpCall final : public Call {
         }
         write_chunk(R"({"result":)" + json_of(answer) + "}\n");
     }
+    void send_file(const Message& answer, const std::string& content) override {
+        is_websocket_ ? send(answer) : give({200, content, "application/octet-stream"});
+    }
     void end(const Ending& ending) override {
         if (is_websocket_) {
             return end_websocket(ending);

@@ -1,0 +1,78 @@
+"""Prefix rules through `loyal` and the gateway, and the gateway's state proofs."""
+import json
+
+import pytest
+from rig import b64, prefix, run
+
+
+@pytest.fixture
+def ruled(cluster):
+    cluster.loyal("rule set once/ write-once")
+    cluster.loyal("put once/a 1")
+    return cluster
+
+
+def verify(cluster, path):
+    return json.loads(cluster.loyal(f"verify {path} -w json"))
+
+
+def test_a_violation_names_the_rule_on_every_path(ruled, gateway):
+    for line in ("put once/a 2", "del once/a", "del --prefix once/", "put once/b 1 --ttl 60s"):
+        assert "rule write-once" in ruled.loyal(line, code=5)
+    assert '"rule_violation"' in ruled.loyal("put once/a 2 -w json", code=5)
+    assert "rule write-once" in ruled.loyal("import - --format tsv", stdin="once/a\t2\n", code=5)
+    assert "rule write-once" in gateway.etcdctl("put once/a 2", code=1)
+    puts = [{"request_put": {"key": b64(key)}} for key in ("free", "once/a")]
+    for refused in (gateway.post("kv/txn", success=puts), gateway.post("kv/deleterange", **prefix("once/"))):
+        assert refused["code"] == 9 and "rule write-once" in refused["message"]
+    ruled.loyal("get free", code=1)
+
+
+def test_import_resumes_export_omits_and_reencrypt_skips(ruled, tmp_path):
+    records, keyring = tmp_path / "records.tsv", f"--keyring {tmp_path / 'app.keyring'}"
+    records.write_text("once/a\t1\nonce/b\t2\n")
+    ruled.loyal(f"import {records} --resume {tmp_path / 'state'}")
+    assert ruled.loyal("export") == records.read_text()
+    assert "!loyal/rules" in ruled.loyal("export --prefix !loyal/ --format jsonl")
+    ruled.loyal(f"keyring new once/ {keyring}")
+    report = json.loads(ruled.loyal(f"keyring reencrypt --plaintext {keyring} -w json"))
+    assert report["protected"] == ["once/a", "once/b"] and report["rewritten"] == 0
+
+
+def test_the_gateway_serves_proofs_after_a_compaction(ruled, gateway, tmp_path):
+    ruled.loyal(f"compact {gateway.put('other') - 1}")
+    for request in ({"key": b64("once/a")}, prefix("once/")):
+        response = gateway.http("/v3/loyal/proof", json.dumps({**request, "snapshot": True}))
+        assert response.status == 200
+        (tmp_path / "proof").write_bytes(response.read())
+        proven = verify(ruled, tmp_path / "proof")
+        item = proven.get("item") or proven["items"][0]
+        assert (item["value"], item["author"], item["rules"]) == ("1", "default", ["write-once"])
+        assert "rules: write-once" in ruled.loyal(f"verify {tmp_path / 'proof'}")
+    assert ruled.loyal("history once/a --authors").startswith("default\t")
+    for bad in ({}, {"key": b64("b"), "range_end": b64("a")}, {"key": b64("k" * 5000)}):
+        assert gateway.post("loyal/proof", **bad)["http"] == 400
+    assert ruled.gateway("--as=writer").post("loyal/proof", key=b64("once/a"))["http"] == 403
+
+
+def test_an_auditor_watches_and_proves_without_values(ruled, tmp_path):
+    ruled.loyal("auth add-client audit --rights auditor")
+    watch = "--as audit watch --prefix once/ --rev 1 --limit 1 --authors"
+    assert ruled.loyal(f"{watch} --keys-only") == "default\tPUT\tonce/a\n"
+    ruled.loyal(watch, code=5)
+    ruled.loyal(f"--as audit history once/a --authors --keys-only --proof {tmp_path / 'receipt'}")
+    proven = verify(ruled, tmp_path / "receipt")
+    assert proven["history"]
+    assert [(each["value"], each["rules"]) for each in proven["items"]] == [(None, ["write-once"])]
+    ruled.loyal(f"--as audit get --hex {b'!loyal/rules'.hex()} --proof-state {tmp_path / 'rules'}")
+    assert verify(ruled, tmp_path / "rules")["item"]["maintained_by_replicas"]
+
+
+def test_a_restore_keeps_rules_and_authors(ruled, tmp_path, at_end):
+    restored = f"loyal --cluster {tmp_path / 'restored'}".split()
+    ruled.loyal(f"backup {tmp_path / 'backup'}")
+    run("loyal", "restore", tmp_path / "backup", tmp_path / "restored", "--base-port=0")
+    at_end.callback(run, *restored, "cluster", "down")
+    run(*restored, "cluster", "up")
+    assert "rule write-once" in run(*restored, "put", "once/a", "2", code=5)
+    assert '"write-once"' in run(*restored, "history", "once/a", "--authors", "-w", "json")
