@@ -27,9 +27,9 @@ loyal_generated(console_assets ${CMAKE_CURRENT_BINARY_DIR}/assets.cpp)
 loyal_library(loyal_console
     SOURCES
         activity.cpp alerts.cpp command_lines.cpp console.cpp evidence_view.cpp key_browser.cpp key_watches.cpp
-        members_view.cpp monitor.cpp overview.cpp untrusted.cpp ${CMAKE_CURRENT_BINARY_DIR}/assets.cpp
+        members_view.cpp monitor.cpp overview.cpp proposals_view.cpp untrusted.cpp ${CMAKE_CURRENT_BINARY_DIR}/assets.cpp
     PUBLIC loyal_cli
-    PRIVATE loyal_lab_report fmt::fmt)
+    PRIVATE loyal_lab_report loyal_proof_collect fmt::fmt)
 # Compile the embedded assets separately, so that a change to the page or the manual rebuilds quickly.
 set_source_files_properties(${CMAKE_CURRENT_BINARY_DIR}/assets.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON
     COMPILE_OPTIONS -Wno-overlength-strings)

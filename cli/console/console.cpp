@@ -8,6 +8,7 @@
 #include "cli/console/evidence_view.h"
 #include "cli/console/key_browser.h"
 #include "cli/console/members_view.h"
+#include "cli/console/proposals_view.h"
 #include "cli/console/untrusted.h"
 #include "cli/members/change_text.h"
 #include "cli/terminal/bytes_argument.h"
@@ -134,7 +135,18 @@ Answer<Json> Console::respond(const std::string& path, const Json& request) {
     }
     if (path == "/members") {
         const std::lock_guard lock(members_mutex_);
-        return members_view(approver_, commands_);
+        Json members = members_view(approver_, commands_);
+        members.update(Json{{"proposals", Json::array()}, {"more_proposals", false}});
+        if (members["changes_failure"].is_null() && !proposals_denied_) {
+            const Answer<Json> proposals = proposals_view(client);
+            proposals_denied_ = !proposals && proposals.error().exit == Exit::not_allowed;
+            if (proposals) {
+                members.update(*proposals);
+            } else if (!proposals_denied_) {
+                members["changes_failure"] = failure_json(proposals.error());
+            }
+        }
+        return members;
     }
     if (path == "/evidence") {
         const CollectedEvidence found = TRY(collect_evidence(client));
@@ -153,6 +165,10 @@ Answer<Json> Console::respond(const std::string& path, const Json& request) {
         history.keys_only = json_field(request, "keys_only") == true;
         // The keyring may have been rotated since the last request.
         return key_history(client, keyring_of(globals_).value_or(keyring_), commands_, history);
+    }
+    if (path == "/proof") {
+        const Bytes key = TRY(hex_field(request, "key"));
+        return key_proof(client, commands_, key, globals_.timeout_or(default_timeout_ms));
     }
     if (path == "/watch") {
         const Bytes prefix = TRY(hex_field(request, "prefix"));

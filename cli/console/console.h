@@ -1,5 +1,5 @@
 // Console handles the requests of the page that `loyal console` serves (docs/operate/console.md). It is an ordinary
-// client of the cluster, and no request changes anything there.
+// client of the cluster, and no request changes any data there.
 #pragma once
 
 #include <memory>
@@ -37,7 +37,8 @@ class Console {
     [[nodiscard]] Json about();
 
     ApproverClient approver_;
-    std::mutex members_mutex_;  // Serializes members_view().
+    std::mutex members_mutex_;       // Serializes members_view(), and guards `proposals_denied_`.
+    bool proposals_denied_ = false;  // A denied read is not repeated, because it would fill the audit logs.
     const Globals globals_;
     const crypto::Keyring keyring_;  // As loaded at the start. It is used while the file cannot be read.
     const CommandLines commands_;

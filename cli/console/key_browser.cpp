@@ -6,6 +6,8 @@
 #include <nlohmann/json.hpp>
 
 #include "cli/console/untrusted.h"
+#include "client/encryption/system_values.h"
+#include "client/proof/collect.h"
 #include "client/recipes/page_read.h"
 #include "crypto/encrypted_value.h"
 
@@ -64,6 +66,9 @@ Json value_json(ByteView value) {
 
 // Returns the type Content of lab/player/console/data.ts. A value that fails to decrypt is not included.
 Json content_json(const crypto::Keyring& keyring, ByteView key, Bytes value) {
+    if (client::is_system_value(key, value)) {
+        return {{"kind", "plain"}, {"value", value_json(value)}};
+    }
     const bool is_covered = keyring.covers(key);
     const Result<void> decrypted = crypto::decrypt_value(keyring, key, value);
     if (decrypted) {
@@ -77,10 +82,18 @@ Json content_json(const crypto::Keyring& keyring, ByteView key, Bytes value) {
 }
 
 Json history_entry_json(const kvstore::Item& item, const kvstore::Range& range, const crypto::Keyring& keyring) {
+    Json approvers = Json::array();
+    for (const std::string& approver : item.seal.approvers) {
+        approvers.push_back(display_text(approver));
+    }
     return {{"revision", item.revision.value},
             {"version", item.version},
             {"at_ms", item.timestamp.wall_ms()},
             {"author", display_text(item.author)},
+            {"organization", display_text(item.seal.organization)},
+            {"rules", kvstore::rule_names(item.seal.flags)},
+            {"approvers", std::move(approvers)},
+            {"erased", item.seal.has(kvstore::seal_erased)},
             {"lease", item.lease.value == 0 ? Json() : Json(std::to_string(item.lease.value))},
             {"content", item.version == 0 ? Json{{"kind", "deleted"}}
                         : range.keys_only ? Json{{"kind", "hidden"}}
@@ -145,7 +158,7 @@ Answer<Json> key_history(client::Client& client, const crypto::Keyring& keyring,
                          const HistoryRequest& request) {
     TRY(check_key(request.key));
     kvstore::Range range{.begin = request.key, .limit = versions_per_page, .revision = request.revision};
-    range.history = range.authors = true;
+    range.history = range.authors = range.seals = true;
     range.keys_only = request.keys_only;
     client::ReadResult page = client.read_sync(range);
     if (page.denied && !range.keys_only) {
@@ -153,7 +166,7 @@ Answer<Json> key_history(client::Client& client, const crypto::Keyring& keyring,
         page = client.read_sync(range);
     }
     if (page.status == kvstore::Status::invalid) {  // Release 0.1.0 does not record authors.
-        range.authors = false;
+        range.authors = range.seals = false;
         page = client.read_sync(range);
     }
     if (page.status != kvstore::Status::compacted) {
@@ -169,6 +182,24 @@ Answer<Json> key_history(client::Client& client, const crypto::Keyring& keyring,
                 {"versions", std::move(versions)},
                 {"older", page.range.more && oldest > 1 ? Json(oldest - 1) : Json()},
                 {"commands", commands.for_key(request.key, values_of(range, keyring, page.range.items))}};
+}
+
+Answer<Json> key_proof(client::Client& client, const CommandLines& commands, const Bytes& key,
+                       std::uint64_t timeout_ms) {
+    TRY(check_key(key));
+    const proof::ProofVerifier verifier(client.cluster());
+    Result<proof::Proof> collected = proof::collect_snapshot_proof(client, verifier, key, timeout_ms);
+    if (!collected && collected.error().code == Errc::invalid_argument) {
+        collected = proof::collect_state_proof(client, verifier, key, timeout_ms);
+    }
+    const auto proven =
+        TRY(collected.and_then([&](const proof::Proof& each) { return verifier.check(each); }).map_error(failure_of));
+    const kvstore::StateFacts& facts = std::get<proof::ProvenRecord>(proven.what).facts;
+    const std::string name = "key-at-" + std::to_string(facts.revision.value) + ".proof";
+    return Json{{"revision", facts.revision.value},
+                {"file_name", name},
+                {"base64", crypto::to_base64(proof::encode_proof(*collected))},
+                {"verify", commands.without_key("verify " + name)}};
 }
 
 }  // namespace loyal::cli

@@ -31,7 +31,8 @@ class KeyWatches::Feed {
         count_ += news.changes.size();
         const std::size_t skipped = news.changes.size() - std::min(news.changes.size(), recent_changes_max);
         for (const kvstore::Change& change : std::span(news.changes).subspan(skipped)) {
-            recent_.push_front({change.key, change.now.version == 0, change.now.timestamp.wall_ms(), change.author});
+            recent_.push_front({change.key, change.now.version == 0, change.now.timestamp.wall_ms(), change.author,
+                                change.organization});
         }
         recent_.resize(std::min(recent_.size(), recent_changes_max));
     }
@@ -43,7 +44,8 @@ class KeyWatches::Feed {
             changes.push_back({{"key", key_json(entry.key)},
                                {"deleted", entry.deleted},
                                {"at_ms", entry.at_ms},
-                               {"author", display_text(entry.author)}});
+                               {"author", display_text(entry.author)},
+                               {"organization", display_text(entry.organization)}});
         }
         return {{"watch", number_},
                 {"started", started_},
@@ -57,7 +59,7 @@ class KeyWatches::Feed {
         Bytes key;
         bool deleted = false;
         std::uint64_t at_ms = 0;
-        std::string author;
+        std::string author, organization;
     };
 
     const std::uint64_t number_;
@@ -98,7 +100,7 @@ KeyWatches::Watches::iterator KeyWatches::start(const Bytes& prefix) {
     client::WatchOptions options;
     options.begin = prefix;
     options.end = kvstore::end_of_prefix(prefix);
-    options.want_authors = true;
+    options.want_authors = options.keys_only = true;
     const auto feed = std::make_shared<Feed>(++started_);
     const client::WatchId id =
         client_.watch(std::move(options), [feed](const client::WatchNews& news) { feed->add(news); });

@@ -27,6 +27,7 @@ Json proposal_json(const ApproverClient& approver, const Outlook& outlook, const
     const ChangeProgress progress = progress_of(approver, outlook, proposal);
     Json change = change_json(outlook.cluster, outlook.roster, proposal.roster, progress);
     change["differences"] = escaped_lines(change["differences"]);
+    change["proposer"] = approver_name(outlook.roster, proposal.author);
     change["warnings"] = warnings_of_change(outlook.cluster.fault_model, outlook.roster, proposal.roster);
     const bool is_approver = outlook.roster.approver(approver.key()) != nullptr;
     const bool has_approved = std::ranges::any_of(

@@ -364,7 +364,7 @@ def test_a_pending_change_in_a_governed_cluster(page, governed):
         shows(page, "#organization-org-a", "8 GiB", "Not visible")
         governed.run("--as", "org-a-admin", "members", "set", "quota.org-b=8KiB", "retention=7d", "--no-wait", code=4)
         shows(page, "#changes", "the quota of org-b becomes 8KiB instead of 4KiB", "retention becomes 7d",
-              "1 of 3 approvals", "org-a-admin approved", "org-b-admin not yet")
+              "1 of 3 approvals", "org-a-admin approved", "org-b-admin not yet", "Proposed by org-a-admin (org-a)")
         look(page, "pending-change")
         paste(command(page, "Approve") + " --yes --no-wait", governed.directory, code=4)
         shows(page, "#changes", "2 of 3 approvals", "org-b-admin approved")
@@ -412,7 +412,7 @@ def test_an_auditor_sees_authors_and_proposals_but_no_values(page, governed):
         page.click("#tab-keys")
         page.click('#listing a[title="a/"]')
         page.click('#listing a[title="private"]')
-        shows(page, "#history", "Version 1 by org-a-admin", "but not values")
+        shows(page, "#history", "Version 1 by org-a-admin (org-a)", "but not values")
         governed.run("--as", "org-a-admin", "put", "a/private", "only for A, again")
         shows(page, "#history", "Version 2")
         assert "only for A" not in server.ask("history", {"key": b"a/private".hex()})[1]
@@ -437,6 +437,9 @@ def test_an_ordinary_client_sees_the_health_and_its_own_keys(page, governed):
         page.click("#listing .prefixes a")
         page.click('#listing a[title="ledger"]')
         shows(page, "#history", "balance 777", "by b-app")
+        page.click("button[name=prove]")
+        shows(page, "#history", "The file proves")
+        assert server.post("proof", {"key": b"a/private".hex()})["failure"]["denied"]
         assert server.post("history", {"key": b"a/private".hex()})["failure"]["denied"]
         assert server.post("keys", {"prefix": b"a/".hex()})["failure"]["denied"]
 

@@ -94,6 +94,7 @@ export interface Snapshot {
 
 export interface Change {
   change: string;
+  proposer: string;
   state: string;
   expires: string;
   differences: string[];
@@ -105,6 +106,17 @@ export interface Change {
   ready: number[];
   waits_for: { id: number; why: string }[];
   commands: Command[];
+}
+
+/** A proposal that starts no epoch. */
+export interface Proposal {
+  id: string;
+  proposer: string;
+  organization: string;
+  expires_ms: number;
+  actions: string[];
+  approvals_needed: number;
+  approved_by: string[];
 }
 
 export interface Member {
@@ -140,6 +152,9 @@ export interface Members {
   approvals: number;
   approvers: { name: string; public_key: string }[];
   changes: Change[];
+  proposals: Proposal[];
+  /** True if `proposals` is incomplete. */
+  more_proposals: boolean;
   changes_failure: Failure | null;
 }
 
@@ -179,7 +194,7 @@ export interface Evidence {
   list: string;
 }
 
-// ---- POST /keys, /history and /watch
+// ---- POST /keys, /history, /proof and /watch
 
 export interface Key {
   hex: string;
@@ -213,6 +228,11 @@ export interface Version {
   version: number;
   at_ms: number;
   author: string;
+  organization: string;
+  /** Such as "write-once, approved", or an empty string. */
+  rules: string;
+  approvers: string[];
+  erased: boolean;
   lease: string | null;
   content: Content;
 }
@@ -227,11 +247,19 @@ export interface History {
   commands: Command[];
 }
 
+export interface KeyProof {
+  /** The revision of the state that is proven. */
+  revision: number;
+  file_name: string;
+  base64: string;
+  verify: string;
+}
+
 export interface Feed {
   /** Changes when the watch is restarted, in which case changes may have been missed. */
   watch: number;
   started: boolean;
   /** The number of changes so far, of which `changes` has the latest few, newest first. */
   count: number;
-  changes: { key: Key; deleted: boolean; at_ms: number; author: string }[];
+  changes: { key: Key; deleted: boolean; at_ms: number; author: string; organization: string }[];
 }

@@ -12,6 +12,7 @@ import { keysLink, manualLink, tabLink } from './route';
 import type { State } from './state';
 
 function header(state: State): HTMLElement {
+  const members = state.members.data;
   const about = state.about.data;
   const status = state.status.data;
   const { tone, title } = verdictOf(state);
@@ -31,7 +32,7 @@ function header(state: State): HTMLElement {
         'nav',
         { 'aria-label': 'Sections' },
         tab('overview', 'Overview', status?.alerts.length),
-        tab('members', 'Members', state.members.data?.changes.length),
+        tab('members', 'Members', members && members.changes.length + members.proposals.length),
         tab('evidence', 'Evidence', status?.overview.convicted.length),
         tab('keys', 'Keys', 0, keysLink({ prefix: about.prefix })),
       ),

@@ -3,13 +3,22 @@ import { classes, h, type Child } from '../view/dom';
 import { icon } from '../view/icons';
 import type { Content, History, Listing, Value, Version } from './data';
 import { ago, bytes, capitalized, dateTime, number, typedOfHex } from './format';
-import { basisTag, commandRow, emptyState, literal, loaded, panel, pill, prefixLinks, withCode } from './parts';
+import {
+  basisTag,
+  byAuthor,
+  commandRow,
+  emptyState,
+  literal,
+  loaded,
+  panel,
+  pill,
+  prefixLinks,
+  withCode,
+} from './parts';
 import { keysLink, manualLink, type KeysRoute } from './route';
-import type { State } from './state';
+import type { ProofDownload, State } from './state';
 
 const time = (atMs: number): HTMLElement => h('time', { class: 'soft', title: dateTime(atMs) }, ago(atMs));
-
-const author = (name: string): Child => (name ? ['by ', h('b', { class: 'author' }, literal(name))] : 'author unknown');
 
 function prefixForm({ prefix }: KeysRoute): HTMLElement {
   const input = h('input', {
@@ -77,9 +86,11 @@ function contentBlock(content: Content): Child {
   }
 }
 
-function versionRow({ revision, version, at_ms, author: name, lease, content }: Version, latest: boolean): HTMLElement {
+function versionRow(row: Version, latest: boolean): HTMLElement {
+  const { revision, version, at_ms, author, organization, rules, approvers, erased, lease, content } = row;
   const exists = content.kind !== 'deleted';
   const size = 'value' in content && bytes(content.value.bytes);
+  const title = exists ? `Version ${number(version)}` : erased ? 'Erased' : 'Deleted';
   const facts = [`Revision ${number(revision)}`, size, lease && `lease ${lease}`];
   return h(
     'li',
@@ -87,13 +98,26 @@ function versionRow({ revision, version, at_ms, author: name, lease, content }: 
     h(
       'div',
       { class: 'heading' },
-      h('span', {}, h('b', {}, exists ? `Version ${number(version)}` : 'Deleted'), ' ', author(name)),
+      h('span', {}, h('b', {}, title), ' ', byAuthor(author, organization)),
       latest && exists && pill('good', 'Current'),
+      rules !== '' && pill('notice', capitalized(rules)),
       content.kind === 'decrypted' && pill('notice', icon('lock', 14), 'Decrypted'),
     ),
     h('p', { class: 'soft' }, facts.filter(Boolean).join(' · '), ' · ', time(at_ms)),
+    approvers.length > 0 && h('p', { class: 'soft' }, 'Approved by ', literal(approvers.join(', '))),
     contentBlock(content),
   );
+}
+
+function proofBlock(state: State, key: string): Child {
+  const { pending, proof, failure } = state.proof?.key === key ? state.proof : ({} as ProofDownload);
+  const attributes = { class: 'button', name: 'prove', 'data-prove': key, 'aria-busy': pending && 'true' };
+  return [
+    h('p', {}, h('button', attributes, icon('download', 16), pending ? 'Collecting the proof…' : 'Download proof')),
+    failure && h('p', { class: 'note warning', role: 'status' }, withCode(capitalized(failure.message))),
+    proof && h('p', { class: 'soft' }, `The file proves this key’s state at revision ${number(proof.revision)}.`),
+    proof && commandRow(state, { label: 'Verify', line: proof.verify }),
+  ];
 }
 
 function history(state: State, { key, keys_only, versions, older, commands }: History, route: KeysRoute): Child {
@@ -102,7 +126,9 @@ function history(state: State, { key, keys_only, versions, older, commands }: Hi
   return [
     h('h3', { class: 'key' }, literal(key.text)),
     h('details', { id: 'commands' }, h('summary', {}, 'Commands for this key'), lines),
-    keys_only && h('p', { class: 'locked' }, icon('lock', 16), 'The console’s key may read authors, but not values.'),
+    keys_only
+      ? h('p', { class: 'locked' }, icon('lock', 16), 'The console’s key may read authors, but not values.')
+      : proofBlock(state, key.hex),
     rows.length > 0
       ? h('ol', { class: 'versions' }, rows)
       : emptyState('clock', 'No versions', 'The key never existed, or its history has been compacted.'),
@@ -126,7 +152,7 @@ function changes(state: State, route: KeysRoute): Child {
     const text = 'Changes under this prefix appear here as they commit. Select a key to see its value and history.';
     return emptyState('eye', 'No changes yet', text);
   }
-  const rows = feed.changes.map(({ key, deleted, at_ms, author: name }) =>
+  const rows = feed.changes.map(({ key, deleted, at_ms, author, organization }) =>
     h(
       'li',
       {},
@@ -135,7 +161,7 @@ function changes(state: State, route: KeysRoute): Child {
         { href: keysLink({ ...route, key: key.hex }), title: key.text },
         pill(deleted ? 'warning' : 'good', deleted ? 'del' : 'put'),
         literal(key.text),
-        h('span', { class: 'soft' }, author(name)),
+        h('span', { class: 'soft' }, byAuthor(author, organization)),
         time(at_ms),
       ),
     ),

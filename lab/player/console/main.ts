@@ -1,10 +1,12 @@
 // The page of `loyal console`. It is rendered from State after each response and each user action.
 import { byId, download } from '../view/dom';
+import type { KeyProof } from './data';
 import { hexOfTyped } from './format';
 import { page } from './frame';
 import { headingId } from './manual';
 import { verdictOf } from './overview';
 import { patchChildren } from './patch';
+import { send } from './resource';
 import { currentRoute, keysLink, token } from './route';
 import { State } from './state';
 
@@ -48,6 +50,22 @@ async function copy(button: HTMLElement, line: string): Promise<void> {
   }, COPIED_MS);
 }
 
+async function downloadProof(key: string): Promise<void> {
+  if (state.proof?.pending && state.proof.key === key) return;
+  state.proof = { key, pending: true };
+  render();
+  const response = await send('/proof', { key }, firstToken);
+  if (response.failure) {
+    state.proof = { key, failure: response.failure };
+  } else {
+    const proof = response as KeyProof;
+    const content = Uint8Array.from(atob(proof.base64), (character) => character.charCodeAt(0));
+    download(proof.file_name, 'application/octet-stream', content);
+    state.proof = { key, proof };
+  }
+  render();
+}
+
 addEventListener('hashchange', () => {
   // A restarted console has a new token, and the browser does not reload for a URL that differs only after the #.
   if (token() !== firstToken) return location.reload();
@@ -63,10 +81,11 @@ addEventListener('hashchange', () => {
 addEventListener('click', ({ target }) => {
   const button = target instanceof Element ? target.closest('button') : null;
   if (!button) return;
-  const { copy: line, proof: id, retry } = button.dataset;
+  const { copy: line, proof: id, prove, retry } = button.dataset;
   if (line) void copy(button, line);
   const proof = state.evidence.data?.culprits.flatMap(({ proofs }) => proofs).find((each) => each.id === id);
   if (proof) download(proof.file_name, 'application/json', proof.file);
+  if (prove) void downloadProof(prove);
   if (retry !== undefined) state.retry();
 });
 

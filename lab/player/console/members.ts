@@ -1,11 +1,12 @@
 // The Members tab: pending proposals, members, organizations, approvers and settings.
 import { h, type Child } from '../view/dom';
 import { icon } from '../view/icons';
-import type { Change, Governance, Members, Usage } from './data';
+import type { Change, Governance, Members, Proposal, Usage } from './data';
 import { ago, bytes, capitalized, counted, dateTime, exactDuration, number, UNKNOWN } from './format';
 import { replicaState } from './overview';
 import {
   basisTag,
+  byAuthor,
   commandRow,
   emptyState,
   failureNote,
@@ -29,8 +30,8 @@ const shortKey = (hex: string): HTMLElement => h('code', { title: hex }, hex.sli
 
 const item = (...content: Child[]): HTMLElement => h('li', {}, content);
 
-function approvals(members: Members, change: Change): HTMLElement {
-  const { approved_by, approvals_needed, withdrawals, ready, waits_for } = change;
+function approvals(members: Members, change: Partial<Change> & (Change | Proposal)): HTMLElement {
+  const { approved_by, approvals_needed, withdrawals = 0, ready = [], waits_for = [] } = change;
   const others = members.approvers
     .map(({ name }) => name)
     .filter((name) => !approved_by.includes(name))
@@ -55,6 +56,7 @@ function approvals(members: Members, change: Change): HTMLElement {
 
 function changeCard(state: State, members: Members, change: Change): HTMLElement {
   const expires = Date.parse(change.expires);
+  const organization = members.governance?.organizations.find(({ admin }) => admin === change.proposer);
   const settings = Object.entries(change.settings).map(([name, value]) => `${name} = ${value}`);
   return h(
     'article',
@@ -66,6 +68,7 @@ function changeCard(state: State, members: Members, change: Change): HTMLElement
       pill('notice', STATES[change.state] ?? capitalized(change.state)),
       h('span', { class: 'soft', title: dateTime(expires) }, `Expires ${ago(expires)}`),
     ),
+    h('p', {}, 'Proposed ', byAuthor(change.proposer, organization?.name ?? '')),
     h(
       'div',
       { class: 'columns' },
@@ -87,6 +90,29 @@ function changeCard(state: State, members: Members, change: Change): HTMLElement
   );
 }
 
+function proposalCard(members: Members, proposal: Proposal): HTMLElement {
+  const { id, proposer, organization, expires_ms } = proposal;
+  const actions = proposal.actions.map((line) => item(h('bdi', {}, line)));
+  return h(
+    'article',
+    { id: `proposal-${id}`, class: 'change' },
+    h(
+      'div',
+      { class: 'heading' },
+      h('h3', {}, 'Proposal ', shortKey(id)),
+      pill('notice', 'Waiting for approvals'),
+      h('span', { class: 'soft', title: dateTime(expires_ms) }, `Expires ${ago(expires_ms)}`),
+    ),
+    h('p', {}, 'Proposed ', byAuthor(proposer, organization)),
+    h(
+      'div',
+      { class: 'columns' },
+      h('div', {}, h('h4', {}, 'Actions'), h('ul', { class: 'differences' }, actions)),
+      approvals(members, proposal),
+    ),
+  );
+}
+
 function changesPanel(state: State, members: Members): HTMLElement {
   const failure = members.changes_failure;
   const guide = h('a', { href: manualLink('operate/membership.md') }, 'How to change members and settings');
@@ -99,9 +125,13 @@ function changesPanel(state: State, members: Members): HTMLElement {
           failure,
           'The console’s key may not read proposals. Restart the console with the key of an admin or an auditor.',
         )
-      : members.changes.length === 0
+      : members.changes.length + members.proposals.length === 0
         ? emptyState('good', 'No proposal is pending', guide)
-        : members.changes.map((change) => changeCard(state, members, change)),
+        : [
+            members.changes.map((change) => changeCard(state, members, change)),
+            members.proposals.map((proposal) => proposalCard(members, proposal)),
+          ],
+    members.more_proposals && h('p', { class: 'note' }, 'There are more proposals than the console lists.'),
   );
 }
 

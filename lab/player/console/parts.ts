@@ -25,6 +25,11 @@ export const pill = (tone: Tone, ...content: Child[]): HTMLElement => h('span', 
 /** Isolates untrusted text, so that right-to-left characters cannot reorder what is around it. */
 export const literal = (text: string): HTMLElement => h('bdi', { class: 'literal' }, text);
 
+export function byAuthor(name: string, organization: string): Child {
+  if (!name) return 'author unknown';
+  return ['by ', h('b', { class: 'author' }, literal(name)), organization !== '' && [' (', literal(organization), ')']];
+}
+
 /** Formats the parts of an error message that are between backticks as code. */
 export const withCode = (text: string): Child =>
   text.split('`').map((part, i) => (i % 2 === 1 ? h('code', {}, part) : part));

@@ -6,6 +6,13 @@ const OFFLINE = 'The console is not responding. Run `loyal console` again and op
 const RETRY_MS = 2000;
 const RELOAD_GAP_MS = 500;
 
+/** Sends one request, and returns every error as a failure. */
+export function send(path: string, request: object, token: string): Promise<{ failure?: Failure | null }> {
+  return post<object>(path, request, { key: token, offline: OFFLINE }).catch((error: Error) => ({
+    failure: { denied: false, message: error.message },
+  }));
+}
+
 export class Resource<T> {
   /** The last successful response. After a failure it is kept, unless the request was denied or is a new one. */
   data: T | undefined;
@@ -53,10 +60,7 @@ export class Resource<T> {
   private async load(request: object): Promise<void> {
     const number = ++this.sent;
     this.loading = true;
-    const response: { failure?: Failure | null } = await post<object>(this.path, request, {
-      key: this.token,
-      offline: OFFLINE,
-    }).catch((error: Error) => ({ failure: { denied: false, message: error.message } }));
+    const response = await send(this.path, request, this.token);
     if (number !== this.sent) return;
     this.failure = response.failure ?? undefined;
     if (!this.failure) this.data = response as T;

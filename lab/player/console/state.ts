@@ -1,7 +1,14 @@
 // State holds everything that the page shows, and loads what the current tab needs.
-import type { About, Evidence, Feed, History, Listing, Members, Snapshot } from './data';
+import type { About, Evidence, Failure, Feed, History, KeyProof, Listing, Members, Snapshot } from './data';
 import { Resource } from './resource';
 import { currentRoute, token, type KeysRoute } from './route';
+
+export interface ProofDownload {
+  key: string;
+  pending?: boolean;
+  proof?: KeyProof;
+  failure?: Failure;
+}
 
 export class State {
   route = currentRoute();
@@ -9,6 +16,8 @@ export class State {
   copied = '';
   /** The pointer's position over the plots, from 0 to 1. */
   hover: number | null = null;
+  /** The latest request for a state proof. */
+  proof: ProofDownload | undefined;
 
   readonly about: Resource<About>;
   readonly status: Resource<Snapshot>;
@@ -64,7 +73,7 @@ export class State {
       if (mayHaveChanged(key, this.seenFeed, feed)) this.keyChanges++;
       this.seenFeed = feed;
     }
-    // An auditor may list keys, but not watch them.
+    // Before feature version 7, an auditor may list keys, but not watch them.
     const pollMs = this.feed.failure?.denied ? 2000 : Infinity;
     this.listing.keepFresh({ prefix, from }, pollMs, JSON.stringify([feed?.watch, feed?.started, feed?.count]));
     // Requesting denied values again would fill the replicas' audit logs.

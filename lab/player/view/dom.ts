@@ -62,8 +62,8 @@ export function refresh(element: Element, state: unknown, build: () => Child): v
   }
 }
 
-export function download(name: string, type: string, text: string): void {
-  const url = URL.createObjectURL(new Blob([text], { type }));
+export function download(name: string, type: string, content: BlobPart): void {
+  const url = URL.createObjectURL(new Blob([content], { type }));
   h('a', { href: url, download: name }).click();
   setTimeout(() => {
     URL.revokeObjectURL(url);
