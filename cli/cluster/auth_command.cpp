@@ -18,6 +18,7 @@
 #include "client/long_keys.h"
 #include "config/cluster.h"
 #include "crypto/identity.h"
+#include "kvstore/operation/governed_clients.h"
 
 namespace loyal::cli {
 
@@ -47,13 +48,34 @@ bool is_governed(const client::Client& client) {
     return client.cluster().membership().roster().policy.has_value();
 }
 
+// Fails if `name` is reserved for another organization. The only admin that an organization sees with its admin
+// permission is its own.
+Answer<void> check_name_is_unreserved(client::Client& client, const std::string& name) {
+    const consensus::Policy policy = *client.cluster().membership().roster().policy;
+    for (const kvstore::ClientRecord& each : known_clients(client).value_or(std::vector<kvstore::ClientRecord>())) {
+        if (each.affiliation && each.affiliation->manages && kvstore::may_anything(each, kvstore::right_admin)) {
+            const std::string& own = each.affiliation->organization;
+            if (!kvstore::is_foreign_name(name, own, policy)) {
+                break;
+            }
+            return refuse(
+                Exit::negative, "exists",
+                fmt::format("the name {} is reserved, because it starts with another organization's name and a "
+                            "hyphen; choose a name such as {}-app",
+                            name, own));
+        }
+    }
+    return {};
+}
+
 Answer<client::WriteResult> change(client::Client& client, kvstore::Operation operation) {
     if (const Result<void> checked = kvstore::check_operation(operation); !checked) {
         return refuse_input(checked.error().message);
     }
     const bool is_revocation = std::holds_alternative<kvstore::RightRevoke>(operation);
     const bool needs_policy = kvstore::execution_rules_of(operation) >= consensus::execution_rules_organization_limits;
-    client::WriteResult result = client.write_sync(std::move(operation));
+    const auto* added = std::get_if<kvstore::ClientAdd>(&operation);
+    client::WriteResult result = client.write_sync(operation);
     if (needs_policy && (result.denied || result.malformed) && !is_governed(client)) {
         return refuse(Exit::negative, "not_governed",
                       "this cluster is not governed, so it has no guests; use `loyal auth revoke` instead");
@@ -78,6 +100,7 @@ Answer<client::WriteResult> change(client::Client& client, kvstore::Operation op
             "change the approvers or the admin with `loyal members set`");
     }
     if (result.outcome.status == kvstore::Status::exists && is_governed(client)) {
+        TRY(added != nullptr ? check_name_is_unreserved(client, added->name) : Answer<void>());
         return refuse(
             Exit::negative, "exists",
             "a client with that name or public key already exists, possibly in another organization, where `loyal auth "
@@ -121,6 +144,9 @@ std::string grant_text(const kvstore::Grant& grant) {
 }
 
 std::string organization_text(const kvstore::Affiliation& affiliation) {
+    if (!affiliation.sponsor.empty()) {
+        return fmt::format("(none; sponsor {})", printable(view_of(affiliation.sponsor), TextForm::plain));
+    }
     return affiliation.organization.empty() ? "(none)" : printable(view_of(affiliation.organization), TextForm::plain);
 }
 
@@ -141,6 +167,7 @@ void print_clients(const std::vector<kvstore::ClientRecord>& clients, const Glob
             if (const std::optional<kvstore::Affiliation>& own = client.affiliation) {
                 document.back()["organization"] =
                     own->organization.empty() ? Json() : json_of(view_of(own->organization));
+                document.back()["sponsor"] = own->sponsor.empty() ? Json() : json_of(view_of(own->sponsor));
             }
         }
         print_json({{"clients", std::move(document)}});
@@ -174,7 +201,7 @@ Answer<Exit> list_clients(const Globals& globals, TextForm form) {
         if (auto all = known_clients(*connection.client, true)) {
             clients = std::move(*all);
         } else {
-            warn_of_omission(*connection.client, "the suspended permissions");
+            warn_of_omission(*connection.client, "the suspended permissions and the sponsors");
         }
     }
     print_clients(clients, globals, form);
