@@ -58,6 +58,21 @@ void add_organization_differences(std::vector<std::string>& lines, const Organiz
     }
 }
 
+// Returns a marker for a grant of a role, on all keys, or on a whole prefix of an organization.
+std::string breadth_marker(const consensus::ClientAction& grant, const consensus::Policy& policy) {
+    if (grant.prefix.empty()) {
+        const bool has_data_rights = (grant.rights & ~(config::right_auditor | config::right_backup)) != 0;
+        return has_data_rights ? "BROAD GRANT (all keys): " : "BROAD GRANT (a role): ";
+    }
+    std::vector<std::string> owners;
+    for (const Organization& each : policy.organizations) {
+        if (std::ranges::any_of(each.prefixes, [&](const std::string& own) { return own.starts_with(grant.prefix); })) {
+            owners.push_back(each.name);
+        }
+    }
+    return owners.empty() ? "" : fmt::format("BROAD GRANT (a whole prefix of {}): ", fmt::join(owners, ", "));
+}
+
 std::string action_line(const consensus::ClientAction& action) {
     using Kind = consensus::ClientAction::Kind;
     const std::string client = fmt::format("client {} ({})", action.client,
@@ -129,9 +144,12 @@ std::vector<std::string> policy_differences(const std::optional<consensus::Polic
     return lines;
 }
 
-std::vector<std::string> action_lines(const consensus::Actions& actions) {
+std::vector<std::string> action_lines(const consensus::Actions& actions, const consensus::Policy& policy) {
     std::vector<std::string> lines;
-    std::transform(actions.clients.begin(), actions.clients.end(), std::back_inserter(lines), action_line);
+    for (const consensus::ClientAction& action : actions.clients) {
+        const bool grants = action.kind == consensus::ClientAction::Kind::grant;
+        lines.push_back((grants ? breadth_marker(action, policy) : "") + action_line(action));
+    }
     if (actions.compact_revision != 0) {
         lines.push_back(fmt::format("the history of every organization before revision {} is discarded{}",
                                     actions.compact_revision,

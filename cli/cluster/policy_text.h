@@ -29,6 +29,6 @@ inline constexpr std::array<QuantityUnit, 5> size_units{
 // them before they sign.
 [[nodiscard]] std::vector<std::string> policy_differences(const std::optional<consensus::Policy>& now,
                                                           const consensus::Policy& next);
-[[nodiscard]] std::vector<std::string> action_lines(const consensus::Actions& actions);
+[[nodiscard]] std::vector<std::string> action_lines(const consensus::Actions& actions, const consensus::Policy& policy);
 
 }  // namespace loyal::cli

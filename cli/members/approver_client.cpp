@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <functional>
+#include <set>
 
 #include <fmt/format.h>
 #include <boost/asio/io_context.hpp>
@@ -39,13 +40,8 @@ void scout_at(const std::vector<config::ReplicaEntry>& replicas, const config::C
     loop.run();
 }
 
-// The replicas do not say which condition failed, so this lists those that apply to the proposed operation.
-std::string why_inapplicable(const consensus::Actions& actions) {
+std::string why_action_fails(const consensus::ClientAction& action) {
     using Kind = consensus::ClientAction::Kind;
-    if (actions.clients.empty()) {
-        return "the operation does not apply to the current clients";
-    }
-    const consensus::ClientAction& action = actions.clients.front();
     if (action.kind == Kind::add) {
         return fmt::format("the name {} or its key is already in use; all organizations share one namespace of clients",
                            action.client);
@@ -237,6 +233,20 @@ tl::unexpected<Failure> refuse_no_approver(const consensus::Roster& roster) {
         Exit::not_allowed, "not_allowed",
         fmt::format("this key cannot approve membership changes; use --as or --key to select one of the approvers: {}",
                     approver_names(roster)));
+}
+
+std::string why_inapplicable(const consensus::Actions& actions) {
+    std::string causes;
+    std::set<std::string> added;
+    for (const consensus::ClientAction& action : actions.clients) {
+        if (!added.contains(action.client)) {
+            causes += (causes.empty() ? "" : "; or ") + why_action_fails(action);
+        }
+        if (action.kind == consensus::ClientAction::Kind::add) {
+            added.insert(action.client);
+        }
+    }
+    return causes.empty() ? "the operation does not apply to the current clients" : causes;
 }
 
 consensus::Hlc hlc_in(std::uint64_t ms) {

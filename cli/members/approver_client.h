@@ -79,6 +79,8 @@ class ApproverClient {
 [[nodiscard]] tl::unexpected<Failure> refuse_older_releases(const ReplicaNumbers& numbers);
 // Returns the failure (exit code 5) for a key that may not approve membership changes. The message lists the approvers.
 [[nodiscard]] tl::unexpected<Failure> refuse_no_approver(const consensus::Roster& roster);
+// Lists the possible causes of Status::no_client for these actions. The replicas do not say which one applies.
+[[nodiscard]] std::string why_inapplicable(const consensus::Actions& actions);
 // Returns the timestamp `ms` milliseconds from now, by the local clock.
 [[nodiscard]] consensus::Hlc hlc_in(std::uint64_t ms);
 

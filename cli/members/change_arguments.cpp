@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <set>
 
 #include <fmt/format.h>
 
@@ -174,15 +175,28 @@ Answer<ChangeRequest> read_change_request(const ChangeArguments& words) {
     return request;
 }
 
+Answer<consensus::Actions> actions_with_organizations(const ChangeArguments& words,
+                                                      const std::vector<kvstore::ClientRecord>& clients) {
+    consensus::Actions actions = words.actions;
+    std::set<std::string> added;  // These clients have no organization.
+    for (std::size_t i = 0; i < actions.clients.size(); ++i) {
+        consensus::ClientAction& action = actions.clients[i];
+        if (action.kind == consensus::ClientAction::Kind::add) {
+            added.insert(action.client);
+        } else if (words.organizations[i]) {
+            action.organization = *words.organizations[i];
+        } else if (!added.contains(action.client)) {
+            action.organization = TRY(organization_of_client(action.client, clients));
+        }
+    }
+    return actions;
+}
+
 Answer<void> complete_change_request(ChangeRequest& request, const ChangeArguments& words,
                                      const config::Cluster& cluster, const std::vector<kvstore::ClientRecord>& clients,
                                      LocalNewcomers& newcomers) {
     const consensus::Roster roster = cluster.membership().roster();
-    request.actions = words.actions;
-    for (consensus::ClientAction& action : request.actions.clients) {
-        action.organization = TRY(words.organization ? Answer<std::string>(*words.organization)
-                                                     : organization_of_client(action.client, clients));
-    }
+    request.actions = TRY(actions_with_organizations(words, clients));
     for (const std::string& word : words.move) {
         request.move.push_back(TRY(read_move(word, cluster)));
     }

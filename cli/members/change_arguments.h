@@ -18,12 +18,16 @@ struct ChangeArguments {
     std::vector<std::string> move;
     std::vector<std::string> set;  // Settings to change, each NAME=VALUE.
     consensus::Actions actions;    // The operations of `loyal propose`, without the organizations of their clients.
-    std::optional<std::string> organization;  // The organization of those clients. If nullopt, it is looked up.
+    // The organization of the client of each of those actions. If nullopt, it is looked up.
+    std::vector<std::optional<std::string>> organizations;
     bool keep_approvers = false, fewer_faults = false;
 };
 
 // Parses the arguments that can be checked without contacting the cluster, so that mistakes are reported immediately.
 [[nodiscard]] Answer<ChangeRequest> read_change_request(const ChangeArguments& words);
+// Returns the actions of `words` with the organization of each client.
+[[nodiscard]] Answer<consensus::Actions> actions_with_organizations(const ChangeArguments& words,
+                                                                    const std::vector<kvstore::ClientRecord>& clients);
 // Completes a membership change request with the parts that depend on the cluster. It resolves new replica addresses,
 // looks up the clients named as approvers or in actions, and creates keys for the new replicas that will run on this
 // machine.

@@ -16,6 +16,9 @@
 namespace loyal::cli {
 namespace {
 
+constexpr const char* discards_others =
+    ", and an approved configuration discards all competing ones; propose this change again if you still need it";
+
 std::string why_newcomer_lags(const ApproverClient& approver, const Outlook& outlook, const consensus::Member& member) {
     const config::ReplicaEntry entry = config::entry_of(outlook.cluster, member);
     const consensus::Member* before = outlook.roster.member(member.number);
@@ -49,8 +52,10 @@ std::string leavers_text(const consensus::Roster& now, const consensus::Roster& 
 class ChangeFollower {
  public:
     ChangeFollower(ApproverClient& approver, const consensus::Roster& now, const consensus::Roster& next,
-                   const Waiting& waiting)
-        : approver_(approver), now_(now), next_(next), waiting_(waiting) {}
+                   const Waiting& waiting, const Proposer& proposer)
+        : approver_(approver), now_(now), next_(next), waiting_(waiting) {
+        progress_.proposer = proposer;
+    }
 
     [[nodiscard]] Answer<Exit> follow() {
         using namespace std::chrono_literals;
@@ -86,7 +91,8 @@ class ChangeFollower {
         const consensus::Proposal* proposal = outlook.proposal(next_);
         if (proposal == nullptr) {
             const bool lost = !outlook.proposals.empty() && outlook.proposals.front().approved;
-            return over(lost ? "change " + change_id(outlook.proposals.front().roster) + " was approved instead"
+            return over(lost ? "change " + change_id(outlook.proposals.front().roster) + " was approved instead" +
+                                   discards_others
                         : next_.expires < hlc_in(0) ? "it expired"
                                                     : "it was withdrawn");
         }
@@ -99,7 +105,7 @@ class ChangeFollower {
     [[nodiscard]] Answer<void> take_new_epoch(const Outlook& outlook, bool serves) {
         const consensus::Membership membership = outlook.cluster.membership();
         if (membership.roster(next_.epoch).id() != next_.id()) {
-            return over("another change took effect first");
+            return over(std::string("another change took effect first") + discards_others);
         }
         if (now_ != next_) {
             const consensus::Handover& handover = *membership.handovers[next_.epoch.value - 1];
@@ -193,6 +199,7 @@ ChangeProgress progress_of(const ApproverClient& approver, const Outlook& outloo
                            const consensus::Proposal& proposal) {
     ChangeProgress progress;
     progress.state = outlook.decided ? "decided" : proposal.approved ? "approved" : "proposed";
+    progress.proposer = proposer_with(outlook.roster, proposal.author);
     progress.withdrawals = proposal.withdrawals.size();
     for (const consensus::Approval& approval : proposal.approvals) {
         progress.approved_by.push_back(approver_name(outlook.roster, approval.key));
@@ -262,14 +269,25 @@ Json change_json(const config::Cluster& cluster, const consensus::Roster& now, c
                      {"withdrawals", progress.withdrawals},
                      {"ready", progress.ready},
                      {"waits_for", waits_for},
-                     {"confirmed_by", progress.confirmed}};
+                     {"confirmed_by", progress.confirmed},
+                     {"new_epoch", is_change}};
+    document.update(proposer_json(progress.proposer));
     document.update(roster_json(cluster, next));
     return document;
 }
 
+Waiting waiting_of(const Globals& globals, bool no_wait) {
+    Waiting waiting{globals.format};
+    if (no_wait || !globals.timeout.empty()) {
+        waiting.deadline =
+            std::chrono::steady_clock::now() + std::chrono::milliseconds(no_wait ? 0 : globals.timeout_or(0));
+    }
+    return waiting;
+}
+
 Answer<Exit> follow_change(ApproverClient& approver, const consensus::Roster& now, const consensus::Roster& next,
-                           const Waiting& waiting) {
-    return ChangeFollower(approver, now, next, waiting).follow();
+                           const Waiting& waiting, const Proposer& proposer) {
+    return ChangeFollower(approver, now, next, waiting, proposer).follow();
 }
 
 }  // namespace loyal::cli

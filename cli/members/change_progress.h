@@ -4,6 +4,7 @@
 #include <chrono>
 
 #include "cli/members/approver_client.h"
+#include "cli/members/change_text.h"
 
 namespace loyal::cli {
 
@@ -11,6 +12,7 @@ struct ChangeProgress {
     // The stage of the membership change. In order: "proposed", "approved" (by enough admins), "decided" (the cluster
     // has committed to it), "in_force" (in effect) and "done" (confirmed by a quorum of the new members).
     std::string state = "proposed";
+    Proposer proposer;                     // Unknown if the change was never seen pending.
     std::vector<std::string> approved_by;  // Names of the approvers that have approved the change.
     // Number of admins that have voted to cancel this membership change after it was approved.
     std::size_t withdrawals = 0;
@@ -39,12 +41,14 @@ struct Waiting {
     OutputFormat format = OutputFormat::simple;
     std::chrono::steady_clock::time_point deadline = std::chrono::steady_clock::time_point::max();
 };
+[[nodiscard]] Waiting waiting_of(const Globals& globals, bool no_wait);
 // Waits for the membership change from the configuration `now` to `next` to complete, and prints its progress. The
 // change is complete when a quorum of the new members confirms it. If `now` and `next` are equal, it waits for a quorum
 // to confirm the current configuration.
 // Fails with exit code 1 if the change was withdrawn, expired or was superseded, and with exit code 4 on timeout or
 // Ctrl-C.
 [[nodiscard]] Answer<Exit> follow_change(ApproverClient& approver, const consensus::Roster& now,
-                                         const consensus::Roster& next, const Waiting& waiting);
+                                         const consensus::Roster& next, const Waiting& waiting,
+                                         const Proposer& proposer = {});
 
 }  // namespace loyal::cli

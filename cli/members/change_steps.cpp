@@ -13,6 +13,8 @@
 #include "cli/members/change_progress.h"
 #include "cli/members/change_text.h"
 #include "cli/members/conversion_request.h"
+#include "cli/members/departure_text.h"
+#include "cli/members/proposal_steps.h"
 #include "config/assemble.h"
 #include "kvstore/operation/governed_clients.h"
 
@@ -22,15 +24,6 @@ namespace {
 constexpr std::size_t change_id_digits_min = 4;
 // Subtracted from the maximum lifetime of a proposal, because the replicas check that limit with their own clocks.
 constexpr std::uint64_t proposal_margin_ms = 600'000;
-
-Waiting waiting_of(const Globals& globals, bool no_wait) {
-    Waiting waiting{globals.format};
-    if (no_wait || !globals.timeout.empty()) {
-        waiting.deadline =
-            std::chrono::steady_clock::now() + std::chrono::milliseconds(no_wait ? 0 : globals.timeout_or(0));
-    }
-    return waiting;
-}
 
 bool has_approved(const consensus::Proposal& proposal, const crypto::PublicKey& key) {
     return std::any_of(proposal.approvals.begin(), proposal.approvals.end(),
@@ -132,7 +125,27 @@ Answer<void> check_releases(const Outlook& outlook, const consensus::Roster& nex
     return {};
 }
 
-void show_change(const Globals& globals, const Outlook& outlook, const consensus::Roster& next) {
+void note_competing_changes(const Outlook& outlook, const consensus::Roster& next, const crypto::PublicKey& own) {
+    std::vector<std::string> ids;
+    for (const consensus::Proposal& each : outlook.proposals) {
+        const bool is_replaced = each.author == own && outlook.proposal(next) == nullptr;
+        if (is_replaced) {
+            print_error(fmt::format("note: this proposal replaces your earlier change {}, which loses your approval\n",
+                                    change_id(each.roster)));
+        } else if (each.roster != next) {
+            ids.push_back(change_id(each.roster));
+        }
+    }
+    if (!ids.empty()) {
+        print_error(fmt::format("note: once this change is approved, it discards the competing configurations: {}\n",
+                                fmt::join(ids, ", ")));
+    }
+}
+
+// Returns the description of the change, which it has printed unless the output is JSON.
+std::string show_change(const Globals& globals, ApproverClient& approver, const Outlook& outlook,
+                        const consensus::Roster& next, const Proposer& proposer) {
+    note_competing_changes(outlook, next, approver.key());
     const consensus::Roster in_file = outlook.cluster.membership().roster();
     if (in_file != outlook.roster) {
         print_error(fmt::format(
@@ -151,10 +164,16 @@ void show_change(const Globals& globals, const Outlook& outlook, const consensus
     for (const std::string& warning : warnings) {
         print_error("warning: " + warning + "\n");
     }
+    std::string text = change_text(outlook.cluster, outlook.roster, next);
+    for (const std::string& line : departure_lines(approver.client(), outlook.roster, next, proposer.organization)) {
+        text += "  " + line + "\n";
+    }
+    text += proposer_line(outlook.roster, proposer);
     if (globals.format != OutputFormat::json) {
-        print(change_text(outlook.cluster, outlook.roster, next));
+        print(text);
         (void)std::fflush(stdout);
     }
+    return text;
 }
 
 // Warns of the clients that would lose access if the cluster became governed with its current clients.
@@ -197,8 +216,9 @@ void note_unused_admin_keys(const ChangeRequest& request, const consensus::Roste
 }
 
 // Proposes `next` and returns the configuration to wait for: `next`, or an equivalent one that another approver
-// proposed just before.
-Answer<consensus::Roster> put_forward(ApproverClient& approver, const consensus::Roster& next) {
+// proposed just before, which then becomes the `author`.
+Answer<consensus::Roster> put_forward(ApproverClient& approver, const consensus::Roster& next,
+                                      crypto::PublicKey& author) {
     const kvstore::Status status = TRY(approver.propose(next));
     if (status == kvstore::Status::mismatch) {
         return refuse(Exit::negative, "another_change",
@@ -209,19 +229,39 @@ Answer<consensus::Roster> put_forward(ApproverClient& approver, const consensus:
     if (first != nullptr && first->roster != next) {
         TRY(approver.withdraw(next));
         TRY(approver.approve(first->roster));
+        author = first->author;
         return first->roster;
     }
     return status == kvstore::Status::ok ? Answer<consensus::Roster>(next) : refuse_second_change("another change");
 }
 
-// Returns the pending proposal whose ID starts with `id`, or nullopt if there is none. Fails if several match.
-Answer<std::optional<consensus::Proposal>> chosen_proposal(const Outlook& outlook, const std::string& id) {
+struct ChosenChange {
+    Outlook outlook;
+    ProposalList list = {};
+    // At most one of these is set: a pending membership change, or a listed proposal that starts no epoch.
+    std::optional<consensus::Proposal> change = {};
+    std::optional<ProposalRecord> record = {};
+};
+
+// Finds the change whose ID starts with `id`. Fails if several match.
+Answer<ChosenChange> choose_change(ApproverClient& approver, const std::string& id) {
+    ChosenChange chosen{approver.ask_members()};
+    // A party to a rule need not be allowed to read the membership changes.
+    const Answer<void> asked = approver.ask_proposals(chosen.outlook);
+    TRY(!asked && asked.error().exit == Exit::not_allowed ? Answer<void>() : asked);
+    chosen.list = TRY(list_proposals(approver.client()));
+    TRY(chosen.list.reads_changes ? Answer<void>() : asked);
     std::vector<std::string> ids;
-    std::optional<consensus::Proposal> chosen;
-    for (const consensus::Proposal& proposal : outlook.proposals) {
+    for (const consensus::Proposal& proposal : chosen.outlook.proposals) {
         if (proposal.roster.id().hex().starts_with(id)) {
             ids.push_back(change_id(proposal.roster));
-            chosen = proposal;
+            chosen.change = proposal;
+        }
+    }
+    for (const ProposalRecord& record : chosen.list.records) {
+        if (id.empty() ? record.state == ProposalState::proposed : record.full_id().starts_with(id)) {
+            ids.push_back(record.id());
+            chosen.record = record;
         }
     }
     if (ids.size() > 1) {
@@ -255,18 +295,38 @@ Answer<void> check_change_id(const std::string& id) {
 tl::unexpected<Failure> refuse_unknown_change(const std::string& id) {
     return refuse(Exit::negative, "not_found",
                   id.empty()
-                      ? "no membership change is pending"
+                      ? "no membership change or other proposal is pending"
                       : fmt::format("change {} is not pending: it was withdrawn, has expired, or never existed", id));
 }
 
-Answer<void> ask_for_approval(const Globals& globals, const Outlook& outlook, const consensus::Roster& next) {
+}  // namespace
+
+Answer<void> confirm_approval(const Globals& globals, const ChangeChoice& choice, const std::string& id,
+                              const std::string& text, bool replaces_another) {
+    const bool has_full_id = choice.id.size() >= shown_id_digits;
+    if (choice.yes && !has_full_id && replaces_another) {
+        return refuse(Exit::negative, "replaced",
+                      fmt::format("nothing was approved: the proposer of change {0} has withdrawn or replaced another "
+                                  "proposal, so this may not be the one that you reviewed. Review it, and then run "
+                                  "`loyal members approve {0} --yes`",
+                                  id));
+    }
+    if (choice.yes) {
+        print_error(has_full_id
+                        ? ""
+                        : fmt::format("warning: without the full ID, --yes approves whichever change matches "
+                                      "now; pass the ID that you reviewed, as in `loyal members approve {} --yes`\n",
+                                      id));
+        return {};
+    }
     if (!input_is_terminal()) {
         return refuse_input(fmt::format(
             "nothing was approved: standard input is not a terminal, so confirm with `loyal members approve {} --yes`",
-            change_id(next)));
+            id));
     }
-    print_error((globals.format == OutputFormat::json ? change_text(outlook.cluster, outlook.roster, next) : "") +
-                "Approve this change? Type \"yes\": ");
+    print_error(globals.format == OutputFormat::json ? text : "");
+    print_error(replaces_another ? "note: the proposer has withdrawn or replaced another proposal\n" : "");
+    print_error("Approve this change? Type \"yes\": ");
     std::string typed;
     if (!std::getline(std::cin, typed) || typed != "yes") {
         return refuse(Exit::negative, "declined", "nothing was approved");
@@ -274,17 +334,44 @@ Answer<void> ask_for_approval(const Globals& globals, const Outlook& outlook, co
     return {};
 }
 
-}  // namespace
+Exit report_withdrawal(const Globals& globals, const std::string& id, const std::vector<std::string>& approvers) {
+    if (globals.format == OutputFormat::json) {
+        print_json({{"change", id}, {"state", approvers.empty() ? "withdrawn" : "proposed"}});
+    } else if (approvers.empty()) {
+        print(fmt::format("change {} is withdrawn\n", id));
+    } else {
+        print(fmt::format("change {} no longer has your approval, and stays pending with the approval of {}\n", id,
+                          fmt::join(approvers, ", ")));
+    }
+    return Exit::done;
+}
 
-Answer<Exit> propose_change(const Globals& globals, const ProposeArguments& arguments) {
-    const Waiting waiting = waiting_of(globals, arguments.no_wait);
+tl::unexpected<Failure> refuse_decided_change() {
+    return refuse(Exit::negative, "too_late",
+                  "that change is already decided and cannot be withdrawn; propose another change to undo it");
+}
+
+Answer<std::uint64_t> lifetime_ms_of(const ProposeArguments& arguments) {
     const auto within_ms = parse_duration_ms(arguments.within, limits::proposal_ms_max);
     if (!within_ms || *within_ms < 1'000) {
         return refuse_input(
             fmt::format("--within {}: expected a duration from 1s to 30d, such as 24h", arguments.within));
     }
-    ChangeRequest request = TRY(read_change_request(arguments.words));
+    return std::min(*within_ms, limits::proposal_ms_max - proposal_margin_ms);
+}
+
+Answer<Exit> propose_change(const Globals& globals, const ProposeArguments& arguments) {
+    // Mistakes in the arguments are reported before a key is unlocked.
+    TRY(lifetime_ms_of(arguments));
+    TRY(read_change_request(arguments.words));
     ApproverClient approver = TRY(ApproverClient::open(globals));
+    return propose_change(globals, arguments, approver);
+}
+
+Answer<Exit> propose_change(const Globals& globals, const ProposeArguments& arguments, ApproverClient& approver) {
+    const Waiting waiting = waiting_of(globals, arguments.no_wait);
+    const std::uint64_t lifetime_ms = TRY(lifetime_ms_of(arguments));
+    ChangeRequest request = TRY(read_change_request(arguments.words));
     const Outlook outlook = TRY(approver.look());
     const std::vector<kvstore::ClientRecord> clients = TRY(known_clients(approver.client()));
     const auto in_office = TRY(approvers_in_office(outlook.roster, clients, approver.key()));
@@ -302,7 +389,9 @@ Answer<Exit> propose_change(const Globals& globals, const ProposeArguments& argu
                                 outlook.roster.epoch.value));
         return follow_change(approver, outlook.roster, outlook.roster, waiting);
     }
+    crypto::PublicKey author = approver.key();
     if (const consensus::Proposal* same = same_change_in(outlook, *next)) {
+        author = same->author;
         next = same->roster;
         if (!same->approved && !has_approved(*same, approver.key())) {
             TRY(approver.approve(*next));
@@ -314,68 +403,76 @@ Answer<Exit> propose_change(const Globals& globals, const ProposeArguments& argu
         if (next->starts_tree) {
             TRY(check_conversion_space(outlook.members, *next));
         }
-        next->expires = hlc_in(std::min(*within_ms, limits::proposal_ms_max - proposal_margin_ms));
-        Answer<consensus::Roster> proposed = put_forward(approver, *next);
+        next->expires = hlc_in(lifetime_ms);
+        Answer<consensus::Roster> proposed = put_forward(approver, *next, author);
         if (proposed || proposed.error().exit == Exit::maybe_applied) {
             newcomers.keep();
         }
         next = TRY(std::move(proposed));
-        for (const consensus::Proposal& earlier : outlook.proposals) {
-            if (earlier.author == approver.key()) {
-                print_error(
-                    fmt::format("note: this proposal replaces your earlier change {}\n", change_id(earlier.roster)));
-            }
-        }
     }
     note_unused_admin_keys(request, *next);
     warn_of_lost_permissions(clients, outlook.roster, *next);
-    show_change(globals, outlook, *next);
+    const Proposer proposer = proposer_with(outlook.roster, author);
+    show_change(globals, approver, outlook, *next, proposer);
     TRY(start_local_newcomers(outlook.cluster, *next));
-    return follow_change(approver, outlook.roster, *next, waiting);
+    return follow_change(approver, outlook.roster, *next, waiting, proposer);
 }
 
 Answer<Exit> approve_change(const Globals& globals, const ChangeChoice& choice) {
     TRY(check_change_id(choice.id));
     ApproverClient approver = TRY(ApproverClient::open(globals));
-    const Outlook outlook = TRY(approver.look());
-    const std::optional<consensus::Proposal> proposal = TRY(chosen_proposal(outlook, choice.id));
+    const ChosenChange chosen = TRY(choose_change(approver, choice.id));
+    const Outlook& outlook = chosen.outlook;
+    const std::optional<consensus::Proposal>& proposal = chosen.change;
     if (!proposal) {
         const consensus::Membership membership = outlook.cluster.membership();
-        const std::optional<consensus::Epoch> made = epoch_made_by(membership, choice.id);
-        return made ? follow_change(approver, membership.roster(made->minus(1)), membership.roster(*made),
-                                    waiting_of(globals, choice.no_wait))
-                    : refuse_unknown_change(choice.id);
+        if (const auto made = epoch_made_by(membership, choice.id); made && !chosen.record) {
+            return follow_change(approver, membership.roster(made->minus(1)), membership.roster(*made),
+                                 waiting_of(globals, choice.no_wait));
+        }
+        const auto record = chosen.record ? chosen.record : find_past_proposal(globals, approver.client(), choice.id);
+        const bool is_over =
+            !record || record->state == ProposalState::withdrawn || record->state == ProposalState::expired;
+        return is_over ? refuse_unknown_change(choice.id)
+                       : approve_proposal(globals, choice, approver, chosen.list, *record);
     }
     const std::vector<kvstore::ClientRecord> clients = TRY(known_clients(approver.client()));
     TRY(approvers_in_office(outlook.roster, clients, approver.key()));
     const consensus::Roster& next = proposal->roster;
+    const Proposer proposer = proposer_with(outlook.roster, proposal->author);
     warn_of_lost_permissions(clients, outlook.roster, next);
-    show_change(globals, outlook, next);
+    const std::string text = show_change(globals, approver, outlook, next, proposer);
     if (!proposal->approved && !has_approved(*proposal, approver.key())) {
         TRY(check_members_differ(outlook.cluster, next));
-        TRY(choice.yes ? Answer<void>() : ask_for_approval(globals, outlook, next));
+        TRY(confirm_approval(
+            globals, choice, change_id(next), text,
+            proposal->replaces_another() || chosen.list.has_retracted(proposer.name, proposer.organization)));
         TRY(approver.approve(next));
     }
     TRY(start_local_newcomers(outlook.cluster, next));
-    return follow_change(approver, outlook.roster, next, waiting_of(globals, choice.no_wait));
+    return follow_change(approver, outlook.roster, next, waiting_of(globals, choice.no_wait), proposer);
 }
 
 Answer<Exit> withdraw_change(const Globals& globals, const ChangeChoice& choice) {
     TRY(check_change_id(choice.id));
     ApproverClient approver = TRY(ApproverClient::open(globals));
-    const Outlook before = TRY(approver.look());
-    const std::optional<consensus::Proposal> proposal = TRY(chosen_proposal(before, choice.id));
-    const auto too_late =
-        refuse(Exit::negative, "too_late",
-               "that change is already decided and cannot be withdrawn; propose another change to undo it");
+    const ChosenChange chosen = TRY(choose_change(approver, choice.id));
+    if (chosen.record) {
+        return withdraw_proposal(globals, approver, *chosen.record);
+    }
+    const std::optional<consensus::Proposal>& proposal = chosen.change;
     if (!proposal) {
-        return epoch_made_by(before.cluster.membership(), choice.id) ? too_late : refuse_unknown_change(choice.id);
+        if (epoch_made_by(chosen.outlook.cluster.membership(), choice.id)) {
+            return refuse_decided_change();
+        }
+        const std::optional<ProposalRecord> past = find_past_proposal(globals, approver.client(), choice.id);
+        return past && past->state == ProposalState::done ? refuse_decided_change() : refuse_unknown_change(choice.id);
     }
     const std::string id = change_id(proposal->roster);
     const kvstore::Status status = TRY(approver.withdraw(proposal->roster));
     const Outlook after = TRY(approver.look());
     if (status == kvstore::Status::exists || epoch_made_by(after.cluster.membership(), id)) {
-        return too_late;
+        return refuse_decided_change();
     }
     const consensus::Proposal* left = after.proposal(proposal->roster);
     if (left == nullptr) {
@@ -393,15 +490,8 @@ Answer<Exit> withdraw_change(const Globals& globals, const ChangeChoice& choice)
                                   "other approvers run: loyal members withdraw {}",
                                   left->withdrawals.size(), after.roster.approvals_needed(), id, id));
     }
-    if (globals.format == OutputFormat::json) {
-        print_json({{"change", id}, {"state", left == nullptr ? "withdrawn" : "proposed"}});
-    } else if (left == nullptr) {
-        print(fmt::format("change {} is withdrawn\n", id));
-    } else {
-        print(fmt::format("change {} no longer has your approval; only its proposer, {}, can cancel it\n", id,
-                          approver_name(after.roster, left->author)));
-    }
-    return Exit::done;
+    return report_withdrawal(
+        globals, id, left != nullptr ? progress_of(approver, after, *left).approved_by : std::vector<std::string>());
 }
 
 }  // namespace loyal::cli

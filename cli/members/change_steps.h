@@ -1,7 +1,9 @@
-// Implements the `loyal members` commands that propose, approve and withdraw a membership change.
+// Implements the `loyal members` commands that propose, approve and withdraw a membership change. `approve` and
+// `withdraw` pass a proposal that starts no epoch to proposal_steps.h.
 #pragma once
 
 #include "cli/members/change_arguments.h"
+#include "cli/members/change_progress.h"
 #include "cli/terminal/connection.h"
 
 namespace loyal::cli {
@@ -16,10 +18,14 @@ struct ProposeArguments {
 // Proposes a membership change and waits for it to take effect. If an identical proposal is already pending, approves
 // that one instead.
 [[nodiscard]] Answer<Exit> propose_change(const Globals& globals, const ProposeArguments& arguments);
+[[nodiscard]] Answer<Exit> propose_change(const Globals& globals, const ProposeArguments& arguments,
+                                          ApproverClient& approver);
+// Parses --within.
+[[nodiscard]] Answer<std::uint64_t> lifetime_ms_of(const ProposeArguments& arguments);
 
 // The arguments of `loyal members approve` and `loyal members withdraw`.
 struct ChangeChoice {
-    // The ID of the membership change, or a prefix of it. It may be empty if only one change is pending.
+    // The ID of the change, or a prefix of it. It may be empty if only one change is pending.
     std::string id;
     bool yes = false;
     bool no_wait = false;
@@ -27,5 +33,17 @@ struct ChangeChoice {
 
 [[nodiscard]] Answer<Exit> approve_change(const Globals& globals, const ChangeChoice& choice);
 [[nodiscard]] Answer<Exit> withdraw_change(const Globals& globals, const ChangeChoice& choice);
+
+// ---- The parts that both kinds of proposal share
+
+// Asks the user to confirm the approval of the change `id`, which `text` describes, or checks that --yes may confirm
+// it. `replaces_another` is true if the proposer has withdrawn another proposal that the user may have reviewed
+// instead.
+[[nodiscard]] Answer<void> confirm_approval(const Globals& globals, const ChangeChoice& choice, const std::string& id,
+                                            const std::string& text, bool replaces_another);
+// `approvers` are the parties whose approvals keep the change pending.
+[[nodiscard]] Exit report_withdrawal(const Globals& globals, const std::string& id,
+                                     const std::vector<std::string>& approvers);
+[[nodiscard]] tl::unexpected<Failure> refuse_decided_change();
 
 }  // namespace loyal::cli

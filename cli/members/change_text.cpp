@@ -128,6 +128,25 @@ std::string approver_names(const consensus::Roster& roster) {
     return fmt::format("{}", fmt::join(names, ", "));
 }
 
+Proposer proposer_with(const consensus::Roster& roster, const crypto::PublicKey& key) {
+    const std::string name = approver_name(roster, key);
+    const consensus::Organization* own = roster.policy ? roster.policy->managed_by(name) : nullptr;
+    return {name, own != nullptr ? own->name : ""};
+}
+
+std::string proposer_line(const consensus::Roster& roster, const Proposer& proposer) {
+    if (proposer.name.empty()) {
+        return "";
+    }
+    const std::string organization = proposer.organization.empty() ? "manages no organization" : proposer.organization;
+    return fmt::format("proposed by {}{}\n", proposer.name, roster.policy ? " (" + organization + ")" : "");
+}
+
+Json proposer_json(const Proposer& proposer) {
+    return {{"proposer", proposer.name.empty() ? Json() : Json(proposer.name)},
+            {"proposer_organization", proposer.organization.empty() ? Json() : Json(proposer.organization)}};
+}
+
 std::string settings_text(const consensus::Roster& roster) {
     std::string text;
     for (const RosterSetting& setting : roster_settings) {
@@ -166,7 +185,7 @@ std::vector<std::string> differences(const config::Cluster& cluster, const conse
     if (next.policy) {
         std::ranges::move(policy_differences(now.policy, *next.policy), std::back_inserter(lines));
         add_admin_key_differences(lines, now, next);
-        std::ranges::move(action_lines(next.actions), std::back_inserter(lines));
+        std::ranges::move(action_lines(next.actions, *next.policy), std::back_inserter(lines));
     }
     if (next.actions != consensus::Actions() && next.members == now.members) {
         return lines;  // An operation from `loyal propose` does not affect fault tolerance.

@@ -19,6 +19,17 @@ namespace loyal::cli {
 [[nodiscard]] std::string approver_name(const consensus::Roster& roster, const crypto::PublicKey& key);
 // Returns the sorted names of the admins that may approve membership changes, such as "admin, org-a-admin".
 [[nodiscard]] std::string approver_names(const consensus::Roster& roster);
+
+// The client that proposed a change, and its organization. Each is empty if it is unknown, or if there is none.
+struct Proposer {
+    std::string name = {}, organization = {};
+};
+[[nodiscard]] Proposer proposer_with(const consensus::Roster& roster, const crypto::PublicKey& key);
+// Returns a line such as "proposed by org-a-admin (org-a)", or an empty string if the proposer is unknown.
+[[nodiscard]] std::string proposer_line(const consensus::Roster& roster, const Proposer& proposer);
+// Returns an object with the fields proposer and proposer_organization.
+[[nodiscard]] Json proposer_json(const Proposer& proposer);
+
 // Formats the cluster-wide settings, such as "window = 8, checkpoint_interval = ...".
 [[nodiscard]] std::string settings_text(const consensus::Roster& roster);
 

@@ -14,7 +14,9 @@
 #include "cli/members/change_steps.h"
 #include "cli/members/change_text.h"
 #include "cli/members/conversion_request.h"
+#include "cli/members/departure_text.h"
 #include "cli/members/proposal_options.h"
+#include "cli/members/proposal_steps.h"
 #include "config/approvers.h"
 
 namespace loyal::cli {
@@ -69,6 +71,42 @@ std::string roster_text(const Outlook& outlook, std::size_t knowing) {
         outlook.roster.policy ? policy_text(*outlook.roster.policy) : "");
 }
 
+// The pending changes of both kinds, in both output formats.
+struct PendingChanges {
+    Json documents = Json::array();
+    std::string text;
+
+    void add_membership_changes(ApproverClient& approver, const Outlook& outlook) {
+        for (const consensus::Proposal& proposal : outlook.proposals) {
+            const ChangeProgress progress = progress_of(approver, outlook, proposal);
+            const std::vector<std::string> departures =
+                departure_lines(approver.client(), outlook.roster, proposal.roster, progress.proposer.organization);
+            documents.push_back(change_json(outlook.cluster, outlook.roster, proposal.roster, progress));
+            documents.back()["leaves_behind"] = departures;
+            text += "\n" + change_text(outlook.cluster, outlook.roster, proposal.roster);
+            for (const std::string& line : departures) {
+                text += "  " + line + "\n";
+            }
+            text += fmt::format("{}{}\n", proposer_line(outlook.roster, progress.proposer),
+                                fmt::join(progress_lines(outlook.roster, proposal.roster, progress), "\n"));
+        }
+    }
+
+    Answer<void> add_other_proposals(const Globals& globals, ApproverClient& approver, const Outlook& outlook) {
+        const ProposalList list = TRY(list_proposals(approver.client()));
+        ProposalFormatter formatter = formatter_for(globals, approver.client(), list.rules);
+        formatter.abbreviates = true;
+        for (const ProposalRecord& record : list.records) {
+            if (record.state == ProposalState::proposed) {
+                documents.push_back(formatter.json(record));
+                documents.back().update(roster_json(outlook.cluster, outlook.roster));
+                text += "\n" + formatter.text(record) + formatter.progress(record) + "\n";
+            }
+        }
+        return {};
+    }
+};
+
 // Prints the known members even if the cluster does not respond.
 Answer<Exit> show_members(const Globals& globals) {
     ApproverClient approver = TRY(ApproverClient::open(globals));
@@ -77,27 +115,26 @@ Answer<Exit> show_members(const Globals& globals) {
     const Answer<void> asked = approver.ask_proposals(outlook);
     const auto knowing = static_cast<std::size_t>(std::count_if(outlook.members.begin(), outlook.members.end(),
                                                                 [](const auto& each) { return each.knows_changes; }));
-    Json changes = Json::array();
-    std::string text = roster_text(outlook, knowing);
-    for (const consensus::Proposal& proposal : outlook.proposals) {
-        const ChangeProgress progress = progress_of(approver, outlook, proposal);
-        changes.push_back(change_json(outlook.cluster, outlook.roster, proposal.roster, progress));
-        text += fmt::format("\n{}{}\n", change_text(outlook.cluster, outlook.roster, proposal.roster),
-                            fmt::join(progress_lines(outlook.roster, proposal.roster, progress), "\n"));
-    }
     const bool is_no_operator = !asked && asked.error().exit == Exit::not_allowed;
+    PendingChanges pending;
+    pending.add_membership_changes(approver, outlook);
+    const Answer<void> listed =
+        asked || is_no_operator ? pending.add_other_proposals(globals, approver, outlook) : Answer<void>();
     if (globals.format == OutputFormat::json) {
         Json document = roster_json(outlook.cluster, outlook.roster);
         document["timers"] = consensus::timers_as<Json>(outlook.timers);
         document["know_changes"] = knowing;
-        document["changes"] = asked ? changes : Json();
+        document["changes"] = asked || !pending.documents.empty() ? pending.documents : Json();
         print_json(document);
     } else {
-        print(text + (is_no_operator
-                          ? "pending changes are shown only to clients with admin permission and to auditors\n"
-                      : asked && changes.empty() ? "no membership change is pending\n"
-                                                 : ""));
+        const char* note = is_no_operator
+                               ? "pending changes are shown only to clients with admin permission and to auditors, and "
+                                 "key changes to their readers\n"
+                           : asked && outlook.proposals.empty() ? "no membership change is pending\n"
+                                                                : "";
+        print(roster_text(outlook, knowing) + note + pending.text);
     }
+    TRY(listed);
     return asked || is_no_operator || asked.error().exit == Exit::negative ? Answer<Exit>(Exit::done)
                                                                            : tl::unexpected(asked.error());
 }
@@ -288,19 +325,22 @@ void add_members_commands(CLI::App& app, CommandContext& context) {
     constexpr const char* which =
         "ID of the change as shown by `loyal members`, or at least its first 4 digits (default: the only pending "
         "change)";
-    CLI::App* command =
-        add_command(*group, "approve", "Show a proposed membership change, ask for confirmation, and approve it",
-                    "loyal members approve 5d1f07be --as org-b-admin");
+    CLI::App* command = add_command(
+        *group, "approve", "Show a membership change or another proposal, ask for confirmation, and approve it",
+        "loyal members approve 5d1f07be --as org-b-admin");
     command->add_option("id", choice->id, which);
-    command->add_flag("--yes", choice->yes,
-                      "Approve without asking for confirmation; required if standard input is not a terminal");
+    command->add_flag(
+        "--yes", choice->yes,
+        "Approve without asking for confirmation; required if standard input is not a terminal. Without the "
+        "full ID, it warns, and refuses a proposal that has replaced another one");
     add_no_wait(command, choice->no_wait);
     when_chosen(command, context, [&context, choice] { return approve_change(context.globals, *choice); });
 
-    command = add_command(*group, "withdraw",
-                          "Cancel a change that you proposed, or retract your approval of one. Canceling a fully "
-                          "approved change takes as many approvers as approving it did",
-                          "loyal members withdraw 5d1f07be --as org-a-admin");
+    command = add_command(
+        *group, "withdraw",
+        "Retract your approval of a change, which is canceled once it has no approvals left. Canceling a fully "
+        "approved membership change takes as many approvers as approving it did",
+        "loyal members withdraw 5d1f07be --as org-a-admin");
     command->add_option("id", choice->id, which);
     when_chosen(command, context, [&context, choice] { return withdraw_change(context.globals, *choice); });
 

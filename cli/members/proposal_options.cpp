@@ -15,9 +15,9 @@ void add_no_wait(CLI::App* command, bool& no_wait) {
                       "Return without waiting for the change to take effect; exits with 4 if it is still pending");
     command->footer(
         command->get_footer() +
-        "\n\nThe command waits until a quorum of the new epoch has confirmed the change (exit code 0), or until the "
-        "change\nis rejected, withdrawn or expires (exit code 1). After --timeout (default: none) or Ctrl-C it exits "
-        "with 4.\nThe change then continues in the background, and running the same command again resumes waiting.");
+        "\n\nThe command waits until the change has taken effect, and a quorum has confirmed any new epoch (exit code "
+        "0), or\nuntil the change is rejected, withdrawn or expires (exit code 1). After --timeout (default: none) or "
+        "Ctrl-C it\nexits with 4. The change then stays pending, and `loyal members approve ID` resumes waiting.");
 }
 
 }  // namespace loyal::cli

@@ -1,4 +1,4 @@
-// The options that all commands share that propose or approve a membership change.
+// The options that all commands share that propose or approve a change.
 #pragma once
 
 #include "cli/command.h"

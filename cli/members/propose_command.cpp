@@ -1,8 +1,11 @@
-// `loyal propose` (add-client, remove-client, grant, revoke, compact): proposes an operation that reaches beyond one
-// organization of a governed cluster. The proposal is a membership change that keeps the members.
+// `loyal propose` (add-client, remove-client, grant, revoke, compact, rule, erase, put, del, batch): proposes
+// operations that need the approval of several parties.
+#include <fmt/format.h>
 #include <CLI/CLI.hpp>
 
 #include "cli/members/proposal_options.h"
+#include "cli/members/proposal_steps.h"
+#include "cli/members/rule_arguments.h"
 #include "cli/terminal/bytes_argument.h"
 #include "cli/terminal/model_arguments.h"
 
@@ -11,13 +14,28 @@ namespace {
 
 using ActionKind = consensus::ClientAction::Kind;
 
-struct TypedAction : ProposeArguments {
-    std::string subject;  // The client's name, its description file, or a revision.
-    std::string rights, prefix;
+// The arguments of one operation.
+struct TypedAction {
+    std::string subject;  // The client's name, its description file, a revision or a key.
+    std::optional<std::string> organization;
+    std::string rights, prefix, value;
+    std::uint64_t revision = present_revision;
+    bool erase = false, literal = false;
     TextForm form = TextForm::plain;
+    RuleArguments rule;
 };
 
-Answer<void> read_rights_action(TypedAction& typed, ActionKind kind, const std::string& client) {
+// Appends an operation to a proposal.
+using AppendOperation = std::function<Answer<void>(ProposedOperations&)>;
+
+void append_client_action(ProposedOperations& operations, consensus::ClientAction action,
+                          const std::optional<std::string>& organization) {
+    operations.words.actions.clients.push_back(std::move(action));
+    operations.words.organizations.push_back(organization);
+}
+
+Answer<void> read_rights_action(const TypedAction& typed, ProposedOperations& operations, ActionKind kind,
+                                const std::string& client) {
     const std::uint8_t rights = TRY(config::parse_rights(typed.rights).map_error(failure_of));
     const Bytes prefix = TRY(decode_text(typed.prefix, typed.form, "prefix"));
     TRY(kvstore::check_operation(kvstore::RightGrant{client, prefix, rights}).map_error(failure_of));
@@ -26,38 +44,63 @@ Answer<void> read_rights_action(TypedAction& typed, ActionKind kind, const std::
             "the admin permission cannot be granted across organizations; to give a prefix to another organization, "
             "use `loyal members set prefixes.ORG=...`");
     }
-    typed.words.actions.clients.push_back(
-        {.kind = kind, .client = client, .prefix = string_of(prefix), .rights = rights});
+    append_client_action(operations, {.kind = kind, .client = client, .prefix = string_of(prefix), .rights = rights},
+                         typed.organization);
     return {};
 }
 
-Answer<void> read_added_client(TypedAction& typed) {
+Answer<void> read_added_client(const TypedAction& typed, ProposedOperations& operations) {
     const config::Description description = TRY(config::load_description(typed.subject).map_error(input_failure_of));
     if (!description.is_client()) {
         return refuse_input(typed.subject + " describes a replica; create a client with `loyal key new NAME --client`");
     }
-    typed.words.organization = "";
-    typed.words.actions.clients.push_back(
-        {.kind = ActionKind::add, .client = description.name, .key = description.key});
-    return read_rights_action(typed, ActionKind::grant, description.name);
+    append_client_action(operations, {.kind = ActionKind::add, .client = description.name, .key = description.key}, "");
+    return read_rights_action(typed, operations, ActionKind::grant, description.name);
+}
+
+Answer<void> read_compaction(const TypedAction& typed, ProposedOperations& operations) {
+    consensus::Actions& actions = operations.words.actions;
+    if (actions.compact_revision != 0) {
+        return refuse_input("a proposal can compact only once");
+    }
+    actions.compact_revision = TRY(number_argument(typed.subject, "a revision"));
+    actions.erase = typed.erase;
+    return {};
+}
+
+Answer<void> read_proposed_rule(const TypedAction& typed, ProposedOperations& operations) {
+    operations.on_records.emplace_back(TRY(typed.rule.rule()));
+    return {};
+}
+
+Answer<void> read_erasure(const TypedAction& typed, ProposedOperations& operations) {
+    const Bytes key = TRY(key_argument(typed.subject, typed.form));
+    operations.on_records.emplace_back(kvstore::RecordErasure{key, kvstore::Revision(typed.revision)});
+    return {};
+}
+
+Answer<void> read_key_change(const TypedAction& typed, ProposedOperations& operations, bool puts) {
+    const Bytes key = TRY(key_argument(typed.subject, typed.form));
+    kvstore::KeyChange change{key, kvstore::Revision(typed.revision)};
+    if (puts) {
+        change.value =
+            TRY(typed.literal ? value_text(typed.value, typed.form) : value_argument(typed.value, typed.form));
+    }
+    operations.on_records.emplace_back(std::move(change));
+    return {};
 }
 
 struct ActionParser {
     // `read` converts the subcommand's arguments to actions.
-    ActionParser(CLI::App& group, CommandContext& context, const std::string& name, const std::string& what,
-                 const std::string& example, const std::function<Answer<void>(TypedAction&)>& read)
-        : command(add_command(group, name, what, example)) {
-        add_within(command, typed->within);
-        add_no_wait(command, typed->no_wait);
-        when_chosen(command, context, [&context, given = typed, read] {
-            return read(*given).and_then([&] { return propose_change(context.globals, *given); });
-        });
-    }
+    ActionParser(CLI::App& group, const std::string& name, const std::string& what, const std::string& example,
+                 const std::function<Answer<void>(const TypedAction&, ProposedOperations&)>& read)
+        : command(add_command(group, name, what, example)),
+          append([given = typed, read](ProposedOperations& operations) { return read(*given, operations); }) {}
 
     void offer_client() const {
         command->add_option("client", typed->subject, "Name of the client")->required();
         command
-            ->add_option("--organization", typed->words.organization,
+            ->add_option("--organization", typed->organization,
                          "The client's organization; required if `loyal auth list` does not show the client")
             ->type_name("ORG");
     }
@@ -71,61 +114,167 @@ struct ActionParser {
                             "all keys and locks)");
         add_text_form(command, typed->form);
     }
+    void offer_key() const {
+        command->add_option("key", typed->subject, "The key")->required();
+        command
+            ->add_option("--revision", typed->revision,
+                         "The revision of the key's last change, or 0 if the key must not exist (default: read it now)")
+            ->type_name("REV");
+        add_text_form(command, typed->form);
+    }
 
     std::shared_ptr<TypedAction> typed = std::make_shared<TypedAction>();
     CLI::App* command;
+    AppendOperation append;
 };
 
-}  // namespace
-
-void add_propose_commands(CLI::App& app, CommandContext& context) {
-    CLI::App* group = add_command(app, "propose",
-                                  "In a governed cluster, propose an operation that reaches beyond your organization. "
-                                  "It takes effect once enough approvers have run `loyal members approve`",
-                                  "loyal propose grant a-app read --prefix b/prices/ --as org-a-admin");
-    group->require_subcommand(1);
-
-    const ActionParser add(*group, context, "add-client",
-                           "Add a client that belongs to no organization, such as an auditor",
+// Adds the operations that a membership change can carry too.
+std::vector<ActionParser> add_epoch_operations(CLI::App& group) {
+    const ActionParser add(group, "add-client",
+                           "Add a client that belongs to no organization, such as an auditor. It is removed when your "
+                           "organization leaves",
                            "loyal propose add-client audit.toml --rights auditor", read_added_client);
     add.command
         ->add_option("file", add.typed->subject, "The client's public description, from `loyal key new NAME --client`")
         ->required();
     add.offer_rights("--rights");
 
-    const ActionParser remove(*group, context, "remove-client", "Remove a client of another organization, or of none",
-                              "loyal propose remove-client d-app --organization org-d", [](TypedAction& typed) {
-                                  typed.words.actions.clients.push_back({ActionKind::remove, typed.subject});
-                                  return Answer<void>();
-                              });
+    const ActionParser remove(
+        group, "remove-client", "Remove a client of another organization, or of none",
+        "loyal propose remove-client d-app --organization org-d",
+        [](const TypedAction& typed, ProposedOperations& operations) {
+            append_client_action(operations, {ActionKind::remove, typed.subject}, typed.organization);
+            return Answer<void>();
+        });
     remove.offer_client();
 
-    const ActionParser grant(*group, context, "grant", "Grant a client a role, or permissions outside its organization",
-                             "loyal propose grant a-app read --prefix b/prices/", [](TypedAction& typed) {
-                                 return read_rights_action(typed, ActionKind::grant, typed.subject);
+    const ActionParser grant(group, "grant", "Grant a client a role, or permissions outside its organization",
+                             "loyal propose grant a-app read --prefix b/prices/",
+                             [](const TypedAction& typed, ProposedOperations& operations) {
+                                 return read_rights_action(typed, operations, ActionKind::grant, typed.subject);
                              });
-    const ActionParser revoke(*group, context, "revoke", "Revoke permissions of a client outside your organization",
-                              "loyal propose revoke a-app read --prefix b/prices/", [](TypedAction& typed) {
-                                  return read_rights_action(typed, ActionKind::revoke, typed.subject);
+    const ActionParser revoke(group, "revoke", "Revoke permissions of a client outside your organization",
+                              "loyal propose revoke a-app read --prefix b/prices/",
+                              [](const TypedAction& typed, ProposedOperations& operations) {
+                                  return read_rights_action(typed, operations, ActionKind::revoke, typed.subject);
                               });
     for (const ActionParser* each : {&grant, &revoke}) {
         each->offer_client();
         each->offer_rights("rights");
     }
 
-    const ActionParser compact(*group, context, "compact",
+    const ActionParser compact(group, "compact",
                                "Discard the history of all organizations before a revision, even within the retention",
-                               "loyal propose compact 1000 --erase", [](TypedAction& typed) -> Answer<void> {
-                                   typed.words.actions.compact_revision =
-                                       TRY(number_argument(typed.subject, "a revision"));
-                                   return {};
-                               });
+                               "loyal propose compact 1000 --erase", read_compaction);
     compact.command->add_option("revision", compact.typed->subject, "Oldest revision that remains readable")
         ->required()
         ->type_name("REV");
-    compact.command->add_flag("--erase", compact.typed->words.actions.erase,
+    compact.command->add_flag("--erase", compact.typed->erase,
                               "Also erase all compacted values from the replicas' files; the command does not wait for "
                               "the erasure");
+    return {add, remove, grant, revoke, compact};
+}
+
+std::vector<ActionParser> add_rule_operations(CLI::App& group) {
+    const ActionParser rule(group, "rule", "Set or remove the rule of a prefix, like `loyal rule set`",
+                            "loyal propose rule shared/invoices/ write-once", read_proposed_rule);
+    rule.typed->rule.offer_prefix(rule.command);
+    rule.typed->rule.offer_kinds(rule.command);
+
+    const ActionParser erase(group, "erase",
+                             "Replace a write-once record with a permanent marker. Its value stays in the history "
+                             "until a compaction",
+                             "loyal propose erase shared/invoices/17", read_erasure);
+    erase.offer_key();
+    return {rule, erase};
+}
+
+std::vector<ActionParser> add_key_operations(CLI::App& group) {
+    const ActionParser put(group, "put",
+                           "Write a key under the rule `approved`. Any client of a party may propose or approve it",
+                           "loyal propose put shared/payments/17 '500 EUR' --as a-app",
+                           [](const TypedAction& typed, ProposedOperations& operations) {
+                               return read_key_change(typed, operations, true);
+                           });
+    put.offer_key();
+    put.command
+        ->add_option("value", put.typed->value, "The value, @FILE for a file's contents, or - for standard input")
+        ->required();
+    put.command->add_flag("--literal", put.typed->literal,
+                          "Take the value literally, even if it is - or starts with @");
+
+    const ActionParser del(group, "del", "Delete a key under the rule `approved`",
+                           "loyal propose del shared/payments/17 --as a-app",
+                           [](const TypedAction& typed, ProposedOperations& operations) {
+                               return read_key_change(typed, operations, false);
+                           });
+    del.offer_key();
+    return {put, del};
+}
+
+// Parses one operation of a batch with a parser of its own, because CLI11 keeps one set of values per subcommand.
+Answer<void> append_batched(const std::string& line, ProposedOperations& operations) {
+    CLI::App parser;
+    parser.set_help_flag();
+    parser.require_subcommand(1);
+    std::vector<ActionParser> known = add_epoch_operations(parser);
+    std::ranges::move(add_rule_operations(parser), std::back_inserter(known));
+    try {
+        parser.parse(line);
+    } catch (const CLI::Error& error) {
+        return refuse_input(
+            fmt::format("\"{}\": {}; each operation of a batch is add-client, remove-client, grant, "
+                        "revoke, compact, rule or erase, in quotes together with its arguments",
+                        line, error.what()));
+    }
+    return std::ranges::find_if(known, [](const ActionParser& each) { return each.command->parsed(); })
+        ->append(operations);
+}
+
+void proposes_when_chosen(CLI::App* command, CommandContext& context, const AppendOperation& append,
+                          bool offers_epoch) {
+    auto operations = std::make_shared<ProposedOperations>();
+    add_within(command, operations->within);
+    add_no_wait(command, operations->no_wait);
+    if (offers_epoch) {
+        command->add_flag("--new-epoch", operations->new_epoch,
+                          "Propose this as a membership change, which approvers with release 0.3.0 can approve "
+                          "(default: only if the cluster supports nothing else)");
+    }
+    when_chosen(command, context, [&context, operations, append] {
+        return append(*operations).and_then([&] { return propose_operations(context.globals, *operations); });
+    });
+}
+
+}  // namespace
+
+void add_propose_commands(CLI::App& app, CommandContext& context) {
+    CLI::App* group = add_command(app, "propose",
+                                  "Propose an operation that reaches beyond your organization, or that a prefix rule "
+                                  "restricts. It takes effect once enough parties have run `loyal members approve`",
+                                  "loyal propose grant a-app read --prefix b/prices/ --as org-a-admin");
+    group->require_subcommand(1);
+    for (const auto add_operations : {add_epoch_operations, add_rule_operations, add_key_operations}) {
+        for (const ActionParser& each : add_operations(*group)) {
+            proposes_when_chosen(each.command, context, each.append, add_operations == add_epoch_operations);
+        }
+    }
+
+    auto lines = std::make_shared<std::vector<std::string>>();
+    CLI::App* batch =
+        add_command(*group, "batch", "Propose several operations that are approved and executed together",
+                    "loyal propose batch 'rule shared/invoices/ write-once' 'grant a-app rw --prefix shared/'");
+    batch
+        ->add_option("operation", *lines,
+                     "A subcommand of `loyal propose` other than put and del, in quotes together with its arguments")
+        ->required();
+    const auto append_all = [lines](ProposedOperations& operations) -> Answer<void> {
+        for (const std::string& line : *lines) {
+            TRY(append_batched(line, operations));
+        }
+        return {};
+    };
+    proposes_when_chosen(batch, context, append_all, true);
 }
 
 }  // namespace loyal::cli

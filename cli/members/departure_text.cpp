@@ -1,0 +1,93 @@
+#include "cli/members/departure_text.h"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "cli/cluster/known_clients.h"
+#include "cli/members/proposal_text.h"
+#include "kvstore/operation/governed_clients.h"
+
+namespace loyal::cli {
+namespace {
+
+void add_departing_clients(std::vector<std::string>& lines, const consensus::Organization& leaving,
+                           const kvstore::ClientDirectory& before, const kvstore::ClientDirectory& after) {
+    std::set<std::string> own, sponsored;
+    for (const auto& [id, client] : before.all()) {
+        const std::string name = client.name + (after.find(id) != nullptr ? " (stays an approver)" : "");
+        if (client.affiliation->organization == leaving.name) {
+            own.insert(name);
+        } else if (client.affiliation->sponsor == leaving.name) {
+            sponsored.insert(name);
+        }
+    }
+    if (!leaving.admin.empty()) {
+        lines.push_back(
+            fmt::format("the clients of {} lose all access{}; only its admin and auditors can list them all",
+                        leaving.name, own.empty() ? "" : fmt::format(", including {}", fmt::join(own, ", "))));
+    }
+    if (!sponsored.empty()) {
+        lines.push_back(
+            fmt::format("the clients that {} sponsored are removed: {}", leaving.name, fmt::join(sponsored, ", ")));
+    }
+}
+
+void add_affected_rules(std::vector<std::string>& lines, const std::string& leaving, const kvstore::RuleBook& book,
+                        const consensus::Policy& next) {
+    for (const kvstore::PrefixRule& rule : book.rules) {
+        if (!rule.clients.empty() || std::ranges::count(rule.parties, leaving) == 0) {
+            continue;
+        }
+        const auto remaining =
+            std::ranges::count_if(rule.parties, [&](const std::string& party) { return next.named(party) != nullptr; });
+        lines.push_back(fmt::format(
+            "the rule on {} ({}) still names {}; {}", printable(rule.prefix, TextForm::plain), rule_text(rule), leaving,
+            remaining < rule.approvals ? "too few parties remain, so no key changes until `loyal rule set` names others"
+                                       : "change its parties with `loyal rule set`"));
+    }
+}
+
+Answer<void> add_departures(std::vector<std::string>& lines, client::Client& client, const consensus::Roster& now,
+                            const consensus::Roster& next, const std::string& sponsor) {
+    const bool is_upgraded = TRY(has_feature_version_7(client));
+    const std::vector<kvstore::ClientRecord> clients = TRY(known_clients(client, is_upgraded));
+    const kvstore::RuleBook book = TRY(read_prefix_rules(client));
+    kvstore::ClientDirectory before;
+    for (const kvstore::ClientRecord& each : clients) {
+        if (each.affiliation) {
+            before.put(consensus::client_id_of(each.key), each);
+        }
+    }
+    const kvstore::ClientDirectory after =
+        kvstore::clients_after_change(before, now, next, is_upgraded ? std::optional(sponsor) : std::nullopt);
+    for (const consensus::Organization& each : now.policy->organizations) {
+        if (next.policy->named(each.name) == nullptr) {
+            add_departing_clients(lines, each, before, after);
+            lines.push_back(fmt::format(
+                "the leases of {} {}", each.name,
+                is_upgraded ? "end at once and delete their keys, except those that a remaining organization wrote last"
+                            : "remain until they expire, and then delete their keys"));
+            add_affected_rules(lines, each.name, book, *next.policy);
+        }
+    }
+    return {};
+}
+
+}  // namespace
+
+std::vector<std::string> departure_lines(client::Client& client, const consensus::Roster& now,
+                                         const consensus::Roster& next, const std::string& sponsor) {
+    std::vector<std::string> lines;
+    const auto stays = [&](const consensus::Organization& each) { return next.policy->named(each.name) != nullptr; };
+    if (!now.policy || !next.policy || std::ranges::all_of(now.policy->organizations, stays)) {
+        return lines;
+    }
+    if (const Answer<void> added = add_departures(lines, client, now, next, sponsor); !added) {
+        lines.push_back("cannot list what the removed organizations leave behind: " + added.error().message);
+    }
+    return lines;
+}
+
+}  // namespace loyal::cli

@@ -1,0 +1,128 @@
+// Reads the prefix rules and the proposals that start no epoch from their keys (kvstore/operation/system_keys.h). Every
+// function returns only the proposals that the client may read, and blocks.
+#pragma once
+
+#include <list>
+#include <map>
+
+#include "cli/terminal/failure.h"
+#include "client/recipes/watcher.h"
+#include "kvstore/operation/proposal.h"
+
+namespace loyal::cli {
+
+// The digits of a change ID that commands show. They are enough that an attacker cannot construct a matching change.
+inline constexpr std::size_t shown_id_digits = 16;
+
+enum class ProposalState : std::uint8_t {
+    proposed,
+    stale,  // The proposal is open, but cannot be executed, because its approvers or its key have changed.
+    done,
+    withdrawn,
+    expired,
+};
+
+struct ProposalRecord {
+    struct Approval {
+        kvstore::Revision revision;
+        bool is_withdrawn = false;
+    };
+
+    Bytes key;
+    std::optional<kvstore::Proposal> content = {};  // Nullopt for a key change that the client sees only as an auditor.
+    ProposalState state = ProposalState::proposed;
+    kvstore::Revision created = {};
+    kvstore::Revision ended = {};  // The revision that deleted the proposal's keys, or 0 while they exist.
+    // The party that made the proposal, the client that acted for it, and that client's organization. Each is empty if
+    // it is unknown.
+    std::string party = {}, proposer = {}, organization = {};
+    std::map<std::string, Approval> approvals = {};  // By party.
+
+    [[nodiscard]] std::string full_id() const;
+    [[nodiscard]] std::string id() const { return full_id().substr(0, shown_id_digits); }
+    // Returns the prefix of the rule under which the proposal changes a key, or nothing for any other proposal.
+    [[nodiscard]] Bytes rule_prefix() const;
+    // Returns the parties whose approvals stand, or those that have withdrawn.
+    [[nodiscard]] std::vector<std::string> parties(bool withdrawn = false) const;
+};
+
+struct ProposalList {
+    kvstore::RuleBook rules;
+    std::vector<ProposalRecord> records;  // Oldest first. Withdrawn proposals stay until they expire.
+    bool reads_changes = false;           // True if the client may list the key changes of at least one rule.
+
+    // Returns true if the party, or its organization, has withdrawn from a listed proposal of its own other than `key`.
+    [[nodiscard]] bool has_retracted(const std::string& party, const std::string& organization,
+                                     const Bytes& key = {}) const;
+};
+
+// Returns true if the cluster has activated feature version 7. The request goes through consensus.
+[[nodiscard]] Answer<bool> has_feature_version_7(client::Client& client);
+// Fails with exit code 1 and the code "upgrade_needed" unless the cluster also has state format 3.
+[[nodiscard]] Answer<void> require_shared_records(client::Client& client);
+
+// Returns an empty book if the cluster does not support rules.
+[[nodiscard]] Answer<kvstore::RuleBook> read_prefix_rules(client::Client& client);
+// Returns the revision of the key's last change, or 0 if the key does not exist.
+[[nodiscard]] Answer<kvstore::Revision> read_revision_of(client::Client& client, const Bytes& key);
+
+[[nodiscard]] Answer<ProposalList> list_proposals(client::Client& client);
+// Lists the key changes under `rule`, or the cluster's proposals if it is null. Fails if the client may not read them.
+[[nodiscard]] Answer<std::vector<ProposalRecord>> list_proposals_under(client::Client& client,
+                                                                       const kvstore::RuleBook& rules,
+                                                                       const kvstore::PrefixRule* rule);
+// Returns the present state of a proposal, or its outcome. Fails with the code "outcome_unknown" if the history of its
+// keys has been compacted.
+[[nodiscard]] Answer<ProposalRecord> reread_proposal(client::Client& client, ProposalRecord record);
+
+// Assembles proposals from the versions of their keys.
+class ProposalAssembler {
+ public:
+    // The keys of all proposals under one rule, or of all the cluster's proposals.
+    struct Scope {
+        Bytes prefix;
+        bool has_values = true;
+    };
+
+    // These two return the affected proposal, or null if the key is not part of one.
+    ProposalRecord* take_version(const Scope& scope, const Bytes& key, const kvstore::KeyRecord& version);
+    ProposalRecord* take_change(const Scope& scope, const kvstore::Change& change);
+    [[nodiscard]] std::vector<ProposalRecord> records() const;  // Oldest first.
+    void drop_ended();
+
+ private:
+    // A proposal can be made again after it has ended, and then has another lease.
+    std::map<std::pair<Bytes, kvstore::LeaseId>, ProposalRecord> records_;
+};
+
+// Follows the proposals with watches. Call start() once, and then poll().
+class ProposalFeed {
+ public:
+    explicit ProposalFeed(client::Client& client) : client_(client) {}
+
+    // Returns the listed proposals, and with `past` also those that have ended within the retained history. Fails if
+    // the history does not advance for `stall_ms`.
+    [[nodiscard]] Answer<ProposalList> start(bool past, std::uint64_t stall_ms);
+    // Returns the proposals that have changed since the last call, without waiting for a change.
+    [[nodiscard]] Answer<ProposalList> poll();
+
+ private:
+    struct Stream {
+        ProposalAssembler::Scope scope;
+        std::optional<client::Watcher> watcher = {};
+    };
+
+    [[nodiscard]] Answer<void> open_streams(const kvstore::RuleBook& rules, kvstore::Revision from);
+    [[nodiscard]] Answer<void> open_past_streams();
+    [[nodiscard]] Answer<void> watch(Stream& stream, kvstore::Revision from);
+    [[nodiscard]] Answer<void> replay(Stream& stream, kvstore::Revision until, std::uint64_t stall_ms);
+    [[nodiscard]] std::vector<ProposalRecord> take(const Stream& stream, std::vector<kvstore::Change> changes);
+
+    client::Client& client_;
+    kvstore::RuleBook rules_;
+    std::optional<client::Watcher> rules_watcher_;
+    std::list<Stream> streams_;
+    ProposalAssembler assembler_;
+};
+
+}  // namespace loyal::cli

@@ -1,0 +1,36 @@
+// Proposes, approves and withdraws the proposals that start no epoch (protocol rule G24), and waits for their outcome.
+#pragma once
+
+#include "cli/members/change_steps.h"
+#include "cli/members/proposal_text.h"
+
+namespace loyal::cli {
+
+// Stands for the revision that the key of an erasure or a key change has when the proposal is made.
+inline constexpr std::uint64_t present_revision = UINT64_MAX;
+
+// The operations of `loyal propose`. `words` holds those that a membership change can carry too.
+struct ProposedOperations : ProposeArguments {
+    std::vector<kvstore::Action> on_records;  // Rules, erasures and key changes. Values are in plaintext.
+    bool new_epoch = false;
+};
+
+// Proposes the operations and waits for them to take effect. If an identical proposal is pending, approves that one
+// instead. Falls back to a membership change if the cluster supports nothing else.
+[[nodiscard]] Answer<Exit> propose_operations(const Globals& globals, const ProposedOperations& operations);
+
+[[nodiscard]] Answer<Exit> approve_proposal(const Globals& globals, const ChangeChoice& choice,
+                                            ApproverClient& approver, const ProposalList& list,
+                                            const ProposalRecord& record);
+[[nodiscard]] Answer<Exit> withdraw_proposal(const Globals& globals, ApproverClient& approver,
+                                             const ProposalRecord& record);
+
+// Returns the latest proposal whose ID starts with `id`, if the retained history has one that the client may read.
+[[nodiscard]] std::optional<ProposalRecord> find_past_proposal(const Globals& globals, client::Client& client,
+                                                               const std::string& id);
+
+// Returns a formatter for the client's current configuration. Without a usable --keyring, values stay encrypted.
+[[nodiscard]] ProposalFormatter formatter_for(const Globals& globals, const client::Client& client,
+                                              kvstore::RuleBook rules);
+
+}  // namespace loyal::cli

@@ -1,0 +1,159 @@
+#include "cli/members/proposal_text.h"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <nlohmann/json.hpp>
+
+#include "cli/cluster/policy_text.h"
+#include "cli/members/change_text.h"
+#include "crypto/encrypted_value.h"
+
+namespace loyal::cli {
+namespace {
+
+constexpr std::size_t abbreviated_value_bytes = 200;
+
+struct ActionDescriber {
+    const ProposalFormatter& formatter;
+
+    [[nodiscard]] std::string line_of(const consensus::Actions& actions) const {
+        return action_lines(actions, formatter.roster.policy.value_or(consensus::Policy())).front();
+    }
+    [[nodiscard]] std::string value_of_change(const kvstore::KeyChange& change) const {
+        Bytes value = *change.value;
+        const bool is_encrypted = crypto::has_encrypted_value_marker(value);
+        if (is_encrypted && !crypto::decrypt_value(formatter.keyring, change.key, value)) {
+            return fmt::format("an encrypted value of {} bytes, which needs the right --keyring to be shown",
+                               value.size());
+        }
+        const std::size_t shown = std::min(value.size(), formatter.abbreviates ? abbreviated_value_bytes : SIZE_MAX);
+        return fmt::format("{} {}bytes{}: {}", value.size(), is_encrypted ? "encrypted " : "",
+                           shown < value.size() ? ", which begin with" : "",
+                           printable(ByteView(value).first(shown), TextForm::plain));
+    }
+
+    std::string operator()(const consensus::ClientAction& action) const { return line_of({{action}}); }
+    std::string operator()(const kvstore::Compact& compact) const {
+        return compact.revision.value == 0 ? "no history is discarded"
+                                           : line_of({{}, compact.revision.value, compact.erase});
+    }
+    std::string operator()(const kvstore::PrefixRule& rule) const {
+        const std::string prefix = printable(rule.prefix, TextForm::plain);
+        return rule.kinds == 0
+                   ? fmt::format("the rule on {} is removed, so only write-once records stay protected there", prefix)
+                   : fmt::format("keys that begin with {} get the rule {}", prefix, rule_text(rule));
+    }
+    std::string operator()(const kvstore::RecordErasure& erasure) const {
+        return fmt::format("the write-once record {} of revision {} is erased, and its key can never be used again",
+                           printable(erasure.key, TextForm::plain), erasure.revision.value);
+    }
+    std::string operator()(const kvstore::KeyChange& change) const {
+        const std::string key = printable(change.key, TextForm::plain);
+        if (!change.value) {
+            return fmt::format("key {} (revision {}) is deleted", key, change.revision.value);
+        }
+        return fmt::format("key {} ({}) is set to {}", key,
+                           change.revision.value == 0 ? "new" : fmt::format("revision {}", change.revision.value),
+                           value_of_change(change));
+    }
+};
+
+// Returns 0 if the proposal's rule has been removed.
+std::size_t approvals_needed_for(const ProposalFormatter& formatter, const ProposalRecord& record) {
+    if (const Bytes prefix = record.rule_prefix(); !prefix.empty()) {
+        const kvstore::PrefixRule* rule = formatter.rules.covering(prefix);
+        return rule != nullptr ? rule->approvals : 0;
+    }
+    const auto is_rule = [](const kvstore::Action& each) { return std::holds_alternative<kvstore::PrefixRule>(each); };
+    const bool is_up_to_operator =
+        !formatter.roster.policy && record.content && std::ranges::all_of(record.content->actions, is_rule);
+    return is_up_to_operator ? 1 : formatter.roster.approvals_needed();
+}
+
+}  // namespace
+
+std::string rule_text(const kvstore::PrefixRule& rule) {
+    return kvstore::rule_names(rule.kinds) +
+           (rule.has(kvstore::seal_approved)
+                ? fmt::format(" by {} of {}", rule.approvals, fmt::join(rule.parties, ", "))
+                : "");
+}
+
+std::string_view state_name(ProposalState state) {
+    switch (state) {
+        case ProposalState::proposed: break;
+        case ProposalState::stale: return "stale";
+        case ProposalState::done: return "done";
+        case ProposalState::withdrawn: return "withdrawn";
+        case ProposalState::expired: return "expired";
+    }
+    return "proposed";
+}
+
+std::vector<std::string> ProposalFormatter::differences(const ProposalRecord& record) const {
+    if (!record.content) {
+        return {fmt::format("a key that begins with {} changes; the details need the read permission on that prefix",
+                            printable(record.rule_prefix(), TextForm::plain))};
+    }
+    std::vector<std::string> lines;
+    for (const kvstore::Action& action : record.content->actions) {
+        lines.push_back(std::visit(ActionDescriber{*this}, action));
+    }
+    return lines;
+}
+
+std::string ProposalFormatter::text(const ProposalRecord& record) const {
+    const bool is_open = record.content && record.ended.value == 0;
+    return fmt::format(
+        "change {}{}:\n  {}\n{}", record.id(), is_open ? ", open until " + rfc3339(record.content->expires_ms) : "",
+        fmt::join(differences(record), "\n  "), proposer_line(roster, {record.proposer, record.organization}));
+}
+
+std::string ProposalFormatter::progress(const ProposalRecord& record) const {
+    const std::vector<std::string> approvers = record.parties(), withdrawn = record.parties(true);
+    const std::string withdrawals =
+        withdrawn.empty() ? "" : fmt::format("; withdrawn by {}", fmt::join(withdrawn, ", "));
+    if (record.state == ProposalState::proposed) {
+        return fmt::format("approvals {} of {}: {}{}; other {} must run: loyal members approve {}", approvers.size(),
+                           approvals_needed_for(*this, record), fmt::join(approvers, ", "), withdrawals,
+                           record.rule_prefix().empty() ? "approvers" : "parties", record.id());
+    }
+    const std::string detail = record.state == ProposalState::done ? fmt::format(" at revision {}", record.ended.value)
+                               : record.state == ProposalState::stale
+                                   ? ": its approvers, its rule or its key have changed since it was proposed"
+                                   : "";
+    return fmt::format("{}{}{}{}", state_name(record.state), detail,
+                       approvers.empty() ? "" : fmt::format("; approved by {}", fmt::join(approvers, ", ")),
+                       withdrawals);
+}
+
+Json ProposalFormatter::json(const ProposalRecord& record) const {
+    Json document = {{"change", record.id()},
+                     {"state", state_name(record.state)},
+                     {"expires", record.content ? Json(rfc3339(record.content->expires_ms)) : Json()},
+                     {"differences", differences(record)},
+                     {"approvals_needed", approvals_needed_for(*this, record)},
+                     {"approved_by", record.parties()},
+                     {"withdrawals", record.parties(true).size()},
+                     {"ready", Json::array()},
+                     {"waits_for", Json::array()},
+                     {"confirmed_by", Json::array()},
+                     {"new_epoch", false},
+                     {"revision", record.state == ProposalState::done ? Json(record.ended.value) : Json()}};
+    document.update(proposer_json({record.proposer, record.organization}));
+    if (const Bytes prefix = record.rule_prefix(); !prefix.empty()) {
+        document["prefix"] = json_of(prefix);
+    }
+    if (const kvstore::KeyChange* change = record.content ? record.content->key_change() : nullptr) {
+        document["key"] = json_of(change->key);
+        document["old_revision"] = change->revision.value;
+        Bytes value = change->value.value_or(Bytes());
+        (void)crypto::decrypt_value(keyring, change->key, value);  // If that fails, the value stays as it is stored.
+        document["value"] = change->value ? json_of(value) : Json();
+    }
+    return document;
+}
+
+}  // namespace loyal::cli

@@ -1,0 +1,134 @@
+// `loyal rule` (set, remove, list): manages the rules that the replicas enforce on the keys below a prefix.
+#include <algorithm>
+#include <sstream>
+
+#include <fmt/format.h>
+#include <CLI/CLI.hpp>
+#include <nlohmann/json.hpp>
+
+#include "cli/members/proposal_options.h"
+#include "cli/members/proposal_steps.h"
+#include "cli/members/rule_arguments.h"
+#include "cli/terminal/bytes_argument.h"
+
+namespace loyal::cli {
+namespace {
+
+constexpr std::array<std::uint8_t, 3> rule_kinds{kvstore::seal_write_once, kvstore::seal_creator_only,
+                                                 kvstore::seal_approved};
+
+Json prefix_rule_json(const kvstore::PrefixRule& rule) {
+    std::vector<std::string> names;
+    for (const std::uint8_t kind : rule_kinds) {
+        if (rule.has(kind)) {
+            names.push_back(kvstore::rule_names(kind));
+        }
+    }
+    return {
+        {"prefix", json_of(rule.prefix)}, {"rules", names}, {"approvals", rule.approvals}, {"parties", rule.parties}};
+}
+
+Answer<Exit> list_prefix_rules(const Globals& globals, TextForm form) {
+    const Connection connection = TRY(connect(globals, {.fallback_key = "admin"}));
+    TRY(require_shared_records(*connection.client));
+    kvstore::RuleBook book = TRY(read_prefix_rules(*connection.client));
+    std::ranges::stable_sort(book.rules, {}, &kvstore::PrefixRule::prefix);
+    Json documents = Json::array();
+    std::vector<std::vector<std::string>> rows{{"PREFIX", "RULE"}};
+    for (const kvstore::PrefixRule& rule : book.rules) {
+        documents.push_back(prefix_rule_json(rule));
+        rows.push_back({printable(rule.prefix, form),
+                        rule.kinds == 0 ? "removed; its write-once records stay protected" : rule_text(rule)});
+    }
+    if (globals.format == OutputFormat::json) {
+        print_json({{"rules", documents}});
+    } else {
+        print(book.rules.empty() ? "no prefix has a rule\n" : table(rows, SIZE_MAX));
+    }
+    return Exit::done;
+}
+
+void add_rule_change(CLI::App* command, CommandContext& context, bool sets) {
+    auto arguments = std::make_shared<RuleArguments>();
+    auto operations = std::make_shared<ProposedOperations>();
+    arguments->offer_prefix(command);
+    if (sets) {
+        arguments->offer_kinds(command);
+    }
+    add_within(command, operations->within);
+    add_no_wait(command, operations->no_wait);
+    when_chosen(command, context, [&context, arguments, operations]() -> Answer<Exit> {
+        const kvstore::PrefixRule rule = TRY(arguments->rule());
+        operations->on_records = {rule};
+        return propose_operations(context.globals, *operations);
+    });
+}
+
+}  // namespace
+
+void RuleArguments::offer_prefix(CLI::App* command) {
+    command->add_option("prefix", prefix, "The rule applies to the keys that start with this prefix")->required();
+    add_text_form(command, form);
+}
+
+void RuleArguments::offer_kinds(CLI::App* command) {
+    command
+        ->add_option("rules", kinds,
+                     "write-once, creator-only, approved, or write-once,approved. \"none\" removes the rule")
+        ->required();
+    command->add_option("--approvals", approvals, "For `approved`: how many parties must approve each put or delete")
+        ->check(CLI::Range(std::size_t{1}, kvstore::rule_parties_max))
+        ->type_name("K");
+    command
+        ->add_option("--parties", parties,
+                     "For `approved`: comma-separated organizations, or clients if the cluster is not governed")
+        ->delimiter(',')
+        ->allow_extra_args(false)
+        ->type_name("NAMES");
+}
+
+Answer<kvstore::PrefixRule> RuleArguments::rule() const {
+    kvstore::PrefixRule result;
+    result.prefix = TRY(decode_text(prefix, form, "prefix"));
+    std::istringstream names(kinds + ",");
+    for (std::string name; kinds != "none" && std::getline(names, name, ',');) {
+        const auto kind = std::ranges::find(rule_kinds, name, kvstore::rule_names);
+        if (kind == rule_kinds.end()) {
+            return refuse_input(fmt::format("\"{}\" is not a rule; use write-once, creator-only or approved", name));
+        }
+        result.kinds |= *kind;
+    }
+    if (result.has(kvstore::seal_approved) && (approvals == 0 || parties.empty())) {
+        return refuse_input("the rule `approved` needs --approvals and --parties");
+    }
+    result.approvals = static_cast<std::uint8_t>(approvals);
+    result.parties = parties;
+    std::ranges::sort(result.parties);
+    TRY(kvstore::check_rule(result).map_error(failure_of));
+    return result;
+}
+
+void add_rule_commands(CLI::App& app, CommandContext& context) {
+    CLI::App* group =
+        add_command(app, "rule",
+                    "Manage the rules that protect the keys below a prefix from every client. In a "
+                    "governed cluster, a change needs approvals. Authenticates as client \"admin\" by default",
+                    "loyal rule set shared/invoices/ write-once\n  loyal rule list");
+    group->require_subcommand(1);
+    add_rule_change(
+        add_command(*group, "set", "Set a rule on an empty prefix, or change the parties of an `approved` rule",
+                    "loyal rule set shared/invoices/ write-once\n"
+                    "  loyal rule set shared/payments/ approved --approvals 2 --parties org-a,org-b,org-c"),
+        context, true);
+    add_rule_change(
+        add_command(*group, "remove", "Remove the rule of exactly this prefix. Write-once records stay protected",
+                    "loyal rule remove shared/payments/"),
+        context, false);
+
+    auto form = std::make_shared<TextForm>(TextForm::plain);
+    CLI::App* list = add_command(*group, "list", "List the rules, which every client may read", "loyal rule list");
+    add_text_form(list, *form);
+    when_chosen(list, context, [&context, form] { return list_prefix_rules(context.globals, *form); });
+}
+
+}  // namespace loyal::cli
