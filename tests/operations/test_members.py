@@ -212,13 +212,13 @@ def test_a_wrong_port_changes_nothing_and_is_withdrawn(tmp_path, at_end, orgs):
     replace = f"members replace 2 {e.description} --no-wait"
     a.loyal(replace, 4)
     b.loyal(replace, 4)
-    assert "only its proposer, org-a-admin, can cancel it" in b.loyal("members withdraw")
+    assert "stays pending with the approval of org-a-admin" in b.loyal("members withdraw")
     assert "is withdrawn" in a.loyal("members withdraw")
     a.loyal("members withdraw", 1)
 
     a.loyal(replace, 4)
-    b.loyal(replace, 4)
-    terminal = d.begin("members approve --yes")
+    change = b.json(replace, 4)["change"]
+    terminal = d.begin(f"members approve {change} --yes")
     terminal.says(f"is unreachable at 127.0.0.1:{port}")
     c.loyal("put during 2")
     assert "withdrawals 1 of 3" in a.loyal("members withdraw", 4)

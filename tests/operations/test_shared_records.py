@@ -1,0 +1,190 @@
+"""Prefix rules and proposals that start no epoch, as docs/develop/shared-records.md describes them."""
+import json
+import re
+import shutil
+
+import pytest
+from rig import Running, run, soon
+from test_governed import agree, as_client, new_client, start
+from test_members import ORGS, Party, assemble
+
+PAYMENTS = "shared/payments/"
+
+
+@pytest.fixture
+def orgs(tmp_path, at_end):
+    """A governed cluster with the prefix shared/. The first party also holds the key of the auditor `audit`."""
+    parties = [Party(tmp_path, name, at_end) for name in ORGS]
+    new_client(parties[0], "audit")
+    assemble(tmp_path / "shared", parties,
+             f"--governed --set prefixes.shared=shared/ --client {parties[0].folder}/audit.toml=auditor")
+    start(tmp_path, parties)
+    return parties
+
+
+def change_in(shown):
+    return re.search(r"^change (\w{16})", shown, re.M)[1]
+
+
+def propose(party, line):
+    return change_in(party.loyal(f"{line} --no-wait", 4))
+
+
+def approve(change, first, last):
+    first.loyal(f"members approve {change} --yes --no-wait", 4)
+    return last.loyal(f"members approve {change} --yes")
+
+
+def share(orgs, *rules):
+    """Gives A, B and C a client each that may write shared/, and sets the rules in the same proposal."""
+    for party, name in zip(orgs, "abc"):
+        party.loyal(f"auth add-client {name}-app --public-key {new_client(party, f'{name}-app')}")
+    grants = [f"grant {name}-app rw --prefix shared/ --organization org-{name}" for name in "abc"]
+    return agree(orgs, "propose batch " + " ".join(f"'{each}'" for each in [*grants, *rules]))
+
+
+def outcomes(listed):
+    return {each["change"]: each["state"] for each in json.loads(listed)["proposals"]}
+
+
+def test_an_operator_sets_rules_at_once_without_governance(cluster):
+    for line in ("r/ once", "r/ approved", "r/ write-once,creator-only", "r/ write-once --approvals 1", "! write-once"):
+        cluster.loyal(f"rule set {line}", 2)
+    cluster.loyal("rule set r/ write-once --as default", 5)
+    assert cluster.json("rule set r/ write-once")["state"] == "done"
+    cluster.loyal("put r/1 x")
+    assert "write-once" in cluster.loyal("put r/1 y", 5)
+    assert "overlaps" in cluster.loyal("rule set r/x creator-only", 1)
+    assert "unknown" in cluster.loyal("rule set p/ approved --approvals 1 --parties nobody", 1)
+    cluster.loyal("rule set p/ approved --approvals 2 --parties default,admin")
+    assert cluster.json("rule list --as default")["rules"][0] == {
+        "prefix": "p/", "rules": ["approved"], "approvals": 2, "parties": ["admin", "default"]}
+    cluster.loyal("propose put p/1 x --no-wait", 4)
+    cluster.loyal("propose put p/1 x --as default")
+    assert cluster.loyal("get p/1").strip() == "x"
+    cluster.loyal("rule remove r/")
+    assert "stay protected" in cluster.loyal("rule list")
+    cluster.loyal("rule remove r/", 1)
+    cluster.loyal("del r/1", 5)
+    cluster.loyal("propose erase r/1")
+    cluster.loyal("get r/1", 1)
+    assert cluster.json("members")["epoch"] == 0
+
+
+def test_parties_approve_key_changes_and_an_auditor_follows_them(orgs, at_end):
+    a, b, c, _ = orgs
+    auditor = Running("loyal --as audit proposals --watch --past", a.folder / "audit.log", at_end)
+    shown = share(orgs, f"rule {PAYMENTS} approved --approvals 2 --parties org-a,org-b")
+    assert "BROAD GRANT (a whole prefix of shared)" in shown and "proposed by org-a-admin (org-a)" in shown
+    key = f"{PAYMENTS}1"
+    assert "loyal propose put" in as_client(a, "a-app", f"put {key} 500", 5)
+    assert "not under the rule" in as_client(a, "a-app", "propose put shared/other 500", 1)
+    assert "a party" in as_client(c, "c-app", f"propose put {key} 500", 5)
+    as_client(a, "a-app", f"propose del {key}", 1)
+    a.loyal(f"propose batch 'put {key} 500'", 2)
+
+    waiting = Running(f"loyal --as a-app propose put {key} 500-EUR", a.folder / "terminal", at_end)
+    waiting.says("approvals 1 of 2: org-a")
+    [pending] = json.loads(as_client(b, "b-app", "-w json members"))["changes"]
+    assert [pending[each] for each in ("key", "old_revision", "value", "proposer", "proposer_organization")] == [
+        key, 0, "500-EUR", "a-app", "org-a"]
+    rival = change_in(as_client(b, "b-app", f"propose put {key} 1-EUR --no-wait", 4))
+    assert "is set to 7 bytes: 500-EUR" in as_client(b, "b-app", f"members approve {pending['change']} --yes")
+    assert waiting.wait() == 0
+    assert as_client(c, "c-app", f"get {key}").strip() == "500-EUR"
+    assert outcomes(as_client(b, "b-app", "-w json proposals")) == {rival: "stale"}
+    assert "stale" in as_client(a, "a-app", f"members approve {rival} --yes", 1)
+    assert "is withdrawn" in as_client(b, "b-app", f"members withdraw {rival}")
+    assert "expired" in as_client(a, "a-app", f"propose del {key} --within 3s", 1)
+
+    as_client(a, "a-app", f"--keyring app.keyring keyring new {PAYMENTS}secret/")
+    shutil.copy(a.folder / "app.keyring", b.folder)
+    line = f"--keyring app.keyring propose put {PAYMENTS}secret/1 900-EUR"
+    secret = change_in(as_client(a, "a-app", f"{line} --no-wait", 4))
+    assert "an encrypted value" in as_client(c, "c-app", "proposals")
+    assert change_in(as_client(b, "b-app", line)) == secret
+    assert as_client(b, "b-app", f"--keyring app.keyring get {PAYMENTS}secret/1").strip() == "900-EUR"
+
+    past = as_client(a, "audit", "-w json proposals --past")
+    expected = {change_in(shown): "done", pending["change"]: "done", rival: "withdrawn", secret: "done"}
+    assert expected.items() <= outcomes(past).items()
+    auditor.says(secret)
+    assert "EUR" not in past + auditor.log.read_text()
+    assert a.json("members")["epoch"] == 0
+
+
+def test_erasure_needs_approvals_and_a_compaction(orgs):
+    a, b, c, d = orgs
+    share(orgs, "rule shared/invoices/ write-once")
+    revision = json.loads(as_client(a, "a-app", "-w json put shared/invoices/1 personal"))["revision"]
+    assert "--revision" in d.loyal("propose erase shared/invoices/1", 5)
+    change = propose(d, f"propose erase shared/invoices/1 --revision {revision}")
+    erased = re.search(r"done at revision (\d+)", approve(change, b, c))[1]
+    assert "erased" in as_client(a, "a-app", "put shared/invoices/1 again", 5)
+    assert "done" in a.loyal(f"members approve {change}")
+    assert "already decided" in d.loyal(f"members withdraw {change}", 1)
+    assert "personal" in as_client(a, "a-app", "history shared/invoices/1")
+    agree(orgs, f"propose compact {erased} --erase")
+    assert "personal" not in as_client(a, "a-app", "history shared/invoices/1", None)
+
+
+@pytest.mark.parametrize("path", ["", "--new-epoch"])
+def test_a_withdrawal_removes_one_approval_and_a_swap_needs_the_full_id(orgs, path):
+    a, b, c, d = orgs
+    harmless = "propose grant org-d-admin read --prefix a/public/ --organization org-d"
+    change = propose(d, f"{harmless} {path}")
+    assert propose(a, harmless) == change
+    assert "stays pending with the approval of org-a-admin" in d.loyal("members withdraw")
+    assert "without the full ID" in b.loyal("members approve --yes --no-wait", 4)
+    b.loyal("members withdraw")
+    assert "is withdrawn" in a.loyal("members withdraw")
+
+    swapped = propose(d, f"propose grant org-d-admin read {path}")
+    for short in ("", swapped[:15]):
+        refusal = b.loyal(f"members approve {short} --yes", 1)
+        for part in ("BROAD GRANT (all keys)", "proposed by org-d-admin (org-d)", "withdrawn or replaced"):
+            assert part in refusal
+    assert c.json("members")["changes"][0]["approved_by"] == ["org-d-admin"]
+    assert "warning" not in b.loyal(f"members approve {swapped} --yes --no-wait", 4)
+    done = c.json(f"members approve {swapped} --yes")
+    assert (done["state"], done["new_epoch"], done["epoch"]) == ("done", bool(path), int(bool(path)))
+    assert d.loyal("get a/first").strip() == "1"
+
+
+def test_only_competing_configurations_discard_each_other(orgs):
+    a, b, c, d = orgs
+    grants = [propose(d, f"propose grant org-d-admin read --prefix {name}/x") for name in "ab"]
+    loser = d.begin("members set window=16")
+    loser.says("approvals 1 of 3")
+    shown = a.loyal("propose batch --new-epoch 'grant org-a-admin read --prefix b/x' "
+                    "'grant org-a-admin read --prefix c/x' --no-wait", 4)
+    assert "discards the competing configurations" in shown
+    approve(change_in(shown), b, c)
+    assert loser.wait() == 1 and "discards all competing ones" in loser.log.read_text()
+    for change in grants:
+        approve(change, a, b)
+    for party, key in ((a, "b/x"), (a, "c/x"), (d, "a/x"), (d, "b/x")):
+        assert "not found" in party.loyal(f"get {key}", 1)
+    assert a.json("members")["epoch"] == 1
+
+
+def test_a_removal_lists_and_removes_what_the_organization_leaves_behind(orgs):
+    a, b, c, d = orgs
+    assert "is reserved" in d.loyal("auth add-client org-a-billing", 1)
+    d.loyal("auth add-client org-d-billing")
+    new_client(d, "vault")
+    agree([d, a, b], "propose batch 'add-client vault.toml --rights backup' 'grant org-d-admin rw --prefix a/in/' "
+          f"'rule {PAYMENTS} approved --approvals 2 --parties org-a,org-d'")
+    assert "(none; sponsor org-d)" in a.loyal("auth list")
+    run("loyal --as org-d-admin put a/in/leased x --ttl 1h", cwd=d.folder)
+
+    removal = "members set prefixes.org-d="
+    change = propose(d, removal)
+    shown = a.loyal(f"{removal} --no-wait", 4)
+    for part in ("org-d sponsored are removed: vault", "the leases of org-d end", "too few parties remain"):
+        assert part in shown
+    assert "org-d-billing" in as_client(a, "audit", "members")
+    d.loyal("members withdraw")
+    approve(change, b, c)
+    assert "vault" not in a.loyal("auth list")
+    soon(lambda: not a.loyal("get a/in/leased", None), "the end of the lease")
