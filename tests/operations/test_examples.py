@@ -16,7 +16,8 @@ needs_namespaces = pytest.mark.skipif(bool(network.why_not()), reason=str(networ
 @needs_namespaces
 def test_four_organisations(tmp_path):
     shown = rig.run(f"env TMPDIR={tmp_path} {rig.ROOT}/script/demo_organisations")
-    assert "\nhello\n" in shown and "\nwelcome\n" in shown and "epoch 2: 4 replicas" in shown
+    assert "\nhello\n" in shown and "\nwelcome\n" in shown and "epoch 1: 4 replicas" in shown
+    assert "\n500 EUR\n" in shown and "1200 EUR" in shown.split("invoice.proof --cluster")[-1]
     assert not list(tmp_path.iterdir())
 
 
