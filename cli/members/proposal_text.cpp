@@ -29,7 +29,9 @@ struct ActionDescriber {
                                value.size());
         }
         const std::size_t shown = std::min(value.size(), formatter.abbreviates ? abbreviated_value_bytes : SIZE_MAX);
-        return fmt::format("{} {}bytes{}: {}", value.size(), is_encrypted ? "encrypted " : "",
+        const bool lacks_encryption = !is_encrypted && formatter.keyring.covers(change.key);
+        return fmt::format("{} {}bytes{}{}: {}", value.size(), is_encrypted ? "encrypted " : "",
+                           lacks_encryption ? " of PLAINTEXT (clients with this keyring will refuse to read them)" : "",
                            shown < value.size() ? ", which begin with" : "",
                            printable(ByteView(value).first(shown), TextForm::plain));
     }

@@ -102,6 +102,12 @@ def test_parties_approve_key_changes_and_an_auditor_follows_them(orgs, at_end):
     line = f"--keyring app.keyring propose put {PAYMENTS}secret/1 900-EUR"
     secret = change_in(as_client(a, "a-app", f"{line} --no-wait", 4))
     assert "an encrypted value" in as_client(c, "c-app", "proposals")
+    plain = change_in(as_client(b, "b-app", f"propose put {PAYMENTS}secret/1 900-EUR --no-wait", 4))
+    other = change_in(as_client(b, "b-app", f"{line}O --no-wait", 4))
+    assert len({secret, plain, other}) == 3
+    assert "PLAINTEXT" in as_client(a, "a-app", f"--keyring app.keyring members approve {plain}", None)
+    review = as_client(b, "b-app", f"--keyring app.keyring members approve {secret}", None)
+    assert "7 encrypted bytes: 900-EUR" in review
     assert change_in(as_client(b, "b-app", line)) == secret
     assert as_client(b, "b-app", f"--keyring app.keyring get {PAYMENTS}secret/1").strip() == "900-EUR"
 
