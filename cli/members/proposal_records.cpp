@@ -81,6 +81,35 @@ kvstore::Range last_author_of(const Bytes& key) {
     return {.begin = key, .limit = 1, .keys_only = true, .history = true, .authors = true};
 }
 
+// Drops the imitations, which lack the replicas' seal, and sets the proposers. Only a history read returns seals. A
+// proposal whose history has been compacted cannot be checked, and is dropped too.
+Answer<std::vector<ProposalRecord>> sealed_proposals(client::Client& client, std::vector<ProposalRecord> records) {
+    std::vector<std::future<client::ReadResult>> reads;
+    for (const ProposalRecord& record : records) {
+        kvstore::Range versions = last_author_of(record.key);
+        versions.seals = true;
+        versions.limit = 2;  // The newest version may be the deletion.
+        if (record.ended.value != 0) {
+            versions.revision = record.ended;
+        }
+        reads.push_back(client.read(versions));
+    }
+    std::vector<ProposalRecord> sealed;
+    for (std::size_t i = 0; i < records.size(); ++i) {
+        const client::ReadResult read = reads[i].get();
+        TRY(read.status == kvstore::Status::compacted ? Answer<void>() : judge(read));
+        const auto made = std::ranges::find_if(read.range.items, [&](const kvstore::Item& item) {
+            return item.lease == records[i].lease && item.seal.has(kvstore::seal_system);
+        });
+        if (made != read.range.items.end()) {
+            records[i].proposer = made->author;
+            records[i].organization = made->seal.organization;
+            sealed.push_back(std::move(records[i]));
+        }
+    }
+    return sealed;
+}
+
 kvstore::Revision revision_in(const client::ReadResult& read) {
     return read.range.items.empty() ? kvstore::Revision() : read.range.items.front().revision;
 }
@@ -117,17 +146,14 @@ void settle_proposal(ProposalRecord& record, const consensus::Roster& roster, co
     }
 }
 
-// Sets the states and the proposers. For key changes, that takes further reads, which run in parallel.
+// Sets the states. For key changes, that takes further reads, which run in parallel.
 std::vector<ProposalRecord> settled_proposals(client::Client& client, const kvstore::RuleBook& rules,
                                               std::vector<ProposalRecord> records,
                                               std::uint64_t now_ms = hlc_in(0).wall_ms()) {
     const consensus::Roster roster = client.cluster().membership().roster();
-    std::vector<std::future<client::ReadResult>> authors(records.size()), targets(records.size());
+    std::vector<std::future<client::ReadResult>> targets(records.size());
     for (std::size_t i = 0; i < records.size(); ++i) {
         ProposalRecord& record = records[i];
-        if (record.proposer.empty() && record.ended.value == 0 && kvstore::is_change_key(record.key)) {
-            authors[i] = client.read(last_author_of(record.key));
-        }
         settle_proposal(record, roster, rules, now_ms);
         if (record.state == ProposalState::proposed && record.content && record.content->key_change() != nullptr) {
             targets[i] = client.read(kvstore::Range{.begin = record.content->key_change()->key, .keys_only = true});
@@ -135,10 +161,6 @@ std::vector<ProposalRecord> settled_proposals(client::Client& client, const kvst
     }
     for (std::size_t i = 0; i < records.size(); ++i) {
         ProposalRecord& record = records[i];
-        const client::ReadResult author = authors[i].valid() ? authors[i].get() : client::ReadResult();
-        if (author.ok && revision_in(author) == record.created && !author.range.items.front().author.empty()) {
-            record.proposer = author.range.items.front().author;
-        }
         const client::ReadResult target = targets[i].valid() ? targets[i].get() : client::ReadResult();
         if (target.ok && revision_in(target) != record.content->key_change()->revision) {
             record.state = ProposalState::stale;
@@ -153,7 +175,8 @@ Answer<ProposalRecord> read_proposal_at(client::Client& client, ProposalRecord r
     const kvstore::RuleBook rules = TRY(read_prefix_rules(client));
     ProposalAssembler assembler;
     TRY(assemble_proposals(client, scope, record.key, assembler));
-    if (const std::vector<ProposalRecord> listed = assembler.records(); !listed.empty()) {
+    const std::vector<ProposalRecord> listed = TRY(sealed_proposals(client, assembler.records()));
+    if (!listed.empty()) {
         return settled_proposals(client, rules, listed, now_ms).front();
     }
     const client::ReadResult history = client.read_sync(last_author_of(record.key));
@@ -244,7 +267,17 @@ Answer<kvstore::RuleBook> read_prefix_rules(client::Client& client) {
     if (!judged && judged.error().exit != Exit::not_allowed) {  // Before feature version 7, the key needs a permission.
         return tl::unexpected(judged.error());
     }
-    return read.range.items.empty() ? kvstore::RuleBook() : rules_in(read.range.items.front().value);
+    if (read.range.items.empty()) {
+        return kvstore::RuleBook();
+    }
+    kvstore::Range newest = last_author_of(bytes_of(kvstore::rules_key));
+    newest.keys_only = false;
+    newest.seals = true;
+    const client::ReadResult history = client.read_sync(newest, {.raw_values = true});
+    TRY(judge(history));
+    const std::vector<kvstore::Item>& versions = history.range.items;
+    return !versions.empty() && versions.front().seal.has(kvstore::seal_system) ? rules_in(versions.front().value)
+                                                                                : kvstore::RuleBook();
 }
 
 Answer<kvstore::Revision> read_revision_of(client::Client& client, const Bytes& key) {
@@ -267,7 +300,8 @@ Answer<ProposalList> list_proposals(client::Client& client) {
             list.reads_changes = list.reads_changes || kvstore::is_change_key(scope->prefix);
         }
     }
-    list.records = settled_proposals(client, list.rules, assembler.records());
+    std::vector<ProposalRecord> records = TRY(sealed_proposals(client, assembler.records()));
+    list.records = settled_proposals(client, list.rules, std::move(records));
     return list;
 }
 
@@ -276,7 +310,8 @@ Answer<std::vector<ProposalRecord>> list_proposals_under(client::Client& client,
     const ProposalScope scope = scope_under(rule);
     ProposalAssembler assembler;
     TRY(assemble_proposals(client, scope, scope.prefix, assembler));
-    return settled_proposals(client, rules, assembler.records());
+    std::vector<ProposalRecord> records = TRY(sealed_proposals(client, assembler.records()));
+    return settled_proposals(client, rules, std::move(records));
 }
 
 Answer<ProposalRecord> reread_proposal(client::Client& client, ProposalRecord record) {
@@ -309,7 +344,8 @@ ProposalRecord* ProposalAssembler::take_version(const Scope& scope, const Bytes&
         }
         ProposalRecord& record = records_[name];
         record.key = key;
-        record.created = version.created;
+        record.created = version.id.revision;  // The proposal may have overwritten an imitation.
+        record.lease = version.lease;
         record.content = content ? std::optional(std::move(*content)) : std::nullopt;
         return &record;
     }
@@ -382,21 +418,23 @@ Answer<ProposalList> ProposalFeed::start(bool past, std::uint64_t stall_ms) {
                       "this client may not read any proposals; that needs an approver, an auditor, or the read "
                       "permission on the whole prefix of an `approved` rule. Select a client with --as or --key");
     }
-    return ProposalList{rules_, settled_proposals(client_, rules_, assembler_.records())};
+    std::vector<ProposalRecord> records = TRY(sealed_proposals(client_, assembler_.records()));
+    return ProposalList{rules_, settled_proposals(client_, rules_, std::move(records))};
 }
 
 Answer<ProposalList> ProposalFeed::poll() {
     assembler_.drop_ended();
     const std::vector<kvstore::Change> books = TRY(rules_watcher_->next({.timeout_ms = 1}).map_error(failure_of_read));
     for (const kvstore::Change& change : books) {
-        rules_ = rules_in(change.now.value);
-        TRY(open_streams(rules_, change.now.id.revision));
+        rules_ = TRY(read_prefix_rules(client_));  // A watch does not show whether the change has a seal.
+        TRY(open_streams(rules_in(change.now.value), change.now.id.revision));
     }
     std::vector<ProposalRecord> changed;
     for (Stream& stream : streams_) {
         auto changes = TRY(stream.watcher->next({.timeout_ms = 1}).map_error(failure_of_read));
         std::ranges::move(take(stream, std::move(changes)), std::back_inserter(changed));
     }
+    changed = TRY(sealed_proposals(client_, std::move(changed)));
     return ProposalList{rules_, settled_proposals(client_, rules_, std::move(changed))};
 }
 

@@ -33,6 +33,7 @@ struct ProposalRecord {
     ProposalState state = ProposalState::proposed;
     kvstore::Revision created = {};
     kvstore::Revision ended = {};  // The revision that deleted the proposal's keys, or 0 while they exist.
+    kvstore::LeaseId lease = {};
     // The party that made the proposal, the client that acted for it, and that client's organization. Each is empty if
     // it is unknown.
     std::string party = {}, proposer = {}, organization = {};
@@ -61,7 +62,7 @@ struct ProposalList {
 // Fails with exit code 1 and the code "upgrade_needed" unless the cluster also has state format 3.
 [[nodiscard]] Answer<void> require_shared_records(client::Client& client);
 
-// Returns an empty book if the cluster does not support rules.
+// Returns an empty book if the cluster does not support rules, or if the key holds an imitation.
 [[nodiscard]] Answer<kvstore::RuleBook> read_prefix_rules(client::Client& client);
 // Returns the revision of the key's last change, or 0 if the key does not exist.
 [[nodiscard]] Answer<kvstore::Revision> read_revision_of(client::Client& client, const Bytes& key);

@@ -194,3 +194,22 @@ def test_a_removal_lists_and_removes_what_the_organization_leaves_behind(orgs):
     approve(change, b, c)
     assert "vault" not in a.loyal("auth list")
     soon(lambda: not a.loyal("get a/in/leased", None), "the end of the lease")
+
+
+def test_lists_omit_imitations(cluster):
+    def put(key, value, options=""):
+        cluster.loyal(f"put --hex {key.encode().hex()} {value} {options}")
+
+    put("!loyal/rules", "01" + "02" + b"x/".hex() + "01000000")  # A write-once rule on x/.
+    assert cluster.json("rule list")["rules"] == []
+    cluster.loyal("del !loyal/rules")
+
+    cluster.loyal("rule set p/ approved --approvals 2 --parties default,admin")
+    change = change_in(cluster.loyal("propose put p/1 x --no-wait", 4))
+    key = cluster.loyal("get --prefix !loyal/changes/ --keys-only").split()[0]
+    value = cluster.loyal(f"get --hex {key.encode().hex()}").strip()
+    cluster.loyal(f"members approve {change} --yes --as default")
+    put(key, value, "--ttl 1h")
+    assert cluster.json("proposals")["proposals"] == cluster.json("members")["changes"] == []
+    past = cluster.json("proposals --past")["proposals"]
+    assert [each["state"] for each in past if each["change"] == change] == ["done"]
