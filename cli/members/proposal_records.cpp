@@ -150,11 +150,16 @@ void settle_proposal(ProposalRecord& record, const consensus::Roster& roster, co
 std::vector<ProposalRecord> settled_proposals(client::Client& client, const kvstore::RuleBook& rules,
                                               std::vector<ProposalRecord> records,
                                               std::uint64_t now_ms = hlc_in(0).wall_ms()) {
-    const consensus::Roster roster = client.cluster().membership().roster();
+    const config::Cluster cluster = client.cluster();
+    const consensus::Roster roster = cluster.membership().roster();
     std::vector<std::future<client::ReadResult>> targets(records.size());
     for (std::size_t i = 0; i < records.size(); ++i) {
         ProposalRecord& record = records[i];
         settle_proposal(record, roster, rules, now_ms);
+        if (record.state == ProposalState::proposed && record.content &&
+            record.content->cluster != cluster.cluster_id) {
+            record.state = ProposalState::stale;  // A restore keeps the proposals of the old cluster.
+        }
         if (record.state == ProposalState::proposed && record.content && record.content->key_change() != nullptr) {
             targets[i] = client.read(kvstore::Range{.begin = record.content->key_change()->key, .keys_only = true});
         }

@@ -16,7 +16,7 @@ inline constexpr std::size_t shown_id_digits = 16;
 
 enum class ProposalState : std::uint8_t {
     proposed,
-    stale,  // The proposal is open, but cannot be executed, because its approvers or its key have changed.
+    stale,  // The proposal is open, but cannot be executed, because its approvers, key or cluster have changed.
     done,
     withdrawn,
     expired,

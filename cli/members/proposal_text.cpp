@@ -124,7 +124,7 @@ std::string ProposalFormatter::progress(const ProposalRecord& record) const {
     }
     const std::string detail = record.state == ProposalState::done ? fmt::format(" at revision {}", record.ended.value)
                                : record.state == ProposalState::stale
-                                   ? ": its approvers, its rule or its key have changed since it was proposed"
+                                   ? ": its approvers, its rule or its key have changed, or the cluster was restored"
                                    : "";
     return fmt::format("{}{}{}{}", state_name(record.state), detail,
                        approvers.empty() ? "" : fmt::format("; approved by {}", fmt::join(approvers, ", ")),
