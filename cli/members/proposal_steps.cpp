@@ -105,6 +105,9 @@ Answer<void> judge_proposal_step(const client::WriteResult& result, const kvstor
                               "a new rule needs a prefix that has no keys and overlaps no other rule (see "
                               "`loyal rule list`)"));
     }
+    if (status == kvstore::Status::too_large) {
+        return refused("too_large", "the proposal exceeds the work limit; split it into smaller proposals");
+    }
     return status == kvstore::Status::no_client ? refused("no_client", why_no_such_client(proposal)) : judge(result);
 }
 

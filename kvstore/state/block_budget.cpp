@@ -37,9 +37,12 @@ BlockBudget::Account& BlockBudget::account_of(const consensus::ClientId& id, con
     return organization.empty() ? accounts_[id] : organization_accounts_[organization];
 }
 
+std::uint64_t BlockBudget::share_of(const Account& account) const {
+    return limits_.client / (account.is_administrative ? administrative_share_divisor : 1);
+}
+
 std::uint64_t BlockBudget::pool_left_for(const Account& account) const {
-    const std::uint64_t share = limits_.client / (account.is_administrative ? administrative_share_divisor : 1);
-    return std::min(limits_.pool() - drawn_, share - account.drawn);
+    return std::min(limits_.pool() - drawn_, share_of(account) - account.drawn);
 }
 
 // A full block still takes small writes of the clients that did not fill it, or one client could starve all writers.
@@ -52,7 +55,9 @@ Allowance BlockBudget::allowance(const Account& account, bool writes_into_full_b
             account.replaced_bytes < limits::value_bytes_max && replaced_when_full_ < limits::replaced_block_bytes;
         units = may_write ? units : 0;
     }
-    return {units, units == limits_.operation};
+    // No later block gives an administrative account more than its whole share, so deferring would not help.
+    const bool is_whole_share = account.is_administrative && units == limits_.own + share_of(account);
+    return {units, units == limits_.operation || is_whole_share};
 }
 
 void BlockBudget::charge(Account& account, std::uint64_t units, std::size_t replaced_bytes,

@@ -52,6 +52,7 @@ class BlockBudget {
     void charge(Account& account, std::uint64_t units, std::size_t replaced_bytes, bool writes_into_full_block);
 
  private:
+    [[nodiscard]] std::uint64_t share_of(const Account& account) const;
     [[nodiscard]] std::uint64_t pool_left_for(const Account& account) const;
 
     WorkLimits limits_;

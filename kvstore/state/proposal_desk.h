@@ -14,6 +14,7 @@
 //   exists      the caller's party has withdrawn, or a new rule overlaps another one or has keys below its prefix
 //   no_client   a client action does not apply, or a rule's party is unknown
 //   exhausted   the party has too many proposals or exceeds its quota (ExceededQuota), or there are too many rules
+//   too_large   the actions need more work than the caller can get in one block, or erase too many bytes
 //   future_revision   the proposal compacts a revision that does not exist yet
 #pragma once
 

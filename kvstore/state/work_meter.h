@@ -34,7 +34,7 @@ inline constexpr std::uint64_t entries_per_unit = 8;
 
 struct Allowance {
     std::uint64_t units = 0;
-    // True if this is the largest work allowance that any operation can get. An operation that exceeds it cannot
+    // True if this is the largest work allowance that the operation can get. An operation that exceeds it cannot
     // succeed on a retry either.
     bool is_full = false;
 };

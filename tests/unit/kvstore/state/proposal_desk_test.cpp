@@ -154,6 +154,23 @@ TEST_F(Proposals, an_added_client_is_sponsored_by_the_proposer) {
     EXPECT_EQ(cluster.machine->clients()->all().at(test::client_of('k')).affiliation->sponsor, "a");
 }
 
+TEST(GovernedProposals, one_that_exceeds_the_administrative_budget_fails_instead_of_being_deferred) {
+    test::SharedRecords cluster(true, WorkLimits{.operation = 10'000, .client = 12'800});
+    cluster.enact({test::rule_on("s/", seal_write_once)});
+    std::vector<Action> erasures;
+    for (std::size_t i = 0; i < proposal_actions_max; ++i) {
+        const std::string key = "s/" + std::to_string(i);
+        ASSERT_EQ(cluster.status('x', test::put(key, "v")), Status::ok);
+        erasures.emplace_back(RecordErasure{bytes_of(key), cluster.revision_of(key)});
+    }
+    const ProposalStep step = cluster.proposing(erasures);
+    EXPECT_THAT(cluster.status('x', step), testing::AnyOf(Status::ok, Status::too_large));
+    EXPECT_EQ(cluster.status('y', step), Status::too_large);
+    EXPECT_TRUE(cluster.machine.value("s/0"));
+    cluster.enact({erasures.front()});
+    EXPECT_FALSE(cluster.machine.value("s/0"));
+}
+
 TEST(UngovernedProposals, an_operator_can_neither_forge_an_approval_nor_take_over_a_party) {
     test::SharedRecords cluster(false);
     cluster.add('x', 'p', "s/");
