@@ -5,8 +5,8 @@
 // expires. The step that completes the approvals creates two revisions: one for its approval, and one for the actions
 // and the deletion of those keys. A withdrawal is final, so a party cannot fill the history by changing its mind.
 //
-// A step that succeeds returns the number of approvals that are still missing. Otherwise it changes nothing, and has
-// one of these statuses:
+// A successful proposal or approval returns the number of approvals that are still missing, and a successful withdrawal
+// has an empty result. Any other step changes nothing, and has one of these statuses:
 //   denied      the caller is no party to the proposal, or the key change violates a rule (RuleViolation)
 //   invalid     the proposal is malformed, is for another cluster, has a bad expiry time, or does not suit the cluster
 //   mismatch    the approvers or the rule have changed, or the key has another revision

@@ -67,7 +67,9 @@ TEST_F(Proposals, a_withdrawal_is_final_and_removes_only_one_approval) {
     EXPECT_EQ(cluster.missing_after('x', step), 2U);
     EXPECT_EQ(cluster.status('y', test::withdrawal_of(step)), Status::not_found);
     EXPECT_EQ(cluster.missing_after('y', step), 1U);
-    EXPECT_EQ(cluster.status('x', test::withdrawal_of(step)), Status::ok);
+    const Outcome withdrawn = cluster.by('x', test::withdrawal_of(step));
+    EXPECT_EQ(withdrawn.status, Status::ok);
+    EXPECT_TRUE(withdrawn.result.empty());
     EXPECT_EQ(cluster.status('x', step), Status::exists);
     EXPECT_EQ(cluster.missing_after('z', step), 1U);
     EXPECT_EQ(cluster.status('y', test::withdrawal_of(step)), Status::ok);
