@@ -138,7 +138,7 @@ Answer<Json> Console::respond(const std::string& path, const Json& request) {
         Json members = members_view(approver_, commands_);
         members.update(Json{{"proposals", Json::array()}, {"more_proposals", false}});
         if (members["changes_failure"].is_null() && !proposals_denied_) {
-            const Answer<Json> proposals = proposals_view(client);
+            const Answer<Json> proposals = proposals_view(approver_, commands_);
             proposals_denied_ = !proposals && proposals.error().exit == Exit::not_allowed;
             if (proposals) {
                 members.update(*proposals);

@@ -403,6 +403,10 @@ def test_an_auditor_sees_authors_and_proposals_but_no_values(page, governed):
                      "--no-wait", code=4)
         visit(page, server, "members")
         shows(page, "#changes", "org-d-admin (org-d) is granted read on keys that begin with a/<img src=x")
+        paste(command(page, "Approve").replace("APPROVER", "org-c-admin") + " --yes --no-wait", governed.directory,
+              code=4)
+        shows(page, "#changes", "2 of 3 approvals", "org-c-admin approved")
+        paste(command(page, "Withdraw").replace("APPROVER", "org-c-admin"), governed.directory)
         governed.run("--as", "org-d-admin", "members", "withdraw")
         shows(page, "#changes", "No proposal is pending")
         page.click("#tab-overview")

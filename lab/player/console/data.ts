@@ -117,6 +117,7 @@ export interface Proposal {
   actions: string[];
   approvals_needed: number;
   approved_by: string[];
+  commands: Command[];
 }
 
 export interface Member {

@@ -90,7 +90,7 @@ function changeCard(state: State, members: Members, change: Change): HTMLElement
   );
 }
 
-function proposalCard(members: Members, proposal: Proposal): HTMLElement {
+function proposalCard(state: State, members: Members, proposal: Proposal): HTMLElement {
   const { id, proposer, organization, expires_ms } = proposal;
   const actions = proposal.actions.map((line) => item(h('bdi', {}, line)));
   return h(
@@ -99,7 +99,7 @@ function proposalCard(members: Members, proposal: Proposal): HTMLElement {
     h(
       'div',
       { class: 'heading' },
-      h('h3', {}, 'Proposal ', shortKey(id)),
+      h('h3', {}, 'Proposal ', h('code', {}, id)),
       pill('notice', 'Waiting for approvals'),
       h('span', { class: 'soft', title: dateTime(expires_ms) }, `Expires ${ago(expires_ms)}`),
     ),
@@ -110,6 +110,7 @@ function proposalCard(members: Members, proposal: Proposal): HTMLElement {
       h('div', {}, h('h4', {}, 'Actions'), h('ul', { class: 'differences' }, actions)),
       approvals(members, proposal),
     ),
+    proposal.commands.map((command) => commandRow(state, command)),
   );
 }
 
@@ -129,7 +130,7 @@ function changesPanel(state: State, members: Members): HTMLElement {
         ? emptyState('good', 'No proposal is pending', guide)
         : [
             members.changes.map((change) => changeCard(state, members, change)),
-            members.proposals.map((proposal) => proposalCard(members, proposal)),
+            members.proposals.map((proposal) => proposalCard(state, members, proposal)),
           ],
     members.more_proposals && h('p', { class: 'note' }, 'There are more proposals than the console lists.'),
   );
