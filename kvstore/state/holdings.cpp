@@ -54,7 +54,9 @@ void Holdings::enroll(const consensus::ClientId& id, const ClientRecord& client,
     if (const auto before = clients_.extract(id)) {
         count(id, before.mapped(), false);
     }
-    if (shares_with_organization(&client)) {
+    // A replaced admin counts like any other removed client, so that its leases end when its organization leaves.
+    const bool was_member = !present && client.affiliation && !client.affiliation->organization.empty();
+    if (shares_with_organization(&client) || was_member) {
         const Holding record{.client_bytes = present ? encode_client(client).size() : 0};
         count(id, clients_.emplace(id, Client{client.affiliation->organization, record}).first->second, true);
     }

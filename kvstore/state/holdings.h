@@ -1,6 +1,7 @@
 // Holdings adds up the leases, sessions and client records of each organization of a governed cluster, so that more
 // client keys do not give an organization more of them (protocol rule G22). It counts the clients that share their
-// organization's resources (principals.h). A removed client counts until its last lease and session are gone.
+// organization's resources (principals.h). A removed client, even a former admin, counts until its last lease and
+// session are gone.
 //
 // Holdings is an in-memory index. It depends only on the tables `clients`, `leases` and `sessions`, so a replica that
 // rebuilds it at startup gets the same totals.

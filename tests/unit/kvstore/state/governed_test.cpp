@@ -271,6 +271,24 @@ TEST(GovernedCluster, the_leases_of_an_organization_end_when_it_leaves_and_spare
     EXPECT_EQ(kept.author, "x");
 }
 
+TEST(GovernedCluster, the_leases_of_a_replaced_admin_end_when_its_organization_leaves) {
+    for (const bool restarts : {false, true}) {
+        Consortium cluster;
+        cluster.change(cluster.with({granting('z', "c", "a", read_write)}));
+        EXPECT_EQ(cluster.status('z', Put{bytes_of("a1"), {}, {}, limits::lease_ttl_ms_max}), Status::ok);
+        consensus::Roster roster = cluster.next();
+        roster.approvers.back() = {"z2", test::key_of('w')};
+        roster.policy->organizations.back().admin = "z2";
+        cluster.change(roster);
+        EXPECT_TRUE(cluster.machine.value("a1"));
+        if (restarts) {
+            cluster.restart();
+        }
+        cluster.change(without_organization_c(cluster));
+        EXPECT_FALSE(cluster.machine.value("a1"));
+    }
+}
+
 TEST(GovernedCluster, names_cannot_be_taken_across_organizations) {
     Consortium cluster;
     EXPECT_EQ(cluster.by('x', ClientAdd{"b-old", test::key_of('o')}, consensus::execution_rules_governed).status,
