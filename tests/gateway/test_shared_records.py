@@ -1,5 +1,6 @@
 """Prefix rules through `loyal` and the gateway, and the gateway's state proofs."""
 import json
+import re
 
 import pytest
 from rig import b64, prefix, run
@@ -76,3 +77,39 @@ def test_a_restore_keeps_rules_and_authors(ruled, tmp_path, at_end):
     run(*restored, "cluster", "up")
     assert "rule write-once" in run(*restored, "put", "once/a", "2", code=5)
     assert '"write-once"' in run(*restored, "history", "once/a", "--authors", "-w", "json")
+
+
+def test_a_restore_keeps_markers_and_makes_pending_proposals_stale(ruled, tmp_path, at_end):
+    def restored(line, code=0):
+        return run("loyal", "--cluster", tmp_path / "restored", *line.split(), code=code)
+
+    rule, payment = "rule set pay/ approved --approvals 2 --parties default,admin", "propose put pay/1 x"
+    ruled.loyal(rule)
+    ruled.loyal("propose erase once/a")
+    change = re.search(r"^change (\w{16})", ruled.loyal(f"{payment} --no-wait", code=4), re.M)[1]
+    ruled.loyal(f"compact {json.loads(ruled.loyal('put other 1 -w json'))['revision']}")
+    ruled.loyal(f"backup {tmp_path / 'backup'}")
+    run("loyal", "restore", tmp_path / "backup", tmp_path / "restored", "--base-port=0")
+    at_end.callback(restored, "cluster down")
+    restored("cluster up")
+
+    restored("get once/a", 1)
+    assert "erased" in restored("put once/a 2", 5)
+    restored("put pay/1 x", 5)
+    assert restored("rule list") == ruled.loyal("rule list")
+    listed = json.loads(restored("proposals -w json"))["proposals"]
+    assert [(each["change"], each["state"]) for each in listed] == [(change, "stale")]
+    assert "stale" in restored(f"members approve {change} --yes --as default", 1)
+    restored(rule)  # The restored cluster's clients have new keys.
+    assert change not in restored(f"{payment} --no-wait", 4)
+    restored(f"{payment} --as default")
+    assert restored("get pay/1").strip() == "x"
+
+
+def test_the_gateway_limits_the_size_of_a_proof(gateway):
+    for number in range(18):
+        gateway.put(f"large/{number:02}", "v" * 1_000_000)
+    refused = gateway.post("loyal/proof", snapshot=True, **prefix("large/"))
+    assert refused["http"] == 400 and "limit of 16 MiB" in refused["message"]
+    response = gateway.http("/v3/loyal/proof", json.dumps({**prefix("large/"), "snapshot": True, "limit": 2}))
+    assert response.status == 200 and len(response.read()) > 2_000_000
