@@ -3,7 +3,7 @@ cmake_minimum_required(VERSION 3.25)
 project(examples LANGUAGES CXX)
 
 find_package(LoyalKV REQUIRED)
-foreach(name put_get lock watch transaction)
+foreach(name put_get lock watch transaction propose)
     add_executable(${name} ${name}.cpp)
     target_link_libraries(${name} PRIVATE LoyalKV::client)
 endforeach()

@@ -16,4 +16,7 @@
 #include "crypto/encrypted_value.h"
 #include "crypto/identity.h"
 #include "crypto/keyring_file.h"
+#include "crypto/random.h"
 #include "kvstore/operation/branches.h"
+#include "kvstore/operation/proposal.h"
+#include "kvstore/operation/system_keys.h"
