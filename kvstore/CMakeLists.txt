@@ -6,7 +6,8 @@ list(APPEND data
     format2/linked_checkpoints.cpp format2/linked_table.cpp format2/record_proof.cpp format2/snapshot_taker.cpp
     format2/sorted_runs.cpp format2/state_builder.cpp format2/state_digest.cpp format2/state_scrubber.cpp
     format2/whole_state.cpp)
-loyal_library(loyal_data SOURCES ${data} PUBLIC loyal_base loyal_crypto loyal_consensus PRIVATE PkgConfig::xxhash)
+loyal_library(loyal_data SOURCES ${data} PUBLIC loyal_base loyal_crypto loyal_consensus
+    PRIVATE fmt::fmt PkgConfig::xxhash)
 
 # loyal_kvstore: the replicated state, its storage and the consensus log. It uses the block, envelope and record types
 # of consensus/, but not the protocol logic. Only store/ uses LMDB.
