@@ -32,7 +32,9 @@ Bytes encode_change(const Change& change) {
     }
     view.previous_dropped = change.previous_dropped;
     Bytes author;
-    kvstore::append_author(author, change.author, {.organization = change.organization});
+    // Only a Byzantine behavior produces a longer name, and encoding that must not stop the process.
+    kvstore::append_author(author, change.author,
+                           {.organization = change.organization.substr(0, limits::client_name_bytes_max)});
     view.author = author;
     kvstore::append_change(content, view);
     return content;
