@@ -69,11 +69,13 @@ def check_guest(a, b, c):
 
 
 def check_restores(tmp_path, parties, backup, at_end):
+    old = shutil.copy(parties[0].folder / "cluster.toml", tmp_path / "old-cluster.toml")
+
     def restore(name, *options):
         done = subprocess.run(["loyal", "restore", backup, tmp_path / name, *options], env=environment(),
                               capture_output=True, text=True, check=True)
         skipped = re.search(r"--skipped \d+", done.stdout)[0]
-        run(f"loyal backup verify {backup} --cluster {parties[0].folder} --restored {tmp_path / name} {skipped}")
+        run(f"loyal backup verify {backup} --cluster {old} --restored {tmp_path / name} {skipped}")
         return done.stderr
     assert "the new one is not" in restore("ungoverned", "--base-port=0")
     members = [*parties[:3], Party(tmp_path, "org-e", at_end)]

@@ -277,7 +277,7 @@ TEST(GovernedCluster, the_leases_of_a_replaced_admin_end_when_its_organization_l
         cluster.change(cluster.with({granting('z', "c", "a", read_write)}));
         EXPECT_EQ(cluster.status('z', Put{bytes_of("a1"), {}, {}, limits::lease_ttl_ms_max}), Status::ok);
         consensus::Roster roster = cluster.next();
-        roster.approvers.back() = {"z2", test::key_of('w')};
+        roster.approvers.back() = {"z2", test::key_of('~')};
         roster.policy->organizations.back().admin = "z2";
         cluster.change(roster);
         EXPECT_TRUE(cluster.machine.value("a1"));
