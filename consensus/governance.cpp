@@ -9,6 +9,12 @@ const Readiness* Proposal::readiness(const crypto::PublicKey& key) const {
     return found == ready.end() ? nullptr : &*found;
 }
 
+bool Governance::replaces_another(const Proposal& proposal, Hlc now) const {
+    const auto retraction = std::ranges::find(retractions, proposal.author, &Retraction::author);
+    return retraction != retractions.end() && retraction->until >= now &&
+           std::ranges::count(proposal.approvals, proposal.author, &Approval::key) > 0;
+}
+
 bool Proposal::is_ready(const crypto::PublicKey& key, Hlc at) const {
     const Readiness* said = readiness(key);
     return said != nullptr && said->until >= at;

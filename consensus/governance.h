@@ -22,12 +22,10 @@ struct Proposal {
     // True if the proposal has enough approvals. No other proposal exists alongside an approved one.
     bool approved = false;
     std::vector<Approval> approvals = {};
-    // The approvers that want to withdraw the approved proposal. See replaces_another() for its use before that.
+    // The approvers that want to withdraw the approved proposal.
     std::vector<crypto::PublicKey> withdrawals = {};
     std::vector<Readiness> ready = {};
 
-    // Returns true if the author had retracted another proposal, which had not expired when this one was made.
-    [[nodiscard]] bool replaces_another() const { return !approved && !withdrawals.empty(); }
     // Returns the readiness (READY) statement of the replica with this key, or null if it has sent none.
     [[nodiscard]] const Readiness* readiness(const crypto::PublicKey& key) const;
     [[nodiscard]] bool is_ready(const crypto::PublicKey& key, Hlc at) const;
@@ -41,7 +39,7 @@ struct Retraction {
 
 struct Governance {
     std::optional<Roster> roster;     // The current configuration; nullopt while the one in cluster.toml applies.
-    std::vector<Proposal> proposals;  // Open proposals, at most one per author.
+    std::vector<Proposal> proposals;  // Open proposals, at most limits::approvers_max.
     std::optional<Decision> decision;
     Height last;  // Height of the current epoch's last block. Valid only once a membership change has been decided.
     std::vector<Retraction> retractions = {};  // At most one per author, from cluster feature version 7 on.
@@ -53,6 +51,9 @@ struct Governance {
     [[nodiscard]] const Proposal* approved() const {
         return !proposals.empty() && proposals.front().approved ? &proposals.front() : nullptr;
     }
+    // Returns true if the author of `proposal` has retracted a proposal that would still be open at `now`, and approves
+    // this one in its place.
+    [[nodiscard]] bool replaces_another(const Proposal& proposal, Hlc now) const;
     // Returns the height of the last block of epoch `of`, or nullopt if that epoch's end has not been decided yet. For
     // a past epoch it returns 0, not the real height.
     [[nodiscard]] std::optional<Height> end_of(Epoch of) const {

@@ -128,7 +128,7 @@ Answer<void> check_releases(const Outlook& outlook, const consensus::Roster& nex
 void note_competing_changes(const Outlook& outlook, const consensus::Roster& next, const crypto::PublicKey& own) {
     std::vector<std::string> ids;
     for (const consensus::Proposal& each : outlook.proposals) {
-        const bool is_replaced = each.author == own && outlook.proposal(next) == nullptr;
+        const bool is_replaced = each.author == own && has_approved(each, own) && outlook.proposal(next) == nullptr;
         if (is_replaced) {
             print_error(fmt::format("note: this proposal replaces your earlier change {}, which loses your approval\n",
                                     change_id(each.roster)));
@@ -301,6 +301,18 @@ tl::unexpected<Failure> refuse_unknown_change(const std::string& id) {
 
 }  // namespace
 
+Answer<consensus::Governance> read_retractions(client::Client& client) {
+    const bool is_upgraded = TRY(has_feature_version_7(client));
+    if (!is_upgraded) {
+        return consensus::Governance();
+    }
+    const client::ReadResult read = client.read_sync(kvstore::MembersQuery{true});
+    TRY(judge(read));
+    return consensus::decode_governance(read.result).map_error([](const Error&) {
+        return refuse_malformed_answer().value();
+    });
+}
+
 Answer<void> confirm_approval(const Globals& globals, const ChangeChoice& choice, const std::string& id,
                               const std::string& text, bool replaces_another) {
     const bool has_full_id = choice.id.size() >= shown_id_digits;
@@ -444,9 +456,10 @@ Answer<Exit> approve_change(const Globals& globals, const ChangeChoice& choice) 
     const std::string text = show_change(globals, approver, outlook, next, proposer);
     if (!proposal->approved && !has_approved(*proposal, approver.key())) {
         TRY(check_members_differ(outlook.cluster, next));
-        TRY(confirm_approval(
-            globals, choice, change_id(next), text,
-            proposal->replaces_another() || chosen.list.has_retracted(proposer.name, proposer.organization)));
+        const consensus::Governance governance = TRY(read_retractions(approver.client()));
+        TRY(confirm_approval(globals, choice, change_id(next), text,
+                             governance.replaces_another(*proposal, hlc_in(0)) ||
+                                 chosen.list.has_retracted(proposer.name, proposer.organization)));
         TRY(approver.approve(next));
     }
     TRY(start_local_newcomers(outlook.cluster, next));

@@ -36,6 +36,8 @@ struct ChangeChoice {
 
 // ---- The parts that both kinds of proposal share
 
+// Returns the pending membership changes with the retractions, or an empty record before feature version 7.
+[[nodiscard]] Answer<consensus::Governance> read_retractions(client::Client& client);
 // Asks the user to confirm the approval of the change `id`, which `text` describes, or checks that --yes may confirm
 // it. `replaces_another` is true if the proposer has withdrawn another proposal that the user may have reviewed
 // instead.

@@ -338,6 +338,18 @@ Answer<bool> needs_epoch(ApproverClient& approver, const Outlook& outlook, const
     return !supported;
 }
 
+// Returns true if the proposer has retracted a membership change that would still be open.
+Answer<bool> replaces_membership_change(client::Client& client, const consensus::Roster& roster,
+                                        const ProposalRecord& record) {
+    if (!record.rule_prefix().empty() || std::ranges::count(record.parties(), record.party) == 0) {
+        return false;
+    }
+    const consensus::Governance governance = TRY(read_retractions(client));
+    return std::ranges::any_of(governance.retractions, [&](const consensus::Retraction& each) {
+        return each.until >= hlc_in(0) && approver_name(roster, each.author) == record.party;
+    });
+}
+
 }  // namespace
 
 ProposalFormatter formatter_for(const Globals& globals, const client::Client& client, kvstore::RuleBook rules) {
@@ -384,7 +396,9 @@ Answer<Exit> approve_proposal(const Globals& globals, const ChangeChoice& choice
         const std::vector<std::string> parties = record.parties();
         const bool has_approved = record.rule_prefix().empty() &&
                                   std::ranges::count(parties, approver_name(formatter.roster, approver.key())) > 0;
-        const bool replaces_another = list.has_retracted(record.party, record.organization, record.key);
+        const bool replaces_change = TRY(replaces_membership_change(approver.client(), formatter.roster, record));
+        const bool replaces_another =
+            replaces_change || list.has_retracted(record.party, record.organization, record.key);
         TRY(has_approved ? Answer<void>()
                          : confirm_approval(globals, choice, record.id(), formatter.text(record), replaces_another));
         const client::WriteResult result =

@@ -200,7 +200,9 @@ struct Encoder {
             case MembersStep::Kind::ready: out.digest(step.change).digest(step.folder); break;
         }
     }
-    void operator()(const MembersQuery&) const { write_head(out, Kind::members_query); }
+    void operator()(const MembersQuery& query) const {
+        write_head(out, Kind::members_query, flags_of({{query.retractions, members_query_retractions}}));
+    }
     void operator()(const UsageQuery& query) const {
         write_head(out, Kind::usage_query, flags_of({{query.guests, usage_query_guests}}));
     }
@@ -255,8 +257,8 @@ Query to_query(Operation operation) {
     if (const auto* clients = std::get_if<ClientQuery>(&operation)) {
         return *clients;
     }
-    if (std::holds_alternative<MembersQuery>(operation)) {
-        return MembersQuery{};
+    if (const auto* members = std::get_if<MembersQuery>(&operation)) {
+        return *members;
     }
     if (const auto* usage = std::get_if<UsageQuery>(&operation)) {
         return *usage;

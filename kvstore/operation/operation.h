@@ -296,7 +296,9 @@ struct ProposalStep {
 
 // Returns the current configuration and pending membership changes, encoded by consensus::encode_governance. Only an
 // operator, an approver or an auditor may do this.
-struct MembersQuery {};
+struct MembersQuery {
+    bool retractions = false;  // If true, the result includes the retractions. Requires cluster feature version 7.
+};
 
 // Returns the quota and the storage usage of each organization on whose prefixes the client has a permission
 // (UsageReport). The list is empty unless the cluster is governed. Requires cluster feature version 6 or later.

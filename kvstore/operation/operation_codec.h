@@ -60,6 +60,7 @@ inline constexpr std::uint8_t grant_has_id = 1;
 inline constexpr std::uint8_t compact_keeps_changes = 1, compact_erases = 2;
 inline constexpr std::uint8_t snapshot_for_proof = 1;
 inline constexpr std::uint8_t client_query_suspended = 1;
+inline constexpr std::uint8_t members_query_retractions = 1;
 inline constexpr std::uint8_t usage_query_guests = 1;
 inline constexpr std::uint8_t suspend_resumes = 1;
 inline constexpr std::uint8_t guest_limit_has_bytes = 1;

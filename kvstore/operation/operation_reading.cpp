@@ -359,6 +359,7 @@ Operation read_operation(CanonicalReader& in) {
         case Kind::proposal_step: return read_proposal_step(in, flags);
         case Kind::lease_query: allow(in, flags, lease_query_after_key); return read_lease_query(in, flags);
         case Kind::client_query: allow(in, flags, client_query_suspended); return read_client_query(in, flags);
+        case Kind::members_query: allow(in, flags, members_query_retractions); return MembersQuery{flags != 0};
         case Kind::usage_query: allow(in, flags, usage_query_guests); return UsageQuery{flags != 0};
         case Kind::right_suspend: allow(in, flags, suspend_resumes); return read_right_suspend(in, flags);
         case Kind::guest_limit: allow(in, flags, guest_limit_has_bytes); return read_guest_limit(in, flags);
@@ -374,7 +375,6 @@ Operation read_operation(CanonicalReader& in) {
         case Kind::client_remove: return ClientRemove{read_name(in)};
         case Kind::right_grant: return read_right<RightGrant>(in);
         case Kind::right_revoke: return read_right<RightRevoke>(in);
-        case Kind::members_query: return MembersQuery{};
         default: in.reject(); return Delete{};
     }
 }

@@ -61,7 +61,9 @@ struct LowestVersion {
         return take.for_proof ? consensus::execution_rules_proof_snapshots : 1;
     }
     std::uint8_t operator()(const MembersStep&) const { return consensus::execution_rules_members; }
-    std::uint8_t operator()(const MembersQuery&) const { return consensus::execution_rules_members; }
+    std::uint8_t operator()(const MembersQuery& query) const {
+        return query.retractions ? consensus::execution_rules_shared_records : consensus::execution_rules_members;
+    }
     std::uint8_t operator()(const UsageQuery& query) const {
         return query.guests ? consensus::execution_rules_organization_limits : consensus::execution_rules_governed;
     }

@@ -15,6 +15,10 @@ auto find_proposal(auto& proposals, const crypto::Digest& change) {
                         [&](const consensus::Proposal& each) { return each.roster.id() == change; });
 }
 
+bool has_no_approval(const consensus::Proposal& proposal) {
+    return proposal.approvals.empty();
+}
+
 }  // namespace
 
 std::optional<MembersStep> ready_in(const consensus::Envelope& envelope) {
@@ -165,14 +169,7 @@ Status Governor::propose(const consensus::Approval& approval, ByteView encoded) 
         if (const Status status = check_actions(*next); status != Status::ok) {
             return status;
         }
-        retract(approval.key);
-        consensus::Proposal& made = changed().proposals.emplace_back(consensus::Proposal{*next, approval.key, now});
-        const auto is_recent = [&](const consensus::Retraction& each) {
-            return each.author == approval.key && each.until >= now;
-        };
-        if (std::ranges::any_of(changed_->retractions, is_recent)) {
-            made.withdrawals.push_back(approval.key);
-        }
+        add_proposal({*next, approval.key, now});
     }
     return approve(approval, next->id());
 }
@@ -193,44 +190,50 @@ Status Governor::approve(const consensus::Approval& approval, const crypto::Dige
     proposal->approvals.push_back(approval);
     if (proposal->approvals.size() >= roster().approvals_needed()) {
         proposal->approved = true;
-        proposal->withdrawals.clear();
         std::erase_if(proposals, [](const consensus::Proposal& each) { return !each.approved; });
     }
     return Status::ok;
 }
 
-bool Governor::keeps_proposals_of_others() const {
-    return writer_.rules() >= consensus::execution_rules_shared_records;
+// The new proposal replaces its author's earlier ones, which stay pending only if others approve them.
+void Governor::add_proposal(consensus::Proposal added) {
+    std::vector<consensus::Proposal>& proposals = changed().proposals;
+    for (consensus::Proposal& each : proposals) {
+        if (each.author == added.author) {
+            retract(each, added.author);
+        }
+    }
+    std::erase_if(proposals, has_no_approval);
+    if (proposals.size() == limits::approvers_max) {
+        // Some author now has several proposals, so no approver loses its only one.
+        const auto claim = [&](const consensus::Proposal& each) {
+            const auto by_author = std::ranges::count(proposals, each.author, &consensus::Proposal::author);
+            return std::pair(-by_author - (each.author == added.author ? 1 : 0), each.approvals.size());
+        };
+        proposals.erase(std::ranges::min_element(proposals, {}, claim));
+    }
+    proposals.push_back(std::move(added));
 }
 
-// Removes an approver from the pending proposal that it is the author of. Another approver of that proposal becomes its
-// author, unless all of them have proposals of their own.
-void Governor::retract(const crypto::PublicKey& author) {
-    std::vector<consensus::Proposal>& proposals = changed().proposals;
-    const auto own = std::ranges::find(proposals, author, &consensus::Proposal::author);
-    if (own == proposals.end()) {
+// Removes an approval from a proposal that is not yet approved. Before feature version 7, the author removes them all.
+void Governor::retract(consensus::Proposal& proposal, const crypto::PublicKey& approver) {
+    const auto removed = std::erase_if(proposal.approvals, [&](const auto& each) { return each.key == approver; });
+    if (removed == 0 || approver != proposal.author) {
         return;
     }
-    std::erase_if(own->approvals, [&](const auto& each) { return each.key == author; });
-    const auto heir = std::ranges::find_if(own->approvals, [&](const consensus::Approval& each) {
-        return std::ranges::find(proposals, each.key, &consensus::Proposal::author) == proposals.end();
-    });
-    if (keeps_proposals_of_others()) {
-        std::vector<consensus::Retraction>& all = changed_->retractions;
-        consensus::Retraction added{author, own->roster.expires};
-        if (const auto earlier = std::ranges::find(all, author, &consensus::Retraction::author); earlier != all.end()) {
-            added.until = std::max(added.until, earlier->until);
-            all.erase(earlier);
-        } else if (all.size() == limits::approvers_max) {
-            all.erase(all.begin());
-        }
-        all.push_back(added);
+    if (writer_.rules() < consensus::execution_rules_shared_records) {
+        proposal.approvals.clear();
+        return;
     }
-    if (keeps_proposals_of_others() && heir != own->approvals.end()) {
-        own->author = heir->key;
-    } else {
-        proposals.erase(own);
+    std::vector<consensus::Retraction>& all = changed().retractions;
+    consensus::Retraction added{approver, proposal.roster.expires};
+    if (const auto earlier = std::ranges::find(all, approver, &consensus::Retraction::author); earlier != all.end()) {
+        added.until = std::max(added.until, earlier->until);
+        all.erase(earlier);
+    } else if (all.size() == limits::approvers_max) {
+        all.erase(all.begin());
     }
+    all.push_back(added);
 }
 
 Status Governor::withdraw(const crypto::PublicKey& caller, const crypto::Digest& change) {
@@ -245,10 +248,9 @@ Status Governor::withdraw(const crypto::PublicKey& caller, const crypto::Digest&
         if (proposal->withdrawals.size() >= roster().approvals_needed()) {
             proposals.erase(proposal);
         }
-    } else if (proposal->author == caller) {
-        retract(caller);
     } else {
-        std::erase_if(proposal->approvals, [&](const auto& each) { return each.key == caller; });
+        retract(*proposal, caller);
+        std::erase_if(proposals, has_no_approval);
     }
     return Status::ok;
 }

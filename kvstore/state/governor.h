@@ -91,8 +91,8 @@ class Governor {
     [[nodiscard]] Status propose(const consensus::Approval& approval, ByteView encoded);
     [[nodiscard]] Status approve(const consensus::Approval& approval, const crypto::Digest& change);
     [[nodiscard]] Status withdraw(const crypto::PublicKey& caller, const crypto::Digest& change);
-    [[nodiscard]] bool keeps_proposals_of_others() const;
-    void retract(const crypto::PublicKey& author);
+    void add_proposal(consensus::Proposal added);
+    void retract(consensus::Proposal& proposal, const crypto::PublicKey& approver);
     void note_departures(const consensus::Policy& next);
     void decide(const consensus::Proposal& proposal);
     void enter_epoch();

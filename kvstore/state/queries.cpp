@@ -212,10 +212,12 @@ Result<QueryAnswer> answer_query(const QuerySource& source, const Query& query, 
         source.view.meter().add(report.guests.size());
         return QueryAnswer{Status::ok, encode_usage_report(report)};
     }
-    if (std::holds_alternative<MembersQuery>(query)) {
+    if (const auto* members = std::get_if<MembersQuery>(&query)) {
         const auto stored = TRY(source.view.find(StateTable::meta, view_of(governance_key)));
         auto governance = TRY(stored ? consensus::decode_governance(*stored) : consensus::Governance());
-        governance.retractions.clear();  // Releases up to 0.3.0 cannot decode them.
+        if (!members->retractions) {
+            governance.retractions.clear();  // Releases up to 0.3.0 cannot decode them.
+        }
         return QueryAnswer{Status::ok, consensus::encode_governance(governance)};
     }
     return answer_lock(source.view, std::get<LockQuery>(query));

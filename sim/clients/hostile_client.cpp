@@ -238,7 +238,7 @@ kvstore::Operation HostileClient::draw_operation(Episode& episode, OperationSour
                 next.actions = random_actions(random, outside_.present().revision);
                 step.roster = consensus::encode_roster(next);
             }
-            return random.one_in(4) ? kvstore::Operation(kvstore::MembersQuery{}) : step;
+            return random.one_in(4) ? kvstore::Operation(kvstore::MembersQuery{random.one_in(2)}) : step;
         }
         default: return random.one_in(2) ? source.write() : kvstore::to_operation(source.query());
     }

@@ -157,6 +157,15 @@ def test_a_withdrawal_removes_one_approval_and_a_swap_needs_the_full_id(orgs, pa
     assert d.loyal("get a/first").strip() == "1"
 
 
+@pytest.mark.parametrize("first, second", [("--new-epoch", ""), ("", "--new-epoch")])
+def test_a_swap_for_the_other_kind_of_proposal_needs_the_full_id(orgs, first, second):
+    a, b, c, d = orgs
+    propose(d, f"propose grant org-d-admin read --prefix a/public/ {first}")
+    d.loyal("members withdraw")
+    propose(d, f"propose grant org-d-admin read {second}")
+    assert "withdrawn or replaced" in b.loyal("members approve --yes", 1)
+
+
 def test_only_competing_configurations_discard_each_other(orgs):
     a, b, c, d = orgs
     grants = [propose(d, f"propose grant org-d-admin read --prefix {name}/x") for name in "ab"]

@@ -93,7 +93,7 @@ const OTHERS: Record<number, [string, number, ((r: Reader, flags: number) => unk
     3,
     (r, step) => [step === 0 && r.sized(4, 16_384), r.take([64, 96, 32, 64][step]!)],
   ],
-  21: ['query the members', 0],
+  21: ['query the members', 1],
   22: ['query storage usage', 1],
   23: ['suspend or resume permissions', 1, checkGrant],
   24: ['limit a guest', 1, (r, flags) => [checkName(r, true), flags && r.u64()]],

@@ -661,7 +661,7 @@ TEST(OrganizationLimits, below_feature_version_7_nothing_changes_and_earlier_hol
     };
     for (const Operation& operation :
          std::vector<Operation>{RightSuspend{"u", bytes_of("a"), right_write}, GuestLimit{"b"}, UsageQuery{true},
-                                ClientQuery{"", 0, true}}) {
+                                ClientQuery{"", 0, true}, MembersQuery{true}}) {
         EXPECT_EQ(in_version_6('x', operation), Status::invalid);
     }
     EXPECT_EQ(in_version_6('x', RightRevoke{"u", bytes_of("a"), right_write}), Status::denied);

@@ -178,7 +178,7 @@ TEST(Governor, a_withdrawal_removes_one_approval_and_an_approved_change_takes_as
     EXPECT_EQ(cluster.approve('z', roster), Status::ok);
     EXPECT_EQ(cluster.state().approved(), nullptr) << "y took its approval back";
     EXPECT_EQ(cluster.withdraw('x', roster), Status::ok);
-    EXPECT_EQ(cluster.state().proposals.at(0).author, test::key_of('z'));
+    EXPECT_EQ(cluster.state().proposals.at(0).author, test::key_of('x'));
     EXPECT_EQ(cluster.state().proposals.at(0).approvals.size(), 1U);
     EXPECT_EQ(cluster.withdraw('z', roster), Status::ok);
     EXPECT_TRUE(cluster.state().proposals.empty());
@@ -192,28 +192,44 @@ TEST(Governor, a_withdrawal_removes_one_approval_and_an_approved_change_takes_as
     EXPECT_TRUE(cluster.state().proposals.empty());
 }
 
-TEST(Governor, a_proposal_is_marked_while_one_that_its_author_retracted_would_be_open) {
+TEST(Governor, a_proposal_is_a_replacement_while_one_that_its_author_retracted_would_be_open) {
     Governed cluster(3);
+    const auto queried = [&](bool retractions) {
+        return test::must(consensus::decode_governance(cluster.machine.ask(MembersQuery{retractions}).result));
+    };
+    const auto is_replacement = [&](std::size_t index) {
+        const consensus::Governance state = queried(true);
+        return state.replaces_another(state.proposals.at(index), consensus::Hlc(cluster.machine.now_ms(), 0));
+    };
     cluster.agree_on(cluster.next(10'000));
-    EXPECT_FALSE(cluster.state().proposals.at(0).replaces_another());
+    EXPECT_FALSE(is_replacement(0));
     const Roster swapped = cluster.next(1'000);
     EXPECT_EQ(cluster.propose('x', swapped), Status::ok);
-    EXPECT_EQ(cluster.state().proposals.at(0).author, test::key_of('y'));
-    EXPECT_TRUE(cluster.state().proposals.at(1).replaces_another());
+    EXPECT_FALSE(is_replacement(0));
+    EXPECT_TRUE(is_replacement(1));
 
     EXPECT_EQ(cluster.withdraw('x', swapped), Status::ok);
     cluster.wait(5'000);
     cluster.machine.flush();
     cluster.machine.reopen();
     EXPECT_EQ(cluster.propose('x', cluster.next(1'000)), Status::ok);
-    EXPECT_TRUE(cluster.state().proposals.at(1).replaces_another());
-    EXPECT_TRUE(
-        test::must(consensus::decode_governance(cluster.machine.ask(MembersQuery{}).result)).retractions.empty())
-        << "release 0.3.0 cannot decode them";
+    EXPECT_TRUE(is_replacement(1));
+    EXPECT_TRUE(queried(false).retractions.empty()) << "release 0.3.0 cannot decode them";
 
     cluster.wait(10'000);
     EXPECT_EQ(cluster.propose('x', cluster.next()), Status::ok);
-    EXPECT_FALSE(cluster.state().proposals.at(0).replaces_another());
+    EXPECT_FALSE(is_replacement(0));
+}
+
+TEST(Governor, a_flood_of_replaced_proposals_evicts_only_those_of_its_author) {
+    Governed cluster(3);
+    const Roster own = cluster.next(50'000);
+    EXPECT_EQ(cluster.propose('z', own), Status::ok);
+    for (std::uint64_t i = 1; i <= 2 * limits::approvers_max; ++i) {
+        cluster.agree_on(cluster.next(50'000 + 1'000 * i));
+    }
+    EXPECT_EQ(cluster.state().proposals.size(), limits::approvers_max);
+    EXPECT_EQ(cluster.state().proposals.front().roster, own);
 }
 
 TEST(Governor, below_feature_version_7_an_author_deletes_its_proposal_with_all_approvals) {
