@@ -6,6 +6,7 @@
 #include <fmt/ranges.h>
 
 #include "cli/cluster/known_clients.h"
+#include "cli/members/conversion_request.h"
 #include "cli/members/proposal_text.h"
 #include "kvstore/operation/governed_clients.h"
 
@@ -62,15 +63,27 @@ Answer<void> add_departures(std::vector<std::string>& lines, client::Client& cli
     }
     const kvstore::ClientDirectory after =
         kvstore::clients_after_change(before, now, next, is_upgraded ? std::optional(sponsor) : std::nullopt);
+    const char* fate_of_leases =
+        !is_upgraded ? "remain until they expire, and then delete their keys"
+        : state_format_under(client.cluster(), now) == consensus::StateFormat::tree
+            ? "end at once and delete their keys, except those that a remaining organization wrote last"
+            : "end at once and delete all their keys";
     for (const consensus::Organization& each : now.policy->organizations) {
         if (next.policy->named(each.name) == nullptr) {
             add_departing_clients(lines, each, before, after);
-            lines.push_back(fmt::format(
-                "the leases of {} {}", each.name,
-                is_upgraded ? "end at once and delete their keys, except those that a remaining organization wrote last"
-                            : "remain until they expire, and then delete their keys"));
+            lines.push_back(fmt::format("the leases of {} {}", each.name, fate_of_leases));
             add_affected_rules(lines, each.name, book, *next.policy);
         }
+    }
+    std::set<std::string> unsponsored;
+    for (const auto& [id, each] : after.all()) {
+        if (*each.affiliation == kvstore::Affiliation() && !each.grants.empty()) {
+            unsponsored.insert(each.name);
+        }
+    }
+    if (!unsponsored.empty()) {
+        lines.push_back(fmt::format("these clients have no organization or sponsor, and keep their permissions: {}",
+                                    fmt::join(unsponsored, ", ")));
     }
     return {};
 }

@@ -47,8 +47,10 @@ ClientRecord newly_governed(ClientRecord client, const Policy& policy) {
     return affiliated(std::move(client), owner);
 }
 
-// Returns nullopt if the client is removed, because its organization has left or has replaced it as its admin.
-std::optional<ClientRecord> carried_over(ClientRecord client, const Policy& before, const consensus::Roster& next) {
+// Returns nullopt if the client is removed, because its organization has left or has replaced it as its admin. With
+// `has_sponsors`, a replaced admin that stays an approver is sponsored by its former organization.
+std::optional<ClientRecord> carried_over(ClientRecord client, const Policy& before, const consensus::Roster& next,
+                                         bool has_sponsors) {
     const Policy& policy = *next.policy;
     const consensus::Approver* approver = next.approver(client.key);
     const Affiliation was = client.affiliation.value_or(Affiliation());
@@ -58,13 +60,15 @@ std::optional<ClientRecord> carried_over(ClientRecord client, const Policy& befo
     const bool has_lost_sponsor = !was.sponsor.empty() && policy.named(was.sponsor) == nullptr;
     if (has_left || has_lost_sponsor || (was.manages && !stays_admin)) {
         client.grants.clear();
-        return approver != nullptr ? std::optional(unaffiliated(std::move(client))) : std::nullopt;
+        client = unaffiliated(std::move(client));
+        client.affiliation->sponsor = has_sponsors && own != nullptr ? was.organization : "";
+        return approver != nullptr ? std::optional(std::move(client)) : std::nullopt;
     }
     std::erase_if(client.grants, [&](const Grant& grant) {
         return owner_name(before, grant.prefix) != owner_name(policy, grant.prefix);
     });
     client = affiliated(std::move(client), own);
-    client.affiliation->sponsor = approver == nullptr ? was.sponsor : "";
+    client.affiliation->sponsor = approver == nullptr || was.approves ? was.sponsor : "";
     return client;
 }
 
@@ -98,6 +102,7 @@ void appoint(ClientDirectory& clients, const consensus::Approver& approver, cons
     if (managed != nullptr) {
         client.affiliation->organization = managed->name;
         client.affiliation->manages = true;
+        client.affiliation->sponsor.clear();
         grant_own_prefixes(client, *managed, policy);
     }
     clients.put(id, std::move(client));
@@ -141,7 +146,7 @@ bool add_approved_client(ClientDirectory& clients, const ClientAction& action, c
 bool apply_action(ClientDirectory& clients, const ClientAction& action, const Policy& policy,
                   const std::string& sponsor) {
     if (action.kind == ClientAction::Kind::add) {
-        return add_approved_client(clients, action, sponsor);
+        return (sponsor.empty() || policy.named(sponsor) != nullptr) && add_approved_client(clients, action, sponsor);
     }
     const std::vector<consensus::ClientId> named = clients.all_named(action.client);
     const auto id = std::find_if(named.begin(), named.end(), [&](const consensus::ClientId& each) {
@@ -199,7 +204,7 @@ ClientDirectory clients_after_change(const ClientDirectory& clients, const conse
     for (const auto& [id, client] : clients.all()) {
         if (!now.policy) {
             after.put(id, newly_governed(client, *next.policy));
-        } else if (auto kept = carried_over(client, *now.policy, next)) {
+        } else if (auto kept = carried_over(client, *now.policy, next, sponsor.has_value())) {
             after.put(id, std::move(*kept));
         }
     }
@@ -210,8 +215,7 @@ ClientDirectory clients_after_change(const ClientDirectory& clients, const conse
         appoint(after, approver, *next.policy);
     }
     for (const ClientAction& action : next.actions.clients) {
-        (void)apply_action(after, action, *next.policy,
-                           sponsor && next.policy->named(*sponsor) != nullptr ? *sponsor : "");
+        (void)apply_action(after, action, *next.policy, sponsor.value_or(""));
     }
     return after;
 }
@@ -225,7 +229,7 @@ std::map<consensus::ClientId, std::optional<ClientRecord>> changes_by(const Clie
     const std::size_t others = clients.all().size() - before.all().size();
     for (const ClientAction& action : actions) {
         if (action.kind != ClientAction::Kind::add || others + after.all().size() < limits::known_clients_max) {
-            (void)apply_action(after, action, policy, policy.named(sponsor) != nullptr ? sponsor : "");
+            (void)apply_action(after, action, policy, sponsor);
         }
     }
     std::map<consensus::ClientId, std::optional<ClientRecord>> changes;

@@ -339,7 +339,8 @@ Result<Applied> OperationApplier::revoke(const Caller& caller, const LeaseRevoke
     if (!meter.can_afford(units)) {
         return out_of_work();
     }
-    if (lease->owner != caller.client && writer_.has_seals()) {  // An operator is bound by the rules too.
+    // The rules also bind an operator, and an owner that has left the organization which created the keys.
+    if (writer_.has_seals() && (lease->owner != caller.client || !writer_.prefix_rules().rules.empty())) {
         std::optional<RuleViolation> violation;
         const auto check_keys = [&]() -> Result<void> {
             const std::vector<Bytes> keys = TRY(writer_.items_of(revoke.lease, LeaseItem::key));
@@ -429,7 +430,13 @@ Result<void> OperationApplier::abandon_leases_of(const consensus::ClientId& owne
 Result<void> OperationApplier::end_leased_key(const Bytes& key, bool is_abandoned) {
     if (is_abandoned && writer_.has_seals() && governor_.policy() != nullptr) {
         const SealedVersion current = TRY(writer_.sealed_version(key));
-        if (governor_.policy()->named(current.seal.organization) != nullptr) {
+        // A version from before feature version 7 records only its author's name.
+        const auto remains = [&](const consensus::ClientId& id) {
+            return !writer_.clients().find(id)->affiliation->organization.empty();
+        };
+        if (current.seal.organization.empty()
+                ? std::ranges::any_of(writer_.clients().all_named(std::string(current.author)), remains)
+                : governor_.policy()->named(current.seal.organization) != nullptr) {
             return writer_.keep_without_lease(key);
         }
     }

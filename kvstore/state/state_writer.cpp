@@ -126,7 +126,7 @@ Result<SealedVersion> StateWriter::sealed_version(ByteView key) {
         return SealedVersion();
     }
     const Version version = TRY(newest_version(*content));
-    return SealedVersion{version.now, seal_in(version.author)};
+    return SealedVersion{version.now, seal_in(version.author), author_name(version.author)};
 }
 
 Result<void> StateWriter::set_prefix_rules(RuleBook book) {

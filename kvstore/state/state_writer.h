@@ -23,6 +23,7 @@ namespace loyal::kvstore {
 struct SealedVersion {
     KeyView now = {};
     Seal seal = {};
+    std::string_view author = {};
     [[nodiscard]] bool exists() const { return !now.deleted(); }
     [[nodiscard]] bool is_system() const { return exists() && seal.has(seal_system); }
 };

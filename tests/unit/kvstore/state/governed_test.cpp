@@ -289,6 +289,41 @@ TEST(GovernedCluster, the_leases_of_a_replaced_admin_end_when_its_organization_l
     }
 }
 
+TEST(GovernedCluster, a_replaced_admin_that_stays_an_approver_loses_its_leases_with_its_former_organization) {
+    Consortium cluster;
+    cluster.change(cluster.with({granting('z', "c", "a", read_write)}));
+    EXPECT_EQ(cluster.status('z', Put{bytes_of("a1"), {}, {}, limits::lease_ttl_ms_max}), Status::ok);
+    consensus::Roster roster = cluster.next();
+    roster.approvers.push_back({"z2", test::key_of('~')});
+    roster.policy->organizations.back().admin = "z2";
+    cluster.change(roster);
+    cluster.change(cluster.next());
+    EXPECT_TRUE(cluster.machine.value("a1"));
+    cluster.change(without_organization_c(cluster));
+    EXPECT_FALSE(cluster.machine.value("a1"));
+}
+
+TEST(GovernedCluster, an_organization_cannot_leave_a_client_behind_in_the_change_that_removes_it) {
+    Consortium cluster;
+    consensus::Roster roster = without_organization_c(cluster);
+    roster.actions.clients = {{ClientAction::Kind::add, "k", "", test::key_of('k')}};
+    EXPECT_EQ(cluster.status('z', cluster.proposal('z', roster)), Status::ok);
+    EXPECT_EQ(cluster.status('y', cluster.proposal('y', roster)), Status::ok);
+    cluster.enter(roster);
+    EXPECT_EQ(cluster.machine->governance()->epoch(), roster.epoch);
+    EXPECT_EQ(cluster.machine->clients()->find(test::client_of('k')), nullptr);
+}
+
+TEST(GovernedCluster, a_departure_spares_a_key_that_was_written_before_feature_version_7) {
+    Consortium cluster(test::three_organizations(), StateFormat::tree);
+    cluster.change(cluster.with({granting('z', "c", "a", read_write)}));
+    EXPECT_EQ(cluster.status('z', Put{bytes_of("a1"), {}, {}, limits::lease_ttl_ms_max}), Status::ok);
+    const Put kept{.key = bytes_of("a1"), .value = bytes_of("2"), .keep_lease = true};
+    EXPECT_EQ(cluster.by('x', kept, consensus::execution_rules_governed).status, Status::ok);
+    cluster.change(without_organization_c(cluster));
+    EXPECT_EQ(cluster.machine.value("a1"), "2");
+}
+
 TEST(GovernedCluster, names_cannot_be_taken_across_organizations) {
     Consortium cluster;
     EXPECT_EQ(cluster.by('x', ClientAdd{"b-old", test::key_of('o')}, consensus::execution_rules_governed).status,
