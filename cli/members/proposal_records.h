@@ -49,7 +49,7 @@ struct ProposalRecord {
 
 struct ProposalList {
     kvstore::RuleBook rules;
-    std::vector<ProposalRecord> records;  // Oldest first. Withdrawn proposals stay until they expire.
+    std::vector<ProposalRecord> records;  // Oldest first. Withdrawn proposals stay for a while (G24).
     bool reads_changes = false;           // True if the client may list the key changes of at least one rule.
 
     // Returns true if the party, or its organization, has withdrawn from a listed proposal of its own other than `key`.

@@ -11,8 +11,13 @@ namespace loyal::kvstore {
 namespace {
 
 // The cluster's proposals are charged to no quota, so that an organization with a full one can still take part. Each
-// counts toward its author's limit for at least this long, which bounds how fast they fill the history.
-constexpr std::uint64_t cluster_proposal_ttl_ms_min = 600'000;
+// counts toward its author's limit for 10 minutes per 4 KiB, which bounds how fast they fill the history.
+std::uint64_t cluster_proposal_ttl_ms_min(std::size_t bytes) {
+    return 600'000 * (1 + bytes / 4'096);
+}
+
+// How long a key change that has lost all its approvals keeps its share of the quota, and shows that it was withdrawn.
+constexpr std::uint64_t withdrawn_change_ttl_ms = 3'600'000;
 
 template <class Kind>
 bool is_action(const Action& action) {
@@ -53,7 +58,8 @@ Result<Status> ProposalDesk::load() {
     proposal_bytes_ = encoded.size();
     writer_.meter().add(price::key_change + proposal_bytes_ / price::result_bytes_per_unit);
     auto decoded = decode_proposal(encoded);
-    if (!decoded || !text_of(step_.key).ends_with(proposal_id(encoded).hex())) {
+    if (!decoded || !text_of(step_.key).ends_with(proposal_id(encoded).hex()) ||
+        (proposes && !std::ranges::equal(encoded, step_.proposal))) {
         return proposes ? Status::invalid : Status::not_found;
     }
     proposal_ = std::move(*decoded);
@@ -201,6 +207,7 @@ Status ProposalDesk::plan_withdrawal() {
         return Status::not_found;
     }
     party_ = own->party;
+    closes_change_ = change != nullptr && std::ranges::count(approvals_, false, &Approval::is_withdrawn) == 1;
     return Status::ok;
 }
 
@@ -241,6 +248,12 @@ Result<Status> ProposalDesk::plan_actions() {
     return applies ? Status::ok : Status::no_client;
 }
 
+// Until a proposal has its approvals, a refusal must not tell an approver about keys that it may not list.
+bool ProposalDesk::may_look_at(const Bytes& begin, const std::optional<Bytes>& end) const {
+    const Query names = Range{.begin = begin, .end = end, .keys_only = true};
+    return executes_ || allows(*writer_.clients().find(writer_.author().client), names);
+}
+
 Result<Status> ProposalDesk::plan_rule(PrefixRule rule) {
     if (!book_) {
         book_ = writer_.prefix_rules();
@@ -276,7 +289,9 @@ Result<Status> ProposalDesk::plan_rule(PrefixRule rule) {
     }
     bool is_empty = true;
     const auto note_key = [&](ByteView, const KeyView&) { return is_empty = false; };
-    TRY(writer_.reader().walk(rule.prefix, end_of_prefix(rule.prefix), false, note_key));
+    if (may_look_at(rule.prefix, end_of_prefix(rule.prefix))) {
+        TRY(writer_.reader().walk(rule.prefix, end_of_prefix(rule.prefix), false, note_key));
+    }
     if (!is_empty) {
         return Status::exists;
     }
@@ -308,6 +323,9 @@ Result<Status> ProposalDesk::plan_rule_removal(const Bytes& prefix) {
 }
 
 Result<Status> ProposalDesk::plan_erasure(const RecordErasure& erasure) {
+    if (!may_look_at(erasure.key, std::nullopt)) {
+        return Status::ok;
+    }
     const SealedVersion current = TRY(writer_.sealed_version(erasure.key));
     if (!current.exists() || !current.seal.has(seal_write_once) || current.now.id.revision != erasure.revision) {
         return Status::mismatch;
@@ -343,13 +361,19 @@ Result<std::optional<Compact>> ProposalDesk::apply() {
     const Seal system{seal_system};
     if (lease_.value == 0) {
         const std::uint64_t ttl_ms = proposal_.expires_ms - writer_.meta().hlc.wall_ms();
-        lease_ = TRY(writer_.grant_unowned(lease_owner(), std::max(ttl_ms, rule_ ? 0 : cluster_proposal_ttl_ms_min)));
+        lease_ = TRY(writer_.grant_unowned(lease_owner(),
+                                           std::max(ttl_ms, rule_ ? 0 : cluster_proposal_ttl_ms_min(proposal_bytes_))));
         TRY(writer_.put_key(step_.key, step_.proposal, lease_, system));
     }
     if (!party_.empty()) {
         const bool withdraws = step_.kind == ProposalStep::Kind::withdraw;
         TRY(writer_.put_key(view_of(string_of(step_.key) + "/" + party_),
                             view_of(withdraws ? approval_withdrawn : approval_given), lease_, system));
+    }
+    if (closes_change_) {
+        LeaseRecord lease = TRY(writer_.lease(lease_)).value();
+        lease.expires_ms = std::min(lease.expires_ms, writer_.meta().lease_clock_ms + withdrawn_change_ttl_ms);
+        writer_.put_lease(lease_, lease);
     }
     if (!executes_) {
         return std::nullopt;

@@ -58,6 +58,7 @@ class ProposalDesk {
     [[nodiscard]] consensus::ClientId lease_owner() const;
 
     [[nodiscard]] Result<Status> plan_actions();
+    [[nodiscard]] bool may_look_at(const Bytes& begin, const std::optional<Bytes>& end) const;
     [[nodiscard]] Result<Status> plan_rule(PrefixRule rule);
     [[nodiscard]] Result<Status> plan_rule_removal(const Bytes& prefix);
     [[nodiscard]] Result<Status> plan_erasure(const RecordErasure& erasure);
@@ -80,6 +81,7 @@ class ProposalDesk {
     std::string party_;                   // The party whose approval this step writes. Empty if it writes none.
     std::vector<std::string> approvers_;  // The parties whose approvals count after this step.
     bool executes_ = false;
+    bool closes_change_ = false;  // True if this step withdraws the last approval of a key change.
     std::vector<consensus::ClientAction> client_actions_;
     std::optional<RuleBook> book_;  // The rules after the actions, if they change any.
     std::optional<Compact> compaction_;

@@ -41,7 +41,10 @@ StoreModel::Answer StoreModel::take_step(const kvstore::ProposalStep& step, cons
     const Result<kvstore::Proposal> proposal =
         is_new ? kvstore::decode_proposal(step.proposal) : Result<kvstore::Proposal>(known->second.proposal);
     const std::string id = kvstore::proposal_id(step.proposal).hex();
-    if (is_new && (!proposal || !text_of(step.key).ends_with(id) || proposal->cluster != cluster_id_ ||
+    if (step.kind == Kind::propose && !text_of(step.key).ends_with(id)) {
+        return {Status::invalid, {}};
+    }
+    if (is_new && (!proposal || proposal->cluster != cluster_id_ ||
                    proposal->expires_ms > now_.wall_ms() + limits::proposal_ms_max)) {
         return {Status::invalid, {}};
     }

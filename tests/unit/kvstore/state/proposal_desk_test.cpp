@@ -140,6 +140,35 @@ TEST_F(Proposals, a_pending_change_counts_toward_the_quota_of_its_proposer) {
     EXPECT_EQ(cluster.usage('x'), (StorageUsage{"a", test::roomy_quota, 0, charged}));
 }
 
+TEST_F(Proposals, an_organization_frees_its_quota_by_withdrawing_the_change_of_a_faulty_client) {
+    cluster.add_writer('x', 'p');
+    const ProposalStep step = putting("1", limits::proposal_ms_max);
+    EXPECT_EQ(cluster.missing_after('p', step), 1U);
+    EXPECT_EQ(cluster.status('x', ClientRemove{"p"}), Status::ok);
+    EXPECT_EQ(cluster.status('x', test::withdrawal_of(step)), Status::ok);
+    cluster.tick(3'500'000);
+    EXPECT_GT(cluster.usage('x').data_bytes, 0U);
+    cluster.tick(200'000);
+    EXPECT_EQ(cluster.usage('x').data_bytes, 0U);
+}
+
+TEST_F(Proposals, proposing_a_pending_one_needs_the_same_content) {
+    ProposalStep step = putting("1");
+    EXPECT_EQ(cluster.missing_after('x', step), 1U);
+    step.proposal = putting("2").proposal;
+    EXPECT_EQ(cluster.status('y', step), Status::invalid);
+}
+
+TEST_F(Proposals, one_approver_learns_nothing_about_keys_that_it_may_not_list) {
+    EXPECT_EQ(cluster.status('y', test::put("b1", "")), Status::ok);
+    const ProposalStep rule = cluster.proposing({test::rule_on("b", seal_write_once)});
+    const ProposalStep erasure = cluster.proposing({RecordErasure{bytes_of("b1"), cluster.revision_of("b1")}});
+    EXPECT_EQ(cluster.missing_after('x', rule), 1U);
+    EXPECT_EQ(cluster.missing_after('x', erasure), 1U);
+    EXPECT_EQ(cluster.status('z', rule), Status::exists);
+    EXPECT_EQ(cluster.status('z', erasure), Status::mismatch);
+}
+
 TEST_F(Proposals, an_approver_has_a_limited_number_including_withdrawn_ones) {
     for (std::size_t i = 0; i < proposals_per_approver_max; ++i) {
         const ProposalStep step = cluster.proposing({test::rule_on("s/k", 0)});
