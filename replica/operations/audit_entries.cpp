@@ -366,9 +366,9 @@ class BlockEntries {
     void add_writes_before(std::size_t index) {
         for (; next_write_ < block_.writes.size() && block_.writes[next_write_].index < index; ++next_write_) {
             const AuditedBlock::Write& write = block_.writes[next_write_];
-            AuditFields& fields = begin(!write.client       ? "key_expired"
-                                        : write.value_bytes ? "key_written"
-                                                            : "key_deleted",
+            AuditFields& fields = begin(write.value_bytes ? "key_written"
+                                        : write.client    ? "key_deleted"
+                                                          : "key_expired",
                                         false);
             if (write.client) {
                 fields["index"] = write.index;
@@ -444,6 +444,13 @@ std::vector<AuditedBlock::Write> writes_of(const kvstore::ExecutedBlock& block,
 bool AuditedBlock::changes_rules() const {
     return before.clients != after.clients || before.governance != after.governance ||
            ends_epoch(*after.governance, height);
+}
+
+bool AuditedBlock::is_essential() const {
+    return changes_rules() || std::ranges::any_of(executed_proposals, [](const Bytes& encoded) {
+               const auto proposal = kvstore::decode_proposal(encoded);
+               return proposal && proposal->key_change() == nullptr;
+           });
 }
 
 std::size_t AuditedBlock::bytes() const {

@@ -45,6 +45,8 @@ struct AuditedBlock {
     std::vector<Bytes> executed_proposals = {};
 
     [[nodiscard]] bool changes_rules() const;
+    // Returns true if the block must be logged even when the queue is full.
+    [[nodiscard]] bool is_essential() const;
     [[nodiscard]] std::size_t bytes() const;  // Returns the approximate memory use of this object.
 };
 

@@ -65,7 +65,7 @@ class AuditLog::Writer : public std::enable_shared_from_this<Writer> {
     }
     void add(AuditedBlock block) {
         const std::size_t bytes = block.bytes(), entries = block.writes.size() + (block.results ? 1 : 0);
-        const bool is_essential = block.changes_rules();
+        const bool is_essential = block.is_essential();
         const std::uint64_t height = block.height.value;
         push({std::move(block), wall_ms_now()}, bytes, is_essential, entries, height);
     }
