@@ -192,7 +192,24 @@ class RosterDraft {
         std::erase_if(next_.policy->organizations, [this](const consensus::Organization& each) {
             return dismissed_.contains(each.admin) && !appointed_.contains(each.admin);
         });
+        for (consensus::Organization& each : next_.policy->organizations) {
+            each.admin = successor_of_admin(each).value_or(each.admin);
+        }
         return apply_policy_settings(*next_.policy, request_.policy_settings);
+    }
+
+    // If the admin is no longer an approver, returns the only new approver that has the organization's name.
+    [[nodiscard]] std::optional<std::string> successor_of_admin(const consensus::Organization& organization) const {
+        std::vector<std::string> candidates;
+        for (const consensus::Approver& each : next_.approvers) {
+            if (each.name == organization.admin) {
+                return std::nullopt;
+            }
+            if (now_.approver(each.key) == nullptr && each.name.starts_with(organization.name + "-")) {
+                candidates.push_back(each.name);
+            }
+        }
+        return !organization.admin.empty() && candidates.size() == 1 ? std::optional(candidates.front()) : std::nullopt;
     }
 
     const config::Cluster& cluster_;
