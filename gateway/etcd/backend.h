@@ -9,9 +9,9 @@
 #include "client/recipes/answer.h"
 #include "gateway/etcd/cleanups.h"
 #include "gateway/etcd/connection_loss.h"
+#include "gateway/etcd/job_thread.h"
 #include "gateway/etcd/members.h"
 #include "gateway/etcd/translation.h"
-#include "gateway/job_thread.h"
 
 namespace loyal::gateway {
 

@@ -15,7 +15,7 @@
 #include <array>
 #include <variant>
 
-#include "consensus/roster.h"
+#include "consensus/governance.h"
 #include "kvstore/operation/operation.h"
 #include "kvstore/operation/prefix_rules.h"
 

@@ -6,7 +6,7 @@
 #include "consensus/messages.h"
 #include "kvstore/state/snapshot_pace.h"
 #include "kvstore/state/state_engine.h"
-#include "kvstore/state/tree_layout.h"
+#include "kvstore/state/tree_records.h"
 #include "kvstore/tree/tree_commit.h"
 
 namespace loyal::kvstore {

@@ -1,8 +1,9 @@
-#include "kvstore/state/tree_layout.h"
-
+// The layout of keys and history in state format 3: each version is stored once, and the tables `keys` and `history`
+// refer to it by its ID and digest (tree/tree_entries.h).
 #include "base/assert.h"
 #include "kvstore/operation/operation.h"
 #include "kvstore/state/state_view.h"
+#include "kvstore/state/tree_records.h"
 #include "kvstore/tree/read_result.h"
 
 namespace loyal::kvstore {

@@ -1,6 +1,7 @@
 // TreeRecords reads the flushed state in format 3: the records of the current tree, and the versions that they name.
 #pragma once
 
+#include "kvstore/state/key_layout.h"
 #include "kvstore/state/snapshot_pace.h"
 #include "kvstore/state/stored_records.h"
 #include "kvstore/tree/reached_height.h"
@@ -45,5 +46,8 @@ class TreeRecords final : public StoredRecords {
     std::unique_ptr<ReadTxn> txn_;
     TreeRoot root_;
 };
+
+// Returns the layout of keys and history in state format 3. Both arguments must outlive it.
+[[nodiscard]] std::unique_ptr<KeyLayout> tree_layout(StateView& view, TreeRecords& stored);
 
 }  // namespace loyal::kvstore
