@@ -11,6 +11,7 @@ from pathlib import Path
 from signed_proofs import SODIUM
 
 PROOFS = Path(__file__).parent / "proofs"
+TSC = Path(__file__).resolve().parents[2] / "client/verifier/node_modules/.bin/tsc"
 P, L = 2**255 - 19, 2**252 + 27742317777372353535851937790883648493
 D = -121665 * pow(121666, -1, P) % P
 IDENTITY = (0, 1)
@@ -118,3 +119,6 @@ def test_the_tarball_installs_without_a_registry(tarball, tmp_path):
     assert 'set the key "a/1"' in subprocess.check_output(["node", "use.js"], cwd=tmp_path, text=True)
     for name in "verify.html", "THIRD-PARTY-NOTICES.txt", "types/index.d.ts":
         assert (tmp_path / "node_modules/loyalkv-verifier/dist" / name).is_file()
+    # The type declarations must not refer to the bundled libraries, which are not installed.
+    (tmp_path / "use.ts").write_text("import * as v from 'loyalkv-verifier'; v.parseCluster('').id.at(0);")
+    subprocess.run([TSC, *"--noEmit --strict --module nodenext --lib es2022 use.ts".split()], cwd=tmp_path, check=True)

@@ -1,6 +1,5 @@
 // The canonical encoding: little-endian integers and byte strings with a length prefix.
-export { bytesToHex as hex, concatBytes as concat } from '@noble/hashes/utils.js';
-import { concatBytes } from '@noble/hashes/utils.js';
+import { bytesToHex, concatBytes } from '@noble/hashes/utils.js';
 
 export type Bytes = Uint8Array;
 type Width = 1 | 2 | 4;
@@ -20,6 +19,10 @@ export class VerifyError extends Error {
 export function check(condition: unknown, message: string): asserts condition {
   if (!condition) throw new VerifyError('invalid', message);
 }
+
+// The explicit types keep the bundled library out of the package's type declarations.
+export const hex: (bytes: Bytes) => string = bytesToHex;
+export const concat: (...parts: Bytes[]) => Bytes = concatBytes;
 
 export const EMPTY: Bytes = new Uint8Array(0);
 export const ZERO: Bytes = new Uint8Array(32);
