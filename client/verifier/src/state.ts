@@ -37,7 +37,7 @@ export interface StateProof extends Meta, Span {
 interface Root {
   height: bigint;
   root: Bytes;
-  verify(hasGaps: boolean): { epoch: Epoch; signers: Member[] };
+  verify(): { epoch: Epoch; signers: Member[] };
 }
 
 /** Returns `floor(height)` and `next(height)` of the checkpoint schedule that `epochs` define. */
@@ -58,9 +58,9 @@ function readCertifiedRoot(r: Reader, cluster: Cluster, epochs: Epoch[]): Root {
   const [headers, view, votes] = [r.list(1, readHeader), readPosition(r), r.list(2, readVote, 31)];
   const first = headers[0];
   check(first, 'the proof has no header');
-  const verify = (hasGaps: boolean) => {
+  const verify = () => {
     const epoch = epochs[epochOfView(view)];
-    check(epoch && (hasGaps || epoch === epochs.at(-1)), 'the votes are from another epoch');
+    check(epoch, 'the votes are from another epoch');
     check(votes.length === quorum(epoch) && ascending(votes, byIndex), 'the votes are not exactly one sorted quorum');
     checkHeaderChain(cluster, headers);
     const positions = votes.map((vote) => Number(vote.height - first.height));
@@ -101,8 +101,9 @@ export function verifyState(r: Reader, cluster: Cluster, epochs: Epoch[], fileVe
   const [certified, format, newest] = [kind === 1 || kind === 3, kind <= 2 ? 2 : 3, epochs.at(-1)!] as const;
   const signed = certified ? readCertifiedRoot(r, cluster, epochs) : readSignedRoot(r, cluster, newest, kind === 5);
   const { height, root } = signed;
+  const { epoch, signers } = signed.verify(); // Before the tree, which can be large.
   const { span, versions, meta, gaps } = format === 2 ? openFormat2(r, root, cluster.salt) : openFormat3(r, root);
-  const { epoch, signers } = signed.verify(gaps.length > 0);
+  check(gaps.length > 0 || epoch === newest, 'the votes are from another epoch');
   return {
     kind: 'state',
     format,

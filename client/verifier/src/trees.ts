@@ -8,7 +8,6 @@ import {
   EMPTY,
   equal,
   isZero,
-  readDigest,
   Reader,
   sized,
   uint,
@@ -32,38 +31,38 @@ const KEYS = Uint8Array.of(1);
 const META = Uint8Array.of(3);
 const STATE = utf8('state');
 const MAX_RECORD = 1_638_400;
+const MIN_VERSION_BYTES = 64; // Its length, a key of one byte, and the fixed fields.
+const NODE_BYTES = 34;
 const successor = (key: Bytes) => concat(key, Uint8Array.of(0));
 const entry = (treeKey: Bytes, content: Bytes) => hash('tree-entry', treeKey, hash('tree-content', content));
 const checkRoot = (condition: boolean) => check(condition, 'a record does not belong to the signed state');
 
+/** Returns views into the file, so that a hostile count allocates nothing. */
 function readPath(r: Reader) {
-  return r.list(
-    1,
-    () => ({
-      before: r.list(2, readDigest),
-      nodes: r.list(4, () => ({ count: r.uint(2), body: r.take(32) })),
-      after: r.list(2, readDigest),
-    }),
-    64,
-  );
+  const list = (width: 2 | 4, size: number) => r.take(r.uint(width) * size);
+  return r.list(1, () => ({ before: list(2, 32), nodes: list(4, NODE_BYTES), after: list(2, 32) }), 64);
 }
 
-function checkPath(path: ReturnType<typeof readPath>, run: Bytes[], root: Bytes): void {
+/** `run` holds the entries' digests one after another. */
+function checkPath(path: ReturnType<typeof readPath>, run: Bytes, root: Bytes): void {
+  const wellFormed = (condition: boolean) => check(condition, 'a Merkle path is malformed');
   path.forEach(({ before, nodes, after }, level) => {
-    const digests = [...before, ...run, ...after];
-    check(
-      nodes.length > 0 &&
-        before.length < nodes[0]!.count &&
-        after.length < nodes.at(-1)!.count &&
-        nodes.reduce((sum, node) => sum + node.count, 0) === digests.length,
-      'a Merkle path is malformed',
-    );
-    let at = 0;
-    run = nodes.map(({ count, body }) =>
-      hash('tree-node', uint(1, level), uint(2, count), ...digests.slice(at, (at += count)), body),
-    );
+    const [digests, reader] = [new Reader(concat(before, run, after)), new Reader(nodes)];
+    run = new Uint8Array((nodes.length / NODE_BYTES) * 32);
+    for (let at = 0; at < run.length; at += 32) {
+      const [count, body] = [reader.uint(2), reader.take(32)];
+      const size = 32 * count;
+      wellFormed(size <= digests.left && (at > 0 || before.length < size) && (reader.left > 0 || after.length < size));
+      run.set(hash('tree-node', uint(1, level), uint(2, count), digests.take(size), body), at);
+    }
+    wellFormed(nodes.length > 0 && digests.left === 0);
   });
-  checkRoot(path.length > 0 && run.length === 1 && equal(run[0]!, root));
+  checkRoot(path.length > 0 && equal(run, root));
+}
+
+function readVersion(r: Reader): [key: Bytes, content: Bytes] {
+  const version = new Reader(r.sized(4, MAX_RECORD));
+  return [version.sized(2), version.rest()];
 }
 
 function readBoundary(r: Reader) {
@@ -85,19 +84,23 @@ export function openFormat3(r: Reader, root: Bytes): Opening {
     'the upper boundary is not above the range',
   );
 
-  const run = lower ? [lower.digest] : [];
-  const versions = r.list(4, () => {
-    const version = new Reader(r.sized(4, MAX_RECORD));
-    const [key, content] = [version.sized(2), version.rest()];
-    run.push(entry(concat(KEYS, key), content));
-    return decodeVersion(key, content);
+  // Until the root is verified, only one digest is kept of each version.
+  const count = r.uint(4, (r.left - 4) / MIN_VERSION_BYTES);
+  const digests = new Uint8Array(32 * count);
+  const { first, last, bytes } = r.withBytes(() => {
+    let first: Bytes | undefined, last: Bytes | undefined;
+    for (let i = 0; i < count; i++) {
+      const [key, content] = readVersion(r);
+      check(
+        (last ? compare(last, key) < 0 : compare(begin, key) <= 0) && belowEnd(key),
+        'the keys are not sorted within the range',
+      );
+      digests.set(entry(concat(KEYS, key), content), 32 * i);
+      [first, last] = [first ?? key, key];
+    }
+    return { first, last };
   });
-  if (upper) run.push(upper.digest);
-  const keys = versions.map(({ key }) => key);
-  check(
-    ascending(keys, compare) && keys.every((key) => compare(key, begin) >= 0 && belowEnd(key)),
-    'the keys are not sorted within the range',
-  );
+  const run = concat(lower?.digest ?? EMPTY, digests, upper?.digest ?? EMPTY);
 
   const path = readPath(r);
   const gaps: { begin: Bytes; end: Bytes }[] = [];
@@ -106,10 +109,10 @@ export function openFormat3(r: Reader, root: Bytes): Opening {
   } else {
     checkPath(path, run, root);
     const closedBelow = lower || path.every(({ before }) => before.length === 0);
-    if (keys.length === 0) {
+    if (!first || !last) {
       check(upper && closedBelow, 'a boundary is missing');
     } else {
-      const [first, next] = [keys[0]!, successor(keys.at(-1)!)];
+      const next = successor(last);
       check(!(lower && equal(first, begin)) && !(upper && equal(next, end)), 'a boundary is superfluous');
       if (!closedBelow && !equal(first, begin)) gaps.push({ begin, end: first });
       if (!upper && !equal(next, end)) gaps.push({ begin: next, end });
@@ -117,11 +120,11 @@ export function openFormat3(r: Reader, root: Bytes): Opening {
   }
 
   const meta = r.sized(4, MAX_RECORD);
-  checkPath(readPath(r), [entry(concat(META, STATE), meta)], root);
+  checkPath(readPath(r), entry(concat(META, STATE), meta), root);
   check(r.uint(1) === gaps.length, 'the signed gaps do not complete the range');
   return {
     span: { key: begin, end: flags & 1 ? end : undefined },
-    versions,
+    versions: new Reader(bytes).times(count, (version) => decodeVersion(...readVersion(version))),
     meta,
     gaps: gaps.map((gap) => ({ ...gap, signatures: r.list(1, readSignature) })),
   };
