@@ -6,10 +6,11 @@ import base64
 import ctypes
 import ctypes.util
 import hashlib
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any
 
 Edit = Callable[[Any], bytes]
+Signers = Sequence[int] | None
 SODIUM = ctypes.CDLL(ctypes.util.find_library("sodium"))
 assert SODIUM.sodium_init() >= 0
 HLC = 1_700_000_000_000 << 16
@@ -31,6 +32,10 @@ def sized(width: int, part: Any) -> bytes:
     return flat([u(width, len(flat(part))), part])
 
 
+def counted(width: int, entries: list[Any]) -> Any:
+    return [u(width, len(entries)), entries]
+
+
 def with_checksum(body: bytes) -> bytes:
     return body + digest("proof-file", body)
 
@@ -47,30 +52,61 @@ class Key:
         return out.raw
 
 
-REPLICAS, ADMIN = [Key(i) for i in range(3)], Key(9)
-CLUSTER_ID = digest("cluster", sized(4, b"0" * 32), u(2, 1), u(1, 2), u(2, 3),
-                    [[u(2, i), key.public] for i, key in enumerate(REPLICAS)], u(4, 1), sized(4, b"admin"),
-                    ADMIN.public, u(1, 7), sized(4, b"blake2b-256"), sized(4, b"ed25519-libsodium-1.0.18"))
-CLUSTER_TOML = f"""[cluster]
-id = "{CLUSTER_ID.hex()}"
+ADMIN, SECOND_ADMIN, STRANGER = Key(9), Key(10), Key(11)
+
+
+class Cluster:
+    """`signers` are the replica indices that sign by default. All admins must approve a membership change."""
+
+    def __init__(self, byzantine: bool, admins: dict[str, Key]) -> None:
+        self.byzantine, self.admins = byzantine, admins
+        self.replicas = [Key(i) for i in range(4 if byzantine else 3)]
+        self.signers = (0, 1) if byzantine else (0,)
+        self.id = digest("cluster", sized(4, b"0" * 32), u(2, 1), u(1, 1 if byzantine else 2), u(2, len(self.replicas)),
+                         [[u(2, i), key.public] for i, key in enumerate(self.replicas)], u(4, len(admins)),
+                         [[sized(4, name.encode()), key.public, u(1, 7)] for name, key in admins.items()],
+                         sized(4, b"blake2b-256"), sized(4, b"ed25519-libsodium-1.0.18"),
+                         [sized(4, b"approvals"), u(1, len(admins))] * (len(admins) > 1))
+        self.toml = f"""[cluster]
+id = "{self.id.hex()}"
 instance = "{"0" * 32}"
 protocol_version = 1
 hash = "blake2b-256"
 signature = "ed25519-libsodium-1.0.18"
-fault_model = "crash"
-replicas = 3
-[[client]]
-name = "admin"
-public_key = "{base64.b64encode(ADMIN.public).decode()}"
+fault_model = "{"byzantine" if byzantine else "crash"}"
+replicas = {len(self.replicas)}
+""" + f"approvals = {len(admins)}\n" * (len(admins) > 1) + "".join(f"""[[client]]
+name = "{name}"
+public_key = "{base64.b64encode(key.public).decode()}"
 rights = ["read", "write", "admin"]
-""" + "".join(f"""[[replica]]
+""" for name, key in admins.items()) + "".join(f"""[[replica]]
 id = {i}
 public_key = "{base64.b64encode(key.public).decode()}"
 advertise = "127.0.0.1"
 peer_port = {7400 + i}
 client_port = {7500 + i}
 http_port = {7600 + i}
-""" for i, key in enumerate(REPLICAS))
+""" for i, key in enumerate(self.replicas))
+
+    def sign(self, key: Key, domain: int, body: Any, epoch: int = 0) -> bytes:
+        return key.sign(flat([b"LKV1", u(1, domain), self.id, u(4, epoch), body]))
+
+    def signatures(self, domain: int, body: Any, signers: Signers = None, epoch: int = 0) -> list[bytes]:
+        return [flat([u(2, i), self.sign(self.replicas[i], domain, [body, u(2, i)], epoch)])
+                for i in (self.signers if signers is None else signers)]
+
+    def votes(self, header: bytes, voters: Sequence[int]) -> Any:
+        """Returns a list of commit votes for `header` in view 0."""
+        block = [header[8:16], digest("hdr", self.id, u(4, 0), header)]
+        vote = [u(8, 0), block, block]
+        return counted(2, [[vote, signature] for signature in self.signatures(2, vote, voters)])
+
+    def proof_file(self, version: int, kind: int, *fields: Any) -> bytes:
+        return with_checksum(flat([b"LKVPROOF", u(2, version), u(1, kind), self.id, [sized(4, f) for f in fields]]))
+
+
+CRASH, BYZANTINE = Cluster(False, {"admin": ADMIN}), Cluster(True, {"admin": ADMIN, "second": SECOND_ADMIN})
+CLUSTER_TOML = CRASH.toml
 
 KEY, VALUE, NAME = sized(2, b"k"), sized(4, b"v"), sized(1, b"app")
 PUT, GRANT = [u(1, 1, 0), KEY, VALUE], [NAME, KEY, u(1, 3)]
@@ -93,37 +129,45 @@ AUTHORS = [b"app" + seal for seal in (b"", b"\0\0\1A", b"\0\2\1A" + bytes(16), b
                                       b"\0\x10\0" + bytes(16), b"\0\x21\1A")]
 
 
-def signature(domain: int, body: Any, epoch: int = 0) -> bytes:
-    return flat([u(2, 0), REPLICAS[0].sign(flat([b"LKV1", u(1, domain), CLUSTER_ID, u(4, epoch), body, u(2, 0)]))])
-
-
-def proof_file(version: int, kind: int, *fields: Any) -> bytes:
-    return with_checksum(flat([b"LKVPROOF", u(2, version), u(1, kind), CLUSTER_ID, [sized(4, f) for f in fields]]))
-
-
-def receipt(operation: Any, edit: Edit = flat, chain: bytes = b"", status: int = 0) -> bytes:
-    result = edit(PAGE) if flat(operation)[0] == 4 else b""
+def receipt(operation: Any, edit: Edit = flat, chain: bytes = b"", status: int = 0, page: Any = PAGE,
+            cluster: Cluster = CRASH, signers: Signers = None) -> bytes:
+    result = edit(page) if flat(operation)[0] == 4 else b""
     encoded, client, zero = edit(operation), [digest("client", ADMIN.public)[:16], u(8, 1)], bytes(32)
     outcome = [u(8, 1, 9, 0, HLC, 7), u(1, status)]
     leaf = digest("result-leaf", client, outcome, digest("operation", encoded),
                   digest("result", result) if result else zero)
     signed = [u(8, 9), zero, digest("exec", zero, zero, digest("results", u(4, 1), leaf), zero)]
     body = [client, sized(4, encoded), outcome, sized(4, result), u(4, 0, 1), u(1, 0), zero * 3]
-    content = [sized(4, body), u(2, 1), signature(9, signed, 1 if chain else 0)]
-    return proof_file(2, 1, content, chain) if chain else proof_file(1, 1, content)
+    content = [sized(4, body), counted(2, cluster.signatures(9, signed, signers, 1 if chain else 0))]
+    return cluster.proof_file(2, 1, content, chain) if chain else cluster.proof_file(1, 1, content)
 
 
-def state(edit: Edit = flat, value: bytes = b"v", author: bytes = b"app", version: int = 1) -> bytes:
+def state(edit: Edit = flat, value: bytes = b"v", author: bytes = b"app", version: int = 1, key: bytes = b"k",
+          bounds: tuple[bytes, bytes] | None = None, cluster: Cluster = CRASH, signers: Signers = None,
+          voters: Signers = None, gap_signers: Signers = None) -> bytes:
+    """Proves `key`, or the range `bounds` around it, whose upper end is a gap. With `voters`, the root is certified."""
+    height = 9 if voters is None else 8192
     content = edit([u(8, 7), u(4, 0), u(8, 3, version, HLC, 0, 3), u(4, 0), sized(1, author), value])
-    meta = edit([u(2, 3), u(8, 9), bytes(32), u(8, HLC, 7, 0, 0, 0, 0), u(4, 0), u(8, 0, 0), u(2, 1), u(8, 9),
-                 bytes(32), bytes(40), u(1, 3), u(8, 1, 0, 0, 0)])
-    first = digest("tree-entry", b"\1k", digest("tree-content", content))
+    meta = edit([u(2, 3), u(8, height), bytes(32), u(8, HLC, 7, 0, 0, 0, 0), u(4, 0), u(8, 0, 0), u(2, 1),
+                 u(8, height), bytes(32), bytes(40), u(1, 3), u(8, 1, 0, 0, 0)])
+    first = digest("tree-entry", b"\1", key, digest("tree-content", content))
     second = digest("tree-entry", b"\3state", digest("tree-content", meta))
-    root = [u(8, 9), digest("tree-node", u(1, 0), u(2, 2), first, second, bytes(32))]
+    root = [u(8, height), digest("tree-node", u(1, 0), u(2, 2), first, second, bytes(32))]
+    if voters is None:
+        signatures = cluster.signatures(26, root, signers)
+        further = counted(1, signatures[1:]) if signatures[1:] else []
+        head = [u(1, 5 if further else 4), root, signatures[:1], further]
+    else:
+        header = flat([u(8, 0, 2 * height), bytes(64), u(4, 0, 0), u(8, HLC, 0), bytes(32), root, u(1, 0)])
+        head = [u(1, 3), u(1, 1), header, u(8, 0), cluster.votes(header, voters)]
+    span, gaps = [sized(2, key), u(1, 0)], []
+    if bounds:
+        span = [sized(2, bounds[0]), u(1, 1), sized(2, bounds[1])]
+        gaps = [counted(1, cluster.signatures(29, [root, sized(2, key + b"\0"), sized(2, bounds[1])], gap_signers))]
     node = [u(4, 1), u(2, 2), bytes(32)]
-    return proof_file(3, 2, [u(1, 4), root, signature(26, root), KEY, u(1, 0), u(4, 1), sized(4, [KEY, content]),
-                             u(1, 1), u(2, 0), node, u(2, 1), second, sized(4, meta),
-                             u(1, 1), u(2, 1), first, node, u(2, 0), u(1, 0)])
+    return cluster.proof_file(5 if flat(head)[0] == 5 else 3, 2, [
+        head, span, u(4, 1), sized(4, [sized(2, key), content]), u(1, 1), u(2, 0), node, u(2, 1), second,
+        sized(4, meta), u(1, 1), u(2, 1), first, node, u(2, 0), counted(1, gaps)])
 
 
 def timers(*values: int) -> bytes:
@@ -133,17 +177,23 @@ def timers(*values: int) -> bytes:
 SETTINGS = [b"", b"state_format.3", timers(50, 50, 400, 20000, 250, 1000, 1, 8000, 30000, 50000, 10000)]
 
 
-def after_change(edit: Edit, setting: bytes, governed: bool) -> bytes:
-    """Returns a receipt from the epoch after a membership change."""
-    approvers = [[sized(4, setting), bytes(32)]] * bool(setting) + [[sized(4, b"admin"), ADMIN.public]]
+def after_change(edit: Edit = flat, setting: bytes = b"", governed: bool = False, cluster: Cluster = CRASH,
+                 approvals: list[tuple[Key, Key]] | None = None, voters: Sequence[int] = (0, 1, 2)) -> bytes:
+    """Returns a receipt from the epoch after a membership change. An approval is a claimed and an actual signer."""
+    admins = sorted(cluster.admins.items(), key=lambda admin: admin[1].public)
+    approvers = [[sized(4, setting), bytes(32)]] * bool(setting)
+    approvers += [[sized(4, name.encode()), key.public] for name, key in admins]
     members = [[u(2, i), sized(4, b"r"), key.public, sized(4, b"127.0.0.1"), u(2, 1 + i, 11 + i, 21 + i)]
-               for i, key in enumerate(REPLICAS)]
+               for i, key in enumerate(cluster.replicas)]
     policy = [u(8, 1000), u(2, 1), sized(4, b"org"), sized(4, b"admin"), u(2, 2), sized(4, b"a/"), sized(4, b"b/"),
               u(8, 1 << 20), u(2, 0), u(8, 0), u(1, 0)]
-    config = edit([u(2, 1 + governed), u(4, 1), CLUSTER_ID, u(8, HLC | bool(setting) << 63, 8, 32, 100), u(2, 3),
-                   u(1, 1), u(2, len(approvers)), approvers, u(2, 3), members, policy * governed])
-    approval = ADMIN.sign(flat([b"LKV1", u(1, 27), CLUSTER_ID, u(4, 0), digest("epoch", config)]))
-    decision = [config, u(2, 1), ADMIN.public, approval, u(2, 0)]
+    config = edit([u(2, 1 + governed), u(4, 1), cluster.id, u(8, HLC | bool(setting) << 63, 8, 32, 100),
+                   u(2, len(members)), u(1, 1), counted(2, approvers), counted(2, members), policy * governed])
+    if approvals is None:
+        approvals = [(key, key) for _, key in admins]
+    decision = [config, counted(2, [[claimed.public, cluster.sign(actual, 27, digest("epoch", config))]
+                                    for claimed, actual in approvals]), u(2, 0)]
     header = edit([u(8, 0, 5), bytes(32), digest("decision", decision), u(4, 0, 0), u(8, HLC, 0), bytes(32), u(8, 0),
                    bytes(32), u(1, 6)])
-    return receipt(PUT, chain=sized(4, [header, decision, u(1, 0)]))
+    commit = [u(1, 1), sized(4, [u(1, 2), u(8, 0), header, u(2, 0), cluster.votes(header, voters)])]
+    return receipt(PUT, chain=sized(4, [header, decision, commit if cluster.byzantine else u(1, 0)]), cluster=cluster)

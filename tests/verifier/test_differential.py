@@ -1,6 +1,7 @@
 """`loyal verify` and the TypeScript verifier agree. VERIFIER_MUTATIONS sets the count, LOYAL_TEST_SEED the seed."""
 import base64
 import collections
+import functools
 import json
 import os
 import random
@@ -35,10 +36,29 @@ def corpus(tmp_path_factory):
             for d in sorted(unpacked.iterdir()) + sorted((HERE / "proofs").iterdir())}
 
 
+def raw(field):
+    return base64.b64decode(field["base64"]) if isinstance(field, dict) else (field or "").encode()
+
+
+def cpp_subject(r):
+    """Returns the operation or range, the client and the gap signers, in the form of ts_subject()."""
+    fields = {"put": ["key", "value"], "cas": ["key", "expect", "value"], "other": []}.get(r["op"], ["key", "to"])
+    # A state proof's "to" is null if the range has no upper bound.
+    return (r["op"], [raw(r[f]) if r.get(f) is not None or (f == "to" and f in r) else None for f in fields],
+            r.get("client_id"), r.get("client", {}).get("name"), r.get("gap_replicas", []))
+
+
+def ts_subject(r):
+    op = r.get("operation", r)
+    kinds = {"put": ("put", "key value"), "cas": ("cas", "key expected value"), "delete": ("del", "key end"),
+             "read": ("get", "key end"), "state": ("state", "key end")}
+    name, fields = kinds[op["kind"]] if op["kind"] in kinds and not op.get("keepsValue") else ("other", "")
+    return (name, [bytes.fromhex(op[f]) if f in op else None for f in fields.split()], r.get("clientId"),
+            r.get("clientName"), sorted({m["id"] for gap in r.get("gaps", []) for m in gap["signers"]}))
+
+
 def cpp_records(r):
     """Returns the records that `loyal verify` reports, in the form of ts_records()."""
-    def raw(field):
-        return base64.b64decode(field["base64"]) if isinstance(field, dict) else (field or "").encode()
     items = r.get("items", [r["item"]] if r.get("item") else []) + r.get("erased_records", [])
     return [(raw(i["key"]), raw(i["value"]), i["revision"], raw(i["author"]), raw(i["organization"]), i["rules"],
              list(map(raw, i["approvers"])), i["erased"], i["maintained_by_replicas"]) for i in items]
@@ -48,16 +68,16 @@ def ts_records(r):
     items = r.get("items", []) + [i for i in r.get("tombstones", []) if i.get("seal", {}).get("erased")]
     read, records = r.get("operation", {}), []
     if "page" in r:
-        is_list = "end" in read or "selection" in read or read["history"] or read["countOnly"]
-        items = r["page"]["items"][:None if is_list else 1]
+        is_list = "end" in read or "selection" in read or read["history"]
+        items = [] if read["countOnly"] else r["page"]["items"][:None if is_list else 1]
     for i in items:
-        seal, raw = i.get("seal", {}), bytes.fromhex
+        seal, unhex = i.get("seal", {}), bytes.fromhex
         rules = {"write-once": seal.get("writeOnce"), "creator-only": seal.get("creatorOnly"),
                  "approved": "approvers" in seal}
-        has_value = i["version"] != "0" and not read.get("keysOnly") and not read.get("countOnly")
-        records.append((raw(i["key"]), raw(i["value"]) * has_value, int(i["revision"]), raw(i["author"]),
-                        raw(seal.get("organization", "")), [name for name, holds in rules.items() if holds],
-                        list(map(raw, seal.get("approvers", []))), seal.get("erased", False),
+        has_value = i["version"] != "0" and not read.get("keysOnly")
+        records.append((unhex(i["key"]), unhex(i["value"]) * has_value, int(i["revision"]), unhex(i["author"]),
+                        unhex(seal.get("organization", "")), [name for name, holds in rules.items() if holds],
+                        list(map(unhex, seal.get("approvers", []))), seal.get("erased", False),
                         seal.get("maintainedByReplicas", False)))
     return records
 
@@ -73,7 +93,7 @@ def compare(loyal, dist, tmp_path):
             return done.returncode, done.stdout + done.stderr
         r = json.loads(done.stdout)
         return 0, (r["revision"], r["sequence"], r["block"], r["replicas"], r.get("status"), r["timestamp"]["hlc"],
-                   cpp_records(r))
+                   cpp_subject(r), cpp_records(r))
 
     def second(line):
         r = json.loads(line)
@@ -81,7 +101,7 @@ def compare(loyal, dist, tmp_path):
             assert r["code"] != "unreadable", r
             return r["exit"], r["message"]
         return 0, (int(r["revision"]), int(r["height"]), r["block"], [m["id"] for m in r["signers"]],
-                   r.get("statusName"), "%d.%d" % divmod(int(r["hlc"]), 1 << 16), ts_records(r))
+                   r.get("statusName"), "%d.%d" % divmod(int(r["hlc"]), 1 << 16), ts_subject(r), ts_records(r))
 
     def run(cluster, proofs):
         directory = tmp_path / "batch"
@@ -184,6 +204,35 @@ def test_both_accept_every_kind_of_operation_and_setting(compare):
     proofs += [signed.state(author=author, version=version) for author in signed.AUTHORS for version in (0, 1)]
     proofs += [signed.after_change(flat, setting, governed) for setting in signed.SETTINGS for governed in (0, 1)]
     assert compare(signed.CLUSTER_TOML, proofs) == {0: len(proofs)}
+
+
+def test_both_enforce_the_byzantine_thresholds(compare):
+    cluster, first, second, stranger = signed.BYZANTINE, signed.ADMIN, signed.SECOND_ADMIN, signed.STRANGER
+    receipt = functools.partial(signed.receipt, signed.PUT, cluster=cluster)
+    state = functools.partial(signed.state, cluster=cluster, bounds=(b"a", b"z"))
+    change = functools.partial(signed.after_change, cluster=cluster)
+    valid = [receipt(), receipt(signers=[2, 3]), state(), state(signers=[1, 3], gap_signers=[0, 2]),
+             state(voters=[0, 2, 3]), change(), change(voters=[3, 1, 0, 2])]
+    assert compare(cluster.toml, valid) == {0: len(valid)}
+    invalid = []
+    for signers in [], [0], [0, 0], [1, 0], [0, 1, 2]:
+        invalid += [receipt(signers=signers), state(signers=signers), state(gap_signers=signers)]
+    for voters in [], [0, 1], [0, 1, 1]:
+        invalid += [state(voters=voters), change(voters=voters)]
+    invalid += [state(voters=[0, 1, 2, 3]), state(voters=[1, 0, 2]), change(approvals=[])]
+    for other in [], [(first, first)], [(stranger, stranger)], [(second, stranger)], [(second, first)]:
+        invalid.append(change(approvals=[(first, first), *other]))
+    assert compare(cluster.toml, invalid) == {6: len(invalid)}
+
+
+def test_both_reject_counts_that_the_file_cannot_hold(compare):
+    head, content, _ = split(signed.state())
+    proofs = []
+    # The number of versions follows the key and the flags, and the number of nodes precedes a node of two entries.
+    for at in content.index(signed.KEY + b"\0\1\0\0\0") + 4, content.index(b"\1\0\0\0\2\0" + bytes(32)):
+        for count in 0, 2, 2**32 - 1:
+            proofs.append(with_checksum(head + sized(4, [content[:at], signed.u(4, count), content[at + 4:]])))
+    assert compare(signed.CLUSTER_TOML, proofs) == {6: len(proofs)}
 
 
 def test_cluster_files_that_name_epochs_or_change_unhashed_settings(corpus, compare):
