@@ -1,5 +1,5 @@
 // Puts a verified proof into plain words, for the command and the page.
-import { type Bytes, hex } from './bytes.js';
+import { type Bytes, hex, within } from './bytes.js';
 import type { Member } from './configuration.js';
 import type { Read, Span } from './operation.js';
 import type { Proof } from './proof.js';
@@ -18,11 +18,11 @@ export interface Description {
 }
 type Claims = Omit<Description, 'signedBy'>;
 
+const escaped = (c: string) => (c === '\n' ? '\\n' : `\\u{${c.codePointAt(0)!.toString(16)}}`);
+
 /** Escapes the characters that are invisible or could move other text. */
 export function printable(text: string): string {
-  return text.replace(/(?! )[\p{C}\p{Z}\p{Default_Ignorable_Code_Point}]/gu, (c) =>
-    c === '\n' ? '\\n' : `\\u{${c.codePointAt(0)!.toString(16)}}`,
-  );
+  return text.replace(/(?! )[\p{C}\p{Z}\p{Default_Ignorable_Code_Point}]/gu, escaped);
 }
 
 function quote(bytes: Bytes): string {
@@ -35,14 +35,21 @@ function quote(bytes: Bytes): string {
   return `"${printable(text.replace(/["\\]/g, '\\$&'))}"`;
 }
 
+/** Adds an escaped form to a key that is not ASCII, because letters of different scripts can look alike. */
+function quoteKey(bytes: Bytes): string {
+  const text = quote(bytes);
+  const ascii = text.replace(/[^ -~]/gu, escaped);
+  return ascii === text ? text : `${text} (not ASCII: ${ascii})`;
+}
+
 const time = (hlc: bigint) => new Date(Number(hlc >> 16n)).toISOString().replace('T', ' ').replace('Z', ' UTC');
 const count = (n: number | bigint, noun: string) => `${n} ${noun}${Number(n) === 1 ? '' : 's'}`;
 const replicas = (members: Member[]) =>
   members.map(({ id, name }) => `replica ${id}${name && name !== `replica-${id}` ? ` (${name})` : ''}`).join(', ');
 
 function span({ key, end }: Span): string {
-  if (!end) return `the key ${quote(key)}`;
-  return `the range from ${key.length > 0 ? quote(key) : 'the first key'} ${end.length > 0 ? `up to, but not including, ${quote(end)}` : 'to the last key'}`;
+  if (!end) return `the key ${quoteKey(key)}`;
+  return `the range from ${key.length > 0 ? quoteKey(key) : 'the first key'} ${end.length > 0 ? `up to, but not including, ${quoteKey(end)}` : 'to the last key'}`;
 }
 
 function rules(seal: Seal): string[] {
@@ -52,23 +59,29 @@ function rules(seal: Seal): string[] {
       : `the client with ID ${hex(seal.clientId ?? new Uint8Array())}`;
   return [
     seal.writeOnce && 'Write-once: the key cannot be changed or deleted. Only an approved erasure removes its value.',
-    seal.creatorOnly && `Creator-only: only ${creator} can change the key.`,
-    seal.approvers && 'Approved: this change took effect with the approvals listed here.',
+    seal.creatorOnly &&
+      `Creator-only: when this version was written, only ${creator} could change the key. The rule may have been removed since.`,
+    seal.approvers &&
+      'Approved: this change took effect with the approvals listed here. The rule may have changed since.',
     seal.maintainedByReplicas && 'The replicas maintain this key.',
   ].filter((rule) => typeof rule === 'string');
 }
 
 function record({ key, value, version, revision, hlc, lease, author, seal }: Item, hasValue = true): Fields {
-  const fields: Fields = [['Key', quote(key)]];
+  const fields: Fields = [['Key', quoteKey(key)]];
   if (version === 0n)
     fields.push(
       seal?.erased
-        ? ['Erased', 'This write-once record was erased. Its marker is permanent, and the key cannot be created again.']
+        ? [
+            'Erased',
+            'This write-once record was erased. Its marker is permanent, and the key cannot be created again. The erased value stays in the history until that is compacted.',
+          ]
         : ['Deleted', 'This change deleted the key.'],
     );
   else if (hasValue) fields.push(['Value', quote(value)]);
   const organization = seal?.organization.length ? ` of the organization ${quote(seal.organization)}` : '';
-  fields.push(['Author', (author.length > 0 ? quote(author) : 'Not named in this proof') + organization]);
+  const role = seal?.approvers || seal?.erased ? 'Last approver' : 'Author';
+  fields.push([role, (author.length > 0 ? quote(author) : 'Not named in this proof') + organization]);
   if (seal?.approvers) fields.push(['Approved by', seal.approvers.map(quote).join(', ') || 'No party is listed']);
   fields.push(['Committed', `${time(hlc)}, at revision ${revision}`]);
   for (const rule of seal ? rules(seal) : []) fields.push(['Rule', rule]);
@@ -96,7 +109,7 @@ function describeState(proof: StateProof): Claims {
   };
 }
 
-function describeRead(read: Read, page: Page): Claims {
+function describeRead(read: Read, page: Page, executed: bigint): Claims {
   const proven = [
     read.countOnly
       ? `The read counted ${count(page.count, 'key')}.`
@@ -106,6 +119,10 @@ function describeRead(read: Read, page: Page): Claims {
   if (read.history) {
     notProven.push(
       'The read listed versions from the history. These need not be current, and compacted versions are missing.',
+    );
+  } else if (read.hlc !== undefined && read.hlc >= executed) {
+    notProven.push(
+      `The read asked for the state at ${time(read.hlc)}, which had not passed yet. The result covers only the time of execution.`,
     );
   } else if (read.revision !== undefined || read.hlc !== undefined) {
     proven.push(
@@ -124,15 +141,16 @@ function describeRead(read: Read, page: Page): Claims {
   }
   if (read.keysOnly || read.countOnly)
     notProven.push(`The read asked only for ${read.countOnly ? 'a count' : 'keys'}, so no value is proven.`);
-  if (page.more || (read.limit > 0 && page.items.length >= read.limit && (read.end || read.history)))
+  const items = read.countOnly ? [] : page.items;
+  if (page.more || (read.limit > 0 && items.length >= read.limit && (read.end || read.history)))
     notProven.push('The result reached a limit, so it may be incomplete.');
-  return { proven, records: page.items.map((item) => record(item, !read.keysOnly && !read.countOnly)), notProven };
+  return { proven, records: items.map((item) => record(item, !read.keysOnly)), notProven };
 }
 
 function describeReceipt(receipt: Receipt): Claims {
   const { operation: op, page, status } = receipt;
   const claims: Claims =
-    op.kind === 'read' && page ? describeRead(op, page) : { proven: [], records: [], notProven: [] };
+    op.kind === 'read' && page ? describeRead(op, page, receipt.hlc) : { proven: [], records: [], notProven: [] };
   const values: Fields = [];
   let request;
   switch (op.kind) {
@@ -172,9 +190,27 @@ function describeReceipt(receipt: Receipt): Claims {
       request = op.name;
       claims.notProven.push("This verifier does not show this operation's arguments or result.");
   }
+  const refusesAttempt = within(status, 4, 7);
+  if (refusesAttempt)
+    claims.notProven.push(
+      'This status refuses only one attempt. Another attempt of the same request may have taken effect.',
+    );
+  const effect = refusesAttempt
+    ? ' This attempt was not executed.'
+    : ['put', 'cas', 'delete'].includes(op.kind)
+      ? ' The write did not take effect.'
+      : '';
   if (values.length > 0)
     claims.records.push(
-      status === 0 ? values : [['Not applied', 'These are only the contents of the request.'], ...values],
+      status === 0
+        ? values
+        : [
+            [
+              refusesAttempt ? 'Not applied by this attempt' : 'Not applied',
+              'These are only the contents of the request.',
+            ],
+            ...values,
+          ],
     );
   const id = hex(receipt.clientId);
   const client = receipt.clientName
@@ -182,9 +218,7 @@ function describeReceipt(receipt: Receipt): Claims {
     : `the client with ID ${id}`;
   claims.proven.unshift(
     `At ${time(receipt.hlc)} (revision ${receipt.revision}, block ${receipt.height}), the cluster processed a request to ${request}.`,
-    status === 0
-      ? 'The request succeeded.'
-      : `The outcome was "${receipt.statusName}" (status ${status}).${['put', 'cas', 'delete'].includes(op.kind) ? ' The write did not take effect.' : ''}`,
+    status === 0 ? 'The request succeeded.' : `The outcome was "${receipt.statusName}" (status ${status}).${effect}`,
     `The request came from ${client}.`,
   );
   claims.notProven.push(
@@ -213,12 +247,12 @@ export function describe(proof: Proof): Description {
     records,
     signedBy,
     notProven: [
-      'The proof is only as trustworthy as this cluster.toml. Get that file from a source that you trust, and not just from the sender of the proof. Its replica names are labels that no signature covers.',
+      'The proof is only as trustworthy as this cluster.toml. Get that file from a source that you trust, and not just from the sender of the proof. A matching cluster ID does not authenticate the file: the ID covers neither the membership changes that it lists nor its replica names.',
       'The proof says nothing about later changes to the data or to the members.',
       ...notProven,
       proof.byzantine
         ? `The proof could be false if more than ${faultsTolerated(members)} of the ${members} replicas were dishonest or had their keys stolen, even after leaving the cluster.`
-        : 'This cluster tolerates crashes but not dishonest replicas. A single dishonest replica could have forged this proof.',
+        : "This cluster tolerates crashes but not dishonest replicas. A single dishonest replica could have forged this proof. The admins' keys alone can also forge a membership change, and with it any proof.",
       "The proof shows what was recorded, and not that it is true or what an encrypted value means. Times come from the cluster's clocks.",
     ],
   };

@@ -28,6 +28,7 @@ export interface Page {
   more: boolean;
   count: bigint;
   total?: bigint;
+  /** In the result of a count, an item is only the key at which the count stopped. It is not a record. */
   items: Item[];
 }
 export interface Meta {
