@@ -57,13 +57,14 @@ void print_versions(const std::vector<kvstore::Item>& items, const HistoryOption
         print(table(rows));
         return;
     }
+    AuthorColumn author_column;
     for (const kvstore::Item& item : items) {
         if (format == OutputFormat::json) {
             print((first ? "" : ",") +
                   version_json(item, options).dump(-1, ' ', false, Json::error_handler_t::replace));
             first = false;
         } else {
-            print(options.authors ? author_text(item.author, item.seal.organization) + "\t" : "");
+            print(options.authors ? author_column.text(item.author, item.seal.organization) + "\t" : "");
             print(fmt::format("{}\t{}\t{}\t{}\n", item.revision.value, rfc3339(item.timestamp.wall_ms()),
                               item.version == 0 ? "del" : "put", value_line(item.value, options.form)));
         }
@@ -144,7 +145,7 @@ void add_history_commands(CLI::App& app, CommandContext& context) {
         ->type_name("R");
     command->add_option("--limit", options->limit, "Maximum number of versions to list (default: 0, no limit)");
     command->add_flag("--authors", options->authors,
-                      "Show the client that signed each change and its organization, as the first column");
+                      "Show the client that signed each change, as the first column, and its organization");
     command->add_flag("--keys-only", options->keys_only, "Omit the values, which the auditor role may not read");
     command->add_option(
         "--proof", options->proof,

@@ -62,6 +62,17 @@ std::string author_text(const std::string& author, const std::string& organizati
     return printable(view_of(text), TextForm::plain);
 }
 
+std::string AuthorColumn::text(const std::string& author, const std::string& organization) {
+    if (output_is_terminal()) {
+        return author_text(author, organization);
+    }
+    if (std::string& noted = noted_[author]; noted != organization) {
+        noted = organization;
+        print_error("note: author " + author_text(author, organization) + "\n");
+    }
+    return author_text(author, {});
+}
+
 Json provenance_json(const kvstore::Item& item) {
     const kvstore::Seal& seal = item.seal;
     Json document = author_json(item.author, seal.organization);
@@ -83,10 +94,16 @@ Json provenance_json(const kvstore::Item& item) {
 std::string provenance_text(const kvstore::Item& item) {
     const kvstore::Seal& seal = item.seal;
     std::string text = seal.has(kvstore::seal_erased) ? "erased" : item.version == 0 ? "deleted" : "written";
-    text += item.author.empty() ? "" : " by " + author_text(item.author, seal.organization);
+    if (!item.author.empty()) {
+        // The client whose approval completes a proposal is recorded as its author.
+        text += seal.has(kvstore::seal_approved) || seal.has(kvstore::seal_erased) ? " by the last approver " : " by ";
+        text += author_text(item.author, seal.organization);
+    }
     text += " at " + rfc3339(item.timestamp.wall_ms());
     if (const std::string rules = kvstore::rule_names(seal.flags); !rules.empty()) {
-        text += "; rules: " + rules;
+        // Only write-once outlasts the removal of its rule.
+        const bool may_have_changed = seal.has(kvstore::seal_creator_only) || seal.has(kvstore::seal_approved);
+        text += (may_have_changed ? "; rules at that time: " : "; rules: ") + rules;
     }
     for (std::size_t i = 0; i < seal.approvers.size(); ++i) {
         text += (i == 0 ? "; approved by " : ", ") + printable(view_of(seal.approvers[i]), TextForm::plain);

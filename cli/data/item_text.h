@@ -1,6 +1,7 @@
 // Output formatting for keys, values and their metadata, shared by commands such as `get`, `history` and `txn`.
 #pragma once
 
+#include <map>
 #include <string>
 #include <vector>
 
@@ -27,9 +28,18 @@ void print_value(const Globals& globals, ByteView value, TextForm form);
 // fields "author" and "organization", which are null if empty. The text is "NAME (ORGANIZATION)", "NAME" or "-".
 [[nodiscard]] Json author_json(const std::string& author, const std::string& organization);
 [[nodiscard]] std::string author_text(const std::string& author, const std::string& organization);
+// Formats the author's column of tab-separated output. A terminal gets author_text(). A pipe gets only the name,
+// because scripts compare it, and the organization goes to standard error as a note whenever it is new for that name.
+class AuthorColumn {
+ public:
+    [[nodiscard]] std::string text(const std::string& author, const std::string& organization);
+
+ private:
+    std::map<std::string, std::string> noted_;  // The last organization of each author.
+};
 // Returns the fields of author_json(), and "rules", "approvers", "erased" and "maintained_by_replicas".
 [[nodiscard]] Json provenance_json(const kvstore::Item& item);
-// Returns one line, such as "written by app (org-a) at TIME; rules: approved; approved by org-a, org-b".
+// Returns one line, such as "written by app (org-a) at TIME; rules: write-once".
 [[nodiscard]] std::string provenance_text(const kvstore::Item& item);
 
 // Returns the JSON fields that describe a completed write: "revision", "timestamp", "sequence", "view" and "replicas".

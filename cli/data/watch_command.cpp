@@ -176,7 +176,12 @@ class WatchPrinter {
             return print_json(document);
         }
         const bool deleted = change.now.version == 0;
-        std::string line = arguments_.authors ? author_text(change.author, change.organization) + "\t" : "";
+        std::string line;
+        if (arguments_.authors) {
+            line = format_ == OutputFormat::table ? author_text(change.author, change.organization)
+                                                  : author_column_.text(change.author, change.organization);
+            line += "\t";
+        }
         if (format_ == OutputFormat::table) {
             line += fmt::format("{:>10}  {}  ", change.now.id.revision.value, rfc3339(change.now.timestamp.wall_ms()));
         }
@@ -200,6 +205,7 @@ class WatchPrinter {
     const WatchArguments& arguments_;
     OutputFormat format_;
     UndecryptableValues undecryptable_;
+    AuthorColumn author_column_;
     std::uint64_t told_ = 0;
     std::mutex mutex_;
     std::condition_variable ended_;
@@ -235,7 +241,7 @@ void add_watch_command(CLI::App& app, CommandContext& context) {
                         "Start with the changes made at this revision (default: only future changes)");
     command->add_flag("--prev", arguments->previous, "Also print the previous value for each change");
     command->add_flag("--authors", arguments->authors,
-                      "Show the client that signed each change and its organization, as the first column");
+                      "Show the client that signed each change, as the first column, and its organization");
     command->add_flag("--keys-only", arguments->keys_only, "Omit the values, which the auditor role may not read");
     command->add_flag("--progress", arguments->progress,
                       "Also print, at most once per second, the revision up to which all changes have been delivered");

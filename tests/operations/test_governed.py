@@ -144,7 +144,12 @@ def test_one_organization_acts_alone_only_within_its_prefix(tmp_path, parties, a
     assert "storage quota of 1024 bytes" in d.loyal(f"put d/large {'x' * 1024}", 1)
     assert b.json("usage")["organizations"][0]["data_bytes"] == len("b/ledger100") + 128
 
-    assert as_client(a, "audit", "history b/ledger --authors --keys-only").startswith("b-app")
+    assert as_client(a, "audit", "history b/ledger --authors --keys-only").startswith("b-app\t")
+    assert "b-app (org-b)" in as_client(a, "audit", "history b/ledger --authors --keys-only -w table")
+    for line in ("history b/ledger", "watch b/ledger --rev 1 --limit 1"):
+        done = subprocess.run(f"loyal --as audit --timeout 60s {line} --authors --keys-only".split(), cwd=a.folder,
+                              env=environment(), capture_output=True, text=True, check=True)
+        assert done.stdout.startswith("b-app\t") and "note: author b-app (org-b)" in done.stderr
     as_client(a, "audit", "evidence list")
     as_client(a, "audit", "get b/ledger", 5)
     as_client(a, "audit", "defragment", 5)
