@@ -1,6 +1,7 @@
 // `loyal verify`: checks a receipt or state proof offline. It needs only the cluster file and contacts no replica.
 #include <memory>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <variant>
 
@@ -8,6 +9,7 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
+#include "base/safe_text.h"
 #include "cli/command.h"
 #include "cli/data/item_text.h"
 #include "cli/data/proof_commands.h"
@@ -148,14 +150,18 @@ Json document_of_operation(const config::Cluster& cluster, const proof::ProvenOp
     const kvstore::Outcome& outcome = proven.outcome;
     Json document = json_of_operation(proven.operation);
     if (const auto* range = std::get_if<kvstore::Range>(&proven.operation); range != nullptr && proven.range) {
+        const std::vector<kvstore::Item>& items = proven.range->items;
+        // Release 0.3.0 printed these two fields for every read of one key, including history and filtered reads.
+        if (!range->end && !range->count_only) {
+            const Json item = items.empty() ? Json() : proven_version_json(items.front(), !range->keys_only);
+            document["value"] = items.empty() ? Json() : item.at("value");
+            document["item"] = item;
+        }
         if (!proves_one_key(*range)) {
-            document["items"] = proven_versions_json(proven.range->items, !range->keys_only && !range->count_only);
+            // The item of a count is only the key at which the count stopped.
+            document["items"] = range->count_only ? Json::array() : proven_versions_json(items, !range->keys_only);
             document["count"] = proven.range->count;
             document["more"] = proven.range->more;
-        } else {
-            const bool found = !proven.range->items.empty();
-            document["value"] = found && !range->keys_only ? json_of(proven.range->items.front().value) : Json();
-            document["item"] = found ? proven_version_json(proven.range->items.front(), !range->keys_only) : Json();
         }
     }
     if (const auto deleted = deleted_by(proven)) {
@@ -204,27 +210,127 @@ std::string text_of_signers(const std::vector<consensus::ReplicaId>& signers) {
     return text;
 }
 
+// Returns true for a character that shows nothing, looks like a space or can move other text. The table has the format,
+// separator, private-use and default-ignorable characters of Unicode, which client/verifier escapes too.
+bool is_invisible_character(char32_t point) {
+    static constexpr char32_t ranges[][2] = {
+        {0xA0, 0xA0},       {0xAD, 0xAD},       {0x34F, 0x34F},     {0x600, 0x605},     {0x6DD, 0x6DD},
+        {0x70F, 0x70F},     {0x890, 0x891},     {0x8E2, 0x8E2},     {0x115F, 0x1160},   {0x1680, 0x1680},
+        {0x17B4, 0x17B5},   {0x180B, 0x180F},   {0x2000, 0x200F},   {0x2028, 0x202F},   {0x205F, 0x206F},
+        {0x3000, 0x3000},   {0x3164, 0x3164},   {0xE000, 0xF8FF},   {0xFE00, 0xFE0F},   {0xFEFF, 0xFEFF},
+        {0xFFA0, 0xFFA0},   {0xFFF0, 0xFFFB},   {0x110BD, 0x110BD}, {0x110CD, 0x110CD}, {0x13430, 0x1343F},
+        {0x1BCA0, 0x1BCA3}, {0x1D173, 0x1D17A}, {0xE0000, 0x10FFFF}};
+    if (point > 0x7F) {
+        for (const auto& range : ranges) {
+            if (range[0] <= point && point <= range[1]) {
+                return true;
+            }
+        }
+    }
+    return display_width_of(point) < 0;
+}
+
+bool is_invisible_or_not_ascii(char32_t point) {
+    return point < 0x20 || point > 0x7E;
+}
+
+// Returns true if `text` is valid UTF-8, and has no character for which `is_escaped` returns true.
+bool needs_no_escape(std::string_view text, bool (*is_escaped)(char32_t)) {
+    while (!text.empty()) {
+        const Utf8Character character = character_at(text);
+        if (character.length == 0 || is_escaped(character.point)) {
+            return false;
+        }
+        text.remove_prefix(character.length);
+    }
+    return true;
+}
+
+// Quotes and escapes bytes like quote() in client/verifier/src/describe.ts.
+std::string quoted_proof_bytes(ByteView bytes, bool (*is_escaped)(char32_t)) {
+    std::string inner;
+    for (std::string_view rest = text_of(bytes); !rest.empty();) {
+        const auto [point, length] = character_at(rest);
+        if (length == 0) {
+            return "0x" + to_hex(bytes) + " (binary)";
+        }
+        if (point == U'\n') {
+            inner += "\\n";
+        } else if (is_escaped(point)) {
+            inner += fmt::format("\\u{{{:x}}}", static_cast<std::uint32_t>(point));
+        } else {
+            inner += point == U'"' || point == U'\\' ? "\\" : "";
+            inner += rest.substr(0, length);
+        }
+        rest.remove_prefix(length);
+    }
+    return fmt::format("\"{}\"", terminal_safe(inner, Lines::escaped));
+}
+
+// Formats the keys, bounds and values of a proof, which the proof's sender may have chosen to mislead. Ordinary ones
+// are printed as they are. The others are quoted, so that they cannot pass for other bytes or for the text around them.
+struct ProvenText {
+    TextForm form = TextForm::plain;
+    bool describes_ciphertext = false;
+    bool is_decrypted = false;
+
+    [[nodiscard]] std::string key(ByteView bytes) const {
+        const std::string_view text = text_of(bytes);
+        const bool is_ordinary = !text.empty() && text.find(' ') == std::string_view::npos && !text.starts_with('"') &&
+                                 needs_no_escape(text, is_invisible_or_not_ascii);
+        if (form != TextForm::plain || is_ordinary) {
+            return printable(bytes, form);
+        }
+        // Letters of different scripts can look alike.
+        const std::string readable = quoted_proof_bytes(bytes, is_invisible_character);
+        const std::string ascii = quoted_proof_bytes(bytes, is_invisible_or_not_ascii);
+        return readable == ascii ? ascii : fmt::format("{} (not ASCII: {})", readable, ascii);
+    }
+
+    [[nodiscard]] std::string value(ByteView bytes) const {
+        if (form != TextForm::plain) {
+            return printable(bytes, form);
+        }
+        if (is_decrypted && crypto::is_undecryptable_placeholder(bytes)) {
+            return "(cannot be decrypted)";
+        }
+        if (const auto id = crypto::encryption_key_of(bytes); id && describes_ciphertext) {
+            return fmt::format("({} bytes encrypted with key {}; --keyring decrypts them)",
+                               bytes.size() - crypto::encrypted_value_overhead_bytes, id->hex());
+        }
+        const std::string_view text = text_of(bytes);
+        const bool looks_like_remark = (text.starts_with('(') && text.ends_with(')')) || text.ends_with(" (binary)") ||
+                                       text == "none" || text.starts_with("none:") || text.starts_with("not proven:");
+        const bool is_ordinary = !looks_like_remark && !text.starts_with('"') && !text.starts_with(' ') &&
+                                 !text.ends_with(' ') && needs_no_escape(text, is_invisible_character);
+        return is_ordinary ? printable(bytes, form) : quoted_proof_bytes(bytes, is_invisible_character);
+    }
+};
+
 // Formats the value and metadata of a key, or its absence.
-std::string text_of_item(const std::optional<kvstore::Item>& item, TextForm form, bool has_value = true) {
+std::string text_of_item(const std::optional<kvstore::Item>& item, const ProvenText& shown, bool has_value = true) {
     if (!item) {
         return "  value      none: the key was absent\n";
     }
     return fmt::format("  value      {}\n  written    revision {}, version {}, {}\n{}",
-                       has_value ? printable(item->value, form) : "not proven: the read requested only the key",
+                       has_value ? shown.value(item->value) : "not proven: the read requested only the key",
                        item->revision.value, item->version, rfc3339(item->timestamp.wall_ms()),
                        item->author.empty() ? "" : "  record     " + provenance_text(*item) + "\n");
 }
 
-std::string text_of_end(const std::optional<Bytes>& end, TextForm form) {
-    return !end ? "" : " up to " + (end->empty() ? "(no upper bound)" : printable(*end, form));
+std::string text_of_end(const std::optional<Bytes>& end, const ProvenText& shown) {
+    return !end ? "" : " up to " + (end->empty() ? "(no upper bound)" : shown.key(*end));
 }
 
-std::string text_of_read(const kvstore::Range& range, TextForm form) {
-    std::string text = fmt::format("  {:<11}{}{}", range.history ? "history" : "get", printable(range.begin, form),
-                                   text_of_end(range.end, form));
+std::string text_of_read(const kvstore::Range& range, consensus::Hlc executed, const ProvenText& shown) {
+    std::string text = fmt::format("  {:<11}{}{}", range.history ? "history" : "get", shown.key(range.begin),
+                                   text_of_end(range.end, shown));
     text += range.revision ? fmt::format(" as of revision {}", range.revision->value) : "";
     text += range.at ? " as of " + rfc3339(range.at->wall_ms()) : "";
     text += range.reverse ? ", in descending order\n" : "\n";
+    if (range.at && !(*range.at < executed)) {
+        text += "  note       that time had not passed yet, so the result covers only the time of execution\n";
+    }
     if (range.selection) {
         const auto& [order, created, modified] = *range.selection;
         text += fmt::format(
@@ -235,9 +341,9 @@ std::string text_of_read(const kvstore::Range& range, TextForm form) {
     return text;
 }
 
-std::string text_of_page(const kvstore::Range& range, const kvstore::RangeResult& page, TextForm form) {
+std::string text_of_page(const kvstore::Range& range, const kvstore::RangeResult& page, const ProvenText& shown) {
     if (proves_one_key(range)) {
-        return text_of_item(page.items.empty() ? std::nullopt : std::optional(page.items.front()), form,
+        return text_of_item(page.items.empty() ? std::nullopt : std::optional(page.items.front()), shown,
                             !range.keys_only);
     }
     std::string text = fmt::format("  {:<11}{}{}{}\n", range.history ? "versions" : "items", page.count,
@@ -247,37 +353,36 @@ std::string text_of_page(const kvstore::Range& range, const kvstore::RangeResult
         return text;  // An item would only be the key at which the count stopped.
     }
     for (const kvstore::Item& item : page.items) {
-        const std::string value = range.keys_only || item.version == 0 ? "" : "\t" + printable(item.value, form);
+        const std::string value = range.keys_only || item.version == 0 ? "" : "\t" + shown.value(item.value);
         text += range.history
                     ? fmt::format("    revision {}, {}{}\n", item.revision.value, provenance_text(item), value)
-                    : fmt::format("    {}{}\n", printable(item.key, form), value);
+                    : fmt::format("    {}{}\n", shown.key(item.key), value);
     }
     return text;
 }
 
 std::string text_of_operation(const config::Cluster& cluster, const proof::ProvenOperation& proven,
-                              const std::string& organization, TextForm form) {
-    const auto shown = [form](const Bytes& bytes) { return printable(bytes, form); };
+                              const std::string& organization, const ProvenText& shown) {
     std::string text;
     std::visit(OneOf{[&](const kvstore::Put& put) {
-                         text = fmt::format("  put        {}\n  value      {}\n", shown(put.key),
-                                            put.keep_value ? "(unchanged)" : shown(put.value));
+                         text = fmt::format("  put        {}\n  value      {}\n", shown.key(put.key),
+                                            put.keep_value ? "(unchanged)" : shown.value(put.value));
                      },
                      [&](const kvstore::Delete& erase) {
-                         text = fmt::format("  del        {}{}\n", shown(erase.key), text_of_end(erase.end, form));
+                         text = fmt::format("  del        {}{}\n", shown.key(erase.key), text_of_end(erase.end, shown));
                      },
                      [&](const kvstore::CompareAndSet& cas) {
-                         text = fmt::format("  cas        {}\n  expected   {}\n  value      {}\n", shown(cas.key),
-                                            cas.expect ? shown(*cas.expect) : "none",
-                                            cas.value ? shown(*cas.value) : "none");
+                         text = fmt::format("  cas        {}\n  expected   {}\n  value      {}\n", shown.key(cas.key),
+                                            cas.expect ? shown.value(*cas.expect) : "none",
+                                            cas.value ? shown.value(*cas.value) : "none");
                      },
-                     [&](const kvstore::Range& range) { text = text_of_read(range, form); },
+                     [&](const kvstore::Range& range) { text = text_of_read(range, proven.outcome.hlc, shown); },
                      [&](const auto&) {
                          text = fmt::format("  operation  {}\n", to_hex(kvstore::encode_operation(proven.operation)));
                      }},
                proven.operation);
     if (const auto* range = std::get_if<kvstore::Range>(&proven.operation); range != nullptr && proven.range) {
-        text += text_of_page(*range, *proven.range, form);
+        text += text_of_page(*range, *proven.range, shown);
     }
     if (const auto deleted = deleted_by(proven)) {
         text += fmt::format("  deleted    {} keys\n", *deleted);
@@ -292,25 +397,27 @@ std::string text_of_operation(const config::Cluster& cluster, const proof::Prove
     return text;
 }
 
-std::string text_of_proven_range(const Bytes& begin, const proof::ProvenRange& range, TextForm form) {
+std::string text_of_proven_range(const Bytes& begin, const proof::ProvenRange& range, const ProvenText& shown) {
     std::string text =
         fmt::format("  keys from  {}\n  up to      {}\n  items      {} (no other key is in this range)\n",
-                    begin.empty() ? "(no lower bound)" : printable(begin, form),
-                    range.end.empty() ? "(no upper bound)" : printable(range.end, form), range.items.size());
+                    begin.empty() ? "(no lower bound)" : shown.key(begin),
+                    range.end.empty() ? "(no upper bound)" : shown.key(range.end), range.items.size());
     for (const kvstore::Item& item : range.items) {
-        text += fmt::format("    {}\n", item_line(item, form, false));
+        text += fmt::format("    {}\t{}\n", shown.key(item.key), shown.value(item.value));
         text += item.author.empty() ? "" : fmt::format("      {}\n", provenance_text(item));
     }
     return text;
 }
 
-std::string text_of_record(const proof::ProvenRecord& proven, TextForm form) {
+std::string text_of_record(const proof::ProvenRecord& proven, const ProvenText& shown) {
     std::string text =
-        proven.range ? text_of_proven_range(proven.key, *proven.range, form)
-                     : fmt::format("  state of   {}\n{}", printable(proven.key, form), text_of_item(proven.item, form));
+        proven.range ? text_of_proven_range(proven.key, *proven.range, shown)
+                     : fmt::format("  state of   {}\n{}", shown.key(proven.key), text_of_item(proven.item, shown));
     for (const kvstore::Item& marker : proven.erased) {
-        text += fmt::format("  marker     {} was {}; the key cannot be created again\n", printable(marker.key, form),
-                            provenance_text(marker));
+        text += fmt::format(
+            "  marker     {} was {}; the key cannot be created again, and its value stays in the "
+            "history until that is compacted\n",
+            shown.key(marker.key), provenance_text(marker));
     }
     text += fmt::format("  revision   {} (of the store)\n  sequence   {}\n  time       {}\n",
                         proven.facts.revision.value, proven.facts.height.value, rfc3339(proven.facts.hlc.wall_ms()));
@@ -320,25 +427,19 @@ std::string text_of_record(const proof::ProvenRecord& proven, TextForm form) {
     return text;
 }
 
-// Prepares the values of a proof for printing, and returns true if some remain encrypted. A verifier does not need the
-// keyring: without it, plain text output describes each ciphertext, and the other formats show its bytes.
-Answer<bool> prepare_proven_values(const Globals& globals, TextForm form, proof::Proven& proven) {
-    if (!globals.keyring.empty() && !globals.raw_values) {
-        return decrypt_proven(globals, proven).map([] { return false; });
-    }
-    const bool describes = globals.format != OutputFormat::json && form == TextForm::plain && !globals.raw_values;
-    bool has_ciphertext = false;
+// Returns the number of a proof's values for which `matches` returns true.
+Answer<std::size_t> count_proven_values(proof::Proven& proven, bool (*matches)(ByteView)) {
+    std::size_t count = 0;
     const auto visit = [&](ByteView, Bytes& value) -> Result<void> {
-        const auto id = crypto::encryption_key_of(value);
-        has_ciphertext = has_ciphertext || id.has_value();
-        if (id && describes) {
-            value = bytes_of(fmt::format("({} bytes encrypted with key {}; --keyring decrypts them)",
-                                         value.size() - crypto::encrypted_value_overhead_bytes, id->hex()));
-        }
+        count += matches(value) ? 1U : 0U;
         return {};
     };
     TRY(proof::for_each_value(proven, visit).map_error(failure_of));
-    return has_ciphertext;
+    return count;
+}
+
+bool is_proven_ciphertext(ByteView value) {
+    return crypto::encryption_key_of(value).has_value();
 }
 
 Answer<Exit> verify(const Globals& globals, const VerifyOptions& options) {
@@ -354,7 +455,14 @@ Answer<Exit> verify(const Globals& globals, const VerifyOptions& options) {
         return refuse(Exit::integrity, "unproven",
                       fmt::format("{} is not a valid proof: {}", options.file, proven.error().message));
     }
-    const bool has_ciphertext = TRY(prepare_proven_values(globals, options.form, *proven));
+    // A verifier does not need the keyring. Without it, plain text describes each ciphertext, and the other formats
+    // show its bytes.
+    const bool decrypts = !globals.keyring.empty() && !globals.raw_values;
+    if (decrypts) {
+        TRY(decrypt_proven(globals, *proven));
+    }
+    const std::size_t unreadable =
+        TRY(count_proven_values(*proven, decrypts ? crypto::is_undecryptable_placeholder : is_proven_ciphertext));
     const auto* operation = std::get_if<proof::ProvenOperation>(&proven->what);
     const auto* record = std::get_if<proof::ProvenRecord>(&proven->what);
     const std::string organization =
@@ -366,18 +474,27 @@ Answer<Exit> verify(const Globals& globals, const VerifyOptions& options) {
         document["cluster_id"] = cluster.cluster_id.hex();
         document["replicas"] = json_of(proven->signers);
         document["epoch"] = proven->epoch.value;
-        if (has_ciphertext) {
+        if (!decrypts && unreadable != 0) {
             document["encrypted"] = true;
         }
         print_json(document);
-        return Exit::done;
+    } else {
+        const ProvenText shown{
+            .form = options.form, .describes_ciphertext = !decrypts && !globals.raw_values, .is_decrypted = decrypts};
+        print(fmt::format("proven: {}\n", options.file));
+        print(operation != nullptr ? text_of_operation(cluster, *operation, organization, shown)
+                                   : text_of_record(*record, shown));
+        print(fmt::format("  signed by  replica {} of {}{}\n  cluster    {}\n", text_of_signers(proven->signers),
+                          proven->replicas,
+                          proven->epoch.value == 0 ? "" : fmt::format(" in epoch {}", proven->epoch.value),
+                          cluster.cluster_id.hex()));
     }
-    print(fmt::format("proven: {}\n", options.file));
-    print(operation != nullptr ? text_of_operation(cluster, *operation, organization, options.form)
-                               : text_of_record(*record, options.form));
-    print(fmt::format(
-        "  signed by  replica {} of {}{}\n  cluster    {}\n", text_of_signers(proven->signers), proven->replicas,
-        proven->epoch.value == 0 ? "" : fmt::format(" in epoch {}", proven->epoch.value), cluster.cluster_id.hex()));
+    if (decrypts && unreadable != 0) {
+        return refuse(Exit::integrity, "cannot_decrypt",
+                      fmt::format("the proof is valid, but {} of its values cannot be decrypted; use their keyring, or "
+                                  "read the stored bytes (--raw-values)",
+                                  unreadable));
+    }
     return Exit::done;
 }
 
