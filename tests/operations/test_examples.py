@@ -15,10 +15,13 @@ needs_namespaces = pytest.mark.skipif(bool(network.why_not()), reason=str(networ
 
 @needs_namespaces
 def test_four_organisations(tmp_path):
-    shown = rig.run(f"env TMPDIR={tmp_path} {rig.ROOT}/script/demo_organisations")
+    kept = tmp_path / "kept"
+    shown = rig.run(f"env TMPDIR={tmp_path} LOYAL_DEMO_OUTPUT={kept} {rig.ROOT}/script/demo_organisations")
     assert "\nhello\n" in shown and "\nwelcome\n" in shown and "epoch 1: 4 replicas" in shown
     assert "\n500 EUR\n" in shown and "1200 EUR" in shown.split("invoice.proof --cluster")[-1]
-    assert not list(tmp_path.iterdir())
+    assert list(tmp_path.iterdir()) == [kept] and f"{kept}/invoice.proof" in shown
+    assert (kept / "verify.html").exists() == (rig.ROOT / "client/verifier/dist/verify.html").exists()
+    assert "1200 EUR" in rig.run(f"loyal verify {kept}/invoice.proof --cluster {kept}/cluster.toml")
 
 
 @pytest.mark.skipif(not shutil.which("docker-compose"), reason="docker-compose is not installed")
