@@ -332,6 +332,24 @@ TEST(ValueEncryption, returns_a_placeholder_in_a_range_and_refuses_to_write_it) 
     check(stranger);
 }
 
+TEST(ValueEncryption, accepts_plaintext_only_in_the_keys_of_rules_and_proposals) {
+    EncryptingClient client("");
+    const auto is_rejected = [&](const std::string& name) {
+        const Bytes key = bytes_of("!loyal/" + name);
+        EXPECT_EQ(client.write(kvstore::Put{key, bytes_of("v")}, {.raw_values = true}).verdict(), Verdict::success);
+        return client.read(kvstore::Range{key}).undecryptable;
+    };
+    const std::string id(64, 'a');
+    for (const std::string& name :
+         std::vector<std::string>{"rules", "proposals/" + id, "changes/p!/!" + id, "changes/p/!" + id + "/org-a"}) {
+        EXPECT_FALSE(is_rejected(name)) << name;
+    }
+    for (const std::string& name :
+         std::vector<std::string>{"mine", "rules/1", "proposals/1", "proposals/" + id + "a", "changes/" + id}) {
+        EXPECT_TRUE(is_rejected(name)) << name;
+    }
+}
+
 TEST(ValueEncryption, refuses_a_keyring_that_stops_encrypting_a_prefix) {
     EncryptingClient client;
     EXPECT_FALSE(client.layer.use_keyring(EncryptingClient("s/longer").keyring));
