@@ -3,6 +3,7 @@
 // (cli/data/export_file.h).
 #include <unistd.h>
 
+#include <algorithm>
 #include <chrono>
 #include <cstring>
 #include <map>
@@ -26,6 +27,7 @@
 #include "cli/terminal/choice.h"
 #include "cli/terminal/interrupt.h"
 #include "cli/terminal/progress.h"
+#include "client/encryption/system_values.h"
 #include "client/recipes/page_read.h"
 #include "kvstore/operation/system_keys.h"
 
@@ -86,7 +88,7 @@ struct Exported {
     std::optional<kvstore::Revision> first;
     kvstore::Revision last;
     std::uint64_t marked = 0;       // records with a CSV cell that differs from the stored bytes
-    std::uint64_t system_keys = 0;  // keys below !loyal/ that were left out
+    std::uint64_t system_keys = 0;  // keys of rules and proposals that were left out
     TsvSurvey survey;
 };
 
@@ -143,6 +145,21 @@ class Exporter {
         }
     }
 
+    // Returns true for a key that the replicas maintain. A client may have written a key with such a name, so the seal
+    // decides, which only a history read returns.
+    [[nodiscard]] Answer<bool> omits(const kvstore::Item& item) {
+        if (with_system_keys_ || !client::has_system_key_form(item.key)) {
+            return false;
+        }
+        // The newest version may be a deletion since the page was read.
+        const client::ReadResult versions = client_.read_sync(kvstore::Range{
+            .begin = item.key, .limit = 2, .keys_only = true, .history = true, .authors = true, .seals = true});
+        TRY(judge(versions));
+        return std::ranges::any_of(versions.range.items, [&item](const kvstore::Item& version) {
+            return version.revision >= item.revision && version.seal.has(kvstore::seal_system);
+        });
+    }
+
     [[nodiscard]] Answer<void> take(const client::ReadResult& page, Exported& exported) {
         std::string text;
         const std::uint64_t lines_before = lines_;
@@ -150,7 +167,8 @@ class Exporter {
             text.append(export_opening(format_)).push_back('\n');
         }
         for (const kvstore::Item& item : page.range.items) {
-            if (!with_system_keys_ && kvstore::is_system_key(item.key)) {
+            const bool is_omitted = TRY(omits(item));
+            if (is_omitted) {
                 ++exported.system_keys;
                 continue;
             }
@@ -304,7 +322,7 @@ void add_export_command(CLI::App& app, CommandContext& context) {
     command->add_flag("--resume", options->resume,
                       "Continue an interrupted export after the last complete record in the file");
     command->add_option("--prefix", options->prefix,
-                        "Export only the keys with this prefix (default: all keys except those below !loyal/)");
+                        "Export only the keys with this prefix (default: all keys except rules and proposals)");
     command
         ->add_option("--format", options->format,
                      "Output format (default: the file's extension; jsonl for standard output with -w json; "

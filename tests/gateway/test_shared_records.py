@@ -40,6 +40,13 @@ def test_import_resumes_export_omits_and_reencrypt_skips(ruled, tmp_path):
     assert report["protected"] == ["once/a", "once/b"] and report["rewritten"] == 0
 
 
+def test_export_keeps_the_keys_of_clients_below_the_system_prefix(ruled):
+    keys = ["!loyal/mine", "!loyal/proposals/" + "0" * 64]
+    for key in keys:
+        ruled.loyal(f"put {key} v")
+    assert [json.loads(line)["key"] for line in ruled.loyal("export --format jsonl").splitlines()] == [*keys, "once/a"]
+
+
 def test_the_gateway_serves_proofs_after_a_compaction(ruled, gateway, tmp_path):
     ruled.loyal(f"compact {gateway.put('other') - 1}")
     for request in ({"key": b64("once/a")}, prefix("once/")):
