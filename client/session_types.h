@@ -129,8 +129,9 @@ struct WriteResult {
     // True if the write timed out and may have been applied. The error message then already advises the user to read
     // before retrying.
     bool timed_out = false;
-    // True if a value that the operation compares or returns cannot be decrypted. The verdict is then `maybe_applied`
-    // for a transaction that has changed keys, and otherwise `refused`.
+    // True if a value that the operation compares or returns cannot be decrypted. If it returns a range, it succeeds
+    // with a placeholder. Otherwise the verdict is `maybe_applied` for a transaction that has changed keys, or
+    // `refused`.
     bool undecryptable = false;
     // What the replicas executed, which is needed to fetch the receipt. Set only if the client has a keyring.
     std::shared_ptr<const StoredWrite> stored = {};
@@ -170,7 +171,9 @@ struct ReadResult {
     bool denied = false;  // True if the client's key is unknown or lacks the permission.
     // True if the read failed its integrity check: replicas responded, but no quorum agreed on a well-formed result.
     bool integrity = false;
-    bool undecryptable = false;  // True if a value in the result cannot be decrypted. The status is then `invalid`.
+    // True if a value in the result cannot be decrypted. The read of one key then fails as `invalid`. The read of a
+    // range succeeds, and has crypto::undecryptable_placeholder for that value.
+    bool undecryptable = false;
     // True if this read revealed that the cluster was rolled back (SessionStatus::rollbacks). The result is valid, and
     // shows the state after the rollback.
     bool rolled_back = false;

@@ -6,6 +6,7 @@
 #include "base/safe_text.h"
 #include "client/encryption/comparisons.h"
 #include "client/encryption/system_values.h"
+#include "client/recipes/placeholders.h"
 #include "crypto/keyring_file.h"
 
 namespace loyal::client {
@@ -34,6 +35,13 @@ bool contains_marker(ByteView encoded) {
     return text_of(encoded).find(text_of(crypto::encrypted_value_marker)) != std::string_view::npos;
 }
 
+bool lock_report_holds_placeholder(ByteView encoded) {
+    const Result<kvstore::LockReport> report = kvstore::decode_lock_report(encoded);
+    return report && std::any_of(report->queue.begin(), report->queue.end(), [](const kvstore::LockWaiter& waiter) {
+               return crypto::is_undecryptable_placeholder(waiter.value);
+           });
+}
+
 bool changes_keys(const kvstore::TxnPart& part) {
     const auto* erase = std::get_if<kvstore::DeleteDone>(&part);
     return erase != nullptr ? erase->keys > 0 : std::holds_alternative<kvstore::PutDone>(part);
@@ -46,6 +54,7 @@ WriteResult with_decrypted_parts(const DecryptValue& decrypt, const kvstore::Txn
     const Result<void> decrypted = decrypt_parts(decrypt, txn, answer);
     if (decrypted) {
         result.outcome.result = kvstore::encode_txn_result(answer);
+        result.undecryptable = holds_placeholder(answer);
         return result;
     }
     if (std::none_of(answer.parts->begin(), answer.parts->end(), changes_keys)) {
@@ -74,6 +83,7 @@ WriteResult with_decrypted_values(const DecryptValue& decrypt, bool is_txn, cons
             return undecryptable_write(decrypted.error());
         }
         result.outcome.result = kvstore::encode_range_result(*range);
+        result.undecryptable = holds_placeholder(*range);
     }
     return result;
 }
@@ -344,6 +354,7 @@ void ValueEncryption::write(kvstore::Operation operation, OnWrite done, const Ca
                 return done(result);
             }
             const Result<void> decrypted = decrypt_lock_report(decrypter(), name, result.outcome.result);
+            result.undecryptable = lock_report_holds_placeholder(result.outcome.result);
             done(decrypted ? result : undecryptable_write(decrypted.error()));
         };
     }
@@ -385,6 +396,7 @@ bool ValueEncryption::prepare_read(const kvstore::Query& query, OnRead& done, co
         done = [this, name = lock->name, done = std::move(done)](ReadResult read) {
             const Result<void> decrypted =
                 read.ok ? decrypt_lock_report(decrypter(), name, read.result) : Result<void>();
+            read.undecryptable = read.ok && lock_report_holds_placeholder(read.result);
             done(decrypted ? read : invalid_read(decrypted.error().message, true));
         };
     }
@@ -414,6 +426,7 @@ bool ValueEncryption::prepare_read(const kvstore::Query& query, OnRead& done, co
             return done(invalid_read(decrypted.error().message, true));
         }
         result.result = kvstore::encode_range_result(result.range);
+        result.undecryptable = holds_placeholder(result.range);
         done(result);
     };
     return true;
@@ -439,6 +452,7 @@ OnWatch ValueEncryption::decrypting(WatchId id, OnWatch told, bool is_range) {
         WatchNews news = stored;
         const std::optional<WatchNews> end = decrypt_news(decrypter(is_range), news);
         if (!news.changes.empty()) {
+            news.undecryptable = holds_placeholder(news.changes);
             told(news);
         }
         if (end) {

@@ -62,6 +62,7 @@ struct WatchNews {
     Ending ending = Ending::closed;
     std::string why;  // The error message, if this notification reports that the watch has terminated.
     // True if the watch has terminated, as `invalid`, because a value in the change at `revision` cannot be decrypted.
+    // The watch of a range continues instead, and this is true if a value in `changes` is a placeholder.
     bool undecryptable = false;
     // True if the watch has terminated, as `compacted`, because the whole cluster was rolled back to an earlier state.
     // Changes that the watch has delivered may be lost.

@@ -31,6 +31,8 @@ class Committed {
     // Returns true if all conditions held and the `then` branch ran, and false if the `otherwise` branch ran.
     [[nodiscard]] bool succeeded() const { return answer_.result.succeeded; }
     [[nodiscard]] kvstore::Revision revision() const { return answer_.revision; }
+    // Returns true if a value in the results could not be decrypted, and is a placeholder.
+    [[nodiscard]] bool undecryptable() const { return answer_.undecryptable(); }
     // These operators return the result of one transaction step. For a single-key get, that is the key's item, or
     // nullopt if the key did not exist. For a range read it is the range's contents, and for a delete the number of
     // keys deleted. An assertion fails if the step is not in the branch that ran.

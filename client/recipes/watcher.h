@@ -6,6 +6,7 @@
 #include <memory>
 
 #include "client/recipes/answer.h"
+#include "client/recipes/placeholders.h"
 
 namespace loyal::client {
 
@@ -18,7 +19,7 @@ class Watcher {
 
     // Waits for the next changes, indefinitely if `call` has no timeout. Returns an empty list on timeout or
     // cancellation. A failure means that the watch has terminated; after Status::compacted, a new watch can start at
-    // Failure::revision.
+    // Failure::revision. In the watch of a range, check holds_placeholder() before you use the values.
     [[nodiscard]] Answer<std::vector<kvstore::Change>> next(const CallOptions& call = {});
     // Returns the revision up to which next() has returned all changes.
     [[nodiscard]] kvstore::Revision revision() const { return revision_; }

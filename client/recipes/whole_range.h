@@ -5,6 +5,7 @@
 #include <functional>
 
 #include "client/recipes/answer.h"
+#include "client/recipes/placeholders.h"
 
 namespace loyal::client {
 
@@ -16,6 +17,9 @@ struct WholeRange {
     // request's limit cut the list short.
     kvstore::RangeResult range;
     kvstore::Revision revision;  // The store's revision, as agreed by the replicas.
+
+    // Returns true if a value could not be decrypted, and is a placeholder.
+    [[nodiscard]] bool undecryptable() const { return holds_placeholder(range); }
 };
 // Reads all pages of `range` at one revision and passes the combined result to `done`. The range's limit may exceed the
 // page size. History queries are not supported.

@@ -11,6 +11,7 @@
 #include <functional>
 
 #include "client/recipes/answer.h"
+#include "client/recipes/placeholders.h"
 
 namespace loyal::client {
 
@@ -18,6 +19,9 @@ struct WholeTxn {
     // The transaction's result. It always includes the result of every step (`parts`) and the branches taken (`path`).
     kvstore::TxnResult result;
     kvstore::Revision revision;  // The store's revision after the transaction.
+
+    // Returns true if a value could not be decrypted, and is a placeholder.
+    [[nodiscard]] bool undecryptable() const { return holds_placeholder(result); }
 };
 using OnWholeTxn = std::function<void(Answer<WholeTxn>)>;
 

@@ -312,6 +312,10 @@ TEST(ValueEncryption, returns_a_placeholder_in_a_range_and_refuses_to_write_it) 
             EXPECT_EQ(range.items[0].value, placeholder);
             EXPECT_EQ(range.items[1].value, bytes_of("v"));
         }
+        EXPECT_TRUE(client.read(all).undecryptable);
+        EXPECT_TRUE(client.write(all).undecryptable);
+        EXPECT_TRUE(client.write(kvstore::Txn{{}, {all}, {}}).undecryptable);
+        EXPECT_FALSE(client.read(kvstore::Range{bytes_of("s/z"), bytes_of("s0")}).undecryptable);
         EXPECT_TRUE(client.read(kvstore::Range{secret_key}).undecryptable);
         EXPECT_EQ(client.write(kvstore::Put{secret_key, placeholder}).verdict(), Verdict::refused);
 
@@ -325,6 +329,7 @@ TEST(ValueEncryption, returns_a_placeholder_in_a_range_and_refuses_to_write_it) 
             WatchId(7), [&](const WatchNews& each) { told.push_back(each); }, true)(news);
         ASSERT_EQ(told.size(), 1U);
         EXPECT_EQ(told[0].changes.at(0).now.value, placeholder);
+        EXPECT_TRUE(told[0].undecryptable);
         EXPECT_TRUE(client.unwatched.empty());
     };
     EncryptingClient owner, stranger(std::nullopt);
