@@ -162,6 +162,18 @@ void print_proven_items(const Globals& globals, const std::vector<kvstore::Item>
     }
 }
 
+// In the proof of a range, the values that cannot be decrypted become placeholders.
+Answer<void> decrypt_proven_silently(const Globals& globals, proof::Proven& proven) {
+    if (globals.raw_values) {
+        return {};
+    }
+    const crypto::Keyring keyring = TRY(keyring_of(globals));
+    if (const Result<void> decrypted = proof::decrypt_values(keyring, proven); !decrypted) {
+        return refuse(Exit::integrity, "cannot_decrypt", "the proof is valid, but " + decrypted.error().message);
+    }
+    return {};
+}
+
 }  // namespace
 
 Json proven_version_json(const kvstore::Item& item, bool has_value) {
@@ -183,13 +195,7 @@ Json proven_versions_json(const std::vector<kvstore::Item>& items, bool has_valu
 }
 
 Answer<void> decrypt_proven(const Globals& globals, proof::Proven& proven) {
-    if (globals.raw_values) {
-        return {};
-    }
-    const crypto::Keyring keyring = TRY(keyring_of(globals));
-    if (const Result<void> decrypted = proof::decrypt_values(keyring, proven); !decrypted) {
-        return refuse(Exit::integrity, "cannot_decrypt", "the proof is valid, but " + decrypted.error().message);
-    }
+    TRY(decrypt_proven_silently(globals, proven));
     UndecryptableValues undecryptable(globals);
     const auto warn = [&undecryptable](ByteView key, Bytes& value) -> Result<void> {
         undecryptable.note(key, value);
@@ -258,7 +264,7 @@ Answer<Exit> get_range_with_proof(const Globals& globals, const kvstore::Range& 
                                        globals.timeout_or(default_timeout_ms))
                 .map_error(failure_of));
     auto proven = TRY(verifier.check(proof).map_error(failure_of));
-    TRY(decrypt_proven(globals, proven));
+    TRY(decrypt_proven_silently(globals, proven));
     TRY(save(proof, file));
     auto& record = std::get<proof::ProvenRecord>(proven.what);
     std::vector<kvstore::Item>& items = record.range->items;
@@ -271,7 +277,10 @@ Answer<Exit> get_range_with_proof(const Globals& globals, const kvstore::Range& 
               {"snapshot", true}};
     report_checkpoint(globals, connection.client->cluster(), proven, file, rest);
     report_provenance(globals, record, form, rest);
+    UndecryptableValues undecryptable(globals);
+    undecryptable.remove_from(items);
     print_proven_items(globals, items, form, rest);
+    TRY(undecryptable.check());
     return Exit::done;
 }
 

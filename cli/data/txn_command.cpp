@@ -18,6 +18,7 @@
 #include "cli/command.h"
 #include "cli/data/item_text.h"
 #include "cli/data/txn_script.h"
+#include "cli/data/undecryptable_values.h"
 #include "cli/records/line_reader.h"
 #include "client/recipes/whole_txn.h"
 #include "kvstore/operation/branches.h"
@@ -197,6 +198,12 @@ Answer<Exit> run_txn(const Globals& globals, const TxnOptions& options) {
         return refuse_malformed_answer();
     }
     result = TRY(complete_results(*connection.client, txn, std::move(*result), written.outcome.revision));
+    UndecryptableValues undecryptable(globals);
+    for (std::size_t i = 0; result->parts && i < result->parts->size(); ++i) {
+        if (auto* range = std::get_if<kvstore::RangeResult>(&(*result->parts)[i])) {
+            undecryptable.remove_from(range->items);
+        }
+    }
     if (globals.format == OutputFormat::json) {
         Json document = {{"succeeded", result->succeeded}};
         document.update(write_json(written));
@@ -210,6 +217,12 @@ Answer<Exit> run_txn(const Globals& globals, const TxnOptions& options) {
         print_json(document);
     } else {
         print_result(*result, txn, options.form);
+    }
+    if (Answer<void> complete = undecryptable.check(); !complete) {
+        Failure& failure = complete.error();
+        failure.message = fmt::format("the transaction was applied at revision {}, but {}",
+                                      written.outcome.revision.value, failure.message);
+        return tl::unexpected(std::move(failure));
     }
     return result->succeeded ? Exit::done : Exit::negative;
 }

@@ -203,10 +203,14 @@ def test_a_value_that_looks_encrypted_blocks_no_other_key(cluster, keyring, tmp_
         return done.stdout
 
     assert loyal("get --prefix secret/", 6).split() == ["secret/a", "before", "secret/c", "after"]
-    assert "after" in loyal(f"get --prefix secret/ --proof-state {tmp_path}/proof", 0)
+    others = ["secret/a", "before", "secret/c", "after"]
+    assert loyal(f"get --prefix secret/ --proof-state {tmp_path}/proof", 6).split() == others
     if has_keyring:
         assert "\t(cannot be decrypted)\n" in loyal(f"verify {tmp_path}/proof", 6)
         assert json.loads(loyal(f"verify {tmp_path}/proof -w json", 6))["items"][2]["value"] == "after"
+    cluster.loyal(f"verify {tmp_path}/proof --raw-values --hex")
+    (tmp_path / "txn").write_text("\nget secret/ --prefix\n")
+    assert loyal(f"txn --file {tmp_path}/txn", 6).split() == ["SUCCESS", *others]
     loyal(f"export {tmp_path}/all.json", 6)
     assert [each["value"] for each in json.loads((tmp_path / "all.json").read_text())] == ["before", "after"]
     changes = loyal("watch --prefix secret/ --rev 1 --limit 3 -w json", 0).splitlines()
