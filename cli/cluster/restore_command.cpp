@@ -3,7 +3,6 @@
 
 #include <algorithm>
 #include <array>
-#include <cstdlib>
 #include <cstring>
 #include <memory>
 #include <set>
@@ -33,7 +32,7 @@ struct RestoreArguments {
     std::string decrypt_with;
     std::vector<std::string> data, members;
     bool keep_clients = false, new_clients = false, may_lose_writes = false, trust_folders = false;
-    bool cluster_given = false;  // True with --cluster or LOYAL_CLUSTER.
+    bool cluster_flag = false, cluster_variable = false;  // Whether --cluster or LOYAL_CLUSTER named the cluster.
     InitArguments init;
     EtcdArguments etcd;
 };
@@ -188,21 +187,17 @@ void print_restored(const RestoreArguments& arguments, const Restored& restored)
 
 // ---- From a backup
 
-// Returns the cluster to which the backup must belong. LOYAL_CLUSTER may name a directory without a cluster, such as
-// that of the lost or of the new one.
-Answer<std::optional<config::Cluster>> expected_cluster(const Globals& globals, const RestoreArguments& arguments) {
-    if (!arguments.cluster_given) {
-        return std::nullopt;
+// LOYAL_CLUSTER is not meant for this command in particular, so another cluster there only causes a warning.
+void warn_of_backup_origin(const Globals& globals, const backup::BackupFacts& from) {
+    const auto named = config::load_cluster(globals.cluster);
+    if (!named) {
+        print_error("warning: LOYAL_CLUSTER names no readable cluster, so the backup's origin is not checked\n");
+    } else if (const Result<void> is_of = backup::check_is_of(from, *named); !is_of) {
+        print_error(
+            fmt::format("warning: the backup does not belong to the cluster in LOYAL_CLUSTER: {}; pass --cluster to "
+                        "refuse such a backup\n",
+                        is_of.error().message));
     }
-    const char* variable = std::getenv("LOYAL_CLUSTER");
-    if (variable != nullptr && globals.cluster == variable) {
-        if (const auto named = config::load_cluster(globals.cluster); !named && named.error().code == Errc::not_found) {
-            print_error("warning: LOYAL_CLUSTER names no cluster, so the backup's origin is not checked\n");
-            return std::nullopt;
-        }
-    }
-    config::Cluster cluster = TRY(load_cluster_of(globals.cluster));
-    return std::optional(std::move(cluster));
 }
 
 Answer<Exit> restore_file(const Globals& globals, const RestoreArguments& arguments) {
@@ -210,7 +205,9 @@ Answer<Exit> restore_file(const Globals& globals, const RestoreArguments& argume
     backup::RestoreOptions options;
     options.file = arguments.file;
     options.decryption = TRY(decryption_of(arguments.decrypt_with));
-    options.expected = TRY(expected_cluster(globals, arguments));
+    if (arguments.cluster_flag) {
+        options.expected = TRY(load_cluster_of(globals.cluster));
+    }
     options.keep_clients = arguments.keep_clients;
     options.directory = arguments.directory;
     options.init = arguments.init.options;
@@ -228,6 +225,9 @@ Answer<Exit> restore_file(const Globals& globals, const RestoreArguments& argume
     progress.clear();
     const backup::RestoreReport report = TRY(std::move(done).map_error(input_failure_of));
     const backup::BackupFacts& from = report.from;
+    if (arguments.cluster_variable) {
+        warn_of_backup_origin(globals, from);
+    }
     const Restored restored{from.cluster, from.meta, from.keys, report.made, from.proved_by_signatures()};
     warn_of(restored);
     if (globals.format == OutputFormat::json) {
@@ -258,11 +258,14 @@ Answer<Exit> restore_etcd_file(const Globals& globals, const RestoreArguments& a
         return refuse_input(
             "restore: --keep-clients, --decrypt-with and --state-format 2 do not apply to an etcd snapshot; omit them");
     }
-    if (arguments.cluster_given && config::load_cluster(globals.cluster)) {
+    if (arguments.cluster_flag && config::load_cluster(globals.cluster)) {
         return refuse(Exit::integrity, "another_cluster",
                       fmt::format("{} is an etcd snapshot, and not a backup of the cluster {}; to restore it, omit "
-                                  "--cluster and unset LOYAL_CLUSTER",
+                                  "--cluster",
                                   arguments.file, globals.cluster));
+    }
+    if (arguments.cluster_variable && config::load_cluster(globals.cluster)) {
+        print_error("warning: this is an etcd snapshot, and not a backup of the cluster in LOYAL_CLUSTER\n");
     }
     const auto members = TRY(described_members(arguments));
     TRY(restore_from_etcd(globals, file, arguments.directory, arguments.init.options, members, arguments.etcd));
@@ -500,8 +503,11 @@ void add_restore_command(CLI::App& app, CommandContext& context) {
     add_policy_options(command, arguments->etcd.policy);
     add_init_options(command, arguments->init);
     const CLI::Option* cluster = app.get_option("--cluster");
-    when_chosen(command, context, [&context, arguments, cluster] {
-        arguments->cluster_given = cluster->count() > 0;
+    when_chosen(command, context, [&app, &context, arguments, cluster] {
+        // count() includes the environment, while parse_order() has only the options on the command line.
+        const std::vector<CLI::Option*>& given = app.parse_order();
+        arguments->cluster_flag = std::find(given.begin(), given.end(), cluster) != given.end();
+        arguments->cluster_variable = !arguments->cluster_flag && cluster->count() > 0;
         return restore_cluster(context.globals, *arguments);
     });
 }

@@ -86,9 +86,9 @@ Result<BackupFacts> Restoring::verify() {
     BackupFacts facts = TRY(verify_backup(
         options_.file, add, [this](double fraction) { show(0, fraction); }, {}, options_.decryption));
     if (const auto is_of = options_.expected ? check_is_of(facts, *options_.expected) : Result<void>(); !is_of) {
-        return fail(Errc::unauthentic, options_.file.string() +
-                                           " does not belong to the cluster given with --cluster or LOYAL_CLUSTER: " +
-                                           is_of.error().message);
+        return fail(
+            Errc::unauthentic,
+            options_.file.string() + " does not belong to the cluster given with --cluster: " + is_of.error().message);
     }
     if (facts.format == StateFormat::tree) {
         const kvstore::NodeRef root = TRY(tree.finish());
