@@ -234,6 +234,9 @@ std::vector<std::string> ProposalRecord::parties(bool withdrawn) const {
 
 bool ProposalList::has_retracted(const std::string& party, const std::string& organization, const Bytes& key) const {
     return std::ranges::any_of(records, [&](const ProposalRecord& each) {
+        if (kvstore::is_change_key(each.key) && !kvstore::is_change_key(key)) {
+            return false;
+        }
         const auto own = each.approvals.find(each.party);
         return each.key != key && own != each.approvals.end() && own->second.is_withdrawn &&
                (each.party == party || (!organization.empty() && each.organization == organization));

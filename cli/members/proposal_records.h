@@ -53,6 +53,7 @@ struct ProposalList {
     bool reads_changes = false;           // True if the client may list the key changes of at least one rule.
 
     // Returns true if the party, or its organization, has withdrawn from a listed proposal of its own other than `key`.
+    // Key changes, which applications withdraw routinely, count only if `key` is that of a key change too.
     [[nodiscard]] bool has_retracted(const std::string& party, const std::string& organization,
                                      const Bytes& key = {}) const;
 };

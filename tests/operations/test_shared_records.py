@@ -166,6 +166,16 @@ def test_a_swap_for_the_other_kind_of_proposal_needs_the_full_id(orgs, first, se
     assert "withdrawn or replaced" in b.loyal("members approve --yes", 1)
 
 
+def test_a_withdrawn_key_change_does_not_count_against_a_grant(orgs):
+    a, b, *_ = orgs
+    share(orgs, f"rule {PAYMENTS} approved --approvals 2 --parties org-a,org-b")
+    agree(orgs, "propose grant org-b-admin read --prefix shared/ --organization org-b")  # It now lists key changes.
+    change = change_in(as_client(a, "a-app", f"propose put {PAYMENTS}1 x --no-wait", 4))
+    as_client(a, "a-app", f"members withdraw {change}")
+    grant = propose(a, "propose grant org-a-admin read --prefix b/x")
+    assert "without the full ID" in b.loyal(f"members approve {grant[:8]} --yes --no-wait", 4)
+
+
 def test_only_competing_configurations_discard_each_other(orgs):
     a, b, c, d = orgs
     grants = [propose(d, f"propose grant org-d-admin read --prefix {name}/x") for name in "ab"]
