@@ -15,6 +15,7 @@
 #include "cli/data/proof_commands.h"
 #include "cli/terminal/bytes_argument.h"
 #include "cli/terminal/model_arguments.h"
+#include "client/recipes/delete_check.h"
 #include "client/recipes/page_read.h"
 
 namespace loyal::cli {
@@ -138,8 +139,8 @@ Answer<DeletePart> first_part(client::Client& client, kvstore::Range range, std:
 }
 
 // Deletes a range in batches of one operation each. Keys that other clients add to later batches in the meantime are
-// deleted too.
-Answer<std::uint64_t> delete_in_parts(client::Client& client, kvstore::Delete erase) {
+// deleted too. A dry run deletes nothing, and only fails if the replicas would refuse a batch.
+Answer<std::uint64_t> delete_in_parts(client::Client& client, kvstore::Delete erase, bool is_dry_run) {
     std::uint64_t deleted = 0;
     PartSize size(keys_per_part_max);
     const Bytes end = *erase.end;
@@ -161,17 +162,20 @@ Answer<std::uint64_t> delete_in_parts(client::Client& client, kvstore::Delete er
         last = part->is_last;
         erase.key = std::move(part->begin);
         erase.end = std::move(part->end);
-        const client::WriteResult result = client.write_sync(erase);
+        const client::WriteResult result =
+            is_dry_run ? client.write_sync(client::dry_run_of(erase)) : client.write_sync(erase);
         if (result.outcome.status == kvstore::Status::too_large && size.can_shrink()) {
             size.was_too_large();
             last = false;
             continue;
         }
-        if (const Answer<void> answer = judge(result); !answer) {
-            return failed(answer.error());
+        if (!is_dry_run || result.outcome.status != client::dry_run_passed) {
+            if (const Answer<void> answer = judge(result); !answer) {
+                return failed(answer.error());
+            }
+            deleted += kvstore::decode_count(result.outcome.result).value_or(0);
         }
         size.was_deleted();
-        deleted += kvstore::decode_count(result.outcome.result).value_or(0);
         erase.key = *erase.end;
     }
     return deleted;
@@ -183,7 +187,12 @@ Answer<Exit> delete_range(const Globals& globals, kvstore::Delete erase) {
     Json document = write_json(result);
     std::uint64_t deleted = 0;
     if (result.certainty == client::Certainty::done && result.outcome.status == kvstore::Status::too_large) {
-        deleted = TRY(delete_in_parts(*connection.client, std::move(erase)));
+        const client::ReadResult rules =
+            connection.client->read_sync(kvstore::Range{bytes_of(kvstore::rules_key)}, {.raw_values = true});
+        if (client::needs_dry_run(rules, erase)) {
+            TRY(delete_in_parts(*connection.client, erase, true));
+        }
+        deleted = TRY(delete_in_parts(*connection.client, std::move(erase), false));
         document = Json::object();
     } else {
         TRY(judge(result));

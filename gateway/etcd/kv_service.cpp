@@ -1,4 +1,7 @@
 // Implements etcd's KV service: Range, Put, DeleteRange, Txn and Compact.
+#include <utility>
+
+#include "client/recipes/delete_check.h"
 #include "client/recipes/page_read.h"
 #include "client/recipes/whole_range.h"
 #include "client/recipes/whole_txn.h"
@@ -11,7 +14,8 @@ namespace {
 
 using TxnAnswer = client::Answer<client::WholeTxn>;
 
-// Deletes a range at one revision if it fits in one operation, and otherwise in parts, starting at the first key.
+// Deletes a range at one revision if it fits in one operation, and otherwise in parts, starting at the first key. If a
+// prefix rule overlaps the range, a dry run of all parts comes first.
 class Deletion : public std::enable_shared_from_this<Deletion> {
  public:
     Deletion(Backend& backend, CallPtr call, kvstore::Delete keys)
@@ -23,7 +27,8 @@ class Deletion : public std::enable_shared_from_this<Deletion> {
         auto done = [self = shared_from_this(), end, is_last](const TxnAnswer& answer) {
             self->erased(end, is_last, answer);
         };
-        client::write_whole(backend_.client(), {{}, {std::move(part)}, {}}, backend_.back<TxnAnswer>(done),
+        kvstore::Txn txn = dry_run_from_ ? client::dry_run_of(part) : kvstore::Txn{{}, {part}, {}};
+        client::write_whole(backend_.client(), std::move(txn), backend_.back<TxnAnswer>(done),
                             Backend::options_of(*call_));
     }
 
@@ -31,14 +36,15 @@ class Deletion : public std::enable_shared_from_this<Deletion> {
     void erased(const std::optional<Bytes>& end, bool is_last, const TxnAnswer& answer) {
         if (!answer && answer.error().status == kvstore::Status::too_large && end && part_keys_ > 1) {
             part_keys_ /= 2;
-            return find_part();
+            return std::exchange(has_read_rules_, true) ? find_part() : read_rules();
         }
-        if (!answer) {
+        if (answer) {
+            fill(response_, std::get<kvstore::DeleteDone>(answer->result.parts->front()));
+        } else if (!dry_run_from_ || answer.error().status != client::dry_run_passed) {
             return give_up(answer.error());
         }
-        fill(response_, std::get<kvstore::DeleteDone>(answer->result.parts->front()));
         if (is_last) {
-            return finish(answer->revision);
+            return finish(answer ? answer->revision : kvstore::Revision());
         }
         if (response_.ByteSizeLong() > client::whole_bytes_max) {
             return give_up({client::Verdict::refused, kvstore::Status::too_large, "the previous values are too large"});
@@ -46,6 +52,19 @@ class Deletion : public std::enable_shared_from_this<Deletion> {
         rest_.key = *end;
         part_keys_ = std::min<std::uint32_t>(2 * part_keys_, limits::range_items_max);
         find_part();
+    }
+
+    void read_rules() {
+        auto done = [self = shared_from_this()](const client::ReadResult& rules) {
+            if (client::needs_dry_run(rules, self->rest_)) {
+                self->dry_run_from_ = self->rest_.key;
+            }
+            self->find_part();
+        };
+        client::CallOptions options = Backend::options_of(*call_);
+        options.raw_values = true;
+        client::read_page(backend_.client(), kvstore::Range{bytes_of(kvstore::rules_key)},
+                          backend_.back<client::ReadResult>(done), options);
     }
 
     // A part reaches from the first to the last key of a page, so that the delete need not scan the deleted keys around
@@ -68,7 +87,13 @@ class Deletion : public std::enable_shared_from_this<Deletion> {
                           backend_.back<client::ReadResult>(done), options);
     }
 
+    // Sends the response, or starts to delete if the dry run has ended.
     void finish(kvstore::Revision revision) {
+        if (dry_run_from_) {
+            rest_.key = *dry_run_from_;
+            dry_run_from_.reset();
+            return find_part();
+        }
         response_.MergeFrom(backend_.response_at<etcd::DeleteRangeResponse>(revision));
         backend_.finish(*call_, response_);
     }
@@ -85,6 +110,8 @@ class Deletion : public std::enable_shared_from_this<Deletion> {
     CallPtr call_;
     kvstore::Delete rest_;
     std::uint32_t part_keys_ = 2 * limits::range_items_max;
+    bool has_read_rules_ = false;
+    std::optional<Bytes> dry_run_from_;  // The start of the range. Set only during the dry run.
     etcd::DeleteRangeResponse response_;
 };
 

@@ -29,6 +29,21 @@ def test_a_violation_names_the_rule_on_every_path(ruled, gateway):
     ruled.loyal("get free", code=1)
 
 
+def test_a_delete_in_parts_checks_the_rules_before_it_deletes(cluster, gateway):
+    cluster.loyal("rule set big/y/ creator-only")
+    cluster.loyal("rule set big/z/ write-once")
+    keys = [f"big/{number:05}" for number in range(10_100)]
+    gateway.fill([*keys, "big/y/own", "big/z/record"])
+    assert "rule write-once" in cluster.loyal("del --prefix big/", code=5)
+    refused = gateway.post("kv/deleterange", **prefix("big/"))
+    assert refused["code"] == 9 and "rule write-once" in refused["message"]
+    assert cluster.loyal("get --prefix big/ --count").strip() == "10102"
+
+    assert gateway.post("kv/deleterange", key=b64("big/"), range_end=b64("big/z"))["deleted"] == "10101"
+    gateway.fill([*keys, "big/y/own"])
+    assert cluster.loyal("del big/ --to big/z").strip() == "10101"
+
+
 def test_import_resumes_export_omits_and_reencrypt_skips(ruled, tmp_path):
     records, keyring = tmp_path / "records.tsv", f"--keyring {tmp_path / 'app.keyring'}"
     records.write_text("once/a\t1\nonce/b\t2\n")
