@@ -26,10 +26,18 @@ namespace {
 constexpr std::string_view keyring_first_line = "loyal-keyring 1\n";
 constexpr std::string_view sealed_keyring_first_line = "loyal-sealed-keyring 1";
 
+std::string retired_key_lines(const Keyring& keyring) {
+    std::string lines;
+    for (const EncryptionKeyId& id : keyring.retired()) {
+        lines += "retired: " + id.hex() + "\n";
+    }
+    return lines;
+}
+
 // The text of a keyring file, in locked memory.
 class KeyringText {
  public:
-    explicit KeyringText(const Keyring& keyring) {
+    explicit KeyringText(const Keyring& keyring, std::string_view retired_lines = {}) {
         append(keyring_first_line);
         for (const Digest& cluster : keyring.clusters()) {
             append("cluster: " + cluster.hex() + "\n");
@@ -44,9 +52,7 @@ class KeyringText {
                                      key.secret->size(), sodium_base64_VARIANT_ORIGINAL));
             append("\n");
         }
-        for (const EncryptionKeyId& id : keyring.retired()) {
-            append("retired: " + id.hex() + "\n");
-        }
+        append(retired_lines);
         append("active: " + keyring.active().hex() + "\n");
         append("checksum: " + digest_of("keyring", view()).hex() + "\n");
     }
@@ -84,6 +90,59 @@ tl::unexpected<Error> malformed_keyring(const std::string& why) {
     return fail(Errc::corrupted, why);
 }
 
+// Removes the leading "retired" lines from `rest`, and records their IDs unless `keyring` holds that key. It holds one
+// after an interrupted update, or if the keyring file was replaced with an older copy.
+Result<void> take_retired_lines(std::string_view& rest, Keyring& keyring) {
+    while (const auto text = take_labeled_line(rest, "retired: ")) {
+        EncryptionKeyId id;
+        if (!decode_hex_into(*text, id.bytes)) {
+            return malformed_keyring("the ID of a retired key is not 32 hexadecimal digits");
+        }
+        if (keyring.find(id) == nullptr) {
+            TRY(keyring.add_retired(id));
+        }
+    }
+    return {};
+}
+
+// Returns the path of NAME.retired, which is next to the target if `keyring_path` is a symbolic link.
+std::filesystem::path retired_file_of(const std::filesystem::path& keyring_path) {
+    std::error_code error;
+    const std::filesystem::path target = std::filesystem::canonical(keyring_path, error);
+    return (error ? keyring_path : target).string() + ".retired";
+}
+
+Result<void> read_retired_file(const std::filesystem::path& keyring_path, Keyring& keyring) {
+    const std::filesystem::path path = retired_file_of(keyring_path);
+    if (std::error_code ignored; !std::filesystem::exists(path, ignored)) {
+        return {};
+    }
+    Bytes buffer(keyring_file_bytes_max);
+    const std::size_t size = TRY(read_file(path, buffer, Secrecy::open_to_all));
+    const CanonicalKeyText canonical(text_of({buffer.data(), size}));
+    std::string_view rest = canonical.text();
+    if (!take_retired_lines(rest, keyring) || !rest.empty()) {
+        return malformed_keyring(
+            path.string() + " is corrupt; restore it from its backup, or delete it to forget which keys are retired");
+    }
+    return {};
+}
+
+// Key IDs are public. All users may read the file, so that a service needs access only to the keyring file.
+Result<void> write_retired_file(const std::filesystem::path& keyring_path, const Keyring& keyring) {
+    if (keyring.retired().empty()) {
+        return {};
+    }
+    const std::filesystem::path path = retired_file_of(keyring_path);
+    const std::string lines = retired_key_lines(keyring);
+    return replace_file(path, view_of(lines), 0644);
+}
+
+Result<std::string> seal_keyring_text(const KeyringText& text, const PublicKey& recipient) {
+    const Bytes sealed = TRY(seal_box(text.view(), recipient));
+    return std::string(sealed_keyring_first_line) + "\n" + to_base64(sealed) + "\n";
+}
+
 // Parses the lines between the first line and the checksum.
 Result<Keyring> parse_keyring_fields(std::string_view rest) {
     Keyring keyring;
@@ -105,13 +164,7 @@ Result<Keyring> parse_keyring_fields(std::string_view rest) {
         }
         TRY(keyring.add_key(secret));
     }
-    while (const auto text = take_labeled_line(rest, "retired: ")) {
-        EncryptionKeyId id;
-        if (!decode_hex_into(*text, id.bytes)) {
-            return malformed_keyring("the ID of a retired key is not 32 hexadecimal digits");
-        }
-        TRY(keyring.add_retired(id));
-    }
+    TRY(take_retired_lines(rest, keyring));
     EncryptionKeyId active;
     if (keyring.clusters().empty() ||
         !decode_hex_into(take_labeled_line(rest, "active: ").value_or(""), active.bytes) || !keyring.activate(active)) {
@@ -195,7 +248,7 @@ Result<Keyring> parse_keyring(std::string_view text) {
         return malformed_keyring(keyring.error().message);
     }
     // Encoding the keyring again verifies the checksum, and rejects repeated, reordered and additional lines.
-    const KeyringText expected(*keyring);
+    const KeyringText expected(*keyring, retired_key_lines(*keyring));
     if (expected.view().size() != text.size() || sodium_memcmp(expected.view().data(), text.data(), text.size()) != 0) {
         return malformed_keyring("its checksum does not match");
     }
@@ -214,6 +267,7 @@ Result<Keyring> read_keyring_file(const std::filesystem::path& path) {
         return malformed_keyring(path.string() + " is corrupt or is not a keyring: " + keyring.error().message +
                                  "; restore it from its backup, or have another holder share it again");
     }
+    TRY(read_retired_file(path, *keyring));
     std::error_code ignored;
     keyring->set_file(std::filesystem::absolute(path, ignored));
     return keyring;
@@ -224,7 +278,7 @@ Result<void> write_keyring_file(const std::filesystem::path& path, const Keyring
     if (!written && written.error().code == Errc::conflict) {
         return fail(Errc::conflict, path.string() + " already exists; choose another file for a new keyring");
     }
-    return written;
+    return written ? write_retired_file(path, keyring) : written;
 }
 
 Result<Keyring> update_keyring_file(const std::filesystem::path& path,
@@ -237,13 +291,17 @@ Result<Keyring> update_keyring_file(const std::filesystem::path& path,
     const FileHandle lock = TRY(lock_keyring_directory(target.parent_path()));
     Keyring keyring = TRY(read_keyring_file(path));
     TRY(change(keyring));
+    TRY(write_retired_file(target, keyring));  // First, so that a crash cannot remove a key without recording it.
     TRY(replace_keyring_file(target, keyring));
     return keyring;
 }
 
 Result<std::string> seal_keyring(const Keyring& keyring, const PublicKey& recipient) {
-    const Bytes sealed = TRY(seal_box(KeyringText(keyring).view(), recipient));
-    return std::string(sealed_keyring_first_line) + "\n" + to_base64(sealed) + "\n";
+    return seal_keyring_text(KeyringText(keyring), recipient);
+}
+
+Result<std::string> seal_keyring_with_retired(const Keyring& keyring, const PublicKey& recipient) {
+    return seal_keyring_text(KeyringText(keyring, retired_key_lines(keyring)), recipient);
 }
 
 Result<Keyring> open_sealed_keyring(std::string_view text, const Identity& recipient, std::string_view fingerprint) {

@@ -4,12 +4,15 @@
 //   cluster: <hex of a cluster ID>      one line per cluster; the keyring's own cluster is the last
 //   prefix: <base64>                    one line per prefix, in ascending order
 //   key: <base64 of 32 bytes>           one line per key, oldest first
-//   retired: <hex of a key's ID>        one line per retired key, in ascending order
 //   active: <hex of a key's ID>
 //   checksum: <hex of H("keyring", all lines above)>
 //
 // The checksum detects corruption and manual edits, not an attacker who can write to the file. A sealed keyring has
 // two lines: "loyal-sealed-keyring 1", and the base64 of a sealed box that holds the text above.
+//
+// Release 0.3.0 rejects any other line. The IDs of retired keys are therefore in a second file, NAME.retired, with one
+// line "retired: <hex of a key's ID>" each, in ascending order. Only seal_keyring_with_retired() puts these lines into
+// the text, before "active".
 #pragma once
 
 #include <filesystem>
@@ -27,10 +30,12 @@ inline constexpr std::size_t keyring_file_bytes_max = 832U << 10U;
 
 // Parses the text of a keyring file. It accepts exactly one text per keyring, and otherwise returns Errc::corrupted.
 [[nodiscard]] Result<Keyring> parse_keyring(std::string_view text);
-// Returns 32 hexadecimal digits that identify the keyring's whole content and reveal none of its keys.
+// Returns 32 hexadecimal digits that identify the keyring's content, except for the retired IDs, and reveal none of its
+// keys.
 [[nodiscard]] std::string keyring_fingerprint(const Keyring& keyring);
 
 // Reads a keyring file. Its permissions are checked like those of a key file (Secrecy::owner_only in base/files.h).
+// NAME.retired may be missing, and does not apply to the keys that the keyring file holds.
 [[nodiscard]] Result<Keyring> read_keyring_file(const std::filesystem::path& path);
 // Creates a keyring file with mode 0600, atomically. Returns Errc::conflict if the file exists.
 [[nodiscard]] Result<void> write_keyring_file(const std::filesystem::path& path, const Keyring& keyring);
@@ -42,6 +47,8 @@ inline constexpr std::size_t keyring_file_bytes_max = 832U << 10U;
 
 // Returns the text of a sealed keyring that only `recipient` can open.
 [[nodiscard]] Result<std::string> seal_keyring(const Keyring& keyring, const PublicKey& recipient);
+// Like seal_keyring(), but includes the IDs of the retired keys. Release 0.3.0 cannot open the result if there are any.
+[[nodiscard]] Result<std::string> seal_keyring_with_retired(const Keyring& keyring, const PublicKey& recipient);
 // Opens a sealed keyring. Anyone can seal a keyring of their own to a public key, so the caller must supply the
 // fingerprint that the sender reported. Returns Errc::unauthentic if the key or the fingerprint does not match.
 [[nodiscard]] Result<Keyring> open_sealed_keyring(std::string_view text, const Identity& recipient,

@@ -23,7 +23,7 @@ struct KeyringArguments {
     std::string prefix, key_id, public_key, file, fingerprint;
     TextForm form = TextForm::plain;
     client::ReencryptOptions reencrypt;
-    bool stage = false, yes = false, retire = false;
+    bool stage = false, yes = false, retire = false, with_retired = false;
 };
 
 template <std::size_t N>
@@ -190,7 +190,8 @@ Answer<Exit> share_keyring(const Globals& globals, const KeyringArguments& argum
     crypto::PublicKey recipient;
     TRY(hex_argument(arguments.public_key, "public key", recipient.bytes));
     const crypto::Keyring keyring = TRY(load_keyring(globals));
-    const std::string sealed = TRY(crypto::seal_keyring(keyring, recipient).map_error(failure_of));
+    const auto seal = arguments.with_retired ? crypto::seal_keyring_with_retired : crypto::seal_keyring;
+    const std::string sealed = TRY(seal(keyring, recipient).map_error(failure_of));
     TRY(write_new_file(arguments.file, view_of(sealed), 0644).map_error(input_failure_of));
     const std::string fingerprint = crypto::keyring_fingerprint(keyring);
     if (globals.format == OutputFormat::json) {
@@ -214,6 +215,9 @@ Result<void> merge_received(const crypto::Keyring& received, bool retires, crypt
                 "warning: the sender still has key {}, which stays retired here; share your keyring with the sender\n",
                 key.id.hex()));
         }
+    }
+    if (retires && received.retired().empty()) {
+        print_error("warning: the sealed keyring lists no retired key; the sender must share it with --with-retired\n");
     }
     for (const crypto::EncryptionKeyId& id : received.retired()) {
         if (merged.find(id) == nullptr) {
@@ -317,6 +321,9 @@ void add_sharing_commands(KeyringCommands& commands) {
                      "The recipient's public key in hexadecimal, as `loyal key new` and `loyal auth list` print it")
         ->type_name("PUBLIC_KEY")
         ->required();
+    command->add_flag("--with-retired", arguments.with_retired,
+                      "Include the IDs of the retired keys, for `loyal keyring accept --retire`. The recipient needs "
+                      "release 0.4.0 or later");
 
     command =
         commands.add("accept", accept_keyring,

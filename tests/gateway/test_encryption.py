@@ -273,7 +273,8 @@ def test_a_retired_key_stays_retired(cluster, keyring, owner, tmp_path):
     def hand_over(sender, recipient, options=""):
         sealed = tmp_path / "sealed"
         sealed.unlink(missing_ok=True)
-        shared = json.loads(cluster.loyal(f"keyring share {sealed} --to {reader} --keyring {sender} -w json"))
+        share = f"keyring share {sealed} --to {reader} --with-retired"
+        shared = json.loads(cluster.loyal(f"{share} --keyring {sender} -w json"))
         cluster.loyal(f"keyring accept {sealed} --fingerprint {shared['fingerprint']} --as reader "
                       f"--keyring {recipient} {options}")
         shown = json.loads(cluster.loyal(f"keyring show --keyring {recipient} -w json"))

@@ -418,3 +418,20 @@ def test_a_released_client_is_served_only_regular_checkpoints(tmp_path, at_end):
     assert old.json("backup --checkpoint regular.lkv")["height"] == 200
     old.loyal("get k --proof-state regular")
     assert old.json("verify regular")["value"] == "v"
+
+
+def test_the_previous_release_reads_and_accepts_a_keyring_with_a_retired_key(cluster, at_end):
+    old = rig.Cluster(cluster.folder, at_end, up=False, programs=programs_of(PREVIOUS))
+    own = "--keyring app.keyring"
+    retired = cluster.json(f"keyring new secret/ {own}")["active"]
+    cluster.loyal(f"keyring rotate {own}")
+    cluster.loyal(f"put secret/a 1 {own}")
+    cluster.loyal(f"keyring retire {retired} --yes {own}")
+    assert old.loyal(f"get secret/a {own}").strip() == "1"
+    old.loyal(f"keyring add-prefix tokens/ {own}")
+    assert cluster.json(f"keyring show {own}")["retired"] == [retired]
+
+    recipient = json.loads(rig.run("loyal key new bob --client -w json", cwd=cluster.folder.parent))["public_key"]
+    fingerprint = cluster.json(f"keyring share sealed --to {recipient} {own}")["fingerprint"]
+    old.loyal(f"keyring accept sealed --fingerprint {fingerprint} --key bob.key --keyring bob.keyring")
+    assert old.loyal("get secret/a --keyring bob.keyring").strip() == "1"

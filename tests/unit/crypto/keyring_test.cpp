@@ -7,6 +7,7 @@
 #include <sys/xattr.h>
 
 #include <cerrno>
+#include <fstream>
 #include <thread>
 
 #include "base/limits.h"
@@ -101,7 +102,7 @@ TEST(Keyring, merging_neither_activates_an_older_key_nor_brings_back_a_retired_o
     ASSERT_TRUE(own.remove_key(leaked));
     EXPECT_FALSE(own.add_key(oldest.find(leaked)->secret));
     const Identity recipient = Identity::from_seed({1});
-    const std::string sealed = seal_keyring(own, recipient.public_key()).value();
+    const std::string sealed = seal_keyring_with_retired(own, recipient.public_key()).value();
     own = open_sealed_keyring(sealed, recipient, keyring_fingerprint(own)).value();
     for (const Keyring& partner : {oldest, staged}) {
         EXPECT_EQ(keyring_fingerprint(merged(partner, own)), keyring_fingerprint(own));
@@ -271,9 +272,33 @@ TEST(KeyringFile, holds_a_keyring_at_all_its_limits) {
     }
     EXPECT_FALSE(keyring.adopt(Digest{{1, 1}}));
     const Identity recipient = Identity::from_seed({1});
-    const std::string sealed = seal_keyring(keyring, recipient.public_key()).value();
+    const std::string sealed = seal_keyring_with_retired(keyring, recipient.public_key()).value();
     EXPECT_LE(sealed.size(), keyring_file_bytes_max);
     EXPECT_TRUE(open_sealed_keyring(sealed, recipient, keyring_fingerprint(keyring)));
+}
+
+TEST(KeyringFile, keeps_the_retired_ids_out_of_the_text_that_release_0_3_0_reads) {
+    const loyal::test::TemporaryFolder directory;
+    const auto path = directory / "app.keyring", copy = directory / "copy", record = directory / "app.keyring.retired";
+    Keyring keyring = keyring_for("s/");
+    const EncryptionKeyId old_key = keyring.add_key().value();
+    ASSERT_TRUE(write_keyring_file(path, keyring));
+    ASSERT_TRUE(update_keyring_file(path, [&](Keyring& each) { return each.remove_key(old_key); }));
+    const Keyring updated = read_keyring_file(path).value();
+    EXPECT_TRUE(updated.is_retired(old_key));
+
+    std::filesystem::copy_file(path, copy);
+    EXPECT_TRUE(read_keyring_file(copy).value().retired().empty());
+    const Identity recipient = Identity::from_seed({1});
+    const std::string sealed = seal_keyring(updated, recipient.public_key()).value();
+    EXPECT_TRUE(open_sealed_keyring(sealed, recipient, keyring_fingerprint(updated)).value().retired().empty());
+
+    // A crash between the two writes leaves the key in the keyring file.
+    std::filesystem::remove(path);
+    ASSERT_TRUE(write_keyring_file(path, keyring));
+    EXPECT_NE(read_keyring_file(path).value().find(old_key), nullptr);
+    std::ofstream(record) << "retired: 1\n";
+    EXPECT_EQ(read_keyring_file(path).error().code, Errc::corrupted);
 }
 
 TEST(KeyringFile, is_private_and_concurrent_updates_lose_no_key) {
