@@ -256,6 +256,58 @@ def test_a_governed_cluster_is_upgraded_with_a_step_back(tmp_path, at_end):
     assert machines.start(2, old).wait() == 66
 
 
+def test_clients_fall_back_until_feature_version_7_is_activated(tmp_path, at_end):
+    machines = GovernedMachines(tmp_path / "cluster", at_end, PREVIOUS)
+    new, old, folder = machines.new, machines.old, machines.folder
+
+    def as_client(release, name, line, code=0):
+        return rig.run(f"{machines.environment} loyal --cluster {folder} --as {name} --timeout 90s {line}", code,
+                       folder, programs=release.programs)
+
+    def agree_with_old_approvers(operation):
+        shown = as_client(new, "org-a-admin", f"propose {operation} --no-wait", 4)
+        change = re.search(r"^change (\w{16})", shown, re.M)[1]
+        as_client(old, "org-b-admin", f"members approve {change} --yes --no-wait", 4)
+        as_client(old, "org-c-admin", f"members approve {change} --yes")
+
+    def upgrade(*numbers):
+        for number in numbers:
+            machines.stop(number)
+            machines.start(number, new)
+            machines.await_health()
+
+    def last_author(options=""):
+        line = f"history a/written --authors --limit 1 {options}"
+        return as_client(new, "org-a-admin", line).split("\t")[0]
+
+    def check_fallbacks(stage):
+        assert last_author() == last_author(f"--proof {stage}.receipt") == "org-a-admin"  # read without seals
+        assert "needs cluster feature version 7" in as_client(new, "audit", watch, 5)
+        assert '"upgrade_needed"' in as_client(new, "org-a-admin", f"-w json {rule}", 1)
+
+    for number in range(4):
+        machines.start(number, old)
+    machines.await_health()
+    revision = new.json("put a/written 1 --timeout 90s")["revision"]
+    watch = f"watch a/written --keys-only --rev {revision} --limit 1"
+    rule = "rule set a/records/ write-once --no-wait"
+    rig.run("loyal key new audit --client", cwd=folder)
+    agree_with_old_approvers("add-client audit.toml --rights auditor")  # The proposal falls back to an epoch.
+    check_fallbacks("old")
+    upgrade(0, 1, 2)
+    check_fallbacks("mixed")
+
+    upgrade(3)
+    machines.await_switch()
+    new.loyal("put a/written 2 --timeout 90s")
+    assert last_author() == "org-a-admin (org-a)"
+    assert "a/written" in as_client(new, "audit", watch)
+    new.loyal("get b/other", 5)
+    agree_with_old_approvers("grant org-a-admin read --prefix b/other --new-epoch")
+    assert "not found" in new.loyal("get b/other --timeout 90s", 1)
+    as_client(new, "org-a-admin", rule, 4)
+
+
 def test_a_cluster_that_is_upgraded_before_its_first_write_keeps_its_feature_version(tmp_path, at_end):
     """Replica 3 is down and reports no version. Version 0 would be too old for state format 3."""
     machines = Machines(tmp_path / "cluster", at_end, programs_of(PREVIOUS))
