@@ -282,7 +282,6 @@ def test_clients_fall_back_until_feature_version_7_is_activated(tmp_path, at_end
 
     def check_fallbacks(stage):
         assert last_author() == last_author(f"--proof {stage}.receipt") == "org-a-admin"  # read without seals
-        assert "needs cluster feature version 7" in as_client(new, "audit", watch, 5)
         assert '"upgrade_needed"' in as_client(new, "org-a-admin", f"-w json {rule}", 1)
 
     for number in range(4):
@@ -294,6 +293,7 @@ def test_clients_fall_back_until_feature_version_7_is_activated(tmp_path, at_end
     rig.run("loyal key new audit --client", cwd=folder)
     agree_with_old_approvers("add-client audit.toml --rights auditor")  # The proposal falls back to an epoch.
     check_fallbacks("old")
+    assert "needs cluster feature version 7" in as_client(new, "audit", watch, 5)
     upgrade(0, 1, 2)
     check_fallbacks("mixed")
 
