@@ -1,4 +1,4 @@
-// The formats of the tables that store checkpoints (docs/internals/storage.md). Every record has a checksum.
+// The formats of the tables that store checkpoints (FORMAT.md). Every record has a checksum.
 //
 //   pre        checkpoint u64 big-endian | name 16  ->  table u8 | u32+key | present u8 | content
 //              a record's content at that checkpoint, for each record written between it and the next checkpoint

@@ -2,7 +2,7 @@
 // detected. LMDB has no integrity checks, and one flipped bit in a branch page can hide a whole range of keys. A linked
 // table proves that a key is absent the way DNSSEC's NSEC records do (RFC 4034 §4): the first record above the key must
 // link to the last record below it. A scan checks the link of every record that it passes. See protocol.md A6 and
-// docs/internals/storage.md.
+// kvstore/format2/FORMAT.md.
 //
 //   record    link 16 | content | checksum    the checksum covers table, key, link and content (crypto/checksum.h)
 //   link      first 16 bytes of H("link", preceding key in the table); zeros in the table's first record

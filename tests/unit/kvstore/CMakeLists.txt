@@ -4,7 +4,9 @@ loyal_test(kvstore_test
             storage_format_test.cpp state/governor_test.cpp state/block_budget_test.cpp state/etcd_features_test.cpp state/governed_test.cpp
     LINK loyal_reference_model loyal_kvstore loyal_consensus loyal_crypto loyal_base rapidcheck rapidcheck_gtest
     LABELS unit memory)
-target_compile_definitions(kvstore_test PRIVATE STORAGE_DOCUMENTS="${PROJECT_SOURCE_DIR}/docs/internals")
+target_compile_definitions(kvstore_test PRIVATE
+    STORAGE_DOCUMENT="${PROJECT_SOURCE_DIR}/docs/internals/storage.md"
+    FORMAT_2_DOCUMENT="${PROJECT_SOURCE_DIR}/kvstore/format2/FORMAT.md")
 
 loyal_test(kvstore_state_test
     SOURCES format2/checkpoints_test.cpp format2/snapshots_test.cpp format2/linked_table_test.cpp format2/state_builder_test.cpp format2/state_digest_test.cpp checkpoint/state_proof_test.cpp

@@ -18,8 +18,7 @@ using test::must;
 // The hexadecimal bytes of the example that begins with "<!-- example: NAME -->": in its fenced block, each line's part
 // before "|" counts.
 std::string example(const std::string& name) {
-    std::istringstream document(test::read_file(STORAGE_DOCUMENTS "/storage.md") +
-                                test::read_file(STORAGE_DOCUMENTS "/storage-format-2.md"));
+    std::istringstream document(test::read_file(STORAGE_DOCUMENT) + test::read_file(FORMAT_2_DOCUMENT));
     std::string line;
     while (std::getline(document, line) && line.find("<!-- example: " + name + " -->") == std::string::npos) {
     }
