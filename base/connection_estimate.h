@@ -16,6 +16,7 @@ namespace loyal {
 
 class ConnectionEstimate {
  public:
+    // A longer round trip counts as this long, which bounds the timeouts that follow from it.
     static constexpr std::uint64_t round_trip_us_max = 2'000'000;
     // The payload rate of the slowest supported uplink, 10 Mbit/s. All connections of a host share it.
     static constexpr std::uint64_t uplink_bytes_per_ms_min = 1'000;

@@ -22,6 +22,7 @@ constexpr std::uint64_t sign_again_within_ms = limits::session_horizon_ms / 2;
 constexpr std::uint64_t idle_stream_max_ms = limits::session_horizon_ms / 2;
 constexpr std::uint64_t disputed_clock_wait_ms = 1'000;
 constexpr std::size_t queries_per_envelope_max = 16;
+// A session accepts only limits::session_window outstanding operations, so a busy client opens up to this many (W3).
 constexpr std::size_t streams_max = 9;
 
 constexpr std::size_t operations_bytes_max = limits::envelope_bytes_max - limits::envelope_overhead_bytes_max;

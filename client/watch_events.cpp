@@ -131,6 +131,8 @@ void WatchTable::append(WatchId id, Stream& stream, std::size_t replica, const w
         if (!confirmations && link.ahead_bytes + bytes > bounds_.ahead_bytes) {
             confirmations.emplace(watch.streams, stream.ahead);
         }
+        // A change that k other replicas have reported may fill the buffer to k+1 times its limit, and one that
+        // completes f+1 reports is always accepted, so that full buffers cannot block each other.
         const std::size_t reports = 1 + (confirmations ? confirmations->count(change) : 0);
         if (reports < quorum_.w && link.ahead_bytes + bytes > reports * bounds_.ahead_bytes) {
             give_up(id, stream, replica);

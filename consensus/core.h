@@ -35,7 +35,7 @@ struct UpgradeStance {
 struct Options {
     ReplicaId self;
     std::uint64_t tick_ms = 10;
-    // The following timers are in ms, with defaults for a LAN. The core counts them in ticks. protocol.md §11 and §12
+    // The following timers are in ms, with defaults for a LAN. The core counts them in ticks. Comments and tests also
     // call them, in this order, Thb, L0, Tmin, Tmax, PRECISION and MSGDELAY.
     std::uint64_t heartbeat_ms = 50;      // Interval between the primary's heartbeats.
     std::uint64_t order_latency_ms = 50;  // Expected time to order a request in a healthy cluster.

@@ -117,7 +117,7 @@ class LeaderStats {
     [[nodiscard]] Slow check(std::uint64_t now_ms);
 
     // Returns the ordering latency to expect from the primary `leader`, judged by how the other replicas performed as
-    // primary (Lhat in protocol.md).
+    // primary (protocol rule T2).
     //
     // Each other replica contributes the 90th percentile latency of its last turn, or the configured order_latency_ms
     // if it has never been primary. The result is the (f+1)-th smallest of these values, so f Byzantine replicas cannot
@@ -140,6 +140,7 @@ class LeaderStats {
 
     static constexpr std::uint64_t window_ms = 2'000;
     static constexpr std::uint64_t slow_windows_max = 3;
+    // A period is slow if its median latency exceeds the normal latency by this factor (T3).
     static constexpr std::uint64_t slow_factor = 4;
 
  private:

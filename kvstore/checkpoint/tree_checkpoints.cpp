@@ -18,6 +18,7 @@ using consensus::Height;
 constexpr std::uint64_t fetched_intervals_max = 4, fetched_blocks_max = 2048;
 constexpr std::size_t fetched_checkpoints_max = 5;
 // A snapshot is discarded if no backup has read it for this many blocks, or to keep their number within the limit.
+// The limit discards the least recently read one, but never the one that a backup has read last.
 constexpr std::uint64_t unread_snapshot_blocks_max = 8192;
 constexpr std::size_t snapshots_max = 8;
 // The number of garbage lists, of up to 4,096 items each, that one call measures.

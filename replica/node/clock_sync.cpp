@@ -17,6 +17,7 @@ constexpr std::size_t samples_max = 8;    // RFC 5905 §10
 constexpr std::uint64_t first_probes = 8;
 constexpr std::uint64_t first_probe_ms = 100;
 constexpr std::uint64_t sample_age_max_ms = 30'000;
+// A peer's system clock counts toward a step (H6) only if its newest response is at most this many probe intervals old.
 constexpr std::uint64_t system_clock_age_max_intervals = 3;
 constexpr std::uint64_t answers_per_second_max = 16;
 // A smaller change in offset may come from slewing rather than a jump (SlewedClock slews by 20 ms per second).

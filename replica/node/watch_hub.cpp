@@ -30,6 +30,7 @@ constexpr std::size_t scan_changes_max = 8'192, slice_changes_max = 1'024;
 constexpr std::size_t slice_matches_max = 1U << 16U, slice_matches_per_watch = 8;
 // Number of watches that one call removes after a disconnection, or whose permission it checks.
 constexpr std::size_t chores_max = 256;
+// A connection gets a progress message at least this often, even if nothing has changed.
 constexpr std::uint64_t heartbeat_ms = 1'000;
 constexpr std::uint64_t read_retry_ms = 100;
 
