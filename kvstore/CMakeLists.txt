@@ -14,11 +14,12 @@ loyal_library(loyal_data SOURCES ${data} PUBLIC loyal_base loyal_crypto loyal_co
 loyal_library(loyal_kvstore
     SOURCES
         format2/generation_writer.cpp format2/linked_engine.cpp format2/linked_layout.cpp
-        log/consensus_log.cpp log/file_log_records.cpp log/file_log_start.cpp log/frame_format.cpp log/frame_scan.cpp
-        log/log_append.cpp log/log_file.cpp log/log_index.cpp log/log_inspection.cpp log/log_mending.cpp
-        log/log_proofs.cpp log/log_reading.cpp log/log_recovery.cpp log/log_start.cpp log/log_takeover.cpp
-        log/log_truncation.cpp log/record_format.cpp log/record_places.cpp log/record_reader.cpp
-        log/store_log_records.cpp log/file_log_clearing.cpp log/file_system.cpp log/log_erasure.cpp
+        log/consensus_log_reading.cpp log/consensus_log_startup.cpp log/consensus_log_writing.cpp
+        log/file_log_records.cpp log/file_log_start.cpp log/frame_format.cpp log/frame_scan.cpp
+        log/log_file.cpp log/log_index.cpp log/log_inspection.cpp
+        log/log_takeover.cpp
+        log/record_format.cpp log/record_places.cpp log/record_reader.cpp
+        log/store_log_records.cpp log/file_log_clearing.cpp log/file_system.cpp
         state/erasure.cpp state/reclaimer.cpp
         state/block_budget.cpp state/empty_spans.cpp state/holdings.cpp state/proposal_desk.cpp state/protection.cpp
         state/block_executor.cpp state/changed_records.cpp state/client_applier.cpp state/key_reader.cpp

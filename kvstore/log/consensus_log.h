@@ -196,7 +196,7 @@ class ConsensusLog {
                erasable_.load() > erased_.load();
     }
 
-    // ---- Methods that erase truncated blocks from the disk, defined in log_erasure.cpp
+    // ---- Methods that erase truncated blocks from the disk
     // Requests that no byte of the blocks up to `height` stays in the log's files. It does nothing until they have been
     // truncated, so repeat the call, from one thread, until erased() has reached `height`.
     void erase_up_to(consensus::Height height);
@@ -224,8 +224,8 @@ class ConsensusLog {
     [[nodiscard]] LogRepairs repairs() const;
 
  private:
-    // ---- Implementation. The types are defined in log_inside.h, and each group of functions below has its own source
-    // file.
+    // ---- Implementation. The types are defined in log_inside.h, and the functions in consensus_log_startup.cpp,
+    // consensus_log_writing.cpp and consensus_log_reading.cpp.
     struct Draft;
     struct Gap;
     struct ProofPlan;
@@ -252,7 +252,7 @@ class ConsensusLog {
     ConsensusLog(std::unique_ptr<LogRecords> records, const consensus::ClusterContext& context,
                  const LogOptions& options);
 
-    // ---- Methods that load and check the log at startup, defined in log_start.cpp
+    // ---- Methods that load and check the log at startup
     [[nodiscard]] Result<void> load();
     [[nodiscard]] Result<void> load_records(const View& view, const LogRecords::FoundState& found, Walk& walk);
     void load_record(const LogRecords::Record& record, Walk& walk);
@@ -262,7 +262,7 @@ class ConsensusLog {
     void load_supports(const View& view);
     [[nodiscard]] Result<void> repair();
 
-    // ---- Methods that rebuild the consensus state after a restart, defined in log_recovery.cpp
+    // ---- Methods that rebuild the consensus state after a restart
     template <class Record>
     [[nodiscard]] Result<Record> read_support(const View& view, LogSequence number) const;
     [[nodiscard]] std::optional<consensus::Certificate> lock_certificate(const View& view) const;
@@ -271,7 +271,7 @@ class ConsensusLog {
                                                                           const consensus::Recovered& state) const;
     [[nodiscard]] consensus::BlockRef whole_above(const consensus::BlockRef& executed, std::string& mismatch) const;
 
-    // ---- Methods that append records, defined in log_append.cpp
+    // ---- Methods that append records
     // A callback that adds records to a pending write, `draft`. `before` is a snapshot of the log before that write.
     using Fill = std::function<Result<void>(const View& before, Draft& draft)>;
     [[nodiscard]] Result<void> write(const Fill& fill);
@@ -281,7 +281,7 @@ class ConsensusLog {
     void add_block(const consensus::BlockRecord& record, Draft& draft) const;
     void follow(Draft& draft);
 
-    // ---- Methods that truncate the log, defined in log_truncation.cpp
+    // ---- Methods that truncate the log
     // Returns the checkpoint height below which the log may be truncated. The caller must hold `mutex_`.
     [[nodiscard]] consensus::Height releasable() const;
     void plan_truncation(Draft& draft) const;
@@ -291,7 +291,7 @@ class ConsensusLog {
     [[nodiscard]] Fate fate_of(LogSequence number, const consensus::LogRecord& record, Draft& draft) const;
     [[nodiscard]] bool is_support(LogSequence number, const Draft& draft) const;
 
-    // ---- Methods that find and repair corrupt records, defined in log_mending.cpp
+    // ---- Methods that find and repair corrupt records
     // The caller must hold `mutex_` when calling note_hole(), awaits_block() or can_mend().
     void note_hole(LogSequence first, LogSequence last) const;
     [[nodiscard]] bool awaits_block(LogSequence last, const Hole& hole) const;
@@ -305,7 +305,7 @@ class ConsensusLog {
     [[nodiscard]] Result<void> confirm(Gap gap) const;
     void note_damaged_record(LogSequence number, const Error& error, ByteView stored) const;
 
-    // ---- Methods that read blocks and checkpoint proofs, defined in log_reading.cpp and log_proofs.cpp
+    // ---- Methods that read blocks and checkpoint proofs
     // Runs the function `read` in a way that tolerates concurrent appends. If `read` finds corruption, it is retried
     // while no append is in progress. The corruption is recorded only if the retry finds it too.
     template <class Read>
