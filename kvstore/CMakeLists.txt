@@ -15,11 +15,9 @@ loyal_library(loyal_kvstore
     SOURCES
         format2/generation_writer.cpp format2/linked_engine.cpp format2/linked_layout.cpp
         log/consensus_log_reading.cpp log/consensus_log_startup.cpp log/consensus_log_writing.cpp
-        log/file_log_records.cpp log/file_log_start.cpp log/frame_format.cpp log/frame_scan.cpp
-        log/log_file.cpp log/log_index.cpp log/log_inspection.cpp
-        log/log_takeover.cpp
-        log/record_format.cpp log/record_places.cpp log/record_reader.cpp
-        log/store_log_records.cpp log/file_log_clearing.cpp log/file_system.cpp
+        log/file_log_records.cpp log/frame_format.cpp log/frame_scan.cpp log/log_file.cpp log/log_index.cpp
+        log/log_inspection.cpp log/log_takeover.cpp log/record_format.cpp log/record_places.cpp log/record_reader.cpp
+        log/store_log_records.cpp log/file_system.cpp
         state/erasure.cpp state/reclaimer.cpp
         state/block_budget.cpp state/empty_spans.cpp state/holdings.cpp state/proposal_desk.cpp state/protection.cpp
         state/block_executor.cpp state/changed_records.cpp state/client_applier.cpp state/key_reader.cpp
