@@ -35,7 +35,7 @@ set_source_files_properties(store/disk_calls.cpp PROPERTIES SKIP_UNITY_BUILD_INC
 
 # loyal_state_transfer: fetches and serves checkpoints. It does no I/O, so the simulator can run it too.
 loyal_library(loyal_state_transfer
-    SOURCES format2/fetch_answers.cpp format2/fetch_requests.cpp format2/linked_fetch.cpp format2/linked_parts.cpp
+    SOURCES format2/linked_fetch.cpp format2/linked_parts.cpp
         format2/old_state.cpp format2/state_fetch.cpp format2/target_tree.cpp
         transfer/fetch_peers.cpp transfer/log_release.cpp transfer/serve_queue.cpp transfer/serve_state.cpp
         transfer/state_fetcher.cpp transfer/tree_builder.cpp transfer/tree_fetch.cpp transfer/tree_parts.cpp

@@ -121,7 +121,7 @@ class StateFetch : public StateFetcher {
     void complete_if_whole(Bucket bucket);
     void mark_done(Bucket bucket);
 
-    // ---- Functions that send requests to peers and handle their timeouts, defined in fetch_requests.cpp
+    // ---- Functions that send requests to peers and handle their timeouts
     [[nodiscard]] bool ask_next();
     [[nodiscard]] bool ask_subtree();
     [[nodiscard]] bool ask_leaves();
@@ -136,8 +136,8 @@ class StateFetch : public StateFetcher {
     // Removes from the queues the items that a late response has supplied.
     void forget_supplied();
 
-    // ---- Functions that process the peers' responses, defined in fetch_answers.cpp. Each `use` function returns the
-    // reason why the received chunk is invalid, or an empty string if it is valid.
+    // ---- Functions that process the peers' responses. Each `use` function returns the reason why the received chunk
+    // is invalid, or an empty string if it is valid.
     [[nodiscard]] std::string use(const consensus::StateChunk& chunk, const Outstanding& request);
     [[nodiscard]] std::string use_subtree(const consensus::StateChunk& chunk);
     [[nodiscard]] std::string use_leaves(const consensus::StateChunk& chunk, const Outstanding& request);
