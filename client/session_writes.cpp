@@ -7,14 +7,18 @@
 #include "base/limits.h"
 #include "client/long_keys.h"
 #include "crypto/canonical.h"
+#include "kvstore/operation/limit_errors.h"
+#include "kvstore/operation/prefix_rules.h"
 
 namespace loyal::client {
-
-namespace {
 
 using consensus::ReplicaId;
 using consensus::Seq;
 using kvstore::Status;
+
+// ==== Queueing and signing
+
+namespace {
 
 constexpr std::uint64_t horizon_slack_ms = 60'000;
 constexpr std::uint64_t horizon_max_ms = limits::session_horizon_ms / 2;
@@ -504,6 +508,589 @@ std::size_t SessionWrites::in_flight() const {
         }
     }
     return operations;
+}
+
+// ==== Sending and resending
+//
+// Decides which replicas get an envelope, and when they get it again (C2, W3).
+
+namespace {
+
+constexpr std::uint64_t resend_max_ms = 2'000;
+constexpr std::uint64_t probe_wait_max_ms = ConnectionEstimate::round_trip_us_max / 1'000;
+constexpr std::uint64_t primary_wait_max_ms = 1'500;
+// In a near cluster, a probe follows an envelope of this size to show whether the line is slow.
+constexpr std::size_t probed_bytes_least = 64U << 10U;
+
+// Whatever the primary does, half of the call's timeout remains for the backup replicas to relay the envelope.
+std::uint64_t first_wait_max_ms(const SentEnvelope& envelope, const WriteTiming& timing) {
+    return std::max(envelope.timeout_ms / 2, timing.wait_ms());
+}
+
+}  // namespace
+
+// ---- Sending
+
+void SessionWrites::send(SentEnvelope& envelope, ReplicaId to) {
+    if (!cluster_.is_connected(to)) {
+        return;
+    }
+    envelope.sent |= bit_of(to);
+    envelope.holders |= bit_of(to);
+    ++envelope.unanswered[to.value];
+    outbox_.send(to, wire::Submit{envelope.newest});
+}
+
+void SessionWrites::send_to_all(SentEnvelope& envelope) {
+    envelope.to_all = true;
+    envelope.all_sent_ms = envelope.all_sent_ms.value_or(cluster_.now_ms());
+    for (const ReplicaId replica : members_of(cluster_.connected())) {
+        // Another copy must not queue behind a large one that is still leaving.
+        const bool is_leaving = envelope.is_large() && (envelope.holders & bit_of(replica)) != 0 &&
+                                !cluster_.distances.has_received(replica, envelope.arrival_checked_ms);
+        if (!is_leaving) {
+            send(envelope, replica);
+        }
+    }
+}
+
+// Sends the envelope to the f+1 replicas that are next in line to be primary. One of them is correct, and relays it.
+void SessionWrites::send_to_some(SentEnvelope& envelope) {
+    const std::size_t n = cluster_.quorum.n;
+    const std::size_t primary = cluster_.primary().value_or(ReplicaId(0)).value;
+    std::size_t copies = 0;
+    envelope.all_sent_ms = envelope.all_sent_ms.value_or(cluster_.now_ms());  // It is supervised from here on.
+    for (std::size_t i = 0; i < n && copies < cluster_.quorum.w; ++i) {
+        const ReplicaId replica(static_cast<std::uint16_t>((primary + i) % n));
+        if (cluster_.is_connected(replica) && (envelope.holders & bit_of(replica)) == 0) {
+            send(envelope, replica);
+            ++copies;
+        }
+    }
+}
+
+bool SessionWrites::is_costly(const SentEnvelope& envelope) const {
+    return envelope.is_large() && cluster_.distances.is_wide_area();
+}
+
+// A new session connects to the nearest replicas first. Returns the time until which large writes wait for the
+// connection to the primary, instead of going to several backup replicas.
+std::uint64_t SessionWrites::primary_expected_ms() const {
+    std::uint64_t farthest_ms = 0;
+    for (const ReplicaId replica : members_of(cluster_.connected())) {
+        farthest_ms = std::max(farthest_ms, cluster_.distances.distance_ms(replica));
+    }
+    return first_connected_ms_ + std::min(options_.retry_ms / 5 + 8 * farthest_ms, primary_wait_max_ms);
+}
+
+void SessionWrites::send_first(SentEnvelope& envelope) {
+    envelope.first_sent_ms = cluster_.now_ms();
+    const auto primary = cluster_.primary();
+    if (primary && cluster_.is_connected(*primary)) {
+        envelope.primary = primary;
+        send(envelope, *primary);
+        const auto copies = samples_.choose(envelope.encoded.size(), cluster_.connected() & ~bit_of(*primary));
+        envelope.sample = copies.kind;
+        if (copies.kind == SampleKind::to_all) {
+            envelope.to_all = true;
+            envelope.all_sent_ms = cluster_.now_ms();
+        }
+        for (const ReplicaId replica : members_of(copies.replicas)) {
+            send(envelope, replica);
+        }
+    } else {
+        envelope.disturbed = true;
+        is_costly(envelope) ? send_to_some(envelope) : send_to_all(envelope);
+    }
+    schedule(envelope);
+}
+
+// ---- Timers
+
+// Returns the time from the last sending to the next. It doubles with each resend. An early resend, such as one after a
+// lost connection, does not show that the wait was too short, so the wait grows at most by the envelope's age.
+std::uint64_t SessionWrites::resend_wait_ms(const SentEnvelope& envelope) const {
+    const std::uint64_t wait_ms = timing_.wait_ms(envelope);
+    if (envelope.resends == 0) {
+        return std::min(wait_ms, first_wait_max_ms(envelope, timing_));
+    }
+    const std::uint64_t most_ms = std::max(resend_max_ms, is_costly(envelope) ? 4 * wait_ms : wait_ms);
+    const std::uint64_t passed_ms = envelope.waiting_since_ms - envelope.first_sent_ms;
+    return std::min({wait_ms << std::min(envelope.resends, 10U), wait_ms + passed_ms, most_ms});
+}
+
+void SessionWrites::schedule(SentEnvelope& envelope) {
+    envelope.waiting_since_ms = cluster_.now_ms();
+    envelope.next_resend_ms = cluster_.now_ms() + resend_wait_ms(envelope);
+    envelope.resend_is_certain = false;
+    if (envelope.is_large() &&
+        (envelope.resends > 0 || is_costly(envelope) || envelope.encoded.size() >= probed_bytes_least)) {
+        // The response to a probe behind the envelope shows that the envelope has arrived.
+        envelope.arrival_checked_ms = cluster_.now_ms();
+        for (const ReplicaId replica : members_of(envelope.holders)) {
+            cluster_.distances.want_probe(replica);
+        }
+    }
+}
+
+// Called when the timer has expired. Returns true if the envelope is probably on its way nevertheless.
+bool SessionWrites::keeps_waiting(const SentEnvelope& envelope) {
+    const std::uint64_t now_ms = cluster_.now_ms();
+    const std::uint64_t waited_ms = now_ms - envelope.waiting_since_ms;
+    const std::uint64_t wait_ms = resend_wait_ms(envelope);  // The estimates may have grown meanwhile.
+    if (envelope.resend_is_certain || (envelope.resends == 0 && waited_ms >= first_wait_max_ms(envelope, timing_))) {
+        return false;
+    }
+    if (waited_ms < wait_ms) {
+        return true;
+    }
+    ReplicaDistances& distances = cluster_.distances;
+    if (envelope.resends == 0 && !distances.is_fresh(now_ms) && waited_ms < wait_ms + probe_wait_max_ms) {
+        distances.want_probes(options_.retry_ms, now_ms);  // Much cheaper than a resend.
+        return true;
+    }
+    // The primary controls both of these signs of progress, so they can at most double the wait.
+    const bool is_leaving = envelope.primary && !distances.has_received(*envelope.primary, envelope.arrival_checked_ms);
+    const bool is_committing = now_ms < agreed_ms_ + timing_.wait_ms();
+    return is_costly(envelope) && (is_leaving || is_committing) && waited_ms < 2 * wait_ms;
+}
+
+void SessionWrites::resend_due() {
+    for (Stream& stream : streams_) {
+        for (SentEnvelope& envelope : stream.sent) {
+            if (envelope.open == 0 || envelope.next_resend_ms > cluster_.now_ms()) {
+                continue;
+            }
+            if (keeps_waiting(envelope)) {
+                envelope.next_resend_ms = envelope.waiting_since_ms + resend_wait_ms(envelope);
+            } else {
+                resend(envelope);
+            }
+        }
+    }
+    forget_settled();
+}
+
+void SessionWrites::resend(SentEnvelope& envelope) {
+    if (envelope.sign_again && may_sign_again(envelope) && !sign(envelope)) {
+        return;
+    }
+    if (cluster_.connected() != 0 && envelope.sent != 0) {
+        ++resends_;
+    }
+    envelope.refused_denied = envelope.refused_invalid = 0;
+    if (is_costly(envelope) && envelope.resends == 0 && !envelope.to_all) {
+        send_to_some(envelope);
+    } else {
+        send_to_all(envelope);
+    }
+    ++envelope.resends;
+    schedule(envelope);
+}
+
+// ---- Events
+
+// A primary that already holds a large envelope does not get it again. A small one may have been lost.
+void SessionWrites::send_to_primary(SentEnvelope& envelope, ReplicaId primary) {
+    envelope.primary = primary;
+    envelope.disturbed = true;
+    if (!envelope.is_large() || (envelope.holders & bit_of(primary)) == 0) {
+        ++resends_;
+        send(envelope, primary);
+    }
+    // On a local network, an early resend of a small envelope costs little, so its timer keeps running.
+    if (!envelope.sign_again && (envelope.is_large() || cluster_.distances.is_wide_area())) {
+        schedule(envelope);
+    }
+}
+
+// Follows only a view that is higher than all before, so Byzantine replicas cannot cause resends by changing their
+// reports back and forth.
+void SessionWrites::follow_view() {
+    const auto primary = cluster_.primary();
+    if (!primary || cluster_.view() <= followed_view_ || !cluster_.is_view_confirmed()) {
+        return;
+    }
+    followed_view_ = cluster_.view();
+    samples_.new_primary();
+    for (Stream& stream : streams_) {
+        for (SentEnvelope& envelope : stream.sent) {
+            if (cluster_.is_connected(*primary)) {
+                send_to_primary(envelope, *primary);
+            } else if (!envelope.to_all && envelope.sent != 0) {
+                envelope.disturbed = true;
+                envelope.resend_at(cluster_.now_ms());
+            }
+        }
+    }
+}
+
+void SessionWrites::enter_epoch() {
+    followed_view_ = {};
+    for (Stream& stream : streams_) {
+        for (SentEnvelope& envelope : stream.sent) {
+            envelope.of_earlier_epoch = envelope.to_all = envelope.disturbed = true;
+            envelope.primary.reset();
+            envelope.holders = 0;
+            envelope.unanswered.assign(cluster_.quorum.n, 0);
+            envelope.refused_expired = envelope.refused_denied = envelope.refused_invalid = envelope.resends = 0;
+            for (SentOperation& operation : envelope.operations) {
+                operation.ballot = Ballot(cluster_.quorum.n);
+            }
+            schedule(envelope);
+        }
+    }
+}
+
+void SessionWrites::connected(ReplicaId replica) {
+    if (cluster_.connected() == bit_of(replica)) {
+        first_connected_ms_ = cluster_.now_ms();
+    }
+    for (Stream& stream : streams_) {
+        for (SentEnvelope& envelope : stream.sent) {
+            if (envelope.to_all) {
+                send(envelope, replica);
+            } else if (cluster_.primary() == replica && (envelope.holders & bit_of(replica)) == 0) {
+                send_to_primary(envelope, replica);
+            }
+        }
+    }
+}
+
+// Envelopes that depend on this replica go to others at the next tick.
+void SessionWrites::disconnected(ReplicaId replica) {
+    for (Stream& stream : streams_) {
+        for (SentEnvelope& envelope : stream.sent) {
+            envelope.holders &= ~bit_of(replica);
+            if (envelope.primary == replica || (envelope.holders == 0 && envelope.sent != 0)) {
+                envelope.disturbed = true;
+                if (!envelope.to_all) {
+                    envelope.resend_at(cluster_.now_ms());
+                }
+            }
+        }
+    }
+}
+
+// The replica has dropped its copy. If it is the primary, no transfer is left to wait for. The envelope's latency still
+// counts, or a slow primary could avoid being measured by rejecting what it then orders.
+void SessionWrites::rejected_by(SentEnvelope& envelope, ReplicaId replica, wire::RefusalCode code) {
+    const bool held = (envelope.holders & bit_of(replica)) != 0;
+    envelope.holders &= ~bit_of(replica);
+    if (!held || envelope.primary != replica || envelope.resends != 0) {
+        return;
+    }
+    if (code == wire::RefusalCode::busy) {
+        timing_.overloaded();
+    }
+    envelope.resend_at(std::min(envelope.next_resend_ms, cluster_.now_ms() + timing_.wait_ms()));
+}
+
+// Learns from the first agreed outcome of an envelope.
+void SessionWrites::measure(SentEnvelope& envelope) {
+    if (std::exchange(envelope.measured, true) || envelope.disturbed) {
+        return;
+    }
+    timing_.completed(envelope);
+    const std::uint64_t now_ms = cluster_.now_ms();
+    const std::uint64_t latency_ms = now_ms - envelope.first_sent_ms;
+    const bool is_slow = timing_.is_slow(envelope, latency_ms);
+    if (is_slow) {
+        cluster_.distances.refresh(now_ms);
+    }
+    if (!is_slow || cluster_.distances.is_fresh(now_ms)) {
+        samples_.completed(envelope, latency_ms, is_slow);
+    }
+}
+
+// ==== Responses
+//
+// Processes the replicas' responses and rejections, and completes the writes.
+
+namespace {
+
+std::optional<kvstore::Operation> operation_in(const SentEnvelope& envelope, const SentOperation& operation) {
+    auto sent =
+        kvstore::decode_operations(ByteView(envelope.encoded).subspan(operation.encoded_at, operation.encoded_size), 1);
+    return sent ? std::optional(std::move(sent->front().operation)) : std::nullopt;
+}
+
+// Returns the error message for an operation that exceeded a limit, and an empty string for any other outcome.
+std::string limit_message(const SentEnvelope& envelope, const SentOperation& operation,
+                          const kvstore::Outcome& outcome) {
+    if (outcome.status != Status::exhausted && outcome.status != Status::too_large) {
+        return "";
+    }
+    const auto sent = operation_in(envelope, operation);
+    return sent ? kvstore::explain_status(*sent, outcome.status, outcome.result) : "";
+}
+
+WriteResult result_of_denied(const Agreed& agreed) {
+    const auto violation = kvstore::decode_violation(agreed.outcome.result);
+    WriteResult result{Certainty::not_applied, agreed.outcome, members_of(agreed.replicas), not_applied_prefix, true};
+    result.why += violation ? violation->text() : "this client does not have permission for this operation";
+    result.violates_rule = violation.has_value();
+    return result;
+}
+
+// Handles Status::invalid. Returns the operation's result, or nullopt if it must be sent again as `operation.asked`.
+std::optional<WriteResult> result_of_invalid(const consensus::Membership& membership, const SentEnvelope& envelope,
+                                             SentOperation& operation, const Agreed& agreed) {
+    WriteResult result{Certainty::not_applied, agreed.outcome, members_of(agreed.replicas), not_applied_prefix};
+    auto sent = operation_in(envelope, operation);
+    if (!sent || !kvstore::has_long_key(*sent) ||
+        membership.state_formats().at(agreed.outcome.height) == consensus::StateFormat::tree) {
+        result.why += "the replicas rejected the operation as malformed";
+        result.malformed = true;
+        return result;
+    }
+    if (!takes_long_keys(membership)) {
+        kvstore::shorten_bounds(*sent);
+        if (kvstore::has_long_key(*sent)) {
+            result.why += invalid_prefix + kvstore::explain_long_key(kvstore::longest_key_bytes(*sent));
+            return result;
+        }
+    }
+    operation.asked.encoded = kvstore::encode_operation(*sent);
+    return std::nullopt;
+}
+
+}  // namespace
+
+SentEnvelope* SessionWrites::find(consensus::SessionId session, Seq seq, Stream** found) {
+    for (Stream& stream : streams_) {
+        if (stream.id != session) {
+            continue;
+        }
+        for (SentEnvelope& envelope : stream.sent) {
+            if (envelope.contains(seq)) {
+                *found = &stream;
+                return &envelope;
+            }
+        }
+    }
+    return nullptr;
+}
+
+void SessionWrites::on_reply(ReplicaId from, const wire::Reply& reply) {
+    if (reply.wants_copy) {
+        samples_.requested_by(from);
+    }
+    Stream* stream = nullptr;
+    SentEnvelope* envelope = nullptr;
+    for (const wire::OutcomeReply& each : reply.outcomes) {
+        if (envelope == nullptr || !envelope->contains(each.seq)) {
+            envelope = find(reply.session, each.seq, &stream);
+        }
+        if (envelope == nullptr) {
+            continue;
+        }
+        SentOperation& operation = envelope->operations[each.seq.value - envelope->seq0.value];
+        if (!operation.open) {
+            continue;
+        }
+        operation.ballot.take(from, each);
+        if (const auto agreed = operation.ballot.agreed(cluster_.quorum.w)) {
+            on_agreed(*stream, *envelope, operation, *agreed);
+        }
+    }
+    forget_settled();
+}
+
+void SessionWrites::on_agreed(Stream& stream, SentEnvelope& envelope, SentOperation& operation, const Agreed& agreed) {
+    const kvstore::Outcome& outcome = agreed.outcome;
+    agreed_ms_ = cluster_.now_ms();
+    stream.last_used = {agreed_ms_, std::max(stream.last_used.cluster_ms.value_or(0), outcome.hlc.wall_ms())};
+    // f+1 replicas can repeat a stored outcome long after the quorum has gone, so only the time of sending counts.
+    cluster_.quorum_worked(envelope.first_sent_ms);
+    cluster_.history.confirm(outcome.revision);
+    switch (outcome.status) {
+        case Status::ok:
+        case Status::not_found:
+        case Status::mismatch:
+        case Status::compacted:
+        case Status::future_revision:
+        case Status::no_lease:
+        case Status::fenced:
+        case Status::no_lock:
+        case Status::exhausted:
+        case Status::no_client:
+        case Status::exists:
+        case Status::last_operator: {
+            measure(envelope);
+            if (stream.abandoned && *stream.abandoned < envelope.first_ack_low) {
+                stream.abandoned.reset();
+            }
+            feature_version_ = std::max(feature_version_, operation.asked.feature_version);
+            settle(envelope, operation,
+                   {Certainty::done, outcome, members_of(agreed.replicas), limit_message(envelope, operation, outcome),
+                    false, envelope.session});
+            return;
+        }
+        case Status::invalid:
+            if (auto result = result_of_invalid(cluster_.membership, envelope, operation, agreed)) {
+                settle(envelope, operation, std::move(*result));
+            } else {
+                ask_again_alone(envelope, operation);
+            }
+            return;
+        case Status::denied: settle(envelope, operation, result_of_denied(agreed)); return;
+        case Status::too_large:
+            // A query is retried in another block, unless the result names the work limit that it exceeds. Any other
+            // operation is retried once, alone in its envelope.
+            if (operation.asked.is_query ? outcome.result.empty()
+                                         : operation.asked.may_be_too_large && !operation.asked.alone) {
+                ask_again_alone(envelope, operation);
+            } else {
+                settle(envelope, operation,
+                       {Certainty::done, outcome, members_of(agreed.replicas),
+                        limit_message(envelope, operation, outcome), false});
+            }
+            return;
+        case Status::expired:
+        case Status::beyond_horizon:
+        case Status::window:
+        case Status::no_session: on_not_executed(stream, envelope, operation, outcome); return;
+    }
+}
+
+// f+1 replicas agree that a block did not execute the operation. An outcome for an older signed version of the envelope
+// proves nothing about the newest one.
+void SessionWrites::on_not_executed(Stream& stream, SentEnvelope& envelope, SentOperation& operation,
+                                    const kvstore::Outcome& outcome) {
+    operation.ballot.clear();
+    envelope.disturbed = true;
+    switch (outcome.status) {
+        case Status::expired:
+            cluster_.clock.at_least(outcome.hlc, cluster_.now_ms());
+            if (outcome.hlc <= envelope.newest.not_after) {
+                return;
+            }
+            // Much later, the replicas may have evicted the session, and with it the record of an earlier execution.
+            operation.expired = age_ms(envelope.first_signed) < limits::session_horizon_ms * 9 / 10;
+            envelope.resend_at(cluster_.now_ms());
+            break;
+        case Status::beyond_horizon: {
+            const std::uint64_t limit_ms = outcome.hlc.wall_ms() + limits::session_horizon_ms;
+            if (envelope.newest.not_after.wall_ms() < limit_ms) {
+                return;
+            }
+            cluster_.clock.restart(outcome.hlc, cluster_.now_ms());
+            // The envelope was signed while the cluster's time was far ahead. Signing a version that expires earlier
+            // would not revoke this one: a replica could keep it and get it executed much later, after the session has
+            // been evicted.
+            if (cluster_.now_ms() + envelope.newest.not_after.wall_ms() - limit_ms >=
+                operation.asked.patience.deadline_ms) {
+                WriteResult unsure;
+                unsure.certainty = Certainty::maybe_applied;
+                unsure.why = "the cluster's clock was set back after this write was signed, so it may still be applied";
+                settle(envelope, operation, std::move(unsure));
+                return;
+            }
+            break;
+        }
+        case Status::window: stream.stuck = true; break;
+        default:
+            envelope.refusal = "the block's work budget was spent, or this client has too many sessions in use";
+            break;
+    }
+    envelope.sign_again = true;
+}
+
+// Requeues an operation whose result did not fit alongside others. It changed nothing, so it is safe to retry under a
+// new sequence number.
+void SessionWrites::ask_again_alone(SentEnvelope& envelope, SentOperation& operation) {
+    Asked again = std::move(operation.asked);
+    again.alone = true;
+    operation.open = false;
+    --envelope.open;
+    waiting_.push_front(std::move(again));
+}
+
+// A rejection is one replica's response to one copy, based on what that replica has executed so far. Another copy may
+// already be in a block, and so may the missing permission. Only agreed outcomes are final (C6).
+void SessionWrites::on_refusal(ReplicaId from, const wire::Refusal& refusal) {
+    Stream* stream = nullptr;
+    SentEnvelope* envelope = find(refusal.session, Seq(refusal.nonce), &stream);
+    const ReplicaSet bit = bit_of(from);
+    if (envelope == nullptr || (envelope->sent & bit) == 0) {
+        return;
+    }
+    if ((envelope->holders & bit) != 0) {  // A duplicate must not count for an earlier copy that was accepted.
+        --envelope->unanswered[from.value];
+    }
+    rejected_by(*envelope, from, refusal.code);
+    envelope->refusal = std::string(wire::name_of(refusal.code)) + (refusal.why.empty() ? "" : ", " + refusal.why);
+    switch (refusal.code) {
+        case wire::RefusalCode::denied: envelope->refused_denied |= bit; break;
+        case wire::RefusalCode::expired: envelope->refused_expired |= bit; break;
+        case wire::RefusalCode::invalid: envelope->refused_invalid |= bit; break;
+        default: break;
+    }
+    if (count_of(envelope->refused_denied) >= cluster_.quorum.w && !options_.has_rule("C6")) {
+        settle_all(*envelope, not_applied("this client does not have permission for this operation", true));
+    } else if (count_of(envelope->refused_invalid) >= cluster_.quorum.q) {
+        // Earlier releases reject unknown operations at admission. They send the same rejection while they recover, so
+        // the operation may still be executed.
+        WriteResult refused;
+        refused.certainty = Certainty::maybe_applied;
+        refused.why = "the replicas rejected the operation: " + envelope->refusal;
+        refused.malformed = true;
+        settle_all(*envelope, refused);
+    } else if (count_of(envelope->refused_expired) >= cluster_.quorum.w) {
+        // An honest replica has executed a block later than not_after without this envelope. So our estimate of the
+        // cluster's time is too low, but the rejections do not show by how much.
+        cluster_.clock.at_least(envelope->newest.not_after, cluster_.now_ms());
+        envelope->sign_again = true;
+    } else if (cluster_.quorum.fb == 0 && cluster_.refuses_writes() && envelope->refused_by_all()) {
+        settle_all(*envelope,
+                   not_applied("every replica that received the operation rejected it (" + envelope->refusal + ")"));
+    }
+    forget_settled();
+}
+
+void SessionWrites::settle(SentEnvelope& envelope, SentOperation& operation, WriteResult result) {
+    LOYAL_ASSERT(operation.open, "an operation completes only once");
+    operation.open = false;
+    --envelope.open;
+    if (result.certainty == Certainty::maybe_applied && !operation.asked.is_query) {
+        const Seq seq = envelope.seq0.plus(static_cast<std::uint64_t>(&operation - envelope.operations.data()));
+        for (Stream& stream : streams_) {
+            if (stream.id == envelope.session) {
+                stream.abandoned = std::max(stream.abandoned.value_or(seq), seq);
+            }
+        }
+    }
+    outbox_.answer(std::move(operation.asked.done), std::move(result));
+}
+
+void SessionWrites::settle_all(SentEnvelope& envelope, const WriteResult& result) {
+    for (SentOperation& operation : envelope.operations) {
+        if (operation.open) {
+            settle(envelope, operation, result);
+        }
+    }
+}
+
+WriteResult SessionWrites::timed_out(const SentEnvelope& envelope, const SentOperation& operation) const {
+    if (envelope.sent == 0) {
+        return not_applied("the operation could not be sent to any replica (" + cluster_.connection_text() + ")");
+    }
+    if (operation.expired) {
+        return not_applied("the operation expired before it could be executed");
+    }
+    if (cluster_.quorum.fb == 0 && envelope.refused_by_all()) {
+        return not_applied("every replica that received the operation rejected it (" + envelope.refusal + ")");
+    }
+    WriteResult result;
+    result.certainty = Certainty::maybe_applied;
+    result.timed_out = true;
+    result.denied = count_of(envelope.refused_denied) >= cluster_.quorum.w;  // Only earlier releases deny at admission.
+    result.why = "no matching responses from " + std::to_string(cluster_.quorum.w) + " replicas " +
+                 operation.asked.patience.within() + " (" + cluster_.connection_text() + ")" +
+                 (envelope.refusal.empty() ? "" : "; last rejection: " + envelope.refusal) +
+                 "; it may have been applied, or may be applied in the next few minutes: read before you repeat it";
+    return result;
 }
 
 }  // namespace loyal::client

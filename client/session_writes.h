@@ -24,8 +24,6 @@
 // replicas remember the session, which they do for at least limits::session_horizon_ms after they last executed one of
 // its operations. An envelope is therefore signed again only within half that time after it was first signed; the
 // margin allows for clock differences. That age is the larger of those by the monotonic clock and the cluster's time.
-//
-// session_writes.cpp queues and signs, session_resends.cpp sends, and session_answers.cpp completes the writes.
 #pragma once
 
 #include <cstdint>
