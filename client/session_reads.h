@@ -11,8 +11,6 @@
 //
 // In round 1, up to f+1 replicas send a small result in full. Only one replica, the *source*, sends a large result. The
 // others send its digest. The client prefers near and prompt replicas, and rotates among equal ones.
-//
-// session_reads.cpp queues and completes reads, and session_read_rounds.cpp runs the rounds.
 #pragma once
 
 #include <array>
@@ -153,7 +151,7 @@ class SessionReads {
     };
     using Agreement = ReadReplies::Agreement;
 
-    // ---- session_reads.cpp
+    // ---- Queueing and completion
     // Registers a read. If the read cannot be started, fails it and returns null.
     PendingRead* add(kvstore::Query query, OnRead done, std::optional<consensus::ReplicaId> stale_from,
                      const CallOptions& call);
@@ -175,7 +173,7 @@ class SessionReads {
     void fail_all(const std::string& why, bool denied, const Predicate& concerned);
     [[nodiscard]] ReadResult failure(const PendingRead& read) const;
 
-    // ---- session_read_rounds.cpp
+    // ---- Rounds
     [[nodiscard]] std::uint64_t first_wait_ms() const;
     [[nodiscard]] std::uint64_t rest_wait_ms(const PendingRead& read) const;
     [[nodiscard]] std::uint64_t short_wait_ms() const;
