@@ -3,8 +3,8 @@ loyal_waits_more_than_it_computes()
 # loyal_client: the client library. The session (session.*) and its components do no I/O. Only client_loop.* and
 # replica_link.* include Asio, so it does not appear in the public interface.
 loyal_library(loyal_client
-    SOURCES client_asks.cpp
-        cluster_clock.cpp cluster_view.cpp sent_envelope.cpp read_quorum.cpp read_replies.cpp read_delays.cpp read_window.cpp client.cpp client_epochs.cpp client_loop.cpp replica_link.cpp session.cpp session_reads.cpp session_watches.cpp session_writes.cpp watch_table.cpp
+    SOURCES
+        cluster_clock.cpp cluster_view.cpp sent_envelope.cpp read_quorum.cpp read_replies.cpp read_delays.cpp read_window.cpp client.cpp client_loop.cpp replica_link.cpp session.cpp session_reads.cpp session_watches.cpp session_writes.cpp watch_table.cpp
         replica_distances.cpp sample_copies.cpp write_timing.cpp
         recipes/answer.cpp recipes/keys.cpp recipes/lease_keeper.cpp recipes/lock.cpp recipes/page_read.cpp
         recipes/range_pages.cpp recipes/transaction.cpp recipes/watcher.cpp recipes/whole_range.cpp recipes/whole_txn.cpp

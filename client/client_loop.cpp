@@ -1,10 +1,14 @@
 #include "client/client_loop.h"
 
 #include <algorithm>
-#include <boost/asio/post.hpp>
 #include <ctime>
+#include <optional>
+#include <utility>
+
+#include <boost/asio/post.hpp>
 
 #include "base/assert.h"
+#include "base/connection_estimate.h"
 #include "client/cluster_view.h"
 #include "config/epochs.h"
 #include "crypto/random.h"
@@ -12,14 +16,14 @@
 
 namespace loyal::client {
 
+namespace asio = boost::asio;
+using consensus::ReplicaId;
+
 std::uint64_t Client::State::since_boot_ms() {
     timespec now{};
     ::clock_gettime(CLOCK_BOOTTIME, &now);
     return static_cast<std::uint64_t>(now.tv_sec) * 1'000 + static_cast<std::uint64_t>(now.tv_nsec) / 1'000'000;
 }
-
-namespace asio = boost::asio;
-using consensus::ReplicaId;
 
 namespace {
 
@@ -435,6 +439,368 @@ ReplicaId Client::State::some_replica() {
         }
     }
     return ReplicaId(static_cast<std::uint16_t>(first % links.size()));
+}
+
+// ==== Requests to a single replica
+//
+// These are requests for status, admin commands, backups and proofs.
+
+namespace {
+
+// The round trips to connect to a replica, to fetch the proof of its epoch, and a margin for a large proof.
+constexpr std::uint64_t epoch_round_trips = 8;
+
+Errc code_of(wire::RefusalCode code) {
+    switch (code) {
+        case wire::RefusalCode::denied:
+        case wire::RefusalCode::not_allowed: return Errc::permission;
+        case wire::RefusalCode::invalid: return Errc::invalid_argument;
+        default: return Errc::unavailable;
+    }
+}
+
+template <class Message>
+void set_nonce(Message& message, std::uint64_t nonce) {
+    message.nonce = nonce;
+}
+void set_nonce(wire::Submit& /*message*/, std::uint64_t /*nonce*/) {}
+
+// Returns the nonce of a response that bypasses the session, and nullopt for every other message.
+template <class Message>
+std::optional<std::uint64_t> control_nonce(const Message& /*message*/) {
+    return std::nullopt;
+}
+std::optional<std::uint64_t> control_nonce(const wire::StatusReply& reply) {
+    return reply.nonce;
+}
+std::optional<std::uint64_t> control_nonce(const wire::ControlReply& reply) {
+    return reply.nonce;
+}
+std::optional<std::uint64_t> control_nonce(const wire::CheckpointAnswer& answer) {
+    return answer.nonce;
+}
+std::optional<std::uint64_t> control_nonce(const wire::StateAnswer& answer) {
+    return answer.nonce;
+}
+
+std::optional<std::uint64_t> control_nonce(const wire::ReceiptAnswer& answer) {
+    return answer.nonce;
+}
+std::optional<std::uint64_t> control_nonce(const wire::StateProofAnswer& answer) {
+    return answer.nonce;
+}
+
+}  // namespace
+
+void Client::State::ask(consensus::MemberNumber number, wire::ClientMessage message, Timeout timeout,
+                        std::function<void(Result<wire::ReplicaMessage>)> done) {
+    const auto place = place_of(number);
+    if (!place) {
+        return done(tl::unexpected(place.error()));
+    }
+    const ReplicaId replica = *place;
+    const std::uint64_t nonce = next_nonce++;
+    std::visit([nonce](auto& each) { set_nonce(each, nonce); }, message);
+    Ask& each = asks[nonce];
+    each = Ask{number, replica,         std::move(message),       now_ms() + timeout.ms,
+               false,  std::move(done), timeout.excludes_network, links[replica.value]->bytes_received()};
+    if (links[replica.value]->is_up()) {
+        send_ask(each);
+    } else {
+        links[replica.value]->hurry();
+    }
+}
+
+void Client::State::send_ask(Ask& each) {
+    each.sent = true;
+    links[each.replica.value]->send(wire::encode(each.message));
+}
+
+// The time on the network is three round trips (TCP, handshake, request). Parts of the state also queue behind each
+// other, so for them it includes the time that the bytes received meanwhile need on a slow line shared by all replicas.
+bool Client::State::is_late(const Ask& each, std::uint64_t now) const {
+    if (now < each.deadline_ms || !each.excludes_network) {
+        return now >= each.deadline_ms;
+    }
+    const ReplicaLink& link = *links[each.replica.value];
+    std::uint64_t network_ms = 3 * round_trip_ms(each.replica.value);
+    if (std::holds_alternative<wire::StateAsk>(each.message)) {
+        const std::uint64_t bytes =
+            std::min<std::uint64_t>(link.bytes_received() - each.bytes_before, limits::client_outbound_bytes_max);
+        network_ms += bytes * links.size() / ConnectionEstimate::uplink_bytes_per_ms_min;
+    }
+    return now - each.deadline_ms >= network_ms && !link.awaits_first_contact();
+}
+
+void Client::State::answer(std::uint64_t nonce, Result<wire::ReplicaMessage> result) {
+    auto node = asks.extract(nonce);
+    if (!node.empty()) {
+        node.mapped().done(std::move(result));
+    }
+}
+
+void Client::State::answered_by(ReplicaId from, std::uint64_t nonce, Result<wire::ReplicaMessage> result) {
+    const auto asked = asks.find(nonce);
+    if (asked != asks.end() && asked->second.replica == from) {
+        answer(nonce, std::move(result));
+    }
+}
+
+void Client::State::fail_asks(ReplicaId replica, bool sent_only, Errc code, const std::string& why) {
+    std::vector<std::uint64_t> failed;
+    for (const auto& [nonce, each] : asks) {
+        if (each.replica == replica && (each.sent || !sent_only)) {
+            failed.push_back(nonce);
+        }
+    }
+    for (const std::uint64_t nonce : failed) {
+        answer(nonce, fail(code, why));
+    }
+}
+
+bool Client::State::take_control_message(ReplicaId from, const wire::ReplicaMessage& message) {
+    const auto nonce = std::visit([](const auto& each) { return control_nonce(each); }, message);
+    if (nonce) {
+        answered_by(from, *nonce, message);
+        return true;
+    }
+    const auto* refusal = std::get_if<wire::Refusal>(&message);
+    if (refusal != nullptr && refusal->nonce >= first_control_nonce) {
+        const std::string why = refusal->why.empty() ? wire::name_of(refusal->code) : refusal->why;
+        answered_by(from, refusal->nonce, fail(code_of(refusal->code), why));
+        return true;
+    }
+    return false;
+}
+
+void Client::State::status(OnStatus done, Timeout timeout) {
+    struct Gathering {
+        std::vector<ReplicaStatus> replicas;
+        std::size_t missing = 0;
+        std::function<void()> done;
+        std::optional<boost::asio::steady_timer> timer;
+
+        void finish() {
+            timer.reset();
+            if (const auto tell = std::exchange(done, nullptr)) {
+                tell();
+            }
+        }
+    };
+    const auto begun = std::chrono::steady_clock::now();
+    auto gathering = std::make_shared<Gathering>();
+    gathering->replicas.resize(links.size());
+    gathering->missing = links.size();
+    // If the membership changed meanwhile, query the new members instead of reporting the outdated ones.
+    gathering->done = [this, &all = gathering->replicas, epoch = membership.epoch(), timeout, done = std::move(done)] {
+        membership.epoch() == epoch || closing ? done(all) : status(done, timeout);
+    };
+    for (std::size_t place = 0; place < links.size(); ++place) {
+        gathering->replicas[place].replica = ReplicaId(cluster.replicas[place].id);
+        const auto take = [this, gathering, place, begun, timeout](Result<wire::StatusReply> answered) {
+            ReplicaStatus& status = gathering->replicas[place];
+            status.reachable = answered.has_value();
+            if (answered) {
+                status.json = std::move(answered->json);
+            } else {
+                status.why = answered.error().message;
+                status.denied = answered.error().code == Errc::permission;
+            }
+            if (--gathering->missing > 0) {
+                return;
+            }
+            if (closing || !hears_of_later_epoch()) {
+                return gathering->finish();
+            }
+            // The announcement may be false, so its proof is awaited only until the deadline.
+            const std::uint64_t network_ms =
+                timeout.excludes_network ? epoch_round_trips * connections.round_trip_ms : 0;
+            const std::uint64_t wait_ms = std::min(timeout.ms, limits::epoch_trusted_ms) + network_ms;
+            gathering->timer.emplace(io, begun + std::chrono::milliseconds(wait_ms));
+            gathering->timer->async_wait([this, gathering](const boost::system::error_code&) {
+                gathering->finish();
+                settle();
+            });
+            after_next_scout.emplace_back([gathering] { gathering->finish(); });
+        };
+        ask_for<wire::StatusReply>(from_public_id(gathering->replicas[place].replica), wire::StatusRequest{}, timeout,
+                                   take);
+    }
+}
+
+// ==== Membership changes (protocol rules G11 to G13)
+
+void Client::State::make_links() {
+    far_ends = std::vector<FarEnd>(cluster.replicas.size());
+    for (const config::ReplicaEntry& replica : cluster.replicas) {
+        ReplicaLinkOptions link;
+        link.key = replica.public_key;
+        link.address = overrides.client_address(replica);
+        link.place = static_cast<std::uint16_t>(links.size());
+        link.link = {cluster.cluster_id, cluster.epoch, crypto::LinkRole::client, &signer, &verifier};
+        link.connect_timeout_ms = options.connect_timeout_ms;
+        link.backoff_max_ms = options.backoff_max_ms;
+        link.jitter_seed = crypto::random_u64();
+        links.push_back(std::make_unique<ReplicaLink>(io, std::move(link), *this));
+    }
+    publish_connections();
+}
+
+std::uint64_t Client::State::round_trip_ms(std::uint16_t replica) const {
+    const std::chrono::microseconds time = links[replica]->is_up() && counts(replica)
+                                               ? std::chrono::milliseconds(session.distance_ms(ReplicaId(replica)))
+                                               : links[replica]->round_trip();
+    return static_cast<std::uint64_t>(std::min(time, config::round_trip_allowed_max).count()) / 1'000;
+}
+
+void Client::State::publish_connections() {
+    const consensus::Quorum quorum = membership.quorum();
+    Connections now{membership.epoch().value, quorum.n, quorum.q};
+    std::vector<std::uint64_t> round_trips_ms;
+    for (std::uint16_t place = 0; place < links.size(); ++place) {
+        const auto& link = links[place];
+        now.open += link->is_up() ? 1U : 0U;
+        now.unreachable += link->is_unreachable() ? 1U : 0U;
+        if (link->round_trip().count() > 0) {
+            round_trips_ms.push_back(round_trip_ms(place));
+        }
+    }
+    const std::size_t rank = std::max<std::size_t>(round_trips_ms.size(), quorum.f + 1) - quorum.f;
+    now.round_trip_ms = nth_smallest(std::move(round_trips_ms), rank);
+    const std::lock_guard lock(mutex);
+    connections = now;
+}
+
+void Client::State::admit_to_session(std::uint16_t replica) {
+    session.measured(ReplicaId(replica), static_cast<std::uint64_t>(links[replica]->round_trip().count()));
+    session.connected(ReplicaId(replica), now_ms());
+}
+
+// Responses from different epochs must never be counted together (G12).
+bool Client::State::counts(std::uint16_t replica) const {
+    const auto& welcome = far_ends[replica].welcome;
+    return !in_doubt && (!welcome || consensus::epoch_of(welcome->view) <= membership.epoch());
+}
+
+void Client::State::welcomed(std::uint16_t replica, const wire::Welcome& welcome) {
+    FarEnd& far = far_ends[replica];
+    const consensus::Epoch named = consensus::epoch_of(welcome.view);
+    if (far.welcome && named <= consensus::epoch_of(far.welcome->view)) {
+        return;  // Only the view changed: a new epoch always comes with a new connection.
+    }
+    far.welcome = welcome;
+    if (named > membership.epoch()) {
+        session.disconnected(ReplicaId(replica), now_ms());
+        // If the replica cannot prove the epoch, reconnect: only a new connection triggers another fetch.
+        return scout(replica, [this, replica](const auto&) {
+            links[replica]->drop("the replica announced a later epoch but did not prove it");
+        });
+    }
+    const auto confirming = std::count_if(far_ends.begin(), far_ends.end(), [this](const FarEnd& each) {
+        return each.welcome && consensus::epoch_of(each.welcome->view) == membership.epoch();
+    });
+    if (static_cast<std::size_t>(confirming) < membership.quorum().q) {
+        return;
+    }
+    const std::uint64_t cached_ms = config::ms_since_epochs_cached(cluster);
+    if (epoch_is_news || cached_ms == 0 || cached_ms > limits::epoch_trusted_ms / 30) {
+        const Result<void> cached = config::cache_epochs(cluster);
+        report_cache_error(cached);
+        epoch_is_news = epoch_is_news && !cached;
+    }
+    for (std::uint16_t place = 0; in_doubt && place < links.size(); ++place) {
+        const auto& said = far_ends[place].welcome;
+        if (links[place]->is_up() && (!said || consensus::epoch_of(said->view) <= membership.epoch())) {
+            admit_to_session(place);
+            if (said) {
+                session.receive(ReplicaId(place), *said, now_ms());
+            }
+        }
+    }
+    if (std::exchange(in_doubt, false)) {
+        publish_connections();
+    }
+}
+
+// A failed write loses nothing unless the client has learned of a membership change.
+void Client::State::report_cache_error(const Result<void>& written) {
+    if (!written && epoch_is_news && options.on_cache_error && !std::exchange(cache_error_reported, true)) {
+        options.on_cache_error(written.error());
+    }
+}
+
+bool Client::State::hears_of_later_epoch() const {
+    return std::any_of(far_ends.begin(), far_ends.end(),
+                       [](const FarEnd& each) { return each.welcome && each.scout.is_out(); });
+}
+
+void Client::State::scout(std::uint16_t replica, std::function<void(const Result<config::EpochAnswer>&)> stays) {
+    const config::HostPort where = overrides.client_address(cluster.replicas[replica]);
+    const auto done = [this, stays = std::move(stays)](const Result<config::EpochAnswer>& answer) {
+        consensus::Membership later = membership;
+        if (answer) {
+            (void)later.learn(answer->handovers, verifier);  // Keeps the valid prefix of the certificates.
+        }
+        if (later.epoch() > membership.epoch()) {
+            enter(config::in_epoch(cluster, later));
+        } else {
+            stays(answer);
+        }
+        for (const auto& waiting : std::exchange(after_next_scout, {})) {
+            waiting();
+        }
+        settle();
+    };
+    far_ends[replica].scout.ask(io, where.host, where.port, {cluster.cluster_id, membership.epoch()},
+                                options.connect_timeout_ms, done, connections.round_trip_ms);
+}
+
+void Client::State::enter(config::Cluster later) {
+    for (auto& link : std::exchange(links, {})) {
+        link->stop();
+        stopped_links.push_back(std::move(link));
+    }
+    auto open_asks = std::exchange(asks, {});
+    membership = later.membership();
+    {
+        const std::lock_guard lock(mutex);
+        cluster = std::move(later);
+    }
+    epoch_is_news = true;
+    cache_error_reported = false;
+    if (options.on_cache_error) {  // A short-lived client may close before a quorum confirms the epoch.
+        report_cache_error(config::check_epoch_cache(cluster));
+    }
+    make_links();
+    for (auto& link : links) {
+        link->start();
+    }
+    session.enter_epoch(now_ms());
+    for (auto& [nonce, each] : open_asks) {
+        // An admin command may already have been executed. All other requests are read-only and safe to resend.
+        if (each.sent && std::holds_alternative<wire::Control>(each.message)) {
+            each.done(fail(Errc::unavailable, "the membership changed before the replica responded"));
+        } else {
+            ask(each.number, std::move(each.message),
+                {each.deadline_ms - std::min(each.deadline_ms, now_ms()), each.excludes_network}, std::move(each.done));
+        }
+    }
+}
+
+Result<ReplicaId> Client::State::place_of(consensus::MemberNumber number) const {
+    const config::ReplicaEntry* entry = cluster.replica(number);
+    if (entry == nullptr) {
+        return fail(Errc::invalid_argument, "there is no replica " + std::to_string(number));
+    }
+    return ReplicaId(static_cast<std::uint16_t>(entry - cluster.replicas.data()));
+}
+
+SessionStatus Client::State::session_status() const {
+    SessionStatus now = session.status(now_ms());
+    if (now.primary) {
+        now.primary = to_public_id(membership.number_of(*now.primary));
+    }
+    return now;
 }
 
 }  // namespace loyal::client

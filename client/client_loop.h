@@ -1,6 +1,6 @@
 // Client::State implements Client: it holds the event loop and everything that runs on the client's thread. This header
-// uses Boost.Asio, so only client.cpp and client_*.cpp include it. Connections and the session
-// identify replicas by index; callers identify them by permanent ID.
+// uses Boost.Asio, so only client.cpp and client_loop.cpp include it. Connections and the session identify replicas by
+// index; callers identify them by permanent ID.
 #pragma once
 
 #include <atomic>
@@ -100,7 +100,7 @@ struct Client::State final : LinkObserver {
     void fail_what_nobody_took();
     [[nodiscard]] std::string links_text() const;
 
-    // ---- Methods that follow membership changes, defined in client_epochs.cpp (protocol rules G11 to G13)
+    // ---- Methods that follow membership changes (protocol rules G11 to G13)
     void make_links();
     void publish_connections();
     // Returns the session's estimate if the session uses the connection, and otherwise the latest handshake's time.
