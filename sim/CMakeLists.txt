@@ -12,7 +12,7 @@ loyal_library(loyal_sim
             checkers/signing_ledger.cpp checkers/store_model.cpp checkers/store_model_proposals.cpp
             checkers/traffic_checker.cpp checkers/validity_checker.cpp
             clients/greedy_client.cpp clients/hostile_client.cpp clients/operation_source.cpp clients/sim_client.cpp
-            clients/sim_client_model.cpp clients/sim_client_script.cpp clients/sim_watch.cpp
+            clients/sim_watch.cpp
             devices/bandwidth.cpp devices/network.cpp devices/sim_file_system.cpp devices/sim_signer.cpp
             devices/sim_store.cpp devices/trace.cpp
             adversary.cpp connections.cpp describe.cpp disturbances.cpp endurance.cpp fault_mix.cpp host.cpp

@@ -1,5 +1,5 @@
 // People: runs the operations of a scenario's scripted clients against real processes, as
-// sim/clients/sim_client_script.cpp does in the simulator. Each scripted client has its own Client and thread, and runs
+// sim/clients/sim_client.cpp does in the simulator. Each scripted client has its own Client and thread, and runs
 // its operations one at a time.
 #pragma once
 

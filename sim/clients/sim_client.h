@@ -155,7 +155,7 @@ class SimClient {
     [[nodiscard]] std::size_t last_operations() const;
     [[nodiscard]] std::string new_value();
 
-    // Scripted operations, implemented in sim_client_script.cpp.
+    // Scripted operations.
     void begin_scripted();
     void scripted_put(const ScriptedOperation& scripted);
     void scripted_get(const ScriptedOperation& scripted);
