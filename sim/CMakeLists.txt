@@ -9,7 +9,7 @@ loyal_library(loyal_reference_model
 loyal_library(loyal_sim
     SOURCES checkers/chain_checker.cpp checkers/change_ledger.cpp checkers/epoch_ledger.cpp
             checkers/linearizability.cpp checkers/performance.cpp checkers/recovery_checker.cpp
-            checkers/signing_ledger.cpp checkers/store_model.cpp checkers/store_model_proposals.cpp
+            checkers/signing_ledger.cpp checkers/store_model.cpp
             checkers/traffic_checker.cpp checkers/validity_checker.cpp
             clients/greedy_client.cpp clients/hostile_client.cpp clients/operation_source.cpp clients/sim_client.cpp
             clients/sim_watch.cpp

@@ -55,7 +55,7 @@ class StoreModel {
     // Returns false if the action does not apply, or adds a client whose name or key was taken.
     bool apply_action(const consensus::ClientAction& action, const std::string& sponsor);
 
-    // ---- Proposals that start no epoch (G24), defined in store_model_proposals.cpp
+    // ---- Proposals that start no epoch (G24)
     struct Pending {
         kvstore::Proposal proposal;
         kvstore::LeaseId lease = {};

@@ -262,7 +262,7 @@ kvstore::ProposalStep OperationSource::propose(const Cluster& cluster, std::vect
             kvstore::proposal_key(kvstore::proposal_id(encoded), flaw == 4 ? &other : rule), encoded};
 }
 
-// Each prefix always gets the same kind of rule, so that no write-once rule is removed (store_model_proposals.cpp).
+// Each prefix always gets the same kind of rule, so that no write-once rule is removed (store_model.cpp).
 kvstore::ProposalStep OperationSource::rule_proposal(const Cluster& cluster) {
     kvstore::PrefixRule approved{bytes_of(prefix_ + "3"), kvstore::seal_approved, 1, {"guests"}};
     if (!cluster.roster.policy) {
