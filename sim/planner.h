@@ -74,7 +74,7 @@ class Planner {
     void clock(TimeUs now);
     void disk(TimeUs now);
 
-    // The following functions plan disk corruption and data loss (planner_disks.cpp). They keep the total number of
+    // The following functions plan disk corruption and data loss. They keep the total number of
     // faulty replicas at or below f, counting those with faulty disks, Byzantine ones and permanently crashed ones.
     void choose_weak();
     void weak_disk(TimeUs now);
