@@ -17,8 +17,8 @@ loyal_library(loyal_sim
             devices/sim_store.cpp devices/trace.cpp
             adversary.cpp connections.cpp describe.cpp disturbances.cpp endurance.cpp fault_mix.cpp host.cpp
             host_faults.cpp latency_checker.cpp planner.cpp random_changes.cpp scenario.cpp
-            scenario_geography.cpp shrink.cpp sim_disk.cpp sim_recovery.cpp sim_replica.cpp swarm.cpp
-            view_change_checker.cpp witness.cpp world.cpp world_checks.cpp world_cues.cpp world_epochs.cpp
+            scenario_geography.cpp shrink.cpp sim_replica.cpp sim_replica_disk.cpp sim_replica_recovery.cpp
+            swarm.cpp view_change_checker.cpp witness.cpp world.cpp world_checks.cpp world_cues.cpp world_epochs.cpp
             world_faults.cpp world_messages.cpp
             rounds/forger.cpp rounds/guide.cpp rounds/rounds.cpp
             rules/rule_search.cpp rules/rule_table.cpp

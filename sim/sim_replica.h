@@ -128,7 +128,9 @@ class SimReplica final : private replica::NodePort,
     // Limits the disk to `free_bytes` more than it holds now, beside `foreign_bytes` of other programs' data. 0 removes
     // the limit.
     void limit_space(std::uint64_t free_bytes, std::uint64_t foreign_bytes = 0);
-    // ---- Functions that inject disk faults (sim_disk.cpp). A process that a fault stops stays down until start().
+    // ---- Functions that inject disk faults (sim_replica_disk.cpp). A process that a fault stops stays down until
+    // start().
+
     // Sets the rates of random disk faults for both the log and the key-value state. They apply until they are set
     // again.
     void set_disk_faults(const DiskFaults& faults);
@@ -219,7 +221,7 @@ class SimReplica final : private replica::NodePort,
     consensus::Principal principal_of(const consensus::ClientId& client) override;
     void serve_committed(const consensus::ServeCommitted& request) override;
     // These four NodePort methods handle stable checkpoints and state transfer. They are implemented in
-    // sim_recovery.cpp.
+    // sim_replica_recovery.cpp.
     void stable(const consensus::Stable& stable) override;
     void fetch_state(const consensus::FetchState& target) override;
     void serve_state(consensus::ReplicaId to, consensus::StateRequest request) override;
@@ -229,7 +231,7 @@ class SimReplica final : private replica::NodePort,
     void log(const std::string& text) override;
 
     // Methods of the StateStorage interface, which opens, switches and deletes the databases that hold the key-value
-    // state. They are implemented in sim_disk.cpp.
+    // state. They are implemented in sim_replica_disk.cpp.
     Result<std::shared_ptr<kvstore::Store>> open(std::uint64_t generation) override;
     Result<void> remove(std::uint64_t generation) override;
     Result<void> activate(std::uint64_t generation) override;
@@ -240,14 +242,14 @@ class SimReplica final : private replica::NodePort,
     Result<void> prepare_repair(std::uint64_t generation, const consensus::StateLost& loss) override;
 
     // Methods of the RecoveryListener interface, through which state recovery requests data from peers and reports its
-    // progress. They are implemented in sim_recovery.cpp.
+    // progress. They are implemented in sim_replica_recovery.cpp.
     void request_part(consensus::ReplicaId peer, consensus::StateRequest request) override;
     void peer_dropped(const kvstore::DroppedPeer& dropped) override;
     void retrying(const Error& error) override;
     void rebuilt(replica::StateRebuilt state) override;
     void progress(const std::string& line, bool is_warning) override;
 
-    // Methods of the ExecutionPort and UpkeepListener interfaces. They are implemented in sim_disk.cpp.
+    // Methods of the ExecutionPort and UpkeepListener interfaces. They are implemented in sim_replica_disk.cpp.
     [[nodiscard]] std::uint64_t monotonic_us() const override { return context_.scheduler.now(); }
     [[nodiscard]] bool is_sparing() const override { return disk_watch_->spares_room(); }
     [[nodiscard]] bool is_stopping() const override { return false; }
@@ -286,7 +288,7 @@ class SimReplica final : private replica::NodePort,
     void run_executor();
     void run_jobs();
     void settle_flush();
-    void flush(kvstore::Durability durability, bool is_retry);  // Implemented in sim_disk.cpp.
+    void flush(kvstore::Durability durability, bool is_retry);  // Implemented in sim_replica_disk.cpp.
     void set_full(bool full);
     [[nodiscard]] bool is_throttling() const;
     [[nodiscard]] std::unique_ptr<faults::FaultModel> make_fault() const;
@@ -302,7 +304,7 @@ class SimReplica final : private replica::NodePort,
     std::optional<replica::SlewedClock> slewed_;
     std::optional<replica::ClockRecord> clock_kept_;
 
-    // ---- Functions that open the simulated disk and handle its errors (implemented in sim_disk.cpp)
+    // ---- Functions that open the simulated disk and handle its errors (implemented in sim_replica_disk.cpp)
     // Opens the consensus log and the key-value state as loyald does at startup, and replays the logged blocks that the
     // state lacks. Returns false if the process has exited or a check has failed.
     [[nodiscard]] bool open_data();
@@ -326,7 +328,8 @@ class SimReplica final : private replica::NodePort,
     [[nodiscard]] bool is_injected(const Error& error) const;
     [[nodiscard]] bool open_state();
 
-    // ---- Functions for checkpoints, checksum verification and state recovery (implemented in sim_recovery.cpp)
+    // ---- Functions for checkpoints, checksum verification and state recovery (implemented in
+    // sim_replica_recovery.cpp)
     [[nodiscard]] replica::StateOptions state_options() const;
     void start_recovery();
     void adopt_state();
