@@ -219,7 +219,6 @@ struct Scenario {
 
 // Parses a scenario. `origin` is the file name to use in error messages, and its stem becomes the scenario's name.
 [[nodiscard]] Result<Scenario> parse_scenario(std::string_view text, const std::string& origin);
-[[nodiscard]] Result<Scenario> load_scenario(const std::string& path);
 
 // ---- Built-in scenarios: the files lab/scenarios/*.toml, embedded at build time (library.cpp)
 struct ShippedScenario {

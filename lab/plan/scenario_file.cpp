@@ -10,7 +10,6 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/files.h"
 #include "base/limits.h"
 #include "base/nesting.h"
 #include "config/timers.h"
@@ -470,12 +469,6 @@ Result<Scenario> parse_scenario(std::string_view text, const std::string& origin
         return fail(scenario.error().code, origin + ": " + scenario.error().message);
     }
     return scenario;
-}
-
-Result<Scenario> load_scenario(const std::string& path) {
-    Bytes buffer(file_bytes_max);
-    const auto size = TRY(read_file(path, buffer, Secrecy::open_to_all));
-    return parse_scenario(text_of(ByteView(buffer).first(size)), path);
 }
 
 }  // namespace loyal::lab

@@ -265,9 +265,8 @@ SigningGuard::SigningGuard(const crypto::Signer& key, const consensus::ClusterCo
     : key_(key), context_(context), self_(self), history_(context, n, self, recovered) {}
 
 crypto::Signature SigningGuard::sign(ByteView message) const {
-    if (const Result<void> allowed = check_signed(message); !allowed) {
+    if (!check_signed(message)) {
         ++refusals_;
-        last_refusal_ = allowed.error().message;
         return {};
     }
     ++signatures_;
@@ -340,7 +339,6 @@ Result<void> SigningGuard::check(const consensus::PeerMessage& message) {
     }
     if (!allowed) {
         ++refusals_;
-        last_refusal_ = allowed.error().message;
     }
     return allowed;
 }

@@ -115,7 +115,6 @@ class SigningGuard final : public crypto::Signer {
 
     [[nodiscard]] std::uint64_t signatures() const { return signatures_; }
     [[nodiscard]] std::uint64_t refusals() const { return refusals_; }
-    [[nodiscard]] const std::string& last_refusal() const { return last_refusal_; }
 
  private:
     [[nodiscard]] Result<void> check_signed(ByteView message) const;
@@ -126,7 +125,6 @@ class SigningGuard final : public crypto::Signer {
     mutable SigningHistory history_;  // Mutable because Signer::sign() is const, but must update the history.
     mutable std::uint64_t signatures_ = 0;
     mutable std::uint64_t refusals_ = 0;
-    mutable std::string last_refusal_;
 };
 
 }  // namespace loyal::replica
