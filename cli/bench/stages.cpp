@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "base/nesting.h"
+#include "base/untrusted_json.h"
 
 namespace loyal::cli {
 
@@ -18,20 +18,14 @@ struct StageSum {
 
 constexpr std::array<const char*, 6> stage_names = {"received", "checked", "ordered", "synced", "executed", "answered"};
 
-// Returns a counter, or 0 if it is missing or malformed. A Byzantine replica can report arbitrary status.
-std::uint64_t count_in(const Json& object, const char* field) {
-    const auto found = object.is_object() ? object.find(field) : object.end();
-    return found != object.end() && found->is_number_unsigned() ? found->get<std::uint64_t>() : 0;
-}
-
+// A counter that is missing or malformed reads as 0. A Byzantine replica can report arbitrary status.
 StageSum sum_of(const Json& said, const char* stage) {
-    const Json stages = said.is_object() && said.contains("stages") ? said["stages"] : Json::object();
-    const Json one = stages.is_object() && stages.contains(stage) ? stages[stage] : Json::object();
-    return {count_in(one, "count"), count_in(one, "microseconds")};
+    const Json& one = json_field(json_field(said, "stages"), stage);
+    return {json_unsigned(one, "count").value_or(0), json_unsigned(one, "microseconds").value_or(0)};
 }
 
 Json said_by(const client::ReplicaStatus& answer) {
-    return answer.reachable ? Json::parse(bounded_json(answer.json), nullptr, false) : Json();
+    return answer.reachable ? parse_untrusted_json(answer.json) : Json();
 }
 
 }  // namespace

@@ -8,16 +8,12 @@
 #include <nlohmann/json.hpp>
 
 #include "base/connection_estimate.h"
+#include "base/untrusted_json.h"
 
 namespace loyal::cli {
 namespace {
 
 constexpr std::size_t round_trip_columns_max = 12;  // More would not fit into 120 characters.
-
-const Json& field_of(const Json& object, const std::string& name) {
-    static const Json none;
-    return object.is_object() && object.contains(name) ? object[name] : none;
-}
 
 // The field "id" comes from the cluster file, not from the replica.
 std::string id_key_of(const Json& row) {
@@ -29,7 +25,8 @@ const Json& claim_of(const Json& from, const Json& about, const char* name) {
     static const Json none;
     return from["id"] == about["id"]
                ? none
-               : field_of(field_of(field_of(field_of(from, "detector"), "peers"), id_key_of(about)), name);
+               : json_field(json_field(json_field(json_field(from, "detector"), "peers"), id_key_of(about).c_str()),
+                            name);
 }
 
 std::string round_trip_cell(const Json& ms) {
@@ -46,7 +43,7 @@ std::string round_trip_table(const Json& round_trips, const Json& rows, std::siz
     for (const auto& [from, times] : round_trips.items()) {
         text += fmt::format("\nfrom {:<10}", from);
         for (std::size_t i = first; i < end; ++i) {
-            text += fmt::format(" {:>7}", round_trip_cell(field_of(times, id_key_of(rows[i]))));
+            text += fmt::format(" {:>7}", round_trip_cell(json_field(times, id_key_of(rows[i]).c_str())));
         }
     }
     return text + "\n";

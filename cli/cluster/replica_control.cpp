@@ -13,7 +13,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/fatal.h"
-#include "base/nesting.h"
+#include "base/untrusted_json.h"
 #include "cli/terminal/output.h"
 #include "cli/terminal/replica_numbers.h"
 #include "config/local_hosts.h"
@@ -169,7 +169,7 @@ void Starting::ask_status(client::Client& client) {
         if (answer == answers.end() || replica.dead || !answer->reachable) {
             continue;
         }
-        const nlohmann::json said = nlohmann::json::parse(bounded_json(answer->json), nullptr, false);
+        const auto said = parse_untrusted_json<nlohmann::json>(answer->json);
         replica.role = said.is_object() && said.contains("role") && said["role"].is_string()
                            ? said["role"].get<std::string>()
                            : "answering";

@@ -13,6 +13,7 @@
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
+#include "base/untrusted_json.h"
 #include "cli/cluster/cluster_health.h"
 #include "cli/data/transfer_progress.h"
 #include "consensus/principal.h"
@@ -37,15 +38,10 @@ std::optional<std::string> claimed_name(const Json& entry, const char* field) {
     return is_valid ? std::optional(name) : std::nullopt;
 }
 
-std::optional<std::uint64_t> claimed_bytes(const Json& entry, const char* field) {
-    return entry.contains(field) && entry[field].is_number_unsigned() ? std::optional(entry[field].get<std::uint64_t>())
-                                                                      : std::nullopt;
-}
-
 // Returns nullopt if the entry is malformed or has no limit.
 std::optional<kvstore::QuotaUse> claimed_quota(const Json& entry) {
     const auto organization = claimed_name(entry, "organization"), guest = claimed_name(entry, "guest");
-    const auto used = claimed_bytes(entry, "used_bytes"), limit = claimed_bytes(entry, "limit_bytes");
+    const auto used = json_unsigned(entry, "used_bytes"), limit = json_unsigned(entry, "limit_bytes");
     if (!organization || organization->empty() || !guest || !used || !limit || *limit == 0) {
         return std::nullopt;
     }

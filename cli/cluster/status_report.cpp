@@ -7,7 +7,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "base/nesting.h"
+#include "base/untrusted_json.h"
 #include "cli/cluster/cluster_health.h"
 #include "cli/cluster/convictions.h"
 #include "cli/cluster/peer_status.h"
@@ -30,7 +30,7 @@ constexpr std::size_t alarms_shown_max = 8, alarm_bytes_max = 300;
 // Builds a replica's row: the known fields in a fixed order, then any other fields it sent. A response that is not a
 // JSON object counts as no response.
 Json row_of(const client::ReplicaStatus& answer) {
-    const Json said = answer.reachable ? Json::parse(bounded_json(answer.json), nullptr, false) : Json::object();
+    const Json said = answer.reachable ? parse_untrusted_json(answer.json) : Json::object();
     const bool usable = said.is_object();
     Json row = Json::object();
     for (const char* field : fields) {

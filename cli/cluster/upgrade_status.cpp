@@ -6,38 +6,34 @@
 
 #include <nlohmann/json.hpp>
 
+#include "base/untrusted_json.h"
+
 namespace loyal::cli {
 
 namespace {
 
 constexpr const char* version_that_tells_none = "0.1.0";
 
-// Returns a field, or null if it is missing. A Byzantine replica can send JSON of any shape.
-const Json& told(const Json& object, const char* field) {
-    static const Json nothing;
-    return object.is_object() && object.contains(field) ? object[field] : nothing;
-}
-
 std::uint64_t rules_known_to(const Json& row) {
-    const Json& rules = told(row, "execution_rules");
+    const Json& rules = json_field(row, "execution_rules");
     return rules.is_number_unsigned() ? rules.get<std::uint64_t>() : 0;
 }
 
 // Returns why this replica blocks activation of the newest feature version, or an empty string if it does not.
 std::string why_waited_for(const Json& row, std::uint64_t newest) {
-    if (told(row, "reachable") != true) {
+    if (json_field(row, "reachable") != true) {
         return "unreachable";
     }
     if (rules_known_to(row) < newest) {
         return "older release";
     }
-    return told(told(row, "upgrade"), "held") == true ? "--hold-upgrade" : "";
+    return json_field(json_field(row, "upgrade"), "held") == true ? "--hold-upgrade" : "";
 }
 
 }  // namespace
 
 void complete_version(Json& row) {
-    const bool answered = told(row, "reachable") == true;
+    const bool answered = json_field(row, "reachable") == true;
     if (!row.contains("version")) {
         row["version"] = answered ? Json(version_that_tells_none) : Json();
     }
@@ -51,11 +47,11 @@ Json upgrade_of(const Json& rows) {
     std::uint64_t newest = 0;
     bool pending = false;
     for (const Json& row : rows) {
-        if (const Json& version = told(row, "version"); version.is_string()) {
+        if (const Json& version = json_field(row, "version"); version.is_string()) {
             versions.insert(version.get<std::string>());
         }
         newest = std::max(newest, rules_known_to(row));
-        pending = pending || told(row, "upgrade").is_object();
+        pending = pending || json_field(row, "upgrade").is_object();
     }
     if (!pending && versions.size() < 2) {
         return {};
@@ -77,13 +73,13 @@ Json upgrade_of(const Json& rows) {
 std::string upgrade_lines(const Json& document) {
     std::string lines;
     for (const Json& row : document["replicas"]) {
-        if (told(row, "earlier_log") == true && told(row, "can_go_back") == false) {
+        if (json_field(row, "earlier_log") == true && json_field(row, "can_go_back") == false) {
             lines.append("replica ").append(row["id"].dump());
             lines.append(
                 ": its log still uses the slower format of an earlier release; restart the replica to convert it\n");
         }
     }
-    const Json& text = told(told(document, "upgrade"), "text");
+    const Json& text = json_field(json_field(document, "upgrade"), "text");
     return text.is_string() ? lines + text.get<std::string>() + "\n" : lines;
 }
 

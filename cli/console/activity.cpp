@@ -4,6 +4,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "base/untrusted_json.h"
 #include "cli/bench/stages.h"
 #include "cli/console/untrusted.h"
 

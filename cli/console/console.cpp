@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/nesting.h"
+#include "base/untrusted_json.h"
 #include "cli/console/assets.h"
 #include "cli/console/evidence_view.h"
 #include "cli/console/key_browser.h"

@@ -6,6 +6,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "base/untrusted_json.h"
 #include "cli/cluster/cluster_health.h"
 #include "cli/cluster/share_status.h"
 #include "cli/console/untrusted.h"

@@ -8,11 +8,6 @@
 
 namespace loyal::cli {
 
-const Json& json_field(const Json& object, const char* name) {
-    static const Json missing;
-    return object.is_object() && object.contains(name) ? object[name] : missing;
-}
-
 Json count_or_null(const Json& value) {
     constexpr std::uint64_t exact_max = std::uint64_t{1} << 53U;
     return value.is_number_unsigned() && value.get<std::uint64_t>() <= exact_max ? value : Json();

@@ -13,8 +13,6 @@ namespace loyal::cli {
 
 inline constexpr std::size_t message_bytes_max = 400;
 
-// Returns a field of `object`, or null if it is missing or `object` is not an object.
-[[nodiscard]] const Json& json_field(const Json& object, const char* name);
 // Returns `value` if it is a non-negative integer that JavaScript represents exactly, and otherwise null.
 [[nodiscard]] Json count_or_null(const Json& value);
 // Returns `value` if it is a number with a magnitude of at most `magnitude_max`, and otherwise null.

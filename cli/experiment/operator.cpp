@@ -11,7 +11,7 @@
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
-#include "base/nesting.h"
+#include "base/untrusted_json.h"
 #include "cli/terminal/shell_quote.h"
 #include "faults/control.h"
 
@@ -79,7 +79,7 @@ tl::unexpected<Failure> refuse_without_experiments(const config::Cluster& cluste
 
 // Returns the view in which a replica reports to be working, or nullopt if it is changing views or recovering.
 std::optional<std::uint64_t> working_view(const client::ReplicaStatus& status) {
-    nlohmann::json report = nlohmann::json::parse(bounded_json(status.json), nullptr, false);
+    auto report = parse_untrusted_json<nlohmann::json>(status.json);
     const bool works = report.is_object() && (report["role"] == "primary" || report["role"] == "backup");
     return works && report["view"].is_number_unsigned() ? std::optional(report["view"].get<std::uint64_t>())
                                                         : std::nullopt;
@@ -246,7 +246,7 @@ std::map<std::uint16_t, std::string> Operator::faults_in_force() {
     std::map<std::uint16_t, std::string> faults;
     for (const client::ReplicaStatus& status :
          connection_.client->poll_status_sync(std::min<std::uint64_t>(status_look_ms, timeout_ms_))) {
-        const nlohmann::json said = nlohmann::json::parse(bounded_json(status.json), nullptr, false);
+        const auto said = parse_untrusted_json<nlohmann::json>(status.json);
         if (status.reachable && said.is_object() && said.contains("fault") && said["fault"].is_string()) {
             faults[status.replica.value] = said["fault"].get<std::string>();
         }

@@ -10,7 +10,7 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
-#include "base/nesting.h"
+#include "base/untrusted_json.h"
 #include "cli/bench/engine.h"
 #include "cli/terminal/interrupt.h"
 #include "cli/terminal/progress.h"
@@ -114,7 +114,7 @@ Answer<void> Measurement::await_level(Clock::duration limit) {
         }
         std::vector<std::uint64_t> heights;
         for (const client::ReplicaStatus& status : client_->status_sync(500)) {
-            const nlohmann::json said = nlohmann::json::parse(bounded_json(status.json), nullptr, false);
+            const auto said = parse_untrusted_json<nlohmann::json>(status.json);
             if (!said.is_object() || !said.contains("role") || !said.contains("executed")) {
                 continue;
             }

@@ -4,7 +4,7 @@
 
 #include <nlohmann/json.hpp>
 
-#include "base/nesting.h"
+#include "base/untrusted_json.h"
 #include "cli/members/change_request.h"
 #include "cli/terminal/output.h"
 
@@ -13,19 +13,9 @@ namespace {
 
 constexpr std::size_t problem_bytes_max = 300;
 
-const Json& part_of(const Json& said, const char* field) {
-    static const Json none;
-    return said.is_object() && said.contains(field) ? said[field] : none;
-}
-
-std::optional<std::uint64_t> whole_number_of(const Json& said, const char* field) {
-    const Json& value = part_of(said, field);
-    return value.is_number_unsigned() ? std::optional(value.get<std::uint64_t>()) : std::nullopt;
-}
-
 void read_reported_timers(const Json& timers, MemberStatus& status) {
     for (const consensus::TimerSetting& setting : consensus::timer_settings) {
-        const Json& said = part_of(timers, setting.name);
+        const Json& said = json_field(timers, setting.name);
         const std::string text = said.is_string() ? said.get<std::string>() : said.is_number() ? said.dump() : "";
         if (const auto value = timer_value_of(setting, text)) {
             status.settings[setting.name] = *value;
@@ -56,33 +46,33 @@ std::uint64_t reported_setting(const std::vector<MemberStatus>& members, const c
 }  // namespace
 
 MemberStatus member_status_of(const client::ReplicaStatus& answer) {
-    const Json said = Json::parse(bounded_json(answer.json), nullptr, false);
+    const Json said = parse_untrusted_json(answer.json);
     MemberStatus status;
     status.number = answer.replica.value;
     status.reachable = answer.reachable && said.is_object();
     status.denied = answer.denied;
-    status.knows_changes = whole_number_of(said, "execution_rules").value_or(0) >= consensus::execution_rules_members;
-    const auto in_force = whole_number_of(said, "execution_rules_in_force");
+    status.knows_changes = json_unsigned(said, "execution_rules").value_or(0) >= consensus::execution_rules_members;
+    const auto in_force = json_unsigned(said, "execution_rules_in_force");
     status.rules_wait = in_force && *in_force < consensus::execution_rules_members;
     status.timers_wait = in_force && *in_force < consensus::execution_rules_timers;
-    status.epoch = whole_number_of(said, "epoch").value_or(0);
-    status.executed = whole_number_of(said, "executed").value_or(0);
-    status.old_clients = whole_number_of(said, "old_clients").value_or(0);
-    status.state_bytes = whole_number_of(said, "db_bytes").value_or(0);
-    status.free_bytes = whole_number_of(said, "disk_free_bytes");
-    if (const Json& problem = part_of(part_of(said, "change"), "problem"); problem.is_string()) {
+    status.epoch = json_unsigned(said, "epoch").value_or(0);
+    status.executed = json_unsigned(said, "executed").value_or(0);
+    status.old_clients = json_unsigned(said, "old_clients").value_or(0);
+    status.state_bytes = json_unsigned(said, "db_bytes").value_or(0);
+    status.free_bytes = json_unsigned(said, "disk_free_bytes");
+    if (const Json& problem = json_field(json_field(said, "change"), "problem"); problem.is_string()) {
         status.problem = printable(view_of(problem.get<std::string>().substr(0, problem_bytes_max)), TextForm::plain);
     }
-    const Json& transfer = part_of(said, "transfer");
-    if (const std::uint64_t all = whole_number_of(transfer, "of").value_or(0); all > 0) {
-        status.copied_percent = std::min(whole_number_of(transfer, "buckets").value_or(0), all) * 100 / all;
+    const Json& transfer = json_field(said, "transfer");
+    if (const std::uint64_t all = json_unsigned(transfer, "of").value_or(0); all > 0) {
+        status.copied_percent = std::min(json_unsigned(transfer, "buckets").value_or(0), all) * 100 / all;
     }
     for (const RosterSetting& setting : roster_settings) {
-        if (const auto value = whole_number_of(part_of(said, "settings"), setting.name)) {
+        if (const auto value = json_unsigned(json_field(said, "settings"), setting.name)) {
             status.settings[setting.name] = *value;
         }
     }
-    read_reported_timers(part_of(said, "timers"), status);
+    read_reported_timers(json_field(said, "timers"), status);
     return status;
 }
 

@@ -4,7 +4,7 @@
 #include <spdlog/spdlog.h>
 #include <nlohmann/json.hpp>
 
-#include "base/nesting.h"
+#include "base/untrusted_json.h"
 #include "consensus/quorum.h"
 #include "crypto/random.h"
 #include "gateway/etcd/authenticator.h"
@@ -21,7 +21,7 @@ constexpr std::uint64_t status_timeout_ms = 500;
 std::int64_t median_size(const std::vector<client::ReplicaStatus>& replicas, const char* field) {
     std::vector<std::int64_t> sizes;
     for (const client::ReplicaStatus& replica : replicas) {
-        const auto said = nlohmann::json::parse(bounded_json(replica.json), nullptr, false);
+        const auto said = parse_untrusted_json<nlohmann::json>(replica.json);
         const auto size = said.find(said.contains(field) ? field : "db_bytes");
         if (size != said.end() && size->is_number_integer()) {
             sizes.push_back(size->get<std::int64_t>());
@@ -64,7 +64,7 @@ class Defragmentation : public std::enable_shared_from_this<Defragmentation> {
             }
             return;
         }
-        const auto said = nlohmann::json::parse(bounded_json(*reply), nullptr, false);
+        const auto said = parse_untrusted_json<nlohmann::json>(*reply);
         if (!said.contains("done") || said["done"] != true) {
             ask(replica);
         } else if (++finished_ == quorum_.q) {

@@ -5,6 +5,8 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "base/untrusted_json.h"
+
 namespace loyal::lab {
 
 using Json = nlohmann::ordered_json;
@@ -88,7 +90,7 @@ const PriceRow* find(const std::vector<PriceRow>& rows, std::string_view name) {
 }  // namespace
 
 Result<Costs> costs_of_status(std::string_view json) {
-    const Json status = Json::parse(json, nullptr, false);
+    const Json status = parse_untrusted_json(json);
     if (!status.is_object() || !status.contains("costs") || !status["costs"].is_object()) {
         return fail(Errc::invalid_argument,
                     "the replica's status has no cost counters; check that loyald and loyal are the same version");

@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "base/untrusted_json.h"
 #include "crypto/identity.h"
 #include "lab/judge/evidence_words.h"
 #include "lab/judge/moments.h"
@@ -29,8 +30,7 @@ std::string text_in(const Json& json, const char* key) {
 }
 
 std::uint64_t number_in(const Json& json, const char* key) {
-    const auto found = json.find(key);
-    return found != json.end() && found->is_number_unsigned() ? found->get<std::uint64_t>() : 0;
+    return json_unsigned(json, key).value_or(0);
 }
 
 std::uint16_t id_in(const Json& json, const char* key) {
@@ -89,7 +89,7 @@ Sample sample_of_status(std::uint16_t replica, double at_s, const std::string& j
     Sample sample;
     sample.at_s = at_s;
     sample.replica = replica;
-    const Json said = Json::parse(json, nullptr, false);
+    const Json said = parse_untrusted_json(json);
     if (!said.is_object()) {
         return sample;
     }

@@ -3,6 +3,7 @@
 
 #include "base/csv_cell.h"
 #include "base/nesting.h"
+#include "base/untrusted_json.h"
 
 namespace loyal {
 namespace {
@@ -14,6 +15,24 @@ TEST(Nesting, json_is_bounded_in_depth_width_and_size) {
     }
     for (const char* text : {"[[[]]]", R"({"a":1,"b":2,"c":3})", "[1,2,3,4,5,6,7]", R"(["\\",[[]]])"}) {
         EXPECT_EQ(bounded_json(text, bounds), "") << text;
+    }
+}
+
+TEST(UntrustedJson, a_field_that_is_missing_or_of_another_type_reads_as_nothing) {
+    const auto status = parse_untrusted_json(R"({"view":7,"lag":-1,"role":"primary","costs":{"bytes":3}})");
+    EXPECT_EQ(json_unsigned(status, "view"), 7U);
+    EXPECT_EQ(json_unsigned(json_field(status, "costs"), "bytes"), 3U);
+    for (const char* name : {"lag", "role", "costs", "epoch"}) {
+        EXPECT_FALSE(json_unsigned(status, name).has_value()) << name;
+    }
+    EXPECT_TRUE(json_field(json_field(status, "role"), "view").is_null());
+}
+
+TEST(UntrustedJson, malformed_or_too_deep_text_has_no_fields) {
+    const std::size_t depth = JsonBounds{}.depth;
+    const std::string deep = R"({"view":7,"x":)" + std::string(depth, '[') + std::string(depth, ']') + "}";
+    for (const std::string& text : {deep, std::string(R"({"view":7)"), std::string()}) {
+        EXPECT_TRUE(json_field(parse_untrusted_json(text), "view").is_null()) << text;
     }
 }
 
