@@ -56,6 +56,46 @@ TEST_F(Library, the_history_gives_the_answer_that_a_transaction_had) {
     EXPECT_GT(compared, 100U);
 }
 
+TEST_F(Library, if_value_holds_only_for_an_existing_key_with_that_value) {
+    const auto replace = [&](std::string_view key, std::string_view expected, std::string_view value) {
+        Transaction txn;
+        txn.if_value(key, expected).then.put(key, value);
+        return txn.commit(*store).value().succeeded();
+    };
+    ASSERT_TRUE(put_key(*store, "k", "old"));
+    EXPECT_FALSE(replace("k", "ol", "wrong"));
+    EXPECT_FALSE(replace("k", "older", "wrong"));
+    EXPECT_TRUE(replace("k", "old", "new"));
+    EXPECT_FALSE(replace("k", "old", "wrong"));
+    EXPECT_TRUE(get_key(*store, "k").value().value().value == bytes_of("new"));
+
+    EXPECT_FALSE(replace("absent", "", "wrong"));
+    EXPECT_FALSE(get_key(*store, "absent").value().has_value());
+}
+
+TEST_F(Library, if_unchanged_fails_after_any_write_to_the_key) {
+    const auto current = [&] { return get_key(*store, "k").value().value(); };
+    const auto is_unchanged = [&](const kvstore::Item& item) {
+        Transaction txn;
+        txn.if_unchanged(item).then.put("other", "written");
+        return txn.commit(*store).value().succeeded();
+    };
+    ASSERT_TRUE(put_key(*store, "k", "same"));
+    const kvstore::Item first = current();
+    EXPECT_TRUE(is_unchanged(first));
+    EXPECT_TRUE(is_unchanged(first)) << "a write to another key does not count";
+
+    ASSERT_TRUE(put_key(*store, "k", "same"));
+    const kvstore::Item second = current();
+    EXPECT_FALSE(is_unchanged(first)) << "a write of the same value counts";
+    EXPECT_TRUE(is_unchanged(second));
+
+    ASSERT_TRUE(delete_key(*store, "k").value());
+    EXPECT_FALSE(is_unchanged(second));
+    ASSERT_TRUE(put_key(*store, "k", "same"));
+    EXPECT_FALSE(is_unchanged(first)) << "the new key has the same value and version, but another revision";
+}
+
 TEST_F(Library, pages_show_one_revision_and_go_on_behind_the_longest_keys) {
     std::string records;
     for (int i = 0; i < 2'100; ++i) {
