@@ -14,6 +14,7 @@
 
 #include "base/nesting.h"
 #include "config/problem.h"
+#include "config/toml_reader.h"
 #include "crypto/identity.h"
 
 namespace loyal::config {
@@ -73,80 +74,19 @@ class Problems {
     toml::table absent_;
 };
 
-// Reads the typed fields of one TOML table. An invalid field is recorded in Problems and reads as its default, so the
-// caller can read all fields first and check for errors once.
-class Fields {
+// Reads one table of a configuration file. It adds the field types of those files to TomlReader, and records all errors
+// in Problems.
+class Fields : public TomlReader {
  public:
     using Names = std::initializer_list<std::string_view>;
 
     // `where` names the table in error messages, for example "[cluster]". Any field not listed in `known` is an error.
-    Fields(const toml::table& table, std::string where, Problems& problems, Names known)
-        : table_(table), where_(std::move(where)), problems_(problems) {
-        for (const auto& [key, node] : table_) {
-            if (std::find(known.begin(), known.end(), key.str()) == known.end()) {
-                refuse(&node, key.str(), "no such field; " + where_ + " has " + listed(known));
-            }
-        }
-    }
-
-    [[nodiscard]] std::string text(std::string_view key, const std::optional<std::string>& absent = {}) {
-        const auto* node = find(key, absent.has_value());
-        if (node == nullptr) {
-            return absent.value_or("");
-        }
-        const auto value = node->value_exact<std::string>();
-        if (!value) {
-            refuse(node, key, "expected a string in quotation marks");
-        }
-        return value.value_or(absent.value_or(""));
-    }
-
-    template <class T>
-    [[nodiscard]] T number(std::string_view key, std::uint64_t min, std::uint64_t max, std::optional<T> absent = {}) {
-        const toml::node* node = find(key, absent.has_value());
-        if (node == nullptr) {
-            return absent.value_or(T{});
-        }
-        const auto value = node->value_exact<std::int64_t>();
-        if (!value) {
-            refuse(node, key, "expected a whole number");
-            return absent.value_or(T{});
-        }
-        if (*value < 0 || static_cast<std::uint64_t>(*value) < min || static_cast<std::uint64_t>(*value) > max) {
-            refuse(node, key, fmt::format("{} is out of range; expected {} to {}", *value, min, max));
-            return absent.value_or(T{});
-        }
-        return static_cast<T>(*value);
-    }
-
-    // Reads an integer or floating-point field.
-    [[nodiscard]] double real(std::string_view key, double min, double max, double absent) {
-        const toml::node* node = find(key, true);
-        if (node == nullptr) {
-            return absent;
-        }
-        const auto value = node->is_number() ? node->value<double>() : std::nullopt;
-        if (!value) {
-            refuse(node, key, "expected a number");
-            return absent;
-        }
-        if (!(*value >= min && *value <= max)) {
-            refuse(node, key, fmt::format("{} is out of range; expected {} to {}", *value, min, max));
-            return absent;
-        }
-        return *value;
-    }
-
-    [[nodiscard]] bool flag(std::string_view key, bool absent) {
-        const auto* node = find(key, true);
-        if (node == nullptr) {
-            return absent;
-        }
-        const auto value = node->value_exact<bool>();
-        if (!value) {
-            refuse(node, key, "expected true or false");
-        }
-        return value.value_or(absent);
+    Fields(const toml::table& table, const std::string& where, Problems& problems, Names known)
+        : TomlReader(table, where, wording,
+                     [&table, &problems](const toml::node* node, std::string_view key, std::string message) {
+                         problems.add(table, key, node, std::move(message));
+                     }) {
+        refuse_unknown(known, "no such field; " + where + " has " + listed(known));
     }
 
     // Reads a string field that must be one of `words`, and returns its index in that list.
@@ -225,25 +165,12 @@ class Fields {
         return all;
     }
 
-    void refuse(const toml::node* node, std::string_view key, const std::string& why) {
-        problems_.add(table_, key, node, fmt::format("{} {}: {}", where_, key, why));
-    }
-    void refuse(std::string_view key, const std::string& why) { refuse(table_.get(key), key, why); }
-
  private:
+    static constexpr Wording wording{.not_text = "expected a string in quotation marks",
+                                     .not_integer = "expected a whole number",
+                                     .before_range = "expected"};
+
     [[nodiscard]] static std::string listed(Names names) { return fmt::format("{}", fmt::join(names, ", ")); }
-
-    [[nodiscard]] const toml::node* find(std::string_view key, bool optional) {
-        const auto* node = table_.get(key);
-        if (node == nullptr && !optional) {
-            refuse(&table_, key, "the field is missing");
-        }
-        return node;
-    }
-
-    const toml::table& table_;
-    std::string where_;
-    Problems& problems_;
 };
 
 }  // namespace loyal::config

@@ -9,25 +9,26 @@
 
 namespace loyal::lab {
 
-TomlFields::TomlFields(const toml::table& table, std::string where, std::optional<Error>& error, const Names& known)
-    : table_(table), where_(std::move(where)), error_(error) {
-    for (const auto& [key, node] : table_) {
-        if (std::find(known.begin(), known.end(), key.str()) == known.end()) {
-            refuse(key.str(), fmt::format("unknown field; expected one of: {}", fmt::join(known, ", ")));
-        }
+namespace {
+
+void keep_first_error(std::optional<Error>& error, const toml::node& at, const std::string& message) {
+    if (!error) {
+        const auto line = at.source().begin.line;
+        error = Error{Errc::invalid_argument, (line == 0 ? "" : fmt::format("line {}: ", line)) + message};
     }
 }
 
-std::string TomlFields::text(std::string_view key, const std::string& absent) {
-    const toml::node* node = table_.get(key);
-    if (node == nullptr) {
-        return absent;
-    }
-    const auto value = node->value_exact<std::string>();
-    if (!value) {
-        refuse(key, "expected a quoted string");
-    }
-    return value.value_or(absent);
+}  // namespace
+
+TomlFields::TomlFields(const toml::table& table, std::string where, std::optional<Error>& error, const Names& known)
+    : TomlReader(
+          table, std::move(where),
+          Wording{.not_text = "expected a quoted string", .not_integer = "expected an integer", .before_range = "use"},
+          [&table, &error](const toml::node* node, std::string_view /*key*/, const std::string& message) {
+              keep_first_error(error, node != nullptr ? *node : table, message);
+          }),
+      error_(error) {
+    refuse_unknown(known, fmt::format("unknown field; expected one of: {}", fmt::join(known, ", ")));
 }
 
 std::string TomlFields::needed_text(std::string_view key) {
@@ -39,54 +40,8 @@ std::string TomlFields::needed_text(std::string_view key) {
 }
 
 bool TomlFields::is_flag(std::string_view key) const {
-    const toml::node* node = table_.get(key);
+    const toml::node* node = own_table().get(key);
     return node != nullptr && node->is_boolean();
-}
-
-bool TomlFields::flag(std::string_view key, bool absent) {
-    const toml::node* node = table_.get(key);
-    if (node == nullptr) {
-        return absent;
-    }
-    const auto value = node->value_exact<bool>();
-    if (!value) {
-        refuse(key, "expected true or false");
-    }
-    return value.value_or(absent);
-}
-
-std::uint64_t TomlFields::number(std::string_view key, std::uint64_t min, std::uint64_t max, std::uint64_t absent) {
-    const toml::node* node = table_.get(key);
-    if (node == nullptr) {
-        return absent;
-    }
-    const auto value = node->value_exact<std::int64_t>();
-    if (!value) {
-        refuse(key, "expected an integer");
-        return absent;
-    }
-    if (*value < 0 || static_cast<std::uint64_t>(*value) < min || static_cast<std::uint64_t>(*value) > max) {
-        refuse(key, fmt::format("{} is out of range; use {} to {}", *value, min, max));
-        return absent;
-    }
-    return static_cast<std::uint64_t>(*value);
-}
-
-double TomlFields::real(std::string_view key, double min, double max, double absent) {
-    const toml::node* node = table_.get(key);
-    if (node == nullptr) {
-        return absent;
-    }
-    if (!node->is_number()) {
-        refuse(key, "expected a number");
-        return absent;
-    }
-    const double value = node->value<double>().value_or(absent);
-    if (!(value >= min && value <= max)) {
-        refuse(key, fmt::format("{} is out of range; use {} to {}", value, min, max));
-        return absent;
-    }
-    return value;
 }
 
 std::uint64_t TomlFields::duration_ms(std::string_view key, std::uint64_t min, std::uint64_t max,
@@ -120,7 +75,7 @@ std::size_t TomlFields::choice(std::string_view key, const Names& words, std::si
 }
 
 std::vector<std::string> TomlFields::texts(std::string_view key) {
-    const toml::node* node = table_.get(key);
+    const toml::node* node = own_table().get(key);
     if (node == nullptr) {
         return {};
     }
@@ -141,7 +96,7 @@ std::vector<std::string> TomlFields::texts(std::string_view key) {
 }
 
 std::string TomlFields::ids(std::string_view key) {
-    const toml::node* node = table_.get(key);
+    const toml::node* node = own_table().get(key);
     if (node == nullptr) {
         return "";
     }
@@ -165,7 +120,7 @@ std::string TomlFields::ids(std::string_view key) {
 
 const toml::table& TomlFields::table(std::string_view key) {
     static const toml::table empty;
-    const toml::node* node = table_.get(key);
+    const toml::node* node = own_table().get(key);
     if (node != nullptr && !node->is_table()) {
         refuse(key, fmt::format("expected a table, written as [{}]", key));
     }
@@ -173,7 +128,7 @@ const toml::table& TomlFields::table(std::string_view key) {
 }
 
 std::vector<const toml::table*> TomlFields::tables(std::string_view key, std::size_t count_max) {
-    const toml::node* node = table_.get(key);
+    const toml::node* node = own_table().get(key);
     if (node == nullptr) {
         return {};
     }
@@ -193,21 +148,8 @@ std::vector<const toml::table*> TomlFields::tables(std::string_view key, std::si
     return all;
 }
 
-void TomlFields::refuse(std::string_view key, const std::string& why) {
-    if (error_) {
-        return;
-    }
-    const toml::node* node = table_.get(key);
-    const auto line = node != nullptr ? node->source().begin.line : table_.source().begin.line;
-    const std::string place = line == 0 ? "" : fmt::format("line {}: ", line);
-    error_ = Error{Errc::invalid_argument, fmt::format("{}{} {}: {}", place, where_, key, why)};
-}
-
 void TomlFields::refuse_as_said(const std::string& message) {
-    if (!error_) {
-        const auto line = table_.source().begin.line;
-        error_ = Error{Errc::invalid_argument, (line == 0 ? "" : fmt::format("line {}: ", line)) + message};
-    }
+    keep_first_error(error_, own_table(), message);
 }
 
 toml::table with_variant(const toml::table& root, const toml::table& changes) {

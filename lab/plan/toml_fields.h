@@ -1,6 +1,5 @@
-// TomlFields: a strict reader for one TOML table. Every field has a known name, type and range, and anything else is an
-// error. Only the first error is recorded, with its line number, and an invalid field reads as its default. The caller
-// can therefore read all fields and check for an error once at the end. This header is private to lab/.
+// TomlFields reads one table of a scenario. It adds the field types of scenarios to config::TomlReader, and records
+// only the first error, with its line number. This header is private to lab/.
 #pragma once
 
 #include <cstdint>
@@ -12,25 +11,23 @@
 #include <toml++/toml.h>
 
 #include "base/result.h"
+#include "config/toml_reader.h"
 
 namespace loyal::lab {
 
-class TomlFields {
+class TomlFields : public config::TomlReader {
  public:
     using Names = std::vector<std::string_view>;
 
     // `where` is the table's name in error messages, such as "[cluster]". `known` lists the allowed keys.
     TomlFields(const toml::table& table, std::string where, std::optional<Error>& error, const Names& known);
 
-    [[nodiscard]] bool has(std::string_view key) const { return table_.get(key) != nullptr; }
-    [[nodiscard]] std::string text(std::string_view key, const std::string& absent);
     [[nodiscard]] std::string needed_text(std::string_view key);
     [[nodiscard]] bool is_flag(std::string_view key) const;  // Returns true if the field is a boolean.
-    [[nodiscard]] bool flag(std::string_view key, bool absent);
     [[nodiscard]] std::uint64_t number(std::string_view key, std::uint64_t min, std::uint64_t max,
-                                       std::uint64_t absent);
-    // Reads a floating-point number. Integers are accepted too.
-    [[nodiscard]] double real(std::string_view key, double min, double max, double absent);
+                                       std::uint64_t absent) {
+        return TomlReader::number<std::uint64_t>(key, min, max, absent);
+    }
     // Reads a duration such as "250ms" or "2s", and returns it in ms.
     [[nodiscard]] std::uint64_t duration_ms(std::string_view key, std::uint64_t min, std::uint64_t max,
                                             std::uint64_t absent);
@@ -45,13 +42,10 @@ class TomlFields {
     // Returns the tables of the array [[key]], or none if the field is absent.
     [[nodiscard]] std::vector<const toml::table*> tables(std::string_view key, std::size_t count_max);
 
-    void refuse(std::string_view key, const std::string& why);
     // Records an error whose message already names the table and the field.
     void refuse_as_said(const std::string& message);
 
  private:
-    const toml::table& table_;
-    std::string where_;
     std::optional<Error>& error_;
 };
 
