@@ -246,6 +246,12 @@ std::map<consensus::ClientId, std::optional<ClientRecord>> changes_by(const Clie
     return changes;
 }
 
+std::string sponsor_for(const ClientDirectory& clients, const consensus::ClientId& proposer) {
+    const ClientRecord* client = clients.find(proposer);
+    const Affiliation own = client != nullptr ? client->affiliation.value_or(Affiliation()) : Affiliation();
+    return own.organization.empty() ? own.sponsor : own.organization;
+}
+
 // The longest matching name decides, because one organization's name can start with another's.
 bool is_foreign_name(const std::string& name, const std::string& organization, const Policy& policy) {
     const Organization* owner = nullptr;

@@ -36,5 +36,7 @@ namespace loyal::kvstore {
 // Returns true if the client's permissions on `prefix` cannot be revoked, because it is the admin of the prefix's
 // owner.
 [[nodiscard]] bool is_irrevocable(const ClientRecord& client, ByteView prefix, const consensus::Policy& policy);
+// Returns the sponsor of the clients that `proposer` adds by a proposal: its organization, or else its own sponsor.
+[[nodiscard]] std::string sponsor_for(const ClientDirectory& clients, const consensus::ClientId& proposer);
 
 }  // namespace loyal::kvstore

@@ -1,6 +1,7 @@
 #include "kvstore/state/governor.h"
 
 #include <algorithm>
+#include <tuple>
 
 #include "consensus/quorum.h"
 #include "kvstore/operation/governed_clients.h"
@@ -208,7 +209,8 @@ void Governor::add_proposal(consensus::Proposal added) {
         // Some author now has several proposals, so no approver loses its only one.
         const auto claim = [&](const consensus::Proposal& each) {
             const auto by_author = std::ranges::count(proposals, each.author, &consensus::Proposal::author);
-            return std::pair(-by_author - (each.author == added.author ? 1 : 0), each.approvals.size());
+            return std::tuple(-by_author - (each.author == added.author ? 1 : 0), each.approvals.size(),
+                              ~each.since.packed);
         };
         proposals.erase(std::ranges::min_element(proposals, {}, claim));
     }
@@ -218,7 +220,7 @@ void Governor::add_proposal(consensus::Proposal added) {
 // Removes an approval from a proposal that is not yet approved. Before feature version 7, the author removes them all.
 void Governor::retract(consensus::Proposal& proposal, const crypto::PublicKey& approver) {
     const auto removed = std::erase_if(proposal.approvals, [&](const auto& each) { return each.key == approver; });
-    if (removed == 0 || approver != proposal.author) {
+    if (removed == 0 || (approver != proposal.author && !proposal.approvals.empty())) {
         return;
     }
     if (writer_.rules() < consensus::execution_rules_shared_records) {
@@ -304,9 +306,7 @@ void Governor::enter_epoch() {
         std::optional<std::string> sponsor;
         if (writer_.rules() >= consensus::execution_rules_shared_records) {
             const consensus::Proposal* change = governance_->approved();
-            const ClientRecord* author =
-                change != nullptr ? writer_.clients().find(consensus::client_id_of(change->author)) : nullptr;
-            sponsor = author != nullptr && author->affiliation ? author->affiliation->organization : "";
+            sponsor = change != nullptr ? sponsor_for(writer_.clients(), consensus::client_id_of(change->author)) : "";
             note_departures(*next.policy);
         }
         writer_.set_clients(clients_after_change(writer_.clients(), roster(), next, sponsor));

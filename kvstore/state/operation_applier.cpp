@@ -339,8 +339,8 @@ Result<Applied> OperationApplier::revoke(const Caller& caller, const LeaseRevoke
     if (!meter.can_afford(units)) {
         return out_of_work();
     }
-    // The rules also bind an operator, and an owner that has left the organization which created the keys.
-    if (writer_.has_seals() && (lease->owner != caller.client || !writer_.prefix_rules().rules.empty())) {
+    // The rules bind an operator too. The owner is exempt, because it could also let the lease expire.
+    if (lease->owner != caller.client && writer_.has_seals()) {
         std::optional<RuleViolation> violation;
         const auto check_keys = [&]() -> Result<void> {
             const std::vector<Bytes> keys = TRY(writer_.items_of(revoke.lease, LeaseItem::key));

@@ -64,7 +64,8 @@ Result<Status> ProposalDesk::load() {
     }
     proposal_ = std::move(*decoded);
     lease_ = stored.is_system() ? stored.now.lease : LeaseId();
-    sponsor_ = (stored.is_system() ? stored.seal : writer_.author()).organization;
+    const Seal& proposer = stored.is_system() ? stored.seal : writer_.author();
+    sponsor_ = proposer.organization.empty() ? sponsor_for(writer_.clients(), proposer.client) : proposer.organization;
     const std::vector<Bytes> keys =
         TRY(stored.is_system() ? writer_.items_of(lease_, LeaseItem::key) : std::vector<Bytes>());
     for (const Bytes& key : keys) {
@@ -240,6 +241,12 @@ Result<Status> ProposalDesk::plan_actions() {
         if (status != Status::ok) {
             return status;
         }
+    }
+    const auto adds = [](const consensus::ClientAction& each) {
+        return each.kind == consensus::ClientAction::Kind::add;
+    };
+    if (std::ranges::any_of(client_actions_, adds) && !sponsor_.empty() && policy->named(sponsor_) == nullptr) {
+        return Status::no_client;
     }
     // As in a membership change, one organization must not be able to block these by changing its clients later.
     writer_.meter().add(client_actions_.size() * limits::grants_per_client_max);

@@ -663,7 +663,7 @@ ReferenceModel::Answer ReferenceModel::apply(const Operation& operation, const c
         return {Status::no_lease, {}};
     }
     if (revoke != nullptr) {
-        for (const Bytes& key : keys_of(id)) {
+        for (const Bytes& key : leases_.at(id).owner != client ? keys_of(id) : std::vector<Bytes>()) {
             if (auto refused = violation(key, Write::erase, client)) {
                 return *refused;
             }

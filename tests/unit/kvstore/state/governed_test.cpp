@@ -297,9 +297,14 @@ TEST(GovernedCluster, a_replaced_admin_that_stays_an_approver_loses_its_leases_w
     roster.approvers.push_back({"z2", test::key_of('~')});
     roster.policy->organizations.back().admin = "z2";
     cluster.change(roster);
-    cluster.change(cluster.next());
+    roster = cluster.with({{ClientAction::Kind::add, "k", "", test::key_of('k')}});
+    EXPECT_EQ(cluster.status('z', cluster.proposal('z', roster)), Status::ok);
+    EXPECT_EQ(cluster.status('y', cluster.proposal('y', roster)), Status::ok);
+    cluster.enter(roster);
     EXPECT_TRUE(cluster.machine.value("a1"));
+    EXPECT_NE(cluster.machine->clients()->find(test::client_of('k')), nullptr);
     cluster.change(without_organization_c(cluster));
+    EXPECT_EQ(cluster.machine->clients()->find(test::client_of('k')), nullptr);
     EXPECT_FALSE(cluster.machine.value("a1"));
 }
 

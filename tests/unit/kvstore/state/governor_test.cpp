@@ -221,6 +221,16 @@ TEST(Governor, a_proposal_is_a_replacement_while_one_that_its_author_retracted_w
     EXPECT_FALSE(is_replacement(0));
 }
 
+TEST(Governor, withdrawing_the_last_approval_of_the_proposal_of_another_is_a_retraction) {
+    Governed cluster(3);
+    const Roster reviewed = cluster.next(10'000);
+    cluster.agree_on(reviewed);
+    EXPECT_EQ(cluster.withdraw('x', reviewed), Status::ok);
+    EXPECT_EQ(cluster.withdraw('y', reviewed), Status::ok);
+    EXPECT_EQ(cluster.propose('y', cluster.next()), Status::ok);
+    EXPECT_TRUE(cluster.state().replaces_another(cluster.state().proposals.at(0), cluster.in_ms(0)));
+}
+
 TEST(Governor, a_flood_of_replaced_proposals_evicts_only_those_of_its_author) {
     Governed cluster(3);
     const Roster own = cluster.next(50'000);
