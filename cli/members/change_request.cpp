@@ -13,6 +13,7 @@
 #include "config/assemble.h"
 #include "config/epochs.h"
 #include "config/validate.h"
+#include "kvstore/operation/governed_clients.h"
 
 namespace loyal::cli {
 namespace {
@@ -205,7 +206,8 @@ class RosterDraft {
             if (each.name == organization.admin) {
                 return std::nullopt;
             }
-            if (now_.approver(each.key) == nullptr && each.name.starts_with(organization.name + "-")) {
+            if (now_.approver(each.key) == nullptr && each.name.starts_with(organization.name + "-") &&
+                !kvstore::is_foreign_name(each.name, organization.name, *next_.policy)) {
                 candidates.push_back(each.name);
             }
         }

@@ -456,6 +456,7 @@ Answer<Exit> approve_change(const Globals& globals, const ChangeChoice& choice) 
     const std::string text = show_change(globals, approver, outlook, next, proposer);
     if (!proposal->approved && !has_approved(*proposal, approver.key())) {
         TRY(check_members_differ(outlook.cluster, next));
+        print_error(has_approved(*proposal, proposal->author) ? "" : "note: the proposer has withdrawn its approval\n");
         const consensus::Governance governance = TRY(read_retractions(approver.client()));
         TRY(confirm_approval(globals, choice, change_id(next), text,
                              governance.replaces_another(*proposal, hlc_in(0)) ||
