@@ -146,14 +146,14 @@ TEST(WideArea, the_primary_fills_its_window_only_if_the_network_is_the_limit) {
 
 // A primary with an endless supply of 64 kB envelopes. Its peers are 90 ms away, and a block leaves for all of them at
 // `bytes_per_ms`, behind the earlier ones.
-class PrimaryUplink : public ::testing::Test {
- protected:
+class LoadedUplink {
+ public:
     static constexpr std::uint64_t round_trip_ms = 90, envelope_bytes = 64'000;
     struct Measured {
         std::uint64_t bytes_per_ms = 0, longest_queue_ms = 0;
     };
 
-    PrimaryUplink() {
+    explicit LoadedUplink(const Options& options = Options()) : setup(options, *keys.verifier, *keys.signers[0]) {
         for (ReplicaId peer(1); peer.value < 4; peer = peer.next()) {
             distances.add_round_trip(peer, round_trip_ms * 1'000, 0);
         }
@@ -200,7 +200,7 @@ class PrimaryUplink : public ::testing::Test {
     }
 
     TestCluster keys{Shape()};
-    consensus::Setup setup{Options{}, *keys.verifier, *keys.signers[0]};
+    consensus::Setup setup;
     Distances distances{setup};
     Pipeline pipeline{setup, distances};
     EnvelopePool pool;
@@ -208,11 +208,22 @@ class PrimaryUplink : public ::testing::Test {
     std::uint64_t now_ms = 0;
 };
 
+class PrimaryUplink : public ::testing::Test, public LoadedUplink {};
+
 TEST_F(PrimaryUplink, stays_busy_with_a_short_queue_and_follows_a_faster_line) {
     const Measured slow = run(2'000, {0, 0});
     EXPECT_GE(slow.bytes_per_ms, 1'900U);
     EXPECT_LE(slow.longest_queue_ms, 200U);
     EXPECT_GE(run(20'000, {0, 0}).bytes_per_ms, 18'000U);
+}
+
+// A full block takes 512 ms to leave. Without the byte limit, each new block waits behind at least one other.
+TEST_F(PrimaryUplink, without_the_byte_limit_blocks_wait_in_a_long_queue) {
+    Options without;
+    without.rules_off = {"B3-bytes"};
+    LoadedUplink unlimited(without);
+    EXPECT_LE(run(2'000, {0, 0}).longest_queue_ms, 200U);
+    EXPECT_GE(unlimited.run(2'000, {0, 0}).longest_queue_ms, 900U);
 }
 
 TEST_F(PrimaryUplink, slow_disks_are_not_mistaken_for_a_queue) {
