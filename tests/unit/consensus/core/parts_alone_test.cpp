@@ -330,6 +330,71 @@ TEST_F(PacemakerAlone, a_suspect_gains_little_by_sending_for_ever) {
     EXPECT_EQ(leads_for({"L2-transfer"}), 1'600U);
 }
 
+// T2: every primary needs 150 ms per request, three times the configured latency. In the third turn, one request takes
+// 600 ms. The two earlier turns raise the timeout to 800 ms; without the rule it stays at 400 ms.
+TEST_F(PacemakerAlone, a_timeout_learned_from_other_primaries_keeps_a_correct_one_in_a_slow_cluster) {
+    const auto first_complaint = [&](std::vector<std::string> rules_off) {
+        Options options;
+        options.rules_off = std::move(rules_off);
+        const consensus::Setup other{options, *keys.verifier, *keys.signers[0]};
+        Pacemaker alone(other, distances);
+        alone.start(View(1), 0);
+        std::uint64_t tick = 0;
+        std::string complaint;
+        const auto order = [&](std::uint64_t view, std::uint64_t latency_ms) {
+            Pacemaker::ViewFacts facts = in_view(view);
+            facts.has_work = true;
+            const std::vector<std::uint64_t> given(1, tick);
+            while (other.ms_of(tick - given.front()) < latency_ms) {
+                alone.heard_from_leader(other.leader_of(facts.view), ++tick);
+                const char* why = alone.why_leave(facts, tick);
+                if (why != nullptr && complaint.empty()) {
+                    complaint = "view " + std::to_string(view) + ": " + why;
+                }
+            }
+            Block block;
+            block.header.view = facts.view;
+            alone.ordered(block, facts.view, given, tick);
+            alone.progressed(tick);
+        };
+        for (std::uint64_t turn = 1; turn <= 2; ++turn) {
+            for (int request = 0; request < 10; ++request) {
+                order(turn, 150);
+            }
+            alone.left_view(ViewChangeReason::tenure_ended, View(turn), View(turn), true);
+            alone.entered(start_of(turn + 1), View(turn), tick);
+        }
+        order(3, 150);
+        order(3, 600);
+        return complaint;
+    };
+    EXPECT_EQ(first_complaint({}), "");
+    EXPECT_EQ(first_complaint({"T2"}), "view 3: no progress");
+}
+
+// T4: the primary sends a heartbeat every 50 ms, and then crashes. Phi reaches 8 at 5.6 deviations of 50 ms above the
+// mean interval. Without the detector, the cluster waits for ten missed heartbeats.
+TEST_F(PacemakerAlone, phi_accrual_detects_a_crashed_primary_sooner_than_the_fixed_limit) {
+    const auto detected_after_ms = [&](std::vector<std::string> rules_off) {
+        Options options;
+        options.rules_off = std::move(rules_off);
+        const consensus::Setup other{options, *keys.verifier, *keys.signers[0]};
+        Pacemaker alone(other, distances);
+        alone.start(View(1), 0);
+        const std::uint64_t crash_tick = 200;
+        for (std::uint64_t beat = 5; beat <= crash_tick; beat += 5) {
+            alone.heard_from_leader(ReplicaId(1), beat);
+        }
+        std::uint64_t tick = crash_tick;
+        while (tick < 2 * crash_tick && alone.why_leave(in_view(1), tick) == nullptr) {
+            ++tick;
+        }
+        return other.ms_of(tick - crash_tick);
+    };
+    EXPECT_EQ(detected_after_ms({}), 340U);
+    EXPECT_EQ(detected_after_ms({"T4-phi"}), 500U);
+}
+
 // ---- CatchUp
 
 class CatchUpAlone : public PartAlone {
