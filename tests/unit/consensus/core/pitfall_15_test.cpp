@@ -71,6 +71,7 @@ bool creeping_delay(const std::vector<std::string>& off) {
 
 TEST(Pitfall15, a_leader_that_slows_down_little_by_little_is_deposed) {
     expect_rule_matters(creeping_delay, {"T3"});
+    EXPECT_TRUE(creeping_delay({"T3-latency"})) << "R3 keeps up with the load, so only its latency can expose it";
 }
 
 // The same, with a time-out that learns from the leader it judges: it trains it (Aardvark's slow traitor).
