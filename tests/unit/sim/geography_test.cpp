@@ -269,6 +269,23 @@ TEST_F(GeographyTest, serving_a_quorum_first_shortens_the_pause_and_sends_no_blo
     }
 }
 
+// The primary delays each proposal by 100 ms, too little for any timeout. Backup replicas can time only the envelopes
+// that they receive, and one in 64 is too few unless they ask the client for more copies.
+TEST_F(GeographyTest, a_slow_primary_stays_unless_backup_replicas_ask_for_copies) {
+    Reduction run = measurement("lan", 10);
+    run.mix.load.pause_ms = 20;
+    run.mix.load.fault = "slow-primary=0.25";
+    const RunResult with_copies = run_scenario(run.apply(1));
+    EXPECT_TRUE(with_copies.passed) << with_copies.failure;
+    EXPECT_EQ(with_copies.numbers.view, 1U);
+    EXPECT_LT(with_copies.numbers.performance.median_us, 10 * ms);
+
+    run.rules_off = {"C2-copy"};
+    const RunResult without_copies = run_scenario(run.apply(1));
+    EXPECT_EQ(without_copies.numbers.view, 0U);
+    EXPECT_GT(without_copies.numbers.performance.median_us, 90 * ms);
+}
+
 TEST_F(GeographyTest, seeds_that_once_replaced_a_correct_primary_or_sent_blocks_twice_pass) {
     const std::map<std::uint64_t, std::string> seeds{
         {21, "a gap was requested from a peer that had just crashed"},
