@@ -131,6 +131,22 @@ TEST(BlockResults, by_older_rules_the_execution_digest_has_the_results_in_it) {
     }
 }
 
+// Without S1-lean, execution hashes every result and builds the tree, although no client has asked for a receipt. With
+// the rule, the same tree is built on request.
+TEST(BlockResults, execution_builds_the_result_tree_only_without_the_lean_rule) {
+    Submission submission;
+    submission.operations = {put("k", "v"), get("k"), del("absent")};
+    const auto envelope = test::envelope_of(submission);
+    Machine lean;
+    Machine eager(test::two_clients({"S1-lean"}));
+    const ExecutedBlock with_rule = lean.execute({envelope});
+    const ExecutedBlock without_rule = eager.execute({envelope});
+    EXPECT_TRUE(with_rule.results->opening.results_root.is_zero());
+    const ReceiptTree on_request = receipt_tree(*with_rule.results).value();
+    EXPECT_EQ(on_request.tree.count(), 3U);
+    EXPECT_EQ(without_rule.results->opening.results_root, on_request.tree.root());
+}
+
 // The same number with another operation: the stored outcome says nothing of it, so there is no leaf for it.
 TEST(BlockResults, a_stored_outcome_is_no_result_of_the_operation_that_asked_again) {
     Machine machine;
