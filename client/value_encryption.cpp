@@ -6,7 +6,7 @@
 #include "base/safe_text.h"
 #include "client/encryption/comparisons.h"
 #include "client/encryption/system_values.h"
-#include "client/recipes/placeholders.h"
+#include "client/placeholders.h"
 #include "crypto/keyring_file.h"
 
 namespace loyal::client {

@@ -5,8 +5,8 @@
 
 #include <memory>
 
+#include "client/placeholders.h"
 #include "client/recipes/answer.h"
-#include "client/recipes/placeholders.h"
 
 namespace loyal::client {
 

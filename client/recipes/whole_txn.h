@@ -10,8 +10,8 @@
 
 #include <functional>
 
+#include "client/placeholders.h"
 #include "client/recipes/answer.h"
-#include "client/recipes/placeholders.h"
 
 namespace loyal::client {
 
