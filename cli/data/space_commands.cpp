@@ -11,7 +11,7 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
-#include "base/nesting.h"
+#include "base/untrusted_json.h"
 #include "cli/command.h"
 #include "cli/data/item_text.h"
 #include "cli/terminal/bytes_argument.h"
@@ -98,7 +98,7 @@ void note_erasure(SpaceProgress& progress, const client::ReplicaStatus& status, 
     if (!status.reachable) {
         return progress.note_failure(status.why);
     }
-    const Json said = Json::parse(bounded_json(status.json), nullptr, false);
+    const Json said = parse_untrusted_json<Json>(status.json);
     const std::uint64_t revision = reported_number(said, "/erasure/revision");
     progress.failures = 0;
     progress.is_done = reported_number(said, "/erasure/height") >= requested.value;
@@ -205,7 +205,7 @@ Answer<void> poll_command(client::Client& client, const ReplicaCommand& command,
         const Result<std::string> reply = future.get();
         denials += !reply && reply.error().code == Errc::permission ? 1U : 0U;
         if (reply) {
-            command.note(*progress, Json::parse(bounded_json(*reply), nullptr, false));
+            command.note(*progress, parse_untrusted_json<Json>(*reply));
         } else {
             progress->note_failure(reply.error().message);
         }
