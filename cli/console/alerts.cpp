@@ -44,7 +44,7 @@ constexpr ReasonKind reason_kinds[] = {
     {"votes", "Recovering after lost votes", "runbooks/takes-no-part.md"},
     {"behind", "Far behind the other replicas", "runbooks/takes-no-part.md"},
     {"execution", "Committed blocks are not executing", "runbooks/takes-no-part.md"},
-    {"disk_hangs", "Disk hangs", "runbooks/takes-no-part.md"},
+    {"disk_hangs", "Disk hangs", "runbooks/slow-disk.md"},
     {"newcomer", "Still joining the cluster", "runbooks/change-waits.md"},
     {"leaver", "Removed from the cluster", "membership.md"},
     {"epoch", "Could not follow a membership change", "membership.md"},
@@ -66,7 +66,7 @@ constexpr ReasonKind reason_kinds[] = {
     {"quota_full", "A storage quota is full", "runbooks/quota-full.md"},
     {"quota_low", "A storage quota is nearly full", "runbooks/quota-full.md"},
     {"throttled", "Sustained throttling", "runbooks/throttled.md"},
-    {"slow_disk", "Disk is slow", other_remedies},
+    {"slow_disk", "Disk is slow", "runbooks/slow-disk.md"},
     {"slow_peer", "A peer votes late", other_remedies},
     {"busy_processor", "Short of CPU time", other_remedies},
 };

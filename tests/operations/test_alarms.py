@@ -366,6 +366,19 @@ def test_disk_damaged(cluster):
     cluster.is_well()
 
 
+def test_a_slow_disk_is_replaced_and_the_log_truncated(cluster):
+    if not cluster.governed:  # A governed cluster refuses fault injection.
+        cluster.admin.loyal("disk 0 slow 150ms")
+        with cluster.writes():
+            rig.soon(lambda: "the disk is slow" in cluster.follow("slow-disk.md", "Diagnose"), "a slow disk")
+    cluster.follow("slow-disk.md", "Move the data to another disk")
+    shutil.rmtree(f"{cluster.own.data}.old")
+    cluster.is_well()
+    assert "the disk is slow" not in cluster.follow("slow-disk.md", "Diagnose", only=slice(1))
+    if not cluster.governed:
+        cluster.follow("disk-full.md", "Truncate the log")
+
+
 def test_certificate_ends(cluster):
     cluster.monitor.issue("http.pem", "http-key.pem", days=13)
     cluster.follow("certificate-ends.md", "Renew the certificate", only=slice(-1, None))
