@@ -18,6 +18,7 @@ namespace loyal::client {
 
 namespace asio = boost::asio;
 using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 
 std::uint64_t Client::State::since_boot_ms() {
     timespec now{};
@@ -143,8 +144,8 @@ void Client::State::link_up(std::uint16_t replica) {
 void Client::State::link_down(std::uint16_t replica, const std::string& why) {
     publish_connections();
     far_ends[replica].welcome.reset();
-    fail_asks(ReplicaId(replica), true, Errc::unavailable, why);
-    session.disconnected(ReplicaId(replica), now_ms());
+    fail_asks(ReplicaIndex(replica), true, Errc::unavailable, why);
+    session.disconnected(ReplicaIndex(replica), now_ms());
 }
 
 // A rejected handshake may mean that the membership has changed, so fetch the epoch before reporting it.
@@ -171,9 +172,9 @@ void Client::State::signing_failed(const std::string& why) {
 void Client::State::not_reached(std::uint16_t replica, const std::string& why, bool denied) {
     far_ends[replica].last_failure_ms = now_ms();
     far_ends[replica].denied = denied;
-    fail_asks(ReplicaId(replica), false, denied ? Errc::permission : Errc::unavailable, why);
+    fail_asks(ReplicaIndex(replica), false, denied ? Errc::permission : Errc::unavailable, why);
     if (options.fail_fast) {
-        session.not_reached(ReplicaId(replica), why, denied, now_ms());
+        session.not_reached(ReplicaIndex(replica), why, denied, now_ms());
     }
     fail_what_nobody_took();
 }
@@ -230,14 +231,14 @@ std::string Client::State::links_text() const {
 void Client::State::frame_received(std::uint16_t replica, const Bytes& frame) {
     const auto message = wire::decode_replica(frame);
     // An undecodable message is ignored. It is this replica's fault and does not affect the other responses.
-    if (!message || take_control_message(ReplicaId(replica), *message)) {
+    if (!message || take_control_message(ReplicaIndex(replica), *message)) {
         return;
     }
     if (const auto* welcome = std::get_if<wire::Welcome>(&*message)) {
         welcomed(replica, *welcome);
     }
     if (counts(replica)) {
-        session.receive(ReplicaId(replica), *message, now_ms());
+        session.receive(ReplicaIndex(replica), *message, now_ms());
     }
 }
 
@@ -380,7 +381,7 @@ void Client::State::write(kvstore::Operation operation, OnWrite done, const Call
 }
 
 void Client::State::read(kvstore::Query query, OnRead done, const CallOptions& call,
-                         std::optional<ReplicaId> stale_from, bool in_order) {
+                         std::optional<ReplicaIndex> stale_from, bool in_order) {
     const char* why = nullptr;
     if (!take_place(why)) {
         ReadResult refused;
@@ -430,15 +431,15 @@ void Client::State::read_from_somebody(const kvstore::Query& query, const OnRead
 }
 
 // Picks a replica round-robin, preferring connected ones.
-ReplicaId Client::State::some_replica() {
+ReplicaIndex Client::State::some_replica() {
     const std::size_t first = next_stale++;
     for (std::size_t i = 0; i < links.size(); ++i) {
         const std::size_t candidate = (first + i) % links.size();
         if (links[candidate]->is_up()) {
-            return ReplicaId(static_cast<std::uint16_t>(candidate));
+            return ReplicaIndex(static_cast<std::uint16_t>(candidate));
         }
     }
-    return ReplicaId(static_cast<std::uint16_t>(first % links.size()));
+    return ReplicaIndex(static_cast<std::uint16_t>(first % links.size()));
 }
 
 // ==== Requests to a single replica
@@ -498,7 +499,7 @@ void Client::State::ask(consensus::MemberNumber number, wire::ClientMessage mess
     if (!place) {
         return done(tl::unexpected(place.error()));
     }
-    const ReplicaId replica = *place;
+    const ReplicaIndex replica = *place;
     const std::uint64_t nonce = next_nonce++;
     std::visit([nonce](auto& each) { set_nonce(each, nonce); }, message);
     Ask& each = asks[nonce];
@@ -539,14 +540,14 @@ void Client::State::answer(std::uint64_t nonce, Result<wire::ReplicaMessage> res
     }
 }
 
-void Client::State::answered_by(ReplicaId from, std::uint64_t nonce, Result<wire::ReplicaMessage> result) {
+void Client::State::answered_by(ReplicaIndex from, std::uint64_t nonce, Result<wire::ReplicaMessage> result) {
     const auto asked = asks.find(nonce);
     if (asked != asks.end() && asked->second.replica == from) {
         answer(nonce, std::move(result));
     }
 }
 
-void Client::State::fail_asks(ReplicaId replica, bool sent_only, Errc code, const std::string& why) {
+void Client::State::fail_asks(ReplicaIndex replica, bool sent_only, Errc code, const std::string& why) {
     std::vector<std::uint64_t> failed;
     for (const auto& [nonce, each] : asks) {
         if (each.replica == replica && (each.sent || !sent_only)) {
@@ -558,7 +559,7 @@ void Client::State::fail_asks(ReplicaId replica, bool sent_only, Errc code, cons
     }
 }
 
-bool Client::State::take_control_message(ReplicaId from, const wire::ReplicaMessage& message) {
+bool Client::State::take_control_message(ReplicaIndex from, const wire::ReplicaMessage& message) {
     const auto nonce = std::visit([](const auto& each) { return control_nonce(each); }, message);
     if (nonce) {
         answered_by(from, *nonce, message);
@@ -648,7 +649,7 @@ void Client::State::make_links() {
 
 std::uint64_t Client::State::round_trip_ms(std::uint16_t replica) const {
     const std::chrono::microseconds time = links[replica]->is_up() && counts(replica)
-                                               ? std::chrono::milliseconds(session.distance_ms(ReplicaId(replica)))
+                                               ? std::chrono::milliseconds(session.distance_ms(ReplicaIndex(replica)))
                                                : links[replica]->round_trip();
     return static_cast<std::uint64_t>(std::min(time, config::round_trip_allowed_max).count()) / 1'000;
 }
@@ -672,8 +673,8 @@ void Client::State::publish_connections() {
 }
 
 void Client::State::admit_to_session(std::uint16_t replica) {
-    session.measured(ReplicaId(replica), static_cast<std::uint64_t>(links[replica]->round_trip().count()));
-    session.connected(ReplicaId(replica), now_ms());
+    session.measured(ReplicaIndex(replica), static_cast<std::uint64_t>(links[replica]->round_trip().count()));
+    session.connected(ReplicaIndex(replica), now_ms());
 }
 
 // Responses from different epochs must never be counted together (G12).
@@ -690,7 +691,7 @@ void Client::State::welcomed(std::uint16_t replica, const wire::Welcome& welcome
     }
     far.welcome = welcome;
     if (named > membership.epoch()) {
-        session.disconnected(ReplicaId(replica), now_ms());
+        session.disconnected(ReplicaIndex(replica), now_ms());
         // If the replica cannot prove the epoch, reconnect: only a new connection triggers another fetch.
         return scout(replica, [this, replica](const auto&) {
             links[replica]->drop("the replica announced a later epoch but did not prove it");
@@ -713,7 +714,7 @@ void Client::State::welcomed(std::uint16_t replica, const wire::Welcome& welcome
         if (links[place]->is_up() && (!said || consensus::epoch_of(said->view) <= membership.epoch())) {
             admit_to_session(place);
             if (said) {
-                session.receive(ReplicaId(place), *said, now_ms());
+                session.receive(ReplicaIndex(place), *said, now_ms());
             }
         }
     }
@@ -787,12 +788,12 @@ void Client::State::enter(config::Cluster later) {
     }
 }
 
-Result<ReplicaId> Client::State::place_of(consensus::MemberNumber number) const {
+Result<ReplicaIndex> Client::State::place_of(consensus::MemberNumber number) const {
     const config::ReplicaEntry* entry = cluster.replica(number);
     if (entry == nullptr) {
         return fail(Errc::invalid_argument, "there is no replica " + std::to_string(number));
     }
-    return ReplicaId(static_cast<std::uint16_t>(entry - cluster.replicas.data()));
+    return ReplicaIndex(static_cast<std::uint16_t>(entry - cluster.replicas.data()));
 }
 
 SessionStatus Client::State::session_status() const {

@@ -29,8 +29,8 @@ namespace loyal::client {
 // this value. The IDs of reads and writes stay far below it, so the two ranges cannot collide.
 inline constexpr std::uint64_t first_control_nonce = std::uint64_t{1} << 63U;
 
-// Converts a replica's permanent ID from its public type (ReplicaId) to its internal type (MemberNumber). The types
-// differ because, inside the library, ReplicaId means a replica's index in the member list.
+// Converts a replica's permanent ID from its public type (ReplicaId) to its internal type (MemberNumber), which
+// cannot be confused with a ReplicaIndex.
 [[nodiscard]] constexpr consensus::MemberNumber from_public_id(consensus::ReplicaId id) {
     return consensus::MemberNumber{id.value};
 }
@@ -49,7 +49,7 @@ struct Timeout {
 struct Ask {
     consensus::MemberNumber number = {};
     // The target replica's index in the current member list. Despite the type's name, it is not an ID.
-    consensus::ReplicaId replica;
+    consensus::ReplicaIndex replica;
     wire::ClientMessage message;
     std::uint64_t deadline_ms = 0;
     bool sent = false;
@@ -120,7 +120,7 @@ struct Client::State final : LinkObserver {
     [[nodiscard]] bool hears_of_later_epoch() const;
     void enter(config::Cluster later);
     void report_cache_error(const Result<void>& written);
-    [[nodiscard]] Result<consensus::ReplicaId> place_of(consensus::MemberNumber number) const;
+    [[nodiscard]] Result<consensus::ReplicaIndex> place_of(consensus::MemberNumber number) const;
     template <class Answer>
     [[nodiscard]] Answer with_numbers(Answer answer) const {
         for (consensus::ReplicaId& replica : answer.replicas) {
@@ -132,11 +132,11 @@ struct Client::State final : LinkObserver {
 
     void write(kvstore::Operation operation, OnWrite done, const CallOptions& call);
     void read(kvstore::Query query, OnRead done, const CallOptions& call,
-              std::optional<consensus::ReplicaId> stale_from, bool in_order = false);
+              std::optional<consensus::ReplicaIndex> stale_from, bool in_order = false);
     void read_from(consensus::MemberNumber number, kvstore::Query query, OnRead done, const CallOptions& call);
     void read_from_somebody(const kvstore::Query& query, const OnRead& done, const CallOptions& call,
                             std::size_t attempts, std::uint64_t deadline_ms);
-    [[nodiscard]] consensus::ReplicaId some_replica();
+    [[nodiscard]] consensus::ReplicaIndex some_replica();
     [[nodiscard]] bool take_place(const char*& why);
 
     void ask(consensus::MemberNumber number, wire::ClientMessage message, Timeout timeout,
@@ -162,9 +162,9 @@ struct Client::State final : LinkObserver {
     void answer(std::uint64_t nonce, Result<wire::ReplicaMessage> result);
     // Completes the request with this nonce, but only if it was sent to `from`, so that one replica cannot respond in
     // another's name.
-    void answered_by(consensus::ReplicaId from, std::uint64_t nonce, Result<wire::ReplicaMessage> result);
-    void fail_asks(consensus::ReplicaId replica, bool sent_only, Errc code, const std::string& why);
-    [[nodiscard]] bool take_control_message(consensus::ReplicaId from, const wire::ReplicaMessage& message);
+    void answered_by(consensus::ReplicaIndex from, std::uint64_t nonce, Result<wire::ReplicaMessage> result);
+    void fail_asks(consensus::ReplicaIndex replica, bool sent_only, Errc code, const std::string& why);
+    [[nodiscard]] bool take_control_message(consensus::ReplicaIndex from, const wire::ReplicaMessage& message);
     void status(OnStatus done, Timeout timeout);
     void shut_down();
 

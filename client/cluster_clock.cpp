@@ -5,7 +5,7 @@
 
 namespace loyal::client {
 
-void ClusterClock::report(consensus::ReplicaId replica, consensus::Hlc hlc, std::uint64_t now_ms) {
+void ClusterClock::report(consensus::ReplicaIndex replica, consensus::Hlc hlc, std::uint64_t now_ms) {
     if (replica.value >= reports_.size()) {
         return;
     }

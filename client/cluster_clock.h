@@ -28,10 +28,10 @@ class ClusterClock {
     // Records the cluster time `hlc` that a replica reported at the local monotonic time `now_ms`. The report is
     // ignored if it is behind the client's running estimate of that replica's clock, because it is then just the
     // timestamp of an older block.
-    void report(consensus::ReplicaId replica, consensus::Hlc hlc, std::uint64_t now_ms);
+    void report(consensus::ReplicaIndex replica, consensus::Hlc hlc, std::uint64_t now_ms);
     // Stops counting the replica's report in is_disputed() until its next one, because this machine may have been
     // paused.
-    void disconnected(consensus::ReplicaId replica) { reports_.at(replica.value).is_current = false; }
+    void disconnected(consensus::ReplicaIndex replica) { reports_.at(replica.value).is_current = false; }
     // Ensures that the estimated cluster time is at least `hlc`, a block timestamp that f+1 replicas have confirmed.
     void at_least(consensus::Hlc hlc, std::uint64_t now_ms);
     // Discards all times that replicas have reported, and restarts the estimate of the cluster time from `hlc`. Call it

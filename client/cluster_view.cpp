@@ -5,7 +5,7 @@
 
 namespace loyal::client {
 
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 
 ClusterView::ClusterView(const consensus::Membership& cluster, std::uint64_t probe_every_ms)
     : membership(cluster),
@@ -25,7 +25,7 @@ void ClusterView::enter_epoch() {
     primary_.reset();
 }
 
-void ClusterView::remove(ReplicaId replica) {
+void ClusterView::remove(ReplicaIndex replica) {
     connected_ &= ~bit_of(replica);
     set_takes(replica, Takes::writes);
     views_[replica.value].reset();
@@ -40,7 +40,7 @@ std::string ClusterView::connection_text() const {
            (count_of(connected_) < quorum.w ? std::string("; ") + stale_members_advice : "");
 }
 
-void ClusterView::reported(ReplicaId from, consensus::View view, consensus::Hlc hlc) {
+void ClusterView::reported(ReplicaIndex from, consensus::View view, consensus::Hlc hlc) {
     clock.report(from, hlc, now_ms_);
     views_[from.value] = view;
     guess_primary();
@@ -64,7 +64,7 @@ void ClusterView::guess_primary() {
     primary_ = consensus::leader_of(view_, quorum.n);
 }
 
-void ClusterView::set_takes(ReplicaId replica, Takes what) {
+void ClusterView::set_takes(ReplicaIndex replica, Takes what) {
     const ReplicaSet bit = bit_of(replica);
     full_ = what != Takes::writes ? full_ | bit : full_ & ~bit;
     shut_ = what == Takes::nothing ? shut_ | bit : shut_ & ~bit;

@@ -77,15 +77,17 @@ class ClusterView {
     void now_is(std::uint64_t now_ms) { now_ms_ = now_ms; }
     [[nodiscard]] std::uint64_t now_ms() const { return now_ms_; }
 
-    void add(consensus::ReplicaId replica) { connected_ |= bit_of(replica); }
-    void remove(consensus::ReplicaId replica);
+    void add(consensus::ReplicaIndex replica) { connected_ |= bit_of(replica); }
+    void remove(consensus::ReplicaIndex replica);
     [[nodiscard]] ReplicaSet connected() const { return connected_; }
-    [[nodiscard]] bool is_connected(consensus::ReplicaId replica) const { return (connected_ & bit_of(replica)) != 0; }
+    [[nodiscard]] bool is_connected(consensus::ReplicaIndex replica) const {
+        return (connected_ & bit_of(replica)) != 0;
+    }
     // Returns a phrase for error messages, such as "3 of 4 replicas connected, 3 are needed".
     [[nodiscard]] std::string connection_text() const;
 
-    void reported(consensus::ReplicaId from, consensus::View view, consensus::Hlc hlc);
-    [[nodiscard]] std::optional<consensus::ReplicaId> primary() const { return primary_; }
+    void reported(consensus::ReplicaIndex from, consensus::View view, consensus::Hlc hlc);
+    [[nodiscard]] std::optional<consensus::ReplicaIndex> primary() const { return primary_; }
     [[nodiscard]] consensus::View view() const { return view_; }
     // Returns true if f+1 replicas have reported view() or a later one.
     [[nodiscard]] bool is_view_confirmed() const { return view_confirmed_; }
@@ -102,7 +104,7 @@ class ClusterView {
     // Which writes a replica accepts: all of them, only those that need no disk space (because its disk is nearly
     // full), or none.
     enum class Takes : std::uint8_t { writes, deletes, nothing };
-    void set_takes(consensus::ReplicaId replica, Takes what);
+    void set_takes(consensus::ReplicaIndex replica, Takes what);
     [[nodiscard]] ReplicaSet full() const { return full_; }
     // Returns true if the cluster cannot accept writes because too many replicas report a full disk: the remaining
     // replicas are fewer than a quorum. False reports from up to f Byzantine replicas are not enough to cause this.
@@ -120,7 +122,7 @@ class ClusterView {
     std::vector<std::optional<consensus::View>> views_;  // The view that each replica reported last, by replica index.
     consensus::View view_;
     bool view_confirmed_ = false;
-    std::optional<consensus::ReplicaId> primary_;
+    std::optional<consensus::ReplicaIndex> primary_;
 };
 
 }  // namespace loyal::client

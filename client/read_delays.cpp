@@ -31,7 +31,7 @@ void ReadDelays::add(const PerReplica& late_ms, const consensus::Quorum& quorum)
     }
 }
 
-std::uint64_t ReadDelays::mean_ms(consensus::ReplicaId replica) const {
+std::uint64_t ReadDelays::mean_ms(consensus::ReplicaIndex replica) const {
     return means_.at(replica.value) / units_per_ms;
 }
 

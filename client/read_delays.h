@@ -21,9 +21,9 @@ class ReadDelays {
     // Records one read, which each replica has held up for `late_ms`.
     void add(const PerReplica& late_ms, const consensus::Quorum& quorum);
     // At most f replicas are slow at a time, so the others are a quorum.
-    [[nodiscard]] bool is_slow(consensus::ReplicaId replica) const { return (slow_ & bit_of(replica)) != 0; }
+    [[nodiscard]] bool is_slow(consensus::ReplicaIndex replica) const { return (slow_ & bit_of(replica)) != 0; }
     [[nodiscard]] ReplicaSet slow() const { return slow_; }
-    [[nodiscard]] std::uint64_t mean_ms(consensus::ReplicaId replica) const;
+    [[nodiscard]] std::uint64_t mean_ms(consensus::ReplicaIndex replica) const;
 
  private:
     PerReplica means_{};  // In fixed point.

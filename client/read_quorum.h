@@ -24,7 +24,7 @@
 namespace loyal::client {
 
 struct ReadVote {
-    consensus::ReplicaId replica;
+    consensus::ReplicaIndex replica;
     crypto::Digest digest;       // The hash of the read result that this replica returned.
     consensus::Height executed;  // The height of the last block that the replica had executed when it responded.
     // The height that the replica waited to execute before it responded. This is normally the height of the last block

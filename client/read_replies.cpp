@@ -14,7 +14,7 @@ namespace loyal::client {
 
 namespace {
 
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 using kvstore::Status;
 
 // Replicas can agree on a malformed result only if more of them are Byzantine than the cluster tolerates.
@@ -71,7 +71,7 @@ void ReadReplies::reset(std::size_t n, bool exact_revision) {
     exact_revision_ = exact_revision;
 }
 
-bool ReadReplies::add_result(ReplicaId from, const wire::ReadReply& reply, bool keep, bool verify) {
+bool ReadReplies::add_result(ReplicaIndex from, const wire::ReadReply& reply, bool keep, bool verify) {
     if (!reply.result || size_of(reply.digest)) {
         return true;  // A second copy is not used, so it need not be hashed.
     }
@@ -97,7 +97,7 @@ void ReadReplies::drop_results() {
     }
 }
 
-void ReadReplies::add_vote(ReplicaId from, const wire::ReadReply& reply, std::uint64_t now_ms) {
+void ReadReplies::add_vote(ReplicaIndex from, const wire::ReadReply& reply, std::uint64_t now_ms) {
     Entry& entry = entries_[from.value];
     entry.vote = {from, reply.digest, reply.executed, reply.lock};
     if (exact_revision_) {
@@ -176,8 +176,8 @@ ReadResult ReadReplies::take(const kvstore::Query& query, const Agreement& agree
     result.replicas = members_of(agreed.replicas);
     // Report the vote with the w-th lowest executed height, because some honest replica's height is not above it. It
     // indicates how old the result may be, but is not part of what was agreed.
-    std::vector<ReplicaId> by_height = result.replicas;
-    std::sort(by_height.begin(), by_height.end(), [this](ReplicaId a, ReplicaId b) {
+    std::vector<ReplicaIndex> by_height = result.replicas;
+    std::sort(by_height.begin(), by_height.end(), [this](ReplicaIndex a, ReplicaIndex b) {
         return entries_[a.value].vote.executed < entries_[b.value].vote.executed;
     });
     const Entry& reported = entries_[by_height[std::min(w, by_height.size()) - 1].value];

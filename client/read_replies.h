@@ -22,19 +22,21 @@ class ReadReplies {
     void reset(std::size_t n, bool exact_revision);
     // Checks the full result in `reply`, if it has one, and stores it if `keep` is set. Returns false if that result
     // contradicts the reply's digest. `verify` is false only in tests that disable protocol rule R6.
-    [[nodiscard]] bool add_result(consensus::ReplicaId from, const wire::ReadReply& reply, bool keep,
+    [[nodiscard]] bool add_result(consensus::ReplicaIndex from, const wire::ReadReply& reply, bool keep,
                                   bool verify = true);
     // Frees all full results. The votes remain.
     void drop_results();
     // Returns the size of the full result that is stored for this replica, or 0.
-    [[nodiscard]] std::size_t bytes_from(consensus::ReplicaId from) const { return entries_[from.value].result_bytes; }
+    [[nodiscard]] std::size_t bytes_from(consensus::ReplicaIndex from) const {
+        return entries_[from.value].result_bytes;
+    }
     // Records a replica's vote, replacing its earlier one.
-    void add_vote(consensus::ReplicaId from, const wire::ReadReply& reply, std::uint64_t now_ms);
+    void add_vote(consensus::ReplicaIndex from, const wire::ReadReply& reply, std::uint64_t now_ms);
 
     [[nodiscard]] std::vector<ReadVote> votes() const;
     [[nodiscard]] ReplicaSet voters() const { return voters_; }
     // Returns the time of the replica's vote, or nullopt if it has not voted.
-    [[nodiscard]] std::optional<std::uint64_t> voted_ms(consensus::ReplicaId replica) const {
+    [[nodiscard]] std::optional<std::uint64_t> voted_ms(consensus::ReplicaIndex replica) const {
         return (voters_ & bit_of(replica)) != 0 ? std::optional(entries_[replica.value].arrived_ms) : std::nullopt;
     }
     // Returns the latest time since which `q` replicas have voted, or nullopt if fewer have voted.

@@ -23,7 +23,7 @@ class ReadSources {
     static constexpr std::uint64_t failed_ms = 60'000, differed_ms = 5'000;
 
     void avoid(ReplicaSet replicas, std::uint64_t until_ms) {
-        for (const consensus::ReplicaId replica : members_of(replicas)) {
+        for (const consensus::ReplicaIndex replica : members_of(replicas)) {
             Source& source = sources_.at(replica.value);
             source.avoided_until_ms = std::max(source.avoided_until_ms, until_ms);
         }
@@ -32,21 +32,21 @@ class ReadSources {
     // A replica whose vote is overdue counts as slow until it responds to any read. Its mean delay alone would let a
     // silent replica hold up a read now and then.
     void overdue(ReplicaSet replicas) { silent_ |= replicas; }
-    void heard_from(consensus::ReplicaId replica) { silent_ &= ~bit_of(replica); }
+    void heard_from(consensus::ReplicaIndex replica) { silent_ &= ~bit_of(replica); }
     [[nodiscard]] ReplicaSet slow() const { return delays_.slow() | silent_; }
     // Returns one of the nearest `candidates` that are not avoided, and if possible not slow: the first when counting
     // from replica `turn` mod `n`. If all are avoided, returns the one whose penalty ends first. Returns nullopt if
     // there are no candidates.
-    [[nodiscard]] std::optional<consensus::ReplicaId> choose(ReplicaSet candidates, std::uint64_t turn, std::size_t n,
-                                                             const ReplicaDistances& distances,
-                                                             std::uint64_t now_ms) const {
+    [[nodiscard]] std::optional<consensus::ReplicaIndex> choose(ReplicaSet candidates, std::uint64_t turn,
+                                                                std::size_t n, const ReplicaDistances& distances,
+                                                                std::uint64_t now_ms) const {
         if (distances.has_distant_replica()) {
             candidates = nearest(candidates, distances, now_ms);
         }
-        std::optional<consensus::ReplicaId> best;
+        std::optional<consensus::ReplicaIndex> best;
         std::pair<std::uint64_t, bool> best_rank{UINT64_MAX, true};
         for (std::size_t i = 0; i < n; ++i) {
-            const consensus::ReplicaId replica(static_cast<std::uint16_t>((turn + i) % n));
+            const consensus::ReplicaIndex replica(static_cast<std::uint16_t>((turn + i) % n));
             const std::pair rank(std::max(sources_.at(replica.value).avoided_until_ms, now_ms),
                                  (slow() & bit_of(replica)) != 0);
             if ((candidates & bit_of(replica)) != 0 && rank < best_rank) {
@@ -58,7 +58,7 @@ class ReadSources {
     }
 
     // Records how long a replica took to deliver a large result that the client accepted.
-    void delivered(consensus::ReplicaId replica, std::uint64_t took_ms, std::size_t bytes) {
+    void delivered(consensus::ReplicaIndex replica, std::uint64_t took_ms, std::size_t bytes) {
         Source& source = sources_.at(replica.value);
         source.took_ms = took_ms;
         source.bytes = bytes;
@@ -76,7 +76,7 @@ class ReadSources {
     }
 
     // Records a replica's first response to a pending request. `sequence` numbers rounds in the order of sending.
-    void replied(consensus::ReplicaId replica, ReadLane lane, std::uint64_t sequence, std::uint64_t now_ms) {
+    void replied(consensus::ReplicaIndex replica, ReadLane lane, std::uint64_t sequence, std::uint64_t now_ms) {
         Progress& progress = sources_.at(replica.value).lanes.at(static_cast<std::size_t>(lane));
         progress = {std::max(progress.sequence, sequence), now_ms};
     }
@@ -103,16 +103,16 @@ class ReadSources {
                                      std::uint64_t now_ms) const {
         auto usable = members_of(candidates);
         std::erase_if(usable,
-                      [&](consensus::ReplicaId each) { return sources_.at(each.value).avoided_until_ms > now_ms; });
-        const auto expected_ms = [&](consensus::ReplicaId replica) {
+                      [&](consensus::ReplicaIndex each) { return sources_.at(each.value).avoided_until_ms > now_ms; });
+        const auto expected_ms = [&](consensus::ReplicaIndex replica) {
             return distances.response_ms(replica) + (delays_.is_slow(replica) ? delays_.mean_ms(replica) : 0);
         };
         std::uint64_t least_ms = UINT32_MAX;
-        for (const consensus::ReplicaId replica : usable) {
+        for (const consensus::ReplicaIndex replica : usable) {
             least_ms = std::min(least_ms, expected_ms(replica));
         }
         ReplicaSet near = 0;
-        for (const consensus::ReplicaId replica : usable) {
+        for (const consensus::ReplicaIndex replica : usable) {
             near |= expected_ms(replica) <= least_ms + least_ms / 8 + 2 ? bit_of(replica) : 0;
         }
         return near != 0 ? near : candidates;

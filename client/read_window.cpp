@@ -99,7 +99,7 @@ void ReadWindow::learn(const kvstore::Query& query, std::size_t bytes) {
     }
 }
 
-void ReadWindow::release_later(const ReadShare& share, std::uint64_t nonce, consensus::ReplicaId from,
+void ReadWindow::release_later(const ReadShare& share, std::uint64_t nonce, consensus::ReplicaIndex from,
                                std::uint64_t until_ms) {
     abandoned_.push_back({share, nonce, from, until_ms});
 }
@@ -114,7 +114,7 @@ void ReadWindow::release_abandoned(const Predicate& is_over) {
     std::erase_if(abandoned_, is_over);
 }
 
-void ReadWindow::replied(std::uint64_t nonce, consensus::ReplicaId from) {
+void ReadWindow::replied(std::uint64_t nonce, consensus::ReplicaIndex from) {
     release_abandoned([&](const Abandoned& each) { return each.nonce == nonce && each.from == from; });
 }
 

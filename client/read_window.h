@@ -57,15 +57,16 @@ class ReadWindow {
 
     // Keeps the share of a failed read until the reply with this nonce arrives, or until `until_ms`. A request cannot
     // be recalled, so a caller that cancels reads could otherwise exceed the window.
-    void release_later(const ReadShare& share, std::uint64_t nonce, consensus::ReplicaId from, std::uint64_t until_ms);
-    void replied(std::uint64_t nonce, consensus::ReplicaId from);
+    void release_later(const ReadShare& share, std::uint64_t nonce, consensus::ReplicaIndex from,
+                       std::uint64_t until_ms);
+    void replied(std::uint64_t nonce, consensus::ReplicaIndex from);
     void expire(std::uint64_t now_ms);
 
  private:
     struct Abandoned {
         ReadShare share;
         std::uint64_t nonce = 0;
-        consensus::ReplicaId from;
+        consensus::ReplicaIndex from;
         std::uint64_t until_ms = 0;
     };
     static constexpr std::size_t scans_min = 16;

@@ -7,7 +7,7 @@
 
 namespace loyal::client {
 
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 
 namespace {
 
@@ -35,11 +35,11 @@ void ReplicaDistances::add_round_trip(Peer& peer, std::uint64_t elapsed_us, bool
     combine();
 }
 
-void ReplicaDistances::add_handshake(ReplicaId replica, std::uint64_t round_trip_us) {
+void ReplicaDistances::add_handshake(ReplicaIndex replica, std::uint64_t round_trip_us) {
     add_round_trip(peers_.at(replica.value), round_trip_us, false);
 }
 
-void ReplicaDistances::add_response(ReplicaId replica, std::uint64_t sent_ms, std::uint64_t now_ms) {
+void ReplicaDistances::add_response(ReplicaIndex replica, std::uint64_t sent_ms, std::uint64_t now_ms) {
     Peer& peer = peers_.at(replica.value);
     if (sent_ms > now_ms) {
         return;
@@ -78,12 +78,12 @@ void ReplicaDistances::add_response(ReplicaId replica, std::uint64_t sent_ms, st
     add_round_trip(peer, elapsed_us, !loaded_);
 }
 
-void ReplicaDistances::add_transfer(ReplicaId replica, std::size_t bytes, std::uint64_t elapsed_ms) {
+void ReplicaDistances::add_transfer(ReplicaIndex replica, std::size_t bytes, std::uint64_t elapsed_ms) {
     const std::uint64_t sending_ms = elapsed_ms - std::min(elapsed_ms, distance_ms(replica));
     peers_.at(replica.value).estimate.add_transfer(bytes, sending_ms * 1'000);
 }
 
-void ReplicaDistances::remove(ReplicaId replica) {
+void ReplicaDistances::remove(ReplicaIndex replica) {
     peers_.at(replica.value) = {};
     combine();
 }
@@ -94,7 +94,7 @@ void ReplicaDistances::combine() {
     has_distant_ = false;
     for (std::uint16_t id = 0; id < quorum_.n; ++id) {
         if (const Peer& peer = peers_.at(id); peer.estimate.has_round_trip()) {
-            distances.push_back(distance_ms(ReplicaId(id)));
+            distances.push_back(distance_ms(ReplicaIndex(id)));
             least.push_back(peer.least_us);
             overdue.push_back(peer.estimate.overdue_us() / 1'000);
             has_distant_ = has_distant_ || distances.back() != 0;
@@ -113,14 +113,14 @@ void ReplicaDistances::want_probes(std::uint64_t age_ms, std::uint64_t now_ms) {
     const auto is_recent = [&](const std::optional<std::uint64_t>& at_ms) { return at_ms && now_ms < *at_ms + age_ms; };
     for (std::uint16_t id = 0; id < quorum_.n; ++id) {
         if (!is_recent(peers_.at(id).responded_ms) && !is_recent(peers_.at(id).probed_ms)) {
-            want_probe(ReplicaId(id));
+            want_probe(ReplicaIndex(id));
         }
     }
 }
 
 ReplicaSet ReplicaDistances::take_probes(std::uint64_t now_ms) {
     if (wanted_ != 0) {
-        for (const ReplicaId replica : members_of(wanted_)) {
+        for (const ReplicaIndex replica : members_of(wanted_)) {
             peers_.at(replica.value).probed_ms = now_ms;
         }
     }
@@ -135,22 +135,22 @@ bool ReplicaDistances::is_fresh(std::uint64_t now_ms) const {
     return probe_every_ms_ == 0 || static_cast<std::size_t>(fresh) >= quorum_.w;
 }
 
-bool ReplicaDistances::has_received(ReplicaId replica, std::uint64_t sent_ms) const {
+bool ReplicaDistances::has_received(ReplicaIndex replica, std::uint64_t sent_ms) const {
     return probe_every_ms_ == 0 || peers_.at(replica.value).received_ms >= sent_ms;
 }
 
 // ---- Values of one replica
 
-std::uint64_t ReplicaDistances::distance_ms(ReplicaId replica) const {
+std::uint64_t ReplicaDistances::distance_ms(ReplicaIndex replica) const {
     const Peer& peer = peers_.at(replica.value);
     return peer.least_us >= (peer.was_near ? distant_again_us : distant_us) ? peer.least_us / 1'000 : 0;
 }
 
-std::uint64_t ReplicaDistances::response_ms(ReplicaId replica) const {
+std::uint64_t ReplicaDistances::response_ms(ReplicaIndex replica) const {
     return distance_ms(replica) == 0 ? 0 : peers_.at(replica.value).estimate.smoothed_us() / 1'000;
 }
 
-std::uint64_t ReplicaDistances::transfer_ms(ReplicaId replica, std::size_t bytes) const {
+std::uint64_t ReplicaDistances::transfer_ms(ReplicaIndex replica, std::size_t bytes) const {
     if (!is_wide_area()) {
         return 0;
     }

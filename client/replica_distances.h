@@ -26,14 +26,14 @@ class ReplicaDistances {
         : quorum_(quorum), probe_every_ms_(probe_every_ms) {}
 
     // ---- Measurements
-    void add_handshake(consensus::ReplicaId replica, std::uint64_t round_trip_us);
+    void add_handshake(consensus::ReplicaIndex replica, std::uint64_t round_trip_us);
     // Records the response to a small request. Does nothing if `sent_ms` is in the future.
-    void add_response(consensus::ReplicaId replica, std::uint64_t sent_ms, std::uint64_t now_ms);
+    void add_response(consensus::ReplicaIndex replica, std::uint64_t sent_ms, std::uint64_t now_ms);
     // Records that a large result arrived `elapsed_ms` after its request, with `bytes` requested up to and including
     // it.
-    void add_transfer(consensus::ReplicaId replica, std::size_t bytes, std::uint64_t elapsed_ms);
+    void add_transfer(consensus::ReplicaIndex replica, std::size_t bytes, std::uint64_t elapsed_ms);
     // Discards the estimate of a connection that has closed.
-    void remove(consensus::ReplicaId replica);
+    void remove(consensus::ReplicaIndex replica);
     // While the session's own requests may be queueing, a long round trip does not count as distance.
     void set_loaded(bool loaded) { loaded_ = loaded; }
 
@@ -43,14 +43,14 @@ class ReplicaDistances {
     // Requests probes if the regular interval has passed.
     void refresh(std::uint64_t now_ms) { want_probes(probe_every_ms_, now_ms); }
     // Requests a probe to one replica, to learn when everything sent to it so far has arrived.
-    void want_probe(consensus::ReplicaId replica) { wanted_ |= probe_every_ms_ != 0 ? bit_of(replica) : 0; }
+    void want_probe(consensus::ReplicaIndex replica) { wanted_ |= probe_every_ms_ != 0 ? bit_of(replica) : 0; }
     // Returns the replicas to probe, and clears the requests.
     [[nodiscard]] ReplicaSet take_probes(std::uint64_t now_ms);
     // Returns true if f+1 replicas have responded recently, or if probes are off.
     [[nodiscard]] bool is_fresh(std::uint64_t now_ms) const;
     // Returns true if the replica has responded to a request sent at or after `sent_ms`, or if probes are off.
     // Connections deliver in order, so what was sent before then has left the send queue.
-    [[nodiscard]] bool has_received(consensus::ReplicaId replica, std::uint64_t sent_ms) const;
+    [[nodiscard]] bool has_received(consensus::ReplicaIndex replica, std::uint64_t sent_ms) const;
 
     // ---- Combined values. Each is that of the farthest replica of the nearest quorum. Byzantine replicas cannot raise
     // it above the value of the farthest correct replica, nor lower it below that of the nearest.
@@ -64,12 +64,12 @@ class ReplicaDistances {
     [[nodiscard]] std::uint64_t overdue_ms() const { return overdue_ms_; }
 
     // ---- Values of one replica, which that replica can influence
-    [[nodiscard]] std::uint64_t distance_ms(consensus::ReplicaId replica) const;
+    [[nodiscard]] std::uint64_t distance_ms(consensus::ReplicaIndex replica) const;
     // Returns the smoothed round trip, or 0 if the replica is on a local network or has not been measured.
-    [[nodiscard]] std::uint64_t response_ms(consensus::ReplicaId replica) const;
+    [[nodiscard]] std::uint64_t response_ms(consensus::ReplicaIndex replica) const;
     // Returns how long to allow for `bytes` from the replica, or 0 on a local network. The result never exceeds the
     // time on the slowest supported line.
-    [[nodiscard]] std::uint64_t transfer_ms(consensus::ReplicaId replica, std::size_t bytes) const;
+    [[nodiscard]] std::uint64_t transfer_ms(consensus::ReplicaIndex replica, std::size_t bytes) const;
     [[nodiscard]] bool has_distant_replica() const { return has_distant_; }
 
  private:

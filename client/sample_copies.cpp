@@ -4,7 +4,7 @@
 
 namespace loyal::client {
 
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 
 namespace {
 
@@ -96,14 +96,14 @@ SampleCopies::Choice SampleCopies::choose(std::size_t bytes, ReplicaSet backups)
         return {};
     }
     ReplicaSet due = 0;
-    for (const ReplicaId replica : members_of(requests_ & backups)) {
+    for (const ReplicaIndex replica : members_of(requests_ & backups)) {
         due |= next_copy_ms_.at(replica.value) <= now_ms ? bit_of(replica) : 0;
     }
     // All or none, so that one replica that keeps asking cannot take the whole budget from the others.
     if (due == 0 || !((is_small && now_ms < exempt_until_ms_) || pay(bytes, due))) {
         return {};
     }
-    for (const ReplicaId replica : members_of(due)) {
+    for (const ReplicaIndex replica : members_of(due)) {
         next_copy_ms_.at(replica.value) = now_ms + copy_interval_ms;
     }
     requests_ &= ~due;

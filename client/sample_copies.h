@@ -18,7 +18,7 @@ class SampleCopies {
     SampleCopies(const SessionOptions& options, const ClusterView& cluster) : options_(options), cluster_(cluster) {}
 
     // Records that a replica has asked for a copy (wire::Reply::wants_copy).
-    void requested_by(consensus::ReplicaId replica) { requests_ |= bit_of(replica); }
+    void requested_by(consensus::ReplicaIndex replica) { requests_ |= bit_of(replica); }
     // Discards what was learned about the previous primary.
     void new_primary();
     // Records the latency of an envelope. `slow` is true if the distance does not explain it.

@@ -7,7 +7,7 @@ namespace loyal::client {
 ReplicaSet Ballot::holders_of(const crypto::Digest& digest) const {
     ReplicaSet holders = 0;
     for (std::uint16_t id = 0; id < digests_.size(); ++id) {
-        const ReplicaSet bit = bit_of(consensus::ReplicaId(id));
+        const ReplicaSet bit = bit_of(consensus::ReplicaIndex(id));
         if ((voted_ & bit) != 0 && digests_[id] == digest) {
             holders |= bit;
         }
@@ -20,7 +20,7 @@ void Ballot::drop_unused() {
     std::erase_if(outcomes_, [this](const auto& each) { return holders_of(each.first) == 0; });
 }
 
-void Ballot::take(consensus::ReplicaId from, const wire::OutcomeReply& reply) {
+void Ballot::take(consensus::ReplicaIndex from, const wire::OutcomeReply& reply) {
     const bool held =
         std::any_of(outcomes_.begin(), outcomes_.end(), [&](const auto& each) { return each.first == reply.digest; });
     if (reply.outcome && !held) {

@@ -57,7 +57,7 @@ class Ballot {
 
     // Records a replica's response. A response holds the digest of the operation's outcome, and may hold the outcome
     // itself. It is ignored if that outcome does not match the digest or belongs to another operation.
-    void take(consensus::ReplicaId from, const wire::OutcomeReply& reply);
+    void take(consensus::ReplicaIndex from, const wire::OutcomeReply& reply);
     [[nodiscard]] std::optional<Agreed> agreed(std::size_t w) const;
     [[nodiscard]] std::size_t voters() const { return count_of(voted_); }
     void clear();
@@ -108,8 +108,8 @@ struct SentEnvelope {
     consensus::Seq first_ack_low;     // The `ack_low` of the first signed copy.
     std::uint64_t timeout_ms = 0;     // The shortest timeout of its operations.
     std::size_t bytes_ahead = 0;      // The bytes in flight when the envelope was first sent, including its own.
-    std::optional<consensus::ReplicaId> primary;  // The last replica that got the envelope because it was primary.
-    std::optional<std::uint64_t> all_sent_ms;     // The time at which the envelope was first sent to all replicas.
+    std::optional<consensus::ReplicaIndex> primary;  // The last replica that got the envelope because it was primary.
+    std::optional<std::uint64_t> all_sent_ms;        // The time at which the envelope was first sent to all replicas.
     SampleKind sample = SampleKind::none;
     // True if a view change, a lost connection or a rejection has delayed the envelope, so its latency is not typical.
     bool disturbed = false;

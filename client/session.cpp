@@ -8,7 +8,7 @@
 
 namespace loyal::client {
 
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 
 Session::Session(const consensus::Membership& membership, const crypto::Signer* signer, SessionOptions options)
     : options_(options),
@@ -27,7 +27,7 @@ void Session::write(kvstore::Operation operation, std::uint64_t now_ms, OnWrite 
     writes_.write(std::move(operation), Patience(now_ms, options_, call), std::move(done), call.order);
 }
 
-void Session::read(kvstore::Query query, std::uint64_t now_ms, OnRead done, std::optional<ReplicaId> stale_from,
+void Session::read(kvstore::Query query, std::uint64_t now_ms, OnRead done, std::optional<ReplicaIndex> stale_from,
                    const CallOptions& call) {
     cluster_.now_is(now_ms);
     reads_.read(std::move(query), std::move(done), stale_from, call);
@@ -52,7 +52,7 @@ void Session::unwatch(WatchId id, std::uint64_t now_ms) {
 
 void Session::enter_epoch(std::uint64_t now_ms) {
     cluster_.now_is(now_ms);
-    for (const ReplicaId replica : members_of(cluster_.connected())) {
+    for (const ReplicaIndex replica : members_of(cluster_.connected())) {
         cluster_.remove(replica);
     }
     (void)take_outgoing();
@@ -63,13 +63,13 @@ void Session::enter_epoch(std::uint64_t now_ms) {
     tell_answers();
 }
 
-void Session::measured(ReplicaId replica, std::uint64_t round_trip_us) {
+void Session::measured(ReplicaIndex replica, std::uint64_t round_trip_us) {
     if (replica.value < cluster_.quorum.n) {
         cluster_.distances.add_handshake(replica, round_trip_us);
     }
 }
 
-void Session::connected(ReplicaId replica, std::uint64_t now_ms) {
+void Session::connected(ReplicaIndex replica, std::uint64_t now_ms) {
     cluster_.now_is(now_ms);
     if (replica.value >= cluster_.quorum.n) {
         return;
@@ -80,7 +80,7 @@ void Session::connected(ReplicaId replica, std::uint64_t now_ms) {
     reads_.connected(replica);
 }
 
-void Session::disconnected(ReplicaId replica, std::uint64_t now_ms) {
+void Session::disconnected(ReplicaIndex replica, std::uint64_t now_ms) {
     cluster_.now_is(now_ms);
     if (replica.value >= cluster_.quorum.n || !cluster_.is_connected(replica)) {
         return;
@@ -93,7 +93,7 @@ void Session::disconnected(ReplicaId replica, std::uint64_t now_ms) {
 }
 
 // A rejection shows the round trip as well as a result does.
-bool Session::take_probe_response(ReplicaId from, const wire::ReplicaMessage& message) {
+bool Session::take_probe_response(ReplicaIndex from, const wire::ReplicaMessage& message) {
     std::uint64_t nonce = 0;
     if (const auto* reply = std::get_if<wire::ReadReply>(&message)) {
         nonce = reply->nonce;
@@ -108,7 +108,7 @@ bool Session::take_probe_response(ReplicaId from, const wire::ReplicaMessage& me
     return true;
 }
 
-void Session::receive(ReplicaId from, const wire::ReplicaMessage& message, std::uint64_t now_ms) {
+void Session::receive(ReplicaIndex from, const wire::ReplicaMessage& message, std::uint64_t now_ms) {
     cluster_.now_is(now_ms);
     if (from.value >= cluster_.quorum.n || closed_) {
         return;
@@ -169,7 +169,7 @@ void Session::unreachable(std::uint64_t asked_by_ms, const std::string& why, boo
     tell_answers();
 }
 
-void Session::not_reached(ReplicaId replica, const std::string& why, bool denied, std::uint64_t now_ms) {
+void Session::not_reached(ReplicaIndex replica, const std::string& why, bool denied, std::uint64_t now_ms) {
     cluster_.now_is(now_ms);
     reads_.fail_stale(replica, why, denied);
     tell_answers();
@@ -205,7 +205,7 @@ void Session::send_probes() {
     probe.want_result = false;
     // A replica rejects a read of another epoch immediately (G12), before it checks permissions or audits a denial.
     probe.epochs = UINT32_MAX;
-    for (const ReplicaId replica : members_of(due)) {
+    for (const ReplicaIndex replica : members_of(due)) {
         outbox_.send(replica, probe);
     }
 }

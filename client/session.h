@@ -40,7 +40,7 @@ class Session {
     // Queues a linearizable read (protocol rules R1 to R4). If `stale_from` is given, reads from that one replica
     // instead and returns its response unverified.
     void read(kvstore::Query query, std::uint64_t now_ms, OnRead done,
-              std::optional<consensus::ReplicaId> stale_from = {}, const CallOptions& call = {});
+              std::optional<consensus::ReplicaIndex> stale_from = {}, const CallOptions& call = {});
     // Queues a read that goes straight through consensus like a write. It is slower than read(), but the replicas also
     // agree on the revision in the result.
     void read_in_order(kvstore::Query query, std::uint64_t now_ms, OnRead done, const CallOptions& call = {});
@@ -57,10 +57,10 @@ class Session {
     void enter_epoch(std::uint64_t now_ms);
     // Records the round-trip time of a new connection's handshake. Call it just before connected(). The call is
     // optional, because the session also learns round trips from responses (protocol rule W3).
-    void measured(consensus::ReplicaId replica, std::uint64_t round_trip_us);
-    void connected(consensus::ReplicaId replica, std::uint64_t now_ms);
-    void disconnected(consensus::ReplicaId replica, std::uint64_t now_ms);
-    void receive(consensus::ReplicaId from, const wire::ReplicaMessage& message, std::uint64_t now_ms);
+    void measured(consensus::ReplicaIndex replica, std::uint64_t round_trip_us);
+    void connected(consensus::ReplicaIndex replica, std::uint64_t now_ms);
+    void disconnected(consensus::ReplicaIndex replica, std::uint64_t now_ms);
+    void receive(consensus::ReplicaIndex from, const wire::ReplicaMessage& message, std::uint64_t now_ms);
     // Handles timeouts and retries. Call it at least every 10 ms while busy() is true and may_skip_ticks() is not.
     void tick(std::uint64_t now_ms);
     // Notifies the session that connection attempts to all disconnected replicas have failed. If that leaves fewer than
@@ -69,7 +69,7 @@ class Session {
     void unreachable(std::uint64_t asked_by_ms, const std::string& why, bool denied, std::uint64_t now_ms);
     // Notifies the session that a connection attempt to this replica failed. Stale reads addressed to that replica then
     // fail.
-    void not_reached(consensus::ReplicaId replica, const std::string& why, bool denied, std::uint64_t now_ms);
+    void not_reached(consensus::ReplicaIndex replica, const std::string& why, bool denied, std::uint64_t now_ms);
     // Signs and starts as many queued requests as the in-flight limits allow. Call it after submitting requests or
     // passing in a batch of events.
     void launch();
@@ -78,7 +78,7 @@ class Session {
     // Without `now_ms`, the status is that at the time of the last event.
     [[nodiscard]] SessionStatus status(std::uint64_t now_ms = 0) const;
     // Returns the shortest recent round trip to a connected replica, or 0 if the replica is on a local network.
-    [[nodiscard]] std::uint64_t distance_ms(consensus::ReplicaId replica) const {
+    [[nodiscard]] std::uint64_t distance_ms(consensus::ReplicaIndex replica) const {
         return cluster_.distances.distance_ms(replica);
     }
     // Returns true if any operation or watch is pending, in which case the owner must keep calling tick().
@@ -92,7 +92,7 @@ class Session {
     void tell_answers();
     void send_probes();
     // Returns false if the message is not the response to a probe.
-    [[nodiscard]] bool take_probe_response(consensus::ReplicaId from, const wire::ReplicaMessage& message);
+    [[nodiscard]] bool take_probe_response(consensus::ReplicaIndex from, const wire::ReplicaMessage& message);
 
     const SessionOptions options_;
     ClusterView cluster_;

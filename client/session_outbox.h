@@ -11,7 +11,9 @@ namespace loyal::client {
 
 class SessionOutbox {
  public:
-    void send(consensus::ReplicaId to, wire::ClientMessage message) { messages_.push_back({to, std::move(message)}); }
+    void send(consensus::ReplicaIndex to, wire::ClientMessage message) {
+        messages_.push_back({to, std::move(message)});
+    }
     void answer(OnWrite done, WriteResult result) { writes_.emplace_back(std::move(done), std::move(result)); }
     void answer(OnRead done, ReadResult result) { reads_.emplace_back(std::move(done), std::move(result)); }
 

@@ -9,7 +9,7 @@
 
 namespace loyal::client {
 
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 using kvstore::Status;
 
 // ==== Queueing and completion
@@ -51,7 +51,7 @@ SessionReads::SessionReads(const SessionOptions& options, ClusterView& cluster, 
 
 // ---- Queueing
 
-void SessionReads::read(kvstore::Query query, OnRead done, std::optional<ReplicaId> stale_from,
+void SessionReads::read(kvstore::Query query, OnRead done, std::optional<ReplicaIndex> stale_from,
                         const CallOptions& call) {
     if (PendingRead* added = add(std::move(query), std::move(done), stale_from, call)) {
         if (names_long_key(added->query) && !takes_long_keys(cluster_.membership)) {
@@ -73,7 +73,7 @@ void SessionReads::read_in_order(kvstore::Query query, OnRead done, const CallOp
     }
 }
 
-SessionReads::PendingRead* SessionReads::add(kvstore::Query query, OnRead done, std::optional<ReplicaId> stale_from,
+SessionReads::PendingRead* SessionReads::add(kvstore::Query query, OnRead done, std::optional<ReplicaIndex> stale_from,
                                              const CallOptions& call) {
     ReadResult refused;
     if (const auto checked = kvstore::check_operation(kvstore::to_operation(query)); !checked) {
@@ -189,7 +189,7 @@ void SessionReads::discard_replies(PendingRead& read) {
 
 // Returns true if the read may keep the full result in `reply` (R5). Releases up to 0.2.0 ignore the size limit in a
 // request, so each replica has a separate budget for results that exceed it. A dropped result can be fetched again.
-bool SessionReads::admit_result(const PendingRead& read, ReplicaId from, const wire::ReadReply& reply) {
+bool SessionReads::admit_result(const PendingRead& read, ReplicaIndex from, const wire::ReadReply& reply) {
     if (!reply.result || read.replies.size_of(reply.digest)) {
         return false;
     }
@@ -456,7 +456,7 @@ void SessionReads::fail_unheard(std::uint64_t asked_by_ms, const std::string& wh
     });
 }
 
-void SessionReads::fail_stale(ReplicaId replica, const std::string& why, bool denied) {
+void SessionReads::fail_stale(ReplicaIndex replica, const std::string& why, bool denied) {
     fail_all(why, denied,
              [&](const PendingRead& read) { return read.stale_from == replica && read.asked_ms < cluster_.now_ms(); });
 }
@@ -503,7 +503,7 @@ wire::ReadReply answer_of(const wire::Refusal& denial) {
 
 // A read may have waited for a commit, which the primary can delay. It therefore never raises the distance, and only a
 // probe may contradict the handshake.
-void measure_read(ReplicaDistances& distances, ReplicaId from, std::uint64_t sent_ms, std::uint64_t now_ms) {
+void measure_read(ReplicaDistances& distances, ReplicaIndex from, std::uint64_t sent_ms, std::uint64_t now_ms) {
     constexpr std::uint64_t slow_ms = 20;
     const bool has_responded = distances.has_received(from, 1);
     if (!has_responded && now_ms - sent_ms >= 2 * distances.distance_ms(from) + slow_ms) {
@@ -576,7 +576,7 @@ wire::Read SessionReads::request_of(const PendingRead& read) const {
 }
 
 // The first replica that a round asks is its source, provided that the read has an allowance.
-void SessionReads::ask(PendingRead& read, ReplicaId replica) {
+void SessionReads::ask(PendingRead& read, ReplicaIndex replica) {
     if (!cluster_.is_connected(replica)) {
         return;
     }
@@ -597,7 +597,7 @@ void SessionReads::ask(PendingRead& read, ReplicaId replica) {
     outbox_.send(replica, std::move(request));
 }
 
-void SessionReads::ask_as_source(PendingRead& read, ReplicaId replica, std::uint64_t nonce) {
+void SessionReads::ask_as_source(PendingRead& read, ReplicaIndex replica, std::uint64_t nonce) {
     Round& round = read.round;
     round.first_source_ms = round.source ? round.first_source_ms : cluster_.now_ms();
     round.source = SourceRequest{replica, nonce, cluster_.now_ms(), read.share.allowance};
@@ -662,7 +662,7 @@ bool SessionReads::ask_rest(PendingRead& read) {
         cluster_.distances.refresh(cluster_.now_ms());  // Only the responses to single-key reads are measured.
     }
     of_all_ = options_.reads_before_sparing;
-    for (const ReplicaId replica : members_of(rest)) {
+    for (const ReplicaIndex replica : members_of(rest)) {
         ask(read, replica);
     }
     return true;
@@ -670,7 +670,7 @@ bool SessionReads::ask_rest(PendingRead& read) {
 
 // ---- Events
 
-void SessionReads::connected(ReplicaId replica) {
+void SessionReads::connected(ReplicaIndex replica) {
     sources_.heard_from(replica);
     for (auto& [id, read] : reads_) {
         const bool wanted = !read.stale_from || *read.stale_from == replica;
@@ -681,7 +681,7 @@ void SessionReads::connected(ReplicaId replica) {
 }
 
 // Requests on the lost connection are resent when the replica reconnects.
-void SessionReads::disconnected(ReplicaId replica) {
+void SessionReads::disconnected(ReplicaIndex replica) {
     const ReplicaSet bit = bit_of(replica);
     std::vector<std::uint64_t> touched;
     for (auto& [id, read] : reads_) {
@@ -708,7 +708,7 @@ void SessionReads::disconnected(ReplicaId replica) {
     }
 }
 
-void SessionReads::note_source(PendingRead& read, ReplicaId from, const wire::ReadReply& reply, bool is_valid) {
+void SessionReads::note_source(PendingRead& read, ReplicaIndex from, const wire::ReadReply& reply, bool is_valid) {
     Round& round = read.round;
     const bool is_source = round.source && round.source->replica == from && round.source->nonce == reply.nonce;
     if (is_valid && reply.result && reply.result->size() > options_.read_small_bytes) {
@@ -742,7 +742,7 @@ void SessionReads::note_source(PendingRead& read, ReplicaId from, const wire::Re
 }
 
 // Every request of a read was sent after the read began, so the response to any of them is a valid vote (R4).
-void SessionReads::on_reply(ReplicaId from, const wire::ReadReply& reply) {
+void SessionReads::on_reply(ReplicaIndex from, const wire::ReadReply& reply) {
     window_.replied(reply.nonce, from);
     sources_.heard_from(from);
     PendingRead* read = find(reply.nonce);
@@ -775,7 +775,7 @@ void SessionReads::on_reply(ReplicaId from, const wire::ReadReply& reply) {
     judge(*read);
 }
 
-void SessionReads::on_refusal(ReplicaId from, const wire::Refusal& refusal) {
+void SessionReads::on_refusal(ReplicaIndex from, const wire::Refusal& refusal) {
     window_.replied(refusal.nonce, from);
     sources_.heard_from(from);
     PendingRead* read = find(refusal.nonce);
@@ -821,13 +821,13 @@ void SessionReads::rate_round(PendingRead& read) {
     }
     ReadDelays::PerReplica voted_ms{}, late_ms{};
     const std::uint16_t n = static_cast<std::uint16_t>(cluster_.quorum.n);
-    for (ReplicaId replica; replica.value < n; replica = replica.next()) {
+    for (ReplicaIndex replica; replica.value < n; replica = replica.next()) {
         const auto at_ms = (round.voted & bit_of(replica)) != 0 ? read.replies.voted_ms(replica) : std::nullopt;
         voted_ms.at(replica.value) = at_ms.value_or(cluster_.now_ms());
     }
     ReadDelays::PerReplica sorted_ms = voted_ms;
     std::sort(sorted_ms.begin(), sorted_ms.begin() + n);
-    for (ReplicaId replica; replica.value < n; replica = replica.next()) {
+    for (ReplicaIndex replica; replica.value < n; replica = replica.next()) {
         const std::uint64_t asked_ms = (round.asked_first & bit_of(replica)) != 0
                                            ? round.began_ms
                                            : round.rest_asked_ms.value_or(cluster_.now_ms());
@@ -1049,7 +1049,7 @@ void SessionReads::timed_out(PendingRead& read) {
     const ReplicaSet again = cluster_.connected() & ~round.voted & ~working;
     round.finished &= ~again;
     wait(read, wait_ms(read));
-    for (const ReplicaId replica : members_of(again)) {
+    for (const ReplicaIndex replica : members_of(again)) {
         ask(read, replica);
     }
 }

@@ -36,7 +36,7 @@ class SessionReads {
     // The referenced objects must outlive this one.
     SessionReads(const SessionOptions& options, ClusterView& cluster, SessionWrites& writes, SessionOutbox& outbox);
 
-    void read(kvstore::Query query, OnRead done, std::optional<consensus::ReplicaId> stale_from,
+    void read(kvstore::Query query, OnRead done, std::optional<consensus::ReplicaIndex> stale_from,
               const CallOptions& call);
     // Sends the read through consensus like a write, without first trying to read from a quorum directly.
     void read_in_order(kvstore::Query query, OnRead done, const CallOptions& call);
@@ -44,16 +44,16 @@ class SessionReads {
     void start();
 
     void enter_epoch();
-    void connected(consensus::ReplicaId replica);
-    void disconnected(consensus::ReplicaId replica);
-    void on_reply(consensus::ReplicaId from, const wire::ReadReply& reply);
-    void on_refusal(consensus::ReplicaId from, const wire::Refusal& refusal);
+    void connected(consensus::ReplicaIndex replica);
+    void disconnected(consensus::ReplicaIndex replica);
+    void on_reply(consensus::ReplicaIndex from, const wire::ReadReply& reply);
+    void on_refusal(consensus::ReplicaIndex from, const wire::Refusal& refusal);
     void tick();
     // Fails pending reads because too few replicas are reachable. Reads submitted after the time `asked_by_ms` are not
     // affected, nor are stale reads addressed to a connected replica.
     void fail_unheard(std::uint64_t asked_by_ms, const std::string& why, bool denied);
     // Fails the stale reads that are addressed to this replica.
-    void fail_stale(consensus::ReplicaId replica, const std::string& why, bool denied);
+    void fail_stale(consensus::ReplicaIndex replica, const std::string& why, bool denied);
     void close(const std::string& why);
     // Returns the number of accepted results that were too large for more than one replica to send.
     [[nodiscard]] std::uint64_t large_results() const { return large_results_; }
@@ -70,7 +70,7 @@ class SessionReads {
     };
     // The request that permits one replica to send a large result.
     struct SourceRequest {
-        consensus::ReplicaId replica;
+        consensus::ReplicaIndex replica;
         std::uint64_t nonce = 0;
         std::uint64_t asked_ms = 0;
         std::size_t allowance = 0;
@@ -81,7 +81,7 @@ class SessionReads {
     };
     // A large result that a source sent. Its duration counts only if that result is accepted.
     struct Delivery {
-        consensus::ReplicaId replica;
+        consensus::ReplicaIndex replica;
         crypto::Digest content;
         std::uint64_t took_ms = 0;
     };
@@ -128,7 +128,7 @@ class SessionReads {
         bool exact_revision = false;
         RollbackDetector::Floor floor;
         OnRead done;
-        std::optional<consensus::ReplicaId> stale_from;
+        std::optional<consensus::ReplicaIndex> stale_from;
 
         ReadShare share;
         std::size_t bytes_ahead = 0;  // The allowances of the large reads that were in flight when this one began.
@@ -153,7 +153,7 @@ class SessionReads {
 
     // ---- Queueing and completion
     // Registers a read. If the read cannot be started, fails it and returns null.
-    PendingRead* add(kvstore::Query query, OnRead done, std::optional<consensus::ReplicaId> stale_from,
+    PendingRead* add(kvstore::Query query, OnRead done, std::optional<consensus::ReplicaIndex> stale_from,
                      const CallOptions& call);
     void enqueue(PendingRead& read, const ReadShare& share);
     // Starts or drops the first read in a lane's queue. Returns false if that read has to wait.
@@ -162,7 +162,8 @@ class SessionReads {
     [[nodiscard]] PendingRead* find(std::uint64_t nonce);
     [[nodiscard]] std::uint64_t new_nonce(PendingRead& read);
     void discard_replies(PendingRead& read);
-    [[nodiscard]] bool admit_result(const PendingRead& read, consensus::ReplicaId from, const wire::ReadReply& reply);
+    [[nodiscard]] bool admit_result(const PendingRead& read, consensus::ReplicaIndex from,
+                                    const wire::ReadReply& reply);
     void accept(PendingRead& read, const Agreement& agreed, std::size_t bytes);
     void order(PendingRead& read);
     void ordered_answer(PendingRead& read, const WriteResult& result);
@@ -181,11 +182,11 @@ class SessionReads {
     [[nodiscard]] std::uint64_t wait_ms(const PendingRead& read) const;
     void wait(PendingRead& read, std::uint64_t ms);
     [[nodiscard]] wire::Read request_of(const PendingRead& read) const;
-    void ask(PendingRead& read, consensus::ReplicaId replica);
-    void ask_as_source(PendingRead& read, consensus::ReplicaId replica, std::uint64_t nonce);
+    void ask(PendingRead& read, consensus::ReplicaIndex replica);
+    void ask_as_source(PendingRead& read, consensus::ReplicaIndex replica, std::uint64_t nonce);
     [[nodiscard]] bool ask_rest(PendingRead& read);
     void begin_round(PendingRead& read);
-    void note_source(PendingRead& read, consensus::ReplicaId from, const wire::ReadReply& reply, bool is_valid);
+    void note_source(PendingRead& read, consensus::ReplicaIndex from, const wire::ReadReply& reply, bool is_valid);
     void rate_round(PendingRead& read);
     void limit_wait_after_disagreement(PendingRead& read);
     void judge(PendingRead& read);

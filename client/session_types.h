@@ -187,7 +187,7 @@ struct ReadResult {
 using OnRead = std::function<void(const ReadResult&)>;
 
 struct Outgoing {
-    consensus::ReplicaId to;
+    consensus::ReplicaIndex to;
     wire::ClientMessage message;
 };
 

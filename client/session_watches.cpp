@@ -63,7 +63,7 @@ void SessionWatches::watch(WatchId id, WatchOptions watched, OnWatch told) {
     }
 }
 
-void SessionWatches::disconnected(consensus::ReplicaId replica) {
+void SessionWatches::disconnected(consensus::ReplicaIndex replica) {
     lost_ |= options_.reads_after_reconnecting ? bit_of(replica) : 0;
     book_.disconnected(replica);
 }

@@ -25,7 +25,7 @@ class SessionWatches {
     // Sends the reads that watches depend on. One read finds the start revision for all new watches. In addition, if
     // replicas denied permission for a watch, a read checks whether the client really lacks that permission.
     void start();
-    void disconnected(consensus::ReplicaId replica);
+    void disconnected(consensus::ReplicaIndex replica);
     // Passes what the watches have confirmed to the RollbackDetector, and terminates them if it has found a rollback.
     void follow_history();
     void close(const std::string& why);

@@ -12,7 +12,7 @@
 
 namespace loyal::client {
 
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 using consensus::Seq;
 using kvstore::Status;
 
@@ -531,7 +531,7 @@ std::uint64_t first_wait_max_ms(const SentEnvelope& envelope, const WriteTiming&
 
 // ---- Sending
 
-void SessionWrites::send(SentEnvelope& envelope, ReplicaId to) {
+void SessionWrites::send(SentEnvelope& envelope, ReplicaIndex to) {
     if (!cluster_.is_connected(to)) {
         return;
     }
@@ -544,7 +544,7 @@ void SessionWrites::send(SentEnvelope& envelope, ReplicaId to) {
 void SessionWrites::send_to_all(SentEnvelope& envelope) {
     envelope.to_all = true;
     envelope.all_sent_ms = envelope.all_sent_ms.value_or(cluster_.now_ms());
-    for (const ReplicaId replica : members_of(cluster_.connected())) {
+    for (const ReplicaIndex replica : members_of(cluster_.connected())) {
         // Another copy must not queue behind a large one that is still leaving.
         const bool is_leaving = envelope.is_large() && (envelope.holders & bit_of(replica)) != 0 &&
                                 !cluster_.distances.has_received(replica, envelope.arrival_checked_ms);
@@ -557,11 +557,11 @@ void SessionWrites::send_to_all(SentEnvelope& envelope) {
 // Sends the envelope to the f+1 replicas that are next in line to be primary. One of them is correct, and relays it.
 void SessionWrites::send_to_some(SentEnvelope& envelope) {
     const std::size_t n = cluster_.quorum.n;
-    const std::size_t primary = cluster_.primary().value_or(ReplicaId(0)).value;
+    const std::size_t primary = cluster_.primary().value_or(ReplicaIndex(0)).value;
     std::size_t copies = 0;
     envelope.all_sent_ms = envelope.all_sent_ms.value_or(cluster_.now_ms());  // It is supervised from here on.
     for (std::size_t i = 0; i < n && copies < cluster_.quorum.w; ++i) {
-        const ReplicaId replica(static_cast<std::uint16_t>((primary + i) % n));
+        const ReplicaIndex replica(static_cast<std::uint16_t>((primary + i) % n));
         if (cluster_.is_connected(replica) && (envelope.holders & bit_of(replica)) == 0) {
             send(envelope, replica);
             ++copies;
@@ -577,7 +577,7 @@ bool SessionWrites::is_costly(const SentEnvelope& envelope) const {
 // connection to the primary, instead of going to several backup replicas.
 std::uint64_t SessionWrites::primary_expected_ms() const {
     std::uint64_t farthest_ms = 0;
-    for (const ReplicaId replica : members_of(cluster_.connected())) {
+    for (const ReplicaIndex replica : members_of(cluster_.connected())) {
         farthest_ms = std::max(farthest_ms, cluster_.distances.distance_ms(replica));
     }
     return first_connected_ms_ + std::min(options_.retry_ms / 5 + 8 * farthest_ms, primary_wait_max_ms);
@@ -595,7 +595,7 @@ void SessionWrites::send_first(SentEnvelope& envelope) {
             envelope.to_all = true;
             envelope.all_sent_ms = cluster_.now_ms();
         }
-        for (const ReplicaId replica : members_of(copies.replicas)) {
+        for (const ReplicaIndex replica : members_of(copies.replicas)) {
             send(envelope, replica);
         }
     } else {
@@ -627,7 +627,7 @@ void SessionWrites::schedule(SentEnvelope& envelope) {
         (envelope.resends > 0 || is_costly(envelope) || envelope.encoded.size() >= probed_bytes_least)) {
         // The response to a probe behind the envelope shows that the envelope has arrived.
         envelope.arrival_checked_ms = cluster_.now_ms();
-        for (const ReplicaId replica : members_of(envelope.holders)) {
+        for (const ReplicaIndex replica : members_of(envelope.holders)) {
             cluster_.distances.want_probe(replica);
         }
     }
@@ -691,7 +691,7 @@ void SessionWrites::resend(SentEnvelope& envelope) {
 // ---- Events
 
 // A primary that already holds a large envelope does not get it again. A small one may have been lost.
-void SessionWrites::send_to_primary(SentEnvelope& envelope, ReplicaId primary) {
+void SessionWrites::send_to_primary(SentEnvelope& envelope, ReplicaIndex primary) {
     envelope.primary = primary;
     envelope.disturbed = true;
     if (!envelope.is_large() || (envelope.holders & bit_of(primary)) == 0) {
@@ -742,7 +742,7 @@ void SessionWrites::enter_epoch() {
     }
 }
 
-void SessionWrites::connected(ReplicaId replica) {
+void SessionWrites::connected(ReplicaIndex replica) {
     if (cluster_.connected() == bit_of(replica)) {
         first_connected_ms_ = cluster_.now_ms();
     }
@@ -758,7 +758,7 @@ void SessionWrites::connected(ReplicaId replica) {
 }
 
 // Envelopes that depend on this replica go to others at the next tick.
-void SessionWrites::disconnected(ReplicaId replica) {
+void SessionWrites::disconnected(ReplicaIndex replica) {
     for (Stream& stream : streams_) {
         for (SentEnvelope& envelope : stream.sent) {
             envelope.holders &= ~bit_of(replica);
@@ -774,7 +774,7 @@ void SessionWrites::disconnected(ReplicaId replica) {
 
 // The replica has dropped its copy. If it is the primary, no transfer is left to wait for. The envelope's latency still
 // counts, or a slow primary could avoid being measured by rejecting what it then orders.
-void SessionWrites::rejected_by(SentEnvelope& envelope, ReplicaId replica, wire::RefusalCode code) {
+void SessionWrites::rejected_by(SentEnvelope& envelope, ReplicaIndex replica, wire::RefusalCode code) {
     const bool held = (envelope.holders & bit_of(replica)) != 0;
     envelope.holders &= ~bit_of(replica);
     if (!held || envelope.primary != replica || envelope.resends != 0) {
@@ -872,7 +872,7 @@ SentEnvelope* SessionWrites::find(consensus::SessionId session, Seq seq, Stream*
     return nullptr;
 }
 
-void SessionWrites::on_reply(ReplicaId from, const wire::Reply& reply) {
+void SessionWrites::on_reply(ReplicaIndex from, const wire::Reply& reply) {
     if (reply.wants_copy) {
         samples_.requested_by(from);
     }
@@ -1009,7 +1009,7 @@ void SessionWrites::ask_again_alone(SentEnvelope& envelope, SentOperation& opera
 
 // A rejection is one replica's response to one copy, based on what that replica has executed so far. Another copy may
 // already be in a block, and so may the missing permission. Only agreed outcomes are final (C6).
-void SessionWrites::on_refusal(ReplicaId from, const wire::Refusal& refusal) {
+void SessionWrites::on_refusal(ReplicaIndex from, const wire::Refusal& refusal) {
     Stream* stream = nullptr;
     SentEnvelope* envelope = find(refusal.session, Seq(refusal.nonce), &stream);
     const ReplicaSet bit = bit_of(from);

@@ -56,10 +56,10 @@ class SessionWrites {
     [[nodiscard]] std::uint8_t feature_version() const { return feature_version_; }
 
     void enter_epoch();
-    void connected(consensus::ReplicaId replica);
-    void disconnected(consensus::ReplicaId replica);
-    void on_reply(consensus::ReplicaId from, const wire::Reply& reply);
-    void on_refusal(consensus::ReplicaId from, const wire::Refusal& refusal);
+    void connected(consensus::ReplicaIndex replica);
+    void disconnected(consensus::ReplicaIndex replica);
+    void on_reply(consensus::ReplicaIndex from, const wire::Reply& reply);
+    void on_refusal(consensus::ReplicaIndex from, const wire::Refusal& refusal);
     void tick();
     // Resends the envelopes whose outcomes are overdue.
     void resend_due();
@@ -112,9 +112,9 @@ class SessionWrites {
     [[nodiscard]] bool may_sign_again(const SentEnvelope& envelope) const;
     [[nodiscard]] bool sign(SentEnvelope& envelope);
 
-    void send(SentEnvelope& envelope, consensus::ReplicaId to);
+    void send(SentEnvelope& envelope, consensus::ReplicaIndex to);
     void send_first(SentEnvelope& envelope);
-    void send_to_primary(SentEnvelope& envelope, consensus::ReplicaId primary);
+    void send_to_primary(SentEnvelope& envelope, consensus::ReplicaIndex primary);
     void send_to_some(SentEnvelope& envelope);
     void send_to_all(SentEnvelope& envelope);
     [[nodiscard]] bool is_costly(const SentEnvelope& envelope) const;
@@ -123,7 +123,7 @@ class SessionWrites {
     void schedule(SentEnvelope& envelope);
     [[nodiscard]] bool keeps_waiting(const SentEnvelope& envelope);
     void resend(SentEnvelope& envelope);
-    void rejected_by(SentEnvelope& envelope, consensus::ReplicaId replica, wire::RefusalCode code);
+    void rejected_by(SentEnvelope& envelope, consensus::ReplicaIndex replica, wire::RefusalCode code);
     void measure(SentEnvelope& envelope);
 
     [[nodiscard]] SentEnvelope* find(consensus::SessionId session, consensus::Seq seq, Stream** stream);

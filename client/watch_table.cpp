@@ -10,7 +10,7 @@
 
 namespace loyal::client {
 
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 using kvstore::Change;
 using kvstore::ChangeId;
 using kvstore::Revision;
@@ -227,7 +227,7 @@ void WatchTable::forget_ahead(Stream& stream, std::size_t replica) {
 
 void WatchTable::give_up(WatchId id, Stream& stream, std::size_t replica) {
     if (stream.nonce != 0 && links_[replica].up) {
-        outgoing_.push_back({ReplicaId(static_cast<std::uint16_t>(replica)), wire::Unwatch{id, stream.nonce}});
+        outgoing_.push_back({ReplicaIndex(static_cast<std::uint16_t>(replica)), wire::Unwatch{id, stream.nonce}});
     }
     answered(id, stream, replica);
     links_[replica].prompt.erase(id);
@@ -261,7 +261,7 @@ void WatchTable::ask(WatchId id, Watch& watch, std::size_t replica) {
     request.want_previous = watch.options.want_previous;
     request.want_authors = request.want_organizations = watch.options.want_authors;
     request.keys_only = watch.options.keys_only;
-    outgoing_.push_back({ReplicaId(static_cast<std::uint16_t>(replica)), std::move(request)});
+    outgoing_.push_back({ReplicaIndex(static_cast<std::uint16_t>(replica)), std::move(request)});
 }
 
 void WatchTable::ask_later(WatchId id, Stream& stream, std::size_t replica, std::uint64_t delay_ms) {
@@ -324,7 +324,7 @@ void WatchTable::enter_epoch(const consensus::Quorum& quorum) {
     links_.assign(quorum.n, {});
 }
 
-void WatchTable::connected(ReplicaId replica, std::uint64_t now_ms) {
+void WatchTable::connected(ReplicaIndex replica, std::uint64_t now_ms) {
     now_ms_ = now_ms;
     Link& link = links_[replica.value];
     const std::size_t bytes = link.ahead_bytes;
@@ -349,7 +349,7 @@ void WatchTable::connected(ReplicaId replica, std::uint64_t now_ms) {
     ask_due(replica.value);
 }
 
-void WatchTable::disconnected(ReplicaId replica) {
+void WatchTable::disconnected(ReplicaIndex replica) {
     for (auto& [id, watch] : watches_) {
         Stream& stream = watch.streams[replica.value];
         stream.upto = reach(stream, replica.value);
@@ -473,7 +473,7 @@ void WatchTable::tell_news() {
     }
 }
 
-std::size_t WatchTable::ahead_bytes(ReplicaId replica) const {
+std::size_t WatchTable::ahead_bytes(ReplicaIndex replica) const {
     return links_[replica.value].ahead_bytes;
 }
 
@@ -564,7 +564,7 @@ ChangeId WatchTable::reach(const Stream& stream, std::size_t replica) const {
     return stream.live && progress.sent >= stream.number ? std::max(stream.upto, progress.upto) : stream.upto;
 }
 
-void WatchTable::receive(ReplicaId from, const wire::WatchEvents& events, std::uint64_t now_ms) {
+void WatchTable::receive(ReplicaIndex from, const wire::WatchEvents& events, std::uint64_t now_ms) {
     now_ms_ = now_ms;
     const std::size_t replica = from.value;
     const auto found = watches_.find(events.id);
@@ -627,7 +627,7 @@ void WatchTable::append(WatchId id, Stream& stream, std::size_t replica, const w
     }
 }
 
-void WatchTable::receive(ReplicaId from, const wire::WatchProgress& progress, std::uint64_t now_ms) {
+void WatchTable::receive(ReplicaIndex from, const wire::WatchProgress& progress, std::uint64_t now_ms) {
     now_ms_ = now_ms;
     Link& link = links_[from.value];
     link.heard_ms = now_ms;
@@ -663,7 +663,7 @@ void WatchTable::receive(ReplicaId from, const wire::WatchProgress& progress, st
     }
 }
 
-void WatchTable::receive(ReplicaId from, const wire::WatchEnd& end, std::uint64_t now_ms) {
+void WatchTable::receive(ReplicaIndex from, const wire::WatchEnd& end, std::uint64_t now_ms) {
     now_ms_ = now_ms;
     const auto found = watches_.find(end.id);
     if (found != watches_.end()) {

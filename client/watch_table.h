@@ -61,11 +61,11 @@ class WatchTable {
 
     // Switches to a new membership epoch. All connections must be closed first.
     void enter_epoch(const consensus::Quorum& quorum);
-    void connected(consensus::ReplicaId replica, std::uint64_t now_ms);
-    void disconnected(consensus::ReplicaId replica);
-    void receive(consensus::ReplicaId from, const wire::WatchEvents& events, std::uint64_t now_ms);
-    void receive(consensus::ReplicaId from, const wire::WatchProgress& progress, std::uint64_t now_ms);
-    void receive(consensus::ReplicaId from, const wire::WatchEnd& end, std::uint64_t now_ms);
+    void connected(consensus::ReplicaIndex replica, std::uint64_t now_ms);
+    void disconnected(consensus::ReplicaIndex replica);
+    void receive(consensus::ReplicaIndex from, const wire::WatchEvents& events, std::uint64_t now_ms);
+    void receive(consensus::ReplicaIndex from, const wire::WatchProgress& progress, std::uint64_t now_ms);
+    void receive(consensus::ReplicaIndex from, const wire::WatchEnd& end, std::uint64_t now_ms);
     void tick(std::uint64_t now_ms);
     // Sets the round trip to the nearest quorum, which is 0 on a local network. The timeouts grow with it (W3).
     void set_round_trip(std::uint64_t round_trip_ms) { round_trip_ms_ = round_trip_ms; }
@@ -76,7 +76,7 @@ class WatchTable {
     // Delivers the queued notifications. The callbacks may add and remove watches.
     void tell_news();
 
-    [[nodiscard]] std::size_t ahead_bytes(consensus::ReplicaId replica) const;
+    [[nodiscard]] std::size_t ahead_bytes(consensus::ReplicaIndex replica) const;
     // Returns the position up to which all changes of the watch have been delivered.
     [[nodiscard]] kvstore::ChangeId position(WatchId id) const;
 

@@ -33,7 +33,7 @@ struct UpgradeStance {
 };
 
 struct Options {
-    ReplicaId self;
+    ReplicaIndex self;
     std::uint64_t tick_ms = 10;
     // The following timers are in ms, with defaults for a LAN. The core counts them in ticks. Comments and tests also
     // call them, in this order, Thb, L0, Tmin, Tmax, PRECISION and MSGDELAY.
@@ -102,7 +102,7 @@ struct CoreState {
     BlockRef committed;
     Height executed;
     Lock lock;
-    ReplicaId leader;
+    ReplicaIndex leader;
     bool is_leader = false;       // True if this replica is the primary and is currently allowed to propose.
     bool in_view_change = false;  // True if this replica has sent VIEW-CHANGE and is waiting for NEW-VIEW.
     std::size_t pending_envelopes = 0;
@@ -178,7 +178,7 @@ class Core {
 
     // Returns the newest VOTE and VIEW-CHANGE received from `peer`, or nullopt if there is neither. They are sent back
     // to the peer, which can then detect whether it has lost its record of its votes.
-    [[nodiscard]] std::optional<Echo> echo_for(ReplicaId peer) const;
+    [[nodiscard]] std::optional<Echo> echo_for(ReplicaIndex peer) const;
 
     [[nodiscard]] CoreState stance() const;
     [[nodiscard]] Status status() const;

@@ -19,7 +19,7 @@ using crypto::CanonicalWriter;
 
 constexpr std::size_t overhead_bytes = 1 + 2 + 3 * 4;  // The kind, the culprit, and three length fields.
 
-Evidence pair_of(EvidenceKind kind, ReplicaId culprit, Bytes one, Bytes other) {
+Evidence pair_of(EvidenceKind kind, ReplicaIndex culprit, Bytes one, Bytes other) {
     if (other < one) {
         std::swap(one, other);
     }
@@ -101,7 +101,7 @@ Result<Evidence> decode_evidence(ByteView bytes) {
     CanonicalReader in(bytes);
     Evidence evidence;
     const auto kind = in.number<std::uint8_t>();
-    evidence.culprit = ReplicaId(in.number<std::uint16_t>());
+    evidence.culprit = ReplicaIndex(in.number<std::uint16_t>());
     for (Bytes* part : {&evidence.first, &evidence.second, &evidence.path}) {
         const ByteView view = in.sized(limits::evidence_bytes_max);
         part->assign(view.begin(), view.end());
@@ -217,7 +217,7 @@ Result<EvidenceSubject> subject_of(const Evidence& evidence) {
 
 // ---- Constructing evidence
 
-Evidence evidence_of_proposals(ReplicaId culprit, const Block& one, const Block& other) {
+Evidence evidence_of_proposals(ReplicaIndex culprit, const Block& one, const Block& other) {
     return pair_of(EvidenceKind::two_proposals, culprit, encode_signed_header(one), encode_signed_header(other));
 }
 

@@ -39,7 +39,7 @@ inline constexpr std::size_t evidence_kinds = 7;
 
 struct Evidence {
     EvidenceKind kind = EvidenceKind::two_proposals;
-    ReplicaId culprit;
+    ReplicaIndex culprit;
     // The statements that the faulty replica signed, canonically encoded, with their signatures but without unsigned
     // attachments:
     //   E1      two signed headers
@@ -73,7 +73,7 @@ struct EvidenceSubject {
 [[nodiscard]] Result<EvidenceSubject> subject_of(const Evidence& evidence);
 
 // ---- Constructing evidence. The result is not guaranteed to be valid until check_evidence accepts it.
-[[nodiscard]] Evidence evidence_of_proposals(ReplicaId culprit, const Block& one, const Block& other);
+[[nodiscard]] Evidence evidence_of_proposals(ReplicaIndex culprit, const Block& one, const Block& other);
 // Builds evidence that a replica cast two conflicting votes. If the votes are for the same height, `path` is empty.
 // Otherwise `path` must prove that the higher block does not descend from the lower one. For votes at heights a < b, it
 // holds the headers at heights a+1 to b of the higher block's chain.

@@ -19,7 +19,7 @@ struct Governance;  // Defined in governance.h.
 
 // ---- Inputs
 struct Received {
-    ReplicaId from;
+    ReplicaIndex from;
     crypto::Verified<PeerMessage> message;
 };
 // A client's request batch (envelope) that has passed the admission checks and waits to be ordered.
@@ -27,7 +27,7 @@ struct Submitted {
     crypto::Verified<Envelope> envelope;
     // The backup replica that forwarded the request to this replica (protocol rule C2); nullopt if it came directly
     // from the client.
-    std::optional<ReplicaId> relayed_by = {};
+    std::optional<ReplicaIndex> relayed_by = {};
     // The principal that is charged for the request. By default its client is a party of its own.
     std::optional<Principal> principal = {};
 };
@@ -39,7 +39,7 @@ struct Readmitted {
 };
 // Reports that a large message from this peer is still arriving: another chunk of it has just been received.
 struct Transfer {
-    ReplicaId from;
+    ReplicaIndex from;
     // The size of the chunk, and the time since the previous chunk of the same message arrived. Both are 0 if that time
     // is unknown, as for a message's first chunk.
     std::uint64_t bytes = 0;
@@ -51,7 +51,7 @@ struct Transfer {
 };
 // Reports a measured round trip to a peer.
 struct RoundTrip {
-    ReplicaId peer;
+    ReplicaIndex peer;
     std::uint64_t elapsed_us = 0;
 };
 // Advances the core's timers by Options::tick_ms.
@@ -163,7 +163,7 @@ struct Persist {
     std::vector<LogRecord> records;
 };
 struct Send {
-    std::optional<ReplicaId> to;  // The recipient; nullopt broadcasts to all other replicas.
+    std::optional<ReplicaIndex> to;  // The recipient; nullopt broadcasts to all other replicas.
     PeerMessage message;
     PersistId after;  // The message must not be sent until the log write with this ID is durable.
 };
@@ -183,7 +183,7 @@ struct CrowdedOut {
 };
 // Requests that committed blocks be read from the log and sent to a peer, in response to its FETCH.
 struct ServeCommitted {
-    ReplicaId to;
+    ReplicaIndex to;
     Height from;
     Height top;  // Height of the highest block whose commit this replica can prove to the peer.
     // The current view's uncommitted blocks. The response to the peer's FETCH includes them only if there is space left
@@ -214,12 +214,12 @@ struct Accuse {
 };
 // Reports that the core rejected a peer's message as a protocol violation. Rejections are counted, but never fatal.
 struct Rejected {
-    ReplicaId from;
+    ReplicaIndex from;
     std::string why;
 };
 struct ViewEntered {
     View view;
-    ReplicaId leader;
+    ReplicaIndex leader;
 };
 // A message for the replica's diagnostic log.
 struct Trace {

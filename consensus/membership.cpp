@@ -62,14 +62,14 @@ std::optional<Timers> Membership::agreed_timers(Epoch of) const {
     return std::nullopt;
 }
 
-ReplicaId Membership::place_of(const crypto::PublicKey& key) const {
+ReplicaIndex Membership::place_of(const crypto::PublicKey& key) const {
     const auto member = std::find(replicas.begin(), replicas.end(), key);
     const auto beyond = member == replicas.end() ? std::find(leavers.begin(), leavers.end(), key) - leavers.begin() : 0;
-    return ReplicaId(static_cast<std::uint16_t>(member - replicas.begin() + beyond));
+    return ReplicaIndex(static_cast<std::uint16_t>(member - replicas.begin() + beyond));
 }
 
-std::optional<ReplicaId> Membership::place_of(MemberNumber number) const {
-    for (ReplicaId place; place.value < replicas.size(); place = place.next()) {
+std::optional<ReplicaIndex> Membership::place_of(MemberNumber number) const {
+    for (ReplicaIndex place; place.value < replicas.size(); place = place.next()) {
         if (number_of(place) == number) {
             return place;
         }
@@ -77,7 +77,7 @@ std::optional<ReplicaId> Membership::place_of(MemberNumber number) const {
     return std::nullopt;
 }
 
-MemberNumber Membership::number_of(ReplicaId place) const {
+MemberNumber Membership::number_of(ReplicaIndex place) const {
     if (handovers.empty() || place.value >= first_newcomer()) {
         return MemberNumber{place.value};
     }

@@ -57,11 +57,11 @@ struct Membership {
     // Returns the replica index ("place") for a public key. Each current member has its own index, as does each member
     // that the last membership change removed. For any other key, returns first_newcomer(), the first index that is
     // reserved for learners.
-    [[nodiscard]] ReplicaId place_of(const crypto::PublicKey& key) const;
+    [[nodiscard]] ReplicaIndex place_of(const crypto::PublicKey& key) const;
     // Returns the replica index for a permanent replica ID, or nullopt if no member of this epoch has that ID.
-    [[nodiscard]] std::optional<ReplicaId> place_of(MemberNumber number) const;
+    [[nodiscard]] std::optional<ReplicaIndex> place_of(MemberNumber number) const;
     // Returns the permanent ID of the member or removed member at this replica index.
-    [[nodiscard]] MemberNumber number_of(ReplicaId place) const;
+    [[nodiscard]] MemberNumber number_of(ReplicaIndex place) const;
 
     // ---- The following functions require the initial configuration (`founders`) to be set. An epoch passed to them
     // must not be later than the current epoch.

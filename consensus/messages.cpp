@@ -92,8 +92,8 @@ Height read_height(CanonicalReader& reader) {
     }
     return height;
 }
-ReplicaId read_replica(CanonicalReader& reader) {
-    const ReplicaId replica(reader.number<std::uint16_t>());
+ReplicaIndex read_replica(CanonicalReader& reader) {
+    const ReplicaIndex replica(reader.number<std::uint16_t>());
     if (replica.value >= limits::replicas_max) {
         reader.reject();
     }

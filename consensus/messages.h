@@ -156,7 +156,7 @@ struct Vote {
     // The highest block that the sender votes to commit, or all zeros if there is none. The vote also covers that
     // block's ancestors.
     BlockRef com;
-    ReplicaId voter;
+    ReplicaIndex voter;
     crypto::Signature signature;
     [[nodiscard]] bool has_commit() const { return com.height.value != 0; }
     friend bool operator==(const Vote&, const Vote&) = default;
@@ -182,7 +182,7 @@ struct ViewChange {
     View new_view;
     Lock lock;
     Prepared last_prep;
-    ReplicaId voter;
+    ReplicaIndex voter;
     crypto::Signature signature;
     // The sender's highest prepare certificate, which proves the lock reported in this message. The signature does not
     // cover it. Absent in crash mode, and if the lock is still the genesis block.
@@ -207,7 +207,7 @@ struct NewView {
     // The highest prepare certificate (lock) that any of the included VIEW-CHANGE messages reports. Absent in crash
     // mode, and if that lock is the genesis block.
     std::optional<Certificate> certificate;
-    ReplicaId leader;
+    ReplicaIndex leader;
     crypto::Signature signature;
     // Block headers that let a receiver check that the primary chose the right block for the new view to continue from
     // (protocol rule V4). The headers form the chains from each sender's last prepare vote down to the height of the

@@ -24,7 +24,7 @@ struct Principal {
     ClientId key;  // Zero unless the principal is a client.
     friend auto operator<=>(const Principal&, const Principal&) = default;
 
-    [[nodiscard]] static Principal member(ReplicaId index) {
+    [[nodiscard]] static Principal member(ReplicaIndex index) {
         return {{Party::Kind::member, {static_cast<std::uint8_t>(index.value)}}, {}};
     }
     // Returns a client that is a party of its own.

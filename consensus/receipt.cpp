@@ -16,7 +16,7 @@ Result<ReceiptStatement> decode_receipt_content(ByteView bytes) {
     statement.block.height = Height(in.number<std::uint64_t>());
     statement.block.id = in.digest();
     statement.executed_digest = in.digest();
-    statement.replica = ReplicaId(in.number<std::uint16_t>());
+    statement.replica = ReplicaIndex(in.number<std::uint16_t>());
     if (!in.finish()) {
         return fail(Errc::invalid_argument, "malformed receipt");
     }

@@ -19,7 +19,7 @@ struct ReceiptStatement {
     BlockRef block;
     // Hash of all execution results up to this block. It covers the Merkle root of this block's results.
     crypto::Digest executed_digest;
-    ReplicaId replica;
+    ReplicaIndex replica;
     friend bool operator==(const ReceiptStatement&, const ReceiptStatement&) = default;
 };
 // Returns the bytes that a replica signs to issue a receipt for a block's results. The signing domain is

@@ -28,7 +28,10 @@ struct Number {
 using View = Number<struct ViewTag, std::uint64_t>;
 // A block's position in the chain. The genesis block has height 0.
 using Height = Number<struct HeightTag, std::uint64_t>;
-using ReplicaId = Number<struct ReplicaTag, std::uint16_t>;
+// A replica's position in the member list of one epoch. It shifts when an earlier member is removed.
+using ReplicaIndex = Number<struct ReplicaTag, std::uint16_t>;
+// The same type where it holds a replica's permanent ID, as in the arguments and results of client::Client.
+using ReplicaId = ReplicaIndex;
 using Epoch = Number<struct EpochTag, std::uint32_t>;
 // Identifies a write to the consensus log, so that a message can wait until that write is durable. The value 0 means
 // that there is no write to wait for.

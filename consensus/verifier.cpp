@@ -38,7 +38,7 @@ MessageVerifier::MessageVerifier(const Membership& membership, const crypto::Sig
       quorum_(under_rules(membership.quorum(), RuleSet(rules_off))),
       rules_(rules_off) {}
 
-bool MessageVerifier::signature_ok(ReplicaId signer, SignDomain domain, ByteView content,
+bool MessageVerifier::signature_ok(ReplicaIndex signer, SignDomain domain, ByteView content,
                                    const crypto::Signature& signature) const {
     if (guard("signer-known", signer.value >= membership_.replicas.size())) {
         return false;
@@ -47,7 +47,7 @@ bool MessageVerifier::signature_ok(ReplicaId signer, SignDomain domain, ByteView
                               signature);
 }
 
-Result<crypto::Verified<PeerMessage>> MessageVerifier::verify(PeerMessage message, ReplicaId from) const {
+Result<crypto::Verified<PeerMessage>> MessageVerifier::verify(PeerMessage message, ReplicaIndex from) const {
     Checking checking = TRY(begin(std::move(message), from));
     TRY(go_on(checking, checking.left()));
     return finish(std::move(checking));
@@ -143,7 +143,7 @@ Result<void> MessageVerifier::check_certificate(const Certificate& certificate, 
         return reject("certificate is for a block from before the start of this epoch");
     }
     const std::vector<crypto::Digest> ids = TRY(ids_on_path(membership_.context, certificate));
-    std::set<ReplicaId> voters;
+    std::set<ReplicaIndex> voters;
     for (const Vote& vote : votes) {
         if (guard("certificate-vote-view", vote.view != view) ||
             guard("certificate-voter-twice", !voters.insert(vote.voter).second)) {

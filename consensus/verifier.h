@@ -34,7 +34,7 @@ class MessageVerifier {
 
     // Verifies a message received from the authenticated peer `from`. A VOTE, VIEW-CHANGE or HEARTBEAT must be that
     // peer's own. A PROPOSE must come from the primary of its view. Any replica may forward a NEW-VIEW.
-    [[nodiscard]] Result<crypto::Verified<PeerMessage>> verify(PeerMessage message, ReplicaId from) const;
+    [[nodiscard]] Result<crypto::Verified<PeerMessage>> verify(PeerMessage message, ReplicaIndex from) const;
     // The progress of a message verification that is done in steps. One message can contain thousands of client
     // signatures, and other messages should not have to wait for all of them. begin() checks everything except the
     // client signatures, each call to go_on() checks some of those, and finish() returns the verified message.
@@ -50,7 +50,7 @@ class MessageVerifier {
         std::vector<const Envelope*> envelopes_;
         std::size_t next_ = 0;
     };
-    [[nodiscard]] Result<Checking> begin(PeerMessage message, ReplicaId from) const;
+    [[nodiscard]] Result<Checking> begin(PeerMessage message, ReplicaIndex from) const;
     // Continues a verification that begin() started, by checking up to `most` of the remaining client signatures.
     [[nodiscard]] Result<void> go_on(Checking& checking, std::size_t most) const;
     // Returns the verified message. Asserts that no signatures remain to be checked.
@@ -82,7 +82,7 @@ class MessageVerifier {
     // The state hash is not compared with the local state.
     [[nodiscard]] Result<void> check_checkpoint(const CheckpointProof& proof) const;
     // Returns true if `signature` is a valid signature by `signer` over `content`. It checks nothing else.
-    [[nodiscard]] bool signature_ok(ReplicaId signer, SignDomain domain, ByteView content,
+    [[nodiscard]] bool signature_ok(ReplicaIndex signer, SignDomain domain, ByteView content,
                                     const crypto::Signature& signature) const;
     [[nodiscard]] const Membership& membership() const { return membership_; }
 

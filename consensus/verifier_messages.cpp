@@ -63,7 +63,7 @@ Result<void> check_new_view_content(const Membership& membership, const NewView&
     if (guard("new-view-size", message.view_changes.size() > quorum.n)) {
         return rejected("new view with too many view changes");
     }
-    std::set<ReplicaId> voters;
+    std::set<ReplicaIndex> voters;
     for (const ViewChange& change : message.view_changes) {
         if ((guard("new-view-other-view", change.new_view != message.view) && rules.has("V5-view")) ||
             (guard("new-view-voter-twice", !voters.insert(change.voter).second) && rules.has("V5-distinct"))) {
@@ -86,7 +86,7 @@ Result<void> check_new_view_content(const Membership& membership, const NewView&
 class MessageVerifier::Builder {
  public:
     // `later` receives the envelopes of blocks, whose signatures MessageVerifier::go_on checks.
-    Builder(const MessageVerifier& verifier, ReplicaId from, std::vector<const Envelope*>& later)
+    Builder(const MessageVerifier& verifier, ReplicaIndex from, std::vector<const Envelope*>& later)
         : verifier_(verifier),
           membership_(verifier.membership_),
           rules_(verifier.rules_),
@@ -238,7 +238,7 @@ class MessageVerifier::Builder {
         if (guard("recover-ack-count", view_changes.size() != verifier_.quorum_.w)) {
             return rejected("recover ack has the wrong number of view changes");
         }
-        std::set<ReplicaId> voters;
+        std::set<ReplicaIndex> voters;
         for (const ViewChange& change : view_changes) {
             if (guard("recover-ack-view", change.new_view < proven) ||
                 guard("recover-ack-voter-twice", !voters.insert(change.voter).second)) {
@@ -453,11 +453,11 @@ class MessageVerifier::Builder {
     const Membership& membership_;
     const RuleSet& rules_;
     const bool crash_model_;
-    const ReplicaId from_;
+    const ReplicaIndex from_;
     std::vector<const Envelope*>& later_;
 };
 
-Result<MessageVerifier::Checking> MessageVerifier::begin(PeerMessage message, ReplicaId from) const {
+Result<MessageVerifier::Checking> MessageVerifier::begin(PeerMessage message, ReplicaIndex from) const {
     if (from.value >= quorum_.n &&
         (guard("sender-known", from.value >= places_max) ||
          guard("sender-votes", !non_voter_may_send(message, from.value < membership_.first_newcomer())))) {

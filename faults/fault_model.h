@@ -26,12 +26,12 @@ namespace loyal::faults {
 // messages.
 struct FaultContext {
     const consensus::Membership& membership;
-    consensus::ReplicaId self;
+    consensus::ReplicaIndex self;
     const crypto::Signer& signer;
     std::uint64_t seed = 0;
     // The private keys of the other Byzantine replicas that collude with this one. Empty unless the behaviour is
     // `collude`.
-    std::map<consensus::ReplicaId, std::shared_ptr<const crypto::Signer>> accomplices;
+    std::map<consensus::ReplicaIndex, std::shared_ptr<const crypto::Signer>> accomplices;
     // The cluster's minimum progress timeout and heartbeat interval, for behaviours that delay messages until just
     // before a timeout.
     std::uint64_t progress_min_ms = 400;
@@ -50,7 +50,7 @@ struct FaultContext {
 };
 
 struct PeerSend {
-    consensus::ReplicaId to;
+    consensus::ReplicaIndex to;
     consensus::PeerMessage message;
 };
 
@@ -77,14 +77,14 @@ class FaultModel {
         return one(std::move(message));
     }
     // May modify the encoded frame of a message to a peer, before the connection encrypts it.
-    virtual void outgoing_frame(consensus::ReplicaId, Bytes&) {}
+    virtual void outgoing_frame(consensus::ReplicaIndex, Bytes&) {}
     // Lets the fault modify the encoded membership change certificates that this replica is about to send to a peer or
     // client.
     virtual void outgoing_handovers(Bytes&) {}
 
     // ---- Incoming messages
     // These two hooks inspect an incoming message. Returning false drops it, as if it had never arrived.
-    [[nodiscard]] virtual bool from_peer(consensus::ReplicaId, const consensus::PeerMessage&) { return true; }
+    [[nodiscard]] virtual bool from_peer(consensus::ReplicaIndex, const consensus::PeerMessage&) { return true; }
     [[nodiscard]] virtual bool from_client(const consensus::ClientId&, const wire::Read&) { return true; }
     // Intercepts a client's request batch (envelope) on its way to the consensus core, whether it came directly or
     // through a backup replica. The returned envelopes are passed to the core in its place.

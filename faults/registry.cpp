@@ -33,7 +33,7 @@ class Chain final : public FaultModel {
         }
         return now;
     }
-    void outgoing_frame(consensus::ReplicaId to, Bytes& frame) override {
+    void outgoing_frame(consensus::ReplicaIndex to, Bytes& frame) override {
         for (const auto& link : links_) {
             link->outgoing_frame(to, frame);
         }
@@ -43,7 +43,7 @@ class Chain final : public FaultModel {
             link->outgoing_handovers(page);
         }
     }
-    [[nodiscard]] bool from_peer(consensus::ReplicaId from, const consensus::PeerMessage& message) override {
+    [[nodiscard]] bool from_peer(consensus::ReplicaIndex from, const consensus::PeerMessage& message) override {
         bool heard = true;
         for (const auto& link : links_) {  // every behaviour sees the message, even if one drops it
             heard = link->from_peer(from, message) && heard;

@@ -65,7 +65,7 @@ void EpochTransition::stop() {
 
 // ---- The end of the epoch
 
-void EpochTransition::peer_down(consensus::ReplicaId peer) {
+void EpochTransition::peer_down(consensus::ReplicaIndex peer) {
     if (peer.value < cluster_.replicas.size()) {
         epochs_.ask(peers_address(cluster_.replicas[peer.value]));
     }
@@ -193,7 +193,7 @@ const config::ReplicaEntry* EpochTransition::silent_address() const {
     return silent == change_.elsewhere.end() ? nullptr : &*silent;
 }
 
-consensus::MemberNumber EpochTransition::number_of(consensus::ReplicaId place) const {
+consensus::MemberNumber EpochTransition::number_of(consensus::ReplicaIndex place) const {
     const config::ReplicaEntry* entry = peers_.entry_of(place);
     if (entry != nullptr || place != node_.standing().self) {
         return consensus::MemberNumber{entry != nullptr ? entry->id : place.value};

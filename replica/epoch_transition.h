@@ -44,7 +44,7 @@ class EpochTransition {
     // and asks unconnected peers whether this replica has missed a change. Call it every few ticks.
     void poll();
     // Polls a disconnected peer for epoch-change certificates, because it may have moved on to the next epoch.
-    void peer_down(consensus::ReplicaId peer);
+    void peer_down(consensus::ReplicaIndex peer);
     // Returns the response to `question`, an unauthenticated request for the certificates of past membership changes.
     [[nodiscard]] Bytes answer(ByteView question, const std::string& from_host) {
         return epochs_.answer(question, from_host,
@@ -58,7 +58,7 @@ class EpochTransition {
     [[nodiscard]] std::optional<ChangeReport> report() const;
     // Returns the permanent replica ID (member number) of the replica whose index in the current epoch is `place`. It
     // also works for the learners that an approved membership change will add, which Membership::number_of does not.
-    [[nodiscard]] consensus::MemberNumber number_of(consensus::ReplicaId place) const;
+    [[nodiscard]] consensus::MemberNumber number_of(consensus::ReplicaIndex place) const;
 
  private:
     // This replica's progress in preparing for the approved membership change.

@@ -124,7 +124,7 @@ Result<void> check_first_fault(std::string_view line, const Host& host) {
 
 Result<std::unique_ptr<faults::FaultModel>> make_fault_model(const faults::Fault& fault, const Host& host,
                                                              const consensus::MessageVerifier& verifier,
-                                                             consensus::ReplicaId self) {
+                                                             consensus::ReplicaIndex self) {
     if (self.value >= verifier.membership().replicas.size()) {
         return nullptr;  // A non-voter has no votes to falsify.
     }
@@ -158,7 +158,7 @@ Experiments::Experiments(boost::asio::io_context& loop, SocketTransport& sockets
               std::visit([&](auto to) { sockets_.send_frame(to, std::move(frame)); }, end);
           },
           hooks_.flush,
-          [this](consensus::ReplicaId to, const faults::LinkFault& fault) {
+          [this](consensus::ReplicaIndex to, const faults::LinkFault& fault) {
               sockets_.impair(to, fault.rate_bytes_s, fault.cut);
           }),
       trace_(node.standing().self),
@@ -167,7 +167,7 @@ Experiments::Experiments(boost::asio::io_context& loop, SocketTransport& sockets
 
 // ---- The transport
 
-void Experiments::send(consensus::ReplicaId to, const OutgoingFrame& frame) {
+void Experiments::send(consensus::ReplicaIndex to, const OutgoingFrame& frame) {
     trace_.sent(to, frame.message(), monotonic_us());
     links_.send(to, frame.bytes());
 }

@@ -25,7 +25,7 @@ namespace loyal::replica {
 // if the fault is not valid for this cluster.
 [[nodiscard]] Result<std::unique_ptr<faults::FaultModel>> make_fault_model(const faults::Fault& fault, const Host& host,
                                                                            const consensus::MessageVerifier& verifier,
-                                                                           consensus::ReplicaId self);
+                                                                           consensus::ReplicaIndex self);
 
 // Fails if the replica could not start with the fault that `line` describes. Injects nothing.
 [[nodiscard]] Result<void> check_first_fault(std::string_view line, const Host& host);
@@ -43,7 +43,7 @@ class Experiments final : public Transport {
     Experiments(boost::asio::io_context& loop, SocketTransport& sockets, const Host& host, OpenedData& data, Node& node,
                 FaultyClock& clock, std::vector<std::string> arguments, ExperimentHooks hooks);
 
-    void send(consensus::ReplicaId to, const OutgoingFrame& frame) override;
+    void send(consensus::ReplicaIndex to, const OutgoingFrame& frame) override;
     void send(LinkId to, const wire::ReplicaMessage& message) override;
     void receive(VerifyResult result) override;
     void client_closed(LinkId link) override { links_.closed(link); }

@@ -20,15 +20,15 @@ class MessageTrace {
     // Delay that an injected fault added to a message, in microseconds, or nullopt if it dropped the message.
     using Delay = std::optional<std::uint64_t>;
 
-    explicit MessageTrace(consensus::ReplicaId self, std::size_t entries_max = limits::message_trace_max)
+    explicit MessageTrace(consensus::ReplicaIndex self, std::size_t entries_max = limits::message_trace_max)
         : self_(self), entries_max_(entries_max) {}
 
     // Records a message sent to a peer. Here and in the other methods, `now_us` is CLOCK_MONOTONIC, so that the traces
     // of different processes on one machine are comparable.
-    void sent(consensus::ReplicaId to, const consensus::PeerMessage& message, std::uint64_t now_us) {
+    void sent(consensus::ReplicaIndex to, const consensus::PeerMessage& message, std::uint64_t now_us) {
         add({now_us, Way::sent, summarize(message), to});
     }
-    void received(consensus::ReplicaId from, const consensus::PeerMessage& message, std::uint64_t now_us) {
+    void received(consensus::ReplicaIndex from, const consensus::PeerMessage& message, std::uint64_t now_us) {
         add({now_us, Way::received, summarize(message), from});
     }
     void asked(const consensus::ClientId& by, MessageSummary summary, std::uint64_t now_us, Delay delay) {
@@ -56,14 +56,14 @@ class MessageTrace {
         std::uint64_t at_us = 0;
         Way way = Way::sent;
         MessageSummary summary;
-        consensus::ReplicaId peer = {};
+        consensus::ReplicaIndex peer = {};
         consensus::ClientId client = {};
         Delay delay = {};
     };
     void add(Entry entry);
     [[nodiscard]] static std::string text_of(const Entry& entry);
 
-    consensus::ReplicaId self_;
+    consensus::ReplicaIndex self_;
     std::size_t entries_max_;
     std::vector<Entry> ring_;
     std::size_t next_ = 0;  // Index of the oldest entry once the ring buffer is full.

@@ -4,24 +4,24 @@
 
 namespace loyal::replica {
 
-const char* PeerLog::guest_field(consensus::ReplicaId peer) const {
+const char* PeerLog::guest_field(consensus::ReplicaIndex peer) const {
     const consensus::Membership& membership = node_.standing().membership;
     return peer.value >= membership.first_newcomer()  ? " guest=newcomer"
            : peer.value >= membership.replicas.size() ? " guest=leaver"
                                                       : "";
 }
 
-void PeerLog::up(consensus::ReplicaId peer, const std::string& address) {
+void PeerLog::up(consensus::ReplicaIndex peer, const std::string& address) {
     spdlog::info("event=peer_up peer={} address={}{}", transition_.number_of(peer), address, guest_field(peer));
     unreachable_.well(std::to_string(peer.value));
     callers_refused_.well(address.substr(0, address.rfind(':')));
 }
 
-void PeerLog::down(consensus::ReplicaId peer, const std::string& why) {
+void PeerLog::down(consensus::ReplicaIndex peer, const std::string& why) {
     spdlog::info("event=peer_down peer={} why={:?}{}", transition_.number_of(peer), why, guest_field(peer));
 }
 
-void PeerLog::unreachable(consensus::ReplicaId peer, const std::string& why) {
+void PeerLog::unreachable(consensus::ReplicaIndex peer, const std::string& why) {
     if (unreachable_.is_new(std::to_string(peer.value), why, RefusalLogLimiter::Clock::now())) {
         spdlog::info("event=peer_unreachable peer={} why={:?}{}", transition_.number_of(peer), why, guest_field(peer));
     }
@@ -45,13 +45,13 @@ void PeerLog::refused(const FailedHandshake& failure) {
     }
 }
 
-void PeerLog::rejected(consensus::ReplicaId peer, const std::string& why) const {
+void PeerLog::rejected(consensus::ReplicaIndex peer, const std::string& why) const {
     spdlog::debug("event=rejected peer={} why={:?}", transition_.number_of(peer), why);
 }
 
 void PeerLog::check_settings() {
     const std::vector<PeerWord> peers = node_.peers_view().words;
-    for (consensus::ReplicaId place; place.value < peers.size(); place = place.next()) {
+    for (consensus::ReplicaIndex place; place.value < peers.size(); place = place.next()) {
         const PeerWord& word = peers[place.value];
         const std::string peer = std::to_string(transition_.number_of(place));
         if (word.refused.empty() && !word.silent) {

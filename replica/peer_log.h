@@ -19,17 +19,17 @@ class PeerLog {
     PeerLog(const Node& node, const EpochTransition& transition, AuditLog& audit)
         : node_(node), transition_(transition), audit_(audit) {}
 
-    void up(consensus::ReplicaId peer, const std::string& address);
-    void down(consensus::ReplicaId peer, const std::string& why);
-    void unreachable(consensus::ReplicaId peer, const std::string& why);
+    void up(consensus::ReplicaIndex peer, const std::string& address);
+    void down(consensus::ReplicaIndex peer, const std::string& why);
+    void unreachable(consensus::ReplicaIndex peer, const std::string& why);
     void refused(const FailedHandshake& failure);
     // Logs, at debug level, that a peer's frame failed to decode or verify.
-    void rejected(consensus::ReplicaId peer, const std::string& why) const;
+    void rejected(consensus::ReplicaIndex peer, const std::string& why) const;
     // Logs the peers that are ignored because their cluster.toml differs from this replica's.
     void check_settings();
 
  private:
-    [[nodiscard]] const char* guest_field(consensus::ReplicaId peer) const;
+    [[nodiscard]] const char* guest_field(consensus::ReplicaIndex peer) const;
 
     const Node& node_;
     const EpochTransition& transition_;

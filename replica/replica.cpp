@@ -29,7 +29,7 @@ std::vector<std::string> rules_left_out() {
     return rules;
 }
 
-NodeOptions node_options(const config::Cluster& cluster, consensus::ReplicaId self, const OpenedData& data,
+NodeOptions node_options(const config::Cluster& cluster, consensus::ReplicaIndex self, const OpenedData& data,
                          const UpgradeOptions& upgrade) {
     const config::Timers& timers = cluster.timers;
     NodeOptions result;
@@ -75,10 +75,10 @@ Replica::Replica(ReplicaOptions options, Host& host, HostServices& services, Ope
       verifier_(membership_, signatures_, rules_left_out()),
       clock_(machine_clocks(), read_clock_record(data_.path)),
       peers_(loop_, scheduler_, cluster_, self_, identity_, signatures_,
-             PeerEvents{[this](consensus::ReplicaId from, Link& link, Bytes&& frame) {
+             PeerEvents{[this](consensus::ReplicaIndex from, Link& link, Bytes&& frame) {
                             on_peer_frame(from, link, std::move(frame));
                         },
-                        [this](consensus::ReplicaId peer, bool up, const std::string& detail) {
+                        [this](consensus::ReplicaIndex peer, bool up, const std::string& detail) {
                             on_peer_state(peer, up, detail);
                         },
                         [this](const FailedHandshake& failure) { peer_log_.refused(failure); },
@@ -135,11 +135,11 @@ Replica::Replica(ReplicaOptions options, Host& host, HostServices& services, Ope
       workers_([this] { asio::post(loop_, [this] { on_bell(); }); }, verifier_, *data_.log, keeper_options()),
       storage_(cluster_, data_, node_, workers_, clients_, evidence_, alarms_,
                StorageHooks{[this] { begin_input(); }, [this] { hand_over_writes(); },
-                            [this](consensus::ReplicaId peer) {
+                            [this](consensus::ReplicaIndex peer) {
                                 const Link* link = peers_.entry_of(peer) == nullptr ? nullptr : peers_.link_of(peer);
                                 return link == nullptr ? 0 : link->outbound_bulk_bytes();
                             },
-                            [this](consensus::ReplicaId peer) { return charge_peer(peer, {}); }}),
+                            [this](consensus::ReplicaIndex peer) { return charge_peer(peer, {}); }}),
       clock_monitor_(clock_, node_, workers_.background.clock_record(), alarms_),
       admin_(own_.id, node_, clients_, sockets_, workers_.background, services_.audit(), evidence_,
              experiments_.get()) {
@@ -185,10 +185,10 @@ KeeperOptions Replica::keeper_options() const {
     result.setup = state_setup(cluster_, data_.path, data_.disk_faults);
     result.self = self_;
     result.replicas = membership_.first_newcomer();
-    for (consensus::ReplicaId place; place.value < result.replicas; place = place.next()) {
+    for (consensus::ReplicaIndex place; place.value < result.replicas; place = place.next()) {
         result.numbers.push_back(membership_.number_of(place));
     }
-    result.is_linked = [this](consensus::ReplicaId peer) { return is_linked_[peer.value].load(); };
+    result.is_linked = [this](consensus::ReplicaIndex peer) { return is_linked_[peer.value].load(); };
     result.context = membership_.context;
     result.quorum = membership_.quorum();
     for (consensus::Epoch epoch; epoch < membership_.epoch(); epoch = epoch.next()) {

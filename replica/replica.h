@@ -122,9 +122,9 @@ class Replica final : private NodePort, private WatchScheduler {
 
     // ---- Methods of the NodePort interface, through which the node sends messages and uses the disk
     // (replica_outputs.cpp)
-    void send(consensus::ReplicaId to, const OutgoingFrame& frame) override;
-    std::size_t backlog(consensus::ReplicaId to, wire::SendClass send_class) override;
-    void limit_proposals(consensus::ReplicaId to, std::optional<std::size_t> bytes) override;
+    void send(consensus::ReplicaIndex to, const OutgoingFrame& frame) override;
+    std::size_t backlog(consensus::ReplicaIndex to, wire::SendClass send_class) override;
+    void limit_proposals(consensus::ReplicaIndex to, std::optional<std::size_t> bytes) override;
     void to_client(LinkId link, const wire::ReplicaMessage& message) override;
     void persist(consensus::Persist persist) override;
     void execute(consensus::BlockPtr block) override;
@@ -154,9 +154,9 @@ class Replica final : private NodePort, private WatchScheduler {
     void serve_committed(const consensus::ServeCommitted& request) override;
     void stable(const consensus::Stable& checkpoint) override;
     void fetch_state(const consensus::FetchState& target) override;
-    void serve_state(consensus::ReplicaId to, consensus::StateRequest request) override;
-    void state_chunk(consensus::ReplicaId from, consensus::StateChunk chunk) override;
-    void state_chunk_arriving(consensus::ReplicaId from) override { workers_.background.chunk_arriving(from); }
+    void serve_state(consensus::ReplicaIndex to, consensus::StateRequest request) override;
+    void state_chunk(consensus::ReplicaIndex from, consensus::StateChunk chunk) override;
+    void state_chunk_arriving(consensus::ReplicaIndex from) override { workers_.background.chunk_arriving(from); }
     void accuse(const consensus::Accuse& accusation) override;
     void log(const std::string& text) override;
     std::uint64_t wall_us() override;
@@ -165,11 +165,11 @@ class Replica final : private NodePort, private WatchScheduler {
     void step_clock() override { clock_monitor_.step(); }
 
     // ---- Handlers for the input that arrives from sockets and worker threads (replica_inputs.cpp)
-    void on_peer_state(consensus::ReplicaId peer, bool up, const std::string& detail);
+    void on_peer_state(consensus::ReplicaIndex peer, bool up, const std::string& detail);
     [[nodiscard]] bool check_here(const VerifyTask& task, const Payer& payer);
     void verify(VerifyTask task, const Payer& payer);
     void on_peer_transfer(const consensus::Transfer& transfer);
-    void on_peer_frame(consensus::ReplicaId from, Link& link, Bytes&& frame);
+    void on_peer_frame(consensus::ReplicaIndex from, Link& link, Bytes&& frame);
     void on_bell();
     void take_verified();
     [[nodiscard]] bool execute_here(ExecutorTask& task);
@@ -177,17 +177,17 @@ class Replica final : private NodePort, private WatchScheduler {
     // nullopt if the connection is closed, or stands for this replica itself.
     [[nodiscard]] std::optional<Payer> payer_of(LinkId link);
     [[nodiscard]] ChargePtr charge(LinkId link, std::size_t bytes, CpuTime estimate);
-    [[nodiscard]] ChargePtr charge_peer(consensus::ReplicaId peer, CpuTime estimate);
+    [[nodiscard]] ChargePtr charge_peer(consensus::ReplicaIndex peer, CpuTime estimate);
     // Counts an admitted envelope against its sender. Returns false if it must be dropped instead.
     [[nodiscard]] bool count_pending(LinkId link, const consensus::Envelope& envelope, bool scans);
     [[nodiscard]] static CpuTime usual_cost_of(const wire::Read& request);
     void charge_client(const consensus::ClientId& client, std::size_t operations, CpuTime time);
     void charge_clients(const kvstore::ExecutedBlock& block);
-    void in_turn_of(consensus::ReplicaId peer, Scheduler::Job job);
+    void in_turn_of(consensus::ReplicaIndex peer, Scheduler::Job job);
     void take_executed();
     void on_verified(VerifyResult&& result);
     void deliver(VerifyResult&& result);
-    void on_peer_result(consensus::ReplicaId from, VerifyResult&& result);
+    void on_peer_result(consensus::ReplicaIndex from, VerifyResult&& result);
     void on_client_result(const consensus::ClientId& client, VerifyResult&& result);
     void on_client_request(LinkId link, const consensus::ClientId& client, wire::ClientMessage&& request);
     void on_executor_result(ExecutorResult&& result);
@@ -231,7 +231,7 @@ class Replica final : private NodePort, private WatchScheduler {
     OpenedData& data_;
     const config::ReplicaEntry own_;
     const consensus::Membership membership_;
-    const consensus::ReplicaId self_;  // This replica's index in the current epoch.
+    const consensus::ReplicaIndex self_;  // This replica's index in the current epoch.
     CountedVerifier signatures_;
     const consensus::MessageVerifier verifier_;
     FaultyClock clock_;
@@ -256,7 +256,7 @@ class Replica final : private NodePort, private WatchScheduler {
     ClientLinks clients_;
     SocketTransport sockets_;
     HttpServer http_;
-    std::set<consensus::ReplicaId> peers_up_;
+    std::set<consensus::ReplicaIndex> peers_up_;
     // For each replica index, whether that peer is connected. The flags are atomic so that the state transfer can read
     // them from the background thread.
     std::array<std::atomic<bool>, consensus::places_max> is_linked_{};

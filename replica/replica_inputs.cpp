@@ -60,7 +60,7 @@ bool take_one(std::size_t& left) {
 
 // ---- From the sockets
 
-void Replica::on_peer_state(consensus::ReplicaId peer, bool up, const std::string& detail) {
+void Replica::on_peer_state(consensus::ReplicaIndex peer, bool up, const std::string& detail) {
     if (stopping_) {
         return;
     }
@@ -132,7 +132,7 @@ void Replica::on_peer_transfer(const consensus::Transfer& transfer) {
 }
 
 // Only the primary gets many relays from a correct peer, so only the primary keeps them apart from the peer's votes.
-void Replica::on_peer_frame(consensus::ReplicaId from, Link& link, Bytes&& frame) {
+void Replica::on_peer_frame(consensus::ReplicaIndex from, Link& link, Bytes&& frame) {
     const wire::PeerFrameKind kind = wire::kind_of(frame);
     const auto handle = [this, from, id = link.id()](Bytes bytes, const Payer& payer) {
         verify({id, PeerFrame{from}, std::move(bytes)}, payer);
@@ -172,7 +172,7 @@ void Replica::on_bell() {
     take_executed();
     take_verified();
     for (ServedRange& range : ranges) {
-        const consensus::ReplicaId requester = range.to;
+        const consensus::ReplicaIndex requester = range.to;
         in_turn_of(requester, [this, range = std::move(range)]() mutable { on_served(std::move(range)); });
     }
     for (const DiskUse& use : disk_uses) {
@@ -186,7 +186,7 @@ void Replica::on_bell() {
     flush();
 }
 
-void Replica::in_turn_of(consensus::ReplicaId peer, Scheduler::Job job) {
+void Replica::in_turn_of(consensus::ReplicaIndex peer, Scheduler::Job job) {
     scheduler_.post_result(scheduler_.payer(consensus::Principal::member(peer)), std::move(job));
 }
 
@@ -202,7 +202,7 @@ void Replica::on_verified(VerifyResult&& result) {
 
 void Replica::deliver(VerifyResult&& result) {
     if (const auto* peer = std::get_if<PeerFrame>(&result.author)) {
-        const consensus::ReplicaId from = peer->from;
+        const consensus::ReplicaIndex from = peer->from;
         on_peer_result(from, std::move(result));
     } else {
         const consensus::ClientId client = std::get<ClientFrame>(result.author).client;
@@ -210,7 +210,7 @@ void Replica::deliver(VerifyResult&& result) {
     }
 }
 
-void Replica::on_peer_result(consensus::ReplicaId from, VerifyResult&& result) {
+void Replica::on_peer_result(consensus::ReplicaIndex from, VerifyResult&& result) {
     if (auto* message = std::get_if<PeerVerified>(&result.outcome)) {
         if (const auto* vote = std::get_if<consensus::Vote>(&**message)) {
             const std::uint64_t ahead = 2 * membership_.window;  // of what is executed here, at most
@@ -398,7 +398,7 @@ void Replica::on_keeper_event(KeeperEvent event) {
             send(ask->to, node_.frame_for(ask->to, std::move(ask->request)));
         }
     } else if (auto* answer = std::get_if<AnswerPeer>(&event)) {
-        const consensus::ReplicaId requester = answer->to;
+        const consensus::ReplicaIndex requester = answer->to;
         in_turn_of(requester, [this, served = std::move(*answer)]() mutable {
             storage_.state_served(served.to, std::move(served.chunk));
         });

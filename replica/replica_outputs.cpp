@@ -57,7 +57,7 @@ bool is_short(const consensus::Persist& persist) {
 
 }  // namespace
 
-void Replica::send(consensus::ReplicaId to, const OutgoingFrame& frame) {
+void Replica::send(consensus::ReplicaIndex to, const OutgoingFrame& frame) {
     if (std::holds_alternative<consensus::Blocks>(frame.message())) {
         answers_.queued(to, frame.bytes());
     } else if (const auto* relay = std::get_if<consensus::Relay>(&frame.message())) {
@@ -66,12 +66,12 @@ void Replica::send(consensus::ReplicaId to, const OutgoingFrame& frame) {
     transport_.send(to, frame);
 }
 
-std::size_t Replica::backlog(consensus::ReplicaId to, wire::SendClass send_class) {
+std::size_t Replica::backlog(consensus::ReplicaIndex to, wire::SendClass send_class) {
     const Link* link = peers_.link_of(to);
     return link == nullptr ? 0 : link->outbound_bytes_of(send_class);
 }
 
-void Replica::limit_proposals(consensus::ReplicaId to, std::optional<std::size_t> bytes) {
+void Replica::limit_proposals(consensus::ReplicaIndex to, std::optional<std::size_t> bytes) {
     peers_.limit_proposals(to, bytes);
 }
 
@@ -127,7 +127,7 @@ ChargePtr Replica::charge(LinkId link, std::size_t bytes, CpuTime estimate) {
     return payer ? std::make_shared<const Charge>(*payer, bytes, payer->account->estimate(estimate)) : nullptr;
 }
 
-ChargePtr Replica::charge_peer(consensus::ReplicaId peer, CpuTime estimate) {
+ChargePtr Replica::charge_peer(consensus::ReplicaIndex peer, CpuTime estimate) {
     const Payer payer = scheduler_.payer(consensus::Principal::member(peer));
     return std::make_shared<const Charge>(payer, 0, payer.account->estimate(estimate));
 }
@@ -295,11 +295,11 @@ void Replica::fetch_state(const consensus::FetchState& target) {
     workers_.background.submit(target);
 }
 
-void Replica::serve_state(consensus::ReplicaId to, consensus::StateRequest request) {
+void Replica::serve_state(consensus::ReplicaIndex to, consensus::StateRequest request) {
     storage_.serve_state(to, std::move(request));
 }
 
-void Replica::state_chunk(consensus::ReplicaId from, consensus::StateChunk chunk) {
+void Replica::state_chunk(consensus::ReplicaIndex from, consensus::StateChunk chunk) {
     workers_.background.submit(TakeChunk{from, std::move(chunk)}, charge_peer(from, lookup_cost));
 }
 

@@ -24,7 +24,7 @@ std::uint64_t ms_since(std::chrono::steady_clock::time_point time) {
 void report_clones(const PeerTransport& peers, const EpochTransition& transition, Alarms& alarms) {
     const auto now = std::chrono::steady_clock::now();
     std::string text;
-    for (consensus::ReplicaId peer; peers.entry_of(peer) != nullptr; peer = peer.next()) {
+    for (consensus::ReplicaIndex peer; peers.entry_of(peer) != nullptr; peer = peer.next()) {
         if (const CloneDetector& clones = peers.clones_of(peer); clones.has_clone(now)) {
             text += fmt::format("{}two processes run with the key of replica {}, at {}", text.empty() ? "" : "; ",
                                 transition.number_of(peer), clones.addresses());
@@ -69,7 +69,7 @@ Throttled Replica::describe(const ThrottleLog::Entry& entry) const {
     const auto lasted = std::chrono::duration_cast<std::chrono::seconds>(entry.last - entry.since);
     Throttled result{"unauthenticated", "", entry.resource, static_cast<std::uint64_t>(lasted.count())};
     if (party.kind == consensus::Party::Kind::member) {
-        const config::ReplicaEntry* peer = peers_.entry_of(consensus::ReplicaId(party.id.front()));
+        const config::ReplicaEntry* peer = peers_.entry_of(consensus::ReplicaIndex(party.id.front()));
         result.kind = "replica";
         result.name = peer == nullptr ? "unknown" : std::to_string(peer->id);
     } else if (party.kind == consensus::Party::Kind::client) {

@@ -50,13 +50,13 @@ void StorageManager::stable(consensus::Height checkpoint) {
     workers_.background.submit(ReleaseBelow{checkpoint});
 }
 
-void StorageManager::serve_state(consensus::ReplicaId to, consensus::StateRequest request) {
+void StorageManager::serve_state(consensus::ReplicaIndex to, consensus::StateRequest request) {
     supervisor_.log_release().asked(to, request.checkpoint, monotonic_us() / 1'000);
     serve_queue_.push(to, std::move(request));
     serve_waiting();
 }
 
-void StorageManager::state_served(consensus::ReplicaId to, consensus::StateChunk chunk) {
+void StorageManager::state_served(consensus::ReplicaIndex to, consensus::StateChunk chunk) {
     node_.state_served(to, std::move(chunk));
     serve_queue_.served(to);
     serve_waiting();

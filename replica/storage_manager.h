@@ -28,9 +28,9 @@ struct StorageHooks {
     // planned to write itself.
     std::function<void()> hand_over_writes;
     // Returns the number of bytes of bulk data that wait to be sent to a peer.
-    std::function<std::size_t(consensus::ReplicaId)> peer_backlog;
+    std::function<std::size_t(consensus::ReplicaIndex)> peer_backlog;
     // Returns the charge for a request of this peer that is passed to the background thread.
-    std::function<ChargePtr(consensus::ReplicaId)> charge;
+    std::function<ChargePtr(consensus::ReplicaIndex)> charge;
 };
 
 class StorageManager {
@@ -42,10 +42,10 @@ class StorageManager {
 
     // ---- Handlers for the node's requests concerning checkpoints
     void stable(consensus::Height checkpoint);
-    void serve_state(consensus::ReplicaId to, consensus::StateRequest request);
+    void serve_state(consensus::ReplicaIndex to, consensus::StateRequest request);
 
     // ---- Handlers for the results that the worker threads report
-    void state_served(consensus::ReplicaId to, consensus::StateChunk chunk);
+    void state_served(consensus::ReplicaIndex to, consensus::StateChunk chunk);
     void state_damaged(const std::string& why);
     void state_rebuilt(StateRebuilt rebuilt);
     void disk_measured(const DiskUse& use);

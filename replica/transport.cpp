@@ -13,7 +13,7 @@ void SocketTransport::send(LinkId to, const wire::ReplicaMessage& message) {
     }
 }
 
-void SocketTransport::impair(consensus::ReplicaId to, std::uint64_t bytes_per_s, bool is_cut) {
+void SocketTransport::impair(consensus::ReplicaIndex to, std::uint64_t bytes_per_s, bool is_cut) {
     peers_.limit_rate(to, is_cut ? 0 : bytes_per_s);
     if (Link* link = peers_.link_of(to); link != nullptr && is_cut) {
         link->drop_queued();

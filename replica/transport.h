@@ -15,7 +15,7 @@ namespace loyal::replica {
 class Transport {
  public:
     virtual ~Transport() = default;
-    virtual void send(consensus::ReplicaId to, const OutgoingFrame& frame) = 0;
+    virtual void send(consensus::ReplicaIndex to, const OutgoingFrame& frame) = 0;
     virtual void send(LinkId to, const wire::ReplicaMessage& message) = 0;
     // Delivers the result of decoding and verifying a frame from a peer or a client. The result may be a rejection.
     virtual void receive(VerifyResult result) = 0;
@@ -28,17 +28,17 @@ class SocketTransport final : public Transport {
     SocketTransport(PeerTransport& peers, ClientLinks& clients, std::function<void(VerifyResult&&)> deliver)
         : peers_(peers), clients_(clients), deliver_(std::move(deliver)) {}
 
-    void send(consensus::ReplicaId to, const OutgoingFrame& frame) override { send_frame(to, frame.bytes()); }
+    void send(consensus::ReplicaIndex to, const OutgoingFrame& frame) override { send_frame(to, frame.bytes()); }
     void send(LinkId to, const wire::ReplicaMessage& message) override;
     void receive(VerifyResult result) override { deliver_(std::move(result)); }
     void client_closed(LinkId /*link*/) override {}
 
     // These two queue an already encoded frame for a peer or a client.
-    void send_frame(consensus::ReplicaId to, SharedBytes frame) { peers_.send(to, std::move(frame)); }
+    void send_frame(consensus::ReplicaIndex to, SharedBytes frame) { peers_.send(to, std::move(frame)); }
     void send_frame(LinkId to, SharedBytes frame) { clients_.send(to, std::move(frame)); }
     // Applies the part of an injected network fault that acts on the frames queued for a peer: the rate limit, or 0 for
     // none, and a cut, which drops them.
-    void impair(consensus::ReplicaId to, std::uint64_t bytes_per_s, bool is_cut);
+    void impair(consensus::ReplicaIndex to, std::uint64_t bytes_per_s, bool is_cut);
     // Returns the client on this connection, or null if the connection is closed.
     [[nodiscard]] const consensus::ClientId* client_of(LinkId link) const { return clients_.client_of(link); }
 

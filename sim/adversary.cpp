@@ -6,10 +6,10 @@
 namespace loyal::sim {
 
 using consensus::PeerMessage;
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 using consensus::View;
 
-void Adversary::schedule(ReplicaId from, ReplicaId to, const PeerMessage& message, Scheduler::Action go) {
+void Adversary::schedule(ReplicaIndex from, ReplicaIndex to, const PeerMessage& message, Scheduler::Action go) {
     if (scheming_ == Scheming::shuffle) {
         const TimeUs delay = shuffled_delay(from, to, message.index());
         return delay == 0 ? go() : scheduler_.after(delay, std::move(go));
@@ -69,13 +69,13 @@ std::optional<Adversary::Wanted> Adversary::wanted(const PeerMessage& message) c
 
 // A replica that has promised a view takes no NEWVIEW of an earlier one, but counts votes of the view that it entered
 // last until it enters another: a certificate is a certificate.
-bool Adversary::too_late(ReplicaId to, const Wanted& what) const {
+bool Adversary::too_late(ReplicaIndex to, const Wanted& what) const {
     const Views views = views_of_(to);
     return (what.is_new_view ? views.promised : views.entered) > what.view;
 }
 
 // Half of the time a kind of message flows on a link; otherwise each takes up to some milliseconds or seconds.
-TimeUs Adversary::shuffled_delay(ReplicaId from, ReplicaId to, std::size_t kind) {
+TimeUs Adversary::shuffled_delay(ReplicaIndex from, ReplicaIndex to, std::size_t kind) {
     LinkDelay& chosen = delays_[{from.value * n_ + to.value, kind}];
     if (scheduler_.now() >= chosen.until) {
         static constexpr std::array<TimeUs, 6> bounds{0, 0, 0, 20 * ms, 300 * ms, 3 * second};

@@ -5,7 +5,7 @@
 //   them once the receiver has timed out and moved to a later view, when they are useless.
 // - `shuffle` explores message orders. For a while it delays one message type on one link, by up to several seconds.
 //
-// In this class a ReplicaId is the replica's network address. The class is deterministic and single-threaded.
+// In this class a ReplicaIndex is the replica's network address. The class is deterministic and single-threaded.
 #pragma once
 
 #include <functional>
@@ -27,14 +27,14 @@ class Adversary {
     struct Views {
         consensus::View promised, entered;
     };
-    using ViewsOf = std::function<Views(consensus::ReplicaId)>;
+    using ViewsOf = std::function<Views(consensus::ReplicaIndex)>;
 
     Adversary(Scheming scheming, std::size_t n, Scheduler& scheduler, Random random, ViewsOf views_of)
         : scheming_(scheming), n_(n), scheduler_(scheduler), random_(random), views_of_(std::move(views_of)) {}
 
     // Decides when a message is sent. The callback `go` hands the message to the network, and is called exactly once,
     // immediately or after a delay.
-    void schedule(consensus::ReplicaId from, consensus::ReplicaId to, const consensus::PeerMessage& message,
+    void schedule(consensus::ReplicaIndex from, consensus::ReplicaIndex to, const consensus::PeerMessage& message,
                   Scheduler::Action go);
     // Delivers each withheld message whose receiver has already moved on to a later view, so that the message is
     // useless. Call it periodically.
@@ -50,7 +50,7 @@ class Adversary {
         bool is_new_view = false;
     };
     struct Held {
-        consensus::ReplicaId to;
+        consensus::ReplicaIndex to;
         Wanted what;
         Scheduler::Action go;
     };
@@ -59,8 +59,8 @@ class Adversary {
     // Checks whether the adversary wants to withhold this message. If so, returns the view in which the message is
     // needed for progress. Otherwise returns nullopt.
     [[nodiscard]] std::optional<Wanted> wanted(const consensus::PeerMessage& message) const;
-    [[nodiscard]] bool too_late(consensus::ReplicaId to, const Wanted& what) const;
-    [[nodiscard]] TimeUs shuffled_delay(consensus::ReplicaId from, consensus::ReplicaId to, std::size_t kind);
+    [[nodiscard]] bool too_late(consensus::ReplicaIndex to, const Wanted& what) const;
+    [[nodiscard]] TimeUs shuffled_delay(consensus::ReplicaIndex from, consensus::ReplicaIndex to, std::size_t kind);
 
     Scheming scheming_;
     std::size_t n_;

@@ -8,7 +8,7 @@
 
 namespace loyal::sim {
 
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 using consensus::View;
 
 namespace {
@@ -82,7 +82,7 @@ void Endurance::committed(const consensus::Block& block, TimeUs now) {
 // equivocation, or cannot tell whether it did, is silent until the next view. One timeout plus complaints from
 // Byzantine replicas can make a replica promise the next view (V1), and a promise made during the faults still binds
 // it.
-bool Endurance::is_excused(const Seat& seat, ReplicaId replica, const consensus::CoreState& status,
+bool Endurance::is_excused(const Seat& seat, ReplicaIndex replica, const consensus::CoreState& status,
                            const ChainChecker& chain) const {
     const auto own = chain.id_at(status.prep.height);
     return status.amnesiac || status.halted || !status.state_lost.empty() || seat.installed || seat.away ||
@@ -91,7 +91,7 @@ bool Endurance::is_excused(const Seat& seat, ReplicaId replica, const consensus:
            (own && *own != status.prep.id);
 }
 
-Finding Endurance::step(ReplicaId replica, const consensus::CoreState& status, const ChainChecker& chain) {
+Finding Endurance::step(ReplicaIndex replica, const consensus::CoreState& status, const ChainChecker& chain) {
     Seat& seat = seats_[replica.value];
     if (status.entered != seat.entered) {
         seat.entered = status.entered;
@@ -125,7 +125,7 @@ void Endurance::count_anew(Seat& seat, TimeUs from) {
     seat.blocks = seat.votes = 0;
 }
 
-Finding Endurance::judge_share(Seat& seat, ReplicaId replica) {
+Finding Endurance::judge_share(Seat& seat, ReplicaIndex replica) {
     if (last_commit_ < seat.counts_from) {
         seat.votes = 0;
     }
@@ -149,7 +149,7 @@ Finding Endurance::judge_share(Seat& seat, ReplicaId replica) {
 
 void Endurance::entered(View view, TimeUs now) {
     const View former = std::exchange(view_, view);
-    const ReplicaId leader = consensus::leader_of(former, seats_.size());
+    const ReplicaIndex leader = consensus::leader_of(former, seats_.size());
     if (begun_ && now >= begin_us_ + settle_us_ && !ended_.contains(former) && correct_[leader.value]) {
         deposed_.emplace(former, now);
     }

@@ -30,12 +30,12 @@ class Endurance {
     // Notes that the replica has completed a state transfer. The checker then does not require it to vote until the
     // next view. After a transfer, the replica cannot tell whether a new vote would conflict with its earlier votes in
     // this view.
-    void installed(consensus::ReplicaId replica) { seats_[replica.value].installed = true; }
-    void away(consensus::ReplicaId replica, bool is_away) { seats_[replica.value].away = is_away; }
+    void installed(consensus::ReplicaIndex replica) { seats_[replica.value].installed = true; }
+    void away(consensus::ReplicaIndex replica, bool is_away) { seats_[replica.value].away = is_away; }
     void entered(consensus::View view, TimeUs now);  // Notes that the cluster has entered a new highest view.
 
     // ---- Liveness checks, each of which returns a description of the violation if a bound is exceeded
-    [[nodiscard]] Finding step(consensus::ReplicaId replica, const consensus::CoreState& status,
+    [[nodiscard]] Finding step(consensus::ReplicaIndex replica, const consensus::CoreState& status,
                                const ChainChecker& chain);
     [[nodiscard]] Finding leaders(TimeUs now);
     [[nodiscard]] Finding waits(std::size_t client, TimeUs since, TimeUs now);
@@ -65,8 +65,8 @@ class Endurance {
         std::uint64_t blocks = 0, votes = 0;
     };
     void count_anew(Seat& seat, TimeUs from);
-    [[nodiscard]] Finding judge_share(Seat& seat, consensus::ReplicaId replica);
-    [[nodiscard]] bool is_excused(const Seat& seat, consensus::ReplicaId replica, const consensus::CoreState& status,
+    [[nodiscard]] Finding judge_share(Seat& seat, consensus::ReplicaIndex replica);
+    [[nodiscard]] bool is_excused(const Seat& seat, consensus::ReplicaIndex replica, const consensus::CoreState& status,
                                   const ChainChecker& chain) const;
 
     bool crash_mode_, betrayed_, greedy_;

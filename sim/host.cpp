@@ -8,7 +8,7 @@
 
 namespace loyal::sim {
 
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 
 namespace {
 
@@ -21,7 +21,7 @@ faults::Fault with_numbers(faults::Fault fault, const consensus::Membership& mem
         const auto info = std::find_if(all.begin(), all.end(), [&](const auto& each) { return each.name == lie.name; });
         if (info->argument == "IDS") {
             std::istringstream places(std::exchange(lie.argument, {}));
-            for (ReplicaId place; places >> place.value; places.ignore()) {
+            for (ReplicaIndex place; places >> place.value; places.ignore()) {
                 lie.argument += (lie.argument.empty() ? "" : ",") + std::to_string(membership.number_of(place));
             }
         }
@@ -30,8 +30,8 @@ faults::Fault with_numbers(faults::Fault fault, const consensus::Membership& mem
 }
 
 // Selects the clock among Scenario::clocks. With membership changes the process looks its index up when it starts.
-ReplicaId first_index(ProcessIndex address, const Scenario& scenario) {
-    return ReplicaId(static_cast<std::uint16_t>(address % scenario.n));
+ReplicaIndex first_index(ProcessIndex address, const Scenario& scenario) {
+    return ReplicaIndex(static_cast<std::uint16_t>(address % scenario.n));
 }
 
 }  // namespace
@@ -63,7 +63,7 @@ void Host::start() {
         if (next_key && membership.was_ever_member(next_key->public_key())) {
             key = *std::exchange(next_key, std::nullopt);
         }
-        const ReplicaId index = membership.place_of(key.public_key());
+        const ReplicaIndex index = membership.place_of(key.public_key());
         retired = index.value == membership.first_newcomer() && membership.was_ever_member(key.public_key());
         if (retired) {
             return;
@@ -157,8 +157,8 @@ void Host::roll_back(DiskPart part) {
     }
 }
 
-std::optional<ReplicaId> Host::index_of(const crypto::PublicKey& peer) const {
-    const ReplicaId known = membership.place_of(peer);
+std::optional<ReplicaIndex> Host::index_of(const crypto::PublicKey& peer) const {
+    const ReplicaIndex known = membership.place_of(peer);
     if (known.value < membership.first_newcomer()) {
         return known;
     }
@@ -171,7 +171,7 @@ std::optional<ReplicaId> Host::index_of(const crypto::PublicKey& peer) const {
     return std::nullopt;
 }
 
-std::optional<crypto::PublicKey> Host::key_at(ReplicaId index) const {
+std::optional<crypto::PublicKey> Host::key_at(ReplicaIndex index) const {
     if (index.value < membership.first_newcomer()) {
         const std::size_t n = membership.replicas.size();
         return index.value < n ? membership.replicas[index.value] : membership.leavers[index.value - n];

@@ -101,8 +101,8 @@ class Host final : private ReplicaWorld {
     // These two functions convert between a peer's public key and the replica index under which this host currently
     // knows that peer. Members, removed members and learners have an index; for any other peer the result is nullopt.
     // The host must be up.
-    [[nodiscard]] std::optional<consensus::ReplicaId> index_of(const crypto::PublicKey& peer) const;
-    [[nodiscard]] std::optional<crypto::PublicKey> key_at(consensus::ReplicaId index) const;
+    [[nodiscard]] std::optional<consensus::ReplicaIndex> index_of(const crypto::PublicKey& peer) const;
+    [[nodiscard]] std::optional<crypto::PublicKey> key_at(consensus::ReplicaIndex index) const;
 
     const std::size_t number;
     const ProcessIndex address;
@@ -118,7 +118,7 @@ class Host final : private ReplicaWorld {
     kvstore::StateMachineOptions state_options;
     bool is_traitor = false;  // True if the host is Byzantine, with behaviors that the scenario's fault plan sets.
     // If set, the host is Byzantine, and this function chooses its behavior each time the process starts.
-    std::function<faults::Fault(consensus::ReplicaId self, std::size_t n)> lies;
+    std::function<faults::Fault(consensus::ReplicaIndex self, std::size_t n)> lies;
     bool hears_of_epochs = true;  // True if the host may learn of membership changes from other hosts.
     // True if the host is allowed to move to the next epoch when its own log shows that a membership change is
     // complete.
@@ -129,7 +129,7 @@ class Host final : private ReplicaWorld {
     SimReplica process;
 
  private:
-    using Index = consensus::ReplicaId;
+    using Index = consensus::ReplicaIndex;
 
     void peer_send(Index from, const std::vector<Index>& to, const replica::OutgoingFrame& frame) override;
     std::size_t backlog(Index to, wire::SendClass kind) override;

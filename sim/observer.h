@@ -16,7 +16,7 @@
 namespace loyal::sim {
 
 struct ReplicaSample {
-    consensus::ReplicaId replica;
+    consensus::ReplicaIndex replica;
     bool up = false;
     consensus::Status status;  // The replica's consensus status. Valid only while the replica is up.
     // Height of the last block that the replica executed. Valid only while the replica is up.
@@ -60,16 +60,16 @@ class Observer {
     // the interval. An implementation can return false to stop the run.
     [[nodiscard]] virtual bool moment(TimeUs) { return true; }
     virtual void sampled(TimeUs, const ReplicaSample&) {}
-    virtual void happened(TimeUs, Happening, std::optional<consensus::ReplicaId>, const std::string&) {}
+    virtual void happened(TimeUs, Happening, std::optional<consensus::ReplicaIndex>, const std::string&) {}
     // Reports that one of the scenario's planned faults was injected. The last argument is the affected replica, if
     // any. For a fault that targets a role such as "primary", it is the replica that had the role.
-    virtual void injected(TimeUs, std::size_t /*index of the plan*/, std::optional<consensus::ReplicaId>) {}
+    virtual void injected(TimeUs, std::size_t /*index of the plan*/, std::optional<consensus::ReplicaIndex>) {}
     [[nodiscard]] virtual bool wants_messages(TimeUs) { return false; }
     virtual void sent(TimeUs, const MessageSeen&) {}
     virtual void received(TimeUs, std::uint64_t /*id*/) {}
     virtual void refused(std::uint64_t /*id*/) {}  // Reports that a received message failed to decode or verify.
     virtual void noted(TimeUs, const Fact&) {}
-    virtual void executed(consensus::ReplicaId, consensus::Height, const crypto::Digest&) {}
+    virtual void executed(consensus::ReplicaIndex, consensus::Height, const crypto::Digest&) {}
     virtual void answered(const OperationSeen&) {}
     // Reports the final state of one key, which a client read at the end of the run. `value` is absent if the key does
     // not exist. `version` is the number of writes to the key since it was created.
@@ -77,7 +77,7 @@ class Observer {
                            std::uint64_t /*version*/) {}
     // Reports that a replica holds evidence of another's misbehavior. `verified` is true if the evidence can be
     // verified with only the cluster's public keys.
-    virtual void convicted(TimeUs, consensus::ReplicaId /*by*/, const consensus::Evidence&, bool /*verified*/) {}
+    virtual void convicted(TimeUs, consensus::ReplicaIndex /*by*/, const consensus::Evidence&, bool /*verified*/) {}
     virtual void ended(TimeUs, const CostsSeen&) {}
 };
 

@@ -82,15 +82,15 @@ void RandomChanges::step() {
 
 void RandomChanges::betray(Host& host) {
     if (world_.scenario().only_mutates) {
-        host.lies = [](consensus::ReplicaId, std::size_t) { return mutating_fault(); };
+        host.lies = [](consensus::ReplicaIndex, std::size_t) { return mutating_fault(); };
         return;
     }
     if (random_.one_in(3) && world_.has_free_address()) {
-        host.lies = [](consensus::ReplicaId, std::size_t) { return faults::Mend{}; };
+        host.lies = [](consensus::ReplicaIndex, std::size_t) { return faults::Mend{}; };
         world_.add_twin(host).start();
         return;
     }
-    host.lies = [this](consensus::ReplicaId self, std::size_t n) {
+    host.lies = [this](consensus::ReplicaIndex self, std::size_t n) {
         return random_fault(random_, n, self.value, {self.value});
     };
 }

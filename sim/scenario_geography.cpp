@@ -139,7 +139,7 @@ Result<void> check_load_fault(const Mix& mix) {
     const SimSigner key(0);
     consensus::Membership membership;
     membership.replicas.assign(load.replicas, key.public_key());
-    faults::FaultContext context{membership, consensus::ReplicaId(load.faulty), key, 0, {}};
+    faults::FaultContext context{membership, consensus::ReplicaIndex(load.faulty), key, 0, {}};
     context.client_names.emplace("c0", consensus::ClientId());
     return faults::make_fault(*fault, context).map([](const auto&) {});
 }

@@ -23,10 +23,10 @@ bool is_conversion_ending(const kvstore::StateMachine& machine, const Error& err
 }  // namespace
 
 using consensus::PeerMessage;
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 using replica::LinkId;
 
-SimReplica::SimReplica(ReplicaId id, const ReplicaContext& context, const SimSigner& signer, Random random)
+SimReplica::SimReplica(ReplicaIndex id, const ReplicaContext& context, const SimSigner& signer, Random random)
     : id_(id),
       context_(context),
       signer_(signer),
@@ -382,7 +382,7 @@ bool SimReplica::alive_for_call() {
 
 // ---- Inputs
 
-void SimReplica::receive(ReplicaId from, crypto::Verified<PeerMessage> message) {
+void SimReplica::receive(ReplicaIndex from, crypto::Verified<PeerMessage> message) {
     post([this, from, message = std::move(message)] { node_->peer_message(from, message); });
 }
 
@@ -394,7 +394,7 @@ void SimReplica::receive(const consensus::Transfer& transfer) {
     post([this, transfer] { node_->peer_transfers(transfer); });
 }
 
-void SimReplica::peer_up(ReplicaId peer) {
+void SimReplica::peer_up(ReplicaIndex peer) {
     post([this, peer] { node_->peer_up(peer); });
 }
 
@@ -444,17 +444,17 @@ void SimReplica::sent(const PeerMessage& message, std::uint64_t to) {
     context_.trace.event(consensus::name_of(message), id_.value, to, detail);
 }
 
-void SimReplica::send(ReplicaId to, const replica::OutgoingFrame& frame) {
+void SimReplica::send(ReplicaIndex to, const replica::OutgoingFrame& frame) {
     if (alive_for_call()) {
         sent(frame.message(), to.value);
         context_.world.peer_send(id_, {to}, frame);
     }
 }
 
-void SimReplica::send_each(const std::vector<ReplicaId>& to, const replica::OutgoingFrame& frame) {
+void SimReplica::send_each(const std::vector<ReplicaIndex>& to, const replica::OutgoingFrame& frame) {
     // One call a receiver: a crash may come after some of them.
-    std::vector<ReplicaId> reached;
-    for (const ReplicaId replica : to) {
+    std::vector<ReplicaIndex> reached;
+    for (const ReplicaIndex replica : to) {
         if (alive_for_call()) {
             reached.push_back(replica);
         }

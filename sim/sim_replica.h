@@ -39,26 +39,27 @@ class SimFileSystem;
 // middle of a replica's step, so they may schedule events but must not call back into the replica.
 class ReplicaWorld : public replica::ProposalQueues {
  public:
-    virtual void peer_send(consensus::ReplicaId from, const std::vector<consensus::ReplicaId>& to,
+    virtual void peer_send(consensus::ReplicaIndex from, const std::vector<consensus::ReplicaIndex>& to,
                            const replica::OutgoingFrame& frame) = 0;
-    virtual void client_send(consensus::ReplicaId from, replica::LinkId link, const wire::ReplicaMessage& message) = 0;
-    virtual void on_durable(consensus::ReplicaId replica, const std::vector<consensus::Persist>& group) = 0;
-    virtual void on_recovered(consensus::ReplicaId replica, const consensus::Recovered& recovered) = 0;
-    virtual void on_executed(consensus::ReplicaId replica, const consensus::Block& block,
+    virtual void client_send(consensus::ReplicaIndex from, replica::LinkId link,
+                             const wire::ReplicaMessage& message) = 0;
+    virtual void on_durable(consensus::ReplicaIndex replica, const std::vector<consensus::Persist>& group) = 0;
+    virtual void on_recovered(consensus::ReplicaIndex replica, const consensus::Recovered& recovered) = 0;
+    virtual void on_executed(consensus::ReplicaIndex replica, const consensus::Block& block,
                              const kvstore::ExecutedBlock& result) = 0;
-    virtual void on_crashed(consensus::ReplicaId replica) = 0;
+    virtual void on_crashed(consensus::ReplicaIndex replica) = 0;
     // Called when the replica process has exited by itself because of a disk error, right after on_crashed(). The
     // simulation may then restart it.
-    virtual void on_ended_itself(consensus::ReplicaId replica) = 0;
+    virtual void on_ended_itself(consensus::ReplicaIndex replica) = 0;
     // Called when the replica has computed the root hash of its state at a checkpoint.
-    virtual void on_root(consensus::ReplicaId replica, const consensus::StateRoot& root) = 0;
+    virtual void on_root(consensus::ReplicaIndex replica, const consensus::StateRoot& root) = 0;
     // Called when the replica has replaced its state, either by state transfer or by rebuilding the initial state.
     // Consensus restarts from the position in `recovered`.
-    virtual void on_installed(consensus::ReplicaId replica, const consensus::Recovered& recovered) = 0;
+    virtual void on_installed(consensus::ReplicaIndex replica, const consensus::Recovered& recovered) = 0;
     // Called when the replica `by` stops fetching state from `peer` during a state transfer.
-    virtual void on_dropped(consensus::ReplicaId by, consensus::ReplicaId peer, const std::string& why) = 0;
-    virtual void on_step(consensus::ReplicaId replica, const consensus::CoreState& status) = 0;
-    virtual void on_accused(consensus::ReplicaId by, const consensus::Accuse& evidence) = 0;
+    virtual void on_dropped(consensus::ReplicaIndex by, consensus::ReplicaIndex peer, const std::string& why) = 0;
+    virtual void on_step(consensus::ReplicaIndex replica, const consensus::CoreState& status) = 0;
+    virtual void on_accused(consensus::ReplicaIndex by, const consensus::Accuse& evidence) = 0;
     virtual void violation(const std::string& what) = 0;
 };
 
@@ -72,7 +73,7 @@ struct ReplicaContext {
     Trace& trace;
     ReplicaWorld& world;
     // The keys of all Byzantine replicas, which they share with each other (see faults::FaultContext::accomplices).
-    const std::map<consensus::ReplicaId, std::shared_ptr<const crypto::Signer>>& traitors_keys;
+    const std::map<consensus::ReplicaIndex, std::shared_ptr<const crypto::Signer>>& traitors_keys;
     const std::map<std::string, consensus::ClientId>& client_names;
     // The current error of the wall clocks, in ms ahead of the true time. All machines share this error.
     const std::int64_t& wall_off_ms;
@@ -100,7 +101,7 @@ class SimReplica final : private replica::NodePort,
                          private replica::UpkeepListener,
                          private replica::ExecutionWitness {
  public:
-    SimReplica(consensus::ReplicaId id, const ReplicaContext& context, const SimSigner& signer, Random random);
+    SimReplica(consensus::ReplicaIndex id, const ReplicaContext& context, const SimSigner& signer, Random random);
     ~SimReplica() override;
 
     // ---- Functions that start, crash, pause and otherwise disturb the replica process
@@ -150,7 +151,7 @@ class SimReplica final : private replica::NodePort,
     void forget_clock() { clock_kept_.reset(); }
     [[nodiscard]] bool up() const { return node_ != nullptr; }
     [[nodiscard]] bool paused() const { return context_.scheduler.now() < paused_until_; }
-    [[nodiscard]] consensus::ReplicaId id() const { return id_; }
+    [[nodiscard]] consensus::ReplicaIndex id() const { return id_; }
 
     // ---- Support for membership changes. The replica may have a different member list and key each time it starts.
     void set_folder(const crypto::Digest& folder) { folder_ = folder; }
@@ -163,13 +164,13 @@ class SimReplica final : private replica::NodePort,
     }
 
     // ---- Functions through which the simulation delivers messages and connection events to the replica
-    [[nodiscard]] bool expects_blocks(consensus::ReplicaId from) { return node_->expects_blocks(from); }
-    void receive(consensus::ReplicaId from, crypto::Verified<consensus::PeerMessage> message);
+    [[nodiscard]] bool expects_blocks(consensus::ReplicaIndex from) { return node_->expects_blocks(from); }
+    void receive(consensus::ReplicaIndex from, crypto::Verified<consensus::PeerMessage> message);
     // Gives the replica evidence that a peer misbehaved. The evidence comes from a received message that failed
     // verification.
     void receive_proof(consensus::Evidence proof);
     void receive(const consensus::Transfer& transfer);  // Reports that a fragment of a large message has arrived.
-    void peer_up(consensus::ReplicaId peer);            // Reports that the connection to `peer` is established.
+    void peer_up(consensus::ReplicaIndex peer);         // Reports that the connection to `peer` is established.
     void receive(replica::LinkId link, const consensus::ClientId& client, wire::ClientMessage message);
     void link_up(replica::LinkId link, const consensus::ClientId& client);
     void link_down(replica::LinkId link);
@@ -198,12 +199,12 @@ class SimReplica final : private replica::NodePort,
 
     // Methods of the NodePort interface, through which the replica's Node sends messages, writes to disk and executes
     // blocks.
-    void send(consensus::ReplicaId to, const replica::OutgoingFrame& frame) override;
-    void send_each(const std::vector<consensus::ReplicaId>& to, const replica::OutgoingFrame& frame) override;
-    std::size_t backlog(consensus::ReplicaId to, wire::SendClass send_class) override {
+    void send(consensus::ReplicaIndex to, const replica::OutgoingFrame& frame) override;
+    void send_each(const std::vector<consensus::ReplicaIndex>& to, const replica::OutgoingFrame& frame) override;
+    std::size_t backlog(consensus::ReplicaIndex to, wire::SendClass send_class) override {
         return context_.world.backlog(to, send_class);
     }
-    void limit_proposals(consensus::ReplicaId to, std::optional<std::size_t> bytes) override {
+    void limit_proposals(consensus::ReplicaIndex to, std::optional<std::size_t> bytes) override {
         context_.world.limit_proposals(to, bytes);
     }
     void to_client(replica::LinkId link, const wire::ReplicaMessage& message) override;
@@ -224,9 +225,9 @@ class SimReplica final : private replica::NodePort,
     // sim_replica_recovery.cpp.
     void stable(const consensus::Stable& stable) override;
     void fetch_state(const consensus::FetchState& target) override;
-    void serve_state(consensus::ReplicaId to, consensus::StateRequest request) override;
-    void state_chunk(consensus::ReplicaId from, consensus::StateChunk chunk) override;
-    void state_chunk_arriving(consensus::ReplicaId from) override;
+    void serve_state(consensus::ReplicaIndex to, consensus::StateRequest request) override;
+    void state_chunk(consensus::ReplicaIndex from, consensus::StateChunk chunk) override;
+    void state_chunk_arriving(consensus::ReplicaIndex from) override;
     void accuse(const consensus::Accuse& evidence) override;
     void log(const std::string& text) override;
 
@@ -243,7 +244,7 @@ class SimReplica final : private replica::NodePort,
 
     // Methods of the RecoveryListener interface, through which state recovery requests data from peers and reports its
     // progress. They are implemented in sim_replica_recovery.cpp.
-    void request_part(consensus::ReplicaId peer, consensus::StateRequest request) override;
+    void request_part(consensus::ReplicaIndex peer, consensus::StateRequest request) override;
     void peer_dropped(const kvstore::DroppedPeer& dropped) override;
     void retrying(const Error& error) override;
     void rebuilt(replica::StateRebuilt state) override;
@@ -294,7 +295,7 @@ class SimReplica final : private replica::NodePort,
     [[nodiscard]] std::unique_ptr<faults::FaultModel> make_fault() const;
     void sent(const consensus::PeerMessage& message, std::uint64_t to);
 
-    consensus::ReplicaId id_;
+    consensus::ReplicaIndex id_;
     ReplicaContext context_;
     const SimSigner& signer_;
     Random random_;

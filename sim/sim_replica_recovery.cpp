@@ -187,7 +187,7 @@ std::string SimReplica::log_trouble() const {
 
 // ---- Serving
 
-void SimReplica::serve_state(consensus::ReplicaId to, consensus::StateRequest request) {
+void SimReplica::serve_state(consensus::ReplicaIndex to, consensus::StateRequest request) {
     if (!alive_for_call()) {
         return;
     }
@@ -208,14 +208,14 @@ void SimReplica::fetch_state(const consensus::FetchState& target) {
     background_soon();
 }
 
-void SimReplica::state_chunk(consensus::ReplicaId from, consensus::StateChunk chunk) {
+void SimReplica::state_chunk(consensus::ReplicaIndex from, consensus::StateChunk chunk) {
     if (recovery_->lost()) {
         recovery_->receive(from, chunk, context_.scheduler.now_ms());
         background_soon();
     }
 }
 
-void SimReplica::state_chunk_arriving(consensus::ReplicaId from) {
+void SimReplica::state_chunk_arriving(consensus::ReplicaIndex from) {
     recovery_->arriving(from, context_.scheduler.now_ms());
 }
 
@@ -236,7 +236,7 @@ bool SimReplica::step_recovery() {
     return *delay == 0U;
 }
 
-void SimReplica::request_part(consensus::ReplicaId peer, consensus::StateRequest request) {
+void SimReplica::request_part(consensus::ReplicaIndex peer, consensus::StateRequest request) {
     sent(request, peer.value);
     context_.world.peer_send(id_, {peer}, node_->frame_for(peer, std::move(request)));
 }

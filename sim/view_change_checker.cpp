@@ -17,7 +17,7 @@ ViewChangeChecker::ViewChangeChecker(const Scenario& scenario, const Disturbance
       quorum_(scenario.quorum()),
       judges_(scenario.judges_view_changes && scenario.traitors.size() <= quorum_.fb) {}
 
-void ViewChangeChecker::sent(consensus::ReplicaId from, const consensus::PeerMessage& message, TimeUs now) {
+void ViewChangeChecker::sent(consensus::ReplicaIndex from, const consensus::PeerMessage& message, TimeUs now) {
     if (const auto* propose = std::get_if<consensus::Propose>(&message)) {
         if ((propose->block->header.flags & consensus::flag_end) != 0) {
             rotated_.insert(propose->block->header.view);
@@ -36,10 +36,10 @@ void ViewChangeChecker::requested(consensus::View view, TimeUs now) {
 }
 
 // Returns the time that `primary` needs to send a block to all peers and to receive the votes of a quorum.
-std::uint64_t ViewChangeChecker::block_ms(const Turn& turn, consensus::ReplicaId primary, std::size_t bytes,
+std::uint64_t ViewChangeChecker::block_ms(const Turn& turn, consensus::ReplicaIndex primary, std::size_t bytes,
                                           bool faulty_vote) const {
     std::vector<std::uint64_t> round_trips;
-    for (consensus::ReplicaId voter; voter.value < quorum_.n; voter = voter.next()) {
+    for (consensus::ReplicaIndex voter; voter.value < quorum_.n; voter = voter.next()) {
         if (faulty_vote || !disturbances_.is_faulty(voter.value, turn.began, turn.left)) {
             round_trips.push_back(geography_->round_trip_ms(primary.value, voter.value));
         }
@@ -56,7 +56,7 @@ std::uint64_t ViewChangeChecker::block_ms(const Turn& turn, consensus::ReplicaId
 bool ViewChangeChecker::is_distant(const Turn& turn) const {
     const auto is_slower = [&](std::size_t bytes, bool faulty_vote) {
         std::vector<std::uint64_t> times;
-        for (consensus::ReplicaId id; id.value < quorum_.n; id = id.next()) {
+        for (consensus::ReplicaIndex id; id.value < quorum_.n; id = id.next()) {
             times.push_back(block_ms(turn, id, bytes, faulty_vote));
         }
         return 2 * times[turn.primary.value] > 3 * nth_smallest(times, quorum_.f + 1);

@@ -31,7 +31,7 @@ class ViewChangeChecker {
     ViewChangeChecker(const Scenario& scenario, const Disturbances& disturbances);
 
     // Notes a consensus message that was sent. Call it for the messages of all replicas.
-    void sent(consensus::ReplicaId from, const consensus::PeerMessage& message, TimeUs now);
+    void sent(consensus::ReplicaIndex from, const consensus::PeerMessage& message, TimeUs now);
     // Notes the highest view that a correct replica has requested. A view is judged by the time of the first request to
     // leave it, because that request stays valid (V1).
     void requested(consensus::View view, TimeUs now);
@@ -45,7 +45,7 @@ class ViewChangeChecker {
 
  private:
     struct Turn {
-        consensus::ReplicaId primary;
+        consensus::ReplicaIndex primary;
         TimeUs began = 0, left = 0;  // When a correct replica first requested the view, and a later one.
     };
     struct Primary {
@@ -53,7 +53,7 @@ class ViewChangeChecker {
         std::uint64_t failures = 0;
         consensus::View barred_below;  // Its turns may be skipped below this view (L3, L4).
     };
-    [[nodiscard]] std::uint64_t block_ms(const Turn& turn, consensus::ReplicaId primary, std::size_t bytes,
+    [[nodiscard]] std::uint64_t block_ms(const Turn& turn, consensus::ReplicaIndex primary, std::size_t bytes,
                                          bool faulty_vote) const;
     [[nodiscard]] bool is_distant(const Turn& turn) const;
     [[nodiscard]] bool is_for_recovery(const Turn& turn, TimeUs now);
@@ -67,7 +67,7 @@ class ViewChangeChecker {
     std::set<consensus::View> begun_{consensus::View()};  // Views for which a NEW-VIEW was sent.
     consensus::Quorum quorum_;
     bool judges_;
-    std::map<consensus::ReplicaId, Primary> primaries_;
+    std::map<consensus::ReplicaIndex, Primary> primaries_;
     // Views that ended with a planned rotation of the primary rather than a suspected failure.
     std::set<consensus::View> rotated_;
     std::map<consensus::View, TimeUs> requested_{{consensus::View(), 0}};

@@ -16,7 +16,7 @@
 
 namespace loyal::sim {
 
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 
 namespace {
 
@@ -93,7 +93,7 @@ World::World(Scenario scenario, const RunOptions& options)
       random_(scenario_.seed, world_stream),
       network_(scheduler_, Random(scenario_.seed, network_stream), addresses_ + scenario_.workload.clients),
       adversary_(scenario_.scheming, addresses_, scheduler_, Random(scenario_.seed, adversary_stream),
-                 [this](ReplicaId address) {  // what a replica misses while it is down, no schedule can take from it
+                 [this](ReplicaIndex address) {  // what a replica misses while it is down, no schedule can take from it
                      return hosts_[address.value].record.views.value_or(Adversary::Views{beyond_views, beyond_views});
                  }),
       founder_keys_(make_keys(replica_key_base, scenario_.n)),
@@ -128,7 +128,7 @@ void World::make_founders() {
     }
     for (const std::uint16_t traitor : scenario_.traitors) {  // the keys outlive everybody: no ownership
         hosts_.at(traitor).is_traitor = true;
-        traitors_keys_.emplace(ReplicaId(traitor),
+        traitors_keys_.emplace(ReplicaIndex(traitor),
                                std::shared_ptr<const crypto::Signer>(std::shared_ptr<void>(), &founder_keys_[traitor]));
     }
 }
@@ -174,7 +174,7 @@ void World::make_clients() {
         membership_.clients.emplace(id, greedy_key_.public_key());
         state_options_.clients[id] = kvstore::client_with("greedy", greedy_key_.public_key(), kvstore::right_write);
         greedy_ = std::make_unique<GreedyClient>(membership_, greedy_key_, scenario_.core.pool_bytes_of_client,
-                                                 [this](ReplicaId to, const consensus::Envelope& envelope) {
+                                                 [this](ReplicaIndex to, const consensus::Envelope& envelope) {
                                                      rogue_send(to, envelope.client, wire::Submit{envelope});
                                                  });
     }
@@ -221,7 +221,7 @@ void World::make_guests(std::uint8_t rights) {
         [this] {
             return OperationSource::Present{chain_.model().revision(), SimClock::epoch_ms + scheduler_.now_ms()};
         },
-        [this](ReplicaId to, const consensus::ClientId& from, const wire::ClientMessage& message) {
+        [this](ReplicaIndex to, const consensus::ClientId& from, const wire::ClientMessage& message) {
             rogue_send(to, from, message);
         },
         &chain_.model(),
@@ -242,7 +242,7 @@ void World::fail_run(Observer::Happening kind, const std::string& what) {
     }
 }
 
-void World::observe(Observer::Happening what, std::optional<ReplicaId> replica, const std::string& text) {
+void World::observe(Observer::Happening what, std::optional<ReplicaIndex> replica, const std::string& text) {
     if (options_.observer != nullptr) {
         options_.observer->happened(scheduler_.now(), what, replica, text);
     }

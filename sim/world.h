@@ -180,7 +180,7 @@ class World final : private ClientWorld {
     };
     // The state of the connection between two hosts. If they are connected, it holds the replica index by which each
     // host knows the other. Otherwise it is nullopt.
-    using PeerLink = std::optional<std::pair<consensus::ReplicaId, consensus::ReplicaId>>;
+    using PeerLink = std::optional<std::pair<consensus::ReplicaIndex, consensus::ReplicaIndex>>;
     struct Sent {  // A message in flight, with the key, epoch and role that its sender had when it was sent.
         replica::OutgoingFrame frame;
         const Host* from = nullptr;
@@ -192,7 +192,7 @@ class World final : private ClientWorld {
     static constexpr std::size_t hosts_max = 32;  // Maximum number of hosts in a run with membership changes.
 
     // Methods of the ClientWorld interface, through which simulated clients reach the network and the checkers.
-    void client_request(std::size_t client, consensus::ReplicaId to, const wire::ClientMessage& message) override;
+    void client_request(std::size_t client, consensus::ReplicaIndex to, const wire::ClientMessage& message) override;
     const ChangeLedger& changes() override { return changes_; }
     std::uint64_t moment() override { return ++moments_; }
     void violation(const std::string& what) override;
@@ -225,16 +225,16 @@ class World final : private ClientWorld {
     [[nodiscard]] std::string lagging() const;
     [[nodiscard]] CostsSeen costs() const;
     void fail_run(Observer::Happening kind, const std::string& what);
-    void observe(Observer::Happening what, std::optional<consensus::ReplicaId> replica, const std::string& text);
+    void observe(Observer::Happening what, std::optional<consensus::ReplicaIndex> replica, const std::string& text);
     void observe(Observer::Happening what, const Host& host, const std::string& text);
     // Returns the ID that observers, checkers and the adversary use for a replica: the network address of its host.
-    [[nodiscard]] static consensus::ReplicaId name_of(const Host& host) {
-        return consensus::ReplicaId(static_cast<std::uint16_t>(host.address));
+    [[nodiscard]] static consensus::ReplicaIndex name_of(const Host& host) {
+        return consensus::ReplicaIndex(static_cast<std::uint16_t>(host.address));
     }
-    [[nodiscard]] consensus::ReplicaId primary() const {
+    [[nodiscard]] consensus::ReplicaIndex primary() const {
         return consensus::leader_of(highest_view_, membership_.replicas.size());
     }
-    [[nodiscard]] Host& member_at(consensus::ReplicaId index) {
+    [[nodiscard]] Host& member_at(consensus::ReplicaIndex index) {
         return *holder_of(membership_.replicas.at(index.value));
     }
     [[nodiscard]] bool is_current_member(const Host& host) const {
@@ -252,7 +252,7 @@ class World final : private ClientWorld {
     void on_committed(const consensus::Block& block, const kvstore::ExecutedBlock& result);
     void on_root(Host& host, const consensus::StateRoot& root);
     void on_installed(Host& host, const consensus::Recovered& recovered);
-    void on_dropped(Host& by, consensus::ReplicaId peer, const std::string& why);
+    void on_dropped(Host& by, consensus::ReplicaIndex peer, const std::string& why);
     void on_step(Host& host, const consensus::CoreState& status);
     void on_accused(Host& by, const consensus::Accuse& accusation);
     void check_sent(Host& from, const consensus::PeerMessage& message);
@@ -309,15 +309,15 @@ class World final : private ClientWorld {
     [[nodiscard]] std::uint64_t observe_sent(std::uint16_t from, std::uint16_t to, const Message& message);
     void observe_received(std::uint64_t id);
     void observe_cost(const Host& from, std::size_t bytes);
-    void peer_send(Host& from, const std::vector<consensus::ReplicaId>& to, const replica::OutgoingFrame& frame);
-    [[nodiscard]] std::size_t backlog(const Host& from, consensus::ReplicaId to, SendClass kind) const;
-    void limit_proposals(const Host& from, consensus::ReplicaId to, std::optional<std::size_t> bytes);
+    void peer_send(Host& from, const std::vector<consensus::ReplicaIndex>& to, const replica::OutgoingFrame& frame);
+    [[nodiscard]] std::size_t backlog(const Host& from, consensus::ReplicaIndex to, SendClass kind) const;
+    void limit_proposals(const Host& from, consensus::ReplicaIndex to, std::optional<std::size_t> bytes);
     void send_frame(const std::shared_ptr<const Sent>& sent, Host& to);
     void transmit(const std::shared_ptr<const Sent>& sent, Host& to, std::uint64_t id);
     [[nodiscard]] static Payload payload_of(const std::shared_ptr<const Sent>& sent, Host& to);
-    [[nodiscard]] static std::optional<consensus::ReplicaId> sender_at(const Sent& sent, const Host& to);
+    [[nodiscard]] static std::optional<consensus::ReplicaIndex> sender_at(const Sent& sent, const Host& to);
     void deliver_to_peer(const Sent& sent, Host& to, const Arrival& arrival, std::uint64_t id);
-    bool deliver_frame(const Host& from, consensus::ReplicaId index, Host& to, ByteView frame, std::uint64_t id);
+    bool deliver_frame(const Host& from, consensus::ReplicaIndex index, Host& to, ByteView frame, std::uint64_t id);
     [[nodiscard]] Connections::Outside connections_outside();
     void peer_links_tick();
     void break_peer_links();  // Disconnects all replicas from each other. They then reconnect.
@@ -328,7 +328,7 @@ class World final : private ClientWorld {
     void client_tick(std::size_t client);
     void greedy_tick();
     // Sends a message from one of the two malicious clients (GreedyClient and HostileClient), which ignore responses.
-    void rogue_send(consensus::ReplicaId to, const consensus::ClientId& from, const wire::ClientMessage& message);
+    void rogue_send(consensus::ReplicaIndex to, const consensus::ClientId& from, const wire::ClientMessage& message);
     [[nodiscard]] bool reaches(std::size_t client, const Host& host) const;
     [[nodiscard]] Host* server_of(std::size_t client, std::size_t index);
     void connect(std::size_t client, std::size_t index);
@@ -352,7 +352,7 @@ class World final : private ClientWorld {
     std::map<std::string, consensus::ClientId> client_names_;  // Maps client names (c0, c1, ...) to client IDs.
     SimVerifier signatures_;
     kvstore::StateMachineOptions state_options_;
-    std::map<consensus::ReplicaId, std::shared_ptr<const crypto::Signer>> traitors_keys_;
+    std::map<consensus::ReplicaIndex, std::shared_ptr<const crypto::Signer>> traitors_keys_;
     // The current error of the wall clocks, in ms ahead of the true time. All machines share this error.
     std::int64_t wall_off_ms_ = 0;
 

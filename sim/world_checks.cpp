@@ -9,7 +9,7 @@
 
 namespace loyal::sim {
 
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 
 namespace {
 
@@ -212,7 +212,7 @@ void World::on_installed(Host& host, const consensus::Recovered& recovered) {
     }
 }
 
-void World::on_dropped(Host& by, ReplicaId peer, const std::string& why) {
+void World::on_dropped(Host& by, ReplicaIndex peer, const std::string& why) {
     const auto key = by.key_at(peer);
     const Host* dropped = key ? holder_of(*key) : nullptr;
     if (by.is_correct() && dropped != nullptr && dropped->is_correct() && !dropped->record.ever_deceived) {
@@ -309,14 +309,14 @@ void World::check_traffic() {
 
 void World::note_disturbances() {
     const std::size_t n = membership_.replicas.size();
-    const ReplicaId next = consensus::leader_of(disturbances_.requested(), n);
+    const ReplicaIndex next = consensus::leader_of(disturbances_.requested(), n);
     // A membership change lasts until every correct member and every client has learned of it.
     bool is_disturbed = drops || parts || is_changing() ||
                         std::ranges::any_of(client_memberships_, [this](const consensus::Membership& known) {
                             return known.epoch() < membership_.epoch();
                         });
     std::vector<Disturbances::Member> members;
-    for (ReplicaId index; index.value < n; index = index.next()) {
+    for (ReplicaIndex index; index.value < n; index = index.next()) {
         const Host& host = member_at(index);
         Disturbances::Member& member = members.emplace_back(
             Disturbances::Member{host.number, !host.is_correct(), false, index == primary() || index == next});

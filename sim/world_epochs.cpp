@@ -11,7 +11,7 @@
 
 namespace loyal::sim {
 
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 
 // The last client is the operator, and the only approver that signs changes.
 void World::make_reconfigurable() {
@@ -142,7 +142,7 @@ void World::on_handovers(ByteView handovers) {
     }
     now.traitors.clear();
     for (std::uint16_t index = 0; index < now.n; ++index) {
-        if (!member_at(ReplicaId(index)).is_correct()) {
+        if (!member_at(ReplicaIndex(index)).is_correct()) {
             now.traitors.push_back(index);
         }
     }

@@ -9,7 +9,7 @@
 
 namespace loyal::sim {
 
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 
 namespace {
 
@@ -85,7 +85,7 @@ bool damages_disk(const faults::Order& order) {
 // must stay with one replica.
 Host& World::planned_host(std::uint16_t id) {
     Host& founder = hosts_.at(id);
-    return founder.retired ? member_at(ReplicaId(static_cast<std::uint16_t>(id % membership_.replicas.size())))
+    return founder.retired ? member_at(ReplicaIndex(static_cast<std::uint16_t>(id % membership_.replicas.size())))
                            : founder;
 }
 
@@ -117,7 +117,7 @@ std::vector<Host*> World::hosts_of(const faults::Order& order) {
 }
 
 void World::apply(std::size_t index) {
-    const auto observe_injection = [&](ReplicaId victim) {
+    const auto observe_injection = [&](ReplicaIndex victim) {
         if (options_.observer != nullptr) {
             options_.observer->injected(scheduler_.now(), index, victim);
         }
@@ -126,13 +126,13 @@ void World::apply(std::size_t index) {
     traffic_.stop_judging();
     if (const auto* own = std::get_if<SimFault>(&scenario_.plan[index].what)) {
         trace_.event(sim::name_of(own->kind), own->a, own->b, static_cast<std::uint64_t>(own->arg));
-        observe_injection(ReplicaId(own->a));
+        observe_injection(ReplicaIndex(own->a));
         disturbances_.injected(scenario_.plan[index], {own->a});
         return apply(*own);
     }
     const auto& order = std::get<faults::Order>(scenario_.plan[index].what);
     const std::vector<Host*> victims = hosts_of(order);
-    const ReplicaId first = victims.empty() ? ReplicaId(0) : name_of(*victims.front());
+    const ReplicaIndex first = victims.empty() ? ReplicaIndex(0) : name_of(*victims.front());
     const Traced words = traced(order);
     trace_.event(words.what, first.value, 0, static_cast<std::uint64_t>(words.detail));
     observe_injection(first);

@@ -12,7 +12,7 @@
 
 namespace loyal::sim {
 
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 
 namespace {
 
@@ -111,14 +111,14 @@ Connections::Outside World::connections_outside() {
 // ---- Messages between replicas
 
 // A frame goes to every host that has the key which the sender knows for that index: a replica, and its twin.
-void World::peer_send(Host& from, const std::vector<ReplicaId>& to, const replica::OutgoingFrame& frame) {
+void World::peer_send(Host& from, const std::vector<ReplicaIndex>& to, const replica::OutgoingFrame& frame) {
     check_sent(from, frame.message());
     if (options_.observer != nullptr && scenario_.workload.clients == scenario_.workload.people) {
         note_batch(*options_.observer, scheduler_.now(), from.party, frame.message());
     }
     const auto sent =
         std::make_shared<const Sent>(Sent{frame, &from, from.key.public_key(), from.epoch(), from.is_member()});
-    for (const ReplicaId index : to) {
+    for (const ReplicaIndex index : to) {
         const auto key = from.key_at(index);
         for (Host& receiver : hosts_) {
             if (receiver.key.public_key() == key && !(drops && drops(from, receiver, frame.message()))) {
@@ -128,7 +128,7 @@ void World::peer_send(Host& from, const std::vector<ReplicaId>& to, const replic
     }
 }
 
-std::size_t World::backlog(const Host& from, ReplicaId to, SendClass kind) const {
+std::size_t World::backlog(const Host& from, ReplicaIndex to, SendClass kind) const {
     const auto key = from.key_at(to);
     std::size_t bytes = 0;
     for (const Host& receiver : hosts_) {
@@ -139,7 +139,7 @@ std::size_t World::backlog(const Host& from, ReplicaId to, SendClass kind) const
     return bytes;
 }
 
-void World::limit_proposals(const Host& from, ReplicaId to, std::optional<std::size_t> bytes) {
+void World::limit_proposals(const Host& from, ReplicaIndex to, std::optional<std::size_t> bytes) {
     const auto key = from.key_at(to);
     for (const Host& receiver : hosts_) {
         if (receiver.key.public_key() == key) {
@@ -198,7 +198,7 @@ Payload World::payload_of(const std::shared_ptr<const Sent>& sent, Host& to) {
 
 // Returns the index by which `to` knows the sender, or nullopt if the two have no connection. Replicas of different
 // epochs have none, and neither have two that are not members.
-std::optional<ReplicaId> World::sender_at(const Sent& sent, const Host& to) {
+std::optional<ReplicaIndex> World::sender_at(const Sent& sent, const Host& to) {
     const bool is_connected = to.up() && to.epoch() == sent.epoch && (sent.by_member || to.is_member());
     return is_connected ? to.index_of(sent.key) : std::nullopt;
 }
@@ -231,7 +231,7 @@ void World::deliver_to_peer(const Sent& sent, Host& to, const Arrival& arrival, 
 }
 
 // Handles one frame as loyald does. A frame that fails to decode or verify is dropped, but may yield evidence.
-bool World::deliver_frame(const Host& from, ReplicaId index, Host& to, ByteView frame, std::uint64_t id) {
+bool World::deliver_frame(const Host& from, ReplicaIndex index, Host& to, ByteView frame, std::uint64_t id) {
     auto decoded = wire::decode_peer(to.membership.context, frame);
     const std::uint64_t before = signatures_.verifications();
     auto verified = std::move(decoded).and_then(
@@ -328,7 +328,7 @@ void World::greedy_tick() {
 }
 
 // The message goes through the codec, which refuses some of the hostile client's.
-void World::rogue_send(ReplicaId to, const consensus::ClientId& from, const wire::ClientMessage& message) {
+void World::rogue_send(ReplicaIndex to, const consensus::ClientId& from, const wire::ClientMessage& message) {
     if (to.value >= membership_.replicas.size()) {
         return;  // the cluster has shrunk since the client chose that replica
     }
@@ -377,7 +377,7 @@ void World::connect(std::size_t client, std::size_t index) {
     trace_.event("link", client, index, link.id);
     connections_.open(client_address(client), link.server->address);
     link.server->process.link_up(link.id, client_ids_[client]);
-    const ReplicaId replica(static_cast<std::uint16_t>(index));
+    const ReplicaIndex replica(static_cast<std::uint16_t>(index));
     if (scenario_.geography) {  // A real client times the connection's handshake.
         const TimeUs distance_us = network_.round_trip_us(client_address(client), link.server->address);
         clients_[client]->measured(replica, distance_us + 2 * network_.quality().delay_min_us);
@@ -405,7 +405,7 @@ void World::drop_link(std::size_t client, std::size_t index) {
     // Not from within a step of either end.
     scheduler_.after(0, [this, client, index, epoch = client_memberships_[client].epoch()] {
         if (epoch == client_memberships_[client].epoch()) {
-            clients_[client]->disconnected(ReplicaId(static_cast<std::uint16_t>(index)));
+            clients_[client]->disconnected(ReplicaIndex(static_cast<std::uint16_t>(index)));
         }
     });
 }
@@ -424,7 +424,7 @@ void World::drop_links(std::size_t client, const Host& host) {
     }
 }
 
-void World::client_request(std::size_t client, ReplicaId to, const wire::ClientMessage& message) {
+void World::client_request(std::size_t client, ReplicaIndex to, const wire::ClientMessage& message) {
     const replica::LinkId link = links_[client][to.value].id;
     if (link == 0) {
         return;
@@ -472,7 +472,7 @@ void World::client_send(const Host& from, replica::LinkId link, const wire::Repl
     if (drops_response && drops_response(from, client, message)) {
         return;
     }
-    const ReplicaId index(static_cast<std::uint16_t>(ends->second.second));
+    const ReplicaIndex index(static_cast<std::uint16_t>(ends->second.second));
     auto frame = std::make_shared<Bytes>(wire::encode(message));
     const std::uint64_t id =
         is_probe(message) ? 0 : observe_sent(from.party, static_cast<std::uint16_t>(first_client + client), message);

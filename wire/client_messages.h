@@ -108,9 +108,9 @@ using ClientMessage = std::variant<Submit, Read, StatusRequest, Control, Checkpo
 // hints, because a single replica may be faulty. The client computes the expiry time of its requests from the
 // timestamps (`hlc`) that f+1 replicas report (protocol rule C4).
 struct Welcome {
-    consensus::ReplicaId replica;
+    consensus::ReplicaIndex replica;
     consensus::View view;
-    consensus::ReplicaId primary;
+    consensus::ReplicaIndex primary;
     // The cluster's time: the timestamp of the last executed block. If that is more than a second old, the replica
     // sends its own clock reading instead.
     consensus::Hlc hlc;
@@ -124,7 +124,7 @@ struct OutcomeReply {
 };
 // Message 6, REPLY: the outcomes of the operations in one executed request batch (envelope).
 struct Reply {
-    consensus::ReplicaId replica;
+    consensus::ReplicaIndex replica;
     consensus::SessionId session;
     consensus::View view;  // The replica's current view, as a hint.
     // The timestamp of the last executed block. If that is more than a second old, the replica sends its own clock
@@ -153,7 +153,7 @@ enum class RefusalCode : std::uint8_t {
 // Reports that this replica rejected a request. Other replicas may still accept it. The `nonce` field identifies the
 // request: it holds the request's nonce or, for a batch of writes, the first sequence number.
 struct Refusal {
-    consensus::ReplicaId replica;
+    consensus::ReplicaIndex replica;
     RefusalCode code = RefusalCode::busy;
     bool is_read = false;
     consensus::SessionId session;
@@ -165,7 +165,7 @@ struct Refusal {
 };
 // Message 8, READ-REPLY: one replica's response to a READ.
 struct ReadReply {
-    consensus::ReplicaId replica;
+    consensus::ReplicaIndex replica;
     std::uint64_t nonce = 0;
     crypto::Digest digest;  // Hash of the result, from kvstore::read_digest().
     // The encoded result of the read (kvstore/tree/read_result.h). Absent if the replica sends only its hash.

@@ -136,7 +136,7 @@ void fill(Frame& out, const Message& message) {
 
 template <class Number>
 [[nodiscard]] constexpr bool in_range(std::uint64_t value) {
-    if constexpr (std::is_same_v<Number, consensus::ReplicaId>) {
+    if constexpr (std::is_same_v<Number, consensus::ReplicaIndex>) {
         return value < limits::replicas_max;
     } else if constexpr (std::is_same_v<Number, consensus::View>) {
         return view_ok(value);
@@ -157,7 +157,7 @@ template <class... Numbers>
             kinds += (kinds.empty() ? "a " : " or ") + std::string(kind);
         }
     };
-    add((std::is_same_v<Numbers, consensus::ReplicaId> || ...), "replica");
+    add((std::is_same_v<Numbers, consensus::ReplicaIndex> || ...), "replica");
     add((std::is_same_v<Numbers, consensus::View> || ...), "view");
     add((std::is_same_v<Numbers, consensus::Height> || ...), "height");
     return kinds + " out of range";

@@ -151,7 +151,7 @@ Answer<Evidence> evidence_of_json(const Json& document) {
         return altered(fmt::format("\"{}\" is {}, but a replica index must be less than {}", place, culprit,
                                    limits::replicas_max));
     }
-    Evidence evidence{*kind, consensus::ReplicaId(static_cast<std::uint16_t>(culprit)), {}, {}, {}};
+    Evidence evidence{*kind, consensus::ReplicaIndex(static_cast<std::uint16_t>(culprit)), {}, {}, {}};
     for (const auto& [name, part] : {std::pair("first", &evidence.first), std::pair("second", &evidence.second),
                                      std::pair("path", &evidence.path)}) {
         Answer<Bytes> bytes = decode_text(document[name].get<std::string>(), TextForm::hex, name);

@@ -14,6 +14,7 @@ namespace {
 
 using consensus::CheckpointProof;
 using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 
 constexpr std::uint64_t checkpoint_wait_ms = 3'000;
 // How long a poll for a snapshot waits for the remaining replicas after a quorum has responded.
@@ -26,7 +27,7 @@ class Progress {
     Progress(std::size_t replicas, std::size_t needed) : last_(replicas), needed_(needed) {}
 
     // `height` is the replica's executed height, capped at the height of the snapshot.
-    void note(ReplicaId replica, consensus::Height height, std::uint32_t looked_at) {
+    void note(ReplicaIndex replica, consensus::Height height, std::uint32_t looked_at) {
         const Place place{height, looked_at};
         if (place > std::exchange(last_.at(replica.value), place)) {
             moved_.insert(replica);
@@ -42,7 +43,7 @@ class Progress {
     using Place = std::pair<consensus::Height, std::uint32_t>;
     std::vector<Place> last_;
     std::size_t needed_;
-    std::set<ReplicaId> moved_;
+    std::set<ReplicaIndex> moved_;
     std::uint64_t since_ms_ = monotonic_ms();
 };
 
@@ -60,14 +61,14 @@ bool RootFinder::follow_members() {
 template <class Ask, class Take>
 bool RootFinder::ask_all(const Ask& ask, const Take& take, std::uint64_t rest_ms) {
     // Each poll has its own mailbox, so that a late response to an earlier one does not count.
-    const auto poll = std::make_shared<Mailbox<std::pair<ReplicaId, Result<wire::CheckpointAnswer>>>>();
+    const auto poll = std::make_shared<Mailbox<std::pair<ReplicaIndex, Result<wire::CheckpointAnswer>>>>();
     denials_ = 0;
     for (std::uint16_t id = 0; id < replicas(); ++id) {
-        ask(number_of(ReplicaId(id)), [poll, id](const Result<wire::CheckpointAnswer>& answer) {
-            poll->put({ReplicaId(id), answer});
+        ask(number_of(ReplicaIndex(id)), [poll, id](const Result<wire::CheckpointAnswer>& answer) {
+            poll->put({ReplicaIndex(id), answer});
         });
     }
-    std::set<ReplicaId> answered;
+    std::set<ReplicaIndex> answered;
     std::size_t succeeded = 0;
     std::uint64_t until_ms = monotonic_ms() + checkpoint_wait_ms;
     while (answered.size() < replicas() && (monotonic_ms() < until_ms)) {
@@ -99,7 +100,7 @@ bool RootFinder::ask_all(const Ask& ask, const Take& take, std::uint64_t rest_ms
 // Returns the highest checkpoint whose certificate verifies.
 Result<ProvenRoot> RootFinder::newest_checkpoint() {
     std::optional<CheckpointProof> best;
-    const auto take = [&](ReplicaId from, const wire::CheckpointAnswer& answer) {
+    const auto take = [&](ReplicaIndex from, const wire::CheckpointAnswer& answer) {
         if (!answer.proof) {
             return false;
         }
@@ -141,7 +142,7 @@ Result<ProvenRoot> RootFinder::await_checkpoint() {
     return found;
 }
 
-bool RootFinder::is_signed_by(ReplicaId from, const kvstore::SnapshotProof& proof) {
+bool RootFinder::is_signed_by(ReplicaIndex from, const kvstore::SnapshotProof& proof) {
     const bool right =
         proof.words.size() == 1 && proof.words.front().replica == from && check_snapshot(verifier(), proof, 1);
     const auto is_of_last_epoch = [&] {
@@ -162,7 +163,7 @@ Result<ProvenRoot> RootFinder::snapshot_from(consensus::Height height, std::uint
     while (progress.none_for_ms() <= patience_ms) {
         std::vector<kvstore::SnapshotProof> said;  // Each distinct root, with its signatures.
         std::optional<kvstore::SnapshotProof> agreed;
-        const auto take = [&](ReplicaId from, const wire::CheckpointAnswer& answer) {
+        const auto take = [&](ReplicaIndex from, const wire::CheckpointAnswer& answer) {
             progress.note(from, std::min(answer.executed, height), answer.looked_at);
             if (!answer.snapshot || answer.snapshot->block.height < height || !is_signed_by(from, *answer.snapshot)) {
                 return false;

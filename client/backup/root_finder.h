@@ -42,7 +42,7 @@ class RootFinder {
     [[nodiscard]] const consensus::Membership& membership() const { return membership_; }
     [[nodiscard]] std::size_t replicas() const { return membership_.replicas.size(); }
     // A backup uses replica indexes, whereas the Source and messages to the user use permanent IDs.
-    [[nodiscard]] consensus::ReplicaId number_of(consensus::ReplicaId index) const {
+    [[nodiscard]] consensus::ReplicaId number_of(consensus::ReplicaIndex index) const {
         return consensus::ReplicaId(membership_.number_of(index));
     }
 
@@ -63,7 +63,7 @@ class RootFinder {
     [[nodiscard]] Result<ProvenRoot> await_checkpoint();
     // Fails if too few replicas make progress for `patience_ms`.
     [[nodiscard]] Result<ProvenRoot> snapshot_from(consensus::Height height, std::uint64_t patience_ms);
-    [[nodiscard]] bool is_signed_by(consensus::ReplicaId from, const kvstore::SnapshotProof& proof);
+    [[nodiscard]] bool is_signed_by(consensus::ReplicaIndex from, const kvstore::SnapshotProof& proof);
     [[nodiscard]] Error why_no_checkpoint() const;
 
     const TakeOptions& options_;
@@ -74,8 +74,8 @@ class RootFinder {
     bool is_current_ = false;
     consensus::Height executed_max_;  // The highest executed height that any replica reported.
     std::optional<Error> last_error_;
-    std::size_t denials_ = 0;                  // Number of replicas that denied the request of the latest poll.
-    std::set<consensus::ReplicaId> reported_;  // Replicas already reported for an invalid signature.
+    std::size_t denials_ = 0;                     // Number of replicas that denied the request of the latest poll.
+    std::set<consensus::ReplicaIndex> reported_;  // Replicas already reported for an invalid signature.
 };
 
 }  // namespace loyal::backup

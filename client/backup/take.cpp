@@ -22,7 +22,7 @@
 namespace loyal::backup {
 namespace {
 
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 using consensus::StateChunk;
 using consensus::StateFormat;
 using consensus::StateRequest;
@@ -32,7 +32,7 @@ constexpr std::size_t answers_bytes_max = limits::client_outbound_bytes_max / 2;
 constexpr std::uint32_t handovers_a_section = section_bytes_max / (limits::handover_bytes_max + 4);
 
 struct PartResponse {
-    ReplicaId from;
+    ReplicaIndex from;
     StateRequest request;
     Result<StateChunk> chunk;
 };
@@ -171,7 +171,7 @@ Result<bool> Taking::fetch_from_members() {
     const consensus::Epoch epoch = roots_.membership().epoch();
     mailbox_ = std::make_shared<Mailbox<PartResponse>>();
     kvstore::FetchOptions fetch_options;
-    fetch_options.self = ReplicaId(static_cast<std::uint16_t>(roots_.replicas()));  // An index that no replica has.
+    fetch_options.self = ReplicaIndex(static_cast<std::uint16_t>(roots_.replicas()));  // An index that no replica has.
     fetch_options.replicas = roots_.replicas();
     fetch_options.salt = salt_;
     fetch_options.peers.bytes_max = answers_bytes_max;

@@ -14,6 +14,7 @@ namespace {
 
 using namespace detail;
 using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 
 class ReceiptCollection {
  public:
@@ -28,10 +29,10 @@ class ReceiptCollection {
     [[nodiscard]] Result<Proof> run(Clock::time_point deadline);
 
  private:
-    void ask(ReplicaId replica);  // Takes a replica index, as everywhere in this class.
+    void ask(ReplicaIndex replica);  // Takes a replica index, as everywhere in this class.
     [[nodiscard]] std::size_t replicas() const { return verifier_.membership().replicas.size(); }
     // Records a response. Returns the signed receipt once f+1 replicas have signed the same one.
-    [[nodiscard]] std::optional<SignedReceipt> take(ReplicaId from, const wire::ReceiptAnswer& answer);
+    [[nodiscard]] std::optional<SignedReceipt> take(ReplicaIndex from, const wire::ReceiptAnswer& answer);
 
     client::Client& client_;
     const ProofVerifier& verifier_;
@@ -40,19 +41,19 @@ class ReceiptCollection {
     wire::ReceiptAsk ask_;
     std::shared_ptr<Answers<wire::ReceiptAnswer>> answers_ = std::make_shared<Answers<wire::ReceiptAnswer>>();
     std::map<Bytes, SignedReceipt> receipts_;  // by the receipt's encoding
-    std::multimap<Clock::time_point, ReplicaId> again_;
+    std::multimap<Clock::time_point, ReplicaIndex> again_;
     std::size_t never_ = 0;  // Number of replicas that have failed permanently.
     std::string why_;        // The most recent error.
 };
 
-void ReceiptCollection::ask(ReplicaId replica) {
+void ReceiptCollection::ask(ReplicaIndex replica) {
     const ReplicaId number(verifier_.membership().number_of(replica));
     client_.receipt(number, ask_, [answers = answers_, replica](const Result<wire::ReceiptAnswer>& answer) {
         answers->put(replica, answer);
     });
 }
 
-std::optional<SignedReceipt> ReceiptCollection::take(ReplicaId from, const wire::ReceiptAnswer& answer) {
+std::optional<SignedReceipt> ReceiptCollection::take(ReplicaIndex from, const wire::ReceiptAnswer& answer) {
     const kvstore::Receipt& receipt = answer.receipt;
     const auto digest = kvstore::executed_digest_of(receipt);
     const ReplicaSignature signature{from, answer.signature};
@@ -70,8 +71,9 @@ std::optional<SignedReceipt> ReceiptCollection::take(ReplicaId from, const wire:
     }
     SignedReceipt& of =
         receipts_.try_emplace(kvstore::encode_receipt(receipt), SignedReceipt{receipt, {}}).first->second;
-    const auto place = std::lower_bound(of.signatures.begin(), of.signatures.end(), from,
-                                        [](const ReplicaSignature& each, ReplicaId id) { return each.replica < id; });
+    const auto place =
+        std::lower_bound(of.signatures.begin(), of.signatures.end(), from,
+                         [](const ReplicaSignature& each, ReplicaIndex id) { return each.replica < id; });
     if (place == of.signatures.end() || place->replica != from) {
         of.signatures.insert(place, signature);
     }
@@ -81,7 +83,7 @@ std::optional<SignedReceipt> ReceiptCollection::take(ReplicaId from, const wire:
 Result<Proof> ReceiptCollection::run(Clock::time_point deadline) {
     const std::size_t w = verifier_.membership().quorum().w;
     for (std::uint16_t id = 0; id < replicas(); ++id) {
-        ask(ReplicaId(id));
+        ask(ReplicaIndex(id));
     }
     while (replicas() - never_ >= w && epoch_of(client_) == verifier_.membership().epoch()) {
         const auto now = Clock::now();

@@ -16,6 +16,7 @@ namespace {
 
 using namespace detail;
 using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 using kvstore::PageRequest;
 using std::chrono::milliseconds;
 using StateAnswers = Answers<wire::StateProofAnswer>;
@@ -259,7 +260,7 @@ Result<Proof> StateCollection::first_page(const PageRequest& request, Clock::tim
 Result<Proof> StateCollection::first_snapshot_page(const PageRequest& request, consensus::Height height,
                                                    kvstore::Revision revision, Clock::time_point deadline) {
     struct Candidate {
-        std::map<ReplicaId, kvstore::SignedRoot> signatures;
+        std::map<ReplicaIndex, kvstore::SignedRoot> signatures;
         std::vector<kvstore::TreeProof> untried;
     };
     std::map<kvstore::StateRoot, Candidate> candidates;

@@ -63,8 +63,8 @@ Result<Proof> in_present_epoch(client::Client& client, Clock::time_point deadlin
 template <class Answer>
 class Answers {
  public:
-    using Given = std::pair<consensus::ReplicaId, Result<Answer>>;
-    void put(consensus::ReplicaId from, Result<Answer> answer) {
+    using Given = std::pair<consensus::ReplicaIndex, Result<Answer>>;
+    void put(consensus::ReplicaIndex from, Result<Answer> answer) {
         const std::lock_guard lock(mutex_);
         given_.emplace_back(from, std::move(answer));
         changed_.notify_one();

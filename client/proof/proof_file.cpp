@@ -60,7 +60,7 @@ Result<SignedReceipt> decode_signed(ByteView bytes) {
                                                 std::to_string(limits::replicas_max));
     }
     for (std::uint16_t i = 0; i < count; ++i) {
-        ReplicaSignature each{consensus::ReplicaId(in.number<std::uint16_t>()), in.signature()};
+        ReplicaSignature each{consensus::ReplicaIndex(in.number<std::uint16_t>()), in.signature()};
         if (!of.signatures.empty() && !(of.signatures.back().replica < each.replica)) {
             return fail(Errc::invalid_argument, "its signatures are out of order");
         }

@@ -30,7 +30,7 @@
 namespace loyal::proof {
 
 struct ReplicaSignature {
-    consensus::ReplicaId replica;
+    consensus::ReplicaIndex replica;
     // The replica's signature over the receipt, as serialized by consensus::receipt_content.
     crypto::Signature signature;
     friend bool operator==(const ReplicaSignature&, const ReplicaSignature&) = default;

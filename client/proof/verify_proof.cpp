@@ -18,7 +18,7 @@ tl::unexpected<Error> not_proven(const std::string& why) {
 // ---- Signatures on a state root
 
 Result<void> check_certified(const consensus::MessageVerifier& verifier, const kvstore::CertifiedRoot& certified,
-                             std::vector<consensus::ReplicaId>& signers) {
+                             std::vector<consensus::ReplicaIndex>& signers) {
     if (consensus::epoch_of(certified.view) != verifier.membership().epoch()) {
         return not_proven("its votes and its epoch-change certificates belong to different epochs");
     }
@@ -43,7 +43,7 @@ Result<void> check_certified(const consensus::MessageVerifier& verifier, const k
 
 // One of f+1 signers is correct, and has computed the root from its own state (S7).
 Result<void> check_word(const consensus::MessageVerifier& verifier, const kvstore::StateProof& proof,
-                        std::vector<consensus::ReplicaId>& signers) {
+                        std::vector<consensus::ReplicaIndex>& signers) {
     const bool crash = verifier.membership().fault_model == consensus::FaultModel::crash;
     if (!crash && proof.certified && !proof.vouched && proof.cosigned.empty()) {
         return check_certified(verifier, *proof.certified, signers);

@@ -12,7 +12,7 @@ static_assert(limits::evidence_per_culprit_max > evidence_kinds &&
 
 }  // namespace
 
-bool AccusedSet::wants(ReplicaId culprit, EvidenceKind kind, View view) const {
+bool AccusedSet::wants(ReplicaIndex culprit, EvidenceKind kind, View view) const {
     if (known_.size() >= limits::evidence_kept_max || known_.contains({culprit, kind, view})) {
         return false;
     }
@@ -26,7 +26,7 @@ bool AccusedSet::wants(ReplicaId culprit, EvidenceKind kind, View view) const {
     return kept + (evidence_kinds - of_culprit.size()) < limits::evidence_per_culprit_max;
 }
 
-void AccusedSet::add(ReplicaId culprit, EvidenceKind kind, View view) {
+void AccusedSet::add(ReplicaIndex culprit, EvidenceKind kind, View view) {
     if (known_.insert({culprit, kind, view}).second) {
         ++counts_[culprit][kind];
     }

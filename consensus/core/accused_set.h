@@ -19,13 +19,13 @@ class AccusedSet {
     // - limits::evidence_per_culprit_max pieces per replica. Of these, one is reserved for each kind of offense for
     //   which there is no evidence against that replica yet.
     // - limits::evidence_kept_max pieces in total.
-    [[nodiscard]] bool wants(ReplicaId culprit, EvidenceKind kind, View view) const;
-    void add(ReplicaId culprit, EvidenceKind kind, View view);
+    [[nodiscard]] bool wants(ReplicaIndex culprit, EvidenceKind kind, View view) const;
+    void add(ReplicaIndex culprit, EvidenceKind kind, View view);
     [[nodiscard]] std::size_t size() const { return known_.size(); }
 
  private:
-    std::set<std::tuple<ReplicaId, EvidenceKind, View>> known_;
-    std::map<ReplicaId, std::map<EvidenceKind, std::size_t>> counts_;
+    std::set<std::tuple<ReplicaIndex, EvidenceKind, View>> known_;
+    std::map<ReplicaIndex, std::map<EvidenceKind, std::size_t>> counts_;
 };
 
 }  // namespace loyal::consensus

@@ -47,7 +47,7 @@ CatchUp::CatchUp(const Setup& setup, const Distances& distances)
 
 // ---- Tracking the progress of peers
 
-void CatchUp::heard(ReplicaId from, const Propose& message) {
+void CatchUp::heard(ReplicaIndex from, const Propose& message) {
     LOYAL_ASSERT(from.value < setup_.quorum.n, "only a member proposes");
     const Header& header = message.block->header;
     Heartbeat& beat = peers_[from.value].latest;
@@ -64,14 +64,14 @@ void CatchUp::heard(ReplicaId from, const Propose& message) {
 
 // A backup replica sends only a few heartbeats per second but votes for every block, so its votes show its progress
 // sooner. A replica that votes for a block has executed the block one window below it (N3).
-void CatchUp::heard(ReplicaId from, const Vote& vote) {
+void CatchUp::heard(ReplicaIndex from, const Vote& vote) {
     LOYAL_ASSERT(from.value < setup_.quorum.n, "only a member votes");
     Heartbeat& beat = peers_[from.value].latest;
     beat.prepared = std::max(beat.prepared, vote.prep.height);
     beat.committed = std::max(beat.committed, vote.com.height.minus(setup_.window));
 }
 
-void CatchUp::receives_proposal(ReplicaId primary, std::uint64_t bytes) {
+void CatchUp::receives_proposal(ReplicaIndex primary, std::uint64_t bytes) {
     if (setup_.rules.has("N10-transit")) {
         const std::uint64_t reach_ms = distances_.reach_ms(primary);
         const std::uint64_t rate = distances_.expected_bytes_per_ms(primary);
@@ -85,7 +85,7 @@ void CatchUp::receives_proposal(ReplicaId primary, std::uint64_t bytes) {
     }
 }
 
-void CatchUp::receives_response(ReplicaId from, std::uint64_t bytes, bool may_be_relay) {
+void CatchUp::receives_response(ReplicaIndex from, std::uint64_t bytes, bool may_be_relay) {
     if (!setup_.rules.has("N10-arrives")) {
         return;
     }
@@ -141,7 +141,7 @@ bool CatchUp::has_gap(const Position& position) const {
 }
 
 // Returns the rate that a wait for a large message from `peer` allows for.
-std::uint64_t CatchUp::bytes_per_ms(ReplicaId peer) const {
+std::uint64_t CatchUp::bytes_per_ms(ReplicaIndex peer) const {
     return std::max(distances_.expected_bytes_per_ms(peer),
                     distances_.is_wide_area() ? 0 : ConnectionEstimate::uplink_bytes_per_ms_min);
 }
@@ -151,7 +151,7 @@ bool CatchUp::is_stale(const Position& position) const {
     if (awaited_ <= position.now.committed) {
         return false;
     }
-    const ReplicaId primary = setup_.leader_of(position.entered);
+    const ReplicaIndex primary = setup_.leader_of(position.entered);
     const std::uint64_t slow_start_ms =
         ProposalFlow::doublings(limits::body_bytes_target) * distances_.reach_ms(primary);
     return now_ms_ - awaited_ms_ > setup_.options.heartbeat_ms + slow_start_ms +
@@ -236,13 +236,13 @@ RangeScheduler::Demand CatchUp::demand(const Position& position) const {
 
 // Returns the next peer in round-robin order whose reports satisfy `ahead`.
 template <class Ahead>
-std::optional<ReplicaId> CatchUp::next_peer(Rotation& rotation, const Ahead& ahead) const {
+std::optional<ReplicaIndex> CatchUp::next_peer(Rotation& rotation, const Ahead& ahead) const {
     for (std::size_t i = 1; i <= peers_.size(); ++i) {
         const std::size_t candidate = (rotation.turn + i) % peers_.size();
         const bool is_there = candidate < setup_.quorum.n || peers_[candidate].latest.committed.value != 0;
         if (is_there && candidate != setup_.options.self.value && ahead(peers_[candidate])) {
             rotation.turn = candidate;
-            return ReplicaId(static_cast<std::uint16_t>(candidate));
+            return ReplicaIndex(static_cast<std::uint16_t>(candidate));
         }
     }
     return std::nullopt;
@@ -255,7 +255,7 @@ bool CatchUp::is_due(const Rotation& rotation, std::uint64_t interval_ms, std::u
     if (!rotation.asked) {
         return now_ms_ >= interval_ms;
     }
-    const ReplicaId peer = *rotation.asked;
+    const ReplicaIndex peer = *rotation.asked;
     const std::uint64_t round_trip_ms =
         std::min(distances_.of(peer).overdue_us() / 1'000, 2 * distances_.reach_ms(peer));
     const std::uint64_t earned_ms =
@@ -276,7 +276,7 @@ bool CatchUp::is_being_served() const {
     return !setup_.crash_mode && std::cmp_greater_equal(sending, setup_.quorum.w);
 }
 
-FetchRequest CatchUp::ask(Rotation& rotation, ReplicaId peer, Fetch what) const {
+FetchRequest CatchUp::ask(Rotation& rotation, ReplicaIndex peer, Fetch what) const {
     rotation = {rotation.turn, peer, now_ms_, now_ms_, 0};
     return {peer, std::move(what)};
 }
@@ -350,11 +350,11 @@ void CatchUp::needs_base(const NewView& message) {
     }
 }
 
-std::optional<ReplicaId> CatchUp::next_body_source() {
+std::optional<ReplicaIndex> CatchUp::next_body_source() {
     if (base_reporters_.empty()) {
         return next_peer(body_rotation_, anybody);
     }
-    const ReplicaId reporter = base_reporters_.back();
+    const ReplicaIndex reporter = base_reporters_.back();
     base_reporters_.pop_back();
     return reporter;
 }
@@ -384,7 +384,7 @@ std::optional<Fetch> CatchUp::ask_for_sibling(View view, const BlockRef& block) 
 
 // A block without a certificate is buffered only if it can matter: any replica can sign blocks for a view that it would
 // lead, and a buffered block keeps its height from being fetched until a certified header contradicts it.
-void CatchUp::answered(ReplicaId from, const Blocks& message, const Position& position,
+void CatchUp::answered(ReplicaIndex from, const Blocks& message, const Position& position,
                        const FetchedBlocks::Lookup& known) {
     committed(position.now.committed);
     peers_[from.value].chunk_ms.reset();
@@ -426,7 +426,7 @@ bool CatchUp::takes_more(const Position& position) const {
 
 // A vote can name any block ID, so the fetched block must have the view and height that the vote claimed. A block with
 // another view or height might never be pruned from memory.
-bool CatchUp::take_wanted(ReplicaId from, const Block& block) {
+bool CatchUp::take_wanted(ReplicaIndex from, const Block& block) {
     const auto found = wanted_.find(block.id);
     if (found == wanted_.end()) {
         return false;
@@ -473,7 +473,7 @@ std::optional<FetchRequest> CatchUp::ask_for_repair(const Position& position) {
 }
 
 // The core does not see the send queue, so a response counts as in flight for the time that it needs.
-bool CatchUp::may_send_by_id(ReplicaId to, const crypto::Digest& first, std::uint64_t bytes) {
+bool CatchUp::may_send_by_id(ReplicaIndex to, const crypto::Digest& first, std::uint64_t bytes) {
     Served& served = served_by_id_[to];
     const std::uint64_t rate =
         std::max(distances_.shared_bytes_per_ms(to), ConnectionEstimate::uplink_bytes_per_ms_min);
@@ -485,7 +485,7 @@ bool CatchUp::may_send_by_id(ReplicaId to, const crypto::Digest& first, std::uin
     return true;
 }
 
-bool CatchUp::may_send_new_view(ReplicaId to, std::uint64_t tick) {
+bool CatchUp::may_send_new_view(ReplicaIndex to, std::uint64_t tick) {
     LOYAL_ASSERT(to.value < last_new_view_served_.size(), "only a member may fetch a NEW-VIEW");
     std::uint64_t& served = last_new_view_served_[to.value];
     if (served != 0 && tick - served < setup_.ticks_of(1'000)) {

@@ -43,17 +43,17 @@ class CatchUp {
     };
 
     // ---- Tracking the progress of peers
-    void heard(ReplicaId from, const Heartbeat& message) { peers_[from.value].latest = message; }
+    void heard(ReplicaIndex from, const Heartbeat& message) { peers_[from.value].latest = message; }
     // Buffers a proposal of the current view. It also updates the primary's progress, because a primary that is
     // proposing sends fewer heartbeats.
-    void heard(ReplicaId from, const Propose& message);
+    void heard(ReplicaIndex from, const Propose& message);
     // Updates the recorded progress of peer `from`, using a vote that the peer cast in this replica's current view.
-    void heard(ReplicaId from, const Vote& vote);
+    void heard(ReplicaIndex from, const Vote& vote);
     // Records that `bytes` more of a large proposal from `primary` have arrived, or with 0 that one was announced.
-    void receives_proposal(ReplicaId primary, std::uint64_t bytes);
+    void receives_proposal(ReplicaIndex primary, std::uint64_t bytes);
     // Records that `bytes` more of another large message have arrived, which may be the response to a FETCH.
     // One that `may_be_relay` does not show that the peer is serving this replica.
-    void receives_response(ReplicaId from, std::uint64_t bytes, bool may_be_relay = false);
+    void receives_response(ReplicaIndex from, std::uint64_t bytes, bool may_be_relay = false);
     [[nodiscard]] std::size_t peers_beyond(Height committed) const;
 
     // ---- Sending requests
@@ -70,7 +70,7 @@ class CatchUp {
     // Checks a block that arrived from peer `from`. Returns true if this replica requested the block by its ID, and the
     // block has the height and view that were expected when the request was made. The request is then no longer
     // pending.
-    [[nodiscard]] bool take_wanted(ReplicaId from, const Block& block);
+    [[nodiscard]] bool take_wanted(ReplicaIndex from, const Block& block);
     // Called when this replica enters a new view. Cancels the pending requests for individual blocks, and calls
     // needs_base().
     void entered(const NewView& message);
@@ -87,7 +87,8 @@ class CatchUp {
 
     // ---- Using responses
     // Buffers the blocks of a verified response. `known` finds the blocks that this replica already has.
-    void answered(ReplicaId from, const Blocks& message, const Position& position, const FetchedBlocks::Lookup& known);
+    void answered(ReplicaIndex from, const Blocks& message, const Position& position,
+                  const FetchedBlocks::Lookup& known);
     [[nodiscard]] const FetchedBlocks& buffer() const { return buffer_; }
     // Drops the buffered blocks up to the committed height.
     void committed(Height height);
@@ -105,10 +106,10 @@ class CatchUp {
     // A peer that missed a view change can request the current view's NEW-VIEW message. Returns true if that message
     // may be sent to peer `to` now. Each peer gets it at most once per second, because a tiny request triggers a large
     // response.
-    [[nodiscard]] bool may_send_new_view(ReplicaId to, std::uint64_t tick);
+    [[nodiscard]] bool may_send_new_view(ReplicaIndex to, std::uint64_t tick);
     // Returns true if blocks that peer `to` requested by ID, which start with `first` and have `bytes`, may be sent
     // now. It returns false while too much, or the same response, is probably still in flight.
-    [[nodiscard]] bool may_send_by_id(ReplicaId to, const crypto::Digest& first, std::uint64_t bytes);
+    [[nodiscard]] bool may_send_by_id(ReplicaIndex to, const crypto::Digest& first, std::uint64_t bytes);
 
  private:
     // A peer's reports of its progress. A report can overtake the messages that it describes, so it is acted on only
@@ -124,7 +125,7 @@ class CatchUp {
     // a Byzantine peer that manages to be chosen for one kind cannot influence the choice for the others.
     struct Rotation {
         std::size_t turn = 0;
-        std::optional<ReplicaId> asked;
+        std::optional<ReplicaIndex> asked;
         std::uint64_t asked_ms = 0, chunk_ms = 0;
         std::uint64_t arrived_bytes = 0;  // The size of the chunks that have arrived from that peer since.
     };
@@ -133,16 +134,16 @@ class CatchUp {
     [[nodiscard]] std::uint64_t transit_ms(const Position& position) const;
     [[nodiscard]] bool is_fed(const Position& position) const;
     [[nodiscard]] bool has_gap(const Position& position) const;
-    [[nodiscard]] std::uint64_t bytes_per_ms(ReplicaId peer) const;
+    [[nodiscard]] std::uint64_t bytes_per_ms(ReplicaIndex peer) const;
     [[nodiscard]] bool is_stale(const Position& position) const;
     void age_reports(const Position& position);
     [[nodiscard]] RangeScheduler::Demand demand(const Position& position) const;
     template <class Ahead>
-    [[nodiscard]] std::optional<ReplicaId> next_peer(Rotation& rotation, const Ahead& ahead) const;
+    [[nodiscard]] std::optional<ReplicaIndex> next_peer(Rotation& rotation, const Ahead& ahead) const;
     [[nodiscard]] bool is_due(const Rotation& rotation, std::uint64_t interval_ms, std::uint64_t earned_ms_max) const;
     [[nodiscard]] bool is_being_served() const;
-    [[nodiscard]] FetchRequest ask(Rotation& rotation, ReplicaId peer, Fetch what) const;
-    [[nodiscard]] std::optional<ReplicaId> next_body_source();
+    [[nodiscard]] FetchRequest ask(Rotation& rotation, ReplicaIndex peer, Fetch what) const;
+    [[nodiscard]] std::optional<ReplicaIndex> next_body_source();
     [[nodiscard]] Fetch want_bodies(const std::vector<BlockRef>& missing);
     [[nodiscard]] std::optional<FetchRequest> ask_for_repair(const Position& position);
 
@@ -166,15 +167,15 @@ class CatchUp {
     // The peers to try first when fetching the block that the current view starts from (its base). Their VIEW-CHANGE
     // messages reported an accepted block at that height or above. A peer is removed from the list when it is sent a
     // request.
-    std::vector<ReplicaId> base_reporters_;
+    std::vector<ReplicaIndex> base_reporters_;
     // The peer that has just delivered a requested block. Any blocks still missing are requested from it next.
-    std::optional<ReplicaId> body_source_;
+    std::optional<ReplicaIndex> body_source_;
     Rotation new_view_rotation_, body_rotation_, repair_rotation_;
     struct Served {
         crypto::Digest first;        // The first block of the last response.
         std::uint64_t until_ms = 0;  // The time at which all responses should have been sent.
     };
-    std::map<ReplicaId, Served> served_by_id_;
+    std::map<ReplicaIndex, Served> served_by_id_;
     std::optional<View> sibling_asked_;
     std::vector<std::uint64_t> last_new_view_served_;  // For each peer, the tick at which it was last sent a NEW-VIEW.
     std::map<crypto::Digest, Height> damaged_;         // Committed blocks that are corrupt in the local log.

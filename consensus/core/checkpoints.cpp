@@ -245,7 +245,7 @@ void Checkpoints::note_proven(const StateRoot& root, Height executed) {
 
 // An offer matters only if its checkpoint is above the local committed head. A peer keeps all blocks above its newest
 // checkpoint, so with a lower checkpoint it could have sent the requested blocks.
-bool Checkpoints::offered(ReplicaId from, const CheckpointProof& proof, const Now& now) {
+bool Checkpoints::offered(ReplicaIndex from, const CheckpointProof& proof, const Now& now) {
     LOYAL_ASSERT(from.value < offers_.size(), "only a source of blocks may offer a checkpoint");
     const StateRoot root = proof.root();
     note_proven(root, now.executed);

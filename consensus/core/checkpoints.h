@@ -66,7 +66,7 @@ class Checkpoints {
     // Handles a peer's response to a request for blocks that the peer has already truncated from its log. The response
     // offers a stable checkpoint instead, and `proof` shows that a quorum certified it. The caller must have verified
     // `proof`. Returns true if this replica now has to replace its state by state transfer.
-    [[nodiscard]] bool offered(ReplicaId from, const CheckpointProof& proof, const Now& now);
+    [[nodiscard]] bool offered(ReplicaIndex from, const CheckpointProof& proof, const Now& now);
     // Repeats the request for a state transfer (the FetchState effect) if the transfer is still unfinished 30 seconds
     // after the last request. Called on each timer tick.
     void remind(std::uint64_t tick);

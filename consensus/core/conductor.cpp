@@ -108,7 +108,7 @@ void Core::Conductor::dispatch(const Input& input) {
                input);
 }
 
-void Core::Conductor::on_received(ReplicaId peer, const PeerMessage& message) {
+void Core::Conductor::on_received(ReplicaIndex peer, const PeerMessage& message) {
     if (setup_.is_self(peer)) {
         out_.reject(peer, "not a peer");
         return;
@@ -233,7 +233,7 @@ Status Core::Conductor::status() const {
     Status status{stance(), {}, 0, {}};
     pacemaker_.fill(status, voter_.entered(), tick_);
     for (const MemberIndex member : setup_.members) {
-        const ReplicaId peer = member;
+        const ReplicaIndex peer = member;
         const ConnectionEstimate& connection = distances_.of(peer);
         const std::size_t n = setup_.quorum.n;
         const View next_turn = voter_.entered().plus(1 + (peer.value + n - 1 - voter_.leader().value) % n);
@@ -263,7 +263,7 @@ bool Core::Conductor::is_executed(const BlockRef& block) const {
     return !checkpoints_.state_lost() && chain_.is_executed(block);
 }
 
-std::optional<Echo> Core::Conductor::echo_for(ReplicaId peer) const {
+std::optional<Echo> Core::Conductor::echo_for(ReplicaIndex peer) const {
     const auto member = setup_.members.find(peer);
     if (!member) {
         return std::nullopt;
@@ -318,7 +318,7 @@ void Core::Conductor::commit_handover() {
 
 // Handles a message whose sender or receiver is a non-voter. The verifier has already rejected the message types that
 // the sender may not use.
-void Core::Conductor::on_guest_message(ReplicaId from, const PeerMessage& message) {
+void Core::Conductor::on_guest_message(ReplicaIndex from, const PeerMessage& message) {
     const bool from_member = from.value < setup_.quorum.n;
     const bool is_needed = from_member || chain_.committed().height < setup_.genesis.height;
     const bool is_source = from.value < setup_.sources();

@@ -58,7 +58,7 @@ class Core::Conductor {
     void step(const Input& input, Effects& effects);
     void remember(const std::vector<Evidence>& evidence) { accountability_.remember(evidence); }
     void accuse(const Evidence& evidence, Effects& effects);
-    [[nodiscard]] std::optional<Echo> echo_for(ReplicaId peer) const;
+    [[nodiscard]] std::optional<Echo> echo_for(ReplicaIndex peer) const;
     [[nodiscard]] CoreState stance() const;
     [[nodiscard]] Status status() const;
     [[nodiscard]] std::optional<std::uint64_t> oldest_request_ms() const;
@@ -75,7 +75,7 @@ class Core::Conductor {
     // ---- conductor.cpp: startup, dispatch and the end of a batch
     void begin();
     void dispatch(const Input& input);
-    void on_received(ReplicaId peer, const PeerMessage& message);
+    void on_received(ReplicaIndex peer, const PeerMessage& message);
     void end_batch();
     void write_batch();
     void on_persisted(PersistId id);
@@ -84,9 +84,9 @@ class Core::Conductor {
     [[nodiscard]] Instant instant() const { return {tick_, wall_ms_}; }
 
     // ---- conductor_blocks.cpp: proposing, voting, committing and executing (protocol rules N1 to N8)
-    void on_submitted(const Envelope& envelope, std::optional<ReplicaId> relayed_by,
+    void on_submitted(const Envelope& envelope, std::optional<ReplicaIndex> relayed_by,
                       const std::optional<Principal>& principal = {});
-    void on_propose(ReplicaId from, const Propose& message);
+    void on_propose(ReplicaIndex from, const Propose& message);
     void hold_proposal(const BlockPtr& block);
     [[nodiscard]] bool may_propose() const;
     [[nodiscard]] Proposals::Place next_place() const;
@@ -107,7 +107,7 @@ class Core::Conductor {
     void certify(const BlockRef& block, const Certificate& certificate);
     void commit(const BlockRef& block, std::optional<Certificate> certificate);
     void write_commit(CommitRecord record);
-    void trust_committed(ReplicaId from, View view, Height height);
+    void trust_committed(ReplicaIndex from, View view, Height height);
     [[nodiscard]] Height committed_to_tell() const;
     void execute_committed();
     void on_executed(const Executed& result);
@@ -127,7 +127,7 @@ class Core::Conductor {
     void try_new_view();
     [[nodiscard]] std::optional<NewView> compose_new_view(View view);
     [[nodiscard]] bool is_ahead_of_time(const BlockRef& block) const;
-    void on_new_view(ReplicaId from, const NewView& message);
+    void on_new_view(ReplicaIndex from, const NewView& message);
     void enter_view(const NewView& message);
     void wait_for_base(const NewView& message);
     void enter_waiting_view();
@@ -156,13 +156,13 @@ class Core::Conductor {
 
     // ---- conductor_catch_up.cpp: fetching blocks, log repair, and recovery after lost votes (protocol rules N10, A1
     // to A6)
-    void on_fetch(ReplicaId from, const Fetch& message);
+    void on_fetch(ReplicaIndex from, const Fetch& message);
     [[nodiscard]] Blocks own_tail(const Fetch& request) const;
     [[nodiscard]] BlockPtr block_in_memory(const crypto::Digest& id) const;
-    void on_blocks(ReplicaId from, const Blocks& message);
+    void on_blocks(ReplicaIndex from, const Blocks& message);
     void take_buffered();
     [[nodiscard]] bool take_committed();
-    void take_tail(ReplicaId from, const Blocks& message);
+    void take_tail(ReplicaIndex from, const Blocks& message);
     void follow_up();
     void follow_commit();
     [[nodiscard]] CatchUp::Position position() const;
@@ -171,7 +171,7 @@ class Core::Conductor {
     void on_log_damaged(const std::vector<BlockRef>& blocks);
     void store_again(const BlockPtr& block);
     void mend_head();
-    void on_echo(ReplicaId from, const Echo& message);
+    void on_echo(ReplicaIndex from, const Echo& message);
     void become_amnesiac(const std::string& why);
     [[nodiscard]] std::optional<View> silent_view() const;
     [[nodiscard]] bool may_speak_in(View view) const;
@@ -182,7 +182,7 @@ class Core::Conductor {
 
     // ---- conductor.cpp: the start of an epoch, and non-voters (protocol rules G7 to G10)
     void commit_handover();
-    void on_guest_message(ReplicaId from, const PeerMessage& message);
+    void on_guest_message(ReplicaIndex from, const PeerMessage& message);
     void end_batch_as_guest();
 
     // ---- conductor_time.cpp: timers and heartbeats

@@ -8,7 +8,7 @@
 
 namespace loyal::consensus {
 
-void Core::Conductor::on_submitted(const Envelope& envelope, std::optional<ReplicaId> relayed_by,
+void Core::Conductor::on_submitted(const Envelope& envelope, std::optional<ReplicaIndex> relayed_by,
                                    const std::optional<Principal>& principal) {
     const bool at_leader = setup_.leads(voter_.entered()) && voter_.in_view();
     const std::optional<MemberIndex> member = relayed_by ? setup_.members.find(*relayed_by) : std::nullopt;
@@ -116,7 +116,7 @@ void Core::Conductor::propose() {
 // ---- Accepting proposals (N3, N4)
 
 // Handles a PROPOSE. The verifier has already checked its signature, body and envelopes.
-void Core::Conductor::on_propose(ReplicaId from, const Propose& message) {
+void Core::Conductor::on_propose(ReplicaIndex from, const Propose& message) {
     const View view = message.block->header.view;
     examine_block(message.block);
     view_changes_.proposed_early(view, message.block->ref(), wall_ms_);
@@ -221,13 +221,13 @@ void Core::Conductor::check_exposed() {
     if (exposed_checks_ == checks_per_tick_max) {
         return;
     }
-    std::vector<ReplicaId> refused;
+    std::vector<ReplicaIndex> refused;
     const auto valid = voter_.check_exposed(refused);
     exposed_checks_ += valid.empty() && refused.empty() ? 0 : 1;
     for (const auto& [voter, vote] : valid) {
         take_vote(voter, vote, true);
     }
-    for (const ReplicaId voter : refused) {
+    for (const ReplicaIndex voter : refused) {
         out_.reject(voter, "bad signature on a vote");
     }
 }
@@ -367,7 +367,7 @@ void Core::Conductor::write_commit(CommitRecord record) {
 
 // In crash mode, a backup replica commits up to the height that the primary reports. It trusts that height only from
 // the primary of its current view, and only up to its own prepare head (rule 8c).
-void Core::Conductor::trust_committed(ReplicaId from, View view, Height height) {
+void Core::Conductor::trust_committed(ReplicaIndex from, View view, Height height) {
     if (!setup_.crash_mode || from != voter_.leader() || chain_.halted()) {
         return;
     }

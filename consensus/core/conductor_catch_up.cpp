@@ -70,7 +70,7 @@ bool Core::Conductor::is_near(Height height) const {
 
 // ---- Responding to FETCH
 
-void Core::Conductor::on_fetch(ReplicaId from, const Fetch& message) {
+void Core::Conductor::on_fetch(ReplicaIndex from, const Fetch& message) {
     if (message.what != Fetch::What::new_view && !fetch_budget_.has_credit(from, tick_)) {
         return out_.reject(from, "fetch beyond the peer's budget");
     }
@@ -153,7 +153,7 @@ Blocks Core::Conductor::own_tail(const Fetch& request) const {
 
 // ---- Processing BLOCKS responses
 
-void Core::Conductor::on_blocks(ReplicaId from, const Blocks& message) {
+void Core::Conductor::on_blocks(ReplicaIndex from, const Blocks& message) {
     if (chain_.halted()) {
         return;
     }
@@ -282,7 +282,7 @@ bool Core::Conductor::take_committed() {
     return chain_.committed().height > before;
 }
 
-void Core::Conductor::take_tail(ReplicaId from, const Blocks& message) {
+void Core::Conductor::take_tail(ReplicaIndex from, const Blocks& message) {
     for (const BlockPtr& block : message.blocks) {
         // The block may have been committed, and even evicted, since it was requested.
         if (catch_up_.take_wanted(from, *block) && block->header.height > chain_.committed().height) {
@@ -372,7 +372,7 @@ void Core::Conductor::mend_head() {
 
 // Checks whether a peer holds a message from this replica that the local voting state does not cover. The verifier has
 // checked the signatures, which also bind the epoch. In crash mode the peer is trusted.
-void Core::Conductor::on_echo(ReplicaId from, const Echo& message) {
+void Core::Conductor::on_echo(ReplicaIndex from, const Echo& message) {
     if (voter_.decided().amnesiac || !setup_.rules.has("A1-echo")) {
         return;
     }

@@ -233,7 +233,7 @@ void Core::Conductor::on_heartbeat(MemberIndex from, const Heartbeat& message) {
         view_changes_.proposed_early(message.entered, {message.prepared, message.proposed}, wall_ms_);
     }
     known_rules_.told(from, message, tick_);
-    const ReplicaId leader = voter_.leader();
+    const ReplicaIndex leader = voter_.leader();
     if (from != leader) {  // The primary's heartbeats are handled below, and count only for its current view.
         pacemaker_.heard(from, tick_);
     }
@@ -251,7 +251,7 @@ void Core::Conductor::on_heartbeat(MemberIndex from, const Heartbeat& message) {
 // Treats progress on a large message as a sign of life, because release 0.2.0 queues its heartbeats and votes behind
 // that message.
 void Core::Conductor::on_transfer(const Transfer& transfer) {
-    const ReplicaId from = transfer.from;
+    const ReplicaIndex from = transfer.from;
     if (from.value >= setup_.sources()) {
         return;
     }

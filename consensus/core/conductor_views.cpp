@@ -335,7 +335,7 @@ void Core::Conductor::try_new_view() {
 }
 
 // Handles a NEW-VIEW. The verifier has already checked its VIEW-CHANGE messages, signatures and certificate.
-void Core::Conductor::on_new_view(ReplicaId from, const NewView& message) {
+void Core::Conductor::on_new_view(ReplicaIndex from, const NewView& message) {
     examine(message);
     if (message.view < voter_.promised() || message.view <= voter_.entered() || setup_.is_self(message.leader) ||
         chain_.halted()) {
@@ -366,7 +366,7 @@ void Core::Conductor::on_new_view(ReplicaId from, const NewView& message) {
 }
 
 void Core::Conductor::enter_view(const NewView& message) {
-    for (const ReplicaId deposed : pacemaker_.entered(message, voter_.entered(), tick_)) {
+    for (const ReplicaIndex deposed : pacemaker_.entered(message, voter_.entered(), tick_)) {
         ranking_.failed(deposed, message.view);
     }
     if (const Header* base = header_of_base(setup_.context, message);

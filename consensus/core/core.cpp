@@ -30,7 +30,7 @@ void Core::accuse(const Evidence& evidence, Effects& out) {
     conductor_->accuse(evidence, out);
 }
 
-std::optional<Echo> Core::echo_for(ReplicaId peer) const {
+std::optional<Echo> Core::echo_for(ReplicaIndex peer) const {
     return conductor_->echo_for(peer);
 }
 

@@ -17,7 +17,7 @@ constexpr std::uint64_t hashing_bytes_per_ms = 32'768;
 
 }  // namespace
 
-void Distances::add_round_trip(ReplicaId peer, std::uint64_t elapsed_us, std::uint64_t tick) {
+void Distances::add_round_trip(ReplicaIndex peer, std::uint64_t elapsed_us, std::uint64_t tick) {
     if (peer.value >= peers_.size() || setup_.is_self(peer) || !setup_.rules.has("W1")) {
         return;
     }
@@ -26,7 +26,7 @@ void Distances::add_round_trip(ReplicaId peer, std::uint64_t elapsed_us, std::ui
     combine();
 }
 
-void Distances::add_transfer(ReplicaId peer, std::uint64_t bytes, std::uint64_t elapsed_us) {
+void Distances::add_transfer(ReplicaIndex peer, std::uint64_t bytes, std::uint64_t elapsed_us) {
     if (peer.value < peers_.size()) {
         peers_[peer.value].estimate.add_transfer(bytes, elapsed_us);
     }
@@ -45,16 +45,16 @@ void Distances::expire(std::uint64_t tick) {
     }
 }
 
-bool Distances::take_probe_turn(ReplicaId peer, std::uint64_t tick) {
+bool Distances::take_probe_turn(ReplicaIndex peer, std::uint64_t tick) {
     std::uint64_t& next = peers_.at(peer.value).next_probe_tick;
     const bool is_due = tick >= next;
     next = is_due ? tick + setup_.ticks_of(padded_probe_interval_ms) : next;
     return is_due;
 }
 
-std::vector<std::uint64_t> Distances::round_trips_us(RoundTrip kind, ReplicaId except) const {
+std::vector<std::uint64_t> Distances::round_trips_us(RoundTrip kind, ReplicaIndex except) const {
     std::vector<std::uint64_t> values;
-    for (ReplicaId id; id.value < setup_.quorum.n; id = id.next()) {
+    for (ReplicaIndex id; id.value < setup_.quorum.n; id = id.next()) {
         if (id != except && responds(id)) {
             values.push_back((of(id).*kind)());
         }
@@ -64,7 +64,7 @@ std::vector<std::uint64_t> Distances::round_trips_us(RoundTrip kind, ReplicaId e
 
 // Keeps the previous values while too few peers respond, because all of those may be Byzantine.
 void Distances::combine() {
-    const ReplicaId self = setup_.options.self;
+    const ReplicaIndex self = setup_.options.self;
     const auto smoothed = round_trips_us(&ConnectionEstimate::smoothed_us, self);
     const std::size_t needed = setup_.quorum.q - 1;
     if (smoothed.size() >= needed) {
@@ -79,7 +79,7 @@ bool Distances::is_wide_area() const {
 
 // If the primary is Byzantine, fewer than fb of the other members are, so the fb-th longest round trip is no longer
 // than that to a correct member. In crash mode the primary's own round trip is trustworthy.
-std::uint64_t Distances::reach_ms(ReplicaId primary) const {
+std::uint64_t Distances::reach_ms(ReplicaIndex primary) const {
     if (setup_.crash_mode) {
         return std::max(quorum_ms_, of(primary).smoothed_us() / 1'000);
     }
@@ -88,7 +88,7 @@ std::uint64_t Distances::reach_ms(ReplicaId primary) const {
     return std::max(quorum_ms_, nth_smallest(others, rank) / 1'000);
 }
 
-std::uint64_t Distances::primary_ms(ReplicaId primary) const {
+std::uint64_t Distances::primary_ms(ReplicaIndex primary) const {
     return std::clamp(of(primary).smoothed_us() / 1'000, quorum_ms_, reach_ms(primary));
 }
 
@@ -99,9 +99,9 @@ std::uint64_t Distances::lowest_bytes_per_ms() const {
 
 // Takes the (f+1)-th highest rate, which f Byzantine peers cannot raise above that of a correct one. A primary sends
 // each block to all peers, so it is expected to reach only a part of the rate that one connection showed.
-std::uint64_t Distances::shared_bytes_per_ms(ReplicaId primary) const {
+std::uint64_t Distances::shared_bytes_per_ms(ReplicaIndex primary) const {
     std::vector<std::uint64_t> rates;
-    for (ReplicaId id; id.value < setup_.quorum.n; id = id.next()) {
+    for (ReplicaIndex id; id.value < setup_.quorum.n; id = id.next()) {
         if (const auto rate = of(id).bytes_per_ms(); rate && id != primary) {
             rates.push_back(*rate);
         }
@@ -111,7 +111,7 @@ std::uint64_t Distances::shared_bytes_per_ms(ReplicaId primary) const {
     return std::clamp(shared, lowest_bytes_per_ms(), hashing_bytes_per_ms);
 }
 
-std::uint64_t Distances::expected_bytes_per_ms(ReplicaId primary) const {
+std::uint64_t Distances::expected_bytes_per_ms(ReplicaIndex primary) const {
     return std::min<std::uint64_t>(shared_bytes_per_ms(primary), limits::bytes_per_ms_min);
 }
 

@@ -17,17 +17,17 @@ class Distances {
     explicit Distances(const Setup& setup) : setup_(setup), peers_(setup.sources()) {}
 
     // These two functions ignore a peer from which this replica cannot fetch blocks, such as a learner.
-    void add_round_trip(ReplicaId peer, std::uint64_t elapsed_us, std::uint64_t tick);
-    void add_transfer(ReplicaId peer, std::uint64_t bytes, std::uint64_t elapsed_us);
+    void add_round_trip(ReplicaIndex peer, std::uint64_t elapsed_us, std::uint64_t tick);
+    void add_transfer(ReplicaIndex peer, std::uint64_t bytes, std::uint64_t elapsed_us);
     // Called on every tick. Stops counting the peers that no longer respond.
     void expire(std::uint64_t tick);
 
     // Returns true if `peer` may be sent a padded probe now, and then not again for 30 s.
-    [[nodiscard]] bool take_probe_turn(ReplicaId peer, std::uint64_t tick);
+    [[nodiscard]] bool take_probe_turn(ReplicaIndex peer, std::uint64_t tick);
 
     // Returns the estimate for one peer, which that peer can influence. `peer` must be below Setup::sources().
-    [[nodiscard]] const ConnectionEstimate& of(ReplicaId peer) const { return peers_.at(peer.value).estimate; }
-    [[nodiscard]] bool responds(ReplicaId peer) const { return peers_.at(peer.value).measured_tick.has_value(); }
+    [[nodiscard]] const ConnectionEstimate& of(ReplicaIndex peer) const { return peers_.at(peer.value).estimate; }
+    [[nodiscard]] bool responds(ReplicaIndex peer) const { return peers_.at(peer.value).measured_tick.has_value(); }
 
     // Returns the smoothed round trip to the nearest quorum of responding members, or 0 if none is known. Byzantine
     // peers cannot raise it above the round trip to the most distant correct member.
@@ -38,20 +38,20 @@ class Distances {
     [[nodiscard]] bool is_wide_area() const;
     // Returns the round trip that timeouts on `primary` allow for. It covers a quorum that needs distant members
     // because near ones withhold their votes. A Byzantine primary and its accomplices cannot raise it.
-    [[nodiscard]] std::uint64_t reach_ms(ReplicaId primary) const;
+    [[nodiscard]] std::uint64_t reach_ms(ReplicaIndex primary) const;
 
     // Returns the round trip to `primary`, but at least that to the nearest quorum and at most the reach. No Byzantine
     // peer can raise it, whether or not the primary is correct.
-    [[nodiscard]] std::uint64_t primary_ms(ReplicaId primary) const;
+    [[nodiscard]] std::uint64_t primary_ms(ReplicaIndex primary) const;
 
     // Returns the lowest rate at which a correct primary sends to this replica: the slowest supported uplink, shared
     // by all peers, and with half of it left for other traffic.
     [[nodiscard]] std::uint64_t lowest_bytes_per_ms() const;
     // Returns the rate at which `primary` could send, judged by the connections to the other members. It is the lowest
     // rate until f+1 of those have been measured.
-    [[nodiscard]] std::uint64_t shared_bytes_per_ms(ReplicaId primary) const;
+    [[nodiscard]] std::uint64_t shared_bytes_per_ms(ReplicaIndex primary) const;
     // Returns the rate that timeouts allow for: the same, but at most limits::bytes_per_ms_min.
-    [[nodiscard]] std::uint64_t expected_bytes_per_ms(ReplicaId primary) const;
+    [[nodiscard]] std::uint64_t expected_bytes_per_ms(ReplicaIndex primary) const;
 
  private:
     struct Peer {
@@ -60,7 +60,7 @@ class Distances {
         std::uint64_t next_probe_tick = 0;
     };
     using RoundTrip = std::uint64_t (ConnectionEstimate::*)() const;
-    [[nodiscard]] std::vector<std::uint64_t> round_trips_us(RoundTrip kind, ReplicaId except) const;
+    [[nodiscard]] std::vector<std::uint64_t> round_trips_us(RoundTrip kind, ReplicaIndex except) const;
     void combine();
 
     const Setup& setup_;

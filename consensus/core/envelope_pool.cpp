@@ -135,7 +135,7 @@ std::optional<std::uint64_t> EnvelopePool::oldest_tick() const {
 
 // An envelope beyond both quotas of the peer stays evictable, or a Byzantine peer could pin the whole pool.
 void EnvelopePool::queue_relay(Place place, MemberIndex member) {
-    const ReplicaId peer = member;
+    const ReplicaIndex peer = member;
     if (place->priority_of || place->in_chain) {
         return;
     }

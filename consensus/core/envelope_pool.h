@@ -63,13 +63,13 @@ class EnvelopePool {
         std::uint64_t relayed_tick = 0;  // Tick at which this replica last forwarded the request to the primary.
         // On the primary, a request that a backup replica forwards gets priority. Each backup replica has a quota of
         // such requests. This field names the replica whose quota the request counts against, until it is proposed.
-        std::optional<ReplicaId> priority_of;
+        std::optional<ReplicaIndex> priority_of;
         std::uint64_t priority_number = 0;  // Higher for a request that got priority later.
         // The replicas that forwarded this request while their priority quota was full. The request gets priority as
         // soon as one of those quotas has space for it.
         std::bitset<limits::replicas_max> waits_with;
         // The replica whose reserved capacity the request occupies while it waits for priority.
-        std::optional<ReplicaId> room_of;
+        std::optional<ReplicaIndex> room_of;
         // True if the request is in a block that this replica has accepted but not executed yet.
         bool in_chain = false;
         // One bit for each operation in the request batch, set until that operation is executed.
@@ -242,8 +242,8 @@ class EnvelopePool {
     std::optional<Queue::Item> next_in_line_;
     Queue relay_turns_;  // The requests that are due to be forwarded, and wait for the relay quota.
     // How much of its reserved capacity each peer is using, for forwarded requests that wait for priority.
-    std::map<ReplicaId, Share> relayed_;
-    std::map<ReplicaId, RelayQueue> relay_queues_;
+    std::map<ReplicaIndex, Share> relayed_;
+    std::map<ReplicaIndex, RelayQueue> relay_queues_;
     std::vector<CrowdedOut> crowded_out_;
     Wasted wasted_relays_;
     std::size_t queued_bytes_ = 0;  // The size of the relays in the send queue, whether or not they are still needed.

@@ -49,7 +49,7 @@ void FetchBudget::committed(const Header& header, Height stable) {
 
 // A peer cannot save more credit than it needs to fetch the whole log. The steady rate is such that f peers together
 // get at most a sixth of the uplink.
-bool FetchBudget::has_credit(ReplicaId peer, std::uint64_t tick) {
+bool FetchBudget::has_credit(ReplicaIndex peer, std::uint64_t tick) {
     Peer& own = peers_.at(peer.value);
     const std::uint64_t refill = setup_.ms_of(tick - own.refilled_tick) * distances_.expected_bytes_per_ms(peer);
     own.credit = std::max(own.credit, std::min(own.credit + static_cast<std::int64_t>(refill), burst_bytes));
@@ -59,7 +59,7 @@ bool FetchBudget::has_credit(ReplicaId peer, std::uint64_t tick) {
     return own.credit > 0 || !setup_.rules.has("N10-budget");
 }
 
-void FetchBudget::charge(ReplicaId peer, std::uint64_t bytes) {
+void FetchBudget::charge(ReplicaIndex peer, std::uint64_t bytes) {
     peers_.at(peer.value).credit -= static_cast<std::int64_t>(bytes + response_bytes_);
 }
 

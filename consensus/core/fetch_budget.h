@@ -28,12 +28,12 @@ class FetchBudget {
     // Must be called for every committed block, in order. `stable` is the height of the stable checkpoint.
     void committed(const Header& header, Height stable);
     // Returns true if `peer` may be sent a response now. That response may overdraw its credit.
-    [[nodiscard]] bool has_credit(ReplicaId peer, std::uint64_t tick);
+    [[nodiscard]] bool has_credit(ReplicaIndex peer, std::uint64_t tick);
     // Until this is called, the log is taken to begin at the stable checkpoint.
     void log_begins_at(Height first) { log_first_ = first; }
     void charge(const ServeCommitted& response, Height stable);
     // Charges for a response whose blocks have `bytes`.
-    void charge(ReplicaId peer, std::uint64_t bytes);
+    void charge(ReplicaIndex peer, std::uint64_t bytes);
 
  private:
     struct Peer {

@@ -31,7 +31,7 @@ RulesWord KnownRules::word_of(MemberIndex peer, std::uint64_t tick) const {
     return tick < peers_[peer].counts_until ? peers_[peer].word : RulesWord();
 }
 
-bool KnownRules::is_waited_for(ReplicaId member) const {
+bool KnownRules::is_waited_for(ReplicaIndex member) const {
     return !setup_.is_self(member) && (setup_.options.upgrade.without & bit_of(member.value)) == 0;
 }
 
@@ -97,7 +97,7 @@ RulesStatus KnownRules::status(const Header* committed, std::uint64_t tick) cons
     for (const MemberIndex member : setup_.members) {
         const bool holds = setup_.is_self(member) && own() < status.newest;
         status.waits_for |= holds || (is_waited_for(member) && word_of(member, tick).own < status.newest)
-                                ? bit_of(ReplicaId(member).value)
+                                ? bit_of(ReplicaIndex(member).value)
                                 : 0;
     }
     return status;

@@ -71,7 +71,7 @@ class KnownRules {
     };
     [[nodiscard]] std::uint8_t own() const;
     [[nodiscard]] RulesWord word_of(MemberIndex peer, std::uint64_t tick) const;
-    [[nodiscard]] bool is_waited_for(ReplicaId member) const;
+    [[nodiscard]] bool is_waited_for(ReplicaIndex member) const;
     [[nodiscard]] std::uint8_t everybody(std::uint64_t tick) const;
     // Returns the highest cluster feature version for which at least `count` replicas have reported that all members
     // are ready.

@@ -1,5 +1,5 @@
-// Types that keep a replica index from a message from causing an out-of-range access. A ReplicaId holds a replica index
-// that is unchecked: it can come from a message and have any value. MemberSet::find() checks it and returns a
+// Types that keep a replica index from a message from causing an out-of-range access. A ReplicaIndex holds a replica
+// index that is unchecked: it can come from a message and have any value. MemberSet::find() checks it and returns a
 // MemberIndex, which is always in range. PerMember is a table with one entry per member, and it can be indexed only
 // with a MemberIndex.
 #pragma once
@@ -15,13 +15,13 @@ namespace loyal::consensus {
 // The index of a voting member of the current epoch.
 class MemberIndex {
  public:
-    operator ReplicaId() const { return id_; }  // NOLINT(*-explicit-*): the safe direction
+    operator ReplicaIndex() const { return id_; }  // NOLINT(*-explicit-*): the safe direction
 
  private:
     friend class MemberSet;
     explicit MemberIndex(std::size_t index) : id_(static_cast<std::uint16_t>(index)) {}
 
-    ReplicaId id_;
+    ReplicaIndex id_;
 };
 
 class MemberSet {
@@ -33,7 +33,7 @@ class MemberSet {
     }
 
     // Returns nullopt if `replica` is not a voting member.
-    [[nodiscard]] std::optional<MemberIndex> find(ReplicaId replica) const {
+    [[nodiscard]] std::optional<MemberIndex> find(ReplicaIndex replica) const {
         return replica.value < all_.size() ? std::optional(all_[replica.value]) : std::nullopt;
     }
     [[nodiscard]] std::size_t size() const { return all_.size(); }
@@ -50,8 +50,8 @@ class PerMember {
  public:
     explicit PerMember(const MemberSet& members) : values_(members.size()) {}
 
-    [[nodiscard]] decltype(auto) operator[](MemberIndex member) { return values_[ReplicaId(member).value]; }
-    [[nodiscard]] decltype(auto) operator[](MemberIndex member) const { return values_[ReplicaId(member).value]; }
+    [[nodiscard]] decltype(auto) operator[](MemberIndex member) { return values_[ReplicaIndex(member).value]; }
+    [[nodiscard]] decltype(auto) operator[](MemberIndex member) const { return values_[ReplicaIndex(member).value]; }
     [[nodiscard]] std::size_t size() const { return values_.size(); }
     [[nodiscard]] auto begin() { return values_.begin(); }
     [[nodiscard]] auto end() { return values_.end(); }

@@ -28,10 +28,10 @@ class Outbox {
     }
     // Requests that a message be sent to replica `to`, or to all other replicas if `to` is nullopt. The message is sent
     // only once the log write with the ID `after` is durable.
-    void send(std::optional<ReplicaId> to, PeerMessage message, PersistId after = PersistId()) {
+    void send(std::optional<ReplicaIndex> to, PeerMessage message, PersistId after = PersistId()) {
         emit(Send{to, std::move(message), after});
     }
-    void reject(ReplicaId from, std::string why) { emit(Rejected{from, std::move(why)}); }
+    void reject(ReplicaIndex from, std::string why) { emit(Rejected{from, std::move(why)}); }
 
  private:
     Effects* effects_ = nullptr;

@@ -181,7 +181,7 @@ void Pacemaker::left_view(ViewChangeReason why, View entered, View promised, boo
         backoff_ = std::min(backoff_ + 1, backoff_max);
         backoff_raised_ = backoff_raised_ || leaves_view;
     }
-    const ReplicaId failed = setup_.leader_of(promised);
+    const ReplicaIndex failed = setup_.leader_of(promised);
     const bool by_time_out =
         why == ViewChangeReason::timed_out || why == ViewChangeReason::no_new_view || why == ViewChangeReason::joined;
     if (by_time_out && !planned && !setup_.is_self(failed) && left_by_time_out_.size() < setup_.quorum.n) {
@@ -197,8 +197,8 @@ void Pacemaker::stop_timers() {
     new_view_awaited_.reset();
 }
 
-std::vector<ReplicaId> Pacemaker::entered(const NewView& message, View former, std::uint64_t tick) {
-    std::vector<ReplicaId> deposed = remember_deposed(message, former);
+std::vector<ReplicaIndex> Pacemaker::entered(const NewView& message, View former, std::uint64_t tick) {
+    std::vector<ReplicaIndex> deposed = remember_deposed(message, former);
     led_until_ = setup_.leads(former) ? std::optional(tick) : std::nullopt;
     entered_tick_ = last_leader_sign_ = tick;
     committed_in_view_ = false;
@@ -210,8 +210,8 @@ std::vector<ReplicaId> Pacemaker::entered(const NewView& message, View former, s
 // Records the primaries that were replaced after a timeout. A replica that merely joined the view change may learn only
 // here, from an END block as the base, that the rotation was planned. It then undoes the backoff and does not blame
 // that primary.
-std::vector<ReplicaId> Pacemaker::remember_deposed(const NewView& message, View former) {
-    std::optional<ReplicaId> retired;
+std::vector<ReplicaIndex> Pacemaker::remember_deposed(const NewView& message, View former) {
+    std::optional<ReplicaIndex> retired;
     const Header* base = header_of_base(setup_.context, message);
     if (base != nullptr && (base->flags & flag_end) != 0) {
         retired = setup_.leader_of(base->view);
@@ -220,14 +220,14 @@ std::vector<ReplicaId> Pacemaker::remember_deposed(const NewView& message, View 
         }
     }
     std::erase(left_by_time_out_, retired);
-    for (const ReplicaId leader : left_by_time_out_) {
+    for (const ReplicaIndex leader : left_by_time_out_) {
         suspects_.deposed(leader);
     }
     backoff_raised_ = false;
     return std::exchange(left_by_time_out_, {});
 }
 
-void Pacemaker::begin_tenure(ReplicaId former, ReplicaId leader, std::uint64_t tick) {
+void Pacemaker::begin_tenure(ReplicaIndex former, ReplicaIndex leader, std::uint64_t tick) {
     const std::uint64_t now_ms = setup_.ms_of(tick);
     leaders_.begin_tenure(leader, now_ms);
     heartbeats_.at(former.value).restart(now_ms, backup_heartbeats * setup_.options.heartbeat_ms);
@@ -240,11 +240,11 @@ void Pacemaker::begin_tenure(ReplicaId former, ReplicaId leader, std::uint64_t t
 
 // ---- Events
 
-void Pacemaker::heard(ReplicaId peer, std::uint64_t tick) {
+void Pacemaker::heard(ReplicaIndex peer, std::uint64_t tick) {
     heartbeats_.at(peer.value).arrived(setup_.ms_of(tick));
 }
 
-void Pacemaker::heard_from_leader(ReplicaId leader, std::uint64_t tick) {
+void Pacemaker::heard_from_leader(ReplicaIndex leader, std::uint64_t tick) {
     last_leader_sign_ = tick;
     heard(leader, tick);
 }
@@ -610,7 +610,7 @@ std::uint64_t Pacemaker::relay_again_ticks(View view, std::uint64_t relayed_byte
 void Pacemaker::fill(Status& status, View view, std::uint64_t tick) const {
     LOYAL_ASSERT(status.suspicion.empty(), "the statistics must be listed by replica index");
     for (std::size_t i = 0; i < setup_.quorum.n; ++i) {
-        const ReplicaId replica(static_cast<std::uint16_t>(i));
+        const ReplicaIndex replica(static_cast<std::uint16_t>(i));
         PeerSuspicion suspicion;
         if (!setup_.is_self(replica)) {
             suspicion.phi = heartbeats_[i].phi(setup_.ms_of(tick));

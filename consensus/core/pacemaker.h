@@ -83,12 +83,13 @@ class Pacemaker {
     // its votes needs a new view. A planned rotation does not increase the timeout backoff.
     void left_view(ViewChangeReason why, View entered, View promised, bool by_plan);
     // Returns the primaries that were replaced after a timeout on the way to this view.
-    std::vector<ReplicaId> entered(const NewView& message, View former, std::uint64_t tick);
+    std::vector<ReplicaIndex> entered(const NewView& message, View former, std::uint64_t tick);
     void stop_timers();
 
     // ---- Events
-    void heard(ReplicaId peer, std::uint64_t tick);
-    void heard_from_leader(ReplicaId leader, std::uint64_t tick);  // Records a sign of life from the current primary.
+    void heard(ReplicaIndex peer, std::uint64_t tick);
+    void heard_from_leader(ReplicaIndex leader,
+                           std::uint64_t tick);  // Records a sign of life from the current primary.
     // Records that another `bytes` of a large message from the primary arrived.
     void receives(std::uint64_t tick, std::uint64_t bytes = 0);
     void progressed(std::uint64_t tick);  // Records that at least one block was committed.
@@ -165,8 +166,8 @@ class Pacemaker {
     void fill(Status& status, View view, std::uint64_t tick) const;
 
  private:
-    void begin_tenure(ReplicaId former, ReplicaId leader, std::uint64_t tick);
-    [[nodiscard]] std::vector<ReplicaId> remember_deposed(const NewView& message, View former);
+    void begin_tenure(ReplicaIndex former, ReplicaIndex leader, std::uint64_t tick);
+    [[nodiscard]] std::vector<ReplicaIndex> remember_deposed(const NewView& message, View former);
     [[nodiscard]] std::uint64_t doubled(std::uint64_t ms) const;
     [[nodiscard]] std::uint64_t progress_ms(View view) const { return progress_ms(view, backoff_); }
     [[nodiscard]] std::uint64_t progress_ms(View view, std::uint64_t backoff) const;
@@ -193,7 +194,7 @@ class Pacemaker {
     const Setup& setup_;
     const Distances& distances_;
     // The following fields describe the current view.
-    ReplicaId primary_;
+    ReplicaIndex primary_;
     std::uint64_t entered_tick_ = 0;
     std::uint64_t last_leader_sign_ = 0;  // Tick of the last message from the primary in this view.
     // Tick at which the current primary's turn ("tenure") began, which is when the first block of its view arrived
@@ -237,7 +238,7 @@ class Pacemaker {
     // The primaries that were recently replaced after a timeout. They get a shorter timeout on their next turn.
     Suspects suspects_;
     // The primaries that timed out since this replica last entered a view. Its length is limited to the cluster size.
-    std::vector<ReplicaId> left_by_time_out_;
+    std::vector<ReplicaIndex> left_by_time_out_;
     // Tick at which this replica stopped being the primary. Set only if it was the primary of the previous view.
     std::optional<std::uint64_t> led_until_;
     // Pending log writes, with the tick at which each started.

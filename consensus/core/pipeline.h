@@ -40,7 +40,7 @@ class Pipeline {
     [[nodiscard]] bool may_be_sending(Instant now) const { return now.tick < sending_until_; }
     // Records a peer's prepare vote for the blocks up to `height`. All copies of a block wait for the same uplink, so
     // the shortest delay among a quorum's votes counts. One of them is correct, so Byzantine peers cannot raise it.
-    void voted(ReplicaId peer, Height height, Instant now) {
+    void voted(ReplicaIndex peer, Height height, Instant now) {
         if (in_flight_.empty() || !limits_bytes()) {
             return;
         }
@@ -153,7 +153,7 @@ class Pipeline {
     LatelyAdded settled_bytes_;
     std::uint64_t sending_until_ = 0;  // A tick.
     UplinkWindow uplink_;
-    std::map<ReplicaId, std::uint64_t> round_trips_ms_;
+    std::map<ReplicaIndex, std::uint64_t> round_trips_ms_;
     Samples cycles_ms_{16};  // Recent times from proposing a block to executing it.
 };
 

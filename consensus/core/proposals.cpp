@@ -286,7 +286,7 @@ EnvelopePool::Due Proposals::to_relay(std::uint64_t tick, std::uint64_t patience
 
 // Samples take at most half of the rate that a primary's blocks may take. A primary cannot escape by serving only the
 // samples quickly, because all small requests are then relayed.
-bool Proposals::take_sample(const Envelope& envelope, ReplicaId primary, std::uint64_t tick) {
+bool Proposals::take_sample(const Envelope& envelope, ReplicaIndex primary, std::uint64_t tick) {
     const std::size_t bytes = envelope.bytes.size();
     if (tick < next_sample_tick_ || bytes > sample_bytes_max || !setup_.rules.has("C2")) {
         return false;

@@ -113,7 +113,7 @@ class Proposals {
                                              std::uint64_t bytes_per_ms);
     // Returns true if `envelope`, which was just submitted to this backup replica, should be relayed to `primary`
     // immediately, as a sample of the primary's speed (protocol rule T7).
-    [[nodiscard]] bool take_sample(const Envelope& envelope, ReplicaId primary, std::uint64_t tick);
+    [[nodiscard]] bool take_sample(const Envelope& envelope, ReplicaIndex primary, std::uint64_t tick);
     void readmitted(const Readmitted& verdict, std::uint64_t tick) {
         pool_.readmitted(verdict.envelope, verdict.accepted, tick);
     }
@@ -121,7 +121,7 @@ class Proposals {
     [[nodiscard]] const EnvelopePool& pool() const { return pool_; }
 
     // ---- Block and view events
-    void voted(ReplicaId peer, Height height, Instant now) { pipeline_.voted(peer, height, now); }
+    void voted(ReplicaIndex peer, Height height, Instant now) { pipeline_.voted(peer, height, now); }
     void accepted(const Block& block);
     // Called when this replica has fallen behind and skips forward to the committed block `head`, which becomes its
     // last accepted block.

@@ -48,7 +48,7 @@ FetchRequest send_range(BlockSource& source, const RangeRequest& range, std::uin
 RangeScheduler::RangeScheduler(const Setup& setup, const Distances& distances, const FetchedBlocks& buffer)
     : setup_(setup), buffer_(buffer) {
     sources_.reserve(setup.sources());
-    for (ReplicaId peer; peer.value < setup.sources(); peer = peer.next()) {
+    for (ReplicaIndex peer; peer.value < setup.sources(); peer = peer.next()) {
         sources_.emplace_back(peer, distances.of(peer),
                               BlockSource::Settings{setup.options.tick_ms, setup.options.heartbeat_ms, setup.quorum.n});
     }
@@ -252,7 +252,7 @@ bool RangeScheduler::replace_slow_sources(const Demand& demand) {
     return false;
 }
 
-void RangeScheduler::answered(ReplicaId from, const Blocks& response, bool may_be_by_id, const Demand& demand) {
+void RangeScheduler::answered(ReplicaIndex from, const Blocks& response, bool may_be_by_id, const Demand& demand) {
     LOYAL_ASSERT(from.value < sources_.size(), "only a source of blocks may respond");
     BlockSource& source = sources_[from.value];
     const auto request = source.take(response, may_be_by_id, demand.now_ms);

@@ -15,7 +15,7 @@ namespace loyal::consensus {
 
 // A FETCH request and the peer to send it to.
 struct FetchRequest {
-    ReplicaId to;
+    ReplicaIndex to;
     Fetch what;
 };
 
@@ -35,18 +35,18 @@ class RangeScheduler {
         // The highest block that is known to exist. Only the lowest missing range may start above it.
         Height horizon;
         std::vector<Offer> offers;  // By replica index.
-        std::optional<ReplicaId> primary;
+        std::optional<ReplicaIndex> primary;
         std::uint64_t pause_ms = 0;  // The time before a peer is asked again after a response of little use.
     };
 
     // Returns the requests that are due.
     [[nodiscard]] std::vector<FetchRequest> plan(const Demand& demand);
-    void receives(ReplicaId from, std::uint64_t bytes, std::uint64_t now_ms) {
+    void receives(ReplicaIndex from, std::uint64_t bytes, std::uint64_t now_ms) {
         sources_[from.value].receives(bytes, now_ms);
     }
-    [[nodiscard]] bool awaits(ReplicaId peer) const { return sources_[peer.value].outstanding() > 0; }
+    [[nodiscard]] bool awaits(ReplicaIndex peer) const { return sources_[peer.value].outstanding() > 0; }
     // Records a response, whose blocks must already be in the buffer.
-    void answered(ReplicaId from, const Blocks& response, bool may_be_by_id, const Demand& demand);
+    void answered(ReplicaIndex from, const Blocks& response, bool may_be_by_id, const Demand& demand);
 
  private:
     using Kind = RangeRequest::Kind;

@@ -20,7 +20,7 @@ bool Ranking::is_enabled() const {
 }
 
 // After the first failure the next turn is a trial. After further ones, 1, 3, 7 and then 15 turns are skipped first.
-void Ranking::failed(ReplicaId primary, View view) {
+void Ranking::failed(ReplicaIndex primary, View view) {
     Record& record = records_.at(primary.value);
     const std::uint64_t skipped = (std::uint64_t{1} << std::min(record.failures, trial_doublings_max)) - 1;
     record.barred_below = std::max(record.barred_below, view.plus(skipped * setup_.quorum.n));
@@ -44,7 +44,7 @@ void Ranking::ended_by_plan(View view) {
 
 // A skip needs a quorum, but the f+1 correct replicas that ended the view for `peer` can shorten its turns by
 // themselves. They do so for two rounds, so that every other replica has a full turn before it has one.
-void Ranking::forfeit(ReplicaId peer, View view) {
+void Ranking::forfeit(ReplicaIndex peer, View view) {
     if (is_enabled() && setup_.rules.has("L4")) {
         forfeited_below_.at(peer.value) = view.plus(2 * setup_.quorum.n);
         Record& record = records_.at(peer.value);
@@ -76,13 +76,13 @@ std::uint64_t Ranking::least_view_ms(View view) const {
     return ms;
 }
 
-bool Ranking::is_distant(ReplicaId peer) const {
+bool Ranking::is_distant(ReplicaIndex peer) const {
     return distances_.responds(peer) && distances_.quorum_least_us() > 0 &&
            distances_.of(peer).least_us() > distant_factor * distances_.quorum_least_us() + distant_margin_us;
 }
 
 // Returns 0 for a peer that may lead in `view`, and otherwise a higher value the worse the peer is.
-std::uint64_t Ranking::demerit(ReplicaId peer, View view) const {
+std::uint64_t Ranking::demerit(ReplicaIndex peer, View view) const {
     const Record& record = records_.at(peer.value);
     if (view < record.barred_below) {
         return 2 + record.failures;
@@ -91,10 +91,10 @@ std::uint64_t Ranking::demerit(ReplicaId peer, View view) const {
 }
 
 bool Ranking::passes_over(View view) const {
-    const ReplicaId primary = setup_.leader_of(view);
+    const ReplicaIndex primary = setup_.leader_of(view);
     const std::uint64_t own = is_enabled() ? demerit(primary, view) : 0;
     std::size_t worse = 0;
-    for (ReplicaId peer; own > 0 && peer.value < setup_.quorum.n; peer = peer.next()) {
+    for (ReplicaIndex peer; own > 0 && peer.value < setup_.quorum.n; peer = peer.next()) {
         worse += std::pair(demerit(peer, view), peer) > std::pair(own, primary) ? 1 : 0;
     }
     return own > 0 && worse < setup_.quorum.f;

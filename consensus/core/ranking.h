@@ -19,15 +19,15 @@ class Ranking {
 
     // ---- The results of turns
     // Records that `primary` was replaced after a timeout, and that the cluster has since entered `view`.
-    void failed(ReplicaId primary, View view);
+    void failed(ReplicaIndex primary, View view);
     // Records that `primary` has worked for long enough to pass its trial.
-    void proved(ReplicaId primary) { records_.at(primary.value) = {}; }
+    void proved(ReplicaIndex primary) { records_.at(primary.value) = {}; }
     // Records that `view` ends early although its primary works, as it does when a peer recovers (protocol rule A4).
     void cut_short(View view);
     // Records that `view` ended with an END block. A view change can overtake that block, and then looks like a cut.
     void ended_by_plan(View view);
     // Records that `peer` cut `view` short, by reporting that it has lost its votes.
-    void forfeit(ReplicaId peer, View view);
+    void forfeit(ReplicaIndex peer, View view);
     // Records that `view` ends early while a block or a request has been waiting for `waited_ms`. If the wait was long,
     // the views of the next round last longer (protocol rule A4).
     void interrupted(View view, std::uint64_t waited_ms);
@@ -42,7 +42,7 @@ class Ranking {
     }
 
     // ---- Queries
-    [[nodiscard]] bool on_trial(ReplicaId primary) const {
+    [[nodiscard]] bool on_trial(ReplicaIndex primary) const {
         return is_enabled() && records_.at(primary.value).failures > 0;
     }
     // Returns true if the primary of `view` is among the f worst replicas, and bad enough to be skipped.
@@ -61,8 +61,8 @@ class Ranking {
         View barred_below;           // The replica's turns before this view are skipped.
     };
     [[nodiscard]] bool is_enabled() const;
-    [[nodiscard]] bool is_distant(ReplicaId peer) const;
-    [[nodiscard]] std::uint64_t demerit(ReplicaId peer, View view) const;
+    [[nodiscard]] bool is_distant(ReplicaIndex peer) const;
+    [[nodiscard]] std::uint64_t demerit(ReplicaIndex peer, View view) const;
 
     const Setup& setup_;
     const Distances& distances_;

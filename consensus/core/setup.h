@@ -45,10 +45,10 @@ struct Setup {
     // that the most recent membership change removed.
     [[nodiscard]] std::size_t sources() const { return verifier.membership().first_newcomer(); }
 
-    [[nodiscard]] ReplicaId leader_of(View view) const { return consensus::leader_of(view, quorum.n); }
+    [[nodiscard]] ReplicaIndex leader_of(View view) const { return consensus::leader_of(view, quorum.n); }
     [[nodiscard]] MemberIndex leader_index(View view) const { return *members.find(leader_of(view)); }
     [[nodiscard]] bool leads(View view) const { return is_self(leader_of(view)); }
-    [[nodiscard]] bool is_self(ReplicaId replica) const { return replica == options.self; }
+    [[nodiscard]] bool is_self(ReplicaIndex replica) const { return replica == options.self; }
     // Converts milliseconds to ticks, rounding up so that a timeout never expires early.
     [[nodiscard]] std::uint64_t ticks_of(std::uint64_t ms) const {
         return (ms + options.tick_ms - 1) / options.tick_ms;

@@ -113,7 +113,7 @@ double HeartbeatWindow::phi(std::uint64_t now_ms) const {
 
 LeaderStats::LeaderStats(const Limits& limits) : limits_(limits), records_(limits.replicas) {}
 
-void LeaderStats::begin_tenure(ReplicaId leader, std::uint64_t now_ms) {
+void LeaderStats::begin_tenure(ReplicaIndex leader, std::uint64_t now_ms) {
     end_tenure();
     leader_ = leader;
     tenure_latencies_.clear();
@@ -191,7 +191,7 @@ LeaderStats::Slow LeaderStats::check(std::uint64_t now_ms) {
     return slow != Slow::no && slow_windows_ >= slow_windows_max ? last_slow_ : Slow::no;
 }
 
-std::vector<std::uint64_t> LeaderStats::of_others(ReplicaId leader,
+std::vector<std::uint64_t> LeaderStats::of_others(ReplicaIndex leader,
                                                   std::uint64_t (*value)(const Limits&, const Record&)) const {
     std::vector<std::uint64_t> values;
     for (std::size_t i = 0; i < records_.size(); ++i) {
@@ -203,7 +203,7 @@ std::vector<std::uint64_t> LeaderStats::of_others(ReplicaId leader,
     return values;
 }
 
-std::uint64_t LeaderStats::expected_latency_ms(ReplicaId leader) const {
+std::uint64_t LeaderStats::expected_latency_ms(ReplicaIndex leader) const {
     if (limits_.own_samples_count && leader_ == leader && tenure_latencies_.size() >= tenure_samples_min) {
         return *tenure_latencies_.percentile(90);
     }
@@ -213,16 +213,16 @@ std::uint64_t LeaderStats::expected_latency_ms(ReplicaId leader) const {
     return values.at(std::min(limits_.faults, values.size() - 1));
 }
 
-std::uint64_t LeaderStats::normal_latency_ms(ReplicaId leader) const {
+std::uint64_t LeaderStats::normal_latency_ms(ReplicaIndex leader) const {
     return std::max(limits_.order_latency_ms + distance_ms_, expected_latency_ms(leader));
 }
 
-std::uint64_t LeaderStats::expected_rate(ReplicaId leader) const {
+std::uint64_t LeaderStats::expected_rate(ReplicaIndex leader) const {
     const auto values = of_others(leader, [](const Limits&, const Record& record) { return record.rate; });
     return values.at(values.size() - 1 - std::min(limits_.faults, values.size() - 1));
 }
 
-std::optional<std::uint64_t> LeaderStats::latency_ms(ReplicaId leader) const {
+std::optional<std::uint64_t> LeaderStats::latency_ms(ReplicaIndex leader) const {
     return records_.at(leader.value).latency_ms;
 }
 
@@ -293,7 +293,7 @@ void RecentPeak::add(std::uint64_t value, std::uint64_t now_ms) {
 // Two periods of fast commits under any primary lower all entries, because they show what the cluster can do now. A
 // primary's own fast commits lower its entry too. With short turns, a Byzantine primary could otherwise keep `recent_`
 // high, and with it a single slow commit of a correct primary.
-void VotingTimes::add(ReplicaId primary, std::uint64_t ms, std::uint64_t now_ms) {
+void VotingTimes::add(ReplicaIndex primary, std::uint64_t ms, std::uint64_t now_ms) {
     LOYAL_ASSERT(faults_ < longest_ms_.size(), "T8: there must be f+1 primaries");
     latest_ms_ = ms;
     recent_.add(ms, now_ms);
@@ -308,7 +308,7 @@ void VotingTimes::add(ReplicaId primary, std::uint64_t ms, std::uint64_t now_ms)
 
 // ---- Suspects
 
-void Suspects::deposed(ReplicaId leader) {
+void Suspects::deposed(ReplicaIndex leader) {
     ++deposed_.at(leader.value);
     std::erase(recent_, leader);
     recent_.push_front(leader);
@@ -317,11 +317,11 @@ void Suspects::deposed(ReplicaId leader) {
     }
 }
 
-void Suspects::cleared(ReplicaId leader) {
+void Suspects::cleared(ReplicaIndex leader) {
     std::erase(recent_, leader);
 }
 
-bool Suspects::suspected(ReplicaId leader) const {
+bool Suspects::suspected(ReplicaIndex leader) const {
     return std::find(recent_.begin(), recent_.end(), leader) != recent_.end();
 }
 

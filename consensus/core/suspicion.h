@@ -101,7 +101,7 @@ class LeaderStats {
     explicit LeaderStats(const Limits& limits);
 
     // Records the statistics of the previous primary's turn, and starts measuring the turn of `leader`.
-    void begin_tenure(ReplicaId leader, std::uint64_t now_ms);
+    void begin_tenure(ReplicaIndex leader, std::uint64_t now_ms);
     // Records the latency of one client request batch: the time from when the primary was given it until its commit.
     void ordered(std::uint64_t latency_ms);
     // Adds a committed block to the current primary's throughput. `work` is the block's size in work units, where each
@@ -122,16 +122,16 @@ class LeaderStats {
     // Each other replica contributes the 90th percentile latency of its last turn, or the configured order_latency_ms
     // if it has never been primary. The result is the (f+1)-th smallest of these values, so f Byzantine replicas cannot
     // move it outside the range of the correct ones.
-    [[nodiscard]] std::uint64_t expected_latency_ms(ReplicaId leader) const;
+    [[nodiscard]] std::uint64_t expected_latency_ms(ReplicaIndex leader) const;
     // Returns the ordering latency that counts as normal for the primary `leader`. It is the latency expected from
     // other primaries' measurements, but never less than the configured order_latency_ms. A backup replica waits
     // order_latency_ms before it forwards a client's request to the primary. Without the minimum, a client could
     // therefore make a correct primary look slow by sending its requests to the backup replicas first.
-    [[nodiscard]] std::uint64_t normal_latency_ms(ReplicaId leader) const;
+    [[nodiscard]] std::uint64_t normal_latency_ms(ReplicaIndex leader) const;
     // Returns the throughput to expect from the primary `leader`: the (f+1)-th highest that the other replicas achieved
     // as primary. The unit is work per second, where each operation and each KiB counts as one.
-    [[nodiscard]] std::uint64_t expected_rate(ReplicaId leader) const;
-    [[nodiscard]] std::optional<std::uint64_t> latency_ms(ReplicaId leader) const;
+    [[nodiscard]] std::uint64_t expected_rate(ReplicaIndex leader) const;
+    [[nodiscard]] std::optional<std::uint64_t> latency_ms(ReplicaIndex leader) const;
     // Returns true if the current primary's last period had less than half of the throughput of the others' last
     // turns.
     [[nodiscard]] bool has_low_throughput() const { return low_throughput_; }
@@ -152,14 +152,14 @@ class LeaderStats {
     };
     void end_tenure();
     void close_window(std::uint64_t now_ms);
-    [[nodiscard]] std::vector<std::uint64_t> of_others(ReplicaId leader,
+    [[nodiscard]] std::vector<std::uint64_t> of_others(ReplicaIndex leader,
                                                        std::uint64_t (*value)(const Limits&, const Record&)) const;
 
     Limits limits_;
     std::uint64_t distance_ms_ = 0;
     std::vector<Record> records_;
     // The following fields hold the measurements of the current primary's turn.
-    std::optional<ReplicaId> leader_;
+    std::optional<ReplicaIndex> leader_;
     Samples tenure_latencies_{1024};
     std::uint64_t best_rate_ = 0;
     bool had_backlog_ = false;
@@ -227,7 +227,7 @@ class VotingTimes {
  public:
     VotingTimes(std::size_t replicas, std::size_t faults)
         : longest_ms_(replicas, 0), recent_of_(replicas), faults_(faults) {}
-    void add(ReplicaId primary, std::uint64_t ms, std::uint64_t now_ms);
+    void add(ReplicaIndex primary, std::uint64_t ms, std::uint64_t now_ms);
     // Returns the longest time that f+1 primaries needed. At least one of them is correct.
     [[nodiscard]] std::uint64_t confirmed_ms() const { return confirmed_ms_; }
     [[nodiscard]] std::uint64_t latest_ms() const { return latest_ms_; }
@@ -246,11 +246,11 @@ class VotingTimes {
 class Suspects {
  public:
     explicit Suspects(std::size_t replicas, std::size_t faults) : deposed_(replicas, 0), faults_(faults) {}
-    void deposed(ReplicaId leader);
+    void deposed(ReplicaIndex leader);
     // Removes a primary from the list because it has committed a block.
-    void cleared(ReplicaId leader);
-    [[nodiscard]] bool suspected(ReplicaId leader) const;
-    [[nodiscard]] std::uint64_t times_deposed(ReplicaId leader) const { return deposed_.at(leader.value); }
+    void cleared(ReplicaIndex leader);
+    [[nodiscard]] bool suspected(ReplicaIndex leader) const;
+    [[nodiscard]] std::uint64_t times_deposed(ReplicaIndex leader) const { return deposed_.at(leader.value); }
 
     void synced(std::uint64_t ms) { syncs_.add(ms); }  // Records the duration of a log sync.
     // Records the time, in ms, from the arrival of a proposal until a quorum had voted to prepare it.
@@ -261,7 +261,7 @@ class Suspects {
     [[nodiscard]] std::uint64_t first_timeout_ms(std::uint64_t unknown_ms) const;
 
  private:
-    std::deque<ReplicaId> recent_;  // The suspected primaries, most recent first; at most f.
+    std::deque<ReplicaIndex> recent_;  // The suspected primaries, most recent first; at most f.
     std::vector<std::uint64_t> deposed_;
     std::size_t faults_;
     Samples syncs_{256};

@@ -28,7 +28,7 @@ constexpr std::uint64_t verdict_lasts_ms = 2'000;
 
 }  // namespace
 
-void Turnaround::begin_turn(ReplicaId primary) {
+void Turnaround::begin_turn(ReplicaIndex primary) {
     if (latencies_ms_.size() >= turn_samples_min) {
         usual_ms_.at(primary_.value) = latencies_ms_.percentile(50);
     }

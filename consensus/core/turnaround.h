@@ -27,7 +27,7 @@ class Turnaround {
         : setup_(setup), distances_(distances), usual_ms_(setup.quorum.n) {}
 
     // Records the previous primary's result, and starts measuring `primary`.
-    void begin_turn(ReplicaId primary);
+    void begin_turn(ReplicaIndex primary);
     // Starts timing an envelope that this replica has relayed to the primary. Samples that have left `pool` end.
     void relayed(const Envelope& envelope, const EnvelopePool& pool, Instant now);
     // Records a tick during which this replica's own executor or checkpoint would have held up any primary.
@@ -68,7 +68,7 @@ class Turnaround {
 
     const Setup& setup_;
     const Distances& distances_;
-    ReplicaId primary_;
+    ReplicaIndex primary_;
     std::uint64_t slowdown_percent_ = 100;
     std::deque<Sample> open_;  // The relayed envelopes that are not proposed yet, oldest first.
     // Running totals: the time that no primary could have saved, and the size of the accepted blocks and wasted relays.

@@ -76,7 +76,7 @@ const ViewChange* ViewChanges::resend(std::uint64_t tick, std::uint64_t interval
 }
 
 bool ViewChanges::take(MemberIndex from, const ViewChange& message) {
-    LOYAL_ASSERT(message.voter == ReplicaId(from) && !setup_.is_self(from),
+    LOYAL_ASSERT(message.voter == ReplicaIndex(from) && !setup_.is_self(from),
                  "a VIEW-CHANGE must be counted for the peer that signed it");
     auto& known = latest_[from];
     if (known && known->new_view >= message.new_view) {
@@ -263,7 +263,7 @@ std::optional<ViewChange> ViewChanges::echo(MemberIndex from) const {
     std::optional<ViewChange> newest = latest_[from];
     if (new_view_) {
         for (const ViewChange& change : new_view_->view_changes) {
-            if (change.voter == ReplicaId(from) && (!newest || change.new_view > newest->new_view)) {
+            if (change.voter == ReplicaIndex(from) && (!newest || change.new_view > newest->new_view)) {
                 newest = change;
             }
         }

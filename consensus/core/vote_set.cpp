@@ -8,7 +8,7 @@
 namespace loyal::consensus {
 
 void VoteSet::add(MemberIndex voter, const Vote& vote) {
-    LOYAL_ASSERT(vote.voter == ReplicaId(voter), "a vote must be counted for its own voter");
+    LOYAL_ASSERT(vote.voter == ReplicaIndex(voter), "a vote must be counted for its own voter");
     std::vector<Vote>& kept = votes_[voter];
     const auto same = std::find_if(kept.begin(), kept.end(), [&](const Vote& old) { return old.view == vote.view; });
     if (same != kept.end()) {
@@ -29,7 +29,7 @@ void VoteSet::drop(MemberIndex voter, const Vote& vote) {
 }
 
 void VoteSet::prove(MemberIndex voter, const Vote& vote) {
-    LOYAL_ASSERT(vote.voter == ReplicaId(voter), "a verified vote must be recorded for its own voter");
+    LOYAL_ASSERT(vote.voter == ReplicaIndex(voter), "a verified vote must be recorded for its own voter");
     if (is_proven(voter, vote)) {
         return;
     }

@@ -246,7 +246,7 @@ void Voter::take(MemberIndex voter, const Vote& vote, bool proven) {
     votes_.add(voter, vote);
 }
 
-std::vector<std::pair<MemberIndex, Vote>> Voter::check_exposed(std::vector<ReplicaId>& refused) {
+std::vector<std::pair<MemberIndex, Vote>> Voter::check_exposed(std::vector<ReplicaIndex>& refused) {
     std::vector<std::pair<MemberIndex, Vote>> good;
     for (const MemberIndex member : setup_.members) {
         Exposed& voter = exposed_[member];
@@ -545,7 +545,7 @@ std::optional<Vote> Voter::echo(MemberIndex voter) const {
     }
     if (lock_certificate_) {  // The lock's certificate is durable, so its votes are available even after a restart.
         for (const Vote& vote : lock_certificate_->votes) {
-            if (vote.voter == ReplicaId(voter) && (!newest || rank_of(vote) > rank_of(*newest))) {
+            if (vote.voter == ReplicaIndex(voter) && (!newest || rank_of(vote) > rank_of(*newest))) {
                 newest = vote;
             }
         }

@@ -35,7 +35,7 @@ class Voter {
     [[nodiscard]] View entered() const { return vs_.entered; }
     [[nodiscard]] View promised() const { return vs_.promised; }
     [[nodiscard]] bool in_view() const { return vs_.entered == vs_.promised; }
-    [[nodiscard]] ReplicaId leader() const { return setup_.leader_of(vs_.entered); }
+    [[nodiscard]] ReplicaIndex leader() const { return setup_.leader_of(vs_.entered); }
     // Returns the last block that this replica accepted (its "prepare head").
     [[nodiscard]] const BlockRef& head() const { return vs_.prep.block; }
     [[nodiscard]] bool head_in_view() const { return vs_.prep.view == vs_.entered; }
@@ -106,7 +106,7 @@ class Voter {
     // Once a replica has sent an invalid signature (it is "exposed"), its later votes are held back until their
     // signatures are verified. This function verifies the held votes and returns the valid ones. It also adds to
     // `refused` each replica that has sent an invalid signature since the last call.
-    [[nodiscard]] std::vector<std::pair<MemberIndex, Vote>> check_exposed(std::vector<ReplicaId>& refused);
+    [[nodiscard]] std::vector<std::pair<MemberIndex, Vote>> check_exposed(std::vector<ReplicaIndex>& refused);
     [[nodiscard]] const VoteSet& votes() const { return votes_; }
     // Recomputes the highest block that a quorum has voted to prepare. Returns true if that block is higher than
     // before.

@@ -18,7 +18,7 @@ namespace loyal::faults {
 namespace {
 
 using consensus::PeerMessage;
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 using mutation::Draft;
 using mutation::Message;
 using Direction = mutation::Recording::Direction;
@@ -84,7 +84,7 @@ class Mutate final : public FaultModel {
         return one(std::move(send));
     }
 
-    [[nodiscard]] bool from_peer(ReplicaId from, const PeerMessage& message) override {
+    [[nodiscard]] bool from_peer(ReplicaIndex from, const PeerMessage& message) override {
         plan_.reset();
         recording_.add(message, Direction::received);
         if (const auto* fetch = std::get_if<consensus::Fetch>(&message)) {
@@ -162,7 +162,7 @@ class Mutate final : public FaultModel {
     enum class Placement : std::uint8_t { instead, before, after, original_later, mutant_later };
     struct Plan {
         std::size_t kind = 0;
-        ReplicaId last_receiver;
+        ReplicaIndex last_receiver;
         std::optional<PeerMessage> mutant;
         std::uint64_t receivers = 0;  // one bit per replica
         Placement placement = Placement::instead;
@@ -171,7 +171,7 @@ class Mutate final : public FaultModel {
         std::optional<Message> accepted, rejected;
     };
 
-    [[nodiscard]] static bool includes(std::uint64_t receivers, ReplicaId replica) {
+    [[nodiscard]] static bool includes(std::uint64_t receivers, ReplicaIndex replica) {
         return replica.value < limits::replicas_max && (receivers >> replica.value & 1U) != 0;
     }
     [[nodiscard]] std::uint64_t some_receivers() {
@@ -233,7 +233,7 @@ class Mutate final : public FaultModel {
         const std::size_t kind = choices_.below(mutation::peer_kinds);
         const auto mutant = mutants_of_kind_[kind] ? mutant_of(some_message(kind)) : std::nullopt;
         const std::uint64_t receivers = mutant ? some_receivers() : 0;
-        for (const ReplicaId to : others_) {
+        for (const ReplicaIndex to : others_) {
             if (includes(receivers, to)) {
                 out.push_back({to, *mutant});
             }
@@ -252,7 +252,7 @@ class Mutate final : public FaultModel {
     }
 
     // The honest core does not have these blocks.
-    void serve_invented_blocks(ReplicaId to, const consensus::Fetch& fetch) {
+    void serve_invented_blocks(ReplicaIndex to, const consensus::Fetch& fetch) {
         consensus::Blocks reply;
         for (const crypto::Digest& id : fetch.ids) {
             if (consensus::BlockPtr block = recording_.invented_block(id)) {
@@ -345,7 +345,7 @@ class Mutate final : public FaultModel {
     }
 
     FaultContext context_;
-    std::vector<ReplicaId> others_;
+    std::vector<ReplicaIndex> others_;
     mutation::Choices choices_;
     mutation::Recording recording_;
     mutation::Editor editor_;

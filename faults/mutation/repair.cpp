@@ -32,7 +32,7 @@ class Repairer {
     }
 
     // Leaves the signature as it is if the key is not held.
-    void sign(crypto::Signature& signature, consensus::ReplicaId signer, SignDomain domain, ByteView content) const {
+    void sign(crypto::Signature& signature, consensus::ReplicaIndex signer, SignDomain domain, ByteView content) const {
         if (const crypto::Signer* key = key_of(context_, signer)) {
             signature = UnguardedSigner(context_).sign_as(*key, domain, content);
         }
@@ -136,7 +136,7 @@ class Repairer {
 
 }  // namespace
 
-const crypto::Signer* key_of(const FaultContext& context, consensus::ReplicaId replica) {
+const crypto::Signer* key_of(const FaultContext& context, consensus::ReplicaIndex replica) {
     if (replica == context.self) {
         return &context.signer;
     }

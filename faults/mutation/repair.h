@@ -7,7 +7,7 @@
 namespace loyal::faults::mutation {
 
 // Returns the signing key of `replica` if it is this Byzantine replica or one that colludes with it, or null otherwise.
-[[nodiscard]] const crypto::Signer* key_of(const FaultContext& context, consensus::ReplicaId replica);
+[[nodiscard]] const crypto::Signer* key_of(const FaultContext& context, consensus::ReplicaIndex replica);
 
 // After a block header in a message was edited from `before` to `after`, updates every copy of that header and every
 // reference to its hash in the message. This changes the headers of child blocks, which are then updated the same way.

@@ -11,7 +11,7 @@ namespace loyal::faults {
 namespace {
 
 using consensus::ClientId;
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 
 std::vector<std::string_view> between_commas(std::string_view text) {
     std::vector<std::string_view> words;
@@ -25,8 +25,8 @@ std::vector<std::string_view> between_commas(std::string_view text) {
     }
 }
 
-Result<std::set<ReplicaId>> parse_ids(std::string_view text) {
-    std::set<ReplicaId> ids;
+Result<std::set<ReplicaIndex>> parse_ids(std::string_view text) {
+    std::set<ReplicaIndex> ids;
     for (const std::string_view word : between_commas(text)) {
         std::uint16_t number = 0;
         const auto [end, error] = std::from_chars(word.data(), word.data() + word.size(), number);
@@ -35,7 +35,7 @@ Result<std::set<ReplicaId>> parse_ids(std::string_view text) {
             return fail(Errc::invalid_argument,
                         quoted(word) + " is not a replica ID; give comma-separated IDs such as 1,2");
         }
-        if (!ids.insert(ReplicaId(number)).second) {
+        if (!ids.insert(ReplicaIndex(number)).second) {
             return fail(Errc::invalid_argument, "replica " + std::string(word) + " is listed twice");
         }
     }
@@ -89,13 +89,13 @@ Result<std::uint64_t> parse_share_percent(std::string_view text) {
     return static_cast<std::uint64_t>(std::lround(share * 100));
 }
 
-Result<std::set<ReplicaId>> ids_of(const FaultContext& context, const std::string& argument) {
+Result<std::set<ReplicaIndex>> ids_of(const FaultContext& context, const std::string& argument) {
     const consensus::Membership& members = context.membership;
-    const ReplicaId end(static_cast<std::uint16_t>(members.replicas.size()));
-    const std::set<ReplicaId> numbers = TRY(parse_ids(argument));
-    std::set<ReplicaId> ids;
-    for (const ReplicaId id : numbers) {
-        const ReplicaId place = members.place_of(consensus::MemberNumber{id.value}).value_or(end);
+    const ReplicaIndex end(static_cast<std::uint16_t>(members.replicas.size()));
+    const std::set<ReplicaIndex> numbers = TRY(parse_ids(argument));
+    std::set<ReplicaIndex> ids;
+    for (const ReplicaIndex id : numbers) {
+        const ReplicaIndex place = members.place_of(consensus::MemberNumber{id.value}).value_or(end);
         ids.insert(place);
         if (place == end) {
             return fail(Errc::invalid_argument, "there is no replica " + std::to_string(id.value) +

@@ -16,7 +16,7 @@ namespace {
 
 using consensus::Blocks;
 using consensus::Header;
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 
 constexpr std::uint64_t claimed_heights = 1'000'000;
 constexpr std::size_t repeats_max = 100;                             // unsolicited responses after each request
@@ -31,7 +31,7 @@ class BadStateTransfer final : public FaultModel {
         : context_(context), signer_(context_), way_(way), repeats_(context.membership.replicas.size()) {}
 
     [[nodiscard]] std::vector<PeerSend> to_peer(PeerSend send) override;
-    [[nodiscard]] bool from_peer(ReplicaId from, const consensus::PeerMessage& message) override;
+    [[nodiscard]] bool from_peer(ReplicaIndex from, const consensus::PeerMessage& message) override;
     [[nodiscard]] TraitorActions tick(std::uint64_t now_ms) override;
 
  private:
@@ -40,10 +40,10 @@ class BadStateTransfer final : public FaultModel {
         return way_.value_or(ways[answers_++ % ways.size()]);
     }
     [[nodiscard]] Blocks corrupted(Blocks answer);
-    [[nodiscard]] std::vector<PeerSend> withheld(ReplicaId to, Blocks answer);
-    [[nodiscard]] std::vector<PeerSend> endless(ReplicaId to, Blocks answer);
+    [[nodiscard]] std::vector<PeerSend> withheld(ReplicaIndex to, Blocks answer);
+    [[nodiscard]] std::vector<PeerSend> endless(ReplicaIndex to, Blocks answer);
     // Handles a state-transfer chunk (S6): corrupts it, withholds it, reports it as unavailable or sends many copies.
-    [[nodiscard]] std::vector<PeerSend> part_of_state(ReplicaId to, consensus::StateChunk chunk);
+    [[nodiscard]] std::vector<PeerSend> part_of_state(ReplicaIndex to, consensus::StateChunk chunk);
 
     FaultContext context_;
     UnguardedSigner signer_;
@@ -95,7 +95,7 @@ Blocks BadStateTransfer::corrupted(Blocks answer) {
     return answer;
 }
 
-std::vector<PeerSend> BadStateTransfer::withheld(ReplicaId to, Blocks answer) {
+std::vector<PeerSend> BadStateTransfer::withheld(ReplicaIndex to, Blocks answer) {
     if (mix(context_.seed ^ ++draws_) % 2 == 0 || answer.headers.empty()) {
         return {};
     }
@@ -104,7 +104,7 @@ std::vector<PeerSend> BadStateTransfer::withheld(ReplicaId to, Blocks answer) {
     return {PeerSend{to, std::move(answer)}};
 }
 
-std::vector<PeerSend> BadStateTransfer::endless(ReplicaId to, Blocks answer) {
+std::vector<PeerSend> BadStateTransfer::endless(ReplicaIndex to, Blocks answer) {
     std::size_t bytes = 0;
     for (const auto& block : answer.blocks) {
         bytes += block->body->size();
@@ -116,7 +116,7 @@ std::vector<PeerSend> BadStateTransfer::endless(ReplicaId to, Blocks answer) {
     return old_ ? std::vector{PeerSend{to, *old_}} : std::vector<PeerSend>();
 }
 
-std::vector<PeerSend> BadStateTransfer::part_of_state(ReplicaId to, consensus::StateChunk chunk) {
+std::vector<PeerSend> BadStateTransfer::part_of_state(ReplicaIndex to, consensus::StateChunk chunk) {
     const std::uint64_t draw = mix(context_.seed ^ ++draws_);
     switch (next_way()) {
         case Way::corrupt:
@@ -141,7 +141,7 @@ std::vector<PeerSend> BadStateTransfer::part_of_state(ReplicaId to, consensus::S
     return out;
 }
 
-bool BadStateTransfer::from_peer(ReplicaId from, const consensus::PeerMessage& message) {
+bool BadStateTransfer::from_peer(ReplicaIndex from, const consensus::PeerMessage& message) {
     if (std::holds_alternative<consensus::Fetch>(message) && way_.value_or(Way::endless) == Way::endless && old_) {
         repeats_[from.value] = repeats_max;
     }
@@ -153,7 +153,7 @@ TraitorActions BadStateTransfer::tick(std::uint64_t) {
     for (std::size_t i = 0; i < repeats_.size() && old_; ++i) {
         if (repeats_[i] > 0) {
             --repeats_[i];
-            actions.sends.push_back(PeerSend{ReplicaId(static_cast<std::uint16_t>(i)), *old_});
+            actions.sends.push_back(PeerSend{ReplicaIndex(static_cast<std::uint16_t>(i)), *old_});
         }
     }
     return actions;

@@ -23,7 +23,7 @@ using consensus::Header;
 using consensus::Lock;
 using consensus::LockView;
 using consensus::NewView;
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 using consensus::View;
 using consensus::ViewChange;
 using consensus::Vote;
@@ -42,7 +42,7 @@ class BadViewChange final : public FaultModel {
           interval_(interval_heartbeats * context.heartbeat_ms) {}
 
     [[nodiscard]] std::vector<PeerSend> to_peer(PeerSend send) override;
-    [[nodiscard]] bool from_peer(ReplicaId, const consensus::PeerMessage& message) override {
+    [[nodiscard]] bool from_peer(ReplicaIndex, const consensus::PeerMessage& message) override {
         collect(message);
         return true;
     }
@@ -52,7 +52,7 @@ class BadViewChange final : public FaultModel {
     void collect(const consensus::PeerMessage& message);
     void collect(const Header& header);
     [[nodiscard]] ViewChange plain(View view) const;
-    [[nodiscard]] ViewChange false_claim(std::uint64_t kind, ReplicaId to) const;
+    [[nodiscard]] ViewChange false_claim(std::uint64_t kind, ReplicaIndex to) const;
     [[nodiscard]] Certificate invented_certificate(const Header& target) const;
     [[nodiscard]] std::optional<Certificate> below_the_base() const;
     [[nodiscard]] NewView broken(NewView message, std::uint64_t kind) const;
@@ -64,7 +64,7 @@ class BadViewChange final : public FaultModel {
     Interval interval_;
     std::map<crypto::Digest, Header> headers_;
     std::deque<crypto::Digest> headers_order_;
-    std::map<ReplicaId, Vote> base_votes_;  // votes for the base block of their view
+    std::map<ReplicaIndex, Vote> base_votes_;  // votes for the base block of their view
     std::uint64_t made_ = 0;
 };
 
@@ -111,7 +111,7 @@ Certificate BadViewChange::invented_certificate(const Header& target) const {
         Vote vote;
         vote.view = target.view;
         vote.prep = {target.height, consensus::header_id(context_.membership.context, target)};
-        vote.voter = ReplicaId(voter);
+        vote.voter = ReplicaIndex(voter);
         certificate.votes.push_back(signer_.sign(vote));
     }
     return certificate;
@@ -136,7 +136,7 @@ std::optional<Certificate> BadViewChange::below_the_base() const {
     return std::nullopt;
 }
 
-ViewChange BadViewChange::false_claim(std::uint64_t kind, ReplicaId to) const {
+ViewChange BadViewChange::false_claim(std::uint64_t kind, ReplicaIndex to) const {
     const View view = watch_.entered();
     ViewChange message = plain(view.next());
     Header target;
@@ -184,7 +184,7 @@ TraitorActions BadViewChange::tick(std::uint64_t now_ms) {
     TraitorActions actions;
     if (interval_.due(now_ms)) {
         ++made_;
-        for (const ReplicaId to : others_of(context_)) {
+        for (const ReplicaIndex to : others_of(context_)) {
             // Each peer receives the false claims in a different order. A huge view number, after which a correct
             // replica ignores lower ones from this sender, therefore reaches one peer at a time.
             actions.sends.push_back(PeerSend{to, false_claim(made_ + to.value, to)});
@@ -213,7 +213,7 @@ NewView BadViewChange::broken(NewView message, std::uint64_t kind) const {
             break;
         case 3:  // a message forged for another replica
             own->voter =
-                ReplicaId(static_cast<std::uint16_t>((own->voter.value + 1) % context_.membership.replicas.size()));
+                ReplicaIndex(static_cast<std::uint16_t>((own->voter.value + 1) % context_.membership.replicas.size()));
             *own = signer_.sign(*own);
             break;
         case 4:  // the base is not the highest lock

@@ -82,7 +82,7 @@ class TrainEstimates final : public FaultModel {
             actions.sends.push_back(std::move(held_.extract(held_.begin()).mapped()));
         }
         if (padding_.due(now_ms)) {  // One peer at a time gets the whole uplink.
-            if (const consensus::ReplicaId to = others_[padded_++ % others_.size()]; !poses_as_distant(to)) {
+            if (const consensus::ReplicaIndex to = others_[padded_++ % others_.size()]; !poses_as_distant(to)) {
                 actions.sends.push_back({to, consensus::ClockProbe{0, consensus::ClockProbe::padding_bytes_max}});
             }
         }
@@ -94,11 +94,11 @@ class TrainEstimates final : public FaultModel {
     // Without an argument, the poses differ between peers, and swap after the estimates have had time to settle.
     static constexpr std::uint64_t pose_ms = 10'000;
 
-    [[nodiscard]] bool poses_as_distant(consensus::ReplicaId peer) const {
+    [[nodiscard]] bool poses_as_distant(consensus::ReplicaIndex peer) const {
         return pose_.empty() ? (peer.value + now_ms_ / pose_ms) % 2 == 0 : pose_ == "distant";
     }
 
-    std::vector<consensus::ReplicaId> others_;
+    std::vector<consensus::ReplicaIndex> others_;
     std::uint64_t seed_, vote_ms_;
     std::string pose_;
     std::uint64_t now_ms_ = 0, padded_ = 0;

@@ -23,7 +23,7 @@ namespace {
 
 using consensus::BlockPtr;
 using consensus::Height;
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 using consensus::View;
 using consensus::Vote;
 
@@ -32,18 +32,18 @@ constexpr std::size_t waiting_max = 1024;  // messages; then the oldest leave ea
 
 class Collude final : public FaultModel {
  public:
-    Collude(const FaultContext& context, std::set<ReplicaId> group)
+    Collude(const FaultContext& context, std::set<ReplicaIndex> group)
         : context_(context), signer_(context_), group_(std::move(group)), twins_(context_, retell) {
         group_.insert(context.self);
         for (std::size_t i = 0; i < context.membership.replicas.size(); ++i) {
-            if (const ReplicaId id(static_cast<std::uint16_t>(i)); !group_.contains(id)) {
+            if (const ReplicaIndex id(static_cast<std::uint16_t>(i)); !group_.contains(id)) {
                 outsiders_.push_back(id);
             }
         }
     }
 
     [[nodiscard]] std::vector<PeerSend> to_peer(PeerSend send) override;
-    [[nodiscard]] bool from_peer(ReplicaId from, const consensus::PeerMessage& message) override;
+    [[nodiscard]] bool from_peer(ReplicaIndex from, const consensus::PeerMessage& message) override;
     [[nodiscard]] TraitorActions tick(std::uint64_t now_ms) override;
 
  private:
@@ -53,33 +53,33 @@ class Collude final : public FaultModel {
         Height height;
         std::optional<std::uint64_t> due_ms;  // deadline for sending, even if the first side has not voted
     };
-    [[nodiscard]] ReplicaId leader(View view) const {
+    [[nodiscard]] ReplicaIndex leader(View view) const {
         return consensus::leader_of(view, context_.membership.replicas.size());
     }
     [[nodiscard]] bool ours(View view) const { return group_.contains(leader(view)); }
-    [[nodiscard]] bool hears_other_story(View view, ReplicaId replica) const;
-    [[nodiscard]] const crypto::Signer& key_of(ReplicaId replica) const {
+    [[nodiscard]] bool hears_other_story(View view, ReplicaIndex replica) const;
+    [[nodiscard]] const crypto::Signer& key_of(ReplicaIndex replica) const {
         return replica == context_.self ? context_.signer : *context_.accomplices.at(replica);
     }
     void learn(const BlockPtr& block);
-    void tell(ReplicaId to, const Vote& vote, std::vector<PeerSend>& out);
-    void listen(ReplicaId from, const Vote& vote);
+    void tell(ReplicaIndex to, const Vote& vote, std::vector<PeerSend>& out);
+    void listen(ReplicaIndex from, const Vote& vote);
     [[nodiscard]] bool convinced(View view, Height height) const;
     void release(std::vector<PeerSend>& out);
 
     FaultContext context_;
     UnguardedSigner signer_;
-    std::set<ReplicaId> group_;
-    std::vector<ReplicaId> outsiders_;
+    std::set<ReplicaIndex> group_;
+    std::vector<ReplicaIndex> outsiders_;
     Twins twins_;
-    std::map<ReplicaId, std::pair<View, Height>> committed_to_;  // highest commit vote of each outsider
+    std::map<ReplicaIndex, std::pair<View, Height>> committed_to_;  // highest commit vote of each outsider
     std::deque<Waiting> waiting_;
     std::uint64_t now_ms_ = 0;
 };
 
 // Returns true if `replica` is on the second side. That side is the smaller half of the correct replicas and rotates
 // with the view; all colluders compute the same split.
-bool Collude::hears_other_story(View view, ReplicaId replica) const {
+bool Collude::hears_other_story(View view, ReplicaIndex replica) const {
     const auto found = std::find(outsiders_.begin(), outsiders_.end(), replica);
     if (found == outsiders_.end()) {
         return false;
@@ -96,7 +96,7 @@ void Collude::learn(const BlockPtr& block) {
 
 // Returns true if every replica on the first side has sent its commit vote.
 bool Collude::convinced(View view, Height height) const {
-    return std::all_of(outsiders_.begin(), outsiders_.end(), [&](ReplicaId outsider) {
+    return std::all_of(outsiders_.begin(), outsiders_.end(), [&](ReplicaIndex outsider) {
         const auto heard = committed_to_.find(outsider);
         return hears_other_story(view, outsider) ||
                (heard != committed_to_.end() && heard->second >= std::pair(view, height));
@@ -151,7 +151,7 @@ std::vector<PeerSend> Collude::to_peer(PeerSend send) {
     return out;
 }
 
-void Collude::tell(ReplicaId to, const Vote& vote, std::vector<PeerSend>& out) {
+void Collude::tell(ReplicaIndex to, const Vote& vote, std::vector<PeerSend>& out) {
     if (!ours(vote.view)) {
         return;
     }
@@ -171,7 +171,7 @@ void Collude::tell(ReplicaId to, const Vote& vote, std::vector<PeerSend>& out) {
     }
 }
 
-void Collude::listen(ReplicaId from, const Vote& vote) {
+void Collude::listen(ReplicaIndex from, const Vote& vote) {
     if (vote.has_commit()) {
         auto& heard = committed_to_[from];
         heard = std::max(heard, {vote.view, vote.com.height});
@@ -180,7 +180,7 @@ void Collude::listen(ReplicaId from, const Vote& vote) {
 
 // The replica's own core follows the first chain. Hide the second chain from it, or it would produce evidence against
 // the colluding primary.
-bool Collude::from_peer(ReplicaId from, const consensus::PeerMessage& message) {
+bool Collude::from_peer(ReplicaIndex from, const consensus::PeerMessage& message) {
     if (const auto* propose = std::get_if<consensus::Propose>(&message)) {
         learn(propose->block);
     } else if (const auto* vote = std::get_if<Vote>(&message)) {
@@ -200,7 +200,7 @@ bool Collude::from_peer(ReplicaId from, const consensus::PeerMessage& message) {
 
 Result<std::unique_ptr<FaultModel>> make_collude(const FaultContext& context, const std::string& argument) {
     auto group = TRY(ids_of(context, argument));
-    for (const ReplicaId id : group) {
+    for (const ReplicaIndex id : group) {
         const auto key = context.accomplices.find(id);
         if (key == context.accomplices.end() || !key->second) {
             return fail(Errc::invalid_argument,

@@ -16,7 +16,7 @@ class CorruptBits final : public FaultModel {
         skip();
     }
 
-    void outgoing_frame(consensus::ReplicaId, Bytes& frame) override {
+    void outgoing_frame(consensus::ReplicaIndex, Bytes& frame) override {
         const std::uint64_t bits = std::uint64_t{8} * frame.size();
         std::uint64_t at = 0;
         while (bits - at > untouched_) {

@@ -13,7 +13,7 @@ namespace {
 
 using consensus::BlockRef;
 using consensus::Height;
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 using consensus::Vote;
 
 constexpr std::size_t remembered_heights = 256;
@@ -25,7 +25,7 @@ class DoubleVote final : public FaultModel {
         : context_(context), signer_(context_), heard_(context.membership.replicas.size()) {}
 
     [[nodiscard]] std::vector<PeerSend> to_peer(PeerSend send) override;
-    [[nodiscard]] bool from_peer(ReplicaId from, const consensus::PeerMessage& message) override;
+    [[nodiscard]] bool from_peer(ReplicaIndex from, const consensus::PeerMessage& message) override;
     [[nodiscard]] TraitorActions tick(std::uint64_t now_ms) override;
 
  private:
@@ -34,7 +34,7 @@ class DoubleVote final : public FaultModel {
         BlockRef prep;
         bool to_be_confirmed = false;
     };
-    [[nodiscard]] Vote other_vote(ReplicaId to, const Vote& vote) const;
+    [[nodiscard]] Vote other_vote(ReplicaIndex to, const Vote& vote) const;
     [[nodiscard]] BlockRef other(const BlockRef& block) const {
         return {block.height, crypto::digest_of("double-vote", block.id.view())};
     }
@@ -47,7 +47,7 @@ class DoubleVote final : public FaultModel {
     std::uint64_t draws_ = 0;
 };
 
-Vote DoubleVote::other_vote(ReplicaId to, const Vote& vote) const {
+Vote DoubleVote::other_vote(ReplicaIndex to, const Vote& vote) const {
     Vote lie = vote;
     const Heard& peer = heard_[to.value];
     const bool differs = peer.view == vote.view && peer.prep.height == vote.prep.height && peer.prep.id != vote.prep.id;
@@ -78,7 +78,7 @@ std::vector<PeerSend> DoubleVote::to_peer(PeerSend send) {
     return lied_to ? std::vector{PeerSend{send.to, lie}} : one(std::move(send));
 }
 
-bool DoubleVote::from_peer(ReplicaId from, const consensus::PeerMessage& message) {
+bool DoubleVote::from_peer(ReplicaIndex from, const consensus::PeerMessage& message) {
     if (const auto* vote = std::get_if<Vote>(&message); vote != nullptr && vote->voter == from) {
         Heard& peer = heard_[from.value];
         const auto own = voted_.find(vote->prep.height);
@@ -97,7 +97,7 @@ TraitorActions DoubleVote::tick(std::uint64_t) {
             vote.view = heard_[i].view;
             vote.prep = vote.com = heard_[i].prep;
             vote.voter = context_.self;
-            actions.sends.push_back(PeerSend{ReplicaId(static_cast<std::uint16_t>(i)), signer_.sign(vote)});
+            actions.sends.push_back(PeerSend{ReplicaIndex(static_cast<std::uint16_t>(i)), signer_.sign(vote)});
         }
     }
     return actions;

@@ -10,7 +10,7 @@ namespace loyal::faults {
 namespace {
 
 using consensus::Propose;
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 using consensus::View;
 using consensus::Vote;
 
@@ -23,8 +23,8 @@ class Equivocate final : public FaultModel {
     [[nodiscard]] std::vector<PeerSend> to_peer(PeerSend send) override;
 
  private:
-    [[nodiscard]] bool is_victim(View view, ReplicaId replica) const;
-    [[nodiscard]] std::vector<PeerSend> votes_for(ReplicaId to, const Vote& vote);
+    [[nodiscard]] bool is_victim(View view, ReplicaIndex replica) const;
+    [[nodiscard]] std::vector<PeerSend> votes_for(ReplicaIndex to, const Vote& vote);
 
     FaultContext context_;
     Twins twins_;
@@ -33,12 +33,12 @@ class Equivocate final : public FaultModel {
 
 // Returns true if `replica` receives the second block. Each view has at least one such victim and spares at least one
 // peer; the others are chosen randomly.
-bool Equivocate::is_victim(View view, ReplicaId replica) const {
+bool Equivocate::is_victim(View view, ReplicaIndex replica) const {
     const std::uint64_t n = context_.membership.replicas.size();
     const std::uint64_t draw = mix(context_.seed ^ mix(view.value));
     const std::uint64_t offset = 1 + draw % (n - 1);
-    const ReplicaId first(static_cast<std::uint16_t>((context_.self.value + offset) % n));
-    const ReplicaId spared(static_cast<std::uint16_t>((context_.self.value + 1 + offset % (n - 1)) % n));
+    const ReplicaIndex first(static_cast<std::uint16_t>((context_.self.value + offset) % n));
+    const ReplicaIndex spared(static_cast<std::uint16_t>((context_.self.value + 1 + offset % (n - 1)) % n));
     if (replica == first) {
         return true;
     }
@@ -59,7 +59,7 @@ std::vector<PeerSend> Equivocate::to_peer(PeerSend send) {
     return one(std::move(send));
 }
 
-std::vector<PeerSend> Equivocate::votes_for(ReplicaId to, const Vote& vote) {
+std::vector<PeerSend> Equivocate::votes_for(ReplicaIndex to, const Vote& vote) {
     const Vote twin = twins_.retold(vote);
     if (twin == vote) {  // a vote for the view's base, which has no twin
         return {PeerSend{to, vote}};

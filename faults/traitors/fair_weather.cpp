@@ -24,7 +24,7 @@ class FairWeather final : public FaultModel {
         }
         return somebody_needs_help() ? std::vector<PeerSend>() : one(std::move(send));
     }
-    [[nodiscard]] bool from_peer(consensus::ReplicaId from, const consensus::PeerMessage& message) override {
+    [[nodiscard]] bool from_peer(consensus::ReplicaIndex from, const consensus::PeerMessage& message) override {
         if (const auto* beat = std::get_if<consensus::Heartbeat>(&message)) {
             peers_[from] = {*beat, now_ms_};
         }
@@ -41,7 +41,7 @@ class FairWeather final : public FaultModel {
         std::uint64_t heard_ms = 0;
     };
     [[nodiscard]] bool somebody_needs_help() const {
-        return std::any_of(others_.begin(), others_.end(), [this](consensus::ReplicaId id) {
+        return std::any_of(others_.begin(), others_.end(), [this](consensus::ReplicaIndex id) {
             const auto peer = peers_.find(id);
             if (peer == peers_.end()) {
                 return now_ms_ > silence_ms_;
@@ -54,10 +54,10 @@ class FairWeather final : public FaultModel {
     }
 
     std::uint64_t silence_ms_;
-    std::vector<consensus::ReplicaId> others_;
+    std::vector<consensus::ReplicaIndex> others_;
     std::uint64_t now_ms_ = 0;
     consensus::Heartbeat own_;
-    std::map<consensus::ReplicaId, Peer> peers_;
+    std::map<consensus::ReplicaIndex, Peer> peers_;
 };
 
 }  // namespace

@@ -17,7 +17,7 @@ using consensus::BlockPtr;
 using consensus::Blocks;
 using consensus::Certificate;
 using consensus::Height;
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 using consensus::Vote;
 
 constexpr std::size_t blocks_max = 4096;         // blocks kept in memory
@@ -42,7 +42,7 @@ class Committed {
     const FaultContext& context_;
     std::map<crypto::Digest, BlockPtr> blocks_;
     std::deque<crypto::Digest> order_;
-    std::map<ReplicaId, Vote> latest_;
+    std::map<ReplicaIndex, Vote> latest_;
     std::map<Height, Certificate> certificates_;
 };
 
@@ -127,7 +127,7 @@ class FeedSlowly final : public FaultModel {
           interval_(interval_ms_) {}
 
     [[nodiscard]] std::vector<PeerSend> to_peer(PeerSend send) override;
-    [[nodiscard]] bool from_peer(ReplicaId from, const consensus::PeerMessage& message) override;
+    [[nodiscard]] bool from_peer(ReplicaIndex from, const consensus::PeerMessage& message) override;
     [[nodiscard]] TraitorActions tick(std::uint64_t now_ms) override;
 
  private:
@@ -146,8 +146,8 @@ class FeedSlowly final : public FaultModel {
     std::uint64_t interval_ms_;
     Interval interval_;
     std::uint64_t now_ms_ = 0;
-    std::map<ReplicaId, Peer> peers_;
-    std::map<ReplicaId, PeerSend> owed_;  // delayed fetch responses
+    std::map<ReplicaIndex, Peer> peers_;
+    std::map<ReplicaIndex, PeerSend> owed_;  // delayed fetch responses
 };
 
 std::vector<PeerSend> FeedSlowly::to_peer(PeerSend send) {
@@ -163,7 +163,7 @@ std::vector<PeerSend> FeedSlowly::to_peer(PeerSend send) {
     return has_hostage && std::holds_alternative<Vote>(send.message) ? std::vector<PeerSend>() : one(std::move(send));
 }
 
-bool FeedSlowly::from_peer(ReplicaId from, const consensus::PeerMessage& message) {
+bool FeedSlowly::from_peer(ReplicaIndex from, const consensus::PeerMessage& message) {
     committed_.see(message);
     Peer& peer = peers_[from];
     if (const auto* vote = std::get_if<Vote>(&message)) {

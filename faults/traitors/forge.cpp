@@ -13,7 +13,7 @@ using consensus::BlockPtr;
 using consensus::Certificate;
 using consensus::CertKind;
 using consensus::PeerMessage;
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 using consensus::View;
 using consensus::Vote;
 
@@ -31,7 +31,7 @@ class Forge final : public FaultModel {
         notice(send.message);
         return one(std::move(send));
     }
-    [[nodiscard]] bool from_peer(ReplicaId, const PeerMessage& message) override {
+    [[nodiscard]] bool from_peer(ReplicaIndex, const PeerMessage& message) override {
         notice(message);
         return true;
     }
@@ -43,12 +43,12 @@ class Forge final : public FaultModel {
             last_ = propose->block;
         }
     }
-    [[nodiscard]] PeerMessage forgery(std::uint64_t kind, ReplicaId to) const;
-    [[nodiscard]] ReplicaId somebody_else(ReplicaId than) const;
-    [[nodiscard]] Vote vote_of(ReplicaId voter, const consensus::BlockRef& block) const;
+    [[nodiscard]] PeerMessage forgery(std::uint64_t kind, ReplicaIndex to) const;
+    [[nodiscard]] ReplicaIndex somebody_else(ReplicaIndex than) const;
+    [[nodiscard]] Vote vote_of(ReplicaIndex voter, const consensus::BlockRef& block) const;
     [[nodiscard]] Certificate certificate(CertKind kind, const consensus::Header& target) const;
     [[nodiscard]] BlockPtr invented(View view) const;
-    [[nodiscard]] consensus::ViewChange view_change_of(ReplicaId voter, View view) const;
+    [[nodiscard]] consensus::ViewChange view_change_of(ReplicaIndex voter, View view) const;
     [[nodiscard]] PeerMessage new_view(View view) const;
     [[nodiscard]] PeerMessage request() const;
 
@@ -65,7 +65,7 @@ TraitorActions Forge::tick(std::uint64_t now_ms) {
     TraitorActions actions;
     if (interval_.due(now_ms)) {
         ++made_;
-        for (const ReplicaId to : others_of(context_)) {
+        for (const ReplicaIndex to : others_of(context_)) {
             actions.sends.push_back(PeerSend{to, forgery(made_, to)});
         }
     }
@@ -73,8 +73,8 @@ TraitorActions Forge::tick(std::uint64_t now_ms) {
 }
 
 // Returns a replica to impersonate: neither this replica nor the receiver `than`, which knows its own messages.
-ReplicaId Forge::somebody_else(ReplicaId than) const {
-    for (const ReplicaId id : others_of(context_)) {
+ReplicaIndex Forge::somebody_else(ReplicaIndex than) const {
+    for (const ReplicaIndex id : others_of(context_)) {
         if (id != than) {
             return id;
         }
@@ -82,7 +82,7 @@ ReplicaId Forge::somebody_else(ReplicaId than) const {
     return than;
 }
 
-PeerMessage Forge::forgery(std::uint64_t kind, ReplicaId to) const {
+PeerMessage Forge::forgery(std::uint64_t kind, ReplicaIndex to) const {
     const View view = watch_.entered();
     const BlockPtr block = invented(view);
     constexpr std::uint64_t forgery_kinds = 8;
@@ -123,7 +123,7 @@ PeerMessage Forge::forgery(std::uint64_t kind, ReplicaId to) const {
     }
 }
 
-Vote Forge::vote_of(ReplicaId voter, const consensus::BlockRef& block) const {
+Vote Forge::vote_of(ReplicaIndex voter, const consensus::BlockRef& block) const {
     Vote vote;
     vote.view = watch_.entered();
     vote.prep = vote.com = block;
@@ -136,7 +136,7 @@ Certificate Forge::certificate(CertKind kind, const consensus::Header& target) c
     const consensus::BlockRef block{target.height, consensus::header_id(context_.membership.context, target)};
     const std::size_t q = context_.membership.quorum().q;
     for (std::uint16_t voter = 0; voter < q; ++voter) {
-        forged.votes.push_back(vote_of(ReplicaId(voter), block));
+        forged.votes.push_back(vote_of(ReplicaIndex(voter), block));
         forged.votes.back().view = target.view;
     }
     return forged;
@@ -158,7 +158,7 @@ BlockPtr Forge::invented(View view) const {
     return signer_.block(header, {}, context_.signer);
 }
 
-consensus::ViewChange Forge::view_change_of(ReplicaId voter, View view) const {
+consensus::ViewChange Forge::view_change_of(ReplicaIndex voter, View view) const {
     consensus::ViewChange change;
     change.new_view = view;
     change.lock = {consensus::LockView(), genesis_};
@@ -174,7 +174,7 @@ PeerMessage Forge::new_view(View view) const {
     message.leader = consensus::leader_of(view, context_.membership.replicas.size());
     const std::size_t q = context_.membership.quorum().q;
     for (std::uint16_t voter = 0; voter < q; ++voter) {
-        message.view_changes.push_back(view_change_of(ReplicaId(voter), view));
+        message.view_changes.push_back(view_change_of(ReplicaIndex(voter), view));
     }
     return signer_.sign(std::move(message));
 }

@@ -31,7 +31,7 @@ class HoardLock final : public FaultModel {
 
  private:
     // Returns true for the peers that receive the real block. Together with this replica they form a quorum.
-    [[nodiscard]] bool is_chosen(consensus::ReplicaId peer) const {
+    [[nodiscard]] bool is_chosen(consensus::ReplicaIndex peer) const {
         const auto place = std::find(others_.begin(), others_.end(), peer) - others_.begin();
         return static_cast<std::size_t>(place) + 1 < context_.membership.quorum().q;
     }
@@ -42,7 +42,7 @@ class HoardLock final : public FaultModel {
     UnguardedSigner signer_;
     ViewWatch watch_;
     Twins twins_;
-    std::vector<consensus::ReplicaId> others_;
+    std::vector<consensus::ReplicaIndex> others_;
     Interval interval_;
     std::optional<ViewChange> secret_;  // the withheld VIEW-CHANGE that carries the lock
 };

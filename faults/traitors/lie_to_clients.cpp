@@ -77,7 +77,7 @@ class LieToClients final : public FaultModel {
     [[nodiscard]] QueryAnswer false_answer(QueryAnswer answer, std::uint64_t draw);
 
     FaultContext context_;
-    consensus::ReplicaId self_;
+    consensus::ReplicaIndex self_;
     ClientSet victims_;
     std::map<Bytes, Item> first_seen_;  // old values, the most plausible false result of a read
     std::optional<std::uint64_t> forged_nonce_;

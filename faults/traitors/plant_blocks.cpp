@@ -35,7 +35,7 @@ class PlantBlocks final : public FaultModel {
         }
         return one(std::move(send));
     }
-    [[nodiscard]] bool from_peer(consensus::ReplicaId from, const consensus::PeerMessage& message) override {
+    [[nodiscard]] bool from_peer(consensus::ReplicaIndex from, const consensus::PeerMessage& message) override {
         const auto* fetch = std::get_if<consensus::Fetch>(&message);
         if (fetch == nullptr || fetch->what != consensus::Fetch::What::by_id) {
             return true;

@@ -45,7 +45,7 @@ class Replay final : public FaultModel {
         keep(send.message);
         return one(std::move(send));
     }
-    [[nodiscard]] bool from_peer(consensus::ReplicaId, const consensus::PeerMessage& message) override {
+    [[nodiscard]] bool from_peer(consensus::ReplicaIndex, const consensus::PeerMessage& message) override {
         keep(message);
         return true;
     }

@@ -10,7 +10,7 @@ using consensus::BlockPtr;
 using consensus::BlockRef;
 using consensus::Envelope;
 using consensus::Header;
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 using consensus::SignDomain;
 using consensus::View;
 using consensus::Vote;
@@ -23,10 +23,10 @@ bool leads(const FaultContext& context, View view) {
     return consensus::leader_of(view, context.membership.replicas.size()) == context.self;
 }
 
-std::vector<ReplicaId> others_of(const FaultContext& context) {
-    std::vector<ReplicaId> others;
+std::vector<ReplicaIndex> others_of(const FaultContext& context) {
+    std::vector<ReplicaIndex> others;
     for (std::size_t i = 0; i < context.membership.replicas.size(); ++i) {
-        if (const ReplicaId id(static_cast<std::uint16_t>(i)); id != context.self) {
+        if (const ReplicaIndex id(static_cast<std::uint16_t>(i)); id != context.self) {
             others.push_back(id);
         }
     }
@@ -34,7 +34,7 @@ std::vector<ReplicaId> others_of(const FaultContext& context) {
 }
 
 void tell_all(const FaultContext& context, const consensus::PeerMessage& message, std::vector<PeerSend>& out) {
-    for (const ReplicaId to : others_of(context)) {
+    for (const ReplicaIndex to : others_of(context)) {
         out.push_back(PeerSend{to, message});
     }
 }

@@ -48,7 +48,7 @@ class UnguardedSigner {
 
 [[nodiscard]] bool is_crash_model(const FaultContext& context);
 [[nodiscard]] bool leads(const FaultContext& context, consensus::View view);
-[[nodiscard]] std::vector<consensus::ReplicaId> others_of(const FaultContext& context);
+[[nodiscard]] std::vector<consensus::ReplicaIndex> others_of(const FaultContext& context);
 // Appends one copy of `message` for each other replica to `out`.
 void tell_all(const FaultContext& context, const consensus::PeerMessage& message, std::vector<PeerSend>& out);
 

@@ -21,7 +21,7 @@ class VoteAhead final : public FaultModel {
     }
 
     [[nodiscard]] std::vector<PeerSend> to_peer(PeerSend send) override;
-    [[nodiscard]] bool from_peer(consensus::ReplicaId from, const consensus::PeerMessage& message) override;
+    [[nodiscard]] bool from_peer(consensus::ReplicaIndex from, const consensus::PeerMessage& message) override;
     [[nodiscard]] TraitorActions tick(std::uint64_t) override { return {.sends = vote_ahead(), .submissions = {}}; }
 
  private:
@@ -33,9 +33,9 @@ class VoteAhead final : public FaultModel {
     FaultContext context_;
     UnguardedSigner signer_;
     ViewWatch watch_{context_};
-    std::vector<consensus::ReplicaId> chosen_;
-    consensus::BlockPtr target_;              // The first block that this replica proposed in its latest turn.
-    std::set<consensus::ReplicaId> waiting_;  // The chosen replicas that have not voted to commit the target yet.
+    std::vector<consensus::ReplicaIndex> chosen_;
+    consensus::BlockPtr target_;                 // The first block that this replica proposed in its latest turn.
+    std::set<consensus::ReplicaIndex> waiting_;  // The chosen replicas that have not voted to commit the target yet.
     bool voted_ahead_ = false;
 };
 
@@ -61,7 +61,7 @@ std::vector<PeerSend> VoteAhead::to_peer(PeerSend send) {
     return sends;
 }
 
-bool VoteAhead::from_peer(consensus::ReplicaId from, const consensus::PeerMessage& message) {
+bool VoteAhead::from_peer(consensus::ReplicaIndex from, const consensus::PeerMessage& message) {
     const auto* vote = std::get_if<consensus::Vote>(&message);
     if (vote != nullptr && target_ != nullptr && vote->com == target_->ref()) {
         waiting_.erase(from);
@@ -90,7 +90,7 @@ std::vector<PeerSend> VoteAhead::vote_ahead() {
     }
     messages.emplace_back(vote_for(last->ref(), last->ref()));
     std::vector<PeerSend> sends;
-    for (const consensus::ReplicaId to : chosen_) {
+    for (const consensus::ReplicaIndex to : chosen_) {
         for (const consensus::PeerMessage& message : messages) {
             sends.push_back({to, message});
         }

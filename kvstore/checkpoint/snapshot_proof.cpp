@@ -29,7 +29,7 @@ Result<SnapshotProof> decode_snapshot_proof(ByteView bytes) {
     }
     proof.block = *header;
     for (std::uint8_t i = 0; i < words && in.ok(); ++i) {
-        const consensus::ReplicaId replica(in.number<std::uint16_t>());
+        const consensus::ReplicaIndex replica(in.number<std::uint16_t>());
         if (!proof.words.empty() && !(proof.words.back().replica < replica)) {
             return malformed();
         }

@@ -16,7 +16,7 @@ namespace loyal::kvstore {
 
 struct SnapshotProof {
     struct Word {
-        consensus::ReplicaId replica;
+        consensus::ReplicaIndex replica;
         crypto::Signature signature;  // The replica's signature over root_content(), in SignDomain::state_root.
         friend bool operator==(const Word&, const Word&) = default;
     };

@@ -142,7 +142,7 @@ bool read_cosigned(CanonicalReader& in, StateProof& proof) {
         return false;
     }
     for (std::size_t i = 0; i < count; ++i) {
-        const consensus::ReplicaId replica(in.number<std::uint16_t>());
+        const consensus::ReplicaIndex replica(in.number<std::uint16_t>());
         proof.cosigned.push_back({proof.root(), replica, in.signature()});
     }
     return in.ok();
@@ -158,7 +158,7 @@ const Vote* lowest_head(const std::vector<Vote>& votes) {
 
 }  // namespace
 
-Bytes root_content(const StateRoot& root, consensus::ReplicaId replica) {
+Bytes root_content(const StateRoot& root, consensus::ReplicaIndex replica) {
     CanonicalWriter out(8 + 32 + 2);
     return out.number(root.height.value).digest(root.root).number(replica.value).take();
 }
@@ -227,7 +227,7 @@ Result<StateProof> decode_state_proof(ByteView bytes) {
         SignedRoot& word = proof.vouched.emplace();
         word.root.height = consensus::Height(in.number<std::uint64_t>());
         word.root.root = in.digest();
-        word.replica = consensus::ReplicaId(in.number<std::uint16_t>());
+        word.replica = consensus::ReplicaIndex(in.number<std::uint16_t>());
         word.signature = in.signature();
     } else {
         return refuse_proof("the kind of proof is unknown");

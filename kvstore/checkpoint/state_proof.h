@@ -58,11 +58,11 @@ struct CertifiedRoot {
 // model, where messages between replicas are not signed, and for snapshots, whose roots are in no block header.
 struct SignedRoot {
     StateRoot root;
-    consensus::ReplicaId replica;
+    consensus::ReplicaIndex replica;
     crypto::Signature signature;  // The replica's signature over root_content(), in SignDomain::state_root.
     friend bool operator==(const SignedRoot&, const SignedRoot&) = default;
 };
-[[nodiscard]] Bytes root_content(const StateRoot& root, consensus::ReplicaId replica);
+[[nodiscard]] Bytes root_content(const StateRoot& root, consensus::ReplicaIndex replica);
 
 struct StateProof {
     // Exactly one of `certified` (a checkpoint in Byzantine mode) and `vouched` (crash mode, or a snapshot) is set.

@@ -147,7 +147,7 @@ Result<GapStatement> decode_gap_content(ByteView content) {
     GapStatement statement;
     statement.root = {consensus::Height(in.number<std::uint64_t>()), in.digest()};
     statement.gap = {read_proof_key(in), read_proof_key(in)};
-    statement.replica = consensus::ReplicaId(in.number<std::uint16_t>());
+    statement.replica = consensus::ReplicaIndex(in.number<std::uint16_t>());
     return finished_proof_part(in, std::move(statement), "the statement about a gap");
 }
 
@@ -188,7 +188,7 @@ Result<TreeProof> decode_tree_proof(ByteView bytes) {
     for (std::vector<GapSignature>& signatures : proof.gaps) {
         signatures.resize(read_list_size<std::uint8_t>(in, gap_signature_bytes, limits::replicas_max));
         for (GapSignature& each : signatures) {
-            each = {consensus::ReplicaId(in.number<std::uint16_t>()), in.signature()};
+            each = {consensus::ReplicaIndex(in.number<std::uint16_t>()), in.signature()};
         }
     }
     return finished_proof_part(in, std::move(proof), "the Merkle proof");

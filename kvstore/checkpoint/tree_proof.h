@@ -67,7 +67,7 @@ struct KeyGap {
 struct GapStatement {
     StateRoot root;
     KeyGap gap;
-    consensus::ReplicaId replica;
+    consensus::ReplicaIndex replica;
     friend bool operator==(const GapStatement&, const GapStatement&) = default;
 };
 // Returns the bytes that a replica signs in SignDomain::state_gap:
@@ -81,7 +81,7 @@ struct SignedGap {
     friend bool operator==(const SignedGap&, const SignedGap&) = default;
 };
 struct GapSignature {
-    consensus::ReplicaId replica;
+    consensus::ReplicaIndex replica;
     crypto::Signature signature;
     friend bool operator==(const GapSignature&, const GapSignature&) = default;
 };

@@ -15,7 +15,7 @@
 namespace loyal::kvstore {
 
 using consensus::LeafName;
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 using consensus::StateChunk;
 using consensus::StatePart;
 using consensus::StateRequest;
@@ -288,7 +288,7 @@ constexpr std::size_t late_max = 512, given_up_max = 4'096;
 
 }  // namespace
 
-std::vector<std::pair<ReplicaId, StateRequest>> StateFetch::take_requests() {
+std::vector<std::pair<ReplicaIndex, StateRequest>> StateFetch::take_requests() {
     if (!failed_ && !finished_) {
         expire();
         while (ask_next()) {
@@ -313,12 +313,12 @@ bool StateFetch::ask_next() {
 }
 
 StateFetch::PeerChoice StateFetch::choose(StatePart part, std::uint32_t index, PeerChoice avoid) {
-    return peers_.pick(avoid, now_ms_, [&](ReplicaId peer) {
+    return peers_.pick(avoid, now_ms_, [&](ReplicaIndex peer) {
         return outstanding_.contains(RequestKey{peer, part, index});
     });
 }
 
-void StateFetch::send(ReplicaId peer, StateRequest request, Outstanding one, FetchPeers::ResponseSize size) {
+void StateFetch::send(ReplicaIndex peer, StateRequest request, Outstanding one, FetchPeers::ResponseSize size) {
     const RequestKey key{peer, request.part, request.index};
     one.ticket = peers_.asked(peer, size, now_ms_);
     one.ticket.is_repeat = given_up_.contains(key) || late_.contains(key);
@@ -457,7 +457,7 @@ void StateFetch::forget_supplied() {
 // Handles peers' responses during a state transfer. Each response is verified against its parent digest in the Merkle
 // tree before any of it is used (rule S6).
 
-void StateFetch::on_chunk(ReplicaId from, const StateChunk& chunk) {
+void StateFetch::on_chunk(ReplicaIndex from, const StateChunk& chunk) {
     if (failed_ || finished_ || !peers_.known(from) || peers_.dropped(from)) {
         return;
     }
@@ -609,7 +609,7 @@ bool StateFetch::is_missing(const Leaf& leaf) const {
     return found != gathering_.end() && found->second.missing.contains(leaf.name);
 }
 
-void StateFetch::drop(ReplicaId peer, const std::string& why) {
+void StateFetch::drop(ReplicaIndex peer, const std::string& why) {
     for (auto at = outstanding_.lower_bound({peer, StatePart{}, 0});
          at != outstanding_.end() && at->first.peer == peer;) {
         peers_.forgotten(retire(at++, peer).ticket);

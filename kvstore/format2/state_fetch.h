@@ -53,13 +53,13 @@ class StateFetch : public StateFetcher {
     // `builder` and `local` must outlive this object. `builder` must have been started with the same `target`.
     StateFetch(const FetchOptions& options, const StateRoot& target, StateBuilder& builder, LocalState& local);
 
-    void on_chunk(consensus::ReplicaId from, const consensus::StateChunk& chunk) override;
+    void on_chunk(consensus::ReplicaIndex from, const consensus::StateChunk& chunk) override;
     [[nodiscard]] bool work() override;
-    [[nodiscard]] std::vector<std::pair<consensus::ReplicaId, consensus::StateRequest>> take_requests() override;
+    [[nodiscard]] std::vector<std::pair<consensus::ReplicaIndex, consensus::StateRequest>> take_requests() override;
     [[nodiscard]] FetchProgress progress() const override;
 
  private:
-    using PeerChoice = std::optional<consensus::ReplicaId>;
+    using PeerChoice = std::optional<consensus::ReplicaIndex>;
     struct WantedBucket {
         Bucket bucket = 0;
         PeerChoice avoid;
@@ -76,7 +76,7 @@ class StateFetch : public StateFetcher {
     };
     // The fields by which a response is matched to its request.
     struct RequestKey {
-        consensus::ReplicaId peer;
+        consensus::ReplicaIndex peer;
         consensus::StatePart part = consensus::StatePart::subtree;
         std::uint32_t index = 0;
         friend auto operator<=>(const RequestKey&, const RequestKey&) = default;
@@ -128,7 +128,7 @@ class StateFetch : public StateFetcher {
     [[nodiscard]] bool extends(Bucket first, std::uint32_t count, const WantedBucket& next) const;
     [[nodiscard]] bool ask_records();
     [[nodiscard]] PeerChoice choose(consensus::StatePart part, std::uint32_t index, PeerChoice avoid);
-    void send(consensus::ReplicaId peer, consensus::StateRequest request, Outstanding one,
+    void send(consensus::ReplicaIndex peer, consensus::StateRequest request, Outstanding one,
               FetchPeers::ResponseSize size);
     // Removes a request from the outstanding ones, and requeues the items that are still missing ahead of new ones.
     Outstanding retire(Requests::iterator at, PeerChoice avoid);
@@ -145,7 +145,7 @@ class StateFetch : public StateFetcher {
     // Returns true if the chunk is a valid response to a request that timed out.
     [[nodiscard]] bool take_late(const RequestKey& key, const consensus::StateChunk& chunk);
     [[nodiscard]] bool is_missing(const Leaf& leaf) const;
-    void drop(consensus::ReplicaId peer, const std::string& why);
+    void drop(consensus::ReplicaIndex peer, const std::string& why);
 
     StateBuilder& builder_;
     LocalState& local_;
@@ -172,7 +172,7 @@ class StateFetch : public StateFetcher {
     Requests late_;
     // The number of timeouts for each key. That many responses with the key may fail to match the latest request.
     std::map<RequestKey, std::size_t> given_up_;
-    std::vector<std::pair<consensus::ReplicaId, consensus::StateRequest>> requests_;
+    std::vector<std::pair<consensus::ReplicaIndex, consensus::StateRequest>> requests_;
 };
 
 }  // namespace loyal::kvstore

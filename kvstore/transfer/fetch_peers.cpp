@@ -8,7 +8,7 @@
 
 namespace loyal::kvstore {
 
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 
 namespace {
 
@@ -27,19 +27,19 @@ constexpr std::size_t small_response_bytes = 16U << 10U;
 
 }  // namespace
 
-FetchPeers::FetchPeers(ReplicaId self, std::size_t replicas, FetchPeerLimits limits, IsLinked is_linked)
+FetchPeers::FetchPeers(ReplicaIndex self, std::size_t replicas, FetchPeerLimits limits, IsLinked is_linked)
     : self_(self), limits_(limits), is_linked_(std::move(is_linked)), peers_(replicas) {
     for (Peer& peer : peers_) {
         peer.requests_max = std::min(first_requests_per_peer, limits_.requests_per_peer);
     }
 }
 
-bool FetchPeers::known(ReplicaId peer) const {
+bool FetchPeers::known(ReplicaIndex peer) const {
     return peer != self_ && peer.value < peers_.size();
 }
 
-bool FetchPeers::another_responds(ReplicaId id) const {
-    for (ReplicaId other; other.value < peers_.size(); other = other.next()) {
+bool FetchPeers::another_responds(ReplicaIndex id) const {
+    for (ReplicaIndex other; other.value < peers_.size(); other = other.next()) {
         const Peer& peer = peers_[other.value];
         if (other != id && usable(other) && !peer.without && peer.lateness == 0) {
             return true;
@@ -68,25 +68,25 @@ std::size_t FetchPeers::window_bytes(const Peer& peer) const {
 
 std::size_t FetchPeers::windows_bytes() const {
     std::size_t bytes = 0;
-    for (ReplicaId id; id.value < peers_.size(); id = id.next()) {
+    for (ReplicaIndex id; id.value < peers_.size(); id = id.next()) {
         bytes += usable(id) ? window_bytes(peers_[id.value]) : 0;
     }
     return bytes;
 }
 
-std::size_t FetchPeers::request_bytes(ReplicaId id) const {
+std::size_t FetchPeers::request_bytes(ReplicaIndex id) const {
     return std::min(window_bytes(peers_[id.value]) / requests_per_window, limits::state_chunk_bytes_max / 2);
 }
 
-std::optional<ReplicaId> FetchPeers::pick(std::optional<ReplicaId> avoid, std::uint64_t now_ms,
-                                          const std::function<bool(ReplicaId)>& taken) {
+std::optional<ReplicaIndex> FetchPeers::pick(std::optional<ReplicaIndex> avoid, std::uint64_t now_ms,
+                                             const std::function<bool(ReplicaIndex)>& taken) {
     if (outstanding_ >= limits_.requests_max || outstanding_bytes_ >= limits_.bytes_max) {
         return std::nullopt;
     }
-    std::optional<ReplicaId> best;
+    std::optional<ReplicaIndex> best;
     double best_fill = 0;
     for (std::size_t i = 0; i < peers_.size(); ++i) {
-        const ReplicaId id(static_cast<std::uint16_t>((turn_ + i) % peers_.size()));
+        const ReplicaIndex id(static_cast<std::uint16_t>((turn_ + i) % peers_.size()));
         const Peer& peer = peers_[id.value];
         if (!usable(id) || peer.rest_until_ms > now_ms || peer.flights.size() >= peer.requests_max || taken(id) ||
             ((id == avoid || peer.spare_until_ms > now_ms) && another_responds(id))) {
@@ -106,7 +106,7 @@ std::optional<ReplicaId> FetchPeers::pick(std::optional<ReplicaId> avoid, std::u
 
 // ---- Requests and responses
 
-FetchPeers::Ticket FetchPeers::asked(ReplicaId id, ResponseSize size, std::uint64_t now_ms) {
+FetchPeers::Ticket FetchPeers::asked(ReplicaIndex id, ResponseSize size, std::uint64_t now_ms) {
     Peer& peer = peers_[id.value];
     const Ticket ticket{id, ++tickets_, now_ms, peer.flights.empty()};
     Flight flight{size.expected, size.most, 0, now_ms, 0};
@@ -209,7 +209,7 @@ std::uint64_t FetchPeers::silence_ms(const Peer& peer) const {
 // Returns how long the response and the earlier ones may take to arrive: at half of the peer's rate, but at no less
 // than a quarter of the usual one. The allowance for an unexpectedly large response is further limited to what the
 // slowest supported line needs when all peers share it.
-std::uint64_t FetchPeers::transfer_ms(ReplicaId id, const Flight& flight) const {
+std::uint64_t FetchPeers::transfer_ms(ReplicaIndex id, const Flight& flight) const {
     const Peer& peer = peers_[id.value];
     const std::uint64_t sources = peers_.size() - (self_.value < peers_.size() ? 1U : 0U);
     const std::uint64_t share = ConnectionEstimate::uplink_bytes_per_ms_min / sources;
@@ -270,7 +270,7 @@ void FetchPeers::refused(const Ticket& ticket, std::uint64_t now_ms) {
 
 // ---- Which peers take part
 
-bool FetchPeers::unasked(ReplicaId id) {
+bool FetchPeers::unasked(ReplicaIndex id) {
     Peer& peer = peers_[id.value];
     if (peer.owes > 0) {
         --peer.owes;
@@ -280,11 +280,11 @@ bool FetchPeers::unasked(ReplicaId id) {
     return ++peer.unasked > limits_.unasked_max && !peer.dropped;
 }
 
-void FetchPeers::drop(ReplicaId id) {
+void FetchPeers::drop(ReplicaIndex id) {
     peers_[id.value].dropped = true;
 }
 
-void FetchPeers::has_no_checkpoint(ReplicaId id, std::uint64_t now_ms) {
+void FetchPeers::has_no_checkpoint(ReplicaIndex id, std::uint64_t now_ms) {
     peers_[id.value].without = true;
     peers_[id.value].rest_until_ms = now_ms + limits_.ask_again_ms;
 }
@@ -298,7 +298,7 @@ void FetchPeers::retarget() {
 }
 
 void FetchPeers::forgive_if_all_are_dropped() {
-    for (ReplicaId id; id.value < peers_.size(); id = id.next()) {
+    for (ReplicaIndex id; id.value < peers_.size(); id = id.next()) {
         if (usable(id)) {
             return;
         }
@@ -309,7 +309,7 @@ void FetchPeers::forgive_if_all_are_dropped() {
     }
 }
 
-bool FetchPeers::dropped(ReplicaId id) const {
+bool FetchPeers::dropped(ReplicaIndex id) const {
     return peers_[id.value].dropped;
 }
 
@@ -317,7 +317,7 @@ bool FetchPeers::too_few_serve() const {
     std::size_t count = 0;
     for (std::size_t i = 0; i < peers_.size(); ++i) {
         const bool serves = !peers_[i].without && peers_[i].lateness < lateness_paused;
-        count += usable(ReplicaId(static_cast<std::uint16_t>(i))) && serves ? 1U : 0U;
+        count += usable(ReplicaIndex(static_cast<std::uint16_t>(i))) && serves ? 1U : 0U;
     }
     return count <= faults();
 }
@@ -325,7 +325,7 @@ bool FetchPeers::too_few_serve() const {
 bool FetchPeers::nobody_has_it() const {
     bool anybody = false;
     for (std::size_t i = 0; i < peers_.size(); ++i) {
-        const ReplicaId id(static_cast<std::uint16_t>(i));
+        const ReplicaIndex id(static_cast<std::uint16_t>(i));
         if (usable(id)) {
             if (!peers_[i].without) {
                 return false;

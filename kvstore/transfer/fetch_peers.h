@@ -36,8 +36,8 @@ class FetchPeers {
  public:
     // A callback that returns true if the given peer is currently connected. Disconnected peers get no requests and do
     // not count as sources of the checkpoint. If the callback is empty, all peers count as connected.
-    using IsLinked = std::function<bool(consensus::ReplicaId)>;
-    FetchPeers(consensus::ReplicaId self, std::size_t replicas, FetchPeerLimits limits, IsLinked is_linked = {});
+    using IsLinked = std::function<bool(consensus::ReplicaIndex)>;
+    FetchPeers(consensus::ReplicaIndex self, std::size_t replicas, FetchPeerLimits limits, IsLinked is_linked = {});
 
     // Merkle leaves do not contain the sizes of their records, so a response can be much larger than expected.
     struct ResponseSize {
@@ -46,7 +46,7 @@ class FetchPeers {
     };
     // Identifies a request.
     struct Ticket {
-        consensus::ReplicaId peer;
+        consensus::ReplicaIndex peer;
         std::uint64_t number = 0;  // Increases with each request.
         std::uint64_t asked_ms = 0;
         bool is_first = false;  // True if no other request to the peer was outstanding.
@@ -56,17 +56,17 @@ class FetchPeers {
 
     // Returns the peer with the emptiest window, or nullopt if no peer can take a request now. The peer `avoid` is
     // chosen only if no other peer is responding. Peers for which `taken` returns true are never chosen.
-    [[nodiscard]] std::optional<consensus::ReplicaId> pick(std::optional<consensus::ReplicaId> avoid,
-                                                           std::uint64_t now_ms,
-                                                           const std::function<bool(consensus::ReplicaId)>& taken);
+    [[nodiscard]] std::optional<consensus::ReplicaIndex> pick(
+        std::optional<consensus::ReplicaIndex> avoid, std::uint64_t now_ms,
+        const std::function<bool(consensus::ReplicaIndex)>& taken);
     // Returns the size of response at which a request to this peer should aim.
-    [[nodiscard]] std::size_t request_bytes(consensus::ReplicaId id) const;
+    [[nodiscard]] std::size_t request_bytes(consensus::ReplicaIndex id) const;
     // Returns the sum of the windows of all usable peers.
     [[nodiscard]] std::size_t windows_bytes() const;
 
-    [[nodiscard]] Ticket asked(consensus::ReplicaId id, ResponseSize size, std::uint64_t now_ms);
+    [[nodiscard]] Ticket asked(consensus::ReplicaIndex id, ResponseSize size, std::uint64_t now_ms);
     // Records that a part of a large message has arrived from the peer.
-    void arriving(consensus::ReplicaId id, std::uint64_t now_ms) { peers_[id.value].arriving_ms = now_ms; }
+    void arriving(consensus::ReplicaIndex id, std::uint64_t now_ms) { peers_[id.value].arriving_ms = now_ms; }
     // Records a valid response of `bytes`. The request may have timed out already.
     void answered(const Ticket& ticket, std::size_t bytes, std::uint64_t now_ms);
     // Returns true if an outstanding request should be given to another peer. The caller then calls late().
@@ -80,10 +80,10 @@ class FetchPeers {
     void stalled() { last_before_stall_ = tickets_; }
     // Records that a peer sent a state chunk that was not requested. Returns true if the peer has sent too many such
     // chunks.
-    [[nodiscard]] bool unasked(consensus::ReplicaId id);
+    [[nodiscard]] bool unasked(consensus::ReplicaIndex id);
 
-    void drop(consensus::ReplicaId id);
-    void has_no_checkpoint(consensus::ReplicaId id, std::uint64_t now_ms);
+    void drop(consensus::ReplicaIndex id);
+    void has_no_checkpoint(consensus::ReplicaIndex id, std::uint64_t now_ms);
     // Call this when the transfer switches to another checkpoint. Peers that lacked the old checkpoint may have the new
     // one, and are asked immediately unless they have timed out.
     void retarget();
@@ -91,8 +91,8 @@ class FetchPeers {
     // the state transfer could never finish.
     void forgive_if_all_are_dropped();
 
-    [[nodiscard]] bool dropped(consensus::ReplicaId id) const;
-    [[nodiscard]] bool known(consensus::ReplicaId peer) const;
+    [[nodiscard]] bool dropped(consensus::ReplicaIndex id) const;
+    [[nodiscard]] bool known(consensus::ReplicaIndex peer) const;
     // Returns true if all peers that can presumably serve the checkpoint could be faulty. A peer does not count if it
     // is disconnected, was dropped from the transfer, reported that it lacks the checkpoint, or timed out repeatedly.
     [[nodiscard]] bool too_few_serve() const;
@@ -129,22 +129,22 @@ class FetchPeers {
         std::size_t owes = 0;              // The number of abandoned requests whose responses may still arrive.
         std::size_t unasked = 0;
     };
-    [[nodiscard]] bool usable(consensus::ReplicaId peer) const {
+    [[nodiscard]] bool usable(consensus::ReplicaIndex peer) const {
         return peer != self_ && !peers_[peer.value].dropped && (!is_linked_ || is_linked_(peer));
     }
     [[nodiscard]] std::size_t faults() const { return (peers_.size() - 1) / 3; }
     // Returns true if a usable peer other than `id` has the checkpoint and has not timed out since its last response.
-    [[nodiscard]] bool another_responds(consensus::ReplicaId id) const;
+    [[nodiscard]] bool another_responds(consensus::ReplicaIndex id) const;
     [[nodiscard]] std::uint64_t round_trip_ms(std::uint64_t own_us) const;
     [[nodiscard]] std::size_t window_bytes(const Peer& peer) const;
     [[nodiscard]] std::uint64_t silence_ms(const Peer& peer) const;
-    [[nodiscard]] std::uint64_t transfer_ms(consensus::ReplicaId id, const Flight& flight) const;
+    [[nodiscard]] std::uint64_t transfer_ms(consensus::ReplicaIndex id, const Flight& flight) const;
     void measure(const Ticket& ticket, std::size_t bytes, std::uint64_t now_ms);
     void compare_peers();
     // Removes a request from the outstanding ones. Returns false if it was not outstanding.
     bool land(const Ticket& ticket);
 
-    consensus::ReplicaId self_;
+    consensus::ReplicaIndex self_;
     FetchPeerLimits limits_;
     IsLinked is_linked_;
     // The flow control state of each peer, by replica index. This replica's own entry is unused.

@@ -23,7 +23,7 @@ class LogRelease {
 
     void stable(consensus::Height checkpoint) { stable_ = std::max(stable_, checkpoint); }
     // Records that `peer` requested part of `checkpoint`. `now_ms` is a monotonic time.
-    void asked(consensus::ReplicaId peer, consensus::Height checkpoint, std::uint64_t now_ms) {
+    void asked(consensus::ReplicaIndex peer, consensus::Height checkpoint, std::uint64_t now_ms) {
         asked_[peer] = {checkpoint, now_ms};
     }
     // Returns the height below which the log may be truncated; the result never decreases. `durable` is the height that
@@ -36,7 +36,7 @@ class LogRelease {
         std::uint64_t at_ms = 0;
     };
     consensus::Height stable_, released_;
-    std::map<consensus::ReplicaId, Asked> asked_;
+    std::map<consensus::ReplicaIndex, Asked> asked_;
 };
 
 }  // namespace loyal::kvstore

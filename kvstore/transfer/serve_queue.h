@@ -19,19 +19,19 @@ class ServeQueue {
     static constexpr std::size_t waiting_max = 128, reading_max = 8, backlog_bytes_max = std::size_t{4} << 20U;
 
     // Queues a request. If too many are waiting, drops the oldest, which a correct peer has given up on.
-    void push(consensus::ReplicaId peer, consensus::StateRequest request);
+    void push(consensus::ReplicaIndex peer, consensus::StateRequest request);
     // Returns the requests whose responses should be read now. `backlog` returns a peer's unsent bytes.
-    [[nodiscard]] std::vector<std::pair<consensus::ReplicaId, consensus::StateRequest>> take(
-        const std::function<std::size_t(consensus::ReplicaId)>& backlog);
+    [[nodiscard]] std::vector<std::pair<consensus::ReplicaIndex, consensus::StateRequest>> take(
+        const std::function<std::size_t(consensus::ReplicaIndex)>& backlog);
     // Records that the response to a request from take() has been passed to the connection.
-    void served(consensus::ReplicaId peer);
+    void served(consensus::ReplicaIndex peer);
 
  private:
     struct Requester {
         std::deque<consensus::StateRequest> waiting;
         std::size_t reading = 0;
     };
-    std::map<consensus::ReplicaId, Requester> requesters_;
+    std::map<consensus::ReplicaIndex, Requester> requesters_;
 };
 
 }  // namespace loyal::kvstore

@@ -4,7 +4,7 @@
 
 namespace loyal::kvstore {
 
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 
 namespace {
 
@@ -43,7 +43,7 @@ void StateFetcher::tick(std::uint64_t now_ms) {
     }
 }
 
-void StateFetcher::on_arriving(ReplicaId from) {
+void StateFetcher::on_arriving(ReplicaIndex from) {
     if (peers_.known(from)) {
         peers_.arriving(from, now_ms_);
     }
@@ -77,7 +77,7 @@ bool StateFetcher::succeeds(Result<void> result) {
     return !failed_;
 }
 
-void StateFetcher::drop_peer(ReplicaId peer, const std::string& why) {
+void StateFetcher::drop_peer(ReplicaIndex peer, const std::string& why) {
     peers_.drop(peer);
     dropped_.push_back({peer, why});
     // Not all peers can be Byzantine, so retry all of them rather than never recovering.

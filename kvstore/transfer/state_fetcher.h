@@ -24,7 +24,7 @@
 namespace loyal::kvstore {
 
 struct FetchOptions {
-    consensus::ReplicaId self;
+    consensus::ReplicaIndex self;
     std::size_t replicas = 0;
     Salt salt;
     FetchPeerLimits peers;
@@ -55,7 +55,7 @@ struct FetchProgress {
 };
 
 struct DroppedPeer {
-    consensus::ReplicaId peer;
+    consensus::ReplicaIndex peer;
     std::string why;
 };
 
@@ -73,9 +73,9 @@ class StateFetcher {
     // The checkpoint must have the same state format as the current target.
     void want(const StateRoot& newer);
 
-    virtual void on_chunk(consensus::ReplicaId from, const consensus::StateChunk& chunk) = 0;
+    virtual void on_chunk(consensus::ReplicaIndex from, const consensus::StateChunk& chunk) = 0;
     // Reports that a part of a large message, presumably a chunk, has arrived from a peer.
-    void on_arriving(consensus::ReplicaId from);
+    void on_arriving(consensus::ReplicaIndex from);
     // Sets the current monotonic time. Call it before the first work(), and then at least ten times per second. A
     // longer pause is taken for a stall of this process, and does not count against the peers.
     void tick(std::uint64_t now_ms);
@@ -83,7 +83,7 @@ class StateFetcher {
     // short, except the one that verifies the whole state.
     [[nodiscard]] virtual bool work() = 0;
     // Handles timeouts and returns the requests to send. Pass in all received chunks first.
-    [[nodiscard]] virtual std::vector<std::pair<consensus::ReplicaId, consensus::StateRequest>> take_requests() = 0;
+    [[nodiscard]] virtual std::vector<std::pair<consensus::ReplicaIndex, consensus::StateRequest>> take_requests() = 0;
 
     [[nodiscard]] const StateRoot& target() const { return target_; }
     [[nodiscard]] bool done() const { return finished_; }
@@ -118,7 +118,7 @@ class StateFetcher {
     // Records an error as the failure of the transfer. Returns true if there is none.
     [[nodiscard]] bool succeeds(Result<void> result);
     // The caller must already have abandoned the peer's outstanding requests.
-    void drop_peer(consensus::ReplicaId peer, const std::string& why);
+    void drop_peer(consensus::ReplicaIndex peer, const std::string& why);
 
     const FetchOptions options_;
     FetchPeers peers_;

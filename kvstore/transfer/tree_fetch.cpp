@@ -7,7 +7,7 @@
 
 namespace loyal::kvstore {
 
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 using consensus::StateChunk;
 using consensus::StatePart;
 using consensus::StateRequest;
@@ -67,8 +67,8 @@ FetchProgress TreeFetch::progress() const {
 
 // ---- Requests
 
-std::vector<std::pair<ReplicaId, StateRequest>> TreeFetch::take_requests() {
-    std::vector<std::pair<ReplicaId, StateRequest>> requests;
+std::vector<std::pair<ReplicaIndex, StateRequest>> TreeFetch::take_requests() {
+    std::vector<std::pair<ReplicaIndex, StateRequest>> requests;
     if (!failed_ && !finished_) {
         expire();
         while (auto request = next_request()) {
@@ -78,12 +78,12 @@ std::vector<std::pair<ReplicaId, StateRequest>> TreeFetch::take_requests() {
     return requests;
 }
 
-std::optional<std::pair<ReplicaId, StateRequest>> TreeFetch::next_request() {
+std::optional<std::pair<ReplicaIndex, StateRequest>> TreeFetch::next_request() {
     if (wanted_.empty() || !builder_->may_request(wanted_.begin()->first)) {
         return std::nullopt;
     }
     const PeerChoice avoid = wanted_.begin()->second.avoid;
-    const PeerChoice peer = peers_.pick(avoid, now_ms_, [](ReplicaId) { return false; });
+    const PeerChoice peer = peers_.pick(avoid, now_ms_, [](ReplicaIndex) { return false; });
     if (!peer) {
         return std::nullopt;
     }
@@ -143,7 +143,7 @@ void TreeFetch::expire() {
 
 // ---- Responses
 
-void TreeFetch::on_chunk(ReplicaId from, const StateChunk& chunk) {
+void TreeFetch::on_chunk(ReplicaIndex from, const StateChunk& chunk) {
     if (failed_ || finished_ || !peers_.known(from) || peers_.dropped(from)) {
         return;
     }
@@ -207,7 +207,7 @@ std::string TreeFetch::use(const StateChunk& chunk, const Request& request) {
     return {};
 }
 
-void TreeFetch::drop(ReplicaId peer, const std::string& why) {
+void TreeFetch::drop(ReplicaIndex peer, const std::string& why) {
     for (auto at = outstanding_.begin(); at != outstanding_.end();) {
         if (const auto request = at++; request->second.ticket.peer == peer) {
             peers_.forgotten(retire(request, peer).ticket);

@@ -15,13 +15,13 @@ class TreeFetch final : public StateFetcher {
     TreeFetch(const FetchOptions& options, const StateRoot& target, std::unique_ptr<TreeBuilder> builder)
         : StateFetcher(options, target), builder_(std::move(builder)) {}
 
-    void on_chunk(consensus::ReplicaId from, const consensus::StateChunk& chunk) override;
+    void on_chunk(consensus::ReplicaIndex from, const consensus::StateChunk& chunk) override;
     [[nodiscard]] bool work() override;
-    [[nodiscard]] std::vector<std::pair<consensus::ReplicaId, consensus::StateRequest>> take_requests() override;
+    [[nodiscard]] std::vector<std::pair<consensus::ReplicaIndex, consensus::StateRequest>> take_requests() override;
     [[nodiscard]] FetchProgress progress() const override;
 
  private:
-    using PeerChoice = std::optional<consensus::ReplicaId>;
+    using PeerChoice = std::optional<consensus::ReplicaIndex>;
     struct Wanted {
         crypto::Digest digest;
         PeerChoice avoid;  // The peer that failed to supply the part.
@@ -36,13 +36,13 @@ class TreeFetch final : public StateFetcher {
 
     [[nodiscard]] bool has_unrequested() const override { return !wanted_.empty(); }
     void move_on();
-    [[nodiscard]] std::optional<std::pair<consensus::ReplicaId, consensus::StateRequest>> next_request();
+    [[nodiscard]] std::optional<std::pair<consensus::ReplicaIndex, consensus::StateRequest>> next_request();
     // Removes a request from the outstanding ones, and wants its missing parts again.
     Request retire(Requests::iterator at, PeerChoice avoid);
     void expire();
     // Returns the reason why the response is invalid, or an empty string.
     [[nodiscard]] std::string use(const consensus::StateChunk& chunk, const Request& request);
-    void drop(consensus::ReplicaId peer, const std::string& why);
+    void drop(consensus::ReplicaIndex peer, const std::string& why);
 
     std::unique_ptr<TreeBuilder> builder_;
     std::map<TreePartName, Wanted> wanted_;  // The missing parts that no outstanding request covers.

@@ -142,9 +142,9 @@ Result<void> check_lies(const Step& step, const Scenario& scenario, const std::v
     membership.fault_model = scenario.cluster.fault_model;
     membership.replicas.assign(scenario.cluster.replicas, key->public_key());
     for (const std::uint16_t id : step.orders.front().who.ids) {
-        faults::FaultContext context{membership, consensus::ReplicaId(id), *key, 0, {}};
+        faults::FaultContext context{membership, consensus::ReplicaIndex(id), *key, 0, {}};
         for (std::uint16_t other = 0; other < scenario.cluster.replicas; ++other) {
-            context.accomplices.emplace(consensus::ReplicaId(other), key);
+            context.accomplices.emplace(consensus::ReplicaIndex(other), key);
         }
         for (const std::string& name : clients) {
             context.client_names[name] = {};

@@ -127,7 +127,7 @@ std::vector<HeldProof> proofs_of_answer(const std::string& json) {
             continue;
         }
         proof.evidence.kind = static_cast<consensus::EvidenceKind>(kind[1] - '0');
-        proof.evidence.culprit = consensus::ReplicaId(id_in(each, "culprit"));
+        proof.evidence.culprit = consensus::ReplicaIndex(id_in(each, "culprit"));
         proof.evidence.first = bytes_in(each, "first");
         proof.evidence.second = bytes_in(each, "second");
         proof.evidence.path = bytes_in(each, "path");

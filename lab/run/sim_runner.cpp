@@ -20,7 +20,7 @@
 namespace loyal::lab {
 namespace {
 
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 using sim::TimeUs;
 
 constexpr TimeUs sample_us = 100 * sim::ms;
@@ -96,7 +96,7 @@ class Recorder final : public sim::Observer {
         record_.samples.push_back(std::move(sample));
     }
 
-    void happened(TimeUs now, Happening what, std::optional<ReplicaId> replica, const std::string& text) override {
+    void happened(TimeUs now, Happening what, std::optional<ReplicaIndex> replica, const std::string& text) override {
         const double at_s = seconds(now);
         std::optional<std::uint16_t> who;
         if (replica) {
@@ -119,7 +119,7 @@ class Recorder final : public sim::Observer {
         }
     }
 
-    void injected(TimeUs now, std::size_t index, std::optional<ReplicaId> replica) override {
+    void injected(TimeUs now, std::size_t index, std::optional<ReplicaIndex> replica) override {
         const std::size_t step_index = plan_.step_of.at(index);
         if (step_index == SimPlan::no_step) {
             return;
@@ -131,7 +131,7 @@ class Recorder final : public sim::Observer {
             return;
         }
         last_step_s_ = seconds(now);
-        std::ranges::move(facts_of(step, replica.value_or(ReplicaId()).value, record_.n, seconds(now)),
+        std::ranges::move(facts_of(step, replica.value_or(ReplicaIndex()).value, record_.n, seconds(now)),
                           std::back_inserter(record_.facts));
         if (scripted_operation_of(step) != nullptr) {
             return;
@@ -202,7 +202,7 @@ class Recorder final : public sim::Observer {
         }
     }
 
-    void executed(ReplicaId replica, consensus::Height height, const crypto::Digest& digest) override {
+    void executed(ReplicaIndex replica, consensus::Height height, const crypto::Digest& digest) override {
         // A replica that executed a height before its crash and again after it must have come to the same state.
         record_.digests[height.value].try_emplace(replica.value, to_hex(digest.view()));
     }
@@ -244,7 +244,7 @@ class Recorder final : public sim::Observer {
         }
     }
 
-    void convicted(TimeUs now, ReplicaId by, const consensus::Evidence& evidence, bool verified) override {
+    void convicted(TimeUs now, ReplicaIndex by, const consensus::Evidence& evidence, bool verified) override {
         EvidenceFound found;
         found.at_s = seconds(now);
         found.by = by.value;

@@ -22,9 +22,10 @@ Json json_of(Json to, const faults::LinkFault& fault, const LinkFaultCounters& c
 
 }  // namespace
 
-FaultyLinks::FaultyLinks(boost::asio::io_context& loop, std::vector<std::uint16_t> numbers, consensus::ReplicaId self,
-                         std::uint64_t seed, std::function<void(const LinkEnd&, SharedBytes)> leave,
-                         std::function<void()> flush, Impair impair)
+FaultyLinks::FaultyLinks(boost::asio::io_context& loop, std::vector<std::uint16_t> numbers,
+                         consensus::ReplicaIndex self, std::uint64_t seed,
+                         std::function<void(const LinkEnd&, SharedBytes)> leave, std::function<void()> flush,
+                         Impair impair)
     : numbers_(std::move(numbers)),
       self_(self),
       seed_(seed),
@@ -37,7 +38,7 @@ FaultyLinks::FaultyLinks(boost::asio::io_context& loop, std::vector<std::uint16_
     }
 }
 
-void FaultyLinks::send(consensus::ReplicaId to, SharedBytes frame) {
+void FaultyLinks::send(consensus::ReplicaIndex to, SharedBytes frame) {
     const bool is_guest = to.value >= peers_.size();
     if (is_guest || (peers_[to.value].in_force().none() && held_.empty())) {
         leave_(to, std::move(frame));
@@ -146,7 +147,7 @@ void FaultyLinks::set(const faults::Links& links) {
             links.to.empty() || std::find(links.to.begin(), links.to.end(), numbers_[id]) != links.to.end();
         if (named && id != self_.value) {
             peers_[id].set(links.fault);
-            impair_(consensus::ReplicaId(static_cast<std::uint16_t>(id)), links.fault);
+            impair_(consensus::ReplicaIndex(static_cast<std::uint16_t>(id)), links.fault);
         }
     }
 }

@@ -28,21 +28,21 @@ class io_context;
 namespace loyal::replica {
 
 using ClientLinkId = std::uint64_t;
-using LinkEnd = std::variant<consensus::ReplicaId, ClientLinkId>;
+using LinkEnd = std::variant<consensus::ReplicaIndex, ClientLinkId>;
 
 class FaultyLinks {
  public:
-    using Impair = std::function<void(consensus::ReplicaId, const faults::LinkFault&)>;
+    using Impair = std::function<void(consensus::ReplicaIndex, const faults::LinkFault&)>;
     // Creates the network fault injector.
     // - `numbers` maps each replica index to its replica ID, which admin commands and status texts use.
     // - `leave` must queue a frame on its socket. It is called from the event loop and from inside send().
     // - `flush` must write the queued frames. It is called from the event loop after delayed frames were released.
     // - `impair` must apply the rate limit of a peer's fault to the connection. It is called from inside set().
-    FaultyLinks(boost::asio::io_context& loop, std::vector<std::uint16_t> numbers, consensus::ReplicaId self,
+    FaultyLinks(boost::asio::io_context& loop, std::vector<std::uint16_t> numbers, consensus::ReplicaIndex self,
                 std::uint64_t seed, std::function<void(const LinkEnd&, SharedBytes)> leave, std::function<void()> flush,
                 Impair impair);
 
-    void send(consensus::ReplicaId to, SharedBytes frame);
+    void send(consensus::ReplicaIndex to, SharedBytes frame);
     // The delay injected into a frame, in microseconds, or nullopt if the frame was dropped. If the frame was
     // duplicated, this is the delay of the first copy.
     using Delay = std::optional<std::uint64_t>;
@@ -99,7 +99,7 @@ class FaultyLinks {
     void arm();
 
     std::vector<std::uint16_t> numbers_;
-    consensus::ReplicaId self_;
+    consensus::ReplicaIndex self_;
     std::uint64_t seed_;
     std::function<void(const LinkEnd&, SharedBytes)> leave_;
     std::function<void()> flush_;

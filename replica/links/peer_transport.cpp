@@ -12,7 +12,7 @@ namespace loyal::replica {
 namespace {
 
 namespace asio = boost::asio;
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 
 constexpr const char* redundant_text = "the regular connection is already established";
 
@@ -37,7 +37,7 @@ LinkSetOptions link_options(const config::Cluster& cluster, const crypto::Signer
 }  // namespace
 
 PeerTransport::PeerTransport(asio::io_context& loop, Scheduler& scheduler, const config::Cluster& cluster,
-                             ReplicaId self, const crypto::Signer& signer, const crypto::SignatureVerifier& verifier,
+                             ReplicaIndex self, const crypto::Signer& signer, const crypto::SignatureVerifier& verifier,
                              PeerEvents events, PeerTransportOptions options)
     : LinkSet(loop, scheduler, link_options(cluster, signer, verifier, options)),
       cluster_(cluster),
@@ -49,7 +49,7 @@ PeerTransport::PeerTransport(asio::io_context& loop, Scheduler& scheduler, const
         guests_.push_back(config::entry_of(cluster, *membership.roster(membership.epoch().minus(1)).member(key)));
     }
     first_newcomer_ = membership.first_newcomer();
-    for (ReplicaId id; id.value < consensus::places_max; id = id.next()) {
+    for (ReplicaIndex id; id.value < consensus::places_max; id = id.next()) {
         peers_.emplace_back(loop);
         if (const config::ReplicaEntry* entry = entry_of(id)) {
             ids_[entry->public_key] = id;
@@ -61,7 +61,7 @@ Result<void> PeerTransport::listen(const config::ReplicaEntry& own, KeptPorts* k
     return LinkSet::listen("peers", own.listen, own.peer_port, kept);
 }
 
-const config::ReplicaEntry* PeerTransport::entry_of(ReplicaId peer) const {
+const config::ReplicaEntry* PeerTransport::entry_of(ReplicaIndex peer) const {
     const std::size_t members = cluster_.replicas.size();
     if (peer.value < members) {
         return &cluster_.replicas[peer.value];
@@ -69,17 +69,17 @@ const config::ReplicaEntry* PeerTransport::entry_of(ReplicaId peer) const {
     return peer.value - members < guests_.size() ? &guests_[peer.value - members] : nullptr;
 }
 
-const crypto::PublicKey& PeerTransport::key_of(ReplicaId id) const {
+const crypto::PublicKey& PeerTransport::key_of(ReplicaIndex id) const {
     return entry_of(id)->public_key;
 }
 
-bool PeerTransport::dials(ReplicaId from, ReplicaId to) const {
-    const auto is_member = [this](ReplicaId id) { return id.value < cluster_.replicas.size(); };
-    const auto has_left = [&](ReplicaId id) { return !is_member(id) && id.value < first_newcomer_; };
+bool PeerTransport::dials(ReplicaIndex from, ReplicaIndex to) const {
+    const auto is_member = [this](ReplicaIndex id) { return id.value < cluster_.replicas.size(); };
+    const auto has_left = [&](ReplicaIndex id) { return !is_member(id) && id.value < first_newcomer_; };
     return is_member(from) ? from < to && !has_left(to) : has_left(from) && is_member(to);
 }
 
-bool PeerTransport::dials_in_reverse(ReplicaId from, ReplicaId to) const {
+bool PeerTransport::dials_in_reverse(ReplicaIndex from, ReplicaIndex to) const {
     return from.value < cluster_.replicas.size() && to < from;
 }
 
@@ -87,8 +87,8 @@ void PeerTransport::set_newcomers(const std::vector<config::ReplicaEntry>& newco
     if (self_.value >= cluster_.replicas.size()) {
         return;
     }
-    const ReplicaId first(static_cast<std::uint16_t>(first_newcomer_));
-    for (ReplicaId id = first; entry_of(id) != nullptr; id = id.next()) {
+    const ReplicaIndex first(static_cast<std::uint16_t>(first_newcomer_));
+    for (ReplicaIndex id = first; entry_of(id) != nullptr; id = id.next()) {
         Peer& peer = peers_[id.value];
         peer.dialled = 0;
         peer.backoff = {};
@@ -102,7 +102,7 @@ void PeerTransport::set_newcomers(const std::vector<config::ReplicaEntry>& newco
     std::erase_if(ids_, [first](const auto& each) { return each.second >= first; });
     guests_.resize(first_newcomer_ - cluster_.replicas.size());
     guests_.insert(guests_.end(), newcomers.begin(), newcomers.end());
-    for (ReplicaId id = first; entry_of(id) != nullptr; id = id.next()) {
+    for (ReplicaIndex id = first; entry_of(id) != nullptr; id = id.next()) {
         // A key that was just removed cannot be a learner, and will never send READY. A learner at this replica's own
         // address is this replica's next key.
         const config::ReplicaEntry &own = *entry_of(self_), &newcomer = *entry_of(id);
@@ -135,7 +135,7 @@ consensus::Principal PeerTransport::principal_of(const crypto::PublicKey& key) c
 // ---- Dialling
 
 void PeerTransport::dial_all() {
-    for (ReplicaId id; id.value < cluster_.replicas.size(); id = id.next()) {
+    for (ReplicaIndex id; id.value < cluster_.replicas.size(); id = id.next()) {
         if (dials(self_, id)) {
             dial(id);
         } else {
@@ -144,7 +144,7 @@ void PeerTransport::dial_all() {
     }
 }
 
-void PeerTransport::after(ReplicaId id, std::chrono::milliseconds delay, std::function<void()> action) {
+void PeerTransport::after(ReplicaIndex id, std::chrono::milliseconds delay, std::function<void()> action) {
     Peer& peer = peers_[id.value];
     give_up(peer);
     peer.timer.expires_after(delay);
@@ -156,7 +156,7 @@ void PeerTransport::after(ReplicaId id, std::chrono::milliseconds delay, std::fu
         });
 }
 
-void PeerTransport::dial(ReplicaId id) {
+void PeerTransport::dial(ReplicaIndex id) {
     if (stopped()) {
         return;
     }
@@ -177,7 +177,7 @@ void PeerTransport::dial(ReplicaId id) {
 
 // The peer may have connected in the other direction meanwhile. Only a regular connection ends the regular attempts,
 // because a reverse one may come from a stale copy of the member, and the copy at the advertised address must win.
-void PeerTransport::attempt_failed(ReplicaId id, const std::string& why) {
+void PeerTransport::attempt_failed(ReplicaIndex id, const std::string& why) {
     Peer& peer = peers_[id.value];
     if (stopped() || (peer.link != nullptr && !(peer.is_reverse && dials(self_, id)))) {
         return;
@@ -189,7 +189,7 @@ void PeerTransport::attempt_failed(ReplicaId id, const std::string& why) {
     dial_later(id);
 }
 
-void PeerTransport::dial_later(ReplicaId id) {
+void PeerTransport::dial_later(ReplicaIndex id) {
     const bool in_reverse = dials_in_reverse(self_, id);
     if (stopped() || !(in_reverse || dials(self_, id))) {
         return;
@@ -217,7 +217,7 @@ void PeerTransport::link_up(Link& link) {
     if (known == ids_.end()) {
         return link.close("the membership change that would add this learner is no longer pending");
     }
-    const ReplicaId id = known->second;
+    const ReplicaIndex id = known->second;
     Peer& peer = peers_[id.value];
     const bool is_reverse = link.is_outgoing() ? dials_in_reverse(self_, id) : dials_in_reverse(id, self_);
     if (peer.link != nullptr && is_reverse && !peer.is_reverse) {
@@ -251,7 +251,7 @@ void PeerTransport::link_up(Link& link) {
     events_.state(id, true, link.remote());
 }
 
-bool PeerTransport::takes_input(ReplicaId id, Link& link) {
+bool PeerTransport::takes_input(ReplicaIndex id, Link& link) {
     Peer& peer = peers_[id.value];
     peer.clones.saw(link.peer_process_id(), link.remote(), link.received_at());
     if (peer.link != &link) {
@@ -261,13 +261,13 @@ bool PeerTransport::takes_input(ReplicaId id, Link& link) {
 }
 
 void PeerTransport::frame_arrived(Link& link, Bytes&& frame) {
-    if (const ReplicaId id = ids_.at(link.peer_key()); takes_input(id, link)) {
+    if (const ReplicaIndex id = ids_.at(link.peer_key()); takes_input(id, link)) {
         events_.frame(id, link, std::move(frame));
     }
 }
 
 void PeerTransport::frame_grows(Link& link, const Arrival& arrival) {
-    if (const ReplicaId id = ids_.at(link.peer_key()); takes_input(id, link) && events_.grows) {
+    if (const ReplicaIndex id = ids_.at(link.peer_key()); takes_input(id, link) && events_.grows) {
         events_.grows({id, arrival.bytes, arrival.elapsed_us, arrival.is_proposal, arrival.is_relay});
     }
 }
@@ -277,7 +277,7 @@ void PeerTransport::link_down(Link& link, const std::string& why) {
     if (known == ids_.end() || link_of(known->second) != &link) {
         return;  // replaced
     }
-    const ReplicaId id = known->second;
+    const ReplicaIndex id = known->second;
     Peer& peer = peers_[id.value];
     peer.link = nullptr;
     peer.silence = link.silence().successor();
@@ -292,7 +292,7 @@ void PeerTransport::handshake_failed(const Link& link, const FailedHandshake& fa
     const auto dialled =
         std::find_if(peers_.begin(), peers_.end(), [&link](const Peer& peer) { return peer.dialled == link.id(); });
     if (dialled != peers_.end()) {
-        attempt_failed(ReplicaId(static_cast<std::uint16_t>(dialled - peers_.begin())), failure.why);
+        attempt_failed(ReplicaIndex(static_cast<std::uint16_t>(dialled - peers_.begin())), failure.why);
     } else if (events_.refused && !stopped() && !link.is_outgoing()) {
         events_.refused(failure);
     }
@@ -300,28 +300,28 @@ void PeerTransport::handshake_failed(const Link& link, const FailedHandshake& fa
 
 // Proposals are dropped for a peer with a long backlog: it is too far behind to use them and will fetch the blocks
 // (N10), and they would only delay that response.
-void PeerTransport::send(ReplicaId to, SharedBytes frame) {
+void PeerTransport::send(ReplicaIndex to, SharedBytes frame) {
     Link* link = link_of(to);
     const bool is_useless = link != nullptr && link->outbound_proposals() >= 4 * cluster_.window &&
                             wire::kind_of(*frame) == wire::PeerFrameKind::proposal;
     LinkSet::send(is_useless ? nullptr : link, std::move(frame));
 }
 
-void PeerTransport::limit_proposals(ReplicaId to, std::optional<std::size_t> bytes) {
+void PeerTransport::limit_proposals(ReplicaIndex to, std::optional<std::size_t> bytes) {
     if (Link* link = link_of(to)) {
         flush_later(*link);
         link->limit_proposals(bytes);
     }
 }
 
-void PeerTransport::limit_rate(ReplicaId to, std::uint64_t bytes_per_s) {
+void PeerTransport::limit_rate(ReplicaIndex to, std::uint64_t bytes_per_s) {
     peers_.at(to.value).bytes_per_s = bytes_per_s;
     if (Link* link = link_of(to)) {
         link->limit_rate(bytes_per_s);
     }
 }
 
-void PeerTransport::strike(ReplicaId from, const std::string& why) {
+void PeerTransport::strike(ReplicaIndex from, const std::string& why) {
     if (entry_of(from) != nullptr) {
         LinkSet::strike(key_of(from), link_of(from), why);
     }
@@ -342,7 +342,7 @@ std::size_t PeerTransport::links_up() const {
 
 std::vector<const config::ReplicaEntry*> PeerTransport::unlinked() const {
     std::vector<const config::ReplicaEntry*> entries;
-    for (ReplicaId id; entry_of(id) != nullptr; id = id.next()) {
+    for (ReplicaIndex id; entry_of(id) != nullptr; id = id.next()) {
         const bool has_left = id.value >= cluster_.replicas.size() && id.value < first_newcomer_;
         if (id != self_ && !has_left && link_of(id) == nullptr) {
             entries.push_back(entry_of(id));

@@ -31,8 +31,8 @@ namespace loyal::replica {
 
 struct PeerEvents {
     // Delivers the frames received from an authenticated peer, in order within each send class.
-    std::function<void(consensus::ReplicaId from, Link& link, Bytes&& frame)> frame;
-    std::function<void(consensus::ReplicaId peer, bool up, const std::string& detail)> state;
+    std::function<void(consensus::ReplicaIndex from, Link& link, Bytes&& frame)> frame;
+    std::function<void(consensus::ReplicaIndex peer, bool up, const std::string& detail)> state;
     // Called when an incoming connection fails its handshake. May be empty.
     std::function<void(const FailedHandshake&)> refused;
     // Called when another part of a large frame from a peer has arrived. May be empty.
@@ -60,7 +60,7 @@ class PeerTransport final : public LinkSet {
  public:
     // All references must outlive this object.
     PeerTransport(boost::asio::io_context& loop, Scheduler& scheduler, const config::Cluster& cluster,
-                  consensus::ReplicaId self, const crypto::Signer& signer, const crypto::SignatureVerifier& verifier,
+                  consensus::ReplicaIndex self, const crypto::Signer& signer, const crypto::SignatureVerifier& verifier,
                   PeerEvents events, PeerTransportOptions options = {});
 
     // Opens the peer port. Fails with Errc::conflict if the port is in use or the address is not local.
@@ -73,18 +73,18 @@ class PeerTransport final : public LinkSet {
     void set_newcomers(const std::vector<config::ReplicaEntry>& newcomers);
     // Queues a frame for a peer. The frame may be dropped if the peer is not connected or the queue is full; the
     // protocol retransmits.
-    void send(consensus::ReplicaId to, SharedBytes frame);
+    void send(consensus::ReplicaIndex to, SharedBytes frame);
     // Lets only `bytes` more of proposals leave on the current connection to the peer. Nullopt removes the limit.
-    void limit_proposals(consensus::ReplicaId to, std::optional<std::size_t> bytes);
+    void limit_proposals(consensus::ReplicaIndex to, std::optional<std::size_t> bytes);
     // Injects a network fault: limits the rate at which this and later connections send to the peer. 0 means no limit.
-    void limit_rate(consensus::ReplicaId to, std::uint64_t bytes_per_s);
+    void limit_rate(consensus::ReplicaIndex to, std::uint64_t bytes_per_s);
     // Records that a peer's message failed to decode or verify. After three such messages, the connection is closed and
     // the peer is temporarily banned.
-    void strike(consensus::ReplicaId from, const std::string& why);
+    void strike(consensus::ReplicaIndex from, const std::string& why);
     void stop();
 
-    [[nodiscard]] Link* link_of(consensus::ReplicaId peer) const { return peers_.at(peer.value).link; }
-    [[nodiscard]] const CloneDetector& clones_of(consensus::ReplicaId peer) const {
+    [[nodiscard]] Link* link_of(consensus::ReplicaIndex peer) const { return peers_.at(peer.value).link; }
+    [[nodiscard]] const CloneDetector& clones_of(consensus::ReplicaIndex peer) const {
         return peers_.at(peer.value).clones;
     }
     // Returns the number of other members that are connected. Non-voters do not count.
@@ -92,7 +92,7 @@ class PeerTransport final : public LinkSet {
     // Returns the other members and learners to which there is currently no connection.
     [[nodiscard]] std::vector<const config::ReplicaEntry*> unlinked() const;
     // Returns the configuration entry of the replica at this index, or null if the index is unused.
-    [[nodiscard]] const config::ReplicaEntry* entry_of(consensus::ReplicaId peer) const;
+    [[nodiscard]] const config::ReplicaEntry* entry_of(consensus::ReplicaIndex peer) const;
     [[nodiscard]] std::size_t outbound_bytes() const;
 
  private:
@@ -122,23 +122,23 @@ class PeerTransport final : public LinkSet {
     void link_down(Link& link, const std::string& why) override;
     void handshake_failed(const Link& link, const FailedHandshake& failure) override;
     // Records which process sends on `link`. Closes the connection and returns false if it is redundant.
-    [[nodiscard]] bool takes_input(consensus::ReplicaId id, Link& link);
-    [[nodiscard]] bool dials(consensus::ReplicaId from, consensus::ReplicaId to) const;
-    [[nodiscard]] bool dials_in_reverse(consensus::ReplicaId from, consensus::ReplicaId to) const;
+    [[nodiscard]] bool takes_input(consensus::ReplicaIndex id, Link& link);
+    [[nodiscard]] bool dials(consensus::ReplicaIndex from, consensus::ReplicaIndex to) const;
+    [[nodiscard]] bool dials_in_reverse(consensus::ReplicaIndex from, consensus::ReplicaIndex to) const;
     // Cancels the connection attempt that is running or scheduled. A handshake that has begun continues.
     static void give_up(Peer& peer);
-    void after(consensus::ReplicaId id, std::chrono::milliseconds delay, std::function<void()> action);
-    void dial(consensus::ReplicaId id);
-    void attempt_failed(consensus::ReplicaId id, const std::string& why);
-    void dial_later(consensus::ReplicaId id);
-    [[nodiscard]] const crypto::PublicKey& key_of(consensus::ReplicaId id) const;
+    void after(consensus::ReplicaIndex id, std::chrono::milliseconds delay, std::function<void()> action);
+    void dial(consensus::ReplicaIndex id);
+    void attempt_failed(consensus::ReplicaIndex id, const std::string& why);
+    void dial_later(consensus::ReplicaIndex id);
+    [[nodiscard]] const crypto::PublicKey& key_of(consensus::ReplicaIndex id) const;
 
     const config::Cluster& cluster_;
-    consensus::ReplicaId self_;
+    consensus::ReplicaIndex self_;
     PeerEvents events_;
     PeerTransportOptions options_;
     config::AddressOverrides overrides_;
-    std::map<crypto::PublicKey, consensus::ReplicaId> ids_;
+    std::map<crypto::PublicKey, consensus::ReplicaIndex> ids_;
     // The replicas that do not vote (removed members and learners), in order of replica index. Their indexes come after
     // those of the members.
     std::vector<config::ReplicaEntry> guests_;

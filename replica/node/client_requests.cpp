@@ -191,7 +191,7 @@ void ClientRequests::envelope(LinkId link, crypto::Verified<consensus::Envelope>
 }
 
 // Each peer has its own quota of waiting envelopes, so one peer cannot crowd out the relays of another.
-void ClientRequests::relayed(consensus::ReplicaId from, crypto::Verified<consensus::Envelope> envelope) {
+void ClientRequests::relayed(consensus::ReplicaIndex from, crypto::Verified<consensus::Envelope> envelope) {
     if (!wants_relayed(*envelope) || !core_.serving() ||
         !begin_admission(relay_from(from), *envelope, consensus::Principal::member(from))) {
         rejected_.add("relay not wanted");

@@ -65,7 +65,7 @@ class ClientRequests final : private ReadView, private WatchPort {
     // Handles a client's request batch (envelope) that another replica forwarded. The batch is checked for duplicates
     // and expiry just like one that a client sent directly. Otherwise a peer could make the primary order a batch that
     // was executed long ago (protocol rules C2 and C4).
-    void relayed(consensus::ReplicaId from, crypto::Verified<consensus::Envelope> envelope);
+    void relayed(consensus::ReplicaIndex from, crypto::Verified<consensus::Envelope> envelope);
     // Handles the result of the admission check on a client's request batch (envelope). Returns the batch if consensus
     // should order it. Otherwise returns nullopt and replies to the client, either with a refusal or, if the batch was
     // already executed, with its stored results.

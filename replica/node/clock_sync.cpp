@@ -86,11 +86,11 @@ ClockSync::ClockSync(const ClockSyncOptions& options) : options_(options), peers
 
 // ---- Probes
 
-std::vector<std::pair<consensus::ReplicaId, consensus::ClockProbe>> ClockSync::tick(std::uint64_t now_ms,
-                                                                                    std::uint64_t own_us) {
+std::vector<std::pair<consensus::ReplicaIndex, consensus::ClockProbe>> ClockSync::tick(std::uint64_t now_ms,
+                                                                                       std::uint64_t own_us) {
     now_ms_ = std::max(now_ms_, now_ms);
     observe_own(own_us);
-    std::vector<std::pair<consensus::ReplicaId, consensus::ClockProbe>> out;
+    std::vector<std::pair<consensus::ReplicaIndex, consensus::ClockProbe>> out;
     for (std::size_t i = 0; i < peers_.size(); ++i) {
         Peer& peer = peers_[i];
         if (i == options_.self.value) {
@@ -112,13 +112,14 @@ std::vector<std::pair<consensus::ReplicaId, consensus::ClockProbe>> ClockSync::t
         if (peer.under_way.size() > under_way_max) {
             peer.under_way.pop_front();
         }
-        out.emplace_back(consensus::ReplicaId(static_cast<std::uint16_t>(i)), consensus::ClockProbe{own_us});
+        out.emplace_back(consensus::ReplicaIndex(static_cast<std::uint16_t>(i)), consensus::ClockProbe{own_us});
     }
     return out;
 }
 
-std::optional<consensus::ClockAnswer> ClockSync::probed(consensus::ReplicaId from, const consensus::ClockProbe& probe,
-                                                        std::uint64_t own_us, std::optional<std::int64_t> lead_us) {
+std::optional<consensus::ClockAnswer> ClockSync::probed(consensus::ReplicaIndex from,
+                                                        const consensus::ClockProbe& probe, std::uint64_t own_us,
+                                                        std::optional<std::int64_t> lead_us) {
     if (from.value >= peers_.size()) {
         return std::nullopt;
     }
@@ -137,7 +138,7 @@ std::optional<consensus::ClockAnswer> ClockSync::probed(consensus::ReplicaId fro
 
 // ---- Responses
 
-std::optional<std::uint64_t> ClockSync::answered(consensus::ReplicaId from, const consensus::ClockAnswer& answer,
+std::optional<std::uint64_t> ClockSync::answered(consensus::ReplicaIndex from, const consensus::ClockAnswer& answer,
                                                  std::uint64_t own_us) {
     if (from.value >= peers_.size() || from == options_.self) {
         ++unasked_;

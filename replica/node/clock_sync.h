@@ -95,7 +95,7 @@ enum class ClockStep : std::uint8_t {
 };
 
 struct ClockSyncOptions {
-    consensus::ReplicaId self;
+    consensus::ReplicaIndex self;
     std::size_t replicas = 0;
     std::size_t faults = 0;         // Number of faulty replicas tolerated (f).
     std::size_t quorum = SIZE_MAX;  // Number of system clocks that must agree before a step.
@@ -115,15 +115,15 @@ class ClockSync {
     // Returns the clock probes that are due, each with the peer to send it to. Every peer is probed once per interval,
     // at staggered times. `now_ms` is monotonic time. `own_us`, here and in the other methods, is the current reading
     // of the local clock.
-    [[nodiscard]] std::vector<std::pair<consensus::ReplicaId, consensus::ClockProbe>> tick(std::uint64_t now_ms,
-                                                                                           std::uint64_t own_us);
+    [[nodiscard]] std::vector<std::pair<consensus::ReplicaIndex, consensus::ClockProbe>> tick(std::uint64_t now_ms,
+                                                                                              std::uint64_t own_us);
     // Returns the response to a peer's probe, or nullopt if the peer exceeds the rate limit for probes. `lead_us`,
     // here and below, is how far the system clock is ahead of the local clock.
-    [[nodiscard]] std::optional<consensus::ClockAnswer> probed(consensus::ReplicaId from,
+    [[nodiscard]] std::optional<consensus::ClockAnswer> probed(consensus::ReplicaIndex from,
                                                                const consensus::ClockProbe& probe, std::uint64_t own_us,
                                                                std::optional<std::int64_t> lead_us = std::nullopt);
     // Records a peer's response. Returns the time since the probe was sent, or nullopt if the response is dropped.
-    std::optional<std::uint64_t> answered(consensus::ReplicaId from, const consensus::ClockAnswer& answer,
+    std::optional<std::uint64_t> answered(consensus::ReplicaIndex from, const consensus::ClockAnswer& answer,
                                           std::uint64_t own_us);
 
     [[nodiscard]] ClockView view(std::uint64_t own_us) const;

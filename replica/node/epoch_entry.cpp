@@ -49,8 +49,8 @@ std::optional<consensus::Handover> own_handover(const NodeState& standing, const
     return consensus::Handover{range->headers.front(), *governance->decision, std::move(range->certificate)};
 }
 
-consensus::ReplicaId place_in(const consensus::Membership& membership, const crypto::PublicKey& key,
-                              const consensus::VotingState& voting) {
+consensus::ReplicaIndex place_in(const consensus::Membership& membership, const crypto::PublicKey& key,
+                                 const consensus::VotingState& voting) {
     return membership.place_of(consensus::epoch_of(voting.entered) > membership.epoch() ? crypto::PublicKey() : key);
 }
 
@@ -81,7 +81,7 @@ consensus::Recovered in_epoch(consensus::Recovered recovered, const consensus::M
 EpochEntryCheck::EpochEntryCheck(const consensus::Quorum& quorum)
     : missing_(quorum.q - 1), answered_(quorum.n), holdings_(held_inputs_max, held_bytes_max) {}
 
-bool EpochEntryCheck::answer(consensus::ReplicaId from) {
+bool EpochEntryCheck::answer(consensus::ReplicaIndex from) {
     missing_ -= answered_.at(from.value) ? 0 : 1;
     answered_[from.value] = true;
     return missing_ == 0;

@@ -23,8 +23,8 @@ namespace loyal::replica {
 //
 // There is one exception. The replica's saved votes (`voting`) may belong to a later epoch than `membership`. It must
 // then not vote until it has fetched that epoch's certificate, so the function returns the index of a non-voter.
-[[nodiscard]] consensus::ReplicaId place_in(const consensus::Membership& membership, const crypto::PublicKey& key,
-                                            const consensus::VotingState& voting);
+[[nodiscard]] consensus::ReplicaIndex place_in(const consensus::Membership& membership, const crypto::PublicKey& key,
+                                               const consensus::VotingState& voting);
 
 // Adapts the consensus state that was recovered from disk to the current epoch. Voting state from an earlier epoch is
 // replaced with this epoch's initial one.
@@ -45,7 +45,7 @@ class EpochEntryCheck {
 
     // Records that a peer has sent back the latest messages that it holds from this replica. Returns true once enough
     // peers have done so for the consensus core to start.
-    [[nodiscard]] bool answer(consensus::ReplicaId from);
+    [[nodiscard]] bool answer(consensus::ReplicaIndex from);
     // Buffers an input until the core starts. Peers and clients share a bounded buffer. Their excess messages are
     // dropped, because the senders retransmit them. Returns the principal that lost a message, if any.
     std::optional<consensus::Principal> hold(const consensus::Input& input);

@@ -13,7 +13,7 @@ ClockSyncOptions clock_options(const NodeState& standing) {
     result.faults = standing.quorum.f;
     result.quorum = standing.quorum.q;
     for (std::uint16_t index = 0; index < result.replicas; ++index) {
-        result.ids.push_back(standing.membership.number_of(consensus::ReplicaId(index)));
+        result.ids.push_back(standing.membership.number_of(consensus::ReplicaIndex(index)));
     }
     result.spread_max_us = static_cast<std::int64_t>(standing.options.core.precision_ms) * 1'000 / 2;
     return result;
@@ -196,7 +196,7 @@ void Node::end_of_batch() {
 
 // ---- Peers
 
-void Node::peer_message(consensus::ReplicaId from, crypto::Verified<consensus::PeerMessage> message) {
+void Node::peer_message(consensus::ReplicaIndex from, crypto::Verified<consensus::PeerMessage> message) {
     if (from.value < standing_.quorum.n) {
         if ((fault_ && !fault_->from_peer(from, *message)) || !reports_.take(from, *message, monotonic_ms_) ||
             on_roll_call(from, message)) {
@@ -227,7 +227,7 @@ void Node::refused_peer_message(const consensus::Evidence& evidence) {
     apply(effects);
 }
 
-void Node::peer_up(consensus::ReplicaId peer) {
+void Node::peer_up(consensus::ReplicaIndex peer) {
     if (peer.value < standing_.quorum.n) {
         reports_.link_up(peer);
     }
@@ -236,13 +236,13 @@ void Node::peer_up(consensus::ReplicaId peer) {
     }
 }
 
-void Node::peer_down(consensus::ReplicaId peer) {
+void Node::peer_down(consensus::ReplicaIndex peer) {
     if (peer.value < standing_.quorum.n) {
         reports_.link_down(peer);
     }
 }
 
-void Node::send_echo(consensus::ReplicaId peer) {
+void Node::send_echo(consensus::ReplicaIndex peer) {
     consensus::Echo echo =
         (peer.value < standing_.quorum.n ? core_->echo_for(peer) : std::nullopt).value_or(consensus::Echo());
     echo.settings = reports_.settings();
@@ -251,7 +251,7 @@ void Node::send_echo(consensus::ReplicaId peer) {
     }
 }
 
-bool Node::on_roll_call(consensus::ReplicaId from, const crypto::Verified<consensus::PeerMessage>& message) {
+bool Node::on_roll_call(consensus::ReplicaIndex from, const crypto::Verified<consensus::PeerMessage>& message) {
     const bool is_echo = std::holds_alternative<consensus::Echo>(*message);
     if (standing_.is_guest()) {
         return is_echo;
@@ -296,7 +296,7 @@ void Node::tick_reconfiguration() {
 
 // A peer's clock readings never set the local clock (H4, H6). The core learns the round trip, which is measured on the
 // local clock alone (W1).
-bool Node::on_clock_message(consensus::ReplicaId from, const consensus::PeerMessage& message) {
+bool Node::on_clock_message(consensus::ReplicaIndex from, const consensus::PeerMessage& message) {
     if (const auto* probe = std::get_if<consensus::ClockProbe>(&message)) {
         if (probe->padding_bytes > 0) {
             return false;
@@ -361,7 +361,7 @@ std::int64_t Node::step_clock() {
 }
 
 // S6: parts of a checkpoint are read and written in the background.
-bool Node::on_state_message(consensus::ReplicaId from, const consensus::PeerMessage& message) {
+bool Node::on_state_message(consensus::ReplicaIndex from, const consensus::PeerMessage& message) {
     if (const auto* request = std::get_if<consensus::StateRequest>(&message)) {
         port_.serve_state(from, *request);
         return true;
@@ -386,7 +386,7 @@ void Node::admitted(LinkId link, crypto::Verified<consensus::Envelope> envelope,
     }
 }
 
-void Node::submit(crypto::Verified<consensus::Envelope> envelope, std::optional<consensus::ReplicaId> relayed_by) {
+void Node::submit(crypto::Verified<consensus::Envelope> envelope, std::optional<consensus::ReplicaIndex> relayed_by) {
     ++envelopes_admitted_;
     const consensus::Principal principal = port_.principal_of(envelope->client);
     if (!fault_) {

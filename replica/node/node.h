@@ -64,11 +64,11 @@ class Node {
     void restart(const consensus::Recovered& recovered, const std::vector<consensus::Evidence>& evidence);
 
     // ---- Methods that handle messages and connection events from other replicas
-    void peer_message(consensus::ReplicaId from, crypto::Verified<consensus::PeerMessage> message);
+    void peer_message(consensus::ReplicaIndex from, crypto::Verified<consensus::PeerMessage> message);
     // Returns true if this replica has requested blocks from this peer and is still waiting for the response. The
     // request then counts as answered. Call it once for each incoming BLOCKS message, before decoding it, and drop the
     // message if the result is false.
-    [[nodiscard]] bool expects_blocks(consensus::ReplicaId from) { return peers_.expects_blocks(from); }
+    [[nodiscard]] bool expects_blocks(consensus::ReplicaIndex from) { return peers_.expects_blocks(from); }
     // Passes to the core the evidence of misbehavior that was found in a rejected peer message (refused_frames.h).
     void refused_peer_message(const consensus::Evidence& evidence);
     // Signals that another part of a large message from this peer has arrived.
@@ -81,16 +81,16 @@ class Node {
     // - this replica's settings, so that the peer can compare them with its own;
     // - the latest vote and view change that it received from that peer, so that the peer can detect whether it has
     //   forgotten them (protocol rule A1).
-    void peer_up(consensus::ReplicaId peer);
-    void peer_down(consensus::ReplicaId peer);
+    void peer_up(consensus::ReplicaIndex peer);
+    void peer_down(consensus::ReplicaIndex peer);
     // These two methods send a lagging replica the data that it requested, once that has been read from disk: committed
     // blocks, or a chunk of a checkpoint.
-    void served(consensus::ReplicaId to, consensus::Blocks blocks) { peers_.send(to, std::move(blocks)); }
+    void served(consensus::ReplicaIndex to, consensus::Blocks blocks) { peers_.send(to, std::move(blocks)); }
     void log_begins_at(consensus::Height first) { core_->log_begins_at(first); }
-    void state_served(consensus::ReplicaId to, consensus::StateChunk chunk) { peers_.send(to, std::move(chunk)); }
+    void state_served(consensus::ReplicaIndex to, consensus::StateChunk chunk) { peers_.send(to, std::move(chunk)); }
     // Returns the frame that carries a state transfer request to replica `to`, without sending it. The caller sends the
     // frame itself, because these requests come from the background thread rather than from the consensus core.
-    [[nodiscard]] OutgoingFrame frame_for(consensus::ReplicaId to, consensus::StateRequest request) const {
+    [[nodiscard]] OutgoingFrame frame_for(consensus::ReplicaIndex to, consensus::StateRequest request) const {
         return peers_.frame_for(to, std::move(request));
     }
 
@@ -204,12 +204,13 @@ class Node {
     Node(const consensus::Recovered& recovered, const NodeOptions& options, const consensus::MessageVerifier& verifier,
          const crypto::Signer& signer, NodePort& port);
     void start_core();
-    void send_echo(consensus::ReplicaId peer);
+    void send_echo(consensus::ReplicaIndex peer);
     void tick_reconfiguration();
     // Handles a message of the startup check for forgotten votes (the roll call). In that check, a member that enters
     // an epoch asks its peers for the latest messages that they hold from it (see EpochEntryCheck). Returns false if
     // `message` is not part of the check.
-    [[nodiscard]] bool on_roll_call(consensus::ReplicaId from, const crypto::Verified<consensus::PeerMessage>& message);
+    [[nodiscard]] bool on_roll_call(consensus::ReplicaIndex from,
+                                    const crypto::Verified<consensus::PeerMessage>& message);
     void step(const consensus::Input& input);
 
     // ---- Handlers for the actions (effects) that the consensus core requests
@@ -227,13 +228,13 @@ class Node {
     void on(consensus::ViewEntered& effect);
     void on(consensus::Trace& effect) { port_.log(effect.text); }
 
-    void submit(crypto::Verified<consensus::Envelope> envelope, std::optional<consensus::ReplicaId> relayed_by);
+    void submit(crypto::Verified<consensus::Envelope> envelope, std::optional<consensus::ReplicaIndex> relayed_by);
     void misbehave();
     void compare_clocks();
     // These two methods handle the peer messages that bypass the consensus core: clock probes and state transfer
     // messages, respectively. Each returns true if `message` was of its kind and has been handled.
-    [[nodiscard]] bool on_clock_message(consensus::ReplicaId from, const consensus::PeerMessage& message);
-    [[nodiscard]] bool on_state_message(consensus::ReplicaId from, const consensus::PeerMessage& message);
+    [[nodiscard]] bool on_clock_message(consensus::ReplicaIndex from, const consensus::PeerMessage& message);
+    [[nodiscard]] bool on_state_message(consensus::ReplicaIndex from, const consensus::PeerMessage& message);
 
     NodePort& port_;
     const consensus::MessageVerifier& verifier_;
@@ -250,7 +251,7 @@ class Node {
     EpochEntryCheck entry_check_;
     std::uint64_t monotonic_ms_ = 0;  // Monotonic time, advanced by one tick interval on each tick().
     // For each member, the time from which its next request for an ECHO gets a response.
-    std::map<consensus::ReplicaId, std::uint64_t> next_echo_ms_;
+    std::map<consensus::ReplicaIndex, std::uint64_t> next_echo_ms_;
     bool view_moved_ = false;
     bool log_waits_ = false;
     std::uint64_t envelopes_admitted_ = 0, blocks_executed_ = 0, operations_executed_ = 0;

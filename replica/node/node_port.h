@@ -24,12 +24,12 @@ using LinkId = std::uint64_t;  // Identifies a client connection. IDs are never 
 // has no client connection, so it gets this value plus the forwarding replica's index as its connection ID. Real client
 // connection IDs are far lower.
 inline constexpr LinkId first_relay = LinkId{1} << 63U;
-[[nodiscard]] constexpr LinkId relay_from(consensus::ReplicaId replica) {
+[[nodiscard]] constexpr LinkId relay_from(consensus::ReplicaIndex replica) {
     return first_relay + replica.value;
 }
-[[nodiscard]] constexpr std::optional<consensus::ReplicaId> relayed_by(LinkId link) {
+[[nodiscard]] constexpr std::optional<consensus::ReplicaIndex> relayed_by(LinkId link) {
     return link < first_relay ? std::nullopt
-                              : std::optional(consensus::ReplicaId(static_cast<std::uint16_t>(link - first_relay)));
+                              : std::optional(consensus::ReplicaIndex(static_cast<std::uint16_t>(link - first_relay)));
 }
 
 // Pseudo connection ID for a client request that comes from the consensus core's pool of pending requests, rather than
@@ -38,9 +38,9 @@ inline constexpr LinkId from_pool = first_relay - 1;
 
 class NodePort : public ProposalQueues {
  public:
-    virtual void send(consensus::ReplicaId to, const OutgoingFrame& frame) = 0;
-    virtual void send_each(const std::vector<consensus::ReplicaId>& to, const OutgoingFrame& frame) {
-        for (const consensus::ReplicaId replica : to) {
+    virtual void send(consensus::ReplicaIndex to, const OutgoingFrame& frame) = 0;
+    virtual void send_each(const std::vector<consensus::ReplicaIndex>& to, const OutgoingFrame& frame) {
+        for (const consensus::ReplicaIndex replica : to) {
             send(replica, frame);
         }
     }
@@ -80,12 +80,12 @@ class NodePort : public ProposalQueues {
     // called. If a transfer is already running, it switches to the new target.
     virtual void fetch_state(const consensus::FetchState& target) = 0;
     // Reads the part of a local checkpoint that a peer has requested. The response goes to Node::state_served().
-    virtual void serve_state(consensus::ReplicaId to, consensus::StateRequest request) = 0;
+    virtual void serve_state(consensus::ReplicaIndex to, consensus::StateRequest request) = 0;
     // Passes a chunk of a checkpoint, received from a peer, to the running state transfer. The chunk is unverified:
     // only its size has been checked.
-    virtual void state_chunk(consensus::ReplicaId from, consensus::StateChunk chunk) = 0;
+    virtual void state_chunk(consensus::ReplicaIndex from, consensus::StateChunk chunk) = 0;
     // Reports that a part of a large message, which may be a state chunk, has arrived from a peer.
-    virtual void state_chunk_arriving(consensus::ReplicaId /*from*/) {}
+    virtual void state_chunk_arriving(consensus::ReplicaIndex /*from*/) {}
     virtual void accuse(const consensus::Accuse& evidence) = 0;
     // Writes a line to the replica's diagnostic log.
     virtual void log(const std::string& text) = 0;

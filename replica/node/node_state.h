@@ -115,10 +115,10 @@ struct NodeState {
     const NodeOptions options;
     const consensus::Membership& membership;
     const consensus::Quorum quorum;
-    const consensus::ReplicaId self;
+    const consensus::ReplicaIndex self;
 
     consensus::View view;
-    consensus::ReplicaId primary;
+    consensus::ReplicaIndex primary;
     consensus::Height executed_height;
     crypto::Digest executed_digest;
     consensus::Hlc executed_hlc;  // The highest timestamp of any executed block.

@@ -19,14 +19,14 @@ class OpenQuestions {
 
     explicit OpenQuestions(std::size_t replicas) : open_(replicas, 0) {}
 
-    void sent(consensus::ReplicaId to, const consensus::PeerMessage& message) {
+    void sent(consensus::ReplicaIndex to, const consensus::PeerMessage& message) {
         const auto* fetch = std::get_if<consensus::Fetch>(&message);
         if (fetch != nullptr && fetch->what != consensus::Fetch::What::new_view) {
             open_[to.value] = std::min(open_[to.value] + 1, open_max);
         }
     }
     // Records a response from this peer. Returns false if no request to the peer was outstanding.
-    [[nodiscard]] bool answered(consensus::ReplicaId from) {
+    [[nodiscard]] bool answered(consensus::ReplicaIndex from) {
         const bool any = open_[from.value] > 0;
         open_[from.value] -= any ? 1 : 0;
         return any;

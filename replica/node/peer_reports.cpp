@@ -9,7 +9,7 @@ namespace {
 
 using consensus::Heartbeat;
 using consensus::Part;
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 using consensus::Setting;
 
 // A peer counts as silent after this long without a message. Clock probes are sent once per second in any case.
@@ -61,7 +61,7 @@ PeerReports::PeerReports(const NodeState& standing)
       silence_ms_(std::max(silence_ms_min, silence_heartbeats * standing.options.core.heartbeat_ms)),
       peers_(standing.quorum.n) {}
 
-void PeerReports::link_up(ReplicaId peer) {
+void PeerReports::link_up(ReplicaIndex peer) {
     peers_.at(peer.value) = {};
 }
 
@@ -71,7 +71,7 @@ std::vector<Setting> PeerReports::settings() const {
     return all;
 }
 
-void PeerReports::compare(ReplicaId peer, const std::vector<Setting>& theirs) {
+void PeerReports::compare(ReplicaIndex peer, const std::vector<Setting>& theirs) {
     const std::uint16_t number = standing_.membership.number_of(peer);
     Peer& other = peers_[peer.value];
     other.must_upgrade = names_state_format(standing_.options.settings) && !names_state_format(theirs);
@@ -80,7 +80,7 @@ void PeerReports::compare(ReplicaId peer, const std::vector<Setting>& theirs) {
     other.unlike = difference(number, standing_.options.timers, theirs);
 }
 
-bool PeerReports::take(ReplicaId from, const consensus::PeerMessage& message, std::uint64_t now_ms) {
+bool PeerReports::take(ReplicaIndex from, const consensus::PeerMessage& message, std::uint64_t now_ms) {
     Peer& peer = peers_.at(from.value);
     peer.heard_at_ms = now_ms;
     if (const auto* echo = std::get_if<consensus::Echo>(&message)) {
@@ -142,7 +142,7 @@ consensus::ReplicaBits PeerReports::circle_of(const Heartbeat& own, std::uint64_
         }
     }
     participations[standing_.self.value] = participation_of(own);
-    const ReplicaId leader = consensus::leader_of(own.entered, peers_.size());
+    const ReplicaIndex leader = consensus::leader_of(own.entered, peers_.size());
     if (model == consensus::FaultModel::byzantine && leader != standing_.self && hears(leader.value, now_ms)) {
         std::vector<std::optional<consensus::PeerParticipation>> trusting = participations;
         trusting[leader.value] = consensus::PeerParticipation{own.entered, true, ~consensus::ReplicaBits{0}};

@@ -64,10 +64,10 @@ class PeerReports {
     // `standing`, the node's shared state, must outlive this object.
     explicit PeerReports(const NodeState& standing);
 
-    void link_up(consensus::ReplicaId peer);
-    void link_down(consensus::ReplicaId peer) { peers_.at(peer.value) = {}; }
+    void link_up(consensus::ReplicaIndex peer);
+    void link_down(consensus::ReplicaIndex peer) { peers_.at(peer.value) = {}; }
     // Records a message from a peer. Returns false if the message must be dropped because the peer's settings differ.
-    [[nodiscard]] bool take(consensus::ReplicaId from, const consensus::PeerMessage& message, std::uint64_t now_ms);
+    [[nodiscard]] bool take(consensus::ReplicaIndex from, const consensus::PeerMessage& message, std::uint64_t now_ms);
     // Fills in this replica's status in its outgoing heartbeat `own`. `serving` must be true if the replica can take
     // part in consensus. That requires an intact key-value state, an intact record of its past votes, and a log that it
     // can write to.
@@ -95,7 +95,7 @@ class PeerReports {
     // that, because a replica sends clock probes even while its core is stopped.
     [[nodiscard]] bool works(std::size_t peer, std::uint64_t now_ms) const;
     [[nodiscard]] consensus::Height committed() const;
-    void compare(consensus::ReplicaId peer, const std::vector<consensus::Setting>& theirs);
+    void compare(consensus::ReplicaIndex peer, const std::vector<consensus::Setting>& theirs);
     [[nodiscard]] consensus::ReplicaBits circle_of(const consensus::Heartbeat& own, std::uint64_t now_ms) const;
     void look(const consensus::Heartbeat& own, std::uint64_t now_ms);
 

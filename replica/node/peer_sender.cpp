@@ -7,7 +7,7 @@
 
 namespace loyal::replica {
 
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 
 namespace {
 
@@ -38,7 +38,7 @@ PeerSender::PeerSender(const NodeState& standing, const crypto::Signer& key, con
       questions_(consensus::places_max),
       quorum_first_(quorum_first_options(standing), port) {
     for (std::size_t i = 0; i < standing.quorum.n; ++i) {
-        if (const ReplicaId id(static_cast<std::uint16_t>(i)); id != standing.self) {
+        if (const ReplicaIndex id(static_cast<std::uint16_t>(i)); id != standing.self) {
             others_.push_back(id);
         }
     }
@@ -67,7 +67,7 @@ void PeerSender::persisted(consensus::PersistId id) {
     gate_.persisted(id, [this](consensus::Send ready) { leave(std::move(ready)); });
 }
 
-void PeerSender::send(ReplicaId to, consensus::PeerMessage message) {
+void PeerSender::send(ReplicaIndex to, consensus::PeerMessage message) {
     leave(consensus::Send{to, std::move(message), {}});
 }
 
@@ -96,8 +96,8 @@ void PeerSender::leave(consensus::Send send) {
         port_.send_each(others_, frame);
         return;
     }
-    const std::vector<ReplicaId> to = send.to ? std::vector{*send.to} : others_;
-    for (const ReplicaId replica : to) {
+    const std::vector<ReplicaIndex> to = send.to ? std::vector{*send.to} : others_;
+    for (const ReplicaIndex replica : to) {
         send_lies(fault_->to_peer({replica, send.message}));
     }
 }
@@ -110,7 +110,7 @@ void PeerSender::send_lies(std::vector<faults::PeerSend> lies) {
     }
 }
 
-OutgoingFrame PeerSender::frame_for(ReplicaId to, consensus::PeerMessage message) const {
+OutgoingFrame PeerSender::frame_for(ReplicaIndex to, consensus::PeerMessage message) const {
     if (!fault_) {
         return OutgoingFrame(std::move(message));
     }

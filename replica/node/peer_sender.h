@@ -30,16 +30,16 @@ class PeerSender {
     void persisting(const consensus::Persist& persist) { guard_.persisting(persist); }
     void persisted(consensus::PersistId id);
     // Immediately sends a message that does not depend on any log record.
-    void send(consensus::ReplicaId to, consensus::PeerMessage message);
+    void send(consensus::ReplicaIndex to, consensus::PeerMessage message);
     // Returns true if this replica has requested blocks from this peer and is still waiting for the response. The
     // request then counts as answered. Call it once for each incoming BLOCKS message.
-    [[nodiscard]] bool expects_blocks(consensus::ReplicaId from) { return questions_.answered(from) || asked_off_; }
+    [[nodiscard]] bool expects_blocks(consensus::ReplicaIndex from) { return questions_.answered(from) || asked_off_; }
     // Sends the messages that an injected Byzantine behavior has fabricated. They are not checked for contradictions
     // with earlier messages, and do not wait for log writes.
     void send_lies(std::vector<faults::PeerSend> lies);
     // Returns the frame for sending `message` to replica `to`. In an experiment, an injected Byzantine behavior may
     // have tampered with the frame's bytes.
-    [[nodiscard]] OutgoingFrame frame_for(consensus::ReplicaId to, consensus::PeerMessage message) const;
+    [[nodiscard]] OutgoingFrame frame_for(consensus::ReplicaIndex to, consensus::PeerMessage message) const;
     // Drops the messages that are still waiting for log writes. Call it when the consensus core restarts.
     void restart() { gate_ = SendGate(); }
 
@@ -59,7 +59,7 @@ class PeerSender {
     const crypto::Signer& key_;
     const std::unique_ptr<faults::FaultModel>& fault_;
     NodePort& port_;
-    std::vector<consensus::ReplicaId> others_;
+    std::vector<consensus::ReplicaIndex> others_;
     const bool guard_off_;
     const bool gate_off_;
     const bool asked_off_;

@@ -16,26 +16,26 @@ constexpr std::uint64_t distant_quorum_us = 4'000;  // The round trip from which
 }  // namespace
 
 QuorumFirst::QuorumFirst(const Options& options, ProposalQueues& queues) : options_(options), queues_(queues) {
-    for (consensus::ReplicaId id; id.value < options.replicas; id = id.next()) {
+    for (consensus::ReplicaIndex id; id.value < options.replicas; id = id.next()) {
         if (id != options.self) {
             peers_.push_back({id});
         }
     }
 }
 
-QuorumFirst::Peer* QuorumFirst::find(consensus::ReplicaId id) {
+QuorumFirst::Peer* QuorumFirst::find(consensus::ReplicaIndex id) {
     const auto found = std::ranges::find(peers_, id, &Peer::id);
     return found == peers_.end() ? nullptr : &*found;
 }
 
-void QuorumFirst::round_trip(consensus::ReplicaId peer, std::uint64_t elapsed_us) {
+void QuorumFirst::round_trip(consensus::ReplicaIndex peer, std::uint64_t elapsed_us) {
     if (Peer* member = find(peer)) {
         member->connection.add_round_trip(elapsed_us);
     }
 }
 
 // Only a vote for a proposed block counts, so a Byzantine peer cannot get ahead by voting for heights in advance.
-void QuorumFirst::voted(consensus::ReplicaId peer, const consensus::BlockRef& block) {
+void QuorumFirst::voted(consensus::ReplicaIndex peer, const consensus::BlockRef& block) {
     Peer* voter = find(peer);
     if (voter == nullptr || block.height <= voter->voted ||
         std::find(proposed_.rbegin(), proposed_.rend(), block) == proposed_.rend()) {

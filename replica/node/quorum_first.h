@@ -24,9 +24,11 @@ class ProposalQueues {
  public:
     virtual ~ProposalQueues() = default;
     // Returns the bytes of one send class that are queued for the peer, or 0 if it is not connected.
-    [[nodiscard]] virtual std::size_t backlog(consensus::ReplicaId /*to*/, wire::SendClass /*send_class*/) { return 0; }
+    [[nodiscard]] virtual std::size_t backlog(consensus::ReplicaIndex /*to*/, wire::SendClass /*send_class*/) {
+        return 0;
+    }
     // Lets only `bytes` more of proposals leave, rounded up to a fragment. Nullopt removes the limit.
-    virtual void limit_proposals(consensus::ReplicaId /*to*/, std::optional<std::size_t> /*bytes*/) {}
+    virtual void limit_proposals(consensus::ReplicaIndex /*to*/, std::optional<std::size_t> /*bytes*/) {}
 };
 
 class QuorumFirst {
@@ -36,7 +38,7 @@ class QuorumFirst {
     static constexpr std::uint64_t pause_ms = 30'000;  // The time without holds after one that did not help.
 
     struct Options {
-        consensus::ReplicaId self;
+        consensus::ReplicaIndex self;
         std::size_t replicas = 0, quorum = 0;
         // The time within which a proposal must arrive (H2). A hold is no longer, because later proposals wait too.
         std::uint64_t message_delay_ms = hold_ms_max;
@@ -47,8 +49,8 @@ class QuorumFirst {
     QuorumFirst(const Options& options, ProposalQueues& queues);
 
     // These two functions ignore a replica that is not another member.
-    void round_trip(consensus::ReplicaId peer, std::uint64_t elapsed_us);
-    void voted(consensus::ReplicaId peer, const consensus::BlockRef& block);
+    void round_trip(consensus::ReplicaIndex peer, std::uint64_t elapsed_us);
+    void voted(consensus::ReplicaIndex peer, const consensus::BlockRef& block);
     // Call it before a proposal whose body has `bytes` is queued for all peers.
     void proposes(consensus::View view, const consensus::BlockRef& block, std::size_t bytes);
     void tick(std::uint64_t now_ms);
@@ -57,7 +59,7 @@ class QuorumFirst {
 
  private:
     struct Peer {
-        consensus::ReplicaId id;
+        consensus::ReplicaIndex id;
         ConnectionEstimate connection = {};
         consensus::Height voted = {};   // The highest block of this view that the peer has voted for.
         std::uint64_t vote_number = 0;  // Gives the order in which those votes arrived.
@@ -68,7 +70,7 @@ class QuorumFirst {
         std::size_t bytes = 0;         // The size of the large proposal.
         std::size_t queued_bytes = 0;  // The same plus the proposals behind it.
     };
-    [[nodiscard]] Peer* find(consensus::ReplicaId id);
+    [[nodiscard]] Peer* find(consensus::ReplicaIndex id);
     [[nodiscard]] bool turn_may_end(std::size_t bytes) const;
     [[nodiscard]] bool would_fall_behind(std::size_t bytes) const;
     [[nodiscard]] bool choose_spare_peers();

@@ -25,7 +25,7 @@ struct ReceiptBounds {
 
 class ReceiptCache {
  public:
-    ReceiptCache(const consensus::ClusterContext& context, consensus::ReplicaId self, ReceiptBounds bounds = {})
+    ReceiptCache(const consensus::ClusterContext& context, consensus::ReplicaIndex self, ReceiptBounds bounds = {})
         : context_(context), self_(self), bounds_(bounds) {}
 
     // Adds the execution results of the next block to the cache. The cache is cleared first if that block does not
@@ -59,7 +59,7 @@ class ReceiptCache {
     };
 
     consensus::ClusterContext context_;
-    consensus::ReplicaId self_;
+    consensus::ReplicaIndex self_;
     ReceiptBounds bounds_;
     std::deque<Page> pages_;  // One entry per cached block, in ascending order of height.
     bool may_skip_ = false;

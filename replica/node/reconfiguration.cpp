@@ -13,7 +13,7 @@ constexpr std::uint64_t ready_again_heartbeats = 8;  // Resend interval until th
 
 }  // namespace
 
-void Reconfiguration::heard(consensus::ReplicaId member, const consensus::Heartbeat& beat) {
+void Reconfiguration::heard(consensus::ReplicaIndex member, const consensus::Heartbeat& beat) {
     if (standing_.has_left()) {
         confirmed_.at(member.value) = beat.committed >= standing_.membership.first_block().height;
     }
@@ -55,7 +55,7 @@ void Reconfiguration::tell_height() {
     consensus::Heartbeat beat;
     beat.committed = standing_.executed_height;
     for (std::size_t place = from; place < to; ++place) {
-        peers_.send(consensus::ReplicaId(static_cast<std::uint16_t>(place)), beat);
+        peers_.send(consensus::ReplicaIndex(static_cast<std::uint16_t>(place)), beat);
     }
 }
 

@@ -10,7 +10,7 @@
 namespace loyal::replica {
 
 struct ReplyContext {
-    consensus::ReplicaId self;
+    consensus::ReplicaIndex self;
     consensus::Quorum quorum;
     consensus::View view;
     consensus::Hlc hlc;

@@ -92,13 +92,13 @@ bool AnswersUnderWay::begin(const consensus::ServeCommitted& request) {
     return true;
 }
 
-bool AnswersUnderWay::read(consensus::ReplicaId to) {
+bool AnswersUnderWay::read(consensus::ReplicaIndex to) {
     Peer& peer = peers_[to];
     peer.being_read -= std::min<std::size_t>(peer.being_read, 1);
     return peer.queued_bytes() < queued_bytes_max;
 }
 
-void AnswersUnderWay::queued(consensus::ReplicaId to, const SharedBytes& frame) {
+void AnswersUnderWay::queued(consensus::ReplicaIndex to, const SharedBytes& frame) {
     Peer& peer = peers_[to];
     if (peer.queued_bytes() < queued_bytes_max && peer.frames.size() < responses_max) {
         peer.frames.emplace_back(frame);

@@ -35,10 +35,10 @@ class AnswersUnderWay {
     [[nodiscard]] bool begin(const consensus::ServeCommitted& request);
     // Records that a log read for peer `to` has ended, successfully or not. Returns false if too many bytes are queued
     // for that peer, in which case the response must be dropped.
-    [[nodiscard]] bool read(consensus::ReplicaId to);
+    [[nodiscard]] bool read(consensus::ReplicaIndex to);
     // Records the frame that carries a response. The response counts as in flight for as long as the connection's send
     // queue holds a reference to `frame`.
-    void queued(consensus::ReplicaId to, const SharedBytes& frame);
+    void queued(consensus::ReplicaIndex to, const SharedBytes& frame);
 
  private:
     struct Peer {
@@ -47,7 +47,7 @@ class AnswersUnderWay {
         // Returns the size of the frames that are still queued, and removes the others from `frames`.
         std::size_t queued_bytes();
     };
-    std::map<consensus::ReplicaId, Peer> peers_;
+    std::map<consensus::ReplicaIndex, Peer> peers_;
 };
 
 }  // namespace loyal::replica

@@ -58,7 +58,7 @@ bool SigningHistory::Head::outranks(std::int64_t other_view, consensus::Height o
     return std::pair(view, block.height) > std::pair(other_view, other_height);
 }
 
-SigningHistory::SigningHistory(const consensus::ClusterContext& context, std::size_t n, consensus::ReplicaId self,
+SigningHistory::SigningHistory(const consensus::ClusterContext& context, std::size_t n, consensus::ReplicaIndex self,
                                const consensus::Recovered& recovered)
     : context_(context), n_(n), self_(self), silent_(recovered.voting.amnesiac || !recovered.votes_lost.empty()) {
     if (recovered.fresh) {
@@ -261,7 +261,7 @@ Result<void> SigningHistory::allow(const consensus::Propose& message) {
 }
 
 SigningGuard::SigningGuard(const crypto::Signer& key, const consensus::ClusterContext& context, std::size_t n,
-                           consensus::ReplicaId self, const consensus::Recovered& recovered)
+                           consensus::ReplicaIndex self, const consensus::Recovered& recovered)
     : key_(key), context_(context), self_(self), history_(context, n, self, recovered) {}
 
 crypto::Signature SigningGuard::sign(ByteView message) const {
@@ -311,7 +311,7 @@ Result<void> SigningGuard::check_signed(ByteView message) const {
             crypto::CanonicalReader root(content);
             const consensus::Height height(root.number<std::uint64_t>());
             const crypto::Digest digest = root.digest();
-            const consensus::ReplicaId replica(root.number<std::uint16_t>());
+            const consensus::ReplicaIndex replica(root.number<std::uint16_t>());
             return root.finish() && replica == self_ ? history_.allow(kvstore::StateRoot{height, digest})
                                                      : contradiction("data that is not a state root of this replica");
         }

@@ -40,7 +40,7 @@ namespace loyal::replica {
 // Remembers enough about this replica's earlier messages to detect a new message that contradicts one of them.
 class SigningHistory {
  public:
-    SigningHistory(const consensus::ClusterContext& context, std::size_t n, consensus::ReplicaId self,
+    SigningHistory(const consensus::ClusterContext& context, std::size_t n, consensus::ReplicaIndex self,
                    const consensus::Recovered& recovered);
 
     // Each allow() fails if the message contradicts an earlier one, and records the message otherwise. An identical
@@ -76,7 +76,7 @@ class SigningHistory {
 
     consensus::ClusterContext context_;
     std::size_t n_;
-    consensus::ReplicaId self_;
+    consensus::ReplicaIndex self_;
     std::int64_t promised_ = 0;
     std::int64_t entered_ = 0;
     std::int64_t led_before_restart_ = -1;
@@ -97,7 +97,7 @@ class SigningGuard final : public crypto::Signer {
  public:
     // `key` must outlive the guard.
     SigningGuard(const crypto::Signer& key, const consensus::ClusterContext& context, std::size_t n,
-                 consensus::ReplicaId self, const consensus::Recovered& recovered);
+                 consensus::ReplicaIndex self, const consensus::Recovered& recovered);
 
     [[nodiscard]] crypto::Signature sign(ByteView message) const override;
     [[nodiscard]] const crypto::PublicKey& public_key() const override { return key_.public_key(); }
@@ -121,7 +121,7 @@ class SigningGuard final : public crypto::Signer {
 
     const crypto::Signer& key_;
     consensus::ClusterContext context_;
-    consensus::ReplicaId self_;
+    consensus::ReplicaIndex self_;
     mutable SigningHistory history_;  // Mutable because Signer::sign() is const, but must update the history.
     mutable std::uint64_t signatures_ = 0;
     mutable std::uint64_t refusals_ = 0;

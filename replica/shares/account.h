@@ -121,20 +121,20 @@ class Charge {
 using ChargePtr = std::shared_ptr<const Charge>;
 
 // Returns the principal that pays for the envelopes that a peer relays. It competes like one more member.
-[[nodiscard]] inline consensus::Principal relays_of(consensus::ReplicaId peer) {
+[[nodiscard]] inline consensus::Principal relays_of(consensus::ReplicaIndex peer) {
     consensus::Principal principal = consensus::Principal::member(peer);
     principal.party.id.back() = 1;
     return principal;
 }
 // Returns the peer whose relays this party stands for, or nullopt for any other party.
-[[nodiscard]] inline std::optional<consensus::ReplicaId> relaying_peer(const consensus::Party& party) {
-    const consensus::ReplicaId peer(party.id.front());
+[[nodiscard]] inline std::optional<consensus::ReplicaIndex> relaying_peer(const consensus::Party& party) {
+    const consensus::ReplicaIndex peer(party.id.front());
     return party == relays_of(peer).party ? std::optional(peer) : std::nullopt;
 }
 
 // Returns the principal that pays `charge`. The replica's own work competes like that of one more member.
 [[nodiscard]] inline consensus::Principal principal_of(const ChargePtr& charge) {
-    return charge ? charge->payer().principal : consensus::Principal::member(consensus::ReplicaId(UINT8_MAX));
+    return charge ? charge->payer().principal : consensus::Principal::member(consensus::ReplicaIndex(UINT8_MAX));
 }
 inline void spend(const ChargePtr& charge, CpuTime time) {
     if (charge) {

@@ -11,7 +11,7 @@ constexpr std::size_t screened_bytes_max = std::size_t{256} << 10U;
 
 }  // namespace
 
-bool RelayQueues::post(consensus::ReplicaId peer, Bytes frame, Handler handle) {
+bool RelayQueues::post(consensus::ReplicaIndex peer, Bytes frame, Handler handle) {
     Queue& queue = queues_[peer];
     drop_obsolete(queue);
     if (queue.relays.size() == frames_max || queue.bytes + frame.size() > bytes_max) {

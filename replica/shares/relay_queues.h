@@ -36,7 +36,7 @@ class RelayQueues {
 
     // Queues a RELAY for `handle`. Returns false if the peer's queue is full. The frame is then dropped, and a correct
     // peer sends it again unless the envelope is proposed anyway.
-    [[nodiscard]] bool post(consensus::ReplicaId peer, Bytes frame, Handler handle);
+    [[nodiscard]] bool post(consensus::ReplicaIndex peer, Bytes frame, Handler handle);
 
  private:
     struct Relay {
@@ -60,7 +60,7 @@ class RelayQueues {
     Scheduler& scheduler_;
     const consensus::ClusterContext& context_;
     std::function<void(ScreenTask)> screen_;
-    std::map<consensus::ReplicaId, Queue> queues_;
+    std::map<consensus::ReplicaIndex, Queue> queues_;
 };
 
 }  // namespace loyal::replica

@@ -89,14 +89,14 @@ void StateRecovery::fetch(const consensus::FetchState& target, std::uint64_t now
     }
 }
 
-void StateRecovery::receive(consensus::ReplicaId from, const consensus::StateChunk& chunk, std::uint64_t now_ms) {
+void StateRecovery::receive(consensus::ReplicaIndex from, const consensus::StateChunk& chunk, std::uint64_t now_ms) {
     if (fetch_) {
         fetch_->tick(now_ms);
         fetch_->on_chunk(from, chunk);
     }
 }
 
-void StateRecovery::arriving(consensus::ReplicaId from, std::uint64_t now_ms) {
+void StateRecovery::arriving(consensus::ReplicaIndex from, std::uint64_t now_ms) {
     if (fetch_) {
         fetch_->tick(now_ms);
         fetch_->on_arriving(from);

@@ -70,7 +70,7 @@ struct StateRebuilt {
 class RecoveryListener {
  public:
     virtual ~RecoveryListener() = default;
-    virtual void request_part(consensus::ReplicaId peer, consensus::StateRequest request) = 0;
+    virtual void request_part(consensus::ReplicaIndex peer, consensus::StateRequest request) = 0;
     // Reports that a peer sent data that failed verification. The peer is not used again in this transfer.
     virtual void peer_dropped(const kvstore::DroppedPeer& dropped) = 0;
     // Reports that the transfer attempt failed. The next attempt starts after RecoveryOptions::retry_ms, or after up to
@@ -86,7 +86,7 @@ class RecoveryListener {
 struct RecoveryOptions {
     StateOptions state;
     consensus::ClusterContext context;
-    consensus::ReplicaId self;
+    consensus::ReplicaIndex self;
     // Number of replicas that the state can be fetched from: the current members, plus those that the last membership
     // change removed.
     std::size_t sources = 0;
@@ -140,9 +140,9 @@ class StateRecovery {
     // Starts a state transfer to the checkpoint `target`, or switches the running transfer to it. The replica's
     // existing state is treated as lost from then on.
     void fetch(const consensus::FetchState& target, std::uint64_t now_ms);
-    void receive(consensus::ReplicaId from, const consensus::StateChunk& chunk, std::uint64_t now_ms);
+    void receive(consensus::ReplicaIndex from, const consensus::StateChunk& chunk, std::uint64_t now_ms);
     // Reports that a part of a large message has arrived from a peer, whose requests therefore do not time out yet.
-    void arriving(consensus::ReplicaId from, std::uint64_t now_ms);
+    void arriving(consensus::ReplicaIndex from, std::uint64_t now_ms);
     // Milliseconds until step() should be called again, or nullopt if there is nothing to do until the next fetch().
     using Delay = std::optional<std::uint64_t>;
     // Does a bounded amount of state transfer work. In the fetching phase, it keeps working as long as the callback

@@ -137,7 +137,7 @@ void Background::run() {
 void Background::serve_blocks() {
     name_this_thread("blocks");
     // Each round serves one request per peer, so a peer with many requests does not delay the others.
-    std::map<consensus::ReplicaId, std::deque<Charged<consensus::ServeCommitted>>> waiting;
+    std::map<consensus::ReplicaIndex, std::deque<Charged<consensus::ServeCommitted>>> waiting;
     while (!waiting.empty() || !block_requests_.stopped()) {
         if (waiting.empty() || block_requests_.size() > 0) {
             for (Charged<consensus::ServeCommitted>& request : block_requests_.take()) {

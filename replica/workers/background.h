@@ -33,7 +33,7 @@
 namespace loyal::replica {
 
 struct ServedRange {
-    consensus::ReplicaId to;
+    consensus::ReplicaIndex to;
     Result<consensus::Blocks> blocks;
     consensus::Height log_first{};  // The lowest height that the log held.
 };
@@ -50,7 +50,7 @@ struct ReleaseBelow {
     consensus::Height height;
 };
 struct ServeState {
-    consensus::ReplicaId to;
+    consensus::ReplicaIndex to;
     consensus::StateRequest request;
 };
 struct ServeClient {
@@ -69,7 +69,7 @@ struct ServeClient {
     bool knows_extra_checkpoints = false;  // True if the client can verify an extra checkpoint (protocol rule S8).
 };
 struct TakeChunk {
-    consensus::ReplicaId from;
+    consensus::ReplicaIndex from;
     consensus::StateChunk chunk;
 };
 struct LookForRoom {};  // Wakes the thread because another thread has started waiting for disk space.
@@ -97,7 +97,7 @@ class Background {
     // Returns the file that saves the clock across restarts. This thread writes it once per second; after stop(), the
     // caller may write it.
     [[nodiscard]] ClockRecordFile& clock_record() { return clock_record_; }
-    void chunk_arriving(consensus::ReplicaId from) { keeper_.chunk_arriving(from); }
+    void chunk_arriving(consensus::ReplicaIndex from) { keeper_.chunk_arriving(from); }
     [[nodiscard]] KeeperStatus state() const { return keeper_.status(); }
     [[nodiscard]] const std::atomic<bool>& keeper_works() const { return keeper_.works(); }
     [[nodiscard]] std::uint64_t log_scrubbed() const { return log_scrubbed_.load(std::memory_order_relaxed); }

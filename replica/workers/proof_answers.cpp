@@ -55,7 +55,7 @@ Result<wire::StateProofAnswer> answer_with_proof(const kvstore::Checkpoints& che
 }
 
 Result<wire::StateProofAnswer> answer_with_part(const kvstore::Checkpoints& checkpoints, const ProofTask& task,
-                                                consensus::ReplicaId self) {
+                                                consensus::ReplicaIndex self) {
     const wire::StateProofAsk& ask = task.ask;
     const kvstore::KeptTree tree = TRY(checkpoints.tree(ask.checkpoint));
     wire::StateProofAnswer answer{ask.nonce, {}};

@@ -27,6 +27,6 @@ struct ProofTask {
                                                                kvstore::StateProof proof);
 // Returns a page, or a statement about a gap, for a request that names a checkpoint.
 [[nodiscard]] Result<wire::StateProofAnswer> answer_with_part(const kvstore::Checkpoints& checkpoints,
-                                                              const ProofTask& task, consensus::ReplicaId self);
+                                                              const ProofTask& task, consensus::ReplicaIndex self);
 
 }  // namespace loyal::replica

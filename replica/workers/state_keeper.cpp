@@ -89,7 +89,7 @@ bool StateKeeper::give_back_room(std::optional<std::uint64_t> worth_evicting) {
     return given && *given > 0;
 }
 
-void StateKeeper::serve(consensus::ReplicaId to, const consensus::StateRequest& request) {
+void StateKeeper::serve(consensus::ReplicaIndex to, const consensus::StateRequest& request) {
     tell_(AnswerPeer{to, part_of(request)});
 }
 
@@ -212,11 +212,11 @@ consensus::StateChunk StateKeeper::part_of(const consensus::StateRequest& reques
     return part;
 }
 
-void StateKeeper::chunk(consensus::ReplicaId from, const consensus::StateChunk& chunk) {
+void StateKeeper::chunk(consensus::ReplicaIndex from, const consensus::StateChunk& chunk) {
     recovery_.receive(from, chunk, milliseconds_of(Clock::now()));
 }
 
-void StateKeeper::chunk_arriving(consensus::ReplicaId from) {
+void StateKeeper::chunk_arriving(consensus::ReplicaIndex from) {
     if (from.value < arriving_.size()) {
         arriving_[from.value].store(true, std::memory_order_relaxed);
     }
@@ -251,7 +251,7 @@ void StateKeeper::fetch(const consensus::FetchState& target) {
 }
 
 StateKeeper::Clock::time_point StateKeeper::recover(Clock::time_point now) {
-    for (consensus::ReplicaId peer; peer.value < arriving_.size(); peer = peer.next()) {
+    for (consensus::ReplicaIndex peer; peer.value < arriving_.size(); peer = peer.next()) {
         if (arriving_[peer.value].exchange(false, std::memory_order_relaxed)) {
             recovery_.arriving(peer, milliseconds_of(now));
         }
@@ -264,7 +264,7 @@ StateKeeper::Clock::time_point StateKeeper::recover(Clock::time_point now) {
     return now + (*delay ? std::min(milliseconds(**delay), wake_every) : wake_every);
 }
 
-void StateKeeper::request_part(consensus::ReplicaId peer, consensus::StateRequest request) {
+void StateKeeper::request_part(consensus::ReplicaIndex peer, consensus::StateRequest request) {
     tell_(AskPeer{peer, std::move(request)});
 }
 

@@ -42,11 +42,11 @@ struct StateDamaged {
     std::string why;
 };
 struct AskPeer {
-    consensus::ReplicaId to;
+    consensus::ReplicaIndex to;
     consensus::StateRequest request;
 };
 struct AnswerPeer {
-    consensus::ReplicaId to;
+    consensus::ReplicaIndex to;
     consensus::StateChunk chunk;
 };
 // Progress of the newest state snapshot that a client requested for a backup. `looked_at` is the number of buckets
@@ -85,7 +85,7 @@ struct KeeperStatus : TransferStatus {
 
 struct KeeperOptions {
     StateSetup setup;
-    consensus::ReplicaId self;
+    consensus::ReplicaIndex self;
     std::size_t replicas = 0;
     consensus::ClusterContext context;
     consensus::Quorum quorum;
@@ -113,7 +113,7 @@ class StateKeeper final : private RecoveryListener, private UpkeepListener {
     void lost(consensus::StateLoss kind);
     void stable(consensus::Height height);
     void fetch(const consensus::FetchState& target);
-    void serve(consensus::ReplicaId to, const consensus::StateRequest& request);
+    void serve(consensus::ReplicaIndex to, const consensus::StateRequest& request);
     // Produces a state proof, or a part of one. The caller must sign a statement about a gap, and the root hash in the
     // crash fault model, which has no certificates.
     void prove(std::uint64_t link, const ProofTask& task);
@@ -123,9 +123,9 @@ class StateKeeper final : private RecoveryListener, private UpkeepListener {
                       bool knows_extra_checkpoints = true);
     // Sends a client the status of the newest snapshot. Snapshots below height `from` are ignored.
     void tell_snapshot(std::uint64_t link, std::uint64_t nonce, consensus::Height from);
-    void chunk(consensus::ReplicaId from, const consensus::StateChunk& chunk);
+    void chunk(consensus::ReplicaIndex from, const consensus::StateChunk& chunk);
     // Reports that a part of a large message has arrived from a peer. May be called from any thread.
-    void chunk_arriving(consensus::ReplicaId from);
+    void chunk_arriving(consensus::ReplicaIndex from);
     // Returns some of the state file's free pages to the file system. Returns false if no space was released.
     // If `worth_evicting` is set, it evicts the checkpoints if they keep that many bytes of a compaction from being
     // freed.
@@ -148,7 +148,7 @@ class StateKeeper final : private RecoveryListener, private UpkeepListener {
  private:
     // Methods of the RecoveryListener interface, through which a state transfer sends requests and reports its
     // progress.
-    void request_part(consensus::ReplicaId peer, consensus::StateRequest request) override;
+    void request_part(consensus::ReplicaIndex peer, consensus::StateRequest request) override;
     void peer_dropped(const kvstore::DroppedPeer& dropped) override;
     void retrying(const Error& error) override;
     void rebuilt(StateRebuilt state) override;

@@ -33,7 +33,7 @@
 namespace loyal::replica {
 
 struct PeerFrame {
-    consensus::ReplicaId from;
+    consensus::ReplicaIndex from;
 };
 struct ClientFrame {
     consensus::ClientId client;

@@ -73,7 +73,7 @@ bool ChainChecker::took_part(Status status) {
     }
 }
 
-Finding ChainChecker::executed(consensus::ReplicaId replica, const consensus::Block& block,
+Finding ChainChecker::executed(consensus::ReplicaIndex replica, const consensus::Block& block,
                                const kvstore::ExecutedBlock& result) {
     const std::uint64_t height = block.header.height.value;
     if (height == 0 || height > heights_.size()) {

@@ -47,7 +47,7 @@ class ChainChecker {
 
     // Checks a block that a correct replica has executed. Also call it when a replica re-executes a block after a
     // restart.
-    [[nodiscard]] Finding executed(consensus::ReplicaId replica, const consensus::Block& block,
+    [[nodiscard]] Finding executed(consensus::ReplicaIndex replica, const consensus::Block& block,
                                    const kvstore::ExecutedBlock& result);
 
     // Returns true if `status` means that the store evaluated the operation, even with a negative result such as

@@ -6,7 +6,7 @@
 
 namespace loyal::sim {
 
-void RecoveryChecker::sent(const consensus::PeerMessage& message, consensus::ReplicaId self) {
+void RecoveryChecker::sent(const consensus::PeerMessage& message, consensus::ReplicaIndex self) {
     std::optional<consensus::View> view;
     if (const auto* vote = std::get_if<consensus::Vote>(&message); vote != nullptr && vote->voter == self) {
         view = vote->view;
@@ -17,7 +17,7 @@ void RecoveryChecker::sent(const consensus::PeerMessage& message, consensus::Rep
     signed_view_ = std::max(signed_view_, view);
 }
 
-void RecoveryChecker::received(const consensus::PeerMessage& message, consensus::ReplicaId self, bool from_correct) {
+void RecoveryChecker::received(const consensus::PeerMessage& message, consensus::ReplicaIndex self, bool from_correct) {
     if (const auto* echo = std::get_if<consensus::Echo>(&message);
         echo != nullptr && from_correct && echo->vote && echo->vote->voter == self) {
         returned_ = std::max(returned_, std::optional(std::pair(echo->vote->view, echo->vote->prep.height)));

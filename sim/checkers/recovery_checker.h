@@ -17,9 +17,9 @@ namespace loyal::sim {
 class RecoveryChecker {
  public:
     // Notes a message that the replica `self` has sent.
-    void sent(const consensus::PeerMessage& message, consensus::ReplicaId self);
+    void sent(const consensus::PeerMessage& message, consensus::ReplicaIndex self);
     // Notes a message that the replica `self` handles in its next step.
-    void received(const consensus::PeerMessage& message, consensus::ReplicaId self, bool from_correct);
+    void received(const consensus::PeerMessage& message, consensus::ReplicaIndex self, bool from_correct);
     void started(const consensus::VotingState& voting) { amnesiac_ = voting.amnesiac; }
     void crashed();
     [[nodiscard]] Finding durable(const consensus::VotingState& voting);

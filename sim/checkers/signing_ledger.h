@@ -54,11 +54,11 @@ class HeaderTree {
 
 class SigningLedger {
  public:
-    SigningLedger(const consensus::Membership& membership, consensus::ReplicaId self, const HeaderTree& tree)
+    SigningLedger(const consensus::Membership& membership, consensus::ReplicaIndex self, const HeaderTree& tree)
         : membership_(membership), self_(self), tree_(tree) {}
 
     // Sets the index of the checked replica in the member list. A membership change can give it a different index.
-    void set_self(consensus::ReplicaId self) { self_ = self; }
+    void set_self(consensus::ReplicaIndex self) { self_ = self; }
     // Notes that these log records have become durable.
     void durable(const std::vector<consensus::LogRecord>& records);
     // Checks the consensus state that the replica read from its disk at startup. It must equal what the replica had
@@ -101,7 +101,7 @@ class SigningLedger {
     [[nodiscard]] Finding contradicts(const consensus::Vote& vote, const SaidViewChange& said) const;
 
     const consensus::Membership& membership_;
-    consensus::ReplicaId self_;
+    consensus::ReplicaIndex self_;
     const HeaderTree& tree_;
 
     // The voting state that the replica last synced to disk: the record of its own votes and views.

@@ -6,7 +6,7 @@
 namespace loyal::sim {
 
 using consensus::Envelope;
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 
 namespace {
 
@@ -31,7 +31,7 @@ Envelope GreedyClient::make(std::uint64_t session, std::uint64_t seq, std::size_
     return std::move(*envelope);
 }
 
-void GreedyClient::tick(ReplicaId primary, std::uint64_t wall_ms) {
+void GreedyClient::tick(ReplicaIndex primary, std::uint64_t wall_ms) {
     const Envelope small = make(1, ++small_, 1, wall_ms);
     send_(primary, small);
     if (small_ % small_of_a_large != 1) {
@@ -40,8 +40,8 @@ void GreedyClient::tick(ReplicaId primary, std::uint64_t wall_ms) {
     // The large envelope fits in the client's share alone, but not together with a small one.
     const Envelope large = make(2, ++large_, share_bytes_ - small.bytes.size() * 3 / 2, wall_ms);
     for (std::uint16_t id = 0; id < membership_.replicas.size(); ++id) {
-        if (ReplicaId(id) != primary) {
-            send_(ReplicaId(id), large);
+        if (ReplicaIndex(id) != primary) {
+            send_(ReplicaIndex(id), large);
         }
     }
 }

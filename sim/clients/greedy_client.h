@@ -16,13 +16,13 @@ namespace loyal::sim {
 
 class GreedyClient {
  public:
-    using Send = std::function<void(consensus::ReplicaId to, consensus::Envelope envelope)>;
+    using Send = std::function<void(consensus::ReplicaIndex to, consensus::Envelope envelope)>;
     // Creates the attacking client. `share_bytes` is the per-client quota that it will exhaust: the maximum total size
     // of one client's pending requests at one replica.
     GreedyClient(const consensus::Membership& membership, const SimSigner& key, std::size_t share_bytes, Send send)
         : membership_(membership), key_(key), share_bytes_(share_bytes), send_(std::move(send)) {}
 
-    void tick(consensus::ReplicaId primary, std::uint64_t wall_ms);
+    void tick(consensus::ReplicaIndex primary, std::uint64_t wall_ms);
 
  private:
     [[nodiscard]] consensus::Envelope make(std::uint64_t session, std::uint64_t seq, std::size_t bytes,

@@ -9,7 +9,7 @@
 
 namespace loyal::sim {
 
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 
 namespace {
 
@@ -273,11 +273,11 @@ void HostileClient::scatter(Episode& episode, const wire::ClientMessage& message
     Random& random = episode.random;
     const std::size_t n = outside_.membership.replicas.size();
     const Audience audience = episode.audience.value_or(static_cast<Audience>(random.below(audiences)));
-    const ReplicaId primary = outside_.primary();
+    const ReplicaIndex primary = outside_.primary();
     const std::uint64_t chosen = random.below(n);
     const consensus::ClientId client = consensus::client_id_of(episode.key.public_key());
     const auto shared = std::make_shared<const wire::ClientMessage>(message);
-    for (ReplicaId to; to.value < n; to = to.next()) {
+    for (ReplicaIndex to; to.value < n; to = to.next()) {
         const bool receives = audience == Audience::all || (audience == Audience::primary && to == primary) ||
                               (audience == Audience::backups && to != primary) ||
                               (audience == Audience::one && to.value == chosen) ||

@@ -22,9 +22,10 @@ class HostileClient {
         const consensus::Membership& membership;
         Scheduler& scheduler;
         Trace& trace;
-        std::function<consensus::ReplicaId()> primary;
+        std::function<consensus::ReplicaIndex()> primary;
         std::function<OperationSource::Present()> present;
-        std::function<void(consensus::ReplicaId to, const consensus::ClientId& from, const wire::ClientMessage&)> send;
+        std::function<void(consensus::ReplicaIndex to, const consensus::ClientId& from, const wire::ClientMessage&)>
+            send;
         // These two are needed only in a reconfigurable scenario. `operate` submits an operation as an operator.
         const ReferenceModel* store = nullptr;
         std::function<void(kvstore::Operation)> operate = {};

@@ -148,17 +148,17 @@ std::uint64_t SimClient::changes_told() const {
     return told;
 }
 
-void SimClient::connected(consensus::ReplicaId replica) {
+void SimClient::connected(consensus::ReplicaIndex replica) {
     session_->connected(replica, context_.scheduler.now_ms());
     pump();
 }
 
-void SimClient::disconnected(consensus::ReplicaId replica) {
+void SimClient::disconnected(consensus::ReplicaIndex replica) {
     session_->disconnected(replica, context_.scheduler.now_ms());
     pump();
 }
 
-void SimClient::receive(consensus::ReplicaId from, const wire::ReplicaMessage& message) {
+void SimClient::receive(consensus::ReplicaIndex from, const wire::ReplicaMessage& message) {
     session_->receive(from, message, context_.scheduler.now_ms());
     issue();
     pump();

@@ -28,7 +28,7 @@ namespace loyal::sim {
 class ClientWorld {
  public:
     virtual ~ClientWorld() = default;
-    virtual void client_request(std::size_t client, consensus::ReplicaId to, const wire::ClientMessage& message) = 0;
+    virtual void client_request(std::size_t client, consensus::ReplicaIndex to, const wire::ClientMessage& message) = 0;
     virtual ChainChecker& chain() = 0;
     virtual const ChangeLedger& changes() = 0;
     // Returns the next value of a counter that all clients share. It serves as a timestamp that shows which of two
@@ -65,10 +65,10 @@ class SimClient {
               Random random);
 
     void enter_epoch() { session_->enter_epoch(context_.scheduler.now_ms()); }
-    void measured(consensus::ReplicaId replica, TimeUs round_trip_us) { session_->measured(replica, round_trip_us); }
-    void connected(consensus::ReplicaId replica);
-    void disconnected(consensus::ReplicaId replica);
-    void receive(consensus::ReplicaId from, const wire::ReplicaMessage& message);
+    void measured(consensus::ReplicaIndex replica, TimeUs round_trip_us) { session_->measured(replica, round_trip_us); }
+    void connected(consensus::ReplicaIndex replica);
+    void disconnected(consensus::ReplicaIndex replica);
+    void receive(consensus::ReplicaIndex from, const wire::ReplicaMessage& message);
     void tick();
     // Submits an extra operation that is not part of the random workload and has no timeout. Its execution is still
     // checked against the reference model.

@@ -11,7 +11,7 @@ using consensus::BlockRef;
 using consensus::Certificate;
 using consensus::Header;
 using consensus::NewView;
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 using consensus::SignDomain;
 using consensus::View;
 using consensus::ViewChange;
@@ -28,11 +28,11 @@ void Forger::see(const consensus::PeerMessage& message) {
     }
 }
 
-crypto::Signature Forger::sign(ReplicaId signer, SignDomain domain, ByteView content) const {
+crypto::Signature Forger::sign(ReplicaIndex signer, SignDomain domain, ByteView content) const {
     return keys_.at(signer)->sign(consensus::signed_bytes(membership_.context, domain, content));
 }
 
-consensus::Vote Forger::vote(ReplicaId voter, View view, const BlockRef& prep, const BlockRef& com) const {
+consensus::Vote Forger::vote(ReplicaIndex voter, View view, const BlockRef& prep, const BlockRef& com) const {
     consensus::Vote made{view, prep, com, voter, {}};
     made.signature = sign(voter, SignDomain::vote, consensus::vote_content(made));
     return made;
@@ -79,7 +79,7 @@ Certificate Forger::for_other_block(Certificate certificate, Random& random) con
     return certificate;
 }
 
-ViewChange Forger::view_change(ReplicaId voter, View view, Random& random) const {
+ViewChange Forger::view_change(ReplicaIndex voter, View view, Random& random) const {
     ViewChange made;
     made.new_view = view;
     made.voter = voter;
@@ -107,9 +107,9 @@ ViewChange Forger::view_change(ReplicaId voter, View view, Random& random) const
 }
 
 std::optional<NewView> Forger::new_view(View view, const std::vector<ViewChange>& own,
-                                        const std::vector<ReplicaId>& voters, Random& random) const {
+                                        const std::vector<ReplicaIndex>& voters, Random& random) const {
     std::vector<ViewChange> changes = own;
-    for (const ReplicaId voter : voters) {
+    for (const ReplicaIndex voter : voters) {
         const auto sent = view_changes_.find(voter);
         if (sent != view_changes_.end() && sent->second.contains(view) && changes.size() < membership_.quorum().q) {
             changes.push_back(sent->second.at(view));

@@ -15,7 +15,7 @@ namespace loyal::sim {
 using consensus::BlockRef;
 using consensus::CoreState;
 using consensus::PeerMessage;
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 using consensus::View;
 
 namespace {
@@ -67,7 +67,7 @@ class Rounds {
     [[nodiscard]] static Set bit(const Host& host) { return Set{1} << host.number; }
     [[nodiscard]] static bool has(Set set, const Host& host) { return (set & bit(host)) != 0; }
     [[nodiscard]] static CoreState state_of(const Host& host) { return host.process.node().stance(); }
-    [[nodiscard]] static ReplicaId id_of(const Host& host) { return host.process.id(); }
+    [[nodiscard]] static ReplicaIndex id_of(const Host& host) { return host.process.id(); }
     [[nodiscard]] bool leads(const Host& host, View view) const {
         return id_of(host) == consensus::leader_of(view, quorum_.n);
     }
@@ -509,7 +509,7 @@ void Rounds::start_view(const std::vector<consensus::ViewChange>& forged) {
         if (leaders_of(view_) != 0 || (side & to) == 0) {
             continue;
         }
-        std::vector<ReplicaId> voters;
+        std::vector<ReplicaIndex> voters;
         for (const Host* host : shuffled(side == other_side_ ? everybody_ : reporters_)) {
             voters.push_back(id_of(*host));
         }

@@ -31,7 +31,9 @@ struct Sender {
     std::chrono::minutes expiry{5};  // Of the envelopes.
     consensus::Membership membership = cluster.membership();
 
-    [[nodiscard]] consensus::ReplicaId self() const { return membership.place_of(replica_key->identity.public_key()); }
+    [[nodiscard]] consensus::ReplicaIndex self() const {
+        return membership.place_of(replica_key->identity.public_key());
+    }
     [[nodiscard]] std::vector<const config::ReplicaEntry*> targets() const;
     [[nodiscard]] crypto::Signature sign(consensus::SignDomain domain, ByteView content) const;
     // Returns an envelope in a new session. It is signed with `key`, or with the client key if that is null.

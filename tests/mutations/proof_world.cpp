@@ -219,8 +219,8 @@ void ProofWorld::prove_operations(const Built& built) {
                 proof::SignedReceipt of{receipt, {}};
                 for (const std::uint16_t signer : signers) {
                     const Bytes content = consensus::receipt_content(
-                        {{results->height, results->opening.block_id}, tree.digest, consensus::ReplicaId(signer)});
-                    of.signatures.push_back({consensus::ReplicaId(signer),
+                        {{results->height, results->opening.block_id}, tree.digest, consensus::ReplicaIndex(signer)});
+                    of.signatures.push_back({consensus::ReplicaIndex(signer),
                                              replicas_[signer].sign(consensus::signed_bytes(
                                                  membership_.context, consensus::SignDomain::receipt, content))});
                 }
@@ -233,7 +233,7 @@ void ProofWorld::prove_operations(const Built& built) {
 consensus::Vote ProofWorld::vote_for(const consensus::BlockRef& head, std::uint16_t voter) const {
     consensus::Vote vote;
     vote.prep = vote.com = head;
-    vote.voter = consensus::ReplicaId(voter);
+    vote.voter = consensus::ReplicaIndex(voter);
     vote.signature = replicas_[voter].sign(
         consensus::signed_bytes(membership_.context, consensus::SignDomain::vote, consensus::vote_content(vote)));
     return vote;
@@ -291,7 +291,7 @@ void ProofWorld::prove_trees(const Built& built) {
         for (const kvstore::KeyGap& gap : must(kvstore::check_range_proof(tree.range, root.root), "a range").gaps) {
             auto& signatures = tree.gaps.emplace_back();
             for (const std::uint16_t signer : gap_signers[gaps / 2 % gap_signers.size()]) {
-                const consensus::ReplicaId replica(signer);
+                const consensus::ReplicaIndex replica(signer);
                 signatures.push_back({replica, replicas_[signer].sign(consensus::signed_bytes(
                                                    membership_.context, consensus::SignDomain::state_gap,
                                                    kvstore::gap_content({root, gap, replica})))});
@@ -307,7 +307,7 @@ void ProofWorld::prove_trees(const Built& built) {
 void ProofWorld::keep_signed(const Built& built, const kvstore::StateRoot& root, kvstore::StateProof proof) {
     const bool crash = membership_.fault_model == consensus::FaultModel::crash;
     const auto signed_by = [&](std::uint16_t signer) {
-        const consensus::ReplicaId replica(signer);
+        const consensus::ReplicaIndex replica(signer);
         return kvstore::SignedRoot{
             root, replica,
             replicas_[signer].sign(consensus::signed_bytes(membership_.context, consensus::SignDomain::state_root,
@@ -353,7 +353,7 @@ ProofWorld::Claim ProofWorld::claim_of(const proof::Proof& proof, const proof::P
             }
         }
     }
-    for (const consensus::ReplicaId signer : proven.signers) {
+    for (const consensus::ReplicaIndex signer : proven.signers) {
         out.number(signer.value);
     }
     return out.take();

@@ -36,7 +36,7 @@ class BlockSource {
         std::size_t members = 0;
     };
     // `connection` must outlive this object.
-    BlockSource(ReplicaId peer, const ConnectionEstimate& connection, const Settings& settings)
+    BlockSource(ReplicaIndex peer, const ConnectionEstimate& connection, const Settings& settings)
         : peer_(peer), connection_(connection), settings_(settings) {}
 
     // ---- Events
@@ -62,7 +62,7 @@ class BlockSource {
     void expire(std::uint64_t others_ms, std::uint64_t now_ms);
 
     // ---- Queries
-    [[nodiscard]] ReplicaId peer() const { return peer_; }
+    [[nodiscard]] ReplicaIndex peer() const { return peer_; }
     [[nodiscard]] const std::deque<RangeRequest>& requests() const { return requests_; }
     // Returns the number of requests that are not late, and the oldest of them or null.
     [[nodiscard]] std::size_t outstanding() const;
@@ -89,7 +89,7 @@ class BlockSource {
     [[nodiscard]] std::uint64_t lost_after_ms() const;
     void heard(std::uint64_t now_ms);
 
-    ReplicaId peer_;
+    ReplicaIndex peer_;
     const ConnectionEstimate& connection_;
     Settings settings_;
     std::deque<RangeRequest> requests_;         // Oldest first.

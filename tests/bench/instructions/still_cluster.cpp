@@ -73,10 +73,10 @@ StillCluster::StillCluster(const std::filesystem::path& folder, std::size_t repl
     }
     connect_all();
     for (std::uint16_t id = 0; id < replicas; ++id) {
-        const consensus::ReplicaId self(id);
+        const consensus::ReplicaIndex self(id);
         replicas_.push_back(std::make_unique<StillReplica>(
             cluster_, id,
-            StillReplica::Outbox{[this, self](consensus::ReplicaId to, ByteView frame) {
+            StillReplica::Outbox{[this, self](consensus::ReplicaIndex to, ByteView frame) {
                                      send(*between_replicas_[self.value][to.value], frame,
                                           [this, self, to](Bytes arrived) {
                                               replicas_[to.value]->from_peer(self, std::move(arrived));
@@ -96,11 +96,11 @@ StillCluster::StillCluster(const std::filesystem::path& folder, std::size_t repl
     for (std::uint16_t id = 0; id < replicas; ++id) {
         for (std::uint16_t peer = 0; peer < replicas; ++peer) {
             if (peer != id) {
-                replicas_[id]->peer_up(consensus::ReplicaId(peer));
+                replicas_[id]->peer_up(consensus::ReplicaIndex(peer));
             }
         }
         replicas_[id]->client_up(client_);
-        session_.connected(consensus::ReplicaId(id), now_ms_);
+        session_.connected(consensus::ReplicaIndex(id), now_ms_);
     }
 }
 

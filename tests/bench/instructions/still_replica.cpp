@@ -30,7 +30,7 @@ void or_throw(const Result<void>& result, const char* what) {
 
 replica::NodeOptions options_of(const config::Cluster& cluster, std::uint16_t id) {
     replica::NodeOptions options;
-    options.core.self = consensus::ReplicaId(id);
+    options.core.self = consensus::ReplicaIndex(id);
     options.core.tenure_ms = 0;
     options.core.tenure_blocks = 0;
     options.core.heartbeat_ms = cluster.timers.heartbeat_ms;
@@ -53,7 +53,7 @@ void StillReplica::start(std::uint64_t now_ms) {
     node_.start(now_ms);
 }
 
-void StillReplica::send(consensus::ReplicaId to, const replica::OutgoingFrame& frame) {
+void StillReplica::send(consensus::ReplicaIndex to, const replica::OutgoingFrame& frame) {
     outbox_.to_peer(to, *frame.bytes());
 }
 

@@ -23,16 +23,16 @@ inline constexpr replica::LinkId client_link = 1;
 class StillReplica final : private replica::NodePort {
  public:
     struct Outbox {  // frames, in order
-        std::function<void(consensus::ReplicaId to, ByteView frame)> to_peer;
+        std::function<void(consensus::ReplicaIndex to, ByteView frame)> to_peer;
         std::function<void(ByteView frame)> to_client;
     };
     // Opens the replica's data folder. Throws std::runtime_error when that fails.
     StillReplica(const config::Cluster& cluster, std::uint16_t id, Outbox outbox);
 
     void start(std::uint64_t now_ms);
-    void peer_up(consensus::ReplicaId peer) { node_.peer_up(peer); }
+    void peer_up(consensus::ReplicaIndex peer) { node_.peer_up(peer); }
     void client_up(const consensus::ClientId& client) { node_.client_connected(client_link, client); }
-    void from_peer(consensus::ReplicaId from, Bytes frame) { peer_frames_.emplace_back(from, std::move(frame)); }
+    void from_peer(consensus::ReplicaIndex from, Bytes frame) { peer_frames_.emplace_back(from, std::move(frame)); }
     void from_client(const consensus::ClientId& client, Bytes frame) {
         client_frames_.emplace_back(client, std::move(frame));
     }
@@ -44,7 +44,7 @@ class StillReplica final : private replica::NodePort {
     }
 
  private:
-    void send(consensus::ReplicaId to, const replica::OutgoingFrame& frame) override;
+    void send(consensus::ReplicaIndex to, const replica::OutgoingFrame& frame) override;
     void to_client(replica::LinkId link, const wire::ReplicaMessage& message) override;
     void persist(consensus::Persist persist) override { to_log_.push_back(std::move(persist)); }
     void execute(consensus::BlockPtr block) override;
@@ -54,8 +54,8 @@ class StillReplica final : private replica::NodePort {
     void serve_committed(const consensus::ServeCommitted&) override {}
     void stable(const consensus::Stable&) override {}
     void fetch_state(const consensus::FetchState&) override {}
-    void serve_state(consensus::ReplicaId, consensus::StateRequest) override {}
-    void state_chunk(consensus::ReplicaId, consensus::StateChunk) override {}
+    void serve_state(consensus::ReplicaIndex, consensus::StateRequest) override {}
+    void state_chunk(consensus::ReplicaIndex, consensus::StateChunk) override {}
     void accuse(const consensus::Accuse&) override {}
     void log(const std::string&) override {}
     std::uint64_t wall_us() override { return now_ms_ * 1'000; }
@@ -73,7 +73,7 @@ class StillReplica final : private replica::NodePort {
     replica::OpenedData data_;
     replica::Node node_;
     std::uint64_t now_ms_ = 0;
-    std::deque<std::pair<consensus::ReplicaId, Bytes>> peer_frames_;
+    std::deque<std::pair<consensus::ReplicaIndex, Bytes>> peer_frames_;
     std::deque<std::pair<consensus::ClientId, Bytes>> client_frames_;
     std::vector<consensus::Persist> to_log_;
     std::deque<std::function<void()>> to_state_;

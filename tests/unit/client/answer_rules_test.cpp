@@ -23,17 +23,17 @@ Hlc at(std::uint64_t wall_ms) {
 
 TEST(ClusterClock, one_replica_is_not_believed_where_one_may_lie) {
     ClusterClock clock(4, 2);
-    clock.report(ReplicaId(0), at(1'000), 0);
+    clock.report(ReplicaIndex(0), at(1'000), 0);
     EXPECT_FALSE(clock.believed_ms(0));
-    clock.report(ReplicaId(1), at(1'100), 0);
+    clock.report(ReplicaIndex(1), at(1'100), 0);
     EXPECT_EQ(clock.believed_ms(0), 1'000U);
 }
 
 TEST(ClusterClock, reports_are_carried_forward) {
     ClusterClock clock(3, 1);
-    clock.report(ReplicaId(2), at(1'000), 50);
+    clock.report(ReplicaIndex(2), at(1'000), 50);
     EXPECT_EQ(clock.believed_ms(80), 1'030U);
-    clock.report(ReplicaId(2), at(900), 90);
+    clock.report(ReplicaIndex(2), at(900), 90);
     EXPECT_EQ(clock.believed_ms(90), 1'040U) << "the time of an older block does not turn the clock back";
 }
 
@@ -42,7 +42,7 @@ TEST(ClusterClock, an_agreed_block_time_lifts_or_restarts_it) {
     clock.at_least(at(7'000), 10);
     EXPECT_EQ(clock.believed_ms(10), 7'000U);
     for (std::uint16_t i = 0; i < 4; ++i) {
-        clock.report(ReplicaId(i), at(9'000'000), 10);
+        clock.report(ReplicaIndex(i), at(9'000'000), 10);
     }
     clock.restart(at(8'000), 20);
     EXPECT_EQ(clock.believed_ms(25), 8'005U);
@@ -57,7 +57,7 @@ RC_GTEST_PROP(ClusterClock, with_all_honest_reports_in_the_belief_lies_between_t
         const bool lies = i < quorum.fb;
         const auto wall_ms =
             lies ? *rc::gen::inRange<std::uint64_t>(0, 1'000'000) : *rc::gen::inRange<std::uint64_t>(400'000, 500'000);
-        clock.report(ReplicaId(i), at(wall_ms), 0);
+        clock.report(ReplicaIndex(i), at(wall_ms), 0);
         if (!lies) {
             honest.push_back(wall_ms);
         }
@@ -73,7 +73,7 @@ crypto::Digest value(std::uint8_t number) {
     return crypto::digest_of("read", ByteView(&number, 1));
 }
 ReadVote vote(std::uint16_t replica, std::uint8_t result, std::uint64_t executed, std::uint64_t lock) {
-    return {ReplicaId(replica), value(result), Height(executed), Height(lock)};
+    return {ReplicaIndex(replica), value(result), Height(executed), Height(lock)};
 }
 const Quorum four = Quorum::of(FaultModel::byzantine, 4);
 
@@ -158,10 +158,10 @@ wire::OutcomeReply word(const kvstore::Outcome& outcome, bool full) {
 TEST(Ballot, w_digests_and_one_outcome_that_hashes_to_it) {
     Ballot ballot(4);
     const kvstore::Outcome outcome = ScriptedCluster::outcome(Seq(1));
-    ballot.take(ReplicaId(0), word(outcome, false));
-    ballot.take(ReplicaId(1), word(outcome, false));
+    ballot.take(ReplicaIndex(0), word(outcome, false));
+    ballot.take(ReplicaIndex(1), word(outcome, false));
     EXPECT_FALSE(ballot.agreed(2)) << "nobody has said what it is";
-    ballot.take(ReplicaId(2), word(outcome, true));
+    ballot.take(ReplicaIndex(2), word(outcome, true));
     ASSERT_TRUE(ballot.agreed(2));
     EXPECT_EQ(ballot.agreed(2)->outcome, outcome);
     EXPECT_EQ(members_of(ballot.agreed(2)->replicas).size(), 3U);
@@ -170,7 +170,7 @@ TEST(Ballot, w_digests_and_one_outcome_that_hashes_to_it) {
 TEST(Ballot, one_replica_counts_once) {
     Ballot ballot(4);
     for (int i = 0; i < 5; ++i) {
-        ballot.take(ReplicaId(3), word(ScriptedCluster::outcome(Seq(1)), true));
+        ballot.take(ReplicaIndex(3), word(ScriptedCluster::outcome(Seq(1)), true));
     }
     EXPECT_FALSE(ballot.agreed(2));
 }
@@ -179,11 +179,11 @@ TEST(Ballot, an_outcome_that_does_not_hash_to_its_digest_is_no_word) {
     Ballot ballot(4);
     wire::OutcomeReply forged = word(ScriptedCluster::outcome(Seq(1)), true);
     forged.outcome->revision = kvstore::Revision(666);
-    ballot.take(ReplicaId(0), forged);
+    ballot.take(ReplicaIndex(0), forged);
     EXPECT_EQ(ballot.voters(), 0U);
     wire::OutcomeReply shifted = word(ScriptedCluster::outcome(Seq(2)), true);
     shifted.seq = Seq(1);
-    ballot.take(ReplicaId(0), shifted);
+    ballot.take(ReplicaIndex(0), shifted);
     EXPECT_EQ(ballot.voters(), 0U);
 }
 
@@ -191,11 +191,11 @@ TEST(Ballot, a_later_word_replaces_the_earlier_one) {
     Ballot ballot(4);
     const kvstore::Outcome refused = ScriptedCluster::outcome(Seq(1), kvstore::Status::window);
     const kvstore::Outcome done = ScriptedCluster::outcome(Seq(1));
-    ballot.take(ReplicaId(0), word(refused, true));
-    ballot.take(ReplicaId(0), word(done, true));
-    ballot.take(ReplicaId(1), word(refused, true));
+    ballot.take(ReplicaIndex(0), word(refused, true));
+    ballot.take(ReplicaIndex(0), word(done, true));
+    ballot.take(ReplicaIndex(1), word(refused, true));
     EXPECT_FALSE(ballot.agreed(2));
-    ballot.take(ReplicaId(1), word(done, true));
+    ballot.take(ReplicaIndex(1), word(done, true));
     EXPECT_EQ(ballot.agreed(2)->outcome, done);
 }
 

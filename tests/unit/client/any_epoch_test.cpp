@@ -18,7 +18,7 @@ namespace {
 using consensus::Epoch;
 using consensus::Height;
 using consensus::Membership;
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 using consensus::SignDomain;
 
 // Replica N has the key of seed N + 1, as in sample_cluster().
@@ -28,13 +28,13 @@ crypto::Identity key_of_seed(unsigned number) {
     return crypto::Identity::from_seed(seed);
 }
 
-crypto::Signature signed_by(const Membership& members, ReplicaId place, SignDomain domain, ByteView content) {
+crypto::Signature signed_by(const Membership& members, ReplicaIndex place, SignDomain domain, ByteView content) {
     return key_of_seed(members.number_of(place) + 1U).sign(consensus::signed_bytes(members.context, domain, content));
 }
 
 consensus::Vote vote_of(const Membership& members, std::uint16_t place, consensus::View view,
                         const consensus::BlockRef& block) {
-    consensus::Vote vote{view, block, block, ReplicaId(place), {}};
+    consensus::Vote vote{view, block, block, ReplicaIndex(place), {}};
     vote.signature = signed_by(members, vote.voter, SignDomain::vote, consensus::vote_content(vote));
     return vote;
 }
@@ -84,7 +84,7 @@ class AnyEpoch : public testing::Test {
         of.receipt.operation = kvstore::encode_operation(kvstore::Put{bytes_of("k"), bytes_of("v")});
         of.receipt.outcome.height = Height(height);
         of.receipt.leaves = 1;
-        for (const ReplicaId place : {ReplicaId(0), ReplicaId(1)}) {
+        for (const ReplicaIndex place : {ReplicaIndex(0), ReplicaIndex(1)}) {
             const Bytes content = consensus::receipt_content(
                 {{Height(height), of.receipt.block_id}, kvstore::executed_digest_of(of.receipt).value(), place});
             of.signatures.push_back({place, signed_by(members, place, SignDomain::receipt, content)});
@@ -104,14 +104,14 @@ class AnyEpoch : public testing::Test {
 
 TEST_F(AnyEpoch, a_receipt_of_each_epoch_verifies_in_each_and_names_numbers) {
     for (const Membership* then : {&first, &second, &third}) {
-        const std::uint16_t lowest = then->number_of(ReplicaId(0));
+        const std::uint16_t lowest = then->number_of(ReplicaIndex(0));
         const proof::Proof proof = receipt_in(*then, 50);
         EXPECT_EQ(proof::encode_proof(proof)[8], then == &first ? 1 : 2);
         for (const Membership* known : {&first, &second, &third}) {
             const auto proven = check(*known, proof);
             ASSERT_TRUE(proven) << proven.error().message;
             EXPECT_EQ(proven->epoch, then->epoch());
-            EXPECT_THAT(proven->signers, testing::ElementsAre(ReplicaId(lowest), ReplicaId(lowest).next()));
+            EXPECT_THAT(proven->signers, testing::ElementsAre(ReplicaIndex(lowest), ReplicaIndex(lowest).next()));
         }
     }
 }
@@ -174,15 +174,15 @@ class ChangingSource final : public Source {
         inner.current.assign(5, state);
         inner.kept = Height(32);
     }
-    void checkpoint(ReplicaId replica, OnCheckpoint done) override { inner.checkpoint(replica, std::move(done)); }
-    void part(ReplicaId replica, consensus::StateRequest request, OnPart done) override {
+    void checkpoint(ReplicaIndex replica, OnCheckpoint done) override { inner.checkpoint(replica, std::move(done)); }
+    void part(ReplicaIndex replica, consensus::StateRequest request, OnPart done) override {
         if (has_changed() && replica.value == 0) {
             return done(fail(Errc::unavailable, "gone"));
         }
         inner.part(replica, std::move(request), std::move(done));
     }
     Result<Height> keep_state() override { return inner.keep_state(); }
-    void snapshot(ReplicaId replica, Height from, OnCheckpoint done) override {
+    void snapshot(ReplicaIndex replica, Height from, OnCheckpoint done) override {
         inner.snapshot(replica, from, std::move(done));
     }
     std::optional<Membership> later_than(Epoch epoch) override {
@@ -212,7 +212,7 @@ TEST_F(AnyEpoch, a_backup_goes_on_with_the_next_members_and_keeps_the_signatures
     const TakeOptions options = options_for(cluster, folder / "backup");
     const auto taken = take_backup(options, source);
     ASSERT_TRUE(taken) << taken.error().message;
-    EXPECT_GT(source.inner.asked[ReplicaId(4)], 0U);
+    EXPECT_GT(source.inner.asked[ReplicaIndex(4)], 0U);
     const auto facts = verify_backup(options.path);
     ASSERT_TRUE(facts) << facts.error().message;
     EXPECT_EQ(facts->keys, 300U);
@@ -227,7 +227,7 @@ TEST_F(AnyEpoch, a_backup_of_format_3_goes_on_with_the_next_members) {
     ChangingSource source(tree, next_epoch(tree.membership(), 100), 3);
     const auto taken = take_backup(options_for(tree, folder / "backup"), source);
     ASSERT_TRUE(taken) << taken.error().message;
-    EXPECT_GT(source.inner.asked[ReplicaId(4)], 0U);
+    EXPECT_GT(source.inner.asked[ReplicaIndex(4)], 0U);
     EXPECT_EQ(verify_backup(folder / "backup").value().keys, 300U);
 }
 

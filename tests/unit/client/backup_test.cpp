@@ -134,7 +134,7 @@ TEST_P(Backup, holds_the_state_that_was_kept_for_it) {
     everybody_has(interval, 10);
     source.on_keep = [this] { everybody_has(interval + 7, 300); };
     source.kept = consensus::Height(interval + 7);
-    source.spoil_word = [](consensus::ReplicaId replica, kvstore::SnapshotProof& proof) {
+    source.spoil_word = [](consensus::ReplicaIndex replica, kvstore::SnapshotProof& proof) {
         if (replica.value == 0) {
             proof.root = crypto::digest_of("false", {});
         }
@@ -166,7 +166,7 @@ TEST_P(Backup, believes_no_single_replica) {
 TEST_P(Backup, waits_while_as_many_replicas_as_must_agree_get_further) {
     source.kept = consensus::Height(interval + 7);
     std::uint32_t asked = 0;
-    source.looked_at = [&](consensus::ReplicaId replica) {
+    source.looked_at = [&](consensus::ReplicaIndex replica) {
         if (replica.value == 3 && ++asked == 30) {
             everybody_has(interval + 7, 10);
         }
@@ -182,7 +182,9 @@ TEST_P(Backup, waits_while_as_many_replicas_as_must_agree_get_further) {
 TEST_P(Backup, does_not_wait_for_a_single_replica_that_says_so) {
     source.kept = consensus::Height(interval + 7);
     std::uint32_t asked = 0;
-    source.looked_at = [&](consensus::ReplicaId replica) { return replica.value == 2 ? std::min(++asked, 100U) : 0; };
+    source.looked_at = [&](consensus::ReplicaIndex replica) {
+        return replica.value == 2 ? std::min(++asked, 100U) : 0;
+    };
     TakeOptions impatient = options();
     impatient.patience_ms = 200;
     const auto report = take_backup(impatient, source);
@@ -263,7 +265,7 @@ TEST_P(Backup, is_written_where_renames_know_no_flags) {
 
 TEST_P(Backup, does_without_replicas_that_lie_and_names_them) {
     everybody_has(interval, 500);
-    source.spoil = [](consensus::ReplicaId replica, const consensus::StateRequest&, consensus::StateChunk& chunk) {
+    source.spoil = [](consensus::ReplicaIndex replica, const consensus::StateRequest&, consensus::StateChunk& chunk) {
         if (replica.value == 2 && chunk.content && !chunk.content->empty()) {
             Bytes content = *chunk.content;
             content.back() ^= 1U;
@@ -278,8 +280,8 @@ TEST_P(Backup, does_without_replicas_that_lie_and_names_them) {
 
 TEST_P(Backup, does_without_replicas_that_are_away) {
     everybody_has(interval, 200);
-    source.unreachable[consensus::ReplicaId(1)] = Error{Errc::unavailable, "connection refused"};
-    source.unreachable[consensus::ReplicaId(3)] = Error{Errc::unavailable, "connection refused"};
+    source.unreachable[consensus::ReplicaIndex(1)] = Error{Errc::unavailable, "connection refused"};
+    source.unreachable[consensus::ReplicaIndex(3)] = Error{Errc::unavailable, "connection refused"};
     const auto report = take_backup(options(), source);
     ASSERT_TRUE(report) << report.error().message;
     expect_backup_of(interval, 200);
@@ -289,7 +291,7 @@ TEST_P(Backup, takes_the_newest_certificate_that_verifies) {
     everybody_has(interval, 10);
     source.current[1] = std::make_shared<const Snapshot>(cluster, 2 * interval, sample_data(20));
     source.current[2] = std::make_shared<const Snapshot>(cluster, 3 * interval, sample_data(30));
-    source.spoil_proof = [](consensus::ReplicaId replica, consensus::CheckpointProof& proof) {
+    source.spoil_proof = [](consensus::ReplicaIndex replica, consensus::CheckpointProof& proof) {
         if (replica.value == 2) {
             proof.headers[0].checkpoint_root = crypto::digest_of("false", {});
         }
@@ -331,7 +333,7 @@ TEST_P(Backup, says_how_far_away_the_first_checkpoint_is) {
 
 TEST_P(Backup, says_why_nobody_could_be_asked) {
     for (std::uint16_t id = 0; id < 4; ++id) {
-        source.unreachable[consensus::ReplicaId(id)] = Error{Errc::permission, "only a client with the admin right"};
+        source.unreachable[consensus::ReplicaIndex(id)] = Error{Errc::permission, "only a client with the admin right"};
     }
     const auto report = take_backup(options(), source);
     ASSERT_FALSE(report);
@@ -343,14 +345,14 @@ TEST_P(Backup, says_why_nobody_could_be_asked) {
 class RepeatedDenials final : public Source {
  public:
     explicit RepeatedDenials(MemorySource& honest) : honest_(honest) {}
-    void checkpoint(consensus::ReplicaId replica, OnCheckpoint done) override {
+    void checkpoint(consensus::ReplicaIndex replica, OnCheckpoint done) override {
         honest_.checkpoint(replica, std::move(done));
     }
-    void part(consensus::ReplicaId replica, consensus::StateRequest request, OnPart done) override {
+    void part(consensus::ReplicaIndex replica, consensus::StateRequest request, OnPart done) override {
         honest_.part(replica, std::move(request), std::move(done));
     }
     Result<consensus::Height> keep_state() override { return honest_.keep_state(); }
-    void snapshot(consensus::ReplicaId replica, consensus::Height from, OnCheckpoint done) override {
+    void snapshot(consensus::ReplicaIndex replica, consensus::Height from, OnCheckpoint done) override {
         if (replica.value != 0) {
             return honest_.snapshot(replica, polls_ < 3 ? from.next() : from, std::move(done));
         }
@@ -383,7 +385,7 @@ TEST_P(Backup, gives_up_when_nothing_comes) {
     source.before_part = [this](std::size_t answered) {
         if (is_midway(answered, 50)) {
             for (std::uint16_t id = 0; id < 4; ++id) {
-                source.unreachable[consensus::ReplicaId(id)] = Error{Errc::unavailable, "connection refused"};
+                source.unreachable[consensus::ReplicaIndex(id)] = Error{Errc::unavailable, "connection refused"};
             }
         }
     };
@@ -547,9 +549,9 @@ TEST_F(ForgedBackup, with_another_certificate_is_refused) {
 
 TEST_F(ForgedBackup, with_other_words_for_its_state_is_refused) {
     const auto said = [](const Snapshot& state, std::vector<std::uint16_t> replicas) {
-        kvstore::SnapshotProof proof = state.word_of(consensus::ReplicaId(replicas.front()));
+        kvstore::SnapshotProof proof = state.word_of(consensus::ReplicaIndex(replicas.front()));
         for (std::size_t i = 1; i < replicas.size(); ++i) {
-            proof.words.push_back(state.word_of(consensus::ReplicaId(replicas[i])).words.front());
+            proof.words.push_back(state.word_of(consensus::ReplicaIndex(replicas[i])).words.front());
         }
         return proof;
     };
@@ -560,7 +562,7 @@ TEST_F(ForgedBackup, with_other_words_for_its_state_is_refused) {
     EXPECT_THAT(refusal_of({{}, {}, {}, said(state, {1, 1})}), HasSubstr("its certificate"));
     EXPECT_THAT(refusal_of({{}, {}, {}, said(other, {1, 3})}), HasSubstr("do not match"));
     kvstore::SnapshotProof mixed = said(state, {1, 3});
-    mixed.words.back() = other.word_of(consensus::ReplicaId(3)).words.front();
+    mixed.words.back() = other.word_of(consensus::ReplicaIndex(3)).words.front();
     EXPECT_THAT(refusal_of({{}, {}, {}, mixed}), HasSubstr("replica 3"));
 }
 

@@ -161,7 +161,7 @@ void Snapshot::prove(const config::Cluster& cluster, const consensus::Header& bl
     consensus::Certificate commit{consensus::CertKind::commit, consensus::View(1), carrier, {}, {}};
     const consensus::BlockRef ref{carrier.height, consensus::header_id(membership.context, carrier)};
     for (std::uint16_t voter = 0; voter < 3; ++voter) {
-        consensus::Vote vote{consensus::View(1), ref, ref, ReplicaId(voter), {}};
+        consensus::Vote vote{consensus::View(1), ref, ref, ReplicaIndex(voter), {}};
         const Bytes content = consensus::vote_content(vote);
         vote.signature = identity_of(static_cast<std::uint8_t>(voter + 1))
                              .sign(consensus::signed_bytes(membership.context, consensus::SignDomain::vote, content));
@@ -170,7 +170,7 @@ void Snapshot::prove(const config::Cluster& cluster, const consensus::Header& bl
     proof_.commit = std::move(commit);
 }
 
-kvstore::SnapshotProof Snapshot::word_of(ReplicaId replica) const {
+kvstore::SnapshotProof Snapshot::word_of(ReplicaIndex replica) const {
     const kvstore::StateRoot root{proof_.block.height, root_};
     const Bytes content =
         consensus::signed_bytes(context_, consensus::SignDomain::state_root, kvstore::root_content(root, replica));
@@ -234,7 +234,7 @@ Result<consensus::StateChunk> Snapshot::answer(const consensus::StateRequest& re
     return kvstore::serve_state_part(SnapshotCheckpoints(*this), request).chunk;
 }
 
-void MemorySource::checkpoint(ReplicaId replica, OnCheckpoint done) {
+void MemorySource::checkpoint(ReplicaIndex replica, OnCheckpoint done) {
     if (const auto gone = unreachable.find(replica); gone != unreachable.end()) {
         return done(tl::unexpected(gone->second));
     }
@@ -254,7 +254,7 @@ void MemorySource::checkpoint(ReplicaId replica, OnCheckpoint done) {
     done(answer);
 }
 
-void MemorySource::snapshot(ReplicaId replica, Height from, OnCheckpoint done) {
+void MemorySource::snapshot(ReplicaIndex replica, Height from, OnCheckpoint done) {
     if (const auto gone = unreachable.find(replica); gone != unreachable.end()) {
         return done(tl::unexpected(gone->second));
     }
@@ -269,7 +269,7 @@ void MemorySource::snapshot(ReplicaId replica, Height from, OnCheckpoint done) {
     done(answer);
 }
 
-void MemorySource::part(ReplicaId replica, consensus::StateRequest request, OnPart done) {
+void MemorySource::part(ReplicaIndex replica, consensus::StateRequest request, OnPart done) {
     if (before_part) {
         before_part(parts);
     }

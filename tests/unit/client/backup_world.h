@@ -19,7 +19,7 @@
 namespace loyal::backup::test {
 
 using consensus::Height;
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 using consensus::StateFormat;
 
 inline constexpr std::uint64_t interval = 64;
@@ -37,7 +37,7 @@ class Snapshot {
 
     [[nodiscard]] const consensus::CheckpointProof& proof() const { return proof_; }
     // A replica's word for it, when it was asked for and is no checkpoint.
-    [[nodiscard]] kvstore::SnapshotProof word_of(ReplicaId replica) const;
+    [[nodiscard]] kvstore::SnapshotProof word_of(ReplicaIndex replica) const;
     [[nodiscard]] Result<consensus::StateChunk> answer(const consensus::StateRequest& request) const;
     // The state, if it has format 2.
     [[nodiscard]] const std::map<kvstore::LeafName, kvstore::StateRecord>& records() const { return records_; }
@@ -69,28 +69,28 @@ class Snapshot {
 class MemorySource final : public Source {
  public:
     explicit MemorySource(std::size_t replicas) : current(replicas) {}
-    void checkpoint(ReplicaId replica, OnCheckpoint done) override;
-    void part(ReplicaId replica, consensus::StateRequest request, OnPart done) override;
+    void checkpoint(ReplicaIndex replica, OnCheckpoint done) override;
+    void part(ReplicaIndex replica, consensus::StateRequest request, OnPart done) override;
     Result<Height> keep_state() override {
         if (on_keep) {
             on_keep();
         }
         return kept;
     }
-    void snapshot(ReplicaId replica, Height from, OnCheckpoint done) override;
+    void snapshot(ReplicaIndex replica, Height from, OnCheckpoint done) override;
 
     std::size_t withheld_proofs = 0;  // The number of further responses that lack their checkpoint's proof.
     Height kept;                      // 0: it cannot be asked for
     std::function<void()> on_keep;
-    std::function<void(ReplicaId, kvstore::SnapshotProof&)> spoil_word;
-    std::function<std::uint32_t(ReplicaId)> looked_at;     // how far it is with the snapshot
+    std::function<void(ReplicaIndex, kvstore::SnapshotProof&)> spoil_word;
+    std::function<std::uint32_t(ReplicaIndex)> looked_at;  // how far it is with the snapshot
     std::vector<std::shared_ptr<const Snapshot>> current;  // by replica; null: no checkpoint
-    std::map<ReplicaId, Error> unreachable;
+    std::map<ReplicaIndex, Error> unreachable;
     // May alter what a replica answers.
-    std::function<void(ReplicaId, const consensus::StateRequest&, consensus::StateChunk&)> spoil;
-    std::function<void(ReplicaId, consensus::CheckpointProof&)> spoil_proof;
+    std::function<void(ReplicaIndex, const consensus::StateRequest&, consensus::StateChunk&)> spoil;
+    std::function<void(ReplicaIndex, consensus::CheckpointProof&)> spoil_proof;
     std::function<void(std::size_t answered)> before_part;
-    std::map<ReplicaId, std::size_t> asked;
+    std::map<ReplicaIndex, std::size_t> asked;
     std::size_t parts = 0;
     std::size_t version_requests = 0;  // The requests for versions, if the state has format 3.
 };

@@ -91,7 +91,7 @@ TEST(ClientLinks, an_unproven_epoch_does_not_hold_a_status_beyond_its_timeout) {
     options.connect_timeout_ms = hour_ms;
     const auto client = open(std::move(options));
     // The WELCOME precedes this response, so the client is fetching the proof from here on.
-    ASSERT_TRUE(client->control_sync(ReplicaId(3), "none"));
+    ASSERT_TRUE(client->control_sync(consensus::ReplicaId(3), "none"));
     EXPECT_EQ(client->status_sync(50).size(), 4U);
     EXPECT_EQ(client->poll_status_sync(50).size(), 4U);
 }
@@ -130,8 +130,8 @@ TEST(ClientLinks, a_stale_read_comes_from_whoever_is_there_or_from_the_one_that_
         EXPECT_TRUE(read.ok) << read.why;
     }
     const auto client = open(without_timeout(cluster.options()));
-    EXPECT_FALSE(client->read_stale_sync(key_range("k"), ReplicaId(1)).ok);
-    EXPECT_TRUE(client->read_stale_sync(key_range("k"), ReplicaId(3)).ok);
+    EXPECT_FALSE(client->read_stale_sync(key_range("k"), consensus::ReplicaId(1)).ok);
+    EXPECT_TRUE(client->read_stale_sync(key_range("k"), consensus::ReplicaId(3)).ok);
 }
 
 TEST(ClientLinks, a_value_of_a_mebibyte_fits) {
@@ -227,7 +227,7 @@ TEST(ClientLinks, a_connection_has_keepalive_and_no_deadline_for_unread_data) {
     LoopbackCluster cluster;
     const ClientOptions options = cluster.options();
     const auto client = open(options);
-    ASSERT_TRUE(client->read_stale_sync(key_range("k"), ReplicaId(0)).ok);
+    ASSERT_TRUE(client->read_stale_sync(key_range("k"), consensus::ReplicaId(0)).ok);
     int connections = 0;
     for (const auto& entry : std::filesystem::directory_iterator("/proc/self/fd")) {
         const int descriptor = std::stoi(entry.path().filename().string());
@@ -313,13 +313,13 @@ TEST(ClientLinks, status_has_a_row_for_every_replica_also_for_one_that_is_gone) 
 TEST(ClientLinks, a_fault_is_set_or_refused_by_the_replica_itself) {
     LoopbackCluster cluster;
     const auto client = open(cluster.options());
-    const auto none = client->control_sync(ReplicaId(1), "none");
+    const auto none = client->control_sync(consensus::ReplicaId(1), "none");
     ASSERT_TRUE(none) << none.error().message;
     EXPECT_EQ(*none, "none");
-    const auto refused = client->control_sync(ReplicaId(1), "equivocate");
+    const auto refused = client->control_sync(consensus::ReplicaId(1), "equivocate");
     ASSERT_FALSE(refused);
     EXPECT_EQ(refused.error().code, Errc::permission);
-    EXPECT_EQ(client->control_sync(ReplicaId(9), "none").error().code, Errc::invalid_argument);
+    EXPECT_EQ(client->control_sync(consensus::ReplicaId(9), "none").error().code, Errc::invalid_argument);
 }
 
 TEST(ClientLinks, closing_answers_everything_and_what_comes_later) {

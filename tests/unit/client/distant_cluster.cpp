@@ -22,7 +22,7 @@ DistantCluster::DistantCluster(const RoundTrips& trips_ms, Handshake handshake)
       commit_ms(nth_smallest({trips_ms.begin(), trips_ms.end()}, 3) + 1),
       scripted(4, FaultModel::byzantine, {}, SessionOptions{}.probe_every_ms) {
     for (std::uint16_t id = 0; id < 4 && handshake != Handshake::unknown; ++id) {
-        scripted.session.measured(ReplicaId(id), handshake == Handshake::real ? 1'000 * trips_ms.at(id) : 100);
+        scripted.session.measured(ReplicaIndex(id), handshake == Handshake::real ? 1'000 * trips_ms.at(id) : 100);
     }
     scripted.connect_all();
 }

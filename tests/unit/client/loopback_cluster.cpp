@@ -23,7 +23,7 @@ using asio::ip::tcp;
 using boost::system::error_code;
 using consensus::Height;
 using consensus::Hlc;
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 using consensus::View;
 
 namespace {
@@ -171,9 +171,9 @@ struct LoopbackCluster::State {
     }
     [[nodiscard]] wire::ReplicaMessage welcome(std::size_t index) const {
         const View view(replicas[index].announces_false_epoch ? std::uint64_t{1} << 60U : 0);
-        return wire::Welcome{id(index), view, ReplicaId(0), Hlc(1'700'000'000'000, 0)};
+        return wire::Welcome{id(index), view, ReplicaIndex(0), Hlc(1'700'000'000'000, 0)};
     }
-    static ReplicaId id(std::size_t index) { return ReplicaId(static_cast<std::uint16_t>(index)); }
+    static ReplicaIndex id(std::size_t index) { return ReplicaIndex(static_cast<std::uint16_t>(index)); }
 
     void take(std::size_t index, const LinkPtr& link, const wire::ClientMessage& message) {
         if (const auto* submit = std::get_if<wire::Submit>(&message)) {

@@ -61,7 +61,7 @@ std::size_t ScriptedCluster::write(kvstore::Operation operation) {
     return index;
 }
 
-std::size_t ScriptedCluster::read(kvstore::Query query, std::optional<ReplicaId> stale_from) {
+std::size_t ScriptedCluster::read(kvstore::Query query, std::optional<ReplicaIndex> stale_from) {
     const std::size_t index = reads.size();
     reads.emplace_back();
     session.read(
@@ -77,7 +77,7 @@ std::size_t ScriptedCluster::read(kvstore::Query query, std::optional<ReplicaId>
 }
 
 void ScriptedCluster::connect(std::size_t replica, std::uint64_t view, std::uint64_t wall_ms) {
-    const ReplicaId id(static_cast<std::uint16_t>(replica));
+    const ReplicaIndex id(static_cast<std::uint16_t>(replica));
     session.connected(id, now_ms);
     deliver(replica, wire::Welcome{id, View(view), consensus::leader_of(View(view), membership.replicas.size()),
                                    Hlc(wall_ms, 0)});
@@ -90,7 +90,7 @@ void ScriptedCluster::connect_all(std::uint64_t view) {
 }
 
 void ScriptedCluster::disconnect(std::size_t replica) {
-    session.disconnected(ReplicaId(static_cast<std::uint16_t>(replica)), now_ms);
+    session.disconnected(ReplicaIndex(static_cast<std::uint16_t>(replica)), now_ms);
 }
 
 void ScriptedCluster::advance(std::uint64_t ms) {
@@ -135,7 +135,7 @@ kvstore::Outcome ScriptedCluster::outcome(Seq seq, kvstore::Status status, std::
 }
 
 void ScriptedCluster::deliver(std::size_t from, const wire::ReplicaMessage& message) {
-    session.receive(ReplicaId(static_cast<std::uint16_t>(from)), message, now_ms);
+    session.receive(ReplicaIndex(static_cast<std::uint16_t>(from)), message, now_ms);
 }
 
 void ScriptedCluster::reply(std::size_t from, const consensus::Envelope& envelope, const kvstore::Outcome& outcome,
@@ -144,16 +144,17 @@ void ScriptedCluster::reply(std::size_t from, const consensus::Envelope& envelop
     if (full) {
         one.outcome = outcome;
     }
-    deliver(
-        from,
-        wire::Reply{
-            ReplicaId(static_cast<std::uint16_t>(from)), envelope.session, View(view), Hlc(cluster_wall_ms, 0), {one}});
+    deliver(from, wire::Reply{ReplicaIndex(static_cast<std::uint16_t>(from)),
+                              envelope.session,
+                              View(view),
+                              Hlc(cluster_wall_ms, 0),
+                              {one}});
 }
 
 void ScriptedCluster::reply_all_operations(std::size_t from, const consensus::Envelope& envelope,
                                            kvstore::Status status, std::uint64_t height, std::uint64_t wall_ms) {
     wire::Reply reply{
-        ReplicaId(static_cast<std::uint16_t>(from)), envelope.session, View(0), Hlc(cluster_wall_ms, 0), {}};
+        ReplicaIndex(static_cast<std::uint16_t>(from)), envelope.session, View(0), Hlc(cluster_wall_ms, 0), {}};
     for (std::uint16_t i = 0; i < envelope.count; ++i) {
         const kvstore::Outcome each = outcome(envelope.seq0.plus(i), status, height, wall_ms);
         reply.outcomes.push_back({each.seq, each, kvstore::outcome_digest(each)});
@@ -162,12 +163,12 @@ void ScriptedCluster::reply_all_operations(std::size_t from, const consensus::En
 }
 
 void ScriptedCluster::refuse(std::size_t from, const consensus::Envelope& envelope, wire::RefusalCode code) {
-    deliver(from, wire::Refusal{ReplicaId(static_cast<std::uint16_t>(from)), code, false, envelope.session,
+    deliver(from, wire::Refusal{ReplicaIndex(static_cast<std::uint16_t>(from)), code, false, envelope.session,
                                 envelope.seq0.value, "because"});
 }
 
 void ScriptedCluster::refuse_read(std::size_t from, const wire::Read& read, wire::RefusalCode code) {
-    deliver(from, wire::Refusal{ReplicaId(static_cast<std::uint16_t>(from)), code, true, {}, read.nonce, "because"});
+    deliver(from, wire::Refusal{ReplicaIndex(static_cast<std::uint16_t>(from)), code, true, {}, read.nonce, "because"});
 }
 
 Bytes ScriptedCluster::value_result(std::string_view key, std::string_view value) {
@@ -187,7 +188,7 @@ void ScriptedCluster::answer_query(std::size_t from, const wire::Read& read, con
                                    std::uint64_t executed, std::uint64_t lock, bool full) {
     const Bytes result = kvstore::encode_query_answer(answer);
     wire::ReadReply reply;
-    reply.replica = ReplicaId(static_cast<std::uint16_t>(from));
+    reply.replica = ReplicaIndex(static_cast<std::uint16_t>(from));
     reply.nonce = read.nonce;
     reply.digest = crypto::digest_of("read", result);
     if (full && read.wants(result.size())) {

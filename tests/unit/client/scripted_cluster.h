@@ -13,7 +13,7 @@ namespace loyal::client::test {
 using consensus::FaultModel;
 using consensus::Height;
 using consensus::Hlc;
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 using consensus::Seq;
 using consensus::View;
 
@@ -33,7 +33,7 @@ class ScriptedCluster {
 
     // ---- The client's side
     std::size_t write(kvstore::Operation operation);  // index into `writes`
-    std::size_t read(kvstore::Query query, std::optional<ReplicaId> stale_from = {});
+    std::size_t read(kvstore::Query query, std::optional<ReplicaIndex> stale_from = {});
     std::vector<std::optional<WriteResult>> writes;
     std::vector<std::optional<ReadResult>> reads;
 

@@ -62,7 +62,7 @@ TEST_F(SessionWrite, refused_by_all_proves_nothing_where_replicas_may_lie) {
 class SessionWriteFull : public SessionWrite {
  protected:
     void announce(std::size_t replica) {
-        const ReplicaId id(static_cast<std::uint16_t>(replica));
+        const ReplicaIndex id(static_cast<std::uint16_t>(replica));
         cluster.deliver(replica, wire::Refusal{id, RefusalCode::disk_full, false, {}, 0, "no room", takes_deletes});
     }
     bool takes_deletes = false;
@@ -495,7 +495,7 @@ TEST_F(SessionWrite, the_first_write_after_a_suspend_waits_for_new_reports_of_th
     }
     for (const std::uint16_t from : {std::uint16_t{0}, std::uint16_t{1}}) {
         cluster.disconnect(from);
-        cluster.session.connected(consensus::ReplicaId(from), cluster.now_ms);
+        cluster.session.connected(consensus::ReplicaIndex(from), cluster.now_ms);
     }
     cluster.write(put("k"));
     EXPECT_TRUE(cluster.take_envelopes().empty());

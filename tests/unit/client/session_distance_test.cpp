@@ -112,7 +112,7 @@ TEST(DistantWrites, go_to_a_new_primary_immediately_and_once) {
 TEST(DistantWrites, a_large_one_waits_for_the_first_connection_to_the_primary) {
     ScriptedCluster cluster;
     for (const std::uint16_t id : {std::uint16_t{1}, std::uint16_t{2}}) {
-        cluster.session.measured(ReplicaId(id), 60'000);
+        cluster.session.measured(ReplicaIndex(id), 60'000);
         cluster.connect(id);
     }
     cluster.write(put("k", std::string(100'000, 'v')));
@@ -127,7 +127,7 @@ TEST(DistantWrites, a_large_one_waits_for_the_first_connection_to_the_primary) {
 TEST(DistantWrites, one_that_is_given_up_while_it_waits_for_the_primary_is_never_sent) {
     ScriptedCluster cluster;
     for (const std::uint16_t id : {std::uint16_t{1}, std::uint16_t{2}}) {
-        cluster.session.measured(ReplicaId(id), 60'000);
+        cluster.session.measured(ReplicaIndex(id), 60'000);
         cluster.connect(id);
     }
     std::optional<Verdict> verdict;
@@ -155,7 +155,7 @@ TEST(DistantWrites, a_primary_that_ignores_large_ones_cannot_grow_the_wait) {
 TEST(DistantWrites, half_of_the_timeout_remains_after_the_first_resend) {
     ScriptedCluster cluster(4, FaultModel::byzantine, {}, 1'000);
     for (std::uint16_t id = 0; id < 4; ++id) {
-        cluster.session.measured(ReplicaId(id), 80'000);
+        cluster.session.measured(ReplicaIndex(id), 80'000);
     }
     cluster.connect_all();
     cluster.write(put("k", std::string(1'000'000, 'v')));
@@ -181,7 +181,7 @@ TEST(Distances, only_a_second_slow_probe_outweighs_the_handshake) {
         const ScriptedCluster cluster;
         const ClusterView view(cluster.membership, 0);
         ReplicaDistances distances(view.quorum, 1'000);
-        const ReplicaId replica(0);
+        const ReplicaIndex replica(0);
         distances.add_handshake(replica, 100);
         distances.add_response(replica, 1'000, 1'300);
         distances.add_response(replica, 1'200, 1'301);
@@ -256,7 +256,7 @@ TEST(DistantWrites, an_ordered_write_never_overtakes_one_that_timed_out) {
     for (const std::size_t abandoned : {1'024U, 1'025U}) {
         ScriptedCluster cluster;
         for (std::uint16_t id = 0; id < 4; ++id) {
-            cluster.session.measured(ReplicaId(id), 1'000'000);
+            cluster.session.measured(ReplicaIndex(id), 1'000'000);
         }
         cluster.connect_all();
         for (std::size_t i = 0; i < abandoned; ++i) {

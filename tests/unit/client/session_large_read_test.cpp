@@ -211,11 +211,11 @@ TEST_F(LargeRead, if_replicas_differ_consensus_only_chooses_the_revision) {
 
 TEST(ReadSources, the_wait_scales_with_size_and_f_replicas_do_not_control_it) {
     ReadSources sources;
-    sources.delivered(ReplicaId(0), 100'000, 40'000);
-    sources.delivered(ReplicaId(1), 200, 1'000'000);
+    sources.delivered(ReplicaIndex(0), 100'000, 40'000);
+    sources.delivered(ReplicaIndex(1), 200, 1'000'000);
     EXPECT_EQ(sources.wait_ms(300, 1'000'000, 1), 800U);
-    sources.delivered(ReplicaId(2), 200, 1'000'000);
-    sources.delivered(ReplicaId(0), 0, 40'000);
+    sources.delivered(ReplicaIndex(2), 200, 1'000'000);
+    sources.delivered(ReplicaIndex(0), 0, 40'000);
     EXPECT_EQ(sources.wait_ms(300, 1'000'000, 1), 800U);
     EXPECT_EQ(sources.wait_ms(300, 4'000'000, 1), 3'200U);
 }

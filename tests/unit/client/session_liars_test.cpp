@@ -163,7 +163,7 @@ class LyingWorld {
 
     void lie() {
         for (std::size_t liar = 0; liar < liars_; ++liar) {
-            const ReplicaId claimed(static_cast<std::uint16_t>(any(n_)));
+            const ReplicaIndex claimed(static_cast<std::uint16_t>(any(n_)));
             cluster_.deliver(liar, wire::Welcome{claimed, View(any(1'000)), claimed, Hlc(random_())});
             if (!envelopes_.empty()) {
                 const consensus::Envelope& envelope = envelopes_[any(envelopes_.size())];

@@ -423,7 +423,7 @@ TEST_F(SessionRead, a_replica_that_comes_back_is_asked) {
 
 TEST_F(SessionRead, stale_is_one_replicas_word_as_it_is) {
     cluster.connect_all();
-    index = cluster.read(key_range("k"), ReplicaId(2));
+    index = cluster.read(key_range("k"), ReplicaIndex(2));
     const auto questions = cluster.take_reads();
     ASSERT_EQ(questions.size(), 1U);
     EXPECT_EQ(questions[0].first, 2U);

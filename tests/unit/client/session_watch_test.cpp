@@ -95,7 +95,7 @@ class SessionRollback : public SessionWatch {
             }
         }
     }
-    Requests read(bool exact = true, std::optional<ReplicaId> stale_from = {}) {
+    Requests read(bool exact = true, std::optional<ReplicaIndex> stale_from = {}) {
         cluster.session.read(key_range("k"), cluster.now_ms,
                              [this](const ReadResult& result) { revealed.push_back(result.rolled_back); }, stale_from,
                              {.exact_revision = exact});
@@ -164,9 +164,9 @@ TEST_F(SessionRollback, is_not_inferred_from_concurrent_stale_or_inexact_reads) 
     const Requests overtaken = read();
     answer(read(), 10);
     answer(overtaken, 9);
-    answer(read(true, ReplicaId(1)), 1);
+    answer(read(true, ReplicaIndex(1)), 1);
     answer(read(false), 2);
-    answer(read(true, ReplicaId(1)), 99);
+    answer(read(true, ReplicaIndex(1)), 99);
     answer(read(false), 99);
     answer(read(), 10);
     EXPECT_EQ(revealed, std::vector<bool>(7, false));

@@ -30,7 +30,7 @@ TEST_F(SessionWrite, goes_to_the_primary_and_is_done_when_w_replicas_agree) {
     ASSERT_TRUE(result());
     EXPECT_EQ(result()->certainty, Certainty::done);
     EXPECT_EQ(result()->outcome.revision, kvstore::Revision(100));
-    EXPECT_EQ(result()->replicas, (std::vector{ReplicaId(0), ReplicaId(3)}));
+    EXPECT_EQ(result()->replicas, (std::vector{ReplicaIndex(0), ReplicaIndex(3)}));
     EXPECT_FALSE(cluster.session.busy());
 }
 
@@ -98,7 +98,7 @@ TEST_F(SessionWrite, who_speaks_is_known_from_the_link_not_from_the_message) {
     const consensus::Envelope envelope = launched();
     const kvstore::Outcome lie = ScriptedCluster::outcome(Seq(1), Status::mismatch);
     for (std::uint16_t claimed = 0; claimed < 4; ++claimed) {
-        cluster.deliver(3, wire::Reply{ReplicaId(claimed),
+        cluster.deliver(3, wire::Reply{ReplicaIndex(claimed),
                                        envelope.session,
                                        View(0),
                                        Hlc(cluster_wall_ms, 0),
@@ -304,14 +304,14 @@ TEST_F(SessionWrite, when_the_primarys_link_breaks_the_others_get_it_at_once) {
 
 TEST_F(SessionWrite, it_follows_the_primary_that_w_replicas_name) {
     cluster.connect_all(0);
-    cluster.deliver(3, wire::Welcome{ReplicaId(3), View(7), ReplicaId(3), Hlc(cluster_wall_ms, 0)});
+    cluster.deliver(3, wire::Welcome{ReplicaIndex(3), View(7), ReplicaIndex(3), Hlc(cluster_wall_ms, 0)});
     cluster.write(put("a"));
     auto sent = cluster.take_envelopes();
     ASSERT_EQ(sent.size(), 1U);
     EXPECT_EQ(sent[0].first, 0U) << "one replica's word moves nobody";
     cluster.reply_all_operations(1, sent[0].second);
     cluster.reply_all_operations(2, sent[0].second);
-    cluster.deliver(1, wire::Welcome{ReplicaId(1), View(7), ReplicaId(3), Hlc(cluster_wall_ms, 0)});
+    cluster.deliver(1, wire::Welcome{ReplicaIndex(1), View(7), ReplicaIndex(3), Hlc(cluster_wall_ms, 0)});
     cluster.write(put("b"));
     sent = cluster.take_envelopes();
     ASSERT_EQ(sent.size(), 1U);

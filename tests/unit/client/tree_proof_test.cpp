@@ -115,7 +115,7 @@ TEST(TreeProof, a_snapshot_needs_the_signatures_of_exactly_f_plus_1_different_re
     EXPECT_FALSE(verifies([](StateProof& state) { state.cosigned[0] = *state.vouched; }));
     EXPECT_FALSE(verifies([](StateProof& state) { std::swap(state.cosigned[0], *state.vouched); }));
     EXPECT_FALSE(verifies([](StateProof& state) { state.cosigned[0].signature.bytes[0] ^= 1U; }));
-    EXPECT_FALSE(verifies([](StateProof& state) { state.cosigned[0].replica = consensus::ReplicaId(9); }));
+    EXPECT_FALSE(verifies([](StateProof& state) { state.cosigned[0].replica = consensus::ReplicaIndex(9); }));
 }
 
 TEST(TreeProof, pages_of_any_size_and_direction_join_to_one_proof_of_the_keys_in_the_range) {

@@ -210,7 +210,7 @@ class Run {
         for (std::size_t i = 1; i < path.size(); ++i) {
             made.path.push_back(path[i]->header);
         }
-        std::set<ReplicaId> voters;
+        std::set<ReplicaIndex> voters;
         for (const Vote& vote : votes) {
             const bool on_path =
                 std::any_of(path.begin(), path.end(), [&](const BlockPtr& block) { return block->ref() == vote.prep; });
@@ -510,7 +510,7 @@ class Run {
     std::size_t seen_ = 0;
     std::map<crypto::Digest, BlockPtr> blocks_;
     std::map<View, std::vector<Vote>> votes_;
-    std::map<View, std::map<ReplicaId, ViewChange>> changes_;
+    std::map<View, std::map<ReplicaIndex, ViewChange>> changes_;
     std::vector<Certificate> certificates_;
     std::map<std::pair<std::int64_t, std::uint64_t>, crypto::Digest> locks_;  // every lock that was seen
 };

@@ -95,11 +95,11 @@ void traitor_proposes(TestCluster& cluster, const StateRoot& checkpoint) {
     const BlockPtr block =
         cluster.block(0, View(0), status.prep, parent == nullptr ? Hlc() : parent->header.hlc,
                       "t" + std::to_string(height), cluster.replicas[1].digests.at(digest), checkpoint);
-    cluster.history.push_back({ReplicaId(0), ReplicaId(1), Propose{block, Height()}});
+    cluster.history.push_back({ReplicaIndex(0), ReplicaIndex(1), Propose{block, Height()}});
     for (std::size_t replica = 1; replica < cluster.shape.n; ++replica) {
         cluster.inject(0, replica, Propose{block, Height()});
     }
-    cluster.deliver([](const Packet& packet) { return is<Vote>(packet) && packet.to != ReplicaId(0); });
+    cluster.deliver([](const Packet& packet) { return is<Vote>(packet) && packet.to != ReplicaIndex(0); });
 }
 
 }  // namespace loyal::consensus::test

@@ -33,7 +33,7 @@ void TestCluster::link_up(std::size_t one, std::size_t other) {
         if (replicas[from].core == nullptr || replicas[to].core == nullptr) {
             continue;
         }
-        if (const auto echo = replicas[from].core->echo_for(ReplicaId(static_cast<std::uint16_t>(to)))) {
+        if (const auto echo = replicas[from].core->echo_for(ReplicaIndex(static_cast<std::uint16_t>(to)))) {
             inject(from, to, *echo);
         }
     }
@@ -71,7 +71,7 @@ bool remember(TestCluster& cluster, const Members& members, const Members& repli
 }
 
 std::optional<std::string> contradiction_of(const TestCluster& cluster, std::size_t replica) {
-    const ReplicaId self(static_cast<std::uint16_t>(replica));
+    const ReplicaIndex self(static_cast<std::uint16_t>(replica));
     std::map<View, Bytes> changes;
     std::map<View, Bytes> new_views;
     std::map<std::pair<View, Height>, crypto::Digest> prepared, locked, proposed;
@@ -104,7 +104,7 @@ std::optional<std::string> contradiction_of(const TestCluster& cluster, std::siz
 }
 
 std::size_t statements_of(const TestCluster& cluster, std::size_t replica, std::size_t since) {
-    const ReplicaId self(static_cast<std::uint16_t>(replica));
+    const ReplicaIndex self(static_cast<std::uint16_t>(replica));
     return static_cast<std::size_t>(std::count_if(
         cluster.history.begin() + static_cast<std::ptrdiff_t>(since), cluster.history.end(), [&](const Packet& packet) {
             const auto* view = std::get_if<NewView>(&packet.message);

@@ -36,8 +36,8 @@ View any_view() {
 BlockRef any_ref() {
     return {any_height(), any_digest()};
 }
-ReplicaId any_replica() {
-    return ReplicaId(number_below<std::uint16_t>(limits::replicas_max));
+ReplicaIndex any_replica() {
+    return ReplicaIndex(number_below<std::uint16_t>(limits::replicas_max));
 }
 Lock any_lock() {
     return number_below<int>(3) == 0 ? Lock{LockView(), any_ref()} : Lock{LockView(any_view()), any_ref()};
@@ -210,7 +210,7 @@ TEST(EncodingGolden, a_vote) {
     vote.prep.id.bytes.fill(0xAA);
     vote.com = {Height(8), {}};
     vote.com.id.bytes.fill(0xBB);
-    vote.voter = ReplicaId(0x0203);
+    vote.voter = ReplicaIndex(0x0203);
     const std::string a(64, 'a');
     const std::string b(64, 'b');
     EXPECT_EQ(to_hex(vote_content(vote)),

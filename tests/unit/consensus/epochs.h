@@ -46,7 +46,7 @@ class Epochs {
     [[nodiscard]] Approval approval(const crypto::PublicKey& key, const Roster& roster) const {
         return {key, signers_.at(key).sign(approval_bytes(membership.context.cluster_id, roster.id()))};
     }
-    [[nodiscard]] crypto::Signature sign(const Membership& in, ReplicaId place, SignDomain domain,
+    [[nodiscard]] crypto::Signature sign(const Membership& in, ReplicaIndex place, SignDomain domain,
                                          ByteView content) const {
         return signers_.at(in.replicas.at(place.value)).sign(signed_bytes(in.context, domain, content));
     }
@@ -54,7 +54,7 @@ class Epochs {
     [[nodiscard]] Certificate certificate(const Membership& in, CertKind kind, View view, const Header& target) const {
         Certificate made{kind, view, target, {}, {}};
         const BlockRef block{target.height, header_id(in.context, target)};
-        for (ReplicaId voter; voter.value < in.quorum().q; voter = voter.next()) {
+        for (ReplicaIndex voter; voter.value < in.quorum().q; voter = voter.next()) {
             Vote& vote = made.votes.emplace_back(Vote{view, block, block, voter, {}});
             vote.signature = sign(in, voter, SignDomain::vote, vote_content(vote));
         }

@@ -61,7 +61,7 @@ class Proving : public ::testing::Test {
         spoilt.back() ^= 1U;  // of the client's signature
         std::vector<ViewChange> twice = {change(0, 1), change(0, 1), change(2, 1)};
         return {
-            evidence_of_proposals(ReplicaId(0), *main[1], *side[1]),
+            evidence_of_proposals(ReplicaIndex(0), *main[1], *side[1]),
             evidence_of_votes(high, cluster.vote(2, View(0), side[2]->ref()), {}),
             evidence_of_votes(cluster.vote(2, View(0), side[0]->ref()), high, {main[1]->header}),
             *evidence_of_hiding(change(3, 2), cluster.vote(3, View(0), main[1]->ref())),
@@ -128,9 +128,9 @@ TEST_F(Proving, only_in_its_cluster_and_epoch_and_against_its_signer) {
     }
     for (Evidence evidence : one_of_each()) {
         for (const std::uint16_t other : std::vector<std::uint16_t>{0, 1, 2, 3, 4, 30, 65535}) {
-            if (ReplicaId(other) != evidence.culprit) {
+            if (ReplicaIndex(other) != evidence.culprit) {
                 Evidence blames = evidence;
-                blames.culprit = ReplicaId(other);
+                blames.culprit = ReplicaIndex(other);
                 EXPECT_FALSE(check_evidence(*cluster.verifier, blames)) << name_of(evidence.kind);
             }
         }
@@ -166,13 +166,13 @@ TEST_F(Proving, nothing_may_be_added) {
 }
 
 TEST_F(Proving, proposals_of_different_heights_views_or_the_same_are_none) {
-    EXPECT_NE(why_not(evidence_of_proposals(ReplicaId(0), *main[0], *side[1])), "");
-    EXPECT_NE(why_not(evidence_of_proposals(ReplicaId(0), *main[0], *main[0])), "");
+    EXPECT_NE(why_not(evidence_of_proposals(ReplicaIndex(0), *main[0], *side[1])), "");
+    EXPECT_NE(why_not(evidence_of_proposals(ReplicaIndex(0), *main[0], *main[0])), "");
     const BlockPtr later = cluster.block(0, View(4), cluster.genesis(), Hlc(), "x");
-    EXPECT_NE(why_not(evidence_of_proposals(ReplicaId(0), *main[0], *later)), "");
+    EXPECT_NE(why_not(evidence_of_proposals(ReplicaIndex(0), *main[0], *later)), "");
     const BlockPtr not_leading = cluster.block(1, View(0), cluster.genesis(), Hlc(), "x");
     const BlockPtr neither = cluster.block(1, View(0), cluster.genesis(), Hlc(), "y");
-    EXPECT_NE(why_not(evidence_of_proposals(ReplicaId(1), *neither, *not_leading)), "");
+    EXPECT_NE(why_not(evidence_of_proposals(ReplicaIndex(1), *neither, *not_leading)), "");
 }
 
 TEST_F(Proving, votes_of_one_chain_or_of_two_views_are_none) {
@@ -238,16 +238,16 @@ TEST_F(Proving, an_unknown_client_convicts_nobody) {
     Membership without = cluster.membership;
     without.clients.clear();
     const MessageVerifier verifier(without, cluster.signatures);
-    EXPECT_TRUE(verifier.verify(Propose{main[0], Height()}, ReplicaId(0)));
+    EXPECT_TRUE(verifier.verify(Propose{main[0], Height()}, ReplicaIndex(0)));
     EXPECT_FALSE(evidence_in_refused(verifier, Propose{main[0], Height()}));
 }
 
 // Anybody who hands a NEW-VIEW on can spoil what its leader did not sign.
 TEST_F(Proving, a_new_view_spoilt_on_its_way_convicts_nobody) {
     NewView message = new_view({change(0, 1), change(1, 1), change(2, 1)});
-    ASSERT_TRUE(cluster.verifier->verify(message, ReplicaId(1)));
+    ASSERT_TRUE(cluster.verifier->verify(message, ReplicaIndex(1)));
     message.view_changes[0].signature = {};
-    ASSERT_FALSE(cluster.verifier->verify(message, ReplicaId(2)));
+    ASSERT_FALSE(cluster.verifier->verify(message, ReplicaIndex(2)));
     EXPECT_FALSE(evidence_in_refused(*cluster.verifier, message));
     message = new_view({change(0, 1), change(1, 1), change(2, 1)});
     message.certificate = Certificate{CertKind::prepare, View(0), main[0]->header, {}, {}};
@@ -274,7 +274,7 @@ TEST_F(Proving, what_breaks_v5_under_the_leaders_own_signature_convicts_it) {
 
 TEST(AccusedSet, keeps_once_what_repeats_and_places_for_every_kind) {
     AccusedSet book;
-    const ReplicaId culprit(1);
+    const ReplicaIndex culprit(1);
     for (std::uint64_t view = 0; view < 1000; ++view) {
         if (book.wants(culprit, EvidenceKind::two_proposals, View(view))) {
             book.add(culprit, EvidenceKind::two_proposals, View(view));
@@ -289,11 +289,11 @@ TEST(AccusedSet, keeps_once_what_repeats_and_places_for_every_kind) {
         EXPECT_FALSE(book.wants(culprit, kind, View(6)));
     }
     EXPECT_EQ(book.size(), limits::evidence_per_culprit_max);
-    EXPECT_TRUE(book.wants(ReplicaId(2), EvidenceKind::two_proposals, View(0)));
+    EXPECT_TRUE(book.wants(ReplicaIndex(2), EvidenceKind::two_proposals, View(0)));
     for (std::uint16_t other = 2; other < 31; ++other) {
         for (std::uint64_t view = 0; view < 1000; ++view) {
-            if (book.wants(ReplicaId(other), EvidenceKind::two_votes, View(view))) {
-                book.add(ReplicaId(other), EvidenceKind::two_votes, View(view));
+            if (book.wants(ReplicaIndex(other), EvidenceKind::two_votes, View(view))) {
+                book.add(ReplicaIndex(other), EvidenceKind::two_votes, View(view));
             }
         }
     }

@@ -119,9 +119,9 @@ TEST(Membership, members_have_the_first_places_and_who_left_the_next_and_all_kee
     }
     EXPECT_EQ(places, (std::vector{0, 4, 1, 2}));
     EXPECT_EQ(numbers, (std::vector{0, 1, 2, 3}));
-    EXPECT_EQ(now.number_of(ReplicaId(3)), 4);
-    EXPECT_EQ(now.place_of(MemberNumber{4}), ReplicaId(3));
-    EXPECT_EQ(now.place_of(now.number_of(ReplicaId(4))), std::nullopt) << "a removed member";
+    EXPECT_EQ(now.number_of(ReplicaIndex(3)), 4);
+    EXPECT_EQ(now.place_of(MemberNumber{4}), ReplicaIndex(3));
+    EXPECT_EQ(now.place_of(now.number_of(ReplicaIndex(4))), std::nullopt) << "a removed member";
     EXPECT_EQ(now.place_of(epochs.new_key()).value, now.first_newcomer());
     EXPECT_EQ(now.in(Epoch()).replicas, first.replicas);
     EXPECT_TRUE(now.in(Epoch()).leavers.empty());
@@ -143,7 +143,7 @@ class NextEpoch : public testing::Test, protected Epochs {
                                          const std::optional<Certificate>& proof = {}) const {
         ViewChange change;
         change.new_view = first_view_of(in.epoch()).next();
-        change.voter = ReplicaId(voter);
+        change.voter = ReplicaIndex(voter);
         change.lock = {LockView(), in.first_block()};
         if (proof) {
             change.lock = {LockView(proof->view), {proof->target.height, header_id(in.context, proof->target)}};
@@ -155,7 +155,7 @@ class NextEpoch : public testing::Test, protected Epochs {
     }
     // On the lock of the last one.
     [[nodiscard]] NewView new_view(std::vector<ViewChange> changes) const {
-        NewView message{first.next(), changes.back().lock, {}, changes.back().certificate, ReplicaId(1), {}};
+        NewView message{first.next(), changes.back().lock, {}, changes.back().certificate, ReplicaIndex(1), {}};
         changes.back().drop_attachments();
         message.view_changes = std::move(changes);
         message.signature = sign(membership, message.leader, SignDomain::new_view, new_view_content(message));
@@ -167,7 +167,7 @@ class NextEpoch : public testing::Test, protected Epochs {
     [[nodiscard]] std::string refusal(PeerMessage message, std::uint16_t from = 1,
                                       const std::vector<std::string>& rules_off = {}) const {
         const MessageVerifier verifier(membership, signatures, rules_off);
-        return why_not(verifier.verify(std::move(message), ReplicaId(from)).map([](const auto&) {}));
+        return why_not(verifier.verify(std::move(message), ReplicaIndex(from)).map([](const auto&) {}));
     }
     [[nodiscard]] Blocks committed(const Membership& in, const Header& header) const {
         return {{header}, certificate(in, CertKind::commit, header.view, header), {}, {}, {}};
@@ -249,8 +249,8 @@ TEST_F(NextEpoch, who_left_gives_a_newcomer_takes_and_neither_has_a_voice) {
     EXPECT_NE(refusal(Fetch{}, leaver), "");
     EXPECT_NE(refusal(Fetch{}, places_max), "");
     for (const std::uint16_t guest : {leaver, newcomer}) {
-        for (const PeerMessage& message : std::vector<PeerMessage>{Vote{first, {}, {}, ReplicaId(guest), {}}, PreVote{},
-                                                                   Recover{}, Echo{}, new_view_on({})}) {
+        for (const PeerMessage& message : std::vector<PeerMessage>{Vote{first, {}, {}, ReplicaIndex(guest), {}},
+                                                                   PreVote{}, Recover{}, Echo{}, new_view_on({})}) {
             EXPECT_THAT(refusal(message, guest), HasSubstr("not a replica")) << name_of(message);
         }
     }

@@ -35,9 +35,9 @@ class Prosecutor {
     std::map<crypto::Digest, Header> headers_;
     std::map<crypto::Digest, BlockPtr> blocks_;
     // Of each signer, by what was said.
-    std::map<ReplicaId, std::map<Bytes, Vote>> votes_;
-    std::map<ReplicaId, std::map<Bytes, ViewChange>> changes_;
-    std::map<ReplicaId, std::map<Bytes, NewView>> new_views_;
+    std::map<ReplicaIndex, std::map<Bytes, Vote>> votes_;
+    std::map<ReplicaIndex, std::map<Bytes, ViewChange>> changes_;
+    std::map<ReplicaIndex, std::map<Bytes, NewView>> new_views_;
 };
 
 }  // namespace loyal::consensus::test

@@ -38,7 +38,7 @@ TestCluster::TestCluster(Shape given) : shape(std::move(given)) {
 
 void TestCluster::make_core(std::size_t replica, const Recovered& recovered) {
     Options options;
-    options.self = ReplicaId(static_cast<std::uint16_t>(replica));
+    options.self = ReplicaIndex(static_cast<std::uint16_t>(replica));
     options.tick_ms = tick_ms;
     options.rules_off = shape.rules_off;
     options.execution_rules = shape.execution_rules;
@@ -118,8 +118,8 @@ void TestCluster::release(std::size_t replica) {
             if (to == replica || (send.to && send.to->value != to)) {
                 continue;
             }
-            const Packet packet{ReplicaId(static_cast<std::uint16_t>(replica)),
-                                ReplicaId(static_cast<std::uint16_t>(to)), send.message};
+            const Packet packet{ReplicaIndex(static_cast<std::uint16_t>(replica)),
+                                ReplicaIndex(static_cast<std::uint16_t>(to)), send.message};
             history.push_back(packet);
             bag.push_back(packet);
         }
@@ -179,7 +179,7 @@ void TestCluster::submit(std::size_t replica, const std::string& text, std::uint
     submit(replica, envelope(text, seq, session));
 }
 
-void TestCluster::submit(std::size_t replica, const Envelope& envelope, std::optional<ReplicaId> relayed_by) {
+void TestCluster::submit(std::size_t replica, const Envelope& envelope, std::optional<ReplicaIndex> relayed_by) {
     auto verified = verifier->verify_envelope(envelope, std::nullopt);
     step(replica, Submitted{std::move(*verified), relayed_by});
     end_batch(replica);
@@ -239,11 +239,11 @@ void TestCluster::measure_rates() {
 
 bool TestCluster::inject(std::size_t from, std::size_t to, const PeerMessage& message) {
     if (const auto* probe = std::get_if<ClockProbe>(&message); probe != nullptr && probe->padding_bytes > 0) {
-        step(to, Transfer{ReplicaId(static_cast<std::uint16_t>(from)), probe->padding_bytes,
+        step(to, Transfer{ReplicaIndex(static_cast<std::uint16_t>(from)), probe->padding_bytes,
                           probe->padding_bytes * 1'000UL / probe_bytes_per_ms, false});
     }
     injected.push_back(message);
-    auto verified = verifier->verify(message, ReplicaId(static_cast<std::uint16_t>(from)));
+    auto verified = verifier->verify(message, ReplicaIndex(static_cast<std::uint16_t>(from)));
     if (!verified) {
         if (const auto proof = evidence_in_refused(*verifier, message); proof && replicas[to].core != nullptr) {
             Effects effects;
@@ -252,7 +252,7 @@ bool TestCluster::inject(std::size_t from, std::size_t to, const PeerMessage& me
         }
         return false;
     }
-    step(to, Received{ReplicaId(static_cast<std::uint16_t>(from)), std::move(*verified)});
+    step(to, Received{ReplicaIndex(static_cast<std::uint16_t>(from)), std::move(*verified)});
     end_batch(to);
     return true;
 }
@@ -363,14 +363,14 @@ Recovered TestCluster::recover(std::size_t replica) const {
 }
 
 Vote TestCluster::vote(std::size_t voter, View view, BlockRef prep, BlockRef com) const {
-    Vote made{view, prep, com, ReplicaId(static_cast<std::uint16_t>(voter)), {}};
+    Vote made{view, prep, com, ReplicaIndex(static_cast<std::uint16_t>(voter)), {}};
     made.signature = signers[voter]->sign(signed_bytes(membership.context, SignDomain::vote, vote_content(made)));
     return made;
 }
 
 ViewChange TestCluster::view_change(std::size_t voter, View view, Lock lock, Prepared last_prep,
                                     std::optional<Certificate> certificate) const {
-    ViewChange made{view, lock, last_prep, ReplicaId(static_cast<std::uint16_t>(voter)), {}, std::move(certificate)};
+    ViewChange made{view, lock, last_prep, ReplicaIndex(static_cast<std::uint16_t>(voter)), {}, std::move(certificate)};
     made.signature =
         signers[voter]->sign(signed_bytes(membership.context, SignDomain::view_change, view_change_content(made)));
     return made;
@@ -381,8 +381,8 @@ NewView TestCluster::new_view(std::size_t leader, View view, std::vector<ViewCha
     for (ViewChange& change : changes) {
         change.certificate.reset();
     }
-    NewView made{view, base, std::move(changes), std::move(certificate), ReplicaId(static_cast<std::uint16_t>(leader)),
-                 {}};
+    NewView made{
+        view, base, std::move(changes), std::move(certificate), ReplicaIndex(static_cast<std::uint16_t>(leader)), {}};
     made.signature =
         signers[leader]->sign(signed_bytes(membership.context, SignDomain::new_view, new_view_content(made)));
     return made;

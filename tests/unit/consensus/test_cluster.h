@@ -19,8 +19,8 @@
 namespace loyal::consensus::test {
 
 struct Packet {
-    ReplicaId from;
-    ReplicaId to;
+    ReplicaIndex from;
+    ReplicaIndex to;
     PeerMessage message;
 };
 
@@ -81,9 +81,9 @@ class TestCluster {
 
     // ---- Inputs
     void submit(std::size_t replica, const std::string& text, std::uint64_t seq = 1, std::uint64_t session = 1);
-    void submit(std::size_t replica, const Envelope& envelope, std::optional<ReplicaId> relayed_by = std::nullopt);
+    void submit(std::size_t replica, const Envelope& envelope, std::optional<ReplicaIndex> relayed_by = std::nullopt);
     void transfer(std::size_t from, std::size_t to) {  // a part of a long message
-        step(to, Transfer{ReplicaId(static_cast<std::uint16_t>(from))});
+        step(to, Transfer{ReplicaIndex(static_cast<std::uint16_t>(from))});
     }
     void measure_rates();  // Delivers a padded probe on every connection.
     void input(std::size_t replica, const Input& any) { step(replica, any); }

@@ -14,7 +14,7 @@ void TimedCluster::place(const Geography& one_way_ms) {
 
 void TimedCluster::measure_round_trips() {
     for (std::size_t replica = 0; replica < cluster.shape.n; ++replica) {
-        for (ReplicaId peer; peer.value < cluster.shape.n; peer = peer.next()) {
+        for (ReplicaIndex peer; peer.value < cluster.shape.n; peer = peer.next()) {
             if (!down.contains(replica) && !down.contains(peer.value)) {
                 cluster.input(replica, RoundTrip{peer, 2'000 * one_way_ms_(replica, peer.value)});
             }

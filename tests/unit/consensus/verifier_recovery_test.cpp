@@ -22,7 +22,7 @@ class VerifyingRecovery : public ::testing::Test {
         top = cluster.block(0, View(0), carrier->ref(), carrier->header.hlc, "top");
     }
     [[nodiscard]] std::string why_not(const PeerMessage& message, std::size_t from = 1) const {
-        const auto verdict = cluster.verifier->verify(message, ReplicaId(static_cast<std::uint16_t>(from)));
+        const auto verdict = cluster.verifier->verify(message, ReplicaIndex(static_cast<std::uint16_t>(from)));
         return verdict ? "" : verdict.error().message;
     }
     // The way by which a proof arrives.
@@ -130,7 +130,7 @@ TEST_F(VerifyingRecovery, checkpoints_out_of_bounds) {
     const TestCluster other(without);
     Blocks answer;
     answer.checkpoint = proof();
-    EXPECT_FALSE(other.verifier->verify(answer, ReplicaId(1)).has_value());
+    EXPECT_FALSE(other.verifier->verify(answer, ReplicaIndex(1)).has_value());
 }
 
 TEST_F(VerifyingRecovery, checkpoints_with_unlinked_headers) {
@@ -204,19 +204,20 @@ TEST_F(VerifyingRecovery, echoes) {
     wrong.vote->signature.bytes[0] ^= 1U;
     EXPECT_EQ(why_not(wrong), "bad signature on a vote");
     wrong = good;
-    wrong.vote->voter = ReplicaId(9);
+    wrong.vote->voter = ReplicaIndex(9);
     EXPECT_EQ(why_not(wrong), "vote from an unknown replica");
     wrong = good;
-    wrong.vote->voter = ReplicaId(1);  // in another's name
+    wrong.vote->voter = ReplicaIndex(1);  // in another's name
     EXPECT_EQ(why_not(wrong), "bad signature on a vote");
     wrong = good;
     wrong.view_change->new_view = View(4);
     EXPECT_EQ(why_not(wrong), "bad signature on a view change");
     wrong = good;
     wrong.view_change->certificate = commit_of(top);
-    EXPECT_FALSE(std::get<Echo>(*cluster.verifier->verify(wrong, ReplicaId(1)).value()).view_change->has_attachments());
+    EXPECT_FALSE(
+        std::get<Echo>(*cluster.verifier->verify(wrong, ReplicaIndex(1)).value()).view_change->has_attachments());
     wrong = good;
-    wrong.view_change->voter = ReplicaId(9);
+    wrong.view_change->voter = ReplicaIndex(9);
     EXPECT_EQ(why_not(wrong), "view change from an unknown replica");
 }
 
@@ -239,10 +240,10 @@ TEST_F(VerifyingRecovery, answers_to_recover) {
     EXPECT_EQ(why_not(wrong), "bad signature on a view change");
     wrong.view_changes[1] = change(2, 3);
     wrong.view_changes[1].certificate = commit_of(top);
-    const auto kept = cluster.verifier->verify(wrong, ReplicaId(1)).value();
+    const auto kept = cluster.verifier->verify(wrong, ReplicaIndex(1)).value();
     EXPECT_FALSE(std::get<RecoverAck>(*kept).view_changes[1].has_attachments());
     wrong.view_changes[1] = change(2, 3);
-    wrong.view_changes[1].voter = ReplicaId(40);
+    wrong.view_changes[1].voter = ReplicaIndex(40);
     EXPECT_EQ(why_not(wrong), "view change from an unknown replica");
     RecoverAck forged{7, View(1), new_view(), {}};
     forged.new_view->signature.bytes[0] ^= 1U;

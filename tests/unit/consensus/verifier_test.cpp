@@ -16,12 +16,12 @@ class Verifying : public ::testing::Test {
         }
     }
     [[nodiscard]] std::string why_not(const PeerMessage& message, std::size_t from) const {
-        const auto verdict = cluster.verifier->verify(message, ReplicaId(static_cast<std::uint16_t>(from)));
+        const auto verdict = cluster.verifier->verify(message, ReplicaIndex(static_cast<std::uint16_t>(from)));
         return verdict ? "" : verdict.error().message;
     }
     template <class Message>
     [[nodiscard]] Message verified(const Message& message, std::uint16_t from) const {
-        return std::get<Message>(*cluster.verifier->verify(message, ReplicaId(from)).value());
+        return std::get<Message>(*cluster.verifier->verify(message, ReplicaIndex(from)).value());
     }
     [[nodiscard]] std::string why_not(const Certificate& certificate) const {
         const auto verdict = cluster.verifier->check_certificate(certificate);
@@ -108,7 +108,7 @@ TEST_F(Verifying, the_same_envelope_twice_in_a_block) {
     EXPECT_EQ(why_not(Propose{with_twins(1), Height()}, 0), "block with the same envelope twice");
     EXPECT_EQ(why_not(Propose{with_twins(0), Height()}, 0), "") << "of an earlier release";
     const MessageVerifier lax(cluster.membership, cluster.signatures, {"N3-equal"});
-    EXPECT_TRUE(lax.verify(Propose{with_twins(1), Height()}, ReplicaId(0)));
+    EXPECT_TRUE(lax.verify(Propose{with_twins(1), Height()}, ReplicaIndex(0)));
 }
 
 TEST_F(Verifying, envelopes) {
@@ -137,7 +137,7 @@ TEST_F(Verifying, certificates) {
     broken.votes[0] = cluster.vote(0, View(1), chain[2]->ref());
     EXPECT_EQ(why_not(broken), "certificate has a vote from another view, or a duplicate voter");
     broken = certificate();
-    broken.votes[0].voter = ReplicaId(4);
+    broken.votes[0].voter = ReplicaIndex(4);
     EXPECT_EQ(why_not(broken), "vote from an unknown replica");
     broken = certificate();
     broken.votes[0].signature.bytes[0] ^= 1U;
@@ -187,7 +187,7 @@ TEST_F(Verifying, certificates_whose_headers_are_wrong_although_a_quorum_signed_
 }
 
 TEST_F(Verifying, a_signature_of_an_unknown_replica_is_bad) {
-    EXPECT_FALSE(cluster.verifier->signature_ok(ReplicaId(4), SignDomain::vote, {}, {}));
+    EXPECT_FALSE(cluster.verifier->signature_ok(ReplicaIndex(4), SignDomain::vote, {}, {}));
 }
 
 // Votes of view 1 for block 3, a block of view 0 that is the base of view 1, certify block 3 and nothing below.
@@ -287,7 +287,7 @@ TEST_F(Verifying, new_views) {
     EXPECT_EQ(why_not(new_view(), 1), "");
     EXPECT_EQ(why_not(new_view(), 3), "") << "anybody may hand it on";
     NewView broken = new_view();
-    broken.leader = ReplicaId(2);
+    broken.leader = ReplicaIndex(2);
     EXPECT_EQ(why_not(signed_again(broken), 2), "new view is not from the primary of its view");
     broken = new_view();
     broken.view_changes.pop_back();
@@ -300,7 +300,7 @@ TEST_F(Verifying, new_views) {
     broken.view_changes[2] = change(2, 2);
     EXPECT_EQ(why_not(signed_again(broken), 1), bad_set);
     broken = new_view();
-    broken.view_changes[2].voter = ReplicaId(4);
+    broken.view_changes[2].voter = ReplicaIndex(4);
     EXPECT_EQ(why_not(signed_again(broken), 1), "view change from an unknown replica");
     broken = new_view();
     broken.view_changes[2].signature.bytes[0] ^= 1U;
@@ -393,7 +393,7 @@ TEST_F(Verifying, a_new_view_on_the_genesis_lock_begins_from_the_genesis_block) 
 TEST_F(Verifying, a_commit_certificate_needs_the_headers_that_it_certifies) {
     Blocks answer;
     answer.commit = certificate(CertKind::commit);
-    answer.commit->votes[0].voter = ReplicaId(4);
+    answer.commit->votes[0].voter = ReplicaIndex(4);
     EXPECT_EQ(why_not(answer, 2), "fetch response has an unneeded commit certificate");
 }
 

@@ -134,14 +134,14 @@ class FaultTest : public ::testing::Test {
     [[nodiscard]] crypto::Signature sign(consensus::SignDomain domain, ByteView content) const {
         return keys_[self_.value].sign(consensus::signed_bytes(membership_.context, domain, content));
     }
-    [[nodiscard]] static consensus::ReplicaId replica(std::uint16_t id) { return consensus::ReplicaId(id); }
+    [[nodiscard]] static consensus::ReplicaIndex replica(std::uint16_t id) { return consensus::ReplicaIndex(id); }
 
     consensus::Membership membership_;
-    consensus::ReplicaId self_{0};
+    consensus::ReplicaIndex self_{0};
     std::vector<crypto::Identity> keys_;
     std::unique_ptr<crypto::Identity> client_key_;
     consensus::ClientId client_;
-    std::map<consensus::ReplicaId, std::shared_ptr<const crypto::Signer>> accomplices_;
+    std::map<consensus::ReplicaIndex, std::shared_ptr<const crypto::Signer>> accomplices_;
     crypto::Ed25519Verifier signatures_;
     std::unique_ptr<consensus::MessageVerifier> verifier_;
 };

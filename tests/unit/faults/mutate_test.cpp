@@ -52,9 +52,9 @@ class MutateTest : public FaultTest {
         return faults::make_fault(faults::parse_fault("mutate").value(), given).value();
     }
     // Returns the frames that leave when the replica broadcasts `message` once per tick.
-    [[nodiscard]] static std::vector<std::pair<consensus::ReplicaId, Bytes>> frames_sent(
+    [[nodiscard]] static std::vector<std::pair<consensus::ReplicaIndex, Bytes>> frames_sent(
         faults::FaultModel& fault, const consensus::PeerMessage& message, std::uint64_t ticks) {
-        std::vector<std::pair<consensus::ReplicaId, Bytes>> frames;
+        std::vector<std::pair<consensus::ReplicaIndex, Bytes>> frames;
         const auto add = [&](const std::vector<faults::PeerSend>& sends) {
             for (const faults::PeerSend& send : sends) {
                 frames.emplace_back(send.to, wire::encode(send.message));

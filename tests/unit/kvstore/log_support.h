@@ -16,7 +16,7 @@ inline consensus::Vote vote_of(std::uint16_t voter, const consensus::BlockPtr& b
     vote.view = block->header.view;
     vote.prep = block->ref();
     vote.com = block->ref();
-    vote.voter = consensus::ReplicaId(voter);
+    vote.voter = consensus::ReplicaIndex(voter);
     return vote;
 }
 inline consensus::Certificate certificate_of(consensus::CertKind kind, const consensus::BlockPtr& block) {

@@ -149,7 +149,7 @@ TEST(EvidenceWords, say_what_two_proposals_and_two_votes_differ_in) {
     one.header.height = other.header.height = consensus::Height(57);
     one.header.envelopes = 2;
     other.header.envelopes = 1;
-    const auto proposals = words_of(consensus::evidence_of_proposals(consensus::ReplicaId(3), one, other));
+    const auto proposals = words_of(consensus::evidence_of_proposals(consensus::ReplicaIndex(3), one, other));
     ASSERT_EQ(proposals.size(), 2U);
     for (const std::string& words : proposals) {
         EXPECT_THAT(words, HasSubstr("proposal: view 3, height 57, parent block 00000000…"));

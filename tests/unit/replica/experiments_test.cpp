@@ -327,16 +327,16 @@ TEST(LastingFault, only_amnesia_is_kept_and_none_removes_it) {
 // ---- Trace
 
 TEST(MessageTrace, remembers_the_last_messages_in_order) {
-    MessageTrace trace(consensus::ReplicaId(2), 3);
+    MessageTrace trace(consensus::ReplicaIndex(2), 3);
     for (std::uint64_t i = 1; i <= 5; ++i) {
         consensus::Heartbeat heartbeat;
         heartbeat.entered = consensus::View(i);
-        trace.sent(consensus::ReplicaId(1), heartbeat, i * 100);
+        trace.sent(consensus::ReplicaIndex(1), heartbeat, i * 100);
     }
     consensus::Vote vote;
     vote.view = consensus::View(9);
     vote.prep.height = consensus::Height(12);
-    trace.received(consensus::ReplicaId(3), vote, 600);
+    trace.received(consensus::ReplicaIndex(3), vote, 600);
     const auto said = nlohmann::json::parse(trace.json(0));
     EXPECT_EQ(said["replica"], 2);
     EXPECT_EQ(said["more"], false);
@@ -353,9 +353,9 @@ TEST(MessageTrace, remembers_the_last_messages_in_order) {
 }
 
 TEST(MessageTrace, an_answer_is_bounded_and_says_when_there_is_more) {
-    MessageTrace trace(consensus::ReplicaId(0), 1'000);
+    MessageTrace trace(consensus::ReplicaIndex(0), 1'000);
     for (std::uint64_t i = 0; i < 1'000; ++i) {
-        trace.sent(consensus::ReplicaId(1), consensus::Heartbeat{}, i);
+        trace.sent(consensus::ReplicaIndex(1), consensus::Heartbeat{}, i);
     }
     const std::string text = trace.json(0, 10'000);
     EXPECT_LE(text.size(), 10'000U);

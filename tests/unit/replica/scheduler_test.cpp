@@ -45,7 +45,7 @@ std::vector<double> time_shares(const std::vector<std::pair<Principal, CpuTime>>
 }
 
 TEST(FairQueueTest, time_is_divided_by_kind_then_by_party_and_then_by_key) {
-    std::vector<std::pair<Principal, CpuTime>> flows{{Principal::member(consensus::ReplicaId(1)), 50us},
+    std::vector<std::pair<Principal, CpuTime>> flows{{Principal::member(consensus::ReplicaIndex(1)), 50us},
                                                      {key_in("a", 0), 100us}};
     for (std::uint8_t key = 1; key <= 25; ++key) {
         flows.emplace_back(key_in("d", key), 1ms);
@@ -329,7 +329,7 @@ TEST_F(SchedulerTest, full_client_queues_stop_neither_a_peer_nor_a_client_that_h
         const Payer payer = scheduler_.payer(Principal::alone(consensus::ClientId{{key}}));
         queued.push_back(std::make_shared<Charge>(payer, limits::client_input_bytes_max / 8, CpuTime()));
     }
-    const Payer peer = scheduler_.payer(Principal::member(consensus::ReplicaId(1)));
+    const Payer peer = scheduler_.payer(Principal::member(consensus::ReplicaIndex(1)));
     const Charge of_peer(peer, 1, CpuTime());
     std::string ran;
     scheduler_.post_input(queued[0]->payer(), [&] { ran += 'f'; });
@@ -368,7 +368,7 @@ TEST_F(SchedulerTest, a_flood_is_limited_only_while_the_host_is_short_of_cpu) {
 
 TEST_F(SchedulerTest, a_loop_that_runs_far_longer_than_it_waits_can_still_be_short_of_cpu) {
     const Payer flooder = scheduler_.payer(key_in("d", 1)), rival = scheduler_.payer(key_in("a", 2));
-    const Payer peer = scheduler_.payer(Principal::member(consensus::ReplicaId(1)));
+    const Payer peer = scheduler_.payer(Principal::member(consensus::ReplicaIndex(1)));
     std::function<void()> run = [&] {
         flooder.account->spend(1s);
         rival.account->requests += 1'000;
@@ -382,7 +382,7 @@ TEST_F(SchedulerTest, a_loop_that_runs_far_longer_than_it_waits_can_still_be_sho
 
 TEST_F(SchedulerTest, a_limit_ends_when_the_rival_stops_however_busy_that_was) {
     const Payer loader = scheduler_.payer(key_in("d", 1)), rival = scheduler_.payer(key_in("a", 2));
-    const Payer peer = scheduler_.payer(Principal::member(consensus::ReplicaId(1)));
+    const Payer peer = scheduler_.payer(Principal::member(consensus::ReplicaIndex(1)));
     std::uint64_t requests = 1'000'000'000'000;
     std::function<void()> run = [&] {
         loader.account->spend(1s);
@@ -402,7 +402,7 @@ TEST_F(SchedulerTest, a_limit_ends_when_the_rival_stops_however_busy_that_was) {
 
 TEST_F(SchedulerTest, only_a_client_of_another_party_is_a_rival_for_long_work) {
     const Payer loader = scheduler_.payer(key_in("d", 1)), rival = scheduler_.payer(key_in("a", 2));
-    const Payer peer = scheduler_.payer(Principal::member(consensus::ReplicaId(1)));
+    const Payer peer = scheduler_.payer(Principal::member(consensus::ReplicaIndex(1)));
     std::uint64_t requests = 0;
     std::function<void()> run = [&] {
         loader.account->spend(1s);
@@ -422,7 +422,7 @@ TEST_F(SchedulerTest, only_a_client_of_another_party_is_a_rival_for_long_work) {
 }
 
 TEST_F(SchedulerTest, the_account_of_a_party_that_disconnects_after_a_long_read_is_kept_while_its_reads_give_way) {
-    const Payer peer = scheduler_.payer(Principal::member(consensus::ReplicaId(1)));
+    const Payer peer = scheduler_.payer(Principal::member(consensus::ReplicaIndex(1)));
     std::function<void()> run = [&] { scheduler_.post_input(peer, run); };
     run();
     const auto began = Scheduler::Clock::now();
@@ -439,7 +439,7 @@ TEST_F(SchedulerTest, limits_are_raised_step_by_step_after_a_shortage) {
         flooder.account->spend(1s);
         rival.account->requests += 1'000;
         limits.insert(flooder.account->cpu_limit.value_or(cpu_limit_min));
-        scheduler_.post_input(scheduler_.payer(Principal::member(consensus::ReplicaId(1))), compete);
+        scheduler_.post_input(scheduler_.payer(Principal::member(consensus::ReplicaIndex(1))), compete);
     };
     compete();
     is_short_of_cpu_ = true;
@@ -453,7 +453,7 @@ TEST_F(SchedulerTest, limits_are_raised_step_by_step_after_a_shortage) {
 }
 
 TEST_F(SchedulerTest, a_client_that_moves_from_one_backup_replica_to_the_next_gets_only_the_first_ones_relays_limited) {
-    const consensus::ReplicaId index(1);
+    const consensus::ReplicaIndex index(1);
     const Payer peer = scheduler_.payer(Principal::member(index));
     const Payer first = scheduler_.payer(relays_of(index)), second = scheduler_.payer(relays_of(index.next()));
     const Payer* relaying = &first;
@@ -472,13 +472,13 @@ TEST_F(SchedulerTest, a_client_that_moves_from_one_backup_replica_to_the_next_ge
 }
 
 TEST_F(SchedulerTest, relays_that_are_held_back_do_not_hold_up_their_peer_and_are_bounded) {
-    const consensus::ReplicaId index(1);
+    const consensus::ReplicaIndex index(1);
     const Payer peer = scheduler_.payer(Principal::member(index));
     auto queued = std::make_shared<Charge>(scheduler_.payer(relays_of(index)), limits::party_input_bytes_max, 0ns);
     const consensus::ClusterContext context;
     RelayQueues relays(scheduler_, context, [](const ScreenTask&) { ADD_FAILURE() << "no frame is a RELAY"; });
     std::size_t handled = 0;
-    const auto post = [&](consensus::ReplicaId from, std::size_t bytes) {
+    const auto post = [&](consensus::ReplicaIndex from, std::size_t bytes) {
         return relays.post(from, Bytes(bytes), [&, from](const Bytes&, const Payer& payer) {
             EXPECT_EQ(relaying_peer(payer.principal.party), from);
             ++handled;
@@ -515,7 +515,7 @@ TEST_F(SchedulerTest, relays_that_the_executor_finds_obsolete_are_dropped_before
     for (std::uint64_t seq = 1; seq <= 40; ++seq) {
         const consensus::EnvelopeContent content{{}, {}, consensus::Seq(seq), 1, {}, {}, {}};
         const consensus::Relay relay{*consensus::make_parsed_envelope(content, {}, {}, nullptr)};
-        ASSERT_TRUE(relays.post(consensus::ReplicaId(1), wire::encode(consensus::PeerMessage(relay)),
+        ASSERT_TRUE(relays.post(consensus::ReplicaIndex(1), wire::encode(consensus::PeerMessage(relay)),
                                 [&, seq](const Bytes&, const Payer&) { handled.push_back(seq); }));
     }
     ASSERT_TRUE(until([&] { return !handled.empty() && handled.back() == 40; }));

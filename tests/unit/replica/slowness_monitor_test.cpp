@@ -15,7 +15,7 @@ constexpr SlownessMonitor::Time start{seconds(100)};
 
 consensus::Vote vote_of(std::uint16_t voter, std::uint64_t height) {
     consensus::Vote vote;
-    vote.voter = consensus::ReplicaId(voter);
+    vote.voter = consensus::ReplicaIndex(voter);
     vote.prep.height = consensus::Height(height);
     return vote;
 }

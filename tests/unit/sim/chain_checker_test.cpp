@@ -6,7 +6,7 @@ namespace loyal::sim {
 namespace {
 
 using consensus::Height;
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 using consensus::Seq;
 using kvstore::Operation;
 using kvstore::Outcome;
@@ -59,7 +59,7 @@ class ChainCheckerTest : public ::testing::Test {
     }
     [[nodiscard]] Finding execute(const Executed& made, std::uint16_t replica = 0) {
         head_ = made.block.ref();
-        return checker_.executed(ReplicaId(replica), made.block, made.result);
+        return checker_.executed(ReplicaIndex(replica), made.block, made.result);
     }
     [[nodiscard]] Finding acknowledge(const Outcome& outcome, ChainChecker::Mark mark = {}) {
         return checker_.acknowledged(client_, session_, mark, kvstore::Put{bytes_of("k"), bytes_of("x")}, outcome);

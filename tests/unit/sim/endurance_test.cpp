@@ -6,14 +6,14 @@ namespace loyal::sim {
 namespace {
 
 using consensus::Height;
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 using consensus::View;
 
 class EnduranceTest : public ::testing::Test {
  protected:
     EnduranceTest() {
         status_.entered = status_.promised = View(1);
-        status_.leader = ReplicaId(1);
+        status_.leader = ReplicaIndex(1);
     }
     // Another block of view 1 every 10 ms; replicas 0, 1 and 3 vote for each of them, and `also` does.
     void commit(std::uint64_t blocks, std::optional<std::uint16_t> also = {}) {
@@ -35,10 +35,12 @@ class EnduranceTest : public ::testing::Test {
         consensus::Vote vote;
         vote.view = View(1);
         vote.prep.height = Height(height_);
-        vote.voter = ReplicaId(voter);
+        vote.voter = ReplicaIndex(voter);
         endurance().voted(vote);
     }
-    [[nodiscard]] Finding look(std::uint16_t replica) { return endurance().step(ReplicaId(replica), status_, chain_); }
+    [[nodiscard]] Finding look(std::uint16_t replica) {
+        return endurance().step(ReplicaIndex(replica), status_, chain_);
+    }
     [[nodiscard]] Endurance& endurance() {
         if (!endurance_) {
             endurance_.emplace(scenario_);
@@ -103,7 +105,7 @@ TEST_F(EnduranceTest, a_promise_excuses_only_where_somebody_lies) {
         block.header.height = Height(height);
         other.committed(block, height * 10 * ms);
     }
-    EXPECT_FALSE(other.step(ReplicaId(2), status_, chain_));
+    EXPECT_FALSE(other.step(ReplicaIndex(2), status_, chain_));
 }
 
 TEST_F(EnduranceTest, correct_primaries_are_not_deposed_again_and_again) {
@@ -147,10 +149,10 @@ TEST_F(EnduranceTest, a_vote_now_and_then_is_not_taking_part) {
             consensus::Vote late;
             late.view = View(1);
             late.prep.height = Height(height);
-            late.voter = ReplicaId(2);
+            late.voter = ReplicaIndex(2);
             other.voted(late);
         }
-        finding = other.step(ReplicaId(2), status_, chain_);
+        finding = other.step(ReplicaIndex(2), status_, chain_);
     }
     ASSERT_TRUE(finding);
     EXPECT_TRUE(finding->starts_with("SILENT"));

@@ -27,12 +27,12 @@ class FaultMixTest : public ::testing::Test {
         const auto read = faults::parse_fault(line);
         ASSERT_TRUE(read.has_value()) << line << ": " << read.error().message;
         EXPECT_EQ(*read, fault) << line;
-        faults::FaultContext context{membership_, consensus::ReplicaId(self), keys_.at(self), 1, {}, 400, 50, {}};
+        faults::FaultContext context{membership_, consensus::ReplicaIndex(self), keys_.at(self), 1, {}, 400, 50, {}};
         context.client_names = {{"c0", client_}};
         for (const std::uint16_t traitor : traitors) {
             if (traitor != self) {
                 context.accomplices.emplace(
-                    consensus::ReplicaId(traitor),
+                    consensus::ReplicaIndex(traitor),
                     std::shared_ptr<const crypto::Signer>(std::shared_ptr<void>(), &keys_[traitor]));
             }
         }

@@ -44,9 +44,9 @@ TEST(HostileClientTest, sends_conflicting_and_malformed_envelopes_to_different_r
     Scheduler scheduler;
     Trace trace(scheduler);
     std::map<std::pair<std::uint64_t, std::uint64_t>, std::set<crypto::Digest>> by_number;
-    std::map<crypto::Digest, std::set<consensus::ReplicaId>> receivers;
+    std::map<crypto::Digest, std::set<consensus::ReplicaIndex>> receivers;
     std::size_t malformed = 0, acknowledges_itself = 0;
-    const auto send = [&](consensus::ReplicaId to, const consensus::ClientId&, const wire::ClientMessage& message) {
+    const auto send = [&](consensus::ReplicaIndex to, const consensus::ClientId&, const wire::ClientMessage& message) {
         const auto* submit = std::get_if<wire::Submit>(&message);
         if (submit == nullptr) {
             return;
@@ -59,7 +59,7 @@ TEST(HostileClientTest, sends_conflicting_and_malformed_envelopes_to_different_r
             acknowledges_itself += envelope->ack_low > envelope->seq0 ? 1 : 0;
         }
     };
-    HostileClient client({scenario, membership, scheduler, trace, [] { return consensus::ReplicaId(0); },
+    HostileClient client({scenario, membership, scheduler, trace, [] { return consensus::ReplicaIndex(0); },
                           [] {
                               return OperationSource::Present{kvstore::Revision(3), 10'000};
                           },

@@ -79,7 +79,7 @@ class Schedule {
     }
     // The test speaks with its key, too.
     void corrupt(std::size_t number) {
-        (*this)[number].lies = [](consensus::ReplicaId, std::size_t) { return faults::Mend{}; };
+        (*this)[number].lies = [](consensus::ReplicaIndex, std::size_t) { return faults::Mend{}; };
     }
     void switch_off(std::size_t number) {
         (*this)[number].gone = true;
@@ -524,7 +524,7 @@ TEST(Schedule10, the_one_who_leaves_and_a_newcomer_tell_the_same_lie) {
     client::Session session(known, &key, {key.public_key(), consensus::SessionId(7)});
     const consensus::Hlc now(SimClock::epoch_ms, 0);
     const auto connect = [&] {
-        for (consensus::ReplicaId place; place.value < 4; place = place.next()) {
+        for (consensus::ReplicaIndex place; place.value < 4; place = place.next()) {
             session.connected(place, 0);
             session.receive(place, wire::Welcome{place, first_view_of(known.epoch()), {}, now}, 0);
         }
@@ -540,7 +540,7 @@ TEST(Schedule10, the_one_who_leaves_and_a_newcomer_tell_the_same_lie) {
                                .revision = kvstore::Revision(9),
                                .result = {}};
     const auto tell = [&](std::uint16_t place) {
-        const consensus::ReplicaId from(place);
+        const consensus::ReplicaIndex from(place);
         session.receive(from,
                         wire::Reply{from, consensus::SessionId(7), {}, now, {{lie.seq, lie, outcome_digest(lie)}}}, 0);
     };

@@ -34,7 +34,7 @@ class RecoveryCheckerTest : public ::testing::Test {
         return checker_.stepped(state);
     }
 
-    const consensus::ReplicaId self_{1};
+    const consensus::ReplicaIndex self_{1};
     RecoveryChecker checker_;
 };
 

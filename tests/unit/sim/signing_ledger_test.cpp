@@ -8,7 +8,7 @@ namespace {
 using consensus::BlockRef;
 using consensus::Height;
 using consensus::LockView;
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 using consensus::View;
 using consensus::Vote;
 using testing::HasSubstr;
@@ -72,7 +72,7 @@ class SigningLedgerTest : public ::testing::Test {
     }
 
     consensus::Membership membership_;
-    ReplicaId self_{0};
+    ReplicaIndex self_{0};
     BlockRef genesis_ = consensus::genesis_block(membership_.context);
     HeaderTree tree_{genesis_};
     SigningLedger ledger_{membership_, self_, tree_};

@@ -36,7 +36,7 @@ class ServiceChecksTest : public ::testing::Test {
         record_.crashed(host);
         members_[host].is_able = false;
     }
-    void recover(std::uint16_t replica) { views_.sent(consensus::ReplicaId(replica), consensus::Recover{1}, now_); }
+    void recover(std::uint16_t replica) { views_.sent(consensus::ReplicaIndex(replica), consensus::Recover{1}, now_); }
     [[nodiscard]] std::string enter(std::uint64_t view) {
         record_.requested(consensus::View(view));
         return views_.entered(consensus::View(view), now_).value_or("");
@@ -82,7 +82,7 @@ TEST_F(ServiceChecksTest, a_byzantine_primary_excuses_only_its_own_view) {
 TEST_F(ServiceChecksTest, a_planned_rotation_is_allowed) {
     auto last = std::make_shared<consensus::Block>();
     last->header.flags = consensus::flag_end;
-    views_.sent(consensus::ReplicaId(0), consensus::Propose{last, {}}, now_);
+    views_.sent(consensus::ReplicaIndex(0), consensus::Propose{last, {}}, now_);
     EXPECT_EQ(enter(1), "");
     EXPECT_THAT(enter(2), blames(1));
 }

@@ -139,7 +139,7 @@ TEST_F(WorldTest, a_cluster_that_cannot_recover_is_reported) {
 
 TEST_F(WorldTest, an_exception_within_a_step_fails_the_run) {
     struct Thrower final : Observer {
-        void executed(consensus::ReplicaId, consensus::Height, const crypto::Digest&) override {
+        void executed(consensus::ReplicaIndex, consensus::Height, const crypto::Digest&) override {
             throw std::out_of_range("no such voter");
         }
     } thrower;
@@ -155,17 +155,17 @@ class Spectator final : public Observer {
  public:
     [[nodiscard]] bool moment(TimeUs) override { return ++moments != stop_at; }
     void sampled(TimeUs, const ReplicaSample& sample) override { samples += sample.up ? 1 : 0; }
-    void happened(TimeUs, Happening what, std::optional<consensus::ReplicaId>, const std::string&) override {
+    void happened(TimeUs, Happening what, std::optional<consensus::ReplicaIndex>, const std::string&) override {
         ++happenings[what];
     }
-    void injected(TimeUs, std::size_t, std::optional<consensus::ReplicaId>) override { ++injections; }
+    void injected(TimeUs, std::size_t, std::optional<consensus::ReplicaIndex>) override { ++injections; }
     [[nodiscard]] bool wants_messages(TimeUs) override { return true; }
     void sent(TimeUs, const MessageSeen& message) override {
         ++messages[message.summary.kind];
         under_way.insert(message.id);
     }
     void received(TimeUs, std::uint64_t id) override { under_way.erase(id); }
-    void executed(consensus::ReplicaId, consensus::Height height, const crypto::Digest&) override {
+    void executed(consensus::ReplicaIndex, consensus::Height height, const crypto::Digest&) override {
         height_max = std::max(height_max, height.value);
     }
     void answered(const OperationSeen& operation) override {
@@ -175,7 +175,7 @@ class Spectator final : public Observer {
     void read_back(const std::string& key, const std::optional<std::string>&, std::uint64_t) override {
         keys.insert(key);
     }
-    void convicted(TimeUs, consensus::ReplicaId, const consensus::Evidence&, bool verified) override {
+    void convicted(TimeUs, consensus::ReplicaIndex, const consensus::Evidence&, bool verified) override {
         proofs += verified ? 1 : 0;
     }
     void ended(TimeUs, const CostsSeen& seen) override { costs = seen; }

@@ -8,7 +8,7 @@
 namespace loyal::client {
 namespace {
 
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 using kvstore::Change;
 using kvstore::ChangeId;
 using kvstore::Revision;
@@ -32,7 +32,7 @@ class WatchTableTest : public testing::Test {
     void begin(Revision from, WatchBounds bounds = {}, bool prompt = false) {
         book.emplace(consensus::Quorum::of(consensus::FaultModel::byzantine, 4), bounds);
         for (std::uint16_t i = 0; i < 4; ++i) {
-            book->connected(ReplicaId(i), now);
+            book->connected(ReplicaIndex(i), now);
         }
         WatchOptions options;
         options.begin = bytes_of("key");
@@ -77,7 +77,7 @@ class WatchTableTest : public testing::Test {
     }
     template <class Message>
     void say(std::uint16_t replica, const Message& message) {
-        book->receive(ReplicaId(replica), message, now);
+        book->receive(ReplicaIndex(replica), message, now);
         take();
     }
     void pass(std::uint64_t ms) {
@@ -129,7 +129,7 @@ TEST_F(WatchTableTest, a_prompt_watch_reports_progress_as_soon_as_two_replicas_h
 
 TEST_F(WatchTableTest, a_prompt_watch_is_behind_once_two_replicas_have_reconnected) {
     begin(Revision(3), {}, true);
-    for (const ReplicaId replica : {ReplicaId(0), ReplicaId(0), ReplicaId(1)}) {
+    for (const ReplicaIndex replica : {ReplicaIndex(0), ReplicaIndex(0), ReplicaIndex(1)}) {
         EXPECT_EQ(all_news.back().kind, WatchNews::Kind::started);
         book->disconnected(replica);
         book->connected(replica, now);
@@ -236,8 +236,8 @@ TEST_F(WatchTableTest, a_position_moves_with_the_progress_of_w) {
     }
     say(0, wire::WatchProgress{end_of(Revision(90)), numbers[0]});
     say(1, wire::WatchProgress{end_of(Revision(60)), numbers[1]});
-    book->disconnected(ReplicaId(3));
-    book->connected(ReplicaId(3), now);
+    book->disconnected(ReplicaIndex(3));
+    book->connected(ReplicaIndex(3), now);
     take();
     EXPECT_EQ(asking[3].after, end_of(Revision(60)));  // what one alone says counts for nothing
 }
@@ -337,7 +337,7 @@ TEST_F(WatchTableTest, junk_ahead_takes_bounded_memory_and_honest_words_go_on) {
         change.now.value.assign(1'000, 'j');
         junk.changes = {change};
         say(0, junk);
-        EXPECT_LE(book->ahead_bytes(ReplicaId(0)), bounds.ahead_bytes);
+        EXPECT_LE(book->ahead_bytes(ReplicaIndex(0)), bounds.ahead_bytes);
     }
     EXPECT_EQ(unwatches, 1U);  // it was told to stop
     say(1, events(1, 0, 12));
@@ -372,7 +372,7 @@ TEST_F(WatchTableTest, full_buffers_do_not_block_each_other) {
         WatchTable table(quorum, bounds);
         std::size_t delivered = 0;
         for (std::uint16_t i = 0; i < count; ++i) {
-            table.connected(ReplicaId(i), now);
+            table.connected(ReplicaIndex(i), now);
         }
         for (std::uint64_t id = 0; id < count; ++id) {
             WatchOptions options;
@@ -437,7 +437,7 @@ TEST_F(WatchTableTest, a_mute_replica_is_asked_less_and_less_often) {
 TEST_F(WatchTableTest, in_the_crash_model_one_word_is_enough) {
     book.emplace(consensus::Quorum::of(consensus::FaultModel::crash, 3), WatchBounds{});
     for (std::uint16_t i = 0; i < 3; ++i) {
-        book->connected(ReplicaId(i), now);
+        book->connected(ReplicaIndex(i), now);
     }
     WatchOptions options;
     options.begin = bytes_of("key");

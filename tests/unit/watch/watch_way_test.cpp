@@ -14,7 +14,7 @@ namespace {
 
 using client::WatchNews;
 using client::WatchTable;
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 using kvstore::Change;
 using kvstore::Revision;
 
@@ -139,7 +139,7 @@ class Way {
     void disconnect(std::size_t i) {
         if (up_[i]) {
             hubs_[i]->hub.drop_link(links_[i]);
-            book_.disconnected(ReplicaId(static_cast<std::uint16_t>(i)));
+            book_.disconnected(ReplicaIndex(static_cast<std::uint16_t>(i)));
             to_client_[i].clear();
             to_hub_[i].clear();
             up_[i] = false;
@@ -152,7 +152,7 @@ class Way {
             if (!up_[i]) {
                 up_[i] = true;
                 ++links_[i];
-                book_.connected(ReplicaId(static_cast<std::uint16_t>(i)), now_);
+                book_.connected(ReplicaIndex(static_cast<std::uint16_t>(i)), now_);
             }
             hubs_[i]->tick();
             for (auto& [link, message] : std::exchange(hubs_[i]->told, {})) {
@@ -196,7 +196,7 @@ class Way {
                 hubs_[i]->hub.unwatch(links_[i], std::get<wire::Unwatch>(message));
             }
         }
-        const ReplicaId from(static_cast<std::uint16_t>(i));
+        const ReplicaIndex from(static_cast<std::uint16_t>(i));
         while (!to_client_[i].empty() && (!faulty || !one_in(3))) {
             const wire::ReplicaMessage message = std::move(to_client_[i].front());
             to_client_[i].pop_front();

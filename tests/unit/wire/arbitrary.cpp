@@ -81,8 +81,8 @@ Height any_height() {
 Height any_executed_height() {
     return Height(any_height().value % (std::uint64_t{1} << 56U));
 }
-ReplicaId any_replica() {
-    return ReplicaId(pick<std::uint16_t>(0, limits::replicas_max - 1));
+ReplicaIndex any_replica() {
+    return ReplicaIndex(pick<std::uint16_t>(0, limits::replicas_max - 1));
 }
 
 Envelope any_envelope() {

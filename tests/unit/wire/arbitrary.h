@@ -15,7 +15,7 @@ namespace loyal::wire::test {
 [[nodiscard]] crypto::Signature any_signature();
 [[nodiscard]] consensus::View any_view();
 [[nodiscard]] consensus::Height any_height();
-[[nodiscard]] consensus::ReplicaId any_replica();
+[[nodiscard]] consensus::ReplicaIndex any_replica();
 
 [[nodiscard]] consensus::Envelope any_envelope();
 [[nodiscard]] consensus::Header any_header();

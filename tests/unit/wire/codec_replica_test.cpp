@@ -148,7 +148,7 @@ TEST(CodecReplica, bounds_are_checked) {
 }
 
 TEST(CodecReplica, long_texts_are_cut_before_they_leave) {
-    const Refusal refusal{consensus::ReplicaId(1), RefusalCode::busy, false, {}, 1, std::string(5'000, 'w')};
+    const Refusal refusal{consensus::ReplicaIndex(1), RefusalCode::busy, false, {}, 1, std::string(5'000, 'w')};
     const auto decoded = decode_replica(encode(ReplicaMessage(refusal)));
     ASSERT_TRUE(decoded) << decoded.error().message;
     EXPECT_EQ(std::get<Refusal>(*decoded).why.size(), 512U);

@@ -59,7 +59,7 @@ Vote example_vote() {
     return {View(3),
             {Height(40), filled<crypto::Digest>(0x13)},
             {Height(39), filled<crypto::Digest>(0x14)},
-            ReplicaId(2),
+            ReplicaIndex(2),
             filled<crypto::Signature>(0x52)};
 }
 Certificate example_certificate() {
@@ -83,7 +83,7 @@ ViewChange example_view_change() {
     message.lock.view = LockView(View(3));
     message.lock.block = {Height(39), filled<crypto::Digest>(0x14)};
     message.last_prep = {View(3), {Height(40), filled<crypto::Digest>(0x13)}};
-    message.voter = ReplicaId(1);
+    message.voter = ReplicaIndex(1);
     message.signature = filled<crypto::Signature>(0x53);
     return message;
 }
@@ -96,7 +96,7 @@ std::map<std::string, PeerMessage> peer_examples() {
     new_view.base = example_view_change().lock;
     new_view.view_changes = {example_view_change()};
     new_view.certificate = example_certificate();
-    new_view.leader = ReplicaId(0);
+    new_view.leader = ReplicaIndex(0);
     new_view.signature = filled<crypto::Signature>(0x54);
     ViewChange with_headers = with_certificate;
     with_headers.headers = {example_block()->header};
@@ -205,13 +205,13 @@ std::map<std::string, ReplicaMessage> replica_examples() {
     const kvstore::Outcome outcome{
         Seq(5), Height(40), View(3), Hlc(1'700'000'000'001, 0), kvstore::Revision(101), kvstore::Status::mismatch, {}};
     const Reply reply{
-        ReplicaId(2),
+        ReplicaIndex(2),
         SessionId(77),
         View(3),
         Hlc(1'700'000'000'002, 1),
         {{Seq(5), outcome, kvstore::outcome_digest(outcome)}, {Seq(6), {}, filled<crypto::Digest>(0x16)}}};
     ReadReply read;
-    read.replica = ReplicaId(1);
+    read.replica = ReplicaIndex(1);
     read.nonce = 6;
     const kvstore::Item item{
         bytes_of("a1"),      bytes_of("v"), kvstore::Revision(7), kvstore::Revision(6), 2, Hlc(1'700'000'000'000, 3),
@@ -224,9 +224,9 @@ std::map<std::string, ReplicaMessage> replica_examples() {
     read.hlc = Hlc(1'700'000'000'001, 0);
     ReadReply digest_only = read;
     digest_only.result.reset();
-    return {{"welcome", Welcome{ReplicaId(3), View(7), ReplicaId(3), Hlc(1'700'000'000'002, 1)}},
+    return {{"welcome", Welcome{ReplicaIndex(3), View(7), ReplicaIndex(3), Hlc(1'700'000'000'002, 1)}},
             {"reply", reply},
-            {"refusal", Refusal{ReplicaId(1), RefusalCode::disk_full, false, SessionId(77), 5, "the disk is full"}},
+            {"refusal", Refusal{ReplicaIndex(1), RefusalCode::disk_full, false, SessionId(77), 5, "the disk is full"}},
             {"read_reply", read},
             {"read_reply_digest", digest_only},
             {"status_reply", StatusReply{8, R"({"id":1})"}},

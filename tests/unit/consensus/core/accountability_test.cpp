@@ -16,7 +16,7 @@ class Accusing : public ::testing::Test {
         std::vector<EvidenceKind> kinds;
         for (const Accuse& accuse : cluster.replicas[replica].accusations) {
             EXPECT_TRUE(check_evidence(*cluster.verifier, accuse.evidence));
-            EXPECT_EQ(accuse.evidence.culprit, ReplicaId(3));
+            EXPECT_EQ(accuse.evidence.culprit, ReplicaIndex(3));
             kinds.push_back(accuse.evidence.kind);
         }
         return kinds;
@@ -167,7 +167,7 @@ TEST_F(Accusing, of_nothing_that_it_cannot_prove) {
     auto forged = std::make_shared<Block>(*cluster.block(3, View(3), cluster.genesis(), Hlc(), "other"));
     forged->signature = {};
     Effects effects;
-    cluster.replicas[1].core->accuse(evidence_of_proposals(ReplicaId(3), *one, *forged), effects);
+    cluster.replicas[1].core->accuse(evidence_of_proposals(ReplicaIndex(3), *one, *forged), effects);
     EXPECT_TRUE(effects.empty());
 }
 
@@ -234,7 +234,7 @@ TEST(Accountability, the_loser_of_an_equivocation_never_votes_for_the_winner) {
         cluster.end_batch(3);
     }
     for (const Packet& packet : cluster.history) {
-        if (const auto* vote = std::get_if<Vote>(&packet.message); vote != nullptr && vote->voter == ReplicaId(3)) {
+        if (const auto* vote = std::get_if<Vote>(&packet.message); vote != nullptr && vote->voter == ReplicaIndex(3)) {
             EXPECT_TRUE(vote->view != View(0) || vote->prep == lost->ref()) << vote->prep.height.value;
         }
     }
@@ -254,7 +254,7 @@ Trials try_everybody(const Chaos& given, std::uint64_t seeds) {
         Chaos chaos = given;
         chaos.must_recover = false;
         chaos.afterwards = [&](const TestCluster& cluster) {
-            const auto is_traitor = [&](ReplicaId id) { return cluster.shape.traitors.contains(id.value); };
+            const auto is_traitor = [&](ReplicaIndex id) { return cluster.shape.traitors.contains(id.value); };
             for (const auto& replica : cluster.replicas) {
                 for (const Accuse& accuse : replica.accusations) {
                     ++trials.accusations;
@@ -333,7 +333,7 @@ RC_GTEST_PROP(Accountability, statements_of_correct_replicas_prove_nothing, ()) 
     RC_ASSERT(statements.size() > 50U);
     Evidence evidence;
     evidence.kind = static_cast<EvidenceKind>(*rc::gen::inRange(1, 8));
-    evidence.culprit = ReplicaId(static_cast<std::uint16_t>(*rc::gen::inRange(0, 4)));
+    evidence.culprit = ReplicaIndex(static_cast<std::uint16_t>(*rc::gen::inRange(0, 4)));
     evidence.first = *rc::gen::elementOf(statements);
     evidence.second =
         *rc::gen::weightedOneOf<Bytes>({{4, rc::gen::elementOf(statements)}, {1, rc::gen::just(Bytes())}});

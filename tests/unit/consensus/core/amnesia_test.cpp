@@ -98,7 +98,7 @@ TEST(Amnesia, a_replica_that_forgot_the_only_lock_is_not_convicted) {
     TestCluster cluster(losing_shape(4, FaultModel::byzantine));
     cluster.submit(0, "first");
     cluster.deliver(is<Propose>);
-    cluster.deliver([](const Packet& packet) { return packet.to == ReplicaId(1); });
+    cluster.deliver([](const Packet& packet) { return packet.to == ReplicaIndex(1); });
     const Vote forgotten = votes_of(cluster, 1, View(0)).back();
     ASSERT_TRUE(forgotten.has_commit());
     for (const std::size_t replica : {0UL, 2UL, 3UL}) {

@@ -60,7 +60,7 @@ class DistantReplica {
             cluster.tick(replica);
         }
         for (std::uint16_t peer = 0; has_probes && now_ms % 200 == 10 && peer < lagging; ++peer) {
-            cluster.input(lagging, RoundTrip{ReplicaId(peer), 2 * delay_ms_ * 1'000});
+            cluster.input(lagging, RoundTrip{ReplicaIndex(peer), 2 * delay_ms_ * 1'000});
         }
         carry();
         while (!cluster.bag.empty() || (!due_.empty() && due_.begin()->first <= now_ms)) {
@@ -291,7 +291,7 @@ TEST(ProposalFlow, slow_start_earns_a_round_trip_per_doubling) {
 
 TEST(BlockSource, a_late_response_does_not_mark_a_peer_as_an_old_release_and_the_mark_expires) {
     const ConnectionEstimate connection;
-    BlockSource source(ReplicaId(1), connection, {10, 50, 4});
+    BlockSource source(ReplicaIndex(1), connection, {10, 50, 4});
     auto block = std::make_shared<Block>();
     block->header.height = Height(1);
     block->body = std::make_shared<const Bytes>(10);
@@ -385,8 +385,8 @@ TEST(FetchFlood, each_peer_can_fetch_the_whole_log_once_without_waiting) {
     }
     const auto blocks_served = [&](std::uint16_t peer) {
         std::uint64_t count = 0;
-        for (; count < 2'000 && budget.has_credit(ReplicaId(peer), 0); ++count) {
-            budget.charge({ReplicaId(peer), Height(count + 1), Height(2'000), {}, 1, BlockSource::request_bytes},
+        for (; count < 2'000 && budget.has_credit(ReplicaIndex(peer), 0); ++count) {
+            budget.charge({ReplicaIndex(peer), Height(count + 1), Height(2'000), {}, 1, BlockSource::request_bytes},
                           Height());
         }
         return count;
@@ -398,9 +398,10 @@ TEST(FetchFlood, each_peer_can_fetch_the_whole_log_once_without_waiting) {
 
     budget.committed(header, Height(5'000));
     for (int i = 0; i < 500; ++i) {
-        budget.charge({ReplicaId(3), Height(1'500), Height(2'000), {}, 1, BlockSource::request_bytes}, Height(5'000));
+        budget.charge({ReplicaIndex(3), Height(1'500), Height(2'000), {}, 1, BlockSource::request_bytes},
+                      Height(5'000));
     }
-    EXPECT_TRUE(budget.has_credit(ReplicaId(3), 0)) << "requests for truncated blocks get only a proof";
+    EXPECT_TRUE(budget.has_credit(ReplicaIndex(3), 0)) << "requests for truncated blocks get only a proof";
 }
 
 TEST(FetchFlood, the_price_below_the_stable_checkpoint_depends_on_where_the_log_begins) {
@@ -416,9 +417,9 @@ TEST(FetchFlood, the_price_below_the_stable_checkpoint_depends_on_where_the_log_
         }
         budget.log_begins_at(log_first);
         for (int i = 0; i < 100; ++i) {
-            budget.charge({ReplicaId(1), from, Height(100), {}, 1, BlockSource::request_bytes}, Height(100));
+            budget.charge({ReplicaIndex(1), from, Height(100), {}, 1, BlockSource::request_bytes}, Height(100));
         }
-        return budget.has_credit(ReplicaId(1), 0);
+        return budget.has_credit(ReplicaIndex(1), 0);
     };
     EXPECT_TRUE(keeps_credit(Height(90), Height(100), Height(95))) << "the response is a proof";
     EXPECT_FALSE(keeps_credit(Height(90), Height(50), Height(95)));

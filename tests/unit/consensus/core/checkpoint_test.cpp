@@ -336,7 +336,7 @@ TEST(Divergence, a_leader_that_lost_its_state_hands_over_at_once) {
         EXPECT_FALSE(cluster.status(0).is_leader);
         EXPECT_EQ(cluster.status(0).promised, View(1));
         ASSERT_TRUE(write_one(cluster, members));
-        EXPECT_NE(leader_of(cluster.status(1).entered, cluster.shape.n), ReplicaId(0));
+        EXPECT_NE(leader_of(cluster.status(1).entered, cluster.shape.n), ReplicaIndex(0));
         EXPECT_EQ(cluster.replicas[0].fetches.size(), 1U);
     }
 }

@@ -68,7 +68,8 @@ TEST(Due, a_leader_that_lets_time_stand_still_is_deposed) {
     timed.network = [](const Packet& packet) {
         const auto* propose = std::get_if<Propose>(&packet.message);
         const bool empty = propose != nullptr && propose->block->envelopes.empty();
-        const bool withheld = packet.from == ReplicaId(0) && (empty || std::holds_alternative<Blocks>(packet.message));
+        const bool withheld =
+            packet.from == ReplicaIndex(0) && (empty || std::holds_alternative<Blocks>(packet.message));
         return withheld ? std::optional<std::uint64_t>() : std::optional<std::uint64_t>(0);
     };
     timed.cluster.submit(0, "a");

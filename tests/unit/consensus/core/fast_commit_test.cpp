@@ -180,7 +180,7 @@ TEST(FastCommit, needs_locks_of_its_view_at_a_quorum) {
             promise(cluster, {0, 2}, View(2));
             cluster.deliver(is<NewView>);
             const BlockRef b = propose_to(cluster, 2, {0, 1}, "b", 2);
-            cluster.deliver([](const Packet& packet) { return is<Vote>(packet) && packet.to == ReplicaId(0); });
+            cluster.deliver([](const Packet& packet) { return is<Vote>(packet) && packet.to == ReplicaIndex(0); });
             cluster.inject(3, 0, cluster.vote(3, View(2), b));
             go_on_without(cluster, {1, 2}, View(3), "c");
             EXPECT_TRUE(cluster.executed_text(2, "a"));
@@ -207,14 +207,14 @@ TEST(FastCommit, a_leader_cannot_leave_out_what_was_voted_for) {
     const Lock highest = *select_base(changes);
     ASSERT_EQ(highest.block.height, Height(settled));
     NewView message = cluster.new_view(1, View(1), changes, highest, certificate);
-    EXPECT_FALSE(cluster.verifier->verify(message, ReplicaId(1))) << "headers are missing";
+    EXPECT_FALSE(cluster.verifier->verify(message, ReplicaIndex(1))) << "headers are missing";
     message.headers = {headers.at(changes.front().last_prep.block.id)};
-    EXPECT_FALSE(cluster.verifier->verify(message, ReplicaId(1))) << "they lead above the base";
+    EXPECT_FALSE(cluster.verifier->verify(message, ReplicaIndex(1))) << "they lead above the base";
     message = cluster.new_view(1, View(1), changes, *raise_base(highest, changes, headers, 1, 8), certificate);
-    EXPECT_FALSE(cluster.verifier->verify(message, ReplicaId(1))) << "nothing shows where the votes belong";
+    EXPECT_FALSE(cluster.verifier->verify(message, ReplicaIndex(1))) << "nothing shows where the votes belong";
     message.headers = {headers.at(changes.front().last_prep.block.id)};
     EXPECT_EQ(message.base.block.height, Height(settled + 1));
-    EXPECT_TRUE(cluster.verifier->verify(message, ReplicaId(1)));
+    EXPECT_TRUE(cluster.verifier->verify(message, ReplicaIndex(1)));
 }
 
 // R0 gives W blocks to R2 alone, the first two too large for one response, reports them in its view change, and falls
@@ -256,7 +256,7 @@ TEST(FastCommit, blocks_planted_on_one_backup_cost_no_further_view) {
 // R3's data directory was initialized by an earlier release, so it accepts a first block by any rules.
 Shape upgraded_shape(const std::vector<std::string>& off) {
     Shape shape = shape_of(off, {0});
-    shape.tune = [](Options& options) { options.upgrade.under_way = options.self == ReplicaId(3); };
+    shape.tune = [](Options& options) { options.upgrade.under_way = options.self == ReplicaIndex(3); };
     return shape;
 }
 

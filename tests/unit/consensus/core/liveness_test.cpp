@@ -77,8 +77,8 @@ bool silent_after(std::uint64_t away_ms, const std::vector<std::string>& rules_o
     bool away = false;
     std::set<Height> voted;
     timed.network = [&](const Packet& packet) -> std::optional<std::uint64_t> {
-        const bool of_r2 = packet.from == ReplicaId(2) || packet.to == ReplicaId(2);
-        if (const auto* vote = std::get_if<Vote>(&packet.message); vote != nullptr && packet.from == ReplicaId(2)) {
+        const bool of_r2 = packet.from == ReplicaIndex(2) || packet.to == ReplicaIndex(2);
+        if (const auto* vote = std::get_if<Vote>(&packet.message); vote != nullptr && packet.from == ReplicaIndex(2)) {
             voted.insert(vote->prep.height);
         }
         return away && of_r2 ? std::nullopt : std::optional<std::uint64_t>(1);
@@ -108,7 +108,7 @@ TEST(Rejoin, a_lone_time_out_costs_nobody_its_vote) {
 TEST(Rejoin, as_many_complaints_as_must_hold_a_correct_one_move_everybody) {
     TimedCluster timed(shape_of({}, {}));
     timed.network = [](const Packet& packet) {
-        const bool mute = packet.from == ReplicaId(0) && packet.to != ReplicaId(3);
+        const bool mute = packet.from == ReplicaIndex(0) && packet.to != ReplicaIndex(3);
         return mute ? std::nullopt : std::optional<std::uint64_t>(1);
     };
     EXPECT_TRUE(timed.run_until([&] { return timed.cluster.status(3).entered == View(1); }, 3'000));
@@ -158,7 +158,7 @@ TEST(Rejoin, the_losing_side_of_an_equivocation_executes_what_the_others_committ
 TEST(Traitor, two_new_views_of_one_view_halt_nobody) {
     TestCluster cluster(shape_of({}));
     const BlockRef a = propose_to(cluster, 0, {1, 2}, "a");
-    cluster.deliver([](const Packet& packet) { return is_prepare_vote(packet) && packet.to == ReplicaId(0); });
+    cluster.deliver([](const Packet& packet) { return is_prepare_vote(packet) && packet.to == ReplicaIndex(0); });
     ASSERT_EQ(cluster.status(0).lock.block, a);
     cut(cluster);
     promise(cluster, {0, 1, 2}, View(3));
@@ -193,7 +193,7 @@ TEST(Traitor, two_new_views_of_one_view_halt_nobody) {
 TEST(Traitor, a_base_that_lost_halts_nobody) {
     TestCluster cluster(shape_of({}));
     const BlockRef a = propose_to(cluster, 0, {1}, "a");
-    cluster.deliver([](const Packet& packet) { return is_prepare_vote(packet) && packet.to == ReplicaId(0); });
+    cluster.deliver([](const Packet& packet) { return is_prepare_vote(packet) && packet.to == ReplicaIndex(0); });
     cluster.inject(3, 0, cluster.vote(3, View(0), a));
     ASSERT_EQ(cluster.status(0).lock.block, a);
     cut(cluster);
@@ -243,7 +243,9 @@ TEST(Traitor, a_liar_and_a_dead_peer_do_not_starve_catch_up) {
     cluster.run(50, others);
     ASSERT_TRUE(cluster.executed_text(1, "v20"));
     cut(cluster);
-    const auto to_r3 = [](const Packet& packet) { return packet.to == ReplicaId(3) || packet.from == ReplicaId(3); };
+    const auto to_r3 = [](const Packet& packet) {
+        return packet.to == ReplicaIndex(3) || packet.from == ReplicaIndex(3);
+    };
     cluster.inject(0, 3, Heartbeat{View(0), View(0), Height(20), Height(20)});
     cluster.crash(0);
     for (int i = 0; i < 40; ++i) {  // less than the silence of R0 that the others would notice
@@ -325,7 +327,7 @@ TEST(Traitor, a_base_that_only_logs_hold_ends_the_view_change) {
                 const Status status = cluster.status(to);
                 // Of the next view that R0 does not lead: it lies ready before the others' arrive.
                 View wanted = status.promised == status.entered ? status.promised.next() : status.promised;
-                wanted = leader_of(wanted, 4) == ReplicaId(0) ? wanted.next() : wanted;
+                wanted = leader_of(wanted, 4) == ReplicaIndex(0) ? wanted.next() : wanted;
                 if (told[to] < wanted) {
                     told[to] = wanted;
                     cluster.inject(0, to,

@@ -84,11 +84,11 @@ TEST_F(PartAlone, a_long_stall_of_the_disk_is_not_repeated_as_a_wait_for_the_las
 
 TEST(VotingTimesAlone, a_slow_primary_cannot_preserve_one_slow_commit_of_a_correct_one) {
     VotingTimes times(4, 1);
-    times.add(ReplicaId(1), 2'000, 0);
-    times.add(ReplicaId(0), 2'000, 0);
+    times.add(ReplicaIndex(1), 2'000, 0);
+    times.add(ReplicaIndex(0), 2'000, 0);
     EXPECT_EQ(times.confirmed_ms(), 2'000U);
     for (std::uint64_t turn = 1; turn <= 20; ++turn) {
-        const ReplicaId primary(static_cast<std::uint16_t>(turn % 4));
+        const ReplicaIndex primary(static_cast<std::uint16_t>(turn % 4));
         times.add(primary, primary.value == 0 ? 2'000 : 0, turn * 3'000);
     }
     EXPECT_EQ(times.confirmed_ms(), 0U);
@@ -211,14 +211,14 @@ TEST_F(CheckpointsAlone, a_state_transfer_can_target_a_checkpoint_whose_block_wa
 }
 
 TEST_F(CheckpointsAlone, one_peer_alone_is_doubted_for_a_second) {
-    EXPECT_FALSE(checkpoints.offered(ReplicaId(1), proof(50), {Height(5), Height(5), 100}));
-    EXPECT_FALSE(checkpoints.offered(ReplicaId(1), proof(50), {Height(5), Height(5), 199}));
-    EXPECT_TRUE(checkpoints.offered(ReplicaId(1), proof(50), {Height(5), Height(5), 200}));
+    EXPECT_FALSE(checkpoints.offered(ReplicaIndex(1), proof(50), {Height(5), Height(5), 100}));
+    EXPECT_FALSE(checkpoints.offered(ReplicaIndex(1), proof(50), {Height(5), Height(5), 199}));
+    EXPECT_TRUE(checkpoints.offered(ReplicaIndex(1), proof(50), {Height(5), Height(5), 200}));
 }
 
 TEST_F(CheckpointsAlone, two_peers_are_believed_at_once) {
-    EXPECT_FALSE(checkpoints.offered(ReplicaId(1), proof(50), {Height(5), Height(5), 100}));
-    EXPECT_TRUE(checkpoints.offered(ReplicaId(2), proof(60), {Height(5), Height(5), 100}));
+    EXPECT_FALSE(checkpoints.offered(ReplicaIndex(1), proof(50), {Height(5), Height(5), 100}));
+    EXPECT_TRUE(checkpoints.offered(ReplicaIndex(2), proof(60), {Height(5), Height(5), 100}));
     const auto wanted = all_of<FetchState>(effects);
     ASSERT_EQ(wanted.size(), 1U);
     EXPECT_EQ(wanted[0].checkpoint.height, Height(60));
@@ -243,7 +243,7 @@ class PacemakerAlone : public PartAlone {
 };
 
 TEST_F(PacemakerAlone, a_silent_leader_goes_but_never_the_own_lead) {
-    pacemaker.heard_from_leader(ReplicaId(1), 100);
+    pacemaker.heard_from_leader(ReplicaIndex(1), 100);
     EXPECT_EQ(pacemaker.why_leave(in_view(1), 120), nullptr);
     EXPECT_STREQ(pacemaker.why_leave(in_view(1), 150), "the primary is silent");
     EXPECT_EQ(pacemaker.why_leave(in_view(0), 150), nullptr);
@@ -267,7 +267,7 @@ TEST_F(PacemakerAlone, work_starts_the_progress_timer_and_a_commit_stops_it) {
     facts.has_work = true;
     const std::uint64_t patience = pacemaker.progress_ticks(View(1));
     const auto why_at = [&](std::uint64_t tick) {
-        pacemaker.heard_from_leader(ReplicaId(1), tick);
+        pacemaker.heard_from_leader(ReplicaIndex(1), tick);
         return pacemaker.why_leave(facts, tick);
     };
     EXPECT_EQ(why_at(10), nullptr);
@@ -291,7 +291,7 @@ TEST_F(PacemakerAlone, execution_of_large_relayed_envelopes_is_excused) {
         const std::uint64_t block_ticks = 50;
         std::uint64_t tick = 1;
         do {
-            alone.heard_from_leader(ReplicaId(1), ++tick);
+            alone.heard_from_leader(ReplicaIndex(1), ++tick);
             if (tick % block_ticks == 0) {
                 alone.ordered(block, View(1), {}, tick);
                 alone.executed(tick);
@@ -383,7 +383,7 @@ TEST_F(PacemakerAlone, phi_accrual_detects_a_crashed_primary_sooner_than_the_fix
         alone.start(View(1), 0);
         const std::uint64_t crash_tick = 200;
         for (std::uint64_t beat = 5; beat <= crash_tick; beat += 5) {
-            alone.heard_from_leader(ReplicaId(1), beat);
+            alone.heard_from_leader(ReplicaIndex(1), beat);
         }
         std::uint64_t tick = crash_tick;
         while (tick < 2 * crash_tick && alone.why_leave(in_view(1), tick) == nullptr) {
@@ -408,7 +408,7 @@ class CatchUpAlone : public PartAlone {
         return position;
     }
     void hear(std::uint16_t peer, std::uint64_t committed) {
-        catch_up.heard(ReplicaId(peer), {View(0), View(0), Height(committed), Height(committed)});
+        catch_up.heard(ReplicaIndex(peer), {View(0), View(0), Height(committed), Height(committed)});
     }
     Distances distances{setup};
     CatchUp catch_up{setup, distances};
@@ -418,19 +418,19 @@ TEST_F(CatchUpAlone, peers_at_an_unknown_distance_are_first_asked_for_headers) {
     hear(1, 9);
     hear(2, 5);
     hear(3, 9);
-    std::vector<ReplicaId> asked;
+    std::vector<ReplicaIndex> asked;
     for (const FetchRequest& request : catch_up.questions(at(5, 5, 100))) {
         EXPECT_EQ(request.what.from, Height(6));
         EXPECT_EQ(request.what.blocks_max, 0U);
         asked.push_back(request.to);
     }
-    EXPECT_EQ(asked, (std::vector{ReplicaId(1), ReplicaId(3)}));
+    EXPECT_EQ(asked, (std::vector{ReplicaIndex(1), ReplicaIndex(3)}));
 }
 
 TEST_F(CatchUpAlone, a_new_view_and_blocks_by_id_are_requested_once_per_round_trip) {
     for (std::uint16_t peer = 1; peer <= 3; ++peer) {
-        distances.add_round_trip(ReplicaId(peer), 300'000, 100);
-        catch_up.heard(ReplicaId(peer), Heartbeat{View(1), View(1), Height(5), Height(5)});
+        distances.add_round_trip(ReplicaIndex(peer), 300'000, 100);
+        catch_up.heard(ReplicaIndex(peer), Heartbeat{View(1), View(1), Height(5), Height(5)});
     }
     std::map<Fetch::What, std::size_t> asked;
     for (std::uint64_t tick = 100; tick < 300; ++tick) {
@@ -446,20 +446,20 @@ TEST_F(CatchUpAlone, a_new_view_and_blocks_by_id_are_requested_once_per_round_tr
 
 TEST_F(CatchUpAlone, a_near_peer_with_empty_responses_does_not_displace_a_distant_one) {
     for (std::uint16_t peer = 1; peer <= 3; ++peer) {
-        distances.add_round_trip(ReplicaId(peer), peer == 1 ? 1'000 : 300'000, 100);
+        distances.add_round_trip(ReplicaIndex(peer), peer == 1 ? 1'000 : 300'000, 100);
         hear(peer, peer == 3 ? 5 : 9);
     }
-    std::vector<ReplicaId> asked;
+    std::vector<ReplicaIndex> asked;
     for (std::uint64_t tick = 100; tick < 300 && asked.size() < 3; ++tick) {
         for (const FetchRequest& request : catch_up.questions(at(5, 5, tick))) {
             asked.push_back(request.to);
-            if (request.to == ReplicaId(1)) {
+            if (request.to == ReplicaIndex(1)) {
                 catch_up.answered(request.to, {}, at(5, 5, tick), [](const auto&) { return BlockPtr(); });
             } else {
                 for (std::uint64_t later = tick; later < tick + 30; ++later) {
                     EXPECT_TRUE(catch_up.questions(at(5, 5, later)).empty());
                 }
-                EXPECT_EQ(asked, (std::vector{ReplicaId(1), ReplicaId(2)}));
+                EXPECT_EQ(asked, (std::vector{ReplicaIndex(1), ReplicaIndex(2)}));
                 return;
             }
         }
@@ -469,7 +469,7 @@ TEST_F(CatchUpAlone, a_near_peer_with_empty_responses_does_not_displace_a_distan
 
 TEST_F(CatchUpAlone, the_only_peer_that_is_not_avoided_cannot_hold_a_range_by_trickling) {
     for (std::uint16_t peer = 1; peer <= 3; ++peer) {
-        distances.add_round_trip(ReplicaId(peer), 1'000, 100);
+        distances.add_round_trip(ReplicaIndex(peer), 1'000, 100);
         hear(peer, peer == 1 ? 5 : 9);
     }
     // Peers 2 and 3 lose requests until both are avoided for 32 s.
@@ -480,9 +480,9 @@ TEST_F(CatchUpAlone, the_only_peer_that_is_not_avoided_cannot_hold_a_range_by_tr
     hear(1, 9);
     std::optional<std::uint64_t> given, taken_away;
     for (; tick < 4'000 && !taken_away; ++tick) {
-        catch_up.receives_response(ReplicaId(1), 10);
+        catch_up.receives_response(ReplicaIndex(1), 10);
         for (const FetchRequest& request : catch_up.questions(at(5, 5, tick))) {
-            if (request.to == ReplicaId(1)) {
+            if (request.to == ReplicaIndex(1)) {
                 given = given.value_or(tick);
             } else if (given) {
                 taken_away = tick;
@@ -500,7 +500,7 @@ TEST_F(CatchUpAlone, padding_does_not_outlast_the_timeout_of_the_view) {
         position.timeout_ms = 400;
         position.missing = {{Height(6), crypto::digest_of("test", view_of("base"))}};
         asked += catch_up.questions(position).size();
-        catch_up.receives_response(ReplicaId(1), 100'000);
+        catch_up.receives_response(ReplicaIndex(1), 100'000);
     }
     EXPECT_GT(asked, 1U);
 }
@@ -511,7 +511,7 @@ TEST_F(CatchUpAlone, a_block_is_not_requested_by_id_again_while_w_peers_are_send
         std::size_t count = 0;
         for (const std::uint64_t end = tick + 40; tick < end; ++tick) {
             for (const std::uint16_t sender : senders) {
-                catch_up.receives_response(ReplicaId(sender), 16'384, are_relays);
+                catch_up.receives_response(ReplicaIndex(sender), 16'384, are_relays);
             }
             CatchUp::Position position = at(5, 5, tick);
             position.entered = view;
@@ -533,8 +533,8 @@ TEST_F(CatchUpAlone, endless_proposals_do_not_postpone_committed_blocks_for_long
     hear(1, 9);
     hear(2, 9);
     hear(3, 9);
-    const ReplicaId primary(1);
-    distances.add_round_trip(ReplicaId(2), 100, 100);
+    const ReplicaIndex primary(1);
+    distances.add_round_trip(ReplicaIndex(2), 100, 100);
     bool fetches = false;
     for (std::uint64_t tick = 100; tick < 400 && !fetches; ++tick) {
         CatchUp::Position position = at(5, 5, tick);
@@ -551,7 +551,7 @@ TEST_F(CatchUpAlone, endless_proposals_do_not_postpone_committed_blocks_for_long
 
 TEST_F(CatchUpAlone, responses_by_id_are_bounded_per_peer) {
     const auto may_send = [&](std::uint16_t peer, const std::string& name) {
-        return catch_up.may_send_by_id(ReplicaId(peer), crypto::digest_of("test", view_of(name)), 3'000'000);
+        return catch_up.may_send_by_id(ReplicaIndex(peer), crypto::digest_of("test", view_of(name)), 3'000'000);
     };
     EXPECT_TRUE(may_send(1, "a"));
     EXPECT_FALSE(may_send(1, "a"));

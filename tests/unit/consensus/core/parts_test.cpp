@@ -101,16 +101,16 @@ TEST_F(Tree, forgets_below_the_floor) {
 const MemberSet four_members(4);
 
 MemberIndex member_at(std::uint16_t index) {
-    return four_members.find(ReplicaId(index)).value();
+    return four_members.find(ReplicaIndex(index)).value();
 }
 void add_vote(VoteSet& votes, const Vote& vote) {
     votes.add(member_at(vote.voter.value), vote);
 }
 
 TEST(MemberSet, has_an_index_for_members_only) {
-    EXPECT_EQ(ReplicaId(member_at(3)), ReplicaId(3));
-    EXPECT_FALSE(four_members.find(ReplicaId(4)));
-    static_assert(!std::is_constructible_v<MemberIndex, ReplicaId> &&
+    EXPECT_EQ(ReplicaIndex(member_at(3)), ReplicaIndex(3));
+    EXPECT_FALSE(four_members.find(ReplicaIndex(4)));
+    static_assert(!std::is_constructible_v<MemberIndex, ReplicaIndex> &&
                   !std::is_constructible_v<MemberIndex, std::size_t>);
 }
 
@@ -118,9 +118,9 @@ TEST(Votes, the_newest_of_a_view_stands_for_all_before) {
     VoteSet votes(four_members);
     const BlockRef one{Height(1), crypto::digest_of("test", view_of("1"))};
     const BlockRef two{Height(2), crypto::digest_of("test", view_of("2"))};
-    add_vote(votes, {View(0), one, {}, ReplicaId(1), {}});
-    add_vote(votes, {View(0), two, one, ReplicaId(1), {}});
-    add_vote(votes, {View(0), one, {}, ReplicaId(1), {}});  // late
+    add_vote(votes, {View(0), one, {}, ReplicaIndex(1), {}});
+    add_vote(votes, {View(0), two, one, ReplicaIndex(1), {}});
+    add_vote(votes, {View(0), one, {}, ReplicaIndex(1), {}});  // late
     ASSERT_EQ(votes.of(View(0)).size(), 1U);
     EXPECT_EQ(votes.of(View(0)).front()->prep, two);
     EXPECT_EQ(votes.of(View(0)).front()->com, one);
@@ -130,9 +130,9 @@ TEST(Votes, are_found_by_view_and_voter) {
     VoteSet votes(four_members);
     const BlockRef one{Height(1), crypto::digest_of("test", view_of("1"))};
     const BlockRef other{Height(1), crypto::digest_of("test", view_of("other"))};
-    add_vote(votes, {View(0), one, {}, ReplicaId(1), {}});
-    add_vote(votes, {View(1), other, {}, ReplicaId(1), {}});
-    add_vote(votes, {View(0), other, {}, ReplicaId(2), {}});
+    add_vote(votes, {View(0), one, {}, ReplicaIndex(1), {}});
+    add_vote(votes, {View(1), other, {}, ReplicaIndex(1), {}});
+    add_vote(votes, {View(0), other, {}, ReplicaIndex(2), {}});
     ASSERT_TRUE(votes.of(View(0), member_at(1)));
     EXPECT_EQ(votes.of(View(0), member_at(1))->prep, one);
     EXPECT_FALSE(votes.of(View(1), member_at(2)));
@@ -142,14 +142,14 @@ TEST(Votes, are_found_by_view_and_voter) {
 TEST(Votes, of_two_views_at_most) {
     VoteSet votes(four_members);
     for (std::uint64_t view = 0; view < 100; ++view) {
-        add_vote(votes, {View(view), {Height(1), {}}, {}, ReplicaId(3), {}});
+        add_vote(votes, {View(view), {Height(1), {}}, {}, ReplicaIndex(3), {}});
     }
     const auto has_the_newest = [&] {
         return votes.all().size() == VoteSet::views_kept && votes.of(View(98)).size() == 1 &&
                votes.of(View(99)).size() == 1;
     };
     EXPECT_TRUE(has_the_newest());
-    add_vote(votes, {View(5), {Height(1), {}}, {}, ReplicaId(3), {}});
+    add_vote(votes, {View(5), {Height(1), {}}, {}, ReplicaIndex(3), {}});
     EXPECT_TRUE(has_the_newest()) << "an old view does not push out a new one";
 }
 
@@ -405,7 +405,7 @@ TEST(Pool, a_byzantine_backup_gets_twice_its_quota_and_cannot_pin_the_pool) {
     for (std::uint64_t seq = 1; pool.add(of_client(1, seq), 0, true, member_at(3)); ++seq) {
     }
     EXPECT_EQ(pool.size(), 2 * EnvelopePool::relayed_envelopes_max);
-    EXPECT_EQ(pool.take_crowded_out().at(0).principal, Principal::member(ReplicaId(3)));
+    EXPECT_EQ(pool.take_crowded_out().at(0).principal, Principal::member(ReplicaIndex(3)));
     for (std::uint64_t seq = 1'000; pool.add(of_client(1, seq), 0, true); ++seq) {
         pool.add(of_client(1, seq), 0, true, member_at(3));
     }

@@ -109,7 +109,8 @@ TEST(Pitfall10, old_promises_are_waited_out) {
                 }
                 for (std::size_t at = 0; at < cluster.bag.size(); ++at) {
                     const Packet packet = cluster.bag[at];
-                    if (const auto* asked = std::get_if<Recover>(&packet.message); asked && packet.to == ReplicaId(3)) {
+                    if (const auto* asked = std::get_if<Recover>(&packet.message);
+                        asked && packet.to == ReplicaIndex(3)) {
                         cluster.inject(3, 1, RecoverAck{asked->nonce, View(5), of_view_5, {}});
                     }
                 }
@@ -122,7 +123,7 @@ TEST(Pitfall10, old_promises_are_waited_out) {
                     echo(cluster, {0, 1, 2}, true);
                     cluster.inject(3, 1, lie(View(7)));
                 }
-                cluster.drop([](const Packet& packet) { return packet.to == ReplicaId(3); });
+                cluster.drop([](const Packet& packet) { return packet.to == ReplicaIndex(3); });
             }
             EXPECT_GE(cluster.status(1).entered, View(6));
             cluster.tick(1, 200);
@@ -160,7 +161,8 @@ TEST(Pitfall10, who_answers_proves_what_it_promised) {
                            (among(packet, {1, 2}) && asks(packet));
                 });
                 for (const Packet& packet : std::vector<Packet>(cluster.bag)) {
-                    if (const auto* asked = std::get_if<Recover>(&packet.message); asked && packet.to == ReplicaId(3)) {
+                    if (const auto* asked = std::get_if<Recover>(&packet.message);
+                        asked && packet.to == ReplicaIndex(3)) {
                         cluster.inject(3, 1, RecoverAck{asked->nonce, View(0), std::nullopt, {}});
                     }
                 }
@@ -192,7 +194,7 @@ TEST(Pitfall10, who_answers_proves_what_it_promised) {
             const auto votes_but_commits_to_r1 = [&](const Packet& packet) {
                 const auto* vote = std::get_if<Vote>(&packet.message);
                 const bool commits = vote != nullptr && vote->com.height >= b.height;
-                return vote != nullptr && among(packet, {0, 1}) && (packet.to == ReplicaId(0) || !commits);
+                return vote != nullptr && among(packet, {0, 1}) && (packet.to == ReplicaIndex(0) || !commits);
             };
             cluster.inject(3, 0, cluster.vote(3, View(4), b));
             cluster.inject(3, 1, cluster.vote(3, View(4), b));

@@ -261,9 +261,9 @@ TEST(Relay, only_voting_members_can_relay_a_request) {
     std::uint64_t session = 0;
     for (const std::size_t index : {std::size_t{4}, limits::replicas_max, places_max - 1}) {
         timed.cluster.submit(0, timed.cluster.envelope("from a learner", 1, ++session),
-                             ReplicaId(static_cast<std::uint16_t>(index)));
+                             ReplicaIndex(static_cast<std::uint16_t>(index)));
     }
-    timed.cluster.submit(0, timed.cluster.envelope("from a member", 1, ++session), ReplicaId(3));
+    timed.cluster.submit(0, timed.cluster.envelope("from a member", 1, ++session), ReplicaIndex(3));
     timed.run(500);
     EXPECT_TRUE(timed.cluster.executed_text(0, "from a member"));
     EXPECT_FALSE(timed.cluster.executed_text(0, "from a learner"));
@@ -293,7 +293,7 @@ TEST(Heartbeats, a_busy_primary_sends_them_as_often_as_a_backup) {
     timed.load = {10, 0, {0}};
     std::map<std::size_t, int> heartbeats;  // by sender
     timed.network = [&](const Packet& packet) {
-        heartbeats[packet.from.value] += is<Heartbeat>(packet) && packet.to == ReplicaId(3) ? 1 : 0;
+        heartbeats[packet.from.value] += is<Heartbeat>(packet) && packet.to == ReplicaIndex(3) ? 1 : 0;
         return std::optional(0UL);
     };
     timed.run(1'100);
@@ -314,7 +314,7 @@ TEST(CatchUp, a_replica_that_lags_behind_suspects_no_leader) {
             bool cut_off = true;
             timed.network = [&](const Packet& packet) -> std::optional<std::uint64_t> {
                 // What R3 hands over was executed long ago: the primary's admission refuses it.
-                const bool lost = is<Relay>(packet) || (packet.to == ReplicaId(3) && !is<Heartbeat>(packet));
+                const bool lost = is<Relay>(packet) || (packet.to == ReplicaIndex(3) && !is<Heartbeat>(packet));
                 return cut_off && lost ? std::nullopt : std::optional<std::uint64_t>(0);
             };
             timed.run(5'000);

@@ -58,7 +58,7 @@ TEST(Pitfall27, restarts_with_the_disk_are_no_loss_in_crash_mode) {
 TEST(Pitfall27, an_echo_of_another_epoch_is_refused) {
     TestCluster cluster(losing_shape(4, FaultModel::byzantine));
     const BlockRef far{Height(9), crypto::digest_of("test", view_of("far"))};
-    Vote old{View(9), far, far, ReplicaId(1), {}};
+    Vote old{View(9), far, far, ReplicaIndex(1), {}};
     ClusterContext before = cluster.membership.context;
     before.epoch = Epoch(7);
     old.signature = cluster.signers[1]->sign(signed_bytes(before, SignDomain::vote, vote_content(old)));
@@ -76,7 +76,7 @@ TEST(Pitfall27, a_traitors_echo_proves_nothing_of_others) {
     const BlockRef far{Height(9), crypto::digest_of("test", view_of("far"))};
     Vote forged = cluster.vote(3, View(9), far, far);
     EXPECT_TRUE(cluster.inject(3, 1, Echo{forged, std::nullopt}));
-    forged.voter = ReplicaId(1);
+    forged.voter = ReplicaIndex(1);
     EXPECT_FALSE(cluster.inject(3, 1, Echo{forged, std::nullopt}));
     EXPECT_FALSE(cluster.status(1).amnesiac);
 }

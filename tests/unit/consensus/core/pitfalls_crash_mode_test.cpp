@@ -190,7 +190,7 @@ TEST(CrashMode, a_new_primary_does_not_wait_for_a_block_that_a_quorum_lacks) {
     cut(cluster);
     cluster.crash(0);
     cluster.restart(0);
-    cluster.deliver([](const Packet& packet) { return is<ViewChange>(packet) && packet.from == ReplicaId(0); });
+    cluster.deliver([](const Packet& packet) { return is<ViewChange>(packet) && packet.from == ReplicaIndex(0); });
     ASSERT_EQ(cluster.last_view_change(0).value().lock.block, b);
     cluster.crash(0);
     cluster.run(5, {1, 2});

@@ -82,7 +82,7 @@ TEST(Pitfall7, a_leader_that_restarts_never_proposes_in_the_same_view) {
             cut(cluster);
             propose_to(cluster, 0, {1, 2}, "other", 2);
             for (const Accuse& accuse : cluster.replicas[1].accusations) {
-                if (accuse.evidence.culprit == ReplicaId(0)) {
+                if (accuse.evidence.culprit == ReplicaIndex(0)) {
                     return true;  // an honest replica convicted
                 }
             }
@@ -96,9 +96,9 @@ TEST(Pitfall7, a_primary_serves_no_block_before_it_has_recorded_that_it_leads) {
     TestCluster cluster(shape_of({}));
     time_out(cluster, 1);
     time_out(cluster, 2);
-    cluster.deliver([](const Packet& packet) { return is<ViewChange>(packet) && packet.to == ReplicaId(0); });
+    cluster.deliver([](const Packet& packet) { return is<ViewChange>(packet) && packet.to == ReplicaIndex(0); });
     cluster.replicas[1].auto_persist = false;
-    cluster.deliver([](const Packet& packet) { return is<ViewChange>(packet) && packet.to == ReplicaId(1); });
+    cluster.deliver([](const Packet& packet) { return is<ViewChange>(packet) && packet.to == ReplicaIndex(1); });
     cluster.submit(1, "x");
     const BlockRef proposed = cluster.status(1).prep;
     ASSERT_EQ(proposed.height, Height(1));
@@ -169,10 +169,12 @@ TEST(Pitfall25, one_new_view_a_view_ever) {
             TestCluster cluster(shape_of(off));
             time_out(cluster, 1);
             time_out(cluster, 2);
-            cluster.deliver([](const Packet& packet) { return is<ViewChange>(packet) && packet.to == ReplicaId(0); });
+            cluster.deliver(
+                [](const Packet& packet) { return is<ViewChange>(packet) && packet.to == ReplicaIndex(0); });
             EXPECT_EQ(cluster.status(0).promised, View(1));
             cluster.replicas[1].auto_persist = false;
-            cluster.deliver([](const Packet& packet) { return is<ViewChange>(packet) && packet.to == ReplicaId(1); });
+            cluster.deliver(
+                [](const Packet& packet) { return is<ViewChange>(packet) && packet.to == ReplicaIndex(1); });
             cluster.replicas[1].auto_persist = true;
             cluster.restart(1);
             cut(cluster);

@@ -50,10 +50,10 @@ TEST(Pitfall29, a_replica_that_was_late_rejoins_its_view) {
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off, {}));
             cluster.submit(0, "b");
-            cluster.deliver([](const Packet& packet) { return packet.to != ReplicaId(2); });
+            cluster.deliver([](const Packet& packet) { return packet.to != ReplicaIndex(2); });
             EXPECT_TRUE(cluster.executed_text(0, "b"));
             cluster.set_clock(2, cluster.wall_ms + 1400);
-            cluster.deliver([](const Packet& packet) { return packet.to == ReplicaId(2); });
+            cluster.deliver([](const Packet& packet) { return packet.to == ReplicaIndex(2); });
             EXPECT_EQ(cluster.status(2).promised, View(0));
             return votes_of(cluster, 2, View(0)).empty();
         },

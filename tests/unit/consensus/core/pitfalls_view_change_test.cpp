@@ -148,7 +148,7 @@ TEST(Pitfall11, a_full_window_of_uncommitted_blocks_survives_its_leader) {
                     propose_to(cluster, 0, {1, 2, 3}, "v" + std::to_string(seq), seq);
                     // R0 alone hears of it and goes on; the others' votes for each other are under way.
                     cluster.deliver(
-                        [](const Packet& packet) { return is_prepare_vote(packet) && packet.to == ReplicaId(0); });
+                        [](const Packet& packet) { return is_prepare_vote(packet) && packet.to == ReplicaIndex(0); });
                 }
                 cluster.crash(0);
                 exchange_prepare_votes(cluster, {1, 2, 3});
@@ -218,7 +218,8 @@ TEST(Pitfall14, a_locked_replica_moves_to_a_lower_base) {
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off));
             propose_to(cluster, 0, {1, 2}, "b");
-            cluster.deliver([](const Packet& packet) { return is_prepare_vote(packet) && packet.to == ReplicaId(0); });
+            cluster.deliver(
+                [](const Packet& packet) { return is_prepare_vote(packet) && packet.to == ReplicaIndex(0); });
             EXPECT_TRUE(cluster.status(0).lock.view.is(View(0)));
             cut(cluster);
             promise(cluster, {1, 2}, View(1));
@@ -342,7 +343,7 @@ TEST(Pitfall28, an_equivocation_in_a_far_view_moves_nobody) {
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off));
             const View far(100'000'003);  // still of epoch 0
-            EXPECT_EQ(leader_of(far, 4), ReplicaId(3));
+            EXPECT_EQ(leader_of(far, 4), ReplicaIndex(3));
             const BlockPtr a = cluster.block(3, far, cluster.genesis(), Hlc(), "a");
             const BlockPtr b = cluster.block(3, far, cluster.genesis(), Hlc(), "b");
             for (std::size_t i = 0; i < 3; ++i) {

@@ -53,7 +53,8 @@ TEST(Pitfall4, commit_votes_of_different_views_are_never_added) {
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off));
             const BlockRef b = propose_to(cluster, 0, {1, 2}, "b");
-            cluster.deliver([](const Packet& packet) { return is_prepare_vote(packet) && packet.to == ReplicaId(0); });
+            cluster.deliver(
+                [](const Packet& packet) { return is_prepare_vote(packet) && packet.to == ReplicaIndex(0); });
             EXPECT_TRUE(cluster.status(0).lock.view.is(View(0)));
             const std::vector<Vote> late = votes_of(cluster, 0, View(0));  // the last one has b as its commit head
             EXPECT_TRUE(late.back().has_commit());
@@ -92,7 +93,7 @@ TEST(Pitfall5, the_highest_lock_is_by_view_first) {
             TestCluster cluster(shape_of(off));
             for (std::uint64_t seq = 1; seq <= 4; ++seq) {
                 propose_to(cluster, 0, {1, 2}, "tall" + std::to_string(seq), seq);
-                cluster.deliver([](const Packet& packet) { return is<Vote>(packet) && packet.to == ReplicaId(0); });
+                cluster.deliver([](const Packet& packet) { return is<Vote>(packet) && packet.to == ReplicaIndex(0); });
             }
             EXPECT_EQ(cluster.status(0).lock.block.height, Height(4));
             EXPECT_TRUE(cluster.status(1).lock.view.is_genesis());
@@ -185,7 +186,7 @@ TEST(Pitfall30, no_vote_of_a_view_leaves_after_the_promise_of_the_next) {
             const std::size_t before = cluster.history.size();
             cluster.persist_one(1);  // the lock, not yet the promise
             for (std::size_t i = before; i < cluster.history.size(); ++i) {
-                if (is<Vote>(cluster.history[i]) && cluster.history[i].from == ReplicaId(1)) {
+                if (is<Vote>(cluster.history[i]) && cluster.history[i].from == ReplicaIndex(1)) {
                     return true;
                 }
             }

@@ -370,7 +370,7 @@ TEST_F(RankingAlone, interruptions_lengthen_the_turns_of_all_replicas_equally_an
 }
 
 TEST_F(RankingAlone, at_most_f_replicas_are_passed_over_and_only_f_views_in_a_row) {
-    for (ReplicaId peer(1); peer.value < 7; peer = peer.next()) {
+    for (ReplicaIndex peer(1); peer.value < 7; peer = peer.next()) {
         for (int failures = 0; failures < (peer.value < 3 ? 5 : 3); ++failures) {
             ranking.failed(peer, View(0));
         }

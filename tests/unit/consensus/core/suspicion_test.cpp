@@ -11,7 +11,7 @@ namespace loyal::consensus::test {
 namespace {
 
 constexpr std::uint64_t beat_ms = 50;
-constexpr ReplicaId r0(0), r1(1), r2(2), r3(3);
+constexpr ReplicaIndex r0(0), r1(1), r2(2), r3(3);
 
 // ---- Samples
 
@@ -140,7 +140,7 @@ LeaderStats book(std::size_t n = 4, std::size_t f = 1) {
 }
 
 // A tenure of `leader` in which each of `envelopes` took `latency_ms`.
-void serve(LeaderStats& leaders, ReplicaId leader, std::uint64_t latency_ms, std::uint64_t& now_ms,
+void serve(LeaderStats& leaders, ReplicaIndex leader, std::uint64_t latency_ms, std::uint64_t& now_ms,
            std::size_t envelopes = 100) {
     leaders.begin_tenure(leader, now_ms);
     for (std::size_t i = 0; i < envelopes; ++i) {
@@ -168,31 +168,31 @@ RC_GTEST_PROP(LeaderStats, the_estimate_lies_between_honest_values, ()) {
         const bool lies = liars > 0 && i != judged;
         liars -= lies ? 1 : 0;
         const auto latency = *rc::gen::inRange<std::uint64_t>(0, lies ? 20'000 : 100);
-        serve(leaders, ReplicaId(static_cast<std::uint16_t>(i)), latency, now_ms);
+        serve(leaders, ReplicaIndex(static_cast<std::uint16_t>(i)), latency, now_ms);
         if (!lies && i != judged) {
             honest.push_back(latency);
         }
     }
-    const std::uint64_t estimate = leaders.expected_latency_ms(ReplicaId(static_cast<std::uint16_t>(judged)));
+    const std::uint64_t estimate = leaders.expected_latency_ms(ReplicaIndex(static_cast<std::uint16_t>(judged)));
     RC_ASSERT(estimate >= *std::min_element(honest.begin(), honest.end()));
     RC_ASSERT(estimate <= *std::max_element(honest.begin(), honest.end()));
-    serve(leaders, ReplicaId(static_cast<std::uint16_t>(judged)), 20'000, now_ms);
-    RC_ASSERT(leaders.expected_latency_ms(ReplicaId(static_cast<std::uint16_t>(judged))) == estimate);
+    serve(leaders, ReplicaIndex(static_cast<std::uint16_t>(judged)), 20'000, now_ms);
+    RC_ASSERT(leaders.expected_latency_ms(ReplicaIndex(static_cast<std::uint16_t>(judged))) == estimate);
 }
 
 // Prime's inflation: honest leaders under attack look slow. The estimate doubles a tenure at most, and falls at once.
 TEST(LeaderStats, an_attack_inflates_an_estimate_twofold_a_tenure_and_no_further) {
     LeaderStats leaders = book();
     std::uint64_t now_ms = 0;
-    for (const ReplicaId leader : {r0, r1, r2}) {
+    for (const ReplicaIndex leader : {r0, r1, r2}) {
         serve(leaders, leader, 20'000, now_ms);
     }
     EXPECT_EQ(leaders.expected_latency_ms(r3), 100U);
-    for (const ReplicaId leader : {r0, r1, r2}) {
+    for (const ReplicaIndex leader : {r0, r1, r2}) {
         serve(leaders, leader, 20'000, now_ms);
     }
     EXPECT_EQ(leaders.expected_latency_ms(r3), 200U);
-    for (const ReplicaId leader : {r0, r1, r2}) {
+    for (const ReplicaIndex leader : {r0, r1, r2}) {
         serve(leaders, leader, 5, now_ms);
     }
     EXPECT_EQ(leaders.expected_latency_ms(r3), 5U);
@@ -233,7 +233,7 @@ TEST(LeaderStats, little_work_is_slow_only_with_a_backlog) {
     for (const bool backlog : {false, true}) {
         LeaderStats leaders = book();
         std::uint64_t now_ms = 0;
-        for (const ReplicaId leader : {r0, r1, r2}) {
+        for (const ReplicaIndex leader : {r0, r1, r2}) {
             leaders.begin_tenure(leader, now_ms);
             EXPECT_EQ(window(leaders, now_ms, 10, 2'000, false), LeaderStats::Slow::no);
         }
@@ -252,14 +252,14 @@ TEST(LeaderStats, low_load_does_not_lower_the_rate_that_is_expected) {
     LeaderStats leaders = book();
     std::uint64_t now_ms = 0;
     for (const std::uint64_t work : {2'000UL, 2UL}) {
-        for (const ReplicaId leader : {r0, r1, r2}) {
+        for (const ReplicaIndex leader : {r0, r1, r2}) {
             leaders.begin_tenure(leader, now_ms);
             (void)window(leaders, now_ms, 10, work, false);
         }
     }
     leaders.begin_tenure(r3, now_ms);
     EXPECT_EQ(leaders.expected_rate(r3), 1'000U);
-    for (const ReplicaId leader : {r0, r1, r2}) {
+    for (const ReplicaIndex leader : {r0, r1, r2}) {
         leaders.begin_tenure(leader, now_ms);
         (void)window(leaders, now_ms, 10, 600, true);
     }
@@ -304,7 +304,7 @@ TEST(WorkMeter, remembers_a_bounded_number_of_sessions) {
 
 TEST(Suspects, are_the_f_that_were_deposed_last) {
     Suspects suspects(7, 2);
-    for (const ReplicaId leader : {r0, r1, r2}) {
+    for (const ReplicaIndex leader : {r0, r1, r2}) {
         suspects.deposed(leader);
     }
     EXPECT_FALSE(suspects.suspected(r0));

@@ -117,7 +117,7 @@ TEST(Tenure, a_primary_that_stays_is_deposed) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TimedCluster timed(
-                tuned([](Options& options) { options.tenure_ms = options.self == ReplicaId(0) ? 0 : 20'000; }, off));
+                tuned([](Options& options) { options.tenure_ms = options.self == ReplicaIndex(0) ? 0 : 20'000; }, off));
             timed.load = {50, 0, everybody};
             timed.run(21'500);
             EXPECT_TRUE(timed.all_in(View(0))) << "within the grace";

@@ -38,7 +38,7 @@ class VoterAlone : public testing::Test {
     void sync() { journal.persisted(journal.flush(voter->decided()).value()); }
 
     [[nodiscard]] MemberIndex member(std::size_t index) const {
-        return setup.members.find(ReplicaId(static_cast<std::uint16_t>(index))).value();
+        return setup.members.find(ReplicaIndex(static_cast<std::uint16_t>(index))).value();
     }
     void votes(const Members& voters, const BlockRef& prep, const BlockRef& com = {}) {
         for (const std::size_t i : voters) {

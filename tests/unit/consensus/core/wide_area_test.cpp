@@ -20,7 +20,7 @@ class SevenDistances : public ::testing::Test {
         return shape;
     }
     void measure(const std::vector<std::uint64_t>& round_trips_ms, std::uint64_t tick = 0) {
-        for (ReplicaId peer(1); peer.value <= round_trips_ms.size(); peer = peer.next()) {
+        for (ReplicaIndex peer(1); peer.value <= round_trips_ms.size(); peer = peer.next()) {
             distances.add_round_trip(peer, round_trips_ms[peer.value - 1] * 1'000, tick);
         }
     }
@@ -32,13 +32,13 @@ class SevenDistances : public ::testing::Test {
 TEST_F(SevenDistances, a_byzantine_primary_and_its_accomplice_cannot_lengthen_the_timeouts) {
     measure({1'000'000, 1'000'000, 10, 20, 30, 40});
     EXPECT_EQ(distances.quorum_ms(), 40U);
-    EXPECT_EQ(distances.reach_ms(ReplicaId(1)), 40U);
+    EXPECT_EQ(distances.reach_ms(ReplicaIndex(1)), 40U);
 }
 
 TEST_F(SevenDistances, timeouts_allow_for_a_quorum_without_near_replicas) {
     measure({10, 10, 10, 10, 200, 250});
     EXPECT_EQ(distances.quorum_ms(), 10U);
-    EXPECT_EQ(distances.reach_ms(ReplicaId(1)), 200U);
+    EXPECT_EQ(distances.reach_ms(ReplicaIndex(1)), 200U);
 }
 
 TEST_F(SevenDistances, a_peer_that_stops_responding_leaves_the_quorum) {
@@ -53,15 +53,15 @@ TEST_F(SevenDistances, a_peer_that_stops_responding_leaves_the_quorum) {
 
 TEST_F(SevenDistances, the_expected_rate_comes_from_f_plus_one_other_connections) {
     const auto rate = [&](std::uint16_t peer, std::uint64_t bytes_per_ms) {
-        distances.add_transfer(ReplicaId(peer), bytes_per_ms * 1'000, 1'000'000);
+        distances.add_transfer(ReplicaIndex(peer), bytes_per_ms * 1'000, 1'000'000);
     };
     rate(1, 20);
     rate(2, 1'000'000);
     rate(3, 1'000'000);
-    EXPECT_EQ(distances.expected_bytes_per_ms(ReplicaId(1)), distances.lowest_bytes_per_ms());
+    EXPECT_EQ(distances.expected_bytes_per_ms(ReplicaIndex(1)), distances.lowest_bytes_per_ms());
     rate(4, 12'500);
     rate(5, 20);
-    EXPECT_EQ(distances.expected_bytes_per_ms(ReplicaId(1)), 12'500U / 12);
+    EXPECT_EQ(distances.expected_bytes_per_ms(ReplicaIndex(1)), 12'500U / 12);
 }
 
 TEST(WideArea, no_primary_times_out_at_300_ms) {
@@ -154,7 +154,7 @@ class LoadedUplink {
     };
 
     explicit LoadedUplink(const Options& options = Options()) : setup(options, *keys.verifier, *keys.signers[0]) {
-        for (ReplicaId peer(1); peer.value < 4; peer = peer.next()) {
+        for (ReplicaIndex peer(1); peer.value < 4; peer = peer.next()) {
             distances.add_round_trip(peer, round_trip_ms * 1'000, 0);
         }
     }
@@ -168,7 +168,7 @@ class LoadedUplink {
     // Runs for 15 s and measures the last 5. Peers 1 and 2 vote `extra_ms` later than the network requires.
     Measured run(std::uint64_t bytes_per_ms, std::array<std::uint64_t, 2> extra_ms) {
         Measured measured;
-        std::multimap<std::uint64_t, std::pair<ReplicaId, Height>> votes;
+        std::multimap<std::uint64_t, std::pair<ReplicaIndex, Height>> votes;
         std::array<Height, 2> voted{header.height, header.height};
         std::uint64_t free_at_ms = 0;
         for (const std::uint64_t end_ms = now_ms + 15'000; now_ms < end_ms; ++now_ms) {
@@ -187,7 +187,7 @@ class LoadedUplink {
             propose(envelopes, envelopes * envelope_bytes);
             free_at_ms = std::max(free_at_ms, now_ms) + header.body_bytes / bytes_per_ms;
             for (std::uint16_t peer = 1; peer <= 2; ++peer) {
-                votes.insert({free_at_ms + round_trip_ms + extra_ms.at(peer - 1), {ReplicaId(peer), header.height}});
+                votes.insert({free_at_ms + round_trip_ms + extra_ms.at(peer - 1), {ReplicaIndex(peer), header.height}});
             }
             if (now_ms + 5'000 >= end_ms) {
                 measured.bytes_per_ms += header.body_bytes;
@@ -276,7 +276,7 @@ TEST(WideArea, an_announcement_covers_only_the_block_that_it_names) {
 // height up to which it accepts them.
 Height accepted_after(std::uint64_t delay_ms, std::uint64_t bytes_per_ms_of_others) {
     TestCluster cluster(Shape{});
-    for (ReplicaId peer(1); peer.value < 4; peer = peer.next()) {
+    for (ReplicaIndex peer(1); peer.value < 4; peer = peer.next()) {
         cluster.input(0, RoundTrip{peer, 80'000});
         cluster.input(1, Transfer{peer, bytes_per_ms_of_others * 1'000, 1'000'000, false});
     }
@@ -318,7 +318,7 @@ std::uint64_t lasts_while_sending_ms(std::uint64_t bytes_per_ms_of_others) {
     timed.run_until(
         [&] {
             for (const std::size_t backup : {1UL, 2UL, 3UL}) {
-                timed.cluster.input(backup, Transfer{ReplicaId(0), 4'000, 10'000});
+                timed.cluster.input(backup, Transfer{ReplicaIndex(0), 4'000, 10'000});
             }
             return timed.highest_view() > View(0);
         },

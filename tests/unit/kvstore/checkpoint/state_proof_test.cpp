@@ -19,7 +19,7 @@ using test::must;
 
 // A word for the root, so that a proof can be encoded; nobody checks it here.
 StateProof with_word(StateProof proof, const StateRoot& root) {
-    proof.vouched = SignedRoot{root, consensus::ReplicaId(1), {}};
+    proof.vouched = SignedRoot{root, consensus::ReplicaIndex(1), {}};
     return proof;
 }
 

@@ -19,7 +19,7 @@ constexpr std::uint64_t checkpoint = 64;
 
 kvstore::FetchOptions options_of(std::size_t replicas = 4) {
     kvstore::FetchOptions options;
-    options.self = ReplicaId(0);
+    options.self = ReplicaIndex(0);
     options.replicas = replicas;
     options.salt = test_salt();
     return options;
@@ -49,7 +49,7 @@ class FetchWorld {
     void step() {
         now_ms += 10;
         fetch->tick(now_ms);
-        std::deque<std::pair<ReplicaId, StateChunk>> arriving = std::exchange(on_the_way_, {});
+        std::deque<std::pair<ReplicaIndex, StateChunk>> arriving = std::exchange(on_the_way_, {});
         for (const auto& [from, chunk] : arriving) {
             fetch->on_chunk(from, chunk);
         }
@@ -112,7 +112,7 @@ class FetchWorld {
  private:
     std::size_t replicas_;
     std::vector<Manner> manners_;
-    std::deque<std::pair<ReplicaId, StateChunk>> on_the_way_;
+    std::deque<std::pair<ReplicaIndex, StateChunk>> on_the_way_;
 };
 
 TEST(StateFetchTest, an_empty_replica_fetches_everything_from_all_peers_at_once) {
@@ -691,31 +691,31 @@ TEST(ServeStateTest, what_is_not_here_or_out_of_range_is_not_available) {
 }
 
 TEST(FetchPeersTest, who_has_no_link_is_neither_asked_nor_hoped_for) {
-    using consensus::ReplicaId;
-    ReplicaId linked(1);
-    kvstore::FetchPeers peers(ReplicaId(0), 4, {}, [&linked](ReplicaId peer) { return peer == linked; });
-    const auto next = [&peers] { return peers.pick(std::nullopt, 0, [](ReplicaId) { return false; }); };
-    EXPECT_EQ(next(), ReplicaId(1));
-    EXPECT_EQ(next(), ReplicaId(1));
-    linked = ReplicaId(3);
-    EXPECT_EQ(next(), ReplicaId(3));
-    peers.drop(ReplicaId(3));
+    using consensus::ReplicaIndex;
+    ReplicaIndex linked(1);
+    kvstore::FetchPeers peers(ReplicaIndex(0), 4, {}, [&linked](ReplicaIndex peer) { return peer == linked; });
+    const auto next = [&peers] { return peers.pick(std::nullopt, 0, [](ReplicaIndex) { return false; }); };
+    EXPECT_EQ(next(), ReplicaIndex(1));
+    EXPECT_EQ(next(), ReplicaIndex(1));
+    linked = ReplicaIndex(3);
+    EXPECT_EQ(next(), ReplicaIndex(3));
+    peers.drop(ReplicaIndex(3));
     peers.forgive_if_all_are_dropped();
-    EXPECT_EQ(next(), ReplicaId(3));
-    peers.has_no_checkpoint(ReplicaId(3), 0);
+    EXPECT_EQ(next(), ReplicaIndex(3));
+    peers.has_no_checkpoint(ReplicaIndex(3), 0);
     EXPECT_TRUE(peers.nobody_has_it());
 }
 
 TEST(FetchPeersTest, who_never_answers_is_left_alone_while_another_does_also_for_a_newer_checkpoint) {
-    const consensus::ReplicaId dead(1), alive(2);
+    const consensus::ReplicaIndex dead(1), alive(2);
     const kvstore::FetchPeerLimits bounds;
-    kvstore::FetchPeers peers(consensus::ReplicaId(0), 3, bounds);
+    kvstore::FetchPeers peers(consensus::ReplicaIndex(0), 3, bounds);
     peers.answered(peers.asked(alive, {}, 0), 1, 0);
     for (int i = 0; i < 3; ++i) {
         peers.late(peers.asked(dead, {}, 0), 0);
     }
     peers.retarget();
-    const auto is_busy = [&](consensus::ReplicaId peer) { return peer == alive; };
+    const auto is_busy = [&](consensus::ReplicaIndex peer) { return peer == alive; };
     EXPECT_EQ(peers.pick(std::nullopt, bounds.timeout_max_ms, is_busy), std::nullopt);
     EXPECT_EQ(peers.pick(std::nullopt, 3 * bounds.timeout_max_ms, is_busy), dead) << "it may be back";
 }

@@ -54,7 +54,7 @@ TEST(ConsensusLog, gives_back_what_was_appended) {
     new_view.base.block = test::genesis();
     consensus::ViewChange view_change;
     view_change.new_view = View(1);
-    view_change.voter = consensus::ReplicaId(2);
+    view_change.voter = consensus::ReplicaIndex(2);
     view_change.lock.block = test::genesis();
     auto voting = voting_for(chain[2], chain[1]);
     voting.promised = View(1);

@@ -85,7 +85,7 @@ class StateUnderTest {
     // Replaces the state with `target`, fetched from `source`.
     void transfer(const Checkpoints& source, const StateRoot& target, bool reuses_old_state) {
         auto fresh = std::make_unique<test::MemoryStore>();
-        const FetchOptions fetching{consensus::ReplicaId(0), 4, options_.salt, {}};
+        const FetchOptions fetching{consensus::ReplicaIndex(0), 4, options_.salt, {}};
         if (tests_format_2()) {
             const Checkpoints* old = reuses_old_state ? checkpoints_.get() : nullptr;
             run_fetch(*must(begin_linked_fetch(fetching, target, *fresh, checkpoint_options(), old)), source);

@@ -13,7 +13,7 @@ class SingleServerFetchTest : public ::testing::Test {
     SingleServerFetchTest() {
         kept_.keep(1, &state_);
         kvstore::FetchOptions options;
-        options.self = ReplicaId(1);
+        options.self = ReplicaIndex(1);
         options.replicas = 2;
         options.salt = test_salt();
         fetch_ = std::make_unique<kvstore::StateFetch>(options, state_.root(1), builder_, local_);
@@ -30,13 +30,13 @@ class SingleServerFetchTest : public ::testing::Test {
     void wait(std::uint64_t ms, bool sends_padding = false) {
         for (std::uint64_t waited = 0; waited < ms; waited += 10) {
             if (sends_padding) {
-                fetch_->on_arriving(ReplicaId(0));
+                fetch_->on_arriving(ReplicaIndex(0));
             }
             step(10);
         }
     }
     void respond() {
-        fetch_->on_chunk(ReplicaId(0), kvstore::serve_state_part(kept_, requests_.at(0)).chunk);
+        fetch_->on_chunk(ReplicaIndex(0), kvstore::serve_state_part(kept_, requests_.at(0)).chunk);
         step();
     }
     void refuse_and_switch() {
@@ -110,21 +110,21 @@ class PeerPenaltyTest : public ::testing::Test {
         return tickets.back();
     }
     bool is_asked(std::uint64_t now_ms) {
-        return peers_.pick(std::nullopt, now_ms, [&](ReplicaId peer) { return peer != suspect_; }).has_value();
+        return peers_.pick(std::nullopt, now_ms, [&](ReplicaIndex peer) { return peer != suspect_; }).has_value();
     }
 
-    ReplicaId suspect_{1};
-    kvstore::FetchPeers peers_{ReplicaId(0), 4, {}};
+    ReplicaIndex suspect_{1};
+    kvstore::FetchPeers peers_{ReplicaIndex(0), 4, {}};
 };
 
 TEST_F(PeerPenaltyTest, a_peer_cannot_train_the_usual_rate_while_another_responds) {
-    peers_.has_no_checkpoint(ReplicaId(3), 0);
-    peers_.answered(peers_.asked(ReplicaId(2), {}, 0), 1'000'000, 100);
+    peers_.has_no_checkpoint(ReplicaIndex(3), 0);
+    peers_.answered(peers_.asked(ReplicaIndex(2), {}, 0), 1'000'000, 100);
     peers_.answered(peers_.asked(suspect_, {}, 0), 32'000, 2'000);
     const auto ticket = peers_.asked(suspect_, {128'000, 128'000}, 2'000);
     peers_.arriving(suspect_, 5'000);
     EXPECT_TRUE(peers_.is_overdue(ticket, 5'000));
-    peers_.has_no_checkpoint(ReplicaId(2), 5'000);
+    peers_.has_no_checkpoint(ReplicaIndex(2), 5'000);
     EXPECT_FALSE(peers_.is_overdue(ticket, 5'000)) << "the only source may be slow";
 }
 

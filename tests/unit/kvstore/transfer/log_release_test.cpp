@@ -6,7 +6,7 @@ namespace loyal::replica {
 namespace {
 
 using consensus::Height;
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 
 constexpr Height all(1'000'000);  // the own state is durable
 
@@ -24,11 +24,11 @@ TEST(LogReleaseTest, what_a_peer_needs_behind_the_state_that_it_fetches_stays_fo
     kvstore::LogRelease release;
     release.stable(Height(100));
     ASSERT_EQ(release.below(all, true, 0), Height(100));
-    release.asked(ReplicaId(1), Height(100), 1'000);
-    release.asked(ReplicaId(2), Height(200), 1'000);
+    release.asked(ReplicaIndex(1), Height(100), 1'000);
+    release.asked(ReplicaIndex(2), Height(200), 1'000);
     release.stable(Height(300));
     EXPECT_EQ(release.below(all, true, 2'000), Height(100));
-    release.asked(ReplicaId(1), Height(300), 2'000);  // it moved on
+    release.asked(ReplicaIndex(1), Height(300), 2'000);  // it moved on
     EXPECT_EQ(release.below(all, true, 3'000), Height(200));
     EXPECT_EQ(release.below(all, true, 1'000 + kvstore::LogRelease::kept_ms), Height(200));
     EXPECT_EQ(release.below(all, true, 1'001 + kvstore::LogRelease::kept_ms), Height(300));
@@ -37,7 +37,7 @@ TEST(LogReleaseTest, what_a_peer_needs_behind_the_state_that_it_fetches_stays_fo
 TEST(LogReleaseTest, who_asks_on_and_on_holds_up_a_bounded_number_of_blocks) {
     kvstore::LogRelease release;
     for (std::uint64_t i = 1; i < 100; ++i) {
-        release.asked(ReplicaId(1), Height(100), i);
+        release.asked(ReplicaIndex(1), Height(100), i);
         release.stable(Height(100 * i));
         const Height below = release.below(all, true, i);
         EXPECT_GE(below.plus(kvstore::LogRelease::kept_blocks), Height(100 * i));
@@ -46,10 +46,10 @@ TEST(LogReleaseTest, who_asks_on_and_on_holds_up_a_bounded_number_of_blocks) {
 
 TEST(LogReleaseTest, nothing_is_kept_for_others_where_there_is_no_room_and_what_went_does_not_come_back) {
     kvstore::LogRelease release;
-    release.asked(ReplicaId(1), Height(100), 0);
+    release.asked(ReplicaIndex(1), Height(100), 0);
     release.stable(Height(300));
     EXPECT_EQ(release.below(all, false, 0), Height(300));
-    release.asked(ReplicaId(1), Height(100), 1);
+    release.asked(ReplicaIndex(1), Height(100), 1);
     EXPECT_EQ(release.below(all, true, 1), Height(300));
 }
 

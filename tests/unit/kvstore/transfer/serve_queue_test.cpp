@@ -6,10 +6,10 @@ namespace loyal::kvstore {
 namespace {
 
 TEST(ServeQueueTest, a_peer_that_does_not_read_gets_a_bounded_number_of_responses_and_delays_no_other) {
-    const consensus::ReplicaId greedy(1), other(2);
+    const consensus::ReplicaIndex greedy(1), other(2);
     ServeQueue queue;
     std::size_t unsent = 0;
-    const auto backlog = [&](consensus::ReplicaId peer) { return peer == greedy ? unsent : 0; };
+    const auto backlog = [&](consensus::ReplicaIndex peer) { return peer == greedy ? unsent : 0; };
     constexpr std::uint32_t requests = 1'000;
     for (std::uint32_t index = 0; index < requests; ++index) {
         queue.push(greedy, {consensus::Height(1), consensus::StatePart::leaves, index, {}});

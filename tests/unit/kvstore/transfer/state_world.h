@@ -21,7 +21,7 @@ namespace loyal::replica::state_test {
 
 using consensus::Height;
 using consensus::LeafName;
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 using consensus::StateChunk;
 using consensus::StatePart;
 using consensus::StateRequest;

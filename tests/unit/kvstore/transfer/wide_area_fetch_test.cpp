@@ -38,7 +38,7 @@ class WideArea {
             servers.push_back({round_trip_ms});
         }
         kvstore::FetchOptions options;
-        options.self = ReplicaId(static_cast<std::uint16_t>(servers.size()));
+        options.self = ReplicaIndex(static_cast<std::uint16_t>(servers.size()));
         options.replicas = servers.size() + 1;
         options.salt = test_salt();
         options.peers.reports_arrivals = reports_arrivals;
@@ -82,7 +82,7 @@ class WideArea {
     // Returns the number of bytes that arrived.
     std::size_t transmit(std::size_t index, std::size_t bytes_max) {
         Server& server = servers[index];
-        const ReplicaId id(static_cast<std::uint16_t>(index));
+        const ReplicaIndex id(static_cast<std::uint16_t>(index));
         std::size_t bytes = 0;
         while (bytes < bytes_max && sends(server)) {
             Server::Response& response = server.responses.front();

@@ -9,7 +9,7 @@ namespace loyal::kvstore::test {
 namespace {
 
 using consensus::Height;
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 using consensus::StateChunk;
 using consensus::StatePart;
 using consensus::StateRequest;
@@ -42,7 +42,7 @@ class TreeTransfer : public testing::Test {
 
     [[nodiscard]] Result<void> begin(Store* old = nullptr) {
         FetchOptions options;
-        options.self = ReplicaId(3);
+        options.self = ReplicaIndex(3);
         options.replicas = 4;
         options.names_per_request = 8;
         fetch_.emplace(options, target_, TRY(TreeBuilder::begin(store_, old, target_, limits_)));
@@ -59,7 +59,7 @@ class TreeTransfer : public testing::Test {
         for (const auto& [peer, request] : requests) {
             ServedPart served = serve_state_part(*source_.checkpoints, request);
             EXPECT_FALSE(served.error);
-            if (peer != ReplicaId(0) || !fault_ || fault_(served.chunk)) {
+            if (peer != ReplicaIndex(0) || !fault_ || fault_(served.chunk)) {
                 fetch_->on_chunk(peer, served.chunk);
             }
         }
@@ -138,7 +138,7 @@ TEST_F(TreeTransfer, drops_a_peer_that_changes_any_byte_or_omits_a_part) {
         finish();
         const std::vector<DroppedPeer> dropped = fetch_->take_dropped();
         ASSERT_EQ(dropped.size(), 1U) << round;
-        EXPECT_EQ(dropped.front().peer, ReplicaId(0));
+        EXPECT_EQ(dropped.front().peer, ReplicaIndex(0));
     }
 }
 
@@ -156,7 +156,7 @@ TEST_F(TreeTransfer, does_not_blame_a_peer_for_responses_to_an_earlier_transfer)
     fault_ = [&](StateChunk& chunk) {
         if (!earlier.empty()) {
             earlier.back().index = chunk.index;
-            fetch_->on_chunk(ReplicaId(0), earlier.back());
+            fetch_->on_chunk(ReplicaIndex(0), earlier.back());
             earlier.pop_back();
         }
         return true;
@@ -187,7 +187,7 @@ TEST_F(TreeTransfer, uses_late_responses_and_does_not_hold_them_against_the_peer
     while (fetch_->progress().late < 20 && step()) {
         if (fetch_->progress().late > 0) {
             for (const StateChunk& chunk : std::exchange(withheld, {})) {
-                fetch_->on_chunk(ReplicaId(0), chunk);
+                fetch_->on_chunk(ReplicaIndex(0), chunk);
             }
         }
     }

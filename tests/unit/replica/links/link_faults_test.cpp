@@ -155,10 +155,10 @@ class FaultyLinksTest : public test::LoopTest {
  protected:
     FaultyLinksTest()
         : links_(
-              loop_, {0, 1, 2, 3}, consensus::ReplicaId(0), 5,
+              loop_, {0, 1, 2, 3}, consensus::ReplicaIndex(0), 5,
               [this](const LinkEnd& to, SharedBytes frame) { left_.emplace_back(to, frame->at(0)); },
               [this] { ++flushes_; },
-              [this](consensus::ReplicaId to, const faults::LinkFault& fault) {
+              [this](consensus::ReplicaIndex to, const faults::LinkFault& fault) {
                   rates_.at(to.value) = fault.rate_bytes_s;
               }) {}
     void set(const std::string& line) {
@@ -167,7 +167,7 @@ class FaultyLinksTest : public test::LoopTest {
         links_.set(std::get<faults::Links>(std::get<faults::Fault>(*command)));
     }
     void send(std::uint16_t to, std::uint8_t name) {
-        links_.send(consensus::ReplicaId(to), std::make_shared<const Bytes>(Bytes(100, name)));
+        links_.send(consensus::ReplicaIndex(to), std::make_shared<const Bytes>(Bytes(100, name)));
     }
     [[nodiscard]] std::vector<int> names() const {
         std::vector<int> all;

@@ -30,7 +30,7 @@ TEST_F(TransportTest, a_peer_gains_no_share_by_reconnecting_and_holds_up_no_othe
     EXPECT_EQ(callee_->got.size(), limits::party_inputs_max + 1);
     const auto throttled = callee_->scheduler.throttles().recent();
     ASSERT_EQ(throttled.size(), 1U);
-    EXPECT_EQ(throttled[0].principal, consensus::Principal::member(ReplicaId(1)));
+    EXPECT_EQ(throttled[0].principal, consensus::Principal::member(ReplicaIndex(1)));
 }
 
 // Its window is closed, which a timeout of unacknowledged data would count as silence. Neither side receives a
@@ -46,7 +46,7 @@ TEST_F(TransportTest, a_peer_that_is_too_busy_to_read_keeps_its_link) {
         dial(options);
         callee_->transport.pause_all(true);
         for (int i = 0; i < 8; ++i) {
-            caller_->transport.send(ReplicaId(3), std::make_shared<const Bytes>(limits::frame_bytes_max, 0x41));
+            caller_->transport.send(ReplicaIndex(3), std::make_shared<const Bytes>(limits::frame_bytes_max, 0x41));
         }
         caller_->transport.flush();
         const auto lost = [&] { return std::count(caller_->downs.begin(), caller_->downs.end(), 3) > 0; };
@@ -62,13 +62,13 @@ TEST_F(TransportTest, a_peer_that_is_too_busy_to_read_keeps_its_link) {
 TEST_F(TransportTest, a_frame_of_the_largest_size_arrives_whole) {
     start();
     dial();
-    caller_->transport.send(ReplicaId(3), std::make_shared<const Bytes>(limits::frame_bytes_max, 0x41));
+    caller_->transport.send(ReplicaIndex(3), std::make_shared<const Bytes>(limits::frame_bytes_max, 0x41));
     caller_->transport.flush();
     ASSERT_TRUE(until([&] { return callee_->got.size() == 1; }));
     EXPECT_EQ(callee_->got[0].second.size(), limits::frame_bytes_max);
     EXPECT_GT(callee_->transfers.size(), 8U) << "its progress was reported";
     EXPECT_LE(callee_->transfers.size(), limits::frame_bytes_max / wire::fragment_bytes);
-    caller_->transport.send(ReplicaId(3), std::make_shared<const Bytes>(limits::frame_bytes_max + 1, 0x41));
+    caller_->transport.send(ReplicaIndex(3), std::make_shared<const Bytes>(limits::frame_bytes_max + 1, 0x41));
     EXPECT_EQ(caller_->transport.stats().frames_dropped, 1U) << "too large for any frame: dropped, not asserted";
 }
 
@@ -78,7 +78,7 @@ TEST_F(TransportTest, what_waits_for_a_slow_peer_is_bounded_and_the_oldest_goes)
     ASSERT_TRUE(until([&] { return peer->up && callee_->transport.links_up() == 1; }));
     peer->stop_reading();
     for (int i = 0; i < 200; ++i) {
-        callee_->transport.send(ReplicaId(1), std::make_shared<const Bytes>(200'000, 0x41));
+        callee_->transport.send(ReplicaIndex(1), std::make_shared<const Bytes>(200'000, 0x41));
         callee_->transport.flush();
         EXPECT_LE(callee_->transport.outbound_bytes(), (std::size_t{1} << 20U) + 200'000);
         loop_.restart();
@@ -95,7 +95,7 @@ TEST_F(TransportTest, few_proposals_wait_for_a_peer_that_does_not_read) {
     ASSERT_TRUE(until([&] { return peer->up && callee_->transport.links_up() == 1; }));
     peer->stop_reading();
     const auto send = [&](std::uint8_t first_byte, std::size_t bytes) {
-        callee_->transport.send(ReplicaId(1), std::make_shared<const Bytes>(bytes, first_byte));
+        callee_->transport.send(ReplicaIndex(1), std::make_shared<const Bytes>(bytes, first_byte));
         callee_->transport.flush();
         loop_.restart();
         loop_.poll();
@@ -117,7 +117,7 @@ TEST_F(TransportTest, a_paused_transport_reads_nothing_until_it_goes_on) {
     dial();
     callee_->transport.pause_all(true);
     for (int i = 0; i < 50; ++i) {
-        caller_->transport.send(ReplicaId(3), std::make_shared<const Bytes>(100'000, 0x41));
+        caller_->transport.send(ReplicaIndex(3), std::make_shared<const Bytes>(100'000, 0x41));
     }
     caller_->transport.flush();
     loop_.restart();
@@ -134,7 +134,7 @@ TEST_F(TransportTest, a_link_is_read_no_further_than_its_frames_are_handled) {
     constexpr std::size_t mebibyte = std::size_t{1} << 20U;
     constexpr std::size_t count = 2 * limits::party_input_bytes_max / mebibyte;
     for (std::size_t i = 0; i < count; ++i) {
-        caller_->transport.send(ReplicaId(3), std::make_shared<const Bytes>(mebibyte, 0x41));
+        caller_->transport.send(ReplicaIndex(3), std::make_shared<const Bytes>(mebibyte, 0x41));
     }
     caller_->transport.flush();
     ASSERT_TRUE(until([&] { return callee_->got.size() * mebibyte >= limits::party_input_bytes_max; }));

@@ -8,9 +8,9 @@ namespace {
 TEST_F(TransportTest, two_replicas_link_up_and_talk_both_ways) {
     start();
     dial();
-    caller_->transport.send(ReplicaId(3), frame("hello"));
-    caller_->transport.send(ReplicaId(3), frame("again"));
-    callee_->transport.send(ReplicaId(0), frame("back"));
+    caller_->transport.send(ReplicaIndex(3), frame("hello"));
+    caller_->transport.send(ReplicaIndex(3), frame("again"));
+    callee_->transport.send(ReplicaIndex(0), frame("back"));
     caller_->transport.flush();
     callee_->transport.flush();
     ASSERT_TRUE(until([&] { return callee_->got.size() == 2 && caller_->got.size() == 1; }));
@@ -52,9 +52,9 @@ TEST_F(TransportTest, a_silent_connection_is_closed_and_an_idle_one_is_kept) {
 TEST_F(TransportTest, a_lost_link_is_dialled_again) {
     start();
     dial();
-    callee_->transport.link_of(ReplicaId(0))->close("test");
+    callee_->transport.link_of(ReplicaIndex(0))->close("test");
     ASSERT_TRUE(until([&] { return caller_->ups.size() == 2 && callee_->transport.links_up() == 1; }));
-    caller_->transport.send(ReplicaId(3), frame("after"));
+    caller_->transport.send(ReplicaIndex(3), frame("after"));
     caller_->transport.flush();
     EXPECT_TRUE(until([&] { return callee_->got.size() == 1; }));
 }
@@ -72,7 +72,7 @@ TEST_F(TransportTest, a_replica_that_starts_later_is_reached) {
     cluster_.replicas[3].peer_port = port_;
     callee_ = std::make_unique<Peer>(loop_, cluster_, 3);
     ASSERT_TRUE(callee_->transport.listen(callee_->cluster.replicas[3]));
-    EXPECT_TRUE(until([&] { return caller_->transport.link_of(ReplicaId(3)) != nullptr; }));
+    EXPECT_TRUE(until([&] { return caller_->transport.link_of(ReplicaIndex(3)) != nullptr; }));
 }
 
 TEST_F(TransportTest, an_override_redirects_the_next_attempt) {
@@ -82,7 +82,7 @@ TEST_F(TransportTest, an_override_redirects_the_next_attempt) {
     caller_->transport.dial_all();
     ASSERT_TRUE(until([&] { return std::ranges::count(caller_->downs, 3) > 0; }));
     caller_->transport.set_overrides(*config::AddressOverrides::parse({"3@127.0.0.2=127.0.0.1"}));
-    EXPECT_TRUE(until([&] { return caller_->transport.link_of(ReplicaId(3)) != nullptr; }));
+    EXPECT_TRUE(until([&] { return caller_->transport.link_of(ReplicaIndex(3)) != nullptr; }));
 }
 
 TEST_F(TransportTest, a_replica_that_cannot_be_reached_connects_in_reverse_until_a_regular_connection_replaces_it) {
@@ -94,7 +94,7 @@ TEST_F(TransportTest, a_replica_that_cannot_be_reached_connects_in_reverse_until
     ASSERT_TRUE(caller_->transport.listen(caller_->cluster.replicas[0]));
     callee_->cluster.replicas[0].peer_port = caller_->transport.port();
     callee_->transport.dial_all();
-    const auto link = [&] { return callee_->transport.link_of(ReplicaId(0)); };
+    const auto link = [&] { return callee_->transport.link_of(ReplicaIndex(0)); };
     ASSERT_TRUE(until([&] { return link() != nullptr && caller_->transport.links_up() == 1; }));
     EXPECT_TRUE(link()->is_outgoing());
 
@@ -106,7 +106,7 @@ TEST_F(TransportTest, a_replica_that_cannot_be_reached_connects_in_reverse_until
     ASSERT_TRUE(until([&] { return late.up; }));
     late.write(late.seal("never delivered"));
     ASSERT_TRUE(until([&] { return late.closed; })) << "a reverse connection does not replace a regular one";
-    callee_->transport.send(ReplicaId(0), frame("still here"));
+    callee_->transport.send(ReplicaIndex(0), frame("still here"));
     callee_->transport.flush();
     ASSERT_TRUE(until([&] { return caller_->got.size() == 1; }));
     EXPECT_EQ(link()->id(), regular);
@@ -121,7 +121,7 @@ TEST_F(TransportTest, the_member_at_the_advertised_address_displaces_a_stale_cop
     ASSERT_TRUE(lower.listen(caller_->cluster.replicas[0]));
     lower.dial_all();
     Caller stale(loop_, cluster_, 4, crypto::LinkRole::replica, cluster_.replicas[0].public_key, lower.port());
-    ASSERT_TRUE(until([&] { return lower.link_of(ReplicaId(3)) != nullptr; }));
+    ASSERT_TRUE(until([&] { return lower.link_of(ReplicaIndex(3)) != nullptr; }));
     const auto downs_of = [&](int id) { return std::ranges::count(caller_->downs, id); };
     const auto of_member = downs_of(3), of_absent = downs_of(1);
     ASSERT_TRUE(until([&] { return downs_of(1) >= of_absent + 3; }));
@@ -129,8 +129,8 @@ TEST_F(TransportTest, the_member_at_the_advertised_address_displaces_a_stale_cop
 
     lower.set_overrides(*config::AddressOverrides::parse({"3@127.0.0.2=127.0.0.1"}));
     ASSERT_TRUE(until([&] { return stale.closed && callee_->transport.links_up() == 1; }));
-    ASSERT_NE(lower.link_of(ReplicaId(3)), nullptr);
-    EXPECT_TRUE(lower.link_of(ReplicaId(3))->is_outgoing());
+    ASSERT_NE(lower.link_of(ReplicaIndex(3)), nullptr);
+    EXPECT_TRUE(lower.link_of(ReplicaIndex(3))->is_outgoing());
 }
 
 TEST_F(TransportTest, a_newer_link_of_the_same_replica_replaces_the_older) {
@@ -185,7 +185,7 @@ class CloneTest : public TransportTest {
         TransportTest::TearDown();
     }
     // Lets `original` and the clone send to `observer` until it reports a clone of replica `cloned`.
-    bool is_reported(Peer& original, ReplicaId cloned, Peer& observer, ReplicaId observer_id) {
+    bool is_reported(Peer& original, ReplicaIndex cloned, Peer& observer, ReplicaIndex observer_id) {
         return until([&] {
             for (Peer* sender : {&original, clone_.get()}) {
                 sender->transport.send(observer_id, frame(sender == &original ? "original" : "clone"));
@@ -240,8 +240,8 @@ TEST_F(CloneTest, a_clone_that_competes_for_the_regular_connection_is_reported) 
     dial({.process_id = 1});
     clone_ = std::make_unique<Peer>(loop_, cluster_, 0, PeerTransportOptions{.process_id = 2});
     clone_->transport.dial_all();
-    ASSERT_TRUE(is_reported(*caller_, ReplicaId(0), *callee_, ReplicaId(3)));
-    EXPECT_FALSE(callee_->transport.clones_of(ReplicaId(1)).has_clone(std::chrono::steady_clock::now()));
+    ASSERT_TRUE(is_reported(*caller_, ReplicaIndex(0), *callee_, ReplicaIndex(3)));
+    EXPECT_FALSE(callee_->transport.clones_of(ReplicaIndex(1)).has_clone(std::chrono::steady_clock::now()));
 }
 
 TEST_F(CloneTest, a_clone_that_connects_in_reverse_is_reported_and_its_frames_are_dropped) {
@@ -252,7 +252,7 @@ TEST_F(CloneTest, a_clone_that_connects_in_reverse_is_reported_and_its_frames_ar
     cluster_.replicas[0].peer_port = caller_->transport.port();
     clone_ = std::make_unique<Peer>(loop_, cluster_, 3, PeerTransportOptions{.reverse_after = 20ms, .process_id = 2});
     clone_->transport.dial_all();
-    ASSERT_TRUE(is_reported(*callee_, ReplicaId(3), *caller_, ReplicaId(0)));
+    ASSERT_TRUE(is_reported(*callee_, ReplicaIndex(3), *caller_, ReplicaIndex(0)));
     EXPECT_EQ(caller_->ups.size(), 1U);
     for (const auto& [from, text] : caller_->got) {
         ASSERT_EQ(text, "original");

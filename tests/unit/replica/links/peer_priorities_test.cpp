@@ -12,12 +12,12 @@ class PrioritiesTest : public TransportTest {
     void connect_pair() {
         start();
         dial();
-        callee_->transport.send(ReplicaId(0), sample_frame(Tag::heartbeat, 10));
+        callee_->transport.send(ReplicaIndex(0), sample_frame(Tag::heartbeat, 10));
         callee_->transport.flush();
         ASSERT_TRUE(until([&] { return caller_->got.size() == 1; }));
     }
     void send(const SharedBytes& message) {
-        caller_->transport.send(ReplicaId(3), message);
+        caller_->transport.send(ReplicaIndex(3), message);
         caller_->transport.flush();
     }
     [[nodiscard]] std::vector<std::size_t> sizes() const {
@@ -31,9 +31,9 @@ class PrioritiesTest : public TransportTest {
 
 TEST_F(PrioritiesTest, control_frames_overtake_queued_data_in_their_own_order) {
     connect_pair();
-    caller_->transport.send(ReplicaId(3), sample_frame(Tag::proposal, 100));
-    caller_->transport.send(ReplicaId(3), sample_frame(Tag::new_view, 10));
-    caller_->transport.send(ReplicaId(3), sample_frame(Tag::proposal, 101));
+    caller_->transport.send(ReplicaIndex(3), sample_frame(Tag::proposal, 100));
+    caller_->transport.send(ReplicaIndex(3), sample_frame(Tag::new_view, 10));
+    caller_->transport.send(ReplicaIndex(3), sample_frame(Tag::proposal, 101));
     send(sample_frame(Tag::vote, 11));
     ASSERT_TRUE(until([&] { return callee_->got.size() == 4; }));
     EXPECT_EQ(sizes(), (std::vector<std::size_t>{10, 11, 100, 101}));
@@ -56,14 +56,14 @@ TEST_F(PrioritiesTest, a_heartbeat_overtakes_a_proposal_that_the_kernel_cannot_s
 
 TEST_F(PrioritiesTest, a_held_proposal_lets_votes_pass_and_leaves_when_the_limit_is_removed) {
     connect_pair();
-    caller_->transport.limit_proposals(ReplicaId(3), 2 * wire::fragment_bytes);
+    caller_->transport.limit_proposals(ReplicaIndex(3), 2 * wire::fragment_bytes);
     send(sample_frame(Tag::proposal, 100'000));
     send(sample_frame(Tag::vote, 10));
     EXPECT_FALSE(until([&] { return callee_->got.size() == 2; }, 100ms));
     ASSERT_TRUE(until([&] { return !callee_->got.empty(); }));
-    EXPECT_EQ(caller_->transport.link_of(ReplicaId(3))->outbound_bytes_of(wire::SendClass::proposal),
+    EXPECT_EQ(caller_->transport.link_of(ReplicaIndex(3))->outbound_bytes_of(wire::SendClass::proposal),
               100'000 - 2 * wire::fragment_bytes);
-    caller_->transport.limit_proposals(ReplicaId(3), std::nullopt);
+    caller_->transport.limit_proposals(ReplicaIndex(3), std::nullopt);
     caller_->transport.flush();
     ASSERT_TRUE(until([&] { return callee_->got.size() == 2; }));
     EXPECT_EQ(sizes(), (std::vector<std::size_t>{10, 100'000}));
@@ -75,7 +75,7 @@ TEST_F(PrioritiesTest, a_peer_without_the_offer_gets_no_fragments) {
     ASSERT_TRUE(until([&] { return older->up; }));
     older->write(older->seal(string_of(*sample_frame(Tag::heartbeat, 10))));
     ASSERT_TRUE(until([&] { return callee_->got.size() == 1; }));
-    callee_->transport.send(ReplicaId(1), sample_frame(Tag::proposal, 100'000));
+    callee_->transport.send(ReplicaIndex(1), sample_frame(Tag::proposal, 100'000));
     callee_->transport.flush();
     ASSERT_TRUE(until([&] { return !older->frames.empty(); }));
     EXPECT_TRUE(older->frames[0] == *sample_frame(Tag::proposal, 100'000));
@@ -97,7 +97,7 @@ TEST_F(PrioritiesTest, a_padded_probe_yields_a_rate) {
 
 TEST_F(PrioritiesTest, an_injected_rate_limit_delivers_piece_by_piece_and_lets_a_vote_overtake) {
     connect_pair();
-    caller_->transport.limit_rate(ReplicaId(3), 500'000);
+    caller_->transport.limit_rate(ReplicaIndex(3), 500'000);
     const auto begin = std::chrono::steady_clock::now();
     send(sample_frame(Tag::proposal, 3'000'000));
     ASSERT_TRUE(until([&] { return callee_->transfers.size() == 2; }));
@@ -105,7 +105,7 @@ TEST_F(PrioritiesTest, an_injected_rate_limit_delivers_piece_by_piece_and_lets_a
     send(sample_frame(Tag::vote, 10));
     ASSERT_TRUE(until([&] { return !callee_->got.empty(); }));
     EXPECT_EQ(sizes(), std::vector<std::size_t>{10});
-    caller_->transport.limit_rate(ReplicaId(3), 0);
+    caller_->transport.limit_rate(ReplicaIndex(3), 0);
     EXPECT_TRUE(until([&] { return callee_->got.size() == 2; }));
 }
 
@@ -113,12 +113,12 @@ TEST_F(PrioritiesTest, incomplete_frames_are_completed_when_the_peer_is_within_i
     connect_pair();
     callee_->handles = false;
     for (std::uint8_t i = 0; i < 3; ++i) {
-        caller_->transport.send(ReplicaId(3), sample_frame(Tag::proposal, limits::frame_bytes_max, i));
+        caller_->transport.send(ReplicaIndex(3), sample_frame(Tag::proposal, limits::frame_bytes_max, i));
     }
     send(sample_frame(Tag::blocks, limits::frame_bytes_max));
     ASSERT_TRUE(until([&] { return callee_->got.size() == 2; }));
     EXPECT_FALSE(until([&] { return callee_->got.size() > 2; }, 100ms));
-    EXPECT_LE(callee_->transport.link_of(ReplicaId(0))->held_bytes(), limits::frame_bytes_max + 100'000);
+    EXPECT_LE(callee_->transport.link_of(ReplicaIndex(0))->held_bytes(), limits::frame_bytes_max + 100'000);
     callee_->handles = true;
     callee_->unhandled.clear();
     EXPECT_TRUE(until([&] { return callee_->got.size() == 4; }));

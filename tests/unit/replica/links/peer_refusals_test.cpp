@@ -123,10 +123,10 @@ TEST_F(TransportTest, three_bad_messages_disconnect_and_keep_out_for_a_while) {
     start();
     const auto peer = call(2);
     ASSERT_TRUE(until([&] { return peer->up && callee_->transport.links_up() == 1; }));
-    callee_->transport.strike(ReplicaId(1), "bad");
-    callee_->transport.strike(ReplicaId(1), "bad");
+    callee_->transport.strike(ReplicaIndex(1), "bad");
+    callee_->transport.strike(ReplicaIndex(1), "bad");
     EXPECT_EQ(callee_->transport.links_up(), 1U);
-    callee_->transport.strike(ReplicaId(1), "bad");
+    callee_->transport.strike(ReplicaIndex(1), "bad");
     ASSERT_TRUE(until([&] { return peer->closed; }));
     EXPECT_EQ(callee_->transport.stats().expelled, 1U);
     const auto again = call(2);

@@ -130,7 +130,7 @@ TEST(SendQueue, drops_the_oldest_data_then_control_frames_and_never_a_partly_sen
 }
 
 TEST(SendQueue, a_response_counts_as_waiting_until_its_last_fragment_is_taken) {
-    const consensus::ReplicaId peer(1);
+    const consensus::ReplicaIndex peer(1);
     SendQueue queue;
     AnswersUnderWay answers;
     consensus::ServeCommitted request;

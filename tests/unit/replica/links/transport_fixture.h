@@ -16,7 +16,7 @@
 namespace loyal::replica::links_test {
 
 using namespace std::chrono_literals;
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 
 inline crypto::Identity identity_of(std::uint8_t number) {
     std::array<std::uint8_t, 32> seed{};
@@ -102,14 +102,14 @@ struct Peer {
         : cluster(std::move(the_cluster)),
           identity(identity_of(static_cast<std::uint8_t>(id + 1))),
           scheduler(loop),
-          transport(loop, scheduler, cluster, ReplicaId(id), identity, verifier,
-                    PeerEvents{[this](ReplicaId from, Link& link, Bytes&& one) {
+          transport(loop, scheduler, cluster, ReplicaIndex(id), identity, verifier,
+                    PeerEvents{[this](ReplicaIndex from, Link& link, Bytes&& one) {
                                    if (!handles) {
                                        unhandled.push_back(std::make_shared<Charge>(link.payer(), one.size(), 0ns));
                                    }
                                    got.emplace_back(from.value, string_of(one));
                                },
-                               [this](ReplicaId peer, bool up, const std::string&) {
+                               [this](ReplicaIndex peer, bool up, const std::string&) {
                                    (up ? ups : downs).push_back(peer.value);
                                },
                                [this](const FailedHandshake& failure) { refused.push_back(failure); },
@@ -162,7 +162,7 @@ class TransportTest : public test::LoopTest {
         caller_ = std::make_unique<Peer>(loop_, cluster_, 0, options);
         caller_->transport.dial_all();
         ASSERT_TRUE(
-            until([&] { return caller_->transport.link_of(ReplicaId(3)) && callee_->transport.links_up() == 1; }));
+            until([&] { return caller_->transport.link_of(ReplicaIndex(3)) && callee_->transport.links_up() == 1; }));
     }
     std::unique_ptr<Caller> call(std::uint8_t key, crypto::LinkRole role = crypto::LinkRole::replica) {
         return std::make_unique<Caller>(loop_, cluster_, key, role, cluster_.replicas[3].public_key, port_);

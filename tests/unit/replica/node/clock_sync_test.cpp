@@ -12,7 +12,7 @@ namespace {
 
 using consensus::ClockAnswer;
 using consensus::ClockProbe;
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 
@@ -23,7 +23,7 @@ struct Bench {
     explicit Bench(std::size_t n = 4, std::size_t f = 1) : sync(options(n, f)), ahead_us(n, 0) {}
     static ClockSyncOptions options(std::size_t n, std::size_t f) {
         ClockSyncOptions result;
-        result.self = ReplicaId(0);
+        result.self = ReplicaIndex(0);
         result.replicas = n;
         result.faults = f;
         result.spread_max_us = 125'000;
@@ -35,7 +35,7 @@ struct Bench {
     [[nodiscard]] std::uint64_t clock_of(std::size_t peer) const {
         return static_cast<std::uint64_t>(static_cast<std::int64_t>(epoch_us + now_us) + ahead_us[peer]);
     }
-    std::vector<std::pair<ReplicaId, ClockProbe>> tick() { return sync.tick(now_us / 1'000, own_us()); }
+    std::vector<std::pair<ReplicaIndex, ClockProbe>> tick() { return sync.tick(now_us / 1'000, own_us()); }
     void pass(std::uint64_t us) { now_us += us; }
     // Ticks until `peer` is to be asked; the probe.
     ClockProbe await_probe(std::size_t peer) {
@@ -51,7 +51,7 @@ struct Bench {
         return {};
     }
     void answer(std::size_t peer, const ClockAnswer& answer) {
-        sync.answered(ReplicaId(static_cast<std::uint16_t>(peer)), answer, own_us());
+        sync.answered(ReplicaIndex(static_cast<std::uint16_t>(peer)), answer, own_us());
     }
     void exchange(std::size_t peer, std::uint64_t there_us, std::uint64_t back_us) {
         const ClockProbe probe = await_probe(peer);
@@ -151,7 +151,7 @@ TEST(ClockSyncTest, answers_that_nobody_asked_for_are_dropped) {
     bench.answer(2, right);                                              // of another peer
     bench.answer(1, {probe.sent_us + 1, right.sent_us, right.sent_us});  // a guess
     bench.answer(0, right);                                              // of nobody
-    bench.sync.answered(ReplicaId(77), right, bench.own_us());
+    bench.sync.answered(ReplicaIndex(77), right, bench.own_us());
     EXPECT_EQ(bench.view().unasked, 4U);
     EXPECT_FALSE(bench.view().peers[2]);
     bench.answer(1, right);
@@ -184,13 +184,13 @@ TEST(ClockSyncTest, who_asks_too_often_is_not_answered) {
     Bench bench;
     int answers = 0;
     for (int i = 0; i < 1'000; ++i) {
-        answers += bench.sync.probed(ReplicaId(1), {static_cast<std::uint64_t>(i)}, bench.own_us()) ? 1 : 0;
+        answers += bench.sync.probed(ReplicaIndex(1), {static_cast<std::uint64_t>(i)}, bench.own_us()) ? 1 : 0;
     }
     EXPECT_EQ(answers, 16);
-    EXPECT_TRUE(bench.sync.probed(ReplicaId(2), {7}, bench.own_us())) << "another one is";
+    EXPECT_TRUE(bench.sync.probed(ReplicaIndex(2), {7}, bench.own_us())) << "another one is";
     bench.pass(1'000'000);
     bench.tick();
-    const auto answer = bench.sync.probed(ReplicaId(1), {9}, bench.own_us());
+    const auto answer = bench.sync.probed(ReplicaIndex(1), {9}, bench.own_us());
     ASSERT_TRUE(answer) << "in the next second";
     EXPECT_EQ(answer->probe_us, 9U);
     EXPECT_EQ(answer->received_us, bench.own_us());
@@ -379,7 +379,7 @@ RC_GTEST_PROP(ClockSyncProperty, hostile_answers_move_nothing,
         bench.exchange(2, 250, 250);
         const ClockProbe probe = bench.await_probe(3);
         bench.answer(3, {matching ? probe.sent_us : received, received, matching ? std::max(received, sent) : sent});
-        (void)bench.sync.probed(ReplicaId(3), {sent}, bench.own_us());
+        (void)bench.sync.probed(ReplicaIndex(3), {sent}, bench.own_us());
     }
     bench.exchange(1, 200, 300);
     bench.exchange(2, 250, 250);

@@ -20,7 +20,7 @@ constexpr std::int64_t spread_max_us = 125'000;  // half of the default PRECISIO
 // Says something else of its clock to everybody.
 class ClockLiar final : public faults::FaultModel {
  public:
-    explicit ClockLiar(std::function<std::int64_t(ReplicaId)> lie) : lie_(std::move(lie)) {}
+    explicit ClockLiar(std::function<std::int64_t(ReplicaIndex)> lie) : lie_(std::move(lie)) {}
     [[nodiscard]] std::string name() const override { return "clock liar"; }
     [[nodiscard]] std::vector<faults::PeerSend> to_peer(faults::PeerSend send) override {
         if (auto* answer = std::get_if<ClockAnswer>(&send.message)) {
@@ -33,7 +33,7 @@ class ClockLiar final : public faults::FaultModel {
     }
 
  private:
-    std::function<std::int64_t(ReplicaId)> lie_;
+    std::function<std::int64_t(ReplicaIndex)> lie_;
 };
 
 // n nodes of which only the clock messages travel: nothing else is under test.
@@ -78,7 +78,7 @@ class ClockWorld {
  private:
     struct ClockPort final : NodePort {
         ClockPort(ClockWorld& owner, std::size_t index) : world(owner), self(index) {}
-        void send(ReplicaId to, const OutgoingFrame& frame) override { world.send(self, to.value, frame.message()); }
+        void send(ReplicaIndex to, const OutgoingFrame& frame) override { world.send(self, to.value, frame.message()); }
         void to_client(LinkId, const wire::ReplicaMessage&) override {}
         void persist(consensus::Persist) override {}
         void execute(consensus::BlockPtr) override {}
@@ -88,8 +88,8 @@ class ClockWorld {
         void serve_committed(const consensus::ServeCommitted&) override {}
         void stable(const consensus::Stable&) override {}
         void fetch_state(const consensus::FetchState&) override {}
-        void serve_state(consensus::ReplicaId, consensus::StateRequest) override {}
-        void state_chunk(consensus::ReplicaId, consensus::StateChunk) override {}
+        void serve_state(consensus::ReplicaIndex, consensus::StateRequest) override {}
+        void state_chunk(consensus::ReplicaIndex, consensus::StateChunk) override {}
         void accuse(const consensus::Accuse&) override {}
         void log(const std::string&) override {}
         std::uint64_t wall_us() override { return world.clocks[self].wall_us(world.scheduler_.now()); }
@@ -188,7 +188,7 @@ TEST(ClockWorldTest, clocks_step_only_when_a_quorum_of_system_clocks_agrees_on_a
 TEST(ClockWorldTest, a_liar_and_one_wrong_system_clock_cause_no_step_even_on_command) {
     ClockWorld world({4, 9, 400, 0});
     world.start();
-    world.nodes[3]->set_fault(std::make_unique<ClockLiar>([](ReplicaId) { return hour_ms * 1'000; }));
+    world.nodes[3]->set_fault(std::make_unique<ClockLiar>([](ReplicaIndex) { return hour_ms * 1'000; }));
     world.leads_ms[0] = hour_ms;
     world.run_until(4 * sim::second);
     EXPECT_EQ(world.nodes[0]->clock_step(), ClockStep::unconfirmed);
@@ -300,7 +300,7 @@ void start_with_lies(Lied& lied, std::uint64_t seed) {
         auto random = std::make_shared<sim::Random>(seed, i);
         // Small lies that overlap with the truth, large ones, another one to each.
         lied.world->nodes[i]->set_fault(std::make_unique<ClockLiar>(
-            [random](ReplicaId) { return any_offset_ms(*random, std::int64_t{1} << (5 + random->below(35))); }));
+            [random](ReplicaIndex) { return any_offset_ms(*random, std::int64_t{1} << (5 + random->below(35))); }));
     }
 }
 

@@ -363,7 +363,7 @@ TEST(EpochEntryCheck, a_peer_that_fills_the_buffer_makes_room_for_another) {
     const test::Cluster cluster(4);
     EpochEntryCheck check(cluster.membership.quorum());
     for (std::size_t i = 0; i <= 100; ++i) {
-        const consensus::ReplicaId from = replica(i < 100 ? 1 : 2);
+        const consensus::ReplicaIndex from = replica(i < 100 ? 1 : 2);
         check.hold(consensus::Received{from, cluster.verifier->verify(consensus::Heartbeat{}, from).value()});
     }
     const std::vector<consensus::Input> held = check.take_held();

@@ -17,11 +17,11 @@
 namespace loyal::replica::test {
 
 using consensus::Height;
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 using consensus::View;
 
-inline ReplicaId replica(std::size_t id) {
-    return ReplicaId(static_cast<std::uint16_t>(id));
+inline ReplicaIndex replica(std::size_t id) {
+    return ReplicaIndex(static_cast<std::uint16_t>(id));
 }
 
 struct Cluster {
@@ -76,7 +76,7 @@ struct Port final : NodePort {
         wire::Read request;
         Height lock;
     };
-    void send(ReplicaId to, const OutgoingFrame& frame) override { sent.emplace_back(to, frame.message()); }
+    void send(ReplicaIndex to, const OutgoingFrame& frame) override { sent.emplace_back(to, frame.message()); }
     void to_client(LinkId link, const wire::ReplicaMessage& message) override { told.emplace_back(link, message); }
     void persist(consensus::Persist persist) override { persists.push_back(std::move(persist)); }
     void execute(consensus::BlockPtr block) override { blocks.push_back(std::move(block)); }
@@ -90,8 +90,8 @@ struct Port final : NodePort {
     void serve_committed(const consensus::ServeCommitted& request) override { serves.push_back(request); }
     void stable(const consensus::Stable&) override {}
     void fetch_state(const consensus::FetchState&) override {}
-    void serve_state(consensus::ReplicaId, consensus::StateRequest) override {}
-    void state_chunk(consensus::ReplicaId, consensus::StateChunk) override {}
+    void serve_state(consensus::ReplicaIndex, consensus::StateRequest) override {}
+    void state_chunk(consensus::ReplicaIndex, consensus::StateChunk) override {}
     void accuse(const consensus::Accuse& accusation) override { accusations.push_back(accusation); }
     void log(const std::string& text) override { notes.push_back(text); }
     std::uint64_t wall_us() override { return 0; }
@@ -123,7 +123,7 @@ struct Port final : NodePort {
         return result;
     }
 
-    std::vector<std::pair<ReplicaId, consensus::PeerMessage>> sent;
+    std::vector<std::pair<ReplicaIndex, consensus::PeerMessage>> sent;
     std::vector<std::pair<LinkId, wire::ReplicaMessage>> told;
     std::deque<consensus::Persist> persists;
     std::deque<consensus::BlockPtr> blocks;
@@ -250,7 +250,7 @@ struct World {
     std::vector<Port> ports;
     std::vector<bool> disconnected;
     std::vector<std::unique_ptr<Node>> nodes;
-    std::vector<std::pair<ReplicaId, consensus::PeerMessage>> history;
+    std::vector<std::pair<ReplicaIndex, consensus::PeerMessage>> history;
 };
 
 }  // namespace loyal::replica::test

@@ -22,16 +22,16 @@ class QuorumFirstTest : public ::testing::Test, protected ProposalQueues {
         vote({3, 1, 2});
         backlog_ = {};
     }
-    std::size_t backlog(consensus::ReplicaId to, wire::SendClass send_class) override {
+    std::size_t backlog(consensus::ReplicaIndex to, wire::SendClass send_class) override {
         return send_class == wire::SendClass::proposal ? backlog_.at(to.value) : 0;
     }
-    void limit_proposals(consensus::ReplicaId to, std::optional<std::size_t> bytes) override {
+    void limit_proposals(consensus::ReplicaIndex to, std::optional<std::size_t> bytes) override {
         limits_.at(to.value) = bytes;
     }
 
     void measure(std::uint64_t round_trip_us) {
         for (std::uint16_t peer = 1; peer < 4; ++peer) {
-            policy_.round_trip(consensus::ReplicaId(peer), round_trip_us);
+            policy_.round_trip(consensus::ReplicaIndex(peer), round_trip_us);
         }
     }
     void propose(std::size_t bytes) {
@@ -43,7 +43,7 @@ class QuorumFirstTest : public ::testing::Test, protected ProposalQueues {
     }
     void vote(std::initializer_list<std::uint16_t> peers) {
         for (const std::uint16_t peer : peers) {
-            policy_.voted(consensus::ReplicaId(peer), block_);
+            policy_.voted(consensus::ReplicaIndex(peer), block_);
         }
     }
     // Lets `ms` pass, and then gives the peers' backlogs these values.
@@ -63,7 +63,7 @@ class QuorumFirstTest : public ::testing::Test, protected ProposalQueues {
         return was_limited;
     }
 
-    QuorumFirst policy_{{consensus::ReplicaId(0), 4, 3, 1'000, tenure_ms}, *this};
+    QuorumFirst policy_{{consensus::ReplicaIndex(0), 4, 3, 1'000, tenure_ms}, *this};
     std::array<std::size_t, 4> backlog_{};
     std::array<std::optional<std::size_t>, 4> limits_{};
     consensus::View view_;
@@ -119,7 +119,7 @@ TEST_F(QuorumFirstTest, small_blocks_and_near_peers_are_not_held) {
 
 TEST_F(QuorumFirstTest, a_peer_that_stops_voting_or_votes_for_other_blocks_becomes_spare) {
     propose(100);
-    policy_.voted(consensus::ReplicaId(3), {block_.height.plus(5), block_.id});
+    policy_.voted(consensus::ReplicaIndex(3), {block_.height.plus(5), block_.id});
     vote({1, 2, 9});
     propose(megabyte);
     pass(10, megabyte, megabyte, megabyte);

@@ -10,7 +10,7 @@ namespace loyal::replica {
 namespace {
 
 using consensus::Height;
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 
 consensus::ClusterContext context_of_test() {
     return {crypto::digest_of("test", view_of("receipts")), consensus::Epoch(0)};
@@ -57,7 +57,7 @@ wire::ReceiptAsk ask_for(std::uint64_t height, std::uint64_t seq = 1) {
 }
 
 struct ReceiptBookTest : ::testing::Test {
-    ReceiptCache book{context_of_test(), ReplicaId(2), {3, 10'000}};
+    ReceiptCache book{context_of_test(), ReplicaIndex(2), {3, 10'000}};
     CountingSigner signer;
 };
 
@@ -73,7 +73,8 @@ TEST_F(ReceiptBookTest, a_receipt_leads_to_the_signed_digest_of_its_block) {
         EXPECT_EQ(answer->nonce, 9U);
         EXPECT_EQ(answer->receipt.client, client_named(client));
         EXPECT_EQ(kvstore::executed_digest_of(answer->receipt), digest);
-        const Bytes content = consensus::receipt_content({{Height(7), block->opening.block_id}, digest, ReplicaId(2)});
+        const Bytes content =
+            consensus::receipt_content({{Height(7), block->opening.block_id}, digest, ReplicaIndex(2)});
         EXPECT_TRUE(verifier.verify(signer.public_key(),
                                     consensus::signed_bytes(context_of_test(), consensus::SignDomain::receipt, content),
                                     answer->signature));
@@ -145,22 +146,23 @@ struct GuardedReceipts : ::testing::Test {
         return signs(guard, consensus::SignDomain::receipt,
                      consensus::receipt_content({{Height(height), crypto::digest_of("block", {})},
                                                  crypto::digest_of("state", view_of(state)),
-                                                 ReplicaId(replica)}));
+                                                 ReplicaIndex(replica)}));
     }
     [[nodiscard]] bool signs_root(const SigningGuard& guard, std::uint64_t height, const std::string& state) const {
-        return signs(guard, consensus::SignDomain::state_root,
-                     kvstore::root_content({Height(height), crypto::digest_of("state", view_of(state))}, ReplicaId(2)));
+        return signs(
+            guard, consensus::SignDomain::state_root,
+            kvstore::root_content({Height(height), crypto::digest_of("state", view_of(state))}, ReplicaIndex(2)));
     }
     sim::SimSigner key{1};
     consensus::Recovered recovered;
 };
 
 TEST_F(GuardedReceipts, a_gap_is_signed_only_for_the_one_root_of_its_height) {
-    const SigningGuard guard(key, context_of_test(), 4, ReplicaId(2), recovered);
+    const SigningGuard guard(key, context_of_test(), 4, ReplicaIndex(2), recovered);
     const auto signs_gap = [&](const std::string& state, std::uint16_t replica) {
         const kvstore::StateRoot root{Height(7), crypto::digest_of("state", view_of(state))};
         return signs(guard, consensus::SignDomain::state_gap,
-                     kvstore::gap_content({root, {bytes_of("k"), {}}, ReplicaId(replica)}));
+                     kvstore::gap_content({root, {bytes_of("k"), {}}, ReplicaIndex(replica)}));
     };
     EXPECT_TRUE(signs_gap("a", 2));
     EXPECT_FALSE(signs_gap("b", 2));
@@ -170,7 +172,7 @@ TEST_F(GuardedReceipts, a_gap_is_signed_only_for_the_one_root_of_its_height) {
 }
 
 TEST_F(GuardedReceipts, one_state_a_height) {
-    const SigningGuard guard(key, context_of_test(), 4, ReplicaId(2), recovered);
+    const SigningGuard guard(key, context_of_test(), 4, ReplicaIndex(2), recovered);
     EXPECT_TRUE(signs_receipt(guard, 7, "a"));
     EXPECT_TRUE(signs_receipt(guard, 7, "a")) << "the same again";
     EXPECT_FALSE(signs_receipt(guard, 7, "b"));
@@ -183,7 +185,7 @@ TEST_F(GuardedReceipts, one_state_a_height) {
 }
 
 TEST_F(GuardedReceipts, what_is_no_longer_remembered_is_not_signed) {
-    const SigningGuard guard(key, context_of_test(), 4, ReplicaId(2), recovered);
+    const SigningGuard guard(key, context_of_test(), 4, ReplicaIndex(2), recovered);
     for (std::uint64_t height = 10; height < 10 + 2 * limits::receipt_heights_max; ++height) {
         ASSERT_TRUE(signs_receipt(guard, height, "a"));
     }
@@ -195,7 +197,7 @@ TEST_F(GuardedReceipts, what_is_no_longer_remembered_is_not_signed) {
 TEST_F(GuardedReceipts, who_may_have_forgotten_votes_signs_none) {
     recovered.fresh = false;
     recovered.voting.amnesiac = true;
-    const SigningGuard guard(key, context_of_test(), 4, ReplicaId(2), recovered);
+    const SigningGuard guard(key, context_of_test(), 4, ReplicaIndex(2), recovered);
     EXPECT_FALSE(signs_receipt(guard, 7, "a"));
     EXPECT_FALSE(signs_root(guard, 7, "a"));
 }

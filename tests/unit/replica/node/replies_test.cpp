@@ -10,7 +10,7 @@ namespace {
 
 using consensus::FaultModel;
 using consensus::Quorum;
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 
 kvstore::Outcome outcome(std::uint64_t seq, std::size_t bytes) {
     kvstore::Outcome result;
@@ -26,7 +26,7 @@ RC_GTEST_PROP(RepliesP1, long_results_come_in_full_from_exactly_f_plus_one_repli
     client.bytes = *rc::gen::arbitrary<std::array<std::uint8_t, 16>>();
     std::size_t full = 0;
     for (std::size_t i = 0; i < n; ++i) {
-        const ReplyContext context{ReplicaId(static_cast<std::uint16_t>(i)), quorum, {}, {}};
+        const ReplyContext context{ReplicaIndex(static_cast<std::uint16_t>(i)), quorum, {}, {}};
         const bool in_full = sends_in_full(context, client, outcome(seq, limits::result_inline_bytes_max + 1));
         full += in_full ? 1 : 0;
         const bool short_in_full = sends_in_full(context, client, outcome(seq, limits::result_inline_bytes_max));
@@ -43,7 +43,7 @@ TEST(RepliesTest, the_digest_is_the_outcomes_whether_in_full_or_not) {
     const Quorum quorum = Quorum::of(consensus::FaultModel::byzantine, 4);
     std::size_t full = 0;
     for (std::uint16_t i = 0; i < 4; ++i) {
-        const wire::Reply reply = make_reply({ReplicaId(i), quorum, consensus::View(3), {}}, replies, false);
+        const wire::Reply reply = make_reply({ReplicaIndex(i), quorum, consensus::View(3), {}}, replies, false);
         ASSERT_EQ(reply.outcomes.size(), 4U);
         EXPECT_EQ(reply.view, consensus::View(3));
         for (std::size_t k = 0; k < 4; ++k) {
@@ -59,7 +59,7 @@ TEST(RepliesTest, a_retry_gets_everything_in_full) {
     kvstore::Replies replies;
     replies.outcomes = {outcome(1, 1000), outcome(2, 1000), outcome(3, 1000), outcome(4, 1000)};
     const wire::Reply reply =
-        make_reply({ReplicaId(0), Quorum::of(consensus::FaultModel::byzantine, 4), {}, {}}, replies, true);
+        make_reply({ReplicaIndex(0), Quorum::of(consensus::FaultModel::byzantine, 4), {}, {}}, replies, true);
     for (const wire::OutcomeReply& one : reply.outcomes) {
         EXPECT_TRUE(one.outcome);
     }

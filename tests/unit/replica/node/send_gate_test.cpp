@@ -7,11 +7,11 @@ namespace loyal::replica {
 namespace {
 
 using consensus::PersistId;
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 using consensus::Send;
 
 Send message(std::uint64_t name, std::uint64_t after) {
-    return {ReplicaId(1), consensus::PreVote{consensus::View(name)}, PersistId(after)};
+    return {ReplicaIndex(1), consensus::PreVote{consensus::View(name)}, PersistId(after)};
 }
 std::uint64_t name_of(const Send& send) {
     return std::get<consensus::PreVote>(send.message).new_view.value;

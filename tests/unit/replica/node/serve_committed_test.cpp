@@ -5,10 +5,10 @@
 namespace loyal::replica {
 namespace {
 
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 
 consensus::ServeCommitted request_of(std::uint16_t peer, std::uint32_t bytes_max) {
-    return {ReplicaId(peer), consensus::Height(1), consensus::Height(9), {}, 1, bytes_max};
+    return {ReplicaIndex(peer), consensus::Height(1), consensus::Height(9), {}, 1, bytes_max};
 }
 
 TEST(AnswersUnderWay, a_peer_of_an_old_release_has_one_until_it_left_the_link) {
@@ -16,13 +16,13 @@ TEST(AnswersUnderWay, a_peer_of_an_old_release_has_one_until_it_left_the_link) {
     EXPECT_TRUE(answers.begin(request_of(1, 0)));
     EXPECT_FALSE(answers.begin(request_of(1, 0))) << "it is being read";
     EXPECT_TRUE(answers.begin(request_of(2, 0)));
-    EXPECT_TRUE(answers.read(ReplicaId(1)));
+    EXPECT_TRUE(answers.read(ReplicaIndex(1)));
     SharedBytes frame = std::make_shared<const Bytes>(100);
-    answers.queued(ReplicaId(1), frame);
+    answers.queued(ReplicaIndex(1), frame);
     EXPECT_FALSE(answers.begin(request_of(1, 0))) << "it waits in the link's queue";
     frame.reset();
     EXPECT_TRUE(answers.begin(request_of(1, 0)));
-    EXPECT_TRUE(answers.read(ReplicaId(1)));
+    EXPECT_TRUE(answers.read(ReplicaIndex(1)));
     EXPECT_TRUE(answers.begin(request_of(1, 0))) << "there was no answer";
 }
 
@@ -32,10 +32,10 @@ TEST(AnswersUnderWay, pipelined_requests_are_limited_by_number_and_by_queued_byt
         EXPECT_TRUE(answers.begin(request_of(1, 1'000)));
     }
     EXPECT_FALSE(answers.begin(request_of(1, 1'000)));
-    EXPECT_TRUE(answers.read(ReplicaId(1)));
+    EXPECT_TRUE(answers.read(ReplicaIndex(1)));
     SharedBytes frame = std::make_shared<const Bytes>(AnswersUnderWay::queued_bytes_max);
-    answers.queued(ReplicaId(1), frame);
-    EXPECT_FALSE(answers.read(ReplicaId(1)));
+    answers.queued(ReplicaIndex(1), frame);
+    EXPECT_FALSE(answers.read(ReplicaIndex(1)));
     EXPECT_FALSE(answers.begin(request_of(1, 1'000)));
     frame.reset();
     EXPECT_TRUE(answers.begin(request_of(1, 1'000)));

@@ -13,7 +13,7 @@ namespace {
 
 using consensus::FetchState;
 using consensus::Height;
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 using consensus::StateLoss;
 using kvstore::test::must;
 using ::testing::ElementsAre;
@@ -38,7 +38,7 @@ class StateRecoveryTest : public ::testing::Test, public StateStorage, public Re
         }
         active_.store = new_store();
         must(open_machine(options_, active_));
-        recovery_.emplace(RecoveryOptions{options_, kvstore::test::test_context(), ReplicaId(0), 4}, *log_, *this,
+        recovery_.emplace(RecoveryOptions{options_, kvstore::test::test_context(), ReplicaIndex(0), 4}, *log_, *this,
                           *this);
         recovery_->adopt(active_.generation, active_.store, std::move(active_.checkpoints));
     }
@@ -102,7 +102,7 @@ class StateRecoveryTest : public ::testing::Test, public StateStorage, public Re
         return {};
     }
 
-    void request_part(ReplicaId peer, consensus::StateRequest request) override {
+    void request_part(ReplicaIndex peer, consensus::StateRequest request) override {
         requests_.emplace_back(peer, std::move(request));
     }
     void peer_dropped(const kvstore::DroppedPeer& dropped) override { ADD_FAILURE() << dropped.why; }
@@ -121,7 +121,7 @@ class StateRecoveryTest : public ::testing::Test, public StateStorage, public Re
     std::uint64_t now_ms_ = 1;
     std::optional<Error> open_error_;
     bool activate_fails_ = false;
-    std::vector<std::pair<ReplicaId, consensus::StateRequest>> requests_;
+    std::vector<std::pair<ReplicaIndex, consensus::StateRequest>> requests_;
     std::vector<std::string> calls_;
     std::vector<Errc> retries_;
     std::optional<StateRebuilt> rebuilt_;

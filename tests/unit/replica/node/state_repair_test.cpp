@@ -157,7 +157,7 @@ class StateRepair : public ::testing::Test, public StateStorage, public Recovery
     void start(StateLoss kind, std::uint64_t height = stable) {
         rebuilt_.reset();
         requests_.clear();
-        RecoveryOptions options{options_, kvstore::test::test_context(), consensus::ReplicaId(0), 4};
+        RecoveryOptions options{options_, kvstore::test::test_context(), consensus::ReplicaIndex(0), 4};
         options.tree_limits = {.transaction_bytes = 10'000, .version_batch = 100, .parts_per_step = 4};
         recovery_.emplace(options, *log_, *this, *this);
         recovery_->adopt(active_generation_, must(open(active_generation_)), nullptr);
@@ -273,7 +273,7 @@ class StateRepair : public ::testing::Test, public StateStorage, public Recovery
         return {};
     }
 
-    void request_part(consensus::ReplicaId peer, consensus::StateRequest request) override {
+    void request_part(consensus::ReplicaIndex peer, consensus::StateRequest request) override {
         requests_.emplace_back(peer, std::move(request));
     }
     void peer_dropped(const kvstore::DroppedPeer& dropped) override { ADD_FAILURE() << dropped.why; }
@@ -300,7 +300,7 @@ class StateRepair : public ::testing::Test, public StateStorage, public Recovery
 
     std::optional<StateRecovery> recovery_;
     std::uint64_t now_ms_ = 1;
-    std::vector<std::pair<consensus::ReplicaId, consensus::StateRequest>> requests_;
+    std::vector<std::pair<consensus::ReplicaIndex, consensus::StateRequest>> requests_;
     std::vector<Errc> retries_;
     std::optional<StateRebuilt> rebuilt_;
 };

@@ -18,7 +18,7 @@ namespace loyal::replica {
 namespace {
 
 using consensus::Height;
-using consensus::ReplicaId;
+using consensus::ReplicaIndex;
 using test::TestLog;
 using test::Waiter;
 
@@ -33,7 +33,7 @@ consensus::BlockPtr block_at(std::uint64_t height) {
 
 consensus::ServeCommitted ask(std::uint64_t from, std::uint64_t top, std::size_t tail) {
     consensus::ServeCommitted request;
-    request.to = ReplicaId(2);
+    request.to = ReplicaIndex(2);
     request.from = Height(from);
     request.top = Height(top);
     for (std::size_t i = 1; i <= tail; ++i) {
@@ -111,7 +111,7 @@ TEST(BackgroundTest, serves_ranges_and_looks_at_the_disk) {
     background.submit(ask(1, 10, 0));
     const auto ranges = waiter.collect(served, 1);
     ASSERT_EQ(ranges.size(), 1U);
-    EXPECT_EQ(ranges[0].to, ReplicaId(2));
+    EXPECT_EQ(ranges[0].to, ReplicaIndex(2));
     EXPECT_EQ(ranges[0].blocks.value().headers.size(), 10U);
     auto use = disk.take();
     if (use.empty()) {
@@ -153,11 +153,11 @@ TEST(BackgroundTest, without_checkpoints_a_part_of_a_state_is_not_available) {
     options.setup.data = "/";
     options.replicas = 4;
     Background background(*log, options, served, events, disk, room);
-    background.submit(ServeState{ReplicaId(2), {Height(64), consensus::StatePart::leaves, 7, {}}});
+    background.submit(ServeState{ReplicaIndex(2), {Height(64), consensus::StatePart::leaves, 7, {}}});
     const auto answers = waiter.collect(events, 1);
     ASSERT_EQ(answers.size(), 1U);
     const auto& answer = std::get<AnswerPeer>(answers[0]);
-    EXPECT_EQ(answer.to, ReplicaId(2));
+    EXPECT_EQ(answer.to, ReplicaIndex(2));
     EXPECT_EQ(answer.chunk.index, 7U);
     EXPECT_FALSE(answer.chunk.available);
 }
@@ -199,7 +199,7 @@ TEST_F(VerifyPoolTest, results_of_a_link_keep_the_order_of_its_frames) {
     VerifyPool pool(*verifier_, results_, 2);
     for (std::uint64_t i = 0; i < 200; ++i) {
         for (std::uint64_t link = 1; link <= 3; ++link) {
-            pool.submit({link, PeerFrame{ReplicaId(static_cast<std::uint16_t>(link))}, heartbeat(i)});
+            pool.submit({link, PeerFrame{ReplicaIndex(static_cast<std::uint16_t>(link))}, heartbeat(i)});
         }
     }
     std::map<std::uint64_t, std::uint64_t> next;
@@ -217,11 +217,11 @@ TEST_F(VerifyPoolTest, what_does_not_decode_or_verify_is_an_error_in_its_place) 
     consensus::ViewChange forged;
     forged.new_view = consensus::View(1);
     forged.lock.block = forged.last_prep.block = consensus::genesis_block(membership_.context);
-    forged.voter = ReplicaId(1);
+    forged.voter = ReplicaIndex(1);
     forged.signature.bytes.fill(9);
-    pool.submit({1, PeerFrame{ReplicaId(1)}, bytes_of("\xff\xff garbage")});
-    pool.submit({3, PeerFrame{ReplicaId(1)}, wire::encode(consensus::PeerMessage(forged))});
-    pool.submit({1, PeerFrame{ReplicaId(1)}, heartbeat(5)});
+    pool.submit({1, PeerFrame{ReplicaIndex(1)}, bytes_of("\xff\xff garbage")});
+    pool.submit({3, PeerFrame{ReplicaIndex(1)}, wire::encode(consensus::PeerMessage(forged))});
+    pool.submit({1, PeerFrame{ReplicaIndex(1)}, heartbeat(5)});
     pool.submit({2, ClientFrame{}, bytes_of("\xff\xff garbage")});
     const auto results = waiter_.collect(results_, 4);
     ASSERT_EQ(results.size(), 4U);
@@ -246,7 +246,7 @@ crypto::Identity key_pair_of(std::uint8_t number) {
 }
 
 // A frame within all limits with so many signatures, all of them valid.
-Bytes long_proposal(const consensus::ClusterContext& context, ReplicaId leader, std::uint16_t signatures) {
+Bytes long_proposal(const consensus::ClusterContext& context, ReplicaIndex leader, std::uint16_t signatures) {
     const crypto::Identity client = key_pair_of(99);
     consensus::EnvelopeContent content;
     content.key = client.public_key();
@@ -277,22 +277,22 @@ class VerifyPoolTurns : public VerifyPoolTest, public testing::WithParamInterfac
 INSTANTIATE_TEST_SUITE_P(Work, VerifyPoolTurns, testing::Values(VerifyPool::turn_work, 1'000'000));
 
 TEST_P(VerifyPoolTurns, a_message_with_thousands_of_signatures_holds_up_no_vote) {
-    const Bytes proposal = long_proposal(membership_.context, ReplicaId(3), 1'500);
+    const Bytes proposal = long_proposal(membership_.context, ReplicaIndex(3), 1'500);
     CountedVerifier counted;
     const consensus::MessageVerifier verifier(membership_, counted);
     VerifyPool pool(verifier, results_, 1, GetParam());
-    pool.submit({3, PeerFrame{ReplicaId(3)}, proposal});
+    pool.submit({3, PeerFrame{ReplicaIndex(3)}, proposal});
     while (counted.count() < 10) {
         std::this_thread::yield();  // until it is under way
     }
     for (std::uint16_t id = 1; id <= 3; ++id) {
         consensus::Vote vote;
         vote.prep = {Height(1), crypto::digest_of("x", view_of("y"))};
-        vote.voter = ReplicaId(id);
+        vote.voter = ReplicaIndex(id);
         vote.signature = key_pair_of(static_cast<std::uint8_t>(id + 1))
                              .sign(consensus::signed_bytes(membership_.context, consensus::SignDomain::vote,
                                                            consensus::vote_content(vote)));
-        pool.submit({id, PeerFrame{ReplicaId(id)}, wire::encode(consensus::PeerMessage(vote))});
+        pool.submit({id, PeerFrame{ReplicaIndex(id)}, wire::encode(consensus::PeerMessage(vote))});
     }
     const auto results = waiter_.collect(results_, 4);
     ASSERT_EQ(results.size(), 4U);
@@ -304,7 +304,7 @@ TEST_P(VerifyPoolTurns, a_message_with_thousands_of_signatures_holds_up_no_vote)
 }
 
 TEST_F(VerifyPoolTest, a_heartbeat_does_not_wait_for_a_block) {
-    const Bytes proposal = long_proposal(membership_.context, ReplicaId(3), 100);
+    const Bytes proposal = long_proposal(membership_.context, ReplicaIndex(3), 100);
     // The worker stops at the block's first signature until the heartbeat is queued.
     struct GatedVerifier final : crypto::SignatureVerifier {
         bool verify(const crypto::PublicKey&, ByteView, const crypto::Signature&) const override {
@@ -315,8 +315,8 @@ TEST_F(VerifyPoolTest, a_heartbeat_does_not_wait_for_a_block) {
     } gated;
     const consensus::MessageVerifier verifier(membership_, gated);
     VerifyPool pool(verifier, results_, 1, 8);
-    pool.submit({3, PeerFrame{ReplicaId(3)}, proposal});
-    pool.submit({3, PeerFrame{ReplicaId(3)}, heartbeat(1)});
+    pool.submit({3, PeerFrame{ReplicaIndex(3)}, proposal});
+    pool.submit({3, PeerFrame{ReplicaIndex(3)}, heartbeat(1)});
     gated.is_open = true;
     gated.is_open.notify_all();
     const auto results = waiter_.collect(results_, 2);
@@ -325,14 +325,14 @@ TEST_F(VerifyPoolTest, a_heartbeat_does_not_wait_for_a_block) {
 }
 
 TEST_F(VerifyPoolTest, a_proposal_never_overtakes_the_control_frames_before_it) {
-    const Bytes proposal = long_proposal(membership_.context, ReplicaId(3), 1);
+    const Bytes proposal = long_proposal(membership_.context, ReplicaIndex(3), 1);
     VerifyPool pool(*verifier_, results_, 2, 1);
     constexpr std::size_t rounds = 20, heartbeats = 50;
     for (std::size_t round = 0; round < rounds; ++round) {
         for (std::size_t i = 0; i < heartbeats; ++i) {
-            pool.submit({3, PeerFrame{ReplicaId(3)}, heartbeat(i)});
+            pool.submit({3, PeerFrame{ReplicaIndex(3)}, heartbeat(i)});
         }
-        pool.submit({3, PeerFrame{ReplicaId(3)}, proposal});
+        pool.submit({3, PeerFrame{ReplicaIndex(3)}, proposal});
     }
     std::size_t proposals_seen = 0, heartbeats_seen = 0;
     for (const VerifyResult& result : waiter_.collect(results_, rounds * (heartbeats + 1))) {
@@ -343,7 +343,7 @@ TEST_F(VerifyPoolTest, a_proposal_never_overtakes_the_control_frames_before_it) 
 }
 
 TEST_F(VerifyPoolTest, a_bad_signature_far_behind_is_found) {
-    Bytes proposal = long_proposal(membership_.context, ReplicaId(3), 200);
+    Bytes proposal = long_proposal(membership_.context, ReplicaIndex(3), 200);
     auto decoded = wire::decode_peer(membership_.context, proposal);
     auto block = std::make_shared<consensus::Block>(*std::get<consensus::Propose>(*decoded).block);
     Bytes body(*block->body);
@@ -354,7 +354,7 @@ TEST_F(VerifyPoolTest, a_bad_signature_far_behind_is_found) {
         key_pair_of(4).sign(consensus::signed_bytes(membership_.context, consensus::SignDomain::propose,
                                                     consensus::header_id(membership_.context, block->header).view()));
     VerifyPool pool(*verifier_, results_, 1);
-    pool.submit({3, PeerFrame{ReplicaId(3)}, wire::encode(consensus::Propose{block, Height()})});
+    pool.submit({3, PeerFrame{ReplicaIndex(3)}, wire::encode(consensus::Propose{block, Height()})});
     const auto results = waiter_.collect(results_, 1);
     ASSERT_EQ(results.size(), 1U);
     ASSERT_TRUE(std::holds_alternative<Error>(results[0].outcome));
@@ -371,11 +371,12 @@ TEST_F(VerifyPoolTest, a_party_gains_no_turns_by_opening_connections) {
         crypto::Ed25519Verifier real;
     } gated;
     const consensus::MessageVerifier verifier(membership_, gated);
-    const Bytes proposal = long_proposal(membership_.context, ReplicaId(3), 4);
+    const Bytes proposal = long_proposal(membership_.context, ReplicaIndex(3), 4);
     const auto account = std::make_shared<Account>(std::make_shared<Usage>());
     const auto submit = [&](VerifyPool& pool, std::uint64_t link, std::uint16_t payer) {
-        const Payer party{consensus::Principal::member(ReplicaId(payer)), account};
-        pool.submit({link, PeerFrame{ReplicaId(3)}, proposal, {}, {}, std::make_shared<Charge>(party, 1, CpuTime())});
+        const Payer party{consensus::Principal::member(ReplicaIndex(payer)), account};
+        pool.submit(
+            {link, PeerFrame{ReplicaIndex(3)}, proposal, {}, {}, std::make_shared<Charge>(party, 1, CpuTime())});
     };
     VerifyPool pool(verifier, results_, 1);
     constexpr std::size_t flood = 100;
@@ -398,13 +399,14 @@ TEST_F(VerifyPoolTest, a_party_gains_no_turns_by_opening_connections) {
 TEST_F(VerifyPoolTest, a_long_message_of_a_party_with_a_cpu_limit_rests_between_its_turns) {
     CountedVerifier counted;
     const consensus::MessageVerifier verifier(membership_, counted);
-    const Bytes proposal = long_proposal(membership_.context, ReplicaId(3), 4 * VerifyPool::turn_work);
+    const Bytes proposal = long_proposal(membership_.context, ReplicaIndex(3), 4 * VerifyPool::turn_work);
     VerifyPool pool(verifier, results_, 1);
     const auto submit = [&](std::uint16_t link, double pace) {
-        const Payer party{consensus::Principal::member(ReplicaId(link)),
+        const Payer party{consensus::Principal::member(ReplicaIndex(link)),
                           std::make_shared<Account>(std::make_shared<Usage>())};
         party.account->worker_pace = pace;
-        pool.submit({link, PeerFrame{ReplicaId(3)}, proposal, {}, {}, std::make_shared<Charge>(party, 1, CpuTime())});
+        pool.submit(
+            {link, PeerFrame{ReplicaIndex(3)}, proposal, {}, {}, std::make_shared<Charge>(party, 1, CpuTime())});
     };
     submit(1, 1e-9);
     for (std::uint16_t link = 2; link <= 4; ++link) {
@@ -429,7 +431,7 @@ TEST_F(VerifyPoolTest, an_envelope_is_verified_once_however_many_copies_arrive) 
     };
     const auto relay = [&](const consensus::Envelope& envelope, std::uint16_t from) {
         const Bytes frame = wire::encode(consensus::PeerMessage(consensus::Relay{envelope}));
-        const VerifyResult result = pool.verify({2, PeerFrame{ReplicaId(from)}, frame});
+        const VerifyResult result = pool.verify({2, PeerFrame{ReplicaIndex(from)}, frame});
         const auto* message = std::get_if<PeerVerified>(&result.outcome);
         return message != nullptr ? std::optional(std::get<consensus::Relay>(**message).envelope.signature)
                                   : std::nullopt;
@@ -458,7 +460,7 @@ TEST_F(VerifyPoolTest, a_flood_of_client_frames_does_not_hold_up_peers) {
     for (int i = 0; i < 4'000; ++i) {
         pool.submit({100, ClientFrame{}, ask});
     }
-    pool.submit({1, PeerFrame{ReplicaId(1)}, heartbeat(1)});
+    pool.submit({1, PeerFrame{ReplicaIndex(1)}, heartbeat(1)});
     const auto results = waiter_.collect(results_, 4'001);
     ASSERT_EQ(results.size(), 4'001U);
     EXPECT_EQ(std::get_if<PeerVerified>(&results.back().outcome), nullptr) << "the peer's came long before the end";
