@@ -403,7 +403,7 @@ void Client::State::read(kvstore::Query query, OnRead done, const CallOptions& c
 
 void Client::State::read_from(consensus::MemberNumber number, kvstore::Query query, OnRead done,
                               const CallOptions& call) {
-    if (const auto place = place_of(number)) {
+    if (const auto place = index_of(number)) {
         read(std::move(query), std::move(done), call, *place);
     } else {
         ReadResult refused;
@@ -495,7 +495,7 @@ std::optional<std::uint64_t> control_nonce(const wire::StateProofAnswer& answer)
 
 void Client::State::ask(consensus::MemberNumber number, wire::ClientMessage message, Timeout timeout,
                         std::function<void(Result<wire::ReplicaMessage>)> done) {
-    const auto place = place_of(number);
+    const auto place = index_of(number);
     if (!place) {
         return done(tl::unexpected(place.error()));
     }
@@ -788,7 +788,7 @@ void Client::State::enter(config::Cluster later) {
     }
 }
 
-Result<ReplicaIndex> Client::State::place_of(consensus::MemberNumber number) const {
+Result<ReplicaIndex> Client::State::index_of(consensus::MemberNumber number) const {
     const config::ReplicaEntry* entry = cluster.replica(number);
     if (entry == nullptr) {
         return fail(Errc::invalid_argument, "there is no replica " + std::to_string(number));
@@ -799,7 +799,7 @@ Result<ReplicaIndex> Client::State::place_of(consensus::MemberNumber number) con
 SessionStatus Client::State::session_status() const {
     SessionStatus now = session.status(now_ms());
     if (now.primary) {
-        now.primary = to_public_id(membership.number_of(*now.primary));
+        now.primary = to_public_id(membership.id_of(*now.primary));
     }
     return now;
 }

@@ -120,11 +120,11 @@ struct Client::State final : LinkObserver {
     [[nodiscard]] bool hears_of_later_epoch() const;
     void enter(config::Cluster later);
     void report_cache_error(const Result<void>& written);
-    [[nodiscard]] Result<consensus::ReplicaIndex> place_of(consensus::MemberNumber number) const;
+    [[nodiscard]] Result<consensus::ReplicaIndex> index_of(consensus::MemberNumber number) const;
     template <class Answer>
     [[nodiscard]] Answer with_numbers(Answer answer) const {
         for (consensus::ReplicaId& replica : answer.replicas) {
-            replica = to_public_id(membership.number_of(replica));
+            replica = to_public_id(membership.id_of(replica));
         }
         return answer;
     }

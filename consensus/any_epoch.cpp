@@ -40,7 +40,7 @@ Result<Culprit> convict(const Membership& membership, const crypto::SignatureVer
     const auto convict_in = [&](Epoch epoch) -> Result<Culprit> {
         const Membership then = membership.in(epoch);
         TRY(check_evidence(MessageVerifier(then, signatures), evidence));
-        return Culprit{epoch, then.number_of(evidence.culprit), then.replicas[evidence.culprit.value]};
+        return Culprit{epoch, then.id_of(evidence.culprit), then.replicas[evidence.culprit.value]};
     };
     const auto subject = subject_of(evidence);
     const Epoch named = std::min(subject ? epoch_of(subject->view) : Epoch(), membership.epoch());

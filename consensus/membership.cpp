@@ -62,28 +62,40 @@ std::optional<Timers> Membership::agreed_timers(Epoch of) const {
     return std::nullopt;
 }
 
-ReplicaIndex Membership::place_of(const crypto::PublicKey& key) const {
+ReplicaIndex Membership::index_of(const crypto::PublicKey& key) const {
     const auto member = std::find(replicas.begin(), replicas.end(), key);
     const auto beyond = member == replicas.end() ? std::find(leavers.begin(), leavers.end(), key) - leavers.begin() : 0;
     return ReplicaIndex(static_cast<std::uint16_t>(member - replicas.begin() + beyond));
 }
 
-std::optional<ReplicaIndex> Membership::place_of(MemberNumber number) const {
+std::optional<ReplicaIndex> Membership::index_of(MemberNumber number) const {
     for (ReplicaIndex place; place.value < replicas.size(); place = place.next()) {
-        if (number_of(place) == number) {
+        if (id_of(place) == number) {
             return place;
         }
     }
     return std::nullopt;
 }
 
-MemberNumber Membership::number_of(ReplicaIndex place) const {
+MemberNumber Membership::id_of(ReplicaIndex place) const {
     if (handovers.empty() || place.value >= first_newcomer()) {
         return MemberNumber{place.value};
     }
     return MemberNumber{place.value < replicas.size()
                             ? roster().members[place.value].number
                             : roster(epoch().minus(1)).member(leavers[place.value - replicas.size()])->number};
+}
+
+ReplicaIndex Membership::place_of(const crypto::PublicKey& key) const {
+    return index_of(key);
+}
+
+std::optional<ReplicaIndex> Membership::place_of(MemberNumber number) const {
+    return index_of(number);
+}
+
+MemberNumber Membership::number_of(ReplicaIndex place) const {
+    return id_of(place);
 }
 
 bool Membership::was_ever_member(const crypto::PublicKey& key) const {

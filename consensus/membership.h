@@ -1,7 +1,7 @@
 // Membership describes the cluster in one epoch, which is the period between two membership changes. It also holds the
 // certificates (Handover) that prove each earlier change (protocol.md §15).
 //
-// Replica indexes ("places" in identifiers) 0 to n-1 are the voting members. They are followed by the members removed
+// Replica indexes 0 to n-1 are the voting members. They are followed by the members removed
 // in the last epoch change, and then by the learners of an approved change. Removed members and learners are
 // non-voters: they serve or fetch blocks and state, and never count toward a quorum.
 #pragma once
@@ -54,13 +54,18 @@ struct Membership {
     [[nodiscard]] std::optional<Timers> agreed_timers(Epoch of) const;
     [[nodiscard]] std::optional<Timers> agreed_timers() const { return agreed_timers(epoch()); }
     [[nodiscard]] std::size_t first_newcomer() const { return replicas.size() + leavers.size(); }
-    // Returns the replica index ("place") for a public key. Each current member has its own index, as does each member
+    // Returns the replica index for a public key. Each current member has its own index, as does each member
     // that the last membership change removed. For any other key, returns first_newcomer(), the first index that is
     // reserved for learners.
-    [[nodiscard]] ReplicaIndex place_of(const crypto::PublicKey& key) const;
+    [[nodiscard]] ReplicaIndex index_of(const crypto::PublicKey& key) const;
     // Returns the replica index for a permanent replica ID, or nullopt if no member of this epoch has that ID.
-    [[nodiscard]] std::optional<ReplicaIndex> place_of(MemberNumber number) const;
+    [[nodiscard]] std::optional<ReplicaIndex> index_of(MemberNumber number) const;
     // Returns the permanent ID of the member or removed member at this replica index.
+    [[nodiscard]] MemberNumber id_of(ReplicaIndex place) const;
+    // The names that releases up to 0.3.0 gave these functions. They are not inline, because libloyalkv.so exports
+    // them.
+    [[nodiscard]] ReplicaIndex place_of(const crypto::PublicKey& key) const;
+    [[nodiscard]] std::optional<ReplicaIndex> place_of(MemberNumber number) const;
     [[nodiscard]] MemberNumber number_of(ReplicaIndex place) const;
 
     // ---- The following functions require the initial configuration (`founders`) to be set. An epoch passed to them

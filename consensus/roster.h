@@ -18,7 +18,7 @@ namespace loyal::consensus {
 // A replica's permanent ID, as shown to operators and in logs and metrics.
 //
 // Do not confuse it with the type ReplicaIndex, which is the replica's index in the current member list and shifts when
-// a member is removed. Membership::number_of and place_of convert between the two.
+// a member is removed. Membership::id_of and index_of convert between the two.
 //
 // This type is an unscoped enum so that it converts to an integer, but nothing converts to it by accident.
 enum MemberNumber : std::uint16_t {};

@@ -193,7 +193,7 @@ const config::ReplicaEntry* EpochTransition::silent_address() const {
     return silent == change_.elsewhere.end() ? nullptr : &*silent;
 }
 
-consensus::MemberNumber EpochTransition::number_of(consensus::ReplicaIndex place) const {
+consensus::MemberNumber EpochTransition::id_of(consensus::ReplicaIndex place) const {
     const config::ReplicaEntry* entry = peers_.entry_of(place);
     if (entry != nullptr || place != node_.standing().self) {
         return consensus::MemberNumber{entry != nullptr ? entry->id : place.value};

@@ -35,7 +35,7 @@ Json json_of(const Evidence& proof, const consensus::Culprit& culprit) {
 }  // namespace
 
 void EvidenceStore::keep(Evidence proof, const consensus::Culprit& culprit) {
-    if (membership_.place_of(culprit.key).value < membership_.replicas.size()) {
+    if (membership_.index_of(culprit.key).value < membership_.replicas.size()) {
         ++accusations_by_[{culprit.number, consensus::name_of(proof.kind)}];
         convicted_.insert(culprit.number);
         // E5 contains a block's body, that is, clients' keys and values.
@@ -68,7 +68,7 @@ void EvidenceStore::replace(std::vector<Evidence> proofs) {
 void EvidenceStore::add(const Evidence& proof) {
     const auto subject = consensus::subject_of(proof);
     ++accusations_;
-    const std::uint16_t number = membership_.number_of(proof.culprit);
+    const std::uint16_t number = membership_.id_of(proof.culprit);
     keep(proof, {membership_.epoch(), number, membership_.replicas.at(proof.culprit.value)});
     spdlog::warn("event=accuse culprit={} evidence={} view={} height={} id={} why=\"{}\"", number,
                  consensus::name_of(proof.kind), subject ? subject->view.value : 0, subject ? subject->height.value : 0,
@@ -78,7 +78,7 @@ void EvidenceStore::add(const Evidence& proof) {
 std::vector<Evidence> EvidenceStore::proofs_by_place() const {
     std::vector<Evidence> found;
     for (std::size_t i = 0; i < proofs_.size(); ++i) {
-        if (membership_.place_of(culprits_[i].key) == proofs_[i].culprit) {
+        if (membership_.index_of(culprits_[i].key) == proofs_[i].culprit) {
             found.push_back(proofs_[i]);
         }
     }

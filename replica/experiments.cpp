@@ -86,7 +86,7 @@ Result<void> add_accomplices(const faults::Fault& fault, const Host& host, fault
                 return refuse_order(behaviour.name + ": " + path.string() + " is not the key of replica " +
                                     std::to_string(id));
             }
-            context.accomplices[context.membership.place_of(accomplice->public_key)] =
+            context.accomplices[context.membership.index_of(accomplice->public_key)] =
                 std::make_shared<crypto::Identity>(std::move(key->identity));
         }
     }
@@ -118,7 +118,7 @@ Result<void> check_first_fault(std::string_view line, const Host& host) {
     const consensus::Membership membership = host.cluster().membership();
     const crypto::Ed25519Verifier signatures{};
     const consensus::MessageVerifier verifier(membership, signatures);
-    TRY(make_fault_model(fault, host, verifier, membership.place_of(host.key().public_key())));
+    TRY(make_fault_model(fault, host, verifier, membership.index_of(host.key().public_key())));
     return check_crash_recovery(fault, host.cluster());
 }
 

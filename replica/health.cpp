@@ -459,7 +459,7 @@ std::optional<std::vector<std::size_t>> works_with(const Report& report) {
     std::vector<std::size_t> replicas;
     for (std::size_t i = 0; i < report.replicas && !is_apart(report); ++i) {
         if ((report.peers.circle & consensus::bit_of(i)) != 0) {
-            replicas.push_back(report.number_of(i));
+            replicas.push_back(report.id_of(i));
         }
     }
     return replicas;
@@ -469,7 +469,7 @@ std::size_t spare_replicas(const Report& report) {
     std::vector<std::size_t> replicas = works_with(report).value_or(std::vector<std::size_t>());
     for (std::size_t i = 0; i < report.clock.peers.size(); ++i) {
         if (const auto& peer = report.clock.peers[i]; peer && peer->is_apart) {  // It rejects this replica's blocks.
-            std::erase(replicas, report.number_of(i));
+            std::erase(replicas, report.id_of(i));
         }
     }
     const std::size_t working = replicas.size();

@@ -266,7 +266,7 @@ void Host::enter(config::Cluster cluster) {
 
 bool Host::is_long_gone() const {
     const consensus::Membership membership = cluster_.membership();
-    return membership.place_of(key_.public_key()).value == membership.first_newcomer() &&
+    return membership.index_of(key_.public_key()).value == membership.first_newcomer() &&
            membership.was_ever_member(key_.public_key());
 }
 

@@ -12,18 +12,18 @@ const char* PeerLog::guest_field(consensus::ReplicaIndex peer) const {
 }
 
 void PeerLog::up(consensus::ReplicaIndex peer, const std::string& address) {
-    spdlog::info("event=peer_up peer={} address={}{}", transition_.number_of(peer), address, guest_field(peer));
+    spdlog::info("event=peer_up peer={} address={}{}", transition_.id_of(peer), address, guest_field(peer));
     unreachable_.well(std::to_string(peer.value));
     callers_refused_.well(address.substr(0, address.rfind(':')));
 }
 
 void PeerLog::down(consensus::ReplicaIndex peer, const std::string& why) {
-    spdlog::info("event=peer_down peer={} why={:?}{}", transition_.number_of(peer), why, guest_field(peer));
+    spdlog::info("event=peer_down peer={} why={:?}{}", transition_.id_of(peer), why, guest_field(peer));
 }
 
 void PeerLog::unreachable(consensus::ReplicaIndex peer, const std::string& why) {
     if (unreachable_.is_new(std::to_string(peer.value), why, RefusalLogLimiter::Clock::now())) {
-        spdlog::info("event=peer_unreachable peer={} why={:?}{}", transition_.number_of(peer), why, guest_field(peer));
+        spdlog::info("event=peer_unreachable peer={} why={:?}{}", transition_.id_of(peer), why, guest_field(peer));
     }
 }
 
@@ -33,7 +33,7 @@ void PeerLog::refused(const FailedHandshake& failure) {
     const consensus::Membership& membership = node_.standing().membership;
     // During a key rotation, members dial the next key before this replica answers with it.
     const bool is_member = reason == Cause::unknown_key && claimed.role == crypto::LinkRole::replica &&
-                           membership.place_of(claimed.key).value < membership.replicas.size();
+                           membership.index_of(claimed.key).value < membership.replicas.size();
     if (!is_member) {
         audit_.handshake_failed("peer", failure.host, reason, failure.why);
     }
@@ -46,14 +46,14 @@ void PeerLog::refused(const FailedHandshake& failure) {
 }
 
 void PeerLog::rejected(consensus::ReplicaIndex peer, const std::string& why) const {
-    spdlog::debug("event=rejected peer={} why={:?}", transition_.number_of(peer), why);
+    spdlog::debug("event=rejected peer={} why={:?}", transition_.id_of(peer), why);
 }
 
 void PeerLog::check_settings() {
     const std::vector<PeerWord> peers = node_.peers_view().words;
     for (consensus::ReplicaIndex place; place.value < peers.size(); place = place.next()) {
         const PeerWord& word = peers[place.value];
-        const std::string peer = std::to_string(transition_.number_of(place));
+        const std::string peer = std::to_string(transition_.id_of(place));
         if (word.refused.empty() && !word.silent) {
             settings_refused_.well(peer);
         } else if (!word.refused.empty() &&

@@ -186,7 +186,7 @@ KeeperOptions Replica::keeper_options() const {
     result.self = self_;
     result.replicas = membership_.first_newcomer();
     for (consensus::ReplicaIndex place; place.value < result.replicas; place = place.next()) {
-        result.numbers.push_back(membership_.number_of(place));
+        result.numbers.push_back(membership_.id_of(place));
     }
     result.is_linked = [this](consensus::ReplicaIndex peer) { return is_linked_[peer.value].load(); };
     result.context = membership_.context;

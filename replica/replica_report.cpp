@@ -27,7 +27,7 @@ void report_clones(const PeerTransport& peers, const EpochTransition& transition
     for (consensus::ReplicaIndex peer; peers.entry_of(peer) != nullptr; peer = peer.next()) {
         if (const CloneDetector& clones = peers.clones_of(peer); clones.has_clone(now)) {
             text += fmt::format("{}two processes run with the key of replica {}, at {}", text.empty() ? "" : "; ",
-                                transition.number_of(peer), clones.addresses());
+                                transition.id_of(peer), clones.addresses());
         }
     }
     alarms.raise("clone", !text.empty(), text);
@@ -85,7 +85,7 @@ Throttled Replica::describe(const ThrottleLog::Entry& entry) const {
 
 Report Replica::report() const {
     Report r;
-    r.id = transition_.number_of(self_);
+    r.id = transition_.id_of(self_);
     for (const config::ReplicaEntry& member : cluster_.replicas) {
         r.numbers.push_back(member.id);
     }

@@ -45,11 +45,9 @@ struct UpgradeView {
 struct Report {
     // Returns the permanent replica ID (number) that operators see, given a replica index (place). The per-peer lists
     // in this report are ordered by index.
-    [[nodiscard]] std::size_t number_of(std::size_t place) const {
-        return place < numbers.size() ? numbers[place] : place;
-    }
-    [[nodiscard]] std::string label_of(std::size_t place) const { return std::to_string(number_of(place)); }
-    [[nodiscard]] bool is_self(std::size_t place) const { return number_of(place) == id && guest.empty(); }
+    [[nodiscard]] std::size_t id_of(std::size_t place) const { return place < numbers.size() ? numbers[place] : place; }
+    [[nodiscard]] std::string label_of(std::size_t place) const { return std::to_string(id_of(place)); }
+    [[nodiscard]] bool is_self(std::size_t place) const { return id_of(place) == id && guest.empty(); }
 
     std::uint16_t id = 0;                // This replica's ID.
     std::vector<std::uint16_t> numbers;  // The permanent replica ID (member number) of each member, by replica index.

@@ -22,7 +22,7 @@ faults::Fault with_numbers(faults::Fault fault, const consensus::Membership& mem
         if (info->argument == "IDS") {
             std::istringstream places(std::exchange(lie.argument, {}));
             for (ReplicaIndex place; places >> place.value; places.ignore()) {
-                lie.argument += (lie.argument.empty() ? "" : ",") + std::to_string(membership.number_of(place));
+                lie.argument += (lie.argument.empty() ? "" : ",") + std::to_string(membership.id_of(place));
             }
         }
     }
@@ -63,7 +63,7 @@ void Host::start() {
         if (next_key && membership.was_ever_member(next_key->public_key())) {
             key = *std::exchange(next_key, std::nullopt);
         }
-        const ReplicaIndex index = membership.place_of(key.public_key());
+        const ReplicaIndex index = membership.index_of(key.public_key());
         retired = index.value == membership.first_newcomer() && membership.was_ever_member(key.public_key());
         if (retired) {
             return;
@@ -158,7 +158,7 @@ void Host::roll_back(DiskPart part) {
 }
 
 std::optional<ReplicaIndex> Host::index_of(const crypto::PublicKey& peer) const {
-    const ReplicaIndex known = membership.place_of(peer);
+    const ReplicaIndex known = membership.index_of(peer);
     if (known.value < membership.first_newcomer()) {
         return known;
     }

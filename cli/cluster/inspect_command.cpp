@@ -326,7 +326,7 @@ Answer<Exit> inspect(const Globals& globals, const fs::path& data) {
     }
     TRY(kvstore::check_lmdb_formats(data).map_error(failure_of));
     const Json members = look_at_epochs(cluster, data);
-    const auto replica = backup::number_of(birth, cluster.membership());
+    const auto replica = backup::id_of(birth, cluster.membership());
     Json document = TRY(inspect_folder(cluster, data));
     document["members"] = members;
     const std::vector<std::string> damage = damage_in(document);

@@ -59,7 +59,7 @@ ShownStatement show(const consensus::MessageVerifier& verifier, const consensus:
 ShownStatement show(const consensus::Membership& members, const consensus::Vote& vote) {
     return {"vote",
             {{"view", std::to_string(vote.view.value)},
-             {"voter", std::to_string(members.number_of(vote.voter))},
+             {"voter", std::to_string(members.id_of(vote.voter))},
              {"prepare_head", text_of_block(vote.prep)},
              {"commit_head", vote.has_commit() ? text_of_block(vote.com) : "none"}}};
 }
@@ -70,7 +70,7 @@ ShownStatement show(const consensus::Membership& members, const consensus::ViewC
                                  : fmt::format("view {}, {}", change.lock.view.value, text_of_block(change.lock.block));
     return {"view change",
             {{"new_view", std::to_string(change.new_view.value)},
-             {"voter", std::to_string(members.number_of(change.voter))},
+             {"voter", std::to_string(members.id_of(change.voter))},
              {"lock", lock},
              {"last_prepared",
               fmt::format("view {}, {}", change.last_prep.view.value, text_of_block(change.last_prep.block))}}};
@@ -80,13 +80,13 @@ ShownStatement show(const consensus::Membership& members, const consensus::NewVi
     ShownStatement shown{
         "new view",
         {{"view", std::to_string(message.view.value)},
-         {"leader", std::to_string(members.number_of(message.leader))},
+         {"leader", std::to_string(members.id_of(message.leader))},
          {"base", fmt::format("view {}, {}", message.base.view.value, text_of_block(message.base.block))}}};
     for (std::size_t i = 0; i < message.view_changes.size(); ++i) {
         const consensus::ViewChange& change = message.view_changes[i];
         shown.fields.emplace_back(
             fmt::format("view_change_{}", i),
-            fmt::format("of replica {} for view {}: lock of view {}, {}", members.number_of(change.voter),
+            fmt::format("of replica {} for view {}: lock of view {}, {}", members.id_of(change.voter),
                         change.new_view.value, change.lock.view.value, text_of_block(change.lock.block)));
     }
     return shown;

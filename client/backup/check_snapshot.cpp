@@ -14,7 +14,7 @@ Result<void> check_snapshot(const consensus::MessageVerifier& verifier, const kv
         if (!verifier.signature_ok(word.replica, consensus::SignDomain::state_root,
                                    kvstore::root_content(proof.state(), word.replica), word.signature)) {
             return fail(Errc::unauthentic, "the signature of replica " +
-                                               std::to_string(verifier.membership().number_of(word.replica)) +
+                                               std::to_string(verifier.membership().id_of(word.replica)) +
                                                " is not valid for this state");
         }
     }

@@ -64,7 +64,7 @@ bool RootFinder::ask_all(const Ask& ask, const Take& take, std::uint64_t rest_ms
     const auto poll = std::make_shared<Mailbox<std::pair<ReplicaIndex, Result<wire::CheckpointAnswer>>>>();
     denials_ = 0;
     for (std::uint16_t id = 0; id < replicas(); ++id) {
-        ask(number_of(ReplicaIndex(id)), [poll, id](const Result<wire::CheckpointAnswer>& answer) {
+        ask(id_of(ReplicaIndex(id)), [poll, id](const Result<wire::CheckpointAnswer>& answer) {
             poll->put({ReplicaIndex(id), answer});
         });
     }
@@ -108,7 +108,7 @@ Result<ProvenRoot> RootFinder::newest_checkpoint() {
             if (reported_.insert(from).second) {
                 note_(fmt::format(
                     "replica {} sent a certificate that does not verify ({}); continuing without that replica",
-                    number_of(from).value, checked.error().message));
+                    id_of(from).value, checked.error().message));
             }
         } else if (!best || best->root().height < answer.proof->root().height) {
             best = answer.proof;
@@ -151,7 +151,7 @@ bool RootFinder::is_signed_by(ReplicaIndex from, const kvstore::SnapshotProof& p
     };
     if (!right && !is_of_last_epoch() && reported_.insert(from).second) {
         note_(fmt::format("replica {} sent a signature that does not verify; continuing without that replica",
-                          number_of(from).value));
+                          id_of(from).value));
     }
     return right;
 }

@@ -42,8 +42,8 @@ class RootFinder {
     [[nodiscard]] const consensus::Membership& membership() const { return membership_; }
     [[nodiscard]] std::size_t replicas() const { return membership_.replicas.size(); }
     // A backup uses replica indexes, whereas the Source and messages to the user use permanent IDs.
-    [[nodiscard]] consensus::ReplicaId number_of(consensus::ReplicaIndex index) const {
-        return consensus::ReplicaId(membership_.number_of(index));
+    [[nodiscard]] consensus::ReplicaId id_of(consensus::ReplicaIndex index) const {
+        return consensus::ReplicaId(membership_.id_of(index));
     }
 
     // These two methods keep the most recent error of a request to a replica, for the message of a timeout.

@@ -131,7 +131,7 @@ void StoppedReplica::open(const consensus::Membership& membership) {
     }
 }
 
-std::optional<std::uint16_t> number_of(const config::DataDirIdentity& birth, const consensus::Membership& membership) {
+std::optional<std::uint16_t> id_of(const config::DataDirIdentity& birth, const consensus::Membership& membership) {
     if (birth.joined_with == crypto::PublicKey()) {
         return birth.replica;
     }

@@ -42,7 +42,7 @@ struct StoppedReplica {
 
 // Returns the permanent ID (member number) of the replica that owns the data directory whose identity file is `birth`.
 // A removed replica keeps its ID. Returns nullopt if the replica never became a member.
-[[nodiscard]] std::optional<std::uint16_t> number_of(const config::DataDirIdentity& birth,
-                                                     const consensus::Membership& membership);
+[[nodiscard]] std::optional<std::uint16_t> id_of(const config::DataDirIdentity& birth,
+                                                 const consensus::Membership& membership);
 
 }  // namespace loyal::backup

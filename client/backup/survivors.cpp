@@ -46,7 +46,7 @@ Result<std::unique_ptr<Survivors>> Survivors::open(const config::Cluster& cluste
     }
     left->membership_ = left->cluster_.membership();
     for (Survivor& survivor : left->all_) {
-        survivor.number = number_of(survivor.folder.birth, left->membership_);
+        survivor.number = id_of(survivor.folder.birth, left->membership_);
         survivor.folder.open(left->membership_);
         left->read_votes(survivor);
     }

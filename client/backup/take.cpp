@@ -88,7 +88,7 @@ void Taking::note(const std::string& text) {
 
 void Taking::send(kvstore::StateFetcher& fetch) {
     for (auto& [to, request] : fetch.take_requests()) {
-        source_.part(roots_.number_of(to), request,
+        source_.part(roots_.id_of(to), request,
                      [mailbox = mailbox_, to = to, request = request](const Result<StateChunk>& chunk) {
                          mailbox->put({to, request, chunk});
                      });
@@ -197,7 +197,7 @@ Result<bool> Taking::fetch_from_members() {
         }
         for (const kvstore::DroppedPeer& dropped : fetch.take_dropped()) {
             note(fmt::format("replica {} is faulty: {}; continuing without that replica",
-                             roots_.number_of(dropped.peer).value, dropped.why));
+                             roots_.id_of(dropped.peer).value, dropped.why));
         }
         if ((fetch.stale() || (is_discarded_ && fetch.needs_newer())) && follow(fetch)) {
             last_progress_ms = monotonic_ms();

@@ -47,7 +47,7 @@ class ReceiptCollection {
 };
 
 void ReceiptCollection::ask(ReplicaIndex replica) {
-    const ReplicaId number(verifier_.membership().number_of(replica));
+    const ReplicaId number(verifier_.membership().id_of(replica));
     client_.receipt(number, ask_, [answers = answers_, replica](const Result<wire::ReceiptAnswer>& answer) {
         answers->put(replica, answer);
     });
@@ -65,7 +65,7 @@ std::optional<SignedReceipt> ReceiptCollection::take(ReplicaIndex from, const wi
         } else {
             ++never_;
         }
-        why_ = "replica " + std::to_string(verifier_.membership().number_of(from)) +
+        why_ = "replica " + std::to_string(verifier_.membership().id_of(from)) +
                " returned a receipt that is invalid or belongs to another operation";
         return std::nullopt;
     }

@@ -132,8 +132,7 @@ Result<std::vector<kvstore::GapSignature>> StateCollection::sign_gap(const kvsto
         }
         const auto& [from, answer] = *given;
         if (answer && answer->gap && answer->gap->statement.root == root && answer->gap->statement.gap == gap &&
-            signers_.gap_signature_ok(*answer->gap) &&
-            members.number_of(answer->gap->statement.replica) == from.value) {
+            signers_.gap_signature_ok(*answer->gap) && members.id_of(answer->gap->statement.replica) == from.value) {
             signatures.push_back({answer->gap->statement.replica, answer->gap->signature});
             continue;
         }

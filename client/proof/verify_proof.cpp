@@ -120,7 +120,7 @@ Result<std::vector<consensus::ReplicaId>> check_gaps(const kvstore::StateProof& 
             if (!verifier.gap_signature_ok({{proof.root(), gaps[gap], each.replica}, each.signature})) {
                 return not_proven("a signature for a gap in its range is invalid");
             }
-            signers.emplace(members.number_of(each.replica));
+            signers.emplace(members.id_of(each.replica));
         }
     }
     return std::vector(signers.begin(), signers.end());
@@ -181,7 +181,7 @@ Result<Proven> ProofVerifier::in_epoch_of(const consensus::Membership& members, 
                                           Proven proven) const {
     TRY(consensus::check_within(membership_, members.epoch(), height));
     for (consensus::ReplicaId& signer : proven.signers) {
-        signer.value = members.number_of(signer);
+        signer.value = members.id_of(signer);
     }
     proven.epoch = members.epoch();
     proven.replicas = members.replicas.size();
@@ -258,7 +258,7 @@ Result<Proven> ProofVerifier::check_receipt(const SignedReceipt& of) const {
             return not_proven("its signatures are duplicated or out of order");
         }
         if (!signature_ok(of.receipt, *digest, each)) {
-            return not_proven("the signature of replica " + std::to_string(membership_.number_of(each.replica)) +
+            return not_proven("the signature of replica " + std::to_string(membership_.id_of(each.replica)) +
                               " is not valid for this receipt");
         }
         proven.signers.push_back(each.replica);

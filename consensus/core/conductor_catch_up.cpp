@@ -379,7 +379,7 @@ void Core::Conductor::on_echo(ReplicaIndex from, const Echo& message) {
     const auto is_forgotten = [&](const auto& statement) {
         return statement && setup_.is_self(statement->voter) && Amnesia::forgot(voter_.decided(), *statement);
     };
-    const std::string who = "replica " + std::to_string(setup_.verifier.membership().number_of(from));
+    const std::string who = "replica " + std::to_string(setup_.verifier.membership().id_of(from));
     if (is_forgotten(message.vote)) {
         become_amnesiac(who + " holds a vote from this replica that is missing from the local log");
     } else if (is_forgotten(message.view_change)) {

@@ -41,7 +41,7 @@ class Repairer {
     // Replicas sign envelopes too, during a membership change.
     void fix(consensus::Envelope& envelope) const {
         const consensus::ClusterContext& cluster = context_.membership.context;
-        const crypto::Signer* key = all_ ? key_of(context_, context_.membership.place_of(envelope.key)) : nullptr;
+        const crypto::Signer* key = all_ ? key_of(context_, context_.membership.index_of(envelope.key)) : nullptr;
         Bytes bytes =
             consensus::make_envelope({envelope.key, envelope.session, envelope.seq0, envelope.count, envelope.not_after,
                                       envelope.ack_low, Bytes(envelope.operations.begin(), envelope.operations.end())},

@@ -51,7 +51,7 @@ std::optional<consensus::Handover> own_handover(const NodeState& standing, const
 
 consensus::ReplicaIndex place_in(const consensus::Membership& membership, const crypto::PublicKey& key,
                                  const consensus::VotingState& voting) {
-    return membership.place_of(consensus::epoch_of(voting.entered) > membership.epoch() ? crypto::PublicKey() : key);
+    return membership.index_of(consensus::epoch_of(voting.entered) > membership.epoch() ? crypto::PublicKey() : key);
 }
 
 consensus::Recovered in_epoch(consensus::Recovered recovered, const consensus::Membership& membership,

@@ -13,7 +13,7 @@ ClockSyncOptions clock_options(const NodeState& standing) {
     result.faults = standing.quorum.f;
     result.quorum = standing.quorum.q;
     for (std::uint16_t index = 0; index < result.replicas; ++index) {
-        result.ids.push_back(standing.membership.number_of(consensus::ReplicaIndex(index)));
+        result.ids.push_back(standing.membership.id_of(consensus::ReplicaIndex(index)));
     }
     result.spread_max_us = static_cast<std::int64_t>(standing.options.core.precision_ms) * 1'000 / 2;
     return result;
@@ -131,7 +131,7 @@ void Node::on(consensus::ViewEntered& effect) {
     standing_.primary = effect.leader;
     view_moved_ = true;
     port_.log("entered view " + std::to_string(effect.view.value) + ", primary " +
-              std::to_string(standing_.membership.number_of(effect.leader)));
+              std::to_string(standing_.membership.id_of(effect.leader)));
     clients_.welcome_all();
 }
 

@@ -72,7 +72,7 @@ std::vector<Setting> PeerReports::settings() const {
 }
 
 void PeerReports::compare(ReplicaIndex peer, const std::vector<Setting>& theirs) {
-    const std::uint16_t number = standing_.membership.number_of(peer);
+    const std::uint16_t number = standing_.membership.id_of(peer);
     Peer& other = peers_[peer.value];
     other.must_upgrade = names_state_format(standing_.options.settings) && !names_state_format(theirs);
     other.refused = other.must_upgrade ? "replica " + std::to_string(number) + " runs a release without state format 3"

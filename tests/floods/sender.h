@@ -32,7 +32,7 @@ struct Sender {
     consensus::Membership membership = cluster.membership();
 
     [[nodiscard]] consensus::ReplicaIndex self() const {
-        return membership.place_of(replica_key->identity.public_key());
+        return membership.index_of(replica_key->identity.public_key());
     }
     [[nodiscard]] std::vector<const config::ReplicaEntry*> targets() const;
     [[nodiscard]] crypto::Signature sign(consensus::SignDomain domain, ByteView content) const;

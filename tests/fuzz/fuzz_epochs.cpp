@@ -43,10 +43,10 @@ Membership founded(FaultModel model) {
 void expect_sound(const Membership& membership) {
     expect(membership.quorum().is_sound());
     for (const Member& member : membership.roster().members) {
-        expect(membership.number_of(membership.place_of(member.key)) == member.number);
+        expect(membership.id_of(membership.index_of(member.key)) == member.number);
     }
     for (const crypto::PublicKey& key : membership.leavers) {
-        expect(membership.number_of(membership.place_of(key)) < membership.roster().unused_number);
+        expect(membership.id_of(membership.index_of(key)) < membership.roster().unused_number);
     }
     const Height first = membership.first_block().height;
     expect(membership.grid().after(first) > first && membership.grid().has(membership.grid().after(first)));

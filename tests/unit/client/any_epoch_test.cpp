@@ -29,7 +29,7 @@ crypto::Identity key_of_seed(unsigned number) {
 }
 
 crypto::Signature signed_by(const Membership& members, ReplicaIndex place, SignDomain domain, ByteView content) {
-    return key_of_seed(members.number_of(place) + 1U).sign(consensus::signed_bytes(members.context, domain, content));
+    return key_of_seed(members.id_of(place) + 1U).sign(consensus::signed_bytes(members.context, domain, content));
 }
 
 consensus::Vote vote_of(const Membership& members, std::uint16_t place, consensus::View view,
@@ -104,7 +104,7 @@ class AnyEpoch : public testing::Test {
 
 TEST_F(AnyEpoch, a_receipt_of_each_epoch_verifies_in_each_and_names_numbers) {
     for (const Membership* then : {&first, &second, &third}) {
-        const std::uint16_t lowest = then->number_of(ReplicaIndex(0));
+        const std::uint16_t lowest = then->id_of(ReplicaIndex(0));
         const proof::Proof proof = receipt_in(*then, 50);
         EXPECT_EQ(proof::encode_proof(proof)[8], then == &first ? 1 : 2);
         for (const Membership* known : {&first, &second, &third}) {

@@ -114,15 +114,15 @@ TEST(Membership, members_have_the_first_places_and_who_left_the_next_and_all_kee
 
     std::vector<int> places, numbers;
     for (const crypto::PublicKey& key : first.replicas) {
-        places.push_back(now.place_of(key).value);
-        numbers.push_back(now.number_of(now.place_of(key)));
+        places.push_back(now.index_of(key).value);
+        numbers.push_back(now.id_of(now.index_of(key)));
     }
     EXPECT_EQ(places, (std::vector{0, 4, 1, 2}));
     EXPECT_EQ(numbers, (std::vector{0, 1, 2, 3}));
-    EXPECT_EQ(now.number_of(ReplicaIndex(3)), 4);
-    EXPECT_EQ(now.place_of(MemberNumber{4}), ReplicaIndex(3));
-    EXPECT_EQ(now.place_of(now.number_of(ReplicaIndex(4))), std::nullopt) << "a removed member";
-    EXPECT_EQ(now.place_of(epochs.new_key()).value, now.first_newcomer());
+    EXPECT_EQ(now.id_of(ReplicaIndex(3)), 4);
+    EXPECT_EQ(now.index_of(MemberNumber{4}), ReplicaIndex(3));
+    EXPECT_EQ(now.index_of(now.id_of(ReplicaIndex(4))), std::nullopt) << "a removed member";
+    EXPECT_EQ(now.index_of(epochs.new_key()).value, now.first_newcomer());
     EXPECT_EQ(now.in(Epoch()).replicas, first.replicas);
     EXPECT_TRUE(now.in(Epoch()).leavers.empty());
 }
