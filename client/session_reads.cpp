@@ -60,7 +60,7 @@ void SessionReads::read(kvstore::Query query, OnRead done, std::optional<Replica
         }
         // An older replica drops a read with an unknown flag without a response, but rejects it when it is ordered.
         if (requests_seals(added->query) && !stale_from &&
-            writes_.feature_version() < consensus::execution_rules_shared_records) {
+            writes_.feature_version() < consensus::feature_version_shared_records) {
             return order(*added);
         }
         enqueue(*added, window_.share_for(added->query));

@@ -86,7 +86,7 @@ void SessionWrites::write(kvstore::Operation operation, Patience patience, OnWri
     const bool may_be_too_large =
         is_query || std::holds_alternative<kvstore::Txn>(operation) || (erase != nullptr && erase->end);
     const bool may_take_no_room = kvstore::takes_no_room(operation);
-    const std::uint8_t feature_version = kvstore::execution_rules_of(operation);
+    const std::uint8_t feature_version = kvstore::feature_version_of(operation);
     const bool alone = kvstore::has_long_key(operation) && !takes_long_keys(cluster_.membership);
     std::vector<kvstore::Operation> one;
     one.push_back(std::move(operation));

@@ -156,7 +156,7 @@ class SessionWrites {
     std::uint64_t resends_ = 0;
     std::uint64_t agreed_ms_ = 0;  // When the replicas last agreed on an outcome.
     // The feature version that the cluster is taken to have. It rises when the cluster executes a newer operation.
-    std::uint8_t feature_version_ = consensus::execution_rules_members;
+    std::uint8_t feature_version_ = consensus::feature_version_members;
 };
 
 }  // namespace loyal::client

@@ -3,7 +3,7 @@
 //   loyal-birth 1
 //   cluster: <cluster id, hex>
 //   replica: 0
-//   rules: 5                  (cluster feature version, see folder_rules.h; absent if 0)
+//   rules: 5                  (cluster feature version, see folder_feature_version.h; absent if 0)
 //   checksum: <hex of H("birthfile", all lines above)>
 //
 // A replica that joined as a learner has version 2, with `key: <its public key, base64>` instead of `replica:`.
@@ -14,7 +14,7 @@
 #include "base/files.h"
 #include "config/cluster.h"
 #include "config/data_directory.h"
-#include "config/folder_rules.h"
+#include "config/folder_feature_version.h"
 #include "consensus/messages.h"
 #include "crypto/identity.h"
 
@@ -27,15 +27,15 @@ constexpr std::size_t birth_bytes_max = 512;
 
 struct BirthRecord {
     DataDirIdentity birth;
-    std::uint8_t rules = 0;
+    std::uint8_t feature_version = 0;
 };
 
-std::string render_birth(const DataDirIdentity& birth, std::uint8_t rules = 0) {
+std::string render_birth(const DataDirIdentity& birth, std::uint8_t feature_version = 0) {
     const bool joined = birth.joined_with != crypto::PublicKey();
     std::string text = std::string("loyal-birth ") + (joined ? "2" : "1") + "\ncluster: " + birth.cluster_id.hex() +
                        (joined ? "\nkey: " + crypto::to_base64(birth.joined_with.bytes)
                                : "\nreplica: " + std::to_string(birth.replica)) +
-                       (rules > 0 ? "\nrules: " + std::to_string(rules) : "") + "\n";
+                       (feature_version > 0 ? "\nrules: " + std::to_string(feature_version) : "") + "\n";
     const auto checksum = crypto::digest_of(checksum_tag, view_of(text)).hex();
     return text.append("checksum: ").append(checksum).append("\n");
 }
@@ -59,9 +59,10 @@ std::optional<BirthRecord> parse_birth(std::string_view text) {
         std::copy(key->begin(), key->end(), birth.joined_with.bytes.begin());
     }
     const std::string_view digits = field_of(text, "rules");
-    std::uint8_t rules = 0;
-    (void)std::from_chars(digits.data(), digits.data() + digits.size(), rules);
-    return render_birth(birth, rules) == text ? std::optional(BirthRecord{birth, rules}) : std::nullopt;
+    std::uint8_t feature_version = 0;
+    (void)std::from_chars(digits.data(), digits.data() + digits.size(), feature_version);
+    return render_birth(birth, feature_version) == text ? std::optional(BirthRecord{birth, feature_version})
+                                                        : std::nullopt;
 }
 
 Result<BirthRecord> read_birth_record(const std::filesystem::path& data) {
@@ -79,24 +80,25 @@ std::string owner_in(const DataDirIdentity& birth) {
                : "the replica with key " + to_hex(ByteView(birth.joined_with.bytes).first(8));
 }
 
-Result<void> write_birth_record(const std::filesystem::path& data, const DataDirIdentity& birth, std::uint8_t rules) {
+Result<void> write_birth_record(const std::filesystem::path& data, const DataDirIdentity& birth,
+                                std::uint8_t feature_version) {
     remove_temporary_files_of(data / birth_name);
-    return write_new_file(data / birth_name, view_of(render_birth(birth, rules)), 0600);
+    return write_new_file(data / birth_name, view_of(render_birth(birth, feature_version)), 0600);
 }
 
 }  // namespace
 
 Result<void> write_birth(const std::filesystem::path& data, const DataDirIdentity& birth) {
-    return write_birth_with_rules(data, birth, 0);
+    return write_birth_with_feature_version(data, birth, 0);
 }
 
-std::uint8_t initial_folder_rules(const Cluster& cluster) {
+std::uint8_t initial_folder_feature_version(const Cluster& cluster) {
     const bool is_tree = cluster.first_state_format() == consensus::StateFormat::tree;
-    return is_tree ? consensus::execution_rules_newest : std::uint8_t{0};
+    return is_tree ? consensus::feature_version_newest : std::uint8_t{0};
 }
 
-Result<void> write_birth_with_rules(const std::filesystem::path& data, const DataDirIdentity& birth,
-                                    std::uint8_t rules) {
+Result<void> write_birth_with_feature_version(const std::filesystem::path& data, const DataDirIdentity& birth,
+                                              std::uint8_t feature_version) {
     std::error_code error;
     if (!std::filesystem::exists(std::filesystem::symlink_status(data, error))) {
         TRY(make_folder(data, 0700));
@@ -104,7 +106,7 @@ Result<void> write_birth_with_rules(const std::filesystem::path& data, const Dat
     } else if (!is_unused_directory(data)) {
         return fail(Errc::conflict, "cannot initialize " + data.string() + ": it is not an empty directory");
     }
-    return write_birth_record(data, birth, rules);
+    return write_birth_record(data, birth, feature_version);
 }
 
 Result<void> write_birth_file(const std::filesystem::path& data, const DataDirIdentity& birth) {
@@ -116,15 +118,16 @@ Result<DataDirIdentity> read_birth(const std::filesystem::path& data) {
     return record.birth;
 }
 
-Result<std::uint8_t> read_folder_rules(const std::filesystem::path& data) {
+Result<std::uint8_t> read_folder_feature_version(const std::filesystem::path& data) {
     const BirthRecord record = TRY(read_birth_record(data));
-    return record.rules;
+    return record.feature_version;
 }
 
-Result<void> raise_folder_rules(const std::filesystem::path& data, std::uint8_t rules) {
+Result<void> raise_folder_feature_version(const std::filesystem::path& data, std::uint8_t feature_version) {
     const BirthRecord record = TRY(read_birth_record(data));
-    return rules <= record.rules ? Result<void>()
-                                 : replace_file(data / birth_name, view_of(render_birth(record.birth, rules)), 0600);
+    return feature_version <= record.feature_version
+               ? Result<void>()
+               : replace_file(data / birth_name, view_of(render_birth(record.birth, feature_version)), 0600);
 }
 
 Result<void> check_birth(const std::filesystem::path& data, const DataDirIdentity& expected) {

@@ -15,7 +15,7 @@
 #include "base/rename.h"
 #include "config/cluster.h"
 #include "config/data_directory.h"
-#include "config/folder_rules.h"
+#include "config/folder_feature_version.h"
 #include "config/founders.h"
 #include "config/ports.h"
 #include "config/validate.h"
@@ -338,11 +338,11 @@ class Initializer {
     }
 
     [[nodiscard]] Result<void> make_births() {
-        const std::uint8_t rules = initial_folder_rules(cluster_);
+        const std::uint8_t feature_version = initial_folder_feature_version(cluster_);
         for (const auto& replica : cluster_.replicas) {
             const auto path = cluster_.data_path(replica.id);
             TRY(make_folder_if_missing(path, 0700));
-            TRY(write_birth_with_rules(path, {cluster_.cluster_id, replica.id}, rules));
+            TRY(write_birth_with_feature_version(path, {cluster_.cluster_id, replica.id}, feature_version));
             undo_.add(path / "birth");
         }
         TRY(fill_data());

@@ -7,7 +7,7 @@ loyal_library(loyal_consensus
         core/accountability.cpp core/amnesia.cpp core/block_tree.cpp core/catch_up.cpp core/chain.cpp
         core/checkpoints.cpp core/conductor.cpp core/conductor_blocks.cpp core/conductor_catch_up.cpp
         core/conductor_time.cpp core/conductor_views.cpp core/core.cpp core/envelope_pool.cpp core/accused_set.cpp
-        core/journal.cpp core/known_rules.cpp core/pacemaker.cpp core/proposals.cpp core/setup.cpp
+        core/journal.cpp core/feature_versions.cpp core/pacemaker.cpp core/proposals.cpp core/setup.cpp
         core/suspicion.cpp core/unanimity.cpp core/view_changes.cpp core/vote_set.cpp core/voter.cpp
         core/voting_start.cpp core/distances.cpp core/ranking.cpp
         core/turnaround.cpp core/range_scheduler.cpp core/fetch/block_source.cpp core/fetch/fetched_blocks.cpp

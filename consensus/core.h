@@ -67,7 +67,7 @@ struct Options {
     // (protocol rule A4).
     std::uint64_t recovery_rotation_ms = 10'000;
     // The newest cluster feature version that this replica supports. A lower value emulates an older release.
-    std::uint8_t execution_rules = execution_rules_newest;
+    std::uint8_t feature_version = feature_version_newest;
     UpgradeStance upgrade = {};
     // The capacity of the pool of envelopes that wait to be ordered, all of which a client that is alone may use. Tests
     // lower it to fill the pool quickly.
@@ -121,7 +121,7 @@ struct CoreState {
     StateLoss state_loss = StateLoss::damaged;
 };
 
-struct RulesStatus {
+struct FeatureVersionStatus {
     std::uint8_t newest = 0;    // The newest cluster feature version that this replica supports.
     std::uint8_t in_force = 0;  // The cluster feature version of the newest committed block.
     // While an upgrade is pending: the members that have not yet reported that they are ready for the new feature
@@ -136,7 +136,7 @@ struct Status : CoreState {
     // Current value of the adaptive timeout after which a primary that commits nothing is replaced.
     std::uint64_t progress_timeout_ms = 0;
     std::string last_time_out;  // Reason for this replica's most recent timeout; empty if there was none.
-    RulesStatus rules = {};
+    FeatureVersionStatus feature_version = {};
 };
 
 // The block that this replica must execute before it may serve a linearizable read (protocol rule R2).

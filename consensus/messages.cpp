@@ -15,8 +15,8 @@ using crypto::CanonicalWriter;
 
 // The cluster feature version is stored in the top byte of the header's executed height. This keeps the layout
 // compatible with 0.1.0 clients, which only check that this field is below height_max.
-constexpr unsigned rules_shift = 56;
-constexpr std::uint64_t height_mask = (std::uint64_t{1} << rules_shift) - 1;
+constexpr unsigned feature_version_shift = 56;
+constexpr std::uint64_t height_mask = (std::uint64_t{1} << feature_version_shift) - 1;
 
 void write(CanonicalWriter& writer, const BlockRef& ref) {
     writer.number(ref.height.value).digest(ref.id);
@@ -37,7 +37,7 @@ void write(CanonicalWriter& writer, const Header& header) {
         .number(header.body_bytes)
         .number(header.envelopes)
         .number(header.hlc.packed)
-        .number((header.executed.value & height_mask) | std::uint64_t{header.execution_rules} << rules_shift)
+        .number((header.executed.value & height_mask) | std::uint64_t{header.execution_rules} << feature_version_shift)
         .digest(header.executed_digest)
         .number(header.checkpoint.value)
         .digest(header.checkpoint_root)
@@ -123,7 +123,7 @@ Header read_header(CanonicalReader& reader) {
     header.hlc = Hlc(reader.number<std::uint64_t>());
     const auto executed = reader.number<std::uint64_t>();
     header.executed = Height(executed & height_mask);
-    header.execution_rules = static_cast<std::uint8_t>(executed >> rules_shift);
+    header.execution_rules = static_cast<std::uint8_t>(executed >> feature_version_shift);
     header.executed_digest = reader.digest();
     header.checkpoint = read_height(reader);
     header.checkpoint_root = reader.digest();
@@ -447,7 +447,7 @@ Result<BlockPtr> make_block(const ClusterContext& context, const Header& header,
     if (header.height.value == 0) {
         return fail(Errc::invalid_argument, "block has height 0, which is reserved for the genesis block");
     }
-    if (header.execution_rules > execution_rules_newest) {
+    if (header.execution_rules > feature_version_newest) {
         return fail(Errc::invalid_argument, "block uses cluster feature version " +
                                                 std::to_string(header.execution_rules) +
                                                 ", which requires a newer release");

@@ -54,7 +54,7 @@ enum class SignDomain : std::uint8_t {
 //   the ID of that change (Decision in roster.h).
 enum HeaderFlags : std::uint8_t { flag_none = 0, flag_end = 1, flag_empty = 2, flag_last = 4 };
 
-// The newest cluster feature version (called "execution rules" in identifiers).
+// The newest cluster feature version.
 //
 // Releases can execute the same operation differently, but all replicas must get the same result, even when they replay
 // an old block. Each block therefore states which feature version to execute it with. A replica rejects a block whose
@@ -64,7 +64,7 @@ enum HeaderFlags : std::uint8_t { flag_none = 0, flag_end = 1, flag_empty = 2, f
 // - 2: Blocks can commit in one round, and view changes preserve such blocks (protocol rules N6, V4).
 // - 3: Results are hashed only for receipts (protocol rule S1). The change history is packed into pages. Compaction
 //   continues in empty blocks when no client is writing (protocol rule B5).
-// - 4: Adds the operations that etcd clients need (kvstore::execution_rules_of). Each change records its author.
+// - 4: Adds the operations that etcd clients need (kvstore::feature_version_of). Each change records its author.
 // - 5: Adds membership changes (protocol rule G16). This is the version of release 0.2.0.
 // - 6: Every operation is charged against the block's work budget (kvstore/state/block_budget.h). Adds values
 //   over 1 MiB, lease IDs that the client chooses, deeper transactions, compactions that keep their last changes,
@@ -75,24 +75,36 @@ enum HeaderFlags : std::uint8_t { flag_none = 0, flag_end = 1, flag_empty = 2, f
 //   A governed cluster limits guests, and applies its limits and budgets per organization (G22). A long gap
 //   between two blocks, such as a step of the clocks, uses up no lease time and no retention (H6). Adds prefix rules
 //   (G23) and proposals that start no epoch (G24). Withdrawing removes only the caller's approval (G3).
-inline constexpr std::uint8_t execution_rules_newest = 7;
-inline constexpr std::uint8_t execution_rules_fast_commits = 2;
-inline constexpr std::uint8_t execution_rules_lean_results = 3;
-inline constexpr std::uint8_t execution_rules_etcd = 4;
-inline constexpr std::uint8_t execution_rules_authors = 4;
-inline constexpr std::uint8_t execution_rules_members = 5;
-inline constexpr std::uint8_t execution_rules_block_budget = 6;
-inline constexpr std::uint8_t execution_rules_etcd_limits = 6;
-inline constexpr std::uint8_t execution_rules_timers = 6;
-inline constexpr std::uint8_t execution_rules_governed = 6;
-inline constexpr std::uint8_t execution_rules_tree = 6;
-inline constexpr std::uint8_t execution_rules_live_scans = 7;
-inline constexpr std::uint8_t execution_rules_extra_checkpoints = 7;
-inline constexpr std::uint8_t execution_rules_proof_snapshots = 7;
-inline constexpr std::uint8_t execution_rules_organization_limits = 7;
-inline constexpr std::uint8_t execution_rules_provisional_nodes = 7;
-inline constexpr std::uint8_t execution_rules_clock_steps = 7;
-inline constexpr std::uint8_t execution_rules_shared_records = 7;
+inline constexpr std::uint8_t feature_version_newest = 7;
+inline constexpr std::uint8_t feature_version_fast_commits = 2;
+inline constexpr std::uint8_t feature_version_lean_results = 3;
+inline constexpr std::uint8_t feature_version_etcd = 4;
+inline constexpr std::uint8_t feature_version_authors = 4;
+inline constexpr std::uint8_t feature_version_members = 5;
+inline constexpr std::uint8_t feature_version_block_budget = 6;
+inline constexpr std::uint8_t feature_version_etcd_limits = 6;
+inline constexpr std::uint8_t feature_version_timers = 6;
+inline constexpr std::uint8_t feature_version_governed = 6;
+inline constexpr std::uint8_t feature_version_tree = 6;
+inline constexpr std::uint8_t feature_version_live_scans = 7;
+inline constexpr std::uint8_t feature_version_extra_checkpoints = 7;
+inline constexpr std::uint8_t feature_version_proof_snapshots = 7;
+inline constexpr std::uint8_t feature_version_organization_limits = 7;
+inline constexpr std::uint8_t feature_version_provisional_nodes = 7;
+inline constexpr std::uint8_t feature_version_clock_steps = 7;
+inline constexpr std::uint8_t feature_version_shared_records = 7;
+
+// The names that releases up to 0.3.0 gave these constants.
+inline constexpr std::uint8_t execution_rules_newest = feature_version_newest;
+inline constexpr std::uint8_t execution_rules_fast_commits = feature_version_fast_commits;
+inline constexpr std::uint8_t execution_rules_lean_results = feature_version_lean_results;
+inline constexpr std::uint8_t execution_rules_etcd = feature_version_etcd;
+inline constexpr std::uint8_t execution_rules_authors = feature_version_authors;
+inline constexpr std::uint8_t execution_rules_members = feature_version_members;
+inline constexpr std::uint8_t execution_rules_block_budget = feature_version_block_budget;
+inline constexpr std::uint8_t execution_rules_etcd_limits = feature_version_etcd_limits;
+inline constexpr std::uint8_t execution_rules_timers = feature_version_timers;
+inline constexpr std::uint8_t execution_rules_governed = feature_version_governed;
 
 struct Header {
     View view;
@@ -242,8 +254,8 @@ struct Heartbeat {
     // The sender's participation level (enum Part), which shows if it votes and accepts writes. Later releases may add
     // values.
     std::uint32_t part = 0;
-    // The sender's readiness for a rolling upgrade. Two cluster feature versions are packed into this field (RulesWord
-    // in core/known_rules.h):
+    // The sender's readiness for a rolling upgrade. Two cluster feature versions are packed into this field
+    // (VersionReport in core/feature_versions.h):
     // - the newest version that the sender is ready for
     // - the newest version that all members are ready for, as far as the sender knows
     // Release 0.1.0 does not send this field.

@@ -211,7 +211,7 @@ Result<void> MessageVerifier::check_checkpoint(const CheckpointProof& proof) con
     }
     const Header& carrier = headers.front();
     const bool may_be_extra =
-        carrier.execution_rules >= execution_rules_extra_checkpoints && grid.fits_extra(block.height);
+        carrier.execution_rules >= feature_version_extra_checkpoints && grid.fits_extra(block.height);
     if (guard("checkpoint-at-genesis", block.height.value == 0) ||
         guard("checkpoint-off-grid", !grid.has(block.height) && !may_be_extra) ||
         guard("checkpoint-not-named", carrier.checkpoint != block.height) ||

@@ -326,7 +326,7 @@ class MessageVerifier::Builder {
         }
         if (guard("fetched-signature", !verifier_.has_primary_signature(*block))) {
             if (guard("unsigned-block-uncommitted", !is_committed) ||
-                guard("unsigned-block-rules", block->header.execution_rules >= execution_rules_block_budget)) {
+                guard("unsigned-block-rules", block->header.execution_rules >= feature_version_block_budget)) {
                 return rejected("fetched block lacks its primary's signature");
             }
             return std::make_shared<const Block>(Block{block->header, {}, block->body, block->id, block->envelopes});

@@ -34,7 +34,7 @@ void add_headers(const ClusterContext& context, const std::vector<Header>& from,
 }
 
 bool may_hide_fast_commits(const Header& highest, const RuleSet& rules) {
-    return !guard("raise-lock-rules", highest.execution_rules < execution_rules_fast_commits) && rules.has("V4-fast");
+    return !guard("raise-lock-rules", highest.execution_rules < feature_version_fast_commits) && rules.has("V4-fast");
 }
 
 bool may_report_above(const Lock& highest, const ViewChange& change, std::uint64_t window) {

@@ -170,7 +170,7 @@ void add_protocol(Page& page, const Report& report) {
                report.core.promised.value);
     page.state("loyal_build_info", "Always 1; the label holds the release version of this replica.", "version",
                release_version());
-    page.gauge("loyal_execution_rules", "Active cluster feature version.", report.core.rules.in_force);
+    page.gauge("loyal_execution_rules", "Active cluster feature version.", report.core.feature_version.in_force);
     page.gauge("loyal_upgrade_pending_seconds",
                "Uptime of this process if it supports a newer cluster feature version than the active one, else 0.",
                upgrade_pending_s(report));

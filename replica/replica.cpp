@@ -36,7 +36,7 @@ NodeOptions node_options(const config::Cluster& cluster, consensus::ReplicaIndex
     result.folder = data.nonce;
     result.core.self = self;
     consensus::apply_timers(timers, result.core);
-    result.core.upgrade = upgrade_stance(upgrade, cluster, data.log->rules());
+    result.core.upgrade = upgrade_stance(upgrade, cluster, data.log->feature_version());
     result.core.rules_off = rules_left_out();
     // These are the values of epoch 0. Later epochs have their own, but executing the first blocks and locating
     // checkpoints depends on these.

@@ -166,8 +166,8 @@ Report Replica::report() const {
     r.executes = std::chrono::steady_clock::now() - progress_.at < stuck_after;
     r.log_waits = workers_.log_writer.shortage().lasts();
     r.peers = node_.peers_view();
-    r.upgrade = {numbers_in(r.core.rules.waits_for, cluster_), options_.upgrade.hold,
-                 data_.log->rules() < consensus::execution_rules_newest, data_.earlier_log};
+    r.upgrade = {numbers_in(r.core.feature_version.waits_for, cluster_), options_.upgrade.hold,
+                 data_.log->feature_version() < consensus::feature_version_newest, data_.earlier_log};
     r.last_commit_ms = progress_.committed_at ? std::optional(ms_since(*progress_.committed_at)) : std::nullopt;
     r.oldest_request_ms = node_.core().oldest_request_ms();
     r.alarms = alarms_.by_name();

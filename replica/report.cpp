@@ -137,8 +137,8 @@ Json change_json(const Report& report) {
 void add_versions(Json& json, const Report& report) {
     const double pending_s = upgrade_pending_s(report);
     json["version"] = release_version();
-    json["execution_rules"] = report.core.rules.newest;
-    json["execution_rules_in_force"] = report.core.rules.in_force;
+    json["execution_rules"] = report.core.feature_version.newest;
+    json["execution_rules_in_force"] = report.core.feature_version.in_force;
     json["upgrade"] = pending_s > 0 ? Json{{"pending_s", static_cast<std::uint64_t>(pending_s)},
                                            {"waits_for", report.upgrade.waits_for},
                                            {"held", report.upgrade.held}}
@@ -293,7 +293,7 @@ std::string role_of(const Report& report) {
 }
 
 double upgrade_pending_s(const Report& report) {
-    return report.core.rules.in_force < report.core.rules.newest ? report.uptime_s : 0;
+    return report.core.feature_version.in_force < report.core.feature_version.newest ? report.uptime_s : 0;
 }
 
 std::string progress_text(const KeeperStatus& state) {

@@ -186,9 +186,9 @@ std::string describe(const Scenario& s) {
     if (const auto rights = s.workload.guest_rights) {
         text += fmt::format("  guests     {}\n", (*rights & kvstore::right_write) != 0 ? "may write" : "read-only");
     }
-    if (s.core.execution_rules != consensus::execution_rules_newest) {
+    if (s.core.feature_version != consensus::feature_version_newest) {
         text +=
-            fmt::format("  release    replicas start with support for feature version {}\n", s.core.execution_rules);
+            fmt::format("  release    replicas start with support for feature version {}\n", s.core.feature_version);
     }
     if (!s.traitors.empty()) {
         text += fmt::format("  byzantine  {}\n", fmt::join(s.traitors, ", "));

@@ -259,9 +259,9 @@ void begin_with_old_release(Scenario& s) {
     }
     // Half of these runs begin with a release that has state format 3.
     const bool knows_tree = Random(s.seed, recent_release_stream).one_in(2);
-    s.core.execution_rules = static_cast<std::uint8_t>(
-        knows_tree ? random.between(consensus::execution_rules_tree, consensus::execution_rules_newest - 1)
-                   : random.below(consensus::execution_rules_tree));
+    s.core.feature_version = static_cast<std::uint8_t>(
+        knows_tree ? random.between(consensus::feature_version_tree, consensus::feature_version_newest - 1)
+                   : random.below(consensus::feature_version_tree));
     if (s.failures != Failures::crash_stop) {
         Planner(s, random, Theme::calm).upgrade_replicas();
     }
@@ -274,7 +274,7 @@ void choose_state_format(Scenario& s, const Mix& mix) {
     }
     Random random(s.seed, state_format_stream);
     const bool is_tree = mix.state_format ? mix.state_format == consensus::StateFormat::tree
-                                          : s.core.execution_rules >= consensus::execution_rules_tree &&
+                                          : s.core.feature_version >= consensus::feature_version_tree &&
                                                 !random.one_in(s.is_reconfigurable() ? 2 : 4);
     s.state_format = is_tree ? consensus::StateFormat::tree : consensus::StateFormat::linked_tables;
     s.converts_state = !is_tree && s.changes_of_members > 0 && (mix.state_format || !random.one_in(3));
@@ -298,7 +298,7 @@ void shape_erasure(Scenario& s) {
     s.checkpoint_interval = random.one_in(4) ? limits::checkpoint_interval_default : random.between(129, 300);
     s.state_format = consensus::StateFormat::tree;
     s.converts_state = false;
-    s.core.execution_rules = std::max(s.core.execution_rules, consensus::execution_rules_tree);
+    s.core.feature_version = std::max(s.core.feature_version, consensus::feature_version_tree);
     s.erases_often = true;
     s.workload.guest_rights = s.workload.guest_rights.value_or(kvstore::right_read);
     s.workload.mix.any = 70;
@@ -493,7 +493,7 @@ Scenario make_faulty_scenario(std::uint64_t seed, const Mix& mix) {
             begin_with_old_release(scenario);
         }
         scenario.steps_clocks =
-            scenario.wall_off_ms < 0 && scenario.core.execution_rules >= consensus::execution_rules_clock_steps;
+            scenario.wall_off_ms < 0 && scenario.core.feature_version >= consensus::feature_version_clock_steps;
     }
     return scenario;
 }

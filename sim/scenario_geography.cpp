@@ -62,7 +62,7 @@ Geography choose_geography(Random& random, const std::string& name, std::size_t 
 std::size_t add_large_writes(Scenario& s, const Mix& mix) {
     static constexpr std::array<std::size_t, 12> kibibytes{0, 0, 0, 16, 16, 32, 64, 64, 128, 256, 512, 1'536};
     Random random(s.seed, large_writes_stream);
-    const bool takes_large = s.core.execution_rules >= consensus::execution_rules_etcd_limits;
+    const bool takes_large = s.core.feature_version >= consensus::feature_version_etcd_limits;
     const std::size_t most = takes_large ? limits::value_bytes_max : limits::early_value_bytes_max;
     const std::size_t bytes = std::min(mix.large_bytes.value_or(random.pick(kibibytes) << 10U), most);
     if (bytes == 0 || s.core.pool_bytes_of_client < limits::envelope_bytes_max) {

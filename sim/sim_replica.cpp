@@ -70,8 +70,8 @@ void SimReplica::start() {
     }
     options.core.self = id_;
     if (upgraded_) {
-        options.core.upgrade.from = options.core.execution_rules;
-        options.core.execution_rules = consensus::execution_rules_newest;
+        options.core.upgrade.from = options.core.feature_version;
+        options.core.feature_version = consensus::feature_version_newest;
         options.core.upgrade.under_way = true;
     }
     if (const Scenario& scenario = context_.scenario; scenario.compares_settings) {

@@ -73,7 +73,7 @@ Answer<client::WriteResult> change(client::Client& client, kvstore::Operation op
         return refuse_input(checked.error().message);
     }
     const bool is_revocation = std::holds_alternative<kvstore::RightRevoke>(operation);
-    const bool needs_policy = kvstore::execution_rules_of(operation) >= consensus::execution_rules_organization_limits;
+    const bool needs_policy = kvstore::feature_version_of(operation) >= consensus::feature_version_organization_limits;
     const auto* added = std::get_if<kvstore::ClientAdd>(&operation);
     client::WriteResult result = client.write_sync(operation);
     if (needs_policy && (result.denied || result.malformed) && !is_governed(client)) {

@@ -14,9 +14,9 @@ namespace {
 
 constexpr const char* version_that_tells_none = "0.1.0";
 
-std::uint64_t rules_known_to(const Json& row) {
-    const Json& rules = json_field(row, "execution_rules");
-    return rules.is_number_unsigned() ? rules.get<std::uint64_t>() : 0;
+std::uint64_t feature_version_known_to(const Json& row) {
+    const Json& feature_version = json_field(row, "execution_rules");
+    return feature_version.is_number_unsigned() ? feature_version.get<std::uint64_t>() : 0;
 }
 
 // Returns why this replica blocks activation of the newest feature version, or an empty string if it does not.
@@ -24,7 +24,7 @@ std::string why_waited_for(const Json& row, std::uint64_t newest) {
     if (json_field(row, "reachable") != true) {
         return "unreachable";
     }
-    if (rules_known_to(row) < newest) {
+    if (feature_version_known_to(row) < newest) {
         return "older release";
     }
     return json_field(json_field(row, "upgrade"), "held") == true ? "--hold-upgrade" : "";
@@ -50,7 +50,7 @@ Json upgrade_of(const Json& rows) {
         if (const Json& version = json_field(row, "version"); version.is_string()) {
             versions.insert(version.get<std::string>());
         }
-        newest = std::max(newest, rules_known_to(row));
+        newest = std::max(newest, feature_version_known_to(row));
         pending = pending || json_field(row, "upgrade").is_object();
     }
     if (!pending && versions.size() < 2) {

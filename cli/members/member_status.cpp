@@ -51,10 +51,10 @@ MemberStatus member_status_of(const client::ReplicaStatus& answer) {
     status.number = answer.replica.value;
     status.reachable = answer.reachable && said.is_object();
     status.denied = answer.denied;
-    status.knows_changes = json_unsigned(said, "execution_rules").value_or(0) >= consensus::execution_rules_members;
+    status.knows_changes = json_unsigned(said, "execution_rules").value_or(0) >= consensus::feature_version_members;
     const auto in_force = json_unsigned(said, "execution_rules_in_force");
-    status.rules_wait = in_force && *in_force < consensus::execution_rules_members;
-    status.timers_wait = in_force && *in_force < consensus::execution_rules_timers;
+    status.awaits_feature_version = in_force && *in_force < consensus::feature_version_members;
+    status.timers_wait = in_force && *in_force < consensus::feature_version_timers;
     status.epoch = json_unsigned(said, "epoch").value_or(0);
     status.executed = json_unsigned(said, "executed").value_or(0);
     status.old_clients = json_unsigned(said, "old_clients").value_or(0);
@@ -89,8 +89,8 @@ ReplicaNumbers confirming(const config::Cluster& cluster, const std::vector<Memb
 }
 
 bool awaits_upgrade(const config::Cluster& cluster, const std::vector<MemberStatus>& members) {
-    const auto waiting =
-        std::count_if(members.begin(), members.end(), [](const MemberStatus& each) { return each.rules_wait; });
+    const auto waiting = std::count_if(members.begin(), members.end(),
+                                       [](const MemberStatus& each) { return each.awaits_feature_version; });
     return static_cast<std::size_t>(waiting) >= cluster.membership().quorum().w;
 }
 

@@ -16,7 +16,7 @@ struct MemberStatus {
     bool knows_changes = false;  // True if the replica's release supports membership changes.
     // True if the replica reports that membership changes must wait, because the cluster has not yet activated the
     // feature version that supports them.
-    bool rules_wait = false;
+    bool awaits_feature_version = false;
     bool timers_wait = false;  // The same for membership changes that set timers or the state format.
     std::uint64_t epoch = 0, executed = 0, old_clients = 0, state_bytes = 0;
     std::optional<std::uint64_t> free_bytes;  // The free space on the disk of the data directory.

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "client/backup/tree_stream.h"
-#include "config/folder_rules.h"
+#include "config/folder_feature_version.h"
 #include "kvstore/log/file_log_records.h"
 #include "kvstore/log/log_takeover.h"
 #include "kvstore/log/store_log_records.h"
@@ -85,7 +85,7 @@ Result<StoppedReplica> StoppedReplica::claim(const fs::path& path) {
                     path.string() + " is not a replica's data directory: it has no identity file (birth)");
     }
     const config::DataDirIdentity born = TRY(std::move(birth));
-    if (config::read_folder_rules(path).value_or(0) > consensus::execution_rules_newest) {
+    if (config::read_folder_feature_version(path).value_or(0) > consensus::feature_version_newest) {
         return fail(Errc::invalid_argument,
                     path.string() + " was written by a newer release; use that release to restore it");
     }

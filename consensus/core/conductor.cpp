@@ -23,7 +23,7 @@ Core::Conductor::Conductor(const Setup& setup, const Recovered& recovered, Votin
       ranking_(setup_, distances_),
       catch_up_(setup_, distances_),
       fetch_budget_(setup_, distances_, chain_.committed().height),
-      known_rules_(setup_),
+      feature_versions_(setup_),
       unanimity_(setup_),
       amnesia_(setup_),
       accountability_(setup_, chain_, voter_, proposals_, view_changes_),
@@ -246,7 +246,7 @@ Status Core::Conductor::status() const {
             status.suspicion[peer.value].bytes_per_s = *rate * 1'000;
         }
     }
-    status.rules = known_rules_.status(chain_.tree().header(chain_.committed()), tick_);
+    status.feature_version = feature_versions_.status(chain_.tree().header(chain_.committed()), tick_);
     return status;
 }
 

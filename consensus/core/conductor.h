@@ -18,7 +18,7 @@
 //   Ranking         which primaries get a trial or are skipped
 //   CatchUp         fetching missing blocks
 //   FetchBudget     how much each peer may fetch from this replica
-//   KnownRules      the cluster feature version that all members support
+//   FeatureVersions the cluster feature version that all members support
 //   Unanimity       whether fast commits can be expected
 //   Amnesia         recovery of a replica that has lost its record of its votes
 //   Accountability  evidence against faulty replicas
@@ -34,9 +34,9 @@
 #include "consensus/core/chain.h"
 #include "consensus/core/checkpoints.h"
 #include "consensus/core/distances.h"
+#include "consensus/core/feature_versions.h"
 #include "consensus/core/fetch_budget.h"
 #include "consensus/core/journal.h"
-#include "consensus/core/known_rules.h"
 #include "consensus/core/outbox.h"
 #include "consensus/core/pacemaker.h"
 #include "consensus/core/proposals.h"
@@ -120,7 +120,7 @@ class Core::Conductor {
     void rank_turn(ViewChangeReason why);
     [[nodiscard]] std::uint64_t longest_wait_ms() const;
     [[nodiscard]] std::vector<Header> headers_to_report() const;
-    void learn_rules();
+    void learn_feature_versions();
     [[nodiscard]] std::vector<Send> copies_of(const ViewChange& message, PersistId after);
     void on_view_change(MemberIndex from, const ViewChange& message);
     void join_view_change();
@@ -216,7 +216,7 @@ class Core::Conductor {
     Ranking ranking_;
     CatchUp catch_up_;
     FetchBudget fetch_budget_;
-    KnownRules known_rules_;
+    FeatureVersions feature_versions_;
     Unanimity unanimity_;
     Amnesia amnesia_;
     Accountability accountability_;

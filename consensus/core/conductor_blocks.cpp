@@ -38,18 +38,18 @@ Proposals::Place Core::Conductor::next_place() const {
     place.executed_digest = chain_.executed_digest(place.executed);
     place.due = chain_.due_after(place.parent.height);
     place.closed = voter_.view_ends();
-    if (place.parent_header == nullptr || place.parent_header->execution_rules < setup_.options.execution_rules) {
-        place.may_upgrade = !known_rules_.is_birth(place.parent.height);
-        place.execution_rules = known_rules_.to_propose(place.parent.height, tick_);
-        place.execution_rules_max = known_rules_.to_accept(tick_);
-        place.execution_rules_min = place.may_upgrade ? 0 : known_rules_.oldest_at_birth(tick_);
+    if (place.parent_header == nullptr || place.parent_header->execution_rules < setup_.options.feature_version) {
+        place.may_upgrade = !feature_versions_.is_birth(place.parent.height);
+        place.feature_version = feature_versions_.to_propose(place.parent.height, tick_);
+        place.feature_version_max = feature_versions_.to_accept(tick_);
+        place.feature_version_min = place.may_upgrade ? 0 : feature_versions_.oldest_at_birth(tick_);
         if (place.may_upgrade && place.parent.height.value == 0) {
             // An earlier release created the cluster, so the members support its version even while one is down.
             const std::uint8_t from = setup_.options.upgrade.from;
-            place.execution_rules = std::max(place.execution_rules, from);
-            place.execution_rules_max = std::max(place.execution_rules_max, from);
-            place.execution_rules_min =
-                setup_.options.upgrade.held ? from : std::min(known_rules_.oldest_at_birth(tick_), from);
+            place.feature_version = std::max(place.feature_version, from);
+            place.feature_version_max = std::max(place.feature_version_max, from);
+            place.feature_version_min =
+                setup_.options.upgrade.held ? from : std::min(feature_versions_.oldest_at_birth(tick_), from);
         }
     }
     if (const auto& end = chain_.end(); end && (place.height() <= end->last || setup_.rules.has("G5"))) {
@@ -79,8 +79,8 @@ void Core::Conductor::propose() {
             !setup_.crash_mode && place.parent == setup_.genesis && amnesia_.somebody_recovers(tick_);
         const bool ends = !place.decision && (needs_lock || pacemaker_.tenure_over(voter_.blocks_of_view(), tick_));
         // The release that created a cluster would reject an empty first block of its own version.
-        const bool upgrades = place.upgrades(place.execution_rules) &&
-                              (place.parent.height.value != 0 || place.execution_rules > setup_.options.upgrade.from);
+        const bool upgrades = place.upgrades(place.feature_version) &&
+                              (place.parent.height.value != 0 || place.feature_version > setup_.options.upgrade.from);
         const bool wanted =
             proposals_.pool().has_unproposed() || ends || upgrades || proposals_.is_due(place, wall_ms_);
         if (!wanted || (place.closed && chain_.end()) || place.executed > chain_.executed()) {
@@ -95,11 +95,11 @@ void Core::Conductor::propose() {
         LOYAL_ASSERT(block->header.height.value <= chain_.executed().value + setup_.window,
                      "I9: the primary must not propose beyond the window");
         // A proposal replaces a heartbeat, unless heartbeats are needed to advertise a newer feature version.
-        if (block->header.execution_rules >= setup_.options.execution_rules) {
+        if (block->header.execution_rules >= setup_.options.feature_version) {
             pacemaker_.proposal_sent(chain_.committed().height, tick_);
         }
-        if (known_rules_.is_birth(place.parent.height)) {
-            known_rules_.proposed_first_block();
+        if (feature_versions_.is_birth(place.parent.height)) {
+            feature_versions_.proposed_first_block();
         }
         accept(block);
         if (proposals_.needs_announcement()) {

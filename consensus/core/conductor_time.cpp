@@ -219,8 +219,8 @@ void Core::Conductor::heartbeat() {
 
 Heartbeat Core::Conductor::make_heartbeat() {
     Heartbeat beat{voter_.entered(), voter_.promised(), committed_to_tell(), voter_.head().height};
-    known_rules_.committed(chain_.tree().header(chain_.committed()));
-    beat.execution_rules = known_rules_.to_tell(tick_).packed();
+    feature_versions_.committed(chain_.tree().header(chain_.committed()));
+    beat.execution_rules = feature_versions_.to_tell(tick_).packed();
     return beat;
 }
 
@@ -232,7 +232,7 @@ void Core::Conductor::on_heartbeat(MemberIndex from, const Heartbeat& message) {
     if (from == setup_.leader_of(message.entered) && !message.proposed.is_zero()) {
         view_changes_.proposed_early(message.entered, {message.prepared, message.proposed}, wall_ms_);
     }
-    known_rules_.told(from, message, tick_);
+    feature_versions_.told(from, message, tick_);
     const ReplicaIndex leader = voter_.leader();
     if (from != leader) {  // The primary's heartbeats are handled below, and count only for its current view.
         pacemaker_.heard(from, tick_);

@@ -86,7 +86,7 @@ std::uint64_t Core::Conductor::longest_wait_ms() const {
 // given other replicas a chain with a newer feature version.
 std::vector<Header> Core::Conductor::headers_to_report() const {
     std::vector<Header> headers;
-    const bool knows = !setup_.crash_mode && setup_.options.execution_rules >= execution_rules_fast_commits;
+    const bool knows = !setup_.crash_mode && setup_.options.feature_version >= feature_version_fast_commits;
     const bool reports = voter_.on_fast_chain() || setup_.rules.has("V2-headers");
     BlockRef at = voter_.head();
     while (knows && reports && headers.size() < votes_above_lock_max(setup_.window)) {
@@ -102,10 +102,10 @@ std::vector<Header> Core::Conductor::headers_to_report() const {
 
 // Infers which feature versions peers support: a peer that voted for a block supports that block's version, and a peer
 // that attaches headers to its VIEW-CHANGE can parse them. A peer that fakes either only harms itself.
-void Core::Conductor::learn_rules() {
+void Core::Conductor::learn_feature_versions() {
     const auto showed = [&](const Vote& vote, const Header& header) {
         if (const auto voter = setup_.members.find(vote.voter)) {
-            known_rules_.showed(*voter, header.execution_rules);
+            feature_versions_.showed(*voter, header.execution_rules);
         }
     };
     const auto learn = [&](const std::optional<Certificate>& certificate) {
@@ -125,7 +125,7 @@ void Core::Conductor::learn_rules() {
     for (const MemberIndex peer : setup_.members) {
         if (const auto& change = view_changes_.latest(peer)) {
             learn(change->certificate);
-            known_rules_.showed(peer, change->headers.empty() ? 0 : execution_rules_fast_commits);
+            feature_versions_.showed(peer, change->headers.empty() ? 0 : feature_version_fast_commits);
         }
     }
 }
@@ -137,13 +137,14 @@ std::vector<Send> Core::Conductor::copies_of(const ViewChange& message, PersistI
     if (message.headers.empty()) {
         return {Send{std::nullopt, message, after}};
     }
-    learn_rules();
+    learn_feature_versions();
     ViewChange brief = message;
     brief.headers.clear();
     std::vector<Send> copies;
     for (const MemberIndex peer : setup_.members) {
         if (!setup_.is_self(peer)) {
-            copies.push_back({peer, known_rules_.knows(peer, execution_rules_fast_commits) ? message : brief, after});
+            copies.push_back(
+                {peer, feature_versions_.knows(peer, feature_version_fast_commits) ? message : brief, after});
         }
     }
     return copies;

@@ -114,7 +114,7 @@ BlockPtr Proposals::propose(const Place& place, Height settled, bool ends, Insta
     header.flags =
         static_cast<std::uint8_t>((ends ? flag_end : flag_none) | (envelopes.empty() ? flag_empty : flag_none) |
                                   (place.decision ? flag_last : flag_none));
-    header.execution_rules = std::max(parent.execution_rules, place.execution_rules);
+    header.execution_rules = std::max(parent.execution_rules, place.feature_version);
     crypto::Signature signature;
     if (!setup_.crash_mode) {
         signature = setup_.signer.sign(
@@ -203,10 +203,10 @@ std::optional<Proposals::Candidate> Proposals::next(const Place& place, std::uin
     const bool upgrades = place.upgrades(header.execution_rules);
     const bool idle = !ends && (header.flags & flag_empty) != 0 && !place.is_due(header.hlc) && !upgrades;
     // The primary cannot raise the feature version before the members are ready (N3).
-    const bool premature = upgrades && header.execution_rules > place.execution_rules_max;
+    const bool premature = upgrades && header.execution_rules > place.feature_version_max;
     // The first primary cannot start a new cluster at an old feature version, which it could then pin by claiming not
     // to support a newer one (N3).
-    const bool outdated = header.execution_rules < place.execution_rules_min;
+    const bool outdated = header.execution_rules < place.feature_version_min;
     // A timestamp that is just the parent's plus one does not advance time, so it is never too far in the future (H2).
     const bool counts_on = header.hlc == after(place.parent_header->hlc) && setup_.rules.has("H1-parent");
     const bool timely = time == Time::timely || (counts_on && time != Time::late) ||

@@ -42,22 +42,22 @@ class Proposals {
         bool closed = false;
         // The cluster feature version to propose for the next block. If the parent block has a higher version, that one
         // is used instead.
-        std::uint8_t execution_rules = 0;
+        std::uint8_t feature_version = 0;
         // If the next block is the last one of the epoch, this is the ID of the membership change that ends the epoch.
         // The block must contain that ID. Nullopt for any other block.
         std::optional<crypto::Digest> decision = {};
         // Highest cluster feature version that this replica accepts when the primary proposes an upgrade (protocol rule
         // N3).
-        std::uint8_t execution_rules_max = 0;
+        std::uint8_t feature_version_max = 0;
         // The oldest version of the execution rules (the cluster feature version) that this replica accepts in the
         // first block of a new cluster (protocol rule N3).
-        std::uint8_t execution_rules_min = 0;
+        std::uint8_t feature_version_min = 0;
         // True if the next block may raise the cluster feature version. It is false in two cases: the previous block
         // already uses the newest version that this replica supports, or the next block is the first block of a new
         // cluster.
         bool may_upgrade = false;
-        [[nodiscard]] bool upgrades(std::uint8_t rules) const {
-            return may_upgrade && parent_header != nullptr && rules > parent_header->execution_rules;
+        [[nodiscard]] bool upgrades(std::uint8_t version) const {
+            return may_upgrade && parent_header != nullptr && version > parent_header->execution_rules;
         }
         [[nodiscard]] Height height() const { return parent.height.next(); }
         [[nodiscard]] bool is_due(Hlc now) const { return due && now >= *due; }

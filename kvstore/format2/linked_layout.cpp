@@ -15,8 +15,8 @@ constexpr std::size_t group_in_pages_bytes = limits::history_group_bytes - 48;
 
 class LinkedRecorder final : public ChangeRecorder {
  public:
-    LinkedRecorder(Overlay& overlay, StateMeta& meta, std::uint8_t rules)
-        : overlay_(overlay), meta_(meta), rules_(rules) {}
+    LinkedRecorder(Overlay& overlay, StateMeta& meta, std::uint8_t feature_version)
+        : overlay_(overlay), meta_(meta), feature_version_(feature_version) {}
 
     Result<void> record(const ChangeView& given, std::optional<ByteView>) override {
         ChangeView change = given;
@@ -28,7 +28,7 @@ class LinkedRecorder final : public ChangeRecorder {
                          Bytes(previous.begin(), previous.end()));
             meta_.history_bytes += previous.size();
         }
-        if (rules_ >= consensus::execution_rules_lean_results &&
+        if (feature_version_ >= consensus::feature_version_lean_results &&
             group_.size() + change_bytes_max(change) > group_in_pages_bytes) {
             flush();
         }
@@ -61,7 +61,7 @@ class LinkedRecorder final : public ChangeRecorder {
  private:
     Overlay& overlay_;
     StateMeta& meta_;
-    std::uint8_t rules_;
+    std::uint8_t feature_version_;
     // The ID of the first change in the history record that is currently being filled.
     std::optional<ChangeId> group_first_;
     Bytes group_;
@@ -120,8 +120,8 @@ class LinkedLayout final : public KeyLayout {
         return std::optional<std::uint64_t>();
     }
 
-    std::unique_ptr<ChangeRecorder> recorder(Overlay& overlay, StateMeta& meta, std::uint8_t rules) override {
-        return std::make_unique<LinkedRecorder>(overlay, meta, rules);
+    std::unique_ptr<ChangeRecorder> recorder(Overlay& overlay, StateMeta& meta, std::uint8_t feature_version) override {
+        return std::make_unique<LinkedRecorder>(overlay, meta, feature_version);
     }
 
  private:

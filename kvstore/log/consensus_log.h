@@ -88,10 +88,10 @@ struct LogOptions {
     bool read_only = false;  // If true, opening the log writes no repairs, and nothing may be appended.
     // The cluster feature version recorded in the data directory, which keeps older releases from opening data that
     // they cannot read. It must be at least the version of every block in the log.
-    // Before the log appends a record of a newer version, it therefore calls `raise_rules`, on the appending thread, to
-    // record that version in the data directory. If the callback fails, the append fails too.
-    std::uint8_t rules = consensus::execution_rules_newest;
-    std::function<Result<void>(std::uint8_t rules)> raise_rules = {};
+    // Before the log appends a record of a newer version, it therefore calls `raise_feature_version`, on the appending
+    // thread, to record that version in the data directory. If the callback fails, the append fails too.
+    std::uint8_t feature_version = consensus::feature_version_newest;
+    std::function<Result<void>(std::uint8_t feature_version)> raise_feature_version = {};
 };
 
 class ConsensusLog {
@@ -167,7 +167,7 @@ class ConsensusLog {
     [[nodiscard]] consensus::Height first_height() const;
     [[nodiscard]] std::uint64_t used_bytes() const { return records_->used_bytes(); }
     // Returns the cluster feature version recorded for the log (LogOptions::rules). No record has a newer version.
-    [[nodiscard]] std::uint8_t rules() const { return rules_.load(std::memory_order_relaxed); }
+    [[nodiscard]] std::uint8_t feature_version() const { return feature_version_.load(std::memory_order_relaxed); }
     // Does work, such as preallocating file space, that the next append() would otherwise wait for. The appending
     // thread calls it after it has reported the completion of the last append(). Fails like append().
     [[nodiscard]] Result<void> prepare() { return records_->prepare(); }
@@ -275,7 +275,7 @@ class ConsensusLog {
     // A callback that adds records to a pending write, `draft`. `before` is a snapshot of the log before that write.
     using Fill = std::function<Result<void>(const View& before, Draft& draft)>;
     [[nodiscard]] Result<void> write(const Fill& fill);
-    [[nodiscard]] Result<void> admit_rules(const std::vector<consensus::Persist>& group);
+    [[nodiscard]] Result<void> admit_feature_version(const std::vector<consensus::Persist>& group);
     [[nodiscard]] Draft new_draft() const;
     void add_record(const consensus::LogRecord& record, Draft& draft) const;
     void add_block(const consensus::BlockRecord& record, Draft& draft) const;
@@ -343,7 +343,7 @@ class ConsensusLog {
     // record on disk becomes corrupt. Modified only while holding `commit_mutex_`.
     std::map<LogSequence, consensus::LogRecord> supports_;
 
-    std::atomic<std::uint8_t> rules_{options_.rules};
+    std::atomic<std::uint8_t> feature_version_{options_.feature_version};
     std::atomic<std::uint64_t> released_{0};
     std::atomic<bool> truncating_{false};
     std::atomic<std::uint64_t> erasable_{0}, erased_{0};

@@ -19,7 +19,7 @@ using consensus::Height;
 namespace {
 
 // Returns the cluster feature version of the block that a record holds or certifies.
-struct RulesOfRecord {
+struct FeatureVersionOfRecord {
     static std::uint8_t of(const std::optional<consensus::Certificate>& certificate) {
         return certificate ? certificate->target.execution_rules : 0;
     }
@@ -35,24 +35,25 @@ struct RulesOfRecord {
 
 }  // namespace
 
-Result<void> ConsensusLog::admit_rules(const std::vector<consensus::Persist>& group) {
-    std::uint8_t newest = rules();
+Result<void> ConsensusLog::admit_feature_version(const std::vector<consensus::Persist>& group) {
+    std::uint8_t newest = feature_version();
     for (const consensus::Persist& persist : group) {
         for (const consensus::LogRecord& record : persist.records) {
-            newest = std::max(newest, std::visit(RulesOfRecord{}, record));
+            newest = std::max(newest, std::visit(FeatureVersionOfRecord{}, record));
         }
     }
-    if (newest > rules()) {
-        LOYAL_ASSERT(options_.raise_rules != nullptr, "a log of an older feature version needs a way to raise it");
-        TRY(options_.raise_rules(newest));
-        rules_.store(newest, std::memory_order_relaxed);
+    if (newest > feature_version()) {
+        LOYAL_ASSERT(options_.raise_feature_version != nullptr,
+                     "a log of an older feature version needs a way to raise it");
+        TRY(options_.raise_feature_version(newest));
+        feature_version_.store(newest, std::memory_order_relaxed);
     }
     return {};
 }
 
 Result<void> ConsensusLog::append(const std::vector<consensus::Persist>& group) {
-    if (rules() < consensus::execution_rules_newest) {
-        TRY(admit_rules(group));
+    if (feature_version() < consensus::feature_version_newest) {
+        TRY(admit_feature_version(group));
     }
     return write([&](const View& before, Draft& draft) -> Result<void> {
         for (const consensus::Persist& persist : group) {

@@ -339,8 +339,9 @@ struct EncodedOperation {
 [[nodiscard]] Range range_of(const ChangeQuery& query);
 
 // Returns true if the client has the permissions that the operation needs. A transaction needs the permissions for both
-// of its branches. `rules` is the cluster feature version; the default stands for the newest.
-[[nodiscard]] bool allows(const ClientRecord& client, const Operation& operation, std::uint8_t rules = UINT8_MAX);
+// of its branches. The default `feature_version` stands for the newest.
+[[nodiscard]] bool allows(const ClientRecord& client, const Operation& operation,
+                          std::uint8_t feature_version = UINT8_MAX);
 [[nodiscard]] bool allows(const ClientRecord& client, const Query& query);
 
 // Returns true if the operation needs no additional disk space in the state, so that replicas accept it even when their
@@ -353,7 +354,11 @@ struct EncodedOperation {
 
 // Returns the lowest cluster feature version that supports the operation (consensus/messages.h). If the operation
 // appears in a block of a lower version, its whole request batch (envelope) is treated as malformed.
-[[nodiscard]] std::uint8_t execution_rules_of(const Operation& operation);
+[[nodiscard]] std::uint8_t feature_version_of(const Operation& operation);
+// The name that releases up to 0.3.0 gave this function.
+[[nodiscard]] inline std::uint8_t execution_rules_of(const Operation& operation) {
+    return feature_version_of(operation);
+}
 
 // Validates an operation before a client sends it. On failure, the error message names the limit or rule that the
 // operation violates.

@@ -107,8 +107,8 @@ Range range_of(const ChangeQuery& query) {
     return range;
 }
 
-bool allows(const ClientRecord& client, const Operation& operation, std::uint8_t rules) {
-    return std::visit(Needs{client, rules >= consensus::execution_rules_shared_records}, operation);
+bool allows(const ClientRecord& client, const Operation& operation, std::uint8_t feature_version) {
+    return std::visit(Needs{client, feature_version >= consensus::feature_version_shared_records}, operation);
 }
 
 bool allows(const ClientRecord& client, const Query& query) {

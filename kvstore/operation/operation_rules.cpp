@@ -10,10 +10,10 @@ namespace loyal::kvstore {
 namespace {
 
 std::uint8_t etcd_version_if(bool is_needed) {
-    return is_needed ? consensus::execution_rules_etcd : 0;
+    return is_needed ? consensus::feature_version_etcd : 0;
 }
 std::uint8_t limits_version_if(bool is_needed) {
-    return is_needed ? consensus::execution_rules_etcd_limits : 0;
+    return is_needed ? consensus::feature_version_etcd_limits : 0;
 }
 std::uint8_t version_for(const Bytes& value) {
     return limits_version_if(value.size() > limits::early_value_bytes_max);
@@ -23,7 +23,7 @@ std::uint8_t version_for(const std::optional<Bytes>& value) {
 }
 
 std::uint8_t version_for_rights(std::uint8_t rights) {
-    return (rights & rights_of_roles) != 0 ? consensus::execution_rules_governed : 0;
+    return (rights & rights_of_roles) != 0 ? consensus::feature_version_governed : 0;
 }
 
 struct LowestVersion {
@@ -37,7 +37,7 @@ struct LowestVersion {
         return std::max(version_for(cas.expect), version_for(cas.value));
     }
     std::uint8_t operator()(const Range& range) const {
-        return range.seals ? consensus::execution_rules_shared_records
+        return range.seals ? consensus::feature_version_shared_records
                            : etcd_version_if(range.selection || range.authors);
     }
     std::uint8_t operator()(const Txn& txn) const {
@@ -58,21 +58,21 @@ struct LowestVersion {
     }
     std::uint8_t operator()(const LeaseQuery& query) const { return etcd_version_if(!query.after_key.empty()); }
     std::uint8_t operator()(const SnapshotTake& take) const {
-        return take.for_proof ? consensus::execution_rules_proof_snapshots : 1;
+        return take.for_proof ? consensus::feature_version_proof_snapshots : 1;
     }
-    std::uint8_t operator()(const MembersStep&) const { return consensus::execution_rules_members; }
+    std::uint8_t operator()(const MembersStep&) const { return consensus::feature_version_members; }
     std::uint8_t operator()(const MembersQuery& query) const {
-        return query.retractions ? consensus::execution_rules_shared_records : consensus::execution_rules_members;
+        return query.retractions ? consensus::feature_version_shared_records : consensus::feature_version_members;
     }
     std::uint8_t operator()(const UsageQuery& query) const {
-        return query.guests ? consensus::execution_rules_organization_limits : consensus::execution_rules_governed;
+        return query.guests ? consensus::feature_version_organization_limits : consensus::feature_version_governed;
     }
     std::uint8_t operator()(const ClientQuery& query) const {
-        return query.suspended ? consensus::execution_rules_organization_limits : 0;
+        return query.suspended ? consensus::feature_version_organization_limits : 0;
     }
-    std::uint8_t operator()(const RightSuspend&) const { return consensus::execution_rules_organization_limits; }
-    std::uint8_t operator()(const GuestLimit&) const { return consensus::execution_rules_organization_limits; }
-    std::uint8_t operator()(const ProposalStep&) const { return consensus::execution_rules_shared_records; }
+    std::uint8_t operator()(const RightSuspend&) const { return consensus::feature_version_organization_limits; }
+    std::uint8_t operator()(const GuestLimit&) const { return consensus::feature_version_organization_limits; }
+    std::uint8_t operator()(const ProposalStep&) const { return consensus::feature_version_shared_records; }
     std::uint8_t operator()(const RightGrant& grant) const { return version_for_rights(grant.rights); }
     std::uint8_t operator()(const RightRevoke& revoke) const { return version_for_rights(revoke.rights); }
     std::uint8_t operator()(const auto&) const { return 0; }
@@ -80,7 +80,7 @@ struct LowestVersion {
 
 }  // namespace
 
-std::uint8_t execution_rules_of(const Operation& operation) {
+std::uint8_t feature_version_of(const Operation& operation) {
     return std::visit(LowestVersion{}, operation);
 }
 

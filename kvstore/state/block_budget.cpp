@@ -22,8 +22,8 @@ bool is_any_kind_of(const Operation& operation) {
 // Unlike principal_of(), this charges an admin's reads and writes to its organization. Otherwise the admin's key and
 // one more would exhaust the block.
 BlockBudget::Account& BlockBudget::account_of(const consensus::ClientId& id, const ClientRecord& client,
-                                              const Operation& operation, std::uint8_t rules) {
-    if (rules < consensus::execution_rules_organization_limits || !client.affiliation) {
+                                              const Operation& operation, std::uint8_t feature_version) {
+    if (feature_version < consensus::feature_version_organization_limits || !client.affiliation) {
         return accounts_[id];
     }
     const auto* step = std::get_if<ProposalStep>(&operation);
@@ -73,7 +73,7 @@ void BlockBudget::charge(Account& account, std::uint64_t units, std::size_t repl
 }
 
 bool is_work_bounded(const consensus::Block& block, const BlockWork& work, const WorkLimits& limits) {
-    if (block.header.execution_rules < consensus::execution_rules_block_budget) {
+    if (block.header.execution_rules < consensus::feature_version_block_budget) {
         return true;
     }
     std::set<consensus::ClientId> clients;

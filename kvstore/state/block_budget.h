@@ -40,10 +40,10 @@ class BlockBudget {
 
     explicit BlockBudget(const WorkLimits& limits) : limits_(limits) {}
 
-    // Returns the account that pays for the client's operation in a block of feature version `rules`, creating it if
-    // needed. The reference stays valid for the lifetime of the budget.
+    // Returns the account that pays for the client's operation in a block of `feature_version`, creating it if needed.
+    // The reference stays valid for the lifetime of the budget.
     [[nodiscard]] Account& account_of(const consensus::ClientId& id, const ClientRecord& client,
-                                      const Operation& operation, std::uint8_t rules);
+                                      const Operation& operation, std::uint8_t feature_version);
     // Returns the work allowance for the client's next operation. An operation with an allowance of 0 units must not
     // start. `writes_into_full_block` is true if the operation is a write and the block has already overwritten or
     // deleted limits::replaced_block_bytes of values.

@@ -29,11 +29,13 @@ Outcome remembered(Outcome outcome, bool repeatable) {
     return outcome;
 }
 
-// Returns true if feature version `rules` and the state format support all the operations. An earlier release cannot
-// decode newer operations or long keys, so every replica must treat them as malformed.
-bool are_known(const std::vector<EncodedOperation>& operations, std::uint8_t rules, consensus::StateFormat format) {
+// Returns true if `feature_version` and the state format support all the operations. An earlier release cannot decode
+// newer operations or long keys, so every replica must treat them as malformed.
+bool are_known(const std::vector<EncodedOperation>& operations, std::uint8_t feature_version,
+               consensus::StateFormat format) {
     return std::all_of(operations.begin(), operations.end(), [&](const EncodedOperation& each) {
-        return (rules == consensus::execution_rules_newest || execution_rules_of(each.operation) <= rules) &&
+        return (feature_version == consensus::feature_version_newest ||
+                feature_version_of(each.operation) <= feature_version) &&
                (format == consensus::StateFormat::tree || !has_long_key(each.operation));
     });
 }
@@ -90,7 +92,7 @@ BlockExecutor::BlockExecutor(const Context& context, const consensus::Block& blo
     meta.height = block.header.height;
     meta.block = block.id;
     const std::uint64_t step = meta.hlc > parent ? meta.hlc.wall_ms() - parent.wall_ms() : 0;
-    const bool skips_gaps = block.header.execution_rules >= consensus::execution_rules_clock_steps;
+    const bool skips_gaps = block.header.execution_rules >= consensus::feature_version_clock_steps;
     if (!skips_gaps || step <= counted_gap_ms_max || !context_.live.leases.next()) {
         meta.lease_clock_ms += std::min(step, limits::lease_step_ms_max);
     }
@@ -118,7 +120,7 @@ Result<Replies> BlockExecutor::execute(const consensus::Envelope& envelope) {
     Replies replies{envelope.client, envelope.session, {}};
     replies.envelope = envelope.digest;
     if (const auto ready = ready_in(envelope);
-        ready && block_.header.execution_rules >= consensus::execution_rules_members) {
+        ready && block_.header.execution_rules >= consensus::feature_version_members) {
         governor_.take_ready(envelope, *ready);
         return replies;
     }
@@ -152,7 +154,7 @@ Result<Replies> BlockExecutor::execute(const consensus::Envelope& envelope) {
         submission.session->acknowledge(envelope.ack_low);
         touch_session(submission);
     }
-    if (block_.header.execution_rules >= consensus::execution_rules_organization_limits) {
+    if (block_.header.execution_rules >= consensus::feature_version_organization_limits) {
         free_outcomes(submission.key);
     }
     const bool had_changed_clients = changed_clients();
@@ -319,7 +321,7 @@ Result<Applied> BlockExecutor::apply(Submission& submission, std::size_t index) 
     const Operation& operation = (*submission.operations)[index].operation;
     // Looked up each time: an operation before this one may have changed it.
     const ClientRecord* client = context_.live.clients.find(submission.key.client);
-    if (client == nullptr || !allows(*client, operation, writer_.rules())) {
+    if (client == nullptr || !allows(*client, operation, writer_.feature_version())) {
         return Applied{Status::denied, {}, false};
     }
     writer_.begin_operation(client, submission.key.client);
@@ -329,7 +331,8 @@ Result<Applied> BlockExecutor::apply(Submission& submission, std::size_t index) 
 
 Result<Applied> BlockExecutor::apply_within_budget(Submission& submission, const ClientRecord& client,
                                                    const Operation& operation) {
-    BlockBudget::Account& account = budget_.account_of(submission.key.client, client, operation, writer_.rules());
+    BlockBudget::Account& account =
+        budget_.account_of(submission.key.client, client, operation, writer_.feature_version());
     const bool only_reads = is_query(operation);
     const bool into_full_block = !only_reads && !account.is_administrative && writer_.is_full();
     const std::size_t replaced_before = writer_.replaced_bytes();

@@ -28,7 +28,7 @@ bool is_at_client_limit(const ClientDirectory& clients, const std::string& organ
 // A record can have 64 long prefixes, and changing it copies all of them.
 ClientRecord copy_to_change(StateWriter& writer, const consensus::ClientId& id) {
     const ClientRecord& client = *writer.clients().find(id);
-    if (writer.rules() >= consensus::execution_rules_organization_limits) {
+    if (writer.feature_version() >= consensus::feature_version_organization_limits) {
         std::uint64_t bytes = 0;
         for (const Grant& grant : client.grants) {
             bytes += grant.prefix.size();
@@ -58,7 +58,7 @@ Result<Applied> OperationApplier::add(const Caller& caller, const ClientAdd& add
     if (const consensus::Policy* policy = governor_.policy()) {
         client.affiliation = Affiliation{clients.find(caller.client)->affiliation->organization};
         writer_.meter().add(clients.all().size() / price::entries_per_unit);
-        if (writer_.rules() >= consensus::execution_rules_shared_records &&
+        if (writer_.feature_version() >= consensus::feature_version_shared_records &&
             is_foreign_name(add.name, client.affiliation->organization, *policy)) {
             return done(Status::exists);
         }
@@ -73,7 +73,7 @@ Result<Applied> OperationApplier::add(const Caller& caller, const ClientAdd& add
 // Removes every client with that name, so that none of the name's keys stays valid (see clients_named).
 Result<Applied> OperationApplier::remove(const Caller& caller, const ClientRemove& remove) {
     const ClientDirectory& clients = writer_.clients();
-    const std::vector<consensus::ClientId> ids = clients_named(clients, remove.name, writer_.rules());
+    const std::vector<consensus::ClientId> ids = clients_named(clients, remove.name, writer_.feature_version());
     if (ids.empty()) {
         return done(Status::no_client);
     }

@@ -86,8 +86,8 @@ struct ExecutionRules {
     bool lean = true;
     // Returns the grace period, in ms, that is added to a lease's TTL before it expires. It depends on the block's
     // cluster feature version.
-    [[nodiscard]] std::uint64_t lease_margin_ms(std::uint8_t execution_rules) const {
-        return margin && execution_rules >= 1 ? limits::lease_margin_ms : 0;
+    [[nodiscard]] std::uint64_t lease_margin_ms(std::uint8_t feature_version) const {
+        return margin && feature_version >= 1 ? limits::lease_margin_ms : 0;
     }
 };
 

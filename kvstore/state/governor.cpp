@@ -135,14 +135,15 @@ Status Governor::check_actions(const consensus::Roster& next) {
 Status Governor::propose(const consensus::Approval& approval, ByteView encoded) {
     const auto next = consensus::decode_roster(encoded);
     // Release 0.2.0 gives the same status, because it cannot decode a policy. It cannot run a governed cluster at all.
-    if (next && next->policy && policy() == nullptr && writer_.rules() < consensus::execution_rules_governed) {
+    if (next && next->policy && policy() == nullptr &&
+        writer_.feature_version() < consensus::feature_version_governed) {
         return Status::invalid;
     }
     if (next && next->previous != roster().id()) {
         return Status::mismatch;
     }
     // Release 0.2.0 gives the same status, because it reads these settings as a deadline that is too distant.
-    if (next && (next->timers || next->starts_tree) && writer_.rules() < consensus::execution_rules_timers) {
+    if (next && (next->timers || next->starts_tree) && writer_.feature_version() < consensus::feature_version_timers) {
         return Status::invalid;
     }
     // Release 0.2.0 shows these settings as an approver with such a name, so a real one could pass for harmless.
@@ -150,7 +151,7 @@ Status Governor::propose(const consensus::Approval& approval, ByteView encoded) 
         return (each.name.starts_with(consensus::timers_prefix) || each.name == consensus::conversion_name) &&
                roster().approver(each.key) == nullptr;
     };
-    if (next && writer_.rules() >= consensus::execution_rules_timers &&
+    if (next && writer_.feature_version() >= consensus::feature_version_timers &&
         std::any_of(next->approvers.begin(), next->approvers.end(), imitates_setting)) {
         return Status::invalid;
     }
@@ -223,7 +224,7 @@ void Governor::retract(consensus::Proposal& proposal, const crypto::PublicKey& a
     if (removed == 0 || (approver != proposal.author && !proposal.approvals.empty())) {
         return;
     }
-    if (writer_.rules() < consensus::execution_rules_shared_records) {
+    if (writer_.feature_version() < consensus::feature_version_shared_records) {
         proposal.approvals.clear();
         return;
     }
@@ -304,7 +305,7 @@ void Governor::enter_epoch() {
     consensus::Roster next = governance_->decision->roster;
     if (next.policy) {
         std::optional<std::string> sponsor;
-        if (writer_.rules() >= consensus::execution_rules_shared_records) {
+        if (writer_.feature_version() >= consensus::feature_version_shared_records) {
             const consensus::Proposal* change = governance_->approved();
             sponsor = change != nullptr ? sponsor_for(writer_.clients(), consensus::client_id_of(change->author)) : "";
             note_departures(*next.policy);

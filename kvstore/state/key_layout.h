@@ -73,9 +73,9 @@ class KeyLayout {
     // Returns true if the format supports the erasure of compacted values (erasure.h).
     [[nodiscard]] virtual bool can_erase() const { return false; }
 
-    // `overlay` and `meta` must outlive the recorder. `rules` is the block's cluster feature version.
+    // `overlay` and `meta` must outlive the recorder. `feature_version` is the block's.
     [[nodiscard]] virtual std::unique_ptr<ChangeRecorder> recorder(Overlay& overlay, StateMeta& meta,
-                                                                   std::uint8_t rules) = 0;
+                                                                   std::uint8_t feature_version) = 0;
 };
 
 // A copy of one history record, which holds consecutive changes starting with the change `first`.

@@ -112,8 +112,9 @@ Result<std::optional<KeyView>> KeyReader::find(ByteView key) {
 }
 
 Result<void> KeyReader::walk_present(ByteView begin, ByteView end, bool reverse, const StateView::Visitor& visit) {
-    return rules_ >= consensus::execution_rules_live_scans ? view_.walk_keys(begin, end, reverse, visit)
-                                                           : view_.walk(StateTable::keys, begin, end, reverse, visit);
+    return feature_version_ >= consensus::feature_version_live_scans
+               ? view_.walk_keys(begin, end, reverse, visit)
+               : view_.walk(StateTable::keys, begin, end, reverse, visit);
 }
 
 Result<void> KeyReader::walk(ByteView begin, ByteView end, bool reverse, const Visitor& visit) {

@@ -21,9 +21,11 @@ inline constexpr std::uint64_t block_scan_max = 4 * range_count_max;
 
 class KeyReader {
  public:
-    // `view` and `meta` must outlive the reader. `meta` must be the metadata of the state that `view` reads. `rules` is
-    // the cluster feature version: from version 7 on, scans of the current state skip deleted keys in state format 3.
-    KeyReader(StateView& view, const StateMeta& meta, std::uint8_t rules) : view_(view), meta_(meta), rules_(rules) {}
+    // `view` and `meta` must outlive the reader. `meta` must be the metadata of the state that `view` reads.
+    // `feature_version` is the cluster feature version: from version 7 on, scans of the current state skip deleted keys
+    // in state format 3.
+    KeyReader(StateView& view, const StateMeta& meta, std::uint8_t feature_version)
+        : view_(view), meta_(meta), feature_version_(feature_version) {}
 
     // Returns the key's current version, or nullopt if the key does not exist. The returned value is valid until the
     // key changes or the StateView is destroyed.
@@ -101,7 +103,7 @@ class KeyReader {
 
     StateView& view_;
     const StateMeta& meta_;
-    std::uint8_t rules_;
+    std::uint8_t feature_version_;
 };
 
 }  // namespace loyal::kvstore

@@ -272,8 +272,8 @@ Result<Applied> OperationApplier::query(Caller& caller, const Query& query) {
     writer_.flush_history();
     WorkMeter& meter = writer_.meter();
     const QuerySource source{
-        writer_.reader(), writer_.view(),   writer_.meta(),   writer_.clients(),
-        writer_.rules(),  writer_.leases(), writer_.ledger(), writer_.clients().find(caller.client)};
+        writer_.reader(),          writer_.view(),   writer_.meta(),   writer_.clients(),
+        writer_.feature_version(), writer_.leases(), writer_.ledger(), writer_.clients().find(caller.client)};
     QueryAnswer answer;
     const auto read = [&] {
         return answer_query(source, query, limits::range_bytes_max).map([&](QueryAnswer&& found) {
@@ -357,7 +357,7 @@ Result<Applied> OperationApplier::revoke(const Caller& caller, const LeaseRevoke
     }
     // With a work budget, a lease that fits into one block loses its keys now, whatever others replaced before.
     bool all_keys = false;
-    if (writer_.rules() >= consensus::execution_rules_block_budget) {
+    if (writer_.feature_version() >= consensus::feature_version_block_budget) {
         std::size_t bytes = 0;
         const bool measured = TRY(meter.try_read([&] { return measure_values(revoke.lease, bytes); }));
         if (!measured || !meter.can_afford(units + bytes / price::bytes_per_unit)) {

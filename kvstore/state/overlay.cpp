@@ -78,11 +78,11 @@ void Overlay::count_session_change(std::size_t before, std::size_t after) {
     active_.bytes -= std::min(active_.bytes, before * session_operation_bytes);
 }
 
-void Overlay::freeze(StateMeta meta, std::uint8_t rules) {
+void Overlay::freeze(StateMeta meta, std::uint8_t feature_version) {
     LOYAL_ASSERT(frozen_ == nullptr, "the previous frozen generation must be dropped before freezing again");
     auto frozen = std::make_unique<Generation>(std::exchange(active_, Generation{}));
     frozen->meta = std::move(meta);
-    frozen->rules = rules;
+    frozen->feature_version = feature_version;
     for (const ChangedRecords& table : frozen->tables) {
         (void)table.ordered();  // from here on two threads read it
     }

@@ -31,8 +31,8 @@ struct Generation {
     std::map<SessionKey, std::optional<ExecutedWindow>> sessions;
     // The state's metadata after the last block in this batch of changes. Set when the batch is frozen for writing.
     StateMeta meta;
-    std::uint8_t rules = 0;  // The cluster feature version of that block.
-    std::size_t bytes = 0;   // Estimated memory usage.
+    std::uint8_t feature_version = 0;  // The cluster feature version of that block.
+    std::size_t bytes = 0;             // Estimated memory usage.
 
     // ---- Members that only state format 3 uses
     VersionBuffer versions;
@@ -82,7 +82,7 @@ class Overlay {
 
     // Makes the current batch of changes (the active generation) immutable so that it can be written to disk, and
     // starts an empty one. Asserts that no other batch is still frozen.
-    void freeze(StateMeta meta, std::uint8_t rules);
+    void freeze(StateMeta meta, std::uint8_t feature_version);
     void drop_frozen();
     // Undoes freeze(): merges the immutable batch of changes (the frozen generation) back into the writable one. No
     // other thread may still be reading the frozen batch.

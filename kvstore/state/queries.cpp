@@ -64,7 +64,7 @@ Result<QueryAnswer> answer_one_lease(StateView& view, const StateMeta& meta, con
 Result<QueryAnswer> list_leases(const QuerySource& source, const LeaseQuery& query) {
     LeaseReport report;
     // Under older rules the ID behind the highest one wraps around, and the list starts at the first lease.
-    if (query.after.value == UINT64_MAX && source.rules >= consensus::execution_rules_block_budget) {
+    if (query.after.value == UINT64_MAX && source.feature_version >= consensus::feature_version_block_budget) {
         return QueryAnswer{Status::ok, encode_lease_report(report)};
     }
     const Bytes begin = lease_key(query.after.next());
@@ -144,14 +144,14 @@ void hide_suspended(ClientRecord& client) {
 
 QueryAnswer list_clients(const QuerySource& source, const ClientQuery& query, std::size_t bytes_max) {
     const ClientDirectory& clients = source.clients;
-    const std::uint8_t rules = source.rules;
+    const std::uint8_t feature_version = source.feature_version;
     ClientReport report;
     std::size_t bytes = 0;
     const auto& names = clients.names();
     for (auto name = names.upper_bound(query.after); name != names.end(); ++name) {
         // The next page starts behind a name, so all clients with one name go on the same page.
         std::vector<ClientRecord> named;
-        for (const consensus::ClientId& id : clients_named(clients, name->first, rules)) {
+        for (const consensus::ClientId& id : clients_named(clients, name->first, feature_version)) {
             if (auto client = visible_part(source, *clients.find(id))) {
                 if (!query.suspended) {
                     hide_suspended(*client);
@@ -161,7 +161,7 @@ QueryAnswer list_clients(const QuerySource& source, const ClientQuery& query, st
             }
         }
         const bool is_full = report.clients.size() + named.size() > page_of(query.limit) ||
-                             (bytes > bytes_max && rules >= consensus::execution_rules_block_budget);
+                             (bytes > bytes_max && feature_version >= consensus::feature_version_block_budget);
         if (!report.clients.empty() && !named.empty() && is_full) {
             report.more = true;
             break;
@@ -184,9 +184,9 @@ QueryAnswer answer_range(const QuerySource& source, const Range& range, const Ke
 }
 
 std::vector<consensus::ClientId> clients_named(const ClientDirectory& clients, const std::string& name,
-                                               std::uint8_t rules) {
+                                               std::uint8_t feature_version) {
     std::vector<consensus::ClientId> ids = clients.all_named(name);
-    if (ids.size() > 1 && rules < consensus::execution_rules_block_budget) {
+    if (ids.size() > 1 && feature_version < consensus::feature_version_block_budget) {
         return {ids.back()};
     }
     return ids;

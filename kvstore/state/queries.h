@@ -18,16 +18,16 @@ struct QuerySource {
     const ClientDirectory& clients;
     // The cluster feature version of the block being executed or, for a read outside consensus, of the last executed
     // block.
-    std::uint8_t rules;
+    std::uint8_t feature_version;
     const LeaseDirectory& leases;
     const StorageLedger& ledger;
     // The client that sent the query, or null to see everything. A governed cluster lists only what concerns it.
     const ClientRecord* caller;
 };
-// Returns the IDs of all clients that have this name. `rules` is the cluster feature version. Before version 6, the
-// function returns at most one ID even if several clients share the name, because release 0.2.0 behaves that way.
+// Returns the IDs of all clients that have this name. Before feature version 6, the function returns at most one ID
+// even if several clients share the name, because release 0.2.0 behaves that way.
 [[nodiscard]] std::vector<consensus::ClientId> clients_named(const ClientDirectory& clients, const std::string& name,
-                                                             std::uint8_t rules);
+                                                             std::uint8_t feature_version);
 // Returns the too_large response for a query that needs more work than `meter` allows.
 [[nodiscard]] QueryAnswer over_work_limit(const WorkMeter& meter);
 // Returns the response to a range read that `source.reader` has evaluated.

@@ -161,8 +161,8 @@ Result<ExecutedBlock> StateMachine::execute_all(const consensus::Block& block, C
     executed.changes = executor.take_changes();
     executed.executed_proposals = executor.take_executed_proposals();
     executed.revision = live_.meta.revision;
-    last_rules_ = block.header.execution_rules;
-    if (last_rules_ >= consensus::execution_rules_extra_checkpoints) {
+    last_feature_version_ = block.header.execution_rules;
+    if (last_feature_version_ >= consensus::feature_version_extra_checkpoints) {
         plan_extra_checkpoint(live_.meta, options_.checkpoints);
     }
     executed.is_extra_checkpoint = is_extra_checkpoint(live_.meta, options_.checkpoints);
@@ -170,7 +170,7 @@ Result<ExecutedBlock> StateMachine::execute_all(const consensus::Block& block, C
         extra_checkpoint_ = executed.height;
     }
     const bool drops_history = TRY(has_history_to_drop());
-    executed.due = due(last_rules_, drops_history);
+    executed.due = due(last_feature_version_, drops_history);
     if (live_.governance != governance) {
         executed.governance = live_.governance;
     }
@@ -245,7 +245,7 @@ bool StateMachine::needs_disk_space(const Operation& operation) const {
     }
     if (const auto* compact = std::get_if<Compact>(&operation); compact != nullptr && compact->erase) {
         // Without an extra checkpoint, an erasure fills the log with empty blocks before it frees anything.
-        return last_rules_ < consensus::execution_rules_extra_checkpoints;
+        return last_feature_version_ < consensus::feature_version_extra_checkpoints;
     }
     // In format 2, a client shortens long bounds only after their rejection, which a full disk must not prevent.
     const auto has_long_single_key = [](Operation shortened) {
@@ -325,8 +325,9 @@ Result<ReadAnswer> StateMachine::read_as(const ClientRecord* caller, const Query
     const StateMeta& meta = live_.meta;
     view.meter().start({options_.work_limits.operation, true});
     view.meter().poll(cancel);
-    KeyReader reader(view, meta, last_rules_);
-    const QuerySource source{reader, view, meta, live_.clients, last_rules_, live_.leases, live_.ledger, caller};
+    KeyReader reader(view, meta, last_feature_version_);
+    const QuerySource source{reader,       view,         meta,  live_.clients, last_feature_version_,
+                             live_.leases, live_.ledger, caller};
     Bytes answer = TRY(unless_converted(encoded_answer_to(source, query, limits::range_bytes_max),
                                         is_conversion_due(meta), store_, options_.formats));
     return ReadAnswer{meta.height, meta.hlc, meta.revision, std::move(answer)};
@@ -337,20 +338,22 @@ Result<ReadAnswer> StateMachine::read_as(const ClientRecord* caller, const Query
 Result<ReadAnswer> StateMachine::read_versions(const consensus::ClientId& client, const Query& query,
                                                std::size_t bytes_max, const ReadCancel& cancel) const {
     const auto* range = std::get_if<Range>(&query);
-    if (format_ != StateFormat::tree || last_rules_ < execution_rules_version_pages || live_.meta.height.value == 0 ||
-        range == nullptr || !KeyReader::lists_versions(*range) || !may_ask(client, query)) {
+    if (format_ != StateFormat::tree || last_feature_version_ < feature_version_version_pages ||
+        live_.meta.height.value == 0 || range == nullptr || !KeyReader::lists_versions(*range) ||
+        !may_ask(client, query)) {
         return read(client, query, cancel);
     }
     StateView view(*engine_, overlay_);
     const StateMeta& meta = live_.meta;
     view.meter().start({options_.work_limits.operation, true});
     view.meter().poll(cancel);
-    KeyReader reader(view, meta, last_rules_);
+    KeyReader reader(view, meta, last_feature_version_);
     VersionPage page;
     const KeyReader::Answer found = TRY(reader.versions(*range, limits::range_bytes_max, page.versions));
     ReadAnswer answer{meta.height, meta.hlc, meta.revision, {}};
     if (found.status != Status::ok) {
-        const QuerySource source{reader, view, meta, live_.clients, last_rules_, live_.leases, live_.ledger, nullptr};
+        const QuerySource source{reader,       view,         meta,   live_.clients, last_feature_version_,
+                                 live_.leases, live_.ledger, nullptr};
         answer.result = encode_query_answer(answer_range(source, *range, found));
         return answer;
     }
@@ -367,54 +370,54 @@ Result<ReadAnswer> StateMachine::read_versions(const consensus::ClientId& client
 
 Result<ChangePage> StateMachine::changes(const ChangeQuery& query) const {
     StateView view(*engine_, overlay_);
-    return unless_converted(KeyReader(view, live_.meta, last_rules_).changes(query), is_conversion_due(live_.meta),
-                            store_, options_.formats);
+    return unless_converted(KeyReader(view, live_.meta, last_feature_version_).changes(query),
+                            is_conversion_due(live_.meta), store_, options_.formats);
 }
 
 Result<bool> StateMachine::has_history_to_drop() const {
     StateView view(*engine_, overlay_);
-    return KeyReader(view, live_.meta, last_rules_).begins_with_compacted();
+    return KeyReader(view, live_.meta, last_feature_version_).begins_with_compacted();
 }
 
 // A read error is ignored here, because the next block will hit it again and report it.
 std::optional<consensus::Hlc> StateMachine::due(const consensus::Recovered& recovered) const {
-    return due(rules_in(recovered), has_history_to_drop().value_or(false));
+    return due(feature_version_in(recovered), has_history_to_drop().value_or(false));
 }
 
-std::uint8_t StateMachine::rules_in(const consensus::Recovered& recovered) const {
+std::uint8_t StateMachine::feature_version_in(const consensus::Recovered& recovered) const {
     const bool was_installed = recovered.installed && recovered.installed->height == live_.meta.height;
-    std::uint8_t rules = was_installed ? recovered.installed->execution_rules : last_rules_;
+    std::uint8_t feature_version = was_installed ? recovered.installed->execution_rules : last_feature_version_;
     for (const consensus::BlockPtr& block : recovered.blocks) {
-        rules = block->id == live_.meta.block ? block->header.execution_rules : rules;
+        feature_version = block->id == live_.meta.block ? block->header.execution_rules : feature_version;
     }
-    return rules;
+    return feature_version;
 }
 
 // Each block deletes only part of the compacted history, and on a full disk no client write triggers the next block.
 // While leases exist, blocks must also be frequent enough for the lease clock to count every step in full, and
-// likewise while history is charged (H6). The next block has the feature version `rules` or a newer one.
-std::optional<consensus::Hlc> StateMachine::due(std::uint8_t rules, bool drops_history) const {
-    if ((drops_history && rules >= consensus::execution_rules_lean_results) || epoch_needs_block(live_) ||
+// likewise while history is charged (H6). The next block has `feature_version` or a newer one.
+std::optional<consensus::Hlc> StateMachine::due(std::uint8_t feature_version, bool drops_history) const {
+    if ((drops_history && feature_version >= consensus::feature_version_lean_results) || epoch_needs_block(live_) ||
         live_.ledger.is_counting()) {
         return live_.meta.hlc;
     }
     auto other = erasure_needs_block(live_.meta, options_.checkpoints);
     if (const auto retention = live_.ledger.next_tick(live_.meta.hlc);
-        retention && rules >= consensus::execution_rules_clock_steps) {
+        retention && feature_version >= consensus::feature_version_clock_steps) {
         other = std::min(*retention, other.value_or(*retention));
     }
     const auto next = live_.leases.next();
     if (!next) {
         return other;
     }
-    const std::uint64_t ends_ms = next->first + rules_.lease_margin_ms(rules);
+    const std::uint64_t ends_ms = next->first + rules_.lease_margin_ms(feature_version);
     const std::uint64_t left = ends_ms > live_.meta.lease_clock_ms ? ends_ms - live_.meta.lease_clock_ms : 0;
     const consensus::Hlc tick(live_.meta.hlc.wall_ms() + std::min(left, limits::lease_tick_ms), 0);
     return std::min(tick, other.value_or(tick));
 }
 
 bool StateMachine::has_work_behind(consensus::Hlc next) const {
-    const auto lease_ends = due(last_rules_, false);
+    const auto lease_ends = due(last_feature_version_, false);
     const StateMeta& meta = live_.meta;
     return (lease_ends && next >= *lease_ends) || meta.history_first.revision < meta.discarded();
 }
@@ -439,7 +442,7 @@ bool StateMachine::freeze() {
         (frozen_height_ == live_.meta.height && !is_conversion_due(live_.meta))) {
         return false;
     }
-    overlay_.freeze(live_.meta, last_rules_);
+    overlay_.freeze(live_.meta, last_feature_version_);
     frozen_height_ = live_.meta.height;
     written_ = false;
     return true;

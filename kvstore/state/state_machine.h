@@ -145,7 +145,9 @@ class StateMachine {
     [[nodiscard]] Revision compacted() const { return live_.meta.compacted; }
     // Takes the cluster feature version of the last executed block from the log, if the log holds that block. Call it
     // at startup, so that reads outside consensus give the same responses as on replicas that did not restart.
-    void recall_rules(const consensus::Recovered& recovered) { last_rules_ = rules_in(recovered); }
+    void recall_feature_version(const consensus::Recovered& recovered) {
+        last_feature_version_ = feature_version_in(recovered);
+    }
     // Returns the time at which the next block is needed even if no client writes, for example to expire a lease. The
     // consensus core needs this time at startup. `recovered` is the state recovered from the log. It supplies the last
     // block's cluster feature version, which affects the time and is stored only in the log.
@@ -199,8 +201,8 @@ class StateMachine {
                                              const ReadCancel& cancel) const;
     void classify(const consensus::Envelope& envelope, AdmissionResult& result) const;
     [[nodiscard]] Result<ExecutedBlock> execute_all(const consensus::Block& block, Changes changes);
-    [[nodiscard]] std::optional<consensus::Hlc> due(std::uint8_t rules, bool drops_history) const;
-    [[nodiscard]] std::uint8_t rules_in(const consensus::Recovered& recovered) const;
+    [[nodiscard]] std::optional<consensus::Hlc> due(std::uint8_t feature_version, bool drops_history) const;
+    [[nodiscard]] std::uint8_t feature_version_in(const consensus::Recovered& recovered) const;
     [[nodiscard]] Result<bool> has_history_to_drop() const;
     [[nodiscard]] bool needs_disk_space(const Operation& operation) const;
     [[nodiscard]] bool ends_generation(const StateMeta& meta) const;
@@ -215,8 +217,8 @@ class StateMachine {
     StateMachineOptions options_;
     ExecutionRules rules_;
     // The cluster feature version of the last executed block. After startup, it is the newest version until
-    // recall_rules() finds that block or another block is executed.
-    std::uint8_t last_rules_ = consensus::execution_rules_newest;
+    // recall_feature_version() finds that block or another block is executed.
+    std::uint8_t last_feature_version_ = consensus::feature_version_newest;
     // True if permissions are checked when a request arrives, before it is ordered. Only tests that disable protocol
     // rule C6 do this.
     bool rights_at_door_ = false;

@@ -13,7 +13,8 @@
 
 namespace loyal::kvstore {
 
-StateWriter::StateWriter(StateView& view, Overlay& overlay, LiveState& live, std::uint8_t rules, Changes changes)
+StateWriter::StateWriter(StateView& view, Overlay& overlay, LiveState& live, std::uint8_t feature_version,
+                         Changes changes)
     : view_(view),
       overlay_(overlay),
       meta_(live.meta),
@@ -21,12 +22,12 @@ StateWriter::StateWriter(StateView& view, Overlay& overlay, LiveState& live, std
       clients_(live.clients),
       ledger_(live.ledger),
       live_(live),
-      reader_(view, live.meta, rules),
+      reader_(view, live.meta, feature_version),
       // A restored cluster can have prefix rules before it has activated their feature version.
-      has_seals_((rules >= consensus::execution_rules_shared_records || !live.prefix_rules.rules.empty()) &&
+      has_seals_((feature_version >= consensus::feature_version_shared_records || !live.prefix_rules.rules.empty()) &&
                  view.layout().can_erase()),
-      recorder_(view.layout().recorder(overlay, live.meta, rules)),
-      rules_(rules),
+      recorder_(view.layout().recorder(overlay, live.meta, feature_version)),
+      feature_version_(feature_version),
       changes_(changes == Changes::listed ? std::make_shared<std::vector<Change>>() : nullptr) {}
 
 void StateWriter::begin_operation(const ClientRecord* author, const consensus::ClientId& id) {
@@ -34,7 +35,7 @@ void StateWriter::begin_operation(const ClientRecord* author, const consensus::C
     author_seal_.client = id;
     author_seal_.organization =
         author != nullptr && author->affiliation ? std::string_view(author->affiliation->organization) : "";
-    if (rules_ >= consensus::execution_rules_authors) {
+    if (feature_version_ >= consensus::feature_version_authors) {
         author_ = author != nullptr ? std::string_view(author->name) : std::string_view();
     }
     organization_ = author != nullptr && author->affiliation ? guest_name(author->affiliation->organization) : "";
@@ -269,7 +270,7 @@ void StateWriter::set_clients(const ClientDirectory& clients) {
 // ---- Limits of a governed cluster
 
 bool StateWriter::limits_organizations() const {
-    return rules_ >= consensus::execution_rules_organization_limits && ledger_.is_active();
+    return feature_version_ >= consensus::feature_version_organization_limits && ledger_.is_active();
 }
 
 std::optional<Holding> StateWriter::left_for(const consensus::ClientId& client) const {
@@ -336,7 +337,7 @@ Result<void> StateWriter::record(ChangeView change, std::optional<ByteView> repl
     if (ledger_.is_active()) {
         TRY(has_seals_ && is_change_key(change.key) ? charge_proposed(change, extra) : charge(change));
     }
-    const bool may_drop_previous = rules_ == 0 && !ledger_.is_active();
+    const bool may_drop_previous = feature_version_ == 0 && !ledger_.is_active();
     if (may_drop_previous && previous_bytes > 0 && replaced_bytes_ + previous_bytes > limits::history_block_bytes_max) {
         change.previous.reset();
         change.previous_dropped = true;

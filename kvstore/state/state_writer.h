@@ -31,8 +31,8 @@ struct SealedVersion {
 class StateWriter {
  public:
     // All references must outlive the writer. The writer updates `live` in place; the caller must set the time in its
-    // metadata to the block's timestamp before the first operation. `rules` is the block's cluster feature version.
-    StateWriter(StateView& view, Overlay& overlay, LiveState& live, std::uint8_t rules, Changes changes);
+    // metadata to the block's timestamp before the first operation. `feature_version` is the block's.
+    StateWriter(StateView& view, Overlay& overlay, LiveState& live, std::uint8_t feature_version, Changes changes);
 
     // Starts a new operation on behalf of `author`, which is null for a lease expiry. The operation's first change
     // creates a new revision, and all of its further changes share that revision.
@@ -109,15 +109,17 @@ class StateWriter {
     // ---- Methods that maintain the key history and limit how much one block adds to it
     // Returns true once the block has reached its limit on the bytes of values overwritten or deleted
     // (limits::replaced_block_bytes). Further writes are then restricted. Always false in cluster feature version 0.
-    [[nodiscard]] bool is_full() const { return rules_ > 0 && replaced_bytes_ >= limits::replaced_block_bytes; }
+    [[nodiscard]] bool is_full() const {
+        return feature_version_ > 0 && replaced_bytes_ >= limits::replaced_block_bytes;
+    }
     [[nodiscard]] std::size_t replaced_bytes() const { return replaced_bytes_; }
     // A block may overwrite or delete only a limited number of bytes. This method resets that byte count before leases
     // are expired at the end of the block, so that lease expiry can use the whole limit again. It does nothing in
     // cluster feature version 0, where lease expiry and the block's operations share one limit.
-    void free_room() { replaced_bytes_ = rules_ > 0 ? 0 : replaced_bytes_; }
+    void free_room() { replaced_bytes_ = feature_version_ > 0 ? 0 : replaced_bytes_; }
     // Returns true if a single operation may overwrite or delete this many bytes of values.
     [[nodiscard]] bool may_replace(std::size_t bytes) const {
-        return rules_ == 0 || bytes <= limits::replaced_bytes_max;
+        return feature_version_ == 0 || bytes <= limits::replaced_bytes_max;
     }
     // Writes buffered changes to the `history` table, so that reads at older revisions can see them.
     void flush_history() { recorder_->flush(); }
@@ -141,7 +143,7 @@ class StateWriter {
     // The caller moves them into ExecutedBlock::executed_proposals.
     [[nodiscard]] std::vector<Bytes>& executed_proposals() { return executed_proposals_; }
 
-    [[nodiscard]] std::uint8_t rules() const { return rules_; }
+    [[nodiscard]] std::uint8_t feature_version() const { return feature_version_; }
     [[nodiscard]] KeyReader& reader() { return reader_; }
     [[nodiscard]] StateView& view() { return view_; }
     [[nodiscard]] WorkMeter& meter() { return view_.meter(); }
@@ -180,7 +182,7 @@ class StateWriter {
     std::string organization_;  // The name that the author has as a guest.
     std::uint32_t next_part_ = 0;
     std::unique_ptr<ChangeRecorder> recorder_;
-    std::uint8_t rules_;
+    std::uint8_t feature_version_;
     std::size_t replaced_bytes_ = 0;  // Total size of the values that this block has overwritten or deleted.
     std::shared_ptr<std::vector<Change>> changes_;
     std::vector<Bytes> executed_proposals_;

@@ -75,7 +75,7 @@ class TreeEngine final : public StateEngine {
         TreeCommit commit{label, sorted.changes(), generation.versions.segments(), generation.released};
         commit.base = from;
         // An earlier release, which could still open the data directory, would take provisional nodes for canonical.
-        if (generation.rules >= consensus::execution_rules_provisional_nodes) {
+        if (generation.feature_version >= consensus::feature_version_provisional_nodes) {
             commit.shifted_max = shifted_nodes_max;
         }
         TRY(is_kept && is_only_for_proofs ? commit_and_charge(commit, meta.hlc, durability)

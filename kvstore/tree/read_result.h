@@ -15,7 +15,7 @@
 namespace loyal::kvstore {
 
 // The cluster feature version from which replicas send pages of versions.
-inline constexpr std::uint8_t execution_rules_version_pages = 7;
+inline constexpr std::uint8_t feature_version_version_pages = 7;
 
 struct StoredVersion {
     ByteView encoded;

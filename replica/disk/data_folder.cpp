@@ -11,7 +11,7 @@
 
 #include "base/files.h"
 #include "config/data_directory.h"
-#include "config/folder_rules.h"
+#include "config/folder_feature_version.h"
 #include "crypto/random.h"
 #include "replica/disk/data_recovery.h"
 #include "replica/disk/disk_reserve.h"
@@ -130,8 +130,9 @@ StartResult<std::vector<std::string>> prepare_data_folder(const config::Cluster&
             break;
         case StartPlan::Step::initialize:
             TRY(make_directory_if_missing(path));
-            TRY(or_refuse(config::write_birth_with_rules(path, birth, config::initial_folder_rules(cluster)),
-                          FatalCode::data_foreign));
+            TRY(or_refuse(
+                config::write_birth_with_feature_version(path, birth, config::initial_folder_feature_version(cluster)),
+                FatalCode::data_foreign));
             break;
         case StartPlan::Step::recover: {
             const std::string moved = TRY(reinitialize(birth, path, PriorVotes::possible));

@@ -39,15 +39,17 @@ Result<std::unique_ptr<kvstore::LogRecords>> open_records(const fs::path& folder
     return kvstore::FileLogRecords::open(folder, options);
 }
 
-StartResult<std::uint8_t> rules_of_folder(const fs::path& path) {
+StartResult<std::uint8_t> feature_version_of_folder(const fs::path& path) {
     return or_refuse(adopt_formats(path), FatalCode::data_foreign);
 }
 
 StartResult<void> read_log(const config::Cluster& cluster, OpenedData& data, bool lost) {
     data.log.reset();
     kvstore::LogOptions options = log_options(cluster, lost);
-    options.rules = TRY(rules_of_folder(data.path));
-    options.raise_rules = [path = data.path](std::uint8_t rules) { return raise_formats(path, rules); };
+    options.feature_version = TRY(feature_version_of_folder(data.path));
+    options.raise_feature_version = [path = data.path](std::uint8_t feature_version) {
+        return raise_formats(path, feature_version);
+    };
     auto records = open_records(data.path / "log", lost);
     if (!records) {
         return refuse(records.error());
@@ -80,12 +82,12 @@ void warn_of_damage(const std::vector<std::string>& damage, std::vector<std::str
 // Converts a log of release 0.1.0 when that is due. Returns true if that log was corrupt and has been moved aside.
 StartResult<bool> take_over_log(const config::Cluster& cluster, OpenedData& data) {
     const fs::path folder = data.path / "log";
-    const std::uint8_t rules = TRY(rules_of_folder(data.path));
+    const std::uint8_t feature_version = TRY(feature_version_of_folder(data.path));
     if (!kvstore::has_released_log(folder)) {
         return false;
     }
     const auto damage = TRY(find_corrupt_log(cluster, data.path, StoreAccess::repair));
-    if (damage.empty() && rules == 0) {
+    if (damage.empty() && feature_version == 0) {
         return false;  // A rollback to that release is still possible.
     }
     if (damage.empty()) {

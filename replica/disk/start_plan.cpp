@@ -8,7 +8,7 @@
 
 #include "base/files.h"
 #include "config/data_directory.h"
-#include "config/folder_rules.h"
+#include "config/folder_feature_version.h"
 #include "kvstore/log/consensus_log.h"
 #include "kvstore/log/file_log_records.h"
 #include "kvstore/log/log_takeover.h"
@@ -69,7 +69,7 @@ StartResult<void> check_store_access(const fs::path& store) {
 }
 
 StartResult<void> check_initialized(const fs::path& path) {
-    TRY(or_refuse(supported_rules(path), FatalCode::data_foreign));
+    TRY(or_refuse(supported_feature_version(path), FatalCode::data_foreign));
     if (std::error_code error; fs::is_symlink(path / "log", error)) {
         TRY(check_location(path / "log"));
     }
@@ -91,7 +91,8 @@ StartResult<StartPlan> plan_init(const config::Cluster& cluster, const config::D
     }
     const Result<void> fits = config::check_birth(path, birth);
     if (fits && config::holds_only_identity(path) &&
-        (cluster.first_state_format() == consensus::StateFormat::tree || config::read_folder_rules(path) == 0)) {
+        (cluster.first_state_format() == consensus::StateFormat::tree ||
+         config::read_folder_feature_version(path) == 0)) {
         return StartPlan{StartPlan::Step::keep};
     }
     if (!fits && fits.error().code == Errc::not_found) {

@@ -346,7 +346,7 @@ ClockStep Node::clock_step() const {
         return ClockStep::unconfirmed;
     }
     const bool is_automatic = lead_us <= automatic_clock_step_max_us && !standing_.rule_off("H6") &&
-                              status().rules.in_force >= consensus::execution_rules_clock_steps;
+                              status().feature_version.in_force >= consensus::feature_version_clock_steps;
     return is_automatic ? ClockStep::automatic : ClockStep::on_command;
 }
 

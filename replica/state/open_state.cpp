@@ -114,7 +114,7 @@ Result<consensus::Recovered> recover_with(const OpenState& state, const kvstore:
             recovered->installed = recovered->stable->block;
         }
     }
-    state.machine->recall_rules(*recovered);
+    state.machine->recall_feature_version(*recovered);
     recovered->due = state.machine->due(*recovered);
     return recovered;
 }

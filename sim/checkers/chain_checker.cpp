@@ -25,7 +25,7 @@ constexpr std::size_t whole_results_bytes_max = limits::range_bytes_max * 3 / 4;
 bool wraps_lease_list(const consensus::Header& header, const Operation* operation) {
     const auto* leases = std::get_if<kvstore::LeaseQuery>(operation);
     return leases != nullptr && leases->after.value == UINT64_MAX &&
-           header.execution_rules < consensus::execution_rules_block_budget;
+           header.execution_rules < consensus::feature_version_block_budget;
 }
 
 std::string excerpt(ByteView bytes) {
@@ -120,13 +120,13 @@ Finding ChainChecker::first_execution(const consensus::Block& block, const kvsto
     }
     heights_.back().roster = formats_.at(block.header.height) == consensus::StateFormat::tree ? roster_ : nullptr;
     model_.set_configuration(cluster_id_, heights_.back().roster);
-    heights_.back().rules = block.header.execution_rules;
+    heights_.back().feature_version = block.header.execution_rules;
     model_.begin_block(block.header.hlc, heights_.back().lease_margin_ms, heights_.back().actions,
-                       heights_.back().rules);
+                       heights_.back().feature_version);
     result_bytes_ = 0;
     auto replies = result.replies.begin();
     for (const consensus::Envelope& envelope : block.envelopes) {
-        if (kvstore::ready_in(envelope) && block.header.execution_rules >= consensus::execution_rules_members) {
+        if (kvstore::ready_in(envelope) && block.header.execution_rules >= consensus::feature_version_members) {
             continue;
         }
         if (auto finding = execute_envelope(block.header, envelope, replies, result.replies.end())) {
@@ -165,7 +165,7 @@ Finding ChainChecker::execute_envelope(const consensus::Header& header, const co
     }
     const auto operations = kvstore::decode_operations(envelope.operations, envelope.count);
     const bool parses = operations && std::all_of(operations->begin(), operations->end(), [&](const auto& each) {
-                            return kvstore::execution_rules_of(each.operation) <= header.execution_rules &&
+                            return kvstore::feature_version_of(each.operation) <= header.execution_rules &&
                                    (formats_.at(header.height) == consensus::StateFormat::tree ||
                                     !kvstore::has_long_key(each.operation));
                         });
@@ -212,7 +212,7 @@ Finding ChainChecker::execute_one(const consensus::Header& header, const consens
         return expect(Status::window, outcome);
     }
     if (outcome.status == Status::no_session) {  // the block is full, which the model does not know
-        if (header.execution_rules >= consensus::execution_rules_block_budget) {  // these open the session first
+        if (header.execution_rules >= consensus::feature_version_block_budget) {  // these open the session first
             sessions_.try_emplace({envelope.client, envelope.session}, Session{low, {}});
         }
         return expect(Status::no_session, outcome);
@@ -328,7 +328,7 @@ Finding ChainChecker::query_returned(const Mark& mark, const kvstore::Query& que
         };
         past.set_configuration(cluster_id_, heights_[height].roster);
         past.begin_block(heights_[height].hlc, heights_[height].lease_margin_ms, heights_[height].actions,
-                         heights_[height].rules);
+                         heights_[height].feature_version);
         compare(height > mark.height.value);  // an ordered query executes in the middle of a block
         for (const auto& [operation, writer] : heights_[height].applied) {
             (void)past.apply(operation, writer);

@@ -96,7 +96,7 @@ class ChainChecker {
         // The writes of this block that the checker applied to its reference model, each with the client that sent it.
         std::vector<std::pair<kvstore::Operation, consensus::ClientId>> applied;
         consensus::Actions actions = {};  // The approved actions, if this block started an epoch.
-        std::uint8_t rules = 0;
+        std::uint8_t feature_version = 0;
         std::shared_ptr<const consensus::Roster> roster = {};  // Null if the block cannot execute proposals.
     };
     struct Execution {

@@ -21,7 +21,7 @@ void StoreModel::add_genesis_client(const kvstore::ClientRecord& client) {
 
 bool StoreModel::allows(const consensus::ClientId& client, const kvstore::Operation& operation) const {
     const auto found = clients_.find(client);
-    return found != clients_.end() && kvstore::allows(found->second, operation, rules_);
+    return found != clients_.end() && kvstore::allows(found->second, operation, feature_version_);
 }
 
 // The reference model knows neither authors, pages of leases nor storage usage. World judges membership changes.
@@ -105,7 +105,7 @@ Status StoreModel::refusal_in_governed_cluster(const kvstore::Operation& operati
         return Status::ok;
     }
     const bool revokes_as_owner = revoke != nullptr && string_of(revoke->prefix).starts_with("h") &&
-                                  rules_ >= consensus::execution_rules_organization_limits;
+                                  feature_version_ >= consensus::feature_version_organization_limits;
     if (target->affiliation->organization != caller.organization && !revokes_as_owner) {
         return Status::denied;
     }
@@ -134,10 +134,10 @@ bool StoreModel::apply_action(const consensus::ClientAction& action, const std::
 
 // The operator proposes all membership changes and has no organization, so the clients that they add have no sponsor.
 void StoreModel::begin_block(consensus::Hlc now, std::uint64_t lease_margin_ms, const consensus::Actions& actions,
-                             std::uint8_t rules) {
-    rules_ = rules;
+                             std::uint8_t feature_version) {
+    feature_version_ = feature_version;
     now_ = now;
-    data_.begin_block(now, lease_margin_ms, rules >= consensus::execution_rules_clock_steps);
+    data_.begin_block(now, lease_margin_ms, feature_version >= consensus::feature_version_clock_steps);
     std::erase_if(pending_, [&](const auto& each) { return data_.current(each.first) == nullptr; });
     for (const consensus::ClientAction& action : actions.clients) {
         apply_action(action, "");

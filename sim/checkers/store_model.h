@@ -35,7 +35,7 @@ class StoreModel {
     }
     // These two functions enclose a block. `actions` are those of the epoch that the block starts, if any.
     void begin_block(consensus::Hlc now, std::uint64_t lease_margin_ms, const consensus::Actions& actions,
-                     std::uint8_t rules);
+                     std::uint8_t feature_version);
     void end_block(const consensus::Actions& actions);
 
     // Returns how often a client has removed another client from a lock's queue.
@@ -79,7 +79,7 @@ class StoreModel {
     ReferenceModel data_;
     std::map<consensus::ClientId, kvstore::ClientRecord> clients_;
     std::uint64_t evictions_ = 0;
-    std::uint8_t rules_ = 0;
+    std::uint8_t feature_version_ = 0;
 };
 
 }  // namespace loyal::sim

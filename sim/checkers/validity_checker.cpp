@@ -109,7 +109,7 @@ Finding ValidityChecker::committed(const consensus::Membership& membership, cons
         const bool overlaps =
             extra_checkpoint_.value != 0 && height <= extra_checkpoint_.plus(consensus::extra_checkpoint_delay);
         if (overlaps || !membership.grid().fits_extra(height) ||
-            block.header.execution_rules < consensus::execution_rules_extra_checkpoints) {
+            block.header.execution_rules < consensus::feature_version_extra_checkpoints) {
             violated = "it must not be an extra checkpoint";
         }
         extra_checkpoint_ = height;

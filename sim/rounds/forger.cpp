@@ -177,7 +177,7 @@ consensus::BlockPtr Forger::block(View view, const BlockRef& parent, const conse
     header.envelopes = 1;
     const auto below = headers_.find(parent.id);
     header.hlc = below == headers_.end() ? earliest : std::max(earliest, consensus::Hlc(below->second.hlc.packed + 1));
-    header.execution_rules = consensus::execution_rules_newest;
+    header.execution_rules = consensus::feature_version_newest;
     const crypto::Signature signature =
         sign(consensus::leader_of(view, membership_.replicas.size()), SignDomain::propose,
              consensus::header_id(membership_.context, header).view());

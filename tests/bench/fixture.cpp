@@ -60,14 +60,14 @@ consensus::BlockPtr Fixture::next_block(std::size_t envelopes, std::size_t opera
     for (std::size_t i = 0; i < envelopes; ++i) {
         encoded.push_back(next_envelope(operations, keys));
     }
-    return block_of(std::move(encoded), consensus::execution_rules_newest);
+    return block_of(std::move(encoded), consensus::feature_version_newest);
 }
 
 consensus::BlockPtr Fixture::next_block(const std::vector<kvstore::Operation>& puts) {
-    return block_of({envelope_of(puts)}, consensus::execution_rules_newest);
+    return block_of({envelope_of(puts)}, consensus::feature_version_newest);
 }
 
-consensus::BlockPtr Fixture::block_of(std::vector<Bytes> envelopes, std::uint8_t rules) {
+consensus::BlockPtr Fixture::block_of(std::vector<Bytes> envelopes, std::uint8_t feature_version) {
     std::vector<consensus::Envelope> parsed;
     for (Bytes& encoded : envelopes) {
         auto envelope = consensus::parse_envelope(std::make_shared<const Bytes>(std::move(encoded)));
@@ -81,7 +81,7 @@ consensus::BlockPtr Fixture::block_of(std::vector<Bytes> envelopes, std::uint8_t
     header.body_root = consensus::body_root_of(*body);
     header.body_bytes = static_cast<std::uint32_t>(body->size());
     header.envelopes = static_cast<std::uint32_t>(envelopes.size());
-    header.execution_rules = rules;
+    header.execution_rules = feature_version;
     header.hlc = consensus::Hlc(++wall_ms_, 0);
     const crypto::Digest id = consensus::header_id(context, header);
     const auto signature = leader.sign(consensus::signed_bytes(context, consensus::SignDomain::propose, id.view()));

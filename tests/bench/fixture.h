@@ -30,7 +30,7 @@ struct Fixture {
 
  private:
     [[nodiscard]] Bytes envelope_of(const std::vector<kvstore::Operation>& puts);
-    [[nodiscard]] consensus::BlockPtr block_of(std::vector<Bytes> envelopes, std::uint8_t rules);
+    [[nodiscard]] consensus::BlockPtr block_of(std::vector<Bytes> envelopes, std::uint8_t feature_version);
 
     std::uint64_t next_seq_ = 1;
     std::uint64_t next_key_ = 0;

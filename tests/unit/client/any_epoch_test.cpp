@@ -59,7 +59,7 @@ Membership next_epoch(Membership members, std::uint64_t last_height, bool approv
     last.view = consensus::first_view_of(members.epoch());
     last.height = Height(last_height);
     last.flags = consensus::flag_last | consensus::flag_empty;
-    last.execution_rules = consensus::execution_rules_members;
+    last.execution_rules = consensus::feature_version_members;
     last.body_root = handover.decision.id();
     handover.commit = {consensus::CertKind::commit, last.view, last, {}, {}};
     for (std::uint16_t place = 0; place < 3; ++place) {

@@ -77,7 +77,7 @@ Snapshot::Snapshot(const config::Cluster& cluster, std::uint64_t height, const s
     consensus::Header block;
     block.view = consensus::View(1);
     block.height = Height(height);
-    block.execution_rules = consensus::execution_rules_newest;
+    block.execution_rules = consensus::feature_version_newest;
     block.hlc = consensus::Hlc(wall_ms + revision, 0);
     kvstore::StateMeta meta;
     meta.height = block.height;

@@ -40,7 +40,7 @@ class ScannedGaps : public testing::TestWithParam<std::uint8_t> {
                 write(kvstore::test::del(key(number)));
             }
         }
-        if (GetParam() >= consensus::execution_rules_live_scans) {
+        if (GetParam() >= consensus::feature_version_live_scans) {
             all.revision = machine->revision();
             write(kvstore::test::del(key(300)));
         }
@@ -99,7 +99,7 @@ TEST_P(ScannedGaps, a_watch_starts_at_the_current_revision) {
 }
 
 INSTANTIATE_TEST_SUITE_P(Versions, ScannedGaps,
-                         testing::Values(consensus::execution_rules_tree, consensus::execution_rules_live_scans));
+                         testing::Values(consensus::feature_version_tree, consensus::feature_version_live_scans));
 
 // Returns the number of pages that PageRead tries until it finds the only key of a store, or 0 if it gives up. In that
 // store, every other possible key is deleted, so a page succeeds only if it starts exactly at the key.

@@ -68,7 +68,7 @@ class Run {
         made.tune = [](Options& options) { options.recovery_rotation_ms = 1'000; };
         // By the older rules the traitors' own new views are accepted, and certificates alone decide about a base.
         const bool older = seed % 2 == 1 || !chaos.rules_off.empty();
-        made.execution_rules = older ? execution_rules_fast_commits - 1 : execution_rules_newest;
+        made.feature_version = older ? feature_version_fast_commits - 1 : feature_version_newest;
         return made;
     }
 

@@ -57,7 +57,7 @@ Header any_header() {
     header.checkpoint = any_height();
     header.checkpoint_root = any_digest();
     header.flags = number_below<std::uint8_t>(4);
-    header.execution_rules = number_below<std::uint8_t>(execution_rules_newest + 1);
+    header.execution_rules = number_below<std::uint8_t>(feature_version_newest + 1);
     return header;
 }
 Vote any_vote() {
@@ -241,11 +241,11 @@ TEST(EncodingGolden, a_header_id) {
     EXPECT_EQ(header_id(golden_context(), header).hex(),
               "320587d934e461d7037b1928224364a0a56b4086ea329219aded14730ecba67f");
     // Clients of release 2c1d6a4 read headers of all later execution rules: no number is beyond its bounds.
-    header.execution_rules = execution_rules_newest;
+    header.execution_rules = feature_version_newest;
     const Bytes bytes = encode_header(header);
     EXPECT_EQ(bytes.back(), flag_empty);
-    EXPECT_EQ(bytes[header_bytes - 74], execution_rules_newest);
-    EXPECT_LE(std::uint64_t{execution_rules_newest} << 56U, limits::height_max);
+    EXPECT_EQ(bytes[header_bytes - 74], feature_version_newest);
+    EXPECT_LE(std::uint64_t{feature_version_newest} << 56U, limits::height_max);
     // Bound to the cluster and to the epoch.
     ClusterContext other = golden_context();
     other.epoch = Epoch(4);
@@ -337,7 +337,7 @@ TEST(EncodingBounds, of_a_later_release_a_header_is_read_and_a_block_is_refused)
     const TestCluster cluster({});
     const BlockPtr block = cluster.block(0, View(0), cluster.genesis(), Hlc(), "x");
     Header header = block->header;
-    header.execution_rules = execution_rules_newest + 1;
+    header.execution_rules = feature_version_newest + 1;
     EXPECT_EQ(decode_header(encode_header(header)).value(), header);
     EXPECT_FALSE(make_block(cluster.membership.context, header, block->signature, block->body).has_value());
 }

@@ -41,7 +41,7 @@ void TestCluster::make_core(std::size_t replica, const Recovered& recovered) {
     options.self = ReplicaIndex(static_cast<std::uint16_t>(replica));
     options.tick_ms = tick_ms;
     options.rules_off = shape.rules_off;
-    options.execution_rules = shape.execution_rules;
+    options.feature_version = shape.feature_version;
     if (shape.tune) {
         shape.tune(options);
     }
@@ -404,7 +404,7 @@ BlockPtr TestCluster::block(std::size_t leader, View view, const BlockRef& paren
     header.executed_digest = executed_digest;
     header.checkpoint = checkpoint.height;
     header.checkpoint_root = checkpoint.root;
-    header.execution_rules = shape.execution_rules;
+    header.execution_rules = shape.feature_version;
     const crypto::Digest id = header_id(membership.context, header);
     const crypto::Signature signature =
         signers[leader]->sign(signed_bytes(membership.context, SignDomain::propose, id.view()));

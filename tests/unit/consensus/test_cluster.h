@@ -35,7 +35,7 @@ struct Shape {
     std::uint64_t checkpoint_interval = 0;         // C
     // When something is due in the state that a block leads to (B5); absent: never.
     std::function<std::optional<Hlc>(const Header&)> due = nullptr;
-    std::uint8_t execution_rules = execution_rules_newest;  // of all replicas, and of blocks that traitors make
+    std::uint8_t feature_version = feature_version_newest;  // of all replicas, and of blocks that traitors make
 };
 
 class TestCluster {

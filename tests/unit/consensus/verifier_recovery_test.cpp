@@ -110,12 +110,12 @@ TEST_F(VerifyingRecoveryInCrashMode, extra_checkpoints) {
         made.headers[0].execution_rules = version;
         return wide.verifier->check_checkpoint(made).has_value();
     };
-    EXPECT_TRUE(is_accepted(201, 233, execution_rules_newest));
-    EXPECT_TRUE(is_accepted(367, 399, execution_rules_newest));
-    EXPECT_FALSE(is_accepted(368, 400, execution_rules_newest)) << "its carrier would be a regular checkpoint";
-    EXPECT_FALSE(is_accepted(201, 234, execution_rules_newest));
-    EXPECT_FALSE(is_accepted(200, 232, execution_rules_newest)) << "a regular checkpoint takes a whole interval";
-    EXPECT_FALSE(is_accepted(201, 233, execution_rules_extra_checkpoints - 1));
+    EXPECT_TRUE(is_accepted(201, 233, feature_version_newest));
+    EXPECT_TRUE(is_accepted(367, 399, feature_version_newest));
+    EXPECT_FALSE(is_accepted(368, 400, feature_version_newest)) << "its carrier would be a regular checkpoint";
+    EXPECT_FALSE(is_accepted(201, 234, feature_version_newest));
+    EXPECT_FALSE(is_accepted(200, 232, feature_version_newest)) << "a regular checkpoint takes a whole interval";
+    EXPECT_FALSE(is_accepted(201, 233, feature_version_extra_checkpoints - 1));
 }
 
 TEST_F(VerifyingRecovery, checkpoints_out_of_bounds) {

@@ -96,10 +96,10 @@ TEST_F(Verifying, proposals) {
 }
 
 TEST_F(Verifying, the_same_envelope_twice_in_a_block) {
-    const auto with_twins = [&](std::uint8_t rules) {
+    const auto with_twins = [&](std::uint8_t feature_version) {
         auto block = std::make_shared<Block>(*chain[0]);
         block->envelopes.push_back(block->envelopes[0]);
-        block->header.execution_rules = rules;
+        block->header.execution_rules = feature_version;
         block->id = header_id(cluster.membership.context, block->header);
         block->signature =
             cluster.signers[0]->sign(signed_bytes(cluster.membership.context, SignDomain::propose, block->id.view()));
@@ -272,7 +272,7 @@ TEST_F(Verifying, the_headers_of_a_view_change) {
 }
 
 TEST_F(Verifying, a_base_is_not_raised_above_a_lock_of_rules_without_fast_commits) {
-    cluster.shape.execution_rules = execution_rules_fast_commits - 1;
+    cluster.shape.feature_version = feature_version_fast_commits - 1;
     chain[0] = cluster.block(0, View(0), cluster.genesis(), Hlc(), "old");
     for (const std::size_t i : {1UL, 2UL}) {
         chain[i] = cluster.block(0, View(0), chain[i - 1]->ref(), chain[i - 1]->header.hlc, "old");
@@ -361,7 +361,7 @@ TEST_F(Verifying, a_committed_block_needs_the_signature_of_its_primary) {
 }
 
 TEST_F(Verifying, a_committed_block_of_an_earlier_release_loses_a_bad_signature) {
-    cluster.shape.execution_rules = execution_rules_members;
+    cluster.shape.feature_version = feature_version_members;
     auto forged = std::make_shared<Block>(*cluster.block(0, View(0), cluster.genesis(), Hlc(), "old"));
     forged->signature.bytes[0] ^= 1U;
     Certificate commit{CertKind::commit, View(0), forged->header, {}, {}};

@@ -127,7 +127,7 @@ inline CompareAndSet cas(std::string_view key, std::optional<std::string> expect
 inline consensus::BlockPtr block_on(const consensus::BlockPtr& parent,
                                     const std::vector<consensus::Envelope>& envelopes, std::uint64_t wall_ms,
                                     consensus::View view = consensus::View(0),
-                                    std::uint8_t rules = consensus::execution_rules_newest) {
+                                    std::uint8_t feature_version = consensus::feature_version_newest) {
     const auto context = test_context();
     const auto genesis = consensus::genesis_block(context);
     consensus::Header header;
@@ -140,7 +140,7 @@ inline consensus::BlockPtr block_on(const consensus::BlockPtr& parent,
     header.envelopes = static_cast<std::uint32_t>(envelopes.size());
     header.flags = envelopes.empty() ? consensus::flag_empty : consensus::flag_none;
     header.hlc = consensus::Hlc(wall_ms, std::uint16_t{0});
-    header.execution_rules = rules;
+    header.execution_rules = feature_version;
     return must(consensus::make_block(context, header, {}, body));
 }
 

@@ -14,7 +14,7 @@ TEST(OperationSourceTest, draws_valid_operations_of_every_kind_and_of_old_and_ne
     crypto::initialize();
     Random random(1);
     std::set<std::size_t> kinds;
-    std::set<std::uint8_t> rules;
+    std::set<std::uint8_t> feature_versions;
     const consensus::Roster roster{};
     const ReferenceModel store{};
     for (int i = 0; i < 1'000; ++i) {
@@ -26,13 +26,13 @@ TEST(OperationSourceTest, draws_valid_operations_of_every_kind_and_of_old_and_ne
             ASSERT_TRUE(kvstore::check_operation(operation)) << kvstore::check_operation(operation).error().message;
             ASSERT_TRUE(kvstore::decode_operations(kvstore::encode_operation(operation), 1));
             kinds.insert(operation.index());
-            rules.insert(kvstore::execution_rules_of(operation));
+            feature_versions.insert(kvstore::feature_version_of(operation));
         }
     }
     EXPECT_EQ(kinds.size(), std::variant_size_v<kvstore::Operation> - 2) << "all but the two for membership changes";
-    EXPECT_EQ(rules,
-              (std::set<std::uint8_t>{0, 1, consensus::execution_rules_etcd, consensus::execution_rules_etcd_limits,
-                                      consensus::execution_rules_organization_limits}));
+    EXPECT_EQ(feature_versions,
+              (std::set<std::uint8_t>{0, 1, consensus::feature_version_etcd, consensus::feature_version_etcd_limits,
+                                      consensus::feature_version_organization_limits}));
     EXPECT_TRUE(kvstore::check_operation(OperationSource(random, "h", {}, true).largest_txn()));
 }
 

@@ -178,18 +178,18 @@ TEST(ScenarioTest, most_scenarios_have_what_a_new_cluster_has_and_the_rest_cover
     std::uint64_t tree_upgrades = 0;
     for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
         const Scenario s = make_scenario(seed);
-        ++drawn[{s.state_format, s.core.execution_rules}];
+        ++drawn[{s.state_format, s.core.feature_version}];
         const bool upgrades = std::ranges::any_of(s.plan, [](const PlannedFault& planned) {
             const auto* fault = std::get_if<SimFault>(&planned.what);
             return fault != nullptr && fault->kind == SimFault::Kind::upgrade;
         });
         tree_upgrades += upgrades && s.state_format == StateFormat::tree ? 1U : 0U;
     }
-    EXPECT_GT((drawn[{StateFormat::tree, consensus::execution_rules_newest}]), seeds * 6 / 10);
+    EXPECT_GT((drawn[{StateFormat::tree, consensus::feature_version_newest}]), seeds * 6 / 10);
     EXPECT_GT(tree_upgrades, seeds / 50);
-    for (std::uint8_t version = 0; version <= consensus::execution_rules_newest; ++version) {
+    for (std::uint8_t version = 0; version <= consensus::feature_version_newest; ++version) {
         EXPECT_TRUE(drawn.contains({StateFormat::linked_tables, version})) << +version;
-        EXPECT_EQ(drawn.contains({StateFormat::tree, version}), version >= consensus::execution_rules_tree) << +version;
+        EXPECT_EQ(drawn.contains({StateFormat::tree, version}), version >= consensus::feature_version_tree) << +version;
     }
 }
 

@@ -39,7 +39,7 @@ class ValidityCheckerTest : public ::testing::Test {
         header.hlc = consensus::Hlc(1'000 + head_.height.value, 0);
         header.executed = head_.height;
         header.executed_digest = head_.id;  // commit() passes a block's id as the digest of its state
-        header.execution_rules = consensus::execution_rules_newest;
+        header.execution_rules = consensus::feature_version_newest;
         if (edit) {
             edit(header);
         }

@@ -88,7 +88,7 @@ BlockPtr empty_block(const TestCluster& cluster) {
     const auto body = std::make_shared<const Bytes>();
     header.body_root = body_root_of(*body);
     header.flags = flag_empty;
-    header.execution_rules = execution_rules_newest;
+    header.execution_rules = feature_version_newest;
     header.hlc = Hlc(cluster.wall_ms, 0);
     const auto& context = cluster.membership.context;
     const crypto::Digest id = header_id(context, header);
@@ -117,13 +117,13 @@ TEST(Due, an_empty_block_before_its_time_is_nobodys) {
 }
 
 // Otherwise a leader could choose what an operation does.
-TEST(ExecutionRules, a_block_never_goes_back_to_those_of_an_earlier_release) {
-    for (const std::uint8_t rules : {std::uint8_t(0), execution_rules_newest}) {
+TEST(FeatureVersion, a_block_never_goes_back_to_those_of_an_earlier_release) {
+    for (const std::uint8_t feature_version : {std::uint8_t(0), feature_version_newest}) {
         TestCluster cluster(shape_of({}, {0}));
         const BlockPtr first = cluster.block(0, View(0), cluster.genesis(), Hlc(), "a");
         const BlockPtr plain = cluster.block(0, View(0), first->ref(), first->header.hlc, "b");
         Header header = plain->header;
-        header.execution_rules = rules;
+        header.execution_rules = feature_version;
         const auto& context = cluster.membership.context;
         const crypto::Digest id = header_id(context, header);
         const BlockPtr second =
@@ -135,7 +135,7 @@ TEST(ExecutionRules, a_block_never_goes_back_to_those_of_an_earlier_release) {
         }
         cluster.deliver();
         for (const std::size_t replica : {1U, 2U, 3U}) {
-            EXPECT_EQ(cluster.status(replica).committed.height, Height(rules == 0 ? 1 : 2)) << "R" << replica;
+            EXPECT_EQ(cluster.status(replica).committed.height, Height(feature_version == 0 ? 1 : 2)) << "R" << replica;
         }
     }
 }

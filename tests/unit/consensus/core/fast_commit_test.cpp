@@ -262,9 +262,9 @@ Shape upgraded_shape(const std::vector<std::string>& off) {
 
 // R0 begins a chain by the newest rules for R1 and R2, and one by the oldest for R3, has the first one locked, and
 // falls silent. Without R3 there is no quorum.
-void mix_rules(TestCluster& cluster) {
+void mix_feature_versions(TestCluster& cluster) {
     const BlockPtr newer = cluster.block(0, View(0), cluster.genesis(), Hlc(), "newer");
-    cluster.shape.execution_rules = 0;
+    cluster.shape.feature_version = 0;
     const BlockPtr older = cluster.block(0, View(0), cluster.genesis(), Hlc(), "older");
     const BlockPtr above = cluster.block(0, View(0), older->ref(), older->header.hlc, "above");
     for (const std::size_t i : {1UL, 2UL}) {
@@ -285,7 +285,7 @@ TEST(FastCommit, a_leader_that_mixes_execution_rules_stops_nobody) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(upgraded_shape(off));
-            mix_rules(cluster);
+            mix_feature_versions(cluster);
             cluster.run(500, {1, 2, 3});
             cluster.check_agreement();
             return !cluster.executed_text(3, "later");
@@ -296,7 +296,7 @@ TEST(FastCommit, a_leader_that_mixes_execution_rules_stops_nobody) {
 // No heartbeat says what anybody can read. R3 finds out by the certificates of the others.
 TEST(FastCommit, a_repeated_view_change_has_the_headers_that_the_first_one_lacked) {
     TestCluster cluster(upgraded_shape({}));
-    mix_rules(cluster);
+    mix_feature_versions(cluster);
     for (int i = 0; i < 500; ++i) {
         cluster.tick_all();
         cluster.drop([](const Packet& packet) { return is<Heartbeat>(packet); });
@@ -343,7 +343,7 @@ TEST(FastCommit, a_read_waits_for_what_was_voted_for) {
 }
 
 TEST(FastCommit, begins_only_where_everybody_knows_of_it) {
-    Settled cluster({}, [](Options& options) { options.execution_rules = 1; });
+    Settled cluster({}, [](Options& options) { options.feature_version = 1; });
     cluster.vote_on("second", settled + 1, {3});
     EXPECT_FALSE(cluster.executed_text(3, "second"));
     const Core& core = *cluster.replicas[1].core;

@@ -15,7 +15,7 @@ TEST(Pitfall20, power_loss_of_a_blocking_set_while_a_root_is_computed) {
     // By the newer rules the next view begins from what the two have voted for: one of them is correct, and compared
     // it.
     Shape shape = checkpoint_shape();
-    shape.execution_rules = execution_rules_fast_commits - 1;
+    shape.feature_version = feature_version_fast_commits - 1;
     TestCluster cluster(shape);
     for (TestCluster::Replica& replica : cluster.replicas) {
         replica.auto_root = false;

@@ -2,7 +2,7 @@
 // that name newer ones (protocol.md §5, N2).
 #include <gtest/gtest.h>
 
-#include "consensus/core/known_rules.h"
+#include "consensus/core/feature_versions.h"
 #include "tests/unit/consensus/timed_cluster.h"
 
 namespace loyal::consensus::test {
@@ -45,7 +45,7 @@ class Upgrade {
             },
             2'000);
     }
-    [[nodiscard]] int newest_rules() const {
+    [[nodiscard]] int newest_feature_version() const {
         return timed.cluster.replicas[1].executed_ever.rbegin()->second->header.execution_rules;
     }
 
@@ -57,7 +57,7 @@ class Upgrade {
         shape.tune = [this](Options& options) {
             options.tenure_ms = 0;
             if (old_.contains(options.self.value)) {
-                options.execution_rules = 0;
+                options.feature_version = 0;
             } else if (const auto tune = tunes_.find(options.self.value); tune != tunes_.end()) {
                 options.upgrade.under_way = true;
                 tune->second(options);
@@ -107,12 +107,12 @@ TEST(Upgrade, the_new_rules_come_with_the_last_replica) {
     for (const std::size_t replica : {3UL, 2UL, 1UL}) {
         cluster.restart_as_new(replica);
         ASSERT_TRUE(cluster.write("without " + std::to_string(replica)));
-        EXPECT_EQ(cluster.newest_rules(), 0);
+        EXPECT_EQ(cluster.newest_feature_version(), 0);
     }
-    EXPECT_EQ(cluster.timed.cluster.status(1).rules.waits_for, bit_of(0));
+    EXPECT_EQ(cluster.timed.cluster.status(1).feature_version.waits_for, bit_of(0));
     cluster.restart_as_new(0);
-    EXPECT_EQ(cluster.newest_rules(), execution_rules_newest) << "nobody has to write for it";
-    EXPECT_EQ(cluster.timed.cluster.status(1).rules.in_force, execution_rules_newest);
+    EXPECT_EQ(cluster.newest_feature_version(), feature_version_newest) << "nobody has to write for it";
+    EXPECT_EQ(cluster.timed.cluster.status(1).feature_version.in_force, feature_version_newest);
     EXPECT_TRUE(cluster.write("new"));
 }
 
@@ -123,7 +123,7 @@ TEST(Upgrade, a_new_cluster_of_two_releases_begins_by_the_older_one) {
     cluster.write("first");
     ASSERT_TRUE(cluster.timed.run_until([&] { return cluster.timed.cluster.executed_text(1, "first"); }, 20'000));
     EXPECT_TRUE(cluster.write("second"));
-    EXPECT_EQ(cluster.newest_rules(), 0);
+    EXPECT_EQ(cluster.newest_feature_version(), 0);
 }
 
 // R0 alone says that it is old, which could be a lie, but there is no quorum without it.
@@ -132,7 +132,7 @@ TEST(Upgrade, a_new_cluster_of_two_releases_begins_although_a_member_is_down) {
     cluster.timed.down = {3};
     cluster.write("first");
     ASSERT_TRUE(cluster.timed.run_until([&] { return cluster.timed.cluster.executed_text(1, "first"); }, 60'000));
-    EXPECT_EQ(cluster.newest_rules(), 0);
+    EXPECT_EQ(cluster.newest_feature_version(), 0);
 }
 
 // R0 proposes a first block by the oldest rules, and from then on claims that it knows no others.
@@ -140,7 +140,7 @@ TEST(Upgrade, a_faulty_first_primary_cannot_hold_a_new_cluster_at_old_rules) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off, {0}));
-            cluster.shape.execution_rules = 0;
+            cluster.shape.feature_version = 0;
             const BlockPtr first = cluster.block(0, View(0), cluster.genesis(), Hlc(), "first");
             const Members correct{1, 2, 3};
             for (const std::size_t i : correct) {
@@ -150,7 +150,7 @@ TEST(Upgrade, a_faulty_first_primary_cannot_hold_a_new_cluster_at_old_rules) {
             }
             cluster.run(200, correct);
             EXPECT_TRUE(cluster.executed_text(1, "second"));
-            return cluster.replicas[1].executed.at(0)->header.execution_rules != execution_rules_newest;
+            return cluster.replicas[1].executed.at(0)->header.execution_rules != feature_version_newest;
         },
         {"N3-birth"});
 }
@@ -158,14 +158,14 @@ TEST(Upgrade, a_faulty_first_primary_cannot_hold_a_new_cluster_at_old_rules) {
 // An earlier release started the cluster, and it was upgraded before its first write. R3 is down and reports no
 // version. Version 0 suits a cluster of release 0.1.0, but is too old for state format 3 and for governance.
 TEST(Upgrade, a_cluster_without_blocks_begins_at_the_version_of_the_release_that_created_it) {
-    for (const std::uint8_t from : {std::uint8_t{0}, execution_rules_tree}) {
+    for (const std::uint8_t from : {std::uint8_t{0}, feature_version_tree}) {
         Shape shape = shape_of({});
         shape.tune = [from](Options& options) { options.upgrade = {.under_way = true, .from = from}; };
         TestCluster cluster(shape);
         const Members up{0, 1, 2};
         cluster.run(20, up);
         EXPECT_TRUE(cluster.replicas[0].executed.empty()) << "the earlier release would reject an empty first block";
-        EXPECT_EQ(cluster.status(0).rules.in_force, from);
+        EXPECT_EQ(cluster.status(0).feature_version.in_force, from);
         cluster.submit(0, "first");
         cluster.run(20, up);
         ASSERT_TRUE(cluster.executed_text(1, "first"));
@@ -184,11 +184,11 @@ TEST(Upgrade, who_is_down_is_waited_for_until_a_quorum_of_operators_gives_it_up)
     cluster.timed.run(90'000);
     for (const std::size_t replica : {2UL, 1UL, 0UL}) {
         ASSERT_TRUE(cluster.write("before " + std::to_string(replica)));
-        EXPECT_EQ(cluster.newest_rules(), 0);
+        EXPECT_EQ(cluster.newest_feature_version(), 0);
         cluster.restart_as_new(replica, [](Options& options) { options.upgrade.without = bit_of(3); });
     }
     ASSERT_TRUE(cluster.write("new"));
-    EXPECT_EQ(cluster.newest_rules(), execution_rules_newest);
+    EXPECT_EQ(cluster.newest_feature_version(), feature_version_newest);
 }
 
 TEST(Upgrade, one_operator_holds_it) {
@@ -200,11 +200,11 @@ TEST(Upgrade, one_operator_holds_it) {
                                    [holds = replica == holder](Options& options) { options.upgrade.held = holds; });
         }
         ASSERT_TRUE(cluster.write("held"));
-        EXPECT_EQ(cluster.newest_rules(), 0);
-        EXPECT_EQ(cluster.timed.cluster.status(1).rules.waits_for, bit_of(holder));
+        EXPECT_EQ(cluster.newest_feature_version(), 0);
+        EXPECT_EQ(cluster.timed.cluster.status(1).feature_version.waits_for, bit_of(holder));
         cluster.restart_as_new(holder);
         ASSERT_TRUE(cluster.write("new"));
-        EXPECT_EQ(cluster.newest_rules(), execution_rules_newest);
+        EXPECT_EQ(cluster.newest_feature_version(), feature_version_newest);
     }
 }
 
@@ -220,7 +220,7 @@ TEST(Upgrade, a_leader_cannot_bring_new_rules_about_by_itself) {
             EXPECT_GE(cluster.timed.highest_view(), View(1));
             cluster.write("forced");
             cluster.timed.run(5'000);
-            return !cluster.timed.cluster.executed_text(3, "forced") || cluster.newest_rules() != 0;
+            return !cluster.timed.cluster.executed_text(3, "forced") || cluster.newest_feature_version() != 0;
         },
         {"N3-rules"});
 }
@@ -236,13 +236,13 @@ TEST(Upgrade, who_tells_different_things_costs_no_view) {
     const std::size_t leader = cluster.timed.cluster.status(0).leader.value;
     ASSERT_NE(leader, 3U);
     Heartbeat lie{view, view, Height(), Height()};
-    lie.execution_rules = RulesWord{execution_rules_newest, execution_rules_newest}.packed();
+    lie.execution_rules = VersionReport{feature_version_newest, feature_version_newest}.packed();
     for (int i = 0; i < 200; ++i) {
         cluster.timed.cluster.inject(3, leader, lie);
         cluster.timed.run(10);
     }
     EXPECT_TRUE(cluster.write("still old"));
-    EXPECT_EQ(cluster.newest_rules(), 0);
+    EXPECT_EQ(cluster.newest_feature_version(), 0);
     EXPECT_EQ(cluster.timed.highest_view(), view);
 }
 
@@ -255,14 +255,14 @@ TEST(Upgrade, a_new_cluster_begins_with_the_newest_rules) {
     cluster.submit(0, "first");
     cluster.run(20, {0, 1, 2});
     ASSERT_TRUE(cluster.executed_text(0, "first"));
-    EXPECT_EQ(cluster.replicas[0].executed.front()->header.execution_rules, execution_rules_newest);
+    EXPECT_EQ(cluster.replicas[0].executed.front()->header.execution_rules, feature_version_newest);
 }
 
 // Below feature version 6, a committed block is accepted without its primary's signature. A Byzantine peer strips the
 // signatures and omits the later bodies, so R3 commits a block for which it holds no certificate.
 TEST(UnsignedBlocks, do_not_invalidate_a_response_to_a_fetch) {
     Shape shape;
-    shape.execution_rules = execution_rules_block_budget - 1;
+    shape.feature_version = feature_version_block_budget - 1;
     TestCluster cluster(shape);
     for (std::uint64_t seq = 1; seq <= 4; ++seq) {
         cluster.submit(0, "write", seq);

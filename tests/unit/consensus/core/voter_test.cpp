@@ -177,9 +177,9 @@ TEST_F(VoterAlone, commits_fast_only_with_a_quorum_of_locks_within_the_window) {
 
 // A new view raises its base only above a lock whose rules allow fast commits.
 TEST_F(VoterAlone, does_not_commit_fast_on_locks_of_older_execution_rules) {
-    keys.shape.execution_rules = execution_rules_fast_commits - 1;
+    keys.shape.feature_version = feature_version_fast_commits - 1;
     const BlockRef locked = accept_next();
-    keys.shape.execution_rules = execution_rules_fast_commits;
+    keys.shape.feature_version = feature_version_fast_commits;
     votes(everybody, accept_next(), locked);
     EXPECT_FALSE(voter->learn_unanimous_commit());
 }

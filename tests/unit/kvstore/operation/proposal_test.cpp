@@ -107,7 +107,7 @@ TEST(SealCodec, the_largest_seals_fit_an_author_and_a_truncated_one_is_absent) {
 TEST(SystemKeys, a_client_reads_the_rules_and_the_proposed_changes_of_its_prefixes) {
     const ClientRecord client{"p", test::key_of('p'), {{bytes_of("s/"), right_read}}};
     EXPECT_TRUE(allows(client, Query(test::get(rules_key))));
-    EXPECT_FALSE(allows(client, Operation(test::get(rules_key)), consensus::execution_rules_governed));
+    EXPECT_FALSE(allows(client, Operation(test::get(rules_key)), consensus::feature_version_governed));
     EXPECT_TRUE(allows(client, Query(test::between("!loyal/changes/s/a!", "!loyal/changes/s/a\""))));
     EXPECT_FALSE(allows(client, Query(test::get("!loyal/changes/s!0"))));
     EXPECT_FALSE(allows(client, Query(test::between(rules_key, "~"))));

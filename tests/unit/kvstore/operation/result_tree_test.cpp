@@ -121,11 +121,11 @@ TEST(BlockResults, by_older_rules_the_execution_digest_has_the_results_in_it) {
     Submission submission;
     submission.operations = {put("k", "v")};
     const auto envelope = test::envelope_of(submission);
-    for (std::uint8_t rules = 0; rules <= consensus::execution_rules_newest; ++rules) {
+    for (std::uint8_t feature_version = 0; feature_version <= consensus::feature_version_newest; ++feature_version) {
         Machine machine;
-        const ExecutedBlock executed =
-            machine.execute(test::block_on(nullptr, {envelope}, test::start_ms + 1, consensus::View(0), rules));
-        const bool is_hashed = rules < consensus::execution_rules_lean_results;
+        const ExecutedBlock executed = machine.execute(
+            test::block_on(nullptr, {envelope}, test::start_ms + 1, consensus::View(0), feature_version));
+        const bool is_hashed = feature_version < consensus::feature_version_lean_results;
         EXPECT_EQ(executed.results->opening.results_root.is_zero(), !is_hashed);
         EXPECT_EQ(receipt_tree(*executed.results).value().digest == executed.digest, is_hashed);
     }

@@ -214,19 +214,19 @@ TEST_F(Rights, stored_clients_with_one_name_are_all_listed_and_all_removed) {
 
 TEST(KeyRotation, blocks_of_older_rules_list_and_remove_one_client_per_name) {
     Machine machine(an_operator_and_a_guest());
-    const auto by_old_rules = [&](const Operation& operation) {
+    const auto by_old_feature_version = [&](const Operation& operation) {
         const std::uint64_t number = machine.chain().size() + 1;
         const auto block = test::block_on(machine.chain().empty() ? nullptr : machine.chain().back(),
                                           {test::envelope_of({key_of('a'), number, 1, {operation}})},
-                                          test::start_ms + number, {}, consensus::execution_rules_block_budget - 1);
+                                          test::start_ms + number, {}, consensus::feature_version_block_budget - 1);
         return machine.execute(block).replies.at(0).outcomes.at(0);
     };
-    ASSERT_EQ(by_old_rules(test::put("k", "v")).status, Status::ok);
+    ASSERT_EQ(by_old_feature_version(test::put("k", "v")).status, Status::ok);
     store_as_client_b(machine, 'c');
-    const Outcome listed = by_old_rules(ClientQuery{});
+    const Outcome listed = by_old_feature_version(ClientQuery{});
     EXPECT_EQ(must(decode_client_report(listed.result)).clients.size(), 2U);
     EXPECT_EQ(machine.ask(ClientQuery{}).result, listed.result);
-    EXPECT_EQ(by_old_rules(ClientRemove{"b"}).status, Status::ok);
+    EXPECT_EQ(by_old_feature_version(ClientRemove{"b"}).status, Status::ok);
     EXPECT_EQ(machine->clients()->all_named("b"), std::vector{std::min(client_of('b'), client_of('c'))});
 }
 

@@ -23,7 +23,7 @@ class WorkBudget : public testing::Test {
     }
     ExecutedBlock execute(const std::vector<consensus::Envelope>& envelopes) {
         const auto parent = machine.chain().empty() ? nullptr : machine.chain().back();
-        const auto block = test::block_on(parent, envelopes, now_ms += step_ms, {}, rules);
+        const auto block = test::block_on(parent, envelopes, now_ms += step_ms, {}, feature_version);
         ExecutedBlock executed = machine.execute(block);
         EXPECT_TRUE(is_work_bounded(*block, executed.work, small)) << executed.work.operations.rows;
         return executed;
@@ -67,18 +67,18 @@ class WorkBudget : public testing::Test {
     }
 
     test::Machine machine{options()};
-    std::uint8_t rules = consensus::execution_rules_newest;
+    std::uint8_t feature_version = consensus::feature_version_newest;
     std::uint64_t sessions = 0, now_ms = test::start_ms, step_ms = 1;
 };
 
 TEST_F(WorkBudget, ranges_in_transactions_are_charged_from_rules_6_on) {
-    rules = consensus::execution_rules_block_budget - 1;
+    feature_version = consensus::feature_version_block_budget - 1;
     fill(0, 500);
     const ExecutedBlock old = execute({from('r', {counts(128)})});
     EXPECT_GT(old.work.operations.rows, 128U * 500);
     EXPECT_EQ(std::get<RangeResult>(parts(old.replies.at(0).outcomes.at(0)).back()).count, 500U);
 
-    rules = consensus::execution_rules_block_budget;
+    feature_version = consensus::feature_version_block_budget;
     const ExecutedBlock now = execute({from('r', {counts(128)})});
     EXPECT_LE(now.work.operations.rows, small.operation);
     const auto answers = parts(now.replies.at(0).outcomes.at(0));
@@ -223,10 +223,10 @@ TEST_F(FullBlock, a_revoke_that_fills_the_block_deletes_all_its_keys) {
 
 TEST_F(WorkBudget, the_list_of_leases_behind_the_highest_id_is_empty_from_rules_6_on) {
     const LeaseQuery behind_all{{}, LeaseId(UINT64_MAX)};
-    rules = consensus::execution_rules_block_budget - 1;
+    feature_version = consensus::feature_version_block_budget - 1;
     ASSERT_EQ(alone(LeaseGrant{60'000}).status, Status::ok);
     EXPECT_EQ(test::must(decode_lease_report(alone(behind_all).result)).leases.size(), 1U);
-    rules = consensus::execution_rules_block_budget;
+    feature_version = consensus::feature_version_block_budget;
     EXPECT_EQ(alone(behind_all).result, encode_lease_report({}));
     EXPECT_EQ(machine.ask(behind_all).result, encode_lease_report({}));
 }
@@ -275,7 +275,7 @@ TEST_F(WorkBudget, the_real_limits_afford_the_largest_delete_and_the_largest_lea
 
 TEST_F(WorkBudget, a_read_over_many_deleted_keys_ends_early_or_names_the_limit) {
     if (!tests_format_2()) {
-        rules = consensus::execution_rules_live_scans - 1;  // Later versions skip deleted keys.
+        feature_version = consensus::feature_version_live_scans - 1;  // Later versions skip deleted keys.
     }
     fill(0, 5'002);
     erase(1, 5'000);
@@ -324,10 +324,10 @@ TEST_F(WorkBudget, large_values_are_charged_by_their_size) {
 // The budget cannot charge for these markers, because each replica flushes them at another time.
 class ErasedMarkers : public WorkBudget, public testing::WithParamInterface<std::uint8_t> {};
 INSTANTIATE_TEST_SUITE_P(Version, ErasedMarkers,
-                         testing::Values(consensus::execution_rules_block_budget, consensus::execution_rules_newest));
+                         testing::Values(consensus::feature_version_block_budget, consensus::feature_version_newest));
 
 TEST_P(ErasedMarkers, are_passed_once) {
-    rules = GetParam();
+    feature_version = GetParam();
     fill(0, 1'000);
     machine.flush();
     erase(0, 1'000);

@@ -83,14 +83,15 @@ BlockGenerator::BlockGenerator(std::uint64_t seed, bool long_keys, bool proposal
         options_.organization_limit = {4, 4, 40, 400};
     }
     // Half of the seeds start with the newest rules; the others start with each older one in turn.
-    rules_ = static_cast<std::uint8_t>(seed % 2 == 0 ? consensus::execution_rules_newest
-                                                     : seed / 2 % consensus::execution_rules_newest);
+    feature_version_ = static_cast<std::uint8_t>(seed % 2 == 0 ? consensus::feature_version_newest
+                                                               : seed / 2 % consensus::feature_version_newest);
 }
 
 consensus::BlockPtr BlockGenerator::next_block(const StateMachine& state) {
     // The first block keeps the seed's version, so that a few consecutive seeds cover all versions.
-    if (rules_ < consensus::execution_rules_newest && dice_.one_in(12) && last_) {
-        rules_ = static_cast<std::uint8_t>(rules_ + 1 + dice_.below(consensus::execution_rules_newest - rules_));
+    if (feature_version_ < consensus::feature_version_newest && dice_.one_in(12) && last_) {
+        feature_version_ = static_cast<std::uint8_t>(feature_version_ + 1 +
+                                                     dice_.below(consensus::feature_version_newest - feature_version_));
     }
     now_ms_ += dice_.one_in(30) ? horizon_ms + 1 : dice_.any_of<std::uint64_t>({1, 1, 1, 700, 1'500});
     std::vector<consensus::Envelope> envelopes;
@@ -103,13 +104,14 @@ consensus::BlockPtr BlockGenerator::next_block(const StateMachine& state) {
             envelopes.push_back(std::move(next));
         }
     }
-    last_ = block_on(last_, envelopes, now_ms_, consensus::View(0), rules_);
+    last_ = block_on(last_, envelopes, now_ms_, consensus::View(0), feature_version_);
     return last_;
 }
 
 // Without a small work budget, a few heavy operations would take most of the test's time.
 bool BlockGenerator::affords_heavy_operations() const {
-    return rules_ >= consensus::execution_rules_block_budget && options_.work_limits.operation < WorkLimits().operation;
+    return feature_version_ >= consensus::feature_version_block_budget &&
+           options_.work_limits.operation < WorkLimits().operation;
 }
 
 // ---- Envelopes
@@ -133,7 +135,7 @@ consensus::Envelope BlockGenerator::envelope(const StateMachine& state) {
                               : administers   ? admin_operation()
                                               : data_operation(state);
         // One operation that does not parse invalidates its whole envelope.
-        if ((execution_rules_of(operation) <= rules_ && check_operation(operation)) || dice_.one_in(20)) {
+        if ((feature_version_of(operation) <= feature_version_ && check_operation(operation)) || dice_.one_in(20)) {
             operations.push_back(std::move(operation));
         }
     }

@@ -63,7 +63,7 @@ class BlockGenerator {
     bool governs_;  // True if membership changes make the cluster governed.
     PlainSignatures signatures_;
     StateMachineOptions options_;
-    std::uint8_t rules_ = 0;
+    std::uint8_t feature_version_ = 0;
     std::uint64_t now_ms_ = start_ms;
     consensus::BlockPtr last_;
     std::map<std::pair<crypto::PublicKey, std::uint64_t>, std::uint64_t> next_seq_;  // by client and session

@@ -42,14 +42,14 @@ class Consortium {
         return test::must(decode_usage_report(ask(client, UsageQuery{true}).result)).guests;
     }
 
-    Outcome by(char client, Operation operation, std::uint8_t rules = consensus::execution_rules_newest) {
+    Outcome by(char client, Operation operation, std::uint8_t feature_version = consensus::feature_version_newest) {
         const auto envelope =
             test::envelope_of({test::key_of(client), 2, ++sent_, {std::move(operation)}, soon(), sent_});
         const auto parent = machine.chain().empty() ? nullptr : machine.chain().back();
         const ExecutedBlock block =
-            rules == consensus::execution_rules_newest
+            feature_version == consensus::feature_version_newest
                 ? machine.execute({envelope})
-                : machine.execute(test::block_on(parent, {envelope}, machine.now_ms(), {}, rules));
+                : machine.execute(test::block_on(parent, {envelope}, machine.now_ms(), {}, feature_version));
         return block.replies.at(0).outcomes.at(0);
     }
     Status status(char client, Operation operation) { return by(client, std::move(operation)).status; }

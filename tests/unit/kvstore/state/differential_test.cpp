@@ -139,7 +139,7 @@ struct Coverage {
     std::set<std::size_t> succeeded;          // indexes of Operation
     std::set<std::size_t> succeeded_since_6;  // those among them in a form that needs feature version 6
     std::set<Status> statuses;
-    std::set<std::uint8_t> rules;
+    std::set<std::uint8_t> feature_versions;
     std::map<std::string, std::uint64_t> events;
 };
 
@@ -179,7 +179,7 @@ class DifferentialRun {
                 roots_.emplace(each.height, each.root);
             }
         }
-        coverage_.rules.insert(block->header.execution_rules);
+        coverage_.feature_versions.insert(block->header.execution_rules);
         for (const ExecutedOperationRef& each : chain_.back().second.results->operations) {
             coverage_.statuses.insert(each.outcome.status);
             coverage_.events["violation"] +=
@@ -192,7 +192,7 @@ class DifferentialRun {
             if (each.outcome.status == Status::ok) {
                 const Operation operation = decode_operations(each.operations, each.count)->at(each.index).operation;
                 coverage_.succeeded.insert(operation.index());
-                if (execution_rules_of(operation) == consensus::execution_rules_etcd_limits) {
+                if (feature_version_of(operation) == consensus::feature_version_etcd_limits) {
                     coverage_.succeeded_since_6.insert(operation.index());
                 }
             }
@@ -312,7 +312,7 @@ TEST(DifferentialExecution, a_disturbed_state_machine_equals_a_steady_one) {
     for (const Operation& added : std::vector<Operation>{Put{}, Txn{}, LeaseGrant{}, Compact{}}) {
         EXPECT_TRUE(coverage.succeeded_since_6.contains(added.index())) << added.index();
     }
-    EXPECT_EQ(coverage.rules.size(), consensus::execution_rules_newest + 1U);
+    EXPECT_EQ(coverage.feature_versions.size(), consensus::feature_version_newest + 1U);
     for (std::uint8_t number = 0; is_status(number); ++number) {
         EXPECT_TRUE(coverage.statuses.contains(Status(number))) << "no outcome was: " << to_string(Status(number));
     }

@@ -10,11 +10,11 @@ namespace {
 
 class EtcdFeatures : public testing::Test {
  protected:
-    Outcome by(char client, Operation operation, std::uint8_t rules = consensus::execution_rules_newest) {
+    Outcome by(char client, Operation operation, std::uint8_t feature_version = consensus::feature_version_newest) {
         const test::Submission submission{test::key_of(client), ++sessions, 1, {std::move(operation)}};
         const auto parent = machine.chain().empty() ? nullptr : machine.chain().back();
         const auto block =
-            test::block_on(parent, {test::envelope_of(submission)}, test::start_ms + sessions, {}, rules);
+            test::block_on(parent, {test::envelope_of(submission)}, test::start_ms + sessions, {}, feature_version);
         return machine.execute(block).replies.at(0).outcomes.at(0);
     }
     std::uint64_t grant(char client, std::uint64_t id = 0) {
@@ -43,9 +43,9 @@ TEST_F(EtcdFeatures, need_feature_version_6) {
                                      Txn{{}, {}, {Txn{{}, {Txn{}}, {}}}},
                                      LeaseGrant{60'000, LeaseId(7)},
                                      Compact{Revision(1), true}};
-    EXPECT_EQ(by('a', test::put("k", large.substr(1)), consensus::execution_rules_members).status, Status::ok);
+    EXPECT_EQ(by('a', test::put("k", large.substr(1)), consensus::feature_version_members).status, Status::ok);
     for (const Operation& operation : all) {
-        EXPECT_EQ(by('a', operation, consensus::execution_rules_members).status, Status::invalid);
+        EXPECT_EQ(by('a', operation, consensus::feature_version_members).status, Status::invalid);
     }
     for (const Operation& operation : all) {
         EXPECT_EQ(by('a', operation).status, Status::ok);

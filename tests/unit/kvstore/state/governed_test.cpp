@@ -324,14 +324,14 @@ TEST(GovernedCluster, a_departure_spares_a_key_that_was_written_before_feature_v
     cluster.change(cluster.with({granting('z', "c", "a", read_write)}));
     EXPECT_EQ(cluster.status('z', Put{bytes_of("a1"), {}, {}, limits::lease_ttl_ms_max}), Status::ok);
     const Put kept{.key = bytes_of("a1"), .value = bytes_of("2"), .keep_lease = true};
-    EXPECT_EQ(cluster.by('x', kept, consensus::execution_rules_governed).status, Status::ok);
+    EXPECT_EQ(cluster.by('x', kept, consensus::feature_version_governed).status, Status::ok);
     cluster.change(without_organization_c(cluster));
     EXPECT_EQ(cluster.machine.value("a1"), "2");
 }
 
 TEST(GovernedCluster, names_cannot_be_taken_across_organizations) {
     Consortium cluster;
-    EXPECT_EQ(cluster.by('x', ClientAdd{"b-old", test::key_of('o')}, consensus::execution_rules_governed).status,
+    EXPECT_EQ(cluster.by('x', ClientAdd{"b-old", test::key_of('o')}, consensus::feature_version_governed).status,
               Status::ok);
     EXPECT_EQ(cluster.status('x', ClientAdd{"b-app", test::key_of('q')}), Status::exists);
     EXPECT_EQ(cluster.status('y', ClientAdd{"b-app", test::key_of('q')}), Status::ok);
@@ -697,7 +697,7 @@ TEST(OrganizationLimits, below_feature_version_7_nothing_changes_and_earlier_hol
     invite_guests(cluster);
     cluster.restart();  // A real cluster never returns to an older version.
     const auto in_version_6 = [&](char client, const Operation& operation) {
-        return cluster.by(client, operation, consensus::execution_rules_governed).status;
+        return cluster.by(client, operation, consensus::feature_version_governed).status;
     };
     for (const Operation& operation :
          std::vector<Operation>{RightSuspend{"u", bytes_of("a"), right_write}, GuestLimit{"b"}, UsageQuery{true},
@@ -750,7 +750,7 @@ TEST(GovernedCluster, below_feature_version_6_a_policy_and_a_role_are_invalid_as
     for (const Operation& operation :
          std::vector<Operation>{cluster.proposal('x', roster), UsageQuery{}, RightGrant{"y", {}, right_auditor},
                                 RightRevoke{"y", {}, right_backup}}) {
-        EXPECT_EQ(cluster.by('x', operation, consensus::execution_rules_members).status, Status::invalid);
+        EXPECT_EQ(cluster.by('x', operation, consensus::feature_version_members).status, Status::invalid);
     }
 }
 

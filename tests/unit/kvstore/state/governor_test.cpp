@@ -136,7 +136,7 @@ TEST(Governor, timers_are_checked_and_need_feature_version_6) {
     roster.timers = consensus::TimerChange{consensus::Timers()};
     const auto under_version_5 = cluster.machine.execute(
         test::block_on(nullptr, {cluster.envelope('x', cluster.step(Step::propose, 'x', roster))},
-                       cluster.machine.now_ms(), consensus::View(0), consensus::execution_rules_members));
+                       cluster.machine.now_ms(), consensus::View(0), consensus::feature_version_members));
     EXPECT_EQ(under_version_5.replies.at(0).outcomes.at(0).status, Status::invalid);
 
     Roster stalling = roster;
@@ -249,7 +249,7 @@ TEST(Governor, below_feature_version_7_an_author_deletes_its_proposal_with_all_a
                                            {cluster.envelope('x', cluster.step(Step::propose, 'x', roster)),
                                             cluster.envelope('y', cluster.step(Step::approve, 'y', roster)),
                                             cluster.envelope('x', cluster.step(Step::withdraw, 'x', roster))},
-                                           cluster.machine.now_ms(), {}, consensus::execution_rules_governed));
+                                           cluster.machine.now_ms(), {}, consensus::feature_version_governed));
     EXPECT_EQ(encode_governance(cluster.state()), consensus::encode_governance({}));
 }
 
@@ -402,7 +402,7 @@ TEST(Schedule11, a_change_is_sent_past_the_tool_while_old_releases_take_part) {
         const consensus::BlockPtr parent = cluster.machine.chain().empty() ? nullptr : cluster.machine.chain().back();
         const std::uint64_t wall_ms = test::start_ms + cluster.machine.chain().size();
         const ExecutedBlock executed =
-            cluster.machine.execute(test::block_on(parent, {envelope}, wall_ms, {}, consensus::execution_rules_etcd));
+            cluster.machine.execute(test::block_on(parent, {envelope}, wall_ms, {}, consensus::feature_version_etcd));
         EXPECT_EQ(executed.governance, nullptr);
         return executed.replies.at(0).outcomes.at(0).status;
     };

@@ -13,15 +13,15 @@ using test::key_of;
 constexpr std::uint64_t now_ms = test::start_ms + 10'000;
 constexpr std::uint64_t latest_ms = now_ms - 250 - 1'000, earliest_ms = now_ms + 250;
 
-consensus::BlockPtr with_rules(const consensus::BlockPtr& block, std::uint8_t execution_rules) {
+consensus::BlockPtr with_feature_version(const consensus::BlockPtr& block, std::uint8_t version) {
     consensus::Header header = block->header;
-    header.execution_rules = execution_rules;
+    header.execution_rules = version;
     return test::must(consensus::make_block(test::test_context(), header, {}, block->body));
 }
 
 struct Lock {
-    explicit Lock(std::uint8_t execution_rules, std::vector<std::string> rules_off = {})
-        : rules(execution_rules), machine(test::two_clients(std::move(rules_off))) {
+    explicit Lock(std::uint8_t version, std::vector<std::string> rules_off = {})
+        : feature_version(version), machine(test::two_clients(std::move(rules_off))) {
         execute({envelope_of({key_of('a'), 1, 1, {LeaseGrant{1'000}}})}, latest_ms);
         execute({envelope_of({key_of('a'), 1, 2, {LockAcquire{bytes_of("lock"), LeaseId(1), {}}}}),
                  envelope_of({key_of('b'), 1, 1, {LeaseGrant{10'000}}}),
@@ -30,7 +30,7 @@ struct Lock {
     }
     ExecutedBlock execute(const std::vector<consensus::Envelope>& envelopes, std::uint64_t at_ms) {
         const auto parent = machine.chain().empty() ? nullptr : machine.chain().back();
-        return machine.execute(with_rules(test::block_on(parent, envelopes, at_ms), rules));
+        return machine.execute(with_feature_version(test::block_on(parent, envelopes, at_ms), feature_version));
     }
     [[nodiscard]] LeaseId holder() const {
         const QueryAnswer answer = machine.ask(LockQuery{bytes_of("lock")});
@@ -41,7 +41,7 @@ struct Lock {
         return test::must(decode_lease_report(answer.result)).leases.at(0).left_ms;
     }
 
-    std::uint8_t rules;
+    std::uint8_t feature_version;
     test::Machine machine;
 };
 

@@ -108,7 +108,7 @@ TEST(PrefixRules, only_approved_changes_write_below_an_approved_prefix) {
 TEST(PrefixRules, they_need_state_format_3_and_feature_version_7) {
     test::SharedRecords cluster(false);
     const ProposalStep step = cluster.proposing({test::rule_on("s/", seal_write_once)});
-    EXPECT_EQ(cluster.by('x', step, consensus::execution_rules_governed).status, Status::invalid);
+    EXPECT_EQ(cluster.by('x', step, consensus::feature_version_governed).status, Status::invalid);
     EXPECT_EQ(test::Consortium(std::nullopt, StateFormat::linked_tables).status('x', step), Status::invalid);
     EXPECT_EQ(cluster.status('x', step), Status::ok);
 }
@@ -138,7 +138,7 @@ TEST(PrefixRules, existing_rules_hold_in_a_block_of_an_older_feature_version) {
     cluster.enact({test::rule_on("s/k", seal_write_once)});
     EXPECT_EQ(cluster.status('x', test::put("s/k", "1")), Status::ok);
     for (const std::string_view key : {std::string_view("s/k"), rules_key}) {
-        EXPECT_EQ(cluster.by('x', test::del(key), consensus::execution_rules_governed).status, Status::denied);
+        EXPECT_EQ(cluster.by('x', test::del(key), consensus::feature_version_governed).status, Status::denied);
     }
 }
 

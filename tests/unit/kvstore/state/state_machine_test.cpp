@@ -433,14 +433,14 @@ TEST(ExecutedBlocks, leave_the_same_history_whether_their_changes_are_listed_or_
 }
 
 // Three blocks' worth of records, all compacted; the answer of the last block.
-ExecutedBlock compact_long_history(test::Machine& machine, std::uint8_t rules) {
+ExecutedBlock compact_long_history(test::Machine& machine, std::uint8_t feature_version) {
     for (int i = 0; i < 1'100; ++i) {
         machine.one(test::put("key", "value"));
     }
     test::Submission compaction;
     compaction.operations = {Compact{machine->revision()}};
     return machine.execute(test::block_on(machine.chain().back(), {test::envelope_of(compaction)}, machine.now_ms(),
-                                          consensus::View(0), rules));
+                                          consensus::View(0), feature_version));
 }
 
 std::optional<consensus::Hlc> due_after_restart(test::Machine& machine) {
@@ -453,7 +453,7 @@ std::optional<consensus::Hlc> due_after_restart(test::Machine& machine) {
 
 TEST(ExecutedBlocks, ask_for_the_next_one_until_what_was_compacted_is_dropped) {
     test::Machine machine;
-    const ExecutedBlock first = compact_long_history(machine, consensus::execution_rules_newest);
+    const ExecutedBlock first = compact_long_history(machine, consensus::feature_version_newest);
     EXPECT_EQ(first.due, first.hlc);
     EXPECT_EQ(due_after_restart(machine), first.hlc);
     EXPECT_TRUE(test::is_due_before_erasure(machine.execute_at({}, machine.now_ms() + 1).due));
@@ -464,7 +464,7 @@ TEST(ExecutedBlocks, ask_for_the_next_one_until_what_was_compacted_is_dropped) {
 TEST(ExecutedBlocks, ask_for_none_that_earlier_releases_would_refuse) {
     test::Machine machine;
     EXPECT_FALSE(
-        test::is_due_before_erasure(compact_long_history(machine, consensus::execution_rules_fast_commits).due));
+        test::is_due_before_erasure(compact_long_history(machine, consensus::feature_version_fast_commits).due));
     EXPECT_FALSE(test::is_due_before_erasure(due_after_restart(machine)));
 }
 

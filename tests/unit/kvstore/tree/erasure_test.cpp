@@ -90,7 +90,7 @@ class Erasure : public testing::Test {
     [[nodiscard]] bool holds_secret() const { return !files_with(folder_.path(), "SECRET").empty(); }
 
     consensus::CheckpointGrid grid_;
-    std::uint8_t version_ = consensus::execution_rules_newest;
+    std::uint8_t version_ = consensus::feature_version_newest;
     std::vector<std::uint64_t> extras_;  // The heights of the extra checkpoints so far.
     test::TemporaryFolder folder_;
     std::unique_ptr<LmdbStore> store_ =
@@ -212,7 +212,7 @@ TEST_F(ErasureByDefault, a_scheduled_round_takes_one_extra_checkpoint_and_few_bl
 }
 
 TEST_F(ErasureByDefault, feature_version_6_waits_for_regular_checkpoints_and_needs_disk_space) {
-    version_ = consensus::execution_rules_extra_checkpoints - 1;
+    version_ = consensus::feature_version_extra_checkpoints - 1;
     const Compact erase{.revision = write_and_delete_secret(), .erase = true};
     const auto takes_no_room = [&] {
         return must(machine_->admit(test::envelope_of({test::key_of('o'), 1, 1, {erase}, {now_ms_ + 9, 0}})))
@@ -222,7 +222,7 @@ TEST_F(ErasureByDefault, feature_version_6_waits_for_regular_checkpoints_and_nee
     EXPECT_EQ(idle(60'000), 1'000U);
     EXPECT_TRUE(extras_.empty() && holds_secret());
     EXPECT_FALSE(takes_no_room());
-    version_ = consensus::execution_rules_newest;
+    version_ = consensus::feature_version_newest;
     EXPECT_EQ(idle(60'000), 133U);
     EXPECT_FALSE(holds_secret());
     EXPECT_TRUE(takes_no_room());
@@ -236,7 +236,7 @@ TEST_F(ErasureByDefault, any_reader_gets_a_snapshot_for_a_proof_but_less_often_t
     EXPECT_EQ(execute({for_proof}, 'a'), Status::exhausted);
     EXPECT_EQ(execute({SnapshotTake{}}), Status::ok);
     now_ms_ += limits::proof_snapshot_pause_ms;
-    version_ = consensus::execution_rules_proof_snapshots - 1;
+    version_ = consensus::feature_version_proof_snapshots - 1;
     EXPECT_EQ(execute({for_proof}, 'a'), Status::invalid);
 }
 

@@ -14,15 +14,15 @@ namespace live_scans {
 using test::must;
 using Keys = std::vector<std::string>;
 
-constexpr std::uint8_t version_6 = consensus::execution_rules_tree;
-constexpr std::uint8_t version_7 = consensus::execution_rules_live_scans;
+constexpr std::uint8_t version_6 = consensus::feature_version_tree;
+constexpr std::uint8_t version_7 = consensus::feature_version_live_scans;
 constexpr std::uint64_t units_max = 2'000;
 
 // A state machine with a small work limit, which executes one envelope per block.
 class ScannedState : public test::SteppedState {
  public:
     explicit ScannedState(std::uint8_t version, StateFormat format = StateFormat::tree, std::size_t key_bytes = 0)
-        : SteppedState(options(), format), rules(version), key_bytes_(key_bytes) {}
+        : SteppedState(options(), format), feature_version(version), key_bytes_(key_bytes) {}
 
     [[nodiscard]] std::string key(std::uint64_t number) const {
         std::string made = "k" + std::to_string(100'000 + number);
@@ -34,7 +34,7 @@ class ScannedState : public test::SteppedState {
         submission.ack_low = next_seq_;
         next_seq_ += submission.operations.size();
         chain_.push_back(test::block_on(chain_.empty() ? nullptr : chain_.back(), {test::envelope_of(submission)},
-                                        test::start_ms + chain_.size(), {}, rules));
+                                        test::start_ms + chain_.size(), {}, feature_version));
         return execute(*chain_.back());
     }
     Outcome one(const Operation& operation) { return run({operation}).replies.at(0).outcomes.at(0); }
@@ -55,7 +55,7 @@ class ScannedState : public test::SteppedState {
     }
     [[nodiscard]] const std::vector<consensus::BlockPtr>& chain() const { return chain_; }
 
-    std::uint8_t rules;
+    std::uint8_t feature_version;
 
  private:
     static StateMachineOptions options() {
@@ -141,7 +141,7 @@ TEST(LiveScans, version_6_reaches_its_limit_at_the_same_key_as_release_0_3_0) {
         return test::between(state.key(units_max - deleted), state.key(units_max + 1));
     };
     for (const std::uint8_t version : {version_6, version_7}) {
-        state.rules = version;
+        state.feature_version = version;
         const Status beyond = version == version_6 ? Status::too_large : Status::ok;
         EXPECT_EQ(state.one(from(units_max / 2 - 2)).status, Status::ok);
         EXPECT_EQ(state.one(from(units_max / 2 - 1)).status, beyond);
@@ -159,7 +159,7 @@ TEST(LiveScans, a_restarted_replica_responds_to_fast_reads_like_the_others) {
         state.restart();
         consensus::Recovered recovered;
         recovered.blocks.push_back(state.chain().back());
-        state->recall_rules(recovered);
+        state->recall_feature_version(recovered);
         const QueryAnswer after = state.ask(test::between("k", "l"));
         EXPECT_EQ(after.status, version == version_6 ? Status::too_large : Status::ok);
         EXPECT_EQ(after.result, before.result);

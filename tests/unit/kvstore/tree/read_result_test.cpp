@@ -17,7 +17,7 @@ using test::must;
 
 class ReadState : public test::SteppedState {
  public:
-    explicit ReadState(std::uint8_t version = execution_rules_version_pages, StateFormat format = StateFormat::tree,
+    explicit ReadState(std::uint8_t version = feature_version_version_pages, StateFormat format = StateFormat::tree,
                        StateMachineOptions options = test::two_clients())
         : SteppedState(std::move(options), format), version_(version) {}
 
@@ -79,7 +79,7 @@ TEST(VersionPages, hold_the_same_items_as_a_plain_result) {
         if (seed % 3 == 0) {
             options.work_limits = {64, 100, 5'000};  // Reads of old revisions are interrupted.
         }
-        ReadState state(execution_rules_version_pages, StateFormat::tree, options);
+        ReadState state(feature_version_version_pages, StateFormat::tree, options);
         const int steps = seed == 1 ? 40 : 300;
         int pages = 0;
         for (int step = 0; step < steps; ++step) {
@@ -140,8 +140,8 @@ TEST(VersionPages, the_digest_covers_every_bit_and_the_length) {
 }
 
 TEST(VersionPages, need_the_permission_the_feature_version_and_format_3) {
-    ReadState current, earlier(execution_rules_version_pages - 1),
-        format_2(execution_rules_version_pages, StateFormat::linked_tables);
+    ReadState current, earlier(feature_version_version_pages - 1),
+        format_2(feature_version_version_pages, StateFormat::linked_tables);
     for (ReadState* state : {&current, &earlier, &format_2}) {
         state->write(test::put("k", "v"));
         EXPECT_EQ(state->versions(test::get("k")).digest.has_value(), state == &current);

@@ -136,8 +136,8 @@ class ChosenKeys : public testing::Test {
  protected:
     static constexpr std::uint64_t interval = 16;
 
-    void import(std::uint8_t rules) {
-        rules_ = rules;
+    void import(std::uint8_t feature_version) {
+        feature_version_ = feature_version;
         for (std::size_t first = 10; first < keys_.size(); first += 200) {
             std::vector<Operation> puts;
             for (std::size_t i = first; i < first + 200; ++i) {
@@ -152,7 +152,8 @@ class ChosenKeys : public testing::Test {
         test::Submission submission{test::key_of('o'), 1, next_seq_, std::move(operations)};
         submission.ack_low = next_seq_;
         next_seq_ += submission.operations.size();
-        last_ = test::block_on(last_, {test::envelope_of(submission)}, test::start_ms + next_seq_, {}, rules_);
+        last_ =
+            test::block_on(last_, {test::envelope_of(submission)}, test::start_ms + next_seq_, {}, feature_version_);
         const std::uint64_t before = test::roots_in(eager.store).current.next_node;
         expect_same_block(eager.execute(*last_), lazy.execute(*last_));
         eager.flush();
@@ -165,13 +166,13 @@ class ChosenKeys : public testing::Test {
  private:
     const std::vector<std::string> keys_ = test::chosen_keys(StateTable::keys, 1'610, false);
     std::size_t next_key_ = 0;
-    std::uint8_t rules_ = 0;
+    std::uint8_t feature_version_ = 0;
     consensus::BlockPtr last_;
     std::uint64_t next_seq_ = 1;
 };
 
 TEST_F(ChosenKeys, a_put_writes_few_nodes_and_replicas_agree_on_snapshots_and_checkpoints) {
-    import(consensus::execution_rules_provisional_nodes);
+    import(consensus::feature_version_provisional_nodes);
     EXPECT_LT(put_in_front(), 50U);
     ASSERT_TRUE(test::roots_in(eager.store).current.is_provisional);
     execute({SnapshotTake{}});
@@ -190,14 +191,14 @@ TEST_F(ChosenKeys, a_put_writes_few_nodes_and_replicas_agree_on_snapshots_and_ch
 }
 
 TEST_F(ChosenKeys, the_tree_stays_canonical_while_release_0_3_0_can_open_it) {
-    import(consensus::execution_rules_tree);
+    import(consensus::feature_version_tree);
     EXPECT_GT(put_in_front(), 150U);
     EXPECT_FALSE(test::roots_in(eager.store).current.is_provisional);
     EXPECT_EQ(eager.store.tables[tree_roots.index].size(), 1U);
 }
 
 TEST_F(ChosenKeys, a_repair_in_place_discards_the_provisional_nodes) {
-    import(consensus::execution_rules_provisional_nodes);
+    import(consensus::feature_version_provisional_nodes);
     execute({SnapshotTake{}});
     put_in_front();
     const TreeRoots before = test::roots_in(eager.store);

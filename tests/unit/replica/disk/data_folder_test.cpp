@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "base/files.h"
-#include "config/folder_rules.h"
+#include "config/folder_feature_version.h"
 #include "kvstore/format2/checkpoint_tables.h"
 #include "kvstore/log/frame_format.h"
 #include "kvstore/log/log_takeover.h"
@@ -146,9 +146,9 @@ TEST_F(DataFolderTest, the_log_of_release_2c1d6a4_becomes_files_and_keeps_its_vo
         ASSERT_TRUE(opened) << opened.error().message;
         EXPECT_EQ(opened->recovered.voting, voting);
         EXPECT_TRUE(opened->earlier_log) << "not before the cluster has newer rules";
-        EXPECT_EQ(config::read_folder_rules(data()).value(), 0);
+        EXPECT_EQ(config::read_folder_feature_version(data()).value(), 0);
     }
-    ASSERT_TRUE(config::raise_folder_rules(data(), consensus::execution_rules_newest));
+    ASSERT_TRUE(config::raise_folder_feature_version(data(), consensus::feature_version_newest));
     for (const bool room : {false, true, true}) {
         kvstore::write_instead = room ? nullptr : write_without_room_for_a_log;
         const auto opened = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
@@ -167,8 +167,8 @@ TEST_F(DataFolderTest, a_new_folder_has_the_newest_formats_and_one_of_a_later_re
     create();
     ASSERT_TRUE(open_data_folder(cluster_, {cluster_.cluster_id, 0}, data()));
     EXPECT_FALSE(kvstore::has_released_log(data() / "log"));
-    EXPECT_EQ(config::read_folder_rules(data()).value(), consensus::execution_rules_newest);
-    ASSERT_TRUE(config::raise_folder_rules(data(), consensus::execution_rules_newest + 1));
+    EXPECT_EQ(config::read_folder_feature_version(data()).value(), consensus::feature_version_newest);
+    ASSERT_TRUE(config::raise_folder_feature_version(data(), consensus::feature_version_newest + 1));
     const StartError error = failure();
     EXPECT_EQ(error.code, FatalCode::data_foreign);
     EXPECT_NE(error.message.find("later release"), std::string::npos) << error.message;

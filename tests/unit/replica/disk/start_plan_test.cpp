@@ -5,7 +5,7 @@
 #include <sys/stat.h>
 
 #include "config/data_directory.h"
-#include "config/folder_rules.h"
+#include "config/folder_feature_version.h"
 #include "replica/disk/data_folder.h"
 #include "tests/unit/base/temporary_folder.h"
 #include "tests/unit/base/unprivileged.h"
@@ -86,7 +86,7 @@ TEST_F(StartPlanTest, init_refuses_any_trace_of_an_earlier_start) {
     cluster_ = config::test::sample_cluster(4, consensus::StateFormat::linked_tables);
     birth_.cluster_id = cluster_.cluster_id;
     ASSERT_TRUE(prepare(StartMode::init));
-    ASSERT_TRUE(config::raise_folder_rules(data_, 1));
+    ASSERT_TRUE(config::raise_folder_feature_version(data_, 1));
     expect_refusal(StartMode::init, FatalCode::data_foreign, "not empty");
 }
 

@@ -265,7 +265,7 @@ Bytes long_proposal(const consensus::ClusterContext& context, ReplicaIndex leade
     header.body_root = consensus::body_root_of(*body);
     header.body_bytes = static_cast<std::uint32_t>(body->size());
     header.envelopes = signatures;
-    header.execution_rules = consensus::execution_rules_newest;
+    header.execution_rules = consensus::feature_version_newest;
     const auto signature = key_pair_of(static_cast<std::uint8_t>(leader.value + 1))
                                .sign(consensus::signed_bytes(context, consensus::SignDomain::propose,
                                                              consensus::header_id(context, header).view()));

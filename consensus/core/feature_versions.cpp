@@ -1,4 +1,4 @@
-#include "consensus/core/known_rules.h"
+#include "consensus/core/feature_versions.h"
 
 #include <functional>
 
@@ -11,39 +11,39 @@ constexpr std::uint64_t word_lasts_heartbeats = 40;
 
 }  // namespace
 
-void KnownRules::told(MemberIndex from, const Heartbeat& message, std::uint64_t tick) {
+void FeatureVersions::told(MemberIndex from, const Heartbeat& message, std::uint64_t tick) {
     Peer& peer = peers_[from];
-    peer.word = RulesWord::of(message.execution_rules);
+    peer.word = VersionReport::of(message.execution_rules);
     peer.counts_until = tick + setup_.ticks_of(word_lasts_heartbeats * setup_.options.heartbeat_ms);
 }
 
-void KnownRules::committed(const Header* header) {
+void FeatureVersions::committed(const Header* header) {
     if (header != nullptr) {
         in_force_ = header->execution_rules;
     }
 }
 
-std::uint8_t KnownRules::own() const {
-    return setup_.options.upgrade.held ? in_force_ : setup_.options.execution_rules;
+std::uint8_t FeatureVersions::own() const {
+    return setup_.options.upgrade.held ? in_force_ : setup_.options.feature_version;
 }
 
-RulesWord KnownRules::word_of(MemberIndex peer, std::uint64_t tick) const {
-    return tick < peers_[peer].counts_until ? peers_[peer].word : RulesWord();
+VersionReport FeatureVersions::word_of(MemberIndex peer, std::uint64_t tick) const {
+    return tick < peers_[peer].counts_until ? peers_[peer].word : VersionReport();
 }
 
-bool KnownRules::is_waited_for(ReplicaIndex member) const {
+bool FeatureVersions::is_waited_for(ReplicaIndex member) const {
     return !setup_.is_self(member) && (setup_.options.upgrade.without & bit_of(member.value)) == 0;
 }
 
-std::uint8_t KnownRules::everybody(std::uint64_t tick) const {
-    std::uint8_t rules = own();
+std::uint8_t FeatureVersions::everybody(std::uint64_t tick) const {
+    std::uint8_t version = own();
     for (const MemberIndex member : setup_.members) {
-        rules = is_waited_for(member) ? std::min(rules, word_of(member, tick).own) : rules;
+        version = is_waited_for(member) ? std::min(version, word_of(member, tick).own) : version;
     }
-    return rules;
+    return version;
 }
 
-std::uint8_t KnownRules::witnessed_by(std::size_t count, std::uint64_t tick) const {
+std::uint8_t FeatureVersions::witnessed_by(std::size_t count, std::uint64_t tick) const {
     std::vector<std::uint8_t> said;
     said.reserve(peers_.size());
     for (const MemberIndex member : setup_.members) {
@@ -57,22 +57,22 @@ std::uint8_t KnownRules::witnessed_by(std::size_t count, std::uint64_t tick) con
 // A new cluster starts at the newest version, whatever a Byzantine replica reports. A later upgrade needs a quorum of
 // replicas to confirm that all members are ready. At least w of them are correct, and send the same confirmation to the
 // voters.
-std::uint8_t KnownRules::to_propose(Height parent, std::uint64_t tick) const {
+std::uint8_t FeatureVersions::to_propose(Height parent, std::uint64_t tick) const {
     return is_birth(parent) || !setup_.rules.has("N2-rules") ? own()
                                                              : std::min(own(), witnessed_by(setup_.quorum.q, tick));
 }
 
 // A version is acceptable if this replica has seen that all members are ready for it, or if w replicas confirm that,
 // one of which is correct.
-std::uint8_t KnownRules::to_accept(std::uint64_t tick) const {
-    return !setup_.rules.has("N3-rules") ? execution_rules_newest
+std::uint8_t FeatureVersions::to_accept(std::uint64_t tick) const {
+    return !setup_.rules.has("N3-rules") ? feature_version_newest
                                          : std::max(everybody(tick), witnessed_by(setup_.quorum.w, tick));
 }
 
 // An older version is accepted only if w members report that they support nothing newer, so that one of them is
 // correct. A member that has sent no heartbeat counts as up to date. In crash mode the primary is trusted. A replica
 // whose own first block failed accepts any version, because a quorum may need a member that runs an older release.
-std::uint8_t KnownRules::oldest_at_birth(std::uint64_t tick) const {
+std::uint8_t FeatureVersions::oldest_at_birth(std::uint64_t tick) const {
     if (setup_.crash_mode || proposed_first_block_ || !setup_.rules.has("N3-birth")) {
         return 0;
     }
@@ -85,9 +85,9 @@ std::uint8_t KnownRules::oldest_at_birth(std::uint64_t tick) const {
     return said[setup_.quorum.w - 1];
 }
 
-RulesStatus KnownRules::status(const Header* committed, std::uint64_t tick) const {
-    RulesStatus status;
-    status.newest = setup_.options.execution_rules;
+FeatureVersionStatus FeatureVersions::status(const Header* committed, std::uint64_t tick) const {
+    FeatureVersionStatus status;
+    status.newest = setup_.options.feature_version;
     const UpgradeStance& upgrade = setup_.options.upgrade;
     const std::uint8_t presumed = upgrade.under_way ? std::max(in_force_, upgrade.from) : status.newest;
     status.in_force = committed != nullptr && committed->height.value > 0 ? committed->execution_rules : presumed;

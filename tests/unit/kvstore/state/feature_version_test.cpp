@@ -7,14 +7,15 @@
 namespace loyal::kvstore {
 namespace {
 
-class RulesFour : public testing::Test {
+class FeatureVersionFour : public testing::Test {
  protected:
     std::vector<Outcome> by(char client, std::vector<Operation> operations,
-                            std::uint8_t rules = consensus::execution_rules_newest) {
+                            std::uint8_t feature_version = consensus::feature_version_newest) {
         const test::Submission submission{test::key_of(client), ++sessions, 1, std::move(operations)};
         const auto parent = machine.chain().empty() ? nullptr : machine.chain().back();
         return machine
-            .execute(test::block_on(parent, {test::envelope_of(submission)}, test::start_ms + sessions, {}, rules))
+            .execute(
+                test::block_on(parent, {test::envelope_of(submission)}, test::start_ms + sessions, {}, feature_version))
             .replies.at(0)
             .outcomes;
     }
@@ -35,7 +36,7 @@ class RulesFour : public testing::Test {
     std::uint64_t sessions = 0, filled = 0;
 };
 
-TEST_F(RulesFour, an_older_block_executes_nothing_of_an_envelope_that_needs_them) {
+TEST_F(FeatureVersionFour, an_older_block_executes_nothing_of_an_envelope_that_needs_them) {
     const std::vector<Operation> all{selection(),
                                      swap("v"),
                                      compare_all,
@@ -54,7 +55,7 @@ TEST_F(RulesFour, an_older_block_executes_nothing_of_an_envelope_that_needs_them
     }
 }
 
-TEST_F(RulesFour, what_tells_of_keys_needs_the_right_to_read_them) {
+TEST_F(FeatureVersionFour, what_tells_of_keys_needs_the_right_to_read_them) {
     const Txn erase{{}, {Delete{.key = bytes_of("k"), .want_previous = true}}, {}};
     (void)by('o', {RightGrant{"w", bytes_of("a"), right_read}});
     Txn compare = compare_all;
@@ -65,7 +66,7 @@ TEST_F(RulesFour, what_tells_of_keys_needs_the_right_to_read_them) {
     }
 }
 
-TEST_F(RulesFour, a_retry_is_told_the_path) {
+TEST_F(FeatureVersionFour, a_retry_is_told_the_path) {
     Txn txn{{}, {test::put("k", std::string(100, 'v')), test::get("k")}, {}};
     TxnPath path{true, {}};
     for (std::uint64_t i = 2; i < limits::txn_parts_max; ++i) {
@@ -80,7 +81,7 @@ TEST_F(RulesFour, a_retry_is_told_the_path) {
               (TxnResult{true, std::nullopt, path}));
 }
 
-TEST_F(RulesFour, a_range_that_is_too_long_is_neither_sorted_nor_compared) {
+TEST_F(FeatureVersionFour, a_range_that_is_too_long_is_neither_sorted_nor_compared) {
     fill(range_count_max / 2);
     fill(range_count_max / 2);
     EXPECT_EQ(machine.read(selection()).total, range_count_max);
@@ -96,18 +97,18 @@ TEST_F(RulesFour, a_range_that_is_too_long_is_neither_sorted_nor_compared) {
 }
 
 // A record that is dropped leaves a mark in the overlay until that is written, which each replica does when it likes.
-TEST_F(RulesFour, how_much_a_block_may_read_does_not_depend_on_what_was_written) {
+TEST_F(FeatureVersionFour, how_much_a_block_may_read_does_not_depend_on_what_was_written) {
     fill(2 * block_scan_max / limits::envelope_ops_max);
     machine.flush();
     (void)by('a', {Delete{{}, Bytes()}});
     (void)by('a', {Compact{machine->revision()}});
     const std::vector<Operation> reads(limits::envelope_ops_max, test::between("", ""));
-    const Status unwritten = by('a', reads, consensus::execution_rules_etcd).back().status;
+    const Status unwritten = by('a', reads, consensus::feature_version_etcd).back().status;
     machine.flush();
-    EXPECT_EQ(by('a', reads, consensus::execution_rules_etcd).back().status, unwritten);
+    EXPECT_EQ(by('a', reads, consensus::feature_version_etcd).back().status, unwritten);
 }
 
-TEST_F(RulesFour, versions_name_their_authors_when_asked) {
+TEST_F(FeatureVersionFour, versions_name_their_authors_when_asked) {
     (void)by('a', {test::put("k", "1")}, 3);
     (void)by('a', {test::put("k", "2")});
     (void)by('b', {test::del("k")});
