@@ -61,7 +61,7 @@ void ClusterView::guess_primary() {
     }
     std::sort(known.begin(), known.end(), std::greater<>());
     view_ = known[known.size() >= quorum.w ? quorum.w - 1 : 0];
-    primary_ = consensus::leader_of(view_, quorum.n);
+    primary_ = consensus::primary_of(view_, quorum.n);
 }
 
 void ClusterView::set_takes(ReplicaIndex replica, Takes what) {

@@ -102,8 +102,8 @@ struct CoreState {
     BlockRef committed;
     Height executed;
     Lock lock;
-    ReplicaIndex leader;
-    bool is_leader = false;       // True if this replica is the primary and is currently allowed to propose.
+    ReplicaIndex primary;
+    bool is_primary = false;      // True if this replica is the primary and is currently allowed to propose.
     bool in_view_change = false;  // True if this replica has sent VIEW-CHANGE and is waiting for NEW-VIEW.
     std::size_t pending_envelopes = 0;
     std::uint64_t view_changes = 0;

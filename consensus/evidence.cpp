@@ -254,7 +254,7 @@ std::optional<Evidence> evidence_of_body(const MessageVerifier& verifier, const 
     statement.header = header;
     statement.signature = signature;
     Evidence evidence{EvidenceKind::bad_proposal,
-                      leader_of(header.view, verifier.membership().replicas.size()),
+                      primary_of(header.view, verifier.membership().replicas.size()),
                       encode_signed_header(statement),
                       {},
                       {}};

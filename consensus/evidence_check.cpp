@@ -30,7 +30,7 @@ Result<SignedHeader> check_header(const MessageVerifier& verifier, const Evidenc
         return statement;
     }
     const Membership& membership = verifier.membership();
-    if (leader_of(statement->header.view, membership.replicas.size()) != evidence.culprit) {
+    if (primary_of(statement->header.view, membership.replicas.size()) != evidence.culprit) {
         return unproven("the accused replica is not the primary of the block's view");
     }
     const crypto::Digest id = header_id(membership.context, statement->header);

@@ -219,7 +219,7 @@ struct Rejected {
 };
 struct ViewEntered {
     View view;
-    ReplicaIndex leader;
+    ReplicaIndex primary;
 };
 // A message for the replica's diagnostic log.
 struct Trace {

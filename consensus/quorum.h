@@ -37,8 +37,12 @@ static_assert(Quorum::of(FaultModel::byzantine, 6).q == 4 && Quorum::of(FaultMod
 static_assert(Quorum::of(FaultModel::byzantine, 31).q == 21);
 static_assert(Quorum::of(FaultModel::crash, 3).q == 2 && Quorum::of(FaultModel::crash, 5).q == 3);
 
-[[nodiscard]] inline ReplicaIndex leader_of(View view, std::size_t n) {
+[[nodiscard]] inline ReplicaIndex primary_of(View view, std::size_t n) {
     return ReplicaIndex(static_cast<std::uint16_t>(view.value % n));
+}
+// The name that releases up to 0.3.0 gave this function.
+[[nodiscard]] inline ReplicaIndex leader_of(View view, std::size_t n) {
+    return primary_of(view, n);
 }
 
 }  // namespace loyal::consensus

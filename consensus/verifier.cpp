@@ -199,7 +199,8 @@ bool MessageVerifier::has_primary_signature(const Block& block) const {
         const Membership then = membership_.in(epoch_of(block.header.view));
         return MessageVerifier(then, signatures_).has_primary_signature(block);
     }
-    return signature_ok(leader_of(block.header.view, quorum_.n), SignDomain::propose, block.id.view(), block.signature);
+    return signature_ok(primary_of(block.header.view, quorum_.n), SignDomain::propose, block.id.view(),
+                        block.signature);
 }
 
 Result<void> MessageVerifier::check_checkpoint(const CheckpointProof& proof) const {

@@ -57,7 +57,7 @@ Result<void> check_view_change_content(const Membership& membership, const ViewC
 // must not be an assertion, because a peer can cause it.
 Result<void> check_new_view_content(const Membership& membership, const NewView& message, const RuleSet& rules) {
     const Quorum quorum = under_rules(membership.quorum(), rules);
-    if (guard("new-view-primary", message.leader != leader_of(message.view, quorum.n))) {
+    if (guard("new-view-primary", message.leader != primary_of(message.view, quorum.n))) {
         return rejected("new view is not from the primary of its view");
     }
     if (guard("new-view-size", message.view_changes.size() > quorum.n)) {
@@ -99,7 +99,7 @@ class MessageVerifier::Builder {
     // Checks the conditions for accepting a proposal that do not depend on the replica's state (N3).
     Result<Propose> build(Propose message) {
         auto& [block, committed] = message;
-        if (guard("proposal-sender", from_ != leader_of(block->header.view, verifier_.quorum_.n))) {
+        if (guard("proposal-sender", from_ != primary_of(block->header.view, verifier_.quorum_.n))) {
             return rejected("proposal from a replica that is not the primary of its view");
         }
         if (!crash_model_ && guard("proposal-signature", !verifier_.signature_ok(from_, SignDomain::propose,

@@ -42,22 +42,23 @@ ReplicaBits without_lonely(const Participations& participations, ReplicaBits mem
 
 ReplicaBits working_quorum(FaultModel model, const Participations& participations) {
     const Quorum quorum = Quorum::of(model, participations.size());
-    for (std::size_t leader = 0; leader < participations.size(); ++leader) {
-        if (!participations[leader] || leader_of(participations[leader]->view, participations.size()).value != leader) {
+    for (std::size_t primary = 0; primary < participations.size(); ++primary) {
+        if (!participations[primary] ||
+            primary_of(participations[primary]->view, participations.size()).value != primary) {
             continue;
         }
         ReplicaBits members = 0;
         for (std::size_t i = 0; i < participations.size(); ++i) {
             if (participations[i] && participations[i]->votes &&
-                participations[i]->view == participations[leader]->view) {
+                participations[i]->view == participations[primary]->view) {
                 members |= bit_of(i);
             }
         }
-        members = circle_of(participations, leader, members);
+        members = circle_of(participations, primary, members);
         if (model == FaultModel::byzantine) {
             members = without_lonely(participations, members, quorum);
         }
-        if ((members & bit_of(leader)) != 0 && is_quorum(members, quorum)) {
+        if ((members & bit_of(primary)) != 0 && is_quorum(members, quorum)) {
             return members;
         }
     }

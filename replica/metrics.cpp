@@ -175,7 +175,7 @@ void add_protocol(Page& page, const Report& report) {
                "Uptime of this process if it supports a newer cluster feature version than the active one, else 0.",
                upgrade_pending_s(report));
     page.gauge("loyal_is_primary", "1 if this replica is the primary and can propose blocks, else 0.",
-               report.core.is_leader ? 1 : 0);
+               report.core.is_primary ? 1 : 0);
     page.gauge("loyal_committed_height", "Height of the highest block known to be committed.",
                report.core.committed.height.value);
     page.gauge("loyal_prepared_height", "Height of the last block that this replica voted to prepare.",

@@ -289,7 +289,7 @@ std::string role_of(const Report& report) {
     if (is_far_behind(report)) {
         return "recovering";
     }
-    return report.core.is_leader ? "primary" : "backup";
+    return report.core.is_primary ? "primary" : "backup";
 }
 
 double upgrade_pending_s(const Report& report) {

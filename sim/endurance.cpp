@@ -86,7 +86,7 @@ bool Endurance::is_excused(const Seat& seat, ReplicaIndex replica, const consens
                            const ChainChecker& chain) const {
     const auto own = chain.id_at(status.prep.height);
     return status.amnesiac || status.halted || !status.state_lost.empty() || seat.installed || seat.away ||
-           (crash_mode_ && status.leader == replica) ||
+           (crash_mode_ && status.primary == replica) ||
            (status.in_view_change && (betrayed_ || status.promised == seat.promised_before)) ||
            (own && *own != status.prep.id);
 }
@@ -149,13 +149,13 @@ Finding Endurance::judge_share(Seat& seat, ReplicaIndex replica) {
 
 void Endurance::entered(View view, TimeUs now) {
     const View former = std::exchange(view_, view);
-    const ReplicaIndex leader = consensus::leader_of(former, seats_.size());
-    if (begun_ && now >= begin_us_ + settle_us_ && !ended_.contains(former) && correct_[leader.value]) {
+    const ReplicaIndex primary = consensus::primary_of(former, seats_.size());
+    if (begun_ && now >= begin_us_ + settle_us_ && !ended_.contains(former) && correct_[primary.value]) {
         deposed_.emplace(former, now);
     }
 }
 
-Finding Endurance::leaders(TimeUs now) {
+Finding Endurance::primaries(TimeUs now) {
     const auto deposed = std::count_if(deposed_.begin(), deposed_.end(), [now](const auto& each) {
         return now - each.second >= execution_max;
     });  // of its last block
@@ -166,7 +166,7 @@ Finding Endurance::leaders(TimeUs now) {
     const View last = deposed_.rbegin()->first;
     return fmt::format(
         "DEPOSED: {} correct primaries were replaced after the faults ended, most recently replica {} in view {}",
-        longest_.deposed, consensus::leader_of(last, seats_.size()).value, last.value);
+        longest_.deposed, consensus::primary_of(last, seats_.size()).value, last.value);
 }
 
 // ---- Requests

@@ -37,7 +37,7 @@ class Endurance {
     // ---- Liveness checks, each of which returns a description of the violation if a bound is exceeded
     [[nodiscard]] Finding step(consensus::ReplicaIndex replica, const consensus::CoreState& status,
                                const ChainChecker& chain);
-    [[nodiscard]] Finding leaders(TimeUs now);
+    [[nodiscard]] Finding primaries(TimeUs now);
     [[nodiscard]] Finding waits(std::size_t client, TimeUs since, TimeUs now);
 
     // The worst liveness figures observed in the run. They show how close it came to the enforced limits.

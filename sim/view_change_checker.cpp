@@ -108,7 +108,7 @@ Finding ViewChangeChecker::entered(consensus::View view, TimeUs now) {
     }
     Finding finding;
     for (; view_ < view && !finding; view_ = view_.next()) {
-        const Turn turn{consensus::leader_of(view_, quorum_.n), requested_.lower_bound(view_)->second,
+        const Turn turn{consensus::primary_of(view_, quorum_.n), requested_.lower_bound(view_)->second,
                         requested_.upper_bound(view_)->second};
         if (!is_justified(turn, now) && judges_) {
             judges_ = false;  // one finding per run

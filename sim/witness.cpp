@@ -38,8 +38,10 @@ void Witness::stepped(std::uint16_t who, SimReplica& replica, const consensus::C
                      {{"view", as_double(now.promised.value)}}});
     }
     if (now.entered != before.entered) {
-        tell_if_new(
-            {"entered", who, {}, {{"view", as_double(now.entered.value)}, {"leader", as_double(stance.leader.value)}}});
+        tell_if_new({"entered",
+                     who,
+                     {},
+                     {{"view", as_double(now.entered.value)}, {"leader", as_double(stance.primary.value)}}});
     }
     if (now.state != before.state) {
         tell_if_new({"state", who, {{"state", now.state}}});

@@ -504,7 +504,7 @@ void World::stop() {
 
 // Tops up the clients' workload while the steady load lasts, and checks that no request waits too long.
 void World::keep_load() {
-    if (const Finding finding = endurance_.leaders(scheduler_.now())) {
+    if (const Finding finding = endurance_.primaries(scheduler_.now())) {
         only_slow_ = only_slow_ || !failure_;
         violation(*finding);
     }

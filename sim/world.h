@@ -232,7 +232,7 @@ class World final : private ClientWorld {
         return consensus::ReplicaIndex(static_cast<std::uint16_t>(host.address));
     }
     [[nodiscard]] consensus::ReplicaIndex primary() const {
-        return consensus::leader_of(highest_view_, membership_.replicas.size());
+        return consensus::primary_of(highest_view_, membership_.replicas.size());
     }
     [[nodiscard]] Host& member_at(consensus::ReplicaIndex index) {
         return *holder_of(membership_.replicas.at(index.value));

@@ -243,8 +243,8 @@ void World::on_step(Host& host, const consensus::CoreState& status) {
     record.views = {status.promised, status.entered};
     if (status.entered > highest_view_) {
         highest_view_ = status.entered;
-        observe(Observer::Happening::view, status.leader,
-                fmt::format("view {}, primary {}", highest_view_.value, status.leader.value));
+        observe(Observer::Happening::view, status.primary,
+                fmt::format("view {}, primary {}", highest_view_.value, status.primary.value));
         endurance_.entered(status.entered, scheduler_.now());
         traffic_.view_changed();
     }
@@ -309,7 +309,7 @@ void World::check_traffic() {
 
 void World::note_disturbances() {
     const std::size_t n = membership_.replicas.size();
-    const ReplicaIndex next = consensus::leader_of(disturbances_.requested(), n);
+    const ReplicaIndex next = consensus::primary_of(disturbances_.requested(), n);
     // A membership change lasts until every correct member and every client has learned of it.
     bool is_disturbed = drops || parts || is_changing() ||
                         std::ranges::any_of(client_memberships_, [this](const consensus::Membership& known) {

@@ -97,14 +97,14 @@ bool World::is_among(std::uint32_t mask, const Host& host) const {
 std::vector<Host*> World::hosts_of(const faults::Order& order) {
     using Role = faults::Who::Role;
     const faults::Who& who = order.who;
-    Host& leader = member_at(primary());
+    Host& primary_host = member_at(primary());
     std::vector<Host*> found;
     for (Host& host : hosts_) {
         const bool is_named = std::find(who.ids.begin(), who.ids.end(), host.number) != who.ids.end();
         if (!host.has_own_address()) {
             continue;
         }
-        if (who.role == Role::backup && &host != &leader && host.up() && host.is_correct()) {
+        if (who.role == Role::backup && &host != &primary_host && host.up() && host.is_correct()) {
             return {&host};
         }
         if (who.role == Role::dead ? !host.up() : who.role == Role::ids && who.everybody()) {
@@ -113,7 +113,8 @@ std::vector<Host*> World::hosts_of(const faults::Order& order) {
             found.push_back(damages_disk(order) ? &host : &planned_host(host.party));
         }
     }
-    return who.role == Role::primary || who.role == Role::backup ? std::vector{&leader} : found;  // no backup is left
+    return who.role == Role::primary || who.role == Role::backup ? std::vector{&primary_host}
+                                                                 : found;  // no backup is left
 }
 
 void World::apply(std::size_t index) {

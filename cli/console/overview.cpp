@@ -95,7 +95,7 @@ Json overview_of(const config::Cluster& cluster, const Json& status) {
         overview[field] = status[field];
     }
     overview["primary"] = view && status["taking_part"] >= quorum.q
-                              ? Json(cluster.replicas[consensus::leader_of(*view, quorum.n).value].id)
+                              ? Json(cluster.replicas[consensus::primary_of(*view, quorum.n).value].id)
                               : Json();
     overview["height"] = height ? Json(*height) : Json();
     overview["change"] = text_or_null(json_field(status["change"], "id"), message_bytes_max);

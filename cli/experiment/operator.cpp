@@ -174,7 +174,7 @@ std::optional<std::uint16_t> Operator::primary() const {
     const consensus::Quorum quorum = cluster().membership().quorum();
     for (const auto& [view, count] : reports) {
         if (count >= quorum.w) {
-            return cluster().replicas[consensus::leader_of(consensus::View(view), quorum.n).value].id;
+            return cluster().replicas[consensus::primary_of(consensus::View(view), quorum.n).value].id;
         }
     }
     return std::nullopt;

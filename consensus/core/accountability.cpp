@@ -55,7 +55,7 @@ Accountability::Proofs Accountability::examine(const NewView& message) {
 }
 
 Accountability::Proofs Accountability::examine(const Block& first, const Block& second) {
-    return examine(evidence_of_proposals(setup_.leader_of(first.header.view), first, second));
+    return examine(evidence_of_proposals(setup_.primary_of(first.header.view), first, second));
 }
 
 Accountability::Proofs Accountability::examine(const Evidence& evidence) {

@@ -140,8 +140,8 @@ bool Amnesia::somebody_recovers(std::uint64_t tick) const {
 // All correct replicas receive the same RECOVER and entered this view at about the same time, so they request the next
 // view together (A4). They first let the view last for a while, so that a flood of RECOVER messages cannot force
 // constant view changes. That does not apply if the primary itself is recovering, because it cannot lead.
-bool Amnesia::wants_next_view(MemberIndex leader, bool may_cut, std::uint64_t tick) const {
-    return may_cut || !setup_.rules.has("A4-rate") ? somebody_recovers(tick) : recovers(questions_[leader], tick);
+bool Amnesia::wants_next_view(MemberIndex primary, bool may_cut, std::uint64_t tick) const {
+    return may_cut || !setup_.rules.has("A4-rate") ? somebody_recovers(tick) : recovers(questions_[primary], tick);
 }
 
 }  // namespace loyal::consensus

@@ -63,7 +63,7 @@ class Amnesia {
         return recovers(questions_[peer], tick);
     }
     // `may_cut` is true if the current view has lasted long enough to be ended for a recovering backup replica.
-    [[nodiscard]] bool wants_next_view(MemberIndex leader, bool may_cut, std::uint64_t tick) const;
+    [[nodiscard]] bool wants_next_view(MemberIndex primary, bool may_cut, std::uint64_t tick) const;
 
  private:
     struct Question {

@@ -129,7 +129,7 @@ std::uint64_t CatchUp::transit_ms(const Position& position) const {
     }
     const std::uint64_t heartbeat_ms = setup_.options.heartbeat_ms;
     if (distances_.is_wide_area()) {
-        return heartbeat_ms + distances_.reach_ms(setup_.leader_of(position.entered));
+        return heartbeat_ms + distances_.reach_ms(setup_.primary_of(position.entered));
     }
     return is_fed(position) || flow_.proposed_within(heartbeat_ms, now_ms_) ? heartbeat_ms : 0;
 }
@@ -151,7 +151,7 @@ bool CatchUp::is_stale(const Position& position) const {
     if (awaited_ <= position.now.committed) {
         return false;
     }
-    const ReplicaIndex primary = setup_.leader_of(position.entered);
+    const ReplicaIndex primary = setup_.primary_of(position.entered);
     const std::uint64_t slow_start_ms =
         ProposalFlow::doublings(limits::body_bytes_target) * distances_.reach_ms(primary);
     return now_ms_ - awaited_ms_ > setup_.options.heartbeat_ms + slow_start_ms +
@@ -189,7 +189,7 @@ RangeScheduler::Demand CatchUp::demand(const Position& position) const {
     const std::uint64_t transit = transit_ms(position);
     const auto aged_of = [&](const Reports& peer) { return transit == 0 ? peer.latest : peer.aged; };
     std::vector<std::uint64_t> latest_heights, aged_heights, witnessed_heights;
-    const Reports* const primary = &peers_[setup_.leader_of(position.entered).value];
+    const Reports* const primary = &peers_[setup_.primary_of(position.entered).value];
     for (const Reports& peer : peers_) {
         witnessed_heights.push_back(
             (&peer == primary ? aged_of(peer).committed : supplied_by(aged_of(peer), position)).value);
@@ -218,7 +218,7 @@ RangeScheduler::Demand CatchUp::demand(const Position& position) const {
     wanted.committed = committed;
     wanted.accepted = position.base_ready ? position.prepared : committed;
     wanted.horizon = std::max({reported, buffer_.top(), newest});
-    wanted.primary = setup_.is_guest() ? std::nullopt : std::optional(setup_.leader_of(position.entered));
+    wanted.primary = setup_.is_guest() ? std::nullopt : std::optional(setup_.primary_of(position.entered));
     wanted.pause_ms = patience_ms(position) / (position.gap ? gaps_per_heartbeat : 1);
     for (const Reports& peer : peers_) {
         const Heartbeat aged = aged_of(peer);
@@ -406,7 +406,7 @@ void CatchUp::answered(ReplicaIndex from, const Blocks& message, const Position&
             rotation->arrived_bytes = 0;
         }
     }
-    if (from == setup_.leader_of(position.entered)) {
+    if (from == setup_.primary_of(position.entered)) {
         flow_.completed();
     }
     ranges_.answered(from, message, may_be_by_id, demand(position));

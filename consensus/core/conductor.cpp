@@ -52,7 +52,7 @@ void Core::Conductor::accuse(const Evidence& evidence, Effects& effects) {
 // (D3).
 void Core::Conductor::begin() {
     pacemaker_.start(voter_.entered(), tick_);
-    turnaround_.begin_turn(voter_.leader());
+    turnaround_.begin_turn(voter_.primary());
     if (checkpoints_.start(chain_.certified().height, now())) {
         forget_old_blocks();
     }
@@ -214,8 +214,8 @@ CoreState Core::Conductor::stance() const {
     stance.committed = chain_.committed();
     stance.executed = chain_.executed();
     stance.lock = voter_.decided().lock;
-    stance.leader = voter_.leader();
-    stance.is_leader = may_propose();
+    stance.primary = voter_.primary();
+    stance.is_primary = may_propose();
     stance.in_view_change = !voter_.in_view();
     stance.pending_envelopes = proposals_.pool().size();
     stance.view_changes = view_changes_.started();
@@ -236,7 +236,7 @@ Status Core::Conductor::status() const {
         const ReplicaIndex peer = member;
         const ConnectionEstimate& connection = distances_.of(peer);
         const std::size_t n = setup_.quorum.n;
-        const View next_turn = voter_.entered().plus(1 + (peer.value + n - 1 - voter_.leader().value) % n);
+        const View next_turn = voter_.entered().plus(1 + (peer.value + n - 1 - voter_.primary().value) % n);
         status.suspicion[peer.value].on_trial = ranking_.on_trial(peer);
         status.suspicion[peer.value].passed_over = ranking_.passes_over(next_turn);
         if (distances_.responds(peer)) {

@@ -191,7 +191,7 @@ class Core::Conductor {
     void relay(Envelope envelope);
     [[nodiscard]] bool times_primary() const;
     void send_padded_probes();
-    void check_leader();
+    void check_primary();
     [[nodiscard]] Pacemaker::ViewFacts view_facts() const;
     void check_view_change_timer();
     void help_amnesiacs();
@@ -200,7 +200,7 @@ class Core::Conductor {
     [[nodiscard]] Heartbeat make_heartbeat();
     void on_heartbeat(MemberIndex from, const Heartbeat& message);
     void on_transfer(const Transfer& transfer);
-    void heard_from_leader(View view);
+    void heard_from_primary(View view);
 
     const Setup setup_;
     Distances distances_;

@@ -10,13 +10,13 @@ namespace loyal::consensus {
 
 void Core::Conductor::on_submitted(const Envelope& envelope, std::optional<ReplicaIndex> relayed_by,
                                    const std::optional<Principal>& principal) {
-    const bool at_leader = setup_.leads(voter_.entered()) && voter_.in_view();
+    const bool at_primary = setup_.leads(voter_.entered()) && voter_.in_view();
     const std::optional<MemberIndex> member = relayed_by ? setup_.members.find(*relayed_by) : std::nullopt;
-    if (relayed_by && (!at_leader || !member)) {
+    if (relayed_by && (!at_primary || !member)) {
         return;  // Only the primary accepts relayed envelopes, and only from voting members.
     }
-    if (proposals_.submit(envelope, tick_, at_leader, member, principal, out_) && times_primary() &&
-        proposals_.take_sample(envelope, voter_.leader(), tick_)) {
+    if (proposals_.submit(envelope, tick_, at_primary, member, principal, out_) && times_primary() &&
+        proposals_.take_sample(envelope, voter_.primary(), tick_)) {
         relay(envelope);
     }
 }
@@ -123,7 +123,7 @@ void Core::Conductor::on_propose(ReplicaIndex from, const Propose& message) {
     if ((view != voter_.entered() || !voter_.in_view()) && setup_.rules.has("V1")) {
         return;  // Ignore proposals of other views. Only a NEW-VIEW can make this replica enter another view.
     }
-    heard_from_leader(view);
+    heard_from_primary(view);
     catch_up_.heard(from, message);
     proposals_.announced(message.block->header.height);
     hold_proposal(message.block);
@@ -169,7 +169,7 @@ void Core::Conductor::accept_held() {
         accept(next->block);
         if (times_primary()) {
             turnaround_.accepted(*next->block, proposals_.pool(),
-                                 {ranking_.on_trial(voter_.leader()), pacemaker_.has_low_throughput()},
+                                 {ranking_.on_trial(voter_.primary()), pacemaker_.has_low_throughput()},
                                  pacemaker_.allowance_ms(), instant());
         }
     }
@@ -200,7 +200,7 @@ void Core::Conductor::vote() {
     if (!setup_.crash_mode) {
         out_.send(std::nullopt, *vote, setup_.rules.has("D1") ? journal_.durable_id() : PersistId());
     } else if (!setup_.leads(voter_.entered())) {
-        out_.send(voter_.leader(), *vote, journal_.durable_id());
+        out_.send(voter_.primary(), *vote, journal_.durable_id());
     }
 }
 
@@ -368,7 +368,7 @@ void Core::Conductor::write_commit(CommitRecord record) {
 // In crash mode, a backup replica commits up to the height that the primary reports. It trusts that height only from
 // the primary of its current view, and only up to its own prepare head (rule 8c).
 void Core::Conductor::trust_committed(ReplicaIndex from, View view, Height height) {
-    if (!setup_.crash_mode || from != voter_.leader() || chain_.halted()) {
+    if (!setup_.crash_mode || from != voter_.primary() || chain_.halted()) {
         return;
     }
     const bool applies = view == voter_.entered() && voter_.in_view() && voter_.base_ready();

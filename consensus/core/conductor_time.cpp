@@ -23,7 +23,7 @@ void Core::Conductor::on_tick() {
     }
     if (!setup_.is_guest()) {
         relay_envelopes();
-        check_leader();
+        check_primary();
         const bool for_timeout = pacemaker_.take_needs_rates(), for_sample = turnaround_.take_needs_rates();
         if (for_timeout || for_sample || proposals_.pool().waits_for_send_queue()) {
             send_padded_probes();
@@ -47,7 +47,7 @@ void Core::Conductor::on_tick() {
 // would. The expected rate says nothing about this replica's own uplink, which may be the slowest supported one.
 void Core::Conductor::relays_queued(std::size_t bytes) {
     const std::uint64_t bytes_per_ms =
-        std::min(distances_.expected_bytes_per_ms(voter_.leader()), ConnectionEstimate::uplink_bytes_per_ms_min);
+        std::min(distances_.expected_bytes_per_ms(voter_.primary()), ConnectionEstimate::uplink_bytes_per_ms_min);
     proposals_.relays_queued(bytes, bytes_per_ms * setup_.options.tick_ms);
 }
 
@@ -78,7 +78,7 @@ void Core::Conductor::relay(Envelope envelope) {
     if (times_primary()) {
         turnaround_.relayed(envelope, proposals_.pool(), instant());
     }
-    out_.send(voter_.leader(), Relay{std::move(envelope)});
+    out_.send(voter_.primary(), Relay{std::move(envelope)});
 }
 
 // Returns true if this replica measures the primary's turnaround time (T7).
@@ -92,7 +92,7 @@ bool Core::Conductor::times_primary() const {
 // of its other connections (W1).
 void Core::Conductor::send_padded_probes() {
     for (const MemberIndex member : setup_.members) {
-        if (!setup_.leads(voter_.entered()) && !setup_.is_self(member) && member != voter_.leader() &&
+        if (!setup_.leads(voter_.entered()) && !setup_.is_self(member) && member != voter_.primary() &&
             distances_.take_probe_turn(member, tick_)) {
             out_.send(member, ClockProbe{0, ClockProbe::padding_bytes_max});
         }
@@ -101,7 +101,7 @@ void Core::Conductor::send_padded_probes() {
 
 // ---- Timeouts
 
-void Core::Conductor::check_leader() {
+void Core::Conductor::check_primary() {
     if (!voter_.in_view()) {
         return;
     }
@@ -120,7 +120,7 @@ void Core::Conductor::check_leader() {
         withdraw_complaint();
         const std::uint64_t turn_ms = setup_.options.tenure_ms;
         if (pacemaker_.tenure_ms(tick_) >= (turn_ms == 0 ? trial_ms : std::min(trial_ms, turn_ms * 3 / 4))) {
-            ranking_.proved(voter_.leader());
+            ranking_.proved(voter_.primary());
         }
     }
 }
@@ -138,7 +138,7 @@ Pacemaker::ViewFacts Core::Conductor::view_facts() const {
     facts.blocks = voter_.blocks_of_view();
     facts.end_in_chain = voter_.view_ends();
     facts.has_work = head > chain_.committed().height || proposals_.holds_any() || !voter_.base_ready() ||
-                     proposals_.is_due(next_place(), wall_ms_) || proposals_.pool().leader_has_any();
+                     proposals_.is_due(next_place(), wall_ms_) || proposals_.pool().primary_has_any();
     facts.left_out_since = proposals_.pool().left_out_since();
     facts.catches_up =
         lags_behind || executed < setup_.genesis.height || checkpoints_.awaits_own_root(head.next(), executed);
@@ -202,7 +202,7 @@ void Core::Conductor::resend() {
     if (vote != nullptr && !setup_.crash_mode) {
         out_.send(std::nullopt, *vote);
     } else if (vote != nullptr && !setup_.leads(voter_.entered())) {
-        out_.send(voter_.leader(), *vote);
+        out_.send(voter_.primary(), *vote);
     }
 }
 
@@ -226,25 +226,25 @@ Heartbeat Core::Conductor::make_heartbeat() {
 
 void Core::Conductor::on_heartbeat(MemberIndex from, const Heartbeat& message) {
     catch_up_.heard(from, message);
-    if (from == voter_.leader() && message.entered == voter_.entered() && !message.proposed.is_zero()) {
+    if (from == voter_.primary() && message.entered == voter_.entered() && !message.proposed.is_zero()) {
         catch_up_.receives_proposal(from, 0);
     }
-    if (from == setup_.leader_of(message.entered) && !message.proposed.is_zero()) {
+    if (from == setup_.primary_of(message.entered) && !message.proposed.is_zero()) {
         view_changes_.proposed_early(message.entered, {message.prepared, message.proposed}, wall_ms_);
     }
     feature_versions_.told(from, message, tick_);
-    const ReplicaIndex leader = voter_.leader();
-    if (from != leader) {  // The primary's heartbeats are handled below, and count only for its current view.
+    const ReplicaIndex primary = voter_.primary();
+    if (from != primary) {  // The primary's heartbeats are handled below, and count only for its current view.
         pacemaker_.heard(from, tick_);
     }
-    if (from == leader && message.entered == voter_.entered() && message.promised == message.entered) {
-        heard_from_leader(message.entered);
+    if (from == primary && message.entered == voter_.entered() && message.promised == message.entered) {
+        heard_from_primary(message.entered);
         if (!message.proposed.is_zero()) {
             proposals_.expect({message.prepared, message.proposed}, hold_floor(), wall_ms_);
         }
         trust_committed(from, message.entered, message.committed);
-    } else if (!setup_.rules.has("8c") && from == setup_.leader_of(message.entered)) {
-        trust_committed(leader, message.entered, message.committed);
+    } else if (!setup_.rules.has("8c") && from == setup_.primary_of(message.entered)) {
+        trust_committed(primary, message.entered, message.committed);
     }
 }
 
@@ -256,21 +256,21 @@ void Core::Conductor::on_transfer(const Transfer& transfer) {
         return;
     }
     distances_.add_transfer(from, transfer.bytes, transfer.elapsed_us);
-    if (transfer.is_proposal && voter_.in_view() && from == voter_.leader() && !setup_.is_guest()) {
+    if (transfer.is_proposal && voter_.in_view() && from == voter_.primary() && !setup_.is_guest()) {
         catch_up_.receives_proposal(from, transfer.bytes);
     } else {
         // Release 0.2.0 sends no fragments, so its relays are reported as possible proposals.
         const bool may_be_relay = transfer.is_relay || (transfer.is_proposal && setup_.leads(voter_.entered()));
         catch_up_.receives_response(from, transfer.bytes, may_be_relay);
     }
-    if (voter_.in_view() && from == voter_.leader() && setup_.rules.has("T1-transfer")) {
+    if (voter_.in_view() && from == voter_.primary() && setup_.rules.has("T1-transfer")) {
         pacemaker_.receives(tick_, transfer.is_proposal ? transfer.bytes : 0);
     }
 }
 
-void Core::Conductor::heard_from_leader(View view) {
+void Core::Conductor::heard_from_primary(View view) {
     if (view == voter_.entered()) {
-        pacemaker_.heard_from_leader(voter_.leader(), tick_);
+        pacemaker_.heard_from_primary(voter_.primary(), tick_);
         view_changes_.stop_asking();
     }
 }

@@ -57,7 +57,7 @@ void Core::Conductor::rank_turn(ViewChangeReason why) {
     }
     if (voter_.view_ends()) {
         if (options.tenure_blocks != 0 && voter_.blocks_of_view() >= options.tenure_blocks) {
-            ranking_.proved(voter_.leader());
+            ranking_.proved(voter_.primary());
         }
         return;
     }
@@ -214,7 +214,7 @@ std::optional<Core::Conductor::Rotation> Core::Conductor::wanted_rotation() cons
     }
     const std::uint64_t least_ms = ranking_.least_view_ms(voter_.entered());
     const bool may_cut = setup_.ms_of(tick_ - pacemaker_.entered_tick()) >= least_ms;
-    if (amnesia_.wants_next_view(setup_.leader_index(voter_.entered()), may_cut, tick_)) {
+    if (amnesia_.wants_next_view(setup_.primary_index(voter_.entered()), may_cut, tick_)) {
         return Rotation{ViewChangeReason::recovering, setup_.crash_mode ? 0 : setup_.quorum.q};
     }
     if (ranking_.is_short(voter_.entered()) && pacemaker_.tenure_ms(tick_) >= least_ms) {
@@ -259,8 +259,8 @@ void Core::Conductor::on_pre_vote(MemberIndex from, const PreVote& message) {
     }
     const bool stuck = pacemaker_.is_stuck(voter_.entered(), tick_);
     const bool leading = setup_.leads(voter_.entered()) && voter_.in_view();
-    const bool no_leader = !leading && (!voter_.in_view() || pacemaker_.misses_leader(tick_));
-    if (!voter_.must_stay_silent() && message.new_view > voter_.promised() && (stuck || no_leader)) {
+    const bool no_primary = !leading && (!voter_.in_view() || pacemaker_.misses_primary(tick_));
+    if (!voter_.must_stay_silent() && message.new_view > voter_.promised() && (stuck || no_primary)) {
         out_.send(from, PreVoteGrant{message.new_view});
     }
 }
@@ -374,7 +374,7 @@ void Core::Conductor::enter_view(const NewView& message) {
         base != nullptr && (base->flags & flag_end) != 0) {
         ranking_.ended_by_plan(base->view);
     }
-    turnaround_.begin_turn(setup_.leader_of(message.view));
+    turnaround_.begin_turn(setup_.primary_of(message.view));
     end_amnesia_if_proven(message.view);
     voter_.enter(message);
     const ViewChanges::EarlyProposals early = view_changes_.early_proposals(message.view);
@@ -396,7 +396,7 @@ void Core::Conductor::enter_view(const NewView& message) {
     for (const auto& [block, arrived_ms] : early) {
         proposals_.expect(block, message.base.block.height, arrived_ms);
     }
-    out_.emit(ViewEntered{message.view, voter_.leader()});
+    out_.emit(ViewEntered{message.view, voter_.primary()});
     accept_base();
 }
 

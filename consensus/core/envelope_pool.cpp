@@ -48,7 +48,7 @@ bool EnvelopePool::within_bounds() const {
 // A backup replica times out if the primary does not propose what it relayed. Clients that fill the pool must therefore
 // not be able to block, evict or delay the envelopes that were sent to backup replicas. Each backup replica has a
 // separate relay quota, which a correct one never exceeds. Relays beyond it are dropped.
-bool EnvelopePool::add(const Envelope& envelope, std::uint64_t tick, bool at_leader,
+bool EnvelopePool::add(const Envelope& envelope, std::uint64_t tick, bool at_primary,
                        std::optional<MemberIndex> relayed_by, const std::optional<Principal>& principal) {
     if (const auto known = by_digest_.find(envelope.digest); known != by_digest_.end()) {
         if (relayed_by) {
@@ -77,8 +77,8 @@ bool EnvelopePool::add(const Envelope& envelope, std::uint64_t tick, bool at_lea
     entry.number = ++numbers_;
     entry.arrived_tick = entry.here_tick = entry.timed_from = entry.admitted_tick = tick;
     entry.admitted_after = blocks_executed_;
-    if (at_leader) {
-        entry.at_leader_tick = tick;
+    if (at_primary) {
+        entry.at_primary_tick = tick;
     }
     for (std::size_t i = 0; i < envelope.count; ++i) {
         entry.open.set(i);
@@ -204,7 +204,7 @@ void EnvelopePool::grant_priority() {
 
 void EnvelopePool::remove(Place place) {
     const Envelope& envelope = place->envelope;
-    if (place->at_leader_tick && !place->in_chain) {
+    if (place->at_primary_tick && !place->in_chain) {
         ++wasted_relays_.envelopes;
         wasted_relays_.bytes += envelope.bytes.size();
     }
@@ -317,7 +317,7 @@ std::vector<EnvelopePool::Place> EnvelopePool::give_relay_slots(std::uint64_t ti
     std::size_t operations = 0, queued_bytes = queued_bytes_;
     const auto reserve = [&](Place place) {
         open.add(place->envelope);
-        queued_bytes += place->at_leader_tick ? 0 : place->envelope.bytes.size();
+        queued_bytes += place->at_primary_tick ? 0 : place->envelope.bytes.size();
         operations += place->envelope.count;
         if (!place->in_chain) {
             chosen.push_back(place);
@@ -327,7 +327,7 @@ std::vector<EnvelopePool::Place> EnvelopePool::give_relay_slots(std::uint64_t ti
     // the primary gets the envelope.
     const std::uint64_t counts_from = tick - std::min({tick, policy.patience, policy.counted_max});
     for (auto place = entries_.begin(); place != entries_.end(); ++place) {
-        if (place->at_leader_tick || (place->has_relay_slot && !place->in_chain)) {
+        if (place->at_primary_tick || (place->has_relay_slot && !place->in_chain)) {
             reserve(place);
         } else if (!place->in_chain && !place->held_back) {
             place->timed_from = std::max(place->timed_from, counts_from);
@@ -362,7 +362,7 @@ EnvelopePool::Due EnvelopePool::to_relay(std::uint64_t tick, const RelayPolicy& 
         Entry& entry = *place;
         const Envelope& envelope = entry.envelope;
         const std::uint64_t transfer = envelope.bytes.size() / policy.bytes_per_tick;
-        const bool is_new = !entry.at_leader_tick;
+        const bool is_new = !entry.at_primary_tick;
         if (needs_readmission(entry, tick, policy)) {
             if (!std::exchange(entry.readmitting, true)) {
                 due.readmit.push_back(envelope);
@@ -373,7 +373,7 @@ EnvelopePool::Due EnvelopePool::to_relay(std::uint64_t tick, const RelayPolicy& 
         }
         if (due.relay.size() < relays_at_once_max && (is_new || tick - entry.relayed_tick >= policy.again + transfer)) {
             if (is_new) {
-                entry.at_leader_tick = tick;
+                entry.at_primary_tick = tick;
                 queued_bytes_ += envelope.bytes.size();  // A primary could cause repeats to hold up other relays.
             }
             entry.held_back = false;
@@ -392,7 +392,7 @@ bool EnvelopePool::relay_newest(std::uint64_t tick) {
         if (entry.held_back) {
             return false;
         }
-        if (entry.at_leader_tick) {
+        if (entry.at_primary_tick) {
             open.add(entry.envelope);
             operations += entry.envelope.count;
         }
@@ -403,7 +403,7 @@ bool EnvelopePool::relay_newest(std::uint64_t tick) {
         !fits_send_queue(newest.envelope, queued_bytes_)) {
         return false;
     }
-    newest.at_leader_tick = newest.relayed_tick = tick;
+    newest.at_primary_tick = newest.relayed_tick = tick;
     queued_bytes_ += newest.envelope.bytes.size();
     protect(newest);
     return true;
@@ -417,7 +417,7 @@ void EnvelopePool::relays_queued(std::size_t bytes, std::size_t sent_min) {
 std::size_t EnvelopePool::left_out_bytes() const {
     std::size_t bytes = 0;
     for (const Entry& entry : entries_) {
-        bytes += entry.at_leader_tick && !entry.in_chain ? entry.envelope.bytes.size() : 0;
+        bytes += entry.at_primary_tick && !entry.in_chain ? entry.envelope.bytes.size() : 0;
     }
     return bytes;
 }
@@ -439,20 +439,20 @@ void EnvelopePool::readmitted(const crypto::Digest& envelope, bool accepted, std
 
 void EnvelopePool::pretend_relayed() {
     for (Entry& entry : entries_) {
-        entry.at_leader_tick = entry.here_tick;
+        entry.at_primary_tick = entry.here_tick;
     }
 }
 
-bool EnvelopePool::leader_has_any() const {
+bool EnvelopePool::primary_has_any() const {
     return std::any_of(entries_.begin(), entries_.end(),
-                       [](const Entry& entry) { return entry.at_leader_tick.has_value(); });
+                       [](const Entry& entry) { return entry.at_primary_tick.has_value(); });
 }
 
 std::optional<std::uint64_t> EnvelopePool::left_out_since() const {
     std::optional<std::uint64_t> oldest;
     for (const Entry& entry : entries_) {
-        if (entry.at_leader_tick && !entry.in_chain) {
-            oldest = std::min(oldest.value_or(*entry.at_leader_tick), *entry.at_leader_tick);
+        if (entry.at_primary_tick && !entry.in_chain) {
+            oldest = std::min(oldest.value_or(*entry.at_primary_tick), *entry.at_primary_tick);
         }
     }
     return oldest;
@@ -462,7 +462,7 @@ std::vector<std::uint64_t> EnvelopePool::given_ticks(const Block& block) const {
     std::vector<std::uint64_t> ticks;
     for (const Envelope& envelope : block.envelopes) {
         if (const Entry* entry = find(envelope.digest); entry != nullptr && !entry->held_back) {
-            ticks.push_back(entry->at_leader_tick.value_or(entry->timed_from));
+            ticks.push_back(entry->at_primary_tick.value_or(entry->timed_from));
         }
     }
     return ticks;
@@ -513,7 +513,7 @@ void EnvelopePool::clear_in_chain() {
 
 // The envelopes that had limits of their own return to the shared capacity, which may not hold them all. No timer
 // depends on them any more.
-void EnvelopePool::restart_timers(std::uint64_t tick, bool at_leader) {
+void EnvelopePool::restart_timers(std::uint64_t tick, bool at_primary) {
     relay_queues_.clear();
     relayed_.clear();
     queued_bytes_ = 0;
@@ -525,7 +525,7 @@ void EnvelopePool::restart_timers(std::uint64_t tick, bool at_leader) {
         place->waits_with.reset();
         place->here_tick = place->timed_from = tick;
         place->has_relay_slot = place->held_back = false;
-        place->at_leader_tick = at_leader ? std::optional(tick) : std::nullopt;
+        place->at_primary_tick = at_primary ? std::optional(tick) : std::nullopt;
         if (!place->in_chain) {
             enqueue(place);
         }

@@ -55,7 +55,7 @@ class EnvelopePool {
         std::uint64_t timed_from = 0;
         // Tick at which this replica first forwarded the request to the current primary, or received it as primary.
         // Nullopt until then. The primary's deadline for ordering the request counts from this tick.
-        std::optional<std::uint64_t> at_leader_tick;
+        std::optional<std::uint64_t> at_primary_tick;
         // True if forwarding this request to the primary is postponed because too many forwarded requests are pending.
         bool held_back = false;
         // True once the request has had its turn to be forwarded, and counts against this replica's relay quota.
@@ -86,11 +86,11 @@ class EnvelopePool {
                           std::size_t relayed_operations_max = SIZE_MAX)
         : relayed_operations_max_(relayed_operations_max), holdings_(limits::envelope_pool_max, bytes_max) {}
 
-    // Adds a client request batch (envelope). Returns false if it is already in the pool or does not fit. `at_leader`
+    // Adds a client request batch (envelope). Returns false if it is already in the pool or does not fit. `at_primary`
     // is true if this replica is the primary. `relayed_by` is the backup replica that forwarded the envelope to the
     // primary, if any. Within that replica's quotas, a forwarded envelope always fits and gets priority. `principal` is
     // as in Submitted.
-    bool add(const Envelope& envelope, std::uint64_t tick, bool at_leader,
+    bool add(const Envelope& envelope, std::uint64_t tick, bool at_primary,
              std::optional<MemberIndex> relayed_by = std::nullopt, const std::optional<Principal>& principal = {});
     // Returns the refusals and evictions since the last call.
     [[nodiscard]] std::vector<CrowdedOut> take_crowded_out() { return std::exchange(crowded_out_, {}); }
@@ -116,7 +116,7 @@ class EnvelopePool {
     void clear_in_chain();
     // Restarts the timers of all pending requests when a new view begins. A backup replica will then forward the
     // requests again, to the new primary.
-    void restart_timers(std::uint64_t tick, bool at_leader);
+    void restart_timers(std::uint64_t tick, bool at_primary);
 
     // ---- Forwarding ("relaying") pending client requests to the primary (protocol rule C2)
     struct RelayPolicy {
@@ -168,7 +168,7 @@ class EnvelopePool {
     void readmitted(const crypto::Digest& envelope, bool accepted, std::uint64_t tick);
     // Test only: marks all pending requests as forwarded to the primary, although it may never have received them.
     void pretend_relayed();
-    [[nodiscard]] bool leader_has_any() const;
+    [[nodiscard]] bool primary_has_any() const;
     // Returns the tick at which the primary was given the oldest request that it has not proposed yet, or nullopt if
     // there is no such request.
     [[nodiscard]] std::optional<std::uint64_t> left_out_since() const;

@@ -14,7 +14,7 @@ constexpr std::uint64_t silence_heartbeats_min = 5;  // Phi accrual cannot trigg
 // Longest wait for an envelope or a large message, in progress timeouts (T5, T1).
 constexpr std::uint64_t fairness_progress = 4;
 constexpr std::uint64_t order_latencies = 8;        // The progress timeout, in expected ordering latencies (T1).
-constexpr std::uint64_t former_leader_ms = 1'000;   // How long clients may keep sending to the previous primary (C2).
+constexpr std::uint64_t former_primary_ms = 1'000;  // How long clients may keep sending to the previous primary (C2).
 constexpr std::uint64_t tenure_grace_percent = 10;  // Grace period for a primary that is late to end its turn (L1).
 constexpr std::uint64_t backup_heartbeats = 4;  // A backup replica's heartbeat interval, in intervals of the primary.
 // Blocks beyond the window that can precede an envelope, counting its own block and the relays of up to 30 backup
@@ -30,7 +30,7 @@ constexpr std::uint64_t retransmission_round_trips = 4;
 // The most data that can delay one commit: a block, and the relays of one backup replica (T1).
 constexpr std::uint64_t in_transit_bytes_max = limits::body_bytes_max + EnvelopePool::relayed_bytes_max;
 // A "slow" verdict lasts until the next measurement window has been evaluated (T3).
-constexpr std::uint64_t slow_lasts_ms = LeaderStats::window_ms * 11 / 10;
+constexpr std::uint64_t slow_lasts_ms = PrimaryStats::window_ms * 11 / 10;
 // The progress timeout is at least this many voting times. A request may wait for the previous block, and then needs
 // its own votes (T8).
 constexpr std::uint64_t progress_voting_times = 3;
@@ -50,8 +50,8 @@ Pacemaker::Pacemaker(const Setup& setup, const Distances& distances)
     : setup_(setup),
       distances_(distances),
       heartbeats_(setup.quorum.n),
-      leaders_({setup.quorum.n, setup.quorum.f, setup.options.order_latency_ms, setup.options.progress_max_ms,
-                !setup.rules.has("T2-others")}),
+      primaries_({setup.quorum.n, setup.quorum.f, setup.options.order_latency_ms, setup.options.progress_max_ms,
+                  !setup.rules.has("T2-others")}),
       suspects_(setup.quorum.n, setup.quorum.f),
       voting_times_(setup.quorum.n, setup.quorum.f) {}
 
@@ -82,9 +82,9 @@ std::uint64_t Pacemaker::progress_ms(View view, std::uint64_t backoff) const {
     LOYAL_ASSERT(backoff <= backoff_max, "T6: the backoff must stay within its limit");
     const Options& options = setup_.options;
     const std::uint64_t latency = options.adaptive && setup_.rules.has("T2")
-                                      ? leaders_.expected_latency_ms(setup_.leader_of(view))
+                                      ? primaries_.expected_latency_ms(setup_.primary_of(view))
                                       : options.order_latency_ms;
-    const std::uint64_t reach_ms = options.adaptive ? distances_.reach_ms(setup_.leader_of(view)) : 0;
+    const std::uint64_t reach_ms = options.adaptive ? distances_.reach_ms(setup_.primary_of(view)) : 0;
     const std::uint64_t needed_ms = std::max(order_latencies * latency, progress_round_trips * reach_ms);
     const std::uint64_t first = std::clamp(needed_ms, options.progress_min_ms, options.progress_max_ms);
     const std::uint64_t grown = std::max(first << backoff, least_progress_ms());
@@ -104,10 +104,10 @@ std::uint64_t Pacemaker::shortest_ms() const {
 // slow network eventually succeeds.
 std::uint64_t Pacemaker::first_progress_ticks(View view) const {
     const Options& options = setup_.options;
-    if (!options.adaptive || !setup_.rules.has("L2") || !suspects_.suspected(setup_.leader_of(view))) {
+    if (!options.adaptive || !setup_.rules.has("L2") || !suspects_.suspected(setup_.primary_of(view))) {
         return progress_ticks(view);
     }
-    const std::uint64_t least_ms = shortest_ms() + 3 * distances_.reach_ms(setup_.leader_of(view));
+    const std::uint64_t least_ms = shortest_ms() + 3 * distances_.reach_ms(setup_.primary_of(view));
     const std::uint64_t needed_ms = std::clamp(suspects_.first_timeout_ms(options.order_latency_ms), least_ms,
                                                std::max(least_ms, options.progress_max_ms));
     const std::uint64_t grown_ms = std::max(doubled(needed_ms), least_progress_ms());
@@ -164,7 +164,7 @@ void Pacemaker::start(View view, std::uint64_t tick) {
     for (HeartbeatWindow& peer : heartbeats_) {
         peer.restart(setup_.ms_of(tick), setup_.options.heartbeat_ms);
     }
-    begin_tenure(setup_.leader_of(view), setup_.leader_of(view), tick);
+    begin_tenure(setup_.primary_of(view), setup_.primary_of(view), tick);
 }
 
 // The timeouts double after every view that committed nothing, unless it ended in a planned rotation (T6). A primary
@@ -181,7 +181,7 @@ void Pacemaker::left_view(ViewChangeReason why, View entered, View promised, boo
         backoff_ = std::min(backoff_ + 1, backoff_max);
         backoff_raised_ = backoff_raised_ || leaves_view;
     }
-    const ReplicaIndex failed = setup_.leader_of(promised);
+    const ReplicaIndex failed = setup_.primary_of(promised);
     const bool by_time_out =
         why == ViewChangeReason::timed_out || why == ViewChangeReason::no_new_view || why == ViewChangeReason::joined;
     if (by_time_out && !planned && !setup_.is_self(failed) && left_by_time_out_.size() < setup_.quorum.n) {
@@ -200,10 +200,10 @@ void Pacemaker::stop_timers() {
 std::vector<ReplicaIndex> Pacemaker::entered(const NewView& message, View former, std::uint64_t tick) {
     std::vector<ReplicaIndex> deposed = remember_deposed(message, former);
     led_until_ = setup_.leads(former) ? std::optional(tick) : std::nullopt;
-    entered_tick_ = last_leader_sign_ = tick;
+    entered_tick_ = last_primary_sign_ = tick;
     committed_in_view_ = false;
     stop_timers();
-    begin_tenure(setup_.leader_of(former), setup_.leader_of(message.view), tick);
+    begin_tenure(setup_.primary_of(former), setup_.primary_of(message.view), tick);
     return deposed;
 }
 
@@ -214,27 +214,27 @@ std::vector<ReplicaIndex> Pacemaker::remember_deposed(const NewView& message, Vi
     std::optional<ReplicaIndex> retired;
     const Header* base = header_of_base(setup_.context, message);
     if (base != nullptr && (base->flags & flag_end) != 0) {
-        retired = setup_.leader_of(base->view);
+        retired = setup_.primary_of(base->view);
         if (backoff_raised_ && backoff_ > 0 && base->view == former) {
             --backoff_;
         }
     }
     std::erase(left_by_time_out_, retired);
-    for (const ReplicaIndex leader : left_by_time_out_) {
-        suspects_.deposed(leader);
+    for (const ReplicaIndex primary : left_by_time_out_) {
+        suspects_.deposed(primary);
     }
     backoff_raised_ = false;
     return std::exchange(left_by_time_out_, {});
 }
 
-void Pacemaker::begin_tenure(ReplicaIndex former, ReplicaIndex leader, std::uint64_t tick) {
+void Pacemaker::begin_tenure(ReplicaIndex former, ReplicaIndex primary, std::uint64_t tick) {
     const std::uint64_t now_ms = setup_.ms_of(tick);
-    leaders_.begin_tenure(leader, now_ms);
+    primaries_.begin_tenure(primary, now_ms);
     heartbeats_.at(former.value).restart(now_ms, backup_heartbeats * setup_.options.heartbeat_ms);
-    heartbeats_.at(leader.value).restart(now_ms, setup_.options.heartbeat_ms);
-    slow_ = LeaderStats::Slow::no;
+    heartbeats_.at(primary.value).restart(now_ms, setup_.options.heartbeat_ms);
+    slow_ = PrimaryStats::Slow::no;
     tenure_began_.reset();
-    primary_ = leader;
+    primary_ = primary;
     received_bytes_ = 0;
 }
 
@@ -244,9 +244,9 @@ void Pacemaker::heard(ReplicaIndex peer, std::uint64_t tick) {
     heartbeats_.at(peer.value).arrived(setup_.ms_of(tick));
 }
 
-void Pacemaker::heard_from_leader(ReplicaIndex leader, std::uint64_t tick) {
-    last_leader_sign_ = tick;
-    heard(leader, tick);
+void Pacemaker::heard_from_primary(ReplicaIndex primary, std::uint64_t tick) {
+    last_primary_sign_ = tick;
+    heard(primary, tick);
 }
 
 // Extends the progress deadline, because the primary is alive and the awaited block may be in the arriving message. The
@@ -256,7 +256,7 @@ void Pacemaker::receives(std::uint64_t tick, std::uint64_t bytes) {
     const std::uint64_t piece_ticks = setup_.ticks_of(piece_bytes / distances_.expected_bytes_per_ms(primary_));
     received_bytes_ = std::min<std::uint64_t>(received_bytes_ + bytes, limits::body_bytes_max);
     receiving_.add(tick, std::min(tick - last_piece_, piece_ticks));
-    last_piece_ = last_leader_sign_ = tick;
+    last_piece_ = last_primary_sign_ = tick;
     if (progress_deadline_) {
         const std::uint64_t later = std::min(tick + progress_patience_, progress_latest_);
         progress_deadline_ = std::max(*progress_deadline_, later);
@@ -325,10 +325,10 @@ void Pacemaker::ordered(const Block& block, View view, const std::vector<std::ui
     }
     for (const std::uint64_t since : given) {
         const std::uint64_t latency_ms = setup_.ms_of(ticks_waited(since, tick));
-        leaders_.ordered(latency_ms - std::min(latency_ms, transfer_ms(since, latency_ms) + 2 * allowance_ms()));
+        primaries_.ordered(latency_ms - std::min(latency_ms, transfer_ms(since, latency_ms) + 2 * allowance_ms()));
     }
-    leaders_.committed(done);
-    suspects_.cleared(setup_.leader_of(view));
+    primaries_.committed(done);
+    suspects_.cleared(setup_.primary_of(view));
 }
 
 void Pacemaker::prepared(std::uint64_t appended_tick, std::uint64_t tick) {
@@ -386,9 +386,9 @@ const char* Pacemaker::why_leave(const ViewFacts& facts, std::uint64_t tick) {
     if (facts.executing) {
         executing_.add(tick, 1);
     }
-    leaders_.set_distance(progress_round_trips / 2 * distances_.reach_ms(primary_));
-    const char* slow = slow_leader(facts, tick);
-    if (silent_leader(facts.view, tick)) {
+    primaries_.set_distance(progress_round_trips / 2 * distances_.reach_ms(primary_));
+    const char* slow = slow_primary(facts, tick);
+    if (silent_primary(facts.view, tick)) {
         return facts.may_ask_again ? "the primary is silent" : nullptr;
     }
     if (facts.catches_up) {
@@ -405,9 +405,9 @@ const char* Pacemaker::why_leave(const ViewFacts& facts, std::uint64_t tick) {
 // Returns true if the primary has been silent for too long (T4). Ten missed heartbeats always count. From five on, the
 // phi accrual detector decides, if it has enough samples from this view. Both limits double with the backoff: on a slow
 // network heartbeats can be late, and without the doubling every view could end before its first block arrived.
-bool Pacemaker::silent_leader(View view, std::uint64_t tick) const {
+bool Pacemaker::silent_primary(View view, std::uint64_t tick) const {
     const Options& options = setup_.options;
-    const std::uint64_t silence_ms = setup_.ms_of(tick - last_leader_sign_);
+    const std::uint64_t silence_ms = setup_.ms_of(tick - last_primary_sign_);
     const auto limit_ms = [&](std::uint64_t missing) {
         const std::uint64_t first = missing * options.heartbeat_ms;
         return retransmission_ms() + std::min(setup_.rules.has("T4-backoff") ? doubled(first) : first,
@@ -417,7 +417,7 @@ bool Pacemaker::silent_leader(View view, std::uint64_t tick) const {
         silence_ms < limit_ms(silence_heartbeats_min)) {
         return false;
     }
-    const HeartbeatWindow& heard = heartbeats_.at(setup_.leader_of(view).value);
+    const HeartbeatWindow& heard = heartbeats_.at(setup_.primary_of(view).value);
     const bool suspicious = options.adaptive && setup_.rules.has("T4-phi") && heard.trained() &&
                             heard.phi(setup_.ms_of(tick) - retransmission_ms()) >= options.phi_threshold;
     return suspicious || silence_ms >= limit_ms(silence_heartbeats);
@@ -429,20 +429,20 @@ bool Pacemaker::has_backlog(const ViewFacts& facts, std::uint64_t tick) const {
     if (!facts.left_out_since) {
         return false;
     }
-    const std::uint64_t normal_ms = leaders_.normal_latency_ms(setup_.leader_of(facts.view));
+    const std::uint64_t normal_ms = primaries_.normal_latency_ms(setup_.primary_of(facts.view));
     const std::uint64_t waited_ms = setup_.ms_of(ticks_waited(*facts.left_out_since, tick));
     return waited_ms - transfer_ms(*facts.left_out_since, waited_ms) > normal_ms + allowance_ms() ||
            !setup_.rules.has("T3-backlog");
 }
 
-const char* Pacemaker::slow_leader(const ViewFacts& facts, std::uint64_t tick) {
-    leaders_.waiting(has_backlog(facts, tick));
-    const LeaderStats::Slow found = leaders_.check(setup_.ms_of(tick));
-    if (found != LeaderStats::Slow::no) {
+const char* Pacemaker::slow_primary(const ViewFacts& facts, std::uint64_t tick) {
+    primaries_.waiting(has_backlog(facts, tick));
+    const PrimaryStats::Slow found = primaries_.check(setup_.ms_of(tick));
+    if (found != PrimaryStats::Slow::no) {
         slow_ = found;
         slow_tick_ = tick;
     } else if (setup_.ms_of(tick - slow_tick_) > slow_lasts_ms) {
-        slow_ = LeaderStats::Slow::no;
+        slow_ = PrimaryStats::Slow::no;
     }
     // Crash mode does not replace a slow primary: it is not slow on purpose, and a quorum would not grant the pre-vote
     // (§8 (f)).
@@ -453,9 +453,9 @@ const char* Pacemaker::slow_leader(const ViewFacts& facts, std::uint64_t tick) {
         return "the primary delays requests";
     }
     switch (slow_) {
-        case LeaderStats::Slow::late: return setup_.rules.has("T3-latency") ? "the primary orders late" : nullptr;
-        case LeaderStats::Slow::few: return setup_.rules.has("T3-rate") ? "the primary orders too little" : nullptr;
-        case LeaderStats::Slow::no: break;
+        case PrimaryStats::Slow::late: return setup_.rules.has("T3-latency") ? "the primary orders late" : nullptr;
+        case PrimaryStats::Slow::few: return setup_.rules.has("T3-rate") ? "the primary orders too little" : nullptr;
+        case PrimaryStats::Slow::no: break;
     }
     return nullptr;
 }
@@ -577,8 +577,8 @@ bool Pacemaker::is_idle(std::uint64_t tick) const {
     return tick - last_commit_ >= setup_.ticks_of(idle_ms);
 }
 
-bool Pacemaker::misses_leader(std::uint64_t tick) const {
-    return tick - last_leader_sign_ >=
+bool Pacemaker::misses_primary(std::uint64_t tick) const {
+    return tick - last_primary_sign_ >=
            setup_.ticks_of(silence_heartbeats_min * setup_.options.heartbeat_ms + retransmission_ms());
 }
 
@@ -589,7 +589,7 @@ bool Pacemaker::is_stuck(View view, std::uint64_t tick) const {
 // A replica that was primary until recently relays immediately, because clients sent it their envelopes on the
 // assumption that it still is.
 std::uint64_t Pacemaker::relay_ticks(std::uint64_t tick) const {
-    const bool former = led_until_ && tick - *led_until_ < setup_.ticks_of(former_leader_ms);
+    const bool former = led_until_ && tick - *led_until_ < setup_.ticks_of(former_primary_ms);
     const std::uint64_t distance_ticks = 2 * distances_.primary_ms(primary_) / setup_.options.tick_ms;
     return former ? 0 : setup_.ticks_of(setup_.options.order_latency_ms) + distance_ticks;
 }
@@ -617,7 +617,7 @@ void Pacemaker::fill(Status& status, View view, std::uint64_t tick) const {
             suspicion.interval_ms = heartbeats_[i].interval_ms();
             suspicion.deposed = suspects_.times_deposed(replica);
         }
-        suspicion.order_latency_ms = leaders_.latency_ms(replica);
+        suspicion.order_latency_ms = primaries_.latency_ms(replica);
         status.suspicion.push_back(suspicion);
     }
     status.progress_timeout_ms = progress_ms(view);

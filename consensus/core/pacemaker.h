@@ -88,8 +88,8 @@ class Pacemaker {
 
     // ---- Events
     void heard(ReplicaIndex peer, std::uint64_t tick);
-    void heard_from_leader(ReplicaIndex leader,
-                           std::uint64_t tick);  // Records a sign of life from the current primary.
+    void heard_from_primary(ReplicaIndex primary,
+                            std::uint64_t tick);  // Records a sign of life from the current primary.
     // Records that another `bytes` of a large message from the primary arrived.
     void receives(std::uint64_t tick, std::uint64_t bytes = 0);
     void progressed(std::uint64_t tick);  // Records that at least one block was committed.
@@ -130,7 +130,7 @@ class Pacemaker {
     }
     // Returns true if no message has arrived from the primary for several heartbeat intervals. In crash mode, this
     // replica then agrees when a peer suggests a view change (it grants the peer's pre-vote, as in Raft).
-    [[nodiscard]] bool misses_leader(std::uint64_t tick) const;
+    [[nodiscard]] bool misses_primary(std::uint64_t tick) const;
     // Returns true if the primary has made no progress for more than half of its timeout. In crash mode, this replica
     // then agrees when a peer suggests a view change (it grants the peer's pre-vote, as in Raft).
     [[nodiscard]] bool is_stuck(View view, std::uint64_t tick) const;
@@ -150,7 +150,7 @@ class Pacemaker {
     [[nodiscard]] std::uint64_t relay_bytes_per_ms(std::uint64_t tick) const;
     // Returns true, once, after a timeout was postponed for data that a fast network would have delivered by then.
     [[nodiscard]] bool take_needs_rates() { return std::exchange(needs_rates_, false); }
-    [[nodiscard]] bool has_low_throughput() const { return leaders_.has_low_throughput(); }
+    [[nodiscard]] bool has_low_throughput() const { return primaries_.has_low_throughput(); }
     // Returns how long the current primary has been proposing blocks in this view.
     [[nodiscard]] std::uint64_t tenure_ms(std::uint64_t tick) const {
         return setup_.ms_of(tick - tenure_began_.value_or(tick));
@@ -166,7 +166,7 @@ class Pacemaker {
     void fill(Status& status, View view, std::uint64_t tick) const;
 
  private:
-    void begin_tenure(ReplicaIndex former, ReplicaIndex leader, std::uint64_t tick);
+    void begin_tenure(ReplicaIndex former, ReplicaIndex primary, std::uint64_t tick);
     [[nodiscard]] std::vector<ReplicaIndex> remember_deposed(const NewView& message, View former);
     [[nodiscard]] std::uint64_t doubled(std::uint64_t ms) const;
     [[nodiscard]] std::uint64_t progress_ms(View view) const { return progress_ms(view, backoff_); }
@@ -184,10 +184,10 @@ class Pacemaker {
     [[nodiscard]] bool leaves_out(const ViewFacts& facts, std::uint64_t tick);
     void start_progress(View view, std::uint64_t tick);
     void extend_progress(View view);
-    [[nodiscard]] bool silent_leader(View view, std::uint64_t tick) const;
+    [[nodiscard]] bool silent_primary(View view, std::uint64_t tick) const;
     [[nodiscard]] std::uint64_t ticks_waited(std::uint64_t since, std::uint64_t tick) const;
     [[nodiscard]] bool has_backlog(const ViewFacts& facts, std::uint64_t tick) const;
-    [[nodiscard]] const char* slow_leader(const ViewFacts& facts, std::uint64_t tick);
+    [[nodiscard]] const char* slow_primary(const ViewFacts& facts, std::uint64_t tick);
     [[nodiscard]] const char* no_progress(const ViewFacts& facts, std::uint64_t tick);
     [[nodiscard]] bool tenure_over(std::uint64_t blocks, std::uint64_t grace_percent, std::uint64_t tick) const;
 
@@ -196,7 +196,7 @@ class Pacemaker {
     // The following fields describe the current view.
     ReplicaIndex primary_;
     std::uint64_t entered_tick_ = 0;
-    std::uint64_t last_leader_sign_ = 0;  // Tick of the last message from the primary in this view.
+    std::uint64_t last_primary_sign_ = 0;  // Tick of the last message from the primary in this view.
     // Tick at which the current primary's turn ("tenure") began, which is when the first block of its view arrived
     // (protocol rule L1).
     std::optional<std::uint64_t> tenure_began_;
@@ -225,9 +225,9 @@ class Pacemaker {
     std::uint64_t last_backoff_decay_ = 0;
     // The following fields hold the statistics that detect a failed or slow primary.
     std::vector<HeartbeatWindow> heartbeats_;  // Heartbeat statistics for each peer (protocol rule T4).
-    LeaderStats leaders_;                      // Latency and throughput of each primary (protocol rules T2, T3).
+    PrimaryStats primaries_;                   // Latency and throughput of each primary (protocol rules T2, T3).
     // The result of the latest check for a slow primary. It stays valid for one two-second measurement period.
-    LeaderStats::Slow slow_ = LeaderStats::Slow::no;
+    PrimaryStats::Slow slow_ = PrimaryStats::Slow::no;
     std::uint64_t slow_tick_ = 0;
     WorkMeter work_;
     LatelyAdded committed_bytes_;

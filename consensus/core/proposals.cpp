@@ -159,7 +159,7 @@ void Proposals::hold(const BlockPtr& block, Height floor, std::uint64_t wall_ms,
         // The progress timer also waits for the transfer of this block and of the data ahead of it (T1).
         const std::uint64_t lasts_ms =
             setup_.options.progress_max_ms +
-            2 * limits::body_bytes_max / distances_.expected_bytes_per_ms(setup_.leader_of(header.view));
+            2 * limits::body_bytes_max / distances_.expected_bytes_per_ms(setup_.primary_of(header.view));
         arrived_ms = id == block->id && wall_ms - announced_ms <= lasts_ms ? announced_ms : wall_ms;
     }
     if (setup_.rules.has("H2")) {
@@ -251,10 +251,10 @@ std::vector<BlockPtr> Proposals::chain_on(const BlockRef& head) const {
 
 // ---- Pooling and relaying envelopes (C2)
 
-bool Proposals::submit(const Envelope& envelope, std::uint64_t tick, bool at_leader,
+bool Proposals::submit(const Envelope& envelope, std::uint64_t tick, bool at_primary,
                        std::optional<MemberIndex> relayed_by, const std::optional<Principal>& principal, Outbox& out) {
     const bool is_new =
-        pool_.add(envelope, tick, at_leader, setup_.rules.has("C2-room") ? relayed_by : std::nullopt, principal);
+        pool_.add(envelope, tick, at_primary, setup_.rules.has("C2-room") ? relayed_by : std::nullopt, principal);
     for (CrowdedOut& each : pool_.take_crowded_out()) {
         out.emit(std::move(each));
     }

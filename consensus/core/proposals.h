@@ -107,7 +107,7 @@ class Proposals {
 
     // ---- Pending client request batches (envelopes)
     // Returns true if the envelope is new and fits into the pool. Reports refusals and evictions to `out`.
-    bool submit(const Envelope& envelope, std::uint64_t tick, bool at_leader, std::optional<MemberIndex> relayed_by,
+    bool submit(const Envelope& envelope, std::uint64_t tick, bool at_primary, std::optional<MemberIndex> relayed_by,
                 const std::optional<Principal>& principal, Outbox& out);
     [[nodiscard]] EnvelopePool::Due to_relay(std::uint64_t tick, std::uint64_t patience, std::uint64_t again,
                                              std::uint64_t bytes_per_ms);

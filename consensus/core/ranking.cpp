@@ -91,7 +91,7 @@ std::uint64_t Ranking::demerit(ReplicaIndex peer, View view) const {
 }
 
 bool Ranking::passes_over(View view) const {
-    const ReplicaIndex primary = setup_.leader_of(view);
+    const ReplicaIndex primary = setup_.primary_of(view);
     const std::uint64_t own = is_enabled() ? demerit(primary, view) : 0;
     std::size_t worse = 0;
     for (ReplicaIndex peer; own > 0 && peer.value < setup_.quorum.n; peer = peer.next()) {

@@ -50,7 +50,7 @@ class Ranking {
     // Returns true if `view` follows within one round of a view that was cut short, or within two rounds of one that
     // its primary cut short (protocol rule L4).
     [[nodiscard]] bool is_short(View view) const {
-        return view < std::max(short_below_, forfeited_below_.at(setup_.leader_of(view).value));
+        return view < std::max(short_below_, forfeited_below_.at(setup_.primary_of(view).value));
     }
     // Returns how long `view` must last before a recovery may end it, which is also its length if it is short.
     [[nodiscard]] std::uint64_t least_view_ms(View view) const;

@@ -45,9 +45,9 @@ struct Setup {
     // that the most recent membership change removed.
     [[nodiscard]] std::size_t sources() const { return verifier.membership().first_newcomer(); }
 
-    [[nodiscard]] ReplicaIndex leader_of(View view) const { return consensus::leader_of(view, quorum.n); }
-    [[nodiscard]] MemberIndex leader_index(View view) const { return *members.find(leader_of(view)); }
-    [[nodiscard]] bool leads(View view) const { return is_self(leader_of(view)); }
+    [[nodiscard]] ReplicaIndex primary_of(View view) const { return consensus::primary_of(view, quorum.n); }
+    [[nodiscard]] MemberIndex primary_index(View view) const { return *members.find(primary_of(view)); }
+    [[nodiscard]] bool leads(View view) const { return is_self(primary_of(view)); }
     [[nodiscard]] bool is_self(ReplicaIndex replica) const { return replica == options.self; }
     // Converts milliseconds to ticks, rounding up so that a timeout never expires early.
     [[nodiscard]] std::uint64_t ticks_of(std::uint64_t ms) const {

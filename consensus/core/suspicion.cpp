@@ -111,11 +111,11 @@ double HeartbeatWindow::phi(std::uint64_t now_ms) const {
 
 // ---- Statistics of primaries
 
-LeaderStats::LeaderStats(const Limits& limits) : limits_(limits), records_(limits.replicas) {}
+PrimaryStats::PrimaryStats(const Limits& limits) : limits_(limits), records_(limits.replicas) {}
 
-void LeaderStats::begin_tenure(ReplicaIndex leader, std::uint64_t now_ms) {
+void PrimaryStats::begin_tenure(ReplicaIndex primary, std::uint64_t now_ms) {
     end_tenure();
-    leader_ = leader;
+    primary_ = primary;
     tenure_latencies_.clear();
     best_rate_ = 0;
     had_backlog_ = low_throughput_ = false;
@@ -127,11 +127,11 @@ void LeaderStats::begin_tenure(ReplicaIndex leader, std::uint64_t now_ms) {
 // A primary's recorded latency at most doubles from one turn to the next, starting from order_latency_ms, but drops
 // immediately. This limits how far a network attack on a correct primary can inflate later timeouts (the attack
 // described for Prime).
-void LeaderStats::end_tenure() {
-    if (!leader_) {
+void PrimaryStats::end_tenure() {
+    if (!primary_) {
         return;
     }
-    Record& record = records_.at(leader_->value);
+    Record& record = records_.at(primary_->value);
     if (tenure_latencies_.size() >= tenure_samples_min) {
         const std::uint64_t before = std::max(limits_.order_latency_ms + distance_ms_, record.latency_ms.value_or(0));
         record.latency_ms = std::min(*tenure_latencies_.percentile(90), growth_max * before);
@@ -142,41 +142,41 @@ void LeaderStats::end_tenure() {
     record.rate = had_backlog_ ? best_rate_ : std::max(record.rate, best_rate_);
 }
 
-void LeaderStats::ordered(std::uint64_t latency_ms) {
+void PrimaryStats::ordered(std::uint64_t latency_ms) {
     const std::uint64_t sample = std::min(latency_ms, limits_.order_latency_max_ms);
     tenure_latencies_.add(sample);
     window_latencies_.add(sample);
 }
 
-void LeaderStats::committed(std::uint64_t work) {
+void PrimaryStats::committed(std::uint64_t work) {
     window_work_ += work;
 }
 
-void LeaderStats::waiting(bool backlog) {
+void PrimaryStats::waiting(bool backlog) {
     ++ticks_;
     backlog_ticks_ += backlog ? 1 : 0;
 }
 
-void LeaderStats::close_window(std::uint64_t now_ms) {
+void PrimaryStats::close_window(std::uint64_t now_ms) {
     window_began_ms_ = now_ms;
     window_latencies_.clear();
     window_work_ = ticks_ = backlog_ticks_ = 0;
 }
 
-LeaderStats::Slow LeaderStats::check(std::uint64_t now_ms) {
-    if (!leader_ || now_ms - window_began_ms_ < window_ms) {
+PrimaryStats::Slow PrimaryStats::check(std::uint64_t now_ms) {
+    if (!primary_ || now_ms - window_began_ms_ < window_ms) {
         return Slow::no;
     }
     const std::uint64_t rate = window_work_ * 1'000 / (now_ms - window_began_ms_);
     const bool backlog = ticks_ > 0 && backlog_ticks_ * 100 >= ticks_ * backlog_percent;
-    const std::uint64_t normal_ms = normal_latency_ms(*leader_);
+    const std::uint64_t normal_ms = normal_latency_ms(*primary_);
     const bool judged = window_latencies_.size() >= window_samples_min;
-    const auto last = of_others(*leader_, [](const Limits&, const Record& record) { return record.last_rate; });
+    const auto last = of_others(*primary_, [](const Limits&, const Record& record) { return record.last_rate; });
     low_throughput_ = 2 * rate < last.at(last.size() - 1 - std::min(limits_.faults, last.size() - 1));
     Slow slow = Slow::no;
     if (judged && *window_latencies_.percentile(50) > slow_factor * normal_ms) {
         slow = Slow::late;
-    } else if (backlog && 2 * rate < expected_rate(*leader_)) {
+    } else if (backlog && 2 * rate < expected_rate(*primary_)) {
         slow = Slow::few;
     }
     if (slow != Slow::no) {
@@ -191,11 +191,11 @@ LeaderStats::Slow LeaderStats::check(std::uint64_t now_ms) {
     return slow != Slow::no && slow_windows_ >= slow_windows_max ? last_slow_ : Slow::no;
 }
 
-std::vector<std::uint64_t> LeaderStats::of_others(ReplicaIndex leader,
-                                                  std::uint64_t (*value)(const Limits&, const Record&)) const {
+std::vector<std::uint64_t> PrimaryStats::of_others(ReplicaIndex primary,
+                                                   std::uint64_t (*value)(const Limits&, const Record&)) const {
     std::vector<std::uint64_t> values;
     for (std::size_t i = 0; i < records_.size(); ++i) {
-        if (i != leader.value) {
+        if (i != primary.value) {
             values.push_back(value(limits_, records_[i]));
         }
     }
@@ -203,27 +203,27 @@ std::vector<std::uint64_t> LeaderStats::of_others(ReplicaIndex leader,
     return values;
 }
 
-std::uint64_t LeaderStats::expected_latency_ms(ReplicaIndex leader) const {
-    if (limits_.own_samples_count && leader_ == leader && tenure_latencies_.size() >= tenure_samples_min) {
+std::uint64_t PrimaryStats::expected_latency_ms(ReplicaIndex primary) const {
+    if (limits_.own_samples_count && primary_ == primary && tenure_latencies_.size() >= tenure_samples_min) {
         return *tenure_latencies_.percentile(90);
     }
-    const auto values = of_others(leader, [](const Limits& limits, const Record& record) {
+    const auto values = of_others(primary, [](const Limits& limits, const Record& record) {
         return record.latency_ms.value_or(limits.order_latency_ms);
     });
     return values.at(std::min(limits_.faults, values.size() - 1));
 }
 
-std::uint64_t LeaderStats::normal_latency_ms(ReplicaIndex leader) const {
-    return std::max(limits_.order_latency_ms + distance_ms_, expected_latency_ms(leader));
+std::uint64_t PrimaryStats::normal_latency_ms(ReplicaIndex primary) const {
+    return std::max(limits_.order_latency_ms + distance_ms_, expected_latency_ms(primary));
 }
 
-std::uint64_t LeaderStats::expected_rate(ReplicaIndex leader) const {
-    const auto values = of_others(leader, [](const Limits&, const Record& record) { return record.rate; });
+std::uint64_t PrimaryStats::expected_rate(ReplicaIndex primary) const {
+    const auto values = of_others(primary, [](const Limits&, const Record& record) { return record.rate; });
     return values.at(values.size() - 1 - std::min(limits_.faults, values.size() - 1));
 }
 
-std::optional<std::uint64_t> LeaderStats::latency_ms(ReplicaIndex leader) const {
-    return records_.at(leader.value).latency_ms;
+std::optional<std::uint64_t> PrimaryStats::latency_ms(ReplicaIndex primary) const {
+    return records_.at(primary.value).latency_ms;
 }
 
 // ---- Work
@@ -308,21 +308,21 @@ void VotingTimes::add(ReplicaIndex primary, std::uint64_t ms, std::uint64_t now_
 
 // ---- Suspects
 
-void Suspects::deposed(ReplicaIndex leader) {
-    ++deposed_.at(leader.value);
-    std::erase(recent_, leader);
-    recent_.push_front(leader);
+void Suspects::deposed(ReplicaIndex primary) {
+    ++deposed_.at(primary.value);
+    std::erase(recent_, primary);
+    recent_.push_front(primary);
     if (recent_.size() > faults_) {
         recent_.pop_back();
     }
 }
 
-void Suspects::cleared(ReplicaIndex leader) {
-    std::erase(recent_, leader);
+void Suspects::cleared(ReplicaIndex primary) {
+    std::erase(recent_, primary);
 }
 
-bool Suspects::suspected(ReplicaIndex leader) const {
-    return std::find(recent_.begin(), recent_.end(), leader) != recent_.end();
+bool Suspects::suspected(ReplicaIndex primary) const {
+    return std::find(recent_.begin(), recent_.end(), primary) != recent_.end();
 }
 
 // A voting phase takes one message delay plus one log sync, so its duration minus the median sync time estimates half a

@@ -83,12 +83,12 @@ class HeartbeatWindow {
     Samples intervals_{200};
 };
 
-// LeaderStats records the ordering latency and throughput of each primary as this replica observes them, and detects
+// PrimaryStats records the ordering latency and throughput of each primary as this replica observes them, and detects
 // when the current primary is much slower than the others (protocol rules T2, T3). Each of the other replicas has a
 // result from its own time as primary, and the current primary is compared with the (f+1)-th best of these results. As
 // in the Prime protocol (Amir et al., DSN'08), f Byzantine replicas cannot control that value. The current primary's
 // own results are left out, so it cannot lengthen its own timeout by being slow.
-class LeaderStats {
+class PrimaryStats {
  public:
     struct Limits {
         std::size_t replicas = 4;
@@ -98,10 +98,10 @@ class LeaderStats {
         // Test only: if true, a primary's own latency counts toward its timeout, which lets it inflate that timeout.
         bool own_samples_count = false;
     };
-    explicit LeaderStats(const Limits& limits);
+    explicit PrimaryStats(const Limits& limits);
 
-    // Records the statistics of the previous primary's turn, and starts measuring the turn of `leader`.
-    void begin_tenure(ReplicaIndex leader, std::uint64_t now_ms);
+    // Records the statistics of the previous primary's turn, and starts measuring the turn of `primary`.
+    void begin_tenure(ReplicaIndex primary, std::uint64_t now_ms);
     // Records the latency of one client request batch: the time from when the primary was given it until its commit.
     void ordered(std::uint64_t latency_ms);
     // Adds a committed block to the current primary's throughput. `work` is the block's size in work units, where each
@@ -116,22 +116,22 @@ class LeaderStats {
     enum class Slow : std::uint8_t { no, late, few };
     [[nodiscard]] Slow check(std::uint64_t now_ms);
 
-    // Returns the ordering latency to expect from the primary `leader`, judged by how the other replicas performed as
+    // Returns the ordering latency to expect from the primary `primary`, judged by how the other replicas performed as
     // primary (protocol rule T2).
     //
     // Each other replica contributes the 90th percentile latency of its last turn, or the configured order_latency_ms
     // if it has never been primary. The result is the (f+1)-th smallest of these values, so f Byzantine replicas cannot
     // move it outside the range of the correct ones.
-    [[nodiscard]] std::uint64_t expected_latency_ms(ReplicaIndex leader) const;
-    // Returns the ordering latency that counts as normal for the primary `leader`. It is the latency expected from
+    [[nodiscard]] std::uint64_t expected_latency_ms(ReplicaIndex primary) const;
+    // Returns the ordering latency that counts as normal for the primary `primary`. It is the latency expected from
     // other primaries' measurements, but never less than the configured order_latency_ms. A backup replica waits
     // order_latency_ms before it forwards a client's request to the primary. Without the minimum, a client could
     // therefore make a correct primary look slow by sending its requests to the backup replicas first.
-    [[nodiscard]] std::uint64_t normal_latency_ms(ReplicaIndex leader) const;
-    // Returns the throughput to expect from the primary `leader`: the (f+1)-th highest that the other replicas achieved
-    // as primary. The unit is work per second, where each operation and each KiB counts as one.
-    [[nodiscard]] std::uint64_t expected_rate(ReplicaIndex leader) const;
-    [[nodiscard]] std::optional<std::uint64_t> latency_ms(ReplicaIndex leader) const;
+    [[nodiscard]] std::uint64_t normal_latency_ms(ReplicaIndex primary) const;
+    // Returns the throughput to expect from the primary `primary`: the (f+1)-th highest that the other replicas
+    // achieved as primary. The unit is work per second, where each operation and each KiB counts as one.
+    [[nodiscard]] std::uint64_t expected_rate(ReplicaIndex primary) const;
+    [[nodiscard]] std::optional<std::uint64_t> latency_ms(ReplicaIndex primary) const;
     // Returns true if the current primary's last period had less than half of the throughput of the others' last
     // turns.
     [[nodiscard]] bool has_low_throughput() const { return low_throughput_; }
@@ -152,14 +152,14 @@ class LeaderStats {
     };
     void end_tenure();
     void close_window(std::uint64_t now_ms);
-    [[nodiscard]] std::vector<std::uint64_t> of_others(ReplicaIndex leader,
+    [[nodiscard]] std::vector<std::uint64_t> of_others(ReplicaIndex primary,
                                                        std::uint64_t (*value)(const Limits&, const Record&)) const;
 
     Limits limits_;
     std::uint64_t distance_ms_ = 0;
     std::vector<Record> records_;
     // The following fields hold the measurements of the current primary's turn.
-    std::optional<ReplicaIndex> leader_;
+    std::optional<ReplicaIndex> primary_;
     Samples tenure_latencies_{1024};
     std::uint64_t best_rate_ = 0;
     bool had_backlog_ = false;
@@ -246,11 +246,11 @@ class VotingTimes {
 class Suspects {
  public:
     explicit Suspects(std::size_t replicas, std::size_t faults) : deposed_(replicas, 0), faults_(faults) {}
-    void deposed(ReplicaIndex leader);
+    void deposed(ReplicaIndex primary);
     // Removes a primary from the list because it has committed a block.
-    void cleared(ReplicaIndex leader);
-    [[nodiscard]] bool suspected(ReplicaIndex leader) const;
-    [[nodiscard]] std::uint64_t times_deposed(ReplicaIndex leader) const { return deposed_.at(leader.value); }
+    void cleared(ReplicaIndex primary);
+    [[nodiscard]] bool suspected(ReplicaIndex primary) const;
+    [[nodiscard]] std::uint64_t times_deposed(ReplicaIndex primary) const { return deposed_.at(primary.value); }
 
     void synced(std::uint64_t ms) { syncs_.add(ms); }  // Records the duration of a log sync.
     // Records the time, in ms, from the arrival of a proposal until a quorum had voted to prepare it.

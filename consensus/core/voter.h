@@ -35,7 +35,7 @@ class Voter {
     [[nodiscard]] View entered() const { return vs_.entered; }
     [[nodiscard]] View promised() const { return vs_.promised; }
     [[nodiscard]] bool in_view() const { return vs_.entered == vs_.promised; }
-    [[nodiscard]] ReplicaIndex leader() const { return setup_.leader_of(vs_.entered); }
+    [[nodiscard]] ReplicaIndex primary() const { return setup_.primary_of(vs_.entered); }
     // Returns the last block that this replica accepted (its "prepare head").
     [[nodiscard]] const BlockRef& head() const { return vs_.prep.block; }
     [[nodiscard]] bool head_in_view() const { return vs_.prep.view == vs_.entered; }

@@ -275,7 +275,7 @@ bool Editor::refer_to_invented_block(consensus::BlockRef& ref) {
 // Only a block of a view that this replica or an accomplice leads can be signed.
 void Editor::move_to_own_view(consensus::Header& header) const {
     const std::size_t n = context_.membership.replicas.size();
-    for (std::size_t i = 0; i < n && key_of(context_, consensus::leader_of(header.view, n)) == nullptr; ++i) {
+    for (std::size_t i = 0; i < n && key_of(context_, consensus::primary_of(header.view, n)) == nullptr; ++i) {
         header.view = header.view.next();
     }
 }

@@ -77,7 +77,7 @@ class Repairer {
         }
         block.id = consensus::header_id(context_.membership.context, header);
         if (all_) {
-            sign(block.signature, consensus::leader_of(header.view, context_.membership.replicas.size()),
+            sign(block.signature, consensus::primary_of(header.view, context_.membership.replicas.size()),
                  SignDomain::propose, block.id.view());
         }
     }

@@ -53,10 +53,10 @@ class Collude final : public FaultModel {
         Height height;
         std::optional<std::uint64_t> due_ms;  // deadline for sending, even if the first side has not voted
     };
-    [[nodiscard]] ReplicaIndex leader(View view) const {
-        return consensus::leader_of(view, context_.membership.replicas.size());
+    [[nodiscard]] ReplicaIndex primary(View view) const {
+        return consensus::primary_of(view, context_.membership.replicas.size());
     }
-    [[nodiscard]] bool ours(View view) const { return group_.contains(leader(view)); }
+    [[nodiscard]] bool ours(View view) const { return group_.contains(primary(view)); }
     [[nodiscard]] bool hears_other_story(View view, ReplicaIndex replica) const;
     [[nodiscard]] const crypto::Signer& key_of(ReplicaIndex replica) const {
         return replica == context_.self ? context_.signer : *context_.accomplices.at(replica);
@@ -90,7 +90,7 @@ bool Collude::hears_other_story(View view, ReplicaIndex replica) const {
 
 void Collude::learn(const BlockPtr& block) {
     if (ours(block->header.view) && !twins_.is_twin(block->id)) {
-        (void)twins_.of(block, key_of(leader(block->header.view)));
+        (void)twins_.of(block, key_of(primary(block->header.view)));
     }
 }
 

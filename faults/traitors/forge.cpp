@@ -97,7 +97,7 @@ PeerMessage Forge::forgery(std::uint64_t kind, ReplicaIndex to) const {
         case 3: return view_change_of(somebody_else(to), view.next());
         case 4: {
             View led = view.next();
-            while (consensus::leader_of(led, context_.membership.replicas.size()) == context_.self) {
+            while (consensus::primary_of(led, context_.membership.replicas.size()) == context_.self) {
                 led = led.next();
             }
             return new_view(led);
@@ -171,7 +171,7 @@ PeerMessage Forge::new_view(View view) const {
     consensus::NewView message;
     message.view = view;
     message.base = {consensus::LockView(), genesis_};
-    message.leader = consensus::leader_of(view, context_.membership.replicas.size());
+    message.leader = consensus::primary_of(view, context_.membership.replicas.size());
     const std::size_t q = context_.membership.quorum().q;
     for (std::uint16_t voter = 0; voter < q; ++voter) {
         message.view_changes.push_back(view_change_of(ReplicaIndex(voter), view));

@@ -20,7 +20,7 @@ bool is_crash_model(const FaultContext& context) {
 }
 
 bool leads(const FaultContext& context, View view) {
-    return consensus::leader_of(view, context.membership.replicas.size()) == context.self;
+    return consensus::primary_of(view, context.membership.replicas.size()) == context.self;
 }
 
 std::vector<ReplicaIndex> others_of(const FaultContext& context) {
@@ -93,7 +93,7 @@ void ViewWatch::sent(const consensus::PeerMessage& message) {
 
 // ---- Twins
 
-BlockPtr Twins::of(const BlockPtr& block, const crypto::Signer& leader) {
+BlockPtr Twins::of(const BlockPtr& block, const crypto::Signer& primary) {
     if (BlockPtr known = find(block->id)) {
         return known;
     }
@@ -103,7 +103,7 @@ BlockPtr Twins::of(const BlockPtr& block, const crypto::Signer& leader) {
     }
     std::vector<Envelope> envelopes = block->envelopes;
     change_(header, envelopes);
-    BlockPtr twin = signer_.block(header, envelopes, leader);
+    BlockPtr twin = signer_.block(header, envelopes, primary);
     if (!twin || twin->id == block->id) {
         return nullptr;
     }

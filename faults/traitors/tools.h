@@ -94,7 +94,7 @@ class Twins {
     // Returns the twin of `block`, which is a conflicting block for the same view and height, and creates it if
     // necessary. Call this for blocks in chain order. Returns null if no valid block that differs from the original can
     // be made.
-    [[nodiscard]] consensus::BlockPtr of(const consensus::BlockPtr& block, const crypto::Signer& leader);
+    [[nodiscard]] consensus::BlockPtr of(const consensus::BlockPtr& block, const crypto::Signer& primary);
     [[nodiscard]] consensus::BlockPtr find(const crypto::Digest& block) const;
     // Returns a copy of `vote` that names the conflicting versions (twins) of the voted blocks, signed with this
     // replica's key. Returns the vote unchanged if those blocks have no twins in the vote's view.

@@ -18,7 +18,7 @@ bool is_correct(const Record& record, std::uint16_t id) {
 }
 
 std::uint16_t primary_of(const Record& record, std::uint64_t view) {
-    return consensus::leader_of(consensus::View(view), record.n).value;
+    return consensus::primary_of(consensus::View(view), record.n).value;
 }
 
 bool was_down(const Record& record, std::uint16_t id, double at_s) {

@@ -82,7 +82,7 @@ class Recorder final : public sim::Observer {
         sample.fault = seen.fault;
         if (seen.up) {
             const consensus::Status& status = seen.status;
-            sample.role = status.halted ? "halted" : status.leader == seen.replica ? "primary" : "backup";
+            sample.role = status.halted ? "halted" : status.primary == seen.replica ? "primary" : "backup";
             sample.view = status.entered.value;
             sample.executed = seen.executed.value;
             sample.digest = to_hex(seen.digest.view());

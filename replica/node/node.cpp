@@ -128,10 +128,10 @@ void Node::on(consensus::Readmit& effect) {
 
 void Node::on(consensus::ViewEntered& effect) {
     standing_.view = effect.view;
-    standing_.primary = effect.leader;
+    standing_.primary = effect.primary;
     view_moved_ = true;
     port_.log("entered view " + std::to_string(effect.view.value) + ", primary " +
-              std::to_string(standing_.membership.id_of(effect.leader)));
+              std::to_string(standing_.membership.id_of(effect.primary)));
     clients_.welcome_all();
 }
 
@@ -172,7 +172,7 @@ void Node::log_damaged(std::vector<consensus::BlockRef> blocks) {
 void Node::tick() {
     monotonic_ms_ += standing_.options.core.tick_ms;
     peers_.quorum_first().tick(monotonic_ms_);
-    core_->relays_queued(port_.backlog(core_->stance().leader, wire::SendClass::relay));
+    core_->relays_queued(port_.backlog(core_->stance().primary, wire::SendClass::relay));
     core_->host_slowdown(port_.slowdown_percent());
     step(consensus::Tick{});
     clients_.tick(monotonic_ms_);

@@ -81,7 +81,7 @@ struct NodeState {
         }
         governance = recovered.governance;
         view = core.entered;
-        primary = core.leader;
+        primary = core.primary;
     }
     void executed(const kvstore::ExecutedBlock& block) {
         executed_height = block.height;

@@ -142,12 +142,12 @@ consensus::ReplicaBits PeerReports::circle_of(const Heartbeat& own, std::uint64_
         }
     }
     participations[standing_.self.value] = participation_of(own);
-    const ReplicaIndex leader = consensus::leader_of(own.entered, peers_.size());
-    if (model == consensus::FaultModel::byzantine && leader != standing_.self && hears(leader.value, now_ms)) {
+    const ReplicaIndex primary = consensus::primary_of(own.entered, peers_.size());
+    if (model == consensus::FaultModel::byzantine && primary != standing_.self && hears(primary.value, now_ms)) {
         std::vector<std::optional<consensus::PeerParticipation>> trusting = participations;
-        trusting[leader.value] = consensus::PeerParticipation{own.entered, true, ~consensus::ReplicaBits{0}};
+        trusting[primary.value] = consensus::PeerParticipation{own.entered, true, ~consensus::ReplicaBits{0}};
         const consensus::ReplicaBits circle = consensus::working_quorum(model, trusting);
-        const int others = std::popcount(circle & ~consensus::bit_of(leader.value));
+        const int others = std::popcount(circle & ~consensus::bit_of(primary.value));
         if (static_cast<std::size_t>(others) >= standing_.quorum.q) {
             return circle;
         }

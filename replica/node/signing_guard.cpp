@@ -211,7 +211,7 @@ Result<void> SigningHistory::allow(const consensus::NewView& message) {
         return {};
     }
     const std::int64_t view = signed_view(message.view);
-    if (consensus::leader_of(message.view, n_) != self_) {
+    if (consensus::primary_of(message.view, n_) != self_) {
         return contradiction("a NEWVIEW for a view in which another replica is primary");
     }
     if (view < promised_) {
@@ -240,7 +240,7 @@ Result<void> SigningHistory::allow(const consensus::Propose& message) {
         return {};
     }
     const std::int64_t view = signed_view(block.header.view);
-    if (consensus::leader_of(block.header.view, n_) != self_) {
+    if (consensus::primary_of(block.header.view, n_) != self_) {
         return contradiction("a proposal in a view in which another replica is primary");
     }
     if (block.id != consensus::header_id(context_, block.header)) {

@@ -128,7 +128,7 @@ Finding SigningLedger::by_amnesiac(const consensus::PeerMessage& message) const 
     } else if (const auto* propose = std::get_if<consensus::Propose>(&message)) {
         const consensus::Header& header = propose->block->header;
         const auto said = proposed_.find({header.view, header.height});
-        const bool own = consensus::leader_of(header.view, membership_.replicas.size()) == self_;
+        const bool own = consensus::primary_of(header.view, membership_.replicas.size()) == self_;
         says_something = own && (said == proposed_.end() || said->second != propose->block->id);
     }
     return says_something ? Finding("it may have lost votes, so it must not send new consensus messages (A2)")
@@ -138,7 +138,7 @@ Finding SigningLedger::by_amnesiac(const consensus::PeerMessage& message) const 
 // A primary proposes one block per view and height (E1), and only after it has durably recorded that it leads the view.
 Finding SigningLedger::on_propose(const consensus::Propose& message) {
     const consensus::Header& header = message.block->header;
-    if (consensus::leader_of(header.view, membership_.replicas.size()) != self_) {
+    if (consensus::primary_of(header.view, membership_.replicas.size()) != self_) {
         return {};  // The replica is relaying another primary's proposal.
     }
     const auto [said, first] = proposed_.try_emplace({header.view, header.height}, message.block->id);

@@ -140,7 +140,7 @@ const char* ValidityChecker::check_content(const consensus::Membership& membersh
         return "its body does not match its header";
     }
     const crypto::PublicKey& primary =
-        membership.replicas.at(consensus::leader_of(header.view, membership.replicas.size()).value);
+        membership.replicas.at(consensus::primary_of(header.view, membership.replicas.size()).value);
     if (!is_signed(primary, consensus::SignDomain::propose, block.id, blocks_.at(block.id).signature)) {
         return "the primary of its view did not sign it";
     }

@@ -140,7 +140,7 @@ std::optional<NewView> Forger::compose(View view, std::vector<ViewChange> change
     }
     NewView made;
     made.view = view;
-    made.leader = consensus::leader_of(view, membership_.replicas.size());
+    made.leader = consensus::primary_of(view, membership_.replicas.size());
     made.base = *highest;
     for (const ViewChange& change : changes) {
         made.base = flaw == Flaw::lowest_lock && change.lock.rank() < made.base.rank() ? change.lock : made.base;
@@ -179,7 +179,7 @@ consensus::BlockPtr Forger::block(View view, const BlockRef& parent, const conse
     header.hlc = below == headers_.end() ? earliest : std::max(earliest, consensus::Hlc(below->second.hlc.packed + 1));
     header.execution_rules = consensus::feature_version_newest;
     const crypto::Signature signature =
-        sign(consensus::leader_of(view, membership_.replicas.size()), SignDomain::propose,
+        sign(consensus::primary_of(view, membership_.replicas.size()), SignDomain::propose,
              consensus::header_id(membership_.context, header).view());
     auto made = consensus::make_block(membership_.context, header, signature, body);
     LOYAL_ASSERT(made.has_value(), "a forged block must match its header");

@@ -69,9 +69,9 @@ class Rounds {
     [[nodiscard]] static CoreState state_of(const Host& host) { return host.process.node().stance(); }
     [[nodiscard]] static ReplicaIndex id_of(const Host& host) { return host.process.id(); }
     [[nodiscard]] bool leads(const Host& host, View view) const {
-        return id_of(host) == consensus::leader_of(view, quorum_.n);
+        return id_of(host) == consensus::primary_of(view, quorum_.n);
     }
-    [[nodiscard]] Set leaders_of(View view) const;
+    [[nodiscard]] Set primaries_of(View view) const;
     [[nodiscard]] bool extends(const BlockRef& block, const BlockRef& ancestor) const {
         return block.height >= ancestor.height && world_.tree_.comparable(block, ancestor);
     }
@@ -197,7 +197,7 @@ void Rounds::note(const char* what, Set set) {
     });
 }
 
-Rounds::Set Rounds::leaders_of(View view) const {
+Rounds::Set Rounds::primaries_of(View view) const {
     Set set = 0;
     for (const Host* host : players_) {
         set |= leads(*host, view) ? bit(*host) : 0;
@@ -384,24 +384,24 @@ Rounds::Set Rounds::choose_reporters(std::size_t count) {
 // Chooses all present players, just enough for a quorum, one of `among`, or none. The arguments are percentages.
 Rounds::Set Rounds::receivers(std::uint64_t all, std::uint64_t quorum, std::uint64_t one, Set among) {
     const std::uint64_t draw = random_.below(100);
-    const Set leaders = leaders_of(view_);
+    const Set primaries = primaries_of(view_);
     if (draw < all) {
         return present_;
     }
     if (draw < all + quorum) {
-        const Set leader = some(1, leaders);
-        const std::size_t others = quorum_.q - forged_.size() - (leader != 0 ? 1 : 0);
-        return leader | some(others, (random_.one_in(2) ? reporters_ : present_) & ~leaders);
+        const Set primary = some(1, primaries);
+        const std::size_t others = quorum_.q - forged_.size() - (primary != 0 ? 1 : 0);
+        return primary | some(others, (random_.one_in(2) ? reporters_ : present_) & ~primaries);
     }
-    const bool is_leader = leaders != 0 && random_.one_in(3);
-    return draw < all + quorum + one ? some(1, is_leader ? leaders : among) : 0;
+    const bool is_primary = primaries != 0 && random_.one_in(3);
+    return draw < all + quorum + one ? some(1, is_primary ? primaries : among) : 0;
 }
 
 Rounds::BlockPlan Rounds::choose_block() {
     BlockPlan plan;
     plan.writes = !random_.one_in(8);
     plan.proposal = quorum_.fb == 0 ? receivers(40, 25, 30, present_) : receivers(55, 30, 10, present_);
-    plan.prepare = receivers(25, 15, 50, plan.proposal | leaders_of(view_));
+    plan.prepare = receivers(25, 15, 50, plan.proposal | primaries_of(view_));
     plan.commit = receivers(15, 5, 45, plan.prepare);
     plan.voters = random_.one_in(8) ? ~some(1, everybody_) : everybody_;
     return plan;
@@ -438,7 +438,7 @@ void Rounds::change_view() {
     for (const Host* host : players_) {
         view_ = std::max(view_, state_of(*host).promised);
     }
-    while (leaders_of(view_) != 0 && (leaders_of(view_) & reporters_) == 0) {
+    while (primaries_of(view_) != 0 && (primaries_of(view_) & reporters_) == 0) {
         view_ = view_.next();
     }
     std::vector<consensus::ViewChange> forged;
@@ -503,10 +503,10 @@ void Rounds::start_view(const std::vector<consensus::ViewChange>& forged) {
     const Set to = receivers(75, 18, 5, present_);
     note("NEW-VIEW to", to);
     if (quorum_.fb == 0) {
-        fetch_base(leaders_of(view_));  // In the crash fault model, the primary needs the base first.
+        fetch_base(primaries_of(view_));  // In the crash fault model, the primary needs the base first.
     }
     for (const Set side : {everybody_ & ~other_side_, other_side_}) {
-        if (leaders_of(view_) != 0 || (side & to) == 0) {
+        if (primaries_of(view_) != 0 || (side & to) == 0) {
             continue;
         }
         std::vector<ReplicaIndex> voters;
@@ -524,7 +524,7 @@ void Rounds::start_view(const std::vector<consensus::ViewChange>& forged) {
                (each.from->is_correct() || each.from->is_twin == has(other_side_, *each.to));
     });
     if (!random_.one_in(10)) {
-        fetch_base(to | leaders_of(view_));
+        fetch_base(to | primaries_of(view_));
     }
 }
 
@@ -556,12 +556,12 @@ void Rounds::play_block(const BlockPlan& plan) {
 
 void Rounds::propose(Set to) {
     note("proposal to", to);
-    if (leaders_of(view_) == 0) {
+    if (primaries_of(view_) == 0) {
         forge_proposals(to);
     }
-    for (Host* leader : shuffled(leaders_of(view_))) {
+    for (Host* primary : shuffled(primaries_of(view_))) {
         if (const consensus::Envelope* envelope = next_envelope()) {
-            send(world_.host((id_of(*leader).value + 1) % quorum_.n), *leader, consensus::Relay{*envelope});
+            send(world_.host((id_of(*primary).value + 1) % quorum_.n), *primary, consensus::Relay{*envelope});
             wait();
         }
     }
@@ -576,7 +576,7 @@ void Rounds::propose(Set to) {
 // them.
 void Rounds::forge_proposals(Set to) {
     const consensus::Envelope* envelope = next_envelope();
-    const Host& leader = world_.host(consensus::leader_of(view_, quorum_.n).value);
+    const Host& primary = world_.host(consensus::primary_of(view_, quorum_.n).value);
     for (const Set side : {everybody_ & ~other_side_, other_side_}) {
         std::optional<BlockRef> parent;
         for (const Host* host : shuffled(side)) {
@@ -588,7 +588,7 @@ void Rounds::forge_proposals(Set to) {
         const auto block =
             parent && envelope != nullptr && (side & to) != 0 ? forger_.block(view_, *parent, *envelope, now) : nullptr;
         for (Host* host : block ? shuffled(side) : Hosts()) {
-            withheld_.push_back({&leader, host, consensus::Propose{block, {}}});
+            withheld_.push_back({&primary, host, consensus::Propose{block, {}}});
         }
     }
 }

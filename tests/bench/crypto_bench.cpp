@@ -22,7 +22,7 @@ void sign_vote(benchmark::State& state) {
     const Bytes message = consensus::signed_bytes(fixture.context, consensus::SignDomain::vote,
                                                   consensus::vote_content(consensus::Vote{}));
     for (auto _ : state) {
-        benchmark::DoNotOptimize(fixture.leader.sign(message));
+        benchmark::DoNotOptimize(fixture.primary.sign(message));
     }
 }
 BENCHMARK(sign_vote);
@@ -31,10 +31,10 @@ void verify_vote(benchmark::State& state) {
     const Fixture fixture;
     const Bytes message = consensus::signed_bytes(fixture.context, consensus::SignDomain::vote,
                                                   consensus::vote_content(consensus::Vote{}));
-    const auto signature = fixture.leader.sign(message);
+    const auto signature = fixture.primary.sign(message);
     const crypto::Ed25519Verifier verifier;
     for (auto _ : state) {
-        if (!verifier.verify(fixture.leader.public_key(), message, signature)) {
+        if (!verifier.verify(fixture.primary.public_key(), message, signature)) {
             state.SkipWithError("the signature did not verify");
         }
     }

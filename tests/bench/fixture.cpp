@@ -25,7 +25,7 @@ Bytes numbered(std::uint64_t number, std::size_t bytes) {
 
 Fixture::Fixture()
     : context{.cluster_id = crypto::digest_of("bench", {}), .epoch = consensus::Epoch(1)},
-      leader(crypto::Identity::from_seed(seed_of(1))),
+      primary(crypto::Identity::from_seed(seed_of(1))),
       client(crypto::Identity::from_seed(seed_of(2))),
       client_id(consensus::client_id_of(client.public_key())),
       head_(consensus::genesis_block(context)) {}
@@ -84,7 +84,7 @@ consensus::BlockPtr Fixture::block_of(std::vector<Bytes> envelopes, std::uint8_t
     header.execution_rules = feature_version;
     header.hlc = consensus::Hlc(++wall_ms_, 0);
     const crypto::Digest id = consensus::header_id(context, header);
-    const auto signature = leader.sign(consensus::signed_bytes(context, consensus::SignDomain::propose, id.view()));
+    const auto signature = primary.sign(consensus::signed_bytes(context, consensus::SignDomain::propose, id.view()));
     auto block = consensus::make_block(context, header, signature, std::move(body));
     LOYAL_ASSERT(block.has_value(), "a benchmark's own block is well formed");
     head_ = (*block)->ref();

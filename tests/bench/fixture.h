@@ -16,7 +16,7 @@ inline constexpr std::size_t value_bytes = 256;
 struct Fixture {
     Fixture();
     consensus::ClusterContext context;
-    crypto::Identity leader;
+    crypto::Identity primary;
     crypto::Identity client;
     consensus::ClientId client_id;
 

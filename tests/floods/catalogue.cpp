@@ -165,7 +165,7 @@ BlockPtr own_block(const Sender& sender, std::size_t envelope_count, std::size_t
     const auto body = std::make_shared<const Bytes>(make_body(content));
     Header header;
     header.view = sender.heartbeat().entered.next();
-    while (leader_of(header.view, sender.cluster.replicas.size()) != sender.self()) {
+    while (primary_of(header.view, sender.cluster.replicas.size()) != sender.self()) {
         header.view = header.view.next();
     }
     header.height = Height(1 + (crypto::random_u64() >> 32U));

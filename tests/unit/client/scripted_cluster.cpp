@@ -79,7 +79,7 @@ std::size_t ScriptedCluster::read(kvstore::Query query, std::optional<ReplicaInd
 void ScriptedCluster::connect(std::size_t replica, std::uint64_t view, std::uint64_t wall_ms) {
     const ReplicaIndex id(static_cast<std::uint16_t>(replica));
     session.connected(id, now_ms);
-    deliver(replica, wire::Welcome{id, View(view), consensus::leader_of(View(view), membership.replicas.size()),
+    deliver(replica, wire::Welcome{id, View(view), consensus::primary_of(View(view), membership.replicas.size()),
                                    Hlc(wall_ms, 0)});
 }
 

@@ -262,12 +262,12 @@ class Run {
             if (digest_height >= digests.size()) {
                 continue;
             }
-            const BlockPtr block = cluster_.block(leader_of(view, chaos_.n).value, view, status.prep,
+            const BlockPtr block = cluster_.block(primary_of(view, chaos_.n).value, view, status.prep,
                                                   parent == nullptr ? Hlc() : parent->header.hlc,
                                                   (chance(0.5) ? "p" : "q") + std::to_string(view.value),
                                                   digests[digest_height], trouble_.claim(replica, status.prep));
             blocks_.emplace(block->id, block);
-            cluster_.inject(leader_of(view, chaos_.n).value, replica, Propose{block, Height()});
+            cluster_.inject(primary_of(view, chaos_.n).value, replica, Propose{block, Height()});
         }
     }
 
@@ -286,19 +286,19 @@ class Run {
 
     // NEWVIEWs of a traitor for `view`, perhaps another one for each replica.
     void traitors_lead(View view) {
-        const std::size_t leader = leader_of(view, chaos_.n).value;
+        const std::size_t primary = primary_of(view, chaos_.n).value;
         std::optional<NewView> message;
         for (const std::size_t replica : honest_) {
             if (!message || chance(0.5)) {
-                message = make_new_view(leader, view);
+                message = make_new_view(primary, view);
             }
             if (message && chance(0.85)) {
-                cluster_.inject(leader, replica, *message);
+                cluster_.inject(primary, replica, *message);
             }
         }
     }
 
-    std::optional<NewView> make_new_view(std::size_t leader, View view) {
+    std::optional<NewView> make_new_view(std::size_t primary, View view) {
         std::vector<ViewChange> all;
         for (const std::size_t traitor : traitors_) {
             all.push_back(lie(traitor, view));
@@ -326,11 +326,11 @@ class Run {
                 certificate = change.certificate;
             }
         }
-        return cluster_.new_view(leader, view, all, *base, certificate);
+        return cluster_.new_view(primary, view, all, *base, certificate);
     }
 
     [[nodiscard]] bool led_by_traitor() const {
-        return cluster_.shape.traitors.contains(leader_of(highest(), chaos_.n).value);
+        return cluster_.shape.traitors.contains(primary_of(highest(), chaos_.n).value);
     }
 
     // ---- Rounds
@@ -345,15 +345,15 @@ class Run {
 
     void play_view() {
         const View view = highest();
-        const std::size_t leader = leader_of(view, chaos_.n).value;
+        const std::size_t primary = primary_of(view, chaos_.n).value;
         const std::size_t turns = 1 + below(chaos_.turns);
         for (std::size_t turn = 0; turn < turns; ++turn) {
             learn_blocks();
-            if (cluster_.shape.traitors.contains(leader)) {
+            if (cluster_.shape.traitors.contains(primary)) {
                 traitors_propose(view);
             } else {
                 ++operations_;
-                cluster_.submit(leader, "s" + std::to_string(operations_), operations_);
+                cluster_.submit(primary, "s" + std::to_string(operations_), operations_);
             }
             for (std::size_t rounds = 1 + below(3); rounds > 0; --rounds) {
                 deliver_some();
@@ -383,7 +383,7 @@ class Run {
             traitors_vote();
             maybe_restart(0.03);
             learn_blocks();
-            if (cluster_.shape.traitors.contains(leader_of(next, chaos_.n).value)) {
+            if (cluster_.shape.traitors.contains(primary_of(next, chaos_.n).value)) {
                 traitors_lead(next);
             }
         }
@@ -418,7 +418,7 @@ class Run {
             cluster_.bag.clear();
             learn_blocks();
             traitors_vote();
-            if (wanted && cluster_.shape.traitors.contains(leader_of(next, chaos_.n).value)) {
+            if (wanted && cluster_.shape.traitors.contains(primary_of(next, chaos_.n).value)) {
                 traitors_lead(next);
             }
             check_locks();

@@ -90,7 +90,7 @@ std::vector<Evidence> Prosecutor::convictions() const {
             found.push_back(std::move(*bad));
         }
         for (auto other = blocks_.begin(); other != one; ++other) {
-            keep_proven(evidence_of_proposals(leader_of(block.header.view, n), block, *other->second), found);
+            keep_proven(evidence_of_proposals(primary_of(block.header.view, n), block, *other->second), found);
         }
     }
     for (const auto& [voter, votes] : votes_) {
@@ -115,7 +115,7 @@ std::vector<Evidence> Prosecutor::convictions() const {
             }
         }
     }
-    for (const auto& [leader, messages] : new_views_) {
+    for (const auto& [primary, messages] : new_views_) {
         for (auto one = messages.begin(); one != messages.end(); ++one) {
             if (auto bad = evidence_in_refused(verifier_, one->second)) {
                 found.push_back(std::move(*bad));
@@ -144,7 +144,7 @@ std::vector<Bytes> Prosecutor::statements() const {
             all.push_back(evidence_of_view_changes(change, change).first);
         }
     }
-    for (const auto& [leader, messages] : new_views_) {
+    for (const auto& [primary, messages] : new_views_) {
         for (const auto& [content, message] : messages) {
             all.push_back(evidence_of_new_views(message, message).first);
         }

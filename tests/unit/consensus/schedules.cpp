@@ -139,14 +139,14 @@ void go_on_without(TestCluster& cluster, const Members& members, View view, cons
                    std::size_t traitor) {
     cut(cluster);
     promise(cluster, members, view, traitor);
-    if (leader_of(view, cluster.shape.n).value == traitor) {
+    if (primary_of(view, cluster.shape.n).value == traitor) {
         lead(cluster, members, view, traitor);
     }
     cluster.deliver([&](const Packet& packet) { return among(packet, members); });
     settle(cluster, members, traitor);
-    const std::size_t leader = leader_of(view, cluster.shape.n).value;
-    if (leader != traitor) {
-        cluster.submit(leader, text, 77);
+    const std::size_t primary = primary_of(view, cluster.shape.n).value;
+    if (primary != traitor) {
+        cluster.submit(primary, text, 77);
     } else {
         for (const std::size_t member : members) {
             const Status status = cluster.status(member);
@@ -178,12 +178,12 @@ BlockRef commit_at_r0_only(TestCluster& cluster, bool valid) {
     return b;
 }
 
-BlockRef propose_to(TestCluster& cluster, std::size_t leader, const Members& to, const std::string& text,
+BlockRef propose_to(TestCluster& cluster, std::size_t primary, const Members& to, const std::string& text,
                     std::uint64_t seq) {
-    cluster.submit(leader, text, seq);
-    const BlockRef block = cluster.status(leader).prep;
+    cluster.submit(primary, text, seq);
+    const BlockRef block = cluster.status(primary).prep;
     cluster.deliver([&](const Packet& packet) {
-        return is<Propose>(packet) && packet.from.value == leader && to.contains(packet.to.value);
+        return is<Propose>(packet) && packet.from.value == primary && to.contains(packet.to.value);
     });
     cluster.drop([](const Packet& packet) { return is<Propose>(packet); });
     return block;

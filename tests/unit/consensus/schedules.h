@@ -55,7 +55,7 @@ void go_on_without(TestCluster& cluster, const Members& members, View view, cons
 // `valid` says whether R3's signatures are good.
 BlockRef commit_at_r0_only(TestCluster& cluster, bool valid = true);
 // The leader's next block reaches everybody in `to` and is prepared; no vote is delivered.
-BlockRef propose_to(TestCluster& cluster, std::size_t leader, const Members& to, const std::string& text,
+BlockRef propose_to(TestCluster& cluster, std::size_t primary, const Members& to, const std::string& text,
                     std::uint64_t seq = 1);
 // Delivers the prepare votes for the members' heads to each other (commit heads stay in the bag).
 void exchange_prepare_votes(TestCluster& cluster, const Members& members);

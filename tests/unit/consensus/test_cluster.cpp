@@ -376,19 +376,19 @@ ViewChange TestCluster::view_change(std::size_t voter, View view, Lock lock, Pre
     return made;
 }
 
-NewView TestCluster::new_view(std::size_t leader, View view, std::vector<ViewChange> changes, Lock base,
+NewView TestCluster::new_view(std::size_t primary, View view, std::vector<ViewChange> changes, Lock base,
                               std::optional<Certificate> certificate) const {
     for (ViewChange& change : changes) {
         change.certificate.reset();
     }
     NewView made{
-        view, base, std::move(changes), std::move(certificate), ReplicaIndex(static_cast<std::uint16_t>(leader)), {}};
+        view, base, std::move(changes), std::move(certificate), ReplicaIndex(static_cast<std::uint16_t>(primary)), {}};
     made.signature =
-        signers[leader]->sign(signed_bytes(membership.context, SignDomain::new_view, new_view_content(made)));
+        signers[primary]->sign(signed_bytes(membership.context, SignDomain::new_view, new_view_content(made)));
     return made;
 }
 
-BlockPtr TestCluster::block(std::size_t leader, View view, const BlockRef& parent, Hlc parent_hlc,
+BlockPtr TestCluster::block(std::size_t primary, View view, const BlockRef& parent, Hlc parent_hlc,
                             const std::string& text, const crypto::Digest& executed_digest,
                             const StateRoot& checkpoint) const {
     auto body = std::make_shared<const Bytes>(make_body({envelope(text)}));
@@ -407,7 +407,7 @@ BlockPtr TestCluster::block(std::size_t leader, View view, const BlockRef& paren
     header.execution_rules = shape.feature_version;
     const crypto::Digest id = header_id(membership.context, header);
     const crypto::Signature signature =
-        signers[leader]->sign(signed_bytes(membership.context, SignDomain::propose, id.view()));
+        signers[primary]->sign(signed_bytes(membership.context, SignDomain::propose, id.view()));
     return *make_block(membership.context, header, signature, std::move(body));
 }
 

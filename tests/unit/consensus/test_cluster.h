@@ -130,10 +130,10 @@ class TestCluster {
     [[nodiscard]] Vote vote(std::size_t voter, View view, BlockRef prep, BlockRef com = {}) const;
     [[nodiscard]] ViewChange view_change(std::size_t voter, View view, Lock lock, Prepared last_prep,
                                          std::optional<Certificate> certificate = {}) const;
-    [[nodiscard]] NewView new_view(std::size_t leader, View view, std::vector<ViewChange> changes, Lock base,
+    [[nodiscard]] NewView new_view(std::size_t primary, View view, std::vector<ViewChange> changes, Lock base,
                                    std::optional<Certificate> certificate = {}) const;
     // A block on `parent`; `text` makes it different from others. Fill `executed` fields by `window`.
-    [[nodiscard]] BlockPtr block(std::size_t leader, View view, const BlockRef& parent, Hlc parent_hlc,
+    [[nodiscard]] BlockPtr block(std::size_t primary, View view, const BlockRef& parent, Hlc parent_hlc,
                                  const std::string& text, const crypto::Digest& executed_digest = {},
                                  const StateRoot& checkpoint = {}) const;
     [[nodiscard]] Envelope envelope(const std::string& text, std::uint64_t seq = 1, std::uint64_t session = 1,

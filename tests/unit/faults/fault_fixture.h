@@ -54,7 +54,7 @@ class FaultTest : public ::testing::Test {
     // A block of its view's leader with one envelope for each name.
     [[nodiscard]] consensus::BlockPtr block(std::uint64_t height, const crypto::Digest& parent,
                                             const std::vector<std::string>& keys, std::uint64_t view = 0) const {
-        const auto leader = static_cast<std::uint16_t>(view % n);
+        const auto primary = static_cast<std::uint16_t>(view % n);
         std::vector<consensus::Envelope> envelopes;
         for (const std::string& key : keys) {
             envelopes.push_back(envelope(key, height * 10 + envelopes.size()));
@@ -75,7 +75,7 @@ class FaultTest : public ::testing::Test {
         }
         const auto id = consensus::header_id(membership_.context, header);
         return *consensus::make_block(membership_.context, header,
-                                      sign_as(leader, consensus::SignDomain::propose, id.view()), body);
+                                      sign_as(primary, consensus::SignDomain::propose, id.view()), body);
     }
     // One put of `key`.
     [[nodiscard]] consensus::Envelope envelope(const std::string& key, std::uint64_t seq) const {

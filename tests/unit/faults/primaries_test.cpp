@@ -168,14 +168,14 @@ TEST_F(PrimariesTest, a_wrong_executor_falsifies_each_outcome_once_and_as_others
 
 TEST_F(PrimariesTest, colluders_tell_the_same_two_stories_and_vote_for_the_listeners) {
     share_key_of(1);
-    const auto leader = make("collude=1");
+    const auto primary = make("collude=1");
     const auto block = this->block(1, genesis().id, {"a", "b"});
     // The first side, replica 2, at once; the second, replica 3, when 2 has voted to commit.
-    EXPECT_EQ(only<Propose>(leader->to_peer({replica(2), Propose{block, {}}})).block->id, block->id);
-    EXPECT_TRUE(leader->to_peer({replica(3), Propose{block, {}}}).empty());
-    EXPECT_EQ(only<Propose>(leader->to_peer({replica(1), Propose{block, {}}})).block->id, block->id);
-    EXPECT_TRUE(leader->from_peer(replica(2), vote(0, block->ref(), block->ref(), 2)));
-    const auto told = leader->tick(10).sends;
+    EXPECT_EQ(only<Propose>(primary->to_peer({replica(2), Propose{block, {}}})).block->id, block->id);
+    EXPECT_TRUE(primary->to_peer({replica(3), Propose{block, {}}}).empty());
+    EXPECT_EQ(only<Propose>(primary->to_peer({replica(1), Propose{block, {}}})).block->id, block->id);
+    EXPECT_TRUE(primary->from_peer(replica(2), vote(0, block->ref(), block->ref(), 2)));
+    const auto told = primary->tick(10).sends;
     ASSERT_EQ(told.size(), 1U);
     const auto twin = std::get<Propose>(told.front().message).block;
     EXPECT_EQ(told.front().to, replica(3));

@@ -164,7 +164,7 @@ TEST(ReportTest, metrics_tell_clocks_suspicion_and_costs) {
 
 TEST(ReportTest, roles) {
     Report report = healthy();
-    report.core.is_leader = true;
+    report.core.is_primary = true;
     EXPECT_EQ(role_of(report), "primary");
     report.peers.committed = consensus::Height(1'000);
     EXPECT_EQ(role_of(report), "recovering");

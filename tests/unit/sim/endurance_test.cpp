@@ -13,7 +13,7 @@ class EnduranceTest : public ::testing::Test {
  protected:
     EnduranceTest() {
         status_.entered = status_.promised = View(1);
-        status_.leader = ReplicaIndex(1);
+        status_.primary = ReplicaIndex(1);
     }
     // Another block of view 1 every 10 ms; replicas 0, 1 and 3 vote for each of them, and `also` does.
     void commit(std::uint64_t blocks, std::optional<std::uint16_t> also = {}) {
@@ -119,13 +119,13 @@ TEST_F(EnduranceTest, correct_primaries_are_not_deposed_again_and_again) {
     last.header.flags = consensus::flag_end;
     endurance().committed(last, now_);
     now_ += second;
-    EXPECT_FALSE(endurance().leaders(now_));
+    EXPECT_FALSE(endurance().primaries(now_));
     EXPECT_EQ(endurance().longest().deposed, 0U);
     Finding finding;
     for (std::uint64_t view = 3; view <= 12 && !finding; ++view) {
         endurance().entered(View(view), now_);
         now_ += second;
-        finding = endurance().leaders(now_);
+        finding = endurance().primaries(now_);
     }
     ASSERT_TRUE(finding);
     EXPECT_TRUE(finding->starts_with("DEPOSED"));

@@ -335,7 +335,7 @@ TEST(Schedule20, the_first_leader_of_an_epoch_is_the_newcomer_and_dies_at_once) 
     Schedule run;
     run.replace({0});
     run.until("it entered", [&] { return run[4].epoch() == 1; });
-    ASSERT_EQ(run.stance(4).leader, run[4].process.id());
+    ASSERT_EQ(run.stance(4).primary, run[4].process.id());
     run.switch_off(4);
     EXPECT_EQ(run.outcome(), "");
     EXPECT_GT(run.stance(1).entered, consensus::first_view_of(consensus::Epoch(1)));

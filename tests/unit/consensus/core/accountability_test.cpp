@@ -303,12 +303,12 @@ RC_GTEST_PROP(Accountability, statements_of_correct_replicas_prove_nothing, ()) 
         std::tuple<std::vector<Bytes>, std::vector<Bytes>, std::shared_ptr<TestCluster>> all;
         auto cluster = std::make_shared<TestCluster>(Shape{});
         for (std::uint64_t seq = 1; seq <= 12; ++seq) {
-            const std::size_t leader = cluster->status(1).entered.value % 4;
-            cluster->submit(leader, "v" + std::to_string(seq), seq);
+            const std::size_t primary = cluster->status(1).entered.value % 4;
+            cluster->submit(primary, "v" + std::to_string(seq), seq);
             cluster->deliver();
             if (seq % 4 == 0) {
                 for (std::size_t i = 0; i < 4; ++i) {
-                    if (i != leader) {
+                    if (i != primary) {
                         time_out(*cluster, i);
                     }
                 }

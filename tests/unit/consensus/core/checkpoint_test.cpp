@@ -331,12 +331,12 @@ TEST(Divergence, a_leader_that_lost_its_state_hands_over_at_once) {
         TestCluster cluster(checkpoint_shape({}, {}, model));
         const Members members = model == FaultModel::crash ? Members{0, 1, 2} : everybody;
         ASSERT_TRUE(write_until(cluster, Height(3), members));
-        ASSERT_TRUE(cluster.status(0).is_leader);
+        ASSERT_TRUE(cluster.status(0).is_primary);
         cluster.lose_state(0, "a record is damaged");
-        EXPECT_FALSE(cluster.status(0).is_leader);
+        EXPECT_FALSE(cluster.status(0).is_primary);
         EXPECT_EQ(cluster.status(0).promised, View(1));
         ASSERT_TRUE(write_one(cluster, members));
-        EXPECT_NE(leader_of(cluster.status(1).entered, cluster.shape.n), ReplicaIndex(0));
+        EXPECT_NE(primary_of(cluster.status(1).entered, cluster.shape.n), ReplicaIndex(0));
         EXPECT_EQ(cluster.replicas[0].fetches.size(), 1U);
     }
 }

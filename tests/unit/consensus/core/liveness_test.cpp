@@ -40,7 +40,7 @@ TEST(Rejoin, a_new_view_whose_base_is_long_committed_is_entered) {
         cluster.run(300);
         EXPECT_EQ(cluster.status(3).entered, cluster.status(1).entered);
         // Its vote counts: R0 is gone.
-        cluster.submit(leader_of(cluster.status(1).entered, 4).value, "last", 1000);
+        cluster.submit(primary_of(cluster.status(1).entered, 4).value, "last", 1000);
         cluster.run(20, {1, 2, 3});
         EXPECT_TRUE(cluster.executed_text(3, "last"));
     }
@@ -327,7 +327,7 @@ TEST(Traitor, a_base_that_only_logs_hold_ends_the_view_change) {
                 const Status status = cluster.status(to);
                 // Of the next view that R0 does not lead: it lies ready before the others' arrive.
                 View wanted = status.promised == status.entered ? status.promised.next() : status.promised;
-                wanted = leader_of(wanted, 4) == ReplicaIndex(0) ? wanted.next() : wanted;
+                wanted = primary_of(wanted, 4) == ReplicaIndex(0) ? wanted.next() : wanted;
                 if (told[to] < wanted) {
                     told[to] = wanted;
                     cluster.inject(0, to,

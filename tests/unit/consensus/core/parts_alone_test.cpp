@@ -243,7 +243,7 @@ class PacemakerAlone : public PartAlone {
 };
 
 TEST_F(PacemakerAlone, a_silent_leader_goes_but_never_the_own_lead) {
-    pacemaker.heard_from_leader(ReplicaIndex(1), 100);
+    pacemaker.heard_from_primary(ReplicaIndex(1), 100);
     EXPECT_EQ(pacemaker.why_leave(in_view(1), 120), nullptr);
     EXPECT_STREQ(pacemaker.why_leave(in_view(1), 150), "the primary is silent");
     EXPECT_EQ(pacemaker.why_leave(in_view(0), 150), nullptr);
@@ -267,7 +267,7 @@ TEST_F(PacemakerAlone, work_starts_the_progress_timer_and_a_commit_stops_it) {
     facts.has_work = true;
     const std::uint64_t patience = pacemaker.progress_ticks(View(1));
     const auto why_at = [&](std::uint64_t tick) {
-        pacemaker.heard_from_leader(ReplicaIndex(1), tick);
+        pacemaker.heard_from_primary(ReplicaIndex(1), tick);
         return pacemaker.why_leave(facts, tick);
     };
     EXPECT_EQ(why_at(10), nullptr);
@@ -291,7 +291,7 @@ TEST_F(PacemakerAlone, execution_of_large_relayed_envelopes_is_excused) {
         const std::uint64_t block_ticks = 50;
         std::uint64_t tick = 1;
         do {
-            alone.heard_from_leader(ReplicaIndex(1), ++tick);
+            alone.heard_from_primary(ReplicaIndex(1), ++tick);
             if (tick % block_ticks == 0) {
                 alone.ordered(block, View(1), {}, tick);
                 alone.executed(tick);
@@ -346,7 +346,7 @@ TEST_F(PacemakerAlone, a_timeout_learned_from_other_primaries_keeps_a_correct_on
             facts.has_work = true;
             const std::vector<std::uint64_t> given(1, tick);
             while (other.ms_of(tick - given.front()) < latency_ms) {
-                alone.heard_from_leader(other.leader_of(facts.view), ++tick);
+                alone.heard_from_primary(other.primary_of(facts.view), ++tick);
                 const char* why = alone.why_leave(facts, tick);
                 if (why != nullptr && complaint.empty()) {
                     complaint = "view " + std::to_string(view) + ": " + why;
@@ -383,7 +383,7 @@ TEST_F(PacemakerAlone, phi_accrual_detects_a_crashed_primary_sooner_than_the_fix
         alone.start(View(1), 0);
         const std::uint64_t crash_tick = 200;
         for (std::uint64_t beat = 5; beat <= crash_tick; beat += 5) {
-            alone.heard_from_leader(ReplicaIndex(1), beat);
+            alone.heard_from_primary(ReplicaIndex(1), beat);
         }
         std::uint64_t tick = crash_tick;
         while (tick < 2 * crash_tick && alone.why_leave(in_view(1), tick) == nullptr) {

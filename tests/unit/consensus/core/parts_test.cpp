@@ -278,9 +278,9 @@ Envelope of_client(std::uint8_t client, std::uint64_t seq, std::size_t bytes = 8
 }
 
 // Adds an envelope of a client that belongs to an organization.
-bool add_for(EnvelopePool& pool, const std::string& organization, const Envelope& envelope, bool at_leader = true,
+bool add_for(EnvelopePool& pool, const std::string& organization, const Envelope& envelope, bool at_primary = true,
              std::optional<MemberIndex> relayed_by = std::nullopt) {
-    return pool.add(envelope, 0, at_leader, relayed_by, Principal::in_organization(organization, envelope.client));
+    return pool.add(envelope, 0, at_primary, relayed_by, Principal::in_organization(organization, envelope.client));
 }
 
 // Proposes and executes one block.
@@ -363,19 +363,19 @@ TEST(Pool, what_backups_relay_has_room_of_its_own_and_goes_first) {
 // The primary would be blamed for a relayed envelope that it evicts. A backup replica that evicts one would relay more
 // than the primary has reserved.
 TEST(Pool, a_relayed_envelope_is_never_evicted) {
-    for (const bool at_leader : {true, false}) {
+    for (const bool at_primary : {true, false}) {
         EnvelopePool pool(10'000);
         const Envelope relayed = of_client(1, 1, 9'000);
-        ASSERT_TRUE(pool.add(relayed, 0, at_leader));
-        if (at_leader) {
+        ASSERT_TRUE(pool.add(relayed, 0, at_primary));
+        if (at_primary) {
             pool.add(relayed, 0, true, member_at(2));
         } else {
             ASSERT_EQ(pool.to_relay(10, {5, 1'000}).relay.size(), 1U);
         }
         for (std::uint8_t client = 2; client < 100; ++client) {
-            pool.add(of_client(client, 1), 10, at_leader);
+            pool.add(of_client(client, 1), 10, at_primary);
         }
-        EXPECT_NE(pool.find(relayed.digest), nullptr) << at_leader;
+        EXPECT_NE(pool.find(relayed.digest), nullptr) << at_primary;
     }
 }
 
@@ -562,7 +562,7 @@ TEST(Pool, a_client_whose_envelopes_fail_readmission_loses_its_relay_turn) {
             pool.readmitted(envelope.digest, envelope.digest == other.digest, tick);
         }
     }
-    EXPECT_TRUE(pool.find(other.digest)->at_leader_tick);
+    EXPECT_TRUE(pool.find(other.digest)->at_primary_tick);
 }
 
 TEST(Pool, a_client_whose_envelopes_expire_during_readmission_loses_its_relay_turn) {
@@ -582,7 +582,7 @@ TEST(Pool, a_client_whose_envelopes_expire_during_readmission_loses_its_relay_tu
             pool.readmitted(envelope.digest, true, tick);
         }
     }
-    EXPECT_TRUE(pool.find(other.digest)->at_leader_tick);
+    EXPECT_TRUE(pool.find(other.digest)->at_primary_tick);
 }
 
 // A backup waits longer before it relays a large envelope. A client can send it to the primary at the end of that time.
@@ -625,7 +625,7 @@ TEST(Pool, a_long_envelope_is_not_passed_for_ever_on_its_way_to_the_leader) {
         short_one();
         (void)pool.to_relay(10 + done, {5, 1'000});
         pool.relays_queued(0, 0);
-        handed_over = pool.find(victim.digest)->at_leader_tick.has_value();
+        handed_over = pool.find(victim.digest)->at_primary_tick.has_value();
     }
     EXPECT_TRUE(handed_over);
 }

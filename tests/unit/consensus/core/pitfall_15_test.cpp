@@ -22,8 +22,8 @@ Shape shape_with(const std::vector<std::string>& rules_off, std::function<void(O
 }
 
 // Also by the back door: whoever hears that a block exists may ask for it (N10), and a traitor delays that answer, too.
-bool is_proposal_of(const Packet& packet, std::size_t leader) {
-    return (is<Propose>(packet) || is<Blocks>(packet)) && packet.from.value == leader;
+bool is_proposal_of(const Packet& packet, std::size_t primary) {
+    return (is<Propose>(packet) || is<Blocks>(packet)) && packet.from.value == primary;
 }
 std::optional<std::uint64_t> order_nothing(const Packet& packet) {
     const bool orders = is<Propose>(packet) || is<Blocks>(packet) || is<Vote>(packet);
@@ -59,7 +59,7 @@ bool creeping_delay(const std::vector<std::string>& off) {
         }
         return static_cast<std::uint64_t>(delay_ms);
     };
-    const auto judged = [&] { return slow_since_ms && timed.now_ms() > *slow_since_ms + 4 * LeaderStats::window_ms; };
+    const auto judged = [&] { return slow_since_ms && timed.now_ms() > *slow_since_ms + 4 * PrimaryStats::window_ms; };
     const bool deposed =
         timed.run_until([&] { return timed.highest_view() > View(3) || judged(); }, 34'000) && !judged();
     if (deposed) {
@@ -100,7 +100,9 @@ TEST(Pitfall15, an_attack_on_the_network_does_not_outlive_itself) {
             timed.network = order_nothing;
             timed.run(60'000);
             if (!timed.run_until(
-                    [&] { return leader_of(timed.highest_view(), 4).value == 3 && timed.all_in(timed.highest_view()); },
+                    [&] {
+                        return primary_of(timed.highest_view(), 4).value == 3 && timed.all_in(timed.highest_view());
+                    },
                     60'000)) {
                 return true;  // not within minutes
             }

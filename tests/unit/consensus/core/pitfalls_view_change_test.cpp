@@ -343,7 +343,7 @@ TEST(Pitfall28, an_equivocation_in_a_far_view_moves_nobody) {
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off));
             const View far(100'000'003);  // still of epoch 0
-            EXPECT_EQ(leader_of(far, 4), ReplicaIndex(3));
+            EXPECT_EQ(primary_of(far, 4), ReplicaIndex(3));
             const BlockPtr a = cluster.block(3, far, cluster.genesis(), Hlc(), "a");
             const BlockPtr b = cluster.block(3, far, cluster.genesis(), Hlc(), "b");
             for (std::size_t i = 0; i < 3; ++i) {
@@ -356,14 +356,14 @@ TEST(Pitfall28, an_equivocation_in_a_far_view_moves_nobody) {
         {"V1"});
 }
 
-BlockPtr end_block(const TestCluster& cluster, std::size_t leader, View view) {
-    const BlockPtr plain = cluster.block(leader, view, cluster.genesis(), Hlc(), "last");
+BlockPtr end_block(const TestCluster& cluster, std::size_t primary, View view) {
+    const BlockPtr plain = cluster.block(primary, view, cluster.genesis(), Hlc(), "last");
     Header header = plain->header;
     header.flags = flag_end;
     const crypto::Digest id = header_id(cluster.membership.context, header);
     return *make_block(
         cluster.membership.context, header,
-        cluster.signers[leader]->sign(signed_bytes(cluster.membership.context, SignDomain::propose, id.view())),
+        cluster.signers[primary]->sign(signed_bytes(cluster.membership.context, SignDomain::propose, id.view())),
         plain->body);
 }
 

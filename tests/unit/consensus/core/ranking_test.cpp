@@ -33,7 +33,7 @@ std::array<std::uint64_t, 4> time_led_ms(TimedCluster& timed, std::uint64_t ms,
     std::array<std::uint64_t, 4> led{};
     timed.run_until(
         [&] {
-            led.at(timed.cluster.replicas[1].core->stance().leader.value) += timed.cluster.tick_ms;
+            led.at(timed.cluster.replicas[1].core->stance().primary.value) += timed.cluster.tick_ms;
             if (each_tick) {
                 each_tick();
             }
@@ -182,7 +182,7 @@ TEST(Ranking, a_slow_primary_gets_ever_rarer_trials_and_leads_again_once_it_is_f
     std::set<std::uint64_t> its_views;
     const auto led = time_led_ms(timed, 52'000, [&] {
         const CoreState state = timed.cluster.replicas[1].core->stance();
-        if (state.leader.value == 0 && timed.cluster.replicas[1].executed.size() > 0 &&
+        if (state.primary.value == 0 && timed.cluster.replicas[1].executed.size() > 0 &&
             timed.cluster.replicas[1].executed.back()->header.view == state.entered) {
             its_views.insert(state.entered.value);
         }

@@ -109,7 +109,7 @@ TEST(SlowVotes, slow_votes_under_one_primary_lengthen_no_timeout) {
     timed.load = {0, 1, everybody};
     timed.network = [](const Packet& packet) {
         const auto* vote = std::get_if<Vote>(&packet.message);
-        return std::optional<std::uint64_t>(vote != nullptr && leader_of(vote->view, 4).value == 0 ? 250 : 0);
+        return std::optional<std::uint64_t>(vote != nullptr && primary_of(vote->view, 4).value == 0 ? 250 : 0);
     };
     const auto is_longer = [&] { return timed.cluster.status(1).progress_timeout_ms > 400; };
     EXPECT_FALSE(timed.run_until(is_longer, 16'000));

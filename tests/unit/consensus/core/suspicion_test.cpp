@@ -135,31 +135,31 @@ TEST(HeartbeatWindow, forgets_everything_with_its_role) {
 
 // ---- Leaders
 
-LeaderStats book(std::size_t n = 4, std::size_t f = 1) {
-    return LeaderStats({n, f, 50, 20'000, false});
+PrimaryStats book(std::size_t n = 4, std::size_t f = 1) {
+    return PrimaryStats({n, f, 50, 20'000, false});
 }
 
-// A tenure of `leader` in which each of `envelopes` took `latency_ms`.
-void serve(LeaderStats& leaders, ReplicaIndex leader, std::uint64_t latency_ms, std::uint64_t& now_ms,
+// A tenure of `primary` in which each of `envelopes` took `latency_ms`.
+void serve(PrimaryStats& primaries, ReplicaIndex primary, std::uint64_t latency_ms, std::uint64_t& now_ms,
            std::size_t envelopes = 100) {
-    leaders.begin_tenure(leader, now_ms);
+    primaries.begin_tenure(primary, now_ms);
     for (std::size_t i = 0; i < envelopes; ++i) {
-        leaders.ordered(latency_ms);
+        primaries.ordered(latency_ms);
     }
     now_ms += 1'000;
-    leaders.begin_tenure(r0, now_ms);
+    primaries.begin_tenure(r0, now_ms);
 }
 
-TEST(LeaderStats, who_never_led_stands_for_the_default) {
+TEST(PrimaryStats, who_never_led_stands_for_the_default) {
     EXPECT_EQ(book().expected_latency_ms(r3), 50U);
 }
 
 // At most f liars: the estimate lies between values of honest leaders, whatever the liars do, and the leader that is
 // judged has no say at all.
-RC_GTEST_PROP(LeaderStats, the_estimate_lies_between_honest_values, ()) {
+RC_GTEST_PROP(PrimaryStats, the_estimate_lies_between_honest_values, ()) {
     const std::size_t f = *rc::gen::inRange<std::size_t>(1, 4);
     const std::size_t n = 3 * f + 1;
-    LeaderStats leaders = book(n, f);
+    PrimaryStats primaries = book(n, f);
     std::uint64_t now_ms = 0;
     std::vector<std::uint64_t> honest;
     const auto judged = *rc::gen::inRange<std::size_t>(0, n);
@@ -168,114 +168,114 @@ RC_GTEST_PROP(LeaderStats, the_estimate_lies_between_honest_values, ()) {
         const bool lies = liars > 0 && i != judged;
         liars -= lies ? 1 : 0;
         const auto latency = *rc::gen::inRange<std::uint64_t>(0, lies ? 20'000 : 100);
-        serve(leaders, ReplicaIndex(static_cast<std::uint16_t>(i)), latency, now_ms);
+        serve(primaries, ReplicaIndex(static_cast<std::uint16_t>(i)), latency, now_ms);
         if (!lies && i != judged) {
             honest.push_back(latency);
         }
     }
-    const std::uint64_t estimate = leaders.expected_latency_ms(ReplicaIndex(static_cast<std::uint16_t>(judged)));
+    const std::uint64_t estimate = primaries.expected_latency_ms(ReplicaIndex(static_cast<std::uint16_t>(judged)));
     RC_ASSERT(estimate >= *std::min_element(honest.begin(), honest.end()));
     RC_ASSERT(estimate <= *std::max_element(honest.begin(), honest.end()));
-    serve(leaders, ReplicaIndex(static_cast<std::uint16_t>(judged)), 20'000, now_ms);
-    RC_ASSERT(leaders.expected_latency_ms(ReplicaIndex(static_cast<std::uint16_t>(judged))) == estimate);
+    serve(primaries, ReplicaIndex(static_cast<std::uint16_t>(judged)), 20'000, now_ms);
+    RC_ASSERT(primaries.expected_latency_ms(ReplicaIndex(static_cast<std::uint16_t>(judged))) == estimate);
 }
 
 // Prime's inflation: honest leaders under attack look slow. The estimate doubles a tenure at most, and falls at once.
-TEST(LeaderStats, an_attack_inflates_an_estimate_twofold_a_tenure_and_no_further) {
-    LeaderStats leaders = book();
+TEST(PrimaryStats, an_attack_inflates_an_estimate_twofold_a_tenure_and_no_further) {
+    PrimaryStats primaries = book();
     std::uint64_t now_ms = 0;
-    for (const ReplicaIndex leader : {r0, r1, r2}) {
-        serve(leaders, leader, 20'000, now_ms);
+    for (const ReplicaIndex primary : {r0, r1, r2}) {
+        serve(primaries, primary, 20'000, now_ms);
     }
-    EXPECT_EQ(leaders.expected_latency_ms(r3), 100U);
-    for (const ReplicaIndex leader : {r0, r1, r2}) {
-        serve(leaders, leader, 20'000, now_ms);
+    EXPECT_EQ(primaries.expected_latency_ms(r3), 100U);
+    for (const ReplicaIndex primary : {r0, r1, r2}) {
+        serve(primaries, primary, 20'000, now_ms);
     }
-    EXPECT_EQ(leaders.expected_latency_ms(r3), 200U);
-    for (const ReplicaIndex leader : {r0, r1, r2}) {
-        serve(leaders, leader, 5, now_ms);
+    EXPECT_EQ(primaries.expected_latency_ms(r3), 200U);
+    for (const ReplicaIndex primary : {r0, r1, r2}) {
+        serve(primaries, primary, 5, now_ms);
     }
-    EXPECT_EQ(leaders.expected_latency_ms(r3), 5U);
+    EXPECT_EQ(primaries.expected_latency_ms(r3), 5U);
 }
 
-TEST(LeaderStats, a_few_envelopes_are_no_measurement) {
-    LeaderStats leaders = book();
+TEST(PrimaryStats, a_few_envelopes_are_no_measurement) {
+    PrimaryStats primaries = book();
     std::uint64_t now_ms = 0;
-    serve(leaders, r1, 90, now_ms, 3);
-    EXPECT_FALSE(leaders.latency_ms(r1));
+    serve(primaries, r1, 90, now_ms, 3);
+    EXPECT_FALSE(primaries.latency_ms(r1));
 }
 
-// One window under `leader`, which must be under way.
-LeaderStats::Slow window(LeaderStats& leaders, std::uint64_t& now_ms, std::uint64_t latency_ms, std::uint64_t work,
-                         bool backlog) {
+// One window under `primary`, which must be under way.
+PrimaryStats::Slow window(PrimaryStats& primaries, std::uint64_t& now_ms, std::uint64_t latency_ms, std::uint64_t work,
+                          bool backlog) {
     for (int i = 0; i < 20; ++i) {
-        leaders.waiting(backlog);
-        leaders.ordered(latency_ms);
+        primaries.waiting(backlog);
+        primaries.ordered(latency_ms);
     }
-    leaders.committed(work);
-    now_ms += LeaderStats::window_ms;
-    return leaders.check(now_ms);
+    primaries.committed(work);
+    now_ms += PrimaryStats::window_ms;
+    return primaries.check(now_ms);
 }
 
-TEST(LeaderStats, three_slow_windows_in_a_row_are_needed) {
-    LeaderStats leaders = book();
+TEST(PrimaryStats, three_slow_windows_in_a_row_are_needed) {
+    PrimaryStats primaries = book();
     std::uint64_t now_ms = 0;
-    leaders.begin_tenure(r3, now_ms);
-    EXPECT_EQ(window(leaders, now_ms, 201, 100, false), LeaderStats::Slow::no);
-    EXPECT_EQ(window(leaders, now_ms, 201, 100, false), LeaderStats::Slow::no);
-    EXPECT_EQ(window(leaders, now_ms, 200, 100, false), LeaderStats::Slow::no) << "not slow, so it begins anew";
-    EXPECT_EQ(window(leaders, now_ms, 201, 100, false), LeaderStats::Slow::no);
-    EXPECT_EQ(window(leaders, now_ms, 201, 100, false), LeaderStats::Slow::no);
-    EXPECT_EQ(window(leaders, now_ms, 201, 100, false), LeaderStats::Slow::late);
+    primaries.begin_tenure(r3, now_ms);
+    EXPECT_EQ(window(primaries, now_ms, 201, 100, false), PrimaryStats::Slow::no);
+    EXPECT_EQ(window(primaries, now_ms, 201, 100, false), PrimaryStats::Slow::no);
+    EXPECT_EQ(window(primaries, now_ms, 200, 100, false), PrimaryStats::Slow::no) << "not slow, so it begins anew";
+    EXPECT_EQ(window(primaries, now_ms, 201, 100, false), PrimaryStats::Slow::no);
+    EXPECT_EQ(window(primaries, now_ms, 201, 100, false), PrimaryStats::Slow::no);
+    EXPECT_EQ(window(primaries, now_ms, 201, 100, false), PrimaryStats::Slow::late);
 }
 
-TEST(LeaderStats, little_work_is_slow_only_with_a_backlog) {
+TEST(PrimaryStats, little_work_is_slow_only_with_a_backlog) {
     for (const bool backlog : {false, true}) {
-        LeaderStats leaders = book();
+        PrimaryStats primaries = book();
         std::uint64_t now_ms = 0;
-        for (const ReplicaIndex leader : {r0, r1, r2}) {
-            leaders.begin_tenure(leader, now_ms);
-            EXPECT_EQ(window(leaders, now_ms, 10, 2'000, false), LeaderStats::Slow::no);
+        for (const ReplicaIndex primary : {r0, r1, r2}) {
+            primaries.begin_tenure(primary, now_ms);
+            EXPECT_EQ(window(primaries, now_ms, 10, 2'000, false), PrimaryStats::Slow::no);
         }
-        leaders.begin_tenure(r3, now_ms);
-        EXPECT_EQ(leaders.expected_rate(r3), 1'000U);
-        LeaderStats::Slow verdict = LeaderStats::Slow::no;
+        primaries.begin_tenure(r3, now_ms);
+        EXPECT_EQ(primaries.expected_rate(r3), 1'000U);
+        PrimaryStats::Slow verdict = PrimaryStats::Slow::no;
         for (int i = 0; i < 3; ++i) {
-            verdict = window(leaders, now_ms, 10, 900, backlog);
+            verdict = window(primaries, now_ms, 10, 900, backlog);
         }
-        EXPECT_EQ(verdict, backlog ? LeaderStats::Slow::few : LeaderStats::Slow::no);
+        EXPECT_EQ(verdict, backlog ? PrimaryStats::Slow::few : PrimaryStats::Slow::no);
     }
 }
 
 // A night of low load says nothing about what a leader can do; a backlog does.
-TEST(LeaderStats, low_load_does_not_lower_the_rate_that_is_expected) {
-    LeaderStats leaders = book();
+TEST(PrimaryStats, low_load_does_not_lower_the_rate_that_is_expected) {
+    PrimaryStats primaries = book();
     std::uint64_t now_ms = 0;
     for (const std::uint64_t work : {2'000UL, 2UL}) {
-        for (const ReplicaIndex leader : {r0, r1, r2}) {
-            leaders.begin_tenure(leader, now_ms);
-            (void)window(leaders, now_ms, 10, work, false);
+        for (const ReplicaIndex primary : {r0, r1, r2}) {
+            primaries.begin_tenure(primary, now_ms);
+            (void)window(primaries, now_ms, 10, work, false);
         }
     }
-    leaders.begin_tenure(r3, now_ms);
-    EXPECT_EQ(leaders.expected_rate(r3), 1'000U);
-    for (const ReplicaIndex leader : {r0, r1, r2}) {
-        leaders.begin_tenure(leader, now_ms);
-        (void)window(leaders, now_ms, 10, 600, true);
+    primaries.begin_tenure(r3, now_ms);
+    EXPECT_EQ(primaries.expected_rate(r3), 1'000U);
+    for (const ReplicaIndex primary : {r0, r1, r2}) {
+        primaries.begin_tenure(primary, now_ms);
+        (void)window(primaries, now_ms, 10, 600, true);
     }
-    leaders.begin_tenure(r3, now_ms);
-    EXPECT_EQ(leaders.expected_rate(r3), 300U);
+    primaries.begin_tenure(r3, now_ms);
+    EXPECT_EQ(primaries.expected_rate(r3), 300U);
 }
 
 // One liar with an enormous rate cannot make everybody else look slow.
-TEST(LeaderStats, one_enormous_rate_convicts_nobody) {
-    LeaderStats leaders = book();
+TEST(PrimaryStats, one_enormous_rate_convicts_nobody) {
+    PrimaryStats primaries = book();
     std::uint64_t now_ms = 0;
-    leaders.begin_tenure(r2, now_ms);
-    (void)window(leaders, now_ms, 10, 1'000'000'000, false);
-    leaders.begin_tenure(r3, now_ms);
+    primaries.begin_tenure(r2, now_ms);
+    (void)window(primaries, now_ms, 10, 1'000'000'000, false);
+    primaries.begin_tenure(r3, now_ms);
     for (int i = 0; i < 5; ++i) {
-        EXPECT_EQ(window(leaders, now_ms, 10, 100, true), LeaderStats::Slow::no);
+        EXPECT_EQ(window(primaries, now_ms, 10, 100, true), PrimaryStats::Slow::no);
     }
 }
 
@@ -304,8 +304,8 @@ TEST(WorkMeter, remembers_a_bounded_number_of_sessions) {
 
 TEST(Suspects, are_the_f_that_were_deposed_last) {
     Suspects suspects(7, 2);
-    for (const ReplicaIndex leader : {r0, r1, r2}) {
-        suspects.deposed(leader);
+    for (const ReplicaIndex primary : {r0, r1, r2}) {
+        suspects.deposed(primary);
     }
     EXPECT_FALSE(suspects.suspected(r0));
     EXPECT_TRUE(suspects.suspected(r1));

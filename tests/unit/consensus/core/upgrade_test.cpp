@@ -233,12 +233,12 @@ TEST(Upgrade, who_tells_different_things_costs_no_view) {
         cluster.restart_as_new(replica);
     }
     const View view = cluster.timed.highest_view();
-    const std::size_t leader = cluster.timed.cluster.status(0).leader.value;
-    ASSERT_NE(leader, 3U);
+    const std::size_t primary = cluster.timed.cluster.status(0).primary.value;
+    ASSERT_NE(primary, 3U);
     Heartbeat lie{view, view, Height(), Height()};
     lie.execution_rules = VersionReport{feature_version_newest, feature_version_newest}.packed();
     for (int i = 0; i < 200; ++i) {
-        cluster.timed.cluster.inject(3, leader, lie);
+        cluster.timed.cluster.inject(3, primary, lie);
         cluster.timed.run(10);
     }
     EXPECT_TRUE(cluster.write("still old"));

@@ -246,7 +246,7 @@ crypto::Identity key_pair_of(std::uint8_t number) {
 }
 
 // A frame within all limits with so many signatures, all of them valid.
-Bytes long_proposal(const consensus::ClusterContext& context, ReplicaIndex leader, std::uint16_t signatures) {
+Bytes long_proposal(const consensus::ClusterContext& context, ReplicaIndex primary, std::uint16_t signatures) {
     const crypto::Identity client = key_pair_of(99);
     consensus::EnvelopeContent content;
     content.key = client.public_key();
@@ -260,13 +260,13 @@ Bytes long_proposal(const consensus::ClusterContext& context, ReplicaIndex leade
     }
     const auto body = std::make_shared<const Bytes>(consensus::make_body(envelopes));
     consensus::Header header;
-    header.view = consensus::View(leader.value);
+    header.view = consensus::View(primary.value);
     header.height = Height(5);
     header.body_root = consensus::body_root_of(*body);
     header.body_bytes = static_cast<std::uint32_t>(body->size());
     header.envelopes = signatures;
     header.execution_rules = consensus::feature_version_newest;
-    const auto signature = key_pair_of(static_cast<std::uint8_t>(leader.value + 1))
+    const auto signature = key_pair_of(static_cast<std::uint8_t>(primary.value + 1))
                                .sign(consensus::signed_bytes(context, consensus::SignDomain::propose,
                                                              consensus::header_id(context, header).view()));
     return wire::encode(consensus::Propose{*consensus::make_block(context, header, signature, body), Height()});
