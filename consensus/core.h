@@ -180,7 +180,7 @@ class Core {
     // to the peer, which can then detect whether it has lost its record of its votes.
     [[nodiscard]] std::optional<Echo> echo_for(ReplicaIndex peer) const;
 
-    [[nodiscard]] CoreState stance() const;
+    [[nodiscard]] CoreState state() const;
     [[nodiscard]] Status status() const;
     // Returns the age of the oldest client request that has not been executed yet, or nullopt if none is pending. Scans
     // all pending requests.

@@ -42,7 +42,7 @@ AuditLog::Caller caller_of(const ClientLinks& clients, LinkId link, const consen
 }
 
 void AdminRequests::refuse(LinkId link, std::uint64_t nonce, wire::RefusalCode code, std::string why) {
-    sockets_.send(link, wire::Refusal{node_.standing().self, code, true, {}, nonce, std::move(why)});
+    sockets_.send(link, wire::Refusal{node_.state().self, code, true, {}, nonce, std::move(why)});
 }
 
 void AdminRequests::submit(ServeClient task) {
@@ -56,7 +56,7 @@ void AdminRequests::submit(ServeClient task) {
 // Until a replica has a state of the governed epochs, it knows only permissions that the policy has replaced.
 const kvstore::ClientRecord* AdminRequests::current_record(const consensus::ClientId& client) const {
     const kvstore::ClientRecord* record = clients_.clients().find(client);
-    const bool is_governed = node_.standing().membership.roster().policy.has_value();
+    const bool is_governed = node_.state().membership.roster().policy.has_value();
     return record != nullptr && (record->affiliation || !is_governed) ? record : nullptr;
 }
 
@@ -73,7 +73,7 @@ void AdminRequests::control(LinkId link, const consensus::ClientId& client, cons
         return deny();
     }
     const Result<faults::ControlCommand> command =
-        faults::parse_control(request.command, node_.standing().membership.roster().unused_number);
+        faults::parse_control(request.command, node_.state().membership.roster().unused_number);
     if (!command) {
         return refuse(link, request.nonce, wire::RefusalCode::invalid, command.error().message);
     }
@@ -124,7 +124,7 @@ void AdminRequests::backup(LinkId link, const consensus::ClientId& client, Serve
             "only a client with the backup role, or with the admin permission on all keys, may take a backup");
     }
     // Releases 0.1.0 and 0.2.0 give up early only if their first request fails, and only with this code.
-    const consensus::StateFormats formats = node_.standing().membership.state_formats();
+    const consensus::StateFormats formats = node_.state().membership.state_formats();
     const consensus::StateFormat format = task.request ? formats.at(task.request->checkpoint) : formats.newest();
     if (format == consensus::StateFormat::tree && !reads_tree) {
         return refuse(

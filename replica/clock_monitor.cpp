@@ -15,7 +15,7 @@ constexpr std::chrono::seconds compare_clocks_every{1};
 }  // namespace
 
 void ClockMonitor::executed(const kvstore::ExecutedBlock& block) {
-    if (node_.standing().is_clocks_time(block)) {
+    if (node_.state().is_clocks_time(block)) {
         steps_.moved(clock_.merge(block.hlc.wall_ms(), precision_ms_));
     }
 }
@@ -86,11 +86,11 @@ bool ClockMonitor::is_clock_off() const {
     const auto with_wall = std::count_if(view.peers.begin(), view.peers.end(), [&](const auto& peer) {
         return peer && std::abs(peer->offset_us - wall_us) <= off_us;
     });
-    return std::abs(wall_us) > 2 * off_us && static_cast<std::size_t>(with_wall) >= node_.standing().quorum.w;
+    return std::abs(wall_us) > 2 * off_us && static_cast<std::size_t>(with_wall) >= node_.state().quorum.w;
 }
 
 std::int64_t ClockMonitor::cluster_ahead_us() const {
-    return time_ahead_us(node_.standing().executed_hlc.wall_ms(), clock_.slewed().record(), is_clock_off());
+    return time_ahead_us(node_.state().executed_hlc.wall_ms(), clock_.slewed().record(), is_clock_off());
 }
 
 // The next process resumes this clock, unless the peers' clocks show that it is wrong. In that case the record is

@@ -24,7 +24,7 @@ class ClockMonitor {
           node_(node),
           file_(file),
           alarms_(alarms),
-          precision_ms_(node.standing().options.core.precision_ms) {}
+          precision_ms_(node.state().options.core.precision_ms) {}
 
     // Moves the local clock forward if it is too far behind the timestamp of a block that was just executed (protocol
     // rule H4). Call it before passing the block to the node.

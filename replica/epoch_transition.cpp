@@ -30,7 +30,7 @@ EpochTransition::EpochTransition(boost::asio::io_context& loop, Host& host, cons
       alarms_(alarms),
       events_(std::move(events)),
       cluster_(host.cluster()),
-      membership_(node.standing().membership),
+      membership_(node.state().membership),
       own_(host.entry()),
       epochs_(loop, membership_, host.key().public_key(), own_.peer_port,
               [this](ByteView handovers) { take_handovers(handovers); }) {
@@ -72,10 +72,10 @@ void EpochTransition::peer_down(consensus::ReplicaIndex peer) {
 }
 
 void EpochTransition::end_epoch_if_over() {
-    if (!node_.standing().is_over()) {
+    if (!node_.state().is_over()) {
         return;
     }
-    if (auto own = own_handover(node_.standing(), *data_.log)) {
+    if (auto own = own_handover(node_.state(), *data_.log)) {
         consensus::Membership next = membership_;
         next.enter(std::make_shared<const consensus::Handover>(std::move(*own)));
         take_handovers(next.handovers_from(membership_.epoch()));
@@ -83,7 +83,7 @@ void EpochTransition::end_epoch_if_over() {
 }
 
 void EpochTransition::take_handovers(ByteView handovers) {
-    const consensus::Proposal* change = node_.standing().change();
+    const consensus::Proposal* change = node_.state().change();
     consensus::Membership later = membership_;
     // Takes the valid certificates and ignores the rest.
     (void)later.learn(handovers, signatures_, {false, change != nullptr ? change->roster.id() : crypto::Digest()});
@@ -107,7 +107,7 @@ void EpochTransition::poll() {
         return events_.retired();
     }
     follow_overrides();
-    const consensus::Proposal* change = node_.standing().change();
+    const consensus::Proposal* change = node_.state().change();
     if (const crypto::Digest id = change != nullptr ? change->roster.id() : crypto::Digest(); id != change_.id) {
         change_ = {id};
         prepare_links(change);
@@ -143,7 +143,7 @@ void EpochTransition::prepare_links(const consensus::Proposal* change) {
     peers_.stop_listening_elsewhere();
     close_other_ports();
     std::vector<config::ReplicaEntry> newcomers;
-    for (const consensus::Member& member : node_.standing().newcomers()) {
+    for (const consensus::Member& member : node_.state().newcomers()) {
         newcomers.push_back(config::entry_of(cluster_, member));
     }
     peers_.set_newcomers(newcomers);
@@ -195,21 +195,21 @@ const config::ReplicaEntry* EpochTransition::silent_address() const {
 
 consensus::MemberNumber EpochTransition::id_of(consensus::ReplicaIndex place) const {
     const config::ReplicaEntry* entry = peers_.entry_of(place);
-    if (entry != nullptr || place != node_.standing().self) {
+    if (entry != nullptr || place != node_.state().self) {
         return consensus::MemberNumber{entry != nullptr ? entry->id : place.value};
     }
-    const consensus::Proposal* change = node_.standing().change();
+    const consensus::Proposal* change = node_.state().change();
     const consensus::Member* own = change != nullptr ? change->roster.member(host_.key().public_key()) : nullptr;
     return consensus::MemberNumber{own != nullptr ? own->number : own_.id};
 }
 
 std::optional<ChangeReport> EpochTransition::report() const {
-    const NodeState& standing = node_.standing();
-    if (!standing.governance || standing.governance->epoch() != membership_.epoch()) {
+    const NodeState& state = node_.state();
+    if (!state.governance || state.governance->epoch() != membership_.epoch()) {
         return std::nullopt;
     }
-    const consensus::Hlc now = std::max(standing.executed_hlc, consensus::Hlc(standing.wall_ms, 0));
-    const auto& proposals = standing.governance->proposals;
+    const consensus::Hlc now = std::max(state.executed_hlc, consensus::Hlc(state.wall_ms, 0));
+    const auto& proposals = state.governance->proposals;
     // The oldest. In an idle cluster no block comes that would remove those that have expired.
     const auto waiting = std::find_if(proposals.begin(), proposals.end(),
                                       [now](const consensus::Proposal& each) { return each.roster.expires >= now; });

@@ -153,7 +153,7 @@ Experiments::Experiments(boost::asio::io_context& loop, SocketTransport& sockets
       hooks_(std::move(hooks)),
       own_id_(host.entry().id),
       links_(
-          loop, numbers_of(host.cluster()), node.standing().self, node.standing().self.value,
+          loop, numbers_of(host.cluster()), node.state().self, node.state().self.value,
           [this](const LinkEnd& end, SharedBytes frame) {
               std::visit([&](auto to) { sockets_.send_frame(to, std::move(frame)); }, end);
           },
@@ -161,7 +161,7 @@ Experiments::Experiments(boost::asio::io_context& loop, SocketTransport& sockets
           [this](consensus::ReplicaIndex to, const faults::LinkFault& fault) {
               sockets_.impair(to, fault.rate_bytes_s, fault.cut);
           }),
-      trace_(node.standing().self),
+      trace_(node.state().self),
       crash_timer_(loop),
       pause_timer_(loop) {}
 
@@ -223,7 +223,7 @@ Result<void> Experiments::check_crash(const faults::Fault& fault) const {
 
 Result<std::string> Experiments::set_behaviour(const faults::Fault& fault) {
     TRY(check_crash(fault));
-    auto model = TRY(make_fault_model(fault, host_, node_.verifier(), node_.standing().self));
+    auto model = TRY(make_fault_model(fault, host_, node_.verifier(), node_.state().self));
     TRY(keep_fault(data_.path, fault));
     put_in_force(fault, std::move(model));
     return to_string(fault);
@@ -366,7 +366,7 @@ Result<std::string> Experiments::rot(std::uint64_t bits) {
     if (!data_.state.store) {
         return fail(Errc::unavailable, "this replica is recovering its state; try again later");
     }
-    const auto tables = kvstore::StateMachine::state_tables(node_.standing().membership.state_formats().newest());
+    const auto tables = kvstore::StateMachine::state_tables(node_.state().membership.state_formats().newest());
     const auto in_state = rot_bits(*data_.state.store, tables.size(), bits - bits / 2, seed);
     const auto in_log =
         TRY(in_state.and_then([&](std::uint64_t) { return rot_bits(*data_.log_records, bits / 2, seed + 1); }));

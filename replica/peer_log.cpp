@@ -5,7 +5,7 @@
 namespace loyal::replica {
 
 const char* PeerLog::guest_field(consensus::ReplicaIndex peer) const {
-    const consensus::Membership& membership = node_.standing().membership;
+    const consensus::Membership& membership = node_.state().membership;
     return peer.value >= membership.first_newcomer()  ? " guest=newcomer"
            : peer.value >= membership.replicas.size() ? " guest=leaver"
                                                       : "";
@@ -30,7 +30,7 @@ void PeerLog::unreachable(consensus::ReplicaIndex peer, const std::string& why) 
 void PeerLog::refused(const FailedHandshake& failure) {
     using Cause = crypto::HandshakeRefusal::Reason;
     const auto& [reason, claimed] = failure.refusal;
-    const consensus::Membership& membership = node_.standing().membership;
+    const consensus::Membership& membership = node_.state().membership;
     // During a key rotation, members dial the next key before this replica answers with it.
     const bool is_member = reason == Cause::unknown_key && claimed.role == crypto::LinkRole::replica &&
                            membership.index_of(claimed.key).value < membership.replicas.size();
@@ -39,7 +39,7 @@ void PeerLog::refused(const FailedHandshake& failure) {
     }
     if (callers_refused_.is_new(failure.host, failure.why, RefusalLogLimiter::Clock::now())) {
         // Replicas do not all complete a membership change at the same moment.
-        const bool is_usual = reason == Cause::wrong_epoch || node_.standing().change() != nullptr;
+        const bool is_usual = reason == Cause::wrong_epoch || node_.state().change() != nullptr;
         spdlog::log(is_usual ? spdlog::level::info : spdlog::level::warn, "event=peer_refused address={} why={:?}",
                     failure.host, failure.why);
     }

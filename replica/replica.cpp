@@ -148,7 +148,7 @@ Replica::Replica(ReplicaOptions options, Host& host, HostServices& services, Ope
     peers_.answer_strangers(tell);
     clients_.answer_strangers(tell);
     progress_.at = std::chrono::steady_clock::now();
-    progress_.committed = node_.stance().committed.height;
+    progress_.committed = node_.core_state().committed.height;
 }
 
 SchedulerHooks Replica::scheduler_hooks() {
@@ -168,8 +168,8 @@ SchedulerHooks Replica::scheduler_hooks() {
     };
     hooks.is_needed = [this](const consensus::Party& party) {
         return party.kind == consensus::Party::Kind::member &&
-               (party == consensus::Principal::member(node_.standing().primary).party || !node_.core().serving() ||
-                node_.stance().in_view_change);
+               (party == consensus::Principal::member(node_.state().primary).party || !node_.core().serving() ||
+                node_.core_state().in_view_change);
     };
     hooks.writes_wait = [this] { return !pending_writes_.empty(); };
     hooks.thread_times = [] {
@@ -249,13 +249,13 @@ Ending Replica::run() {
         "event=start replica={} replicas={} quorum={} executed={} committed={} entered={} crashed_before={} "
         "executed_again={} opened_in_ms={} epoch={}",
         host_.label(), membership_.replicas.size(), membership_.quorum().q, node_.executed_height().value,
-        data_.recovered.committed.height.value, node_.stance().entered.value, data_.crashed_before,
+        data_.recovered.committed.height.value, node_.core_state().entered.value, data_.crashed_before,
         data_.executed_again, data_.opened_in_ms, membership_.epoch().value);
     services_.note_timers(cluster_);
     for (const std::string& warning : data_.warnings) {
         spdlog::warn("event=recovery text=\"{}\"", warning);
     }
-    if (node_.stance().amnesiac && !data_.recovered.voting.amnesiac && data_.recovered.votes_lost.empty()) {
+    if (node_.core_state().amnesiac && !data_.recovered.voting.amnesiac && data_.recovered.votes_lost.empty()) {
         spdlog::warn(
             "event=recovery text=\"this key joined the cluster with a different data directory, so votes may have been "
             "lost; this replica will not vote until it has recovered\"");
@@ -280,7 +280,7 @@ Ending Replica::run() {
         host_.ports.clear();
     }
     host_.results = node_.receipts().results();
-    ending_.state_is_whole = workers_.executor && node_.stance().state_lost.empty();
+    ending_.state_is_whole = workers_.executor && node_.core_state().state_lost.empty();
     if (experiments_) {
         ending_.fault = experiments_->behaviour();
     }

@@ -107,7 +107,7 @@ void Replica::verify(VerifyTask task, const Payer& payer) {
         estimate = std::max(estimate, estimated_write(*payer.account, operations, task.frame.size()));
     }
     task.charge = std::make_shared<const Charge>(payer, task.frame.size(), estimate);
-    if (!is_from_peer && node_.standing().primary == self_) {
+    if (!is_from_peer && node_.state().primary == self_) {
         awaited_.add(task.charge, task.frame.size());
     }
     workers_.pool.submit(std::move(task));
@@ -142,7 +142,7 @@ void Replica::on_peer_frame(consensus::ReplicaIndex from, Link& link, Bytes&& fr
     }
     if (kind == wire::PeerFrameKind::blocks && !node_.expects_blocks(from)) {
         rejected_.add("peer: blocks that nobody asked for");
-    } else if (kind != wire::PeerFrameKind::relay || node_.standing().primary != self_) {
+    } else if (kind != wire::PeerFrameKind::relay || node_.state().primary != self_) {
         handle(std::move(frame), link.payer());
     } else if (!relays_.post(from, std::move(frame), handle)) {
         rejected_.add("peer: too many relays");
@@ -234,7 +234,7 @@ void Replica::on_client_result(const consensus::ClientId& client, VerifyResult&&
         link->exempt_from_pause(false);
     }
     if (auto* envelope = std::get_if<EnvelopeVerified>(&result.outcome)) {
-        if (node_.standing().is_guest()) {
+        if (node_.state().is_guest()) {
             return;  // A learner or removed member serves no client operations (G9, G10).
         }
         stage_times_.checked((*envelope)->digest, result.arrived, result.begun);
@@ -249,7 +249,7 @@ void Replica::on_client_result(const consensus::ClientId& client, VerifyResult&&
 }
 
 void Replica::on_client_request(LinkId link, const consensus::ClientId& client, wire::ClientMessage&& request) {
-    if (node_.standing().is_guest() && !is_from_operator(request)) {
+    if (node_.state().is_guest() && !is_from_operator(request)) {
         return;
     }
     if (auto* read_request = std::get_if<wire::Read>(&request)) {
@@ -394,7 +394,7 @@ void Replica::on_keeper_event(KeeperEvent event) {
     } else if (const auto* damaged = std::get_if<StateDamaged>(&event)) {
         storage_.state_damaged(damaged->why);
     } else if (auto* ask = std::get_if<AskPeer>(&event)) {
-        if (!node_.standing().has_left()) {  // Members do not serve a removed member (G10).
+        if (!node_.state().has_left()) {  // Members do not serve a removed member (G10).
             send(ask->to, node_.frame_for(ask->to, std::move(ask->request)));
         }
     } else if (auto* answer = std::get_if<AnswerPeer>(&event)) {

@@ -94,7 +94,7 @@ std::vector<Bytes> Replica::early_greeting() const {
 // A backup replica's event loop can afford an occasional slow sync, because the others still form a quorum. A blocked
 // primary would stall all writes, and its own write starts earlier anyway.
 bool Replica::may_write_here(const consensus::Persist& persist) const {
-    const bool leads = node_.standing().primary == self_;
+    const bool leads = node_.state().primary == self_;
     return ending_batch_ && to_write_here_.empty() && !leads && is_short(persist) && takes(FastPath::work_on_loop);
 }
 
@@ -240,7 +240,7 @@ void Replica::read(LinkId link, wire::Read request, consensus::Height lock) {
                 fail(Errc::unavailable, "this client or its organization has too many reads queued; try again")});
             return;
         }
-        queued.gives_way = node_.standing().primary == self_ && membership_.quorum().fb > 0;
+        queued.gives_way = node_.state().primary == self_ && membership_.quorum().fb > 0;
         const CpuTime cost = usual_cost_of(queued.request);
         queued.charge =
             charge(link, cost == lookup_cost ? 0 : kvstore::encode_query(queued.request.query).size(), cost);

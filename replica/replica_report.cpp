@@ -37,7 +37,7 @@ void report_clones(const PeerTransport& peers, const EpochTransition& transition
 
 void Replica::watch_progress() {
     const auto now = std::chrono::steady_clock::now();
-    const consensus::Height committed = node_.stance().committed.height;
+    const consensus::Height committed = node_.core_state().committed.height;
     if (node_.executed_height() != progress_.height || committed <= node_.executed_height()) {
         progress_.height = node_.executed_height();
         progress_.at = now;
@@ -90,7 +90,7 @@ Report Replica::report() const {
         r.numbers.push_back(member.id);
     }
     r.epoch = membership_.epoch().value;
-    r.guest = node_.standing().has_left() ? "leaver" : node_.standing().is_guest() ? "newcomer" : "";
+    r.guest = node_.state().has_left() ? "leaver" : node_.state().is_guest() ? "newcomer" : "";
     r.change = transition_.report();
     r.window = cluster_.window;
     r.checkpoint_interval = cluster_.checkpoint_interval;
@@ -102,8 +102,8 @@ Report Replica::report() const {
     r.core = node_.status();
     r.node = node_.counters();
     r.executed = node_.executed_height().value;
-    r.executed_digest = node_.standing().executed_digest.hex();
-    for (const auto& [height, digest] : node_.standing().recent_states) {
+    r.executed_digest = node_.state().executed_digest.hex();
+    for (const auto& [height, digest] : node_.state().recent_states) {
         r.recent_digests.emplace_back(height.value, digest.hex());
     }
     r.durable_executed = workers_.executor ? workers_.executor->durable_height() : 0;

@@ -71,7 +71,7 @@ void StorageManager::serve_waiting() {
 // ---- The state
 
 void StorageManager::state_damaged(const std::string& why) {
-    if (!node_.stance().state_lost.empty()) {
+    if (!node_.core_state().state_lost.empty()) {
         return;
     }
     spdlog::error("event=state_lost why=\"{}\"", why);
@@ -87,7 +87,7 @@ void StorageManager::state_rebuilt(StateRebuilt rebuilt) {
 
 void StorageManager::poll() {
     serve_waiting();
-    const consensus::CoreState now = node_.stance();
+    const consensus::CoreState now = node_.core_state();
     const auto followed =
         supervisor_.follow_core({now.state_lost, now.state_loss}, folder_, data_.state.generation, [&] {
             spdlog::warn("event=recovering why=\"{}\"", now.state_lost);

@@ -17,7 +17,7 @@ constexpr std::chrono::seconds rest_after{1};
 }  // namespace
 
 Ticker::Ticker(boost::asio::io_context& loop, Node& node, std::function<void()> wake)
-    : node_(node), wake_(std::move(wake)), tick_(node.standing().options.core.tick_ms), timer_(loop) {}
+    : node_(node), wake_(std::move(wake)), tick_(node.state().options.core.tick_ms), timer_(loop) {}
 
 void Ticker::start() {
     next_tick_ = Clock::now() + tick_;
@@ -58,7 +58,7 @@ void Ticker::rest_if_quiet(std::uint64_t client_frames) {
     } else if (now - rest_.since >= rest_before_giving_back && !std::exchange(rest_.gave_back_memory, true)) {
         give_back_memory();
     } else if (now - rest_.since >= rest_after) {
-        const bool leads = node_.standing().primary == node_.standing().self;
+        const bool leads = node_.state().primary == node_.state().self;
         rest_.ticks_at_once = leads ? primary_ticks_at_rest : backup_ticks_at_rest;
     }
 }

@@ -162,7 +162,7 @@ std::optional<ReplicaIndex> Host::index_of(const crypto::PublicKey& peer) const 
     if (known.value < membership.first_newcomer()) {
         return known;
     }
-    const std::vector<consensus::Member> learners = process.node().standing().newcomers();
+    const std::vector<consensus::Member> learners = process.node().state().newcomers();
     for (std::size_t i = 0; i < learners.size(); ++i) {
         if (learners[i].key == peer) {
             return known.plus(static_cast<std::uint16_t>(i));
@@ -176,7 +176,7 @@ std::optional<crypto::PublicKey> Host::key_at(ReplicaIndex index) const {
         const std::size_t n = membership.replicas.size();
         return index.value < n ? membership.replicas[index.value] : membership.leavers[index.value - n];
     }
-    const std::vector<consensus::Member> learners = process.node().standing().newcomers();
+    const std::vector<consensus::Member> learners = process.node().state().newcomers();
     const std::size_t learner = index.value - membership.first_newcomer();
     return learner < learners.size() ? std::optional(learners[learner].key) : std::nullopt;
 }

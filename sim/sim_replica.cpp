@@ -281,7 +281,7 @@ std::optional<std::int64_t> SimReplica::system_lead_us() {
 
 // Adjusts the clock to committed timestamps, unless a clock fault is injected.
 void SimReplica::merge_clock(const kvstore::ExecutedBlock& committed) {
-    if (!clock_.is_faulty() && node_->standing().is_clocks_time(committed)) {
+    if (!clock_.is_faulty() && node_->state().is_clocks_time(committed)) {
         const auto own_us = static_cast<std::int64_t>(wall_us() - slewed_->now_us());
         const auto slewed_ms = static_cast<std::int64_t>(committed.hlc.wall_ms()) - own_us / 1'000;
         slewed_->merge(static_cast<std::uint64_t>(slewed_ms), context_.scenario.core.precision_ms);
@@ -340,7 +340,7 @@ void SimReplica::wake() {
     if (dying_) {
         return crash();
     }
-    const consensus::CoreState status = node_->stance();
+    const consensus::CoreState status = node_->core_state();
     context_.world.on_step(id_, status);
     watch_log();
     if (status.halted && !told_) {

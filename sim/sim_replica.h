@@ -160,7 +160,7 @@ class SimReplica final : private replica::NodePort,
     void join_anew() { folder_gone_ = false; }
     void prepare(const replica::Reconfiguration::Preparations& preparations) { node_->prepare(preparations); }
     [[nodiscard]] std::optional<consensus::Handover> own_handover() const {
-        return replica::own_handover(node_->standing(), *log_);
+        return replica::own_handover(node_->state(), *log_);
     }
 
     // ---- Functions through which the simulation delivers messages and connection events to the replica

@@ -339,7 +339,7 @@ void SimReplica::state_corrupt(const Error& error) {
 
 void SimReplica::damage_found(const std::string& why) {
     deliver([this, why] {
-        if (node_->stance().state_lost.empty()) {
+        if (node_->core_state().state_lost.empty()) {
             node_->state_lost(why);
             poll_state();
         }

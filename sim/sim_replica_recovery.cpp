@@ -261,7 +261,7 @@ void SimReplica::progress(const std::string& line, bool /*is_warning*/) {
 // ---- Losing a state and installing its replacement
 
 void SimReplica::poll_state() {
-    const consensus::CoreState core = node_->stance();
+    const consensus::CoreState core = node_->core_state();
     const auto followed = supervisor_.follow_core({core.state_lost, core.state_loss}, *this, active_generation_, [&] {
         context_.trace.text(
             [&] { return fmt::format("  replica {} loses its state: {}", id_.value, core.state_lost); });

@@ -24,12 +24,15 @@ void Witness::tell_if_new(const Fact& fact) {
     }
 }
 
-void Witness::stepped(std::uint16_t who, SimReplica& replica, const consensus::CoreState& stance) {
+void Witness::stepped(std::uint16_t who, SimReplica& replica, const consensus::CoreState& core_state) {
     if (observer_ == nullptr) {
         return;
     }
-    const bool recovers = stance.amnesiac || !stance.state_lost.empty();
-    const Seen now{stance.entered, stance.promised, stance.halted ? "halted" : recovers ? "recovering" : "well"};
+    const bool recovers = core_state.amnesiac || !core_state.state_lost.empty();
+    const Seen now{core_state.entered, core_state.promised,
+                   core_state.halted ? "halted"
+                   : recovers        ? "recovering"
+                                     : "well"};
     const Seen before = std::exchange(seen_[who], now);
     if (now.promised > before.promised && now.promised > now.entered) {
         tell_if_new({"gave-up",
@@ -41,7 +44,7 @@ void Witness::stepped(std::uint16_t who, SimReplica& replica, const consensus::C
         tell_if_new({"entered",
                      who,
                      {},
-                     {{"view", as_double(now.entered.value)}, {"leader", as_double(stance.primary.value)}}});
+                     {{"view", as_double(now.entered.value)}, {"leader", as_double(core_state.primary.value)}}});
     }
     if (now.state != before.state) {
         tell_if_new({"state", who, {{"state", now.state}}});

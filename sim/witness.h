@@ -15,7 +15,7 @@ class Witness {
  public:
     Witness(const Scheduler& scheduler, Observer* observer) : scheduler_(scheduler), observer_(observer) {}
 
-    void stepped(std::uint16_t who, SimReplica& replica, const consensus::CoreState& stance);
+    void stepped(std::uint16_t who, SimReplica& replica, const consensus::CoreState& core_state);
     void executed(std::uint16_t who, const consensus::Block& block, const kvstore::ExecutedBlock& result);
     // Reports the replica's current clock offset and progress timeout to the observer. These values change slowly, so
     // they are only sampled periodically.

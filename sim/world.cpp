@@ -559,7 +559,7 @@ void World::poll() {
 // An envelope that stays in a pool leads to a timeout within four progress timeouts (T5). The run lasts until then.
 bool World::awaits_hostile_envelopes() const {
     const auto waits = [](const Host& host) {
-        return host.is_correct() && host.up() && host.process.node().stance().pending_envelopes > 0;
+        return host.is_correct() && host.up() && host.process.node().core_state().pending_envelopes > 0;
     };
     const TimeUs progress_us = std::max(scenario_.core.progress_min_ms, 8 * scenario_.core.order_latency_ms) * ms;
     return hostile_ && view_changes_.judges() && !disturbances_.explains(0, now()) &&
@@ -571,7 +571,7 @@ bool World::awaits_hostile_envelopes() const {
 bool World::is_deceived() const {
     return std::any_of(hosts_.begin(), hosts_.end(), [this](const Host& host) {
         return host.is_correct() && host.up() && host.process.executed() == chain_.height() &&
-               host.process.node().stance().state_lost.empty() && !host.process.holds(chain_.model());
+               host.process.node().core_state().state_lost.empty() && !host.process.holds(chain_.model());
     });
 }
 
@@ -589,7 +589,7 @@ bool World::has_converged(const Host& host) const {
     if (!is_current_member(host) || replica.executed() != chain_.height()) {
         return false;
     }
-    const consensus::CoreState status = replica.node().stance();
+    const consensus::CoreState status = replica.node().core_state();
     return !status.amnesiac && status.state_lost.empty() && replica.log_is_whole() && replica.holds(chain_.model());
 }
 
@@ -603,7 +603,7 @@ std::string World::lagging() const {
         }
         const SimReplica& replica = host.process;
         text += replica.log_is_whole() ? "" : fmt::format(" {};", replica.log_trouble());
-        const consensus::CoreState status = replica.node().stance();
+        const consensus::CoreState status = replica.node().core_state();
         text += fmt::format(" replica {}{}{}: executed {} view {}/{} prep {} committed {} pending {}", host.number,
                             host.is_member() ? "" : " (not a member)", status.amnesiac ? " (amnesiac)" : "",
                             replica.executed().value, status.entered.value, status.promised.value,

@@ -53,7 +53,7 @@ void World::on_recovered(Host& host, const consensus::Recovered& recovered) {
 // Takes the node's last reading: reading the clock itself would advance its slewing, and so change the run.
 void World::note_clock(const Host& host) {
     if (host.up()) {
-        validity_.clock_read(host.process.node().standing().wall_ms);
+        validity_.clock_read(host.process.node().state().wall_ms);
     }
 }
 
@@ -321,13 +321,13 @@ void World::note_disturbances() {
         Disturbances::Member& member = members.emplace_back(
             Disturbances::Member{host.number, !host.is_correct(), false, index == primary() || index == next});
         if (host.up()) {
-            const consensus::CoreState status = host.process.node().stance();
+            const consensus::CoreState status = host.process.node().core_state();
             member.is_able = !host.process.paused() && !host.is_deceived() && !status.amnesiac &&
                              status.state_lost.empty() && host.process.log_is_whole() && host.is_member();
             member.executed = host.process.executed();
             member.entered = status.entered;
             member.promised = status.promised;
-            member.wall_ms = host.process.paused() ? 0 : host.process.node().standing().wall_ms;
+            member.wall_ms = host.process.paused() ? 0 : host.process.node().state().wall_ms;
             is_disturbed = is_disturbed || (host.is_correct() && host.membership.epoch() < membership_.epoch());
         }
     }

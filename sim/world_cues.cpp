@@ -33,7 +33,7 @@ bool World::is_split(const Host& from, const Host& to, const consensus::PeerMess
         return false;
     }
     const replica::MessageSummary what = replica::summarize(message);
-    const std::uint64_t view = what.view != 0 ? what.view : from.process.node().standing().view.value;
+    const std::uint64_t view = what.view != 0 ? what.view : from.process.node().state().view.value;
     return std::any_of(splits_.begin(), splits_.end(),
                        [&](const Split& split) { return split.parts(from.party, to.party, view, what.kind); });
 }

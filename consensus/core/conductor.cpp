@@ -206,31 +206,31 @@ void Core::Conductor::halt(const std::string& why) {
 
 // ---- Status queries
 
-CoreState Core::Conductor::stance() const {
-    CoreState stance;
-    stance.entered = voter_.entered();
-    stance.promised = voter_.promised();
-    stance.prep = voter_.head();
-    stance.committed = chain_.committed();
-    stance.executed = chain_.executed();
-    stance.lock = voter_.decided().lock;
-    stance.primary = voter_.primary();
-    stance.is_primary = may_propose();
-    stance.in_view_change = !voter_.in_view();
-    stance.pending_envelopes = proposals_.pool().size();
-    stance.view_changes = view_changes_.started();
-    stance.blocks_committed = chain_.blocks_committed();
-    stance.halted = chain_.halted();
-    stance.halt_reason = chain_.why_halted();
-    stance.amnesiac = voter_.decided().amnesiac;
-    stance.state_lost = checkpoints_.loss().why;
-    stance.state_loss = checkpoints_.loss().kind;
-    stance.stable_checkpoint = checkpoints_.stable();
-    return stance;
+CoreState Core::Conductor::state() const {
+    CoreState state;
+    state.entered = voter_.entered();
+    state.promised = voter_.promised();
+    state.prep = voter_.head();
+    state.committed = chain_.committed();
+    state.executed = chain_.executed();
+    state.lock = voter_.decided().lock;
+    state.primary = voter_.primary();
+    state.is_primary = may_propose();
+    state.in_view_change = !voter_.in_view();
+    state.pending_envelopes = proposals_.pool().size();
+    state.view_changes = view_changes_.started();
+    state.blocks_committed = chain_.blocks_committed();
+    state.halted = chain_.halted();
+    state.halt_reason = chain_.why_halted();
+    state.amnesiac = voter_.decided().amnesiac;
+    state.state_lost = checkpoints_.loss().why;
+    state.state_loss = checkpoints_.loss().kind;
+    state.stable_checkpoint = checkpoints_.stable();
+    return state;
 }
 
 Status Core::Conductor::status() const {
-    Status status{stance(), {}, 0, {}};
+    Status status{state(), {}, 0, {}};
     pacemaker_.fill(status, voter_.entered(), tick_);
     for (const MemberIndex member : setup_.members) {
         const ReplicaIndex peer = member;

@@ -59,7 +59,7 @@ class Core::Conductor {
     void remember(const std::vector<Evidence>& evidence) { accountability_.remember(evidence); }
     void accuse(const Evidence& evidence, Effects& effects);
     [[nodiscard]] std::optional<Echo> echo_for(ReplicaIndex peer) const;
-    [[nodiscard]] CoreState stance() const;
+    [[nodiscard]] CoreState state() const;
     [[nodiscard]] Status status() const;
     [[nodiscard]] std::optional<std::uint64_t> oldest_request_ms() const;
     [[nodiscard]] bool serving() const;

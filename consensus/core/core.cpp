@@ -34,8 +34,8 @@ std::optional<Echo> Core::echo_for(ReplicaIndex peer) const {
     return conductor_->echo_for(peer);
 }
 
-CoreState Core::stance() const {
-    return conductor_->stance();
+CoreState Core::state() const {
+    return conductor_->state();
 }
 
 Status Core::status() const {

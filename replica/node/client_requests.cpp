@@ -72,9 +72,9 @@ std::uint64_t read_wait_ticks(const NodeOptions& options) {
 
 }  // namespace
 
-ClientRequests::ClientRequests(const NodeState& standing, const consensus::Core& core, const crypto::Signer& signer,
+ClientRequests::ClientRequests(const NodeState& state, const consensus::Core& core, const crypto::Signer& signer,
                                const std::unique_ptr<faults::FaultModel>& fault, Rejections& rejected, NodePort& port)
-    : standing_(standing),
+    : state_(state),
       core_(core),
       signer_(signer),
       fault_(fault),
@@ -83,7 +83,7 @@ ClientRequests::ClientRequests(const NodeState& standing, const consensus::Core&
       routes_(routes_max,
               [this](const consensus::Principal& of) { port_.throttled(of, consensus::Resource::replies); }),
       reads_(
-          pending_reads_max(standing.options), read_wait_ticks(standing.options),
+          pending_reads_max(state.options), read_wait_ticks(state.options),
           [this](LinkId link, wire::Read&& request, consensus::Height lock) {
               read_now(link, std::move(request), lock);
           },
@@ -91,7 +91,7 @@ ClientRequests::ClientRequests(const NodeState& standing, const consensus::Core&
               refuse_read(link, request, why.c_str());
           },
           [this](const consensus::Principal& of) { port_.throttled(of, consensus::Resource::reads); }),
-      receipts_(standing.membership.context, standing.self),
+      receipts_(state.membership.context, state.self),
       watches_(*this, port.watch_scheduler(), crypto::random_u64()) {}
 
 // ---- Links
@@ -117,16 +117,16 @@ consensus::Principal ClientRequests::principal_of(std::uint64_t link) const {
 }
 
 consensus::Hlc ClientRequests::current_hlc() const {
-    const consensus::Hlc executed = standing_.executed_hlc;
-    return executed.wall_ms() + stale_hlc_ms >= standing_.wall_ms ? executed : consensus::Hlc(standing_.wall_ms, 0);
+    const consensus::Hlc executed = state_.executed_hlc;
+    return executed.wall_ms() + stale_hlc_ms >= state_.wall_ms ? executed : consensus::Hlc(state_.wall_ms, 0);
 }
 
 std::vector<wire::ReplicaMessage> ClientRequests::greeting() const {
     std::vector<wire::ReplicaMessage> messages;
-    messages.emplace_back(wire::Welcome{standing_.self, standing_.view, standing_.primary, current_hlc()});
+    messages.emplace_back(wire::Welcome{state_.self, state_.view, state_.primary, current_hlc()});
     if (writes_refused_) {
         const char* why = takes_deletes_ ? only_deletes_now : no_writes_now;
-        messages.emplace_back(wire::Refusal{standing_.self, *writes_refused_, false, {}, 0, why, takes_deletes_});
+        messages.emplace_back(wire::Refusal{state_.self, *writes_refused_, false, {}, 0, why, takes_deletes_});
     }
     return messages;
 }
@@ -171,7 +171,7 @@ void ClientRequests::refuse(LinkId link, const consensus::Envelope& envelope, wi
     rejected_.add(std::string("envelope ") + wire::name_of(code));
     const bool full = writes_refused_ == code;
     send(link, envelope.client,
-         wire::Refusal{standing_.self, code, false, envelope.session, envelope.seq0.value, std::move(why),
+         wire::Refusal{state_.self, code, false, envelope.session, envelope.seq0.value, std::move(why),
                        full && takes_deletes_});
 }
 
@@ -202,7 +202,7 @@ void ClientRequests::relayed(consensus::ReplicaIndex from, crypto::Verified<cons
 
 // Every member tracks a READY like a pending client write, so the primary cannot suppress it (G4).
 bool ClientRequests::wants_relayed(const consensus::Envelope& envelope) const {
-    return is_primary() || (!standing_.is_guest() && kvstore::ready_in(envelope));
+    return is_primary() || (!state_.is_guest() && kvstore::ready_in(envelope));
 }
 
 // A check that the executor has queued cannot be evicted, so each party has a fixed limit.
@@ -266,7 +266,7 @@ void ClientRequests::crowded_out(const consensus::CrowdedOut& effect) {
 
 // Rule P1; in the crash model the leader alone replies (8e).
 void ClientRequests::reply(const kvstore::Replies& replies) {
-    const bool crash_model = standing_.membership.fault_model == consensus::FaultModel::crash;
+    const bool crash_model = state_.membership.fault_model == consensus::FaultModel::crash;
     if (crash_model && !is_primary()) {
         return;
     }
@@ -279,9 +279,9 @@ void ClientRequests::reply(const kvstore::Replies& replies) {
         return;
     }
     wire::Reply reply = make_reply(reply_context(), replies, crash_model || replies.asked_again);
-    if (!is_primary() && monotonic_ms_ >= next_copy_ms_ && !standing_.rule_off("C2-copy")) {
+    if (!is_primary() && monotonic_ms_ >= next_copy_ms_ && !state_.rule_off("C2-copy")) {
         reply.wants_copy = true;
-        next_copy_ms_ = monotonic_ms_ + standing_.options.core.heartbeat_ms;
+        next_copy_ms_ = monotonic_ms_ + state_.options.core.heartbeat_ms;
     }
     const wire::ReplicaMessage message = std::move(reply);
     for (const LinkId link : links) {
@@ -292,17 +292,17 @@ void ClientRequests::reply(const kvstore::Replies& replies) {
 // ---- Reads
 
 consensus::ReadTarget ClientRequests::target() const {
-    return standing_.rule_off("R2") ? consensus::ReadTarget{} : core_.read_target();
+    return state_.rule_off("R2") ? consensus::ReadTarget{} : core_.read_target();
 }
 
 bool ClientRequests::contains(const consensus::BlockRef& block) const {
-    return standing_.rule_off("R2") || core_.is_executed(block);
+    return state_.rule_off("R2") || core_.is_executed(block);
 }
 
 // A read quorum is valid only among the members of one epoch, and only until that epoch ends (G12).
 bool ClientRequests::is_of_epoch(const wire::Read& request) const {
-    const bool same = consensus::Epoch(request.epochs).minus(1) == standing_.membership.epoch();
-    return request.stale || (same && !standing_.is_over() && !standing_.calls_the_roll) || standing_.rule_off("G12");
+    const bool same = consensus::Epoch(request.epochs).minus(1) == state_.membership.epoch();
+    return request.stale || (same && !state_.is_over() && !state_.checking_epoch_entry) || state_.rule_off("G12");
 }
 
 void ClientRequests::read(LinkId link, const consensus::ClientId& client, wire::Read&& request) {
@@ -332,7 +332,7 @@ void ClientRequests::read_now(LinkId link, wire::Read&& request, consensus::Heig
 
 void ClientRequests::refuse_read(LinkId link, const wire::Read& request, const char* why) {
     counters_.reads_busy += request.epochs == UINT32_MAX ? 0 : 1;  // A client's probe asks to be rejected (W3).
-    tell(link, wire::Refusal{standing_.self, wire::RefusalCode::busy, true, {}, request.nonce, why});
+    tell(link, wire::Refusal{state_.self, wire::RefusalCode::busy, true, {}, request.nonce, why});
 }
 
 void ClientRequests::read_done(LinkId link, const wire::Read& request, consensus::Height lock,
@@ -344,7 +344,7 @@ void ClientRequests::read_done(LinkId link, const wire::Read& request, consensus
     if (!answer) {
         const wire::RefusalCode code = refusal_of(answer.error().code);
         rejected_.add(std::string("read ") + wire::name_of(code));
-        send(link, *client, wire::Refusal{standing_.self, code, true, {}, request.nonce, answer.error().message});
+        send(link, *client, wire::Refusal{state_.self, code, true, {}, request.nonce, answer.error().message});
         return;
     }
     if (!is_of_epoch(request)) {
@@ -352,7 +352,7 @@ void ClientRequests::read_done(LinkId link, const wire::Read& request, consensus
     }
     watches_.answering(link, request.query);
     wire::ReadReply reply;
-    reply.replica = standing_.self;
+    reply.replica = state_.self;
     reply.nonce = request.nonce;
     if (answer->digest) {
         reply.digest = *answer->digest;
@@ -386,7 +386,7 @@ void ClientRequests::receipt(LinkId link, const consensus::ClientId& client, con
     const bool later = answer.error().code == Errc::unavailable;
     rejected_.add(later ? "receipt busy" : "receipt invalid");
     send(link, client,
-         wire::Refusal{standing_.self,
+         wire::Refusal{state_.self,
                        later ? wire::RefusalCode::busy : wire::RefusalCode::invalid,
                        true,
                        {},
@@ -395,8 +395,8 @@ void ClientRequests::receipt(LinkId link, const consensus::ClientId& client, con
 }
 
 crypto::Signature ClientRequests::sign_root(const kvstore::StateRoot& root) const {
-    return signer_.sign(consensus::signed_bytes(standing_.membership.context, consensus::SignDomain::state_root,
-                                                kvstore::root_content(root, standing_.self)));
+    return signer_.sign(consensus::signed_bytes(state_.membership.context, consensus::SignDomain::state_root,
+                                                kvstore::root_content(root, state_.self)));
 }
 
 void ClientRequests::snapshot(LinkId link, wire::CheckpointAnswer answer) {
@@ -424,9 +424,8 @@ void ClientRequests::state_proof(LinkId link, std::uint64_t nonce, Result<wire::
     }
     const crypto::Signature* signature = nullptr;
     if (answer && answer->gap) {
-        answer->gap->signature =
-            signer_.sign(consensus::signed_bytes(standing_.membership.context, consensus::SignDomain::state_gap,
-                                                 kvstore::gap_content(answer->gap->statement)));
+        answer->gap->signature = signer_.sign(consensus::signed_bytes(
+            state_.membership.context, consensus::SignDomain::state_gap, kvstore::gap_content(answer->gap->statement)));
         signature = &answer->gap->signature;
     } else if (answer && answer->proof.vouched) {
         answer->proof.vouched->signature = sign_root(answer->proof.vouched->root);
@@ -441,7 +440,7 @@ void ClientRequests::state_proof(LinkId link, std::uint64_t nonce, Result<wire::
     }
     const auto code =
         answer.error().code == Errc::invalid_argument ? wire::RefusalCode::invalid : wire::RefusalCode::busy;
-    send(link, *client, wire::Refusal{standing_.self, code, true, {}, nonce, answer.error().message});
+    send(link, *client, wire::Refusal{state_.self, code, true, {}, nonce, answer.error().message});
 }
 
 // ---- Watches

@@ -42,9 +42,9 @@ class ClientRequests final : private ReadView, private WatchPort {
     // `admission_bytes_min`. loyald stops reading from a party before it reaches this limit.
     static constexpr std::size_t admission_bytes_max = 16U << 20U, admission_bytes_min = 8U << 10U;
 
-    // All references must outlive this object. `standing` is the node's shared state, and `signer` signs receipts and
+    // All references must outlive this object. `state` is the node's shared state, and `signer` signs receipts and
     // state proofs. `fault` is the Byzantine behavior injected for an experiment, or null while the replica is honest.
-    ClientRequests(const NodeState& standing, const consensus::Core& core, const crypto::Signer& signer,
+    ClientRequests(const NodeState& state, const consensus::Core& core, const crypto::Signer& signer,
                    const std::unique_ptr<faults::FaultModel>& fault, Rejections& rejected, NodePort& port);
 
     // ---- Client connections
@@ -124,7 +124,7 @@ class ClientRequests final : private ReadView, private WatchPort {
     // The next four methods implement ReadView, through which the read queue checks consensus progress.
     [[nodiscard]] consensus::ReadTarget target() const override;
     [[nodiscard]] bool contains(const consensus::BlockRef& block) const override;
-    [[nodiscard]] consensus::Height executed() const override { return standing_.executed_height; }
+    [[nodiscard]] consensus::Height executed() const override { return state_.executed_height; }
     [[nodiscard]] consensus::Principal principal_of(std::uint64_t link) const override;  // Also of WatchPort.
     // The next methods implement WatchPort, through which watches send messages and read the history.
     void tell(std::uint64_t link, const wire::ReplicaMessage& message) override;
@@ -144,13 +144,13 @@ class ClientRequests final : private ReadView, private WatchPort {
     void reply(const kvstore::Replies& replies);
     [[nodiscard]] bool wants_relayed(const consensus::Envelope& envelope) const;
     [[nodiscard]] bool is_of_epoch(const wire::Read& request) const;
-    [[nodiscard]] bool is_primary() const { return standing_.primary == standing_.self; }
+    [[nodiscard]] bool is_primary() const { return state_.primary == state_.self; }
     [[nodiscard]] consensus::Hlc current_hlc() const;
     [[nodiscard]] ReplyContext reply_context() const {
-        return {standing_.self, standing_.quorum, standing_.view, current_hlc()};
+        return {state_.self, state_.quorum, state_.view, current_hlc()};
     }
 
-    const NodeState& standing_;
+    const NodeState& state_;
     const consensus::Core& core_;
     const crypto::Signer& signer_;
     const std::unique_ptr<faults::FaultModel>& fault_;

@@ -36,9 +36,9 @@ bool is_other_folder(const consensus::Membership& membership, const NodeOptions&
 
 }  // namespace
 
-std::optional<consensus::Handover> own_handover(const NodeState& standing, const kvstore::ConsensusLog& log) {
-    const consensus::Governance* governance = standing.governance.get();
-    if (!standing.is_over() || governance->epoch() != standing.membership.epoch()) {
+std::optional<consensus::Handover> own_handover(const NodeState& state, const kvstore::ConsensusLog& log) {
+    const consensus::Governance* governance = state.governance.get();
+    if (!state.is_over() || governance->epoch() != state.membership.epoch()) {
         return std::nullopt;
     }
     auto range = log.committed_range(governance->last, governance->last, 0);

@@ -6,16 +6,16 @@ namespace loyal::replica {
 namespace {
 
 // Correct clocks are within half of PRECISION of real time, so that any two are within it (rule H2).
-ClockSyncOptions clock_options(const NodeState& standing) {
+ClockSyncOptions clock_options(const NodeState& state) {
     ClockSyncOptions result;
-    result.self = standing.self;
-    result.replicas = standing.quorum.n;
-    result.faults = standing.quorum.f;
-    result.quorum = standing.quorum.q;
+    result.self = state.self;
+    result.replicas = state.quorum.n;
+    result.faults = state.quorum.f;
+    result.quorum = state.quorum.q;
     for (std::uint16_t index = 0; index < result.replicas; ++index) {
-        result.ids.push_back(standing.membership.id_of(consensus::ReplicaIndex(index)));
+        result.ids.push_back(state.membership.id_of(consensus::ReplicaIndex(index)));
     }
-    result.spread_max_us = static_cast<std::int64_t>(standing.options.core.precision_ms) * 1'000 / 2;
+    result.spread_max_us = static_cast<std::int64_t>(state.options.core.precision_ms) * 1'000 / 2;
     return result;
 }
 
@@ -31,30 +31,30 @@ Node::Node(const consensus::Recovered& recovered, const NodeOptions& options,
            const consensus::MessageVerifier& verifier, const crypto::Signer& signer, NodePort& port)
     : port_(port),
       verifier_(verifier),
-      standing_(options, verifier.membership()),
-      peers_(standing_, signer, recovered, fault_, port),
-      core_(std::in_place, standing_.options.core, verifier, peers_.signer(), recovered),
-      clients_(standing_, *core_, peers_.signer(), fault_, rejected_, port),
-      clocks_(clock_options(standing_)),
-      reports_(standing_),
-      reconfiguration_(standing_, signer, reports_, peers_),
-      entry_check_(standing_.quorum) {
-    standing_.calls_the_roll = recovered.new_in_epoch && !recovered.voting.amnesiac && !standing_.rule_off("G8-echo");
-    standing_.begin(recovered, core_->stance());
+      state_(options, verifier.membership()),
+      peers_(state_, signer, recovered, fault_, port),
+      core_(std::in_place, state_.options.core, verifier, peers_.signer(), recovered),
+      clients_(state_, *core_, peers_.signer(), fault_, rejected_, port),
+      clocks_(clock_options(state_)),
+      reports_(state_),
+      reconfiguration_(state_, signer, reports_, peers_),
+      entry_check_(state_.quorum) {
+    state_.checking_epoch_entry = recovered.new_in_epoch && !recovered.voting.amnesiac && !state_.rule_off("G8-echo");
+    state_.begin(recovered, core_->state());
 }
 
 void Node::remember(const std::vector<consensus::Evidence>& evidence) {
     // A replica index from an earlier epoch may belong to a different replica in this one.
     std::vector<consensus::Evidence> of_epoch = evidence;
     std::erase_if(of_epoch, [this](const auto& each) {
-        return standing_.membership.epoch().value > 0 && !check_evidence(verifier_, each);
+        return state_.membership.epoch().value > 0 && !check_evidence(verifier_, each);
     });
     core_->remember(of_epoch);
 }
 
 void Node::start(std::uint64_t wall_ms) {
-    standing_.wall_ms = fault_ ? fault_->wall_ms(wall_ms) : wall_ms;
-    if (!standing_.calls_the_roll) {
+    state_.wall_ms = fault_ ? fault_->wall_ms(wall_ms) : wall_ms;
+    if (!state_.checking_epoch_entry) {
         start_core();
     }
 }
@@ -64,19 +64,19 @@ void Node::start_core() {
     core_->start(effects);
     core_->check_invariants();
     apply(effects);
-    step(consensus::ClockReading{standing_.wall_ms});
+    step(consensus::ClockReading{state_.wall_ms});
 }
 
 void Node::restart(const consensus::Recovered& recovered, const std::vector<consensus::Evidence>& evidence) {
     peers_.restart();
     clients_.restart();
     // In place: clients_ refers to it.
-    core_.emplace(standing_.options.core, verifier_, peers_.signer(),
-                  in_epoch(recovered, standing_.membership, standing_.options));
+    core_.emplace(state_.options.core, verifier_, peers_.signer(),
+                  in_epoch(recovered, state_.membership, state_.options));
     remember(evidence);
-    standing_.begin(recovered, core_->stance());
-    if (standing_.calls_the_roll) {
-        entry_check_ = EpochEntryCheck(standing_.quorum);  // The echoes received so far went to the old core.
+    state_.begin(recovered, core_->state());
+    if (state_.checking_epoch_entry) {
+        entry_check_ = EpochEntryCheck(state_.quorum);  // The echoes received so far went to the old core.
     } else {
         start_core();
     }
@@ -85,7 +85,7 @@ void Node::restart(const consensus::Recovered& recovered, const std::vector<cons
 // ---- The core
 
 void Node::step(const consensus::Input& input) {
-    if (standing_.calls_the_roll) {
+    if (state_.checking_epoch_entry) {
         // Peers overfill the buffer with ordinary heartbeats, which is no reason to report them.
         if (const auto loser = entry_check_.hold(input); loser && loser->party.kind == consensus::Party::Kind::client) {
             port_.throttled(*loser, consensus::Resource::writes);
@@ -127,11 +127,11 @@ void Node::on(consensus::Readmit& effect) {
 }
 
 void Node::on(consensus::ViewEntered& effect) {
-    standing_.view = effect.view;
-    standing_.primary = effect.primary;
+    state_.view = effect.view;
+    state_.primary = effect.primary;
     view_moved_ = true;
     port_.log("entered view " + std::to_string(effect.view.value) + ", primary " +
-              std::to_string(standing_.membership.id_of(effect.primary)));
+              std::to_string(state_.membership.id_of(effect.primary)));
     clients_.welcome_all();
 }
 
@@ -147,7 +147,7 @@ void Node::executed(const kvstore::ExecutedBlock& result) {
         fault_->executed(*falsified);
     }
     const kvstore::ExecutedBlock& block = falsified ? *falsified : result;
-    standing_.executed(block);
+    state_.executed(block);
     ++blocks_executed_;
     for (const kvstore::Replies& replies : block.replies) {
         operations_executed_ += replies.outcomes.size();
@@ -170,14 +170,14 @@ void Node::log_damaged(std::vector<consensus::BlockRef> blocks) {
 }
 
 void Node::tick() {
-    monotonic_ms_ += standing_.options.core.tick_ms;
+    monotonic_ms_ += state_.options.core.tick_ms;
     peers_.quorum_first().tick(monotonic_ms_);
-    core_->relays_queued(port_.backlog(core_->stance().primary, wire::SendClass::relay));
+    core_->relays_queued(port_.backlog(core_->state().primary, wire::SendClass::relay));
     core_->host_slowdown(port_.slowdown_percent());
     step(consensus::Tick{});
     clients_.tick(monotonic_ms_);
     tick_reconfiguration();
-    if (!standing_.is_guest()) {
+    if (!state_.is_guest()) {
         compare_clocks();
     }
     if (fault_) {
@@ -186,8 +186,8 @@ void Node::tick() {
 }
 
 void Node::clock(std::uint64_t wall_ms) {
-    standing_.wall_ms = fault_ ? fault_->wall_ms(wall_ms) : wall_ms;
-    step(consensus::ClockReading{standing_.wall_ms});
+    state_.wall_ms = fault_ ? fault_->wall_ms(wall_ms) : wall_ms;
+    step(consensus::ClockReading{state_.wall_ms});
 }
 
 void Node::end_of_batch() {
@@ -197,9 +197,9 @@ void Node::end_of_batch() {
 // ---- Peers
 
 void Node::peer_message(consensus::ReplicaIndex from, crypto::Verified<consensus::PeerMessage> message) {
-    if (from.value < standing_.quorum.n) {
+    if (from.value < state_.quorum.n) {
         if ((fault_ && !fault_->from_peer(from, *message)) || !reports_.take(from, *message, monotonic_ms_) ||
-            on_roll_call(from, message)) {
+            on_epoch_entry_message(from, message)) {
             return;
         }
         if (const auto* beat = std::get_if<consensus::Heartbeat>(&*message)) {
@@ -212,7 +212,7 @@ void Node::peer_message(consensus::ReplicaIndex from, crypto::Verified<consensus
         return;
     }
     if (const auto* proposal = std::get_if<consensus::Propose>(&*message)) {
-        standing_.heard(*proposal);
+        state_.heard(*proposal);
     }
     if (auto relayed = consensus::MessageVerifier::relayed(message)) {
         clients_.relayed(from, std::move(*relayed));
@@ -228,52 +228,53 @@ void Node::refused_peer_message(const consensus::Evidence& evidence) {
 }
 
 void Node::peer_up(consensus::ReplicaIndex peer) {
-    if (peer.value < standing_.quorum.n) {
+    if (peer.value < state_.quorum.n) {
         reports_.link_up(peer);
     }
-    if (!standing_.is_guest()) {
+    if (!state_.is_guest()) {
         send_echo(peer);
     }
 }
 
 void Node::peer_down(consensus::ReplicaIndex peer) {
-    if (peer.value < standing_.quorum.n) {
+    if (peer.value < state_.quorum.n) {
         reports_.link_down(peer);
     }
 }
 
 void Node::send_echo(consensus::ReplicaIndex peer) {
     consensus::Echo echo =
-        (peer.value < standing_.quorum.n ? core_->echo_for(peer) : std::nullopt).value_or(consensus::Echo());
+        (peer.value < state_.quorum.n ? core_->echo_for(peer) : std::nullopt).value_or(consensus::Echo());
     echo.settings = reports_.settings();
-    if (echo.vote || echo.view_change || !echo.settings.empty() || standing_.membership.epoch().value > 0) {
+    if (echo.vote || echo.view_change || !echo.settings.empty() || state_.membership.epoch().value > 0) {
         peers_.send(peer, std::move(echo));
     }
 }
 
-bool Node::on_roll_call(consensus::ReplicaIndex from, const crypto::Verified<consensus::PeerMessage>& message) {
+bool Node::on_epoch_entry_message(consensus::ReplicaIndex from,
+                                  const crypto::Verified<consensus::PeerMessage>& message) {
     const bool is_echo = std::holds_alternative<consensus::Echo>(*message);
-    if (standing_.is_guest()) {
+    if (state_.is_guest()) {
         return is_echo;
     }
     if (const auto* asked = std::get_if<consensus::Recover>(&*message); asked != nullptr && asked->nonce == 0) {
         // An ECHO is far larger than the request. A correct member sends one request per heartbeat interval.
         if (std::uint64_t& next_ms = next_echo_ms_[from]; monotonic_ms_ >= next_ms) {
-            next_ms = monotonic_ms_ + standing_.options.core.heartbeat_ms / 2;
+            next_ms = monotonic_ms_ + state_.options.core.heartbeat_ms / 2;
             send_echo(from);
         } else {
             rejected_.add("too many echo requests");
         }
         return true;
     }
-    if (!is_echo || !standing_.calls_the_roll) {
+    if (!is_echo || !state_.checking_epoch_entry) {
         return false;
     }
     consensus::Effects effects;
     core_->step(consensus::Received{from, message}, effects);
     apply(effects);
     if (entry_check_.answer(from)) {
-        standing_.calls_the_roll = false;
+        state_.checking_epoch_entry = false;
         start_core();
         for (const consensus::Input& input : entry_check_.take_held()) {
             step(input);
@@ -283,13 +284,13 @@ bool Node::on_roll_call(consensus::ReplicaIndex from, const crypto::Verified<con
 }
 
 void Node::tick_reconfiguration() {
-    const consensus::Options& timers = standing_.options.core;
-    if (standing_.calls_the_roll && monotonic_ms_ % timers.heartbeat_ms < timers.tick_ms) {
+    const consensus::Options& timers = state_.options.core;
+    if (state_.checking_epoch_entry && monotonic_ms_ % timers.heartbeat_ms < timers.tick_ms) {
         peers_.submit({std::nullopt, consensus::Recover{0}, {}});
     }
-    if (auto ready = reconfiguration_.tick(monotonic_ms_, core_->serving()); ready && !standing_.is_guest()) {
+    if (auto ready = reconfiguration_.tick(monotonic_ms_, core_->serving()); ready && !state_.is_guest()) {
         clients_.relayed(
-            standing_.self,
+            state_.self,
             consensus::MessageVerifier::relayed(verifier_.own(consensus::Relay{std::move(*ready)})).value());
     }
 }
@@ -345,7 +346,7 @@ ClockStep Node::clock_step() const {
     if (!clocks_.confirms_system_clock(lead_us)) {
         return ClockStep::unconfirmed;
     }
-    const bool is_automatic = lead_us <= automatic_clock_step_max_us && !standing_.rule_off("H6") &&
+    const bool is_automatic = lead_us <= automatic_clock_step_max_us && !state_.rule_off("H6") &&
                               status().feature_version.in_force >= consensus::feature_version_clock_steps;
     return is_automatic ? ClockStep::automatic : ClockStep::on_command;
 }
@@ -408,8 +409,8 @@ void Node::misbehave() {
 }
 
 bool Node::is_at_rest() const {
-    const consensus::CoreState now = core_->stance();
-    return !fault_ && !standing_.calls_the_roll && core_->serving() && !now.in_view_change &&
+    const consensus::CoreState now = core_->state();
+    return !fault_ && !state_.checking_epoch_entry && core_->serving() && !now.in_view_change &&
            now.pending_envelopes == 0 && now.committed.height == now.executed && peers_.waiting() == 0 &&
            !peers_.holds_proposals() && clients_.waiting_reads() == 0;
 }

@@ -174,12 +174,12 @@ class Node {
     // ---- Methods that report the node's current status
     [[nodiscard]] consensus::Status status() const { return core_->status(); }
     // Returns the consensus core's basic state, such as its view and primary. It is cheaper than the full status().
-    [[nodiscard]] consensus::CoreState stance() const { return core_->stance(); }
+    [[nodiscard]] consensus::CoreState core_state() const { return core_->state(); }
     [[nodiscard]] const consensus::Core& core() const { return *core_; }
     [[nodiscard]] const consensus::MessageVerifier& verifier() const { return verifier_; }
     // Returns the state shared by the node's parts, including the current view and the last executed blocks.
-    [[nodiscard]] const NodeState& standing() const { return standing_; }
-    [[nodiscard]] consensus::Height executed_height() const { return standing_.executed_height; }
+    [[nodiscard]] const NodeState& state() const { return state_; }
+    [[nodiscard]] consensus::Height executed_height() const { return state_.executed_height; }
     // Returns the status that the peers report about themselves, and whether this replica is part of a working quorum.
     [[nodiscard]] PeersView peers_view() const { return reports_.view(monotonic_ms_); }
     // Returns the current offsets of the peers' clocks from the local clock, which it reads with NodePort::wall_us().
@@ -209,8 +209,8 @@ class Node {
     // Handles a message of the startup check for forgotten votes (the roll call). In that check, a member that enters
     // an epoch asks its peers for the latest messages that they hold from it (see EpochEntryCheck). Returns false if
     // `message` is not part of the check.
-    [[nodiscard]] bool on_roll_call(consensus::ReplicaIndex from,
-                                    const crypto::Verified<consensus::PeerMessage>& message);
+    [[nodiscard]] bool on_epoch_entry_message(consensus::ReplicaIndex from,
+                                              const crypto::Verified<consensus::PeerMessage>& message);
     void step(const consensus::Input& input);
 
     // ---- Handlers for the actions (effects) that the consensus core requests
@@ -238,7 +238,7 @@ class Node {
 
     NodePort& port_;
     const consensus::MessageVerifier& verifier_;
-    NodeState standing_;
+    NodeState state_;
     std::unique_ptr<faults::FaultModel> fault_;
     Rejections rejected_;
     PeerSender peers_;

@@ -131,7 +131,7 @@ struct NodeState {
     std::shared_ptr<const consensus::Governance> governance;
     // True during the startup check for forgotten votes (the roll call). The consensus core does not start until enough
     // peers have sent back the latest messages that they hold from this replica (see EpochEntryCheck).
-    bool calls_the_roll = false;
+    bool checking_epoch_entry = false;
 };
 
 }  // namespace loyal::replica

@@ -56,28 +56,28 @@ std::vector<Setting> founding_settings(std::uint64_t window, std::uint64_t check
     return settings;
 }
 
-PeerReports::PeerReports(const NodeState& standing)
-    : standing_(standing),
-      silence_ms_(std::max(silence_ms_min, silence_heartbeats * standing.options.core.heartbeat_ms)),
-      peers_(standing.quorum.n) {}
+PeerReports::PeerReports(const NodeState& state)
+    : state_(state),
+      silence_ms_(std::max(silence_ms_min, silence_heartbeats * state.options.core.heartbeat_ms)),
+      peers_(state.quorum.n) {}
 
 void PeerReports::link_up(ReplicaIndex peer) {
     peers_.at(peer.value) = {};
 }
 
 std::vector<Setting> PeerReports::settings() const {
-    std::vector<Setting> all = standing_.options.settings;
-    all.insert(all.end(), standing_.options.timers.begin(), standing_.options.timers.end());
+    std::vector<Setting> all = state_.options.settings;
+    all.insert(all.end(), state_.options.timers.begin(), state_.options.timers.end());
     return all;
 }
 
 void PeerReports::compare(ReplicaIndex peer, const std::vector<Setting>& theirs) {
-    const std::uint16_t number = standing_.membership.id_of(peer);
+    const std::uint16_t number = state_.membership.id_of(peer);
     Peer& other = peers_[peer.value];
-    other.must_upgrade = names_state_format(standing_.options.settings) && !names_state_format(theirs);
+    other.must_upgrade = names_state_format(state_.options.settings) && !names_state_format(theirs);
     other.refused = other.must_upgrade ? "replica " + std::to_string(number) + " runs a release without state format 3"
-                                       : difference(number, standing_.options.settings, theirs);
-    other.unlike = difference(number, standing_.options.timers, theirs);
+                                       : difference(number, state_.options.settings, theirs);
+    other.unlike = difference(number, state_.options.timers, theirs);
 }
 
 bool PeerReports::take(ReplicaIndex from, const consensus::PeerMessage& message, std::uint64_t now_ms) {
@@ -115,7 +115,7 @@ consensus::Height PeerReports::committed() const {
         heights.push_back(peer.said.committed);
     }
     std::sort(heights.begin(), heights.end(), std::greater<>());
-    return heights[standing_.quorum.w - 1];
+    return heights[state_.quorum.w - 1];
 }
 
 void PeerReports::speak(Heartbeat& own, bool serving, bool refuses_writes, std::uint64_t now_ms) {
@@ -123,7 +123,7 @@ void PeerReports::speak(Heartbeat& own, bool serving, bool refuses_writes, std::
     for (std::size_t i = 0; i < peers_.size(); ++i) {
         own.hears |= hears(i, now_ms) ? consensus::bit_of(i) : 0;
     }
-    const std::uint64_t executed = standing_.executed_height.value;
+    const std::uint64_t executed = state_.executed_height.value;
     const bool behind = is_far(std::max(committed().value, executed) - executed);
     const Part part = !serving || behind ? Part::none : refuses_writes ? Part::refuses_writes : Part::whole;
     own.part = static_cast<std::uint32_t>(part);
@@ -134,21 +134,21 @@ void PeerReports::speak(Heartbeat& own, bool serving, bool refuses_writes, std::
 // would make all replicas appear cut off. If the others form a quorum without it, they can replace a primary that
 // really fails. In that case the primary is assumed to work, whatever it reports.
 consensus::ReplicaBits PeerReports::circle_of(const Heartbeat& own, std::uint64_t now_ms) const {
-    const consensus::FaultModel model = standing_.membership.fault_model;
+    const consensus::FaultModel model = state_.membership.fault_model;
     std::vector<std::optional<consensus::PeerParticipation>> participations(peers_.size());
     for (std::size_t i = 0; i < peers_.size(); ++i) {
         if (works(i, now_ms)) {
             participations[i] = participation_of(peers_[i].said);
         }
     }
-    participations[standing_.self.value] = participation_of(own);
+    participations[state_.self.value] = participation_of(own);
     const ReplicaIndex primary = consensus::primary_of(own.entered, peers_.size());
-    if (model == consensus::FaultModel::byzantine && primary != standing_.self && hears(primary.value, now_ms)) {
+    if (model == consensus::FaultModel::byzantine && primary != state_.self && hears(primary.value, now_ms)) {
         std::vector<std::optional<consensus::PeerParticipation>> trusting = participations;
         trusting[primary.value] = consensus::PeerParticipation{own.entered, true, ~consensus::ReplicaBits{0}};
         const consensus::ReplicaBits circle = consensus::working_quorum(model, trusting);
         const int others = std::popcount(circle & ~consensus::bit_of(primary.value));
-        if (static_cast<std::size_t>(others) >= standing_.quorum.q) {
+        if (static_cast<std::size_t>(others) >= state_.quorum.q) {
             return circle;
         }
     }
@@ -157,7 +157,7 @@ consensus::ReplicaBits PeerReports::circle_of(const Heartbeat& own, std::uint64_
 
 void PeerReports::look(const Heartbeat& own, std::uint64_t now_ms) {
     const consensus::ReplicaBits circle = circle_of(own, now_ms);
-    if ((circle & consensus::bit_of(standing_.self.value)) != 0) {
+    if ((circle & consensus::bit_of(state_.self.value)) != 0) {
         // Just after startup, the heartbeats of a peer may predate its other connections. Replicas would then report
         // different quorums, from which `loyal status` would conclude that writes cannot commit.
         const auto refused = std::ranges::count_if(peers_, [](const Peer& peer) { return !peer.refused.empty(); });

@@ -61,8 +61,8 @@ struct PeersView {
 
 class PeerReports {
  public:
-    // `standing`, the node's shared state, must outlive this object.
-    explicit PeerReports(const NodeState& standing);
+    // `state`, the node's shared state, must outlive this object.
+    explicit PeerReports(const NodeState& state);
 
     void link_up(consensus::ReplicaIndex peer);
     void link_down(consensus::ReplicaIndex peer) { peers_.at(peer.value) = {}; }
@@ -99,7 +99,7 @@ class PeerReports {
     [[nodiscard]] consensus::ReplicaBits circle_of(const consensus::Heartbeat& own, std::uint64_t now_ms) const;
     void look(const consensus::Heartbeat& own, std::uint64_t now_ms);
 
-    const NodeState& standing_;
+    const NodeState& state_;
     const std::uint64_t silence_ms_;
     std::vector<Peer> peers_;
     consensus::ReplicaBits circle_ = 0;

@@ -11,11 +11,11 @@ using consensus::ReplicaIndex;
 
 namespace {
 
-QuorumFirst::Options quorum_first_options(const NodeState& standing) {
-    const consensus::Options& timers = standing.options.core;
-    QuorumFirst::Options options{standing.self, standing.quorum.n, standing.quorum.q, timers.message_delay_ms};
-    options.window = standing.membership.window;
-    if (standing.membership.fault_model != consensus::FaultModel::crash) {  // Crash mode has no planned rotation.
+QuorumFirst::Options quorum_first_options(const NodeState& state) {
+    const consensus::Options& timers = state.options.core;
+    QuorumFirst::Options options{state.self, state.quorum.n, state.quorum.q, timers.message_delay_ms};
+    options.window = state.membership.window;
+    if (state.membership.fault_model != consensus::FaultModel::crash) {  // Crash mode has no planned rotation.
         options.tenure_ms = timers.tenure_ms;
         options.tenure_blocks = timers.tenure_blocks;
     }
@@ -24,21 +24,21 @@ QuorumFirst::Options quorum_first_options(const NodeState& standing) {
 
 }  // namespace
 
-PeerSender::PeerSender(const NodeState& standing, const crypto::Signer& key, const consensus::Recovered& recovered,
+PeerSender::PeerSender(const NodeState& state, const crypto::Signer& key, const consensus::Recovered& recovered,
                        const std::unique_ptr<faults::FaultModel>& fault, NodePort& port)
-    : standing_(standing),
+    : state_(state),
       key_(key),
       fault_(fault),
       port_(port),
-      guard_off_(standing.rule_off("guard")),
-      gate_off_(standing.rule_off("D1")),
-      asked_off_(standing.rule_off("N10-asked")),
-      quorum_first_off_(standing.rule_off("W2-quorum")),
-      guard_(key, standing.membership.context, standing.quorum.n, standing.self, recovered),
+      guard_off_(state.rule_off("guard")),
+      gate_off_(state.rule_off("D1")),
+      asked_off_(state.rule_off("N10-asked")),
+      quorum_first_off_(state.rule_off("W2-quorum")),
+      guard_(key, state.membership.context, state.quorum.n, state.self, recovered),
       questions_(consensus::places_max),
-      quorum_first_(quorum_first_options(standing), port) {
-    for (std::size_t i = 0; i < standing.quorum.n; ++i) {
-        if (const ReplicaIndex id(static_cast<std::uint16_t>(i)); id != standing.self) {
+      quorum_first_(quorum_first_options(state), port) {
+    for (std::size_t i = 0; i < state.quorum.n; ++i) {
+        if (const ReplicaIndex id(static_cast<std::uint16_t>(i)); id != state.self) {
             others_.push_back(id);
         }
     }
@@ -72,18 +72,18 @@ void PeerSender::send(ReplicaIndex to, consensus::PeerMessage message) {
 }
 
 void PeerSender::leave(consensus::Send send) {
-    LOYAL_ASSERT(!send.to || *send.to != standing_.self, "the core must not send a message to its own replica");
+    LOYAL_ASSERT(!send.to || *send.to != state_.self, "the core must not send a message to its own replica");
     if (!guard_off_ && guard_.holds_back(send.message)) {
         return;  // The replica became amnesiac while this message was waiting for the disk.
     }
-    if (standing_.has_left() && (std::holds_alternative<consensus::Fetch>(send.message) ||
-                                 std::holds_alternative<consensus::StateRequest>(send.message))) {
+    if (state_.has_left() && (std::holds_alternative<consensus::Fetch>(send.message) ||
+                              std::holds_alternative<consensus::StateRequest>(send.message))) {
         return;  // Members do not serve requests from a removed member.
     }
     if (send.to) {
         questions_.sent(*send.to, send.message);
     }
-    if (!fault_ || (send.to && send.to->value >= standing_.quorum.n)) {
+    if (!fault_ || (send.to && send.to->value >= state_.quorum.n)) {
         const OutgoingFrame frame(std::move(send.message));
         if (send.to) {
             port_.send(*send.to, frame);
@@ -104,7 +104,7 @@ void PeerSender::leave(consensus::Send send) {
 
 void PeerSender::send_lies(std::vector<faults::PeerSend> lies) {
     for (faults::PeerSend& lie : lies) {
-        if (lie.to != standing_.self && lie.to.value < standing_.quorum.n) {
+        if (lie.to != state_.self && lie.to.value < state_.quorum.n) {
             port_.send(lie.to, frame_for(lie.to, std::move(lie.message)));
         }
     }

@@ -22,7 +22,7 @@ class PeerSender {
  public:
     // All references must outlive this object. `fault` is the Byzantine behavior injected for an experiment, or null
     // while the replica is honest.
-    PeerSender(const NodeState& standing, const crypto::Signer& key, const consensus::Recovered& recovered,
+    PeerSender(const NodeState& state, const crypto::Signer& key, const consensus::Recovered& recovered,
                const std::unique_ptr<faults::FaultModel>& fault, NodePort& port);
 
     // Sends a message from the consensus core as soon as the log record that it depends on is durable.
@@ -55,7 +55,7 @@ class PeerSender {
  private:
     void leave(consensus::Send send);
 
-    const NodeState& standing_;
+    const NodeState& state_;
     const crypto::Signer& key_;
     const std::unique_ptr<faults::FaultModel>& fault_;
     NodePort& port_;

@@ -14,25 +14,25 @@ constexpr std::uint64_t ready_again_heartbeats = 8;  // Resend interval until th
 }  // namespace
 
 void Reconfiguration::heard(consensus::ReplicaIndex member, const consensus::Heartbeat& beat) {
-    if (standing_.has_left()) {
-        confirmed_.at(member.value) = beat.committed >= standing_.membership.first_block().height;
+    if (state_.has_left()) {
+        confirmed_.at(member.value) = beat.committed >= state_.membership.first_block().height;
     }
 }
 
 bool Reconfiguration::may_retire() const {
-    return static_cast<std::size_t>(std::count(confirmed_.begin(), confirmed_.end(), true)) >= standing_.quorum.q;
+    return static_cast<std::size_t>(std::count(confirmed_.begin(), confirmed_.end(), true)) >= state_.quorum.q;
 }
 
 std::optional<consensus::Envelope> Reconfiguration::tick(std::uint64_t now_ms, bool serving) {
     if (now_ms < next_look_ms_) {
         return std::nullopt;
     }
-    const std::uint64_t beat_ms = standing_.options.core.heartbeat_ms;
+    const std::uint64_t beat_ms = state_.options.core.heartbeat_ms;
     next_look_ms_ = now_ms + beat_ms;
     tell_height();
 
-    const consensus::Proposal* change = standing_.change();
-    if (change == nullptr || standing_.governance->decision || standing_.has_left()) {
+    const consensus::Proposal* change = state_.change();
+    if (change == nullptr || state_.governance->decision || state_.has_left()) {
         goal_.reset();
         return std::nullopt;
     }
@@ -46,14 +46,14 @@ std::optional<consensus::Envelope> Reconfiguration::tick(std::uint64_t now_ms, b
 
 // Sends the executed height from members to non-voters, and from a removed member to the members.
 void Reconfiguration::tell_height() {
-    const consensus::Membership& membership = standing_.membership;
-    std::size_t from = 0, to = standing_.has_left() ? standing_.quorum.n : 0;
-    if (!standing_.is_guest()) {
-        from = standing_.quorum.n;
-        to = membership.first_newcomer() + standing_.newcomers().size();
+    const consensus::Membership& membership = state_.membership;
+    std::size_t from = 0, to = state_.has_left() ? state_.quorum.n : 0;
+    if (!state_.is_guest()) {
+        from = state_.quorum.n;
+        to = membership.first_newcomer() + state_.newcomers().size();
     }
     consensus::Heartbeat beat;
-    beat.committed = standing_.executed_height;
+    beat.committed = state_.executed_height;
     for (std::size_t place = from; place < to; ++place) {
         peers_.send(consensus::ReplicaIndex(static_cast<std::uint16_t>(place)), beat);
     }
@@ -62,12 +62,12 @@ void Reconfiguration::tell_height() {
 // Returns true if this replica hears a quorum, and is near the height that the quorum had a moment ago. Any message
 // counts: a busy primary sends proposals in place of heartbeats.
 bool Reconfiguration::keeps_up(std::uint64_t now_ms) {
-    std::size_t heard = standing_.is_guest() ? 0 : 1;
-    for (std::size_t member = 0; member < standing_.quorum.n; ++member) {
+    std::size_t heard = state_.is_guest() ? 0 : 1;
+    for (std::size_t member = 0; member < state_.quorum.n; ++member) {
         heard += reports_.hears(member, now_ms) ? 1 : 0;
     }
     const auto goal = std::exchange(goal_, reports_.view(now_ms).committed);
-    return heard >= standing_.quorum.q && goal && !is_far(goal->minus(standing_.executed_height.value).value);
+    return heard >= state_.quorum.q && goal && !is_far(goal->minus(state_.executed_height.value).value);
 }
 
 std::optional<consensus::Envelope> Reconfiguration::say_ready(const consensus::Proposal& change) {
@@ -75,19 +75,19 @@ std::optional<consensus::Envelope> Reconfiguration::say_ready(const consensus::P
     if (key == nullptr || change.roster.member(key->public_key()) == nullptr) {
         return std::nullopt;
     }
-    const std::uint64_t until_ms = std::max(standing_.wall_ms, standing_.executed_hlc.wall_ms()) + ready_for_ms;
+    const std::uint64_t until_ms = std::max(state_.wall_ms, state_.executed_hlc.wall_ms()) + ready_for_ms;
     const consensus::Readiness* known = change.readiness(key->public_key());
-    if (known != nullptr && known->folder == standing_.options.folder &&
+    if (known != nullptr && known->folder == state_.options.folder &&
         known->until.wall_ms() + ready_renewed_ms > until_ms) {
         return std::nullopt;
     }
 
     const kvstore::MembersStep ready{
-        kvstore::MembersStep::Kind::ready, {}, change.roster.id(), {}, standing_.options.folder};
+        kvstore::MembersStep::Kind::ready, {}, change.roster.id(), {}, state_.options.folder};
     const consensus::EnvelopeContent content{
         key->public_key(), consensus::SessionId(1),         consensus::Seq(1), 1, consensus::Hlc(until_ms, 0),
         consensus::Seq(0), kvstore::encode_operation(ready)};
-    const consensus::ClusterContext& context = standing_.membership.context;
+    const consensus::ClusterContext& context = state_.membership.context;
     const consensus::Envelope envelope =
         consensus::parse_envelope(
             std::make_shared<const Bytes>(make_envelope(content, context.cluster_id, context.epoch, key)))

@@ -16,8 +16,8 @@ class Reconfiguration {
     // All references must outlive this object. `key` is the replica's signing key, without the SigningGuard wrapper
     // that prevents contradictory votes. The wrapper is unnecessary because this class signs no votes, only requests
     // that declare the replica ready for a membership change.
-    Reconfiguration(const NodeState& standing, const crypto::Signer& key, const PeerReports& reports, PeerSender& peers)
-        : standing_(standing), key_(key), reports_(reports), peers_(peers), confirmed_(standing.quorum.n) {}
+    Reconfiguration(const NodeState& state, const crypto::Signer& key, const PeerReports& reports, PeerSender& peers)
+        : state_(state), key_(key), reports_(reports), peers_(peers), confirmed_(state.quorum.n) {}
 
     // Facts about a pending membership change that the Node cannot determine itself, because they require I/O.
     struct Preparations {
@@ -42,7 +42,7 @@ class Reconfiguration {
     [[nodiscard]] bool keeps_up(std::uint64_t now_ms);
     [[nodiscard]] std::optional<consensus::Envelope> say_ready(const consensus::Proposal& change);
 
-    const NodeState& standing_;
+    const NodeState& state_;
     const crypto::Signer& key_;
     const PeerReports& reports_;
     PeerSender& peers_;

@@ -66,7 +66,7 @@ class Rounds {
 
     [[nodiscard]] static Set bit(const Host& host) { return Set{1} << host.number; }
     [[nodiscard]] static bool has(Set set, const Host& host) { return (set & bit(host)) != 0; }
-    [[nodiscard]] static CoreState state_of(const Host& host) { return host.process.node().stance(); }
+    [[nodiscard]] static CoreState state_of(const Host& host) { return host.process.node().core_state(); }
     [[nodiscard]] static ReplicaIndex id_of(const Host& host) { return host.process.id(); }
     [[nodiscard]] bool leads(const Host& host, View view) const {
         return id_of(host) == consensus::primary_of(view, quorum_.n);

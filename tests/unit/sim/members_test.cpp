@@ -40,7 +40,9 @@ class Schedule {
     explicit Schedule(Scenario scenario = calm()) : world(std::move(scenario)) { world.run_for(300 * ms); }
 
     [[nodiscard]] Host& operator[](std::size_t number) { return world.host(number); }
-    [[nodiscard]] consensus::CoreState stance(std::size_t number) { return (*this)[number].process.node().stance(); }
+    [[nodiscard]] consensus::CoreState core_state(std::size_t number) {
+        return (*this)[number].process.node().core_state();
+    }
 
     void until(const char* what, const std::function<bool()>& done) {
         if (!world.run_until(done, 30 * second) && !world.failure()) {
@@ -65,7 +67,7 @@ class Schedule {
     }
     [[nodiscard]] bool votes_in(std::size_t number, std::uint32_t epoch) {
         Host& host = (*this)[number];
-        return host.is_member() && host.epoch() == epoch && !stance(number).lock.view.is_genesis();
+        return host.is_member() && host.epoch() == epoch && !core_state(number).lock.view.is_genesis();
     }
     void until_it_votes(std::size_t number, std::uint32_t epoch) {
         until("it voted in the next epoch", [&] { return votes_in(number, epoch); });
@@ -123,7 +125,7 @@ void plant_chain(Schedule& run, std::size_t victim, consensus::BlockPtr parent, 
         header.envelopes = 1;
         header.hlc = consensus::Hlc(run[0].process.wall_us() / ms + 1, 0);
         header.executed = header.height.minus(run.world.scenario().window);
-        for (const auto& [height, digest] : run[victim].process.node().standing().recent_states) {
+        for (const auto& [height, digest] : run[victim].process.node().state().recent_states) {
             header.executed_digest = height == header.executed ? digest : header.executed_digest;
         }
         header.execution_rules = consensus::feature_version_newest;
@@ -157,12 +159,12 @@ std::string propose_beyond_the_end(const std::vector<std::string>& rules_off, bo
     deaf = !victim_has_heard;
     run.replace({});
     const Height last = run.until_decided();
-    run.until("s was executed", [&] { return run.stance(1).executed == last; });
+    run.until("s was executed", [&] { return run.core_state(1).executed == last; });
     run.world.run_for(10 * ms);
 
-    plant_chain(run, 2, proposed.at(run.stance(2).prep.height), *envelope, last.next());
+    plant_chain(run, 2, proposed.at(run.core_state(2).prep.height), *envelope, last.next());
     if (!run.world.failure()) {
-        EXPECT_EQ(run.stance(2).prep.height, victim_has_heard ? last : run.stance(2).executed.plus(8));
+        EXPECT_EQ(run.core_state(2).prep.height, victim_has_heard ? last : run.core_state(2).executed.plus(8));
     }
     return run.outcome();
 }
@@ -208,7 +210,7 @@ TEST(Schedule3, one_alone_sees_the_last_block_prepared_and_the_others_change_the
                               (blocks != nullptr && blocks->prepare && blocks->prepare->view == View(0));
         return shows_it && to.number != 1;
     };
-    run.until("it locked s", [&] { return run.stance(1).lock.block.height == last; });
+    run.until("it locked s", [&] { return run.core_state(1).lock.block.height == last; });
     run.world.isolate(run[1]);
     run.until("the others ended the epoch", [&] { return run.world.membership().epoch().value == 1; });
     EXPECT_GT(run.world.membership().handovers.at(0)->commit->view, View(0));
@@ -254,7 +256,7 @@ TEST(Schedule8, the_only_one_with_the_handover_was_replaced_and_stays_until_a_qu
     };
     run.until("it had the handover", [&] { return run[0].epoch() == 1; });
     run.world.run_for(3 * second);
-    EXPECT_LT(run.stance(1).committed.height, last);
+    EXPECT_LT(run.core_state(1).committed.height, last);
     run.hold({1, 4}, false);
     run.world.run_for(3 * second);
     EXPECT_TRUE(run[0].up()) << "two of four have it";
@@ -262,7 +264,7 @@ TEST(Schedule8, the_only_one_with_the_handover_was_replaced_and_stays_until_a_qu
     run.hold({2}, false);
     run.until("it retired", [&] { return run[0].retired; });
     for (const std::size_t member : {1U, 2U, 4U}) {
-        EXPECT_GE(run.stance(member).executed, last);
+        EXPECT_GE(run.core_state(member).executed, last);
     }
     EXPECT_EQ(run.outcome(), "");
 }
@@ -275,9 +277,9 @@ bool is_at(Schedule& run, std::size_t number, Moment moment, Height last) {
     }
     const bool entered = run[number].epoch() == 1;
     switch (moment) {
-        case Moment::before: return entered || run.stance(number).lock.block.height == last;
+        case Moment::before: return entered || run.core_state(number).lock.block.height == last;
         case Moment::entering: return entered;
-        case Moment::after: return entered && run.stance(number).prep.height > last;
+        case Moment::after: return entered && run.core_state(number).prep.height > last;
     }
     return false;
 }
@@ -335,10 +337,10 @@ TEST(Schedule20, the_first_leader_of_an_epoch_is_the_newcomer_and_dies_at_once) 
     Schedule run;
     run.replace({0});
     run.until("it entered", [&] { return run[4].epoch() == 1; });
-    ASSERT_EQ(run.stance(4).primary, run[4].process.id());
+    ASSERT_EQ(run.core_state(4).primary, run[4].process.id());
     run.switch_off(4);
     EXPECT_EQ(run.outcome(), "");
-    EXPECT_GT(run.stance(1).entered, consensus::first_view_of(consensus::Epoch(1)));
+    EXPECT_GT(run.core_state(1).entered, consensus::first_view_of(consensus::Epoch(1)));
 }
 
 TEST(Schedule20, the_first_leader_of_an_epoch_proposes_before_the_others_have_entered) {
@@ -346,7 +348,7 @@ TEST(Schedule20, the_first_leader_of_an_epoch_proposes_before_the_others_have_en
     run.hold({1, 2, 3});
     run.replace({});
     const Height last = run.until_decided();
-    run.until("it proposed", [&] { return run[0].epoch() == 1 && run.stance(0).prep.height > last; });
+    run.until("it proposed", [&] { return run[0].epoch() == 1 && run.core_state(0).prep.height > last; });
     run.world.run_for(second);
     EXPECT_EQ(run.outcome(), "");
 }
@@ -411,7 +413,7 @@ std::string recover_in_the_epoch_before(const std::vector<std::string>& rules_of
     run[1].start();
     run.world.run_for(8 * second);
     if (!run.world.failure()) {
-        EXPECT_GT(run.stance(1).lock.view, consensus::LockView(View(2))) << "a lock that ends any other amnesia";
+        EXPECT_GT(run.core_state(1).lock.view, consensus::LockView(View(2))) << "a lock that ends any other amnesia";
         run.hold({1}, false);
         run.until("it learnt of epoch 1", [&] { return run[1].epoch() == 1; });
         EXPECT_TRUE(run[1].is_amnesiac());
@@ -486,7 +488,7 @@ TEST(Schedule18, window_and_checkpoint_interval_grow_and_shrink_between_checkpoi
             run.until("the next epoch had blocks", [&] { return run.world.chain().height() > last.plus(20 * seed); });
         }
         const Height last = run.world.membership().first_block().height;
-        run.until("a checkpoint was stable", [&] { return run.stance(0).stable_checkpoint > last.plus(64); });
+        run.until("a checkpoint was stable", [&] { return run.core_state(0).stable_checkpoint > last.plus(64); });
         EXPECT_EQ(run.outcome(), "") << "seed " << seed;
         EXPECT_GT(run.numbers.installs, 0U);
     }
@@ -563,7 +565,7 @@ std::string retry_across_the_change(const std::vector<std::string>& rules_off) {
     scenario.workload.watches = 2;
     scenario.workload.mix.leases = 20;
     Schedule run(scenario);
-    run.until("a write was under way", [&] { return run.stance(0).pending_envelopes > 0; });
+    run.until("a write was under way", [&] { return run.core_state(0).pending_envelopes > 0; });
     for (std::size_t host = 0; host < 4; ++host) {  // what is under way is executed, and its answers are lost
         for (std::size_t client = 0; client < scenario.workload.clients; ++client) {
             run.world.network().block(host, run.world.client_address(client));

@@ -33,7 +33,7 @@ std::array<std::uint64_t, 4> time_led_ms(TimedCluster& timed, std::uint64_t ms,
     std::array<std::uint64_t, 4> led{};
     timed.run_until(
         [&] {
-            led.at(timed.cluster.replicas[1].core->stance().primary.value) += timed.cluster.tick_ms;
+            led.at(timed.cluster.replicas[1].core->state().primary.value) += timed.cluster.tick_ms;
             if (each_tick) {
                 each_tick();
             }
@@ -181,7 +181,7 @@ TEST(Ranking, a_slow_primary_gets_ever_rarer_trials_and_leads_again_once_it_is_f
     delay_proposals(timed, 0, 100);
     std::set<std::uint64_t> its_views;
     const auto led = time_led_ms(timed, 52'000, [&] {
-        const CoreState state = timed.cluster.replicas[1].core->stance();
+        const CoreState state = timed.cluster.replicas[1].core->state();
         if (state.primary.value == 0 && timed.cluster.replicas[1].executed.size() > 0 &&
             timed.cluster.replicas[1].executed.back()->header.view == state.entered) {
             its_views.insert(state.entered.value);
@@ -233,7 +233,7 @@ std::uint64_t percent_led_with_recover(const std::vector<std::string>& off, cons
     const std::uint64_t run_ms = period == 1 ? 24'000 : 36'000;
     std::map<View, std::uint64_t> entered_ms;
     const auto led = time_led_ms(timed, run_ms, [&] {
-        const View view = timed.cluster.replicas[1].core->stance().entered;
+        const View view = timed.cluster.replicas[1].core->state().entered;
         if (view.value % 4 == 0 || (view.value - 1) % period != 0 ||
             timed.now_ms() - entered_ms.try_emplace(view, timed.now_ms()).first->second != 1'500) {
             return;
@@ -322,7 +322,7 @@ TEST(RecoveryRotation, lets_an_amnesiac_recover_although_every_block_is_slow) {
     timed.load = {500, 0, everybody};
     timed.run(2'000);
     timed.cluster.lose_disk(3);
-    EXPECT_TRUE(timed.run_until([&] { return !timed.cluster.replicas[3].core->stance().amnesiac; }, 30'000));
+    EXPECT_TRUE(timed.run_until([&] { return !timed.cluster.replicas[3].core->state().amnesiac; }, 30'000));
 }
 
 TEST(Ranking, complaints_of_one_replica_skip_no_view) {

@@ -125,7 +125,7 @@ std::uint64_t most_in_flight(Shape shape, std::uint64_t one_way_ms, std::uint64_
     std::uint64_t most = 0;
     timed.run_until(
         [&] {
-            const CoreState state = timed.cluster.replicas[0].core->stance();
+            const CoreState state = timed.cluster.replicas[0].core->state();
             most = std::max(most, state.prep.height.value - state.committed.height.value);
             return false;
         },

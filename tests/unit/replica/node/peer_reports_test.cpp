@@ -80,7 +80,7 @@ TEST(PeerReports, a_leader_that_belittles_itself_cuts_nobody_off) {
     EXPECT_TRUE(writes(world, 1, 1));
     world.tick(60);
     for (std::size_t i = 1; i < 4; ++i) {
-        EXPECT_EQ(world.nodes[i]->standing().primary, replica(0));
+        EXPECT_EQ(world.nodes[i]->state().primary, replica(0));
         EXPECT_EQ(world.nodes[i]->peers_view().words[0].part, Part::none);
         EXPECT_EQ(world.nodes[i]->peers_view().circle, 0b1111U);
         EXPECT_FALSE(world.nodes[i]->peers_view().apart_ms);
@@ -118,8 +118,8 @@ struct Alone {
         options.core.self = replica(1);
         options.settings = std::move(settings);
         options.timers = std::move(timers);
-        standing = std::make_unique<NodeState>(std::move(options), cluster.membership);
-        words = std::make_unique<PeerReports>(*standing);
+        state = std::make_unique<NodeState>(std::move(options), cluster.membership);
+        words = std::make_unique<PeerReports>(*state);
     }
     bool hear(std::size_t from, const consensus::PeerMessage& message) {
         return words->take(replica(from), message, now_ms);
@@ -132,7 +132,7 @@ struct Alone {
     [[nodiscard]] PeerWord of(std::size_t peer) const { return words->view(now_ms).words[peer]; }
 
     test::Cluster cluster{4};
-    std::unique_ptr<NodeState> standing;
+    std::unique_ptr<NodeState> state;
     std::unique_ptr<PeerReports> words;
     std::uint64_t now_ms = 10'000;
 };
