@@ -162,19 +162,19 @@ Result<void> sync_file(int descriptor, const std::filesystem::path& path) {
     return ::fsync(descriptor) == 0 ? Result<void>() : fail_sync(path, errno);
 }
 
-Result<void> make_folders(const std::filesystem::path& path) {
+Result<void> make_directories(const std::filesystem::path& path) {
     std::error_code error;
     if (path.empty() || std::filesystem::exists(path, error)) {
         return {};
     }
-    TRY(make_folders(path.parent_path()));
+    TRY(make_directories(path.parent_path()));
     if (::mkdir(path.c_str(), 0777) != 0 && errno != EEXIST) {  // The umask restricts the mode.
         return fail_errno("cannot create directory", path, errno);
     }
-    return sync_folder_of(path);
+    return sync_directory_of(path);
 }
 
-Result<void> make_folder(const std::filesystem::path& path, mode_t mode) {
+Result<void> make_directory(const std::filesystem::path& path, mode_t mode) {
     if (::mkdir(path.c_str(), mode) != 0) {
         return fail_errno("cannot create directory", path, errno);
     }
@@ -184,17 +184,17 @@ Result<void> make_folder(const std::filesystem::path& path, mode_t mode) {
     return {};
 }
 
-Result<void> sync_folder(const std::filesystem::path& path) {
-    const FileHandle folder(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-    if (!folder.valid()) {
+Result<void> sync_directory(const std::filesystem::path& path) {
+    const FileHandle directory(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+    if (!directory.valid()) {
         return fail_errno("cannot open directory", path, errno);
     }
-    return sync_file(folder.get(), path);
+    return sync_file(directory.get(), path);
 }
 
-Result<void> sync_folder_of(const std::filesystem::path& path) {
-    const auto folder = path.parent_path();
-    return sync_folder(folder.empty() ? "." : folder);
+Result<void> sync_directory_of(const std::filesystem::path& path) {
+    const auto directory = path.parent_path();
+    return sync_directory(directory.empty() ? "." : directory);
 }
 
 int write_all(int descriptor, ByteView content) noexcept {
@@ -214,7 +214,7 @@ Result<void> write_new_file(const std::filesystem::path& path, ByteView content,
     TemporaryFile temporary;
     TRY(temporary.create(path, content, mode));
     TRY(temporary.rename_to(path));
-    auto synced = sync_folder_of(path);
+    auto synced = sync_directory_of(path);
     if (!synced) {
         ::unlink(path.c_str());
     }
@@ -225,7 +225,7 @@ Result<void> replace_file(const std::filesystem::path& path, ByteView content, m
     TemporaryFile temporary;
     TRY(temporary.create(path, content, mode));
     TRY(temporary.replace(path));
-    return sync_folder_of(path);
+    return sync_directory_of(path);
 }
 
 Result<std::size_t> read_file(const std::filesystem::path& path, std::span<std::uint8_t> buffer, Secrecy secrecy) {

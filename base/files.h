@@ -41,15 +41,15 @@ class FileHandle {
 [[nodiscard]] Result<void> sync_file(int descriptor, const std::filesystem::path& path);
 
 // Creates the directory `path` with exactly this mode, regardless of the umask. Returns Errc::conflict if it exists.
-[[nodiscard]] Result<void> make_folder(const std::filesystem::path& path, mode_t mode);
+[[nodiscard]] Result<void> make_directory(const std::filesystem::path& path, mode_t mode);
 
 // Creates the directory `path` and any missing parents, like mkdir -p, and makes each new entry durable.
-[[nodiscard]] Result<void> make_folders(const std::filesystem::path& path);
+[[nodiscard]] Result<void> make_directories(const std::filesystem::path& path);
 
 // Syncs a directory, which makes its entries durable.
-[[nodiscard]] Result<void> sync_folder(const std::filesystem::path& path);
+[[nodiscard]] Result<void> sync_directory(const std::filesystem::path& path);
 // Syncs the directory that contains `path`.
-[[nodiscard]] Result<void> sync_folder_of(const std::filesystem::path& path);
+[[nodiscard]] Result<void> sync_directory_of(const std::filesystem::path& path);
 
 // Writes all of `content` at the current file offset. Returns 0 on success, or the errno value.
 [[nodiscard]] int write_all(int descriptor, ByteView content) noexcept;

@@ -10,7 +10,7 @@ loyal_library(loyal_config
 loyal_library(loyal_scout SOURCES dialer.cpp epoch_fetcher.cpp PUBLIC loyal_config PRIVATE Boost::headers Threads::Threads)
 
 # loyal_processes: starts and stops replica processes on the local machine.
-loyal_library(loyal_processes SOURCES processes.cpp cluster_folder.cpp PUBLIC loyal_config PRIVATE fmt::fmt)
+loyal_library(loyal_processes SOURCES processes.cpp cluster_directory.cpp PUBLIC loyal_config PRIVATE fmt::fmt)
 
 if(LOYAL_PROGRAMS)
     # loyal_local: reads a replica's per-host settings file, NAME.local.toml.

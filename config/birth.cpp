@@ -3,7 +3,7 @@
 //   loyal-birth 1
 //   cluster: <cluster id, hex>
 //   replica: 0
-//   rules: 5                  (cluster feature version, see folder_feature_version.h; absent if 0)
+//   rules: 5                  (cluster feature version, see directory_feature_version.h; absent if 0)
 //   checksum: <hex of H("birthfile", all lines above)>
 //
 // A replica that joined as a learner has version 2, with `key: <its public key, base64>` instead of `replica:`.
@@ -14,7 +14,7 @@
 #include "base/files.h"
 #include "config/cluster.h"
 #include "config/data_directory.h"
-#include "config/folder_feature_version.h"
+#include "config/directory_feature_version.h"
 #include "consensus/messages.h"
 #include "crypto/identity.h"
 
@@ -92,7 +92,7 @@ Result<void> write_birth(const std::filesystem::path& data, const DataDirIdentit
     return write_birth_with_feature_version(data, birth, 0);
 }
 
-std::uint8_t initial_folder_feature_version(const Cluster& cluster) {
+std::uint8_t initial_directory_feature_version(const Cluster& cluster) {
     const bool is_tree = cluster.first_state_format() == consensus::StateFormat::tree;
     return is_tree ? consensus::feature_version_newest : std::uint8_t{0};
 }
@@ -101,8 +101,8 @@ Result<void> write_birth_with_feature_version(const std::filesystem::path& data,
                                               std::uint8_t feature_version) {
     std::error_code error;
     if (!std::filesystem::exists(std::filesystem::symlink_status(data, error))) {
-        TRY(make_folder(data, 0700));
-        TRY(sync_folder_of(data));
+        TRY(make_directory(data, 0700));
+        TRY(sync_directory_of(data));
     } else if (!is_unused_directory(data)) {
         return fail(Errc::conflict, "cannot initialize " + data.string() + ": it is not an empty directory");
     }
@@ -118,12 +118,12 @@ Result<DataDirIdentity> read_birth(const std::filesystem::path& data) {
     return record.birth;
 }
 
-Result<std::uint8_t> read_folder_feature_version(const std::filesystem::path& data) {
+Result<std::uint8_t> read_directory_feature_version(const std::filesystem::path& data) {
     const BirthRecord record = TRY(read_birth_record(data));
     return record.feature_version;
 }
 
-Result<void> raise_folder_feature_version(const std::filesystem::path& data, std::uint8_t feature_version) {
+Result<void> raise_directory_feature_version(const std::filesystem::path& data, std::uint8_t feature_version) {
     const BirthRecord record = TRY(read_birth_record(data));
     return feature_version <= record.feature_version
                ? Result<void>()

@@ -129,9 +129,9 @@ Result<void> remove_own_content(const fs::path& root, DirectoryKind kind) {
 Result<fs::path> make_set_aside_directory(const fs::path& data) {
     for (std::uint64_t number = 1;; ++number) {
         fs::path aside = data / (std::string(set_aside_prefix) + std::to_string(number));
-        const Result<void> made = make_folder(aside, 0700);
+        const Result<void> made = make_directory(aside, 0700);
         if (made) {
-            TRY(sync_folder(data));
+            TRY(sync_directory(data));
             return aside;
         }
         if (made.error().code != Errc::conflict) {
@@ -146,7 +146,7 @@ Result<void> move_aside(const fs::path& data, const fs::path& file, const fs::pa
                         std::map<fs::path, fs::path>& elsewhere) {
     const fs::path from = data / file, directory = from.parent_path();
     fs::path to = aside / file;
-    TRY(make_folders(to.parent_path()));
+    TRY(make_directories(to.parent_path()));
     int error = rename_to_new(from, to);
     if (error != 0 && file.has_parent_path()) {
         (void)::rmdir(to.parent_path().c_str());
@@ -161,8 +161,8 @@ Result<void> move_aside(const fs::path& data, const fs::path& file, const fs::pa
     if (error != 0) {
         return fail_errno("cannot move aside", from, error);
     }
-    TRY(sync_folder_of(to));
-    TRY(sync_folder(directory));
+    TRY(sync_directory_of(to));
+    TRY(sync_directory(directory));
     if (file.has_parent_path()) {
         (void)::rmdir(directory.c_str());  // succeeds after its last file
     }
@@ -271,13 +271,13 @@ Result<std::string> set_data_aside(const fs::path& data, std::string_view only) 
         }
     }
     TRY(std::move(moved));
-    TRY(sync_folder(data));
+    TRY(sync_directory(data));
     return places;
 }
 
 Result<void> remove_data_directory(const fs::path& data) {
     if (::unlink((data / "birth").c_str()) == 0) {
-        TRY(sync_folder(data));
+        TRY(sync_directory(data));
     } else if (errno != ENOENT && errno != ENOTDIR && errno != EISDIR) {
         return fail_errno("cannot remove", data / "birth", errno);
     }

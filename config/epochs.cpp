@@ -44,10 +44,10 @@ std::vector<fs::path> cache_files(const Cluster& cluster) {
     files.push_back(cluster.directory / "cluster.epochs");
     const std::string of_service = variable_or_empty("CACHE_DIRECTORY");  // A list, separated by colons.
     const fs::path xdg = variable_or_empty("XDG_CACHE_HOME"), home = variable_or_empty("HOME");
-    for (const fs::path& folder :
+    for (const fs::path& directory :
          {fs::path(of_service.substr(0, of_service.find(':'))), (xdg.empty() ? home / ".cache" : xdg) / "loyalkv"}) {
-        if (folder.is_absolute()) {
-            files.push_back(folder / name);
+        if (directory.is_absolute()) {
+            files.push_back(directory / name);
         }
     }
     return files;
@@ -65,7 +65,7 @@ Result<void> write_cache(const Cluster& cluster, const std::function<Result<void
     }
     std::string causes;
     for (const fs::path& file : files) {
-        const Result<void> written = make_folders(file.parent_path()).and_then([&] { return write(file); });
+        const Result<void> written = make_directories(file.parent_path()).and_then([&] { return write(file); });
         if (written) {
             return {};
         }

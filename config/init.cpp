@@ -15,7 +15,7 @@
 #include "base/rename.h"
 #include "config/cluster.h"
 #include "config/data_directory.h"
-#include "config/folder_feature_version.h"
+#include "config/directory_feature_version.h"
 #include "config/founders.h"
 #include "config/ports.h"
 #include "config/validate.h"
@@ -158,7 +158,7 @@ class Initializer {
         }
         TRY(open_directory());
         TRY(discard_interrupted_attempt());
-        TRY(make_folders());
+        TRY(make_directories());
         TRY(make_keys());
         TRY(check_cluster(cluster_));
         if (founders_.compute_genesis_state) {
@@ -193,7 +193,7 @@ class Initializer {
     // Creates and locks the directory, because two concurrent inits would undo each other's work.
     [[nodiscard]] Result<void> open_directory() {
         const auto& path = cluster_.directory;
-        TRY(make_folder_if_missing(path, 0755));
+        TRY(make_directory_if_missing(path, 0755));
         lock_ = FileHandle(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
         if (!lock_.valid()) {
             return fail_errno("cannot open directory", path, errno);
@@ -232,8 +232,8 @@ class Initializer {
         return error ? fail_errno("cannot remove", unfinished_file(), error.value()) : Result<void>();
     }
 
-    [[nodiscard]] Result<void> make_folder_if_missing(const std::filesystem::path& path, mode_t mode) {
-        auto made = make_folder(path, mode);
+    [[nodiscard]] Result<void> make_directory_if_missing(const std::filesystem::path& path, mode_t mode) {
+        auto made = make_directory(path, mode);
         if (made) {
             undo_.add(path);
             return {};
@@ -248,9 +248,9 @@ class Initializer {
         return made;
     }
 
-    [[nodiscard]] Result<void> make_folders() {
+    [[nodiscard]] Result<void> make_directories() {
         for (const auto* name : {"keys", "data", "run"}) {
-            TRY(make_folder_if_missing(cluster_.directory / name, 0700));
+            TRY(make_directory_if_missing(cluster_.directory / name, 0700));
         }
         return {};
     }
@@ -338,18 +338,18 @@ class Initializer {
     }
 
     [[nodiscard]] Result<void> make_births() {
-        const std::uint8_t feature_version = initial_folder_feature_version(cluster_);
+        const std::uint8_t feature_version = initial_directory_feature_version(cluster_);
         for (const auto& replica : cluster_.replicas) {
             const auto path = cluster_.data_path(replica.id);
-            TRY(make_folder_if_missing(path, 0700));
+            TRY(make_directory_if_missing(path, 0700));
             TRY(write_birth_with_feature_version(path, {cluster_.cluster_id, replica.id}, feature_version));
             undo_.add(path / "birth");
         }
         TRY(fill_data());
-        TRY(sync_folder(cluster_.directory / "data"));
-        TRY(sync_folder(cluster_.directory));
+        TRY(sync_directory(cluster_.directory / "data"));
+        TRY(sync_directory(cluster_.directory));
         // A parent that this user cannot read holds a directory that someone else has prepared.
-        const Result<void> synced = sync_folder_of(cluster_.directory);
+        const Result<void> synced = sync_directory_of(cluster_.directory);
         return !synced && synced.error().code == Errc::permission ? Result<void>() : synced;
     }
 
@@ -379,7 +379,7 @@ class Initializer {
             return fail_errno("cannot create", path, error);
         }
         undo_.add(path);
-        return sync_folder(cluster_.directory);
+        return sync_directory(cluster_.directory);
     }
 
     const InitOptions& options_;

@@ -14,7 +14,7 @@ constexpr std::uint64_t key_age_ms_max = std::uint64_t{36'500} * 86'400'000;
 
 class LocalParser {
  public:
-    explicit LocalParser(std::filesystem::path folder) : folder_(std::move(folder)) {}
+    explicit LocalParser(std::filesystem::path directory) : directory_(std::move(directory)) {}
 
     [[nodiscard]] ExaminedLocal parse(std::string_view text) {
         if (const auto root = problems_.parse(text)) {
@@ -35,7 +35,7 @@ class LocalParser {
             fields.refuse(key, "expected a file name");
             return {};
         }
-        return name.empty() ? NamedFile() : NamedFile{folder_ / name, table.get(key)->source().begin.line};
+        return name.empty() ? NamedFile() : NamedFile{directory_ / name, table.get(key)->source().begin.line};
     }
 
     void read_log(const toml::table& table) {
@@ -94,7 +94,7 @@ class LocalParser {
         }
     }
 
-    std::filesystem::path folder_;
+    std::filesystem::path directory_;
     Problems problems_;
     LocalSettings settings_;
 };

@@ -57,7 +57,7 @@ struct Daemon {
     fs::path pid_file, log;
 };
 
-Daemon replica_daemon(const Cluster& cluster, const FolderReplica& replica) {
+Daemon replica_daemon(const Cluster& cluster, const DirectoryReplica& replica) {
     Daemon daemon{"loyald", {{"--config", config_path_of(cluster)}}, replica.pid_file, replica.log};
     if (replica.description.empty()) {
         daemon.options.emplace_back("--id", std::to_string(replica.entry.id));
@@ -219,10 +219,10 @@ ProcessExit ProcessHandle::reap() const {
 }
 
 Result<ClusterLock> ClusterLock::take(const Cluster& cluster) {
-    const fs::path folder = cluster.directory / "run";
+    const fs::path directory = cluster.directory / "run";
     std::error_code error;
-    fs::create_directories(folder, error);
-    const fs::path path = folder / "lock";
+    fs::create_directories(directory, error);
+    const fs::path path = directory / "lock";
     const int fd = error ? -1 : ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0644);
     if (fd < 0) {
         return system_refusal(path.string(), error ? error.value() : errno);
@@ -254,10 +254,10 @@ Result<fs::path> find_program(const std::string& name) {
         }
     }
     const char* path = std::getenv("PATH");
-    const std::string folders = path == nullptr ? "" : path;
-    for (std::size_t begin = 0; begin < folders.size();) {
-        const std::size_t end = std::min(folders.find(':', begin), folders.size());
-        const fs::path candidate = fs::path(folders.substr(begin, end - begin)) / name;
+    const std::string directories = path == nullptr ? "" : path;
+    for (std::size_t begin = 0; begin < directories.size();) {
+        const std::size_t end = std::min(directories.find(':', begin), directories.size());
+        const fs::path candidate = fs::path(directories.substr(begin, end - begin)) / name;
         if (::access(candidate.c_str(), X_OK) == 0) {
             return candidate;
         }
@@ -266,11 +266,11 @@ Result<fs::path> find_program(const std::string& name) {
     return fail(Errc::invalid_argument, name + " was not found in this program's directory or in PATH");
 }
 
-std::optional<ProcessHandle> find_replica(const Cluster& cluster, const FolderReplica& replica) {
+std::optional<ProcessHandle> find_replica(const Cluster& cluster, const DirectoryReplica& replica) {
     return find_daemon(replica_daemon(cluster, replica));
 }
 
-Result<ProcessHandle> start_replica(const fs::path& loyald, const Cluster& cluster, const FolderReplica& replica) {
+Result<ProcessHandle> start_replica(const fs::path& loyald, const Cluster& cluster, const DirectoryReplica& replica) {
     Daemon daemon = replica_daemon(cluster, replica);
     if (cluster.as_changed || !replica.entry.name.empty()) {  // The ID alone may not identify the files.
         daemon.options.insert(daemon.options.end(), {{"--key", replica.key}, {"--data", replica.data}});
@@ -297,7 +297,7 @@ Result<ProcessHandle> start_gateway(const Cluster& cluster, const fs::path& key,
     return start_daemon(program, daemon);
 }
 
-void remove_pid_file(const FolderReplica& replica) {
+void remove_pid_file(const DirectoryReplica& replica) {
     std::error_code ignored;
     fs::remove(replica.pid_file, ignored);
 }

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "base/result.h"
-#include "config/cluster_folder.h"
+#include "config/cluster_directory.h"
 
 namespace loyal::config {
 
@@ -64,12 +64,12 @@ class ClusterLock {
 
 // Returns a handle to the replica's running process, found through its pid file. Returns nullopt if that process is not
 // alive, or is not loyald for this cluster and replica.
-[[nodiscard]] std::optional<ProcessHandle> find_replica(const Cluster& cluster, const FolderReplica& replica);
+[[nodiscard]] std::optional<ProcessHandle> find_replica(const Cluster& cluster, const DirectoryReplica& replica);
 // Starts loyald for the replica in a new session, appends its stdout and stderr to its log file, and writes its pid
 // file.
 [[nodiscard]] Result<ProcessHandle> start_replica(const std::filesystem::path& loyald, const Cluster& cluster,
-                                                  const FolderReplica& replica);
-void remove_pid_file(const FolderReplica& replica);
+                                                  const DirectoryReplica& replica);
+void remove_pid_file(const DirectoryReplica& replica);
 
 // Returns the path of a file that belongs to the etcd gateway started by `loyal cluster up`. `kind` is "pid", "log" or
 // "url"; the URL file is written once the gateway is listening. The next two functions find and start that gateway, of

@@ -10,7 +10,7 @@ namespace loyal::consensus {
 // membership change. The statement expires at time `until` (protocol rule G4).
 struct Readiness {
     crypto::PublicKey key;
-    crypto::Digest folder;
+    crypto::Digest directory;
     Hlc until;
 };
 

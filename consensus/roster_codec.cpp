@@ -105,7 +105,7 @@ void lay_out(auto& bytes, Is<Newcomer> auto& of) {
     bytes(of.key, of.folder);
 }
 void lay_out(auto& bytes, Is<Readiness> auto& of) {
-    bytes(of.key, of.folder, of.until.packed);
+    bytes(of.key, of.directory, of.until.packed);
 }
 void lay_out(auto& bytes, Is<Organization> auto& of) {
     bytes(of.name, of.admin, of.prefixes, of.quota_bytes);

@@ -83,19 +83,19 @@ void append_seed(SecretText& text, const Identity& identity) noexcept {
     text.append_line("secret", {reinterpret_cast<const char*>(encoded.data()), seed_base64_chars});
 }
 
-Result<void> prepare_folder(const std::filesystem::path& folder) {
+Result<void> prepare_directory(const std::filesystem::path& directory) {
     struct stat status {};
-    if (::stat(folder.c_str(), &status) != 0) {
-        return errno == ENOENT ? make_folder(folder, 0700) : fail_errno("cannot inspect", folder, errno);
+    if (::stat(directory.c_str(), &status) != 0) {
+        return errno == ENOENT ? make_directory(directory, 0700) : fail_errno("cannot inspect", directory, errno);
     }
     if (!S_ISDIR(status.st_mode)) {
-        return fail(Errc::invalid_argument, folder.string() + " is not a directory");
+        return fail(Errc::invalid_argument, directory.string() + " is not a directory");
     }
     // Any user with write access to the directory could replace the key. The group is trusted, as it is for reading:
     // Kubernetes (fsGroup) gives a pod access to its volume that way.
     if ((status.st_mode & S_IWOTH) != 0 && (status.st_mode & S_ISVTX) == 0) {
-        return fail(Errc::permission, "all users may write to " + folder.string() +
-                                          "; keep keys in a private directory: chmod 700 " + folder.string());
+        return fail(Errc::permission, "all users may write to " + directory.string() +
+                                          "; keep keys in a private directory: chmod 700 " + directory.string());
     }
     return {};
 }
@@ -284,8 +284,8 @@ bool is_valid_key_name(std::string_view name) noexcept {
 Result<void> write_stored_key(const std::filesystem::path& path, const StoredKey& key) {
     SecretText text;
     TRY(render_key_file(key, text));
-    const auto folder = path.parent_path();
-    TRY(prepare_folder(folder.empty() ? "." : folder));
+    const auto directory = path.parent_path();
+    TRY(prepare_directory(directory.empty() ? "." : directory));
     auto written = write_new_file(path, text.view(), 0600);
     if (!written && written.error().code == Errc::conflict) {
         return fail(Errc::conflict, path.string() + " already exists; key files are never overwritten");

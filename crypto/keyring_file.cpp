@@ -228,7 +228,7 @@ Result<void> replace_keyring_file(const std::filesystem::path& path, const Keyri
         (void)::unlink(next.c_str());
         return replaced;
     }
-    return sync_folder_of(path);
+    return sync_directory_of(path);
 }
 
 }  // namespace

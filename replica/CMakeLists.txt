@@ -15,8 +15,8 @@ loyal_library(loyal_replica
         replica.cpp admin_requests.cpp experiments.cpp transport.cpp replica_inputs.cpp replica_outputs.cpp
         clock_monitor.cpp peer_log.cpp storage_manager.cpp ticker.cpp
         replica_report.cpp report.cpp stage_times.cpp workers.cpp
-        disk/bit_rot.cpp disk/data_folder.cpp disk/disk_reserve.cpp disk/faulty_store.cpp disk/lasting_fault.cpp
-        disk/data_recovery.cpp disk/key_erasure.cpp disk/start_plan.cpp disk/state_folder.cpp
+        disk/bit_rot.cpp disk/data_directory.cpp disk/disk_reserve.cpp disk/faulty_store.cpp disk/lasting_fault.cpp
+        disk/data_recovery.cpp disk/key_erasure.cpp disk/start_plan.cpp disk/state_directory.cpp
         links/client_links.cpp links/descriptor_budget.cpp links/faulty_links.cpp links/http_server.cpp links/link.cpp links/link_faults.cpp
         links/link_set.cpp links/listener.cpp links/peer_receiver.cpp links/peer_transport.cpp links/send_queue.cpp
         shares/cpu_limits.cpp shares/relay_queues.cpp shares/scheduler.cpp
@@ -24,7 +24,7 @@ loyal_library(loyal_replica
         workers/defragment_requests.cpp
         workers/proof_answers.cpp workers/verify_pool.cpp host.cpp epoch_transition.cpp links/epoch_watch.cpp
         operations/audit_entries.cpp operations/audit_file.cpp operations/audit_log.cpp operations/disk_watchdog.cpp operations/local_setup.cpp
-        operations/log.cpp operations/host_services.cpp check.cpp disk/folder_formats.cpp upgrade.cpp
+        operations/log.cpp operations/host_services.cpp check.cpp disk/directory_formats.cpp upgrade.cpp
     PUBLIC loyal_daemon loyal_node loyal_control loyal_config loyal_local loyal_tls loyal_scout loyal_crypto Boost::headers Threads::Threads
     PRIVATE OpenSSL::SSL spdlog::spdlog nlohmann_json::nlohmann_json PkgConfig::prometheus)
 set_source_files_properties(upgrade.cpp PROPERTIES COMPILE_DEFINITIONS LOYAL_VERSION="${PROJECT_VERSION}")

@@ -11,7 +11,7 @@
 #include "config/cluster.h"
 #include "config/description.h"
 #include "crypto/identity.h"
-#include "replica/disk/data_folder.h"
+#include "replica/disk/data_directory.h"
 #include "replica/links/kept_ports.h"
 
 namespace loyal::replica {

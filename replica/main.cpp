@@ -232,7 +232,7 @@ void serve(const Arguments& arguments, Host& host, HostServices& services, loyal
         fault = ending.fault;
         source.clear();
         host.enter(std::move(*ending.next));
-        or_fatal(loyal::replica::reopen_data_folder(host.cluster(), data, ending.state_is_whole), &services);
+        or_fatal(loyal::replica::reopen_data_directory(host.cluster(), data, ending.state_is_whole), &services);
     }
 }
 
@@ -256,7 +256,7 @@ int run(const Arguments& arguments) {
     }
     stay_down(arguments);
     // Before the log and the audit log are opened, because their files may be inside the data directory.
-    const std::vector<std::string> warnings = or_fatal(loyal::replica::prepare_data_folder(
+    const std::vector<std::string> warnings = or_fatal(loyal::replica::prepare_data_directory(
         host.cluster(), host.birth(), host.data(), host.start_mode(arguments.init)));
     if (arguments.init) {
         std::printf("created %s for replica %s; start it without --init\n",
@@ -265,7 +265,8 @@ int run(const Arguments& arguments) {
     }
     const std::unique_ptr<HostServices> services = or_fatal(HostServices::start(
         arguments.local, {arguments.config, host.cluster(), host.entry(), host.key_path(), host.data()}));
-    const auto open = host.is_newcomer() ? loyal::replica::open_newcomers_folder : loyal::replica::open_data_folder;
+    const auto open =
+        host.is_newcomer() ? loyal::replica::open_newcomers_directory : loyal::replica::open_data_directory;
     auto data = or_fatal(open(host.cluster(), host.birth(), host.data(), &services->audit()), services.get());
     data.warnings.insert(data.warnings.begin(), warnings.begin(), warnings.end());
     if (const auto kept = host.keep(host.cluster().membership()); !kept) {

@@ -33,7 +33,7 @@ NodeOptions node_options(const config::Cluster& cluster, consensus::ReplicaIndex
                          const UpgradeOptions& upgrade) {
     const config::Timers& timers = cluster.timers;
     NodeOptions result;
-    result.folder = data.nonce;
+    result.directory = data.nonce;
     result.core.self = self;
     consensus::apply_timers(timers, result.core);
     result.core.upgrade = upgrade_stance(upgrade, cluster, data.log->feature_version());

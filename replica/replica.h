@@ -26,7 +26,7 @@
 #include "replica/clock.h"
 #include "replica/clock_monitor.h"
 #include "replica/counted_verifier.h"
-#include "replica/disk/data_folder.h"
+#include "replica/disk/data_directory.h"
 #include "replica/epoch_transition.h"
 #include "replica/evidence_store.h"
 #include "replica/experiments.h"

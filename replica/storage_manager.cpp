@@ -28,7 +28,7 @@ StorageManager::StorageManager(const config::Cluster& cluster, OpenedData& data,
       evidence_(evidence),
       alarms_(alarms),
       hooks_(std::move(hooks)),
-      folder_(state_setup(cluster, data.path, data.disk_faults)),
+      directory_(state_setup(cluster, data.path, data.disk_faults)),
       disk_watch_({config::log_quota_of(cluster), state_quota_bytes}) {
     workers_.executor_options.witness = data_.witness;
     adopt_state();
@@ -89,7 +89,7 @@ void StorageManager::poll() {
     serve_waiting();
     const consensus::CoreState now = node_.core_state();
     const auto followed =
-        supervisor_.follow_core({now.state_lost, now.state_loss}, folder_, data_.state.generation, [&] {
+        supervisor_.follow_core({now.state_lost, now.state_loss}, directory_, data_.state.generation, [&] {
             spdlog::warn("event=recovering why=\"{}\"", now.state_lost);
             // A repair in place writes to the active store. The executor's last results are still delivered.
             if (workers_.executor) {
@@ -137,7 +137,8 @@ void StorageManager::install(StateRebuilt rebuilt) {
     drain_log();
     workers_.abandon_state();
     const consensus::Height checkpoint = rebuilt.from.checkpoint.height;
-    const auto recovered = StateRecovery::install(std::move(rebuilt), data_.state, *data_.log, folder_, data_.witness);
+    const auto recovered =
+        StateRecovery::install(std::move(rebuilt), data_.state, *data_.log, directory_, data_.witness);
     if (!recovered) {
         fatal(fatal_code_of(recovered.error().code), recovered.error().message);
     }

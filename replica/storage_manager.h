@@ -10,7 +10,7 @@
 
 #include "kvstore/transfer/serve_queue.h"
 #include "replica/alarms.h"
-#include "replica/disk/data_folder.h"
+#include "replica/disk/data_directory.h"
 #include "replica/evidence_store.h"
 #include "replica/links/client_links.h"
 #include "replica/node/node.h"
@@ -74,7 +74,7 @@ class StorageManager {
     EvidenceStore& evidence_;
     Alarms& alarms_;
     const StorageHooks hooks_;
-    StateFolder folder_;
+    StateDirectory directory_;
 
     StateSupervisor supervisor_;
     std::uint64_t installs_ = 0;

@@ -32,10 +32,10 @@ Result<void> check_upgrade(const UpgradeOptions& options, const config::Cluster&
 }
 
 consensus::UpgradeStance upgrade_stance(const UpgradeOptions& options, const config::Cluster& cluster,
-                                        std::uint8_t folder_feature_version) {
+                                        std::uint8_t directory_feature_version) {
     consensus::UpgradeStance stance;
-    stance.under_way = folder_feature_version < consensus::feature_version_newest;
-    stance.from = folder_feature_version;
+    stance.under_way = directory_feature_version < consensus::feature_version_newest;
+    stance.from = directory_feature_version;
     stance.held = options.hold;
     for (std::size_t place = 0; place < cluster.replicas.size(); ++place) {
         if (std::count(options.without.begin(), options.without.end(), cluster.replicas[place].id) > 0) {

@@ -21,10 +21,10 @@ struct UpgradeOptions {
 // Validates the upgrade options against the cluster. Fails with Errc::invalid_argument and a message that names the
 // option.
 [[nodiscard]] Result<void> check_upgrade(const UpgradeOptions& options, const config::Cluster& cluster);
-// Converts the command-line upgrade options to the consensus core's upgrade settings. `folder_feature_version` is the
-// cluster feature version recorded in the data directory (disk/folder_formats.h).
+// Converts the command-line upgrade options to the consensus core's upgrade settings. `directory_feature_version` is
+// the cluster feature version recorded in the data directory (disk/directory_formats.h).
 [[nodiscard]] consensus::UpgradeStance upgrade_stance(const UpgradeOptions& options, const config::Cluster& cluster,
-                                                      std::uint8_t folder_feature_version);
+                                                      std::uint8_t directory_feature_version);
 // Converts a bit set of replica indexes to a list of replica IDs.
 [[nodiscard]] std::vector<std::uint16_t> numbers_in(consensus::ReplicaBits places, const config::Cluster& cluster);
 

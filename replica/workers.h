@@ -6,7 +6,7 @@
 
 #include "consensus/verifier.h"
 #include "kvstore/log/consensus_log.h"
-#include "replica/disk/state_folder.h"
+#include "replica/disk/state_directory.h"
 #include "replica/workers/background.h"
 #include "replica/workers/executor.h"
 #include "replica/workers/inbox.h"

@@ -73,7 +73,7 @@ void Host::start() {
         }
         state_options.checkpoints = membership.grid();
         verifier.emplace(membership, world_.signatures_, world_.scenario_.core.rules_off);
-        process.set_folder(directory);
+        process.set_directory(directory);
         world_.trace_.event("host", number, index.value, epoch());
     }
     world_.on_starting(*this);

@@ -78,7 +78,7 @@ void SimReplica::start() {
         options.settings = replica::founding_settings(scenario.window, scenario.checkpoint_interval,
                                                       context_.state_options.history_revisions, scenario.state_format);
     }
-    options.folder = folder_;
+    options.directory = directory_;
     options.read_wait_max_ms = 300;
     replica::NodePort& port = *this;
     node_ = std::make_unique<replica::Node>(options, context_.verifier, signer_, *recovered, port);

@@ -154,10 +154,10 @@ class SimReplica final : private replica::NodePort,
     [[nodiscard]] consensus::ReplicaIndex id() const { return id_; }
 
     // ---- Support for membership changes. The replica may have a different member list and key each time it starts.
-    void set_folder(const crypto::Digest& folder) { folder_ = folder; }
+    void set_directory(const crypto::Digest& directory) { directory_ = directory; }
     // Makes a replica whose disk was wiped start as a new learner, as it would with `loyald --join` and an empty data
     // directory.
-    void join_anew() { folder_gone_ = false; }
+    void join_anew() { directory_gone_ = false; }
     void prepare(const replica::Reconfiguration::Preparations& preparations) { node_->prepare(preparations); }
     [[nodiscard]] std::optional<consensus::Handover> own_handover() const {
         return replica::own_handover(node_->state(), *log_);
@@ -349,7 +349,7 @@ class SimReplica final : private replica::NodePort,
     [[nodiscard]] bool holds_all(const ReferenceModel& model) const;
 
     // The fields in this group make up the simulated disk, which survives a crash.
-    crypto::Digest folder_;
+    crypto::Digest directory_;
     std::unique_ptr<SimFileSystem> log_files_;
     // The space for the log and the state together, if it is limited, and the size of the whole disk.
     std::optional<std::uint64_t> capacity_bytes_;
@@ -362,7 +362,7 @@ class SimReplica final : private replica::NodePort,
     std::shared_ptr<SimStore> next_store_;
     // True if the data directory was wiped. At its next start, the replica must assume that it has forgotten votes,
     // instead of starting as a new replica (rule A1).
-    bool folder_gone_ = false;
+    bool directory_gone_ = false;
     std::optional<SimStore::Image> kv_image_;
     // A marker on the simulated disk that says why the key-value state is unusable. It is absent if the state is
     // usable. `state_mark_` is the marker on the current disk, and `image_mark_` is the one in the copy saved for a

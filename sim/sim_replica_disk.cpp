@@ -20,10 +20,10 @@ namespace loyal::sim {
 // ---- Opening
 
 bool SimReplica::open_data() {
-    if (!open_log(folder_gone_) || !open_state()) {
+    if (!open_log(directory_gone_) || !open_state()) {
         return false;
     }
-    folder_gone_ = false;
+    directory_gone_ = false;
     if (state_.machine && state_.machine->executed().value > 0) {
         const auto found = log_->recover(state_.machine->executed_block());
         if (found && found->fresh && !open_log(true)) {  // a state that was executed, and a log that knows of nothing
@@ -466,7 +466,7 @@ void SimReplica::lose_disk(DiskPart part) {
     if (part != DiskPart::state) {
         log_files_->lose();
         torn_append_.clear();
-        folder_gone_ = true;
+        directory_gone_ = true;
     }
     if (part != DiskPart::log) {
         kv_store_->lose();

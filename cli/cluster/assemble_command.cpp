@@ -138,8 +138,8 @@ Answer<config::Parties> parties_in(const AssembleArguments& arguments) {
 }
 
 Answer<Exit> assemble(const Globals& globals, const AssembleArguments& arguments) {
-    const std::filesystem::path folder = arguments.directory, file = folder / "cluster.toml";
-    if (folder.extension() == ".toml") {
+    const std::filesystem::path directory = arguments.directory, file = directory / "cluster.toml";
+    if (directory.extension() == ".toml") {
         return refuse_input(
             "the first argument must be the output directory, not a .toml file: loyal cluster assemble DIR FILE...");
     }
@@ -152,7 +152,7 @@ Answer<Exit> assemble(const Globals& globals, const AssembleArguments& arguments
     const config::Cluster cluster = TRY(config::assemble_cluster(parties, options).map_error(failure_of));
     const std::string text = config::render_cluster(cluster);
     if (!there || config::render_cluster(there->founded()) != text) {
-        TRY(make_folders(folder).map_error(input_failure_of));
+        TRY(make_directories(directory).map_error(input_failure_of));
         TRY(write_new_file(file, view_of(text), 0644).map_error(input_failure_of));
     }
     for (const std::string& warning : config::warnings_about(cluster.fault_model, cluster.replicas.size())) {

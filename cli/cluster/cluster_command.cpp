@@ -37,7 +37,7 @@ struct ClusterArguments {
     bool keep_keys = false;
 };
 
-fs::path folder_of(const Globals& globals, const std::string& directory) {
+fs::path cluster_directory_of(const Globals& globals, const std::string& directory) {
     return directory.empty() ? globals.cluster : directory;
 }
 
@@ -70,7 +70,7 @@ std::string addresses_of(const config::ReplicaEntry& replica) {
 }
 
 Answer<Exit> init(const Globals& globals, ClusterArguments& arguments) {
-    const fs::path directory = folder_of(globals, arguments.directory);
+    const fs::path directory = cluster_directory_of(globals, arguments.directory);
     const config::Cluster cluster = TRY(create(directory, arguments.init));
     const consensus::Quorum quorum = consensus::Quorum::of(cluster.fault_model, cluster.replicas.size());
     if (globals.format == OutputFormat::json) {
@@ -158,7 +158,7 @@ void print_lines(const Globals& globals, const std::vector<ReplicaLine>& lines,
 }
 
 Answer<config::Cluster> load_or_create(const Globals& globals, ClusterArguments& arguments) {
-    const fs::path directory = folder_of(globals, arguments.directory);
+    const fs::path directory = cluster_directory_of(globals, arguments.directory);
     std::error_code ignored;
     if (!fs::exists(file_of(directory), ignored) && arguments.init.any()) {
         return create(directory, arguments.init);
@@ -185,7 +185,7 @@ Answer<Exit> up(const Globals& globals, ClusterArguments& arguments) {
     if (result.serving && arguments.only.empty() && globals.format != OutputFormat::json) {
         // Scripts parse standard output as one line per process.
         TRY(finish_output());
-        const fs::path directory = folder_of(globals, arguments.directory);
+        const fs::path directory = cluster_directory_of(globals, arguments.directory);
         const bool is_default = directory == Globals().cluster && std::getenv("LOYAL_CLUSTER") == nullptr;
         print_error(fmt::format("to view the cluster in a browser, run: loyal console{}\n",
                                 is_default ? "" : " --cluster " + shell_quoted(directory.string())));
@@ -212,7 +212,7 @@ Answer<Exit> up(const Globals& globals, ClusterArguments& arguments) {
 }
 
 Answer<Exit> down(const Globals& globals, const ClusterArguments& arguments) {
-    const config::Cluster cluster = TRY(load_cluster_of(folder_of(globals, arguments.directory)));
+    const config::Cluster cluster = TRY(load_cluster_of(cluster_directory_of(globals, arguments.directory)));
     std::optional<GatewayLine> gateway;
     if (arguments.only.empty()) {
         gateway = TRY(bring_gateway_down(cluster));
@@ -233,14 +233,14 @@ bool confirmed(const fs::path& directory) {
 }
 
 Answer<Exit> wipe(const Globals& globals, const ClusterArguments& arguments) {
-    const config::Cluster cluster = TRY(load_cluster_of(folder_of(globals, arguments.directory)));
+    const config::Cluster cluster = TRY(load_cluster_of(cluster_directory_of(globals, arguments.directory)));
     if (!arguments.yes && !(input_is_terminal() && confirmed(cluster.directory))) {
         return refuse_input("nothing was wiped: confirm with --yes, or by typing \"wipe\" at the prompt on a terminal");
     }
     const config::ClusterLock lock = TRY(config::ClusterLock::take(cluster).map_error(failure_of));
     // These locks are held until the files are deleted, so that no replica can start in the meantime.
     std::vector<kvstore::DataLock> data_locks;
-    for (const config::FolderReplica& replica : config::replicas_of_folder(cluster)) {
+    for (const config::DirectoryReplica& replica : config::replicas_of_directory(cluster)) {
         Result<kvstore::DataLock> data = kvstore::DataLock::acquire(replica.data);
         if (!data && data.error().code == Errc::conflict) {
             return refuse(Exit::usage, "conflict",
@@ -279,8 +279,8 @@ struct LogArguments {
 Answer<Exit> logs(const Globals& globals, const LogArguments& arguments) {
     const std::string& number = arguments.second.empty() ? arguments.first : arguments.second;
     const config::Cluster cluster =
-        TRY(load_cluster_of(folder_of(globals, arguments.second.empty() ? "" : arguments.first)));
-    const std::vector<config::FolderReplica> all = config::replicas_of_folder(cluster);
+        TRY(load_cluster_of(cluster_directory_of(globals, arguments.second.empty() ? "" : arguments.first)));
+    const std::vector<config::DirectoryReplica> all = config::replicas_of_directory(cluster);
     const auto replica = std::find_if(all.begin(), all.end(), [&number](const auto& each) {
         return std::to_string(each.entry.id) == number || each.entry.stem() == number;
     });

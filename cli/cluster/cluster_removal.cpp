@@ -8,7 +8,7 @@
 #include <string_view>
 
 #include "base/files.h"
-#include "config/cluster_folder.h"
+#include "config/cluster_directory.h"
 #include "config/data_directory.h"
 #include "config/processes.h"
 #include "crypto/stored_key.h"
@@ -50,7 +50,7 @@ bool is_key_of_added_client(const config::Cluster& cluster, const fs::path& file
     return key && key->kind == "client" && is_key_file_of(file, cluster.client_key_path(key->name));
 }
 
-PathList own_key_files(const config::Cluster& cluster, const std::vector<config::FolderReplica>& replicas) {
+PathList own_key_files(const config::Cluster& cluster, const std::vector<config::DirectoryReplica>& replicas) {
     PathList files = entries_of_directory(cluster.directory / "keys");
     std::erase_if(files, [&](const fs::path& file) {
         const auto of_replica = [&](const auto& replica) { return is_key_file_of(file, replica.key); };
@@ -65,12 +65,12 @@ PathList own_key_files(const config::Cluster& cluster, const std::vector<config:
 
 // Every file outside the replicas' data directories. The descriptions go last, so that an interrupted wipe can be
 // repeated.
-PathList own_cluster_files(const config::Cluster& cluster, const std::vector<config::FolderReplica>& replicas,
+PathList own_cluster_files(const config::Cluster& cluster, const std::vector<config::DirectoryReplica>& replicas,
                            bool keep_keys) {
     PathList files = keep_keys ? PathList() : own_key_files(cluster, replicas);
-    for (const config::FolderReplica& replica : replicas) {
+    for (const config::DirectoryReplica& replica : replicas) {
         // No new cluster can use an erased key.
-        if (replica.standing != config::FolderReplica::Standing::member &&
+        if (replica.standing != config::DirectoryReplica::Standing::member &&
             replica.key.parent_path() != cluster.directory) {
             files.push_back(replica.key);
         }
@@ -88,8 +88,8 @@ PathList own_cluster_files(const config::Cluster& cluster, const std::vector<con
 }  // namespace
 
 Result<std::vector<fs::path>> remove_cluster_files(const config::Cluster& cluster, bool keep_keys) {
-    const std::vector<config::FolderReplica> replicas = config::replicas_of_folder(cluster);
-    for (const config::FolderReplica& replica : replicas) {
+    const std::vector<config::DirectoryReplica> replicas = config::replicas_of_directory(cluster);
+    for (const config::DirectoryReplica& replica : replicas) {
         const auto birth = config::read_birth(replica.data);
         if (!birth || birth->cluster_id == cluster.cluster_id) {
             TRY(config::remove_data_directory(replica.data));

@@ -99,18 +99,18 @@ Json look_at_records(std::unique_ptr<kvstore::LogRecords> records, const config:
     return all;
 }
 
-Json look_at_log(const fs::path& folder, const config::Cluster& cluster) {
+Json look_at_log(const fs::path& directory, const config::Cluster& cluster) {
     Json found{{"damage", Json::array()}};
-    if (kvstore::has_released_log(folder)) {
+    if (kvstore::has_released_log(directory)) {
         const auto tables = kvstore::ConsensusLog::log_tables();
-        say_structure({folder, tables, {}}, found);
-        const auto store = kvstore::open_read_only(folder, tables);
+        say_structure({directory, tables, {}}, found);
+        const auto store = kvstore::open_read_only(directory, tables);
         return store ? look_at_records(std::make_unique<kvstore::StoreLogRecords>(**store), cluster, std::move(found))
                      : found;
     }
     kvstore::FileLogRecords::Options options;
     options.read_only = true;
-    auto files = kvstore::FileLogRecords::open(folder, options);
+    auto files = kvstore::FileLogRecords::open(directory, options);
     if (!files) {
         found["damage"].push_back(files.error().message);
         return found;
@@ -176,13 +176,13 @@ void scrub(kvstore::Store& store, const config::Cluster& cluster, Json& found) {
     }
 }
 
-Json look_at_state(const fs::path& folder, const config::Cluster& cluster) {
-    Json found{{"folder", folder.filename().string()}, {"damage", Json::array()}};
+Json look_at_state(const fs::path& directory, const config::Cluster& cluster) {
+    Json found{{"folder", directory.filename().string()}, {"damage", Json::array()}};
     const consensus::StateFormats formats = cluster.membership().state_formats();
     const auto tables = kvstore::StateMachine::state_tables(formats.newest());
     // A replica may have stopped before it learned of a conversion, and then has no tables for format 3.
-    say_structure({folder, kvstore::StateMachine::state_tables(formats.at(consensus::Height(0))), {}}, found);
-    auto store = kvstore::open_read_only(folder, tables);
+    say_structure({directory, kvstore::StateMachine::state_tables(formats.at(consensus::Height(0))), {}}, found);
+    auto store = kvstore::open_read_only(directory, tables);
     if (store) {
         if (const auto format = kvstore::stored_format(**store, formats)) {
             found["state_format"] = static_cast<unsigned>(*format);
@@ -249,7 +249,7 @@ Json missing(const std::string& what) {
     return Json{{"damage", {what}}};
 }
 
-Answer<Json> inspect_folder(const config::Cluster& cluster, const fs::path& data) {
+Answer<Json> inspect_directory(const config::Cluster& cluster, const fs::path& data) {
     std::error_code error;
     const bool opened = fs::exists(data / "opened", error);
     const auto state = state_in_force(data);
@@ -327,7 +327,7 @@ Answer<Exit> inspect(const Globals& globals, const fs::path& data) {
     TRY(kvstore::check_lmdb_formats(data).map_error(failure_of));
     const Json members = look_at_epochs(cluster, data);
     const auto replica = backup::id_of(birth, cluster.membership());
-    Json document = TRY(inspect_folder(cluster, data));
+    Json document = TRY(inspect_directory(cluster, data));
     document["members"] = members;
     const std::vector<std::string> damage = damage_in(document);
     Json report{{"data", data.string()}, {"replica", replica ? Json(*replica) : Json()}, {"clean", damage.empty()}};

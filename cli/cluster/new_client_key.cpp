@@ -62,7 +62,7 @@ Answer<std::filesystem::path> NewClientKey::put_in_place() const {
     if (error != 0) {
         return tl::unexpected(failure_of(fail_errno("cannot create", path_, error).value()));
     }
-    TRY(sync_folder_of(path_).map_error(failure_of));
+    TRY(sync_directory_of(path_).map_error(failure_of));
     return aside;
 }
 

@@ -30,12 +30,12 @@ constexpr std::uint64_t up_timeout_ms = 30'000;
 constexpr std::uint64_t look_ms = 200;  // How long a replica may take to respond to a status request.
 constexpr std::size_t last_words = 8;   // Number of log lines shown for a replica that exited.
 
-using FolderReplicas = std::vector<config::FolderReplica>;
-using FolderStanding = config::FolderReplica::Standing;
+using DirectoryReplicas = std::vector<config::DirectoryReplica>;
+using DirectoryStanding = config::DirectoryReplica::Standing;
 
 // Returns the replicas selected by --only. An ID selects every past, current and future member with that ID.
-Answer<FolderReplicas> chosen(const config::Cluster& cluster, const std::vector<std::uint16_t>& only) {
-    FolderReplicas all = config::replicas_of_folder(cluster);
+Answer<DirectoryReplicas> chosen(const config::Cluster& cluster, const std::vector<std::uint16_t>& only) {
+    DirectoryReplicas all = config::replicas_of_directory(cluster);
     for (const std::uint16_t id : only) {
         if (std::none_of(all.begin(), all.end(), [id](const auto& each) { return each.entry.id == id; })) {
             return refuse_input(fmt::format("--only: there is no replica {}; the replica IDs are {}", id,
@@ -48,20 +48,20 @@ Answer<FolderReplicas> chosen(const config::Cluster& cluster, const std::vector<
     return all;
 }
 
-bool may_run(const config::FolderReplica& replica, bool asked_for) {
+bool may_run(const config::DirectoryReplica& replica, bool asked_for) {
     std::error_code ignored;
-    if (replica.standing == FolderStanding::leaver) {  // its key is erased when it retires
+    if (replica.standing == DirectoryStanding::leaver) {  // its key is erased when it retires
         return crypto::read_key_file(replica.key) && config::read_birth(replica.data);
     }
     const bool is_ours = replica.entry.name.empty() || std::filesystem::exists(replica.key, ignored);
-    return replica.standing != FolderStanding::gone && (asked_for || is_ours);
+    return replica.standing != DirectoryStanding::gone && (asked_for || is_ours);
 }
 
 // Removes the members and learners whose address is not one of this machine.
-void keep_local_replicas(FolderReplicas& replicas) {
+void keep_local_replicas(DirectoryReplicas& replicas) {
     std::set<std::string> hosts;
-    for (const config::FolderReplica& replica : replicas) {
-        if (replica.standing != FolderStanding::leaver) {
+    for (const config::DirectoryReplica& replica : replicas) {
+        if (replica.standing != DirectoryStanding::leaver) {
             hosts.insert(replica.entry.advertise);
         }
     }
@@ -72,7 +72,7 @@ void keep_local_replicas(FolderReplicas& replicas) {
             failure));
     }
     std::erase_if(replicas, [&found](const auto& each) {
-        return each.standing != FolderStanding::leaver && !found.local.contains(each.entry.advertise);
+        return each.standing != DirectoryStanding::leaver && !found.local.contains(each.entry.advertise);
     });
 }
 
@@ -81,14 +81,14 @@ class Starting {
  public:
     Starting(const config::Cluster& cluster, const Globals& globals) : cluster_(cluster), globals_(globals) {}
 
-    Answer<void> start(const FolderReplicas& wanted);
+    Answer<void> start(const DirectoryReplicas& wanted);
     // Waits until a quorum is serving and every replica has responded or exited, or until the timeout.
     Answer<void> wait();
     UpResult take_result();
 
  private:
     struct Replica {
-        config::FolderReplica files;
+        config::DirectoryReplica files;
         ProcessHandle process;
         bool ours = false;  // True if this process started the replica and can therefore read its exit code.
         bool dead = false;
@@ -107,9 +107,9 @@ class Starting {
     UpResult result_;
 };
 
-Answer<void> Starting::start(const FolderReplicas& wanted) {
+Answer<void> Starting::start(const DirectoryReplicas& wanted) {
     const std::filesystem::path loyald = TRY(config::find_program("loyald").map_error(failure_of));
-    for (const config::FolderReplica& files : wanted) {
+    for (const config::DirectoryReplica& files : wanted) {
         if (std::optional<ProcessHandle> running = config::find_replica(cluster_, files)) {
             replicas_.push_back({files, std::move(*running), false, false, ""});
             continue;
@@ -129,7 +129,7 @@ void Starting::look_for_deaths() {
         const auto [code, how] =
             replica.ours ? replica.process.reap() : config::ProcessExit{std::nullopt, "exit status unknown"};
         config::remove_pid_file(replica.files);
-        if (code == static_cast<int>(FatalCode::retired) || replica.files.standing == FolderStanding::leaver) {
+        if (code == static_cast<int>(FatalCode::retired) || replica.files.standing == DirectoryStanding::leaver) {
             replica.role = "retired";
             continue;
         }
@@ -161,7 +161,7 @@ void Starting::ask_status(client::Client& client) {
         const config::ReplicaEntry& entry = replica.files.entry;
         const config::ReplicaEntry* member = now.replica(entry.id);
         if (!replica.dead && (member == nullptr || member->stem() != entry.stem())) {
-            replica.role = replica.files.standing == FolderStanding::newcomer ? "newcomer" : "leaver";
+            replica.role = replica.files.standing == DirectoryStanding::newcomer ? "newcomer" : "leaver";
             continue;
         }
         const auto answer = std::find_if(answers.begin(), answers.end(),
@@ -187,8 +187,9 @@ std::size_t Starting::living() const {
 
 Answer<void> Starting::wait() {
     const std::size_t quorum = cluster_.membership().quorum().q;
-    const auto members = std::count_if(replicas_.begin(), replicas_.end(),
-                                       [](const auto& each) { return each.files.standing == FolderStanding::member; });
+    const auto members = std::count_if(replicas_.begin(), replicas_.end(), [](const auto& each) {
+        return each.files.standing == DirectoryStanding::member;
+    });
     result_.quorum_possible = static_cast<std::size_t>(members) >= quorum;
     const std::uint64_t timeout_ms = globals_.timeout_or(up_timeout_ms);
     auto client = sign_in(cluster_, key_path_of(globals_, cluster_, "default"), timeout_ms, false);
@@ -258,7 +259,7 @@ UpResult Starting::take_result() {
 
 Answer<UpResult> bring_up(const config::Cluster& cluster, const Globals& globals,
                           const std::vector<std::uint16_t>& only) {
-    FolderReplicas wanted = TRY(chosen(cluster, only));
+    DirectoryReplicas wanted = TRY(chosen(cluster, only));
     std::erase_if(wanted, [&only](const auto& each) { return !may_run(each, !only.empty()); });
     if (only.empty()) {
         keep_local_replicas(wanted);
@@ -281,14 +282,14 @@ Answer<UpResult> bring_up(const config::Cluster& cluster, const Globals& globals
 
 Answer<std::vector<ReplicaLine>> bring_down(const config::Cluster& cluster, const std::vector<std::uint16_t>& only,
                                             std::uint64_t grace_ms) {
-    FolderReplicas wanted = TRY(chosen(cluster, only));
+    DirectoryReplicas wanted = TRY(chosen(cluster, only));
     const config::ClusterLock lock = TRY(config::ClusterLock::take(cluster).map_error(failure_of));
     std::erase_if(wanted, [&cluster](const auto& each) {
-        return each.standing > FolderStanding::newcomer && !config::find_replica(cluster, each);
+        return each.standing > DirectoryStanding::newcomer && !config::find_replica(cluster, each);
     });
     std::vector<ReplicaLine> lines;
     std::vector<std::optional<ProcessHandle>> processes;
-    for (const config::FolderReplica& replica : wanted) {
+    for (const config::DirectoryReplica& replica : wanted) {
         processes.push_back(config::find_replica(cluster, replica));
         ReplicaLine& line = lines.emplace_back();
         line.entry = replica.entry;

@@ -279,18 +279,18 @@ Answer<Exit> restore_etcd_file(const Globals& globals, const RestoreArguments& a
 
 Json survivors_json(const backup::DataRestoreReport& report) {
     constexpr std::array<const char*, 4> bases = {"genesis", "checkpoint", "folders", "word"};
-    Json folders = Json::array();
-    for (const backup::FolderReport& folder : report.folders) {
-        folders.push_back(Json{{"data", folder.path.string()},
-                               {"replica", folder.replica ? Json(*folder.replica) : Json()},
-                               {"committed", folder.committed.value},
-                               {"locked", folder.locked.value},
-                               {"voted", folder.voted.value},
-                               {"sound", folder.doubt.empty()},
-                               {"doubt", folder.doubt.empty() ? Json() : Json(folder.doubt)},
-                               {"damage", folder.damage}});
+    Json directories = Json::array();
+    for (const backup::DirectoryReport& directory : report.directories) {
+        directories.push_back(Json{{"data", directory.path.string()},
+                                   {"replica", directory.replica ? Json(*directory.replica) : Json()},
+                                   {"committed", directory.committed.value},
+                                   {"locked", directory.locked.value},
+                                   {"voted", directory.voted.value},
+                                   {"sound", directory.doubt.empty()},
+                                   {"doubt", directory.doubt.empty() ? Json() : Json(directory.doubt)},
+                                   {"damage", directory.damage}});
     }
-    return Json{{"folders", std::move(folders)},
+    return Json{{"folders", std::move(directories)},
                 {"sound", report.sound},
                 {"needed", report.needed},
                 {"complete", report.losses.empty()},
@@ -309,7 +309,7 @@ std::string basis_text(const backup::DataRestoreReport& report) {
         case backup::StateBasis::genesis: return "the cluster's initial (genesis) state";
         case backup::StateBasis::checkpoint:
             return state + (signs ? ", whose root hash was signed by a quorum" : ", a checkpoint");
-        case backup::StateBasis::folders:
+        case backup::StateBasis::directories:
             return state + (signs ? ", on which enough data directories agree" : ", as found in the data directory");
         case backup::StateBasis::word: break;
     }
@@ -318,10 +318,10 @@ std::string basis_text(const backup::DataRestoreReport& report) {
 
 void print_survivors(const backup::DataRestoreReport& report) {
     std::vector<std::vector<std::string>> rows = {{"FOLDER", "REPLICA", "COMMITTED", "LOCKED", "VOTED", "SOUND"}};
-    for (const backup::FolderReport& folder : report.folders) {
-        rows.push_back({folder.path.string(), folder.replica ? std::to_string(*folder.replica) : "-",
-                        std::to_string(folder.committed.value), std::to_string(folder.locked.value),
-                        std::to_string(folder.voted.value), folder.doubt.empty() ? "yes" : "no"});
+    for (const backup::DirectoryReport& directory : report.directories) {
+        rows.push_back({directory.path.string(), directory.replica ? std::to_string(*directory.replica) : "-",
+                        std::to_string(directory.committed.value), std::to_string(directory.locked.value),
+                        std::to_string(directory.voted.value), directory.doubt.empty() ? "yes" : "no"});
     }
     print(table(rows));
     print(fmt::format("started from {}\n", basis_text(report)));
@@ -359,11 +359,11 @@ Failure data_restore_failure(const Error& error) {
                                            : input_failure_of(error);
 }
 
-Answer<Exit> restore_folders(const Globals& globals, const RestoreArguments& arguments) {
+Answer<Exit> restore_directories(const Globals& globals, const RestoreArguments& arguments) {
     ProgressLine progress;
     backup::DataRestoreOptions options;
     options.cluster = TRY(cluster_of_data(globals, arguments.data.front()));
-    options.folders.assign(arguments.data.begin(), arguments.data.end());
+    options.directories.assign(arguments.data.begin(), arguments.data.end());
     options.directory = arguments.directory;
     options.init = arguments.init.options;
     options.members = TRY(described_members(arguments));
@@ -440,7 +440,7 @@ Answer<Exit> restore_cluster(const Globals& globals, RestoreArguments& arguments
             "example: loyal restore --from-data DATA-0 --from-data DATA-3 ./new");
     }
     arguments.directory = arguments.file;  // the only positional argument
-    return restore_folders(globals, arguments);
+    return restore_directories(globals, arguments);
 }
 
 }  // namespace

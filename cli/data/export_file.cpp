@@ -154,7 +154,7 @@ Answer<void> ExportFile::append(std::string_view text) {
 }
 
 Answer<void> ExportFile::sync() {
-    return sync_file(file_.get(), path_).and_then([this] { return sync_folder_of(path_); }).map_error(failure_of);
+    return sync_file(file_.get(), path_).and_then([this] { return sync_directory_of(path_); }).map_error(failure_of);
 }
 
 }  // namespace loyal::cli

@@ -132,7 +132,7 @@ Answer<void> write_import_state(const std::filesystem::path& path, const ImportS
         (void)::unlink(fresh.c_str());
         return published;
     }
-    return sync_folder_of(path).map_error(failure_of);
+    return sync_directory_of(path).map_error(failure_of);
 }
 
 InputDigest::InputDigest(int descriptor) : descriptor_(descriptor), hasher_("import-input") {}

@@ -93,26 +93,26 @@ Answer<lab::Scenario> find(const std::string& name_or_path) {
 }
 
 // Returns the path of an output file. The first variant's files are not numbered; the others are numbered from 2.
-fs::path file_of(const fs::path& folder, const char* stem, const char* extension, std::size_t index) {
-    return folder /
+fs::path file_of(const fs::path& directory, const char* stem, const char* extension, std::size_t index) {
+    return directory /
            (index == 0 ? fmt::format("{}.{}", stem, extension) : fmt::format("{}-{}.{}", stem, index + 1, extension));
 }
 
-Answer<void> make_out_folder(const fs::path& folder) {
+Answer<void> make_out_directory(const fs::path& directory) {
     std::error_code error;
-    fs::create_directories(folder, error);
+    fs::create_directories(directory, error);
     return error ? Answer<void>(refuse_input(
-                       fmt::format("cannot create the --out directory {}: {}", folder.string(), error.message())))
+                       fmt::format("cannot create the --out directory {}: {}", directory.string(), error.message())))
                  : Answer<void>();
 }
 
-Answer<void> store(const fs::path& folder, const std::string& scenario_toml, const std::vector<lab::Run>& runs) {
-    std::vector<std::pair<fs::path, std::string>> files = {{folder / "scenario.toml", scenario_toml},
-                                                           {folder / "verdict.json", lab::verdict_json(runs)},
-                                                           {folder / "report.html", lab::render_report(runs)}};
+Answer<void> store(const fs::path& directory, const std::string& scenario_toml, const std::vector<lab::Run>& runs) {
+    std::vector<std::pair<fs::path, std::string>> files = {{directory / "scenario.toml", scenario_toml},
+                                                           {directory / "verdict.json", lab::verdict_json(runs)},
+                                                           {directory / "report.html", lab::render_report(runs)}};
     for (std::size_t i = 0; i < runs.size(); ++i) {
-        files.emplace_back(file_of(folder, "record", "json", i), lab::record_to_json(runs[i].record));
-        files.emplace_back(file_of(folder, "history", "jsonl", i), lab::history_jsonl(runs[i].record.operations));
+        files.emplace_back(file_of(directory, "record", "json", i), lab::record_to_json(runs[i].record));
+        files.emplace_back(file_of(directory, "history", "jsonl", i), lab::history_jsonl(runs[i].record.operations));
     }
     for (const auto& [path, text] : files) {
         if (auto written = write_text(path, text); !written) {
@@ -140,8 +140,8 @@ Answer<Exit> run_scenario(const Globals& globals, const LabRunArguments& argumen
         const lab::Runner runner = TRY(runner_for(variant, arguments.simulate));
         runners.push_back(runner);
     }
-    const fs::path folder = arguments.out.empty() ? fs::path("loyal-lab") / scenario.name : fs::path(arguments.out);
-    TRY(make_out_folder(folder));
+    const fs::path directory = arguments.out.empty() ? fs::path("loyal-lab") / scenario.name : fs::path(arguments.out);
+    TRY(make_out_directory(directory));
     const bool json = globals.format == OutputFormat::json;
     LabDisplay display(json);
     lab::RunOptions options;
@@ -172,12 +172,12 @@ Answer<Exit> run_scenario(const Globals& globals, const LabRunArguments& argumen
         for (std::size_t i = runs.size(); i < variants.size(); ++i) {
             all.push_back(lab::not_run(variants[i], options.seed, "the lab exited before running this variant"));
         }
-        TRY(store(folder, text, all));
+        TRY(store(directory, text, all));
     }
     if (json) {
         print(lab::verdict_json(runs));
     } else {
-        print(fmt::format("  {:<14} {}\n", "report", (folder / "report.html").string()));
+        print(fmt::format("  {:<14} {}\n", "report", (directory / "report.html").string()));
     }
     return lab::outcome_of(runs) == lab::Outcome::as_expected ? Exit::done : Exit::negative;
 }
@@ -231,17 +231,17 @@ Answer<std::string> read_text(const fs::path& path, std::uintmax_t bytes_max) {
 }
 
 // Evaluates a saved run again and regenerates its report.
-Answer<Exit> report_again(const fs::path& folder) {
+Answer<Exit> report_again(const fs::path& directory) {
     constexpr std::uintmax_t scenario_bytes_max = 1U << 20U, record_bytes_max = 1U << 30U;
-    std::string text = TRY(read_text(folder / "scenario.toml", scenario_bytes_max));
-    const Result<lab::Scenario> scenario = lab::parse_scenario(text, (folder / "scenario.toml").string());
+    std::string text = TRY(read_text(directory / "scenario.toml", scenario_bytes_max));
+    const Result<lab::Scenario> scenario = lab::parse_scenario(text, (directory / "scenario.toml").string());
     if (!scenario) {
         return tl::unexpected<Failure>(input_failure_of(scenario.error()));
     }
     std::vector<lab::Run> runs;
     const std::vector<lab::Scenario> variants = scenario->runs();
     for (std::size_t i = 0; i < variants.size(); ++i) {
-        const fs::path path = file_of(folder, "record", "json", i);
+        const fs::path path = file_of(directory, "record", "json", i);
         const std::string stored = TRY(read_text(path, record_bytes_max));
         Result<lab::Record> record = lab::record_from_json(stored);
         if (!record) {
@@ -255,8 +255,8 @@ Answer<Exit> report_again(const fs::path& folder) {
         run.verdict = lab::judge(run.scenario, run.record);
         runs.push_back(std::move(run));
     }
-    TRY(write_text(folder / "report.html", lab::render_report(runs)));
-    print(fmt::format("{}\n", (folder / "report.html").string()));
+    TRY(write_text(directory / "report.html", lab::render_report(runs)));
+    print(fmt::format("{}\n", (directory / "report.html").string()));
     return Exit::done;
 }
 
@@ -317,11 +317,11 @@ void add_lab_commands(CLI::App& app, CommandContext& context) {
     add_run(*group, context);
     add_sweep_command(*group, context);
 
-    auto folder = std::make_shared<std::string>();
+    auto directory = std::make_shared<std::string>();
     CLI::App* report = add_command(*group, "report", "Check a saved run again and regenerate its report.html",
                                    "loyal lab report ./out");
-    report->add_option("folder", *folder, "Output directory of an earlier `loyal lab run`")->required();
-    when_chosen(report, context, [folder] { return report_again(*folder); });
+    report->add_option("folder", *directory, "Output directory of an earlier `loyal lab run`")->required();
+    when_chosen(report, context, [directory] { return report_again(*directory); });
 
     auto options = std::make_shared<lab::MatrixOptions>();
     CLI::App* matrix = add_command(

@@ -14,7 +14,7 @@ namespace loyal::cli {
 namespace {
 
 struct NewKeyArguments {
-    std::string name, host, folder;
+    std::string name, host, directory;
     std::uint16_t base_port = config::InitOptions().base_port;
     bool client = false, no_admin_key = false, passphrase = false;
     std::string passphrase_file, token;
@@ -65,8 +65,8 @@ Answer<Exit> print_key_files(const Globals& globals, const config::Description& 
 }
 
 Answer<Exit> new_key(const Globals& globals, const NewKeyArguments& arguments) {
-    const std::filesystem::path folder = arguments.folder;
-    KeyFiles files{folder / (arguments.name + ".key"), folder / (arguments.name + ".toml"), {}};
+    const std::filesystem::path directory = arguments.directory;
+    KeyFiles files{directory / (arguments.name + ".key"), directory / (arguments.name + ".toml"), {}};
     if (arguments.name == "cluster") {
         return refuse_input(
             "the name \"cluster\" is reserved, because cluster.toml is the cluster file; choose another name");
@@ -79,7 +79,7 @@ Answer<Exit> new_key(const Globals& globals, const NewKeyArguments& arguments) {
                 "key");
         }
         address = TRY(config::address_at(arguments.host, arguments.base_port).map_error(input_failure_of));
-        files.admin_key = arguments.no_admin_key ? "" : folder / (config::admin_name_of(arguments.name) + ".key");
+        files.admin_key = arguments.no_admin_key ? "" : directory / (config::admin_name_of(arguments.name) + ".key");
     }
     const KeyProtection protection = TRY(protection_of(arguments, files));
     const config::Description description = TRY(make_keys(arguments.name, address, files, protection));
@@ -202,7 +202,7 @@ void add_key_commands(CLI::App& app, CommandContext& context) {
                    "Do not generate an admin key, because the replica's organization already has one")
         ->needs(host);
     command->add_flag("--client", made->client, "Generate a key for a client instead of a replica")->excludes(host);
-    command->add_option("--out", made->folder, "Directory to write the files to (default: the current directory)");
+    command->add_option("--out", made->directory, "Directory to write the files to (default: the current directory)");
     add_protection_options(command, *made);
     when_chosen(command, context, [&context, made] { return new_key(context.globals, *made); });
 

@@ -19,9 +19,9 @@ namespace {
 constexpr int newcomer_end_ms = 10'000;
 constexpr std::size_t newcomer_last_words = 4;
 
-std::vector<config::FolderReplica> newcomers_here(const config::Cluster& cluster) {
-    std::vector<config::FolderReplica> all = config::replicas_of_folder(cluster);
-    std::erase_if(all, [](const auto& each) { return each.standing != config::FolderReplica::Standing::newcomer; });
+std::vector<config::DirectoryReplica> newcomers_here(const config::Cluster& cluster) {
+    std::vector<config::DirectoryReplica> all = config::replicas_of_directory(cluster);
+    std::erase_if(all, [](const auto& each) { return each.standing != config::DirectoryReplica::Standing::newcomer; });
     return all;
 }
 
@@ -40,7 +40,7 @@ bool has_only_local_hosts(const config::Cluster& cluster) {
 // Finds free ports that no replica of the cluster is configured to use; a stopped replica's ports would appear free.
 Answer<consensus::Address> unused_address(const config::Cluster& cluster) {
     std::set<std::uint16_t> used;
-    for (const config::FolderReplica& replica : config::replicas_of_folder(cluster)) {
+    for (const config::DirectoryReplica& replica : config::replicas_of_directory(cluster)) {
         used.insert({replica.entry.peer_port, replica.entry.client_port, replica.entry.http_port});
     }
     for (int tries = 0; tries < 100; ++tries) {
@@ -85,7 +85,7 @@ Answer<config::Description> LocalNewcomers::describe(std::uint16_t number) {
 }
 
 Answer<void> start_local_newcomers(const config::Cluster& cluster, const consensus::Roster& next) {
-    for (const config::FolderReplica& newcomer : newcomers_here(cluster)) {
+    for (const config::DirectoryReplica& newcomer : newcomers_here(cluster)) {
         if (next.member(newcomer.entry.public_key) != nullptr) {
             const config::ClusterLock lock = TRY(config::ClusterLock::take(cluster).map_error(failure_of));
             if (!config::find_replica(cluster, newcomer)) {
@@ -98,7 +98,7 @@ Answer<void> start_local_newcomers(const config::Cluster& cluster, const consens
 }
 
 std::string end_of_local_newcomer(const config::Cluster& cluster, const consensus::Roster& next) {
-    for (const config::FolderReplica& newcomer : newcomers_here(cluster)) {
+    for (const config::DirectoryReplica& newcomer : newcomers_here(cluster)) {
         if (next.member(newcomer.entry.public_key) == nullptr) {
             continue;
         }
@@ -112,7 +112,7 @@ std::string end_of_local_newcomer(const config::Cluster& cluster, const consensu
 }
 
 void remove_local_newcomers(const config::Cluster& cluster, const std::set<crypto::PublicKey>& keys) {
-    for (const config::FolderReplica& newcomer : newcomers_here(cluster)) {
+    for (const config::DirectoryReplica& newcomer : newcomers_here(cluster)) {
         if (!keys.contains(newcomer.entry.public_key)) {
             continue;
         }

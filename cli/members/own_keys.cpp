@@ -82,7 +82,7 @@ Result<PlannedKey> plan_key(const std::filesystem::path& path, const std::string
 // directory; they go without this protection.
 Result<FileHandle> lock_directory_of(const std::filesystem::path& file) {
     const std::filesystem::path directory = file.has_parent_path() ? file.parent_path() : ".";
-    if (const Result<void> made = make_folder(directory, 0700); !made && made.error().code != Errc::conflict) {
+    if (const Result<void> made = make_directory(directory, 0700); !made && made.error().code != Errc::conflict) {
         return tl::unexpected(made.error());
     }
     FileHandle lock(::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
@@ -109,7 +109,7 @@ Result<void> write_key_files(const std::vector<PlannedKey>& keys, const std::str
             return fail_errno("cannot create", files.description, error);
         }
         written.insert(written.begin(), files.description);
-        return sync_folder_of(files.description);
+        return sync_directory_of(files.description);
     };
     Result<void> all = write();
     if (!all) {

@@ -22,7 +22,7 @@ tl::unexpected<Failure> unreadable_input() {
     return refuse_input(fmt::format("cannot read the input: {}", std::strerror(errno)));
 }
 
-std::string scratch_folder() {
+std::string scratch_directory() {
     const char* named = std::getenv("TMPDIR");
     return named != nullptr && *named != '\0' ? named : "/tmp";
 }
@@ -30,7 +30,7 @@ std::string scratch_folder() {
 tl::unexpected<Failure> no_scratch_file(int error) {
     return refuse(Exit::internal, error == ENOSPC ? "disk_full" : "io",
                   fmt::format("cannot write a temporary copy of the input in {}: {}; set TMPDIR to another directory",
-                              scratch_folder(), std::strerror(error)));
+                              scratch_directory(), std::strerror(error)));
 }
 
 // Appends the next chunk to `text`. Returns false at the end of the input.
@@ -71,7 +71,7 @@ Answer<std::string_view> Chunks::next() {
 }
 
 Answer<ScratchFile> ScratchFile::create() {
-    std::string path = scratch_folder() + "/loyal-import-XXXXXX";
+    std::string path = scratch_directory() + "/loyal-import-XXXXXX";
     FileHandle file(::mkostemp(path.data(), O_CLOEXEC));
     if (!file.valid() || ::unlink(path.c_str()) != 0) {
         return no_scratch_file(errno);

@@ -139,16 +139,16 @@ bool means_a_key(const CLI::Option& option) {
 std::vector<std::string> paths_beginning(const std::string& typed) {
     constexpr std::size_t paths_max = 1'000;
     const std::size_t slash = typed.rfind('/');
-    const std::string folder = slash == std::string::npos ? "" : typed.substr(0, slash + 1);
-    const std::string name = typed.substr(folder.size());
+    const std::string directory = slash == std::string::npos ? "" : typed.substr(0, slash + 1);
+    const std::string name = typed.substr(directory.size());
     std::vector<std::string> paths;
     std::error_code error;
-    for (fs::directory_iterator at(folder.empty() ? "." : folder, error), end;
+    for (fs::directory_iterator at(directory.empty() ? "." : directory, error), end;
          !error && at != end && paths.size() < paths_max; at.increment(error)) {
         const std::string found = at->path().filename().string();
         if (found.starts_with(name) && (found.front() != '.' || name.starts_with('.'))) {
             std::error_code ignored;
-            paths.push_back(folder + found + (at->is_directory(ignored) ? "/" : ""));
+            paths.push_back(directory + found + (at->is_directory(ignored) ? "/" : ""));
         }
     }
     return paths;

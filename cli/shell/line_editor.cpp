@@ -40,14 +40,14 @@ void use_utf8() {
 }
 
 // Creates the history file's directory if necessary, accessible only to its owner.
-bool prepare_folder(const fs::path& path) {
+bool prepare_directory(const fs::path& path) {
     std::error_code error;
-    const fs::path folder = path.parent_path();
-    if (fs::is_directory(folder, error)) {
+    const fs::path directory = path.parent_path();
+    if (fs::is_directory(directory, error)) {
         return true;
     }
-    fs::create_directories(folder.parent_path(), error);
-    return make_folder(folder, 0700).has_value();
+    fs::create_directories(directory.parent_path(), error);
+    return make_directory(directory, 0700).has_value();
 }
 
 // Characters as libedit counts them.
@@ -154,7 +154,7 @@ void LineEditor::State::load_history() {
     HistEvent event{};
     ::history(history.get(), &event, H_SETSIZE, history_lines_max);
     ::history(history.get(), &event, H_SETUNIQUE, 1);
-    if (!history_file.empty() && prepare_folder(history_file)) {
+    if (!history_file.empty() && prepare_directory(history_file)) {
         (void)::chmod(history_file.c_str(), 0600);  // it may have been made by something else, with other permissions
         ::history(history.get(), &event, H_LOAD, history_file.c_str());
     }

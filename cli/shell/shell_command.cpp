@@ -85,11 +85,11 @@ class Shell {
             return "loyal (no cluster)> ";
         }
         std::error_code ignored;
-        std::string folder = std::filesystem::absolute(cluster->directory, ignored).lexically_normal().string();
-        while (folder.size() > 1 && folder.ends_with('/')) {
-            folder.pop_back();
+        std::string directory = std::filesystem::absolute(cluster->directory, ignored).lexically_normal().string();
+        while (directory.size() > 1 && directory.ends_with('/')) {
+            directory.pop_back();
         }
-        return fmt::format("{}@{}> ", client_name(*cluster), std::filesystem::path(folder).filename().string());
+        return fmt::format("{}@{}> ", client_name(*cluster), std::filesystem::path(directory).filename().string());
     }
 
     // Gives up after a second, so that Tab never blocks the terminal for longer.

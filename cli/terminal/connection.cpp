@@ -33,11 +33,11 @@ Answer<config::Cluster> load_cluster_of(const std::filesystem::path& path) {
     if (!cluster) {
         Failure failure = input_failure_of(cluster.error());
         if (cluster.error().code == Errc::not_found) {
-            const std::filesystem::path folder = path.extension() == ".toml" ? path.parent_path() : path;
+            const std::filesystem::path directory = path.extension() == ".toml" ? path.parent_path() : path;
             failure.message = fmt::format(
                 "there is no cluster at {}; select one with --cluster DIR (or LOYAL_CLUSTER), or create one with "
                 "`loyal cluster up {}--replicas 4`",
-                path.string(), is_default ? "" : fmt::format("'{}' ", folder.empty() ? "." : folder.string()));
+                path.string(), is_default ? "" : fmt::format("'{}' ", directory.empty() ? "." : directory.string()));
         }
         return tl::unexpected(std::move(failure));
     }

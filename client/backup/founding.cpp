@@ -105,14 +105,14 @@ Result<config::InitReport> found_with(const fs::path& directory, config::InitOpt
     fs::path built;
     init.fill_data = [&](const config::Cluster& cluster, std::uint16_t id) -> Result<void> {
         const fs::path data = cluster.data_path(id), state = data / "state.1";
-        TRY(make_folder(state, 0700));
+        TRY(make_directory(state, 0700));
         if (built.empty()) {
             TRY(build_genesis(cluster, state, build));
             built = state;
         } else {
             TRY(copy_durably(built / "data.mdb", state / "data.mdb"));
         }
-        TRY(sync_folder(state));
+        TRY(sync_directory(state));
         return write_new_file(data / "state", view_of("1\n"), 0600);
     };
     return config::init_cluster(directory, std::move(init), founders);

@@ -141,7 +141,7 @@ Result<Restoring::Genesis> Restoring::genesis(const BackupFacts& from, StateForm
         return Genesis{.root = root, .records = records};
     }
     // The conversion leaves the tables of format 2 in its store, so the new cluster gets a copy of the tree alone.
-    const std::shared_ptr<ScratchStore> scratch = TRY(ScratchStore::open(scratch_folder_for(options_.directory)));
+    const std::shared_ptr<ScratchStore> scratch = TRY(ScratchStore::open(scratch_directory_for(options_.directory)));
     TRY(build_state(scratch->store(), {salt, from.cluster.checkpoint_interval}, {consensus::Height(0), root}, records));
     TRY(kvstore::convert_to_tree(scratch->store()));
     const kvstore::TreeRoots roots =

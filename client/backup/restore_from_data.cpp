@@ -27,8 +27,8 @@ bool is_damage(const Error& error) {
 }
 
 // Returns the last block that was executed in the directory's state.
-std::optional<BlockRef> executed_in(const StoppedReplica& folder) {
-    return folder.disowns_state ? std::nullopt : folder.executed;
+std::optional<BlockRef> executed_in(const StoppedReplica& directory) {
+    return directory.disowns_state ? std::nullopt : directory.executed;
 }
 
 // Returns the root that `holder` claims for its checkpoint at `height`, or nullopt if it has none there.
@@ -54,7 +54,7 @@ class DataRestoring {
     void note_damage(Survivor& survivor, const std::string& text) const;
     [[nodiscard]] Result<void> may_lose(std::string why);
     [[nodiscard]] Result<void> look_at_target();
-    [[nodiscard]] Result<void> count_folders();
+    [[nodiscard]] Result<void> count_directories();
     [[nodiscard]] Result<void> check_next_epoch();
 
     // Each of these sets `state_` if it succeeds in rebuilding the state.
@@ -78,7 +78,7 @@ class DataRestoring {
     [[nodiscard]] Result<void> restore(const kvstore::StateRecord& record, const TakeRecord& take);
     void collect_client_keys(const kvstore::ClientDirectory& clients, config::Founders& founders) const;
     void copy_protected_keys(const kvstore::ClientDirectory& clients);
-    void report_folders();
+    void report_directories();
 
     const DataRestoreOptions& options_;
     std::filesystem::path scratch_;
@@ -101,10 +101,10 @@ void DataRestoring::note(const std::string& text) const {
 }
 
 void DataRestoring::note_damage(Survivor& survivor, const std::string& text) const {
-    std::vector<std::string>& known = survivor.folder.damage;
+    std::vector<std::string>& known = survivor.directory.damage;
     if (std::find(known.begin(), known.end(), text) == known.end()) {
         known.push_back(text);
-        note(survivor.folder.path.string() + ": " + text);
+        note(survivor.directory.path.string() + ": " + text);
     }
 }
 
@@ -126,22 +126,22 @@ Result<void> DataRestoring::look_at_target() {
     if (std::filesystem::exists(target / "cluster.toml", error)) {
         return fail(Errc::conflict, target.string() + " already holds a cluster; choose a new directory");
     }
-    scratch_ = scratch_folder_for(target);
+    scratch_ = scratch_directory_for(target);
     TRY(founders_of(options_.members, options_.init.fault_model));
     return {};
 }
 
 // ---- Checking whether writes may be missing
 
-Result<void> DataRestoring::count_folders() {
+Result<void> DataRestoring::count_directories() {
     const consensus::Membership& membership = left_->membership();
     bool is_epoch_unknown = false;
     for (Survivor& survivor : left_->all()) {
-        for (const std::string& line : std::exchange(survivor.folder.damage, {})) {
+        for (const std::string& line : std::exchange(survivor.directory.damage, {})) {
             note_damage(survivor, line);
         }
         if (!survivor.doubt.empty()) {
-            note(fmt::format("{} does not count as sound (it may lack votes): {}", survivor.folder.path.string(),
+            note(fmt::format("{} does not count as sound (it may lack votes): {}", survivor.directory.path.string(),
                              survivor.doubt));
         }
         is_epoch_unknown = is_epoch_unknown || consensus::epoch_of(survivor.voting.entered) > membership.epoch();
@@ -235,13 +235,13 @@ Result<void> DataRestoring::from_checkpoints(const Chain& chain) {
     }
     std::vector<Held> held;
     for (Survivor& survivor : left_->all()) {
-        if (!survivor.folder.state) {
+        if (!survivor.directory.state) {
             continue;
         }
         auto opened =
-            kvstore::Checkpoints::open(*survivor.folder.state, {.salt = kvstore::salt_of(cluster().salt_id()),
-                                                                .grid = left_->membership().grid(),
-                                                                .formats = left_->membership().state_formats()});
+            kvstore::Checkpoints::open(*survivor.directory.state, {.salt = kvstore::salt_of(cluster().salt_id()),
+                                                                   .grid = left_->membership().grid(),
+                                                                   .formats = left_->membership().state_formats()});
         if (!opened) {
             note_damage(survivor, opened.error().message);
             continue;
@@ -252,7 +252,7 @@ Result<void> DataRestoring::from_checkpoints(const Chain& chain) {
             if (claimed == root->second) {
                 held.push_back({{root->first, root->second}, &survivor, holder});
             } else if (claimed) {
-                survivor.folder.disowns_state = true;
+                survivor.directory.disowns_state = true;
                 note_damage(survivor, fmt::format("its state after block {} does not match the certified checkpoint",
                                                   root->first.value));
             }
@@ -276,20 +276,20 @@ Result<void> DataRestoring::from_own_states(const Chain& chain) {
     struct Outcome {
         std::unique_ptr<Replay> replay;
         Height from;
-        std::vector<std::string> folders;
+        std::vector<std::string> directories;
         std::size_t sound = 0;
     };
     std::map<crypto::Digest, Outcome> outcomes;
     for (Survivor& survivor : left_->all()) {
-        const auto executed = executed_in(survivor.folder);
+        const auto executed = executed_in(survivor.directory);
         if (!executed ||
             !(chain.has(*executed) || (executed->height.value == 0 && chain.blocks[0].height.value == 0))) {
             continue;
         }
-        step("reading the state of " + survivor.folder.path.string());
+        step("reading the state of " + survivor.directory.path.string());
         std::unique_ptr<Replay> replay;
         const auto root = [&]() -> Result<crypto::Digest> {
-            replay = TRY(Replay::open(cluster(), scratch_, survivor.folder.state_file));
+            replay = TRY(Replay::open(cluster(), scratch_, survivor.directory.state_file));
             TRY(execute(*replay, chain));
             return replay->root();
         }();
@@ -301,7 +301,7 @@ Result<void> DataRestoring::from_own_states(const Chain& chain) {
             continue;
         }
         Outcome& same = outcomes.try_emplace(*root, Outcome{std::move(replay), executed->height, {}}).first->second;
-        same.folders.push_back(survivor.folder.path.string());
+        same.directories.push_back(survivor.directory.path.string());
         same.sound += survivor.doubt.empty() || cluster().fault_model == consensus::FaultModel::crash ? 1U : 0U;
     }
     if (outcomes.empty()) {
@@ -310,25 +310,26 @@ Result<void> DataRestoring::from_own_states(const Chain& chain) {
     const auto is_vouched = [&](const auto& each) { return each.second.sound >= left_->membership().quorum().w; };
     const auto vouched = std::find_if(outcomes.begin(), outcomes.end(), is_vouched);
     if (outcomes.size() > 1 && std::count_if(outcomes.begin(), outcomes.end(), is_vouched) != 1) {
-        return fail(Errc::unauthentic,
-                    fmt::format("{} and {} lead to different states, and no certificate shows which is correct. Use "
-                                "only data directories that you trust",
-                                outcomes.begin()->second.folders.front(), outcomes.rbegin()->second.folders.front()));
+        return fail(
+            Errc::unauthentic,
+            fmt::format("{} and {} lead to different states, and no certificate shows which is correct. Use "
+                        "only data directories that you trust",
+                        outcomes.begin()->second.directories.front(), outcomes.rbegin()->second.directories.front()));
     }
     Outcome& chosen = (vouched != outcomes.end() ? vouched : outcomes.begin())->second;
     for (const auto& [root, other] : outcomes) {
         if (&other != &chosen) {
             note(fmt::format("{}: its state differs from that of the other directories",
-                             fmt::join(other.folders, ", ")));
+                             fmt::join(other.directories, ", ")));
         }
     }
     if (vouched == outcomes.end() && !options_.trust_folders) {
         note(fmt::format("the state after block {} in {} cannot be verified; use --trust-folders to accept it anyway",
-                         chosen.from.value, fmt::join(chosen.folders, ", ")));
+                         chosen.from.value, fmt::join(chosen.directories, ", ")));
         return {};
     }
     state_ = std::move(chosen.replay);
-    report_.basis = vouched != outcomes.end() ? StateBasis::folders : StateBasis::word;
+    report_.basis = vouched != outcomes.end() ? StateBasis::directories : StateBasis::word;
     report_.basis_height = chosen.from;
     return {};
 }
@@ -337,7 +338,7 @@ Result<void> DataRestoring::from_own_states(const Chain& chain) {
 Result<void> DataRestoring::from_states_above(const Chain& chain) {
     std::optional<BlockRef> highest;
     for (const Survivor& survivor : left_->all()) {
-        highest = std::max(highest, executed_in(survivor.folder));
+        highest = std::max(highest, executed_in(survivor.directory));
     }
     if (!highest || highest->height <= chain.last.voted.height) {
         return {};
@@ -484,15 +485,15 @@ void DataRestoring::copy_protected_keys(const kvstore::ClientDirectory& clients)
     }
 }
 
-void DataRestoring::report_folders() {
+void DataRestoring::report_directories() {
     for (Survivor& survivor : left_->all()) {
         for (const std::string& line :
-             survivor.folder.log ? survivor.folder.log->damage() : std::vector<std::string>()) {
+             survivor.directory.log ? survivor.directory.log->damage() : std::vector<std::string>()) {
             note_damage(survivor, line);
         }
-        report_.folders.push_back({survivor.folder.path, survivor.number, survivor.committed,
-                                   survivor.voting.lock.block.height, survivor.voting.prep.block.height, survivor.doubt,
-                                   survivor.folder.damage});
+        report_.directories.push_back({survivor.directory.path, survivor.number, survivor.committed,
+                                       survivor.voting.lock.block.height, survivor.voting.prep.block.height,
+                                       survivor.doubt, survivor.directory.damage});
     }
 }
 
@@ -500,9 +501,9 @@ Result<DataRestoreReport> DataRestoring::run() {
     crypto::initialize();
     TRY(look_at_target());
     step("reading the data directories");
-    left_ = TRY(Survivors::open(options_.cluster, options_.folders));
-    const auto rebuilt = count_folders().and_then([this] { return rebuild(); });
-    report_folders();  // Includes the corruption found so far, even if the rebuild failed.
+    left_ = TRY(Survivors::open(options_.cluster, options_.directories));
+    const auto rebuilt = count_directories().and_then([this] { return rebuild(); });
+    report_directories();  // Includes the corruption found so far, even if the rebuild failed.
     TRY(rebuilt);
     TRY(found());
     report_.from = cluster();

@@ -23,7 +23,7 @@ namespace loyal::backup {
 
 struct DataRestoreOptions {
     config::Cluster cluster;  // The old cluster's configuration. It may predate later membership changes.
-    std::vector<std::filesystem::path> folders;
+    std::vector<std::filesystem::path> directories;
     std::filesystem::path directory;  // The directory of the new cluster.
     config::InitOptions init;
     // The public keys and addresses of the new replicas. If the list is empty, the restore generates their keys.
@@ -44,7 +44,7 @@ struct DataRestoreOptions {
     std::optional<consensus::StateFormat> state_format = {};
 };
 
-struct FolderReport {
+struct DirectoryReport {
     std::filesystem::path path;
     std::optional<std::uint16_t> replica;
     consensus::Height committed, locked, voted;
@@ -61,13 +61,13 @@ enum class StateBasis : std::uint8_t {
     checkpoint,  // The starting state matches a checkpoint root that a quorum certified.
     // No certificate proves the starting state. It is trusted because re-executing the later blocks on the states of
     // f+1 data directories gave the same final state.
-    folders,
+    directories,
     word,  // The starting state is unverified. It was accepted only because the user passed --trust-folders.
 };
 
 struct DataRestoreReport {
     config::Cluster from;  // The old cluster's configuration after its last membership change.
-    std::vector<FolderReport> folders;
+    std::vector<DirectoryReport> directories;
     std::size_t sound = 0, needed = 0;
     std::vector<std::string> losses;  // Reasons why acknowledged writes may be missing. Empty if none can be missing.
     StateBasis basis = StateBasis::genesis;

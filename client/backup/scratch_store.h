@@ -22,15 +22,15 @@ class ScratchStore {
     [[nodiscard]] kvstore::Store& store() const { return *store_; }
 
  private:
-    explicit ScratchStore(std::filesystem::path folder) : folder_(std::move(folder)) {}
-    void remove_folder();
+    explicit ScratchStore(std::filesystem::path directory) : directory_(std::move(directory)) {}
+    void remove_directory();
 
-    std::filesystem::path folder_;  // Empty once the directory has been removed.
+    std::filesystem::path directory_;  // Empty once the directory has been removed.
     std::unique_ptr<kvstore::Store> store_;
 };
 
 // Returns the directory for the temporary files that are needed to create `target`: `target` itself if it is an
 // existing directory, and its parent otherwise.
-[[nodiscard]] std::filesystem::path scratch_folder_for(const std::filesystem::path& target);
+[[nodiscard]] std::filesystem::path scratch_directory_for(const std::filesystem::path& target);
 
 }  // namespace loyal::backup

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "client/backup/tree_stream.h"
-#include "config/folder_feature_version.h"
+#include "config/directory_feature_version.h"
 #include "kvstore/log/file_log_records.h"
 #include "kvstore/log/log_takeover.h"
 #include "kvstore/log/store_log_records.h"
@@ -24,26 +24,26 @@ namespace {
 namespace fs = std::filesystem;
 
 // Of the `tables`, only the `required` ones must exist.
-Result<std::unique_ptr<kvstore::Store>> open_if_sound(const fs::path& folder, const std::vector<std::string>& tables,
+Result<std::unique_ptr<kvstore::Store>> open_if_sound(const fs::path& directory, const std::vector<std::string>& tables,
                                                       const std::vector<std::string>& required) {
-    const auto wrong = TRY(kvstore::check_store({folder, required, {}, true}));
+    const auto wrong = TRY(kvstore::check_store({directory, required, {}, true}));
     if (wrong) {
         return fail(Errc::corrupted, *wrong);
     }
-    return kvstore::open_read_only(folder, tables);
+    return kvstore::open_read_only(directory, tables);
 }
 
-Result<std::unique_ptr<kvstore::ConsensusLog>> open_log(const fs::path& folder,
+Result<std::unique_ptr<kvstore::ConsensusLog>> open_log(const fs::path& directory,
                                                         const consensus::Membership& membership) {
     std::unique_ptr<kvstore::LogRecords> records;
-    if (kvstore::has_released_log(folder)) {
+    if (kvstore::has_released_log(directory)) {
         const auto tables = kvstore::ConsensusLog::log_tables();
-        auto store = TRY(open_if_sound(folder, tables, tables));
+        auto store = TRY(open_if_sound(directory, tables, tables));
         records = std::make_unique<kvstore::StoreLogRecords>(std::move(store));
-    } else if (kvstore::FileLogRecords::is_in(folder).value_or(true)) {
+    } else if (kvstore::FileLogRecords::is_in(directory).value_or(true)) {
         kvstore::FileLogRecords::Options files;
         files.read_only = true;
-        records = TRY(kvstore::FileLogRecords::open(folder, files));
+        records = TRY(kvstore::FileLogRecords::open(directory, files));
     } else {
         return fail(Errc::not_found, "no log was found");
     }
@@ -85,7 +85,7 @@ Result<StoppedReplica> StoppedReplica::claim(const fs::path& path) {
                     path.string() + " is not a replica's data directory: it has no identity file (birth)");
     }
     const config::DataDirIdentity born = TRY(std::move(birth));
-    if (config::read_folder_feature_version(path).value_or(0) > consensus::feature_version_newest) {
+    if (config::read_directory_feature_version(path).value_or(0) > consensus::feature_version_newest) {
         return fail(Errc::invalid_argument,
                     path.string() + " was written by a newer release; use that release to restore it");
     }
@@ -110,13 +110,13 @@ void StoppedReplica::open(const consensus::Membership& membership) {
         damage.push_back("its log cannot be read: " + opened.error().message);
     }
     const std::uint64_t generation = generation_in(path / "state");
-    const fs::path folder = path / ("state." + std::to_string(generation));
+    const fs::path directory = path / ("state." + std::to_string(generation));
     // A replica may have stopped before it learned of a conversion, and then has no tables for format 3.
     const consensus::StateFormats formats = membership.state_formats();
-    if (auto opened = open_if_sound(folder, kvstore::StateMachine::state_tables(formats.newest()),
+    if (auto opened = open_if_sound(directory, kvstore::StateMachine::state_tables(formats.newest()),
                                     kvstore::StateMachine::state_tables(consensus::StateFormat::linked_tables))) {
         state = std::move(*opened);
-        state_file = folder / "data.mdb";
+        state_file = directory / "data.mdb";
         disowns_state = generation_in(path / "state.lost") >= generation;
         if (const auto meta = stored_meta(*state, formats); !meta) {
             damage.push_back("its current state cannot be read: " + meta.error().message);

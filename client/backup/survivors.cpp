@@ -38,16 +38,16 @@ bool Chain::has(const BlockRef& block) const {
 // ---- The data directories
 
 Result<std::unique_ptr<Survivors>> Survivors::open(const config::Cluster& cluster,
-                                                   const std::vector<std::filesystem::path>& folders) {
+                                                   const std::vector<std::filesystem::path>& directories) {
     std::unique_ptr<Survivors> left(new Survivors());
     left->cluster_ = cluster;
-    for (const std::filesystem::path& path : folders) {
+    for (const std::filesystem::path& path : directories) {
         TRY(left->claim(path));
     }
     left->membership_ = left->cluster_.membership();
     for (Survivor& survivor : left->all_) {
-        survivor.number = id_of(survivor.folder.birth, left->membership_);
-        survivor.folder.open(left->membership_);
+        survivor.number = id_of(survivor.directory.birth, left->membership_);
+        survivor.directory.open(left->membership_);
         left->read_votes(survivor);
     }
     for (Survivor& survivor : left->all_) {
@@ -59,8 +59,8 @@ Result<std::unique_ptr<Survivors>> Survivors::open(const config::Cluster& cluste
 }
 
 Result<void> Survivors::claim(const std::filesystem::path& path) {
-    StoppedReplica folder = TRY(StoppedReplica::claim(path));
-    const config::DataDirIdentity& birth = folder.birth;
+    StoppedReplica directory = TRY(StoppedReplica::claim(path));
+    const config::DataDirIdentity& birth = directory.birth;
     if (birth.cluster_id != cluster_.cluster_id) {
         return fail(Errc::invalid_argument, fmt::format("{} belongs to cluster {}, not to cluster {} in {}; leave it "
                                                         "out, or pass its cluster file with --cluster",
@@ -68,11 +68,11 @@ Result<void> Survivors::claim(const std::filesystem::path& path) {
                                                         cluster_.cluster_id.short_hex(), cluster_.directory.string()));
     }
     for (const Survivor& other : all_) {
-        if (other.folder.birth.replica == birth.replica && other.folder.birth.joined_with == birth.joined_with) {
+        if (other.directory.birth.replica == birth.replica && other.directory.birth.joined_with == birth.joined_with) {
             return fail(
                 Errc::invalid_argument,
                 fmt::format("{} and {} are data directories of the same replica; pass only the one that it used last",
-                            other.folder.path.string(), path.string()));
+                            other.directory.path.string(), path.string()));
         }
     }
     if (auto later = config::with_epochs_of(cluster_, config::epochs_file(path))) {
@@ -80,14 +80,14 @@ Result<void> Survivors::claim(const std::filesystem::path& path) {
     } else if (config::with_epochs_of(cluster_.founded(), config::epochs_file(path))) {
         return fail(Errc::unauthentic, later.error().message);
     } else if (later.error().code != Errc::not_found) {
-        folder.damage.push_back(later.error().message);
+        directory.damage.push_back(later.error().message);
     }
-    all_.push_back({std::move(folder)});
+    all_.push_back({std::move(directory)});
     return {};
 }
 
 void Survivors::read_votes(Survivor& survivor) {
-    const kvstore::ConsensusLog* log = survivor.folder.log.get();
+    const kvstore::ConsensusLog* log = survivor.directory.log.get();
     if (log == nullptr) {
         survivor.doubt = "it has no readable log";
         return;
@@ -139,7 +139,7 @@ std::string Survivors::doubt_of(const Survivor& survivor) const {
     const bool has_voted = consensus::epoch_of(voting.prep.view) >= since &&
                            voting.prep.block.height > membership_.in(since).first_block().height;
     const auto names_it = [&](const consensus::Newcomer& newcomer) {
-        return newcomer.key == member->key && newcomer.folder == survivor.folder.nonce;
+        return newcomer.key == member->key && newcomer.folder == survivor.directory.nonce;
     };
     if (since.value > 0 && !has_voted &&
         std::ranges::none_of(membership_.handovers[since.value - 1]->decision.newcomers, names_it)) {
@@ -190,7 +190,7 @@ bool Survivors::verifies(const consensus::Certificate& certificate, consensus::C
 // Returns the highest commit at or below `top` for which the survivor has a certificate. In the crash fault model its
 // log entry is enough.
 std::optional<Lock> Survivors::commit_of(Survivor& survivor, Height top) {
-    const kvstore::ConsensusLog* log = survivor.folder.log.get();
+    const kvstore::ConsensusLog* log = survivor.directory.log.get();
     for (Height at = std::min(top, survivor.committed); log != nullptr && at >= log->first_height() && at.value > 0;
          at = at.minus(1)) {
         const auto range = log->committed_range(at, at, 0);
@@ -240,8 +240,8 @@ Heads Survivors::heads(std::optional<Height> top) {
 
 consensus::BlockPtr Survivors::block(const BlockRef& block) const {
     for (const Survivor& survivor : all_) {
-        const auto found = survivor.folder.log ? survivor.folder.log->block(block.id).value_or(std::nullopt)
-                                               : std::optional<consensus::BlockPtr>();
+        const auto found = survivor.directory.log ? survivor.directory.log->block(block.id).value_or(std::nullopt)
+                                                  : std::optional<consensus::BlockPtr>();
         if (found && (*found)->ref() == block) {
             return *found;
         }

@@ -19,7 +19,7 @@
 namespace loyal::backup {
 
 struct Survivor {
-    StoppedReplica folder;
+    StoppedReplica directory;
     std::optional<std::uint16_t> number = {};
     consensus::VotingState voting = {};
     consensus::Height committed = {};  // The highest committed height recorded in this replica's log.
@@ -48,7 +48,7 @@ class Survivors {
     // - Errc::invalid_argument: a directory belongs to another cluster, or two belong to the same replica.
     // - Errc::unauthentic: the directories hold conflicting epoch-change certificates.
     [[nodiscard]] static Result<std::unique_ptr<Survivors>> open(const config::Cluster& cluster,
-                                                                 const std::vector<std::filesystem::path>& folders);
+                                                                 const std::vector<std::filesystem::path>& directories);
 
     // Returns the cluster's configuration as of the latest membership change that any of the data directories records.
     [[nodiscard]] const config::Cluster& cluster() const { return cluster_; }

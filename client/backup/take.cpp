@@ -265,8 +265,8 @@ Result<void> Taking::publish(const std::filesystem::path& partial) const {
     if (error != 0) {
         return fail_errno("cannot create", options_.path, error);
     }
-    const std::filesystem::path folder = options_.path.parent_path();
-    return sync_folder(folder.empty() ? "." : folder);
+    const std::filesystem::path directory = options_.path.parent_path();
+    return sync_directory(directory.empty() ? "." : directory);
 }
 
 // Deletes what an interrupted backup left under this name. Any other file is an error.

@@ -196,7 +196,7 @@ Result<void> FileLogRecords::prepare_file() {
         }
         free->remove();
     }
-    next_ = TRY(LogFile::create(folder_, number, options_.growth_bytes, *options_.system));
+    next_ = TRY(LogFile::create(directory_, number, options_.growth_bytes, *options_.system));
     return {};
 }
 
@@ -239,29 +239,29 @@ struct FileLogRecords::Load {
     bool damaged_end = false;       // there may have been another frame
 };
 
-Result<bool> FileLogRecords::is_in(const fs::path& folder) {
-    return LogFile::numbers_in(folder).map([](const auto& numbers) { return !numbers.empty(); });
+Result<bool> FileLogRecords::is_in(const fs::path& directory) {
+    return LogFile::numbers_in(directory).map([](const auto& numbers) { return !numbers.empty(); });
 }
 
-Result<void> FileLogRecords::remove(const fs::path& folder) {
-    const auto numbers = TRY(LogFile::numbers_in(folder));
-    std::vector<fs::path> paths{folder / doubt_name};
+Result<void> FileLogRecords::remove(const fs::path& directory) {
+    const auto numbers = TRY(LogFile::numbers_in(directory));
+    std::vector<fs::path> paths{directory / doubt_name};
     for (const std::uint32_t number : numbers) {
-        paths.push_back(LogFile::path_in(folder, number));
+        paths.push_back(LogFile::path_in(directory, number));
     }
     bool removed = false;
     for (const fs::path& path : paths) {
         const bool existed = TRY(FileSystem::real().remove(path));
         removed = removed || existed;
     }
-    return removed ? FileSystem::real().sync_folder(folder) : Result<void>();
+    return removed ? FileSystem::real().sync_directory(directory) : Result<void>();
 }
 
-Result<std::unique_ptr<FileLogRecords>> FileLogRecords::open(const fs::path& folder, const Options& options) {
+Result<std::unique_ptr<FileLogRecords>> FileLogRecords::open(const fs::path& directory, const Options& options) {
     if (!options.read_only) {
-        TRY(options.system->ensure_folder(folder));
+        TRY(options.system->ensure_directory(directory));
     }
-    std::unique_ptr<FileLogRecords> log(new FileLogRecords(folder, options));
+    std::unique_ptr<FileLogRecords> log(new FileLogRecords(directory, options));
     TRY(log->load());
     return log;
 }
@@ -269,12 +269,12 @@ Result<std::unique_ptr<FileLogRecords>> FileLogRecords::open(const fs::path& fol
 Result<void> FileLogRecords::load() {
     if (!options_.read_only) {
         // A killed process may have renamed a file without syncing the directory.
-        TRY(options_.system->sync_folder(folder_));
+        TRY(options_.system->sync_directory(directory_));
     }
     Load load;
-    const auto numbers = TRY(LogFile::numbers_in(folder_, *options_.system));
+    const auto numbers = TRY(LogFile::numbers_in(directory_, *options_.system));
     for (const std::uint32_t number : numbers) {
-        const auto file = TRY(LogFile::open(folder_, number, options_.read_only, *options_.system));
+        const auto file = TRY(LogFile::open(directory_, number, options_.read_only, *options_.system));
         load_file(file, load);
     }
     load.newest.doubt = doubt_about(load);
@@ -298,7 +298,7 @@ Result<void> FileLogRecords::load() {
         files_.pop_back();
     }
     if (files_.empty()) {
-        auto first = TRY(LogFile::create(folder_, 1, options_.growth_bytes, *options_.system));
+        auto first = TRY(LogFile::create(directory_, 1, options_.growth_bytes, *options_.system));
         files_.push_back({std::move(first)});
     }
     LOYAL_ASSERT(!load.newest.file || load.newest.file == files_.back().file, "new frames must follow the newest one");
@@ -359,7 +359,7 @@ std::string FileLogRecords::doubt_about(const Load& load) const {
     if (options_.lost) {
         return "the previous consensus log is missing";
     }
-    if (options_.system->exists(folder_ / doubt_name).value_or(true)) {
+    if (options_.system->exists(directory_ / doubt_name).value_or(true)) {
         return "an earlier startup found that votes may have been lost, and exited before it recorded that in the log";
     }
     if (load.damaged_end) {
@@ -374,18 +374,18 @@ std::string FileLogRecords::doubt_about(const Load& load) const {
         expected += one.file->number() == expected ? 1U : 0U;
     }
     const std::uint32_t highest = std::max(load.newest_file, files_.back().file->number());
-    return expected > highest ? "" : LogFile::path_in(folder_, expected).string() + " is missing";
+    return expected > highest ? "" : LogFile::path_in(directory_, expected).string() + " is missing";
 }
 
 // Only the existence of the file matters. Its content is an explanation for operators.
 Result<void> FileLogRecords::note_doubt(const std::string& doubt) {
     doubt_noted_ = true;
-    return options_.system->ensure_file(folder_ / doubt_name, view_of(doubt + "\n"));
+    return options_.system->ensure_file(directory_ / doubt_name, view_of(doubt + "\n"));
 }
 
 // If the removal fails, the next startup needlessly assumes that votes may have been lost.
 void FileLogRecords::forget_doubt() {
-    doubt_noted_ = !options_.system->remove(folder_ / doubt_name) || !options_.system->sync_folder(folder_);
+    doubt_noted_ = !options_.system->remove(directory_ / doubt_name) || !options_.system->sync_directory(directory_);
 }
 
 // Rewrites the last frame. After a failed sync, the page cache can hold data that never reached the disk and that the
@@ -440,7 +440,7 @@ Result<bool> FileLogRecords::clear_deleted(bool is_first) {
     const auto used = std::find_if(files_.begin(), files_.end(),
                                    [this](const Used& one) { return one.file->number() >= clearing_->next_file; });
     if (used == files_.end() || used->file->number() > clearing_->last_file) {
-        TRY(options_.system->sync_folder(folder_));
+        TRY(options_.system->sync_directory(directory_));
         clearing_.reset();
         return false;
     }

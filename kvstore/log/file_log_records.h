@@ -45,15 +45,15 @@ class FileLogRecords final : public LogRecords {
         FileSystem* system = &FileSystem::real();
     };
     // Returns true if the directory contains any log segment files, regardless of their content.
-    [[nodiscard]] static Result<bool> is_in(const std::filesystem::path& folder);
-    // Opens the log in `folder`, creating the directory if it is missing. Fails with Errc::io or disk_full.
-    [[nodiscard]] static Result<std::unique_ptr<FileLogRecords>> open(const std::filesystem::path& folder,
+    [[nodiscard]] static Result<bool> is_in(const std::filesystem::path& directory);
+    // Opens the log in `directory`, creating the directory if it is missing. Fails with Errc::io or disk_full.
+    [[nodiscard]] static Result<std::unique_ptr<FileLogRecords>> open(const std::filesystem::path& directory,
                                                                       const Options& options);
-    [[nodiscard]] static Result<std::unique_ptr<FileLogRecords>> open(const std::filesystem::path& folder) {
-        return open(folder, Options());
+    [[nodiscard]] static Result<std::unique_ptr<FileLogRecords>> open(const std::filesystem::path& directory) {
+        return open(directory, Options());
     }
     // Deletes the log's files from the directory.
-    [[nodiscard]] static Result<void> remove(const std::filesystem::path& folder);
+    [[nodiscard]] static Result<void> remove(const std::filesystem::path& directory);
 
     [[nodiscard]] Result<std::unique_ptr<const View>> look() const override;
     [[nodiscard]] Result<void> write(const Compose& compose) override;
@@ -99,8 +99,8 @@ class FileLogRecords final : public LogRecords {
         std::uint32_t next_file = 0, last_file = 0;  // The numbers of the files that are left.
     };
 
-    FileLogRecords(std::filesystem::path folder, const Options& options)
-        : folder_(std::move(folder)), options_(options) {}
+    FileLogRecords(std::filesystem::path directory, const Options& options)
+        : directory_(std::move(directory)), options_(options) {}
 
     [[nodiscard]] Result<void> load();
     void load_file(const std::shared_ptr<LogFile>& file, Load& load);
@@ -117,7 +117,7 @@ class FileLogRecords final : public LogRecords {
     [[nodiscard]] std::optional<Group> live_records_among_deleted(const Used& used) const;
     [[nodiscard]] Result<void> clear_file(Used& used);
 
-    std::filesystem::path folder_;
+    std::filesystem::path directory_;
     Options options_;
 
     // The following fields are owned by the thread that calls write().

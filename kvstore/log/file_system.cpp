@@ -61,17 +61,17 @@ class RealFileSystem final : public FileSystem {
         return error ? fail_errno("cannot look for", path, error.value()) : Result<bool>(found);
     }
 
-    Result<std::vector<std::string>> list(const Path& folder) override {
+    Result<std::vector<std::string>> list(const Path& directory) override {
         std::vector<std::string> names;
-        if (!exists(folder).value_or(true)) {
+        if (!exists(directory).value_or(true)) {
             return names;
         }
         std::error_code error;
-        for (std::filesystem::directory_iterator at(folder, error), end; !error && at != end; at.increment(error)) {
+        for (std::filesystem::directory_iterator at(directory, error), end; !error && at != end; at.increment(error)) {
             names.push_back(at->path().filename().string());
         }
         if (error) {
-            return fail(Errc::io, "cannot list " + folder.string() + ": " + error.message());
+            return fail(Errc::io, "cannot list " + directory.string() + ": " + error.message());
         }
         return names;
     }
@@ -89,14 +89,14 @@ class RealFileSystem final : public FileSystem {
         return removed;
     }
 
-    Result<void> sync_folder(const Path& folder) override { return loyal::sync_folder(folder); }
+    Result<void> sync_directory(const Path& directory) override { return loyal::sync_directory(directory); }
 
-    Result<void> ensure_folder(const Path& folder) override {
-        if (exists(folder).value_or(false)) {
+    Result<void> ensure_directory(const Path& directory) override {
+        if (exists(directory).value_or(false)) {
             return {};
         }
-        TRY(make_folder(folder, 0700));
-        return sync_folder_of(folder);
+        TRY(make_directory(directory, 0700));
+        return sync_directory_of(directory);
     }
 
     Result<void> ensure_file(const Path& path, ByteView content) override {

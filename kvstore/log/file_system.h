@@ -44,14 +44,14 @@ class FileSystem {
     [[nodiscard]] virtual Result<Opened> open(const Path& path, Access access) = 0;
     [[nodiscard]] virtual Result<bool> exists(const Path& path) = 0;
     // Returns the names in a directory, or none if it does not exist.
-    [[nodiscard]] virtual Result<std::vector<std::string>> list(const Path& folder) = 0;
+    [[nodiscard]] virtual Result<std::vector<std::string>> list(const Path& directory) = 0;
     // Returns 0 or an errno value.
     [[nodiscard]] virtual int rename(const Path& from, const Path& to) = 0;
     // Returns false if there was no such file.
     [[nodiscard]] virtual Result<bool> remove(const Path& path) = 0;
-    [[nodiscard]] virtual Result<void> sync_folder(const Path& folder) = 0;
+    [[nodiscard]] virtual Result<void> sync_directory(const Path& directory) = 0;
     // These two create a directory or a small file durably, unless it exists.
-    [[nodiscard]] virtual Result<void> ensure_folder(const Path& folder) = 0;
+    [[nodiscard]] virtual Result<void> ensure_directory(const Path& directory) = 0;
     [[nodiscard]] virtual Result<void> ensure_file(const Path& path, ByteView content) = 0;
 };
 

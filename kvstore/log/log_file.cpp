@@ -53,8 +53,8 @@ int write_zeros(FileSystem::File& file, std::uint64_t from, std::uint64_t bytes)
 
 }  // namespace
 
-Result<std::vector<std::uint32_t>> LogFile::numbers_in(const fs::path& folder, FileSystem& system) {
-    const auto names = TRY(system.list(folder));
+Result<std::vector<std::uint32_t>> LogFile::numbers_in(const fs::path& directory, FileSystem& system) {
+    const auto names = TRY(system.list(directory));
     std::vector<std::uint32_t> numbers;
     for (const std::string& name : names) {
         if (const auto number = number_of(name)) {
@@ -65,21 +65,21 @@ Result<std::vector<std::uint32_t>> LogFile::numbers_in(const fs::path& folder, F
     return numbers;
 }
 
-fs::path LogFile::path_in(const fs::path& folder, std::uint32_t number) {
-    return folder / (std::string(name_begin) + std::to_string(number));
+fs::path LogFile::path_in(const fs::path& directory, std::uint32_t number) {
+    return directory / (std::string(name_begin) + std::to_string(number));
 }
 
-Result<std::shared_ptr<LogFile>> LogFile::open(const fs::path& folder, std::uint32_t number, bool read_only,
+Result<std::shared_ptr<LogFile>> LogFile::open(const fs::path& directory, std::uint32_t number, bool read_only,
                                                FileSystem& system) {
     auto opened =
-        TRY(system.open(path_in(folder, number), read_only ? FileSystem::Access::read : FileSystem::Access::write));
-    return std::shared_ptr<LogFile>(new LogFile(system, folder, number, std::move(opened)));
+        TRY(system.open(path_in(directory, number), read_only ? FileSystem::Access::read : FileSystem::Access::write));
+    return std::shared_ptr<LogFile>(new LogFile(system, directory, number, std::move(opened)));
 }
 
-Result<std::shared_ptr<LogFile>> LogFile::create(const fs::path& folder, std::uint32_t number, std::uint64_t bytes,
+Result<std::shared_ptr<LogFile>> LogFile::create(const fs::path& directory, std::uint32_t number, std::uint64_t bytes,
                                                  FileSystem& system) {
-    const fs::path unfinished = folder / unfinished_name;
-    const fs::path path = path_in(folder, number);
+    const fs::path unfinished = directory / unfinished_name;
+    const fs::path path = path_in(directory, number);
     auto opened = TRY(system.open(unfinished, FileSystem::Access::create));
     if (const int error = write_zeros(*opened.file, 0, bytes); error != 0) {
         (void)system.remove(unfinished);
@@ -91,9 +91,9 @@ Result<std::shared_ptr<LogFile>> LogFile::create(const fs::path& folder, std::ui
     if (const int error = system.rename(unfinished, path); error != 0) {
         return fail_errno("cannot create", path, error);
     }
-    TRY(system.sync_folder(folder));
+    TRY(system.sync_directory(directory));
     opened.bytes = bytes;
-    return std::shared_ptr<LogFile>(new LogFile(system, folder, number, std::move(opened)));
+    return std::shared_ptr<LogFile>(new LogFile(system, directory, number, std::move(opened)));
 }
 
 Result<void> LogFile::write(std::uint64_t sector, ByteView content) {
@@ -171,12 +171,12 @@ bool LogFile::read(std::uint64_t sector, std::span<std::uint8_t> out) const {
 }
 
 Result<void> LogFile::use_again_as(std::uint32_t number) {
-    const fs::path to = path_in(folder_, number);
+    const fs::path to = path_in(directory_, number);
     if (const int error = system_.rename(path(), to); error != 0) {
         return fail_errno("cannot rename a log file to", to, error);
     }
     number_ = number;
-    return system_.sync_folder(folder_);  // before anything is written to it
+    return system_.sync_directory(directory_);  // before anything is written to it
 }
 
 void LogFile::remove() const {

@@ -26,22 +26,22 @@ class LogFile {
     // The default of FileLogRecords::Options::growth_bytes.
     static constexpr std::uint64_t growth_bytes = std::uint64_t{1} << 20U;
 
-    // Returns the numbers of the log files in `folder`, in ascending order. Returns an empty list if the directory does
-    // not exist.
-    [[nodiscard]] static Result<std::vector<std::uint32_t>> numbers_in(const std::filesystem::path& folder,
+    // Returns the numbers of the log files in `directory`, in ascending order. Returns an empty list if the directory
+    // does not exist.
+    [[nodiscard]] static Result<std::vector<std::uint32_t>> numbers_in(const std::filesystem::path& directory,
                                                                        FileSystem& system = FileSystem::real());
-    [[nodiscard]] static std::filesystem::path path_in(const std::filesystem::path& folder, std::uint32_t number);
-    [[nodiscard]] static Result<std::shared_ptr<LogFile>> open(const std::filesystem::path& folder,
+    [[nodiscard]] static std::filesystem::path path_in(const std::filesystem::path& directory, std::uint32_t number);
+    [[nodiscard]] static Result<std::shared_ptr<LogFile>> open(const std::filesystem::path& directory,
                                                                std::uint32_t number, bool read_only,
                                                                FileSystem& system);
     // Creates a file filled with zeros. It gets its final name only once it is complete and synced.
-    [[nodiscard]] static Result<std::shared_ptr<LogFile>> create(const std::filesystem::path& folder,
+    [[nodiscard]] static Result<std::shared_ptr<LogFile>> create(const std::filesystem::path& directory,
                                                                  std::uint32_t number,
                                                                  std::uint64_t bytes = growth_bytes,
                                                                  FileSystem& system = FileSystem::real());
 
     [[nodiscard]] std::uint32_t number() const { return number_; }
-    [[nodiscard]] std::filesystem::path path() const { return path_in(folder_, number_); }
+    [[nodiscard]] std::filesystem::path path() const { return path_in(directory_, number_); }
     [[nodiscard]] std::uint64_t bytes() const { return bytes_.load(std::memory_order_relaxed); }
     // Writes at the given sector and syncs, so the data is durable on return.
     [[nodiscard]] Result<void> write(std::uint64_t sector, ByteView content);
@@ -65,15 +65,15 @@ class LogFile {
     void remove() const;
 
  private:
-    LogFile(FileSystem& system, std::filesystem::path folder, std::uint32_t number, FileSystem::Opened opened)
+    LogFile(FileSystem& system, std::filesystem::path directory, std::uint32_t number, FileSystem::Opened opened)
         : system_(system),
-          folder_(std::move(folder)),
+          directory_(std::move(directory)),
           number_(number),
           file_(std::move(opened.file)),
           bytes_(opened.bytes) {}
 
     FileSystem& system_;
-    std::filesystem::path folder_;
+    std::filesystem::path directory_;
     std::uint32_t number_;
     std::unique_ptr<FileSystem::File> file_;
     std::atomic<std::uint64_t> bytes_;

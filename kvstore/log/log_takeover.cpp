@@ -45,23 +45,23 @@ Result<void> copy_records(const LogRecords& from, LogRecords& to) {
 
 }  // namespace
 
-bool has_released_log(const fs::path& folder) {
+bool has_released_log(const fs::path& directory) {
     std::error_code error;
-    return fs::exists(folder / released_name, error);
+    return fs::exists(directory / released_name, error);
 }
 
-Result<std::unique_ptr<LogRecords>> open_released_log(const fs::path& folder) {
-    auto store = TRY(LmdbStore::open({folder, StoreLogRecords::tables(), false}));
+Result<std::unique_ptr<LogRecords>> open_released_log(const fs::path& directory) {
+    auto store = TRY(LmdbStore::open({directory, StoreLogRecords::tables(), false}));
     return std::make_unique<StoreLogRecords>(std::move(store));
 }
 
-Result<TakenOverLog> take_over_released_log(const fs::path& folder, const consensus::ClusterContext& context,
+Result<TakenOverLog> take_over_released_log(const fs::path& directory, const consensus::ClusterContext& context,
                                             const LogOptions& options,
                                             const std::function<std::uint64_t()>& free_bytes) {
-    TRY(FileLogRecords::remove(folder));
+    TRY(FileLogRecords::remove(directory));
     TakenOverLog done;
     {
-        const auto released = TRY(LmdbStore::open({folder, StoreLogRecords::tables(), false}));
+        const auto released = TRY(LmdbStore::open({directory, StoreLogRecords::tables(), false}));
         const StoreLogRecords records(*released);
         {
             const auto log = TRY(ConsensusLog::open(*released, context, options));
@@ -74,9 +74,9 @@ Result<TakenOverLog> take_over_released_log(const fs::path& folder, const consen
             return done;
         }
         const auto copied =
-            FileLogRecords::open(folder).and_then([&](const auto& files) { return copy_records(records, *files); });
+            FileLogRecords::open(directory).and_then([&](const auto& files) { return copy_records(records, *files); });
         if (!copied) {
-            TRY(FileLogRecords::remove(folder));
+            TRY(FileLogRecords::remove(directory));
         }
         if (!copied && copied.error().code == Errc::disk_full) {  // others write to the disk, too
             done.bytes_needed = needed;
@@ -85,11 +85,11 @@ Result<TakenOverLog> take_over_released_log(const fs::path& folder, const consen
         TRY(copied);
     }
     std::error_code error;
-    fs::remove(folder / released_name, error);
+    fs::remove(directory / released_name, error);
     if (error) {
-        return fail(Errc::io, "cannot remove " + (folder / released_name).string() + ": " + error.message());
+        return fail(Errc::io, "cannot remove " + (directory / released_name).string() + ": " + error.message());
     }
-    TRY(sync_folder(folder));
+    TRY(sync_directory(directory));
     return done;
 }
 

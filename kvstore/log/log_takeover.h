@@ -15,9 +15,9 @@
 
 namespace loyal::kvstore {
 
-[[nodiscard]] bool has_released_log(const std::filesystem::path& folder);
+[[nodiscard]] bool has_released_log(const std::filesystem::path& directory);
 // Opens the LMDB log of release 0.1.0 for continued use, without migrating it.
-[[nodiscard]] Result<std::unique_ptr<LogRecords>> open_released_log(const std::filesystem::path& folder);
+[[nodiscard]] Result<std::unique_ptr<LogRecords>> open_released_log(const std::filesystem::path& directory);
 
 struct TakenOverLog {
     // The free disk space that is needed to migrate the LMDB log to segment files, if the migration was skipped for
@@ -30,14 +30,14 @@ struct TakenOverLog {
     // this reason; a later startup does not.
     std::string votes_lost;
 };
-// Migrates the LMDB log of release 0.1.0 in `folder` to segment files. The caller must already have checked the LMDB
+// Migrates the LMDB log of release 0.1.0 in `directory` to segment files. The caller must already have checked the LMDB
 // file's page structure (store_check.h). The function first opens the old log as a ConsensusLog with `options`. Opening
 // it repairs corrupt records in place, and marks the replica as amnesiac if votes were lost. The function then copies
 // the records unchanged.
 //
 // The callback `free_bytes` returns the available disk space. On Errc::io or disk_full, the old log remains
 // authoritative.
-[[nodiscard]] Result<TakenOverLog> take_over_released_log(const std::filesystem::path& folder,
+[[nodiscard]] Result<TakenOverLog> take_over_released_log(const std::filesystem::path& directory,
                                                           const consensus::ClusterContext& context,
                                                           const LogOptions& options,
                                                           const std::function<std::uint64_t()>& free_bytes);

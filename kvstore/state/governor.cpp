@@ -280,7 +280,7 @@ void Governor::decide(const consensus::Proposal& proposal) {
             if (!is_ready) {
                 return;
             }
-            decision.newcomers.push_back({member.key, proposal.readiness(member.key)->folder});
+            decision.newcomers.push_back({member.key, proposal.readiness(member.key)->directory});
         }
     }
     if (ready >= consensus::Quorum::of(charter_.fault_model, proposal.roster.members.size()).q) {

@@ -14,8 +14,8 @@
 
 namespace loyal::kvstore {
 
-Result<DataLock> DataLock::acquire(const std::filesystem::path& folder) {
-    const std::filesystem::path file = folder / "lock";
+Result<DataLock> DataLock::acquire(const std::filesystem::path& directory) {
+    const std::filesystem::path file = directory / "lock";
     const int descriptor = ::open(file.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (descriptor < 0) {
         return fail_errno("cannot open the lock file", file, errno);
@@ -30,16 +30,16 @@ Result<DataLock> DataLock::acquire(const std::filesystem::path& folder) {
         }
         if (error == EWOULDBLOCK) {
             return fail(Errc::conflict,
-                        "the data directory " + folder.string() +
+                        "the data directory " + directory.string() +
                             " is in use by another process; stop that process or choose another directory");
         }
-        return fail(Errc::io, "cannot lock the data directory " + folder.string() + ": " + std::strerror(error));
+        return fail(Errc::io, "cannot lock the data directory " + directory.string() + ": " + std::strerror(error));
     }
     return lock;
 }
 
-bool DataLock::is_held(const std::filesystem::path& folder) {
-    const FileHandle file(::open((folder / "lock").c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC));
+bool DataLock::is_held(const std::filesystem::path& directory) {
+    const FileHandle file(::open((directory / "lock").c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC));
     return file.valid() && ::flock(file.get(), LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
 }
 

@@ -12,9 +12,9 @@ namespace loyal::kvstore {
 class DataLock {
  public:
     // Locks an existing data directory. Fails with Errc::conflict if this or another process already holds the lock.
-    [[nodiscard]] static Result<DataLock> acquire(const std::filesystem::path& folder);
+    [[nodiscard]] static Result<DataLock> acquire(const std::filesystem::path& directory);
     // True if a process holds the lock. Changes no file, and does not make a concurrent acquire() fail.
-    [[nodiscard]] static bool is_held(const std::filesystem::path& folder);
+    [[nodiscard]] static bool is_held(const std::filesystem::path& directory);
     DataLock(DataLock&& other) noexcept;
     DataLock& operator=(DataLock&& other) noexcept;
     DataLock(const DataLock&) = delete;

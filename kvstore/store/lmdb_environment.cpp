@@ -41,30 +41,30 @@ Errc code_of(int rc) {
 }
 
 // Folders of the environments that this process has open.
-class OpenFolders {
+class OpenDirectories {
  public:
-    static OpenFolders& instance() {
-        static OpenFolders folders;
-        return folders;
+    static OpenDirectories& instance() {
+        static OpenDirectories directories;
+        return directories;
     }
-    [[nodiscard]] bool add(const std::string& folder) {
+    [[nodiscard]] bool add(const std::string& directory) {
         const std::lock_guard guard(mutex_);
-        return folders_.insert(folder).second;
+        return directories_.insert(directory).second;
     }
-    void remove(const std::string& folder) {
+    void remove(const std::string& directory) {
         const std::lock_guard guard(mutex_);
-        folders_.erase(folder);
+        directories_.erase(directory);
     }
 
  private:
     std::mutex mutex_;
-    std::set<std::string> folders_;
+    std::set<std::string> directories_;
 };
 
 }  // namespace
 
-void LmdbStore::Environment::register_folder(const std::string& canonical_path) {
-    const bool first = OpenFolders::instance().add(canonical_path);
+void LmdbStore::Environment::register_directory(const std::string& canonical_path) {
+    const bool first = OpenDirectories::instance().add(canonical_path);
     LOYAL_ASSERT(first, "an LMDB environment must be opened at most once per process");
     registered = canonical_path;
 }
@@ -78,7 +78,7 @@ LmdbStore::Environment::~Environment() {
         mdb_env_close(env);
     }
     if (!registered.empty()) {
-        OpenFolders::instance().remove(registered);
+        OpenDirectories::instance().remove(registered);
     }
 }
 

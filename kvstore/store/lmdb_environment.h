@@ -19,7 +19,7 @@ namespace loyal::kvstore {
 
 struct LmdbStore::Environment {
     std::string path;
-    std::string registered;  // in OpenFolders
+    std::string registered;  // in OpenDirectories
     MDB_env* env = nullptr;
     std::vector<MDB_dbi> tables;
     bool lazy = false;
@@ -39,7 +39,7 @@ struct LmdbStore::Environment {
     ~Environment();
 
     // Records that this process has the directory open, until this object is destroyed. Asserts that it was not open.
-    void register_folder(const std::string& canonical_path);
+    void register_directory(const std::string& canonical_path);
 
     [[nodiscard]] tl::unexpected<Error> error(int rc, const std::string& what) const;
     // A failed sync is never retried, whatever its cause, because the contents of the disk are unknown.

@@ -158,20 +158,20 @@ Result<void> open_environment(Environment& environment, const LmdbOptions& optio
     TRY(open_tables(environment, options.tables));
     TRY(watch_map(environment, map_bytes));
     if (is_new) {
-        TRY(sync_folder(options.path));
-        TRY(sync_folder_of(options.path));
+        TRY(sync_directory(options.path));
+        TRY(sync_directory_of(options.path));
     }
     return {};
 }
 
 }  // namespace
 
-tl::unexpected<Error> no_address_space(const std::filesystem::path& folder, std::size_t map_bytes) {
+tl::unexpected<Error> no_address_space(const std::filesystem::path& directory, std::size_t map_bytes) {
     rlimit limit{};
     const bool limited = ::getrlimit(RLIMIT_AS, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY;
     return fail(
         Errc::system,
-        "cannot map " + std::to_string(map_bytes >> 30U) + " GiB of virtual address space for " + folder.string() +
+        "cannot map " + std::to_string(map_bytes >> 30U) + " GiB of virtual address space for " + directory.string() +
             " (the mapping itself uses no memory): " +
             (limited ? "this process is limited to " + std::to_string(limit.rlim_cur >> 20U) +
                            " MiB; remove the limit (`ulimit -v unlimited`, or LimitAS=infinity in its "
@@ -181,7 +181,7 @@ tl::unexpected<Error> no_address_space(const std::filesystem::path& folder, std:
 
 Result<std::unique_ptr<LmdbStore>> LmdbStore::open(const LmdbOptions& options) {
     TRY(check_lmdb_library());
-    if (const auto made = make_folder(options.path, 0700); !made && made.error().code != Errc::conflict) {
+    if (const auto made = make_directory(options.path, 0700); !made && made.error().code != Errc::conflict) {
         return tl::unexpected(made.error());
     }
     std::error_code error;
@@ -190,7 +190,7 @@ Result<std::unique_ptr<LmdbStore>> LmdbStore::open(const LmdbOptions& options) {
         return fail(Errc::io, "cannot resolve the directory " + options.path.string() + ": " + error.message());
     }
     auto environment = std::make_unique<Environment>();
-    environment->register_folder(canonical.string());
+    environment->register_directory(canonical.string());
     environment->path = options.path.string();
     environment->lazy = options.lazy;
     TRY(open_environment(*environment, options));

@@ -16,8 +16,8 @@ constexpr off_t table_bytes_max = 64 << 10;
 
 }  // namespace
 
-Result<void> ReaderTable::show(const std::filesystem::path& folder) {
-    const std::filesystem::path name = folder / "lock.mdb";
+Result<void> ReaderTable::show(const std::filesystem::path& directory) {
+    const std::filesystem::path name = directory / "lock.mdb";
     if (::unlink(name.c_str()) != 0 && errno != ENOENT) {
         return fail_errno("cannot remove", name, errno);
     }

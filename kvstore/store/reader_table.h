@@ -18,9 +18,9 @@ class ReaderTable {
     ReaderTable& operator=(const ReaderTable&) = delete;
     ~ReaderTable() { hide(); }
 
-    // Creates lock.mdb in `folder`, replacing any leftover from an earlier process. Call it before LMDB opens the
+    // Creates lock.mdb in `directory`, replacing any leftover from an earlier process. Call it before LMDB opens the
     // environment.
-    [[nodiscard]] Result<void> show(const std::filesystem::path& folder);
+    [[nodiscard]] Result<void> show(const std::filesystem::path& directory);
     // Removes the symbolic link lock.mdb from the directory. Call it after LMDB has opened the environment.
     void hide() noexcept;
 

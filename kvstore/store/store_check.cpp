@@ -131,7 +131,7 @@ Result<ChildEnd> run_in_child(const std::function<void(const Say&)>& work,
 // ------------------------------------------------------------------------------------------------ structure
 
 Result<std::optional<std::string>> check_store_here(const StoreCheck& check) {
-    return walk_pages({check.folder / "data.mdb", check.tables, check.progress, check.look_only});
+    return walk_pages({check.directory / "data.mdb", check.tables, check.progress, check.look_only});
 }
 
 Result<std::optional<std::string>> check_store(const StoreCheck& check) {
@@ -200,17 +200,17 @@ struct ReadOnlyEnvironment {
 };
 
 // Errors that LMDB itself defines mean corruption; errno values mean a system error.
-tl::unexpected<Error> refused(int rc, const std::filesystem::path& folder) {
+tl::unexpected<Error> refused(int rc, const std::filesystem::path& directory) {
     const Errc code = rc == EACCES || rc == EPERM ? Errc::permission : rc > 0 ? Errc::io : Errc::corrupted;
-    return fail(code, folder.string() + ": " + mdb_strerror(rc));
+    return fail(code, directory.string() + ": " + mdb_strerror(rc));
 }
 
-Result<void> open_here(const std::filesystem::path& folder, const std::vector<std::string>& names,
+Result<void> open_here(const std::filesystem::path& directory, const std::vector<std::string>& names,
                        ReadOnlyEnvironment& opened) {
     std::error_code error;
-    const auto size = std::filesystem::file_size(folder / "data.mdb", error);
+    const auto size = std::filesystem::file_size(directory / "data.mdb", error);
     if (error) {
-        return fail(Errc::not_found, "cannot find " + (folder / "data.mdb").string());
+        return fail(Errc::not_found, "cannot find " + (directory / "data.mdb").string());
     }
     opened.tables.resize(names.size());
     if (size == 0) {
@@ -219,16 +219,16 @@ Result<void> open_here(const std::filesystem::path& folder, const std::vector<st
     int rc = mdb_env_create(&opened.env);
     if (rc == MDB_SUCCESS) {
         mdb_env_set_maxdbs(opened.env, static_cast<MDB_dbi>(names.size()));
-        rc = mdb_env_open(opened.env, folder.c_str(), MDB_RDONLY | MDB_NOLOCK | MDB_NOTLS, 0600);
+        rc = mdb_env_open(opened.env, directory.c_str(), MDB_RDONLY | MDB_NOLOCK | MDB_NOTLS, 0600);
         if (rc == ENOMEM) {
-            return no_address_space(folder, limits::lmdb_map_bytes);
+            return no_address_space(directory, limits::lmdb_map_bytes);
         }
     }
     if (rc == MDB_SUCCESS) {
         rc = mdb_txn_begin(opened.env, nullptr, MDB_RDONLY, &opened.txn);
     }
     if (rc != MDB_SUCCESS) {
-        return refused(rc, folder);
+        return refused(rc, directory);
     }
     for (std::size_t i = 0; i < names.size(); ++i) {
         MDB_dbi table = 0;
@@ -236,7 +236,7 @@ Result<void> open_here(const std::filesystem::path& folder, const std::vector<st
         if (rc == MDB_SUCCESS) {
             opened.tables[i] = table;
         } else if (rc != MDB_NOTFOUND) {
-            return refused(rc, folder);
+            return refused(rc, directory);
         }
     }
     return {};
@@ -325,11 +325,11 @@ class ReadOnlyStore final : public Store {
 
 }  // namespace
 
-Result<std::unique_ptr<Store>> open_read_only(const std::filesystem::path& folder,
+Result<std::unique_ptr<Store>> open_read_only(const std::filesystem::path& directory,
                                               const std::vector<std::string>& tables) {
     TRY(check_lmdb_library());
     auto store = std::make_unique<ReadOnlyStore>();
-    TRY(open_here(folder, tables, store->opened));
+    TRY(open_here(directory, tables, store->opened));
     return std::unique_ptr<Store>(std::move(store));
 }
 

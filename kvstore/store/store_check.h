@@ -34,7 +34,7 @@ struct ChildEnd {
 
 // ---- Types and functions for checking the page structure of an LMDB environment
 struct StoreCheck {
-    std::filesystem::path folder;     // The directory of the LMDB environment.
+    std::filesystem::path directory;  // The directory of the LMDB environment.
     std::vector<std::string> tables;  // Tables that must all exist, unless the environment has no tables at all.
     // Optional callback, called periodically in the parent with the number of records checked.
     std::function<void(std::uint64_t records)> progress;
@@ -48,7 +48,7 @@ struct StoreCheck {
 [[nodiscard]] Result<std::optional<std::string>> check_store_here(const StoreCheck& check);
 
 // Opens an LMDB environment read-only. A missing table appears empty, and every write fails with Errc::permission.
-[[nodiscard]] Result<std::unique_ptr<Store>> open_read_only(const std::filesystem::path& folder,
+[[nodiscard]] Result<std::unique_ptr<Store>> open_read_only(const std::filesystem::path& directory,
                                                             const std::vector<std::string>& tables);
 
 }  // namespace loyal::kvstore

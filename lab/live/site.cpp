@@ -117,7 +117,7 @@ Result<std::vector<std::string>> write_site(const std::filesystem::path& directo
     for (const std::string& name : names) {
         TRY(check_replaceable(directory / name));
     }
-    TRY(make_folders(directory));
+    TRY(make_directories(directory));
     for (std::size_t i = 0; i < chapters.size(); ++i) {
         Json listed = chapters;
         listed[i]["recordings"] = TRY(record_chapter(*live, chapters[i]));

@@ -15,11 +15,11 @@ namespace loyal::lab {
 
 namespace {
 
-void tidy_up(const std::filesystem::path& folder, bool keep) {
+void tidy_up(const std::filesystem::path& directory, bool keep) {
     constexpr int gone_within_ms = 5'000;
-    if (const auto cluster = config::load_cluster(folder / "cluster" / "cluster.toml")) {
+    if (const auto cluster = config::load_cluster(directory / "cluster" / "cluster.toml")) {
         for (const config::ReplicaEntry& entry : cluster->replicas) {
-            const auto process = config::find_replica(*cluster, config::in_folder(*cluster, entry));
+            const auto process = config::find_replica(*cluster, config::in_directory(*cluster, entry));
             if (process && process->signal(SIGKILL)) {
                 (void)process->wait_for_end(gone_within_ms);
             }
@@ -27,13 +27,13 @@ void tidy_up(const std::filesystem::path& folder, bool keep) {
     }
     if (!keep) {
         std::error_code ignored;
-        std::filesystem::remove_all(folder / "cluster", ignored);
-        std::filesystem::remove(folder, ignored);  // if nothing else is in it
+        std::filesystem::remove_all(directory / "cluster", ignored);
+        std::filesystem::remove(directory, ignored);  // if nothing else is in it
     }
 }
 
 // The child must survive signals to the lab's process group, and must not keep the lab's file descriptors open.
-[[noreturn]] void serve_as_janitor(int leash, const std::filesystem::path& folder, bool keep) {
+[[noreturn]] void serve_as_janitor(int leash, const std::filesystem::path& directory, bool keep) {
     ::setsid();
     sigset_t all;
     ::sigfillset(&all);
@@ -43,24 +43,24 @@ void tidy_up(const std::filesystem::path& folder, bool keep) {
     char nothing = 0;
     while (::read(STDIN_FILENO, &nothing, 1) < 0 && errno == EINTR) {
     }
-    tidy_up(folder, keep);
+    tidy_up(directory, keep);
     ::_exit(0);
 }
 
 }  // namespace
 
-Result<std::unique_ptr<Janitor>> Janitor::hire(const std::filesystem::path& folder, bool keep) {
+Result<std::unique_ptr<Janitor>> Janitor::hire(const std::filesystem::path& directory, bool keep) {
     int ends[2] = {-1, -1};
     const pid_t pid = ::pipe2(ends, O_CLOEXEC) == 0 ? ::fork() : -1;
     if (pid == 0) {
         ::close(ends[1]);
-        serve_as_janitor(ends[0], folder, keep);
+        serve_as_janitor(ends[0], directory, keep);
     }
     const int why = errno;
     ::close(ends[0]);
     if (pid < 0) {
         ::close(ends[1]);
-        tidy_up(folder, keep);
+        tidy_up(directory, keep);
         return fail(Errc::io, fmt::format("cannot start the lab's cleanup process: {}", std::strerror(why)));
     }
     return std::unique_ptr<Janitor>(new Janitor(pid, ends[1]));

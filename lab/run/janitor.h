@@ -14,9 +14,9 @@ namespace loyal::lab {
 
 class Janitor {
  public:
-    // Starts the cleanup process for the cluster in `folder`/cluster, which need not exist yet. If `keep` is true, the
-    // files are not removed.
-    [[nodiscard]] static Result<std::unique_ptr<Janitor>> hire(const std::filesystem::path& folder, bool keep);
+    // Starts the cleanup process for the cluster in `directory`/cluster, which need not exist yet. If `keep` is true,
+    // the files are not removed.
+    [[nodiscard]] static Result<std::unique_ptr<Janitor>> hire(const std::filesystem::path& directory, bool keep);
     ~Janitor();  // Blocks until the cleanup is complete.
     Janitor(const Janitor&) = delete;
     Janitor& operator=(const Janitor&) = delete;

@@ -50,14 +50,14 @@ Result<void> write_settings(config::Cluster& cluster, const ClusterShape& shape)
 
 Result<std::unique_ptr<LabCluster>> LabCluster::create(const Scenario& scenario, const RunOptions& options) {
     fs::path loyald = TRY(config::find_program("loyald"));
-    Result<fs::path> folder = options.folder;
-    if (options.folder.empty()) {
-        folder = make_scratch();
-        if (!folder) {
-            return tl::unexpected(folder.error());
+    Result<fs::path> directory = options.directory;
+    if (options.directory.empty()) {
+        directory = make_scratch();
+        if (!directory) {
+            return tl::unexpected(directory.error());
         }
     }
-    auto janitor = TRY(Janitor::hire(*folder, options.keep));
+    auto janitor = TRY(Janitor::hire(*directory, options.keep));
     config::InitOptions init;
     init.replicas = scenario.cluster.replicas;
     init.fault_model = scenario.cluster.fault_model;
@@ -68,10 +68,10 @@ Result<std::unique_ptr<LabCluster>> LabCluster::create(const Scenario& scenario,
     for (const std::string& person : scenario.workload.people) {
         init.clients.push_back({client_name_of(person), config::right_read | config::right_write});
     }
-    config::InitReport made = TRY(config::init_cluster(*folder / "cluster", init));
+    config::InitReport made = TRY(config::init_cluster(*directory / "cluster", init));
     TRY(write_settings(made.cluster, scenario.cluster));
     return std::unique_ptr<LabCluster>(
-        new LabCluster(std::move(*folder), std::move(janitor), std::move(made.cluster), std::move(loyald)));
+        new LabCluster(std::move(*directory), std::move(janitor), std::move(made.cluster), std::move(loyald)));
 }
 
 LabCluster::~LabCluster() {
@@ -92,7 +92,7 @@ Result<std::unique_ptr<client::Client>> LabCluster::open_client(const std::strin
 
 Result<void> LabCluster::start(std::uint16_t id) {
     config::ProcessHandle started =
-        TRY(config::start_replica(loyald_, cluster_, config::in_folder(cluster_, cluster_.replicas[id])));
+        TRY(config::start_replica(loyald_, cluster_, config::in_directory(cluster_, cluster_.replicas[id])));
     processes_.insert_or_assign(id, std::move(started));
     return {};
 }
@@ -198,7 +198,7 @@ void LabCluster::stop() {
             (void)process.wait_for_end(kill_grace_ms);
         }
         (void)process.reap();
-        config::remove_pid_file(config::in_folder(cluster_, cluster_.replicas[id]));
+        config::remove_pid_file(config::in_directory(cluster_, cluster_.replicas[id]));
     }
     processes_.clear();
 }

@@ -38,7 +38,7 @@ class LabCluster {
     LabCluster& operator=(const LabCluster&) = delete;
 
     [[nodiscard]] const config::Cluster& cluster() const { return cluster_; }
-    [[nodiscard]] const std::filesystem::path& folder() const { return folder_; }
+    [[nodiscard]] const std::filesystem::path& directory() const { return directory_; }
     // Opens a client that authenticates as `name`. The client "admin" has admin permission. The clients "default" and
     // "lab" and the scenario's scripted clients may read and write.
     [[nodiscard]] Result<std::unique_ptr<client::Client>> open_client(const std::string& name,
@@ -67,16 +67,16 @@ class LabCluster {
     void stop();
 
  private:
-    LabCluster(std::filesystem::path folder, std::unique_ptr<Janitor> janitor, config::Cluster cluster,
+    LabCluster(std::filesystem::path directory, std::unique_ptr<Janitor> janitor, config::Cluster cluster,
                std::filesystem::path loyald)
-        : folder_(std::move(folder)),
+        : directory_(std::move(directory)),
           janitor_(std::move(janitor)),
           cluster_(std::move(cluster)),
           loyald_(std::move(loyald)) {}
 
     [[nodiscard]] std::filesystem::path saved_path(std::uint16_t id) const;
 
-    std::filesystem::path folder_;
+    std::filesystem::path directory_;
     std::unique_ptr<Janitor> janitor_;
     config::Cluster cluster_;
     std::filesystem::path loyald_;

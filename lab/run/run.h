@@ -33,7 +33,7 @@ struct RunOptions {
     std::uint64_t seed = 0;
     // The directory in which a run on real processes creates its cluster. If empty, a new temporary directory is used.
     // The directory is removed after the run unless `keep` is set.
-    std::filesystem::path folder;
+    std::filesystem::path directory;
     bool keep = false;
     // Optional callback that receives frequent progress reports during the run.
     std::function<void(const Progress&)> progress;

@@ -10,9 +10,9 @@
 #include "config/data_directory.h"
 #include "kvstore/log/file_log_records.h"
 #include "kvstore/log/log_takeover.h"
+#include "replica/disk/directory_formats.h"
 #include "replica/disk/disk_reserve.h"
 #include "replica/disk/faulty_log_records.h"
-#include "replica/disk/folder_formats.h"
 
 namespace loyal::replica {
 namespace {
@@ -29,24 +29,24 @@ kvstore::LogOptions log_options(const config::Cluster& cluster, bool lost) {
     return options;
 }
 
-Result<std::unique_ptr<kvstore::LogRecords>> open_records(const fs::path& folder, bool lost) {
-    const bool begins_in_lmdb = !takes(FastPath::log_file) && !lost && !TRY(kvstore::FileLogRecords::is_in(folder));
-    if (begins_in_lmdb || kvstore::has_released_log(folder)) {
-        return kvstore::open_released_log(folder);
+Result<std::unique_ptr<kvstore::LogRecords>> open_records(const fs::path& directory, bool lost) {
+    const bool begins_in_lmdb = !takes(FastPath::log_file) && !lost && !TRY(kvstore::FileLogRecords::is_in(directory));
+    if (begins_in_lmdb || kvstore::has_released_log(directory)) {
+        return kvstore::open_released_log(directory);
     }
     kvstore::FileLogRecords::Options options;
     options.lost = lost;
-    return kvstore::FileLogRecords::open(folder, options);
+    return kvstore::FileLogRecords::open(directory, options);
 }
 
-StartResult<std::uint8_t> feature_version_of_folder(const fs::path& path) {
+StartResult<std::uint8_t> feature_version_of_directory(const fs::path& path) {
     return or_refuse(adopt_formats(path), FatalCode::data_foreign);
 }
 
 StartResult<void> read_log(const config::Cluster& cluster, OpenedData& data, bool lost) {
     data.log.reset();
     kvstore::LogOptions options = log_options(cluster, lost);
-    options.feature_version = TRY(feature_version_of_folder(data.path));
+    options.feature_version = TRY(feature_version_of_directory(data.path));
     options.raise_feature_version = [path = data.path](std::uint8_t feature_version) {
         return raise_formats(path, feature_version);
     };
@@ -81,9 +81,9 @@ void warn_of_damage(const std::vector<std::string>& damage, std::vector<std::str
 
 // Converts a log of release 0.1.0 when that is due. Returns true if that log was corrupt and has been moved aside.
 StartResult<bool> take_over_log(const config::Cluster& cluster, OpenedData& data) {
-    const fs::path folder = data.path / "log";
-    const std::uint8_t feature_version = TRY(feature_version_of_folder(data.path));
-    if (!kvstore::has_released_log(folder)) {
+    const fs::path directory = data.path / "log";
+    const std::uint8_t feature_version = TRY(feature_version_of_directory(data.path));
+    if (!kvstore::has_released_log(directory)) {
         return false;
     }
     const auto damage = TRY(find_corrupt_log(cluster, data.path, StoreAccess::repair));
@@ -91,8 +91,9 @@ StartResult<bool> take_over_log(const config::Cluster& cluster, OpenedData& data
         return false;  // A rollback to that release is still possible.
     }
     if (damage.empty()) {
-        const auto taken = kvstore::take_over_released_log(
-            folder, cluster.membership().context, log_options(cluster, false), [&] { return free_bytes(folder); });
+        const auto taken =
+            kvstore::take_over_released_log(directory, cluster.membership().context, log_options(cluster, false),
+                                            [&] { return free_bytes(directory); });
         if (!taken) {
             return refuse(taken.error());
         }
@@ -101,7 +102,7 @@ StartResult<bool> take_over_log(const config::Cluster& cluster, OpenedData& data
         if (taken->bytes_needed > 0) {
             data.warnings.push_back(
                 "the consensus log is still in the slower format of an earlier release; converting it needs " +
-                std::to_string((taken->bytes_needed >> 20U) + 1) + " MiB of free disk space in " + folder.string() +
+                std::to_string((taken->bytes_needed >> 20U) + 1) + " MiB of free disk space in " + directory.string() +
                 "; free some space and restart this replica");
         }
         return false;

@@ -1,7 +1,7 @@
 // Opens the consensus log and the state in a locked data directory, and deals with whatever is lost or corrupt in them.
 #pragma once
 
-#include "replica/disk/data_folder.h"
+#include "replica/disk/data_directory.h"
 
 namespace loyal::replica {
 

@@ -120,7 +120,7 @@ Result<void> replace_key_by_next(const fs::path& key, std::span<const crypto::Pu
         return fail(why.code, why.message + "; store the content of " + next.string() + " as " + key.string() +
                                   ", remove " + next.string() + ", and erase the old key");
     }
-    TRY(sync_folder_of(key));
+    TRY(sync_directory_of(key));
     const Result<void> erased = overwrite_key(old, key);
     if (!erased && is_link) {
         return tl::unexpected(not_erased(target, erased.error()));

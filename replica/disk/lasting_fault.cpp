@@ -22,7 +22,7 @@ Result<void> keep_fault(const std::filesystem::path& data, const faults::Fault& 
         return fail(Errc::io, "cannot remove " + path.string() + ": " + error.message());
     }
     if (!has(fault, faults::Special::acts_at_restart)) {
-        return removed ? sync_folder(data) : Result<void>();
+        return removed ? sync_directory(data) : Result<void>();
     }
     const std::string line = to_string(fault);
     return write_new_file(path, view_of(line), 0600);

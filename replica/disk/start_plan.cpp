@@ -8,14 +8,14 @@
 
 #include "base/files.h"
 #include "config/data_directory.h"
-#include "config/folder_feature_version.h"
+#include "config/directory_feature_version.h"
 #include "kvstore/log/consensus_log.h"
 #include "kvstore/log/file_log_records.h"
 #include "kvstore/log/log_takeover.h"
 #include "kvstore/store/lmdb_version.h"
 #include "kvstore/store/store_check.h"
-#include "replica/disk/folder_formats.h"
-#include "replica/disk/state_folder.h"
+#include "replica/disk/directory_formats.h"
+#include "replica/disk/state_directory.h"
 
 namespace loyal::replica {
 namespace {
@@ -92,7 +92,7 @@ StartResult<StartPlan> plan_init(const config::Cluster& cluster, const config::D
     const Result<void> fits = config::check_birth(path, birth);
     if (fits && config::holds_only_identity(path) &&
         (cluster.first_state_format() == consensus::StateFormat::tree ||
-         config::read_folder_feature_version(path) == 0)) {
+         config::read_directory_feature_version(path) == 0)) {
         return StartPlan{StartPlan::Step::keep};
     }
     if (!fits && fits.error().code == Errc::not_found) {

@@ -1,5 +1,5 @@
 // Decides what a start of loyald does with its data directory, without changing anything. A start carries the decisions
-// out (data_folder.h) and `loyald --check` prints them, so the two cannot disagree.
+// out (data_directory.h) and `loyald --check` prints them, so the two cannot disagree.
 #pragma once
 
 #include <cstdint>

@@ -22,12 +22,13 @@ std::size_t body_bytes_in(const consensus::PeerMessage& message) {
 
 // Returns true if the epoch-change certificate that added this key names a different data directory, and this directory
 // holds no votes from after that change.
-bool is_other_folder(const consensus::Membership& membership, const NodeOptions& options, consensus::Epoch voted_in) {
+bool is_other_directory(const consensus::Membership& membership, const NodeOptions& options,
+                        consensus::Epoch voted_in) {
     const crypto::PublicKey& key = membership.replicas[options.core.self.value];
     for (std::size_t ended = membership.handovers.size(); ended-- > voted_in.value;) {
         for (const consensus::Newcomer& newcomer : membership.handovers[ended]->decision.newcomers) {
             if (newcomer.key == key) {
-                return newcomer.folder != options.folder;
+                return newcomer.folder != options.directory;
             }
         }
     }
@@ -64,7 +65,7 @@ consensus::Recovered in_epoch(consensus::Recovered recovered, const consensus::M
     bool amnesiac = recovered.voting.amnesiac || !recovered.votes_lost.empty();
     if (is_guest) {
         recovered.votes_lost.clear();  // the log has written that itself
-    } else if (!amnesiac && is_other_folder(membership, options, consensus::epoch_of(recovered.voting.entered)) &&
+    } else if (!amnesiac && is_other_directory(membership, options, consensus::epoch_of(recovered.voting.entered)) &&
                consensus::RuleSet(options.core.rules_off).has("G8-folder")) {
         amnesiac = true;
         recovered.votes_lost = "its key became a member with another data folder";

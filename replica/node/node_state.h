@@ -38,7 +38,7 @@ struct NodeOptions {
     std::vector<consensus::Setting> timers = {};
     // Random ID of this replica's data directory (folder), generated when the directory was created. It distinguishes
     // two data directories that use the same replica key.
-    crypto::Digest folder = {};
+    crypto::Digest directory = {};
 };
 
 struct NodeState {

@@ -77,13 +77,13 @@ std::optional<consensus::Envelope> Reconfiguration::say_ready(const consensus::P
     }
     const std::uint64_t until_ms = std::max(state_.wall_ms, state_.executed_hlc.wall_ms()) + ready_for_ms;
     const consensus::Readiness* known = change.readiness(key->public_key());
-    if (known != nullptr && known->folder == state_.options.folder &&
+    if (known != nullptr && known->directory == state_.options.directory &&
         known->until.wall_ms() + ready_renewed_ms > until_ms) {
         return std::nullopt;
     }
 
     const kvstore::MembersStep ready{
-        kvstore::MembersStep::Kind::ready, {}, change.roster.id(), {}, state_.options.folder};
+        kvstore::MembersStep::Kind::ready, {}, change.roster.id(), {}, state_.options.directory};
     const consensus::EnvelopeContent content{
         key->public_key(), consensus::SessionId(1),         consensus::Seq(1), 1, consensus::Hlc(until_ms, 0),
         consensus::Seq(0), kvstore::encode_operation(ready)};

@@ -54,14 +54,14 @@ bool will_be_created(const fs::path& path, const fs::path& future_directory) {
 
 Result<void> check_appendable(const fs::path& file, const fs::path& future_directory) {
     std::error_code ignored;
-    const fs::path folder = file.has_parent_path() ? file.parent_path() : ".";
+    const fs::path directory = file.has_parent_path() ? file.parent_path() : ".";
     if (fs::is_directory(file, ignored) || will_be_created(file, future_directory)) {
         return fail_errno("cannot write to", file, EISDIR);
     }
-    if (will_be_created(folder, future_directory)) {
+    if (will_be_created(directory, future_directory)) {
         return {};
     }
-    if (::access((fs::exists(file, ignored) ? file : folder).c_str(), W_OK) != 0) {
+    if (::access((fs::exists(file, ignored) ? file : directory).c_str(), W_OK) != 0) {
         return fail_errno("cannot write to", file, errno);
     }
     return {};

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "config/local.h"
-#include "replica/disk/data_folder.h"
+#include "replica/disk/data_directory.h"
 #include "replica/links/http_access.h"
 
 namespace loyal::replica {

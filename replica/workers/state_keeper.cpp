@@ -42,8 +42,8 @@ StateKeeper::StateKeeper(KeeperOptions options, const kvstore::ConsensusLog& log
     : options_(std::move(options)),
       log_(log),
       tell_(std::move(tell)),
-      folder_(options_.setup),
-      recovery_(recovery_options(options_), log, folder_, *this),
+      directory_(options_.setup),
+      recovery_(recovery_options(options_), log, directory_, *this),
       upkeep_(recovery_, *this, options_.setup.checkpoints.formats.newest() == kvstore::StateFormat::tree) {}
 
 StateKeeper::~StateKeeper() = default;

@@ -27,7 +27,7 @@
 #include "kvstore/checkpoint/state_proof.h"
 #include "kvstore/log/consensus_log.h"
 #include "kvstore/state/reclaimer.h"
-#include "replica/disk/state_folder.h"
+#include "replica/disk/state_directory.h"
 #include "replica/state/state_recovery.h"
 #include "replica/state/state_upkeep.h"
 #include "replica/workers/proof_answers.h"
@@ -173,7 +173,7 @@ class StateKeeper final : private RecoveryListener, private UpkeepListener {
     const kvstore::ConsensusLog& log_;
     std::function<void(KeeperEvent)> tell_;
 
-    StateFolder folder_;
+    StateDirectory directory_;
     StateRecovery recovery_;
     StateUpkeep upkeep_;
     std::weak_ptr<kvstore::Store> store_;  // `recovery_` decides when the store is closed.

@@ -262,7 +262,7 @@ Result<bool> SimFileSystem::exists(const Path& path) {
     return names_.contains(path.filename());
 }
 
-Result<std::vector<std::string>> SimFileSystem::list(const Path& /*folder*/) {
+Result<std::vector<std::string>> SimFileSystem::list(const Path& /*directory*/) {
     std::vector<std::string> names;
     for (const auto& [name, inode] : names_) {
         names.push_back(name);
@@ -284,9 +284,9 @@ Result<bool> SimFileSystem::remove(const Path& path) {
     return error == 0 ? Result<bool>(true) : fail_errno("cannot remove", path, error);
 }
 
-Result<void> SimFileSystem::sync_folder(const Path& folder) {
+Result<void> SimFileSystem::sync_directory(const Path& directory) {
     if (is_killed() || fails_syncs_ || random_.chance(faults_.sync_ppm)) {
-        return fail_sync(folder, EIO);
+        return fail_sync(directory, EIO);
     }
     durable_names_ = names_;
     unsynced_names_.clear();
@@ -299,7 +299,7 @@ Result<void> SimFileSystem::ensure_file(const Path& path, ByteView /*content*/) 
         return {};
     }
     TRY(open(path, Access::create));
-    return sync_folder(path.parent_path());
+    return sync_directory(path.parent_path());
 }
 
 std::uint64_t SimFileSystem::used_bytes() const {

@@ -23,11 +23,11 @@ class SimFileSystem final : public kvstore::FileSystem {
 
     Result<Opened> open(const Path& path, Access access) override;
     Result<bool> exists(const Path& path) override;
-    Result<std::vector<std::string>> list(const Path& folder) override;
+    Result<std::vector<std::string>> list(const Path& directory) override;
     int rename(const Path& from, const Path& to) override;
     Result<bool> remove(const Path& path) override;
-    Result<void> sync_folder(const Path& folder) override;
-    Result<void> ensure_folder(const Path& /*folder*/) override { return {}; }
+    Result<void> sync_directory(const Path& directory) override;
+    Result<void> ensure_directory(const Path& /*directory*/) override { return {}; }
     Result<void> ensure_file(const Path& path, ByteView content) override;
 
     [[nodiscard]] std::uint64_t used_bytes() const;

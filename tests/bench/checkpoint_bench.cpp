@@ -38,20 +38,21 @@ T must(Result<T> result) {
     }
 }
 
-class Folder {
+class Directory {
  public:
-    Folder() : path_(std::filesystem::temp_directory_path() / ("loyal-bench-" + std::to_string(crypto::random_u64()))) {
+    Directory()
+        : path_(std::filesystem::temp_directory_path() / ("loyal-bench-" + std::to_string(crypto::random_u64()))) {
         std::filesystem::create_directories(path_);
         store = must(LmdbStore::open(
             {.path = path_ / "kv", .tables = StateMachine::state_tables(StateFormat::linked_tables), .lazy = true}));
     }
-    ~Folder() {
+    ~Directory() {
         store.reset();
         std::error_code ignored;
         std::filesystem::remove_all(path_, ignored);
     }
-    Folder(const Folder&) = delete;
-    Folder& operator=(const Folder&) = delete;
+    Directory(const Directory&) = delete;
+    Directory& operator=(const Directory&) = delete;
 
  private:
     std::filesystem::path path_;
@@ -93,15 +94,15 @@ void write_keys(LmdbStore& store, std::size_t first, std::size_t count, std::uin
 
 // One store for all: a million keys, executed up to the first checkpoint.
 LmdbStore& full_store() {
-    static Folder folder;
+    static Directory directory;
     static bool filled = false;
     if (!std::exchange(filled, true)) {
-        write_keys(*folder.store, 0, keys_stored, interval, 0, 1);
-        const auto checkpoints = must(Checkpoints::open(*folder.store, linked_options));
+        write_keys(*directory.store, 0, keys_stored, interval, 0, 1);
+        const auto checkpoints = must(Checkpoints::open(*directory.store, linked_options));
         while (must(checkpoints->work(step_records))) {
         }
     }
-    return *folder.store;
+    return *directory.store;
 }
 
 void linked_hit(benchmark::State& state) {
@@ -196,8 +197,8 @@ void build_state(benchmark::State& state) {
     const StateRoot target = from->roots().back();
     std::int64_t records = 0;
     for (auto _ : state) {
-        Folder folder;
-        const auto builder = must(StateBuilder::begin(*folder.store, linked_options, target));
+        Directory directory;
+        const auto builder = must(StateBuilder::begin(*directory.store, linked_options, target));
         for (Bucket bucket = 0; bucket < buckets; ++bucket) {
             const auto leaves = must(from->leaves(target.height, bucket));
             std::vector<LeafName> names;

@@ -47,8 +47,9 @@ class LoadedState {
  public:
     LoadedState(StateFormat format, std::size_t flush_bytes, std::uint64_t interval)
         : flush_bytes_(flush_bytes), interval_(interval) {
-        std::filesystem::create_directories(folder_);
-        store_ = checked(kvstore::LmdbStore::open({folder_ / "kv", kvstore::StateMachine::state_tables(format), true}));
+        std::filesystem::create_directories(directory_);
+        store_ =
+            checked(kvstore::LmdbStore::open({directory_ / "kv", kvstore::StateMachine::state_tables(format), true}));
         kvstore::StateMachineOptions options;
         options.clients[fixture_.client_id] = kvstore::client_with("bench", {}, kvstore::right_write);
         options.checkpoints = interval;
@@ -62,7 +63,7 @@ class LoadedState {
         machine_.reset();
         store_.reset();
         std::error_code ignored;
-        std::filesystem::remove_all(folder_, ignored);
+        std::filesystem::remove_all(directory_, ignored);
     }
     LoadedState(const LoadedState&) = delete;
     LoadedState& operator=(const LoadedState&) = delete;
@@ -109,7 +110,7 @@ class LoadedState {
     std::size_t flush_bytes_;
     std::uint64_t interval_;
     Fixture fixture_;
-    std::filesystem::path folder_ =
+    std::filesystem::path directory_ =
         std::filesystem::temp_directory_path() / ("loyal-bench-" + std::to_string(crypto::random_u64()));
     std::unique_ptr<kvstore::LmdbStore> store_;
     std::unique_ptr<kvstore::StateMachine> machine_;

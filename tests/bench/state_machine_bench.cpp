@@ -29,10 +29,10 @@ double processor_us() {
 class Machine {
  public:
     explicit Machine(const consensus::ClientId& client, std::uint64_t checkpoint_interval = 0)
-        : folder_(std::filesystem::temp_directory_path() / ("loyal-bench-" + std::to_string(crypto::random_u64()))) {
-        std::filesystem::create_directories(folder_);
+        : directory_(std::filesystem::temp_directory_path() / ("loyal-bench-" + std::to_string(crypto::random_u64()))) {
+        std::filesystem::create_directories(directory_);
         auto store = kvstore::LmdbStore::open(
-            {.path = folder_ / "kv", .tables = kvstore::StateMachine::state_tables(), .lazy = true});
+            {.path = directory_ / "kv", .tables = kvstore::StateMachine::state_tables(), .lazy = true});
         LOYAL_ASSERT(store.has_value(), "the benchmark's store opens");
         store_ = std::move(*store);
         kvstore::StateMachineOptions options;
@@ -46,7 +46,7 @@ class Machine {
         machine_.reset();
         store_.reset();
         std::error_code ignored;
-        std::filesystem::remove_all(folder_, ignored);
+        std::filesystem::remove_all(directory_, ignored);
     }
     Machine(const Machine&) = delete;
     Machine& operator=(const Machine&) = delete;
@@ -77,7 +77,7 @@ class Machine {
     [[nodiscard]] std::size_t overlay_bytes() const { return machine_->overlay_bytes(); }
 
  private:
-    std::filesystem::path folder_;
+    std::filesystem::path directory_;
     std::unique_ptr<kvstore::LmdbStore> store_;
     std::unique_ptr<kvstore::StateMachine> machine_;
 };

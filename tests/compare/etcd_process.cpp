@@ -42,9 +42,9 @@ std::uint16_t free_port() {
 
 std::optional<fs::path> EtcdProcess::installed() {
     const char* path = std::getenv("PATH");
-    std::istringstream folders(path == nullptr ? "/usr/bin" : path);
-    for (std::string folder; std::getline(folders, folder, ':');) {
-        const fs::path program = fs::path(folder) / "etcd";
+    std::istringstream directories(path == nullptr ? "/usr/bin" : path);
+    for (std::string directory; std::getline(directories, directory, ':');) {
+        const fs::path program = fs::path(directory) / "etcd";
         if (::access(program.c_str(), X_OK) == 0) {
             return program;
         }
@@ -71,7 +71,7 @@ bool EtcdProcess::start(const fs::path& program, int attempt) {
     // Nobody is its peer, so that address is only a name.
     const std::string peer_url = "http://127.0.0.1:1";
     process_ = std::make_unique<system_test::Process>(std::vector<std::string>{
-        program.string(), "--name", "compared", "--data-dir", folder_.path() / ("data-" + std::to_string(attempt)),
+        program.string(), "--name", "compared", "--data-dir", directory_.path() / ("data-" + std::to_string(attempt)),
         "--listen-client-urls", client_url, "--advertise-client-urls", client_url, "--listen-peer-urls",
         "http://127.0.0.1:0", "--initial-advertise-peer-urls", peer_url, "--initial-cluster", "compared=" + peer_url,
         // Alone it elects itself at once, and what is compared need not outlive a loss of power.

@@ -28,7 +28,7 @@ class EtcdProcess {
     bool start(const std::filesystem::path& program, int attempt);
     [[nodiscard]] bool answers() const;
 
-    kvstore::test::TemporaryFolder folder_;
+    kvstore::test::TemporaryDirectory directory_;
     std::uint16_t port_ = 0;
     std::unique_ptr<system_test::Process> process_;  // ends before the folder goes
 };

@@ -55,7 +55,7 @@ class BitFlips {
         : settings_(settings),
           report_(report),
           random_(settings.seed),
-          fleet_(settings.folder / "cluster", options()) {}
+          fleet_(settings.directory / "cluster", options()) {}
 
     void run(std::uint64_t flips) {
         fleet_.start_all();
@@ -102,7 +102,7 @@ class BitFlips {
 
     [[nodiscard]] std::pair<int, std::string> inspect(std::uint16_t victim) const {
         const system_test::Ran ran = system_test::run(
-            {(system_test::program_folder() / "loyal").string(), "inspect", fleet_.data(victim).string()});
+            {(system_test::program_directory() / "loyal").string(), "inspect", fleet_.data(victim).string()});
         return {ran.exit, ran.out + ran.error};
     }
     [[nodiscard]] std::uint16_t http_port(std::uint16_t victim) const {
@@ -306,7 +306,7 @@ class BitFlips {
             const auto [exit, text] = inspect(victim);
             note(exit == 0 ? "" : fmt::format("replica {}: damage is left: {}", victim, text.substr(0, 300)));
             repaired_ += damaged_[victim] && exit == 0 ? 1U : 0U;
-            damaged_folders_ += std::exchange(damaged_[victim], false) ? 1U : 0U;
+            damaged_directories_ += std::exchange(damaged_[victim], false) ? 1U : 0U;
         }
     }
 
@@ -354,9 +354,9 @@ class BitFlips {
                         states_, blocks_, records_, slowest_s_));
         report_.check(wrong_.empty(), fmt::format("{} wrong answers", wrong_.size()));
         report_.check(
-            damaged_folders_ > 0 && repaired_ == damaged_folders_,
+            damaged_directories_ > 0 && repaired_ == damaged_directories_,
             fmt::format("{} of {} damaged folders were repaired: inspection finds nothing, the state is the others'",
-                        repaired_, damaged_folders_));
+                        repaired_, damaged_directories_));
         report_.check(troubles_.empty(), "every flip in a record was noticed, every replica came back");
         for (std::size_t i = 0; i < std::min<std::size_t>(wrong_.size(), 10); ++i) {
             report_.line(wrong_[i]);
@@ -368,7 +368,7 @@ class BitFlips {
     std::mt19937_64 random_;
     Fleet fleet_;
     std::uint64_t rounds_ = 0, turn_ = 0, flips_ = 0, noticed_ = 0, dead_ = 0, crashed_ = 0, refused_ = 0,
-                  repaired_ = 0, damaged_folders_ = 0, rot_rounds_ = 0, states_ = 0, blocks_ = 0, records_ = 0;
+                  repaired_ = 0, damaged_directories_ = 0, rot_rounds_ = 0, states_ = 0, blocks_ = 0, records_ = 0;
     double slowest_s_ = 0;
     std::map<std::string, std::uint64_t> in_table_;
     std::map<std::uint16_t, bool> damaged_;

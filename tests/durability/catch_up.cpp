@@ -38,7 +38,7 @@ class CatchUp {
         : settings_(settings),
           report_(report),
           count_(keys),
-          fleet_(settings.folder / name, options(checkpoint_interval)) {}
+          fleet_(settings.directory / name, options(checkpoint_interval)) {}
 
     void run() {
         leave_behind();

@@ -30,10 +30,10 @@ constexpr double mib = 1024.0 * 1024.0;
 // Of the second half over the first: pages in which freed ones are listed come and go.
 constexpr double growth_max = 1.15;
 
-double on_disk_mib(const fs::path& folder) {
+double on_disk_mib(const fs::path& directory) {
     double sum = 0;
     std::error_code error;
-    for (auto entry = fs::recursive_directory_iterator(folder, error);
+    for (auto entry = fs::recursive_directory_iterator(directory, error);
          !error && entry != fs::recursive_directory_iterator(); entry.increment(error)) {
         struct stat status {};
         if (::stat(entry->path().c_str(), &status) == 0 && S_ISREG(status.st_mode)) {
@@ -47,7 +47,7 @@ void overwrite(const Settings& settings, Report& report) {
     const auto time = settings.full ? 300s : 24s;
     FleetOptions options;
     options.history_revisions = churned_keys;  // it fills up within the first samples
-    Fleet fleet(settings.folder / "cluster", options);
+    Fleet fleet(settings.directory / "cluster", options);
     fleet.start_all();
     const std::string settled = fleet.settle();
     report.check(settled.empty(), "four replicas, a checkpoint every 64 blocks " + settled);
@@ -55,25 +55,25 @@ void overwrite(const Settings& settings, Report& report) {
     Pump pump(fleet.open_client("default", 20'000), 64, 0, [](std::uint64_t i) {
         return kvstore::Put{bulk_key(i % churned_keys), bulk_value(i % churned_keys, i / churned_keys)};
     });
-    std::vector<double> folders;
+    std::vector<double> directories;
     report.line("    s  overwrites  height  stable  written MiB  data folder MiB  log MiB  state MiB");
     const auto begin = std::chrono::steady_clock::now();
     for (int i = 1; i <= samples; ++i) {
         const std::uint64_t goal = pump.done() + overwrites_per_sample_min;
         std::this_thread::sleep_for(time / samples);
         (void)system_test::eventually([&] { return pump.done() >= goal; });
-        folders.push_back(on_disk_mib(fleet.data(0)));
+        directories.push_back(on_disk_mib(fleet.data(0)));
         const nlohmann::json row = fleet.status()[0];
         const std::uint64_t done = pump.done();
         report.line(fmt::format(
             "{:5.0f}  {:10d}  {:6}  {:6}  {:11.1f}  {:15.1f}  {:7.1f}  {:9.1f}", seconds_since(begin), done,
             row.is_object() ? row["executed"].dump() : "-", row.is_object() ? row["stable_checkpoint"].dump() : "-",
-            static_cast<double>(done) * (64 + 256) / mib, folders.back(),
+            static_cast<double>(done) * (64 + 256) / mib, directories.back(),
             metric(port, "loyal_log_bytes").value_or(0) / mib, metric(port, "loyal_db_bytes").value_or(0) / mib));
     }
     pump.stop();
-    const double early = *std::max_element(folders.begin(), folders.begin() + samples / 2);
-    const double late = *std::max_element(folders.begin() + samples / 2, folders.end());
+    const double early = *std::max_element(directories.begin(), directories.begin() + samples / 2);
+    const double late = *std::max_element(directories.begin() + samples / 2, directories.end());
     const nlohmann::json row = fleet.status()[0];
     const bool stable = row.is_object() && row["stable_checkpoint"].is_number() && row["stable_checkpoint"] > 0;
     const double written = static_cast<double>(pump.done()) * (64 + 256) / mib;
@@ -94,7 +94,7 @@ void largest_blocks(const Settings& settings, Report& report) {
     FleetOptions options;
     options.checkpoint_interval = 32;
     options.log_quota_bytes = config::log_quota_bytes_min(options.checkpoint_interval);
-    Fleet fleet(settings.folder / "largest", options);
+    Fleet fleet(settings.directory / "largest", options);
     fleet.start_all();
     const std::string settled = fleet.settle();
     const std::uint64_t count = 400;

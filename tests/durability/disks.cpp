@@ -42,10 +42,10 @@ Result<void> run_program(const std::string& name, std::vector<std::string> argum
 
 std::optional<std::string> find_program(const std::string& name) {
     const char* path = std::getenv("PATH");
-    std::istringstream folders(std::string(path == nullptr ? "" : path) + ":/usr/sbin:/sbin:/usr/bin:/bin");
-    for (std::string folder; std::getline(folders, folder, ':');) {
-        const std::string candidate = folder + "/" + name;
-        if (!folder.empty() && ::access(candidate.c_str(), X_OK) == 0) {
+    std::istringstream directories(std::string(path == nullptr ? "" : path) + ":/usr/sbin:/sbin:/usr/bin:/bin");
+    for (std::string directory; std::getline(directories, directory, ':');) {
+        const std::string candidate = directory + "/" + name;
+        if (!directory.empty() && ::access(candidate.c_str(), X_OK) == 0) {
             return candidate;
         }
     }
@@ -90,13 +90,13 @@ Result<void> Ext4Disk::unmount() const {
 }
 
 Result<void> Ext4Disk::cut() const {
-    const int folder = ::open(at_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (folder < 0) {
+    const int directory = ::open(at_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (directory < 0) {
         return fail(Errc::io, fmt::format("cannot open {}: {}", at_.string(), std::strerror(errno)));
     }
-    const int done = ::ioctl(folder, ext4_ioc_shutdown, &ext4_shutdown_no_log_flush);
+    const int done = ::ioctl(directory, ext4_ioc_shutdown, &ext4_shutdown_no_log_flush);
     const int error = errno;
-    ::close(folder);
+    ::close(directory);
     if (done != 0) {
         return fail(Errc::io, fmt::format("EXT4_IOC_SHUTDOWN: {}", std::strerror(error)));
     }

@@ -25,23 +25,24 @@ constexpr std::uint64_t status_timeout_ms = 1'000;
     throw std::runtime_error(what + ": " + error.message);
 }
 
-config::Cluster make_cluster(const fs::path& folder, const FleetOptions& options, system_test::ReservedPorts& ports) {
+config::Cluster make_cluster(const fs::path& directory, const FleetOptions& options,
+                             system_test::ReservedPorts& ports) {
     config::InitOptions init;
     init.replicas = options.replicas;
     init.fault_model = options.fault_model;
     init.base_port = 0;
     init.experiments = true;
     init.state_format = Fleet::state_format;
-    Result<config::InitReport> made = config::init_cluster(folder, init);
+    Result<config::InitReport> made = config::init_cluster(directory, init);
     if (!made) {
         cannot("a cluster cannot be made", made.error());
     }
     config::Cluster cluster = std::move(made->cluster);
     if (!ports.reserve(config::render_cluster(cluster))) {
-        for (const auto& entry : fs::directory_iterator(folder)) {
+        for (const auto& entry : fs::directory_iterator(directory)) {
             fs::remove_all(entry);
         }
-        return make_cluster(folder, options, ports);
+        return make_cluster(directory, options, ports);
     }
     cluster.checkpoint_interval = options.checkpoint_interval;
     cluster.history_revisions = options.history_revisions;
@@ -51,8 +52,8 @@ config::Cluster make_cluster(const fs::path& folder, const FleetOptions& options
     cluster.timers.progress_min_ms = options.progress_min_ms;
     cluster.timers.tenure_ms = options.tenure_ms;
     cluster.timers.recovery_rotation_ms = options.recovery_rotation_ms;
-    std::ofstream(folder / "cluster.toml", std::ios::binary | std::ios::trunc) << config::render_cluster(cluster);
-    Result<config::Cluster> read = config::load_cluster(folder);
+    std::ofstream(directory / "cluster.toml", std::ios::binary | std::ios::trunc) << config::render_cluster(cluster);
+    Result<config::Cluster> read = config::load_cluster(directory);
     if (!read) {
         cannot("the cluster file", read.error());
     }
@@ -69,10 +70,10 @@ std::string tail_of(const std::string& text, std::size_t lines) {
 
 }  // namespace
 
-Fleet::Fleet(const fs::path& folder, FleetOptions options)
-    : cluster_(make_cluster(folder, options, reserved_ports_)),
+Fleet::Fleet(const fs::path& directory, FleetOptions options)
+    : cluster_(make_cluster(directory, options, reserved_ports_)),
       options_(std::move(options)),
-      loyald_(system_test::program_folder() / "loyald") {
+      loyald_(system_test::program_directory() / "loyald") {
     for (std::uint16_t id = 0; options_.data && id < size(); ++id) {
         if (const auto born = config::write_birth(data(id), {cluster_.cluster_id, id}); !born) {
             cannot("a data folder cannot be made", born.error());

@@ -44,7 +44,7 @@ class Fleet {
     static inline consensus::StateFormat state_format = config::InitOptions().state_format;
 
     // Throws std::runtime_error when the cluster cannot be made: nothing can be tested then.
-    Fleet(const std::filesystem::path& folder, FleetOptions options);
+    Fleet(const std::filesystem::path& directory, FleetOptions options);
     ~Fleet();
     Fleet(const Fleet&) = delete;
     Fleet& operator=(const Fleet&) = delete;

@@ -77,18 +77,18 @@ class FullDisks {
             return;
         }
         FleetOptions options;
-        const fs::path folder = settings_.folder;
+        const fs::path directory = settings_.directory;
         for (std::uint16_t id = 0; id < options.replicas; ++id) {
-            const fs::path disk = folder / fmt::format("disk-{}", id);
+            const fs::path disk = directory / fmt::format("disk-{}", id);
             if (const auto mounted = mount_tmpfs(disk, disk_bytes); !mounted) {
                 report_.skip(mounted.error().message);
                 return;
             }
             ballast_.emplace_back(disk);
-            switches_.push_back(std::make_unique<SwitchFile>(folder / fmt::format("switch-{}", id)));
+            switches_.push_back(std::make_unique<SwitchFile>(directory / fmt::format("switch-{}", id)));
         }
-        options.data = [folder](std::uint16_t id) { return folder / fmt::format("disk-{}", id) / "data"; };
-        fleet_ = std::make_unique<Fleet>(folder / "cluster", options);
+        options.data = [directory](std::uint16_t id) { return directory / fmt::format("disk-{}", id) / "data"; };
+        fleet_ = std::make_unique<Fleet>(directory / "cluster", options);
         for (std::uint16_t id = 0; id < fleet_->size(); ++id) {
             fleet_->start(id, switches_[id]->environment());
         }
@@ -102,7 +102,7 @@ class FullDisks {
         no_space_for_a_copy();
         fleet_.reset();
         for (std::uint16_t id = 0; id < options.replicas; ++id) {
-            (void)unmount(folder / fmt::format("disk-{}", id));
+            (void)unmount(directory / fmt::format("disk-{}", id));
         }
     }
 
@@ -393,7 +393,7 @@ class FullDisks {
                                   count, slowest_s * 1e3));
         const auto begin = std::chrono::steady_clock::now();
         const system_test::Ran ran =
-            system_test::run({(system_test::program_folder() / "loyal").string(), "--cluster",
+            system_test::run({(system_test::program_directory() / "loyal").string(), "--cluster",
                               fleet_->cluster().directory.string(), "put", "refused-by-tool", "no"});
         if (ran.exit == exit_not_applied) {
             refused_.emplace_back("refused-by-tool");

@@ -33,14 +33,14 @@ bool starts(KillRole role) {
 
 std::string kind_of(const KillSwitch& hit) {
     const std::string file = static_cast<const char*>(hit.hit_file);
-    const char* folder = file.find("/log/") != std::string::npos     ? "log"
-                         : file.find("/state.") != std::string::npos ? "state"
-                                                                     : "other";
+    const char* directory = file.find("/log/") != std::string::npos     ? "log"
+                            : file.find("/state.") != std::string::npos ? "state"
+                                                                        : "other";
     switch (hit.hit_call) {
-        case call_sync: return fmt::format("{} sync", folder);
-        case call_truncate: return fmt::format("{} truncate", folder);
+        case call_sync: return fmt::format("{} sync", directory);
+        case call_truncate: return fmt::format("{} truncate", directory);
         case call_rename: return "rename";
-        default: return fmt::format("{} write", folder);
+        default: return fmt::format("{} write", directory);
     }
 }
 
@@ -62,12 +62,12 @@ KillSums& KillSums::operator+=(const KillSums& more) {
     return *this;
 }
 
-KillLane::KillLane(const std::filesystem::path& folder) {
+KillLane::KillLane(const std::filesystem::path& directory) {
     FleetOptions options;
     options.checkpoint_interval = checkpoint_interval;
-    fleet_ = std::make_unique<Fleet>(folder / "cluster", options);
+    fleet_ = std::make_unique<Fleet>(directory / "cluster", options);
     for (std::uint16_t id = 0; id < fleet_->size(); ++id) {
-        switches_.push_back(std::make_unique<SwitchFile>(folder / fmt::format("switch-{}", id)));
+        switches_.push_back(std::make_unique<SwitchFile>(directory / fmt::format("switch-{}", id)));
         start(id);
     }
     client_ = fleet_->open_client("default", 20'000);

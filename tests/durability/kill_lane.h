@@ -48,7 +48,7 @@ struct KillSums {
 class KillLane {
  public:
     // Makes a cluster below the folder and waits until it is at rest.
-    explicit KillLane(const std::filesystem::path& folder);
+    explicit KillLane(const std::filesystem::path& directory);
     KillLane(const KillLane&) = delete;
     KillLane& operator=(const KillLane&) = delete;
 

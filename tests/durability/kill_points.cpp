@@ -123,7 +123,7 @@ class Board {
 // On a thread of its own, which its processes end with.
 void run_lane(std::size_t number, const Settings& settings, Board& board) {
     try {
-        KillLane lane(settings.folder / fmt::format("lane-{}", number));
+        KillLane lane(settings.directory / fmt::format("lane-{}", number));
         if (number == 0) {
             std::vector<CallCounts> counts;
             for (const Sweep& sweep : sweeps) {
@@ -167,7 +167,7 @@ void kill_points(const Settings& settings, Report& report) {
     Board board(report);
     std::vector<std::thread> lanes;
     for (std::size_t i = 0; i < (settings.full ? lanes_full : lanes_short); ++i) {
-        std::filesystem::create_directories(settings.folder / fmt::format("lane-{}", i));
+        std::filesystem::create_directories(settings.directory / fmt::format("lane-{}", i));
         lanes.emplace_back([&settings, &board, i] { run_lane(i, settings, board); });
     }
     for (std::thread& lane : lanes) {

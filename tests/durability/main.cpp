@@ -58,7 +58,7 @@ void run_part(const Part& part, Settings settings, const std::filesystem::path& 
     report.begin(part.name, part.what);
     try {
         const Scratch scratch(parent);
-        settings.folder = scratch.path();
+        settings.directory = scratch.path();
         part.run(settings, report);
     } catch (const std::exception& error) {
         report.check(false, fmt::format("{}: {}", part.name, error.what()));
@@ -73,10 +73,10 @@ int main(int count, char** words) {
     Settings settings;
     settings.seed = loyal::system_test::test_seed();
     std::vector<std::string> chosen;
-    std::string folder = std::filesystem::temp_directory_path().string();
+    std::string directory = std::filesystem::temp_directory_path().string();
     app.add_flag("--long", settings.full, "Run every part at full length (default: a short run of each)");
     app.add_option("--seed", settings.seed, "Seed of all random choices (default: $LOYAL_TEST_SEED, or 1)");
-    app.add_option("--folder", folder, "For clusters and disks")->check(CLI::ExistingDirectory);
+    app.add_option("--folder", directory, "For clusters and disks")->check(CLI::ExistingDirectory);
     app.add_option_function<unsigned>(
            "--state-format",
            [](unsigned format) { loyal::durability::Fleet::state_format = loyal::consensus::StateFormat(format); },
@@ -103,7 +103,7 @@ int main(int count, char** words) {
     Report report;
     for (const Part& part : parts) {
         if (chosen.empty() || std::find(chosen.begin(), chosen.end(), part.name) != chosen.end()) {
-            run_part(part, settings, folder, report);
+            run_part(part, settings, directory, report);
         }
     }
     return report.finish();

@@ -1,5 +1,5 @@
-// The parts of the durability test. Each makes its clusters below `folder`, says what it did and what it measured, and
-// leaves nothing behind. Single-threaded: one at a time.
+// The parts of the durability test. Each makes its clusters below `directory`, says what it did and what it measured,
+// and leaves nothing behind. Single-threaded: one at a time.
 #pragma once
 
 #include <cstdint>
@@ -12,7 +12,7 @@ namespace loyal::durability {
 struct Settings {
     bool full = false;  // the figures of the documentation, not CI's few
     std::uint64_t seed = 1;
-    std::filesystem::path folder;
+    std::filesystem::path directory;
 };
 
 void power_cuts(const Settings& settings, Report& report);

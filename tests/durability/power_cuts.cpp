@@ -72,7 +72,7 @@ class PowerCuts {
 
  private:
     bool prepare() {
-        Result<std::unique_ptr<PoweredFleet>> made = PoweredFleet::make(settings_.folder / "power");
+        Result<std::unique_ptr<PoweredFleet>> made = PoweredFleet::make(settings_.directory / "power");
         if (!made) {
             report_.skip(made.error().message);
             return false;
@@ -165,7 +165,7 @@ class LyingDisks {
     LyingDisks(const Settings& settings, Report& report) : settings_(settings), report_(report) {}
 
     void run() {
-        Result<std::unique_ptr<PoweredFleet>> made = PoweredFleet::make(settings_.folder / "lying");
+        Result<std::unique_ptr<PoweredFleet>> made = PoweredFleet::make(settings_.directory / "lying");
         if (!made) {
             report_.skip(made.error().message);
             return;
@@ -173,7 +173,7 @@ class LyingDisks {
         powered_ = std::move(*made);
         Fleet& fleet = powered_->fleet();
         for (std::uint16_t id = 0; id < fleet.size(); ++id) {
-            switches_.push_back(std::make_unique<SwitchFile>(settings_.folder / fmt::format("switch-{}", id)));
+            switches_.push_back(std::make_unique<SwitchFile>(settings_.directory / fmt::format("switch-{}", id)));
             fleet.start(id, switches_[id]->environment());
         }
         std::string trouble = fleet.settle();

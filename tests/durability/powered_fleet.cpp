@@ -12,13 +12,13 @@ namespace {
 
 constexpr std::uint64_t image_bytes = 512U << 20U;  // sparse
 
-fs::path disk_at(const fs::path& folder, std::uint16_t id) {
-    return folder / fmt::format("disk-{}", id);
+fs::path disk_at(const fs::path& directory, std::uint16_t id) {
+    return directory / fmt::format("disk-{}", id);
 }
 
 }  // namespace
 
-Result<std::unique_ptr<PoweredFleet>> PoweredFleet::make(const fs::path& folder) {
+Result<std::unique_ptr<PoweredFleet>> PoweredFleet::make(const fs::path& directory) {
     TRY(enter_private_mounts());
     for (const char* program : {"mkfs.ext4", "e2fsck", "mount"}) {
         if (!find_program(program)) {
@@ -27,16 +27,16 @@ Result<std::unique_ptr<PoweredFleet>> PoweredFleet::make(const fs::path& folder)
     }
     std::unique_ptr<PoweredFleet> made(new PoweredFleet);
     FleetOptions options;
-    fs::create_directories(folder);
+    fs::create_directories(directory);
     for (std::uint16_t id = 0; id < options.replicas; ++id) {
-        Ext4Disk disk = TRY(Ext4Disk::make(folder / fmt::format("{}.img", id), disk_at(folder, id), image_bytes));
+        Ext4Disk disk = TRY(Ext4Disk::make(directory / fmt::format("{}.img", id), disk_at(directory, id), image_bytes));
         if (const auto mounted = disk.mount(); !mounted) {
             return fail(mounted.error().code, "no loop device can be mounted here: " + mounted.error().message);
         }
         made->disks_.push_back(std::move(disk));
     }
-    options.data = [folder](std::uint16_t id) { return disk_at(folder, id) / "data"; };
-    made->fleet_ = std::make_unique<Fleet>(folder / "cluster", options);
+    options.data = [directory](std::uint16_t id) { return disk_at(directory, id) / "data"; };
+    made->fleet_ = std::make_unique<Fleet>(directory / "cluster", options);
     ::sync();  // the birth records are from before the first cut
     return made;
 }

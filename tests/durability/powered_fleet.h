@@ -14,7 +14,7 @@ namespace loyal::durability {
 class PoweredFleet {
  public:
     // Makes and mounts the disks below the folder; starts nobody. The error says why that cannot be done here.
-    [[nodiscard]] static Result<std::unique_ptr<PoweredFleet>> make(const std::filesystem::path& folder);
+    [[nodiscard]] static Result<std::unique_ptr<PoweredFleet>> make(const std::filesystem::path& directory);
     ~PoweredFleet();
     PoweredFleet(const PoweredFleet&) = delete;
     PoweredFleet& operator=(const PoweredFleet&) = delete;

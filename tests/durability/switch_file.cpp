@@ -37,7 +37,7 @@ void SwitchFile::arm(std::uint64_t n, KillHow how, FileCall only) const {
 }
 
 Environment SwitchFile::environment() const {
-    return {{"LD_PRELOAD", (system_test::program_folder() / "loyal_kill_switch.so").string()},
+    return {{"LD_PRELOAD", (system_test::program_directory() / "loyal_kill_switch.so").string()},
             {kill_switch_variable, path_.string()}};
 }
 

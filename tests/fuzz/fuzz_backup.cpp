@@ -29,8 +29,8 @@ void require(bool holds) {
 
 std::filesystem::path scratch() {
     const bool in_memory = ::access("/dev/shm", W_OK) == 0;
-    const std::filesystem::path folder = in_memory ? "/dev/shm" : std::filesystem::temp_directory_path();
-    return folder / ("loyal-fuzz-backup-" + std::to_string(::getpid()));
+    const std::filesystem::path directory = in_memory ? "/dev/shm" : std::filesystem::temp_directory_path();
+    return directory / ("loyal-fuzz-backup-" + std::to_string(::getpid()));
 }
 
 void write_raw(const std::filesystem::path& path, ByteView bytes) {

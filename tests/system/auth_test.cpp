@@ -50,7 +50,7 @@ TEST(Auth, rights_survive_a_restart_of_everybody_and_a_removed_client_is_turned_
 TEST(Auth, a_removed_client_that_is_added_again_gets_a_new_key_and_the_old_one_stays_worthless) {
     ClusterOfProcesses cluster;
     cluster.up();
-    const auto keys = cluster.folder() / "keys";
+    const auto keys = cluster.directory() / "keys";
     ASSERT_EQ(cluster.loyal({"auth", "add-client", "alice", "--rights", "rw"}).exit, 0);
     std::filesystem::copy_file(keys / "client-alice.key", cluster.path("leaked.key"));
     ASSERT_EQ(cluster.loyal({"auth", "remove-client", "alice"}).exit, 0);
@@ -65,7 +65,7 @@ TEST(Auth, a_removed_client_that_is_added_again_gets_a_new_key_and_the_old_one_s
 TEST(Auth, a_refused_client_leaves_no_key_behind) {
     ClusterOfProcesses cluster;
     cluster.up();
-    const auto keys = cluster.folder() / "keys";
+    const auto keys = cluster.directory() / "keys";
     const auto files = [&] {
         return std::distance(std::filesystem::directory_iterator(keys), std::filesystem::directory_iterator());
     };

@@ -26,21 +26,21 @@ std::string numbered(int count) {
 // A second cluster, which ends with the test.
 class OtherCluster {
  public:
-    explicit OtherCluster(std::string folder) : folder_(std::move(folder)) {}
+    explicit OtherCluster(std::string directory) : directory_(std::move(directory)) {}
     ~OtherCluster() { (void)loyal({"cluster", "down", "--timeout", "5s"}); }
     OtherCluster(const OtherCluster&) = delete;
     OtherCluster& operator=(const OtherCluster&) = delete;
     [[nodiscard]] Ran loyal(const std::vector<std::string>& words) const {
-        std::vector<std::string> command = {(program_folder() / "loyal").string(), "--cluster", folder_};
+        std::vector<std::string> command = {(program_directory() / "loyal").string(), "--cluster", directory_};
         command.insert(command.end(), words.begin(), words.end());
         return run(command);
     }
     [[nodiscard]] std::string log_of(int id) const {
-        return read_text(fs::path(folder_) / "run" / ("replica-" + std::to_string(id) + ".log"));
+        return read_text(fs::path(directory_) / "run" / ("replica-" + std::to_string(id) + ".log"));
     }
 
  private:
-    std::string folder_;
+    std::string directory_;
 };
 
 TEST(BackupAndRestore, a_dash_streams_to_a_pipe_and_a_broken_pipe_is_an_error) {
@@ -49,7 +49,7 @@ TEST(BackupAndRestore, a_dash_streams_to_a_pipe_and_a_broken_pipe_is_an_error) {
     ASSERT_EQ(cluster.loyal({"put", "k", "--value-file", "-"}, "v").exit, 0);
     const auto in_shell = [&cluster](const std::string& line) {
         return run({"/bin/bash", "-c", R"(set -o pipefail; cd "$1"; loyal() { "$0" --cluster "$PWD" "$@"; }; )" + line,
-                    (program_folder() / "loyal").string(), cluster.folder().string()});
+                    (program_directory() / "loyal").string(), cluster.directory().string()});
     };
     EXPECT_EQ(in_shell("loyal export - | cat").out, "k\tv\n");
     const Ran taken = in_shell("loyal backup - | cat > piped.lkv && loyal backup verify piped.lkv -w json");
@@ -62,7 +62,7 @@ TEST(BackupAndRestore, a_dash_streams_to_a_pipe_and_a_broken_pipe_is_an_error) {
         EXPECT_EQ(broken.exit, 7) << command;
         EXPECT_THAT(broken.error, HasSubstr("Broken pipe"));
     }
-    EXPECT_FALSE(fs::exists(cluster.folder() / "-"));
+    EXPECT_FALSE(fs::exists(cluster.directory() / "-"));
 }
 
 TEST(BackupAndRestore, of_a_cluster_under_load_gives_another_one_with_all_its_data) {
@@ -91,11 +91,11 @@ TEST(BackupAndRestore, of_a_cluster_under_load_gives_another_one_with_all_its_da
     EXPECT_GE(facts["keys"], 1'000);
     EXPECT_EQ(cluster.loyal({"backup", file}).exit, 2) << "it exists";
 
-    const std::string folder = cluster.path("restored");
-    const Ran made =
-        run({(program_folder() / "loyal").string(), "restore", file, "--replicas", "4", folder, "--base-port", "0"});
+    const std::string directory = cluster.path("restored");
+    const Ran made = run(
+        {(program_directory() / "loyal").string(), "restore", file, "--replicas", "4", directory, "--base-port", "0"});
     ASSERT_EQ(made.exit, 0) << made.error;
-    const OtherCluster restored(folder);
+    const OtherCluster restored(directory);
     const Ran up = restored.loyal({"cluster", "up"});
     ASSERT_EQ(up.exit, 0) << up.out << up.error << restored.log_of(0);
     EXPECT_EQ(restored.loyal({"export", "--prefix", "user/"}).out, before);
@@ -129,10 +129,10 @@ TEST(BackupAndRestore, lose_nothing_that_was_acknowledged_and_give_no_number_twi
         json::parse(cluster.loyal({"put", "important", "later", "-w", "json"}).out)["revision"].get<std::uint64_t>();
     ASSERT_EQ(cluster.loyal({"lock", "job", "--", "true"}).out, "2\n");
 
-    const std::string folder = cluster.path("restored");
-    const Ran made = run({(program_folder() / "loyal").string(), "restore", file, folder, "--base-port", "0"});
+    const std::string directory = cluster.path("restored");
+    const Ran made = run({(program_directory() / "loyal").string(), "restore", file, directory, "--base-port", "0"});
     ASSERT_EQ(made.exit, 0) << made.error;
-    const OtherCluster restored(folder);
+    const OtherCluster restored(directory);
     const Ran up = restored.loyal({"cluster", "up"});
     ASSERT_EQ(up.exit, 0) << up.out << up.error << restored.log_of(0);
     EXPECT_EQ(restored.loyal({"get", "important"}).out, "yes");

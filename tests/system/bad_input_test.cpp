@@ -25,7 +25,7 @@ std::string replaced(const std::string& text, const std::string& pattern, const 
 
 // Exit code 2 from loyald and loyal alike, with `words` in the message.
 void expect_refused(const ClusterOfProcesses& cluster, const std::string& file, const std::string& words) {
-    write_text(cluster.folder() / "cluster.toml", file);
+    write_text(cluster.directory() / "cluster.toml", file);
     const Ran replica = cluster.start_loyald(0)->finish();
     EXPECT_EQ(replica.exit, 2) << replica.error;
     EXPECT_THAT(replica.error, HasSubstr(words));
@@ -37,7 +37,7 @@ void expect_refused(const ClusterOfProcesses& cluster, const std::string& file, 
 
 TEST(BadInput, a_cluster_file_that_makes_no_sense_is_refused_by_name) {
     const ClusterOfProcesses cluster;
-    const std::string good = read_text(cluster.folder() / "cluster.toml");
+    const std::string good = read_text(cluster.directory() / "cluster.toml");
     expect_refused(cluster, replaced(good, "\nid = 1\n", "\nid = 2\n"), "id");
     expect_refused(cluster, replaced(good, "\nreplicas = 4", "\nreplicas = 5"), "replicas");
     expect_refused(cluster, replaced(good, "\nexperiments = ", "\nexperimentz = "), "experimentz");
@@ -52,7 +52,7 @@ TEST(BadInput, a_cluster_file_that_makes_no_sense_is_refused_by_name) {
     expect_refused(cluster, "", "cluster.toml");
     // Another key in the file makes it another cluster.
     expect_refused(cluster, replaced(good, "rights = \\[\"read\", \"write\"\\]", "rights = [\"read\"]"), "id");
-    write_text(cluster.folder() / "cluster.toml", good);
+    write_text(cluster.directory() / "cluster.toml", good);
     EXPECT_EQ(cluster.loyal({"cluster", "up"}).exit, 0) << "the good file still is";
 }
 
@@ -75,7 +75,7 @@ TEST(BadInput, a_word_that_is_no_choice_is_named_with_those_that_are) {
 
 TEST(BadInput, a_replica_key_is_refused_when_others_can_read_it_or_it_is_missing_or_another_replicas) {
     const ClusterOfProcesses cluster;
-    const fs::path key = cluster.folder() / "keys" / "replica-0.key";
+    const fs::path key = cluster.directory() / "keys" / "replica-0.key";
     fs::permissions(key, fs::perms::group_read | fs::perms::others_read, fs::perm_options::add);
     const Ran open = cluster.start_loyald(0)->finish();
     EXPECT_EQ(open.exit, 5);
@@ -89,7 +89,7 @@ TEST(BadInput, a_replica_key_is_refused_when_others_can_read_it_or_it_is_missing
     const Ran missing = cluster.start_loyald(0)->finish();
     EXPECT_EQ(missing.exit, 5);
     EXPECT_THAT(missing.error, HasSubstr("replica-0.key"));
-    fs::copy_file(cluster.folder() / "keys" / "replica-1.key", key);
+    fs::copy_file(cluster.directory() / "keys" / "replica-1.key", key);
     EXPECT_EQ(cluster.start_loyald(0)->finish().exit, 5);
 }
 
@@ -98,15 +98,15 @@ TEST(BadInput, a_port_in_use_is_named) {
     cluster.up();
     // A second cluster file with the first one's ports.
     const ClusterOfProcesses other;
-    std::string file = read_text(other.folder() / "cluster.toml");
-    const std::string taken = read_text(cluster.folder() / "cluster.toml");
+    std::string file = read_text(other.directory() / "cluster.toml");
+    const std::string taken = read_text(cluster.directory() / "cluster.toml");
     for (const char* port : {"peer_port = ", "client_port = ", "http_port = "}) {
         const auto value = [&](const std::string& text) {
             const std::size_t at = text.find(port);
             EXPECT_NE(at, std::string::npos) << "no " << port;
             return text.substr(at, text.find('\n', at) - at);
         };
-        write_text(other.folder() / "cluster.toml", replaced(file, value(file), value(taken)));
+        write_text(other.directory() / "cluster.toml", replaced(file, value(file), value(taken)));
         const Ran ran = other.start_loyald(0)->finish();
         EXPECT_EQ(ran.exit, 64) << ran.error;
         EXPECT_THAT(ran.error, HasSubstr(value(taken).substr(std::string(port).size()))) << "the port is named";
@@ -119,7 +119,7 @@ TEST(BadInput, a_missing_data_folder_is_a_lost_disk_and_never_started_as_new) {
     cluster.up();
     ASSERT_EQ(cluster.loyal({"put", "k", "v"}).exit, 0);
     ASSERT_EQ(cluster.down({"--only", "3"}).exit, 0);
-    fs::remove_all(cluster.folder() / "data" / "replica-3");
+    fs::remove_all(cluster.directory() / "data" / "replica-3");
     cluster.up({"--only", "3"});
     EXPECT_TRUE(cluster.logs(3, "may have lost votes")) << cluster.log_of(3);
     EXPECT_EQ(cluster.get("k"), "v") << "three of four serve on";
@@ -128,9 +128,9 @@ TEST(BadInput, a_missing_data_folder_is_a_lost_disk_and_never_started_as_new) {
 TEST(BadInput, a_data_folder_of_another_cluster_or_replica_is_refused) {
     const ClusterOfProcesses cluster;
     const ClusterOfProcesses other;
-    const fs::path data = cluster.folder() / "data";
+    const fs::path data = cluster.directory() / "data";
     fs::remove_all(data / "replica-0");
-    fs::copy(other.folder() / "data" / "replica-0", data / "replica-0", fs::copy_options::recursive);
+    fs::copy(other.directory() / "data" / "replica-0", data / "replica-0", fs::copy_options::recursive);
     const Ran foreign = cluster.start_loyald(0)->finish();
     EXPECT_EQ(foreign.exit, 66);
     EXPECT_THAT(foreign.error, HasSubstr("replica-0"));
@@ -150,7 +150,7 @@ TEST(BadInput, a_second_process_on_one_data_folder_is_refused) {
 TEST(BadInput, loyald_wants_an_id_of_the_cluster) {
     const ClusterOfProcesses cluster;
     EXPECT_EQ(cluster.start_loyald(4)->finish().exit, 2);
-    const std::string loyald = (program_folder() / "loyald").string();
+    const std::string loyald = (program_directory() / "loyald").string();
     EXPECT_EQ(run({loyald}).exit, 2);
     EXPECT_EQ(run({loyald, "--config", "/does/not/exist", "--id", "0"}).exit, 2);
 }

@@ -25,18 +25,18 @@ void write_text(const fs::path& path, const std::string& text) {
 }
 
 ClusterOfProcesses::ClusterOfProcesses(const std::vector<std::string>& init) {
-    std::string pattern = (scratch_folder() / "cluster-XXXXXX").string();
+    std::string pattern = (scratch_directory() / "cluster-XXXXXX").string();
     scratch_ = ::mkdtemp(pattern.data());
-    folder_ = scratch_ / "cluster";
-    std::vector<std::string> words = {"cluster", "init", folder_.string(), "--base-port", "0"};
+    directory_ = scratch_ / "cluster";
+    std::vector<std::string> words = {"cluster", "init", directory_.string(), "--base-port", "0"};
     words.insert(words.end(), init.begin(), init.end());
     for (int attempt = 0;; ++attempt) {
-        fs::remove_all(folder_);
+        fs::remove_all(directory_);
         const Ran ran = loyal(words);
         if (ran.exit != 0 || attempt == 5) {
             throw std::runtime_error("cluster init: " + (ran.exit != 0 ? ran.error : "its ports are always taken"));
         }
-        if (reserved_ports_.reserve(read_text(folder_ / "cluster.toml"))) {
+        if (reserved_ports_.reserve(read_text(directory_ / "cluster.toml"))) {
             return;
         }
     }
@@ -66,20 +66,20 @@ Ran ClusterOfProcesses::down(const std::vector<std::string>& options) const {
 
 Ran ClusterOfProcesses::loyal(const std::vector<std::string>& words, const std::string& input,
                               std::chrono::seconds limit) const {
-    std::vector<std::string> command = {(program_folder() / "loyal").string(), "--cluster", folder_.string()};
+    std::vector<std::string> command = {(program_directory() / "loyal").string(), "--cluster", directory_.string()};
     command.insert(command.end(), words.begin(), words.end());
     return run(command, {input, {}}, limit);
 }
 
 std::unique_ptr<Process> ClusterOfProcesses::start_loyal(const std::vector<std::string>& words) const {
-    std::vector<std::string> command = {(program_folder() / "loyal").string(), "--cluster", folder_.string()};
+    std::vector<std::string> command = {(program_directory() / "loyal").string(), "--cluster", directory_.string()};
     command.insert(command.end(), words.begin(), words.end());
     return std::make_unique<Process>(command);
 }
 
 std::unique_ptr<Process> ClusterOfProcesses::start_loyald(int id) const {
-    return std::make_unique<Process>(std::vector<std::string>{(program_folder() / "loyald").string(), "--config",
-                                                              (folder_ / "cluster.toml").string(), "--id",
+    return std::make_unique<Process>(std::vector<std::string>{(program_directory() / "loyald").string(), "--config",
+                                                              (directory_ / "cluster.toml").string(), "--id",
                                                               std::to_string(id)});
 }
 
@@ -127,7 +127,7 @@ bool ClusterOfProcesses::caught_up(int id) const {
 }
 
 pid_t ClusterOfProcesses::pid_of(int id) const {
-    const std::string text = read_text(folder_ / "run" / ("replica-" + std::to_string(id) + ".pid"));
+    const std::string text = read_text(directory_ / "run" / ("replica-" + std::to_string(id) + ".pid"));
     return text.empty() ? -1 : std::stoi(text);
 }
 
@@ -143,7 +143,7 @@ std::string ClusterOfProcesses::get(const std::string& key) const {
 }
 
 std::string ClusterOfProcesses::log_of(int id) const {
-    return read_text(folder_ / "run" / ("replica-" + std::to_string(id) + ".log"));
+    return read_text(directory_ / "run" / ("replica-" + std::to_string(id) + ".log"));
 }
 
 bool ClusterOfProcesses::logs(int id, const std::string& text) const {
@@ -153,7 +153,7 @@ bool ClusterOfProcesses::logs(int id, const std::string& text) const {
 std::string ClusterOfProcesses::all_logs() const {
     std::string text;
     std::error_code ignored;
-    for (const auto& entry : fs::directory_iterator(folder_ / "run", ignored)) {
+    for (const auto& entry : fs::directory_iterator(directory_ / "run", ignored)) {
         if (entry.path().extension() == ".log") {
             const std::string log = read_text(entry.path());
             text += "---- " + entry.path().filename().string() + "\n" +

@@ -22,7 +22,7 @@ class ClusterOfProcesses {
     ClusterOfProcesses(const ClusterOfProcesses&) = delete;
     ClusterOfProcesses& operator=(const ClusterOfProcesses&) = delete;
 
-    [[nodiscard]] const std::filesystem::path& folder() const { return folder_; }
+    [[nodiscard]] const std::filesystem::path& directory() const { return directory_; }
     // A path beside the cluster for files of the test.
     [[nodiscard]] std::string path(const std::string& name) const { return (scratch_ / name).string(); }
 
@@ -57,7 +57,7 @@ class ClusterOfProcesses {
 
  private:
     std::filesystem::path scratch_;
-    std::filesystem::path folder_;
+    std::filesystem::path directory_;
     ReservedPorts reserved_ports_;
 };
 

@@ -206,9 +206,10 @@ TEST(Signals, a_hangup_is_noted_and_ends_nothing) {
 TEST(FastPaths, replicas_without_them_work_with_others_and_take_them_at_their_next_start) {
     ClusterOfProcesses cluster;
     const std::string all = "log-file,fast-commit,waiting-locks,late-signatures,quick-seals,paced-state,work-on-loop";
-    const Ran up = run({program_folder() / "loyal", "cluster", "up", cluster.folder()}, {"", {{"LOYAL_WITHOUT", all}}});
+    const Ran up =
+        run({program_directory() / "loyal", "cluster", "up", cluster.directory()}, {"", {{"LOYAL_WITHOUT", all}}});
     ASSERT_EQ(up.exit, 0) << up.error;
-    const auto in_lmdb = cluster.folder() / "data" / "replica-3" / "log" / "data.mdb";
+    const auto in_lmdb = cluster.directory() / "data" / "replica-3" / "log" / "data.mdb";
     EXPECT_TRUE(std::filesystem::exists(in_lmdb));
     const std::string file = cluster.path("history");
     const auto load = start_load(cluster, file, until_stopped);

@@ -164,8 +164,9 @@ TEST(Data, output_that_cannot_be_written_is_no_success) {
     ClusterOfProcesses cluster;
     cluster.up();
     ASSERT_EQ(cluster.loyal({"put", "k", "v"}).exit, 0);
-    const std::string loyal = (program_folder() / "loyal").string();
-    const Ran full = run({"/bin/sh", "-c", loyal + " --cluster " + cluster.folder().string() + " export > /dev/full"});
+    const std::string loyal = (program_directory() / "loyal").string();
+    const Ran full =
+        run({"/bin/sh", "-c", loyal + " --cluster " + cluster.directory().string() + " export > /dev/full"});
     EXPECT_EQ(full.exit, 7);
     EXPECT_THAT(full.error, HasSubstr("standard output"));
 }
@@ -181,7 +182,7 @@ TEST(Data, rights_are_enforced_by_the_replicas) {
     EXPECT_EQ(cluster.get("k"), "w");
     // A key of another cluster is known to nobody here.
     const ClusterOfProcesses other;
-    const std::string foreign = (other.folder() / "keys" / "client-default.key").string();
+    const std::string foreign = (other.directory() / "keys" / "client-default.key").string();
     EXPECT_EQ(cluster.loyal({"--key", foreign, "put", "k", "x"}).exit, 5);
     EXPECT_EQ(cluster.loyal({"--key", foreign, "get", "k"}).exit, 5);
     EXPECT_EQ(cluster.loyal({"--key", foreign, "status"}).exit, 5);
@@ -212,14 +213,14 @@ TEST(Data, up_and_down_are_idempotent_and_wipe_wants_a_stopped_cluster) {
     EXPECT_EQ(cluster.get("k"), "v");
     EXPECT_EQ(cluster.down().exit, 0);
     EXPECT_EQ(cluster.loyal({"cluster", "wipe", "--yes"}).exit, 0);
-    EXPECT_FALSE(std::filesystem::exists(cluster.folder()));
+    EXPECT_FALSE(std::filesystem::exists(cluster.directory()));
 }
 
 // A script that reads everything `up` prints, through any descriptor, must not wait for the replicas to end.
 TEST(Data, replicas_keep_nothing_of_their_starter_open) {
     ClusterOfProcesses cluster;
-    const std::string loyal = (program_folder() / "loyal").string();
-    const std::string up = loyal + " --cluster " + cluster.folder().string() + " cluster up";
+    const std::string loyal = (program_directory() / "loyal").string();
+    const std::string up = loyal + " --cluster " + cluster.directory().string() + " cluster up";
     const Ran ran = run({"/bin/sh", "-c", "{ " + up + " 3>&1 2>&1; } | wc -l"}, {}, std::chrono::seconds(40));
     EXPECT_EQ(ran.exit, 0) << "the pipe stayed open";
     EXPECT_EQ(std::atoi(ran.out.c_str()), 5) << "one line for each replica, and one about the console";
@@ -231,7 +232,7 @@ TEST(Data, up_makes_what_is_missing) {
     const Ran up =
         cluster.loyal({"cluster", "up", other, "--replicas", "3", "--fault-model", "crash", "--base-port", "0"});
     EXPECT_EQ(up.exit, 0) << up.error;
-    const std::string loyal = (program_folder() / "loyal").string();
+    const std::string loyal = (program_directory() / "loyal").string();
     EXPECT_EQ(run({loyal, "--cluster", other, "put", "k", "v"}).exit, 0);
     EXPECT_EQ(run({loyal, "get", "k"}, {"", {{"LOYAL_CLUSTER", other}}}).out, "v");
     EXPECT_EQ(run({loyal, "cluster", "down", other}).exit, 0);

@@ -124,8 +124,8 @@ TEST_F(Convicted, nobody_by_a_file_that_was_altered_or_is_of_another_cluster) {
     EXPECT_EQ(cluster.loyal({"evidence", "show", "?"}).exit, unreadable);
 
     const std::string elsewhere = cluster.path("elsewhere");
-    ASSERT_EQ(run({program_folder() / "loyal", "cluster", "init", elsewhere, "--base-port", "0"}).exit, 0);
-    const Ran foreign = run({program_folder() / "loyal", "--cluster", elsewhere, "evidence", "verify", file});
+    ASSERT_EQ(run({program_directory() / "loyal", "cluster", "init", elsewhere, "--base-port", "0"}).exit, 0);
+    const Ran foreign = run({program_directory() / "loyal", "--cluster", elsewhere, "evidence", "verify", file});
     EXPECT_EQ(foreign.exit, not_proven) << foreign.out;
     EXPECT_THAT(foreign.error, HasSubstr("another cluster"));
 }

@@ -126,7 +126,7 @@ TEST(CrashFault, while_down_nothing_is_held_and_cluster_down_ends_it) {
 
 TEST(FaultFromTheStart, is_in_force_from_cluster_toml_and_from_the_command_line) {
     ClusterOfProcesses cluster({"--experiments"});
-    const auto file = cluster.folder() / "cluster.toml";
+    const auto file = cluster.directory() / "cluster.toml";
     const std::string good = read_text(file);
     const std::string with = std::regex_replace(good, std::regex("(\\[\\[replica\\]\\]\nid = 3\n)"),
                                                 "$1fault = \"byzantine lie-to-clients\"\n");
@@ -148,7 +148,7 @@ TEST(FaultFromTheStart, is_in_force_from_cluster_toml_and_from_the_command_line)
     EXPECT_THAT(bad.error, HasSubstr("[[replica]] 3 fault"));
 
     write_text(file, good);
-    const std::string loyald = (program_folder() / "loyald").string();
+    const std::string loyald = (program_directory() / "loyald").string();
     const auto start = [&](const std::string& fault) {
         return std::make_unique<Process>(
             std::vector<std::string>{loyald, "--config", file.string(), "--id", "3", "--fault", fault});
@@ -163,9 +163,9 @@ TEST(FaultFromTheStart, is_in_force_from_cluster_toml_and_from_the_command_line)
 
 TEST(FaultFromTheStart, needs_a_cluster_that_is_made_for_it) {
     const ClusterOfProcesses cluster;
-    const std::string loyald = (program_folder() / "loyald").string();
+    const std::string loyald = (program_directory() / "loyald").string();
     const Ran ran =
-        run({loyald, "--config", (cluster.folder() / "cluster.toml").string(), "--id", "0", "--fault", "silent"});
+        run({loyald, "--config", (cluster.directory() / "cluster.toml").string(), "--id", "0", "--fault", "silent"});
     EXPECT_EQ(ran.exit, 2);
     EXPECT_THAT(ran.error, HasSubstr("experiments"));
 }
@@ -364,12 +364,12 @@ TEST(ExperimentsBadInput, a_replica_refuses_what_a_careless_client_lets_through)
         EXPECT_EQ(ran.exit, 2) << ::testing::PrintToString(words) << ran.error;
         EXPECT_THAT(ran.error, HasSubstr("replica 0"));
     }
-    std::filesystem::rename(cluster.folder() / "keys" / "replica-2.key", cluster.path("hidden.key"));
+    std::filesystem::rename(cluster.directory() / "keys" / "replica-2.key", cluster.path("hidden.key"));
     const Ran collude = cluster.loyal({"traitor", "0", "collude=2"});
     EXPECT_EQ(collude.exit, 2) << collude.error;
     EXPECT_THAT(collude.error, HasSubstr("replica-2.key"));
     EXPECT_EQ(fault_of(cluster, 0), "none");
-    std::filesystem::rename(cluster.path("hidden.key"), cluster.folder() / "keys" / "replica-2.key");
+    std::filesystem::rename(cluster.path("hidden.key"), cluster.directory() / "keys" / "replica-2.key");
     EXPECT_EQ(cluster.loyal({"traitor", "0", "collude=2"}).exit, 0);
     EXPECT_EQ(fault_of(cluster, 0), "byzantine collude=2");
 }

@@ -16,7 +16,7 @@ namespace loyal::system_test {
 namespace {
 
 std::vector<std::uint16_t> ports_of(const ClusterOfProcesses& cluster) {
-    const std::string file = read_text(cluster.folder() / "cluster.toml");
+    const std::string file = read_text(cluster.directory() / "cluster.toml");
     const std::regex port("_port = ([0-9]+)");
     std::vector<std::uint16_t> ports;
     for (std::sregex_iterator match(file.begin(), file.end(), port), end; match != end; ++match) {

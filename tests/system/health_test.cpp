@@ -16,7 +16,7 @@ using namespace std::chrono_literals;
 
 // The same setting in the file of every replica that starts from now on.
 void set_history(const ClusterOfProcesses& cluster, const std::string& revisions) {
-    const auto file = cluster.folder() / "cluster.toml";
+    const auto file = cluster.directory() / "cluster.toml";
     std::string text = read_text(file);
     const std::string name = "\nhistory_revisions = ";
     const std::size_t value = text.find(name) + name.size();

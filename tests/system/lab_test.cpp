@@ -24,21 +24,21 @@ using Json = nlohmann::json;
 class Lab : public testing::Test {
  protected:
     Lab() {
-        std::string pattern = (scratch_folder() / "lab-XXXXXX").string();
-        folder_ = ::mkdtemp(pattern.data());
-        fs::create_directory(folder_ / "tmp");
+        std::string pattern = (scratch_directory() / "lab-XXXXXX").string();
+        directory_ = ::mkdtemp(pattern.data());
+        fs::create_directory(directory_ / "tmp");
     }
     ~Lab() override {
         std::error_code ignored;
-        fs::remove_all(folder_, ignored);
+        fs::remove_all(directory_, ignored);
     }
     [[nodiscard]] Process::Options options() const {
         Process::Options all;
-        all.environment["TMPDIR"] = (folder_ / "tmp").string();
+        all.environment["TMPDIR"] = (directory_ / "tmp").string();
         return all;
     }
     [[nodiscard]] std::vector<std::string> command(const std::vector<std::string>& words) const {
-        std::vector<std::string> all = {(program_folder() / "loyal").string(), "lab"};
+        std::vector<std::string> all = {(program_directory() / "loyal").string(), "lab"};
         all.insert(all.end(), words.begin(), words.end());
         if (words.front() == "run") {
             all.insert(all.end(), {"--seed", std::to_string(test_seed())});
@@ -48,24 +48,24 @@ class Lab : public testing::Test {
     Ran lab(const std::vector<std::string>& words) const {
         return run(command(words), options(), std::chrono::seconds(90));
     }
-    [[nodiscard]] std::string out() const { return (folder_ / "out").string(); }
-    [[nodiscard]] Json verdict() const { return Json::parse(read_text(folder_ / "out" / "verdict.json")); }
+    [[nodiscard]] std::string out() const { return (directory_ / "out").string(); }
+    [[nodiscard]] Json verdict() const { return Json::parse(read_text(directory_ / "out" / "verdict.json")); }
     [[nodiscard]] std::string scenario(const std::string& rest) const {
-        const fs::path path = folder_ / "mine.toml";
+        const fs::path path = directory_ / "mine.toml";
         write_text(path, "title = \"t\"\nparagraph = \"p\"\n[times]\nbefore = 1\nduring = 2\nafter = 1.5\n" + rest);
         return path.string();
     }
     // Every cluster's folder is gone, so every replica's data folder is free.
-    [[nodiscard]] bool left_nothing() const { return fs::is_empty(folder_ / "tmp"); }
+    [[nodiscard]] bool left_nothing() const { return fs::is_empty(directory_ / "tmp"); }
 
-    fs::path folder_;
+    fs::path directory_;
 };
 
 // The primary rotates every 1.5 s, so replica 0 mutates in both roles. LOYAL_MUTATE_SECONDS (up to 600) sets how long.
 TEST_F(Lab, history_is_linearizable_while_a_replica_mutates_as_primary_and_as_backup) {
     const char* asked = std::getenv("LOYAL_MUTATE_SECONDS");
     const int seconds = asked != nullptr ? std::stoi(asked) : 4;
-    const fs::path path = folder_ / "mutate.toml";
+    const fs::path path = directory_ / "mutate.toml";
     write_text(path, fmt::format(R"(title = "t"
 paragraph = "p"
 timers = {{tenure_ms = 1500}}
@@ -99,7 +99,7 @@ TEST_F(Lab, equivocating_primary_is_convicted_and_safety_holds) {
     EXPECT_EQ(result["durable"], true);
     EXPECT_GT(result["ops"], result["phases"]["before"]["ok"]) << "operations must complete after the fault began";
     EXPECT_FALSE(result["evidence"].empty());
-    std::ifstream history(folder_ / "out" / "history.jsonl");
+    std::ifstream history(directory_ / "out" / "history.jsonl");
     std::size_t lines = 0;
     for (std::string line; std::getline(history, line); ++lines) {
         EXPECT_TRUE(Json::parse(line).contains("call")) << line;
@@ -108,11 +108,11 @@ TEST_F(Lab, equivocating_primary_is_convicted_and_safety_holds) {
     EXPECT_TRUE(left_nothing());
 
     // The stored run renders again, to the same page.
-    const std::string page = read_text(folder_ / "out" / "report.html");
+    const std::string page = read_text(directory_ / "out" / "report.html");
     EXPECT_THAT(page, HasSubstr("A primary that tells two stories"));
-    fs::remove(folder_ / "out" / "report.html");
+    fs::remove(directory_ / "out" / "report.html");
     EXPECT_EQ(lab({"report", out()}).exit, 0);
-    EXPECT_FALSE(read_text(folder_ / "out" / "report.html").empty());
+    EXPECT_FALSE(read_text(directory_ / "out" / "report.html").empty());
 }
 
 TEST_F(Lab, one_traitor_too_many_breaks_safety_and_the_verdict_shows_where) {

@@ -17,7 +17,7 @@ class Library : public testing::Test {
     Library() {
         cluster.up();
         EXPECT_EQ(cluster.loyal({"fault", "set", "1", "byzantine", "lie-to-clients"}).exit, 0);
-        store = Client::open(cluster.folder(), "default").value();
+        store = Client::open(cluster.directory(), "default").value();
     }
     template <class Begin>
     static Answer<WholeTxn> await(const Begin& begin) {
@@ -133,7 +133,7 @@ TEST_F(Library, a_waiter_does_not_mistake_another_clients_lease_with_its_id_for_
     Lock first = Lock::acquire(*store, "it").value();
     Lock second = Lock::enter(*store, "it", {.ttl_ms = 600'000}).value();
     const kvstore::LeaseId id = read_lock(*store, "it").value().queue.at(1).lease;
-    const auto other = Client::open(cluster.folder(), "admin").value();
+    const auto other = Client::open(cluster.directory(), "admin").value();
     for (const kvstore::Operation& operation : std::vector<kvstore::Operation>{
              kvstore::LeaseRevoke{id}, kvstore::LeaseGrant{60'000, id}, kvstore::LockAcquire{bytes_of("it"), id}}) {
         ASSERT_EQ(other->write_sync(operation).verdict(), Verdict::success);

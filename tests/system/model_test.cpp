@@ -269,8 +269,8 @@ TEST(Model, one_leads_and_others_see_who) {
     ASSERT_TRUE(eventually([&] { return cluster.loyal({"elect", "e", "--query"}).out == "host-1\n"; }));
     Process watcher(
         {"/bin/sh", "-c",
-         fmt::format("exec '{}' --cluster '{}' elect e --observe > '{}'", (program_folder() / "loyal").string(),
-                     cluster.folder().string(), cluster.path("seen"))});
+         fmt::format("exec '{}' --cluster '{}' elect e --observe > '{}'", (program_directory() / "loyal").string(),
+                     cluster.directory().string(), cluster.path("seen"))});
     const auto saw = [&](const std::string& line) {
         return eventually([&] { return read_text(cluster.path("seen")).find(line) != std::string::npos; });
     };

@@ -11,9 +11,9 @@ namespace {
 using Json = nlohmann::json;
 
 Ran price(const std::vector<std::string>& options) {
-    std::vector<std::string> command = {(program_folder() / "loyal").string(), "lab", "price"};
+    std::vector<std::string> command = {(program_directory() / "loyal").string(), "lab", "price"};
     command.insert(command.end(), options.begin(), options.end());
-    return run(command, {"", {{"TMPDIR", scratch_folder().string()}}}, std::chrono::seconds(100));
+    return run(command, {"", {{"TMPDIR", scratch_directory().string()}}}, std::chrono::seconds(100));
 }
 
 TEST(Price, of_a_moment_has_every_figure_of_both_clusters) {

@@ -196,7 +196,7 @@ std::uint32_t test_seed() {
     return seed != nullptr ? static_cast<std::uint32_t>(std::stoul(seed)) : 1;
 }
 
-std::filesystem::path program_folder() {
+std::filesystem::path program_directory() {
     return std::filesystem::read_symlink("/proc/self/exe").parent_path();
 }
 

@@ -61,6 +61,6 @@ void kill_and_wait(pid_t pid);
 [[nodiscard]] std::uint32_t test_seed();
 
 // The folder of this program, where loyal and loyald are, too.
-[[nodiscard]] std::filesystem::path program_folder();
+[[nodiscard]] std::filesystem::path program_directory();
 
 }  // namespace loyal::system_test

@@ -15,8 +15,8 @@ using ::testing::Not;
 // The cluster file alone, away from keys and replicas.
 Ran verify(const ClusterOfProcesses& cluster, const std::string& file) {
     const std::string alone = cluster.path("public.toml");
-    write_text(alone, read_text(cluster.folder() / "cluster.toml"));
-    return run({(program_folder() / "loyal").string(), "verify", file, "--cluster", alone, "-w", "json"});
+    write_text(alone, read_text(cluster.directory() / "cluster.toml"));
+    return run({(program_directory() / "loyal").string(), "verify", file, "--cluster", alone, "-w", "json"});
 }
 json proof_document(const ClusterOfProcesses& cluster, const std::string& file) {
     const Ran ran = verify(cluster, file);

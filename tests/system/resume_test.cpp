@@ -166,8 +166,8 @@ TEST_F(ResumeTest, a_line_that_is_cut_short_is_named_and_nothing_behind_it_is_sk
     EXPECT_THAT(file.error, HasSubstr("0 records were stored"));
     EXPECT_EQ(cluster_.loyal({"get", "--prefix", "", "--count"}).out, "0\n");
     const std::string shell_line = "printf 'a\\t1\\nb\\t2\\n{\"key\\nd\\t4\\n' | " +
-                                   (program_folder() / "loyal").string() + " --cluster " + cluster_.folder().string() +
-                                   " import -";
+                                   (program_directory() / "loyal").string() + " --cluster " +
+                                   cluster_.directory().string() + " import -";
     const Ran piped = run({"/bin/sh", "-c", shell_line});
     EXPECT_EQ(piped.exit, 2);
     EXPECT_THAT(piped.error, HasSubstr("line 3: no tab"));
@@ -212,7 +212,7 @@ TEST_F(ResumeTest, progress_is_shown_to_a_person_and_to_nobody_else) {
     EXPECT_EQ(quiet.exit, 0);
     EXPECT_EQ(quiet.error, "");
     Terminal terminal(
-        {(program_folder() / "loyal").string(), "--cluster", cluster_.folder().string(), "import", input_}, {});
+        {(program_directory() / "loyal").string(), "--cluster", cluster_.directory().string(), "import", input_}, {});
     EXPECT_TRUE(terminal.shows("% ")) << terminal.screen();
     EXPECT_EQ(terminal.finish(std::chrono::seconds(60)), 0);
     EXPECT_THAT(terminal.screen(), ::testing::ContainsRegex("iB/s, [0-9:]+ left"));

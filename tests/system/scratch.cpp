@@ -22,8 +22,8 @@ done
 rm -rf -- "$1")";
 
 // Nobody's child and in a session of its own: who ends the test with all its children must not end this.
-void watch_over(const fs::path& folder, int end_of_program) {
-    const std::string path = folder.string();
+void watch_over(const fs::path& directory, int end_of_program) {
+    const std::string path = directory.string();
     const char* const words[] = {"sh", "-c", watch_script, "sh", path.c_str(), nullptr};
     const int nothing = ::open("/dev/null", O_WRONLY | O_CLOEXEC);
     const pid_t child = ::fork();
@@ -58,9 +58,9 @@ fs::path make_scratch() {
 
 }  // namespace
 
-const fs::path& scratch_folder() {
-    static const fs::path folder = make_scratch();
-    return folder;
+const fs::path& scratch_directory() {
+    static const fs::path directory = make_scratch();
+    return directory;
 }
 
 }  // namespace loyal::system_test

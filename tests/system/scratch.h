@@ -8,6 +8,6 @@
 namespace loyal::system_test {
 
 // Made, and watched over, at the first call. Throws std::runtime_error when it cannot be.
-[[nodiscard]] const std::filesystem::path& scratch_folder();
+[[nodiscard]] const std::filesystem::path& scratch_directory();
 
 }  // namespace loyal::system_test

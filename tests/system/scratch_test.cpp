@@ -24,7 +24,7 @@ TEST(Scratch, DISABLED_is_killed_while_replicas_run) {
     for (int id = 0; id < 4; ++id) {
         std::printf(" %d", cluster.pid_of(id));
     }
-    std::printf("\nfolder %s\n", scratch_folder().c_str());
+    std::printf("\nfolder %s\n", scratch_directory().c_str());
     std::fflush(stdout);
     (void)::kill(::getpid(), SIGKILL);
 }
@@ -39,15 +39,15 @@ TEST(Scratch, a_killed_test_leaves_neither_replicas_nor_files) {
     const Ran ran = run({fs::read_symlink("/proc/self/exe").string(), "--gtest_also_run_disabled_tests",
                          "--gtest_filter=Scratch.DISABLED_is_killed_while_replicas_run"});
     ASSERT_EQ(ran.exit, 128 + SIGKILL) << ran.out << ran.error;
-    const fs::path folder = line_after(ran.out, "folder");
+    const fs::path directory = line_after(ran.out, "folder");
     std::istringstream pids(line_after(ran.out, "pids"));
     int count = 0;
     for (std::string pid; pids >> pid; ++count) {
         EXPECT_TRUE(eventually([&] { return !fs::exists("/proc/" + pid); })) << pid;
     }
     EXPECT_EQ(count, 5) << ran.out;
-    EXPECT_NE(folder, scratch_folder());
-    EXPECT_TRUE(eventually([&] { return !fs::exists(folder); })) << folder;
+    EXPECT_NE(directory, scratch_directory());
+    EXPECT_TRUE(eventually([&] { return !fs::exists(directory); })) << directory;
 }
 
 }  // namespace

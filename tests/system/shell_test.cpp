@@ -15,7 +15,7 @@ using ::testing::HasSubstr;
 using ::testing::Not;
 
 std::string program() {
-    return (program_folder() / "loyal").string();
+    return (program_directory() / "loyal").string();
 }
 
 // A shell on a terminal, with a history of its own.
@@ -27,7 +27,7 @@ class ShellTest : public ::testing::Test {
         return terminal;
     }
     std::unique_ptr<Terminal> on_terminal(const std::vector<std::string>& words) {
-        std::vector<std::string> command = {program(), "--cluster", cluster_.folder().string()};
+        std::vector<std::string> command = {program(), "--cluster", cluster_.directory().string()};
         command.insert(command.end(), words.begin(), words.end());
         return std::make_unique<Terminal>(
             command, std::map<std::string, std::string>{{"XDG_STATE_HOME", cluster_.path("state")}});

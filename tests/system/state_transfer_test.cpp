@@ -114,7 +114,7 @@ TEST_P(StateTransferLiar, a_traitor_who_serves_it_badly_does_not_keep_the_state_
 TEST(StateTransfer, a_replica_whose_disk_was_lost_recovers_its_state_and_its_vote) {
     ClusterWithCheckpoints cluster;
     fall_behind(cluster, 3);
-    fs::remove_all(cluster.folder() / "data" / "replica-3");
+    fs::remove_all(cluster.directory() / "data" / "replica-3");
     cluster.up({"--only", "3"});
     EXPECT_TRUE(cluster.logs(3, "may have lost votes")) << cluster.log_of(3);
     EXPECT_TRUE(eventually([&] { return cluster.serves(3); }, recovery_max))

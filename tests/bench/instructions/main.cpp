@@ -13,21 +13,21 @@
 namespace {
 
 // Of a temporary folder, in which the cluster is; removed at the end.
-class Folder {
+class Directory {
  public:
-    Folder() {
+    Directory() {
         std::string name = (std::filesystem::temp_directory_path() / "loyal-instructions.XXXXXX").string();
         if (::mkdtemp(name.data()) == nullptr) {
             throw std::runtime_error("cannot make a folder in " + name);
         }
         path_ = name;
     }
-    ~Folder() {
+    ~Directory() {
         std::error_code ignored;
         std::filesystem::remove_all(path_, ignored);
     }
-    Folder(const Folder&) = delete;
-    Folder& operator=(const Folder&) = delete;
+    Directory(const Directory&) = delete;
+    Directory& operator=(const Directory&) = delete;
     [[nodiscard]] const std::filesystem::path& path() const { return path_; }
 
  private:
@@ -51,8 +51,8 @@ int main() {
     using namespace loyal;
     try {
         crypto::initialize();
-        const Folder folder;
-        instructions::StillCluster cluster(folder.path() / "cluster", 4, consensus::FaultModel::byzantine);
+        const Directory directory;
+        instructions::StillCluster cluster(directory.path() / "cluster", 4, consensus::FaultModel::byzantine);
         cluster.write(256, 8);  // every key is there, and in the state's file
         count("one-client", 40, [&] { cluster.write(1, 40); });
         count("full-batch", 2048, [&] { cluster.write(256, 8); });

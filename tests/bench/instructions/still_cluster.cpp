@@ -21,11 +21,12 @@ Bytes padded(std::uint64_t number, std::size_t size) {
     return text;
 }
 
-config::Cluster make_cluster(const std::filesystem::path& folder, std::size_t replicas, consensus::FaultModel model) {
+config::Cluster make_cluster(const std::filesystem::path& directory, std::size_t replicas,
+                             consensus::FaultModel model) {
     config::InitOptions options;
     options.replicas = replicas;
     options.fault_model = model;
-    auto made = config::init_cluster(folder, options);
+    auto made = config::init_cluster(directory, options);
     if (!made) {
         throw std::runtime_error(made.error().message);
     }
@@ -61,8 +62,8 @@ struct StillCluster::Wire {
     wire::SecureChannel near, far;
 };
 
-StillCluster::StillCluster(const std::filesystem::path& folder, std::size_t replicas, consensus::FaultModel model)
-    : cluster_(make_cluster(folder, replicas, model)),
+StillCluster::StillCluster(const std::filesystem::path& directory, std::size_t replicas, consensus::FaultModel model)
+    : cluster_(make_cluster(directory, replicas, model)),
       membership_(cluster_.membership()),
       client_key_(key_in(cluster_.client_key_path("default"))),
       client_(consensus::client_id_of(client_key_.public_key())),

@@ -16,8 +16,8 @@ namespace loyal::instructions {
 
 class StillCluster {
  public:
-    // Made in `folder`, which is the caller's to remove. Throws std::runtime_error when anything fails.
-    StillCluster(const std::filesystem::path& folder, std::size_t replicas, consensus::FaultModel model);
+    // Made in `directory`, which is the caller's to remove. Throws std::runtime_error when anything fails.
+    StillCluster(const std::filesystem::path& directory, std::size_t replicas, consensus::FaultModel model);
     ~StillCluster();
 
     // So many callers that each write so many keys one after the other, as those of `loyal bench` do. Returns when all

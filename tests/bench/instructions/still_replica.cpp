@@ -44,8 +44,8 @@ StillReplica::StillReplica(const config::Cluster& cluster, std::uint16_t id, Out
       verifier_(membership_, signatures_),
       identity_(or_throw(crypto::read_key_file(cluster.replica_key_path(id)), "key").identity),
       outbox_(std::move(outbox)),
-      data_(
-          or_throw(replica::open_data_folder(cluster, {cluster.cluster_id, id}, cluster.data_path(id)), "data folder")),
+      data_(or_throw(replica::open_data_directory(cluster, {cluster.cluster_id, id}, cluster.data_path(id)),
+                     "data folder")),
       node_(options_of(cluster, id), verifier_, identity_, data_.recovered, *this) {}
 
 void StillReplica::start(std::uint64_t now_ms) {

@@ -11,7 +11,7 @@
 #include "config/cluster.h"
 #include "consensus/verifier.h"
 #include "crypto/identity.h"
-#include "replica/disk/data_folder.h"
+#include "replica/disk/data_directory.h"
 #include "replica/node/node.h"
 #include "wire/client_messages.h"
 

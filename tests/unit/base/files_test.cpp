@@ -10,67 +10,67 @@
 #include <thread>
 
 #include "tests/unit/base/no_rename_flags.h"
-#include "tests/unit/base/temporary_folder.h"
+#include "tests/unit/base/temporary_directory.h"
 
 namespace loyal {
 namespace {
 
 using test::entries_in;
 using test::read_text;
-using test::TemporaryFolder;
+using test::TemporaryDirectory;
 using test::write_text;
 using testing::HasSubstr;
 
 TEST(WriteNewFile, writes_all_or_refuses) {
-    const TemporaryFolder folder;
-    ASSERT_TRUE(write_new_file(folder / "a", view_of("content"), 0640));
-    EXPECT_EQ(read_text(folder / "a"), "content");
-    const auto again = write_new_file(folder / "a", view_of("other"), 0640);
+    const TemporaryDirectory directory;
+    ASSERT_TRUE(write_new_file(directory / "a", view_of("content"), 0640));
+    EXPECT_EQ(read_text(directory / "a"), "content");
+    const auto again = write_new_file(directory / "a", view_of("other"), 0640);
     ASSERT_FALSE(again);
     EXPECT_EQ(again.error().code, Errc::conflict);
-    EXPECT_EQ(read_text(folder / "a"), "content");
-    EXPECT_EQ(entries_in(folder.path()), 1U);
+    EXPECT_EQ(read_text(directory / "a"), "content");
+    EXPECT_EQ(entries_in(directory.path()), 1U);
 }
 
 TEST(WriteNewFile, does_the_same_where_renames_know_no_flags) {
-    const TemporaryFolder folder;
+    const TemporaryDirectory directory;
     const test::NoRenameFlags as_on_nfs;
-    ASSERT_TRUE(write_new_file(folder / "a", view_of("content"), 0640));
-    const auto again = write_new_file(folder / "a", view_of("other"), 0640);
+    ASSERT_TRUE(write_new_file(directory / "a", view_of("content"), 0640));
+    const auto again = write_new_file(directory / "a", view_of("other"), 0640);
     ASSERT_FALSE(again);
     EXPECT_EQ(again.error().code, Errc::conflict);
-    EXPECT_EQ(read_text(folder / "a"), "content");
-    EXPECT_EQ(entries_in(folder.path()), 1U);
+    EXPECT_EQ(read_text(directory / "a"), "content");
+    EXPECT_EQ(entries_in(directory.path()), 1U);
 }
 
 TEST(WriteNewFile, skips_the_temporary_files_of_a_process_with_the_same_id) {
-    const TemporaryFolder folder;
+    const TemporaryDirectory directory;
     const std::string stem = "a.tmp-" + std::to_string(::getpid()) + "-";
     constexpr std::size_t taken = 500;  // More than the other tests in this process use.
     for (std::size_t counter = 0; counter < taken; ++counter) {
-        write_text(folder / (stem + std::to_string(counter)), "");
+        write_text(directory / (stem + std::to_string(counter)), "");
     }
-    ASSERT_TRUE(write_new_file(folder / "a", view_of("content"), 0600));
-    EXPECT_EQ(read_text(folder / "a"), "content");
-    EXPECT_EQ(entries_in(folder.path()), taken + 1);
+    ASSERT_TRUE(write_new_file(directory / "a", view_of("content"), 0600));
+    EXPECT_EQ(read_text(directory / "a"), "content");
+    EXPECT_EQ(entries_in(directory.path()), taken + 1);
 }
 
 TEST(WriteNewFile, names_the_folder_that_is_missing) {
-    const TemporaryFolder folder;
-    const auto written = write_new_file(folder / "missing" / "a", view_of("x"), 0600);
+    const TemporaryDirectory directory;
+    const auto written = write_new_file(directory / "missing" / "a", view_of("x"), 0600);
     ASSERT_FALSE(written);
     EXPECT_EQ(written.error().code, Errc::not_found);
     EXPECT_THAT(written.error().message, HasSubstr("missing/a"));
 }
 
 TEST(WriteNewFile, of_many_writers_one_wins) {
-    const TemporaryFolder folder;
+    const TemporaryDirectory directory;
     std::array<bool, 8> won{};
     std::vector<std::thread> writers;
     for (std::size_t i = 0; i < won.size(); ++i) {
-        writers.emplace_back([&folder, &won, i] {
+        writers.emplace_back([&directory, &won, i] {
             won[i] =
-                write_new_file(folder / "a", view_of(std::string(1, static_cast<char>('0' + i))), 0600).has_value();
+                write_new_file(directory / "a", view_of(std::string(1, static_cast<char>('0' + i))), 0600).has_value();
         });
     }
     for (auto& writer : writers) {
@@ -78,8 +78,8 @@ TEST(WriteNewFile, of_many_writers_one_wins) {
     }
     ASSERT_EQ(std::count(won.begin(), won.end(), true), 1);
     const auto winner = std::find(won.begin(), won.end(), true) - won.begin();
-    EXPECT_EQ(read_text(folder / "a"), std::to_string(winner));
-    EXPECT_EQ(entries_in(folder.path()), 1U);
+    EXPECT_EQ(read_text(directory / "a"), std::to_string(winner));
+    EXPECT_EQ(entries_in(directory.path()), 1U);
 }
 
 TEST(WriteNewFile, reports_a_full_disk_as_one) {
@@ -92,36 +92,36 @@ TEST(WriteNewFile, reports_a_full_disk_as_one) {
 }
 
 TEST(ReadFile, reads_up_to_its_bound) {
-    const TemporaryFolder folder;
-    write_text(folder / "a", "12345");
+    const TemporaryDirectory directory;
+    write_text(directory / "a", "12345");
     std::array<std::uint8_t, 5> exact{};
-    EXPECT_EQ(read_file(folder / "a", exact, Secrecy::open_to_all), 5U);
+    EXPECT_EQ(read_file(directory / "a", exact, Secrecy::open_to_all), 5U);
     EXPECT_EQ(text_of(exact), "12345");
     std::array<std::uint8_t, 4> tight{};
-    const auto size = read_file(folder / "a", tight, Secrecy::open_to_all);
+    const auto size = read_file(directory / "a", tight, Secrecy::open_to_all);
     ASSERT_FALSE(size);
     EXPECT_EQ(size.error().code, Errc::invalid_argument);
     EXPECT_THAT(size.error().message, HasSubstr("too large"));
 }
 
 TEST(ReadFile, a_secret_behind_a_link_is_judged_by_the_target) {
-    const TemporaryFolder folder;
-    write_text(folder / "a", "12345");
-    ASSERT_EQ(::chmod((folder / "a").c_str(), 0600), 0);
-    std::filesystem::create_symlink(folder / "a", folder / "link");
+    const TemporaryDirectory directory;
+    write_text(directory / "a", "12345");
+    ASSERT_EQ(::chmod((directory / "a").c_str(), 0600), 0);
+    std::filesystem::create_symlink(directory / "a", directory / "link");
     std::array<std::uint8_t, 8> buffer{};
-    EXPECT_TRUE(read_file(folder / "link", buffer, Secrecy::owner_only));
-    ASSERT_EQ(::chmod((folder / "a").c_str(), 0644), 0);
-    EXPECT_TRUE(read_file(folder / "link", buffer, Secrecy::open_to_all));
-    const auto size = read_file(folder / "link", buffer, Secrecy::owner_only);
+    EXPECT_TRUE(read_file(directory / "link", buffer, Secrecy::owner_only));
+    ASSERT_EQ(::chmod((directory / "a").c_str(), 0644), 0);
+    EXPECT_TRUE(read_file(directory / "link", buffer, Secrecy::open_to_all));
+    const auto size = read_file(directory / "link", buffer, Secrecy::owner_only);
     ASSERT_FALSE(size);
     EXPECT_EQ(size.error().code, Errc::permission);
 }
 
 TEST(FileHandle, closes_what_it_holds_once) {
-    const TemporaryFolder folder;
-    write_text(folder / "a", "x");
-    const int descriptor = ::open((folder / "a").c_str(), O_RDONLY);
+    const TemporaryDirectory directory;
+    write_text(directory / "a", "x");
+    const int descriptor = ::open((directory / "a").c_str(), O_RDONLY);
     {
         FileHandle first(descriptor);
         FileHandle second = std::move(first);

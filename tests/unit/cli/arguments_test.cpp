@@ -45,21 +45,21 @@ class ArgumentsTest : public ::testing::Test {
  protected:
     ArgumentsTest() {
         std::string pattern = (fs::temp_directory_path() / "loyal-cli-XXXXXX").string();
-        folder_ = ::mkdtemp(pattern.data());
+        directory_ = ::mkdtemp(pattern.data());
         ::unsetenv("LOYAL_CLUSTER");
         ::unsetenv("LOYAL_KEY");
     }
     ~ArgumentsTest() override {
         std::error_code ignored;
-        fs::remove_all(folder_, ignored);
+        fs::remove_all(directory_, ignored);
     }
     // A cluster that nobody serves.
     std::string cluster() {
-        const std::string path = (folder_ / "c").string();
+        const std::string path = (directory_ / "c").string();
         EXPECT_EQ(loyal({"cluster", "init", path, "--base-port", "0"}).exit, 0);
         return path;
     }
-    fs::path folder_;
+    fs::path directory_;
 };
 
 TEST_F(ArgumentsTest, every_command_has_help_with_an_example) {
@@ -196,9 +196,9 @@ TEST_F(ArgumentsTest, errors_are_json_where_json_was_asked_for) {
 }
 
 TEST_F(ArgumentsTest, a_missing_cluster_is_named_with_the_remedy) {
-    const Ran ran = loyal({"get", "k", "--cluster", (folder_ / "nowhere").string()});
+    const Ran ran = loyal({"get", "k", "--cluster", (directory_ / "nowhere").string()});
     EXPECT_EQ(ran.exit, 2);
-    EXPECT_THAT(ran.error, HasSubstr((folder_ / "nowhere").string()));
+    EXPECT_THAT(ran.error, HasSubstr((directory_ / "nowhere").string()));
     EXPECT_THAT(ran.error, HasSubstr("--cluster"));
 }
 
@@ -289,7 +289,7 @@ TEST_F(ArgumentsTest, a_dash_is_never_the_name_of_a_file) {
 
 TEST_F(ArgumentsTest, values_over_the_limits_are_refused_before_anything_is_sent) {
     const std::string path = cluster();
-    const fs::path big = folder_ / "big";
+    const fs::path big = directory_ / "big";
     std::ofstream(big) << std::string((3U << 19U) + 1, 'x');
     const Ran value = loyal({"--cluster", path, "put", "k", "@" + big.string()});
     EXPECT_EQ(value.exit, 2);
@@ -301,7 +301,7 @@ TEST_F(ArgumentsTest, values_over_the_limits_are_refused_before_anything_is_sent
 }
 
 TEST_F(ArgumentsTest, a_bad_line_of_an_import_is_found_before_the_cluster_is_asked) {
-    const fs::path file = folder_ / "bad.tsv";
+    const fs::path file = directory_ / "bad.tsv";
     std::ofstream(file) << "good\tline\nbad line\n";
     const Ran ran = loyal({"--cluster", cluster(), "import", file.string()});
     EXPECT_EQ(ran.exit, 2);
@@ -332,7 +332,7 @@ TEST_F(ArgumentsTest, a_key_file_that_others_can_read_or_that_is_missing_is_refu
 }
 
 TEST_F(ArgumentsTest, init_takes_its_options_and_refuses_a_second_cluster) {
-    const std::string path = (folder_ / "crash").string();
+    const std::string path = (directory_ / "crash").string();
     const Ran made =
         loyal({"cluster", "init", path, "--replicas", "3", "--fault-model", "crash", "--crash-mode", "stop",
                "--base-port", "0", "--client", "bench1=read,write", "--experiments", "-w", "json"});
@@ -348,14 +348,15 @@ TEST_F(ArgumentsTest, init_takes_its_options_and_refuses_a_second_cluster) {
 }
 
 TEST_F(ArgumentsTest, init_warns_of_a_wasted_replica_and_refuses_too_few_and_too_many) {
-    const Ran wasted = loyal({"cluster", "init", (folder_ / "five").string(), "--replicas", "5", "--base-port", "0"});
+    const Ran wasted =
+        loyal({"cluster", "init", (directory_ / "five").string(), "--replicas", "5", "--base-port", "0"});
     EXPECT_EQ(wasted.exit, 0);
     EXPECT_THAT(wasted.error, HasSubstr("warning"));
     for (const char* n : {"0", "2", "32"}) {
-        EXPECT_EQ(loyal({"cluster", "init", (folder_ / "n").string(), "--replicas", n, "--base-port", "0"}).exit, 2)
+        EXPECT_EQ(loyal({"cluster", "init", (directory_ / "n").string(), "--replicas", n, "--base-port", "0"}).exit, 2)
             << n;
     }
-    EXPECT_FALSE(fs::exists(folder_ / "n"));
+    EXPECT_FALSE(fs::exists(directory_ / "n"));
 }
 
 TEST_F(ArgumentsTest, wipe_needs_a_yes_and_removes_what_init_made) {

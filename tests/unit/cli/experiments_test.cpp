@@ -43,26 +43,26 @@ class ExperimentCommands : public ::testing::Test {
  protected:
     ExperimentCommands() {
         std::string pattern = (fs::temp_directory_path() / "loyal-cli-XXXXXX").string();
-        folder_ = ::mkdtemp(pattern.data());
+        directory_ = ::mkdtemp(pattern.data());
         ::unsetenv("LOYAL_CLUSTER");
         ::unsetenv("LOYAL_KEY");
         init("with", {"--experiments"});
     }
     ~ExperimentCommands() override {
         std::error_code ignored;
-        fs::remove_all(folder_, ignored);
+        fs::remove_all(directory_, ignored);
     }
     void init(const std::string& name, const Words& options) {
-        Words words = {"cluster", "init", (folder_ / name).string(), "--base-port", "0"};
+        Words words = {"cluster", "init", (directory_ / name).string(), "--base-port", "0"};
         words.insert(words.end(), options.begin(), options.end());
         ASSERT_EQ(loyal(words).exit, 0);
     }
     [[nodiscard]] Ran told(const Words& words, const std::string& name = "with") const {
-        Words all = {"--cluster", (folder_ / name).string(), "--timeout", "300ms"};
+        Words all = {"--cluster", (directory_ / name).string(), "--timeout", "300ms"};
         all.insert(all.end(), words.begin(), words.end());
         return loyal(all);
     }
-    fs::path folder_;
+    fs::path directory_;
 };
 
 TEST_F(ExperimentCommands, deeply_nested_files_are_refused_before_they_are_parsed) {
@@ -70,8 +70,8 @@ TEST_F(ExperimentCommands, deeply_nested_files_are_refused_before_they_are_parse
     for (int part = 0; part < 100'000; ++part) {
         key += "a.";
     }
-    const std::string toml = (folder_ / "deep.toml").string();
-    const std::string json = (folder_ / "deep.json").string();
+    const std::string toml = (directory_ / "deep.toml").string();
+    const std::string json = (directory_ / "deep.json").string();
     std::ofstream(toml) << key << "a = 1\n";
     std::ofstream(json) << R"({"format":)" << std::string(300'000, '[') << std::string(300'000, ']') << R"(,"kind":1})";
     EXPECT_THAT(loyal({"lab", "run", toml}).error, HasSubstr("dotted parts"));

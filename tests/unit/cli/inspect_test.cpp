@@ -38,18 +38,19 @@ class InspectTest : public ::testing::Test {
  protected:
     InspectTest() {
         std::string pattern = (fs::temp_directory_path() / "loyal-inspect-XXXXXX").string();
-        folder_ = ::mkdtemp(pattern.data());
+        directory_ = ::mkdtemp(pattern.data());
         ::unsetenv("LOYAL_CLUSTER");
         ::unsetenv("LOYAL_KEY");
         const std::string format = std::to_string(static_cast<int>(tested_format()));
         EXPECT_EQ(
-            said({"cluster", "init", (folder_ / "c").string(), "--base-port", "0", "--state-format", format}).exit, 0);
-        cluster_ = *config::load_cluster(folder_ / "c");
+            said({"cluster", "init", (directory_ / "c").string(), "--base-port", "0", "--state-format", format}).exit,
+            0);
+        cluster_ = *config::load_cluster(directory_ / "c");
         data_ = cluster_.data_path(0);
     }
     void TearDown() override {
         std::error_code ignored;
-        fs::remove_all(folder_, ignored);
+        fs::remove_all(directory_, ignored);
     }
     static Inspected said(const std::vector<std::string>& arguments) {
         ::testing::internal::CaptureStdout();
@@ -62,7 +63,7 @@ class InspectTest : public ::testing::Test {
         return answer;
     }
     [[nodiscard]] Inspected inspect(const std::string& format = "json") const {
-        return said({"--cluster", (folder_ / "c").string(), "inspect", data_.string(), "-w", format});
+        return said({"--cluster", (directory_ / "c").string(), "inspect", data_.string(), "-w", format});
     }
     void expect_clean(const fs::path& log_file) const;
     [[nodiscard]] Inspected expect_damage(const std::string& line) const {
@@ -141,7 +142,7 @@ class InspectTest : public ::testing::Test {
         ASSERT_TRUE(txn->put(table, key, value));
         ASSERT_TRUE(txn->commit(kvstore::Durability::synced));
     }
-    fs::path folder_;
+    fs::path directory_;
     fs::path data_;
     config::Cluster cluster_;
 };
@@ -185,8 +186,8 @@ TEST_F(InspectTest, a_folder_of_a_replica_that_never_ran_is_clean) {
 }
 
 TEST_F(InspectTest, what_is_no_data_folder_or_is_in_use_is_refused) {
-    EXPECT_EQ(said({"--cluster", (folder_ / "c").string(), "inspect", folder_.string()}).exit, 2);
-    EXPECT_EQ(said({"--cluster", (folder_ / "c").string(), "inspect", (folder_ / "none").string()}).exit, 2);
+    EXPECT_EQ(said({"--cluster", (directory_ / "c").string(), "inspect", directory_.string()}).exit, 2);
+    EXPECT_EQ(said({"--cluster", (directory_ / "c").string(), "inspect", (directory_ / "none").string()}).exit, 2);
     serve();
     const auto lock = kvstore::DataLock::acquire(data_);
     ASSERT_TRUE(lock);

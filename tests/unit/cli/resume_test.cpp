@@ -27,27 +27,27 @@ class ResumeTest : public ::testing::Test {
     ResumeTest() {
         crypto::initialize();
         std::string pattern = (fs::temp_directory_path() / "loyal-resume-XXXXXX").string();
-        folder_ = ::mkdtemp(pattern.data());
+        directory_ = ::mkdtemp(pattern.data());
     }
     ~ResumeTest() override {
         std::error_code ignored;
-        fs::remove_all(folder_, ignored);
+        fs::remove_all(directory_, ignored);
     }
 
     [[nodiscard]] fs::path file(const std::string& text) const {
-        std::ofstream(folder_ / "file", std::ios::binary | std::ios::trunc) << text;
-        return folder_ / "file";
+        std::ofstream(directory_ / "file", std::ios::binary | std::ios::trunc) << text;
+        return directory_ / "file";
     }
     [[nodiscard]] std::string content() const {
         std::ostringstream text;
-        text << std::ifstream(folder_ / "file", std::ios::binary).rdbuf();
+        text << std::ifstream(directory_ / "file", std::ios::binary).rdbuf();
         return text.str();
     }
     [[nodiscard]] Answer<ExportFile> continued(const std::string& text, const std::string& prefix = "") const {
         return ExportFile::resume(file(text), FileFormat::tsv, view_of(prefix));
     }
 
-    fs::path folder_;
+    fs::path directory_;
 };
 
 ImportState some_state() {
@@ -64,7 +64,7 @@ ImportState some_state() {
 }
 
 TEST_F(ResumeTest, a_state_reads_back_and_takes_the_place_of_the_one_before) {
-    const fs::path path = folder_ / "state";
+    const fs::path path = directory_ / "state";
     const auto none = read_import_state(path);
     ASSERT_TRUE(none.has_value());
     EXPECT_FALSE(none->has_value());
@@ -75,7 +75,7 @@ TEST_F(ResumeTest, a_state_reads_back_and_takes_the_place_of_the_one_before) {
     const auto read = read_import_state(path);
     ASSERT_TRUE(read && *read);
     EXPECT_EQ(**read, state);
-    EXPECT_FALSE(fs::exists(folder_ / "state.new"));
+    EXPECT_FALSE(fs::exists(directory_ / "state.new"));
 }
 
 TEST_F(ResumeTest, what_is_no_state_is_refused) {
@@ -138,7 +138,7 @@ TEST_F(ResumeTest, an_export_goes_on_behind_the_last_complete_record) {
     ASSERT_TRUE(opened->append("c\t3 and more\n").has_value());
     ASSERT_TRUE(opened->sync().has_value());
     EXPECT_EQ(content(), "a\t1\nb\t2\nc\t3 and more\n");
-    const Answer<ExportFile> fresh = ExportFile::resume(folder_ / "fresh", FileFormat::tsv, {});
+    const Answer<ExportFile> fresh = ExportFile::resume(directory_ / "fresh", FileFormat::tsv, {});
     ASSERT_TRUE(fresh.has_value());
     EXPECT_EQ(fresh->records_before(), 0U);
 }

@@ -157,13 +157,14 @@ TEST_F(CompletionTest, keys_are_asked_for_where_a_key_stands) {
 
 TEST_F(CompletionTest, files_are_offered_where_a_file_stands) {
     std::string pattern = (std::filesystem::temp_directory_path() / "loyal-complete-XXXXXX").string();
-    const std::filesystem::path folder = ::mkdtemp(pattern.data());
-    std::filesystem::create_directory(folder / "beta");
-    std::ofstream(folder / "alpha.tsv") << "x";
-    EXPECT_THAT(candidates("import " + folder.string() + "/"),
-                ElementsAre(folder.string() + "/alpha.tsv", folder.string() + "/beta/"));
-    EXPECT_THAT(candidates("import --resume " + folder.string() + "/a"), ElementsAre(folder.string() + "/alpha.tsv"));
-    std::filesystem::remove_all(folder);
+    const std::filesystem::path directory = ::mkdtemp(pattern.data());
+    std::filesystem::create_directory(directory / "beta");
+    std::ofstream(directory / "alpha.tsv") << "x";
+    EXPECT_THAT(candidates("import " + directory.string() + "/"),
+                ElementsAre(directory.string() + "/alpha.tsv", directory.string() + "/beta/"));
+    EXPECT_THAT(candidates("import --resume " + directory.string() + "/a"),
+                ElementsAre(directory.string() + "/alpha.tsv"));
+    std::filesystem::remove_all(directory);
 }
 
 TEST_F(CompletionTest, what_is_common_ends_at_a_character) {

@@ -8,7 +8,7 @@
 #include "client/proof/verify_proof.h"
 #include "config/epochs.h"
 #include "consensus/receipt.h"
-#include "tests/unit/base/temporary_folder.h"
+#include "tests/unit/base/temporary_directory.h"
 #include "tests/unit/client/backup_world.h"
 #include "tests/unit/tested_format.h"
 
@@ -207,9 +207,9 @@ TakeOptions options_for(const config::Cluster& cluster, const std::filesystem::p
 }
 
 TEST_F(AnyEpoch, a_backup_goes_on_with_the_next_members_and_keeps_the_signatures_that_it_has) {
-    const loyal::test::TemporaryFolder folder;
+    const loyal::test::TemporaryDirectory directory;
     ChangingSource source(cluster, second);
-    const TakeOptions options = options_for(cluster, folder / "backup");
+    const TakeOptions options = options_for(cluster, directory / "backup");
     const auto taken = take_backup(options, source);
     ASSERT_TRUE(taken) << taken.error().message;
     EXPECT_GT(source.inner.asked[ReplicaIndex(4)], 0U);
@@ -222,13 +222,13 @@ TEST_F(AnyEpoch, a_backup_goes_on_with_the_next_members_and_keeps_the_signatures
 }
 
 TEST_F(AnyEpoch, a_backup_of_format_3_goes_on_with_the_next_members) {
-    const loyal::test::TemporaryFolder folder;
+    const loyal::test::TemporaryDirectory directory;
     const config::Cluster tree = test::sample_cluster(consensus::FaultModel::byzantine, consensus::StateFormat::tree);
     ChangingSource source(tree, next_epoch(tree.membership(), 100), 3);
-    const auto taken = take_backup(options_for(tree, folder / "backup"), source);
+    const auto taken = take_backup(options_for(tree, directory / "backup"), source);
     ASSERT_TRUE(taken) << taken.error().message;
     EXPECT_GT(source.inner.asked[ReplicaIndex(4)], 0U);
-    EXPECT_EQ(verify_backup(folder / "backup").value().keys, 300U);
+    EXPECT_EQ(verify_backup(directory / "backup").value().keys, 300U);
 }
 
 // The client learns of the conversion during the fetch.
@@ -237,13 +237,13 @@ class ConvertingBackup : public AnyEpoch {
     ConvertingBackup() : AnyEpoch(consensus::StateFormat::linked_tables) {}
 
     BackupFacts take() {
-        const auto taken = take_backup(options_for(cluster, folder / "backup"), source);
+        const auto taken = take_backup(options_for(cluster, directory / "backup"), source);
         EXPECT_TRUE(taken) << taken.error().message;
-        EXPECT_EQ(loyal::test::entries_in(folder.path()), 1U);
-        return verify_backup(folder / "backup").value();
+        EXPECT_EQ(loyal::test::entries_in(directory.path()), 1U);
+        return verify_backup(directory / "backup").value();
     }
 
-    const loyal::test::TemporaryFolder folder;
+    const loyal::test::TemporaryDirectory directory;
     const Membership converted = next_epoch(first, 100, true, true);
     ChangingSource source{cluster, converted, 0};
 };

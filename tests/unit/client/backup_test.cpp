@@ -22,7 +22,7 @@
 #include "kvstore/tables/leases.h"
 #include "kvstore/tree/tree_entries.h"
 #include "tests/unit/base/no_rename_flags.h"
-#include "tests/unit/base/temporary_folder.h"
+#include "tests/unit/base/temporary_directory.h"
 #include "tests/unit/client/backup_world.h"
 
 namespace loyal::backup {
@@ -31,7 +31,7 @@ namespace {
 using consensus::StateFormat;
 using loyal::test::entries_in;
 using loyal::test::read_text;
-using loyal::test::TemporaryFolder;
+using loyal::test::TemporaryDirectory;
 using loyal::test::write_text;
 using test::interval;
 using test::MemorySource;
@@ -65,11 +65,11 @@ class BackupWorld : public testing::Test {
         TakeOptions options;
         options.cluster = cluster;
         options.cluster_text = config::render_cluster(cluster);
-        options.path = folder / "backup";
+        options.path = directory / "backup";
         options.patience_ms = 3'000;
         return options;
     }
-    [[nodiscard]] std::filesystem::path path() const { return folder / "backup"; }
+    [[nodiscard]] std::filesystem::path path() const { return directory / "backup"; }
     void expect_backup_of(std::uint64_t height, std::size_t keys, const std::string& flavour = "") const {
         std::map<std::string, std::string> found;
         const auto on_record = [&](const BackupFacts&, const kvstore::StateRecord& record) {
@@ -95,7 +95,7 @@ class BackupWorld : public testing::Test {
         EXPECT_EQ(facts->value_bytes, value_bytes);
     }
 
-    const TemporaryFolder folder;
+    const TemporaryDirectory directory;
     config::Cluster cluster;
     MemorySource source{4};
     bool was_midway = false;
@@ -125,7 +125,7 @@ TEST_P(Backup, holds_every_record_and_proves_itself) {
     EXPECT_TRUE(facts->proved_by_signatures());
     EXPECT_EQ(facts->meta.revision, kvstore::Revision(500));
     EXPECT_EQ(facts->sessions, 1U);
-    EXPECT_EQ(entries_in(folder.path()), 1U) << "the temporary files are gone";
+    EXPECT_EQ(entries_in(directory.path()), 1U) << "the temporary files are gone";
     EXPECT_EQ(source.asked.size(), 4U) << "all replicas share the work";
 }
 
@@ -159,7 +159,7 @@ TEST_P(Backup, believes_no_single_replica) {
     const auto report = take_backup(impatient, source);
     ASSERT_FALSE(report);
     EXPECT_EQ(report.error().code, Errc::unavailable);
-    EXPECT_EQ(entries_in(folder.path()), 0U);
+    EXPECT_EQ(entries_in(directory.path()), 0U);
 }
 
 // Each takes longer than the patience; the first one is ready at once, or lies.
@@ -260,7 +260,7 @@ TEST_P(Backup, is_written_where_renames_know_no_flags) {
     const auto report = take_backup(options(), source);
     ASSERT_TRUE(report) << report.error().message;
     expect_backup_of(interval, 20);
-    EXPECT_EQ(entries_in(folder.path()), 1U) << "the temporary files are gone";
+    EXPECT_EQ(entries_in(directory.path()), 1U) << "the temporary files are gone";
 }
 
 TEST_P(Backup, does_without_replicas_that_lie_and_names_them) {
@@ -328,7 +328,7 @@ TEST_P(Backup, says_how_far_away_the_first_checkpoint_is) {
     ASSERT_FALSE(report);
     EXPECT_EQ(report.error().code, Errc::not_found);
     EXPECT_THAT(report.error().message, HasSubstr("10 more blocks"));
-    EXPECT_EQ(entries_in(folder.path()), 0U);
+    EXPECT_EQ(entries_in(directory.path()), 0U);
 }
 
 TEST_P(Backup, says_why_nobody_could_be_asked) {
@@ -394,7 +394,7 @@ TEST_P(Backup, gives_up_when_nothing_comes) {
     const auto report = take_backup(impatient, source);
     ASSERT_FALSE(report);
     EXPECT_EQ(report.error().code, Errc::unavailable);
-    EXPECT_EQ(entries_in(folder.path()), 0U);
+    EXPECT_EQ(entries_in(directory.path()), 0U);
 }
 
 TEST_P(Backup, replaces_a_file_only_when_told) {
@@ -413,34 +413,34 @@ TEST_P(Backup, replaces_a_file_only_when_told) {
 TEST_P(Backup, never_replaces_a_pipe_or_the_name_of_a_descriptor) {
     namespace fs = std::filesystem;
     everybody_has(interval, 10);
-    write_text(folder / "file", "mine");
-    const FileHandle redirected(::open((folder / "file").c_str(), O_WRONLY | O_CLOEXEC));
-    fs::create_symlink("/proc/self/fd/" + std::to_string(redirected.get()), folder / "stdout");
-    fs::create_symlink("stdout", folder / "link");
-    ASSERT_EQ(::mkfifo((folder / "pipe").c_str(), 0600), 0);
+    write_text(directory / "file", "mine");
+    const FileHandle redirected(::open((directory / "file").c_str(), O_WRONLY | O_CLOEXEC));
+    fs::create_symlink("/proc/self/fd/" + std::to_string(redirected.get()), directory / "stdout");
+    fs::create_symlink("stdout", directory / "link");
+    ASSERT_EQ(::mkfifo((directory / "pipe").c_str(), 0600), 0);
     TakeOptions forced = options();
     forced.force = true;
     for (const char* name : {"stdout", "link", "pipe"}) {
-        forced.path = folder / name;
+        forced.path = directory / name;
         EXPECT_FALSE(take_backup(forced, source)) << name;
         EXPECT_FALSE(fs::is_regular_file(fs::symlink_status(forced.path))) << name;
     }
-    fs::create_symlink("file", forced.path = folder / "latest");
+    fs::create_symlink("file", forced.path = directory / "latest");
     EXPECT_TRUE(take_backup(forced, source)) << "a link to a regular file is replaced";
 }
 
 TEST_P(Backup, deletes_only_its_own_leftovers) {
     everybody_has(interval, 10);
-    write_text(folder / "backup.spool", "mine");
-    write_text(folder / "backup.partial", "mine");
+    write_text(directory / "backup.spool", "mine");
+    write_text(directory / "backup.partial", "mine");
     const auto refused = take_backup(options(), source);
     ASSERT_FALSE(refused);
     EXPECT_EQ(refused.error().code, Errc::conflict);
-    EXPECT_EQ(read_text(folder / "backup.partial"), "mine");
-    write_text(folder / "backup.partial", "LKVBACK1 of a backup that was killed");
+    EXPECT_EQ(read_text(directory / "backup.partial"), "mine");
+    write_text(directory / "backup.partial", "LKVBACK1 of a backup that was killed");
     ASSERT_TRUE(take_backup(options(), source));
-    EXPECT_EQ(read_text(folder / "backup.spool"), "mine");
-    EXPECT_EQ(entries_in(folder.path()), 2U);
+    EXPECT_EQ(read_text(directory / "backup.spool"), "mine");
+    EXPECT_EQ(entries_in(directory.path()), 2U);
 }
 
 TEST_P(Backup, of_the_crash_model_is_whole_but_not_proved) {
@@ -456,7 +456,7 @@ TEST_P(Backup, with_any_flipped_byte_is_refused) {
     everybody_has(interval, 60);
     ASSERT_TRUE(take_backup(options(), source));
     const std::string good = read_text(path());
-    const auto damaged = folder / "damaged";
+    const auto damaged = directory / "damaged";
     for (std::size_t at = 0; at < good.size(); at += at < 64 || at + 64 > good.size() ? 1 : 97) {
         std::string bad = good;
         bad[at] = static_cast<char>(bad[at] ^ 0x20);
@@ -469,7 +469,7 @@ TEST_P(Backup, cut_anywhere_or_lengthened_is_refused) {
     everybody_has(interval, 60);
     ASSERT_TRUE(take_backup(options(), source));
     const std::string good = read_text(path());
-    const auto damaged = folder / "damaged";
+    const auto damaged = directory / "damaged";
     for (std::size_t size = 0; size < good.size(); size += size < 64 || size + 64 > good.size() ? 1 : 53) {
         write_text(damaged, good.substr(0, size));
         EXPECT_FALSE(verify_backup(damaged)) << "cut to " << size << " of " << good.size();
@@ -705,7 +705,7 @@ TEST_F(TreeBackup, holds_the_longest_keys_and_values_in_many_sections) {
 
 TEST_F(TreeBackup, has_no_temporary_file_that_a_kill_could_leave) {
     everybody_has(interval, 100);
-    source.before_part = [this](std::size_t) { EXPECT_EQ(entries_in(folder.path()), 0U); };
+    source.before_part = [this](std::size_t) { EXPECT_EQ(entries_in(directory.path()), 0U); };
     EXPECT_TRUE(take_backup(options(), source));
 }
 

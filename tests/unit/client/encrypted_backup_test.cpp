@@ -6,7 +6,7 @@
 
 #include "client/backup/backup_directory.h"
 #include "client/backup/backup_file.h"
-#include "tests/unit/base/temporary_folder.h"
+#include "tests/unit/base/temporary_directory.h"
 #include "tests/unit/client/backup_world.h"
 
 namespace loyal::backup {
@@ -25,14 +25,14 @@ class EncryptedBackup : public testing::TestWithParam<consensus::StateFormat> {
                                                       test::sample_data(1'500, "MARKER" + std::string(600, '.'))));
         options.cluster = cluster;
         options.cluster_text = config::render_cluster(cluster);
-        options.path = folder / "backup";
+        options.path = directory / "backup";
         return take_backup(options, source);
     }
     // Reads the temporary files, which have no names, through this process's descriptors.
     bool has_plaintext_on_disk() const {
         for (const auto& entry : std::filesystem::directory_iterator("/proc/self/fd")) {
             std::error_code ignored;
-            if (std::filesystem::read_symlink(entry, ignored).string().starts_with(folder.path().string())) {
+            if (std::filesystem::read_symlink(entry, ignored).string().starts_with(directory.path().string())) {
                 std::string content(std::size_t{8} << 20U, '\0');
                 std::ifstream(entry.path()).read(content.data(), static_cast<std::streamsize>(content.size()));
                 if (content.find("MARKER") != std::string::npos || content.find("key-1") != std::string::npos) {
@@ -43,7 +43,7 @@ class EncryptedBackup : public testing::TestWithParam<consensus::StateFormat> {
         return false;
     }
 
-    const loyal::test::TemporaryFolder folder;
+    const loyal::test::TemporaryDirectory directory;
     const config::Cluster cluster = test::sample_cluster(consensus::FaultModel::byzantine, GetParam());
     test::MemorySource source{4};
     TakeOptions options;
@@ -82,7 +82,7 @@ TEST_P(EncryptedBackup, writes_no_plaintext_to_its_temporary_files) {
 }
 
 TEST(EncryptedFile, is_corrupt_if_it_is_modified_truncated_or_reordered) {
-    const loyal::test::TemporaryFolder folder;
+    const loyal::test::TemporaryDirectory directory;
     const auto key = recipient_key(1);
     const Encryption encryption{{key->public_key(), recipient_key(2)->public_key()}};
     Bytes incompressible;
@@ -90,12 +90,14 @@ TEST(EncryptedFile, is_corrupt_if_it_is_modified_truncated_or_reordered) {
         const crypto::Digest digest = crypto::digest_of("test", view_of(std::to_string(i)));
         incompressible.insert(incompressible.end(), digest.bytes.begin(), digest.bytes.end());
     }
-    const auto writer = BackupWriter::create(folder / "file", &encryption).value();
+    const auto writer = BackupWriter::create(directory / "file", &encryption).value();
     ASSERT_TRUE(writer->add(SectionKind::end, incompressible) && writer->finish());
-    const std::string good = loyal::test::read_text(folder / "file");
+    const std::string good = loyal::test::read_text(directory / "file");
     const auto read = [&](const std::string& content) {
-        loyal::test::write_text(folder / "copy", content);
-        return BackupReader::open(folder / "copy", {key}).and_then([](const auto& reader) { return reader->next(); });
+        loyal::test::write_text(directory / "copy", content);
+        return BackupReader::open(directory / "copy", {key}).and_then([](const auto& reader) {
+            return reader->next();
+        });
     };
     const auto is_corrupt = [&](const std::string& content) {
         const auto section = read(content);
@@ -128,23 +130,23 @@ TEST(EncryptedFile, needs_a_bounded_number_of_valid_recipients) {
 }
 
 TEST(BackupDirectory, deletes_only_the_old_backups_of_its_cluster) {
-    const loyal::test::TemporaryFolder folder;
+    const loyal::test::TemporaryDirectory temporary;
     const std::set<std::string> foreign = {"notes.lkv", "loyalkv-ffffffff-19700101T000000.000Z.lkv",
                                            "loyalkv-00000000-19700101T000000.000Z.lkv.keep", "other.lkv.partial"};
     for (const std::string& name : foreign) {
-        loyal::test::write_text(folder / name, "x");
+        loyal::test::write_text(temporary / name, "x");
     }
-    loyal::test::write_text(folder / "loyalkv-00000000-19700101T000000.000Z.lkv.partial", "x");
-    const BackupDirectory directory = BackupDirectory::open(folder.path(), {}).value();
-    EXPECT_EQ(loyal::test::entries_in(folder.path()), foreign.size());
-    EXPECT_EQ(BackupDirectory::open(folder.path(), {}).error().code, Errc::conflict);
+    loyal::test::write_text(temporary / "loyalkv-00000000-19700101T000000.000Z.lkv.partial", "x");
+    const BackupDirectory directory = BackupDirectory::open(temporary.path(), {}).value();
+    EXPECT_EQ(loyal::test::entries_in(temporary.path()), foreign.size());
+    EXPECT_EQ(BackupDirectory::open(temporary.path(), {}).error().code, Errc::conflict);
     for (const std::uint64_t ms : {1U, 2U, 3'000U, 86'400'000U}) {
         loyal::test::write_text(directory.path_at(ms), "x");
     }
     // The clock was set back, so the newest backup has the earliest name.
     EXPECT_THAT(directory.prune(directory.path_at(1), 2).value(),
                 testing::ElementsAre(directory.path_at(2), directory.path_at(3'000)));
-    EXPECT_EQ(loyal::test::entries_in(folder.path()), foreign.size() + 2);
+    EXPECT_EQ(loyal::test::entries_in(temporary.path()), foreign.size() + 2);
 }
 
 }  // namespace

@@ -71,15 +71,15 @@ TEST(ProofFile, what_is_no_proof_and_what_is_damaged_are_told_apart) {
 
 TEST(ProofFile, a_file_is_written_once) {
     std::string pattern = (std::filesystem::temp_directory_path() / "loyal-proof-XXXXXX").string();
-    const std::filesystem::path folder = ::mkdtemp(pattern.data());
+    const std::filesystem::path directory = ::mkdtemp(pattern.data());
     const auto proof = *decode_proof(byzantine().proofs().front());
-    EXPECT_EQ(read_proof_file(folder / "a").error().code, Errc::not_found);
-    ASSERT_TRUE(write_proof_file(folder / "a", proof));
-    EXPECT_EQ(write_proof_file(folder / "a", proof).error().code, Errc::conflict);
-    const auto read = read_proof_file(folder / "a");
+    EXPECT_EQ(read_proof_file(directory / "a").error().code, Errc::not_found);
+    ASSERT_TRUE(write_proof_file(directory / "a", proof));
+    EXPECT_EQ(write_proof_file(directory / "a", proof).error().code, Errc::conflict);
+    const auto read = read_proof_file(directory / "a");
     ASSERT_TRUE(read) << read.error().message;
     EXPECT_EQ(*read, proof);
-    std::filesystem::remove_all(folder);
+    std::filesystem::remove_all(directory);
 }
 
 TEST(Receipt, needs_exactly_w_signatures_of_different_replicas) {

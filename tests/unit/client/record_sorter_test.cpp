@@ -5,17 +5,17 @@
 #include <algorithm>
 #include <random>
 
-#include "tests/unit/base/temporary_folder.h"
+#include "tests/unit/base/temporary_directory.h"
 
 namespace loyal::backup {
 namespace {
 
 // The limits give one run, several runs, and so many runs that they are merged early. Some records exceed a buffer.
 TEST(RecordSorter, sorts_like_a_stable_sort_and_leaves_no_file) {
-    const loyal::test::TemporaryFolder folder;
+    const loyal::test::TemporaryDirectory directory;
     for (const RecordSorter::Limits limits : {RecordSorter::Limits{}, {100'000, 256}, {20'000, 3}}) {
         std::mt19937 random(1);
-        RecordSorter sorter(folder.path(), limits);
+        RecordSorter sorter(directory.path(), limits);
         std::vector<std::pair<std::string, std::string>> added;
         for (int i = 0; i < 2'000; ++i) {
             const std::size_t padding = random() % 100 == 0 ? 70'000 : 0;
@@ -32,13 +32,13 @@ TEST(RecordSorter, sorts_like_a_stable_sort_and_leaves_no_file) {
             }));
             EXPECT_TRUE(visited == added) << "runs of " << limits.run_bytes << " bytes";
         }
-        EXPECT_EQ(loyal::test::entries_in(folder.path()), 0U);
+        EXPECT_EQ(loyal::test::entries_in(directory.path()), 0U);
     }
 }
 
 TEST(RecordSorter, reports_a_directory_that_it_cannot_write_to) {
-    const loyal::test::TemporaryFolder folder;
-    RecordSorter sorter(folder / "missing", {1, 2});
+    const loyal::test::TemporaryDirectory directory;
+    RecordSorter sorter(directory / "missing", {1, 2});
     const Result<void> added = sorter.add(view_of("key"), {});
     ASSERT_FALSE(added);
     EXPECT_EQ(added.error().code, Errc::not_found);

@@ -9,7 +9,7 @@
 #include "kvstore/state/state_machine.h"
 #include "kvstore/store/lmdb_store.h"
 #include "kvstore/tree/tree_tables.h"
-#include "tests/unit/base/temporary_folder.h"
+#include "tests/unit/base/temporary_directory.h"
 #include "tests/unit/client/backup_world.h"
 
 namespace loyal::backup {
@@ -18,7 +18,7 @@ namespace {
 using consensus::StateFormat;
 using loyal::test::entries_in;
 using loyal::test::read_text;
-using loyal::test::TemporaryFolder;
+using loyal::test::TemporaryDirectory;
 using loyal::test::write_text;
 using test::interval;
 using test::MemorySource;
@@ -42,14 +42,14 @@ class Restore : public testing::TestWithParam<RestoredFormats> {
         TakeOptions options;
         options.cluster = cluster;
         options.cluster_text = config::render_cluster(cluster);
-        options.path = folder / "backup";
+        options.path = directory / "backup";
         const auto taken = take_backup(options, source);
         ASSERT_TRUE(taken) << taken.error().message;
     }
     [[nodiscard]] RestoreOptions options() const {
         RestoreOptions options;
-        options.file = folder / "backup";
-        options.directory = folder / "new";
+        options.file = directory / "backup";
+        options.directory = directory / "new";
         options.init.checkpoint_interval = interval;
         options.init.state_format = GetParam().to;
         options.now_ms = now_ms;
@@ -108,7 +108,7 @@ class Restore : public testing::TestWithParam<RestoredFormats> {
 
     static constexpr std::uint64_t taken_ms = 1'700'000'000'300;
     static constexpr std::uint64_t now_ms = taken_ms + 100'000;
-    const TemporaryFolder folder;
+    const TemporaryDirectory directory;
     const config::Cluster cluster = sample_cluster(consensus::FaultModel::byzantine, GetParam().from);
 };
 INSTANTIATE_TEST_SUITE_P(Format, Restore,
@@ -123,7 +123,7 @@ INSTANTIATE_TEST_SUITE_P(Format, Restore,
 TEST_P(Restore, makes_a_cluster_that_begins_with_the_data) {
     const auto report = restore_backup(options());
     ASSERT_TRUE(report) << report.error().message;
-    const auto made = config::load_cluster(folder / "new");
+    const auto made = config::load_cluster(directory / "new");
     ASSERT_TRUE(made) << made.error().message;
     EXPECT_NE(made->cluster_id, cluster.cluster_id);
     EXPECT_EQ(made->genesis_cluster, cluster.cluster_id);
@@ -149,7 +149,7 @@ TEST_P(Restore, makes_a_cluster_that_begins_with_the_data) {
 
 TEST_P(Restore, of_one_backup_twice_gives_two_clusters_with_one_state) {
     RestoreOptions second = options();
-    second.directory = folder / "other";
+    second.directory = directory / "other";
     const auto one = restore_backup(options());
     const auto two = restore_backup(second);
     ASSERT_TRUE(one && two);
@@ -161,12 +161,12 @@ TEST_P(Restore, of_one_backup_twice_gives_two_clusters_with_one_state) {
 TEST_P(Restore, of_one_backup_an_hour_later_begins_beyond_the_first_cluster) {
     constexpr std::uint64_t hour_ms = 3'600'000;
     RestoreOptions later = options();
-    later.directory = folder / "other";
+    later.directory = directory / "other";
     later.now_ms = now_ms + hour_ms;
     kvstore::Revision first, second;
     ASSERT_TRUE(restore_backup(options()) && restore_backup(later));
-    (void)items_of(*config::load_cluster(folder / "new"), 0, first);
-    (void)items_of(*config::load_cluster(folder / "other"), 0, second);
+    (void)items_of(*config::load_cluster(directory / "new"), 0, first);
+    (void)items_of(*config::load_cluster(directory / "other"), 0, second);
     EXPECT_GE(second.value, first.value + hour_ms * 1'000) << "a million a second";
 }
 
@@ -181,29 +181,29 @@ TEST_P(Restore, never_converts_back_to_format_2) {
     }
     ASSERT_FALSE(report);
     EXPECT_EQ(report.error().code, Errc::invalid_argument);
-    EXPECT_EQ(entries_in(folder.path()), 1U);
+    EXPECT_EQ(entries_in(directory.path()), 1U);
     given.init.state_format = StateFormat::linked_tables;
     given.state_format.reset();
     EXPECT_EQ(restore_backup(given).value().made.cluster.first_state_format(), StateFormat::tree);
 }
 
 TEST_P(Restore, of_a_damaged_file_leaves_nothing_behind) {
-    std::string text = read_text(folder / "backup");
+    std::string text = read_text(directory / "backup");
     text[text.size() / 2] = static_cast<char>(text[text.size() / 2] ^ 1);
-    write_text(folder / "backup", text);
+    write_text(directory / "backup", text);
     const auto report = restore_backup(options());
     ASSERT_FALSE(report);
     EXPECT_EQ(report.error().code, Errc::corrupted);
-    EXPECT_EQ(entries_in(folder.path()), 1U);
+    EXPECT_EQ(entries_in(directory.path()), 1U);
 }
 
 TEST_P(Restore, leaves_nothing_behind_in_a_folder_that_is_taken) {
-    std::filesystem::create_directories(folder / "new");
-    write_text(folder / "new/cluster.toml", "somebody's");
+    std::filesystem::create_directories(directory / "new");
+    write_text(directory / "new/cluster.toml", "somebody's");
     const auto report = restore_backup(options());
     ASSERT_FALSE(report);
     EXPECT_EQ(report.error().code, Errc::conflict);
-    EXPECT_EQ(entries_in(folder / "new"), 1U);
+    EXPECT_EQ(entries_in(directory / "new"), 1U);
 }
 
 // The stream that a restore reads from the store of a stopped replica, whose checksums prove nothing.

@@ -9,7 +9,7 @@
 #include "crypto/encrypted_value.h"
 #include "crypto/keyring_file.h"
 #include "sim/checkers/reference_model.h"
-#include "tests/unit/base/temporary_folder.h"
+#include "tests/unit/base/temporary_directory.h"
 #include "tests/unit/kvstore/state/operation_generator.h"
 
 namespace loyal::client {
@@ -371,7 +371,7 @@ TEST(ValueEncryption, refuses_a_keyring_that_brings_back_a_retired_key) {
 }
 
 TEST(ValueEncryption, finds_a_rotated_key_in_the_keyring_file_and_uses_it_only_to_decrypt) {
-    const loyal::test::TemporaryFolder directory;
+    const loyal::test::TemporaryDirectory directory;
     const auto path = directory / "app.keyring";
     EncryptingClient client;
     const crypto::EncryptionKeyId first = client.keyring.active();

@@ -5,13 +5,13 @@
 #include "base/limits.h"
 #include "config/cluster.h"
 #include "crypto/identity.h"
-#include "tests/unit/base/temporary_folder.h"
+#include "tests/unit/base/temporary_directory.h"
 #include "tests/unit/config/sample_cluster.h"
 
 namespace loyal::config {
 namespace {
 
-using loyal::test::TemporaryFolder;
+using loyal::test::TemporaryDirectory;
 using loyal::test::write_text;
 using test::key_of;
 using test::replaced;
@@ -319,27 +319,27 @@ TEST(ClusterFile, too_many_clients_are_refused) {
 }
 
 TEST(LoadCluster, takes_the_file_or_its_folder) {
-    const TemporaryFolder folder;
-    write_text(folder / "cluster.toml", sample_text());
-    for (const auto& path : {folder.path(), folder / "cluster.toml", folder.path() / ""}) {
+    const TemporaryDirectory directory;
+    write_text(directory / "cluster.toml", sample_text());
+    for (const auto& path : {directory.path(), directory / "cluster.toml", directory.path() / ""}) {
         const auto cluster = load_cluster(path);
         ASSERT_TRUE(cluster) << cluster.error().message;
-        EXPECT_EQ(cluster->directory, folder.path());
-        EXPECT_EQ(cluster->replica_key_path(2), folder / "keys" / "replica-2.key");
-        EXPECT_EQ(cluster->client_key_path("admin"), folder / "keys" / "client-admin.key");
-        EXPECT_EQ(cluster->data_path(2), folder / "data" / "replica-2");
-        EXPECT_EQ(cluster->pid_path(2), folder / "run" / "replica-2.pid");
-        EXPECT_EQ(cluster->log_path(2), folder / "run" / "replica-2.log");
+        EXPECT_EQ(cluster->directory, directory.path());
+        EXPECT_EQ(cluster->replica_key_path(2), directory / "keys" / "replica-2.key");
+        EXPECT_EQ(cluster->client_key_path("admin"), directory / "keys" / "client-admin.key");
+        EXPECT_EQ(cluster->data_path(2), directory / "data" / "replica-2");
+        EXPECT_EQ(cluster->pid_path(2), directory / "run" / "replica-2.pid");
+        EXPECT_EQ(cluster->log_path(2), directory / "run" / "replica-2.log");
     }
 }
 
 TEST(LoadCluster, says_how_to_get_a_cluster_when_there_is_none) {
-    const TemporaryFolder folder;
-    const auto cluster = load_cluster(folder.path());
+    const TemporaryDirectory directory;
+    const auto cluster = load_cluster(directory.path());
     ASSERT_FALSE(cluster);
     EXPECT_EQ(cluster.error().code, Errc::not_found);
     EXPECT_THAT(cluster.error().message, HasSubstr("loyal cluster init"));
-    EXPECT_THAT(cluster.error().message, HasSubstr(folder.path().string()));
+    EXPECT_THAT(cluster.error().message, HasSubstr(directory.path().string()));
 }
 
 TEST(Membership, is_what_the_file_says) {

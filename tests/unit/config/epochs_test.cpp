@@ -11,7 +11,7 @@
 
 #include "config/epoch_fetcher.h"
 #include "crypto/canonical.h"
-#include "tests/unit/base/temporary_folder.h"
+#include "tests/unit/base/temporary_directory.h"
 #include "tests/unit/config/sample_cluster.h"
 
 namespace loyal::config {
@@ -84,31 +84,31 @@ TEST(Epochs, an_exported_file_is_the_first_one_and_its_handovers) {
 }
 
 TEST(Epochs, no_changed_or_missing_byte_of_their_file_is_believed) {
-    const loyal::test::TemporaryFolder folder;
+    const loyal::test::TemporaryDirectory directory;
     const Cluster first = founded_cluster();
-    EXPECT_EQ(with_epochs_of(first, folder / "epochs").error().code, Errc::not_found);
-    ASSERT_TRUE(write_epochs(folder / "epochs", later_cluster().membership()));
-    EXPECT_EQ(with_epochs_of(first, folder / "epochs")->membership().epoch(), Epoch(1));
-    EXPECT_EQ(with_epochs_of(test::sample_cluster(), folder / "epochs").error().code, Errc::corrupted);
+    EXPECT_EQ(with_epochs_of(first, directory / "epochs").error().code, Errc::not_found);
+    ASSERT_TRUE(write_epochs(directory / "epochs", later_cluster().membership()));
+    EXPECT_EQ(with_epochs_of(first, directory / "epochs")->membership().epoch(), Epoch(1));
+    EXPECT_EQ(with_epochs_of(test::sample_cluster(), directory / "epochs").error().code, Errc::corrupted);
 
-    const std::string whole = loyal::test::read_text(folder / "epochs");
+    const std::string whole = loyal::test::read_text(directory / "epochs");
     for (std::size_t at = 0; at < whole.size(); at += 7) {
         std::string flipped = whole;
         flipped[at] = static_cast<char>(flipped[at] ^ 1);
         for (const std::string& damaged : {flipped, whole.substr(0, at)}) {
-            loyal::test::write_text(folder / "epochs", damaged);
-            EXPECT_EQ(with_epochs_of(first, folder / "epochs").error().code, Errc::corrupted) << at;
+            loyal::test::write_text(directory / "epochs", damaged);
+            EXPECT_EQ(with_epochs_of(first, directory / "epochs").error().code, Errc::corrupted) << at;
         }
     }
 }
 
 TEST(Epochs, a_cache_never_goes_back) {
-    const loyal::test::TemporaryFolder folder;
+    const loyal::test::TemporaryDirectory directory;
     Cluster first = founded_cluster();
-    first.directory = folder.path();
+    first.directory = directory.path();
     EXPECT_EQ(ms_since_epochs_cached(first), 0U);
     EXPECT_TRUE(check_epoch_cache(first));
-    EXPECT_TRUE(std::filesystem::is_empty(folder.path()));
+    EXPECT_TRUE(std::filesystem::is_empty(directory.path()));
     EXPECT_TRUE(cache_epochs(in_epoch(first, later_cluster().membership())));
     EXPECT_TRUE(cache_epochs(first));
     EXPECT_EQ(with_cached_epochs(first).membership().epoch(), Epoch(1));

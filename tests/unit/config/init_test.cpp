@@ -12,7 +12,7 @@
 #include "config/founders.h"
 #include "consensus/quorum.h"
 #include "crypto/identity.h"
-#include "tests/unit/base/temporary_folder.h"
+#include "tests/unit/base/temporary_directory.h"
 
 namespace loyal::config {
 namespace {
@@ -20,7 +20,7 @@ namespace {
 using consensus::FaultModel;
 using loyal::test::entries_in;
 using loyal::test::read_text;
-using loyal::test::TemporaryFolder;
+using loyal::test::TemporaryDirectory;
 using loyal::test::write_text;
 using testing::ElementsAre;
 using testing::HasSubstr;
@@ -40,8 +40,8 @@ InitOptions options_for(std::size_t replicas, FaultModel model = FaultModel::byz
 }
 
 TEST(InitCluster, writes_a_cluster_as_the_contract_says) {
-    const TemporaryFolder folder;
-    const auto directory = folder / "c";
+    const TemporaryDirectory temporary;
+    const auto directory = temporary / "c";
     const auto report = init_cluster(directory, {});
     ASSERT_TRUE(report) << report.error().message;
     EXPECT_THAT(report->warnings, IsEmpty());
@@ -86,10 +86,10 @@ TEST(InitCluster, writes_a_cluster_as_the_contract_says) {
 TEST(InitCluster, works_for_every_size_of_both_models) {
     for (const auto model : {FaultModel::byzantine, FaultModel::crash}) {
         for (std::size_t n = limits::replicas_min; n <= limits::replicas_max; ++n) {
-            const TemporaryFolder folder;
-            const auto report = init_cluster(folder.path(), options_for(n, model));
+            const TemporaryDirectory directory;
+            const auto report = init_cluster(directory.path(), options_for(n, model));
             ASSERT_TRUE(report) << n << ": " << report.error().message;
-            const auto cluster = load_cluster(folder.path());
+            const auto cluster = load_cluster(directory.path());
             ASSERT_TRUE(cluster) << n << ": " << cluster.error().message;
             EXPECT_EQ(cluster->replicas.size(), n);
             EXPECT_EQ(cluster->fault_model, model);
@@ -103,8 +103,8 @@ TEST(InitCluster, works_for_every_size_of_both_models) {
 
 TEST(InitCluster, warns_of_a_wasted_replica_and_of_no_tolerance) {
     const auto warnings = [](std::size_t n, FaultModel model) {
-        const TemporaryFolder folder;
-        return init_cluster(folder.path(), options_for(n, model)).value().warnings;
+        const TemporaryDirectory directory;
+        return init_cluster(directory.path(), options_for(n, model)).value().warnings;
     };
     EXPECT_THAT(warnings(3, FaultModel::byzantine), ElementsAre(HasSubstr("tolerate no byzantine fault")));
     EXPECT_THAT(warnings(5, FaultModel::byzantine), ElementsAre(HasSubstr("than 4 do (f = 1); use 4, or 7")));
@@ -115,9 +115,9 @@ TEST(InitCluster, warns_of_a_wasted_replica_and_of_no_tolerance) {
 }
 
 TEST(InitCluster, two_clusters_have_nothing_in_common) {
-    const TemporaryFolder folder;
-    const auto one = init_cluster(folder / "a", {});
-    const auto two = init_cluster(folder / "b", {});
+    const TemporaryDirectory directory;
+    const auto one = init_cluster(directory / "a", {});
+    const auto two = init_cluster(directory / "b", {});
     ASSERT_TRUE(one && two);
     EXPECT_NE(one->cluster.cluster_id, two->cluster.cluster_id);
     EXPECT_NE(one->cluster.instance, two->cluster.instance);
@@ -125,16 +125,16 @@ TEST(InitCluster, two_clusters_have_nothing_in_common) {
 }
 
 TEST(InitCluster, takes_hosts_clients_ports_and_modes) {
-    const TemporaryFolder folder;
+    const TemporaryDirectory directory;
     InitOptions options = options_for(3, FaultModel::crash);
     options.crash_mode = CrashMode::stop;
     options.experiments = true;
     options.base_port = 9000;
     options.hosts = {"alpha.example", "10.0.0.7", "fd00::9"};
     options.clients = {{"web", right_read}, {"batch", right_write}};
-    const auto report = init_cluster(folder.path(), options);
+    const auto report = init_cluster(directory.path(), options);
     ASSERT_TRUE(report) << report.error().message;
-    const auto cluster = load_cluster(folder.path());
+    const auto cluster = load_cluster(directory.path());
     ASSERT_TRUE(cluster) << cluster.error().message;
     EXPECT_EQ(cluster->crash_mode, CrashMode::stop);
     EXPECT_TRUE(cluster->experiments);
@@ -150,13 +150,13 @@ TEST(InitCluster, takes_hosts_clients_ports_and_modes) {
 }
 
 TEST(InitCluster, base_port_zero_gives_free_and_different_ports) {
-    const TemporaryFolder folder;
+    const TemporaryDirectory directory;
     InitOptions options = options_for(7);
     options.base_port = 0;
-    const auto report = init_cluster(folder.path(), options);
+    const auto report = init_cluster(directory.path(), options);
     ASSERT_TRUE(report) << report.error().message;
     std::set<std::uint16_t> ports;
-    const auto loaded = load_cluster(folder.path());
+    const auto loaded = load_cluster(directory.path());
     ASSERT_TRUE(loaded) << loaded.error().message;
     for (const auto& replica : loaded->replicas) {
         ports.insert({replica.peer_port, replica.client_port, replica.http_port});
@@ -186,13 +186,13 @@ InitOptions with(void (*change)(InitOptions&)) {
 class InitClusterRefusal : public testing::TestWithParam<BadOptions> {};
 
 TEST_P(InitClusterRefusal, is_named_and_touches_nothing) {
-    const TemporaryFolder folder;
-    const auto report = init_cluster(folder / "c", GetParam().options);
+    const TemporaryDirectory directory;
+    const auto report = init_cluster(directory / "c", GetParam().options);
     ASSERT_FALSE(report);
     for (const auto* words : GetParam().said) {
         EXPECT_THAT(report.error().message, HasSubstr(words));
     }
-    EXPECT_EQ(entries_in(folder.path()), 0U);
+    EXPECT_EQ(entries_in(directory.path()), 0U);
 }
 
 const BadOptions refusals[] = {
@@ -247,37 +247,37 @@ INSTANTIATE_TEST_SUITE_P(Each, InitClusterRefusal, testing::ValuesIn(refusals),
                          [](const auto& refusal) { return refusal.param.name; });
 
 TEST(InitCluster, highest_base_port_fits) {
-    const TemporaryFolder folder;
+    const TemporaryDirectory directory;
     InitOptions options;
     options.base_port = 65332;
-    ASSERT_TRUE(init_cluster(folder.path(), options));
-    EXPECT_EQ(load_cluster(folder.path()).value().replicas[3].http_port, 65535);
+    ASSERT_TRUE(init_cluster(directory.path(), options));
+    EXPECT_EQ(load_cluster(directory.path()).value().replicas[3].http_port, 65535);
 }
 
 TEST(InitCluster, refuses_a_folder_that_holds_a_cluster) {
-    const TemporaryFolder folder;
-    ASSERT_TRUE(init_cluster(folder.path(), {}));
-    const std::string before = read_text(folder / "cluster.toml");
-    const auto again = init_cluster(folder.path(), {});
+    const TemporaryDirectory directory;
+    ASSERT_TRUE(init_cluster(directory.path(), {}));
+    const std::string before = read_text(directory / "cluster.toml");
+    const auto again = init_cluster(directory.path(), {});
     ASSERT_FALSE(again);
     EXPECT_EQ(again.error().code, Errc::conflict);
     EXPECT_THAT(again.error().message, HasSubstr("already holds a cluster"));
-    EXPECT_EQ(read_text(folder / "cluster.toml"), before);
-    EXPECT_TRUE(load_cluster(folder.path()));
-    EXPECT_EQ(entries_in(folder / "keys"), 6U);
+    EXPECT_EQ(read_text(directory / "cluster.toml"), before);
+    EXPECT_TRUE(load_cluster(directory.path()));
+    EXPECT_EQ(entries_in(directory / "keys"), 6U);
 }
 
 TEST(InitCluster, refuses_somebodys_data) {
-    const TemporaryFolder folder;
-    std::filesystem::create_directories(folder / "data" / "replica-2");
-    write_text(folder / "data" / "replica-2" / "data.mdb", "precious");
-    const auto report = init_cluster(folder.path(), {});
+    const TemporaryDirectory directory;
+    std::filesystem::create_directories(directory / "data" / "replica-2");
+    write_text(directory / "data" / "replica-2" / "data.mdb", "precious");
+    const auto report = init_cluster(directory.path(), {});
     ASSERT_FALSE(report);
     EXPECT_EQ(report.error().code, Errc::conflict);
     EXPECT_THAT(report.error().message, HasSubstr("replica-2"));
-    EXPECT_EQ(read_text(folder / "data" / "replica-2" / "data.mdb"), "precious");
-    EXPECT_EQ(entries_in(folder.path()), 1U) << "everything else that init made is gone";
-    EXPECT_EQ(entries_in(folder / "data"), 1U);
+    EXPECT_EQ(read_text(directory / "data" / "replica-2" / "data.mdb"), "precious");
+    EXPECT_EQ(entries_in(directory.path()), 1U) << "everything else that init made is gone";
+    EXPECT_EQ(entries_in(directory / "data"), 1U);
 }
 
 // Returns options that fill each data directory as a restore does.
@@ -292,46 +292,46 @@ InitOptions restoring() {
 }
 
 TEST(InitCluster, repeats_an_interrupted_restore_but_keeps_data_that_may_be_in_use) {
-    const TemporaryFolder folder;
-    const auto marker = folder / "data/replica-0/opened";
+    const TemporaryDirectory directory;
+    const auto marker = directory / "data/replica-0/opened";
     crypto::initialize();
     Founders founders;
     founders.client_keys["app"] =
         std::make_shared<crypto::KeyFile>(crypto::KeyFile{"client", "app", crypto::Identity::generate()});
-    ASSERT_TRUE(init_cluster(folder.path(), restoring(), founders));
-    std::filesystem::rename(folder / "cluster.toml", folder / "lost");
-    EXPECT_FALSE(init_cluster(folder.path(), restoring())) << "a cluster that has lost its file is not unfinished";
+    ASSERT_TRUE(init_cluster(directory.path(), restoring(), founders));
+    std::filesystem::rename(directory / "cluster.toml", directory / "lost");
+    EXPECT_FALSE(init_cluster(directory.path(), restoring())) << "a cluster that has lost its file is not unfinished";
 
-    std::filesystem::copy(folder / "lost", folder / "cluster.toml.unfinished");
-    std::filesystem::remove(folder / "data/replica-1/birth");  // An earlier repetition was interrupted too.
-    const auto again = init_cluster(folder.path(), restoring(), founders);
+    std::filesystem::copy(directory / "lost", directory / "cluster.toml.unfinished");
+    std::filesystem::remove(directory / "data/replica-1/birth");  // An earlier repetition was interrupted too.
+    const auto again = init_cluster(directory.path(), restoring(), founders);
     ASSERT_TRUE(again) << again.error().message;
     EXPECT_THAT(again->warnings, ElementsAre(HasSubstr("kept 6 keys")));
-    EXPECT_TRUE(crypto::read_key_file(folder / "keys/client-app.key"));
+    EXPECT_TRUE(crypto::read_key_file(directory / "keys/client-app.key"));
 
-    std::filesystem::rename(folder / "cluster.toml", folder / "cluster.toml.unfinished");
+    std::filesystem::rename(directory / "cluster.toml", directory / "cluster.toml.unfinished");
     write_text(marker, "");
-    EXPECT_FALSE(init_cluster(folder.path(), restoring()));
-    EXPECT_EQ(read_text(folder / "data/replica-0/state.1/data.mdb"), "restored");
+    EXPECT_FALSE(init_cluster(directory.path(), restoring()));
+    EXPECT_EQ(read_text(directory / "data/replica-0/state.1/data.mdb"), "restored");
 }
 
 TEST(InitCluster, a_failed_restore_keeps_the_snapshots_of_a_volume) {
-    const TemporaryFolder folder;
-    std::filesystem::create_directories(folder / "data/replica-0/.snapshot/hourly");
+    const TemporaryDirectory directory;
+    std::filesystem::create_directories(directory / "data/replica-0/.snapshot/hourly");
     InitOptions options;
     options.fill_data = [](const Cluster&, std::uint16_t) -> Result<void> { return fail(Errc::io, "failed"); };
-    EXPECT_EQ(init_cluster(folder.path(), options).error().code, Errc::io);
-    EXPECT_TRUE(std::filesystem::exists(folder / "data/replica-0/.snapshot/hourly"));
+    EXPECT_EQ(init_cluster(directory.path(), options).error().code, Errc::io);
+    EXPECT_TRUE(std::filesystem::exists(directory / "data/replica-0/.snapshot/hourly"));
 }
 
 TEST(InitCluster, keeps_the_keys_that_a_wipe_left) {
-    const TemporaryFolder folder;
-    const auto before = init_cluster(folder.path(), {});
+    const TemporaryDirectory directory;
+    const auto before = init_cluster(directory.path(), {});
     ASSERT_TRUE(before);
-    std::filesystem::remove(folder / "cluster.toml");
-    std::filesystem::remove_all(folder / "data");
-    std::filesystem::remove(folder / "keys" / "replica-3.key");
-    const auto after = init_cluster(folder.path(), {});
+    std::filesystem::remove(directory / "cluster.toml");
+    std::filesystem::remove_all(directory / "data");
+    std::filesystem::remove(directory / "keys" / "replica-3.key");
+    const auto after = init_cluster(directory.path(), {});
     ASSERT_TRUE(after) << after.error().message;
     EXPECT_EQ(after->cluster.replicas[1].public_key, before->cluster.replicas[1].public_key);
     EXPECT_NE(after->cluster.replicas[3].public_key, before->cluster.replicas[3].public_key);
@@ -340,36 +340,36 @@ TEST(InitCluster, keeps_the_keys_that_a_wipe_left) {
 }
 
 TEST(InitCluster, does_not_take_a_key_for_that_of_another) {
-    const TemporaryFolder folder;
-    ASSERT_TRUE(init_cluster(folder.path(), {}));
-    std::filesystem::remove(folder / "cluster.toml");
-    std::filesystem::remove_all(folder / "data");
-    std::filesystem::rename(folder / "keys" / "replica-3.key", folder / "keys" / "replica-0.key");
-    const auto report = init_cluster(folder.path(), {});
+    const TemporaryDirectory directory;
+    ASSERT_TRUE(init_cluster(directory.path(), {}));
+    std::filesystem::remove(directory / "cluster.toml");
+    std::filesystem::remove_all(directory / "data");
+    std::filesystem::rename(directory / "keys" / "replica-3.key", directory / "keys" / "replica-0.key");
+    const auto report = init_cluster(directory.path(), {});
     ASSERT_FALSE(report);
     EXPECT_THAT(report.error().message, HasSubstr("replica-0.key is the key of replica 3"));
-    EXPECT_EQ(entries_in(folder / "keys"), 5U);
+    EXPECT_EQ(entries_in(directory / "keys"), 5U);
 }
 
 TEST(InitCluster, refuses_a_key_that_others_can_read) {
-    const TemporaryFolder folder;
-    ASSERT_TRUE(init_cluster(folder.path(), {}));
-    std::filesystem::remove(folder / "cluster.toml");
-    std::filesystem::remove_all(folder / "data");
-    ASSERT_EQ(::chmod((folder / "keys" / "replica-1.key").c_str(), 0644), 0);
-    const auto report = init_cluster(folder.path(), {});
+    const TemporaryDirectory directory;
+    ASSERT_TRUE(init_cluster(directory.path(), {}));
+    std::filesystem::remove(directory / "cluster.toml");
+    std::filesystem::remove_all(directory / "data");
+    ASSERT_EQ(::chmod((directory / "keys" / "replica-1.key").c_str(), 0644), 0);
+    const auto report = init_cluster(directory.path(), {});
     ASSERT_FALSE(report);
     EXPECT_EQ(report.error().code, Errc::permission);
 }
 
 TEST(InitCluster, refuses_a_file_in_the_place_of_its_folder) {
-    const TemporaryFolder folder;
-    write_text(folder / "c", "a file");
-    const auto report = init_cluster(folder / "c", {});
+    const TemporaryDirectory directory;
+    write_text(directory / "c", "a file");
+    const auto report = init_cluster(directory / "c", {});
     ASSERT_FALSE(report);
     EXPECT_THAT(report.error().message, HasSubstr("not a directory"));
-    EXPECT_EQ(read_text(folder / "c"), "a file");
-    const auto deep = init_cluster(folder / "missing" / "c", {});
+    EXPECT_EQ(read_text(directory / "c"), "a file");
+    const auto deep = init_cluster(directory / "missing" / "c", {});
     ASSERT_FALSE(deep);
     EXPECT_THAT(deep.error().message, HasSubstr("missing"));
 }
@@ -379,34 +379,34 @@ TEST(InitCluster, refuses_a_file_in_the_place_of_its_folder) {
 class InitClusterOnFullDisk : public testing::TestWithParam<rlim_t> {};
 
 TEST_P(InitClusterOnFullDisk, leaves_nothing_behind) {
-    const TemporaryFolder folder;
+    const TemporaryDirectory directory;
     rlimit before{};
     ASSERT_EQ(::getrlimit(RLIMIT_FSIZE, &before), 0);
     const auto handler = std::signal(SIGXFSZ, SIG_IGN);
     rlimit tight = before;
     tight.rlim_cur = GetParam();
     ASSERT_EQ(::setrlimit(RLIMIT_FSIZE, &tight), 0);
-    const auto report = init_cluster(folder / "c", {});
+    const auto report = init_cluster(directory / "c", {});
     ASSERT_EQ(::setrlimit(RLIMIT_FSIZE, &before), 0);
     std::signal(SIGXFSZ, handler);
     ASSERT_FALSE(report);
-    EXPECT_EQ(entries_in(folder.path()), 0U);
+    EXPECT_EQ(entries_in(directory.path()), 0U);
 }
 
 INSTANTIATE_TEST_SUITE_P(Each, InitClusterOnFullDisk, testing::Values(100U, 1500U));
 
 TEST(InitCluster, of_two_at_once_one_wins_and_is_whole) {
     for (int round = 0; round < 10; ++round) {
-        const TemporaryFolder folder;
+        const TemporaryDirectory directory;
         Result<InitReport> first;
         Result<InitReport> second;
-        std::thread other([&] { first = init_cluster(folder / "c", {}); });
-        second = init_cluster(folder / "c", {});
+        std::thread other([&] { first = init_cluster(directory / "c", {}); });
+        second = init_cluster(directory / "c", {});
         other.join();
         ASSERT_NE(first.has_value(), second.has_value())
             << (first ? "" : first.error().message) << (second ? "" : second.error().message);
         const auto& winner = first ? *first : *second;
-        const auto cluster = load_cluster(folder / "c");
+        const auto cluster = load_cluster(directory / "c");
         ASSERT_TRUE(cluster) << cluster.error().message;
         EXPECT_EQ(cluster->cluster_id, winner.cluster.cluster_id);
         for (const auto& replica : cluster->replicas) {

@@ -31,9 +31,9 @@ TEST_F(HandoverCheck, needs_the_last_block_of_this_epoch_that_names_the_decision
     for (const auto& edit : edits) {
         EXPECT_THAT(refusal(handover(good, edit)), HasSubstr("does not end this epoch"));
     }
-    Handover other_folder = handover(good);
-    other_folder.decision.newcomers.emplace_back();
-    EXPECT_THAT(refusal(other_folder), HasSubstr("does not end this epoch"));
+    Handover other_directory = handover(good);
+    other_directory.decision.newcomers.emplace_back();
+    EXPECT_THAT(refusal(other_directory), HasSubstr("does not end this epoch"));
 }
 
 TEST_F(HandoverCheck, needs_a_quorum_that_voted_to_commit_that_block) {

@@ -13,7 +13,7 @@
 #include "base/limits.h"
 #include "crypto/encrypted_value.h"
 #include "crypto/keyring_file.h"
-#include "tests/unit/base/temporary_folder.h"
+#include "tests/unit/base/temporary_directory.h"
 #include "tests/unit/base/whitespace_variants.h"
 
 namespace loyal::crypto {
@@ -278,7 +278,7 @@ TEST(KeyringFile, holds_a_keyring_at_all_its_limits) {
 }
 
 TEST(KeyringFile, keeps_the_retired_ids_out_of_the_text_that_release_0_3_0_reads) {
-    const loyal::test::TemporaryFolder directory;
+    const loyal::test::TemporaryDirectory directory;
     const auto path = directory / "app.keyring", copy = directory / "copy", record = directory / "app.keyring.retired";
     Keyring keyring = keyring_for("s/");
     const EncryptionKeyId old_key = keyring.add_key().value();
@@ -302,7 +302,7 @@ TEST(KeyringFile, keeps_the_retired_ids_out_of_the_text_that_release_0_3_0_reads
 }
 
 TEST(KeyringFile, is_private_and_concurrent_updates_lose_no_key) {
-    const loyal::test::TemporaryFolder directory;
+    const loyal::test::TemporaryDirectory directory;
     const auto path = directory / "app.keyring", link = directory / "link";
     ASSERT_TRUE(write_keyring_file(path, keyring_for("s/")));
     EXPECT_EQ(write_keyring_file(path, keyring_for("s/")).error().code, Errc::conflict);
@@ -324,7 +324,7 @@ TEST(KeyringFile, is_private_and_concurrent_updates_lose_no_key) {
 }
 
 TEST(KeyringFile, keeps_its_acl_in_an_update) {
-    const loyal::test::TemporaryFolder directory;
+    const loyal::test::TemporaryDirectory directory;
     const auto path = directory / "app.keyring";
     ASSERT_TRUE(write_keyring_file(path, keyring_for("s/")));
     const char* name = "system.posix_acl_access";

@@ -6,7 +6,7 @@
 
 #include "crypto/client_key.h"
 #include "crypto/digest.h"
-#include "tests/unit/base/temporary_folder.h"
+#include "tests/unit/base/temporary_directory.h"
 #include "tests/unit/base/whitespace_variants.h"
 #include "tests/unit/crypto/hex.h"
 
@@ -31,8 +31,8 @@ class ProtectedKey : public testing::Test {
         loyal::test::write_text(path, body + "checksum: " + digest_of("keyfile", view_of(body)).hex() + "\n");
     }
 
-    const loyal::test::TemporaryFolder folder;
-    const std::filesystem::path path = folder / "alice.key";
+    const loyal::test::TemporaryDirectory directory;
+    const std::filesystem::path path = directory / "alice.key";
     const Identity identity = Identity::from_seed(test::seed_of(7));
     std::string text;
 };
@@ -64,7 +64,7 @@ TEST_F(ProtectedKey, changes_of_whitespace_do_not_matter) {
         loyal::test::write_text(path, variant);
         EXPECT_TRUE(read_stored_key(path)) << variant;
     }
-    const std::filesystem::path file = folder / "passphrase";
+    const std::filesystem::path file = directory / "passphrase";
     std::filesystem::copy_file(path, file);  // For its permissions.
     ::setenv(passphrase_file_variable, file.c_str(), 1);
     for (const char* variant : {"open sesame", "\r\n\nopen sesame\r\n", "\xEF\xBB\xBF open sesame \t\n"}) {

@@ -8,10 +8,10 @@
 
 namespace loyal::kvstore::test {
 
-// Returns the names of the files under `folder` that contain `marker`, each followed by a space.
-inline std::string files_with(const std::filesystem::path& folder, std::string_view marker) {
+// Returns the names of the files under `directory` that contain `marker`, each followed by a space.
+inline std::string files_with(const std::filesystem::path& directory, std::string_view marker) {
     std::string names;
-    for (const auto& entry : std::filesystem::recursive_directory_iterator(folder)) {
+    for (const auto& entry : std::filesystem::recursive_directory_iterator(directory)) {
         std::ostringstream content;
         if (entry.is_regular_file()) {
             content << std::ifstream(entry.path(), std::ios::binary).rdbuf();

@@ -54,11 +54,11 @@ class Log {
     explicit Log(In where) : where_(where) { open(); }
     void open() {
         if (where_ == In::files) {
-            log_ =
-                must(ConsensusLog::open(must(FileLogRecords::open(folder_.path() / "log")), test_context(), options_));
+            log_ = must(
+                ConsensusLog::open(must(FileLogRecords::open(directory_.path() / "log")), test_context(), options_));
             return;
         }
-        store_ = open_log_store(folder_.path());
+        store_ = open_log_store(directory_.path());
         log_ = must(ConsensusLog::open(*store_, test_context(), options_));
     }
     void close() {
@@ -86,7 +86,7 @@ class Log {
         return must(log_->recover({consensus::Height(executed), {}}));
     }
     [[nodiscard]] LmdbStore& store() { return *store_; }
-    [[nodiscard]] const std::filesystem::path& folder() const { return folder_.path(); }
+    [[nodiscard]] const std::filesystem::path& directory() const { return directory_.path(); }
     // Changes the store below the log.
     template <class Change>
     void tamper(Change change) {
@@ -101,10 +101,10 @@ class Log {
     }
 
     ConsensusLog* operator->() { return log_.get(); }
-    [[nodiscard]] std::filesystem::path data_file() const { return folder_.path() / "log" / "data.mdb"; }
+    [[nodiscard]] std::filesystem::path data_file() const { return directory_.path() / "log" / "data.mdb"; }
 
  private:
-    TemporaryFolder folder_;
+    TemporaryDirectory directory_;
     std::unique_ptr<LmdbStore> store_;
     std::unique_ptr<ConsensusLog> log_;
     LogOptions options_;

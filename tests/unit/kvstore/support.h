@@ -21,15 +21,15 @@
 
 namespace loyal::kvstore::test {
 
-class TemporaryFolder {
+class TemporaryDirectory {
  public:
-    TemporaryFolder() {
+    TemporaryDirectory() {
         std::string pattern = (std::filesystem::temp_directory_path() / "loyal-kvstore-XXXXXX").string();
         path_ = ::mkdtemp(pattern.data());
     }
-    TemporaryFolder(const TemporaryFolder&) = delete;
-    TemporaryFolder& operator=(const TemporaryFolder&) = delete;
-    ~TemporaryFolder() {
+    TemporaryDirectory(const TemporaryDirectory&) = delete;
+    TemporaryDirectory& operator=(const TemporaryDirectory&) = delete;
+    ~TemporaryDirectory() {
         std::error_code ignored;
         std::filesystem::remove_all(path_, ignored);
     }
@@ -50,11 +50,12 @@ T must(Result<T> result) {
     }
 }
 
-inline std::unique_ptr<LmdbStore> open_kv(const std::filesystem::path& folder, StateFormat format = tested_format()) {
-    return must(LmdbStore::open({folder / "kv", StateMachine::state_tables(format), true}));
+inline std::unique_ptr<LmdbStore> open_kv(const std::filesystem::path& directory,
+                                          StateFormat format = tested_format()) {
+    return must(LmdbStore::open({directory / "kv", StateMachine::state_tables(format), true}));
 }
-inline std::unique_ptr<LmdbStore> open_log_store(const std::filesystem::path& folder) {
-    return must(LmdbStore::open({folder / "log", ConsensusLog::log_tables(), false}));
+inline std::unique_ptr<LmdbStore> open_log_store(const std::filesystem::path& directory) {
+    return must(LmdbStore::open({directory / "log", ConsensusLog::log_tables(), false}));
 }
 
 inline consensus::ClusterContext test_context() {
@@ -171,7 +172,7 @@ class Machine {
     explicit Machine(StateMachineOptions options = two_clients()) : options_(std::move(options)) { open(); }
 
     void open() {
-        store_ = open_kv(folder_.path(), options_.formats.newest());
+        store_ = open_kv(directory_.path(), options_.formats.newest());
         machine_ = must(StateMachine::open(*store_, options_));
     }
     // What a crash of the process leaves: the store.
@@ -227,11 +228,11 @@ class Machine {
     StateMachine* operator->() { return machine_.get(); }
     LmdbStore& store() { return *store_; }
     [[nodiscard]] const std::vector<consensus::BlockPtr>& chain() const { return chain_; }
-    [[nodiscard]] std::filesystem::path data_file() const { return folder_.path() / "kv" / "data.mdb"; }
+    [[nodiscard]] std::filesystem::path data_file() const { return directory_.path() / "kv" / "data.mdb"; }
     [[nodiscard]] std::uint64_t now_ms() const { return now_ms_; }
 
  private:
-    TemporaryFolder folder_;
+    TemporaryDirectory directory_;
     StateMachineOptions options_;
     std::unique_ptr<LmdbStore> store_;
     std::unique_ptr<StateMachine> machine_;

@@ -17,7 +17,7 @@ loyal_test(state_repair_test
     LABELS unit memory)
 # Tests of loyald's components that use sockets (on 127.0.0.1), threads or directories.
 loyal_test(replica_test
-    SOURCES clock_test.cpp health_test.cpp disk/data_folder_test.cpp disk/disk_reserve_test.cpp disk/disk_watch_test.cpp links/http_test.cpp report_test.cpp
+    SOURCES clock_test.cpp health_test.cpp disk/data_directory_test.cpp disk/disk_reserve_test.cpp disk/disk_watch_test.cpp links/http_test.cpp report_test.cpp
             links/client_links_test.cpp links/peer_backpressure_test.cpp links/peer_dialing_test.cpp links/peer_priorities_test.cpp
             links/peer_receiver_test.cpp links/peer_refusals_test.cpp links/send_queue_test.cpp
             scheduler_test.cpp audit_file_test.cpp disk/key_erasure_test.cpp disk/start_plan_test.cpp
@@ -31,4 +31,4 @@ loyal_test(audit_test SOURCES audit_test.cpp LINK loyal_replica nlohmann_json::n
 # These tests of code that both state formats share also run on format 2.
 include(../both_formats.cmake)
 loyal_test_on_format_2(state_recovery_test unit)
-loyal_test_on_format_2(replica_test unit ExecutorTest.* DataFolderTest.* StartPlanTest.*)
+loyal_test_on_format_2(replica_test unit ExecutorTest.* DataDirectoryTest.* StartPlanTest.*)

@@ -20,7 +20,7 @@
 #include "replica/faulty_clock.h"
 #include "replica/message_trace.h"
 #include "replica/process_faults.h"
-#include "tests/unit/base/temporary_folder.h"
+#include "tests/unit/base/temporary_directory.h"
 
 namespace loyal::replica {
 namespace {
@@ -125,7 +125,7 @@ class DiskFaultsTest : public ::testing::Test {
  protected:
     DiskFaultsTest() {
         kvstore::LmdbOptions options;
-        options.path = folder_.path() / "store";
+        options.path = directory_.path() / "store";
         options.tables = {"a", "b"};
         options.map_bytes = std::size_t{64} << 20U;
         auto opened = kvstore::LmdbStore::open(options);
@@ -152,7 +152,7 @@ class DiskFaultsTest : public ::testing::Test {
         }
     }
 
-    loyal::test::TemporaryFolder folder_;
+    loyal::test::TemporaryDirectory directory_;
     std::shared_ptr<DiskFaults> faults_ = std::make_shared<DiskFaults>();
     std::unique_ptr<FaultyStore> store_;
 };
@@ -222,7 +222,7 @@ TEST_F(DiskFaultsTest, rot_flips_as_many_bits_of_records_as_it_was_told_to) {
 }
 
 TEST_F(DiskFaultsTest, the_log_meets_them_as_well) {
-    auto files = *kvstore::FileLogRecords::open(folder_.path() / "log");
+    auto files = *kvstore::FileLogRecords::open(directory_.path() / "log");
     const kvstore::FileLogRecords& inside = *files;
     FaultyLogRecords log(std::move(files), faults_, 100'000);
     kvstore::LogSequence last = 0;
@@ -308,18 +308,18 @@ TEST(ProcessFaults, a_crash_is_a_kill) {
 // ---- The fault that outlives its process
 
 TEST(LastingFault, only_amnesia_is_kept_and_none_removes_it) {
-    const loyal::test::TemporaryFolder folder;
-    EXPECT_EQ(*kept_fault(folder.path()), "");
-    ASSERT_TRUE(keep_fault(folder.path(), *faults::parse_fault("silent")));
-    EXPECT_EQ(*kept_fault(folder.path()), "");
-    ASSERT_TRUE(keep_fault(folder.path(), *faults::parse_fault("silent amnesia")));
-    EXPECT_EQ(*kept_fault(folder.path()), "byzantine silent amnesia");
-    ASSERT_TRUE(keep_fault(folder.path(), *faults::parse_fault("amnesia")));
-    EXPECT_EQ(*kept_fault(folder.path()), "byzantine amnesia");
-    ASSERT_TRUE(keep_fault(folder.path(), *faults::parse_fault("none")));
-    EXPECT_EQ(*kept_fault(folder.path()), "");
-    std::ofstream(folder.path() / "fault") << "gibberish";
-    const auto bad = kept_fault(folder.path());
+    const loyal::test::TemporaryDirectory directory;
+    EXPECT_EQ(*kept_fault(directory.path()), "");
+    ASSERT_TRUE(keep_fault(directory.path(), *faults::parse_fault("silent")));
+    EXPECT_EQ(*kept_fault(directory.path()), "");
+    ASSERT_TRUE(keep_fault(directory.path(), *faults::parse_fault("silent amnesia")));
+    EXPECT_EQ(*kept_fault(directory.path()), "byzantine silent amnesia");
+    ASSERT_TRUE(keep_fault(directory.path(), *faults::parse_fault("amnesia")));
+    EXPECT_EQ(*kept_fault(directory.path()), "byzantine amnesia");
+    ASSERT_TRUE(keep_fault(directory.path(), *faults::parse_fault("none")));
+    EXPECT_EQ(*kept_fault(directory.path()), "");
+    std::ofstream(directory.path() / "fault") << "gibberish";
+    const auto bad = kept_fault(directory.path());
     ASSERT_FALSE(bad);
     EXPECT_THAT(bad.error().message, HasSubstr("gibberish"));
 }

@@ -19,7 +19,7 @@ std::unique_ptr<FileSystem::File> file_of_ones(SimFileSystem& system, const char
     auto file = std::move(system.open(name, FileSystem::Access::create).value().file);
     EXPECT_EQ(file->write(0, Bytes(test_page_bytes, 1)), 4'096);
     EXPECT_EQ(file->sync_all(), 0);
-    EXPECT_TRUE(system.sync_folder(""));
+    EXPECT_TRUE(system.sync_directory(""));
     return file;
 }
 

@@ -5,4 +5,4 @@ loyal_test(wire_test
             hostile_frames_test.cpp keepalive_test.cpp secure_channel_test.cpp vectors_test.cpp
     LINK loyal_wire loyal_wire_proto loyal_crypto rapidcheck rapidcheck_gtest
     LABELS unit memory)
-target_compile_definitions(wire_test PRIVATE VECTOR_FOLDER="${CMAKE_CURRENT_SOURCE_DIR}/vectors")
+target_compile_definitions(wire_test PRIVATE VECTOR_DIRECTORY="${CMAKE_CURRENT_SOURCE_DIR}/vectors")

@@ -267,7 +267,7 @@ Bytes from_hex(const std::string& hex) {
 
 template <class Message, class Decode>
 void check(const std::string& kind, const std::map<std::string, Message>& examples, Decode decode) {
-    const std::string path = std::string(VECTOR_FOLDER) + "/" + kind + ".txt";
+    const std::string path = std::string(VECTOR_DIRECTORY) + "/" + kind + ".txt";
     auto lines = read_lines(path);
     if (std::getenv("LOYAL_WRITE_VECTORS") != nullptr) {
         std::ofstream file(path, std::ios::app);

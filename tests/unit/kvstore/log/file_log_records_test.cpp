@@ -32,7 +32,7 @@ class FileLogRecordsTest : public ::testing::Test {
     FileLogRecordsTest() { open(); }
     void open() {
         log_.reset();
-        log_ = must(FileLogRecords::open(folder(), options_));
+        log_ = must(FileLogRecords::open(directory(), options_));
     }
     // One record more, of so many bytes, and what a group of it alone leaves behind.
     void write(std::size_t size, LogSequence first = 1) {
@@ -75,12 +75,12 @@ class FileLogRecordsTest : public ::testing::Test {
     }
     [[nodiscard]] fs::path newest_file() const {
         fs::path newest;
-        for (const std::uint32_t number : must(LogFile::numbers_in(folder()))) {
-            if (!is_all_zeros(bytes_of_file(LogFile::path_in(folder(), number)))) {
-                newest = LogFile::path_in(folder(), number);
+        for (const std::uint32_t number : must(LogFile::numbers_in(directory()))) {
+            if (!is_all_zeros(bytes_of_file(LogFile::path_in(directory(), number)))) {
+                newest = LogFile::path_in(directory(), number);
             }
         }
-        return newest.empty() ? LogFile::path_in(folder(), 1) : newest;
+        return newest.empty() ? LogFile::path_in(directory(), 1) : newest;
     }
     [[nodiscard]] LogRecords::FoundState found() const { return must(must(log_->look())->voting_state()); }
     // Which records there are, and whether each is what was written.
@@ -95,9 +95,9 @@ class FileLogRecordsTest : public ::testing::Test {
         }
         return text;
     }
-    [[nodiscard]] fs::path folder() const { return folder_.path() / "log"; }
+    [[nodiscard]] fs::path directory() const { return directory_.path() / "log"; }
 
-    test::TemporaryFolder folder_;
+    test::TemporaryDirectory directory_;
     FileLogRecords::Options options_;
     std::unique_ptr<FileLogRecords> log_;
     LogSequence last_ = 0;
@@ -251,7 +251,7 @@ TEST_F(FileLogRecordsTest, a_file_that_was_cut_or_is_gone_is_a_doubt) {
         write(10);
         must(log_->prepare());
     }
-    EXPECT_GE(must(LogFile::numbers_in(folder())).size(), 4U);
+    EXPECT_GE(must(LogFile::numbers_in(directory())).size(), 4U);
     log_.reset();
     fs::remove(newest_file());
     open();
@@ -269,13 +269,13 @@ TEST_F(FileLogRecordsTest, the_next_file_is_missed_also_when_it_was_made_after_t
     write(5 << 20);
     must(log_->prepare());
     log_.reset();
-    ASSERT_EQ(must(LogFile::numbers_in(folder())), (std::vector<std::uint32_t>{1, 2}));
-    const fs::path kept = folder_.path() / "kept";
-    fs::rename(LogFile::path_in(folder(), 2), kept);
+    ASSERT_EQ(must(LogFile::numbers_in(directory())), (std::vector<std::uint32_t>{1, 2}));
+    const fs::path kept = directory_.path() / "kept";
+    fs::rename(LogFile::path_in(directory(), 2), kept);
     options_.read_only = true;
     open();
     EXPECT_NE(found().doubt.find("records.2 is missing"), std::string::npos) << found().doubt;
-    fs::rename(kept, LogFile::path_in(folder(), 2));
+    fs::rename(kept, LogFile::path_in(directory(), 2));
     open();
     EXPECT_EQ(found().doubt, "");
     EXPECT_EQ(numbers(), "1 2");
@@ -290,11 +290,11 @@ TEST_F(FileLogRecordsTest, a_doubt_lasts_until_a_write_has_settled_it) {
         must(log_->prepare());
     }
     log_.reset();
-    fs::remove(LogFile::path_in(folder(), 2));
+    fs::remove(LogFile::path_in(directory(), 2));
     open();
     EXPECT_NE(found().doubt.find("is missing"), std::string::npos) << found().doubt;
     log_.reset();
-    (void)must(LogFile::create(folder(), 2));  // as the write does that settles it, and then the process was killed
+    (void)must(LogFile::create(directory(), 2));  // as the write does that settles it, and then the process was killed
     for (const bool read_only : {true, false}) {
         options_.read_only = read_only;
         open();
@@ -310,7 +310,7 @@ TEST_F(FileLogRecordsTest, a_doubt_lasts_until_a_write_has_settled_it) {
 
 TEST_F(FileLogRecordsTest, a_log_in_the_place_of_a_lost_one_is_a_doubt_from_its_first_byte_on) {
     log_.reset();
-    must(FileLogRecords::remove(folder()));
+    must(FileLogRecords::remove(directory()));
     options_.lost = true;
     open();
     EXPECT_FALSE(found().never_written());
@@ -318,7 +318,7 @@ TEST_F(FileLogRecordsTest, a_log_in_the_place_of_a_lost_one_is_a_doubt_from_its_
     open();
     EXPECT_FALSE(found().never_written());
     log_.reset();
-    must(FileLogRecords::remove(folder()));
+    must(FileLogRecords::remove(directory()));
     open();
     EXPECT_TRUE(found().never_written()) << "another log";
 }
@@ -330,7 +330,7 @@ TEST_F(FileLogRecordsTest, files_are_used_again_and_a_crash_there_finds_the_log_
     for (int i = 0; i < 100; ++i) {
         write(3'000, last_ > 8 ? last_ - 8 : 1);
         must(log_->prepare());
-        const auto files = must(LogFile::numbers_in(folder()));
+        const auto files = must(LogFile::numbers_in(directory()));
         EXPECT_LE(files.size(), 9U);
         highest = files.back();
     }

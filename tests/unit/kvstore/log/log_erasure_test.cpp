@@ -17,7 +17,7 @@ class LogErasure : public testing::Test {
     LogErasure() { open(); }
     void open() {
         log_.reset();
-        log_ = must(FileLogRecords::open(folder_.path() / "log", {.file_bytes = LogFile::growth_bytes / 2}));
+        log_ = must(FileLogRecords::open(directory_.path() / "log", {.file_bytes = LogFile::growth_bytes / 2}));
     }
     // Appends one record per marker in one frame, and deletes the records below `first_`.
     void write(const std::vector<std::string>& markers, LogRecords::Group group = {}) {
@@ -48,7 +48,7 @@ class LogErasure : public testing::Test {
         write({"kept"}, {{{first_kept - 1, bytes_of("SECRET, repaired")}}, {}});
         first_ = first_kept;
         write({"kept"});
-        ASSERT_NE(files_with(folder_.path(), "SECRET"), "");
+        ASSERT_NE(files_with(directory_.path(), "SECRET"), "");
     }
     void expect_intact() {
         const auto view = must(log_->look());
@@ -62,7 +62,7 @@ class LogErasure : public testing::Test {
         EXPECT_TRUE(state.complete && state.state && state.state->sequence == last_);
     }
 
-    test::TemporaryFolder folder_;
+    test::TemporaryDirectory directory_;
     std::unique_ptr<FileLogRecords> log_;
     std::map<LogSequence, Bytes> live_;
     LogSequence first_ = 1, last_ = 0;
@@ -75,7 +75,7 @@ TEST_F(LogErasure, removes_every_copy_between_appends) {
         write({"kept"});
         write({"kept"});
     }
-    EXPECT_EQ(files_with(folder_.path(), "SECRET"), "");
+    EXPECT_EQ(files_with(directory_.path(), "SECRET"), "");
     expect_intact();
     open();
     expect_intact();
@@ -93,7 +93,7 @@ TEST_F(LogErasure, survives_a_restart_after_any_step) {
         expect_intact();
         for (bool is_first = true; must(log_->clear_deleted(is_first)); is_first = false) {
         }
-        EXPECT_EQ(files_with(folder_.path(), "SECRET"), "");
+        EXPECT_EQ(files_with(directory_.path(), "SECRET"), "");
         open();
         expect_intact();
     }
@@ -111,7 +111,7 @@ TEST_F(LogErasure, waits_for_a_reader_that_still_sees_a_deleted_record) {
     view.reset();
     while (must(log_->clear_deleted(false))) {
     }
-    EXPECT_EQ(files_with(folder_.path(), "SECRET"), "");
+    EXPECT_EQ(files_with(directory_.path(), "SECRET"), "");
 }
 
 }  // namespace

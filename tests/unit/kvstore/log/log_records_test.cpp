@@ -19,11 +19,11 @@ class InFiles {
     LogRecords& operator*() { return *records_; }
     void reopen() {
         records_.reset();
-        records_ = must(FileLogRecords::open(folder_.path() / "log"));
+        records_ = must(FileLogRecords::open(directory_.path() / "log"));
     }
 
  private:
-    test::TemporaryFolder folder_;
+    test::TemporaryDirectory directory_;
     std::unique_ptr<FileLogRecords> records_;
 };
 
@@ -39,10 +39,10 @@ class InLmdb {
 
  private:
     void open() {
-        store_ = test::open_log_store(folder_.path());
+        store_ = test::open_log_store(directory_.path());
         records_ = std::make_unique<StoreLogRecords>(*store_);
     }
-    test::TemporaryFolder folder_;
+    test::TemporaryDirectory directory_;
     std::unique_ptr<LmdbStore> store_;
     std::unique_ptr<StoreLogRecords> records_;
 };

@@ -21,13 +21,13 @@ class LogTakeover : public ::testing::Test {
             released_.append({consensus::BlockRecord{block}, test::commit_of(block), test::voting_for(block)});
         }
     }
-    [[nodiscard]] fs::path folder() const { return released_.folder() / "log"; }
+    [[nodiscard]] fs::path directory() const { return released_.directory() / "log"; }
     TakenOverLog take_over(std::uint64_t free_bytes = 1ULL << 40U) {
-        return must(take_over_released_log(folder(), test::test_context(), {}, [=] { return free_bytes; }));
+        return must(take_over_released_log(directory(), test::test_context(), {}, [=] { return free_bytes; }));
     }
     void expect_all_there() {
-        EXPECT_FALSE(has_released_log(folder()));
-        const auto log = must(ConsensusLog::open(must(FileLogRecords::open(folder())), test::test_context()));
+        EXPECT_FALSE(has_released_log(directory()));
+        const auto log = must(ConsensusLog::open(must(FileLogRecords::open(directory())), test::test_context()));
         EXPECT_EQ(log->damage(), std::vector<std::string>());
         const auto recovered = must(log->recover({}));
         EXPECT_EQ(recovered.voting, test::voting_for(chain_.back()));
@@ -51,11 +51,11 @@ TEST_F(LogTakeover, everything_is_there_afterwards) {
 // As long as data.mdb is there, it counts: here the process was killed right before it went.
 TEST_F(LogTakeover, what_was_interrupted_begins_anew) {
     released_.close();
-    const fs::path kept = released_.folder() / "kept";
-    fs::copy(folder() / "data.mdb", kept);
+    const fs::path kept = released_.directory() / "kept";
+    fs::copy(directory() / "data.mdb", kept);
     take_over();
-    fs::copy(kept, folder() / "data.mdb");
-    std::ofstream(LogFile::path_in(folder(), 1), std::ios::in) << "half of something else";
+    fs::copy(kept, directory() / "data.mdb");
+    std::ofstream(LogFile::path_in(directory(), 1), std::ios::in) << "half of something else";
     take_over();
     expect_all_there();
 }
@@ -69,7 +69,7 @@ TEST_F(LogTakeover, votes_that_may_be_forgotten_stay_so) {
     const TakenOverLog taken = take_over();
     EXPECT_NE(taken.votes_lost, "") << "this start is the last one that finds it";
     EXPECT_FALSE(taken.damage.empty());
-    const auto log = must(ConsensusLog::open(must(FileLogRecords::open(folder())), test::test_context()));
+    const auto log = must(ConsensusLog::open(must(FileLogRecords::open(directory())), test::test_context()));
     EXPECT_TRUE(must(log->recover({})).voting.amnesiac);
 }
 
@@ -78,10 +78,10 @@ TEST_F(LogTakeover, without_room_the_old_log_stays_and_can_be_used) {
     const std::uint64_t needed = take_over(1U << 20U).bytes_needed;
     EXPECT_GT(needed, 9 * 900'000U);
     EXPECT_EQ(take_over(needed - 1).bytes_needed, needed);
-    EXPECT_TRUE(has_released_log(folder()));
-    EXPECT_FALSE(must(FileLogRecords::is_in(folder()))) << "nothing was copied";
+    EXPECT_TRUE(has_released_log(directory()));
+    EXPECT_FALSE(must(FileLogRecords::is_in(directory()))) << "nothing was copied";
     {
-        const auto log = must(ConsensusLog::open(must(open_released_log(folder())), test::test_context()));
+        const auto log = must(ConsensusLog::open(must(open_released_log(directory())), test::test_context()));
         EXPECT_EQ(log->committed(), consensus::Height(9));
         consensus::Persist more;
         more.records = {test::voting_for(chain_.back())};
@@ -94,9 +94,10 @@ TEST_F(LogTakeover, without_room_the_old_log_stays_and_can_be_used) {
 TEST_F(LogTakeover, a_log_that_nothing_was_written_to_is_still_one) {
     test::Log empty;
     empty.close();
-    must(take_over_released_log(empty.folder() / "log", test::test_context(), {},
+    must(take_over_released_log(empty.directory() / "log", test::test_context(), {},
                                 [] { return std::uint64_t{1} << 30U; }));
-    const auto log = must(ConsensusLog::open(must(FileLogRecords::open(empty.folder() / "log")), test::test_context()));
+    const auto log =
+        must(ConsensusLog::open(must(FileLogRecords::open(empty.directory() / "log")), test::test_context()));
     EXPECT_TRUE(log->votes().fresh);
 }
 

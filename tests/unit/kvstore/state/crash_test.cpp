@@ -10,7 +10,7 @@ namespace loyal::kvstore {
 namespace {
 
 using test::must;
-using test::TemporaryFolder;
+using test::TemporaryDirectory;
 
 // Runs `work` in a child that reports each finished step through a pipe, kills it after `steps` of them, and returns
 // how many steps it had reported.
@@ -50,9 +50,9 @@ int killed_after(int steps, Work work) {
 
 TEST(Crash, the_log_keeps_every_appended_group_and_its_voting_state) {
     for (const int steps : {1, 7, 30}) {
-        const TemporaryFolder folder;
+        const TemporaryDirectory directory;
         const int finished = killed_after(steps, [&](auto report) {
-            auto store = test::open_log_store(folder.path());
+            auto store = test::open_log_store(directory.path());
             auto log = must(ConsensusLog::open(*store, test::test_context()));
             consensus::BlockPtr block;
             for (std::uint64_t i = 1;; ++i) {
@@ -64,7 +64,7 @@ TEST(Crash, the_log_keeps_every_appended_group_and_its_voting_state) {
                 report();
             }
         });
-        auto store = test::open_log_store(folder.path());
+        auto store = test::open_log_store(directory.path());
         const auto log = must(ConsensusLog::open(*store, test::test_context()));
         const auto recovered = must(log->recover(consensus::BlockRef()));
         ASSERT_FALSE(recovered.fresh);
@@ -76,9 +76,9 @@ TEST(Crash, the_log_keeps_every_appended_group_and_its_voting_state) {
 
 TEST(Crash, a_log_that_forgets_loses_nothing_that_is_still_needed) {
     for (const int steps : {90, 130, 170}) {
-        const TemporaryFolder folder;
+        const TemporaryDirectory directory;
         const int finished = killed_after(steps, [&](auto report) {
-            auto store = test::open_log_store(folder.path());
+            auto store = test::open_log_store(directory.path());
             auto log = must(ConsensusLog::open(*store, test::test_context()));
             consensus::NewView entered;
             entered.view = consensus::View(1);
@@ -98,7 +98,7 @@ TEST(Crash, a_log_that_forgets_loses_nothing_that_is_still_needed) {
                 report();
             }
         });
-        auto store = test::open_log_store(folder.path());
+        auto store = test::open_log_store(directory.path());
         const auto log = must(ConsensusLog::open(*store, test::test_context()));
         EXPECT_TRUE(log->damage().empty());
         const auto height = log->committed();
@@ -114,9 +114,9 @@ TEST(Crash, a_log_that_forgets_loses_nothing_that_is_still_needed) {
 
 TEST(Crash, the_state_is_at_the_height_of_a_whole_batch) {
     for (const int steps : {1, 5, 20}) {
-        const TemporaryFolder folder;
+        const TemporaryDirectory directory;
         const int finished = killed_after(steps, [&](auto report) {
-            auto store = test::open_kv(folder.path());
+            auto store = test::open_kv(directory.path());
             auto machine = must(StateMachine::open(*store, test::two_clients()));
             consensus::BlockPtr block;
             for (std::uint64_t i = 1;; ++i) {
@@ -132,7 +132,7 @@ TEST(Crash, the_state_is_at_the_height_of_a_whole_batch) {
                 report();
             }
         });
-        auto store = test::open_kv(folder.path());
+        auto store = test::open_kv(directory.path());
         const auto machine = must(StateMachine::open(*store, test::two_clients()));
         const std::string height = std::to_string(machine->executed().value);
         EXPECT_GE(machine->executed().value, static_cast<std::uint64_t>(finished));

@@ -8,7 +8,8 @@ namespace loyal::kvstore::test {
 class FormatMachine {
  public:
     explicit FormatMachine(StateFormats formats, StateMachineOptions options = two_clients())
-        : store_(must(LmdbStore::open({folder_.path() / "kv", StateMachine::state_tables(formats.newest()), true}))) {
+        : store_(
+              must(LmdbStore::open({directory_.path() / "kv", StateMachine::state_tables(formats.newest()), true}))) {
         options.formats = formats;
         machine_ = must(StateMachine::open(*store_, std::move(options)));
     }
@@ -34,7 +35,7 @@ class FormatMachine {
     }
 
  private:
-    TemporaryFolder folder_;
+    TemporaryDirectory directory_;
     std::unique_ptr<LmdbStore> store_;
     std::unique_ptr<StateMachine> machine_;
     consensus::BlockPtr last_;

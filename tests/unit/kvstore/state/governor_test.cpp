@@ -50,7 +50,7 @@ class Governed {
     }
 
     [[nodiscard]] test::Submission ready(char replica, const Roster& roster) const {
-        const MembersStep said{Step::ready, {}, roster.id(), {}, folder_of(replica)};
+        const MembersStep said{Step::ready, {}, roster.id(), {}, directory_of(replica)};
         return {test::key_of(replica), 1, 1, {said}, in_ms(50'000)};
     }
     // True: it is decided.
@@ -67,7 +67,7 @@ class Governed {
     }
     void wait(std::uint64_t ms) { machine.execute_at({}, machine.now_ms() + ms); }
     [[nodiscard]] consensus::Hlc in_ms(std::uint64_t ms) const { return {machine.now_ms() + ms, 0}; }
-    [[nodiscard]] static crypto::Digest folder_of(char replica) {
+    [[nodiscard]] static crypto::Digest directory_of(char replica) {
         return crypto::digest_of("folder", test::key_of(replica).bytes);
     }
 
@@ -362,7 +362,7 @@ TEST(Governor, a_decision_is_final_ends_the_epoch_one_old_window_later_and_outli
     cluster.agree_on(roster);
     ASSERT_TRUE(cluster.are_ready("N012", roster));
     EXPECT_EQ(cluster.state().last, cluster.machine->executed().plus(8));
-    EXPECT_EQ(cluster.state().decision->newcomers.at(0).folder, Governed::folder_of('N'));
+    EXPECT_EQ(cluster.state().decision->newcomers.at(0).folder, Governed::directory_of('N'));
     EXPECT_EQ(cluster.withdraw('x', roster), Status::exists);
     cluster.wait(40 * Governed::day_ms);
     cluster.fill_the_window();

@@ -27,7 +27,7 @@ constexpr std::size_t meta_page_bytes_max = 200;  // of the part that LMDB write
 
 std::atomic<int> meta_write_fails{0};  // with this errno, once
 std::atomic<off_t> unreadable{-1};     // the page of 4096 bytes at this place, in every file
-std::set<std::pair<dev_t, ino_t>>* synced_folders = nullptr;
+std::set<std::pair<dev_t, ino_t>>* synced_directories = nullptr;
 bool has_links = true;
 
 }  // namespace
@@ -43,8 +43,8 @@ extern "C" ssize_t pread(int file, void* bytes, size_t size, off_t at) {
 
 extern "C" int fsync(int file) {
     struct stat status {};
-    if (synced_folders != nullptr && ::fstat(file, &status) == 0 && S_ISDIR(status.st_mode)) {
-        synced_folders->emplace(status.st_dev, status.st_ino);
+    if (synced_directories != nullptr && ::fstat(file, &status) == 0 && S_ISDIR(status.st_mode)) {
+        synced_directories->emplace(status.st_dev, status.st_ino);
     }
     return static_cast<int>(::syscall(SYS_fsync, file));
 }
@@ -61,7 +61,7 @@ namespace loyal::kvstore {
 namespace {
 
 using test::must;
-using test::TemporaryFolder;
+using test::TemporaryDirectory;
 
 const std::vector<std::string> tables = {"one", "two"};
 
@@ -72,8 +72,8 @@ constexpr bool sanitized = true;
 constexpr bool sanitized = false;
 #endif
 
-std::unique_ptr<LmdbStore> open(const std::filesystem::path& folder, bool lazy = false) {
-    return must(LmdbStore::open({folder / "env", tables, lazy}));
+std::unique_ptr<LmdbStore> open(const std::filesystem::path& directory, bool lazy = false) {
+    return must(LmdbStore::open({directory / "env", tables, lazy}));
 }
 Result<void> put(Store& store, std::string_view key, std::size_t bytes) {
     auto txn = TRY(store.begin_write());
@@ -94,16 +94,18 @@ std::uint64_t allocated(const std::filesystem::path& file) {
 // A tmpfs that ends with the test.
 class SmallDisk {
  public:
-    SmallDisk() { mounted_ = ::geteuid() == 0 && ::mount("tmpfs", folder_.path().c_str(), "tmpfs", 0, "size=4m") == 0; }
+    SmallDisk() {
+        mounted_ = ::geteuid() == 0 && ::mount("tmpfs", directory_.path().c_str(), "tmpfs", 0, "size=4m") == 0;
+    }
     SmallDisk(const SmallDisk&) = delete;
     SmallDisk& operator=(const SmallDisk&) = delete;
     ~SmallDisk() {
         if (mounted_) {
-            ::umount2(folder_.path().c_str(), MNT_DETACH);
+            ::umount2(directory_.path().c_str(), MNT_DETACH);
         }
     }
     [[nodiscard]] bool mounted() const { return mounted_; }
-    [[nodiscard]] const std::filesystem::path& path() const { return folder_.path(); }
+    [[nodiscard]] const std::filesystem::path& path() const { return directory_.path(); }
     void fill() const {
         const int file = ::open((path() / "ballast").c_str(), O_CREAT | O_WRONLY | O_CLOEXEC, 0600);
         const Bytes page(4096, 'b');
@@ -113,7 +115,7 @@ class SmallDisk {
     }
 
  private:
-    TemporaryFolder folder_;
+    TemporaryDirectory directory_;
     bool mounted_ = false;
 };
 
@@ -167,8 +169,8 @@ TEST(BadDisk, a_failed_sync_is_never_a_full_disk) {
 
 TEST(BadDisk, no_sync_or_commit_succeeds_after_a_sync_has_failed) {
     for (const bool fails_in_commit : {false, true}) {
-        const TemporaryFolder folder;
-        const auto store = open(folder.path(), true);
+        const TemporaryDirectory directory;
+        const auto store = open(directory.path(), true);
         must(put(*store, "k", 100));
         sync_instead = fail_with_eio;  // It fails only once.
         ASSERT_FALSE(fails_in_commit ? put(*store, "k", 100) : store->sync());
@@ -180,13 +182,13 @@ TEST(BadDisk, no_sync_or_commit_succeeds_after_a_sync_has_failed) {
 
 // LMDB calls it an input/output error, and by then others may have freed some room.
 TEST(BadDisk, a_write_that_is_cut_short_is_a_full_disk) {
-    const TemporaryFolder folder;
-    const auto store = open(folder.path(), true);
+    const TemporaryDirectory directory;
+    const auto store = open(directory.path(), true);
     must(put(*store, "k", 100));
     rlimit unlimited{};
     ::getrlimit(RLIMIT_FSIZE, &unlimited);
     rlimit limit = unlimited;
-    limit.rlim_cur = std::filesystem::file_size(folder.path() / "env" / "data.mdb") + (1U << 20U);
+    limit.rlim_cur = std::filesystem::file_size(directory.path() / "env" / "data.mdb") + (1U << 20U);
     const auto before = std::signal(SIGXFSZ, SIG_IGN);
     ::setrlimit(RLIMIT_FSIZE, &limit);
     const auto cut = put(*store, "large", 3U << 20U);
@@ -203,9 +205,9 @@ TEST(BadDisk, a_write_that_is_cut_short_is_a_full_disk) {
 TEST(BadDisk, a_failed_write_of_a_meta_page_ends_the_store_and_damages_nothing) {
     for (const int error : {EIO, ENOSPC}) {
         for (const bool grows : {false, true}) {
-            const TemporaryFolder folder;
+            const TemporaryDirectory directory;
             {
-                const auto store = open(folder.path());
+                const auto store = open(directory.path());
                 for (int i = 0; i < 20; ++i) {
                     must(put(*store, "key" + std::to_string(i), 900));
                 }
@@ -217,13 +219,13 @@ TEST(BadDisk, a_failed_write_of_a_meta_page_ends_the_store_and_damages_nothing) 
                 EXPECT_EQ(written.error().code, Errc::io) << written.error().message;
                 EXPECT_FALSE(store->begin_write()) << "nobody knows what the disk holds";
             }
-            StoreCheck check{folder.path() / "env", tables, {}};
+            StoreCheck check{directory.path() / "env", tables, {}};
             check.look_only = true;
             EXPECT_EQ(must(check_store(check)), std::nullopt);
             EXPECT_EQ(must(check_store(check)), std::nullopt) << "looking changes nothing";
             check.look_only = false;
             EXPECT_EQ(must(check_store(check)), std::nullopt);
-            const auto store = open(folder.path());
+            const auto store = open(directory.path());
             EXPECT_EQ(size_of(*store, "last"), grows ? 100'000U : 900U);
             EXPECT_EQ(size_of(*store, "key7"), 900U);
             must(put(*store, "after", 5'000));
@@ -233,29 +235,29 @@ TEST(BadDisk, a_failed_write_of_a_meta_page_ends_the_store_and_damages_nothing) 
 }
 
 TEST(BadDisk, a_sector_that_cannot_be_read_is_damage_and_no_failure) {
-    const TemporaryFolder folder;
+    const TemporaryDirectory directory;
     {
-        const auto store = open(folder.path());
+        const auto store = open(directory.path());
         must(put(*store, "k", 900));
     }
     int noticed = 0;
     for (off_t page = 0; page < 16; ++page) {
         unreadable = page * 4096;
-        const auto found = check_store({folder.path() / "env", tables, {}});
+        const auto found = check_store({directory.path() / "env", tables, {}});
         unreadable = -1;
         ASSERT_TRUE(found) << found.error().message;
         EXPECT_TRUE(*found || page > 1) << "meta page " << page;
         noticed += *found ? 1 : 0;
     }
     EXPECT_GT(noticed, 3);
-    EXPECT_EQ(must(check_store({folder.path() / "env", tables, {}})), std::nullopt);
+    EXPECT_EQ(must(check_store({directory.path() / "env", tables, {}})), std::nullopt);
 }
 
 TEST(BadDisk, a_sector_of_the_log_that_cannot_be_read_costs_no_votes) {
-    const TemporaryFolder folder;
+    const TemporaryDirectory directory;
     constexpr LogSequence groups = 6;
     {
-        const auto log = must(FileLogRecords::open(folder.path() / "log"));
+        const auto log = must(FileLogRecords::open(directory.path() / "log"));
         for (LogSequence number = 1; number <= groups; ++number) {
             LogRecords::Group group;
             group.records.emplace(number, Bytes(9'000, 'v'));
@@ -265,7 +267,7 @@ TEST(BadDisk, a_sector_of_the_log_that_cannot_be_read_costs_no_votes) {
     }
     for (off_t page = 0; page < 5 * static_cast<off_t>(groups); ++page) {
         unreadable = page * 4096;
-        const auto log = must(FileLogRecords::open(folder.path() / "log"));
+        const auto log = must(FileLogRecords::open(directory.path() / "log"));
         const auto view = must(log->look());
         const auto found = must(view->voting_state());
         std::size_t intact = 0;
@@ -287,10 +289,10 @@ INSTANTIATE_TEST_SUITE_P(BadDisk, Unreadable, testing::Values(100'000, 1'000'000
 
 TEST_P(Unreadable, what_cannot_be_read_through_the_map_is_zeros) {
     const std::size_t value_bytes = GetParam();
-    const TemporaryFolder folder;
-    const auto store = open(folder.path());
+    const TemporaryDirectory directory;
+    const auto store = open(directory.path());
     must(put(*store, "large", value_bytes));
-    const auto data = folder.path() / "env" / "data.mdb";
+    const auto data = directory.path() / "env" / "data.mdb";
     const std::string intact = test::read_file(data);
     const std::size_t cut = (intact.find(std::string(value_bytes, 'v')) / 4096 + 10) * 4096;
     ASSERT_LT(cut, intact.size());
@@ -335,8 +337,8 @@ std::vector<std::size_t> continued_lists(const std::string& file) {
 
 // They have no seal. Zeros would say that page 0 is free, where LMDB has one of its two roots.
 TEST(BadDisk, zeros_in_the_lists_of_free_pages_are_damage) {
-    const TemporaryFolder folder;
-    const auto store = open(folder.path(), true);
+    const TemporaryDirectory directory;
+    const auto store = open(directory.path(), true);
     for (const bool there : {true, false}) {
         const auto txn = must(store->begin_write());
         for (int i = 0; i < 1'500; ++i) {
@@ -347,7 +349,7 @@ TEST(BadDisk, zeros_in_the_lists_of_free_pages_are_damage) {
     }
     must(put(*store, "large", 20'000'000));  // longer than any run of free pages: it ends the file
     must(put(*store, "small", 1));
-    const auto data = folder.path() / "env" / "data.mdb";
+    const auto data = directory.path() / "env" / "data.mdb";
     const std::string intact = test::read_file(data);
     const auto lists = continued_lists(intact);
     ASSERT_FALSE(lists.empty());
@@ -380,18 +382,18 @@ TEST(BadDisk, zeros_in_the_lists_of_free_pages_are_damage) {
 
 // What is there is nobody's to remove.
 TEST(BadDisk, a_data_file_that_cannot_be_looked_at_is_left_alone) {
-    const TemporaryFolder folder;
-    const auto data = folder.path() / "env" / "data.mdb";
-    std::filesystem::create_directory(folder.path() / "env");
+    const TemporaryDirectory directory;
+    const auto data = directory.path() / "env" / "data.mdb";
+    std::filesystem::create_directory(directory.path() / "env");
     std::filesystem::create_symlink("data.mdb", data);
-    EXPECT_FALSE(LmdbStore::open({folder.path() / "env", tables, false}));
+    EXPECT_FALSE(LmdbStore::open({directory.path() / "env", tables, false}));
     EXPECT_TRUE(std::filesystem::is_symlink(data));
 }
 
 TEST(BadDisk, a_store_opens_where_there_are_no_symbolic_links) {
-    const TemporaryFolder folder;
+    const TemporaryDirectory directory;
     has_links = false;
-    const auto store = LmdbStore::open({folder.path() / "env", tables, false});
+    const auto store = LmdbStore::open({directory.path() / "env", tables, false});
     has_links = true;
     ASSERT_TRUE(store) << store.error().message;
     must(put(**store, "k", 900));
@@ -402,8 +404,8 @@ TEST(BadDiskDeathTest, another_bus_error_ends_the_process_as_ever) {
     if (sanitized) {
         GTEST_SKIP();
     }
-    const TemporaryFolder folder;
-    const auto store = open(folder.path());
+    const TemporaryDirectory directory;
+    const auto store = open(directory.path());
     EXPECT_EXIT(::raise(SIGBUS), ::testing::KilledBySignal(SIGBUS), "");
 }
 
@@ -432,12 +434,12 @@ TEST(BadDisk, a_store_opens_on_a_full_disk) {
 }
 
 TEST(BadDisk, the_folder_of_a_new_store_is_synced) {
-    const TemporaryFolder folder;
+    const TemporaryDirectory directory;
     std::set<std::pair<dev_t, ino_t>> synced;
-    synced_folders = &synced;
-    { const auto store = open(folder.path()); }
-    synced_folders = nullptr;
-    for (const auto& path : {folder.path(), folder.path() / "env"}) {
+    synced_directories = &synced;
+    { const auto store = open(directory.path()); }
+    synced_directories = nullptr;
+    for (const auto& path : {directory.path(), directory.path() / "env"}) {
         struct stat status {};
         ASSERT_EQ(::stat(path.c_str(), &status), 0);
         EXPECT_EQ(synced.count({status.st_dev, status.st_ino}), 1U) << path;
@@ -448,13 +450,13 @@ TEST(BadDisk, a_limit_of_addresses_is_named_with_its_remedy) {
     if (sanitized) {
         GTEST_SKIP();
     }
-    const TemporaryFolder folder;
+    const TemporaryDirectory directory;
     std::string said;
     const auto end = must(run_in_child(
         [&](const Say& say) {
             const rlimit limit{std::uint64_t{8} << 30U, std::uint64_t{8} << 30U};
             ::setrlimit(RLIMIT_AS, &limit);
-            const auto store = LmdbStore::open({folder.path() / "env", tables, false});
+            const auto store = LmdbStore::open({directory.path() / "env", tables, false});
             say(store ? "opened" : std::string(to_string(store.error().code)) + ": " + store.error().message);
         },
         [&](std::string_view line) { said = line; }));
@@ -468,12 +470,12 @@ TEST(BadDisk, a_limit_of_addresses_is_named_with_its_remedy) {
 
 TEST(GiveBackRoom, what_was_erased_goes_back_to_the_file_system) {
     for (const bool lazy : {false, true}) {
-        const TemporaryFolder folder;
-        const auto data = folder.path() / "env" / "data.mdb";
+        const TemporaryDirectory directory;
+        const auto data = directory.path() / "env" / "data.mdb";
         constexpr std::size_t value_bytes = 60'000;
         std::uint64_t full = 0;
         {
-            const auto store = open(folder.path(), lazy);
+            const auto store = open(directory.path(), lazy);
             must(put(*store, "a small one", 8));  // as each store has: pages are free for good one commit later
             for (int i = 0; i < 400; ++i) {
                 must(put(*store, "key" + std::to_string(i), value_bytes));
@@ -509,8 +511,8 @@ TEST(GiveBackRoom, what_was_erased_goes_back_to_the_file_system) {
             }
             (void)must(store->give_back_room());
         }
-        EXPECT_EQ(must(check_store({folder.path() / "env", tables, {}})), std::nullopt);
-        const auto store = open(folder.path(), lazy);
+        EXPECT_EQ(must(check_store({directory.path() / "env", tables, {}})), std::nullopt);
+        const auto store = open(directory.path(), lazy);
         for (int i = 0; i < 100; ++i) {
             ASSERT_EQ(size_of(*store, "again" + std::to_string(i)), value_bytes);
         }
@@ -519,8 +521,8 @@ TEST(GiveBackRoom, what_was_erased_goes_back_to_the_file_system) {
 
 // The sync behind it succeeds.
 TEST(BadDisk, a_piece_that_the_disk_refuses_is_a_failed_sync) {
-    const TemporaryFolder folder;
-    const auto store = open(folder.path(), true);
+    const TemporaryDirectory directory;
+    const auto store = open(directory.path(), true);
     std::thread([&] {
         pace_writes();
         must(put(*store, "large", 3U << 20U));

@@ -14,10 +14,10 @@ namespace loyal::kvstore {
 namespace {
 
 using test::must;
-using test::TemporaryFolder;
+using test::TemporaryDirectory;
 
-std::unique_ptr<LmdbStore> open(const TemporaryFolder& folder, bool lazy = false) {
-    return must(LmdbStore::open({folder.path() / "env", {"one", "two"}, lazy}));
+std::unique_ptr<LmdbStore> open(const TemporaryDirectory& directory, bool lazy = false) {
+    return must(LmdbStore::open({directory.path() / "env", {"one", "two"}, lazy}));
 }
 void put(Store& store, TableIndex table, std::string_view key, std::string_view value,
          Durability durability = Durability::synced) {
@@ -32,14 +32,14 @@ std::optional<std::string> get(Store& store, TableIndex table, std::string_view 
 }
 
 TEST(LmdbStore, keeps_what_was_committed_over_a_reopen) {
-    const TemporaryFolder folder;
+    const TemporaryDirectory directory;
     for (const bool lazy : {false, true}) {
         {
-            const auto store = open(folder, lazy);
+            const auto store = open(directory, lazy);
             put(*store, 0, "k", "v");
             put(*store, 1, "k", "other", Durability::lazy);
         }
-        const auto store = open(folder, lazy);
+        const auto store = open(directory, lazy);
         EXPECT_EQ(get(*store, 0, "k"), "v");
         EXPECT_EQ(get(*store, 1, "k"), "other");
         EXPECT_EQ(get(*store, 0, "absent"), std::nullopt);
@@ -47,8 +47,8 @@ TEST(LmdbStore, keeps_what_was_committed_over_a_reopen) {
 }
 
 TEST(LmdbStore, forgets_what_was_not_committed) {
-    const TemporaryFolder folder;
-    const auto store = open(folder);
+    const TemporaryDirectory directory;
+    const auto store = open(directory);
     {
         auto txn = must(store->begin_write());
         must(txn->put(0, view_of("k"), view_of("v")));
@@ -58,8 +58,8 @@ TEST(LmdbStore, forgets_what_was_not_committed) {
 }
 
 TEST(LmdbStore, seeks_in_both_directions) {
-    const TemporaryFolder folder;
-    const auto store = open(folder);
+    const TemporaryDirectory directory;
+    const auto store = open(directory);
     put(*store, 0, "b", "1");
     put(*store, 0, "d", "2");
     const auto txn = must(store->begin_read());
@@ -81,8 +81,8 @@ TEST(LmdbStore, seeks_in_both_directions) {
 
 // Each table has one cursor in a transaction, which stands where the last record was read, written or missed.
 TEST(LmdbStore, a_long_transaction_reads_and_writes_as_a_map_does) {
-    const TemporaryFolder folder;
-    const auto store = open(folder);
+    const TemporaryDirectory directory;
+    const auto store = open(directory);
     std::mt19937_64 random(7);
     std::array<std::map<std::string, std::string>, 2> model;
     const auto name = [&] { return "key " + std::to_string(random() % 2'000); };
@@ -127,8 +127,8 @@ TEST(LmdbStore, a_long_transaction_reads_and_writes_as_a_map_does) {
 }
 
 TEST(LmdbStore, a_read_sees_the_state_at_its_beginning) {
-    const TemporaryFolder folder;
-    const auto store = open(folder);
+    const TemporaryDirectory directory;
+    const auto store = open(directory);
     put(*store, 0, "k", "old");
     const auto before = must(store->begin_read());
     std::thread writer([&] { put(*store, 0, "k", "new"); });
@@ -138,37 +138,37 @@ TEST(LmdbStore, a_read_sees_the_state_at_its_beginning) {
 }
 
 TEST(LmdbStore, appends_only_above_the_last_key) {
-    const TemporaryFolder folder;
-    const auto store = open(folder);
+    const TemporaryDirectory directory;
+    const auto store = open(directory);
     auto txn = must(store->begin_write());
     must(txn->append(0, view_of("b"), view_of("1")));
     EXPECT_FALSE(txn->append(0, view_of("a"), view_of("2")));
 }
 
 TEST(LmdbStore, erasing_an_absent_key_is_no_error) {
-    const TemporaryFolder folder;
-    const auto store = open(folder);
+    const TemporaryDirectory directory;
+    const auto store = open(directory);
     auto txn = must(store->begin_write());
     EXPECT_TRUE(txn->erase(0, view_of("k")));
 }
 
 TEST(LmdbStore, a_transaction_is_of_no_use_after_its_commit) {
-    const TemporaryFolder folder;
-    const auto store = open(folder);
+    const TemporaryDirectory directory;
+    const auto store = open(directory);
     auto txn = must(store->begin_write());
     must(txn->commit(Durability::synced));
     EXPECT_DEATH((void)txn->put(0, view_of("k"), view_of("v")), "committed transaction");
 }
 
 TEST(LmdbStoreDeathTest, opening_an_environment_twice_in_a_process_is_a_bug) {
-    const TemporaryFolder folder;
-    const auto store = open(folder);
-    EXPECT_DEATH((void)open(folder), "at most once per process");
+    const TemporaryDirectory directory;
+    const auto store = open(directory);
+    EXPECT_DEATH((void)open(directory), "at most once per process");
 }
 
 TEST(LmdbStore, a_full_map_is_a_full_disk_and_loses_nothing) {
-    const TemporaryFolder folder;
-    LmdbOptions options{folder.path() / "env", {"one"}, false};
+    const TemporaryDirectory directory;
+    LmdbOptions options{directory.path() / "env", {"one"}, false};
     options.map_bytes = 1U << 20U;
     const auto store = must(LmdbStore::open(options));
     put(*store, 0, "before", "here");
@@ -183,26 +183,26 @@ TEST(LmdbStore, a_full_map_is_a_full_disk_and_loses_nothing) {
 }
 
 TEST(LmdbStore, a_file_that_is_no_environment_is_corrupted) {
-    const TemporaryFolder folder;
-    std::filesystem::create_directory(folder.path() / "env");
-    std::ofstream(folder.path() / "env" / "data.mdb") << std::string(16384, 'x');
-    const auto store = LmdbStore::open({folder.path() / "env", {"one"}, false});
+    const TemporaryDirectory directory;
+    std::filesystem::create_directory(directory.path() / "env");
+    std::ofstream(directory.path() / "env" / "data.mdb") << std::string(16384, 'x');
+    const auto store = LmdbStore::open({directory.path() / "env", {"one"}, false});
     ASSERT_FALSE(store);
     EXPECT_EQ(store.error().code, Errc::corrupted);
 }
 
 TEST(LmdbStore, a_data_file_cut_short_is_an_error_and_no_crash) {
-    const TemporaryFolder folder;
+    const TemporaryDirectory directory;
     std::uint64_t used_bytes = 0;
     {
-        const auto store = open(folder);
+        const auto store = open(directory);
         for (int i = 0; i < 64; ++i) {
             put(*store, 0, "key" + std::to_string(i), std::string(8000, 'v'));
         }
         used_bytes = store->used_bytes();
     }
-    std::filesystem::resize_file(folder.path() / "env" / "data.mdb", used_bytes / 2);
-    const auto store = LmdbStore::open({folder.path() / "env", {"one", "two"}, false});
+    std::filesystem::resize_file(directory.path() / "env" / "data.mdb", used_bytes / 2);
+    const auto store = LmdbStore::open({directory.path() / "env", {"one", "two"}, false});
     if (!store) {
         EXPECT_EQ(store.error().code, Errc::corrupted);
         return;
@@ -217,17 +217,17 @@ TEST(LmdbStore, a_data_file_cut_short_is_an_error_and_no_crash) {
 }
 
 TEST(LmdbStore, a_synced_store_writes_zeros_ahead_and_overwrites_nothing) {
-    const TemporaryFolder folder;
+    const TemporaryDirectory directory;
     std::mt19937 random(1);
     std::map<std::string, std::string> expected;
     for (int round = 0; round < 3; ++round) {
-        const auto store = open(folder);
+        const auto store = open(directory);
         for (int i = 0; i < 60; ++i) {
             const std::string key = "key" + std::to_string(random() % 50);
             expected[key] = std::string(1 + random() % 200'000, static_cast<char>('a' + random() % 26));
             put(*store, 0, key, expected[key]);
         }
-        EXPECT_GT(std::filesystem::file_size(folder.path() / "env" / "data.mdb"), store->used_bytes());
+        EXPECT_GT(std::filesystem::file_size(directory.path() / "env" / "data.mdb"), store->used_bytes());
         for (const auto& [key, value] : expected) {
             ASSERT_EQ(get(*store, 0, key), value);
         }
@@ -256,12 +256,12 @@ class SmallDisk {
 };
 
 TEST(LmdbStore, a_full_disk_refuses_the_write_and_keeps_what_is_there) {
-    const TemporaryFolder folder;
-    const SmallDisk disk(folder.path() / "small");
+    const TemporaryDirectory directory;
+    const SmallDisk disk(directory.path() / "small");
     if (!disk.mounted()) {
         GTEST_SKIP() << "needs root and the right to mount a tmpfs";
     }
-    const LmdbOptions options{folder.path() / "small" / "env", {"one"}, false};
+    const LmdbOptions options{directory.path() / "small" / "env", {"one"}, false};
     std::vector<std::string> written;
     {
         const auto store = must(LmdbStore::open(options));

@@ -41,7 +41,7 @@ class OtherMachine : public ::testing::Test {
         simulated_lmdb = {0, 9, 24};
     }
     [[nodiscard]] Result<std::unique_ptr<LmdbStore>> open_store(const std::string& name) const {
-        return LmdbStore::open({folder_.path() / name, {"one"}, true});
+        return LmdbStore::open({directory_.path() / name, {"one"}, true});
     }
     static void put_value(Store& store, std::string_view key, std::size_t bytes) {
         const auto txn = test::must(store.begin_write());
@@ -56,7 +56,7 @@ class OtherMachine : public ::testing::Test {
     void expect_guard(Store& store, const std::string& name) const {
         constexpr std::size_t value_bytes = 600'000;
         put_value(store, "large", value_bytes);
-        const auto file = folder_.path() / name / "data.mdb";
+        const auto file = directory_.path() / name / "data.mdb";
         const std::string intact = test::read_file(file);
         {
             const auto txn = test::must(store.begin_read());
@@ -71,7 +71,7 @@ class OtherMachine : public ::testing::Test {
         EXPECT_EQ(readable_bytes(*test::must(store.begin_read())), value_bytes) << "the file is mapped again";
     }
 
-    test::TemporaryFolder folder_;
+    test::TemporaryDirectory directory_;
 };
 
 TEST_F(OtherMachine, unreadable_pages_are_zeros_with_every_page_size) {
@@ -83,7 +83,7 @@ TEST_F(OtherMachine, unreadable_pages_are_zeros_with_every_page_size) {
             ASSERT_TRUE(open_store(name));
             simulated_page_bytes = std::max<long>(opened_with, ::getpagesize());
             expect_guard(*test::must(open_store(name)), name);
-            EXPECT_EQ(test::must(check_store_here({folder_.path() / name, {"one"}, {}})), std::nullopt);
+            EXPECT_EQ(test::must(check_store_here({directory_.path() / name, {"one"}, {}})), std::nullopt);
         }
     }
 }
@@ -91,7 +91,7 @@ TEST_F(OtherMachine, unreadable_pages_are_zeros_with_every_page_size) {
 TEST_F(OtherMachine, an_unreadable_list_of_tables_is_corruption) {
     const auto store = test::must(open_store("state.1"));
     put_value(*store, "large", 600'000);
-    std::filesystem::resize_file(folder_.path() / "state.1" / "data.mdb", 300'000);
+    std::filesystem::resize_file(directory_.path() / "state.1" / "data.mdb", 300'000);
     const Result<void> written =
         store->begin_write().and_then([](const auto& txn) { return txn->put(0, view_of("k"), view_of("v")); });
     ASSERT_FALSE(written);
@@ -101,7 +101,8 @@ TEST_F(OtherMachine, an_unreadable_list_of_tables_is_corruption) {
 TEST_F(OtherMachine, any_number_of_stores_is_guarded) {
     std::vector<std::unique_ptr<LmdbStore>> stores;
     for (int i = 0; i < 20; ++i) {
-        stores.push_back(test::must(LmdbStore::open({folder_.path() / std::to_string(i), {"one"}, true, 8U << 20U})));
+        stores.push_back(
+            test::must(LmdbStore::open({directory_.path() / std::to_string(i), {"one"}, true, 8U << 20U})));
     }
     expect_guard(*stores.back(), "19");
 }
@@ -112,21 +113,21 @@ TEST_F(OtherMachine, an_unknown_library_is_refused_before_a_file_is_created) {
         const auto store = open_store("state.1");
         ASSERT_FALSE(store);
         EXPECT_EQ(store.error().code, Errc::system);
-        EXPECT_EQ(open_read_only(folder_.path(), {}).error().code, Errc::system);
-        EXPECT_FALSE(check_lmdb_formats(folder_.path()));
+        EXPECT_EQ(open_read_only(directory_.path(), {}).error().code, Errc::system);
+        EXPECT_FALSE(check_lmdb_formats(directory_.path()));
     }
-    EXPECT_TRUE(std::filesystem::is_empty(folder_.path()));
+    EXPECT_TRUE(std::filesystem::is_empty(directory_.path()));
 }
 
 TEST_F(OtherMachine, another_file_format_is_told_from_a_flipped_bit) {
     ASSERT_TRUE(open_store("state.1"));
-    const auto file = folder_.path() / "state.1" / "data.mdb";
+    const auto file = directory_.path() / "state.1" / "data.mdb";
     std::string content = test::read_file(file);
     const auto second_page = static_cast<std::size_t>(std::min(::getpagesize(), 32'768));
     const auto passes_after_flip = [&](std::size_t page) {
         content[page + 20] ^= 2;  // Turns version 1 into 3, and back.
         std::ofstream(file, std::ios::binary) << content;
-        return check_lmdb_formats(folder_.path()).has_value();
+        return check_lmdb_formats(directory_.path()).has_value();
     };
     EXPECT_TRUE(passes_after_flip(0));
     EXPECT_FALSE(passes_after_flip(second_page)) << "both meta pages name version 3";

@@ -13,7 +13,7 @@ namespace loyal::kvstore {
 namespace {
 
 using test::must;
-using test::TemporaryFolder;
+using test::TemporaryDirectory;
 
 const std::vector<std::string> walked_tables = {"small", "large"};
 
@@ -36,25 +36,25 @@ void write_some(LmdbStore& store, std::mt19937& random, std::uint32_t keys, int 
     must(txn->commit(Durability::synced));
 }
 
-std::optional<std::string> walked(const std::filesystem::path& folder) {
-    return must(walk_pages({folder / "env" / "data.mdb", walked_tables, {}}));
+std::optional<std::string> walked(const std::filesystem::path& directory) {
+    return must(walk_pages({directory / "env" / "data.mdb", walked_tables, {}}));
 }
 
 // The numbers of pages, records and lists that LMDB keeps are exact, whatever was done before.
 TEST(PageWalk, whatever_was_written_is_sound) {
     for (const bool lazy : {false, true}) {
-        const TemporaryFolder folder;
+        const TemporaryDirectory directory;
         std::mt19937 random(lazy ? 1 : 2);
         for (int opening = 0; opening < 4; ++opening) {
-            const auto store = must(LmdbStore::open({folder.path() / "env", walked_tables, lazy}));
+            const auto store = must(LmdbStore::open({directory.path() / "env", walked_tables, lazy}));
             for (int round = 0; round < 40; ++round) {
                 const auto held = round % 8 < 4 ? must(store->begin_read()) : nullptr;  // keeps pages from reuse
                 write_some(*store, random, round % 3 == 0 ? 200 : 20'000, static_cast<int>(random() % 600));
-                ASSERT_EQ(walked(folder.path()), std::nullopt) << "opening " << opening << ", round " << round;
+                ASSERT_EQ(walked(directory.path()), std::nullopt) << "opening " << opening << ", round " << round;
             }
         }
         {
-            const auto store = must(LmdbStore::open({folder.path() / "env", walked_tables, lazy}));
+            const auto store = must(LmdbStore::open({directory.path() / "env", walked_tables, lazy}));
             auto txn = must(store->begin_write());
             for (std::uint32_t i = 0; i < 20'000; ++i) {
                 must(txn->erase(0, view_of(walked_key(i))));
@@ -62,16 +62,16 @@ TEST(PageWalk, whatever_was_written_is_sound) {
             }
             must(txn->commit(Durability::synced));
         }
-        EXPECT_EQ(walked(folder.path()), std::nullopt) << "empty again";
+        EXPECT_EQ(walked(directory.path()), std::nullopt) << "empty again";
     }
 }
 
 // What a process does with a store that was called sound: reads all, overwrites, erases, adds.
-std::optional<std::string> use_it(const std::filesystem::path& folder, std::uint32_t seed) {
+std::optional<std::string> use_it(const std::filesystem::path& directory, std::uint32_t seed) {
     const auto end = must(run_in_child(
         [&](const Say&) {
             std::mt19937 random(seed);
-            const auto store = must(LmdbStore::open({folder / "env", walked_tables, true}));
+            const auto store = must(LmdbStore::open({directory / "env", walked_tables, true}));
             for (int round = 0; round < 4; ++round) {
                 write_some(*store, random, 1'000, 300);
                 const auto txn = must(store->begin_read());
@@ -91,11 +91,11 @@ std::optional<std::string> use_it(const std::filesystem::path& folder, std::uint
 // Single bits, in pages' headers, nodes' headers, lists of free pages, meta pages: noticed, or of no consequence, now
 // and after many commits.
 TEST(PageWalk, what_is_called_sound_neither_kills_nor_decays) {
-    const TemporaryFolder folder;
-    const auto path = folder.path() / "env" / "data.mdb";
+    const TemporaryDirectory directory;
+    const auto path = directory.path() / "env" / "data.mdb";
     {
         std::mt19937 random(5);
-        const auto store = must(LmdbStore::open({folder.path() / "env", walked_tables, true}));
+        const auto store = must(LmdbStore::open({directory.path() / "env", walked_tables, true}));
         for (int round = 0; round < 12; ++round) {
             write_some(*store, random, 1'000, 400);
         }
@@ -111,13 +111,13 @@ TEST(PageWalk, what_is_called_sound_neither_kills_nor_decays) {
         std::string damaged = intact;
         damaged[at] = static_cast<char>(damaged[at] ^ static_cast<char>(1U << random() % 8));
         std::ofstream(path, std::ios::binary) << damaged;
-        if (walked(folder.path())) {
+        if (walked(directory.path())) {
             ++noticed;
             continue;
         }
-        ASSERT_EQ(use_it(folder.path(), static_cast<std::uint32_t>(flip)), std::nullopt)
+        ASSERT_EQ(use_it(directory.path(), static_cast<std::uint32_t>(flip)), std::nullopt)
             << "byte " << at % 4096 << " of page " << page;
-        ASSERT_EQ(walked(folder.path()), std::nullopt) << "byte " << at % 4096 << " of page " << page;
+        ASSERT_EQ(walked(directory.path()), std::nullopt) << "byte " << at % 4096 << " of page " << page;
     }
     EXPECT_GE(noticed, flips / 10);
     RecordProperty("noticed", noticed);
@@ -131,11 +131,11 @@ struct Damage {
 };
 
 TEST(PageWalk, meta_pages_say_what_is_wrong) {
-    const TemporaryFolder folder;
-    const auto path = folder.path() / "env" / "data.mdb";
+    const TemporaryDirectory directory;
+    const auto path = directory.path() / "env" / "data.mdb";
     {
         std::mt19937 random(5);
-        const auto store = must(LmdbStore::open({folder.path() / "env", walked_tables, false}));
+        const auto store = must(LmdbStore::open({directory.path() / "env", walked_tables, false}));
         write_some(*store, random, 3'000, 1'000);
         write_some(*store, random, 3'000, 1'000);
     }
@@ -156,7 +156,7 @@ TEST(PageWalk, meta_pages_say_what_is_wrong) {
         std::string damaged = intact;
         std::memcpy(damaged.data() + newest * 4096 + damage.at, &damage.value, sizeof damage.value);
         std::ofstream(path, std::ios::binary) << damaged;
-        const auto found = walked(folder.path());
+        const auto found = walked(directory.path());
         ASSERT_TRUE(found) << damage.name;
         EXPECT_NE(found->find(damage.finding), std::string::npos) << damage.name << ": " << *found;
     }
@@ -168,7 +168,7 @@ TEST(PageWalk, meta_pages_say_what_is_wrong) {
     std::ofstream(path, std::ios::binary) << twice;
     EXPECT_EQ(must(walk_pages({path, walked_tables, {}, true})), std::nullopt);
     EXPECT_TRUE(test::read_file(path) == twice) << "looking changes nothing";
-    EXPECT_EQ(walked(folder.path()), std::nullopt);
+    EXPECT_EQ(walked(directory.path()), std::nullopt);
     EXPECT_TRUE(test::read_file(path) == intact);
 
     // It is noticed when a page that only this commit has is damaged, too.
@@ -176,7 +176,7 @@ TEST(PageWalk, meta_pages_say_what_is_wrong) {
     std::memcpy(&root, intact.data() + newest * 4096 + 16 + 24 + 48 + 40, sizeof root);
     twice[root * 4096 + 10] ^= 1;
     std::ofstream(path, std::ios::binary) << twice;
-    const auto found = walked(folder.path());
+    const auto found = walked(directory.path());
     ASSERT_TRUE(found);
     EXPECT_NE(found->find("a commit would be lost"), std::string::npos) << *found;
 }
@@ -186,19 +186,19 @@ TEST(PageWalk, meta_pages_say_what_is_wrong) {
 // tree. From there on nothing but its number is missing, and it is finished.
 TEST(PageWalk, a_commit_that_died_in_its_last_write_is_no_damage) {
     constexpr std::size_t written_at = 16 + 16, main_root_at = 16 + 24 + 48 + 40, meta_end = 16 + 136;
-    const TemporaryFolder folder;
-    const auto path = folder.path() / "env" / "data.mdb";
+    const TemporaryDirectory directory;
+    const auto path = directory.path() / "env" / "data.mdb";
     std::mt19937 random(3);
     std::size_t torn = 0;
     for (int round = 0; round < 6; ++round) {
         {
-            const auto store = must(LmdbStore::open({folder.path() / "env", walked_tables, false}));
+            const auto store = must(LmdbStore::open({directory.path() / "env", walked_tables, false}));
             write_some(*store, random, 300, 60);
             write_some(*store, random, 300, 60);
         }
         const std::string before = test::read_file(path);
         {
-            const auto store = must(LmdbStore::open({folder.path() / "env", walked_tables, false}));
+            const auto store = must(LmdbStore::open({directory.path() / "env", walked_tables, false}));
             write_some(*store, random, 300, 60);
         }
         const std::string after = test::read_file(path);
@@ -207,14 +207,14 @@ TEST(PageWalk, a_commit_that_died_in_its_last_write_is_no_damage) {
             std::string file = after;
             file.replace(page + cut, meta_end - cut, before, page + cut, meta_end - cut);
             std::ofstream(path, std::ios::binary) << file;
-            ASSERT_EQ(walked(folder.path()), std::nullopt) << "round " << round << ", cut at " << cut;
+            ASSERT_EQ(walked(directory.path()), std::nullopt) << "round " << round << ", cut at " << cut;
             ++torn;
         }
         for (const std::size_t cut : {main_root_at + 8, meta_end - 8}) {
             std::string file = after;
             file.replace(page + cut, meta_end - cut, before, page + cut, meta_end - cut);
             std::ofstream(path, std::ios::binary) << file;
-            ASSERT_EQ(walked(folder.path()), std::nullopt) << "round " << round << ", cut at " << cut;
+            ASSERT_EQ(walked(directory.path()), std::nullopt) << "round " << round << ", cut at " << cut;
             ASSERT_TRUE(test::read_file(path) == after) << "round " << round << ", cut at " << cut;
         }
         std::string lost = after;
@@ -222,7 +222,7 @@ TEST(PageWalk, a_commit_that_died_in_its_last_write_is_no_damage) {
                      meta_end - main_root_at);
         std::ofstream(path, std::ios::binary) << lost;
         // The next round goes on from this one: the commit is lost, and LMDB writes that page anew.
-        ASSERT_EQ(walked(folder.path()), std::nullopt) << "round " << round;
+        ASSERT_EQ(walked(directory.path()), std::nullopt) << "round " << round;
     }
     EXPECT_GT(torn, 6U * 40);
 }

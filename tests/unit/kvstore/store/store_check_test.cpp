@@ -12,7 +12,7 @@ namespace loyal::kvstore {
 namespace {
 
 using test::must;
-using test::TemporaryFolder;
+using test::TemporaryDirectory;
 
 const std::vector<std::string> two_tables = {"one", "two"};
 
@@ -25,8 +25,8 @@ std::string key_number(std::uint32_t number) {
 }
 
 // Enough for branch pages, large values and a list of free pages.
-void fill(const std::filesystem::path& folder) {
-    const auto store = must(LmdbStore::open({folder / "env", two_tables, false}));
+void fill(const std::filesystem::path& directory) {
+    const auto store = must(LmdbStore::open({directory / "env", two_tables, false}));
     for (int round = 0; round < 3; ++round) {
         auto txn = must(store->begin_write());
         for (std::uint32_t i = 0; i < 4'000; ++i) {
@@ -36,8 +36,8 @@ void fill(const std::filesystem::path& folder) {
     }
 }
 
-std::optional<std::string> checked(const std::filesystem::path& folder) {
-    return must(check_store({folder / "env", two_tables, {}}));
+std::optional<std::string> checked(const std::filesystem::path& directory) {
+    return must(check_store({directory / "env", two_tables, {}}));
 }
 
 void change(const std::filesystem::path& file, std::size_t at, const std::string& bytes) {
@@ -47,44 +47,44 @@ void change(const std::filesystem::path& file, std::size_t at, const std::string
 }
 
 TEST(StoreCheck, a_sound_store_is_sound_and_is_not_changed) {
-    const TemporaryFolder folder;
-    fill(folder.path());
-    const std::string before = test::read_file(folder.path() / "env" / "data.mdb");
-    EXPECT_EQ(checked(folder.path()), std::nullopt);
-    EXPECT_EQ(test::read_file(folder.path() / "env" / "data.mdb"), before);
+    const TemporaryDirectory directory;
+    fill(directory.path());
+    const std::string before = test::read_file(directory.path() / "env" / "data.mdb");
+    EXPECT_EQ(checked(directory.path()), std::nullopt);
+    EXPECT_EQ(test::read_file(directory.path() / "env" / "data.mdb"), before);
     // It may be opened and written afterwards.
-    fill(folder.path());
-    EXPECT_EQ(checked(folder.path()), std::nullopt);
+    fill(directory.path());
+    EXPECT_EQ(checked(directory.path()), std::nullopt);
 }
 
 TEST(StoreCheck, what_was_never_written_is_sound_and_what_is_not_there_is_an_error) {
-    const TemporaryFolder folder;
-    EXPECT_EQ(check_store({folder.path() / "env", two_tables, {}}).error().code, Errc::not_found);
-    { const auto store = must(LmdbStore::open({folder.path() / "env", two_tables, false})); }
-    EXPECT_EQ(checked(folder.path()), std::nullopt);
-    std::filesystem::resize_file(folder.path() / "env" / "data.mdb", 0);
-    EXPECT_EQ(checked(folder.path()), std::nullopt);
+    const TemporaryDirectory directory;
+    EXPECT_EQ(check_store({directory.path() / "env", two_tables, {}}).error().code, Errc::not_found);
+    { const auto store = must(LmdbStore::open({directory.path() / "env", two_tables, false})); }
+    EXPECT_EQ(checked(directory.path()), std::nullopt);
+    std::filesystem::resize_file(directory.path() / "env" / "data.mdb", 0);
+    EXPECT_EQ(checked(directory.path()), std::nullopt);
 }
 
 TEST(StoreCheck, a_missing_table_is_named) {
-    const TemporaryFolder folder;
-    fill(folder.path());
-    EXPECT_EQ(must(check_store({folder.path() / "env", {"one", "three"}, {}})), "the table three is missing");
+    const TemporaryDirectory directory;
+    fill(directory.path());
+    EXPECT_EQ(must(check_store({directory.path() / "env", {"one", "three"}, {}})), "the table three is missing");
 }
 
 TEST(StoreCheck, a_file_that_was_cut_kills_the_child_only) {
-    const TemporaryFolder folder;
-    fill(folder.path());
-    std::filesystem::resize_file(folder.path() / "env" / "data.mdb", 5 * 4096);
-    const auto found = checked(folder.path());
+    const TemporaryDirectory directory;
+    fill(directory.path());
+    std::filesystem::resize_file(directory.path() / "env" / "data.mdb", 5 * 4096);
+    const auto found = checked(directory.path());
     ASSERT_TRUE(found);
 }
 
 TEST(StoreCheck, meta_pages_that_are_no_meta_pages_are_damage) {
-    const TemporaryFolder folder;
-    fill(folder.path());
-    change(folder.path() / "env" / "data.mdb", 0, std::string(8192, '\x5a'));
-    EXPECT_TRUE(checked(folder.path()));
+    const TemporaryDirectory directory;
+    fill(directory.path());
+    change(directory.path() / "env" / "data.mdb", 0, std::string(8192, '\x5a'));
+    EXPECT_TRUE(checked(directory.path()));
 }
 
 // Kinds of pages of LMDB 0.9: flags at byte 10 of a page; 1 branch, 2 leaf.
@@ -102,9 +102,9 @@ std::vector<std::size_t> pages_of_kind(const std::string& file, unsigned kind) {
 
 // What a record's own seal cannot notice: a search that is sent the wrong way.
 TEST(StoreCheck, a_branch_key_that_hides_records_is_noticed) {
-    const TemporaryFolder folder;
-    fill(folder.path());
-    const auto path = folder.path() / "env" / "data.mdb";
+    const TemporaryDirectory directory;
+    fill(directory.path());
+    const auto path = directory.path() / "env" / "data.mdb";
     const std::string intact = test::read_file(path);
     int noticed = 0;
     int hidden = 0;
@@ -118,14 +118,14 @@ TEST(StoreCheck, a_branch_key_that_hides_records_is_noticed) {
         std::string damaged = intact;
         damaged[at + 6] = 'z';
         change(path, 0, damaged);
-        const auto store = must(open_read_only(folder.path() / "env", two_tables));
+        const auto store = must(open_read_only(directory.path() / "env", two_tables));
         const auto txn = must(store->begin_read());
         bool hides = false;
         for (std::uint32_t i = 0; i < 4'000; ++i) {
             hides = hides || !must(txn->get(i % 7 == 0 ? 1 : 0, view_of(key_number(i))));
         }
         hidden += hides ? 1 : 0;
-        const bool found = checked(folder.path()).has_value();
+        const bool found = checked(directory.path()).has_value();
         EXPECT_TRUE(found || !hides) << "page " << page / 4096;
         noticed += found ? 1 : 0;
     }
@@ -135,9 +135,9 @@ TEST(StoreCheck, a_branch_key_that_hides_records_is_noticed) {
 
 // Bad page pointers: whatever LMDB makes of them, the caller lives.
 TEST(StoreCheck, bytes_that_are_wrong_anywhere_in_the_pages_never_kill_the_caller) {
-    const TemporaryFolder folder;
-    fill(folder.path());
-    const auto path = folder.path() / "env" / "data.mdb";
+    const TemporaryDirectory directory;
+    fill(directory.path());
+    const auto path = directory.path() / "env" / "data.mdb";
     const std::string intact = test::read_file(path);
     const auto branches = pages_of_kind(intact, 1);
     ASSERT_FALSE(branches.empty());
@@ -148,20 +148,20 @@ TEST(StoreCheck, bytes_that_are_wrong_anywhere_in_the_pages_never_kill_the_calle
         const std::size_t page = branches[random() % branches.size()];
         change(path, page + 8 + random() % 200, std::string(1, static_cast<char>(random() % 256)));
         change(path, page + 8 + random() % 200, std::string(1, static_cast<char>(random() % 256)));
-        const auto found = checked(folder.path());
+        const auto found = checked(directory.path());
         noticed += found ? 1 : 0;
         deaths += found && found->find("killed by signal") != std::string::npos ? 1 : 0;
         change(path, 0, intact);
     }
     EXPECT_GE(noticed, 5);
     RecordProperty("deaths", deaths);
-    EXPECT_EQ(checked(folder.path()), std::nullopt);
+    EXPECT_EQ(checked(directory.path()), std::nullopt);
 }
 
 TEST(StoreCheck, a_free_list_that_cannot_be_is_noticed) {
-    const TemporaryFolder folder;
-    fill(folder.path());
-    const auto path = folder.path() / "env" / "data.mdb";
+    const TemporaryDirectory directory;
+    fill(directory.path());
+    const auto path = directory.path() / "env" / "data.mdb";
     std::string file = test::read_file(path);
     // A leaf of the free list: 8-byte keys that are transaction numbers; its content are page numbers.
     int noticed = 0;
@@ -174,19 +174,19 @@ TEST(StoreCheck, a_free_list_that_cannot_be_is_noticed) {
         std::string damaged = file;
         damaged[page + offset + 8 + 8 + 8 + 6] = '\x7f';  // high byte of the first page number
         change(path, 0, damaged);
-        noticed += checked(folder.path()) ? 1 : 0;
+        noticed += checked(directory.path()) ? 1 : 0;
         change(path, 0, file);
     }
     EXPECT_GE(noticed, 1);
 }
 
 TEST(StoreCheck, a_store_that_is_only_looked_at_reads_like_another_and_refuses_writes) {
-    const TemporaryFolder folder;
-    fill(folder.path());
-    const auto looked = must(open_read_only(folder.path() / "env", two_tables));
+    const TemporaryDirectory directory;
+    fill(directory.path());
+    const auto looked = must(open_read_only(directory.path() / "env", two_tables));
     EXPECT_EQ(looked->begin_write().error().code, Errc::permission);
     const auto a = must(looked->begin_read());
-    const auto store = must(LmdbStore::open({folder.path() / "env", two_tables, false}));
+    const auto store = must(LmdbStore::open({directory.path() / "env", two_tables, false}));
     const auto b = must(store->begin_read());
     for (const std::uint32_t i : {0U, 7U, 3'000U, 3'999U}) {
         for (const TableIndex table : {0U, 1U}) {

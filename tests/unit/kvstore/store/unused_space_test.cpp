@@ -44,12 +44,12 @@ class UnusedSpace : public testing::Test {
     }
     [[nodiscard]] std::uint64_t allocated() const {
         struct stat status {};
-        ::stat((folder_.path() / "env/data.mdb").c_str(), &status);
+        ::stat((directory_.path() / "env/data.mdb").c_str(), &status);
         return static_cast<std::uint64_t>(status.st_blocks) * 512;
     }
 
-    test::TemporaryFolder folder_;
-    std::unique_ptr<LmdbStore> store_ = must(LmdbStore::open({folder_.path() / "env", {"one"}, true}));
+    test::TemporaryDirectory directory_;
+    std::unique_ptr<LmdbStore> store_ = must(LmdbStore::open({directory_.path() / "env", {"one"}, true}));
     std::map<std::string, std::string> records_;
     std::mt19937_64 random_{29};
 };
@@ -59,13 +59,13 @@ TEST_F(UnusedSpace, is_cleared_between_writes_and_old_contents_do_not_return) {
     write("SECRET", 600);
     write("kept-value", 300);
     erase_all("SECRET");
-    ASSERT_NE(files_with(folder_.path(), "SECRET"), "");
+    ASSERT_NE(files_with(directory_.path(), "SECRET"), "");
     for (bool is_first = true; must(store_->clear_unused_space(is_first)); is_first = false) {
         write("kept-value", 2);
     }
-    EXPECT_EQ(files_with(folder_.path(), "SECRET"), "");
+    EXPECT_EQ(files_with(directory_.path(), "SECRET"), "");
     write("kept-value", 2'000);  // This takes the page buffers that LMDB has not used since they held the secret.
-    EXPECT_EQ(files_with(folder_.path(), "SECRET"), "");
+    EXPECT_EQ(files_with(directory_.path(), "SECRET"), "");
     expect_intact();
 }
 
@@ -76,7 +76,7 @@ TEST_F(UnusedSpace, a_record_that_shrinks_within_a_transaction_leaves_nothing) {
     must(txn->put(0, view_of("l"), view_of(filled_with("SECRET", 500))));
     must(txn->erase(0, view_of("l")));
     must(txn->commit(Durability::lazy));
-    EXPECT_EQ(files_with(folder_.path(), "SECRET"), "");
+    EXPECT_EQ(files_with(directory_.path(), "SECRET"), "");
 }
 
 TEST_F(UnusedSpace, waits_for_a_reader_and_then_returns_the_disk_space) {
@@ -94,14 +94,14 @@ TEST_F(UnusedSpace, waits_for_a_reader_and_then_returns_the_disk_space) {
     while (must(store_->clear_unused_space(false))) {
     }
     EXPECT_LT(allocated(), before / 4);
-    EXPECT_EQ(files_with(folder_.path(), "SECRET"), "");
+    EXPECT_EQ(files_with(directory_.path(), "SECRET"), "");
     expect_intact();
 }
 
 // FALLOC_FL_KEEP_SIZE stands in for the speculative preallocation of XFS.
 TEST_F(UnusedSpace, includes_the_blocks_beyond_the_end_of_the_file) {
     constexpr std::uint64_t extra = 16U << 20U;
-    const auto path = folder_.path() / "env/data.mdb";
+    const auto path = directory_.path() / "env/data.mdb";
     const FileHandle file(::open(path.c_str(), O_WRONLY | O_CLOEXEC));
     const auto preallocate = [&] {
         const auto end = static_cast<off_t>(std::filesystem::file_size(path));

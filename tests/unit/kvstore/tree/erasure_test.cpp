@@ -87,14 +87,14 @@ class Erasure : public testing::Test {
         execute({test::del("SECRET-key"), test::put("b", "newer")});
         return machine_->revision().minus(1);
     }
-    [[nodiscard]] bool holds_secret() const { return !files_with(folder_.path(), "SECRET").empty(); }
+    [[nodiscard]] bool holds_secret() const { return !files_with(directory_.path(), "SECRET").empty(); }
 
     consensus::CheckpointGrid grid_;
     std::uint8_t version_ = consensus::feature_version_newest;
     std::vector<std::uint64_t> extras_;  // The heights of the extra checkpoints so far.
-    test::TemporaryFolder folder_;
+    test::TemporaryDirectory directory_;
     std::unique_ptr<LmdbStore> store_ =
-        must(LmdbStore::open({folder_.path() / "kv", StateMachine::state_tables(StateFormat::tree), true}));
+        must(LmdbStore::open({directory_.path() / "kv", StateMachine::state_tables(StateFormat::tree), true}));
     std::unique_ptr<StateMachine> machine_;
     std::unique_ptr<Checkpoints> checkpoints_;
     Reclaimer reclaimer_{true};

@@ -8,7 +8,7 @@
 #include <fstream>
 
 #include "replica/state/disk_watch.h"
-#include "tests/unit/base/temporary_folder.h"
+#include "tests/unit/base/temporary_directory.h"
 
 namespace loyal::replica {
 namespace {
@@ -22,17 +22,17 @@ constexpr std::uint64_t reserve_wanted = disk_bytes / 8;
 class DiskReserveTest : public ::testing::Test {
  protected:
     void SetUp() override {
-        if (::geteuid() != 0 || ::mount("tmpfs", folder_.path().c_str(), "tmpfs", 0, "size=64m") != 0) {
+        if (::geteuid() != 0 || ::mount("tmpfs", directory_.path().c_str(), "tmpfs", 0, "size=64m") != 0) {
             GTEST_SKIP() << "needs root and the right to mount a tmpfs";
         }
         mounted_ = true;
     }
     void TearDown() override {
         if (mounted_) {
-            ::umount2(folder_.path().c_str(), MNT_DETACH);
+            ::umount2(directory_.path().c_str(), MNT_DETACH);
         }
     }
-    [[nodiscard]] const std::filesystem::path& disk() const { return folder_.path(); }
+    [[nodiscard]] const std::filesystem::path& disk() const { return directory_.path(); }
     [[nodiscard]] std::uint64_t room() const { return free_bytes(disk()); }
     void write_until_full() const {
         std::ofstream out(disk() / "others");
@@ -42,7 +42,7 @@ class DiskReserveTest : public ::testing::Test {
     }
 
  private:
-    test::TemporaryFolder folder_;
+    test::TemporaryDirectory directory_;
     bool mounted_ = false;
 };
 
@@ -107,11 +107,11 @@ TEST_F(DiskReserveTest, a_part_of_it_is_held_while_there_is_plenty_and_is_enough
 
 // As `cp --sparse=always` and `rsync -S` leave it.
 TEST(SparseReserve, a_file_without_blocks_is_nothing) {
-    const test::TemporaryFolder folder;
-    const auto file = folder.path() / "reserve";
+    const test::TemporaryDirectory directory;
+    const auto file = directory.path() / "reserve";
     std::ofstream(file).close();
     std::filesystem::resize_file(file, 1U << 20U);
-    EXPECT_EQ(DiskReserve(folder.path()).bytes(), 0U);
+    EXPECT_EQ(DiskReserve(directory.path()).bytes(), 0U);
     EXPECT_EQ(std::filesystem::file_size(file), 0U);
 }
 

@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "crypto/identity.h"
-#include "tests/unit/base/temporary_folder.h"
+#include "tests/unit/base/temporary_directory.h"
 #include "tests/unit/base/unprivileged.h"
 #include "tests/unit/base/whitespace_variants.h"
 
@@ -24,9 +24,9 @@ class KeyErasureTest : public ::testing::Test {
         return key.identity.public_key();
     }
 
-    loyal::test::TemporaryFolder folder_;
-    loyal::test::Unprivileged user_{folder_.path()};
-    std::filesystem::path key_ = folder_ / "a.key", target_ = folder_ / "..data/a.key";
+    loyal::test::TemporaryDirectory directory_;
+    loyal::test::Unprivileged user_{directory_.path()};
+    std::filesystem::path key_ = directory_ / "a.key", target_ = directory_ / "..data/a.key";
     std::vector<crypto::PublicKey> old_;
 };
 
@@ -65,9 +65,9 @@ TEST_F(KeyErasureTest, a_read_only_key_is_kept_and_reported) {
     }
     (void)write_key(next_key_path(key_));
     std::filesystem::permissions(target_, std::filesystem::perms(0440));
-    std::filesystem::permissions(folder_.path(), std::filesystem::perms(0500));
+    std::filesystem::permissions(directory_.path(), std::filesystem::perms(0500));
     const Result<void> erased = erase_key(key_, old_), replaced = replace_key_by_next(key_, old_);
-    std::filesystem::permissions(folder_.path(), std::filesystem::perms(0700));
+    std::filesystem::permissions(directory_.path(), std::filesystem::perms(0700));
     ASSERT_FALSE(erased || replaced);
     EXPECT_NE(erased.error().message.find("could not be erased"), std::string::npos) << erased.error().message;
     EXPECT_NE(replaced.error().message.find("a.key.next"), std::string::npos) << replaced.error().message;

@@ -5,9 +5,9 @@
 #include <sys/stat.h>
 
 #include "config/data_directory.h"
-#include "config/folder_feature_version.h"
-#include "replica/disk/data_folder.h"
-#include "tests/unit/base/temporary_folder.h"
+#include "config/directory_feature_version.h"
+#include "replica/disk/data_directory.h"
+#include "tests/unit/base/temporary_directory.h"
 #include "tests/unit/base/unprivileged.h"
 #include "tests/unit/config/sample_cluster.h"
 
@@ -19,10 +19,10 @@ namespace fs = std::filesystem;
 class StartPlanTest : public ::testing::Test {
  protected:
     [[nodiscard]] StartResult<std::vector<std::string>> prepare(StartMode mode) const {
-        return prepare_data_folder(cluster_, birth_, data_, mode);
+        return prepare_data_directory(cluster_, birth_, data_, mode);
     }
     [[nodiscard]] bool opens_as_amnesiac() const {
-        const auto opened = open_data_folder(cluster_, birth_, data_);
+        const auto opened = open_data_directory(cluster_, birth_, data_);
         EXPECT_TRUE(opened) << opened.error().message;
         return opened && opened->recovered.voting.amnesiac;
     }
@@ -33,9 +33,9 @@ class StartPlanTest : public ::testing::Test {
         EXPECT_NE(plan.error().message.find(words), std::string::npos) << plan.error().message;
     }
 
-    loyal::test::TemporaryFolder folder_;
-    loyal::test::Unprivileged user_{folder_.path()};
-    fs::path data_ = folder_ / "volume";
+    loyal::test::TemporaryDirectory directory_;
+    loyal::test::Unprivileged user_{directory_.path()};
+    fs::path data_ = directory_ / "volume";
     config::Cluster cluster_ = config::test::sample_cluster();
     config::DataDirIdentity birth_{cluster_.cluster_id, 0};
 };
@@ -49,12 +49,12 @@ TEST_F(StartPlanTest, a_volume_is_used_without_access_to_its_parent_or_to_what_i
             fs::permissions(data_ / name, fs::perms::none);
         }
         loyal::test::write_text(data_ / "aquota.user", "");
-        fs::permissions(folder_.path(), fs::perms(0100));
+        fs::permissions(directory_.path(), fs::perms(0100));
         const auto prepared = prepare(mode);
         EXPECT_TRUE(prepared) << prepared.error().message;
         EXPECT_EQ(opens_as_amnesiac(), mode == StartMode::member);
         EXPECT_TRUE(config::remove_data_directory(data_));
-        fs::permissions(folder_.path(), fs::perms(0700));
+        fs::permissions(directory_.path(), fs::perms(0700));
         for (const char* name : {"lost+found", ".snapshot", ".zfs", "aquota.user"}) {
             EXPECT_TRUE(fs::remove(data_ / name)) << name;
         }
@@ -68,7 +68,7 @@ TEST_F(StartPlanTest, init_can_be_repeated_until_the_first_start) {
     ASSERT_TRUE(prepare(StartMode::init));
     EXPECT_EQ(loyal::test::entries_in(data_), 1U);
     EXPECT_TRUE(prepare(StartMode::init));
-    EXPECT_FALSE(prepare_data_folder(cluster_, {cluster_.cluster_id, 1}, data_, StartMode::init));
+    EXPECT_FALSE(prepare_data_directory(cluster_, {cluster_.cluster_id, 1}, data_, StartMode::init));
     EXPECT_FALSE(opens_as_amnesiac());
     expect_refusal(StartMode::init, FatalCode::data_foreign, "start without --init");
 }
@@ -86,12 +86,12 @@ TEST_F(StartPlanTest, init_refuses_any_trace_of_an_earlier_start) {
     cluster_ = config::test::sample_cluster(4, consensus::StateFormat::linked_tables);
     birth_.cluster_id = cluster_.cluster_id;
     ASSERT_TRUE(prepare(StartMode::init));
-    ASSERT_TRUE(config::raise_folder_feature_version(data_, 1));
+    ASSERT_TRUE(config::raise_directory_feature_version(data_, 1));
     expect_refusal(StartMode::init, FatalCode::data_foreign, "not empty");
 }
 
 TEST_F(StartPlanTest, a_link_to_a_missing_disk_is_named) {
-    fs::create_directory_symlink(folder_ / "unmounted", data_);
+    fs::create_directory_symlink(directory_ / "unmounted", data_);
     for (const StartMode mode : {StartMode::init, StartMode::member, StartMode::learner}) {
         expect_refusal(mode, FatalCode::data_foreign, "unmounted, which does not exist");
     }
@@ -107,7 +107,7 @@ TEST_F(StartPlanTest, missing_permissions_are_found_before_anything_is_written) 
         expect_refusal(mode, FatalCode::system, words);
         fs::permissions(path, before);
     };
-    expect_denial(folder_.path(), StartMode::init, "cannot create");
+    expect_denial(directory_.path(), StartMode::init, "cannot create");
     ASSERT_TRUE(prepare(StartMode::init));
     ASSERT_FALSE(opens_as_amnesiac());
     for (const fs::path& path : {data_, data_ / "lock", data_ / "log/records.1", data_ / "state.1/data.mdb"}) {
@@ -124,7 +124,7 @@ TEST_F(StartPlanTest, a_state_in_another_lmdb_format_is_refused_and_kept) {
     }
     loyal::test::write_text(data_ / "state.1/data.mdb", next_format);
     expect_refusal(StartMode::member, FatalCode::data_foreign, "incompatible LMDB");
-    EXPECT_FALSE(open_data_folder(cluster_, birth_, data_));
+    EXPECT_FALSE(open_data_directory(cluster_, birth_, data_));
     EXPECT_TRUE(loyal::test::read_text(data_ / "state.1/data.mdb") == next_format);
 }
 
@@ -140,10 +140,10 @@ TEST_F(StartPlanTest, a_start_removes_only_its_own_temporary_files) {
 }
 
 TEST_F(StartPlanTest, a_log_and_a_state_on_another_file_system_are_set_aside_there) {
-    const fs::path disk = fs::temp_directory_path() / (folder_.path().filename().string() + "-disk");
+    const fs::path disk = fs::temp_directory_path() / (directory_.path().filename().string() + "-disk");
     struct stat here {
     }, there{};
-    ASSERT_EQ(::stat(folder_.path().c_str(), &here) | ::stat(disk.parent_path().c_str(), &there), 0);
+    ASSERT_EQ(::stat(directory_.path().c_str(), &here) | ::stat(disk.parent_path().c_str(), &there), 0);
     if (here.st_dev == there.st_dev) {
         GTEST_SKIP() << "needs two file systems";
     }

@@ -54,8 +54,8 @@ class TestDisk final : public kvstore::Store {
     std::mutex reads_gate;  // reads wait while a test holds it
 
  private:
-    kvstore::test::TemporaryFolder folder_;
-    std::unique_ptr<kvstore::LmdbStore> store_ = kvstore::test::open_kv(folder_.path());
+    kvstore::test::TemporaryDirectory directory_;
+    std::unique_ptr<kvstore::LmdbStore> store_ = kvstore::test::open_kv(directory_.path());
 };
 
 // Each puts a kilobyte, and its client has acknowledged all before, so that they take the same room.

@@ -1,4 +1,4 @@
-#include "config/cluster_folder.h"
+#include "config/cluster_directory.h"
 
 #include <fmt/format.h>
 
@@ -12,7 +12,7 @@
 namespace loyal::config {
 namespace {
 
-using Standing = FolderReplica::Standing;
+using Standing = DirectoryReplica::Standing;
 
 struct Intended {
     std::uint32_t epoch = 0;
@@ -56,21 +56,21 @@ bool is_present(const std::filesystem::path& path) {
 }  // namespace
 
 // A replica whose operator generated its key has the key and the description next to cluster.toml.
-FolderReplica in_folder(const Cluster& cluster, const ReplicaEntry& entry) {
-    const std::filesystem::path& folder = cluster.directory;
+DirectoryReplica in_directory(const Cluster& cluster, const ReplicaEntry& entry) {
+    const std::filesystem::path& directory = cluster.directory;
     const std::string stem = entry.stem();
-    FolderReplica replica{entry,
-                          Standing::member,
-                          folder / "keys" / (stem + ".key"),
-                          folder / "data" / stem,
-                          folder / "run" / (stem + ".pid"),
-                          folder / "run" / (stem + ".log"),
-                          {}};
-    if (!is_present(replica.key) && is_present(folder / (stem + ".key"))) {
-        replica.key = folder / (stem + ".key");
+    DirectoryReplica replica{entry,
+                             Standing::member,
+                             directory / "keys" / (stem + ".key"),
+                             directory / "data" / stem,
+                             directory / "run" / (stem + ".pid"),
+                             directory / "run" / (stem + ".log"),
+                             {}};
+    if (!is_present(replica.key) && is_present(directory / (stem + ".key"))) {
+        replica.key = directory / (stem + ".key");
     }
     const ReplicaEntry* founder = cluster.founded().replica(entry.id);
-    for (const auto& path : {folder / (stem + ".toml"), newcomer_description(cluster, stem)}) {
+    for (const auto& path : {directory / (stem + ".toml"), newcomer_description(cluster, stem)}) {
         if ((founder == nullptr || founder->name != entry.name) && is_present(path)) {
             replica.description = path;
         }
@@ -78,11 +78,11 @@ FolderReplica in_folder(const Cluster& cluster, const ReplicaEntry& entry) {
     return replica;
 }
 
-std::vector<FolderReplica> replicas_of_folder(const Cluster& cluster) {
-    std::vector<FolderReplica> all;
+std::vector<DirectoryReplica> replicas_of_directory(const Cluster& cluster) {
+    std::vector<DirectoryReplica> all;
     const auto add = [&](const ReplicaEntry& entry, Standing standing) {
         if (std::none_of(all.begin(), all.end(), [&](const auto& each) { return each.entry.stem() == entry.stem(); })) {
-            all.push_back(in_folder(cluster, entry));
+            all.push_back(in_directory(cluster, entry));
             all.back().standing = standing;
         }
     };

@@ -1,4 +1,4 @@
-#include "replica/disk/state_folder.h"
+#include "replica/disk/state_directory.h"
 
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -27,7 +27,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr std::string_view folder_prefix = "state.";
+constexpr std::string_view directory_prefix = "state.";
 constexpr const char* lost_mark_name = "state.lost";
 constexpr std::size_t lost_mark_bytes_max = 1024;
 // Part of the format of state.lost.
@@ -58,8 +58,8 @@ std::vector<std::uint64_t> generations_in(const fs::path& data) {
     std::error_code error;
     for (fs::directory_iterator at(data, error), end; !error && at != end; at.increment(error)) {
         const std::string name = at->path().filename().string();
-        if (name.starts_with(folder_prefix)) {
-            if (const auto number = number_in(std::string_view(name).substr(folder_prefix.size()))) {
+        if (name.starts_with(directory_prefix)) {
+            if (const auto number = number_in(std::string_view(name).substr(directory_prefix.size()))) {
                 found.push_back(*number);
             }
         }
@@ -90,7 +90,7 @@ StateSetup state_setup(const config::Cluster& cluster, const fs::path& data, std
 }
 
 fs::path generation_path(const fs::path& data, std::uint64_t generation) {
-    return data / (std::string(folder_prefix) + std::to_string(generation));
+    return data / (std::string(directory_prefix) + std::to_string(generation));
 }
 
 Result<std::optional<std::uint64_t>> generation_in_force(const fs::path& data) {
@@ -158,7 +158,7 @@ Result<std::optional<consensus::StateLost>> lost_mark(const fs::path& data, std:
 void forget_lost_mark(const fs::path& data) {
     std::error_code ignored;
     if (fs::remove(data / lost_mark_name, ignored)) {
-        (void)sync_folder(data);  // If the mark comes back after a power failure, the state is only repaired again.
+        (void)sync_directory(data);  // If the mark comes back after a power failure, the state is only repaired again.
     }
 }
 
@@ -191,41 +191,41 @@ std::uint64_t transfer_margin_bytes(const fs::path& data) {
     return disk_reserve_of(total_bytes(data)) / 8;
 }
 
-Result<std::shared_ptr<kvstore::Store>> StateFolder::open(std::uint64_t generation) {
+Result<std::shared_ptr<kvstore::Store>> StateDirectory::open(std::uint64_t generation) {
     return open_generation(setup_, generation);
 }
 
-Result<void> StateFolder::remove(std::uint64_t generation) {
+Result<void> StateDirectory::remove(std::uint64_t generation) {
     return remove_generation(setup_.data, generation);
 }
 
-Result<void> StateFolder::activate(std::uint64_t generation) {
+Result<void> StateDirectory::activate(std::uint64_t generation) {
     return put_in_force(setup_.data, generation);
 }
 
-Result<void> StateFolder::mark_lost(std::uint64_t generation, const consensus::StateLost& loss) {
+Result<void> StateDirectory::mark_lost(std::uint64_t generation, const consensus::StateLost& loss) {
     const std::lock_guard lock(lost_mark_mutex());
     return replica::mark_lost(setup_.data, generation, loss);
 }
 
-void StateFolder::remove_obsolete(std::uint64_t active) {
+void StateDirectory::remove_obsolete(std::uint64_t active) {
     forget_lost_mark(setup_.data);
     remove_other_generations(setup_.data, active);
 }
 
-std::int64_t StateFolder::spare_bytes() {
+std::int64_t StateDirectory::spare_bytes() {
     const std::uint64_t free = std::min<std::uint64_t>(free_bytes(setup_.data), INT64_MAX / 2);
     return static_cast<std::int64_t>(free) - static_cast<std::int64_t>(transfer_margin_bytes(setup_.data));
 }
 
-std::uint64_t StateFolder::stored_bytes(std::uint64_t generation) {
+std::uint64_t StateDirectory::stored_bytes(std::uint64_t generation) {
     struct stat status {};
     const bool exists = ::stat((generation_path(setup_.data, generation) / "data.mdb").c_str(), &status) == 0;
     return exists ? static_cast<std::uint64_t>(status.st_blocks) * S_BLKSIZE : 0;
 }
 
 // LMDB trusts its pages, so writing to a store with a corrupt one could destroy intact records.
-Result<void> StateFolder::prepare_repair(std::uint64_t generation, const consensus::StateLost& loss) {
+Result<void> StateDirectory::prepare_repair(std::uint64_t generation, const consensus::StateLost& loss) {
     const auto tables = kvstore::StateMachine::state_tables(kvstore::StateFormat::tree);
     const auto damage = TRY(kvstore::check_store_here({generation_path(setup_.data, generation), tables, {}, true}));
     if (damage) {
@@ -233,7 +233,7 @@ Result<void> StateFolder::prepare_repair(std::uint64_t generation, const consens
     }
     const std::lock_guard lock(lost_mark_mutex());
     const auto mark = TRY(lost_mark(setup_.data, generation));
-    return mark ? sync_folder(setup_.data) : replica::mark_lost(setup_.data, generation, loss);
+    return mark ? sync_directory(setup_.data) : replica::mark_lost(setup_.data, generation, loss);
 }
 
 }  // namespace loyal::replica

@@ -59,9 +59,9 @@ void remove_other_generations(const std::filesystem::path& data, std::uint64_t i
 [[nodiscard]] std::uint64_t transfer_margin_bytes(const std::filesystem::path& data);
 
 // Implements the StateStorage interface for StateRecovery, using the free functions of this header.
-class StateFolder final : public StateStorage {
+class StateDirectory final : public StateStorage {
  public:
-    explicit StateFolder(StateSetup setup) : setup_(std::move(setup)) {}
+    explicit StateDirectory(StateSetup setup) : setup_(std::move(setup)) {}
 
     [[nodiscard]] Result<std::shared_ptr<kvstore::Store>> open(std::uint64_t generation) override;
     [[nodiscard]] Result<void> remove(std::uint64_t generation) override;

@@ -16,14 +16,14 @@ struct DataDirIdentity;
 
 // Returns the cluster feature version that is recorded in the data directory's identity file, or 0 if none is recorded.
 // Fails if the identity file is missing or corrupt.
-[[nodiscard]] Result<std::uint8_t> read_folder_feature_version(const std::filesystem::path& data);
+[[nodiscard]] Result<std::uint8_t> read_directory_feature_version(const std::filesystem::path& data);
 // Raises the cluster feature version recorded in the data directory's identity file to `feature_version`, and never
 // lowers it. The update is atomic, and durable when this returns.
-[[nodiscard]] Result<void> raise_folder_feature_version(const std::filesystem::path& data,
-                                                        std::uint8_t feature_version);
+[[nodiscard]] Result<void> raise_directory_feature_version(const std::filesystem::path& data,
+                                                           std::uint8_t feature_version);
 // Returns the cluster feature version that a new data directory of `cluster` records. An older loyald cannot see state
 // format 3 in cluster.toml, but it refuses a directory with a newer feature version.
-[[nodiscard]] std::uint8_t initial_folder_feature_version(const Cluster& cluster);
+[[nodiscard]] std::uint8_t initial_directory_feature_version(const Cluster& cluster);
 // Works like write_birth(), but records `feature_version` from the start.
 [[nodiscard]] Result<void> write_birth_with_feature_version(const std::filesystem::path& data,
                                                             const DataDirIdentity& birth, std::uint8_t feature_version);

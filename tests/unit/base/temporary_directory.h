@@ -13,9 +13,9 @@ namespace loyal::test {
 
 // A folder of its own, gone at the end of the test. In memory where the system has such a place and TMPDIR names no
 // other: init syncs hundreds of small files.
-class TemporaryFolder {
+class TemporaryDirectory {
  public:
-    TemporaryFolder() {
+    TemporaryDirectory() {
         const bool in_memory = ::getenv("TMPDIR") == nullptr && ::access("/dev/shm", W_OK) == 0;
         const std::filesystem::path parent = in_memory ? "/dev/shm" : std::filesystem::temp_directory_path();
         std::string name = (parent / "loyal-test-XXXXXX").string();
@@ -24,12 +24,12 @@ class TemporaryFolder {
         }
         path_ = name;
     }
-    ~TemporaryFolder() {
+    ~TemporaryDirectory() {
         std::error_code ignored;
         std::filesystem::remove_all(path_, ignored);
     }
-    TemporaryFolder(const TemporaryFolder&) = delete;
-    TemporaryFolder& operator=(const TemporaryFolder&) = delete;
+    TemporaryDirectory(const TemporaryDirectory&) = delete;
+    TemporaryDirectory& operator=(const TemporaryDirectory&) = delete;
 
     [[nodiscard]] const std::filesystem::path& path() const { return path_; }
     [[nodiscard]] std::filesystem::path operator/(const std::string& name) const { return path_ / name; }

@@ -7,7 +7,7 @@
 
 namespace loyal::config {
 
-struct FolderReplica {
+struct DirectoryReplica {
     enum class Standing : std::uint8_t {
         member,
         newcomer,  // A learner that is to become a member in a later epoch.
@@ -26,8 +26,8 @@ struct FolderReplica {
 
 // Returns all replicas of the cluster directory: first members, then learners, then removed members (the most recently
 // removed first).
-[[nodiscard]] std::vector<FolderReplica> replicas_of_folder(const Cluster& cluster);
-[[nodiscard]] FolderReplica in_folder(const Cluster& cluster, const ReplicaEntry& entry);
+[[nodiscard]] std::vector<DirectoryReplica> replicas_of_directory(const Cluster& cluster);
+[[nodiscard]] DirectoryReplica in_directory(const Cluster& cluster, const ReplicaEntry& entry);
 
 // Returns the name for a learner that is created on this machine and will get replica ID `number` in the next epoch. An
 // example is "replica-2.1", for ID 2 in epoch 1. The name is deterministic, so that a retried membership change finds

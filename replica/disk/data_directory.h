@@ -1,7 +1,7 @@
 // Creates, opens and recovers a replica's data directory. The directory contains:
 // - the identity file `birth` and a lock file;
-// - the consensus log in `log`, which stays in the format of release 0.1.0 until it is converted (folder_formats.h);
-// - the state (state_folder.h);
+// - the consensus log in `log`, which stays in the format of release 0.1.0 until it is converted (directory_formats.h);
+// - the state (state_directory.h);
 // - the marker file `opened`, which records that the log and state exist, so that their later absence means data loss;
 // - the marker file `running`, which a clean shutdown removes, so that its presence at startup reveals a crash (with
 //   crash_mode = "stop", the replica may then not restart);
@@ -31,7 +31,7 @@
 #include "kvstore/store/store.h"
 #include "replica/disk/faulty_store.h"
 #include "replica/disk/start_plan.h"
-#include "replica/disk/state_folder.h"
+#include "replica/disk/state_directory.h"
 
 namespace loyal::replica {
 
@@ -60,28 +60,28 @@ struct OpenedData {
 // Carries out plan_start(): afterwards the directory exists and has this replica's identity file. A directory that is
 // created gets mode 0700. This is all that `--init` does. It can be repeated after an interruption at any point.
 // Returns warnings for the log.
-[[nodiscard]] StartResult<std::vector<std::string>> prepare_data_folder(const config::Cluster& cluster,
-                                                                        const config::DataDirIdentity& birth,
-                                                                        const std::filesystem::path& path,
-                                                                        StartMode mode);
+[[nodiscard]] StartResult<std::vector<std::string>> prepare_data_directory(const config::Cluster& cluster,
+                                                                           const config::DataDirIdentity& birth,
+                                                                           const std::filesystem::path& path,
+                                                                           StartMode mode);
 // Opens the data directory and recovers the log and state. A missing directory or log is normally recreated. If the
 // cluster forbids restarts after a crash (crash_mode = "stop"), the call fails with FatalCode::data_missing instead.
-[[nodiscard]] StartResult<OpenedData> open_data_folder(const config::Cluster& cluster,
-                                                       const config::DataDirIdentity& birth,
-                                                       const std::filesystem::path& path,
-                                                       ExecutionWitness* witness = nullptr);
-// Like open_data_folder(), but for a learner (a replica that is joining the cluster). If the learner's log is missing
-// or may be incomplete, its files are moved aside and it starts over with a new directory ID (protocol rule G9). With
-// such a log it could never declare itself ready to become a member.
-[[nodiscard]] StartResult<OpenedData> open_newcomers_folder(const config::Cluster& cluster,
-                                                            const config::DataDirIdentity& birth,
-                                                            const std::filesystem::path& path,
-                                                            ExecutionWitness* witness = nullptr);
+[[nodiscard]] StartResult<OpenedData> open_data_directory(const config::Cluster& cluster,
+                                                          const config::DataDirIdentity& birth,
+                                                          const std::filesystem::path& path,
+                                                          ExecutionWitness* witness = nullptr);
+// Like open_data_directory(), but for a learner (a replica that is joining the cluster). If the learner's log is
+// missing or may be incomplete, its files are moved aside and it starts over with a new directory ID (protocol rule
+// G9). With such a log it could never declare itself ready to become a member.
+[[nodiscard]] StartResult<OpenedData> open_newcomers_directory(const config::Cluster& cluster,
+                                                               const config::DataDirIdentity& birth,
+                                                               const std::filesystem::path& path,
+                                                               ExecutionWitness* witness = nullptr);
 // Reopens the data directory after a membership change. All threads that used it must have stopped cleanly. If the
 // key-value state is intact (`state_is_whole`), the log and the state store are kept open, so that reopening is fast
 // whatever their size.
-[[nodiscard]] StartResult<void> reopen_data_folder(const config::Cluster& cluster, OpenedData& data,
-                                                   bool state_is_whole);
+[[nodiscard]] StartResult<void> reopen_data_directory(const config::Cluster& cluster, OpenedData& data,
+                                                      bool state_is_whole);
 // Records a clean shutdown by removing the marker file `running`.
 void mark_stopped(const std::filesystem::path& path);
 

@@ -1,8 +1,8 @@
-#include "replica/disk/folder_formats.h"
+#include "replica/disk/directory_formats.h"
 
 #include <string>
 
-#include "config/folder_feature_version.h"
+#include "config/directory_feature_version.h"
 #include "consensus/messages.h"
 #include "crypto/released_checksums.h"
 #include "kvstore/log/log_takeover.h"
@@ -10,7 +10,7 @@
 namespace loyal::replica {
 
 Result<std::uint8_t> supported_feature_version(const std::filesystem::path& data) {
-    const std::uint8_t feature_version = TRY(config::read_folder_feature_version(data));
+    const std::uint8_t feature_version = TRY(config::read_directory_feature_version(data));
     if (feature_version > consensus::feature_version_newest) {
         return fail(Errc::conflict, data.string() +
                                         " was written by a later release: it uses cluster feature version " +
@@ -32,7 +32,7 @@ Result<std::uint8_t> adopt_formats(const std::filesystem::path& data) {
 }
 
 Result<void> raise_formats(const std::filesystem::path& data, std::uint8_t feature_version) {
-    TRY(config::raise_folder_feature_version(data, feature_version));
+    TRY(config::raise_directory_feature_version(data, feature_version));
     crypto::write_released_checksums(false);
     return {};
 }

@@ -1,4 +1,4 @@
-#include "replica/disk/data_folder.h"
+#include "replica/disk/data_directory.h"
 
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -11,7 +11,7 @@
 
 #include "base/files.h"
 #include "config/data_directory.h"
-#include "config/folder_feature_version.h"
+#include "config/directory_feature_version.h"
 #include "crypto/random.h"
 #include "replica/disk/data_recovery.h"
 #include "replica/disk/disk_reserve.h"
@@ -62,7 +62,7 @@ StartResult<void> sync_parents(const fs::path& path) {
             ::faccessat(AT_FDCWD, parent.c_str(), W_OK, AT_EACCESS) != 0) {
             break;
         }
-        if (const Result<void> synced = sync_folder(parent); !synced && synced.error().code != Errc::permission) {
+        if (const Result<void> synced = sync_directory(parent); !synced && synced.error().code != Errc::permission) {
             return refuse(synced.error());
         }
     }
@@ -71,8 +71,8 @@ StartResult<void> sync_parents(const fs::path& path) {
 
 StartResult<void> make_directory_if_missing(const fs::path& path) {
     if (std::error_code error; !fs::exists(path, error)) {
-        TRY(or_refuse(make_folders(path.parent_path())));
-        TRY(or_refuse(make_folder(path, 0700)));
+        TRY(or_refuse(make_directories(path.parent_path())));
+        TRY(or_refuse(make_directory(path, 0700)));
     }
     return sync_parents(path);
 }
@@ -115,24 +115,24 @@ crypto::Digest nonce_of(const fs::path& path) {
 
 }  // namespace
 
-StartResult<std::vector<std::string>> prepare_data_folder(const config::Cluster& cluster,
-                                                          const config::DataDirIdentity& birth, const fs::path& given,
-                                                          StartMode mode) {
+StartResult<std::vector<std::string>> prepare_data_directory(const config::Cluster& cluster,
+                                                             const config::DataDirIdentity& birth,
+                                                             const fs::path& given, StartMode mode) {
     const fs::path path = whole_path(given);
     const StartPlan plan = TRY(plan_start(cluster, birth, path, mode));
     std::vector<std::string> warnings;
     switch (plan.step) {
         case StartPlan::Step::keep:
             if (mode == StartMode::init) {  // The earlier --init may have been interrupted before its last sync.
-                TRY(or_refuse(sync_folder(path)));
+                TRY(or_refuse(sync_directory(path)));
                 TRY(sync_parents(path));
             }
             break;
         case StartPlan::Step::initialize:
             TRY(make_directory_if_missing(path));
-            TRY(or_refuse(
-                config::write_birth_with_feature_version(path, birth, config::initial_folder_feature_version(cluster)),
-                FatalCode::data_foreign));
+            TRY(or_refuse(config::write_birth_with_feature_version(path, birth,
+                                                                   config::initial_directory_feature_version(cluster)),
+                          FatalCode::data_foreign));
             break;
         case StartPlan::Step::recover: {
             const std::string moved = TRY(reinitialize(birth, path, PriorVotes::possible));
@@ -151,11 +151,11 @@ StartResult<std::vector<std::string>> prepare_data_folder(const config::Cluster&
     return warnings;
 }
 
-StartResult<OpenedData> open_data_folder(const config::Cluster& cluster, const config::DataDirIdentity& birth,
-                                         const fs::path& given, ExecutionWitness* witness) {
+StartResult<OpenedData> open_data_directory(const config::Cluster& cluster, const config::DataDirIdentity& birth,
+                                            const fs::path& given, ExecutionWitness* witness) {
     const fs::path path = whole_path(given);
     const auto begun = std::chrono::steady_clock::now();
-    std::vector<std::string> warnings = TRY(prepare_data_folder(cluster, birth, path, StartMode::member));
+    std::vector<std::string> warnings = TRY(prepare_data_directory(cluster, birth, path, StartMode::member));
     kvstore::DataLock lock = TRY(lock_directory(path));
     config::remove_temporary_files_in(path);
     OpenedData data{path, std::move(lock)};
@@ -172,24 +172,24 @@ StartResult<OpenedData> open_data_folder(const config::Cluster& cluster, const c
     return data;
 }
 
-StartResult<OpenedData> open_newcomers_folder(const config::Cluster& cluster, const config::DataDirIdentity& birth,
-                                              const fs::path& given, ExecutionWitness* witness) {
+StartResult<OpenedData> open_newcomers_directory(const config::Cluster& cluster, const config::DataDirIdentity& birth,
+                                                 const fs::path& given, ExecutionWitness* witness) {
     const fs::path path = whole_path(given);
-    std::vector<std::string> warnings = TRY(prepare_data_folder(cluster, birth, path, StartMode::learner));
+    std::vector<std::string> warnings = TRY(prepare_data_directory(cluster, birth, path, StartMode::learner));
     {
-        OpenedData data = TRY(open_data_folder(cluster, birth, path, witness));
+        OpenedData data = TRY(open_data_directory(cluster, birth, path, witness));
         if (data.recovered.votes_lost.empty() && !data.recovered.voting.amnesiac) {
             data.warnings.insert(data.warnings.begin(), warnings.begin(), warnings.end());
             return data;
         }
     }
     std::string warning = TRY(rejoin_afresh(birth, path, "its consensus log may be incomplete"));
-    OpenedData data = TRY(open_data_folder(cluster, birth, path, witness));
+    OpenedData data = TRY(open_data_directory(cluster, birth, path, witness));
     data.warnings.push_back(std::move(warning));
     return data;
 }
 
-StartResult<void> reopen_data_folder(const config::Cluster& cluster, OpenedData& data, bool state_is_whole) {
+StartResult<void> reopen_data_directory(const config::Cluster& cluster, OpenedData& data, bool state_is_whole) {
     const auto begun = std::chrono::steady_clock::now();
     data.warnings.clear();
     data.recovered = {};
@@ -221,7 +221,7 @@ StartResult<void> reopen_data_folder(const config::Cluster& cluster, OpenedData&
 void mark_stopped(const fs::path& path) {
     std::error_code ignored;
     fs::remove(path / "running", ignored);
-    (void)sync_folder(path);
+    (void)sync_directory(path);
 }
 
 }  // namespace loyal::replica

@@ -1,4 +1,4 @@
-#include "replica/disk/data_folder.h"
+#include "replica/disk/data_directory.h"
 
 #include <gtest/gtest.h>
 
@@ -9,14 +9,14 @@
 #include <unistd.h>
 
 #include "base/files.h"
-#include "config/folder_feature_version.h"
+#include "config/directory_feature_version.h"
 #include "kvstore/format2/checkpoint_tables.h"
 #include "kvstore/log/frame_format.h"
 #include "kvstore/log/log_takeover.h"
 #include "kvstore/store/disk_calls.h"
 #include "kvstore/store/lmdb_store.h"
 #include "kvstore/tree/tree_roots.h"
-#include "tests/unit/base/temporary_folder.h"
+#include "tests/unit/base/temporary_directory.h"
 #include "tests/unit/config/sample_cluster.h"
 
 namespace loyal::replica {
@@ -39,55 +39,55 @@ ssize_t write_zeros_only(int file, const void* bytes, std::size_t size, off_t at
     return ::pwrite64(file, bytes, size, at);
 }
 
-class DataFolderTest : public ::testing::Test {
+class DataDirectoryTest : public ::testing::Test {
  protected:
-    [[nodiscard]] fs::path data() const { return folder_ / "replica-0"; }
+    [[nodiscard]] fs::path data() const { return directory_ / "replica-0"; }
     [[nodiscard]] StartResult<std::vector<std::string>> initialize(const fs::path& path) const {
-        return prepare_data_folder(cluster_, {cluster_.cluster_id, 0}, path, StartMode::init);
+        return prepare_data_directory(cluster_, {cluster_.cluster_id, 0}, path, StartMode::init);
     }
     void create() {
         const auto made = initialize(data());
         ASSERT_TRUE(made) << made.error().message;
     }
     [[nodiscard]] StartError failure(std::uint16_t id = 0) {
-        auto opened = open_data_folder(cluster_, {cluster_.cluster_id, id}, data());
+        auto opened = open_data_directory(cluster_, {cluster_.cluster_id, id}, data());
         return opened ? StartError{FatalCode::internal, "it opened"} : opened.error();
     }
 
-    test::TemporaryFolder folder_;
+    test::TemporaryDirectory directory_;
     config::Cluster cluster_ = config::test::sample_cluster();
 };
 
-TEST_F(DataFolderTest, a_new_folder_opens_as_a_new_replica) {
+TEST_F(DataDirectoryTest, a_new_folder_opens_as_a_new_replica) {
     create();
-    auto opened = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
+    auto opened = open_data_directory(cluster_, {cluster_.cluster_id, 0}, data());
     ASSERT_TRUE(opened) << opened.error().message;
     EXPECT_TRUE(opened->recovered.fresh);
     EXPECT_FALSE(opened->crashed_before);
     EXPECT_EQ(opened->state.machine->executed().value, 0U);
 }
 
-TEST_F(DataFolderTest, a_path_may_be_relative_and_end_with_a_slash) {
+TEST_F(DataDirectoryTest, a_path_may_be_relative_and_end_with_a_slash) {
     const fs::path before = fs::current_path();
-    fs::current_path(folder_.path());
+    fs::current_path(directory_.path());
     for (const char* path : {"data", "more/"}) {
         const auto made = initialize(path);
         EXPECT_TRUE(made) << made.error().message;
-        const auto opened = open_data_folder(cluster_, {cluster_.cluster_id, 0}, path);
+        const auto opened = open_data_directory(cluster_, {cluster_.cluster_id, 0}, path);
         EXPECT_TRUE(opened) << opened.error().message;
     }
     for (const char* path : {"lost", "gone/"}) {  // made anew
-        const auto opened = open_data_folder(cluster_, {cluster_.cluster_id, 0}, path);
+        const auto opened = open_data_directory(cluster_, {cluster_.cluster_id, 0}, path);
         EXPECT_TRUE(opened) << opened.error().message;
     }
     fs::current_path(before);
 }
 
-TEST_F(DataFolderTest, another_checkpoint_interval_than_the_states_is_an_error_of_the_file_that_names_both) {
+TEST_F(DataDirectoryTest, another_checkpoint_interval_than_the_states_is_an_error_of_the_file_that_names_both) {
     create();
     const std::uint64_t begun_with = cluster_.checkpoint_interval;
     {
-        const auto opened = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
+        const auto opened = open_data_directory(cluster_, {cluster_.cluster_id, 0}, data());
         ASSERT_TRUE(opened) << opened.error().message;
         auto txn = opened->state.store->begin_write();
         ASSERT_TRUE(txn);
@@ -110,24 +110,24 @@ TEST_F(DataFolderTest, another_checkpoint_interval_than_the_states_is_an_error_o
     EXPECT_EQ(error.code, FatalCode::config) << "a supervisor waits for the operator";
     EXPECT_NE(error.message.find("set it back to " + std::to_string(begun_with)), std::string::npos) << error.message;
     cluster_.checkpoint_interval = begun_with;
-    EXPECT_TRUE(open_data_folder(cluster_, {cluster_.cluster_id, 0}, data())) << "nothing was lost";
+    EXPECT_TRUE(open_data_directory(cluster_, {cluster_.cluster_id, 0}, data())) << "nothing was lost";
 }
 
 // "Never started as new": it is made anew, for a replica that may have forgotten votes.
-TEST_F(DataFolderTest, a_missing_folder_is_a_lost_disk_and_made_anew_for_an_amnesiac) {
+TEST_F(DataDirectoryTest, a_missing_folder_is_a_lost_disk_and_made_anew_for_an_amnesiac) {
     {
-        auto opened = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
+        auto opened = open_data_directory(cluster_, {cluster_.cluster_id, 0}, data());
         ASSERT_TRUE(opened) << opened.error().message;
         EXPECT_TRUE(opened->recovered.voting.amnesiac);
         EXPECT_FALSE(opened->recovered.fresh);
         EXPECT_FALSE(opened->warnings.empty());
     }
-    auto again = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
+    auto again = open_data_directory(cluster_, {cluster_.cluster_id, 0}, data());
     ASSERT_TRUE(again) << again.error().message;
     EXPECT_TRUE(again->recovered.voting.amnesiac) << "and it does not forget that";
 }
 
-TEST_F(DataFolderTest, the_log_of_release_2c1d6a4_becomes_files_and_keeps_its_votes) {
+TEST_F(DataDirectoryTest, the_log_of_release_2c1d6a4_becomes_files_and_keeps_its_votes) {
     cluster_ = config::test::sample_cluster(4, consensus::StateFormat::linked_tables);
     create();
     consensus::VotingState voting;
@@ -142,16 +142,16 @@ TEST_F(DataFolderTest, the_log_of_release_2c1d6a4_becomes_files_and_keeps_its_vo
     }
     ASSERT_TRUE(write_new_file(data() / "opened", {}, 0600));
     {
-        const auto opened = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
+        const auto opened = open_data_directory(cluster_, {cluster_.cluster_id, 0}, data());
         ASSERT_TRUE(opened) << opened.error().message;
         EXPECT_EQ(opened->recovered.voting, voting);
         EXPECT_TRUE(opened->earlier_log) << "not before the cluster has newer rules";
-        EXPECT_EQ(config::read_folder_feature_version(data()).value(), 0);
+        EXPECT_EQ(config::read_directory_feature_version(data()).value(), 0);
     }
-    ASSERT_TRUE(config::raise_folder_feature_version(data(), consensus::feature_version_newest));
+    ASSERT_TRUE(config::raise_directory_feature_version(data(), consensus::feature_version_newest));
     for (const bool room : {false, true, true}) {
         kvstore::write_instead = room ? nullptr : write_without_room_for_a_log;
-        const auto opened = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
+        const auto opened = open_data_directory(cluster_, {cluster_.cluster_id, 0}, data());
         kvstore::write_instead = nullptr;
         ASSERT_TRUE(opened) << opened.error().message;
         EXPECT_EQ(opened->recovered.voting, voting);
@@ -163,45 +163,45 @@ TEST_F(DataFolderTest, the_log_of_release_2c1d6a4_becomes_files_and_keeps_its_vo
     }
 }
 
-TEST_F(DataFolderTest, a_new_folder_has_the_newest_formats_and_one_of_a_later_release_is_refused) {
+TEST_F(DataDirectoryTest, a_new_folder_has_the_newest_formats_and_one_of_a_later_release_is_refused) {
     create();
-    ASSERT_TRUE(open_data_folder(cluster_, {cluster_.cluster_id, 0}, data()));
+    ASSERT_TRUE(open_data_directory(cluster_, {cluster_.cluster_id, 0}, data()));
     EXPECT_FALSE(kvstore::has_released_log(data() / "log"));
-    EXPECT_EQ(config::read_folder_feature_version(data()).value(), consensus::feature_version_newest);
-    ASSERT_TRUE(config::raise_folder_feature_version(data(), consensus::feature_version_newest + 1));
+    EXPECT_EQ(config::read_directory_feature_version(data()).value(), consensus::feature_version_newest);
+    ASSERT_TRUE(config::raise_directory_feature_version(data(), consensus::feature_version_newest + 1));
     const StartError error = failure();
     EXPECT_EQ(error.code, FatalCode::data_foreign);
     EXPECT_NE(error.message.find("later release"), std::string::npos) << error.message;
 }
 
 // The power fails between the first file of the new log and the record in it that says what was lost.
-TEST_F(DataFolderTest, a_log_that_was_being_made_anew_is_still_of_a_replica_that_was_before) {
+TEST_F(DataDirectoryTest, a_log_that_was_being_made_anew_is_still_of_a_replica_that_was_before) {
     kvstore::write_instead = write_zeros_only;
     const StartError error = failure();
     kvstore::write_instead = nullptr;
     EXPECT_EQ(error.code, FatalCode::io) << error.message;
     EXPECT_TRUE(fs::exists(data() / "log" / "records.1"));
-    const auto opened = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
+    const auto opened = open_data_directory(cluster_, {cluster_.cluster_id, 0}, data());
     ASSERT_TRUE(opened) << opened.error().message;
     EXPECT_TRUE(opened->recovered.voting.amnesiac);
 }
 
-TEST_F(DataFolderTest, a_folder_that_was_being_made_anew_is_still_of_a_replica_that_was_before) {
+TEST_F(DataDirectoryTest, a_folder_that_was_being_made_anew_is_still_of_a_replica_that_was_before) {
     create();
     fs::remove_all(data());
-    ASSERT_TRUE(open_data_folder(cluster_, {cluster_.cluster_id, 0}, data()));
+    ASSERT_TRUE(open_data_directory(cluster_, {cluster_.cluster_id, 0}, data()));
     fs::remove_all(data() / "log");  // as if power had failed before the log was opened
-    auto opened = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
+    auto opened = open_data_directory(cluster_, {cluster_.cluster_id, 0}, data());
     ASSERT_TRUE(opened);
     EXPECT_TRUE(opened->recovered.voting.amnesiac);
 }
 
-TEST_F(DataFolderTest, a_folder_without_a_birth_record_is_kept_aside) {
+TEST_F(DataDirectoryTest, a_folder_without_a_birth_record_is_kept_aside) {
     create();
-    ASSERT_TRUE(open_data_folder(cluster_, {cluster_.cluster_id, 0}, data()));
+    ASSERT_TRUE(open_data_directory(cluster_, {cluster_.cluster_id, 0}, data()));
     fs::remove(data() / "birth");
     for (const char* aside : {"damaged.1", "damaged.2"}) {
-        const auto opened = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
+        const auto opened = open_data_directory(cluster_, {cluster_.cluster_id, 0}, data());
         ASSERT_TRUE(opened) << opened.error().message;
         EXPECT_TRUE(opened->recovered.voting.amnesiac);
         EXPECT_NE(opened->warnings.at(0).find((data() / aside).string()), std::string::npos) << opened->warnings[0];
@@ -222,42 +222,42 @@ std::set<fs::path> tree_of(const fs::path& root) {
     return {fs::recursive_directory_iterator(root), fs::recursive_directory_iterator()};
 }
 
-TEST_F(DataFolderTest, a_directory_with_foreign_content_is_refused_and_left_unchanged) {
+TEST_F(DataDirectoryTest, a_directory_with_foreign_content_is_refused_and_left_unchanged) {
     const config::DataDirIdentity birth{cluster_.cluster_id, 0};
     for (const char* file : {"monday.lkv", "replica-3/birth", "log/syslog", "state.1/notes", "state/notes", "state.x",
                              "birth.tmp-mine", "damaged.1/notes", "lost+found"}) {
         SCOPED_TRACE(file);
         put_file(data() / file);
-        const std::set<fs::path> before = tree_of(folder_.path());
+        const std::set<fs::path> before = tree_of(directory_.path());
         const StartError error = failure();
         EXPECT_EQ(error.code, FatalCode::data_foreign);
         EXPECT_NE(error.message.find("contains " + fs::path(file).begin()->string()), std::string::npos)
             << error.message;
-        const auto joined = open_newcomers_folder(cluster_, birth, data());
+        const auto joined = open_newcomers_directory(cluster_, birth, data());
         EXPECT_TRUE(!joined && joined.error().code == FatalCode::data_foreign);
         EXPECT_FALSE(initialize(data()));
-        EXPECT_EQ(tree_of(folder_.path()), before);
+        EXPECT_EQ(tree_of(directory_.path()), before);
         fs::remove_all(data());
     }
 }
 
-TEST_F(DataFolderTest, a_file_in_the_place_of_the_directory_is_refused) {
+TEST_F(DataDirectoryTest, a_file_in_the_place_of_the_directory_is_refused) {
     put_file(data());
     EXPECT_EQ(failure().code, FatalCode::data_foreign);
-    EXPECT_EQ(tree_of(folder_.path()), std::set{data()});
+    EXPECT_EQ(tree_of(directory_.path()), std::set{data()});
 }
 
-TEST_F(DataFolderTest, recovery_leaves_the_directories_beside_its_own_alone) {
-    put_file(folder_ / "replica-0.damaged" / "birth");
-    put_file(folder_ / "replica-0.new" / "birth");
+TEST_F(DataDirectoryTest, recovery_leaves_the_directories_beside_its_own_alone) {
+    put_file(directory_ / "replica-0.damaged" / "birth");
+    put_file(directory_ / "replica-0.new" / "birth");
     put_file(data() / "opened");
-    ASSERT_TRUE(open_data_folder(cluster_, {cluster_.cluster_id, 0}, data()));
-    EXPECT_EQ(test::read_text(folder_ / "replica-0.damaged" / "birth"), "not loyald's");
-    EXPECT_EQ(test::read_text(folder_ / "replica-0.new" / "birth"), "not loyald's");
+    ASSERT_TRUE(open_data_directory(cluster_, {cluster_.cluster_id, 0}, data()));
+    EXPECT_EQ(test::read_text(directory_ / "replica-0.damaged" / "birth"), "not loyald's");
+    EXPECT_EQ(test::read_text(directory_ / "replica-0.new" / "birth"), "not loyald's");
 }
 
-TEST_F(DataFolderTest, a_new_file_system_behind_a_link_is_used_where_it_is) {
-    const fs::path disk = folder_ / "disk";
+TEST_F(DataDirectoryTest, a_new_file_system_behind_a_link_is_used_where_it_is) {
+    const fs::path disk = directory_ / "disk";
     fs::create_directory_symlink(disk, data());
     for (const bool initialized : {true, false}) {
         fs::remove_all(disk);
@@ -265,7 +265,7 @@ TEST_F(DataFolderTest, a_new_file_system_behind_a_link_is_used_where_it_is) {
         if (initialized) {
             create();
         }
-        const auto opened = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
+        const auto opened = open_data_directory(cluster_, {cluster_.cluster_id, 0}, data());
         ASSERT_TRUE(opened) << opened.error().message;
         EXPECT_NE(opened->recovered.voting.amnesiac, initialized);
         EXPECT_TRUE(fs::is_symlink(data()));
@@ -274,37 +274,37 @@ TEST_F(DataFolderTest, a_new_file_system_behind_a_link_is_used_where_it_is) {
     }
 }
 
-TEST_F(DataFolderTest, the_files_of_a_running_replica_are_not_set_aside) {
+TEST_F(DataDirectoryTest, the_files_of_a_running_replica_are_not_set_aside) {
     create();
-    const auto running = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
+    const auto running = open_data_directory(cluster_, {cluster_.cluster_id, 0}, data());
     ASSERT_TRUE(running);
     fs::remove(data() / "birth");
     EXPECT_EQ(failure().code, FatalCode::data_in_use);
     EXPECT_TRUE(fs::exists(data() / "log" / "records.1"));
 }
 
-TEST_F(DataFolderTest, foreign_files_in_an_initialized_directory_stay_where_they_are) {
+TEST_F(DataDirectoryTest, foreign_files_in_an_initialized_directory_stay_where_they_are) {
     const config::DataDirIdentity birth{cluster_.cluster_id, 0};
     create();
-    ASSERT_TRUE(open_data_folder(cluster_, birth, data()));
+    ASSERT_TRUE(open_data_directory(cluster_, birth, data()));
     fs::copy(data() / "state.1", data() / "state.7");
     fs::remove_all(data() / "log");  // so a joining replica sets everything aside
     const std::set<fs::path> foreign{data() / "audit.jsonl", data() / "state.1" / "notes",
                                      data() / "state.7" / "notes"};
     std::ranges::for_each(foreign, put_file);
-    const auto joined = open_newcomers_folder(cluster_, birth, data());
+    const auto joined = open_newcomers_directory(cluster_, birth, data());
     ASSERT_TRUE(joined) << joined.error().message;
     EXPECT_FALSE(joined->recovered.voting.amnesiac);
     EXPECT_TRUE(fs::exists(data() / "damaged.1" / "state.1" / "data.mdb"));
     EXPECT_TRUE(std::ranges::includes(tree_of(data()), foreign));
 }
 
-TEST_F(DataFolderTest, a_corrupt_log_of_the_first_release_is_set_aside_alone) {
+TEST_F(DataDirectoryTest, a_corrupt_log_of_the_first_release_is_set_aside_alone) {
     create();
-    ASSERT_TRUE(open_data_folder(cluster_, {cluster_.cluster_id, 0}, data()));
+    ASSERT_TRUE(open_data_directory(cluster_, {cluster_.cluster_id, 0}, data()));
     test::write_text(data() / "log" / "data.mdb", std::string(16'384, 'x'));
     put_file(data() / "log.damaged" / "data.mdb");
-    const auto opened = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
+    const auto opened = open_data_directory(cluster_, {cluster_.cluster_id, 0}, data());
     ASSERT_TRUE(opened) << opened.error().message;
     EXPECT_TRUE(opened->recovered.voting.amnesiac);
     EXPECT_EQ(opened->recovered.state_lost, "");
@@ -314,20 +314,20 @@ TEST_F(DataFolderTest, a_corrupt_log_of_the_first_release_is_set_aside_alone) {
 
 // ---- Lost logs
 
-TEST_F(DataFolderTest, a_lost_log_makes_an_amnesiac_although_the_birth_record_is_there) {
+TEST_F(DataDirectoryTest, a_lost_log_makes_an_amnesiac_although_the_birth_record_is_there) {
     create();
     {
-        auto opened = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
+        auto opened = open_data_directory(cluster_, {cluster_.cluster_id, 0}, data());
         ASSERT_TRUE(opened);
         EXPECT_FALSE(opened->recovered.voting.amnesiac) << "a new replica has forgotten nothing";
     }
     fs::remove_all(data() / "log");
-    auto opened = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
+    auto opened = open_data_directory(cluster_, {cluster_.cluster_id, 0}, data());
     ASSERT_TRUE(opened) << opened.error().message;
     EXPECT_TRUE(opened->recovered.voting.amnesiac);
 }
 
-TEST_F(DataFolderTest, under_crash_stop_a_lost_disk_stays_lost) {
+TEST_F(DataDirectoryTest, under_crash_stop_a_lost_disk_stays_lost) {
     cluster_ = config::test::sample_cluster(3);
     cluster_.fault_model = consensus::FaultModel::crash;
     cluster_.crash_mode = config::CrashMode::stop;
@@ -335,7 +335,7 @@ TEST_F(DataFolderTest, under_crash_stop_a_lost_disk_stays_lost) {
     EXPECT_EQ(failure().code, FatalCode::data_missing);
     EXPECT_FALSE(fs::exists(data())) << "and nothing is made in its place";
     create();
-    ASSERT_TRUE(open_data_folder(cluster_, {cluster_.cluster_id, 0}, data()));
+    ASSERT_TRUE(open_data_directory(cluster_, {cluster_.cluster_id, 0}, data()));
     mark_stopped(data());
     fs::remove_all(data() / "log");
     EXPECT_EQ(failure().code, FatalCode::data_missing);
@@ -343,25 +343,25 @@ TEST_F(DataFolderTest, under_crash_stop_a_lost_disk_stays_lost) {
 
 // ---- The state
 
-TEST_F(DataFolderTest, a_state_that_is_gone_is_fetched_and_votes_are_not_affected) {
+TEST_F(DataDirectoryTest, a_state_that_is_gone_is_fetched_and_votes_are_not_affected) {
     create();
-    ASSERT_TRUE(open_data_folder(cluster_, {cluster_.cluster_id, 0}, data()));
+    ASSERT_TRUE(open_data_directory(cluster_, {cluster_.cluster_id, 0}, data()));
     EXPECT_EQ(generation_in_force(data()).value(), first_generation);
     fs::remove_all(data() / "state.1");
-    auto opened = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
+    auto opened = open_data_directory(cluster_, {cluster_.cluster_id, 0}, data());
     ASSERT_TRUE(opened) << opened.error().message;
     EXPECT_FALSE(opened->recovered.state_lost.empty());
     EXPECT_FALSE(opened->state.machine);
     EXPECT_FALSE(opened->recovered.voting.amnesiac);
 }
 
-TEST_F(DataFolderTest, the_file_that_names_the_generation_is_believed_only_whole) {
+TEST_F(DataDirectoryTest, the_file_that_names_the_generation_is_believed_only_whole) {
     create();
-    ASSERT_TRUE(open_data_folder(cluster_, {cluster_.cluster_id, 0}, data()));
+    ASSERT_TRUE(open_data_directory(cluster_, {cluster_.cluster_id, 0}, data()));
     for (const char* text : {"", "2", "x\n", "-1\n", "0\n", "1\n\n"}) {
         fs::remove(data() / "state");
         ASSERT_TRUE(write_new_file(data() / "state", view_of(text), 0600));
-        auto opened = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
+        auto opened = open_data_directory(cluster_, {cluster_.cluster_id, 0}, data());
         ASSERT_TRUE(opened) << opened.error().message;
         EXPECT_FALSE(opened->recovered.state_lost.empty()) << text;
         EXPECT_EQ(opened->state.generation, 1U) << "what is there is of use to the transfer";
@@ -369,12 +369,12 @@ TEST_F(DataFolderTest, the_file_that_names_the_generation_is_believed_only_whole
 }
 
 // A process that found its state wrong and ended before it had another one.
-TEST_F(DataFolderTest, a_state_that_was_found_wrong_is_lost_until_another_one_is_in_force) {
+TEST_F(DataDirectoryTest, a_state_that_was_found_wrong_is_lost_until_another_one_is_in_force) {
     create();
-    ASSERT_TRUE(open_data_folder(cluster_, {cluster_.cluster_id, 0}, data()));
+    ASSERT_TRUE(open_data_directory(cluster_, {cluster_.cluster_id, 0}, data()));
     ASSERT_TRUE(mark_lost(data(), first_generation, {"of another root", consensus::StateLoss::diverged}));
     for (int starts = 0; starts < 2; ++starts) {
-        auto opened = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
+        auto opened = open_data_directory(cluster_, {cluster_.cluster_id, 0}, data());
         ASSERT_TRUE(opened) << opened.error().message;
         EXPECT_EQ(opened->recovered.state_lost, "of another root");
         EXPECT_EQ(opened->recovered.state_loss, consensus::StateLoss::diverged);
@@ -384,48 +384,48 @@ TEST_F(DataFolderTest, a_state_that_was_found_wrong_is_lost_until_another_one_is
     }
     fs::copy(data() / "state.1", data() / "state.2", fs::copy_options::recursive);
     ASSERT_TRUE(put_in_force(data(), 2));
-    auto opened = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
+    auto opened = open_data_directory(cluster_, {cluster_.cluster_id, 0}, data());
     ASSERT_TRUE(opened) << opened.error().message;
     EXPECT_EQ(opened->recovered.state_lost, "");
     EXPECT_TRUE(opened->state.machine);
     EXPECT_FALSE(fs::exists(data() / "state.lost")) << "it says something of the state before";
 }
 
-TEST_F(DataFolderTest, a_mark_has_its_kind_on_the_second_line_or_as_release_0_2_0_wrote_it) {
+TEST_F(DataDirectoryTest, a_mark_has_its_kind_on_the_second_line_or_as_release_0_2_0_wrote_it) {
     using consensus::StateLoss;
     create();
-    ASSERT_TRUE(open_data_folder(cluster_, {cluster_.cluster_id, 0}, data()));
+    ASSERT_TRUE(open_data_directory(cluster_, {cluster_.cluster_id, 0}, data()));
     for (const auto& [text, kind] : {std::pair("1 diverged: the root differs\n", StateLoss::diverged),
                                      std::pair("1 a record is damaged\n", StateLoss::damaged),
                                      std::pair("1 diverged/data.mdb is gone\ndamaged\n", StateLoss::damaged)}) {
         fs::remove(data() / "state.lost");
         ASSERT_TRUE(write_new_file(data() / "state.lost", view_of(text), 0600));
-        auto opened = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
+        auto opened = open_data_directory(cluster_, {cluster_.cluster_id, 0}, data());
         ASSERT_TRUE(opened) << opened.error().message;
         EXPECT_NE(opened->recovered.state_lost, "") << text;
         EXPECT_EQ(opened->recovered.state_loss, kind) << text;
     }
 }
 
-TEST_F(DataFolderTest, a_mark_that_cannot_be_read_counts) {
+TEST_F(DataDirectoryTest, a_mark_that_cannot_be_read_counts) {
     create();
-    ASSERT_TRUE(open_data_folder(cluster_, {cluster_.cluster_id, 0}, data()));
+    ASSERT_TRUE(open_data_directory(cluster_, {cluster_.cluster_id, 0}, data()));
     for (const char* text : {"", "x\n", "7 later\n", "1"}) {
         fs::remove(data() / "state.lost");
         ASSERT_TRUE(write_new_file(data() / "state.lost", view_of(text), 0600));
-        auto opened = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
+        auto opened = open_data_directory(cluster_, {cluster_.cluster_id, 0}, data());
         ASSERT_TRUE(opened) << opened.error().message;
         EXPECT_NE(opened->recovered.state_lost, "") << '"' << text << '"';
     }
 }
 
-TEST_F(DataFolderTest, a_state_under_construction_stays_and_older_ones_go) {
+TEST_F(DataDirectoryTest, a_state_under_construction_stays_and_older_ones_go) {
     create();
-    ASSERT_TRUE(open_data_folder(cluster_, {cluster_.cluster_id, 0}, data()));
+    ASSERT_TRUE(open_data_directory(cluster_, {cluster_.cluster_id, 0}, data()));
     for (const char* name : {"state.2", "state.3", "state.7"}) {
         fs::create_directory(data() / name);
     }
-    auto opened = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
+    auto opened = open_data_directory(cluster_, {cluster_.cluster_id, 0}, data());
     ASSERT_TRUE(opened);
     EXPECT_TRUE(opened->recovered.state_lost.empty());
     EXPECT_TRUE(fs::exists(data() / "state.2")) << "the next one: an interrupted transfer goes on";
@@ -433,7 +433,7 @@ TEST_F(DataFolderTest, a_state_under_construction_stays_and_older_ones_go) {
     EXPECT_FALSE(fs::exists(data() / "state.7"));
 }
 
-TEST_F(DataFolderTest, putting_a_generation_in_force_replaces_the_name_whole) {
+TEST_F(DataDirectoryTest, putting_a_generation_in_force_replaces_the_name_whole) {
     create();
     ASSERT_TRUE(put_in_force(data(), 4));
     EXPECT_EQ(generation_in_force(data()).value(), 4U);
@@ -444,7 +444,7 @@ TEST_F(DataFolderTest, putting_a_generation_in_force_replaces_the_name_whole) {
     }
 }
 
-TEST_F(DataFolderTest, a_folder_of_another_replica_or_cluster_is_refused) {
+TEST_F(DataDirectoryTest, a_folder_of_another_replica_or_cluster_is_refused) {
     create();
     EXPECT_EQ(failure(1).code, FatalCode::data_foreign);
     cluster_.instance = "another";
@@ -452,36 +452,36 @@ TEST_F(DataFolderTest, a_folder_of_another_replica_or_cluster_is_refused) {
     EXPECT_EQ(failure().code, FatalCode::data_foreign);
 }
 
-TEST_F(DataFolderTest, one_process_a_folder) {
+TEST_F(DataDirectoryTest, one_process_a_folder) {
     create();
-    auto first = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
+    auto first = open_data_directory(cluster_, {cluster_.cluster_id, 0}, data());
     ASSERT_TRUE(first);
     EXPECT_EQ(failure().code, FatalCode::data_in_use);
 }
 
-TEST_F(DataFolderTest, a_crash_is_seen_at_the_next_start_and_an_orderly_stop_is_none) {
+TEST_F(DataDirectoryTest, a_crash_is_seen_at_the_next_start_and_an_orderly_stop_is_none) {
     create();
-    ASSERT_TRUE(open_data_folder(cluster_, {cluster_.cluster_id, 0}, data()));
+    ASSERT_TRUE(open_data_directory(cluster_, {cluster_.cluster_id, 0}, data()));
     {
-        auto after_crash = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
+        auto after_crash = open_data_directory(cluster_, {cluster_.cluster_id, 0}, data());
         ASSERT_TRUE(after_crash);
         EXPECT_TRUE(after_crash->crashed_before);
         mark_stopped(data());
     }
-    auto after_stop = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
+    auto after_stop = open_data_directory(cluster_, {cluster_.cluster_id, 0}, data());
     ASSERT_TRUE(after_stop);
     EXPECT_FALSE(after_stop->crashed_before);
 }
 
-TEST_F(DataFolderTest, under_crash_stop_a_replica_that_crashed_may_not_return) {
+TEST_F(DataDirectoryTest, under_crash_stop_a_replica_that_crashed_may_not_return) {
     cluster_ = config::test::sample_cluster(3);
     cluster_.fault_model = consensus::FaultModel::crash;
     cluster_.crash_mode = config::CrashMode::stop;
     cluster_.cluster_id = config::compute_cluster_id(cluster_);
     create();
-    ASSERT_TRUE(open_data_folder(cluster_, {cluster_.cluster_id, 0}, data()));
+    ASSERT_TRUE(open_data_directory(cluster_, {cluster_.cluster_id, 0}, data()));
     mark_stopped(data());
-    ASSERT_TRUE(open_data_folder(cluster_, {cluster_.cluster_id, 0}, data())) << "an orderly stop is no crash";
+    ASSERT_TRUE(open_data_directory(cluster_, {cluster_.cluster_id, 0}, data())) << "an orderly stop is no crash";
     EXPECT_EQ(failure().code, FatalCode::crash_stop);
     EXPECT_EQ(failure().code, FatalCode::crash_stop) << "and it stays so";
 }
