@@ -6,8 +6,8 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
-#include "consensus/guard.h"
 #include "consensus/quorum_switch.h"
+#include "consensus/safety_check.h"
 
 namespace loyal::consensus {
 namespace {
@@ -20,8 +20,8 @@ Result<void> reject(std::string why) {
 Result<std::vector<crypto::Digest>> ids_on_path(const ClusterContext& context, const Certificate& certificate) {
     std::vector<crypto::Digest> ids{header_id(context, certificate.target)};
     for (const Header& header : certificate.path) {
-        if (guard("path-height", header.height != certificate.target.height.plus(ids.size())) ||
-            guard("path-parent", header.parent != ids.back())) {
+        if (safety_check("path-height", header.height != certificate.target.height.plus(ids.size())) ||
+            safety_check("path-parent", header.parent != ids.back())) {
             return fail(Errc::unauthentic, "certificate path is not hash-linked");
         }
         ids.push_back(header_id(context, header));
@@ -40,7 +40,7 @@ MessageVerifier::MessageVerifier(const Membership& membership, const crypto::Sig
 
 bool MessageVerifier::signature_ok(ReplicaIndex signer, SignDomain domain, ByteView content,
                                    const crypto::Signature& signature) const {
-    if (guard("signer-known", signer.value >= membership_.replicas.size())) {
+    if (safety_check("signer-known", signer.value >= membership_.replicas.size())) {
         return false;
     }
     return signatures_.verify(membership_.replicas.at(signer.value), signed_bytes(membership_.context, domain, content),
@@ -76,7 +76,7 @@ crypto::Verified<PeerMessage> MessageVerifier::own(PeerMessage message) const {
 
 Result<crypto::Verified<Envelope>> MessageVerifier::verify_envelope(Envelope envelope,
                                                                     std::optional<ClientId> link_client) const {
-    if (guard("envelope-client", link_client && *link_client != envelope.client)) {
+    if (safety_check("envelope-client", link_client && *link_client != envelope.client)) {
         return fail(Errc::unauthentic, "envelope belongs to a different client than the connection");
     }
     TRY(check_authentic(envelope));
@@ -86,10 +86,10 @@ Result<crypto::Verified<Envelope>> MessageVerifier::verify_envelope(Envelope env
 // Verifies the client's signature. parse_envelope has already checked that the key matches the client ID.
 Result<void> MessageVerifier::check_authentic(const Envelope& envelope) const {
     if (membership_.fault_model == FaultModel::byzantine &&
-        guard("envelope-signature",
-              !signatures_.verify(envelope.key,
-                                  signed_bytes(membership_.context, SignDomain::submit, envelope.digest.view()),
-                                  envelope.signature))) {
+        safety_check("envelope-signature",
+                     !signatures_.verify(envelope.key,
+                                         signed_bytes(membership_.context, SignDomain::submit, envelope.digest.view()),
+                                         envelope.signature))) {
         return fail(Errc::unauthentic, "bad signature on an envelope");
     }
     return {};
@@ -97,15 +97,15 @@ Result<void> MessageVerifier::check_authentic(const Envelope& envelope) const {
 
 Result<void> MessageVerifier::check_vote(const Vote& vote, bool with_signature) const {
     const auto& [view, prep, com, voter, signature] = vote;
-    if (guard("vote-voter", voter.value >= quorum_.n)) {
+    if (safety_check("vote-voter", voter.value >= quorum_.n)) {
         return reject("vote from an unknown replica");
     }
-    if (guard("vote-commit-above-prepare", com.height > prep.height) ||
-        guard("vote-commit-beside-prepare", com.height == prep.height && com.id != prep.id)) {
+    if (safety_check("vote-commit-above-prepare", com.height > prep.height) ||
+        safety_check("vote-commit-beside-prepare", com.height == prep.height && com.id != prep.id)) {
         return reject("vote commits a block that it does not prepare");
     }
     if (membership_.fault_model == FaultModel::byzantine && with_signature &&
-        guard("vote-signature", !signature_ok(voter, SignDomain::vote, vote_content(vote), signature))) {
+        safety_check("vote-signature", !signature_ok(voter, SignDomain::vote, vote_content(vote), signature))) {
         return reject("bad signature on a vote");
     }
     return {};
@@ -123,37 +123,37 @@ Result<void> MessageVerifier::check_own_certificate(const Certificate& certifica
 // target or a block on the hash-linked path (rule cert_ok in protocol.md §3; pitfalls 1, 8 and 16).
 Result<void> MessageVerifier::check_certificate(const Certificate& certificate, bool with_signatures) const {
     const auto& [kind, view, target, path, votes] = certificate;
-    if (guard("certificate-in-crash-model", membership_.fault_model == FaultModel::crash)) {
+    if (safety_check("certificate-in-crash-model", membership_.fault_model == FaultModel::crash)) {
         return reject("certificates do not exist in the crash fault model");
     }
     if (is_past(view)) {
         return check_past_commit(certificate);
     }
-    if (guard("certificate-path-length", path.size() > membership_.window)) {
+    if (safety_check("certificate-path-length", path.size() > membership_.window)) {
         return reject("certificate path is longer than the window");
     }
     const Height genesis = membership_.handovers.empty() ? Height() : membership_.handovers.back()->last.height;
-    if (guard("certificate-size", votes.size() > quorum_.n)) {
+    if (safety_check("certificate-size", votes.size() > quorum_.n)) {
         return reject("certificate has more votes than the cluster has replicas");
     }
-    if (guard("certificate-target-view", target.view > view)) {
+    if (safety_check("certificate-target-view", target.view > view)) {
         return reject("certificate is for a block from a later view");
     }
-    if (guard("certificate-target-height", target.height <= genesis)) {
+    if (safety_check("certificate-target-height", target.height <= genesis)) {
         return reject("certificate is for a block from before the start of this epoch");
     }
     const std::vector<crypto::Digest> ids = TRY(ids_on_path(membership_.context, certificate));
     std::set<ReplicaIndex> voters;
     for (const Vote& vote : votes) {
-        if (guard("certificate-vote-view", vote.view != view) ||
-            guard("certificate-voter-twice", !voters.insert(vote.voter).second)) {
+        if (safety_check("certificate-vote-view", vote.view != view) ||
+            safety_check("certificate-voter-twice", !voters.insert(vote.voter).second)) {
             return reject("certificate has a vote from another view, or a duplicate voter");
         }
         TRY(check_certified_vote(certificate, ids, vote));
         TRY(check_vote(vote, with_signatures));
     }
-    return guard("certificate-quorum", voters.size() < quorum_.q) ? reject("certificate without a quorum")
-                                                                  : Result<void>();
+    return safety_check("certificate-quorum", voters.size() < quorum_.q) ? reject("certificate without a quorum")
+                                                                         : Result<void>();
 }
 
 // A prepare vote for a descendant of the target counts only if all blocks in between were proposed in the certificate's
@@ -163,18 +163,19 @@ Result<void> MessageVerifier::check_certified_vote(const Certificate& certificat
                                                    const Vote& vote) const {
     const BlockRef& head = certificate.kind == CertKind::prepare ? vote.prep : vote.com;
     const Height target = certificate.target.height;
-    if (guard("certificate-vote-below", head.height < target) ||
-        guard("certificate-vote-above", head.height > target.plus(certificate.path.size()))) {
+    if (safety_check("certificate-vote-below", head.height < target) ||
+        safety_check("certificate-vote-above", head.height > target.plus(certificate.path.size()))) {
         return reject("certificate has a vote for a height outside its path");
     }
     const std::size_t above = head.height.value - target.value;
-    if (guard("certificate-vote-chain", head.id != path_ids.at(above)) && rules_.has("cert-path")) {
+    if (safety_check("certificate-vote-chain", head.id != path_ids.at(above)) && rules_.has("cert-path")) {
         return reject("certificate has a vote for another chain");
     }
     const auto is_older = [&](const Header& header) { return header.view != certificate.view; };
     const auto path = certificate.path.begin();
     if (certificate.kind == CertKind::prepare &&
-        guard("certificate-below-base", std::any_of(path, path + static_cast<std::ptrdiff_t>(above), is_older)) &&
+        safety_check("certificate-below-base",
+                     std::any_of(path, path + static_cast<std::ptrdiff_t>(above), is_older)) &&
         rules_.has("cert-base")) {
         return reject("prepare certificate is for a block below its view's base block");
     }
@@ -186,8 +187,8 @@ Result<void> MessageVerifier::check_certified_vote(const Certificate& certificat
 Result<void> MessageVerifier::check_past_commit(const Certificate& certificate) const {
     const Epoch epoch = epoch_of(certificate.view);
     const Header& last = membership_.handovers[epoch.value]->last;
-    if ((guard("past-certificate-kind", certificate.kind != CertKind::commit) && rules_.has("G2")) ||
-        guard("past-certificate-end", certificate.target.height >= last.height && certificate.target != last)) {
+    if ((safety_check("past-certificate-kind", certificate.kind != CertKind::commit) && rules_.has("G2")) ||
+        safety_check("past-certificate-end", certificate.target.height >= last.height && certificate.target != last)) {
         return reject("certificate from an earlier epoch is not a commit within that epoch");
     }
     const Membership then = membership_.in(epoch);
@@ -206,33 +207,34 @@ bool MessageVerifier::has_primary_signature(const Block& block) const {
 Result<void> MessageVerifier::check_checkpoint(const CheckpointProof& proof) const {
     const auto& [block, headers, commit] = proof;
     const CheckpointGrid grid = membership_.grid();
-    if (guard("checkpoint-without-headers", headers.empty()) ||
-        guard("checkpoint-size", headers.size() > limits::fetch_blocks_max)) {
+    if (safety_check("checkpoint-without-headers", headers.empty()) ||
+        safety_check("checkpoint-size", headers.size() > limits::fetch_blocks_max)) {
         return reject("checkpoint proof has no headers or too many");
     }
     const Header& carrier = headers.front();
     const bool may_be_extra =
         carrier.execution_rules >= feature_version_extra_checkpoints && grid.fits_extra(block.height);
-    if (guard("checkpoint-at-genesis", block.height.value == 0) ||
-        guard("checkpoint-off-grid", !grid.has(block.height) && !may_be_extra) ||
-        guard("checkpoint-not-named", carrier.checkpoint != block.height) ||
-        guard("checkpoint-carrier-height", carrier.height != grid.carrier_of(block.height))) {
+    if (safety_check("checkpoint-at-genesis", block.height.value == 0) ||
+        safety_check("checkpoint-off-grid", !grid.has(block.height) && !may_be_extra) ||
+        safety_check("checkpoint-not-named", carrier.checkpoint != block.height) ||
+        safety_check("checkpoint-carrier-height", carrier.height != grid.carrier_of(block.height))) {
         return reject("checkpoint height is invalid or does not match the proof's first header");
     }
     for (std::size_t i = 1; i < headers.size(); ++i) {
-        if (guard("checkpoint-header-height", headers[i].height != headers[i - 1].height.next()) ||
-            guard("checkpoint-header-parent", headers[i].parent != header_id(membership_.context, headers[i - 1]))) {
+        if (safety_check("checkpoint-header-height", headers[i].height != headers[i - 1].height.next()) ||
+            safety_check("checkpoint-header-parent",
+                         headers[i].parent != header_id(membership_.context, headers[i - 1]))) {
             return reject("checkpoint proof's headers are not hash-linked");
         }
     }
     if (membership_.fault_model == FaultModel::crash) {
-        return guard("checkpoint-certificate-in-crash-model", commit.has_value())
+        return safety_check("checkpoint-certificate-in-crash-model", commit.has_value())
                    ? reject("checkpoint with a certificate in the crash fault model")
                    : Result<void>();
     }
-    if (guard("checkpoint-without-certificate", !commit) ||
-        guard("checkpoint-certificate-kind", commit.value().kind != CertKind::commit) ||
-        guard("checkpoint-certificate-target", commit->target != headers.back())) {
+    if (safety_check("checkpoint-without-certificate", !commit) ||
+        safety_check("checkpoint-certificate-kind", commit.value().kind != CertKind::commit) ||
+        safety_check("checkpoint-certificate-target", commit->target != headers.back())) {
         return reject("checkpoint without its commit certificate");
     }
     return check_certificate(*commit);

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "consensus/guard.h"
+#include "consensus/safety_check.h"
 
 namespace loyal::consensus {
 namespace {
@@ -98,9 +98,9 @@ void Voter::enter(const NewView& message) {
 // base. If the base is not known to be on the committed chain, this replica does not vote until a committed block of
 // the view shows the right chain (see follow_commit). This keeps all its votes of one view on a single chain.
 bool Voter::accept_base() {
-    if (guard("base-accepted-once", base_ready_) || guard("base-in-view", !in_view()) ||
-        guard("base-bodies", chain_.tree().first_missing(base(), chain_.committed()).has_value()) ||
-        guard("base-on-committed-chain", chain_.relation(base()) != Relation::yes)) {
+    if (safety_check("base-accepted-once", base_ready_) || safety_check("base-in-view", !in_view()) ||
+        safety_check("base-bodies", chain_.tree().first_missing(base(), chain_.committed()).has_value()) ||
+        safety_check("base-on-committed-chain", chain_.relation(base()) != Relation::yes)) {
         return false;
     }
     base_ready_ = true;
@@ -126,14 +126,15 @@ void Voter::accept(const BlockPtr& block) {
 
 bool Voter::follow_commit() {
     const BlockRef& committed = chain_.committed();
-    if (guard("follow-in-view", !in_view()) || guard("follow-above-genesis", committed.height.value == 0) ||
-        guard("follow-above-base", committed.height < base().height)) {
+    if (safety_check("follow-in-view", !in_view()) ||
+        safety_check("follow-above-genesis", committed.height.value == 0) ||
+        safety_check("follow-above-base", committed.height < base().height)) {
         return false;
     }
     const BlockTree::Node* node = chain_.tree().find(committed.id);
     const bool of_view = committed == base() || (node != nullptr && node->header.view == vs_.entered);
-    if (guard("follow-own-view", !of_view) ||
-        guard("follow-forwards", head_in_view() && head().height >= committed.height)) {
+    if (safety_check("follow-own-view", !of_view) ||
+        safety_check("follow-forwards", head_in_view() && head().height >= committed.height)) {
         return false;
     }
     // The block that started this epoch is known to be committed.
@@ -144,7 +145,7 @@ bool Voter::follow_commit() {
     if (head_in_view() && base_ready_ && !is_handed_over) {
         const auto on_chain = chain_.committed_at(head().height);
         const bool cannot_tell = setup_.crash_mode && !on_chain;
-        if (guard("follow-own-chain", !cannot_tell && on_chain != head().id)) {
+        if (safety_check("follow-own-chain", !cannot_tell && on_chain != head().id)) {
             return false;
         }
     }
@@ -167,7 +168,7 @@ std::vector<crypto::Digest> Voter::ids_from(Height lower, const std::vector<Bloc
             break;
         }
         const BlockTree::Node* node = chain_.tree().find(at.id);
-        if (guard("chain-header-known", node == nullptr)) {
+        if (safety_check("chain-header-known", node == nullptr)) {
             return {};
         }
         at = {at.height.minus(1), node->header.parent};
@@ -185,8 +186,8 @@ VoteRefs Voter::votes_on(const std::vector<crypto::Digest>& ids, Height lower, b
     VoteRefs found = votes_.of(vs_.entered);
     const auto is_elsewhere = [&](const Vote* vote) {
         const Height height = vote->prep.height;
-        return guard("support-in-range", height < lower || height.value - lower.value >= ids.size()) ||
-               guard("support-on-chain", by_id && ids.at(height.value - lower.value) != vote->prep.id);
+        return safety_check("support-in-range", height < lower || height.value - lower.value >= ids.size()) ||
+               safety_check("support-on-chain", by_id && ids.at(height.value - lower.value) != vote->prep.id);
     };
     found.erase(std::remove_if(found.begin(), found.end(), is_elsewhere), found.end());
     return found;
@@ -210,7 +211,7 @@ void Voter::sort_by_head(VoteRefs& votes, BlockRef Vote::*head) const {
 Height Voter::certified_height(const std::vector<BlockPtr>& proposals) const {
     const Height lower = std::max(base().height, std::min(chain_.committed().height, head().height));
     VoteRefs support = votes_on(ids_from(lower, proposals), lower, true);
-    if (guard("prepared-quorum", support.size() < setup_.quorum.q)) {
+    if (safety_check("prepared-quorum", support.size() < setup_.quorum.q)) {
         return Height(0);
     }
     std::sort(support.begin(), support.end(),
@@ -219,8 +220,8 @@ Height Voter::certified_height(const std::vector<BlockPtr>& proposals) const {
 }
 
 bool Voter::learn_prepared(const std::vector<BlockPtr>& proposals) {
-    if (setup_.crash_mode || guard("prepared-in-view", !in_view()) || guard("prepared-after-base", !base_ready_) ||
-        !quorum_prepared_above(prepared_)) {
+    if (setup_.crash_mode || safety_check("prepared-in-view", !in_view()) ||
+        safety_check("prepared-after-base", !base_ready_) || !quorum_prepared_above(prepared_)) {
         return false;
     }
     const Height reached = std::min(certified_height(proposals), head().height);
@@ -236,7 +237,7 @@ bool Voter::others_locked_more() const {
 // ---- Deferred signature checks (N9)
 
 void Voter::take(MemberIndex voter, const Vote& vote, bool proven) {
-    if (guard("exposed-voter-waits", !proven && is_exposed(voter))) {
+    if (safety_check("exposed-voter-waits", !proven && is_exposed(voter))) {
         exposed_[voter].waits = vote;
         return;
     }
@@ -252,7 +253,7 @@ std::vector<std::pair<MemberIndex, Vote>> Voter::check_exposed(std::vector<Repli
         Exposed& voter = exposed_[member];
         if (voter.waits) {
             const Vote vote = *std::exchange(voter.waits, std::nullopt);
-            if (!guard("exposed-vote-signature", !prove({vote}))) {
+            if (!safety_check("exposed-vote-signature", !prove({vote}))) {
                 good.emplace_back(member, vote);
             }
         }
@@ -282,7 +283,7 @@ bool Voter::prove(const std::vector<Vote>& votes) {
             continue;
         }
         const MemberIndex voter = voter_of(vote);
-        if (!guard("certified-vote-signature", !holds(vote))) {
+        if (!safety_check("certified-vote-signature", !holds(vote))) {
             votes_.prove(voter, vote);
             continue;
         }
@@ -301,11 +302,11 @@ bool Voter::may_lock_more() const {
 
 bool Voter::learn_lock(const std::vector<BlockPtr>& proposals) {
     const bool frozen = !in_view() && setup_.rules.has("V2-frozen");
-    if (setup_.crash_mode || guard("lock-frozen", frozen) || guard("lock-after-base", !base_ready_)) {
+    if (setup_.crash_mode || safety_check("lock-frozen", frozen) || safety_check("lock-after-base", !base_ready_)) {
         return false;
     }
     auto next = next_lock(proposals);
-    while (next && guard("lock-signatures", !prove(next->certificate.votes))) {
+    while (next && safety_check("lock-signatures", !prove(next->certificate.votes))) {
         next = next_lock(proposals);
     }
     if (!next) {
@@ -328,18 +329,18 @@ std::optional<Voter::NextLock> Voter::next_lock(const std::vector<BlockPtr>& pro
     const Height lower = std::max(locked_in_view(), std::min(chain_.committed().height, head().height));
     const std::vector<crypto::Digest> ids = ids_from(lower, proposals);
     VoteRefs support = votes_on(ids, lower, setup_.rules.has("cert-path"));
-    if (guard("lock-quorum", support.size() < setup_.quorum.q)) {
+    if (safety_check("lock-quorum", support.size() < setup_.quorum.q)) {
         return std::nullopt;
     }
     sort_by_head(support, &Vote::prep);
     const Height reached = std::min(support.at(setup_.quorum.q - 1)->prep.height, head().height);
     const bool higher = LockView(vs_.entered) > vs_.lock.view || reached > vs_.lock.block.height;
-    if (guard("lock-rises", !higher) || guard("lock-above-genesis", reached <= setup_.genesis.height)) {
+    if (safety_check("lock-rises", !higher) || safety_check("lock-above-genesis", reached <= setup_.genesis.height)) {
         return std::nullopt;
     }
     const crypto::Digest id = ids[reached.value - lower.value];
     const BlockTree::Node* target = chain_.tree().find(id);
-    if (guard("lock-header-known", target == nullptr)) {
+    if (safety_check("lock-header-known", target == nullptr)) {
         return std::nullopt;
     }
     Certificate certificate{CertKind::prepare, vs_.entered, target->header, {}, {}};
@@ -358,7 +359,7 @@ std::optional<Voter::NextLock> Voter::next_lock(const std::vector<BlockPtr>& pro
         certificate.path.push_back(node != nullptr ? node->header
                                                    : proposals[height.value - head().height.value - 1]->header);
     }
-    if (guard("lock-path-length", certificate.path.size() > setup_.window)) {
+    if (safety_check("lock-path-length", certificate.path.size() > setup_.window)) {
         return std::nullopt;
     }
     return NextLock{{reached, id}, std::move(certificate)};
@@ -387,7 +388,8 @@ bool Voter::everybody_prepared(const BlockRef& block) const {
 std::optional<BlockRef> Voter::learn_unanimous_commit() const {
     const Height committed = chain_.committed().height;
     const auto is_news = [&](const Vote& vote) { return vote.prep.height > committed; };
-    if (setup_.crash_mode || guard("fast-everybody-voted", votes_.count(vs_.entered, is_news) < setup_.quorum.n) ||
+    if (setup_.crash_mode ||
+        safety_check("fast-everybody-voted", votes_.count(vs_.entered, is_news) < setup_.quorum.n) ||
         !setup_.rules.has("N6-fast")) {
         return std::nullopt;
     }
@@ -401,17 +403,18 @@ std::optional<BlockRef> Voter::learn_unanimous_commit() const {
         const BlockTree::Node* node = tree.find(at.id);
         return node != nullptr && node->header.execution_rules >= feature_version_fast_commits;
     };
-    if (guard("fast-block-rules", !knows_fast_commits(block)) ||
-        guard("fast-not-end", (tree.find(block.id)->header.flags & flag_end) != 0) ||
-        guard("fast-not-last", (tree.find(block.id)->header.flags & flag_last) != 0)) {
+    if (safety_check("fast-block-rules", !knows_fast_commits(block)) ||
+        safety_check("fast-not-end", (tree.find(block.id)->header.flags & flag_end) != 0) ||
+        safety_check("fast-not-last", (tree.find(block.id)->header.flags & flag_last) != 0)) {
         return std::nullopt;
     }
     const auto locked = std::count_if(votes.begin(), votes.end(), [&](const Vote* vote) {
-        return vote->has_commit() && !guard("fast-lock-near", vote->com.height.plus(setup_.window) < block.height) &&
-               !guard("fast-lock-rules", !knows_fast_commits(vote->com));
+        return vote->has_commit() &&
+               !safety_check("fast-lock-near", vote->com.height.plus(setup_.window) < block.height) &&
+               !safety_check("fast-lock-rules", !knows_fast_commits(vote->com));
     });
     const bool is_held = static_cast<std::size_t>(locked) >= setup_.quorum.q || !setup_.rules.has("N6-locked");
-    if (guard("fast-quorum-locked", !is_held) || guard("fast-one-chain", !everybody_prepared(block))) {
+    if (safety_check("fast-quorum-locked", !is_held) || safety_check("fast-one-chain", !everybody_prepared(block))) {
         return std::nullopt;
     }
     return block;
@@ -419,7 +422,7 @@ std::optional<BlockRef> Voter::learn_unanimous_commit() const {
 
 std::optional<Voter::Committed> Voter::learn_commit(View view, const std::vector<BlockPtr>& proposals) {
     auto next = next_commit(view, proposals);
-    while (next && next->certificate && guard("commit-signatures", !prove(next->certificate->votes))) {
+    while (next && next->certificate && safety_check("commit-signatures", !prove(next->certificate->votes))) {
         next = next_commit(view, proposals);
     }
     return next;
@@ -437,7 +440,7 @@ std::optional<Voter::Committed> Voter::next_commit(View view, const std::vector<
     };
     VoteRefs support = setup_.rules.has("N6") ? votes_.of(view) : votes_.of_all_views();
     const auto says_nothing_new = [&](const Vote* vote) {
-        return guard("commit-is-new", counted(vote).height <= chain_.certified().height);
+        return safety_check("commit-is-new", counted(vote).height <= chain_.certified().height);
     };
     support.erase(std::remove_if(support.begin(), support.end(), says_nothing_new), support.end());
     if (support.size() < setup_.quorum.q) {
@@ -450,8 +453,8 @@ std::optional<Voter::Committed> Voter::next_commit(View view, const std::vector<
         std::copy_if(support.begin(), support.end(), std::back_inserter(agreeing),
                      [&](const Vote* vote) { return tree.contains(counted(vote), candidate) == Relation::yes; });
         const BlockTree::Node* node = tree.find(candidate.id);
-        if (guard("commit-quorum", agreeing.size() < setup_.quorum.q) ||
-            guard("commit-header-known", node == nullptr)) {
+        if (safety_check("commit-quorum", agreeing.size() < setup_.quorum.q) ||
+            safety_check("commit-header-known", node == nullptr)) {
             continue;
         }
         if (setup_.crash_mode) {
@@ -467,11 +470,11 @@ std::optional<Voter::Committed> Voter::next_commit(View view, const std::vector<
                        [](const Vote* vote) { return *vote; });
         // If an equivocating voter's head is on a side branch, the votes do not share one path. They still prove the
         // commit to this replica, but do not form a valid certificate, so a later certificate has to prove it to peers.
-        const bool provable = !guard("commit-provable", !setup_.verifier.check_own_certificate(certificate));
+        const bool provable = !safety_check("commit-provable", !setup_.verifier.check_own_certificate(certificate));
         // A held proposal can be too far ahead for a certificate's path. A Byzantine voter could name such a one for
         // every block, and without certificates no lagging replica could catch up.
         const auto is_for_held = [&](const Vote* vote) { return counted(vote) != vote->com; };
-        if (guard("commit-held-provable", !provable && std::any_of(nearest, agreeing.end(), is_for_held)) &&
+        if (safety_check("commit-held-provable", !provable && std::any_of(nearest, agreeing.end(), is_for_held)) &&
             setup_.rules.has("N6-provable")) {
             continue;
         }
@@ -486,14 +489,15 @@ std::optional<Vote> Voter::next_vote(std::uint64_t tick) {
     const VotingState& durable = journal_.durable();
     const VotingState& said = setup_.rules.has("D1") ? durable : vs_;
     const bool promise_stands = (in_view() && durable.promised == durable.entered) || !setup_.rules.has("N8");
-    if (guard("vote-not-halted", chain_.halted()) || guard("vote-not-amnesiac", must_stay_silent()) ||
-        guard("vote-amnesia-ended-durably", said.amnesiac && setup_.rules.has("A2")) ||
-        guard("vote-promise-stands", !promise_stands) || guard("vote-view-durable", said.entered != vs_.entered) ||
-        guard("vote-head-in-view", said.prep.view != said.entered)) {
+    if (safety_check("vote-not-halted", chain_.halted()) || safety_check("vote-not-amnesiac", must_stay_silent()) ||
+        safety_check("vote-amnesia-ended-durably", said.amnesiac && setup_.rules.has("A2")) ||
+        safety_check("vote-promise-stands", !promise_stands) ||
+        safety_check("vote-view-durable", said.entered != vs_.entered) ||
+        safety_check("vote-head-in-view", said.prep.view != said.entered)) {
         return std::nullopt;
     }
-    if (guard("vote-above-genesis", said.prep.block.height <= setup_.genesis.height) ||
-        guard("vote-blocks-durable", head_damaged_ && !chain_.is_durable(said.prep.block))) {
+    if (safety_check("vote-above-genesis", said.prep.block.height <= setup_.genesis.height) ||
+        safety_check("vote-blocks-durable", head_damaged_ && !chain_.is_durable(said.prep.block))) {
         return std::nullopt;
     }
     Vote vote;
@@ -501,7 +505,7 @@ std::optional<Vote> Voter::next_vote(std::uint64_t tick) {
     vote.prep = said.prep.block;
     if (setup_.crash_mode) {
         vote.com = vote.prep;  // Crash mode has a single voting round (rule 8a).
-    } else if (!guard("commit-vote-lock-of-view", !said.lock.view.is(said.entered)) &&
+    } else if (!safety_check("commit-vote-lock-of-view", !said.lock.view.is(said.entered)) &&
                said.lock.block.height.value != 0) {
         vote.com = said.lock.block;
     }
@@ -514,8 +518,8 @@ std::optional<Vote> Voter::next_vote(std::uint64_t tick) {
                      (last_vote_->prep.height <= vote.prep.height && last_vote_->com.height <= vote.com.height) ||
                      !setup_.rules.is_sound(),
                  "I3: the votes of one view must never move back");
-    if (guard("vote-is-new", last_vote_ && last_vote_->view == vote.view && last_vote_->prep == vote.prep &&
-                                 last_vote_->com == vote.com)) {
+    if (safety_check("vote-is-new", last_vote_ && last_vote_->view == vote.view && last_vote_->prep == vote.prep &&
+                                        last_vote_->com == vote.com)) {
         return std::nullopt;
     }
     if (!setup_.crash_mode) {
@@ -529,9 +533,9 @@ std::optional<Vote> Voter::next_vote(std::uint64_t tick) {
 
 const Vote* Voter::resend(std::uint64_t tick, std::uint64_t interval) {
     const bool uncommitted = head().height > std::min(chain_.certified(), chain_.committed()).height;
-    if (!last_vote_ || guard("resend-in-view", !in_view()) || guard("resend-uncommitted", !uncommitted) ||
-        guard("resend-own-view", last_vote_->view != vs_.entered) ||
-        guard("resend-interval", tick - last_vote_sent_ < interval)) {
+    if (!last_vote_ || safety_check("resend-in-view", !in_view()) || safety_check("resend-uncommitted", !uncommitted) ||
+        safety_check("resend-own-view", last_vote_->view != vs_.entered) ||
+        safety_check("resend-interval", tick - last_vote_sent_ < interval)) {
         return nullptr;
     }
     last_vote_sent_ = tick;
@@ -540,7 +544,7 @@ const Vote* Voter::resend(std::uint64_t tick, std::uint64_t interval) {
 
 std::optional<Vote> Voter::echo(MemberIndex voter) const {
     std::optional<Vote> newest = votes_.latest(voter);
-    if (newest && costs_a_check(*newest) && guard("echo-signature", !holds(*newest))) {
+    if (newest && costs_a_check(*newest) && safety_check("echo-signature", !holds(*newest))) {
         newest.reset();  // The signature is invalid, so the voter would reject the echo.
     }
     if (lock_certificate_) {  // The lock's certificate is durable, so its votes are available even after a restart.

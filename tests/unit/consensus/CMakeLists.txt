@@ -13,7 +13,7 @@ loyal_test(consensus_test
         encoding_test.cpp
         evidence_test.cpp
         hlc_test.cpp
-        skipped_guard.cpp
+        skipped_safety_check.cpp
         core/liveness_test.cpp
         core/normal_case_test.cpp
         core/parts_alone_test.cpp
@@ -48,12 +48,12 @@ loyal_test(consensus_test
 if(LOYAL_SANITIZE)
     # The part of consensus_test that decodes and verifies what peers send. The rest is too slow to compile for CI.
     loyal_test(verifier_test
-        SOURCES encoding_test.cpp skipped_guard.cpp verifier_recovery_test.cpp verifier_test.cpp
+        SOURCES encoding_test.cpp skipped_safety_check.cpp verifier_recovery_test.cpp verifier_test.cpp
         LINK consensus_test_support rapidcheck rapidcheck_gtest
         LABELS memory)
 endif()
 # Tests of configurations, epoch-change certificates, and how the verifier treats messages from other epochs.
 loyal_test(epochs_test
-    SOURCES checkpoint_grid_test.cpp handover_test.cpp roster_test.cpp skipped_guard.cpp ${PROJECT_SOURCE_DIR}/sim/devices/sim_signer.cpp
+    SOURCES checkpoint_grid_test.cpp handover_test.cpp roster_test.cpp skipped_safety_check.cpp ${PROJECT_SOURCE_DIR}/sim/devices/sim_signer.cpp
     LINK loyal_consensus
     LABELS unit memory)

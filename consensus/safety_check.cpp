@@ -1,0 +1,9 @@
+#include "consensus/safety_check.h"
+
+namespace loyal::consensus {
+
+[[gnu::weak]] bool is_safety_check_skipped(const char* /*name*/) {
+    return false;
+}
+
+}  // namespace loyal::consensus
