@@ -1,6 +1,6 @@
-// The system-wide limits on data, messages and shared queues (protocol.md §17). Every size received from a peer or a
-// client is checked against a limit before memory is allocated for it. Each constant's name includes its unit, such as
-// bytes or ms.
+// The system-wide limits on data, messages and shared queues (docs/internals/protocol/model.md). Every size received
+// from a peer or a client is checked against a limit before memory is allocated for it. Each constant's name includes
+// its unit, such as bytes or ms.
 #pragma once
 
 #include <cstddef>
@@ -201,7 +201,7 @@ inline constexpr std::size_t control_command_bytes_max = 4096;
 inline constexpr std::size_t control_text_bytes_max = 2U << 20;
 static_assert(control_text_bytes_max <= frame_bytes_max / 2);
 
-// ---- State transfer (protocol.md §13 S6)
+// ---- State transfer (protocol.md S6)
 // Maximum number of records that one state transfer request may name.
 inline constexpr std::size_t state_names_max = 1024;
 // Maximum number of hash buckets in one state transfer request. The state's records are grouped into such buckets, and
@@ -220,7 +220,7 @@ inline constexpr std::uint64_t snapshot_pause_ms = 1'000;
 inline constexpr std::uint64_t proof_snapshot_pause_ms = 2'000;
 static_assert(state_chunk_bytes_max + state_record_bytes_max <= frame_bytes_max);
 
-// ---- Evidence (protocol.md §16)
+// ---- Evidence (docs/internals/protocol/evidence.md)
 // Maximum size of one piece of evidence against a faulty replica: two signed messages and the block headers that link
 // them.
 inline constexpr std::size_t evidence_bytes_max = 64U << 10;

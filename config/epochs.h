@@ -1,6 +1,6 @@
-// Applies membership changes to a Cluster (protocol.md §15), and reads and writes the files that store epoch-change
-// certificates ("handovers"). A replica keeps such a file in its data directory, and a client keeps one as a cache. The
-// file contains, in order:
+// Applies membership changes to a Cluster (docs/internals/protocol/membership.md), and reads and writes the files that
+// store epoch-change certificates ("handovers"). A replica keeps such a file in its data directory, and a client keeps
+// one as a cache. The file contains, in order:
 // - the string "LKVE" and the format version, 1 (u16)
 // - the cluster ID (32 bytes)
 // - the certificates, as encoded by Membership::handovers_from

@@ -112,7 +112,7 @@ struct CoreState {
     bool halted = false;
     std::string halt_reason;
     // True if this replica may have lost its record of the votes it sent. It then signs nothing and serves no reads
-    // (protocol.md §14).
+    // (docs/internals/protocol/recovery.md).
     bool amnesiac = false;
     std::string state_lost;    // The reason why the state is being fetched from peers; empty if the state is intact.
     Height stable_checkpoint;  // Height of the newest stable checkpoint, or 0 if there is none yet (protocol rule S4).
@@ -161,7 +161,7 @@ class Core {
     void start(Effects& out);
     void step(const Input& input, Effects& out);
 
-    // ---- Evidence (protocol.md §16)
+    // ---- Evidence (docs/internals/protocol/evidence.md)
     // Loads the evidence that earlier runs wrote to the log, so that it is not reported twice. Call it before start().
     void remember(const std::vector<Evidence>& evidence);
     // Submits evidence against a faulty replica that was found outside the core, in a message that failed verification.
@@ -193,8 +193,8 @@ class Core {
     // Returns true if the state is intact and `block` has been executed. A block too old to be in memory is judged by
     // its height alone.
     [[nodiscard]] bool is_executed(const BlockRef& block) const;
-    // Asserts the core's safety invariants, which protocol.md §20 lists as I1, I2 and I4 to I7. Called after each
-    // step().
+    // Asserts the core's safety invariants, which docs/internals/protocol/pitfalls.md lists as I1, I2 and I4 to I7.
+    // Called after each step().
     void check_invariants() const;
     // Checks that peers and clients have not made any data structure grow beyond its limit. Returns a description of
     // such a structure, or null if there is none. Only tests and the simulator call this. It is not an assertion,

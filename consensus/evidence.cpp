@@ -259,7 +259,8 @@ std::optional<Evidence> evidence_of_body(const MessageVerifier& verifier, const 
                       {},
                       {}};
     if (body.size() + evidence.first.size() + overhead_bytes > limits::evidence_bytes_max) {
-        // The header holds a single hash of the body, so a partial body proves nothing (protocol.md §16).
+        // The header holds a single hash of the body, so a partial body proves nothing
+        // (docs/internals/protocol/evidence.md).
         return std::nullopt;
     }
     evidence.second.assign(body.begin(), body.end());

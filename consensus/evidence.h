@@ -1,6 +1,6 @@
-// Evidence is proof that a replica violated the protocol. It can be verified with cluster.toml alone (protocol.md §16;
-// PeerReview, SOSP'07; BFT protocol forensics, CCS'21). It consists of two signed statements that contradict each
-// other, or of one that a correct replica would never sign.
+// Evidence is proof that a replica violated the protocol. It can be verified with cluster.toml alone
+// (docs/internals/protocol/evidence.md; PeerReview, SOSP'07; BFT protocol forensics, CCS'21). It consists of two signed
+// statements that contradict each other, or of one that a correct replica would never sign.
 //
 // Silence, slowness, clock errors and failed connection authentication are never evidence, because they cannot be
 // distinguished from network faults. The functions are pure and thread-safe.

@@ -1,6 +1,6 @@
-// Implements check_evidence, with one function for each kind of evidence (protocol.md §16). Only data covered by the
-// accused replica's signature counts. Anything that another party could have added or altered is rejected: attached
-// certificates, the signatures inside a NEW-VIEW, or a body that does not match the header's hash.
+// Implements check_evidence, with one function for each kind of evidence (docs/internals/protocol/evidence.md). Only
+// data covered by the accused replica's signature counts. Anything that another party could have added or altered is
+// rejected: attached certificates, the signatures inside a NEW-VIEW, or a body that does not match the header's hash.
 #include <algorithm>
 
 #include "consensus/evidence.h"

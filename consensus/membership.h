@@ -1,5 +1,5 @@
 // Membership describes the cluster in one epoch, which is the period between two membership changes. It also holds the
-// certificates (Handover) that prove each earlier change (protocol.md §15).
+// certificates (Handover) that prove each earlier change (docs/internals/protocol/membership.md).
 //
 // Replica indexes 0 to n-1 are the voting members. They are followed by the members removed
 // in the last epoch change, and then by the learners of an approved change. Removed members and learners are

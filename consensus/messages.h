@@ -1,6 +1,6 @@
-// The replica-to-replica messages as typed values, with their hashes and signed encodings (protocol.md §3). wire/
-// handles their transport, and verifier.h checks their authenticity. The message numbers in the comments are those of
-// the protocol document.
+// The replica-to-replica messages as typed values, with their hashes and signed encodings
+// (docs/internals/protocol/messages.md). wire/ handles their transport, and verifier.h checks their authenticity. The
+// message numbers in the comments are those of the protocol document.
 #pragma once
 
 #include <cstdint>
@@ -23,8 +23,9 @@ struct ClusterContext {
     // The fixed `epoch` setting in cluster.toml, normally 0. It is not the membership epoch, and membership changes do
     // not affect it.
     Epoch epoch;
-    // The current membership epoch, which is the number of membership changes so far (protocol.md §15). It is included
-    // in what replicas sign, but not in block IDs or in what clients sign.
+    // The current membership epoch, which is the number of membership changes so far
+    // (docs/internals/protocol/membership.md). It is included in what replicas sign, but not in block IDs or in what
+    // clients sign.
     Epoch changes = {};
 };
 
@@ -44,7 +45,8 @@ enum class SignDomain : std::uint8_t {
     description = 28,  // The signing domain for a replica's or client's description (config/description.h).
     state_gap = 29,    // A replica's statement that a range of keys is empty (kvstore/checkpoint/tree_proof.h).
 };
-// Returns the bytes that a signature covers: "LKV1" | domain | cluster ID | epoch | body (protocol.md §2.2).
+// Returns the bytes that a signature covers: "LKV1" | domain | cluster ID | epoch | body
+// (docs/internals/protocol/messages.md).
 [[nodiscard]] Bytes signed_bytes(const ClusterContext& context, SignDomain domain, ByteView body);
 
 // Flags in a block header:
@@ -349,7 +351,7 @@ struct ClockAnswer {
     std::uint64_t system_us = 0;
 };
 
-// ---- Recovery of a replica that has lost its record of its votes (protocol.md §14)
+// ---- Recovery of a replica that has lost its record of its votes (docs/internals/protocol/recovery.md)
 
 // A numeric setting from cluster.toml that should be equal on all replicas.
 struct Setting {
@@ -442,7 +444,7 @@ using PeerMessage =
 [[nodiscard]] Bytes new_view_content(const NewView& message);
 
 // Canonical encodings, used in the log and on the wire. The decoders reject any other encoding of the same value
-// (protocol.md §2.1). Nested certificates and votes include their signatures.
+// (docs/internals/protocol/messages.md). Nested certificates and votes include their signatures.
 [[nodiscard]] Bytes encode_vote(const Vote& vote);
 [[nodiscard]] Result<Vote> decode_vote(ByteView bytes);
 [[nodiscard]] Bytes encode_certificate(const Certificate& certificate);

@@ -1,4 +1,5 @@
-// Computes quorum sizes from the cluster size and the fault model (protocol.md §1). The sizes give two guarantees:
+// Computes quorum sizes from the cluster size and the fault model (docs/internals/protocol/model.md). The sizes give
+// two guarantees:
 // - Any two quorums overlap in more replicas than can be Byzantine, so they share a correct replica.
 // - A client waits for more matching responses than there can be Byzantine replicas, so one is from a correct replica.
 #pragma once

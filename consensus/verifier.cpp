@@ -120,7 +120,8 @@ Result<void> MessageVerifier::check_own_certificate(const Certificate& certifica
 }
 
 // A valid certificate has votes from a quorum of distinct replicas, all of the same view, and each vote names the
-// target or a block on the hash-linked path (rule cert_ok in protocol.md §3; pitfalls 1, 8 and 16).
+// target or a block on the hash-linked path (rule cert_ok in docs/internals/protocol/messages.md; pitfalls 1, 8 and
+// 16).
 Result<void> MessageVerifier::check_certificate(const Certificate& certificate, bool with_signatures) const {
     const auto& [kind, view, target, path, votes] = certificate;
     if (safety_check("certificate-in-crash-model", membership_.fault_model == FaultModel::crash)) {

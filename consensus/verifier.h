@@ -4,7 +4,7 @@
 // new message built from the checked fields, never the decoded message itself (verifier_messages.cpp).
 //
 // The verifier is immutable after construction and thread-safe. In the crash fault model, connection authentication
-// replaces signatures (protocol.md §8d).
+// replaces signatures (protocol.md rule 8d).
 #pragma once
 
 #include <map>

@@ -1,7 +1,7 @@
-// The canonical encoding for all data that is hashed or signed (protocol.md §2): fixed layout, little-endian, with no
-// padding and no alternative forms. CanonicalWriter produces it. CanonicalReader never reads past the end of its input,
-// and finish() fails unless every byte was consumed. A decoder that also validates its fields therefore accepts exactly
-// one encoding of each value.
+// The canonical encoding for all data that is hashed or signed (docs/internals/protocol/messages.md): fixed layout,
+// little-endian, with no padding and no alternative forms. CanonicalWriter produces it. CanonicalReader never reads
+// past the end of its input, and finish() fails unless every byte was consumed. A decoder that also validates its
+// fields therefore accepts exactly one encoding of each value.
 #pragma once
 
 #include <endian.h>

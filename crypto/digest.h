@@ -1,6 +1,6 @@
-// BLAKE2b-256 digests with domain separation (protocol.md §2; RFC 7693). The notation H(tag, x) means the hash of x
-// with `tag`, zero-padded to 16 bytes, in BLAKE2b's personalization field. Each kind of data has its own tag, so hashes
-// of different kinds never collide. The functions are pure and thread-safe.
+// BLAKE2b-256 digests with domain separation (docs/internals/protocol/messages.md; RFC 7693). The notation H(tag, x)
+// means the hash of x with `tag`, zero-padded to 16 bytes, in BLAKE2b's personalization field. Each kind of data has
+// its own tag, so hashes of different kinds never collide. The functions are pure and thread-safe.
 #pragma once
 
 #include <array>

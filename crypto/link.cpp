@@ -5,9 +5,10 @@
 //   PROOF     u8 kind 3 | signature 64
 //
 // Both sides sign "LKV1" | 12 | cluster id | epoch | u8 kind of the signer's frame | H("link", initiator's HELLO |
-// responder's HELLO without its signature), which is the signed form of protocol.md §2.2. The hash covers both roles,
-// static keys and ephemeral keys, and so binds the X25519 secret to the two identities (SIGMA's identity binding;
-// Krawczyk, CRYPTO'03). The kind byte prevents a responder's signature from being replayed as an initiator's.
+// responder's HELLO without its signature), which is the signed form of docs/internals/protocol/messages.md. The hash
+// covers both roles, static keys and ephemeral keys, and so binds the X25519 secret to the two identities (SIGMA's
+// identity binding; Krawczyk, CRYPTO'03). The kind byte prevents a responder's signature from being replayed as an
+// initiator's.
 //
 // X25519 ignores the highest bit of a public key (RFC 7748 §5), so that bit is used to negotiate the cipher. The
 // initiator sets it if it has AES instructions, and the responder sets it if both sides do; the connection then uses

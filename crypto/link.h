@@ -1,6 +1,6 @@
 // The handshake and cipher for authenticated, encrypted connections ("links") between replicas and with clients
-// (protocol.md §2.4). This code does no I/O: it consumes and produces whole frames, and the caller handles the sockets
-// and the framing (a little-endian u32 length).
+// (docs/internals/protocol/messages.md). This code does no I/O: it consumes and produces whole frames, and the caller
+// handles the sockets and the framing (a little-endian u32 length).
 //
 // The handshake is SIGMA with X25519 and Ed25519 (Krawczyk, CRYPTO'03), in three frames:
 // 1. The initiator sends HELLO with the cluster ID, epoch, role, public key and ephemeral key.

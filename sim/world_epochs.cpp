@@ -1,5 +1,5 @@
-// The part of World that implements membership changes (protocol.md §15): the operator that proposes them, new hosts,
-// and how hosts and clients learn of new epochs.
+// The part of World that implements membership changes (docs/internals/protocol/membership.md): the operator that
+// proposes them, new hosts, and how hosts and clients learn of new epochs.
 #include <fmt/format.h>
 
 #include <algorithm>

@@ -1,6 +1,6 @@
-// The requests and responses between clients and replicas, as typed values (protocol.md §3). They travel over the
-// client's authenticated, encrypted connection, so the messages themselves are not signed. Only some payloads are, such
-// as envelopes and receipts.
+// The requests and responses between clients and replicas, as typed values (docs/internals/protocol/messages.md). They
+// travel over the client's authenticated, encrypted connection, so the messages themselves are not signed. Only some
+// payloads are, such as envelopes and receipts.
 #pragma once
 
 #include <optional>

@@ -1,6 +1,6 @@
-// SecureChannel is one end of an encrypted connection. It combines framing, the handshake and the cipher (protocol.md
-// §2.4), and does no I/O. The caller passes in the bytes received from the socket, and gets back the decrypted frames
-// and any bytes to send. Both replicas and clients use it.
+// SecureChannel is one end of an encrypted connection. It combines framing, the handshake and the cipher
+// (docs/internals/protocol/messages.md), and does no I/O. The caller passes in the bytes received from the socket, and
+// gets back the decrypted frames and any bytes to send. Both replicas and clients use it.
 //
 //     SecureChannel channel = SecureChannel::initiator(options, expected);     // or responder(options, allow)
 //     socket.write(channel.start());                                           // empty for a responder

@@ -1,5 +1,5 @@
 // Determines the last block that a cluster may have committed, using only the replicas that survived a loss of quorum.
-// It applies the rule by which a view change picks its starting block (protocol.md §6, rule V4). The function is pure.
+// It applies the rule by which a view change picks its starting block (protocol.md rule V4). The function is pure.
 //
 // The result is reliable if every possible quorum includes a correct survivor. That takes n-q+1 correct survivors, for
 // n replicas and quorum size q. A committed block is then found in one of two ways:

@@ -1,4 +1,4 @@
-// Takes a backup of a running cluster (docs/operate/backup.md; protocol.md §13, rule S6) in three steps:
+// Takes a backup of a running cluster (docs/operate/backup.md; protocol.md rule S6) in three steps:
 // 1. The client submits a snapshot operation, which is ordered like any write. Every replica retains its state at that
 //    point, so the backup contains every write acknowledged before it.
 // 2. f+1 replicas sign the Merkle root of that state.

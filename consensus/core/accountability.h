@@ -1,4 +1,4 @@
-// Accountability searches verified messages for evidence that their signers are faulty (protocol.md §16, E1 to E7;
+// Accountability searches verified messages for evidence that their signers are faulty (protocol.md E1 to E7;
 // PeerReview, SOSP'07). It also examines the signed messages inside a message, such as the votes in a certificate and
 // the VIEW-CHANGE messages in a NEW-VIEW. Suppose that a replica sends conflicting votes to two peers. The conflict is
 // detected when one peer puts its copy into a certificate and sends that to the other.

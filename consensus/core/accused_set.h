@@ -1,6 +1,6 @@
 // AccusedSet tracks the offenses for which this replica already has evidence. It deduplicates and limits evidence, so
-// that a Byzantine replica cannot fill memory or disk by misbehaving repeatedly (protocol.md §17). One piece of
-// evidence proves a replica faulty; a few of each kind are kept to show what it did.
+// that a Byzantine replica cannot fill memory or disk by misbehaving repeatedly (docs/internals/protocol/model.md). One
+// piece of evidence proves a replica faulty; a few of each kind are kept to show what it did.
 #pragma once
 
 #include <map>

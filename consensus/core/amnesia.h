@@ -1,6 +1,6 @@
 // Amnesia implements the recovery of an amnesiac, a replica that may have lost its record of the votes it sent. It
-// determines when that replica can safely vote again, and how the other replicas help it (protocol.md §14, A1 to A5).
-// The design combines Viewstamped Replication's recovery (Liskov and Cowling, 2012, §4.3) with the view estimation of
+// determines when that replica can safely vote again, and how the other replicas help it (protocol.md A1 to A5). The
+// design combines Viewstamped Replication's recovery (Liskov and Cowling, 2012, §4.3) with the view estimation of
 // PBFT's proactive recovery (TOCS'02).
 //
 // 1. The replica detects the loss: its stored voting state is gone, or a peer shows it one of its own votes of which it

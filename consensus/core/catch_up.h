@@ -1,6 +1,6 @@
 // CatchUp decides which blocks or NEW-VIEW message this replica is missing, and from which peer to request them with a
-// FETCH message (protocol.md §5, N10). It also fetches replacements for corrupt blocks in the local log (§14, A6). It
-// tracks the progress that peers report, and paces each kind of FETCH request separately. It has these parts:
+// FETCH message (protocol.md N10). It also fetches replacements for corrupt blocks in the local log (A6). It tracks the
+// progress that peers report, and paces each kind of FETCH request separately. It has these parts:
 //
 //   FetchedBlocks   the blocks that arrived before they can be used
 //   ProposalFlow    the proposals that are in transit, and need not be fetched

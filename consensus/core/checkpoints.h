@@ -1,7 +1,7 @@
 // Checkpoints compares the hash of the local state (the state root) at each checkpoint with the root that a quorum has
-// certified. When the local state is unusable, it chooses the checkpoint to fetch (protocol.md §13, S1 and S3 to S6).
-// It follows PBFT (OSDI'99 §4.3; Castro's thesis §5.3), except that there are no CHECKPOINT messages. Instead, the
-// primary puts the root into a block header, and the replicas certify it by voting for that block.
+// certified. When the local state is unusable, it chooses the checkpoint to fetch (protocol.md S1 and S3 to S6). It
+// follows PBFT (OSDI'99 §4.3; Castro's thesis §5.3), except that there are no CHECKPOINT messages. Instead, the primary
+// puts the root into a block header, and the replicas certify it by voting for that block.
 //
 // After a block at a checkpoint height is executed, the state root is computed in the background and stored. The header
 // of the block at the next checkpoint height contains that root. The earlier checkpoint becomes stable once that block

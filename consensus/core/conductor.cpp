@@ -272,8 +272,8 @@ std::optional<Echo> Core::Conductor::echo_for(ReplicaIndex peer) const {
     return echo.vote || echo.view_change ? std::optional(std::move(echo)) : std::nullopt;
 }
 
-// Checks the invariants that must hold after every step (protocol.md §20). They concern only local state, so they are
-// asserted in every build.
+// Checks the invariants that must hold after every step (docs/internals/protocol/pitfalls.md). They concern only local
+// state, so they are asserted in every build.
 void Core::Conductor::check_invariants() const {
     if (!setup_.rules.is_sound()) {
         return;  // A test that disables a rule is expected to break the invariants.
@@ -301,7 +301,7 @@ const char* Core::Conductor::beyond_bounds() const {
                : "too many fetches, fetched blocks, held proposals or envelopes are pending";
 }
 
-// ---- The start of an epoch, and non-voters: learners and removed members (protocol.md §15, G7 to G10)
+// ---- The start of an epoch, and non-voters: learners and removed members (protocol.md G7 to G10)
 
 // Commits the previous epoch's last blocks. This replica may hold them without having seen their commit votes; the
 // epoch-change certificate proves that they are committed.

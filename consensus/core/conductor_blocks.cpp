@@ -1,5 +1,5 @@
-// The normal case of the protocol, from a client's envelope to an executed block (protocol.md §5). voter.h has an
-// outline.
+// The normal case of the protocol, from a client's envelope to an executed block
+// (docs/internals/protocol/normal-case.md). voter.h has an outline.
 #include <algorithm>
 #include <utility>
 

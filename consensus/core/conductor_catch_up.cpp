@@ -1,5 +1,5 @@
-// Recovery of missing data: blocks and views that this replica missed (protocol.md §5, N10), blocks that are corrupt in
-// its log, and votes that it may have lost (§14).
+// Recovery of missing data: blocks and views that this replica missed (protocol.md N10), blocks that are corrupt in its
+// log, and votes that it may have lost (A1 to A5).
 #include <algorithm>
 #include <utility>
 

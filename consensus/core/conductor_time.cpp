@@ -1,5 +1,5 @@
-// The work done on each tick: checking the timeouts (protocol.md §11, pacemaker.h), resending messages that may have
-// been lost, relaying client envelopes to the primary, and exchanging heartbeats.
+// The work done on each tick: checking the timeouts (docs/internals/protocol/timers.md, pacemaker.h), resending
+// messages that may have been lost, relaying client envelopes to the primary, and exchanging heartbeats.
 #include <algorithm>
 #include <utility>
 

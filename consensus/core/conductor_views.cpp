@@ -1,4 +1,5 @@
-// View changes (protocol.md §6; view_changes.h has an outline), and the response to a primary that equivocates (E1).
+// View changes (docs/internals/protocol/view-change.md; view_changes.h has an outline), and the response to a primary
+// that equivocates (E1).
 #include <algorithm>
 #include <utility>
 

@@ -1,4 +1,4 @@
-// FeatureVersions decides which cluster feature version the next block may use (protocol.md §5, N2 and N3). A replica
+// FeatureVersions decides which cluster feature version the next block may use (protocol.md N2 and N3). A replica
 // rejects blocks of a version that it does not support, so during a rolling upgrade the cluster stays at the old
 // version until every member supports the new one.
 //

@@ -1,5 +1,5 @@
-// Journal tracks what must be on disk before this replica may send a message (protocol.md §7, D1 to D4; N8). In
-// particular, it knows which version of the voting state (the replica's record of its views and votes) is durable.
+// Journal tracks what must be on disk before this replica may send a message (protocol.md D1 to D4; N8). In particular,
+// it knows which version of the voting state (the replica's record of its views and votes) is durable.
 //
 // The consensus core processes its inputs, such as messages and timer ticks, in batches. Journal combines the log
 // records from one batch into a single log write, which the core requests by emitting a Persist effect. The Conductor,

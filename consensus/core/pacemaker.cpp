@@ -267,7 +267,7 @@ bool Pacemaker::is_receiving(std::uint64_t tick) const {
     return last_piece_ != 0 && setup_.ms_of(tick - last_piece_) < shortest_ms() + 2 * distances_.reach_ms(primary_);
 }
 
-// In crash mode, a commit after the deadline shows that the timeout was too short, and doubles it (§8 (f)). Otherwise
+// In crash mode, a commit after the deadline shows that the timeout was too short, and doubles it (rule 8f). Otherwise
 // this replica would time out on the next block too, just when the grants for its first pre-vote arrive, and would
 // replace a primary that commits a block in every round trip.
 void Pacemaker::progressed(std::uint64_t tick) {
@@ -445,7 +445,7 @@ const char* Pacemaker::slow_primary(const ViewFacts& facts, std::uint64_t tick) 
         slow_ = PrimaryStats::Slow::no;
     }
     // Crash mode does not replace a slow primary: it is not slow on purpose, and a quorum would not grant the pre-vote
-    // (§8 (f)).
+    // (rule 8f).
     if (!setup_.options.adaptive || setup_.crash_mode || !setup_.rules.has("T3") || setup_.leads(facts.view)) {
         return nullptr;
     }

@@ -1,4 +1,4 @@
-// Pacemaker decides when to replace the primary (protocol.md §11, rules T1 to T6, T8, L1, L2 and H3). It implements:
+// Pacemaker decides when to replace the primary (protocol.md rules T1 to T6, T8, L1, L2 and H3). It implements:
 // - timeouts for a primary that commits nothing, is slow, sends no messages, or omits a client request
 // - the timeout for a stalled view change, and the exponential backoff of timeouts
 // - longer timeouts while the disks, or anything else that votes depend on, are slow

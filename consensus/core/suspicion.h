@@ -1,4 +1,4 @@
-// Statistics for failure detection (protocol.md §11, T2 to T4, T8 and L2). They record:
+// Statistics for failure detection (protocol.md T2 to T4, T8 and L2). They record:
 // - how regular a peer's heartbeats are (phi accrual: Hayashibara, Défago, Yared, Katayama, SRDS'04)
 // - how fast each primary orders requests
 // - how long the cluster needs to vote on a block

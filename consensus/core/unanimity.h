@@ -1,4 +1,4 @@
-// Unanimity tracks whether all replicas are voting promptly (protocol.md §5, N5 and N6).
+// Unanimity tracks whether all replicas are voting promptly (protocol.md N5 and N6).
 //
 // While all replicas vote promptly, their prepare votes commit a block in one round (a fast commit). The second round,
 // for which a replica must first write the block's prepare certificate (its lock) to the log, is then not urgent. That

@@ -1,6 +1,7 @@
 // VoteSet stores the votes that this replica has received. For each voter it keeps only the two highest views in which
-// that voter has voted, and only the latest vote of each view. This bounds the memory that peers can use (protocol.md
-// §17). One vote per view is enough, because a vote for a block also counts for all of that block's ancestors.
+// that voter has voted, and only the latest vote of each view. This bounds the memory that peers can use
+// (docs/internals/protocol/model.md). One vote per view is enough, because a vote for a block also counts for all of
+// that block's ancestors.
 #pragma once
 
 #include <algorithm>

@@ -557,7 +557,7 @@ std::optional<Vote> Voter::echo(MemberIndex voter) const {
     return newest;
 }
 
-// ---- Invariants (protocol.md §20)
+// ---- Invariants (docs/internals/protocol/pitfalls.md)
 
 void Voter::check_invariants() const {
     const VotingState& durable = journal_.durable();

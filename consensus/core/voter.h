@@ -1,8 +1,8 @@
 // Voter owns this replica's voting state: its view, its last accepted block, and its highest prepared block. It creates
-// the replica's votes and counts those of its peers (protocol.md §5, N4 to N6; §6, V2 and V5; §8, rule 8a). Safety
-// depends on this class, because no other code changes the voting state. The Conductor, which coordinates the
-// components of the consensus core, reports new views and accepted blocks to it. The Conductor also writes the voting
-// state to the log and sends the votes.
+// the replica's votes and counts those of its peers (protocol.md N4 to N6; V2 and V5; rule 8a). Safety depends on this
+// class, because no other code changes the voting state. The Conductor, which coordinates the components of the
+// consensus core, reports new views and accepted blocks to it. The Conductor also writes the voting state to the log
+// and sends the votes.
 //
 // Voting follows PBFT (OSDI'99 §4.2), with two differences. First, a single vote message names both a block to prepare
 // and a block to commit. Second, a vote for a block also counts for all of that block's ancestors. The steps are:
@@ -149,7 +149,7 @@ class Voter {
     // Returns the last vote if it was sent at least `interval` ticks ago and is still needed, or null.
     [[nodiscard]] const Vote* resend(std::uint64_t tick, std::uint64_t interval);
 
-    // ---- Recovery after votes or blocks were lost from the disk (protocol.md §14)
+    // ---- Recovery after votes or blocks were lost from the disk (docs/internals/protocol/recovery.md)
     void become_amnesiac() { vs_.amnesiac = true; }
     void end_amnesia() { vs_.amnesiac = false; }
     // Returns the newest vote received from `voter`. The vote is sent back to that peer. If the peer has no record of

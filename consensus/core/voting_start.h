@@ -1,6 +1,6 @@
 // Builds the voting state with which a replica starts: its view, its last accepted block and its lock. The state is
 // taken from what was recovered from the replica's log. If the replica has lost votes and the recovered parts do not
-// fit together, the state is reset to that of the epoch's start (protocol.md §7; §14, A1).
+// fit together, the state is reset to that of the epoch's start (protocol.md D2, D3, A1).
 #pragma once
 
 #include <optional>

@@ -1,5 +1,5 @@
 // Checkpoints provides the state's Merkle root at every checkpoint height, that is, every C blocks, and keeps the state
-// at that height readable until it is no longer needed (protocol.md §13 S2 to S4). Its data is in the same store as the
+// at that height readable until it is no longer needed (protocol.md S2 to S4). Its data is in the same store as the
 // state. Each state format has an implementation (linked_checkpoints.cpp, tree_checkpoints.h).
 //
 // Two checkpoints are kept: the newest stable one and its successor, which may be an extra checkpoint (S8). An older

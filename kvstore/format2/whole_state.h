@@ -1,6 +1,6 @@
-// Verifies a newly assembled state by reading it back before it is put into use (protocol.md §13 S6). The leaves must
-// hash to the certified root, leaves and records must correspond one to one, the predecessor hashes must be consistent,
-// and the state must have the expected height. Each table is read once, from front to back. The functions fail with
+// Verifies a newly assembled state by reading it back before it is put into use (protocol.md S6). The leaves must hash
+// to the certified root, leaves and records must correspond one to one, the predecessor hashes must be consistent, and
+// the state must have the expected height. Each table is read once, from front to back. The functions fail with
 // Errc::corrupted or with the store's errors.
 #pragma once
 

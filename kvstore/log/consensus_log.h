@@ -1,7 +1,7 @@
-// ConsensusLog is a replica's write-ahead log for consensus (protocol.md §4, §7). It stores blocks, certificates, view
-// change messages and the voting state. Each record is appended under a local record number. An in-memory index,
-// rebuilt at startup, maps block IDs and committed heights to record numbers. The records are stored through the
-// LogRecords interface (log_records.h).
+// ConsensusLog is a replica's write-ahead log for consensus (docs/internals/protocol/normal-case.md). It stores blocks,
+// certificates, view change messages and the voting state. Each record is appended under a local record number. An
+// in-memory index, rebuilt at startup, maps block IDs and committed heights to record numbers. The records are stored
+// through the LogRecords interface (log_records.h).
 //
 // Corruption never prevents a replica from starting (protocol rule A6; Alagappan et al., "Protocol-Aware Recovery for
 // Consensus-Based Storage", FAST'18). A corrupt block is fetched from peers by its ID. If a vote may have been lost,

@@ -238,7 +238,7 @@ Result<void> ConsensusLog::repair() {
 // ==== Recovery
 //
 // Reads the voting state, messages and blocks that the consensus core needs from the log after a restart (protocol.md
-// §7, restart()).
+// D2).
 
 namespace {
 

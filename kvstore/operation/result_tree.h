@@ -1,5 +1,5 @@
-// The Merkle tree over the results of a block's operations (protocol.md §13 S1, P3; Merkle, CRYPTO'87; IA-CCF's
-// receipts). One signature over a digest that includes the tree's root authenticates every result in the block.
+// The Merkle tree over the results of a block's operations (protocol.md S1, P3; Merkle, CRYPTO'87; IA-CCF's receipts).
+// One signature over a digest that includes the tree's root authenticates every result in the block.
 //
 //   leaf   H("result-leaf", client 16 | session u64 | seq u64 | height u64 | view u64 | hlc u64 | revision u64 |
 //            status u8 | H("operation", canonical bytes) | H("result", result bytes); zeros for an empty result)

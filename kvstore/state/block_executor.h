@@ -113,7 +113,7 @@ class BlockExecutor {
 };
 
 // Returns the hash of all replies that a block produced. It is an input to the execution digest, by which replicas
-// compare their results (protocol.md §13 S1).
+// compare their results (protocol.md S1).
 [[nodiscard]] crypto::Digest effects_digest(const std::vector<Replies>& replies);
 
 }  // namespace loyal::kvstore

@@ -1,6 +1,6 @@
-// The Merkle tree that commits to the replicated state (protocol.md §13 S2; Merkle, CRYPTO'87; PBFT's hierarchical
-// state digests, Castro's thesis §5.3). Every record of the state is a leaf in one of 2^16 buckets, and the buckets
-// form the bottom level of a 16-ary tree.
+// The Merkle tree that commits to the replicated state (protocol.md S2; Merkle, CRYPTO'87; PBFT's hierarchical state
+// digests, Castro's thesis §5.3). Every record of the state is a leaf in one of 2^16 buckets, and the buckets form the
+// bottom level of a 16-ary tree.
 //
 //   name     first 16 bytes of H("leaf-name", salt | table u8 | key)    its first two bytes, big-endian, are the bucket
 //   leaf     H("leaf", table u8 | u32+key | u32+content)

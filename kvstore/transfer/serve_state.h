@@ -1,5 +1,5 @@
 // The serving side of state transfer: builds the response to a peer's StateRequest from a local checkpoint (protocol.md
-// §13 S6). These functions may be called from any thread that may read the checkpoints.
+// S6). These functions may be called from any thread that may read the checkpoints.
 #pragma once
 
 #include <optional>

@@ -1,6 +1,6 @@
 // StateFetcher is the receiving side of state transfer. It fetches a certified checkpoint from the other replicas
-// (protocol.md §13 S6; PBFT's hierarchical state transfer, Castro's thesis §5.3.2). Each state format has a subclass
-// that knows its Merkle tree: StateFetch for format 2, and TreeFetch for format 3.
+// (protocol.md S6; PBFT's hierarchical state transfer, Castro's thesis §5.3.2). Each state format has a subclass that
+// knows its Merkle tree: StateFetch for format 2, and TreeFetch for format 3.
 //
 // A peer that sends an invalid response is reported and dropped for the rest of the transfer. A slow peer gets fewer
 // requests, and its late responses are still used. A peer that no longer has the checkpoint is retried later.

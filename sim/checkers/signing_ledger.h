@@ -1,10 +1,10 @@
 // SigningLedger: records every consensus message that one correct replica has sent, across crashes, and what its disk
 // held at the time. It checks each outgoing message:
 // - Before sending the message, the replica synced to disk the state on which the message depends (invariant I6;
-//   protocol.md §7, §20).
+//   docs/internals/protocol/normal-case.md and pitfalls.md).
 // - The message contradicts none of the replica's earlier messages, even if its disk was lost or rolled back in between
-//   (invariant I15, §16; rules E1 to E4, E7).
-// - A replica that lost the record of its votes does not vote again until it has recovered (§14, rule A2).
+//   (invariant I15; rules E1 to E4, E7).
+// - A replica that lost the record of its votes does not vote again until it has recovered (rule A2).
 // The ledger is independent of the consensus core: it reads only the durable log records and the messages themselves.
 #pragma once
 

@@ -1,4 +1,4 @@
-// Hashing, signing, checking and sealing: protocol.md §19 counts how often each happens for a block.
+// Hashing, signing, checking and sealing: docs/internals/protocol/model.md counts how often each happens for a block.
 #include <benchmark/benchmark.h>
 
 #include "crypto/checksum.h"

@@ -1,6 +1,6 @@
 /*
- * The safety rules of the byzantine fault model: docs/internals/protocol.md, sections 3 to 7, and the read rule R2. Rule names
- * are those of the protocol. The main properties (see check()):
+ * The safety rules of the byzantine fault model: the N, V and D rules of docs/internals/protocol.md, and the read rule
+ * R2. Rule names are those of the protocol. The main properties (see check()):
  *  - Agreement: no two blocks are committed at one height.
  *  - Validity: every committed block was accepted as a proposal (N3) by a correct replica.
  *

@@ -221,7 +221,7 @@ c_code {
       for (u = v; u < VIEWS; u++) for (s = 0; s < REPLICAS; s++)                                   /* 2 Lemma 2 */
         if ((x = now.vote[AT(s, u)]) != NOTHING && (u > v || height(x) >= height(b)) && !anc(b, x)) return 2;
       if (!anc(b, prep(r))) return 3;                                                              /* 3 Read rule R2 */
-      for (s = 0; s < REPLICAS; s++) {               /* 4 section 8 (c): committed_h of view v is trusted in view v */
+      for (s = 0; s < REPLICAS; s++) {               /* rule 8c: committed_h of view v is trusted in view v */
   #ifndef TRUST_HEIGHT_OF_ANY_VIEW
         if (now.entered[s] < v) continue;
   #endif

@@ -1,5 +1,5 @@
 // Nothing lost: a replica that fell behind the logs, lost its disk or whose state rotted gets the state from the others
-// and serves again, without a restart (protocol.md §13 S6, §14).
+// and serves again, without a restart (protocol.md S6, A1 to A6).
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 

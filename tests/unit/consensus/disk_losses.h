@@ -1,4 +1,4 @@
-// Building blocks of schedules in which disks are lost (docs/internals/protocol.md §14).
+// Building blocks of schedules in which disks are lost (docs/internals/protocol/recovery.md).
 #pragma once
 
 #include "tests/unit/consensus/schedules.h"

@@ -1,4 +1,4 @@
-// Evidence: what convinces, what does not, and that one proof has one encoding (protocol.md §16).
+// Evidence: what convinces, what does not, and that one proof has one encoding (docs/internals/protocol/evidence.md).
 #include <gtest/gtest.h>
 #include <rapidcheck/gtest.h>
 

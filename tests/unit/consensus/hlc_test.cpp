@@ -1,4 +1,4 @@
-// Time of the chain (docs/internals/protocol.md §12) when the replicas' clocks are what they are: a little apart, or
+// Time of the chain (docs/internals/protocol/time.md) when the replicas' clocks are what they are: a little apart, or
 // one of them wrong altogether.
 #include <gtest/gtest.h>
 #include <rapidcheck/gtest.h>

@@ -1,4 +1,4 @@
-// Building blocks of directed schedules (docs/internals/protocol.md §21), and the proof that a rule matters: each
+// Building blocks of directed schedules (docs/internals/protocol/pitfalls.md), and the proof that a rule matters: each
 // schedule runs twice, once with every rule, where nothing may go wrong, and once without the rule it is about, where
 // it must.
 #pragma once

@@ -1,6 +1,6 @@
 // Disks that fail, rot, vanish or come back from the past, each alone in a quiet cluster: what was acknowledged stays,
 // nobody signs what contradicts what it signed before, and everybody takes part again in the end (the checkers of a
-// run). protocol.md §13, §14.
+// run). See protocol.md S1 to S6 and A1 to A6.
 #include <gtest/gtest.h>
 
 #include "crypto/identity.h"

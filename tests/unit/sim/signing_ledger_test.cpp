@@ -184,7 +184,7 @@ TEST_F(SigningLedgerTest, a_restart_must_read_back_what_was_written) {
     EXPECT_EQ(ledger_.recovered(recovered), std::nullopt);
 }
 
-// ---- Lost disks (§14)
+// ---- Lost disks (A1 to A5)
 
 TEST_F(SigningLedgerTest, a_lost_disk_must_be_noticed) {
     const BlockRef a = block(genesis_, 0);

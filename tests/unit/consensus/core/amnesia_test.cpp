@@ -1,4 +1,4 @@
-// Replicas that lose their disks and come back (docs/internals/protocol.md §14, A1 to A5).
+// Replicas that lose their disks and come back (docs/internals/protocol.md A1 to A5).
 #include <gtest/gtest.h>
 
 #include "tests/unit/consensus/adversary.h"

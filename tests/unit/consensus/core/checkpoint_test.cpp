@@ -1,4 +1,4 @@
-// Checkpoints in headers, stability, divergence (docs/internals/protocol.md §13: S1, S3 to S5, N2, N3).
+// Checkpoints in headers, stability, divergence (docs/internals/protocol.md S1, S3 to S5, N2, N3).
 #include <gtest/gtest.h>
 
 #include <algorithm>

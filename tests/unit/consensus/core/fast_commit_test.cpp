@@ -1,4 +1,4 @@
-// Blocks that everybody's prepare votes commit, without a second round (protocol.md §5, N5, N6, N9; §6, V4; R2).
+// Blocks that everybody's prepare votes commit, without a second round (protocol.md N5, N6, N9; V4; R2).
 #include <gtest/gtest.h>
 
 #include <algorithm>

@@ -12,7 +12,7 @@
 namespace loyal::consensus::test {
 namespace {
 
-// ---- Quorums (protocol.md §1)
+// ---- Quorums (docs/internals/protocol/model.md)
 
 TEST(Quorums, the_table) {
     struct Row {

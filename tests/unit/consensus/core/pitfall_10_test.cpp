@@ -1,4 +1,4 @@
-// Pitfall 10 (docs/internals/protocol.md §21): a replica that forgot what it promised goes on helping.
+// Pitfall 10 (docs/internals/protocol/pitfalls.md): a replica that forgot what it promised goes on helping.
 #include <gtest/gtest.h>
 
 #include "tests/unit/consensus/disk_losses.h"

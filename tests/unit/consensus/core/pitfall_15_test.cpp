@@ -1,4 +1,4 @@
-// Pitfall 15 (docs/internals/protocol.md §11, §21): a slow traitor trains the timers, or an attack inflates them. Each
+// Pitfall 15 (docs/internals/protocol/pitfalls.md): a slow traitor trains the timers, or an attack inflates them. Each
 // attack of the table of performance attacks runs twice: with every rule, and without the one that answers it.
 #include <gtest/gtest.h>
 

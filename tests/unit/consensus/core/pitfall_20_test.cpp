@@ -1,4 +1,4 @@
-// 20. Checkpoint root after restart (docs/internals/protocol.md §21, rule S3): whoever loses power while roots are
+// 20. Checkpoint root after restart (docs/internals/protocol/pitfalls.md, rule S3): whoever loses power while roots are
 // computed must be able to compute them afterwards, or nobody could propose or accept the header that carries one, and
 // nobody could serve that state to a replica that fell behind.
 #include <gtest/gtest.h>

@@ -1,5 +1,5 @@
-// Pitfall 23 (docs/internals/protocol.md §21): a client that sends so that backups wait for what the leader never got,
-// got late, or cannot execute must not depose honest leaders.
+// Pitfall 23 (docs/internals/protocol/pitfalls.md): a client that sends so that backups wait for what the leader never
+// got, got late, or cannot execute must not depose honest leaders.
 #include <gtest/gtest.h>
 
 #include "base/limits.h"

@@ -1,4 +1,4 @@
-// Pitfall 27 (docs/internals/protocol.md §21): nobody who kept its disk is called forgetful.
+// Pitfall 27 (docs/internals/protocol/pitfalls.md): nobody who kept its disk is called forgetful.
 #include <gtest/gtest.h>
 
 #include "tests/unit/consensus/disk_losses.h"

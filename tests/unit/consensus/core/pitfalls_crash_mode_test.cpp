@@ -1,4 +1,4 @@
-// Pitfalls of the crash fault model (docs/internals/protocol.md §21: 17, 18, 24).
+// Pitfalls of the crash fault model (docs/internals/protocol/pitfalls.md: 17, 18, 24).
 #include <gtest/gtest.h>
 
 #include "tests/unit/consensus/disk_losses.h"

@@ -1,4 +1,4 @@
-// Pitfalls of crashes and restarts (docs/internals/protocol.md §21: 2, 7, 9, 25).
+// Pitfalls of crashes and restarts (docs/internals/protocol/pitfalls.md: 2, 7, 9, 25).
 #include <gtest/gtest.h>
 
 #include <algorithm>

@@ -1,4 +1,4 @@
-// Pitfalls of time (docs/internals/protocol.md §21: 19, 29).
+// Pitfalls of time (docs/internals/protocol/pitfalls.md: 19, 29).
 #include <gtest/gtest.h>
 
 #include "tests/unit/consensus/schedules.h"

@@ -1,4 +1,4 @@
-// Pitfalls of the view change (docs/internals/protocol.md §21: 6, 11, 12, 14, 21, 26, 28).
+// Pitfalls of the view change (docs/internals/protocol/pitfalls.md: 6, 11, 12, 14, 21, 26, 28).
 #include <gtest/gtest.h>
 
 #include "tests/unit/consensus/schedules.h"

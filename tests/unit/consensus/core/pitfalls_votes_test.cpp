@@ -1,4 +1,4 @@
-// Pitfalls about votes and certificates (docs/internals/protocol.md §21: 1, 3, 4, 5, 8, 16, 30).
+// Pitfalls about votes and certificates (docs/internals/protocol/pitfalls.md: 1, 3, 4, 5, 8, 16, 30).
 #include <gtest/gtest.h>
 
 #include "tests/unit/consensus/schedules.h"

@@ -1,5 +1,4 @@
-// When a replica asks for the state of others, and how it goes on with it (docs/internals/protocol.md §13 S6, N10, A6,
-// V4).
+// When a replica asks for the state of others, and how it goes on with it (docs/internals/protocol.md S6, N10, A6, V4).
 #include <gtest/gtest.h>
 
 #include <algorithm>

@@ -1,5 +1,5 @@
 // Replicas of different releases in one cluster: each knows the execution rules of its own release, and refuses blocks
-// that name newer ones (protocol.md §5, N2).
+// that name newer ones (protocol.md N2).
 #include <gtest/gtest.h>
 
 #include "consensus/core/feature_versions.h"

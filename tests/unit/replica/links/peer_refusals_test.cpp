@@ -118,7 +118,7 @@ TEST_F(TransportTest, an_oversized_frame_after_the_handshake_ends_the_link) {
     still_alive();
 }
 
-// protocol.md §17.
+// docs/internals/protocol/model.md.
 TEST_F(TransportTest, three_bad_messages_disconnect_and_keep_out_for_a_while) {
     start();
     const auto peer = call(2);
