@@ -138,6 +138,10 @@ Result<void> write_retired_file(const std::filesystem::path& keyring_path, const
     return replace_file(path, view_of(lines), 0644);
 }
 
+std::string fingerprint_of_keyring_text(const KeyringText& text) {
+    return to_hex(digest_of("keyring-print", text.view()).view().first(16));
+}
+
 Result<std::string> seal_keyring_text(const KeyringText& text, const PublicKey& recipient) {
     const Bytes sealed = TRY(seal_box(text.view(), recipient));
     return std::string(sealed_keyring_first_line) + "\n" + to_base64(sealed) + "\n";
@@ -256,7 +260,11 @@ Result<Keyring> parse_keyring(std::string_view text) {
 }
 
 std::string keyring_fingerprint(const Keyring& keyring) {
-    return to_hex(digest_of("keyring-print", KeyringText(keyring).view()).view().first(16));
+    return fingerprint_of_keyring_text(KeyringText(keyring));
+}
+
+std::string keyring_fingerprint_with_retired(const Keyring& keyring) {
+    return fingerprint_of_keyring_text(KeyringText(keyring, retired_key_lines(keyring)));
 }
 
 Result<Keyring> read_keyring_file(const std::filesystem::path& path) {
@@ -321,7 +329,8 @@ Result<Keyring> open_sealed_keyring(std::string_view text, const Identity& recip
     }
     Result<Keyring> keyring = parse_keyring(text_of(*plain));
     sodium_memzero(plain->data(), plain->size());
-    if (!keyring || keyring_fingerprint(*keyring) != fingerprint) {
+    // parse_keyring() accepts one text per keyring, so this hashes the sealed text, with any "retired" lines in it.
+    if (!keyring || keyring_fingerprint_with_retired(*keyring) != fingerprint) {
         return fail(Errc::unauthentic,
                     "the sealed keyring does not have this fingerprint, so it may come from an impostor; confirm the "
                     "fingerprint and the file with the sender");

@@ -33,6 +33,8 @@ inline constexpr std::size_t keyring_file_bytes_max = 832U << 10U;
 // Returns 32 hexadecimal digits that identify the keyring's content, except for the retired IDs, and reveal none of its
 // keys.
 [[nodiscard]] std::string keyring_fingerprint(const Keyring& keyring);
+// Like keyring_fingerprint(), but covers the retired IDs too. The two are equal if no key is retired.
+[[nodiscard]] std::string keyring_fingerprint_with_retired(const Keyring& keyring);
 
 // Reads a keyring file. Its permissions are checked like those of a key file (Secrecy::owner_only in base/files.h).
 // NAME.retired may be missing, and does not apply to the keys that the keyring file holds.
@@ -45,9 +47,10 @@ inline constexpr std::size_t keyring_file_bytes_max = 832U << 10U;
 [[nodiscard]] Result<Keyring> update_keyring_file(const std::filesystem::path& path,
                                                   const std::function<Result<void>(Keyring&)>& change);
 
-// Returns the text of a sealed keyring that only `recipient` can open.
+// Returns the text of a sealed keyring that only `recipient` can open, with keyring_fingerprint().
 [[nodiscard]] Result<std::string> seal_keyring(const Keyring& keyring, const PublicKey& recipient);
-// Like seal_keyring(), but includes the IDs of the retired keys. Release 0.3.0 cannot open the result if there are any.
+// Like seal_keyring(), but includes the IDs of the retired keys. Opening the result requires
+// keyring_fingerprint_with_retired(). Release 0.3.0 cannot open it if any key is retired.
 [[nodiscard]] Result<std::string> seal_keyring_with_retired(const Keyring& keyring, const PublicKey& recipient);
 // Opens a sealed keyring. Anyone can seal a keyring of their own to a public key, so the caller must supply the
 // fingerprint that the sender reported. Returns Errc::unauthentic if the key or the fingerprint does not match.

@@ -193,7 +193,8 @@ Answer<Exit> share_keyring(const Globals& globals, const KeyringArguments& argum
     const auto seal = arguments.with_retired ? crypto::seal_keyring_with_retired : crypto::seal_keyring;
     const std::string sealed = TRY(seal(keyring, recipient).map_error(failure_of));
     TRY(write_new_file(arguments.file, view_of(sealed), 0644).map_error(input_failure_of));
-    const std::string fingerprint = crypto::keyring_fingerprint(keyring);
+    const std::string fingerprint = arguments.with_retired ? crypto::keyring_fingerprint_with_retired(keyring)
+                                                           : crypto::keyring_fingerprint(keyring);
     if (globals.format == OutputFormat::json) {
         print_json({{"file", arguments.file}, {"fingerprint", fingerprint}});
     } else {

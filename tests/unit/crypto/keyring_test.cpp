@@ -103,7 +103,7 @@ TEST(Keyring, merging_neither_activates_an_older_key_nor_brings_back_a_retired_o
     EXPECT_FALSE(own.add_key(oldest.find(leaked)->secret));
     const Identity recipient = Identity::from_seed({1});
     const std::string sealed = seal_keyring_with_retired(own, recipient.public_key()).value();
-    own = open_sealed_keyring(sealed, recipient, keyring_fingerprint(own)).value();
+    own = open_sealed_keyring(sealed, recipient, keyring_fingerprint_with_retired(own)).value();
     for (const Keyring& partner : {oldest, staged}) {
         EXPECT_EQ(keyring_fingerprint(merged(partner, own)), keyring_fingerprint(own));
         // The partner keeps the key for reading, as its oldest.
@@ -274,7 +274,7 @@ TEST(KeyringFile, holds_a_keyring_at_all_its_limits) {
     const Identity recipient = Identity::from_seed({1});
     const std::string sealed = seal_keyring_with_retired(keyring, recipient.public_key()).value();
     EXPECT_LE(sealed.size(), keyring_file_bytes_max);
-    EXPECT_TRUE(open_sealed_keyring(sealed, recipient, keyring_fingerprint(keyring)));
+    EXPECT_TRUE(open_sealed_keyring(sealed, recipient, keyring_fingerprint_with_retired(keyring)));
 }
 
 TEST(KeyringFile, keeps_the_retired_ids_out_of_the_text_that_release_0_3_0_reads) {
@@ -359,6 +359,23 @@ TEST(SealedKeyring, needs_the_recipients_key_and_the_senders_fingerprint) {
     EXPECT_FALSE(open_sealed_keyring("", recipient, fingerprint));
     const std::string impostors = seal_keyring(keyring_for("s/"), recipient.public_key()).value();
     EXPECT_THAT(open_sealed_keyring(impostors, recipient, fingerprint).error().message, HasSubstr("impostor"));
+}
+
+TEST(SealedKeyring, has_a_fingerprint_that_covers_the_retired_ids) {
+    const Keyring plain = keyring_for("s/");
+    Keyring one = plain, other = plain;
+    ASSERT_TRUE(one.add_retired(EncryptionKeyId{{1}}));
+    ASSERT_TRUE(other.add_retired(EncryptionKeyId{{2}}));
+    const Identity recipient = Identity::from_seed({1});
+    const auto opens = [&recipient](const Keyring& sent, const std::string& fingerprint) {
+        const std::string sealed = seal_keyring_with_retired(sent, recipient.public_key()).value();
+        return open_sealed_keyring(sealed, recipient, fingerprint).has_value();
+    };
+    EXPECT_TRUE(opens(plain, keyring_fingerprint(one)));
+    EXPECT_FALSE(opens(one, keyring_fingerprint(one)));
+    EXPECT_TRUE(opens(one, keyring_fingerprint_with_retired(one)));
+    EXPECT_FALSE(opens(other, keyring_fingerprint_with_retired(one)));
+    EXPECT_FALSE(opens(plain, keyring_fingerprint_with_retired(one)));
 }
 
 }  // namespace
