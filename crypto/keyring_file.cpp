@@ -113,6 +113,7 @@ std::filesystem::path retired_file_of(const std::filesystem::path& keyring_path)
 }
 
 Result<void> read_retired_file(const std::filesystem::path& keyring_path, Keyring& keyring) {
+    initialize();
     const std::filesystem::path path = retired_file_of(keyring_path);
     if (std::error_code ignored; !std::filesystem::exists(path, ignored)) {
         return {};
@@ -128,13 +129,23 @@ Result<void> read_retired_file(const std::filesystem::path& keyring_path, Keyrin
     return {};
 }
 
+// Returns a keyring without keys, whose retired IDs are the union of those in NAME.retired and those of `keyring`.
+Result<Keyring> merged_retired_record(const std::filesystem::path& keyring_path, const Keyring& keyring) {
+    Keyring record;
+    TRY(read_retired_file(keyring_path, record));
+    for (const EncryptionKeyId& id : keyring.retired()) {
+        TRY(record.add_retired(id));
+    }
+    return record;
+}
+
 // Key IDs are public. All users may read the file, so that a service needs access only to the keyring file.
-Result<void> write_retired_file(const std::filesystem::path& keyring_path, const Keyring& keyring) {
-    if (keyring.retired().empty()) {
+Result<void> write_retired_file(const std::filesystem::path& keyring_path, const Keyring& record) {
+    if (record.retired().empty()) {
         return {};
     }
     const std::filesystem::path path = retired_file_of(keyring_path);
-    const std::string lines = retired_key_lines(keyring);
+    const std::string lines = retired_key_lines(record);
     return replace_file(path, view_of(lines), 0644);
 }
 
@@ -281,12 +292,25 @@ Result<Keyring> read_keyring_file(const std::filesystem::path& path) {
     return keyring;
 }
 
+Result<std::vector<EncryptionKeyId>> read_retired_ids(const std::filesystem::path& path) {
+    Keyring record;
+    TRY(read_retired_file(path, record));
+    return record.retired();
+}
+
 Result<void> write_keyring_file(const std::filesystem::path& path, const Keyring& keyring) {
+    const Keyring record = TRY(merged_retired_record(path, keyring));
+    for (const Keyring::Key& key : keyring.keys()) {
+        if (record.is_retired(key.id)) {
+            return fail(Errc::conflict, retired_file_of(path).string() + " lists key " + key.id.hex() +
+                                            " as retired; use a current copy of the keyring");
+        }
+    }
     Result<void> written = write_new_file(path, KeyringText(keyring).view(), 0600);
     if (!written && written.error().code == Errc::conflict) {
         return fail(Errc::conflict, path.string() + " already exists; choose another file for a new keyring");
     }
-    return written ? write_retired_file(path, keyring) : written;
+    return written ? write_retired_file(path, record) : written;
 }
 
 Result<Keyring> update_keyring_file(const std::filesystem::path& path,
@@ -299,7 +323,8 @@ Result<Keyring> update_keyring_file(const std::filesystem::path& path,
     const FileHandle lock = TRY(lock_keyring_directory(target.parent_path()));
     Keyring keyring = TRY(read_keyring_file(path));
     TRY(change(keyring));
-    TRY(write_retired_file(target, keyring));  // First, so that a crash cannot remove a key without recording it.
+    const Keyring record = TRY(merged_retired_record(target, keyring));
+    TRY(write_retired_file(target, record));  // First, so that a crash cannot remove a key without recording it.
     TRY(replace_keyring_file(target, keyring));
     return keyring;
 }

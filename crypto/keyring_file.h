@@ -19,6 +19,7 @@
 #include <functional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "crypto/identity.h"
 #include "crypto/keyring.h"
@@ -39,11 +40,15 @@ inline constexpr std::size_t keyring_file_bytes_max = 832U << 10U;
 // Reads a keyring file. Its permissions are checked like those of a key file (Secrecy::owner_only in base/files.h).
 // NAME.retired may be missing, and does not apply to the keys that the keyring file holds.
 [[nodiscard]] Result<Keyring> read_keyring_file(const std::filesystem::path& path);
-// Creates a keyring file with mode 0600, atomically. Returns Errc::conflict if the file exists.
+// Returns all IDs in the NAME.retired of the keyring file `path`, in ascending order. Neither file has to exist. The
+// keyring file holds one of these keys if it was replaced with an older copy, or if release 0.3.0 accepted such a copy.
+[[nodiscard]] Result<std::vector<EncryptionKeyId>> read_retired_ids(const std::filesystem::path& path);
+// Creates a keyring file with mode 0600, atomically, and adds the keyring's retired IDs to NAME.retired. Returns
+// Errc::conflict if the keyring file exists, or if NAME.retired lists one of the keys.
 [[nodiscard]] Result<void> write_keyring_file(const std::filesystem::path& path, const Keyring& keyring);
 // Reads a keyring file, applies `change`, atomically replaces the file and returns the new keyring. Concurrent updates
 // wait for each other, so that none loses a key that another one added. The file keeps its owner if the process may set
-// it, and its group, ACL and mode if the process may set the group.
+// it, and its group, ACL and mode if the process may set the group. No ID is ever removed from NAME.retired.
 [[nodiscard]] Result<Keyring> update_keyring_file(const std::filesystem::path& path,
                                                   const std::function<Result<void>(Keyring&)>& change);
 

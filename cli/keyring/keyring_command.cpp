@@ -72,13 +72,30 @@ Answer<Exit> print_keyring(const Globals& globals, const crypto::Keyring& keyrin
     return Exit::done;
 }
 
+// Warns about each key that is in the keyring although NAME.retired lists it.
+Answer<void> warn_of_readded_keys(const Globals& globals, const crypto::Keyring& keyring) {
+    const auto retired = TRY(crypto::read_retired_ids(globals.keyring).map_error(input_failure_of));
+    for (const crypto::EncryptionKeyId& id : retired) {
+        if (keyring.find(id) != nullptr) {
+            print_error(fmt::format(
+                "warning: key {0} was retired, but is in the keyring again, probably from an older copy; run {1}"
+                "`loyal keyring reencrypt` and `loyal keyring retire {0} --yes`\n",
+                id.hex(), id == keyring.active() ? "`loyal keyring rotate`, " : ""));
+        }
+    }
+    return {};
+}
+
 Answer<crypto::Keyring> load_keyring(const Globals& globals) {
-    return crypto::read_keyring_file(globals.keyring).map_error(input_failure_of);
+    crypto::Keyring keyring = TRY(crypto::read_keyring_file(globals.keyring).map_error(input_failure_of));
+    TRY(warn_of_readded_keys(globals, keyring));
+    return keyring;
 }
 
 Answer<Exit> change_keyring(const Globals& globals, const KeyringArguments& arguments,
                             const std::function<Result<void>(crypto::Keyring&)>& change) {
     const auto keyring = TRY(crypto::update_keyring_file(globals.keyring, change).map_error(input_failure_of));
+    TRY(warn_of_readded_keys(globals, keyring));
     return print_keyring(globals, keyring, arguments.form);
 }
 
@@ -169,7 +186,8 @@ Answer<Exit> reencrypt_values(const Globals& globals, const KeyringArguments& ar
 Answer<Exit> retire_keyring_key(const Globals& globals, const KeyringArguments& arguments) {
     crypto::EncryptionKeyId id;
     TRY(hex_argument(arguments.key_id, "key ID", id.bytes));
-    const crypto::Keyring before = TRY(load_keyring(globals));
+    // Unlike load_keyring(), this does not warn about a re-added key, which the command may be about to remove.
+    const crypto::Keyring before = TRY(crypto::read_keyring_file(globals.keyring).map_error(input_failure_of));
     TRY(crypto::Keyring(before).remove_key(id).map_error(failure_of));
     const client::ReencryptReport report = TRY(visit_encrypted_values(globals, before, {.dry_run = true}));
     if (const auto used = report.values_by_key.find(id); used != report.values_by_key.end()) {
@@ -206,15 +224,39 @@ Answer<Exit> share_keyring(const Globals& globals, const KeyringArguments& argum
     return Exit::done;
 }
 
+void warn_of_senders_retired_key(const crypto::EncryptionKeyId& id) {
+    print_error(fmt::format(
+        "warning: the sender still has key {}, which stays retired here; share your keyring with the sender\n",
+        id.hex()));
+}
+
+// Applies NAME.retired, which can outlive its keyring file, to the sender's copy.
+Answer<crypto::Keyring> without_retired_keys(const Globals& globals, crypto::Keyring received) {
+    const auto retired = TRY(crypto::read_retired_ids(globals.keyring).map_error(input_failure_of));
+    if (std::binary_search(retired.begin(), retired.end(), received.active())) {
+        return refuse(Exit::usage, "conflict",
+                      fmt::format("{}.retired lists the sender's active key {} as retired; have the sender activate a "
+                                  "newer key or run `loyal keyring rotate`, and share the keyring again",
+                                  globals.keyring, received.active().hex()));
+    }
+    for (const crypto::EncryptionKeyId& id : retired) {
+        if (received.find(id) == nullptr) {
+            TRY(received.add_retired(id).map_error(failure_of));
+        } else {
+            TRY(received.remove_key(id).map_error(failure_of));
+            warn_of_senders_retired_key(id);
+        }
+    }
+    return received;
+}
+
 // Updates `own` from the sender's copy, and reports where the result differs from that copy.
 Result<void> merge_received(const crypto::Keyring& received, bool retires, crypto::Keyring& own) {
     crypto::Keyring merged = received;
     TRY(merged.merge(own));
     for (const crypto::Keyring::Key& key : received.keys()) {
         if (merged.is_retired(key.id)) {
-            print_error(fmt::format(
-                "warning: the sender still has key {}, which stays retired here; share your keyring with the sender\n",
-                key.id.hex()));
+            warn_of_senders_retired_key(key.id);
         }
     }
     if (retires && received.retired().empty()) {
@@ -256,8 +298,9 @@ Answer<Exit> accept_keyring(const Globals& globals, const KeyringArguments& argu
             return merge_received(received, arguments.retire, keyring);
         });
     }
-    TRY(crypto::write_keyring_file(globals.keyring, received).map_error(input_failure_of));
-    return print_keyring(globals, received, arguments.form);
+    const crypto::Keyring created = TRY(without_retired_keys(globals, received));
+    TRY(crypto::write_keyring_file(globals.keyring, created).map_error(input_failure_of));
+    return print_keyring(globals, created, arguments.form);
 }
 
 // Adds the subcommands of `loyal keyring`, which share their arguments and all require --keyring.

@@ -270,19 +270,39 @@ def test_a_retired_key_stays_retired(cluster, keyring, owner, tmp_path):
     reader = next(each["public_key"] for each in clients if each["name"] == "reader")
     partner, leaked = shutil.copy(keyring, tmp_path / "partner.keyring"), active_key(owner)
 
-    def hand_over(sender, recipient, options=""):
+    def hand_over(sender, recipient, options="", code=0):
         sealed = tmp_path / "sealed"
         sealed.unlink(missing_ok=True)
         share = f"keyring share {sealed} --to {reader} --with-retired"
         shared = json.loads(cluster.loyal(f"{share} --keyring {sender} -w json"))
         cluster.loyal(f"keyring accept {sealed} --fingerprint {shared['fingerprint']} --as reader "
-                      f"--keyring {recipient} {options}")
+                      f"--keyring {recipient} {options}", code=code)
+        if code:
+            return None
         shown = json.loads(cluster.loyal(f"keyring show --keyring {recipient} -w json"))
         return shown["keys"], shown["active"], shown["retired"]
 
+    def warnings_of(line):
+        words = ["loyal", "--cluster", cluster.folder, "--keyring", keyring, "--timeout=60s", "keyring", *line.split()]
+        return subprocess.run(words, capture_output=True, text=True, env=ENVIRONMENT, check=True).stderr
+
+    oldest = shutil.copy(keyring, tmp_path / "oldest.keyring")
     owner("keyring rotate")
+    rotated = shutil.copy(keyring, tmp_path / "rotated.keyring")
     owner(f"keyring retire {leaked} --yes")
     new = active_key(owner)
     assert hand_over(partner, keyring) == ([new], new, [leaked])
     assert hand_over(keyring, partner) == ([leaked, new], new, [])
     assert hand_over(keyring, partner, "--retire") == ([new], new, [leaked])
+
+    # The record of retired keys also applies if the keyring file is lost.
+    keyring.unlink()
+    hand_over(oldest, keyring, code=2)  # Its active key is the retired one.
+    assert not keyring.exists()
+    assert hand_over(rotated, keyring) == ([new], new, [leaked])
+
+    # Overwriting the file brings the key back, but not unnoticed.
+    shutil.copy(rotated, keyring)
+    for line in ("add-prefix tokens/", "show"):
+        assert f"`loyal keyring retire {leaked} --yes`" in warnings_of(line)
+    assert leaked not in warnings_of(f"retire {leaked} --yes") + warnings_of("show")

@@ -294,11 +294,37 @@ TEST(KeyringFile, keeps_the_retired_ids_out_of_the_text_that_release_0_3_0_reads
     EXPECT_TRUE(open_sealed_keyring(sealed, recipient, keyring_fingerprint(updated)).value().retired().empty());
 
     // A crash between the two writes leaves the key in the keyring file.
-    std::filesystem::remove(path);
-    ASSERT_TRUE(write_keyring_file(path, keyring));
+    ASSERT_TRUE(write_keyring_file(directory / "older", keyring));
+    std::filesystem::rename(directory / "older", path);
     EXPECT_NE(read_keyring_file(path).value().find(old_key), nullptr);
     std::ofstream(record) << "retired: 1\n";
     EXPECT_EQ(read_keyring_file(path).error().code, Errc::corrupted);
+}
+
+TEST(KeyringFile, never_drops_an_id_from_the_record_of_retired_keys) {
+    const loyal::test::TemporaryDirectory directory;
+    const auto path = directory / "app.keyring";
+    Keyring older = keyring_for("s/");
+    const EncryptionKeyId leaked = older.add_key().value();
+    const EncryptionKeyId senders{{1}};
+    Keyring own = older;
+    ASSERT_TRUE(own.remove_key(leaked));
+    ASSERT_TRUE(write_keyring_file(path, own));
+
+    // The record outlives the keyring file.
+    std::filesystem::remove(path);
+    EXPECT_EQ(write_keyring_file(path, older).error().code, Errc::conflict);
+    EXPECT_FALSE(std::filesystem::exists(path));
+    Keyring received = keyring_for("s/");
+    ASSERT_TRUE(received.add_retired(senders));
+    ASSERT_TRUE(write_keyring_file(path, received));
+    EXPECT_THAT(read_retired_ids(path).value(), testing::UnorderedElementsAre(leaked, senders));
+
+    // An older copy brings the key back.
+    ASSERT_TRUE(write_keyring_file(directory / "older", older));
+    std::filesystem::rename(directory / "older", path);
+    ASSERT_TRUE(update_keyring_file(path, [](Keyring& each) { return each.add_prefix(view_of("t/")); }));
+    EXPECT_THAT(read_retired_ids(path).value(), testing::UnorderedElementsAre(leaked, senders));
 }
 
 TEST(KeyringFile, is_private_and_concurrent_updates_lose_no_key) {
