@@ -180,7 +180,10 @@ Result<void> Keyring::merge(const Keyring& earlier) {
     const auto is_shared = [&](const EncryptionKeyId& id) { return is_known_to(earlier, id); };
     if (std::none_of(keys_.begin(), keys_.end(), [&](const Key& key) { return is_shared(key.id); }) &&
         std::none_of(retired_.begin(), retired_.end(), is_shared)) {
-        return fail(Errc::conflict, "the two keyrings have no key in common; keep them in separate files");
+        return fail(
+            Errc::conflict,
+            "the two keyrings have no key in common; if the sender has retired the common keys, it must share with "
+            "--with-retired; otherwise keep the keyrings in separate files");
     }
     Keyring merged = *this;
     merged.keys_.clear();

@@ -211,6 +211,11 @@ Answer<Exit> share_keyring(const Globals& globals, const KeyringArguments& argum
     const auto seal = arguments.with_retired ? crypto::seal_keyring_with_retired : crypto::seal_keyring;
     const std::string sealed = TRY(seal(keyring, recipient).map_error(failure_of));
     TRY(write_new_file(arguments.file, view_of(sealed), 0644).map_error(input_failure_of));
+    if (!arguments.with_retired && !keyring.retired().empty()) {
+        print_error(
+            "warning: the sealed keyring omits the IDs of the retired keys, so a recipient that has those keys keeps "
+            "them; share with --with-retired if the recipient has release 0.4.0 or later\n");
+    }
     const std::string fingerprint = arguments.with_retired ? crypto::keyring_fingerprint_with_retired(keyring)
                                                            : crypto::keyring_fingerprint(keyring);
     if (globals.format == OutputFormat::json) {
@@ -226,7 +231,8 @@ Answer<Exit> share_keyring(const Globals& globals, const KeyringArguments& argum
 
 void warn_of_senders_retired_key(const crypto::EncryptionKeyId& id) {
     print_error(fmt::format(
-        "warning: the sender still has key {}, which stays retired here; share your keyring with the sender\n",
+        "warning: the sender still has key {}, which stays retired here; share your keyring with the sender, using "
+        "--with-retired\n",
         id.hex()));
 }
 

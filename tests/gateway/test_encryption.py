@@ -291,6 +291,8 @@ def test_a_retired_key_stays_retired(cluster, keyring, owner, tmp_path):
     rotated = shutil.copy(keyring, tmp_path / "rotated.keyring")
     owner(f"keyring retire {leaked} --yes")
     new = active_key(owner)
+    assert "--with-retired" in warnings_of(f"share {tmp_path / 'plain.sealed'} --to {reader}")
+    assert "omits" not in warnings_of(f"share {tmp_path / 'full.sealed'} --to {reader} --with-retired")
     assert hand_over(partner, keyring) == ([new], new, [leaked])
     assert hand_over(keyring, partner) == ([leaked, new], new, [])
     assert hand_over(keyring, partner, "--retire") == ([new], new, [leaked])

@@ -83,6 +83,7 @@ TEST(Keyring, merging_keeps_the_keys_prefixes_and_cluster_of_the_earlier_copy) {
     EXPECT_EQ(received.cluster(), restored_cluster);
     EXPECT_EQ(decrypted(received, "t/k", encrypted(own, "t/k", "v")), "v");
     EXPECT_EQ(received.merge(keyring_for("s/")).error().code, Errc::conflict);
+    EXPECT_THAT(received.merge(keyring_for("s/")).error().message, HasSubstr("--with-retired"));
 }
 
 TEST(Keyring, merging_neither_activates_an_older_key_nor_brings_back_a_retired_one) {
