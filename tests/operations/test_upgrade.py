@@ -277,8 +277,8 @@ def test_clients_fall_back_until_feature_version_7_is_activated(tmp_path, at_end
             machines.await_health()
 
     def last_author(options=""):
-        line = f"history a/written --authors --limit 1 {options}"
-        return as_client(new, "org-a-admin", line).split("\t")[0]
+        line = f"history a/written --authors --limit 1 -w table {options}"
+        return re.split(r" {2,}", as_client(new, "org-a-admin", line).splitlines()[1])[0]
 
     def check_fallbacks(stage):
         assert last_author() == last_author(f"--proof {stage}.receipt") == "org-a-admin"  # read without seals
