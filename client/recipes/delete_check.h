@@ -11,17 +11,25 @@
 
 namespace loyal::client {
 
-// Returns true if a rule overlaps `keys`, or if that is unknown. `read` is the result of reading kvstore::rules_key
-// with CallOptions::raw_values.
+// Returns true if a rule or the system keys overlap `keys`, or if that is unknown. `read` is the result of reading
+// kvstore::rules_key with CallOptions::raw_values.
 [[nodiscard]] inline bool needs_dry_run(const ReadResult& read, const kvstore::Delete& keys) {
-    if (!read.ok || read.range.items.empty()) {
-        return !read.ok && !read.denied;  // Only a cluster that is too old for rules denies that read.
+    if (!read.ok) {
+        return !read.denied;  // Only a cluster that is too old for rules denies that read.
+    }
+    const auto overlaps_keys = [&keys](ByteView prefix) {
+        return text_of(keys.key).starts_with(text_of(prefix)) || kvstore::covers(keys.key, keys.end, prefix);
+    };
+    if (overlaps_keys(view_of(kvstore::system_prefix))) {
+        return true;  // Proposals are system keys too, and can exist without any rule.
+    }
+    if (read.range.items.empty()) {
+        return false;
     }
     const Result<kvstore::RuleBook> book = kvstore::decode_rule_book(read.range.items.front().value);
-    return book && std::any_of(book->rules.begin(), book->rules.end(), [&keys](const kvstore::PrefixRule& rule) {
-               return text_of(keys.key).starts_with(text_of(rule.prefix)) ||
-                      kvstore::covers(keys.key, keys.end, rule.prefix);
-           });
+    return book &&
+           std::any_of(book->rules.begin(), book->rules.end(),
+                       [&overlaps_keys](const kvstore::PrefixRule& rule) { return overlaps_keys(rule.prefix); });
 }
 
 // The status of a dry run whose delete the replicas would have accepted.

@@ -44,6 +44,13 @@ def test_a_delete_in_parts_checks_the_rules_before_it_deletes(cluster, gateway):
     assert cluster.loyal("del big/ --to big/z").strip() == "10101"
 
 
+def test_a_delete_in_parts_checks_the_system_keys_before_it_deletes(ruled, gateway):
+    gateway.fill([f"!a/{number:05}" for number in range(10_100)])  # These keys precede !loyal/rules.
+    assert "the replicas maintain this key" in ruled.loyal("del --prefix !", code=5)
+    assert "the replicas maintain this key" in gateway.post("kv/deleterange", **prefix("!"))["message"]
+    assert ruled.loyal("get --prefix !a/ --count").strip() == "10100"
+
+
 def test_import_resumes_export_omits_and_reencrypt_skips(ruled, tmp_path):
     records, keyring = tmp_path / "records.tsv", f"--keyring {tmp_path / 'app.keyring'}"
     records.write_text("once/a\t1\nonce/b\t2\n")
