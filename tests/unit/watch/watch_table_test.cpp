@@ -347,7 +347,7 @@ TEST_F(WatchTableTest, junk_ahead_takes_bounded_memory_and_honest_words_go_on) {
 
 TEST_F(WatchTableTest, an_honest_one_that_was_too_far_ahead_is_asked_again_when_the_others_have_come) {
     WatchBounds bounds;
-    bounds.ahead_bytes = 500;  // two changes
+    bounds.ahead_bytes = 2 * sizeof(Change) + 100;  // two changes
     begin(Revision(1), bounds);
     say(0, events(0, 0, 12));
     EXPECT_GT(unwatches, 0U);
@@ -368,7 +368,7 @@ TEST_F(WatchTableTest, full_buffers_do_not_block_each_other) {
         const auto quorum = consensus::Quorum::of(consensus::FaultModel::byzantine, n);
         const std::size_t count = n - quorum.f;
         WatchBounds bounds;
-        bounds.ahead_bytes = 500;  // two changes
+        bounds.ahead_bytes = 2 * sizeof(Change) + 100;  // two changes
         WatchTable table(quorum, bounds);
         std::size_t delivered = 0;
         for (std::uint16_t i = 0; i < count; ++i) {
