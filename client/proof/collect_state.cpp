@@ -267,6 +267,7 @@ Result<Proof> StateCollection::first_snapshot_page(const PageRequest& request, c
     const auto answers = ask_all(request, true);
     std::string why = "fewer than " + std::to_string(members.quorum().w) + " replicas have signed a current snapshot";
     auto wait_until = deadline;
+    std::size_t denials = 0;
     for (std::size_t responses = 0; responses < cluster_.replicas.size(); ++responses) {
         if (responses >= members.quorum().q) {
             wait_until = std::min(wait_until, Clock::now() + newer_wait + round_trip_of(client_));
@@ -274,6 +275,9 @@ Result<Proof> StateCollection::first_snapshot_page(const PageRequest& request, c
         auto given = answers->next_until(wait_until);
         if (!given) {
             break;
+        }
+        if (!given->second && given->second.error().code == Errc::permission && ++denials == members.quorum().w) {
+            return tl::unexpected(given->second.error());
         }
         kvstore::StateProof* state = given->second ? &given->second->proof : nullptr;
         if (state == nullptr || !state->vouched || !state->tree || !signers_.root_signature_ok(*state->vouched)) {
@@ -446,7 +450,7 @@ Result<Proof> await_snapshot_page(client::Client& client, const config::Cluster&
         const auto until = std::min(deadline, Clock::now() + (is_too_early ? milliseconds() : snapshot_wait));
         do {
             proof = collection.first_snapshot_page(request, height, *revision, deadline);
-            if (proof) {
+            if (proof || proof.error().code == Errc::permission) {
                 return proof;
             }
             std::this_thread::sleep_for(is_too_early ? snapshot_retry : snapshot_poll);

@@ -123,6 +123,7 @@ def test_erasure_needs_approvals_and_a_compaction(orgs):
     a, b, c, d = orgs
     share(orgs, "rule shared/invoices/ write-once")
     revision = json.loads(as_client(a, "a-app", "-w json put shared/invoices/1 personal"))["revision"]
+    assert "permission" in d.loyal("get shared/invoices/1 --proof-state denied.proof --snapshot", 5)
     assert "--revision" in d.loyal("propose erase shared/invoices/1", 5)
     change = propose(d, f"propose erase shared/invoices/1 --revision {revision}")
     erased = re.search(r"done at revision (\d+)", approve(change, b, c))[1]
