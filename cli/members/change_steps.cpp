@@ -179,15 +179,33 @@ std::string show_change(const Globals& globals, ApproverClient& approver, const 
 // Warns of the clients that would lose access if the cluster became governed with its current clients.
 void warn_of_lost_permissions(const std::vector<kvstore::ClientRecord>& clients, const consensus::Roster& now,
                               const consensus::Roster& next) {
-    if (now.policy || !next.policy) {
+    if (!next.policy) {
         return;
     }
     kvstore::ClientDirectory before;
     for (const kvstore::ClientRecord& client : clients) {
         before.put(consensus::client_id_of(client.key), client);
     }
-    const kvstore::ClientDirectory after = kvstore::clients_after_change(before, now, next);
     std::set<std::string> names;
+    if (now.policy) {
+        const auto owner = [](const consensus::Roster& roster, const kvstore::Grant& grant) {
+            const consensus::Organization* found = roster.policy->owner_of(grant.prefix);
+            return found != nullptr ? found->name : std::string();
+        };
+        for (const kvstore::ClientRecord& client : clients) {
+            for (const kvstore::Grant& grant : client.grants) {
+                if (owner(now, grant) != owner(next, grant) && !owner(next, grant).empty()) {
+                    names.insert(client.name);
+                }
+            }
+        }
+        print_error(names.empty() ? ""
+                                  : fmt::format("warning: a prefix gets a new owner, which revokes the permissions on "
+                                                "it, including those of: {}\n",
+                                                fmt::join(names, ", ")));
+        return;
+    }
+    const kvstore::ClientDirectory after = kvstore::clients_after_change(before, now, next);
     for (const auto& [id, client] : before.all()) {
         if (!client.grants.empty() && after.find(id)->grants.empty()) {
             names.insert(client.name);
