@@ -10,7 +10,7 @@ ROOT = Path(__file__).resolve().parents[2]
 
 
 @pytest.fixture(scope="session")
-def tarball(tmp_path_factory):
+def tarball(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """Packs a copy of the package, so that parallel test processes do not share dist/."""
     source, copy = ROOT / "client/verifier", tmp_path_factory.mktemp("source")
     assert (source / "node_modules").is_dir(), "run `npm ci` in client/verifier, or use script/test"
@@ -21,16 +21,16 @@ def tarball(tmp_path_factory):
 
 
 @pytest.fixture(scope="session")
-def dist(tarball):
+def dist(tarball: Path) -> Path:
     return tarball.parent / "dist"
 
 
 @pytest.fixture(scope="session")
-def loyal():
+def loyal() -> Path:
     return Path(os.environ.get("LOYAL_BIN", ROOT / "build/release/bin")) / "loyal"
 
 
-def pytest_unconfigure(config):
+def pytest_unconfigure(config: pytest.Config) -> None:
     """The line that script/test counts."""
-    stats = config.pluginmanager.get_plugin("terminalreporter").stats
+    stats = getattr(config.pluginmanager.get_plugin("terminalreporter"), "stats", {})
     print(f"{len(stats.get('passed', []))} passed, {len(stats.get('failed', [])) + len(stats.get('error', []))} failed")
