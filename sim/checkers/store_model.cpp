@@ -282,7 +282,7 @@ StoreModel::Answer StoreModel::take_step(const kvstore::ProposalStep& step, cons
     const Result<kvstore::Proposal> proposal =
         is_new ? kvstore::decode_proposal(step.proposal) : Result<kvstore::Proposal>(known->second.proposal);
     const std::string id = kvstore::proposal_id(step.proposal).hex();
-    if (step.kind == Kind::propose && !text_of(step.key).ends_with(id)) {
+    if (step.kind == Kind::propose && !loyal::text_of(step.key).ends_with(id)) {
         return {Status::invalid, {}};
     }
     if (is_new && (!proposal || proposal->cluster != cluster_id_ ||
