@@ -108,9 +108,12 @@ std::vector<std::string> ProposalFormatter::differences(const ProposalRecord& re
 
 std::string ProposalFormatter::text(const ProposalRecord& record) const {
     const bool is_open = record.content && record.ended.value == 0;
-    return fmt::format(
-        "change {}{}:\n  {}\n{}", record.id(), is_open ? ", open until " + rfc3339(record.content->expires_ms) : "",
-        fmt::join(differences(record), "\n  "), proposer_line(roster, {record.proposer, record.organization}));
+    // Scripts take the ID from this line, so it has the same form as for a membership change.
+    const std::string validity =
+        is_open ? fmt::format(" of epoch {}, open until {}", roster.epoch.value, rfc3339(record.content->expires_ms))
+                : "";
+    return fmt::format("change {}{}:\n  {}\n{}", record.id(), validity, fmt::join(differences(record), "\n  "),
+                       proposer_line(roster, {record.proposer, record.organization}));
 }
 
 std::string ProposalFormatter::progress(const ProposalRecord& record) const {

@@ -141,6 +141,7 @@ def test_a_withdrawal_removes_one_approval_and_a_swap_needs_the_full_id(orgs, pa
     harmless = "propose grant org-d-admin read --prefix a/public/ --organization org-d"
     change = propose(d, f"{harmless} {path}")
     assert propose(a, harmless) == change
+    assert f"change {change} of epoch 0, open until" in a.loyal(f"{harmless} --no-wait", 4)  # As in release 0.3.0.
     assert "stays pending with the approval of org-a-admin" in d.loyal("members withdraw")
     assert "without the full ID" in b.loyal("members approve --yes --no-wait", 4)
     b.loyal("members withdraw")
