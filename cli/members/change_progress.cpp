@@ -82,7 +82,10 @@ class ChangeFollower {
         Outlook outlook = approver_.ask_members();
         const Answer<void> asked = approver_.ask_proposals(outlook, Patience::brief);
         if (outlook.roster.epoch >= next_.epoch) {
-            return take_new_epoch(outlook, asked.has_value());
+            // If the change removed the caller's own key, a denial is the only response that the new epoch can give.
+            const bool is_removed =
+                now_.approver(approver_.key()) != nullptr && next_.approver(approver_.key()) == nullptr;
+            return take_new_epoch(outlook, asked || (is_removed && asked.error().exit == Exit::not_allowed));
         }
         if (!asked) {
             tell({"the cluster is not responding; still waiting"});
