@@ -60,7 +60,10 @@ MemberStatus member_status_of(const client::ReplicaStatus& answer) {
     status.old_clients = json_unsigned(said, "old_clients").value_or(0);
     status.state_bytes = json_unsigned(said, "db_bytes").value_or(0);
     status.free_bytes = json_unsigned(said, "disk_free_bytes");
-    if (const Json& problem = json_field(json_field(said, "change"), "problem"); problem.is_string()) {
+    // A replica that waits for no member has not seen the last approval yet, and reports only the missing approvals.
+    const Json& change = json_field(said, "change");
+    const Json &awaited = json_field(change, "waits_for"), &problem = json_field(change, "problem");
+    if (awaited.is_array() && !awaited.empty() && problem.is_string()) {
         status.problem = printable(view_of(problem.get<std::string>().substr(0, problem_bytes_max)), TextForm::plain);
     }
     const Json& transfer = json_field(said, "transfer");

@@ -146,6 +146,14 @@ TEST_F(Wishes, old_clients_need_founders_and_no_larger_w) {
     EXPECT_FALSE(serves_old_clients(cluster_, next()));
 }
 
+TEST_F(Wishes, missing_approvals_are_not_a_problem_of_a_replica) {
+    const auto problem_in = [](const char* json) {
+        return member_status_of({consensus::ReplicaId(0), true, json, ""}).problem;
+    };
+    EXPECT_EQ(problem_in(R"({"change":{"waits_for":[],"problem":"it has 2 of 3 approvals"}})"), "");
+    EXPECT_EQ(problem_in(R"({"change":{"waits_for":[0],"problem":"the disk is full"}})"), "the disk is full");
+}
+
 TEST_F(Wishes, one_replica_alone_decides_no_setting) {
     const auto said = [](std::uint16_t number, const char* json) {
         return member_status_of({consensus::ReplicaId(number), true, json, ""});
