@@ -84,12 +84,16 @@ void print_etcd_report(const Globals& globals, const std::string& directory, con
                         {"n", made.replicas.size()}});
         return;
     }
-    print(fmt::format(
-        "{}: a new cluster of {} replicas, {}, with {} keys and {} leases from etcd at revision {}\n"
-        "etcd clients continue at revision {}; a watch or read at an earlier revision fails as compacted\n"
-        "not carried over: the history ({} earlier versions and deletions), etcd's members, alarms, users and roles\n",
-        directory, made.replicas.size(), made.cluster_id.short_hex(), report.keys, report.leases, report.etcd_revision,
-        report.revision.value + 1, report.dropped_versions));
+    const auto count_of = [](std::uint64_t count, const char* noun) {
+        return fmt::format("{} {}{}", count, noun, count == 1 ? "" : "s");
+    };
+    print(
+        fmt::format("{}: a new cluster of {}, {}, with {} and {} from etcd at revision {}\n"
+                    "etcd clients continue at revision {}; a watch or read at an earlier revision fails as compacted\n"
+                    "not carried over: the history ({}, counting deletions), etcd's members, alarms, users and roles\n",
+                    directory, count_of(made.replicas.size(), "replica"), made.cluster_id.short_hex(),
+                    count_of(report.keys, "key"), count_of(report.leases, "lease"), report.etcd_revision,
+                    report.revision.value + 1, count_of(report.dropped_versions, "earlier version")));
     if (!commands.empty()) {
         print(
             fmt::format("once the cluster runs, these commands create clients with the permissions of etcd's users{}:\n"
