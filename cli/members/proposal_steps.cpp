@@ -14,6 +14,7 @@
 #include "cli/terminal/keyring_option.h"
 #include "crypto/encrypted_value.h"
 #include "crypto/random.h"
+#include "kvstore/operation/rights.h"
 
 namespace loyal::cli {
 namespace {
@@ -24,6 +25,34 @@ template <class Kind>
 bool has_action(const kvstore::Proposal& proposal) {
     return std::ranges::any_of(proposal.actions,
                                [](const kvstore::Action& each) { return std::holds_alternative<Kind>(each); });
+}
+
+// Warns of a grant or rule that is probably a typo, because nobody can write a key that no organization owns.
+void warn_of_unowned_prefixes(const consensus::Roster& roster, const kvstore::Proposal& proposal) {
+    const auto warn_if_unowned = [&roster](std::string_view prefix) {
+        const auto overlaps = [prefix](std::string_view owned) {
+            return owned.starts_with(prefix) || prefix.starts_with(owned);
+        };
+        const auto owns_part = [&](const consensus::Organization& each) {
+            return std::ranges::any_of(each.prefixes, overlaps);
+        };
+        if (roster.policy && std::ranges::none_of(roster.policy->organizations, owns_part)) {
+            print_error(
+                fmt::format("warning: no organization owns {}, so keys there cannot be written; check the prefix, or "
+                            "assign it with `loyal members set prefixes.NAME=...`\n",
+                            printable(view_of(prefix), TextForm::plain)));
+        }
+    };
+    for (const kvstore::Action& action : proposal.actions) {
+        const auto* grant = std::get_if<consensus::ClientAction>(&action);
+        const auto* rule = std::get_if<kvstore::PrefixRule>(&action);
+        if (grant != nullptr && grant->kind == consensus::ClientAction::Kind::grant &&
+            (grant->rights & kvstore::right_write) != 0) {
+            warn_if_unowned(grant->prefix);
+        } else if (rule != nullptr && rule->kinds != 0) {
+            warn_if_unowned(text_of(rule->prefix));
+        }
+    }
 }
 
 // ---- Steps
@@ -313,6 +342,7 @@ Answer<Exit> propose_without_epoch(const Globals& globals, ApproverClient& appro
     }
     proposal.approvers = rule ? kvstore::approvers_digest(*rule) : kvstore::approvers_digest(formatter.roster);
     TRY(kvstore::check_proposal(proposal).map_error(failure_of));
+    warn_of_unowned_prefixes(formatter.roster, proposal);
 
     ProposalRecord record = TRY(submit_proposal(client, formatter, rule ? &*rule : nullptr, proposal));
     record = refreshed_proposal(client, record);
@@ -392,6 +422,7 @@ Answer<Exit> approve_proposal(const Globals& globals, const ChangeChoice& choice
     (void)std::fflush(stdout);
     ProposalRecord latest = record;
     if (record.state == ProposalState::proposed) {
+        warn_of_unowned_prefixes(formatter.roster, *record.content);
         // A client does not know for which party it approves a key change, so only an approver skips the confirmation.
         const std::vector<std::string> parties = record.parties();
         const bool has_approved = record.rule_prefix().empty() &&

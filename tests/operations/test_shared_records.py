@@ -119,6 +119,15 @@ def test_parties_approve_key_changes_and_an_auditor_follows_them(orgs, at_end):
     assert a.json("members")["epoch"] == 0
 
 
+def test_a_prefix_that_no_organization_owns_gets_a_warning(orgs):
+    a, b, *_ = orgs
+    assert "warning" not in share(orgs, "rule shared/invoices/ write-once")
+    for operation in ("grant a-app rw --prefix shard/", "rule shard/ write-once"):
+        shown = a.loyal(f"propose batch '{operation}' --no-wait", 4)
+        assert "no organization owns shard/" in shown
+        assert "no organization owns shard/" in b.loyal(f"members approve {change_in(shown)} --yes --no-wait", 4)
+
+
 def test_erasure_needs_approvals_and_a_compaction(orgs):
     a, b, c, d = orgs
     share(orgs, "rule shared/invoices/ write-once")
