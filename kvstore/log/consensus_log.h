@@ -192,7 +192,7 @@ class ConsensusLog {
     // Returns true if truncation or repair work is pending. Only append() does that work, so a caller that has nothing
     // to write should call append() with an empty list.
     [[nodiscard]] bool wants_append() const {
-        return truncating_.load(std::memory_order_acquire) || mending_.load(std::memory_order_acquire) ||
+        return truncating_.load(std::memory_order_acquire) || repairing_.load(std::memory_order_acquire) ||
                erasable_.load() > erased_.load();
     }
 
@@ -292,14 +292,14 @@ class ConsensusLog {
     [[nodiscard]] bool is_support(LogSequence number, const Draft& draft) const;
 
     // ---- Methods that find and repair corrupt records
-    // The caller must hold `mutex_` when calling note_hole(), awaits_block() or can_mend().
+    // The caller must hold `mutex_` when calling note_hole(), awaits_block() or can_repair().
     void note_hole(LogSequence first, LogSequence last) const;
     [[nodiscard]] bool awaits_block(LogSequence last, const Hole& hole) const;
-    [[nodiscard]] bool can_mend(LogSequence last, const Hole& hole,
-                                const std::optional<consensus::VotingState>& voting) const;
+    [[nodiscard]] bool can_repair(LogSequence last, const Hole& hole,
+                                  const std::optional<consensus::VotingState>& voting) const;
     [[nodiscard]] std::optional<LogSequence> hole_of(const crypto::Digest& block) const;
-    void mend(Draft& draft) const;
-    void mend_hole(LogSequence last, const Hole& hole, Draft& draft) const;
+    void repair_holes(Draft& draft) const;
+    void repair_hole(LogSequence last, const Hole& hole, Draft& draft) const;
     [[nodiscard]] Result<std::vector<Gap>> look_through(LogSequence from, std::size_t records_max,
                                                         LogScrub& done) const;
     [[nodiscard]] Result<void> confirm(Gap gap) const;
@@ -349,7 +349,7 @@ class ConsensusLog {
     std::atomic<std::uint64_t> erasable_{0}, erased_{0};
     // The height that the running pass of LogRecords::clear_deleted() covers. Owned by the appending thread.
     std::optional<consensus::Height> erase_pass_;
-    mutable std::atomic<bool> mending_{false};
+    mutable std::atomic<bool> repairing_{false};
 
     // The appending thread holds this mutex from the start of a disk write until it has updated the index to match.
     // Readers normally do not take it, so they can look for a record at a number from which that write has just moved

@@ -230,7 +230,7 @@ Result<void> ConsensusLog::repair() {
             draft.voting->amnesiac = true;
         }
         draft.add_mark();
-        mend(draft);
+        repair_holes(draft);
         return {};
     });
 }

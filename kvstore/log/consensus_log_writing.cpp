@@ -61,7 +61,7 @@ Result<void> ConsensusLog::append(const std::vector<consensus::Persist>& group) 
                 add_record(record, draft);
             }
         }
-        mend(draft);
+        repair_holes(draft);
         plan_truncation(draft);
         TRY(truncate(before, draft));
         if (draft.next == next_) {
@@ -168,7 +168,7 @@ void ConsensusLog::add_block(const consensus::BlockRecord& record, Draft& draft)
     draft.changes.push_back(change_of(context_, record, at));
     if (in_place) {
         draft.records.insert_or_assign(at, checksummed_record(at, record));
-        draft.mended.push_back(at);
+        draft.repaired.push_back(at);
     } else {
         draft.add(checksummed_record(at, record));
     }
@@ -190,12 +190,12 @@ void ConsensusLog::follow(Draft& draft) {
     std::erase_if(supports_, [&](const auto& one) { return voting_ && !index_.leans_on(*voting_, one.first); });
     truncation_ = draft.truncation;
     truncating_.store(first_ < truncation_.cut || releasable() > truncation_.released, std::memory_order_release);
-    for (const LogSequence mended : draft.mended) {
-        holes_.erase(mended);
+    for (const LogSequence repaired : draft.repaired) {
+        holes_.erase(repaired);
     }
-    mending_.store(std::any_of(holes_.begin(), holes_.end(),
-                               [&](const auto& hole) { return can_mend(hole.first, hole.second, voting_); }),
-                   std::memory_order_release);
+    repairing_.store(std::any_of(holes_.begin(), holes_.end(),
+                                 [&](const auto& hole) { return can_repair(hole.first, hole.second, voting_); }),
+                     std::memory_order_release);
     repairs_.blocks += draft.repairs.blocks;
     repairs_.records += draft.repairs.records;
 }
@@ -415,7 +415,7 @@ Result<void> ConsensusLog::erase_step() {
 
 namespace {
 
-constexpr std::size_t mended_at_once = 64;
+constexpr std::size_t repairs_per_write_max = 64;
 // More of them wait until the scrub comes by again.
 constexpr std::size_t holes_max = 4096;
 // Missing records that are looked at one by one.
@@ -439,7 +439,7 @@ void ConsensusLog::note_hole(LogSequence first, LogSequence last) const {
         return;
     }
     holes_.emplace(last, Hole{first, first == last ? index_.block_in(last) : std::nullopt});
-    mending_.store(true, std::memory_order_release);
+    repairing_.store(true, std::memory_order_release);
 }
 
 std::optional<LogSequence> ConsensusLog::hole_of(const crypto::Digest& block) const {
@@ -463,29 +463,29 @@ bool ConsensusLog::awaits_block(LogSequence last, const Hole& hole) const {
 
 // A record that the voting state depends on and that has no copy in memory is left corrupt, so that the next startup
 // sees that it is missing.
-bool ConsensusLog::can_mend(LogSequence last, const Hole& hole,
-                            const std::optional<consensus::VotingState>& voting) const {
+bool ConsensusLog::can_repair(LogSequence last, const Hole& hole,
+                              const std::optional<consensus::VotingState>& voting) const {
     return !awaits_block(last, hole) && !(voting && index_.leans_on(*voting, last) && !supports_.contains(last));
 }
 
-void ConsensusLog::mend(Draft& draft) const {
+void ConsensusLog::repair_holes(Draft& draft) const {
     std::vector<std::pair<LogSequence, Hole>> ready;
     {
         const std::shared_lock guard(mutex_);
         for (const auto& [last, hole] : holes_) {
-            const bool done = std::find(draft.mended.begin(), draft.mended.end(), last) != draft.mended.end();
-            if (!done && ready.size() < mended_at_once && can_mend(last, hole, draft.voting)) {
+            const bool done = std::find(draft.repaired.begin(), draft.repaired.end(), last) != draft.repaired.end();
+            if (!done && ready.size() < repairs_per_write_max && can_repair(last, hole, draft.voting)) {
                 ready.emplace_back(last, hole);
             }
         }
     }
     for (const auto& [last, hole] : ready) {
-        mend_hole(last, hole, draft);
+        repair_hole(last, hole, draft);
     }
 }
 
-void ConsensusLog::mend_hole(LogSequence last, const Hole& hole, Draft& draft) const {
-    draft.mended.push_back(last);
+void ConsensusLog::repair_hole(LogSequence last, const Hole& hole, Draft& draft) const {
+    draft.repaired.push_back(last);
     if (last < draft.first) {
         return;  // forgotten meanwhile
     }
@@ -508,7 +508,7 @@ Result<std::vector<ConsensusLog::Gap>> ConsensusLog::look_through(LogSequence fr
     const auto view = TRY(records_->look());
     const auto found = TRY(view->voting_state());
     if (!found.complete) {
-        mending_.store(true, std::memory_order_release);  // every write restores it
+        repairing_.store(true, std::memory_order_release);  // every write restores it
     }
     if (!found.state) {
         return suspects;

@@ -24,7 +24,7 @@ struct ConsensusLog::Draft {
     // numbers. The log keeps them in memory for as long as the voting state depends on them.
     std::vector<std::pair<LogSequence, consensus::LogRecord>> supports;
     // The runs of corrupt or missing records that this write repairs, each identified by its last record number.
-    std::vector<LogSequence> mended;
+    std::vector<LogSequence> repaired;
     LogRepairs repairs;
 
     // Adds an index update that cannot fail, to be applied once the write is durable.
