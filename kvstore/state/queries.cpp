@@ -220,6 +220,7 @@ Result<QueryAnswer> answer_query(const QuerySource& source, const Query& query, 
         }
         return QueryAnswer{Status::ok, consensus::encode_governance(governance)};
     }
+    static_assert(std::variant_size_v<Query> == 6, "a new kind of query needs a branch above");
     return answer_lock(source.view, std::get<LockQuery>(query));
 }
 
