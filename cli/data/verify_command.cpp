@@ -484,10 +484,10 @@ Answer<Exit> verify(const Globals& globals, const VerifyOptions& options) {
         print(fmt::format("proven: {}\n", options.file));
         print(operation != nullptr ? text_of_operation(cluster, *operation, organization, shown)
                                    : text_of_record(*record, shown));
-        print(fmt::format("  signed by  replica {} of {}{}\n  cluster    {}\n", text_of_signers(proven->signers),
-                          proven->replicas,
+        print(fmt::format("  signed by  replica {} of {}{} ({} signature{})\n  cluster    {}\n",
+                          text_of_signers(proven->signers), proven->replicas,
                           proven->epoch.value == 0 ? "" : fmt::format(" in epoch {}", proven->epoch.value),
-                          cluster.cluster_id.hex()));
+                          proven->signers.size(), proven->signers.size() == 1 ? "" : "s", cluster.cluster_id.hex()));
     }
     if (decrypts && unreadable != 0) {
         return refuse(Exit::integrity, "cannot_decrypt",

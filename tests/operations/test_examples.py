@@ -1,5 +1,6 @@
 """Runs the two multi-machine examples of the manual: the demo of four organisations, and the Compose file."""
 import os
+import re
 import shlex
 import shutil
 
@@ -21,7 +22,10 @@ def test_four_organisations(tmp_path):
     assert "\n500 EUR\n" in shown and "1200 EUR" in shown.split("invoice.proof --cluster")[-1]
     assert list(tmp_path.iterdir()) == [kept] and f"{kept}/invoice.proof" in shown
     assert (kept / "verify.html").exists() == (rig.ROOT / "client/verifier/dist/verify.html").exists()
-    assert "1200 EUR" in rig.run(f"loyal verify {kept}/invoice.proof --cluster {kept}/cluster.toml")
+    verified = rig.run(f"loyal verify {kept}/invoice.proof --cluster {kept}/cluster.toml")
+    assert "1200 EUR" in verified
+    signers, count = re.search(r"signed by  replica (.*) of 4.* \((\d) signatures\)", verified).groups()
+    assert len(signers.split(", ")) == int(count)
 
 
 @pytest.mark.skipif(not shutil.which("docker-compose"), reason="docker-compose is not installed")
