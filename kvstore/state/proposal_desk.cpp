@@ -155,7 +155,10 @@ Result<Status> ProposalDesk::plan_approval() {
     if (party_.empty()) {
         return Status::denied;
     }
-    if (!is_new && std::ranges::all_of(approvals_, &Approval::is_withdrawn)) {
+    // A proposal does not name its proposer, so another party can copy the request, get it ordered first and withdraw.
+    // The original request must then reopen the proposal.
+    reopens_ = !is_new && std::ranges::all_of(approvals_, &Approval::is_withdrawn);
+    if (reopens_ && step_.kind != ProposalStep::Kind::propose) {
         return Status::not_found;
     }
     for (const Approval& each : approvals_) {
@@ -366,10 +369,10 @@ std::uint64_t ProposalDesk::work_units() const {
 
 Result<std::optional<Compact>> ProposalDesk::apply() {
     const Seal system{seal_system};
+    const auto ttl_ms = [this] { return proposal_.expires_ms - writer_.meta().hlc.wall_ms(); };
     if (lease_.value == 0) {
-        const std::uint64_t ttl_ms = proposal_.expires_ms - writer_.meta().hlc.wall_ms();
-        lease_ = TRY(writer_.grant_unowned(lease_owner(),
-                                           std::max(ttl_ms, rule_ ? 0 : cluster_proposal_ttl_ms_min(proposal_bytes_))));
+        lease_ = TRY(writer_.grant_unowned(
+            lease_owner(), std::max(ttl_ms(), rule_ ? 0 : cluster_proposal_ttl_ms_min(proposal_bytes_))));
         TRY(writer_.put_key(step_.key, step_.proposal, lease_, system));
     }
     if (!party_.empty()) {
@@ -377,9 +380,11 @@ Result<std::optional<Compact>> ProposalDesk::apply() {
         TRY(writer_.put_key(view_of(string_of(step_.key) + "/" + party_),
                             view_of(withdraws ? approval_withdrawn : approval_given), lease_, system));
     }
-    if (closes_change_) {
+    if (closes_change_ || reopens_) {
         LeaseRecord lease = TRY(writer_.lease(lease_)).value();
-        lease.expires_ms = std::min(lease.expires_ms, writer_.meta().lease_clock_ms + withdrawn_change_ttl_ms);
+        const std::uint64_t now_ms = writer_.meta().lease_clock_ms;
+        lease.expires_ms = reopens_ ? std::max(lease.expires_ms, now_ms + ttl_ms())
+                                    : std::min(lease.expires_ms, now_ms + withdrawn_change_ttl_ms);
         writer_.put_lease(lease_, lease);
     }
     if (!executes_) {

@@ -10,7 +10,8 @@
 //   denied      the caller is no party to the proposal, or the key change violates a rule (RuleViolation)
 //   invalid     the proposal is malformed, is for another cluster, has a bad expiry time, or does not suit the cluster
 //   mismatch    the approvers or the rule have changed, or the key has another revision
-//   not_found   there is no such proposal, approval or rule; the proposal has expired, or all approvals are withdrawn
+//   not_found   there is no such proposal, approval or rule; the proposal has expired; or all its approvals are
+//               withdrawn, and the step does not propose it again
 //   exists      the caller's party has withdrawn, or a new rule overlaps another one or has keys below its prefix
 //   no_client   a client action does not apply, or a rule's party is unknown
 //   exhausted   the party has too many proposals or exceeds its quota (ExceededQuota), or there are too many rules
@@ -82,6 +83,7 @@ class ProposalDesk {
     std::vector<std::string> approvers_;  // The parties whose approvals count after this step.
     bool executes_ = false;
     bool closes_change_ = false;  // True if this step withdraws the last approval of a key change.
+    bool reopens_ = false;        // True if this step proposes again what has lost all its approvals.
     std::vector<consensus::ClientAction> client_actions_;
     std::optional<RuleBook> book_;  // The rules after the actions, if they change any.
     std::optional<Compact> compaction_;

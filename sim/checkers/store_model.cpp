@@ -347,7 +347,9 @@ StoreModel::Answer StoreModel::approve(const kvstore::ProposalStep& step, Pendin
         return {Status::denied, {}};
     }
     const bool is_new = pending.signers.empty();
-    if (!is_new && std::ranges::none_of(pending.signers, [](const auto& each) { return each.second.has_value(); })) {
+    const bool is_closed =
+        !is_new && std::ranges::none_of(pending.signers, [](const auto& each) { return each.second.has_value(); });
+    if (is_closed && step.kind != kvstore::ProposalStep::Kind::propose) {
         return {Status::not_found, {}};
     }
     if (pending.signers.contains(party) && !pending.signers.at(party)) {

@@ -74,7 +74,24 @@ TEST_F(Proposals, a_withdrawal_is_final_and_removes_only_one_approval) {
     EXPECT_EQ(cluster.missing_after('z', step), 1U);
     EXPECT_EQ(cluster.status('y', test::withdrawal_of(step)), Status::ok);
     EXPECT_EQ(cluster.status('z', test::withdrawal_of(step)), Status::ok);
-    EXPECT_EQ(cluster.status('z', step), Status::not_found);
+    EXPECT_EQ(cluster.status('z', test::approval_of(step)), Status::not_found);
+    EXPECT_EQ(cluster.status('z', step), Status::exists);
+}
+
+TEST_F(Proposals, a_party_cannot_cancel_one_by_sending_it_first_and_withdrawing) {
+    const ProposalStep change = putting("1", 7'200'000);
+    const ProposalStep removal = cluster.proposing({test::rule_on("s/k", 0)}, 7'200'000);
+    for (const ProposalStep& step : {change, removal}) {
+        EXPECT_EQ(cluster.missing_after('x', step), 1U);
+        EXPECT_EQ(cluster.status('x', test::withdrawal_of(step)), Status::ok);
+        EXPECT_EQ(cluster.status('y', test::approval_of(step)), Status::not_found);
+        EXPECT_EQ(cluster.missing_after('y', step), 1U) << "the withdrawn approval must not count";
+    }
+    cluster.tick(3'700'000);  // A withdrawn change would have ended by now.
+    for (const ProposalStep& step : {change, removal}) {
+        EXPECT_EQ(cluster.missing_after('z', test::approval_of(step)), 0U);
+    }
+    EXPECT_EQ(cluster.machine.value("s/k"), "1");
 }
 
 TEST_F(Proposals, one_expires_by_the_block_time_and_its_keys_follow) {
