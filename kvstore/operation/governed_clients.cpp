@@ -48,7 +48,8 @@ ClientRecord newly_governed(ClientRecord client, const Policy& policy) {
 }
 
 // Returns nullopt if the client is removed, because its organization has left or has replaced it as its admin. With
-// `has_sponsors`, a replaced admin that stays an approver is sponsored by its former organization.
+// `has_sponsors`, an organization sponsors a replaced admin that stays an approver, and its clients if it loses its
+// admin.
 std::optional<ClientRecord> carried_over(ClientRecord client, const Policy& before, const consensus::Roster& next,
                                          bool has_sponsors) {
     const Policy& policy = *next.policy;
@@ -68,7 +69,11 @@ std::optional<ClientRecord> carried_over(ClientRecord client, const Policy& befo
         return owner_name(before, grant.prefix) != owner_name(policy, grant.prefix);
     });
     client = affiliated(std::move(client), own);
-    client.affiliation->sponsor = approver == nullptr || was.approves ? was.sponsor : "";
+    if (has_sponsors && own != nullptr && own->admin.empty()) {
+        client.affiliation->sponsor = was.organization;
+    } else {
+        client.affiliation->sponsor = approver == nullptr || was.approves ? was.sponsor : "";
+    }
     return client;
 }
 

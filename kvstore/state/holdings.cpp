@@ -54,11 +54,12 @@ void Holdings::enroll(const consensus::ClientId& id, const ClientRecord& client,
     if (const auto before = clients_.extract(id)) {
         count(id, before.mapped(), false);
     }
-    // A replaced admin counts like any other removed client, so that its leases end when its organization leaves.
-    const bool was_member = !present && client.affiliation && !client.affiliation->organization.empty();
-    if (shares_with_organization(&client) || was_member) {
+    // Every removed client counts for its organization or its sponsor, so that its leases end when that one leaves.
+    const Affiliation own = client.affiliation.value_or(Affiliation());
+    const std::string& organization = own.organization.empty() ? own.sponsor : own.organization;
+    if (present ? shares_with_organization(&client) : !organization.empty()) {
         const Holding record{.client_bytes = present ? encode_client(client).size() : 0};
-        count(id, clients_.emplace(id, Client{client.affiliation->organization, record}).first->second, true);
+        count(id, clients_.emplace(id, Client{organization, record}).first->second, true);
     }
 }
 

@@ -308,6 +308,42 @@ TEST(GovernedCluster, a_replaced_admin_that_stays_an_approver_loses_its_leases_w
     EXPECT_FALSE(cluster.machine.value("a1"));
 }
 
+TEST(GovernedCluster, the_leases_of_a_removed_client_end_when_its_sponsor_leaves) {
+    for (const bool restarts : {false, true}) {
+        Consortium cluster;
+        const consensus::Roster roster =
+            cluster.with({{ClientAction::Kind::add, "k", "", test::key_of('k')}, granting('k', "", "a", read_write)});
+        EXPECT_EQ(cluster.status('z', cluster.proposal('z', roster)), Status::ok);
+        EXPECT_EQ(cluster.status('y', cluster.proposal('y', roster)), Status::ok);
+        cluster.enter(roster);
+        EXPECT_EQ(cluster.status('k', Put{bytes_of("a1"), {}, {}, limits::lease_ttl_ms_max}), Status::ok);
+        cluster.change(cluster.with({{ClientAction::Kind::remove, "k"}}));
+        EXPECT_TRUE(cluster.machine.value("a1"));
+        if (restarts) {
+            cluster.restart();
+        }
+        cluster.change(without_organization_c(cluster));
+        EXPECT_FALSE(cluster.machine.value("a1"));
+    }
+}
+
+TEST(GovernedCluster, the_clients_of_an_organization_without_an_admin_leave_with_it) {
+    Consortium cluster;
+    cluster.add('z', 'p', "c");
+    cluster.change(cluster.with({granting('p', "c", "a", read_write)}));
+    EXPECT_EQ(cluster.status('p', Put{bytes_of("a1"), {}, {}, limits::lease_ttl_ms_max}), Status::ok);
+    consensus::Roster roster = cluster.next();
+    roster.approvers.pop_back();
+    roster.policy->organizations.back().admin.clear();
+    cluster.change(roster);
+    EXPECT_EQ(cluster.status('p', test::get("a1")), Status::ok);
+    roster = cluster.next();
+    roster.policy->organizations.pop_back();
+    cluster.change(roster);
+    EXPECT_EQ(cluster.machine->clients()->find(test::client_of('p')), nullptr);
+    EXPECT_FALSE(cluster.machine.value("a1"));
+}
+
 TEST(GovernedCluster, an_organization_cannot_leave_a_client_behind_in_the_change_that_removes_it) {
     Consortium cluster;
     consensus::Roster roster = without_organization_c(cluster);
