@@ -33,7 +33,7 @@ EncryptionKeyId active_after_merge(const Keyring& received, const Keyring& own) 
     }
     const bool is_older =
         is_older_in(own, received.active(), own.active()) || is_older_in(received, received.active(), own.active());
-    return is_older && !received.is_retired(own.active()) ? own.active() : received.active();
+    return is_older ? own.active() : received.active();
 }
 
 }  // namespace
@@ -200,11 +200,6 @@ Result<void> Keyring::merge(const Keyring& earlier) {
             if (!earlier.is_retired(key.id)) {
                 TRY(merged.add_key(key.secret));
             }
-        }
-    }
-    for (const EncryptionKeyId& id : retired_) {
-        if (merged.find(id) == nullptr) {
-            TRY(merged.add_retired(id));
         }
     }
     merged.active_ = active_after_merge(*this, earlier);

@@ -85,9 +85,8 @@ class Keyring {
     [[nodiscard]] Result<void> adopt(const Digest& cluster);
     // Adds the keys, prefixes and clusters of an earlier copy of this keyring, so that replacing that copy loses
     // nothing. Fails with Errc::conflict if the two have no key in common, counting retired ones.
-    // - The keys that `earlier` has retired are removed. A key that it still holds is kept even if this copy has
-    // retired
-    //   it, because only the holder may decide to make its values unreadable.
+    // - The keys that `earlier` has retired are removed. This copy's list of retired keys is dropped, because only
+    //   the holder of `earlier` may decide to make values unreadable.
     // - The active key of `earlier` stays active if this copy's is older or retired.
     [[nodiscard]] Result<void> merge(const Keyring& earlier);
 

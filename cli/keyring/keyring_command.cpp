@@ -269,12 +269,13 @@ Result<void> merge_received(const crypto::Keyring& received, bool retires, crypt
         print_error("warning: the sealed keyring lists no retired key; the sender must share it with --with-retired\n");
     }
     for (const crypto::EncryptionKeyId& id : received.retired()) {
-        if (merged.find(id) == nullptr) {
-            continue;
-        }
+        const bool is_held = merged.find(id) != nullptr;
         if (retires) {
-            TRY(merged.remove_key(id));
-        } else {
+            if (merged.active() == id && merged.find(received.active()) != nullptr) {
+                TRY(merged.activate(received.active()));
+            }
+            TRY(is_held ? merged.remove_key(id) : merged.add_retired(id));
+        } else if (is_held) {
             print_error(fmt::format(
                 "warning: the sender has retired key {}; to remove it here too, repeat the command with --retire\n",
                 id.hex()));

@@ -115,6 +115,18 @@ TEST(Keyring, merging_neither_activates_an_older_key_nor_brings_back_a_retired_o
     }
 }
 
+TEST(Keyring, the_retired_ids_of_a_partner_have_no_effect_on_a_merge) {
+    Keyring own = keyring_for("s/");
+    Keyring received = own;
+    const EncryptionKeyId newer = own.add_key().value();
+    ASSERT_TRUE(own.activate(newer));
+    ASSERT_TRUE(received.add_retired(newer));
+    ASSERT_TRUE(received.add_retired(EncryptionKeyId{{1}}));
+    ASSERT_TRUE(received.merge(own));
+    EXPECT_EQ(received.active(), newer);
+    EXPECT_TRUE(received.retired().empty());
+}
+
 TEST(EncryptedValue, has_a_fixed_overhead_and_a_new_nonce_each_time) {
     const Keyring keyring = keyring_for("s/");
     for (const std::string plain : {"", "plaintext"}) {
