@@ -31,8 +31,6 @@ struct WritePipeline::State {
         bytes -= size;
         if (answer) {
             ++summary.done;
-        } else if (answer.error().exit == Exit::negative) {
-            ++summary.negative;
         } else {
             ++(answer.error().exit == Exit::maybe_applied ? summary.unknown : summary.refused);
             // An unknown outcome takes precedence, because the user must learn that a put may have been applied.
@@ -96,7 +94,7 @@ bool WritePipeline::submit(kvstore::Put put, std::uint64_t tag) {
 
 std::uint64_t WritePipeline::answered() const {
     const std::lock_guard lock(state_->mutex);
-    return state_->summary.done + state_->summary.negative;
+    return state_->summary.done;
 }
 
 void WritePipeline::stop_when(const std::atomic<bool>& stop) {

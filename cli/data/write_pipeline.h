@@ -14,10 +14,7 @@
 namespace loyal::cli {
 
 struct PipelineSummary {
-    std::uint64_t done = 0;  // number of puts that were applied
-    // Number of puts that the cluster executed without applying them, for example because a condition did not hold.
-    // `loyal` reports such a result with exit code 1.
-    std::uint64_t negative = 0;
+    std::uint64_t done = 0;     // number of puts that were applied
     std::uint64_t unknown = 0;  // number of puts with an unknown outcome, which may have been applied
     std::uint64_t refused = 0;  // number of puts that failed and were definitely not applied
     // The error to report to the user, if any put failed. It comes from the first put whose outcome is unknown. If all
@@ -42,7 +39,7 @@ class WritePipeline {
     // Sends a put, blocking while the pipeline is full. `tag` identifies the put, for example by its line number.
     // Returns false without sending if an earlier put has failed or the cancellation flag is set.
     bool submit(kvstore::Put put, std::uint64_t tag);
-    // Returns the number of puts that the cluster has executed so far.
+    // Returns the number of puts that the cluster has applied so far.
     [[nodiscard]] std::uint64_t answered() const;
     // Returns the tag below which all puts have completed. A tag is the number that the caller passed to submit(), such
     // as a line number; this function assumes that tags ascend.

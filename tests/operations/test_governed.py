@@ -52,6 +52,9 @@ def check_gateway(d, at_end):
     for line in ("get b/ledger", "get a --from-key --keys-only", "put b/ledger 0", "del b/ --prefix", "compact 3"):
         assert "permission denied" in run(f"{etcdctl} {line}", 1)
     assert "ResourceExhausted" in run(f"{etcdctl} put d/large {'x' * 1024}", 1)
+    # An import from a pipe cannot compare its count with that of a first pass.
+    imported = run("loyal --as org-d-admin import - --exact", 1, d.folder, stdin=f"d/large\t{'x' * 1024}\n")
+    assert "0 records were imported" in imported and "quota" in imported
 
 
 def check_guest(a, b, c):
