@@ -81,11 +81,16 @@ class ChangeFollower {
         }
         Outlook outlook = approver_.ask_members();
         const Answer<void> asked = approver_.ask_proposals(outlook, Patience::brief);
+        // If the change removes the caller's own key, the new epoch may refuse it before it has learned of that epoch.
+        const bool is_locked_out = !asked && asked.error().exit == Exit::not_allowed &&
+                                   now_.approver(approver_.key()) != nullptr &&
+                                   next_.approver(approver_.key()) == nullptr;
+        if (is_locked_out && outlook.roster.epoch < next_.epoch) {
+            approver_.vouch_for(next_);
+            outlook = approver_.ask_members();
+        }
         if (outlook.roster.epoch >= next_.epoch) {
-            // If the change removed the caller's own key, a denial is the only response that the new epoch can give.
-            const bool is_removed =
-                now_.approver(approver_.key()) != nullptr && next_.approver(approver_.key()) == nullptr;
-            return take_new_epoch(outlook, asked || (is_removed && asked.error().exit == Exit::not_allowed));
+            return take_new_epoch(outlook, asked.has_value(), is_locked_out);
         }
         if (!asked) {
             tell({"the cluster is not responding; still waiting"});
@@ -105,7 +110,7 @@ class ChangeFollower {
         return {};
     }
 
-    [[nodiscard]] Answer<void> take_new_epoch(const Outlook& outlook, bool serves) {
+    [[nodiscard]] Answer<void> take_new_epoch(const Outlook& outlook, bool serves, bool is_locked_out) {
         const consensus::Membership membership = outlook.cluster.membership();
         if (membership.roster(next_.epoch).id() != next_.id()) {
             return over(std::string("another change took effect first") + discards_others);
@@ -120,7 +125,8 @@ class ChangeFollower {
         }
         progress_.waits_for.clear();
         progress_.confirmed = confirming(outlook.cluster, outlook.members);
-        progress_.state = serves && progress_.confirmed.size() >= membership.quorum().q ? "done" : "in_force";
+        is_confirmed_ = progress_.confirmed.size() >= membership.quorum().q;
+        progress_.state = (serves && is_confirmed_) || is_locked_out ? "done" : "in_force";
         if (progress_.state == "done") {
             if (const Result<void> cached = config::cache_epochs(outlook.cluster); !cached) {
                 warn_of_cache_error(cached.error());
@@ -153,8 +159,14 @@ class ChangeFollower {
 
     [[nodiscard]] Exit finish() {
         const std::string leavers = leavers_text(now_, next_);
-        tell({"confirmed by " + list_of(progress_.confirmed),
-              leavers.empty() ? "done" : "done: " + leavers + " can be shut down permanently"});
+        if (is_confirmed_) {
+            tell({"confirmed by " + list_of(progress_.confirmed),
+                  leavers.empty() ? "done" : "done: " + leavers + " can be shut down permanently"});
+        } else {
+            tell(
+                {"done: the replicas no longer accept this key; check the cluster with another key, using `loyal "
+                 "status`"});
+        }
         for (const consensus::Approver& each : now_.approvers) {
             if (next_.approver(each.key) == nullptr && !is_unsigned() && !next_.policy) {
                 print_error(fmt::format(
@@ -192,6 +204,7 @@ class ChangeFollower {
     const consensus::Roster &now_, &next_;
     const Waiting& waiting_;
     ChangeProgress progress_;
+    bool is_confirmed_ = false;  // True if a quorum of the new epoch has confirmed the change.
     std::vector<std::string> told_;
     std::string hindrance_;  // Describes a problem that waiting will not fix. Empty if there is none.
 };
