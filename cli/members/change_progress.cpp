@@ -126,7 +126,12 @@ class ChangeFollower {
         progress_.waits_for.clear();
         progress_.confirmed = confirming(outlook.cluster, outlook.members);
         is_confirmed_ = progress_.confirmed.size() >= membership.quorum().q;
-        progress_.state = (serves && is_confirmed_) || is_locked_out ? "done" : "in_force";
+        // A key that is locked out may never see the confirmations, which matter only before a replica is shut down.
+        const bool is_done =
+            is_locked_out ? is_confirmed_ || leavers_text(now_, next_).empty() : serves && is_confirmed_;
+        progress_.state = is_done ? "done" : "in_force";
+        hindrance_ =
+            is_locked_out ? ", but only with another key, because the replicas no longer accept this one" : hindrance_;
         if (progress_.state == "done") {
             if (const Result<void> cached = config::cache_epochs(outlook.cluster); !cached) {
                 warn_of_cache_error(cached.error());
@@ -164,8 +169,8 @@ class ChangeFollower {
                   leavers.empty() ? "done" : "done: " + leavers + " can be shut down permanently"});
         } else {
             tell(
-                {"done: the replicas no longer accept this key; check the cluster with another key, using `loyal "
-                 "status`"});
+                {"done: the replicas no longer accept this key, so check the new epoch with `loyal status` and another "
+                 "key"});
         }
         for (const consensus::Approver& each : now_.approvers) {
             if (next_.approver(each.key) == nullptr && !is_unsigned() && !next_.policy) {
