@@ -39,7 +39,7 @@ void warn_of_unowned_prefixes(const consensus::Roster& roster, const kvstore::Pr
         if (roster.policy && std::ranges::none_of(roster.policy->organizations, owns_part)) {
             print_error(
                 fmt::format("warning: no organization owns {}, so keys there cannot be written; check the prefix, or "
-                            "assign it with `loyal members set prefixes.NAME=...`\n",
+                            "first assign it with `loyal members set prefixes.ORG=...` and then propose again\n",
                             printable(view_of(prefix), TextForm::plain)));
         }
     };
