@@ -6,6 +6,7 @@ import json
 import os
 import random
 import re
+import shlex
 import shutil
 import time
 from pathlib import Path
@@ -169,10 +170,27 @@ def test_rollback_of_all_replicas(cluster, tmp_path, at_end):
     assert result["canceled"] and int(result["compact_revision"]) == kept + 1
     cluster.raises("LoyalRolledBack")
     assert put() == kept + 1
-    assert gateway.log.read_text().count("event=rollback") == 1
     stream.kill()
-    assert gateway.stop() == 0
+
+    def follow(heading):
+        """Stands in for the service manager of the gateway."""
+        nonlocal gateway
+        [(_, line)] = commands("rollback.md", heading)
+        match line.split():
+            case ["journalctl", "-u", "loyal-gateway", "--grep", pattern]:
+                return re.findall(f"{pattern}.*", gateway.log.read_text())
+            case ["systemctl", "restart", "loyal-gateway"]:
+                assert gateway.stop() == 0
+                gateway = start("restarted", f"{app.host.run} loyal-gateway {options}")
+                return gateway.says("event=listening")
+        raise AssertionError(f"no stand-in for: {line}")
+
+    [logged] = follow("Diagnose")
+    assert f"from={lost[-1] - 1} to={kept - 1}" in logged
+    follow("Clear the alert")
+    rig.soon(lambda: cluster.monitor.query("loyal_gateway_rollbacks_total == 0"), "a scrape of the new gateway")
     cluster.is_well()
+    assert gateway.stop() == 0
 
 
 def dashboard_queries():
@@ -299,6 +317,23 @@ def test_a_full_disk_is_freed_by_deleting(cluster):
     cluster.is_well()
 
 
+def test_a_large_delete_is_split(cluster):
+    admin = cluster.admin
+    (admin.folder / "keys.tsv").write_text("".join(f"a/parts/{number:04}\tvalue\n" for number in range(1100)))
+    admin.loyal("--timeout 60s import keys.tsv --exact")
+
+    def type_in(line, end=""):
+        settings = f"LOYAL_CLUSTER={admin.folder} LOYAL_KEY={admin.key} PREFIX=a/parts/ END={end}"
+        return admin.run(f"env {settings} bash -o pipefail -c {shlex.quote(line)}").strip()
+
+    find, measure, delete = (line for _, line in commands("disk-full.md", "Split a large delete"))
+    end = type_in(find).splitlines()[-1]
+    assert end == "a/parts/0999"
+    assert int(type_in(measure, end)) > 999 * len("value")
+    assert json.loads(type_in(delete, end))["deleted"] == 999
+    assert admin.json("del --prefix a/parts/")["deleted"] == 101
+
+
 def test_quota_low_then_full(tmp_path, at_end):
     cluster = Watched(tmp_path, at_end, options="--governed --set quota.org-a=4KiB")
     cluster.becomes_whole()
@@ -363,6 +398,7 @@ def test_disk_damaged(cluster):
     cluster.raises("LoyalDiskDamaged")
     cluster.follow("disk-damaged.md", "Diagnose")
     cluster.follow("disk-damaged.md", "Replace the disk")
+    shutil.rmtree(f"{cluster.own.data}.damaged")
     cluster.is_well()
 
 
@@ -395,6 +431,10 @@ def test_key_ends(cluster):
     cluster.raises("LoyalKeyEnds")
     assert "done" in cluster.follow("key-ends.md", "Rotate the key", N=0, NAME=cluster.own.name)
     cluster.own.running.says("event=key_replaced")
+    cluster.follow("key-ends.md", "Update the cluster file")
+    cluster.is_well()
+    cluster.follow("disk-damaged.md", "Replace the disk")
+    shutil.rmtree(f"{cluster.own.data}.damaged")
     cluster.is_well()
 
 
@@ -477,7 +517,8 @@ def test_the_runbooks_for_injected_faults(cluster):
 def test_leaked_keys_of_an_admin_and_a_client(cluster):
     old, kept = cluster.admin, ",".join(admin.name for admin in cluster.admins[1:])
     heading = "Replace an admin key" + (" in a governed cluster" if cluster.governed else "")
-    cluster.follow("leaked-key.md", heading, OLD=old.name, NEW="org-a-admin2", KEPT=kept, ORG="org-a")
+    with cluster.writes():  # The first block of the new epoch then locks the old key out at once.
+        cluster.follow("leaked-key.md", heading, OLD=old.name, NEW="org-a-admin2", KEPT=kept, ORG="org-a")
     old.loyal("get a/well", 5)
     old.key = old.folder / "org-a-admin2.key"
 
