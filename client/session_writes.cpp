@@ -600,7 +600,9 @@ void SessionWrites::send_first(SentEnvelope& envelope) {
         }
     } else {
         envelope.disturbed = true;
-        is_costly(envelope) ? send_to_some(envelope) : send_to_all(envelope);
+        // A new session has measured only the nearest replicas, so it cannot know yet that the cluster is local.
+        const bool is_connecting = cluster_.now_ms() < first_connected_ms_ + primary_wait_max_ms;
+        is_costly(envelope) || (envelope.is_large() && is_connecting) ? send_to_some(envelope) : send_to_all(envelope);
     }
     schedule(envelope);
 }

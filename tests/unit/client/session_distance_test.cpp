@@ -124,6 +124,23 @@ TEST(DistantWrites, a_large_one_waits_for_the_first_connection_to_the_primary) {
     EXPECT_EQ(sent[0].first, 0U);
 }
 
+// Seed 779005160: the nearest replicas connect first, so the cluster looks local until the others have connected.
+TEST(DistantWrites, a_large_one_does_not_go_to_all_replicas_while_their_distances_are_unknown) {
+    ScriptedCluster cluster;
+    for (const std::uint16_t id : {std::uint16_t{1}, std::uint16_t{2}}) {
+        cluster.session.measured(ReplicaIndex(id), 500);
+        cluster.connect(id);
+    }
+    cluster.advance(50);
+    cluster.write(put("k", std::string(16'384, 'v')));
+    EXPECT_EQ(cluster.take_envelopes().size(), 2U);
+    cluster.connect(3);
+    cluster.connect(0);
+    const auto sent = cluster.take_envelopes();
+    ASSERT_EQ(sent.size(), 1U);
+    EXPECT_EQ(sent[0].first, 0U);
+}
+
 TEST(DistantWrites, one_that_is_given_up_while_it_waits_for_the_primary_is_never_sent) {
     ScriptedCluster cluster;
     for (const std::uint16_t id : {std::uint16_t{1}, std::uint16_t{2}}) {
