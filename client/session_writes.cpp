@@ -753,7 +753,9 @@ void SessionWrites::connected(ReplicaIndex replica) {
             if (envelope.to_all) {
                 send(envelope, replica);
             } else if (cluster_.primary() == replica && (envelope.holders & bit_of(replica)) == 0) {
-                send_to_primary(envelope, replica);
+                // If backup replicas in a local cluster have the envelope, a late handshake earns the primary no time.
+                envelope.all_sent_ms && !is_costly(envelope) ? send(envelope, replica)
+                                                             : send_to_primary(envelope, replica);
             }
         }
     }

@@ -141,6 +141,31 @@ TEST(DistantWrites, a_large_one_does_not_go_to_all_replicas_while_their_distance
     EXPECT_EQ(sent[0].first, 0U);
 }
 
+TEST(DistantWrites, a_local_primary_cannot_postpone_a_resend_by_connecting_late) {
+    const auto resend_time = [](std::uint64_t connects_ms) {
+        ScriptedCluster cluster;
+        for (const std::uint16_t id : {std::uint16_t{1}, std::uint16_t{2}, std::uint16_t{3}}) {
+            cluster.session.measured(ReplicaIndex(id), 500);
+            cluster.connect(id);
+        }
+        cluster.advance(50);
+        cluster.write(put("k", std::string(16'384, 'v')));
+        const auto goes_to_3 = [](const auto& sent) { return sent.first == 3; };
+        std::uint64_t ms = 0;
+        for (; ms < 5'000 && std::ranges::none_of(cluster.take_envelopes(), goes_to_3); ms += 10) {
+            if (ms == connects_ms) {
+                cluster.connect(0);
+            }
+            cluster.advance(10);
+        }
+        return ms;
+    };
+    const std::uint64_t early_ms = resend_time(0);
+    ASSERT_GT(early_ms, 50U);
+    ASSERT_LT(early_ms, 5'000U);
+    EXPECT_LE(resend_time(early_ms - 20), early_ms);
+}
+
 TEST(DistantWrites, one_that_is_given_up_while_it_waits_for_the_primary_is_never_sent) {
     ScriptedCluster cluster;
     for (const std::uint16_t id : {std::uint16_t{1}, std::uint16_t{2}}) {
