@@ -37,6 +37,8 @@ replica::StateOptions SimReplica::state_options() const {
     replica::StateOptions options{
         context_.state_options, {kvstore::salt_of(context_.membership.context.cluster_id), context_.membership.grid()}};
     options.machine.formats = options.checkpoints.formats = context_.membership.state_formats();
+    // Snapshots age by the real clock, so a shorter time would make the trace depend on the speed of the run.
+    options.checkpoints.snapshot_rest = options.checkpoints.snapshot_age_max;
     return options;
 }
 
