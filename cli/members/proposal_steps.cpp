@@ -31,7 +31,7 @@ bool has_action(const kvstore::Proposal& proposal) {
 void warn_of_unowned_prefixes(const consensus::Roster& roster, const kvstore::Proposal& proposal) {
     const auto warn_if_unowned = [&roster](std::string_view prefix) {
         const auto overlaps = [prefix](std::string_view owned) {
-            return owned.starts_with(prefix) || prefix.starts_with(owned);
+            return kvstore::overlap(view_of(owned), view_of(prefix));
         };
         const auto owns_part = [&](const consensus::Organization& each) {
             return std::ranges::any_of(each.prefixes, overlaps);
