@@ -72,6 +72,7 @@ void CatchUp::heard(ReplicaIndex from, const Vote& vote) {
 }
 
 void CatchUp::receives_proposal(ReplicaIndex primary, std::uint64_t bytes) {
+    proposer_ = primary;
     if (setup_.rules.has("N10-transit")) {
         const std::uint64_t reach_ms = distances_.reach_ms(primary);
         const std::uint64_t rate = distances_.expected_bytes_per_ms(primary);
@@ -183,7 +184,8 @@ void CatchUp::age_reports(const Position& position) {
 // immediately. A higher one is requested when a report of it has aged, unless a large proposal is arriving. While this
 // replica makes progress by itself, w aged reports are needed, so a primary that feeds it slowly cannot hold it back.
 // While chunks of a proposal arrive, however slowly, w reports are needed too. The primary's counts only if it is of a
-// commit, and the primary is not asked, because the response would share the connection with the proposal.
+// commit, and the primary is not asked, because the response would share the connection with the proposal. No bodies
+// are requested while the missing blocks seem to be arriving, until the reports are stale.
 RangeScheduler::Demand CatchUp::demand(const Position& position) const {
     const Height committed = position.now.committed;
     const std::uint64_t transit = transit_ms(position);
@@ -220,13 +222,16 @@ RangeScheduler::Demand CatchUp::demand(const Position& position) const {
     wanted.horizon = std::max({reported, buffer_.top(), newest});
     wanted.primary = setup_.is_guest() ? std::nullopt : std::optional(setup_.primary_of(position.entered));
     wanted.pause_ms = patience_ms(position) / (position.gap ? gaps_per_heartbeat : 1);
+    const bool may_wait = !is_stale(position);
+    const bool is_served = is_being_served() || awaits_senders();
     for (const Reports& peer : peers_) {
         const Heartbeat aged = aged_of(peer);
         const Height overdue = std::min(supplied_by(aged, position), overdue_max);
         const Height lost = std::min(supplied_by(peer.latest, position), newest);
         const Height proven = gap ? peer.latest.committed : std::min(aged.committed, overdue_max);
         const bool waits = awaits_proposal || (has_chunks && &peer == primary);
-        wanted.offers.push_back({waits ? lost : std::max(lost, std::min(overdue, witnessed)),
+        const Height bodies = waits ? lost : std::max(lost, std::min(overdue, witnessed));
+        wanted.offers.push_back({may_wait && (is_served || is_serving(peer)) ? Height() : bodies,
                                  lacks_votes && overdue > position.prepared ? std::max(proven, overdue) : proven});
     }
     return wanted;
@@ -264,16 +269,29 @@ bool CatchUp::is_due(const Rotation& rotation, std::uint64_t interval_ms, std::u
     return now_ms_ >= std::min(earned_ms, verified_ms) + interval_ms + round_trip_ms;
 }
 
-// Returns true if large messages are arriving from w of the peers that were sent a FETCH. One of them is correct,
-// so a further request would probably only put another copy on the same downlink. Relays do not count, because a client
-// can cause them. Returns false in crash mode, where the messages may be the proposals of the awaited view.
-bool CatchUp::is_being_served() const {
+// Returns true if a large message is arriving from a peer that was asked for the missing blocks. Relays do not count,
+// because a client can cause them. Returns false in crash mode, where the message may be a proposal of the awaited
+// view.
+bool CatchUp::is_serving(const Reports& peer) const {
     const std::uint64_t gap_ms = setup_.options.heartbeat_ms + first_chunk_bytes / distances_.lowest_bytes_per_ms();
+    return !setup_.crash_mode && peer.is_asked && peer.chunk_ms && now_ms_ - *peer.chunk_ms < gap_ms;
+}
+
+// Returns true if w peers are serving this replica. One of them is correct, so a further request would probably only
+// put another copy on the same downlink.
+bool CatchUp::is_being_served() const {
     const auto members = std::span(peers_).first(setup_.quorum.n);
-    const auto sending = std::ranges::count_if(members, [&](const Reports& peer) {
-        return peer.is_asked && peer.chunk_ms && now_ms_ - *peer.chunk_ms < gap_ms;
-    });
-    return !setup_.crash_mode && std::cmp_greater_equal(sending, setup_.quorum.w);
+    const auto sending = std::ranges::count_if(members, [&](const Reports& peer) { return is_serving(peer); });
+    return std::cmp_greater_equal(sending, setup_.quorum.w);
+}
+
+// Returns true if the missing blocks seem to be arriving, and only the peer that was asked last has not begun to send.
+// A request for a range would then fetch them twice.
+bool CatchUp::awaits_senders() const {
+    const Reports* const last = body_rotation_.asked ? &peers_[body_rotation_.asked->value] : nullptr;
+    const auto serves = [&](const Reports& peer) { return is_serving(peer); };
+    const auto has_failed = [&](const Reports& peer) { return peer.is_asked && &peer != last && !serves(peer); };
+    return std::ranges::any_of(peers_, serves) && std::ranges::none_of(peers_, has_failed);
 }
 
 FetchRequest CatchUp::ask(Rotation& rotation, ReplicaIndex peer, Fetch what) const {
@@ -311,7 +329,8 @@ std::vector<FetchRequest> CatchUp::questions(const Position& position) {
         questions.push_back(std::move(*question));
     }
     for (const FetchRequest& request : questions) {
-        peers_[request.to.value].is_asked = true;
+        const bool only_headers = request.what.what == Fetch::What::committed && request.what.blocks_max == 0;
+        peers_[request.to.value].is_asked |= !only_headers;
     }
     for (Reports& peer : peers_) {
         peer.is_asked = peer.is_asked && !position.missing.empty();
@@ -334,11 +353,18 @@ std::vector<FetchRequest> CatchUp::follow_up(const Position& position) {
 
 void CatchUp::entered(const NewView& message) {
     wanted_.clear();
-    flow_ = {};
     new_view_rotation_.asked.reset();
     body_rotation_.asked.reset();
     buffer_.drop_proposals_above(message.base.block.height);
     needs_base(message);
+    // The proposal that is still arriving is probably a missing block, so it counts as the response to a first request.
+    if (flow_.has_chunks(now_ms_) && !setup_.crash_mode && setup_.rules.has("N10-arrives")) {
+        body_rotation_ = {body_rotation_.turn, proposer_, now_ms_, now_ms_, 0};
+        peers_[proposer_.value].is_asked = true;
+        std::stable_partition(base_reporters_.begin(), base_reporters_.end(),
+                              [&](ReplicaIndex reporter) { return reporter == proposer_; });
+    }
+    flow_ = {};
 }
 
 void CatchUp::needs_base(const NewView& message) {
@@ -411,6 +437,20 @@ void CatchUp::answered(ReplicaIndex from, const Blocks& message, const Position&
     }
     ranges_.answered(from, message, may_be_by_id, demand(position));
     has_news_ = true;
+}
+
+// The block is buffered like a block from a response, because its ID may not be known yet as an ancestor of the base.
+void CatchUp::heard_late(ReplicaIndex from, const BlockPtr& block, const Position& position) {
+    const Header& header = block->header;
+    const bool was_arriving = header.view == position.entered && from == proposer_ && flow_.has_chunks(now_ms_);
+    const bool below_base = !position.missing.empty() && header.height <= position.missing.front().height;
+    if (was_arriving) {
+        flow_.completed();
+    }
+    if (was_arriving || (below_base && peers_[from.value].is_asked)) {
+        committed(position.now.committed);
+        buffer_.add_proposal(block, false);
+    }
 }
 
 void CatchUp::committed(Height height) {

@@ -89,6 +89,9 @@ class CatchUp {
     // Buffers the blocks of a verified response. `known` finds the blocks that this replica already has.
     void answered(ReplicaIndex from, const Blocks& message, const Position& position,
                   const FetchedBlocks::Lookup& known);
+    // Buffers a proposal of a view that this replica has left, if it was arriving at that time, or if it may be a
+    // missing block and `from` was asked for missing blocks.
+    void heard_late(ReplicaIndex from, const BlockPtr& block, const Position& position);
     [[nodiscard]] const FetchedBlocks& buffer() const { return buffer_; }
     // Drops the buffered blocks up to the committed height.
     void committed(Height height);
@@ -119,7 +122,7 @@ class CatchUp {
         Heartbeat waiting;                      // The latest report at the time `aged_ms_`.
         Heartbeat aged;                         // The report that was waiting before that.
         std::optional<std::uint64_t> chunk_ms;  // When a chunk of a large message other than a relay last arrived.
-        bool is_asked = false;                  // True if the peer got a request since blocks became missing.
+        bool is_asked = false;  // True if the peer was asked for more than headers since blocks became missing.
     };
     // The last request of a kind that goes to one peer at a time, in round-robin order. Each kind has its own order, so
     // a Byzantine peer that manages to be chosen for one kind cannot influence the choice for the others.
@@ -141,7 +144,9 @@ class CatchUp {
     template <class Ahead>
     [[nodiscard]] std::optional<ReplicaIndex> next_peer(Rotation& rotation, const Ahead& ahead) const;
     [[nodiscard]] bool is_due(const Rotation& rotation, std::uint64_t interval_ms, std::uint64_t earned_ms_max) const;
+    [[nodiscard]] bool is_serving(const Reports& peer) const;
     [[nodiscard]] bool is_being_served() const;
+    [[nodiscard]] bool awaits_senders() const;
     [[nodiscard]] FetchRequest ask(Rotation& rotation, ReplicaIndex peer, Fetch what) const;
     [[nodiscard]] std::optional<ReplicaIndex> next_body_source();
     [[nodiscard]] Fetch want_bodies(const std::vector<BlockRef>& missing);
@@ -156,6 +161,7 @@ class CatchUp {
     Height awaited_;
     std::uint64_t awaited_ms_ = 0;
     ProposalFlow flow_;
+    ReplicaIndex proposer_;  // The sender of the chunks that `flow_` has recorded.
     FetchedBlocks buffer_;
     RangeScheduler ranges_;
     bool has_news_ = false;

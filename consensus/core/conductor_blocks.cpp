@@ -121,7 +121,11 @@ void Core::Conductor::on_propose(ReplicaIndex from, const Propose& message) {
     examine_block(message.block);
     view_changes_.proposed_early(view, message.block->ref(), wall_ms_);
     if ((view != voter_.entered() || !voter_.in_view()) && setup_.rules.has("V1")) {
-        return;  // Ignore proposals of other views. Only a NEW-VIEW can make this replica enter another view.
+        // Only a NEW-VIEW can make this replica enter another view, but its view may build on a late proposal (N10).
+        if (view <= voter_.entered()) {
+            catch_up_.heard_late(from, message.block, position());
+        }
+        return;
     }
     heard_from_primary(view);
     catch_up_.heard(from, message);

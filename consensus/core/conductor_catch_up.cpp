@@ -42,7 +42,7 @@ CatchUp::Position Core::Conductor::position() const {
     position.missing_header = checkpoints_.missing_header(chain_.committed().height);
     position.unsynced = journal_.under_way();
     position.last_commit = pacemaker_.last_commit();
-    position.timeout_ms = setup_.ms_of(pacemaker_.progress_ticks(voter_.entered()));
+    position.timeout_ms = setup_.ms_of(pacemaker_.current_progress_ticks(voter_.entered()));
     position.missing = setup_.is_guest() ? std::vector<BlockRef>() : missing_bodies();
     return position;
 }

@@ -9,7 +9,8 @@
 namespace loyal::consensus {
 namespace {
 
-constexpr std::uint64_t trial_ms = 5'000;  // A primary that works for this long has passed its trial (L3).
+constexpr std::uint64_t trial_ms = 5'000;      // A primary that works for this long has passed its trial (L3).
+constexpr std::uint8_t fragments_version = 6;  // A peer that supports this feature version fragments large messages.
 
 }  // namespace
 
@@ -260,7 +261,10 @@ void Core::Conductor::on_transfer(const Transfer& transfer) {
         catch_up_.receives_proposal(from, transfer.bytes);
     } else {
         // Release 0.2.0 sends no fragments, so its relays are reported as possible proposals.
-        const bool may_be_relay = transfer.is_relay || (transfer.is_proposal && setup_.leads(voter_.entered()));
+        const auto member = setup_.members.find(from);
+        const bool is_ambiguous =
+            transfer.is_proposal && !(member && feature_versions_.knows(*member, fragments_version));
+        const bool may_be_relay = transfer.is_relay || (is_ambiguous && setup_.leads(voter_.entered()));
         catch_up_.receives_response(from, transfer.bytes, may_be_relay);
     }
     if (voter_.in_view() && from == voter_.primary() && setup_.rules.has("T1-transfer")) {

@@ -114,6 +114,10 @@ std::uint64_t Pacemaker::first_progress_ticks(View view) const {
     return std::max<std::uint64_t>(1, setup_.ticks_of(std::min(grown_ms, progress_ms(view))));
 }
 
+std::uint64_t Pacemaker::current_progress_ticks(View view) const {
+    return committed_in_view_ ? progress_ticks(view) : first_progress_ticks(view);
+}
+
 std::uint64_t Pacemaker::transfer_ticks(std::uint64_t bytes) const {
     return bytes / distances_.expected_bytes_per_ms(primary_) / setup_.options.tick_ms;
 }
@@ -424,14 +428,18 @@ bool Pacemaker::silent_primary(View view, std::uint64_t tick) const {
 }
 
 // Returns true if the primary was given an envelope (C2) and has not proposed it within the normal ordering latency
-// (T3). A steady stream of relays, which any client can cause, does not count as a backlog.
-bool Pacemaker::has_backlog(const ViewFacts& facts, std::uint64_t tick) const {
+// (T3). A steady stream of relays, which any client can cause, does not count as a backlog, and neither does the time
+// that large relays need to reach the primary.
+bool Pacemaker::has_backlog(const ViewFacts& facts, std::uint64_t tick) {
     if (!facts.left_out_since) {
         return false;
     }
     const std::uint64_t normal_ms = primaries_.normal_latency_ms(setup_.primary_of(facts.view));
     const std::uint64_t waited_ms = setup_.ms_of(ticks_waited(*facts.left_out_since, tick));
-    return waited_ms - transfer_ms(*facts.left_out_since, waited_ms) > normal_ms + allowance_ms() ||
+    const std::uint64_t relay_ms =
+        std::min(facts.relayed_bytes, limits::envelope_bytes_max) / distances_.shared_bytes_per_ms(primary_);
+    return is_overdue(waited_ms - transfer_ms(*facts.left_out_since, waited_ms), normal_ms + allowance_ms() + 1,
+                      relay_ms) ||
            !setup_.rules.has("T3-backlog");
 }
 
@@ -470,7 +478,7 @@ void Pacemaker::start_progress(View view, std::uint64_t tick) {
 // maximum extension from the start, because it gets no signal while its own large block is still being sent. That does
 // not hurt liveness: the correct backup replicas alone are enough for a view change.
 void Pacemaker::extend_progress(View view) {
-    const std::uint64_t patience = committed_in_view_ ? progress_ticks(view) : first_progress_ticks(view);
+    const std::uint64_t patience = current_progress_ticks(view);
     const bool leads = setup_.leads(view) && !setup_.crash_mode && setup_.rules.has("T1-leader");
     progress_patience_ =
         std::max(progress_patience_, setup_.rules.has("L2-transfer") ? patience : progress_ticks(view));

@@ -137,6 +137,8 @@ class Pacemaker {
     // Returns the progress timeout in ticks: how long the primary of `view` may go without a commit while work is
     // pending.
     [[nodiscard]] std::uint64_t progress_ticks(View view) const;
+    // Returns the same, or the shorter timeout that applies until the view's first commit (L2).
+    [[nodiscard]] std::uint64_t current_progress_ticks(View view) const;
     // Returns the time that the timeouts allow for the votes on one block, or 0 if the cluster is fast (T8).
     [[nodiscard]] std::uint64_t allowance_ms() const;
     // Returns the time that this replica's disk needs for both voting rounds, or 0 if the disk is fast (T8).
@@ -186,7 +188,7 @@ class Pacemaker {
     void extend_progress(View view);
     [[nodiscard]] bool silent_primary(View view, std::uint64_t tick) const;
     [[nodiscard]] std::uint64_t ticks_waited(std::uint64_t since, std::uint64_t tick) const;
-    [[nodiscard]] bool has_backlog(const ViewFacts& facts, std::uint64_t tick) const;
+    [[nodiscard]] bool has_backlog(const ViewFacts& facts, std::uint64_t tick);
     [[nodiscard]] const char* slow_primary(const ViewFacts& facts, std::uint64_t tick);
     [[nodiscard]] const char* no_progress(const ViewFacts& facts, std::uint64_t tick);
     [[nodiscard]] bool tenure_over(std::uint64_t blocks, std::uint64_t grace_percent, std::uint64_t tick) const;

@@ -291,7 +291,10 @@ TEST_F(GeographyTest, seeds_that_once_replaced_a_correct_primary_or_sent_blocks_
         {21, "a gap was requested from a peer that had just crashed"},
         {5'639, "an announced block was fetched before its first chunk"},
         {6'658, "the base was requested from peers that lacked it"},
-        {22'041, "a restarted replica timed out before it knew a distance"}};
+        {22'041, "a restarted replica timed out before it knew a distance"},
+        {779'011'855, "the new primary discarded a late proposal, and fetched it by ID and by range"},
+        {779'019'223, "large relays on their way to the primary counted as a backlog"},
+        {779'044'255, "two slow replicas fetched a block that the previous primary was still sending"}};
     for (const auto& [seed, cause] : seeds) {
         Reduction run;
         run.mix.geography = Mix::geography_some;

@@ -528,6 +528,74 @@ TEST_F(CatchUpAlone, a_block_is_not_requested_by_id_again_while_w_peers_are_send
     EXPECT_EQ(requests(View(4), {2, 3}), 0U);
 }
 
+// Replica 1 led view 1, and keeps sending chunks in view 2. The other peers never respond.
+TEST_F(CatchUpAlone, the_previous_primary_gets_one_turn_to_finish_its_proposal) {
+    const ReplicaIndex previous(1);
+    (void)catch_up.questions(at(5, 5, 100));
+    for (std::uint16_t peer = 1; peer <= 3; ++peer) {
+        distances.add_round_trip(ReplicaIndex(peer), 1'000, 100);
+        hear(peer, 6);
+    }
+    catch_up.receives_proposal(previous, 16'384);
+    NewView start;
+    start.view = View(2);
+    catch_up.entered(start);
+    std::map<Fetch::What, std::uint64_t> first_ms;
+    for (std::uint64_t tick = 101; tick < 200; ++tick) {
+        catch_up.receives_response(previous, 100'000);
+        CatchUp::Position position = at(5, 5, tick);
+        position.entered = start.view;
+        position.timeout_ms = 400;
+        position.missing = {{Height(6), crypto::digest_of("test", view_of("base"))}};
+        for (const FetchRequest& request : catch_up.questions(position)) {
+            if (request.what.what == Fetch::What::by_id || request.what.blocks_max > 0) {
+                first_ms.emplace(request.what.what, setup.ms_of(tick - 100));
+            }
+        }
+    }
+    ASSERT_EQ(first_ms.size(), 2U);
+    EXPECT_GE(first_ms[Fetch::What::by_id], 100U);
+    EXPECT_LE(first_ms[Fetch::What::by_id], 200U) << "padding earns less than half of the timeout";
+    EXPECT_GT(first_ms[Fetch::What::committed], first_ms[Fetch::What::by_id]);
+    EXPECT_LT(first_ms[Fetch::What::committed], 400U);
+}
+
+// The messages may be padding and proposals, and the peers may have evicted the missing block.
+TEST_F(CatchUpAlone, endless_messages_from_all_peers_do_not_postpone_a_range_for_long) {
+    std::optional<std::uint64_t> range_ms;
+    for (std::uint64_t tick = 100; tick < 500 && !range_ms; ++tick) {
+        CatchUp::Position position = at(5, 5, tick);
+        position.missing = {{Height(6), crypto::digest_of("test", view_of("base"))}};
+        for (std::uint16_t peer = 1; peer <= 3; ++peer) {
+            distances.add_round_trip(ReplicaIndex(peer), 1'000, tick);
+            hear(peer, tick < 150 ? 5 : 9);
+            catch_up.receives_response(ReplicaIndex(peer), 16'384);
+        }
+        for (const FetchRequest& request : catch_up.questions(position)) {
+            if (request.what.what == Fetch::What::committed && request.what.blocks_max > 0) {
+                range_ms = setup.ms_of(tick - 150);
+            }
+        }
+    }
+    ASSERT_TRUE(range_ms);
+    EXPECT_GT(*range_ms, 1'000U);
+}
+
+TEST_F(CatchUpAlone, a_late_proposal_is_kept_only_from_a_peer_that_was_asked_and_only_up_to_the_base) {
+    CatchUp::Position position = at(5, 5, 100);
+    position.missing = {{Height(7), crypto::digest_of("test", view_of("base"))}};
+    const std::vector<FetchRequest> requests = catch_up.questions(position);
+    ASSERT_EQ(requests.size(), 1U);
+    const auto is_kept = [&](ReplicaIndex from, std::uint64_t height) {
+        const BlockRef parent{Height(height - 1), {}};
+        catch_up.heard_late(from, keys.block(from.value, View(from.value), parent, Hlc(1, 0), "late"), position);
+        return catch_up.buffer().proposal(Height(height)) != nullptr;
+    };
+    EXPECT_FALSE(is_kept(requests[0].to.next(), 6));
+    EXPECT_FALSE(is_kept(requests[0].to, 8));
+    EXPECT_TRUE(is_kept(requests[0].to, 6));
+}
+
 TEST_F(CatchUpAlone, endless_proposals_do_not_postpone_committed_blocks_for_long) {
     (void)catch_up.questions(at(5, 5, 99));
     hear(1, 9);
