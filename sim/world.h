@@ -369,12 +369,9 @@ class World final : private ClientWorld {
     Endurance endurance_;
     struct LoneClock {
         Host* host = nullptr;
-        // Height of the committed chain when the host was restarted without the wall-clock time that it had saved on
-        // disk.
-        consensus::Height since;
-        // Number of new blocks that the host has executed since it lost its saved wall-clock time. Only blocks from
-        // which it can relearn the time count: those whose timestamp is a fresh clock reading (with a logical counter
-        // of 0).
+        TimeUs since = 0;  // When the host last started.
+        // Number of blocks that the host has executed, and from which it can relearn the time (H4): they were proposed
+        // after it started, and their timestamp is a fresh clock reading (with a logical counter of 0).
         std::uint64_t blocks = 0;
     };
     // The last replica that was restarted without the wall-clock time that it had saved on disk. The simulation checks

@@ -272,7 +272,7 @@ void World::forget_clock(Host& victim) {
         return &host != lone_clock_->host && agree(host, *lone_clock_->host, 3 * precision_us + commit_us);
     };
     if (std::ranges::all_of(hosts_, [&](Host& host) { return agree(host, victim, 3 * precision_us); })) {
-        lone_clock_ = {&victim, chain_.height()};
+        lone_clock_ = {&victim, now()};
         victim.process.crash();
         victim.process.forget_clock();
         victim.start();

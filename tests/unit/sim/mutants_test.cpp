@@ -119,9 +119,11 @@ INSTANTIATE_TEST_SUITE_P(LateCrash, FoundSeeds, ::testing::Values(FoundSeed{5'67
 // The simulator's own: an operation with long keys was larger than the whole pool of the scenario.
 INSTANTIATE_TEST_SUITE_P(SmallPool, FoundSeeds, ::testing::Values(FoundSeed{772'000'905, MixKind::ordinary, false}));
 
-// The simulator's own: it expected a restarted replica to learn the time from the blocks that it executed again.
+// The simulator's own: it expected a restarted replica to learn the time from blocks that were proposed before the
+// restart (H4).
 INSTANTIATE_TEST_SUITE_P(RestartedLoneClock, FoundSeeds,
-                         ::testing::Values(FoundSeed{777'021'581, MixKind::ordinary, false, Mix::geography_some}));
+                         ::testing::Values(FoundSeed{777'021'581, MixKind::ordinary, false, Mix::geography_some},
+                                           FoundSeed{780'013'105, MixKind::ordinary, false, Mix::geography_some}));
 
 // The simulator's own: it expected a paused replica to keep counting a client's silence.
 INSTANTIATE_TEST_SUITE_P(SilenceDuringPause, FoundSeeds,
