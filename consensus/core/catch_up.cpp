@@ -222,6 +222,7 @@ RangeScheduler::Demand CatchUp::demand(const Position& position) const {
     wanted.horizon = std::max({reported, buffer_.top(), newest});
     wanted.primary = setup_.is_guest() ? std::nullopt : std::optional(setup_.primary_of(position.entered));
     wanted.pause_ms = patience_ms(position) / (position.gap ? gaps_per_heartbeat : 1);
+    wanted.timeout_ms = position.timeout_ms;
     const bool may_wait = !is_stale(position);
     const bool is_served = is_being_served() || awaits_senders();
     for (const Reports& peer : peers_) {

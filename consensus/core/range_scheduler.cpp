@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <limits>
 #include <tuple>
 
 #include "base/assert.h"
@@ -237,12 +238,15 @@ bool RangeScheduler::replace_slow_sources(const Demand& demand) {
                                        return &other != &source && offered_by(other, request->kind, demand) >= from &&
                                               !other.is_avoided(demand.now_ms);
                                    });
+        // The view may need this replica's vote for the newest blocks, and one pause can inflate every round trip.
+        const bool is_urgent = request->kind == Kind::bodies && demand.horizon <= from.plus(2 * setup_.window);
+        const std::uint64_t wait_ms_max = is_urgent ? demand.timeout_ms / 2 : std::numeric_limits<std::uint64_t>::max();
         const auto outruns = [&](const BlockSource& other) {
             return other.outstanding() == 0 && other.is_ready(request->kind, demand.now_ms) &&
                    offered_by(other, request->kind, demand) >= from &&
                    (takes_avoided || !other.is_avoided(demand.now_ms)) &&
                    (other.peer() != demand.primary || !spares_primary(from, request->kind, demand, &source)) &&
-                   source.is_outrun_by(other, sharing, demand.now_ms);
+                   source.is_outrun_by(other, sharing, wait_ms_max, demand.now_ms);
         };
         if (std::any_of(sources_.begin(), sources_.end(), outruns)) {
             source.give_up(demand.now_ms);

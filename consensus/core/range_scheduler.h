@@ -36,7 +36,8 @@ class RangeScheduler {
         Height horizon;
         std::vector<Offer> offers;  // By replica index.
         std::optional<ReplicaIndex> primary;
-        std::uint64_t pause_ms = 0;  // The time before a peer is asked again after a response of little use.
+        std::uint64_t pause_ms = 0;    // The time before a peer is asked again after a response of little use.
+        std::uint64_t timeout_ms = 0;  // The current progress timeout of the view.
     };
 
     // Returns the requests that are due.

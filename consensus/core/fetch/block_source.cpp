@@ -215,7 +215,8 @@ std::uint64_t BlockSource::lost_after_ms() const {
 }
 
 // This peer can inflate its own estimates, so both limits are bounded by the estimates of the other peer.
-bool BlockSource::is_outrun_by(const BlockSource& other, std::size_t busy, std::uint64_t now_ms) const {
+bool BlockSource::is_outrun_by(const BlockSource& other, std::size_t busy, std::uint64_t wait_ms_max,
+                               std::uint64_t now_ms) const {
     const RangeRequest* request = oldest();
     if (request == nullptr || request->kind == RangeRequest::Kind::probe) {
         return false;
@@ -223,8 +224,11 @@ bool BlockSource::is_outrun_by(const BlockSource& other, std::size_t busy, std::
     const std::uint64_t others_ms = other.is_measured() ? other.overdue_ms() : source_round_trip_ms_max / 4;
     // The first estimates have a large deviation, and twice that would outlast the progress timeout of the view.
     const std::uint64_t usual_ms = std::max(latency_.smoothed_us(), connection_.smoothed_us()) / 1'000;
+    // The caller's limit ignores the distances until probes have measured them.
+    const std::uint64_t limit_ms = other.connection_.has_round_trip() ? wait_ms_max : 8 * others_ms;
     const std::uint64_t latency_ms =
-        settings_.heartbeat_ms + std::min({2 * overdue_ms(), 8 * others_ms, 3 * usual_ms + settings_.heartbeat_ms});
+        settings_.heartbeat_ms +
+        std::min({2 * overdue_ms(), 8 * others_ms, 3 * usual_ms + settings_.heartbeat_ms, limit_ms});
     const std::uint64_t bytes =
         std::max(request->bytes, std::min<std::uint64_t>(arrived_bytes_.value_or(0), limits::body_bytes_target));
     const std::uint64_t whole_ms = latency_ms + grace_ms() + (2 + busy) * bytes / other.bytes_per_ms_;

@@ -76,8 +76,9 @@ class BlockSource {
     [[nodiscard]] std::uint64_t asked_ms() const { return asked_ms_; }
     [[nodiscard]] std::uint64_t heard_ms() const { return heard_ms_; }
     // Returns true if the oldest request has taken much longer than the idle peer `other` would need. `busy` peers
-    // share this replica's downlink.
-    [[nodiscard]] bool is_outrun_by(const BlockSource& other, std::size_t busy, std::uint64_t now_ms) const;
+    // share this replica's downlink. The round trip counts for at most `wait_ms_max`.
+    [[nodiscard]] bool is_outrun_by(const BlockSource& other, std::size_t busy, std::uint64_t wait_ms_max,
+                                    std::uint64_t now_ms) const;
 
     // The size of the bodies that one request asks for, unless a single block is larger.
     static constexpr std::uint64_t request_bytes = 512U << 10U;

@@ -405,6 +405,7 @@ class CatchUpAlone : public PartAlone {
         position.now = {Height(committed), Height(executed), tick};
         position.prepared = Height(committed);
         position.in_view = position.base_ready = true;
+        position.timeout_ms = 400;
         return position;
     }
     void hear(std::uint16_t peer, std::uint64_t committed) {
@@ -493,11 +494,26 @@ TEST_F(CatchUpAlone, the_only_peer_that_is_not_avoided_cannot_hold_a_range_by_tr
     EXPECT_LE(setup.ms_of(*taken_away - *given), 5'000U);
 }
 
+TEST_F(CatchUpAlone, a_silent_peer_loses_the_newest_range_in_time_even_if_pauses_inflated_all_round_trips) {
+    for (std::uint16_t peer = 1; peer <= 3; ++peer) {
+        distances.add_round_trip(ReplicaIndex(peer), 1'000, 100);
+        distances.add_round_trip(ReplicaIndex(peer), 2'000'000, 100);
+        hear(peer, peer == 1 ? 10'000 : 6);  // One peer reports a false height.
+    }
+    std::vector<std::uint64_t> asked_ms;
+    for (std::uint64_t tick = 100; tick < 1'000; ++tick) {
+        if (!catch_up.questions(at(5, 5, tick)).empty()) {
+            asked_ms.push_back(setup.ms_of(tick));
+        }
+    }
+    ASSERT_GE(asked_ms.size(), 2U);
+    EXPECT_LT(asked_ms[1] - asked_ms[0], 400U);
+}
+
 TEST_F(CatchUpAlone, padding_does_not_outlast_the_timeout_of_the_view) {
     std::size_t asked = 0;
     for (std::uint64_t tick = 100; tick < 140; ++tick) {
         CatchUp::Position position = at(5, 5, tick);
-        position.timeout_ms = 400;
         position.missing = {{Height(6), crypto::digest_of("test", view_of("base"))}};
         asked += catch_up.questions(position).size();
         catch_up.receives_response(ReplicaIndex(1), 100'000);
@@ -545,7 +561,6 @@ TEST_F(CatchUpAlone, the_previous_primary_gets_one_turn_to_finish_its_proposal) 
         catch_up.receives_response(previous, 100'000);
         CatchUp::Position position = at(5, 5, tick);
         position.entered = start.view;
-        position.timeout_ms = 400;
         position.missing = {{Height(6), crypto::digest_of("test", view_of("base"))}};
         for (const FetchRequest& request : catch_up.questions(position)) {
             if (request.what.what == Fetch::What::by_id || request.what.blocks_max > 0) {
