@@ -271,8 +271,8 @@ void Link::decrypt() {
         channel_.shrink();
         stop_receiving_large();
     } else if (limits_.is_between_replicas && up_ && !closed_) {
-        if (const auto arrival = receiver_.read(frames_, channel_.buffered_bytes(), read_at_us_)) {
-            events_.grows(*this, *arrival);
+        for (const Arrival& arrival : receiver_.read(frames_, channel_.buffered_bytes(), read_at_us_)) {
+            events_.grows(*this, arrival);
         }
     }
 }

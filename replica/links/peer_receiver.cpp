@@ -18,8 +18,7 @@ constexpr std::size_t fragment_overhead_bytes =
 
 }  // namespace
 
-std::optional<Arrival> PeerReceiver::read(std::vector<Bytes>& frames, std::size_t buffered_bytes,
-                                          std::uint64_t now_us) {
+std::vector<Arrival> PeerReceiver::read(std::vector<Bytes>& frames, std::size_t buffered_bytes, std::uint64_t now_us) {
     if (!frames.empty()) {
         finish(meters_[unfragmented_meter], frames.front().size(), now_us);
     }
@@ -37,7 +36,7 @@ std::optional<Arrival> PeerReceiver::read(std::vector<Bytes>& frames, std::size_
             measure(meter, now_us);
         }
     }
-    return next_report();
+    return take_reports();
 }
 
 // Only the first control frame is examined. Other classes end with bytes that a client chooses, and a client could make
@@ -102,18 +101,17 @@ void PeerReceiver::finish(Meter& meter, std::size_t frame_bytes, std::uint64_t n
     meter.message = {};
 }
 
-std::optional<Arrival> PeerReceiver::next_report() {
-    for (std::size_t i = 1; i <= meters_.size(); ++i) {
-        const std::size_t index = (last_reported_ + i) % meters_.size();
+std::vector<Arrival> PeerReceiver::take_reports() {
+    std::vector<Arrival> reports;
+    for (std::size_t index = 0; index < meters_.size(); ++index) {
         if (auto arrival = std::exchange(meters_[index].unreported, std::nullopt)) {
             // The content of an unfragmented frame is unknown until it is complete and decrypted.
             arrival->is_proposal = index == proposal_meter || index == unfragmented_meter;
             arrival->is_relay = index == relay_meter;
-            last_reported_ = index;
-            return arrival;
+            reports.push_back(*arrival);
         }
     }
-    return std::nullopt;
+    return reports;
 }
 
 void PeerReceiver::was_paused_for(std::uint64_t elapsed_us) {

@@ -30,9 +30,10 @@ class PeerReceiver {
     // how much of the next one has arrived. On return, `frames` holds whole messages only, except that an invalid
     // fragment stays in it, so that it fails to decode and counts against the peer like any invalid message.
     //
-    // Returns the progress of at most one large message. If several advanced, later calls report the others.
-    [[nodiscard]] std::optional<Arrival> read(std::vector<Bytes>& frames, std::size_t buffered_bytes,
-                                              std::uint64_t now_us);
+    // Returns the progress of the large messages, at most once per send class. The caller must report it before the
+    // frames, or the core would take it for the start of another message.
+    [[nodiscard]] std::vector<Arrival> read(std::vector<Bytes>& frames, std::size_t buffered_bytes,
+                                            std::uint64_t now_us);
     // Excludes a period in which this replica did not read from the socket from all transfer times.
     void was_paused_for(std::uint64_t elapsed_us);
 
@@ -57,12 +58,11 @@ class PeerReceiver {
     [[nodiscard]] bool reassemble(Bytes& frame, std::uint64_t now_us);
     static void measure(Meter& meter, std::uint64_t now_us);
     static void finish(Meter& meter, std::size_t frame_bytes, std::uint64_t now_us);
-    [[nodiscard]] std::optional<Arrival> next_report();
+    [[nodiscard]] std::vector<Arrival> take_reports();
 
     wire::Reassembler reassembler_;
     // One meter per send class. That of the control class, which has no fragments, measures unfragmented frames.
     std::array<Meter, wire::send_classes> meters_;
-    std::size_t last_reported_ = 0;
     bool has_seen_control_ = false;
     bool accepts_fragments_ = false;
     std::uint64_t process_id_ = 0;

@@ -1,8 +1,31 @@
 #include "sim/devices/network.h"
 
+#include <deque>
+#include <memory>
+
 #include "base/limits.h"
 
 namespace loyal::sim {
+namespace {
+
+// The fragments of one message that have been transmitted, but have not arrived yet.
+struct FragmentsInFlight {
+    void arrive(bool is_blocked) {
+        if (reports.empty()) {
+            return;
+        }
+        const auto [bytes, elapsed] = reports.front();
+        reports.pop_front();
+        if (!is_blocked) {
+            progress(bytes, elapsed);
+        }
+    }
+
+    Progress progress;
+    std::deque<std::pair<std::size_t, TimeUs>> reports = {};
+};
+
+}  // namespace
 
 void Network::set_geography(const faults::Geography& geography, std::vector<std::size_t> sites) {
     std::vector<std::uint64_t> rates(*std::max_element(sites.begin(), sites.end()) + 1);
@@ -51,20 +74,26 @@ void Network::transmit(ProcessIndex from, ProcessIndex to, Deliver deliver, Payl
     if (crosses_sites(from, to)) {
         route.sites = {sites_[from], sites_[to]};
     }
-    Progress progress = payload.bytes > Bandwidth::fragment_bytes ? std::move(payload.progress) : nullptr;
+    std::shared_ptr<FragmentsInFlight> fragments;
+    if (payload.bytes > Bandwidth::fragment_bytes && payload.progress) {
+        fragments = std::make_shared<FragmentsInFlight>(FragmentsInFlight{std::move(payload.progress)});
+        // Even if the network reorders, a receiver has all fragments before it has the message.
+        deliver = [fragments, deliver = std::move(deliver)](const Arrival& arrival) {
+            while (!fragments->reports.empty()) {
+                fragments->arrive(false);
+            }
+            deliver(arrival);
+        };
+    }
     bandwidth_.send({from, to}, route, payload.kind, payload.bytes, std::move(payload.unique),
-                    [this, from, to, deliver = std::move(deliver), progress = std::move(progress),
-                     previous = std::optional<TimeUs>()](std::size_t bytes, bool is_last) mutable {
-                        if (progress) {
+                    [this, from, to, deliver = std::move(deliver), fragments, previous = std::optional<TimeUs>()](
+                        std::size_t bytes, bool is_last) mutable {
+                        if (fragments) {
                             const TimeUs at = arrival_time(link(from, to));
-                            const std::size_t timed_bytes = previous ? bytes : 0;
-                            const TimeUs elapsed = at - std::min(at, previous.value_or(at));
+                            fragments->reports.emplace_back(previous ? bytes : 0,
+                                                            at - std::min(at, previous.value_or(at)));
                             previous = at;
-                            scheduler_.at(at, [this, from, to, progress, timed_bytes, elapsed] {
-                                if (!blocked(from, to)) {
-                                    progress(timed_bytes, elapsed);
-                                }
-                            });
+                            scheduler_.at(at, [this, from, to, fragments] { fragments->arrive(blocked(from, to)); });
                         }
                         if (is_last) {
                             propagate(from, to, deliver);

@@ -40,6 +40,21 @@ class GeographyNetworkTest : public ::testing::Test {
     std::map<std::string, double> arrival_ms_;
 };
 
+TEST_F(GeographyNetworkTest, a_message_does_not_overtake_its_own_fragments) {
+    network_.set_quality({.delay_min_us = 0, .delay_spread_us = 100 * ms, .ordered = false});
+    std::vector<std::size_t> fragments(20);
+    for (std::size_t i = 0; i < fragments.size(); ++i) {
+        const auto count = [&, i](std::size_t, TimeUs) {
+            EXPECT_FALSE(arrival_ms_.contains(std::to_string(i)));
+            ++fragments[i];
+        };
+        send(std::to_string(i), 0, 1, {3 * Bandwidth::fragment_bytes, SendClass::relay, count});
+    }
+    run();
+    EXPECT_EQ(arrival_ms_.size(), fragments.size());
+    EXPECT_THAT(fragments, testing::Each(3U));
+}
+
 TEST_F(GeographyNetworkTest, a_site_shares_its_uplink_but_does_not_use_it_locally) {
     send("replica", 0, 1, {megabyte});
     send("client", 3, 2, {megabyte});

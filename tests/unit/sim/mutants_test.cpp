@@ -110,6 +110,9 @@ INSTANTIATE_TEST_SUITE_P(VotesForHeldProposal, FoundSeeds,
 // N10: pauses had inflated all round trips, so a Byzantine peer kept the newest range for longer than the view lasted.
 INSTANTIATE_TEST_SUITE_P(InflatedRoundTrips, FoundSeeds,
                          ::testing::Values(FoundSeed{781'013'688, MixKind::ordinary, false, Mix::geography_some}));
+// N10: a fragment was reported after its proposal, so the replica waited for another proposal and did not fetch it.
+INSTANTIATE_TEST_SUITE_P(LateFragment, FoundSeeds,
+                         ::testing::Values(FoundSeed{781'001'020, MixKind::ordinary, false, Mix::geography_some}));
 
 // P1, S6: of the two who answered an ordered read in full one was dead, and the other's transfer waited for it.
 INSTANTIATE_TEST_SUITE_P(DeadPeer, FoundSeeds, ::testing::Values(FoundSeed{2'027'867, MixKind::steady}));

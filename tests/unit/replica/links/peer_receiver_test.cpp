@@ -12,11 +12,12 @@ namespace {
 
 class PeerReceiverTest : public ::testing::Test {
  protected:
-    // Feeds one read, and keeps the frames that it delivers.
+    // Feeds one read that advances at most one large message, and keeps the frames that it delivers.
     std::optional<Arrival> read(std::vector<Bytes> frames, std::uint64_t now_us = 0, std::size_t buffered = 0) {
-        const auto arrival = receiver_.read(frames, buffered, now_us);
+        const std::vector<Arrival> arrivals = receiver_.read(frames, buffered, now_us);
+        EXPECT_LE(arrivals.size(), 1U);
         delivered_.insert(delivered_.end(), frames.begin(), frames.end());
-        return arrival;
+        return arrivals.empty() ? std::nullopt : std::optional(arrivals.front());
     }
     static Bytes with_offer(Tag tag, const Bytes& field = {}) {
         Bytes bytes = *sample_frame(tag, 10);
@@ -149,15 +150,17 @@ TEST_F(PeerReceiverTest, distinguishes_relays_from_responses) {
     }
 }
 
-TEST_F(PeerReceiverTest, interleaved_messages_are_reported_separately_and_completely) {
+TEST_F(PeerReceiverTest, interleaved_messages_are_reported_separately_and_completely_before_they_are_delivered) {
     const auto proposal = fragments_of(sample_frame(Tag::proposal, 9 * wire::fragment_bytes));
     const auto probe = fragments_of(sample_frame(Tag::clock_probe, 9 * wire::fragment_bytes));
     std::array<Arrival, 2> totals;
-    for (std::size_t i = 0; i < 11; ++i) {
-        if (const auto arrival = read(i < 9 ? std::vector{proposal[i], probe[i]} : std::vector<Bytes>(), i * 100)) {
-            totals[arrival->is_proposal ? 1 : 0].bytes += arrival->bytes;
-            totals[arrival->is_proposal ? 1 : 0].elapsed_us += arrival->elapsed_us;
+    for (std::size_t i = 0; i < 9; ++i) {
+        std::vector<Bytes> frames{proposal[i], probe[i]};
+        for (const Arrival& arrival : receiver_.read(frames, 0, i * 100)) {
+            totals[arrival.is_proposal ? 1 : 0].bytes += arrival.bytes;
+            totals[arrival.is_proposal ? 1 : 0].elapsed_us += arrival.elapsed_us;
         }
+        EXPECT_EQ(frames.size(), i == 8 ? 2U : 0U);
     }
     for (const Arrival& total : totals) {
         EXPECT_EQ(total.bytes, 8 * wire::fragment_bytes);
