@@ -239,7 +239,7 @@ bool RangeScheduler::replace_slow_sources(const Demand& demand) {
                                               !other.is_avoided(demand.now_ms);
                                    });
         // The view may need this replica's vote for the newest blocks, and one pause can inflate every round trip.
-        const bool is_urgent = request->kind == Kind::bodies && demand.horizon <= from.plus(2 * setup_.window);
+        const bool is_urgent = demand.horizon <= from.plus(2 * setup_.window);
         const std::uint64_t wait_ms_max = is_urgent ? demand.timeout_ms / 2 : std::numeric_limits<std::uint64_t>::max();
         const auto outruns = [&](const BlockSource& other) {
             return other.outstanding() == 0 && other.is_ready(request->kind, demand.now_ms) &&
