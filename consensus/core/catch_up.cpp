@@ -76,7 +76,8 @@ void CatchUp::receives_proposal(ReplicaIndex primary, std::uint64_t bytes) {
     if (setup_.rules.has("N10-transit")) {
         const std::uint64_t reach_ms = distances_.reach_ms(primary);
         const std::uint64_t rate = distances_.expected_bytes_per_ms(primary);
-        const std::uint64_t first_chunk_ms = bytes == 0 ? first_chunk_bytes / bytes_per_ms(primary) : 0;
+        const std::uint64_t first_chunk_rate = distances_.is_measured() ? bytes_per_ms(primary) : rate;
+        const std::uint64_t first_chunk_ms = bytes == 0 ? first_chunk_bytes / first_chunk_rate : 0;
         flow_.receives(bytes, rate / rate_tolerance, setup_.options.heartbeat_ms + reach_ms + first_chunk_ms, reach_ms,
                        now_ms_);
     }

@@ -68,6 +68,7 @@ void Distances::combine() {
     const auto smoothed = round_trips_us(&ConnectionEstimate::smoothed_us, self);
     const std::size_t needed = setup_.quorum.q - 1;
     if (smoothed.size() >= needed) {
+        is_measured_ = true;
         quorum_ms_ = nth_smallest(smoothed, needed) / 1'000;
         quorum_least_us_ = nth_smallest(round_trips_us(&ConnectionEstimate::least_us, self), needed);
     }

@@ -36,6 +36,8 @@ class Distances {
     [[nodiscard]] std::uint64_t quorum_least_us() const { return quorum_least_us_; }
     // Returns true if the network, and not the CPU or the disk, determines how long a round of votes takes.
     [[nodiscard]] bool is_wide_area() const;
+    // Returns false until the round trips to a quorum have been measured. The network may then be local or not.
+    [[nodiscard]] bool is_measured() const { return is_measured_; }
     // Returns the round trip that timeouts on `primary` allow for. It covers a quorum that needs distant members
     // because near ones withhold their votes. A Byzantine primary and its accomplices cannot raise it.
     [[nodiscard]] std::uint64_t reach_ms(ReplicaIndex primary) const;
@@ -66,6 +68,7 @@ class Distances {
     const Setup& setup_;
     std::vector<Peer> peers_;
     std::uint64_t quorum_ms_ = 0, quorum_least_us_ = 0;
+    bool is_measured_ = false;
 };
 
 }  // namespace loyal::consensus

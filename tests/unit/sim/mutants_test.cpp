@@ -113,6 +113,9 @@ INSTANTIATE_TEST_SUITE_P(InflatedRoundTrips, FoundSeeds,
 // N10: a fragment was reported after its proposal, so the replica waited for another proposal and did not fetch it.
 INSTANTIATE_TEST_SUITE_P(LateFragment, FoundSeeds,
                          ::testing::Values(FoundSeed{781'001'020, MixKind::ordinary, false, Mix::geography_some}));
+// N10: before the distances were known, an announced block got only the time that its first chunk needs on a LAN.
+INSTANTIATE_TEST_SUITE_P(EarlyAnnouncement, FoundSeeds,
+                         ::testing::Values(FoundSeed{781'038'944, MixKind::ordinary, false, Mix::geography_some}));
 
 // P1, S6: of the two who answered an ordered read in full one was dead, and the other's transfer waited for it.
 INSTANTIATE_TEST_SUITE_P(DeadPeer, FoundSeeds, ::testing::Values(FoundSeed{2'027'867, MixKind::steady}));
