@@ -1046,6 +1046,10 @@ void SessionWrites::on_refusal(ReplicaIndex from, const wire::Refusal& refusal) 
         // cluster's time is too low, but the rejections do not show by how much.
         cluster_.clock.at_least(envelope->newest.not_after, cluster_.now_ms());
         envelope->sign_again = true;
+        // A rejection names no version, so one for a copy that is still in transit would count against the next.
+        if (envelope->holders == 0) {
+            envelope->resend_at(std::min(envelope->next_resend_ms, cluster_.now_ms() + timing_.wait_ms()));
+        }
     } else if (cluster_.quorum.fb == 0 && cluster_.refuses_writes() && envelope->refused_by_all()) {
         settle_all(*envelope,
                    not_applied("every replica that received the operation rejected it (" + envelope->refusal + ")"));

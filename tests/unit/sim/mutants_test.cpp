@@ -149,6 +149,10 @@ INSTANTIATE_TEST_SUITE_P(LearnedTwice, FoundSeeds, ::testing::Values(FoundSeed{7
 // C4: after the clocks had stepped forward, a client that only wrote never learned the new time.
 INSTANTIATE_TEST_SUITE_P(ClockStep, FoundSeeds, ::testing::Values(FoundSeed{772'029'589, MixKind::ordinary, false}));
 
+// C4: all replicas had rejected a large envelope as expired, but the client still waited for its transfer.
+INSTANTIATE_TEST_SUITE_P(ExpiredLargeEnvelope, FoundSeeds,
+                         ::testing::Values(FoundSeed{781'036'260, MixKind::ordinary, false, Mix::geography_some}));
+
 // R4: the pause after rejections by busy replicas included the time to transfer the largest result.
 INSTANTIATE_TEST_SUITE_P(BusyPause, FoundSeeds,
                          ::testing::Values(FoundSeed{772'022'482, MixKind::ordinary, false, Mix::geography_some}));
