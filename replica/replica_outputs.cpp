@@ -261,7 +261,8 @@ void Replica::read_changes(LinkId link, std::uint64_t ticket, kvstore::ChangeQue
         workers_.executor->submit(ChangesTask{*client, ticket, std::move(query), charge(link, 0, lookup_cost)});
     };
     if (const Link* target = clients_.find(link)) {
-        return scheduler_.post_result(target->payer(), std::move(read));
+        constexpr CpuTime page_cost = std::chrono::microseconds(250);  // An estimate for a full page.
+        return scheduler_.post_with_later_work(target->payer(), page_cost, std::move(read));
     }
     read();
 }

@@ -74,6 +74,11 @@ void Scheduler::post_result(const Payer& payer, Job job) {
     schedule();
 }
 
+void Scheduler::post_with_later_work(const Payer& payer, CpuTime later_work, Job job) {
+    queue_.push({payer.principal, later_work_lane}, {payer, std::move(job), later_work});
+    schedule();
+}
+
 void Scheduler::charge(const Payer& payer, CpuTime time) {
     queue_.charge({payer.principal, input_lane}, time);
     payer.account->spend(time);
@@ -102,7 +107,8 @@ void Scheduler::serve(Clock::time_point now) {
     if (now - cpu_read_at_ > cpu_reading_lasts) {
         read_cpu_clock(now);
     }
-    const Clock::time_point began = now, slice_ends = now + slice_length;
+    const Clock::time_point began = now;
+    Clock::time_point slice_ends = now + slice_length;
     while (!stopped_ && queue_.has_ready() && now < slice_ends) {
         auto [flow, task] = queue_.pop();
         if (const auto excess = flow.lane == input_lane ? excess_of(task.payer, false, now) : std::nullopt) {
@@ -114,7 +120,8 @@ void Scheduler::serve(Clock::time_point now) {
         hooks_.after_turn(flow.principal);
         const Clock::time_point turn_began = std::exchange(now, Clock::now());
         const CpuTime used = cpu_time_of_turn(now - turn_began, now);
-        queue_.charge(flow, used);
+        slice_ends -= task.later_work;
+        queue_.charge(flow, used + task.later_work);
         task.payer.account->spend(used);
     }
     if (!stopped_) {

@@ -63,6 +63,9 @@ class Scheduler {
     }
     // Queues a job that finishes work which the replica has already accepted. The caller must bound their number.
     void post_result(const Payer& payer, Job job);
+    // Like post_result(), for a job that causes about `later_work` outside the turns. That time counts for the slice
+    // and for the order of the turns, but not for the account. The party's other jobs do not wait behind these.
+    void post_with_later_work(const Payer& payer, CpuTime later_work, Job job);
     // Returns true if the job that is running may take another input.
     [[nodiscard]] bool may_continue(const Payer& payer);
     // Returns true if the party has used more CPU time than its limit allows so far.
@@ -83,10 +86,11 @@ class Scheduler {
     [[nodiscard]] const Usage& usage(std::size_t kind) const { return *usage_.at(kind); }
 
  private:
-    enum Lane : std::uint8_t { result_lane, input_lane };
+    enum Lane : std::uint8_t { result_lane, input_lane, later_work_lane };
     struct Task {
         Payer payer;
         Job job;
+        CpuTime later_work = {};
     };
     void schedule();
     void serve(Clock::time_point now);

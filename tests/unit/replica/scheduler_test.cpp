@@ -303,6 +303,22 @@ TEST_F(SchedulerTest, a_party_above_its_share_gets_its_results_but_brings_no_inp
     EXPECT_TRUE(until([&] { return ran.back() == 'i'; }));
 }
 
+TEST_F(SchedulerTest, later_work_ends_the_slice_and_does_not_hold_up_the_results_of_its_key) {
+    std::string ran;
+    SchedulerHooks marks_slices;
+    marks_slices.after_slice = [&](bool) { ran += '|'; };
+    Scheduler scheduler(loop_, marks_slices);
+    const Payer payer = scheduler.payer(key_in("d", 1));
+    for (int i = 0; i < 3; ++i) {
+        scheduler.post_with_later_work(payer, 1ms, [&] { ran += 'w'; });
+    }
+    scheduler.post_result(payer, [&] { ran += 'r'; });
+    ASSERT_TRUE(until([&] { return std::ranges::count(ran, 'w') == 3; }));
+    EXPECT_LT(ran.find('r'), ran.rfind('w'));
+    std::erase(ran, 'r');
+    EXPECT_EQ(ran.find("ww"), std::string::npos);
+}
+
 TEST_F(SchedulerTest, connections_of_one_key_take_turns_even_if_each_input_uses_up_the_share) {
     const Payer payer = scheduler_.payer(key_in("d", 1));
     ChargePtr queued;
