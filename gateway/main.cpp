@@ -278,6 +278,7 @@ void serve(const Arguments& arguments) {
     Server* running = nullptr;
     SharedState shared;
     shared.post = [&running](Backend::Task task) { running->post(std::move(task)); };
+    shared.post_after = [&running](auto delay, Backend::Task task) { running->post_after(delay, std::move(task)); };
     shared.progress_ms = duration_ms("--progress-interval", arguments.progress);
     shared.timeout_ms = own_options.timeout_ms;
     shared.etcd_version = arguments.etcd_version;

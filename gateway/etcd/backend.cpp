@@ -31,6 +31,9 @@ class ClientPort final : public ClusterPort {
                      {.timeout_ms = backend_.with_round_trips(500, 4), .exact_revision = true, .raw_values = true});
     }
     void defer(std::function<void()> task) override { backend_.hand_over(std::move(task)); }
+    void defer_for(std::chrono::milliseconds delay, std::function<void()> task) override {
+        backend_.shared.post_after(delay, std::move(task));
+    }
 
  private:
     Backend& backend_;

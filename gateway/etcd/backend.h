@@ -31,6 +31,7 @@ inline constexpr std::uint64_t only_term = 1;
 struct SharedState {
     // Schedules a task on the server's thread. It is called from the client library's threads.
     std::function<void(std::function<void()>)> post;
+    std::function<void(std::chrono::milliseconds, std::function<void()>)> post_after;  // See Server::post_after().
     Authenticator* authenticator = nullptr;  // Null if the gateway has no users.
     Members members;
     std::string etcd_version;       // The version that the gateway reports, as MAJOR.MINOR.PATCH.

@@ -1,6 +1,8 @@
 // ClusterPort is one client's access to the cluster, for the parts of the gateway that do no I/O themselves.
 #pragma once
 
+#include <chrono>
+
 #include "client/recipes/whole_range.h"
 
 namespace loyal::gateway {
@@ -19,6 +21,7 @@ class ClusterPort {
     virtual void probe(kvstore::Range range, client::OnRead done) = 0;
     // Runs `task` after the requests that have already arrived.
     virtual void defer(std::function<void()> task) = 0;
+    virtual void defer_for(std::chrono::milliseconds delay, std::function<void()> task) = 0;
 };
 
 }  // namespace loyal::gateway

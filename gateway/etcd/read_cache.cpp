@@ -17,6 +17,10 @@ constexpr Revision unreachable_revision(INT64_MAX);
 // While the large hits that clients have not received yet exceed `unsent_bytes_max`, further ones go to the cluster,
 // whose window paces them. A burst of lists would otherwise exceed the budget of the gateway's buffers.
 constexpr std::size_t large_hit_bytes = 32U << 10U, unsent_bytes_max = 64U << 20U;
+// While at least `busy_reads_min` reads of a prefix await their probes, its next batch keeps growing until a probe
+// returns. `batch_delay_max` limits the latency that this adds if the replicas are distant or slow.
+constexpr std::size_t busy_reads_min = 16;
+constexpr std::chrono::milliseconds batch_delay_max(2);
 
 // Counts a large result in `unsent` until its last key has been sent or discarded. Returns false if `unsent` is full.
 bool count_until_sent(EncodedRange& result, const std::shared_ptr<std::size_t>& unsent) {
@@ -76,6 +80,8 @@ struct ReadCache::Prefix {
     std::int64_t credit = cache_cost::admission;  // The hits' savings, less the cost of the feed and the probes.
     std::uint64_t last_used = 0;                  // The number of all hits and misses at its last read.
     std::vector<Read> batch{};                    // The reads whose probe has not been sent yet.
+    std::uint64_t batch_number = 0;               // Tells a deferred task whether its batch has already been sent.
+    std::size_t probed_reads = 0;                 // The number of reads whose probe is in flight.
 };
 
 // ---- Reads
@@ -107,7 +113,20 @@ void ReadCache::read(kvstore::Range range, client::CallOptions options, Done don
     }
     prefix->batch.push_back(std::move(read));
     if (prefix->batch.size() == 1) {
-        port_.defer([this, prefix] { send_probe(prefix); });
+        schedule_probe(prefix);
+    }
+}
+
+void ReadCache::schedule_probe(const PrefixPtr& prefix) {
+    auto send = [this, prefix, number = prefix->batch_number] {
+        if (prefix->batch_number == number) {
+            send_probe(prefix);
+        }
+    };
+    if (prefix->probed_reads < busy_reads_min) {
+        port_.defer(std::move(send));
+    } else {
+        port_.defer_for(batch_delay_max, std::move(send));
     }
 }
 
@@ -138,6 +157,7 @@ void ReadCache::read_from_cluster(Read read) {
 // check the permission and read nothing.
 void ReadCache::send_probe(const PrefixPtr& prefix) {
     std::vector<Read> batch = std::exchange(prefix->batch, {});
+    ++prefix->batch_number;
     if (!prefix->content) {
         return on_probe(*prefix, batch, {}, {});
     }
@@ -146,10 +166,18 @@ void ReadCache::send_probe(const PrefixPtr& prefix) {
         oldest = std::min(oldest, read.range.revision.value_or(oldest));
     }
     ++counters_.probes;
+    prefix->probed_reads += batch.size();
     const Bytes begin = bytes_of(prefix->text);
+    auto done = [this, prefix, batch = std::move(batch),
+                 floor = prefix->content->position()](const client::ReadResult& probe) mutable {
+        prefix->probed_reads -= batch.size();
+        if (!prefix->batch.empty()) {
+            send_probe(prefix);
+        }
+        on_probe(*prefix, batch, probe, floor);
+    };
     port_.probe({.begin = begin, .end = kvstore::end_of_prefix(begin), .limit = 1, .revision = oldest},
-                [this, prefix, batch = std::move(batch), floor = prefix->content->position()](
-                    const client::ReadResult& probe) mutable { on_probe(*prefix, batch, probe, floor); });
+                std::move(done));
 }
 
 // `floor` is the feed's position when the probe was sent. Only a rollback can put the store below it.

@@ -48,6 +48,7 @@ class ReadCache {
 
     [[nodiscard]] PrefixPtr covering(const kvstore::Range& range) const;
     void read_from_cluster(Read read);
+    void schedule_probe(const PrefixPtr& prefix);
     void send_probe(const PrefixPtr& prefix);
     void on_probe(Prefix& prefix, std::vector<Read>& batch, const client::ReadResult& probe, kvstore::Revision floor);
     void open(std::string text, kvstore::Revision start);

@@ -233,4 +233,9 @@ void Server::post(std::function<void()> task) {
     asio::post(loop_->io, std::move(task));
 }
 
+void Server::post_after(std::chrono::milliseconds delay, std::function<void()> task) {
+    const auto timer = std::make_shared<asio::steady_timer>(loop_->io, delay);
+    timer->async_wait([timer, task = std::move(task)](error_code) { task(); });
+}
+
 }  // namespace loyal::gateway

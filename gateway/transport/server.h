@@ -2,6 +2,8 @@
 // the first bytes of each connection whether the client uses gRPC or JSON.
 #pragma once
 
+#include <chrono>
+
 #include "base/fatal.h"
 #include "gateway/transport/call.h"
 
@@ -35,6 +37,8 @@ class Server {
     void run(const std::function<void()>& tick, const std::function<bool()>& lingers = {});
     // Schedules `task` on the server's thread. Callable from any thread.
     void post(std::function<void()> task);
+    // Runs `task` after `delay`, unless the server stops first. Callable only from the server's thread.
+    void post_after(std::chrono::milliseconds delay, std::function<void()> task);
 
  private:
     struct Loop;

@@ -104,6 +104,7 @@ class ModelCluster final : public ClusterPort {
         task();
         return true;
     }
+    [[nodiscard]] std::size_t tasks() const { return tasks_.size(); }
     void settle() {
         while (step()) {
         }
@@ -143,6 +144,14 @@ class ModelCluster final : public ClusterPort {
         });
     }
     void defer(std::function<void()> task) override { tasks_.push_back(std::move(task)); }
+    void defer_for(std::chrono::milliseconds, std::function<void()> task) override {
+        timers_.push_back(std::move(task));
+    }
+    void expire_timers() {
+        for (const auto& task : std::exchange(timers_, {})) {
+            task();
+        }
+    }
 
     std::vector<kvstore::Change> history;  // One change per revision.
     std::map<client::WatchId, Watch> watches;
@@ -160,7 +169,7 @@ class ModelCluster final : public ClusterPort {
     }
 
     std::mt19937_64 random_;
-    std::vector<std::function<void()>> tasks_;
+    std::vector<std::function<void()>> tasks_, timers_;
 };
 
 }  // namespace loyal::gateway

@@ -92,6 +92,42 @@ TEST(ReadCache, reads_share_a_probe_only_until_it_is_sent) {
     EXPECT_EQ(world.cluster.probes, 2U);
 }
 
+// Returns after one probe for `count` reads has been sent and executed, but before its response arrives.
+void probe_for_reads(World& world, int count) {
+    ASSERT_TRUE(world.warm(key("a/1")));
+    world.cluster.probes = 0;
+    for (int i = 0; i < count; ++i) {
+        world.read(key("a/1"));
+    }
+    ASSERT_TRUE(world.cluster.step() && world.cluster.step());
+}
+
+TEST(ReadCache, a_batch_waits_for_the_previous_probe_only_if_many_reads_are_in_flight) {
+    for (const int count : {15, 16}) {
+        World world;
+        probe_for_reads(world, count);
+        world.cluster.write("a/1", "new");
+        world.read(key("a/1"));
+        EXPECT_EQ(world.cluster.tasks(), count == 16 ? 1U : 2U);  // The response, and perhaps the next batch.
+        world.cluster.settle();                                   // No timer expires.
+        EXPECT_EQ(world.pending, 0);
+        EXPECT_EQ(world.cluster.probes, 2U);
+        world.cluster.expire_timers();
+        EXPECT_EQ(world.cluster.probes, 2U);
+    }
+}
+
+TEST(ReadCache, a_slow_probe_delays_the_next_batch_only_until_its_timer_expires) {
+    World world;
+    probe_for_reads(world, 16);
+    world.read(key("a/1"));
+    world.cluster.expire_timers();
+    EXPECT_EQ(world.cluster.probes, 2U);
+    EXPECT_EQ(world.pending, 17);
+    world.cluster.settle();
+    EXPECT_EQ(world.pending, 0);
+}
+
 TEST(ReadCache, a_read_does_not_wait_for_replicas_that_send_no_progress) {
     World world;
     ASSERT_TRUE(world.warm(key("a/1")));
@@ -196,7 +232,11 @@ void act_randomly(World& world) {
         if (cluster.below(4) == 0) {
             range.revision = cluster.revision().minus(cluster.below(5)).next();
         }
-        world.read(range);
+        for (std::uint64_t copies = action == 12 ? 16 : 1; copies > 0; --copies) {  // A burst delays the next batch.
+            world.read(range);
+        }
+    } else if (action < 42) {
+        cluster.expire_timers();
     } else {
         cluster.step();
     }
