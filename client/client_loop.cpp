@@ -254,12 +254,11 @@ void Client::State::release_writes_when_due() {
     if (held.empty() || group.leaves_at() <= std::chrono::steady_clock::now()) {
         return release_writes();
     }
-    if (!std::exchange(holding, true)) {
+    if (!std::exchange(holding, true) || group.leaves_at() < group_timer.expiry()) {
         group_timer.expires_at(group.leaves_at());
         group_timer.async_wait([this](const boost::system::error_code& cancelled) {
             if (!cancelled) {
-                group = {};  // The expected writes did not arrive in time.
-                release_writes();
+                holding = false;
                 settle();
             }
         });
@@ -270,9 +269,13 @@ void Client::State::release_writes() {
     if (std::exchange(holding, false)) {
         group_timer.cancel();
     }
-    if (first_write == FirstWrite::none && !held.empty()) {
+    if (held.empty()) {
+        return;
+    }
+    if (first_write == FirstWrite::none) {
         first_write = FirstWrite::waits;
     }
+    group.sent(std::chrono::steady_clock::now(), session.is_wide_area());
     for (HeldWrite& each : held) {
         session.write(std::move(each.operation), now_ms(), std::move(each.done), each.call);
     }
@@ -376,7 +379,7 @@ void Client::State::write(kvstore::Operation operation, OnWrite done, const Call
         group.answered(std::chrono::steady_clock::now());
         membership.handovers.empty() ? done(result) : done(with_numbers(result));
     };
-    group.arrived();
+    group.arrived(std::chrono::steady_clock::now());
     held.push_back({std::move(operation), std::move(counted), call});
 }
 

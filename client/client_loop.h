@@ -199,7 +199,7 @@ struct Client::State final : LinkObserver {
     std::vector<HeldWrite> held;
     WriteGroup group;
     boost::asio::steady_timer group_timer{io};
-    bool holding = false;  // True while new writes are being held back briefly so that they can be sent in one batch.
+    bool holding = false;  // True while `group_timer` runs.
     enum class FirstWrite : std::uint8_t { none, waits, left };
     FirstWrite first_write = FirstWrite::none;
     Session session;

@@ -81,6 +81,7 @@ class Session {
     [[nodiscard]] std::uint64_t distance_ms(consensus::ReplicaIndex replica) const {
         return cluster_.distances.distance_ms(replica);
     }
+    [[nodiscard]] bool is_wide_area() const { return cluster_.distances.is_wide_area(); }
     // Returns true if any operation or watch is pending, in which case the owner must keep calling tick().
     [[nodiscard]] bool busy() const;
     // Returns true if tick() has nothing to do up to the time `until_ms`. Any other call can change that.

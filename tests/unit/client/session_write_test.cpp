@@ -549,13 +549,74 @@ TEST(WriteGroup, waits_a_moment_for_those_that_were_answered_together_and_never_
         for (int i = 0; i < callers; ++i) {
             group.answered(now);
         }
-        EXPECT_LT(group.leaves_at(), now + std::chrono::milliseconds(7));
-        for (int i = 0; i < callers; ++i) {
+        for (int i = 1; i < callers; ++i) {
+            group.arrived(now);
             ASSERT_GT(group.leaves_at(), now);
-            group.arrived();
+            ASSERT_LT(group.leaves_at(), now + std::chrono::milliseconds(7));
         }
+        group.arrived(now);
         EXPECT_LE(group.leaves_at(), now);
+        group.sent(now, false);
     }
+}
+
+class LateWrite : public testing::Test {
+ protected:
+    // Sends a group of `writes`, after which one more write arrives.
+    void arrive_behind(int writes, bool is_wide_area = false) {
+        for (int i = 0; i < writes; ++i) {
+            group_.arrived(now_);
+        }
+        group_.sent(now_, is_wide_area);
+        group_.arrived(now_);
+    }
+    [[nodiscard]] bool is_held() const { return group_.leaves_at() > now_; }
+
+    WriteGroup group_;
+    WriteGroup::Time now_{std::chrono::seconds(1)};
+};
+
+TEST_F(LateWrite, joins_the_next_writes_of_a_larger_group) {
+    arrive_behind(2);
+    now_ += std::chrono::milliseconds(2);
+    EXPECT_TRUE(is_held());
+    group_.answered(now_);
+    group_.answered(now_);
+    group_.arrived(now_);
+    EXPECT_TRUE(is_held());
+    group_.arrived(now_);
+    EXPECT_FALSE(is_held());
+}
+
+TEST_F(LateWrite, leaves_once_its_group_is_as_large_as_the_one_in_flight) {
+    arrive_behind(2);
+    EXPECT_TRUE(is_held());
+    group_.arrived(now_);
+    EXPECT_FALSE(is_held());
+}
+
+TEST_F(LateWrite, does_not_wait_for_a_distant_cluster) {
+    arrive_behind(8, true);
+    EXPECT_FALSE(is_held());
+}
+
+TEST_F(LateWrite, waits_only_once_for_stuck_writes) {
+    arrive_behind(8);
+    ASSERT_TRUE(is_held());
+    now_ += std::chrono::milliseconds(5);
+    EXPECT_FALSE(is_held());
+    arrive_behind(0);
+    EXPECT_FALSE(is_held());
+}
+
+TEST_F(LateWrite, waits_at_most_6_ms_while_responses_trickle_in) {
+    arrive_behind(100);
+    for (int i = 0; i < 6; ++i) {
+        EXPECT_TRUE(is_held());
+        now_ += std::chrono::milliseconds(1);
+        group_.answered(now_);
+    }
+    EXPECT_FALSE(is_held());
 }
 
 // Returns the error message for an operation that the replicas keep rejecting with `status`.
