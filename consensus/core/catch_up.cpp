@@ -78,8 +78,11 @@ void CatchUp::receives_proposal(ReplicaIndex primary, std::uint64_t bytes) {
         const std::uint64_t rate = distances_.expected_bytes_per_ms(primary);
         const std::uint64_t first_chunk_rate = distances_.is_measured() ? bytes_per_ms(primary) : rate;
         const std::uint64_t first_chunk_ms = bytes == 0 ? first_chunk_bytes / first_chunk_rate : 0;
-        flow_.receives(bytes, rate / rate_tolerance, setup_.options.heartbeat_ms + reach_ms + first_chunk_ms, reach_ms,
-                       now_ms_);
+        // The first chunk is reported without a size and earns no time, so the wait also covers the second one. That
+        // part is limited, because the progress timer may be running for a proposal that was lost.
+        const std::uint64_t second_chunk_ms = std::min(first_chunk_ms, setup_.options.progress_min_ms / 4);
+        const std::uint64_t slack_ms = setup_.options.heartbeat_ms + reach_ms + first_chunk_ms + second_chunk_ms;
+        flow_.receives(bytes, rate / rate_tolerance, slack_ms, reach_ms, now_ms_);
     }
     // Release 0.2.0 sends no fragments, so its responses cannot be told from its proposals until they are complete.
     if (bytes > 0 && ranges_.awaits(primary) && setup_.rules.has("N10-arrives")) {

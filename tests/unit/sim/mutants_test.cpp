@@ -116,6 +116,9 @@ INSTANTIATE_TEST_SUITE_P(LateFragment, FoundSeeds,
 // N10: before the distances were known, an announced block got only the time that its first chunk needs on a LAN.
 INSTANTIATE_TEST_SUITE_P(EarlyAnnouncement, FoundSeeds,
                          ::testing::Values(FoundSeed{781'038'944, MixKind::ordinary, false, Mix::geography_some}));
+// N10: two replicas fetched an announced block just before its second chunk arrived.
+INSTANTIATE_TEST_SUITE_P(SecondChunk, FoundSeeds,
+                         ::testing::Values(FoundSeed{790'017'828, MixKind::ordinary, false, Mix::geography_some}));
 
 // P1, S6: of the two who answered an ordered read in full one was dead, and the other's transfer waited for it.
 INSTANTIATE_TEST_SUITE_P(DeadPeer, FoundSeeds, ::testing::Values(FoundSeed{2'027'867, MixKind::steady}));
