@@ -240,7 +240,9 @@ bool RangeScheduler::replace_slow_sources(const Demand& demand) {
                                    });
         // The view may need this replica's vote for the newest blocks, and one pause can inflate every round trip.
         const bool is_urgent = demand.horizon <= from.plus(2 * setup_.window);
-        const std::uint64_t wait_ms_max = is_urgent ? demand.timeout_ms / 2 : std::numeric_limits<std::uint64_t>::max();
+        // In crash mode, this replica grants pre-votes after only half of its timeout.
+        const std::uint64_t deadline_ms = setup_.crash_mode ? demand.timeout_ms / 2 : demand.timeout_ms;
+        const std::uint64_t wait_ms_max = is_urgent ? deadline_ms / 2 : std::numeric_limits<std::uint64_t>::max();
         const auto outruns = [&](const BlockSource& other) {
             return other.outstanding() == 0 && other.is_ready(request->kind, demand.now_ms) &&
                    offered_by(other, request->kind, demand) >= from &&

@@ -119,6 +119,9 @@ INSTANTIATE_TEST_SUITE_P(EarlyAnnouncement, FoundSeeds,
 // N10: two replicas fetched an announced block just before its second chunk arrived.
 INSTANTIATE_TEST_SUITE_P(SecondChunk, FoundSeeds,
                          ::testing::Values(FoundSeed{790'017'828, MixKind::ordinary, false, Mix::geography_some}));
+// N10: a distant replica, whose vote was needed, granted a pre-vote while it waited for a source that had crashed.
+INSTANTIATE_TEST_SUITE_P(CrashedSource, FoundSeeds,
+                         ::testing::Values(FoundSeed{790'032'328, MixKind::ordinary, false, Mix::geography_some}));
 
 // P1, S6: of the two who answered an ordered read in full one was dead, and the other's transfer waited for it.
 INSTANTIATE_TEST_SUITE_P(DeadPeer, FoundSeeds, ::testing::Values(FoundSeed{2'027'867, MixKind::steady}));
