@@ -400,7 +400,7 @@ const char* Pacemaker::why_leave(const ViewFacts& facts, std::uint64_t tick) {
         return nullptr;
     }
     needs_rates_ = needs_rates_ || (is_receiving(tick) && tenure_over(facts.blocks, tick));  // For the grace period.
-    if (!leading && !facts.end_in_chain && tenure_over(facts.blocks, tenure_grace_percent, tick)) {
+    if (!leading && !facts.end_in_chain && overstays(facts, tick)) {
         return "the primary stays beyond its tenure";
     }
     return slow != nullptr ? slow : no_progress(facts, tick);
@@ -562,21 +562,36 @@ bool Pacemaker::heartbeat_due(bool leading, Height committed, std::uint64_t tick
 
 // The primary's turn is timed from the first block of its view (L1). An idle primary does no harm, and this way an idle
 // cluster writes no END blocks.
-bool Pacemaker::tenure_over(std::uint64_t blocks, std::uint64_t grace_percent, std::uint64_t tick) const {
+bool Pacemaker::tenure_over(std::uint64_t blocks, std::uint64_t tick) const {
     const Options& options = setup_.options;
     if (setup_.crash_mode || options.tenure_ms == 0 || !setup_.rules.has("L1") || !tenure_began_) {
         return false;
     }
+    return (options.tenure_blocks != 0 && blocks >= options.tenure_blocks) || tenure_ms(tick) >= options.tenure_ms;
+}
+
+// Returns true if the primary's turn and its grace period are both over (L1).
+bool Pacemaker::overstays(const ViewFacts& facts, std::uint64_t tick) {
+    const Options& options = setup_.options;
+    if (!tenure_over(facts.blocks, tick)) {
+        return false;
+    }
+    if (options.tenure_blocks != 0 && facts.blocks * 100 >= options.tenure_blocks * (100 + tenure_grace_percent)) {
+        return true;
+    }
     // The grace period is at least twice the minimum progress timeout, so that with short turns a primary is not
     // replaced while its END block is in transit.
-    // That block may also be queued behind large ones.
     const std::uint64_t in_transit_ms =
         2 * options.progress_min_ms + 3 * distances_.reach_ms(primary_) + least_progress_ms();
-    const std::uint64_t queued_ms = is_receiving(tick) ? setup_.ms_of(transfer_ticks(limits::body_bytes_max)) : 0;
-    const std::uint64_t grace_ms =
-        grace_percent == 0 ? 0 : std::max(options.tenure_ms * grace_percent / 100, in_transit_ms) + queued_ms;
-    const bool too_many = options.tenure_blocks != 0 && blocks * 100 >= options.tenure_blocks * (100 + grace_percent);
-    return too_many || setup_.ms_of(tick - *tenure_began_) >= options.tenure_ms + grace_ms;
+    const std::uint64_t grace_ms = std::max(options.tenure_ms * tenure_grace_percent / 100, in_transit_ms);
+    // The END block may also wait for a large block, which is arriving here or at a slower member of the quorum. That
+    // block still counts after its commit, because the END block only leaves then.
+    const std::uint64_t committed_bytes =
+        committed_bytes_.since(tenure_began_.value_or(tick) + setup_.ticks_of(options.tenure_ms));
+    const std::uint64_t ahead_bytes =
+        is_receiving(tick) ? limits::body_bytes_max
+                           : std::min<std::uint64_t>(facts.block_bytes + committed_bytes, limits::body_bytes_max);
+    return is_overdue(tenure_ms(tick), options.tenure_ms + grace_ms, setup_.ms_of(transfer_ticks(ahead_bytes)));
 }
 
 // On a slow disk, a write that starts just before the next block arrives would delay that block by a whole sync.

@@ -125,9 +125,7 @@ class Pacemaker {
     void timed_out(std::string why) { last_time_out_ = std::move(why); }
 
     // ---- Queries from other components
-    [[nodiscard]] bool tenure_over(std::uint64_t blocks, std::uint64_t tick) const {
-        return tenure_over(blocks, 0, tick);
-    }
+    [[nodiscard]] bool tenure_over(std::uint64_t blocks, std::uint64_t tick) const;
     // Returns true if no message has arrived from the primary for several heartbeat intervals. In crash mode, this
     // replica then agrees when a peer suggests a view change (it grants the peer's pre-vote, as in Raft).
     [[nodiscard]] bool misses_primary(std::uint64_t tick) const;
@@ -191,7 +189,7 @@ class Pacemaker {
     [[nodiscard]] bool has_backlog(const ViewFacts& facts, std::uint64_t tick);
     [[nodiscard]] const char* slow_primary(const ViewFacts& facts, std::uint64_t tick);
     [[nodiscard]] const char* no_progress(const ViewFacts& facts, std::uint64_t tick);
-    [[nodiscard]] bool tenure_over(std::uint64_t blocks, std::uint64_t grace_percent, std::uint64_t tick) const;
+    [[nodiscard]] bool overstays(const ViewFacts& facts, std::uint64_t tick);
 
     const Setup& setup_;
     const Distances& distances_;

@@ -122,6 +122,9 @@ INSTANTIATE_TEST_SUITE_P(SecondChunk, FoundSeeds,
 // N10: a distant replica, whose vote was needed, granted a pre-vote while it waited for a source that had crashed.
 INSTANTIATE_TEST_SUITE_P(CrashedSource, FoundSeeds,
                          ::testing::Values(FoundSeed{790'032'328, MixKind::ordinary, false, Mix::geography_some}));
+// L1: the grace period expired on a fast replica while a large block was still reaching the rest of the quorum.
+INSTANTIATE_TEST_SUITE_P(LargeBlockBeforeEnd, FoundSeeds,
+                         ::testing::Values(FoundSeed{790'041'951, MixKind::ordinary, false, Mix::geography_some}));
 
 // P1, S6: of the two who answered an ordered read in full one was dead, and the other's transfer waited for it.
 INSTANTIATE_TEST_SUITE_P(DeadPeer, FoundSeeds, ::testing::Values(FoundSeed{2'027'867, MixKind::steady}));
