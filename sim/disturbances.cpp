@@ -173,6 +173,14 @@ void Disturbances::committed(const consensus::Header& header, TimeUs now) {
         --doublings_;
         decayed_ = now;
     }
+    if (header.body_bytes >= largest_relay_bytes_) {
+        largest_relay_bytes_ = 0;
+    }
+}
+
+// The progress timeout waits for the transfer of a relay (T1). It counts here until a block of its size is committed.
+void Disturbances::relayed(std::size_t bytes) {
+    largest_relay_bytes_ = std::max(largest_relay_bytes_, bytes);
 }
 
 // A write takes five one-way delays and two syncs, and may first wait for the previous block: four round trips. A sync
@@ -216,7 +224,8 @@ void Disturbances::update(Lapse& lapse, bool is_active, consensus::Height execut
     }
     if (lapse.is_open) {
         const TimeUs write = lapse.lingers + write_us(scenario_.workload.bytes_in_flight());
-        lapse.aftermath = std::max(lapse.aftermath, 2 * timeout_us() + write);
+        const TimeUs relay = lapse.lingers + write_us(largest_relay_bytes_);
+        lapse.aftermath = std::max(lapse.aftermath, 2 * timeout_us() + std::max(write, relay));
         lapse.caught_up = now;
         const bool is_back =
             executed >= lapse.target && now >= *lapse.ended + 4 * scenario_.core.heartbeat_ms * ms + write;

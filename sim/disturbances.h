@@ -43,6 +43,7 @@ class Disturbances {
     void healed();                         // All faults have been cleared, and the network is calm from here on.
     void requested(consensus::View view);  // A correct replica has sent VIEW-CHANGE for `view`, or has entered it.
     void committed(const consensus::Header& header, TimeUs now);
+    void relayed(std::size_t bytes);  // A correct replica has relayed a request, which may be a hostile client's.
     // Brings the record up to date. `is_disturbed` reports a cause that the record cannot see, such as a membership
     // change.
     void observe(const std::vector<Member>& members, consensus::Height chain, bool is_disturbed, TimeUs now);
@@ -116,6 +117,7 @@ class Disturbances {
     bool clocks_were_hit_ = false;
     bool is_trained_ = false;  // True once a fault may have raised the replicas' estimates (T2, T8, W1).
     std::uint64_t latest_wall_ms_ = 0;
+    std::size_t largest_relay_bytes_ = 0;
     Lapse cluster_;
     std::map<std::size_t, Replica> replicas_;
     std::set<std::size_t> byzantine_;

@@ -370,6 +370,9 @@ void World::check_sent(Host& from, const consensus::PeerMessage& message) {
     if (!from.is_correct()) {
         return;
     }
+    if (const auto* relay = std::get_if<consensus::Relay>(&message)) {
+        disturbances_.relayed(relay->envelope.bytes.size());
+    }
     from.record.recovery.sent(message, from.process.id());
     if (auto finding = from.record.epochs.sent(message, from.membership, from.is_member(), end_of(from.epoch()))) {
         violation(fmt::format("replica {} {}", from.number, *finding));

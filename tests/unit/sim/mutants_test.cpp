@@ -125,6 +125,9 @@ INSTANTIATE_TEST_SUITE_P(CrashedSource, FoundSeeds,
 // L1: the grace period expired on a fast replica while a large block was still reaching the rest of the quorum.
 INSTANTIATE_TEST_SUITE_P(LargeBlockBeforeEnd, FoundSeeds,
                          ::testing::Values(FoundSeed{790'041'951, MixKind::ordinary, false, Mix::geography_some}));
+// The simulator's own: the aftermath of a clock fault left out the time to relay a hostile client's request of 2 MiB.
+INSTANTIATE_TEST_SUITE_P(HostileLargeRelay, FoundSeeds,
+                         ::testing::Values(FoundSeed{790'000'413, MixKind::ordinary, false, Mix::geography_some}));
 
 // P1, S6: of the two who answered an ordered read in full one was dead, and the other's transfer waited for it.
 INSTANTIATE_TEST_SUITE_P(DeadPeer, FoundSeeds, ::testing::Values(FoundSeed{2'027'867, MixKind::steady}));
