@@ -148,9 +148,10 @@ Pacemaker::ViewFacts Core::Conductor::view_facts() const {
     facts.delays_requests = turnaround_.is_slow(tick_);
     facts.relayed_bytes = setup_.leads(facts.view) ? 0 : proposals_.pool().left_out_bytes();
     const BlockRef& top = voter_.base_ready() ? voter_.head() : voter_.base();
-    if (const auto id = chain_.tree().ancestor(top, chain_.committed().height.next())) {
-        const BlockTree::Node* node = chain_.tree().find(*id);
-        facts.block_bytes = node != nullptr ? node->header.body_bytes : 0;
+    for (const BlockTree::Node* node = chain_.tree().find(top.id);
+         node != nullptr && node->header.height > chain_.committed().height;
+         node = chain_.tree().find(node->header.parent)) {
+        facts.block_bytes = std::max<std::uint64_t>(facts.block_bytes, node->header.body_bytes);
     }
     facts.may_ask_again = view_changes_.may_ask_again(tick_);
     return facts;

@@ -67,7 +67,8 @@ class Pacemaker {
         bool may_ask_again = true;  // Crash mode only: true if enough time has passed to send another pre-vote request.
         bool executing = false;     // True if committed blocks are waiting to be executed on this replica.
         bool delays_requests = false;  // True if the primary's turnaround time is too long (protocol rule T7).
-        // The size of the oldest uncommitted block, which other replicas may still be receiving.
+        // The size of the largest uncommitted block, which other replicas may still be receiving. It can delay the
+        // blocks before it too, because a replica cannot count a vote that names a block that it lacks.
         std::uint64_t block_bytes = 0;
         // The size of the requests that this replica has relayed and that the primary has not proposed yet.
         std::uint64_t relayed_bytes = 0;
