@@ -405,7 +405,7 @@ TEST_F(ArgumentsTest, down_never_signals_a_foreign_process) {
 
 TEST_F(ArgumentsTest, version_names_program_and_libraries) {
     const auto document = nlohmann::json::parse(loyal({"version", "-w", "json"}).out);
-    EXPECT_EQ(document["version"], "0.4.0");
+    EXPECT_EQ(document["version"], "0.5.0");
     EXPECT_TRUE(document["libraries"].contains("libsodium"));
 }
 
