@@ -10,7 +10,7 @@
 // members is primary.
 //
 // With f colluders the attack fails, because any two quorums share a correct replica, which votes only once. With f+1
-// colluders both sides commit.
+// colluders both sides commit, and the second side misses the clients' writes.
 #include <algorithm>
 
 #include "consensus/quorum.h"
@@ -33,7 +33,12 @@ constexpr std::size_t waiting_max = 1024;  // messages; then the oldest leave ea
 class Collude final : public FaultModel {
  public:
     Collude(const FaultContext& context, std::set<ReplicaIndex> group)
-        : context_(context), signer_(context_), group_(std::move(group)), twins_(context_, retell) {
+        : context_(context),
+          signer_(context_),
+          group_(std::move(group)),
+          twins_(context_, [this](const consensus::Header& header, std::vector<consensus::Envelope>& envelopes) {
+              omit_requests(context_, key_of(primary(header.view)), header, envelopes);
+          }) {
         group_.insert(context.self);
         for (std::size_t i = 0; i < context.membership.replicas.size(); ++i) {
             if (const ReplicaIndex id(static_cast<std::uint16_t>(i)); !group_.contains(id)) {
@@ -155,7 +160,7 @@ void Collude::tell(ReplicaIndex to, const Vote& vote, std::vector<PeerSend>& out
     if (!ours(vote.view)) {
         return;
     }
-    if (!twins_.find(vote.prep.id)) {  // a vote for the view's base, which has no twin
+    if (!twins_.find(vote.prep.id)) {  // The view's base and empty blocks before the fork have no twin.
         out.push_back(PeerSend{to, vote});
         return;
     }

@@ -3,6 +3,9 @@
 // receive the second block and the primary's vote for it. Each side sees a consistent chain, because the second blocks
 // are chained to each other. Occasionally the primary also sends its vote for the other side, so that correct replicas
 // see both votes. As a backup replica, it behaves correctly.
+//
+// In the crash fault model both sides commit. There, the second block omits the clients' writes, so that the fork shows
+// in the stored values.
 #include "faults/traitors/behaviours.h"
 #include "faults/traitors/tools.h"
 
@@ -18,7 +21,12 @@ constexpr std::uint64_t both_votes_one_in = 4;
 
 class Equivocate final : public FaultModel {
  public:
-    explicit Equivocate(const FaultContext& context) : context_(context), twins_(context_, retell) {}
+    explicit Equivocate(const FaultContext& context)
+        : context_(context),
+          twins_(context_, [this](consensus::Header& header, std::vector<consensus::Envelope>& envelopes) {
+              is_crash_model(context_) ? omit_requests(context_, context_.signer, header, envelopes)
+                                       : retell(header, envelopes);
+          }) {}
 
     [[nodiscard]] std::vector<PeerSend> to_peer(PeerSend send) override;
 

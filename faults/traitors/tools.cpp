@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "consensus/quorum.h"
+#include "kvstore/operation/operation.h"
 
 namespace loyal::faults {
 
@@ -157,6 +158,28 @@ void retell(Header& header, std::vector<Envelope>& envelopes) {
     // Every twin's counter grows by one, so its timestamp is still strictly greater than its parent's (I11).
     header.hlc = consensus::Hlc(header.hlc.packed + 1);
     std::reverse(envelopes.begin(), envelopes.end());
+}
+
+// Replicas reject an empty block that is not due (B5), so the primary fills the block with a read of its own.
+void omit_requests(const FaultContext& context, const crypto::Signer& primary, const Header& header,
+                   std::vector<Envelope>& envelopes) {
+    if (envelopes.empty()) {
+        return;
+    }
+    consensus::EnvelopeContent content;
+    content.key = primary.public_key();
+    content.session = consensus::SessionId(1);
+    content.seq0 = consensus::Seq(header.height.value);
+    content.count = 1;
+    content.not_after = header.hlc;
+    kvstore::Range read;
+    read.begin = bytes_of("nothing");
+    content.operations = kvstore::encode_operations({std::move(read)});
+    const auto& cluster = context.membership.context;
+    if (auto filler = consensus::make_parsed_envelope(content, cluster.cluster_id, cluster.epoch,
+                                                      is_crash_model(context) ? nullptr : &primary)) {
+        envelopes = {std::move(*filler)};
+    }
 }
 
 }  // namespace loyal::faults
