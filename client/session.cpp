@@ -171,7 +171,7 @@ void Session::unreachable(std::uint64_t asked_by_ms, const std::string& why, boo
 
 void Session::not_reached(ReplicaIndex replica, const std::string& why, bool denied, std::uint64_t now_ms) {
     cluster_.now_is(now_ms);
-    reads_.fail_stale(replica, why, denied);
+    reads_.not_reached(replica, why, denied);
     tell_answers();
 }
 
@@ -182,6 +182,9 @@ void Session::launch() {
         watches_.start();
         writes_.launch();
         reads_.start();
+        if (reads_.must_order()) {
+            writes_.launch();  // The reads that have just started wait among the writes.
+        }
         send_probes();
     }
 }

@@ -226,6 +226,7 @@ void SessionReads::enter_epoch() {
     fail_all("the membership has changed; retry the read", false,
              [](const PendingRead& read) { return read.stale_from.has_value(); });
     sources_ = {};
+    unreached_ = 0;
     for (auto& [id, read] : reads_) {
         discard_replies(read);
         read.disagreed = false;
@@ -456,7 +457,8 @@ void SessionReads::fail_unheard(std::uint64_t asked_by_ms, const std::string& wh
     });
 }
 
-void SessionReads::fail_stale(ReplicaIndex replica, const std::string& why, bool denied) {
+void SessionReads::not_reached(ReplicaIndex replica, const std::string& why, bool denied) {
+    unreached_ |= bit_of(replica) & ~cluster_.connected();
     fail_all(why, denied,
              [&](const PendingRead& read) { return read.stale_from == replica && read.asked_ms < cluster_.now_ms(); });
 }
@@ -620,6 +622,9 @@ void SessionReads::begin_round(PendingRead& read) {
         ask(read, *read.stale_from);
         return wait(read, wait_ms(read));
     }
+    if (must_order()) {
+        return order(read);
+    }
     const bool sparing = (read.number == 1 || read.pin) && of_all_ == 0;
     of_all_ -= read.number == 1 && !sparing ? 1 : 0;
     const bool is_costly = last_result_bytes_ > options_.read_small_bytes / spare_copy_parts;
@@ -671,6 +676,8 @@ bool SessionReads::ask_rest(PendingRead& read) {
 // ---- Events
 
 void SessionReads::connected(ReplicaIndex replica) {
+    connections_changed_ms_ = cluster_.now_ms();
+    unreached_ &= ~bit_of(replica);
     sources_.heard_from(replica);
     for (auto& [id, read] : reads_) {
         const bool wanted = !read.stale_from || *read.stale_from == replica;
@@ -682,6 +689,7 @@ void SessionReads::connected(ReplicaIndex replica) {
 
 // Requests on the lost connection are resent when the replica reconnects.
 void SessionReads::disconnected(ReplicaIndex replica) {
+    connections_changed_ms_ = cluster_.now_ms();
     const ReplicaSet bit = bit_of(replica);
     std::vector<std::uint64_t> touched;
     for (auto& [id, read] : reads_) {
@@ -1071,6 +1079,14 @@ bool SessionReads::needs_consensus(const PendingRead& read) const {
     return read.disagreed || count_of(voters | serving(read)) < cluster_.quorum.q;
 }
 
+bool SessionReads::must_order() const {
+    const consensus::Quorum& quorum = cluster_.quorum;
+    const std::size_t connections = count_of(cluster_.connected());
+    return connections >= quorum.w && connections < quorum.q &&
+           (count_of(unreached_) > quorum.n - quorum.q ||
+            cluster_.now_ms() >= connections_changed_ms_ + first_wait_ms());
+}
+
 ReplicaSet SessionReads::serving(const PendingRead& read) const {
     return sources_.serving(read.share.lane, read.round.sequence, read.round.wait_began_ms);
 }
@@ -1086,7 +1102,7 @@ void SessionReads::limit_wait_for_votes(PendingRead& read) {
 
 // Returns true if the read must be ordered regardless of how busy the missing replicas seem to be.
 bool SessionReads::is_overdue(const PendingRead& read) const {
-    return read.is_direct() && !read.stale_from && read.order_at_ms <= cluster_.now_ms() &&
+    return read.is_direct() && !read.stale_from && (read.order_at_ms <= cluster_.now_ms() || must_order()) &&
            count_of(read.replies.voters() | read.round.finished) >= cluster_.quorum.w &&
            !read.replies.agreement(cluster_.quorum, false);
 }

@@ -52,9 +52,12 @@ class SessionReads {
     // Fails pending reads because too few replicas are reachable. Reads submitted after the time `asked_by_ms` are not
     // affected, nor are stale reads addressed to a connected replica.
     void fail_unheard(std::uint64_t asked_by_ms, const std::string& why, bool denied);
-    // Fails the stale reads that are addressed to this replica.
-    void fail_stale(consensus::ReplicaIndex replica, const std::string& why, bool denied);
+    // Records a failed attempt to connect to this replica, and fails the stale reads that are addressed to it.
+    void not_reached(consensus::ReplicaIndex replica, const std::string& why, bool denied);
     void close(const std::string& why);
+    // Returns true if enough replicas are connected for an ordered read but not for a direct one, and the missing
+    // connections are not about to open.
+    [[nodiscard]] bool must_order() const;
     // Returns the number of accepted results that were too large for more than one replica to send.
     [[nodiscard]] std::uint64_t large_results() const { return large_results_; }
     [[nodiscard]] bool busy() const { return !reads_.empty(); }
@@ -206,7 +209,9 @@ class SessionReads {
     SessionWrites& writes_;
     SessionOutbox& outbox_;
     bool closed_ = false;
-    std::unordered_map<std::uint64_t, PendingRead> reads_;           // Pending reads, by ID.
+    std::uint64_t connections_changed_ms_ = 0;              // When a connection last opened or closed.
+    ReplicaSet unreached_ = 0;                              // The replicas whose last connection attempt failed.
+    std::unordered_map<std::uint64_t, PendingRead> reads_;  // Pending reads, by ID.
     std::unordered_map<std::uint64_t, std::uint64_t> later_nonces_;  // Maps a read's other nonces to its ID.
     std::array<std::deque<std::uint64_t>, read_lanes.size()> waiting_;
     ReadWindow window_;

@@ -340,6 +340,35 @@ TEST_F(SessionRead, is_ordered_when_only_w_replicas_respond) {
     EXPECT_FALSE(cluster.take_envelopes().empty());
 }
 
+TEST_F(SessionRead, is_ordered_immediately_only_while_a_quorum_is_out_of_reach) {
+    cluster.connect(0);
+    cluster.connect(1);
+    cluster.advance(300);
+    (void)cluster.read(key_range("k"));
+    EXPECT_FALSE(cluster.take_envelopes().empty());
+
+    cluster.connect(2);
+    cluster.advance(300);
+    (void)cluster.take();
+    (void)cluster.read(key_range("k"));
+    EXPECT_EQ(cluster.take_reads().size(), 3U);
+}
+
+TEST_F(SessionRead, waits_for_opening_connections_until_too_many_have_failed) {
+    cluster.connect(0);
+    cluster.connect(1);
+    (void)cluster.read(key_range("k"));
+    for (const auto& [to, read] : cluster.take_reads()) {
+        cluster.answer_read(to, read, new_value, 10, 10);
+    }
+    cluster.session.not_reached(consensus::ReplicaIndex(2), "refused", false, cluster.now_ms);
+    cluster.advance(10);
+    EXPECT_TRUE(cluster.take_envelopes().empty());
+    cluster.session.not_reached(consensus::ReplicaIndex(3), "refused", false, cluster.now_ms);
+    cluster.advance(10);
+    EXPECT_FALSE(cluster.take_envelopes().empty());
+}
+
 TEST_F(SessionRead, busy_replicas_are_asked_again_after_a_pause) {
     for (const auto& [to, read] : asked()) {
         cluster.refuse_read(to, read, wire::RefusalCode::busy);
