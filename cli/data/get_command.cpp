@@ -184,7 +184,10 @@ Answer<Exit> get(const Globals& globals, const GetOptions& options) {
                 "--responses compares the value of a single key; it cannot be combined with --prefix, --to, --count, "
                 "--keys-only, --proof, --proof-state or --consistency stale");
         }
-        return get_with_responses(globals, range, options.form);
+        // A Byzantine replica may lie about one query and not about another, so this must be the query of a plain get.
+        kvstore::Range query = range;
+        query.limit = client::page_limit(options.limit);
+        return get_with_responses(globals, query, options.form);
     }
     if (options.proof.wanted()) {
         if (range.revision || range.at || options.count || options.keys_only ||

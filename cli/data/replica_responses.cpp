@@ -70,9 +70,11 @@ ResponseVerdict verdict_on(const client::ReadResult& read, const client::ReadRes
     if (read.ok && read.result == accepted.result) {
         return ResponseVerdict::agrees;
     }
+    // A replica on the other side of a fork may have a lower revision, although it has executed just as many blocks.
     const kvstore::Item* item = item_in(accepted);
-    const kvstore::Revision needed = item != nullptr ? item->revision : accepted.revision;
-    return read.revision < needed ? ResponseVerdict::behind : ResponseVerdict::outvoted;
+    const bool is_behind = item != nullptr ? read.revision < item->revision && read.hlc < item->timestamp
+                                           : read.revision < accepted.revision;
+    return is_behind ? ResponseVerdict::behind : ResponseVerdict::outvoted;
 }
 
 std::vector<ReplicaResponse> read_from_each(client::Client& client, const kvstore::Range& range,

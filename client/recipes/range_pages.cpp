@@ -54,6 +54,11 @@ Answer<void> RangePages::pin(ReadResult& page) {
     return {};
 }
 
+std::uint32_t page_limit(std::uint64_t wanted) {
+    return static_cast<std::uint32_t>(
+        std::min<std::uint64_t>(wanted == 0 ? UINT64_MAX : wanted, limits::range_items_max));
+}
+
 void continue_behind(kvstore::Range& range, const Bytes& last) {
     if (range.reverse) {
         range.end = last;  // exclusive
@@ -80,7 +85,7 @@ Answer<bool> RangePages::next(ReadResult& page) {
         return tl::unexpected(Failure{Verdict::refused, kvstore::Status::invalid,
                                       "a range with a selection cannot be read page by page; use read_whole()"});
     }
-    range_.limit = static_cast<std::uint32_t>(std::min<std::uint64_t>(left_, limits::range_items_max));
+    range_.limit = page_limit(left_);
     page = ask();
     if (const Answer<void> answer = answer_to(page); !answer) {
         Failure failure = answer.error();

@@ -64,4 +64,7 @@ class RangePages {
     bool more_ = false;
 };
 
+// Returns the limit of the next page's query if `wanted` more items are to be read. 0 means all of them.
+[[nodiscard]] std::uint32_t page_limit(std::uint64_t wanted);
+
 }  // namespace loyal::client
