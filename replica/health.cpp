@@ -223,6 +223,15 @@ void member_convicted(const Report& report, Reasons& reasons) {
     }
 }
 
+void peers_banned(const Report& report, Reasons& reasons) {
+    for (const auto& [id, remaining_ms] : report.bans_ms) {
+        reasons.push_back({"bans", Hinders::nothing,
+                           "replica " + std::to_string(id) + " is banned for another " +
+                               seconds_text(remaining_ms + 999) + ", because it sent invalid messages",
+                           "if the bans recur, repair or replace that replica, or clear its injected fault"});
+    }
+}
+
 bool takes_part(const Reasons& reasons) {
     return std::none_of(reasons.begin(), reasons.end(),
                         [](const Reason& reason) { return reason.hinders == Hinders::part; });
@@ -243,6 +252,17 @@ std::string others_text(const Report& report, const char* what, bool (*is_true)(
     return text;
 }
 
+// A replica is not told that its peers have banned it.
+const char* connection_remedy(const Report& report) {
+    if (refused_peers(report) > 0) {
+        return "give all replicas the same cluster.toml, and start those that are down";
+    }
+    if (!report.bans_ms.empty()) {
+        return "start the replicas that are down, or wait until this replica's bans expire";
+    }
+    return "start the replicas that are down; if they run and do not report a ban on this one, fix the network";
+}
+
 // The reason "quorum" is omitted if another reason already explains why this replica is not in a working quorum.
 void no_quorum(const Report& report, Reasons& reasons) {
     if (!report.guest.empty()) {
@@ -254,8 +274,7 @@ void no_quorum(const Report& report, Reasons& reasons) {
         reasons.push_back({"links", Hinders::all,
                            "not connected to a quorum; only " + of_replicas(linked, report) +
                                " are connected, including this one, and a quorum is " + std::to_string(report.quorum),
-                           refused > 0 ? "give all replicas the same cluster.toml, and start those that are down"
-                                       : "start the replicas that are down, or fix the network between them"});
+                           connection_remedy(report)});
     } else if (is_apart(report) && takes_part(reasons)) {
         reasons.push_back(
             {"quorum", Hinders::all,
@@ -388,9 +407,9 @@ void quotas_filling(const Report& report, Reasons& reasons) {
 }
 
 constexpr void (*checks[])(const Report&, Reasons&) = {
-    halted,     slow_disk,      no_member,        change_waits,         state_lost,    votes_lost,
-    far_behind, no_quorum,      writes_refused,   settings_differ,      stands_still,  not_executing,
-    slow_peers, busy_processor, member_convicted, sustained_throttling, quotas_filling};
+    halted,     slow_disk,      no_member,        change_waits,         state_lost,     votes_lost,
+    far_behind, no_quorum,      writes_refused,   settings_differ,      stands_still,   not_executing,
+    slow_peers, busy_processor, member_convicted, sustained_throttling, quotas_filling, peers_banned};
 
 // ---- Alarms
 

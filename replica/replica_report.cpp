@@ -33,6 +33,19 @@ void report_clones(const PeerTransport& peers, const EpochTransition& transition
     alarms.raise("clone", !text.empty(), text);
 }
 
+std::map<std::uint16_t, std::uint64_t> remaining_bans_ms(const PeerTransport& peers) {
+    const auto now = PeerBans::Clock::now();
+    std::map<std::uint16_t, std::uint64_t> bans;
+    for (consensus::ReplicaIndex peer; peers.entry_of(peer) != nullptr; peer = peer.next()) {
+        const config::ReplicaEntry& entry = *peers.entry_of(peer);
+        const auto left = std::chrono::ceil<std::chrono::milliseconds>(peers.bans().remaining(entry.public_key, now));
+        if (left.count() > 0) {
+            bans[entry.id] = static_cast<std::uint64_t>(left.count());
+        }
+    }
+    return bans;
+}
+
 }  // namespace
 
 void Replica::watch_progress() {
@@ -113,6 +126,7 @@ Report Replica::report() const {
     r.quorum = membership_.quorum().q;
 
     r.peer_links = peers_.links_up();
+    r.bans_ms = remaining_bans_ms(peers_);
     r.client_links = clients_.connections();
     r.peer_bytes_in = peers_.stats().bytes_in;
     r.peer_bytes_out = peers_.stats().bytes_out;

@@ -388,6 +388,10 @@ std::string status_json(const Report& report) {
     json["old_clients"] = report.old_clients;
     json["throttled"] = throttled_json(report);
     json["quotas"] = quotas_json(report);
+    json["bans"] = Json::array();
+    for (const auto& [id, remaining_ms] : report.bans_ms) {
+        json["bans"].push_back({{"id", id}, {"remaining_ms", remaining_ms}});
+    }
     return json.dump();
 }
 

@@ -37,7 +37,7 @@ struct ChangeReport {
 struct UpgradeView {
     std::vector<std::uint16_t> waits_for;  // IDs of the replicas that the upgrade is waiting for.
     bool held = false;
-    // True if the previous release can still open the data directory, so a rollback is possible.
+    // True if a release with an older feature version can still open the data directory.
     bool can_go_back = false;
     bool earlier_log = false;  // True if the consensus log is still in the format of release 0.1.0.
 };
@@ -74,6 +74,7 @@ struct Report {
     std::size_t replicas = 0, quorum = 0;
 
     std::size_t peer_links = 0, client_links = 0;
+    std::map<std::uint16_t, std::uint64_t> bans_ms;  // How much longer each banned peer is banned, by replica ID.
     std::uint64_t peer_bytes_in = 0, peer_bytes_out = 0, peer_frames_in = 0, peer_frames_out = 0,
                   peer_frames_dropped = 0;
     std::uint64_t client_bytes_in = 0, client_bytes_out = 0, client_frames_in = 0, client_frames_out = 0;

@@ -39,6 +39,8 @@ class SocketTransport final : public Transport {
     // Applies the part of an injected network fault that acts on the frames queued for a peer: the rate limit, or 0 for
     // none, and a cut, which drops them.
     void impair(consensus::ReplicaIndex to, std::uint64_t bytes_per_s, bool is_cut);
+    // Lifts the ban on the peer with this replica ID, if there is one.
+    void lift_ban(std::uint16_t id);
     // Returns the client on this connection, or null if the connection is closed.
     [[nodiscard]] const consensus::ClientId* client_of(LinkId link) const { return clients_.client_of(link); }
 

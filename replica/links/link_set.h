@@ -65,7 +65,9 @@ class LinkSet {
     // Closes all listening sockets except the first one that was opened.
     void stop_listening_elsewhere();
     void stop();
+    void lift_ban(const crypto::PublicKey& who) { bans_.lift(who); }
 
+    [[nodiscard]] const PeerBans& bans() const { return bans_; }
     [[nodiscard]] const LinkStats& stats() const { return stats_; }
     [[nodiscard]] std::uint16_t port() const;  // Returns the port of the first listening socket, or 0 if there is none.
 

@@ -41,9 +41,15 @@ class PeerBans {
         return true;
     }
     [[nodiscard]] bool banned(const crypto::PublicKey& who, Clock::time_point now) const {
-        const auto found = records_.find(who);
-        return found != records_.end() && now < found->second.banned_until;
+        return remaining(who, now) > Clock::duration::zero();
     }
+    // Returns how much longer the key is banned, or zero.
+    [[nodiscard]] Clock::duration remaining(const crypto::PublicKey& who, Clock::time_point now) const {
+        const auto found = records_.find(who);
+        return (found == records_.end() ? now : std::max(now, found->second.banned_until)) - now;
+    }
+    // Ends the key's ban, and discards its strikes and earlier bans.
+    void lift(const crypto::PublicKey& who) { records_.erase(who); }
 
  private:
     // An organization can register and remove keys forever, so old records are erased once there are this many.

@@ -109,6 +109,10 @@ const std::vector<Case>& cases() {
          [](Report& report) { report.peers.words[0].refused = "replica 0 has window 4, this replica has 8"; }},
         {"timers", Hinders::nothing, "replica 0 has tenure_ms 4, this replica has 8", "use the same timer settings",
          [](Report& report) { report.peers.words[0].unlike = "replica 0 has tenure_ms 4, this replica has 8"; }},
+        {"bans", Hinders::nothing, "replica 3 is banned for another 8 s", "clear its injected fault",
+         [](Report& report) {
+             report.bans_ms = {{3, 7'100}};
+         }},
         {"convicted", Hinders::nothing, "replica 3 is convicted", "`loyal members replace 3`",
          [](Report& report) { report.convicted = {3}; }},
         {"slow_disk", Hinders::nothing, "most log syncs taking longer than 100 ms", "a faster one",

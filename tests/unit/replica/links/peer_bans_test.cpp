@@ -23,6 +23,16 @@ TEST_F(PeerBansTest, the_third_bad_message_is_too_many) {
     EXPECT_FALSE(bans_.banned(who_, now_ + 2s));
 }
 
+TEST_F(PeerBansTest, a_lifted_ban_ends_and_does_not_lengthen_the_next) {
+    for (int ban = 0; ban < 2; ++ban) {
+        while (!bans_.strike(who_, now_)) {
+        }
+        EXPECT_EQ(bans_.remaining(who_, now_), PeerBans::first_ban);
+        bans_.lift(who_);
+        EXPECT_FALSE(bans_.banned(who_, now_));
+    }
+}
+
 TEST_F(PeerBansTest, nobody_else_is_kept_out) {
     crypto::PublicKey other{};
     other.bytes[0] = 1;
