@@ -35,6 +35,14 @@ Result<ControlCommand> parse_defragment(const Words& words) {
     return Defragment{id};
 }
 
+Result<ControlCommand> parse_unban(const Words& words, std::size_t replicas) {
+    if (words.size() != 1) {
+        return refuse_line("\"unban\" takes one argument, replica IDs such as 1,2");
+    }
+    auto peers = TRY(parse_ids(words[0], replicas, "give IDs such as 1,2", "; `loyal status` lists the IDs"));
+    return Unban{std::move(peers)};
+}
+
 Result<ControlCommand> parse_evidence(const Words& words) {
     if (!words.empty()) {
         return refuse_line("\"evidence\" takes no arguments, but got " + quoted(words.front()));
@@ -64,6 +72,9 @@ Result<ControlCommand> parse_control(std::string_view line, std::size_t replicas
     if (first == "defragment") {
         return parse_defragment(rest);
     }
+    if (first == "unban") {
+        return parse_unban(rest, replicas);
+    }
     if (first == "step-clock") {
         if (!rest.empty()) {
             return refuse_line("\"step-clock\" takes no arguments, but got " + quoted(rest.front()));
@@ -75,8 +86,9 @@ Result<ControlCommand> parse_control(std::string_view line, std::size_t replicas
     }
     constexpr std::array<std::string_view, 5> devices{"fault", "net", "clock", "pause", "disk"};
     if (std::find(devices.begin(), devices.end(), first) == devices.end()) {
-        return refuse_line("unknown command " + quoted(first) +
-                           "; use one of: fault, net, clock, pause, disk, trace, evidence, defragment, step-clock");
+        return refuse_line(
+            "unknown command " + quoted(first) +
+            "; use one of: fault, net, clock, pause, disk, trace, evidence, defragment, step-clock, unban");
     }
     return parse_device_fault(first, rest, replicas);
 }

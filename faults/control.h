@@ -2,6 +2,7 @@
 // injects a fault (fault.h) or is one of these queries, which return JSON:
 //
 //     net show          the faults on the replica's connections, with message counters
+//     unban IDS         lifts the replica's bans on these peers
 //     trace since=US    the messages seen since US microseconds of CLOCK_MONOTONIC (faults/README.md)
 //     evidence          the evidence that the replica holds against other replicas
 //     defragment ID     starts the defragmentation with this number, or continues to wait for it
@@ -25,8 +26,11 @@ struct Defragment {
     std::uint64_t id = 0;
 };
 struct StepClock {};
+struct Unban {
+    std::vector<std::uint16_t> peers;
+};
 
-using ControlCommand = std::variant<Fault, NetShow, TraceSince, EvidenceList, Defragment, StepClock>;
+using ControlCommand = std::variant<Fault, NetShow, TraceSince, EvidenceList, Defragment, StepClock, Unban>;
 
 // Parses one admin command. Replica IDs in it must be less than `replicas`. On failure it returns
 // Errc::invalid_argument with a message that names the invalid word and the expected syntax.

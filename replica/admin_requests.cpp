@@ -1,6 +1,7 @@
 #include "replica/admin_requests.h"
 #include "kvstore/operation/system_keys.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace loyal::replica {
@@ -102,6 +103,10 @@ void AdminRequests::control(LinkId link, const consensus::ClientId& client, cons
 Result<std::string> AdminRequests::run(const faults::ControlCommand& command) {
     if (const auto* fault = std::get_if<faults::Fault>(&command)) {
         return experiments_->apply(*fault);
+    }
+    if (const auto* unban = std::get_if<faults::Unban>(&command)) {
+        std::ranges::for_each(unban->peers, [this](std::uint16_t id) { sockets_.lift_ban(id); });
+        return "{}";
     }
     if (std::holds_alternative<faults::StepClock>(command)) {
         return step_clock_on_command(node_);

@@ -145,6 +145,7 @@ Answer<Exit> set_fault(const Globals& globals, const FaultOptions& options) {
     }
     const bool ends_faults = std::holds_alternative<faults::Mend>(*fault);
     const std::vector<Told> told = TRY(admin.give(orders, ends_faults ? Reach::patient : Reach::all));
+    admin.lift_bans(ids);  // The behavior that earned a ban has been cleared or replaced.
     print_told(globals, told);
     TRY(finish_output());
     if (const auto* lies = std::get_if<faults::Lies>(&*fault)) {
@@ -176,6 +177,7 @@ Answer<Exit> clear_faults(const Globals& globals, const FaultOptions& options) {
             lines.push_back({each.replica, "none"});
         }
     }
+    admin.lift_bans(ids);
     print_told(globals, lines);
     return done_except(admin);
 }

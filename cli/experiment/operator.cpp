@@ -41,6 +41,14 @@ tl::unexpected<Failure> refuse_unreachable(const std::map<std::uint16_t, std::st
                   fmt::format("{}; {}. Run `loyal status` to see which replicas are up.", text, consequence));
 }
 
+std::future<Result<std::string>> send_admin_command(client::Client& client, const Order& order) {
+    auto promise = std::make_shared<std::promise<Result<std::string>>>();
+    auto response = promise->get_future();
+    client.control(consensus::ReplicaId(order.replica), order.line,
+                   [promise](const Result<std::string>& answer) { promise->set_value(answer); });
+    return response;
+}
+
 // Builds the failure for an admin command that failed despite the checks before sending.
 Failure failure_of_order(const Order& order, const Error& error, const std::vector<Told>& told) {
     Failure failure = failure_of(error);
@@ -196,10 +204,13 @@ void Operator::look_who_answers(const std::vector<Order>& orders, Reach reach) {
     const std::vector<std::uint16_t> targets = targets_of(orders);
     for (;;) {
         unreachable_.clear();
+        responding_.clear();
         for (const client::ReplicaStatus& status :
              connection_.client->poll_status_sync(std::min<std::uint64_t>(status_look_ms, timeout_ms_))) {
             const bool meant = std::find(targets.begin(), targets.end(), status.replica.value) != targets.end();
-            if (meant && !status.reachable && !status.denied) {
+            if (status.reachable) {
+                responding_.push_back(status.replica.value);
+            } else if (meant && !status.denied) {
                 unreachable_[status.replica.value] = status.why;
             }
         }
@@ -208,6 +219,16 @@ void Operator::look_who_answers(const std::vector<Order>& orders, Reach reach) {
         }
         std::this_thread::sleep_for(look_again_after);
     }
+}
+
+void Operator::lift_bans(const ReplicaNumbers& ids) {
+    const std::string line = fmt::format("unban {}", fmt::join(ids, ","));
+    std::vector<std::future<Result<std::string>>> responses;
+    responses.reserve(responding_.size());
+    for (const std::uint16_t id : responding_) {
+        responses.push_back(send_admin_command(*connection_.client, {id, line}));
+    }
+    std::ranges::for_each(responses, [](const auto& response) { response.wait(); });
 }
 
 Answer<std::vector<Told>> Operator::give(const std::vector<Order>& orders, Reach reach) {
@@ -221,10 +242,7 @@ Answer<std::vector<Told>> Operator::give(const std::vector<Order>& orders, Reach
         if (unreachable_.contains(order.replica)) {
             continue;
         }
-        auto promise = std::make_shared<std::promise<Result<std::string>>>();
-        waiting.emplace_back(order, promise->get_future());
-        connection_.client->control(consensus::ReplicaId(order.replica), order.line,
-                                    [promise](const Result<std::string>& answer) { promise->set_value(answer); });
+        waiting.emplace_back(order, send_admin_command(*connection_.client, order));
     }
     std::vector<Told> told;
     std::vector<std::pair<Order, Error>> failed;

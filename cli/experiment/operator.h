@@ -54,6 +54,9 @@ class Operator {
     // - 3 if replicas are unreachable;
     // - 5 if the client lacks the admin permission.
     [[nodiscard]] Answer<std::vector<Told>> give(const std::vector<Order>& orders, Reach reach = Reach::all);
+    // Tells the replicas that responded before the last give() to lift their bans on the replicas `ids`. A replica that
+    // misses the command, or whose release lacks it, lets its bans expire instead.
+    void lift_bans(const ReplicaNumbers& ids);
     // Returns the replicas that were skipped as unreachable when admin commands were last sent in best-effort mode
     // (Reach::whoever). The result maps each replica ID to the reason.
     [[nodiscard]] const std::map<std::uint16_t, std::string>& unreachable() const { return unreachable_; }
@@ -69,6 +72,7 @@ class Operator {
     Connection connection_;
     std::uint64_t timeout_ms_;
     std::map<std::uint16_t, std::string> unreachable_;
+    ReplicaNumbers responding_;
 };
 
 // The help text of an argument that is passed to Operator::ids_of().

@@ -81,6 +81,14 @@ void Injector::tell(std::uint16_t id, const faults::Fault& fault) {
                 fmt::format("replica {} did not accept the command \"{}\": {}", id, line, answer.error().message));
         }
     });
+    if (fault == faults::Fault(faults::Mend{faults::Mend::Part::behaviour})) {
+        // A peer that misses this command lets its ban expire instead.
+        for (std::uint16_t peer = 0; peer < replicas_; ++peer) {
+            if (peer != id && !dead_.contains(peer)) {
+                admin_.control(consensus::ReplicaId(peer), fmt::format("unban {}", id), [](const auto&) {});
+            }
+        }
+    }
 }
 
 void Injector::set_geography(const ClusterShape& shape) {

@@ -121,6 +121,8 @@ TEST(Control, refuses_the_rest_by_name) {
     EXPECT_THAT(refusal("trace since=-1"), HasSubstr("since=US"));
     EXPECT_THAT(refusal("defragment now"), HasSubstr("a number"));
     EXPECT_THAT(refusal("step-clock 1h"), HasSubstr("no arguments"));
+    EXPECT_THAT(refusal("unban"), HasSubstr("replica IDs"));
+    EXPECT_THAT(refusal("unban 1,9"), HasSubstr("no replica 9"));
     EXPECT_THAT(refusal("evidence all"), HasSubstr("all"));
     EXPECT_THAT(refusal(std::string(5'000, 'x')), HasSubstr("bytes"));
 }
@@ -142,7 +144,7 @@ TEST(Control, only_evidence_and_maintenance_are_not_experiments) {
     EXPECT_FALSE(faults::is_experiment(*faults::parse_control("defragment 7", 4)));
     EXPECT_FALSE(faults::is_experiment(*faults::parse_control("evidence", 4)));
     for (const char* line : {"fault none", "net show", "net heal", "net to=1 cut", "clock mend", "pause 1s",
-                             "disk mend", "trace since=0"}) {
+                             "disk mend", "unban 1,2", "trace since=0"}) {
         EXPECT_TRUE(faults::is_experiment(*faults::parse_control(line, 4))) << line;
     }
 }
