@@ -47,7 +47,7 @@ void Witness::stepped(std::uint16_t who, SimReplica& replica, const consensus::C
                      {{"view", as_double(now.entered.value)}, {"leader", as_double(core_state.primary.value)}}});
     }
     if (now.state != before.state) {
-        tell_if_new({"state", who, {{"state", now.state}}});
+        tell_if_new({"state", who, {{"state", now.state}, {"why", std::string(core_state.state_lost)}}});
     }
 }
 

@@ -179,7 +179,10 @@ void World::apply(const faults::Fault& fault, Host& victim) {
             case faults::Disk::Kind::full: return process.refuse_writes(true);
             case faults::Disk::Kind::fail_sync: return process.fail_next_sync(false);
             case faults::Disk::Kind::rot:
-                LOYAL_ASSERT(false, "the simulator injects corruption with SimFault::Kind::rot");
+                victim.record.signatures.disk_may_lie();
+                for (std::uint64_t bit = 0; bit < disk->value; ++bit) {  // Divided as in loyald.
+                    process.rot(bit % 2 == 0 ? DiskPart::state : DiskPart::log, false);
+                }
         }
     } else if (const auto* pause = std::get_if<faults::Pause>(&fault)) {
         process.pause_until(scheduler_.now() + pause->ms * ms);

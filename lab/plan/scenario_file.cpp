@@ -396,6 +396,9 @@ class ScenarioParser {
             return machine->kind == faults::Machine::Kind::heal ||
                    (machine->kind == faults::Machine::Kind::kill && workload.clients == 0);
         }
+        if (const auto* disk = fault_of<faults::Disk>(step)) {
+            return disk->kind == faults::Disk::Kind::rot;
+        }
         const faults::Fault* fault = fault_of(step);
         return fault != nullptr &&
                (device_of(*fault) == "clock" || *fault == faults::Fault(faults::Mend{faults::Mend::Part::links}));
@@ -405,7 +408,7 @@ class ScenarioParser {
         for (const Step& step : scenario.steps) {
             if (scenario.cluster.store == Store::last_write_wins && !naive_store_supports(step, scenario.workload)) {
                 fields.refuse("step", fmt::format("at {} s: the last-write-wins store supports only clock faults, "
-                                                  "heal, scripted put and get, and (with clients = 0) kill and "
+                                                  "rot, heal, scripted put and get, and (with clients = 0) kill and "
                                                   "split without views= or kinds=",
                                                   step.at_s));
             }

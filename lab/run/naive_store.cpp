@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "base/bytes.h"
 #include "crypto/digest.h"
 #include "lab/run/load.h"
 #include "lab/run/step_facts.h"
@@ -34,6 +35,24 @@ Result<void> NaiveStore::apply(std::uint16_t replica, const faults::Fault& fault
         case Kind::freeze: clock.frozen_us = wall_us(replica, now_us); break;
     }
     return {};
+}
+
+std::map<std::string, std::string> NaiveStore::rot(std::uint16_t replica, std::uint64_t bits, std::mt19937_64& random) {
+    std::vector<std::pair<std::string, std::string*>> values;
+    for (auto& [key, cell] : copies_[replica]) {
+        if (cell.value && !cell.value->empty()) {
+            values.emplace_back(key, &*cell.value);
+        }
+    }
+    std::map<std::string, std::string> previous;
+    for (std::uint64_t i = 0; i < bits && !values.empty(); ++i) {
+        const auto& [key, value] = values[random() % values.size()];
+        previous.try_emplace(key, *value);
+        char& byte = (*value)[random() % value->size()];
+        // Only the low bits flip, so that the values in a verdict contain no terminal escapes.
+        byte = static_cast<char>(static_cast<unsigned char>(byte) ^ (1U << (random() % 4)));
+    }
+    return previous;
 }
 
 void NaiveStore::mend() {
@@ -136,6 +155,17 @@ class NaiveService final : public Service {
         for (const std::uint16_t id : step.orders.front().who.ids) {
             dead_.insert(id);
             record_.events.push_back({step.at_s, Event::Kind::crash, id, step.text});
+        }
+    }
+    // Records the fact "flipped" for each value that was hit: the new `value`, and the bytes `before` and `after` in
+    // hex.
+    void rot(std::uint16_t replica, std::uint64_t bits) {
+        for (const auto& [key, before] : store_.rot(replica, bits, random_)) {
+            const std::string value = store_.get(replica, key).value_or("");
+            Fact fact{{"flipped", replica, {{"key", key}, {"value", value}}}, static_cast<double>(now_us_) * 1e-6};
+            fact.texts["before"] = to_hex(view_of(before));
+            fact.texts["after"] = to_hex(view_of(value));
+            record_.facts.push_back(std::move(fact));
         }
     }
     void reconnect() {
@@ -286,7 +316,9 @@ void perform(NaiveStore& store, NaiveService& service, const Step& step, std::ui
             continue;
         }
         for (const std::uint16_t id : order.who.ids) {
-            if (const auto done = store.apply(id, *fault, now_us); !done) {
+            if (const auto* disk = std::get_if<faults::Disk>(fault)) {
+                service.rot(id, disk->value);
+            } else if (const auto done = store.apply(id, *fault, now_us); !done) {
                 record.failures.push_back(done.error().message);
             }
         }
@@ -348,7 +380,7 @@ Result<Record> run_naive(const Scenario& scenario, const RunOptions& options) {
             record.read_back[key] = store.get(0, key);
         }
     }
-    // The replicas always converge, but possibly on the wrong value.
+    // Unless bits have flipped, the replicas converge, but possibly on the wrong value.
     for (std::uint16_t id = 0; id < replicas; ++id) {
         record.digests[1][id] = store.digest(id);
     }

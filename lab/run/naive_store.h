@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <random>
 #include <string>
 #include <vector>
 
@@ -31,6 +32,8 @@ class NaiveStore {
 
     // Injects a fault. Only clock faults are supported.
     [[nodiscard]] Result<void> apply(std::uint16_t replica, const faults::Fault& fault, std::uint64_t now_us);
+    // Flips `bits` random bits in `replica`'s values, which have no checksums. Returns the previous values by key.
+    std::map<std::string, std::string> rot(std::uint16_t replica, std::uint64_t bits, std::mt19937_64& random);
     // Clears all clock faults.
     void mend();
     void partition(const sim::Split& split) { splits_.push_back(split); }

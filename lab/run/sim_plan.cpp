@@ -195,10 +195,6 @@ class Translation {
         }
         for (const faults::Order& order : step.orders) {
             const auto* machine = std::get_if<Machine>(&order.what);
-            const auto* disk = fault_of<faults::Disk>(step);
-            if (disk != nullptr && disk->kind == faults::Disk::Kind::rot) {
-                return needs_processes("its disk corruption (rot) step");
-            }
             if (const auto* crash = fault_of<faults::Crash>(step)) {
                 add_crashes(*crash, order.who, step.at_s);
             } else if (machine != nullptr && machine->kind == Machine::Kind::kill) {

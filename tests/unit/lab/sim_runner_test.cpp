@@ -220,8 +220,12 @@ TEST(SimRunnerTest, what_needs_real_processes_is_refused_with_a_reason) {
     const auto plan = plan_for_simulator(scenario_of(R"(
 [[step]]
 at = 1.0
-disk = "1 rot"
-)"),
+kill = 1
+[[step]]
+at = 2.0
+expect-restart-refused = 1
+)",
+                                                     "[cluster]\nfault_model = \"crash\"\ncrash_mode = \"stop\"\n"),
                                          1);
     ASSERT_FALSE(plan.has_value());
     EXPECT_EQ(plan.error().code, Errc::invalid_argument);
