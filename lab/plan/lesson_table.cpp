@@ -20,7 +20,8 @@ std::vector<std::string> read_summary(TomlFields& fields) {
 }
 
 std::vector<std::string> read_pictures(TomlFields& fields) {
-    const TomlFields::Names known = {"log", "diagram", "timeouts", "costs", "charges", "lamport", "vector", "hybrid"};
+    const TomlFields::Names known = {"log",     "diagram", "timeouts", "costs", "charges",
+                                     "lamport", "vector",  "hybrid",   "bits",  "stopwatch"};
     std::vector<std::string> pictures = fields.texts("show");
     for (const std::string& picture : pictures) {
         if (std::ranges::find(known, picture) == known.end()) {

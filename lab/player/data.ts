@@ -33,6 +33,7 @@ export interface Message extends Place {
 export type Fact = { t: number; who: Party } & (
   | { what: 'wrote'; height?: number; block?: string; key?: string; value?: string; stamp?: number }
   | { what: 'dropped'; value: string; kept: string; stamp: number; kept_stamp: number }
+  | { what: 'flipped'; key: string; value: string; before: string; after: string }
   | { what: 'entered'; view: number; leader: number }
   | { what: 'gave-up'; view: number; why: string }
   | { what: 'state'; state: string }

@@ -49,10 +49,11 @@ const ANIMATED_ROUNDS = 2;
 
 /** Returns the heartbeats that cross the stage: the last rounds before the first fault, and the first after it. */
 function animatedHeartbeats(run: Run): Message[] {
-  const fault = run.facts.find((fact) => ['crash', 'pause', 'link'].includes(fact.what));
+  const fault = run.facts.find((fact) => ['crash', 'pause', 'link', 'skew'].includes(fact.what));
   const at = fault?.t ?? Infinity;
   const before = run.heartbeats.filter(({ t, r }) => (r ?? t) < at).slice(-ANIMATED_ROUNDS * (run.n - 1));
-  const after = fault?.what === 'link' ? run.heartbeats.filter(({ t }) => t >= at).slice(0, run.n - 1) : [];
+  const continues = fault?.what === 'link' || fault?.what === 'skew';
+  const after = continues ? run.heartbeats.filter(({ t }) => t >= at).slice(0, run.n - 1) : [];
   return [...before, ...after].map((each) => ({ ...each, kind: 'HEARTBEAT', view: 0, height: 0, block: '', says: '' }));
 }
 

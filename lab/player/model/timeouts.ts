@@ -19,7 +19,7 @@ export class Timeouts {
   readonly fired: Extract<Fact, { what: 'timeout' }>[] = [];
   /** For each replica: when its timer restarted, and for which primary. Sorted by time. */
   private readonly restarts = new Map<Party, { t: number; primary: Party }[]>();
-  private readonly configured: number;
+  readonly configured: number;
 
   constructor(private readonly run: Run) {
     this.configured = run.facts.flatMap((fact) => (fact.what === 'patience' ? [fact.ms] : []))[0] ?? 0;
@@ -52,7 +52,7 @@ export class Timeouts {
     return left < -2 * TICK_MS || replica.gaveUp ? undefined : { limit, left: Math.max(1, left) };
   }
 
-  private lastRestart(id: Party, primary: Party, t: number): number | undefined {
+  lastRestart(id: Party, primary: Party, t: number): number | undefined {
     return this.restarts
       .get(id)
       ?.filter((restart) => restart.t <= t && restart.primary === primary)

@@ -306,7 +306,12 @@ export class World {
         replica.gaveUp = true;
         break;
       case 'state':
+        if (replica.state === 'recovering' && fact.state === 'well' && replica.disk.startsWith('rot'))
+          replica.disk = '';
         replica.state = fact.state;
+        break;
+      case 'flipped':
+        replica.value = fact.value;
         break;
       case 'clock':
         Object.assign(replica, { ahead: fact.ahead, error: fact.error });

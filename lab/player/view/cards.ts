@@ -74,6 +74,7 @@ function notesOf(replica: Replica, truth: boolean, hasTimer: boolean): Child[] {
   const note = (mark: string, text: string): Child => h('div', { class: 'note' }, icon(mark, 13), h('span', {}, text));
   if (replica.dead) return [replica.disk === 'lost' && note('disk', 'its disk is lost')];
   const state = { recovering: 'catching up', diverged: 'its data has diverged', halted: 'halted' }[replica.state];
+  const isSilentlyCorrupt = replica.disk.startsWith('rot') && replica.state === 'well';
   const misses = ascending(replica.misses);
   return [
     truth && replica.lies !== '' && note('lie', replica.lies),
@@ -82,7 +83,7 @@ function notesOf(replica: Replica, truth: boolean, hasTimer: boolean): Child[] {
     replica.gaveUp && note('leader', replica.leader === replica.id ? 'steps down' : 'in a view change'),
     misses.length > 0 && !hasTimer && !replica.frozen && note('silence', `no heartbeat from ${misses.join(', ')}`),
     truth && replica.skew !== '' && note('clock', `clock ${skewInWords(replica.skew, replica.ahead)}`),
-    replica.disk !== '' && note('disk', `disk ${diskInWords(replica.disk)}`),
+    replica.disk !== '' && (truth || !isSilentlyCorrupt) && note('disk', `disk ${diskInWords(replica.disk)}`),
   ];
 }
 

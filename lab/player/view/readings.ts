@@ -11,10 +11,11 @@ function verdict(show: Show, first: Reading, second: Reading): HTMLElement {
   if (first.error + second.error > 0 && Math.abs(first.shows - second.shows) <= first.error + second.error)
     return h('p', { class: 'overlap' }, 'The intervals overlap: the clocks cannot tell who was first.');
   const [earlier, later] = second.shows < first.shows ? [second, first] : [first, second];
-  const claim = `By the clocks, ${nameOf(show.run, earlier.who)} was first`;
+  const name = ({ who, value }: Reading): string => (first.who === second.who ? value : nameOf(show.run, who));
+  const claim = `By the ${first.clock === second.clock ? 'clock' : 'clocks'}, ${name(earlier)} was first`;
   return earlier.t <= later.t
     ? h('p', { class: 'safe' }, `${claim}, and that is true.`)
-    : h('p', { class: 'broken' }, `${claim}. In truth, ${nameOf(show.run, later.who)} was.`);
+    : h('p', { class: 'broken' }, `${claim}. In truth, ${name(later)} was.`);
 }
 
 /** `applied`: how many moments of the show have been played. */

@@ -92,7 +92,7 @@ export class Stage implements Geometry {
     this.width = this.root.clientWidth;
     const needs = {
       ring: show.lesson?.show.length === 0 && show.run.facts.some((fact) => fact.what === 'split'),
-      pairs: show.lesson?.stage === 'clocks',
+      pairs: show.lesson?.stage === 'clocks' || show.lesson?.show.includes('bits') === true,
     };
     const { height } = layoutOf(replicas, people, this.width, 0, needs);
     this.root.style.minHeight = `${String(height ?? (replicas.length > 4 ? 600 : replicas.length > 2 ? 400 : 500))}px`;
