@@ -1,4 +1,4 @@
-"""Lessons 4 to 6 and 10 to 13: the numbers in the text are those of the run, and the picture shows them."""
+"""Lessons 4 to 6 and 10 to 16: the numbers in the text are those of the run, and the picture shows them."""
 import re
 
 import pytest
@@ -181,3 +181,89 @@ def test_lesson_13_stamps_the_same_events_with_each_clock(play, variant, clock):
     assert "1020 > 940" in lesson.shown("[data-clock=wall]")
     assert set(re.findall(r"(\d+) ms", lesson.text)) <= {"100", "940", "1020"}
     assert lesson.facts("skew", who=1)[0]["ms"] == -100
+
+
+@pytest.mark.parametrize("variant, restarts, log, outcome", [
+    (0, False, ["Oslo"], "unknown"),
+    (1, True, ["Oslo", "Rome", "Lima"], "saved"),
+    (2, True, ["Oslo", "Rome"], "unknown"),
+])
+def test_lesson_14_survives_the_second_crash_only_after_a_restart_with_the_disk(play, variant, restarts, log, outcome):
+    lesson = play(14, variant)
+    first, second = lesson.facts("crash")
+    assert (first["who"], second["who"], lesson.run["need"], lesson.run["n"]) == (2, 1, 2, 3)
+    assert [(fact["who"], fact["t"] < second["t"]) for fact in lesson.facts("restart")] == [(2, True)] * restarts
+    asked, told = lesson.facts("asks"), lesson.facts("told")
+    assert [fact["value"] for fact in asked] == ["Oslo", "Rome", "Lima"]
+    assert [fact["outcome"] for fact in told] == ["saved", "saved", outcome] and lesson.log(2) == log
+    reached = {each["to"] for each in lesson.messages("PROPOSE") if each["says"] == "Lima" and each["r"]}
+    assert reached == ({2} if restarts else set())
+    voters = {each["from"] for each in lesson.messages("VOTE") if each["says"] == "Lima"}
+    assert (voters, lesson.ending) == (({2}, "safe") if outcome == "saved" else (set(), "stalled"))
+    if outcome != "saved":
+        assert f"After {(told[-1]['t'] - asked[-1]['t']) / 1000:.0f} s" in lesson.text
+    if restarts:
+        lost = bool(lesson.facts("disk", who=2, fault="lost"))
+        assert lost == (outcome != "saved") == (lesson.facts("state", who=2)[-1]["state"] == "recovering")
+        assert [each["height"] for each in lesson.messages("FETCH")] == [1 if lost else 2]
+        lesson.go_to("Replica 2 restarts")
+        assert lesson.log(2) == ([] if lost else ["Oslo"])
+
+
+def test_lesson_15_serves_a_flipped_bit_without_checksums(play):
+    lesson = play(15, 0)
+    (written,), (read,) = lesson.facts("asks", who=ADA), lesson.facts("told", who=BEN, outcome="read")
+    values = [written["value"], read["value"]]
+    assert " becomes ".join(values) in lesson.text and f"Ben read {values[1]}" in lesson.text
+    assert lesson.all("#bits code") == [" ".join(f"{byte:08b}" for byte in value.encode()) for value in values]
+    assert lesson.all("#bits code b") == ["0", "1"], "exactly one bit differs"
+    assert lesson.all(".card .book .tag") == ["100", "900", "100"]
+    assert [each["from"] for each in lesson.messages("READ_REPLY")] == [1] and lesson.ending == "broken"
+
+
+def test_lesson_15_detects_the_flip_by_a_checksum_and_repairs_it_from_the_log(play):
+    lesson = play(15, 1)
+    (flip,), (found,) = lesson.facts("disk", who=1, fault="rot=1"), lesson.facts("state", state="recovering")
+    assert found["who"] == 1 and "does not match its checksum" in found["why"]
+    replayed, well = lesson.facts("wrote", who=1, value="100")[-1], lesson.facts("state", who=1, state="well")[-1]
+    assert flip["t"] < found["t"] <= replayed["t"] <= well["t"] < lesson.facts("asks", who=BEN)[0]["t"]
+    assert not [each for each in lesson.run["messages"] if flip["t"] <= each["t"] <= well["t"]], "no read, no fetch"
+    assert {(each["from"], each["says"]) for each in lesson.messages("READ_REPLY")} == {(i, "100") for i in range(3)}
+    assert "read 100" in lesson.card(BEN) and "corrupt" not in lesson.card(1) and lesson.ending == "safe"
+    lesson.go_to("scrub")
+    assert "disk is corrupt" in lesson.card(1)
+
+
+@pytest.mark.parametrize("variant, direction, silence, outcomes", [
+    (0, "back", 1000, ["would not fire", "fires"]),
+    (1, "forward", 100, ["would fire", "does not fire"]),
+])
+def test_lesson_16_times_out_by_the_real_silence_despite_the_jump(play, variant, direction, silence, outcomes):
+    lesson = play(16, variant)
+    (step,) = lesson.facts("skew", who=1)
+    assert f"set {direction} by {abs(step['ms']) / 1000:g} s" in lesson.text
+    assert [lesson.facts("clock", who=backup)[-1]["ahead"] for backup in (1, 2)] == [step["ms"]] * 2
+    heard = [each["r"] for each in lesson.run["heartbeats"] if (each["from"], each["to"]) == (0, 1) and each["r"]]
+    complaints = [each["t"] for each in lesson.messages("PRE-VOTE") if each["from"] == 1]
+    waited = min(t for t in heard + complaints if t > step["t"]) - max(t for t in heard if t < step["t"])
+    assert waited == pytest.approx(silence, abs=10) and f"every {heard[1] - heard[0]:.0f} ms" in lesson.text
+    shown = [float(text.split()[-2].replace("−", "-")) * 1000 for text in lesson.all("#stopwatch b")]
+    assert shown == pytest.approx([waited + step["ms"], waited], abs=1)
+    assert re.findall(r"The 1 s timeout ([a-z ]+)", lesson.shown("#stopwatch")) == outcomes
+    assert lesson.facts("told")[0]["outcome"] == "saved" and lesson.ending == "safe"
+    if direction == "back":
+        assert f"lasted −{-shown[0] / 1000:.0f} s" in lesson.text
+        assert f"would have fired after {(silence - step['ms']) / 1000:g} s" in lesson.text
+        assert {fact["leader"] for fact in lesson.facts("entered")} == {1}
+    else:
+        assert not lesson.messages("PRE-VOTE") and not lesson.facts("entered")
+
+
+def test_lesson_16_loses_a_write_on_one_machine_that_trusts_its_wall_clock(play):
+    lesson = play(16, 2)
+    (dropped,) = lesson.facts("dropped", value="Rome", kept="Oslo")
+    assert face(dropped["stamp"]) in lesson.text and face(dropped["kept_stamp"]) in lesson.text
+    assert f"looks {(dropped['kept_stamp'] - dropped['stamp']) / 1000:g} s older" in lesson.text
+    assert [fact["outcome"] for fact in lesson.facts("told")] == ["saved"] * 2
+    assert "By the clock, Rome was first. In truth, Oslo was." in lesson.shown("#readings")
+    assert (lesson.run["n"], lesson.ending) == (1, "broken")
