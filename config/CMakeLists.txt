@@ -2,7 +2,7 @@
 loyal_library(loyal_config
     SOURCES birth.cpp cluster.cpp cluster_id.cpp epochs.cpp init.cpp log_quota.cpp parse.cpp ports.cpp validate.cpp write.cpp
         description.cpp assemble.cpp data_directory.cpp
-        address_overrides.cpp local_hosts.cpp resolver.cpp approvers.cpp
+        address_overrides.cpp local_hosts.cpp resolver.cpp approvers.cpp fault_model_names.cpp
     PUBLIC loyal_consensus loyal_crypto
     PRIVATE tomlplusplus::tomlplusplus fmt::fmt Threads::Threads)
 

@@ -5,13 +5,12 @@
 #include "base/files.h"
 #include "base/limits.h"
 #include "config/epochs.h"
+#include "config/fault_model_names.h"
 #include "config/fields.h"
 #include "config/validate.h"
 
 namespace loyal::config {
 namespace {
-
-using consensus::FaultModel;
 
 constexpr std::size_t file_bytes_max = 1U << 20;
 constexpr std::string_view file_name = "cluster.toml";
@@ -154,10 +153,7 @@ class ClusterParser {
         }
         (void)fields.choice("hash", {rules.hash});
         (void)fields.choice("signature", {rules.signature});
-        cluster_.fault_model =
-            fields.choice("fault_model", {"byzantine", "crash"}) == 0 ? FaultModel::byzantine : FaultModel::crash;
-        cluster_.crash_mode =
-            fields.choice("crash_mode", {"recovery", "stop"}, "recovery") == 0 ? CrashMode::recovery : CrashMode::stop;
+        read_fault_model(fields, cluster_);
         declared_replicas_ = fields.number<std::size_t>("replicas", limits::replicas_min, limits::replicas_max);
         cluster_.epoch = fields.number<std::uint32_t>("epoch", 0, UINT32_MAX, 0U);
         cluster_.experiments = fields.flag("experiments", false);

@@ -115,7 +115,8 @@ Answer<void> check_same(const config::Cluster& cluster, const InitArguments& ini
               fmt::format("{} replicas", cluster.replicas.size())));
     TRY(check("--fault-model", wanted.fault_model == cluster.fault_model,
               fmt::format("the {} fault model", config::name_of(cluster.fault_model))));
-    TRY(check("--crash-mode", wanted.crash_mode == cluster.crash_mode,
+    TRY(check(init.model_selects_crash_mode() ? "--fault-model" : "--crash-mode",
+              wanted.crash_mode == cluster.crash_mode,
               cluster.crash_mode == config::CrashMode::stop ? "crash mode stop" : "crash mode recovery"));
     const consensus::StateFormat format = cluster.membership().state_formats().newest();
     TRY(check("--state-format", wanted.state_format == format,

@@ -9,6 +9,7 @@
 #include "cli/cluster/policy_settings.h"
 #include "cli/terminal/choice.h"
 #include "config/assemble.h"
+#include "config/fault_model_names.h"
 #include "config/log_quota.h"
 
 namespace loyal::cli {
@@ -40,6 +41,13 @@ bool InitArguments::has(const char* name) const {
                        [name](const CLI::Option* option) { return option->check_name(name) && option->count() > 0; });
 }
 
+bool InitArguments::model_selects_crash_mode() const {
+    return std::any_of(given.begin(), given.end(), [](const CLI::Option* option) {
+        return option->check_name("--fault-model") && option->count() > 0 &&
+               config::parse_fault_model(option->results().front())->crash_mode.has_value();
+    });
+}
+
 Answer<void> take_clients(InitArguments& arguments) {
     for (const std::string& text : arguments.clients) {
         const config::ClientRequest client = TRY(parse_client(text));
@@ -48,15 +56,35 @@ Answer<void> take_clients(InitArguments& arguments) {
     return {};
 }
 
+CLI::Option* add_fault_model_option(CLI::App* command, config::InitOptions& options) {
+    const auto store = [command, &options](const std::string& name) {
+        const CLI::Option* mode = command->get_option_no_throw("--crash-mode");
+        const auto named = config::parse_fault_model(
+            name, mode != nullptr && mode->count() > 0 ? std::optional(mode->as<config::CrashMode>()) : std::nullopt);
+        if (!named) {
+            throw CLI::ValidationError("--fault-model", named.error().message);
+        }
+        options.fault_model = named->model;
+        options.crash_mode = named->crash_mode.value_or(options.crash_mode);
+    };
+    std::map<std::string, std::string> names;
+    for (const config::NamedFaultModel& each : config::named_fault_models) {
+        names.emplace(each.name, each.name);
+    }
+    return command
+        ->add_option_function<std::string>(
+            "--fault-model", store,
+            "Kind of faults to tolerate: byzantine needs 3f+1 replicas to tolerate f faulty ones. crash needs 2f+1, "
+            "and tolerates no Byzantine replica. crash-recovery is the same as crash: a crashed replica may restart "
+            "from its disk. crash-stop runs the same protocol, but a crashed replica refuses to restart (default: "
+            "byzantine)")
+        ->type_name("MODEL")
+        ->transform(choice(names));
+}
+
 std::vector<CLI::Option*> add_rule_options(CLI::App* command, config::InitOptions& options) {
     return {
-        command
-            ->add_option("--fault-model", options.fault_model,
-                         "Kind of faults to tolerate: byzantine needs 3f+1 replicas to tolerate f faulty ones, and "
-                         "crash needs 2f+1 (default: byzantine)")
-            ->type_name("MODEL")
-            ->transform(choice(std::map<std::string, consensus::FaultModel>{
-                {"byzantine", consensus::FaultModel::byzantine}, {"crash", consensus::FaultModel::crash}})),
+        add_fault_model_option(command, options),
         command
             ->add_option("--crash-mode", options.crash_mode,
                          "For --fault-model crash: with recovery a crashed replica may restart, and with stop it may "

@@ -28,8 +28,11 @@ struct InitArguments {
     [[nodiscard]] bool any() const;
     // Returns true if the option `name`, such as "--replicas", was given on the command line.
     [[nodiscard]] bool has(const char* name) const;
+    // Returns true if --fault-model was given as crash-stop or crash-recovery.
+    [[nodiscard]] bool model_selects_crash_mode() const;
 };
 
+CLI::Option* add_fault_model_option(CLI::App* command, config::InitOptions& options);
 // Adds the options that set cluster-wide parameters, such as the fault model and the checkpoint interval, to `command`.
 // Returns the added options. The options that define replicas or clients are left out, because `cluster assemble` does
 // not accept them.

@@ -12,6 +12,7 @@
 
 #include "base/limits.h"
 #include "base/nesting.h"
+#include "config/fault_model_names.h"
 #include "config/timers.h"
 #include "lab/plan/cues.h"
 #include "lab/plan/exercise_table.h"
@@ -136,11 +137,7 @@ class ScenarioParser {
                           {"replicas", "fault_model", "crash_mode", "store", "timing", "checkpoint_interval", "delay",
                            "twins", "geography", "mbit", "client_site", "without"});
         cluster.replicas = static_cast<std::uint16_t>(fields.number("replicas", 1, replicas_max, cluster.replicas));
-        cluster.fault_model = fields.choice("fault_model", {"byzantine", "crash"}, 0) == 0
-                                  ? consensus::FaultModel::byzantine
-                                  : consensus::FaultModel::crash;
-        cluster.crash_mode = fields.choice("crash_mode", {"recovery", "stop"}, 0) == 0 ? config::CrashMode::recovery
-                                                                                       : config::CrashMode::stop;
+        config::read_fault_model(fields, cluster, "byzantine");
         if (fields.has("crash_mode") && cluster.fault_model != consensus::FaultModel::crash) {
             fields.refuse("crash_mode", "requires fault_model = \"crash\"");
         }

@@ -70,7 +70,7 @@ TEST(BadInput, a_word_that_is_no_choice_is_named_with_those_that_are) {
     refused({"cluster", "init", cluster.path("c"), "--fault-model", "gullible"}, "expected byzantine or crash");
     refused({"cluster", "init", cluster.path("c"), "--crash-mode", "halt"}, "expected recovery or stop");
     EXPECT_THAT(cluster.loyal({"cluster", "init", "--help"}).out,
-                ::testing::HasSubstr("--fault-model MODEL:{byzantine,crash}"));
+                ::testing::HasSubstr("--fault-model MODEL:{byzantine,crash,crash-recovery,crash-stop}"));
 }
 
 TEST(BadInput, a_replica_key_is_refused_when_others_can_read_it_or_it_is_missing_or_another_replicas) {
