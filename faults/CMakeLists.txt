@@ -6,7 +6,7 @@ file(GLOB traitors CONFIGURE_DEPENDS traitors/*.cpp)
 set(mutation mutation/editor.cpp mutation/fields.cpp mutation/mutate.cpp mutation/recording.cpp mutation/repair.cpp)
 set_source_files_properties(mutation/fields.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)  # slow to compile
 loyal_library(loyal_faults
-    SOURCES fault_line.cpp fault_text.cpp geography.cpp order.cpp registry.cpp ${traitors} ${mutation}
+    SOURCES fault_line.cpp fault_text.cpp geography.cpp order.cpp registry.cpp ${traitors} ${mutation} notation.cpp
     PUBLIC loyal_consensus loyal_kvstore
     PRIVATE loyal_wire Boost::headers)
 

@@ -6,13 +6,13 @@
 
 #include "base/duration.h"
 #include "faults/fault.h"
+#include "faults/notation.h"
 #include "faults/traitors/behaviours.h"
 
 namespace loyal::faults {
 namespace {
 
 constexpr std::uint64_t link_delay_ms_max = 600'000;
-constexpr std::uint64_t rate_bytes_s_min = 100, rate_bytes_s_max = std::uint64_t{100} << 30U;
 constexpr std::int64_t drift_ppm_max = 500'000;
 constexpr std::uint64_t pause_ms_max = 3'600'000;
 constexpr std::uint64_t slow_ms_max = 60'000;
@@ -141,24 +141,6 @@ Result<Fault> parse_behaviours(const Words& words) {
 
 // ---- Network
 
-Result<double> parse_share(std::string_view name, std::string_view text) {
-    const auto share = number_of<double>(text);
-    if (!share || !(*share >= 0.0 && *share <= 1.0)) {
-        return refuse(std::string(name) + "=" + std::string(text) +
-                      ": expected a probability from 0 to 1, such as 0.3");
-    }
-    return *share;
-}
-
-Result<std::uint64_t> parse_rate(std::string_view text) {
-    const auto rate = number_of<std::uint64_t>(text);
-    if (!rate || *rate < rate_bytes_s_min || *rate > rate_bytes_s_max) {
-        return refuse("rate=" + std::string(text) + ": expected bytes per second, from " +
-                      std::to_string(rate_bytes_s_min) + " to " + std::to_string(rate_bytes_s_max));
-    }
-    return *rate;
-}
-
 // Applies one setting, such as "drop=0.3", to `fault`.
 Result<void> take_link_setting(LinkFault& fault, std::string_view word) {
     const Setting setting = setting_of(word);
@@ -170,11 +152,15 @@ Result<void> take_link_setting(LinkFault& fault, std::string_view word) {
         return {};
     }
     const std::string_view value = setting.value.value_or("");
+    const auto with_name = [&setting](const Error& error) {
+        return Error{error.code, std::string(setting.name) + ": " + error.message};
+    };
     const std::array<std::pair<std::string_view, double*>, 3> shares{
         {{"drop", &fault.drop}, {"duplicate", &fault.duplicate}, {"reorder", &fault.reorder}}};
     for (const auto& [name, share] : shares) {
         if (setting.name == name) {
-            return parse_share(name, value).map([target = share](double given) { *target = given; });
+            return parse_link_share(value).map_error(with_name).map(
+                [target = share](double given) { *target = given; });
         }
     }
     const std::array<std::pair<std::string_view, std::uint64_t*>, 2> delays{
@@ -187,7 +173,10 @@ Result<void> take_link_setting(LinkFault& fault, std::string_view word) {
         }
     }
     if (setting.name == "rate") {
-        return parse_rate(value).map([&](std::uint64_t rate) { fault.rate_bytes_s = rate; });
+        if (parse_link_rate(value) == 0U) {
+            return refuse(quoted(word) + " has no effect; omit it");
+        }
+        return parse_link_rate(value).map_error(with_name).map([&](std::uint64_t rate) { fault.rate_bytes_s = rate; });
     }
     return refuse("unknown network fault " + quoted(word) +
                   "; use one of: drop=P, delay=20ms, jitter=5ms, duplicate=P, reorder=P, rate=BYTES, cut");

@@ -5,6 +5,8 @@
 #include <numeric>
 #include <utility>
 
+#include "faults/notation.h"
+
 namespace loyal::faults {
 namespace {
 
@@ -80,20 +82,15 @@ Result<std::vector<Order>> parse_pause_order(std::string_view value, std::size_t
 Result<std::vector<Order>> parse_partition(std::string_view text, std::size_t replicas) {
     std::vector<std::vector<std::uint16_t>> groups;
     std::vector<std::uint16_t> named;
-    for (std::size_t begin = 0; begin <= text.size();) {
-        const std::size_t end = std::min(text.find('|', begin), text.size());
-        groups.push_back(TRY(parse_named(trimmed(text.substr(begin, end - begin)), replicas)));
+    const std::vector<std::string> lists = TRY(partition_groups(text));
+    for (const std::string& list : lists) {
+        groups.push_back(TRY(parse_named(list, replicas)));
         for (const std::uint16_t id : groups.back()) {
             if (std::find(named.begin(), named.end(), id) != named.end()) {
                 return refuse_order("replica " + std::to_string(id) + " is in two groups");
             }
             named.push_back(id);
         }
-        begin = end + 1;
-    }
-    if (groups.size() < 2) {
-        return refuse_order("\"partition " + std::string(text) +
-                            "\": expected at least two groups, such as \"partition 0 | 1,2,3\"");
     }
     if (named.size() != replicas) {
         return refuse_order("\"partition " + std::string(text) + "\": the groups contain " +

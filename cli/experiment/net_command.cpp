@@ -10,6 +10,7 @@
 #include "base/nesting.h"
 #include "cli/command.h"
 #include "cli/experiment/net_words.h"
+#include "faults/notation.h"
 
 namespace loyal::cli {
 
@@ -224,7 +225,9 @@ void add_share(CLI::App& group, CommandContext& context, const char* name, const
         ->required();
     when_chosen(command, context, [&context, options, share] {
         return change_links(context.globals, between(options), [options, share](faults::LinkFault& fault) {
-            return parse_share(options->value).map([&](double value) { fault.*share = value; });
+            return faults::parse_link_share(options->value).map_error(input_failure_of).map([&](double value) {
+                fault.*share = value;
+            });
         });
     });
 }
@@ -261,7 +264,9 @@ void add_rate(CLI::App& group, CommandContext& context) {
         ->required();
     when_chosen(command, context, [&context, options] {
         return change_links(context.globals, between(options), [options](faults::LinkFault& fault) {
-            return parse_rate(options->value).map([&](std::uint64_t rate) { fault.rate_bytes_s = rate; });
+            return faults::parse_link_rate(options->value).map_error(input_failure_of).map([&](std::uint64_t rate) {
+                fault.rate_bytes_s = rate;
+            });
         });
     });
 }
@@ -283,7 +288,7 @@ void add_cuts(CLI::App& group, CommandContext& context) {
                                       "loyal net partition 0,1 / 2,3\n  loyal net partition 0 / 1,2,3 --one-way");
     partition
         ->add_option("groups", groups->groups,
-                     "Groups of comma-separated replica IDs, separated by slashes; replicas in no group are unaffected")
+                     "Groups of comma-separated replica IDs, separated by / or |; replicas in no group are unaffected")
         ->required()
         ->expected(-1);
     partition->add_flag("--one-way", groups->one_way,

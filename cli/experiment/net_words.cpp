@@ -1,8 +1,5 @@
 #include "cli/experiment/net_words.h"
 
-#include <algorithm>
-#include <array>
-#include <charconv>
 #include <set>
 
 #include <fmt/format.h>
@@ -10,19 +7,11 @@
 #include <nlohmann/json.hpp>
 
 #include "base/nesting.h"
+#include "faults/notation.h"
 
 namespace loyal::cli {
 
 namespace {
-
-constexpr std::uint64_t rate_max = std::uint64_t{100} << 30U;
-
-std::optional<double> number_of(const std::string& text, std::string& rest) {
-    double number = 0;
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-    rest.assign(end, text.data() + text.size());
-    return error == std::errc() ? std::optional<double>(number) : std::nullopt;
-}
 
 void add_both(std::set<NetLink>& links, std::uint16_t a, std::uint16_t b, bool one_way) {
     if (a == b) {
@@ -61,22 +50,18 @@ Answer<std::vector<NetLink>> links_between(const std::string& a, const std::stri
 
 Answer<std::vector<NetLink>> links_of_partition(const std::vector<std::string>& words, bool one_way,
                                                 const ReplicaNumbers& replicas) {
-    const std::string text = fmt::format("{}", fmt::join(words, ""));
+    const auto lists =
+        TRY(faults::partition_groups(fmt::format("{}", fmt::join(words, " "))).map_error(input_failure_of));
     std::vector<std::vector<std::uint16_t>> groups;
     std::set<std::uint16_t> named;
-    for (std::size_t begin = 0; begin <= text.size();) {
-        const std::size_t end = std::min(text.find_first_of("/|", begin), text.size());
-        auto group = TRY(parse_replicas(text.substr(begin, end - begin), replicas));
+    for (const std::string& list : lists) {
+        auto group = TRY(parse_replicas(list, replicas));
         for (const std::uint16_t id : group) {
             if (!named.insert(id).second) {
                 return refuse_input(fmt::format("replica {} is in two groups", id));
             }
         }
         groups.push_back(std::move(group));
-        begin = end + 1;
-    }
-    if (groups.size() < 2) {
-        return refuse_input("a partition needs at least two groups, as in: loyal net partition 0,1 / 2,3");
     }
     std::set<NetLink> links;
     for (std::size_t i = 0; i < groups.size(); ++i) {
@@ -89,37 +74,6 @@ Answer<std::vector<NetLink>> links_of_partition(const std::vector<std::string>& 
         }
     }
     return std::vector<NetLink>(links.begin(), links.end());
-}
-
-Answer<double> parse_share(const std::string& text) {
-    std::string rest;
-    const auto number = number_of(text, rest);
-    const double share = number.value_or(-1) / (rest == "%" ? 100.0 : 1.0);
-    if (!number || !(rest.empty() || rest == "%") || !(share >= 0.0 && share <= 1.0)) {
-        return refuse_input(
-            fmt::format("\"{}\" is not a valid probability; give 0% to 100% or 0 to 1, such as 30% or 0.3", text));
-    }
-    return share;
-}
-
-Answer<std::uint64_t> parse_rate(const std::string& text) {
-    if (text == "unlimited") {
-        return std::uint64_t{0};
-    }
-    static constexpr std::array<std::pair<const char*, double>, 6> units{
-        {{"", 1.0}, {"B", 1.0}, {"kB", 1e3}, {"KiB", 1024.0}, {"MB", 1e6}, {"MiB", 1048576.0}}};
-    std::string unit;
-    const auto number = number_of(text, unit);
-    if (unit.ends_with("/s")) {
-        unit.resize(unit.size() - 2);
-    }
-    const auto* found = std::find_if(units.begin(), units.end(), [&](const auto& each) { return unit == each.first; });
-    const double rate = number && found != units.end() ? *number * found->second : -1;
-    if (!(rate >= 0.0 && rate <= static_cast<double>(rate_max)) || (rate > 0.0 && rate < 100.0)) {
-        return refuse_input(fmt::format(
-            "\"{}\" is not a valid rate; give 100B/s to 102400MiB/s, such as 64kB/s or 1MB/s, or unlimited", text));
-    }
-    return static_cast<std::uint64_t>(rate);
 }
 
 std::vector<Order> orders_for(const NetFaults& all) {

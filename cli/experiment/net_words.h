@@ -37,11 +37,6 @@ struct NetLink {
 // unaffected.
 [[nodiscard]] Answer<std::vector<NetLink>> links_of_partition(const std::vector<std::string>& words, bool one_way,
                                                               const ReplicaNumbers& replicas);
-// Parses a probability written as a percentage ("30%") or a fraction ("0.3").
-[[nodiscard]] Answer<double> parse_share(const std::string& text);
-// Parses a bandwidth limit such as "65536", "64kB/s", "64KiB/s" or "1.5MB/s" and returns bytes per second. "0" and
-// "unlimited" return 0, which means no limit.
-[[nodiscard]] Answer<std::uint64_t> parse_rate(const std::string& text);
 
 using NetFaults = std::map<NetLink, faults::LinkFault>;
 // Returns the admin commands that make the replicas inject the given network faults. If a replica has the same fault on

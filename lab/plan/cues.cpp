@@ -9,6 +9,7 @@
 #include <boost/algorithm/string/split.hpp>
 
 #include "base/limits.h"
+#include "faults/notation.h"
 
 namespace loyal::lab {
 
@@ -79,7 +80,8 @@ std::optional<std::uint64_t> whole_number(std::string_view text) {
 Result<void> read_groups(const std::string& text, const ClusterShape& cluster, const Workload& workload,
                          sim::Split& split) {
     std::set<std::uint16_t> named;
-    for (const std::string& group : pieces_of(text, '|')) {
+    const std::vector<std::string> groups = TRY(faults::partition_groups(text));
+    for (const std::string& group : groups) {
         split.groups.emplace_back();
         for (const std::string& name : pieces_of(group, ',')) {
             if (const auto person = person_named(name, workload)) {
@@ -102,9 +104,6 @@ Result<void> read_groups(const std::string& text, const ClusterShape& cluster, c
             split.groups.back().push_back(static_cast<std::uint16_t>(*id + (twin ? sim::first_twin : 0)));
             named.insert(split.groups.back().back());
         }
-    }
-    if (split.groups.size() < 2) {
-        return fail(Errc::invalid_argument, "expected at least two groups, separated by |");
     }
     if (named.size() != cluster.replicas + cluster.twins.size()) {
         return fail(Errc::invalid_argument, "every replica and every twin (written as 0') must be in a group");

@@ -13,6 +13,7 @@
 #include "cli/command.h"
 #include "cli/experiment/net_words.h"
 #include "faults/control.h"
+#include "faults/notation.h"
 
 namespace loyal::cli::experiments {
 namespace {
@@ -214,19 +215,19 @@ TEST(NetWords, a_partition_cuts_between_groups_and_nowhere_else) {
 }
 
 TEST(NetWords, shares_and_rates_are_read_as_people_write_them) {
-    EXPECT_DOUBLE_EQ(*parse_share("30%"), 0.3);
-    EXPECT_DOUBLE_EQ(*parse_share("0.25"), 0.25);
-    EXPECT_DOUBLE_EQ(*parse_share("0"), 0);
+    EXPECT_DOUBLE_EQ(*faults::parse_link_share("30%"), 0.3);
+    EXPECT_DOUBLE_EQ(*faults::parse_link_share("0.25"), 0.25);
+    EXPECT_DOUBLE_EQ(*faults::parse_link_share("0"), 0);
     for (const char* bad : {"", "%", "30", "1.5", "-1%", "nan", "30%%", "0.3x"}) {
-        EXPECT_FALSE(parse_share(bad)) << bad;
+        EXPECT_FALSE(faults::parse_link_share(bad)) << bad;
     }
-    EXPECT_EQ(*parse_rate("65536"), 65'536U);
-    EXPECT_EQ(*parse_rate("64kB/s"), 64'000U);
-    EXPECT_EQ(*parse_rate("64KiB"), 65'536U);
-    EXPECT_EQ(*parse_rate("1.5MB/s"), 1'500'000U);
-    EXPECT_EQ(*parse_rate("unlimited"), 0U);
+    EXPECT_EQ(*faults::parse_link_rate("65536"), 65'536U);
+    EXPECT_EQ(*faults::parse_link_rate("64kB/s"), 64'000U);
+    EXPECT_EQ(*faults::parse_link_rate("64KiB"), 65'536U);
+    EXPECT_EQ(*faults::parse_link_rate("1.5MB/s"), 1'500'000U);
+    EXPECT_EQ(*faults::parse_link_rate("unlimited"), 0U);
     for (const char* bad : {"", "kB/s", "-1", "5", "1e99", "64kb/s", "nan", "64 kB/s"}) {
-        EXPECT_FALSE(parse_rate(bad)) << bad;
+        EXPECT_FALSE(faults::parse_link_rate(bad)) << bad;
     }
 }
 
