@@ -74,6 +74,25 @@ std::string option_row(const CLI::Option& option) {
     return help_row(name, option.get_description());
 }
 
+// A group's heading is indented by one space, so that programs that parse the help take it for neither a section nor a
+// command.
+std::string subcommand_rows(const CLI::App& app) {
+    std::string rows;
+    std::string heading;
+    for (const CLI::App* command : app.get_subcommands({})) {
+        const std::string& group = command->get_group();
+        if (group.empty()) {  // hidden
+            continue;
+        }
+        if (app.get_parent() == nullptr && group != app.get_group() && group != heading) {
+            heading = group;
+            rows += "\n " + heading + ":\n";
+        }
+        rows += help_row(command->get_name(), command->get_description());
+    }
+    return rows;
+}
+
 std::string help_section(const std::string& heading, const std::string& rows) {
     return rows.empty() ? "" : "\n" + heading + ":\n" + rows;
 }
@@ -95,11 +114,7 @@ class HelpFormat final : public CLI::FormatterBase {
                 usage += option->get_required() ? " " + word : " [" + word + "]";
             }
         }
-        std::string subcommands;
-        for (const CLI::App* command : app->get_subcommands({})) {
-            subcommands +=
-                command->get_group().empty() ? "" : help_row(command->get_name(), command->get_description());
-        }
+        const std::string subcommands = subcommand_rows(*app);
         if (!subcommands.empty()) {
             usage += app->get_require_subcommand_min() > 0 ? " SUBCOMMAND" : " [SUBCOMMAND]";
         }

@@ -222,12 +222,21 @@ std::unique_ptr<CLI::App> make_parser(CommandContext& context, const std::string
         "hello\n  loyal get greeting");
     add_globals(*app, context.globals, context.in_shell);
     const auto is_wanted = [&wanted](const CLI::App* command) { return command->check_name(wanted); };
-#define COMMAND(add)                                                 \
-    if (wanted.empty() || app->get_subcommands(is_wanted).empty()) { \
-        add(*app, context);                                          \
-    }
+    const char* heading = "";
+    const auto is_new = [&app](const CLI::App* command) { return command->get_group() == app->get_group(); };
+    const auto add_under_heading = [&](void (*add)(CLI::App&, CommandContext&)) {
+        if (wanted.empty() || app->get_subcommands(is_wanted).empty()) {
+            add(*app, context);
+            for (CLI::App* command : app->get_subcommands(std::function<bool(CLI::App*)>(is_new))) {
+                command->group(heading);
+            }
+        }
+    };
+#define HEADING(text) heading = (text);
+#define COMMAND(add) add_under_heading(add);
 #include "cli/command_list.inc"
 #undef COMMAND
+#undef HEADING
     return app;
 }
 

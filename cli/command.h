@@ -43,9 +43,11 @@ void takes_program(CLI::App* command, CommandContext& context);
 
 // Declares the registration function of every command. To add a command, define such a function in a file under cli/
 // and add a line to command_list.inc.
+#define HEADING(text)
 #define COMMAND(add) void add(CLI::App& app, CommandContext& context);
 #include "cli/command_list.inc"
 #undef COMMAND
+#undef HEADING
 
 // Builds the command-line parser. The parser writes into `context`, which must outlive it.
 // If the caller already knows which command will run, it can pass the name as `wanted`. Registration of commands then

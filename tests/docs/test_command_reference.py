@@ -22,7 +22,7 @@ def documented_commands(program: str) -> dict[str, str]:
 
 def rows(text: str, section: str) -> list[tuple[str, str]]:
     """Returns the name and description of each entry in one section of a help text."""
-    listing = text.partition(f"\n{section}:\n")[2].partition("\n\n")[0]
+    listing = re.split(r"\n\n(?! )", text.partition(f"\n{section}:\n")[2])[0]
     # An entry is indented by two spaces. At least two spaces, or a line break, separate its name and description.
     return [(name, description.strip())
             for name, description in re.findall(r"^  (\S+(?: \S+)*)(.*(?:\n   .*)*)", listing, re.M)]
