@@ -106,10 +106,8 @@ void settle_identity(const CLI::App& app, Globals& globals) {
     }
 }
 
-int print_help(const CLI::App& app, const CLI::Success& asked, const ShellScope* scope) {
-    std::ostringstream text;
-    app.exit(asked, text, text);
-    print(text.str());
+int print_help(const std::string& text, const ShellScope* scope) {
+    print(text);
     const Answer<void> written = finish_output();
     return written ? 0 : report(written.error(), false, scope);
 }
@@ -124,26 +122,58 @@ std::unique_ptr<CLI::App> begin_parser(CommandContext& context, const ShellScope
     return make_parser(context, wanted);
 }
 
-// Guesses the command name: the first argument that is neither an option nor an option's value.
-std::string command_in(const std::vector<std::string>& arguments) {
+// Guesses the names of the command and its subcommands: the arguments that are neither options nor their values.
+std::vector<std::string> command_words_in(const std::vector<std::string>& arguments) {
+    std::vector<std::string> words;
     for (std::size_t i = 0; i < arguments.size(); ++i) {
-        if (!arguments[i].starts_with('-')) {
-            return arguments[i];
+        const std::string& word = arguments[i];
+        if (!word.starts_with('-')) {
+            words.push_back(word);
+        } else if (word == "-w" ||
+                   (word.starts_with("--") && word.find('=') == std::string::npos && word != "--raw-values")) {
+            ++i;
         }
-        i += arguments[i].find('=') == std::string::npos && arguments[i] != "--raw-values" ? 1 : 0;
     }
-    return {};
+    return words;
+}
+
+// Handles a command line that the parser has rejected. Returns a help text if the line has `help` in place of a
+// command, as in `help cluster up` or `cluster help`, and otherwise the usage error.
+Answer<std::string> help_or_usage_error(const CLI::App& app, const std::vector<std::string>& arguments,
+                                        const CLI::ParseError& error) {
+    const auto usage_error = [](const std::string& cause) {
+        return refuse(Exit::usage, "bad_usage", cause + "; run with --help for usage");
+    };
+    const std::vector<std::string> unparsed = app.remaining(true);
+    const CLI::App* command = &app;
+    bool wants_help = false;
+    for (const std::string& word : command_words_in(arguments)) {
+        const bool is_unknown = wants_help || (!unparsed.empty() && unparsed.front() == word);
+        if (const CLI::App* below = subcommand_named(*command, word)) {
+            command = below;
+        } else if (!is_unknown || command->get_subcommands(nullptr).empty()) {
+            break;
+        } else if (word == "help") {
+            wants_help = true;
+        } else {
+            return usage_error(unknown_command(*command, word));
+        }
+    }
+    if (!wants_help) {
+        return usage_error(unknown_word(app).value_or(error.what()));
+    }
+    return command->help(full_name_of(command->get_parent()));
 }
 
 // Parses with only the commands up to the guessed one registered, because registering all of them takes longer than
 // parsing. Returns null on an error or a help request; the caller then uses the full parser.
 std::unique_ptr<CLI::App> parse_fast(const std::vector<std::string>& arguments, CommandContext& context,
                                      const ShellScope* scope) {
-    const std::string wanted = command_in(arguments);
-    if (wanted.empty()) {
+    const std::vector<std::string> words = command_words_in(arguments);
+    if (words.empty()) {
         return nullptr;
     }
-    std::unique_ptr<CLI::App> app = begin_parser(context, scope, wanted);
+    std::unique_ptr<CLI::App> app = begin_parser(context, scope, words.front());
     try {
         app->parse(std::vector<std::string>(arguments.rbegin(), arguments.rend()));
         return app;
@@ -216,6 +246,7 @@ std::unique_ptr<CLI::App> make_parser(CommandContext& context, const std::string
     use_help_format(*app);
     app->require_subcommand(1);
     app->footer(
+        "Run `loyal help COMMAND` for the options of a command.\n\n"
         "Exit codes: 0 success, 1 negative result (such as key not found), 2 invalid usage or input,\n3 unavailable "
         "and definitely not applied, 4 timed out and may have been applied, 5 permission denied,\n6 integrity check "
         "failed, 7 internal error.\n\nExample:\n  loyal cluster up ./loyal-cluster --replicas 4\n  loyal put greeting "
@@ -257,11 +288,12 @@ int run(const std::vector<std::string>& arguments, const ShellScope* scope) {
                 app->parse(std::vector<std::string>(arguments.rbegin(), arguments.rend()));
             }
         } catch (const CLI::Success& asked) {
-            return print_help(*app, asked, scope);
+            std::ostringstream text;
+            app->exit(asked, text, text);
+            return print_help(text.str(), scope);
         } catch (const CLI::ParseError& error) {
-            return report({Exit::usage, "bad_usage",
-                           fmt::format("{}; run with --help for usage", unknown_word(*app).value_or(error.what()))},
-                          as_json, scope);
+            const Answer<std::string> help = help_or_usage_error(*app, arguments, error);
+            return help ? print_help(*help, scope) : report(help.error(), as_json, scope);
         }
         settle_identity(*app, context.globals);
         context.globals.format_given |= app->count("--write-out") > 0;

@@ -299,8 +299,8 @@ Answer<Exit> logs(const Globals& globals, const LogArguments& arguments) {
     return show_log(path, arguments.lines, arguments.follow);
 }
 
-void add_directory(CLI::App* command, ClusterArguments& arguments) {
-    command->add_option("dir", arguments.directory, "Cluster directory (default: the value of --cluster)");
+void add_directory(CLI::App* command, std::string& directory) {
+    command->add_option("dir", directory, "Cluster directory (default: the value of --cluster)");
 }
 
 void add_only(CLI::App* command, ClusterArguments& arguments) {
@@ -325,7 +325,7 @@ void add_cluster_commands(CLI::App& app, CommandContext& context) {
         "Create a cluster directory with cluster.toml, keys and data directories, without starting the replicas",
         "loyal cluster init ./loyal-cluster --replicas 4\n  loyal cluster init ./c --fault-model crash "
         "--replicas 3 --client app=read,write");
-    add_directory(init_command, *init_arguments);
+    add_directory(init_command, init_arguments->directory);
     add_init_options(init_command, init_arguments->init);
     when_chosen(init_command, context, [&context, init_arguments] { return init(context.globals, *init_arguments); });
 
@@ -338,7 +338,7 @@ void add_cluster_commands(CLI::App& app, CommandContext& context) {
         "the cluster does not exist and a creation option such as --replicas is given, create it first",
         "loyal cluster up ./loyal-cluster\n  loyal cluster up ./loyal-cluster --only 0,2\n"
         "  loyal cluster up ./new --replicas 7");
-    add_directory(up_command, *up_arguments);
+    add_directory(up_command, up_arguments->directory);
     add_only(up_command, *up_arguments);
     CLI::Option* gateway =
         up_command->add_flag("--gateway", up_arguments->gateway, "Also start the gateway that serves the etcd API");
@@ -350,13 +350,16 @@ void add_cluster_commands(CLI::App& app, CommandContext& context) {
     add_init_options(up_command, up_arguments->init);
     when_chosen(up_command, context, [&context, up_arguments] { return up(context.globals, *up_arguments); });
 
+    add_status_command(*group, context);
+    add_directory(group->get_subcommand("status"), context.globals.cluster);
+
     auto down_arguments = std::make_shared<ClusterArguments>();
     CLI::App* down_command =
         add_command(*group, "down",
                     "Stop the replicas on this machine gracefully, and the gateway too unless --only is given. "
                     "Replicas still running after --timeout (default 10s) are killed",
                     "loyal cluster down ./loyal-cluster");
-    add_directory(down_command, *down_arguments);
+    add_directory(down_command, down_arguments->directory);
     add_only(down_command, *down_arguments);
     when_chosen(down_command, context, [&context, down_arguments] { return down(context.globals, *down_arguments); });
 
@@ -364,7 +367,7 @@ void add_cluster_commands(CLI::App& app, CommandContext& context) {
     CLI::App* wipe_command =
         add_command(*group, "wipe", "Permanently delete a stopped cluster, including its data, keys and cluster.toml",
                     "loyal cluster wipe ./loyal-cluster --yes");
-    add_directory(wipe_command, *wipe_arguments);
+    add_directory(wipe_command, wipe_arguments->directory);
     wipe_command->add_flag("--yes", wipe_arguments->yes,
                            "Do not ask for confirmation; required if standard input is not a terminal");
     wipe_command->add_flag("--keep-keys", wipe_arguments->keep_keys,

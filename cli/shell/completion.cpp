@@ -9,6 +9,7 @@
 #include "base/path_arguments.h"
 #include "cli/shell/words.h"
 #include "cli/terminal/terminal_text.h"
+#include "cli/terminal/unknown_word.h"
 
 namespace loyal::cli {
 
@@ -42,15 +43,6 @@ const CLI::Option* option_named(const CLI::App* command, const std::string& word
             if (is_long || is_short) {
                 return option;
             }
-        }
-    }
-    return nullptr;
-}
-
-const CLI::App* subcommand_named(const CLI::App& command, const std::string& word) {
-    for (const CLI::App* below : command.get_subcommands(nullptr)) {
-        if (below->check_name(word)) {
-            return below;
         }
     }
     return nullptr;
@@ -205,11 +197,12 @@ Completion complete(const CLI::App& app, const std::vector<std::string>& builtin
     }
     Place place;
     place.command = &app;
+    if (!typed.before.empty() && typed.before.front() == "loyal") {
+        typed.before.erase(typed.before.begin());
+    }
     const bool asks_for_help = !typed.before.empty() && typed.before.front() == "help";
     for (std::size_t i = asks_for_help ? 1 : 0; i < typed.before.size(); ++i) {
-        if (i > 0 || typed.before[i] != "loyal") {
-            step(place, typed.before[i]);
-        }
+        step(place, typed.before[i]);
     }
     if (asks_for_help) {
         add_commands(completion, place);

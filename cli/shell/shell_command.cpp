@@ -60,9 +60,8 @@ class Shell {
             over_ = true;
             return 0;
         }
-        if (words->front() == "help") {
-            words->erase(words->begin());
-            words->emplace_back("--help");
+        if (words->front() == "help" && std::ranges::count(builtins(), words->back()) > 0) {
+            words->resize(1);  // The built-in commands have no help of their own.
         }
         scope_.where = where;
         scope_.globals.session->begin();

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <vector>
 
 #include <fmt/format.h>
@@ -13,20 +14,63 @@ namespace loyal::cli {
 
 namespace {
 
-std::string nearest_of(const std::vector<std::string>& names, const std::string& word) {
-    // Maps the names that other tools use to the equivalent `loyal` commands.
-    const std::map<std::string, std::string> synonyms = {
-        {"set", "put"}, {"rm", "del"}, {"start", "up"}, {"stop", "down"}, {"timetolive", "ttl"}};
-    const auto distance_to = [&](const std::string& name) -> std::size_t {
-        if (synonyms.contains(word) && synonyms.at(word) == name) {
-            return 0;
+// Returns true if `word` is what other tools call the command `name`.
+bool is_synonym_of(const std::string& name, const std::string& word) {
+    const std::map<std::string_view, std::set<std::string_view>> synonyms = {
+        {"get", {"read", "cat", "fetch", "show", "list", "ls", "keys", "scan", "range"}},
+        {"put", {"set", "write", "insert", "update"}},
+        {"del", {"rm", "delete", "remove"}},
+        {"remove", {"rm", "del", "delete"}},
+        {"wipe", {"rm", "del", "delete", "remove", "destroy"}},
+        {"compact", {"compaction"}},
+        {"list", {"ls", "show", "status"}},
+        {"show", {"ls", "list", "status"}},
+        {"status", {"health", "info"}},
+        {"up", {"start"}},
+        {"down", {"stop"}},
+        {"ttl", {"timetolive"}}};
+    return synonyms.contains(name) && synonyms.at(name).contains(word);
+}
+
+// Returns true for the commands and options that delete or overwrite something, disrupt a cluster, or cannot be undone.
+bool is_destructive(const std::string& name) {
+    const std::set<std::string_view> names = {
+        "put",      "cas",           "del",    "import",  "compact",   "erase",     "step-clocks", "down",
+        "wipe",     "reset",         "set",    "remove",  "replace",   "move",      "change",      "approve",
+        "withdraw", "remove-client", "revoke", "suspend", "retire",    "unprotect", "traitor",     "pause",
+        "disk",     "clock",         "drop",   "cut",     "partition", "isolate",   "yes",         "force"};
+    return names.contains(name);
+}
+
+// Returns true if `word` is `name` with one letter doubled, or with two adjacent letters swapped.
+bool is_misspelling_of(const std::string& name, const std::string& word) {
+    for (std::size_t i = 0; i < name.size(); ++i) {
+        std::string swapped = name;
+        std::swap(swapped[i], swapped[std::min(i + 1, name.size() - 1)]);
+        if (word == swapped || word == name.substr(0, i + 1) + name.substr(i)) {
+            return true;
         }
-        const bool alike = word.starts_with(name) || name.starts_with(word) ||
-                           std::is_permutation(word.begin(), word.end(), name.begin(), name.end());
-        return alike ? 1 : 2 * edit_distance(word, name);
-    };
-    return *std::min_element(names.begin(), names.end(),
-                             [&](const auto& a, const auto& b) { return distance_to(a) < distance_to(b); });
+    }
+    return false;
+}
+
+// Returns the name that `word` probably means, or an empty string. Similarity is not enough for a destructive name,
+// because it also links unrelated words, such as "delta" and "del".
+std::string nearest_of(const std::vector<std::string>& names, const std::string& word) {
+    std::string nearest;
+    std::size_t least = 2 * std::max<std::size_t>(1, word.size() / 3) + 1;
+    for (const std::string& name : names) {
+        if (is_synonym_of(name, word) || is_misspelling_of(name, word)) {
+            return name;
+        }
+        const std::size_t distance =
+            word.starts_with(name) || name.starts_with(word) ? 1 : 2 * edit_distance(word, name);
+        if (distance < least && !is_destructive(name)) {
+            least = distance;
+            nearest = name;
+        }
+    }
+    return nearest;
 }
 
 std::vector<std::string> long_options_of(const CLI::App* command) {
@@ -41,31 +85,52 @@ std::vector<std::string> long_options_of(const CLI::App* command) {
 
 }  // namespace
 
+const CLI::App* subcommand_named(const CLI::App& command, const std::string& word) {
+    const auto found = command.get_subcommands([&word](const CLI::App* below) { return below->check_name(word); });
+    return found.empty() ? nullptr : found.front();
+}
+
+std::string full_name_of(const CLI::App* command) {
+    std::string name;
+    for (; command != nullptr; command = command->get_parent()) {
+        name.insert(0, command->get_name() + (name.empty() ? "" : " "));
+    }
+    return name;
+}
+
+std::string unknown_command(const CLI::App& parent, const std::string& word) {
+    std::vector<std::string> names, nested;
+    for (const CLI::App* below : parent.get_subcommands(nullptr)) {
+        names.push_back(below->get_name());
+        if (subcommand_named(*below, word) != nullptr) {
+            nested.push_back(below->get_name() + " " + word);
+        }
+    }
+    const std::string path = full_name_of(&parent);
+    const std::string nearest = nested.size() == 1 ? nested.front() : nearest_of(names, word);
+    return fmt::format("unknown command `{} {}`{}", path, word,
+                       nearest.empty() ? "" : fmt::format(" (did you mean `{} {}`?)", path, nearest));
+}
+
 std::optional<std::string> unknown_word(const CLI::App& app) {
     const std::vector<std::string> left = app.remaining(true);
     if (left.empty() || left.front() == "--") {
         return std::nullopt;
     }
     const CLI::App* command = &app;
-    std::string path = app.get_name();
     while (!command->get_subcommands().empty()) {
         command = command->get_subcommands().front();
-        path += " " + command->get_name();
     }
     const std::string word = left.front().substr(0, left.front().find('='));
     if (word.starts_with("--")) {
-        return fmt::format("`{}` has no option {} (did you mean --{}?)", path, word,
-                           nearest_of(long_options_of(command), word.substr(2)));
+        const std::string nearest = nearest_of(long_options_of(command), word.substr(2));
+        return fmt::format("`{}` has no option {}{}", full_name_of(command), word,
+                           nearest.empty() ? "" : fmt::format(" (did you mean --{}?)", nearest));
     }
-    std::vector<std::string> names;
-    for (const CLI::App* below : command->get_subcommands(nullptr)) {
-        names.push_back(below->get_name());
-    }
-    if (names.empty() || word.starts_with('-')) {
+    if (command->get_subcommands(nullptr).empty() || word.starts_with('-')) {
         return std::nullopt;
     }
-    const std::string nearest = word == "help" ? "--help" : nearest_of(names, word);
-    return fmt::format("unknown command `{0} {1}` (did you mean `{0} {2}`?)", path, word, nearest);
+    return unknown_command(*command, word);
 }
 
 }  // namespace loyal::cli
