@@ -4,7 +4,7 @@ loyal_waits_more_than_it_computes()
 # and `loyal console`, so that tests can link it. The glob picks up the source file of a new command automatically.
 file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *.cpp */*.cpp)
 set(lab_sources experiment/lab_command.cpp experiment/lab_text.cpp experiment/live_command.cpp experiment/price_command.cpp
-    experiment/sweep_command.cpp console/console_command.cpp)
+    experiment/sweep_command.cpp console/console_command.cpp console/console_server.cpp)
 list(FILTER sources EXCLUDE REGEX ^console/)
 list(REMOVE_ITEM sources main.cpp without_lab.cpp ${lab_sources})
 loyal_library(loyal_cli

@@ -18,6 +18,7 @@
 #include "config/directory_feature_version.h"
 #include "config/founders.h"
 #include "config/ports.h"
+#include "config/recreate.h"
 #include "config/validate.h"
 #include "crypto/identity.h"
 #include "crypto/random.h"
@@ -156,6 +157,29 @@ class Initializer {
         if (founders_.members.empty()) {
             TRY(assign_addresses(options_, cluster_));
         }
+        if (founders_.clients.empty()) {
+            new_clients_ = {{"default", right_read | right_write}, {"admin", right_read | right_write | right_admin}};
+        }
+        new_clients_.insert(new_clients_.end(), options_.clients.begin(), options_.clients.end());
+        return create(options_.state_format);
+    }
+
+    // Copies all of `model`, and then replaces its identity, so that no setting can be left out.
+    [[nodiscard]] Result<InitReport> run_like(Cluster model) {
+        model.directory = cluster_.directory;
+        cluster_ = std::move(model);
+        cluster_.genesis_state = cluster_.genesis_cluster = {};
+        for (const ClientEntry& client : cluster_.clients) {
+            new_clients_.push_back({client.name, client.rights});
+        }
+        return create(cluster_.first_state_format());
+    }
+
+ private:
+    [[nodiscard]] Result<InitReport> create(consensus::StateFormat format) {
+        std::array<std::uint8_t, 16> instance{};
+        crypto::fill_random(instance);
+        cluster_.instance = instance_with(format, to_hex(instance));
         TRY(open_directory());
         TRY(discard_interrupted_attempt());
         TRY(make_directories());
@@ -171,11 +195,7 @@ class Initializer {
         return InitReport{std::move(cluster_), std::move(warnings_)};
     }
 
- private:
     void fill_in_options() {
-        std::array<std::uint8_t, 16> instance{};
-        crypto::fill_random(instance);
-        cluster_.instance = instance_with(options_.state_format, to_hex(instance));
         cluster_.fault_model = options_.fault_model;
         cluster_.crash_mode = options_.crash_mode;
         cluster_.experiments = options_.experiments;
@@ -299,14 +319,8 @@ class Initializer {
                     TRY(make_key(cluster_.replica_key_path(replica.id), "replica", std::to_string(replica.id)));
             }
         }
-        std::vector<ClientRequest> clients = {{"default", right_read | right_write},
-                                              {"admin", right_read | right_write | right_admin}};
-        if (!founders_.clients.empty()) {
-            cluster_.clients = founders_.clients;
-            clients.clear();
-        }
-        clients.insert(clients.end(), options_.clients.begin(), options_.clients.end());
-        for (const auto& client : clients) {
+        cluster_.clients = founders_.clients;
+        for (const auto& client : new_clients_) {
             const auto key = TRY(make_key(cluster_.client_key_path(client.name), "client", client.name));
             cluster_.clients.push_back({client.name, key, client.rights});
         }
@@ -385,6 +399,7 @@ class Initializer {
     const InitOptions& options_;
     const Founders& founders_;
     Cluster cluster_;
+    std::vector<ClientRequest> new_clients_;  // The clients whose keys are generated.
     std::vector<std::string> warnings_;
     std::size_t kept_keys_ = 0;
     Undo undo_;
@@ -412,6 +427,10 @@ Result<InitReport> init_cluster(const std::filesystem::path& directory, InitOpti
         path = path.parent_path();
     }
     return Initializer(path, options, founders).run();
+}
+
+Result<InitReport> recreate_cluster(const Cluster& old) {
+    return Initializer(old.directory, {}, {}).run_like(old.founded());
 }
 
 }  // namespace loyal::config

@@ -1,5 +1,7 @@
-// `loyal cluster` (init, up, down, wipe, logs): creates, starts, stops and deletes a cluster on this machine, and shows
-// replica logs.
+// `loyal cluster` (init, up, down, reset, wipe, logs): creates, starts, stops and deletes a cluster on this machine,
+// and shows replica logs.
+#include <unistd.h>
+
 #include <algorithm>
 #include <map>
 #include <memory>
@@ -10,6 +12,7 @@
 
 #include "cli/cluster/assemble_command.h"
 #include "cli/cluster/cluster_removal.h"
+#include "cli/cluster/cluster_reset.h"
 #include "cli/cluster/gateway_control.h"
 #include "cli/cluster/init_options.h"
 #include "cli/cluster/log_view.h"
@@ -18,7 +21,6 @@
 #include "cli/terminal/replica_numbers.h"
 #include "cli/terminal/shell_quote.h"
 #include "config/processes.h"
-#include "kvstore/store/data_lock.h"
 
 namespace loyal::cli {
 
@@ -175,22 +177,8 @@ Answer<config::Cluster> load_or_create(const Globals& globals, ClusterArguments&
     return cluster;
 }
 
-Answer<Exit> up(const Globals& globals, ClusterArguments& arguments) {
-    const config::Cluster cluster = TRY(load_or_create(globals, arguments));
-    const UpResult result = TRY(bring_up(cluster, globals, arguments.only));
-    std::optional<GatewayLine> gateway;
-    if (arguments.gateway) {
-        gateway = TRY(bring_gateway_up(cluster, globals, arguments.gateway_listen));
-    }
-    print_lines(globals, result.replicas, gateway, Json{{"serving", result.serving}});
-    if (result.serving && arguments.only.empty() && globals.format != OutputFormat::json) {
-        // Scripts parse standard output as one line per process.
-        TRY(finish_output());
-        const fs::path directory = cluster_directory_of(globals, arguments.directory);
-        const bool is_default = directory == Globals().cluster && std::getenv("LOYAL_CLUSTER") == nullptr;
-        print_error(fmt::format("to view the cluster in a browser, run: loyal console{}\n",
-                                is_default ? "" : " --cluster " + shell_quoted(directory.string())));
-    }
+// Prints why replicas failed to start, and returns the exit status of the command that started them.
+Answer<Exit> report_start(const UpResult& result) {
     for (const std::string& death : result.deaths) {
         print_error(death);
     }
@@ -212,6 +200,25 @@ Answer<Exit> up(const Globals& globals, ClusterArguments& arguments) {
     return Exit::done;
 }
 
+Answer<Exit> up(const Globals& globals, ClusterArguments& arguments) {
+    const config::Cluster cluster = TRY(load_or_create(globals, arguments));
+    const UpResult result = TRY(bring_up(cluster, globals, arguments.only));
+    std::optional<GatewayLine> gateway;
+    if (arguments.gateway) {
+        gateway = TRY(bring_gateway_up(cluster, globals, arguments.gateway_listen));
+    }
+    print_lines(globals, result.replicas, gateway, Json{{"serving", result.serving}});
+    if (result.serving && arguments.only.empty() && globals.format != OutputFormat::json) {
+        // Scripts parse standard output as one line per process.
+        TRY(finish_output());
+        const fs::path directory = cluster_directory_of(globals, arguments.directory);
+        const bool is_default = directory == Globals().cluster && std::getenv("LOYAL_CLUSTER") == nullptr;
+        print_error(fmt::format("to view the cluster in a browser, run: loyal console{}\n",
+                                is_default ? "" : " --cluster " + shell_quoted(directory.string())));
+    }
+    return report_start(result);
+}
+
 Answer<Exit> down(const Globals& globals, const ClusterArguments& arguments) {
     const config::Cluster cluster = TRY(load_cluster_of(cluster_directory_of(globals, arguments.directory)));
     std::optional<GatewayLine> gateway;
@@ -226,41 +233,45 @@ Answer<Exit> down(const Globals& globals, const ClusterArguments& arguments) {
                 : Exit::done;
 }
 
-bool confirmed(const fs::path& directory) {
-    print_error(fmt::format("This permanently deletes the cluster in {} and all its data. Type \"wipe\" to continue: ",
-                            directory.string()));
+bool confirmed(const fs::path& directory, std::string_view word) {
+    print_error(fmt::format("This permanently deletes the cluster in {} and all its data. Type \"{}\" to continue: ",
+                            directory.string(), word));
     std::string typed;
-    return std::getline(std::cin, typed) && typed == "wipe";
+    return std::getline(std::cin, typed) && typed == word;
+}
+
+Answer<Exit> reset_cluster(Globals globals, const ClusterArguments& arguments) {
+    const fs::path directory = cluster_directory_of(globals, arguments.directory);
+    const config::Cluster shown = TRY(load_resettable_cluster(directory));
+    if (!arguments.yes && !(input_is_terminal() && confirmed(shown.directory, "reset"))) {
+        return refuse_input(
+            "nothing was reset: confirm with --yes, or by typing \"reset\" at the prompt on a terminal");
+    }
+    const config::Cluster old = TRY(load_resettable_cluster(directory));  // It may have changed during the prompt.
+    if (globals.session != nullptr) {
+        globals.session->forget();
+    }
+    const config::Cluster cluster = TRY(replace_cluster(old));
+    if (globals.format != OutputFormat::json) {
+        print(fmt::format("reset {}: the new cluster {:.8} is empty and has new keys\n", cluster.directory.string(),
+                          cluster.cluster_id.hex()));
+    }
+    globals.key = cluster.client_key_path("default");  // The selected key may belong to the old cluster.
+    const UpResult result = TRY(bring_up(cluster, globals, {}));
+    print_lines(globals, result.replicas, std::nullopt,
+                Json{{"cluster_id", cluster.cluster_id.hex()},
+                     {"old_cluster_id", old.cluster_id.hex()},
+                     {"serving", result.serving}});
+    return report_start(result);
 }
 
 Answer<Exit> wipe(const Globals& globals, const ClusterArguments& arguments) {
     const config::Cluster cluster = TRY(load_cluster_of(cluster_directory_of(globals, arguments.directory)));
-    if (!arguments.yes && !(input_is_terminal() && confirmed(cluster.directory))) {
+    if (!arguments.yes && !(input_is_terminal() && confirmed(cluster.directory, "wipe"))) {
         return refuse_input("nothing was wiped: confirm with --yes, or by typing \"wipe\" at the prompt on a terminal");
     }
-    const config::ClusterLock lock = TRY(config::ClusterLock::take(cluster).map_error(failure_of));
-    // These locks are held until the files are deleted, so that no replica can start in the meantime.
-    std::vector<kvstore::DataLock> data_locks;
-    for (const config::DirectoryReplica& replica : config::replicas_of_directory(cluster)) {
-        Result<kvstore::DataLock> data = kvstore::DataLock::acquire(replica.data);
-        if (!data && data.error().code == Errc::conflict) {
-            return refuse(Exit::usage, "conflict",
-                          fmt::format("replica {} is running; stop the cluster first: loyal cluster down {}",
-                                      replica.entry.id, cluster.directory.string()));
-        }
-        if (data) {
-            data_locks.push_back(std::move(*data));
-        }
-    }
-    TRY(bring_gateway_down(cluster));
-    const auto kept = remove_cluster_files(cluster, arguments.keep_keys);
-    if (!kept) {
-        return refuse(Exit::internal, "io", kept.error().message);
-    }
-    for (const fs::path& path : *kept) {
-        print_error(fmt::format("note: kept {}: it is, or contains, something that this cluster did not create\n",
-                                path.string()));
-    }
+    TRY(delete_cluster(cluster, arguments.keep_keys));
+    (void)::rmdir(cluster.directory.c_str());  // if it is empty
     if (globals.format == OutputFormat::json) {
         print_json(Json{{"wiped", cluster.directory.string()}, {"keys_kept", arguments.keep_keys}});
     } else {
@@ -301,6 +312,23 @@ Answer<Exit> logs(const Globals& globals, const LogArguments& arguments) {
 
 void add_directory(CLI::App* command, std::string& directory) {
     command->add_option("dir", directory, "Cluster directory (default: the value of --cluster)");
+}
+
+void add_skip_confirmation(CLI::App* command, ClusterArguments& arguments) {
+    command->add_flag("--yes", arguments.yes,
+                      "Do not ask for confirmation; required if standard input is not a terminal");
+}
+
+void add_reset(CLI::App& group, CommandContext& context) {
+    auto arguments = std::make_shared<ClusterArguments>();
+    CLI::App* command = add_command(group, "reset",
+                                    "Replace a local cluster that allows experiments with an empty one, and start it. "
+                                    "The new cluster has a new ID and keys, and the settings and ports in "
+                                    "cluster.toml. All data, evidence, injected faults and membership changes are lost",
+                                    "loyal cluster reset\n  loyal cluster reset ./lab-cluster --yes");
+    add_directory(command, arguments->directory);
+    add_skip_confirmation(command, *arguments);
+    when_chosen(command, context, [&context, arguments] { return reset_cluster(context.globals, *arguments); });
 }
 
 void add_only(CLI::App* command, ClusterArguments& arguments) {
@@ -363,13 +391,14 @@ void add_cluster_commands(CLI::App& app, CommandContext& context) {
     add_only(down_command, *down_arguments);
     when_chosen(down_command, context, [&context, down_arguments] { return down(context.globals, *down_arguments); });
 
+    add_reset(*group, context);
+
     auto wipe_arguments = std::make_shared<ClusterArguments>();
     CLI::App* wipe_command =
         add_command(*group, "wipe", "Permanently delete a stopped cluster, including its data, keys and cluster.toml",
                     "loyal cluster wipe ./loyal-cluster --yes");
     add_directory(wipe_command, wipe_arguments->directory);
-    wipe_command->add_flag("--yes", wipe_arguments->yes,
-                           "Do not ask for confirmation; required if standard input is not a terminal");
+    add_skip_confirmation(wipe_command, *wipe_arguments);
     wipe_command->add_flag("--keep-keys", wipe_arguments->keep_keys,
                            "Keep the keys directory, so that a new cluster in the same directory reuses the keys");
     when_chosen(wipe_command, context, [&context, wipe_arguments] { return wipe(context.globals, *wipe_arguments); });

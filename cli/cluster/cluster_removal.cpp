@@ -7,11 +7,15 @@
 #include <string>
 #include <string_view>
 
+#include <fmt/format.h>
+
 #include "base/files.h"
+#include "cli/cluster/gateway_control.h"
 #include "config/cluster_directory.h"
 #include "config/data_directory.h"
 #include "config/processes.h"
 #include "crypto/stored_key.h"
+#include "kvstore/store/data_lock.h"
 
 namespace loyal::cli {
 namespace {
@@ -85,8 +89,7 @@ PathList own_cluster_files(const config::Cluster& cluster, const std::vector<con
     return files;
 }
 
-}  // namespace
-
+// Returns the entries that remain in data/, run/ and keys/.
 Result<std::vector<fs::path>> remove_cluster_files(const config::Cluster& cluster, bool keep_keys) {
     const std::vector<config::DirectoryReplica> replicas = config::replicas_of_directory(cluster);
     for (const config::DirectoryReplica& replica : replicas) {
@@ -109,8 +112,36 @@ Result<std::vector<fs::path>> remove_cluster_files(const config::Cluster& cluste
         kept.insert(kept.end(), left.begin(), left.end());
         (void)::rmdir(directory.c_str());  // if it is empty
     }
-    (void)::rmdir(cluster.directory.c_str());
     return kept;
+}
+
+}  // namespace
+
+Answer<void> delete_cluster(const config::Cluster& cluster, bool keep_keys) {
+    const config::ClusterLock lock = TRY(config::ClusterLock::take(cluster).map_error(failure_of));
+    // These locks are held until the files are deleted, so that no replica can start in the meantime.
+    std::vector<kvstore::DataLock> data_locks;
+    for (const config::DirectoryReplica& replica : config::replicas_of_directory(cluster)) {
+        Result<kvstore::DataLock> data = kvstore::DataLock::acquire(replica.data);
+        if (!data && data.error().code == Errc::conflict) {
+            return refuse(Exit::usage, "conflict",
+                          fmt::format("replica {} is running; stop the cluster first: loyal cluster down {}",
+                                      replica.entry.id, cluster.directory.string()));
+        }
+        if (data) {
+            data_locks.push_back(std::move(*data));
+        }
+    }
+    TRY(bring_gateway_down(cluster));
+    const auto kept = remove_cluster_files(cluster, keep_keys);
+    if (!kept) {
+        return refuse(Exit::internal, "io", kept.error().message);
+    }
+    for (const fs::path& path : *kept) {
+        print_error(fmt::format("note: kept {}: it is, or contains, something that this cluster did not create\n",
+                                path.string()));
+    }
+    return {};
 }
 
 }  // namespace loyal::cli

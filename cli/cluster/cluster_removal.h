@@ -1,18 +1,14 @@
-// Deletes a cluster's files for `loyal cluster wipe`.
+// Deletes a cluster's files for `loyal cluster wipe` and `reset`.
 #pragma once
 
-#include <filesystem>
-#include <vector>
-
-#include "base/result.h"
+#include "cli/terminal/failure.h"
 #include "config/cluster.h"
 
 namespace loyal::cli {
 
-// Deletes the files that `loyal` and `loyald` created for this cluster, and any directories left empty. Files that
-// neither program created are kept, even inside data/, run/ and keys/. Returns the entries that remain in those
-// three directories.
-[[nodiscard]] Result<std::vector<std::filesystem::path>> remove_cluster_files(const config::Cluster& cluster,
-                                                                              bool keep_keys);
+// Stops the gateway, and deletes the files that `loyal` and `loyald` created for this cluster, and any subdirectories
+// left empty. Files that neither program created are kept, with a note if they are in data/, run/ or keys/. Fails if a
+// replica is running.
+[[nodiscard]] Answer<void> delete_cluster(const config::Cluster& cluster, bool keep_keys);
 
 }  // namespace loyal::cli

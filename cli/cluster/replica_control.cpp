@@ -310,6 +310,7 @@ Answer<std::vector<ReplicaLine>> bring_down(const config::Cluster& cluster, cons
                 lines[i].state =
                     ended ? fmt::format("killed: it did not stop within {} s", grace_ms / 1000) : "does not end";
             }
+            (void)processes[i]->reap();  // In `loyal shell`, the replica may be a child of this process.
         }
         if (!lines[i].survived_kill) {
             config::remove_pid_file(wanted[i]);

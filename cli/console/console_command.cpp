@@ -3,15 +3,12 @@
 #include <nlohmann/json.hpp>
 
 #include "cli/command.h"
-#include "cli/console/console.h"
+#include "cli/console/console_server.h"
 #include "cli/terminal/interrupt.h"
 
 namespace loyal::cli {
 
 namespace {
-
-// A request blocks its worker until it times out if the cluster has no quorum. A browser sends at most six at a time.
-constexpr std::size_t console_workers = 8;
 
 struct ConsoleArguments {
     std::uint16_t port = 0;
@@ -19,17 +16,11 @@ struct ConsoleArguments {
 };
 
 Answer<Exit> serve_console(const Globals& globals, const ConsoleArguments& arguments) {
-    Bytes prefix = bytes_of(arguments.prefix);
+    const Bytes prefix = bytes_of(arguments.prefix);
     if (!prefix.empty()) {
         TRY(check_key(prefix));
     }
-    const std::unique_ptr<Console> console = TRY(Console::open(globals, std::move(prefix)));
-    const auto post = [&console](const std::string& path, const std::string& body) {
-        return console->post(path, body);
-    };
-    const lab::WebOptions web{
-        .command = "loyal console", .page = Console::page(), .port = arguments.port, .workers = console_workers};
-    const auto server = TRY(lab::WebServer::listen(web, post).map_error(input_failure_of));
+    const auto server = TRY(ConsoleServer::start(globals, prefix, arguments.port));
     const std::atomic<bool>& stop = catch_interrupt(SecondInterrupt::ends_program);
     if (globals.format == OutputFormat::json) {
         print_json({{"url", server->url()}});
@@ -41,8 +32,9 @@ Answer<Exit> serve_console(const Globals& globals, const ConsoleArguments& argum
         print_error(
             "Open this URL in a browser, and keep it private: it holds the access token. Ctrl-C stops the console.\n");
     }
-    server->run_until(stop);
-    console->close();
+    while (!stop) {
+        std::this_thread::sleep_for(std::chrono::milliseconds(100));
+    }
     return Exit::done;
 }
 

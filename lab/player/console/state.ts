@@ -28,6 +28,7 @@ export class State {
   readonly feed: Resource<Feed>;
   readonly manual: Resource<{ markdown: string }>;
 
+  private clusterId = '';
   private seenFeed: Feed | undefined;
   private keyChanges = 0;
 
@@ -45,8 +46,12 @@ export class State {
 
   /** Starts the requests that are due. */
   refresh(): void {
-    this.about.keepFresh({});
+    this.about.keepFresh({}, 2000);
     if (!this.about.data) return;
+    // After `loyal cluster reset`, everything that the page has loaded describes the old cluster.
+    const shown = this.clusterId;
+    this.clusterId = this.about.data.cluster_id;
+    if (shown && shown !== this.clusterId) return location.reload();
     this.status.keepFresh({}, 500);
     const { route } = this;
     if (route.tab === 'keys') this.refreshKeys(route);
