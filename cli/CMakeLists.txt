@@ -1,10 +1,11 @@
 loyal_waits_more_than_it_computes()
 
-# `loyal` is the command-line client and cluster tool. The library loyal_cli holds all of it except main(), `loyal lab`
-# and `loyal console`, so that tests can link it. The glob picks up the source file of a new command automatically.
+# `loyal` is the command-line client and cluster tool. The library loyal_cli holds all of it except main(), `loyal lab`,
+# `console` and `demo`, so that tests can link it. The glob picks up the source file of a new command automatically.
 file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *.cpp */*.cpp)
 set(lab_sources experiment/lab_command.cpp experiment/lab_text.cpp experiment/live_command.cpp experiment/price_command.cpp
-    experiment/sweep_command.cpp console/console_command.cpp console/console_server.cpp)
+    experiment/sweep_command.cpp console/console_command.cpp console/console_server.cpp
+    demo/demo_command.cpp demo/disposable_run.cpp)
 list(FILTER sources EXCLUDE REGEX ^console/)
 list(REMOVE_ITEM sources main.cpp without_lab.cpp ${lab_sources})
 loyal_library(loyal_cli

@@ -1,5 +1,6 @@
 // The command registration functions, one per line, in the order and under the headings of `loyal --help`.
 HEADING("Everyday use")
+COMMAND(add_demo_command)
 COMMAND(add_cluster_commands)
 COMMAND(add_status_command)
 COMMAND(add_write_commands)

@@ -297,6 +297,25 @@ Result<ProcessHandle> start_gateway(const Cluster& cluster, const fs::path& key,
     return start_daemon(program, daemon);
 }
 
+std::vector<ProcessHandle> find_cluster_processes(const fs::path& directory) {
+    Cluster cluster;
+    cluster.directory = directory;
+    const Daemon replica{"loyald", {{"--config", config_path_of(cluster)}}, {}, {}};
+    const Daemon gateway = gateway_daemon(cluster, {});
+    std::vector<ProcessHandle> found;
+    std::error_code error;
+    for (fs::directory_iterator at("/proc", error), end; !error && at != end; at.increment(error)) {
+        const std::string name = at->path().filename();
+        pid_t pid = 0;
+        (void)std::from_chars(name.data(), name.data() + name.size(), pid);
+        std::optional<ProcessHandle> process = open_process(pid);  // Before the check, as in find_daemon.
+        if (process && (is_daemon(pid, replica) || is_daemon(pid, gateway))) {
+            found.push_back(std::move(*process));
+        }
+    }
+    return found;
+}
+
 void remove_pid_file(const DirectoryReplica& replica) {
     std::error_code ignored;
     fs::remove(replica.pid_file, ignored);

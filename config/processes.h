@@ -80,6 +80,10 @@ void remove_pid_file(const DirectoryReplica& replica);
 [[nodiscard]] Result<ProcessHandle> start_gateway(const Cluster& cluster, const std::filesystem::path& key,
                                                   const std::string& listen, const std::filesystem::path& keyring);
 
+// Returns the replicas and gateways that were started for the cluster in `directory`. They are recognized by their
+// command lines, so this needs neither pid files nor cluster.toml.
+[[nodiscard]] std::vector<ProcessHandle> find_cluster_processes(const std::filesystem::path& directory);
+
 [[nodiscard]] std::vector<std::string> last_lines(const std::filesystem::path& file, std::size_t count);
 
 }  // namespace loyal::config

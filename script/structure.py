@@ -72,6 +72,7 @@ cli/bench           : cli cli/terminal
 cli/experiment      : cli cli/terminal cli/cluster cli/bench
 cli/console         : cli cli/terminal cli/data cli/cluster cli/members cli/bench cli/experiment
 cli/shell           : cli cli/terminal cli/records
+cli/demo            : cli cli/terminal cli/cluster cli/console cli/experiment cli/shell
 """
 
 # Layers that may be included only from within their parent directory.

@@ -1,6 +1,8 @@
 // `loyal shell`: runs `loyal` commands one per line and reuses connections between them. On a terminal it provides line
 // editing, history and tab completion. Otherwise it runs standard input as a script, and exits with the code of the
 // first command that failed.
+#include "cli/shell/shell_command.h"
+
 #include <fcntl.h>
 #include <unistd.h>
 
@@ -208,11 +210,15 @@ Answer<Exit> shell_of(const CommandContext& context) {
     if (context.in_shell) {
         return refuse_input("`loyal shell` cannot be started from inside the shell");
     }
-    Shell shell(context.globals);
-    return input_is_terminal() ? static_cast<Exit>(run_on_terminal(shell)) : run_script(shell);
+    return run_shell(context.globals);
 }
 
 }  // namespace
+
+Answer<Exit> run_shell(const Globals& globals) {
+    Shell shell(globals);
+    return input_is_terminal() ? static_cast<Exit>(run_on_terminal(shell)) : run_script(shell);
+}
 
 void add_shell_command(CLI::App& app, CommandContext& context) {
     CLI::App* command =

@@ -17,16 +17,16 @@ namespace {
 
 void tidy_up(const std::filesystem::path& directory, bool keep) {
     constexpr int gone_within_ms = 5'000;
-    if (const auto cluster = config::load_cluster(directory / "cluster" / "cluster.toml")) {
-        for (const config::ReplicaEntry& entry : cluster->replicas) {
-            const auto process = config::find_replica(*cluster, config::in_directory(*cluster, entry));
-            if (process && process->signal(SIGKILL)) {
-                (void)process->wait_for_end(gone_within_ms);
-            }
+    std::error_code ignored;
+    if (!keep) {  // A replica that starts too late to be found then exits by itself.
+        std::filesystem::remove(directory / "cluster" / "cluster.toml", ignored);
+    }
+    for (const config::ProcessHandle& process : config::find_cluster_processes(directory / "cluster")) {
+        if (process.signal(SIGKILL)) {
+            (void)process.wait_for_end(gone_within_ms);
         }
     }
     if (!keep) {
-        std::error_code ignored;
         std::filesystem::remove_all(directory / "cluster", ignored);
         std::filesystem::remove(directory, ignored);  // if nothing else is in it
     }
