@@ -132,6 +132,23 @@ def test_cluster_up_prints_a_command_that_opens_the_console(cluster):
         assert server.post("about", {})["client"] == "admin"
 
 
+def test_an_open_page_follows_a_reset(page, tmp_path):
+    own = Cluster(tmp_path)
+    try:
+        own.run("cluster", "up", "--base-port", 0, "--experiments")
+        own.run("put", "old-key", "1")
+        with own.console() as server:
+            visit(page, server, keys_route(b""))
+            shows(page, "main", "old-key")
+            new_id = own.json("cluster", "reset", "--yes")["cluster_id"]
+            own.run("put", "new-key", "2")
+            shows(page, "body", new_id[:8], "new-key")
+            assert "old-key" not in page.text("main")
+            page.driver.get("about:blank")
+    finally:
+        own.run("cluster", "down")
+
+
 def test_requests_need_the_token_the_host_and_the_origin(page, cluster, console):
     cluster.run("put", "guarded", "a private value")
     request = {"key": b"guarded".hex()}

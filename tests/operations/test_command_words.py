@@ -1,0 +1,90 @@
+"""Help, suggestions, and the alternative spellings that commands and files accept."""
+import re
+import runpy
+import tomllib
+
+import pytest
+from local import edit
+from rig import PROGRAMS, ROOT, run
+
+
+@pytest.mark.parametrize("line, command", [
+    ("help", ""), ("help traitor", "traitor"), ("help cluster up", "cluster up"), ("cluster help", "cluster"),
+    ("net help drop", "net drop"), ("--as x -wjson help get", "get"), ("help del --prefix", "del"),
+    ("help put -- a", "put")])
+def test_help_is_a_command_outside_and_inside_the_shell(tmp_path, line, command):
+    expected = run(f"loyal {command} --help")
+    assert run(f"loyal {line}", cwd=tmp_path) == expected
+    assert run("loyal shell", cwd=tmp_path, stdin=line).splitlines()[:2] == expected.splitlines()[:2]
+
+
+def test_help_is_an_ordinary_word_after_a_command(tmp_path):
+    assert "no cluster" in run("loyal get help", 2, tmp_path)
+    assert "not expected" in run("loyal put a b help", 2, tmp_path)
+
+
+def test_commands_are_completed_after_help():
+    assert run("loyal complete 'loyal help cluster re'") == "reset\n"
+
+
+@pytest.mark.parametrize("line, meant", [
+    ("read a", "get"), ("read key", "get"), ("help read", "get"), ("cat a", "get"), ("ls", "get"), ("gte", "get"),
+    ("delete a", "del"), ("dle a", "del"), ("set a 1", "put"), ("up", "cluster up"), ("stats", "status"),
+    ("cluster stop", "cluster down"), ("lease grand 5", "lease grant"), ("delta", None), ("led", None),
+    ("compare", None), ("cluster restart", None), ("cluster download", None), ("cluster wide", None),
+    ("members remote", None), ("xylophone", None)])
+def test_a_suggestion_is_close_and_never_destructive_for_a_harmless_word(tmp_path, line, meant):
+    error = run(f"loyal {line}", 2, tmp_path)
+    assert "unknown command" in error
+    assert re.findall(r"did you mean `loyal (.*)`", error) == ([meant] if meant else [])
+
+
+def test_the_everyday_commands_come_first_and_tools_find_the_commands_of_all_groups():
+    first = run("loyal --help").partition("Subcommands:\n")[2].partition("\n\n")[0]
+    assert {"demo", "put", "get", "status", "shell"} <= set(re.findall(r"^  (\S+)", first, re.M))
+    assert "\n  traitor" not in first
+    commands = set(run("loyal complete 'loyal '").split())
+    assert commands <= set(runpy.run_path(f"{ROOT}/tests/released/options")["helped"]([f"{PROGRAMS}/loyal"])[1])
+    documented = dict(runpy.run_path(f"{ROOT}/script/reference")["help_texts"](PROGRAMS, ["loyal"]))
+    assert {name.split()[1] for name in documented if name != "loyal"} == commands
+
+
+def test_cluster_status_takes_a_directory(cluster):
+    assert cluster.json("cluster status").keys() == cluster.json("status").keys()
+    assert "primary" in run(f"env LOYAL_CLUSTER=nowhere loyal cluster status {cluster.folder}")
+
+
+@pytest.mark.parametrize("mode, other", [("stop", "recovery"), ("recovery", "stop")])
+def test_a_fault_model_name_selects_the_crash_mode(tmp_path, mode, other):
+    init = f"loyal cluster init {tmp_path} --base-port 0 --replicas 3 --fault-model crash-{mode}"
+    assert "contradicts" in run(f"{init} --crash-mode {other}", 2)
+    run(init)
+    file = tmp_path / "cluster.toml"
+    assert {"fault_model": "crash", "crash_mode": mode}.items() <= tomllib.loads(file.read_text())["cluster"].items()
+    edit(file, f'"crash"\ncrash_mode = "{mode}"', f'"crash-{mode}"')
+    assert f"crash mode {mode}, which conflicts with --fault-model" in \
+        run(f"loyal cluster up {tmp_path} --only 9 --fault-model crash-{other}", 2)
+
+
+def test_commands_accept_the_partitions_of_scenarios(cluster):
+    expected = cluster.loyal("net partition 0,1 / 2,3")
+    assert cluster.loyal("net partition '0, 1 | 2, 3'") == expected
+    assert cluster.loyal("shell", stdin="net partition 0,1 | 2,3") == expected
+    assert "not a replica ID" in cluster.loyal("net partition 0 1 / 2,3", 2)
+
+
+def test_scenarios_accept_the_notation_of_commands(tmp_path):
+    def history(model, separator, faults):
+        (tmp_path / "s.toml").write_text(f"""title = "Notation"
+            times = {{before = 0.2, during = 2, after = 1.5}}
+            paragraph = "Every notation yields the same run."
+            runners = ["sim"]
+            cluster = {{replicas = 3, fault_model = {model}}}
+            step = [{{at = 0.2, net = "0 -> all {faults}"}}, {{at = 1, net = "partition 0,1 {separator} 2"}},
+                    {{at = 1.5, split = "0,2 {separator} 1"}}, {{at = 2, heal = true}}]""")
+        run("loyal lab run s.toml --sim --seed 1 --out out", cwd=tmp_path)
+        return (tmp_path / "out/history.jsonl").read_text()
+
+    expected = history('"crash", crash_mode = "stop"', "|", "drop=0.3 rate=64000")
+    assert history('"crash-stop"', "/", "drop=30% rate=64kB/s") == expected
+    assert history('"crash-stop"', "/", "drop=3% rate=64kB/s") != expected
