@@ -32,6 +32,7 @@ template FMT_API void vformat_to(buffer<char>&, string_view, basic_format_args<F
 FMT_END_NAMESPACE
 ]])
     file(CONFIGURE OUTPUT fast_start_toml.cpp CONTENT [[
+#define NDEBUG 1  // As in the shared library. Otherwise toml++ aborts on some invalid input, such as a lone "[".
 #define TOML_HEADER_ONLY 0
 #define TOML_IMPLEMENTATION
 #include <toml++/toml.h>
