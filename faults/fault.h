@@ -146,7 +146,7 @@ using Words = std::vector<std::string_view>;
 // Returns the first word of the fault's text form: "fault", "net", "clock", "disk" or "pause".
 [[nodiscard]] std::string_view device_of(const Fault& fault);
 // Returns the fault's text form without its first word, for example "byzantine silent", "to=1 drop=0.3" or
-// "offset=-5000ms". Parsing the result yields the same fault.
+// "offset=-5000ms". Parsing the result yields the same fault, unless it has a traitor file (traitor_file.h).
 [[nodiscard]] std::string to_string(const Fault& fault);
 // Returns the fault's complete text form, which a replica accepts as an admin command (control.h).
 [[nodiscard]] std::string line_of(const Fault& fault);

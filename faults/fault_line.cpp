@@ -54,7 +54,7 @@ std::string known_words() {
     for (const BehaviourInfo& each : behaviours()) {
         known += ", " + std::string(each.name);
     }
-    return known;
+    return known + ", script=FILE.toml";
 }
 
 Result<Behaviour> parse_behaviour(std::string_view word) {

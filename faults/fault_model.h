@@ -65,7 +65,7 @@ struct TraitorActions {
 class FaultModel {
  public:
     virtual ~FaultModel() = default;
-    // Returns the text form of the fault, as parse_fault() accepts it. Only the combined model that make_fault()
+    // Returns the text form of the fault, as to_string() returns it. Only the combined model that make_fault()
     // returns has a name; the models of the individual behaviours inside it return an empty string.
     [[nodiscard]] virtual std::string name() const { return {}; }
 

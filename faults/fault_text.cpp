@@ -4,6 +4,7 @@
 #include <charconv>
 
 #include "faults/fault.h"
+#include "faults/traitor_file.h"
 
 namespace loyal::faults {
 namespace {
@@ -93,11 +94,15 @@ std::string_view device_of(const Fault& fault) {
 }
 
 std::string to_string(const Fault& fault) {
+    return without_file_content(with_file_content(fault));
+}
+
+std::string with_file_content(const Fault& fault) {
     return std::visit(Printer{}, fault);
 }
 
 std::string line_of(const Fault& fault) {
-    return std::string(device_of(fault)) + " " + to_string(fault);
+    return std::string(device_of(fault)) + " " + with_file_content(fault);
 }
 
 std::string to_string(const LinkFault& fault) {

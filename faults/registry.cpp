@@ -152,6 +152,9 @@ Result<std::unique_ptr<FaultModel>> make_fault(const Fault& fault, const FaultCo
 }
 
 const BehaviourKind* find_behaviour(std::string_view name) {
+    if (name == traitors::script.info.name) {
+        return &traitors::script;
+    }
     const auto* found =
         std::find_if(kinds.begin(), kinds.end(), [&](const BehaviourKind* each) { return each->info.name == name; });
     return found == kinds.end() ? nullptr : *found;

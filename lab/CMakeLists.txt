@@ -15,7 +15,7 @@ loyal_library(loyal_lab_plan
     SOURCES
         plan/cues.cpp plan/edit.cpp plan/exercise_table.cpp plan/expect_table.cpp
         plan/lesson_table.cpp plan/library.cpp plan/scenario.cpp plan/scenario_file.cpp
-        plan/steps.cpp plan/toml_fields.cpp ${CMAKE_CURRENT_BINARY_DIR}/shipped_scenarios.cpp
+        plan/steps.cpp plan/toml_fields.cpp plan/traitor_files.cpp ${CMAKE_CURRENT_BINARY_DIR}/shipped_scenarios.cpp
     PUBLIC loyal_config loyal_faults loyal_consensus
     PRIVATE Boost::headers tomlplusplus::tomlplusplus fmt::fmt)
 

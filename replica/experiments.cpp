@@ -8,6 +8,7 @@
 
 #include "base/daemon.h"
 #include "crypto/identity.h"
+#include "faults/traitor_file.h"
 #include "kvstore/state/state_machine.h"
 #include "replica/clock.h"
 #include "replica/disk/bit_rot.h"
@@ -231,7 +232,7 @@ Result<std::string> Experiments::set_behaviour(const faults::Fault& fault) {
 
 void Experiments::put_in_force(const faults::Fault& fault, std::unique_ptr<faults::FaultModel> model) {
     node_.set_fault(std::move(model));
-    behaviour_ = to_string(fault);
+    behaviour_ = with_file_content(fault);
     crash_timer_.cancel();
     crash_.reset();
     spdlog::warn("event=fault_set fault=\"{}\"", to_string(fault));

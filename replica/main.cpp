@@ -16,6 +16,7 @@
 #include "base/safe_text.h"
 #include "config/resolver.h"
 #include "crypto/bulk_cipher.h"
+#include "faults/traitor_file.h"
 #include "replica/allocator.h"
 #include "replica/check.h"
 #include "replica/disk/fatal_of.h"
@@ -155,7 +156,8 @@ struct FirstFault {
 // the data directory, which takes precedence over cluster.toml.
 loyal::Result<FirstFault> choose_fault(const Arguments& arguments, const Host& host) {
     if (!arguments.fault.empty()) {
-        return FirstFault{arguments.fault, "--fault"};
+        const std::string line = TRY(loyal::faults::load_traitor_files(arguments.fault));
+        return FirstFault{line, "--fault"};
     }
     if (!host.cluster().experiments) {
         return FirstFault{"none", ""};

@@ -11,8 +11,10 @@
 
 #include "cli/cluster/status_report.h"
 #include "cli/command.h"
+#include "cli/experiment/message_fields.h"
 #include "cli/experiment/operator.h"
 #include "faults/control.h"
+#include "faults/mutation/script_rules.h"
 
 namespace loyal::cli {
 
@@ -37,14 +39,30 @@ std::string line_of(const FaultOptions& options) {
     return line;
 }
 
-// Checks the behaviours that take replica IDs as their argument: each ID must exist and must not be the faulty replica
-// itself.
+// Returns the line to send, which has the content of a traitor file in place of its path.
+Result<std::string> line_with_files(FaultOptions options) {
+    for (std::string& word : options.words) {
+        word = TRY(faults::load_traitor_files(word));
+    }
+    return line_of(options);
+}
+
+// Checks the rules of a traitor file, and the behaviours that take replica IDs as their argument: each ID must exist
+// and must not be the faulty replica itself.
 Answer<void> check_named(const faults::Fault& fault, std::uint16_t traitor, const ReplicaNumbers& replicas) {
     const auto* lies = std::get_if<faults::Lies>(&fault);
     if (lies == nullptr) {
         return {};
     }
     for (const faults::Behaviour& behaviour : lies->behaviours) {
+        if (behaviour.name == faults::script_name) {
+            const auto rules = faults::unpack_traitor_file(behaviour.argument).and_then([&](const auto& file) {
+                return faults::mutation::parse_script(file, replicas.back() + std::size_t{1});
+            });
+            if (!rules) {
+                return refuse_input(rules.error().message);
+            }
+        }
         const auto& all = faults::behaviours();
         const auto info =
             std::find_if(all.begin(), all.end(), [&](const auto& each) { return each.name == behaviour.name; });
@@ -131,8 +149,8 @@ void print_told(const Globals& globals, const std::vector<Told>& told) {
 }
 
 Answer<Exit> set_fault(const Globals& globals, const FaultOptions& options) {
-    const std::string line = line_of(options);
-    const auto fault = faults::parse_fault(line);
+    const auto line = line_with_files(options);
+    const auto fault = line.and_then(faults::parse_fault);
     if (!fault) {
         return refuse_input(fault.error().message);
     }
@@ -141,7 +159,7 @@ Answer<Exit> set_fault(const Globals& globals, const FaultOptions& options) {
     std::vector<Order> orders;
     for (const std::uint16_t id : ids) {
         TRY(check_named(*fault, id, admin.replicas()));
-        orders.push_back({id, "fault " + line});
+        orders.push_back({id, "fault " + *line});
     }
     const bool ends_faults = std::holds_alternative<faults::Mend>(*fault);
     const std::vector<Told> told = TRY(admin.give(orders, ends_faults ? Reach::patient : Reach::all));
@@ -216,7 +234,9 @@ std::string known_behaviours(std::string_view indent) {
     return text +
            "\nIDS is a comma-separated list of replica IDs. CLIENTS is all (the default) or a comma-separated list of\n"
            "client names or ID prefixes. SHARE is a fraction of the timeout, from 0 to 10 (default: 0.8). An\n"
-           "argument in square brackets is optional.\n";
+           "argument in square brackets is optional.\n"
+           "\nFor a behaviour of your own, give script=FILE.toml or just FILE.toml. `loyal fault fields --help` shows\n"
+           "how to write that file.\n";
 }
 
 void add_crash_options(CLI::App* command, FaultOptions& options) {
@@ -296,6 +316,7 @@ void add_fault_commands(CLI::App& app, CommandContext& context) {
         "loyal fault clear\n  loyal fault clear 2");
     clear->add_option("id", options->replicas, fmt::format("{} (default: all)", replicas_help));
     when_chosen(clear, context, [&context, options] { return clear_faults(context.globals, *options); });
+    add_fault_fields(*group, context);
 }
 
 }  // namespace loyal::cli

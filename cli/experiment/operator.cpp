@@ -14,6 +14,7 @@
 #include "base/untrusted_json.h"
 #include "cli/terminal/shell_quote.h"
 #include "faults/control.h"
+#include "faults/traitor_file.h"
 
 namespace loyal::cli {
 
@@ -52,7 +53,8 @@ std::future<Result<std::string>> send_admin_command(client::Client& client, cons
 // Builds the failure for an admin command that failed despite the checks before sending.
 Failure failure_of_order(const Order& order, const Error& error, const std::vector<Told>& told) {
     Failure failure = failure_of(error);
-    failure.message = fmt::format("replica {}, \"{}\": {}", order.replica, order.line, error.message);
+    failure.message =
+        fmt::format("replica {}, \"{}\": {}", order.replica, faults::without_file_content(order.line), error.message);
     std::set<std::uint16_t> done;
     for (const Told& each : told) {
         done.insert(each.replica);

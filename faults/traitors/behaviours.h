@@ -28,6 +28,8 @@ namespace traitors {
 #define BEHAVIOUR(name) extern const BehaviourKind name;
 #include "faults/traitors/list.inc"
 #undef BEHAVIOUR
+// Runs a user's traitor file. It is not built in, so behaviours() does not list it and no seed draws it.
+extern const BehaviourKind script;
 }  // namespace traitors
 
 // Creates a Byzantine behaviour of type `Model` that takes no argument. Use it as the `make` function of a

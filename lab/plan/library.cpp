@@ -8,6 +8,7 @@
 #include "base/edit_distance.h"
 #include "base/files.h"
 #include "lab/plan/scenario.h"
+#include "lab/plan/traitor_files.h"
 
 namespace loyal::lab {
 
@@ -43,7 +44,11 @@ Result<std::string> scenario_text(const std::string& name_or_path) {
     }
     Bytes buffer(256UL * 1024);
     const auto size = TRY(read_file(name_or_path, buffer, Secrecy::open_to_all));
-    return string_of(ByteView(buffer).first(size));
+    return with_traitor_files(string_of(ByteView(buffer).first(size)),
+                              std::filesystem::path(name_or_path).parent_path())
+        .map_error([&](const Error& why) {
+            return Error{why.code, name_or_path + ": " + why.message};
+        });
 }
 
 }  // namespace loyal::lab

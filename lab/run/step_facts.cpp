@@ -4,6 +4,7 @@
 #include <fmt/ranges.h>
 
 #include "base/overloaded.h"
+#include "faults/traitor_file.h"
 
 namespace loyal::lab {
 
@@ -12,6 +13,9 @@ namespace {
 std::string plain_words(const faults::Lies& lies) {
     std::vector<std::string_view> words;
     for (const faults::Behaviour& behaviour : lies.behaviours) {
+        if (behaviour.name == faults::script_name) {
+            words.emplace_back("follows a traitor file");
+        }
         for (const faults::BehaviourInfo& info : faults::behaviours()) {
             if (info.name == behaviour.name) {
                 words.push_back(info.plain.empty() ? info.what : info.plain);

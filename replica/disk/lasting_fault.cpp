@@ -6,6 +6,7 @@
 #include "base/bytes.h"
 #include "base/files.h"
 #include "base/limits.h"
+#include "faults/traitor_file.h"
 
 namespace loyal::replica {
 namespace {
@@ -24,7 +25,7 @@ Result<void> keep_fault(const std::filesystem::path& data, const faults::Fault& 
     if (!has(fault, faults::Special::acts_at_restart)) {
         return removed ? sync_directory(data) : Result<void>();
     }
-    const std::string line = to_string(fault);
+    const std::string line = with_file_content(fault);
     return write_new_file(path, view_of(line), 0600);
 }
 

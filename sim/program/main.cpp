@@ -17,6 +17,7 @@
 #include "base/limits.h"
 #include "consensus/rules.h"
 #include "crypto/identity.h"
+#include "faults/traitor_file.h"
 #include "sim/rules/rule_search.h"
 #include "sim/shrink.h"
 #include "sim/swarm.h"
@@ -423,6 +424,11 @@ int main_of(int argc, char** argv) {
     try {
         app.parse(argc, argv);
         arguments.reduction.keep = parse_keep(arguments.keep);
+        const auto fault = faults::load_traitor_files(arguments.reduction.mix.load.fault);
+        if (!fault) {
+            throw CLI::ValidationError("--fault", fault.error().message);
+        }
+        arguments.reduction.mix.load.fault = *fault;
         if (const auto checked = check_mix(arguments.reduction.mix); !checked) {
             throw CLI::ValidationError(checked.error().message);
         }

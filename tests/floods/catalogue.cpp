@@ -549,7 +549,22 @@ Variants variants(Of<wire::Control> /*type*/) {
         command.resize(limits::control_command_bytes_max, ' ');
         return only(wire::Control{1, command}, any_response);
     };
-    return {"control", [](const Sender&) { return only(wire::Control{1, "evidence"}, any_response); }, large};
+    // The last rule is invalid, so a replica that parses the whole file still stays correct.
+    const Prepare script = [](const Sender&) {
+        std::string rules;
+        for (int i = 0; i < 15; ++i) {
+            rules +=
+                "[[rule]]\nkind = ['new-view', 'view-change']\nflip = ['headers.parent', 'certificate.votes.com.id']\n";
+        }
+        rules += "[[rule]]\nkind = 'recover-ack'\nflip = 'no.such.field'\n";
+        return only(wire::Control{1, "fault script=flood:base64:" + crypto::to_base64(view_of(rules))}, any_response);
+    };
+    return {"control",
+            [](const Sender&) {
+                return only(wire::Control{1, "evidence"}, any_response);
+            },
+            large,
+            {{"script", script}}};
 }
 
 Variants variants(Of<wire::CheckpointAsk> /*type*/) {

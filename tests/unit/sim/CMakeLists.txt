@@ -15,7 +15,8 @@ loyal_test(sim_rounds_test SOURCES rounds_test.cpp LINK loyal_sim LABELS sim)
 loyal_test(sim_disk_faults_test SOURCES disk_faults_test.cpp erasure_test.cpp LINK loyal_sim LABELS sim)
 # Runs each Byzantine behavior in a whole cluster. The cluster must withstand up to f Byzantine replicas, and the
 # checkers must detect the violations when there are more.
-loyal_test(sim_traitors_test SOURCES traitors_contained_test.cpp traitors_too_many_test.cpp LINK loyal_sim LABELS unit)
+loyal_test(sim_traitors_test SOURCES traitors_contained_test.cpp traitors_too_many_test.cpp traitor_files_test.cpp
+    LINK loyal_sim LABELS unit)
 # Tests of membership changes: schedules that would break a naive implementation, and a swarm.
 loyal_test(sim_members_test SOURCES members_test.cpp LINK loyal_sim LABELS sim)
 add_test(NAME sim_refuses_an_unknown_rule
