@@ -232,8 +232,7 @@ void ProcessRun::perform_due() {
             locks_->pause_next_holder(step.pause_ms);
         }
     }
-    const Times& times = scenario_.times;
-    const std::string phase = now < times.before ? "before" : now < times.before + times.during ? "during" : "after";
+    const std::string phase = phase_at(scenario_.times, now);
     if (phase != phase_) {
         phase_ = phase;
         observer_->add_event({now, Event::Kind::phase, std::nullopt, phase});

@@ -63,9 +63,11 @@ class Recorder final : public sim::Observer {
     }
 
     [[nodiscard]] bool moment(TimeUs now) override {
-        if (options_.progress && now >= next_progress_us_) {
+        if (now >= next_progress_us_) {
             next_progress_us_ = now + progress_us;
-            show_progress(seconds(now));
+            ops_per_s_ = static_cast<double>(answered_ok_ - answered_shown_) / seconds(progress_us);
+            answered_shown_ = answered_ok_;
+            show_progress(seconds(now), "");
         }
         if (options_.stop != nullptr && options_.stop->load()) {
             record_.unfinished = true;
@@ -134,6 +136,7 @@ class Recorder final : public sim::Observer {
         std::ranges::move(facts_of(step, replica.value_or(ReplicaIndex()).value, record_.n, seconds(now)),
                           std::back_inserter(record_.facts));
         if (scripted_operation_of(step) != nullptr) {
+            show_progress(seconds(now), step.text);
             return;
         }
         std::optional<std::uint16_t> who;
@@ -281,29 +284,26 @@ class Recorder final : public sim::Observer {
     void note(double at_s, Event::Kind kind, std::optional<std::uint16_t> replica, const std::string& text) {
         record_.events.push_back({at_s, kind, replica, text});
         if (kind != Event::Kind::phase) {
-            news_ = text;
+            show_progress(at_s, text);
         }
     }
     // Like note(), for a text that does not say which replica it is about. The progress display adds the replica.
     void note_about(double at_s, Event::Kind kind, std::optional<std::uint16_t> replica, const std::string& text) {
-        note(at_s, kind, replica, text);
-        if (replica) {
-            news_ = fmt::format("replica {}: {}", *replica, text);
-        }
+        record_.events.push_back({at_s, kind, replica, text});
+        show_progress(at_s, replica ? fmt::format("replica {}: {}", *replica, text) : text);
     }
-    void show_progress(double at_s) {
+    void show_progress(double at_s, const std::string& news) const {
+        if (!options_.progress) {
+            return;
+        }
         Progress progress;
         progress.at_s = at_s;
         progress.total_s = scenario_.times.total();
-        progress.phase = at_s < record_.during_from_s ? "before"
-                         : at_s < record_.during_to_s ? "during"
-                         : at_s < progress.total_s    ? "after"
-                                                      : "reading back";
+        progress.phase = at_s < progress.total_s ? phase_at(scenario_.times, at_s) : "reading back";
         progress.ops = answered_ok_;
-        progress.ops_per_s = static_cast<double>(answered_ok_ - answered_shown_) / seconds(progress_us);
-        answered_shown_ = answered_ok_;
+        progress.ops_per_s = ops_per_s_;
         progress.broken = broken_;
-        progress.news = std::exchange(news_, {});
+        progress.news = news;
         options_.progress(progress);
     }
 
@@ -313,7 +313,7 @@ class Recorder final : public sim::Observer {
     Record record_ = record_for(scenario_, plan_.scenario.seed);
     double last_step_s_ = 0;
     TimeUs next_progress_us_ = 0;
-    std::string news_;
+    double ops_per_s_ = 0;
     std::vector<std::string> broken_;
     std::set<std::size_t> told_;                                 // steps
     std::set<std::uint16_t> started_;                            // replicas, at least once

@@ -18,4 +18,9 @@ namespace loyal::lab {
 // Returns a new Record with the scenario's cluster size, quorum, Byzantine replicas and fault phase filled in.
 [[nodiscard]] Record record_for(const Scenario& scenario, std::uint64_t seed);
 
+// Returns the name of the phase that includes the time `at_s`.
+[[nodiscard]] inline const char* phase_at(const Times& times, double at_s) {
+    return at_s < times.before ? "before" : at_s < times.before + times.during ? "during" : "after";
+}
+
 }  // namespace loyal::lab
