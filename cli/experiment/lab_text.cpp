@@ -7,6 +7,8 @@
 #include <fmt/ranges.h>
 
 #include "cli/terminal/progress.h"
+#include "lab/judge/measures.h"
+#include "lab/judge/run_class.h"
 
 namespace loyal::cli {
 
@@ -19,11 +21,21 @@ std::string held_text(const lab::Held& held) {
 }
 
 std::string live_text(const lab::Verdict& verdict) {
-    const std::string recovery = verdict.recovery_s
-                                     ? fmt::format("first response {:.2f} s after the last step", *verdict.recovery_s)
-                                     : std::string("no response after the last step");
-    return fmt::format("{}: {}; longest gap {:.2f} s", verdict.live.value_or(false) ? "yes" : "no", recovery,
+    const std::string recovery =
+        verdict.recovery_s ? fmt::format("first response {:.2f} s after the last step; ", *verdict.recovery_s) : "";
+    return fmt::format("{}: {}longest gap {:.2f} s", verdict.live.value_or(false) ? "yes" : "no", recovery,
                        verdict.longest_gap_s);
+}
+
+std::string phase_figures_text(const lab::Run& run) {
+    const auto rate = [](std::optional<double> value) { return value ? fmt::format("{:.0f}/s", *value) : "-"; };
+    const auto p99 = [](const lab::PhaseNumbers& phase) {
+        return phase.ok > 0 ? fmt::format("{:.1f}", phase.p99_ms) : "-";
+    };
+    const auto [before, during, after] = lab::phase_rates(run);
+    const lab::Verdict& verdict = run.verdict;
+    return fmt::format("{} completed; {} before, {} during, {} after; p99 {}, {}, {} ms", verdict.ops, rate(before),
+                       rate(during), rate(after), p99(verdict.before), p99(verdict.during), p99(verdict.after));
 }
 
 // Returns one line per combination of evidence kind and culprit.
@@ -77,17 +89,15 @@ std::string verdict_text(const lab::Run& run) {
         text += fmt::format("  {:<14} {}\n", name, value);
     };
     line("expected", verdict.expected);
+    const lab::RunClassText& result = lab::words_for(lab::class_of(run));
+    line("result", fmt::format("{}: {}", result.name, result.meaning));
     line("agreement", held_text(verdict.agreement));
     line("linearizable", held_text(verdict.linearizable));
     line("durable", held_text(verdict.durable));
     line("executed once", held_text(verdict.once));
     line("live", verdict.live && run.scenario.workload.clients > 0 ? live_text(verdict) : held_text(verdict.live));
     line("view changes", std::to_string(verdict.view_changes));
-    line("operations",
-         fmt::format("{} completed; {:.0f}/s before, {:.0f}/s during, {:.0f}/s after; p99 {:.1f}, {:.1f}, "
-                     "{:.1f} ms",
-                     verdict.ops, verdict.before.ops_per_s, verdict.during.ops_per_s, verdict.after.ops_per_s,
-                     verdict.before.p99_ms, verdict.during.p99_ms, verdict.after.p99_ms));
+    line("operations", phase_figures_text(run));
     for (const std::string& each : evidence_lines(verdict.evidence)) {
         line("evidence", each);
     }

@@ -48,7 +48,8 @@ PhaseNumbers numbers_of(const Record& record, double from_s, double to_s) {
             case Operation::Status::unknown: ++numbers.unknown; break;
         }
     }
-    numbers.ops_per_s = to_s > from_s ? static_cast<double>(numbers.ok) / (to_s - from_s) : 0;
+    const double length_s = (record.unfinished ? std::min(to_s, record.end_s) : to_s) - from_s;
+    numbers.ops_per_s = length_s > 0 ? static_cast<double>(numbers.ok) / length_s : 0;
     if (!latencies_ms.empty()) {
         std::sort(latencies_ms.begin(), latencies_ms.end());
         const auto at = [&](double part) {
@@ -85,20 +86,45 @@ Gap longest_gap(const Record& record, double from_s, double to_s) {
     return gap;
 }
 
+// Returns true if the operation succeeded before the end of the run. Later responses show nothing about liveness,
+// because the lab has then cleared all faults.
+bool succeeded_by(const Record& record, const Operation& operation, double total) {
+    return operation.status == Operation::Status::ok && seconds_of(record, operation.ret_ns) <= total;
+}
+
 double silence_at_end(const Record& record, double total) {
     double last = 0;
     for (const Operation& operation : record.operations) {
-        if (operation.status == Operation::Status::ok) {
-            last = std::max(last, std::min(seconds_of(record, operation.ret_ns), total));
+        if (succeeded_by(record, operation, total)) {
+            last = std::max(last, seconds_of(record, operation.ret_ns));
         }
     }
     return total - last;
 }
 
-std::optional<double> recovery_of(const Record& record, double last_s) {
+// Returns when the last write succeeded, if a write that was sent later, and after the last step, timed out within the
+// planned run. Reads bypass consensus, so they can keep completing in a cluster that commits nothing.
+std::optional<double> writes_stopped_at(const Scenario& scenario, const Record& record, double total) {
+    const double timeout_s = static_cast<double>(scenario.workload.timeout_ms) / 1000;
+    double succeeded_s = 0, in_vain_s = -1;
+    for (const Operation& operation : record.operations) {
+        const double call_s = seconds_of(record, operation.call_ns), ret_s = seconds_of(record, operation.ret_ns);
+        if (operation.op == "get") {
+            continue;
+        }
+        if (succeeded_by(record, operation, total)) {
+            succeeded_s = std::max(succeeded_s, ret_s);
+        } else if (operation.status == Operation::Status::unknown && call_s + timeout_s <= scenario.times.total()) {
+            in_vain_s = std::max(in_vain_s, call_s);
+        }
+    }
+    return in_vain_s >= std::max(succeeded_s, last_step_s(scenario)) ? std::optional(succeeded_s) : std::nullopt;
+}
+
+std::optional<double> recovery_of(const Record& record, double last_s, double total) {
     std::optional<double> first;
     for (const Operation& operation : record.operations) {
-        if (operation.status == Operation::Status::ok && seconds_of(record, operation.call_ns) >= last_s) {
+        if (succeeded_by(record, operation, total) && seconds_of(record, operation.call_ns) >= last_s) {
             const double took = seconds_of(record, operation.ret_ns) - last_s;
             first = first ? std::min(*first, took) : took;
         }
@@ -112,34 +138,37 @@ void judge_liveness(const Scenario& scenario, const Record& record, Verdict& ver
     verdict.longest_gap_s = gap.length_s;
     verdict.gap_from_s = gap.from_s;
     const double last = last_step_s(scenario);
-    verdict.recovery_s = recovery_of(record, last);
+    const std::optional<double> resumed_s = recovery_of(record, last, total);
     const double limit = scenario.expect.recovery_max_s;
     // After the last step the cluster is what it will be; before it only a stall that is not expected counts.
     const Gap late = longest_gap(record, std::min(last, total), total);
     // Answers that were under way at the last step are no sign of life: the run's end must not be silent.
     const double silence = silence_at_end(record, total);
-    const bool alive_at_end = silence <= std::max(silence_min_s, (total - last) / 2);
-    const bool goes_on = verdict.recovery_s && *verdict.recovery_s <= limit && late.length_s <= limit && alive_at_end;
-    verdict.live = goes_on && (scenario.expect.stalls || gap.length_s <= limit);
-    if (!*verdict.live && verdict.recovery_s && gap.length_s > limit && scenario.expect.live) {
-        Violation violation;
-        violation.property = Property::live;
-        violation.at_s = gap.from_s;
-        violation.text = fmt::format("no operation completed for {:.2f} s, starting at {:.2f} s; the limit is {:.2f} s",
-                                     gap.length_s, gap.from_s, limit);
-        verdict.violations.push_back(std::move(violation));
-    } else if (!*verdict.live && !alive_at_end && scenario.expect.live) {
-        Violation violation;
-        violation.property = Property::live;
-        violation.at_s = total - silence;
-        violation.text = fmt::format("no operation completed in the last {:.2f} s of the run", silence);
-        verdict.violations.push_back(std::move(violation));
-    } else if (!*verdict.live && !verdict.recovery_s && scenario.expect.live) {
-        Violation violation;
-        violation.property = Property::live;
-        violation.at_s = last;
-        violation.text = fmt::format("no operation that started after the last step (at {:.2f} s) completed", last);
-        verdict.violations.push_back(std::move(violation));
+    const double silence_max_s = std::max(silence_min_s, (total - last) / 2);
+    const double without_writes_s = total - writes_stopped_at(scenario, record, total).value_or(total);
+    const bool recovered = resumed_s && std::max(silence, without_writes_s) <= silence_max_s;
+    const bool has_faults =
+        std::ranges::any_of(scenario.steps, [](const Step& step) { return scripted_operation_of(step) == nullptr; });
+    verdict.recovery_s = recovered && has_faults ? resumed_s : std::nullopt;
+    verdict.live =
+        recovered && *resumed_s <= limit && late.length_s <= limit && (scenario.expect.stalls || gap.length_s <= limit);
+    if (*verdict.live || !scenario.expect.live) {
+        return;
+    }
+    const auto report = [&verdict](double at_s, std::string text) {
+        verdict.violations.push_back({Property::live, std::move(text), {}, {}, {}, {}, at_s});
+    };
+    if (resumed_s && gap.length_s > limit) {
+        report(gap.from_s,
+               fmt::format("no operation completed for {:.2f} s, starting at {:.2f} s; the limit is {:.2f} s",
+                           gap.length_s, gap.from_s, limit));
+    } else if (silence > silence_max_s) {
+        report(total - silence, fmt::format("no operation completed in the last {:.2f} s of the run", silence));
+    } else if (without_writes_s > silence_max_s) {
+        report(total - without_writes_s,
+               fmt::format("no write completed in the last {:.2f} s of the run", without_writes_s));
+    } else if (!resumed_s) {
+        report(last, fmt::format("no operation that started after the last step (at {:.2f} s) completed", last));
     }
 }
 
@@ -181,7 +210,11 @@ void judge_halts(const Record& record, Verdict& verdict) {
             halted_s.erase(sample.replica);
         }
     }
-    if (halted_s.size() + record.q <= record.n || verdict.live == false) {
+    if (halted_s.size() + record.q <= record.n) {
+        return;
+    }
+    verdict.recovery_s.reset();
+    if (verdict.live == false) {
         return;
     }
     Violation violation;
@@ -201,7 +234,7 @@ void count_costs(const Record& record, Verdict& verdict) {
             verdict.view_changes = std::max(verdict.view_changes, sample.view);
         }
     }
-    if (verdict.ops > 0) {
+    if (verdict.ops > 0 && record.costs.messages > 0) {
         verdict.messages_per_op = static_cast<double>(record.costs.messages) / static_cast<double>(verdict.ops);
     }
 }
@@ -212,8 +245,10 @@ void expect_bounds(const Scenario& scenario, Verdict& verdict) {
     for (const Bound& bound : scenario.expect.bounds) {
         const std::optional<double> value = measure(verdict, bound.measure);
         if (!value) {
-            verdict.reasons.push_back(
-                fmt::format("{} could not be measured: no operation completed in the relevant period", bound.measure));
+            verdict.reasons.push_back(fmt::format("{} could not be measured: {}", bound.measure,
+                                                  bound.measure == "recovery_s"
+                                                      ? "the run had no recovery from a fault"
+                                                      : "no operation completed in the relevant period"));
         } else if (const bool low = bound.min && *value < *bound.min; low || (bound.max && *value > *bound.max)) {
             verdict.reasons.push_back(fmt::format("{} was {:.4g}, but was expected to be at {} {}", bound.measure,
                                                   *value, low ? "least" : "most", low ? *bound.min : *bound.max));
@@ -264,7 +299,7 @@ void expect_liveness(const Scenario& scenario, const Record& record, Verdict& ve
                                       ? fmt::format("operations did not resume as expected: recovery took {:.2f} s and "
                                                     "the longest gap was {:.2f} s; the limit is {} s",
                                                     *verdict.recovery_s, verdict.longest_gap_s, expect.recovery_max_s)
-                                      : std::string("no operation that started after the last step completed"));
+                                      : std::string("operations were expected to keep completing, but they did not"));
     }
     if (!expect.live && verdict.live.value_or(false)) {
         verdict.reasons.emplace_back("operations were expected to stop, but they continued");

@@ -25,4 +25,13 @@ std::optional<double> measure(const Verdict& verdict, std::string_view name) {
     return verdict.messages_per_op;
 }
 
+std::array<std::optional<double>, 3> phase_rates(const Run& run) {
+    const Record& record = run.record;
+    const auto rate = [&record](const PhaseNumbers& phase, double from_s) {
+        return record.unfinished && record.end_s <= from_s ? std::nullopt : std::optional(phase.ops_per_s);
+    };
+    return {rate(run.verdict.before, 0), rate(run.verdict.during, record.during_from_s),
+            rate(run.verdict.after, record.during_to_s)};
+}
+
 }  // namespace loyal::lab

@@ -5,6 +5,9 @@
 
 #include <nlohmann/json.hpp>
 
+#include "lab/judge/measures.h"
+#include "lab/judge/run_class.h"
+
 namespace loyal::lab {
 
 using Json = nlohmann::ordered_json;
@@ -19,13 +22,18 @@ double rounded(double value) {
     return std::round(value * 1000.0) / 1000.0;
 }
 
+Json figure_json(std::optional<double> value) {
+    return value ? Json(rounded(*value)) : Json();
+}
+
 Json phase_json(const PhaseNumbers& phase) {
+    const auto latency = [&phase](double ms) { return phase.ok > 0 ? figure_json(ms) : Json(); };
     return Json{{"ok", phase.ok},
                 {"failed", phase.failed},
                 {"unknown", phase.unknown},
-                {"p50_ms", rounded(phase.p50_ms)},
-                {"p99_ms", rounded(phase.p99_ms)},
-                {"max_ms", rounded(phase.max_ms)}};
+                {"p50_ms", latency(phase.p50_ms)},
+                {"p99_ms", latency(phase.p99_ms)},
+                {"max_ms", latency(phase.max_ms)}};
 }
 
 Json evidence_json(const std::vector<EvidenceFound>& all) {
@@ -55,7 +63,9 @@ Json violations_json(const std::vector<Violation>& all) {
     return list;
 }
 
-Json json_of(const Verdict& verdict) {
+Json json_of(const Run& run) {
+    const Verdict& verdict = run.verdict;
+    const auto [before, during, after] = phase_rates(run);
     return Json{{"scenario", verdict.scenario},
                 {"fault_model", verdict.fault_model},
                 {"n", verdict.n},
@@ -66,19 +76,18 @@ Json json_of(const Verdict& verdict) {
                 {"linearizable", held_json(verdict.linearizable)},
                 {"durable", held_json(verdict.durable)},
                 {"live", held_json(verdict.live)},
-                {"recovery_s", verdict.recovery_s ? Json(rounded(*verdict.recovery_s)) : Json()},
+                {"recovery_s", figure_json(verdict.recovery_s)},
                 {"ops", verdict.ops},
                 {"ops_per_s",
-                 {{"before", rounded(verdict.before.ops_per_s)},
-                  {"during", rounded(verdict.during.ops_per_s)},
-                  {"after", rounded(verdict.after.ops_per_s)}}},
+                 {{"before", figure_json(before)}, {"during", figure_json(during)}, {"after", figure_json(after)}}},
                 {"evidence", evidence_json(verdict.evidence)},
                 {"once", held_json(verdict.once)},
-                {"longest_gap_s", rounded(verdict.longest_gap_s)},
+                {"longest_gap_s", run.record.unfinished ? Json() : figure_json(verdict.longest_gap_s)},
                 {"simulated", verdict.simulated},
                 {"variant", verdict.variant.empty() ? Json() : Json(verdict.variant)},
                 {"waits_for", verdict.waits_for.empty() ? Json() : Json(verdict.waits_for)},
                 {"summary", summary_of(verdict)},
+                {"result", words_for(class_of(run)).name},
                 {"view_changes", verdict.view_changes},
                 {"trace_hash", verdict.trace_hash.empty() ? Json() : Json(verdict.trace_hash)},
                 {"reasons", verdict.reasons},
@@ -112,12 +121,12 @@ std::string verdict_json(const std::vector<Run>& runs) {
     const Outcome outcome = outcome_of(runs);
     const auto worst =
         std::find_if(runs.begin(), runs.end(), [&](const Run& run) { return run.verdict.outcome == outcome; });
-    Json json = json_of((worst == runs.end() ? runs.front() : *worst).verdict);
+    Json json = json_of(worst == runs.end() ? runs.front() : *worst);
     json["verdict"] = name_of(outcome);
     if (runs.size() > 1) {
         Json variants = Json::array();
         for (const Run& run : runs) {
-            variants.push_back(json_of(run.verdict));
+            variants.push_back(json_of(run));
         }
         json["variants"] = std::move(variants);
     }

@@ -373,7 +373,8 @@ std::string recovery(const Record& record, const Scenario& scenario, const Verdi
         return fmt::format("The last step was at {}, and the first new request succeeded {} later.",
                            seconds_text(last_step_s(record, scenario)), seconds_text(*verdict.recovery_s));
     }
-    return verdict.live == false || verdict.ops == 0 ? "No new request succeeded after the last step." : "";
+    return verdict.live == false && scenario.workload.clients > 0 ? "The cluster did not recover after the last step."
+                                                                  : "";
 }
 
 std::string conclusion(const Verdict& verdict) {

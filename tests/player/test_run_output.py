@@ -1,0 +1,50 @@
+"""`loyal lab run` prints every step, and no figure for what did not happen."""
+import json
+
+import pytest
+from conftest import loyal
+
+SCENARIO = """title = 't'
+paragraph = 'p'
+times = {before = 0.5, during = 2, after = 1}
+expect = {live = 'either', beyond_model = true}
+workload.pause = '50ms'
+"""
+
+
+def run(directory, more):
+    (directory / "s.toml").write_text(SCENARIO + more)
+    done = loyal("lab", "run", directory / "s.toml", "--sim", "--seed", 1, "--out", directory)
+    return done, json.loads((directory / "verdict.json").read_text())
+
+
+def test_a_cluster_that_never_recovers_has_no_recovery_time_and_no_latency(tmp_path):
+    done, verdict = run(tmp_path, "step = [{at = 0.5, fault = '0,1 silent'}]")
+    assert (verdict["live"], verdict["recovery_s"], verdict["phases"]["after"]["p99_ms"]) == (False, None, None)
+    assert "first response" not in done.stdout and ", - ms" in done.stdout
+
+
+def test_only_a_run_with_a_fault_has_a_recovery_time(tmp_path):
+    assert run(tmp_path, "")[1]["recovery_s"] is None
+    assert run(tmp_path, "step = [{at = 0.5, fault = '0 silent'}]")[1]["recovery_s"] > 0
+
+
+def test_a_cluster_that_serves_only_reads_is_not_live(tmp_path):
+    _, verdict = run(tmp_path, "workload.timeout = '300ms'\nrunners = ['sim']\n"
+                               "step = [{at = 0.5, split = '0 | 1 | 2 | 3 kinds=PROPOSE,BLOCKS'}]")
+    assert verdict["phases"]["after"]["ok"] > 0
+    assert (verdict["live"], verdict["recovery_s"]) == (False, None)
+
+
+def test_one_traitor_too_many_does_not_recover(tmp_path):
+    done = loyal("lab", "run", "one-traitor-too-many", "--sim", "--seed", 1, "--out", tmp_path, "-w", "json")
+    assert json.loads(done.stdout)["recovery_s"] is None
+
+
+@pytest.mark.parametrize("store", ["loyal", "last-write-wins"])
+def test_a_simulated_run_prints_every_step_with_its_time(tmp_path, store):
+    done, _ = run(tmp_path, f"cluster.store = '{store}'\nworkload.clients = 0\nworkload.people = ['Ada']\n"
+                            "step = [{at = 0.61, clock = '1 offset=7ms'}, {at = 0.61, clock = '2 offset=9ms'},"
+                            " {at = 0.63, ask = 'ada put x hello'}]")
+    for time, word in [("0.61", "replica 1"), ("0.61", "replica 2"), ("0.63", "hello")]:
+        assert any(line.split()[0] == time and word in line for line in done.stderr.splitlines()), done.stderr
