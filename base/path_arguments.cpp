@@ -33,7 +33,7 @@ bool is_path_argument(const CLI::Option& option) {
     static const std::set<std::string_view> names = {
         "add",    "cluster",   "config",  "csv",         "data",    "decrypt-with", "directory", "encrypt-to",
         "folder", "from-data", "history", "join",        "keyring", "local",        "member",    "out",
-        "path",   "plot",      "proof",   "proof-state", "resume",  "scenario"};
+        "path",   "plot",      "proof",   "proof-state", "resume",  "runs-csv",     "scenario"};
     const std::string& name = option.get_single_name();
     // A positional `key` is a key in the store.
     return name.ends_with("file") || name.ends_with("dir") || names.contains(name) ||

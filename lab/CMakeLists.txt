@@ -15,7 +15,8 @@ loyal_library(loyal_lab_plan
     SOURCES
         plan/cues.cpp plan/edit.cpp plan/exercise_table.cpp plan/expect_table.cpp
         plan/lesson_table.cpp plan/library.cpp plan/scenario.cpp plan/scenario_file.cpp
-        plan/steps.cpp plan/toml_fields.cpp plan/traitor_files.cpp ${CMAKE_CURRENT_BINARY_DIR}/shipped_scenarios.cpp
+        plan/steps.cpp plan/toml_fields.cpp plan/traitor_files.cpp plan/traitors.cpp
+        ${CMAKE_CURRENT_BINARY_DIR}/shipped_scenarios.cpp
     PUBLIC loyal_config loyal_faults loyal_consensus
     PRIVATE Boost::headers tomlplusplus::tomlplusplus fmt::fmt)
 
@@ -25,7 +26,7 @@ loyal_library(loyal_lab
         run/answers.cpp run/cluster_service.cpp run/geography_links.cpp run/injector.cpp run/lab_cluster.cpp run/load.cpp run/lock_service.cpp
         run/matrix.cpp run/naive_store.cpp run/observer.cpp run/runner.cpp run/sim_plan.cpp run/sim_runner.cpp
         run/experiment.cpp run/janitor.cpp run/people.cpp run/step_facts.cpp
-        live/live.cpp live/real_cluster.cpp live/site.cpp live/web_server.cpp sweep/plot.cpp sweep/sweep.cpp sweep/tables.cpp
+        live/live.cpp live/real_cluster.cpp live/site.cpp live/web_server.cpp sweep/grid.cpp sweep/plot.cpp sweep/sweep.cpp sweep/tables.cpp
     PUBLIC loyal_client loyal_processes loyal_lab_report loyal_config loyal_faults loyal_consensus nlohmann_json::nlohmann_json
     PRIVATE loyal_control loyal_sim Boost::headers fmt::fmt)
 # Compile these files separately: the embedded scenarios and the Beast web server are both slow to compile, and they

@@ -3,12 +3,14 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <atomic>
 #include <filesystem>
 #include <fstream>
 #include <memory>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
@@ -22,6 +24,7 @@
 #include "lab/judge/judge.h"
 #include "lab/judge/record_json.h"
 #include "lab/judge/verdict_json.h"
+#include "lab/plan/edit.h"
 #include "lab/report/report.h"
 #include "lab/run/experiment.h"
 #include "lab/run/matrix.h"
@@ -35,7 +38,8 @@ using Json = nlohmann::ordered_json;
 namespace {
 
 struct LabRunArguments {
-    std::string scenario, out;
+    std::string scenario, out, variant;
+    std::vector<std::string> settings;
     bool simulate = false, keep = false;
     std::optional<std::uint64_t> seed;
 };
@@ -54,14 +58,14 @@ class LabDisplay {
         if (quiet_) {
             return;
         }
-        if (!progress.news.empty()) {
-            say(fmt::format("{:6.2f} s  {}", progress.at_s, progress.news));
-        }
         if (progress.phase != phase_) {
             phase_ = progress.phase;
             if (!terminal_) {
                 say(fmt::format("{:6.2f} s  -- {}", progress.at_s, phase_));
             }
+        }
+        if (!progress.news.empty()) {
+            say(fmt::format("{:6.2f} s  {}", progress.at_s, progress.news));
         }
         if (line_.due()) {
             line_.show(live_line(progress, terminal_width()));
@@ -80,16 +84,35 @@ class LabDisplay {
     ProgressLine line_;
 };
 
-Answer<lab::Scenario> find(const std::string& name_or_path) {
-    Result<std::string> text = lab::scenario_text(name_or_path);
-    if (!text) {
-        return tl::unexpected<Failure>(input_failure_of(text.error()));
+// Returns the scenario's text, with --variant and --set applied as a sweep applies them.
+Result<std::string> text_to_run(const LabRunArguments& arguments) {
+    std::string text = TRY(lab::scenario_text(arguments.scenario));
+    if (arguments.variant.empty() && arguments.settings.empty()) {
+        return text;
     }
-    Result<lab::Scenario> scenario = lab::parse_scenario(*text, name_or_path);
-    if (!scenario) {
-        return tl::unexpected<Failure>(input_failure_of(scenario.error()));
+    const lab::Scenario scenario = TRY(lab::parse_scenario(text, arguments.scenario));
+    std::vector<std::string> names;
+    for (const lab::Scenario& variant : scenario.runs()) {
+        names.push_back(variant.variant);
     }
-    return std::move(*scenario);
+    lab::Edit edit;
+    edit.open_ended = true;
+    edit.variant = static_cast<std::size_t>(std::ranges::find(names, arguments.variant) - names.begin());
+    if (edit.variant == names.size()) {
+        return fail(Errc::invalid_argument, scenario.variants.empty()
+                                                ? fmt::format("{} has no variants; omit --variant", scenario.name)
+                                                : fmt::format("choose a variant of {} with --variant: \"{}\"",
+                                                              scenario.name, fmt::join(names, "\", \"")));
+    }
+    for (const std::string& setting : arguments.settings) {
+        const std::size_t equals = setting.find('=');
+        if (equals == std::string::npos) {
+            return fail(Errc::invalid_argument,
+                        fmt::format("--set {}: expected SETTING=VALUE, such as cluster.replicas=7", setting));
+        }
+        edit.settings.push_back({setting.substr(0, equals), setting.substr(equals + 1)});
+    }
+    return lab::edited(text, edit);
 }
 
 // Returns the path of an output file. The first variant's files are not numbered; the others are numbered from 2.
@@ -132,8 +155,9 @@ Answer<lab::Runner> runner_for(const lab::Scenario& scenario, bool simulate) {
 }
 
 Answer<Exit> run_scenario(const Globals& globals, const LabRunArguments& arguments) {
-    const lab::Scenario scenario = TRY(find(arguments.scenario));
-    const std::string text = lab::scenario_text(arguments.scenario).value_or("");
+    const auto as_input = [](const Error& error) { return input_failure_of(error); };
+    const std::string text = TRY(text_to_run(arguments).map_error(as_input));
+    const lab::Scenario scenario = TRY(lab::parse_scenario(text, arguments.scenario).map_error(as_input));
     const std::vector<lab::Scenario> variants = scenario.runs();
     std::vector<lab::Runner> runners;
     for (const lab::Scenario& variant : variants) {
@@ -289,6 +313,12 @@ void add_run(CLI::App& group, CommandContext& context) {
     run->add_option("--seed", arguments->seed,
                     "Random seed for the workload and, in the simulator, for the whole run (default: the scenario's "
                     "seed, otherwise random)");
+    run->add_option("--set", arguments->settings,
+                    "Change a setting, as NAME=VALUE with the names of `loyal lab sweep`; the run is then expected "
+                    "only to violate no safety property")
+        ->allow_extra_args(false);
+    run->add_option("--variant", arguments->variant,
+                    "Run only the variant with this name, with the same expectation as for --set");
     run->add_flag("--keep", arguments->keep, "Keep the temporary cluster directory after the run");
     when_chosen(run, context, [&context, arguments] { return run_scenario(context.globals, *arguments); });
 }

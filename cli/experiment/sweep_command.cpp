@@ -1,7 +1,8 @@
-// `loyal lab sweep`: runs one scenario in the simulator for many parameter values and seeds, and summarizes the
-// results.
+// `loyal lab sweep`: runs one scenario for many parameter values and seeds, and summarizes the results.
 #include <strings.h>
 
+#include <algorithm>
+#include <chrono>
 #include <fstream>
 
 #include <fmt/format.h>
@@ -11,26 +12,132 @@
 #include "cli/experiment/lab_commands.h"
 #include "cli/terminal/interrupt.h"
 #include "cli/terminal/progress.h"
+#include "cli/terminal/shell_quote.h"
+#include "lab/plan/traitors.h"
 #include "lab/sweep/sweep.h"
 
 namespace loyal::cli {
 
 namespace {
 
+constexpr const char* default_sweep_scenario = "steady-load";
+
 struct SweepArguments {
-    std::string scenario, csv, plot;
+    std::string scenario, csv, runs_csv, plot;
+    std::string replicas, traitors, behaviors;
     std::vector<std::string> settings;
+    std::optional<std::uint64_t> seeds;
     lab::SweepOptions options;
 };
 
+// An option that is short for --set PATH=VALUES.
+struct SweepShorthand {
+    const char *option, *path;
+    std::string SweepArguments::*values;
+};
+constexpr std::array<SweepShorthand, 3> sweep_shorthands{
+    {{"--replicas", "cluster.replicas", &SweepArguments::replicas},
+     {"--traitors", lab::traitor_count_path, &SweepArguments::traitors},
+     {"--behaviors", lab::traitor_behavior_path, &SweepArguments::behaviors}}};
+
+// Formats an option for a shell. The punctuation of settings needs no quotes.
+std::string sweep_option(std::string_view name, const std::string& value) {
+    std::string rest = value;
+    std::erase_if(rest, [](char c) { return c == '=' || c == ',' || c == '+'; });
+    return fmt::format(" {} {}", name, shell_quoted(rest) == rest ? value : shell_quoted(value));
+}
+
 std::string command_of(const SweepArguments& arguments) {
     const lab::SweepOptions& options = arguments.options;
-    std::string text = "loyal lab sweep " + std::filesystem::path(arguments.scenario).filename().string();
+    std::string text = "loyal lab sweep " + shell_quoted(std::filesystem::path(arguments.scenario).filename().string());
     for (const std::string& setting : arguments.settings) {
-        text += " --set " + setting;
+        text += sweep_option("--set", setting);
+    }
+    for (const SweepShorthand& each : sweep_shorthands) {
+        text += (arguments.*each.values).empty() ? "" : sweep_option(each.option, arguments.*each.values);
     }
     text += options.models.empty() ? "" : fmt::format(" --models {}", fmt::join(options.models, ","));
-    return text + fmt::format(" --seeds {} --seed {}", options.seeds, options.first_seed);
+    return text +
+           fmt::format("{} --seeds {} --seed {}", options.real ? " --real" : "", options.seeds, options.first_seed);
+}
+
+std::string replay_command(const std::string& scenario, const lab::Sweep& sweep, const lab::SweepRun& run) {
+    const lab::SweepCase& of = sweep.cases.at(run.case_index);
+    std::string text =
+        fmt::format("loyal lab run {}{} --seed {}", shell_quoted(scenario), sweep.real ? "" : " --sim", run.seed);
+    text += of.variant.empty() ? "" : sweep_option("--variant", of.variant);
+    for (const lab::Setting& setting : of.settings) {
+        text += sweep_option("--set", setting.path + "=" + setting.value);
+    }
+    return text;
+}
+
+// Returns one table per cluster, and for each result its meaning and, unless it is safe, a run to look at.
+std::string traitor_grid_text(const std::string& scenario, const lab::Sweep& sweep) {
+    std::string text;
+    for (const auto group : lab::groups_of(sweep)) {
+        text += fmt::format("{}\n{}\n", fmt::join(group.front().group, ", "), table(lab::grid_rows(group)));
+    }
+    for (std::size_t i = 0; i < lab::run_classes.size(); ++i) {
+        const auto result = static_cast<lab::RunClass>(i);
+        const auto first = std::ranges::find(sweep.runs, result, &lab::SweepRun::result);
+        if (first != sweep.runs.end()) {
+            text += fmt::format("{} {}: {}\n", std::ranges::count(sweep.runs, result, &lab::SweepRun::result),
+                                words_for(result).name, words_for(result).meaning);
+            text += result == lab::RunClass::safe ? "" : "  " + replay_command(scenario, sweep, *first) + "\n";
+        }
+    }
+    return text;
+}
+
+// Parses the settings to vary, and fills in the defaults that depend on them.
+Result<void> complete_sweep_arguments(SweepArguments& arguments) {
+    lab::SweepOptions& options = arguments.options;
+    std::vector<std::string> settings = arguments.settings;
+    for (const SweepShorthand& each : sweep_shorthands) {
+        if (!(arguments.*each.values).empty()) {
+            settings.push_back(fmt::format("{}={}", each.path, arguments.*each.values));
+        }
+    }
+    bool has_traitors = false;
+    for (const std::string& setting : settings) {
+        lab::Axis axis = TRY(lab::parse_axis(setting));
+        has_traitors = has_traitors || axis.path == lab::traitor_count_path || axis.path == lab::traitor_behavior_path;
+        options.axes.push_back(std::move(axis));
+    }
+    if (arguments.scenario.empty() && settings.empty() && options.models.empty()) {
+        return fail(
+            Errc::invalid_argument,
+            "nothing to sweep; name a scenario from `loyal lab list`, or a setting to vary, such as --traitors 0..f+1");
+    }
+    if (options.real && options.jobs > 1) {
+        return fail(Errc::invalid_argument,
+                    "real clusters run one at a time, so that they do not slow each other; omit --jobs");
+    }
+    arguments.scenario = arguments.scenario.empty() ? default_sweep_scenario : arguments.scenario;
+    options.seeds = arguments.seeds.value_or(has_traitors || options.real ? 1 : options.seeds);
+    return {};
+}
+
+// Runs the sweep with a progress bar on a terminal, and otherwise with a line every few seconds unless `quiet`.
+Result<lab::Sweep> sweep_with_progress(const std::string& text, const SweepArguments& arguments, bool quiet) {
+    constexpr std::chrono::seconds line_interval(5);
+    ProgressLine line;
+    auto printed = std::chrono::steady_clock::now();
+    lab::SweepOptions options = arguments.options;
+    // A run on real processes must finish its cleanup.
+    options.stop = &catch_interrupt(options.real ? SecondInterrupt::is_ignored : SecondInterrupt::ends_program);
+    options.progress = [&](std::size_t done, std::size_t runs) {
+        const auto now = std::chrono::steady_clock::now();
+        const std::string count = fmt::format("{} of {} runs", done, runs);
+        if (line.due()) {
+            line.show(ProgressLine::bar(static_cast<double>(done) / static_cast<double>(runs)) + "  " + count);
+        } else if (!line.visible() && !quiet && (options.real || now - printed >= line_interval)) {
+            printed = now;
+            print_error(count + "\n");
+        }
+    };
+    return lab::run_sweep(text, arguments.scenario, options);
 }
 
 // Checks that an output file is writable before the possibly long sweep starts. An existing file is left unchanged.
@@ -62,37 +169,41 @@ Answer<void> write_plot(const lab::Sweep& sweep, const SweepArguments& arguments
 
 Answer<Exit> sweep_scenario(const Globals& globals, SweepArguments arguments) {
     const auto as_input = [](const Error& error) { return input_failure_of(error); };
+    TRY(complete_sweep_arguments(arguments).map_error(as_input));
     const std::string text = TRY(lab::scenario_text(arguments.scenario).map_error(as_input));
-    for (const std::string& setting : arguments.settings) {
-        lab::Axis axis = TRY(lab::parse_axis(setting).map_error(as_input));
-        arguments.options.axes.push_back(std::move(axis));
-    }
     TRY(check_writable("--csv", arguments.csv));
+    TRY(check_writable("--runs-csv", arguments.runs_csv));
     TRY(check_writable("--plot", arguments.plot));
-    ProgressLine line;
-    arguments.options.stop = &catch_interrupt(SecondInterrupt::ends_program);
-    arguments.options.progress = [&line](double share) {
-        if (line.due()) {
-            line.show(ProgressLine::bar(share));
-        }
-    };
-    const lab::Sweep sweep = TRY(lab::run_sweep(text, arguments.scenario, arguments.options).map_error(as_input));
-    line.clear();
-    print(globals.format == OutputFormat::json ? lab::sweep_json(sweep) : table(lab::sweep_rows(sweep)));
+    const bool json = globals.format == OutputFormat::json;
+    const lab::Sweep sweep = TRY(sweep_with_progress(text, arguments, json).map_error(as_input));
+    const bool as_grid = lab::varies_traitors(sweep);
+    print(json      ? lab::sweep_json(sweep)
+          : as_grid ? traitor_grid_text(arguments.scenario, sweep)
+                    : table(lab::sweep_rows(sweep)));
+    if (!arguments.runs_csv.empty()) {
+        const auto replay = [&](const lab::SweepRun& run) { return replay_command(arguments.scenario, sweep, run); };
+        TRY(write_text(arguments.runs_csv, lab::runs_csv(sweep, LOYAL_VERSION, replay)));
+    }
     if (!arguments.csv.empty()) {
         TRY(write_text(arguments.csv, lab::sweep_csv(sweep)));
     }
     if (!arguments.plot.empty()) {
         TRY(write_plot(sweep, arguments));
     }
-    if (const std::string thin = lab::thin_samples_text(sweep); !thin.empty() && globals.format != OutputFormat::json) {
+    if (const std::string thin = lab::thin_samples_text(sweep); !thin.empty() && !json && !as_grid) {
         TRY(finish_output());
         print_error("* Thin sample: " + thin + "\n");
     }
     if (sweep.unfinished) {
         print_error("The sweep was interrupted; the results cover only the completed runs.\n");
     }
-    return sweep.unfinished ? Exit::negative : Exit::done;
+    const auto failed = std::ranges::find_if(sweep.runs, &lab::SweepRun::failed);
+    if (failed != sweep.runs.end()) {
+        print_error(fmt::format("{} of {} runs failed; the first: {}\n",
+                                std::ranges::count_if(sweep.runs, &lab::SweepRun::failed), sweep.runs.size(),
+                                failed->detail));
+    }
+    return sweep.unfinished || failed != sweep.runs.end() ? Exit::negative : Exit::done;
 }
 
 }  // namespace
@@ -101,33 +212,45 @@ void add_sweep_command(CLI::App& group, CommandContext& context) {
     auto arguments = std::make_shared<SweepArguments>();
     lab::SweepOptions& options = arguments->options;
     CLI::App* sweep = add_command(
-        group, "sweep", "Simulate a scenario for many parameter values and seeds, and report medians and quartiles",
+        group, "sweep", "Run a scenario with varying traitors, clusters or settings, and compare the results",
+        "loyal lab sweep --replicas 4,7 --traitors 0..f+1 --plot traitors.svg --runs-csv runs.csv\n  "
         "loyal lab sweep slow-network --set step.delay=0..200ms/25ms --seeds 20 "
         "--models byzantine,crash --csv sweep.csv --plot sweep.svg");
-    sweep
-        ->add_option("scenario", arguments->scenario,
-                     "Scenario name from `loyal lab list`, or the path of a scenario file")
-        ->required();
+    sweep->add_option("scenario", arguments->scenario,
+                      "Scenario name from `loyal lab list`, or the path of a scenario file (default: steady-load)");
+    sweep->add_option("--traitors", arguments->traitors,
+                      "Numbers of traitors to add, such as 1,2 or 0..f+1 (default with --behaviors: 0..f+1)");
+    sweep->add_option(
+        "--behaviors,--behaviours", arguments->behaviors,
+        "Comma-separated behaviors of the traitors, each tried separately (default with --traitors: all)");
+    sweep->add_option("--replicas", arguments->replicas,
+                      "Comma-separated cluster sizes (default: the scenario's size)");
     sweep
         ->add_option("--set", arguments->settings,
-                     "Scenario setting to vary, as NAME=FIRST..LAST/STEP or NAME=A,B,C; the first --set is the x axis "
+                     "Scenario setting to vary, as NAME=FIRST..LAST/STEP or NAME=A,B,C (or A;B if values contain "
+                     "commas); the first --set is the x axis "
                      "of the plots, and further ones add series")
         ->allow_extra_args(false);
     sweep
         ->add_option("--models", options.models,
-                     "Comma-separated fault models to simulate (default: the scenario's model)")
+                     "Comma-separated fault models: byzantine, crash, crash-stop or crash-recovery (default: the "
+                     "scenario's model)")
         ->delimiter(',')
-        ->allow_extra_args(false)
-        ->check(CLI::IsMember({"byzantine", "crash"}));
+        ->allow_extra_args(false);
+    sweep->add_flag("--real", options.real,
+                    "Run on real processes, one cluster at a time, instead of in the simulator");
     sweep
-        ->add_option("--seeds", options.seeds,
-                     "Number of runs for each combination of values, each with a different seed")
-        ->check(CLI::Range(1, 100'000))
-        ->capture_default_str();
+        ->add_option("--seeds", arguments->seeds,
+                     "Number of runs for each combination of values, each with a different seed (default: 20, or 1 "
+                     "with --traitors, --behaviors or --real)")
+        ->check(CLI::Range(1, 100'000));
     sweep->add_option("--seed", options.first_seed, "Random seed of the first run")->capture_default_str();
     sweep->add_option("--jobs", options.jobs, "Number of parallel threads (default: 0, one per CPU core)")
         ->check(CLI::Range(0, 1024));
-    sweep->add_option("--csv", arguments->csv, "Write the results to this CSV file");
+    sweep->add_option("--csv", arguments->csv,
+                      "Write one row per combination of values, with medians and quartiles, to this CSV file");
+    sweep->add_option("--runs-csv", arguments->runs_csv,
+                      "Write one row per run, with its result, seed, version and replay command, to this CSV file");
     sweep->add_option("--plot", arguments->plot,
                       "Write charts to this file: an SVG image if its name ends in .svg, and otherwise an HTML page");
     when_chosen(sweep, context, [&context, arguments] { return sweep_scenario(context.globals, *arguments); });

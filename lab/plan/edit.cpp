@@ -13,6 +13,7 @@
 #include "lab/plan/exercise_table.h"
 #include "lab/plan/scenario.h"
 #include "lab/plan/toml_fields.h"
+#include "lab/plan/traitors.h"
 
 namespace loyal::lab {
 
@@ -91,6 +92,10 @@ bool set_in_step(toml::table& step, const std::string& name, const std::string& 
         set_field(step, name, value);
         return true;
     }
+    if (step[name].is_string() && name != "pause") {  // Of a pause, only the duration is set.
+        step.insert_or_assign(name, value);
+        return true;
+    }
     bool found = false;
     for (auto&& [key, node] : step) {
         auto* line = node.as_string();
@@ -118,6 +123,13 @@ Result<void> put_in_force(const Setting& setting, toml::table& root) {
     std::vector<std::string> path;
     boost::split(path, setting.path, [](char c) { return c == '.'; });
     const std::string& top = path.front();
+    if (setting.path == "cluster.fault_model" && setting.value != "crash") {
+        table_in(root, top).erase("crash_mode");  // Every other name implies the mode, or has none.
+    }
+    if (setting.path == traitor_count_path || setting.path == traitor_behavior_path) {
+        table_in(root, top).insert_or_assign(path.back(), setting.value);  // for add_traitors()
+        return {};
+    }
     if (path.size() == 2 && (top == "cluster" || top == "timers" || top == "workload" || top == "times")) {
         set_field(table_in(root, top), path.back(), setting.value);
         return {};
@@ -125,7 +137,7 @@ Result<void> put_in_force(const Setting& setting, toml::table& root) {
     if (top != "step" || path.size() < 2 || path.size() > 3) {
         return fail(Errc::invalid_argument,
                     fmt::format("unknown setting \"{}\"; use cluster.FIELD, timers.FIELD, workload.FIELD, "
-                                "times.FIELD, step.WORD or step.NUMBER.WORD",
+                                "times.FIELD, traitors.count, traitors.behavior, step.WORD or step.NUMBER.WORD",
                                 setting.path));
     }
     bool found = false;
@@ -143,14 +155,18 @@ Result<void> put_in_force(const Setting& setting, toml::table& root) {
     return {};
 }
 
+void append_step(const AddedStep& added, toml::table& root) {
+    toml::table step{{"at", added.at_s}, {added.key, added.value}};
+    if (added.key == "heal") {
+        step.insert_or_assign("heal", true);
+    }
+    root.emplace<toml::array>("step").first->second.as_array()->push_back(std::move(step));
+}
+
 void add_steps(const Edit& edit, toml::table& root) {
     double needed_s = edit.total_s.value_or(0);
     for (const AddedStep& added : edit.steps) {
-        toml::table step{{"at", added.at_s}, {added.key, added.value}};
-        if (added.key == "heal") {
-            step.insert_or_assign("heal", true);
-        }
-        root.emplace<toml::array>("step").first->second.as_array()->push_back(std::move(step));
+        append_step(added, root);
         needed_s = std::max(needed_s, std::ceil(added.at_s + aftermath_s));
     }
     const Times usual;
@@ -208,6 +224,17 @@ std::string file_text(const toml::table& root) {
     return text;
 }
 
+// Turns the settings of the traitors into steps. They depend on the cluster and the times, so this edit comes last.
+Result<void> add_traitors(toml::table& root) {
+    const Scenario scenario = TRY(parse_scenario(file_text(root), "the edited scenario"));
+    const std::vector<AddedStep> steps = TRY(traitor_steps(scenario, root.at_path(traitor_count_path).value_or("1"),
+                                                           root.at_path(traitor_behavior_path).value_or("")));
+    for (const AddedStep& step : steps) {
+        append_step(step, root);
+    }
+    return {};
+}
+
 // The rest of the lesson stays, because it determines how the run is simulated and recorded.
 void remove_narration(toml::table& root) {
     if (toml::table* lesson = root["lesson"].as_table()) {
@@ -236,10 +263,14 @@ Result<Axis> parse_axis(std::string_view text) {
     }
     Axis axis{std::string(text.substr(0, equals)), {}};
     const std::string_view values = text.substr(equals + 1);
-    if (values.find("..") != std::string_view::npos) {
+    const auto has = [values](std::string_view part) { return values.find(part) != std::string_view::npos; };
+    // A range of traitors depends on the cluster, and dots after "=" belong to an argument, such as a path.
+    if (has("..") && !has("=") && axis.path != traitor_count_path) {
         axis.values = TRY(values_of_range(values));
     } else {
-        boost::split(axis.values, values, [](char c) { return c == ','; });
+        const char separator = has(";") ? ';' : ',';
+        boost::split(axis.values, values.substr(0, values.size() - (values.ends_with(';') ? 1 : 0)),
+                     [separator](char c) { return c == separator; });
     }
     return axis;
 }
@@ -272,6 +303,9 @@ Result<std::string> edited(std::string_view text, const Edit& edit) {
     if (edit.open_ended) {
         remove_narration(root);
         root.insert_or_assign("expect", toml::table{{"live", "either"}, {"beyond_model", true}});
+    }
+    if (root.contains("traitors")) {
+        TRY(add_traitors(root));
     }
     return file_text(root);
 }

@@ -12,10 +12,11 @@
 
 namespace loyal::lab {
 
-// One value to override in a scenario file. The path selects what to set, in one of three forms:
+// One value to override in a scenario file. The path selects what to set, in one of four forms:
 // - "cluster.replicas" sets the field `replicas` of the table [cluster], and likewise for other tables.
 // - "step.delay" sets the value of `delay` in every step that uses it, as an argument or as a Byzantine behavior.
-// - "step.2.at" sets the field or argument `at` of the second step only.
+// - "step.2.at" sets the field or argument `at` of the second step only, and "step.2.fault" its whole fault.
+// - "traitors.count" and "traitors.behavior" add Byzantine replicas (see traitors.h).
 struct Setting {
     std::string path, value;
 };
@@ -24,7 +25,7 @@ struct Axis {
     std::vector<std::string> values;
 };
 // Parses one axis of a parameter sweep: a setting and the values to try. Examples are "cluster.replicas=4,7" (a list)
-// and "step.delay=0..200ms/25ms" (a range with a step size).
+// and "step.delay=0..200ms/25ms" (a range with a step size). A list that has a semicolon is split only at semicolons.
 [[nodiscard]] Result<Axis> parse_axis(std::string_view text);
 
 struct AddedStep {

@@ -1,6 +1,6 @@
 // Plots a sweep as one small chart per metric, with a line through the medians and a band between the quartiles. Series
 // differ in color, dash pattern and marker shape, so that the plot can be printed in grayscale. The HTML page and the
-// SVG document share the charts, the legend and the notes.
+// SVG document share the charts, the grid of results (grid.h), the legend and the notes.
 #include <algorithm>
 #include <cctype>
 #include <charconv>
@@ -10,6 +10,7 @@
 #include <fmt/format.h>
 
 #include "lab/report/text.h"
+#include "lab/sweep/grid.h"
 #include "lab/sweep/sweep.h"
 
 namespace loyal::lab {
@@ -19,8 +20,8 @@ namespace {
 constexpr double chart_width = 440, chart_height = 270, edge_left = 52, edge_right = 22, edge_top = 14,
                  edge_bottom = 46;
 
-constexpr double figure_margin = 24, caption_height = 36, note_height = 19, legend_height = 22;
-constexpr std::size_t figure_columns = 3, note_columns = 175, note_bytes_max = 2'000;
+constexpr double figure_margin = 24, caption_height = 36, note_height = 19, legend_height = 22, note_letter_width = 7;
+constexpr std::size_t figure_columns = 3, note_bytes_max = 2'000;
 constexpr std::uint64_t quartile_seeds_min = 5;
 
 constexpr const char* page_style = R"(
@@ -29,7 +30,8 @@ h1{font-size:24px;margin:0 0 6px}p{margin:6px 0;color:#4b5464;overflow-wrap:anyw
 ul{list-style:none;display:flex;flex-wrap:wrap;gap:4px 22px;padding:0}li svg{vertical-align:middle;margin-right:6px}
 main{display:grid;grid-template-columns:repeat(auto-fit,minmax(min(340px,100%),1fr));gap:14px 22px}
 figure{margin:0;break-inside:avoid}figcaption{font-weight:650}figure svg{width:100%;height:auto}
-@media print{body{margin:0}main{grid-template-columns:1fr 1fr}*{print-color-adjust:exact}}
+section{overflow-x:auto;margin:14px 0;font-family:Helvetica,Arial,sans-serif}
+@media print{section svg{max-width:100%}body{margin:0}main{grid-template-columns:1fr 1fr}*{print-color-adjust:exact}}
 )";
 
 // Uses only CSS that SVG editors and converters support too.
@@ -68,6 +70,7 @@ const char* caption_of(std::string_view measure) {
 std::string setting_label(const std::string& path) {
     static const std::map<std::string, std::string> labels{
         {"cluster.replicas", "Replicas, n"},
+        {"traitors.count", "Traitors"},
         {"cluster.delay", "One-way message delay"},
         {"step.delay", "Added one-way delay"},
         {"step.jitter", "Added jitter"},
@@ -246,8 +249,26 @@ LegendEntry legend_entry(const Sweep& sweep, std::size_t index) {
             unsafe > 0};
 }
 
-// Returns the paragraphs below the charts, as plain text.
-std::vector<std::string> plot_notes(const Sweep& sweep, const PlotSource& source) {
+std::string plot_title(const Sweep& sweep) {
+    return sweep.title + (varies_traitors(sweep) ? ", with traitors" : "");
+}
+
+std::vector<std::string> traitor_notes(const Sweep& sweep) {
+    return {
+        "The traitors are the first primaries. To the right of a dashed line, there are more Byzantine replicas than "
+        "the cluster tolerates, and \"safe\" means only that this behavior broke no guarantee in these runs. All "
+        "behaviors "
+        "share the runs without traitors.",
+        fmt::format(
+            "{} Bars show the responses that clients accepted in the fault phase, right or wrong, under the workload "
+            "below; they do not show the cluster's capacity. * marks a percentile of fewer than {} operations.",
+            sweep.seeds == 1 ? fmt::format("Each cell is one run with seed {}.", sweep.first_seed)
+                             : fmt::format("Each cell shows the worst result and the median figures of seeds {} to {}.",
+                                           sweep.first_seed, sweep.first_seed + sweep.seeds - 1),
+            p99_samples_min)};
+}
+
+std::vector<std::string> chart_notes(const Sweep& sweep) {
     std::vector<std::string> notes;
     if (const std::string thin = thin_samples_text(sweep); !thin.empty()) {
         notes.push_back("A hollow marker is a thin sample: " + thin);
@@ -260,6 +281,12 @@ std::vector<std::string> plot_notes(const Sweep& sweep, const PlotSource& source
                                sweep.seeds, sweep.first_seed, sweep.first_seed + sweep.seeds - 1,
                                sweep.seeds < quartile_seeds_min ? ", which is unreliable with so few runs" : "");
     notes.push_back(seeds + " Throughput and latency count the successful operations of the fault phase.");
+    return notes;
+}
+
+// Returns the paragraphs below the charts, as plain text.
+std::vector<std::string> plot_notes(const Sweep& sweep, const PlotSource& source) {
+    std::vector<std::string> notes = varies_traitors(sweep) ? traitor_notes(sweep) : chart_notes(sweep);
     if (sweep.unfinished) {
         notes.emplace_back("The sweep was interrupted, so the results cover only the completed runs.");
     }
@@ -268,17 +295,22 @@ std::vector<std::string> plot_notes(const Sweep& sweep, const PlotSource& source
     if (std::ranges::all_of(sweep.series,
                             [&first](const SweepSeries& each) { return each.workload == first.workload; })) {
         notes.push_back(fmt::format("Workload{}: {}.", where, first.workload));
+    } else if (varies_traitors(sweep)) {
+        notes.push_back(fmt::format("Workload of the first cluster: {}.", first.workload));
     } else {
         for (const SweepSeries& series : sweep.series) {
             notes.push_back(fmt::format("Workload of {}{}: {}.", series.name, where, series.workload));
         }
     }
-    notes.push_back(fmt::format("Simulated in virtual time by LoyalKV {}: {}", source.version, source.command));
+    notes.push_back(fmt::format("{} by LoyalKV {}: {}",
+                                sweep.real ? "Measured on real processes on one machine" : "Simulated in virtual time",
+                                source.version, source.command));
     return notes;
 }
 
 // Breaks a note after spaces and commas, because SVG text does not wrap.
-std::vector<std::string> note_lines(const std::string& note) {
+std::vector<std::string> note_lines(const std::string& note, double width) {
+    const auto note_columns = static_cast<std::size_t>(width / note_letter_width);
     const std::string text = readable(note, note_bytes_max);
     std::vector<std::string> lines;
     for (std::size_t begin = 0; begin < text.size(); begin += lines.back().size()) {
@@ -293,15 +325,8 @@ std::string svg_text(double x, double y, std::string_view style, std::string_vie
     return fmt::format("<text x=\"{}\" y=\"{}\" class=\"{}\">{}</text>\n", x, y, style, escaped);
 }
 
-}  // namespace
-
-std::string sweep_html(const Sweep& sweep, const PlotSource& source) {
-    std::string text = fmt::format(
-        "<!DOCTYPE html>\n<html lang=\"en\"><meta charset=\"utf-8\">\n"
-        "<meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n"
-        "<meta http-equiv=\"Content-Security-Policy\" content=\"default-src 'none'; style-src 'unsafe-inline'\">\n"
-        "<title>{0}</title><style>{1}{2}</style>\n<h1>{0}</h1>\n<ul>",
-        html(sweep.title), page_style, chart_style);
+std::string charts_html(const Sweep& sweep) {
+    std::string text = "<ul>";
     for (std::size_t i = 0; i < sweep.series.size(); ++i) {
         const LegendEntry entry = legend_entry(sweep, i);
         text += fmt::format(R"(<li class="{}"><svg width="44" height="12">{}</svg>{}</li>)",
@@ -316,16 +341,12 @@ std::string sweep_html(const Sweep& sweep, const PlotSource& source) {
                 caption, chart_width, chart_height, Chart(sweep, i).elements());
         }
     }
-    text += "</main>\n";
-    for (const std::string& note : plot_notes(sweep, source)) {
-        text += "<p>" + html(note, note_bytes_max) + "</p>\n";
-    }
-    return text + "</html>\n";
+    return text + "</main>\n";
 }
 
-std::string sweep_svg(const Sweep& sweep, const PlotSource& source) {
-    double y = figure_margin + 18;
-    std::string body = svg_text(figure_margin, y, "title", html(sweep.title, 100));
+// Draws the legend and the charts below `y`, and moves `y` to their lower edge.
+std::string charts_svg(const Sweep& sweep, double& y) {
+    std::string body;
     for (std::size_t i = 0; i < sweep.series.size(); ++i) {
         const LegendEntry entry = legend_entry(sweep, i);
         y += legend_height;
@@ -343,9 +364,42 @@ std::string sweep_svg(const Sweep& sweep, const PlotSource& source) {
                                 svg_text(edge_left, -2, "caption", caption), Chart(sweep, i).elements());
         }
     }
+    return body;
+}
+
+}  // namespace
+
+std::string sweep_html(const Sweep& sweep, const PlotSource& source) {
+    std::string text = fmt::format(
+        "<!DOCTYPE html>\n<html lang=\"en\"><meta charset=\"utf-8\">\n"
+        "<meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n"
+        "<meta http-equiv=\"Content-Security-Policy\" content=\"default-src 'none'; style-src 'unsafe-inline'\">\n"
+        "<title>{0}</title><style>{1}{2}{3}</style>\n<h1>{0}</h1>\n",
+        html(plot_title(sweep)), page_style, chart_style, grid_style);
+    text += varies_traitors(sweep) ? "" : charts_html(sweep);
+    const GridFigure grid = grid_figure(sweep, setting_label(sweep.path));
+    text +=
+        fmt::format("<section><svg width=\"{0}\" viewBox=\"0 0 {0} {1}\" aria-label=\"Results\">{2}</svg></section>\n",
+                    grid.width, grid.height, grid.elements);
+    for (const std::string& note : plot_notes(sweep, source)) {
+        text += "<p>" + html(note, note_bytes_max) + "</p>\n";
+    }
+    return text + "</html>\n";
+}
+
+std::string sweep_svg(const Sweep& sweep, const PlotSource& source) {
+    double y = figure_margin + 18;
+    std::string body = svg_text(figure_margin, y, "title", html(plot_title(sweep), 100));
+    body += varies_traitors(sweep) ? "" : charts_svg(sweep, y);
+    const GridFigure grid = grid_figure(sweep, setting_label(sweep.path));
+    const double width = std::max(grid.width, varies_traitors(sweep) ? 0 : figure_columns * chart_width);
+    y += legend_height / 2;
+    body +=
+        fmt::format("<g class=\"results\" transform=\"translate({} {})\">{}</g>\n", figure_margin, y, grid.elements);
+    y += grid.height;
     y += note_height / 2;
     for (const std::string& note : plot_notes(sweep, source)) {
-        for (const std::string& line : note_lines(note)) {
+        for (const std::string& line : note_lines(note, width)) {
             y += note_height;
             body += svg_text(figure_margin, y, "note", html(line, line.size()));
         }
@@ -353,10 +407,10 @@ std::string sweep_svg(const Sweep& sweep, const PlotSource& source) {
     return fmt::format(
         "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n"
         "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{0}\" height=\"{1}\" viewBox=\"0 0 {0} {1}\" "
-        "font-family=\"Helvetica, Arial, sans-serif\">\n<title>{2}</title>\n<style>{3}</style>\n"
+        "font-family=\"Helvetica, Arial, sans-serif\">\n<title>{2}</title>\n<style>{3}{5}</style>\n"
         "<rect width=\"{0}\" height=\"{1}\" fill=\"#fff\"/>\n{4}</svg>\n",
-        2 * figure_margin + figure_columns * chart_width, std::ceil(y + figure_margin), html(sweep.title), chart_style,
-        body);
+        2 * figure_margin + width, std::ceil(y + figure_margin), html(plot_title(sweep)), chart_style, body,
+        grid_style);
 }
 
 }  // namespace loyal::lab

@@ -2,6 +2,9 @@
 
 #include <algorithm>
 #include <cmath>
+#include <map>
+#include <mutex>
+#include <set>
 #include <span>
 #include <thread>
 
@@ -9,6 +12,7 @@
 #include <fmt/ranges.h>
 
 #include "lab/judge/measures.h"
+#include "lab/plan/traitors.h"
 #include "lab/report/sections.h"
 #include "lab/run/experiment.h"
 
@@ -35,7 +39,8 @@ std::vector<Line> each_with(const std::vector<Line>& lines, const Axis& axis, co
     return all;
 }
 
-Result<std::vector<Line>> lines_of(const Scenario& scenario, const SweepOptions& options) {
+Result<std::vector<Line>> lines_of(const Scenario& scenario, const SweepOptions& options,
+                                   const std::vector<Axis>& axes) {
     std::vector<Line> lines;
     for (const Scenario& variant : scenario.runs()) {
         lines.emplace_back();
@@ -48,76 +53,138 @@ Result<std::vector<Line>> lines_of(const Scenario& scenario, const SweepOptions&
     if (!options.models.empty()) {
         lines = each_with(lines, {"cluster.fault_model", options.models}, "");
     }
-    for (std::size_t i = 1; i < options.axes.size() && lines.size() <= series_max; ++i) {
-        lines = each_with(lines, options.axes[i], options.axes[i].path + "=");
+    for (std::size_t i = 0; i < axes.size() && lines.size() <= series_max; ++i) {
+        lines = each_with(lines, axes[i], axes[i].path + "=");
     }
     if (lines.size() > series_max) {
-        return fail(Errc::invalid_argument, fmt::format("the variants, fault models and --set options after the first "
-                                                        "combine to more than {} series; use fewer",
+        return fail(Errc::invalid_argument, fmt::format("the variants, fault models and settings that are not on the x "
+                                                        "axis combine to more than {} series; use fewer",
                                                         series_max));
     }
     return lines;
 }
 
-struct Measured {
-    bool finished = false, unsafe = false;
-    std::uint64_t operations = 0;
-    std::array<std::optional<double>, measure_names.size()> values;
+// The settings of a sweep, by their role in its plot.
+struct SweepAxes {
+    Axis across{"", {""}};
+    std::vector<Axis> others;
+    std::vector<std::string> behaviors;  // Empty unless the sweep varies traitors.
 };
 
-Measured measured(const Scenario& scenario, std::uint64_t seed, const std::atomic<bool>* stop) {
-    RunOptions options;
-    options.seed = seed;
-    options.stop = stop;
-    options.messages = false;
-    const Result<Run> run = run_experiment(scenario, Runner::simulator, options);
-    Measured result;
-    result.finished = run && !run->record.unfinished;
-    if (result.finished) {
-        result.unsafe = first_breach(run->verdict) != nullptr;
-        result.operations = run->verdict.during.ok;
-        std::ranges::transform(measure_names, result.values.begin(),
-                               [&run](std::string_view name) { return measure(run->verdict, name); });
+Result<SweepAxes> axes_by_role(const std::vector<Axis>& all) {
+    SweepAxes axes;
+    std::set<std::string> paths;
+    for (const Axis& axis : all) {
+        if (!paths.insert(axis.path).second) {
+            return fail(Errc::invalid_argument,
+                        fmt::format("{} is varied twice; give all its values in one option", axis.path));
+        }
+        if (axis.path == traitor_count_path) {
+            axes.across = axis;
+        } else if (axis.path == traitor_behavior_path) {
+            for (const std::string& value : axis.values) {
+                std::ranges::copy(value == "all" ? built_in_behaviors() : std::vector{value},
+                                  std::back_inserter(axes.behaviors));
+            }
+        } else {
+            axes.others.push_back(axis);
+        }
     }
+    if (paths.contains(traitor_count_path)) {
+        axes.behaviors = axes.behaviors.empty() ? built_in_behaviors() : axes.behaviors;
+    } else if (!axes.behaviors.empty()) {
+        axes.across = {traitor_count_path, {"0..f+1"}};
+    } else if (!axes.others.empty()) {
+        axes.across = axes.others.front();
+        axes.others.erase(axes.others.begin());
+    }
+    return axes;
+}
+
+Runner runner_of(const SweepOptions& options) {
+    return options.real ? Runner::processes : Runner::simulator;
+}
+
+bool is_stopped(const SweepOptions& options) {
+    return options.stop != nullptr && *options.stop;
+}
+
+// Returns nullopt if the run was interrupted.
+std::optional<SweepRun> measured(const std::vector<Scenario>& cases, std::size_t index, const SweepOptions& sweep) {
+    SweepRun result;
+    result.case_index = index % cases.size();
+    RunOptions options;
+    result.seed = options.seed = sweep.first_seed + index / cases.size();
+    options.stop = sweep.stop;
+    options.messages = false;
+    const Result<Run> run = run_experiment(cases[result.case_index], runner_of(sweep), options);
+    if (run ? run->record.unfinished : is_stopped(sweep)) {
+        return std::nullopt;
+    }
+    result.result = run ? class_of(*run) : RunClass::unknown;
+    result.failed = !run || (result.result == RunClass::unknown && !run->record.failures.empty());
+    if (result.failed) {
+        result.detail = run ? run->record.failures.front() : run.error().message;
+        return result;
+    }
+    const Verdict& verdict = run->verdict;
+    result.detail = verdict.violations.empty() ? "" : verdict.violations.front().text;
+    result.trace_hash = verdict.trace_hash;
+    result.operations = verdict.during.ok;
+    std::ranges::transform(measure_names, result.values.begin(),
+                           [&verdict](std::string_view name) { return measure(verdict, name); });
     return result;
 }
 
 // Seed by seed, so that what is done when it is stopped has every point alike.
-std::vector<Measured> measure_all(const std::vector<Scenario>& points, const SweepOptions& options) {
-    std::vector<Measured> all(points.size() * options.seeds);
+std::vector<std::optional<SweepRun>> measure_all(const std::vector<Scenario>& cases, const SweepOptions& options) {
+    std::vector<std::optional<SweepRun>> all(cases.size() * options.seeds);
     std::atomic<std::size_t> next{0};
-    const auto work = [&](bool tells) {
-        for (std::size_t i = next++; i < all.size() && (options.stop == nullptr || !*options.stop); i = next++) {
-            all[i] = measured(points[i % points.size()], options.first_seed + i / points.size(), options.stop);
-            if (tells && options.progress) {
-                options.progress(static_cast<double>(i + 1) / static_cast<double>(all.size()));
+    std::mutex progress_mutex;
+    std::size_t done = 0;
+    const auto work = [&] {
+        for (std::size_t i = next++; i < all.size() && !is_stopped(options); i = next++) {
+            all[i] = measured(cases, i, options);
+            if (all[i] && options.progress) {
+                const std::scoped_lock lock(progress_mutex);
+                options.progress(++done, all.size());
             }
         }
     };
-    std::vector<std::jthread> helpers;
-    for (std::size_t i = 1; i < (options.jobs != 0 ? options.jobs : std::thread::hardware_concurrency()); ++i) {
-        helpers.emplace_back(work, false);
+    if (options.progress) {
+        options.progress(0, all.size());
     }
-    work(true);
+    // Real clusters that ran at the same time would distort each other's measurements.
+    const std::size_t jobs = options.real ? 1 : options.jobs != 0 ? options.jobs : std::thread::hardware_concurrency();
+    std::vector<std::jthread> helpers;
+    for (std::size_t i = 1; i < jobs; ++i) {
+        helpers.emplace_back(work);
+    }
+    work();
     helpers.clear();
     return all;
 }
 
-void summarise(const std::vector<Measured>& all, std::size_t index, std::size_t points, std::uint64_t first_seed,
+void summarise(const std::vector<std::optional<SweepRun>>& all, std::size_t index, std::size_t cases,
                SweepPoint& point) {
     std::array<std::vector<double>, measure_names.size()> values;
     std::vector<double> operations;
-    for (std::size_t i = index; i < all.size(); i += points) {
-        if (all[i].finished) {
-            ++point.runs;
-            operations.push_back(static_cast<double>(all[i].operations));
+    for (std::size_t i = index; i < all.size(); i += cases) {
+        const std::optional<SweepRun>& run = all[i];
+        if (!run) {
+            continue;
         }
-        if (all[i].unsafe && point.unsafe++ == 0) {
-            point.first_unsafe_seed = first_seed + i / points;
+        ++point.runs;
+        ++point.results.at(static_cast<std::size_t>(run->result));
+        if (!run->failed) {
+            operations.push_back(static_cast<double>(run->operations));
+        }
+        if (run->result >= RunClass::wrong && point.unsafe++ == 0) {
+            point.first_unsafe_seed = run->seed;
         }
         for (std::size_t m = 0; m < values.size(); ++m) {
-            if (all[i].values[m]) {
-                values[m].push_back(*all[i].values[m]);
+            if (run->values[m]) {
+                values[m].push_back(*run->values[m]);
             }
         }
     }
@@ -149,7 +216,197 @@ std::string swept_cluster_text(std::span<const Scenario> points) {
                        first.fault_model == consensus::FaultModel::crash ? "crash" : "Byzantine");
 }
 
+std::string swept_model_name(const ClusterShape& cluster) {
+    return cluster.fault_model == consensus::FaultModel::byzantine ? "byzantine"
+           : cluster.crash_mode == config::CrashMode::stop         ? "crash-stop"
+                                                                   : "crash-recovery";
+}
+
+// Describes a case. Its traitors are those of the settings, or else those of the scenario's own steps.
+SweepCase case_of(const Scenario& scenario, const std::string& variant, const Edit& edit) {
+    std::set<std::string> behaviors;
+    for (const Step& step : scenario.steps) {
+        if (const auto* lies = fault_of<faults::Lies>(step)) {
+            for (const faults::Behaviour& behavior : lies->behaviours) {
+                behaviors.insert(behavior.name);
+            }
+        }
+    }
+    const auto given = std::ranges::find(edit.settings, std::string(traitor_behavior_path), &Setting::path);
+    const auto count = std::ranges::find(edit.settings, std::string(traitor_count_path), &Setting::path);
+    const ClusterShape& cluster = scenario.cluster;
+    return {variant,
+            edit.settings,
+            swept_model_name(cluster),
+            given != edit.settings.end() ? given->value : fmt::format("{}", fmt::join(behaviors, " ")),
+            cluster.replicas,
+            cluster.quorum().f,
+            count != edit.settings.end() ? std::stoul(count->value) : scenario.traitors().size()};
+}
+
+// Builds and checks the scenario of every point, and then runs them.
+class SweepPlan {
+ public:
+    SweepPlan(const std::string& text, const std::string& origin, const SweepOptions& options)
+        : text_(text), origin_(origin), options_(options) {}
+
+    [[nodiscard]] Result<Sweep> run() {
+        const Scenario scenario = TRY(parse_scenario(text_, origin_));
+        const SweepAxes axes = TRY(axes_by_role(options_.axes));
+        const std::vector<Line> lines = TRY(lines_of(scenario, options_, axes.others));
+        variants_ = scenario.runs();
+        sweep_ = {scenario.name, scenario.title, axes.across.path, options_.seeds, options_.first_seed, false, {},
+                  options_.real};
+        for (const Line& line : lines) {
+            TRY(axes.behaviors.empty() ? add_series(line, axes.across.values) : add_traitor_group(line, axes));
+        }
+        std::vector<std::optional<SweepRun>> all = measure_all(scenarios_, options_);
+        auto index = case_of_point_.begin();
+        for (SweepSeries& series : sweep_.series) {
+            for (SweepPoint& point : series.points) {
+                summarise(all, *index++, scenarios_.size(), point);
+            }
+        }
+        for (std::optional<SweepRun>& each : all) {
+            if (each) {
+                sweep_.runs.push_back(std::move(*each));
+            }
+        }
+        sweep_.unfinished = sweep_.runs.size() < all.size();
+        return std::move(sweep_);
+    }
+
+ private:
+    [[nodiscard]] std::string label_of(const Edit& edit) const {
+        const std::string& variant = variants_.at(edit.variant).variant;
+        std::string label = variant.empty() ? sweep_.scenario : variant;
+        for (const Setting& setting : edit.settings) {
+            label += fmt::format(", {}={}", setting.path, setting.value);
+        }
+        return label;
+    }
+
+    [[nodiscard]] Result<Scenario> scenario_of(const Edit& edit) const {
+        auto scenario =
+            edited(text_, edit).and_then([this](const std::string& text) { return parse_scenario(text, origin_); });
+        const auto able =
+            scenario.and_then([this](const Scenario& one) { return check_runner(one, runner_of(options_)); });
+        if (!able) {
+            const char* remedy = !scenario             ? ""
+                                 : options_.real       ? "; omit --real"
+                                 : scenario->runs_real ? "; add --real"
+                                                       : "";
+            return fail(Errc::invalid_argument, fmt::format("{}: {}{}", label_of(edit), able.error().message, remedy));
+        }
+        return scenario;
+    }
+
+    [[nodiscard]] Result<void> add_point(Edit edit, const std::string& value) {
+        if (varies_traitors(sweep_) && value == "0") {
+            std::erase_if(edit.settings, [](const Setting& each) { return each.path == traitor_behavior_path; });
+        }
+        if (!sweep_.path.empty()) {
+            edit.settings.push_back({sweep_.path, value});
+        }
+        const auto [entry, is_new] = case_by_label_.try_emplace(label_of(edit), scenarios_.size());
+        if (is_new) {
+            Scenario scenario = TRY(scenario_of(edit));
+            sweep_.cases.push_back(case_of(scenario, variants_.at(edit.variant).variant, edit));
+            scenarios_.push_back(std::move(scenario));
+        }
+        if (scenarios_.size() * options_.seeds > sweep_runs_max) {
+            return fail(
+                Errc::invalid_argument,
+                fmt::format("the sweep would need more than {} runs; use fewer values or seeds", sweep_runs_max));
+        }
+        case_of_point_.push_back(entry->second);
+        SweepPoint& point = sweep_.series.back().points.emplace_back();
+        point.value = value;
+        point.beyond_model = varies_traitors(sweep_) &&
+                             sweep_.cases[entry->second].traitors > scenarios_[entry->second].cluster.quorum().fb;
+        return {};
+    }
+
+    [[nodiscard]] Result<void> add_series(const Line& line, const std::vector<std::string>& values) {
+        SweepSeries& series = sweep_.series.emplace_back();
+        series.row = series.name =
+            line.names.empty() ? sweep_.scenario : fmt::format("{}", fmt::join(line.names, ", "));
+        std::vector<Scenario> points;
+        for (const std::string& value : values) {
+            TRY(add_point(line.edit, value));
+            points.push_back(scenarios_[case_of_point_.back()]);
+        }
+        series.cluster = swept_cluster_text(points);
+        series.workload = workload_text(points.front());
+        return {};
+    }
+
+    // Adds one series per behavior, for the cluster that `line` describes.
+    [[nodiscard]] Result<void> add_traitor_group(const Line& line, const SweepAxes& axes) {
+        const Scenario scenario = TRY(scenario_of(line.edit));
+        const ClusterShape& cluster = scenario.cluster;
+        std::set<std::size_t> counts;
+        for (const std::string& value : axes.across.values) {
+            const std::vector<std::size_t> more = TRY(traitor_counts(value, cluster));
+            counts.insert(more.begin(), more.end());
+        }
+        std::vector<std::string> values;
+        std::ranges::transform(counts, std::back_inserter(values),
+                               [](std::size_t count) { return std::to_string(count); });
+        std::vector<std::string> headings = {fmt::format("n = {}, f = {}", cluster.replicas, cluster.quorum().f),
+                                             swept_model_name(cluster) + " model"};
+        if (const std::string& variant = variants_.at(line.edit.variant).variant; !variant.empty()) {
+            headings.push_back(variant);
+        }
+        for (const Setting& setting : line.edit.settings) {
+            if (setting.path != "cluster.replicas" && setting.path != "cluster.fault_model") {
+                headings.push_back(setting.path + "=" + setting.value);
+            }
+        }
+        if (std::ranges::count(sweep_.series, headings, &SweepSeries::group) > 0) {
+            return {};  // A value was given twice.
+        }
+        for (const Line& row : each_with({line}, {traitor_behavior_path, axes.behaviors}, "")) {
+            TRY(add_series(row, values));
+            sweep_.series.back().row = row.names.back();
+            sweep_.series.back().group = headings;
+        }
+        return {};
+    }
+
+    const std::string &text_, &origin_;
+    const SweepOptions& options_;
+    Sweep sweep_;
+    std::vector<Scenario> variants_;
+    std::vector<Scenario> scenarios_;  // One per entry of Sweep::cases.
+    std::map<std::string, std::size_t> case_by_label_;
+    std::vector<std::size_t> case_of_point_;  // For the points of all series, in order.
+};
+
 }  // namespace
+
+bool varies_traitors(const Sweep& sweep) {
+    return sweep.path == traitor_count_path;
+}
+
+std::vector<std::span<const SweepSeries>> groups_of(const Sweep& sweep) {
+    std::vector<std::span<const SweepSeries>> groups;
+    for (auto first = sweep.series.begin(); first != sweep.series.end();) {
+        const auto end = std::find_if(first, sweep.series.end(),
+                                      [first](const SweepSeries& each) { return each.group != first->group; });
+        groups.emplace_back(first, end);
+        first = end;
+    }
+    return groups;
+}
+
+RunClass worst_result(const SweepPoint& point) {
+    RunClass worst = RunClass::unknown;
+    for (std::size_t i = 0; i < point.results.size(); ++i) {
+        worst = point.results.at(i) > 0 ? static_cast<RunClass>(i) : worst;
+    }
+    return worst;
+}
 
 bool is_thin(const SweepPoint& point, std::size_t measure) {
     const std::string_view name = measure_names.at(measure);
@@ -172,48 +429,7 @@ std::optional<Spread> spread_of(std::vector<double> values) {
 }
 
 Result<Sweep> run_sweep(const std::string& text, const std::string& origin, const SweepOptions& options) {
-    const Scenario scenario = TRY(parse_scenario(text, origin));
-    const std::vector<Line> lines = TRY(lines_of(scenario, options));
-    const Axis across = options.axes.empty() ? Axis{"", {""}} : options.axes.front();
-    if (lines.size() * across.values.size() * options.seeds > sweep_runs_max) {
-        return fail(Errc::invalid_argument,
-                    fmt::format("the sweep would need more than {} runs; use fewer values or seeds", sweep_runs_max));
-    }
-    Sweep sweep{scenario.name, scenario.title, across.path, options.seeds, options.first_seed, false, {}};
-    std::vector<Scenario> points;
-    for (const Line& line : lines) {
-        sweep.series.push_back(
-            {line.names.empty() ? scenario.name : fmt::format("{}", fmt::join(line.names, ", ")), {}});
-        for (const std::string& value : across.values) {
-            Edit edit = line.edit;
-            if (!across.path.empty()) {
-                edit.settings.push_back({across.path, value});
-            }
-            const auto point = edited(text, edit).and_then([&](const std::string& changed) {
-                return parse_scenario(changed, origin);
-            });
-            if (const auto able =
-                    point.and_then([](const Scenario& one) { return check_runner(one, Runner::simulator); });
-                !able) {
-                return fail(Errc::invalid_argument,
-                            fmt::format("{}{}: {}", sweep.series.back().name,
-                                        across.path.empty() ? "" : fmt::format(", {}={}", across.path, value),
-                                        able.error().message));
-            }
-            points.push_back(*point);
-            sweep.series.back().points.emplace_back().value = value;
-        }
-        const auto of_series = std::span(points).last(across.values.size());
-        sweep.series.back().cluster = swept_cluster_text(of_series);
-        sweep.series.back().workload = workload_text(of_series.front());
-    }
-    const std::vector<Measured> all = measure_all(points, options);
-    sweep.unfinished = !std::ranges::all_of(all, &Measured::finished);
-    for (std::size_t i = 0; i < points.size(); ++i) {
-        summarise(all, i, points.size(), options.first_seed,
-                  sweep.series[i / across.values.size()].points[i % across.values.size()]);
-    }
-    return sweep;
+    return SweepPlan(text, origin, options).run();
 }
 
 }  // namespace loyal::lab

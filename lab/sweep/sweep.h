@@ -1,14 +1,16 @@
-// Sweep: runs one scenario in the simulator for every combination of the given setting values, with many seeds each.
+// Sweep: runs one scenario for every combination of the given setting values, with many seeds each.
 #pragma once
 
 #include <array>
 #include <atomic>
 #include <functional>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
 #include "base/result.h"
+#include "lab/judge/run_class.h"
 #include "lab/plan/edit.h"
 #include "lab/plan/scenario.h"
 
@@ -16,14 +18,17 @@ namespace loyal::lab {
 
 struct SweepOptions {
     // The scenario settings to vary, each with the values to try. The first setting is plotted on the x-axis of the
-    // charts. Each combination of values of the other settings becomes a separate data series.
+    // charts. Each combination of values of the other settings becomes a separate data series. If a setting is about
+    // traitors (plan/traitors.h), their number is the x-axis. It defaults to 0..f+1, and their behavior to "all".
     std::vector<Axis> axes;
-    // Fault models to compare ("byzantine", "crash"). If empty, the scenario's model is used.
+    // Fault models to compare. If empty, the scenario's model is used.
     std::vector<std::string> models;
     std::uint64_t seeds = 20, first_seed = 1;
     std::size_t jobs = 0;  // Number of threads; 0 means one per core.
     const std::atomic<bool>* stop = nullptr;
-    std::function<void(double share)> progress;
+    // Called at the start and after each run, by one thread at a time.
+    std::function<void(std::size_t done, std::size_t runs)> progress;
+    bool real = false;  // If true, the runs use real processes, one run at a time.
 };
 
 struct Spread {
@@ -40,7 +45,12 @@ struct SweepPoint {
     std::array<std::optional<Spread>, measure_names.size()> measures;
     // Successful operations per run in the fault phase, which are the samples of the latency percentiles.
     std::optional<Spread> operations;
+    std::array<std::size_t, run_classes.size()> results{};  // Number of runs in each RunClass.
+    bool beyond_model = false;  // True if the sweep added more traitors than the cluster tolerates.
 };
+[[nodiscard]] RunClass worst_result(const SweepPoint& point);
+// Returns the name of the worst result, and its share if the runs differ, such as "forked 2/5".
+[[nodiscard]] std::string result_text(const SweepPoint& point);
 // The numbers of samples below which a latency percentile is marked as unreliable.
 inline constexpr int p50_samples_min = 20, p99_samples_min = 100;
 // Returns true if the metric with this index in `measure_names` is a percentile, and the point's median run has too few
@@ -53,13 +63,37 @@ struct SweepSeries {
     std::vector<SweepPoint> points;
     std::string cluster = {};   // Describes the cluster, such as "n = 4, f = 1, Byzantine fault model".
     std::string workload = {};  // Describes the workload at the first point.
+    // The place of the series in the grid: the label of its row, and the headings above its columns.
+    std::string row = {};
+    std::vector<std::string> group = {};
+};
+// One combination of settings, which is run once per seed. Points without traitors share one for all behaviors.
+struct SweepCase {
+    std::string variant;
+    std::vector<Setting> settings;
+    std::string fault_model, behavior;
+    std::size_t replicas = 0, f = 0, traitors = 0;
+};
+struct SweepRun {
+    std::size_t case_index = 0;
+    std::uint64_t seed = 0, operations = 0;
+    RunClass result = RunClass::unknown;
+    bool failed = false;  // True if the experiment itself did not work.
+    std::array<std::optional<double>, measure_names.size()> values;
+    std::string detail, trace_hash;  // `detail` describes the violation or failure behind the result.
 };
 struct Sweep {
     std::string scenario, title, path;  // The scenario's name and title, and the path of the setting on the x-axis.
     std::uint64_t seeds = 0, first_seed = 0;
     bool unfinished = false;
     std::vector<SweepSeries> series;
+    bool real = false;
+    std::vector<SweepCase> cases = {};
+    std::vector<SweepRun> runs = {};  // The finished runs.
 };
+[[nodiscard]] bool varies_traitors(const Sweep& sweep);
+// Splits the series into groups with the same headings. The series of a group have the same values on the x-axis.
+[[nodiscard]] std::vector<std::span<const SweepSeries>> groups_of(const Sweep& sweep);
 
 // Runs the scenario `text` for every combination of setting values. If any combination makes the scenario invalid,
 // fails with Errc::invalid_argument before running anything.
@@ -69,7 +103,13 @@ struct Sweep {
 // Returns the sweep's results as table rows, the first of which is the heading. Each metric is shown as its median over
 // the seeds, with the quartiles if they differ, and with an asterisk if its sample is thin.
 [[nodiscard]] std::vector<std::vector<std::string>> sweep_rows(const Sweep& sweep);
+// Returns the grid of one group as table rows, the first of which is the heading.
+[[nodiscard]] std::vector<std::vector<std::string>> grid_rows(std::span<const SweepSeries> group);
+// Returns one CSV row per point.
 [[nodiscard]] std::string sweep_csv(const Sweep& sweep);
+// Returns one CSV row per run. `replay` returns the command that repeats a run.
+[[nodiscard]] std::string runs_csv(const Sweep& sweep, std::string_view version,
+                                   const std::function<std::string(const SweepRun&)>& replay);
 [[nodiscard]] std::string sweep_json(const Sweep& sweep);
 // Returns the definition of a thin sample, worded to follow "Thin sample: ", or an empty string if none is.
 [[nodiscard]] std::string thin_samples_text(const Sweep& sweep);

@@ -1,4 +1,5 @@
 // Formats the results of a sweep as a text table, CSV and JSON.
+#include <algorithm>
 #include <cmath>
 
 #include <fmt/format.h>
@@ -49,9 +50,31 @@ std::vector<std::string_view> thin_measures(const SweepPoint& point) {
 
 }  // namespace
 
+std::string result_text(const SweepPoint& point) {
+    if (point.runs == 0) {
+        return "-";
+    }
+    const RunClass worst = worst_result(point);
+    const std::size_t count = point.results.at(static_cast<std::size_t>(worst));
+    return std::string(words_for(worst).name) + (count == point.runs ? "" : fmt::format(" {}/{}", count, point.runs));
+}
+
+std::vector<std::vector<std::string>> grid_rows(std::span<const SweepSeries> group) {
+    std::vector<std::vector<std::string>> rows = {{"behavior"}};
+    for (const SweepPoint& point : group.front().points) {
+        rows.back().push_back(point.value + (point.value == "1" ? " traitor" : " traitors"));
+    }
+    for (const SweepSeries& series : group) {
+        rows.push_back({series.row});
+        std::ranges::transform(series.points, std::back_inserter(rows.back()), result_text);
+    }
+    return rows;
+}
+
 std::vector<std::vector<std::string>> sweep_rows(const Sweep& sweep) {
     std::vector<std::vector<std::string>> rows = {{"series", sweep.path, "unsafe"}};
     rows.front().insert(rows.front().end(), measure_names.begin(), measure_names.end());
+    rows.front().emplace_back("result");
     for (const SweepSeries& series : sweep.series) {
         for (const SweepPoint& point : series.points) {
             rows.push_back({series.name, point.value, fmt::format("{} of {}", point.unsafe, point.runs)});
@@ -61,6 +84,7 @@ std::vector<std::vector<std::string>> sweep_rows(const Sweep& sweep) {
             for (std::size_t i = 0; i < measure_names.size(); ++i) {
                 rows.back().push_back(spread_text(point.measures.at(i)) + (is_thin(point, i) ? "*" : ""));
             }
+            rows.back().push_back(result_text(point));
         }
     }
     return rows;
@@ -104,6 +128,31 @@ std::string sweep_csv(const Sweep& sweep) {
     return text + "\n";
 }
 
+std::string runs_csv(const Sweep& sweep, std::string_view version,
+                     const std::function<std::string(const SweepRun&)>& replay) {
+    std::string text = fmt::format(
+        "scenario,variant,settings,fault_model,replicas,f,traitors,behavior,result,{},operations,detail,runner,seed,"
+        "version,trace_hash,replay\n",
+        fmt::join(measure_names, ","));
+    for (const SweepRun& run : sweep.runs) {
+        const SweepCase& of = sweep.cases.at(run.case_index);
+        std::string settings;
+        for (const Setting& setting : of.settings) {
+            settings += fmt::format("{}{}={}", settings.empty() ? "" : ";", setting.path, setting.value);
+        }
+        text += fmt::format("{},{},{},{},{},{},{},{},{}", csv_field(sweep.scenario), csv_field(of.variant),
+                            csv_field(settings), of.fault_model, of.replicas, of.f, of.traitors, csv_field(of.behavior),
+                            words_for(run.result).name);
+        for (const std::optional<double>& value : run.values) {
+            text += value ? fmt::format(",{:.6g}", *value) : ",";
+        }
+        text += fmt::format(",{},{},{},{},{},{},{}\n", run.failed ? "" : std::to_string(run.operations),
+                            csv_field(run.detail), sweep.real ? "real" : "sim", run.seed, version, run.trace_hash,
+                            csv_quoted(replay(run)));
+    }
+    return text;
+}
+
 std::string sweep_json(const Sweep& sweep) {
     using Document = nlohmann::ordered_json;
     Document points = Document::array();
@@ -120,11 +169,15 @@ std::string sweep_json(const Sweep& sweep) {
             }
             one["operations"] = spread_json(point.operations);
             one["thin"] = thin_measures(point);
+            for (std::size_t i = 0; i < run_classes.size(); ++i) {
+                one["results"][std::string(run_classes.at(i).name)] = point.results.at(i);
+            }
             points.push_back(std::move(one));
         }
     }
     const Document all = {{"scenario", sweep.scenario},     {"setting", sweep.path},          {"seeds", sweep.seeds},
-                          {"first_seed", sweep.first_seed}, {"unfinished", sweep.unfinished}, {"points", points}};
+                          {"first_seed", sweep.first_seed}, {"unfinished", sweep.unfinished}, {"points", points},
+                          {"simulated", !sweep.real}};
     return all.dump(2, ' ', false, Document::error_handler_t::replace) + "\n";
 }
 

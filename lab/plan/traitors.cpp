@@ -1,0 +1,117 @@
+#include "lab/plan/traitors.h"
+
+#include <algorithm>
+#include <charconv>
+#include <numeric>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "faults/fault.h"
+
+namespace loyal::lab {
+
+namespace {
+
+// When a traitor that acts only at a restart is killed and restarted, as shares of the fault phase.
+constexpr double traitor_kill_share = 0.05, traitor_restart_share = 0.1;
+
+Result<std::size_t> traitor_count(std::string_view text, const ClusterShape& cluster) {
+    const bool relative = text == "f" || text.starts_with("f+") || text.starts_with("f-");
+    const std::string_view digits = text == "f" ? "0" : text.substr(relative ? 2 : 0);
+    std::uint16_t number = 0;
+    const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), number);
+    if (error != std::errc() || end != digits.data() + digits.size()) {
+        return fail(Errc::invalid_argument,
+                    fmt::format("invalid number of traitors \"{}\"; use a number, f or f+1", text));
+    }
+    const int count =
+        (relative ? static_cast<int>(cluster.quorum().f) : 0) + (text.starts_with("f-") ? -1 : 1) * number;
+    if (count < 0 || count >= cluster.replicas) {
+        return fail(Errc::invalid_argument, fmt::format("a cluster of {} cannot have {} traitors; use 0 to {}",
+                                                        cluster.replicas, count, cluster.replicas - 1));
+    }
+    return static_cast<std::size_t>(count);
+}
+
+// Returns the behavior as the traitor `self` is given it, with an argument if it requires one.
+std::string with_fitting_argument(const faults::BehaviourInfo& info, std::size_t self, std::size_t count,
+                                  const ClusterShape& cluster) {
+    std::string argument;
+    if (info.special == faults::Special::needs_keys) {
+        std::vector<std::size_t> others(count);
+        std::iota(others.begin(), others.end(), 0U);
+        if (count > 1) {  // A lone colluder names itself.
+            std::erase(others, self);
+        }
+        argument = fmt::format("{}", fmt::join(others, ","));
+    } else if (info.argument == "IDS") {
+        argument = std::to_string(cluster.replicas - 1);
+    } else if (info.argument.starts_with("client:")) {
+        argument = "client:default";
+    } else if (!info.argument.starts_with('[')) {
+        argument = info.example;
+    }
+    return std::string(info.name) + (argument.empty() ? "" : "=" + argument);
+}
+
+}  // namespace
+
+std::vector<std::string> built_in_behaviors() {
+    std::vector<std::string> names;
+    for (const faults::BehaviourInfo& info : faults::behaviours()) {
+        names.emplace_back(info.name);
+    }
+    return names;
+}
+
+Result<std::vector<std::size_t>> traitor_counts(std::string_view text, const ClusterShape& cluster) {
+    const std::size_t dots = text.find("..");
+    const std::size_t first = TRY(traitor_count(text.substr(0, dots), cluster));
+    const std::size_t last = TRY(traitor_count(dots == std::string_view::npos ? text : text.substr(dots + 2), cluster));
+    if (first > last) {
+        return fail(Errc::invalid_argument,
+                    fmt::format("the range of traitors \"{}\" is empty in a cluster of {}; start it at {} or below",
+                                text, cluster.replicas, last));
+    }
+    std::vector<std::size_t> counts(last - first + 1);
+    std::iota(counts.begin(), counts.end(), first);
+    return counts;
+}
+
+Result<std::vector<AddedStep>> traitor_steps(const Scenario& scenario, std::string_view count,
+                                             std::string_view behavior) {
+    if (!scenario.traitors().empty()) {
+        return fail(Errc::invalid_argument,
+                    "the scenario already has Byzantine replicas; use one without, such as steady-load, or change its "
+                    "step with --set 'step.1.fault=0 silent'");
+    }
+    const std::size_t traitors = TRY(traitor_count(count, scenario.cluster));
+    if (traitors > 0 && behavior.empty()) {
+        return fail(Errc::invalid_argument,
+                    fmt::format("the traitors need a behavior, such as {}=equivocate", traitor_behavior_path));
+    }
+    const Times& times = scenario.times;
+    const std::vector<faults::BehaviourInfo>& known = faults::behaviours();
+    std::vector<AddedStep> steps;
+    for (std::size_t id = 0; id < traitors; ++id) {
+        const std::string who = std::to_string(id);
+        std::string line = who;
+        bool restarts = false;
+        for (const std::string_view word : faults::words_of_line(behavior)) {
+            const auto info = std::ranges::find(known, word, &faults::BehaviourInfo::name);
+            line += " ";
+            line +=
+                info == known.end() ? std::string(word) : with_fitting_argument(*info, id, traitors, scenario.cluster);
+            restarts = restarts || (info != known.end() && info->special == faults::Special::acts_at_restart);
+        }
+        steps.push_back({times.before, "fault", line});
+        if (restarts && scenario.cluster.crash_mode != config::CrashMode::stop) {
+            steps.push_back({times.before + traitor_kill_share * times.during, "kill", who});
+            steps.push_back({times.before + traitor_restart_share * times.during, "restart", who});
+        }
+    }
+    return steps;
+}
+
+}  // namespace loyal::lab
