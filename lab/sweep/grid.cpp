@@ -39,13 +39,17 @@ class GridPainter {
         double cell_width = label_width("stalled");
         labels_width_ = label_width(axis_label);
         for (const SweepSeries& series : sweep.series) {
-            labels_width_ = std::max(labels_width_, label_width(series.row));
+            labels_width_ = std::max(labels_width_, 1.1 * label_width(series.row));
+            for (const std::string& heading : series.group) {
+                cell_width_min_ = std::max(cell_width_min_,
+                                           std::ceil(label_width(heading) / static_cast<double>(series.points.size())));
+            }
             for (const SweepPoint& point : series.points) {
                 cell_width = std::max({cell_width, label_width(point.value), label_width(result_text(point))});
             }
         }
         labels_width_ += grid_panel_gap;
-        panels_.push_back({"Result", cell_width + grid_letter});
+        panels_.push_back({"Result", std::max(cell_width + grid_letter, cell_width_min_)});
         if (varies_traitors(sweep)) {
             add_bars("Throughput (operations/s)", "ops_per_s");
             add_bars("99th percentile latency (ms)", "p99_ms");
@@ -82,7 +86,7 @@ class GridPainter {
  private:
     void add_bars(const char* caption, std::string_view name) {
         const auto index = static_cast<std::size_t>(std::ranges::find(measure_names, name) - measure_names.begin());
-        GridPanel panel{caption, grid_bar_width, index, 1};
+        GridPanel panel{caption, std::max(grid_bar_width, cell_width_min_), index, 1};
         for (const SweepSeries& series : sweep_.series) {
             for (const SweepPoint& point : series.points) {
                 panel.highest = std::max(panel.highest, point.measures.at(index).value_or(Spread{}).median);
@@ -147,16 +151,11 @@ class GridPainter {
     // Draws a block with its headings above `top`, and returns its width.
     double block(const GridPanel& panel, const GridBlock& part, double left, double top) {
         const SweepSeries& head = part.rows.front();
-        const auto columns = static_cast<double>(part.columns);
-        double width = columns * panel.cell_width;
-        for (const std::string& heading : head.group) {
-            width = std::max(width, label_width(heading));
-        }
+        const double step = panel.cell_width, width = step * static_cast<double>(part.columns);
         for (std::size_t i = 0; i < head.group.size(); ++i) {
             write(left + width / 2, top - grid_row * static_cast<double>(head.group.size() + 1 - i), "x small ink",
                   head.group[i]);
         }
-        const double step = std::floor(width / columns);
         for (std::size_t i = part.first; i < part.first + part.columns; ++i) {
             const double x = std::round(left) + step * static_cast<double>(i - part.first);
             write(x + step / 2 - 1, top - grid_row, "x small", head.points[i].value);
@@ -192,6 +191,7 @@ class GridPainter {
     const std::string& axis_label_;
     std::vector<GridPanel> panels_;
     double labels_width_ = 0;
+    double cell_width_min_ = 0;  // Makes every group at least as wide as its headings.
     GridFigure figure_;
 };
 
