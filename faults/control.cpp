@@ -75,11 +75,11 @@ Result<ControlCommand> parse_control(std::string_view line, std::size_t replicas
     if (first == "unban") {
         return parse_unban(rest, replicas);
     }
-    if (first == "step-clock") {
+    if (first == "step-clock" || first == "activity") {
         if (!rest.empty()) {
-            return refuse_line("\"step-clock\" takes no arguments, but got " + quoted(rest.front()));
+            return refuse_line(quoted(first) + " takes no arguments, but got " + quoted(rest.front()));
         }
-        return StepClock{};
+        return first == "activity" ? ControlCommand(ActivityQuery{}) : ControlCommand(StepClock{});
     }
     if (first == "net" && rest == Words{"show"}) {
         return NetShow{};
@@ -88,7 +88,7 @@ Result<ControlCommand> parse_control(std::string_view line, std::size_t replicas
     if (std::find(devices.begin(), devices.end(), first) == devices.end()) {
         return refuse_line(
             "unknown command " + quoted(first) +
-            "; use one of: fault, net, clock, pause, disk, trace, evidence, defragment, step-clock, unban");
+            "; use one of: fault, net, clock, pause, disk, trace, evidence, defragment, step-clock, activity, unban");
     }
     return parse_device_fault(first, rest, replicas);
 }

@@ -4,6 +4,7 @@
 //     net show          the faults on the replica's connections, with message counters
 //     unban IDS         lifts the replica's bans on these peers
 //     trace since=US    the messages seen since US microseconds of CLOCK_MONOTONIC (faults/README.md)
+//     activity          the replica's Byzantine actions and its reactions to its peers, for `loyal fault report`
 //     evidence          the evidence that the replica holds against other replicas
 //     defragment ID     starts the defragmentation with this number, or continues to wait for it
 //     step-clock        steps the replica's clock to its system clock, if a quorum of system clocks agrees
@@ -21,6 +22,7 @@ struct NetShow {};
 struct TraceSince {
     std::uint64_t us = 0;
 };
+struct ActivityQuery {};
 struct EvidenceList {};
 struct Defragment {
     std::uint64_t id = 0;
@@ -30,7 +32,8 @@ struct Unban {
     std::vector<std::uint16_t> peers;
 };
 
-using ControlCommand = std::variant<Fault, NetShow, TraceSince, EvidenceList, Defragment, StepClock, Unban>;
+using ControlCommand =
+    std::variant<Fault, NetShow, TraceSince, EvidenceList, Defragment, StepClock, ActivityQuery, Unban>;
 
 // Parses one admin command. Replica IDs in it must be less than `replicas`. On failure it returns
 // Errc::invalid_argument with a message that names the invalid word and the expected syntax.

@@ -151,6 +151,11 @@ Result<std::unique_ptr<FaultModel>> make_fault(const Fault& fault, const FaultCo
     return std::unique_ptr<FaultModel>(std::make_unique<Chain>(to_string(fault), std::move(links)));
 }
 
+Trigger trigger_of(std::string_view behaviour) {
+    const BehaviourKind* kind = find_behaviour(behaviour);
+    return kind == nullptr ? Trigger{} : kind->trigger;
+}
+
 const BehaviourKind* find_behaviour(std::string_view name) {
     if (name == traitors::script.info.name) {
         return &traitors::script;

@@ -25,6 +25,7 @@ loyal_library(loyal_replica
         workers/proof_answers.cpp workers/verify_pool.cpp host.cpp epoch_transition.cpp links/epoch_watch.cpp
         operations/audit_entries.cpp operations/audit_file.cpp operations/audit_log.cpp operations/disk_watchdog.cpp operations/local_setup.cpp
         operations/log.cpp operations/host_services.cpp check.cpp disk/directory_formats.cpp upgrade.cpp
+        activity/action_recorder.cpp activity/message_changes.cpp activity/observation_log.cpp
     PUBLIC loyal_daemon loyal_node loyal_control loyal_config loyal_local loyal_tls loyal_scout loyal_crypto Boost::headers Threads::Threads
     PRIVATE OpenSSL::SSL spdlog::spdlog nlohmann_json::nlohmann_json PkgConfig::prometheus)
 set_source_files_properties(upgrade.cpp PROPERTIES COMPILE_DEFINITIONS LOYAL_VERSION="${PROJECT_VERSION}")

@@ -114,6 +114,9 @@ Result<std::string> AdminRequests::run(const faults::ControlCommand& command) {
     if (const auto* since = std::get_if<faults::TraceSince>(&command)) {
         return experiments_->trace().json(since->us);
     }
+    if (std::holds_alternative<faults::ActivityQuery>(command)) {
+        return experiments_->activity();
+    }
     return std::holds_alternative<faults::NetShow>(command) ? experiments_->links().json() : evidence_.json(own_id_);
 }
 

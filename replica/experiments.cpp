@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <nlohmann/json.hpp>
 #include <utility>
 
 #include "base/daemon.h"
@@ -25,6 +26,12 @@ using std::chrono::milliseconds;
 constexpr milliseconds answer_leaves_after{50};
 // With a shorter uptime, an operator could not reach the replica to clear the fault.
 constexpr std::uint64_t crash_every_ms_min = 200;
+
+// Injected clock faults do not affect this clock, so its readings are comparable between replicas.
+std::uint64_t system_clock_ms() {
+    const auto now = std::chrono::system_clock::now().time_since_epoch();
+    return static_cast<std::uint64_t>(std::chrono::duration_cast<milliseconds>(now).count());
+}
 
 tl::unexpected<Error> refuse_order(std::string message) {
     return fail(Errc::invalid_argument, std::move(message));
@@ -123,9 +130,9 @@ Result<void> check_first_fault(std::string_view line, const Host& host) {
     return check_crash_recovery(fault, host.cluster());
 }
 
-Result<std::unique_ptr<faults::FaultModel>> make_fault_model(const faults::Fault& fault, const Host& host,
-                                                             const consensus::MessageVerifier& verifier,
-                                                             consensus::ReplicaIndex self) {
+Result<std::unique_ptr<ActionRecorder>> make_fault_model(const faults::Fault& fault, const Host& host,
+                                                         const consensus::MessageVerifier& verifier,
+                                                         consensus::ReplicaIndex self) {
     if (self.value >= verifier.membership().replicas.size()) {
         return nullptr;  // A non-voter has no votes to falsify.
     }
@@ -138,9 +145,19 @@ Result<std::unique_ptr<faults::FaultModel>> make_fault_model(const faults::Fault
     }
     context.verifier = &verifier;
     TRY(add_accomplices(fault, host, context));
-    return faults::make_fault(fault, context).map_error([](Error error) {
-        return Error{Errc::invalid_argument, std::move(error.message)};  // also an unknown client name
-    });
+    auto model = faults::make_fault(fault, context);
+    if (!model) {
+        return refuse_order(model.error().message);  // also an unknown client name
+    }
+    if (*model == nullptr) {
+        return nullptr;
+    }
+    std::vector<std::string> names;
+    for (const faults::Behaviour& behaviour : std::get<faults::Lies>(fault).behaviours) {
+        names.push_back(behaviour.name);
+    }
+    return std::make_unique<ActionRecorder>(std::move(*model), std::move(names), verifier.membership(),
+                                            system_clock_ms);
 }
 
 Experiments::Experiments(boost::asio::io_context& loop, SocketTransport& sockets, const Host& host, OpenedData& data,
@@ -163,6 +180,7 @@ Experiments::Experiments(boost::asio::io_context& loop, SocketTransport& sockets
               sockets_.impair(to, fault.rate_bytes_s, fault.cut);
           }),
       trace_(node.state().self),
+      observations_(node, system_clock_ms),
       crash_timer_(loop),
       pause_timer_(loop) {}
 
@@ -170,6 +188,7 @@ Experiments::Experiments(boost::asio::io_context& loop, SocketTransport& sockets
 
 void Experiments::send(consensus::ReplicaIndex to, const OutgoingFrame& frame) {
     trace_.sent(to, frame.message(), monotonic_us());
+    observations_.sent(frame.message());
     links_.send(to, frame.bytes());
 }
 
@@ -179,13 +198,18 @@ void Experiments::send(LinkId to, const wire::ReplicaMessage& message) {
         delay = links_.send(to, std::make_shared<const Bytes>(std::move(frame)));
     }
     if (const consensus::ClientId* client = sockets_.client_of(to)) {
-        trace_.answered(*client, summarize(message), monotonic_us(), delay);
+        MessageSummary summary = summarize(message);
+        if (auto result = result_in(*client, message, summary)) {
+            observations_.answered(std::move(*result));
+        }
+        trace_.answered(*client, std::move(summary), monotonic_us(), delay);
     }
 }
 
 void Experiments::receive(VerifyResult result) {
     if (const auto* message = std::get_if<PeerVerified>(&result.outcome)) {
         trace_.received(std::get<PeerFrame>(result.author).from, **message, monotonic_us());
+        observations_.received(std::get<PeerFrame>(result.author).from, **message);
     }
     std::optional<MessageSummary> summary = summarize_request(result);
     if (!summary) {
@@ -207,7 +231,7 @@ void Experiments::receive(VerifyResult result) {
 
 // ---- Byzantine behaviors and crashes
 
-Result<void> Experiments::begin(const faults::Fault& fault, std::unique_ptr<faults::FaultModel> model) {
+Result<void> Experiments::begin(const faults::Fault& fault, std::unique_ptr<ActionRecorder> model) {
     TRY(check_crash(fault));
     put_in_force(fault, std::move(model));
     return {};
@@ -230,7 +254,8 @@ Result<std::string> Experiments::set_behaviour(const faults::Fault& fault) {
     return to_string(fault);
 }
 
-void Experiments::put_in_force(const faults::Fault& fault, std::unique_ptr<faults::FaultModel> model) {
+void Experiments::put_in_force(const faults::Fault& fault, std::unique_ptr<ActionRecorder> model) {
+    actions_ = model.get();
     node_.set_fault(std::move(model));
     behaviour_ = with_file_content(fault);
     crash_timer_.cancel();
@@ -281,6 +306,12 @@ std::string Experiments::in_force() const {
         add(line_of(faults::Disk{faults::Disk::Kind::rot, rotten_bits_}));
     }
     return text.empty() ? "none" : text;
+}
+
+std::string Experiments::activity() {
+    nlohmann::ordered_json report = observations_.json();
+    report["traitor"] = actions_ == nullptr ? nlohmann::ordered_json() : actions_->json();
+    return report.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace);
 }
 
 // ---- Faults

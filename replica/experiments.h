@@ -11,6 +11,8 @@
 #include <vector>
 
 #include "faults/fault.h"
+#include "replica/activity/action_recorder.h"
+#include "replica/activity/observation_log.h"
 #include "replica/faulty_clock.h"
 #include "replica/host.h"
 #include "replica/links/faulty_links.h"
@@ -23,9 +25,9 @@ namespace loyal::replica {
 // Creates the Byzantine behavior that `fault` describes, for the replica at index `self`. Returns null if `fault` is of
 // another kind, such as a network or disk fault, or if the replica is not a member. Fails with Errc::invalid_argument
 // if the fault is not valid for this cluster.
-[[nodiscard]] Result<std::unique_ptr<faults::FaultModel>> make_fault_model(const faults::Fault& fault, const Host& host,
-                                                                           const consensus::MessageVerifier& verifier,
-                                                                           consensus::ReplicaIndex self);
+[[nodiscard]] Result<std::unique_ptr<ActionRecorder>> make_fault_model(const faults::Fault& fault, const Host& host,
+                                                                       const consensus::MessageVerifier& verifier,
+                                                                       consensus::ReplicaIndex self);
 
 // Fails if the replica could not start with the fault that `line` describes. Injects nothing.
 [[nodiscard]] Result<void> check_first_fault(std::string_view line, const Host& host);
@@ -50,7 +52,7 @@ class Experiments final : public Transport {
 
     // Applies the fault that the replica was configured to start with. `model` is the Byzantine behavior that
     // make_fault_model() created for it, if any.
-    [[nodiscard]] Result<void> begin(const faults::Fault& fault, std::unique_ptr<faults::FaultModel> model);
+    [[nodiscard]] Result<void> begin(const faults::Fault& fault, std::unique_ptr<ActionRecorder> model);
     // Applies a fault that an operator sent in an admin command. Returns the text of the reply.
     [[nodiscard]] Result<std::string> apply(const faults::Fault& fault);
     // Prevents any delayed request, scheduled crash or scheduled pause from taking effect.
@@ -64,6 +66,9 @@ class Experiments final : public Transport {
     [[nodiscard]] const std::string& behaviour() const { return behaviour_; }
     [[nodiscard]] const FaultyLinks& links() const { return links_; }
     [[nodiscard]] MessageTrace& trace() { return trace_; }
+    [[nodiscard]] ObservationLog& observations() { return observations_; }
+    // Returns the response to the admin command `activity`.
+    [[nodiscard]] std::string activity();
 
  private:
     [[nodiscard]] Result<std::string> obey(const faults::Mend& mend);
@@ -78,7 +83,7 @@ class Experiments final : public Transport {
     // previous one. The "clear faults" command (faults::Mend) removes it.
     [[nodiscard]] Result<std::string> set_behaviour(const faults::Fault& fault);
     [[nodiscard]] Result<void> check_crash(const faults::Fault& fault) const;
-    void put_in_force(const faults::Fault& fault, std::unique_ptr<faults::FaultModel> model);
+    void put_in_force(const faults::Fault& fault, std::unique_ptr<ActionRecorder> model);
     [[noreturn]] void crash();
 
     SocketTransport& sockets_;
@@ -92,6 +97,8 @@ class Experiments final : public Transport {
 
     FaultyLinks links_;
     MessageTrace trace_;
+    ObservationLog observations_;
+    const ActionRecorder* actions_ = nullptr;  // The Byzantine behavior, which the node owns, or null.
     std::string behaviour_ = "none";
     std::optional<faults::Crash> crash_;
     boost::asio::steady_timer crash_timer_;

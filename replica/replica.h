@@ -220,7 +220,7 @@ class Replica final : private NodePort, private WatchScheduler {
 
     [[nodiscard]] SchedulerHooks scheduler_hooks();
     [[nodiscard]] KeeperOptions keeper_options() const;
-    [[nodiscard]] Result<std::unique_ptr<faults::FaultModel>> first_model();
+    [[nodiscard]] Result<std::unique_ptr<ActionRecorder>> first_model();
     void begin_stop(const std::string& why);
 
     ReplicaOptions options_;
@@ -261,7 +261,7 @@ class Replica final : private NodePort, private WatchScheduler {
     // them from the background thread.
     std::array<std::atomic<bool>, consensus::places_max> is_linked_{};
     AnswersUnderWay answers_;
-    Result<std::unique_ptr<faults::FaultModel>> first_fault_;
+    Result<std::unique_ptr<ActionRecorder>> first_fault_;
     Node node_;
     const std::unique_ptr<Experiments> experiments_;  // The fault injector. Null unless the cluster allows experiments.
     // The transport that messages go through: the fault injector if there is one, and otherwise the plain sockets.

@@ -142,6 +142,9 @@ void Replica::on_peer_frame(consensus::ReplicaIndex from, Link& link, Bytes&& fr
     }
     if (kind == wire::PeerFrameKind::blocks && !node_.expects_blocks(from)) {
         rejected_.add("peer: blocks that nobody asked for");
+        if (experiments_) {
+            experiments_->observations().reacted(ObservationLog::Reaction::rejected, from, "unrequested blocks");
+        }
     } else if (kind != wire::PeerFrameKind::relay || node_.state().primary != self_) {
         handle(std::move(frame), link.payer());
     } else if (!relays_.post(from, std::move(frame), handle)) {
@@ -223,7 +226,14 @@ void Replica::on_peer_result(consensus::ReplicaIndex from, VerifyResult&& result
         if (result.proof) {
             node_.refused_peer_message(*result.proof);
         }
+        const bool was_banned = peers_.has_banned(from);
         peers_.strike(from, error->message);
+        if (experiments_) {
+            experiments_->observations().reacted(ObservationLog::Reaction::rejected, from, error->message);
+            if (!was_banned && peers_.has_banned(from)) {
+                experiments_->observations().reacted(ObservationLog::Reaction::banned, from, "");
+            }
+        }
     }
 }
 

@@ -191,6 +191,9 @@ void Replica::execute(consensus::BlockPtr block) {
         return;  // The state is lost, and the restarted core will submit the block again.
     }
     stage_times_.ordered(*block);
+    if (experiments_) {
+        experiments_->observations().committed(*block);
+    }
     for (const consensus::Envelope& envelope : block->envelopes) {
         if (envelope.bytes.size() > envelope_cost_bytes) {
             charge_client(envelope.client, 0, envelope_byte_cost * static_cast<std::int64_t>(envelope.bytes.size()));
@@ -319,6 +322,10 @@ void Replica::log(const std::string& text) {
 
 void Replica::accuse(const consensus::Accuse& accusation) {
     evidence_.add(accusation.evidence);
+    if (experiments_) {
+        experiments_->observations().reacted(ObservationLog::Reaction::evidence, accusation.evidence.culprit,
+                                             consensus::explanation_of(accusation.evidence.kind));
+    }
 }
 
 }  // namespace loyal::replica

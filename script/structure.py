@@ -47,6 +47,7 @@ gateway/transport   :
 gateway/etcd        : gateway/transport
 replica             : base crypto consensus kvstore wire config faults
 replica/node        :
+replica/activity    : replica/node
 replica/state       :
 replica/disk        : replica/state
 replica/shares      :

@@ -32,6 +32,8 @@ class Amnesia final : public FaultModel {
 
 const BehaviourKind traitors::amnesia{{"amnesia", "", "discards its votes, lock and promises at every restart",
                                        "forgets its votes at a restart", "", Special::acts_at_restart},
-                                      make<Amnesia>};
+                                      make<Amnesia>,
+                                      nullptr,
+                                      {"a restart after it has voted"}};
 
 }  // namespace loyal::faults

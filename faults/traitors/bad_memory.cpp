@@ -24,6 +24,8 @@ class BadMemory final : public FaultModel {
 const BehaviourKind traitors::bad_memory{
     {"bad-memory", "", "follows the protocol, but one bit flips in the execution digest of one block",
      "has a faulty memory chip"},
-    make<BadMemory>};
+    make<BadMemory>,
+    nullptr,
+    {"a write to execute"}};
 
 }  // namespace loyal::faults

@@ -12,6 +12,7 @@
 #include <type_traits>
 
 #include "faults/fault_model.h"
+#include "faults/trigger.h"
 
 namespace loyal::faults {
 
@@ -22,6 +23,7 @@ struct BehaviourKind {
     Result<std::unique_ptr<FaultModel>> (*make)(const FaultContext& context, const std::string& argument) = nullptr;
     // Checks only the syntax of the behaviour's argument, so it needs no information about the cluster. May be null.
     Result<void> (*check)(const std::string& argument) = nullptr;
+    Trigger trigger = {};  // The default suits a behaviour that acts even in an idle cluster.
 };
 
 namespace traitors {

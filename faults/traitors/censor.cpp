@@ -111,6 +111,7 @@ const BehaviourKind traitors::censor{
     {"censor", "client:CLIENT|key:PREFIX", "ignores the requests of one client, or all requests for keys with a prefix",
      "ignores some requests", "key:meeting"},
     make_censor,
-    check_victim};
+    check_victim,
+    {"a request from that client, or for a key with that prefix"}};
 
 }  // namespace loyal::faults

@@ -225,6 +225,7 @@ const BehaviourKind traitors::collude{
     {"collude", "IDS", "shares keys with these replicas and tries to fork the chain with them",
      "colludes with another traitor", "", Special::needs_keys},
     make_collude,
-    check_ids};
+    check_ids,
+    {"a write"}};
 
 }  // namespace loyal::faults

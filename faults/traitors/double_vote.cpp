@@ -106,6 +106,9 @@ TraitorActions DoubleVote::tick(std::uint64_t) {
 }  // namespace
 
 const BehaviourKind traitors::double_vote{
-    {"double-vote", "", "votes for two different blocks at the same view and height", "votes twice"}, make<DoubleVote>};
+    {"double-vote", "", "votes for two different blocks at the same view and height", "votes twice"},
+    make<DoubleVote>,
+    nullptr,
+    {"writes to vote on"}};
 
 }  // namespace loyal::faults

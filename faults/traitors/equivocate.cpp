@@ -85,6 +85,8 @@ std::vector<PeerSend> Equivocate::votes_for(ReplicaIndex to, const Vote& vote) {
 
 const BehaviourKind traitors::equivocate{
     {"equivocate", "", "as primary, proposes different blocks to different replicas", "equivocates as primary"},
-    make<Equivocate>};
+    make<Equivocate>,
+    nullptr,
+    {"a write", true}};
 
 }  // namespace loyal::faults

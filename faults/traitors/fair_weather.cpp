@@ -65,6 +65,8 @@ class FairWeather final : public FaultModel {
 const BehaviourKind traitors::fair_weather{
     {"fair-weather", "", "stops participating whenever another replica is lagging, silent or changing views",
      "quits when it is needed"},
-    make<FairWeather>};
+    make<FairWeather>,
+    nullptr,
+    {"another replica that is silent, lagging or changing views"}};
 
 }  // namespace loyal::faults

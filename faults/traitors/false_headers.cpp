@@ -173,11 +173,13 @@ Result<std::unique_ptr<FaultModel>> make_bad_checkpoint(const FaultContext& cont
 const BehaviourKind traitors::bad_checkpoint{
     {"bad-checkpoint", "[root]", "as primary, puts a false checkpoint into its blocks", "signs a false summary"},
     make_bad_checkpoint,
-    check_false_part};
+    check_false_part,
+    {"a write (with `root`, one at a checkpoint height)", true}};
 const BehaviourKind traitors::wrong_execution{
     {"wrong-execution", "[twice]", "returns wrong results to clients and, as primary, proposes a wrong state digest",
      "miscalculates on purpose"},
     make_wrong_execution,
-    check_execution_mode};
+    check_execution_mode,
+    {"a read or a write (with `twice`, a write while it is the primary)"}};
 
 }  // namespace loyal::faults

@@ -210,6 +210,8 @@ TraitorActions FeedSlowly::tick(std::uint64_t now_ms) {
 const BehaviourKind traitors::feed_slowly{
     {"feed-slowly", "", "sends a lagging replica one block at a time, to keep it from fetching from other peers",
      "keeps stragglers behind"},
-    make<FeedSlowly>};
+    make<FeedSlowly>,
+    nullptr,
+    {"a replica that has fallen behind and fetches blocks"}};
 
 }  // namespace loyal::faults

@@ -97,6 +97,8 @@ TraitorActions HoardLock::tick(std::uint64_t now_ms) {
 const BehaviourKind traitors::hoard_lock{
     {"hoard-lock", "", "as primary, hides a block's prepare certificate and reveals it in a later view change",
      "sits on a decision"},
-    make<HoardLock>};
+    make<HoardLock>,
+    nullptr,
+    {"a write", true}};
 
 }  // namespace loyal::faults

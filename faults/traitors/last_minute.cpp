@@ -71,6 +71,7 @@ Result<std::unique_ptr<FaultModel>> make_last_minute(const FaultContext& context
 const BehaviourKind traitors::last_minute{
     {"last-minute", "[SHARE]", "delays its votes and responses by SHARE of the timeout", "answers at the last moment"},
     make_last_minute,
-    check_share};
+    check_share,
+    {"a write to vote on"}};
 
 }  // namespace loyal::faults

@@ -265,6 +265,7 @@ Result<std::unique_ptr<FaultModel>> make_lie_to_clients(const FaultContext& cont
 const BehaviourKind traitors::lie_to_clients{
     {"lie-to-clients", "[CLIENTS]", "returns wrong values and outcomes to clients", "lies to clients"},
     make_lie_to_clients,
-    check_clients};
+    check_clients,
+    {"a request from a client that it lies to"}};
 
 }  // namespace loyal::faults

@@ -88,6 +88,8 @@ class PlantBlocks final : public FaultModel {
 const BehaviourKind traitors::plant_blocks{
     {"plant-blocks", "", "votes for fabricated blocks and serves them on request, to fill its peers' memory",
      "votes for made-up entries"},
-    make<PlantBlocks>};
+    make<PlantBlocks>,
+    nullptr,
+    {"writes to vote on"}};
 
 }  // namespace loyal::faults

@@ -59,6 +59,8 @@ class Reorder final : public FaultModel {
 
 const BehaviourKind traitors::reorder{
     {"reorder", "", "as primary, proposes requests in reverse order of arrival", "lets late requests jump the queue"},
-    make<Reorder>};
+    make<Reorder>,
+    nullptr,
+    {"a write", true}};
 
 }  // namespace loyal::faults

@@ -82,6 +82,8 @@ class Replay final : public FaultModel {
 
 const BehaviourKind traitors::replay{
     {"replay", "", "resends old messages, both its own and those of other replicas", "repeats old messages"},
-    make<Replay>};
+    make<Replay>,
+    nullptr,
+    {"a write, whose messages it can repeat"}};
 
 }  // namespace loyal::faults

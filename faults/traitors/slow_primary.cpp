@@ -190,12 +190,14 @@ const BehaviourKind traitors::slow_primary{
     {"slow-primary", "[SHARE]", "as primary, delays each proposal by SHARE of the progress timeout",
      "leads as slowly as it dares"},
     make_slow_primary,
-    check_share};
+    check_share,
+    {"a write", true}};
 
 const BehaviourKind traitors::announce_blocks{
     {"announce-blocks", "[late|never]", "as primary, announces each block immediately, but sends it late or never",
      "promises blocks and holds them back"},
     make_announce_blocks,
-    check_announcement};
+    check_announcement,
+    {"a write", true}};
 
 }  // namespace loyal::faults

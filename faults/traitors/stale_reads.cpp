@@ -80,6 +80,8 @@ std::vector<wire::ReplicaMessage> StaleReads::to_client(const consensus::ClientI
 const BehaviourKind traitors::stale_reads{
     {"stale-reads", "", "responds to each read with the result that it first returned for that read",
      "answers with old values"},
-    make<StaleReads>};
+    make<StaleReads>,
+    nullptr,
+    {"a read of a key, then a write to that key, and the same read again"}};
 
 }  // namespace loyal::faults

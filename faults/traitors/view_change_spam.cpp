@@ -121,6 +121,8 @@ const BehaviourKind traitors::view_change_spam{
 const BehaviourKind traitors::usurp{
     {"usurp", "", "complains about every other primary, and poses as recovering in order to end its turn early",
      "tries to cut the other leaders short"},
-    make<Usurp>};
+    make<Usurp>,
+    nullptr,
+    {"another replica's turn as primary"}};
 
 }  // namespace loyal::faults

@@ -103,6 +103,8 @@ std::vector<PeerSend> VoteAhead::vote_ahead() {
 const BehaviourKind traitors::vote_ahead{
     {"vote-ahead", "", "as primary, votes so far ahead of a block that no certificate can prove its commit",
      "votes far ahead"},
-    make<VoteAhead>};
+    make<VoteAhead>,
+    nullptr,
+    {"a write", true}};
 
 }  // namespace loyal::faults

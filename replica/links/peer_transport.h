@@ -81,6 +81,9 @@ class PeerTransport final : public LinkSet {
     // Records that a peer's message failed to decode or verify. After three such messages, the connection is closed and
     // the peer is temporarily banned.
     void strike(consensus::ReplicaIndex from, const std::string& why);
+    [[nodiscard]] bool has_banned(consensus::ReplicaIndex peer) const {
+        return entry_of(peer) != nullptr && banned(key_of(peer));
+    }
     void stop();
 
     [[nodiscard]] Link* link_of(consensus::ReplicaIndex peer) const { return peers_.at(peer.value).link; }

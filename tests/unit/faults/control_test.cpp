@@ -95,6 +95,7 @@ TEST(Control, understands_clocks_pauses_and_disks) {
     EXPECT_EQ(parsed<faults::Disk>("disk rot=64").value, 64U);
     EXPECT_EQ(parsed<faults::TraceSince>("trace since=123456").us, 123'456U);
     (void)parsed<faults::EvidenceList>("evidence");
+    (void)parsed<faults::ActivityQuery>("activity");
 }
 
 TEST(Control, refuses_the_rest_by_name) {
@@ -144,7 +145,7 @@ TEST(Control, only_evidence_and_maintenance_are_not_experiments) {
     EXPECT_FALSE(faults::is_experiment(*faults::parse_control("defragment 7", 4)));
     EXPECT_FALSE(faults::is_experiment(*faults::parse_control("evidence", 4)));
     for (const char* line : {"fault none", "net show", "net heal", "net to=1 cut", "clock mend", "pause 1s",
-                             "disk mend", "unban 1,2", "trace since=0"}) {
+                             "disk mend", "unban 1,2", "trace since=0", "activity"}) {
         EXPECT_TRUE(faults::is_experiment(*faults::parse_control(line, 4))) << line;
     }
 }
