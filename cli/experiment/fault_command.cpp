@@ -11,6 +11,7 @@
 
 #include "cli/cluster/status_report.h"
 #include "cli/command.h"
+#include "cli/experiment/fault_report.h"
 #include "cli/experiment/message_fields.h"
 #include "cli/experiment/operator.h"
 #include "faults/control.h"
@@ -308,6 +309,7 @@ void add_fault_commands(CLI::App& app, CommandContext& context) {
 
     CLI::App* list = add_command(*group, "list", "List the active faults of each replica", "loyal fault list");
     when_chosen(list, context, [&context] { return list_faults(context.globals); });
+    add_fault_report(*group, context);
 
     auto options = std::make_shared<FaultOptions>();
     options->replicas = "all";

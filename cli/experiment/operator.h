@@ -42,6 +42,7 @@ class Operator {
     [[nodiscard]] static Answer<Operator> open(const Globals& globals);
 
     [[nodiscard]] const config::Cluster& cluster() const { return connection_.cluster; }
+    [[nodiscard]] client::Client& connected_client() const { return *connection_.client; }
     [[nodiscard]] ReplicaNumbers replicas() const { return numbers_of(connection_.cluster); }
     // Parses a list of replica IDs ("0", "0,2" or "all") and checks that each is a member of this cluster. The word
     // "primary" selects the current primary. It waits up to the timeout for a view change to finish.

@@ -1,0 +1,112 @@
+#include "cli/experiment/fault_report.h"
+
+#include <future>
+#include <memory>
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include "cli/experiment/operator.h"
+#include "cli/experiment/traitor_report.h"
+#include "cli/terminal/terminal_text.h"
+
+namespace loyal::cli {
+namespace {
+
+// Breaks `text` into lines of at most 80 columns, which are indented as far as `prefix` reaches.
+std::string report_item(const std::string& prefix, std::string_view text) {
+    constexpr std::size_t columns_max = 80;
+    std::string lines, line = prefix;
+    while (!text.empty()) {
+        const std::string_view word = text.substr(0, text.find(' '));
+        text.remove_prefix(std::min(text.size(), word.size() + 1));
+        if (line.size() > prefix.size() && columns_of(line) + 1 + columns_of(word) > columns_max) {
+            lines += line + "\n";
+            line.assign(prefix.size(), ' ');
+        }
+        line.append(line.size() > prefix.size() ? " " : "").append(word);
+    }
+    return lines + line + "\n";
+}
+
+std::string traitor_section_text(const Json& traitor) {
+    std::string text = fmt::format("replica {}: {}, for {} s\n", traitor["id"].dump(),
+                                   traitor["fault"].get<std::string>(), traitor["age_ms"].get<std::uint64_t>() / 1'000);
+    for (const auto& [field, heading] :
+         {std::pair("waiting_for", "It has not acted yet, and waits for"), std::pair("actions", "What it did"),
+          std::pair("stopped_by", "What stopped it"), std::pair("not_stopped", "It was not stopped"),
+          std::pair("observed", "Also observed")}) {
+        text += traitor[field].empty() ? "" : fmt::format("  {}:\n", heading);
+        for (const Json& item : traitor[field]) {
+            text += report_item("  - ", (item.is_string() ? item : item["text"]).get<std::string>());
+        }
+    }
+    return text;
+}
+
+Answer<Exit> report_traitors(const Globals& globals) {
+    const Operator admin = TRY(Operator::open(globals));
+    const Json report = TRY(collect_traitor_report(admin.connected_client()));
+    if (globals.format == OutputFormat::json) {
+        print_json(report);
+        return Exit::done;
+    }
+    std::string text;
+    for (const Json& traitor : report["traitors"]) {
+        text += (text.empty() ? "" : "\n") + traitor_section_text(traitor);
+    }
+    if (text.empty()) {
+        text = "No replica reports a Byzantine behaviour. To start one, run:\n  loyal traitor primary equivocate\n";
+    }
+    text += report["notes"].empty() ? "" : "\n";
+    for (const Json& note : report["notes"]) {
+        text += report_item("note: ", note.get<std::string>());
+    }
+    print(text);
+    return Exit::done;
+}
+
+}  // namespace
+
+Answer<Json> collect_traitor_report(client::Client& client) {
+    constexpr std::size_t reason_bytes_max = 200;
+    const config::Cluster cluster = client.cluster();
+    ReplicaSet members;
+    std::map<std::uint16_t, std::future<Result<std::string>>> responses;
+    for (const std::uint16_t id : numbers_of(cluster)) {
+        members.insert(id);
+        auto promise = std::make_shared<std::promise<Result<std::string>>>();
+        responses[id] = promise->get_future();
+        client.control(consensus::ReplicaId(id), "activity",
+                       [promise](const Result<std::string>& response) { promise->set_value(response); });
+    }
+    ClusterActivity all{cluster.membership().quorum(), {}, {}};
+    std::optional<Failure> worst;
+    for (auto& [id, pending] : responses) {
+        const Result<std::string> response = pending.get();
+        if (auto activity = response ? parse_activity(*response, members) : std::nullopt) {
+            all.replicas[id] = std::move(*activity);
+            continue;
+        }
+        const Failure failure = response ? Failure{Exit::integrity, "bad_answer", "the response is malformed"}
+                                         : failure_of(response.error());
+        all.missing[id] = terminal_safe(
+            (response ? failure.message : response.error().message).substr(0, reason_bytes_max), Lines::escaped);
+        if (!worst || failure.exit == Exit::not_allowed) {
+            worst = failure;
+        }
+    }
+    if (worst && all.replicas.empty()) {
+        return tl::unexpected(*worst);
+    }
+    return traitor_report(all);
+}
+
+void add_fault_report(CLI::App& group, CommandContext& context) {
+    CLI::App* command =
+        add_command(group, "report", "Show what each Byzantine replica did, and what stopped it",
+                    "loyal traitor primary equivocate\n  loyal put greeting hello\n  loyal fault report");
+    when_chosen(command, context, [&context] { return report_traitors(context.globals); });
+}
+
+}  // namespace loyal::cli

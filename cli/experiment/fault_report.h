@@ -1,0 +1,13 @@
+// `loyal fault report`: shows what each Byzantine replica did, and what stopped it.
+#pragma once
+
+#include "cli/command.h"
+
+namespace loyal::cli {
+
+// Queries all members concurrently, and returns their traitor_report(). Fails only if none of them sends a report.
+[[nodiscard]] Answer<Json> collect_traitor_report(client::Client& client);
+
+void add_fault_report(CLI::App& group, CommandContext& context);
+
+}  // namespace loyal::cli

@@ -1,0 +1,20 @@
+// Builds the report of `loyal fault report` and the console's Traitors tab (docs/experiments/report.md), by comparing
+// each Byzantine replica's actions with what the other replicas recorded. The function does no I/O.
+#pragma once
+
+#include <nlohmann/json_fwd.hpp>
+
+#include "cli/experiment/replica_activity.h"
+#include "consensus/quorum.h"
+
+namespace loyal::cli {
+
+struct ClusterActivity {
+    consensus::Quorum quorum;
+    std::map<std::uint16_t, ReplicaActivity> replicas;
+    std::map<std::uint16_t, std::string> missing;  // For each replica that sent no report, the escaped reason.
+};
+
+[[nodiscard]] nlohmann::ordered_json traitor_report(const ClusterActivity& cluster);
+
+}  // namespace loyal::cli

@@ -1,0 +1,71 @@
+// The report of `loyal fault report`, from responses that real replicas rarely or never send.
+#include "cli/experiment/traitor_report.h"
+
+#include <gmock/gmock.h>
+#include <nlohmann/json.hpp>
+
+namespace loyal::cli {
+namespace {
+
+using ::testing::HasSubstr;
+
+// Each text holds the fields of one replica's response.
+nlohmann::ordered_json first_traitor_of(const std::vector<std::string>& responses) {
+    ClusterActivity cluster{consensus::Quorum::of(consensus::FaultModel::byzantine, 4), {}, {}};
+    std::uint16_t id = 0;
+    for (const std::string& fields : responses) {
+        cluster.replicas[id++] = parse_activity(R"({"now_ms": 9, )" + fields + "}", {0, 1, 2, 3}).value();
+    }
+    return traitor_report(cluster)["traitors"][0];
+}
+
+std::string block_record(const std::string& voted, const std::string& committed) {
+    return R"("heights": [{"height": 5, "voted": [")" + voted + R"("], "committed": ")" + committed + R"("}])";
+}
+
+constexpr const char* equivocating_replica = R"("heights": [{"height": 5, "voted": ["a", "b"]}],
+    "traitor": {"actions": [{}], "false_proposals": [{"height": 5, "original": "a",
+                "versions": [{"id": "a", "to": [1]}, {"id": "b", "to": [2, 3]}]}]})";
+
+TEST(TraitorReport, votes_stop_a_block_only_once_all_commits_are_of_another) {
+    const auto with_commits = [](const std::string& first, const std::string& rest) {
+        return first_traitor_of(
+            {equivocating_replica, block_record("a", first), block_record("b", rest), block_record("b", rest)});
+    };
+    EXPECT_EQ(with_commits("b", "b")["stopped_by"][0]["text"],
+              "at height 5 in view 0, A got 2 of 3 votes needed (replicas 0 and 1); B got 3 of 3 votes needed "
+              "(replicas 0, 2 and 3); replicas 1, 2 and 3 committed B");
+    EXPECT_TRUE(with_commits("", "")["stopped_by"].empty());
+    EXPECT_TRUE(with_commits("a", "b")["stopped_by"].empty());
+    EXPECT_EQ(with_commits("a", "b")["not_stopped"][0]["kind"], "fork");
+}
+
+TEST(TraitorReport, votes_are_not_counted_from_evicted_records) {
+    const auto traitor = first_traitor_of(
+        {equivocating_replica, R"("heights": [{"height": 900}])", block_record("b", "b"), block_record("b", "b")});
+    EXPECT_THAT(traitor.dump(), ::testing::AllOf(HasSubstr("incomplete"), ::testing::Not(HasSubstr("votes needed"))));
+}
+
+TEST(TraitorReport, a_traitor_waits_for_its_turn_only_as_a_backup) {
+    const std::string traitor = R"("traitor": {"behaviours": ["equivocate"]}, "primary": )";
+    EXPECT_EQ(first_traitor_of({traitor + "0"})["waiting_for"][0], "a write");
+    EXPECT_EQ(first_traitor_of({traitor + "2"})["waiting_for"][0],
+              "its turn as primary (now replica 2), and then a write");
+}
+
+TEST(TraitorReport, a_hostile_response_is_bounded_and_escaped) {
+    for (const std::string& text : {std::string(), std::string("[1]"), std::string(100'000, '[')}) {
+        EXPECT_FALSE(parse_activity(text, {0}).has_value());
+    }
+    const auto traitor =
+        first_traitor_of({R"("heights": [1, {"voted": 2}], "results": {}, "reactions": [null],
+        "traitor": {"set_ms": 99, "false_proposals": [[]], "false_results": [7], "fault": "\u001b\n)" +
+                          std::string(100'000, 'x') + R"(", "actions": [{"peers": [1, 9, 65538, -1, "2"]}]})"});
+    EXPECT_THAT(traitor["fault"].get<std::string>(), ::testing::StartsWith("\\x1"));
+    EXPECT_EQ(traitor["actions"].back()["peers"].dump(), "[1]");
+    EXPECT_EQ(traitor["age_ms"], 0);
+    EXPECT_LT(traitor.dump().size(), 2'000U);
+}
+
+}  // namespace
+}  // namespace loyal::cli
