@@ -11,6 +11,7 @@
 #include "cli/console/members_view.h"
 #include "cli/console/proposals_view.h"
 #include "cli/console/untrusted.h"
+#include "cli/experiment/fault_report.h"
 #include "cli/members/change_text.h"
 #include "cli/terminal/bytes_argument.h"
 #include "cli/terminal/keyring_option.h"
@@ -154,6 +155,11 @@ Answer<Json> Console::respond(const std::string& path, const Json& request) {
         const bool is_approver = client.cluster().membership().roster().approver(approver_.key()) != nullptr;
         return evidence_view(found, commands_, is_approver);
     }
+    if (path == "/traitors") {
+        Json report = TRY(collect_traitor_report(client));
+        report["start"] = commands_.as_console("traitor primary equivocate");
+        return report;
+    }
     if (path == "/keys") {
         const Bytes prefix = TRY(hex_field(request, "prefix"));
         const Bytes from = TRY(hex_field(request, "from"));
@@ -187,6 +193,7 @@ Json Console::about() {
     return {{"cluster_id", cluster.cluster_id.hex()},
             {"client", display_text(client_name_of(cluster, approver_.key(), globals_.as))},
             {"prefix", to_hex(prefix_.empty() ? managed_prefix_of(cluster, approver_.key()) : prefix_)},
+            {"experiments", cluster.experiments},
             {"manual", std::move(manual)}};
 }
 

@@ -352,6 +352,22 @@ def test_a_killed_primary_and_then_no_quorum(page, cluster, console):
     shows(page, "#summary", "All 4 replicas")
 
 
+def test_the_traitors_tab_shows_what_a_traitor_did(page, cluster, console):
+    visit(page, console, "traitors")
+    shows(page, "#traitors-tab", "No replica reports a Byzantine behaviour")
+    try:
+        cluster.run("traitor", 2, "censor=key:censored")
+        shows(page, "#traitor-2", "Waiting", "a key with that prefix")
+        cluster.run("traitor", 2, "wrong-execution")
+        cluster.run("put", "markup", MARKUP)
+        soon(lambda: cluster.run("get", "markup", "--responses") and "<img src=x" in page.text("#traitor-2"), "a lie")
+        shows(page, "#traitor-2", "What it did", "What stopped it", "1 of 2 matching replies")
+        assert page.js("return window.injected") is None
+        look(page, "traitors")
+    finally:
+        cluster.run("fault", "clear")
+
+
 def test_a_convicted_replica(page, cluster, console, tmp_path):
     cluster.run("traitor", 3, "double-vote")
     soon(lambda: cluster.run("put", "vote", "1") and console.post("status", {})["overview"]["convicted"], "evidence")

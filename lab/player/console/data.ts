@@ -21,6 +21,26 @@ export interface About {
   prefix: string;
   /** The paths of the built-in pages of the manual. */
   manual: string[];
+  /** True if the cluster allows injected faults. */
+  experiments: boolean;
+}
+
+export interface Traitor {
+  id: number;
+  fault: string;
+  age_ms: number;
+  waiting_for: string[];
+  actions: { text: string }[];
+  stopped_by: { text: string }[];
+  not_stopped: { text: string }[];
+  observed: { text: string }[];
+}
+
+export interface TraitorReport {
+  traitors: Traitor[];
+  notes: string[];
+  /** A command that starts a Byzantine behaviour. */
+  start: string;
 }
 
 // ---- POST /status

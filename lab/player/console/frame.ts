@@ -10,6 +10,7 @@ import { overviewTab, verdictOf } from './overview';
 import { BASES, basisTag, emptyState, literal, pill, withCode } from './parts';
 import { keysLink, manualLink, tabLink } from './route';
 import type { State } from './state';
+import { traitorsTab } from './traitors';
 
 function header(state: State): HTMLElement {
   const members = state.members.data;
@@ -34,6 +35,7 @@ function header(state: State): HTMLElement {
         tab('overview', 'Overview', status?.alerts.length),
         tab('members', 'Members', members && members.changes.length + members.proposals.length),
         tab('evidence', 'Evidence', status?.overview.convicted.length),
+        about.experiments && tab('traitors', 'Traitors'),
         tab('keys', 'Keys', 0, keysLink({ prefix: about.prefix })),
       ),
       h(
@@ -61,6 +63,8 @@ function content(state: State): Child {
       return membersTab(state);
     case 'evidence':
       return evidenceTab(state);
+    case 'traitors':
+      return traitorsTab(state);
     case 'keys':
       return keysTab(state, route);
     case 'manual':

@@ -1,6 +1,8 @@
 // The page's location, kept in the URL's fragment after the access token: #TOKEN/TAB/...
 export type Route =
-  { tab: 'overview' | 'members' | 'evidence' } | KeysRoute | { tab: 'manual'; path: string; anchor: string };
+  | { tab: 'overview' | 'members' | 'evidence' | 'traitors' }
+  | KeysRoute
+  | { tab: 'manual'; path: string; anchor: string };
 
 /** The strings are hexadecimal. */
 export interface KeysRoute {
@@ -17,7 +19,7 @@ export const token = (): string => location.hash.slice(1).split('/')[0] ?? '';
 
 export function currentRoute(): Route {
   const [, tab, ...rest] = location.hash.split('/');
-  if (tab === 'members' || tab === 'evidence') return { tab };
+  if (tab === 'members' || tab === 'evidence' || tab === 'traitors') return { tab };
   if (tab === 'keys') {
     const [prefix = '', from = '', key = '', revision] = rest;
     return { tab, prefix, from, key, revision: Number(revision) || null };

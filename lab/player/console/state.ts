@@ -1,5 +1,16 @@
 // State holds everything that the page shows, and loads what the current tab needs.
-import type { About, Evidence, Failure, Feed, History, KeyProof, Listing, Members, Snapshot } from './data';
+import type {
+  About,
+  Evidence,
+  Failure,
+  Feed,
+  History,
+  KeyProof,
+  Listing,
+  Members,
+  Snapshot,
+  TraitorReport,
+} from './data';
 import { Resource } from './resource';
 import { currentRoute, token, type KeysRoute } from './route';
 
@@ -23,6 +34,7 @@ export class State {
   readonly status: Resource<Snapshot>;
   readonly members: Resource<Members>;
   readonly evidence: Resource<Evidence>;
+  readonly traitors: Resource<TraitorReport>;
   readonly listing: Resource<Listing>;
   readonly history: Resource<History>;
   readonly feed: Resource<Feed>;
@@ -38,6 +50,7 @@ export class State {
     this.status = resource('/status');
     this.members = resource('/members');
     this.evidence = resource('/evidence');
+    this.traitors = resource('/traitors');
     this.listing = resource('/keys');
     this.history = resource('/history');
     this.feed = resource('/watch');
@@ -55,6 +68,7 @@ export class State {
     this.status.keepFresh({}, 500);
     const { route } = this;
     if (route.tab === 'keys') this.refreshKeys(route);
+    if (route.tab === 'traitors') this.traitors.keepFresh({}, 2000);
     if (route.tab === 'manual') this.manual.keepFresh({ path: route.path });
     const overview = this.status.data?.overview;
     if (!overview) return;
@@ -68,7 +82,8 @@ export class State {
   }
 
   retry(): void {
-    for (const resource of [this.members, this.evidence, this.listing, this.history, this.feed]) resource.retry();
+    for (const resource of [this.members, this.evidence, this.traitors, this.listing, this.history, this.feed])
+      resource.retry();
   }
 
   private refreshKeys({ prefix, from, key, revision }: KeysRoute): void {
