@@ -11,15 +11,15 @@ namespace {
 // Two messages of one kind have the same names in the same order.
 using NamedFields = std::vector<std::pair<const char*, std::string>>;
 
-std::string in_quotes(const std::string& value) {
+std::string quoted_value(const std::string& value) {
     return value.empty() ? "" : '"' + value + '"';
 }
 
 NamedFields named_fields(const MessageSummary& summary) {
     return {{"view", std::to_string(summary.view)},
             {"height", std::to_string(summary.height)},
-            {"value", in_quotes(summary.says)},
-            {"content", in_quotes(summary.detail)}};
+            {"value", quoted_value(summary.says)},
+            {"content", quoted_value(summary.detail)}};
 }
 
 NamedFields named_fields(const consensus::PeerMessage& message) {
@@ -27,7 +27,7 @@ NamedFields named_fields(const consensus::PeerMessage& message) {
         const consensus::Header& header = propose->block->header;
         return {{"view", std::to_string(header.view.value)},
                 {"height", std::to_string(header.height.value)},
-                {"value", in_quotes(summarize(message).says)},
+                {"value", quoted_value(summarize(message).says)},
                 {"envelope count", std::to_string(header.envelopes)},
                 {"execution digest", short_id(header.executed_digest)},
                 {"checkpoint root", short_id(header.checkpoint_root)},
@@ -54,11 +54,11 @@ NamedFields named_fields(const consensus::PeerMessage& message) {
 NamedFields named_fields(const wire::ReplicaMessage& message) {
     const MessageSummary summary = summarize(message);
     const auto result = result_in({}, message, summary);
-    return {{"result", in_quotes(summary.says)},
+    return {{"result", quoted_value(summary.says)},
             {"digest", result ? short_id(result->digest) : ""},
             {"view", std::to_string(summary.view)},
             {"height", std::to_string(summary.height)},
-            {"content", result ? "" : in_quotes(summary.detail)}};
+            {"content", result ? "" : quoted_value(summary.detail)}};
 }
 
 std::string differing_fields(const NamedFields& before, const NamedFields& after) {
@@ -80,7 +80,7 @@ std::string describe_message(const MessageSummary& summary) {
     std::string text;
     for (const std::string& part : {summary.view == 0 ? "" : "view " + std::to_string(summary.view),
                                     summary.height == 0 ? "" : "height " + std::to_string(summary.height),
-                                    summary.detail, in_quotes(summary.says)}) {
+                                    summary.detail, quoted_value(summary.says)}) {
         text += (text.empty() || part.empty() ? "" : ", ") + part;
     }
     return text;
