@@ -28,7 +28,7 @@ loyal_library(loyal_lab
         run/experiment.cpp run/janitor.cpp run/people.cpp run/step_facts.cpp
         live/live.cpp live/real_cluster.cpp live/site.cpp live/web_server.cpp sweep/grid.cpp sweep/plot.cpp sweep/sweep.cpp sweep/tables.cpp
     PUBLIC loyal_client loyal_processes loyal_lab_report loyal_config loyal_faults loyal_consensus nlohmann_json::nlohmann_json
-    PRIVATE loyal_control loyal_sim Boost::headers fmt::fmt)
+    PRIVATE loyal_control loyal_health loyal_sim Boost::headers fmt::fmt)
 # Compile these files separately: the embedded scenarios and the Beast web server are both slow to compile, and they
 # change independently of the other sources.
 set_source_files_properties(${CMAKE_CURRENT_BINARY_DIR}/shipped_scenarios.cpp live/web_server.cpp

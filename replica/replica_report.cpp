@@ -97,7 +97,7 @@ Throttled Replica::describe(const ThrottleLog::Entry& entry) const {
 }
 
 Report Replica::report() const {
-    Report r;
+    Report r = report_of(node_);
     r.id = transition_.id_of(self_);
     for (const config::ReplicaEntry& member : cluster_.replicas) {
         r.numbers.push_back(member.id);
@@ -112,18 +112,9 @@ Report Replica::report() const {
     r.timers = cluster_.timers;
     r.timers_agreed = membership_.agreed_timers().has_value();
     r.old_clients = node_.old_clients();
-    r.core = node_.status();
-    r.node = node_.counters();
-    r.executed = node_.executed_height().value;
-    r.executed_digest = node_.state().executed_digest.hex();
-    for (const auto& [height, digest] : node_.state().recent_states) {
-        r.recent_digests.emplace_back(height.value, digest.hex());
-    }
     r.durable_executed = workers_.executor ? workers_.executor->durable_height() : 0;
     r.fault = experiments_ ? experiments_->in_force() : "none";
     r.uptime_s = std::chrono::duration<double>(std::chrono::steady_clock::now() - host_.started).count();
-    r.replicas = membership_.replicas.size();
-    r.quorum = membership_.quorum().q;
 
     r.peer_links = peers_.links_up();
     r.bans_ms = remaining_bans_ms(peers_);
@@ -179,11 +170,9 @@ Report Replica::report() const {
     r.verifications = signatures_.count();
     r.executes = std::chrono::steady_clock::now() - progress_.at < stuck_after;
     r.log_waits = workers_.log_writer.shortage().lasts();
-    r.peers = node_.peers_view();
     r.upgrade = {numbers_in(r.core.feature_version.waits_for, cluster_), options_.upgrade.hold,
                  data_.log->feature_version() < consensus::feature_version_newest, data_.earlier_log};
     r.last_commit_ms = progress_.committed_at ? std::optional(ms_since(*progress_.committed_at)) : std::nullopt;
-    r.oldest_request_ms = node_.core().oldest_request_ms();
     r.alarms = alarms_.by_name();
     r.state = workers_.background.state();
     r.log_scrubbed = workers_.background.log_scrubbed();

@@ -124,6 +124,24 @@ Json recent_digests_json(const Report& report) {
     return digests;
 }
 
+Json commit_certificates_json(const Report& report) {
+    Json json = Json::array();
+    for (const Bytes& certificate : report.commit_certificates) {
+        json.push_back(to_hex(certificate));
+    }
+    return json;
+}
+
+Json silent_peers_json(const Report& report) {
+    Json json = Json::array();
+    for (std::size_t i = 0; i < report.peers.words.size(); ++i) {
+        if (!report.is_self(i) && report.peers.words[i].silent) {
+            json.push_back(report.id_of(i));
+        }
+    }
+    return json;
+}
+
 Json change_json(const Report& report) {
     if (!report.change) {
         return {};
@@ -264,6 +282,23 @@ void add_health(Json& json, const Report& report, const std::vector<Reason>& rea
 
 }  // namespace
 
+Report report_of(const Node& node) {
+    Report report;
+    report.core = node.status();
+    report.node = node.counters();
+    report.executed = node.executed_height().value;
+    report.executed_digest = node.state().executed_digest.hex();
+    for (const auto& [height, digest] : node.state().recent_states) {
+        report.recent_digests.emplace_back(height.value, digest.hex());
+    }
+    report.commit_certificates = node.commit_samples().encoded();
+    report.replicas = node.state().quorum.n;
+    report.quorum = node.state().quorum.q;
+    report.peers = node.peers_view();
+    report.oldest_request_ms = node.core().oldest_request_ms();
+    return report;
+}
+
 std::uint64_t lag_of(const Report& report) {
     const std::uint64_t highest = std::max(report.peers.committed, report.core.committed.height).value;
     return highest > report.executed ? highest - report.executed : 0;
@@ -362,9 +397,11 @@ std::string status_json(const Report& report) {
     add_health(json, report, reasons_of(report));
     const auto quorum = works_with(report);
     json["works_with"] = quorum ? Json(*quorum) : Json();
+    json["silent_peers"] = silent_peers_json(report);
     json["takes_writes"] = !report.refuses_writes;
     add_versions(json, report);
     json["recent_digests"] = recent_digests_json(report);
+    json["commit_certificates"] = commit_certificates_json(report);
     json["detector"] = detector_json(report);
     json["costs"] = costs_json(report);
     json["stages"] = stages_json(report);

@@ -68,6 +68,7 @@ struct Report {
     std::string executed_digest;
     // Height and execution digest of the most recently executed blocks.
     std::vector<std::pair<std::uint64_t, std::string>> recent_digests;
+    std::vector<Bytes> commit_certificates;  // See CommitSamples.
     std::uint64_t durable_executed = 0;
     std::string fault = "none";
     double uptime_s = 0;
@@ -130,6 +131,9 @@ struct Report {
     std::optional<std::uint64_t> oldest_request_ms;
     std::map<std::string, std::string> alarms;  // The text of each active alarm, keyed by alarm name.
 };
+
+// Returns a report with the node's view of consensus. The caller adds what only the process knows.
+[[nodiscard]] Report report_of(const Node& node);
 
 [[nodiscard]] std::string role_of(const Report& report);
 // Returns the number of blocks by which this replica's execution lags behind the highest known committed height.

@@ -41,6 +41,7 @@ wire                : base crypto consensus kvstore
 faults              : base crypto consensus kvstore wire
 faults/traitors     : faults
 faults/mutation     : faults faults/traitors
+health              : base crypto consensus faults
 client              : base crypto consensus kvstore wire config
 gateway             : base crypto consensus kvstore config client
 gateway/transport   :
@@ -55,14 +56,14 @@ replica/links       : replica/shares
 replica/workers     : replica/node replica/state replica/disk replica/shares
 replica/operations  : replica/node replica/state replica/disk replica/links
 sim                 : base crypto consensus kvstore wire faults client replica/node replica/state
-lab                 : base crypto consensus config faults client sim
+lab                 : base crypto consensus config faults health client sim
 lab/plan            :
 lab/judge           : lab/plan
 lab/run             : lab/plan lab/judge
 lab/report          : lab/plan lab/judge
 lab/live            : lab/plan lab/judge lab/run lab/report
 lab/sweep           : lab/plan lab/judge lab/run lab/report
-cli                 : base crypto consensus kvstore config faults client lab
+cli                 : base crypto consensus kvstore config faults health client lab
 cli/terminal        :
 cli/records         : cli/terminal
 cli/data            : cli cli/terminal cli/records

@@ -57,7 +57,7 @@ function(loyal_test name)
 endfunction()
 
 # tests/unit mirrors the source tree, and tests/system drives real processes. tests/fuzz is built only with LOYAL_FUZZ.
-foreach(folder unit/base unit/config unit/crypto unit/consensus unit/kvstore unit/wire unit/client unit/gateway unit/replica unit/watch unit/faults unit/cli unit/sim unit/lab system operations floods compare durability mutations)
+foreach(folder unit/base unit/config unit/crypto unit/consensus unit/kvstore unit/wire unit/client unit/gateway unit/replica unit/watch unit/faults unit/health unit/cli unit/sim unit/lab system operations floods compare durability mutations)
     if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/CMakeLists.txt)
         add_subdirectory(${folder})
     endif()

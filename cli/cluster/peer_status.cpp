@@ -33,9 +33,9 @@ std::string round_trip_cell(const Json& ms) {
     return ms.is_number() ? fmt::format("{:.{}f}", ms.get<double>(), ms.get<double>() < 10 ? 1 : 0) : "-";
 }
 
-// Formats the round trips to the replicas in the rows from `first` on, as far as they fit.
-std::string round_trip_table(const Json& round_trips, const Json& rows, std::size_t first) {
-    const std::size_t end = std::min(rows.size(), first + round_trip_columns_max);
+// Formats the round trips to up to `count` replicas, in the rows from `first` on.
+std::string round_trip_table(const Json& round_trips, const Json& rows, std::size_t first, std::size_t count) {
+    const std::size_t end = std::min(rows.size(), first + count);
     std::string text = "ROUND TRIP (ms)";
     for (std::size_t i = first; i < end; ++i) {
         text += fmt::format(" {:>7}", "to " + id_key_of(rows[i]));
@@ -77,12 +77,14 @@ Json flagged_members(const Json& rows, const char* flag, std::size_t needed) {
     return ids;
 }
 
-std::string peer_lines(const Json& document) {
+std::string peer_lines(const Json& document, std::size_t columns) {
+    // Each peer takes 8 columns, and the label of a row as many as two peers.
+    const std::size_t count = std::clamp<std::size_t>(columns / 8, 3, round_trip_columns_max + 2) - 2;
     const Json& rows = document["replicas"];
     const Json& round_trips = document["round_trips_ms"];
     std::string text;
-    for (std::size_t first = 0; !round_trips.empty() && first < rows.size(); first += round_trip_columns_max) {
-        text += round_trip_table(round_trips, rows, first);
+    for (std::size_t first = 0; !round_trips.empty() && first < rows.size(); first += count) {
+        text += round_trip_table(round_trips, rows, first, count);
     }
     for (const Json& row : rows) {
         const auto is_in = [&](const char* list) {

@@ -14,6 +14,6 @@ namespace loyal::cli {
 // Returns the IDs of the replicas for which at least `needed` others set the flag `detector.peers.ID.<flag>`.
 [[nodiscard]] Json flagged_members(const Json& rows, const char* flag, std::size_t needed);
 // Formats the fields `round_trips_ms`, `on_trial` and `passed_over` of a status document. Empty if they are empty.
-[[nodiscard]] std::string peer_lines(const Json& document);
+[[nodiscard]] std::string peer_lines(const Json& document, std::size_t columns);
 
 }  // namespace loyal::cli

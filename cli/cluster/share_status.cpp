@@ -14,15 +14,17 @@
 #include <nlohmann/json.hpp>
 
 #include "base/untrusted_json.h"
-#include "cli/cluster/cluster_health.h"
 #include "cli/data/transfer_progress.h"
 #include "consensus/principal.h"
 #include "crypto/identity.h"
+#include "health/reports.h"
 #include "kvstore/operation/answers.h"
 #include "kvstore/operation/quota_level.h"
 
 namespace loyal::cli {
 namespace {
+
+using health::list_in;
 
 constexpr std::size_t throttle_claims_max = 16;  // A correct replica lists no more.
 constexpr std::size_t throttle_claims_shown_max = 3, quota_lines_max = 8;

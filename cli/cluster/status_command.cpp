@@ -29,8 +29,7 @@ Answer<Exit> show_status(const Globals& globals) {
     if (globals.format == OutputFormat::json) {
         print_json(document);
     } else {
-        print(status_table(document));
-        print(document["verdict"].get<std::string>() + "\n");
+        print(status_text(document, output_is_terminal() ? error_terminal_columns() : SIZE_MAX));
     }
     return healthy ? Exit::done : Exit::negative;
 }
@@ -38,11 +37,11 @@ Answer<Exit> show_status(const Globals& globals) {
 }  // namespace
 
 void add_status_command(CLI::App& app, CommandContext& context) {
-    CLI::App* command =
-        add_command(app, "status",
-                    "Show the status of each replica and whether the cluster can commit writes; exits "
-                    "with 1 if it cannot. Waits up to --timeout (default: 2s plus the round trips) for responses",
-                    "loyal status\n  loyal status -w json");
+    CLI::App* command = add_command(app, "status",
+                                    "Show the status of each replica and whether the cluster can commit writes; exits "
+                                    "with 1 if it cannot, if that is unknown, or if results may be wrong. "
+                                    "Waits up to --timeout (default: 2s plus the round trips) for responses",
+                                    "loyal status\n  loyal status -w json");
     when_chosen(command, context, [&context] { return show_status(context.globals); });
 }
 

@@ -3,59 +3,31 @@
 #include <algorithm>
 #include <cmath>
 #include <optional>
+#include <sstream>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
 #include "base/untrusted_json.h"
-#include "cli/cluster/cluster_health.h"
 #include "cli/cluster/convictions.h"
 #include "cli/cluster/peer_status.h"
 #include "cli/cluster/share_status.h"
 #include "cli/cluster/upgrade_status.h"
 #include "cli/terminal/output.h"
+#include "cli/terminal/terminal_text.h"
+#include "crypto/identity.h"
+#include "health/verdict.h"
 
 namespace loyal::cli {
 
 namespace {
 
-constexpr const char* fields[] = {"id",    "reachable", "role",  "view",     "executed", "stable_checkpoint", "lag",
-                                  "clock", "suspicion", "fault", "uptime_s", "db_bytes", "state_digest",      "alarms"};
+using health::list_in;
 
 // Maximum lengths of the FAULT and VER cells in the table.
 constexpr std::size_t fault_bytes_max = 14, version_bytes_max = 12;
 // Limits on the alarms printed per replica, so that one replica cannot flood the terminal.
 constexpr std::size_t alarms_shown_max = 8, alarm_bytes_max = 300;
-
-// Builds a replica's row: the known fields in a fixed order, then any other fields it sent. A response that is not a
-// JSON object counts as no response.
-Json row_of(const client::ReplicaStatus& answer) {
-    const Json said = answer.reachable ? parse_untrusted_json(answer.json) : Json::object();
-    const bool usable = said.is_object();
-    Json row = Json::object();
-    for (const char* field : fields) {
-        row[field] = usable && said.contains(field) ? said[field] : Json();
-    }
-    row["id"] = answer.replica.value;
-    row["reachable"] = answer.reachable && usable;
-    if (row["alarms"].is_null()) {
-        row["alarms"] = Json::array();
-    }
-    if (!usable) {
-        row["why"] = "its status response is not a JSON object";
-    } else if (!answer.reachable) {
-        row["why"] = answer.why;
-    }
-    if (usable) {
-        for (const auto& [name, value] : said.items()) {
-            if (!row.contains(name)) {
-                row[name] = value;
-            }
-        }
-    }
-    complete_version(row);
-    return row;
-}
 
 std::string cell(const Json& value) {
     if (value.is_null()) {
@@ -212,43 +184,76 @@ std::string members_lines(const Json& document) {
     return text;
 }
 
+// Leaves out the least important columns until the table fits.
+std::string fitted_table(std::vector<std::vector<std::string>> rows, std::size_t columns) {
+    for (const char* heading : {"SUSPICION", "STABLE", "ALARMS", "DB", "VER", "UPTIME", "CLOCK"}) {
+        std::istringstream lines(table(rows));
+        std::size_t width = 0;
+        for (std::string line; std::getline(lines, line);) {
+            width = std::max(width, columns_of(line));
+        }
+        if (width <= columns) {
+            break;
+        }
+        const auto index = std::find(rows.front().begin(), rows.front().end(), heading) - rows.front().begin();
+        for (std::vector<std::string>& row : rows) {
+            row.erase(row.begin() + index);
+        }
+    }
+    return table(rows);
+}
+
+// Breaks long lines at spaces, and indents their continuations.
+std::string folded_lines(const std::string& text, std::size_t columns) {
+    constexpr std::size_t indent = 2;
+    std::string folded;
+    std::istringstream lines(text);
+    for (std::string line; std::getline(lines, line); folded += line + "\n") {
+        while (columns_of(line) > columns) {
+            const std::size_t space = line.rfind(' ', columns);
+            if (space == std::string::npos || space <= indent) {
+                break;
+            }
+            folded.append(line, 0, space).append("\n");
+            line.replace(0, space + 1, indent, ' ');
+        }
+    }
+    return folded;
+}
+
 }  // namespace
 
 Json status_document(const config::Cluster& cluster, const std::vector<client::ReplicaStatus>& answers) {
     const consensus::Quorum quorum = consensus::Quorum::of(cluster.fault_model, cluster.replicas.size());
     Json rows = Json::array();
     for (const client::ReplicaStatus& answer : answers) {
-        Json& row = rows.emplace_back(row_of(answer));
+        Json& row = rows.emplace_back(health::row_of(answer.replica.value, answer.reachable, answer.json, answer.why));
+        complete_version(row);
         row.erase("name");  // names come from the cluster file, never from the replica
         if (const auto* entry = cluster.replica(answer.replica.value); entry != nullptr && !entry->name.empty()) {
             row["name"] = entry->name;
         }
     }
-    const ClusterHealth health = cluster_health(quorum, rows, convicted_members(cluster, rows));
+    const health::ClusterHealth found = health::cluster_health(cluster.membership(), crypto::Ed25519Verifier(), rows);
     for (Json& row : rows) {
         row.erase("conviction_proofs");
+        row.erase("commit_certificates");
+        row["takes_part"] = found.taking_part.contains(health::id_of(row));
     }
-    return Json{{"healthy", health.writes_commit},
-                {"epoch", cluster.membership().epoch().value},
-                {"change", change_told(rows, quorum.w)},
-                {"quorum", quorum.q},
-                {"fault_model", config::name_of(cluster.fault_model)},
-                {"n", quorum.n},
-                {"f", quorum.f},
-                {"taking_part", health.taking_part},
-                {"tolerates", health.tolerates},
-                {"convicted", health.convicted},
-                {"verdict", verdict(health, quorum, cluster.fault_model)},
-                {"upgrade", upgrade_of(rows)},
-                {"round_trips_ms", round_trips_of(rows)},
-                {"on_trial", flagged_members(rows, "on_trial", quorum.w)},
-                {"passed_over", flagged_members(rows, "passed_over", quorum.w)},
-                {"throttled", agreed_throttled(rows, quorum.w)},
-                {"quotas", agreed_quotas(rows, quorum.w)},
-                {"replicas", rows}};
+    Json document = health::health_fields(found);
+    document.update(Json{{"epoch", cluster.membership().epoch().value},
+                         {"change", change_told(rows, quorum.w)},
+                         {"upgrade", upgrade_of(rows)},
+                         {"round_trips_ms", round_trips_of(rows)},
+                         {"on_trial", flagged_members(rows, "on_trial", quorum.w)},
+                         {"passed_over", flagged_members(rows, "passed_over", quorum.w)},
+                         {"throttled", agreed_throttled(rows, quorum.w)},
+                         {"quotas", agreed_quotas(rows, quorum.w)},
+                         {"replicas", rows}});
+    return document;
 }
 
-std::string status_table(const Json& document) {
+std::string status_table(const Json& document, std::size_t columns) {
     std::vector<std::vector<std::string>> rows = {{"ID", "ROLE", "VIEW", "EXECUTED", "STABLE", "LAG", "CLOCK",
                                                    "SUSPICION", "FAULT", "UPTIME", "DB", "ALARMS", "VER"}};
     std::string below = members_lines(document);                     // also collects details too long for a table row
@@ -257,7 +262,8 @@ std::string status_table(const Json& document) {
         const std::string name = "replica " + cell(row["id"]) + ": ";
         if (row["reachable"] != true) {
             rows.push_back({cell(row["id"]), "unreachable", "-", "-", "-", "-", "-", "-", "-", "-", "-", "-", "-"});
-            below += name + cell(row["why"]) + "\n";
+            below += name + cell(row["why"]) +
+                     (row["takes_part"] == true ? "; its peers report that it takes part\n" : "\n");
             continue;
         }
         const std::string fault = cell(row["fault"]);
@@ -284,8 +290,14 @@ std::string status_table(const Json& document) {
                         size_cell(row["db_bytes"]), alarms == 0 ? "-" : std::to_string(alarms),
                         shortened(cell(row["version"]), version_bytes_max)});
     }
-    return table(rows) + peer_lines(document) + below + share_lines(document) + upgrade_lines(document) +
-           conviction_lines(document);
+    return fitted_table(std::move(rows), columns) +
+           folded_lines(peer_lines(document, columns) + below + share_lines(document) + upgrade_lines(document) +
+                            conviction_lines(document),
+                        columns);
+}
+
+std::string status_text(const Json& document, std::size_t columns) {
+    return status_table(document, columns) + folded_lines(document["verdict"].get<std::string>(), columns);
 }
 
 }  // namespace loyal::cli

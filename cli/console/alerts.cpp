@@ -8,12 +8,14 @@
 #include <nlohmann/json.hpp>
 
 #include "base/untrusted_json.h"
-#include "cli/cluster/cluster_health.h"
 #include "cli/cluster/share_status.h"
 #include "cli/console/untrusted.h"
+#include "health/reports.h"
 
 namespace loyal::cli {
 namespace {
+
+using health::list_in;
 
 enum class Severity : std::uint8_t { critical, warning, notice };
 
@@ -34,6 +36,7 @@ struct ReasonKind {
     const char* remedy;
 };
 constexpr const char* other_remedies = "console.md#alerts-without-a-runbook";
+constexpr const char* verdict_remedies = "monitoring.md#check-the-clusters-health";
 constexpr ReasonKind unknown_reason = {"", "Other problem", other_remedies};
 constexpr ReasonKind reason_kinds[] = {
     {"links", "Not connected to a quorum", "runbooks/no-quorum.md"},
@@ -56,6 +59,7 @@ constexpr ReasonKind reason_kinds[] = {
     {"log_damage", "Log is corrupt", "runbooks/disk-damaged.md"},
     {"log", "Log cannot be read", "runbooks/disk-damaged.md"},
     {"evidence", "Stored evidence cannot be read", "runbooks/disk-damaged.md"},
+    {"bans", "A peer is banned for invalid messages", other_remedies},
     {"clone", "Two processes use one replica's key", "runbooks/clone.md"},
     {"settings", "Settings differ between replicas", "runbooks/settings-differ.md"},
     {"timers", "Timers differ between replicas", "runbooks/settings-differ.md"},
@@ -94,16 +98,16 @@ Alert outage_alert(const Json& status, const consensus::Quorum& quorum) {
                 .text = fmt::format("Replicas that participate in consensus: {} of {}. A write needs {}.",
                                     status["taking_part"].dump(), quorum.n, quorum.q),
                 .remedy = "runbooks/no-quorum.md"};
-    const Json& rows = status["replicas"];
-    const auto reachable =
-        std::count_if(rows.begin(), rows.end(), [](const Json& row) { return row["reachable"] == true; });
-    if (static_cast<std::size_t>(reachable) < quorum.q) {
-        alert.text = "Too few replicas respond. If they are running, check this machine's connection to them.";
-    } else if (status["taking_part"] >= quorum.q && replicas_reporting(status, "clocks") > quorum.n - quorum.q) {
+    if (status["writes"] == "unknown") {
+        alert.title = "Unknown whether writes commit";
+        alert.text =
+            "Too few replicas report a working quorum. If the unreachable ones are running, check this machine's "
+            "connection to them.";
+    } else if (status["writes"] == "clocks_split") {
         alert.title = "Writes may not commit";
         alert.text = "Too few of the replicas' clocks agree.";
         alert.remedy = "runbooks/clock.md";
-    } else if (status["taking_part"] >= quorum.q) {
+    } else if (status["writes"] == "refused") {
         alert.text = "Too many replicas refuse writes because they are out of disk space.";
         alert.remedy = "runbooks/disk-full.md";
     } else if (replicas_reporting(status, "stalled") >= quorum.q &&
@@ -112,6 +116,26 @@ Alert outage_alert(const Json& status, const consensus::Quorum& quorum) {
         alert.remedy = "runbooks/no-commit.md";
     }
     return alert;
+}
+
+void add_model_alerts(const Json& status, std::vector<Alert>& alerts) {
+    if (const Json& disagreement = status["disagreement"]; disagreement.is_object()) {
+        const bool forked = status["condition"] == "forked";
+        const char* fork_basis = disagreement["fork_proof"] == "certificates" ? "verified" : "agreed";
+        alerts.push_back({.severity = forked ? Severity::critical : Severity::warning,
+                          .basis = forked ? fork_basis : "claim",
+                          .title = forked ? "The cluster has forked" : "Replicas report different states",
+                          .text = disagreement["text"].get<std::string>() + ".",
+                          .remedy = verdict_remedies});
+    }
+    // An outage has its own alert.
+    if (const Json& excess = status["too_many_faults"]; excess.is_string() && status["condition"] != "unavailable") {
+        alerts.push_back({.severity = Severity::critical,
+                          .basis = "observed",
+                          .title = "More faults than the cluster tolerates",
+                          .text = excess.get<std::string>() + ".",
+                          .remedy = verdict_remedies});
+    }
 }
 
 void add_conviction_alerts(const Json& status, const consensus::Quorum& quorum, std::vector<Alert>& alerts) {
@@ -123,15 +147,14 @@ void add_conviction_alerts(const Json& status, const consensus::Quorum& quorum, 
             const Json& accused = list_in(row, "convicted");
             return std::find(accused.begin(), accused.end(), id) != accused.end();
         });
-        alerts.push_back({.severity = Severity::critical,
-                          .basis = static_cast<std::size_t>(accusers) >= quorum.w ? "agreed" : "verified",
-                          .title = fmt::format("Replica {} is convicted of misbehavior", id.dump()),
-                          .text = convicted.size() > quorum.f
-                                      ? "More replicas are faulty than the cluster tolerates, so results may be wrong."
-                                      : "It signed messages that no correct replica would sign. It counts as a fault "
-                                        "until you replace it.",
-                          .remedy = "runbooks/liar.md",
-                          .tab = "evidence"});
+        alerts.push_back(
+            {.severity = Severity::critical,
+             .basis = static_cast<std::size_t>(accusers) >= quorum.w ? "agreed" : "verified",
+             .title = fmt::format("Replica {} is convicted of misbehavior", id.dump()),
+             .text =
+                 "It signed messages that no correct replica would sign. It counts as a fault until you replace it.",
+             .remedy = "runbooks/liar.md",
+             .tab = "evidence"});
     }
     // The accused replica is not named, because the accuser may be the faulty one.
     const auto is_proven = [&](const Json& id) {
@@ -153,7 +176,14 @@ void add_absence_alerts(const Json& status, const AlertContext& context, const C
                         std::vector<Alert>& alerts) {
     for (const Json& row : status["replicas"]) {
         const auto id = row["id"].get<std::uint16_t>();
-        if (row["reachable"] != true) {
+        if (row["reachable"] != true && row["takes_part"] == true) {
+            alerts.push_back(
+                {.basis = "observed",
+                 .title = fmt::format("The console cannot reach replica {}", id),
+                 .text = "Its peers report that it takes part, so check this machine's connection to it: " +
+                         display_text(row["why"].get<std::string>()),
+                 .remedy = verdict_remedies});
+        } else if (row["reachable"] != true) {
             alerts.push_back({.basis = "observed",
                               .title = fmt::format("Replica {} is unreachable", id),
                               .text = display_text(row["why"].get<std::string>()),
@@ -161,7 +191,7 @@ void add_absence_alerts(const Json& status, const AlertContext& context, const C
                               .command = context.local.contains(id)
                                              ? commands.without_key(fmt::format("cluster up --only {}", id))
                                              : ""});
-        } else if (status["healthy"] == true && !takes_part(row, status["replicas"], context.quorum)) {
+        } else if (status["writes"] == "commit" && row["takes_part"] != true) {
             alerts.push_back({.basis = "observed",
                               .title = fmt::format("Replica {} does not participate in consensus", id),
                               .text = "It responds to the console, but is not part of the working quorum.",
@@ -271,7 +301,8 @@ Json alerts_of(const Json& status, const AlertContext& context, const CommandLin
                           .text = "The console cannot see the cluster. Restart it with another key.",
                           .remedy = "console.md#permissions"});
     } else {
-        if (status["healthy"] != true) {
+        add_model_alerts(status, alerts);
+        if (status["writes"] != "commit") {
             alerts.push_back(outage_alert(status, context.quorum));
         }
         add_conviction_alerts(status, context.quorum, alerts);

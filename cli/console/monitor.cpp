@@ -84,7 +84,7 @@ bool ClusterMonitor::poll() {
              {"write_ms", primary.is_null() ? Json()
                                             : optional_json(write_latency_ms(primary.get<std::uint16_t>(),
                                                                              previous_->responses, round.responses))},
-             {"read_ms", overview["healthy"] == true ? optional_json(measure_read_ms()) : Json()}});
+             {"read_ms", overview["writes"] == "commit" ? optional_json(measure_read_ms()) : Json()}});
         if (samples_.size() > samples_max) {
             samples_.pop_front();
         }

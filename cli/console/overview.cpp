@@ -7,13 +7,15 @@
 #include <nlohmann/json.hpp>
 
 #include "base/untrusted_json.h"
-#include "cli/cluster/cluster_health.h"
 #include "cli/cluster/share_status.h"
 #include "cli/console/untrusted.h"
 #include "cli/terminal/replica_numbers.h"
+#include "health/reports.h"
 
 namespace loyal::cli {
 namespace {
+
+using health::list_in;
 
 constexpr std::size_t word_bytes_max = 24, fault_text_bytes_max = 80;
 constexpr double duration_max = 1e13;
@@ -70,6 +72,7 @@ Json replica_json(const config::ReplicaEntry& entry, const Json& row, std::optio
             {"name", display_text(entry.name)},
             {"address", display_text(peer_address_of(entry))},
             {"reachable", row["reachable"]},
+            {"takes_part", row["takes_part"]},
             {"role", text_or_null(row["role"], word_bytes_max)},
             {"lag", lag_of(row, height)},
             {"clock_offset_ms", number_or_null(json_field(clock, "offset_ms"), duration_max)},
@@ -90,8 +93,8 @@ Json overview_of(const config::Cluster& cluster, const Json& status) {
     const std::optional<consensus::View> view = agreed_view(status, quorum.w);
     const std::optional<std::uint64_t> height = agreed_height(status, quorum.w);
     Json overview = Json::object();
-    for (const char* field : {"healthy", "epoch", "n", "f", "quorum", "fault_model", "taking_part", "tolerates",
-                              "convicted", "round_trips_ms"}) {
+    for (const char* field : {"healthy", "condition", "writes", "epoch", "n", "f", "quorum", "fault_model",
+                              "taking_part", "tolerates", "convicted", "round_trips_ms"}) {
         overview[field] = status[field];
     }
     overview["primary"] = view && status["taking_part"] >= quorum.q
@@ -103,7 +106,6 @@ Json overview_of(const config::Cluster& cluster, const Json& status) {
     for (const Json& row : status["replicas"]) {
         if (const config::ReplicaEntry* entry = cluster.replica(row["id"].get<std::uint16_t>())) {
             replicas.push_back(replica_json(*entry, row, height));
-            replicas.back()["takes_part"] = takes_part(row, status["replicas"], quorum);
         }
     }
     overview["replicas"] = std::move(replicas);

@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 
 #include "cli/command.h"
+#include "cli/experiment/fault_warning.h"
 #include "cli/experiment/operator.h"
 #include "faults/control.h"
 
@@ -35,6 +36,8 @@ Answer<Exit> tell(const Globals& globals, const char* device, const std::string&
     for (const std::uint16_t id : ids) {
         orders.push_back({id, line});
     }
+    const bool pauses = std::string_view(device) == "pause";
+    const std::string pause_warning = pauses ? fault_warning(admin, ids) : "";
     const std::vector<Told> told = TRY(admin.give(orders));
     Json list = Json::array();
     std::string text;
@@ -46,6 +49,9 @@ Answer<Exit> tell(const Globals& globals, const char* device, const std::string&
         print_json(Json{{"replicas", list}});
     } else {
         print(text);
+    }
+    if (!line.ends_with(" mend")) {
+        print_error(pauses ? pause_warning : fault_warning(admin));
     }
     return Exit::done;
 }

@@ -12,6 +12,7 @@
 #include "cli/cluster/status_report.h"
 #include "cli/command.h"
 #include "cli/experiment/fault_report.h"
+#include "cli/experiment/fault_warning.h"
 #include "cli/experiment/message_fields.h"
 #include "cli/experiment/operator.h"
 #include "faults/control.h"
@@ -87,21 +88,6 @@ bool is_faulty(const std::string& fault) {
     return first.starts_with("byzantine") || first.starts_with("crash");
 }
 
-// Warns if more than f replicas are faulty. Experiments may do this on purpose, but it should not happen by accident.
-void warn_of_too_many(Operator& told) {
-    const std::size_t f = told.cluster().membership().quorum().f;
-    std::vector<std::uint16_t> faulty;
-    for (const auto& [id, fault] : told.faults_in_force()) {
-        if (is_faulty(fault)) {
-            faulty.push_back(id);
-        }
-    }
-    if (faulty.size() > f) {
-        print_error(fmt::format("warning: {} of {} replicas are now faulty ({}), but this cluster tolerates only {}\n",
-                                faulty.size(), told.replicas().size(), list_of(faulty), f));
-    }
-}
-
 // The behaviours that change nothing while the replica is a backup replica.
 constexpr std::array<std::string_view, 7> primary_only_behaviours{
     "equivocate", "slow-primary", "reorder", "bad-checkpoint", "hoard-lock", "announce-blocks", "vote-ahead"};
@@ -171,7 +157,7 @@ Answer<Exit> set_fault(const Globals& globals, const FaultOptions& options) {
         note_inactive_behaviours(admin, *lies, options, ids);
     }
     if (!ends_faults) {
-        warn_of_too_many(admin);
+        print_error(fault_warning(admin));
     } else if (options.replicas == "primary") {
         note_remaining_faults(admin);
     }

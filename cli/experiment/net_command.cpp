@@ -9,6 +9,7 @@
 
 #include "base/nesting.h"
 #include "cli/command.h"
+#include "cli/experiment/fault_warning.h"
 #include "cli/experiment/net_words.h"
 #include "faults/notation.h"
 
@@ -96,6 +97,9 @@ Answer<Exit> change_links(const Globals& globals, const Links& links_of, const C
     }
     TRY(control.give(orders_for(after)));
     print_faults(globals, after);
+    if (!trial.none()) {
+        print_error(fault_warning(control));
+    }
     return Exit::done;
 }
 

@@ -172,11 +172,14 @@ Answer<std::vector<std::uint16_t>> Operator::ids_of(const std::string& text) con
                   "Run `loyal status` to see which replicas are up, or give a replica ID.");
 }
 
+std::vector<client::ReplicaStatus> Operator::poll_status() const {
+    return connection_.client->poll_status_sync(std::min<std::uint64_t>(status_look_ms, timeout_ms_));
+}
+
 // A Byzantine or deposed replica may claim the role, so the primary is derived from the view that f+1 replicas report.
 std::optional<std::uint16_t> Operator::primary() const {
     std::map<std::uint64_t, std::size_t, std::greater<>> reports;
-    for (const client::ReplicaStatus& status :
-         connection_.client->poll_status_sync(std::min<std::uint64_t>(status_look_ms, timeout_ms_))) {
+    for (const client::ReplicaStatus& status : poll_status()) {
         if (const auto view = working_view(status)) {
             ++reports[*view];
         }
@@ -207,8 +210,7 @@ void Operator::look_who_answers(const std::vector<Order>& orders, Reach reach) {
     for (;;) {
         unreachable_.clear();
         responding_.clear();
-        for (const client::ReplicaStatus& status :
-             connection_.client->poll_status_sync(std::min<std::uint64_t>(status_look_ms, timeout_ms_))) {
+        for (const client::ReplicaStatus& status : poll_status()) {
             const bool meant = std::find(targets.begin(), targets.end(), status.replica.value) != targets.end();
             if (status.reachable) {
                 responding_.push_back(status.replica.value);
@@ -264,8 +266,7 @@ Answer<std::vector<Told>> Operator::give(const std::vector<Order>& orders, Reach
 
 std::map<std::uint16_t, std::string> Operator::faults_in_force() {
     std::map<std::uint16_t, std::string> faults;
-    for (const client::ReplicaStatus& status :
-         connection_.client->poll_status_sync(std::min<std::uint64_t>(status_look_ms, timeout_ms_))) {
+    for (const client::ReplicaStatus& status : poll_status()) {
         const auto said = parse_untrusted_json<nlohmann::json>(status.json);
         if (status.reachable && said.is_object() && said.contains("fault") && said["fault"].is_string()) {
             faults[status.replica.value] = said["fault"].get<std::string>();

@@ -61,6 +61,7 @@ class Operator {
     // Returns the replicas that were skipped as unreachable when admin commands were last sent in best-effort mode
     // (Reach::whoever). The result maps each replica ID to the reason.
     [[nodiscard]] const std::map<std::uint16_t, std::string>& unreachable() const { return unreachable_; }
+    [[nodiscard]] std::vector<client::ReplicaStatus> poll_status() const;
     // Returns the injected faults that each replica reports as active, by replica ID. Unreachable replicas are omitted.
     [[nodiscard]] std::map<std::uint16_t, std::string> faults_in_force();
 

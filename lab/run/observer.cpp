@@ -6,9 +6,12 @@
 #include <utility>
 
 #include <fmt/format.h>
+#include <nlohmann/json.hpp>
 
 #include "base/bytes.h"
 #include "consensus/evidence.h"
+#include "crypto/identity.h"
+#include "health/verdict.h"
 #include "lab/judge/price.h"
 #include "lab/run/answers.h"
 
@@ -18,7 +21,7 @@ namespace {
 
 constexpr double sample_every_s = 0.1;
 constexpr std::uint64_t status_timeout_ms = 250;
-constexpr double evidence_every_s = 0.5;
+constexpr double evidence_every_s = 0.5, verdict_every_s = 0.5;
 constexpr double lately_s = 1.0;
 constexpr std::size_t differences_max = 10'000, recent_max = 4'096, samples_max = 200'000, events_max = 5'000;
 constexpr double arrives_within_s = 0.3;  // so long after a time that is followed, receipts are looked for
@@ -46,7 +49,8 @@ struct Observer::Shared {
     const consensus::Membership membership;
     mutable std::mutex mutex;
     bool asking = false;
-    double next_sample_s = 0, next_evidence_s = 0;
+    double next_sample_s = 0, next_evidence_s = 0, next_verdict_s = 0;
+    health::Condition condition = health::Condition::healthy;
     std::vector<Sample> samples;
     std::map<std::uint16_t, Sample> latest;
     std::map<std::uint16_t, Costs> costs;                                   // since the replica's start
@@ -133,6 +137,22 @@ struct Observer::Shared {
         }
     }
 
+    // Adds the verdict of `loyal status` to the timeline whenever the cluster's condition changes.
+    void take_verdict(const std::vector<client::ReplicaStatus>& all, double at_s) {
+        if (at_s < next_verdict_s) {
+            return;
+        }
+        next_verdict_s = at_s + verdict_every_s;
+        health::Json rows = health::Json::array();
+        for (const client::ReplicaStatus& status : all) {
+            rows.push_back(health::row_of(status.replica.value, status.reachable, status.json, status.why));
+        }
+        const health::ClusterHealth found = health::cluster_health(membership, crypto::Ed25519Verifier(), rows);
+        if (std::exchange(condition, found.condition) != found.condition) {
+            add_event({at_s, Event::Kind::note, std::nullopt, "status: " + health::verdict(found)});
+        }
+    }
+
     void take_evidence(std::uint16_t by, double at_s, const std::string& json) {
         for (const HeldProof& proof : proofs_of_answer(json)) {
             if (evidence.size() >= watched_evidence_max || evidence.contains({by, proof.id})) {
@@ -169,6 +189,7 @@ void Observer::look() {
             for (const client::ReplicaStatus& status : all) {
                 shared->take_status(status, at_s, replicas);
             }
+            shared->take_verdict(all, at_s);
             shared->asking = false;
         },
         status_timeout_ms);

@@ -111,6 +111,7 @@ void Node::apply(consensus::Effects& effects) {
 
 void Node::on(consensus::Persist& effect) {
     peers_.persisting(effect);
+    commit_samples_.persisting(effect);
     port_.persist(std::move(effect));
 }
 
@@ -204,8 +205,12 @@ void Node::peer_message(consensus::ReplicaIndex from, crypto::Verified<consensus
         }
         if (const auto* beat = std::get_if<consensus::Heartbeat>(&*message)) {
             reconfiguration_.heard(from, *beat);
+            commit_samples_.peer_reached(from, beat->committed);
         } else if (const auto* vote = std::get_if<consensus::Vote>(&*message)) {
             peers_.quorum_first().voted(from, vote->prep);
+            if (vote->has_commit()) {
+                commit_samples_.peer_reached(from, vote->com.height);
+            }
         }
     }
     if (on_clock_message(from, *message) || on_state_message(from, *message)) {

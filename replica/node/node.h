@@ -20,6 +20,7 @@
 #include "kvstore/state/state_machine.h"
 #include "replica/node/client_requests.h"
 #include "replica/node/clock_sync.h"
+#include "replica/node/commit_samples.h"
 #include "replica/node/epoch_entry.h"
 #include "replica/node/node_port.h"
 #include "replica/node/node_state.h"
@@ -182,6 +183,7 @@ class Node {
     [[nodiscard]] consensus::Height executed_height() const { return state_.executed_height; }
     // Returns the status that the peers report about themselves, and whether this replica is part of a working quorum.
     [[nodiscard]] PeersView peers_view() const { return reports_.view(monotonic_ms_); }
+    [[nodiscard]] const CommitSamples& commit_samples() const { return commit_samples_; }
     // Returns the current offsets of the peers' clocks from the local clock, which it reads with NodePort::wall_us().
     [[nodiscard]] ClockView clock_view() const { return clocks_.view(port_.wall_us()); }
     // Returns true if a quorum of system clocks agrees with this machine's.
@@ -247,6 +249,7 @@ class Node {
     ClientRequests clients_;
     ClockSync clocks_;
     PeerReports reports_;
+    CommitSamples commit_samples_;
     Reconfiguration reconfiguration_;
     EpochEntryCheck entry_check_;
     std::uint64_t monotonic_ms_ = 0;  // Monotonic time, advanced by one tick interval on each tick().

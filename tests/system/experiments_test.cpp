@@ -395,7 +395,7 @@ TEST(ExperimentsBadInput, when_one_of_several_is_unreachable_it_is_named_and_not
     EXPECT_EQ(fault_of(cluster, 0), "none");
     const Ran too_many = cluster.loyal({"traitor", "0,1", "stale-reads"});
     EXPECT_EQ(too_many.exit, 0) << "an experiment";
-    EXPECT_THAT(too_many.error, HasSubstr("warning: 2 of 4 replicas are now faulty"));
+    EXPECT_THAT(too_many.error, HasSubstr("warning: 3 of 4 replicas are now faulty"));
 }
 
 }  // namespace

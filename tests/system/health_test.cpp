@@ -77,7 +77,7 @@ TEST(Health, a_primary_that_denies_its_part_makes_nobody_unhealthy) {
     EXPECT_EQ(cluster.loyal({"put", "k", "v"}).exit, 0);
     const Ran ran = cluster.loyal({"status"});
     EXPECT_EQ(ran.exit, 0) << ran.out;
-    EXPECT_THAT(ran.out, HasSubstr("\nhealthy: 4 replicas"));
+    EXPECT_THAT(ran.out, HasSubstr("4 of 4 replicas take part"));
     for (int id = 0; id < 4; ++id) {
         EXPECT_EQ(cluster.status_of(id)["healthy"], true) << cluster.status_of(id).dump(1);
     }

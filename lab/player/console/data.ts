@@ -67,6 +67,8 @@ export interface Replica {
 
 export interface Overview {
   healthy: boolean;
+  condition: 'forked' | 'unsafe' | 'unavailable' | 'unknown' | 'too_many_faults' | 'degraded' | 'healthy';
+  writes: 'commit' | 'no_quorum' | 'refused' | 'clocks_split' | 'unknown';
   epoch: number;
   n: number;
   f: number;

@@ -14,18 +14,29 @@ export interface Verdict {
   text: string;
 }
 
+const HEADLINES: Record<Overview['condition'], Omit<Verdict, 'text'>> = {
+  forked: { tone: 'critical', title: 'The cluster has forked' },
+  unsafe: { tone: 'critical', title: 'Results may be wrong' },
+  unavailable: { tone: 'critical', title: 'Writes cannot commit' },
+  unknown: { tone: 'critical', title: 'Unknown from here' },
+  too_many_faults: { tone: 'critical', title: 'Writes may stop' },
+  degraded: { tone: 'warning', title: 'Writes commit' },
+  healthy: { tone: 'good', title: 'Writes commit' },
+};
+
 export function verdictOf(state: State): Verdict {
   const { data, failure } = state.status;
   if (failure) return { tone: 'neutral', title: 'Status unknown', text: failure.message };
   if (!data) return { tone: 'neutral', title: 'Connecting', text: '' };
   if (data.key_unknown) return { tone: 'neutral', title: 'Status unknown', text: 'The console’s key is not accepted.' };
-  const { healthy, taking_part, n, f, quorum, tolerates, convicted, replicas } = data.overview;
+  const { condition, writes, taking_part, n, quorum, replicas } = data.overview;
   const reachable = replicas.filter((replica) => replica.reachable).length;
-  const [count, verb] = reachable < quorum ? [reachable, 'respond'] : [taking_part, 'participate'];
+  const [count, verb] =
+    reachable < quorum && writes !== 'commit' ? [reachable, 'respond'] : [taking_part, 'participate'];
   const text = `${count === n ? 'All' : `${count} of`} ${n} replicas ${verb}. A write needs ${quorum}.`;
-  if (convicted.length > f) return { tone: 'critical', title: 'Results may be wrong', text };
-  if (!healthy) return { tone: 'critical', title: 'Writes cannot commit', text };
-  return { tone: taking_part === n && tolerates === f ? 'good' : 'warning', title: 'Writes commit', text };
+  if (condition === 'unavailable' && writes === 'clocks_split')
+    return { tone: 'critical', title: 'Writes may not commit', text };
+  return { ...HEADLINES[condition], text };
 }
 
 const SYMBOLS: Record<Tone, string> = {
@@ -38,7 +49,7 @@ const SYMBOLS: Record<Tone, string> = {
 
 export function replicaState(overview: Overview, replica: Replica): HTMLElement {
   if (overview.convicted.includes(replica.id)) return pill('critical', icon('lie', 14), 'Convicted');
-  if (!replica.reachable) return pill('critical', icon('cut', 14), 'Unreachable');
+  if (!replica.reachable) return pill(replica.takes_part ? 'warning' : 'critical', icon('cut', 14), 'Unreachable');
   if (!replica.takes_part) return pill('warning', icon('alert', 14), 'Not voting');
   return replica.id === overview.primary ? pill('notice', icon('leader', 14), 'Primary') : pill('good', 'Backup');
 }
@@ -46,14 +57,18 @@ export function replicaState(overview: Overview, replica: Replica): HTMLElement 
 function summary(verdict: Verdict, overview: Overview | undefined): HTMLElement {
   const fact = (id: string, label: string, value: string, detail: string) =>
     h('div', { id, class: 'fact' }, h('dt', {}, label), h('dd', {}, value), h('dd', { class: 'soft' }, detail));
-  const facts = ({ tolerates, f, fault_model, primary, height, epoch, replicas, healthy }: Overview) => {
+  const facts = ({ tolerates, f, fault_model, primary, height, epoch, replicas, writes }: Overview) => {
+    const [missing, why] =
+      writes === 'no_quorum'
+        ? ['None', 'no working quorum']
+        : [writes === 'unknown' ? 'Unknown' : 'Changing', 'no agreed view'];
     const { name = '', address = '' } = replicas.find((replica) => replica.id === primary) ?? {};
     return h(
       'dl',
       { class: 'facts' },
       fact('tolerates', 'Further faults tolerated', number(tolerates), `of ${f}, ${fault_model} model`),
       primary === null
-        ? fact('primary', 'Primary', healthy ? 'Changing' : 'None', healthy ? 'no agreed view' : 'no working quorum')
+        ? fact('primary', 'Primary', missing, why)
         : fact('primary', 'Primary', `Replica ${primary}`, name || address),
       fact('height', 'Blocks executed', number(height), `epoch ${epoch}`),
     );

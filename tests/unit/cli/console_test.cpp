@@ -89,7 +89,7 @@ TEST_F(ConsoleStatus, a_replicas_text_is_only_quoted_and_is_escaped_and_bounded)
     alert.erase("quotes");
     EXPECT_THAT(alert.dump(), ::testing::Not(::testing::HasSubstr("wipe")));
 
-    EXPECT_EQ(alerts_for(status_document(cluster_, responses(lie, lie))).at(0)["basis"], "agreed");
+    EXPECT_EQ(alerts_for(status_document(cluster_, responses(lie, lie))).back()["basis"], "agreed");
 }
 
 TEST_F(ConsoleStatus, split_clocks_are_named_as_the_cause_of_an_outage) {

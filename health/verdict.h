@@ -1,0 +1,17 @@
+// Puts a cluster's health into words and into JSON. No text of a replica appears in the results.
+#pragma once
+
+#include <string>
+
+#include "health/cluster_health.h"
+
+namespace loyal::health {
+
+// Returns the last line of `loyal status`.
+[[nodiscard]] std::string verdict(const ClusterHealth& health);
+// Names the faulty replicas and the limit that they exceed. Returns an empty string if they exceed none.
+[[nodiscard]] std::string excess_text(const ClusterHealth& health);
+// Returns the fields of `loyal status -w json` that describe the cluster's health.
+[[nodiscard]] Json health_fields(const ClusterHealth& health);
+
+}  // namespace loyal::health

@@ -1,0 +1,207 @@
+#include "health/cluster_health.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+#include <nlohmann/json.hpp>
+
+#include "crypto/identity.h"
+#include "health/verdict.h"
+
+namespace loyal::health {
+namespace {
+
+using ::testing::HasSubstr;
+using ::testing::StartsWith;
+
+Json answers(std::size_t n) {
+    Json rows = Json::array();
+    for (std::size_t id = 0; id < n; ++id) {
+        rows.push_back({{"id", id}, {"reachable", true}, {"role", id == 0 ? "primary" : "backup"}});
+        rows[id]["reasons"] = Json::array();
+        rows[id]["works_with"] = Json::array();
+        for (std::size_t other = 0; other < n; ++other) {
+            rows[id]["works_with"].push_back(other);
+        }
+    }
+    return rows;
+}
+
+void hinder(Json& row, const char* what) {
+    row["reasons"].push_back({{"name", "x"}, {"hinders", what}});
+}
+
+void refuse_writes(Json& row) {
+    hinder(row, "writes");
+    row["takes_writes"] = false;
+}
+
+void take_down(Json& rows, std::uint16_t id) {
+    rows[id]["reachable"] = false;
+    for (Json& row : rows) {
+        row["silent_peers"].push_back(id);
+    }
+}
+
+Json convicting(Json rows, const ReplicaIds& ids) {
+    for (Json& row : rows) {
+        row["epoch"] = 0;
+        row["convicted"] = ids;
+    }
+    return rows;
+}
+
+ClusterHealth health_of(const Json& rows, consensus::FaultModel model = consensus::FaultModel::byzantine) {
+    consensus::Membership members;
+    members.fault_model = model;
+    members.replicas.resize(rows.size());
+    return cluster_health(members, crypto::Ed25519Verifier(), rows);
+}
+
+std::string verdict_of(const Json& rows) {
+    return verdict(health_of(rows));
+}
+
+TEST(ClusterHealth, a_convicted_replica_counts_as_a_fault_while_writes_commit) {
+    EXPECT_EQ(verdict_of(convicting(answers(4), {2})),
+              "writes commit, and no further fault is tolerated: 4 of 4 replicas take part, replica 2 is convicted, "
+              "byzantine fault model, quorum 3");
+    EXPECT_THAT(verdict_of(convicting(answers(4), {1, 2})), StartsWith("UNSAFE, results may be wrong"));
+    EXPECT_EQ(health_of(convicting(answers(6), {2})).tolerates, 0U);
+
+    Json rows = answers(7);
+    take_down(rows, 2);
+    EXPECT_EQ(health_of(convicting(rows, {2})).tolerates, 1U) << "convicted and down is one fault";
+    EXPECT_EQ(health_of(convicting(rows, {3})).tolerates, 0U);
+}
+
+TEST(ClusterHealth, different_digests_are_a_fork_only_with_enough_reporters_on_both_sides) {
+    Json rows = answers(4);
+    for (Json& row : rows) {
+        row.update(Json::parse(R"({"executed": 9, "state_digest": "a9", "recent_digests": {"8": "a8"}})"));
+    }
+    rows[3]["recent_digests"]["8"] = "b8";
+    EXPECT_EQ(health_of(rows).condition, Condition::healthy) << "its state has been repaired";
+    rows[3]["state_digest"] = "b9";
+    EXPECT_THAT(verdict_of(rows), StartsWith("writes commit, and no further fault is tolerated: reported states "
+                                             "disagree at height 8 (replicas 0, 1 and 2 against replica 3)"));
+    EXPECT_EQ(health_of(rows, consensus::FaultModel::crash).condition, Condition::forked);
+    rows[2]["state_digest"] = "b9";
+    EXPECT_THAT(verdict_of(rows), StartsWith("FORKED, results may be wrong: reported states disagree at height 9"));
+}
+
+TEST(ClusterHealth, an_injected_fault_counts_unless_the_replica_can_work_with_it) {
+    Json rows = answers(4);
+    for (const char* fault : {"byzantine new-behaviour", "crash-stop --after 5000ms", "disk slow=1ms full",
+                              "net to=0 cut; net to=1 drop=1", "clock offset=-5000ms", "disk slow=60000ms"}) {
+        rows[3]["fault"] = fault;
+        EXPECT_THAT(health_of(rows).faulty, ::testing::ElementsAre(::testing::Key(3))) << fault;
+    }
+    for (const char* fault : {"none", "net to=0,1,2 delay=50ms", "net to=0 cut", "disk slow=20ms", "clock offset=5ms",
+                              ";; net; disk =; clock offset=-9223372036854775808ms"}) {
+        rows[3]["fault"] = fault;
+        EXPECT_EQ(health_of(rows).condition, Condition::healthy) << fault;
+    }
+}
+
+TEST(ClusterHealth, a_replica_whose_clock_disagrees_counts_as_a_fault) {
+    for (const char* name : {"clock", "clocks", "clock_step"}) {
+        Json rows = answers(4);
+        rows[3]["reasons"].push_back({{"name", name}, {"hinders", "nothing"}});
+        const bool disagrees = std::string_view(name) != "clock_step";
+        EXPECT_EQ(health_of(rows).tolerates, disagrees ? 0U : 1U) << name;
+        EXPECT_THAT(verdict_of(rows), HasSubstr(disagrees ? "1 of them with a clock that disagrees" : "healthy"));
+    }
+}
+
+TEST(ClusterHealth, no_commit_is_promised_while_the_clocks_are_split) {
+    Json rows = answers(4);
+    const Json split = {{"name", "clocks"}, {"hinders", "nothing"}};
+    rows[0]["reasons"].push_back(split);
+    EXPECT_TRUE(health_of(rows).is_usable()) << "one replica may lie";
+    rows[1]["reasons"].push_back(split);
+    EXPECT_FALSE(health_of(rows).is_usable());
+    EXPECT_EQ(health_of(rows).tolerates, 0U);
+    EXPECT_THAT(verdict_of(rows), StartsWith("NOT HEALTHY, writes may not commit: 4 of 4"));
+}
+
+TEST(ClusterHealth, healthy_is_said_only_when_everybody_takes_part) {
+    Json rows = answers(4);
+    EXPECT_EQ(verdict_of(rows), "healthy: 4 replicas, byzantine fault model, tolerates 1 faulty, quorum 3");
+    take_down(rows, 2);
+    EXPECT_EQ(verdict_of(rows),
+              "writes commit, and no further fault is tolerated: 3 of 4 replicas take part, replica 2 is down or cut "
+              "off, byzantine fault model, "
+              "quorum 3");
+    rows[1]["role"] = "recovering";
+    EXPECT_EQ(verdict_of(rows),
+              "NOT HEALTHY, writes cannot commit: 2 of 4 replicas take part, replica 2 is down or cut off, replica 1 "
+              "is not voting (this cluster tolerates only 1), byzantine fault model, quorum 3");
+    EXPECT_FALSE(health_of(rows).is_usable());
+}
+
+TEST(ClusterHealth, who_gives_a_reason_that_hinders_does_not_count) {
+    for (const char* what : {"part", "all"}) {
+        Json rows = answers(4);
+        hinder(rows[3], what);
+        EXPECT_EQ(health_of(rows).taking_part.size(), 3U) << what;
+        EXPECT_EQ(health_of(rows).tolerates, 0U) << what;
+    }
+    Json rows = answers(4);
+    hinder(rows[3], "nothing");
+    EXPECT_EQ(health_of(rows).tolerates, 1U);
+}
+
+TEST(ClusterHealth, writes_need_a_quorum_that_takes_them) {
+    Json rows = answers(4);
+    refuse_writes(rows[0]);
+    EXPECT_TRUE(health_of(rows).is_usable());
+    EXPECT_EQ(health_of(rows).tolerates, 0U);
+    EXPECT_THAT(verdict_of(rows), StartsWith("writes commit, and no further fault is tolerated"));
+    refuse_writes(rows[1]);
+    for (Json& row : rows) {
+        hinder(row, "writes");  // all know that too many refuse
+    }
+    EXPECT_FALSE(health_of(rows).is_usable());
+    EXPECT_THAT(verdict_of(rows), HasSubstr("4 of 4 replicas take part, 2 of them refuse writes"));
+}
+
+TEST(ClusterHealth, nobody_takes_part_by_its_own_word_alone) {
+    Json rows = answers(4);
+    for (const std::size_t honest : {0U, 1U, 2U}) {
+        rows[honest]["works_with"] = {0, 1, 2};
+    }
+    EXPECT_EQ(health_of(rows).taking_part.size(), 3U) << "replica 3 says that it does";
+}
+
+TEST(ClusterHealth, replicas_of_release_2c1d6a4_count_by_their_role) {
+    Json rows = answers(4);
+    for (Json& row : rows) {
+        row.erase("reasons");
+        row.erase("works_with");
+    }
+    EXPECT_EQ(health_of(rows).taking_part.size(), 4U);
+    rows[0]["works_with"] = {0, 1, 2, 3};
+    EXPECT_EQ(health_of(rows).taking_part.size(), 4U) << "one has been upgraded";
+}
+
+TEST(ClusterHealth, nonsense_is_no_part) {
+    Json rows = answers(4);
+    rows[0]["reasons"] = "all";
+    rows[1]["reasons"] = {1, nullptr, {{"hinders", 7}}};
+    rows[2]["works_with"] = {{"0", 1}};
+    rows[3]["role"] = {"backup"};
+    EXPECT_EQ(health_of(rows).taking_part.size(), 3U);
+}
+
+TEST(ClusterHealth, no_more_faults_are_promised_than_the_model_has) {
+    EXPECT_EQ(health_of(answers(6)).tolerates, 1U);
+    const auto crash = consensus::FaultModel::crash;
+    Json rows = answers(5);
+    EXPECT_EQ(health_of(rows, crash).tolerates, 2U);
+    take_down(rows, 4);
+    EXPECT_EQ(health_of(rows, crash).tolerates, 1U);
+    EXPECT_THAT(verdict(health_of(rows, crash)), StartsWith("writes commit, and 1 further fault is tolerated: 4 of 5"));
+}
+
+}  // namespace
+}  // namespace loyal::health
