@@ -25,6 +25,7 @@
 #include "lab/judge/record_json.h"
 #include "lab/judge/verdict_json.h"
 #include "lab/plan/edit.h"
+#include "lab/plan/traitor_files.h"
 #include "lab/report/report.h"
 #include "lab/run/experiment.h"
 #include "lab/run/matrix.h"
@@ -112,7 +113,8 @@ Result<std::string> text_to_run(const LabRunArguments& arguments) {
         }
         edit.settings.push_back({setting.substr(0, equals), setting.substr(equals + 1)});
     }
-    return lab::edited(text, edit);
+    text = TRY(lab::edited(text, edit));
+    return lab::with_traitor_files(text);
 }
 
 // Returns the path of an output file. The first variant's files are not numbered; the others are numbered from 2.

@@ -265,7 +265,7 @@ Result<Axis> parse_axis(std::string_view text) {
     const std::string_view values = text.substr(equals + 1);
     const auto has = [values](std::string_view part) { return values.find(part) != std::string_view::npos; };
     // A range of traitors depends on the cluster, and dots after "=" belong to an argument, such as a path.
-    if (has("..") && !has("=") && axis.path != traitor_count_path) {
+    if (has("..") && !has("=") && axis.path != traitor_count_path && axis.path != traitor_behavior_path) {
         axis.values = TRY(values_of_range(values));
     } else {
         const char separator = has(";") ? ';' : ',';

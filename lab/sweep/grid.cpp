@@ -138,7 +138,7 @@ class GridPainter {
         double x = labels_width_;
         for (const GridPanel& panel : panels_) {
             write(x, caption_y, "caption", panel.caption);
-            const double caption_end = x + 1.2 * label_width(panel.caption);
+            const double caption_end = x + 1.3 * label_width(panel.caption);
             for (const GridBlock& each : blocks) {
                 x += block(panel, each, x, top) + grid_block_gap;
             }

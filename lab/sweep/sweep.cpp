@@ -12,6 +12,7 @@
 #include <fmt/ranges.h>
 
 #include "lab/judge/measures.h"
+#include "lab/plan/traitor_files.h"
 #include "lab/plan/traitors.h"
 #include "lab/report/sections.h"
 #include "lab/run/experiment.h"
@@ -287,8 +288,9 @@ class SweepPlan {
     }
 
     [[nodiscard]] Result<Scenario> scenario_of(const Edit& edit) const {
-        auto scenario =
-            edited(text_, edit).and_then([this](const std::string& text) { return parse_scenario(text, origin_); });
+        auto scenario = edited(text_, edit)
+                            .and_then([](const std::string& text) { return with_traitor_files(text); })
+                            .and_then([this](const std::string& text) { return parse_scenario(text, origin_); });
         const auto able =
             scenario.and_then([this](const Scenario& one) { return check_runner(one, runner_of(options_)); });
         if (!able) {
