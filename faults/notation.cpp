@@ -5,6 +5,9 @@
 #include <charconv>
 #include <optional>
 
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
 #include "faults/fault.h"
 
 namespace loyal::faults {
@@ -72,6 +75,16 @@ Result<std::uint64_t> parse_link_rate(std::string_view text) {
             quoted(text) + " is not a valid rate; give 100B/s to 102400MiB/s, such as 64kB/s or 1MB/s, or unlimited");
     }
     return static_cast<std::uint64_t>(rate);
+}
+
+std::string with_accomplices(std::string_view line, const std::vector<std::uint16_t>& group) {
+    std::vector<std::string> words;
+    for (const std::string_view word : words_of_line(line)) {
+        const auto info = std::ranges::find(behaviours(), word, &BehaviourInfo::name);
+        const bool colludes = info != behaviours().end() && info->special == Special::needs_keys && !group.empty();
+        words.push_back(colludes ? fmt::format("{}={}", word, fmt::join(group, ",")) : std::string(word));
+    }
+    return fmt::format("{}", fmt::join(words, " "));
 }
 
 }  // namespace loyal::faults

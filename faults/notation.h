@@ -1,4 +1,4 @@
-// Parses the values of network faults, which are written the same way in `loyal net`, admin commands and scenarios.
+// Parses the parts of faults that are written the same way in commands and scenarios.
 #pragma once
 
 #include <cstdint>
@@ -18,5 +18,7 @@ namespace loyal::faults {
 // Parses a bandwidth limit such as "65536", "64kB/s", "64KiB/s" or "1.5MB/s" and returns bytes per second. "0" and
 // "unlimited" return 0, which means no limit.
 [[nodiscard]] Result<std::uint64_t> parse_link_rate(std::string_view text);
+// Returns the fault `line` for the replicas `group`, such as "1,2": a `collude` without an argument names all of them.
+[[nodiscard]] std::string with_accomplices(std::string_view line, const std::vector<std::uint16_t>& group);
 
 }  // namespace loyal::faults

@@ -52,7 +52,7 @@ Result<std::vector<Order>> parse_behaviour_order(std::string_view value, std::si
     if (line.empty()) {
         return refuse_order("expected replica IDs followed by a fault, such as \"0 byzantine equivocate\"");
     }
-    Fault fault = TRY(parse_fault(line));
+    Fault fault = TRY(parse_fault(with_accomplices(line, who.ids)));
     if (std::holds_alternative<Lies>(fault) && who.role != Who::Role::ids) {
         return refuse_order(quoted(name) +
                             ": a Byzantine replica must be given by ID, so that the checks know in advance which "

@@ -1,6 +1,5 @@
 // `loyal fault` (list, set, clear) and `loyal traitor`: make running replicas crash or behave in Byzantine ways.
 #include <algorithm>
-#include <array>
 #include <memory>
 #include <set>
 
@@ -17,6 +16,8 @@
 #include "cli/experiment/operator.h"
 #include "faults/control.h"
 #include "faults/mutation/script_rules.h"
+#include "faults/notation.h"
+#include "faults/trigger.h"
 
 namespace loyal::cli {
 
@@ -49,8 +50,8 @@ Result<std::string> line_with_files(FaultOptions options) {
     return line_of(options);
 }
 
-// Checks the rules of a traitor file, and the behaviours that take replica IDs as their argument: each ID must exist
-// and must not be the faulty replica itself.
+// Checks the rules of a traitor file, and the behaviours that take replica IDs as their argument: each ID must exist,
+// and only a group of colluders may include the faulty replica itself.
 Answer<void> check_named(const faults::Fault& fault, std::uint16_t traitor, const ReplicaNumbers& replicas) {
     const auto* lies = std::get_if<faults::Lies>(&fault);
     if (lies == nullptr) {
@@ -75,7 +76,7 @@ Answer<void> check_named(const faults::Fault& fault, std::uint16_t traitor, cons
         if (!ids) {
             return refuse_input(fmt::format("{}: {}", behaviour.name, ids.error().message));
         }
-        if (std::find(ids->begin(), ids->end(), traitor) != ids->end()) {
+        if (info->special != faults::Special::needs_keys && std::ranges::count(*ids, traitor) > 0) {
             return refuse_input(fmt::format("{}: replica {} is the Byzantine replica itself; list only other replicas",
                                             behaviour.name, traitor));
         }
@@ -88,16 +89,12 @@ bool is_faulty(const std::string& fault) {
     return first.starts_with("byzantine") || first.starts_with("crash");
 }
 
-// The behaviours that change nothing while the replica is a backup replica.
-constexpr std::array<std::string_view, 7> primary_only_behaviours{
-    "equivocate", "slow-primary", "reorder", "bad-checkpoint", "hoard-lock", "announce-blocks", "vote-ahead"};
-
 // Prints a note if a behaviour has no effect yet, because none of the replicas that got it is the primary.
 void note_inactive_behaviours(const Operator& admin, const faults::Lies& lies, const FaultOptions& options,
                               const ReplicaNumbers& ids) {
     std::vector<std::string_view> inactive;
     for (const faults::Behaviour& behaviour : lies.behaviours) {
-        if (std::ranges::count(primary_only_behaviours, behaviour.name) > 0) {
+        if (faults::trigger_of(behaviour.name).as_primary) {
             inactive.emplace_back(behaviour.name);
         }
     }
@@ -137,23 +134,26 @@ void print_told(const Globals& globals, const std::vector<Told>& told) {
 
 Answer<Exit> set_fault(const Globals& globals, const FaultOptions& options) {
     const auto line = line_with_files(options);
-    const auto fault = line.and_then(faults::parse_fault);
-    if (!fault) {
-        return refuse_input(fault.error().message);
-    }
+    const auto parse_for = [&line](const ReplicaNumbers& group) {
+        return line
+            .and_then([&](const auto& text) { return faults::parse_fault(faults::with_accomplices(text, group)); })
+            .map_error([](const Error& error) { return refuse_input(error.message).value(); });
+    };
+    TRY(parse_for({0}));  // A mistake is reported before any replica is contacted.
     Operator admin = TRY(Operator::open(globals));
     const auto ids = TRY(admin.ids_of(options.replicas));
+    const faults::Fault fault = TRY(parse_for(ids));
     std::vector<Order> orders;
     for (const std::uint16_t id : ids) {
-        TRY(check_named(*fault, id, admin.replicas()));
-        orders.push_back({id, "fault " + *line});
+        TRY(check_named(fault, id, admin.replicas()));
+        orders.push_back({id, "fault " + faults::with_accomplices(*line, ids)});
     }
-    const bool ends_faults = std::holds_alternative<faults::Mend>(*fault);
+    const bool ends_faults = std::holds_alternative<faults::Mend>(fault);
     const std::vector<Told> told = TRY(admin.give(orders, ends_faults ? Reach::patient : Reach::all));
     admin.lift_bans(ids);  // The behavior that earned a ban has been cleared or replaced.
     print_told(globals, told);
     TRY(finish_output());
-    if (const auto* lies = std::get_if<faults::Lies>(&*fault)) {
+    if (const auto* lies = std::get_if<faults::Lies>(&fault)) {
         note_inactive_behaviours(admin, *lies, options, ids);
     }
     if (!ends_faults) {
@@ -221,7 +221,7 @@ std::string known_behaviours(std::string_view indent) {
     return text +
            "\nIDS is a comma-separated list of replica IDs. CLIENTS is all (the default) or a comma-separated list of\n"
            "client names or ID prefixes. SHARE is a fraction of the timeout, from 0 to 10 (default: 0.8). An\n"
-           "argument in square brackets is optional.\n"
+           "argument in square brackets is optional. Without IDS, collude joins the replicas that it is given to.\n"
            "\nFor a behaviour of your own, give script=FILE.toml or just FILE.toml. `loyal fault fields --help` shows\n"
            "how to write that file.\n";
 }
@@ -257,7 +257,8 @@ void add_traitor(CLI::App& app, CommandContext& context) {
     auto options = std::make_shared<FaultOptions>();
     CLI::App* command = add_command(
         app, "traitor", "Make a replica Byzantine (requires a cluster created with --experiments)",
-        "loyal traitor primary equivocate\n  loyal traitor 0 silent clock-lie=+10s\n  loyal traitor all none");
+        "loyal traitor primary equivocate\n  loyal traitor 0 silent clock-lie=+10s\n  loyal traitor 1,2 collude\n"
+        "  loyal traitor all none");
     command->footer(
         fmt::format("{0}\n\nA first experiment, in which the client outvotes a replica that returns an old value:\n"
                     "  loyal cluster up {1} --experiments --base-port 0\n"

@@ -89,7 +89,7 @@ Result<std::uint64_t> parse_share_percent(std::string_view text) {
     return static_cast<std::uint64_t>(std::lround(share * 100));
 }
 
-Result<std::set<ReplicaIndex>> ids_of(const FaultContext& context, const std::string& argument) {
+Result<std::set<ReplicaIndex>> ids_of(const FaultContext& context, const std::string& argument, bool allows_self) {
     const consensus::Membership& members = context.membership;
     const ReplicaIndex end(static_cast<std::uint16_t>(members.replicas.size()));
     const std::set<ReplicaIndex> numbers = TRY(parse_ids(argument));
@@ -103,7 +103,7 @@ Result<std::set<ReplicaIndex>> ids_of(const FaultContext& context, const std::st
                                                     " replicas, and the last has ID " +
                                                     std::to_string(members.id_of(end.minus(1))));
         }
-        if (place == context.self) {
+        if (place == context.self && !allows_self) {
             return fail(Errc::invalid_argument, "replica " + std::to_string(id.value) +
                                                     " is the Byzantine replica itself; list only other replicas");
         }

@@ -25,9 +25,9 @@ namespace loyal::faults {
 
 // ---- Parsers that return the argument's value. Those with a FaultContext look up names and IDs in the cluster.
 // Parses a list of replica IDs and returns their replica indexes. Each ID must belong to a member other than the
-// Byzantine replica itself.
-[[nodiscard]] Result<std::set<consensus::ReplicaIndex>> ids_of(const FaultContext& context,
-                                                               const std::string& argument);
+// Byzantine replica itself, unless `allows_self`.
+[[nodiscard]] Result<std::set<consensus::ReplicaIndex>> ids_of(const FaultContext& context, const std::string& argument,
+                                                               bool allows_self = false);
 // Parses a nonzero clock offset such as "+10s" or "-1h" and returns milliseconds. The sign is required.
 [[nodiscard]] Result<std::int64_t> parse_offset_ms(std::string_view text);
 // Parses a probability that is greater than 0 and at most 1.

@@ -204,10 +204,8 @@ bool Collude::from_peer(ReplicaIndex from, const consensus::PeerMessage& message
 }
 
 Result<std::unique_ptr<FaultModel>> make_collude(const FaultContext& context, const std::string& argument) {
-    if (argument == std::to_string(context.membership.id_of(context.self))) {  // a group of one
-        return std::make_unique<Collude>(context, std::set<ReplicaIndex>());
-    }
-    auto group = TRY(ids_of(context, argument));
+    auto group = TRY(ids_of(context, argument, /*allows_self=*/true));
+    group.erase(context.self);
     for (const ReplicaIndex id : group) {
         const auto key = context.accomplices.find(id);
         if (key == context.accomplices.end() || !key->second) {

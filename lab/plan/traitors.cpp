@@ -34,17 +34,13 @@ Result<std::size_t> traitor_count(std::string_view text, const ClusterShape& clu
     return static_cast<std::size_t>(count);
 }
 
-// Returns the behavior as the traitor `self` is given it, with an argument if it requires one.
-std::string with_fitting_argument(const faults::BehaviourInfo& info, std::size_t self, std::size_t count,
-                                  const ClusterShape& cluster) {
+// Returns the behavior as each of `count` traitors is given it, with an argument if it requires one.
+std::string with_fitting_argument(const faults::BehaviourInfo& info, std::size_t count, const ClusterShape& cluster) {
     std::string argument;
     if (info.special == faults::Special::needs_keys) {
-        std::vector<std::size_t> others(count);
-        std::iota(others.begin(), others.end(), 0U);
-        if (count > 1) {  // A lone colluder names itself.
-            std::erase(others, self);
-        }
-        argument = fmt::format("{}", fmt::join(others, ","));
+        std::vector<std::size_t> group(count);
+        std::iota(group.begin(), group.end(), 0U);
+        argument = fmt::format("{}", fmt::join(group, ","));
     } else if (info.argument == "IDS") {
         argument = std::to_string(cluster.replicas - 1);
     } else if (info.argument.starts_with("client:")) {
@@ -101,8 +97,7 @@ Result<std::vector<AddedStep>> traitor_steps(const Scenario& scenario, std::stri
         for (const std::string_view word : faults::words_of_line(behavior)) {
             const auto info = std::ranges::find(known, word, &faults::BehaviourInfo::name);
             line += " ";
-            line +=
-                info == known.end() ? std::string(word) : with_fitting_argument(*info, id, traitors, scenario.cluster);
+            line += info == known.end() ? std::string(word) : with_fitting_argument(*info, traitors, scenario.cluster);
             restarts = restarts || (info != known.end() && info->special == faults::Special::acts_at_restart);
         }
         steps.push_back({times.before, "fault", line});

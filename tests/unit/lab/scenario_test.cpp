@@ -276,6 +276,7 @@ TEST(Scenario, behaviours_that_cannot_be_made_are_refused_before_anything_starts
     EXPECT_THAT(refusal(step("fault = '0 byzantine slow-primary=fast'")), HasSubstr("0.8"));
     (void)read("workload.people = ['Alice']\n" + step("fault = '0 byzantine lie-to-clients=alice slow-primary=0.5'"));
     // Whose key a traitor has is one.
+    EXPECT_THAT(refusal(step("fault = '1,2 collude'")), HasSubstr("Byzantine replicas (2)"));
     EXPECT_THAT(refusal(step("fault = '0 byzantine collude=3'")), HasSubstr("Byzantine replicas (2)"));
     EXPECT_THAT(read("cluster.replicas = 7\n" + step("fault = '0 byzantine collude=3'")).traitors(),
                 testing::ElementsAre(0, 3));
