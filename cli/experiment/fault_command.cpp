@@ -14,6 +14,7 @@
 #include "cli/experiment/fault_warning.h"
 #include "cli/experiment/message_fields.h"
 #include "cli/experiment/operator.h"
+#include "config/processes.h"
 #include "faults/control.h"
 #include "faults/mutation/script_rules.h"
 #include "faults/notation.h"
@@ -118,6 +119,25 @@ void note_remaining_faults(Operator& admin) {
     }
 }
 
+// Returns the members except those whose process on this machine has crashed. Any other unreachable replica may still
+// be running with its fault.
+ReplicaNumbers skip_crashed_replicas(const Operator& admin) {
+    ReplicaNumbers ids = admin.replicas();
+    for (const client::ReplicaStatus& status : admin.poll_status()) {
+        const config::ReplicaEntry* entry = admin.cluster().replica(status.replica.value);
+        if (status.reachable || status.denied || entry == nullptr) {
+            continue;
+        }
+        const config::DirectoryReplica files = config::in_directory(admin.cluster(), *entry);
+        std::error_code ignored;
+        if (std::filesystem::exists(files.pid_file, ignored) && !config::find_replica(admin.cluster(), files)) {
+            print_error(fmt::format("note: replica {} has crashed; restart it with `loyal cluster up`\n", entry->id));
+            std::erase(ids, entry->id);
+        }
+    }
+    return ids;
+}
+
 void print_told(const Globals& globals, const std::vector<Told>& told) {
     Json list = Json::array();
     std::string text;
@@ -143,13 +163,15 @@ Answer<Exit> set_fault(const Globals& globals, const FaultOptions& options) {
     Operator admin = TRY(Operator::open(globals));
     const auto ids = TRY(admin.ids_of(options.replicas));
     const faults::Fault fault = TRY(parse_for(ids));
+    const bool ends_faults = std::holds_alternative<faults::Mend>(fault);
+    const bool ends_all = ends_faults && options.replicas == "all";
     std::vector<Order> orders;
-    for (const std::uint16_t id : ids) {
+    for (const std::uint16_t id : ends_all ? skip_crashed_replicas(admin) : ids) {
         TRY(check_named(fault, id, admin.replicas()));
         orders.push_back({id, "fault " + faults::with_accomplices(*line, ids)});
     }
-    const bool ends_faults = std::holds_alternative<faults::Mend>(fault);
-    const std::vector<Told> told = TRY(admin.give(orders, ends_faults ? Reach::patient : Reach::all));
+    const Reach reach = ends_all ? Reach::whoever : ends_faults ? Reach::patient : Reach::all;
+    const std::vector<Told> told = TRY(admin.give(orders, reach));
     admin.lift_bans(ids);  // The behavior that earned a ban has been cleared or replaced.
     print_told(globals, told);
     TRY(finish_output());
@@ -161,7 +183,7 @@ Answer<Exit> set_fault(const Globals& globals, const FaultOptions& options) {
     } else if (options.replicas == "primary") {
         note_remaining_faults(admin);
     }
-    return Exit::done;
+    return done_except(admin);
 }
 
 Answer<Exit> clear_faults(const Globals& globals, const FaultOptions& options) {
