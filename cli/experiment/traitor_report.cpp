@@ -214,8 +214,8 @@ void TraitorSection::add_proposal(const TraitorActivity::FalseProposal& proposal
     const bool is_fork = commits.size() > 1;
     shows_fork_ = shows_fork_ || is_fork;
     const Effect effect = is_fork ? Effect::harm : commits.size() == 1 && has_loser ? Effect::defense : Effect::neutral;
-    findings_.push_back(
-        {effect, is_fork ? "fork" : "votes", observers, fmt::format("{}, {}", where, fmt::join(outcomes, "; "))});
+    findings_.push_back({effect, is_fork ? "disagreement" : "votes", observers,
+                         fmt::format("{}, {}", where, fmt::join(outcomes, "; "))});
 }
 
 void TraitorSection::add_result(const TraitorActivity::FalseResult& result) {
@@ -302,11 +302,13 @@ void TraitorSection::add_fork() {
     std::set<std::uint64_t> heights;
     for (const auto& [id, replica] : cluster_.replicas) {
         for (const auto& [height, slot] : replica.heights) {
-            heights.insert(height);
+            if (slot.at_ms >= traitor_.first_action_ms) {  // An earlier commit is not this traitor's doing.
+                heights.insert(height);
+            }
         }
         if (!replica.traitor && !replica.halted.empty()) {
             findings_.push_back(
-                {Effect::harm, "halted", {id}, fmt::format("replica {} halted: {}", id, replica.halted)});
+                {Effect::neutral, "halted", {id}, fmt::format("replica {} halted: {}", id, replica.halted)});
         }
     }
     const auto forked =
@@ -321,7 +323,7 @@ void TraitorSection::add_fork() {
         observers.insert(ids.begin(), ids.end());
     }
     findings_.push_back(
-        {Effect::harm, "fork", observers, fmt::format("at height {}, {}", *forked, fmt::join(sides, "; "))});
+        {Effect::harm, "disagreement", observers, fmt::format("at height {}, {}", *forked, fmt::join(sides, "; "))});
 }
 
 // Reports the highest block that a correct replica has committed since the first action.

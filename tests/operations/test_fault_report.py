@@ -85,6 +85,7 @@ CASES = [
     ("announce-blocks", "primary", write, r"(?s)extra HEARTBEAT.*(delayed|withheld) \d+ PROPOSE", None),
     ("usurp", "backup", idle, r"extra PRE-VOTE", "stayed"),
     ("vote-ahead", "primary", write, r"extra PROPOSE", None),
+    (f"script={rig.ROOT}/faults/examples/two-blocks.toml", "primary", write, r"sent block A .* block B ", "evidence"),
 ]
 
 
@@ -128,7 +129,7 @@ def provoked(cluster, role, inject, provoke, holds):
 
 def test_every_behaviour_has_a_case():
     listed = rig.run("loyal fault set --help").split("of which there are:\n")[1].split("\n\n")[0]
-    assert set(re.findall(r"^    ([a-z-]+)", listed, re.M)) == {case[0].split("=")[0] for case in CASES}
+    assert {"script", *re.findall(r"^    ([a-z-]+)", listed, re.M)} == {case[0].split("=")[0] for case in CASES}
 
 
 @pytest.mark.parametrize("case", CASES, ids=lambda case: f"{case[0].split('=')[0]}-{case[1]}")
@@ -188,7 +189,7 @@ def test_a_fork_is_not_reported_as_stopped(tmp_path, at_end, model):
             cluster.loyal(f"traitor {traitor} collude={(traitor + 1) % 4}")
             cluster.loyal(f"traitor {(traitor + 1) % 4} collude={traitor}")
 
-    found = provoked(cluster, "primary", inject, write, lambda found: "fork" in kinds(found["not_stopped"]))
+    found = provoked(cluster, "primary", inject, write, lambda found: "disagreement" in kinds(found["not_stopped"]))
     assert found["stopped_by"] == [] and "What stopped it" not in cluster.loyal("fault report")
     rig.soon(lambda: len({row["state_digest"] for row in cluster.status().values() if row["fault"] == "none"}) == 2,
              "two states")

@@ -37,7 +37,17 @@ TEST(TraitorReport, votes_stop_a_block_only_once_all_commits_are_of_another) {
               "(replicas 0, 2 and 3); replicas 1, 2 and 3 committed B");
     EXPECT_TRUE(with_commits("", "")["stopped_by"].empty());
     EXPECT_TRUE(with_commits("a", "b")["stopped_by"].empty());
-    EXPECT_EQ(with_commits("a", "b")["not_stopped"][0]["kind"], "fork");
+    EXPECT_EQ(with_commits("a", "b")["not_stopped"][0]["kind"], "disagreement");
+}
+
+TEST(TraitorReport, commits_from_before_the_first_action_are_not_blamed_on_a_traitor) {
+    const auto harm_since = [](const std::string& ms) {
+        return first_traitor_of({R"("traitor": {"actions": [{}], "first_action_ms": )" + ms + "}",
+                                 block_record("a", "a"), block_record("b", "b")})["not_stopped"]
+            .size();
+    };
+    EXPECT_EQ(harm_since("0"), 1U);
+    EXPECT_EQ(harm_since("5"), 0U);
 }
 
 TEST(TraitorReport, votes_are_not_counted_from_evicted_records) {
