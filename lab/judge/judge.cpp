@@ -244,6 +244,9 @@ void count_costs(const Record& record, Verdict& verdict) {
 void expect_bounds(const Scenario& scenario, Verdict& verdict) {
     for (const Bound& bound : scenario.expect.bounds) {
         const std::optional<double> value = measure(verdict, bound.measure);
+        if (!value && bound.measure == "recovery_s" && !bound.min && verdict.live == true) {
+            continue;  // A run without faults exceeds no limit on its recovery.
+        }
         if (!value) {
             verdict.reasons.push_back(fmt::format("{} could not be measured: {}", bound.measure,
                                                   bound.measure == "recovery_s"

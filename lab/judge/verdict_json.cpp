@@ -5,7 +5,6 @@
 
 #include <nlohmann/json.hpp>
 
-#include "lab/judge/measures.h"
 #include "lab/judge/run_class.h"
 
 namespace loyal::lab {
@@ -22,18 +21,13 @@ double rounded(double value) {
     return std::round(value * 1000.0) / 1000.0;
 }
 
-Json figure_json(std::optional<double> value) {
-    return value ? Json(rounded(*value)) : Json();
-}
-
 Json phase_json(const PhaseNumbers& phase) {
-    const auto latency = [&phase](double ms) { return phase.ok > 0 ? figure_json(ms) : Json(); };
     return Json{{"ok", phase.ok},
                 {"failed", phase.failed},
                 {"unknown", phase.unknown},
-                {"p50_ms", latency(phase.p50_ms)},
-                {"p99_ms", latency(phase.p99_ms)},
-                {"max_ms", latency(phase.max_ms)}};
+                {"p50_ms", rounded(phase.p50_ms)},
+                {"p99_ms", rounded(phase.p99_ms)},
+                {"max_ms", rounded(phase.max_ms)}};
 }
 
 Json evidence_json(const std::vector<EvidenceFound>& all) {
@@ -65,7 +59,6 @@ Json violations_json(const std::vector<Violation>& all) {
 
 Json json_of(const Run& run) {
     const Verdict& verdict = run.verdict;
-    const auto [before, during, after] = phase_rates(run);
     return Json{{"scenario", verdict.scenario},
                 {"fault_model", verdict.fault_model},
                 {"n", verdict.n},
@@ -76,13 +69,15 @@ Json json_of(const Run& run) {
                 {"linearizable", held_json(verdict.linearizable)},
                 {"durable", held_json(verdict.durable)},
                 {"live", held_json(verdict.live)},
-                {"recovery_s", figure_json(verdict.recovery_s)},
+                {"recovery_s", verdict.recovery_s ? Json(rounded(*verdict.recovery_s)) : Json()},
                 {"ops", verdict.ops},
                 {"ops_per_s",
-                 {{"before", figure_json(before)}, {"during", figure_json(during)}, {"after", figure_json(after)}}},
+                 {{"before", rounded(verdict.before.ops_per_s)},
+                  {"during", rounded(verdict.during.ops_per_s)},
+                  {"after", rounded(verdict.after.ops_per_s)}}},
                 {"evidence", evidence_json(verdict.evidence)},
                 {"once", held_json(verdict.once)},
-                {"longest_gap_s", run.record.unfinished ? Json() : figure_json(verdict.longest_gap_s)},
+                {"longest_gap_s", rounded(verdict.longest_gap_s)},
                 {"simulated", verdict.simulated},
                 {"variant", verdict.variant.empty() ? Json() : Json(verdict.variant)},
                 {"waits_for", verdict.waits_for.empty() ? Json() : Json(verdict.waits_for)},
