@@ -11,7 +11,7 @@ namespace loyal::sim {
 // - wrote: a replica executed a block. Texts: `block`; `key` and `value` of its last change, if any. Numbers: `height`.
 // - entered: a replica entered a view. Numbers: `view`, `leader`.
 // - gave-up: a replica started a view change. Texts: `why`. Numbers: `view` (the view that it requests).
-// - state: a replica's condition changed. Texts: `state` (well, recovering or halted).
+// - state: a replica's condition changed. Texts: `state` (well, recovering or halted) and `why`.
 // - patience: a replica's progress timeout changed. Numbers: `ms`.
 // - batch: a block has 2 to 4 requests, and all clients are scripted. Texts: `block`, `requestN` (its Nth value).
 // - clock: a replica's clock changed. Numbers: `ahead` (true offset in ms), `error` (the replica's own estimate).
