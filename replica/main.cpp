@@ -198,7 +198,7 @@ void stay_down(const Arguments& arguments) {
 void serve(const Arguments& arguments, Host& host, HostServices& services, loyal::replica::OpenedData& data) {
     const auto first = choose_fault(arguments, host);
     if (!first) {
-        fatal(FatalCode::config, first.error().message);
+        end(host, services, FatalCode::config, first.error().message);
     }
     auto [fault, source] = *first;
     // Resolves the names to listen on while SIGTERM still ends the process, because a lookup can take seconds.
