@@ -18,7 +18,7 @@ def run(directory, more):
     return done, json.loads((directory / "verdict.json").read_text())
 
 
-def test_a_cluster_that_never_recovers_has_no_recovery_time_and_no_latency(tmp_path):
+def test_a_cluster_that_never_recovers_has_no_recovery_time(tmp_path):
     done, verdict = run(tmp_path, "step = [{at = 0.5, fault = '0,1 silent'}]")
     assert (verdict["live"], verdict["recovery_s"], verdict["phases"]["after"]["ok"]) == (False, None, 0)
     assert "first response" not in done.stdout and ", - ms" in done.stdout
