@@ -79,6 +79,7 @@ class Collude final : public FaultModel {
     Twins twins_;
     std::map<ReplicaIndex, std::pair<View, Height>> committed_to_;  // highest commit vote of each outsider
     std::deque<Waiting> waiting_;
+    consensus::Heartbeat last_heartbeat_;
     std::uint64_t now_ms_ = 0;
 };
 
@@ -138,9 +139,13 @@ std::vector<PeerSend> Collude::to_peer(PeerSend send) {
         learn(propose->block);
         if (const BlockPtr twin = twins_.find(propose->block->id); twin && hears_other_story(view, send.to)) {
             propose->block = twin;
+            // Without this, an idle replica fetches the first side's block as soon as it sees a vote for it (N10).
+            out.push_back({send.to, announcement(last_heartbeat_, *twin)});
             waiting_.push_back({std::move(send), view, twin->header.height, std::nullopt});
             return out;
         }
+    } else if (const auto* beat = std::get_if<consensus::Heartbeat>(&send.message)) {
+        last_heartbeat_ = *beat;
     } else if (const auto* vote = std::get_if<Vote>(&send.message)) {
         tell(send.to, *vote, out);
         return out;

@@ -128,7 +128,7 @@ class AnnounceBlocks final : public SlowPrimary {
             std::vector<PeerSend> out = SlowPrimary::to_peer(std::move(send));
             auto* beat = out.empty() ? nullptr : std::get_if<consensus::Heartbeat>(&out.back().message);
             if (beat != nullptr && lowest_held() != nullptr) {
-                *beat = announcement(*lowest_held());
+                *beat = announcement(last_, *lowest_held());
             }
             return out;
         }
@@ -139,7 +139,7 @@ class AnnounceBlocks final : public SlowPrimary {
         constexpr std::uint64_t day_ms = 86'400'000;
         const std::uint64_t percent = percents.at(mix(header.view.value ^ header.height.value / 4) % percents.size());
         set_delay(never_sends_ ? day_ms : progress_ms_ * percent / 100);
-        PeerSend first{send.to, announcement(*propose->block)};
+        PeerSend first{send.to, announcement(last_, *propose->block)};
         std::vector<PeerSend> out = SlowPrimary::to_peer(std::move(send));
         out.push_back(std::move(first));
         return out;
@@ -151,14 +151,6 @@ class AnnounceBlocks final : public SlowPrimary {
             view_ = view;
             drop_held();
         }
-    }
-    [[nodiscard]] consensus::Heartbeat announcement(const consensus::Block& block) const {
-        consensus::Heartbeat beat = last_;
-        beat.entered = block.header.view;
-        beat.promised = std::max(beat.promised, beat.entered);
-        beat.prepared = block.header.height;
-        beat.proposed = block.id;
-        return beat;
     }
 
     std::uint64_t progress_ms_;

@@ -40,6 +40,14 @@ void tell_all(const FaultContext& context, const consensus::PeerMessage& message
     }
 }
 
+consensus::Heartbeat announcement(consensus::Heartbeat beat, const consensus::Block& block) {
+    beat.entered = block.header.view;
+    beat.promised = std::max(beat.promised, beat.entered);
+    beat.prepared = block.header.height;
+    beat.proposed = block.id;
+    return beat;
+}
+
 // ---- UnguardedSigner
 
 crypto::Signature UnguardedSigner::sign_as(const crypto::Signer& key, SignDomain domain, ByteView content) const {

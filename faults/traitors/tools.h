@@ -51,6 +51,8 @@ class UnguardedSigner {
 [[nodiscard]] std::vector<consensus::ReplicaIndex> others_of(const FaultContext& context);
 // Appends one copy of `message` for each other replica to `out`.
 void tell_all(const FaultContext& context, const consensus::PeerMessage& message, std::vector<PeerSend>& out);
+// Turns the primary's latest heartbeat into one that announces the proposal of `block`.
+[[nodiscard]] consensus::Heartbeat announcement(consensus::Heartbeat beat, const consensus::Block& block);
 
 // Tracks the view that the replica's unmodified consensus core has entered, by observing the messages that it sends.
 class ViewWatch {

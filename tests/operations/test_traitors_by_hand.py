@@ -45,10 +45,12 @@ def test_one_traitor_too_many_leaves_different_values(tmp_path, at_end, options,
     cluster = Cluster(tmp_path / "cluster", at_end, f"{options} --experiments")
     write_everywhere(cluster, "old")
     cluster.loyal(f"traitor {traitors}")
-    for number in range(3):
-        cluster.loyal(f"put k new-{number} --timeout 10s", None)
+    numbers = itertools.count()
 
     def values_differ_at_one_height():
+        # A further write could halt a replica that has forked, and a halted replica serves no reads.
+        if len({row["state_digest"] for row in cluster.status().values()}) == 1:
+            cluster.loyal(f"put k new-{next(numbers)} --timeout 10s", None)
         reads = [cluster.json(f"get k --consistency stale --replica {replica}", None) for replica in correct]
         states = [(read["state"]["sequence"], read["value"]) for read in reads if "value" in read]
         return any(a[0] == b[0] and a[1] != b[1] for a, b in itertools.combinations(states, 2))

@@ -45,7 +45,6 @@ def test_a_fork_in_the_crash_model_is_named(tmp_path, at_end):
 
 def test_commit_certificates_prove_the_fork_of_two_colluders(cluster):
     cluster.loyal("--timeout 60s put k old")
-    cluster.loyal("net drop 2 3 100%")  # Otherwise the two may detect the equivocation before they commit.
     cluster.loyal("traitor 0 collude=1")
     cluster.loyal("traitor 1 collude=0")
     disagreement = write_until_forked(cluster)["disagreement"]

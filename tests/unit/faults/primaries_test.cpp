@@ -172,14 +172,16 @@ TEST_F(PrimariesTest, colluders_tell_the_same_two_stories_and_vote_for_the_liste
     const auto block = this->block(1, genesis().id, {"a", "b"});
     // The first side, replica 2, at once; the second, replica 3, when 2 has voted to commit.
     EXPECT_EQ(only<Propose>(primary->to_peer({replica(2), Propose{block, {}}})).block->id, block->id);
-    EXPECT_TRUE(primary->to_peer({replica(3), Propose{block, {}}}).empty());
+    const auto announced = only<consensus::Heartbeat>(primary->to_peer({replica(3), Propose{block, {}}})).proposed;
     EXPECT_EQ(only<Propose>(primary->to_peer({replica(1), Propose{block, {}}})).block->id, block->id);
     EXPECT_TRUE(primary->from_peer(replica(2), vote(0, block->ref(), block->ref(), 2)));
     const auto told = primary->tick(10).sends;
     ASSERT_EQ(told.size(), 1U);
     const auto twin = std::get<Propose>(told.front().message).block;
     EXPECT_EQ(told.front().to, replica(3));
-    EXPECT_NE(twin->id, block->id);
+    EXPECT_EQ(twin->id, announced);
+    ASSERT_EQ(twin->envelopes.size(), 1U);
+    EXPECT_EQ(twin->envelopes.front().key, membership_.replicas.front()) << "it omits the clients' requests";
     EXPECT_TRUE(is_accepted(Propose{twin, {}}));
 
     // The accomplice, from the first story and the leader's key alone.
