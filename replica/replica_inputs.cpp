@@ -420,6 +420,9 @@ void Replica::on_keeper_event(KeeperEvent event) {
             scheduler_.charge(*payer, thread_cpu_time() - before);
         }
     } else if (auto* whole = std::get_if<StateRebuilt>(&event)) {
+        if (experiments_) {
+            experiments_->observations().follow_node();
+        }
         storage_.state_rebuilt(std::move(*whole));
     }
 }

@@ -31,6 +31,8 @@ class ObservationLog {
     void answered(ClientResult result);
     void committed(const consensus::Block& block);
     void reacted(Reaction reaction, consensus::ReplicaIndex peer, std::string_view reason);
+    // Records what has changed in the node's view and state. Call it before a lost state is replaced.
+    void follow_node();
 
     // Returns the response to the admin command `activity`, without its field "traitor".
     [[nodiscard]] nlohmann::ordered_json json();
@@ -58,7 +60,6 @@ class ObservationLog {
     Candidate* candidate_of(const consensus::BlockRef& block, consensus::View view);
     void learn(const consensus::Block& block);
     void voted(consensus::BlockRef block, consensus::View view);
-    void follow_node();
 
     const Node& node_;
     const std::function<std::uint64_t()> now_ms_;
