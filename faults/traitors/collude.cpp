@@ -10,7 +10,7 @@
 // members is primary.
 //
 // With f colluders the attack fails, because any two quorums share a correct replica, which votes only once. With f+1
-// colluders both sides commit, and the second side misses the clients' writes.
+// colluders both sides commit, and the second side misses writes or executes them in another order.
 #include <algorithm>
 
 #include "consensus/quorum.h"
@@ -37,7 +37,7 @@ class Collude final : public FaultModel {
           signer_(context_),
           group_(std::move(group)),
           twins_(context_, [this](const consensus::Header& header, std::vector<consensus::Envelope>& envelopes) {
-              omit_requests(context_, key_of(primary(header.view)), header, envelopes);
+              change_writes(context_, key_of(primary(header.view)), header, envelopes);
           }) {
         group_.insert(context.self);
         for (std::size_t i = 0; i < context.membership.replicas.size(); ++i) {

@@ -4,7 +4,7 @@
 // are chained to each other. Occasionally the primary also sends its vote for the other side, so that correct replicas
 // see both votes. As a backup replica, it behaves correctly.
 //
-// In the crash fault model both sides commit. There, the second block omits the clients' writes, so that the fork shows
+// In the crash fault model both sides commit. There, the second block omits a single write, so that the fork shows
 // in the stored values.
 #include "faults/traitors/behaviours.h"
 #include "faults/traitors/tools.h"
@@ -24,7 +24,7 @@ class Equivocate final : public FaultModel {
     explicit Equivocate(const FaultContext& context)
         : context_(context),
           twins_(context_, [this](consensus::Header& header, std::vector<consensus::Envelope>& envelopes) {
-              is_crash_model(context_) ? omit_requests(context_, context_.signer, header, envelopes)
+              is_crash_model(context_) ? change_writes(context_, context_.signer, header, envelopes)
                                        : retell(header, envelopes);
           }) {}
 

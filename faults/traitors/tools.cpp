@@ -169,9 +169,10 @@ void retell(Header& header, std::vector<Envelope>& envelopes) {
 }
 
 // Replicas reject an empty block that is not due (B5), so the primary fills the block with a read of its own.
-void omit_requests(const FaultContext& context, const crypto::Signer& primary, const Header& header,
+void change_writes(const FaultContext& context, const crypto::Signer& primary, const Header& header,
                    std::vector<Envelope>& envelopes) {
-    if (envelopes.empty()) {
+    if (envelopes.size() != 1) {
+        std::reverse(envelopes.begin(), envelopes.end());
         return;
     }
     consensus::EnvelopeContent content;

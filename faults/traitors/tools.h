@@ -124,9 +124,9 @@ class Twins {
 // Turns a block into a different but still valid one, for equivocation. It reverses the order of the client request
 // batches (envelopes) and increments the timestamp.
 void retell(consensus::Header& header, std::vector<consensus::Envelope>& envelopes);
-// Turns a block into a valid one that lacks all client requests, so that the two sides of a fork store different values
-// even if a block holds a single write. An empty block stays as it is. `primary` is the key of the block's primary.
-void omit_requests(const FaultContext& context, const crypto::Signer& primary, const consensus::Header& header,
+// Changes a block so that the two sides of a fork can store different values: it reverses the order of several
+// envelopes, and omits a single one. An empty block stays as it is. `primary` is the key of the block's primary.
+void change_writes(const FaultContext& context, const crypto::Signer& primary, const consensus::Header& header,
                    std::vector<consensus::Envelope>& envelopes);
 
 }  // namespace loyal::faults

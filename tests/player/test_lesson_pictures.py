@@ -128,6 +128,11 @@ def test_lesson_10_needs_four_replicas_for_safety_and_liveness(play, variant, en
         assert [fact["who"] for fact in lesson.facts("wrote", height=1)][-1] == 2, "replica 2 commits last"
 
 
+def test_lesson_9_commits_the_two_writes_in_opposite_orders(play):
+    lesson = play(9, 1)
+    assert [re.findall("[AB]", "".join(lesson.log(replica))) for replica in (2, 3)] == [["A", "B"], ["B", "A"]]
+
+
 @pytest.mark.parametrize("variant, ending, outcome", [(0, "stalled", "failed"), (1, "broken", "read")])
 def test_lesson_11_gives_the_minority_no_value_or_a_stale_one(play, variant, ending, outcome):
     lesson = play(11, variant)

@@ -169,7 +169,7 @@ TEST_F(PrimariesTest, a_wrong_executor_falsifies_each_outcome_once_and_as_others
 TEST_F(PrimariesTest, colluders_tell_the_same_two_stories_and_vote_for_the_listeners) {
     share_key_of(1);
     const auto primary = make("collude=1");
-    const auto block = this->block(1, genesis().id, {"a", "b"});
+    const auto block = this->block(1, genesis().id, {"a"});
     // The first side, replica 2, at once; the second, replica 3, when 2 has voted to commit.
     EXPECT_EQ(only<Propose>(primary->to_peer({replica(2), Propose{block, {}}})).block->id, block->id);
     const auto announced = only<consensus::Heartbeat>(primary->to_peer({replica(3), Propose{block, {}}})).proposed;
@@ -181,7 +181,7 @@ TEST_F(PrimariesTest, colluders_tell_the_same_two_stories_and_vote_for_the_liste
     EXPECT_EQ(told.front().to, replica(3));
     EXPECT_EQ(twin->id, announced);
     ASSERT_EQ(twin->envelopes.size(), 1U);
-    EXPECT_EQ(twin->envelopes.front().key, membership_.replicas.front()) << "it omits the clients' requests";
+    EXPECT_EQ(twin->envelopes.front().key, membership_.replicas.front()) << "it omits the client's write";
     EXPECT_TRUE(is_accepted(Propose{twin, {}}));
 
     // The accomplice, from the first story and the leader's key alone.
