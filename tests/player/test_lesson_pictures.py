@@ -144,8 +144,10 @@ def test_lesson_11_gives_the_minority_no_value_or_a_stale_one(play, variant, end
     crossing = [each for each in later if (each["from"] in (0, ADA)) != (each["to"] in (0, ADA))]
     assert crossing and all(each["r"] is None for each in crossing)
     assert len(lesson.all("#ground .wall")) == 1
-    assert {(each["from"], each["says"]) for each in lesson.messages("READ_REPLY")} == {(0, "A1")}
+    replies = {(each["from"], each["says"]) for each in lesson.messages("READ_REPLY")}
+    assert replies == (set() if outcome == "failed" else {(0, "A1")})
     if outcome == "failed":
+        assert {each["to"] for each in lesson.messages("SUBMIT") if each["from"] == ADA} == {0}
         assert f"After {(told['t'] - asked['t']) / 1000:.0f} s" in lesson.text
         assert f"a read needs {lesson.run['need']}" in lesson.text
     else:
