@@ -549,7 +549,7 @@ Variants variants(Of<wire::Control> /*type*/) {
         command.resize(limits::control_command_bytes_max, ' ');
         return only(wire::Control{1, command}, any_response);
     };
-    // The last rule is invalid, so a replica that parses the whole file still stays correct.
+    // The flooding client may not inject faults, so a replica decodes the file and then refuses the command.
     const Prepare script = [](const Sender&) {
         std::string rules;
         for (int i = 0; i < 15; ++i) {
@@ -557,7 +557,7 @@ Variants variants(Of<wire::Control> /*type*/) {
                 "[[rule]]\nkind = ['new-view', 'view-change']\nflip = ['headers.parent', 'certificate.votes.com.id']\n";
         }
         rules += "[[rule]]\nkind = 'recover-ack'\nflip = 'no.such.field'\n";
-        return only(wire::Control{1, "fault script=flood:base64:" + crypto::to_base64(view_of(rules))}, any_response);
+        return only(wire::Control{1, "fault script=flood:base64:" + crypto::to_base64(view_of(rules))});
     };
     return {"control",
             [](const Sender&) {
