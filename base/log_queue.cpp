@@ -1,7 +1,6 @@
 #include "base/log_queue.h"
 
 #include <poll.h>
-#include <pthread.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -9,12 +8,12 @@
 #include <cerrno>
 #include <climits>
 #include <condition_variable>
-#include <csignal>
 #include <deque>
 #include <mutex>
 #include <thread>
 #include <utility>
 
+#include "base/blocked_signals.h"
 #include "base/thread_name.h"
 
 namespace loyal {
@@ -125,15 +124,7 @@ struct LogQueue::State {
 
 LogQueue::LogQueue(Options options) : state_(std::make_shared<State>(std::move(options))) {
     // The thread inherits the mask. It must not take a signal that another thread waits for, nor die of SIGPIPE.
-    struct AllSignalsBlocked {
-        AllSignalsBlocked() {
-            sigset_t all;
-            ::sigfillset(&all);
-            ::pthread_sigmask(SIG_SETMASK, &all, &before);
-        }
-        ~AllSignalsBlocked() { ::pthread_sigmask(SIG_SETMASK, &before, nullptr); }
-        sigset_t before{};
-    } const blocked;
+    const BlockedSignals blocked;
     std::thread([state = state_] { state->run(); }).detach();
 }
 

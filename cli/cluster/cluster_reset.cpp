@@ -1,11 +1,10 @@
 #include "cli/cluster/cluster_reset.h"
 
-#include <signal.h>
-
 #include <algorithm>
 
 #include <fmt/format.h>
 
+#include "base/blocked_signals.h"
 #include "cli/cluster/cluster_removal.h"
 #include "cli/cluster/replica_control.h"
 #include "config/data_directory.h"
@@ -109,12 +108,8 @@ Answer<config::Cluster> replace_cluster(const config::Cluster& old) {
     }
     TRY(bring_down(old, {}, 0));
     // Signals are deferred while the settings exist only in memory.
-    sigset_t all, before;
-    ::sigfillset(&all);
-    (void)::pthread_sigmask(SIG_BLOCK, &all, &before);
-    Answer<config::Cluster> created = delete_and_recreate(old);
-    (void)::pthread_sigmask(SIG_SETMASK, &before, nullptr);
-    return created;
+    const BlockedSignals blocked;
+    return delete_and_recreate(old);
 }
 
 }  // namespace loyal::cli

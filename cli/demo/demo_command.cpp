@@ -7,6 +7,7 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
+#include "base/blocked_signals.h"
 #include "cli/cluster/init_options.h"
 #include "cli/cluster/replica_control.h"
 #include "cli/command.h"
@@ -90,6 +91,12 @@ Answer<config::Cluster> start_demo_cluster(const Globals& globals, config::InitO
     return std::move(created.cluster);
 }
 
+// The console's threads must not receive a signal that a command in the shell has deferred, as `cluster reset` does.
+Answer<std::unique_ptr<ConsoleServer>> start_demo_console(const Globals& globals, std::uint16_t port) {
+    const BlockedSignals blocked;
+    return ConsoleServer::start(globals, {}, port);
+}
+
 // Runs `loyal traitor` for each group, which prints its own results and errors.
 Answer<Exit> inject_demo_traitors(const Globals& globals, const std::vector<DemoTraitors>& groups) {
     const Operator admin = TRY(Operator::open(globals));
@@ -148,7 +155,7 @@ Answer<Exit> run_demo_session(Globals globals, const std::filesystem::path& dire
     setup.format = globals.format;
 
     const config::Cluster cluster = TRY(start_demo_cluster(setup, arguments.cluster));
-    const auto console = TRY(ConsoleServer::start(setup, {}, arguments.port));
+    const auto console = TRY(start_demo_console(setup, arguments.port));
     if (Answer<Exit> injected = inject_demo_traitors(setup, traitors); injected != Exit::done) {
         return injected;
     }
