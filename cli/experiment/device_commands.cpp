@@ -27,7 +27,8 @@ std::string line_of(const char* device, const DeviceOptions& options) {
 
 Answer<Exit> tell(const Globals& globals, const char* device, const std::string& replicas, const std::string& line) {
     // Validate the command before connecting, so that syntax errors are reported even without a cluster.
-    if (const auto command = faults::parse_control(line, 1); !command) {
+    const auto command = faults::parse_control(line, 1);
+    if (!command) {
         return refuse_input(command.error().message);
     }
     Operator admin = TRY(Operator::open(globals));
@@ -50,7 +51,8 @@ Answer<Exit> tell(const Globals& globals, const char* device, const std::string&
     } else {
         print(text);
     }
-    if (!line.ends_with(" mend")) {
+    const auto* fault = std::get_if<faults::Fault>(&*command);
+    if (fault != nullptr && !std::holds_alternative<faults::Mend>(*fault)) {
         print_error(pauses ? pause_warning : fault_warning(admin));
     }
     return Exit::done;
