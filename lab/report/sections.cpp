@@ -7,12 +7,18 @@
 
 #include <fmt/format.h>
 
+#include "lab/judge/measures.h"
 #include "lab/judge/moments.h"
 #include "lab/report/text.h"
 
 namespace loyal::lab {
 
 namespace {
+
+std::string phase_rate_text(const Run& run, std::size_t phase, const char* unit = "") {
+    const std::optional<double> rate = phase_rates(run).at(phase);
+    return rate ? number_text(*rate) + unit : "–";
+}
 
 struct Named {
     const char* mark;
@@ -221,9 +227,9 @@ std::string figures_html(const Run& run) {
     std::string text = "<div class=\"figures\">\n";
     text += figure(seconds_text(verdict.longest_gap_s), "longest time without a response");
     text += figure(verdict.recovery_s ? seconds_text(*verdict.recovery_s) : "–", "to recover after the last step");
-    text += figure(number_text(verdict.before.ops_per_s) + " / s", "operations before the faults");
-    text += figure(number_text(verdict.during.ops_per_s) + " / s", "during the faults");
-    text += figure(number_text(verdict.after.ops_per_s) + " / s", "after the faults");
+    text += figure(phase_rate_text(run, 0, " / s"), "operations before the faults");
+    text += figure(phase_rate_text(run, 1, " / s"), "during the faults");
+    text += figure(phase_rate_text(run, 2, " / s"), "after the faults");
     text += figure(convicted_text(run.record), "proven Byzantine");
     return text + "</div>\n";
 }
@@ -380,10 +386,9 @@ std::string comparison_html(const std::vector<Run>& runs) {
     add_held("Liveness", &Verdict::live);
     add("View changes", [](const Run& run) { return count_text(run.verdict.view_changes); });
     add("Longest gap", [](const Run& run) { return html(seconds_text(run.verdict.longest_gap_s)); });
-    add("Operations per second before the faults",
-        [](const Run& run) { return html(number_text(run.verdict.before.ops_per_s)); });
-    add("during the faults", [](const Run& run) { return html(number_text(run.verdict.during.ops_per_s)); });
-    add("after the faults", [](const Run& run) { return html(number_text(run.verdict.after.ops_per_s)); });
+    add("Operations per second before the faults", [](const Run& run) { return html(phase_rate_text(run, 0)); });
+    add("during the faults", [](const Run& run) { return html(phase_rate_text(run, 1)); });
+    add("after the faults", [](const Run& run) { return html(phase_rate_text(run, 2)); });
     add("Proven Byzantine", [](const Run& run) { return html(convicted_text(run.record)); });
     return text + "</tbody></table></div>\n";
 }

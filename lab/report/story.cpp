@@ -420,7 +420,7 @@ Story story_of(const Record& record, const Scenario& scenario, const Verdict& ve
     if (scenario.cluster.store == Store::loyal) {
         say(story.seen, views(record, scenario));
     }
-    say(story.seen, numbers(verdict));
+    say(story.seen, record.unfinished ? "" : numbers(verdict));
     say(story.seen, unanswered(verdict));
     say(story.because, safety(record, verdict));
     say(story.because, arithmetic(record, scenario, verdict));
