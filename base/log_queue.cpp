@@ -13,7 +13,7 @@
 #include <thread>
 #include <utility>
 
-#include "base/blocked_signals.h"
+#include "base/signals.h"
 #include "base/thread_name.h"
 
 namespace loyal {

@@ -1,6 +1,6 @@
 // Entry point of `loyal`, the command-line client and cluster administration tool.
-#include "base/default_signals.h"
 #include "base/fast_paths.h"
+#include "base/signals.h"
 #include "cli/command.h"
 #include "crypto/token_key.h"
 

@@ -14,10 +14,10 @@
 #include <thread>
 
 #include "base/daemon.h"
-#include "base/default_signals.h"
 #include "base/descriptor_limit.h"
 #include "base/duration.h"
 #include "base/help_format.h"
+#include "base/signals.h"
 #include "config/address_overrides.h"
 #include "config/epochs.h"
 #include "config/gateway_users.h"

@@ -10,10 +10,10 @@
 #include <thread>
 
 #include "base/daemon.h"
-#include "base/default_signals.h"
 #include "base/fast_paths.h"
 #include "base/help_format.h"
 #include "base/safe_text.h"
+#include "base/signals.h"
 #include "config/resolver.h"
 #include "crypto/bulk_cipher.h"
 #include "faults/traitor_file.h"

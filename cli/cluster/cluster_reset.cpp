@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "base/blocked_signals.h"
+#include "base/signals.h"
 #include "cli/cluster/cluster_removal.h"
 #include "cli/cluster/replica_control.h"
 #include "config/data_directory.h"

@@ -7,7 +7,7 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
-#include "base/blocked_signals.h"
+#include "base/signals.h"
 #include "cli/cluster/init_options.h"
 #include "cli/cluster/replica_control.h"
 #include "cli/command.h"

@@ -7,7 +7,7 @@
 #include <cerrno>
 #include <thread>
 
-#include "base/default_signals.h"
+#include "base/signals.h"
 
 namespace loyal::cli {
 

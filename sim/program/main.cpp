@@ -12,9 +12,9 @@
 #include <random>
 #include <thread>
 
-#include "base/default_signals.h"
 #include "base/help_format.h"
 #include "base/limits.h"
+#include "base/signals.h"
 #include "consensus/rules.h"
 #include "crypto/identity.h"
 #include "faults/traitor_file.h"

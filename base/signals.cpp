@@ -1,4 +1,4 @@
-#include "base/default_signals.h"
+#include "base/signals.h"
 
 #include <signal.h>
 #include <unistd.h>
