@@ -118,7 +118,9 @@ void EpochTransition::poll() {
         to_ask.insert(peers_address(*unlinked));
     }
     for (const config::ReplicaEntry& entry : change_.elsewhere) {
-        to_ask.insert(peers_address(entry));
+        if (!is_own(entry)) {
+            to_ask.insert(peers_address(entry));
+        }
     }
     epochs_.look(to_ask, peers_.links_up() + 1 < membership_.quorum().q);
 
@@ -129,6 +131,7 @@ void EpochTransition::poll() {
         const crypto::Identity* next_key = data_.nonce.is_zero() ? nullptr : host_.next_key();
         const consensus::Member* own = change->roster.member(host_.key().public_key());
         own = own == nullptr && next_key != nullptr ? change->roster.member(next_key->public_key()) : own;
+        change_.own_key = own != nullptr ? std::optional(own->key) : std::nullopt;
         if (own != nullptr && !change_.listens) {
             const Result<void> listening = listen_as(host_.entry_as(*own));
             change_.listens = listening.has_value();
@@ -184,9 +187,17 @@ void EpochTransition::close_other_ports() {
     });
 }
 
+bool EpochTransition::is_own(const config::ReplicaEntry& entry) const {
+    return entry.public_key == change_.own_key;
+}
+
+// A replica behind NAT or a load balancer may be unable to reach its own address, so only the other members check it.
 // A replica that changes its key and its address together still responds with the old key.
 const config::ReplicaEntry* EpochTransition::silent_address() const {
     const auto silent = std::find_if(change_.elsewhere.begin(), change_.elsewhere.end(), [this](const auto& entry) {
+        if (is_own(entry)) {
+            return !node_.state().is_guest() && !change_.listens;
+        }
         const auto key = epochs_.who_is_at(peers_address(entry));
         return key != entry.public_key && key != cluster_.replica(entry.id)->public_key;
     });

@@ -66,6 +66,7 @@ class EpochTransition {
         crypto::Digest id;  // ID of the approved membership change, or zero if there is none.
         // The members that move to a different address in this change.
         std::vector<config::ReplicaEntry> elsewhere = {};
+        std::optional<crypto::PublicKey> own_key = {};  // This replica's key in the next epoch, if it is a member then.
         // True once this replica is listening on the address that it will have in the next epoch.
         bool listens = false;
         // The error that prevents this replica from listening on its new address, or empty if there is none.
@@ -79,6 +80,7 @@ class EpochTransition {
     void take_handovers(ByteView handovers);
     void prepare_links(const consensus::Proposal* change);
     [[nodiscard]] Result<void> listen_as(const config::ReplicaEntry& next);
+    [[nodiscard]] bool is_own(const config::ReplicaEntry& entry) const;
     [[nodiscard]] const config::ReplicaEntry* silent_address() const;
 
     boost::asio::io_context& loop_;

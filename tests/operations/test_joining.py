@@ -1,0 +1,48 @@
+"""Membership changes that a firewall, NAT or a mistake hinders. Address overrides stand in for the network's faults."""
+import shutil
+import socket
+import tomllib
+
+from reserved_ports import reserve_ports
+from rig import Running, run
+from test_members import WAIT, base_port
+
+
+class Learner:
+    def __init__(self, cluster, at_end):
+        self.directory, self.at_end = cluster.folder.parent / "learner", at_end
+        self.directory.mkdir(mode=0o700)
+        run("loyal key new e --host 127.0.0.1 --base-port 0 --no-admin-key", cwd=self.directory)
+        shutil.copy(cluster.folder / "cluster.toml", self.directory)
+        self.file = self.directory / "e.toml"
+        reserve_ports(self.file, at_end)
+        self.peer_port, self.client_port = map(tomllib.loads(self.file.read_text()).get, ("peer_port", "client_port"))
+
+    def start(self):
+        running = Running("loyald --config . --join e.toml --key e.key --data e", self.directory / "log", self.at_end)
+        running.says("event=start ")
+        return running
+
+
+def blocked(replica, port, at_end, drops=False):
+    """Returns an override that leads to a port that refuses connections, or drops them because its backlog is full."""
+    wall = at_end.enter_context(socket.socket())
+    wall.bind(("127.0.0.1", 0))
+    if drops:
+        wall.listen(0)
+        at_end.enter_context(socket.create_connection(wall.getsockname()))
+    return f"{replica}@127.0.0.1:{port}=127.0.0.1:{wall.getsockname()[1]}"
+
+
+def local_file(override):
+    return f'[peers]\nconnect_to = ["{override}"]\n'
+
+
+def test_a_replica_that_cannot_reach_its_own_address_joins_and_moves(cluster, at_end):
+    learner, port = Learner(cluster, at_end), base_port()
+    overrides = ",".join(blocked(0, each, at_end) for each in (learner.peer_port, port))
+    (learner.directory / "e.local.toml").write_text(local_file(overrides))
+    learner.start().says("event=address_override_unused")
+    cluster.loyal(f"members replace 0 {learner.file} {WAIT}")
+    cluster.loyal("cluster down --only 3")  # The quorum now needs the replica that moves.
+    cluster.loyal(f"members move 0 --base-port {port} {WAIT}")
