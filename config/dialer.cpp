@@ -153,6 +153,10 @@ bool Dialer::awaits_lookup() const {
     return race_ && race_->done && race_->addresses.empty();
 }
 
+bool Dialer::was_refused() const {
+    return race_ && race_->refused;
+}
+
 std::chrono::microseconds tcp_round_trip(Dialer::Socket& socket) {
     tcp_info info{};
     socklen_t size = sizeof info;

@@ -41,6 +41,8 @@ class Dialer {
     void cancel();
     // Returns true if an attempt is pending and has no address to connect to yet.
     [[nodiscard]] bool awaits_lookup() const;
+    // Returns true if an address refused the last attempt, as a reachable host does if nothing listens on the port.
+    [[nodiscard]] bool was_refused() const;
 
  private:
     struct Race;

@@ -14,7 +14,7 @@ loyal_library(loyal_replica
         alarms.cpp clock.cpp evidence_store.cpp faulty_clock.cpp health.cpp message_trace.cpp metrics.cpp slowness_monitor.cpp process_faults.cpp
         replica.cpp admin_requests.cpp experiments.cpp transport.cpp replica_inputs.cpp replica_outputs.cpp
         clock_monitor.cpp peer_log.cpp storage_manager.cpp ticker.cpp
-        replica_report.cpp report.cpp stage_times.cpp workers.cpp
+        learner_status.cpp replica_report.cpp report.cpp stage_times.cpp workers.cpp
         disk/bit_rot.cpp disk/data_directory.cpp disk/disk_reserve.cpp disk/faulty_store.cpp disk/lasting_fault.cpp
         disk/data_recovery.cpp disk/key_erasure.cpp disk/start_plan.cpp disk/state_directory.cpp
         links/client_links.cpp links/descriptor_budget.cpp links/faulty_links.cpp links/http_server.cpp links/link.cpp links/link_faults.cpp

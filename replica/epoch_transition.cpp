@@ -239,6 +239,7 @@ std::optional<ChangeReport> EpochTransition::report() const {
         }
     }
     const config::ReplicaEntry* silent = silent_address();
+    report.includes_self = change_.own_key.has_value();
     report.problem = change_.problem;
     if (report.problem.empty() && silent != nullptr) {
         report.problem = "replica " + std::to_string(silent->id) + " is not reachable at its new address " +

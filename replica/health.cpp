@@ -5,6 +5,7 @@
 
 #include "base/connection_estimate.h"
 #include "kvstore/operation/quota_level.h"
+#include "replica/learner_status.h"
 #include "replica/operations/disk_watchdog.h"
 
 namespace loyal::replica {
@@ -94,9 +95,11 @@ void halted(const Report& report, Reasons& reasons) {
 
 void no_member(const Report& report, Reasons& reasons) {
     if (report.guest == "newcomer") {
-        reasons.push_back(
-            {"newcomer", Hinders::part, "this replica is a learner and not a member yet",
-             "run `loyal members` to see whether a membership change adds it, and what that change is waiting for"});
+        const LearnerStatus status = learner_status(report);
+        const std::string_view remedy = config::describe(status.reason).remedy;
+        reasons.push_back({"newcomer", Hinders::part,
+                           "this replica is a learner and not a member yet; it " + cause_of(status),
+                           std::string(remedy.empty() ? "`loyal members` shows the progress" : remedy)});
     } else if (!report.guest.empty()) {
         reasons.push_back({"leaver", Hinders::part, "this replica was removed from the cluster",
                            "it exits automatically once a quorum of the new members has caught up"});

@@ -49,6 +49,15 @@ void PeerLog::rejected(consensus::ReplicaIndex peer, const std::string& why) con
     spdlog::debug("event=rejected peer={} why={:?}", transition_.id_of(peer), why);
 }
 
+void PeerLog::learner(const LearnerStatus& status) {
+    if (learner_reason_ != status.reason) {
+        learner_reason_ = status.reason;
+        const config::LearnerReasonText& text = config::describe(status.reason);
+        spdlog::info("event=learner reason={} text={:?} remedy={:?}", text.name, "this replica " + cause_of(status),
+                     text.remedy);
+    }
+}
+
 void PeerLog::check_settings() {
     const std::vector<PeerWord> peers = node_.peers_view().words;
     for (consensus::ReplicaIndex place; place.value < peers.size(); place = place.next()) {

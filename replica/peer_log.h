@@ -7,6 +7,7 @@
 
 #include "base/refusal_log_limiter.h"
 #include "replica/epoch_transition.h"
+#include "replica/learner_status.h"
 #include "replica/links/link.h"
 #include "replica/node/node.h"
 #include "replica/operations/audit_log.h"
@@ -27,6 +28,8 @@ class PeerLog {
     void rejected(consensus::ReplicaIndex peer, const std::string& why) const;
     // Logs the peers that are ignored because their cluster.toml differs from this replica's.
     void check_settings();
+    // Logs why this learner is not a member yet, if the reason has changed.
+    void learner(const LearnerStatus& status);
 
  private:
     [[nodiscard]] const char* guest_field(consensus::ReplicaIndex peer) const;
@@ -35,6 +38,7 @@ class PeerLog {
     const EpochTransition& transition_;
     AuditLog& audit_;
     RefusalLogLimiter unreachable_, callers_refused_, settings_refused_;
+    std::optional<config::LearnerReason> learner_reason_;
 };
 
 }  // namespace loyal::replica

@@ -64,6 +64,9 @@ void Replica::watch_progress() {
         progress_.settings_compared_at = now;
         peer_log_.check_settings();
         report_clones(peers_, transition_, alarms_);
+        if (node_.state().is_guest() && !node_.state().has_left()) {
+            peer_log_.learner(learner_status(report()));
+        }
     }
     if (now - progress_.pace_taken_at >= take_pace_every) {
         progress_.pace_taken_at = now;

@@ -8,6 +8,7 @@
 #include "kvstore/operation/answers.h"
 #include "kvstore/operation/quota_level.h"
 #include "replica/health.h"
+#include "replica/learner_status.h"
 #include "replica/upgrade.h"
 
 namespace loyal::replica {
@@ -150,6 +151,18 @@ Json change_json(const Report& report) {
             {"pending_s", report.change->pending_ms / 1'000},
             {"waits_for", report.change->waits_for},
             {"problem", report.change->problem.empty() ? Json() : Json(report.change->problem)}};
+}
+
+Json learner_json(const Report& report) {
+    if (report.guest != "newcomer") {
+        return {};
+    }
+    const LearnerStatus status = learner_status(report);
+    const std::uint64_t left = report.state.transferring ? report.state.progress.bytes_left : 0;
+    return {{"reason", config::describe(status.reason).name},
+            {"detail", status.detail.empty() ? Json() : Json(status.detail)},
+            {"bytes", report.state.transferring ? report.state.progress.bytes : report.peer_bytes_in},
+            {"bytes_left", left > 0 ? Json(left) : Json()}};
 }
 
 void add_versions(Json& json, const Report& report) {
@@ -415,6 +428,7 @@ std::string status_json(const Report& report) {
                        {"in_progress", report.state.erasing.has_value()}};
     json["epoch"] = report.epoch;
     json["change"] = change_json(report);
+    json["learner"] = learner_json(report);
     json["settings"] = {{"window", report.window},
                         {"checkpoint_interval", report.checkpoint_interval},
                         {"history_revisions", report.history_revisions},

@@ -31,7 +31,8 @@ struct ChangeReport {
     // IDs of the replicas that have not yet declared themselves ready for the membership change. Empty until the change
     // is approved.
     std::vector<std::uint16_t> waits_for;
-    std::string problem;  // What is blocking the membership change, as far as this replica knows. May be empty.
+    std::string problem;         // What is blocking the membership change, as far as this replica knows. May be empty.
+    bool includes_self = false;  // True if the change is approved, and has this replica as a member.
 };
 
 struct UpgradeView {

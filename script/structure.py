@@ -69,7 +69,7 @@ cli/records         : cli/terminal
 cli/data            : cli cli/terminal cli/records
 cli/cluster         : cli cli/terminal cli/data
 cli/keyring         : cli cli/terminal
-cli/members         : cli cli/terminal cli/cluster
+cli/members         : cli cli/terminal cli/data cli/cluster
 cli/bench           : cli cli/terminal
 cli/experiment      : cli cli/terminal cli/cluster cli/bench
 cli/console         : cli cli/terminal cli/data cli/cluster cli/members cli/bench cli/experiment

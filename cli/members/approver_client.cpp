@@ -7,12 +7,12 @@
 
 #include <fmt/format.h>
 #include <boost/asio/io_context.hpp>
+#include <nlohmann/json.hpp>
 
 #include "cli/members/change_text.h"
 #include "client/client_signer.h"
-#include "config/address_overrides.h"
-#include "config/epoch_fetcher.h"
 #include "config/epochs.h"
+#include "crypto/identity.h"
 
 namespace loyal::cli {
 namespace {
@@ -23,9 +23,7 @@ constexpr std::uint64_t members_step_ms = 15'000;
 
 // Asks `replicas` in parallel for epoch-change certificates, and passes each response to `take` until it returns true.
 void scout_at(const std::vector<config::ReplicaEntry>& replicas, const config::Cluster& cluster,
-              const client::ClientOptions& options, const std::function<bool(const config::EpochAnswer&)>& take) {
-    // Client::open has already rejected malformed overrides.
-    const auto overrides = config::AddressOverrides::parse(options.connect_to).value_or(config::AddressOverrides());
+              const config::AddressOverrides& overrides, const std::function<bool(const config::EpochAnswer&)>& take) {
     boost::asio::io_context loop;
     std::vector<config::EpochFetcher> scouts(replicas.size());
     for (std::size_t i = 0; i < replicas.size(); ++i) {
@@ -38,6 +36,22 @@ void scout_at(const std::vector<config::ReplicaEntry>& replicas, const config::C
                       });
     }
     loop.run();
+}
+
+health::Faults faulty_members(const config::Cluster& cluster, const std::vector<client::ReplicaStatus>& answers) {
+    Json rows = Json::array();
+    for (const client::ReplicaStatus& answer : answers) {
+        if (cluster.replica(answer.replica.value) != nullptr) {  // The epoch may have changed since the responses.
+            rows.push_back(health::row_of(answer.replica.value, answer.reachable, answer.json, answer.why));
+        }
+    }
+    health::ClusterHealth found = health::cluster_health(cluster.membership(), crypto::Ed25519Verifier(), rows);
+    for (const std::uint16_t id : found.unreachable) {
+        if (!found.taking_part.contains(id)) {
+            found.faulty.try_emplace(id, health::FaultKind::missing);
+        }
+    }
+    return found.faulty;
 }
 
 std::string why_action_fails(const consensus::ClientAction& action) {
@@ -78,10 +92,12 @@ Answer<ApproverClient> ApproverClient::open(const Globals& globals) {
 
 Outlook ApproverClient::ask_members() {
     Outlook outlook;
-    for (const client::ReplicaStatus& answer : client_->poll_status_sync(member_look_ms)) {
+    const std::vector<client::ReplicaStatus> answers = client_->poll_status_sync(member_look_ms);
+    for (const client::ReplicaStatus& answer : answers) {
         outlook.members.push_back(member_status_of(answer));
     }
     outlook.cluster = client_->cluster();
+    outlook.faulty = faulty_members(outlook.cluster, answers);
     outlook.roster = roster_in_force(outlook.cluster, outlook.members);
     outlook.timers = timers_in_force(outlook.cluster, outlook.members);
     return outlook;
@@ -192,13 +208,20 @@ MemberStatus ApproverClient::ask_stranger(const config::ReplicaEntry& entry) con
     return stranger ? member_status_of((*stranger)->poll_status_sync(member_look_ms).front()) : MemberStatus();
 }
 
-std::optional<crypto::PublicKey> ApproverClient::key_at(const config::ReplicaEntry& entry) const {
-    std::optional<crypto::PublicKey> key;
-    scout_at({entry}, client_->cluster(), options_, [&key](const config::EpochAnswer& answer) {
-        key = answer.key;
-        return true;
-    });
-    return key;
+config::AddressOverrides ApproverClient::overrides() const {
+    // Client::open has already rejected malformed overrides.
+    return config::AddressOverrides::parse(options_.connect_to).value_or(config::AddressOverrides());
+}
+
+Result<config::EpochAnswer> ApproverClient::probe(const config::HostPort& where) const {
+    const config::Cluster cluster = client_->cluster();
+    Result<config::EpochAnswer> result;
+    boost::asio::io_context loop;
+    config::EpochFetcher fetcher;
+    fetcher.ask(loop, where.host, where.port, {cluster.cluster_id, cluster.membership().epoch()}, member_look_ms,
+                [&result](const Result<config::EpochAnswer>& answer) { result = answer; });
+    loop.run();
+    return result;
 }
 
 void ApproverClient::vouch_for(const consensus::Roster& next) {
@@ -207,7 +230,7 @@ void ApproverClient::vouch_for(const consensus::Roster& next) {
     for (const consensus::Member& member : next.members) {
         members.push_back(config::entry_of(known, member));
     }
-    scout_at(members, known, options_, [&](const config::EpochAnswer& answer) {
+    scout_at(members, known, overrides(), [&](const config::EpochAnswer& answer) {
         const auto later = config::with_handovers(known, answer.handovers, {.roster = next.id()});
         if (!later || later->membership().epoch() < next.epoch) {
             return false;

@@ -3,7 +3,10 @@
 
 #include "cli/members/member_status.h"
 #include "cli/terminal/connection.h"
+#include "config/address_overrides.h"
+#include "config/epoch_fetcher.h"
 #include "consensus/governance.h"
+#include "health/cluster_health.h"
 
 namespace loyal::cli {
 
@@ -16,6 +19,7 @@ struct Outlook {
     // True if the cluster has committed to the pending membership change, which is about to take effect.
     bool decided = false;
     consensus::Timers timers;  // The timers that the replicas run with.
+    health::Faults faulty;     // The members that are faulty, or that neither respond nor are seen to participate.
 
     // Returns the pending proposal to change the cluster configuration to `next`, or null if there is none.
     [[nodiscard]] const consensus::Proposal* proposal(const consensus::Roster& next) const;
@@ -54,9 +58,11 @@ class ApproverClient {
     // Requests the status of the replica at the address in `entry`. The replica need not be a member yet, so this also
     // works for a learner.
     [[nodiscard]] MemberStatus ask_stranger(const config::ReplicaEntry& entry) const;
-    // Returns the public key that the replica at `entry`'s address claims to have; the claim is not verified. Returns
-    // nullopt if no replica of this cluster responds there.
-    [[nodiscard]] std::optional<crypto::PublicKey> key_at(const config::ReplicaEntry& entry) const;
+    // Returns the address overrides of this client.
+    [[nodiscard]] config::AddressOverrides overrides() const;
+    // Asks the replica at `where`, a peer port or a client port, for its key and epoch. The response is not verified.
+    // Fails like config::EpochFetcher::ask.
+    [[nodiscard]] Result<config::EpochAnswer> probe(const config::HostPort& where) const;
     // Switches this client to the new configuration `next`, if the membership change has taken effect. It fetches the
     // proof of the change (the epoch-change certificate) from the new members.
     // Normally a client accepts such a proof only if an admin listed in its own cluster.toml approved the change. That

@@ -19,23 +19,6 @@ namespace {
 constexpr const char* discards_others =
     ", and an approved configuration discards all competing ones; propose this change again if you still need it";
 
-std::string why_newcomer_lags(const ApproverClient& approver, const Outlook& outlook, const consensus::Member& member) {
-    const config::ReplicaEntry entry = config::entry_of(outlook.cluster, member);
-    const consensus::Member* before = outlook.roster.member(member.number);
-    const std::optional<crypto::PublicKey> key = approver.key_at(entry);
-    if (!key) {
-        return fmt::format("is unreachable at {}; is `loyald --join` running there?", peer_address_of(entry));
-    }
-    if (before != nullptr && *key == before->key) {
-        return "has not responded with its new key yet; `loyal key next` writes the new key next to the old one";
-    }
-    if (*key != member.key) {
-        return fmt::format("is not at {}: a different replica responds there", peer_address_of(entry));
-    }
-    const std::optional<std::uint64_t> percent = approver.ask_stranger(entry).copied_percent;
-    return percent ? fmt::format("is copying the state, {} %", *percent / 10 * 10) : "is catching up";
-}
-
 // Names the replicas that the change removes, such as "the old replicas 2, 5", or returns an empty string. A replica
 // that only rotates its key is not included.
 std::string leavers_text(const consensus::Roster& now, const consensus::Roster& next) {
@@ -49,6 +32,14 @@ std::string leavers_text(const consensus::Roster& now, const consensus::Roster& 
     return numbers.empty() ? "" : fmt::format("the old replica{} {}", numbers.size() > 1 ? "s" : "", list_of(numbers));
 }
 
+std::vector<std::string> awaited_lines(const ChangeProgress& progress) {
+    std::vector<std::string> lines;
+    for (const auto& [number, awaited] : progress.waits_for) {
+        lines.push_back(fmt::format("replica {} {}", number, awaited.why));
+    }
+    return lines;
+}
+
 class ChangeFollower {
  public:
     ChangeFollower(ApproverClient& approver, const consensus::Roster& now, const consensus::Roster& next,
@@ -60,12 +51,20 @@ class ChangeFollower {
     [[nodiscard]] Answer<Exit> follow() {
         using namespace std::chrono_literals;
         const std::atomic<bool>& interrupted = catch_interrupt(SecondInterrupt::ends_program);
+        auto reasons_due = std::chrono::steady_clock::now() + 2s;
         for (auto pause = 50ms;; pause = std::min(pause + 10ms, 1000ms)) {
             TRY(look());
             if (progress_.state == "done") {
                 return finish();
             }
-            if (!hindrance_.empty() || interrupted || std::chrono::steady_clock::now() >= waiting_.deadline) {
+            const auto time = std::chrono::steady_clock::now();
+            const bool leaves = !hindrance_.empty() || interrupted || time >= waiting_.deadline;
+            // A healthy learner passes through several reasons within moments, and their remedies would mislead.
+            if (leaves || progress_.waits_for.empty() || time >= reasons_due) {
+                print_new(awaited_lines(progress_), told_reasons_);
+                reasons_due = time + 2s;
+            }
+            if (leaves) {
                 return leave();
             }
             std::this_thread::sleep_for(pause);
@@ -105,7 +104,9 @@ class ChangeFollower {
                                                     : "it was withdrawn");
         }
         progress_ = progress_of(approver_, outlook, *proposal);
-        tell(progress_lines(now_, next_, progress_));
+        ChangeProgress without_reasons = progress_;
+        without_reasons.waits_for.clear();
+        tell(progress_lines(now_, next_, without_reasons));
         hindrance_ = end_of_local_newcomer(outlook.cluster, next_);
         return {};
     }
@@ -145,14 +146,16 @@ class ChangeFollower {
                       fmt::format("change {} was not applied: {}", change_id(next_), why));
     }
 
+    void tell(const std::vector<std::string>& lines) { print_new(lines, told_); }
+
     // Prints the lines that were not part of the previous update.
-    void tell(const std::vector<std::string>& lines) {
+    void print_new(const std::vector<std::string>& lines, std::vector<std::string>& previous) const {
         for (const std::string& line : lines) {
-            if (waiting_.format != OutputFormat::json && std::find(told_.begin(), told_.end(), line) == told_.end()) {
+            if (waiting_.format != OutputFormat::json && std::ranges::find(previous, line) == previous.end()) {
                 print(line + "\n");
             }
         }
-        told_ = lines;
+        previous = lines;
         (void)std::fflush(stdout);
     }
 
@@ -210,7 +213,7 @@ class ChangeFollower {
     const Waiting& waiting_;
     ChangeProgress progress_;
     bool is_confirmed_ = false;  // True if a quorum of the new epoch has confirmed the change.
-    std::vector<std::string> told_;
+    std::vector<std::string> told_, told_reasons_;
     std::string hindrance_;  // Describes a problem that waiting will not fix. Empty if there is none.
 };
 
@@ -229,16 +232,10 @@ ChangeProgress progress_of(const ApproverClient& approver, const Outlook& outloo
         return progress;
     }
     for (const consensus::Member& member : proposal.roster.members) {
-        const auto said = std::find_if(outlook.members.begin(), outlook.members.end(),
-                                       [&member](const MemberStatus& each) { return each.number == member.number; });
         if (proposal.is_ready(member.key, hlc_in(0))) {
             progress.ready.push_back(member.number);
-        } else if (outlook.decided) {
-            continue;
-        } else if (outlook.roster.member(member.key) == nullptr) {
-            progress.waits_for[member.number] = "(new) " + why_newcomer_lags(approver, outlook, member);
-        } else if (said != outlook.members.end() && (!said->reachable || !said->problem.empty())) {
-            progress.waits_for[member.number] = said->reachable ? "is not ready: " + said->problem : "is unreachable";
+        } else if (auto awaited = outlook.decided ? std::nullopt : why_not_ready(approver, outlook, member)) {
+            progress.waits_for[member.number] = std::move(*awaited);
         }
     }
     return progress;
@@ -253,9 +250,7 @@ std::vector<std::string> progress_lines(const consensus::Roster& now, const cons
     if (progress.withdrawals > 0) {
         lines.push_back(fmt::format("withdrawals {} of {}", progress.withdrawals, now.approvals_needed()));
     }
-    for (const auto& [number, why] : progress.waits_for) {
-        lines.push_back(fmt::format("replica {} {}", number, why));
-    }
+    std::ranges::move(awaited_lines(progress), std::back_inserter(lines));
     if (!progress.ready.empty()) {
         lines.push_back("ready: " + list_of(progress.ready));
     }
@@ -278,8 +273,12 @@ Json change_json(const config::Cluster& cluster, const consensus::Roster& now, c
                  const ChangeProgress& progress) {
     const bool is_change = now != next;
     Json waits_for = Json::array();
-    for (const auto& [number, why] : progress.waits_for) {
-        waits_for.push_back({{"id", number}, {"why", why}});
+    for (const auto& [number, awaited] : progress.waits_for) {
+        waits_for.push_back({{"id", number},
+                             {"why", awaited.why},
+                             {"reason", awaited.reason},
+                             {"bytes", awaited.bytes ? Json(*awaited.bytes) : Json()},
+                             {"bytes_left", awaited.bytes_left ? Json(*awaited.bytes_left) : Json()}});
     }
     Json document = {{"change", is_change ? Json(change_id(next)) : Json()},
                      {"state", progress.state},

@@ -4,6 +4,7 @@
 #include <chrono>
 
 #include "cli/members/approver_client.h"
+#include "cli/members/awaited_replica.h"
 #include "cli/members/change_text.h"
 
 namespace loyal::cli {
@@ -20,7 +21,7 @@ struct ChangeProgress {
     // (`confirmed`).
     ReplicaNumbers ready, confirmed;
     // The replicas that the membership change is waiting for, as a map from replica ID to the reason.
-    std::map<std::uint16_t, std::string> waits_for;
+    std::map<std::uint16_t, AwaitedReplica> waits_for;
 };
 
 // Returns the progress of a proposed change. Contacts each learner that is not ready yet to find out why.

@@ -13,6 +13,22 @@ namespace {
 
 constexpr std::size_t problem_bytes_max = 300;
 
+std::string reported_problem(const Json& text) {
+    return text.is_string() ? printable(view_of(text.get<std::string>().substr(0, problem_bytes_max)), TextForm::plain)
+                            : "";
+}
+
+void read_learner_status(const Json& learner, MemberStatus& status) {
+    for (const config::LearnerReasonText& each : config::learner_reasons) {
+        if (json_field(learner, "reason") == Json(each.name)) {
+            status.learner = &each;
+        }
+    }
+    status.learner_detail = reported_problem(json_field(learner, "detail"));
+    status.bytes = json_unsigned(learner, "bytes");
+    status.bytes_left = json_unsigned(learner, "bytes_left");
+}
+
 void read_reported_timers(const Json& timers, MemberStatus& status) {
     for (const consensus::TimerSetting& setting : consensus::timer_settings) {
         const Json& said = json_field(timers, setting.name);
@@ -63,13 +79,10 @@ MemberStatus member_status_of(const client::ReplicaStatus& answer) {
     // A replica that waits for no member has not seen the last approval yet, and reports only the missing approvals.
     const Json& change = json_field(said, "change");
     const Json &awaited = json_field(change, "waits_for"), &problem = json_field(change, "problem");
-    if (awaited.is_array() && !awaited.empty() && problem.is_string()) {
-        status.problem = printable(view_of(problem.get<std::string>().substr(0, problem_bytes_max)), TextForm::plain);
+    if (awaited.is_array() && !awaited.empty()) {
+        status.problem = reported_problem(problem);
     }
-    const Json& transfer = json_field(said, "transfer");
-    if (const std::uint64_t all = json_unsigned(transfer, "of").value_or(0); all > 0) {
-        status.copied_percent = std::min(json_unsigned(transfer, "buckets").value_or(0), all) * 100 / all;
-    }
+    read_learner_status(json_field(said, "learner"), status);
     for (const RosterSetting& setting : roster_settings) {
         if (const auto value = json_unsigned(json_field(said, "settings"), setting.name)) {
             status.settings[setting.name] = *value;

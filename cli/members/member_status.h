@@ -6,6 +6,7 @@
 
 #include "cli/terminal/replica_numbers.h"
 #include "client/client.h"
+#include "config/learner_reason.h"
 
 namespace loyal::cli {
 
@@ -20,9 +21,11 @@ struct MemberStatus {
     bool timers_wait = false;  // The same for membership changes that set timers or the state format.
     std::uint64_t epoch = 0, executed = 0, old_clients = 0, state_bytes = 0;
     std::optional<std::uint64_t> free_bytes;  // The free space on the disk of the data directory.
-    // Percentage of the state that the replica has copied, if a state transfer is running.
-    std::optional<std::uint64_t> copied_percent;
-    std::map<std::string, std::uint64_t> settings;  // The settings and timers that the replica runs with, by name.
+    // Why a learner is not a member yet. Null if the replica reports no reason that this release knows.
+    const config::LearnerReasonText* learner = nullptr;
+    std::string learner_detail;                      // Escaped for printing on a terminal.
+    std::optional<std::uint64_t> bytes, bytes_left;  // What a learner has received, and its estimate of the rest.
+    std::map<std::string, std::uint64_t> settings;   // The settings and timers that the replica runs with, by name.
     std::string problem;  // Why the replica is not ready for the pending change, escaped for printing on a terminal.
 };
 

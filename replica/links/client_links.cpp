@@ -1,5 +1,6 @@
 #include "replica/links/client_links.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "kvstore/operation/principals.h"
@@ -44,14 +45,22 @@ ClientLinks::ClientLinks(boost::asio::io_context& loop, Scheduler& scheduler, co
                          ClientLinksOptions options)
     : LinkSet(loop, scheduler, link_options(cluster, signer, verifier, options)),
       events_(std::move(events)),
-      clients_(clients_of(cluster)) {}
+      clients_(clients_of(cluster)) {
+    // In epoch 0, the approvers are clients of cluster.toml, and can be removed like any other.
+    if (const consensus::Membership membership = cluster.membership();
+        membership.epoch().value > 0 && !membership.was_ever_member(signer.public_key())) {
+        approvers_ = membership.roster().approvers;
+    }
+}
 
 Result<void> ClientLinks::listen(const config::ReplicaEntry& own, KeptPorts* kept) {
     return LinkSet::listen("clients", own.listen, own.client_port, kept);
 }
 
 bool ClientLinks::admits(const crypto::LinkPeer& caller) const {
-    return caller.role == crypto::LinkRole::client && clients_->find(config::client_id_of(caller.key)) != nullptr;
+    return caller.role == crypto::LinkRole::client &&
+           (clients_->find(config::client_id_of(caller.key)) != nullptr ||
+            std::ranges::count(approvers_, caller.key, &consensus::Approver::key) > 0);
 }
 
 consensus::Principal ClientLinks::principal_of(const consensus::ClientId& client) const {

@@ -73,6 +73,8 @@ class ClientLinks final : public LinkSet {
 
     ClientEvents events_;
     std::shared_ptr<const kvstore::ClientDirectory> clients_;
+    // On a learner, the current approvers. They may request its status before it has copied the state that lists them.
+    std::vector<consensus::Approver> approvers_;
     // The authenticated client of each connection, keyed by connection ID.
     std::map<std::uint64_t, consensus::ClientId> client_of_;
 };

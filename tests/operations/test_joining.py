@@ -3,8 +3,9 @@ import shutil
 import socket
 import tomllib
 
+from local import Local, edit
 from reserved_ports import reserve_ports
-from rig import Running, run
+from rig import Running, run, soon
 from test_members import WAIT, base_port
 
 
@@ -46,3 +47,31 @@ def test_a_replica_that_cannot_reach_its_own_address_joins_and_moves(cluster, at
     cluster.loyal(f"members replace 0 {learner.file} {WAIT}")
     cluster.loyal("cluster down --only 3")  # The quorum now needs the replica that moves.
     cluster.loyal(f"members move 0 --base-port {port} {WAIT}")
+
+
+def test_a_stuck_learner_reports_each_reason_to_an_approver_that_its_file_lacks(cluster, at_end):
+    cluster.loyal("auth add-client heir --rights rwa")
+    cluster.loyal(f"members set approvers=heir {WAIT}")
+    learner, members = Learner(cluster, at_end), [Local(cluster, number) for number in (1, 2)]
+    for member in members:
+        member.reload(local_file(blocked(4, learner.peer_port, at_end)))
+    edit(learner.directory / "cluster.toml", "history_revisions = ", "history_revisions = 1")
+
+    def waits_for(reason):
+        return soon(lambda: [each for each in cluster.json("members --as heir")["changes"][0]["waits_for"]
+                             if (each["id"], each["reason"]) == (4, reason)], reason)[0]
+    cluster.loyal(f"members add {learner.file} --as heir --no-wait", 4)
+    assert f":{learner.client_port}, its client port" in waits_for("client_port")["why"]
+    running = learner.start()
+    assert "history_revisions" in waits_for("settings")["why"]
+    running.says("event=learner reason=settings")
+    running.kill()
+
+    shutil.copy(cluster.folder / "cluster.toml", learner.directory)
+    shutil.rmtree(learner.directory / "e")
+    learner.start()
+    soon(lambda: "(missing: 1, 2)" in waits_for("peer_port")["why"], "the members that are blocked")
+    assert waits_for("peer_port")["bytes"] > 0
+    assert "open its peer port" in cluster.loyal(f"members add {learner.file} --as heir --no-wait", 4)
+    members[0].reload("")
+    cluster.loyal(f"members add {learner.file} --as heir {WAIT}")

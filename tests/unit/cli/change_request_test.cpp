@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "cli/members/awaited_replica.h"
 #include "cli/members/change_text.h"
 #include "cli/members/member_status.h"
 #include "config/assemble.h"
@@ -165,6 +166,21 @@ TEST_F(Wishes, one_replica_alone_decides_no_setting) {
     EXPECT_EQ(confirming(cluster_, members), ReplicaNumbers{0});
     members.push_back(said(3, R"({"settings":{"window":3}})"));
     EXPECT_EQ(roster_in_force(cluster_, members).window, 3U);
+}
+
+TEST(AwaitedLearner, progress_is_in_bytes_and_a_forged_status_is_escaped_or_ignored) {
+    const auto awaited = [](const std::string& learner) {
+        return awaited_learner(member_status_of({consensus::ReplicaId(0), true, R"({"learner":)" + learner + "}", ""}));
+    };
+    EXPECT_EQ(awaited(R"({"reason":"copying","bytes":2048,"bytes_left":5})").why,
+              "is copying the state, 2.0 KiB received, about 5 B left");
+    const AwaitedReplica forged = awaited(R"({"reason":"peer_port","detail":"\u001b[2J\ndone","bytes":-1})");
+    EXPECT_THAT(forged.why, HasSubstr("open its peer port"));
+    EXPECT_EQ(forged.why.find_first_of("\x1b\n"), std::string::npos);
+    EXPECT_FALSE(forged.bytes);
+    for (const char* learner : {"null", "[1]", R"({"reason":7})", R"({"reason":"unheard of"})"}) {
+        EXPECT_EQ(awaited(learner).reason, "other_release");
+    }
 }
 
 }  // namespace

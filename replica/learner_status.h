@@ -1,0 +1,19 @@
+// Derives from a learner's report which condition for joining it does not meet yet (protocol rules G4 and G9).
+#pragma once
+
+#include "config/learner_reason.h"
+#include "replica/report.h"
+
+namespace loyal::replica {
+
+struct LearnerStatus {
+    config::LearnerReason reason = config::LearnerReason::ready;
+    std::string detail = {};  // The figures or the error behind the reason. May be empty.
+};
+
+// `report` must be that of a learner.
+[[nodiscard]] LearnerStatus learner_status(const Report& report);
+// Returns a sentence without a subject, such as "is executing the log (70 blocks left)".
+[[nodiscard]] std::string cause_of(const LearnerStatus& status);
+
+}  // namespace loyal::replica
