@@ -9,6 +9,7 @@
 #include <nlohmann/json.hpp>
 
 #include "cli/members/change_text.h"
+#include "cli/members/client_ports.h"
 #include "cli/members/local_newcomers.h"
 #include "cli/terminal/interrupt.h"
 #include "config/epochs.h"
@@ -130,7 +131,10 @@ class ChangeFollower {
         // A key that is locked out may never see the confirmations, which matter only before a replica is shut down.
         const bool is_done =
             is_locked_out ? is_confirmed_ || leavers_text(now_, next_).empty() : serves && is_confirmed_;
-        progress_.state = is_done ? "done" : "in_force";
+        if (is_done && waiting_.checks_client_ports && !is_locked_out && outlook.roster.epoch == next_.epoch) {
+            progress_.waits_for = unreachable_new_members(approver_, outlook, now_);
+        }
+        progress_.state = is_done && progress_.waits_for.empty() ? "done" : "in_force";
         hindrance_ =
             is_locked_out ? ", but only with another key, because the replicas no longer accept this one" : hindrance_;
         if (progress_.state == "done") {
@@ -198,10 +202,11 @@ class ChangeFollower {
     [[nodiscard]] tl::unexpected<Failure> leave() {
         print_document();
         const std::string leavers = leavers_text(now_, next_);
-        const std::string where =
-            progress_.state == "in_force"
-                ? fmt::format("epoch {} has started, but a quorum has not confirmed it yet", next_.epoch.value)
-                : fmt::format("change {} has not taken effect yet", change_id(next_));
+        const std::string where = progress_.state == "in_force"
+                                      ? fmt::format("epoch {} has started, but {}", next_.epoch.value,
+                                                    progress_.waits_for.empty() ? "a quorum has not confirmed it yet"
+                                                                                : "a new client port does not respond")
+                                      : fmt::format("change {} has not taken effect yet", change_id(next_));
         return refuse(Exit::maybe_applied, "change_under_way",
                       fmt::format("{}{}. The change continues in the background: `loyal members` shows its progress, "
                                   "and running the same command again resumes waiting{}",
@@ -296,8 +301,9 @@ Json change_json(const config::Cluster& cluster, const consensus::Roster& now, c
     return document;
 }
 
-Waiting waiting_of(const Globals& globals, bool no_wait) {
+Waiting waiting_of(const Globals& globals, bool no_wait, bool skips_client_ports) {
     Waiting waiting{globals.format};
+    waiting.checks_client_ports = !skips_client_ports;
     if (no_wait || !globals.timeout.empty()) {
         waiting.deadline =
             std::chrono::steady_clock::now() + std::chrono::milliseconds(no_wait ? 0 : globals.timeout_or(0));

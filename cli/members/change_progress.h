@@ -41,8 +41,9 @@ struct ChangeProgress {
 struct Waiting {
     OutputFormat format = OutputFormat::simple;
     std::chrono::steady_clock::time_point deadline = std::chrono::steady_clock::time_point::max();
+    bool checks_client_ports = true;  // See client_ports.h.
 };
-[[nodiscard]] Waiting waiting_of(const Globals& globals, bool no_wait);
+[[nodiscard]] Waiting waiting_of(const Globals& globals, bool no_wait, bool skips_client_ports = false);
 // Waits for the membership change from the configuration `now` to `next` to complete, and prints its progress. The
 // change is complete when a quorum of the new members confirms it. If `now` and `next` are equal, it waits for a quorum
 // to confirm the current configuration.

@@ -12,6 +12,7 @@
 #include "cli/cluster/known_clients.h"
 #include "cli/members/change_progress.h"
 #include "cli/members/change_text.h"
+#include "cli/members/client_ports.h"
 #include "cli/members/conversion_request.h"
 #include "cli/members/departure_text.h"
 #include "cli/members/proposal_steps.h"
@@ -399,7 +400,7 @@ Answer<Exit> propose_change(const Globals& globals, const ProposeArguments& argu
 }
 
 Answer<Exit> propose_change(const Globals& globals, const ProposeArguments& arguments, ApproverClient& approver) {
-    const Waiting waiting = waiting_of(globals, arguments.no_wait);
+    const Waiting waiting = waiting_of(globals, arguments.no_wait, arguments.skips_client_ports);
     const std::uint64_t lifetime_ms = TRY(lifetime_ms_of(arguments));
     ChangeRequest request = TRY(read_change_request(arguments.words));
     const Outlook outlook = TRY(approver.look());
@@ -424,6 +425,7 @@ Answer<Exit> propose_change(const Globals& globals, const ProposeArguments& argu
         author = same->author;
         next = same->roster;
         if (!same->approved && !has_approved(*same, approver.key())) {
+            TRY(await_client_ports(approver, outlook, *next, waiting));
             TRY(approver.approve(*next));
         }
     } else if (approved != nullptr) {
@@ -433,6 +435,7 @@ Answer<Exit> propose_change(const Globals& globals, const ProposeArguments& argu
         if (next->starts_tree) {
             TRY(check_conversion_space(outlook.members, *next));
         }
+        TRY(await_client_ports(approver, outlook, *next, waiting));
         next->expires = hlc_in(lifetime_ms);
         Answer<consensus::Roster> proposed = put_forward(approver, *next, author);
         if (proposed || proposed.error().exit == Exit::maybe_applied) {
@@ -458,7 +461,7 @@ Answer<Exit> approve_change(const Globals& globals, const ChangeChoice& choice) 
         const consensus::Membership membership = outlook.cluster.membership();
         if (const auto made = epoch_made_by(membership, choice.id); made && !chosen.record) {
             return follow_change(approver, membership.roster(made->minus(1)), membership.roster(*made),
-                                 waiting_of(globals, choice.no_wait));
+                                 waiting_of(globals, choice.no_wait, choice.skips_client_ports));
         }
         const auto record = chosen.record ? chosen.record : find_past_proposal(globals, approver.client(), choice.id);
         const bool is_over =
@@ -472,17 +475,22 @@ Answer<Exit> approve_change(const Globals& globals, const ChangeChoice& choice) 
     const Proposer proposer = proposer_with(outlook.roster, proposal->author);
     warn_of_lost_permissions(clients, outlook.roster, next);
     const std::string text = show_change(globals, approver, outlook, next, proposer);
-    if (!proposal->approved && !has_approved(*proposal, approver.key())) {
+    const bool approves = !proposal->approved && !has_approved(*proposal, approver.key());
+    if (approves) {
         TRY(check_members_differ(outlook.cluster, next));
         print_error(has_approved(*proposal, proposal->author) ? "" : "note: the proposer has withdrawn its approval\n");
         const consensus::Governance governance = TRY(read_retractions(approver.client()));
         TRY(confirm_approval(globals, choice, change_id(next), text,
                              governance.replaces_another(*proposal, hlc_in(0)) ||
                                  chosen.list.has_retracted(proposer.name, proposer.organization)));
+    }
+    const Waiting waiting = waiting_of(globals, choice.no_wait, choice.skips_client_ports);
+    if (approves) {
+        TRY(await_client_ports(approver, outlook, next, waiting));
         TRY(approver.approve(next));
     }
     TRY(start_local_newcomers(outlook.cluster, next));
-    return follow_change(approver, outlook.roster, next, waiting_of(globals, choice.no_wait), proposer);
+    return follow_change(approver, outlook.roster, next, waiting, proposer);
 }
 
 Answer<Exit> withdraw_change(const Globals& globals, const ChangeChoice& choice) {

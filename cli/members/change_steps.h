@@ -13,6 +13,7 @@ struct ProposeArguments {
     std::string within = "24h";  // --within: how long the proposal stays open before it expires.
     bool no_wait = false;
     bool old_clients_may_break = false;
+    bool skips_client_ports = false;
 };
 
 // Proposes a membership change and waits for it to take effect. If an identical proposal is already pending, approves
@@ -29,6 +30,7 @@ struct ChangeChoice {
     std::string id;
     bool yes = false;
     bool no_wait = false;
+    bool skips_client_ports = false;
 };
 
 [[nodiscard]] Answer<Exit> approve_change(const Globals& globals, const ChangeChoice& choice);

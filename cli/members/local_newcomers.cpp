@@ -84,6 +84,10 @@ Answer<config::Description> LocalNewcomers::describe(std::uint16_t number) {
     return description;
 }
 
+bool is_local_newcomer(const config::Cluster& cluster, const crypto::PublicKey& key) {
+    return std::ranges::any_of(newcomers_here(cluster), [&](const auto& each) { return each.entry.public_key == key; });
+}
+
 Answer<void> start_local_newcomers(const config::Cluster& cluster, const consensus::Roster& next) {
     for (const config::DirectoryReplica& newcomer : newcomers_here(cluster)) {
         if (next.member(newcomer.entry.public_key) != nullptr) {

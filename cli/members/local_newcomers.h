@@ -28,6 +28,8 @@ class LocalNewcomers {
     std::set<crypto::PublicKey> made_;
 };
 
+// Returns true if the learner with this key runs from the cluster directory.
+[[nodiscard]] bool is_local_newcomer(const config::Cluster& cluster, const crypto::PublicKey& key);
 // Starts each learner in the cluster directory that is a member of the configuration `next` and is not running yet.
 [[nodiscard]] Answer<void> start_local_newcomers(const config::Cluster& cluster, const consensus::Roster& next);
 // Checks whether a learner that runs on this machine and is joining the configuration `next` has exited. If so, returns

@@ -167,6 +167,12 @@ Answer<Exit> export_members(const Globals& globals, const std::string& file) {
 
 // ---- The parser
 
+void add_skip_client_ports(CLI::App* command, bool& skips) {
+    command->add_flag("--skip-client-port-check", skips,
+                      "Proceed even if this machine cannot reach the client port of a new or moved replica, for "
+                      "example from behind a firewall");
+}
+
 struct TypedChange : ProposeArguments {
     std::string number, file, host, base_port;  // Arguments of the subcommands that are shorthand for `change`.
 };
@@ -195,6 +201,7 @@ class ChangeParser {
                           "Keep the current approvers (default: a replica's admin key, NAME-admin, is added to or "
                           "removed from the approvers together with the replica)");
     }
+    void offer_skip_client_ports() const { add_skip_client_ports(command, typed->skips_client_ports); }
     void offer_fewer_faults() const {
         command->add_flag("--fewer-faults", typed->words.fewer_faults,
                           "Proceed even if the cluster will tolerate fewer faulty replicas afterwards");
@@ -224,6 +231,7 @@ void add_single_changes(CLI::App& group, CommandContext& context) {
         "Public description file of the new replica (from `loyal key new`) or of the new key (from `loyal key next`). "
         "If omitted, a new replica is created and started in the cluster directory");
     replace.offer_keep_approvers();
+    replace.offer_skip_client_ports();
 
     const ChangeParser add(group, context, "add", "Add one or more replicas in a single membership change",
                            "loyal members add e.toml f.toml g.toml\n  loyal members add --count 3",
@@ -237,6 +245,7 @@ void add_single_changes(CLI::App& group, CommandContext& context) {
                             "--count, one replica is created and started in the cluster directory");
     add.offer_count("--count");
     add.offer_keep_approvers();
+    add.offer_skip_client_ports();
 
     const ChangeParser remove(group, context, "remove", "Remove one or more replicas in a single membership change",
                               "loyal members remove 5\n  loyal members remove 4 5 6 --fewer-faults");
@@ -261,6 +270,7 @@ void add_single_changes(CLI::App& group, CommandContext& context) {
             "--base-port", move.typed->base_port,
             "New base port P: the replica listens on P (peers), P+100 (clients) and P+200 (HTTP) (default: unchanged)")
         ->type_name("PORT");
+    move.offer_skip_client_ports();
 
     const ChangeParser set(
         group, context, "set",
@@ -307,6 +317,7 @@ void add_joint_change(CLI::App& group, CommandContext& context) {
     option("--set", words.set, "NAME=VALUE", "Change a cluster-wide setting");
     change.offer_fewer_faults();
     change.offer_keep_approvers();
+    change.offer_skip_client_ports();
 }
 
 }  // namespace
@@ -333,6 +344,7 @@ void add_members_commands(CLI::App& app, CommandContext& context) {
         "--yes", choice->yes,
         "Approve without asking for confirmation; required if standard input is not a terminal. Without the "
         "full ID, it warns, and refuses a proposal that has replaced another one");
+    add_skip_client_ports(command, choice->skips_client_ports);
     add_no_wait(command, choice->no_wait);
     when_chosen(command, context, [&context, choice] { return approve_change(context.globals, *choice); });
 

@@ -218,7 +218,7 @@ def test_a_wrong_port_changes_nothing_and_is_withdrawn(tmp_path, at_end, orgs):
 
     a.loyal(replace, 4)
     change = b.json(replace, 4)["change"]
-    terminal = d.begin(f"members approve {change} --yes")
+    terminal = d.begin(f"members approve {change} --yes --skip-client-port-check")
     terminal.says(f"is unreachable at 127.0.0.1:{port + 100}, its client port")
     c.loyal("put during 2")
     assert "withdrawals 1 of 3" in a.loyal("members withdraw", 4)

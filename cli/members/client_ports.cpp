@@ -1,0 +1,126 @@
+#include "cli/members/client_ports.h"
+
+#include <thread>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <boost/asio/executor_work_guard.hpp>
+
+#include "cli/members/local_newcomers.h"
+#include "cli/terminal/interrupt.h"
+#include "config/dialer.h"
+#include "config/epochs.h"
+
+namespace loyal::cli {
+namespace {
+
+constexpr std::chrono::milliseconds port_connect_timeout{2'000}, port_retry_pause{250};
+
+enum class TcpResponse : std::uint8_t { none, refuses, accepts };
+
+TcpResponse tcp_response_at(const config::HostPort& where) {
+    boost::asio::io_context loop;
+    const auto work = boost::asio::make_work_guard(loop);
+    config::Dialer dialer(loop);
+    bool accepts = false;
+    dialer.dial(where, 0, [&](const Result<config::Dialer::Socket>& socket) {
+        accepts = socket.has_value();
+        loop.stop();
+    });
+    loop.run_for(port_connect_timeout);
+    return accepts ? TcpResponse::accepts : dialer.was_refused() ? TcpResponse::refuses : TcpResponse::none;
+}
+
+bool is_added_or_moved(const consensus::Roster& before, const consensus::Member& member) {
+    const consensus::Member* old = before.member(member.number);
+    return old == nullptr || old->name != member.name || old->address != member.address;
+}
+
+struct ClientPortFindings {
+    std::vector<std::string> problems;
+    bool is_blocked = false;  // False if every problem may be just a learner that has not been started.
+};
+
+void check_client_port(const ApproverClient& approver, const Outlook& outlook, const consensus::Member& member,
+                       ClientPortFindings& findings) {
+    const config::ReplicaEntry entry = config::entry_of(outlook.cluster, member);
+    const config::HostPort where = approver.overrides().client_address(entry);
+    const Result<config::EpochAnswer> answer = approver.probe(where);
+    const std::optional<AwaitedReplica> problem = client_port_problem(approver, outlook, member, answer);
+    if (!problem) {
+        return;
+    }
+    // A member that moves opens its new client port only in the next epoch, so only the path to it can be checked.
+    const bool moves = outlook.roster.member(member.key) != nullptr;
+    const TcpResponse response = tcp_response_at(where);
+    if (moves && !answer && response != TcpResponse::none) {
+        return;
+    }
+    findings.problems.push_back(fmt::format("replica {} {}{}", member.number, moves ? "" : "(new) ", problem->why));
+    findings.is_blocked = findings.is_blocked || response != TcpResponse::refuses ||
+                          approver.probe(approver.overrides().peer_address(entry)).has_value();
+}
+
+ClientPortFindings check_client_ports(const ApproverClient& approver, const Outlook& outlook,
+                                      const consensus::Roster& next) {
+    ClientPortFindings findings;
+    for (const consensus::Member& member : next.members) {
+        if (is_added_or_moved(outlook.roster, member) && !is_local_newcomer(outlook.cluster, member.key)) {
+            check_client_port(approver, outlook, member, findings);
+        }
+    }
+    return findings;
+}
+
+}  // namespace
+
+// A script may approve a change first and start the learner afterwards. A learner that is not running therefore delays
+// only the last approval, and only until the deadline.
+Answer<void> await_client_ports(const ApproverClient& approver, const Outlook& outlook, const consensus::Roster& next,
+                                const Waiting& waiting) {
+    const consensus::Proposal* pending = outlook.proposal(next);
+    const bool is_last = (pending != nullptr ? pending->approvals.size() : 0) + 1 >= outlook.roster.approvals_needed();
+    for (std::string shown; waiting.checks_client_ports;) {
+        const ClientPortFindings findings = check_client_ports(approver, outlook, next);
+        if (findings.problems.empty()) {
+            break;
+        }
+        const std::string text = fmt::format("{}", fmt::join(findings.problems, "\n"));
+        const bool is_late = std::chrono::steady_clock::now() >= waiting.deadline;
+        if (!findings.is_blocked && (is_late || !is_last)) {
+            print_error("warning: approving although " + text + "\n");
+            break;
+        }
+        const std::atomic<bool>& interrupted = catch_interrupt(SecondInterrupt::ends_program);
+        // One more check follows even after the deadline, because the learner may have started between two probes.
+        const bool gives_up = is_late && !shown.empty();
+        if (std::exchange(shown, text) != text && !is_late) {
+            print_error(fmt::format("waiting to approve: {}. {}\n", text, skip_client_ports_hint));
+        }
+        std::this_thread::sleep_for(port_retry_pause);
+        if (gives_up || interrupted) {
+            return refuse(Exit::negative, "client_port",
+                          fmt::format("nothing was approved: {}. {}", text, skip_client_ports_hint));
+        }
+    }
+    return {};
+}
+
+std::map<std::uint16_t, AwaitedReplica> unreachable_new_members(const ApproverClient& approver, const Outlook& outlook,
+                                                                const consensus::Roster& before) {
+    std::map<std::uint16_t, AwaitedReplica> found;
+    for (const MemberStatus& status : outlook.members) {
+        const consensus::Member* member = outlook.roster.member(status.number);
+        if (status.reachable || member == nullptr || !is_added_or_moved(before, *member)) {
+            continue;
+        }
+        const config::HostPort where = approver.overrides().client_address(config::entry_of(outlook.cluster, *member));
+        if (auto problem = client_port_problem(approver, outlook, *member, approver.probe(where))) {
+            problem->why += fmt::format(". {}", skip_client_ports_hint);
+            found[status.number] = std::move(*problem);
+        }
+    }
+    return found;
+}
+
+}  // namespace loyal::cli
