@@ -28,7 +28,8 @@ Json proposal_json(const ApproverClient& approver, const Outlook& outlook, const
     Json change = change_json(outlook.cluster, outlook.roster, proposal.roster, progress);
     change["differences"] = escaped_lines(change["differences"]);
     change["proposer"] = approver_name(outlook.roster, proposal.author);
-    change["warnings"] = warnings_of_change(outlook.cluster.fault_model, outlook.roster, proposal.roster);
+    change["warnings"] =
+        warnings_of_change(outlook.cluster.fault_model, outlook.roster, proposal.roster, outlook.faulty);
     const bool is_approver = outlook.roster.approver(approver.key()) != nullptr;
     const bool has_approved = std::ranges::any_of(
         proposal.approvals, [&](const consensus::Approval& approval) { return approval.key == approver.key(); });

@@ -8,6 +8,7 @@
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
+#include "cli/members/change_risks.h"
 #include "cli/members/change_text.h"
 #include "cli/members/client_ports.h"
 #include "cli/members/local_newcomers.h"
@@ -44,9 +45,10 @@ std::vector<std::string> awaited_lines(const ChangeProgress& progress) {
 class ChangeFollower {
  public:
     ChangeFollower(ApproverClient& approver, const consensus::Roster& now, const consensus::Roster& next,
-                   const Waiting& waiting, const Proposer& proposer)
+                   const Waiting& waiting, const Proposer& proposer, const health::Faults& faulty)
         : approver_(approver), now_(now), next_(next), waiting_(waiting) {
         progress_.proposer = proposer;
+        progress_.faulty = faulty;
     }
 
     [[nodiscard]] Answer<Exit> follow() {
@@ -104,7 +106,9 @@ class ChangeFollower {
                         : next_.expires < hlc_in(0) ? "it expired"
                                                     : "it was withdrawn");
         }
+        const health::Faults planned = progress_.faulty;  // Members seem faulty while they switch epochs.
         progress_ = progress_of(approver_, outlook, *proposal);
+        progress_.faulty = planned;
         ChangeProgress without_reasons = progress_;
         without_reasons.waits_for.clear();
         tell(progress_lines(now_, next_, without_reasons));
@@ -229,6 +233,7 @@ ChangeProgress progress_of(const ApproverClient& approver, const Outlook& outloo
     ChangeProgress progress;
     progress.state = outlook.decided ? "decided" : proposal.approved ? "approved" : "proposed";
     progress.proposer = proposer_with(outlook.roster, proposal.author);
+    progress.faulty = outlook.faulty;
     progress.withdrawals = proposal.withdrawals.size();
     for (const consensus::Approval& approval : proposal.approvals) {
         progress.approved_by.push_back(approver_name(outlook.roster, approval.key));
@@ -265,10 +270,11 @@ std::vector<std::string> progress_lines(const consensus::Roster& now, const cons
     return lines;
 }
 
-std::string change_text(const config::Cluster& cluster, const consensus::Roster& now, const consensus::Roster& next) {
+std::string change_text(const Outlook& outlook, const consensus::Roster& next) {
+    const consensus::Roster& now = outlook.roster;
     return fmt::format(
         "change {} of epoch {}, open until {}:\n  {}\n{}", change_id(next), now.epoch.value,
-        rfc3339(next.expires.wall_ms()), fmt::join(differences(cluster, now, next), "\n  "),
+        rfc3339(next.expires.wall_ms()), fmt::join(differences(outlook.cluster, now, next, outlook.faulty), "\n  "),
         now.epoch.value > 0
             ? ""
             : "  after this change, these settings override every copy of cluster.toml: " + settings_text(next) + "\n");
@@ -285,17 +291,19 @@ Json change_json(const config::Cluster& cluster, const consensus::Roster& now, c
                              {"bytes", awaited.bytes ? Json(*awaited.bytes) : Json()},
                              {"bytes_left", awaited.bytes_left ? Json(*awaited.bytes_left) : Json()}});
     }
-    Json document = {{"change", is_change ? Json(change_id(next)) : Json()},
-                     {"state", progress.state},
-                     {"expires", is_change ? Json(rfc3339(next.expires.wall_ms())) : Json()},
-                     {"differences", is_change ? differences(cluster, now, next) : std::vector<std::string>()},
-                     {"approvals_needed", now.approvals_needed()},
-                     {"approved_by", progress.approved_by},
-                     {"withdrawals", progress.withdrawals},
-                     {"ready", progress.ready},
-                     {"waits_for", waits_for},
-                     {"confirmed_by", progress.confirmed},
-                     {"new_epoch", is_change}};
+    Json document = {
+        {"change", is_change ? Json(change_id(next)) : Json()},
+        {"state", progress.state},
+        {"expires", is_change ? Json(rfc3339(next.expires.wall_ms())) : Json()},
+        {"differences", is_change ? differences(cluster, now, next, progress.faulty) : std::vector<std::string>()},
+        {"approvals_needed", now.approvals_needed()},
+        {"approved_by", progress.approved_by},
+        {"withdrawals", progress.withdrawals},
+        {"ready", progress.ready},
+        {"waits_for", waits_for},
+        {"confirmed_by", progress.confirmed},
+        {"tolerates", std::max(tolerance_after(cluster.fault_model, now, next, progress.faulty).spare, 0)},
+        {"new_epoch", is_change}};
     document.update(proposer_json(progress.proposer));
     document.update(roster_json(cluster, next));
     return document;
@@ -312,8 +320,8 @@ Waiting waiting_of(const Globals& globals, bool no_wait, bool skips_client_ports
 }
 
 Answer<Exit> follow_change(ApproverClient& approver, const consensus::Roster& now, const consensus::Roster& next,
-                           const Waiting& waiting, const Proposer& proposer) {
-    return ChangeFollower(approver, now, next, waiting, proposer).follow();
+                           const Waiting& waiting, const Proposer& proposer, const health::Faults& faulty) {
+    return ChangeFollower(approver, now, next, waiting, proposer, faulty).follow();
 }
 
 }  // namespace loyal::cli

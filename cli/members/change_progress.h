@@ -22,6 +22,7 @@ struct ChangeProgress {
     ReplicaNumbers ready, confirmed;
     // The replicas that the membership change is waiting for, as a map from replica ID to the reason.
     std::map<std::uint16_t, AwaitedReplica> waits_for;
+    health::Faults faulty;  // The members that are faulty before the change.
 };
 
 // Returns the progress of a proposed change. Contacts each learner that is not ready yet to find out why.
@@ -30,10 +31,9 @@ struct ChangeProgress {
 // Formats the progress of the change from configuration `now` to `next`, one line per fact.
 [[nodiscard]] std::vector<std::string> progress_lines(const consensus::Roster& now, const consensus::Roster& next,
                                                       const ChangeProgress& progress);
-// Describes the membership change from the configuration `now` to `next`. A heading gives the change's ID, epoch and
+// Describes the membership change from the current configuration to `next`. A heading gives the change's ID, epoch and
 // expiry time, and one line follows for each difference.
-[[nodiscard]] std::string change_text(const config::Cluster& cluster, const consensus::Roster& now,
-                                      const consensus::Roster& next);
+[[nodiscard]] std::string change_text(const Outlook& outlook, const consensus::Roster& next);
 [[nodiscard]] Json change_json(const config::Cluster& cluster, const consensus::Roster& now,
                                const consensus::Roster& next, const ChangeProgress& progress);
 
@@ -51,6 +51,6 @@ struct Waiting {
 // Ctrl-C.
 [[nodiscard]] Answer<Exit> follow_change(ApproverClient& approver, const consensus::Roster& now,
                                          const consensus::Roster& next, const Waiting& waiting,
-                                         const Proposer& proposer = {});
+                                         const Proposer& proposer = {}, const health::Faults& faulty = {});
 
 }  // namespace loyal::cli

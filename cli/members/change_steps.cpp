@@ -11,6 +11,7 @@
 #include "base/duration.h"
 #include "cli/cluster/known_clients.h"
 #include "cli/members/change_progress.h"
+#include "cli/members/change_risks.h"
 #include "cli/members/change_text.h"
 #include "cli/members/client_ports.h"
 #include "cli/members/conversion_request.h"
@@ -143,6 +144,27 @@ void note_competing_changes(const Outlook& outlook, const consensus::Roster& nex
     }
 }
 
+void warn_of_risks(const Outlook& outlook, const consensus::Roster& next, const crypto::PublicKey& own) {
+    std::vector<std::string> warnings =
+        warnings_of_change(outlook.cluster.fault_model, outlook.roster, next, outlook.faulty);
+    if (next.starts_tree) {
+        std::ranges::move(conversion_warnings(outlook.cluster, outlook.members), std::back_inserter(warnings));
+    }
+    std::set<crypto::PublicKey> signers{own};
+    if (const consensus::Proposal* pending = outlook.proposal(next)) {
+        for (const consensus::Approval& approval : pending->approvals) {
+            signers.insert(approval.key);
+        }
+    }
+    if (next.approvers != outlook.roster.approvers || next.approvals_needed() != outlook.roster.approvals_needed()) {
+        warnings.push_back(
+            unproven_approvers_warning(outlook.roster, next, signers, approver_keys_here(outlook.cluster, next)));
+    }
+    for (const std::string& warning : warnings) {
+        print_error(warning.empty() ? "" : "warning: " + warning + "\n");
+    }
+}
+
 // Returns the description of the change, which it has printed unless the output is JSON.
 std::string show_change(const Globals& globals, ApproverClient& approver, const Outlook& outlook,
                         const consensus::Roster& next, const Proposer& proposer) {
@@ -158,14 +180,7 @@ std::string show_change(const Globals& globals, ApproverClient& approver, const 
         print_error(fmt::format("warning: the local cluster file has {}, but the replicas run with {}\n", local,
                                 consensus::timers_unlike(outlook.timers, outlook.cluster.timers)));
     }
-    std::vector<std::string> warnings = warnings_of_change(outlook.cluster.fault_model, outlook.roster, next);
-    if (next.starts_tree) {
-        std::ranges::move(conversion_warnings(outlook.cluster, outlook.members), std::back_inserter(warnings));
-    }
-    for (const std::string& warning : warnings) {
-        print_error("warning: " + warning + "\n");
-    }
-    std::string text = change_text(outlook.cluster, outlook.roster, next);
+    std::string text = change_text(outlook, next);
     for (const std::string& line : departure_lines(approver.client(), outlook.roster, next, proposer.organization)) {
         text += "  " + line + "\n";
     }
@@ -418,12 +433,13 @@ Answer<Exit> propose_change(const Globals& globals, const ProposeArguments& argu
                   ? ""
                   : fmt::format("nothing to change: epoch {} already has the requested configuration\n",
                                 outlook.roster.epoch.value));
-        return follow_change(approver, outlook.roster, outlook.roster, waiting);
+        return follow_change(approver, outlook.roster, outlook.roster, waiting, {}, outlook.faulty);
     }
     crypto::PublicKey author = approver.key();
     if (const consensus::Proposal* same = same_change_in(outlook, *next)) {
         author = same->author;
         next = same->roster;
+        warn_of_risks(outlook, *next, approver.key());
         if (!same->approved && !has_approved(*same, approver.key())) {
             TRY(await_client_ports(approver, outlook, *next, waiting));
             TRY(approver.approve(*next));
@@ -435,6 +451,7 @@ Answer<Exit> propose_change(const Globals& globals, const ProposeArguments& argu
         if (next->starts_tree) {
             TRY(check_conversion_space(outlook.members, *next));
         }
+        warn_of_risks(outlook, *next, approver.key());
         TRY(await_client_ports(approver, outlook, *next, waiting));
         next->expires = hlc_in(lifetime_ms);
         Answer<consensus::Roster> proposed = put_forward(approver, *next, author);
@@ -448,7 +465,7 @@ Answer<Exit> propose_change(const Globals& globals, const ProposeArguments& argu
     const Proposer proposer = proposer_with(outlook.roster, author);
     show_change(globals, approver, outlook, *next, proposer);
     TRY(start_local_newcomers(outlook.cluster, *next));
-    return follow_change(approver, outlook.roster, *next, waiting, proposer);
+    return follow_change(approver, outlook.roster, *next, waiting, proposer, outlook.faulty);
 }
 
 Answer<Exit> approve_change(const Globals& globals, const ChangeChoice& choice) {
@@ -474,6 +491,7 @@ Answer<Exit> approve_change(const Globals& globals, const ChangeChoice& choice) 
     const consensus::Roster& next = proposal->roster;
     const Proposer proposer = proposer_with(outlook.roster, proposal->author);
     warn_of_lost_permissions(clients, outlook.roster, next);
+    warn_of_risks(outlook, next, approver.key());
     const std::string text = show_change(globals, approver, outlook, next, proposer);
     const bool approves = !proposal->approved && !has_approved(*proposal, approver.key());
     if (approves) {
@@ -490,7 +508,7 @@ Answer<Exit> approve_change(const Globals& globals, const ChangeChoice& choice) 
         TRY(approver.approve(next));
     }
     TRY(start_local_newcomers(outlook.cluster, next));
-    return follow_change(approver, outlook.roster, next, waiting, proposer);
+    return follow_change(approver, outlook.roster, next, waiting, proposer, outlook.faulty);
 }
 
 Answer<Exit> withdraw_change(const Globals& globals, const ChangeChoice& choice) {

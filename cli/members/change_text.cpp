@@ -1,5 +1,6 @@
 #include "cli/members/change_text.h"
 
+#include <algorithm>
 #include <set>
 
 #include <fmt/format.h>
@@ -8,6 +9,7 @@
 
 #include "cli/cluster/policy_text.h"
 #include "cli/members/change_request.h"
+#include "cli/members/change_risks.h"
 #include "cli/members/conversion_request.h"
 #include "cli/terminal/replica_numbers.h"
 #include "config/approvers.h"
@@ -105,6 +107,24 @@ void add_timer_differences(std::vector<std::string>& lines, const config::Cluste
                         : "each replica uses the timers in its own cluster.toml, which may differ from this machine's");
 }
 
+std::string faulty_replicas_text(const ReplicaNumbers& ids) {
+    return fmt::format("replica{} {} {} down or faulty", ids.size() > 1 ? "s" : "", list_of(ids),
+                       ids.size() > 1 ? "are" : "is");
+}
+
+std::string tolerance_line(consensus::FaultModel model, const consensus::Roster& now, const consensus::Roster& next,
+                           const health::Faults& faulty) {
+    const RealTolerance after = tolerance_after(model, now, next, faulty);
+    const int spare = std::max(after.spare, 0), before = std::max(tolerance_after(model, now, now, faulty).spare, 0);
+    return fmt::format("n = {}, tolerates {}{}: {}", next.members.size(), spare,
+                       after.faulty.empty() ? ""
+                                            : fmt::format(" while {} (f = {})", faulty_replicas_text(after.faulty),
+                                                          consensus::Quorum::of(model, next.members.size()).f),
+                       next.members.size() == now.members.size() && spare == before
+                           ? "as before"
+                           : fmt::format("previously n = {}, tolerating {}", now.members.size(), before));
+}
+
 }  // namespace
 
 std::string change_id(const consensus::Roster& roster) {
@@ -156,7 +176,7 @@ std::string settings_text(const consensus::Roster& roster) {
 }
 
 std::vector<std::string> differences(const config::Cluster& cluster, const consensus::Roster& now,
-                                     const consensus::Roster& next) {
+                                     const consensus::Roster& next, const health::Faults& faulty) {
     std::vector<std::string> lines;
     for (const consensus::Member& member : next.members) {
         if (std::string line = member_difference(cluster, now.member(member.number), member); !line.empty()) {
@@ -190,19 +210,22 @@ std::vector<std::string> differences(const config::Cluster& cluster, const conse
     if (next.actions != consensus::Actions() && next.members == now.members) {
         return lines;  // An operation from `loyal propose` does not affect fault tolerance.
     }
-    const auto before = consensus::Quorum::of(cluster.fault_model, now.members.size());
-    const auto after = consensus::Quorum::of(cluster.fault_model, next.members.size());
-    lines.push_back(fmt::format(
-        "n = {}, tolerates {}: {}", after.n, after.f,
-        after.n == before.n ? "as before" : fmt::format("previously n = {}, tolerating {}", before.n, before.f)));
+    lines.push_back(tolerance_line(cluster.fault_model, now, next, faulty));
     return lines;
 }
 
 std::vector<std::string> warnings_of_change(consensus::FaultModel model, const consensus::Roster& now,
-                                            const consensus::Roster& next) {
+                                            const consensus::Roster& next, const health::Faults& faulty) {
     std::vector<std::string> warnings;
     if (now.members.size() != next.members.size()) {
         warnings = config::warnings_about(model, next.members.size());
+    }
+    if (const RealTolerance after = tolerance_after(model, now, next, faulty);
+        !after.faulty.empty() && after.spare <= 0 && next.members != now.members) {
+        warnings.push_back(
+            fmt::format("{}, so the new configuration {}; repair, replace or remove faulty replicas first",
+                        faulty_replicas_text(after.faulty),
+                        after.spare < 0 ? "already has more faults than it tolerates" : "tolerates no further fault"));
     }
     if (next.policy && !now.policy) {
         warnings.emplace_back("afterwards, all clients and gateways must run release 0.3.0 or later");

@@ -6,6 +6,7 @@
 
 #include "cli/terminal/output.h"
 #include "config/cluster.h"
+#include "health/cluster_health.h"
 
 namespace loyal::cli {
 
@@ -36,11 +37,12 @@ struct Proposer {
 // Returns one line for each difference between two configurations. The list must be complete, because approvers review
 // it before they sign the change.
 [[nodiscard]] std::vector<std::string> differences(const config::Cluster& cluster, const consensus::Roster& now,
-                                                   const consensus::Roster& next);
+                                                   const consensus::Roster& next, const health::Faults& faulty = {});
 // Returns warnings about a membership change that is allowed but risky. For example, if later changes would need the
 // signature of every approver, losing one key would block them.
 [[nodiscard]] std::vector<std::string> warnings_of_change(consensus::FaultModel model, const consensus::Roster& now,
-                                                          const consensus::Roster& next);
+                                                          const consensus::Roster& next,
+                                                          const health::Faults& faulty = {});
 
 // Returns a configuration as a JSON object with the fields epoch, n, f, quorum, members, settings, timers,
 // timers_agreed, approvals, approvers and governance.

@@ -83,7 +83,7 @@ struct PendingChanges {
                 departure_lines(approver.client(), outlook.roster, proposal.roster, progress.proposer.organization);
             documents.push_back(change_json(outlook.cluster, outlook.roster, proposal.roster, progress));
             documents.back()["leaves_behind"] = departures;
-            text += "\n" + change_text(outlook.cluster, outlook.roster, proposal.roster);
+            text += "\n" + change_text(outlook, proposal.roster);
             for (const std::string& line : departures) {
                 text += "  " + line + "\n";
             }

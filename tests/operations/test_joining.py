@@ -107,3 +107,19 @@ def test_the_last_approval_waits_until_the_learner_has_started(tmp_path, cluster
     assert cluster.json("members")["changes"] == []
     learner.start()
     assert terminal.wait() == 0
+
+
+def test_the_plan_warns_of_a_dead_member_and_of_an_approver_without_a_key(tmp_path, cluster):
+    def plan(words):
+        return run(f"sh -c '{cluster.command} members {words} {WAIT} 2>&1'", cwd=tmp_path)
+    assert "n = 5, tolerates 1" in plan("add")
+    cluster.loyal("cluster down --only 3")
+    soon(lambda: cluster.json("status", None)["taking_part"] == 4, "the loss of replica 3")
+    shown = plan("remove 4")
+    assert "n = 4, tolerates 0 while replica 3 is down" in shown and "warning: replica 3 is down" in shown
+
+    for name in ("heir", "lost"):
+        run(f"loyal key new {name} --client", cwd=tmp_path)
+    (tmp_path / "lost.key").unlink()
+    assert "hold their keys" not in plan("set approvers=heir.toml,lost.toml")
+    assert "(not shown: lost)" in plan("set approvers=lost --key heir.key")

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "cli/members/awaited_replica.h"
+#include "cli/members/change_risks.h"
 #include "cli/members/change_text.h"
 #include "cli/members/member_status.h"
 #include "config/assemble.h"
@@ -181,6 +182,33 @@ TEST(AwaitedLearner, progress_is_in_bytes_and_a_forged_status_is_escaped_or_igno
     for (const char* learner : {"null", "[1]", R"({"reason":7})", R"({"reason":"unheard of"})"}) {
         EXPECT_EQ(awaited(learner).reason, "other_release");
     }
+}
+
+TEST_F(Wishes, the_plan_counts_the_faulty_replicas_that_stay) {
+    using health::FaultKind;
+    cluster_ = founded_by(7);
+    request_.remove = {4, 5, 6};
+    request_.fewer_faults = true;
+    request_.replace = {{0, party(9)}};
+    request_.move = {{1, party(10).address.value()}};
+    const auto spare = [&](const health::Faults& faulty) {
+        return tolerance_after(cluster_.fault_model, now(), next(), faulty).spare;
+    };
+    EXPECT_EQ(spare({{0, FaultKind::convicted}, {1, FaultKind::missing}, {6, FaultKind::missing}}), 1);
+    EXPECT_EQ(spare({{1, FaultKind::convicted}}), 0);
+    EXPECT_EQ(spare({{2, FaultKind::clock}, {3, FaultKind::missing}}), -1);
+    EXPECT_EQ(differences(cluster_, now(), next(), {{3, FaultKind::missing}}).back(),
+              "n = 4, tolerates 0 while replica 3 is down or faulty (f = 1): previously n = 7, tolerating 1");
+}
+
+TEST_F(Wishes, only_approvers_that_stay_prove_that_later_changes_are_possible) {
+    request_.replace = {{2, party(9)}};
+    const auto key = [](std::uint8_t number) { return party(number).admin_key.value(); };
+    EXPECT_EQ(unproven_approvers_warning(now(), next(), {key(0)}, {}), "");
+    EXPECT_EQ(unproven_approvers_warning(now(), next(), {key(0), key(1), key(3)}, {}), "");
+    EXPECT_THAT(unproven_approvers_warning(now(), next(), {key(0), key(1), key(2)}, {}),
+                HasSubstr("not shown: org-3-admin, org-9-admin"));
+    EXPECT_EQ(unproven_approvers_warning(now(), next(), {key(0), key(1), key(2)}, {key(9)}), "");
 }
 
 }  // namespace
