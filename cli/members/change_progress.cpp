@@ -135,8 +135,9 @@ class ChangeFollower {
         // A key that is locked out may never see the confirmations, which matter only before a replica is shut down.
         const bool is_done =
             is_locked_out ? is_confirmed_ || leavers_text(now_, next_).empty() : serves && is_confirmed_;
-        if (is_done && waiting_.checks_client_ports && !is_locked_out && outlook.roster.epoch == next_.epoch) {
-            progress_.waits_for = unreachable_new_members(approver_, outlook, now_);
+        if (is_done && waiting_.checks_client_ports && !is_locked_out && outlook.roster.epoch == next_.epoch &&
+            next_.epoch.value > 0) {
+            progress_.waits_for = unreachable_new_members(approver_, outlook, membership.roster(next_.epoch.minus(1)));
         }
         progress_.state = is_done && progress_.waits_for.empty() ? "done" : "in_force";
         hindrance_ =

@@ -415,7 +415,7 @@ Answer<Exit> propose_change(const Globals& globals, const ProposeArguments& argu
 }
 
 Answer<Exit> propose_change(const Globals& globals, const ProposeArguments& arguments, ApproverClient& approver) {
-    const Waiting waiting = waiting_of(globals, arguments.no_wait, arguments.skips_client_ports);
+    Waiting waiting = waiting_of(globals, arguments.no_wait, arguments.skips_client_ports);
     const std::uint64_t lifetime_ms = TRY(lifetime_ms_of(arguments));
     ChangeRequest request = TRY(read_change_request(arguments.words));
     const Outlook outlook = TRY(approver.look());
@@ -433,6 +433,7 @@ Answer<Exit> propose_change(const Globals& globals, const ProposeArguments& argu
                   ? ""
                   : fmt::format("nothing to change: epoch {} already has the requested configuration\n",
                                 outlook.roster.epoch.value));
+        waiting.checks_client_ports &= request.replace.size() + request.add.size() + request.move.size() > 0;
         return follow_change(approver, outlook.roster, outlook.roster, waiting, {}, outlook.faulty);
     }
     crypto::PublicKey author = approver.key();
@@ -441,7 +442,7 @@ Answer<Exit> propose_change(const Globals& globals, const ProposeArguments& argu
         next = same->roster;
         warn_of_risks(outlook, *next, approver.key());
         if (!same->approved && !has_approved(*same, approver.key())) {
-            TRY(await_client_ports(approver, outlook, *next, waiting));
+            TRY(await_client_ports(approver, outlook, *next, waiting, arguments.no_wait));
             TRY(approver.approve(*next));
         }
     } else if (approved != nullptr) {
@@ -452,7 +453,7 @@ Answer<Exit> propose_change(const Globals& globals, const ProposeArguments& argu
             TRY(check_conversion_space(outlook.members, *next));
         }
         warn_of_risks(outlook, *next, approver.key());
-        TRY(await_client_ports(approver, outlook, *next, waiting));
+        TRY(await_client_ports(approver, outlook, *next, waiting, arguments.no_wait));
         next->expires = hlc_in(lifetime_ms);
         Answer<consensus::Roster> proposed = put_forward(approver, *next, author);
         if (proposed || proposed.error().exit == Exit::maybe_applied) {
@@ -504,7 +505,7 @@ Answer<Exit> approve_change(const Globals& globals, const ChangeChoice& choice) 
     }
     const Waiting waiting = waiting_of(globals, choice.no_wait, choice.skips_client_ports);
     if (approves) {
-        TRY(await_client_ports(approver, outlook, next, waiting));
+        TRY(await_client_ports(approver, outlook, next, waiting, choice.no_wait));
         TRY(approver.approve(next));
     }
     TRY(start_local_newcomers(outlook.cluster, next));

@@ -14,7 +14,7 @@
 namespace loyal::cli {
 namespace {
 
-constexpr std::chrono::milliseconds port_connect_timeout{2'000}, port_retry_pause{250};
+constexpr std::chrono::milliseconds port_connect_timeout{2'000}, port_retry_pause{500};
 
 enum class TcpResponse : std::uint8_t { none, refuses, accepts };
 
@@ -36,6 +36,17 @@ bool is_added_or_moved(const consensus::Roster& before, const consensus::Member&
     return old == nullptr || old->name != member.name || old->address != member.address;
 }
 
+bool may_rotate_key(const Outlook& outlook, const consensus::Member& member) {
+    const consensus::Member* old = outlook.roster.member(member.number);
+    return old != nullptr && old->name == member.name && !outlook.faulty.contains(member.number);
+}
+
+bool may_need_approval(ApproverClient& approver, const consensus::Roster& next) {
+    const Answer<Outlook> latest = approver.look(Patience::brief);
+    const consensus::Proposal* pending = latest ? latest->proposal(next) : nullptr;
+    return !latest || (pending != nullptr && !pending->approved);
+}
+
 struct ClientPortFindings {
     std::vector<std::string> problems;
     bool is_blocked = false;  // False if every problem may be just a learner that has not been started.
@@ -51,14 +62,15 @@ void check_client_port(const ApproverClient& approver, const Outlook& outlook, c
         return;
     }
     // A member that moves opens its new client port only in the next epoch, so only the path to it can be checked.
-    const bool moves = outlook.roster.member(member.key) != nullptr;
+    const bool peer_port_refuses = tcp_response_at(approver.overrides().peer_address(entry)) == TcpResponse::refuses;
+    const bool moves =
+        outlook.roster.member(member.key) != nullptr || (peer_port_refuses && may_rotate_key(outlook, member));
     const TcpResponse response = tcp_response_at(where);
     if (moves && !answer && response != TcpResponse::none) {
         return;
     }
     findings.problems.push_back(fmt::format("replica {} {}{}", member.number, moves ? "" : "(new) ", problem->why));
-    findings.is_blocked = findings.is_blocked || response != TcpResponse::refuses ||
-                          approver.probe(approver.overrides().peer_address(entry)).has_value();
+    findings.is_blocked = findings.is_blocked || response != TcpResponse::refuses || !peer_port_refuses;
 }
 
 ClientPortFindings check_client_ports(const ApproverClient& approver, const Outlook& outlook,
@@ -74,26 +86,26 @@ ClientPortFindings check_client_ports(const ApproverClient& approver, const Outl
 
 }  // namespace
 
-// A script may approve a change first and start the learner afterwards. A learner that is not running therefore delays
-// only the last approval, and only until the deadline.
-Answer<void> await_client_ports(const ApproverClient& approver, const Outlook& outlook, const consensus::Roster& next,
-                                const Waiting& waiting) {
-    const consensus::Proposal* pending = outlook.proposal(next);
-    const bool is_last = (pending != nullptr ? pending->approvals.size() : 0) + 1 >= outlook.roster.approvals_needed();
+// A change may be proposed before its machines exist, if other approvers follow. A script may also approve with
+// --no-wait and start the learner afterwards.
+Answer<void> await_client_ports(ApproverClient& approver, const Outlook& outlook, const consensus::Roster& next,
+                                const Waiting& waiting, bool no_wait) {
+    const bool is_pending = outlook.proposal(next) != nullptr;
+    const bool others_follow = !is_pending && outlook.roster.approvals_needed() > 1;
     for (std::string shown; waiting.checks_client_ports;) {
         const ClientPortFindings findings = check_client_ports(approver, outlook, next);
-        if (findings.problems.empty()) {
+        if (findings.problems.empty() || (is_pending && !may_need_approval(approver, next))) {
             break;
         }
         const std::string text = fmt::format("{}", fmt::join(findings.problems, "\n"));
         const bool is_late = std::chrono::steady_clock::now() >= waiting.deadline;
-        if (!findings.is_blocked && (is_late || !is_last)) {
+        if (others_follow || (no_wait && !findings.is_blocked)) {
             print_error("warning: approving although " + text + "\n");
             break;
         }
         const std::atomic<bool>& interrupted = catch_interrupt(SecondInterrupt::ends_program);
-        // One more check follows even after the deadline, because the learner may have started between two probes.
-        const bool gives_up = is_late && !shown.empty();
+        // Even --no-wait checks twice, because the learner may have started between two probes.
+        const bool gives_up = is_late && (!no_wait || !shown.empty());
         if (std::exchange(shown, text) != text && !is_late) {
             print_error(fmt::format("waiting to approve: {}. {}\n", text, skip_client_ports_hint));
         }

@@ -79,8 +79,6 @@ def test_a_stuck_learner_reports_each_reason_to_an_approver_that_its_file_lacks(
 
 
 def test_no_command_approves_a_replica_whose_client_port_is_blocked(cluster, at_end):
-    cluster.loyal("auth add-client second --rights rwa")
-    cluster.loyal(f"members set approvers=admin,second approvals=2 {WAIT}")
     learner, port = Learner(cluster, at_end), base_port()
     learner.start()
     overrides = [blocked(each, learner.client_port, at_end) for each in (0, 4)] + [blocked(1, port + 100, at_end, True)]
@@ -91,17 +89,24 @@ def test_no_command_approves_a_replica_whose_client_port_is_blocked(cluster, at_
     assert f":{port + 100}, its client port" in run(f"{members} move 1 --base-port {port} --no-wait", 1)
     assert cluster.json("members")["changes"] == []
 
-    change = json.loads(run(f"{members} {replace} --no-wait --skip-client-port-check -w json", None).splitlines()[0])
+    hidden = f"env LOYAL_CONNECT_TO={overrides[0]},{blocked(0, learner.peer_port, at_end, True)} {cluster.command}"
+    assert named in run(f"{hidden} members {replace} --no-wait", 1), "its peer port is open only to the members"
+
+    cluster.loyal("auth add-client second --rights rwa")
+    cluster.loyal(f"members set approvers=admin,second approvals=2 {WAIT}")
+    change = json.loads(run(f"{members} {replace} --no-wait -w json", None).splitlines()[0])
     approve = f"approve {change['change']} --yes"
     for words in (replace, approve):
         assert named in run(f"{members} {words} --as second --no-wait", 1)
     assert cluster.json("members")["changes"][0]["approved_by"] == ["admin"]
     run(f"{members} {approve} --as second --skip-client-port-check {WAIT}")
-    soon(lambda: named in run(f"{members} {approve} --no-wait", 4), "a change that is in force but not done")
+    for words in (replace, approve):
+        soon(lambda: named in run(f"{members} {words} --no-wait", 4), "a change that is in force but not done")
 
 
 def test_the_last_approval_waits_until_the_learner_has_started(tmp_path, cluster, at_end):
     learner = Learner(cluster, at_end)
+    assert "nothing was approved" in cluster.loyal(f"members add {learner.file} --timeout 5s", 1)
     terminal = Running(f"{cluster.command} members add {learner.file}", tmp_path / "terminal", at_end)
     terminal.says("is unreachable at")
     assert cluster.json("members")["changes"] == []
