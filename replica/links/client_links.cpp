@@ -125,7 +125,7 @@ void ClientLinks::strike(std::uint64_t link, const std::string& why) {
 void ClientLinks::set_clients(std::shared_ptr<const kvstore::ClientDirectory> clients) {
     clients_ = std::move(clients);
     for (const auto& [id, client] : client_of_) {
-        if (clients_->find(client) == nullptr) {
+        if (!admits({crypto::LinkRole::client, find(id)->peer_key()})) {
             find(id)->close("the client was removed");
         } else {
             reassign(*find(id));
