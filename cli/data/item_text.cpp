@@ -2,6 +2,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "base/limits.h"
 #include "cli/records/record_format.h"
 
 namespace loyal::cli {
@@ -65,6 +66,9 @@ std::string author_text(const std::string& author, const std::string& organizati
 std::string AuthorColumn::text(const std::string& author, const std::string& organization) {
     if (output_is_terminal()) {
         return author_text(author, organization);
+    }
+    if (noted_.size() >= limits::known_clients_max && !noted_.contains(author)) {
+        noted_.clear();  // A watch can outlive any number of clients.
     }
     if (std::string& noted = noted_[author]; noted != organization) {
         noted = organization;
