@@ -16,19 +16,21 @@ namespace {
 
 constexpr std::chrono::milliseconds port_connect_timeout{2'000}, port_retry_pause{500};
 
-enum class TcpResponse : std::uint8_t { none, refuses, accepts };
+enum class TcpResponse : std::uint8_t { none, unknown_host, accepts_or_refuses };
 
 TcpResponse tcp_response_at(const config::HostPort& where) {
     boost::asio::io_context loop;
     const auto work = boost::asio::make_work_guard(loop);
     config::Dialer dialer(loop);
-    bool accepts = false;
+    TcpResponse response = TcpResponse::none;
     dialer.dial(where, 0, [&](const Result<config::Dialer::Socket>& socket) {
-        accepts = socket.has_value();
+        if (socket || socket.error().code == Errc::not_found) {
+            response = socket ? TcpResponse::accepts_or_refuses : TcpResponse::unknown_host;
+        }
         loop.stop();
     });
     loop.run_for(port_connect_timeout);
-    return accepts ? TcpResponse::accepts : dialer.was_refused() ? TcpResponse::refuses : TcpResponse::none;
+    return dialer.was_refused() ? TcpResponse::accepts_or_refuses : response;
 }
 
 bool is_added_or_moved(const consensus::Roster& before, const consensus::Member& member) {
@@ -49,7 +51,8 @@ bool may_need_approval(ApproverClient& approver, const consensus::Roster& next) 
 
 struct ClientPortFindings {
     std::vector<std::string> problems;
-    bool is_blocked = false;  // False if every problem may be just a learner that has not been started.
+    bool is_running = false;  // True if a replica runs at such an address, so that starting one will not help.
+    bool is_silent = false;   // True if packets get no response: a firewall drops them, or the machine is down.
 };
 
 void check_client_port(const ApproverClient& approver, const Outlook& outlook, const consensus::Member& member,
@@ -61,16 +64,16 @@ void check_client_port(const ApproverClient& approver, const Outlook& outlook, c
     if (!problem) {
         return;
     }
-    // A member that moves opens its new client port only in the next epoch, so only the path to it can be checked.
-    const bool peer_port_refuses = tcp_response_at(approver.overrides().peer_address(entry)) == TcpResponse::refuses;
-    const bool moves =
-        outlook.roster.member(member.key) != nullptr || (peer_port_refuses && may_rotate_key(outlook, member));
+    const bool is_running = answer || approver.probe(approver.overrides().peer_address(entry));
     const TcpResponse response = tcp_response_at(where);
-    if (moves && !answer && response != TcpResponse::none) {
+    // A member that moves opens its new client port only in the next epoch, so only the path to it can be checked.
+    const bool moves = outlook.roster.member(member.key) != nullptr || (!is_running && may_rotate_key(outlook, member));
+    if (moves && !answer && response == TcpResponse::accepts_or_refuses) {
         return;
     }
     findings.problems.push_back(fmt::format("replica {} {}{}", member.number, moves ? "" : "(new) ", problem->why));
-    findings.is_blocked = findings.is_blocked || response != TcpResponse::refuses || !peer_port_refuses;
+    findings.is_running |= is_running;
+    findings.is_silent |= response == TcpResponse::none;
 }
 
 ClientPortFindings check_client_ports(const ApproverClient& approver, const Outlook& outlook,
@@ -90,8 +93,9 @@ ClientPortFindings check_client_ports(const ApproverClient& approver, const Outl
 // --no-wait and start the learner afterwards.
 Answer<void> await_client_ports(ApproverClient& approver, const Outlook& outlook, const consensus::Roster& next,
                                 const Waiting& waiting, bool no_wait) {
-    const bool is_pending = outlook.proposal(next) != nullptr;
-    const bool others_follow = !is_pending && outlook.roster.approvals_needed() > 1;
+    const consensus::Proposal* pending = outlook.proposal(next);
+    const bool is_pending = pending != nullptr;
+    const bool is_last = (is_pending ? pending->approvals.size() : 0) + 1 >= outlook.roster.approvals_needed();
     for (std::string shown; waiting.checks_client_ports;) {
         const ClientPortFindings findings = check_client_ports(approver, outlook, next);
         if (findings.problems.empty() || (is_pending && !may_need_approval(approver, next))) {
@@ -99,7 +103,8 @@ Answer<void> await_client_ports(ApproverClient& approver, const Outlook& outlook
         }
         const std::string text = fmt::format("{}", fmt::join(findings.problems, "\n"));
         const bool is_late = std::chrono::steady_clock::now() >= waiting.deadline;
-        if (others_follow || (no_wait && !findings.is_blocked)) {
+        const bool is_blocked = findings.is_running || (is_last && findings.is_silent);
+        if ((!is_pending && !is_last) || (no_wait && !is_blocked)) {
             print_error("warning: approving although " + text + "\n");
             break;
         }

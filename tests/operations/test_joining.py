@@ -90,7 +90,7 @@ def test_no_command_approves_a_replica_whose_client_port_is_blocked(cluster, at_
     assert cluster.json("members")["changes"] == []
 
     hidden = f"env LOYAL_CONNECT_TO={overrides[0]},{blocked(0, learner.peer_port, at_end, True)} {cluster.command}"
-    assert named in run(f"{hidden} members {replace} --no-wait", 1), "its peer port is open only to the members"
+    assert named in run(f"{hidden} members {replace} --timeout 5s", 1), "its peer port is open only to the members"
 
     cluster.loyal("auth add-client second --rights rwa")
     cluster.loyal(f"members set approvers=admin,second approvals=2 {WAIT}")
