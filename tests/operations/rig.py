@@ -2,7 +2,9 @@
 import contextlib
 import json
 import os
+import select
 import shlex
+import signal
 import socket
 import subprocess
 import time
@@ -49,6 +51,16 @@ def run(line: str, code: int | None = 0, cwd: Path | None = None, stdin: str = "
                           env=environment(programs), timeout=3 * PATIENCE_S)
     assert code in (None, done.returncode), f"{line}: exit {done.returncode}\n{done.stdout}{done.stderr}"
     return done.stdout + (done.stderr if code else "")
+
+
+def kill(*pids: int) -> None:
+    """Kills processes that `loyal cluster up` has started, and waits until they have exited."""
+    handles = [os.pidfd_open(pid) for pid in pids]
+    for handle in handles:
+        signal.pidfd_send_signal(handle, signal.SIGKILL)
+    for handle in handles:
+        assert select.select([handle], [], [], PATIENCE_S)[0], "a killed process did not exit"
+        os.close(handle)
 
 
 class Running:
