@@ -5,13 +5,14 @@ from contextlib import nullcontext
 from dataclasses import replace
 
 import pytest
+from load import allowed_pauses
 from versus import __main__ as command_line
 from versus import published
 from versus.figures import Figures
 from versus.headlines import rows
 from versus.history import Answered
 from versus.load import Load, Loader, Measured, combined, measured_of, run_once
-from versus.parts import failover, size
+from versus.parts import failover, size, upkeep
 from versus.parts.against_etcd import native_points
 from versus.parts.catalogue import PARTS, PUBLISHED
 from versus.parts.effort import Effort
@@ -231,3 +232,17 @@ def test_a_failed_part_loses_no_other(tmp_path, monkeypatch):
 def test_published_figures_have_the_default_settings_and_cases(words):
     with pytest.raises(SystemExit):
         command_line.arguments(words.split())
+
+
+@pytest.mark.parametrize("mib, failed", [(512, []), (513, ["upkeep"])])
+def test_an_exceeded_limit_fails_the_part_and_keeps_its_figures(tmp_path, monkeypatch, mib, failed):
+    figures = Figures()
+    upkeep.add_limited(figures, "memory", "backup", "MiB", mib, upkeep.MEMORY_MAX_MIB)
+    monkeypatch.setitem(PARTS, "upkeep", replace(PARTS["upkeep"], run=lambda *_: figures))
+    chosen = command_line.arguments(["upkeep", "--out", str(tmp_path)])
+    assert command_line.run_parts(["upkeep"], Place(tmp_path, tmp_path), chosen, Report("", "", "")) == failed
+    assert str(mib) in (tmp_path / "bench.json").read_text()
+
+
+def test_every_upkeep_event_has_a_published_limit():
+    assert {row for _, row in upkeep.EVENTS.values()} <= allowed_pauses().keys()

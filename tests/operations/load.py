@@ -13,6 +13,7 @@ import bisect
 import contextlib
 import json
 import math
+import re
 import secrets
 import subprocess
 import time
@@ -25,6 +26,11 @@ import rig
 NS = 1e9
 # Few keys, so that reads meet writes; and so many that a write that is lost is not covered by the next one.
 STREAMS = {"hot": "--keys 16 --mix 50/50", "wide": "--keys 10000000 --mix write"}
+
+
+def allowed_pauses() -> dict[str, float]:
+    section = (rig.ROOT / "docs/reference/performance.md").read_text().split("\n## Pauses\n")[1].split("\n## ")[0]
+    return {kind: float(seconds) for kind, seconds in re.findall(r"^\| ([^|]+) \| ([\d.]+) s \|", section, re.M)}
 
 
 def operations_in(files: Iterable[Path]) -> Iterator[Any]:
@@ -125,16 +131,19 @@ class Load:
             whole_lines = tail.read().split(b"\n")[1:-1]
         return {op["op"] for op in map(json.loads, whole_lines) if op["status"] == "ok" and op["call"] > since_ns}
 
-    def finish(self, reader: str | None = None) -> History:
-        """Ends the load, reads everything back (by the command line `reader`, if another) and judges."""
+    def stop(self) -> History:
         self.goes_on()
         for client in self.clients:
             client.process.terminate()
         for client in self.clients:
             assert client.wait() == 0, client.log.read_text()
+        return History(self.files)
+
+    def finish(self, reader: str | None = None) -> History:
+        """Ends the load, reads everything back (by the command line `reader`, if another) and judges."""
+        history = self.stop()
         found = json.loads(rig.run(f"{reader or self.loyal} -w json --timeout 60s get --prefix {self.prefix}",
                                    programs=self.programs))
-        history = History(self.files)
         self.verdict = history.judge({item["key"]: item["value"] for item in found["items"]},
                                      self.folder / "last.jsonl")
         return history

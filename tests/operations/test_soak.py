@@ -21,9 +21,8 @@ def soak(options, tmp_path, at_end):
 
 
 def test_each_event_once(tmp_path, at_end):
-    # The soak always requires responses after each event. Only the long tier also limits the length of the pauses.
-    slack = "10" if os.environ.get("LOYAL_LONG") else "inf"
-    process = soak(f"--short --rate 100 --slack {slack}", tmp_path, at_end)
+    # Another test runs beside this one. `script/bench upkeep` enforces the limits without slack.
+    process = soak("--short --rate 100 --slack 10", tmp_path, at_end)
     print(process.stdout.read())
     assert process.wait() == 0
 

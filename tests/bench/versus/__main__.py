@@ -59,7 +59,7 @@ def arguments(words: list[str]) -> argparse.Namespace:
         "separated by spaces or commas",
     )
     parser.add_argument(
-        "--shrink", type=int, default=1, metavar="N", help="divide the numbers of keys by N (parts keys and state)"
+        "--shrink", type=int, default=1, metavar="N", help="divide the numbers of keys by N (parts keys, state, upkeep)"
     )
     parser.add_argument(
         "--write-docs",
@@ -210,6 +210,8 @@ def run_parts(names: list[str], place: Place, chosen: argparse.Namespace, report
                 publish(report, part, chosen.out, TREE if chosen.write_docs else None)
             else:
                 print(part_text(part), flush=True)
+            if part.figures.failed:
+                failed.append(name)
         except Exception:  # The remaining parts are still worth measuring.
             traceback.print_exc()
             failed.append(name)

@@ -56,6 +56,7 @@ class Figures:
         self.all: dict[tuple[str, str], Figure] = {}
         self.table = ""  # if set, the text report shows this instead of one table per group
         self.notes: list[str] = []  # sentences about failures, which are shown with the figures
+        self.failed = False  # a figure exceeds a limit that the part enforces
 
     def add(
         self, group: str, point: str, unit: str, contender: str, value: float, more_is_better: bool = True

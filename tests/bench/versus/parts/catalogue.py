@@ -14,6 +14,7 @@ from versus.parts.size import keys, replicas
 from versus.parts.small_things import commands, idle, simulator
 from versus.parts.state import state
 from versus.parts.traitors import traitors
+from versus.parts.upkeep import upkeep
 from versus.parts.wan import wan
 from versus.systems import Place
 from versus.wan.network import missing_prerequisite
@@ -81,6 +82,12 @@ PARTS = {
         Effort(1, 5, True),
         beside_etcd=True,
         published=Effort(1, 10, only=("100k",)),
+    ),
+    "upkeep": Part(
+        "memory and pauses during a replacement, a backup and restarts with 2 GiB (quick: 128 MiB)",
+        upkeep,
+        Effort(1, 20),
+        Effort(1, 2, True),
     ),
     "paths": Part("write performance with and without each fast path", paths, Effort(3, 6), Effort(1, 3, True)),
     "traitors": Part(
