@@ -36,6 +36,7 @@ std::string leavers_text(const consensus::Roster& now, const consensus::Roster& 
 
 std::vector<std::string> awaited_lines(const ChangeProgress& progress) {
     std::vector<std::string> lines;
+    lines.reserve(progress.waits_for.size());
     for (const auto& [number, awaited] : progress.waits_for) {
         lines.push_back(fmt::format("replica {} {}", number, awaited.why));
     }

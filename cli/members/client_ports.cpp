@@ -51,8 +51,7 @@ bool may_need_approval(ApproverClient& approver, const consensus::Roster& next) 
 
 struct ClientPortFindings {
     std::vector<std::string> problems;
-    bool is_running = false;  // True if a replica runs at such an address, so that starting one will not help.
-    bool is_silent = false;   // True if packets get no response: a firewall drops them, or the machine is down.
+    bool is_blocked = false;  // False if every problem may be just a replica or a machine that has not been started.
 };
 
 void check_client_port(const ApproverClient& approver, const Outlook& outlook, const consensus::Member& member,
@@ -64,7 +63,8 @@ void check_client_port(const ApproverClient& approver, const Outlook& outlook, c
     if (!problem) {
         return;
     }
-    const bool is_running = answer || approver.probe(approver.overrides().peer_address(entry));
+    const config::HostPort peer_address = approver.overrides().peer_address(entry);
+    const bool is_running = answer || approver.probe(peer_address);
     const TcpResponse response = tcp_response_at(where);
     // A member that moves opens its new client port only in the next epoch, so only the path to it can be checked.
     const bool moves = outlook.roster.member(member.key) != nullptr || (!is_running && may_rotate_key(outlook, member));
@@ -72,8 +72,8 @@ void check_client_port(const ApproverClient& approver, const Outlook& outlook, c
         return;
     }
     findings.problems.push_back(fmt::format("replica {} {}{}", member.number, moves ? "" : "(new) ", problem->why));
-    findings.is_running |= is_running;
-    findings.is_silent |= response == TcpResponse::none;
+    findings.is_blocked |= is_running || (response == TcpResponse::none &&
+                                          tcp_response_at(peer_address) == TcpResponse::accepts_or_refuses);
 }
 
 ClientPortFindings check_client_ports(const ApproverClient& approver, const Outlook& outlook,
@@ -90,7 +90,7 @@ ClientPortFindings check_client_ports(const ApproverClient& approver, const Outl
 }  // namespace
 
 // A change may be proposed before its machines exist, if other approvers follow. A script may also approve with
-// --no-wait and start the learner afterwards.
+// --no-wait or --timeout, and start the learner afterwards.
 Answer<void> await_client_ports(ApproverClient& approver, const Outlook& outlook, const consensus::Roster& next,
                                 const Waiting& waiting, bool no_wait) {
     const consensus::Proposal* pending = outlook.proposal(next);
@@ -103,8 +103,7 @@ Answer<void> await_client_ports(ApproverClient& approver, const Outlook& outlook
         }
         const std::string text = fmt::format("{}", fmt::join(findings.problems, "\n"));
         const bool is_late = std::chrono::steady_clock::now() >= waiting.deadline;
-        const bool is_blocked = findings.is_running || (is_last && findings.is_silent);
-        if ((!is_pending && !is_last) || (no_wait && !is_blocked)) {
+        if ((!is_pending && !is_last) || (is_late && !findings.is_blocked)) {
             print_error("warning: approving although " + text + "\n");
             break;
         }

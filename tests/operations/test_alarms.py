@@ -466,7 +466,7 @@ def test_backup_old(cluster, tmp_path, at_end):
 def test_change_waits(cluster):
     cluster.admin.run("loyal key new typo --host 198.18.200.200 --no-admin-key")  # on the switch, nobody's
     for admin, words in zip(cluster.admins, ["replace 2 typo.toml", "approve --yes", "approve --yes"]):
-        admin.loyal(f"members {words} --no-wait --skip-client-port-check", 4)
+        admin.loyal(f"members {words} --no-wait", 4)
     cluster.raises("LoyalChangeWaits")
     assert "typo" in cluster.follow("change-waits.md", "Diagnose")
     assert "is withdrawn" in cluster.follow("change-waits.md", "Withdraw the change", code=None)

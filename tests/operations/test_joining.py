@@ -89,8 +89,7 @@ def test_no_command_approves_a_replica_whose_client_port_is_blocked(cluster, at_
     assert f":{port + 100}, its client port" in run(f"{members} move 1 --base-port {port} --no-wait", 1)
     assert cluster.json("members")["changes"] == []
 
-    hidden = f"env LOYAL_CONNECT_TO={overrides[0]},{blocked(0, learner.peer_port, at_end, True)} {cluster.command}"
-    assert named in run(f"{hidden} members {replace} --timeout 5s", 1), "its peer port is open only to the members"
+    assert named in run(f"{members} {replace} --timeout 5s", 1)
 
     cluster.loyal("auth add-client second --rights rwa")
     cluster.loyal(f"members set approvers=admin,second approvals=2 {WAIT}")
@@ -106,12 +105,18 @@ def test_no_command_approves_a_replica_whose_client_port_is_blocked(cluster, at_
 
 def test_the_last_approval_waits_until_the_learner_has_started(tmp_path, cluster, at_end):
     learner = Learner(cluster, at_end)
-    assert "nothing was approved" in cluster.loyal(f"members add {learner.file} --timeout 5s", 1)
     terminal = Running(f"{cluster.command} members add {learner.file}", tmp_path / "terminal", at_end)
     terminal.says("is unreachable at")
     assert cluster.json("members")["changes"] == []
     learner.start()
     assert terminal.wait() == 0
+
+
+def test_a_script_can_approve_with_a_timeout_and_start_the_learner_afterwards(cluster, at_end):
+    learner = Learner(cluster, at_end)
+    assert "approving although" in cluster.loyal(f"members add {learner.file} --timeout 5s", 4)
+    learner.start()
+    soon(lambda: cluster.json("members")["epoch"] == 1, "the change")
 
 
 def test_the_plan_warns_of_a_dead_member_and_of_an_approver_without_a_key(tmp_path, cluster):
