@@ -533,10 +533,9 @@ def test_leaked_keys_of_an_admin_and_a_client(cluster):
 @long
 @pytest.mark.parametrize("options", KINDS)
 def test_upgrade_waits(options, tmp_path, at_end):
-    # Only an upgrade that raises the feature version waits, such as one from release 0.3.0.
-    release = os.popen(f"{rig.ROOT}/tests/released/build 59fab4e").read().strip()
+    release = os.popen(str(rig.ROOT / "tests/released/build")).read().strip()
     if not release:
-        pytest.skip("git does not have release 0.3.0 here")
+        pytest.skip("git does not have the last release here")
     cluster = Watched(tmp_path, at_end, Path(release), options)
     if cluster.governed:
         cluster.adds_application()

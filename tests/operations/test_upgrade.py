@@ -17,7 +17,6 @@ RELEASED = rig.ROOT / "tests/released"
 COMMITS = {line.split()[1]: line.split()[0] for line in (RELEASED / "releases").read_text().splitlines()[1:]}
 *_, PREVIOUS = COMMITS
 FIRST = "0.1.0"  # its log is in LMDB, and it knows no membership changes
-BEFORE_ACTIVATION = "0.3.0"  # the newest release with an older feature version
 LIES = "byzantine lie-to-clients"  # it votes: the others need it while one of them is replaced
 long = pytest.mark.skipif(not os.environ.get("LOYAL_LONG"), reason="compiles another release: runs with LOYAL_LONG=1")
 from_each_release = pytest.mark.parametrize(
@@ -229,10 +228,9 @@ def test_the_state_travels_between_releases(tmp_path, at_end, old_version):
     assert len({row["executed"] for row in machines.await_health().values()}) == 1, "so their digests were compared"
 
 
-@pytest.mark.parametrize("old_version", sorted({PREVIOUS, BEFORE_ACTIVATION}))
+@pytest.mark.parametrize("old_version", ["0.3.0", PREVIOUS])
 def test_a_governed_cluster_is_upgraded_with_a_step_back(tmp_path, at_end, old_version):
     machines = GovernedMachines(tmp_path / "cluster", at_end, old_version)
-    activates = old_version == BEFORE_ACTIVATION
     new, old = machines.new, machines.old
 
     def write_and_read(value):
@@ -247,7 +245,7 @@ def test_a_governed_cluster_is_upgraded_with_a_step_back(tmp_path, at_end, old_v
         machines.start(number, old)
     machines.await_health()
     for step, (number, release) in enumerate([(0, new), (1, new), (2, new), (1, old), (1, new), (3, new)]):
-        assert all(row["can_go_back"] == activates for row in new.status().values() if row["version"] != old_version)
+        assert all(row["can_go_back"] for row in new.status().values() if row["version"] != old_version)
         machines.stop(number)
         replica = machines.start(number, release)
         machines.await_health()
@@ -256,13 +254,7 @@ def test_a_governed_cluster_is_upgraded_with_a_step_back(tmp_path, at_end, old_v
     assert not any(row["can_go_back"] for row in machines.await_switch().values())
     write_and_read("upgraded")
     machines.stop(2)
-    replica = machines.start(2, old)
-    if activates:
-        assert replica.wait() == 66
-    else:
-        machines.await_health()
-        write_and_read("rolled-back")
-        assert_lost_nothing(replica)
+    assert machines.start(2, old).wait() == 66
 
 
 def test_clients_fall_back_until_feature_version_7_is_activated(tmp_path, at_end):
@@ -319,7 +311,7 @@ def test_clients_fall_back_until_feature_version_7_is_activated(tmp_path, at_end
 
 def test_a_cluster_that_is_upgraded_before_its_first_write_keeps_its_feature_version(tmp_path, at_end):
     """Replica 3 is down and reports no version. Version 0 would be too old for state format 3."""
-    machines = Machines(tmp_path / "cluster", at_end, programs_of(BEFORE_ACTIVATION))
+    machines = Machines(tmp_path / "cluster", at_end, programs_of(PREVIOUS))
     new, old = machines.new, machines.old
     for number in range(4):
         machines.start(number, old)
@@ -343,7 +335,7 @@ def test_a_cluster_that_is_upgraded_before_its_first_write_keeps_its_feature_ver
 
 def test_a_release_with_an_older_feature_version_refuses_the_directories_of_a_new_cluster(tmp_path, at_end):
     rig.Cluster(tmp_path / "cluster", at_end, up=False)
-    machines = Machines(tmp_path / "cluster", at_end, programs_of(BEFORE_ACTIVATION))
+    machines = Machines(tmp_path / "cluster", at_end, programs_of(PREVIOUS))
     replica = machines.start(0, machines.old)
     assert replica.wait() == 66
     replica.says("was written by a later release")
