@@ -93,7 +93,7 @@ void Core::Conductor::dispatch(const Input& input) {
                    [&](const Transfer& transfer) { on_transfer(transfer); },
                    [&](const RoundTrip& trip) { distances_.add_round_trip(trip.peer, trip.elapsed_us, tick_); },
                    [&](const Tick&) { on_tick(); },
-                   [&](const ClockReading& reading) { wall_ms_ = std::max(wall_ms_, reading.wall_ms); },
+                   [&](const ClockReading& reading) { wall_ms_ = reading.wall_ms; },
                    [&](const Persisted& persisted) { on_persisted(persisted.id); },
                    [&](const Executed& result) { on_executed(result); },
                    [&](const CheckpointReady& ready) {

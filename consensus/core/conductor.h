@@ -221,7 +221,7 @@ class Core::Conductor {
     Amnesia amnesia_;
     Accountability accountability_;
     std::uint64_t tick_ = 0;
-    std::uint64_t wall_ms_ = 0;       // The latest wall-clock time given to the core, in ms.
+    std::uint64_t wall_ms_ = 0;       // The last reading of the local clock, in ms. It can go back (H6).
     std::size_t exposed_checks_ = 0;  // The batches since the last tick in which check_exposed() verified a vote.
     const bool restarted_;
 };

@@ -37,7 +37,8 @@ MemberIndex Setup::own_index() const {
 std::uint64_t Setup::elapsed_ms(Instant from, Instant to) const {
     LOYAL_ASSERT(from.tick <= to.tick, "ticks must not go back");
     const std::uint64_t ticks = to.tick - from.tick;
-    return std::clamp(to.wall_ms - from.wall_ms, ms_of(ticks - std::min<std::uint64_t>(ticks, 1)), ms_of(ticks + 1));
+    const std::uint64_t by_clock_ms = to.wall_ms - std::min(from.wall_ms, to.wall_ms);
+    return std::clamp(by_clock_ms, ms_of(ticks - std::min<std::uint64_t>(ticks, 1)), ms_of(ticks + 1));
 }
 
 }  // namespace loyal::consensus

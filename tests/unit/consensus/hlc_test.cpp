@@ -158,6 +158,33 @@ TEST(BadClock, that_jumps_while_its_owner_leads_does_not_carry_the_chain_along) 
     EXPECT_GT(unchecked.ahead_ms, hour_ms - 1'000);
 }
 
+// Depending on the clocks and on the lost messages, the block from the future is only proposed, or is accepted, locked
+// or committed.
+TEST(ClocksPutRight, running_replicas_commit_whatever_became_of_a_block_from_the_future) {
+    for (std::size_t fast = 1; fast <= 4; ++fast) {
+        for (std::size_t delivered = 0; delivered <= 30; delivered += 5) {
+            OffClocks world({0, 0, 0, 0});
+            world.submit_to_all("before", 1);
+            world.run(5);
+            std::fill_n(world.off_ms.begin(), fast, hour_ms);
+            world.run(1);
+            world.submit_to_all("during", 2);
+            std::size_t sent = 0;
+            world.run(5, [&](const Packet&) { return sent++ < delivered; });
+            world.off_ms.assign(4, 0);
+            world.run(1);
+            world.submit_to_all("after", 3);
+            const auto without_2 = [](const Packet& packet) { return packet.from.value != 2 && packet.to.value != 2; };
+            for (int tick = 0; tick < 1'000 && !world.cluster.executed_text(3, "after"); ++tick) {
+                world.run(1, without_2);
+            }
+            EXPECT_TRUE(world.cluster.executed_text(3, "after")) << fast << " fast, " << delivered << " delivered";
+            EXPECT_TRUE(world.rising);
+            world.cluster.check_agreement();
+        }
+    }
+}
+
 // All machines were five minutes ahead, and are right when the replicas start again.
 TEST(ClocksPutRight, writes_go_on_at_once_and_time_waits_for_the_clocks) {
     expect_rule_matters(
