@@ -97,6 +97,7 @@ inline constexpr std::uint8_t feature_version_organization_limits = 7;
 inline constexpr std::uint8_t feature_version_provisional_nodes = 7;
 inline constexpr std::uint8_t feature_version_clock_steps = 7;
 inline constexpr std::uint8_t feature_version_shared_records = 7;
+inline constexpr std::uint8_t feature_version_backward_steps = 8;
 inline constexpr std::uint8_t feature_version_byte_checkpoints = 8;
 inline constexpr std::uint8_t feature_version_reclaimed_locks = 8;
 inline constexpr std::uint8_t feature_version_lease_time = 8;

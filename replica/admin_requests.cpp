@@ -32,7 +32,9 @@ Result<std::string> step_clock_on_command(Node& node) {
                     "no quorum of wall clocks agrees with this machine's; start the replicas that are down, upgrade "
                     "those of release 0.3.0 or earlier, and check time synchronization (NTP) on all machines");
     }
-    return "{\"stepped_ms\":" + std::to_string(node.step_clock() / 1'000) + "}";
+    const std::int64_t by_ms = node.step_clock() / 1'000;
+    return "{\"stepped_ms\":" + std::to_string(std::max<std::int64_t>(0, by_ms)) +
+           ",\"stepped_back_ms\":" + std::to_string(std::max<std::int64_t>(0, -by_ms)) + "}";
 }
 
 }  // namespace

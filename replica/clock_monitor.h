@@ -26,10 +26,7 @@ class ClockMonitor {
           alarms_(alarms),
           precision_ms_(node.state().options.core.precision_ms) {}
 
-    // Moves the local clock forward if it is too far behind the timestamp of a block that was just executed (protocol
-    // rule H4). Call it before passing the block to the node.
-    void executed(const kvstore::ExecutedBlock& block);
-    // Moves the local clock forward to the wall clock (protocol rule H6). The node decides when.
+    // Sets the local clock to the wall clock (protocol rule H6). The node decides when.
     void step();
     // Checks the clocks, and raises or clears the clock alarms. Call it every few ticks.
     void poll();
@@ -43,6 +40,7 @@ class ClockMonitor {
     [[nodiscard]] bool is_clock_off() const;
     // Returns how far the cluster's time is ahead of the local wall clock, or 0 if it is not ahead.
     [[nodiscard]] std::int64_t cluster_ahead_us() const;
+    void check_cluster_time();
 
     FaultyClock& clock_;
     const Node& node_;

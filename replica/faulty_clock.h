@@ -3,13 +3,11 @@
 // - offset, drift, freeze: the replica's time is immediately off by a fixed amount, runs fast or slow, or stands still,
 //   as on a machine without a time service.
 // - jump: the wall clock appears to have been stepped by an operator. The replica's time follows it gradually, at 20 ms
-//   per second, and the step raises the alarm `clock_step`. If a quorum jumps forward alike, it steps (rule H6).
+//   per second, and the step raises the alarm `clock_step`. If a quorum jumps alike, it steps (rule H6).
 //
 // mend() clears all faults, and undoes any jump of the wall clock.
 //
-// Unlike SlewedClock, this clock can go backward. The consensus core's timestamps never do, so they stand still until
-// this clock has caught up again (protocol rule H1). They also stand still if a replica restarts after its clock was
-// set back. Single-threaded.
+// Single-threaded.
 #pragma once
 
 #include <cstdint>
@@ -33,12 +31,6 @@ class FaultyClock {
     [[nodiscard]] std::uint64_t now_us();
     // Returns how far the wall clock was ahead of the replica's gradually adjusted clock at the last reading.
     [[nodiscard]] std::int64_t behind_wall_us() const { return slewed_.behind_wall_us(); }
-    // Moves the clock forward if it is too far behind a committed block's timestamp; see SlewedClock::merge(). Does
-    // nothing while a clock fault is injected, so that block timestamps neither cancel the fault nor affect the real
-    // clock.
-    std::int64_t merge(std::uint64_t committed_ms, std::uint64_t precision_ms) {
-        return faulty_ ? 0 : slewed_.merge(committed_ms, precision_ms);
-    }
     std::int64_t step() { return slewed_.step(); }
     [[nodiscard]] const SlewedClock& slewed() const { return slewed_; }
 

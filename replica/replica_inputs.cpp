@@ -307,7 +307,6 @@ void Replica::on_executor_result(ExecutorResult&& result) {
         }
         charge_clients(*block);
         waiting_reads_.clear();
-        clock_monitor_.executed(*block);
         node_.executed(*block);
     } else if (auto* admission = std::get_if<AdmitDone>(&result)) {
         on_admit_done(std::move(*admission));

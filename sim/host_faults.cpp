@@ -106,7 +106,6 @@ TimeUs silence_max_us(const Scenario& scenario, const PlannedFault& planned) {
 
 void add_host_faults(Scenario& s, const Mix& mix) {
     s.runs_keepalives = s.geography.has_value();
-    // Runs with clocks that start ahead check how quickly a replica learns the time, which needs prompt commits.
     if (mix.kind != MixKind::ordinary || mix.basic || mix.uniform || mix.too_many_traitors ||
         s.timing != Timing::partial || s.wall_off_ms > 0) {
         return;

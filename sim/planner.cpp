@@ -353,7 +353,7 @@ void Planner::misset_clocks() {
         add(now, SimFault{SimFault::Kind::begin_anew, 0, 0, 0, static_cast<std::int64_t>(random_.between(1, 300))});
         return sort_plan();
     }
-    if (which == 1) {  // nothing else is wrong, so that each can learn the time from the others before the next one
+    if (which == 1) {  // The replicas lose their saved clocks one by one, and nothing else is wrong.
         s_.plan.clear();
         s_.traitors.clear();
     } else {

@@ -492,8 +492,7 @@ Scenario make_faulty_scenario(std::uint64_t seed, const Mix& mix) {
         if (mix.state_format != consensus::StateFormat::tree) {
             begin_with_old_release(scenario);
         }
-        scenario.steps_clocks =
-            scenario.wall_off_ms < 0 && scenario.core.feature_version >= consensus::feature_version_clock_steps;
+        scenario.steps_clocks = scenario.wall_off_ms != 0;
     }
     return scenario;
 }

@@ -79,8 +79,7 @@ struct SimFault {
         // ms. The wall-clock times that the replicas saved on disk are deleted, so that the old, wrong time is
         // forgotten.
         begin_anew,
-        // Restarts the target replica without the wall-clock time that it saved on disk. The fault is skipped unless
-        // all replicas are up and their clocks agree.
+        // Restarts the target replica without the wall-clock time that it saved on disk.
         forget_clock,
         // Makes the target replica's disk operations fail at random. The fault's argument is the number of failures per
         // million operations, and 0 clears the fault. The fault's bit mask selects the kinds of failure (see

@@ -279,15 +279,6 @@ std::optional<std::int64_t> SimReplica::system_lead_us() {
     return slewed_ && context_.scenario.steps_clocks ? std::optional(slewed_->behind_wall_us()) : std::nullopt;
 }
 
-// Adjusts the clock to committed timestamps, unless a clock fault is injected.
-void SimReplica::merge_clock(const kvstore::ExecutedBlock& committed) {
-    if (!clock_.is_faulty() && node_->state().is_clocks_time(committed)) {
-        const auto own_us = static_cast<std::int64_t>(wall_us() - slewed_->now_us());
-        const auto slewed_ms = static_cast<std::int64_t>(committed.hlc.wall_ms()) - own_us / 1'000;
-        slewed_->merge(static_cast<std::uint64_t>(slewed_ms), context_.scenario.core.precision_ms);
-    }
-}
-
 // ---- The event loop
 
 void SimReplica::after(TimeUs delay, Job job) {
@@ -631,10 +622,7 @@ void SimReplica::execute(consensus::BlockPtr block) {
         if (wanted == kvstore::Changes::left_out) {
             result->changes.reset();  // they were listed for the checkers
         }
-        deliver([this, done = std::move(*result)] {
-            merge_clock(done);
-            node_->executed(done);
-        });
+        deliver([this, done = std::move(*result)] { node_->executed(done); });
     });
 }
 

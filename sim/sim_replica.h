@@ -280,7 +280,6 @@ class SimReplica final : private replica::NodePort,
     void wake();
     void tick();
     void begin_clock();
-    void merge_clock(const kvstore::ExecutedBlock& committed);
     void start_sync();
     void finish_sync();
     void submit(std::deque<Job>& queue, Job job);  // Queues a job for the executor.

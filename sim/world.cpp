@@ -529,10 +529,7 @@ void World::poll() {
     const bool clients_done = load_is_over && std::all_of(clients_.begin(), clients_.end(),
                                                           [](const auto& client) { return client->finished(); });
     const bool must_recover = scenario_.ending == Ending::recover;
-    const bool awaits_step = scenario_.steps_clocks && std::any_of(hosts_.begin(), hosts_.end(), [](Host& host) {
-                                 return host.up() && host.is_correct() &&
-                                        host.process.system_lead_us().value_or(0) > replica::clock_step_min_us;
-                             });
+    const bool awaits_step = awaits_clock_step();
     if (clients_done && (!must_recover || (converged() && !awaits_step)) && !awaits_hostile_envelopes()) {
         return stop();
     }

@@ -293,7 +293,7 @@ class World final : private ClientWorld {
     void cut_client(const SimFault& fault);
     void silence(ProcessIndex target, const SimFault& fault);
     void begin_anew(TimeUs later);
-    void forget_clock(Host& victim);
+    [[nodiscard]] bool awaits_clock_step();
     void cut_off_one();
     void arm_entering(const SimFault& fault);
     void crash_if_entering(Host& host, const consensus::VotingState& durable);
@@ -367,16 +367,6 @@ class World final : private ClientWorld {
     LatencyChecker latency_{scenario_, disturbances_};
     TrafficChecker traffic_;
     Endurance endurance_;
-    struct LoneClock {
-        Host* host = nullptr;
-        TimeUs since = 0;  // When the host last started.
-        // Number of blocks that the host has executed, and from which it can relearn the time (H4): they were proposed
-        // after it started, and their timestamp is a fresh clock reading (with a logical counter of 0).
-        std::uint64_t blocks = 0;
-    };
-    // The last replica that was restarted without the wall-clock time that it had saved on disk. The simulation checks
-    // that this replica relearns the time from committed blocks.
-    std::optional<LoneClock> lone_clock_;
     // Maps a block timestamp to the virtual time at which the block was first proposed.
     std::unordered_map<std::uint64_t, TimeUs> proposed_;
     // The state hash that correct replicas computed at each checkpoint height.

@@ -34,9 +34,6 @@ void World::on_starting(Host& host) {
     if (scenario_.geography && chain_.height() > consensus::Height()) {
         host.record.behind_since = now();
     }
-    if (lone_clock_ && lone_clock_->host == &host) {  // It learns only from proposals that this process receives (H4).
-        lone_clock_ = {&host, now()};
-    }
     observe(Observer::Happening::restart, host, "started");
 }
 
@@ -138,12 +135,6 @@ void World::on_executed(Host& host, const consensus::Block& block, const kvstore
     }
     if (options_.observer != nullptr) {
         options_.observer->executed(name_of(host), block.header.height, result.digest);
-    }
-    if (lone_clock_ && lone_clock_->host == &host && block.header.hlc.counter() == 0) {
-        const auto proposed = proposed_.find(block.header.hlc.packed);
-        if (proposed != proposed_.end() && proposed->second > lone_clock_->since) {
-            ++lone_clock_->blocks;
-        }
     }
     const consensus::Height known = chain_.height();
     chain_.set_formats(membership_.state_formats());

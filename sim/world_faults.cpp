@@ -225,7 +225,10 @@ void World::apply(const SimFault& fault) {
         case Kind::diverge: return apply_to_disk(fault, hosts_.at(fault.a));
         case Kind::set_time: wall_off_ms_ = 0; return;
         case Kind::begin_anew: return begin_anew(static_cast<TimeUs>(fault.arg) * ms);
-        case Kind::forget_clock: return forget_clock(victim);
+        case Kind::forget_clock:
+            process.crash();
+            process.forget_clock();
+            return victim.start();
         case Kind::crash_entering: return arm_entering(fault);
         case Kind::cut_client: return cut_client(fault);
         case Kind::silence_peers: return silence(victim.address, fault);
@@ -256,36 +259,17 @@ void World::begin_anew(TimeUs later) {
     }
 }
 
-// At most f clocks may be wrong at a time, so the victim restarts only if all clocks agree. A replica that was reset
-// earlier must have learned the time from committed blocks, which takes only a few blocks (H4).
-void World::forget_clock(Host& victim) {
-    constexpr std::uint64_t learned_after_blocks = 6;
-    const auto precision_us = static_cast<std::int64_t>(scenario_.core.precision_ms * ms);
-    const auto agree = [](Host& a, Host& b, std::int64_t tolerance_us) {
-        const auto off_us =
-            static_cast<std::int64_t>(a.process.wall_us()) - static_cast<std::int64_t>(b.process.wall_us());
-        return a.up() && std::abs(off_us) <= tolerance_us;
-    };
-    // A clock that has learned from a block is behind by the time that the block took to commit.
-    const auto commit_us =
-        static_cast<std::int64_t>(scenario_.geography ? 2 * scenario_.geography->longest_round_trip_ms() * ms : 0);
-    // The reset clock follows the primary's clock, which may have been learned in the same way and be behind the others
-    // too.
-    const auto is_followed = [&](Host& host) {
-        return &host != lone_clock_->host && agree(host, *lone_clock_->host, 3 * precision_us + commit_us);
-    };
-    if (std::ranges::all_of(hosts_, [&](Host& host) { return agree(host, victim, 3 * precision_us); })) {
-        lone_clock_ = {&victim, now()};
-        victim.process.crash();
-        victim.process.forget_clock();
-        victim.start();
-    } else if (lone_clock_ && lone_clock_->blocks >= learned_after_blocks &&
-               std::ranges::none_of(hosts_, is_followed)) {
-        only_slow_ = only_slow_ || !failure_;
-        violation(
-            fmt::format("CLOCK: the clock of replica {} still disagrees with the others {} blocks after it was reset",
-                        lone_clock_->host->number, lone_clock_->blocks));
-    }
+// Returns true if a correct replica has yet to make a step that needs no operator (H6).
+bool World::awaits_clock_step() {
+    return std::ranges::any_of(hosts_, [this](Host& host) {
+        if (!host.up() || !host.is_correct() || !is_current_member(host)) {
+            return false;
+        }
+        const std::int64_t lead_us = host.process.system_lead_us().value_or(0);
+        return std::abs(lead_us) > replica::clock_step_min_us &&
+               scenario_.core.feature_version >=
+                   (lead_us > 0 ? consensus::feature_version_clock_steps : consensus::feature_version_backward_steps);
+    });
 }
 
 // ---- The worst moment: a view has begun, and nothing is committed in it

@@ -178,9 +178,12 @@ void note_defragmentation(SpaceProgress& progress, const Json& said) {
 
 void note_clock_step(SpaceProgress& progress, const Json& said) {
     const std::uint64_t ms = reported_number(said, "/stepped_ms");
+    const std::uint64_t back_ms = reported_number(said, "/stepped_back_ms");
     progress.is_done = true;
-    progress.result = {{"stepped_ms", ms}};
-    progress.state = ms == 0 ? "its clock needs no step" : fmt::format("stepped its clock forward by {} s", ms / 1'000);
+    progress.result = {{"stepped_ms", ms}, {"stepped_back_ms", back_ms}};
+    progress.state = ms != 0        ? fmt::format("stepped its clock forward by {} s", ms / 1'000)
+                     : back_ms != 0 ? fmt::format("stepped its clock back by {} s", back_ms / 1'000)
+                                    : "its clock needs no step";
 }
 
 struct ReplicaCommand {
@@ -255,8 +258,8 @@ void add_space_commands(CLI::App& app, CommandContext& context) {
 
     command =
         add_command(app, "step-clocks",
-                    "Move the replicas' clocks forward to their wall clocks, if a quorum of those agrees. Steps of up "
-                    "to 2h are automatic. A step cannot be undone. Requires the admin permission",
+                    "Set the replicas' clocks to their wall clocks, if a quorum of those agrees. Steps back, and up to "
+                    "2h forward, are automatic. Timestamps never go back. Requires the admin permission",
                     "loyal step-clocks");
     when_chosen(command, context, [&context] {
         return command_replicas(context.globals, {"step-clock", "step the clocks", note_clock_step});

@@ -120,16 +120,12 @@ std::vector<std::pair<consensus::ReplicaIndex, consensus::ClockProbe>> ClockSync
 std::optional<consensus::ClockAnswer> ClockSync::probed(consensus::ReplicaIndex from,
                                                         const consensus::ClockProbe& probe, std::uint64_t own_us,
                                                         std::optional<std::int64_t> lead_us) {
-    if (from.value >= peers_.size()) {
-        return std::nullopt;
-    }
     observe_own(own_us);
-    Peer& peer = peers_[from.value];
-    if (now_ms_ - peer.asked_since_ms >= 1'000) {
-        peer.asked_since_ms = now_ms_;
-        peer.asked = 0;
+    ProbeWindow& window = probed_[from];
+    if (now_ms_ - window.since_ms >= 1'000) {
+        window = {now_ms_, 0};
     }
-    if (++peer.asked > answers_per_second_max) {
+    if (++window.count > answers_per_second_max) {
         return std::nullopt;
     }
     const std::uint64_t system_us = lead_us ? own_us + static_cast<std::uint64_t>(*lead_us) : 0;
@@ -259,7 +255,11 @@ ClockView ClockSync::view(std::uint64_t own_us) const {
     view.impossible = impossible_;
     view.own_jumps = own_jumps_;
 
-    const std::vector<ClockInterval> known = intervals(own_us);
+    std::vector<ClockInterval> known = intervals(own_us);
+    const ClockInterval own = known.back();
+    if (!is_member()) {
+        known.pop_back();
+    }
     const std::size_t need = options_.replicas - options_.faults;
     const auto meet = [&](std::int64_t spread_us) {
         std::vector<ClockInterval> wide;
@@ -287,25 +287,52 @@ ClockView ClockSync::view(std::uint64_t own_us) const {
     const ClockInterval majority = meet(high_us)->widened(high_us);
     view.offset_us = -majority.middle_us();
     view.uncertainty_us = majority.half_us();
-    view.outside_by_us = std::abs(majority.gap_to(known.back()));
+    view.outside_by_us = std::abs(majority.gap_to(own));
     view.verdict = view.outside_by_us == 0 ? ClockVerdict::inside : ClockVerdict::outside;
     return view;
 }
 
-// Only a peer's newest response counts, because its system clock may have been set again. The offsets are relative to
-// the local clock, which may have slewed since.
+// ---- Steps (H6)
+
+// The offsets are relative to the local clock, which may have slewed since.
+bool ClockSync::shows(const Sample& sample, const ClockInterval& clock, std::int64_t offset_us) const {
+    const std::uint64_t age_ms = now_ms_ - sample.at_ms;
+    const std::int64_t slewed_us = static_cast<std::int64_t>(age_ms) * 1'000 / SlewedClock::slew_divisor;
+    return age_ms <= system_clock_age_max_intervals * options_.interval_ms &&
+           std::abs(clock.gap_to({offset_us, offset_us})) <= 2 * options_.spread_max_us + slewed_us;
+}
+
+// Only a peer's newest response counts, because its system clock may have been set again. Releases up to 0.3.0 report
+// only the clock that they run on.
 bool ClockSync::confirms_system_clock(std::int64_t lead_us) const {
-    const auto agrees = [&](const Peer& peer) {
-        if (peer.samples.empty() || !peer.samples.back().system) {
-            return false;
+    std::size_t agreeing = is_member() ? 1 : 0;
+    for (const Peer& peer : peers_) {
+        if (!peer.samples.empty()) {
+            const Sample& newest = peer.samples.back();
+            agreeing += shows(newest, newest.system.value_or(newest.offset), lead_us) ? 1 : 0;
         }
-        const std::uint64_t age_ms = now_ms_ - peer.samples.back().at_ms;
-        const std::int64_t slewed_us = static_cast<std::int64_t>(age_ms) * 1'000 / SlewedClock::slew_divisor;
-        return age_ms <= system_clock_age_max_intervals * options_.interval_ms &&
-               std::abs(peer.samples.back().system->gap_to({lead_us, lead_us})) <=
-                   2 * options_.spread_max_us + slewed_us;
-    };
-    return 1 + static_cast<std::size_t>(std::ranges::count_if(peers_, agrees)) >= options_.quorum;
+    }
+    return agreeing >= options_.quorum;
+}
+
+// After a slow round trip, an interval can contain both the old time and the new one.
+bool ClockSync::peers_have_stepped(std::int64_t lead_us) const {
+    std::size_t stepped = 0;
+    for (const Peer& peer : peers_) {
+        if (!peer.samples.empty()) {
+            const Sample& newest = peer.samples.back();
+            stepped += shows(newest, newest.offset, lead_us) && !shows(newest, newest.offset, 0) ? 1 : 0;
+        }
+    }
+    return stepped > 0 && stepped >= std::min(options_.faults + 1, options_.quorum - 1);
+}
+
+std::uint64_t ClockSync::track_agreement(std::int64_t lead_us) {
+    const bool was_set = std::abs(lead_us - std::exchange(last_lead_us_, lead_us)) > 2 * options_.spread_max_us;
+    if (was_set || !confirms_system_clock(lead_us)) {
+        agreed_since_ms_ = now_ms_;
+    }
+    return now_ms_ - agreed_since_ms_;
 }
 
 // ---- Jumps

@@ -9,7 +9,7 @@
 //    (Marzullo and Owicki, PODC'83). Up to f Byzantine replicas cannot move that range away from the correct clocks.
 //
 // These estimates are for monitoring only. The responses also carry the peers' system clocks, which decide whether the
-// local clock may step forward to its own system clock (protocol rule H6). No peer's time is ever adopted.
+// local clock may step to its own system clock (protocol rule H6). No peer's time is ever adopted.
 //
 // The class is single-threaded and does no I/O: the caller reads the clock, sends the probes and passes in the
 // responses. An offset is the peer's clock minus the local clock, in microseconds, so a positive offset means that the
@@ -19,6 +19,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <optional>
 #include <string>
 #include <utility>
@@ -82,20 +83,22 @@ struct ClockView {
     std::vector<std::uint64_t> peer_jumps;  // Number of detected jumps of each peer's clock, by replica index.
 };
 
-// A clock that is at most this far behind its system clock needs no step, because it slews there within a minute.
+// A clock that is at most this far from its system clock needs no step, because it slews there within a minute.
 inline constexpr std::int64_t clock_step_min_us = 1'000'000;
 inline constexpr std::int64_t automatic_clock_step_max_us = 2 * 3'600 * std::int64_t{1'000'000};
+// How long a quorum of system clocks must agree before the first replicas step.
+inline constexpr std::uint64_t clock_agreement_ms = 10'000;
 
-// Whether a replica's clock may step forward to its system clock (protocol rule H6).
+// Whether a replica's clock may step to its system clock (protocol rule H6).
 enum class ClockStep : std::uint8_t {
-    needless,     // The system clock is not ahead by more than clock_step_min_us.
+    needless,     // The system clock is within clock_step_min_us.
     unconfirmed,  // No quorum of system clocks agrees with the local one.
     on_command,   // The step is too large to be automatic, or the cluster's feature version is too old.
-    automatic,
+    automatic,    // The replica steps once the agreement has lasted.
 };
 
 struct ClockSyncOptions {
-    consensus::ReplicaIndex self;
+    consensus::ReplicaIndex self;  // At least `replicas` for a learner, whose own clocks count toward no majority.
     std::size_t replicas = 0;
     std::size_t faults = 0;         // Number of faulty replicas tolerated (f).
     std::size_t quorum = SIZE_MAX;  // Number of system clocks that must agree before a step.
@@ -129,6 +132,12 @@ class ClockSync {
     [[nodiscard]] ClockView view(std::uint64_t own_us) const;
     // Returns true if the system clocks of a quorum, including this replica, agree with the local system clock.
     [[nodiscard]] bool confirms_system_clock(std::int64_t lead_us) const;
+    // Returns true if f+1 peers, or enough to form a quorum with this replica, already run on the time of the local
+    // system clock.
+    [[nodiscard]] bool peers_have_stepped(std::int64_t lead_us) const;
+    // Returns for how many ms a quorum has confirmed the local system clock, without a break and without that clock
+    // being set. Call it after every tick().
+    [[nodiscard]] std::uint64_t track_agreement(std::int64_t lead_us);
     // Discards the outstanding probes and the samples. Call it when the local clock has jumped.
     void forget_samples();
     // Returns and clears the pending log messages about detected clock jumps. The messages are rate-limited.
@@ -150,15 +159,19 @@ class ClockSync {
         std::deque<Sample> samples;
         std::uint64_t next_probe_ms = 0;
         std::uint64_t probes = 0;
-        // Start of the current rate-limit window, and the number of probes received from this peer in it.
-        std::uint64_t asked_since_ms = 0, asked = 0;
         // A sudden change in the measured offset to this peer, kept until it is known whether the peer's clock or the
         // local clock jumped.
         std::optional<Jump> jump;
         std::uint64_t jumps = 0;
         std::optional<std::uint64_t> noted_ms;
     };
+    struct ProbeWindow {  // The probes received from one sender in the current second.
+        std::uint64_t since_ms = 0, count = 0;
+    };
 
+    [[nodiscard]] bool is_member() const { return options_.self.value < options_.replicas; }
+    // Returns true if `sample` is recent, and its interval `clock` is within the allowed skew of `offset_us`.
+    [[nodiscard]] bool shows(const Sample& sample, const ClockInterval& clock, std::int64_t offset_us) const;
     void observe_own(std::uint64_t own_us);
     [[nodiscard]] std::optional<Sample> sample_of(const consensus::ClockAnswer& answer, std::uint64_t own_us) const;
     [[nodiscard]] ClockInterval aged(const Sample& sample, std::uint64_t own_us) const;
@@ -172,6 +185,9 @@ class ClockSync {
 
     ClockSyncOptions options_;
     std::vector<Peer> peers_;  // State for each peer, by replica index. The entry for this replica is unused.
+    std::map<consensus::ReplicaIndex, ProbeWindow> probed_;  // One entry for each member or learner that has probed.
+    std::uint64_t agreed_since_ms_ = 0;
+    std::int64_t last_lead_us_ = 0;
     std::uint64_t now_ms_ = 0;
     std::uint64_t last_own_us_ = 0;
     std::optional<Jump> last_own_jump_;

@@ -1,5 +1,7 @@
 #include "replica/node/node.h"
 
+#include <algorithm>
+#include <cstdlib>
 #include <utility>
 
 namespace loyal::replica {
@@ -178,7 +180,7 @@ void Node::tick() {
     step(consensus::Tick{});
     clients_.tick(monotonic_ms_);
     tick_reconfiguration();
-    if (!state_.is_guest()) {
+    if (!state_.has_left()) {
         compare_clocks();
     }
     if (fault_) {
@@ -215,9 +217,6 @@ void Node::peer_message(consensus::ReplicaIndex from, crypto::Verified<consensus
     }
     if (on_clock_message(from, *message) || on_state_message(from, *message)) {
         return;
-    }
-    if (const auto* proposal = std::get_if<consensus::Propose>(&*message)) {
-        state_.heard(*proposal);
     }
     if (auto relayed = consensus::MessageVerifier::relayed(message)) {
         clients_.relayed(from, std::move(*relayed));
@@ -316,7 +315,8 @@ bool Node::on_clock_message(consensus::ReplicaIndex from, const consensus::PeerM
         return true;
     }
     if (const auto* answer = std::get_if<consensus::ClockAnswer>(&message)) {
-        if (const auto elapsed_us = clocks_.answered(from, *answer, port_.wall_us())) {
+        if (const auto elapsed_us = clocks_.answered(from, *answer, port_.wall_us());
+            elapsed_us && !state_.is_guest()) {
             peers_.quorum_first().round_trip(from, *elapsed_us);
             step(consensus::RoundTrip{from, *elapsed_us});
         }
@@ -332,7 +332,9 @@ void Node::compare_clocks() {
     for (const std::string& text : clocks_.take_notes()) {
         port_.log(text);
     }
-    if (clock_step() == ClockStep::automatic) {
+    const std::int64_t lead_us = port_.system_lead_us().value_or(0);
+    const bool has_lasted = clocks_.track_agreement(lead_us) >= clock_agreement_ms;
+    if (clock_step() == ClockStep::automatic && (has_lasted || clocks_.peers_have_stepped(lead_us))) {
         step_clock();
     }
 }
@@ -342,17 +344,22 @@ bool Node::is_system_clock_confirmed() const {
     return lead_us && clocks_.confirms_system_clock(*lead_us);
 }
 
-// Before feature version 7 a step uses up lease time and retention, so an operator must decide (H6).
+// An operator must decide on a step that could do lasting harm (H6): timestamps never return from the far future,
+// before feature version 7 a step uses up lease time, and before version 8 some peers may be unable to step back.
 ClockStep Node::clock_step() const {
     const std::int64_t lead_us = port_.system_lead_us().value_or(0);
-    if (lead_us <= clock_step_min_us) {
+    if (std::abs(lead_us) <= clock_step_min_us) {
         return ClockStep::needless;
     }
     if (!clocks_.confirms_system_clock(lead_us)) {
         return ClockStep::unconfirmed;
     }
-    const bool is_automatic = lead_us <= automatic_clock_step_max_us && !state_.rule_off("H6") &&
-                              status().feature_version.in_force >= consensus::feature_version_clock_steps;
+    const std::uint64_t reached_ms = std::max({state_.wall_ms, stepped_from_ms_, state_.executed_hlc.wall_ms()});
+    const std::int64_t beyond_us = lead_us - static_cast<std::int64_t>(reached_ms - state_.wall_ms) * 1'000;
+    const std::uint8_t version =
+        lead_us > 0 ? consensus::feature_version_clock_steps : consensus::feature_version_backward_steps;
+    const bool is_harmless = beyond_us <= automatic_clock_step_max_us && status().feature_version.in_force >= version;
+    const bool is_automatic = (is_harmless || clocks_.peers_have_stepped(lead_us)) && !state_.rule_off("H6");
     return is_automatic ? ClockStep::automatic : ClockStep::on_command;
 }
 
@@ -360,9 +367,11 @@ std::int64_t Node::step_clock() {
     if (const ClockStep kind = clock_step(); kind == ClockStep::needless || kind == ClockStep::unconfirmed) {
         return 0;
     }
+    stepped_from_ms_ = std::max(stepped_from_ms_, state_.wall_ms);
     const std::int64_t lead_us = port_.system_lead_us().value_or(0);
     port_.step_clock();
     clocks_.forget_samples();
+    clock(port_.wall_us() / 1'000);
     return lead_us;
 }
 

@@ -97,7 +97,7 @@ class NodePort : public ProposalQueues {
     // Returns how far the machine's system clock was ahead of wall_us() at its last reading. A port that returns
     // nullopt takes no part in stepping the clocks (protocol rule H6).
     [[nodiscard]] virtual std::optional<std::int64_t> system_lead_us() { return std::nullopt; }
-    // Moves wall_us() forward to the system clock.
+    // Moves wall_us() forward or back to the system clock.
     virtual void step_clock() {}
 };
 

@@ -96,20 +96,9 @@ struct NodeState {
         }
     }
 
-    // Returns true if the timestamp of the executed block `next` is a recent reading of the primary's clock. Only such
-    // a timestamp may be used to move the local clock forward (protocol rule H4). Returns false in two cases:
-    // - The timestamp is not a clock reading, but just the previous block's timestamp plus one.
-    // - The block came from a log rather than from a live proposal. Its timestamp may predate a correction of the
-    //   clocks.
-    [[nodiscard]] bool is_clocks_time(const kvstore::ExecutedBlock& next) const {
-        return next.hlc.counter() == 0 && next.hlc.packed != executed_hlc.packed + 1 &&
-               std::find(proposed.begin(), proposed.end(), next.hlc) != proposed.end() && !rule_off("H4-merge");
-    }
-    void heard(const consensus::Propose& message) {
-        proposed.push_back(message.block->header.hlc);
-        if (proposed.size() > 2 * limits::window_max) {
-            proposed.pop_front();
-        }
+    // Returns true if the newest block's timestamp is further ahead of the local clock than clock skew explains.
+    [[nodiscard]] bool is_behind_timestamps() const {
+        return executed_hlc.wall_ms() > wall_ms + 2 * options.core.precision_ms;
     }
 
     const NodeOptions options;
@@ -124,7 +113,6 @@ struct NodeState {
     consensus::Hlc executed_hlc;  // The highest timestamp of any executed block.
     // Height and execution digest of the most recently executed blocks, oldest first.
     std::deque<std::pair<consensus::Height, crypto::Digest>> recent_states;
-    std::deque<consensus::Hlc> proposed;  // Timestamps of the latest proposals received directly from a primary.
     std::uint64_t wall_ms = 0;
     // The cluster's membership and its proposed changes, as of the last executed block. Null while the replica has no
     // usable key-value state.

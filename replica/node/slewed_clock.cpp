@@ -50,19 +50,10 @@ std::uint64_t SlewedClock::now_us() {
     return static_cast<std::uint64_t>(time_us_);
 }
 
-std::int64_t SlewedClock::merge(std::uint64_t committed_ms, std::uint64_t precision_ms) {
-    const std::int64_t least_us =
-        (static_cast<std::int64_t>(committed_ms) - static_cast<std::int64_t>(precision_ms)) * 1'000;
-    const std::int64_t moved_us = std::max<std::int64_t>(0, least_us - time_us_);
-    time_us_ += moved_us;
-    error_us_ -= moved_us;
-    return moved_us;
-}
-
 // The boot clock is read last, so that a pause between the two readings cannot put this clock ahead of the wall clock.
 std::int64_t SlewedClock::step() {
     const std::int64_t wall_us = source_.wall_us();
-    const std::int64_t moved_us = std::max<std::int64_t>(0, wall_us - static_cast<std::int64_t>(now_us()));
+    const std::int64_t moved_us = std::max<std::int64_t>(0, wall_us) - static_cast<std::int64_t>(now_us());
     time_us_ += moved_us;
     error_us_ -= moved_us;
     return moved_us;

@@ -1,7 +1,7 @@
 // SlewedClock supplies the physical time for block timestamps (the hybrid logical clock). It follows the wall clock
-// smoothly and never goes backward, so stepping the wall clock by an hour neither freezes the cluster's time nor makes
-// it jump. It starts from the wall clock, advances with CLOCK_BOOTTIME, and corrects any difference from the wall clock
-// by at most 20 ms per second (slewing). It jumps only forward, and only through merge() and step().
+// smoothly, so setting the wall clock by an hour neither freezes the cluster's time nor makes it jump. It starts from
+// the wall clock, advances with CLOCK_BOOTTIME, and corrects any difference from the wall clock by at most 20 ms per
+// second (slewing; protocol rule H4). It jumps or goes back only through step().
 //
 // A restarted process resumes the clock from a saved ClockRecord. Otherwise it would adopt a stepped wall clock
 // immediately and disagree with its peers, which are still slewing. Single-threaded.
@@ -44,15 +44,7 @@ class SlewedClock {
     // Returns how far the wall clock was ahead of this clock at the last reading.
     [[nodiscard]] std::int64_t behind_wall_us() const { return error_us_; }
 
-    // Moves this clock forward if it lags too far behind `committed_ms`, the timestamp of a committed block (protocol
-    // rule H4). The allowed lag is `precision_ms`, and the clock moves just enough to be within it. Returns how far the
-    // clock moved, in microseconds.
-    //
-    // A Byzantine primary cannot abuse this, because f + 1 correct replicas checked that the timestamp was at most
-    // `precision_ms` ahead of their own clocks.
-    std::int64_t merge(std::uint64_t committed_ms, std::uint64_t precision_ms);
-
-    // Moves this clock forward to the wall clock (protocol rule H6). Returns how far it moved, in microseconds.
+    // Sets this clock to the wall clock (protocol rule H6). Returns how far it moved forward, in microseconds.
     std::int64_t step();
 
     // Returns the record of the last clock reading, for saving to disk.

@@ -7,7 +7,6 @@
 #include <cstdio>
 #include <sstream>
 #include <string>
-#include <system_error>
 #include <utility>
 
 #include "base/files.h"
@@ -64,19 +63,14 @@ Result<void> write_clock_record(const fs::path& data, const ClockRecord& record)
     return {};
 }
 
-void forget_clock_record(const fs::path& data) {
-    std::error_code ignored;
-    fs::remove(data / record_name, ignored);
-}
-
-void ClockRecordFile::keep(std::optional<ClockRecord> record) {
+void ClockRecordFile::keep(ClockRecord record) {
     const std::lock_guard lock(mutex_);
     wanted_ = std::move(record);
     is_written_ = false;
 }
 
 void ClockRecordFile::write() {
-    std::optional<ClockRecord> record;
+    ClockRecord record;
     {
         const std::lock_guard lock(mutex_);
         if (std::exchange(is_written_, true)) {
@@ -84,9 +78,7 @@ void ClockRecordFile::write() {
         }
         record = wanted_;
     }
-    if (!record) {
-        forget_clock_record(data_);
-    } else if (!write_clock_record(data_, *record)) {
+    if (!write_clock_record(data_, record)) {
         const std::lock_guard lock(mutex_);
         is_written_ = false;  // Retry later, with a newer record if one has been set by then.
     }

@@ -19,7 +19,6 @@ namespace loyal::replica {
 // Saves a clock reading by atomically replacing the file DATA/clock. The file is not synced, so after a power failure
 // the replica may find an older reading, or none.
 [[nodiscard]] Result<void> write_clock_record(const std::filesystem::path& data, const ClockRecord& record);
-void forget_clock_record(const std::filesystem::path& data);
 
 // ClockRecordFile writes the clock file on behalf of a thread that must not block on the disk. One thread sets the
 // record with keep(), and another thread calls write(). A failed write is retried by the next write(). Thread-safe.
@@ -27,15 +26,14 @@ class ClockRecordFile {
  public:
     explicit ClockRecordFile(std::filesystem::path data) : data_(std::move(data)) {}
 
-    // Sets the clock reading that the next write() saves. Passing nullopt makes it delete the file instead, so that the
-    // next process starts from the wall clock.
-    void keep(std::optional<ClockRecord> record);
+    // Sets the clock reading that the next write() saves.
+    void keep(ClockRecord record);
     void write();
 
  private:
     const std::filesystem::path data_;
     std::mutex mutex_;
-    std::optional<ClockRecord> wanted_;
+    ClockRecord wanted_;
     bool is_written_ = true;
 };
 

@@ -13,7 +13,7 @@ namespace loyal::sim {
 namespace {
 
 constexpr std::size_t violation_chars_max = 110;
-// A liveness rule gets this many times the seeds, because only about one seed in 1,000 depends on H4-kept.
+// A liveness rule gets this many times the seeds, because only about one seed in 1,500 depends on N6-provable.
 constexpr std::uint64_t liveness_seeds_factor = 5;
 
 std::string search_options(const RuleSearch& search) {
@@ -25,7 +25,6 @@ std::string search_options(const RuleSearch& search) {
         case RuleSearch::Faults::disks: faults = " --disk-faults"; break;
         case RuleSearch::Faults::disks_and_crashes: faults = " --disk-faults --failure-model crash-recovery"; break;
         case RuleSearch::Faults::members: faults = " --members 1"; break;
-        case RuleSearch::Faults::clocks: faults = " --timing partial --failure-model byzantine"; break;
     }
     return fmt::format("{}{}", search.mix, faults);
 }
@@ -43,10 +42,7 @@ Result<Mix> search_mix(const RuleSearch& search) {
     mix.geography = Mix::geography_none;
     mix.members_every = search.faults == members ? 1 : 0;
     mix.disk_faults = search.faults == disks || search.faults == disks_and_crashes;
-    if (search.faults == clocks) {  // Only these runs have clocks that are wrong together.
-        mix.timing = Timing::partial;
-    }
-    if (search.faults == byzantine || search.faults == clocks) {
+    if (search.faults == byzantine) {
         mix.failures = Failures::byzantine;
     } else if (search.faults == crashes || search.faults == disks_and_crashes) {
         mix.failures = Failures::crash_recovery;

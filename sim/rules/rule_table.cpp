@@ -67,15 +67,13 @@ void add_liveness_rules(std::vector<RuleEntry>& table) {
     add("A6-repair", {"ordinary", Faults::disks});
     add("C2-readmit", {"hostile-client"});
     add("H1-parent", {"ordinary"});
-    add("H4-kept", {"ordinary", Faults::clocks});
-    add("H4-merge", {"ordinary"});
     add("H6", {"ordinary"});
     add("N6-provable", {"ordinary", Faults::byzantine});
     add("T8-disk", {"slow-disks"});
     add("W4", {"ordinary"});
     // clang-format off
     for (const char* name : {
-             "A4-longer", "C2", "C2-room", "H2-announced", "H3", "L2-transfer", "N10", "N10-asked",
+             "A4-longer", "C2", "C2-room", "H2-announced", "H3", "H4-kept", "L2-transfer", "N10", "N10-asked",
              "N10-budget", "N10-gap", "N10-wanted", "N2-rules", "N3-birth", "N3-rules", "S6-own", "T1", "T1-behind",
              "T1-executing", "T1-leader", "T1-pending", "T1-transfer", "T2", "T2-bytes", "T3-backlog", "T4-backoff",
              "T5", "T6", "T6-keep", "T8-votes", "V1-complaint", "V2-after-commit", "V2-headers", "V4-body",

@@ -17,7 +17,7 @@ enum class RuleClass : std::uint8_t {
 
 // A swarm that finds the removal of a rule.
 struct RuleSearch {
-    enum class Faults : std::uint8_t { of_mix, byzantine, crashes, disks, disks_and_crashes, members, clocks };
+    enum class Faults : std::uint8_t { of_mix, byzantine, crashes, disks, disks_and_crashes, members };
     std::string_view mix;  // The value of `loyal-sim --mix`.
     Faults faults = Faults::of_mix;
     std::string_view masked_by = {};  // A second rule that prevents the same violation, and is removed too.

@@ -1,4 +1,4 @@
-"""Wall clocks that are set forward together, as in docs/operate/runbooks/clock.md."""
+"""Wall clocks that are set together, as in docs/operate/runbooks/clock.md."""
 from rig import soon
 
 HOUR_S = 3600
@@ -35,4 +35,20 @@ def test_a_long_step_needs_a_quorum_and_the_command_and_a_short_one_only_the_quo
     soon(lambda: "OK" in cluster.loyal("put after 2", None), "a write after the automatic step")
     soon(lambda: not any("clock" in each for each in alarms(cluster)), "the end of the clock alarms")
     assert "kept" in cluster.loyal("--timeout 60s get leased")
-    assert [log.read_text().count('"order":"step-clock"') for log in logs] == [1] * 4, "only a step is audited"
+    audited = [log.read_text().count('"order":"step-clock"') for log in logs]
+    assert max(audited) == 1 and sum(audited) >= 2, "only a step is audited, and the others follow two replicas"
+
+
+def test_clocks_return_from_the_future_across_a_restart_and_status_warns_of_late_leases(cluster):
+    cluster.loyal("--timeout 60s put before 1")
+    cluster.loyal("clock all jump 1h")
+    logs = [cluster.folder / f"run/replica-{number}.log" for number in range(4)]
+    soon(lambda: all("event=clock_stepped" in log.read_text() for log in logs), "the step forward")
+    soon(lambda: "OK" in cluster.loyal("put future 1", None), "a write in the future")
+
+    cluster.loyal("clock all mend")
+    cluster.loyal("cluster restart 1")
+    soon(lambda: all("event=clock_stepped by_ms=-" in log.read_text() for log in logs), "the step back")
+    cluster.loyal("--timeout 60s put after 1")
+    warning = "stands still; writes continue, but leases and locks will expire up to 3"
+    soon(lambda: warning in " ".join(cluster.loyal("status", None).split()), "the warning")

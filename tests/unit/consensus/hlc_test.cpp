@@ -129,7 +129,7 @@ TEST(BadClock, of_the_primary_costs_it_its_office_and_nothing_else) {
         EXPECT_TRUE(world.all_executed("first")) << "off by " << off;
         EXPECT_TRUE(world.all_executed("second")) << "off by " << off;
         EXPECT_GT(world.cluster.status(1).entered, View(0)) << "off by " << off;
-        // Not even for a moment was the chain's time that of the wrong clock (H4).
+        // Not even for a moment was the chain's time that of the wrong clock (H2).
         EXPECT_LE(world.ahead_ms, precision_ms) << "off by " << off;
         EXPECT_LE(world.behind_ms, 2 * precision_ms + 1'000) << "off by " << off;
         EXPECT_TRUE(world.rising);

@@ -145,24 +145,7 @@ TEST(ClockRecordTest, a_damaged_line_counts_for_nothing) {
         file.put('9');
     }
     EXPECT_FALSE(read_clock_record(data));
-    forget_clock_record(data);
-    EXPECT_FALSE(std::filesystem::exists(data / "clock"));
     std::filesystem::remove_all(data);
-}
-
-// ---- What was committed (H4)
-
-TEST(SlewedClockTest, is_never_behind_what_was_committed_by_more_than_the_precision) {
-    Fake fake;
-    SlewedClock clock(fake.source());
-    const std::uint64_t now = clock.now_ms();
-    EXPECT_EQ(clock.merge(now + 250, 250), 0) << "a liar among f+1 that are right gains nothing";
-    EXPECT_EQ(clock.now_ms(), now);
-    EXPECT_EQ(clock.merge(now + 10'000, 250), 9'750'000);
-    EXPECT_EQ(clock.now_ms(), now + 9'750);
-    EXPECT_EQ(clock.merge(now, 250), 0) << "and it never goes back";
-    fake.pass(a_second);
-    EXPECT_EQ(clock.now_ms(), now + 9'750 + 980) << "from there it returns to its wall clock slowly";
 }
 
 TEST(ClockRecordFileTest, it_holds_what_was_said_last_and_tries_again) {
@@ -181,9 +164,6 @@ TEST(ClockRecordFileTest, it_holds_what_was_said_last_and_tries_again) {
     file.keep(later);
     file.write();
     EXPECT_EQ(read_clock_record(data), later);
-    file.keep(std::nullopt);
-    file.write();
-    EXPECT_FALSE(read_clock_record(data));
     std::filesystem::remove_all(data);
 }
 
@@ -247,7 +227,7 @@ TEST(ClockStepsTest, a_long_sleep_and_a_pause_between_readings_are_no_steps) {
     EXPECT_EQ(watch.steps.count(), 0U);
 }
 
-TEST(SlewedClockTest, steps_forward_to_the_wall_clock_but_never_back) {
+TEST(SlewedClockTest, steps_to_the_wall_clock_in_either_direction) {
     Fake fake;
     SlewedClock clock(fake.source());
     fake.wall += hour;
@@ -256,8 +236,8 @@ TEST(SlewedClockTest, steps_forward_to_the_wall_clock_but_never_back) {
     const std::uint64_t stepped_us = clock.now_us();
     EXPECT_EQ(stepped_us, static_cast<std::uint64_t>(fake.wall));
     fake.wall -= hour;
-    EXPECT_EQ(clock.step(), 0);
-    EXPECT_EQ(clock.now_us(), stepped_us);
+    EXPECT_EQ(clock.step(), -hour);
+    EXPECT_EQ(clock.now_us(), static_cast<std::uint64_t>(fake.wall));
 }
 
 TEST(SlewedClockTest, reads_the_machines_clocks) {

@@ -141,12 +141,6 @@ INSTANTIATE_TEST_SUITE_P(LateCrash, FoundSeeds, ::testing::Values(FoundSeed{5'67
 // The simulator's own: an operation with long keys was larger than the whole pool of the scenario.
 INSTANTIATE_TEST_SUITE_P(SmallPool, FoundSeeds, ::testing::Values(FoundSeed{772'000'905, MixKind::ordinary, false}));
 
-// The simulator's own: it expected a restarted replica to learn the time from blocks that were proposed before the
-// restart (H4).
-INSTANTIATE_TEST_SUITE_P(RestartedLoneClock, FoundSeeds,
-                         ::testing::Values(FoundSeed{777'021'581, MixKind::ordinary, false, Mix::geography_some},
-                                           FoundSeed{780'013'105, MixKind::ordinary, false, Mix::geography_some}));
-
 // The simulator's own: it expected a paused replica to keep counting a client's silence.
 INSTANTIATE_TEST_SUITE_P(SilenceDuringPause, FoundSeeds,
                          ::testing::Values(FoundSeed{777'048'190, MixKind::ordinary, false, Mix::geography_some}));
@@ -155,8 +149,8 @@ INSTANTIATE_TEST_SUITE_P(SilenceDuringPause, FoundSeeds,
 INSTANTIATE_TEST_SUITE_P(LargeState, FoundSeeds,
                          ::testing::Values(FoundSeed{774'013'200, MixKind::ordinary, false, Mix::geography_some}));
 
-// The simulator's own: a clock was learned from a primary that had learned its own, so two lags added up (H4).
-INSTANTIATE_TEST_SUITE_P(LearnedTwice, FoundSeeds, ::testing::Values(FoundSeed{772'025'323, MixKind::ordinary, false}));
+// H2: a replica that the quorum needed kept the time of a fast clock after that clock was corrected.
+INSTANTIATE_TEST_SUITE_P(CorrectedClock, FoundSeeds, ::testing::Values(FoundSeed{5'726, MixKind::ordinary, false}));
 
 // C4: after the clocks had stepped forward, a client that only wrote never learned the new time.
 INSTANTIATE_TEST_SUITE_P(ClockStep, FoundSeeds, ::testing::Values(FoundSeed{772'029'589, MixKind::ordinary, false}));

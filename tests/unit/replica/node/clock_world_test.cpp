@@ -44,6 +44,7 @@ class ClockWorld {
         std::uint64_t seed = 1;
         std::uint64_t delay_max_us = 1'000;
         std::uint32_t loss_ppm = 0;
+        std::uint8_t feature_version = consensus::feature_version_newest;
     };
     explicit ClockWorld(const Shape& shape, consensus::FaultModel model = consensus::FaultModel::byzantine)
         : shape_(shape), random_(shape.seed), cluster_(shape.n, model), clocks(shape.n), leads_ms(shape.n) {
@@ -56,6 +57,7 @@ class ClockWorld {
             ports_.push_back(std::make_unique<ClockPort>(*this, i));
             NodeOptions options;
             options.core.self = replica(i);
+            options.core.feature_version = shape_.feature_version;
             nodes.push_back(std::make_unique<Node>(options, *cluster_.verifier, *cluster_.signers[i],
                                                    consensus::Recovered{}, *ports_.back()));
             nodes.back()->start(clocks[i].wall_ms(0));
@@ -103,6 +105,7 @@ class ClockWorld {
     };
 
     void tick(std::size_t i) {
+        nodes[i]->clock(clocks[i].wall_ms(scheduler_.now()));
         nodes[i]->tick();
         scheduler_.after(10 * sim::ms, [this, i] { tick(i); });
     }
@@ -168,51 +171,94 @@ TEST(ClockWorldTest, a_crash_tolerant_cluster_compares_clocks_too) {
 constexpr std::int64_t hour_ms = 3'600'000;
 using Leads = std::vector<std::int64_t>;
 
-TEST(ClockWorldTest, clocks_step_only_when_a_quorum_of_system_clocks_agrees_on_a_later_time) {
+TEST(ClockWorldTest, clocks_step_only_when_a_quorum_of_system_clocks_has_agreed_for_ten_seconds) {
     const std::pair<Leads, Leads> cases[] = {{{hour_ms, hour_ms, hour_ms, hour_ms}, {0, 0, 0, 0}},
                                              {{hour_ms, hour_ms, hour_ms, 0}, {0, 0, 0, 0}},
                                              {{hour_ms, hour_ms, hour_ms, 2 * hour_ms}, {0, 0, 0, 2 * hour_ms}},
                                              {{hour_ms, hour_ms, 0, 0}, {hour_ms, hour_ms, 0, 0}},
                                              {{hour_ms, hour_ms, 5'000, 5'000}, {hour_ms, hour_ms, 5'000, 5'000}},
-                                             {Leads(4, -hour_ms), Leads(4, -hour_ms)}};
+                                             {{-hour_ms, -hour_ms, 0, 0}, {-hour_ms, -hour_ms, 0, 0}},
+                                             {Leads(4, -hour_ms), {0, 0, 0, 0}}};
     for (const auto& [before, after] : cases) {
         ClockWorld world({4, 9, 400, 0});
         world.start();
         world.run_until(3 * sim::second);
         world.leads_ms = before;
-        world.run_until(6 * sim::second);
+        world.run_until(12 * sim::second);
+        EXPECT_EQ(world.leads_ms, before);
+        world.run_until(15 * sim::second);
         EXPECT_EQ(world.leads_ms, after);
     }
 }
 
-TEST(ClockWorldTest, a_liar_and_one_wrong_system_clock_cause_no_step_even_on_command) {
-    ClockWorld world({4, 9, 400, 0});
-    world.start();
-    world.nodes[3]->set_fault(std::make_unique<ClockLiar>([](ReplicaIndex) { return hour_ms * 1'000; }));
-    world.leads_ms[0] = hour_ms;
-    world.run_until(4 * sim::second);
-    EXPECT_EQ(world.nodes[0]->clock_step(), ClockStep::unconfirmed);
-    EXPECT_EQ(world.nodes[0]->step_clock(), 0);
-    EXPECT_EQ(world.leads_ms[0], hour_ms);
-    EXPECT_EQ(world.nodes[1]->clock_step(), ClockStep::needless);
+TEST(ClockWorldTest, brief_errors_do_not_add_up_to_a_step) {
+    for (const std::size_t n : {1UL, 4UL}) {
+        ClockWorld world({n, 9, 400, 0});
+        world.start();
+        sim::TimeUs now = 0;
+        for (const std::int64_t lead_ms : {hour_ms, 0L, hour_ms, -hour_ms}) {
+            world.leads_ms.assign(n, lead_ms);
+            world.run_until(now += 7 * sim::second);
+            EXPECT_EQ(world.leads_ms, Leads(n, lead_ms));
+        }
+    }
 }
 
-TEST(ClockWorldTest, a_step_of_more_than_two_hours_waits_for_the_command) {
-    ClockWorld world({4, 9, 400, 0});
-    world.clocks[2] = world.clocks[3] = {3 * hour_ms, 0};  // These two have new disks, and so the right time.
-    world.leads_ms = {3 * hour_ms, 3 * hour_ms, 0, 0};
-    world.start();
-    world.run_until(4 * sim::second);
-    EXPECT_TRUE(world.nodes[3]->is_system_clock_confirmed());
-    EXPECT_TRUE(world.nodes[3]->clock_view().peers[0]->is_apart);
-    EXPECT_FALSE(world.nodes[3]->clock_view().peers[2]->is_apart);
-    for (const std::size_t i : {0UL, 1UL}) {
-        EXPECT_EQ(world.nodes[i]->clock_step(), ClockStep::on_command);
-        EXPECT_EQ(world.nodes[i]->step_clock(), 3 * hour_ms * 1'000);
+TEST(ClockWorldTest, clocks_return_to_the_system_clocks_whichever_had_stepped_and_despite_a_liar) {
+    for (const std::int64_t by_ms : {-hour_ms, hour_ms, 100 * hour_ms}) {
+        for (std::size_t stepped = 1; stepped <= 3; ++stepped) {
+            ClockWorld world({4, 9, 400, 0});
+            std::fill_n(world.clocks.begin(), stepped, sim::SimClock(by_ms, 0));
+            std::fill_n(world.leads_ms.begin(), stepped, -by_ms);
+            world.start();
+            world.nodes[3]->set_fault(std::make_unique<ClockLiar>([by_ms](ReplicaIndex) { return by_ms * 1'000; }));
+            world.run_until(12 * sim::second);
+            EXPECT_EQ(world.leads_ms, Leads(4, 0)) << stepped << " by " << by_ms;
+        }
     }
-    world.run_until(7 * sim::second);
-    for (const auto& node : world.nodes) {
-        EXPECT_EQ(node->clock_view().verdict, ClockVerdict::inside);
+}
+
+TEST(ClockWorldTest, a_liar_and_one_wrong_system_clock_cause_no_step_even_on_command) {
+    for (const std::int64_t by_ms : {-hour_ms, hour_ms}) {
+        ClockWorld world({4, 9, 400, 0});
+        world.start();
+        world.nodes[3]->set_fault(std::make_unique<ClockLiar>([by_ms](ReplicaIndex) { return by_ms * 1'000; }));
+        world.leads_ms[0] = by_ms;
+        world.run_until(15 * sim::second);
+        EXPECT_EQ(world.nodes[0]->clock_step(), ClockStep::unconfirmed);
+        EXPECT_EQ(world.nodes[0]->step_clock(), 0);
+        EXPECT_EQ(world.leads_ms[0], by_ms);
+        EXPECT_EQ(world.nodes[1]->clock_step(), ClockStep::needless);
+    }
+}
+
+TEST(ClockWorldTest, a_step_far_forward_or_back_before_version_8_waits_until_the_command_reaches_two_replicas) {
+    const std::pair<std::int64_t, std::uint8_t> cases[] = {{3 * hour_ms, 8}, {-hour_ms, 7}};
+    for (const auto& [by_ms, version] : cases) {
+        ClockWorld world({4, 9, 400, 0, version});
+        world.leads_ms.assign(4, by_ms);
+        world.start();
+        world.run_until(2 * sim::second);
+        EXPECT_EQ(world.nodes[3]->step_clock(), by_ms * 1'000);
+        world.run_until(15 * sim::second);
+        EXPECT_TRUE(world.nodes[3]->is_system_clock_confirmed());
+        EXPECT_TRUE(world.nodes[0]->clock_view().peers[3]->is_apart);
+        EXPECT_FALSE(world.nodes[0]->clock_view().peers[2]->is_apart);
+        EXPECT_EQ(world.nodes[2]->clock_step(), ClockStep::on_command);
+        EXPECT_EQ(world.nodes[2]->step_clock(), by_ms * 1'000);
+        world.run_until(17 * sim::second);
+        EXPECT_EQ(world.leads_ms, Leads(4, 0));
+    }
+}
+
+TEST(ClockWorldTest, the_return_from_a_long_step_back_needs_no_command) {
+    ClockWorld world({4, 9, 400, 0});
+    world.start();
+    sim::TimeUs now = 0;
+    for (const std::int64_t lead_ms : {-100 * hour_ms, 100 * hour_ms}) {
+        world.leads_ms.assign(4, lead_ms);
+        world.run_until(now += 13 * sim::second);
+        EXPECT_EQ(world.leads_ms, Leads(4, 0));
     }
 }
 
