@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <utility>
 
 namespace loyal::client {
 
@@ -14,6 +15,21 @@ void ClusterClock::report(consensus::ReplicaIndex replica, consensus::Hlc hlc, s
         report = {true, hlc.wall_ms(), now_ms};
     }
     report.is_current = true;
+}
+
+// A WELCOME that is merely old, because this process was paused, still shows that the time advances. A busy cluster
+// whose time stands still gains a few milliseconds from the timestamps' counter.
+void ClusterClock::welcomed(consensus::ReplicaIndex replica, consensus::Hlc hlc, std::uint64_t now_ms) {
+    constexpr std::uint64_t counted_ms_max = 100, far_ahead_ms = 30'000;
+    if (replica.value >= reports_.size()) {
+        return;
+    }
+    const bool advances = hlc.wall_ms() > std::exchange(welcomed_ms_[replica.value], hlc.wall_ms()) + counted_ms_max;
+    if (!advances && reports_[replica.value].carried_to(now_ms) > hlc.wall_ms() + far_ahead_ms) {
+        reports_[replica.value] = {};
+        agreed_.at_ms = now_ms;  // The confirmed timestamp remains a lower bound.
+    }
+    report(replica, hlc, now_ms);
 }
 
 void ClusterClock::at_least(consensus::Hlc hlc, std::uint64_t now_ms) {

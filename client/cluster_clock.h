@@ -23,12 +23,15 @@ namespace loyal::client {
 
 class ClusterClock {
  public:
-    ClusterClock(std::size_t replicas, std::size_t w) : reports_(replicas), w_(w) {}
+    ClusterClock(std::size_t replicas, std::size_t w) : reports_(replicas), welcomed_ms_(replicas), w_(w) {}
 
     // Records the cluster time `hlc` that a replica reported at the local monotonic time `now_ms`. The report is
     // ignored if it is behind the client's running estimate of that replica's clock, because it is then just the
     // timestamp of an older block.
     void report(consensus::ReplicaIndex replica, consensus::Hlc hlc, std::uint64_t now_ms);
+    // Records the time in a WELCOME, which is always current. If it is no later than in the previous WELCOME, the
+    // replica's time has stepped back or stands still (H6), and an estimate that has run far ahead returns to it.
+    void welcomed(consensus::ReplicaIndex replica, consensus::Hlc hlc, std::uint64_t now_ms);
     // Stops counting the replica's report in is_disputed() until its next one, because this machine may have been
     // paused.
     void disconnected(consensus::ReplicaIndex replica) { reports_.at(replica.value).is_current = false; }
@@ -55,6 +58,7 @@ class ClusterClock {
         }
     };
     std::vector<Report> reports_;
+    std::vector<std::uint64_t> welcomed_ms_;  // The time in each replica's last WELCOME.
     Report agreed_;
     std::size_t w_;
 };

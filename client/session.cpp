@@ -125,6 +125,7 @@ void Session::receive(ReplicaIndex from, const wire::ReplicaMessage& message, st
         reads_.on_reply(from, *answer);
     } else if (const auto* welcome = std::get_if<wire::Welcome>(&message)) {
         cluster_.set_takes(from, ClusterView::Takes::writes);
+        cluster_.clock.welcomed(from, welcome->hlc, now_ms);
         cluster_.reported(from, welcome->view, welcome->hlc);
         writes_.follow_view();
     } else if (const auto* refusal = std::get_if<wire::Refusal>(&message)) {

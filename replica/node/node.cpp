@@ -7,6 +7,9 @@
 namespace loyal::replica {
 namespace {
 
+// Clients assume that the cluster's time advances, so they are told this often while it does not (C4).
+constexpr std::uint64_t standstill_notice_ms = 60'000;
+
 // Correct clocks are within half of PRECISION of real time, so that any two are within it (rule H2).
 ClockSyncOptions clock_options(const NodeState& state) {
     ClockSyncOptions result;
@@ -337,6 +340,9 @@ void Node::compare_clocks() {
     if (clock_step() == ClockStep::automatic && (has_lasted || clocks_.peers_have_stepped(lead_us))) {
         step_clock();
     }
+    if (state_.is_behind_timestamps() && monotonic_ms_ % standstill_notice_ms < state_.options.core.tick_ms) {
+        clients_.welcome_all();
+    }
 }
 
 bool Node::is_system_clock_confirmed() const {
@@ -372,6 +378,7 @@ std::int64_t Node::step_clock() {
     port_.step_clock();
     clocks_.forget_samples();
     clock(port_.wall_us() / 1'000);
+    clients_.welcome_all();
     return lead_us;
 }
 

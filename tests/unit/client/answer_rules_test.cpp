@@ -37,6 +37,23 @@ TEST(ClusterClock, reports_are_carried_forward) {
     EXPECT_EQ(clock.believed_ms(90), 1'040U) << "the time of an older block does not turn the clock back";
 }
 
+TEST(ClusterClock, follows_a_time_that_steps_back_or_stands_still_but_not_a_liar_or_a_delayed_message) {
+    constexpr std::uint64_t minute = 60'000;
+    ClusterClock clock(4, 2);
+    const auto welcome = [&](std::uint16_t replicas, std::uint64_t time_ms, std::uint64_t now_ms) {
+        for (std::uint16_t i = 0; i < replicas; ++i) {
+            clock.welcomed(ReplicaIndex(i), at(time_ms), now_ms);
+        }
+        return clock.believed_ms(now_ms);
+    };
+    clock.at_least(at(10 * minute), 0);
+    EXPECT_EQ(welcome(4, 70 * minute, 0), 70 * minute);
+    EXPECT_EQ(welcome(1, 10 * minute, 0), 70 * minute);
+    EXPECT_EQ(welcome(3, 10 * minute, 0), 10 * minute);
+    EXPECT_EQ(welcome(3, 10 * minute, minute), 10 * minute);
+    EXPECT_EQ(welcome(3, 11 * minute, 21 * minute), 30 * minute);
+}
+
 TEST(ClusterClock, an_agreed_block_time_lifts_or_restarts_it) {
     ClusterClock clock(4, 2);
     clock.at_least(at(7'000), 10);
