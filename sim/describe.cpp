@@ -49,6 +49,7 @@ const char* name_of(SimFault::Kind kind) {
         case Kind::set_time: return "clocks are put right";
         case Kind::begin_anew: return "all begin anew with right clocks";
         case Kind::forget_clock: return "forget clock";
+        case Kind::set_wall_clocks: return "set wall clocks";
         case Kind::bad_disk: return "bad disk";
         case Kind::rot: return "rot";
         case Kind::diverge: return "diverge";
@@ -127,6 +128,7 @@ std::string text_of(const SimFault& fault) {
             return text + fmt::format(" {} {} {{{:b}}}", fault.kind == Kind::silence_peers ? fault.a : fault.b,
                                       std::array{"to and from", "to", "from"}.at(static_cast<std::size_t>(fault.arg)),
                                       fault.mask);
+        case Kind::set_wall_clocks: return text + fmt::format(" {{{:b}}} to {:+} ms", fault.mask, fault.arg);
         case Kind::begin_anew: return text + fmt::format(" {} ms later", fault.arg);
         case Kind::hostile_episode: return text + fmt::format(" {}, at most {} envelopes", fault.a, fault.arg);
         case Kind::remove_hostile:

@@ -91,6 +91,7 @@ void Disturbances::injected(const SimFault& fault, const std::vector<std::size_t
         case Kind::rot:
         case Kind::diverge: return crashed(hosts.at(0));
         case Kind::set_time:
+        case Kind::set_wall_clocks:
         case Kind::begin_anew:
         case Kind::forget_clock: clocks_were_hit_ = true; return;
         case Kind::silence_peers:

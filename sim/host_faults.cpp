@@ -7,9 +7,10 @@
 namespace loyal::sim {
 namespace {
 
-constexpr std::uint64_t silence_stream = 4601, shared_disks_stream = 4602;
-// Silence is rare, because such a run lasts several times as long as others.
-constexpr std::uint64_t silence_one_in = 20, shared_disks_one_in = 16;
+constexpr std::uint64_t silence_stream = 4601, shared_disks_stream = 4602, wrong_clocks_stream = 4603,
+                        clock_errors_stream = 4604;
+// Silence and clock errors are rare, because such a run lasts several times as long as others.
+constexpr std::uint64_t silence_one_in = 20, shared_disks_one_in = 16, clock_errors_one_in = 32;
 
 void insert_fault(Scenario& s, PlannedFault planned) {
     const auto later = std::ranges::upper_bound(s.plan, planned.at, {}, &PlannedFault::at);
@@ -104,11 +105,47 @@ TimeUs silence_max_us(const Scenario& scenario, const PlannedFault& planned) {
     return (checks + 1) * second;
 }
 
+// No error exceeds the two hours from which a step needs an operator. No two differ by 9 to 16 minutes, or a pending
+// request would wait for minutes until its expiry time is near enough (C4).
+void add_clock_errors(Scenario& s) {
+    Random random(s.seed, clock_errors_stream);
+    const std::uint64_t stretch = 1 + random.between(15, 45) * second / s.faults_end_us;
+    for (PlannedFault& planned : s.plan) {
+        planned.at *= stretch;
+    }
+    s.faults_end_us *= stretch;
+    s.workload.think_us *= stretch;
+    s.steps_clocks = true;
+    const std::uint32_t all = (1U << s.n) - 1;
+    SimFault fault{SimFault::Kind::set_wall_clocks};
+    for (TimeUs at = random.between(20, 2'000) * ms; at < s.faults_end_us;) {
+        fault.mask = random.one_in(2) ? all : static_cast<std::uint32_t>(random.between(1, all));
+        if (!random.one_in(4)) {  // Otherwise the previous error spreads.
+            const auto by_ms =
+                static_cast<std::int64_t>(random.one_in(2) ? random.between(200, 15'000) : random.below(5) * 1'500'000);
+            fault.arg = random.one_in(3) ? -by_ms : by_ms;
+        }
+        insert_fault(s, {at, fault});
+        // An error that ends just as the replicas step divides them.
+        const std::uint64_t lasts_ms = random.one_in(3) ? random.between(10'000, 11'000) : random.between(100, 16'000);
+        if (const TimeUs then = at + random.below(lasts_ms) * ms;
+            then < s.faults_end_us && s.failures != Failures::crash_stop && random.one_in(3)) {
+            const auto victim = static_cast<std::uint16_t>(random.below(s.n));
+            insert_fault(s, {then, SimFault{SimFault::Kind::forget_clock, victim}});
+        }
+        at += lasts_ms * ms;
+    }
+}
+
 void add_host_faults(Scenario& s, const Mix& mix) {
     s.runs_keepalives = s.geography.has_value();
     if (mix.kind != MixKind::ordinary || mix.basic || mix.uniform || mix.too_many_traitors ||
         s.timing != Timing::partial || s.wall_off_ms > 0) {
         return;
+    }
+    if (s.wall_off_ms == 0 && !s.geography && s.core.feature_version >= consensus::feature_version_backward_steps &&
+        Random(s.seed, wrong_clocks_stream).one_in(clock_errors_one_in)) {
+        return add_clock_errors(s);
     }
     if (Random random(s.seed, silence_stream); random.one_in(silence_one_in)) {
         add_silence(s, random);

@@ -81,6 +81,8 @@ struct SimFault {
         begin_anew,
         // Restarts the target replica without the wall-clock time that it saved on disk.
         forget_clock,
+        // Sets the wall clocks of the machines in the fault's bit mask. The fault's argument is their error in ms.
+        set_wall_clocks,
         // Makes the target replica's disk operations fail at random. The fault's argument is the number of failures per
         // million operations, and 0 clears the fault. The fault's bit mask selects the kinds of failure (see
         // DiskTrouble).

@@ -262,7 +262,7 @@ void SimReplica::begin_clock() {
     const auto right_us = [this] {
         return SimClock::epoch_ms * 1'000 + static_cast<std::int64_t>(context_.scheduler.now());
     };
-    const auto machines_us = [this, right_us] { return right_us() + context_.wall_off_ms * 1'000; };
+    const auto machines_us = [this, right_us] { return right_us() + (context_.wall_off_ms + wall_error_ms_) * 1'000; };
     const bool goes_on = consensus::RuleSet(context_.scenario.core.rules_off).has("H4-kept");
     slewed_.emplace(replica::ClockSource{right_us, machines_us, "the only run"}, goes_on ? clock_kept_ : std::nullopt);
     clock_kept_ = slewed_->record();

@@ -146,6 +146,7 @@ class SimReplica final : private replica::NodePort,
     [[nodiscard]] SimClock& clock() { return clock_; }
     [[nodiscard]] std::uint64_t wall_us() override;  // Returns the wall-clock time as this replica sees it.
     [[nodiscard]] std::optional<std::int64_t> system_lead_us() override;
+    void set_wall_error(std::int64_t ahead_ms) { wall_error_ms_ = ahead_ms; }
     void step_clock() override { slewed_->step(); }
     // Deletes the wall-clock time that the process saved on disk, so that it restarts without knowing its earlier time.
     void forget_clock() { clock_kept_.reset(); }
@@ -299,6 +300,7 @@ class SimReplica final : private replica::NodePort,
     const SimSigner& signer_;
     Random random_;
     SimClock clock_;
+    std::int64_t wall_error_ms_ = 0;  // The error of this machine's wall clock, on top of the one that all share.
     // `slewed_` is the clock that the replica process reads. It follows changes of the machine's wall clock gradually
     // instead of jumping. `clock_kept_` is a reading of that clock, saved on the simulated disk for the next start.
     std::optional<replica::SlewedClock> slewed_;

@@ -229,6 +229,13 @@ void World::apply(const SimFault& fault) {
             process.crash();
             process.forget_clock();
             return victim.start();
+        case Kind::set_wall_clocks:
+            for (Host& host : hosts_) {
+                if (is_among(fault.mask, host)) {
+                    host.process.set_wall_error(fault.arg);
+                }
+            }
+            return;
         case Kind::crash_entering: return arm_entering(fault);
         case Kind::cut_client: return cut_client(fault);
         case Kind::silence_peers: return silence(victim.address, fault);
@@ -395,6 +402,7 @@ void World::heal_all() {
     break_peer_links();  // what a storm took from one that stayed up is said again
     for (Host& host : hosts_) {
         host.process.clock().mend();
+        host.process.set_wall_error(0);
         host.process.slow_disk(1);
         host.process.delay_disk(0);
         host.process.refuse_writes(false);

@@ -53,6 +53,26 @@ INSTANTIATE_TEST_SUITE_P(Swarm, HostRules,
                                            HostRule{"disks", {"T8-disk"}, "VIEW CHANGE", MixKind::slow_disks, 30}),
                          [](const auto& one) { return one.param.name; });
 
+TEST(HostFaults, the_cluster_recovers_from_any_sequence_of_clock_errors_only_if_clocks_step) {
+    crypto::initialize();
+    const auto sets_clocks = [](const PlannedFault& planned) {
+        const auto* fault = std::get_if<SimFault>(&planned.what);
+        return fault != nullptr && fault->kind == SimFault::Kind::set_wall_clocks;
+    };
+    std::size_t ran = 0;
+    bool needs_steps = false;
+    for (std::uint64_t seed = 1; seed <= 1'500; ++seed) {
+        if (Scenario scenario = make_scenario(seed); std::ranges::any_of(scenario.plan, sets_clocks)) {
+            ++ran;
+            EXPECT_EQ(run_scenario(scenario).failure, "") << seed;
+            disable(scenario, {"H6"});
+            needs_steps = needs_steps || !run_scenario(scenario).failure.empty();
+        }
+    }
+    EXPECT_GE(ran, 10U);
+    EXPECT_TRUE(needs_steps);
+}
+
 TEST(HostFaults, are_drawn_by_ordinary_seeds) {
     std::size_t silent = 0, slow = 0, stalling = 0;
     for (std::uint64_t seed = 1; seed <= 2'000; ++seed) {
