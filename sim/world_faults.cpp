@@ -1,6 +1,4 @@
 // The part of World that injects the faults of a scenario's plan.
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <cstdlib>
 

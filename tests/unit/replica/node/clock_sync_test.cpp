@@ -390,5 +390,22 @@ RC_GTEST_PROP(ClockSyncProperty, hostile_answers_move_nothing,
     RC_ASSERT(std::abs(view.peers[1]->offset_us) <= view.peers[1]->uncertainty_us);
 }
 
+TEST(ClockSyncTest, a_learner_gets_responses_and_does_not_count_its_own_clocks) {
+    constexpr std::int64_t now_us = 1'000'000'000, ahead_us = 30'000'000;
+    ClockSyncOptions options = Bench::options(1, 0);
+    options.quorum = 1;
+    options.self = ReplicaIndex(0);
+    ClockSync member(options);
+    options.self = ReplicaIndex(1);
+    ClockSync learner(options);
+    const auto answer = member.probed(options.self, learner.tick(1'000, now_us + ahead_us).at(0).second, now_us, 0);
+    ASSERT_TRUE(answer);
+    ASSERT_TRUE(learner.answered(ReplicaIndex(0), *answer, now_us + ahead_us));
+    EXPECT_EQ(learner.view(now_us + ahead_us).verdict, ClockVerdict::outside);
+    EXPECT_FALSE(learner.confirms_system_clock(0));
+    EXPECT_TRUE(learner.confirms_system_clock(-ahead_us));
+    EXPECT_TRUE(learner.peers_have_stepped(-ahead_us));
+}
+
 }  // namespace
 }  // namespace loyal::replica
