@@ -47,8 +47,8 @@ def test_clocks_return_from_the_future_across_a_restart_and_status_warns_of_late
     soon(lambda: "OK" in cluster.loyal("put future 1", None), "a write in the future")
 
     cluster.loyal("clock all mend")
-    cluster.loyal("cluster stop 1")
-    cluster.loyal("cluster start 1")
+    cluster.loyal("cluster down --only 1")
+    cluster.loyal("cluster up --only 1")
     soon(lambda: all("event=clock_stepped by_ms=-" in log.read_text() for log in logs), "the step back")
     cluster.loyal("--timeout 60s put after 1")
     warning = "stands still; writes continue, but leases and locks will expire up to 3"
