@@ -17,6 +17,7 @@ namespace {
 constexpr std::size_t garbage_chunk_items = 4096, garbage_key_bytes = 20;
 // An estimate of the bytes that LMDB writes to erase a record or to update a small one.
 constexpr std::size_t small_write_bytes = 128;
+constexpr std::size_t unpinned_bytes_max = std::size_t{128} << 10U;  // Per transaction.
 
 struct GarbageChunk {
     std::span<const std::uint64_t> nodes;
@@ -52,14 +53,21 @@ Result<Garbage> open_garbage_chunk(const RawEntry& entry) {
     return garbage;
 }
 
-Result<void> put_garbage_list(WriteTxn& txn, consensus::Height free_from, consensus::Height height, GarbageChunk left) {
-    for (std::uint32_t chunk = 0; !left.nodes.empty() || !left.versions.empty(); ++chunk) {
+Bytes garbage_key(consensus::Height free_from, consensus::Height first, std::uint32_t chunk) {
+    Bytes key;
+    append_big_endian(key, free_from.value);
+    append_big_endian(key, first.value);
+    append_big_endian(key, chunk);
+    return key;
+}
+
+// `chunk` counts through all lists of a commit, so that their keys still differ after unpin_garbage().
+Result<void> put_garbage_list(WriteTxn& txn, consensus::Height free_from, consensus::Height first, std::uint32_t& chunk,
+                              GarbageChunk left) {
+    for (; !left.nodes.empty() || !left.versions.empty(); ++chunk) {
         const std::size_t nodes = std::min(left.nodes.size(), garbage_chunk_items);
         const std::size_t versions = std::min(left.versions.size(), garbage_chunk_items - nodes);
-        Bytes key;
-        append_big_endian(key, free_from.value);
-        append_big_endian(key, height.value);
-        append_big_endian(key, chunk);
+        const Bytes key = garbage_key(free_from, first, chunk);
         TRY(put_garbage_chunk(txn, key, {left.nodes.first(nodes), left.versions.first(versions)}));
         left = {left.nodes.subspan(nodes), left.versions.subspan(versions)};
     }
@@ -208,12 +216,65 @@ Result<void> write_garbage(WriteTxn& txn, consensus::Height height, const std::v
                            Garbage garbage) {
     std::sort(garbage.nodes.begin(), garbage.nodes.end());
     std::sort(garbage.versions.begin(), garbage.versions.end());
-    const TreeRoot newest = kept.empty() ? TreeRoot() : kept.back();
-    const auto nodes = std::lower_bound(garbage.nodes.begin(), garbage.nodes.end(), newest.next_node);
-    const auto versions =
-        std::lower_bound(garbage.versions.begin(), garbage.versions.end(), ChangeId{newest.revision.next(), 0});
-    TRY(put_garbage_list(txn, height, height, {{garbage.nodes.begin(), nodes}, {garbage.versions.begin(), versions}}));
-    return put_garbage_list(txn, {}, height, {{nodes, garbage.nodes.end()}, {versions, garbage.versions.end()}});
+    GarbageChunk left{garbage.nodes, garbage.versions};
+    std::uint32_t chunk = 0;
+    for (const TreeRoot& root : kept) {
+        const auto nodes = std::lower_bound(left.nodes.begin(), left.nodes.end(), root.next_node);
+        const auto versions =
+            std::lower_bound(left.versions.begin(), left.versions.end(), ChangeId{root.revision.next(), 0});
+        TRY(put_garbage_list(txn, height, &root == &kept.front() ? height : root.height, chunk,
+                             {{left.nodes.begin(), nodes}, {left.versions.begin(), versions}}));
+        left = {{nodes, left.nodes.end()}, {versions, left.versions.end()}};
+    }
+    return put_garbage_list(txn, {}, height, chunk, left);
+}
+
+// Only the collector's thread changes existing lists, and a root never becomes readable again, so the result of the
+// read transaction still holds in the write transaction.
+Result<std::optional<Bytes>> unpin_garbage(Store& store, ByteView from) {
+    constexpr std::size_t lists_max = 1'024;
+    struct Move {
+        Bytes from, to;
+        Garbage garbage;
+    };
+    std::vector<Move> moves;
+    auto reading = TRY(store.begin_read());
+    const TreeRoots roots = TRY(read_tree_roots(*reading));
+    Bytes next = from.empty() ? garbage_key(roots.oldest_readable().next(), {}, 0) : Bytes(from.begin(), from.end());
+    std::size_t lists = 0;
+    for (std::size_t bytes = 0; lists < lists_max && bytes < unpinned_bytes_max; ++lists) {
+        const auto entry = TRY(reading->seek(tree_garbage.index, next));
+        if (!entry) {
+            break;
+        }
+        if (entry->key.size() != garbage_key_bytes || key_less(entry->key, next)) {
+            return fail(Errc::corrupted, "malformed key in table tree_garbage");
+        }
+        const consensus::Height commit(read_big_endian<std::uint64_t>(entry->key));
+        const consensus::Height first(read_big_endian<std::uint64_t>(entry->key.subspan(8)));
+        const auto needs_it = [&](const TreeRoot& root) {
+            return !root.is_evicted && root.height >= first && root.height < commit;
+        };
+        next.assign(entry->key.begin(), entry->key.end());
+        if (first < commit && std::none_of(roots.kept.begin(), roots.kept.end(), needs_it)) {
+            Garbage garbage = TRY(open_garbage_chunk(*entry));
+            const auto chunk = read_big_endian<std::uint32_t>(entry->key.subspan(16));
+            moves.push_back({next, garbage_key({}, commit, chunk), std::move(garbage)});
+            bytes += entry->value.size() + small_write_bytes;
+        }
+        next.push_back(0);
+    }
+    reading.reset();
+    if (moves.empty()) {
+        return lists < lists_max ? std::nullopt : std::optional(next);
+    }
+    const auto txn = TRY(store.begin_write());
+    for (const Move& move : moves) {
+        TRY(txn->erase(tree_garbage.index, move.from));
+        TRY(put_garbage_chunk(*txn, move.to, {move.garbage.nodes, move.garbage.versions}));
+    }
+    TRY(txn->commit(Durability::lazy));
+    return std::optional(next);
 }
 
 Result<bool> has_free_garbage(const ReadTxn& txn, const CollectOptions& options) {

@@ -1,12 +1,16 @@
 // Frees the nodes and versions that no kept version of the state's tree needs. All of this is local to a replica.
 //
-//   tree_garbage  free from height u64 | commit height u64 | chunk u32, all big-endian
+//   tree_garbage  free from height u64 | first height u64 | chunk u32, all big-endian
 //                 ->  nodes u32, each u64 | (revision u64 | part u32)* | checksum
 //   tree_dead     a segment's key  ->  one bit for each of its versions, set if the version is dead | checksum
 //
 // A tree commit lists what it has made obsolete in `tree_garbage`. A list is processed once no kept root is below its
 // "free from" height: its nodes are erased, and its versions are marked in `tree_dead`. A segment is rewritten without
 // its dead versions when they make up half of it. The functions fail with Errc::corrupted or with the store's errors.
+//
+// A list that no kept root needs has "free from" 0, and the commit's height as its first height. Any other list is free
+// from the commit's height, and its first height is that of the oldest kept root that needs it, or the commit's again
+// if all do.
 #pragma once
 
 #include <vector>
@@ -24,6 +28,10 @@ struct Garbage {
 // Records the garbage of the commit at `height`. `kept` are the roots that were kept before that commit.
 [[nodiscard]] Result<void> write_garbage(WriteTxn& txn, consensus::Height height, const std::vector<TreeRoot>& kept,
                                          Garbage garbage);
+
+// Makes the lists free that only released roots needed, although an older root is still kept. It does a bounded step
+// from the key `from`, and returns the key at which to continue, or nullopt if it reached the end without a change.
+[[nodiscard]] Result<std::optional<Bytes>> unpin_garbage(Store& store, ByteView from);
 
 struct CollectOptions {
     // A transaction stops after writing about this many bytes, which is the disk space that it needs.
