@@ -74,6 +74,8 @@ struct Executed {
     // The members and pending membership changes after this block; null if the block did not change them.
     std::shared_ptr<const Governance> governance = {};
     bool is_extra_checkpoint = false;  // True if the state after this block is an extra checkpoint (protocol rule S8).
+    // True if the state records the last regular checkpoint's root, so that no extra checkpoint replaces it (S8).
+    bool records_regular_root = false;
 };
 // Reports that the root hash of the local state at a checkpoint height has been computed and is durable (protocol rule
 // S3).
@@ -265,6 +267,7 @@ struct Recovered {
     std::vector<StateRoot> roots;
     // Height of the last executed extra checkpoint (protocol rule S8). It may be 0 if a regular one has followed it.
     Height extra_checkpoint;
+    std::optional<StateRoot> regular_checkpoint;  // The last regular checkpoint, if the state records its root (S8).
     // Proof of the newest stable checkpoint, read from the log. If it is absent, the core derives the stable checkpoint
     // from the headers of the recovered blocks.
     std::optional<CheckpointProof> stable;

@@ -116,7 +116,12 @@ void StorageManager::poll() {
 void StorageManager::release_log() {
     const bool roomy = !disk_watch_.refuses_writes() && disk_use_.log_bytes < config::log_quota_of(cluster_) / 2;
     const consensus::Height durable(workers_.executor->durable_height());
-    supervisor_.release_log(*data_.log, {durable, roomy, is_erasing_}, monotonic_us() / 1'000);
+    // The state's file also holds its checkpoints. A corrupt block may be one that no peer has any more.
+    std::uint64_t useful_bytes = disk_use_.total_bytes == 0 ? UINT64_MAX : disk_use_.kv_used_bytes / 2;
+    if (wants_room(disk_use_) || log_damage_told_) {
+        useful_bytes = 0;
+    }
+    supervisor_.release_log(*data_.log, {durable, roomy, is_erasing_, useful_bytes}, monotonic_us() / 1'000);
 }
 
 // Waits until all pending log writes are durable and the node has been notified of them.

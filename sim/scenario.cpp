@@ -299,7 +299,8 @@ void shape_erasure(Scenario& s) {
     s.state_format = consensus::StateFormat::tree;
     s.converts_state = false;
     s.core.feature_version = std::max(s.core.feature_version, consensus::feature_version_tree);
-    s.erases_often = true;
+    s.log_bytes_min = random.one_in(3) ? 0 : random.between(2'048, 16'384);
+    s.erases_often = s.log_bytes_min == 0 || random.one_in(2);
     s.workload.guest_rights = s.workload.guest_rights.value_or(kvstore::right_read);
     s.workload.mix.any = 70;
     s.workload.mix.administration = 90;

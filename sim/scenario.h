@@ -266,6 +266,7 @@ struct Scenario {
     std::uint64_t window = 8;
     std::uint64_t checkpoint_interval = 0;  // Blocks between two checkpoints; 0 disables checkpoints.
     bool erases_often = false;              // If true, the first client often requests erasures and snapshots.
+    std::uint64_t log_bytes_min = 0;        // Replaces LogLimits::bytes_min, unless it is 0.
     consensus::StateFormat state_format = consensus::StateFormat::tree;  // The format at genesis.
     // If true, the cluster starts governed, and its membership changes also change the policy and carry actions.
     bool governed = false;
@@ -359,7 +360,7 @@ enum class MixKind : std::uint8_t {
     bad_primary,
     mutate,  // Short runs in which every Byzantine replica sends randomly altered messages.
     load,    // A measurement: closed-loop callers load a cluster that has the default configuration (see LoadShape).
-    // Runs with faults of all kinds, a long checkpoint interval and frequent erasures, which take extra checkpoints.
+    // Runs with faults of all kinds, a long checkpoint interval and extra checkpoints for erasures and for the log.
     erasure,
     // Runs in which all disks are slow, or stall repeatedly, under a steady load. Only planned rotations may end a
     // view.

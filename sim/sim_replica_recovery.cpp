@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/limits.h"
+#include "kvstore/checkpoint/tree_checkpoints.h"
 #include "sim/sim_replica.h"
 
 namespace loyal::sim {
@@ -175,6 +176,16 @@ void SimReplica::stable(const consensus::Stable& stable) {
     context_.trace.event("stable", id_.value, stable.checkpoint.height.value);
     supervisor_.log_release().stable(stable.checkpoint.height);
     upkeep_->stable(stable.checkpoint.height);
+    const auto regular =
+        log_->checkpoints().has(stable.checkpoint.height) ? std::nullopt : upkeep_->newest_proof(false);
+    if (regular && regular->block.height < log_->first_height()) {
+        context_.trace.event("retained", id_.value, regular->block.height.value);
+        const auto tree = recovery_->servable()->tree(regular->block.height);
+        if (!disk_touched_ && (!tree || tree->root.node.digest != regular->root().root)) {
+            context_.world.violation(fmt::format("replica {} offers checkpoint {}, but does not have its state (S8)",
+                                                 id_.value, regular->block.height.value));
+        }
+    }
     background_soon();
 }
 
@@ -277,8 +288,11 @@ void SimReplica::poll_state() {
     }
     if (driver_) {
         const bool is_erasing = upkeep_->reclaimer().erasing().has_value();
-        supervisor_.release_log(*log_, {state_.machine->durable_height(), !disk_watch_->refuses_writes(), is_erasing},
-                                context_.scheduler.now_ms());
+        const std::uint64_t useful_bytes =
+            log_damage_told_ ? 0 : context_.scenario.log_bytes_min * 32 * (id_.value % 3);
+        supervisor_.release_log(
+            *log_, {state_.machine->durable_height(), !disk_watch_->refuses_writes(), is_erasing, useful_bytes},
+            context_.scheduler.now_ms());
     }
 }
 

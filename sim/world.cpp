@@ -108,6 +108,9 @@ World::World(Scenario scenario, const RunOptions& options)
       greedy_key_(greedy_key_seed) {
     state_options_.rules_off = scenario_.state_rules_off;
     state_options_.checkpoints = scenario_.checkpoint_interval;
+    if (scenario_.log_bytes_min != 0) {
+        state_options_.log_limits = {scenario_.log_bytes_min, 100};
+    }
     state_options_.salt = kvstore::salt_of(membership_.context.cluster_id);
     make_clients();
     make_founders();

@@ -268,6 +268,7 @@ Result<std::optional<kvstore::StateRecord>> restored_record(const kvstore::State
     auto meta = TRY(kvstore::decode_meta(record.content));
     meta.height = consensus::Height(0);
     meta.block = {};
+    meta.growth.reset();
     meta.digests.assign(1, {consensus::Height(0), crypto::Digest{}});
     if (meta.restored.first > meta.compacted) {
         // Only one gap in the revisions is supported, so the history before the older gap is compacted.

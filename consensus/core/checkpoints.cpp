@@ -31,6 +31,8 @@ Checkpoints::Checkpoints(const Setup& setup, Outbox& out, const Recovered& recov
     : setup_(setup),
       out_(out),
       extra_(recovered.extra_checkpoint),
+      replaces_regular_(!recovered.regular_checkpoint),
+      regular_(recovered.regular_checkpoint.value_or(StateRoot())),
       lost_at_start_{recovered.state_lost, recovered.state_loss},
       serves_from_(std::max(recovered.known_committed, setup.genesis.height)),
       offers_(setup.sources()) {
@@ -66,12 +68,12 @@ bool Checkpoints::start(Height certified_top, const Now& now) {
 // ---- Headers
 
 // Returns the checkpoint whose root the header at `height` must contain, or 0. The result is final once the block one
-// window below has been executed. An extra checkpoint takes the place of the regular one before it, whose root a
-// replica that has fetched the extra checkpoint does not know.
+// window below has been executed. An extra checkpoint takes the place of the regular one before it, unless the
+// state records that one's root for the replicas that fetch the extra checkpoint.
 Height Checkpoints::carried_by(Height height) const {
     const Height extra = extra_ < height ? extra_ : Height();
     if (setup_.grid.has(height)) {
-        return std::max(setup_.grid.before(height), extra);
+        return std::max(setup_.grid.before(height), replaces_regular_ ? extra : Height());
     }
     return extra.plus(extra_checkpoint_delay) == height ? extra : Height();
 }
@@ -80,6 +82,9 @@ std::optional<StateRoot> Checkpoints::to_carry(Height height) const {
     const Height checkpoint = carried_by(height);
     if (checkpoint.value == 0) {
         return StateRoot{};
+    }
+    if (checkpoint == regular_.height) {
+        return regular_;
     }
     const auto own = roots_.find(checkpoint);
     return own == roots_.end() ? std::nullopt : std::optional(StateRoot{own->first, own->second});
@@ -94,11 +99,11 @@ bool Checkpoints::agrees(const Header& header) const {
     if (header.checkpoint.value == 0) {
         return header.checkpoint_root.is_zero();
     }
-    const auto own = roots_.find(header.checkpoint);
-    if (own == roots_.end()) {
+    const auto own = to_carry(header.height);
+    if (!own) {
         return !setup_.rules.has("S3-wait");
     }
-    return own->second == header.checkpoint_root || !setup_.rules.has("S4-root");
+    return own->root == header.checkpoint_root || !setup_.rules.has("S4-root");
 }
 
 bool Checkpoints::awaits_own_root(Height next, Height executed) const {
@@ -112,6 +117,9 @@ bool Checkpoints::computed(const StateRoot& root, const Now& now) {
         return false;
     }
     roots_[root.height] = root.root;
+    if (setup_.grid.has(root.height) && root.height >= regular_.height) {
+        regular_ = root;
+    }
     forget_old_roots(now.committed);
     const bool lost = check_root(root.height, now);
     tell_stable(now.executed);
@@ -121,6 +129,7 @@ bool Checkpoints::computed(const StateRoot& root, const Now& now) {
 void Checkpoints::executed(const Executed& block) {
     if (block.is_extra_checkpoint) {
         extra_ = block.height;
+        replaces_regular_ = !block.records_regular_root;
     }
     tell_stable(block.height);
 }
@@ -135,7 +144,7 @@ void Checkpoints::remember(const Header& header, Height committed) {
     if (!setup_.grid.any()) {
         return;
     }
-    if (setup_.grid.has(header.height)) {
+    if (setup_.grid.has(header.height) || certified_roots_.contains(header.height)) {
         headers_.insert_or_assign(header.height, header);
     }
     if (header.checkpoint.value != 0) {
@@ -172,7 +181,7 @@ void Checkpoints::certified(Height top, const Now& now) {
 }
 
 bool Checkpoints::restored(const Header& header, Height top, const Now& now) {
-    if (!setup_.grid.has(header.height) && header.checkpoint.value == 0) {
+    if (!setup_.grid.has(header.height) && header.checkpoint.value == 0 && !certified_roots_.contains(header.height)) {
         return false;
     }
     const bool lost = committed(header, now);
@@ -335,6 +344,9 @@ void Checkpoints::remind(std::uint64_t tick) {
 std::optional<Height> Checkpoints::missing_header(Height committed) const {
     if (!state_lost() || !transfer_ || !setup_.grid.any()) {
         return std::nullopt;
+    }
+    if (stable_.height > transfer_->checkpoint.height && !setup_.grid.has(stable_.height)) {
+        return stable_.height;
     }
     const Height carrier = setup_.grid.up_to(committed), newest = setup_.grid.before(carrier);
     if (newest <= transfer_->checkpoint.height) {

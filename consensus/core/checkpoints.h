@@ -121,7 +121,9 @@ class Checkpoints {
     // The last committed headers. A replica without a state learns that a block was an extra checkpoint only from the
     // header that carries its root, and then needs that block's header to fetch the checkpoint.
     std::deque<Header> recent_headers_;
-    Height extra_;  // Height of the last extra checkpoint that this replica has executed, or 0.
+    Height extra_;           // Height of the last extra checkpoint that this replica has executed, or 0.
+    bool replaces_regular_;  // True if the next regular header carries the root of `extra_` again.
+    StateRoot regular_;  // The last regular checkpoint of the local state. Extra ones can displace it from `roots_`.
     // The newest stable checkpoint: its state hash is in a block header that has a commit certificate.
     StateRoot stable_;
     // Height of the last checkpoint that was announced as stable to the code that runs the consensus core. That

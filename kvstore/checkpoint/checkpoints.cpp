@@ -52,6 +52,8 @@ class ConvertingCheckpoints final : public Checkpoints {
         }
     }
 
+    std::vector<Height> retained() const override { return tree_->retained(); }
+
     std::optional<Snapshot> snapshot() const override {
         const auto newer = tree_->snapshot();
         return newer || !linked_ ? newer : linked_->snapshot();

@@ -175,16 +175,18 @@ class ConsensusLog {
     // ---- Methods for proving checkpoints and truncating the log below them (protocol rules S4 and S5)
     // Sets the heights at which checkpoints are taken. Call it only between epochs, while no other thread uses the log.
     void set_checkpoints(consensus::CheckpointGrid grid) { options_.checkpoints = std::move(grid); }
+    [[nodiscard]] const consensus::CheckpointGrid& checkpoints() const { return options_.checkpoints; }
     // Returns the proof that a quorum certified the checkpoint's state root, or nullopt if the log lacks any part of
     // it. The root is published in the header of a later block, so the proof consists of block headers and a commit
-    // certificate that covers that block.
+    // certificate that covers that block. A caller that passes the header of the checkpoint's own `block` also gets a
+    // proof after that block has been truncated.
     [[nodiscard]] Result<std::optional<consensus::CheckpointProof>> checkpoint_proof(
-        consensus::Height checkpoint) const;
+        consensus::Height checkpoint, const consensus::Header* block = nullptr) const;
     // Returns the highest checkpoint for which checkpoint_proof() succeeds, or 0 if there is none.
     [[nodiscard]] consensus::Height newest_checkpoint() const;
-    // Allows the log to be truncated below `height`. That height must be a stable checkpoint, and the state store must
-    // have durably stored the results of all blocks up to it. This call deletes nothing itself. Instead, each later
-    // append deletes at most 64 old records, after copying any that are still needed to the end of the log.
+    // Allows the log to be truncated below `height`. That height must not exceed a stable checkpoint, and the state
+    // store must have durably stored the results of all blocks up to it. This call deletes nothing itself. Instead,
+    // each later append deletes at most 64 old records, after copying any that are still needed to the end of the log.
     //
     // The log keeps the last 2 * limits::window_max + 2 blocks up to `height`, because certificates can refer that far
     // back. window_max is the largest allowed number of blocks in progress at one time.
@@ -322,8 +324,9 @@ class ConsensusLog {
     [[nodiscard]] Result<RangePlan> plan_range(consensus::Height from, consensus::Height top) const;
     [[nodiscard]] Result<CommittedRange> read_range(consensus::Height from, consensus::Height top,
                                                     std::size_t bytes_max, Suspect& suspect) const;
-    [[nodiscard]] std::optional<ProofPlan> plan_proof(consensus::Height checkpoint) const;
+    [[nodiscard]] std::optional<ProofPlan> plan_proof(consensus::Height checkpoint, bool needs_block) const;
     [[nodiscard]] Result<std::optional<consensus::CheckpointProof>> read_proof(consensus::Height checkpoint,
+                                                                               const consensus::Header* block,
                                                                                Suspect& suspect) const;
 
     std::unique_ptr<LogRecords> records_;

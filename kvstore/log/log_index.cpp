@@ -163,12 +163,16 @@ void LogIndex::add_carrier(const BlockRef& block, Height checkpoint) {
     }
 }
 
+// A regular header can carry an older checkpoint than the header before it, which certifies an extra one (S8).
 Height LogIndex::newest_carried(Height top) const {
-    auto carrier = std::make_reverse_iterator(carriers_.lower_bound({top.next(), crypto::Digest()}));
-    while (carrier != carriers_.rend() && committed_id(carrier->first.first) != carrier->first.second) {
-        ++carrier;
+    Height newest;
+    for (auto carrier = std::make_reverse_iterator(carriers_.lower_bound({top.next(), crypto::Digest()}));
+         carrier != carriers_.rend() && carrier->first.first > newest; ++carrier) {
+        if (committed_id(carrier->first.first) == carrier->first.second) {
+            newest = std::max(newest, carrier->second);
+        }
     }
-    return carrier == carriers_.rend() ? Height() : carrier->second;
+    return newest;
 }
 
 void LogIndex::add_lock(consensus::View view, Height target, LogSequence sequence) {

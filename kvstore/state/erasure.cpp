@@ -22,7 +22,15 @@ constexpr std::uint64_t round_to_checkpoint = 3 * limits::window_max + 2;
 // 0.3.0 can verify too.
 constexpr std::uint64_t short_interval_max = 128;
 
-// Returns the height of the extra checkpoint that ends the round, if it has one.
+// A checkpoint is stable once the header with its root is committed, and the following block carries that news to all
+// replicas.
+consensus::Height last_block_of_erasure(const ErasureSchedule& round, const consensus::CheckpointGrid& grid) {
+    const consensus::Height regular = grid.after(round.height.plus(round_to_checkpoint));
+    return grid.carrier_of(extra_checkpoint_of(round, grid).value_or(regular)).plus(2);
+}
+
+}  // namespace
+
 std::optional<consensus::Height> extra_checkpoint_of(const ErasureSchedule& round,
                                                      const consensus::CheckpointGrid& grid) {
     if (round.height.value == 0 || round.fill_at != consensus::Hlc()) {
@@ -33,14 +41,9 @@ std::optional<consensus::Height> extra_checkpoint_of(const ErasureSchedule& roun
     return grid.fits_extra(height) ? std::optional(height) : std::nullopt;
 }
 
-// A checkpoint is stable once the header with its root is committed, and the following block carries that news to all
-// replicas.
-consensus::Height last_block_of_erasure(const ErasureSchedule& round, const consensus::CheckpointGrid& grid) {
-    const consensus::Height regular = grid.after(round.height.plus(round_to_checkpoint));
-    return grid.carrier_of(extra_checkpoint_of(round, grid).value_or(regular)).plus(2);
+bool has_long_interval(const consensus::CheckpointGrid& grid, consensus::Height height) {
+    return grid.after(height) > grid.up_to(height).plus(short_interval_max);
 }
-
-}  // namespace
 
 bool is_erasure_due(const StateMeta& meta) {
     return meta.erasure.next_at != consensus::Hlc() && meta.hlc >= meta.erasure.next_at;
@@ -94,14 +97,15 @@ void plan_extra_checkpoint(StateMeta& meta, const consensus::CheckpointGrid& gri
     const consensus::Height last = grid.up_to(meta.height), next = grid.after(meta.height);
     const bool is_next_near = next <= meta.height.plus(round_to_checkpoint + consensus::extra_checkpoint_delay);
     const consensus::Height stable_soon = is_next_near ? last : grid.before(last);
-    if (next > last.plus(short_interval_max) && stable_soon <= round.height.plus(round_to_checkpoint)) {
+    if (has_long_interval(grid, meta.height) && stable_soon <= round.height.plus(round_to_checkpoint)) {
         round.height = meta.height;
         round.fill_at = {};
     }
 }
 
 bool is_extra_checkpoint(const StateMeta& meta, const consensus::CheckpointGrid& grid) {
-    return extra_checkpoint_of(meta.erasure, grid) == meta.height;
+    return extra_checkpoint_of(meta.erasure, grid) == meta.height ||
+           (meta.growth && meta.growth->checkpoint == meta.height && !grid.has(meta.height));
 }
 
 std::optional<consensus::Hlc> erasure_needs_block(const StateMeta& meta, const consensus::CheckpointGrid& grid) {

@@ -74,6 +74,8 @@ struct ExecutedBlock {
     bool is_extra_checkpoint = false;  // True if the state after the block is an extra checkpoint (protocol rule S8).
     // The encoded proposals that the block executed, in order, for the audit log (protocol rule G24).
     std::vector<Bytes> executed_proposals = {};
+    // True if the state records the last regular checkpoint's root, so that no extra checkpoint replaces it (S8).
+    bool records_regular_root = false;
 };
 
 // Switches that let tests disable individual protocol rules during execution (StateMachineOptions::rules_off).

@@ -25,9 +25,6 @@ using consensus::Envelope;
 using consensus::Height;
 using consensus::Seq;
 
-// A header's exec_dig lags by W; a restarted replica may have to check headers of twice that.
-constexpr std::size_t digests_kept = 2 * limits::window_max + 2;
-
 // Returns true if the first block of the next epoch changes clients. New approvers cannot trigger that block with a
 // write of their own (rule G3), and a policy and its actions must take effect in an idle cluster too (G21).
 bool epoch_needs_block(const LiveState& live) {
@@ -77,6 +74,8 @@ Result<std::unique_ptr<StateMachine>> StateMachine::open(Store& kv, StateMachine
             }
         }
     }
+    machine->written_regular_ = TRY(machine->read_regular(machine->live_.meta));
+    machine->record_regular();
     machine->frozen_height_ = machine->stored_height_ = height;
     machine->durable_height_ = height.value;
     return machine;
@@ -165,6 +164,11 @@ Result<ExecutedBlock> StateMachine::execute_all(const consensus::Block& block, C
     if (last_feature_version_ >= consensus::feature_version_extra_checkpoints) {
         plan_extra_checkpoint(live_.meta, options_.checkpoints);
     }
+    if (last_feature_version_ >= consensus::feature_version_byte_checkpoints && format_ == StateFormat::tree &&
+        options_.checkpoints.any()) {
+        count_log_growth(live_.meta, block.header, options_.checkpoints, options_.log_limits);
+        executed.records_regular_root = live_.meta.growth->regular_root.has_value();
+    }
     executed.is_extra_checkpoint = is_extra_checkpoint(live_.meta, options_.checkpoints);
     if (executed.is_extra_checkpoint) {
         extra_checkpoint_ = executed.height;
@@ -187,7 +191,7 @@ Result<ExecutedBlock> StateMachine::execute_all(const consensus::Block& block, C
     executed.results = std::move(results);
 
     live_.meta.digests.emplace_back(live_.meta.height, executed.digest);
-    if (live_.meta.digests.size() > digests_kept) {
+    while (live_.meta.digests.size() > live_.meta.digests_kept()) {
         live_.meta.digests.erase(live_.meta.digests.begin());
     }
     return executed;
@@ -402,6 +406,9 @@ std::optional<consensus::Hlc> StateMachine::due(std::uint8_t feature_version, bo
         return live_.meta.hlc;
     }
     auto other = erasure_needs_block(live_.meta, options_.checkpoints);
+    if (const auto truncation = log_needs_block(live_.meta, options_.log_limits)) {
+        other = std::min(*truncation, other.value_or(*truncation));
+    }
     if (const auto retention = live_.ledger.next_tick(live_.meta.hlc);
         retention && feature_version >= consensus::feature_version_clock_steps) {
         other = std::min(*retention, other.value_or(*retention));
@@ -461,8 +468,33 @@ Result<void> StateMachine::write_frozen(Durability durability, bool sparing) {
     if (is_conversion_due(frozen->meta)) {
         converted_ = TRY(convert_to_tree(store_));
     }
+    written_regular_ = TRY(read_regular(frozen->meta));
     written_ = true;
     return {};
+}
+
+// Returns the last regular checkpoint up to the state in the store, which `stored` describes.
+Result<std::optional<StateRoot>> StateMachine::read_regular(const StateMeta& stored) const {
+    if (!stored.growth || !stored.growth->regular_root) {
+        return std::nullopt;
+    }
+    if (!options_.checkpoints.has(stored.height)) {
+        return StateRoot{options_.checkpoints.up_to(stored.height), *stored.growth->regular_root};
+    }
+    const TreeRoots roots = TRY(store_.begin_read().and_then([](auto txn) { return read_tree_roots(*txn); }));
+    if (roots.current.height != stored.height) {
+        return fail(Errc::corrupted, "the state store has lost checkpoint " + std::to_string(stored.height.value));
+    }
+    return StateRoot{stored.height, roots.current.node.digest};
+}
+
+// Replicas get here after different blocks, but always before the next freeze(). Every stored state above a regular
+// checkpoint therefore has that checkpoint's root.
+void StateMachine::record_regular() {
+    regular_ = written_regular_;
+    if (regular_) {
+        live_.meta.growth->regular_root = regular_->root;
+    }
 }
 
 bool StateMachine::may_thaw() const {
@@ -481,6 +513,7 @@ void StateMachine::thaw() {
 void StateMachine::drop_frozen() {
     LOYAL_ASSERT(written_, "a generation must be written to the store before it is dropped");
     overlay_.drop_frozen();
+    record_regular();
     if (converted_) {
         live_.meta = *std::exchange(converted_, std::nullopt);
         overlay_ = Overlay();  // It holds no changes, but remembers empty ranges of the old history table.

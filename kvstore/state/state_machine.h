@@ -27,6 +27,7 @@
 #include "kvstore/state/executed_block.h"
 #include "kvstore/state/governor.h"
 #include "kvstore/state/live_state.h"
+#include "kvstore/state/log_growth.h"
 #include "kvstore/state/overlay.h"
 #include "kvstore/state/state_engine.h"
 #include "kvstore/state/work_meter.h"
@@ -90,6 +91,7 @@ struct StateMachineOptions {
     StateFormats formats = {};
     // What each organization of a governed cluster may hold. It must be the same on every replica; only tests lower it.
     Holding organization_limit = organization_holding_max;
+    LogLimits log_limits = {};
 };
 
 class StateMachine {
@@ -154,6 +156,8 @@ class StateMachine {
     [[nodiscard]] std::optional<consensus::Hlc> due(const consensus::Recovered& recovered) const;
     // Returns the height of the last extra checkpoint (protocol rule S8), or 0 if there is none that is still kept.
     [[nodiscard]] consensus::Height extra_checkpoint() const { return extra_checkpoint_; }
+    // Returns the last regular checkpoint that has been flushed, if the state records its root (protocol rule S8).
+    [[nodiscard]] std::optional<StateRoot> regular_checkpoint() const { return regular_; }
     // Returns true if executing a block with timestamp `next` may involve substantial maintenance work, namely expiring
     // leases or deleting compacted history.
     [[nodiscard]] bool has_work_behind(consensus::Hlc next) const;
@@ -207,6 +211,8 @@ class StateMachine {
     [[nodiscard]] bool needs_disk_space(const Operation& operation) const;
     [[nodiscard]] bool ends_generation(const StateMeta& meta) const;
     [[nodiscard]] bool is_conversion_due(const StateMeta& meta) const;
+    [[nodiscard]] Result<std::optional<StateRoot>> read_regular(const StateMeta& stored) const;
+    void record_regular();
     void use_format(StateFormat format);
     [[nodiscard]] AdmissionResult judge(const consensus::Envelope& envelope, const ExecutedWindow* session) const;
     [[nodiscard]] std::optional<Admission> refused_at_door(const consensus::Envelope& envelope) const;
@@ -225,6 +231,8 @@ class StateMachine {
     LiveState live_;  // The in-memory state after the last executed block.
     Overlay overlay_;
     consensus::Height extra_checkpoint_;
+    std::optional<StateRoot> regular_;
+    std::optional<StateRoot> written_regular_;  // The next `regular_`, from write_frozen() until drop_frozen().
     // The height of the last block whose changes have been handed over for writing to the store (frozen). The write may
     // still be in progress.
     consensus::Height frozen_height_;

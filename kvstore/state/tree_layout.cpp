@@ -13,6 +13,9 @@ namespace {
 // The work units for counting a range: two descents of the tree, and binary searches in the overlay.
 constexpr std::uint64_t count_units = 4 * price::seek;
 
+// About what a key's entry in the tree and its version's metadata take.
+constexpr std::uint64_t counted_key_overhead_bytes = 128;
+
 class TreeRecorder final : public ChangeRecorder {
  public:
     TreeRecorder(Overlay& overlay, StateMeta& meta) : overlay_(overlay), meta_(meta) {}
@@ -32,6 +35,14 @@ class TreeRecorder final : public ChangeRecorder {
             overlay_.count_key(change.key, entry.kind == HistoryEntry::Kind::created);
         }
         meta_.history_bytes += entry.previous_bytes;
+        if (meta_.growth) {
+            const auto size_of = [&](const KeyView& view) -> std::uint64_t {
+                return view.deleted() ? 0 : counted_key_overhead_bytes + change.key.size() + view.value.size();
+            };
+            std::uint64_t& bytes = meta_.growth->data_bytes;  // It lacks the keys from before the counting began.
+            bytes -= change.previous ? std::min(bytes, size_of(*change.previous)) : 0;
+            bytes += size_of(change.now);
+        }
         if (group_.add(meta_.hlc, entry, version_bytes(version))) {
             flush();
         }

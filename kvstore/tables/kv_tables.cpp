@@ -33,7 +33,49 @@ void read_meta_flags(crypto::CanonicalReader& in, StateMeta& meta) {
     }
 }
 
+// Released clients verify the meta record in state proofs and backups, and reject unknown fields and records. They
+// ignore all digests but the last, so LogGrowth takes the first two places of that list, under impossible heights.
+constexpr std::uint64_t growth_tag = UINT64_MAX, regular_root_tag = UINT64_MAX - 1;
+
+void write_meta_digests(crypto::CanonicalWriter& out, const StateMeta& meta) {
+    const std::optional<LogGrowth>& growth = meta.growth;
+    const bool has_root = growth && growth->regular_root;
+    out.number(static_cast<std::uint16_t>(meta.digests.size() + (growth ? 1U : 0U) + (has_root ? 1U : 0U)));
+    if (growth) {
+        out.numbers(growth_tag, growth->log_bytes, growth->data_bytes, growth->busy_at.packed,
+                    growth->checkpoint.value);
+    }
+    if (has_root) {
+        out.number(regular_root_tag).digest(*growth->regular_root);
+    }
+    for (const auto& [height, digest] : meta.digests) {
+        out.number(height.value).digest(digest);
+    }
+}
+
+void read_meta_digests(crypto::CanonicalReader& in, std::size_t count, StateMeta& meta) {
+    for (std::size_t i = 0; i < count; ++i) {
+        const auto height = in.number<std::uint64_t>();
+        const bool is_last = i + 1 == count;
+        if (!is_last && i == 0 && height == growth_tag) {
+            LogGrowth& growth = meta.growth.emplace();
+            growth.log_bytes = in.number<std::uint64_t>();
+            growth.data_bytes = in.number<std::uint64_t>();
+            growth.busy_at = consensus::Hlc(in.number<std::uint64_t>());
+            growth.checkpoint = consensus::Height(in.number<std::uint64_t>());
+        } else if (!is_last && i == 1 && meta.growth && height == regular_root_tag) {
+            meta.growth->regular_root = in.digest();
+        } else {
+            meta.digests.emplace_back(consensus::Height(height), in.digest());
+        }
+    }
+}
+
 }  // namespace
+
+std::size_t StateMeta::digests_kept() const {
+    return digests_max - (growth ? 2 : 0);
+}
 
 Bytes encode_key_record(const KeyView& view) {
     crypto::CanonicalWriter out(44 + view.value.size());
@@ -70,10 +112,7 @@ Bytes encode_meta(const StateMeta& meta) {
         .number(meta.history_first.part)
         .number(meta.lease_clock_ms)
         .number(meta.leases_granted);
-    out.number(static_cast<std::uint16_t>(meta.digests.size()));
-    for (const auto& [height, digest] : meta.digests) {
-        out.number(height.value).digest(digest);
-    }
+    write_meta_digests(out, meta);
     const ErasureSchedule& erasure = meta.erasure;
     const unsigned flags = meta_flags(meta);
     if (meta.restored != RestoredFrom{} || meta.snapshot != consensus::Hlc() || flags != 0) {
@@ -114,10 +153,7 @@ Result<StateMeta> decode_meta(ByteView content) {
     if (count == 0 || count > digests_max) {
         return fail(Errc::corrupted, "the state's meta record is malformed");
     }
-    for (std::uint16_t i = 0; i < count; ++i) {
-        const consensus::Height height(in.number<std::uint64_t>());
-        meta.digests.emplace_back(height, in.digest());
-    }
+    read_meta_digests(in, count, meta);
     if (in.ok() && in.left() > 0) {
         meta.restored.last = Revision(in.number<std::uint64_t>());
         meta.restored.first = Revision(in.number<std::uint64_t>());

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <array>
+#include <optional>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -97,6 +98,18 @@ struct ErasureSchedule {
     friend bool operator==(const ErasureSchedule&, const ErasureSchedule&) = default;
 };
 
+// The counters by which the log's size triggers a checkpoint (kvstore/state/log_growth.h).
+struct LogGrowth {
+    std::uint64_t log_bytes = 0;   // The size of the blocks since the last such checkpoint was planned.
+    std::uint64_t data_bytes = 0;  // The size of the current keys and values, as far as they were counted.
+    consensus::Hlc busy_at;        // The last time at which requests made the log grow noticeably.
+    consensus::Height checkpoint;  // The planned checkpoint, until it is stable, or 0.
+    // The root of the last regular checkpoint below this state, for replicas that fetch an extra one. It is present
+    // from the first regular checkpoint with these counters on. Execution must not use the value, which is updated only
+    // when that checkpoint has been flushed.
+    std::optional<crypto::Digest> regular_root;
+};
+
 // The state's metadata record, which records the block that the other tables reflect. It is written with every batch.
 struct StateMeta {
     consensus::Height height;
@@ -120,7 +133,11 @@ struct StateMeta {
     // True if the changes made at revision `compacted` are still in the history (Compact::keep_changes).
     bool keeps_compacted_changes = false;
     ErasureSchedule erasure = {};
+    std::optional<LogGrowth> growth = {};  // Present in format 3 from cluster feature version 8 on.
 
+    // Returns how many `digests` are kept. A header's digest lags by a window, and a restarted replica may have to
+    // check the headers of the last window.
+    [[nodiscard]] std::size_t digests_kept() const;
     // Returns the newest revision whose changes may have been deleted from the history.
     [[nodiscard]] Revision discarded() const { return compacted.minus(keeps_compacted_changes ? 1 : 0); }
     [[nodiscard]] bool is_foreign(Revision wanted) const { return wanted > restored.last && wanted < restored.first; }

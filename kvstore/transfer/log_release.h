@@ -22,6 +22,7 @@ class LogRelease {
     static constexpr std::uint64_t kept_blocks = 2'048;
 
     void stable(consensus::Height checkpoint) { stable_ = std::max(stable_, checkpoint); }
+    [[nodiscard]] consensus::Height stable() const { return stable_; }
     // Records that `peer` requested part of `checkpoint`. `now_ms` is a monotonic time.
     void asked(consensus::ReplicaIndex peer, consensus::Height checkpoint, std::uint64_t now_ms) {
         asked_[peer] = {checkpoint, now_ms};

@@ -159,7 +159,8 @@ void Node::executed(const kvstore::ExecutedBlock& result) {
         operations_executed_ += replies.outcomes.size();
     }
     clients_.reply(block);
-    step(consensus::Executed{block.height, block.digest, block.due, block.governance, block.is_extra_checkpoint});
+    step(consensus::Executed{block.height, block.digest, block.due, block.governance, block.is_extra_checkpoint,
+                             block.records_regular_root});
     clients_.executed(block);
 }
 

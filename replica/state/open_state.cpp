@@ -99,6 +99,7 @@ Result<consensus::Recovered> recover_with(const OpenState& state, const kvstore:
     recovered->executed_hlc = state.machine->hlc();
     recovered->governance = state.machine->governance();
     recovered->extra_checkpoint = state.machine->extra_checkpoint();
+    recovered->regular_checkpoint = state.machine->regular_checkpoint();
     if (state.checkpoints) {
         recovered->roots = state.checkpoints->roots();
     }

@@ -134,6 +134,7 @@ class StateRecovery {
     // Returns the checkpoints that may be served to peers and clients, or null once the state has diverged from the
     // cluster's.
     [[nodiscard]] kvstore::Checkpoints* servable() const { return diverged_ ? nullptr : checkpoints_.get(); }
+    [[nodiscard]] const kvstore::ConsensusLog& log() const { return log_; }
     [[nodiscard]] kvstore::ServedPart serve(const consensus::StateRequest& request) const;
 
     // ---- Running a state transfer. In these methods, `now_ms` is monotonic time.

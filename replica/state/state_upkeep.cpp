@@ -1,9 +1,31 @@
 #include "replica/state/state_upkeep.h"
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
 namespace loyal::replica {
+namespace {
+
+// Returns the height from which blocks are worth keeping for lagging peers. An extra checkpoint can follow few bytes,
+// so the blocks below it stay while the log is small, but no longer than regular checkpoints would keep them.
+consensus::Height first_useful_block(const kvstore::ConsensusLog& log, consensus::Height stable,
+                                     std::uint64_t useful_bytes) {
+    const consensus::CheckpointGrid& grid = log.checkpoints();
+    if (useful_bytes == 0 || grid.has(stable)) {
+        return stable;
+    }
+    const consensus::Height regular = grid.before(grid.up_to(stable)), top = log.committed();
+    const std::uint64_t bytes = log.used_bytes();
+    if (bytes <= useful_bytes || log.wants_append()) {  // The size is outdated while a truncation is in progress.
+        return regular;
+    }
+    // This assumes blocks of equal size, and the next call corrects the error. The log adds the last term again.
+    const std::uint64_t blocks = top.minus(log.first_height().value).value;
+    return std::max(regular, top.minus(blocks * (8 * useful_bytes / bytes) / 8).plus(2 * limits::window_max + 2));
+}
+
+}  // namespace
 
 StateUpkeep::StateUpkeep(StateRecovery& recovery, UpkeepListener& listener, bool has_tree)
     : recovery_(recovery), listener_(listener), has_tree_(has_tree) {}
@@ -16,6 +38,7 @@ void StateUpkeep::adopt(std::uint64_t generation, std::shared_ptr<kvstore::Store
         newest_root_ = roots.empty() ? consensus::Height(0) : roots.back().height;
     }
     store_ = store;
+    retained_ = {};
     reclaimer_ = kvstore::Reclaimer(has_tree_);
     recovery_.adopt(generation, std::move(store), std::move(checkpoints));
 }
@@ -34,6 +57,30 @@ consensus::StateChunk StateUpkeep::serve(const consensus::StateRequest& request)
     return std::move(served.chunk);
 }
 
+std::optional<consensus::CheckpointProof> StateUpkeep::newest_proof(bool may_be_extra) const {
+    const kvstore::Checkpoints* checkpoints = recovery_.servable();
+    if (checkpoints == nullptr) {
+        return std::nullopt;
+    }
+    const kvstore::ConsensusLog& log = recovery_.log();
+    std::vector<consensus::Height> heights = checkpoints->retained();
+    for (const kvstore::StateRoot& root : checkpoints->roots()) {
+        if (!checkpoints->is_evicted(root.height) && (may_be_extra || log.checkpoints().has(root.height))) {
+            heights.push_back(root.height);
+        }
+    }
+    std::sort(heights.begin(), heights.end(), std::greater<>());
+    for (const consensus::Height height : heights) {
+        if (auto proof = retained_.find(height)) {
+            return proof;
+        }
+        if (auto proof = log.checkpoint_proof(height); proof && *proof) {
+            return std::move(*proof);
+        }
+    }
+    return std::nullopt;
+}
+
 StateUpkeep::Work StateUpkeep::take_checkpoints(std::size_t records_max) {
     kvstore::Checkpoints* checkpoints = usable();
     if (checkpoints == nullptr) {
@@ -43,6 +90,13 @@ StateUpkeep::Work StateUpkeep::take_checkpoints(std::size_t records_max) {
     if (!worked) {
         write_failed(worked.error());
         return Work::failed;
+    }
+    // This precedes the report of a root, which lets the log be truncated. A full disk must not delay that report.
+    if (const auto saved = retained_.update(*store_.lock(), *checkpoints, recovery_.log()); !saved) {
+        write_failed(saved.error());
+        if (saved.error().code != Errc::disk_full) {
+            return Work::failed;
+        }
     }
     const std::vector<kvstore::StateRoot> roots = checkpoints->roots();
     is_checkpoint_evicted_ = !roots.empty() && checkpoints->is_evicted(roots.front().height);
@@ -120,7 +174,11 @@ std::optional<StateRebuilt> StateSupervisor::take_rebuilt(bool log_is_blocked) {
 
 // A peer that keeps fetching an old checkpoint must not hold up an erasure.
 void StateSupervisor::release_log(kvstore::ConsensusLog& log, const LogNeeds& needs, std::uint64_t now_ms) {
-    const consensus::Height below = log_release_.below(needs.durable, needs.has_space && !needs.is_erasing, now_ms);
+    const bool serves_peers = needs.has_space && !needs.is_erasing;
+    consensus::Height below = log_release_.below(needs.durable, serves_peers, now_ms);
+    if (serves_peers && below > log_released_) {
+        below = std::min(below, first_useful_block(log, log_release_.stable(), needs.useful_bytes));
+    }
     if (below > log_released_) {
         log_released_ = below;
         log.release_below(below);

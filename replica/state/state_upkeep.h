@@ -9,6 +9,7 @@
 
 #include "kvstore/state/reclaimer.h"
 #include "kvstore/transfer/log_release.h"
+#include "replica/state/retained_proofs.h"
 #include "replica/state/state_recovery.h"
 
 namespace loyal::replica {
@@ -46,6 +47,8 @@ class StateUpkeep {
 
     void stable(consensus::Height height);
     [[nodiscard]] consensus::StateChunk serve(const consensus::StateRequest& request);
+    // Returns the proof of the newest certified checkpoint whose state this replica can serve.
+    [[nodiscard]] std::optional<consensus::CheckpointProof> newest_proof(bool may_be_extra) const;
 
     enum class Work : std::uint8_t { more, done, failed };
     // Does one step toward computing or deleting a checkpoint, and reports new roots. Fails if usable() is null. The
@@ -66,6 +69,7 @@ class StateUpkeep {
     const bool has_tree_;
     std::weak_ptr<kvstore::Store> store_;  // `recovery_` decides when the store is closed.
     kvstore::Reclaimer reclaimer_{false};
+    RetainedProofs retained_;
     consensus::Height newest_root_;  // Height of the highest checkpoint that the core has received.
     bool is_damaged_ = false;
     bool is_checkpoint_evicted_ = false;
@@ -91,6 +95,8 @@ class StateSupervisor {
         consensus::Height durable;  // The height that the state on disk has reached.
         bool has_space = true;
         bool is_erasing = false;
+        // A log of up to this size is cheaper for a lagging peer than a state transfer.
+        std::uint64_t useful_bytes = 0;
     };
     // Truncates the log as far as the state and the peers allow (S5, D4). Do not call it for a discarded state.
     void release_log(kvstore::ConsensusLog& log, const LogNeeds& needs, std::uint64_t now_ms);

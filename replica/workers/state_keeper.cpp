@@ -101,7 +101,7 @@ void StateKeeper::serve_client(std::uint64_t link, std::uint64_t nonce,
         }
         tell_(AnswerClient{link, nonce, part_of(*request)});
     } else {
-        tell_(AnswerClient{link, nonce, newest_proof(knows_extra_checkpoints)});
+        tell_(AnswerClient{link, nonce, upkeep_.newest_proof(knows_extra_checkpoints)});
     }
 }
 
@@ -120,31 +120,13 @@ void StateKeeper::tell_snapshot(std::uint64_t link, std::uint64_t nonce, consens
     tell_(AnswerClient{link, nonce, std::move(news)});
 }
 
-// Returns the proof of the newest stable checkpoint whose state this replica still has.
-std::optional<consensus::CheckpointProof> StateKeeper::newest_proof(bool may_be_extra) const {
-    if (recovery_.servable() == nullptr) {
-        return std::nullopt;
-    }
-    const std::vector<kvstore::StateRoot> roots = recovery_.servable()->roots();
-    for (auto root = roots.rbegin(); root != roots.rend() && root->height.value > 0; ++root) {
-        if (recovery_.servable()->is_evicted(root->height) ||
-            (!may_be_extra && !options_.setup.checkpoints.grid.has(root->height))) {
-            continue;
-        }
-        if (auto proof = log_.checkpoint_proof(root->height); proof && *proof) {
-            return std::move(*proof);
-        }
-    }
-    return std::nullopt;
-}
-
 void StateKeeper::prove(std::uint64_t link, const ProofTask& task) {
     tell_(AnswerClient{link, task.ask.nonce, proof_of(task)});
 }
 
 // Returns a state proof that has only its root. It never uses an extra checkpoint, so every release can verify it.
 Result<kvstore::StateProof> StateKeeper::newest_certified_root() const {
-    const auto checkpoint = newest_proof(false);
+    const auto checkpoint = upkeep_.newest_proof(false);
     if (!checkpoint) {
         return fail(Errc::unavailable,
                     "this replica has no stable checkpoint yet, or has discarded it for an erasure or for disk space: "

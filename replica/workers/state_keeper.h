@@ -159,7 +159,6 @@ class StateKeeper final : private RecoveryListener, private UpkeepListener {
     void exit_with(const Error& error) override;
 
     [[nodiscard]] consensus::StateChunk part_of(const consensus::StateRequest& request);
-    [[nodiscard]] std::optional<consensus::CheckpointProof> newest_proof(bool may_be_extra) const;
     [[nodiscard]] Result<kvstore::StateProof> newest_certified_root() const;
     [[nodiscard]] Result<kvstore::StateProof> newest_snapshot_root() const;
     [[nodiscard]] Result<wire::StateProofAnswer> proof_of(const ProofTask& task);

@@ -115,6 +115,10 @@ Finding ValidityChecker::committed(const consensus::Membership& membership, cons
         extra_checkpoint_ = height;
         ++extra_checkpoints_;
     }
+    if (membership.grid().has(block.header.height)) {
+        keeps_regular_ = block.header.execution_rules >= consensus::feature_version_byte_checkpoints &&
+                         membership.state_formats().at(block.header.height) == consensus::StateFormat::tree;
+    }
     parent_ = block.header;
     digests_.push_back(digest);
     if (violated == nullptr) {
@@ -164,7 +168,7 @@ const char* ValidityChecker::check_position(const consensus::Membership& members
     const consensus::CheckpointGrid grid = membership.grid();
     consensus::Height checkpoint;
     if (grid.has(header.height)) {
-        checkpoint = std::max(grid.before(header.height), extra_checkpoint_);
+        checkpoint = std::max(grid.before(header.height), keeps_regular_ ? consensus::Height() : extra_checkpoint_);
     } else if (header.height == extra_checkpoint_.plus(consensus::extra_checkpoint_delay)) {
         checkpoint = extra_checkpoint_;
     }

@@ -71,6 +71,7 @@ class ValidityChecker {
     consensus::Header parent_;  // Header of the last committed block, which is the parent of the next block to check.
     consensus::Height extra_checkpoint_;  // The height of the last one, or 0.
     std::uint64_t extra_checkpoints_ = 0;
+    bool keeps_regular_ = false;  // True if no extra checkpoint may replace the last regular one.
     // The state digest after each committed block, indexed by height. Entry 0 is unused.
     std::vector<crypto::Digest> digests_{crypto::Digest()};
 };

@@ -110,7 +110,7 @@ def test_an_extra_checkpoint_ends_an_erasure_and_serves_a_transfer_and_a_backup(
     cluster.loyal("backup verify extra.lkv")
     assert cluster.json("get tick --proof-state state")["path"] == "snapshot"
 
-    # Replica 3 never learns the root of checkpoint 300, and its vote is needed for block 600.
+    # Replica 3 learns the root of checkpoint 300 only from the fetched state, and its vote is needed for block 600.
     replace_disk(cluster, 3)
     await_voting(cluster, 3)
     cluster.loyal("cluster down --only 2")
@@ -153,3 +153,65 @@ def test_fill_back_up_delete_compact_and_write_on_full_disks(tmp_path, at_end):
     cluster.loyal("put more 1")
     cluster.loyal("compact 1 --erase")
     await_all(cluster, "a new checkpoint", lambda row: not has_reason(row, "checkpoint_evicted"))
+
+
+def overwrite(cluster, count, kib=64):
+    """Commits one block for each write."""
+    cluster.loyal("shell", stdin=f"put doc {'v' * kib * 1024}\n" * count)
+
+
+def log_mib(cluster, number):
+    return cluster.metrics(number)["loyal_log_bytes"] / MIB
+
+
+@needs_mounts
+def test_overwrites_of_one_key_do_not_fill_small_disks(tmp_path, at_end):
+    cluster, _ = on_small_disks(tmp_path, at_end, 100, "--history-revisions 100")
+    overwrite(cluster, 1500)
+    assert cluster.json("put last 1")["revision"] > 1500
+
+
+@needs_mounts
+def test_full_disks_free_a_log_that_is_smaller_than_the_state(tmp_path, at_end):
+    cluster, disks = on_small_disks(tmp_path, at_end, 192)
+    cluster.loyal("import -", stdin="".join(f"big/{number}\t{os.urandom(2**17).hex()}\n" for number in range(160)))
+    await_all(cluster, "the flush", lambda row: row["db_bytes"] > 40 * MIB)
+    cluster.loyal("cluster down")
+    for disk in disks:
+        fill(disk, 2)
+    cluster.loyal("cluster up", None)
+    await_all(cluster, "free space", lambda row: row["stable_checkpoint"] and not has_reason(row, "disk_full"))
+    rig.soon(lambda: all(log_mib(cluster, number) < 24 for number in range(4)), "a short log")
+    cluster.loyal("put more 1")
+
+
+def test_a_regular_checkpoint_outlives_its_log_and_a_lagging_replica_fetches_the_state(tmp_path, at_end):
+    cluster = rig.Cluster(tmp_path / "cluster", at_end, "--replicas 4 --checkpoint-interval 400 --history-revisions 100")
+    cluster.loyal("cluster down --only 3")
+    overwrite(cluster, 650)
+    cluster.loyal("cluster up --only 3", None)
+    await_voting(cluster, 3)
+    assert (cluster.folder / "data/replica-3/state.2").exists()
+
+    # Block 800 carries the root of checkpoint 400, and needs the vote of replica 3, which never executed block 400.
+    cluster.loyal("cluster down --only 2")
+    overwrite(cluster, 440)
+    rig.soon(lambda: cluster.status()[0]["stable_checkpoint"] > 900 and log_mib(cluster, 0) < 24, "the truncation")
+    cluster.loyal("cluster down")
+    cluster.loyal("cluster up")
+    proven = cluster.json("get doc --proof-state regular")
+    assert (proven["path"], proven["state"]["sequence"]) == ("checkpoint", 400)
+    cluster.loyal("verify regular")
+
+
+def test_a_lagging_replica_fetches_a_log_that_is_much_smaller_than_the_state(tmp_path, at_end):
+    cluster = rig.Cluster(tmp_path / "cluster", at_end, "--replicas 4")
+    overwrite(cluster, 400, 256)
+    cluster.loyal("compact 1 --erase")
+    behind = cluster.status()[3]["executed"]
+    cluster.loyal("cluster down --only 3")
+    overwrite(cluster, 70, 256)
+    rig.soon(lambda: cluster.status()[0]["stable_checkpoint"] > behind + 100, "a checkpoint")
+    cluster.loyal("cluster up --only 3", None)
+    await_voting(cluster, 3)
+    assert (cluster.folder / "data/replica-3/state.1").exists()

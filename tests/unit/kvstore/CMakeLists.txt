@@ -60,7 +60,7 @@ loyal_test(shared_records_test
 
 # Tests of defragmentation and erasure, which search real files.
 loyal_test(erasure_test
-    SOURCES tree/erasure_test.cpp log/log_erasure_test.cpp store/unused_space_test.cpp
+    SOURCES tree/erasure_test.cpp tree/log_growth_test.cpp log/log_erasure_test.cpp store/unused_space_test.cpp
     LINK loyal_kvstore
     LABELS unit memory)
 

@@ -29,7 +29,8 @@ TEST(ErasureSwarm, replicas_recover_from_extra_checkpoints) {
 TEST(ErasureSwarm, seeds_reach_every_decision_about_the_state) {
     crypto::initialize();
     std::set<std::string> missing{"flush-synced", "flush-lazy", "awaits-flush", "overlay-full", "flush-waits",
-                                  "thaw",         "root",       "reclaim",      "install",      "repair-in-place"};
+                                  "thaw",         "root",       "reclaim",      "install",      "repair-in-place",
+                                  "retained"};
     RunOptions options;
     options.trace = [&](const std::string& line) {
         const std::size_t name = line.find("ms  ") + 4;

@@ -1,0 +1,185 @@
+// The checkpoints that the log's size triggers, and the regular ones that stay readable beside them.
+#include "kvstore/state/log_growth.h"
+
+#include <gtest/gtest.h>
+
+#include <random>
+
+#include "kvstore/checkpoint/tree_checkpoints.h"
+#include "kvstore/state/erasure.h"
+#include "tests/unit/kvstore/tree/tree_support.h"
+
+namespace loyal::kvstore {
+namespace {
+
+using consensus::Height;
+using test::must;
+
+constexpr LogLimits small_log{100'000, 5'000};
+
+// One replica's state, whose checkpoints become stable as in a cluster.
+struct GrowingState {
+    explicit GrowingState(std::uint64_t interval) : grid(interval) { open(); }
+
+    void open() {
+        StateMachineOptions options = test::two_clients();
+        options.checkpoints = grid;
+        options.formats = StateFormats::always(StateFormat::tree);
+        options.history_revisions = 5;
+        options.log_limits = small_log;
+        machine = must(StateMachine::open(store, options));
+        checkpoints = must(Checkpoints::open(store, {{}, grid, std::chrono::hours(9), options.formats}));
+    }
+    void execute(std::vector<Operation> operations, char client = 'o') {
+        std::vector<consensus::Envelope> envelopes;
+        if (!operations.empty()) {
+            envelopes.push_back(
+                test::envelope_of({test::key_of(client), now_ms, 1, std::move(operations), {now_ms + 9, 0}}));
+        }
+        last = test::block_on(last, envelopes, ++now_ms, {}, version);
+        const ExecutedBlock executed = must(machine->execute(*last));
+        due = executed.due;
+        if (executed.is_extra_checkpoint) {
+            extras.push_back(executed.height);
+        }
+        if (machine->freeze_due()) {
+            flush();
+            is_flushing = machine->freeze();
+        }
+    }
+    // Completes the flush that the last checkpoint began.
+    void flush() {
+        if (std::exchange(is_flushing, false)) {
+            must(machine->write_frozen(Durability::lazy));
+            machine->drop_frozen();
+        }
+        while (must(checkpoints->work(512))) {
+        }
+    }
+    void write(int blocks, int keys, char client = 'o') {
+        for (int i = 0; i < blocks; ++i) {
+            execute({test::put(std::to_string(i % keys), std::string(2'000, 'v'))}, client);
+        }
+    }
+    // Executes the blocks that the state asks for within a minute, and returns their number.
+    int idle() {
+        int blocks = 0;
+        for (; due && due->wall_ms() < now_ms + 60'000 && blocks < 1'000; ++blocks) {
+            now_ms = std::max(now_ms, due->wall_ms());
+            execute({});
+        }
+        return blocks;
+    }
+
+    consensus::CheckpointGrid grid;
+    std::uint8_t version = consensus::feature_version_byte_checkpoints;
+    test::MemoryStore store;
+    std::unique_ptr<StateMachine> machine;
+    std::unique_ptr<Checkpoints> checkpoints;
+    consensus::BlockPtr last;
+    std::uint64_t now_ms = test::start_ms;
+    std::optional<consensus::Hlc> due;
+    std::vector<Height> extras;
+    bool is_flushing = false;
+};
+
+TEST(LogSize, overwrites_and_rejected_requests_trigger_checkpoints) {
+    for (const char client : {'o', '?'}) {
+        GrowingState state(8'192);
+        state.write(350, 1, client);
+        EXPECT_EQ(state.extras.size(), 3U) << client;
+    }
+}
+
+TEST(LogSize, feature_version_7_keeps_its_log_until_the_upgrade) {
+    GrowingState state(8'192);
+    state.version = consensus::feature_version_byte_checkpoints - 1;
+    state.write(200, 1);
+    EXPECT_EQ(state.idle(), 0);
+    EXPECT_TRUE(state.extras.empty());
+    ++state.version;
+    state.execute({});
+    EXPECT_EQ(state.idle(), 100);
+    EXPECT_EQ(state.extras, std::vector{Height(201 + 66)});
+}
+
+TEST(LogSize, a_large_state_waits_for_as_much_log_unless_the_writes_stop) {
+    GrowingState state(8'192);
+    state.write(400, 400);
+    state.idle();
+    state.extras.clear();
+    state.write(300, 400);
+    EXPECT_TRUE(state.extras.empty());
+    const Height top = state.machine->executed();
+    EXPECT_EQ(state.idle(), 101);
+    EXPECT_EQ(state.extras, std::vector{top.plus(1 + 66)});
+    state.write(500, 400);
+    EXPECT_EQ(state.extras.size(), 2U);
+}
+
+TEST(LogSize, a_short_interval_is_filled_up_to_its_regular_checkpoints) {
+    GrowingState state(64);
+    state.write(50, 1);
+    state.idle();
+    EXPECT_TRUE(state.extras.empty());
+    EXPECT_EQ(state.machine->executed(), Height(3 * 64 + 2));
+}
+
+TEST(LogSize, regular_checkpoints_stay_readable_and_pin_only_their_own_records) {
+    GrowingState state(400);
+    state.write(1'150, 3);
+    state.flush();
+    state.open();
+    state.flush();
+    EXPECT_EQ(state.checkpoints->retained(), (std::vector{Height(400), Height(800)}));
+    EXPECT_TRUE(test::holds_only_what_is_needed(state.store));
+    EXPECT_EQ(state.machine->regular_checkpoint(),
+              (StateRoot{Height(800), must(state.checkpoints->tree(Height(800))).root.node.digest}));
+    state.checkpoints->release_below(Height(800));
+    EXPECT_EQ(state.checkpoints->retained(), std::vector{Height(800)});
+    must(state.checkpoints->give_back_room());
+    EXPECT_TRUE(state.checkpoints->retained().empty());
+}
+
+TEST(LogSize, roots_depend_neither_on_the_time_of_a_flush_nor_on_restarts) {
+    GrowingState late(150), restarted(150);
+    for (int block = 0; block < 500; ++block) {
+        late.write(1, 1);
+        restarted.write(1, 1);
+        if (restarted.is_flushing) {
+            restarted.flush();
+            restarted.open();
+        }
+    }
+    late.flush();
+    EXPECT_EQ(late.extras, restarted.extras);
+    EXPECT_EQ(late.checkpoints->roots().back(), restarted.checkpoints->roots().back());
+}
+
+TEST(LogSize, each_extra_checkpoint_is_certified_before_the_next_despite_erasures) {
+    for (unsigned seed = 0; seed < 50; ++seed) {
+        std::mt19937 random(seed);
+        const consensus::CheckpointGrid grid(129 + random() % 300);
+        StateMeta meta;
+        consensus::Header header;
+        Height carrier;
+        while (meta.height < Height(5'000)) {
+            meta.height = meta.height.next();
+            meta.hlc = {meta.height.value, 0};
+            if (random() % 120 == 0) {
+                meta.erasure = {meta.height, {}, meta.hlc, {}};
+            }
+            plan_extra_checkpoint(meta, grid);
+            header.body_bytes = static_cast<std::uint32_t>(random() % 2'000);
+            count_log_growth(meta, header, grid, small_log);
+            if (is_extra_checkpoint(meta, grid)) {
+                ASSERT_TRUE(meta.height > carrier && grid.fits_extra(meta.height)) << seed;
+                carrier = grid.carrier_of(meta.height);
+            }
+            ASSERT_LT(meta.height, carrier.plus(300)) << seed;
+        }
+    }
+}
+
+}  // namespace
+}  // namespace loyal::kvstore
