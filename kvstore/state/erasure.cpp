@@ -15,13 +15,6 @@ consensus::Hlc after_erasure_delay(consensus::Hlc time) {
     return {time.wall_ms() + erasure_delay_ms, 0};
 }
 
-// The distance from a round to the first checkpoint that can complete it. The log keeps 2 * window_max + 2 blocks below
-// a stable checkpoint, and a replica can have stored the blocks of one window out of order.
-constexpr std::uint64_t round_to_checkpoint = 3 * limits::window_max + 2;
-// With a checkpoint interval of at most this many blocks, rounds wait for regular checkpoints, which releases up to
-// 0.3.0 can verify too.
-constexpr std::uint64_t short_interval_max = 128;
-
 // A checkpoint is stable once the header with its root is committed, and the following block carries that news to all
 // replicas.
 consensus::Height last_block_of_erasure(const ErasureSchedule& round, const consensus::CheckpointGrid& grid) {
@@ -30,20 +23,6 @@ consensus::Height last_block_of_erasure(const ErasureSchedule& round, const cons
 }
 
 }  // namespace
-
-std::optional<consensus::Height> extra_checkpoint_of(const ErasureSchedule& round,
-                                                     const consensus::CheckpointGrid& grid) {
-    if (round.height.value == 0 || round.fill_at != consensus::Hlc()) {
-        return std::nullopt;
-    }
-    const consensus::Height first = round.height.plus(round_to_checkpoint);
-    const consensus::Height height = grid.fits_extra(first) ? first : grid.after(first.minus(1)).next();
-    return grid.fits_extra(height) ? std::optional(height) : std::nullopt;
-}
-
-bool has_long_interval(const consensus::CheckpointGrid& grid, consensus::Height height) {
-    return grid.after(height) > grid.up_to(height).plus(short_interval_max);
-}
 
 bool is_erasure_due(const StateMeta& meta) {
     return meta.erasure.next_at != consensus::Hlc() && meta.hlc >= meta.erasure.next_at;
@@ -101,11 +80,6 @@ void plan_extra_checkpoint(StateMeta& meta, const consensus::CheckpointGrid& gri
         round.height = meta.height;
         round.fill_at = {};
     }
-}
-
-bool is_extra_checkpoint(const StateMeta& meta, const consensus::CheckpointGrid& grid) {
-    return extra_checkpoint_of(meta.erasure, grid) == meta.height ||
-           (meta.growth && meta.growth->checkpoint == meta.height && !grid.has(meta.height));
 }
 
 std::optional<consensus::Hlc> erasure_needs_block(const StateMeta& meta, const consensus::CheckpointGrid& grid) {

@@ -10,6 +10,7 @@
 #include <optional>
 
 #include "consensus/checkpoint_grid.h"
+#include "kvstore/checkpoint/extra_checkpoints.h"
 #include "kvstore/tables/kv_tables.h"
 
 namespace loyal::kvstore {
@@ -33,13 +34,6 @@ void schedule_erasure(StateMeta& meta);
 // Begins the current round again, to end with an extra checkpoint, if it needs empty blocks and the regular checkpoints
 // are far away. Call it at the end of each block from cluster feature version 7 on.
 void plan_extra_checkpoint(StateMeta& meta, const consensus::CheckpointGrid& grid);
-// Returns the height of the extra checkpoint that ends the round, if it has one.
-[[nodiscard]] std::optional<consensus::Height> extra_checkpoint_of(const ErasureSchedule& round,
-                                                                   const consensus::CheckpointGrid& grid);
-// Returns true if the regular checkpoints around `height` are so far apart that extra ones are taken between them.
-[[nodiscard]] bool has_long_interval(const consensus::CheckpointGrid& grid, consensus::Height height);
-// Returns true if the state that `meta` describes is an extra checkpoint, for an erasure or for the log's size.
-[[nodiscard]] bool is_extra_checkpoint(const StateMeta& meta, const consensus::CheckpointGrid& grid);
 
 // Returns the time at which erasure needs another block, or nullopt if it needs none.
 [[nodiscard]] std::optional<consensus::Hlc> erasure_needs_block(const StateMeta& meta,

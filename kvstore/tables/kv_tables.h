@@ -98,7 +98,7 @@ struct ErasureSchedule {
     friend bool operator==(const ErasureSchedule&, const ErasureSchedule&) = default;
 };
 
-// The counters by which the log's size triggers a checkpoint (kvstore/state/log_growth.h).
+// The counters by which the log's size triggers a checkpoint (kvstore/checkpoint/extra_checkpoints.h).
 struct LogGrowth {
     std::uint64_t log_bytes = 0;   // The size of the blocks since the last such checkpoint was planned.
     std::uint64_t data_bytes = 0;  // The size of the current keys and values, as far as they were counted.

@@ -186,7 +186,8 @@ def test_full_disks_free_a_log_that_is_smaller_than_the_state(tmp_path, at_end):
 
 
 def test_a_regular_checkpoint_outlives_its_log_and_a_lagging_replica_fetches_the_state(tmp_path, at_end):
-    cluster = rig.Cluster(tmp_path / "cluster", at_end, "--replicas 4 --checkpoint-interval 400 --history-revisions 100")
+    cluster = rig.Cluster(tmp_path / "cluster", at_end,
+                          "--replicas 4 --checkpoint-interval 400 --history-revisions 100")
     cluster.loyal("cluster down --only 3")
     overwrite(cluster, 650)
     cluster.loyal("cluster up --only 3", None)

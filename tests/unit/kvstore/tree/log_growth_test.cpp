@@ -1,5 +1,5 @@
 // The checkpoints that the log's size triggers, and the regular ones that stay readable beside them.
-#include "kvstore/state/log_growth.h"
+#include "kvstore/checkpoint/extra_checkpoints.h"
 
 #include <gtest/gtest.h>
 

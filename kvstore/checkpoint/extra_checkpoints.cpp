@@ -1,9 +1,8 @@
-#include "kvstore/state/log_growth.h"
+#include "kvstore/checkpoint/extra_checkpoints.h"
 
 #include <algorithm>
 
 #include "base/limits.h"
-#include "kvstore/state/erasure.h"
 
 namespace loyal::kvstore {
 
@@ -14,6 +13,10 @@ constexpr std::uint64_t plan_to_checkpoint = 2 * limits::window_max + 2;
 // These are fractions of LogLimits::bytes_min. A block's header, votes and padding count as 8 KiB, and a block from
 // before the counting began as 128 KiB.
 constexpr std::uint64_t empty_blocks_per_min = 2'048, uncounted_blocks_per_min = 128, busy_steps_per_min = 16;
+
+// With a checkpoint interval of at most this many blocks, the cluster waits for regular checkpoints, which releases up
+// to 0.3.0 can verify too.
+constexpr std::uint64_t short_interval_max = 128;
 
 consensus::Hlc log_quiet_at(const LogGrowth& growth, const LogLimits& log_limits) {
     return {growth.busy_at.wall_ms() + log_limits.quiet_ms, 0};
@@ -37,6 +40,25 @@ void place_planned_checkpoint(StateMeta& meta, const consensus::CheckpointGrid& 
 }
 
 }  // namespace
+
+std::optional<consensus::Height> extra_checkpoint_of(const ErasureSchedule& round,
+                                                     const consensus::CheckpointGrid& grid) {
+    if (round.height.value == 0 || round.fill_at != consensus::Hlc()) {
+        return std::nullopt;
+    }
+    const consensus::Height first = round.height.plus(round_to_checkpoint);
+    const consensus::Height height = grid.fits_extra(first) ? first : grid.after(first.minus(1)).next();
+    return grid.fits_extra(height) ? std::optional(height) : std::nullopt;
+}
+
+bool has_long_interval(const consensus::CheckpointGrid& grid, consensus::Height height) {
+    return grid.after(height) > grid.up_to(height).plus(short_interval_max);
+}
+
+bool is_extra_checkpoint(const StateMeta& meta, const consensus::CheckpointGrid& grid) {
+    return extra_checkpoint_of(meta.erasure, grid) == meta.height ||
+           (meta.growth && meta.growth->checkpoint == meta.height && !grid.has(meta.height));
+}
 
 void count_log_growth(StateMeta& meta, const consensus::Header& header, const consensus::CheckpointGrid& grid,
                       const LogLimits& log_limits) {
