@@ -160,6 +160,7 @@ Report Replica::report() const {
     }
     if (workers_.executor) {
         r.quotas = workers_.executor->quota_use();
+        r.lock_idle_ms = workers_.executor->lock_idle_ms();
     }
     r.log_transactions = workers_.log_writer.transactions();
     r.log_persists = workers_.log_writer.persists();

@@ -432,6 +432,7 @@ std::string status_json(const Report& report) {
     json["settings"] = {{"window", report.window},
                         {"checkpoint_interval", report.checkpoint_interval},
                         {"history_revisions", report.history_revisions},
+                        {"lock_idle_ms", report.lock_idle_ms},
                         {"state_format", static_cast<unsigned>(report.state_format)}};
     json["timers"] = consensus::timers_as<Json>(report.timers);
     json["timers_agreed"] = report.timers_agreed;

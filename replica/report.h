@@ -58,7 +58,7 @@ struct Report {
     std::optional<ChangeReport> change;
     // The cluster settings of the current epoch: the maximum number of blocks in progress, the number of blocks between
     // checkpoints, and the number of revisions of history that are kept.
-    std::uint64_t window = 0, checkpoint_interval = 0, history_revisions = 0;
+    std::uint64_t window = 0, checkpoint_interval = 0, history_revisions = 0, lock_idle_ms = 0;
     consensus::StateFormat state_format = consensus::StateFormat::tree;
     consensus::Timers timers;
     bool timers_agreed = false;   // True if the timers come from a membership change, and not from cluster.toml.

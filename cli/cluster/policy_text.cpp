@@ -25,7 +25,7 @@ std::string in_largest_unit(std::uint64_t quantity, const std::array<QuantityUni
 }
 
 std::string retention_text(const consensus::Policy& policy) {
-    return in_largest_unit(policy.retention_ms, retention_units);
+    return exact_duration_text(policy.retention_ms);
 }
 
 std::string prefixes_text(const Organization& organization) {
@@ -93,6 +93,10 @@ std::string action_line(const consensus::ClientAction& action) {
 }
 
 }  // namespace
+
+std::string exact_duration_text(std::uint64_t ms) {
+    return in_largest_unit(ms, retention_units);
+}
 
 std::string quota_text(std::uint64_t bytes) {
     return in_largest_unit(bytes, size_units);

@@ -19,6 +19,8 @@ inline constexpr std::array<QuantityUnit, 5> size_units{
     {{"B", 1}, {"KiB", 1ULL << 10U}, {"MiB", 1ULL << 20U}, {"GiB", 1ULL << 30U}, {"TiB", 1ULL << 40U}}};
 // Formats a quota without rounding, as it would be typed, such as "8GiB".
 [[nodiscard]] std::string quota_text(std::uint64_t bytes);
+// Formats a duration in the same way, such as "36h".
+[[nodiscard]] std::string exact_duration_text(std::uint64_t ms);
 
 // Returns a line on the retention and a table of the organizations.
 [[nodiscard]] std::string policy_text(const consensus::Policy& policy);

@@ -112,8 +112,12 @@ Answer<void> judge_proposal_step(const client::WriteResult& result, const kvstor
     const kvstore::Status status = result.outcome.status;
     if (status == kvstore::Status::invalid) {
         return refuse_input(
-            "the replicas rejected the proposal as invalid; check that this machine's clock is correct. Operations on "
-            "clients and compactions can be proposed only in a governed cluster");
+            fmt::format("the replicas rejected the proposal as invalid; {}check that this machine's clock is correct. "
+                        "Operations on "
+                        "clients and compactions can be proposed only in a governed cluster",
+                        has_action<kvstore::LockIdleTime>(proposal)
+                            ? "the lock idle time needs feature version 8, so finish upgrading the replicas; or else "
+                            : ""));
     }
     if (status == kvstore::Status::mismatch) {
         return refused("comparison_failed",
@@ -392,7 +396,8 @@ Answer<Exit> propose_operations(const Globals& globals, const ProposedOperations
     if (operations.new_epoch) {
         return operations.on_records.empty()
                    ? propose_change(globals, operations)
-                   : refuse_input("--new-epoch cannot be used with the operations rule, erase, put and del");
+                   : refuse_input(
+                         "--new-epoch cannot be used with the operations rule, erase, lock-idle-time, put and del");
     }
     ApproverClient approver = TRY(ApproverClient::open(globals));
     consensus::Actions on_clients;

@@ -51,6 +51,11 @@ struct ActionDescriber {
         return fmt::format("the write-once record {} of revision {} is erased, and its key can never be used again",
                            printable(erasure.key, TextForm::plain), erasure.revision.value);
     }
+    std::string operator()(const kvstore::LockIdleTime& idle) const {
+        return idle.ms == 0 ? "a lock whose holder expired keeps its record forever"
+                            : fmt::format("a lock that is free for {} is deleted, which fences its last holder's token",
+                                          exact_duration_text(idle.ms));
+    }
     std::string operator()(const kvstore::KeyChange& change) const {
         const std::string key = printable(change.key, TextForm::plain);
         if (!change.value) {

@@ -1,8 +1,9 @@
-// `loyal propose` (add-client, remove-client, grant, revoke, compact, rule, erase, put, del, batch): proposes
-// operations that need the approval of several parties.
+// `loyal propose` (add-client, remove-client, grant, revoke, compact, rule, erase, lock-idle-time, put, del, batch):
+// proposes operations that need the approval of several parties.
 #include <fmt/format.h>
 #include <CLI/CLI.hpp>
 
+#include "base/duration.h"
 #include "cli/members/proposal_options.h"
 #include "cli/members/proposal_steps.h"
 #include "cli/members/rule_arguments.h"
@@ -16,7 +17,7 @@ using ActionKind = consensus::ClientAction::Kind;
 
 // The arguments of one operation.
 struct TypedAction {
-    std::string subject;  // The client's name, its description file, a revision or a key.
+    std::string subject;  // The client's name, its description file, a revision, a key or a duration.
     std::optional<std::string> organization;
     std::string rights, prefix, value;
     std::uint64_t revision = present_revision;
@@ -76,6 +77,18 @@ Answer<void> read_proposed_rule(const TypedAction& typed, ProposedOperations& op
 Answer<void> read_erasure(const TypedAction& typed, ProposedOperations& operations) {
     const Bytes key = TRY(key_argument(typed.subject, typed.form));
     operations.on_records.emplace_back(kvstore::RecordErasure{key, kvstore::Revision(typed.revision)});
+    return {};
+}
+
+Answer<void> read_lock_idle_time(const TypedAction& typed, ProposedOperations& operations) {
+    kvstore::LockIdleTime idle;
+    if (typed.subject != "off") {
+        idle.ms = parse_duration_ms(typed.subject, kvstore::LockIdleTime::ms_max).value_or(0);
+        if (idle.ms < kvstore::LockIdleTime::ms_min) {
+            return refuse_input(fmt::format("\"{}\": expected a duration from 1s to 3650d, or off", typed.subject));
+        }
+    }
+    operations.on_records.emplace_back(idle);
     return {};
 }
 
@@ -186,7 +199,14 @@ std::vector<ActionParser> add_rule_operations(CLI::App& group) {
                              "until a compaction",
                              "loyal propose erase shared/invoices/17", read_erasure);
     erase.offer_key();
-    return {rule, erase};
+
+    const ActionParser idle(group, "lock-idle-time",
+                            "Set how long a lock is kept after its holder has expired. Deleting the lock frees its "
+                            "storage and fences that holder's token",
+                            "loyal propose lock-idle-time 24h", read_lock_idle_time);
+    idle.command->add_option("duration", idle.typed->subject, "From 1s to 3650d, or `off` to keep such locks forever")
+        ->required();
+    return {rule, erase, idle};
 }
 
 std::vector<ActionParser> add_key_operations(CLI::App& group) {
@@ -224,7 +244,7 @@ Answer<void> append_batched(const std::string& line, ProposedOperations& operati
     } catch (const CLI::Error& error) {
         return refuse_input(
             fmt::format("\"{}\": {}; each operation of a batch is add-client, remove-client, grant, "
-                        "revoke, compact, rule or erase, in quotes together with its arguments",
+                        "revoke, compact, rule, erase or lock-idle-time, in quotes together with its arguments",
                         line, error.what()));
     }
     return std::ranges::find_if(known, [](const ActionParser& each) { return each.command->parsed(); })

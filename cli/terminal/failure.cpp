@@ -56,9 +56,9 @@ Failure refusal_of(const client::Failure& failure) {
                     "lease not found: it has expired, was revoked, or was never granted to this client; create a new "
                     "one with `loyal lease grant`"};
         case Status::fenced:
-            return {
-                Exit::negative, "fenced",
-                "fenced: the lock has issued a newer fencing token, so nothing was changed; acquire the lock again"};
+            return {Exit::negative, "fenced",
+                    "fenced: the lock has issued a newer fencing token or has been free for too long, so nothing was "
+                    "changed; acquire the lock again"};
         case Status::no_lock:
             return {Exit::negative, "no_lock",
                     "the lock does not exist, or it never issued that fencing token; nothing was changed"};

@@ -11,7 +11,14 @@
 namespace loyal::kvstore {
 namespace {
 
-enum class ActionKind : std::uint8_t { client = 1, rule = 2, erasure = 3, compaction = 4, key_change = 5 };
+enum class ActionKind : std::uint8_t {
+    client = 1,
+    rule = 2,
+    erasure = 3,
+    compaction = 4,
+    key_change = 5,
+    lock_idle_time = 6
+};
 
 // A proposal is stored as one value. This leaves space for the longest key and the other fields.
 constexpr std::size_t proposed_value_bytes_max = limits::value_bytes_max - 2 * limits::tree_key_bytes_max;
@@ -48,6 +55,10 @@ struct ActionWriter {
             out.sized(*change.value);
         }
     }
+    void operator()(const LockIdleTime& idle) const {
+        begin(ActionKind::lock_idle_time);
+        out.number(idle.ms);
+    }
 };
 
 bool read_boolean(crypto::CanonicalReader& in) {
@@ -76,6 +87,7 @@ Action read_action(crypto::CanonicalReader& in) {
         case ActionKind::key_change:
             return KeyChange{read_key(in, false), Revision(in.number<std::uint64_t>()),
                              read_boolean(in) ? std::optional(read_value(in)) : std::nullopt};
+        case ActionKind::lock_idle_time: return LockIdleTime{in.number<std::uint64_t>()};
     }
     in.reject();
     return {};
@@ -101,6 +113,10 @@ struct ActionChecker {
         TRY(demand_of_action(change.value || change.revision.value != 0, "the key to delete does not exist"));
         return demand_of_action(!change.value || change.value->size() <= proposed_value_bytes_max,
                                 fmt::format("a proposed value may have at most {} bytes", proposed_value_bytes_max));
+    }
+    Result<void> operator()(const LockIdleTime& idle) const {
+        return demand_of_action(idle.ms == 0 || (idle.ms >= LockIdleTime::ms_min && idle.ms <= LockIdleTime::ms_max),
+                                "the lock idle time must be from 1s to 3650d, or off");
     }
 };
 

@@ -10,6 +10,7 @@
 //   3 erasure         key u16+bytes | revision u64
 //   4 compaction      revision u64 | erase u8
 //   5 key change      key u16+bytes | revision u64 | has value u8 | [value u32+bytes]
+//   6 lock idle time  ms u64
 #pragma once
 
 #include <array>
@@ -36,8 +37,13 @@ struct KeyChange {
     Revision revision;                // The revision of the key's last change, or 0 if the key does not exist.
     std::optional<Bytes> value = {};  // Nullopt deletes the key.
 };
+// Sets how long the record of a lock outlives its expired holder. It needs cluster feature version 8.
+struct LockIdleTime {
+    static constexpr std::uint64_t ms_min = 1'000, ms_max = 3'650 * 86'400'000ULL;
+    std::uint64_t ms = 0;  // 0 keeps such records forever.
+};
 // Client actions and compactions need a governed cluster. Compact::keep_changes is not encoded.
-using Action = std::variant<consensus::ClientAction, PrefixRule, RecordErasure, Compact, KeyChange>;
+using Action = std::variant<consensus::ClientAction, PrefixRule, RecordErasure, Compact, KeyChange, LockIdleTime>;
 
 struct Proposal {
     crypto::Digest cluster;

@@ -111,6 +111,13 @@ BlockExecutor::BlockExecutor(const Context& context, const consensus::Block& blo
     executed_.reserve(std::min(operations, limits::block_ops_max));
 }
 
+// A cluster that cannot execute proposals gets no lock idle time, because it could not change it.
+Result<void> BlockExecutor::begin() {
+    const bool is_new = block_.header.height.value == 1 && writer_.reclaims_locks();
+    return is_new && writer_.has_seals() && governor_.has_roster() ? writer_.free_locks().set_default(writer_)
+                                                                   : Result<void>();
+}
+
 Outcome BlockExecutor::outcome_of(Seq seq, Status status, Bytes result) const {
     const consensus::Header& header = block_.header;
     return {seq, header.height, header.view, header.hlc, context_.live.meta.revision, status, std::move(result)};

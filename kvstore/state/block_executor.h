@@ -53,6 +53,8 @@ class BlockExecutor {
     };
     BlockExecutor(const Context& context, const consensus::Block& block);
 
+    // Call this before the first envelope.
+    [[nodiscard]] Result<void> begin();
     // Executes an envelope and returns the outcomes of its operations. Operations that the client has already
     // acknowledged have no outcome.
     [[nodiscard]] Result<Replies> execute(const consensus::Envelope& envelope);

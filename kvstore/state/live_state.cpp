@@ -110,6 +110,7 @@ Result<LiveState> load_state(StoredRecords& stored, const ClientDirectory::Clien
         live.ledger = TRY(StorageLedger::decode(*ledger));
     }
     live.prefix_rules = TRY(load_prefix_rules(stored));
+    live.free_locks = TRY(FreeLocks::load(stored));
     return live;
 }
 

@@ -8,6 +8,7 @@
 #include "kvstore/operation/prefix_rules.h"
 #include "kvstore/operation/rights.h"
 #include "kvstore/state/holdings.h"
+#include "kvstore/state/locks.h"
 #include "kvstore/state/storage_ledger.h"
 #include "kvstore/state/stored_records.h"
 #include "kvstore/tables/kv_tables.h"
@@ -27,6 +28,7 @@ struct LiveState {
     Holdings holdings = Holdings();
     std::set<consensus::ClientId> genesis_clients = {};
     RuleBook prefix_rules = {};
+    FreeLocks free_locks = {};
 };
 
 // Loads the in-memory state from the store. An empty store yields the genesis state, with `clients` as its clients.

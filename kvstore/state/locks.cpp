@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/limits.h"
+#include "kvstore/state/state_writer.h"
 
 namespace loyal::kvstore {
 
@@ -43,7 +44,7 @@ Result<std::optional<LockReport>> find_lock(StateView& view, ByteView name) {
 
 Result<LockAnswer> acquire_lock(StateWriter& writer, const LockAcquire& acquire, const consensus::ClientId& client) {
     auto found = TRY(find_lock(writer.view(), acquire.name));
-    LockReport lock = found.value_or(LockReport{writer.meta().restored.tokens, {}});
+    LockReport lock = found.value_or(LockReport{writer.token_floor(), {}});
     auto waiter = waiter_of(lock.queue, acquire.lease);
     if (waiter == lock.queue.end()) {
         if (lock.queue.size() >= limits::lock_queue_max) {
@@ -70,7 +71,7 @@ Result<LockAnswer> acquire_lock(StateWriter& writer, const LockAcquire& acquire,
     return LockAnswer{Status::ok, {ahead == 0 ? lock.token : 0, ahead}};
 }
 
-Result<Status> release_lock(StateWriter& writer, ByteView name, LeaseId lease) {
+Result<Status> release_lock(StateWriter& writer, ByteView name, LeaseId lease, LockEnd end) {
     auto found = TRY(find_lock(writer.view(), name));
     LockReport lock = found.value_or(LockReport{});
     const auto waiter = waiter_of(lock.queue, lease);
@@ -84,14 +85,28 @@ Result<Status> release_lock(StateWriter& writer, ByteView name, LeaseId lease) {
     }
     const Charge before = TRY(charge_for_lock(writer, name, found));
     put_lock(writer, name, before, before.guest, encode_lock_report(lock));
+    if (lock.queue.empty() && writer.reclaims_locks()) {
+        TRY(writer.free_locks().add(writer, name, end));
+    }
     return writer.detach(lease, LeaseItem::lock, name).map([] { return Status::ok; });
 }
 
-Result<Status> check_fence(StateView& view, const std::optional<Fence>& fence) {
+Result<void> delete_free_lock(StateWriter& writer, ByteView name, std::uint64_t token) {
+    const Charge before = TRY(charge_for_lock(writer, name, LockReport{token, {}}));
+    writer.recharge(StateTable::locks, name, before, {});
+    writer.erase(StateTable::locks, name);
+    writer.raise_token_floor(token);
+    return {};
+}
+
+Result<Status> check_fence(StateWriter& writer, const std::optional<Fence>& fence) {
     if (!fence) {
         return Status::ok;
     }
-    const auto lock = TRY(find_lock(view, fence->lock));
+    const auto lock = TRY(find_lock(writer.view(), fence->lock));
+    if (!lock && writer.reclaims_locks() && fence->token <= writer.token_floor()) {
+        return Status::fenced;
+    }
     if (!lock || fence->token > lock->token) {
         return Status::no_lock;
     }

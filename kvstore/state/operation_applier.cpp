@@ -116,7 +116,7 @@ Result<Growth> OperationApplier::growth_of(const Put& put) {
 }
 
 Result<Applied> OperationApplier::put(Caller& caller, const Put& put) {
-    auto status = check_fence(writer_.view(), put.fence);
+    auto status = check_fence(writer_, put.fence);
     if (status && *status == Status::ok && put.lease.value != 0) {
         status = check_lease(caller, put.lease, true);
     }
@@ -191,7 +191,7 @@ Result<std::uint64_t> OperationApplier::delete_keys(const std::vector<Bytes>& ke
 }
 
 Result<Applied> OperationApplier::erase(const Delete& erase) {
-    const auto status = TRY(check_fence(writer_.view(), erase.fence));
+    const auto status = TRY(check_fence(writer_, erase.fence));
     if (status != Status::ok) {
         return refused(status);
     }
@@ -236,7 +236,7 @@ Result<Applied> OperationApplier::erase(const Delete& erase) {
 }
 
 Result<Applied> OperationApplier::compare_and_set(const CompareAndSet& cas) {
-    const auto status = TRY(check_fence(writer_.view(), cas.fence));
+    const auto status = TRY(check_fence(writer_, cas.fence));
     if (status != Status::ok) {
         return refused(status);
     }
@@ -369,7 +369,7 @@ Result<Applied> OperationApplier::revoke(const Caller& caller, const LeaseRevoke
             return refused(Status::no_session);
         }
     }
-    return end_lease(revoke.lease, all_keys).map([](std::uint64_t keys) {
+    return end_lease(revoke.lease, LockEnd::released, all_keys).map([](std::uint64_t keys) {
         return Applied{Status::ok, encode_count(keys), false};
     });
 }
@@ -383,7 +383,7 @@ Result<void> OperationApplier::measure_values(LeaseId id, std::size_t& bytes) {
     return {};
 }
 
-Result<std::uint64_t> OperationApplier::end_lease(LeaseId id, bool all_keys) {
+Result<std::uint64_t> OperationApplier::end_lease(LeaseId id, LockEnd end, bool all_keys) {
     const auto keys = writer_.items_of(id, LeaseItem::key);
     const auto locks = writer_.items_of(id, LeaseItem::lock);
     if (!keys || !locks) {
@@ -400,7 +400,7 @@ Result<std::uint64_t> OperationApplier::end_lease(LeaseId id, bool all_keys) {
         if (writer_.meter().is_spent() && &name != &locks->front()) {
             return put_off(id).map([&] { return keys->size(); });
         }
-        TRY(release_lock(writer_, name, id));
+        TRY(release_lock(writer_, name, id, end));
     }
     writer_.remove_lease(id);
     return keys->size();
@@ -477,7 +477,9 @@ Result<Applied> OperationApplier::release(const Caller& caller, const LockReleas
             return refused(status);
         }
     }
-    return release_lock(writer_, release.name, release.lease).map([](Status done) { return refused(done); });
+    return release_lock(writer_, release.name, release.lease, LockEnd::released).map([](Status done) {
+        return refused(done);
+    });
 }
 
 // ---- Proposals
@@ -570,9 +572,10 @@ Result<void> OperationApplier::end_block() {
             break;  // the rest in the next block
         }
         writer_.begin_operation();
-        const auto keys = TRY(end_lease(next->second));
+        const auto keys = TRY(end_lease(next->second, LockEnd::expired));
         deleted += keys + 1;
     }
+    TRY(writer_.reclaims_locks() ? writer_.free_locks().reclaim(writer_) : Result<void>());
     return writer_.trim_history(governor_.history_revisions(history_revisions_));
 }
 

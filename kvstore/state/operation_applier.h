@@ -130,7 +130,7 @@ class OperationApplier {
     // delete only a limited number of bytes. If the lease's keys exceed that limit, later blocks delete the rest, and
     // the lease is unusable in the meantime. If `all_keys` is true, the limit is ignored and this block deletes every
     // key.
-    [[nodiscard]] Result<std::uint64_t> end_lease(LeaseId id, bool all_keys = false);
+    [[nodiscard]] Result<std::uint64_t> end_lease(LeaseId id, LockEnd end, bool all_keys = false);
     // Adds the total size of the values of the lease's keys to `bytes`. Stops early once `bytes` exceeds what one block
     // may delete (limits::replaced_block_bytes).
     [[nodiscard]] Result<void> measure_values(LeaseId id, std::size_t& bytes);

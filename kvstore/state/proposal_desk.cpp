@@ -58,7 +58,9 @@ Result<Status> ProposalDesk::load() {
     proposal_bytes_ = encoded.size();
     writer_.meter().add(price::key_change + proposal_bytes_ / price::result_bytes_per_unit);
     auto decoded = decode_proposal(encoded);
-    if (!decoded || !text_of(step_.key).ends_with(proposal_id(encoded).hex()) ||
+    const bool is_known =  // Earlier releases cannot decode a newer action.
+        decoded && (writer_.reclaims_locks() || std::ranges::none_of(decoded->actions, is_action<LockIdleTime>));
+    if (!is_known || !text_of(step_.key).ends_with(proposal_id(encoded).hex()) ||
         (proposes && !std::ranges::equal(encoded, step_.proposal))) {
         return proposes ? Status::invalid : Status::not_found;
     }
@@ -233,6 +235,8 @@ Result<Status> ProposalDesk::plan_actions() {
             status = TRY(plan_erasure(*erasure));
         } else if (const auto* change = std::get_if<KeyChange>(&action)) {
             status = TRY(plan_key_change(*change));
+        } else if (is_action<LockIdleTime>(action)) {
+            continue;
         } else if (policy == nullptr) {
             status = Status::invalid;
         } else if (const auto* compact = std::get_if<Compact>(&action)) {
@@ -409,6 +413,8 @@ Result<void> ProposalDesk::execute() {
             const Seal approved{.flags = seal_approved, .approvers = approvers_};
             TRY(change->value ? writer_.put_key(change->key, *change->value, LeaseId(), approved)
                               : writer_.delete_key(change->key, approved).map([](bool) {}));
+        } else if (const auto* idle = std::get_if<LockIdleTime>(&action)) {
+            writer_.free_locks().set_idle_time(writer_, idle->ms);
         }
     }
     if (book_) {

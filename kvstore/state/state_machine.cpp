@@ -147,6 +147,7 @@ Result<ExecutedBlock> StateMachine::execute_all(const consensus::Block& block, C
     BlockExecutor executor({*engine_, overlay_, live_, options_.charter, rules_, options_.history_revisions, changes,
                             options_.work_limits, format_},
                            block);
+    TRY(executor.begin());
     executed.replies.reserve(block.envelopes.size());
     for (const Envelope& envelope : block.envelopes) {
         auto replies = TRY(executor.execute(envelope));
@@ -408,6 +409,10 @@ std::optional<consensus::Hlc> StateMachine::due(std::uint8_t feature_version, bo
     auto other = erasure_needs_block(live_.meta, options_.checkpoints);
     if (const auto truncation = log_needs_block(live_.meta, options_.log_limits)) {
         other = std::min(*truncation, other.value_or(*truncation));
+    }
+    if (const auto lock = live_.free_locks.due(live_.ledger.retention_ms());
+        lock && feature_version >= consensus::feature_version_reclaimed_locks) {
+        other = std::min(*lock, other.value_or(*lock));
     }
     if (const auto retention = live_.ledger.next_tick(live_.meta.hlc);
         retention && feature_version >= consensus::feature_version_clock_steps) {

@@ -136,6 +136,7 @@ class StateMachine {
     [[nodiscard]] const std::shared_ptr<const consensus::Governance>& governance() const { return live_.governance; }
     // Returns the usage of every storage quota and guest limit, from memory. Empty unless the cluster is governed.
     [[nodiscard]] std::vector<QuotaUse> quota_use() const { return live_.ledger.quota_use(); }
+    [[nodiscard]] std::uint64_t lock_idle_ms() const { return live_.free_locks.idle_ms(); }
     // Returns the format of the state that reads currently use.
     [[nodiscard]] StateFormat format() const { return format_; }
     [[nodiscard]] consensus::Height executed() const { return live_.meta.height; }

@@ -74,6 +74,12 @@ class StateWriter {
     // Deletes the lease's own record. All keys and locks must already have been detached.
     void remove_lease(LeaseId id);
 
+    // ---- Methods for the records of free locks
+    [[nodiscard]] bool reclaims_locks() const { return feature_version_ >= consensus::feature_version_reclaimed_locks; }
+    [[nodiscard]] FreeLocks& free_locks() { return live_.free_locks; }
+    [[nodiscard]] std::uint64_t token_floor() const { return meta_.restored.tokens; }
+    void raise_token_floor(std::uint64_t token) { meta_.restored.tokens = std::max(token_floor(), token); }
+
     // ---- Methods that manage the registered clients
     void put_client(const consensus::ClientId& id, ClientRecord client);
     void remove_client(const consensus::ClientId& id);

@@ -65,6 +65,7 @@ class StorageLedger {
  public:
     // Returns false if the cluster is not governed. The ledger is then empty, and its other functions do nothing.
     [[nodiscard]] bool is_active() const { return retention_ms_ != 0; }
+    [[nodiscard]] std::uint64_t retention_ms() const { return retention_ms_; }
     // Returns true if the retention of something that happened at `time_ms` has not passed at `now`.
     [[nodiscard]] bool retains(std::uint64_t time_ms, consensus::Hlc now) const;
     // Returns when the block after the one at `now` is due, so that the time between them counts towards the retention.

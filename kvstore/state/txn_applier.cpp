@@ -83,7 +83,7 @@ Result<Status> OperationApplier::check_branch(const Caller& caller, TxnPlan& pla
         const TxnOperation& operation = *step;
         Result<Status> status = Status::ok;
         if (const auto* put = std::get_if<Put>(&operation)) {
-            status = check_fence(writer_.view(), put->fence);
+            status = check_fence(writer_, put->fence);
             if (status && *status == Status::ok && put->lease.value != 0) {
                 status = check_lease(caller, put->lease, true, ++attached[put->lease]);
             }
@@ -97,7 +97,7 @@ Result<Status> OperationApplier::check_branch(const Caller& caller, TxnPlan& pla
             replaced += before ? replaced_size(put->key, before->value) : 0;
             plan.violation = TRY(violation_by(writer_, *put));
         } else if (const auto* erase = std::get_if<Delete>(&operation)) {
-            status = check_fence(writer_.view(), erase->fence);
+            status = check_fence(writer_, erase->fence);
             if (status && *status == Status::ok) {
                 const auto erased = TRY(keys_of(*erase));
                 status = erased ? Status::ok : Status::too_large;

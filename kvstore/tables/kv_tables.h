@@ -80,7 +80,9 @@ struct RestoredFrom {
     Revision last;   // The last revision in the backup.
     Revision first;  // The revision that the restored cluster assigns to that same state.
     consensus::Hlc at;
-    std::uint64_t tokens = 0;  // Fencing tokens of locks that are not in the backup start above this number.
+    // The token floor: the fencing tokens of a lock without a record start above it. Deleting a lock's record raises it
+    // too, also in a cluster that was never restored (kvstore/state/locks.h).
+    std::uint64_t tokens = 0;
     friend bool operator==(const RestoredFrom&, const RestoredFrom&) = default;
 };
 
@@ -128,7 +130,7 @@ struct StateMeta {
     std::uint64_t leases_granted = 0;  // The last lease ID that the cluster assigned.
     // The execution digests of the most recent heights, in ascending order and ending at `height`.
     std::vector<std::pair<consensus::Height, crypto::Digest>> digests;
-    RestoredFrom restored;    // All zeros unless the cluster was restored from a backup.
+    RestoredFrom restored;    // Except for `tokens`, all zeros unless the cluster was restored from a backup.
     consensus::Hlc snapshot;  // Timestamp of the last block that requested a snapshot, or zero if none has.
     // True if the changes made at revision `compacted` are still in the history (Compact::keep_changes).
     bool keeps_compacted_changes = false;

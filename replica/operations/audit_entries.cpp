@@ -197,6 +197,7 @@ struct ProposedActionFields {
         add_bytes(action, "key", erasure.key);
         action["revision"] = erasure.revision.value;
     }
+    void operator()(const kvstore::LockIdleTime& idle) const { begin("lock_idle_time")["ms"] = idle.ms; }
     void operator()(const kvstore::KeyChange& change) const {
         AuditFields& action = begin(change.value ? "put" : "delete");
         add_bytes(action, "key", change.key);

@@ -169,6 +169,7 @@ std::vector<kvstore::QuotaUse> Executor::quota_use() const {
 }
 
 void Executor::copy_quota_use() const {
+    lock_idle_ms_ = machine_.lock_idle_ms();
     std::vector<kvstore::QuotaUse> use = machine_.quota_use();
     const std::lock_guard lock(quota_mutex_);
     quota_use_ = std::move(use);

@@ -147,6 +147,8 @@ class Executor final : private ExecutionPort {
     // Returns the organizations' use of their quotas. It never waits for the executor, so the result may be a moment
     // old. Only the event loop may call it.
     [[nodiscard]] std::vector<kvstore::QuotaUse> quota_use() const;
+    // Returns the lock idle time (kvstore/state/locks.h), which is as recent as the last quota_use().
+    [[nodiscard]] std::uint64_t lock_idle_ms() const { return lock_idle_ms_; }
     [[nodiscard]] std::size_t overlay_bytes() const { return overlay_bytes_.load(std::memory_order_relaxed); }
     // Returns the object that tracks whether, and for how long, a full disk has blocked flushing the state. The
     // unflushed blocks are still safe in the log.
@@ -218,6 +220,7 @@ class Executor final : private ExecutionPort {
     std::atomic<std::size_t> waiting_blocks_{0}, waiting_admissions_{0};
     mutable std::mutex quota_mutex_;
     mutable std::vector<kvstore::QuotaUse> quota_use_;  // Guarded by `quota_mutex_`.
+    mutable std::atomic<std::uint64_t> lock_idle_ms_ = 0;
     // Guards the state machine and all members below, except atomics and queues. It is held by the executor thread, or
     // by the event loop in run_here().
     mutable std::mutex machine_mutex_;

@@ -119,7 +119,8 @@ Finding ChainChecker::first_execution(const consensus::Block& block, const kvsto
         roster_ = std::make_shared<const consensus::Roster>(*result.governance->roster);
     }
     heights_.back().roster = formats_.at(block.header.height) == consensus::StateFormat::tree ? roster_ : nullptr;
-    model_.set_configuration(cluster_id_, heights_.back().roster);
+    heights_.back().retention_ms = roster_ && roster_->policy ? roster_->policy->retention_ms : 0;
+    model_.set_configuration(cluster_id_, heights_.back().roster, heights_.back().retention_ms);
     heights_.back().feature_version = block.header.execution_rules;
     model_.begin_block(block.header.hlc, heights_.back().lease_margin_ms, heights_.back().actions,
                        heights_.back().feature_version);
@@ -326,7 +327,7 @@ Finding ChainChecker::query_returned(const Mark& mark, const kvstore::Query& que
             was_true = was_true || same;
             is_current = is_current || (same && is_recent_enough);
         };
-        past.set_configuration(cluster_id_, heights_[height].roster);
+        past.set_configuration(cluster_id_, heights_[height].roster, heights_[height].retention_ms);
         past.begin_block(heights_[height].hlc, heights_[height].lease_margin_ms, heights_[height].actions,
                          heights_[height].feature_version);
         compare(height > mark.height.value);  // an ordered query executes in the middle of a block

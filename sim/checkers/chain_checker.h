@@ -98,6 +98,7 @@ class ChainChecker {
         consensus::Actions actions = {};  // The approved actions, if this block started an epoch.
         std::uint8_t feature_version = 0;
         std::shared_ptr<const consensus::Roster> roster = {};  // Null if the block cannot execute proposals.
+        std::uint64_t retention_ms = 0;
     };
     struct Execution {
         kvstore::Outcome outcome;

@@ -113,12 +113,32 @@ void ReferenceModel::end_block() {
         const auto next = std::min_element(leases_.begin(), leases_.end(),
                                            [](const auto& a, const auto& b) { return a.second.ends < b.second.ends; });
         if (next == leases_.end() || next->second.ends + lease_margin_ms_ > clock_) {
-            return;
+            break;
         }
         expired_.push_back({next->first, next->second.ttl, next->second.kept});
         stepped_ = false;
-        (void)end(next->first);
+        (void)end(next->first, true);
     }
+    delete_free_locks();
+}
+
+void ReferenceModel::set_lock_idle_time(std::uint64_t ms) {
+    idle_time_since_ms_ = lock_idle_ms_ == 0 ? now_.wall_ms() : idle_time_since_ms_;
+    lock_idle_ms_ = ms;
+}
+
+void ReferenceModel::delete_free_locks() {
+    std::erase_if(locks_, [this](const auto& each) {
+        const Freed freed = freed_.contains(each.first) ? freed_.at(each.first) : Freed{idle_time_since_ms_, true};
+        const auto has_passed = [&](std::uint64_t ms) {
+            return ms != 0 && now_.wall_ms() >= (freed.at_ms + 999) / 1'000 * 1'000 + ms;
+        };
+        const bool goes =
+            each.second.queue.empty() &&
+            (has_passed(lock_idle_ms_) || (!freed.by_expiry && (has_passed(60'000) || has_passed(retention_ms_))));
+        token_floor_ = goes ? std::max(token_floor_, each.second.token) : token_floor_;
+        return goes;
+    });
 }
 
 // ---- Reads
@@ -332,24 +352,31 @@ LeaseId ReferenceModel::grant(const consensus::ClientId& client, std::uint64_t t
     return id;
 }
 
-std::uint64_t ReferenceModel::end(LeaseId id) {
+std::uint64_t ReferenceModel::end(LeaseId id, bool expires) {
     const std::vector<Bytes> keys = keys_of(id);
     for (const Bytes& key : keys) {
         remove(key);
     }
     for (auto& [name, lock] : locks_) {
-        (void)leave(name, id);
+        (void)leave(name, id, expires);
     }
     leases_.erase(id);
     return keys.size();
 }
 
-Status ReferenceModel::leave(const Bytes& name, LeaseId id) {
-    LockReport& lock = locks_[name];
+Status ReferenceModel::leave(const Bytes& name, LeaseId id, bool expires) {
+    if (!locks_.contains(name)) {
+        return Status::no_lock;
+    }
+    LockReport& lock = locks_.at(name);
     for (std::size_t i = 0; i < lock.queue.size(); ++i) {
         if (lock.queue[i].lease == id) {
             lock.queue.erase(lock.queue.begin() + static_cast<std::ptrdiff_t>(i));
             lock.token += i == 0 && !lock.queue.empty() ? 1 : 0;
+            freed_.erase(name);
+            if (reclaims_locks_ && (!expires || lock_idle_ms_ != 0)) {
+                freed_[name] = {now_.wall_ms(), expires};
+            }
             return Status::ok;
         }
     }
@@ -361,7 +388,10 @@ Status ReferenceModel::fence(const std::optional<Fence>& fence) const {
         return Status::ok;
     }
     const auto lock = locks_.find(fence->lock);
-    const std::uint64_t newest = lock == locks_.end() ? 0 : lock->second.token;
+    if (lock == locks_.end()) {
+        return fence->token > token_floor_ ? Status::no_lock : Status::fenced;
+    }
+    const std::uint64_t newest = lock->second.token;
     return fence->token > newest ? Status::no_lock : fence->token < newest ? Status::fenced : Status::ok;
 }
 
@@ -589,7 +619,7 @@ ReferenceModel::Answer ReferenceModel::apply_one(const LockAcquire& acquire, con
     if (lease_status(acquire.lease, client) != Status::ok) {
         return {Status::no_lease, {}};
     }
-    LockReport& lock = locks_[acquire.name];
+    LockReport& lock = locks_.try_emplace(acquire.name, LockReport{token_floor_, {}}).first->second;
     std::uint32_t ahead = 0;
     while (ahead < lock.queue.size() && lock.queue[ahead].lease != acquire.lease) {
         ++ahead;

@@ -58,6 +58,15 @@ class ReferenceModel {
     };
     [[nodiscard]] const std::vector<Expired>& expired() const { return expired_; }
 
+    // ---- The deletion of free locks
+    // Call this before each block. `retention_ms` is 0 if the cluster is not governed.
+    void set_lock_rules(bool reclaims, std::uint64_t retention_ms) {
+        reclaims_locks_ = reclaims;
+        retention_ms_ = retention_ms;
+    }
+    void set_lock_idle_time(std::uint64_t ms);
+    [[nodiscard]] std::uint64_t token_floor() const { return token_floor_; }
+
     // ---- Prefix rules (G23), and the writes with which StoreModel executes proposals (G24)
     // Sets the organization for which the following operations act. It is empty for a client without one.
     void act_for(std::string organization) { organization_ = std::move(organization); }
@@ -113,8 +122,9 @@ class ReferenceModel {
     void set(const Bytes& key, const Bytes& value, kvstore::LeaseId lease);
     bool remove(const Bytes& key);
     kvstore::LeaseId grant(const consensus::ClientId& client, std::uint64_t ttl, kvstore::LeaseId chosen = {});
-    std::uint64_t end(kvstore::LeaseId id);
-    kvstore::Status leave(const Bytes& name, kvstore::LeaseId id);
+    std::uint64_t end(kvstore::LeaseId id, bool expires = false);
+    kvstore::Status leave(const Bytes& name, kvstore::LeaseId id, bool expires = false);
+    void delete_free_locks();
 
     [[nodiscard]] Answer apply_one(const kvstore::Put& put, const consensus::ClientId& client);
     [[nodiscard]] Answer apply_one(const kvstore::Delete& erase);
@@ -138,6 +148,13 @@ class ReferenceModel {
     std::optional<consensus::Hlc> snapshot_;  // Timestamp of the last accepted snapshot request.
     std::map<kvstore::LeaseId, Lease> leases_;
     std::map<Bytes, kvstore::LockReport> locks_;
+    struct Freed {
+        std::uint64_t at_ms = 0;
+        bool by_expiry = false;
+    };
+    std::map<Bytes, Freed> freed_;  // A free lock without an entry counts as expired at `idle_time_since_ms_`.
+    bool reclaims_locks_ = true;
+    std::uint64_t retention_ms_ = 0, lock_idle_ms_ = 0, idle_time_since_ms_ = 0, token_floor_ = 0;
     std::set<consensus::ClientId> operators_;
 
     // The author of the current operation.

@@ -135,6 +135,11 @@ bool StoreModel::apply_action(const consensus::ClientAction& action, const std::
 // The operator proposes all membership changes and has no organization, so the clients that they add have no sponsor.
 void StoreModel::begin_block(consensus::Hlc now, std::uint64_t lease_margin_ms, const consensus::Actions& actions,
                              std::uint8_t feature_version) {
+    const bool reclaims_locks = feature_version >= consensus::feature_version_reclaimed_locks;
+    data_.set_lock_rules(reclaims_locks, retention_ms_);
+    if (reclaims_locks && roster_ && now_ == consensus::Hlc()) {
+        data_.set_lock_idle_time(86'400'000);
+    }
     feature_version_ = feature_version;
     now_ = now;
     data_.begin_block(now, lease_margin_ms, feature_version >= consensus::feature_version_clock_steps);
@@ -259,6 +264,10 @@ bool is_rule_action(const kvstore::Action& action) {
     return std::holds_alternative<kvstore::PrefixRule>(action);
 }
 
+bool is_idle_time_action(const kvstore::Action& action) {
+    return std::holds_alternative<kvstore::LockIdleTime>(action);
+}
+
 Bytes approval_key(const Bytes& proposal, const std::string& party) {
     return bytes_of(string_of(proposal) + "/" + party);
 }
@@ -286,6 +295,8 @@ StoreModel::Answer StoreModel::take_step(const kvstore::ProposalStep& step, cons
         return {Status::invalid, {}};
     }
     if (is_new && (!proposal || proposal->cluster != cluster_id_ ||
+                   (feature_version_ < consensus::feature_version_reclaimed_locks &&
+                    std::ranges::any_of(proposal->actions, is_idle_time_action)) ||
                    proposal->expires_ms > now_.wall_ms() + limits::proposal_ms_max)) {
         return {Status::invalid, {}};
     }
@@ -413,6 +424,8 @@ StoreModel::Answer StoreModel::try_actions(const kvstore::Proposal& proposal, co
                 return *refusal;
             }
             status = revision_of(change->key) == change->revision ? Status::ok : Status::mismatch;
+        } else if (is_idle_time_action(action)) {
+            continue;
         } else if (!roster_->policy) {
             status = Status::invalid;
         } else if (const auto* compact = std::get_if<kvstore::Compact>(&action)) {
@@ -466,6 +479,8 @@ void StoreModel::execute(const Pending& pending, const kvstore::RuleBook& book) 
             data_.write_approved(erasure->key, std::nullopt);
         } else if (const auto* change = std::get_if<kvstore::KeyChange>(&action)) {
             data_.write_approved(change->key, change->value);
+        } else if (const auto* idle = std::get_if<kvstore::LockIdleTime>(&action)) {
+            data_.set_lock_idle_time(idle->ms);
         } else if (std::holds_alternative<kvstore::Compact>(action)) {
             compact = &std::get<kvstore::Compact>(action);
         }

@@ -29,7 +29,10 @@ class StoreModel {
     [[nodiscard]] Answer apply(const kvstore::Operation& operation, const consensus::ClientId& client);
     [[nodiscard]] Answer query(const kvstore::Query& query, const consensus::ClientId& client) const;
     // Sets the configuration that applies from the next block on. It is null if the cluster cannot have proposals.
-    void set_configuration(const crypto::Digest& cluster_id, std::shared_ptr<const consensus::Roster> roster) {
+    // `retention_ms` is 0 if the cluster is not governed.
+    void set_configuration(const crypto::Digest& cluster_id, std::shared_ptr<const consensus::Roster> roster,
+                           std::uint64_t retention_ms = 0) {
+        retention_ms_ = retention_ms;
         cluster_id_ = cluster_id;
         roster_ = std::move(roster);
     }
@@ -73,6 +76,7 @@ class StoreModel {
 
     crypto::Digest cluster_id_;
     std::shared_ptr<const consensus::Roster> roster_;
+    std::uint64_t retention_ms_ = 0;
     consensus::Hlc now_;
     std::map<Bytes, Pending> pending_;
     std::uint64_t executed_proposals_ = 0;

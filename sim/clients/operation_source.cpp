@@ -310,6 +310,10 @@ kvstore::ProposalStep OperationSource::proposal_step(const Cluster& cluster) {
     const kvstore::Revision at = random_.one_in(8) ? revision()
                                  : item != nullptr ? item->revision
                                                    : kvstore::Revision();
+    if (choice == 2 && item == nullptr) {  // There is nothing to erase. An idle time of 500 ms is invalid.
+        constexpr std::array<std::uint64_t, 5> idle_ms{1'000, 1'000, 2'500, 0, 500};
+        return propose(cluster, {kvstore::LockIdleTime{idle_ms.at(store.revision().value % idle_ms.size())}});
+    }
     if (choice < 3) {
         return propose(cluster, {kvstore::RecordErasure{target, at}});
     }

@@ -58,6 +58,9 @@ loyal_test(shared_records_test
     LINK loyal_kvstore
     LABELS unit memory)
 
+# Tests of the deletion of unused records.
+loyal_test(upkeep_test SOURCES state/upkeep_test.cpp LINK loyal_kvstore LABELS unit memory)
+
 # Tests of defragmentation and erasure, which search real files.
 loyal_test(erasure_test
     SOURCES tree/erasure_test.cpp tree/log_growth_test.cpp log/log_erasure_test.cpp store/unused_space_test.cpp
@@ -68,3 +71,4 @@ loyal_test(erasure_test
 include(../both_formats.cmake)
 loyal_test_on_format_2(kvstore_test unit)
 loyal_test_on_format_2(differential_test unit)
+loyal_test_on_format_2(upkeep_test unit)

@@ -33,7 +33,7 @@ TEST(ProposalCodec, every_action_and_step_has_one_encoding) {
     const Bytes key = bytes_of("k");
     for (const Proposal& proposal :
          {proposal_with({test::granting('p', "a", "b", right_read), test::two_of("s/"), test::rule_on("t", 0),
-                         RecordErasure{key, Revision(4)}, Compact{Revision(5), false, true}}),
+                         RecordErasure{key, Revision(4)}, Compact{Revision(5), false, true}, LockIdleTime{1'000}}),
           proposal_with({KeyChange{key, Revision(), Bytes()}}), proposal_with({KeyChange{key, Revision(6)}})}) {
         expect_one_encoding(encode_proposal(proposal), decode_proposal, encode_proposal);
     }
@@ -54,6 +54,8 @@ TEST(ProposalCodec, rejects_actions_that_no_proposal_may_have) {
         {change, compact},
         {compact, compact},
         {Compact{}},
+        {LockIdleTime{LockIdleTime::ms_min - 1}},
+        {LockIdleTime{LockIdleTime::ms_max + 1}},
         {KeyChange{change.key, Revision()}},
         {KeyChange{change.key, Revision(), Bytes(limits::value_bytes_max)}},
         {test::granting('p', "a", "b", right_admin)},

@@ -298,6 +298,9 @@ std::vector<Action> BlockGenerator::proposed_actions(const StateMachine& state, 
         return {consensus::ClientAction{consensus::ClientAction::Kind::add, name, "", client_key()},
                 Compact{Revision(1 + dice_.below(state.revision().value + 1))}};
     }
+    if (const std::uint64_t turn = state.executed().value; turn % 5 == 0) {
+        return {LockIdleTime{turn % 3 * LockIdleTime::ms_min}};
+    }
     PrefixRule made{bytes_of(key)};
     if (rule == nullptr || rule->kinds == 0) {
         made.kinds = dice_.any_of<std::uint8_t>(

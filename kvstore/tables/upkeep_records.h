@@ -1,0 +1,23 @@
+// The keys of the records by which blocks find unused locks and sessions (docs/internals/storage.md). Like the guest
+// marks, they are in the table `lease_items` under the lease ID 0. The tools of earlier releases back up and restore
+// such records unchanged, whereas they reject a new table or a new record in `meta`.
+#pragma once
+
+#include "kvstore/tables/leases.h"
+
+namespace loyal::kvstore {
+
+// The numbers continue those of LeaseItem.
+enum class Upkeep : std::uint8_t {
+    lock_setting = 3,
+    lock_mark = 4,
+    released_lock = 5,
+    expired_lock = 6,
+    session_times = 7,
+};
+
+[[nodiscard]] inline Bytes upkeep_key(Upkeep kind, ByteView rest = {}) {
+    return lease_item_key(LeaseId(0), static_cast<LeaseItem>(kind), rest);
+}
+
+}  // namespace loyal::kvstore

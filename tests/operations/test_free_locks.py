@@ -1,0 +1,29 @@
+"""The records of free locks are deleted, and fencing tokens still increase."""
+from rig import Cluster, soon
+
+
+def test_a_restore_keeps_the_lock_idle_time_and_the_tokens_of_a_deleted_lock_fenced(cluster, tmp_path, at_end):
+    def idle_times():
+        return {row.get("settings", {}).get("lock_idle_ms") for row in cluster.status().values()}
+
+    def is_fenced(token):
+        return "fenced" in cluster.loyal(f"put k v --fence job={token} -w json", None)
+
+    first = int(cluster.loyal("lock job -- true"))
+    soon(lambda: idle_times() == {86_400_000}, "the default idle time")
+    for wrong in ("0s", "500ms", "3651d", "soon"):
+        assert "from 1s to 3650d, or off" in cluster.loyal(f"propose lock-idle-time {wrong}", 2)
+    assert "free for 1s is deleted" in cluster.loyal("propose lock-idle-time 1s")
+    soon(lambda: is_fenced(first), "the deletion of the lock")
+    cluster.loyal("propose lock-idle-time off")
+    soon(lambda: idle_times() == {0}, "no idle time")
+    cluster.loyal(f"backup {tmp_path}/b.lkv")
+    lost = int(cluster.loyal("lock job -- true"))
+    assert lost > first
+
+    cluster.loyal(f"restore {tmp_path}/b.lkv {tmp_path}/new --base-port 0")
+    cluster.loyal("cluster down")
+    cluster = Cluster(tmp_path / "new", at_end)
+    assert is_fenced(lost)
+    assert int(cluster.loyal("lock job -- true")) > lost
+    soon(lambda: idle_times() == {0}, "no idle time after the restore")

@@ -1,0 +1,176 @@
+// Blocks delete the records that ordinary use leaves behind.
+#include <gtest/gtest.h>
+
+#include "tests/unit/kvstore/state/shared_records.h"
+
+namespace loyal::kvstore {
+namespace {
+
+using test::Consortium;
+using test::must;
+using test::SharedRecords;
+
+constexpr std::uint8_t version_7 = 7, version_8 = consensus::feature_version_reclaimed_locks;
+constexpr std::uint64_t second_ms = 1'000, hour_ms = 3'600'000;
+
+// Restarts the replica, and counts the stored records of a table.
+std::size_t stored(Consortium& cluster, StateTable table) {
+    cluster.restart();
+    const auto open_engine = cluster.machine->format() == StateFormat::tree ? tree_engine : linked_tables_engine;
+    const auto engine = open_engine(cluster.machine.store(), {});
+    const Overlay nothing;
+    StateView view(*engine, nothing);
+    must(view.walk(table, {}, {}, false, [](ByteView, ByteView) -> Result<bool> { return true; }));
+    return view.scanned();
+}
+
+struct Holder {
+    LeaseId lease;
+    Fence fence;
+};
+Holder hold(Consortium& cluster, const std::string& name, std::uint64_t ttl_ms = limits::lease_ttl_ms_max,
+            std::uint8_t version = version_8, char client = 'x') {
+    const LeaseId lease(must(decode_count(cluster.by(client, LeaseGrant{ttl_ms}, version).result)));
+    const Outcome acquired = cluster.by(client, LockAcquire{bytes_of(name), lease}, version);
+    return {lease, {bytes_of(name), must(decode_lock_place(acquired.result)).token}};
+}
+Fence released(Consortium& cluster, const std::string& name, std::uint8_t version = version_8, char client = 'x') {
+    const Holder holder = hold(cluster, name, hour_ms, version, client);
+    EXPECT_EQ(cluster.by(client, LeaseRevoke{holder.lease}, version).status, Status::ok);
+    return holder.fence;
+}
+// Executes one block per second, so that the time counts for the lease clock.
+void run_for(Consortium& cluster, std::uint64_t ms) {
+    for (std::uint64_t passed = 0; passed < ms; passed += second_ms) {
+        cluster.jump(second_ms);
+    }
+}
+Fence expired(Consortium& cluster, const std::string& name) {
+    const Holder holder = hold(cluster, name, second_ms);
+    run_for(cluster, 2 * second_ms + limits::lease_margin_ms);
+    EXPECT_EQ(cluster.machine.ask(LeaseQuery{holder.lease}).status, Status::no_lease);
+    return holder.fence;
+}
+// The write stores nothing.
+Status write_with(Consortium& cluster, const Fence& fence) {
+    CompareAndSet write = test::cas("a", std::nullopt, std::nullopt);
+    write.fence = fence;
+    return cluster.status('x', write);
+}
+
+TEST(FreeLocks, a_released_lock_leaves_nothing_and_its_tokens_stay_fenced) {
+    Consortium cluster;
+    cluster.jump(1);
+    const std::size_t items = stored(cluster, StateTable::lease_items);
+    const std::string name(limits::key_bytes_max, 'a');
+    released(cluster, name);
+    cluster.jump(second_ms);
+    const Fence old = released(cluster, name);
+    EXPECT_EQ(stored(cluster, StateTable::lease_items), items + 2);
+    cluster.jump(released_lock_ms_max - 1);
+    EXPECT_EQ(write_with(cluster, old), Status::ok);
+    released(cluster, "a/with-a-smaller-token");
+    cluster.jump(released_lock_ms_max + second_ms);
+    EXPECT_EQ(stored(cluster, StateTable::locks), 0U);
+    EXPECT_EQ(stored(cluster, StateTable::lease_items), items);
+    EXPECT_EQ(cluster.usage('x').data_bytes, 0U);
+    EXPECT_EQ(write_with(cluster, old), Status::fenced);
+    EXPECT_EQ(write_with(cluster, {old.lock, old.token + 1}), Status::no_lock);
+    EXPECT_GT(hold(cluster, name).fence.token, old.token);
+    EXPECT_EQ(write_with(cluster, old), Status::fenced);
+}
+
+TEST(FreeLocks, an_idle_cluster_needs_one_block_to_delete_a_lock) {
+    Consortium cluster;
+    released(cluster, "a");
+    const auto due = cluster.machine.execute_at({}, test::start_ms + second_ms).due;
+    ASSERT_EQ(due, consensus::Hlc(test::start_ms + second_ms + released_lock_ms_max, 0));
+    cluster.restart();
+    EXPECT_EQ(cluster.machine.execute_at({}, due->wall_ms() - 1).due, due);
+    EXPECT_EQ(cluster.machine.execute_at({}, due->wall_ms()).due, std::nullopt);
+    EXPECT_EQ(stored(cluster, StateTable::locks), 0U);
+}
+
+TEST(FreeLocks, an_earlier_release_of_the_lock_does_not_fence_a_later_holder) {
+    Consortium cluster;
+    released(cluster, "a/held");
+    released(cluster, "a/expired");
+    const Fence held = hold(cluster, "a/held").fence, paused = expired(cluster, "a/expired");
+    released(cluster, "a/floor");
+    released(cluster, "a/floor");
+    cluster.jump(hour_ms);
+    EXPECT_EQ(stored(cluster, StateTable::locks), 2U);
+    EXPECT_EQ(write_with(cluster, held), Status::ok);
+    EXPECT_EQ(write_with(cluster, paused), Status::ok);
+}
+
+TEST(FreeLocks, a_short_retention_frees_the_quotas_of_the_owner_and_the_guest) {
+    consensus::Policy policy = test::three_organizations();
+    policy.retention_ms = second_ms;
+    Consortium cluster(policy);
+    cluster.change(cluster.with({test::granting('y', "b", "a", test::read_write)}));
+    const std::size_t items = stored(cluster, StateTable::lease_items);
+    released(cluster, "a/job", version_8, 'y');
+    EXPECT_GT(cluster.guests('x').at(0).used_bytes, 0U);
+    cluster.jump(2 * second_ms);
+    EXPECT_EQ(cluster.guests('x').at(0).used_bytes, 0U);
+    EXPECT_EQ(cluster.usage('x').data_bytes, 0U);
+    EXPECT_EQ(stored(cluster, StateTable::lease_items), items);
+}
+
+TEST(FreeLocks, a_new_cluster_deletes_an_expired_lock_after_a_day_unless_that_is_turned_off) {
+    SharedRecords cluster;
+    const Fence first = expired(cluster, "a/first");
+    cluster.jump(23 * hour_ms);
+    const Fence second = expired(cluster, "a/second");
+    EXPECT_EQ(write_with(cluster, first), Status::ok);
+    cluster.restart();
+    cluster.jump(hour_ms);
+    EXPECT_EQ(write_with(cluster, first), Status::fenced);
+    cluster.enact({LockIdleTime{0}});
+    cluster.restart();
+    cluster.jump(100 * hour_ms);
+    EXPECT_EQ(write_with(cluster, second), Status::ok);
+}
+
+TEST(FreeLocks, an_upgraded_cluster_keeps_old_and_expired_locks_until_the_approvers_opt_in) {
+    SharedRecords cluster(false);
+    const Fence old = released(cluster, "old", version_7);
+    EXPECT_EQ(cluster.by('x', cluster.proposing({LockIdleTime{hour_ms}}), version_7).status, Status::invalid);
+    EXPECT_EQ(stored(cluster, StateTable::lease_items), 0U);
+    const Fence paused = expired(cluster, "paused");
+    cluster.jump(100 * hour_ms);
+
+    const ProposalStep step = cluster.proposing({LockIdleTime{hour_ms}});
+    EXPECT_EQ(cluster.missing_after('x', step), 1U);
+    EXPECT_EQ(cluster.machine->lock_idle_ms(), 0U);
+    EXPECT_EQ(cluster.missing_after('y', test::approval_of(step)), 0U);
+    cluster.jump(hour_ms / 2);
+    const Fence recent = expired(cluster, "recent"), held = hold(cluster, "held").fence;
+    EXPECT_EQ(stored(cluster, StateTable::locks), 4U);
+    cluster.jump(hour_ms / 2);
+    EXPECT_EQ(write_with(cluster, old), Status::fenced);
+    EXPECT_EQ(write_with(cluster, paused), Status::fenced);
+    EXPECT_EQ(write_with(cluster, recent), Status::ok);
+    EXPECT_EQ(write_with(cluster, held), Status::ok);
+}
+
+TEST(FreeLocks, a_backlog_takes_several_blocks_and_survives_a_restart) {
+    for (const std::uint8_t version : {version_7, version_8}) {
+        SharedRecords cluster(false);
+        const LeaseId lease = hold(cluster, "a", hour_ms, version).lease;
+        for (int i = 0; i < 3'000; ++i) {
+            cluster.by('x', LockAcquire{bytes_of(std::to_string(i)), lease}, version);
+        }
+        EXPECT_EQ(cluster.by('x', LeaseRevoke{lease}, version).status, Status::ok);
+        cluster.enact({LockIdleTime{second_ms}});
+        const ExecutedBlock first = cluster.machine.execute_at({}, cluster.machine.now_ms() + 2 * second_ms);
+        EXPECT_LE(first.due.value(), first.hlc);
+        EXPECT_GT(stored(cluster, StateTable::locks), 0U);
+        EXPECT_EQ(cluster.machine.execute_at({}, cluster.machine.now_ms() + 1).due, std::nullopt);
+        EXPECT_EQ(stored(cluster, StateTable::locks), 0U);
+    }
+}
+
+}  // namespace
+}  // namespace loyal::kvstore
