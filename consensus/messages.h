@@ -77,8 +77,8 @@ enum HeaderFlags : std::uint8_t { flag_none = 0, flag_end = 1, flag_empty = 2, f
 //   A governed cluster limits guests, and applies its limits and budgets per organization (G22). A long gap
 //   between two blocks, such as a step of the clocks, uses up no lease time and no retention (H6). Adds prefix rules
 //   (G23) and proposals that start no epoch (G24). Withdrawing removes only the caller's approval (G3).
-// - 8: The bytes in the log trigger checkpoints (S8), the records of free locks are reclaimed, and an idle cluster
-//   keeps the time of its leases with fewer blocks (H6).
+// - 8: The bytes in the log trigger checkpoints (S8), the records of free locks, idle sessions (C4) and removed clients
+//   are reclaimed, and an idle cluster keeps the time of its leases with fewer blocks (H6).
 inline constexpr std::uint8_t feature_version_newest = 8;
 inline constexpr std::uint8_t feature_version_fast_commits = 2;
 inline constexpr std::uint8_t feature_version_lean_results = 3;
@@ -100,6 +100,7 @@ inline constexpr std::uint8_t feature_version_shared_records = 7;
 inline constexpr std::uint8_t feature_version_backward_steps = 8;
 inline constexpr std::uint8_t feature_version_byte_checkpoints = 8;
 inline constexpr std::uint8_t feature_version_reclaimed_locks = 8;
+inline constexpr std::uint8_t feature_version_reclaimed_sessions = 8;
 inline constexpr std::uint8_t feature_version_lease_time = 8;
 
 // The names that releases up to 0.3.0 gave these constants.

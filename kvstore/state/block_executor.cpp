@@ -9,6 +9,7 @@
 #include "crypto/canonical.h"
 #include "kvstore/operation/long_keys.h"
 #include "kvstore/state/envelope_cost.h"
+#include "kvstore/tables/upkeep_records.h"
 
 namespace loyal::kvstore {
 
@@ -207,6 +208,24 @@ void BlockExecutor::evict_session(const SessionKey& key) {
     writer_.recount(key.client);
 }
 
+// A block can delete more of these records than it adds, so they need no blocks of their own.
+void BlockExecutor::reclaim_sessions_and_clients() {
+    const std::size_t records_max = 256 + block_.envelopes.size() + executed_.size();
+    const SessionDirectory& sessions = context_.live.sessions;
+    if (auto readings = context_.live.idle_sessions.take_reading(context_.live.meta, sessions.newest())) {
+        writer_.put(StateTable::lease_items, upkeep_key(Upkeep::session_times), std::move(*readings));
+    }
+    const auto until = context_.live.idle_sessions.cutoff(context_.live.meta);
+    for (std::size_t i = 0; until && i < records_max; ++i) {
+        const auto idle = sessions.idle_since(*until, block_.header.hlc);
+        if (!idle) {
+            break;
+        }
+        evict_session(*idle);
+    }
+    writer_.delete_unused_clients(records_max);
+}
+
 bool BlockExecutor::may_remember(const consensus::ClientId& client) const {
     const auto left = writer_.left_for(client);
     return context_.live.sessions.may_remember(client) && (!left || left->outcomes > 0);
@@ -365,6 +384,9 @@ Result<void> BlockExecutor::finish() {
         view_.meter().start({context_.work_limits.operation, true});
     }
     TRY(applier_.end_block());
+    if (block_.header.execution_rules >= consensus::feature_version_reclaimed_sessions) {
+        reclaim_sessions_and_clients();
+    }
     return context_.live.ledger.is_active() ? settle_ledger() : Result<void>();
 }
 

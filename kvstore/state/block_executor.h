@@ -83,6 +83,7 @@ class BlockExecutor {
     [[nodiscard]] Result<ExecutedWindow*> find_session(const SessionKey& key);
     void touch_session(const Submission& submission);
     void evict_session(const SessionKey& key);
+    void reclaim_sessions_and_clients();
     // Returns true if the client and its organization are below their limits on cached outcomes.
     [[nodiscard]] bool may_remember(const consensus::ClientId& client) const;
     // Evicts a few idle sessions other than `key` while may_remember() is false for its client.

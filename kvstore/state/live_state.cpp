@@ -5,6 +5,7 @@
 
 #include "kvstore/operation/system_keys.h"
 #include "kvstore/state/tree_records.h"
+#include "kvstore/tables/upkeep_records.h"
 #include "kvstore/tree/tree_entries.h"
 
 namespace loyal::kvstore {
@@ -99,6 +100,11 @@ Result<LiveState> load_state(StoredRecords& stored, const ClientDirectory::Clien
     for (const auto& [id, client] : clients) {
         live.genesis_clients.insert(id);
     }
+    for (const auto& [id, client] : removed) {
+        if (!clients.contains(id) && !live.holdings.left_for(id)) {
+            live.unused_clients.insert(id);
+        }
+    }
     const auto encoded = TRY(stored.find(StateTable::meta, view_of(governance_key)));
     auto governance = encoded ? consensus::decode_governance(*encoded) : consensus::Governance();
     if (!governance) {
@@ -111,6 +117,8 @@ Result<LiveState> load_state(StoredRecords& stored, const ClientDirectory::Clien
     }
     live.prefix_rules = TRY(load_prefix_rules(stored));
     live.free_locks = TRY(FreeLocks::load(stored));
+    const auto readings = TRY(stored.find(StateTable::lease_items, upkeep_key(Upkeep::session_times)));
+    live.idle_sessions = TRY(IdleSessions::decode(readings.value_or(ByteView())));
     return live;
 }
 

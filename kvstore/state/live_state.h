@@ -11,6 +11,7 @@
 #include "kvstore/state/locks.h"
 #include "kvstore/state/storage_ledger.h"
 #include "kvstore/state/stored_records.h"
+#include "kvstore/tables/idle_sessions.h"
 #include "kvstore/tables/kv_tables.h"
 #include "kvstore/tables/leases.h"
 #include "kvstore/tables/sessions.h"
@@ -29,6 +30,9 @@ struct LiveState {
     std::set<consensus::ClientId> genesis_clients = {};
     RuleBook prefix_rules = {};
     FreeLocks free_locks = {};
+    IdleSessions idle_sessions = {};
+    // The removed clients that still have a record, but are neither genesis clients nor counted in `holdings`.
+    std::set<consensus::ClientId> unused_clients = {};
 };
 
 // Loads the in-memory state from the store. An empty store yields the genesis state, with `clients` as its clients.

@@ -228,14 +228,15 @@ Result<std::vector<Bytes>> StateWriter::items_of(LeaseId id, LeaseItem kind) {
 
 void StateWriter::put_client(const consensus::ClientId& id, ClientRecord client) {
     overlay_.put(StateTable::clients, id.bytes, encode_client(client));
+    live_.unused_clients.erase(id);
     live_.holdings.enroll(id, client, true);
     recount(id);
     clients_.put(id, std::move(client));
     changed_clients_ = true;
 }
 
-// Its record stays, so that a client of genesis stays removed, and so that the client's leases and sessions keep
-// counting toward its organization.
+// A genesis client keeps its record, so that it stays removed. Another client needs its record only while its leases
+// and sessions count toward an organization.
 void StateWriter::remove_client(const consensus::ClientId& id) {
     const ClientRecord* client = clients_.find(id);
     LOYAL_ASSERT(client != nullptr, "the client to remove must exist");
@@ -245,9 +246,19 @@ void StateWriter::remove_client(const consensus::ClientId& id) {
     }
     overlay_.put(StateTable::clients, id.bytes, encode_client(removed, false));
     live_.holdings.enroll(id, removed, false);
+    if (!live_.genesis_clients.contains(id) && !live_.holdings.left_for(id)) {
+        live_.unused_clients.insert(id);
+    }
     recount(id);
     clients_.remove(id);
     changed_clients_ = true;
+}
+
+void StateWriter::delete_unused_clients(std::size_t count) {
+    for (auto& unused = live_.unused_clients; count > 0 && !unused.empty(); --count) {
+        overlay_.erase(StateTable::clients, unused.begin()->bytes);
+        unused.erase(unused.begin());
+    }
 }
 
 void StateWriter::set_clients(const ClientDirectory& clients) {
@@ -278,9 +289,13 @@ std::optional<Holding> StateWriter::left_for(const consensus::ClientId& client) 
 }
 
 void StateWriter::recount(const consensus::ClientId& client) {
-    if (live_.holdings.recount(client, leases_, live_.sessions) && limits_organizations() &&
-        !live_.genesis_clients.contains(client)) {
+    if (!live_.holdings.recount(client, leases_, live_.sessions) || live_.genesis_clients.contains(client)) {
+        return;
+    }
+    if (limits_organizations()) {
         overlay_.erase(StateTable::clients, client.bytes);
+    } else {
+        live_.unused_clients.insert(client);
     }
 }
 

@@ -83,6 +83,8 @@ class StateWriter {
     // ---- Methods that manage the registered clients
     void put_client(const consensus::ClientId& id, ClientRecord client);
     void remove_client(const consensus::ClientId& id);
+    // Deletes up to `count` records of removed clients that nothing needs any more.
+    void delete_unused_clients(std::size_t count);
     // Replaces all clients, and writes only the records that differ.
     void set_clients(const ClientDirectory& clients);
     [[nodiscard]] const ClientDirectory& clients() const { return clients_; }

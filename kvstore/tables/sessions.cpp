@@ -230,6 +230,12 @@ std::optional<SessionKey> SessionDirectory::evictable(const consensus::ClientId&
     return std::nullopt;
 }
 
+std::optional<SessionKey> SessionDirectory::idle_since(Hlc until, Hlc now) const {
+    const auto oldest = by_age_.begin();
+    const bool is_idle = oldest != by_age_.end() && oldest->first <= until && over_horizon(oldest->first, now);
+    return is_idle ? std::optional(oldest->second) : std::nullopt;
+}
+
 SessionDirectory::Summary SessionDirectory::summary_of(const consensus::ClientId& client) const {
     const auto found = clients_.find(client);
     if (found == clients_.end()) {
@@ -240,9 +246,14 @@ SessionDirectory::Summary SessionDirectory::summary_of(const consensus::ClientId
 
 void SessionDirectory::touch(const SessionKey& key, Hlc last_executed, std::size_t operations) {
     Client& client = clients_[key.client];
-    Entry& entry = client.sessions[key.session];
-    client.by_age.erase({entry.last_executed, key.session});
-    client.by_age.emplace(last_executed, key.session);
+    const auto [found, is_new] = client.sessions.try_emplace(key.session);
+    Entry& entry = found->second;
+    if (is_new || entry.last_executed != last_executed) {
+        client.by_age.erase({entry.last_executed, key.session});
+        client.by_age.emplace(last_executed, key.session);
+        by_age_.erase({entry.last_executed, key});
+        by_age_.emplace(last_executed, key);
+    }
     client.operations += operations - entry.operations;  // unsigned: wraps back when it shrinks
     entry = {last_executed, operations};
 }
@@ -258,6 +269,7 @@ void SessionDirectory::remove(const SessionKey& key) {
         return;
     }
     client.by_age.erase({session->second.last_executed, key.session});
+    by_age_.erase({session->second.last_executed, key});
     client.operations -= session->second.operations;
     client.sessions.erase(session);
     if (client.sessions.empty()) {

@@ -104,6 +104,10 @@ class SessionDirectory {
     // `in_use` is skipped.
     [[nodiscard]] std::optional<SessionKey> evictable(const consensus::ClientId& client, consensus::Hlc now,
                                                       const std::optional<SessionKey>& in_use = std::nullopt) const;
+    // Returns the longest-idle session of all clients, if it is safe to evict and has executed nothing after `until`.
+    [[nodiscard]] std::optional<SessionKey> idle_since(consensus::Hlc until, consensus::Hlc now) const;
+    // Returns the last time at which any session executed an operation.
+    [[nodiscard]] consensus::Hlc newest() const { return by_age_.empty() ? consensus::Hlc() : by_age_.rbegin()->first; }
     struct Summary {
         std::size_t sessions = 0;
         std::size_t operations = 0;
@@ -128,6 +132,7 @@ class SessionDirectory {
     };
     SessionBounds bounds_;
     std::map<consensus::ClientId, Client> clients_;
+    std::set<std::pair<consensus::Hlc, SessionKey>> by_age_;  // The sessions of all clients.
 };
 
 }  // namespace loyal::kvstore

@@ -172,5 +172,55 @@ TEST(FreeLocks, a_backlog_takes_several_blocks_and_survives_a_restart) {
     }
 }
 
+TEST(IdleSessions, go_after_the_horizon_with_their_removed_client_and_a_replay_is_refused) {
+    Consortium cluster;
+    cluster.add('x', 'p', "a");
+    const consensus::Envelope write = cluster.in_new_session('x', {test::put("a", "")});
+    cluster.in_one_block({write, cluster.in_new_session('p', {test::put("a", "")})});
+    EXPECT_EQ(cluster.status('x', ClientRemove{"p"}), Status::ok);
+    run_for(cluster, test::horizon_ms);
+    EXPECT_EQ(stored(cluster, StateTable::sessions), 3U);
+    EXPECT_EQ(stored(cluster, StateTable::clients), 1U);
+    EXPECT_EQ(cluster.status('x', test::put("a", "")), Status::ok);
+    run_for(cluster, 62 * second_ms);
+    EXPECT_EQ(stored(cluster, StateTable::sessions), 1U);
+    EXPECT_EQ(stored(cluster, StateTable::clients), 0U);
+    EXPECT_EQ(cluster.in_one_block({write}).at(0), Status::expired);
+}
+
+TEST(IdleSessions, a_clock_step_deletes_no_outcome_that_a_client_may_wait_for) {
+    Consortium cluster;
+    EXPECT_EQ(cluster.status('x', test::put("a", "")), Status::ok);
+    run_for(cluster, test::horizon_ms + 62 * second_ms);
+    const consensus::Envelope write = cluster.in_new_session('x', {test::put("a", "")});
+    cluster.in_one_block({write});
+    cluster.jump(hour_ms);
+    run_for(cluster, 62 * second_ms);
+    EXPECT_EQ(stored(cluster, StateTable::sessions), 1U);
+    EXPECT_EQ(cluster.in_one_block({write}).at(0), Status::ok);
+}
+
+TEST(RemovedClients, keep_a_record_only_before_feature_version_8_or_if_they_are_genesis_clients) {
+    for (const bool restarts : {false, true}) {
+        Consortium cluster(std::nullopt);
+        const ClientAdd add_p{"p", test::key_of('p')}, add_q{"q", test::key_of('q')};
+        for (const Operation& each :
+             std::vector<Operation>{add_p, add_q, ClientRemove{"p"}, ClientRemove{"q"}, add_q}) {
+            EXPECT_EQ(cluster.by('x', each, version_7).status, Status::ok);
+        }
+        EXPECT_TRUE(!restarts || stored(cluster, StateTable::clients) == 2);
+        cluster.jump(1);
+        EXPECT_EQ(stored(cluster, StateTable::clients), 1U);
+        EXPECT_EQ(cluster.clients_seen_by('x'), "qxyz");
+    }
+    test::Machine machine;
+    EXPECT_EQ(machine.submit({test::key_of('o'), 1, 1, {ClientRemove{"a"}}}).at(0).status, Status::ok);
+    for (int restarts = 0; restarts < 2; ++restarts) {
+        machine.flush();
+        machine.reopen();
+        EXPECT_EQ(machine.one(test::put("k", "")).status, Status::denied);
+    }
+}
+
 }  // namespace
 }  // namespace loyal::kvstore
