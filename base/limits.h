@@ -65,10 +65,12 @@ inline constexpr std::size_t lease_keys_max = delete_keys_max;  // Maximum numbe
 inline constexpr std::size_t leases_per_client_max = 100'000;
 inline constexpr std::size_t lock_queue_max = 256;
 inline constexpr std::size_t lock_value_bytes_max = 1024;
-// Maximum time that one block can subtract from the remaining TTL of leases. If more time has passed since the previous
+// Maximum time that an unmarked block can subtract from the TTL of leases. If more time has passed since the previous
 // block, the excess is ignored, so that leases do not expire merely because the cluster stalled.
 inline constexpr std::uint64_t lease_step_ms_max = 2'000;
-inline constexpr std::uint64_t lease_tick_ms = 1'000;  // While leases exist, a block is proposed at least this often.
+// While leases exist, a block is proposed this often, unless it is deferred (protocol rule H7).
+inline constexpr std::uint64_t lease_tick_ms = 1'000;
+inline constexpr std::uint64_t deferred_tick_ms_max = 600'000;
 // Extra time added to every lease's TTL, so that a lease never expires early in real time.
 //
 // Lease expiry is measured by block timestamps. A Byzantine primary can push those ahead by at most 2 * (allowed clock

@@ -176,6 +176,14 @@ class Core {
     // Reports how long this host takes to handle a request, in percent of the time that rule T7 assumes.
     void host_slowdown(std::uint64_t percent);
 
+    // ---- The time of leases (rule H7)
+    // Reports that the local clock has stepped. Call it before the next ClockReading.
+    void clock_stepped();
+    // Makes a primary propose deferred blocks every second, until one is at least `for_ms` later than now.
+    void request_ticks(std::uint64_t for_ms);
+    // Returns true if the remaining times of the leases are out of date, because the next block is deferred.
+    [[nodiscard]] bool is_lease_time_stale() const;
+
     // Returns the newest VOTE and VIEW-CHANGE received from `peer`, or nullopt if there is neither. They are sent back
     // to the peer, which can then detect whether it has lost its record of its votes.
     [[nodiscard]] std::optional<Echo> echo_for(ReplicaIndex peer) const;

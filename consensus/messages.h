@@ -75,10 +75,10 @@ enum HeaderFlags : std::uint8_t { flag_none = 0, flag_end = 1, flag_empty = 2, f
 // - 7: In state format 3, a read of the current state is not charged for deleted keys, erasure takes checkpoints
 //   between the regular ones (protocol rule S8), and readers can request snapshots for state proofs (S7).
 //   A governed cluster limits guests, and applies its limits and budgets per organization (G22). A long gap
-//   between two blocks, such as a step of the clocks, uses up no lease time and no retention (H6). Adds prefix rules
+//   between two blocks, such as a step of the clocks, uses up no lease time and no retention (H7). Adds prefix rules
 //   (G23) and proposals that start no epoch (G24). Withdrawing removes only the caller's approval (G3).
 // - 8: The bytes in the log trigger checkpoints (S8), the records of free locks, idle sessions (C4) and removed clients
-//   are reclaimed, and an idle cluster keeps the time of its leases with fewer blocks (H6).
+//   are reclaimed, and an idle cluster keeps the time of its leases with fewer blocks (H7).
 inline constexpr std::uint8_t feature_version_newest = 8;
 inline constexpr std::uint8_t feature_version_fast_commits = 2;
 inline constexpr std::uint8_t feature_version_lean_results = 3;

@@ -20,6 +20,7 @@ Core::Conductor::Conductor(const Setup& setup, const Recovered& recovered, Votin
       view_changes_(setup_, std::move(start.new_view), std::move(start.view_change)),
       pacemaker_(setup_, distances_),
       turnaround_(setup_, distances_),
+      gaps_(setup_),
       ranking_(setup_, distances_),
       catch_up_(setup_, distances_),
       fetch_budget_(setup_, distances_, chain_.committed().height),
@@ -93,7 +94,10 @@ void Core::Conductor::dispatch(const Input& input) {
                    [&](const Transfer& transfer) { on_transfer(transfer); },
                    [&](const RoundTrip& trip) { distances_.add_round_trip(trip.peer, trip.elapsed_us, tick_); },
                    [&](const Tick&) { on_tick(); },
-                   [&](const ClockReading& reading) { wall_ms_ = reading.wall_ms; },
+                   [&](const ClockReading& reading) {
+                       wall_ms_ = reading.wall_ms;
+                       gaps_.clock(wall_ms_);
+                   },
                    [&](const Persisted& persisted) { on_persisted(persisted.id); },
                    [&](const Executed& result) { on_executed(result); },
                    [&](const CheckpointReady& ready) {
@@ -118,6 +122,7 @@ void Core::Conductor::on_received(ReplicaIndex peer, const PeerMessage& message)
         return on_guest_message(peer, message);
     }
     const MemberIndex from = *sender;
+    gaps_.heard(peer);
     std::visit(Overloaded{
                    [&](const Propose& proposal) { on_propose(from, proposal); },
                    [&](const Vote& vote) { on_vote(from, vote); },

@@ -15,6 +15,7 @@
 //   Distances       the round trips and transfer rates of the peer connections
 //   Pacemaker       all timeouts
 //   Turnaround      how quickly the primary proposes requests
+//   GapWitness      how much of the time between two blocks counts for leases
 //   Ranking         which primaries get a trial or are skipped
 //   CatchUp         fetching missing blocks
 //   FetchBudget     how much each peer may fetch from this replica
@@ -36,6 +37,7 @@
 #include "consensus/core/distances.h"
 #include "consensus/core/feature_versions.h"
 #include "consensus/core/fetch_budget.h"
+#include "consensus/core/gap_witness.h"
 #include "consensus/core/journal.h"
 #include "consensus/core/outbox.h"
 #include "consensus/core/pacemaker.h"
@@ -66,6 +68,9 @@ class Core::Conductor {
     void log_begins_at(Height first) { fetch_budget_.log_begins_at(first); }
     void relays_queued(std::size_t bytes);
     void host_slowdown(std::uint64_t percent) { turnaround_.host_slowdown(percent); }
+    void clock_stepped() { gaps_.clock_stepped(); }
+    void request_ticks(std::uint64_t for_ms) { gaps_.request_ticks(for_ms); }
+    [[nodiscard]] bool is_lease_time_stale() const;
     [[nodiscard]] ReadTarget read_target() const { return voter_.read_target(); }
     [[nodiscard]] bool is_executed(const BlockRef& block) const;
     void check_invariants() const;
@@ -90,6 +95,7 @@ class Core::Conductor {
     void hold_proposal(const BlockPtr& block);
     [[nodiscard]] bool may_propose() const;
     [[nodiscard]] Proposals::Place next_place() const;
+    [[nodiscard]] GapWitness::Parent gap_parent() const;
     void propose();
     [[nodiscard]] Height hold_floor() const;
     void accept_held();
@@ -213,6 +219,7 @@ class Core::Conductor {
     ViewChanges view_changes_;
     Pacemaker pacemaker_;
     Turnaround turnaround_;
+    GapWitness gaps_;
     Ranking ranking_;
     CatchUp catch_up_;
     FetchBudget fetch_budget_;

@@ -4,9 +4,20 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/limits.h"
 #include "consensus/core/conductor.h"
 
 namespace loyal::consensus {
+namespace {
+
+// A deferred block may be proposed as early as if it had not been deferred (H7).
+void allow_early_tick(Proposals::Place& place, const GapWitness::Parent& parent) {
+    if (parent.is_deferred && place.due) {
+        place.due = std::min(*place.due, Hlc(parent.hlc.wall_ms() + limits::lease_tick_ms, 0));
+    }
+}
+
+}  // namespace
 
 void Core::Conductor::on_submitted(const Envelope& envelope, std::optional<ReplicaIndex> relayed_by,
                                    const std::optional<Principal>& principal) {
@@ -62,6 +73,21 @@ Proposals::Place Core::Conductor::next_place() const {
     return place;
 }
 
+GapWitness::Parent Core::Conductor::gap_parent() const {
+    const Header* header = chain_.tree().header(voter_.head());
+    if (header == nullptr) {
+        return {};
+    }
+    const auto due = chain_.due_after(header->height);
+    return {header->hlc, due || header->height > chain_.executed(),
+            due && gap_mark_of(header->hlc, *due, header->execution_rules) == GapMark::witnessed};
+}
+
+bool Core::Conductor::is_lease_time_stale() const {
+    const GapWitness::Parent parent = gap_parent();
+    return parent.is_deferred && wall_ms_ > parent.hlc.wall_ms() + limits::lease_tick_ms;
+}
+
 // Proposes blocks for as long as there is work. A block may be empty in these cases:
 // - It is the END block that ends the primary's turn (L1).
 // - The state needs a block, for example to expire a lease (B5).
@@ -74,7 +100,12 @@ void Core::Conductor::propose() {
         return;
     }
     while (may_propose()) {
-        const Proposals::Place place = next_place();
+        Proposals::Place place = next_place();
+        const GapWitness::Parent parent = gap_parent();
+        place.mark = gaps_.mark(parent);
+        if (gaps_.wants_tick(parent)) {
+            allow_early_tick(place, parent);
+        }
         const bool needs_lock =
             !setup_.crash_mode && place.parent == setup_.genesis && amnesia_.somebody_recovers(tick_);
         const bool ends = !place.decision && (needs_lock || pacemaker_.tenure_over(voter_.blocks_of_view(), tick_));
@@ -162,15 +193,18 @@ Height Core::Conductor::hold_floor() const {
 
 void Core::Conductor::accept_held() {
     while (voter_.in_view() && voter_.base_ready() && !chain_.halted() && proposals_.holds_next_to(voter_.head())) {
-        const Proposals::Place place = next_place();
+        Proposals::Place place = next_place();
+        const GapWitness::Parent parent = gap_parent();
+        allow_early_tick(place, parent);
         const auto next = proposals_.next(place, wall_ms_);
-        if (!next || (next->needs_certificate &&
+        if (!next || ((next->needs_certificate || !gaps_.confirms(parent, next->block->header)) &&
                       next->block->header.height > voter_.certified_height(proposals_.chain_on(voter_.head())))) {
             break;
         }
         LOYAL_ASSERT(place.parent_header != nullptr && place.parent_header->hlc < next->block->header.hlc,
                      "I11: an accepted proposal must be later than its parent");
         accept(next->block);
+        gaps_.accepted(parent, next->block->header);
         if (times_primary()) {
             turnaround_.accepted(*next->block, proposals_.pool(),
                                  {ranking_.on_trial(voter_.primary()), pacemaker_.has_low_throughput()},
@@ -437,6 +471,7 @@ void Core::Conductor::commit(const BlockRef& block, std::optional<Certificate> c
     pacemaker_.progressed(tick_);
     turnaround_.committed(block.height, instant());
     ranking_.committed();
+    gaps_.committed();
     view_changes_.stop_asking();
     execute_committed();
     for (const Header& header : headers) {

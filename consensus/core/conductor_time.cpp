@@ -104,6 +104,7 @@ void Core::Conductor::send_padded_probes() {
 
 void Core::Conductor::check_primary() {
     if (!voter_.in_view()) {
+        gaps_.tick(true, proposals_.pool().size() > 0);
         return;
     }
     // Covers the case in which the END block was committed before this replica entered the view.
@@ -112,11 +113,14 @@ void Core::Conductor::check_primary() {
         return;
     }
     const Pacemaker::ViewFacts facts = view_facts();
+    gaps_.tick(facts.has_work, proposals_.pool().size() > 0);
     if (facts.executing || facts.catches_up) {
         turnaround_.busy();
     }
     if (const char* why = pacemaker_.why_leave(facts, tick_)) {
         time_out(why);
+    } else if (gaps_.is_time_withheld()) {
+        time_out("the primary withholds lease time");
     } else if (!rotate()) {
         withdraw_complaint();
         const std::uint64_t turn_ms = setup_.options.tenure_ms;

@@ -66,6 +66,18 @@ void Core::host_slowdown(std::uint64_t percent) {
     conductor_->host_slowdown(percent);
 }
 
+void Core::clock_stepped() {
+    conductor_->clock_stepped();
+}
+
+void Core::request_ticks(std::uint64_t for_ms) {
+    conductor_->request_ticks(for_ms);
+}
+
+bool Core::is_lease_time_stale() const {
+    return conductor_->is_lease_time_stale();
+}
+
 bool Core::is_executed(const BlockRef& block) const {
     return conductor_->is_executed(block);
 }

@@ -115,6 +115,9 @@ BlockPtr Proposals::propose(const Place& place, Height settled, bool ends, Insta
         static_cast<std::uint8_t>((ends ? flag_end : flag_none) | (envelopes.empty() ? flag_empty : flag_none) |
                                   (place.decision ? flag_last : flag_none));
     header.execution_rules = std::max(parent.execution_rules, place.feature_version);
+    if (header.execution_rules >= feature_version_lease_time && gap_ms_between(parent.hlc, *hlc) > 0) {
+        header.hlc = marked(hlc->wall_ms(), place.mark);
+    }
     crypto::Signature signature;
     if (!setup_.crash_mode) {
         signature = setup_.signer.sign(

@@ -15,6 +15,7 @@
 #include "consensus/core/outbox.h"
 #include "consensus/core/pipeline.h"
 #include "consensus/core/setup.h"
+#include "consensus/gap_mark.h"
 
 namespace loyal::consensus {
 
@@ -56,6 +57,7 @@ class Proposals {
         // already uses the newest version that this replica supports, or the next block is the first block of a new
         // cluster.
         bool may_upgrade = false;
+        GapMark mark = GapMark::none;  // The mark that this replica proposes (protocol rule H7).
         [[nodiscard]] bool upgrades(std::uint8_t version) const {
             return may_upgrade && parent_header != nullptr && version > parent_header->execution_rules;
         }

@@ -92,14 +92,17 @@ BlockExecutor::BlockExecutor(const Context& context, const consensus::Block& blo
     meta.hlc = block.header.hlc;
     meta.height = block.header.height;
     meta.block = block.id;
-    const std::uint64_t step = meta.hlc > parent ? meta.hlc.wall_ms() - parent.wall_ms() : 0;
+    const std::uint64_t step = consensus::gap_ms_between(parent, meta.hlc);
+    const consensus::GapMark mark = consensus::gap_mark_of(parent, meta.hlc, block.header.execution_rules);
     const bool skips_gaps = block.header.execution_rules >= consensus::feature_version_clock_steps;
-    if (!skips_gaps || step <= counted_gap_ms_max || !context_.live.leases.next()) {
+    if (mark != consensus::GapMark::none) {
+        meta.lease_clock_ms += mark == consensus::GapMark::witnessed ? step : 0;
+    } else if (!skips_gaps || step <= counted_gap_ms_max || !context_.live.leases.next()) {
         meta.lease_clock_ms += std::min(step, limits::lease_step_ms_max);
     }
     governor_.begin_block();
     if (skips_gaps) {
-        context_.live.ledger.skip_long_gap(parent, meta.hlc);
+        context_.live.ledger.pass_gap(parent, meta.hlc, mark);
     }
     if (writer_.limits_organizations() && governor_.policy() != nullptr) {
         context_.live.ledger.enable_guest_limits(*governor_.policy());

@@ -399,8 +399,7 @@ std::uint8_t StateMachine::feature_version_in(const consensus::Recovered& recove
 }
 
 // Each block deletes only part of the compacted history, and on a full disk no client write triggers the next block.
-// While leases exist, blocks must also be frequent enough for the lease clock to count every step in full, and
-// likewise while history is charged (H6). The next block has `feature_version` or a newer one.
+// The next block has `feature_version` or a newer one.
 std::optional<consensus::Hlc> StateMachine::due(std::uint8_t feature_version, bool drops_history) const {
     if ((drops_history && feature_version >= consensus::feature_version_lean_results) || epoch_needs_block(live_) ||
         live_.ledger.is_counting()) {
@@ -414,18 +413,34 @@ std::optional<consensus::Hlc> StateMachine::due(std::uint8_t feature_version, bo
         lock && feature_version >= consensus::feature_version_reclaimed_locks) {
         other = std::min(*lock, other.value_or(*lock));
     }
-    if (const auto retention = live_.ledger.next_tick(live_.meta.hlc);
-        retention && feature_version >= consensus::feature_version_clock_steps) {
-        other = std::min(*retention, other.value_or(*retention));
+    return with_ticks(other, feature_version);
+}
+
+// An outage discards the whole gap in which it falls, so a block is deferred by only a part of the remaining time.
+std::optional<consensus::Hlc> StateMachine::with_ticks(std::optional<consensus::Hlc> time,
+                                                       std::uint8_t feature_version) const {
+    constexpr std::uint64_t parts = 8;
+    const consensus::Hlc now = live_.meta.hlc;
+    const bool may_defer = feature_version >= consensus::feature_version_lease_time;
+    bool is_deferred = false;
+    if (const auto tick = live_.ledger.next_tick(now, may_defer);
+        tick && feature_version >= consensus::feature_version_clock_steps) {
+        is_deferred = consensus::gap_mark_of(now, *tick, feature_version) == consensus::GapMark::witnessed;
+        time = std::min(*tick, time.value_or(*tick));
     }
-    const auto next = live_.leases.next();
-    if (!next) {
-        return other;
+    if (const auto next = live_.leases.next()) {
+        const std::uint64_t ends_ms = next->first + rules_.lease_margin_ms(feature_version);
+        const std::uint64_t left = ends_ms - std::min(ends_ms, live_.meta.lease_clock_ms);
+        is_deferred = may_defer && left > parts * counted_gap_ms_max;
+        const std::uint64_t wait_ms =
+            is_deferred ? std::min(left / parts, limits::deferred_tick_ms_max) : std::min(left, limits::lease_tick_ms);
+        const consensus::Hlc tick(now.wall_ms() + wait_ms, 0);
+        time = std::min(tick, time.value_or(tick));
     }
-    const std::uint64_t ends_ms = next->first + rules_.lease_margin_ms(feature_version);
-    const std::uint64_t left = ends_ms > live_.meta.lease_clock_ms ? ends_ms - live_.meta.lease_clock_ms : 0;
-    const consensus::Hlc tick(live_.meta.hlc.wall_ms() + std::min(left, limits::lease_tick_ms), 0);
-    return std::min(tick, other.value_or(tick));
+    if (is_deferred && time && consensus::gap_ms_between(now, *time) > 0) {
+        return consensus::marked(time->wall_ms(), consensus::GapMark::witnessed);
+    }
+    return time;
 }
 
 bool StateMachine::has_work_behind(consensus::Hlc next) const {

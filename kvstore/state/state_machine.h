@@ -207,6 +207,9 @@ class StateMachine {
     void classify(const consensus::Envelope& envelope, AdmissionResult& result) const;
     [[nodiscard]] Result<ExecutedBlock> execute_all(const consensus::Block& block, Changes changes);
     [[nodiscard]] std::optional<consensus::Hlc> due(std::uint8_t feature_version, bool drops_history) const;
+    // Returns the earlier of `time` and the time at which the leases or the retention need a block (protocol rule H7).
+    [[nodiscard]] std::optional<consensus::Hlc> with_ticks(std::optional<consensus::Hlc> time,
+                                                           std::uint8_t feature_version) const;
     [[nodiscard]] std::uint8_t feature_version_in(const consensus::Recovered& recovered) const;
     [[nodiscard]] Result<bool> has_history_to_drop() const;
     [[nodiscard]] bool needs_disk_space(const Operation& operation) const;

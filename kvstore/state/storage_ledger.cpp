@@ -376,20 +376,24 @@ void StorageLedger::retain_proposed(const std::string& organization, std::uint64
     }
 }
 
-// ---- The time that counts towards the retention (H6)
+// ---- The time that counts towards the retention (H7)
 
 // A long retention tolerates longer gaps, so that an idle cluster needs fewer blocks.
 std::uint64_t StorageLedger::longest_counted_gap_ms() const {
     return std::clamp(retention_ms_ / periods_per_retention, counted_gap_ms_max, 6 * counted_gap_ms_max);
 }
 
-std::optional<consensus::Hlc> StorageLedger::next_tick(consensus::Hlc now) const {
+std::optional<consensus::Hlc> StorageLedger::next_tick(consensus::Hlc now, bool may_defer) const {
     const auto is_charged = [](const Account& account) {
         return !account.history.empty() ||
                std::ranges::any_of(account.guests, [](const auto& each) { return !each.second.history.empty(); });
     };
     if (retention_ms_ <= counted_gap_ms_max || std::ranges::none_of(accounts_, is_charged)) {
         return std::nullopt;
+    }
+    const std::uint64_t deferred_ms = std::min(retention_ms_ / periods_per_retention, limits::deferred_tick_ms_max);
+    if (may_defer && deferred_ms > longest_counted_gap_ms()) {
+        return consensus::marked(now.wall_ms() + deferred_ms, consensus::GapMark::witnessed);
     }
     return consensus::Hlc(now.wall_ms() + longest_counted_gap_ms() / 2, 0);
 }
@@ -402,9 +406,14 @@ bool StorageLedger::retains(std::uint64_t time_ms, consensus::Hlc now) const {
     return now.wall_ms() < time_ms + retention_ms_ + skipped_ms;
 }
 
-void StorageLedger::skip_long_gap(consensus::Hlc parent, consensus::Hlc now) {
-    if (retention_ms_ > counted_gap_ms_max && parent != consensus::Hlc() &&
-        now.wall_ms() > parent.wall_ms() + longest_counted_gap_ms()) {
+void StorageLedger::pass_gap(consensus::Hlc parent, consensus::Hlc now, consensus::GapMark mark) {
+    const bool is_skipped = mark == consensus::GapMark::skipped && retention_ms_ > 0;
+    const bool is_too_long = mark == consensus::GapMark::none && retention_ms_ > counted_gap_ms_max &&
+                             now.wall_ms() > parent.wall_ms() + longest_counted_gap_ms();
+    if (is_skipped && !gaps_.empty() && gaps_.back().end_ms == parent.wall_ms()) {
+        gaps_.back().end_ms = now.wall_ms();  // After a step, a busy cluster skips thousands of gaps in a row.
+        is_changed_ = true;
+    } else if ((is_skipped || is_too_long) && parent != consensus::Hlc()) {
         gaps_.push_back({parent.wall_ms(), now.wall_ms()});
         is_changed_ = true;
     }

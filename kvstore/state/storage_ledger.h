@@ -20,6 +20,7 @@
 #include <string>
 #include <vector>
 
+#include "consensus/gap_mark.h"
 #include "consensus/governance.h"
 #include "crypto/canonical.h"
 #include "kvstore/operation/answers.h"
@@ -31,8 +32,8 @@ namespace loyal::kvstore {
 
 class StateView;
 
-// A longer gap between two block timestamps may be a step of the clocks, so it uses up no lease time (protocol rule
-// H6). The limit for a retention is this or more.
+// A longer unmarked gap between two block timestamps may be an outage, so it uses up no lease time (protocol rule
+// H7). The limit for a retention is this or more.
 inline constexpr std::uint64_t counted_gap_ms_max = 10'000;
 
 // The bytes that each record is charged in addition to its key and value, for its metadata and its indexes.
@@ -70,7 +71,7 @@ class StorageLedger {
     [[nodiscard]] bool retains(std::uint64_t time_ms, consensus::Hlc now) const;
     // Returns when the block after the one at `now` is due, so that the time between them counts towards the retention.
     // Returns nullopt if every gap counts, or if nobody is charged for history.
-    [[nodiscard]] std::optional<consensus::Hlc> next_tick(consensus::Hlc now) const;
+    [[nodiscard]] std::optional<consensus::Hlc> next_tick(consensus::Hlc now, bool may_defer) const;
     // Returns true if some prefix holds data that has not been counted yet.
     [[nodiscard]] bool is_counting() const;
     // Returns the quota or guest limit that the writes would exceed together, or nullopt if they fit. A key without an
@@ -105,9 +106,9 @@ class StorageLedger {
     // key into the history.
     void add_proposed(const std::string& organization, std::uint64_t bytes);
     void retain_proposed(const std::string& organization, std::uint64_t bytes, Revision revision, consensus::Hlc now);
-    // Excludes the time between two consecutive blocks from the retention if it is too long to count. Every block of
+    // Excludes the time between two consecutive blocks from the retention unless it counts (H7). Every block of
     // feature version 7 or later must call this before release().
-    void skip_long_gap(consensus::Hlc parent, consensus::Hlc now);
+    void pass_gap(consensus::Hlc parent, consensus::Hlc now, consensus::GapMark mark);
     // Ends the charges for history that is older than the retention, or that was compacted up to `discarded`.
     void release(consensus::Hlc now, Revision discarded);
     // Counts up to `records_max` of the records that have not been counted yet.

@@ -125,7 +125,7 @@ struct StateMeta {
     std::uint64_t history_bytes = 0;  // Total size of the contents of all history records.
     ChangeId history_first;           // No history record starts before this position.
     // The replicated clock that leases expire by. It is the sum of the time differences between consecutive blocks,
-    // each capped at limits::lease_step_ms_max.
+    // as far as they count (protocol rule H7).
     std::uint64_t lease_clock_ms = 0;
     std::uint64_t leases_granted = 0;  // The last lease ID that the cluster assigned.
     // The execution digests of the most recent heights, in ascending order and ending at `height`.

@@ -1,6 +1,6 @@
 // Leases. A lease's TTL is measured by the cluster's replicated clock, never by one replica's clock (protocol.md H5,
 // B5; Gray and Cheriton, "Leases", SOSP'89). That clock is StateMeta::lease_clock_ms, the sum of the time differences
-// between consecutive blocks. Each difference is capped at limits::lease_step_ms_max, so a stalled cluster does not
+// between consecutive blocks. It leaves out outages and steps of the clocks (H7), so that these events do not
 // expire leases early. A lease expires limits::lease_margin_ms after `expires`, which covers how far Byzantine
 // primaries can push the time ahead. If a lease is due and no client is writing, the primary proposes an empty block.
 // Leases expire after a block's envelopes are executed, so a keep-alive in that block still counts.

@@ -305,7 +305,7 @@ bool ClientRequests::is_of_epoch(const wire::Read& request) const {
     return request.stale || (same && !state_.is_over() && !state_.checking_epoch_entry) || state_.rule_off("G12");
 }
 
-void ClientRequests::read(LinkId link, const consensus::ClientId& client, wire::Read&& request) {
+void ClientRequests::read(LinkId link, const consensus::ClientId& client, wire::Read&& request, bool wants_block) {
     if (routes_.client_of(link) != client || (fault_ && !fault_->from_client(client, request))) {
         return;  // The connection has closed, or the fault model dropped the request.
     }
@@ -317,7 +317,7 @@ void ClientRequests::read(LinkId link, const consensus::ClientId& client, wire::
         refuse_read(link, request, core_.serving() ? other_epoch_now : recovering_now);
         return;
     }
-    if (reads_.submit(link, std::move(request), *this)) {
+    if (reads_.submit(link, std::move(request), *this, wants_block)) {
         ++counters_.reads_waited;
     }
 }

@@ -81,7 +81,8 @@ class ClientRequests final : private ReadView, private WatchPort {
     }
 
     // ---- Handling of clients' requests for reads, receipts, proofs and watches
-    void read(LinkId link, const consensus::ClientId& client, wire::Read&& request);
+    // See ReadQueue::submit() for `wants_block`.
+    void read(LinkId link, const consensus::ClientId& client, wire::Read&& request, bool wants_block);
     void read_done(LinkId link, const wire::Read& request, consensus::Height lock, Result<kvstore::ReadAnswer> answer);
     void receipt(LinkId link, const consensus::ClientId& client, const wire::ReceiptAsk& ask);
     void state_proof(LinkId link, std::uint64_t nonce, Result<wire::StateProofAnswer> answer);

@@ -197,6 +197,17 @@ void Node::clock(std::uint64_t wall_ms) {
     step(consensus::ClockReading{state_.wall_ms});
 }
 
+// Clients use queries beyond the last lease ID as probes, which must not cause blocks.
+void Node::client_read(LinkId link, const consensus::ClientId& client, wire::Read request) {
+    const auto* query = std::get_if<kvstore::LeaseQuery>(&request.query);
+    const bool wants_block = query != nullptr && std::max(query->lease, query->after).value < UINT64_MAX - 1 &&
+                             !request.stale && core_->is_lease_time_stale();
+    if (wants_block) {
+        core_->request_ticks(0);
+    }
+    clients_.read(link, client, std::move(request), wants_block);
+}
+
 void Node::end_of_batch() {
     step(consensus::EndOfBatch{});
 }
@@ -238,6 +249,7 @@ void Node::refused_peer_message(const consensus::Evidence& evidence) {
 void Node::peer_up(consensus::ReplicaIndex peer) {
     if (peer.value < state_.quorum.n) {
         reports_.link_up(peer);
+        core_->request_ticks(limits::lease_step_ms_max);  // A restarted peer cannot witness the current gap (H7).
     }
     if (!state_.is_guest()) {
         send_echo(peer);
@@ -381,6 +393,7 @@ std::int64_t Node::step_clock() {
     stepped_from_ms_ = std::max(stepped_from_ms_, state_.wall_ms);
     const std::int64_t lead_us = port_.system_lead_us().value_or(0);
     port_.step_clock();
+    core_->clock_stepped();
     clocks_.forget_samples();
     clock(port_.wall_us() / 1'000);
     clients_.welcome_all();

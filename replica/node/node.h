@@ -115,9 +115,7 @@ class Node {
     }
     [[nodiscard]] bool accepts(const kvstore::AdmissionResult& result) const { return clients_.accepts(result); }
     void admitted(LinkId link, crypto::Verified<consensus::Envelope> envelope, const kvstore::AdmissionResult& result);
-    void client_read(LinkId link, const consensus::ClientId& client, wire::Read request) {
-        clients_.read(link, client, std::move(request));
-    }
+    void client_read(LinkId link, const consensus::ClientId& client, wire::Read request);
     void read_done(LinkId link, const wire::Read& request, consensus::Height lock, Result<kvstore::ReadAnswer> answer) {
         clients_.read_done(link, request, lock, std::move(answer));
     }

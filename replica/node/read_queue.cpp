@@ -22,15 +22,18 @@ ReadQueue::ReadQueue(std::size_t reads_max, std::uint64_t wait_ticks_max, Ready 
       holdings_(reads_max, query_bytes_max) {}
 
 consensus::Height ReadQueue::needed(const Waiting& read) {
-    return std::max(read.target.block.height, read.request.min_executed);
+    return std::max({read.target.block.height, read.request.min_executed, read.wanted});
 }
 
 bool ReadQueue::answerable(const Waiting& read, const ReadView& view) {
     return needed(read) <= view.executed() && view.contains(read.target.block);
 }
 
-bool ReadQueue::submit(std::uint64_t link, wire::Read request, const ReadView& view) {
+bool ReadQueue::submit(std::uint64_t link, wire::Read request, const ReadView& view, bool wants_block) {
     Waiting read{link, std::move(request), view.target(), now_};
+    if (wants_block && answerable(read, view)) {
+        read.wanted = view.executed().next();
+    }
     if (read.request.stale || answerable(read, view)) {
         ready_(link, std::move(read.request), read.target.block.height);
         return false;
@@ -98,7 +101,7 @@ void ReadQueue::release(std::vector<Waiting> reads) {
 void ReadQueue::view_entered(const ReadView& view) {
     by_height_.clear();
     for (auto& [id, read] : waiting_) {
-        read.target = view.target();
+        read.target = read.wanted.value == 0 ? view.target() : read.target;
         by_height_.emplace(needed(read), id);
     }
     progress(view);
@@ -107,7 +110,11 @@ void ReadQueue::view_entered(const ReadView& view) {
 void ReadQueue::tick() {
     ++now_;
     while (!waiting_.empty() && now_ - waiting_.begin()->second.since_tick >= wait_ticks_max_) {
-        const Waiting read = take(waiting_.begin()->first);
+        Waiting read = take(waiting_.begin()->first);
+        if (read.wanted.value != 0) {
+            ready_(read.link, std::move(read.request), read.target.block.height);
+            continue;
+        }
         busy_(read.link, read.request,
               "the read timed out waiting for this replica to execute block " + std::to_string(needed(read).value) +
                   "; try again");

@@ -42,6 +42,8 @@ class ReadQueue {
         consensus::ReadTarget target;
         std::uint64_t since_tick = 0;
         consensus::Principal owner = {};
+        // If not 0, the read was answerable on arrival, and waits for this height only to get a newer result.
+        consensus::Height wanted = {};
     };
     // Callback for a read that is ready to be executed. Its parameter `lock` is the height of the block that the read
     // had to wait for, which the reply reports to the client.
@@ -57,7 +59,8 @@ class ReadQueue {
 
     // Submits a read, and returns true if it could not run immediately because the state is not recent enough. Such a
     // read is queued, or refused as busy if the queue is full.
-    bool submit(std::uint64_t link, wire::Read request, const ReadView& view);
+    // With `wants_block`, the read also waits for one more block, but runs without it when the wait times out (H7).
+    bool submit(std::uint64_t link, wire::Read request, const ReadView& view, bool wants_block = false);
     // Releases the reads that have become answerable. Call it after a block was executed or committed.
     void progress(const ReadView& view);
     // Recomputes, for every waiting read, which block must be executed before the read can run. Call it when the

@@ -100,11 +100,16 @@ bool ReferenceModel::is_valid_result(const Operation& operation, const Answer& e
     return false;
 }
 
-void ReferenceModel::begin_block(consensus::Hlc now, std::uint64_t lease_margin_ms, bool skips_gaps) {
+void ReferenceModel::begin_block(consensus::Hlc now, std::uint64_t lease_margin_ms, std::uint8_t feature_version) {
     lease_margin_ms_ = lease_margin_ms;
     expired_.clear();
     const std::uint64_t gap_ms = now.wall_ms() - now_.wall_ms();
-    clock_ += skips_gaps && gap_ms > 10'000 ? 0 : std::min(gap_ms, limits::lease_step_ms_max);
+    const int mark = feature_version >= consensus::feature_version_lease_time ? now.counter() : 0;
+    if (mark == 0x4000) {
+        clock_ += gap_ms;
+    } else if (mark != 0x8000 && (feature_version < consensus::feature_version_clock_steps || gap_ms <= 10'000)) {
+        clock_ += std::min(gap_ms, limits::lease_step_ms_max);
+    }
     now_ = now;
 }
 

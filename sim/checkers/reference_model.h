@@ -13,6 +13,7 @@
 #include <set>
 #include <vector>
 
+#include "consensus/messages.h"
 #include "kvstore/operation/operation.h"
 #include "kvstore/operation/prefix_rules.h"
 
@@ -37,8 +38,9 @@ class ReferenceModel {
 
     // Starts executing a block with the timestamp `now`. Then call apply() for each operation in order, and finally
     // end_block(), which expires leases. `lease_margin_ms` is the grace period that a lease gets beyond its TTL.
-    // If `skips_gaps` is true, a gap of more than 10 s since the previous block uses up no lease time (H6).
-    void begin_block(consensus::Hlc now, std::uint64_t lease_margin_ms = 0, bool skips_gaps = true);
+    // `feature_version` decides how much of the time since the previous block counts for leases (H7).
+    void begin_block(consensus::Hlc now, std::uint64_t lease_margin_ms = 0,
+                     std::uint8_t feature_version = consensus::feature_version_newest);
     [[nodiscard]] Answer apply(const kvstore::Operation& operation, const consensus::ClientId& client);
     void end_block();
 

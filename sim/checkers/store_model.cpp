@@ -142,7 +142,7 @@ void StoreModel::begin_block(consensus::Hlc now, std::uint64_t lease_margin_ms, 
     }
     feature_version_ = feature_version;
     now_ = now;
-    data_.begin_block(now, lease_margin_ms, feature_version >= consensus::feature_version_clock_steps);
+    data_.begin_block(now, lease_margin_ms, feature_version);
     std::erase_if(pending_, [&](const auto& each) { return data_.current(each.first) == nullptr; });
     for (const consensus::ClientAction& action : actions.clients) {
         apply_action(action, "");

@@ -31,6 +31,8 @@ void add_safety_rules(std::vector<RuleEntry>& table) {
     for (const char* name : {"G5-wait", "H2", "H5-margin", "N3-equal", "S3-wait", "S4-root"}) {
         add(name, RuleSearch{"bad-primary"});
     }
+    // This needs an idle cluster, a long lease, an outage and a lying primary together.
+    add("H7", DirectedTest{"GapMarks.a_primary_cannot_count_an_outage_that_the_others_saw"});
     add("V1", RuleSearch{"rounds"});
     add("N9", RuleSearch{"ordinary", Faults::byzantine});
 

@@ -1,0 +1,66 @@
+// GapWitness remembers when this replica last saw an outage or stepped its clock. From that, it chooses the marks of
+// the replica's own blocks, and checks those of other primaries (consensus/gap_mark.h, protocol rule H7). It stores
+// nothing on disk, so a restart counts as an outage. All times are readings of the local clock.
+#pragma once
+
+#include <optional>
+#include <vector>
+
+#include "consensus/core/setup.h"
+#include "consensus/gap_mark.h"
+
+namespace loyal::consensus {
+
+class GapWitness {
+ public:
+    explicit GapWitness(const Setup& setup) : setup_(setup), heard_ms_(setup.quorum.n) {}
+
+    // ---- Observations
+    void clock(std::uint64_t wall_ms);
+    // The next call of clock() passes the first reading after a step.
+    void clock_stepped() { is_stepping_ = true; }
+    void heard(ReplicaIndex peer) { heard_ms_.at(peer.value) = now_ms_; }
+    // `waits` is true if the replica is waiting for a commit or a new view, and `has_requests` if any are pooled.
+    void tick(bool waits, bool has_requests);
+    void committed();
+    // `failed` is true if the view leaves a proposal uncommitted.
+    void left_view(bool failed);
+
+    // The block that the next gap follows, and what the state needs of that gap.
+    struct Parent {
+        Hlc hlc;
+        bool is_timed = false;     // The state waits for some time, or the replica has not executed the block yet.
+        bool is_deferred = false;  // The state relies on a witnessed gap.
+    };
+
+    // ---- On the primary
+    [[nodiscard]] GapMark mark(const Parent& parent) const;
+    // Asks for a block every second, until one is at least `for_ms` later than now.
+    void request_ticks(std::uint64_t for_ms);
+    // Returns true if the next block should not be deferred.
+    [[nodiscard]] bool wants_tick(const Parent& parent) const;
+
+    // ---- On a backup replica
+    // Returns false if the block would count an outage or a step that this replica has seen.
+    [[nodiscard]] bool confirms(const Parent& parent, const Header& header) const;
+    void accepted(const Parent& parent, const Header& header);
+    // Returns true if the primary's blocks have left out too much time that this replica has witnessed.
+    [[nodiscard]] bool is_time_withheld() const { return now_ms_ < complain_until_ms_; }
+
+ private:
+    const Setup& setup_;
+    std::vector<std::uint64_t> heard_ms_;  // The last message from each member.
+    std::uint64_t now_ms_ = 0;
+    std::uint64_t ticked_ms_ = 0;
+    std::optional<std::uint64_t> waits_since_ms_;
+    std::uint64_t disturbed_ms_ = 0;  // The end of the last outage, or the last step.
+    std::uint64_t jumped_ms_ = 0;     // The last reading that was far from the previous tick, for whatever reason.
+    // A gap that begins before these times must be skipped in the blocks of others, and is skipped in its own blocks.
+    std::uint64_t require_skip_until_ms_ = 0, skip_until_ms_ = 0;
+    std::uint64_t tick_until_ms_ = 0;
+    std::uint64_t withheld_ms_ = 0, complain_until_ms_ = 0;  // Both apply to the current view.
+    std::size_t failed_views_ = 0;                           // Since the last commit.
+    bool is_stepping_ = false;
+};
+
+}  // namespace loyal::consensus

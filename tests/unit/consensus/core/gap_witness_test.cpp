@@ -1,0 +1,145 @@
+// The marks that decide how much of the time between two blocks counts for leases (rule H7).
+#include <gtest/gtest.h>
+
+#include "consensus/gap_mark.h"
+#include "tests/unit/consensus/timed_cluster.h"
+
+namespace loyal::consensus::test {
+namespace {
+
+// A cluster whose state defers each block by 12 s, or with `defers` false, needs one every second.
+struct GapCluster : TimedCluster {
+    static Shape shape_for(bool defers, const std::vector<std::string>& rules_off, FaultModel model) {
+        Shape shape;
+        shape.rules_off = rules_off;
+        shape.fault_model = model;
+        shape.n = model == FaultModel::crash ? 3 : 4;
+        shape.tune = [](Options& options) { options.tenure_ms = 0; };
+        shape.due = [defers](const Header& header) {
+            const std::uint64_t at_ms = header.hlc.wall_ms();
+            return std::optional(defers ? marked(at_ms + 12'000, GapMark::witnessed) : Hlc(at_ms + 1'000, 0));
+        };
+        return shape;
+    }
+    explicit GapCluster(bool defers, const std::vector<std::string>& rules_off = {},
+                        FaultModel model = FaultModel::byzantine)
+        : TimedCluster(shape_for(defers, rules_off, model)) {
+        run(4'000);
+        cluster.submit(0, "grant");
+        run(100);
+    }
+    [[nodiscard]] const std::map<Height, BlockPtr>& blocks() const { return cluster.replicas[1].executed_ever; }
+    // Returns the time that a lease from the first block has lost.
+    [[nodiscard]] std::uint64_t counted_ms() const {
+        std::uint64_t sum = 0;
+        Hlc parent = blocks().begin()->second->header.hlc;
+        for (const auto& [height, block] : blocks()) {
+            const std::uint64_t gap = gap_ms_between(parent, block->header.hlc);
+            const GapMark mark = gap_mark_of(parent, block->header.hlc, block->header.execution_rules);
+            sum += mark == GapMark::witnessed ? gap : 0;
+            sum += mark == GapMark::none && gap <= 10'000 ? std::min<std::uint64_t>(gap, 2'000) : 0;
+            parent = block->header.hlc;
+        }
+        return sum;
+    }
+    void step_clocks(std::uint64_t by_ms, const Members& admitting) {
+        cluster.wall_ms += by_ms;
+        for (const std::size_t replica : admitting) {
+            cluster.replicas[replica].core->clock_stepped();
+        }
+    }
+    void lose(const std::function<bool(const Packet&)>& is_lost, std::uint64_t for_ms) {
+        network = [&](const Packet& packet) {
+            return is_lost(packet) ? std::nullopt : std::optional<std::uint64_t>(0);
+        };
+        run(for_ms);
+        network = nullptr;
+    }
+};
+
+TEST(GapMarks, idle_time_counts_without_blocks_even_if_the_primary_fails) {
+    for (const FaultModel model : {FaultModel::byzantine, FaultModel::crash}) {
+        GapCluster timed(true, {}, model);
+        timed.run(15'000);
+        EXPECT_TRUE(timed.all_in(View(0)));
+        timed.down = {0};
+        timed.run(10'000);
+        EXPECT_EQ(timed.blocks().size(), 3U);
+        EXPECT_GE(timed.counted_ms(), 24'000U);
+    }
+}
+
+TEST(GapMarks, an_outage_between_two_due_times_costs_at_most_two_seconds) {
+    for (const bool only_votes : {false, true}) {
+        GapCluster timed(true);
+        for (std::size_t replica = 0; only_votes && replica < 4; ++replica) {
+            timed.cluster.submit(replica, "keep-alive", 2);
+        }
+        timed.lose([&](const Packet& each) { return !only_votes || std::holds_alternative<Vote>(each.message); },
+                   8'000);
+        ASSERT_TRUE(timed.run_until([&] { return timed.counted_ms() > 12'000; }, 40'000));
+        EXPECT_LE(timed.counted_ms(), timed.now_ms() - 4'000 - 6'000);
+    }
+}
+
+// The primary keeps receiving messages, so it claims the gap as a Byzantine one would.
+TEST(GapMarks, a_primary_cannot_count_an_outage_that_the_others_saw) {
+    for (const bool checks : {true, false}) {
+        GapCluster timed(true, checks ? std::vector<std::string>{} : std::vector<std::string>{"H7"});
+        timed.lose([](const Packet& each) { return each.from.value != 0 && each.to.value != 0; }, 8'000);
+        ASSERT_TRUE(timed.run_until([&] { return timed.blocks().size() > 1; }, 10'000));
+        EXPECT_EQ(timed.counted_ms() <= 2'000, checks);
+    }
+}
+
+TEST(GapMarks, no_sequence_of_steps_counts_and_none_costs_a_view) {
+    for (const bool defers : {false, true}) {
+        GapCluster timed(defers);
+        for (const std::uint64_t by_ms : {300U, 1'100U, 3'000U, 9'000U, 50'000U}) {
+            const std::uint64_t before = timed.counted_ms();
+            timed.step_clocks(by_ms, {0, 1, 2, 3});
+            timed.run(2'000);
+            EXPECT_EQ(timed.counted_ms(), before) << by_ms;
+            timed.run(by_ms % 7'000);
+        }
+        const std::uint64_t before = timed.counted_ms();
+        timed.run(15'000);
+        EXPECT_GE(timed.counted_ms(), before + 12'000);
+        EXPECT_TRUE(timed.all_in(View(0)));
+    }
+}
+
+TEST(GapMarks, a_primary_cannot_hide_a_step) {
+    for (const bool checks : {true, false}) {
+        GapCluster timed(false, checks ? std::vector<std::string>{} : std::vector<std::string>{"H7"});
+        timed.step_clocks(1'200, {1, 2, 3});
+        ASSERT_TRUE(timed.run_until([&] { return timed.blocks().size() > 1; }, 10'000));
+        EXPECT_EQ(timed.counted_ms() == 0, checks);
+    }
+}
+
+TEST(GapMarks, a_primary_that_skips_every_gap_is_replaced) {
+    GapCluster timed(false);
+    ASSERT_TRUE(timed.run_until(
+        [&] {
+            timed.step_clocks(0, {0});
+            return timed.counted_ms() > 0;
+        },
+        15'000));
+    EXPECT_EQ(timed.cluster.status(2).last_time_out, "the primary withholds lease time");
+}
+
+TEST(GapMarks, a_rolling_restart_loses_no_time) {
+    GapCluster timed(true);
+    timed.run(8'000);
+    for (const std::size_t replica : {2U, 3U}) {
+        timed.cluster.restart(replica);
+        timed.cluster.replicas[0].core->request_ticks(2'000);
+        timed.run(3'000);
+    }
+    EXPECT_GE(timed.counted_ms(), 13'000U);
+    EXPECT_TRUE(timed.all_in(View(0)));
+}
+
+}  // namespace
+}  // namespace loyal::consensus::test

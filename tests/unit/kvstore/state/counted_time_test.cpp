@@ -1,0 +1,68 @@
+// How execution counts marked gaps between blocks, and when it defers the next block (rule H7).
+#include "consensus/gap_mark.h"
+#include "tests/unit/kvstore/state/consortium.h"
+
+namespace loyal::kvstore {
+namespace {
+
+using consensus::GapMark;
+
+ExecutedBlock execute_after(test::Machine& machine, std::uint64_t gap_ms, GapMark mark,
+                            std::uint8_t version = consensus::feature_version_lease_time) {
+    const consensus::BlockPtr parent = machine.chain().back();
+    const auto block = test::block_on(parent, {}, parent->header.hlc.wall_ms() + gap_ms, parent->header.view, version);
+    consensus::Header header = block->header;
+    header.hlc = consensus::marked(header.hlc.wall_ms(), mark);
+    return machine.execute(test::must(consensus::make_block(test::test_context(), header, {}, block->body)));
+}
+
+ExecutedBlock grant_for_a_day(test::Machine& machine, std::uint8_t version) {
+    const auto envelope = test::envelope_of({test::key_of('a'), 1, 1, {LeaseGrant{86'400'000}}});
+    return machine.execute(test::block_on(nullptr, {envelope}, test::start_ms, consensus::View(0), version));
+}
+
+TEST(CountedTime, marks_apply_from_feature_version_8) {
+    for (const std::uint8_t version : {std::uint8_t{7}, std::uint8_t{8}}) {
+        test::Machine machine(test::two_clients());
+        const auto used_ms = [&] {
+            return 86'400'000 - test::must(decode_lease_report(machine.ask(LeaseQuery{}).result)).leases.at(0).left_ms;
+        };
+        EXPECT_EQ(grant_for_a_day(machine, version).due.value().wall_ms() - test::start_ms,
+                  version == 7 ? 1'000U : 600'000U);
+        execute_after(machine, 600'000, GapMark::none, version);
+        EXPECT_EQ(used_ms(), 0U);
+        execute_after(machine, 3'000, GapMark::skipped, version);
+        EXPECT_EQ(used_ms(), version == 7 ? 2'000U : 0U);
+        execute_after(machine, 600'000, GapMark::witnessed, version);
+        EXPECT_EQ(used_ms(), version == 7 ? 2'000U : 600'000U);
+    }
+}
+
+TEST(CountedTime, a_lease_of_a_day_expires_on_time_within_300_blocks) {
+    test::Machine machine(test::two_clients());
+    ExecutedBlock last = grant_for_a_day(machine, 8);
+    while (machine.ask(LeaseQuery{LeaseId(1)}).status == Status::ok) {
+        ASSERT_LT(last.height.value, 300U);
+        const consensus::Hlc due = last.due.value();
+        last =
+            execute_after(machine, consensus::gap_ms_between(last.hlc, due), consensus::gap_mark_of(last.hlc, due, 8));
+    }
+    EXPECT_EQ(last.hlc.wall_ms(), test::start_ms + 86'400'000 + limits::lease_margin_ms);
+}
+
+TEST(CountedTime, the_retention_counts_witnessed_gaps_and_no_skipped_ones) {
+    test::Consortium cluster;
+    cluster.by('y', test::put("b", "1"));
+    cluster.by('y', test::put("b", "2"));
+    for (int i = 0; i < 90; ++i) {
+        execute_after(cluster.machine, i % 3 == 0 ? 1 : 30'000, i % 3 == 0 ? GapMark::none : GapMark::skipped);
+    }
+    cluster.restart();
+    execute_after(cluster.machine, test::retained_ms - 1'000, GapMark::witnessed);
+    EXPECT_GT(cluster.usage('y').history_bytes, 0U);
+    execute_after(cluster.machine, test::retained_ms / 8, GapMark::witnessed);
+    EXPECT_EQ(cluster.usage('y').history_bytes, 0U);
+}
+
+}  // namespace
+}  // namespace loyal::kvstore
