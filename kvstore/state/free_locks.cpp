@@ -10,8 +10,8 @@
 namespace loyal::kvstore {
 namespace {
 
-// Enough for about as many locks as the operations of a full block can create.
-constexpr std::uint64_t reclaimed_lock_units = 40'000;
+// A lock with a short name costs 15 units, so a block can delete more of them than it can create.
+constexpr std::uint64_t reclaimed_lock_units = 16 * limits::block_ops_max;
 constexpr std::array lock_ends{LockEnd::released, LockEnd::expired};
 
 // Rounding up to a second limits an idle cluster to one block per second for each queue.

@@ -159,7 +159,7 @@ TEST(FreeLocks, a_backlog_takes_several_blocks_and_survives_a_restart) {
     for (const std::uint8_t version : {version_7, version_8}) {
         SharedRecords cluster(false);
         const LeaseId lease = hold(cluster, "a", hour_ms, version).lease;
-        for (int i = 0; i < 3'000; ++i) {
+        for (int i = 0; i < 4'500; ++i) {
             cluster.by('x', LockAcquire{bytes_of(std::to_string(i)), lease}, version);
         }
         EXPECT_EQ(cluster.by('x', LeaseRevoke{lease}, version).status, Status::ok);
