@@ -15,7 +15,7 @@
 //
 // Every other write that times out "may have been applied", and the session abandons it. An abandoned write does not
 // block the session, because each envelope carries the lowest sequence number that the client still waits for
-// (`ack_low`). Once a block contains an envelope whose `ack_low` is above the abandoned write's number, that write can
+// (`ack_low`). Once an envelope whose `ack_low` is above the abandoned write's number has executed, that write can
 // never execute. At most session_window sequence numbers of one session ID are outstanding, so more operations in
 // flight use several IDs.
 //

@@ -57,8 +57,8 @@ Failure refusal_of(const client::Failure& failure) {
                     "one with `loyal lease grant`"};
         case Status::fenced:
             return {Exit::negative, "fenced",
-                    "fenced: the lock has issued a newer fencing token or has been free for too long, so nothing was "
-                    "changed; acquire the lock again"};
+                    "fenced: the lock has issued a newer fencing token or does not exist (free locks are deleted), so "
+                    "nothing was changed; acquire the lock again"};
         case Status::no_lock:
             return {Exit::negative, "no_lock",
                     "the lock does not exist, or it never issued that fencing token; nothing was changed"};

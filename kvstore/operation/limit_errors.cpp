@@ -104,7 +104,7 @@ std::string explain_exhausted(const Operation& operation) {
 std::string explain_quota(const ExceededQuota& exceeded) {
     constexpr const char* on_locks =
         ". Locks count too: a released one for up to a minute, and one that expired or predates feature version 8 for "
-        "the time set by `loyal propose lock-idle-time`";
+        "the time set by `loyal propose lock-idle-time`, which needs state format 3";
     if (exceeded.is_guest_limit) {
         return "the write would exceed the guest limit of " + std::to_string(exceeded.bytes) +
                " bytes that this client's organization may store below the owner's prefixes, which includes the "

@@ -189,7 +189,7 @@ TEST(Model, a_command_runs_while_the_lock_is_held_and_older_tokens_are_fenced) {
     EXPECT_EQ(cluster.loyal({"del", "k", "--fence", "l=1"}).exit, 1);
     EXPECT_EQ(cluster.loyal({"cas", "k", "new", "x", "--fence", "l=1"}).exit, 1);
     EXPECT_EQ(cluster.get("k"), "new");
-    EXPECT_EQ(code_of(cluster.loyal({"put", "k", "v", "--fence", "never=1", "-w", "json"})), "no_lock");
+    EXPECT_EQ(code_of(cluster.loyal({"put", "k", "v", "--fence", "never=1000", "-w", "json"})), "no_lock");
     EXPECT_EQ(code_of(cluster.loyal({"put", "k", "v", "--fence", "l=9", "-w", "json"})), "no_lock");
     EXPECT_EQ(cluster.loyal({"lock", "l", "--", "sh", "-c", "test \"$1\" = '[a,b]'", "sh", "[a,b]"}).exit, 0)
         << "words stay as they are";
