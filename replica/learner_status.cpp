@@ -62,6 +62,9 @@ LearnerStatus learner_status(const Report& report) {
             return *problem;
         }
     }
+    if (report.alarms.contains("clock")) {
+        return {LearnerReason::clock};
+    }
     if (!report.core.state_lost.empty()) {
         return learner_transfer(report.state);
     }
