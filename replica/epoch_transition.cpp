@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "config/epochs.h"
+#include "replica/learner_status.h"
 #include "replica/links/listener.h"
 
 namespace loyal::replica {
@@ -137,7 +138,8 @@ void EpochTransition::poll() {
             change_.listens = listening.has_value();
             change_.problem = listening ? "" : listening.error().message;
         }
-        node_.prepare({next_key, silent_address() == nullptr});
+        const bool awaits_clock = node_.state().is_guest() && has_wrong_clock(node_.clock_view(), cluster_.timers);
+        node_.prepare({next_key, silent_address() == nullptr && !awaits_clock});
     }
 }
 

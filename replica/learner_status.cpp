@@ -1,6 +1,7 @@
 #include "replica/learner_status.h"
 
 #include <algorithm>
+#include <cstdlib>
 
 #include "replica/operations/disk_watchdog.h"
 
@@ -53,6 +54,10 @@ LearnerStatus learner_transfer(const KeeperStatus& transfer) {
 
 }  // namespace
 
+bool has_wrong_clock(const ClockView& clock, const consensus::Timers& timers) {
+    return clock.outside_by_us > static_cast<std::int64_t>(timers.precision_ms) * 1'000 / 2;
+}
+
 LearnerStatus learner_status(const Report& report) {
     if (report.core.halted) {
         return {LearnerReason::halted, report.core.halt_reason};
@@ -62,8 +67,10 @@ LearnerStatus learner_status(const Report& report) {
             return *problem;
         }
     }
-    if (report.alarms.contains("clock")) {
-        return {LearnerReason::clock};
+    if (has_wrong_clock(report.clock, report.timers)) {
+        return {LearnerReason::clock, "about " +
+                                          std::to_string((std::abs(report.clock.offset_us) + 500'000) / 1'000'000) +
+                                          (report.clock.offset_us > 0 ? " s ahead" : " s behind")};
     }
     if (!report.core.state_lost.empty()) {
         return learner_transfer(report.state);

@@ -24,7 +24,7 @@ class Reconfiguration {
         // The key that will replace this replica's current one in a key rotation, or null. The pointer must stay valid
         // while it is stored here.
         const crypto::Signer* next_key = nullptr;
-        bool addresses_answer = true;  // True if all members whose address changes are reachable at their new address.
+        bool are_complete = true;  // False while a new address does not respond, or a learner's clock is wrong.
     };
     void set(const Preparations& preparations) { preparations_ = preparations; }
 

@@ -40,7 +40,7 @@ TEST(LearnerStatusTest, a_learner_reports_the_problem_that_must_be_solved_first)
     EXPECT_EQ(field("reason"), "no_checkpoint");
     report.state.error = "permission denied";
     EXPECT_EQ(field("reason"), "transfer_failed");
-    report.alarms["clock"] = "";
+    report.clock.outside_by_us = report.clock.offset_us = 30'000'000;
     EXPECT_EQ(field("reason"), "clock");
     report.peers.words[1].silent = true;
     EXPECT_EQ(field("reason"), "peer_port");
