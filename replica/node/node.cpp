@@ -308,11 +308,7 @@ void Node::tick_reconfiguration() {
     if (state_.checking_epoch_entry && monotonic_ms_ % timers.heartbeat_ms < timers.tick_ms) {
         peers_.submit({std::nullopt, consensus::Recover{0}, {}});
     }
-    // A learner with a wrong clock would join as a faulty member (H2).
-    const bool has_wrong_clock =
-        state_.is_guest() && std::cmp_greater(clock_view().outside_by_us, timers.precision_ms * 1'000);
-    if (auto ready = reconfiguration_.tick(monotonic_ms_, core_->serving() && !has_wrong_clock);
-        ready && !state_.is_guest()) {
+    if (auto ready = reconfiguration_.tick(monotonic_ms_, core_->serving()); ready && !state_.is_guest()) {
         clients_.relayed(
             state_.self,
             consensus::MessageVerifier::relayed(verifier_.own(consensus::Relay{std::move(*ready)})).value());
