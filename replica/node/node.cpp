@@ -373,7 +373,8 @@ ClockStep Node::clock_step() const {
     if (!clocks_.confirms_system_clock(lead_us)) {
         return ClockStep::unconfirmed;
     }
-    const std::uint64_t reached_ms = std::max({state_.wall_ms, stepped_from_ms_, state_.executed_hlc.wall_ms()});
+    const std::uint64_t reached_ms =
+        std::max({state_.wall_ms, stepped_from_ms_ + monotonic_ms_, state_.executed_hlc.wall_ms()});
     const std::int64_t beyond_us = lead_us - static_cast<std::int64_t>(reached_ms - state_.wall_ms) * 1'000;
     const std::uint8_t version =
         lead_us > 0 ? consensus::feature_version_clock_steps : consensus::feature_version_backward_steps;
@@ -386,7 +387,7 @@ std::int64_t Node::step_clock() {
     if (const ClockStep kind = clock_step(); kind == ClockStep::needless || kind == ClockStep::unconfirmed) {
         return 0;
     }
-    stepped_from_ms_ = std::max(stepped_from_ms_, state_.wall_ms);
+    stepped_from_ms_ = std::max(stepped_from_ms_ + monotonic_ms_, state_.wall_ms) - monotonic_ms_;
     const std::int64_t lead_us = port_.system_lead_us().value_or(0);
     port_.step_clock();
     core_->clock_stepped();
