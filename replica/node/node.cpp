@@ -393,7 +393,10 @@ std::int64_t Node::step_clock() {
     core_->clock_stepped();
     clocks_.forget_samples();
     clock(port_.wall_us() / 1'000);
-    clients_.welcome_all();
+    if (lead_us < 0) {  // A client lowers its estimate when two successive WELCOMEs show no advance (C4).
+        clients_.welcome_all();
+        clients_.welcome_all();
+    }
     return lead_us;
 }
 
