@@ -33,6 +33,7 @@ void ClockMonitor::step() {
 }
 
 void ClockMonitor::poll() {
+    clock_.ignore_wall(node_.clock_step() == ClockStep::unconfirmed);
     const auto now = std::chrono::steady_clock::now();
     const std::int64_t behind_us = clock_.behind_wall_us();
     const auto now_us = std::chrono::duration_cast<std::chrono::microseconds>(now.time_since_epoch()).count();

@@ -2,8 +2,8 @@
 // faults/fault.h). Without a fault it behaves exactly like SlewedClock. The faults are:
 // - offset, drift, freeze: the replica's time is immediately off by a fixed amount, runs fast or slow, or stands still,
 //   as on a machine without a time service.
-// - jump: the wall clock appears to have been stepped by an operator. The replica's time follows it gradually, at 20 ms
-//   per second, and the step raises the alarm `clock_step`. If a quorum jumps alike, it steps (rule H6).
+// - jump: the wall clock appears to have been stepped by an operator. This raises the alarm `clock_step`, and the
+//   replica's time follows if a quorum jumps alike (rules H4 and H6).
 //
 // mend() clears all faults, and undoes any jump of the wall clock.
 //
@@ -31,6 +31,7 @@ class FaultyClock {
     [[nodiscard]] std::uint64_t now_us();
     // Returns how far the wall clock was ahead of the replica's gradually adjusted clock at the last reading.
     [[nodiscard]] std::int64_t behind_wall_us() const { return slewed_.behind_wall_us(); }
+    void ignore_wall(bool is_ignored) { slewed_.ignore_wall(is_ignored); }
     std::int64_t step() { return slewed_.step(); }
     [[nodiscard]] const SlewedClock& slewed() const { return slewed_; }
 

@@ -344,6 +344,7 @@ void SimReplica::tick() {
         tick_posted_ = true;
         post([this] {
             tick_posted_ = false;
+            slewed_->ignore_wall(node_->clock_step() == replica::ClockStep::unconfirmed);
             if (!clock_kept_ || slewed_->has_left(*clock_kept_)) {
                 clock_kept_ = slewed_->record();
             }

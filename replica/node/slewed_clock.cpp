@@ -36,7 +36,7 @@ SlewedClock::SlewedClock(ClockSource source, const std::optional<ClockRecord>& b
 
 void SlewedClock::slew(std::int64_t elapsed_us) {
     error_us_ = last_wall_us_ - time_us_;
-    const std::int64_t most_us = elapsed_us / slew_divisor;
+    const std::int64_t most_us = ignores_wall_ ? 0 : elapsed_us / slew_divisor;
     time_us_ += std::clamp(error_us_, -most_us, most_us);
 }
 

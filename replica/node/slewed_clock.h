@@ -46,6 +46,8 @@ class SlewedClock {
 
     // Sets this clock to the wall clock (protocol rule H6). Returns how far it moved forward, in microseconds.
     std::int64_t step();
+    // While the wall clock is ignored, this clock does not slew.
+    void ignore_wall(bool is_ignored) { ignores_wall_ = is_ignored; }
 
     // Returns the record of the last clock reading, for saving to disk.
     [[nodiscard]] ClockRecord record() const { return {source_.boot, last_boot_us_, last_wall_us_, time_us_}; }
@@ -61,6 +63,7 @@ class SlewedClock {
     std::int64_t last_wall_us_;
     std::int64_t time_us_;
     std::int64_t error_us_ = 0;
+    bool ignores_wall_ = false;
 };
 
 // Returns how far the cluster's time is ahead of the local wall clock, or 0 if it is not ahead. The cluster's time is

@@ -53,3 +53,12 @@ def test_clocks_return_from_the_future_across_a_restart_and_status_warns_of_late
     cluster.loyal("--timeout 60s put after 1")
     warning = "stands still; writes continue, but leases and locks will expire up to 3"
     soon(lambda: warning in " ".join(cluster.loyal("status", None).split()), "the warning")
+
+
+def test_wrong_wall_clocks_without_a_quorum_do_not_move_their_replicas(cluster):
+    cluster.loyal("clock 0,1 jump -1h")
+    soon(lambda: "no quorum of wall clocks agrees" in alarms(cluster)[0], "the alarm of replica 0")
+    before = cluster.metrics(0)
+    probes = "loyal_clock_probes_total"
+    soon(lambda: cluster.metrics(0)[probes] > before[probes] + 36, "several seconds of probes")
+    assert abs(lags_s(cluster)[0] - before["loyal_clock_behind_wall_seconds"]) < 0.05
