@@ -253,7 +253,8 @@ class Node {
     std::uint64_t monotonic_ms_ = 0;  // Monotonic time, advanced by one tick interval on each tick().
     // For each member, the time from which its next request for an ECHO gets a response.
     std::map<consensus::ReplicaIndex, std::uint64_t> next_echo_ms_;
-    std::uint64_t stepped_from_ms_ = 0;  // The latest time from which the clock has stepped.
+    // The sum of this and monotonic_ms_ is what the clock would show if it had never stepped back.
+    std::uint64_t stepped_from_ms_ = 0;
     bool view_moved_ = false;
     bool log_waits_ = false;
     std::uint64_t envelopes_admitted_ = 0, blocks_executed_ = 0, operations_executed_ = 0;

@@ -262,6 +262,16 @@ TEST(ClockWorldTest, the_return_from_a_long_step_back_needs_no_command) {
     }
 }
 
+TEST(ClockWorldTest, the_return_from_a_step_back_needs_no_command_even_hours_later) {
+    ClockWorld world({1, 9, 400, 0});
+    world.start();
+    world.leads_ms = {-24 * hour_ms};
+    world.run_until(7'300 * sim::second);
+    ASSERT_EQ(world.leads_ms[0], 0);
+    world.leads_ms = {24 * hour_ms};
+    EXPECT_EQ(world.nodes[0]->clock_step(), ClockStep::automatic);
+}
+
 TEST(ClockWorldTest, a_jump_is_noticed_by_all_and_blamed_on_the_one_who_jumped) {
     for (const std::int64_t by_ms : {-5'000, 5'000}) {
         ClockWorld world({4, 9, 400, 0});
