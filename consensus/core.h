@@ -179,6 +179,8 @@ class Core {
     // ---- The time of leases (rule H7)
     // Reports that the local clock has stepped. Call it before the next ClockReading.
     void clock_stepped();
+    // Reports that requests are stuck before they reach the core, for example behind a stalled disk.
+    void report_outage();
     // Makes a primary propose deferred blocks every second, until one is at least `for_ms` later than now.
     void request_ticks(std::uint64_t for_ms);
     // Returns true if the remaining times of the leases are out of date, because the next block is deferred.

@@ -20,7 +20,7 @@ Core::Conductor::Conductor(const Setup& setup, const Recovered& recovered, Votin
       view_changes_(setup_, std::move(start.new_view), std::move(start.view_change)),
       pacemaker_(setup_, distances_),
       turnaround_(setup_, distances_),
-      gaps_(setup_),
+      gaps_(setup_.quorum.n, setup_.quorum.q, setup_.options.self),
       ranking_(setup_, distances_),
       catch_up_(setup_, distances_),
       fetch_budget_(setup_, distances_, chain_.committed().height),
@@ -92,7 +92,10 @@ void Core::Conductor::dispatch(const Input& input) {
                    [&](const Submitted& each) { on_submitted(*each.envelope, each.relayed_by, each.principal); },
                    [&](const Readmitted& verdict) { proposals_.readmitted(verdict, tick_); },
                    [&](const Transfer& transfer) { on_transfer(transfer); },
-                   [&](const RoundTrip& trip) { distances_.add_round_trip(trip.peer, trip.elapsed_us, tick_); },
+                   [&](const RoundTrip& trip) {
+                       distances_.add_round_trip(trip.peer, trip.elapsed_us, tick_);
+                       gaps_.heard(trip.peer);
+                   },
                    [&](const Tick&) { on_tick(); },
                    [&](const ClockReading& reading) {
                        wall_ms_ = reading.wall_ms;

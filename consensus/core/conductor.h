@@ -37,7 +37,6 @@
 #include "consensus/core/distances.h"
 #include "consensus/core/feature_versions.h"
 #include "consensus/core/fetch_budget.h"
-#include "consensus/core/gap_witness.h"
 #include "consensus/core/journal.h"
 #include "consensus/core/outbox.h"
 #include "consensus/core/pacemaker.h"
@@ -48,6 +47,7 @@
 #include "consensus/core/unanimity.h"
 #include "consensus/core/view_changes.h"
 #include "consensus/core/voter.h"
+#include "consensus/gap_witness.h"
 
 namespace loyal::consensus {
 
@@ -69,6 +69,7 @@ class Core::Conductor {
     void relays_queued(std::size_t bytes);
     void host_slowdown(std::uint64_t percent) { turnaround_.host_slowdown(percent); }
     void clock_stepped() { gaps_.clock_stepped(); }
+    void report_outage() { gaps_.outage(); }
     void request_ticks(std::uint64_t for_ms) { gaps_.request_ticks(for_ms); }
     [[nodiscard]] bool is_lease_time_stale() const;
     [[nodiscard]] ReadTarget read_target() const { return voter_.read_target(); }

@@ -197,8 +197,9 @@ void Core::Conductor::accept_held() {
         const GapWitness::Parent parent = gap_parent();
         allow_early_tick(place, parent);
         const auto next = proposals_.next(place, wall_ms_);
-        if (!next || ((next->needs_certificate || !gaps_.confirms(parent, next->block->header)) &&
-                      next->block->header.height > voter_.certified_height(proposals_.chain_on(voter_.head())))) {
+        if (!next ||
+            ((next->needs_certificate || (!gaps_.confirms(parent, next->block->header) && setup_.rules.has("H7"))) &&
+             next->block->header.height > voter_.certified_height(proposals_.chain_on(voter_.head())))) {
             break;
         }
         LOYAL_ASSERT(place.parent_header != nullptr && place.parent_header->hlc < next->block->header.hlc,

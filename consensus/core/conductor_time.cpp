@@ -119,7 +119,7 @@ void Core::Conductor::check_primary() {
     }
     if (const char* why = pacemaker_.why_leave(facts, tick_)) {
         time_out(why);
-    } else if (gaps_.is_time_withheld()) {
+    } else if (gaps_.is_time_withheld() && !setup_.crash_mode) {
         time_out("the primary withholds lease time");
     } else if (!rotate()) {
         withdraw_complaint();

@@ -70,6 +70,10 @@ void Core::clock_stepped() {
     conductor_->clock_stepped();
 }
 
+void Core::report_outage() {
+    conductor_->report_outage();
+}
+
 void Core::request_ticks(std::uint64_t for_ms) {
     conductor_->request_ticks(for_ms);
 }

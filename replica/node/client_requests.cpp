@@ -222,6 +222,7 @@ void ClientRequests::end_admission(LinkId link, const consensus::Envelope& envel
     if (const auto found = admitting_.find({link, envelope.digest}); found != admitting_.end()) {
         admission_bytes_.remove(found->second, admission_bytes_of(envelope));
         admitting_.erase(found);
+        admission_progress_ms_ = monotonic_ms_;
     }
 }
 
@@ -480,6 +481,9 @@ void ClientRequests::executed(const kvstore::ExecutedBlock& block) {
 
 void ClientRequests::tick(std::uint64_t monotonic_ms) {
     monotonic_ms_ = monotonic_ms;
+    if (admitting_.empty()) {
+        admission_progress_ms_ = monotonic_ms;
+    }
     routes_.tick(monotonic_ms);
     reads_.tick();
     watches_.tick(monotonic_ms);

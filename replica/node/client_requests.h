@@ -109,6 +109,8 @@ class ClientRequests final : private ReadView, private WatchPort {
     [[nodiscard]] ReceiptCache& receipts() { return receipts_; }
 
     [[nodiscard]] ClientCounters counters() const;
+    // Returns for how long admission checks have been pending without any of them finishing.
+    [[nodiscard]] std::uint64_t admission_stalled_ms() const { return monotonic_ms_ - admission_progress_ms_; }
     [[nodiscard]] std::size_t waiting_reads() const { return reads_.size(); }
     // Returns the number of connections from clients of an old release that cannot follow a membership change. Such
     // clients are recognized because their read requests carry no epoch number.
@@ -174,6 +176,7 @@ class ClientRequests final : private ReadView, private WatchPort {
     std::set<LinkId> old_clients_;
     ClientCounters counters_;
     std::uint64_t monotonic_ms_ = 0;
+    std::uint64_t admission_progress_ms_ = 0;
     // A backup replica asks for a copy of an envelope at most once per heartbeat interval, whatever the number of
     // clients (protocol rule C2). This is the time from which it may ask again.
     std::uint64_t next_copy_ms_ = 0;

@@ -181,6 +181,9 @@ void Node::tick() {
     peers_.quorum_first().tick(monotonic_ms_);
     core_->relays_queued(port_.backlog(core_->state().primary, wire::SendClass::relay));
     core_->host_slowdown(port_.slowdown_percent());
+    if (log_waits_ || clients_.admission_stalled_ms() > consensus::GapWitness::interruption_ms_max) {
+        core_->report_outage();
+    }
     step(consensus::Tick{});
     clients_.tick(monotonic_ms_);
     tick_reconfiguration();

@@ -1,4 +1,4 @@
-#include "consensus/core/gap_witness.h"
+#include "consensus/gap_witness.h"
 
 #include <algorithm>
 #include <utility>
@@ -8,8 +8,6 @@
 namespace loyal::consensus {
 namespace {
 
-// A longer interruption is an outage. With the time to notice it, this is what an unmarked gap can cost a lease.
-constexpr std::uint64_t interruption_ms_max = 1'500;
 // Replicas see the same event at different times, so a primary stays careful for longer than its voters require.
 constexpr std::uint64_t gap_settle_ms = limits::lease_margin_ms + 1'200;
 constexpr std::uint64_t withheld_ms_max = 5'000;
@@ -40,16 +38,24 @@ void GapWitness::clock(std::uint64_t wall_ms) {
     }
 }
 
+// A peer that was silent cannot witness the current gap, so the gap should end while the others still can.
+void GapWitness::heard(ReplicaIndex peer) {
+    if (peer.value < heard_ms_.size() &&
+        std::exchange(heard_ms_[peer.value], now_ms_) + interruption_ms_max < now_ms_) {
+        request_ticks(limits::lease_step_ms_max);
+    }
+}
+
 void GapWitness::tick(bool waits, bool has_requests) {
     ticked_ms_ = now_ms_;
-    heard(setup_.options.self);
+    heard(self_);
     if (waits) {
         waits_since_ms_ = waits_since_ms_.value_or(now_ms_);
     } else if (!has_requests) {  // A new view restarts the timers of the requests, but their clients keep waiting.
         waits_since_ms_.reset();
     }
     const auto is_recent = [this](std::uint64_t time_ms) { return now_ms_ <= time_ms + interruption_ms_max; };
-    if (std::cmp_less(std::ranges::count_if(heard_ms_, is_recent), setup_.quorum.q) ||
+    if (std::cmp_less(std::ranges::count_if(heard_ms_, is_recent), quorum_) ||
         !is_recent(waits_since_ms_.value_or(now_ms_))) {
         disturbed_ms_ = now_ms_;
     }
@@ -85,15 +91,18 @@ void GapWitness::request_ticks(std::uint64_t for_ms) {
     tick_until_ms_ = std::max(tick_until_ms_, now_ms_ + for_ms);
 }
 
+// Gaps grow gradually after an outage, so that recurring outages discard only a small part of the time between them.
 bool GapWitness::wants_tick(const Parent& parent) const {
-    return parent.hlc.wall_ms() < std::max(tick_until_ms_, disturbed_ms_ + gap_settle_ms);
+    const std::uint64_t begin_ms = parent.hlc.wall_ms();
+    const std::uint64_t calm_ms = begin_ms - std::min(begin_ms, disturbed_ms_);
+    return begin_ms < tick_until_ms_ || now_ms_ >= begin_ms + calm_ms / 4;
 }
 
 bool GapWitness::confirms(const Parent& parent, const Header& header) const {
     const std::uint64_t begin_ms = parent.hlc.wall_ms();
     const GapMark claimed = gap_mark_of(parent.hlc, header.hlc, header.execution_rules);
     if (header.execution_rules < feature_version_lease_time || gap_ms_between(parent.hlc, header.hlc) == 0 ||
-        claimed == GapMark::skipped || !setup_.rules.has("H7")) {
+        claimed == GapMark::skipped) {
         return true;
     }
     if (claimed == GapMark::witnessed) {
@@ -104,13 +113,13 @@ bool GapWitness::confirms(const Parent& parent, const Header& header) const {
 
 // Rejecting a mark that is too weak could leave no mark that a quorum accepts, so the replica only complains.
 void GapWitness::accepted(const Parent& parent, const Header& header) {
-    if (setup_.crash_mode || !parent.is_timed || parent.hlc.wall_ms() < disturbed_ms_ + limits::lease_margin_ms) {
+    if (!parent.is_timed || parent.hlc.wall_ms() < disturbed_ms_ + gap_settle_ms) {
         return;
     }
     const std::uint64_t gap_ms = gap_ms_between(parent.hlc, header.hlc);
     const GapMark claimed = gap_mark_of(parent.hlc, header.hlc, header.execution_rules);
     if (claimed == GapMark::skipped) {
-        withheld_ms_ += gap_ms;
+        withheld_ms_ += parent.is_deferred ? gap_ms : std::min(gap_ms, limits::lease_step_ms_max);
     } else if (claimed == GapMark::none && parent.is_deferred) {
         withheld_ms_ += gap_ms - std::min(gap_ms, limits::lease_step_ms_max);
     }

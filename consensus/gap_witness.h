@@ -6,20 +6,24 @@
 #include <optional>
 #include <vector>
 
-#include "consensus/core/setup.h"
 #include "consensus/gap_mark.h"
 
 namespace loyal::consensus {
 
 class GapWitness {
  public:
-    explicit GapWitness(const Setup& setup) : setup_(setup), heard_ms_(setup.quorum.n) {}
+    // A longer interruption is an outage. With the time to notice it, this is what an unmarked gap can cost a lease.
+    static constexpr std::uint64_t interruption_ms_max = 1'500;
+
+    GapWitness(std::size_t members, std::size_t quorum, ReplicaIndex self)
+        : quorum_(quorum), self_(self), heard_ms_(members) {}
 
     // ---- Observations
     void clock(std::uint64_t wall_ms);
     // The next call of clock() passes the first reading after a step.
     void clock_stepped() { is_stepping_ = true; }
-    void heard(ReplicaIndex peer) { heard_ms_.at(peer.value) = now_ms_; }
+    void heard(ReplicaIndex peer);
+    void outage() { disturbed_ms_ = now_ms_; }
     // `waits` is true if the replica is waiting for a commit or a new view, and `has_requests` if any are pooled.
     void tick(bool waits, bool has_requests);
     void committed();
@@ -48,7 +52,8 @@ class GapWitness {
     [[nodiscard]] bool is_time_withheld() const { return now_ms_ < complain_until_ms_; }
 
  private:
-    const Setup& setup_;
+    std::size_t quorum_;
+    ReplicaIndex self_;
     std::vector<std::uint64_t> heard_ms_;  // The last message from each member.
     std::uint64_t now_ms_ = 0;
     std::uint64_t ticked_ms_ = 0;
