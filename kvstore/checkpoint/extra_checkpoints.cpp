@@ -1,6 +1,7 @@
 #include "kvstore/checkpoint/extra_checkpoints.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/limits.h"
 
@@ -63,13 +64,17 @@ bool is_extra_checkpoint(const StateMeta& meta, const consensus::CheckpointGrid&
 void count_log_growth(StateMeta& meta, const consensus::Header& header, const consensus::CheckpointGrid& grid,
                       const LogLimits& log_limits) {
     const std::uint64_t bytes_min = log_limits.bytes_min, step = bytes_min / busy_steps_per_min;
+    // A short interval already bounds the space that small blocks take.
+    const std::uint64_t overhead = has_long_interval(grid, meta.height) ? bytes_min : 0;
     if (!meta.growth) {
-        meta.growth = {meta.height.minus(1).value * (bytes_min / uncounted_blocks_per_min), 0, meta.hlc, {}, {}};
+        meta.growth = {
+            meta.height.minus(1).value * (overhead / uncounted_blocks_per_min), 0, meta.hlc, {}, {}, meta.revision};
     }
     LogGrowth& growth = *meta.growth;
     const std::uint64_t before = growth.log_bytes;
-    growth.log_bytes += header.body_bytes + bytes_min / empty_blocks_per_min;
-    if (header.envelopes > 0 && growth.log_bytes / step > before / step) {
+    growth.log_bytes += header.body_bytes + overhead / empty_blocks_per_min;
+    // Full disks still accept renewals and deletes, so only a put shows that they have space.
+    if (std::exchange(growth.has_put, false) && growth.log_bytes / step > before / step) {
         growth.busy_at = meta.hlc;
     }
     if (grid.has(meta.height) && !growth.regular_root) {

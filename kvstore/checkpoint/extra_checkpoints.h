@@ -26,7 +26,7 @@ inline constexpr std::uint64_t round_to_checkpoint = 3 * limits::window_max + 2;
 // These must be the same on every replica of a cluster; only tests lower them.
 struct LogLimits {
     std::uint64_t bytes_min = std::uint64_t{16} << 20U;  // Fewer bytes of blocks never trigger a checkpoint.
-    // The log is quiet if requests have not added another sixteenth of `bytes_min` within this time.
+    // The log is quiet if puts have not added another sixteenth of `bytes_min` within this time.
     std::uint64_t quiet_ms = 5'000;
 };
 

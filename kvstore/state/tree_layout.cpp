@@ -39,9 +39,11 @@ class TreeRecorder final : public ChangeRecorder {
             const auto size_of = [&](const KeyView& view) -> std::uint64_t {
                 return view.deleted() ? 0 : counted_key_overhead_bytes + change.key.size() + view.value.size();
             };
-            std::uint64_t& bytes = meta_.growth->data_bytes;  // It lacks the keys from before the counting began.
-            bytes -= change.previous ? std::min(bytes, size_of(*change.previous)) : 0;
+            std::uint64_t& bytes = meta_.growth->data_bytes;
+            const bool was_counted = change.previous && before.version.id.revision > meta_.growth->counted_from;
+            bytes -= was_counted ? std::min(bytes, size_of(*change.previous)) : 0;
             bytes += size_of(change.now);
+            meta_.growth->has_put = meta_.growth->has_put || !change.now.deleted();
         }
         if (group_.add(meta_.hlc, entry, version_bytes(version))) {
             flush();

@@ -35,15 +35,15 @@ void read_meta_flags(crypto::CanonicalReader& in, StateMeta& meta) {
 
 // Released clients verify the meta record in state proofs and backups, and reject unknown fields and records. They
 // ignore all digests but the last, so LogGrowth takes the first two places of that list, under impossible heights.
-constexpr std::uint64_t growth_tag = UINT64_MAX, regular_root_tag = UINT64_MAX - 1;
+constexpr std::uint64_t growth_tag = std::uint64_t{1} << 63U, regular_root_tag = UINT64_MAX - 1;
 
 void write_meta_digests(crypto::CanonicalWriter& out, const StateMeta& meta) {
     const std::optional<LogGrowth>& growth = meta.growth;
     const bool has_root = growth && growth->regular_root;
     out.number(static_cast<std::uint16_t>(meta.digests.size() + (growth ? 1U : 0U) + (has_root ? 1U : 0U)));
     if (growth) {
-        out.numbers(growth_tag, growth->log_bytes, growth->data_bytes, growth->busy_at.packed,
-                    growth->checkpoint.value);
+        out.numbers(growth_tag | growth->counted_from.value, growth->log_bytes, growth->data_bytes,
+                    growth->busy_at.packed, growth->checkpoint.value);
     }
     if (has_root) {
         out.number(regular_root_tag).digest(*growth->regular_root);
@@ -57,8 +57,9 @@ void read_meta_digests(crypto::CanonicalReader& in, std::size_t count, StateMeta
     for (std::size_t i = 0; i < count; ++i) {
         const auto height = in.number<std::uint64_t>();
         const bool is_last = i + 1 == count;
-        if (!is_last && i == 0 && height == growth_tag) {
+        if (!is_last && i == 0 && height >= growth_tag) {
             LogGrowth& growth = meta.growth.emplace();
+            growth.counted_from = Revision(height - growth_tag);
             growth.log_bytes = in.number<std::uint64_t>();
             growth.data_bytes = in.number<std::uint64_t>();
             growth.busy_at = consensus::Hlc(in.number<std::uint64_t>());

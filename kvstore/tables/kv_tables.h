@@ -103,13 +103,15 @@ struct ErasureSchedule {
 // The counters by which the log's size triggers a checkpoint (kvstore/checkpoint/extra_checkpoints.h).
 struct LogGrowth {
     std::uint64_t log_bytes = 0;   // The size of the blocks since the last such checkpoint was planned.
-    std::uint64_t data_bytes = 0;  // The size of the current keys and values, as far as they were counted.
-    consensus::Hlc busy_at;        // The last time at which requests made the log grow noticeably.
+    std::uint64_t data_bytes = 0;  // The size of the current keys and values that were written after `counted_from`.
+    consensus::Hlc busy_at;        // The last time at which puts made the log grow noticeably.
     consensus::Height checkpoint;  // The planned checkpoint, until it is stable, or 0.
     // The root of the last regular checkpoint below this state, for replicas that fetch an extra one. It is present
     // from the first regular checkpoint with these counters on. Execution must not use the value, which is updated only
     // when that checkpoint has been flushed.
     std::optional<crypto::Digest> regular_root;
+    Revision counted_from;
+    bool has_put = false;  // True while a block that has stored a value is being executed. It is not encoded.
 };
 
 // The state's metadata record, which records the block that the other tables reflect. It is written with every batch.

@@ -141,6 +141,30 @@ TEST(LogSize, regular_checkpoints_stay_readable_and_pin_only_their_own_records) 
     EXPECT_TRUE(state.checkpoints->retained().empty());
 }
 
+TEST(LogSize, requests_that_full_disks_accept_do_not_delay_the_checkpoint) {
+    GrowingState state(8'192);
+    state.write(400, 400);
+    state.idle();
+    state.extras.clear();
+    state.write(100, 400);
+    for (int block = 0; block < 130; ++block, state.now_ms += 100) {
+        state.execute({test::del(std::string(400, 'k'))});
+    }
+    EXPECT_EQ(state.extras.size(), 1U);
+}
+
+TEST(LogSize, keys_from_before_the_upgrade_count_once_they_are_overwritten) {
+    GrowingState state(8'192);
+    --state.version;
+    state.write(400, 400);
+    ++state.version;
+    state.write(400, 400);
+    state.idle();
+    state.extras.clear();
+    state.write(300, 400);
+    EXPECT_TRUE(state.extras.empty());
+}
+
 TEST(LogSize, roots_depend_neither_on_the_time_of_a_flush_nor_on_restarts) {
     GrowingState late(150), restarted(150);
     for (int block = 0; block < 500; ++block) {
