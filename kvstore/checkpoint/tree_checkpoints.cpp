@@ -105,6 +105,8 @@ class TreeCheckpoints final : public Checkpoints {
             found->second.backed_up = Clock::now();
             found->second.backed_up_at.reset();
             backup_snapshot_ = height;
+        } else {
+            backup_checkpoint_ = height;
         }
     }
 
@@ -297,9 +299,17 @@ class TreeCheckpoints final : public Checkpoints {
         const std::uint64_t age_max = std::max(fetched_blocks_max, fetched_intervals_max * interval);
         for (auto read = last_read_.begin(); read != last_read_.end();) {
             read->second = read->second.value_or(now);
-            const bool is_over = now > read->second->plus(interval) || now > read->first.plus(age_max) ||
-                                 last_read_.size() > fetched_checkpoints_max;
+            const std::uint64_t unread_max =
+                options_.grid.has(read->first) ? interval : std::min(interval, fetched_blocks_max);
+            const bool is_over = now > read->second->plus(unread_max) || now > read->first.plus(age_max);
             read = is_over ? last_read_.erase(read) : std::next(read);
+        }
+        const auto worth = [this](const auto& each) {
+            return std::pair(each.first == backup_checkpoint_, *each.second);
+        };
+        while (last_read_.size() > fetched_checkpoints_max) {
+            last_read_.erase(std::min_element(last_read_.begin(), last_read_.end(),
+                                              [&](const auto& a, const auto& b) { return worth(a) < worth(b); }));
         }
     }
 
@@ -333,7 +343,8 @@ class TreeCheckpoints final : public Checkpoints {
     std::optional<Bytes> next_unpinned_ = Bytes();  // Where unpin_garbage() continues, after a root was released.
     mutable std::map<Height, KeptSnapshot> snapshots_;
     mutable std::uint64_t uses_ = 0;
-    std::optional<Height> backup_snapshot_;  // The snapshot that a backup has read last.
+    std::optional<Height> backup_snapshot_;    // The snapshot that a backup has read last.
+    std::optional<Height> backup_checkpoint_;  // Likewise for checkpoints.
     PinnedGarbage pinned_;
     // For each checkpoint that has been read recently, the state's height at that time. It is nullopt until the next
     // work().

@@ -165,6 +165,21 @@ TEST(LogSize, keys_from_before_the_upgrade_count_once_they_are_overwritten) {
     EXPECT_TRUE(state.extras.empty());
 }
 
+TEST(LogSize, reads_of_newer_checkpoints_do_not_displace_one_that_is_being_fetched) {
+    GrowingState state(8'192);
+    state.write(250, 1);
+    state.flush();
+    state.checkpoints->note_backup(state.extras.at(0));
+    ASSERT_TRUE(state.checkpoints->tree(state.extras.at(0)));
+    while (state.extras.size() < 10) {
+        ASSERT_TRUE(state.checkpoints->tree(state.extras.at(1)) && state.checkpoints->tree(state.extras.back()));
+        state.write(100, 1);
+        state.flush();
+    }
+    EXPECT_TRUE(state.checkpoints->tree(state.extras.at(0)));
+    EXPECT_FALSE(state.checkpoints->tree(state.extras.at(2)));
+}
+
 TEST(LogSize, roots_depend_neither_on_the_time_of_a_flush_nor_on_restarts) {
     GrowingState late(150), restarted(150);
     for (int block = 0; block < 500; ++block) {
