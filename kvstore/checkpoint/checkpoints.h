@@ -58,6 +58,8 @@ class Checkpoints {
     // Returns the regular checkpoints that stay readable for clients although an extra one has followed them (S8), in
     // ascending order. Only a later regular checkpoint releases them, or an eviction.
     [[nodiscard]] virtual std::vector<consensus::Height> retained() const { return {}; }
+    // Returns true if one of them is below `height`, and no regular checkpoint above it can be certified yet.
+    [[nodiscard]] virtual bool retains_below(consensus::Height /*height*/) const { return false; }
 
     // Describes the most recently requested snapshot (protocol rule S7). snapshot() returns nullopt if none is kept.
     struct Snapshot {

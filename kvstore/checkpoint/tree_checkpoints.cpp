@@ -90,6 +90,10 @@ class TreeCheckpoints final : public Checkpoints {
     }
 
     std::vector<Height> retained() const override { return {retained_.begin(), retained_.end()}; }
+    bool retains_below(Height height) const override {
+        return !retained_.empty() && *retained_.begin() < height &&
+               adopted_ < options_.grid.carrier_of(options_.grid.after(height));
+    }
 
     std::optional<Snapshot> snapshot() const override {
         if (snapshots_.empty()) {

@@ -25,15 +25,19 @@ Result<ErasureRound> read_erased_round(const ReadTxn& txn) {
     return in.finish() ? ErasureRound{height, revision} : ErasureRound();
 }
 
-Result<ErasureRound> read_newest_round(const ReadTxn& txn) {
+Result<StateMeta> read_stored_meta(const ReadTxn& txn) {
     const TreeRoots roots = TRY(read_complete_tree_roots(txn));
     if (roots.current.node.number == 0) {
-        return ErasureRound();
+        return StateMeta();
     }
     InnerNodeCache cache;
     const auto content =
         TRY(find_in_tree(txn, roots.current.node, tree_key(StateTable::meta, view_of(meta_key)), cache));
-    const StateMeta meta = TRY(decode_meta(content.value_or(ByteView())));
+    return decode_meta(content.value_or(ByteView()));
+}
+
+Result<ErasureRound> read_newest_round(const ReadTxn& txn) {
+    const StateMeta meta = TRY(read_stored_meta(txn));
     return ErasureRound{meta.erasure.height, meta.erasure.revision};
 }
 
@@ -54,7 +58,15 @@ Result<bool> Reclaimer::step(Store& store, Checkpoints& checkpoints, consensus::
         TRY(look_for_round(store, now));
     }
     bool erases = false;
-    if (erasing_ && !is_state_erased_) {
+    bool waits = false;
+    if (erasing_ && !is_state_erased_ && checkpoints.retains_below(erasing_->height)) {
+        // Until the round needs empty blocks, it can wait for a regular checkpoint to replace the one that clients use.
+        const StateMeta meta = TRY(store.begin_read().and_then([](auto txn) { return read_stored_meta(*txn); }));
+        waits = meta.erasure.height == erasing_->height && meta.hlc < meta.erasure.fill_at;
+    }
+    if (waits) {
+        erasing_.reset();
+    } else if (erasing_ && !is_state_erased_) {
         const bool is_overdue = now - erasing_since_ >= snapshot_patience;
         erases = TRY(checkpoints.evict_below(erasing_->height, is_overdue));
         if (erases) {

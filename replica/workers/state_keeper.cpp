@@ -309,7 +309,7 @@ StateKeeper::Clock::time_point StateKeeper::reclaim(Clock::time_point now) {
     const kvstore::Reclaimer& reclaimer = upkeep_.reclaimer();
     const auto round = reclaimer.erasing();
     const bool has_more = upkeep_.reclaim(log_.erased(), now);
-    if (round && !reclaimer.erasing()) {
+    if (round && reclaimer.erased().height >= round->height) {
         spdlog::info("event=erased revision={} height={}", round->revision.value, round->height.value);
     }
     const std::lock_guard lock(mutex_);

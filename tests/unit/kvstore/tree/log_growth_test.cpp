@@ -7,6 +7,7 @@
 
 #include "kvstore/checkpoint/tree_checkpoints.h"
 #include "kvstore/state/erasure.h"
+#include "kvstore/state/reclaimer.h"
 #include "tests/unit/kvstore/tree/tree_support.h"
 
 namespace loyal::kvstore {
@@ -178,6 +179,20 @@ TEST(LogSize, reads_of_newer_checkpoints_do_not_displace_one_that_is_being_fetch
     }
     EXPECT_TRUE(state.checkpoints->tree(state.extras.at(0)));
     EXPECT_FALSE(state.checkpoints->tree(state.extras.at(2)));
+}
+
+TEST(LogSize, an_automatic_erasure_spares_the_regular_checkpoint_until_it_is_urgent) {
+    GrowingState state(1'000);
+    state.write(1'001, 1);
+    Reclaimer reclaimer(true);
+    Reclaimer::Clock::time_point now;
+    for (const bool is_urgent : {false, true}) {
+        state.now_ms += erasure_delay_ms;
+        state.write(350, 1);
+        state.flush();
+        must(reclaimer.step(state.store, *state.checkpoints, {}, now += std::chrono::seconds(1)));
+        EXPECT_EQ(state.checkpoints->retained().empty(), is_urgent);
+    }
 }
 
 TEST(LogSize, roots_depend_neither_on_the_time_of_a_flush_nor_on_restarts) {
