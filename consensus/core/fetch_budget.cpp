@@ -38,7 +38,10 @@ void FetchBudget::committed(const Header& header, Height stable) {
     sizes_.push_back(static_cast<std::uint32_t>(header.body_bytes + header_bytes));
     earned_ += earnings_of(sizes_.back());
     earned_by_kept_ += earnings_of(sizes_.back());
-    while (!sizes_.empty() && first_.plus(kept_blocks) < stable) {
+    // Below an extra checkpoint, the log may keep as many blocks as the regular ones would (S5).
+    const CheckpointGrid& grid = setup_.grid;
+    const Height kept = grid.fits_extra(stable) ? grid.before(grid.up_to(stable)) : stable;
+    while (!sizes_.empty() && first_.plus(kept_blocks) < kept) {
         earned_by_kept_ -= earnings_of(sizes_.front());
         sizes_.pop_front();
         first_ = first_.next();
