@@ -198,7 +198,7 @@ spec:
       spec:
         accessModes: [ReadWriteOnce]
         resources:
-          requests: {storage: 100Gi}  # up to 57 GiB of it for the log; see docs/operate/disk-space.md
+          requests: {storage: 100Gi}  # see docs/operate/disk-space.md
     # The membership changes that the gateway has seen. They must outlive the pod, because cluster.toml lists only the
     # original replicas.
     - metadata: {name: gateway-cache}
