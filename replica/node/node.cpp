@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cstdlib>
 #include <utility>
+#include "base/limits.h"
+#include "consensus/gap_witness.h"
 
 namespace loyal::replica {
 namespace {
