@@ -53,8 +53,10 @@ struct ActionDescriber {
     }
     std::string operator()(const kvstore::LockIdleTime& idle) const {
         return idle.ms == 0 ? "a lock whose holder expired keeps its record forever"
-                            : fmt::format("a lock that is free for {} is deleted, which fences its last holder's token",
-                                          exact_duration_text(idle.ms));
+                            : fmt::format(
+                                  "a lock that is free for {} is deleted, which fences its last holder's token; "
+                                  "idle sessions are deleted too, which is unsafe for clients before 0.3.0",
+                                  exact_duration_text(idle.ms));
     }
     std::string operator()(const kvstore::KeyChange& change) const {
         const std::string key = printable(change.key, TextForm::plain);

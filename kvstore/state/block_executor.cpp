@@ -219,7 +219,9 @@ void BlockExecutor::reclaim_sessions_and_clients() {
         writer_.put(StateTable::lease_items, upkeep_key(Upkeep::session_times), std::move(*readings));
     }
     const auto until = context_.live.idle_sessions.cutoff(context_.live.meta);
-    for (std::size_t i = 0; until && i < records_max; ++i) {
+    // Clients before release 0.3.0 can outlast the horizon (C4), so an upgraded cluster must opt in, as for locks.
+    const bool is_enabled = context_.live.free_locks.idle_ms() != 0;
+    for (std::size_t i = 0; is_enabled && until && i < records_max; ++i) {
         const auto idle = sessions.idle_since(*until, block_.header.hlc);
         if (!idle) {
             break;

@@ -173,7 +173,7 @@ TEST(FreeLocks, a_backlog_takes_several_blocks_and_survives_a_restart) {
 }
 
 TEST(IdleSessions, go_after_the_horizon_with_their_removed_client_and_a_replay_is_refused) {
-    Consortium cluster;
+    Consortium cluster(test::three_organizations(), StateFormat::tree);
     cluster.add('x', 'p', "a");
     const consensus::Envelope write = cluster.in_new_session('x', {test::put("a", "")});
     cluster.in_one_block({write, cluster.in_new_session('p', {test::put("a", "")})});
@@ -189,7 +189,7 @@ TEST(IdleSessions, go_after_the_horizon_with_their_removed_client_and_a_replay_i
 }
 
 TEST(IdleSessions, a_clock_step_deletes_no_outcome_that_a_client_may_wait_for) {
-    Consortium cluster;
+    Consortium cluster(test::three_organizations(), StateFormat::tree);
     EXPECT_EQ(cluster.status('x', test::put("a", "")), Status::ok);
     run_for(cluster, test::horizon_ms + 62 * second_ms);
     const consensus::Envelope write = cluster.in_new_session('x', {test::put("a", "")});
@@ -198,6 +198,15 @@ TEST(IdleSessions, a_clock_step_deletes_no_outcome_that_a_client_may_wait_for) {
     run_for(cluster, 62 * second_ms);
     EXPECT_EQ(stored(cluster, StateTable::sessions), 1U);
     EXPECT_EQ(cluster.in_one_block({write}).at(0), Status::ok);
+}
+
+TEST(IdleSessions, stay_in_an_upgraded_cluster_until_the_approvers_opt_in) {
+    SharedRecords cluster(false);
+    EXPECT_EQ(cluster.by('z', test::put("a", ""), version_7).status, Status::ok);
+    run_for(cluster, test::horizon_ms + 62 * second_ms);
+    EXPECT_EQ(stored(cluster, StateTable::sessions), 1U);
+    cluster.enact({LockIdleTime{hour_ms}});
+    EXPECT_EQ(stored(cluster, StateTable::sessions), 2U) << "only those of the two approvers";
 }
 
 TEST(RemovedClients, keep_a_record_only_before_feature_version_8_or_if_they_are_genesis_clients) {
