@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdlib>
 #include <utility>
+
 #include "base/limits.h"
 #include "consensus/gap_witness.h"
 
