@@ -16,6 +16,7 @@ loyal_test(sim_disk_faults_test SOURCES disk_faults_test.cpp erasure_test.cpp LI
 # Runs each Byzantine behavior in a whole cluster. The cluster must withstand up to f Byzantine replicas, and the
 # checkers must detect the violations when there are more.
 loyal_test(sim_traitors_test SOURCES traitors_contained_test.cpp traitors_too_many_test.cpp traitor_files_test.cpp
+            idle_lease_test.cpp
     LINK loyal_sim LABELS unit)
 # Tests of membership changes: schedules that would break a naive implementation, and a swarm.
 loyal_test(sim_members_test SOURCES members_test.cpp LINK loyal_sim LABELS sim)
