@@ -24,7 +24,7 @@ std::optional<LearnerStatus> learner_disk_problem(const Report& report) {
     return std::nullopt;
 }
 
-// The learner's own settings are at fault only if so many members differ that the others are no quorum.
+// The learner's own settings are at fault only if so many members differ that the others are not a quorum.
 std::optional<LearnerStatus> learner_peer_problem(const Report& report) {
     std::size_t heard = 0, differing = 0;
     std::string missing;
