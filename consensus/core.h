@@ -179,10 +179,16 @@ class Core {
     // ---- The time of leases (rule H7)
     // Reports that the local clock has stepped. Call it before the next ClockReading.
     void clock_stepped();
+    // Reports that the local clock has gained this much on real time, because it is approaching a later wall clock.
+    void clock_gained(std::uint64_t gained_us);
+    // Returns the time since which this replica has seen neither an outage nor a clock step.
+    [[nodiscard]] std::uint64_t calm_since_ms() const;
+    // Passes on a peer's claim that it saw neither between these two readings of its clock.
+    void peer_was_calm(ReplicaIndex peer, std::uint64_t since_ms, std::uint64_t until_ms);
     // Reports that requests are stuck before they reach the core, for example behind a stalled disk.
     void report_outage();
-    // Makes a primary propose deferred blocks every second, until one is at least `for_ms` later than now.
-    void request_ticks(std::uint64_t for_ms);
+    // Makes a primary propose the deferred block early.
+    void request_tick();
     // Returns true if the remaining times of the leases are out of date, because the next block is deferred.
     [[nodiscard]] bool is_lease_time_stale() const;
 

@@ -11,15 +11,17 @@ namespace {
 // Replicas see the same event at different times, so a primary stays careful for longer than its voters require.
 constexpr std::uint64_t gap_settle_ms = limits::lease_margin_ms + 1'200;
 constexpr std::uint64_t withheld_ms_max = 5'000;
+// A clock that slews forward gains this much in 10 s, which the lease margin covers until it is skipped (H5).
+constexpr std::uint64_t gain_installment_ms = 200;
 
 }  // namespace
 
 void GapWitness::clock(std::uint64_t wall_ms) {
     if (wall_ms < now_ms_) {  // Times from before a step back must not stay in the future.
         const auto move_back = [by = now_ms_ - wall_ms](std::uint64_t& time) { time -= std::min(time, by); };
-        std::ranges::for_each(heard_ms_, move_back);
+        std::ranges::for_each(reports_, move_back, &Report::arrived_ms);
         for (std::uint64_t* time : {&ticked_ms_, &disturbed_ms_, &jumped_ms_, &require_skip_until_ms_, &skip_until_ms_,
-                                    &tick_until_ms_, &complain_until_ms_}) {
+                                    &tick_requested_ms_, &gained_at_ms_, &complain_until_ms_}) {
             move_back(*time);
         }
         if (waits_since_ms_) {
@@ -38,24 +40,44 @@ void GapWitness::clock(std::uint64_t wall_ms) {
     }
 }
 
-// A peer that was silent cannot witness the current gap, so the gap should end while the others still can.
-void GapWitness::heard(ReplicaIndex peer) {
-    if (peer.value < heard_ms_.size() &&
-        std::exchange(heard_ms_[peer.value], now_ms_) + interruption_ms_max < now_ms_) {
-        request_ticks(limits::lease_step_ms_max);
+void GapWitness::clock_gained(std::uint64_t gained_us) {
+    gained_at_ms_ = now_ms_;
+    gained_us_ += gained_us;
+    if (gained_us_ >= gain_installment_ms * 1'000) {
+        to_skip_ms_ = std::min(to_skip_ms_ + std::exchange(gained_us_, 0) / 1'000, limits::lease_margin_ms);
     }
+}
+
+void GapWitness::peer_was_calm(ReplicaIndex peer, std::uint64_t since_ms, std::uint64_t until_ms) {
+    if (peer.value < reports_.size() && peer != self_) {
+        reports_[peer.value] = {since_ms, until_ms, now_ms_};
+    }
+}
+
+std::uint64_t GapWitness::calm_since_ms() const {
+    return std::max(disturbed_ms_, require_skip_until_ms_);
+}
+
+// A new view can adopt a block that only one correct replica has accepted (V4), so that replica must already know that
+// f+1 correct ones saw no outage.
+bool GapWitness::is_witnessed(std::uint64_t begin_ms, std::uint64_t end_ms) const {
+    const std::uint64_t needed_ms = end_ms - std::min(end_ms, limits::lease_step_ms_max);
+    const auto covers = [&](const Report& each) {
+        return is_recent(each.arrived_ms) && each.since_ms != 0 && each.since_ms <= begin_ms &&
+               each.until_ms >= needed_ms;
+    };
+    return calm_since_ms() <= begin_ms && std::cmp_greater_equal(1 + std::ranges::count_if(reports_, covers), quorum_);
 }
 
 void GapWitness::tick(bool waits, bool has_requests) {
     ticked_ms_ = now_ms_;
-    heard(self_);
     if (waits) {
         waits_since_ms_ = waits_since_ms_.value_or(now_ms_);
     } else if (!has_requests) {  // A new view restarts the timers of the requests, but their clients keep waiting.
         waits_since_ms_.reset();
     }
-    const auto is_recent = [this](std::uint64_t time_ms) { return now_ms_ <= time_ms + interruption_ms_max; };
-    if (std::cmp_less(std::ranges::count_if(heard_ms_, is_recent), quorum_) ||
+    const auto is_heard = [this](const Report& each) { return is_recent(each.arrived_ms); };
+    if (std::cmp_less(1 + std::ranges::count_if(reports_, is_heard), quorum_) ||
         !is_recent(waits_since_ms_.value_or(now_ms_))) {
         disturbed_ms_ = now_ms_;
     }
@@ -83,19 +105,30 @@ GapMark GapWitness::mark(const Parent& parent) const {
     if (begin_ms < require_skip_until_ms_ || (parent.is_timed && begin_ms < std::max(skip_until_ms_, jumped_ms_))) {
         return GapMark::skipped;
     }
-    const bool is_long = now_ms_ > begin_ms + limits::lease_step_ms_max;
-    return parent.is_deferred && is_long && disturbed_ms_ <= begin_ms ? GapMark::witnessed : GapMark::none;
+    if (now_ms_ > begin_ms + limits::lease_step_ms_max && parent.is_deferred) {
+        return is_witnessed(begin_ms, now_ms_) ? GapMark::witnessed : GapMark::none;
+    }
+    return to_skip_ms_ > 0 && parent.is_timed ? GapMark::skipped : GapMark::none;
 }
 
-void GapWitness::request_ticks(std::uint64_t for_ms) {
-    tick_until_ms_ = std::max(tick_until_ms_, now_ms_ + for_ms);
+void GapWitness::proposed(const Parent& parent, const Header& header) {
+    if (!parent.is_timed) {
+        to_skip_ms_ = 0;
+    } else if (gap_mark_of(parent.hlc, header.hlc, header.execution_rules) == GapMark::skipped) {
+        to_skip_ms_ -= std::min(to_skip_ms_, gap_ms_between(parent.hlc, header.hlc));
+    }
 }
 
 // Gaps grow gradually after an outage, so that recurring outages discard only a small part of the time between them.
+// If a peer cannot witness the current gap, the gap should end while the others still can.
 bool GapWitness::wants_tick(const Parent& parent) const {
     const std::uint64_t begin_ms = parent.hlc.wall_ms();
     const std::uint64_t calm_ms = begin_ms - std::min(begin_ms, disturbed_ms_);
-    return begin_ms < tick_until_ms_ || now_ms_ >= begin_ms + calm_ms / 4;
+    const auto was_disturbed = [&](const Report& each) {
+        return is_recent(each.arrived_ms) && each.since_ms > begin_ms;
+    };
+    return begin_ms < tick_requested_ms_ || to_skip_ms_ > 0 || now_ms_ >= begin_ms + calm_ms / 4 ||
+           std::ranges::any_of(reports_, was_disturbed) || !is_witnessed(begin_ms, now_ms_);
 }
 
 bool GapWitness::confirms(const Parent& parent, const Header& header) const {
@@ -106,14 +139,17 @@ bool GapWitness::confirms(const Parent& parent, const Header& header) const {
         return true;
     }
     if (claimed == GapMark::witnessed) {
-        return begin_ms >= std::max(disturbed_ms_, require_skip_until_ms_);
+        return is_witnessed(begin_ms, header.hlc.wall_ms());
     }
     return !parent.is_timed || begin_ms >= require_skip_until_ms_;
 }
 
 // Rejecting a mark that is too weak could leave no mark that a quorum accepts, so the replica only complains.
 void GapWitness::accepted(const Parent& parent, const Header& header) {
-    if (!parent.is_timed || parent.hlc.wall_ms() < disturbed_ms_ + gap_settle_ms) {
+    proposed(parent, header);
+    const std::uint64_t begin_ms = parent.hlc.wall_ms();
+    if (!parent.is_timed || begin_ms < std::max(disturbed_ms_, gained_at_ms_) + gap_settle_ms ||
+        !is_witnessed(begin_ms, header.hlc.wall_ms())) {
         return;
     }
     const std::uint64_t gap_ms = gap_ms_between(parent.hlc, header.hlc);

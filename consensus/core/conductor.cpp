@@ -92,10 +92,7 @@ void Core::Conductor::dispatch(const Input& input) {
                    [&](const Submitted& each) { on_submitted(*each.envelope, each.relayed_by, each.principal); },
                    [&](const Readmitted& verdict) { proposals_.readmitted(verdict, tick_); },
                    [&](const Transfer& transfer) { on_transfer(transfer); },
-                   [&](const RoundTrip& trip) {
-                       distances_.add_round_trip(trip.peer, trip.elapsed_us, tick_);
-                       gaps_.heard(trip.peer);
-                   },
+                   [&](const RoundTrip& trip) { distances_.add_round_trip(trip.peer, trip.elapsed_us, tick_); },
                    [&](const Tick&) { on_tick(); },
                    [&](const ClockReading& reading) {
                        wall_ms_ = reading.wall_ms;
@@ -125,7 +122,6 @@ void Core::Conductor::on_received(ReplicaIndex peer, const PeerMessage& message)
         return on_guest_message(peer, message);
     }
     const MemberIndex from = *sender;
-    gaps_.heard(peer);
     std::visit(Overloaded{
                    [&](const Propose& proposal) { on_propose(from, proposal); },
                    [&](const Vote& vote) { on_vote(from, vote); },

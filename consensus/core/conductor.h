@@ -68,9 +68,7 @@ class Core::Conductor {
     void log_begins_at(Height first) { fetch_budget_.log_begins_at(first); }
     void relays_queued(std::size_t bytes);
     void host_slowdown(std::uint64_t percent) { turnaround_.host_slowdown(percent); }
-    void clock_stepped() { gaps_.clock_stepped(); }
-    void report_outage() { gaps_.outage(); }
-    void request_ticks(std::uint64_t for_ms) { gaps_.request_ticks(for_ms); }
+    [[nodiscard]] GapWitness& gaps() { return gaps_; }
     [[nodiscard]] bool is_lease_time_stale() const;
     [[nodiscard]] ReadTarget read_target() const { return voter_.read_target(); }
     [[nodiscard]] bool is_executed(const BlockRef& block) const;

@@ -132,6 +132,7 @@ void Core::Conductor::propose() {
         if (feature_versions_.is_birth(place.parent.height)) {
             feature_versions_.proposed_first_block();
         }
+        gaps_.proposed(parent, block->header);
         accept(block);
         if (proposals_.needs_announcement()) {
             Heartbeat announcement = make_heartbeat();

@@ -67,15 +67,27 @@ void Core::host_slowdown(std::uint64_t percent) {
 }
 
 void Core::clock_stepped() {
-    conductor_->clock_stepped();
+    conductor_->gaps().clock_stepped();
+}
+
+void Core::clock_gained(std::uint64_t gained_us) {
+    conductor_->gaps().clock_gained(gained_us);
+}
+
+std::uint64_t Core::calm_since_ms() const {
+    return conductor_->gaps().calm_since_ms();
+}
+
+void Core::peer_was_calm(ReplicaIndex peer, std::uint64_t since_ms, std::uint64_t until_ms) {
+    conductor_->gaps().peer_was_calm(peer, since_ms, until_ms);
 }
 
 void Core::report_outage() {
-    conductor_->report_outage();
+    conductor_->gaps().outage();
 }
 
-void Core::request_ticks(std::uint64_t for_ms) {
-    conductor_->request_ticks(for_ms);
+void Core::request_tick() {
+    conductor_->gaps().request_tick();
 }
 
 bool Core::is_lease_time_stale() const {

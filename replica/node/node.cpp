@@ -4,14 +4,16 @@
 #include <cstdlib>
 #include <utility>
 
-#include "base/limits.h"
 #include "consensus/gap_witness.h"
+#include "replica/node/slewed_clock.h"
 
 namespace loyal::replica {
 namespace {
 
 // Clients assume that the cluster's time advances, so they are told this often while it does not (C4).
 constexpr std::uint64_t standstill_notice_ms = 60'000;
+// A smaller lead of the wall clock is noise between two readings.
+constexpr std::int64_t slewing_lead_us_min = 1'000;
 
 // Correct clocks are within half of PRECISION of real time, so that any two are within it (rule H2).
 ClockSyncOptions clock_options(const NodeState& state) {
@@ -209,7 +211,7 @@ void Node::client_read(LinkId link, const consensus::ClientId& client, wire::Rea
     const bool wants_block = query != nullptr && std::max(query->lease, query->after).value < UINT64_MAX - 1 &&
                              !request.stale && core_->is_lease_time_stale();
     if (wants_block) {
-        core_->request_ticks(0);
+        core_->request_tick();
     }
     clients_.read(link, client, std::move(request), wants_block);
 }
@@ -255,7 +257,6 @@ void Node::refused_peer_message(const consensus::Evidence& evidence) {
 void Node::peer_up(consensus::ReplicaIndex peer) {
     if (peer.value < state_.quorum.n) {
         reports_.link_up(peer);
-        core_->request_ticks(limits::lease_step_ms_max);  // A restarted peer cannot witness the current gap (H7).
     }
     if (!state_.is_guest()) {
         send_echo(peer);
@@ -329,7 +330,8 @@ bool Node::on_clock_message(consensus::ReplicaIndex from, const consensus::PeerM
             return false;
         }
         const std::uint64_t own_us = port_.wall_us();
-        if (const auto answer = clocks_.probed(from, *probe, own_us, port_.system_lead_us())) {
+        if (auto answer = clocks_.probed(from, *probe, own_us, port_.system_lead_us())) {
+            answer->calm_since_ms = core_->calm_since_ms();
             peers_.send(from, *answer);
         } else {
             rejected_.add("too many clock probes");
@@ -340,6 +342,7 @@ bool Node::on_clock_message(consensus::ReplicaIndex from, const consensus::PeerM
         if (const auto elapsed_us = clocks_.answered(from, *answer, port_.wall_us());
             elapsed_us && !state_.is_guest()) {
             peers_.quorum_first().round_trip(from, *elapsed_us);
+            core_->peer_was_calm(from, answer->calm_since_ms, answer->sent_us / 1'000);
             step(consensus::RoundTrip{from, *elapsed_us});
         }
         return true;
@@ -356,7 +359,11 @@ void Node::compare_clocks() {
     }
     const std::int64_t lead_us = port_.system_lead_us().value_or(0);
     const bool has_lasted = clocks_.track_agreement(lead_us) >= clock_agreement_ms;
-    if (clock_step() == ClockStep::automatic && (has_lasted || clocks_.peers_have_stepped(lead_us))) {
+    const ClockStep kind = clock_step();
+    if (lead_us > slewing_lead_us_min && kind != ClockStep::unconfirmed) {
+        core_->clock_gained(state_.options.core.tick_ms * 1'000 / SlewedClock::slew_divisor);
+    }
+    if (kind == ClockStep::automatic && (has_lasted || clocks_.peers_have_stepped(lead_us))) {
         step_clock();
     }
     if (state_.is_behind_timestamps() && monotonic_ms_ % standstill_notice_ms < state_.options.core.tick_ms) {

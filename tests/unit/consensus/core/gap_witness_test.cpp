@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "consensus/gap_mark.h"
+#include "consensus/gap_witness.h"
 #include "tests/unit/consensus/timed_cluster.h"
 
 namespace loyal::consensus::test {
@@ -24,6 +25,7 @@ struct GapCluster : TimedCluster {
     explicit GapCluster(bool defers, const std::vector<std::string>& rules_off = {},
                         FaultModel model = FaultModel::byzantine)
         : TimedCluster(shape_for(defers, rules_off, model)) {
+        reports_calm = true;
         run(defers ? 50'000 : 4'000);  // Gaps are shorter after a start.
         cluster.submit(0, "grant");
         run(100);
@@ -89,6 +91,45 @@ TEST(GapMarks, a_primary_cannot_count_an_outage_that_the_others_saw) {
         timed.lose([](const Packet& each) { return each.from.value != 0 && each.to.value != 0; }, 8'000);
         ASSERT_TRUE(timed.run_until([&] { return timed.blocks().size() > 1; }, 10'000));
         EXPECT_EQ(timed.counted_ms() <= 2'000, checks);
+    }
+}
+
+// A new view can adopt a block that only this replica has accepted (V4). Replica 0 is Byzantine, and 3 saw an outage.
+TEST(GapMarks, a_replica_that_missed_an_outage_needs_the_reports_of_a_quorum) {
+    const auto accepts = [](std::uint64_t since_ms, std::uint64_t until_ms) {
+        GapWitness witness(4, 3, ReplicaIndex(1));
+        for (std::uint64_t now_ms = 10'000; now_ms <= 80'000; now_ms += 1'000) {
+            witness.clock(now_ms);
+            witness.peer_was_calm(ReplicaIndex(0), 1, UINT64_MAX);
+            witness.peer_was_calm(ReplicaIndex(2), since_ms, until_ms);
+            witness.peer_was_calm(ReplicaIndex(3), 70'000, now_ms);
+            witness.tick(false, false);
+        }
+        Header header;
+        header.execution_rules = feature_version_lease_time;
+        header.hlc = marked(80'000, GapMark::witnessed);
+        return witness.confirms({Hlc(20'000, 0), true, true}, header);
+    };
+    EXPECT_TRUE(accepts(20'000, 78'000));
+    EXPECT_FALSE(accepts(20'001, 80'000));
+    EXPECT_FALSE(accepts(20'000, 77'999));
+    EXPECT_FALSE(accepts(0, 80'000));
+}
+
+TEST(GapMarks, the_time_that_slewing_clocks_gain_does_not_count) {
+    for (const bool defers : {false, true}) {
+        GapCluster timed(defers);
+        for (int round = 0; round < 800; ++round) {
+            timed.cluster.wall_ms += 2;
+            for (const auto& replica : timed.cluster.replicas) {
+                replica.core->clock_gained(2'000);
+            }
+            timed.run(100);
+        }
+        timed.run(100);
+        EXPECT_LE(timed.counted_ms(), 80'200U);
+        EXPECT_GE(timed.counted_ms(), 70'000U);
+        EXPECT_TRUE(timed.all_in(View(0)));
     }
 }
 
@@ -158,7 +199,6 @@ TEST(GapMarks, a_rolling_restart_loses_no_time) {
     timed.run(8'000);
     for (const std::size_t replica : {2U, 3U}) {
         timed.cluster.restart(replica);
-        timed.cluster.replicas[0].core->request_ticks(2'000);
         timed.run(3'000);
     }
     EXPECT_GE(timed.counted_ms(), 13'000U);
