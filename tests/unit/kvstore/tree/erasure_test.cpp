@@ -222,7 +222,7 @@ TEST_F(ErasureByDefault, feature_version_6_waits_for_regular_checkpoints_and_nee
     EXPECT_EQ(idle(60'000), 1'000U);
     EXPECT_TRUE(extras_.empty() && holds_secret());
     EXPECT_FALSE(takes_no_room());
-    version_ = consensus::feature_version_newest;
+    version_ = consensus::feature_version_extra_checkpoints;
     EXPECT_EQ(idle(60'000), 133U);
     EXPECT_FALSE(holds_secret());
     EXPECT_TRUE(takes_no_room());
@@ -242,7 +242,9 @@ TEST_F(ErasureByDefault, any_reader_gets_a_snapshot_for_a_proof_but_less_often_t
 
 class ErasureNearCheckpoints : public Erasure {
  protected:
-    ErasureNearCheckpoints() : Erasure(150) {}
+    ErasureNearCheckpoints() : Erasure(150) {
+        version_ = consensus::feature_version_byte_checkpoints - 1;  // The size of the log must add no checkpoints.
+    }
 };
 
 // The rounds begin at many different distances from a regular checkpoint.
