@@ -20,6 +20,7 @@ void GapWitness::clock(std::uint64_t wall_ms) {
     if (wall_ms < now_ms_) {  // Times from before a step back must not stay in the future.
         const auto move_back = [by = now_ms_ - wall_ms](std::uint64_t& time) { time -= std::min(time, by); };
         std::ranges::for_each(reports_, move_back, &Report::arrived_ms);
+        std::ranges::for_each(reports_, move_back, &Report::ended_gap_ms);
         for (std::uint64_t* time : {&ticked_ms_, &disturbed_ms_, &jumped_ms_, &require_skip_until_ms_, &skip_until_ms_,
                                     &tick_requested_ms_, &gained_at_ms_, &complain_until_ms_}) {
             move_back(*time);
@@ -48,9 +49,18 @@ void GapWitness::clock_gained(std::uint64_t gained_us) {
     }
 }
 
+// A peer that saw an outage cannot witness the current gap, so the gap should end while the others still can. A faulty
+// peer can report outages all the time, so each peer has that effect only rarely.
 void GapWitness::peer_was_calm(ReplicaIndex peer, std::uint64_t since_ms, std::uint64_t until_ms) {
-    if (peer.value < reports_.size() && peer != self_) {
-        reports_[peer.value] = {since_ms, until_ms, now_ms_};
+    if (peer.value >= reports_.size() || peer == self_) {
+        return;
+    }
+    Report& report = reports_[peer.value];
+    const bool is_news = since_ms > std::max(report.since_ms, disturbed_ms_ + gap_settle_ms);
+    report = {since_ms, until_ms, now_ms_, report.ended_gap_ms};
+    if (is_news && now_ms_ >= report.ended_gap_ms + limits::deferred_tick_ms_max) {
+        report.ended_gap_ms = now_ms_;
+        tick_requested_ms_ = now_ms_ + limits::lease_step_ms_max;
     }
 }
 
@@ -108,7 +118,10 @@ GapMark GapWitness::mark(const Parent& parent) const {
     if (now_ms_ > begin_ms + limits::lease_step_ms_max && parent.is_deferred) {
         return is_witnessed(begin_ms, now_ms_) ? GapMark::witnessed : GapMark::none;
     }
-    return to_skip_ms_ > 0 && parent.is_timed ? GapMark::skipped : GapMark::none;
+    // A short retention has long gaps that cannot end early. Skipping all of those would stop its time.
+    const bool is_short = now_ms_ <= begin_ms + limits::lease_step_ms_max;
+    const bool skips = is_short ? to_skip_ms_ > 0 : to_skip_ms_ >= limits::lease_margin_ms;
+    return skips && parent.is_timed ? GapMark::skipped : GapMark::none;
 }
 
 void GapWitness::proposed(const Parent& parent, const Header& header) {
@@ -120,15 +133,11 @@ void GapWitness::proposed(const Parent& parent, const Header& header) {
 }
 
 // Gaps grow gradually after an outage, so that recurring outages discard only a small part of the time between them.
-// If a peer cannot witness the current gap, the gap should end while the others still can.
 bool GapWitness::wants_tick(const Parent& parent) const {
     const std::uint64_t begin_ms = parent.hlc.wall_ms();
-    const std::uint64_t calm_ms = begin_ms - std::min(begin_ms, disturbed_ms_);
-    const auto was_disturbed = [&](const Report& each) {
-        return is_recent(each.arrived_ms) && each.since_ms > begin_ms;
-    };
-    return begin_ms < tick_requested_ms_ || to_skip_ms_ > 0 || now_ms_ >= begin_ms + calm_ms / 4 ||
-           std::ranges::any_of(reports_, was_disturbed) || !is_witnessed(begin_ms, now_ms_);
+    const std::uint64_t calm_ms_min = 4 * (now_ms_ - std::min(now_ms_, begin_ms));
+    return parent.is_deferred && (begin_ms < tick_requested_ms_ || to_skip_ms_ > 0 ||
+                                  !is_witnessed(begin_ms - std::min(begin_ms, calm_ms_min), now_ms_));
 }
 
 bool GapWitness::confirms(const Parent& parent, const Header& header) const {
@@ -148,8 +157,7 @@ bool GapWitness::confirms(const Parent& parent, const Header& header) const {
 void GapWitness::accepted(const Parent& parent, const Header& header) {
     proposed(parent, header);
     const std::uint64_t begin_ms = parent.hlc.wall_ms();
-    if (!parent.is_timed || begin_ms < std::max(disturbed_ms_, gained_at_ms_) + gap_settle_ms ||
-        !is_witnessed(begin_ms, header.hlc.wall_ms())) {
+    if (!parent.is_timed || begin_ms < std::max(disturbed_ms_, gained_at_ms_) + gap_settle_ms) {
         return;
     }
     const std::uint64_t gap_ms = gap_ms_between(parent.hlc, header.hlc);
@@ -157,7 +165,10 @@ void GapWitness::accepted(const Parent& parent, const Header& header) {
     if (claimed == GapMark::skipped) {
         withheld_ms_ += parent.is_deferred ? gap_ms : std::min(gap_ms, limits::lease_step_ms_max);
     } else if (claimed == GapMark::none && parent.is_deferred) {
-        withheld_ms_ += gap_ms - std::min(gap_ms, limits::lease_step_ms_max);
+        // A correct primary can lose one gap to an outage of other replicas, and then shortens its gaps.
+        const std::uint64_t lost_ms = gap_ms - std::min(gap_ms, limits::lease_step_ms_max);
+        const bool is_excused = !is_witnessed(begin_ms, header.hlc.wall_ms());
+        withheld_ms_ += is_excused ? std::min(lost_ms, limits::lease_step_ms_max) : lost_ms;
     }
     if (withheld_ms_ > withheld_ms_max) {
         withheld_ms_ = 0;

@@ -3,6 +3,7 @@
 // rule H7). It stores nothing on disk, so a restart counts as an outage.
 #pragma once
 
+#include <algorithm>
 #include <optional>
 #include <vector>
 
@@ -44,7 +45,7 @@ class GapWitness {
     // ---- On the primary
     [[nodiscard]] GapMark mark(const Parent& parent) const;
     void proposed(const Parent& parent, const Header& header);
-    void request_tick() { tick_requested_ms_ = now_ms_; }
+    void request_tick() { tick_requested_ms_ = std::max(tick_requested_ms_, now_ms_); }
     // Returns true if the next block should not be deferred.
     [[nodiscard]] bool wants_tick(const Parent& parent) const;
 
@@ -60,6 +61,7 @@ class GapWitness {
     struct Report {
         std::uint64_t since_ms = 0, until_ms = 0;  // On the peer's clock.
         std::uint64_t arrived_ms = 0;
+        std::uint64_t ended_gap_ms = 0;  // When a report of this peer last asked for early blocks.
     };
     [[nodiscard]] bool is_recent(std::uint64_t time_ms) const { return now_ms_ <= time_ms + interruption_ms_max; }
     // Returns true if this replica and the rest of a quorum were calm from `begin_ms` until shortly before `end_ms`.

@@ -171,14 +171,26 @@ TEST(GapMarks, a_primary_that_skips_every_gap_is_replaced) {
 }
 
 TEST(GapMarks, most_of_the_time_between_recurring_outages_counts) {
-    GapCluster timed(true);
-    for (int round = 0; round < 3; ++round) {
-        for (const auto& replica : timed.cluster.replicas) {
-            replica.core->report_outage();
+    for (const Members& observers : {Members{0, 1, 2, 3}, Members{2, 3}}) {
+        GapCluster timed(true);
+        for (int round = 0; round < 5; ++round) {
+            for (const std::size_t replica : observers) {
+                timed.cluster.replicas[replica].core->report_outage();
+            }
+            timed.run(11'000);
         }
-        timed.run(15'000);
+        EXPECT_GE(timed.counted_ms(), 44'000U);
     }
-    EXPECT_GE(timed.counted_ms(), 36'000U);
+}
+
+TEST(GapMarks, a_replica_that_keeps_reporting_outages_causes_few_blocks) {
+    GapCluster timed(true);
+    for (int second = 0; second < 60; ++second) {
+        timed.cluster.replicas[3].core->report_outage();
+        timed.run(1'000);
+    }
+    EXPECT_LE(timed.blocks().size(), 9U);
+    EXPECT_GE(timed.counted_ms(), 48'000U);
 }
 
 TEST(GapMarks, backups_that_pause_in_turn_cost_no_view) {
