@@ -96,6 +96,9 @@ Result<void> Reclaimer::look_for_round(Store& store, Clock::time_point now) {
 // Lets the pass that is about to begin cover the newest round too, if no state from before that round is kept either.
 Result<void> Reclaimer::extend_round(Store& store, Checkpoints& checkpoints) {
     const ErasureRound newest = TRY(store.begin_read().and_then([](auto txn) { return read_newest_round(*txn); }));
+    if (checkpoints.retains_below(newest.height)) {
+        return {};
+    }
     const bool is_covered = TRY(checkpoints.evict_below(newest.height, false));
     if (is_covered) {
         erasing_ = newest;
