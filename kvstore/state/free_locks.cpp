@@ -102,11 +102,7 @@ void FreeLocks::write_setting(StateWriter& writer) const {
 }
 
 Result<void> FreeLocks::set_default(StateWriter& writer) {
-    const auto setting = TRY(writer.view().find(StateTable::lease_items, upkeep_key(Upkeep::lock_setting)));
-    bool is_new = !setting;
-    TRY(writer.view().walk(StateTable::locks, {}, {}, false,
-                           [&](ByteView, ByteView) -> Result<bool> { return is_new = false; }));
-    if (is_new) {
+    if (writer.meta().restored.first == Revision(0)) {
         idle_ms_ = lock_idle_ms_default;
         write_setting(writer);
     }

@@ -67,7 +67,7 @@ class FreeLocks {
     // Returns the time from which reclaim() has work, or nullopt. `retention_ms` is 0 if the cluster is not governed.
     [[nodiscard]] std::optional<consensus::Hlc> due(std::uint64_t retention_ms) const;
 
-    // Gives a new cluster the default idle time, unless it was restored from a backup with a setting or with locks.
+    // Gives a new cluster the default idle time, unless it was restored from a backup.
     [[nodiscard]] Result<void> set_default(StateWriter& writer);
     void set_idle_time(StateWriter& writer, std::uint64_t idle_ms);
     // Records that the lock's queue has just become empty.

@@ -27,3 +27,15 @@ def test_a_restore_keeps_the_lock_idle_time_and_the_tokens_of_a_deleted_lock_fen
     assert is_fenced(lost)
     assert int(cluster.loyal("lock job -- true")) > lost
     soon(lambda: idle_times() == {0}, "no idle time after the restore")
+
+
+def test_a_restore_does_not_opt_into_the_lock_idle_time(tmp_path, at_end):
+    old = Cluster(tmp_path / "old", at_end, "--state-format 2")
+    old.loyal("put k v")
+    old.loyal(f"backup {tmp_path}/b.lkv")
+    old.loyal(f"restore {tmp_path}/b.lkv {tmp_path}/new --base-port 0")
+    old.loyal("cluster down")
+    new = Cluster(tmp_path / "new", at_end)
+    new.loyal("put k w")
+    soon(lambda: all(row.get("executed") for row in new.status().values()), "the first block")
+    assert {row["settings"]["lock_idle_ms"] for row in new.status().values()} == {0}
