@@ -28,9 +28,12 @@ T claimed(T value) {
 }
 
 // Non-voters may not take part in consensus (G9, G10). A removed member serves blocks and state. A learner fetches
-// them, and relays its READY statement.
+// them, compares clocks, and relays its READY statement.
 bool non_voter_may_send(const PeerMessage& message, bool was_removed) {
     const auto is = [&]<class... Kind>() { return (std::holds_alternative<Kind>(message) || ...); };
+    if (const auto* probe = std::get_if<ClockProbe>(&message)) {
+        return !was_removed && probe->padding_bytes == 0;
+    }
     return was_removed ? is.operator()<Heartbeat, Blocks, StateChunk>() : is.operator()<Fetch, StateRequest, Relay>();
 }
 

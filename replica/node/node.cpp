@@ -192,7 +192,10 @@ void Node::tick() {
     step(consensus::Tick{});
     clients_.tick(monotonic_ms_);
     tick_reconfiguration();
-    if (!state_.has_left()) {
+    // Releases up to 0.4.0 reject a learner's probes, so a learner first needs a block that shows the feature version.
+    if (!state_.is_guest() ||
+        (!state_.has_left() && core_->state().committed.height > state_.membership.first_block().height &&
+         status().feature_version.in_force >= consensus::feature_version_backward_steps)) {
         compare_clocks();
     }
     if (fault_) {

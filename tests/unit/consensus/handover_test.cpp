@@ -248,6 +248,10 @@ TEST_F(NextEpoch, who_left_gives_a_newcomer_takes_and_neither_has_a_voice) {
     EXPECT_EQ(refusal(Fetch{}, newcomer), "");
     EXPECT_NE(refusal(Fetch{}, leaver), "");
     EXPECT_NE(refusal(Fetch{}, places_max), "");
+    EXPECT_EQ(refusal(ClockProbe{}, newcomer), "");
+    EXPECT_NE(refusal(ClockProbe{1, 1}, newcomer), "");
+    EXPECT_NE(refusal(ClockProbe{}, leaver), "");
+    EXPECT_NE(refusal(ClockAnswer{}, newcomer), "");
     for (const std::uint16_t guest : {leaver, newcomer}) {
         for (const PeerMessage& message : std::vector<PeerMessage>{Vote{first, {}, {}, ReplicaIndex(guest), {}},
                                                                    PreVote{}, Recover{}, Echo{}, new_view_on({})}) {
