@@ -428,10 +428,14 @@ void Core::Conductor::trust_committed(ReplicaIndex from, View view, Height heigh
 
 // Returns the committed height to advertise. In crash mode, backup replicas apply this height to the primary's chain of
 // the current view (rule 8c). An old primary may have caught up with a later view's chain before learning of that view.
-// It must then report only the common prefix, or its own uncommitted blocks would appear committed.
+// It must then report only the common prefix, or its own uncommitted blocks would appear committed. Until it has
+// accepted the view's base, its prepare head is on the chain of an earlier view, and it reports nothing.
 Height Core::Conductor::committed_to_tell() const {
     const bool of_own_chain = setup_.crash_mode && setup_.leads(voter_.entered()) && setup_.rules.has("8c-own");
-    return of_own_chain ? chain_.shared_with(voter_.head()) : chain_.committed().height;
+    if (!of_own_chain) {
+        return chain_.committed().height;
+    }
+    return voter_.base_ready() ? chain_.shared_with(voter_.head()) : Height();
 }
 
 void Core::Conductor::commit(const BlockRef& block, std::optional<Certificate> certificate) {

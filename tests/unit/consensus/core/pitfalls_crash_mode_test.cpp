@@ -137,6 +137,43 @@ TEST(Pitfall18, a_leader_that_caught_up_with_a_later_view_says_nothing_of_its_ow
         {"8c-own"});
 }
 
+// R0 and R2 accept a in view 0, and R1 alone accepts b in view 1. View 3 commits a, which R2 fetches. A late
+// VIEW-CHANGE then lets R2 start view 2 on b, while its prepare head is still a.
+TEST(Pitfall18, a_primary_whose_base_conflicts_with_its_commits_announces_no_height) {
+    TestCluster cluster(crash_shape(5, {}));
+    const auto request_view = [&](View view) {  // R4 times out, and R3 joins it.
+        cut(cluster);
+        EXPECT_TRUE(
+            cluster.inject(4, 3, cluster.view_change(4, view, genesis_lock_of(cluster), {View(0), cluster.genesis()})));
+    };
+    propose_to(cluster, 0, {2}, "a");
+    request_view(View(1));
+    cluster.deliver([](const Packet& packet) { return is<ViewChange>(packet) && among(packet, {1, 3, 4}); });
+    cluster.submit(1, "b", 2);
+    request_view(View(2));
+    cluster.deliver([](const Packet& packet) { return is<ViewChange>(packet) && packet.from.value == 3; });
+    const ViewChange late = cluster.last_view_change(1).value();
+    ASSERT_EQ(late.lock.block.height, Height(1));
+    request_view(View(3));
+    cluster.run(30, {0, 3, 4});
+    for (int i = 0; i < 600 && !cluster.executed_text(2, "a"); ++i) {
+        cluster.tick(2);
+        cluster.tick(3);
+        cluster.deliver([](const Packet& packet) {
+            return among(packet, {2, 3}) && (is<Heartbeat>(packet) || is<Fetch>(packet) || is<Blocks>(packet));
+        });
+    }
+    ASSERT_TRUE(cluster.executed_text(2, "a"));
+    cut(cluster);
+    cluster.inject(1, 2, late);
+    cluster.run(30, {1, 2});
+    EXPECT_EQ(cluster.status(1).entered, View(2));
+    EXPECT_FALSE(cluster.executed_text(1, "b"));
+    cluster.run(600);
+    EXPECT_TRUE(cluster.executed_text(1, "a"));
+    cluster.check_agreement();
+}
+
 // 24. R0 and R1 commit b. R1's newest copy of its voting state rots, and the one that is left is of before b. If it
 // were used, R1 and R2 would start view 1 without b. R1 cannot tell what the newer one said: it is amnesiac (A6), and
 // waits for somebody who remembers.
