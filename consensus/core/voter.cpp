@@ -71,9 +71,11 @@ ReadTarget Voter::read_target() const {
         return {{executed, chain_.committed_at(executed).value_or(chain_.committed().id)}, vs_.entered};
     }
     // A fast-committed block may not be locked anywhere, so wait for this replica's last prepare vote instead. That
-    // vote covers every fast commit, even one that this replica has not observed yet.
+    // vote covers every fast commit, even one that this replica has not observed yet. If the log has lost the
+    // voted block (A6), its feature version is unknown, so it may have been fast-committed too.
     const Prepared& said = journal_.durable().prep;
-    if (on_fast_chain() && setup_.rules.has("R2-vote")) {
+    const bool is_lost = head().height >= chain_.committed().height && chain_.tree().header(head()) == nullptr;
+    if ((on_fast_chain() || (is_lost && !setup_.crash_mode)) && setup_.rules.has("R2-vote")) {
         return {said.view == vs_.entered ? said.block : base_.block, vs_.entered};
     }
     return {vs_.lock.view.is(vs_.entered) ? vs_.lock.block : base_.block, vs_.entered};

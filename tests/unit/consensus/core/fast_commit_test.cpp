@@ -342,6 +342,22 @@ TEST(FastCommit, a_read_waits_for_what_was_voted_for) {
         {"R2-vote"});
 }
 
+TEST(FastCommit, a_read_waits_for_a_voted_block_that_is_corrupt_in_the_log) {
+    Settled cluster({});
+    cluster.vote_on("second", settled + 1, {3});
+    const BlockRef voted = cluster.status(3).committed;
+    ASSERT_EQ(voted.height, Height(settled + 1));
+    std::erase_if(cluster.replicas[1].log, [&](const LogRecord& record) {
+        const auto* block = std::get_if<BlockRecord>(&record);
+        return block != nullptr && block->block->id == voted.id;
+    });
+    cluster.restart(1);
+    const Core& core = *cluster.replicas[1].core;
+    EXPECT_EQ(core.read_target().block, voted);
+    cluster.run(100);
+    EXPECT_TRUE(core.is_executed(core.read_target().block));
+}
+
 TEST(FastCommit, begins_only_where_everybody_knows_of_it) {
     Settled cluster({}, [](Options& options) { options.feature_version = 1; });
     cluster.vote_on("second", settled + 1, {3});
