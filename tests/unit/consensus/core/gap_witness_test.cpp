@@ -84,12 +84,22 @@ TEST(GapMarks, an_outage_between_two_due_times_costs_at_most_two_seconds) {
     }
 }
 
-// The primary keeps receiving messages, so it claims the gap as a Byzantine one would.
+// The primary gets false reports, so it claims the gap as a Byzantine one would.
 TEST(GapMarks, a_primary_cannot_count_an_outage_that_the_others_saw) {
     for (const bool checks : {true, false}) {
         GapCluster timed(true, checks ? std::vector<std::string>{} : std::vector<std::string>{"H7"});
-        timed.lose([](const Packet& each) { return each.from.value != 0 && each.to.value != 0; }, 8'000);
-        ASSERT_TRUE(timed.run_until([&] { return timed.blocks().size() > 1; }, 10'000));
+        timed.network = [](const Packet& each) {
+            return is<ClockAnswer>(each) && each.to.value == 0 ? std::nullopt : std::optional<std::uint64_t>(0);
+        };
+        timed.cluster.replicas[2].core->report_outage();
+        timed.cluster.replicas[3].core->report_outage();
+        const auto has_next_block = [&] {
+            for (const ReplicaIndex peer : {ReplicaIndex(2), ReplicaIndex(3)}) {
+                timed.cluster.replicas[0].core->peer_was_calm(peer, 1, timed.cluster.wall_ms);
+            }
+            return timed.blocks().size() > 1;
+        };
+        ASSERT_TRUE(timed.run_until(has_next_block, 20'000));
         EXPECT_EQ(timed.counted_ms() <= 2'000, checks);
     }
 }
