@@ -435,7 +435,9 @@ Height Core::Conductor::committed_to_tell() const {
     if (!of_own_chain) {
         return chain_.committed().height;
     }
-    return voter_.base_ready() ? chain_.shared_with(voter_.head()) : Height();
+    // A crash before the view is durable lets this replica start the same view on another base.
+    const bool has_chain = voter_.base_ready() && journal_.durable().entered == voter_.entered();
+    return has_chain ? chain_.shared_with(voter_.head()) : Height();
 }
 
 void Core::Conductor::commit(const BlockRef& block, std::optional<Certificate> certificate) {

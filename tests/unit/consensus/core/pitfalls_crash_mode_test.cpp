@@ -174,6 +174,30 @@ TEST(Pitfall18, a_primary_whose_base_conflicts_with_its_commits_announces_no_hei
     cluster.check_agreement();
 }
 
+TEST(Pitfall18, a_primary_announces_no_height_until_its_view_is_durable) {
+    TestCluster cluster(crash_shape(3, {}));
+    cluster.submit(0, "a");
+    cluster.run(30);
+    const Status voter = cluster.status(2);
+    cluster.replicas[1].auto_persist = false;
+    cluster.inject(2, 1, cluster.view_change(2, View(1), voter.lock, {View(0), voter.prep}));
+    while (cluster.status(1).entered == View(0) && !cluster.replicas[1].unsynced.empty()) {
+        cluster.persist_one(1);
+    }
+    ASSERT_EQ(cluster.status(1).entered, View(1));
+    const auto announced = [&] {
+        cut(cluster);
+        cluster.tick(1, 15);
+        const auto beat = std::ranges::find_if(cluster.bag, is<Heartbeat>);
+        return beat == cluster.bag.end() ? Height() : std::get<Heartbeat>(beat->message).committed;
+    };
+    EXPECT_EQ(announced(), Height(0));
+    while (!cluster.replicas[1].unsynced.empty()) {
+        cluster.persist_one(1);
+    }
+    EXPECT_EQ(announced(), Height(1));
+}
+
 // 24. R0 and R1 commit b. R1's newest copy of its voting state rots, and the one that is left is of before b. If it
 // were used, R1 and R2 would start view 1 without b. R1 cannot tell what the newer one said: it is amnesiac (A6), and
 // waits for somebody who remembers.
