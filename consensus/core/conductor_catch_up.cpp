@@ -344,6 +344,9 @@ void Core::Conductor::store_again(const BlockPtr& block) {
         return;
     }
     journal_.write(BlockRecord{block});
+    if (block->ref() == chain_.committed()) {
+        chain_.add_header(block->id, block->header);  // The next block is built on it, or checked against it.
+    }
     // The log could not supply this header at startup, and a state transfer to its checkpoint needs it (S6).
     if (block->header.height <= chain_.committed().height &&
         checkpoints_.restored(block->header, chain_.certified().height, now())) {

@@ -91,7 +91,10 @@ BlockPtr Proposals::propose(const Place& place, Height settled, bool ends, Insta
         return nullptr;
     }
     const auto checkpoint = checkpoints_.to_carry(place.height());
-    const Header parent = place.parent_header != nullptr ? *place.parent_header : Header();
+    if (place.parent_header == nullptr) {
+        return nullptr;  // The log has lost the parent, whose timestamp and feature version the block needs (A6).
+    }
+    const Header parent = *place.parent_header;
     const auto hlc = next_hlc(parent.hlc, now.wall_ms);
     if (!place.executed_digest || !checkpoint || !hlc) {
         return nullptr;

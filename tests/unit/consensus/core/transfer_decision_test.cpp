@@ -261,6 +261,27 @@ TEST(Transfer, an_old_lock_whose_block_is_in_no_log_stops_nobody) {
 
 // ---- A6
 
+TEST(LostRecord, a_primary_waits_for_a_lost_parent_instead_of_lowering_the_feature_version) {
+    TestCluster cluster(checkpoint_shape({}, {}, FaultModel::crash));
+    ASSERT_TRUE(write_until(cluster, Height(4), all_of(cluster)));
+    cluster.run(30);
+    const BlockRef lost = cluster.status(1).committed;
+    cluster.replicas[1].base = lost;  // The state store has the block's results.
+    std::erase_if(cluster.replicas[1].log, [&](const LogRecord& record) {
+        const auto* block = std::get_if<BlockRecord>(&record);
+        return block != nullptr && block->block->id == lost.id;
+    });
+    cluster.crash(0);
+    cut(cluster);
+    cluster.restart(1);
+    const Members rest{1, 2};
+    ASSERT_TRUE(run_until(cluster, rest, [&] { return cluster.status(1).is_primary; }));
+    cluster.submit(1, "next", 1, 77);
+    cluster.log_damaged(1, {lost});
+    ASSERT_TRUE(run_until(cluster, rest, [&] { return cluster.executed_text(2, "next"); }));
+    EXPECT_EQ(cluster.replicas[2].executed_ever.at(lost.height.next())->header.execution_rules, feature_version_newest);
+}
+
 // R1 has voted for a block whose record rotted: it says so again only when the block is back.
 TEST(LostRecord, a_vote_is_repeated_when_its_block_was_fetched_again) {
     TestCluster cluster(checkpoint_shape());
