@@ -12,6 +12,7 @@ from pathlib import Path
 # The replicated tables of docs/internals/storage.md.
 TABLES = {1: "keys", 2: "sessions", 3: "meta", 4: "history", 5: "leases", 6: "lease_items", 7: "locks", 8: "clients"}
 TREE_RECORDS = 7  # The kind of section, in client/backup/backup_file.h.
+SESSION_TIMES = bytes(8) + b"\7"  # The record that dates the sessions, in kvstore/tables/upkeep_records.h.
 SESSION_OVERDUE_MS = 20 * 60_000  # A session is kept for 15 to 17 minutes, not counting outages.
 
 
@@ -41,6 +42,8 @@ def count_records(backup: Path, now_ms: int, governed: bool) -> dict[str, int]:
             else:
                 clients_with_sessions.add(key[:16])
         elif table == "clients" and governed and content[0] == 0 and key in clients_with_sessions:
+            table = "sessions"
+        elif table == "lease_items" and key == SESSION_TIMES:
             table = "sessions"
         counts[table] += 1
     return counts

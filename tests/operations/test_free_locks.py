@@ -7,7 +7,8 @@ def test_a_restore_keeps_the_lock_idle_time_and_the_tokens_of_a_deleted_lock_fen
         return {row.get("settings", {}).get("lock_idle_ms") for row in cluster.status().values()}
 
     def is_fenced(token):
-        return "fenced" in cluster.loyal(f"put k v --fence job={token} -w json", None)
+        put = f"put k v --fence job={token}"
+        return not cluster.loyal(put, None) and "fenced" in cluster.loyal(put, 1)
 
     first = int(cluster.loyal("lock job -- true"))
     soon(lambda: idle_times() == {86_400_000}, "the default idle time")

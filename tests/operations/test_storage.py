@@ -199,7 +199,8 @@ def test_a_regular_checkpoint_outlives_its_log_and_a_lagging_replica_fetches_the
     overwrite(cluster, 440)
     rig.soon(lambda: cluster.status()[0]["stable_checkpoint"] > 900 and log_mib(cluster, 0) < 24, "the truncation")
     cluster.loyal("cluster down")
-    cluster.loyal("cluster up")
+    for replica in (0, 1, 3):  # If replica 2 fetched the state too, f+1 replicas would lack the checkpoint.
+        cluster.loyal(f"cluster up --only {replica}", None)
     proven = cluster.json("get doc --proof-state regular")
     assert (proven["path"], proven["state"]["sequence"]) == ("checkpoint", 400)
     cluster.loyal("verify regular")

@@ -198,6 +198,8 @@ class ErasureByDefault : public Erasure {
 
 TEST_F(ErasureByDefault, a_scheduled_round_takes_one_extra_checkpoint_and_few_blocks) {
     const Revision deleted = write_and_delete_secret();
+    idle(60'000);
+    extras_.clear();  // The size of the log has triggered these.
     ASSERT_EQ(execute({Compact{deleted}}, 'a'), Status::ok);
     EXPECT_EQ(idle(2 * erasure_delay_ms - 10), 1U);
     EXPECT_TRUE(holds_secret());

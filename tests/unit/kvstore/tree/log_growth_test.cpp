@@ -26,6 +26,7 @@ struct GrowingState {
         StateMachineOptions options = test::two_clients();
         options.checkpoints = grid;
         options.formats = StateFormats::always(StateFormat::tree);
+        options.session_bounds = {};  // Each block opens a session.
         options.history_revisions = 5;
         options.log_limits = small_log;
         machine = must(StateMachine::open(store, options));
