@@ -1,0 +1,114 @@
+"""For each premise, an execution that satisfies all other premises and violates a named lemma."""
+from examples import crash, fast_commit, first_block, slow_commit, votes_at_2w
+from execution import Execution
+
+
+def lose_a(run: Execution) -> Execution:
+    return run.change_view("12", 1, "").decide("12", "b")
+
+
+def lose_ab(run: Execution) -> Execution:
+    return run.change_view("12", 1, "a").decide("12", "ac")
+
+
+def written() -> Execution:
+    return slow_commit().acknowledge("0", "a")
+
+
+def abandoned_lock() -> Execution:
+    """Replica 0 has locked "a" in view 0, and the others have started view 1 without it."""
+    return Execution().accept("01", "a").lock("0", "a", voters="01").change_view("12", 1, "")
+
+
+def commit_vote_below_base() -> Execution:
+    run = first_block().decide("01", "ab").change_view("12", 1, "ab")
+    return run.set("12", lock="a", lock_view=1).vote("12").commit("12", "a")
+
+
+def announcement_from_old_head() -> Execution:
+    """The primary of view 2 learns "a" from view 3, then starts its view on "b" and announces the height of "a"."""
+    run = crash(5).accept("02", "a").report("134", 1).enter("1", 1, "", reporters="134").accept("1", "b")
+    delayed = run.report("123", 2).events[-3:]
+    run.change_view("034", 3, "a").commit("304", "a").learn("2", "a")
+    run.enter("21", 2, "b", reporters="123", adopt=False, cites=delayed).adopt("1", "b")
+    return run.emit("announce", "2", block="a").learn("1", "b")
+
+
+AGREEMENT = {
+    "fault-bound": Execution(faulty="23").decide("0", "a").decide("1", "b"),
+    "authentic-messages": slow_commit().commit("2", "b", cites=[], senders=frozenset(range(4))),
+    "quorum-size": slow_commit().decide("2", "b"),
+    "N3-one-chain": slow_commit().set("1", lock_view=-1).decide("12", "b"),
+    "N3-parent": slow_commit().change_view("12", 1, "a", adopt=False).decide("12", "b"),
+    "N3-version": (
+        first_block(window=2, old_version=("ab",)).accept("012", "ab").accept("012", "abc")
+        .commit("012", "abc", fast=True).lock("1", "ab", voters="12").change_view("12", 1, "ab").decide("12", "abd")),
+    "N3-window": lose_ab(fast_commit().accept("1", "abc").accept("1", "abcd")),
+    "N4-vote-for-head": (
+        slow_commit().change_view("12", 1, "a", adopt=False).set("12", block="b").vote("12").lock("12", "b")
+        .commit("12", "b")),
+    "N6-locked": (
+        abandoned_lock().enter("0", 1, "", reporters="12").accept("012", "b").set("12", lock="b").vote("12")
+        .commit("12", "b", fast=True).set("12", lock="").change_view("02", 2, "a").lock("02", "a").commit("02", "a")),
+    "N6-votes-cover": lose_ab(first_block().accept("01", "ab").commit("01", "ab")),
+    "N6-all-vote": lose_ab(first_block().accept("01", "ab").commit("01", "ab", fast=True)),
+    "N6-lock-near": lose_ab(votes_at_2w().commit("012", "abc", fast=True).learn("1", "abc").accept("1", "abcd")),
+    "N6-version": lose_ab(fast_commit(old_version=("a",))),
+    "N10-commit-origin": slow_commit().learn("2", "b"),
+    "cert-path": (
+        slow_commit().accept("2", "b").lock("2", "b", voters="12").change_view("12", 1, "b", lock="b").lock("12", "b")
+        .commit("21", "b")),
+    "cert-base": (
+        first_block().decide("01", "ab").change_view("12", 1, "ab").lock("1", "a", voters="12")
+        .change_view("01", 2, "a").decide("10", "ac")),
+    "V2-promise": Execution().report("12", 1).decide("01", "a").enter("12", 1, "").decide("12", "b"),
+    "V2-lock": lose_a(slow_commit().set("1", lock="", lock_view=-1)),
+    "V2-last-vote": lose_ab(fast_commit().set("1", block="a")),
+    "V2-reports-head": lose_ab(fast_commit().set("1", block="abcd")),
+    "V4-highest-lock": slow_commit().change_view("12", 1, "", lock="", lock_view=-1).decide("12", "b"),
+    "V4-base-extends-lock": lose_a(crash().decide("01", "a")),
+    "V4-count": votes_at_2w().change_view("12", 1, "a", reach=1).decide("12", "ac"),  # a limit of W instead of 2W
+    "V4-raise-supported": fast_commit().change_view("12", 1, "ac").lock("12", "ac").commit("12", "ac"),
+    "V4-fast": lose_ab(fast_commit()),
+    "V5-reports": Execution().change_view("012", 1, "").decide("01", "a").enter("12", 2, "").decide("12", "b"),
+    "V5-certificate": slow_commit().change_view("12", 2, "", lock="", lock_view=1).decide("12", "b"),
+    "V5-head-origin": slow_commit().set("12", view=1).adopt("12", "").decide("12", "b"),
+    "D3-one-base": (
+        crash().accept("0", "a").report("012", 1).enter("01", 1, "a").commit("10", "a").enter("12", 1, "")
+        .decide("12", "b")),
+    "D3-one-chain": crash().decide("01", "a").decide("02", "b"),
+    "N2-extends-base": crash().decide("01", "a").change_view("12", 1, "a").decide("12", "b"),
+    "crash-head-origin": crash().decide("01", "a").adopt("12", "b").commit("12", "b"),
+    "crash-lock-origin": (
+        crash().decide("01", "a").set("2", lock="bc", lock_view=0).change_view("12", 1, "bc").commit("12", "bc")),
+    "crash-lock-reported": crash().decide("01", "a").change_view("12", 2, "", lock="", lock_view=1).decide("21", "b"),
+    "crash-announce": announcement_from_old_head(),
+}
+
+READS = {
+    "P2-replies": Execution().accept("0", "a").acknowledge("0", "a").respond("12", "").read("12"),
+    "R1-fresh-responses": Execution().respond("12", "").decide("01", "a").acknowledge("0", "a").read("12"),
+    "R2-view": (
+        Execution().change_view("01", 1, "").decide("01", "a").acknowledge("0", "a").respond("12", "", view=0)
+        .read("12")),
+    "R2-base": written().change_view("12", 1, "a", adopt=False).respond("12", "").read("12"),
+    "R2-lock": Execution(old_version=("a",)).decide("01", "a").acknowledge("0", "a").respond("12", "").read("12"),
+    "R2-vote": fast_commit().acknowledge("0", "ab").respond("12", "a").read("12"),
+    "R2-wait": written().respond("12", "", target=1).read("12"),
+    "N7-committed-state": written().accept("2", "b").respond("0", "a").respond("2", "b").read("02", matching="2"),
+    "R3-accept": written().respond("0", "a").respond("2", "").read("02", matching="2"),
+}
+
+COUNTEREXAMPLES: dict[str, tuple[str, Execution]] = {
+    **{premise: ("agreement", run) for premise, run in AGREEMENT.items()},
+    **{premise: ("read-sees-write", run) for premise, run in READS.items()},
+    # These violate a step of the proof. They do not show that the theorems are false without the premise.
+    "N3-view": ("no-block-of-later-view", Execution().change_view("12", 1, "").accept("1", "a").accept("0", "a")),
+    "N5-lock-accepted": (
+        "commit-votes-extend",
+        Execution().accept("2", "b").accept("01", "a").lock("12", "a", voters="01").commit("12", "a")),
+    "N5-certificate": ("later-locks-extend", commit_vote_below_base()),
+    "V5-lock-view": (
+        "base-was-head",
+        Execution().change_view("12", 1, "").decide("12", "a").enter("0", 1, "a", "12", lock="a", lock_view=1)),
+}

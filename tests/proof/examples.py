@@ -1,0 +1,61 @@
+"""Executions that satisfy all premises. Each comes with a formula that states the case that it must reach."""
+from typing import Any
+
+from execution import Execution
+
+
+def crash(n: int = 3) -> Execution:
+    return Execution(n, faulty="", byzantine=False)
+
+
+def slow_commit() -> Execution:
+    """Replica 0 has committed "a", replica 1 has locked it, and replica 2 has missed it."""
+    return Execution().decide("01", "a")
+
+
+def first_block(**settings: Any) -> Execution:
+    """All correct replicas have locked and learned "a"."""
+    return Execution(**settings).decide("012", "a").learn("12", "a")
+
+
+def fast_commit(**settings: Any) -> Execution:
+    """Replica 0 has committed "ab" in one round, and all locks are on "a"."""
+    return first_block(**settings).accept("012", "ab").commit("012", "ab", fast=True)
+
+
+def votes_at_2w() -> Execution:
+    return fast_commit().learn("12", "ab").accept("012", "abc")
+
+
+def late_new_view() -> Execution:
+    """Replica 4 votes for the acknowledged "ab", but then serves a read from "a", because replica 3 reported late."""
+    run = Execution(7, faulty="56").decide("01234", "a").learn("1234", "a")
+    run.accept("01234", "ab").commit("01234", "ab", fast=True).acknowledge("0", "ab")
+    run.learn("123", "ab").accept("0123", "abc").change_view("012", 1, "abc").lock("012", "abc").commit("012", "abc")
+    run.learn("3", "abc").accept("3", "abcd").report("34", 1).enter("4", 1, "a", reporters="234")
+    return run.learn("1", "abc").respond("4", "a").respond("01", "abc").read("014", matching="01")
+
+
+EXAMPLES: dict[str, tuple[Execution, str]] = {
+    "equivocation": (
+        Execution().accept("2", "b").decide("01", "a").acknowledge("0", "a").change_view("12", 2, "a")
+        .learn("12", "a").decide("12", "ac").respond("1", "ac").respond("0", "a").read("01", matching="1"),
+        """(exists ((m Event) (k Event))
+             (and (vote m) (commit k) (same-view m k) (not (one-chain (block m) (block k)))))"""),
+    "raised-base": (
+        votes_at_2w().change_view("12", 1, "abc").change_view("01", 2, "abc").lock("01", "abc").commit("01", "abc"),
+        "(exists ((e Event)) (and (enter e) (= (view e) 2) (= (level e) (+ (height (lock e)) (* 2 W)))))"),
+    "late-new-view": (
+        late_new_view(),
+        """(exists ((k Event) (r Event))
+             (and (responds-after-fast r k) (> (view r) (view k)) (not (extends (block r) (block k)))))"""),
+    "two-new-views": (
+        Execution().accept("01", "a").lock("0", "a", voters="01").report("012", 3).enter("0", 3, "a", "01", adopt=False)
+        .enter("12", 3, "").decide("12", "b").learn("0", "b").adopt("0", "b"),
+        """(exists ((e Event) (m Event))
+             (and (enter e) (vote m) (own-earlier e m) (same-view e m) (not (one-chain (block e) (block m)))))"""),
+    "crash-failover": (
+        crash().decide("01", "a").accept("0", "ab").change_view("12", 1, "a").decide("12", "ac").acknowledge("1", "ac")
+        .emit("announce", "1").learn("2", "ac").respond("12", "ac").read("12"),
+        "(exists ((m Event) (a Event)) (and (vote m) (write a) (not (one-chain (block m) (block a)))))"),
+}

@@ -1,0 +1,137 @@
+"""Builds finite executions in the vocabulary of theory/history.smt.
+
+A block is named by its path from genesis, so "ab" is a child of "a", and "" is genesis. A string of digits names
+correct replicas. The Byzantine replicas join every quorum. Keyword arguments override the fields of an event. The
+builder enforces no rule: evaluation.py decides which premises an execution satisfies.
+"""
+from dataclasses import dataclass, field
+from typing import Any, Self
+
+
+@dataclass(eq=False)
+class Event:
+    kind: str
+    time: int
+    replica: int
+    view: int
+    block: str
+    lock: str
+    lock_view: int
+    head_view: int
+    by_proposal: bool = False
+    has_commit: bool = False
+    fast: bool = False
+    target: int = 0
+    began: int = 0
+    senders: frozenset[int] = frozenset()
+    matching: frozenset[int] = frozenset()
+    cites: list["Event"] = field(default_factory=list)
+    returns: list["Event"] = field(default_factory=list)
+    reach: int = 2  # a NEW-VIEW counts votes up to this many windows above its highest lock
+
+
+class Execution:
+    def __init__(self, n: int = 4, faulty: str = "3", byzantine: bool = True, window: int = 1,
+                 old_version: tuple[str, ...] = ()) -> None:
+        self.n, self.byzantine, self.window, self.old_version = n, byzantine, window, ("", *old_version)
+        self.faulty = frozenset(map(int, faulty))
+        self.events: list[Event] = []
+        self.proposed_in: dict[str, int] = {}
+        self._state: dict[str, dict[str, Any]] = {
+            str(i): dict(view=0, block="", lock="", lock_view=-1, head_view=0) for i in range(n) if i not in self.faulty
+        }
+        self.emit("head", "".join(self._state))
+
+    def emit(self, kind: str, who: str, **fields: Any) -> Self:
+        for i in who:
+            self.events.append(Event(kind, len(self.events), int(i), **(self._state[i] | fields)))
+        return self
+
+    def set(self, who: str, **state: Any) -> Self:
+        """Changes the voting state without an event."""
+        for i in who:
+            self._state[i].update(state)
+        return self
+
+    def _latest(self, kind: str, who: str) -> list[Event]:
+        return list({e.replica: e for e in self.events if e.kind == kind and str(e.replica) in who}.values())
+
+    def _group(self, who: str) -> frozenset[int]:
+        return self.faulty | frozenset(map(int, who))
+
+    def _quorum(self, kind: str, who: str) -> dict[str, Any]:
+        return dict(senders=self._group(who), cites=self._latest(kind, who))
+
+    def vote(self, who: str) -> Self:
+        for i in who:
+            self.emit("vote", i, has_commit=self._state[i]["lock_view"] == self._state[i]["view"])
+        return self
+
+    def adopt(self, who: str, block: str, **fields: Any) -> Self:
+        """Moves the prepare head, and votes."""
+        for i in who:
+            self.set(i, block=block, head_view=self._state[i]["view"])
+            if not self.byzantine:
+                self.set(i, lock=block, lock_view=self._state[i]["view"])
+        self.emit("head", who, **fields)
+        return self.vote(who) if block else self
+
+    def accept(self, who: str, block: str) -> Self:
+        view = self._state[who[0]]["view"]
+        self.proposed_in.setdefault(block, view)
+        if not self.byzantine:
+            self.emit("propose", str(view % self.n), view=view, block=block)
+        return self.adopt(who, block, by_proposal=True)
+
+    def lock(self, who: str, block: str, voters: str = "") -> Self:
+        self.emit("certificate", who, block=block, **self._quorum("vote", voters or who))
+        return self.set(who, lock=block, lock_view=self._state[who[0]]["view"]).vote(who)
+
+    def commit(self, voters: str, block: str, **fields: Any) -> Self:
+        """The first voter counts the votes, and is the only one to learn the block."""
+        self.emit("commit", voters[0], block=block, **(self._quorum("vote", voters) | fields))
+        return self.learn(voters[0], block)
+
+    def learn(self, who: str, block: str) -> Self:
+        return self.emit("learn", who, block=block)
+
+    def decide(self, who: str, block: str, **fields: Any) -> Self:
+        """Takes a block from its proposal to a commit by commit votes."""
+        self.accept(who, block)
+        if self.byzantine:
+            self.lock(who, block)
+        return self.commit(who, block, **fields)
+
+    def report(self, who: str, view: int, **fields: Any) -> Self:
+        return self.emit("report", who, view=view, **fields)
+
+    def enter(self, who: str, view: int, base: str, reporters: str = "", adopt: bool = True, **fields: Any) -> Self:
+        quorum = self._quorum("report", reporters or who)
+        highest = max(quorum["cites"], key=lambda report: (report.lock_view, len(report.lock)))
+        self.set(who, view=view)
+        self.emit("enter", who, block=base, **(quorum | dict(lock=highest.lock, lock_view=highest.lock_view) | fields))
+        return self.adopt(who, base) if adopt else self
+
+    def change_view(self, who: str, view: int, base: str, **fields: Any) -> Self:
+        return self.report(who, view).enter(who, view, base, **fields)
+
+    def acknowledge(self, who: str, block: str) -> Self:
+        return self.emit("write", who[0], block=block, matching=self._group(who))
+
+    def respond(self, who: str, state: str, **fields: Any) -> Self:
+        return self.emit("response", who, block=state, **(dict(target=len(state)) | fields))
+
+    def read(self, who: str, matching: str = "") -> Self:
+        """Accepts the result of a read that began just after the last acknowledged write."""
+        began = max(e.time for e in self.events if e.kind == "write") + 1
+        return self.emit("read", who[0], began=began, matching=self._group(matching or who),
+                         returns=self._latest("response", matching or who), **self._quorum("response", who))
+
+    def supporters(self, enter: Event, block: str) -> frozenset[int]:
+        """The Byzantine replicas report a vote for the base."""
+        if block == enter.lock or not block.startswith(enter.lock):
+            return frozenset()
+        top = len(enter.lock) + enter.reach * self.window
+        correct = frozenset(r.replica for r in enter.cites
+                            if r.head_view >= enter.lock_view and r.block.startswith(block) and len(r.block) <= top)
+        return correct | self.faulty if enter.block.startswith(block) else correct

@@ -1,0 +1,252 @@
+; What the proof assumes about correct replicas and clients. Each comment names the code that must make it true.
+
+; ---- Both fault models
+
+; Signatures and authenticated connections: a message that is counted for a correct replica came from that replica.
+(premise authentic-messages ((e Event) (i Index))
+  (=> (and (needs-quorum e) (correct i) (in i (senders e)))
+      (exists ((m Event)) (and (cites e m) (= (replica m) i)))))
+
+; check_certificate, check_new_view_content, Voter::next_commit, Voter::learn_unanimous_commit, accepted_result.
+(premise quorum-size ((e Event))
+  (=> (needs-quorum e) (>= (size (senders e)) q)))
+
+; Voter::next_vote: a vote names a prepare head of its view.
+(premise N4-vote-for-head ((m Event))
+  (=> (vote m) (exists ((h Event)) (and (head h) (own-earlier h m) (same-view h m) (= (block h) (block m))))))
+
+; Voter::next_lock: a commit vote is on the chain of its prepare vote.
+(premise N5-lock-accepted ((m Event))
+  (=> (and (vote m) (has-commit m)) (extends (block m) (lock m))))
+
+; Voter::next_commit, Voter::learn_unanimous_commit: both kinds of commit need commit votes of a single view.
+(premise N6-locked ((k Event) (m Event))
+  (=> (and (commit k) (cites k m)) (and (vote m) (has-commit m) (before m k) (same-view m k))))
+
+; The same functions: the votes are for the committed block or a descendant.
+(premise N6-votes-cover ((k Event) (m Event))
+  (=> (and (commit k) (cites k m)) (extends (ite (and byzantine (fast k)) (block m) (lock m)) (block k))))
+
+; Callers of Conductor::commit: the replica has the votes, or a correct replica has already learned the block (state
+; transfer; catch-up in the crash model), or the primary of its view has announced the height (8c).
+(premise N10-commit-origin ((e Event))
+  (=> (learn e)
+      (or (exists ((k Event)) (and (or (commit k) (learn k)) (before k e) (extends (block k) (block e))))
+          (and (not byzantine)
+               (exists ((a Event) (h Event))
+                 (and (announce a) (before a e) (<= (level e) (level a))
+                      (adopts h) (own-earlier h e) (same-view h a) (extends (block h) (block e))))))))
+
+; Voter::next_vote: after a VIEW-CHANGE, a replica signs no vote of a lower view.
+(premise V2-promise ((r Event) (m Event))
+  (=> (and (report r) (vote m) (same-replica m r) (< (view m) (view r))) (before m r)))
+
+; ViewChanges::make: the reported lock ranks at least as high as every earlier commit vote.
+(premise V2-lock ((r Event) (m Event))
+  (=> (and (report r) (vote m) (has-commit m) (own-earlier m r)) (lock-at-least r (view m) (lock m))))
+
+; check_new_view_content: the reports are for this view.
+(premise V5-reports ((e Event) (r Event))
+  (=> (and (enter e) (cites e r)) (and (report r) (before r e) (same-view r e))))
+
+; select_base.
+(premise V4-highest-lock ((e Event) (r Event))
+  (=> (and (enter e) (cites e r)) (lock-at-least e (lock-view r) (lock r))))
+
+; raise_base.
+(premise V4-base-extends-lock ((e Event))
+  (=> (enter e) (extends (block e) (lock e))))
+
+; ---- Clients and reads, in both fault models
+
+; Session: w replicas have replied, and a correct one replies only after it has executed the block (N7).
+(premise P2-replies ((a Event))
+  (=> (write a)
+      (and (>= (size (matching a)) w)
+           (forall ((i Index))
+             (=> (and (correct i) (in i (matching a)))
+                 (exists ((l Event)) (and (learn l) (= (replica l) i) (before l a) (extends (block l) (block a)))))))))
+
+; The nonce of a read: a client counts only responses to this read.
+(premise R1-fresh-responses ((d Event) (r Event))
+  (=> (and (read d) (cites d r)) (and (response r) (correct (replica r)) (<= (began d) (time r)))))
+
+; Voter::read_target, here and in the next two: the target is not from a view that the replica has left for another.
+(premise R2-view ((r Event) (m Event))
+  (=> (and (response r) (vote m) (own-earlier m r)) (<= (view m) (view r))))
+
+(premise R2-base ((r Event))
+  (=> (and (response r) (> (view r) 0))
+      (exists ((e Event)) (and (enter e) (own-earlier e r) (same-view e r) (>= (target r) (level e))))))
+
+(premise R2-lock ((r Event) (m Event))
+  (=> (and (response r) (vote m) (has-commit m) (own-earlier m r) (same-view m r)) (>= (target r) (height (lock m)))))
+
+; ReadQueue::answerable.
+(premise R2-wait ((r Event))
+  (=> (response r) (>= (level r) (target r))))
+
+; Chain: only committed blocks are executed.
+(premise N7-committed-state ((r Event))
+  (=> (and (response r) (distinct (block r) genesis))
+      (exists ((l Event)) (and (learn l) (same-replica l r) (extends (block l) (block r))))))
+
+; accepted_result: the whole quorum matches, or w replicas match that have executed all targets of the quorum.
+(premise R3-accept ((d Event))
+  (=> (read d)
+      (or (forall ((r Event)) (=> (cites d r) (returns d r)))
+          (and (>= (size (matching d)) w)
+               (forall ((i Index))
+                 (=> (and (correct i) (in i (matching d)))
+                     (exists ((s Event))
+                       (and (response s) (= (replica s) i) (returns d s)
+                            (forall ((r Event)) (=> (cites d r) (>= (level s) (target r))))))))))))
+
+; ---- The Byzantine fault model
+
+(assuming byzantine)
+
+; Voter::accept, Voter::follow_commit: a vote extends the replica's earlier votes of that view.
+(premise N3-one-chain ((a Event) (b Event))
+  (=> (and (vote a) (vote b) (same-replica a b) (same-view a b) (not (before b a))) (extends (block b) (block a))))
+
+; Voter::accept, Voter::accept_base, Voter::follow_commit. In the last case, the head need not extend the base that
+; this replica accepted, because the primary may have sent several NEW-VIEW messages.
+(premise V5-head-origin ((h Event))
+  (=> (head h)
+      (or (initial h)
+          (by-proposal h)
+          (exists ((e Event)) (and (enter e) (own-earlier e h) (same-view e h) (= (block e) (block h))))
+          (and (distinct (block h) genesis) (= (proposed-in (block h)) (view h))
+               (exists ((l Event)) (and (learn l) (own-earlier l h) (= (block l) (block h))))))))
+
+; Conductor::on_propose.
+(premise N3-view ((h Event))
+  (=> (and (head h) (by-proposal h)) (= (proposed-in (block h)) (view h))))
+
+; Proposals::fits, here and in the next two.
+(premise N3-parent ((h Event))
+  (=> (and (head h) (by-proposal h))
+      (exists ((p Event)) (and (head p) (own-earlier p h) (same-view p h) (child (block h) (block p))))))
+
+(premise N3-version ((h Event) (parent Block))
+  (=> (and (head h) (by-proposal h) (child (block h) parent) (fast-version parent)) (fast-version (block h))))
+
+; The block W heights below may have been committed in any view, including a later one.
+(premise N3-window ((h Event))
+  (=> (and (head h) (by-proposal h) (> (level h) W))
+      (exists ((l Event)) (and (learn l) (own-earlier l h) (<= (level h) (+ (level l) W))))))
+
+; check_certificate: conditions 3 and 4 of cert_ok.
+(premise cert-path ((p Event) (m Event))
+  (=> (and (certificate p) (cites p m)) (and (vote m) (before m p) (same-view m p) (extends (block m) (block p)))))
+
+; check_certified_vote: condition 5 of cert_ok. Voter::next_lock does not go below the base.
+(premise cert-base ((p Event) (m Event))
+  (=> (and (certificate p) (cites p m))
+      (forall ((b Block)) (=> (and (extends (block m) b) (above b (block p))) (= (proposed-in b) (view p))))))
+
+; Voter::learn_lock.
+(premise N5-certificate ((m Event))
+  (=> (and (vote m) (has-commit m))
+      (exists ((p Event)) (and (certificate p) (before p m) (same-view p m) (= (block p) (lock m))))))
+
+; Voter::learn_unanimous_commit, here and in the next two.
+(premise N6-all-vote ((k Event) (i Index))
+  (=> (and (commit k) (fast k) (correct i))
+      (exists ((m Event)) (and (vote m) (= (replica m) i) (before m k) (same-view m k) (extends (block m) (block k))))))
+
+(premise N6-lock-near ((k Event) (m Event))
+  (=> (and (commit k) (fast k) (cites k m)) (<= (level k) (+ (height (lock m)) W))))
+
+(premise N6-version ((k Event) (m Event))
+  (=> (and (commit k) (fast k) (cites k m)) (and (fast-version (block k)) (fast-version (lock m)))))
+
+; ViewChanges::make: the "last vote" is the prepare head, for which the replica may never have signed a VOTE.
+(premise V2-reports-head ((r Event))
+  (=> (report r)
+      (and (< (head-view r) (view r))
+           (exists ((h Event)) (and (head h) (own-earlier h r) (= (view h) (head-view r)) (= (block h) (block r)))))))
+
+; The reported head covers the replica's earlier votes.
+(premise V2-last-vote ((r Event) (m Event))
+  (=> (and (report r) (vote m) (own-earlier m r))
+      (or (> (head-view r) (view m)) (and (= (head-view r) (view m)) (extends (block r) (block m))))))
+
+; check_view_change_content.
+(premise V5-lock-view ((e Event))
+  (=> (enter e) (< (lock-view e) (view e))))
+
+; MessageVerifier::check_new_view.
+(premise V5-certificate ((e Event))
+  (=> (enter e)
+      (or (has-genesis-lock e)
+          (exists ((p Event)) (and (certificate p) (before p e) (= (view p) (lock-view e)) (= (block p) (lock e)))))))
+
+; reported_above: in the NEW-VIEW of e, the report r counts for the block b.
+(define-fun counts-for ((e Event) (r Event) (b Block)) Bool
+  (and (>= (head-view r) (lock-view e)) (<= (level r) (+ (height (lock e)) (* 2 W)))
+       (extends (block r) b) (above b (lock e))))
+(define-fun enough-support ((e Event) (b Block)) Bool (>= (+ (size (supporters e b)) fb) (size (senders e))))
+
+; raise_base, here and in the next two.
+(premise V4-count ((e Event) (b Block) (i Index))
+  (=> (and (enter e) (correct i))
+      (= (in i (supporters e b)) (exists ((r Event)) (and (cites e r) (= (replica r) i) (counts-for e r b))))))
+
+(premise V4-raise-supported ((e Event))
+  (=> (and (enter e) (distinct (block e) (lock e))) (enough-support e (block e))))
+
+(premise V4-fast ((e Event) (b Block))
+  (=> (and (enter e) (>= (lock-view e) 0) (fast-version (lock e)) (above b (lock e)) (enough-support e b))
+      (>= (level e) (height b))))
+
+; The replica has learned a block that is higher than all of its votes so far in the view of r.
+(define overtaken ((r Event))
+  (exists ((l Event))
+    (and (learn l) (own-earlier l r)
+         (forall ((m Event)) (=> (and (vote m) (own-earlier m r) (same-view m r)) (< (level m) (level l)))))))
+
+; Voter::read_target. An overtaken replica may have evicted the header of its head, and then falls back to its lock.
+(premise R2-vote ((r Event) (m Event))
+  (=> (and (response r) (vote m) (own-earlier m r) (same-view m r) (fast-version (block m)))
+      (or (>= (target r) (level m)) (overtaken r))))
+
+; ---- The crash fault model
+
+(assuming (not byzantine))
+
+; Conductor::try_new_view: a view has one NEW-VIEW, even if its primary restarts.
+(premise D3-one-base ((a Event) (b Event))
+  (=> (and (enter a) (enter b) (same-view a b)) (and (> (view a) 0) (= (block a) (block b)))))
+
+; A view has one primary, which builds on its previous proposal and gives up the view if it restarts.
+(premise D3-one-chain ((a Event) (b Event))
+  (=> (and (propose a) (propose b) (same-view a b)) (one-chain (block a) (block b))))
+
+; Conductor::propose.
+(premise N2-extends-base ((p Event))
+  (=> (and (propose p) (> (view p) 0))
+      (exists ((e Event)) (and (enter e) (own-earlier e p) (same-view e p) (extends (block p) (block e))))))
+
+; Voter::accept, Voter::accept_base, Voter::follow_commit: a head is the base or a proposal of its view.
+(premise crash-head-origin ((h Event))
+  (=> (head h)
+      (or (initial h)
+          (exists ((p Event)) (and (or (enter p) (propose p)) (before p h) (same-view p h) (= (block p) (block h)))))))
+
+; Voter::enter, Voter::accept, Voter::follow_commit (8a).
+(premise crash-lock-origin ((r Event))
+  (=> (report r)
+      (or (has-genesis-lock r)
+          (exists ((h Event)) (and (adopts h) (own-earlier h r) (= (view h) (lock-view r)) (= (block h) (lock r)))))))
+
+; select_base: the highest lock is one of those reported.
+(premise crash-lock-reported ((e Event))
+  (=> (enter e) (exists ((r Event)) (and (cites e r) (= (lock-view r) (lock-view e)) (= (lock r) (lock e))))))
+
+; Conductor::committed_to_tell: the block is committed, and on the chain of the primary's own view (8c).
+(premise crash-announce ((a Event))
+  (=> (announce a)
+      (and (exists ((l Event)) (and (learn l) (own-earlier l a) (extends (block l) (block a))))
+           (exists ((h Event)) (and (or (adopts h) (propose h)) (same-view h a) (extends (block h) (block a)))))))

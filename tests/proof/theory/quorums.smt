@@ -1,0 +1,57 @@
+; Quorum sizes, and what follows from them about sets of replicas. Replicas are numbered from 0 to n-1.
+
+(define-sort Index () Int)
+(declare-sort Group 0)
+(declare-fun byzantine () Bool)  ; the fault model; false is the crash model
+(declare-fun n () Int)
+(declare-fun faulty () Group)  ; the Byzantine replicas; a replica that crashes and restarts is correct
+(declare-fun in (Index Group) Bool)
+(declare-fun count (Group Index) Int)  ; the number of members below an index
+(define-fun size ((s Group)) Int (count s n))
+(define correct ((i Index)) (and (<= 0 i) (< i n) (not (in i faulty))))
+
+(axiom counting ((s Group) (k Index))
+  (= (count s k) (ite (<= k 0) 0 (+ (count s (- k 1)) (ite (in (- k 1) s) 1 0)))))
+
+(quote "consensus/quorum.h"
+  "quorum.f = model == FaultModel::byzantine ? (n - 1) / 3 : (n - 1) / 2;
+   quorum.fb = model == FaultModel::byzantine ? quorum.f : 0;
+   quorum.q = (n + quorum.fb) / 2 + 1;
+   quorum.w = quorum.fb + 1;
+   return quorum;")
+(define-fun f () Int (ite byzantine (div (- n 1) 3) (div (- n 1) 2)))
+(define-fun fb () Int (ite byzantine f 0))
+(define-fun q () Int (+ (div (+ n fb) 2) 1))
+(define-fun w () Int (+ fb 1))
+
+(premise fault-bound ()
+  (and (>= n 1) (ite byzantine (>= n (+ (* 3 (size faulty)) 1)) (= (size faulty) 0))))
+
+(lemma quorum-arithmetic ()
+  (=> (>= n 1) (and (> (- (* 2 q) n) fb) (<= q (- n f)) (> (- q fb) fb) (> w fb) (<= w q))))
+
+(lemma count-of-overlap ((a Group) (b Group) (k Index))
+  (=> (and (<= 0 k n) (> (+ (count a k) (count b k)) (+ k (count faulty k))))
+      (exists ((i Index)) (and (correct i) (in i a) (in i b))))
+  :induction k :using (counting correct))
+
+(lemma count-of-difference ((a Group) (b Group) (k Index))
+  (=> (and (<= 0 k n) (> (count a k) (+ (count b k) (count faulty k))))
+      (exists ((i Index)) (and (correct i) (in i a) (not (in i b)))))
+  :induction k :using (counting correct))
+
+(lemma count-of-correct ((a Group) (k Index))
+  (=> (and (<= 0 k n) (> (count a k) (count faulty k))) (exists ((i Index)) (and (correct i) (in i a))))
+  :induction k :using (counting correct))
+
+(lemma quorums-intersect ((a Group) (b Group))
+  (=> (and (>= (size a) q) (>= (size b) q)) (exists ((i Index)) (and (correct i) (in i a) (in i b))))
+  :using (count-of-overlap fault-bound quorum-arithmetic))
+
+(lemma w-include-a-correct-replica ((a Group))
+  (=> (>= (size a) w) (exists ((i Index)) (and (correct i) (in i a))))
+  :using (count-of-correct fault-bound))
+
+(lemma correct-are-all-but-fb ((a Group) (b Group))
+  (=> (< (+ (size b) fb) (size a)) (exists ((i Index)) (and (correct i) (in i a) (not (in i b)))))
+  :using (count-of-difference fault-bound))
