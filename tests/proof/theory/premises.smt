@@ -120,11 +120,11 @@
           (and (distinct (block h) genesis) (= (proposed-in (block h)) (view h))
                (exists ((l Event)) (and (learn l) (own-earlier l h) (= (block l) (block h))))))))
 
-; Conductor::on_propose.
+; Callers of Conductor::hold_proposal, and Proposals::propose.
 (premise N3-view ((h Event))
   (=> (and (head h) (by-proposal h)) (= (proposed-in (block h)) (view h))))
 
-; Proposals::fits, here and in the next two.
+; Proposals::fits, or Proposals::propose for a primary's own block, here and in the next two.
 (premise N3-parent ((h Event))
   (=> (and (head h) (by-proposal h))
       (exists ((p Event)) (and (head p) (own-earlier p h) (same-view p h) (child (block h) (block p))))))
@@ -177,7 +177,7 @@
 (premise V5-lock-view ((e Event))
   (=> (enter e) (< (lock-view e) (view e))))
 
-; MessageVerifier::check_new_view.
+; MessageVerifier::Builder::proof_of.
 (premise V5-certificate ((e Event))
   (=> (enter e)
       (or (has-genesis-lock e)
