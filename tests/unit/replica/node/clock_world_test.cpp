@@ -192,7 +192,7 @@ TEST(ClockWorldTest, clocks_step_only_when_a_quorum_of_system_clocks_has_agreed_
 }
 
 TEST(ClockWorldTest, brief_errors_do_not_add_up_to_a_step) {
-    for (const std::size_t n : {1UL, 4UL}) {
+    for (const std::size_t n : {4UL, 7UL}) {
         ClockWorld world({n, 9, 400, 0});
         world.start();
         sim::TimeUs now = 0;
@@ -263,12 +263,13 @@ TEST(ClockWorldTest, the_return_from_a_long_step_back_needs_no_command) {
 }
 
 TEST(ClockWorldTest, the_return_from_a_step_back_needs_no_command_even_hours_later) {
-    ClockWorld world({1, 9, 400, 0});
+    ClockWorld world({3, 9, 400, 0}, consensus::FaultModel::crash);
     world.start();
-    world.leads_ms = {-24 * hour_ms};
+    world.leads_ms.assign(3, -24 * hour_ms);
     world.run_until(7'300 * sim::second);
     ASSERT_EQ(world.leads_ms[0], 0);
-    world.leads_ms = {24 * hour_ms};
+    world.leads_ms.assign(3, 24 * hour_ms);
+    world.run_until(7'302 * sim::second);
     EXPECT_EQ(world.nodes[0]->clock_step(), ClockStep::automatic);
 }
 
