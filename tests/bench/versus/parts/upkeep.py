@@ -114,6 +114,8 @@ def measure(cluster: LoyalCluster, effort: Effort, figures: Figures, at_end: Exi
         figures.add("duration", name, "s", LOYAL, time.monotonic() - begin, False)
         peak = max(peak, peak_memory_mib(cluster, partial(time.sleep, effort.seconds)))
         add_limited(figures, "a replica's own memory", name, "MiB", peak, MEMORY_MAX_MIB)
+        disk_mib = max(map(footprint.disk_mib, cluster.folder.glob("data/replica-*")))
+        figures.add("largest data directory afterwards", name, "MiB", LOYAL, disk_mib, False)
 
     keys = LIVE_BYTES // KIB_4 // effort.shrink // (16 if effort.quick else 1)
     stored = Load(callers=256, mix="read", seconds=0.1, keys=keys, value_bytes=KIB_4, timeout="60s")
