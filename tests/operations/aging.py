@@ -47,8 +47,8 @@ def encoded(text: str) -> str:
 
 
 class Aging:
-    def __init__(self, directory: Path, at_end: contextlib.ExitStack, governed: bool) -> None:
-        self.directory, self.governed = directory, governed
+    def __init__(self, directory: Path, at_end: contextlib.ExitStack, governed: bool, writers: int = 8) -> None:
+        self.directory, self.governed, self.writers = directory, governed, writers
         self.jobs = 0
         self.cluster = Cluster(directory / "cluster", at_end, f"--history-revisions {HISTORY_REVISIONS} "
                                "--client a-admin=read,write,admin --client b-admin=read,write,admin")
@@ -120,7 +120,7 @@ class Aging:
     def overwrite_document(self, count: int) -> None:
         while count > 0:
             count -= self.json(f"bench --keys 1 --prefix a/document/ --value-bytes {DOCUMENT_BYTES} "
-                               f"--clients 8 --rate {count * 10} --seconds 0.1")["ops"]
+                               f"--clients {self.writers} --rate {count * 10} --seconds 0.1")["ops"]
 
     def replace(self, replica: int) -> None:
         self.change(f"members replace {replica}")
