@@ -26,6 +26,7 @@ import footprint
 from rig import PATIENCE_S, Cluster, Running, free_ports, kill, run, soon
 
 ROUNDS, GROWTH_MAX = 10, 1.2
+CHECKPOINT_INTERVAL, REST_S = 8_192, 10
 HISTORY_REVISIONS, LIVE_KEYS, DOCUMENT_BYTES = 100, 4, 32 << 10
 # A restart would hide a memory leak, so the observed replica and the gateway run throughout. A membership change also
 # frees most of a replica's memory, so the later rounds have none.
@@ -47,8 +48,8 @@ def encoded(text: str) -> str:
 
 
 class Aging:
-    def __init__(self, directory: Path, at_end: contextlib.ExitStack, governed: bool, writers: int = 8) -> None:
-        self.directory, self.governed, self.writers = directory, governed, writers
+    def __init__(self, directory: Path, at_end: contextlib.ExitStack, governed: bool) -> None:
+        self.directory, self.governed = directory, governed
         self.jobs = 0
         self.cluster = Cluster(directory / "cluster", at_end, f"--history-revisions {HISTORY_REVISIONS} "
                                "--client a-admin=read,write,admin --client b-admin=read,write,admin")
@@ -117,10 +118,28 @@ class Aging:
         self.etcd("lease/revoke", ID=lease)
         self.etcd("kv/deleterange", key=encoded(f"a/jobs/{self.jobs - LIVE_KEYS:07}/result"))
 
-    def overwrite_document(self, count: int) -> None:
+    def overwrite_document(self, count: int, size: int = DOCUMENT_BYTES, writers: int = 2) -> None:
+        """With many writers, the size of the blocks and thus of the log would depend on the machine's speed."""
         while count > 0:
-            count -= self.json(f"bench --keys 1 --prefix a/document/ --value-bytes {DOCUMENT_BYTES} "
-                               f"--clients {self.writers} --rate {count * 10} --seconds 0.1")["ops"]
+            count -= self.json(f"bench --keys 1 --prefix a/document/ --value-bytes {size} "
+                               f"--clients {writers} --rate {min(count, 500) * 10} --seconds 0.1")["ops"]
+
+    def height(self) -> int:
+        return int(self.cluster.metrics(OBSERVED)["loyal_executed_height"])
+
+    def take_regular_checkpoints(self) -> None:
+        """A cluster keeps two regular checkpoints, each with its history, so a younger one uses less disk space."""
+        for checkpoint in (CHECKPOINT_INTERVAL, 2 * CHECKPOINT_INTERVAL):
+            while (blocks := checkpoint - self.height()) > 0:
+                self.overwrite_document(min(blocks, 500), 16 if blocks > 1_000 else DOCUMENT_BYTES, writers=1)
+
+    def memory_at_rest_mib(self) -> float:
+        """A quiet cluster first truncates its log, and its idle threads then return their free memory."""
+        samples = []
+        for _ in range(REST_S):
+            time.sleep(1)
+            samples.append(footprint.memory_mib(self.pid(OBSERVED)))
+        return min(samples)
 
     def replace(self, replica: int) -> None:
         self.change(f"members replace {replica}")
@@ -149,7 +168,7 @@ class Aging:
     def replace_history(self) -> None:
         for _ in range(HISTORY_REVISIONS):
             self.etcd("kv/put", key=encoded("a/counter"))
-        time.sleep(3)  # The retention passes, and idle threads return their free memory.
+        time.sleep(3)  # The retention passes.
         self.etcd("kv/put", key=encoded("a/counter"))
 
     def settle(self) -> None:
@@ -174,9 +193,10 @@ class Aging:
         if is_measured_at_rest:
             self.settle()
         pids = self.pid(OBSERVED), self.gateway.process.pid
-        return {"jobs": self.jobs, "blocks": self.cluster.metrics(OBSERVED)["loyal_executed_height"],
+        return {"jobs": self.jobs, "blocks": self.height(),
                 "disk_MiB": disk, "log_MiB": log,
-                "mem_MiB": footprint.memory_mib(pids[0]), "gateway_MiB": footprint.memory_mib(pids[1]),
+                "mem_MiB": self.memory_at_rest_mib() if is_measured_at_rest else footprint.memory_mib(pids[0]),
+                "gateway_MiB": footprint.memory_mib(pids[1]),
                 "fds": sum(len(os.listdir(f"/proc/{pid}/fd")) for pid in pids),
                 "start_s": median(each[0] for each in restarts), "start_cpu_s": median(each[1] for each in restarts),
                 **(self.records() if is_measured_at_rest else {})}
@@ -206,7 +226,9 @@ def main() -> int:
     directory = Path(tempfile.mkdtemp(prefix="loyal-aging-"))
     print(f"the cluster and its logs are in {directory}", flush=True)
     with contextlib.ExitStack() as at_end:
-        grown = Aging(directory, at_end, not arguments.ungoverned).run(arguments.jobs, arguments.mib, arguments.minutes)
+        aging = Aging(directory, at_end, not arguments.ungoverned)
+        aging.take_regular_checkpoints()
+        grown = aging.run(arguments.jobs, arguments.mib, arguments.minutes)
     for name, figures in grown.items():
         print(f"FAILED: {name} grew {figures}")
     if not grown:
