@@ -1,7 +1,9 @@
 """Checkpoints, snapshots and erasure on quiet clusters and on small disks, with the default checkpoint interval unless
 a test needs regular checkpoints."""
+import errno
 import os
 import shutil
+import time
 
 import pytest
 
@@ -57,7 +59,19 @@ def on_small_disks(tmp_path, at_end, mib, options=""):
 def fill(disk, leave_mib):
     space = os.statvfs(disk)
     with (disk / "other").open("ab") as other:
-        os.posix_fallocate(other.fileno(), other.tell(), max(1, space.f_bavail * space.f_frsize - leave_mib * MIB))
+        try:
+            os.posix_fallocate(other.fileno(), other.tell(), max(1, space.f_bavail * space.f_frsize - leave_mib * MIB))
+        except OSError as error:
+            assert error.errno == errno.ENOSPC  # A running replica has taken the space first.
+
+
+def await_quiet_log(cluster):
+    """Waits for the checkpoints that the log's size triggers 5 s after the last write."""
+    def is_quiet():
+        height = cluster.status()[0]["executed"]
+        time.sleep(6)
+        return cluster.status()[0]["executed"] == height
+    rig.soon(is_quiet, "the end of the empty blocks")
 
 
 @pytest.mark.parametrize("model", ["--replicas 4", "--replicas 3 --fault-model crash"])
@@ -134,6 +148,7 @@ def test_fill_back_up_delete_compact_and_write_on_full_disks(tmp_path, at_end):
     cluster, disks = on_small_disks(tmp_path, at_end, 192)
     cluster.loyal("import -", stdin="".join(f"big/{number}\t{os.urandom(2**17).hex()}\n" for number in range(160)))
     cluster.loyal("compact 1 --erase")  # The stable checkpoint now holds all the values.
+    await_quiet_log(cluster)
     await_all(cluster, "the flush", lambda row: row["db_bytes"] > 40 * MIB)
 
     def are_full():
@@ -199,9 +214,9 @@ def test_a_regular_checkpoint_outlives_its_log_and_a_lagging_replica_fetches_the
     overwrite(cluster, 440)
     rig.soon(lambda: cluster.status()[0]["stable_checkpoint"] > 900 and log_mib(cluster, 0) < 24, "the truncation")
     cluster.loyal("cluster down")
-    for replica in (0, 1, 3):  # If replica 2 fetched the state too, f+1 replicas would lack the checkpoint.
+    for replica in (0, 1):  # With a quorum, the client would take a snapshot, because f+1 replicas lack the checkpoint.
         cluster.loyal(f"cluster up --only {replica}", None)
-    proven = cluster.json("get doc --proof-state regular")
+    proven = cluster.json("get doc --proof-state regular --timeout 10s")
     assert (proven["path"], proven["state"]["sequence"]) == ("checkpoint", 400)
     cluster.loyal("verify regular")
 
