@@ -11,14 +11,15 @@ namespace loyal::replica {
 namespace {
 
 // Keeps freed memory for a short time, because the next block will need it again, and returning it to the kernel and
-// getting zeroed pages back costs more than the work itself. Idle threads do return it (workers/spare_memory.h).
+// getting zeroed pages back costs more than the work itself. Idle threads return their empty segments
+// (workers/spare_memory.h). The environment variables of mimalloc override the delay.
 void keep_memory_for_a_while() {
     constexpr long memory_kept_ms = 2'000;
 #if MI_MALLOC_VERSION < 210
-    mi_option_set(mi_option_decommit_delay, memory_kept_ms);
-    mi_option_set(mi_option_segment_decommit_delay, memory_kept_ms);
+    mi_option_set_default(mi_option_decommit_delay, memory_kept_ms);
+    mi_option_set_default(mi_option_segment_decommit_delay, memory_kept_ms);
 #else
-    mi_option_set(mi_option_purge_delay, memory_kept_ms);
+    mi_option_set_default(mi_option_purge_delay, memory_kept_ms);
 #endif
 }
 
