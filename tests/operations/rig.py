@@ -26,7 +26,8 @@ Found = TypeVar("Found")
 
 def environment(programs: Path = PROGRAMS) -> dict[str, str]:
     """Without a home, so nothing is cached outside a test's folder."""
-    return {"PATH": f"{programs}:/usr/bin:/bin:/usr/sbin:/sbin"}
+    allocator = {name: value for name, value in os.environ.items() if name.startswith("MIMALLOC_")}
+    return {"PATH": f"{programs}:/usr/bin:/bin:/usr/sbin:/sbin", **allocator}
 
 
 def soon(holds: Callable[[], Found | None], what: str = "it") -> Found:
