@@ -55,7 +55,9 @@ struct RoundTrip {
     std::uint64_t elapsed_us = 0;
 };
 // Advances the core's timers by Options::tick_ms.
-struct Tick {};
+struct Tick {
+    bool is_verifying_proposal = false;  // True if a proposal from the primary has arrived, but is not verified yet.
+};
 // Gives the core the current wall-clock time, which is the physical part of this replica's hybrid logical clock.
 struct ClockReading {
     std::uint64_t wall_ms = 0;

@@ -160,6 +160,7 @@ class Replica final : private NodePort, private WatchScheduler {
     void accuse(const consensus::Accuse& accusation) override;
     void log(const std::string& text) override;
     std::uint64_t wall_us() override;
+    bool is_verifying_proposal(consensus::ReplicaIndex from) override { return !last_proposals_[from.value].expired(); }
     std::uint64_t slowdown_percent() override;
     std::optional<std::int64_t> system_lead_us() override { return clock_.behind_wall_us(); }
     void step_clock() override { clock_monitor_.step(); }
@@ -260,6 +261,8 @@ class Replica final : private NodePort, private WatchScheduler {
     // For each replica index, whether that peer is connected. The flags are atomic so that the state transfer can read
     // them from the background thread.
     std::array<std::atomic<bool>, consensus::places_max> is_linked_{};
+    // For each replica index, the charge of the last proposal that went to the verifier. It expires with the result.
+    std::array<std::weak_ptr<const Charge>, consensus::places_max> last_proposals_;
     AnswersUnderWay answers_;
     Result<std::unique_ptr<ActionRecorder>> first_fault_;
     Node node_;

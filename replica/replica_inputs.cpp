@@ -110,6 +110,9 @@ void Replica::verify(VerifyTask task, const Payer& payer) {
     if (!is_from_peer && node_.state().primary == self_) {
         awaited_.add(task.charge, task.frame.size());
     }
+    if (is_from_peer && wire::kind_of(task.frame) == wire::PeerFrameKind::proposal) {
+        last_proposals_[std::get<PeerFrame>(task.author).from.value] = task.charge;
+    }
     workers_.pool.submit(std::move(task));
 }
 

@@ -133,6 +133,9 @@ std::uint64_t CatchUp::transit_ms(const Position& position) const {
         return 0;
     }
     const std::uint64_t heartbeat_ms = setup_.options.heartbeat_ms;
+    if (is_verifying_ && position.in_view) {  // Reports still age, so the primary cannot renew this wait.
+        return setup_.options.progress_min_ms + distances_.reach_ms(setup_.primary_of(position.entered));
+    }
     if (distances_.is_wide_area()) {
         return heartbeat_ms + distances_.reach_ms(setup_.primary_of(position.entered));
     }

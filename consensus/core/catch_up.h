@@ -54,6 +54,7 @@ class CatchUp {
     // Records that `bytes` more of another large message have arrived, which may be the response to a FETCH.
     // One that `may_be_relay` does not show that the peer is serving this replica.
     void receives_response(ReplicaIndex from, std::uint64_t bytes, bool may_be_relay = false);
+    void set_verifying(bool is_verifying) { is_verifying_ = is_verifying; }
     [[nodiscard]] std::size_t peers_beyond(Height committed) const;
 
     // ---- Sending requests
@@ -165,6 +166,7 @@ class CatchUp {
     FetchedBlocks buffer_;
     RangeScheduler ranges_;
     bool has_news_ = false;
+    bool is_verifying_ = false;  // See Tick::is_verifying_proposal.
     struct Wanted {
         Height height;
         std::optional<View> view;  // The expected view of the block; nullopt accepts any view.

@@ -93,7 +93,10 @@ void Core::Conductor::dispatch(const Input& input) {
                    [&](const Readmitted& verdict) { proposals_.readmitted(verdict, tick_); },
                    [&](const Transfer& transfer) { on_transfer(transfer); },
                    [&](const RoundTrip& trip) { distances_.add_round_trip(trip.peer, trip.elapsed_us, tick_); },
-                   [&](const Tick&) { on_tick(); },
+                   [&](const Tick& tick) {
+                       catch_up_.set_verifying(tick.is_verifying_proposal);
+                       on_tick();
+                   },
                    [&](const ClockReading& reading) {
                        wall_ms_ = reading.wall_ms;
                        gaps_.clock(wall_ms_);

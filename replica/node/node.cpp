@@ -189,7 +189,7 @@ void Node::tick() {
     if (log_waits_ || clients_.admission_stalled_ms() > consensus::GapWitness::interruption_ms_max) {
         core_->report_outage();
     }
-    step(consensus::Tick{});
+    step(consensus::Tick{port_.is_verifying_proposal(state_.primary)});
     clients_.tick(monotonic_ms_);
     tick_reconfiguration();
     // Releases up to 0.4.0 reject a learner's probes, so a learner first needs a block that shows the feature version.
