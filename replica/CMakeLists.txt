@@ -22,7 +22,7 @@ loyal_library(loyal_replica
         links/link_set.cpp links/listener.cpp links/peer_receiver.cpp links/peer_transport.cpp links/send_queue.cpp
         shares/cpu_limits.cpp shares/relay_queues.cpp shares/scheduler.cpp
         workers/background.cpp workers/clock_record.cpp workers/executor.cpp workers/log_writer.cpp workers/state_keeper.cpp
-        workers/defragment_requests.cpp
+        workers/defragment_requests.cpp workers/signature_cache.cpp
         workers/proof_answers.cpp workers/verify_pool.cpp host.cpp epoch_transition.cpp links/epoch_watch.cpp
         operations/audit_entries.cpp operations/audit_file.cpp operations/audit_log.cpp operations/disk_watchdog.cpp operations/local_setup.cpp
         operations/log.cpp operations/host_services.cpp check.cpp disk/directory_formats.cpp upgrade.cpp

@@ -72,7 +72,8 @@ Replica::Replica(ReplicaOptions options, Host& host, HostServices& services, Ope
       own_(host.entry()),
       membership_(cluster_.membership()),
       self_(place_in(membership_, identity_.public_key(), data_.recovered.voting)),
-      verifier_(membership_, signatures_, rules_left_out()),
+      cached_signatures_(signatures_, crypto::random_u64()),
+      verifier_(membership_, cached_signatures_, rules_left_out()),
       clock_(machine_clocks(), read_clock_record(data_.path)),
       peers_(loop_, scheduler_, cluster_, self_, identity_, signatures_,
              PeerEvents{[this](consensus::ReplicaIndex from, Link& link, Bytes&& frame) {

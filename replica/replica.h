@@ -50,6 +50,7 @@
 #include "replica/transport.h"
 #include "replica/upgrade.h"
 #include "replica/workers.h"
+#include "replica/workers/signature_cache.h"
 
 namespace loyal::replica {
 
@@ -234,6 +235,7 @@ class Replica final : private NodePort, private WatchScheduler {
     const consensus::Membership membership_;
     const consensus::ReplicaIndex self_;  // This replica's index in the current epoch.
     CountedVerifier signatures_;
+    const SignatureCache cached_signatures_;  // Handshakes bypass it, because their signatures never repeat.
     const consensus::MessageVerifier verifier_;
     FaultyClock clock_;
 

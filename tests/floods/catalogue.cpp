@@ -178,6 +178,15 @@ BlockPtr own_block(const Sender& sender, std::size_t envelope_count, std::size_t
     return must(make_block(context, header, sender.sign(SignDomain::propose, header_id(context, header).view()), body));
 }
 
+// Returns full blocks with over twice as many signatures as a replica's SignatureCache holds.
+std::vector<BlockPtr> uncached_blocks(const Sender& sender) {
+    std::vector<BlockPtr> blocks(10);
+    for (BlockPtr& block : blocks) {
+        block = own_block(sender, limits::block_envelopes_max, 0);
+    }
+    return blocks;
+}
+
 Vote vote_for(const Sender& sender, View view, Height height) {
     const BlockRef block{height, crypto::digest_of("flood", view_of(std::to_string(height.value)))};
     Vote vote{view, block, block, sender.self(), {}};
@@ -303,7 +312,11 @@ Variants variants(Of<Propose> /*type*/) {
             },
             {{"signatures",
               [](const Sender& s) {
-                  return only(Propose{own_block(s, most, 0), {}});
+                  Frames frames;
+                  for (const BlockPtr& block : uncached_blocks(s)) {
+                      frames.all.push_back(frame_of(Propose{block, {}}));
+                  }
+                  return frames;
               }},
              {"invalid", [](const Sender& s) {
                   return only(Propose{own_block(s, most, 0, true), {}});
@@ -390,7 +403,7 @@ Variants variants(Of<Fetch> /*type*/) {
 Variants variants(Of<Blocks> /*type*/) {
     const Prepare signatures = [](const Sender& s) {
         Blocks blocks;
-        blocks.blocks.assign(10, own_block(s, limits::block_envelopes_max, 0));
+        blocks.blocks = uncached_blocks(s);
         return solicited(s, blocks);
     };
     return {"blocks",
