@@ -139,7 +139,8 @@ void Core::Conductor::learn_feature_versions() {
 // so a peer gets them only if it is known to support fast commits. A peer whose support becomes known later gets them
 // with the next retransmission.
 std::vector<Send> Core::Conductor::copies_of(const ViewChange& message, PersistId after) {
-    if (message.headers.empty()) {
+    const auto is_skipped = [this](MemberIndex peer) { return view_changes_.skips(peer); };
+    if (message.headers.empty() && std::ranges::none_of(setup_.members, is_skipped)) {
         return {Send{std::nullopt, message, after}};
     }
     learn_feature_versions();
@@ -147,7 +148,7 @@ std::vector<Send> Core::Conductor::copies_of(const ViewChange& message, PersistI
     brief.headers.clear();
     std::vector<Send> copies;
     for (const MemberIndex peer : setup_.members) {
-        if (!setup_.is_self(peer)) {
+        if (!setup_.is_self(peer) && !is_skipped(peer)) {
             copies.push_back(
                 {peer, feature_versions_.knows(peer, feature_version_fast_commits) ? message : brief, after});
         }

@@ -9,8 +9,8 @@
 namespace loyal::consensus {
 namespace {
 
-// A complaint expires after this many resend intervals without a repeat.
-constexpr std::uint64_t complaint_repetitions = 4;
+// One of this many retransmissions is expected to arrive. A complaint then expires, and a VIEW-CHANGE backs off.
+constexpr std::uint64_t repetitions = 4;
 
 }  // namespace
 
@@ -44,6 +44,7 @@ const ViewChange& ViewChanges::start(const VotingState& decided, const std::opti
                                      std::vector<Header> headers, std::uint64_t tick) {
     LOYAL_ASSERT(decided.promised > decided.entered, "V2: the promise must precede its VIEW-CHANGE");
     own_sent_ = tick;
+    resends_ = 0;
     stop_waiting();
     stop_asking();
     withdraw();  // The VIEW-CHANGE supersedes the complaint.
@@ -72,7 +73,13 @@ const ViewChange* ViewChanges::resend(std::uint64_t tick, std::uint64_t interval
         return nullptr;
     }
     own_sent_ = tick;
+    ++resends_;
     return &*own_;
+}
+
+bool ViewChanges::skips(MemberIndex peer) const {
+    return resends_ > repetitions && resends_ % repetitions != 0 && latest_[peer] &&
+           latest_[peer]->new_view >= own_->new_view && ReplicaIndex(peer) != setup_.primary_of(own_->new_view);
 }
 
 bool ViewChanges::take(MemberIndex from, const ViewChange& message) {
@@ -86,6 +93,7 @@ bool ViewChanges::take(MemberIndex from, const ViewChange& message) {
         }
         return false;
     }
+    resends_ = own_ && message.new_view == own_->new_view ? 0 : resends_;
     known = message;
     return true;
 }
@@ -128,8 +136,8 @@ std::size_t ViewChanges::complaints(View view, std::uint64_t tick) const {
     std::size_t wanting = 0;
     for (const MemberIndex member : setup_.members) {
         const auto& complaint = complaints_[member];
-        const bool complains = complaint && complaint->view >= view &&
-                               tick - complaint->tick <= complaint_repetitions * setup_.resend_ticks();
+        const bool complains =
+            complaint && complaint->view >= view && tick - complaint->tick <= repetitions * setup_.resend_ticks();
         wanting += complains || (latest_[member] && latest_[member]->new_view >= view) ? 1 : 0;
     }
     return wanting;

@@ -45,6 +45,8 @@ class ViewChanges {
                               std::vector<Header> headers);
     // Returns this replica's VIEW-CHANGE if it was last sent at least `interval` ticks ago, or null.
     const ViewChange* resend(std::uint64_t tick, std::uint64_t interval);
+    // Returns true if the current retransmission leaves out `peer`, which probably has the message (V7).
+    [[nodiscard]] bool skips(MemberIndex peer) const;
     // Stores a peer's VIEW-CHANGE and returns true, if it is for a higher view than the peer's previous one. Otherwise
     // returns false. A VIEW-CHANGE can have the headers of the sender's last accepted blocks attached. If the peer
     // resends the stored message with more headers attached, the stored headers are updated.
@@ -131,6 +133,7 @@ class ViewChanges {
     PerMember<std::optional<ViewChange>> latest_;
     std::optional<ViewChange> own_;
     std::uint64_t own_sent_ = 0;       // Tick at which this replica last sent its VIEW-CHANGE.
+    std::uint64_t resends_ = 0;        // Retransmissions since a replica last joined the view change.
     std::optional<NewView> new_view_;  // The NEW-VIEW of the current view. An epoch's first view has none.
     std::optional<NewView> waiting_;
     EarlyProposals early_proposals_;  // At most an announcement and a proposal for each block of two windows.
