@@ -1,0 +1,39 @@
+"""View changes in large clusters with the default timers."""
+import time
+
+import pytest
+
+from local import Local
+from rig import Cluster, kill, soon
+
+
+def verifications(cluster, replicas):
+    return sum(cluster.metrics(number)["loyal_verifications_total"] for number in replicas)
+
+
+@pytest.mark.parametrize("size", [16, 31])
+def test_a_large_cluster_commits_after_f_replicas_including_the_primary_are_killed(tmp_path, at_end, size):
+    cluster = Cluster(tmp_path / "cluster", at_end, f"--replicas {size}")
+    for number in range(5):
+        cluster.loyal(f"put before {number} --timeout 60s")
+    view = max(each.get("view") or 0 for each in cluster.status().values())
+    killed = {(view + 3 * step) % size for step in range((size - 1) // 3)}
+    kill(*(Local(cluster, number).pid() for number in killed))
+    cluster.loyal("put after 1 --timeout 60s")
+    assert cluster.loyal("get before --timeout 60s").split()[-1] == "4"
+
+
+def test_resent_view_changes_are_not_verified_again(tmp_path, at_end):
+    cluster = Cluster(tmp_path / "cluster", at_end, "--replicas 7")
+    cluster.loyal("put key value")
+    view = max(each["view"] for each in cluster.status().values())
+    order = [(view + step) % 7 for step in range(7)]
+    before = verifications(cluster, order[3:])
+    kill(*(Local(cluster, number).pid() for number in order[:3]))
+    soon(lambda: verifications(cluster, order[3:]) >= before + 4 * 3, "a VIEW-CHANGE from each survivor")
+
+    def is_quiet():
+        count = verifications(cluster, order[3:])
+        time.sleep(2)  # Every VIEW-CHANGE is resent in this time, because no quorum is left.
+        return verifications(cluster, order[3:]) == count
+    soon(is_quiet, "a pause in the verifications")
