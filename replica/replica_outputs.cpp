@@ -243,6 +243,7 @@ void Replica::read(LinkId link, wire::Read request, consensus::Height lock) {
                 fail(Errc::unavailable, "this client or its organization has too many reads queued; try again")});
             return;
         }
+        queued.connection = clients_.find(link)->weak_from_this();
         queued.gives_way = node_.state().primary == self_ && membership_.quorum().fb > 0;
         const CpuTime cost = usual_cost_of(queued.request);
         queued.charge =

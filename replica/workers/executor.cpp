@@ -472,6 +472,10 @@ void Executor::handle(ScreenTask& task) {
 }
 
 void Executor::handle(ReadTask& task) {
+    if (task.connection && task.connection->expired()) {
+        return finish(ReadDone{task.link, std::move(task.request), task.lock,
+                               fail(Errc::unavailable, "the client's connection has closed")});
+    }
     if (!here_ && task.charge && task.queued < task.charge->payer().account->reads_refused_before) {
         const char* why = "this client or its organization has too many large reads queued; try again";
         return finish(ReadDone{task.link, std::move(task.request), task.lock, fail(Errc::unavailable, why),

@@ -52,6 +52,8 @@ struct ReadTask {
     // If true, the read may be given up once it has run for long while a block or an admission check waits. The backup
     // replicas would otherwise blame the primary for a delay that a client has caused there alone (rule T7).
     bool gives_way = false;
+    // Expires once the client's connection has closed. The read is then refused without being run.
+    std::optional<std::weak_ptr<const void>> connection = std::nullopt;
     std::chrono::steady_clock::time_point queued =
         std::chrono::steady_clock::time_point::max();  // Set by the executor.
 };

@@ -237,6 +237,18 @@ ReadTask scan_of(char client, ChargePtr charge) {
     return task;
 }
 
+TEST(ExecutorTest, a_read_is_not_run_after_its_connection_has_closed) {
+    ExecutorRig rig;
+    auto connection = std::make_shared<int>();
+    ReadTask task = scan_of('r', charge_to('r'));
+    task.connection = connection;
+    rig.executor.submit(task);
+    EXPECT_TRUE(std::get<ReadDone>(rig.waiter.collect(rig.results, 1).at(0)).answer);
+    connection.reset();
+    rig.executor.submit(task);
+    EXPECT_FALSE(std::get<ReadDone>(rig.waiter.collect(rig.results, 1).at(0)).answer);
+}
+
 TEST(ExecutorTest, a_party_with_rivals_rests_after_a_long_read) {
     ExecutorRig rig;
     rig.disk.read_computes = 10 * long_work;
