@@ -204,6 +204,22 @@ TEST(PendingWritesTest, an_envelope_counts_until_it_is_executed_or_a_second_has_
     EXPECT_EQ(payer.account->own.inputs, 0U);
 }
 
+TEST(PendingWritesTest, a_slow_block_does_not_let_a_party_add_more_scans) {
+    const Payer payer{key_in("d", 1), std::make_shared<Account>(std::make_shared<Usage>())};
+    payer.account->costliest_write = 1s;
+    PendingWrites pending;
+    const PendingWrites::Clock::time_point start;
+    const auto takes = [&](std::uint64_t second, bool is_executing) {
+        const auto now = start + std::chrono::seconds(second);
+        pending.expire(now, is_executing);
+        return pending.add(envelope_number(second), payer, CpuTime(), true, now);
+    };
+    EXPECT_TRUE(takes(0, true));
+    EXPECT_FALSE(takes(4, true));
+    EXPECT_TRUE(takes(5, true)) << "the first one may never be executed";
+    EXPECT_TRUE(takes(6, false));
+}
+
 TEST(PendingWritesTest, a_party_has_as_many_scans_pending_as_their_recent_cost_allows) {
     const Payer payer{key_in("d", 1), std::make_shared<Account>(std::make_shared<Usage>())};
     PendingWrites pending;
