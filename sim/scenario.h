@@ -399,6 +399,7 @@ struct LoadShape {
     // The Byzantine behaviours of the replica `faulty`, `fault_off` if that replica is down, or empty for no fault.
     std::string fault;
     std::uint16_t faulty = 0;
+    std::size_t faulty_count = 1;     // The number of consecutive replicas that get the fault, starting with `faulty`.
     std::uint64_t fault_seconds = 0;  // The time at which the fault is cleared; 0 means never.
     friend bool operator==(const LoadShape&, const LoadShape&) = default;
 };

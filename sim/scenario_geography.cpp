@@ -95,11 +95,14 @@ Result<std::variant<faults::Fault, faults::Machine>> parse_load_fault(const std:
 }
 
 void add_load_fault(Scenario& s, const LoadShape& load) {
-    const faults::Who who{faults::Who::Role::ids, {load.faulty}};
+    faults::Who who{faults::Who::Role::ids, {}};
+    for (std::size_t i = 0; i < load.faulty_count; ++i) {
+        who.ids.push_back(static_cast<std::uint16_t>(load.faulty + i));
+    }
     const bool is_off = load.fault == LoadShape::fault_off;
     const TimeUs begin = 10 * ms;  // Every replica has started.
     if (!is_off) {
-        s.traitors = {load.faulty};
+        s.traitors = who.ids;
     }
     s.plan.push_back({begin, faults::Order{who, parse_load_fault(load.fault).value()}});
     if (load.fault_seconds > 0) {
@@ -132,6 +135,10 @@ Result<void> check_load_fault(const Mix& mix) {
     if (load.faulty >= load.replicas) {
         return fail(Errc::invalid_argument, fmt::format("--faulty must be from 0 to {}", load.replicas - 1));
     }
+    if (load.faulty_count == 0 || load.faulty + load.faulty_count > load.replicas) {
+        return fail(Errc::invalid_argument, fmt::format("with --faulty {}, --faulty-count must be from 1 to {}",
+                                                        load.faulty, load.replicas - load.faulty));
+    }
     const auto* fault = std::get_if<faults::Fault>(&what);
     if (fault == nullptr) {
         return {};
@@ -139,9 +146,14 @@ Result<void> check_load_fault(const Mix& mix) {
     const SimSigner key(0);
     consensus::Membership membership;
     membership.replicas.assign(load.replicas, key.public_key());
-    faults::FaultContext context{membership, consensus::ReplicaIndex(load.faulty), key, 0, {}};
-    context.client_names.emplace("c0", consensus::ClientId());
-    return faults::make_fault(*fault, context).map([](const auto&) {});
+    for (consensus::ReplicaIndex each(load.faulty); each.value < load.faulty + load.faulty_count; each = each.next()) {
+        faults::FaultContext context{membership, each, key, 0, {}};
+        context.client_names.emplace("c0", consensus::ClientId());
+        if (auto made = faults::make_fault(*fault, context).map([](const auto&) {}); !made) {
+            return made;
+        }
+    }
+    return {};
 }
 
 }  // namespace
@@ -221,10 +233,11 @@ void add_geography(Scenario& s, const Mix& mix) {
     s.workload.timeout_ms += 2 * write_ms;
 }
 
-// A Byzantine replica can end the view in which a request arrives, and the following ones until their length has
+// Each Byzantine replica can end the view in which a request arrives, and the following ones until their length has
 // doubled to that of a write (A4). Those take less than two writes together, and the last view takes one.
 TimeUs request_wait_max(const Scenario& s) {
-    return (2 * s.core.recovery_rotation_ms + 3 * longest_write_ms(s, s.workload.bytes_in_flight())) * ms;
+    return std::max<std::size_t>(s.traitors.size(), 1) *
+           (2 * s.core.recovery_rotation_ms + 3 * longest_write_ms(s, s.workload.bytes_in_flight())) * ms;
 }
 
 Scenario make_load_scenario(std::uint64_t seed, const Mix& mix) {
@@ -268,7 +281,7 @@ Scenario make_load_scenario(std::uint64_t seed, const Mix& mix) {
     if (!load.fault.empty()) {
         add_load_fault(s, load);
     }
-    s.judges_waits = load.fault.empty() || (s.traitors.empty() ? s.quorum().f : s.quorum().fb) > 0;
+    s.judges_waits = load.fault.empty() || (s.traitors.empty() ? s.quorum().f : s.quorum().fb) >= load.faulty_count;
     w.timeout_ms = std::max(w.timeout_ms, (request_wait_max(s) + second) / ms);  // A timeout would hide the wait.
     return s;
 }

@@ -32,6 +32,7 @@ std::string geography_options(const Mix& mix) {
     add("pause", load.pause_ms, usual.pause_ms);
     text += load.fault.empty() ? "" : fmt::format(" --fault '{}'", load.fault);
     add("faulty", load.faulty, usual.faulty);
+    add("faulty-count", load.faulty_count, usual.faulty_count);
     add("fault-seconds", load.fault_seconds, usual.fault_seconds);
     return text;
 }

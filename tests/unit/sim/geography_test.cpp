@@ -235,6 +235,18 @@ TEST_F(GeographyTest, a_measurement_is_replayed_by_its_command_and_rejects_bad_o
     EXPECT_THAT(check_mix(measurement("mars", 2).mix).error().message, HasSubstr("world, far, lan"));
 }
 
+TEST_F(GeographyTest, a_measurement_gives_its_fault_to_several_replicas) {
+    Reduction run = measurement("80ms", 5);
+    run.mix.load.replicas = 7;
+    run.mix.load.fault = "censor=client:c0";
+    run.mix.load.faulty_count = 2;
+    EXPECT_THAT(run.apply(1).traitors, testing::ElementsAre(0, 1));
+    EXPECT_THAT(run.command(1), HasSubstr("--faulty-count 2"));
+    EXPECT_EQ(run_scenario(run.apply(1)).numbers.view, 2U);
+    run.mix.load.faulty = 6;
+    EXPECT_THAT(check_mix(run.mix).error().message, HasSubstr("--faulty-count must be from 1 to 1"));
+}
+
 TEST_F(GeographyTest, a_large_value_on_a_narrow_line_breaks_an_invariant_only_if_a_rule_is_missing) {
     Reduction run = measurement("80ms", 6);
     run.mix.mbit = 20;
