@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cmath>
 #include <cstdio>
 #include <cstring>
 #include <map>
@@ -196,6 +197,7 @@ void add(RunNumbers& total, const RunNumbers& one) {
     total.view_changes += one.view_changes;
     total.completed += one.completed;
     total.disagreed += one.disagreed;
+    total.wasteful += one.wasteful;
     total.unsafe += one.unsafe;
     total.delay_max_us = std::max(total.delay_max_us, one.delay_max_us);
     total.lost += one.lost;
@@ -292,7 +294,7 @@ class Swarm {
             options_.on_run(report.seed, report.result);
         }
         if (!report.result.passed && (!options_.only_unsafe || report.result.numbers.unsafe != 0)) {
-            report_.failures.push_back({report.seed, report.result.failure});
+            report_.failures.push_back({report.seed, report.result.failure, {}, report.result.numbers.wasteful != 0});
         }
     }
     void worker_ended(Lane& lane) {
@@ -376,6 +378,24 @@ SwarmReport run_swarm(const SwarmOptions& options, const std::function<void(cons
         return run_generations(options, progress);
     }
     return Swarm(options, progress, [&](std::uint64_t) { return options.mix; }).run();
+}
+
+// Release 0.4.0 failed in 2 of 25,000 seeds. The budget is that rate plus three standard deviations.
+std::size_t waste_budget(std::uint64_t seeds) {
+    const double expected = static_cast<double>(seeds) * 2 / 25'000;
+    return static_cast<std::size_t>(expected + 3 * std::sqrt(expected));
+}
+
+std::vector<SwarmFailure> take_budgeted(SwarmReport& report) {
+    std::vector<SwarmFailure> wasteful, others;
+    for (const SwarmFailure& failure : report.failures) {
+        (failure.is_wasteful ? wasteful : others).push_back(failure);
+    }
+    if (wasteful.size() > waste_budget(report.ran)) {
+        return {};
+    }
+    report.failures = std::move(others);
+    return wasteful;
 }
 
 RunResult run_isolated(const Scenario& scenario, bool throttles, std::uint64_t time_max_s) {

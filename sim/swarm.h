@@ -36,6 +36,7 @@ struct SwarmFailure {
     std::uint64_t seed = 0;
     std::string reason;
     std::vector<std::uint32_t> prefix = {};  // The Mix::prefix that a guided swarm gave this seed. A replay needs it.
+    bool is_wasteful = false;                // See RunNumbers::wasteful.
 };
 
 struct SwarmReport {
@@ -50,6 +51,11 @@ struct SwarmReport {
 // Runs the seeds and returns the results. Calls `progress` periodically with the results so far.
 [[nodiscard]] SwarmReport run_swarm(const SwarmOptions& options,
                                     const std::function<void(const SwarmReport&)>& progress = {});
+
+// Returns how many of `seeds` runs may have a needless view change or too much traffic.
+[[nodiscard]] std::size_t waste_budget(std::uint64_t seeds);
+// Removes the wasteful seeds from the report's failures and returns them, unless they exceed the budget.
+[[nodiscard]] std::vector<SwarmFailure> take_budgeted(SwarmReport& report);
 
 // Runs one scenario in a child process, so that an abort is returned as an ordinary failure.
 [[nodiscard]] RunResult run_isolated(const Scenario& scenario, bool throttles = false, std::uint64_t time_max_s = 120);

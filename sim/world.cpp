@@ -288,8 +288,9 @@ RunResult World::run() {
     if (!failure_ || options_.go_on) {
         check_histories(result.numbers);
     }
-    result.passed = !failure_;
-    result.failure = failure_.value_or("");
+    result.passed = !failure();
+    result.failure = failure().value_or("") + (failure_ && waste_ ? "; earlier, " + *waste_ : "");
+    result.numbers.wasteful = waste_ && !failure_ ? 1 : 0;
     count(result.numbers);
     if (options_.observer != nullptr) {
         options_.observer->ended(scheduler_.now(), costs());

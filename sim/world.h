@@ -58,6 +58,7 @@ struct RunNumbers {
     std::uint64_t completed = 0;  // 1 if every operation of the run got a definite response, and 0 otherwise.
     std::uint64_t disagreed = 0;  // 1 if correct replicas executed different blocks or reached different states.
     std::uint64_t unsafe = 0;     // 1 if a safety property was violated. Liveness failures do not count.
+    std::uint64_t wasteful = 0;   // 1 if the only findings were a needless view change or too much traffic.
     std::uint64_t crashes = 0;
     // Height of the latest checkpoint for which a correct replica computed the hash of its state.
     std::uint64_t checkpoint = 0;
@@ -165,7 +166,7 @@ class World final : private ClientWorld {
     [[nodiscard]] const Scenario& scenario() const { return scenario_; }
     [[nodiscard]] Scheduler& scheduler() { return scheduler_; }
     [[nodiscard]] TimeUs now() const { return scheduler_.now(); }
-    [[nodiscard]] const std::optional<std::string>& failure() const { return failure_; }
+    [[nodiscard]] const std::optional<std::string>& failure() const { return failure_ ? failure_ : waste_; }
     ChainChecker& chain() override { return chain_; }
 
  private:
@@ -260,6 +261,7 @@ class World final : private ClientWorld {
     void check_view(consensus::View entered);
     void check_provable(const Host& host, const consensus::CommitRecord& commit);
     void check_traffic();
+    void report_waste(const std::string& what);
     void check_waits();
     void note_disturbances();
     void check_leases(const consensus::Header& header);
@@ -397,6 +399,9 @@ class World final : private ClientWorld {
     consensus::View highest_view_;
     TimeUs steady_until_ = 0, catch_up_us_ = 0;
     std::optional<std::string> failure_;
+    // The first needless view change or excess of traffic. It fails the run but does not stop it, because a swarm's
+    // budget for such runs must not hide a later violation.
+    std::optional<std::string> waste_;
     bool finished_ = false, completed_ = false, only_slow_ = false, disagreed_ = false;
     std::uint64_t crashes_ = 0, accusations_ = 0, moments_ = 0;
     std::uint64_t installs_ = 0, amnesias_ = 0;

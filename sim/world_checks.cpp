@@ -289,14 +289,20 @@ void World::check_view(consensus::View entered) {
         const std::string why = host.up() ? host.process.node().status().last_time_out : "";
         *finding += why.empty() ? "" : fmt::format("; replica {}: {}", host.number, why);
     }
-    only_slow_ = !failure_;
-    violation(*finding);
+    report_waste(*finding);
 }
 
 void World::check_traffic() {
     if (const Finding finding = traffic_.check(scheduler_.now_ms())) {
-        only_slow_ = !failure_;
-        violation(*finding);
+        report_waste(*finding);
+    }
+}
+
+void World::report_waste(const std::string& what) {
+    observe(Observer::Happening::violation, std::nullopt, what);
+    if (!failure()) {
+        waste_ = fmt::format("at {:.3f} ms: {}", static_cast<double>(now()) / 1'000.0, what);
+        trace_.text([&] { return "VIOLATION " + what; });
     }
 }
 

@@ -156,7 +156,7 @@ int swarm(Arguments arguments) {
     fmt::print("seeds {}..{}, {} processes\n", options.first, options.first + options.seeds - 1, options.jobs);
     std::fflush(stdout);
     const bool terminal = ::isatty(STDOUT_FILENO) != 0;
-    const SwarmReport report = run_swarm(options, [&](const SwarmReport& so_far) {
+    SwarmReport report = run_swarm(options, [&](const SwarmReport& so_far) {
         if (terminal) {
             fmt::print("\r{} of {} seeds, {} failed, {:.0f} per second ", so_far.ran, options.seeds,
                        so_far.failures.size(), static_cast<double>(so_far.ran) / seconds());
@@ -164,15 +164,25 @@ int swarm(Arguments arguments) {
         }
     });
     fmt::print("{}", terminal ? "\r\033[K" : "");
+    const auto print_seed = [&](const char* verdict, const SwarmFailure& failure) {
+        arguments.reduction.mix.prefix = failure.prefix;
+        fmt::print("{} seed {}: {}\n  replay: {}\n", verdict, failure.seed, first_line(failure.reason),
+                   arguments.reduction.command(failure.seed));
+    };
+    if (rules_off.empty() && report.ran == options.seeds) {  // A search for failures has no budget.
+        for (const SwarmFailure& failure : take_budgeted(report)) {
+            print_seed("WITHIN BUDGET", failure);
+        }
+        fmt::print("{} seeds had a needless view change or too much traffic; the budget is {}\n",
+                   report.totals.wasteful, waste_budget(report.ran));
+    }
     std::size_t told = 0;
     for (const SwarmFailure& failure : report.failures) {
         if (++told > failures_told_max) {
             fmt::print("... and {} more\n", report.failures.size() - failures_told_max);
             break;
         }
-        arguments.reduction.mix.prefix = failure.prefix;
-        fmt::print("FAIL seed {}: {}\n  replay: {}\n", failure.seed, first_line(failure.reason),
-                   arguments.reduction.command(failure.seed));
+        print_seed("FAIL", failure);
     }
     if (options.mix.too_many_traitors) {
         fmt::print("fault model exceeded: correct replicas disagreed in {} of {} seeds\n", report.totals.disagreed,

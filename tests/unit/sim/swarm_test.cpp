@@ -112,6 +112,43 @@ TEST_F(SwarmTest, an_exception_in_a_worker_is_a_failure_of_its_seed) {
         << report.failures.front().reason;
 }
 
+TEST_F(SwarmTest, the_budget_covers_only_a_few_wasteful_seeds) {
+    EXPECT_EQ(waste_budget(500), 0U);
+    EXPECT_EQ(waste_budget(50'000), 10U);
+    SwarmReport report;
+    report.ran = 2'000;
+    report.failures = {{1, "fork"}, {2, "view change", {}, true}, {3, "traffic", {}, true}};
+    EXPECT_TRUE(take_budgeted(report).empty());
+    ASSERT_EQ(report.failures.size(), 3U);
+    report.failures.pop_back();
+    EXPECT_EQ(take_budgeted(report).size(), 1U);
+    ASSERT_EQ(report.failures.size(), 1U);
+    EXPECT_EQ(report.failures.front().seed, 1U);
+}
+
+TEST_F(SwarmTest, waste_does_not_hide_a_later_violation) {
+    SwarmOptions options;
+    options.seeds = 2;
+    options.mix.kind = MixKind::load;
+    options.mix.geography = "80ms";
+    options.mix.mbit = 20;
+    options.mix.large_bytes = 1'000'000;
+    options.mix.load.seconds = 6;
+    options.mix.load.callers = 1;
+    options.edit = [](Scenario& scenario) {
+        scenario.core.rules_off = {"N10-transit"};  // Backup replicas fetch the block that is already arriving.
+        if (scenario.seed == 2) {
+            scenario.ending = Ending::recover;
+            scenario.recovery_max_us = 0;
+        }
+    };
+    const SwarmReport report = run_swarm(options);
+    ASSERT_EQ(report.failures.size(), 2U);
+    EXPECT_TRUE(report.failures[0].is_wasteful) << report.failures[0].reason;
+    EXPECT_FALSE(report.failures[1].is_wasteful);
+    EXPECT_NE(report.failures[1].reason.find("TRAFFIC"), std::string::npos) << report.failures[1].reason;
+}
+
 TEST_F(SwarmTest, stops_after_enough_failures) {
     SwarmOptions options;
     options.seeds = 100'000;
