@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "sim/adversary.h"
+#include "sim/bound_checker.h"
 #include "sim/checkers/chain_checker.h"
 #include "sim/checkers/signing_ledger.h"
 #include "sim/checkers/traffic_checker.h"
@@ -263,6 +264,8 @@ class World final : private ClientWorld {
     void check_traffic();
     void report_waste(const std::string& what);
     void check_waits();
+    void check_bound();
+    void report_slow(const Finding& finding);
     void note_disturbances();
     void check_leases(const consensus::Header& header);
     void note_clock(const Host& host);
@@ -367,6 +370,7 @@ class World final : private ClientWorld {
     Disturbances disturbances_{scenario_};
     ViewChangeChecker view_changes_{scenario_, disturbances_};
     LatencyChecker latency_{scenario_, disturbances_};
+    BoundChecker bound_{scenario_, disturbances_};
     TrafficChecker traffic_;
     Endurance endurance_;
     // Maps a block timestamp to the virtual time at which the block was first proposed.

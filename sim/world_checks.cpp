@@ -157,6 +157,7 @@ void World::on_committed(const consensus::Block& block, const kvstore::ExecutedB
     }
     endurance_.committed(block, scheduler_.now());
     disturbances_.committed(block.header, now());
+    bound_.committed(block.header.view);
     traffic_.committed(block);
     report(changes_.committed(result, chain_.model()));
     check_leases(block.header);
@@ -333,8 +334,28 @@ void World::note_disturbances() {
     disturbances_.observe(members, chain_.height(), is_disturbed, now());
 }
 
+void World::report_slow(const Finding& finding) {
+    if (finding && !failure_) {
+        only_slow_ = true;
+        violation(fmt::format("{}; {}", *finding, lagging()));
+    }
+}
+
+void World::check_bound() {
+    std::vector<BoundChecker::Replica> correct;
+    for (const Host& host : hosts_) {
+        if (host.is_correct() && host.up() && host.record.views &&
+            !disturbances_.is_faulty(host.number, now(), now())) {
+            correct.push_back({host.number, host.record.views->entered, host.record.views->promised,
+                               host.process.node().core().oldest_request_ms().value_or(0) * ms});
+        }
+    }
+    report_slow(bound_.check(correct, now()));
+}
+
 void World::check_waits() {
     note_disturbances();
+    check_bound();
     const TimeUs throttled_until = options_.throttles ? scenario_.faults_end_us : 0;
     for (std::size_t i = 0; i < clients_.size() && !failure_; ++i) {
         const TimeUs since = clients_[i]->waits_since().value_or(now());
@@ -343,10 +364,7 @@ void World::check_waits() {
             finding = fmt::format("LIVENESS: a request of client {} has been pending for more than {} ms", i,
                                   request_wait_max(scenario_) / ms);
         }
-        if (finding) {
-            only_slow_ = true;
-            violation(fmt::format("{}; {}", *finding, lagging()));
-        }
+        report_slow(finding);
     }
 }
 

@@ -1,0 +1,58 @@
+// Tests of the check of the stated bound on delay.
+#include "sim/bound_checker.h"
+
+#include <gmock/gmock.h>
+
+#include "crypto/identity.h"
+#include "sim/world.h"
+
+namespace loyal::sim {
+namespace {
+
+// Returns the second in which the checker fails four replicas with default timers that never commit a request.
+std::uint64_t second_of_violation(TimeUs view_us, const char* expected) {
+    const Scenario scenario;
+    const Disturbances none(scenario);
+    BoundChecker checker(scenario, none);
+    for (TimeUs now = 0; now < 200 * second; now += 10 * ms) {
+        const consensus::View view(now / view_us);
+        if (const Finding finding =
+                checker.check({{1, view, view, now}, {2, view, view, now}, {3, view, view, now}}, now)) {
+            EXPECT_THAT(*finding, testing::HasSubstr(expected));
+            return now / second;
+        }
+    }
+    return 0;
+}
+
+TEST(BoundCheckerTest, a_turn_without_any_block_must_end_at_its_deadline) {
+    EXPECT_EQ(second_of_violation(40 * second, "view 0 has had work"), 33U);
+}
+
+TEST(BoundCheckerTest, view_changes_do_not_excuse_a_waiting_request) {
+    EXPECT_EQ(second_of_violation(second, "have held a request"), 53U);
+}
+
+// Without T1, T5 and T7, the replicas behave as if their allowances had no limit.
+TEST(BoundCheckerTest, the_deadline_alone_keeps_the_bound_with_f_traitors_in_a_row) {
+    crypto::initialize();
+    Mix mix;
+    mix.kind = MixKind::load;
+    mix.load.replicas = 7;
+    mix.load.seconds = 5;
+    mix.load.callers = 1;
+    mix.load.pause_ms = 200;
+    mix.load.fault = "censor=client:c0";
+    mix.load.faulty_count = 2;
+    Scenario scenario = make_scenario(1, mix);
+    scenario.core.tenure_ms = 1'000;
+    scenario.core.rules_off = {"T1", "T5", "T7"};
+    const RunResult result = run_scenario(scenario);
+    EXPECT_EQ(result.failure, "");
+    EXPECT_GT(result.numbers.slowest_us, 3'600 * ms) << "each traitor must use its whole turn";
+    scenario.core.rules_off.emplace_back("L5");
+    EXPECT_THAT(run_scenario(scenario).failure, testing::HasSubstr("DELAY: view 0"));
+}
+
+}  // namespace
+}  // namespace loyal::sim
