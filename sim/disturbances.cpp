@@ -197,8 +197,8 @@ TimeUs Disturbances::write_us(std::size_t bytes) const {
 
 TimeUs Disturbances::timeout_us() const {
     const consensus::Options& core = scenario_.core;
-    const TimeUs first = std::max({core.progress_min_ms * ms, 8 * std::max(core.order_latency_ms * ms, write_us(0)),
-                                   10 * core.heartbeat_ms * ms});
+    const TimeUs first = std::max(
+        {core.progress_min_ms * ms, 8 * core.order_latency_ms * ms, 3 * write_us(0), 10 * core.heartbeat_ms * ms});
     return is_trained_ ? core.progress_max_ms * ms : std::min(first << doublings_, core.progress_max_ms * ms);
 }
 

@@ -115,7 +115,7 @@ class Disturbances {
     TimeUs round_trip_us_, sync_delay_us_ = 0;
     std::set<Cause> causes_;
     bool clocks_were_hit_ = false;
-    bool is_trained_ = false;  // True once a fault may have raised the replicas' estimates (T2, T8, W1).
+    bool is_trained_ = false;  // True once a fault may have raised the replicas' estimates (T8, W1).
     std::uint64_t latest_wall_ms_ = 0;
     std::size_t largest_relay_bytes_ = 0;
     Lapse cluster_;

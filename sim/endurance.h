@@ -2,7 +2,7 @@
 // replicas keep misbehaving. It enforces numeric bounds on three things:
 // - Voting: a replica that is able to vote must do so promptly, long before the next planned primary rotation. It must
 //   also vote for a fair share of the committed blocks, instead of constantly catching up (rule N10).
-// - View changes: correct primaries must not be replaced repeatedly (rules T1 to T5, T7, C2).
+// - View changes: correct primaries must not be replaced repeatedly (rules T1, T4, T5, T7, C2).
 // - Latency: each request must complete within the combined timeouts of f+1 views.
 #pragma once
 

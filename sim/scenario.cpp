@@ -228,7 +228,7 @@ void add_hostile_client(Scenario& s, const Mix& mix) {
     }
     std::size_t episodes = is_the_point ? random.between(4, 16) : random.between(1, 4);
     std::uint64_t envelopes_max = is_the_point ? 100 : 24;
-    // The slow-primary guard (T3) compares three windows of two seconds with the rates of earlier primaries.
+    // Some attacks last for several turns, because T7 compares a primary with earlier ones.
     if (is_the_point && s.plan.empty() && random.one_in(16)) {
         s.faults_end_us = 14 * second;
         s.core.tenure_ms = consensus::Options().tenure_ms;

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "base/connection_estimate.h"
+#include "sim/bound_checker.h"
 
 namespace loyal::sim {
 
@@ -14,6 +15,7 @@ ViewChangeChecker::ViewChangeChecker(const Scenario& scenario, const Disturbance
       block_bytes_(scenario.workload.bytes_in_flight()),
       rotation_us_(scenario.core.recovery_rotation_ms * ms),
       recover_lasts_us_(12 * (scenario.core.heartbeat_ms + scenario.core.tick_ms) * ms + disturbances.round_trip_us()),
+      deadline_us_(turn_deadline_us(scenario)),
       quorum_(scenario.quorum()),
       judges_(scenario.judges_view_changes && scenario.traitors.size() <= quorum_.fb) {}
 
@@ -82,7 +84,10 @@ bool ViewChangeChecker::is_justified(const Turn& turn, TimeUs now) {
     Primary& primary = primaries_[turn.primary];
     const bool is_barred = view_ < primary.barred_below &&
                            turn.left - turn.began <= disturbances_.write_us(block_bytes_) + recover_lasts_us_;
-    const bool is_rotated = rotated_.contains(view_), for_recovery = is_for_recovery(turn, now);
+    // The deadline of a turn blames no primary (L5).
+    const bool is_rotated =
+        rotated_.contains(view_) || (deadline_us_ && begun_.contains(view_) && now - turn.began >= *deadline_us_);
+    const bool for_recovery = is_for_recovery(turn, now);
     const bool is_faulty = disturbances_.is_faulty(turn.primary.value, turn.began, turn.left);
     const bool is_far = is_distant(turn);
     ++(is_rotated                ? ends_.rotated

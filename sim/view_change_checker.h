@@ -18,7 +18,7 @@ namespace loyal::sim {
 
 // The number of views that ended in each way.
 struct ViewEnds {
-    std::uint64_t rotated = 0;   // The primary proposed the last block of its turn.
+    std::uint64_t rotated = 0;   // The primary proposed the last block of its turn, or reached its deadline.
     std::uint64_t skipped = 0;   // The primary never began the view.
     std::uint64_t recovery = 0;  // A correct primary was replaced for a replica that sent RECOVER.
     std::uint64_t faulty = 0;    // The primary was Byzantine or was unable to lead.
@@ -63,6 +63,7 @@ class ViewChangeChecker {
     std::optional<faults::Geography> geography_;
     std::size_t block_bytes_;  // The size of the largest blocks that the workload causes.
     TimeUs rotation_us_, recover_lasts_us_;
+    std::optional<TimeUs> deadline_us_;
     ViewEnds ends_;
     std::set<consensus::View> begun_{consensus::View()};  // Views for which a NEW-VIEW was sent.
     consensus::Quorum quorum_;
