@@ -15,7 +15,7 @@ loyal_library(loyal_sim
             clients/sim_watch.cpp
             devices/bandwidth.cpp devices/network.cpp devices/sim_file_system.cpp devices/sim_signer.cpp
             devices/sim_store.cpp devices/trace.cpp
-            adversary.cpp bound_checker.cpp
+            adversary.cpp bound_checker.cpp calm_tail.cpp
             connections.cpp describe.cpp disturbances.cpp endurance.cpp fault_mix.cpp host.cpp
             host_faults.cpp latency_checker.cpp planner.cpp random_changes.cpp scenario.cpp
             scenario_geography.cpp shrink.cpp sim_replica.cpp sim_replica_disk.cpp sim_replica_recovery.cpp

@@ -213,6 +213,7 @@ std::string describe(const Scenario& s) {
     for (const PlannedFault& planned : s.plan) {
         text += "    " + text_of(planned) + "\n";
     }
+    text += s.has_calm_tail ? "  then       a calm tail\n" : "";
     if (s.steady_us != 0) {
         text +=
             fmt::format("  then       {} ms of steady load, greedy client: {}, one backup replica cut off for {} ms\n",

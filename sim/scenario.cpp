@@ -32,6 +32,7 @@ enum Stream : std::uint64_t {
     operations_stream = 31,
     release_stream = 32,
     recent_release_stream = 3301,
+    calm_tail_stream = 7401,
     governed_stream = 3001
 };
 
@@ -306,6 +307,21 @@ void shape_erasure(Scenario& s) {
     s.workload.mix.administration = 90;
 }
 
+// Penalties last for rounds of turns, so a tail is affordable only if the turns are short. A distant primary stays
+// penalized, and a membership change can alter the timers.
+void choose_calm_tail(Scenario& s, const Mix& mix) {
+    Random random(s.seed, calm_tail_stream);
+    if (mix.kind == MixKind::calm_tail) {
+        s.core.tenure_ms = random.between(1'500, 2'000);
+        s.core.tenure_blocks = consensus::Options().tenure_blocks;
+        s.core.recovery_rotation_ms = 1'000;
+        s.has_calm_tail = true;
+    } else if (mix.kind == MixKind::ordinary && !mix.basic && !mix.too_many_traitors) {
+        s.has_calm_tail = s.ending == Ending::recover && s.core.tenure_ms <= 2'000 && s.core.tenure_blocks >= 20 &&
+                          !s.geography && !s.is_reconfigurable() && random.one_in(8);
+    }
+}
+
 void choose_adversary(Scenario& s, Random& random, const Mix& mix) {
     if (s.timing == Timing::asynchronous) {
         const bool starve = random.one_in(2);
@@ -446,7 +462,7 @@ Scenario make_faulty_scenario(std::uint64_t seed, const Mix& mix) {
         scenario.timing = mix.timing.value_or(shape.one_in(5) ? Timing::partial : Timing::synchronous);
         theme = shape.one_in(2) ? Theme::calm : theme;
     }
-    if (mix.kind == MixKind::steady && scenario.timing == Timing::asynchronous) {
+    if ((mix.kind == MixKind::steady || mix.kind == MixKind::calm_tail) && scenario.timing == Timing::asynchronous) {
         scenario.timing = Timing::partial;
     }
     shape_cluster(scenario, shape, mix);
@@ -551,7 +567,8 @@ const char* conflicting_option(const Mix& mix) {
     }
     const std::string geography = mix.geography.value_or(Mix::geography_none);
     const bool names_geography = geography != Mix::geography_none && geography != Mix::geography_some;
-    if (names_geography && (mix.kind == MixKind::steady || mix.kind == MixKind::slow_disks)) {
+    if (names_geography &&
+        (mix.kind == MixKind::steady || mix.kind == MixKind::slow_disks || mix.kind == MixKind::calm_tail)) {
         return "--geography";
     }
     if (mix.kind == MixKind::rounds && (names_geography || mix.failures == Failures::crash_stop)) {
@@ -560,6 +577,9 @@ const char* conflicting_option(const Mix& mix) {
     if (mix.kind == MixKind::load || mix.kind == MixKind::slow_disks || mix.kind == MixKind::rounds) {
         const bool changes_members = mix.members_every.value_or(0) != 0;
         return mix.timing ? "--timing" : mix.disk_faults ? "--disk-faults" : changes_members ? "--members" : nullptr;
+    }
+    if (mix.kind == MixKind::calm_tail && (mix.members_every.value_or(0) != 0 || mix.timing == Timing::asynchronous)) {
+        return mix.timing == Timing::asynchronous ? "--timing asynchronous" : "--members";
     }
     if (mix.kind == MixKind::steady && (mix.disk_faults || mix.timing == Timing::asynchronous)) {
         return mix.disk_faults ? "--disk-faults" : "--timing asynchronous";
@@ -585,6 +605,7 @@ Scenario make_scenario(std::uint64_t seed, const Mix& mix) {
     add_geography(scenario, mix);
     add_host_faults(scenario, mix);
     choose_state_format(scenario, mix);
+    choose_calm_tail(scenario, mix);
     if (mix.kind == MixKind::erasure) {
         shape_erasure(scenario);
     } else {

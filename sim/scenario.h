@@ -314,6 +314,7 @@ struct Scenario {
     // Time for which one correct backup replica is cut off from its peers. This happens in the steady-load phase that
     // follows fault injection.
     TimeUs cut_off_us = 0;
+    bool has_calm_tail = false;  // If true, the run continues after the cluster has recovered (see calm_tail.h).
     // The fraction of the correct replicas' messages that the simulator encodes, decodes and verifies, in parts per
     // million. The other messages skip those steps and are delivered directly.
     std::uint32_t codec_ppm = 1'000'000;
@@ -366,6 +367,8 @@ enum class MixKind : std::uint8_t {
     // view.
     slow_disks,
     rounds,  // Short runs in which the seed decides who receives each round of each view (see rounds/rounds.h).
+    // Runs with faults of all kinds and short turns, which continue until all aftereffects are over (see calm_tail.h).
+    calm_tail,
 };
 struct MixName {
     MixKind kind;
@@ -381,6 +384,7 @@ inline constexpr std::array mix_names{
     MixName{MixKind::erasure, "erasure"},
     MixName{MixKind::slow_disks, "slow-disks"},
     MixName{MixKind::rounds, "rounds"},
+    MixName{MixKind::calm_tail, "calm-tail"},
 };
 [[nodiscard]] const char* name_of(MixKind kind);
 

@@ -185,7 +185,8 @@ void add_geography(Scenario& s, const Mix& mix) {
     Random random(s.seed, geography_stream);
     const bool is_chosen = random.one_in(Mix::geography_one_in);
     const std::string name = mix.geography.value_or(Mix::geography_none);
-    const bool is_eligible = !mix.basic && !mix.uniform && !mix.too_many_traitors && mix.kind != MixKind::steady;
+    const bool is_eligible = !mix.basic && !mix.uniform && !mix.too_many_traitors && mix.kind != MixKind::steady &&
+                             mix.kind != MixKind::calm_tail;
     if (name == Mix::geography_none || (name == Mix::geography_some && !(is_chosen && is_eligible))) {
         return;
     }

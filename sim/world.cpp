@@ -535,7 +535,7 @@ void World::poll() {
     const bool must_recover = scenario_.ending == Ending::recover;
     const bool awaits_step = awaits_clock_step();
     if (clients_done && (!must_recover || (converged() && !awaits_step)) && !awaits_hostile_envelopes()) {
-        return stop();
+        return must_recover && scenario_.has_calm_tail ? begin_calm_tail() : stop();
     }
     if (scheduler_.now() > scenario_.faults_end_us + scenario_.recovery_max_us) {
         if (!must_recover) {
@@ -555,6 +555,37 @@ void World::poll() {
         clients_.front()->one_more();
     }
     scheduler_.after(poll_us, [this] { poll(); });
+}
+
+// Ends the faults that outlast the fault phase: Byzantine behaviors and permanent crashes.
+void World::begin_calm_tail() {
+    trace_.event("calm-tail", 0);
+    for (Host& host : hosts_) {
+        if (host.is_traitor) {
+            host.process.behave(faults::Mend{});
+        }
+        host.gone = false;
+        host.start();
+    }
+    tail_.emplace(scenario_, highest_view_, now());
+    poll_calm_tail();
+}
+
+void World::poll_calm_tail() {
+    constexpr TimeUs write_every_us = 250 * ms;
+    for (const Host& host : hosts_) {
+        if (host.is_correct() && host.up()) {
+            report_slow(tail_->sampled(host.number, host.process.node().status(), now()));
+        }
+    }
+    const bool is_idle = !clients_.front()->waits_since();
+    if (failure_ || (is_idle && tail_->is_over(now()))) {
+        return stop();
+    }
+    if (is_idle) {
+        clients_.front()->start_put();
+    }
+    scheduler_.after(write_every_us, [this] { poll_calm_tail(); });
 }
 
 // An envelope that stays in a pool leads to a timeout within four progress timeouts (T5). The run lasts until then.

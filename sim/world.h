@@ -15,6 +15,7 @@
 
 #include "sim/adversary.h"
 #include "sim/bound_checker.h"
+#include "sim/calm_tail.h"
 #include "sim/checkers/chain_checker.h"
 #include "sim/checkers/signing_ledger.h"
 #include "sim/checkers/traffic_checker.h"
@@ -215,6 +216,8 @@ class World final : private ClientWorld {
     void poll();  // Checks whether the run is complete. It is called periodically once faults have stopped.
     [[nodiscard]] bool is_steady() const { return scheduler_.now() < steady_until_; }
     void keep_load();
+    void begin_calm_tail();
+    void poll_calm_tail();
     void adversary_tick();
     void sample();
     void stop();
@@ -372,6 +375,7 @@ class World final : private ClientWorld {
     LatencyChecker latency_{scenario_, disturbances_};
     BoundChecker bound_{scenario_, disturbances_};
     TrafficChecker traffic_;
+    std::optional<CalmTail> tail_;
     Endurance endurance_;
     // Maps a block timestamp to the virtual time at which the block was first proposed.
     std::unordered_map<std::uint64_t, TimeUs> proposed_;

@@ -158,6 +158,7 @@ void World::on_committed(const consensus::Block& block, const kvstore::ExecutedB
     endurance_.committed(block, scheduler_.now());
     disturbances_.committed(block.header, now());
     bound_.committed(block.header.view);
+    report_slow(tail_ ? tail_->committed(block.header, now()) : std::nullopt);
     traffic_.committed(block);
     report(changes_.committed(result, chain_.model()));
     check_leases(block.header);
@@ -385,6 +386,7 @@ void World::check_sent(Host& from, const consensus::PeerMessage& message) {
     if (!from.is_correct()) {
         return;
     }
+    report_slow(tail_ ? tail_->sent(from.number, message, now()) : std::nullopt);
     if (const auto* relay = std::get_if<consensus::Relay>(&message)) {
         disturbances_.relayed(relay->envelope.bytes.size());
     }

@@ -1,0 +1,78 @@
+// Tests of the check that penalties, extensions and retries end after the faults.
+#include "sim/calm_tail.h"
+
+#include <gmock/gmock.h>
+
+#include "crypto/identity.h"
+#include "planned.h"
+#include "sim/world.h"
+
+namespace loyal::sim {
+namespace {
+
+class CalmTailTest : public ::testing::Test {
+ protected:
+    CalmTailTest() { crypto::initialize(); }
+    // Plays turns of ten seconds until the tail is over or has a finding.
+    [[nodiscard]] std::string outcome() const {
+        const Scenario scenario;
+        CalmTail tail(scenario, {}, 0);
+        consensus::Header header;
+        header.flags = flags_;
+        for (TimeUs now = 0;; now += 10 * second, header.view = header.view.next()) {
+            for (const Finding& finding :
+                 {tail.committed(header, now), tail.sent(0, message_, now), tail.sampled(0, status_, now)}) {
+                if (finding) {
+                    return *finding;
+                }
+            }
+            if (tail.is_over(now)) {
+                return "over in view " + std::to_string(header.view.value);
+            }
+        }
+    }
+    [[nodiscard]] static Scenario with_tail() {
+        Mix mix;
+        mix.kind = MixKind::calm_tail;
+        mix.timing = Timing::synchronous;
+        mix.failures = Failures::byzantine;
+        Scenario scenario = make_scenario(1, mix);
+        scenario.core.adaptive = true;
+        scenario.traitors.clear();
+        return scenario;
+    }
+
+    decltype(consensus::Header::flags) flags_ = consensus::flag_end;
+    consensus::PeerMessage message_ = consensus::Heartbeat{};
+    consensus::Status status_;
+};
+
+TEST_F(CalmTailTest, ends_after_one_regular_round) {
+    EXPECT_EQ(outcome(), "over in view 5");
+}
+
+TEST_F(CalmTailTest, finds_endless_short_turns) {
+    flags_ = 0;
+    EXPECT_THAT(outcome(), testing::HasSubstr("view 19 was cut short"));
+}
+
+TEST_F(CalmTailTest, finds_an_endless_fetch) {
+    message_ = consensus::Fetch{};
+    EXPECT_THAT(outcome(), testing::HasSubstr("replica 0 still repeats"));
+}
+
+TEST_F(CalmTailTest, finds_an_endless_penalty) {
+    status_.suspicion.emplace_back().on_trial = true;
+    EXPECT_THAT(outcome(), testing::ContainsRegex("68 views .* still penalizes"));
+}
+
+TEST_F(CalmTailTest, a_run_fails_if_its_timeouts_never_decay) {
+    Scenario scenario = with_tail();
+    scenario.plan = {planned(6 * ms, "kill", "0")};
+    EXPECT_EQ(run_scenario(scenario).failure, "");
+    scenario.core.rules_off = {"T6"};
+    EXPECT_THAT(run_scenario(scenario).failure, testing::ContainsRegex("AFTEREFFECT.*progress timeout"));
+}
+
+}  // namespace
+}  // namespace loyal::sim
