@@ -903,18 +903,20 @@ void SessionReads::seek_agreement(PendingRead& read) {
 }
 
 // One more vote often decides the read, and still counts in the next round. Repeating a small read is cheaper than
-// waiting for a slow replica, but using consensus is not. The source of a large result gets its full time.
+// waiting for a slow replica, but using consensus is not. The source of a large result gets its full time. Once it has
+// responded, only digests are missing, which do not get the time of a delivery.
 void SessionReads::limit_wait_after_disagreement(PendingRead& read) {
     Round& round = read.round;
     const bool are_slow = (round.asked & ~round.finished & ~sources_.slow()) == 0;
     const bool may_be_large = read.large || round.withheld != 0;
-    if (may_be_large && (!are_slow || (round.source && round.source->state == SourceRequest::State::awaited))) {
+    if (may_be_large && round.source && round.source->state == SourceRequest::State::awaited) {
         return;
     }
     if (are_slow && !may_be_large && read.number == 1) {
         return next_round(read);
     }
-    round.wait_ends_ms = std::min(round.wait_ends_ms, cluster_.now_ms() + short_wait_ms());
+    const std::uint64_t vote_ms = may_be_large && !are_slow ? first_wait_ms() : short_wait_ms();
+    round.wait_ends_ms = std::min(round.wait_ends_ms, cluster_.now_ms() + vote_ms);
 }
 
 // The votes agree on a digest, but no replica has sent the result with that digest.

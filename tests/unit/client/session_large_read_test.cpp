@@ -119,6 +119,30 @@ TEST_F(LargeRead, does_not_wait_for_a_delivery_after_every_source_has_refused) {
     EXPECT_FALSE(cluster.take_envelopes().empty()) << "consensus chooses a revision for the next round";
 }
 
+TEST_F(LargeRead, a_silent_voter_does_not_get_the_time_of_a_delivery_after_the_others_disagreed) {
+    for (int i = 0; i < 5; ++i) {  // The client learns that a delivery takes a second.
+        cluster.read(list());
+        const Requests requests = cluster.take_reads();
+        respond({requests.begin() + 1, requests.end()});
+        cluster.advance(1'000);
+        (void)cluster.take_reads();
+        respond({requests.front()});
+    }
+    ASSERT_EQ(succeeded(), 5U);
+    cluster.read(list());
+    Requests requests = cluster.take_reads();
+    ASSERT_EQ(requests.size(), 4U);
+    // The silent replica is one that has never been slow.
+    requests.pop_back();
+    for (const auto& [to, read] : requests) {
+        cluster.answer_read(to, read, ScriptedCluster::value_result("k", std::string(40'000 + to, 'x')), 10, 10);
+    }
+    cluster.advance(200);
+    EXPECT_TRUE(cluster.take_envelopes().empty()) << "the last replica may still be scanning";
+    cluster.advance(200);
+    EXPECT_FALSE(cluster.take_envelopes().empty());
+}
+
 TEST_F(LargeRead, replicas_that_ignore_the_limit_are_understood) {
     for (int i = 0; i < 10; ++i) {
         cluster.read(list());
