@@ -224,6 +224,7 @@ RangeScheduler::Demand CatchUp::demand(const Position& position) const {
 
     RangeScheduler::Demand wanted;
     wanted.now_ms = now_ms_;
+    wanted.view = position.entered;
     wanted.committed = committed;
     wanted.accepted = position.base_ready ? position.prepared : committed;
     wanted.horizon = std::max({reported, buffer_.top(), newest});
@@ -240,20 +241,27 @@ RangeScheduler::Demand CatchUp::demand(const Position& position) const {
         const bool waits = awaits_proposal || (has_chunks && &peer == primary);
         const Height bodies = waits ? lost : std::max(lost, std::min(overdue, witnessed));
         wanted.offers.push_back({may_wait && (is_served || is_serving(peer)) ? Height() : bodies,
-                                 lacks_votes && overdue > position.prepared ? std::max(proven, overdue) : proven});
+                                 lacks_votes && overdue > position.prepared ? std::max(proven, overdue) : proven,
+                                 peer.latest});
     }
     return wanted;
 }
 
 // ---- Sending requests
 
-// Returns the next peer in round-robin order whose reports satisfy `ahead`.
+// Returns the next peer in round-robin order whose reports satisfy `ahead`, and that is due to be asked for the block
+// at `wanted` again.
 template <class Ahead>
-std::optional<ReplicaIndex> CatchUp::next_peer(Rotation& rotation, const Ahead& ahead) const {
+std::optional<ReplicaIndex> CatchUp::next_peer(Rotation& rotation, const Position& position, Height wanted,
+                                               const Ahead& ahead) const {
     for (std::size_t i = 1; i <= peers_.size(); ++i) {
         const std::size_t candidate = (rotation.turn + i) % peers_.size();
         const bool is_there = candidate < setup_.quorum.n || peers_[candidate].latest.committed.value != 0;
-        if (is_there && candidate != setup_.options.self.value && ahead(peers_[candidate])) {
+        FetchBackoff& backoff = rotation.backoffs[candidate];
+        backoff.set_subject(
+            {position.entered.value, peers_[candidate].latest.entered.value, wanted.value, position.missing.size()});
+        if (is_there && candidate != setup_.options.self.value && ahead(peers_[candidate]) && !backoff.waits(now_ms_)) {
+            backoff.add(now_ms_);
             rotation.turn = candidate;
             return ReplicaIndex(static_cast<std::uint16_t>(candidate));
         }
@@ -303,7 +311,7 @@ bool CatchUp::awaits_senders() const {
 }
 
 FetchRequest CatchUp::ask(Rotation& rotation, ReplicaIndex peer, Fetch what) const {
-    rotation = {rotation.turn, peer, now_ms_, now_ms_, 0};
+    rotation = {rotation.turn, peer, now_ms_, now_ms_, 0, std::move(rotation.backoffs)};
     return {peer, std::move(what)};
 }
 
@@ -320,13 +328,13 @@ std::vector<FetchRequest> CatchUp::questions(const Position& position) {
     };
     if (std::any_of(peers_.begin(), peers_.end(), in_later_view) && takes_more(position) &&
         is_due(new_view_rotation_, patience_ms(position), earned_ms_max)) {
-        if (const auto peer = next_peer(new_view_rotation_, in_later_view)) {
+        if (const auto peer = next_peer(new_view_rotation_, position, Height(), in_later_view)) {
             questions.push_back(ask(new_view_rotation_, *peer, {Fetch::What::new_view, Height(), {}}));
         }
     }
     if (!position.missing.empty() && takes_more(position) && !is_being_served() &&
         is_due(body_rotation_, patience_ms(position), earned_ms_max)) {
-        if (const auto peer = next_body_source()) {
+        if (const auto peer = next_body_source(position)) {
             questions.push_back(ask(body_rotation_, *peer, want_bodies(position.missing)));
         }
     }
@@ -367,7 +375,7 @@ void CatchUp::entered(const NewView& message) {
     needs_base(message);
     // The proposal that is still arriving is probably a missing block, so it counts as the response to a first request.
     if (flow_.has_chunks(now_ms_) && !setup_.crash_mode && setup_.rules.has("N10-arrives")) {
-        body_rotation_ = {body_rotation_.turn, proposer_, now_ms_, now_ms_, 0};
+        body_rotation_ = {body_rotation_.turn, proposer_, now_ms_, now_ms_, 0, {}};
         peers_[proposer_.value].is_asked = true;
         std::stable_partition(base_reporters_.begin(), base_reporters_.end(),
                               [&](ReplicaIndex reporter) { return reporter == proposer_; });
@@ -377,6 +385,7 @@ void CatchUp::entered(const NewView& message) {
 
 void CatchUp::needs_base(const NewView& message) {
     base_reporters_.clear();
+    body_rotation_.backoffs.clear();
     for (const ViewChange& change : message.view_changes) {
         if (!setup_.is_self(change.voter) && change.last_prep.block.height >= message.base.block.height) {
             base_reporters_.push_back(change.voter);
@@ -384,9 +393,9 @@ void CatchUp::needs_base(const NewView& message) {
     }
 }
 
-std::optional<ReplicaIndex> CatchUp::next_body_source() {
+std::optional<ReplicaIndex> CatchUp::next_body_source(const Position& position) {
     if (base_reporters_.empty()) {
-        return next_peer(body_rotation_, anybody);
+        return next_peer(body_rotation_, position, position.missing.front().height, anybody);
     }
     const ReplicaIndex reporter = base_reporters_.back();
     base_reporters_.pop_back();
@@ -516,7 +525,7 @@ std::optional<FetchRequest> CatchUp::ask_for_repair(const Position& position) {
         fetch.blocks_max = static_cast<std::uint32_t>(
             std::min<std::uint64_t>(highest->second.value - lowest->second.value + 1, limits::fetch_blocks_max));
     }
-    const auto peer = next_peer(repair_rotation_, anybody);
+    const auto peer = next_peer(repair_rotation_, position, fetch.from, anybody);
     return peer ? std::optional(ask(repair_rotation_, *peer, fetch)) : std::nullopt;
 }
 

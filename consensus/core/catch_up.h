@@ -131,7 +131,8 @@ class CatchUp {
         std::size_t turn = 0;
         std::optional<ReplicaIndex> asked;
         std::uint64_t asked_ms = 0, chunk_ms = 0;
-        std::uint64_t arrived_bytes = 0;  // The size of the chunks that have arrived from that peer since.
+        std::uint64_t arrived_bytes = 0;               // The size of the chunks that have arrived from that peer since.
+        std::map<std::size_t, FetchBackoff> backoffs;  // By replica index.
     };
 
     [[nodiscard]] std::uint64_t patience_ms(const Position& position) const;
@@ -143,13 +144,14 @@ class CatchUp {
     void age_reports(const Position& position);
     [[nodiscard]] RangeScheduler::Demand demand(const Position& position) const;
     template <class Ahead>
-    [[nodiscard]] std::optional<ReplicaIndex> next_peer(Rotation& rotation, const Ahead& ahead) const;
+    [[nodiscard]] std::optional<ReplicaIndex> next_peer(Rotation& rotation, const Position& position, Height wanted,
+                                                        const Ahead& ahead) const;
     [[nodiscard]] bool is_due(const Rotation& rotation, std::uint64_t interval_ms, std::uint64_t earned_ms_max) const;
     [[nodiscard]] bool is_serving(const Reports& peer) const;
     [[nodiscard]] bool is_being_served() const;
     [[nodiscard]] bool awaits_senders() const;
     [[nodiscard]] FetchRequest ask(Rotation& rotation, ReplicaIndex peer, Fetch what) const;
-    [[nodiscard]] std::optional<ReplicaIndex> next_body_source();
+    [[nodiscard]] std::optional<ReplicaIndex> next_body_source(const Position& position);
     [[nodiscard]] Fetch want_bodies(const std::vector<BlockRef>& missing);
     [[nodiscard]] std::optional<FetchRequest> ask_for_repair(const Position& position);
 

@@ -58,6 +58,9 @@ RangeScheduler::RangeScheduler(const Setup& setup, const Distances& distances, c
 std::vector<FetchRequest> RangeScheduler::plan(const Demand& demand) {
     LOYAL_ASSERT(demand.offers.size() == sources_.size(), "every source must have an offer");
     for (BlockSource& source : sources_) {
+        const Heartbeat& report = demand.offers[source.peer().value].report;
+        source.set_subject({demand.view.value, demand.committed.value, demand.accepted.value, report.committed.value,
+                            report.prepared.value});
         if (source.requests().empty()) {
             continue;
         }
@@ -154,7 +157,8 @@ void RangeScheduler::assign(const Demand& demand, std::vector<FetchRequest>& req
 // No timeout can be set for a peer whose distance is unknown, so its first request is one that is cheap to repeat.
 void RangeScheduler::probe(Height from, Kind kind, const Demand& demand, std::vector<FetchRequest>& requests) {
     for (BlockSource& source : sources_) {
-        if (!source.is_measured() && offered_by(source, kind, demand) >= from && source.is_ready(kind, demand.now_ms)) {
+        if (!source.is_measured() && offered_by(source, kind, demand) >= from &&
+            source.is_ready(Kind::probe, demand.now_ms)) {
             requests.push_back(send_range(source, {Kind::probe, from}, demand.now_ms));
         }
     }

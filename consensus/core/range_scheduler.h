@@ -27,9 +27,11 @@ class RangeScheduler {
     struct Offer {
         Height bodies;
         Height headers;
+        Heartbeat report;  // The latest one from that peer.
     };
     struct Demand {
         std::uint64_t now_ms = 0;
+        View view;
         Height committed;
         Height accepted;  // This replica has accepted a block for each height up to this one.
         // The highest block that is known to exist. Only the lowest missing range may start above it.

@@ -1,6 +1,7 @@
 #include "consensus/core/fetch/block_source.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/assert.h"
 #include "base/limits.h"
@@ -117,6 +118,10 @@ std::optional<RangeRequest> BlockSource::take(const Blocks& response, bool may_b
 
 void BlockSource::rate(const RangeRequest& request, std::uint64_t useful, std::uint64_t bytes, std::uint64_t pause_ms,
                        std::uint64_t now_ms) {
+    Pace& pace = pace_of(request.kind);
+    if (useful > 0 || request.kind == RangeRequest::Kind::probe) {
+        pace.backoff.reset();
+    }
     if (request.kind == RangeRequest::Kind::probe) {
         return;
     }
@@ -125,12 +130,13 @@ void BlockSource::rate(const RangeRequest& request, std::uint64_t useful, std::u
     }
     const bool wants_bodies = request.kind == RangeRequest::Kind::bodies;
     if (useful == 0) {
-        (wants_bodies ? bodies_paused_until_ms_ : headers_paused_until_ms_) = now_ms + pause_ms;
+        pace.paused_until_ms = now_ms + pause_ms;
+        pace.backoff.add(request.sent_ms);
         failed_ms_ = now_ms;
         avoided_until_ms_ = std::max(avoided_until_ms_, now_ms + source_avoided_ms + settings_.members * overdue_ms());
         depth_ = 1;
     } else if (wants_bodies && 2 * useful < request.count && 2 * bytes < request_bytes) {
-        bodies_paused_until_ms_ = now_ms + pause_ms + overdue_ms();
+        pace.paused_until_ms = now_ms + pause_ms + overdue_ms();
         depth_ = 1;
     } else if (now_ms - request.sent_ms <= source_queue_ms + 2 * overdue_ms()) {
         depth_ = std::min(depth_ + 1, ServeCommitted::pipelined_max);
@@ -142,7 +148,9 @@ void BlockSource::rate(const RangeRequest& request, std::uint64_t useful, std::u
 void BlockSource::give_up(std::uint64_t now_ms) {
     const bool is_probe = oldest() != nullptr && oldest()->kind == RangeRequest::Kind::probe;
     for (RangeRequest& request : requests_) {
-        request.late = true;
+        if (!std::exchange(request.late, true)) {
+            pace_of(request.kind).backoff.add(request.sent_ms);
+        }
     }
     if (is_probe) {
         return;  // The round trip is unknown, so the peer may just be distant.
@@ -190,10 +198,9 @@ bool BlockSource::is_ready(RangeRequest::Kind kind, std::uint64_t now_ms) const 
     }
     // A new request would only wait behind a late response that is still arriving.
     const bool owes = !requests_.empty() && requests_.front().late && silent_ms(now_ms) < lost_after_ms();
-    const auto paused_until_ms =
-        kind == RangeRequest::Kind::bodies ? bodies_paused_until_ms_ : headers_paused_until_ms_;
+    const Pace& pace = kind == RangeRequest::Kind::bodies ? bodies_ : headers_;
     return outstanding() < (ignores_limits() ? 1 : depth_) && bytes < source_bytes_max && !owes &&
-           now_ms >= paused_until_ms;
+           now_ms >= pace.paused_until_ms && !pace.backoff.waits(now_ms);
 }
 
 std::uint64_t BlockSource::overdue_ms() const {

@@ -8,6 +8,7 @@
 #include <optional>
 
 #include "base/connection_estimate.h"
+#include "consensus/core/fetch/backoff.h"
 #include "consensus/input_effect.h"
 
 namespace loyal::consensus {
@@ -40,6 +41,10 @@ class BlockSource {
         : peer_(peer), connection_(connection), settings_(settings) {}
 
     // ---- Events
+    void set_subject(const FetchBackoff::Subject& subject) {
+        bodies_.backoff.set_subject(subject);
+        headers_.backoff.set_subject(subject);
+    }
     void sent(RangeRequest request, std::uint64_t now_ms);
     // Records that a chunk of a large message has arrived, which may be part of a response.
     void receives(std::uint64_t bytes, std::uint64_t now_ms);
@@ -69,7 +74,9 @@ class BlockSource {
     [[nodiscard]] const RangeRequest* oldest() const;
     [[nodiscard]] bool is_ready(RangeRequest::Kind kind, std::uint64_t now_ms) const;
     [[nodiscard]] bool is_measured() const { return latency_.has_round_trip() || connection_.has_round_trip(); }
-    [[nodiscard]] bool is_avoided(std::uint64_t now_ms) const { return now_ms < avoided_until_ms_; }
+    [[nodiscard]] bool is_avoided(std::uint64_t now_ms) const {
+        return now_ms < avoided_until_ms_ || bodies_.backoff.waits(now_ms) || headers_.backoff.waits(now_ms);
+    }
     // Returns true if the peer seems to run release 0.2.0 or older, which always sends the largest response.
     [[nodiscard]] bool ignores_limits() const { return exceeded_ms_.has_value(); }
     [[nodiscard]] std::uint64_t failed_ms() const { return failed_ms_; }
@@ -84,6 +91,13 @@ class BlockSource {
     static constexpr std::uint64_t request_bytes = 512U << 10U;
 
  private:
+    struct Pace {
+        std::uint64_t paused_until_ms = 0;
+        FetchBackoff backoff;
+    };
+    [[nodiscard]] Pace& pace_of(RangeRequest::Kind kind) {
+        return kind == RangeRequest::Kind::bodies ? bodies_ : headers_;
+    }
     [[nodiscard]] std::uint64_t overdue_ms() const;
     [[nodiscard]] std::uint64_t silent_ms(std::uint64_t now_ms) const;
     [[nodiscard]] std::uint64_t grace_ms() const;
@@ -105,7 +119,7 @@ class BlockSource {
     std::uint64_t turn_ms_ = 0;                   // The time since which the next response has been first in line.
     std::uint64_t last_turn_ms_ = 0;              // How long the last response was first in line.
     std::optional<std::uint64_t> arrived_bytes_;  // The size of the chunks since the last response, if there were any.
-    std::uint64_t bodies_paused_until_ms_ = 0, headers_paused_until_ms_ = 0;
+    Pace bodies_, headers_;                       // A probe counts as a request for headers.
     std::uint64_t failed_ms_ = 0, avoided_until_ms_ = 0;
     unsigned failures_ = 0;  // The number of recent failures.
     unsigned misses_ = 0;    // The number of calls of give_up() since the last response.

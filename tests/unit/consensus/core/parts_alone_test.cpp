@@ -643,6 +643,84 @@ TEST_F(CatchUpAlone, responses_by_id_are_bounded_per_peer) {
     EXPECT_TRUE(may_send(2, "e"));
 }
 
+class FruitlessFetches : public CatchUpAlone {
+ protected:
+    // Returns the number of requests that peer 2 gets in the next `ms`.
+    std::size_t requests_in(std::uint64_t ms) {
+        std::size_t count = 0;
+        for (const std::uint64_t end = position.now.tick + setup.ticks_of(ms); position.now.tick < end;) {
+            ++position.now.tick;
+            for (const FetchRequest& request : catch_up.questions(position)) {
+                count += request.to == ReplicaIndex(2) ? 1 : 0;
+                if (gets_empty_responses) {
+                    catch_up.answered(request.to, {}, position, [](const auto&) { return BlockPtr(); });
+                }
+            }
+        }
+        return count;
+    }
+    // Ends just after a request, when a whole pause lies ahead.
+    void expect_one_per_second() {
+        EXPECT_GT(requests_in(6'000), 6U);
+        ASSERT_EQ(requests_in(10'000), 10U);
+        for (int i = 0; i < 100 && requests_in(10) == 0; ++i) {
+        }
+    }
+
+    CatchUp::Position position = at(5, 5, 100);
+    bool gets_empty_responses = false;
+    const BlockRef block{Height(6), crypto::digest_of("test", view_of("block"))};
+};
+
+TEST_F(FruitlessFetches, of_bodies_back_off_until_the_peer_reports_more) {
+    gets_empty_responses = true;
+    hear(2, 9);
+    expect_one_per_second();
+    hear(2, 10);
+    EXPECT_EQ(requests_in(50), 1U);
+}
+
+TEST_F(FruitlessFetches, of_headers_back_off_until_a_block_is_committed) {
+    gets_empty_responses = true;
+    position.prepared = Height(9);
+    hear(2, 9);
+    expect_one_per_second();
+    position.now.committed = Height(6);
+    EXPECT_EQ(requests_in(50), 1U);
+}
+
+TEST_F(FruitlessFetches, from_a_silent_peer_back_off_whether_or_not_its_distance_is_known) {
+    hear(2, 9);
+    expect_one_per_second();
+    distances.add_round_trip(ReplicaIndex(2), 1'000, position.now.tick);
+    expect_one_per_second();
+}
+
+TEST_F(FruitlessFetches, by_id_back_off_until_the_view_changes) {
+    position.missing = {block};
+    expect_one_per_second();
+    position.entered = View(1);
+    EXPECT_EQ(requests_in(150), 1U);
+}
+
+TEST_F(FruitlessFetches, of_a_corrupt_block_back_off_and_are_forgotten_after_two_seconds) {
+    catch_up.log_damaged({block});
+    expect_one_per_second();
+    catch_up.log_damaged({});
+    EXPECT_EQ(requests_in(2'000), 0U);
+    catch_up.log_damaged({block});
+    EXPECT_EQ(requests_in(1'800), 3U);
+}
+
+TEST_F(FruitlessFetches, of_a_new_view_from_one_peer_do_not_delay_the_request_to_another) {
+    const Heartbeat later{View(1), View(1), Height(5), Height(5)};
+    catch_up.heard(ReplicaIndex(1), later);
+    EXPECT_EQ(requests_in(10'000), 0U);
+    catch_up.heard(ReplicaIndex(2), later);
+    EXPECT_EQ(requests_in(50), 1U);
+    expect_one_per_second();
+}
+
 TEST_F(CatchUpAlone, who_keeps_up_asks_nobody) {
     for (std::uint64_t tick = 100; tick < 200; ++tick) {
         for (std::uint16_t peer = 1; peer <= 3; ++peer) {
