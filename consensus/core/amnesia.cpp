@@ -9,8 +9,7 @@
 namespace loyal::consensus {
 namespace {
 
-constexpr std::uint64_t ask_heartbeats = 4;  // Heartbeat intervals between two RECOVER broadcasts (A3).
-constexpr std::uint64_t answer_ms = 1'000;   // Minimum time between two responses to the same peer (A3).
+constexpr std::uint64_t answer_ms = 1'000;  // Minimum time between two responses to the same peer (A3).
 // A peer counts as recovering for this long after its last RECOVER (A4).
 constexpr std::uint64_t asking_heartbeats = 12;
 
@@ -53,7 +52,7 @@ void Amnesia::restart() {
 // to distinguish this process's requests from those of the previous process: every connection has fresh keys, which
 // already prevents the replay of old responses.
 std::optional<Recover> Amnesia::question(std::uint64_t tick, std::uint64_t wall_ms) {
-    if (nonce_ != 0 && tick - asked_tick_ < setup_.ticks_of(ask_heartbeats * setup_.options.heartbeat_ms)) {
+    if (nonce_ != 0 && tick - asked_tick_ < setup_.resend_ticks()) {
         return std::nullopt;
     }
     if (nonce_ == 0) {

@@ -10,11 +10,7 @@
 namespace loyal::consensus {
 namespace {
 
-constexpr std::uint64_t lost_heartbeats = 4;  // Heartbeat intervals between requests during a state transfer.
-// Requests per heartbeat interval to a peer that does not have the blocks yet, while there is a gap in the proposals.
-constexpr std::uint64_t gaps_per_heartbeat = 4;
-constexpr std::uint64_t repair_heartbeats = 4;  // Heartbeat intervals between requests for corrupt log blocks.
-constexpr std::size_t unsynced_max = 16;        // Maximum pending log writes, each of which holds at most one response.
+constexpr std::size_t unsynced_max = 16;  // Maximum pending log writes, each of which holds at most one response.
 // A proposal may arrive this many times slower than expected, because the backup replicas get unequal shares.
 constexpr std::uint64_t rate_tolerance = 2;
 // After an announcement, nothing shows that the proposal is arriving until this much of it has. The value must equal
@@ -117,7 +113,7 @@ std::size_t CatchUp::peers_beyond(Height committed) const {
 // Polling is slower during a state transfer, when responses only bring checkpoints, or blocks that go straight to the
 // log.
 std::uint64_t CatchUp::patience_ms(const Position& position) const {
-    return (position.state_lost ? lost_heartbeats : 1) * setup_.options.heartbeat_ms;
+    return position.state_lost ? setup_.ms_of(setup_.resend_ticks()) : setup_.options.heartbeat_ms;
 }
 
 // Returns true if this replica commits blocks that it received as proposals, or proposed itself.
@@ -229,7 +225,7 @@ RangeScheduler::Demand CatchUp::demand(const Position& position) const {
     wanted.accepted = position.base_ready ? position.prepared : committed;
     wanted.horizon = std::max({reported, buffer_.top(), newest});
     wanted.primary = setup_.is_guest() ? std::nullopt : std::optional(setup_.primary_of(position.entered));
-    wanted.pause_ms = patience_ms(position) / (position.gap ? gaps_per_heartbeat : 1);
+    wanted.pause_ms = patience_ms(position);
     wanted.timeout_ms = position.timeout_ms;
     const bool may_wait = !is_stale(position);
     const bool is_served = is_being_served() || awaits_senders();
@@ -514,7 +510,7 @@ void CatchUp::log_damaged(const std::vector<BlockRef>& blocks) {
 // corrupt copy too. A header that a state transfer needs is requested in the same way.
 std::optional<FetchRequest> CatchUp::ask_for_repair(const Position& position) {
     if ((damaged_.empty() && !position.missing_header) ||
-        !is_due(repair_rotation_, repair_heartbeats * setup_.options.heartbeat_ms, setup_.options.progress_max_ms)) {
+        !is_due(repair_rotation_, setup_.ms_of(setup_.resend_ticks()), setup_.options.progress_max_ms)) {
         return std::nullopt;
     }
     Fetch fetch{Fetch::What::committed, position.missing_header.value_or(Height()), {}, 1, limits::fetch_bytes_max};
