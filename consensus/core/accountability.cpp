@@ -18,32 +18,10 @@ void Accountability::remember(const std::vector<Evidence>& evidence) {
 
 // ---- Examining incoming messages
 
-Accountability::Proofs Accountability::examine(const Vote& vote) {
-    Proofs found;
-    look_at(vote, found);
-    return found;
-}
-
-Accountability::Proofs Accountability::examine(const Certificate& certificate) {
-    Proofs found;
-    look_at(certificate, found);
-    return found;
-}
-
-Accountability::Proofs Accountability::examine(const ViewChange& change) {
-    Proofs found;
-    look_at(change, found);
-    return found;
-}
-
-Accountability::Proofs Accountability::examine(const NewView& message) {
-    Proofs found;
-    if (setup_.crash_mode) {
-        return found;
-    }
+void Accountability::look_at(const NewView& message, Proofs& found) {
     if (const auto& known = view_changes_.new_view();
         known && known->view == message.view && new_view_content(*known) != new_view_content(message)) {
-        accuse(evidence_of_new_views(*known, message), found);
+        look_at(evidence_of_new_views(*known, message), found);
     }
     for (const ViewChange& change : message.view_changes) {
         look_at(change, found);
@@ -51,17 +29,10 @@ Accountability::Proofs Accountability::examine(const NewView& message) {
     if (message.certificate) {
         look_at(*message.certificate, found);
     }
-    return found;
 }
 
 Accountability::Proofs Accountability::examine(const Block& first, const Block& second) {
     return examine(evidence_of_proposals(setup_.primary_of(first.header.view), first, second));
-}
-
-Accountability::Proofs Accountability::examine(const Evidence& evidence) {
-    Proofs found;
-    accuse(evidence, found);
-    return found;
 }
 
 std::vector<BlockPtr> Accountability::rivals_of(const BlockPtr& block) const {
@@ -85,8 +56,8 @@ std::vector<BlockPtr> Accountability::rivals_of(const BlockPtr& block) const {
 
 // ---- Comparing a statement with the signer's other known statements
 
-void Accountability::accuse(const Evidence& evidence, Proofs& found) {
-    if (setup_.crash_mode || setup_.is_self(evidence.culprit)) {
+void Accountability::look_at(const Evidence& evidence, Proofs& found) {
+    if (setup_.is_self(evidence.culprit)) {
         return;
     }
     const auto subject = subject_of(evidence);
@@ -103,7 +74,7 @@ void Accountability::accuse(const Evidence& evidence, Proofs& found) {
 
 void Accountability::look_at(const Vote& vote, Proofs& found) {
     const auto voter = setup_.members.find(vote.voter);
-    if (setup_.crash_mode || !voter || setup_.is_self(*voter)) {
+    if (!voter || setup_.is_self(*voter)) {
         return;
     }
     if (const Vote* earlier = voter_.votes().of(vote.view, *voter)) {
@@ -111,7 +82,7 @@ void Accountability::look_at(const Vote& vote, Proofs& found) {
     }
     if (const auto& change = view_changes_.latest(*voter)) {
         if (const auto hidden = evidence_of_hiding(*change, vote)) {
-            accuse(*hidden, found);
+            look_at(*hidden, found);
         }
     }
 }
@@ -124,16 +95,16 @@ void Accountability::look_at(const Certificate& certificate, Proofs& found) {
 
 void Accountability::look_at(const ViewChange& change, Proofs& found) {
     const auto voter = setup_.members.find(change.voter);
-    if (setup_.crash_mode || !voter || setup_.is_self(*voter)) {
+    if (!voter || setup_.is_self(*voter)) {
         return;
     }
     if (const auto& known = view_changes_.latest(*voter);
         known && known->new_view == change.new_view && view_change_content(*known) != view_change_content(change)) {
-        accuse(evidence_of_view_changes(*known, change), found);
+        look_at(evidence_of_view_changes(*known, change), found);
     }
     for (const Vote& vote : voter_.votes().of(*voter)) {
         if (const auto hidden = evidence_of_hiding(change, vote)) {
-            accuse(*hidden, found);
+            look_at(*hidden, found);
         }
     }
     if (change.certificate) {
@@ -150,7 +121,7 @@ void Accountability::compare(const Vote& one, const Vote& other, Proofs& found) 
         return;
     }
     if (equal_height_conflict(one, other)) {
-        accuse(evidence_of_votes(one, other, {}), found);
+        look_at(evidence_of_votes(one, other, {}), found);
         return;
     }
     std::vector<std::pair<BlockRef, BlockRef>> pairs;
@@ -167,7 +138,7 @@ void Accountability::compare(const Vote& one, const Vote& other, Proofs& found) 
     });
     for (const auto& [low, high] : pairs) {
         if (const std::vector<Header> path = diverging_path(low, high); !path.empty()) {
-            accuse(evidence_of_votes(one, other, path), found);
+            look_at(evidence_of_votes(one, other, path), found);
             return;
         }
     }

@@ -31,15 +31,18 @@ class Accountability {
     // Registers the evidence that earlier runs wrote to the log, so that it is not reported again.
     void remember(const std::vector<Evidence>& evidence);
 
-    [[nodiscard]] Proofs examine(const Vote& vote);
-    [[nodiscard]] Proofs examine(const Certificate& certificate);
-    [[nodiscard]] Proofs examine(const ViewChange& change);
-    [[nodiscard]] Proofs examine(const NewView& message);
+    // Examines a vote, a certificate, a VIEW-CHANGE, a NEW-VIEW, or evidence that was found outside the consensus core.
+    // Returns the evidence that is valid and has not been reported before.
+    template <class Message>
+    [[nodiscard]] Proofs examine(const Message& message) {
+        Proofs found;
+        if (!setup_.crash_mode) {
+            look_at(message, found);
+        }
+        return found;
+    }
     // Examines two blocks with the same view and height for equivocation by the primary (E1).
     [[nodiscard]] Proofs examine(const Block& first, const Block& second);
-    // Examines evidence that was found outside the consensus core. Returns that evidence if it is valid and has not
-    // been reported before, and an empty list otherwise.
-    [[nodiscard]] Proofs examine(const Evidence& evidence);
 
     // Returns how many times this replica suspected a protocol violation but the resulting evidence failed verification
     // (check_evidence), for example because a vote's signature was invalid.
@@ -52,8 +55,9 @@ class Accountability {
     void look_at(const Vote& vote, Proofs& found);
     void look_at(const Certificate& certificate, Proofs& found);
     void look_at(const ViewChange& change, Proofs& found);
+    void look_at(const NewView& message, Proofs& found);
+    void look_at(const Evidence& evidence, Proofs& found);
     void compare(const Vote& one, const Vote& other, Proofs& found);
-    void accuse(const Evidence& evidence, Proofs& found);
     [[nodiscard]] const Header* known_header(const BlockRef& block) const;
     [[nodiscard]] std::vector<Header> diverging_path(const BlockRef& low, const BlockRef& high) const;
 
