@@ -83,7 +83,7 @@ Result<void> check_settings(const Roster& roster, const Roster& next) {
                          limits::checkpoint_interval_max);
 }
 
-// The encoding carries the timers or the conversion as one more approver, whose key is zero (roster_codec.cpp).
+// The encoding carries the timers or the conversion as one more approver, whose key is zero (codec.cpp).
 Result<void> check_packed_setting(const Roster& next) {
     if (!next.timers && !next.starts_tree) {
         return {};
