@@ -25,54 +25,42 @@ Result<void> check_signature(const MessageVerifier& verifier, const Evidence& ev
 
 // Decodes a signed header, and checks that the accused replica signed it as the primary of the header's view.
 Result<SignedHeader> check_header(const MessageVerifier& verifier, const Evidence& evidence, ByteView bytes) {
-    auto statement = read_signed_header(bytes);
-    if (!statement) {
-        return statement;
-    }
+    auto statement = TRY(read_signed_header(bytes));
     const Membership& membership = verifier.membership();
-    if (primary_of(statement->header.view, membership.replicas.size()) != evidence.culprit) {
+    if (primary_of(statement.header.view, membership.replicas.size()) != evidence.culprit) {
         return unproven("the accused replica is not the primary of the block's view");
     }
-    const crypto::Digest id = header_id(membership.context, statement->header);
-    TRY(check_signature(verifier, evidence, SignDomain::propose, id.view(), statement->signature));
+    const crypto::Digest id = header_id(membership.context, statement.header);
+    TRY(check_signature(verifier, evidence, SignDomain::propose, id.view(), statement.signature));
     return statement;
 }
 
 Result<Vote> check_vote(const MessageVerifier& verifier, const Evidence& evidence, ByteView bytes) {
-    auto vote = decode_vote(bytes);
-    if (!vote) {
-        return vote;
-    }
-    if (vote->voter != evidence.culprit) {
+    auto vote = TRY(decode_vote(bytes));
+    if (vote.voter != evidence.culprit) {
         return unproven("a vote is not from the accused replica");
     }
-    TRY(check_signature(verifier, evidence, SignDomain::vote, vote_content(*vote), vote->signature));
+    TRY(check_signature(verifier, evidence, SignDomain::vote, vote_content(vote), vote.signature));
     return vote;
 }
 
 Result<ViewChange> check_change(const MessageVerifier& verifier, const Evidence& evidence, ByteView bytes) {
-    auto change = decode_view_change(bytes);
-    if (!change) {
-        return change;
-    }
-    if (change->voter != evidence.culprit || change->has_attachments()) {
+    auto change = TRY(decode_view_change(bytes));
+    if (change.voter != evidence.culprit || change.has_attachments()) {
         return unproven("a VIEW-CHANGE is not from the accused replica, or has unsigned attachments");
     }
-    TRY(check_signature(verifier, evidence, SignDomain::view_change, view_change_content(*change), change->signature));
+    TRY(check_signature(verifier, evidence, SignDomain::view_change, view_change_content(change), change.signature));
     return change;
 }
 
 Result<NewView> check_new_view(const MessageVerifier& verifier, const Evidence& evidence, ByteView bytes) {
-    auto message = decode_new_view(bytes);
-    if (!message) {
-        return message;
-    }
-    const bool bare = std::all_of(message->view_changes.begin(), message->view_changes.end(),
+    auto message = TRY(decode_new_view(bytes));
+    const bool bare = std::all_of(message.view_changes.begin(), message.view_changes.end(),
                                   [](const ViewChange& change) { return change.signature == crypto::Signature{}; });
-    if (message->leader != evidence.culprit || message->certificate || !message->headers.empty() || !bare) {
+    if (message.leader != evidence.culprit || message.certificate || !message.headers.empty() || !bare) {
         return unproven("a NEW-VIEW is not from the accused replica, or has unsigned attachments");
     }
-    TRY(check_signature(verifier, evidence, SignDomain::new_view, new_view_content(*message), message->signature));
+    TRY(check_signature(verifier, evidence, SignDomain::new_view, new_view_content(message), message.signature));
     return message;
 }
 
@@ -207,9 +195,7 @@ Result<void> check_evidence(const MessageVerifier& verifier, const Evidence& evi
     if (evidence.culprit.value >= membership.replicas.size()) {
         return unproven("this cluster has no replica " + std::to_string(evidence.culprit.value));
     }
-    if (Result<void> shape = check_shape(evidence); !shape) {
-        return shape;
-    }
+    TRY(check_shape(evidence));
     switch (evidence.kind) {
         case EvidenceKind::two_proposals: return check_two_proposals(verifier, evidence);
         case EvidenceKind::two_votes: return check_two_votes(verifier, evidence);
