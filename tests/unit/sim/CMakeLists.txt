@@ -2,7 +2,6 @@ loyal_test(sim_test
     SOURCES chain_checker_test.cpp endurance_test.cpp linearizability_test.cpp network_test.cpp random_test.cpp reference_model_test.cpp
             fault_mix_test.cpp geography_test.cpp hostile_client_test.cpp scenario_test.cpp signing_ledger_test.cpp sim_store_test.cpp swarm_test.cpp timing_test.cpp validity_checker_test.cpp
             recovery_checker_test.cpp sim_file_system_test.cpp view_change_checker_test.cpp world_test.cpp
-            bound_checker_test.cpp calm_tail_test.cpp
     LINK loyal_sim rapidcheck rapidcheck_gtest
     LABELS unit
     LONG WorldTest.a_seed_gives_the_same_run_to_the_last_event WorldTest.whoever_watches_changes_nothing)
@@ -10,6 +9,9 @@ loyal_test(sim_test
 loyal_test(sim_mutants_test SOURCES mutants_test.cpp LINK loyal_sim LABELS sim)
 # Tests of silent connections, and searches for the defects that silence, corrected clocks and slow disks once caused.
 loyal_test(sim_hosts_test SOURCES hosts_test.cpp LINK loyal_sim LABELS sim)
+# Tests of the bound on delay and of the calm tail.
+loyal_test(sim_liveness_test SOURCES liveness/bound_checker_test.cpp liveness/calm_tail_test.cpp
+    LINK loyal_sim LABELS sim)
 # Tests of the round-by-round schedules and of the swarm that they guide.
 loyal_test(sim_rounds_test SOURCES rounds_test.cpp LINK loyal_sim LABELS sim)
 # Tests of disks that fail, corrupt data, lose data or revert to an older image, both individually and in a swarm.

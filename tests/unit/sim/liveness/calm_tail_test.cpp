@@ -4,8 +4,8 @@
 #include <gmock/gmock.h>
 
 #include "crypto/identity.h"
-#include "planned.h"
 #include "sim/world.h"
+#include "tests/unit/sim/planned.h"
 
 namespace loyal::sim {
 namespace {
