@@ -13,7 +13,9 @@ namespace {
 constexpr std::size_t tiny_copy_bytes = 1U << 10U, small_copy_bytes = 32U << 10U;
 constexpr std::uint64_t exempt_ms = 3'000, exempt_again_ms = 30'000;
 constexpr std::size_t budget_parts = 10, budget_bytes_max = 8U << 20U;
-constexpr std::uint64_t copy_interval_ms = 50;
+constexpr std::uint64_t copy_interval_ms = 50, substitute_interval_ms = 250;
+// A large envelope waits this long for a primary whose turn the backup replicas may not be timing yet (L5).
+constexpr std::uint64_t untimed_wait_ms = 1'000;
 constexpr unsigned slow_envelopes_max = 4;
 // If this many envelopes with a copy were all this much faster than as many without, all replicas get every small
 // envelope for a while.
@@ -24,6 +26,7 @@ constexpr std::uint64_t copy_speedup = 3, to_all_ms = 5'000;
 
 void SampleCopies::new_primary() {
     slow_envelopes_ = 0;
+    is_turn_timed_ = false;
     exempt_until_ms_ = exempt_latency_ms_ = to_all_until_ms_ = 0;
     plain_ms_.clear();
     copied_ms_.clear();
@@ -35,6 +38,7 @@ bool SampleCopies::is_slow() const {
 }
 
 void SampleCopies::completed(const SentEnvelope& envelope, std::uint64_t latency_ms, bool slow) {
+    is_turn_timed_ = true;
     if (slow) {
         slow_envelopes_ = std::min(slow_envelopes_ + 1, slow_envelopes_max);
     } else if (envelope.sample == SampleKind::none) {
@@ -108,6 +112,24 @@ SampleCopies::Choice SampleCopies::choose(std::size_t bytes, ReplicaSet backups)
     }
     requests_ &= ~due;
     return {due, SampleKind::requested};
+}
+
+bool SampleCopies::take_substitute(const SentEnvelope& envelope) {
+    const std::uint64_t now_ms = cluster_.now_ms();
+    if (envelope.encoded.size() <= small_copy_bytes || cluster_.quorum.fb == 0 || now_ms < next_substitute_ms_) {
+        return false;
+    }
+    const bool is_sample =
+        now_ms == envelope.first_sent_ms && is_slow() && requests_ != 0 && !cluster_.distances.is_wide_area();
+    const bool starts_turn =
+        !is_turn_timed_ && !envelope.to_all && now_ms >= envelope.waiting_since_ms + untimed_wait_ms;
+    if (!is_sample && !starts_turn) {
+        return false;
+    }
+    requests_ = 0;
+    is_turn_timed_ = true;
+    next_substitute_ms_ = now_ms + substitute_interval_ms;
+    return true;
 }
 
 }  // namespace loyal::client

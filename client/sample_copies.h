@@ -1,6 +1,7 @@
 // SampleCopies decides which backup replicas get a copy of a new envelope (protocol rule C2). A backup replica relays
 // the copy to the primary and measures how long the primary takes to order it, which exposes a slow primary. Copies
-// cost bandwidth, so most are sent only while writes are slow, and large ones only within a budget.
+// cost bandwidth, so most are sent only while writes are slow, and large ones only within a budget. In
+// place of a large envelope, the replicas can get a substitute: a tiny envelope that changes nothing.
 #pragma once
 
 #include <array>
@@ -30,6 +31,8 @@ class SampleCopies {
     };
     // Returns which of the `backups` get a copy of a new envelope of `bytes`. Call it once per envelope.
     [[nodiscard]] Choice choose(std::size_t bytes, ReplicaSet backups);
+    // Returns true if a substitute for the pending `envelope` is due, and counts it as sent.
+    [[nodiscard]] bool take_substitute(const SentEnvelope& envelope);
 
  private:
     [[nodiscard]] bool is_slow() const;
@@ -48,6 +51,8 @@ class SampleCopies {
     // The latest latencies of slow envelopes without a copy, and of the envelopes with a requested copy.
     std::deque<std::uint64_t> plain_ms_, copied_ms_;
     std::uint64_t to_all_until_ms_ = 0;
+    std::uint64_t next_substitute_ms_ = 0;
+    bool is_turn_timed_ = false;  // True once the backup replicas have seen a request under this primary.
 };
 
 }  // namespace loyal::client

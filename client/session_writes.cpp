@@ -311,6 +311,7 @@ void SessionWrites::launch(Stream& stream, std::vector<Asked> batch) {
     launched.first_ack_low = launched.newest.ack_low;
     launched_ms_ = cluster_.now_ms();
     send_first(launched);
+    send_substitute(stream, launched);
 }
 
 Moment SessionWrites::moment() const {
@@ -607,6 +608,31 @@ void SessionWrites::send_first(SentEnvelope& envelope) {
     schedule(envelope);
 }
 
+// Sends all replicas an empty transaction if one is due, by which they time the primary in place of `envelope`. Any
+// client that may read or write may run it. The session neither resends it nor waits for its outcome.
+void SessionWrites::send_substitute(Stream& stream, const SentEnvelope& envelope) {
+    if (envelope.open == 0 || envelope.sign_again || stream.stuck ||
+        stream.next.value - stream.ack_low().value >= limits::session_window || !samples_.take_substitute(envelope)) {
+        return;
+    }
+    const Bytes encoded = kvstore::encode_operation(kvstore::Txn{});
+    consensus::EnvelopeContent content;
+    content.key = options_.key;
+    content.session = stream.id;
+    content.seq0 = stream.next;
+    content.count = 1;
+    content.not_after = envelope.newest.not_after;
+    content.ack_low = stream.ack_low();
+    content.operations = encoded;
+    const auto& context = cluster_.membership.context;
+    if (const auto substitute = consensus::make_parsed_envelope(content, context.cluster_id, context.epoch, signer_)) {
+        stream.next = stream.next.next();
+        for (const ReplicaIndex replica : members_of(cluster_.connected())) {
+            outbox_.send(replica, wire::Submit{*substitute});
+        }
+    }
+}
+
 // ---- Timers
 
 // Returns the time from the last sending to the next. It doubles with each resend. An early resend, such as one after a
@@ -660,6 +686,7 @@ bool SessionWrites::keeps_waiting(const SentEnvelope& envelope) {
 void SessionWrites::resend_due() {
     for (Stream& stream : streams_) {
         for (SentEnvelope& envelope : stream.sent) {
+            send_substitute(stream, envelope);
             if (envelope.open == 0 || envelope.next_resend_ms > cluster_.now_ms()) {
                 continue;
             }

@@ -114,6 +114,7 @@ class SessionWrites {
 
     void send(SentEnvelope& envelope, consensus::ReplicaIndex to);
     void send_first(SentEnvelope& envelope);
+    void send_substitute(Stream& stream, const SentEnvelope& envelope);
     void send_to_primary(SentEnvelope& envelope, consensus::ReplicaIndex primary);
     void send_to_some(SentEnvelope& envelope);
     void send_to_all(SentEnvelope& envelope);

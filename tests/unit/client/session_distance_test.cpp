@@ -355,6 +355,27 @@ TEST(PrimarySamples, large_copies_stay_within_the_budget) {
     EXPECT_LT(sent_per_value(cluster), 1.11);
 }
 
+TEST(PrimarySamples, backup_replicas_get_a_tiny_substitute_for_each_slow_large_envelope) {
+    DistantCluster cluster(all_at(0));
+    cluster.primary_delay_ms = 300;
+    cluster.write_loops(1, 64'000);
+    measure_after(cluster, 1'500, 3'000);
+    EXPECT_GE(cluster.counts.envelopes[1], 9U);
+    EXPECT_LT(sent_per_value(cluster), 1.05);
+}
+
+TEST(PrimarySamples, backup_replicas_learn_within_a_second_that_a_large_envelope_waits) {
+    DistantCluster cluster(all_at(80));
+    cluster.primary_delay_ms = 60'000;
+    cluster.run(500);
+    cluster.write_loops(1, 1'000'000);
+    for (const std::uint64_t ms : {1'100U, 2'000U}) {
+        cluster.run(ms);
+        EXPECT_EQ(cluster.counts.envelopes[1], 1U);
+        EXPECT_LT(sent_per_value(cluster), 1.01);
+    }
+}
+
 TEST(PrimarySamples, a_healthy_primary_costs_one_broadcast_in_64) {
     DistantCluster cluster(all_at(0));
     cluster.write_loops(1, 100);
