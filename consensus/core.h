@@ -81,7 +81,7 @@ struct Options {
 struct PeerSuspicion {
     double phi = 0;          // Phi accrual suspicion level for the peer's heartbeats (Hayashibara et al., SRDS'04).
     double interval_ms = 0;  // Exponentially weighted moving average of the peer's heartbeat interval.
-    // 90th percentile of the ordering latency during the peer's last turn as primary (protocol rule T2).
+    // 90th percentile of the ordering latency during the peer's last turn as primary.
     std::optional<double> order_latency_ms;
     std::uint64_t deposed = 0;  // Number of times this replica saw the peer replaced as primary after a timeout.
     // The smoothed round-trip time of the connection to the peer; nullopt if the peer has not responded recently.

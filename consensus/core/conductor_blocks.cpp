@@ -208,8 +208,7 @@ void Core::Conductor::accept_held() {
         accept(next->block);
         gaps_.accepted(parent, next->block->header);
         if (times_primary()) {
-            turnaround_.accepted(*next->block, proposals_.pool(),
-                                 {ranking_.on_trial(voter_.primary()), pacemaker_.has_low_throughput()},
+            turnaround_.accepted(*next->block, proposals_.pool(), ranking_.on_trial(voter_.primary()),
                                  pacemaker_.allowance_ms(), instant());
         }
     }
@@ -301,11 +300,8 @@ void Core::Conductor::take_vote(MemberIndex from, const Vote& vote, bool proven)
 }
 
 void Core::Conductor::learn_prepared() {
-    if (!chain_.halted() && voter_.learn_prepared(proposals_.chain_on(voter_.head()))) {
-        const auto id = chain_.tree().ancestor(voter_.head(), voter_.prepared());
-        if (const BlockTree::Node* node = id ? chain_.tree().find(*id) : nullptr; node != nullptr) {
-            pacemaker_.prepared(node->appended_tick, tick_);
-        }
+    if (!chain_.halted()) {
+        (void)voter_.learn_prepared(proposals_.chain_on(voter_.head()));
     }
 }
 
@@ -460,9 +456,6 @@ void Core::Conductor::commit(const BlockRef& block, std::optional<Certificate> c
         pacemaker_.ordered(*node.block, voter_.entered(), proposals_.pool().given_ticks(*node.block), tick_);
         if (of_view) {
             pacemaker_.voted(node.appended_tick, tick_);
-        }
-        if (setup_.crash_mode && of_view) {
-            pacemaker_.prepared(node.appended_tick, tick_);
         }
         view_ended = view_ended || ((header.flags & flag_end) != 0 && (of_view || !setup_.rules.has("V1-end")));
     }

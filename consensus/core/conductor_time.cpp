@@ -85,7 +85,7 @@ void Core::Conductor::relay(Envelope envelope) {
 // Returns true if this replica measures the primary's turnaround time (T7).
 bool Core::Conductor::times_primary() const {
     return setup_.options.adaptive && !setup_.crash_mode && voter_.in_view() && !setup_.leads(voter_.entered()) &&
-           !setup_.is_guest() && setup_.rules.has("T3") && setup_.rules.has("T7");
+           !setup_.is_guest() && setup_.rules.has("T7");
 }
 
 // A backup replica that receives data slowly cannot tell whether the primary or the network is to blame. It therefore
@@ -130,7 +130,7 @@ void Core::Conductor::check_primary() {
     }
 }
 
-// The progress, slowness and fairness timeouts (T1, T3, T5) are suspended while w peers, and so at least one correct
+// The progress, slowness and fairness timeouts (T1, T7, T5) are suspended while w peers, and so at least one correct
 // peer, have committed more than a window beyond the local executed height. The primary is then working, and this
 // replica has to catch up first.
 Pacemaker::ViewFacts Core::Conductor::view_facts() const {

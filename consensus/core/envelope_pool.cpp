@@ -75,7 +75,7 @@ bool EnvelopePool::add(const Envelope& envelope, std::uint64_t tick, bool at_pri
     entry.envelope = envelope;
     entry.owner = owner;
     entry.number = ++numbers_;
-    entry.arrived_tick = entry.here_tick = entry.timed_from = entry.admitted_tick = tick;
+    entry.arrived_tick = entry.here_tick = entry.admitted_tick = tick;
     entry.admitted_after = blocks_executed_;
     if (at_primary) {
         entry.at_primary_tick = tick;
@@ -259,7 +259,7 @@ void EnvelopePool::expire(Hlc committed) {
     grant_priority();
 }
 
-// The backup replicas' timers assume that the blocks ahead of a relayed envelope are full (T2, T7), so `bytes_target`
+// The backup replicas' timers assume that the blocks ahead of a relayed envelope are full (T5, T7), so `bytes_target`
 // does not apply while one waits. Otherwise small envelopes get a budget of their own, so that one client's backlog of
 // large ones does not delay them.
 std::vector<Envelope> EnvelopePool::next_batch(std::size_t bytes_target) const {
@@ -323,14 +323,10 @@ std::vector<EnvelopePool::Place> EnvelopePool::give_relay_slots(std::uint64_t ti
             chosen.push_back(place);
         }
     };
-    // Limit how much time before the relay counts as ordering latency, because until then the client alone decides when
-    // the primary gets the envelope.
-    const std::uint64_t counts_from = tick - std::min({tick, policy.patience, policy.counted_max});
     for (auto place = entries_.begin(); place != entries_.end(); ++place) {
         if (place->at_primary_tick || (place->has_relay_slot && !place->in_chain)) {
             reserve(place);
         } else if (!place->in_chain && !place->held_back) {
-            place->timed_from = std::max(place->timed_from, counts_from);
             if (tick - place->here_tick >= policy.patience + place->envelope.bytes.size() / policy.bytes_per_tick) {
                 place->held_back = true;
                 relay_turns_.add(
@@ -462,7 +458,7 @@ std::vector<std::uint64_t> EnvelopePool::given_ticks(const Block& block) const {
     std::vector<std::uint64_t> ticks;
     for (const Envelope& envelope : block.envelopes) {
         if (const Entry* entry = find(envelope.digest); entry != nullptr && !entry->held_back) {
-            ticks.push_back(entry->at_primary_tick.value_or(entry->timed_from));
+            ticks.push_back(entry->at_primary_tick.value_or(entry->here_tick));
         }
     }
     return ticks;
@@ -523,7 +519,7 @@ void EnvelopePool::restart_timers(std::uint64_t tick, bool at_primary) {
     for (auto place = entries_.begin(); place != entries_.end(); ++place) {
         place->priority_of = place->room_of = std::nullopt;
         place->waits_with.reset();
-        place->here_tick = place->timed_from = tick;
+        place->here_tick = tick;
         place->has_relay_slot = place->held_back = false;
         place->at_primary_tick = at_primary ? std::optional(tick) : std::nullopt;
         if (!place->in_chain) {

@@ -49,10 +49,6 @@ class EnvelopePool {
         // Tick at which the request started waiting in the current view. This is its arrival, or the start of the view
         // if it arrived earlier.
         std::uint64_t here_tick = 0;
-        // This replica measures how long the primary takes to order each request, normally from when it forwarded the
-        // request to the primary. If the request is committed without having been forwarded, the measurement starts at
-        // this tick instead.
-        std::uint64_t timed_from = 0;
         // Tick at which this replica first forwarded the request to the current primary, or received it as primary.
         // Nullopt until then. The primary's deadline for ordering the request counts from this tick.
         std::optional<std::uint64_t> at_primary_tick;
@@ -135,8 +131,6 @@ class EnvelopePool {
         // How long a pending request's admission check stays valid, in ticks. After that time the request is checked
         // again, provided that more blocks have been executed since. If nullopt, requests are never checked again.
         std::optional<std::uint64_t> admission_lasts = {};
-        // At most this many ticks before the relay count as the primary's latency.
-        std::uint64_t counted_max = UINT64_MAX;
     };
     struct Due {
         std::vector<Envelope> relay;

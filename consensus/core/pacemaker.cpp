@@ -18,7 +18,7 @@ constexpr std::uint64_t former_primary_ms = 1'000;  // How long clients may keep
 constexpr std::uint64_t tenure_grace_percent = 10;  // Grace period for a primary that is late to end its turn (L1).
 constexpr std::uint64_t backup_heartbeats = 4;  // A backup replica's heartbeat interval, in intervals of the primary.
 // Blocks beyond the window that can precede an envelope, counting its own block and the relays of up to 30 backup
-// replicas (T2).
+// replicas (T5).
 constexpr std::uint64_t queued_blocks = 6;
 // Two consecutive blocks that were limited by size hold more than the target size, or they would have been one block.
 constexpr std::uint64_t full_block_bytes_min = limits::body_bytes_target / 2;
@@ -29,8 +29,6 @@ constexpr std::uint64_t progress_round_trips = 6;
 constexpr std::uint64_t retransmission_round_trips = 4;
 // The most data that can delay one commit: a block, and the relays of one backup replica (T1).
 constexpr std::uint64_t in_transit_bytes_max = limits::body_bytes_max + EnvelopePool::relayed_bytes_max;
-// A "slow" verdict lasts until the next measurement window has been evaluated (T3).
-constexpr std::uint64_t slow_lasts_ms = PrimaryStats::window_ms * 11 / 10;
 // The progress timeout is at least this many voting times. A request may wait for the previous block, and then needs
 // its own votes (T8).
 constexpr std::uint64_t progress_voting_times = 3;
@@ -50,9 +48,8 @@ Pacemaker::Pacemaker(const Setup& setup, const Distances& distances)
     : setup_(setup),
       distances_(distances),
       heartbeats_(setup.quorum.n),
-      primaries_({setup.quorum.n, setup.quorum.f, setup.options.order_latency_ms, setup.options.progress_max_ms,
-                  !setup.rules.has("T2-others")}),
-      suspects_(setup.quorum.n, setup.quorum.f),
+      reported_(setup.quorum.n),
+      block_ms_(2 * setup.options.order_latency_ms),
       voting_times_(setup.quorum.n, setup.quorum.f) {}
 
 // ---- Timeouts
@@ -76,16 +73,14 @@ std::uint64_t Pacemaker::least_progress_ms() const {
     return std::min(progress_voting_times * allowance_ms(), setup_.options.progress_max_ms);
 }
 
-// Returns the progress timeout Tp: 8 times the expected ordering latency or 6 round trips, clamped to [Tmin, Tmax],
-// then doubled for each backoff step and capped at Tmax again (T1, T2, T6). It always covers slow votes (T8).
+// Returns the progress timeout Tp: 8 times order_latency_ms or 6 round trips, clamped to [Tmin, Tmax],
+// then doubled for each backoff step and capped at Tmax again (T1, T6). It always covers slow votes (T8).
 std::uint64_t Pacemaker::progress_ms(View view, std::uint64_t backoff) const {
     LOYAL_ASSERT(backoff <= backoff_max, "T6: the backoff must stay within its limit");
     const Options& options = setup_.options;
-    const std::uint64_t latency = options.adaptive && setup_.rules.has("T2")
-                                      ? primaries_.expected_latency_ms(setup_.primary_of(view))
-                                      : options.order_latency_ms;
     const std::uint64_t reach_ms = options.adaptive ? distances_.reach_ms(setup_.primary_of(view)) : 0;
-    const std::uint64_t needed_ms = std::max(order_latencies * latency, progress_round_trips * reach_ms);
+    const std::uint64_t needed_ms =
+        std::max(order_latencies * options.order_latency_ms, progress_round_trips * reach_ms);
     const std::uint64_t first = std::clamp(needed_ms, options.progress_min_ms, options.progress_max_ms);
     const std::uint64_t grown = std::max(first << backoff, least_progress_ms());
     return setup_.rules.has("T6") ? std::min(grown, options.progress_max_ms) : grown;
@@ -104,12 +99,12 @@ std::uint64_t Pacemaker::shortest_ms() const {
 // slow network eventually succeeds.
 std::uint64_t Pacemaker::first_progress_ticks(View view) const {
     const Options& options = setup_.options;
-    if (!options.adaptive || !setup_.rules.has("L2") || !suspects_.suspected(setup_.primary_of(view))) {
+    if (!options.adaptive || !setup_.rules.has("L2") || std::ranges::count(suspects_, setup_.primary_of(view)) == 0) {
         return progress_ticks(view);
     }
     const std::uint64_t least_ms = shortest_ms() + 3 * distances_.reach_ms(setup_.primary_of(view));
-    const std::uint64_t needed_ms = std::clamp(suspects_.first_timeout_ms(options.order_latency_ms), least_ms,
-                                               std::max(least_ms, options.progress_max_ms));
+    // Starting a view and committing in it takes four steps, each with a message delay and a log write.
+    const std::uint64_t needed_ms = std::max(least_ms, 4 * std::max(block_ms_, sync_ms_.value()));
     const std::uint64_t grown_ms = std::max(doubled(needed_ms), least_progress_ms());
     return std::max<std::uint64_t>(1, setup_.ticks_of(std::min(grown_ms, progress_ms(view))));
 }
@@ -225,18 +220,23 @@ std::vector<ReplicaIndex> Pacemaker::remember_deposed(const NewView& message, Vi
     }
     std::erase(left_by_time_out_, retired);
     for (const ReplicaIndex primary : left_by_time_out_) {
-        suspects_.deposed(primary);
+        ++reported_.at(primary.value).deposed;
+        std::erase(suspects_, primary);
+        suspects_.push_front(primary);
     }
+    suspects_.resize(std::min(suspects_.size(), setup_.quorum.f));
     backoff_raised_ = false;
     return std::exchange(left_by_time_out_, {});
 }
 
 void Pacemaker::begin_tenure(ReplicaIndex former, ReplicaIndex primary, std::uint64_t tick) {
     const std::uint64_t now_ms = setup_.ms_of(tick);
-    primaries_.begin_tenure(primary, now_ms);
+    if (const auto latency_ms = latencies_ms_.percentile(90)) {
+        reported_.at(primary_.value).order_latency_ms = static_cast<double>(*latency_ms);
+    }
+    latencies_ms_.clear();
     heartbeats_.at(former.value).restart(now_ms, backup_heartbeats * setup_.options.heartbeat_ms);
     heartbeats_.at(primary.value).restart(now_ms, setup_.options.heartbeat_ms);
-    slow_ = PrimaryStats::Slow::no;
     tenure_began_.reset();
     primary_ = primary;
     received_bytes_ = 0;
@@ -288,20 +288,7 @@ void Pacemaker::progressed(std::uint64_t tick) {
     progress_deadline_.reset();
 }
 
-// Returns the part of an ordering latency that is attributed to data transfer and not to the primary (T2). Committed
-// bytes alone do not show that the transfer was slow, so they excuse at most half of the latency, or the time during
-// which the primary was seen sending if that is more.
-std::uint64_t Pacemaker::transfer_ms(std::uint64_t since, std::uint64_t latency_ms) const {
-    if (!setup_.rules.has("T2-bytes")) {
-        return 0;
-    }
-    const std::uint64_t seen_ms = setup_.ms_of(receiving_.since(since));
-    const std::uint64_t at_most_ms = setup_.rules.has("T2-seen") ? std::max(latency_ms / 2, seen_ms) : latency_ms;
-    const std::uint64_t bytes = committed_bytes_.since(since) + received_bytes_;
-    return std::min({latency_ms, at_most_ms, bytes / distances_.expected_bytes_per_ms(primary_)});
-}
-
-// Returns how long an envelope has waited for the primary (T2, T3, T5). Time spent executing blocks is excluded,
+// Returns how long an envelope has waited for the primary (T5). Time spent executing blocks is excluded,
 // because clients control execution cost and even a correct primary must execute the blocks in flight first. The
 // exclusion stops once more blocks have been executed than could have preceded the envelope; otherwise a faulty primary
 // could hide behind expensive blocks. Large relayed envelopes need more blocks than their operations do, so the bytes
@@ -316,30 +303,15 @@ std::uint64_t Pacemaker::ticks_waited(std::uint64_t since, std::uint64_t tick) c
     return tick - since - excused;
 }
 
-// Ordering latency runs from when the primary was given the envelope (C2) until the commit. It excludes execution,
-// which the primary does not control (T2), and slow votes on the envelope's block and on the previous one (T8).
 void Pacemaker::ordered(const Block& block, View view, const std::vector<std::uint64_t>& given, std::uint64_t tick) {
-    std::uint64_t done = 0;
-    for (const Envelope& envelope : block.envelopes) {
-        done += work_.work_of(envelope.client, envelope.session, envelope.seq0, envelope.count, envelope.bytes.size());
-    }
     committed_bytes_.add(tick, block.header.body_bytes);
     if (block.header.view != view) {
         return;
     }
     for (const std::uint64_t since : given) {
-        const std::uint64_t latency_ms = setup_.ms_of(ticks_waited(since, tick));
-        primaries_.ordered(latency_ms - std::min(latency_ms, transfer_ms(since, latency_ms) + 2 * allowance_ms()));
+        latencies_ms_.add(setup_.ms_of(ticks_waited(since, tick)));
     }
-    primaries_.committed(done);
-    suspects_.cleared(setup_.primary_of(view));
-}
-
-void Pacemaker::prepared(std::uint64_t appended_tick, std::uint64_t tick) {
-    LOYAL_ASSERT(appended_tick <= tick, "a block must be accepted before it is prepared");
-    if (appended_tick != 0) {
-        suspects_.prepared(setup_.ms_of(tick - appended_tick));
-    }
+    std::erase(suspects_, setup_.primary_of(view));
 }
 
 // The time that the distance and the size of the blocks explain is left out, because the timeouts already allow for
@@ -349,10 +321,10 @@ void Pacemaker::voted(std::uint64_t appended_tick, std::uint64_t tick) {
     if (appended_tick == 0) {
         return;
     }
-    const std::uint64_t voting_ms = setup_.ms_of(tick - appended_tick);
+    block_ms_ = setup_.ms_of(tick - appended_tick);
     const std::uint64_t network_ms = progress_round_trips / 2 * distances_.reach_ms(primary_) +
                                      setup_.ms_of(transfer_ticks(committed_bytes_.since(appended_tick)));
-    voting_times_.add(primary_, unless_fast(voting_ms - std::min(voting_ms, network_ms)), setup_.ms_of(tick));
+    voting_times_.add(primary_, unless_fast(block_ms_ - std::min(block_ms_, network_ms)), setup_.ms_of(tick));
 }
 
 void Pacemaker::watch_disk(std::uint64_t tick) {
@@ -364,7 +336,6 @@ void Pacemaker::watch_disk(std::uint64_t tick) {
 void Pacemaker::persisted(PersistId id, std::uint64_t tick) {
     watch_disk(tick);
     while (!syncing_.empty() && syncing_.front().first <= id) {
-        suspects_.synced(setup_.ms_of(tick - syncing_.front().second));
         syncing_.pop_front();
     }
 }
@@ -390,8 +361,6 @@ const char* Pacemaker::why_leave(const ViewFacts& facts, std::uint64_t tick) {
     if (facts.executing) {
         executing_.add(tick, 1);
     }
-    primaries_.set_distance(progress_round_trips / 2 * distances_.reach_ms(primary_));
-    const char* slow = slow_primary(facts, tick);
     if (silent_primary(facts.view, tick)) {
         return facts.may_ask_again ? "the primary is silent" : nullptr;
     }
@@ -403,7 +372,7 @@ const char* Pacemaker::why_leave(const ViewFacts& facts, std::uint64_t tick) {
     if (!leading && !facts.end_in_chain && overstays(facts, tick)) {
         return "the primary stays beyond its tenure";
     }
-    return slow != nullptr ? slow : no_progress(facts, tick);
+    return facts.delays_requests ? "the primary delays requests" : no_progress(facts, tick);
 }
 
 // Returns true if the primary has been silent for too long (T4). Ten missed heartbeats always count. From five on, the
@@ -425,47 +394,6 @@ bool Pacemaker::silent_primary(View view, std::uint64_t tick) const {
     const bool suspicious = options.adaptive && setup_.rules.has("T4-phi") && heard.trained() &&
                             heard.phi(setup_.ms_of(tick) - retransmission_ms()) >= options.phi_threshold;
     return suspicious || silence_ms >= limit_ms(silence_heartbeats);
-}
-
-// Returns true if the primary was given an envelope (C2) and has not proposed it within the normal ordering latency
-// (T3). A steady stream of relays, which any client can cause, does not count as a backlog, and neither does the time
-// that large relays need to reach the primary.
-bool Pacemaker::has_backlog(const ViewFacts& facts, std::uint64_t tick) {
-    if (!facts.left_out_since) {
-        return false;
-    }
-    const std::uint64_t normal_ms = primaries_.normal_latency_ms(setup_.primary_of(facts.view));
-    const std::uint64_t waited_ms = setup_.ms_of(ticks_waited(*facts.left_out_since, tick));
-    const std::uint64_t relay_ms =
-        std::min(facts.relayed_bytes, limits::envelope_bytes_max) / distances_.shared_bytes_per_ms(primary_);
-    return is_overdue(waited_ms - transfer_ms(*facts.left_out_since, waited_ms), normal_ms + allowance_ms() + 1,
-                      relay_ms) ||
-           !setup_.rules.has("T3-backlog");
-}
-
-const char* Pacemaker::slow_primary(const ViewFacts& facts, std::uint64_t tick) {
-    primaries_.waiting(has_backlog(facts, tick));
-    const PrimaryStats::Slow found = primaries_.check(setup_.ms_of(tick));
-    if (found != PrimaryStats::Slow::no) {
-        slow_ = found;
-        slow_tick_ = tick;
-    } else if (setup_.ms_of(tick - slow_tick_) > slow_lasts_ms) {
-        slow_ = PrimaryStats::Slow::no;
-    }
-    // Crash mode does not replace a slow primary: it is not slow on purpose, and a quorum would not grant the pre-vote
-    // (rule 8f).
-    if (!setup_.options.adaptive || setup_.crash_mode || !setup_.rules.has("T3") || setup_.leads(facts.view)) {
-        return nullptr;
-    }
-    if (facts.delays_requests) {
-        return "the primary delays requests";
-    }
-    switch (slow_) {
-        case PrimaryStats::Slow::late: return setup_.rules.has("T3-latency") ? "the primary orders late" : nullptr;
-        case PrimaryStats::Slow::few: return setup_.rules.has("T3-rate") ? "the primary orders too little" : nullptr;
-        case PrimaryStats::Slow::no: break;
-    }
-    return nullptr;
 }
 
 void Pacemaker::start_progress(View view, std::uint64_t tick) {
@@ -634,13 +562,11 @@ void Pacemaker::fill(Status& status, View view, std::uint64_t tick) const {
     LOYAL_ASSERT(status.suspicion.empty(), "the statistics must be listed by replica index");
     for (std::size_t i = 0; i < setup_.quorum.n; ++i) {
         const ReplicaIndex replica(static_cast<std::uint16_t>(i));
-        PeerSuspicion suspicion;
+        PeerSuspicion suspicion = reported_[i];
         if (!setup_.is_self(replica)) {
             suspicion.phi = heartbeats_[i].phi(setup_.ms_of(tick));
             suspicion.interval_ms = heartbeats_[i].interval_ms();
-            suspicion.deposed = suspects_.times_deposed(replica);
         }
-        suspicion.order_latency_ms = primaries_.latency_ms(replica);
         status.suspicion.push_back(suspicion);
     }
     status.progress_timeout_ms = progress_ms(view);

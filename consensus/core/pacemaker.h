@@ -1,4 +1,4 @@
-// Pacemaker decides when to replace the primary (protocol.md rules T1 to T6, T8, L1, L2 and H3). It implements:
+// Pacemaker decides when to replace the primary (protocol.md rules T1, T4 to T6, T8, L1, L2, L5, H3). It implements:
 // - timeouts for a primary that commits nothing, is slow, sends no messages, or omits a client request
 // - the timeout for a stalled view change, and the exponential backoff of timeouts
 // - longer timeouts while the disks, or anything else that votes depend on, are slow
@@ -94,14 +94,10 @@ class Pacemaker {
     // Records that another `bytes` of a large message from the primary arrived.
     void receives(std::uint64_t tick, std::uint64_t bytes = 0);
     void progressed(std::uint64_t tick);  // Records that at least one block was committed.
-    // Adds a committed block to the primary's latency and throughput statistics. For each of the block's request
-    // batches (envelopes), `given` holds the tick at which the primary was given the batch, and from which its latency
-    // is measured. Batches for which this replica has no such tick are left out.
+    // Records a committed block. `given` holds the ticks at which the primary was given its envelopes, where known.
     void ordered(const Block& block, View view, const std::vector<std::uint64_t>& given, std::uint64_t tick);
-    // Records that a quorum has prepared a block. `appended_tick` is when this replica accepted the proposal, or 0 if
-    // the block did not arrive as a proposal.
-    void prepared(std::uint64_t appended_tick, std::uint64_t tick);
-    // Records that a block of the current view was committed, after ordered(). `appended_tick` is as for prepared().
+    // Records that a block of the current view was committed, after ordered(). `appended_tick` is when this replica
+    // accepted the proposal, or 0 if the block did not arrive as a proposal.
     void voted(std::uint64_t appended_tick, std::uint64_t tick);
     void executed(std::uint64_t tick) { executed_blocks_.add(tick, 1); }
     void persisting(PersistId id, std::uint64_t tick) { syncing_.emplace_back(id, tick); }
@@ -151,7 +147,6 @@ class Pacemaker {
     [[nodiscard]] std::uint64_t relay_bytes_per_ms(std::uint64_t tick) const;
     // Returns true, once, after a timeout was postponed for data that a fast network would have delivered by then.
     [[nodiscard]] bool take_needs_rates() { return std::exchange(needs_rates_, false); }
-    [[nodiscard]] bool has_low_throughput() const { return primaries_.has_low_throughput(); }
     // Returns how long the current primary has been proposing blocks in this view.
     [[nodiscard]] std::uint64_t tenure_ms(std::uint64_t tick) const {
         return setup_.ms_of(tick - tenure_began_.value_or(tick));
@@ -177,7 +172,6 @@ class Pacemaker {
     // A primary that was recently replaced after a timeout gets a shorter timeout on its next turn. Returns the lower
     // limit of that timeout.
     [[nodiscard]] std::uint64_t shortest_ms() const;
-    [[nodiscard]] std::uint64_t transfer_ms(std::uint64_t since, std::uint64_t latency_ms) const;
     [[nodiscard]] std::uint64_t transfer_ticks(std::uint64_t bytes) const;
     [[nodiscard]] bool is_receiving(std::uint64_t tick) const;
     [[nodiscard]] std::uint64_t retransmission_ms() const;
@@ -187,8 +181,6 @@ class Pacemaker {
     void extend_progress(View view);
     [[nodiscard]] bool silent_primary(View view, std::uint64_t tick) const;
     [[nodiscard]] std::uint64_t ticks_waited(std::uint64_t since, std::uint64_t tick) const;
-    [[nodiscard]] bool has_backlog(const ViewFacts& facts, std::uint64_t tick);
-    [[nodiscard]] const char* slow_primary(const ViewFacts& facts, std::uint64_t tick);
     [[nodiscard]] const char* no_progress(const ViewFacts& facts, std::uint64_t tick);
     [[nodiscard]] bool overstays(const ViewFacts& facts, std::uint64_t tick);
 
@@ -226,18 +218,16 @@ class Pacemaker {
     std::uint64_t last_backoff_decay_ = 0;
     // The following fields hold the statistics that detect a failed or slow primary.
     std::vector<HeartbeatWindow> heartbeats_;  // Heartbeat statistics for each peer (protocol rule T4).
-    PrimaryStats primaries_;                   // Latency and throughput of each primary (protocol rules T2, T3).
-    // The result of the latest check for a slow primary. It stays valid for one two-second measurement period.
-    PrimaryStats::Slow slow_ = PrimaryStats::Slow::no;
-    std::uint64_t slow_tick_ = 0;
-    WorkMeter work_;
+    Samples latencies_ms_{1024};               // The ordering latencies in this turn. They are only reported.
+    std::vector<PeerSuspicion> reported_;      // Each replica's latency as primary, and how often it was replaced.
+    std::uint64_t block_ms_;                   // The time from accepting the latest block to committing it.
     LatelyAdded committed_bytes_;
     LatelyAdded receiving_;  // Counts the ticks in which a large message from the primary was arriving.
     LatelyAdded executing_;  // Counts the ticks in which committed blocks waited for the executor.
     LatelyAdded executed_blocks_;
     std::uint64_t last_piece_ = 0;
-    // The primaries that were recently replaced after a timeout. They get a shorter timeout on their next turn.
-    Suspects suspects_;
+    // The last f primaries that were replaced after a timeout. They get a shorter timeout on their next turn.
+    std::deque<ReplicaIndex> suspects_;
     // The primaries that timed out since this replica last entered a view. Its length is limited to the cluster size.
     std::vector<ReplicaIndex> left_by_time_out_;
     // Tick at which this replica stopped being the primary. Set only if it was the primary of the previous view.

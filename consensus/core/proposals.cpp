@@ -275,7 +275,6 @@ EnvelopePool::Due Proposals::to_relay(std::uint64_t tick, std::uint64_t patience
     }
     EnvelopePool::RelayPolicy policy{patience, again, bytes_per_ms * setup_.options.tick_ms,
                                      setup_.rules.has("C2-room")};
-    policy.counted_max = setup_.ticks_of(setup_.options.order_latency_ms);
     policy.operations_max = relayed_operations_max(setup_);
     // An admission result stays valid for less than any timeout, but long enough that the envelope can be relayed on
     // the next tick.

@@ -14,11 +14,6 @@ constexpr std::size_t trained_intervals = 16;
 constexpr std::uint64_t clip_factor = 4;
 constexpr double average_weight = 0.125;               // Weight of a new interval in the moving average.
 constexpr std::uint64_t longest_interval_ms = 60'000;  // Longer intervals are capped to this in the moving average.
-constexpr std::size_t tenure_samples_min = 8;
-constexpr std::size_t window_samples_min = 4;
-constexpr std::uint64_t growth_max = 2;        // Maximum factor by which a primary's recorded latency grows per turn.
-constexpr std::uint64_t backlog_percent = 50;  // A window has a backlog if this share of its ticks had one.
-constexpr std::size_t bytes_per_work = 1024;
 
 }  // namespace
 
@@ -109,147 +104,6 @@ double HeartbeatWindow::phi(std::uint64_t now_ms) const {
     return phi_of(static_cast<double>(silence_ms(now_ms)), mean, deviation);
 }
 
-// ---- Statistics of primaries
-
-PrimaryStats::PrimaryStats(const Limits& limits) : limits_(limits), records_(limits.replicas) {}
-
-void PrimaryStats::begin_tenure(ReplicaIndex primary, std::uint64_t now_ms) {
-    end_tenure();
-    primary_ = primary;
-    tenure_latencies_.clear();
-    best_rate_ = 0;
-    had_backlog_ = low_throughput_ = false;
-    slow_windows_ = 0;
-    last_slow_ = Slow::no;
-    close_window(now_ms);
-}
-
-// A primary's recorded latency at most doubles from one turn to the next, starting from order_latency_ms, but drops
-// immediately. This limits how far a network attack on a correct primary can inflate later timeouts (the attack
-// described for Prime).
-void PrimaryStats::end_tenure() {
-    if (!primary_) {
-        return;
-    }
-    Record& record = records_.at(primary_->value);
-    if (tenure_latencies_.size() >= tenure_samples_min) {
-        const std::uint64_t before = std::max(limits_.order_latency_ms + distance_ms_, record.latency_ms.value_or(0));
-        record.latency_ms = std::min(*tenure_latencies_.percentile(90), growth_max * before);
-    }
-    // Without a backlog the clients determine the throughput, so a low rate in such a turn does not lower the recorded
-    // rate.
-    record.last_rate = best_rate_;
-    record.rate = had_backlog_ ? best_rate_ : std::max(record.rate, best_rate_);
-}
-
-void PrimaryStats::ordered(std::uint64_t latency_ms) {
-    const std::uint64_t sample = std::min(latency_ms, limits_.order_latency_max_ms);
-    tenure_latencies_.add(sample);
-    window_latencies_.add(sample);
-}
-
-void PrimaryStats::committed(std::uint64_t work) {
-    window_work_ += work;
-}
-
-void PrimaryStats::waiting(bool backlog) {
-    ++ticks_;
-    backlog_ticks_ += backlog ? 1 : 0;
-}
-
-void PrimaryStats::close_window(std::uint64_t now_ms) {
-    window_began_ms_ = now_ms;
-    window_latencies_.clear();
-    window_work_ = ticks_ = backlog_ticks_ = 0;
-}
-
-PrimaryStats::Slow PrimaryStats::check(std::uint64_t now_ms) {
-    if (!primary_ || now_ms - window_began_ms_ < window_ms) {
-        return Slow::no;
-    }
-    const std::uint64_t rate = window_work_ * 1'000 / (now_ms - window_began_ms_);
-    const bool backlog = ticks_ > 0 && backlog_ticks_ * 100 >= ticks_ * backlog_percent;
-    const std::uint64_t normal_ms = normal_latency_ms(*primary_);
-    const bool judged = window_latencies_.size() >= window_samples_min;
-    const auto last = of_others(*primary_, [](const Limits&, const Record& record) { return record.last_rate; });
-    low_throughput_ = 2 * rate < last.at(last.size() - 1 - std::min(limits_.faults, last.size() - 1));
-    Slow slow = Slow::no;
-    if (judged && *window_latencies_.percentile(50) > slow_factor * normal_ms) {
-        slow = Slow::late;
-    } else if (backlog && 2 * rate < expected_rate(*primary_)) {
-        slow = Slow::few;
-    }
-    if (slow != Slow::no) {
-        ++slow_windows_;
-        last_slow_ = slow;
-    } else if (judged || backlog || window_work_ > 0) {
-        slow_windows_ = 0;
-    }
-    best_rate_ = std::max(best_rate_, rate);
-    had_backlog_ = had_backlog_ || backlog;
-    close_window(now_ms);
-    return slow != Slow::no && slow_windows_ >= slow_windows_max ? last_slow_ : Slow::no;
-}
-
-std::vector<std::uint64_t> PrimaryStats::of_others(ReplicaIndex primary,
-                                                   std::uint64_t (*value)(const Limits&, const Record&)) const {
-    std::vector<std::uint64_t> values;
-    for (std::size_t i = 0; i < records_.size(); ++i) {
-        if (i != primary.value) {
-            values.push_back(value(limits_, records_[i]));
-        }
-    }
-    std::sort(values.begin(), values.end());
-    return values;
-}
-
-std::uint64_t PrimaryStats::expected_latency_ms(ReplicaIndex primary) const {
-    if (limits_.own_samples_count && primary_ == primary && tenure_latencies_.size() >= tenure_samples_min) {
-        return *tenure_latencies_.percentile(90);
-    }
-    const auto values = of_others(primary, [](const Limits& limits, const Record& record) {
-        return record.latency_ms.value_or(limits.order_latency_ms);
-    });
-    return values.at(std::min(limits_.faults, values.size() - 1));
-}
-
-std::uint64_t PrimaryStats::normal_latency_ms(ReplicaIndex primary) const {
-    return std::max(limits_.order_latency_ms + distance_ms_, expected_latency_ms(primary));
-}
-
-std::uint64_t PrimaryStats::expected_rate(ReplicaIndex primary) const {
-    const auto values = of_others(primary, [](const Limits&, const Record& record) { return record.rate; });
-    return values.at(values.size() - 1 - std::min(limits_.faults, values.size() - 1));
-}
-
-std::optional<std::uint64_t> PrimaryStats::latency_ms(ReplicaIndex primary) const {
-    return records_.at(primary.value).latency_ms;
-}
-
-// ---- Work
-
-std::uint64_t WorkMeter::work_of(const ClientId& client, SessionId session, Seq first, std::size_t count,
-                                 std::size_t bytes) {
-    const Key key{client, session};
-    auto place = reached_.find(key);
-    if (place == reached_.end()) {
-        if (order_.size() >= sessions_max) {
-            reached_.erase(order_.front());
-            order_.pop_front();
-        }
-        place = reached_.emplace(key, 0).first;
-        order_.push_back(key);
-        LOYAL_ASSERT(order_.size() == reached_.size(), "every session must be queued once for eviction");
-    }
-    const std::uint64_t end = first.value + count;
-    if (end <= place->second) {
-        return 0;
-    }
-    const std::uint64_t fresh = std::min<std::uint64_t>(count, end - place->second);
-    place->second = end;
-    return fresh + bytes / bytes_per_work;
-}
-
 // ---- Sums
 
 void LatelyAdded::add(std::uint64_t tick, std::uint64_t amount) {
@@ -304,34 +158,6 @@ void VotingTimes::add(ReplicaIndex primary, std::uint64_t ms, std::uint64_t now_
         each = std::min(each, recent_.value());
     }
     confirmed_ms_ = recent_.value() == 0 ? 0 : nth_smallest(longest_ms_, longest_ms_.size() - faults_);
-}
-
-// ---- Suspects
-
-void Suspects::deposed(ReplicaIndex primary) {
-    ++deposed_.at(primary.value);
-    std::erase(recent_, primary);
-    recent_.push_front(primary);
-    if (recent_.size() > faults_) {
-        recent_.pop_back();
-    }
-}
-
-void Suspects::cleared(ReplicaIndex primary) {
-    std::erase(recent_, primary);
-}
-
-bool Suspects::suspected(ReplicaIndex primary) const {
-    return std::find(recent_.begin(), recent_.end(), primary) != recent_.end();
-}
-
-// A voting phase takes one message delay plus one log sync, so its duration minus the median sync time estimates half a
-// round trip.
-std::uint64_t Suspects::first_timeout_ms(std::uint64_t unknown_ms) const {
-    const auto phase = phases_.percentile(90);
-    const std::uint64_t usual_sync = syncs_.percentile(50).value_or(0);
-    const std::uint64_t half_trip = phase ? *phase - std::min(*phase, usual_sync) : unknown_ms;
-    return 2 * 2 * half_trip + 4 * syncs_.percentile(99).value_or(unknown_ms);
 }
 
 }  // namespace loyal::consensus

@@ -23,7 +23,8 @@ constexpr std::uint64_t slightly_slow_percent = 40;
 // The bucket leaks this share of the elapsed time, which is how often a primary may be slow without consequence.
 constexpr std::uint64_t leak_percent = 20;
 constexpr std::uint64_t slow_ms_max = 800, slow_ms_max_on_trial = 300;
-// A verdict lasts long enough for the other backup replicas to reach theirs.
+// A verdict lasts long enough for the other backup replicas to reach theirs. Throughput is measured over the
+// same time.
 constexpr std::uint64_t verdict_lasts_ms = 2'000;
 
 }  // namespace
@@ -33,6 +34,7 @@ void Turnaround::begin_turn(ReplicaIndex primary) {
         usual_ms_.at(primary_.value) = latencies_ms_.percentile(50);
     }
     primary_ = primary;
+    best_work_.at(primary.value) = 0;
     open_.clear();
     voting_.reset();
     latencies_ms_.clear();
@@ -64,8 +66,8 @@ void Turnaround::excuse_wasted_relays(const EnvelopePool& pool) {
     bytes_ += wasted.bytes - before.bytes;
 }
 
-void Turnaround::accepted(const Block& block, const EnvelopePool& pool, Reputation reputation,
-                          std::uint64_t allowance_ms, Instant now) {
+void Turnaround::accepted(const Block& block, const EnvelopePool& pool, bool on_trial, std::uint64_t allowance_ms,
+                          Instant now) {
     excuse_wasted_relays(pool);
     if (!voting_) {
         voting_ = {block.header.height, now};
@@ -75,6 +77,9 @@ void Turnaround::accepted(const Block& block, const EnvelopePool& pool, Reputati
         operations += envelope.count;
     }
     bytes_ += block.header.body_bytes;
+    work_.add(now.tick, operations + block.header.body_bytes / 1'024);
+    recent_work_ = work_.since(now.tick - std::min(now.tick, setup_.ticks_of(verdict_lasts_ms)));
+    best_work_.at(primary_.value) = std::max(best_work_.at(primary_.value), recent_work_);
     excuse_work(block.envelopes.size() * envelope_cost_us + operations * operation_cost_us);
     // A full block also makes the requests behind it wait for another round of votes.
     if (operations >= limits::block_ops_target || 2 * block.header.body_bytes >= limits::body_bytes_target) {
@@ -84,7 +89,7 @@ void Turnaround::accepted(const Block& block, const EnvelopePool& pool, Reputati
         const bool proposed = std::any_of(block.envelopes.begin(), block.envelopes.end(),
                                           [&](const Envelope& each) { return each.digest == sample.envelope; });
         if (proposed && voting_ms_.size() > 0) {
-            judge(sample, reputation, allowance_ms, now);
+            judge(sample, on_trial, allowance_ms, now);
         }
         return proposed;
     });
@@ -110,7 +115,7 @@ std::optional<std::uint64_t> Turnaround::usual_of_others_ms() const {
     return values.size() >= setup_.quorum.w ? std::optional(nth_smallest(values, setup_.quorum.w)) : std::nullopt;
 }
 
-void Turnaround::judge(const Sample& sample, Reputation reputation, std::uint64_t allowance_ms, Instant now) {
+void Turnaround::judge(const Sample& sample, bool on_trial, std::uint64_t allowance_ms, Instant now) {
     LOYAL_ASSERT(sample.excused_us <= excused_us_ && sample.bytes <= bytes_,
                  "the running totals must not decrease while a sample is open");
     const auto less = [](std::uint64_t ms, std::uint64_t by_ms) { return ms - std::min(ms, by_ms); };
@@ -133,11 +138,11 @@ void Turnaround::judge(const Sample& sample, Reputation reputation, std::uint64_
     const bool is_worse =
         usual_ms &&
         turnaround_ms + voting_ms > 2 * (*usual_ms + distances_.reach_ms(primary_) + allowance_ms) + noise_ms &&
-        (reputation.on_trial || reputation.low_throughput);
+        (on_trial || 2 * recent_work_ < nth_smallest(best_work_, setup_.quorum.n - setup_.quorum.f));
     if (turnaround_ms > limit_ms + clearly_slow_ms) {
-        charge(waited_ms, 100, reputation.on_trial, now.tick);
+        charge(waited_ms, 100, on_trial, now.tick);
     } else if (turnaround_ms > limit_ms + noise_ms || is_worse) {
-        charge(waited_ms + voting_ms, reputation.on_trial ? 100 : slightly_slow_percent, reputation.on_trial, now.tick);
+        charge(waited_ms + voting_ms, on_trial ? 100 : slightly_slow_percent, on_trial, now.tick);
     }
 }
 

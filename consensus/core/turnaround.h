@@ -24,7 +24,7 @@ namespace loyal::consensus {
 class Turnaround {
  public:
     Turnaround(const Setup& setup, const Distances& distances)
-        : setup_(setup), distances_(distances), usual_ms_(setup.quorum.n) {}
+        : setup_(setup), distances_(distances), usual_ms_(setup.quorum.n), best_work_(setup.quorum.n) {}
 
     // Records the previous primary's result, and starts measuring `primary`.
     void begin_turn(ReplicaIndex primary);
@@ -37,15 +37,9 @@ class Turnaround {
     // is as slow or as busy as this one.
     void host_slowdown(std::uint64_t percent);
 
-    // What is known about the primary from other sources.
-    struct Reputation {
-        bool on_trial = false;        // Its last turn ended in a timeout (protocol rule L3).
-        bool low_throughput = false;  // It orders less than half of what other primaries did.
-    };
-    // Judges the samples that a newly accepted proposal contains. `allowance_ms` is the time allowed for slow votes
-    // (T8).
-    void accepted(const Block& block, const EnvelopePool& pool, Reputation reputation, std::uint64_t allowance_ms,
-                  Instant now);
+    // Judges the samples that a newly accepted proposal contains. `on_trial` is true if the primary's last turn ended
+    // in a timeout (L3), and `allowance_ms` is the time allowed for slow votes (T8).
+    void accepted(const Block& block, const EnvelopePool& pool, bool on_trial, std::uint64_t allowance_ms, Instant now);
     void committed(Height height, Instant now);
 
     // Returns true if the primary has recently been found too slow.
@@ -63,7 +57,7 @@ class Turnaround {
     [[nodiscard]] std::optional<std::uint64_t> usual_of_others_ms() const;
     void excuse_work(std::uint64_t usual_us) { excused_us_ += usual_us * slowdown_percent_ / 100; }
     void excuse_wasted_relays(const EnvelopePool& pool);
-    void judge(const Sample& sample, Reputation reputation, std::uint64_t allowance_ms, Instant now);
+    void judge(const Sample& sample, bool on_trial, std::uint64_t allowance_ms, Instant now);
     void charge(std::uint64_t waited_ms, std::uint64_t percent, bool on_trial, std::uint64_t tick);
 
     const Setup& setup_;
@@ -80,6 +74,9 @@ class Turnaround {
     Samples voting_ms_{8};      // Recent times from accepting a block to committing it.
     Samples latencies_ms_{64};  // Recent turnaround plus voting times in this turn, after deductions.
     std::vector<std::optional<std::uint64_t>> usual_ms_;  // The median of those in each replica's last turn.
+    LatelyAdded work_;                                    // Counts the accepted operations and KiB.
+    std::uint64_t recent_work_ = 0;
+    std::vector<std::uint64_t> best_work_;  // The highest `recent_work_` in each replica's latest turn.
     // A leaky bucket of the time during which the primary was seen to be slow, and the tick of its last update.
     std::uint64_t slow_ms_ = 0, charged_tick_ = 0;
     std::uint64_t slow_until_tick_ = 0;

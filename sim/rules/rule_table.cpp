@@ -77,7 +77,7 @@ void add_liveness_rules(std::vector<RuleEntry>& table) {
     for (const char* name : {
              "A4-longer", "C2", "C2-room", "H2-announced", "H3", "H4-kept", "L2-transfer", "N10", "N10-asked",
              "N10-budget", "N10-gap", "N10-wanted", "N2-rules", "N3-birth", "N3-rules", "S6-own", "T1", "T1-behind",
-             "T1-executing", "T1-leader", "T1-pending", "T1-transfer", "T2", "T2-bytes", "T3-backlog", "T4-backoff",
+             "T1-executing", "T1-leader", "T1-pending", "T1-transfer", "T4-backoff",
              "T5", "T6", "T6-keep", "T8-votes", "V1-complaint", "V2-after-commit", "V2-headers", "V4-body",
              "V4-time", "V5-lower-base", "V6-forks", "V6-log", "W1", "quorum-available"}) {
         // clang-format on
@@ -89,8 +89,8 @@ void add_speed_rules(std::vector<RuleEntry>& table) {
     // clang-format off
     for (const char* name : {
              "B3", "B3-bytes", "C2-copy", "L1", "L2", "L3", "L4", "N10-arrives", "N10-behind", "N10-transit",
-             "N5-settle", "N5-wait", "N6-fast", "N9-late", "S1-lean", "S6-others", "T2-others", "T2-seen", "T3",
-             "T3-latency", "T3-rate", "T4-phi", "T7", "V1-end", "W2-quorum"}) {
+             "N5-settle", "N5-wait", "N6-fast", "N9-late", "S1-lean", "S6-others",
+             "T4-phi", "T7", "V1-end", "W2-quorum"}) {
         // clang-format on
         table.push_back({name, RuleClass::speed});
     }

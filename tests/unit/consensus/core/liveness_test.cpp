@@ -461,21 +461,17 @@ TEST(Transfer, a_long_block_on_its_way_is_a_sign_of_life) {
 
 // Four callers write a mebibyte each, again and again, and each block takes a quarter of a second to get through.
 TEST(Transfer, who_orders_megabytes_is_not_late) {
-    expect_rule_matters(
-        [](const std::vector<std::string>& off) {
-            Shape shape = shape_of(off, {});
-            shape.tune = [](Options& options) { options.tenure_ms = 0; };
-            TimedCluster timed(shape);
-            timed.cluster.probe_bytes_per_ms = 24'000;  // The other connections are no faster.
-            timed.cluster.measure_rates();
-            timed.load = {0, 4, {0, 1, 2, 3}, 1, 1'000'000};
-            timed.network = [](const Packet& packet) -> std::optional<std::uint64_t> {
-                return is<Propose>(packet) || is<Blocks>(packet) ? 240 : 1;
-            };
-            run_while_r0_sends(timed, 8'000);
-            return timed.highest_view() > View(0);
-        },
-        {"T2-bytes"});
+    Shape shape = shape_of({}, {});
+    shape.tune = [](Options& options) { options.tenure_ms = 0; };
+    TimedCluster timed(shape);
+    timed.cluster.probe_bytes_per_ms = 24'000;  // The other connections are no faster.
+    timed.cluster.measure_rates();
+    timed.load = {0, 4, {0, 1, 2, 3}, 1, 1'000'000};
+    timed.network = [](const Packet& packet) -> std::optional<std::uint64_t> {
+        return is<Propose>(packet) || is<Blocks>(packet) ? 240 : 1;
+    };
+    run_while_r0_sends(timed, 8'000);
+    EXPECT_EQ(timed.highest_view(), View(0));
 }
 
 // As many bytes are committed as a slow link would carry, but R0 only holds them back, and its messages come at once.
@@ -483,7 +479,6 @@ TEST(Transfer, bytes_are_no_excuse_for_a_leader_that_waits) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             Shape shape = shape_of(off, {});
-            shape.rules_off.emplace_back("T7");  // which would replace R0 anyway
             shape.tune = [](Options& options) { options.tenure_ms = 0; };
             TimedCluster timed(shape);
             timed.load = {0, 20, {0, 1, 2, 3}, 1, 100'000};
@@ -493,7 +488,7 @@ TEST(Transfer, bytes_are_no_excuse_for_a_leader_that_waits) {
             timed.run(12'000);
             return timed.highest_view() == View(0);
         },
-        {"T2-seen"});
+        {"T7"});
 }
 
 // R0's block leaves for longer than a time-out, parts of it arrive everywhere, and R3 wants another view all the time.

@@ -314,7 +314,7 @@ TEST_F(PacemakerAlone, a_suspect_gains_little_by_sending_for_ever) {
         alone.start(View(1), 0);
         alone.persisting(PersistId(1), 1);  // disks and links are quick
         alone.persisted(PersistId(1), 1);
-        alone.prepared(1, 1);
+        alone.voted(1, 1);
         alone.progressed(1);
         alone.left_view(ViewChangeReason::timed_out, View(1), View(1), false);
         alone.entered(start_of(5), View(1), 10);
@@ -328,48 +328,6 @@ TEST_F(PacemakerAlone, a_suspect_gains_little_by_sending_for_ever) {
     };
     EXPECT_EQ(leads_for({}), 400U);
     EXPECT_EQ(leads_for({"L2-transfer"}), 1'600U);
-}
-
-// T2: every primary needs 150 ms per request, three times the configured latency. In the third turn, one request takes
-// 600 ms. The two earlier turns raise the timeout to 800 ms; without the rule it stays at 400 ms.
-TEST_F(PacemakerAlone, a_timeout_learned_from_other_primaries_keeps_a_correct_one_in_a_slow_cluster) {
-    const auto first_complaint = [&](std::vector<std::string> rules_off) {
-        Options options;
-        options.rules_off = std::move(rules_off);
-        const consensus::Setup other{options, *keys.verifier, *keys.signers[0]};
-        Pacemaker alone(other, distances);
-        alone.start(View(1), 0);
-        std::uint64_t tick = 0;
-        std::string complaint;
-        const auto order = [&](std::uint64_t view, std::uint64_t latency_ms) {
-            Pacemaker::ViewFacts facts = in_view(view);
-            facts.has_work = true;
-            const std::vector<std::uint64_t> given(1, tick);
-            while (other.ms_of(tick - given.front()) < latency_ms) {
-                alone.heard_from_primary(other.primary_of(facts.view), ++tick);
-                const char* why = alone.why_leave(facts, tick);
-                if (why != nullptr && complaint.empty()) {
-                    complaint = "view " + std::to_string(view) + ": " + why;
-                }
-            }
-            Block block;
-            block.header.view = facts.view;
-            alone.ordered(block, facts.view, given, tick);
-            alone.progressed(tick);
-        };
-        for (std::uint64_t turn = 1; turn <= 2; ++turn) {
-            for (int request = 0; request < 10; ++request) {
-                order(turn, 150);
-            }
-            alone.left_view(ViewChangeReason::tenure_ended, View(turn), View(turn), true);
-            alone.entered(start_of(turn + 1), View(turn), tick);
-        }
-        order(3, 150);
-        order(3, 600);
-        return complaint;
-    };
-    EXPECT_EQ(first_complaint({}), "");
-    EXPECT_EQ(first_complaint({"T2"}), "view 3: no progress");
 }
 
 // T4: the primary sends a heartbeat every 50 ms, and then crashes. Phi reaches 8 at 5.6 deviations of 50 ms above the

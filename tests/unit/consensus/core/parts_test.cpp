@@ -585,15 +585,6 @@ TEST(Pool, a_client_whose_envelopes_expire_during_readmission_loses_its_relay_tu
     EXPECT_TRUE(pool.find(other.digest)->at_primary_tick);
 }
 
-// A backup waits longer before it relays a large envelope. A client can send it to the primary at the end of that time.
-TEST(Pool, the_time_before_a_relay_counts_against_the_primary_for_no_longer_than_the_patience) {
-    EnvelopePool pool;
-    const Envelope large = of_client(1, 1, 1'000'000);
-    pool.add(large, 0, false);
-    EXPECT_TRUE(pool.to_relay(50, {5, 1'000, 10'000}).relay.empty());
-    EXPECT_EQ(pool.given_ticks(block_with({large})), std::vector<std::uint64_t>{45});
-}
-
 TEST(Pool, relays_cannot_keep_another_party_out_of_a_block) {
     EnvelopePool pool;
     for (std::uint64_t session = 1; session <= 20; ++session) {

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <cmath>
 
-#include "consensus/core/suspicion.h"
 #include "tests/unit/consensus/timed_cluster.h"
 
 namespace loyal::consensus::test::pitfall_15 {
@@ -41,7 +40,7 @@ void let_r3_lead(TimedCluster& timed) {
 // (a) R3 raises its batch delay by 2% a batch, from 1 ms to just under Tp. True: it still leads a while after it had
 // become slower than four times what the others needed.
 bool creeping_delay(const std::vector<std::string>& off) {
-    TimedCluster timed(shape_with(off, [](Options& options) { options.tenure_ms = 35'000; }));
+    TimedCluster timed(shape_of(off, {}));
     timed.load = {40, 0, everybody};
     let_r3_lead(timed);
     double delay_ms = 1;
@@ -59,24 +58,20 @@ bool creeping_delay(const std::vector<std::string>& off) {
         }
         return static_cast<std::uint64_t>(delay_ms);
     };
-    const auto judged = [&] { return slow_since_ms && timed.now_ms() > *slow_since_ms + 4 * PrimaryStats::window_ms; };
+    const auto judged = [&] { return slow_since_ms && timed.now_ms() > *slow_since_ms + 2'000; };
     const bool deposed =
-        timed.run_until([&] { return timed.highest_view() > View(3) || judged(); }, 34'000) && !judged();
+        timed.run_until([&] { return timed.highest_view() > View(3) || judged(); }, 29'000) && !judged();
     if (deposed) {
-        EXPECT_EQ(timed.cluster.status(0).last_time_out, "the primary orders late");
-        EXPECT_GT(delay_ms, 2 * l0_ms) << "deposed before it was slow";
+        EXPECT_EQ(timed.cluster.status(0).last_time_out, "the primary delays requests");
     }
     return !deposed;
 }
 
 TEST(Pitfall15, a_leader_that_slows_down_little_by_little_is_deposed) {
-    expect_rule_matters(creeping_delay, {"T3"});
-    EXPECT_TRUE(creeping_delay({"T3-latency"})) << "R3 keeps up with the load, so only its latency can expose it";
+    expect_rule_matters(creeping_delay, {"T7"});
 }
 
-// The same, with a time-out that learns from the leader it judges: it trains it (Aardvark's slow traitor).
 TEST(Pitfall15, a_leader_cannot_train_its_own_time_out) {
-    expect_rule_matters(creeping_delay, {"T2-others"});
     TimedCluster timed(shape_with({}, [](Options& options) { options.tenure_ms = 35'000; }));
     timed.load = {20, 0, everybody};
     let_r3_lead(timed);
@@ -93,8 +88,7 @@ TEST(Pitfall15, a_leader_cannot_train_its_own_time_out) {
 // as late as it may. True: the doubled time-outs outlive the attack by more than log2(Tmax / Tmin) of its batches.
 TEST(Pitfall15, an_attack_on_the_network_does_not_outlive_itself) {
     expect_rule_matters(
-        [](std::vector<std::string> off) {
-            off.emplace_back("T3");  // which would depose R3 anyhow
+        [](const std::vector<std::string>& off) {
             TimedCluster timed(shape_with(off, [](Options& options) { options.tenure_ms = 0; }));
             timed.load = {500, 0, everybody};
             timed.network = order_nothing;
@@ -136,37 +130,7 @@ TEST(Pitfall15, no_time_out_exceeds_its_cap) {
         {"T6"});
 }
 
-// (c) The others were seen under full load; then an hour of low load under R3, which orders after 50 ms, then full load
-// again, and R3 orders a third of what the others did, always within four times their latency.
-TEST(Pitfall15, an_hour_of_low_load_does_not_lower_what_is_expected_under_full_load) {
-    const auto schedule = [](const std::vector<std::string>& off) {
-        Shape shape = shape_with(off, [](Options& options) {
-            options.tenure_ms = 10'000'000;
-            options.tenure_blocks = 1'700;
-        });
-        shape.tick_ms = 50;
-        TimedCluster timed(shape);
-        timed.load = {0, 16, everybody};
-        let_r3_lead(timed);
-        std::uint64_t delay_ms = 50;
-        timed.network = [&](const Packet& packet) {
-            return std::optional<std::uint64_t>(is_proposal_of(packet, 3) ? delay_ms : 0);
-        };
-        timed.load = {2'500, 0, everybody};
-        timed.run(3'600'000);
-        EXPECT_TRUE(timed.all_in(View(3))) << "low load is no reason: " << timed.cluster.status(0).last_time_out;
-        timed.load = {0, 16, everybody};
-        delay_ms = 120;
-        timed.run_until([&] { return timed.highest_view() > View(3); }, 10'000);
-        if (timed.highest_view() > View(3)) {
-            EXPECT_EQ(timed.cluster.status(0).last_time_out, "the primary orders too little");
-        }
-        return timed.highest_view() == View(3);
-    };
-    expect_rule_matters(schedule, {"T3-rate"});
-}
-
-// (d) R3 serves everybody but one client.
+// (c) R3 serves everybody but one client.
 TEST(Pitfall15, one_client_that_is_left_out_is_enough) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
@@ -193,7 +157,7 @@ TEST(Pitfall15, one_client_that_is_left_out_is_enough) {
         {"T5"});
 }
 
-// (e) Heartbeats in time, no proposals.
+// (d) Heartbeats in time, no proposals.
 TEST(Pitfall15, heartbeats_alone_are_not_enough) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {

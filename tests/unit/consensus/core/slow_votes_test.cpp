@@ -83,7 +83,7 @@ TEST(SlowVotes, replicas_with_fast_disks_learn_what_a_quorum_needs) {
 // The delay is not in any disk, and no other primary confirms it.
 TEST(SlowVotes, a_commit_does_not_undo_the_doubling_that_it_needed) {
     const auto keeps_timing_out = [](std::vector<std::string> off) {
-        off.insert(off.end(), {"T8-votes", "T3"});
+        off.insert(off.end(), {"T8-votes", "T7"});
         TimedCluster timed(with_turns_of(0, off));
         timed.load = {0, 1, everybody};
         timed.network = [](const Packet& packet) { return std::optional<std::uint64_t>(is<Vote>(packet) ? 700 : 0); };
@@ -96,7 +96,7 @@ TEST(SlowVotes, a_commit_does_not_undo_the_doubling_that_it_needed) {
 }
 
 TEST(SlowVotes, a_primary_that_delays_the_votes_cannot_keep_the_doublings_for_ever) {
-    TimedCluster timed(with_turns_of(0, {"T8-votes", "T3"}));
+    TimedCluster timed(with_turns_of(0, {"T8-votes", "T7"}));
     timed.load = {0, 1, everybody};
     timed.network = [](const Packet& packet) { return std::optional<std::uint64_t>(is<Vote>(packet) ? 700 : 0); };
     timed.run(15'000);
