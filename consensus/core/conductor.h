@@ -123,7 +123,6 @@ class Core::Conductor {
     // ---- conductor_views.cpp: view changes and equivocation (V1 to V7, E1)
     void start_view_change(View view, ViewChangeReason why);
     void rank_turn(ViewChangeReason why);
-    [[nodiscard]] std::uint64_t longest_wait_ms() const;
     [[nodiscard]] std::vector<Header> headers_to_report() const;
     void learn_feature_versions();
     [[nodiscard]] std::vector<Send> copies_of(const ViewChange& message, PersistId after);

@@ -108,7 +108,7 @@ void Core::Conductor::propose() {
         }
         const bool needs_lock =
             !setup_.crash_mode && place.parent == setup_.genesis && amnesia_.somebody_recovers(tick_);
-        const bool ends = !place.decision && (needs_lock || pacemaker_.tenure_over(voter_.blocks_of_view(), tick_));
+        const bool ends = !place.decision && (needs_lock || pacemaker_.tenure_over(voter_.blocks_of_view()));
         // The release that created a cluster would reject an empty first block of its own version.
         const bool upgrades = place.upgrades(place.feature_version) &&
                               (place.parent.height.value != 0 || place.feature_version > setup_.options.upgrade.from);

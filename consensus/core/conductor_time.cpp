@@ -145,6 +145,7 @@ Pacemaker::ViewFacts Core::Conductor::view_facts() const {
     facts.has_work = head > chain_.committed().height || proposals_.holds_any() || !voter_.base_ready() ||
                      proposals_.is_due(next_place(), wall_ms_) || proposals_.pool().primary_has_any();
     facts.left_out_since = proposals_.pool().left_out_since();
+    facts.oldest_request = proposals_.pool().oldest_tick();
     facts.catches_up =
         lags_behind || executed < setup_.genesis.height || checkpoints_.awaits_own_root(head.next(), executed);
     facts.executing =

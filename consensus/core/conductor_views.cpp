@@ -58,7 +58,7 @@ void Core::Conductor::rank_turn(ViewChangeReason why) {
     const bool has_lasted = 10 * setup_.ms_of(tick_ - pacemaker_.entered_tick()) >= 9 * options.recovery_rotation_ms;
     if (has_lasted && (why == ViewChangeReason::recovering || why == ViewChangeReason::passed_over ||
                        why == ViewChangeReason::joined)) {
-        ranking_.interrupted(voter_.entered(), longest_wait_ms());
+        ranking_.interrupted(voter_.entered(), pacemaker_.waited_ms());
     }
     if (voter_.view_ends()) {
         if (options.tenure_blocks != 0 && voter_.blocks_of_view() >= options.tenure_blocks) {
@@ -68,7 +68,7 @@ void Core::Conductor::rank_turn(ViewChangeReason why) {
     }
     const bool was_working =
         why == ViewChangeReason::recovering || setup_.ms_of(tick_ - pacemaker_.last_commit()) < options.progress_min_ms;
-    if (was_working && has_lasted) {
+    if (was_working && has_lasted && !pacemaker_.had_full_turn()) {
         ranking_.cut_short(voter_.entered());
     }
     for (const MemberIndex member : setup_.members) {
@@ -76,14 +76,6 @@ void Core::Conductor::rank_turn(ViewChangeReason why) {
             ranking_.forfeit(member, voter_.entered());
         }
     }
-}
-
-// Returns how long the oldest uncommitted block or pending request has waited in the current view. A large request can
-// wait while small ones commit, because it must first reach the primary.
-std::uint64_t Core::Conductor::longest_wait_ms() const {
-    const std::uint64_t since =
-        std::min(pacemaker_.stalled_since().value_or(tick_), proposals_.pool().oldest_tick().value_or(tick_));
-    return setup_.ms_of(tick_ - std::max(since, pacemaker_.entered_tick()));
 }
 
 // Returns the headers from the prepare head downward, which let the new primary relate this replica's last vote to the

@@ -47,6 +47,8 @@ std::uint64_t unless_fast(std::uint64_t voting_ms) {
 Pacemaker::Pacemaker(const Setup& setup, const Distances& distances)
     : setup_(setup),
       distances_(distances),
+      deadline_ms_(setup.options.tenure_ms + grace_ms()),
+      needed_ms_(setup.quorum.n),
       heartbeats_(setup.quorum.n),
       reported_(setup.quorum.n),
       block_ms_(2 * setup.options.order_latency_ms),
@@ -183,14 +185,30 @@ void Pacemaker::left_view(ViewChangeReason why, View entered, View promised, boo
     const ReplicaIndex failed = setup_.primary_of(promised);
     const bool by_time_out =
         why == ViewChangeReason::timed_out || why == ViewChangeReason::no_new_view || why == ViewChangeReason::joined;
-    if (by_time_out && !planned && !setup_.is_self(failed) && left_by_time_out_.size() < setup_.quorum.n) {
+    const bool by_deadline = had_full_turn() && !turn_.has_failed;
+    if (by_time_out && !planned && !by_deadline && !setup_.is_self(failed) &&
+        left_by_time_out_.size() < setup_.quorum.n) {
         left_by_time_out_.push_back(failed);
     }
+    adapt_deadline(failed, why == ViewChangeReason::tenure_ended);
     committed_in_view_ = false;
     stop_timers();
 }
 
+// A turn needed a longer deadline if it was cut off while work had waited for two thirds of the current one (L5). The
+// deadline covers what f+1 primaries needed, so Byzantine ones can neither double it nor keep it from doubling.
+void Pacemaker::adapt_deadline(ReplicaIndex primary, bool has_ended) {
+    const std::uint64_t for_work_ms = has_ended ? 0 : std::min(turn_.waited_ms, deadline_ms_) * 3 / 2;
+    needed_ms_.at(primary.value) = std::max(std::min(turn_.ms, deadline_ms_), for_work_ms);
+    const std::uint64_t confirmed_ms = nth_smallest(needed_ms_, setup_.quorum.n - setup_.quorum.f);
+    deadline_ms_ = setup_.options.tenure_ms + grace_ms();
+    while (deadline_ms_ < confirmed_ms) {
+        deadline_ms_ *= 2;
+    }
+}
+
 void Pacemaker::stop_timers() {
+    turn_ = {};
     progress_deadline_.reset();
     stalled_since_.reset();
     new_view_awaited_.reset();
@@ -322,6 +340,7 @@ void Pacemaker::voted(std::uint64_t appended_tick, std::uint64_t tick) {
         return;
     }
     block_ms_ = setup_.ms_of(tick - appended_tick);
+    turn_.longest_block_ms = std::max(turn_.longest_block_ms, block_ms_);
     const std::uint64_t network_ms = progress_round_trips / 2 * distances_.reach_ms(primary_) +
                                      setup_.ms_of(transfer_ticks(committed_bytes_.since(appended_tick)));
     voting_times_.add(primary_, unless_fast(block_ms_ - std::min(block_ms_, network_ms)), setup_.ms_of(tick));
@@ -353,7 +372,22 @@ void Pacemaker::proposal_sent(Height committed, std::uint64_t tick) {
 // ---- Checks made on every tick
 
 const char* Pacemaker::why_leave(const ViewFacts& facts, std::uint64_t tick) {
-    const bool leading = setup_.leads(facts.view);
+    time_turn(facts, tick);
+    const char* failure = find_failure(facts, tick);
+    turn_.has_failed = failure != nullptr;
+    if (turn_.has_failed || !rotates() || setup_.leads(facts.view)) {
+        return failure;
+    }
+    const std::uint64_t blocks = setup_.options.tenure_blocks;
+    const bool exceeds_blocks =
+        blocks != 0 && !facts.end_in_chain && facts.blocks * 100 >= blocks * (100 + tenure_grace_percent);
+    const bool exceeds_time = turn_.ms >= deadline_ms_ && setup_.rules.has("L5");
+    return exceeds_blocks || exceeds_time ? "the primary stays beyond its tenure" : nullptr;
+}
+
+// Work that ends without a new block, such as the view's base, starts no turn, so that an idle cluster changes no
+// views.
+void Pacemaker::time_turn(const ViewFacts& facts, std::uint64_t tick) {
     if (!tenure_began_ && facts.blocks > 0) {
         tenure_began_ = tick;
     }
@@ -361,16 +395,22 @@ const char* Pacemaker::why_leave(const ViewFacts& facts, std::uint64_t tick) {
     if (facts.executing) {
         executing_.add(tick, 1);
     }
+    turn_.began = facts.has_work || tenure_began_ ? std::optional(turn_.began.value_or(tick)) : std::nullopt;
+    turn_.ms = setup_.ms_of(tick - turn_.began.value_or(tick));
+    const std::uint64_t arriving_since =
+        received_bytes_ > 0 ? std::max(last_commit_, turn_.began.value_or(tick)) : tick;
+    const std::uint64_t since =
+        std::min({stalled_since_.value_or(tick), facts.oldest_request.value_or(tick), arriving_since});
+    turn_.waited_ms = setup_.ms_of(tick - std::max(since, entered_tick_));
+}
+
+const char* Pacemaker::find_failure(const ViewFacts& facts, std::uint64_t tick) {
     if (silent_primary(facts.view, tick)) {
         return facts.may_ask_again ? "the primary is silent" : nullptr;
     }
     if (facts.catches_up) {
         progress_deadline_.reset();
         return nullptr;
-    }
-    needs_rates_ = needs_rates_ || (is_receiving(tick) && tenure_over(facts.blocks, tick));  // For the grace period.
-    if (!leading && !facts.end_in_chain && overstays(facts, tick)) {
-        return "the primary stays beyond its tenure";
     }
     return facts.delays_requests ? "the primary delays requests" : no_progress(facts, tick);
 }
@@ -488,38 +528,22 @@ bool Pacemaker::heartbeat_due(bool leading, Height committed, std::uint64_t tick
 
 // ---- Queries from other components
 
-// The primary's turn is timed from the first block of its view (L1). An idle primary does no harm, and this way an idle
-// cluster writes no END blocks.
-bool Pacemaker::tenure_over(std::uint64_t blocks, std::uint64_t tick) const {
-    const Options& options = setup_.options;
-    if (setup_.crash_mode || options.tenure_ms == 0 || !setup_.rules.has("L1") || !tenure_began_) {
-        return false;
-    }
-    return (options.tenure_blocks != 0 && blocks >= options.tenure_blocks) || tenure_ms(tick) >= options.tenure_ms;
+bool Pacemaker::rotates() const {
+    return !setup_.crash_mode && setup_.options.tenure_ms != 0 && setup_.rules.has("L1");
 }
 
-// Returns true if the primary's turn and its grace period are both over (L1).
-bool Pacemaker::overstays(const ViewFacts& facts, std::uint64_t tick) {
+// Returns the time from the end of a turn to its deadline, in which the END block must commit (L5).
+std::uint64_t Pacemaker::grace_ms() const {
+    return std::max(setup_.options.tenure_ms * tenure_grace_percent / 100, 2 * setup_.options.progress_min_ms);
+}
+
+// A primary whose blocks are slow ends its turn early, so that the deadline does not cut off a transfer (L1).
+bool Pacemaker::tenure_over(std::uint64_t blocks) const {
     const Options& options = setup_.options;
-    if (!tenure_over(facts.blocks, tick)) {
-        return false;
-    }
-    if (options.tenure_blocks != 0 && facts.blocks * 100 >= options.tenure_blocks * (100 + tenure_grace_percent)) {
-        return true;
-    }
-    // The grace period is at least twice the minimum progress timeout, so that with short turns a primary is not
-    // replaced while its END block is in transit.
-    const std::uint64_t in_transit_ms =
-        2 * options.progress_min_ms + 3 * distances_.reach_ms(primary_) + least_progress_ms();
-    const std::uint64_t grace_ms = std::max(options.tenure_ms * tenure_grace_percent / 100, in_transit_ms);
-    // The END block may also wait for a large block, which is arriving here or at a slower member of the quorum. That
-    // block still counts after its commit, because the END block only leaves then.
-    const std::uint64_t committed_bytes =
-        committed_bytes_.since(tenure_began_.value_or(tick) + setup_.ticks_of(options.tenure_ms));
-    const std::uint64_t ahead_bytes =
-        is_receiving(tick) ? limits::body_bytes_max
-                           : std::min<std::uint64_t>(facts.block_bytes + committed_bytes, limits::body_bytes_max);
-    return is_overdue(tenure_ms(tick), options.tenure_ms + grace_ms, setup_.ms_of(transfer_ticks(ahead_bytes)));
+    const std::uint64_t late_ms = turn_.longest_block_ms - std::min(turn_.longest_block_ms, grace_ms() / 2);
+    return rotates() && tenure_began_ &&
+           ((options.tenure_blocks != 0 && blocks >= options.tenure_blocks) ||
+            turn_.ms + std::min(late_ms, options.tenure_ms / 4) >= options.tenure_ms);
 }
 
 // On a slow disk, a write that starts just before the next block arrives would delay that block by a whole sync.

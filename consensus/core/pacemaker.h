@@ -2,17 +2,16 @@
 // - timeouts for a primary that commits nothing, is slow, sends no messages, or omits a client request
 // - the timeout for a stalled view change, and the exponential backoff of timeouts
 // - longer timeouts while the disks, or anything else that votes depend on, are slow
-// - planned rotation of the primary
+// - planned rotation of the primary, and the deadline of a turn
 // - a shorter timeout for a primary that was recently replaced, when its turn comes again
 // - the assumed upper bound on network delay, which is used to check block timestamps and grows with the backoff
 //
 // Timeouts affect only liveness, never safety (FLP; Dwork, Lynch, Stockmeyer 1988).
 //
-// Planned rotation: a primary's turn ("tenure") starts with the first block of its view. When the turn is over, the
+// Planned rotation: a primary's turn ("tenure") starts with the first work in its view. When the turn is over, the
 // primary proposes a block that is marked as the last of the view (an END block). When that block commits, all replicas
 // send VIEW-CHANGE for the next view. They do not lengthen their timeouts, and do not count the primary as failed. If
-// no END block arrives within a grace period after the turn is over, the primary is replaced as after any other
-// timeout.
+// no END block commits before the turn's deadline, which no allowance extends, the backup replicas complain.
 //
 // Time is counted in timer ticks. The Conductor, which coordinates the components of the consensus core, reports each
 // event with its tick. It also calls why_leave() on every tick, and acts on the result. Pacemaker works only from the
@@ -62,6 +61,7 @@ class Pacemaker {
         // The tick at which the primary was given the oldest client request that it has not proposed yet. It is used to
         // detect a primary that omits requests. Nullopt if there is no such request.
         std::optional<std::uint64_t> left_out_since;
+        std::optional<std::uint64_t> oldest_request;  // The tick at which the oldest pending request arrived.
         // True if this replica is behind and must catch up before it can judge the primary's progress.
         bool catches_up = false;
         bool may_ask_again = true;  // Crash mode only: true if enough time has passed to send another pre-vote request.
@@ -122,7 +122,11 @@ class Pacemaker {
     void timed_out(std::string why) { last_time_out_ = std::move(why); }
 
     // ---- Queries from other components
-    [[nodiscard]] bool tenure_over(std::uint64_t blocks, std::uint64_t tick) const;
+    [[nodiscard]] bool tenure_over(std::uint64_t blocks) const;
+    // Returns true if the primary has had work for a whole turn, so that the end of its view is no failure (L5).
+    [[nodiscard]] bool had_full_turn() const { return rotates() && turn_.ms >= setup_.options.tenure_ms; }
+    // Returns how long the oldest uncommitted block or pending request has waited in the current view.
+    [[nodiscard]] std::uint64_t waited_ms() const { return turn_.waited_ms; }
     // Returns true if no message has arrived from the primary for several heartbeat intervals. In crash mode, this
     // replica then agrees when a peer suggests a view change (it grants the peer's pre-vote, as in Raft).
     [[nodiscard]] bool misses_primary(std::uint64_t tick) const;
@@ -155,8 +159,6 @@ class Pacemaker {
     // relay_again_ticks() returns how long it waits before forwarding the same request again (protocol rule C2).
     [[nodiscard]] std::uint64_t relay_ticks(std::uint64_t tick) const;
     [[nodiscard]] std::uint64_t relay_again_ticks(View view, std::uint64_t relayed_bytes) const;
-    // Returns the tick since which work has been pending in this view without a commit, or nullopt if none is pending.
-    [[nodiscard]] std::optional<std::uint64_t> stalled_since() const { return stalled_since_; }
     [[nodiscard]] std::uint64_t last_commit() const { return last_commit_; }
     [[nodiscard]] std::uint64_t entered_tick() const { return entered_tick_; }
     void fill(Status& status, View view, std::uint64_t tick) const;
@@ -182,17 +184,27 @@ class Pacemaker {
     [[nodiscard]] bool silent_primary(View view, std::uint64_t tick) const;
     [[nodiscard]] std::uint64_t ticks_waited(std::uint64_t since, std::uint64_t tick) const;
     [[nodiscard]] const char* no_progress(const ViewFacts& facts, std::uint64_t tick);
-    [[nodiscard]] bool overstays(const ViewFacts& facts, std::uint64_t tick);
+    [[nodiscard]] const char* find_failure(const ViewFacts& facts, std::uint64_t tick);
+    [[nodiscard]] bool rotates() const;
+    [[nodiscard]] std::uint64_t grace_ms() const;
+    void time_turn(const ViewFacts& facts, std::uint64_t tick);
+    void adapt_deadline(ReplicaIndex primary, bool has_ended);
 
     const Setup& setup_;
     const Distances& distances_;
     // The following fields describe the current view.
     ReplicaIndex primary_;
     std::uint64_t entered_tick_ = 0;
-    std::uint64_t last_primary_sign_ = 0;  // Tick of the last message from the primary in this view.
-    // Tick at which the current primary's turn ("tenure") began, which is when the first block of its view arrived
-    // (protocol rule L1).
-    std::optional<std::uint64_t> tenure_began_;
+    std::uint64_t last_primary_sign_ = 0;        // Tick of the last message from the primary in this view.
+    std::optional<std::uint64_t> tenure_began_;  // Tick at which the first block of the view arrived.
+    struct Turn {
+        std::optional<std::uint64_t> began;  // Tick since which the view has had work or a block.
+        std::uint64_t ms = 0, waited_ms = 0, longest_block_ms = 0;
+        bool has_failed = false;  // True while a timeout other than the deadline has expired.
+    };
+    Turn turn_;
+    std::uint64_t deadline_ms_;
+    std::vector<std::uint64_t> needed_ms_;            // The deadline that each replica's latest turn needed.
     std::optional<std::uint64_t> progress_deadline_;  // Tick at which the progress timeout expires (protocol rule T1).
     std::uint64_t progress_began_ = 0;                // Tick at which the progress timer was last started.
     std::optional<std::uint64_t> stalled_since_;

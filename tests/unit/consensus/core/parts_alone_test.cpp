@@ -330,6 +330,61 @@ TEST_F(PacemakerAlone, a_suspect_gains_little_by_sending_for_ever) {
     EXPECT_EQ(leads_for({"L2-transfer"}), 1'600U);
 }
 
+// L5: a backup replica of 31 has relayed a large request, which earns each primary minutes of transfer time.
+class TurnDeadline : public ::testing::Test {
+ protected:
+    static Shape largest() {
+        Shape shape;
+        shape.n = 31;
+        return shape;
+    }
+    // Runs the next turn of another replica until this one complains, or an END block commits after `ends_ms`. Returns
+    // the length of the turn.
+    std::uint64_t turn_ms(std::uint64_t ends_ms = 1'000'000) {
+        NewView start;
+        start.view = view.plus(setup.leads(view.next()) ? 2 : 1);
+        EXPECT_TRUE(pacemaker.entered(start, std::exchange(view, start.view), tick).empty()) << "no primary is blamed";
+        Pacemaker::ViewFacts facts;
+        facts.view = view;
+        facts.has_work = true;
+        facts.relayed_bytes = EnvelopePool::relayed_bytes_max;
+        const std::uint64_t began = tick;
+        while (pacemaker.why_leave(facts, tick) == nullptr && setup.ms_of(tick - began) < ends_ms) {
+            pacemaker.heard_from_primary(setup.primary_of(view), tick += 10);
+        }
+        const std::uint64_t ms = setup.ms_of(tick - began);
+        pacemaker.left_view(ms < ends_ms ? ViewChangeReason::timed_out : ViewChangeReason::tenure_ended, view, view,
+                            false);
+        return ms;
+    }
+    TestCluster keys{largest()};
+    consensus::Setup setup{Options{}, *keys.verifier, *keys.signers[0]};
+    Distances distances{setup};
+    Pacemaker pacemaker{setup, distances};
+    View view;
+    std::uint64_t tick = 1;
+};
+
+TEST_F(TurnDeadline, is_not_extended_by_f_primaries_that_order_nothing) {
+    for (int turn = 0; turn < 90; ++turn) {
+        EXPECT_EQ(turn % 30 < 10 ? turn_ms() : turn_ms(30'000), turn % 30 < 10 ? 33'000U : 30'000U);
+    }
+}
+
+TEST_F(TurnDeadline, doubles_after_fruitless_turns_of_f_plus_one_primaries_and_stays_only_while_it_is_needed) {
+    for (int turn = 0; turn < 11; ++turn) {
+        (void)turn_ms(100);  // A Byzantine primary in between must not restart the count.
+        EXPECT_EQ(turn_ms(), 33'000U);
+    }
+    EXPECT_EQ(turn_ms(), 66'000U);
+    for (const std::uint64_t needed_ms : {50'000U, 50'000U, 30'000U}) {
+        for (int turn = 0; turn < 30; ++turn) {
+            EXPECT_EQ(turn_ms(needed_ms), needed_ms);
+        }
+    }
+    EXPECT_EQ(turn_ms(), 33'000U);
+}
+
 // T4: the primary sends a heartbeat every 50 ms, and then crashes. Phi reaches 8 at 5.6 deviations of 50 ms above the
 // mean interval. Without the detector, the cluster waits for ten missed heartbeats.
 TEST_F(PacemakerAlone, phi_accrual_detects_a_crashed_primary_sooner_than_the_fixed_limit) {

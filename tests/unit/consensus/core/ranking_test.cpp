@@ -263,7 +263,7 @@ TEST(Ranking, a_primary_gains_no_share_of_the_lead_by_overstaying) {
     };
     TimedCluster timed(shape);
     timed.load = {250, 0, everybody};
-    EXPECT_LE(time_led_ms(timed, 45'000)[0], 45'000U * 30 / 100);
+    EXPECT_LE(time_led_ms(timed, 74'000)[0], 74'000U * 28 / 100);
 }
 
 // Returns a cluster whose blocks take `block_ms` to arrive, and whose views a recovery may end after a second.

@@ -125,6 +125,7 @@ TEST(Tenure, a_primary_that_stays_is_deposed) {
             const bool deposed = timed.highest_view() > View(0);
             if (deposed) {
                 EXPECT_EQ(timed.cluster.status(1).last_time_out, "the primary stays beyond its tenure");
+                EXPECT_EQ(timed.cluster.status(1).suspicion[0].deposed, 0U) << "the deadline blames no primary";
             }
             return !deposed;
         },
