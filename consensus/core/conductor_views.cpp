@@ -60,6 +60,7 @@ void Core::Conductor::rank_turn(ViewChangeReason why) {
                        why == ViewChangeReason::joined)) {
         ranking_.interrupted(voter_.entered(), pacemaker_.waited_ms());
     }
+    ranking_.led(voter_.entered(), pacemaker_.tenure_ms(tick_));
     if (voter_.view_ends()) {
         if (options.tenure_blocks != 0 && voter_.blocks_of_view() >= options.tenure_blocks) {
             ranking_.proved(voter_.primary());
@@ -69,7 +70,7 @@ void Core::Conductor::rank_turn(ViewChangeReason why) {
     const bool was_working =
         why == ViewChangeReason::recovering || setup_.ms_of(tick_ - pacemaker_.last_commit()) < options.progress_min_ms;
     if (was_working && has_lasted && !pacemaker_.had_full_turn()) {
-        ranking_.cut_short(voter_.entered());
+        ranking_.cut_short(voter_.entered(), why == ViewChangeReason::recovering);
     }
     for (const MemberIndex member : setup_.members) {
         if (why == ViewChangeReason::recovering && amnesia_.is_recovering(member, tick_)) {
@@ -215,7 +216,10 @@ std::optional<Core::Conductor::Rotation> Core::Conductor::wanted_rotation() cons
     if (amnesia_.wants_next_view(setup_.primary_index(voter_.entered()), may_cut, tick_)) {
         return Rotation{ViewChangeReason::recovering, setup_.crash_mode ? 0 : setup_.quorum.q};
     }
-    if (ranking_.is_short(voter_.entered()) && pacemaker_.tenure_ms(tick_) >= least_ms) {
+    // Without rotation, a replica that finds no support would otherwise ask forever.
+    const std::uint64_t led_ms = pacemaker_.tenure_ms(tick_);
+    if (ranking_.is_short(voter_.entered()) && led_ms >= least_ms &&
+        led_ms < 2 * least_ms + setup_.options.progress_max_ms) {
         return Rotation{ViewChangeReason::passed_over, setup_.quorum.w};
     }
     return std::nullopt;

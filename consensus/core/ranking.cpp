@@ -30,10 +30,19 @@ void Ranking::failed(ReplicaIndex primary, View view) {
 // A Byzantine replica could shorten only the turns of correct primaries with RECOVER messages. All turns of the
 // following round are therefore as short, and the sender loses its next one. That round includes the next turn of the
 // same primary, which could otherwise gain a share by getting itself replaced at the end of a full turn.
-void Ranking::cut_short(View view) {
-    if (is_enabled() && setup_.rules.has("L4") && !is_short(view)) {
+//
+// A short turn of another replica's round looks like a cut too. Without a RECOVER, a round therefore starts only after
+// a long turn, or the replicas would restart each other's rounds forever.
+void Ranking::cut_short(View view, bool saw_recover) {
+    if (is_enabled() && setup_.rules.has("L4") && !is_short(view) &&
+        (saw_recover || saw_long_turn_ || !setup_.rules.has("L4-once"))) {
         short_below_ = view.plus(setup_.quorum.n + 1);
+        saw_long_turn_ = false;
     }
+}
+
+void Ranking::led(View view, std::uint64_t ms) {
+    saw_long_turn_ = saw_long_turn_ || ms >= least_view_ms(view) * 3 / 2 + setup_.options.progress_min_ms;
 }
 
 void Ranking::ended_by_plan(View view) {

@@ -23,7 +23,10 @@ class Ranking {
     // Records that `primary` has worked for long enough to pass its trial.
     void proved(ReplicaIndex primary) { records_.at(primary.value) = {}; }
     // Records that `view` ends early although its primary works, as it does when a peer recovers (protocol rule A4).
-    void cut_short(View view);
+    // `saw_recover` is true if this replica asked for that itself.
+    void cut_short(View view, bool saw_recover);
+    // Records that the primary of `view` has proposed blocks for `ms` when its turn ends.
+    void led(View view, std::uint64_t ms);
     // Records that `view` ended with an END block. A view change can overtake that block, and then looks like a cut.
     void ended_by_plan(View view);
     // Records that `peer` cut `view` short, by reporting that it has lost its votes.
@@ -72,6 +75,7 @@ class Ranking {
     std::uint64_t skip_until_tick_ = 0;
     std::size_t skips_ = 0;  // Number of views that this replica has asked to skip since the last commit.
     View short_below_;
+    bool saw_long_turn_ = false;  // True if there was a long turn since the latest short round began.
     struct Extension {
         View after;  // The extension applies to the n views that follow this one.
         std::uint64_t ms = 0;

@@ -88,7 +88,7 @@ void add_liveness_rules(std::vector<RuleEntry>& table) {
 void add_speed_rules(std::vector<RuleEntry>& table) {
     // clang-format off
     for (const char* name : {
-             "B3", "B3-bytes", "C2-copy", "L1", "L2", "L3", "L4", "L5",
+             "B3", "B3-bytes", "C2-copy", "L1", "L2", "L3", "L4", "L4-once", "L5",
              "N10-arrives", "N10-behind", "N10-transit",
              "N5-settle", "N5-wait", "N6-fast", "N9-late", "S1-lean", "S6-others",
              "T4-phi", "T7", "V1-end", "W2-quorum"}) {

@@ -266,6 +266,28 @@ TEST(Ranking, a_primary_gains_no_share_of_the_lead_by_overstaying) {
     EXPECT_LE(time_led_ms(timed, 74'000)[0], 74'000U * 28 / 100);
 }
 
+// Two replicas restart in a short round, and so would begin their own rounds at another view than the others did.
+TEST(Ranking, short_turns_end_although_the_replicas_disagree_on_the_round) {
+    expect_rule_matters(
+        [](const std::vector<std::string>& off) {
+            Shape shape = shape_of(off, {});
+            shape.tune = [](Options& options) { options.recovery_rotation_ms = 1'000; };
+            TimedCluster timed(shape);
+            timed.load = {200, 0, everybody};
+            timed.run(2'000);
+            for (const std::size_t replica : {0UL, 1UL, 2UL}) {
+                timed.cluster.inject(3, replica, Recover{1});
+            }
+            EXPECT_TRUE(timed.run_until([&] { return timed.all_in(View(2)); }, 3'000));
+            for (const std::size_t replica : {0UL, 1UL}) {
+                timed.cluster.crash(replica);
+                timed.cluster.restart(replica);
+            }
+            return timed.run_until([&] { return timed.highest_view() > View(18); }, 28'000);
+        },
+        {"L4-once"});
+}
+
 // Returns a cluster whose blocks take `block_ms` to arrive, and whose views a recovery may end after a second.
 TimedCluster with_blocks_that_take(std::uint64_t block_ms, const std::vector<std::string>& off) {
     Shape shape = shape_of(off, {});
