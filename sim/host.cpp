@@ -46,7 +46,7 @@ Host::Host(World& world, Identity identity, Random random)
       membership(world.membership_.in(consensus::Epoch())),
       verifier(std::in_place, membership, world.signatures_, world.scenario_.core.rules_off),
       state_options(world.state_options_),
-      record{SigningLedger(membership, first_index(address, world.scenario_), world.tree_)},
+      record{SigningLedger(membership, first_index(address, world.scenario_))},
       process(first_index(address, world.scenario_),
               {world.scenario_, membership, *verifier, state_options, world.scheduler_, world.trace_, *this,
                world.traitors_keys_, world.client_names_, world.wall_off_ms_, world.options_.throttles},
@@ -200,12 +200,16 @@ void Host::client_send(Index /*from*/, replica::LinkId link, const wire::Replica
 }
 
 void Host::on_durable(Index /*replica*/, const std::vector<consensus::Persist>& group) {
+    for (const consensus::Persist& persist : group) {
+        world_.voting_premises_.durable(number, persist.records);
+    }
     world_.on_durable(*this, group);
 }
 
 void Host::on_recovered(Index replica, const consensus::Recovered& recovered) {
     record.signatures.set_self(replica);
     world_.on_recovered(*this, recovered);
+    world_.premises_at_start(*this, recovered);
 }
 
 void Host::on_executed(Index /*replica*/, const consensus::Block& block, const kvstore::ExecutedBlock& result) {
@@ -226,6 +230,7 @@ void Host::on_root(Index /*replica*/, const consensus::StateRoot& root) {
 
 void Host::on_installed(Index /*replica*/, const consensus::Recovered& recovered) {
     world_.on_installed(*this, recovered);
+    world_.premises_at_start(*this, recovered);
 }
 
 void Host::on_dropped(Index /*by*/, Index peer, const std::string& why) {
@@ -234,6 +239,7 @@ void Host::on_dropped(Index /*by*/, Index peer, const std::string& why) {
 
 void Host::on_step(Index /*replica*/, const consensus::CoreState& status) {
     world_.on_step(*this, status);
+    world_.premises_at_step(*this, status);
 }
 
 void Host::on_accused(Index /*by*/, const consensus::Accuse& evidence) {

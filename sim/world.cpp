@@ -115,6 +115,7 @@ World::World(Scenario scenario, const RunOptions& options)
     make_clients();
     make_founders();
     make_twins();
+    record_epochs();
     place_processes();
     break_peer_links();
     start();

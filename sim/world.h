@@ -28,6 +28,8 @@
 #include "sim/endurance.h"
 #include "sim/host.h"
 #include "sim/latency_checker.h"
+#include "sim/premises/read_premises.h"
+#include "sim/premises/voting_premises.h"
 #include "sim/view_change_checker.h"
 #include "sim/witness.h"
 
@@ -105,6 +107,8 @@ struct RunOptions {
     bool go_on = false;  // If true, the run continues after a failed check, so that the consequences can be observed.
     // If true, replicas throttle their clients at random during the fault phase, as loyald does under load.
     bool throttles = false;
+    // If true, every premise of the proof fails the run even with a removed rule or too many Byzantine replicas.
+    bool checks_all_premises = false;
 };
 
 [[nodiscard]] RunResult run_scenario(const Scenario& scenario, const RunOptions& options = {});
@@ -201,6 +205,9 @@ class World final : private ClientWorld {
     void violation(const std::string& what) override;
     Observer* observer() override { return options_.observer; }
     void newcomer_admitted() override { clients_.back()->admitted(); }
+    void write_accepted(std::size_t client, const client::WriteResult& result) override;
+    void read_accepted(std::size_t client, const kvstore::Query& query, TimeUs began,
+                       const client::ReadResult& result) override;
 
     // Functions that set up the run and drive it through its phases. They are implemented in world.cpp.
     void make_clients();
@@ -273,6 +280,14 @@ class World final : private ClientWorld {
     void check_leases(const consensus::Header& header);
     void note_clock(const Host& host);
     void report(const Finding& finding);
+
+    // Functions that check the premises of the safety proof. They are implemented in world_premises.cpp.
+    [[nodiscard]] premises::History empty_history();
+    void record_epochs();
+    void on_breach(std::string_view premise, const premises::Event& event);
+    void premises_at_start(const Host& host, const consensus::Recovered& recovered);
+    void premises_at_step(const Host& host, const consensus::CoreState& status);
+    void premises_at_send(const Host& host, const consensus::PeerMessage& message);
 
     // Functions that enable membership changes and let hosts and clients learn of them. They are implemented in
     // world_epochs.cpp.
@@ -366,6 +381,9 @@ class World final : private ClientWorld {
 
     // The checkers that verify safety and liveness during the run, and the data that they keep.
     HeaderTree tree_;
+    premises::History history_ = empty_history();
+    premises::VotingPremises voting_premises_{history_};
+    premises::ReadPremises read_premises_{history_};
     consensus::Height served_certificate_;  // The highest block whose commit certificate was in a fetch response.
     ChainChecker chain_;
     ChangeLedger changes_;

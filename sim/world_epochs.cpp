@@ -134,6 +134,7 @@ void World::on_handovers(ByteView handovers) {
     if (membership_.epoch() == known) {
         return;
     }
+    record_epochs();
     Scenario now = scenario_;
     now.n = membership_.replicas.size();
     now.window = membership_.window;

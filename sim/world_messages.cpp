@@ -113,6 +113,7 @@ Connections::Outside World::connections_outside() {
 // A frame goes to every host that has the key which the sender knows for that index: a replica, and its twin.
 void World::peer_send(Host& from, const std::vector<ReplicaIndex>& to, const replica::OutgoingFrame& frame) {
     check_sent(from, frame.message());
+    premises_at_send(from, frame.message());
     if (options_.observer != nullptr && scenario_.workload.clients == scenario_.workload.people) {
         note_batch(*options_.observer, scheduler_.now(), from.party, frame.message());
     }
@@ -430,6 +431,9 @@ void World::client_request(std::size_t client, ReplicaIndex to, const wire::Clie
         return;
     }
     Host& server = *links_[client][to.value].server;
+    if (const auto* read = std::get_if<wire::Read>(&message); read != nullptr && !is_probe(message)) {
+        read_premises_.requested(client, *read, now());
+    }
     if (drops_request && drops_request(client, server, message)) {
         return;
     }
@@ -450,6 +454,9 @@ void World::client_request(std::size_t client, ReplicaIndex to, const wire::Clie
             return violation("a client's request cannot be decoded: " + decoded.error().message);
         }
         observe_received(id);
+        if (const auto* read = std::get_if<wire::Read>(&*decoded); read != nullptr && server.is_correct()) {
+            read_premises_.arrived(server.number, server.process.node().core_state().entered, client, read->nonce);
+        }
         const std::uint64_t before = signatures_.verifications();
         server.process.receive(link, client_ids_[client], std::move(*decoded));
         server.record.verifications += signatures_.verifications() - before;
@@ -469,6 +476,9 @@ void World::client_send(const Host& from, replica::LinkId link, const wire::Repl
         return;
     }
     const std::size_t client = ends->second.first;
+    if (const auto* reply = std::get_if<wire::ReadReply>(&message); reply != nullptr && from.is_correct()) {
+        read_premises_.responded(from.number, from.process.node().core_state().entered, client, *reply);
+    }
     if (drops_response && drops_response(from, client, message)) {
         return;
     }
@@ -493,6 +503,9 @@ void World::client_send(const Host& from, replica::LinkId link, const wire::Repl
             return violation("a replica's response cannot be decoded: " + decoded.error().message);
         }
         observe_received(id);
+        if (const auto* reply = std::get_if<wire::ReadReply>(&*decoded)) {
+            read_premises_.received(client, client_memberships_[client].epoch(), index, *reply);
+        }
         clients_[client]->receive(index, *decoded);
     };
     if (scenario_.geography && from.is_correct()) {

@@ -121,7 +121,7 @@ Finding SigningLedger::by_amnesiac(const consensus::PeerMessage& message) const 
         says_something = last_vote_ != *vote;
     } else if (const auto* change = std::get_if<consensus::ViewChange>(&message)) {
         const auto said = view_changes_.find(change->new_view);
-        says_something = said == view_changes_.end() || said->second.content != content_of(*change);
+        says_something = said == view_changes_.end() || said->second != content_of(*change);
     } else if (const auto* view = std::get_if<consensus::NewView>(&message); view && view->leader == self_) {
         const auto said = new_views_.find(view->view);
         says_something = said == new_views_.end() || said->second != content_of(*view);
@@ -170,23 +170,6 @@ Finding SigningLedger::vote_is_durable(const Vote& vote) const {
     return {};
 }
 
-// A VIEW-CHANGE must report the highest prepare vote (E3) and commit vote (E4) that the replica sent before it.
-Finding SigningLedger::contradicts(const Vote& vote, const SaidViewChange& said) const {
-    const auto ahead = [&](std::int64_t view, const BlockRef& block, const BlockRef& head) {
-        const auto own = LockView(vote.view).value;
-        return own > view || (own == view && head.height > block.height);
-    };
-    if (ahead(LockView(said.last_prep.view).value, said.last_prep.block, vote.prep)) {
-        return fmt::format("E3: it voted for {} in view {}, but its VIEW-CHANGE reported {} of view {}",
-                           text(vote.prep), vote.view.value, text(said.last_prep.block), said.last_prep.view.value);
-    }
-    if (vote.has_commit() && ahead(said.lock.view.value, said.lock.block, vote.com)) {
-        return fmt::format("E4: it voted to commit {} in view {}, but its VIEW-CHANGE reported lock {} of view {}",
-                           text(vote.com), vote.view.value, text(said.lock.block), said.lock.view.value);
-    }
-    return {};
-}
-
 Finding SigningLedger::on_vote(const Vote& vote) {
     if (last_vote_ && *last_vote_ == vote) {
         return {};
@@ -195,41 +178,13 @@ Finding SigningLedger::on_vote(const Vote& vote) {
     if (vote.voter != self_) {
         return "the vote names another replica as the voter";
     }
-    if (auto finding = vote_is_durable(vote)) {
-        return finding;
-    }
-    const auto extend = [&](std::optional<BlockRef>& said, const BlockRef& now) {
-        if (said && !tree_.comparable(*said, now)) {
-            return false;
-        }
-        if (!said || said->height < now.height) {
-            said = now;
-        }
-        return true;
-    };
-    SaidInView& said = votes_[vote.view];
-    if (!extend(said.prep, vote.prep) || (vote.has_commit() && !extend(said.com, vote.com))) {
-        return fmt::format("E2: it voted for two conflicting chains in view {}", vote.view.value);
-    }
-    if (vote.has_commit() && !(vote.com.height <= vote.prep.height && tree_.comparable(vote.com, vote.prep))) {
-        return "the commit head is not an ancestor of the prepare head (I4)";
-    }
-    for (auto change = view_changes_.upper_bound(vote.view); change != view_changes_.end(); ++change) {
-        if (consensus::epoch_of(change->first) != consensus::epoch_of(vote.view)) {
-            break;  // each epoch begins without a lock (G7)
-        }
-        if (auto finding = contradicts(vote, change->second)) {
-            return finding;
-        }
-    }
-    return {};
+    return vote_is_durable(vote);
 }
 
 Finding SigningLedger::on_view_change(const consensus::ViewChange& message) {
     const crypto::Digest content = content_of(message);
-    const auto [said, first] =
-        view_changes_.try_emplace(message.new_view, SaidViewChange{content, message.lock, message.last_prep});
-    if (said->second.content != content) {
+    const auto [said, first] = view_changes_.try_emplace(message.new_view, content);
+    if (said->second != content) {
         return fmt::format("E7: it sent two different VIEW-CHANGE messages for view {}", message.new_view.value);
     }
     if (!first) {
@@ -241,19 +196,6 @@ Finding SigningLedger::on_view_change(const consensus::ViewChange& message) {
     }
     if (!voting_ || voting_->promised < message.new_view || voting_->lock.rank() < message.lock.rank()) {
         return fmt::format("the promise of view {} is not durable", message.new_view.value);
-    }
-    for (const auto& [view, votes] : votes_) {
-        if (view >= message.new_view || !votes.prep ||
-            consensus::epoch_of(view) != consensus::epoch_of(message.new_view)) {
-            continue;
-        }
-        Vote highest;
-        highest.view = view;
-        highest.prep = *votes.prep;
-        highest.com = votes.com.value_or(BlockRef{});
-        if (auto finding = contradicts(highest, said->second)) {
-            return finding;
-        }
     }
     return {};
 }

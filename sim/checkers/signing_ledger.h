@@ -2,8 +2,8 @@
 // held at the time. It checks each outgoing message:
 // - Before sending the message, the replica synced to disk the state on which the message depends (invariant I6;
 //   docs/internals/protocol/normal-case.md and pitfalls.md).
-// - The message contradicts none of the replica's earlier messages, even if its disk was lost or rolled back in between
-//   (invariant I15; rules E1 to E4, E7).
+// - The replica has sent no different message for the same purpose, even if its disk was lost or rolled back in between
+//   (invariant I15; rules E1, E7). sim/premises/ checks that its votes and reports agree with each other (E2 to E4).
 // - A replica that lost the record of its votes does not vote again until it has recovered (rule A2).
 // The ledger is independent of the consensus core: it reads only the durable log records and the messages themselves.
 #pragma once
@@ -54,8 +54,8 @@ class HeaderTree {
 
 class SigningLedger {
  public:
-    SigningLedger(const consensus::Membership& membership, consensus::ReplicaIndex self, const HeaderTree& tree)
-        : membership_(membership), self_(self), tree_(tree) {}
+    SigningLedger(const consensus::Membership& membership, consensus::ReplicaIndex self)
+        : membership_(membership), self_(self) {}
 
     // Sets the index of the checked replica in the member list. A membership change can give it a different index.
     void set_self(consensus::ReplicaIndex self) { self_ = self; }
@@ -83,26 +83,15 @@ class SigningLedger {
     void disk_rolled_back(const std::vector<consensus::LogRecord>& records);
 
  private:
-    struct SaidInView {  // The highest prepare and commit votes that the replica sent in one view.
-        std::optional<consensus::BlockRef> prep, com;
-    };
-    struct SaidViewChange {
-        crypto::Digest content;
-        consensus::Lock lock;
-        consensus::Prepared last_prep;
-    };
-
     [[nodiscard]] Finding by_amnesiac(const consensus::PeerMessage& message) const;
     [[nodiscard]] Finding on_propose(const consensus::Propose& message);
     [[nodiscard]] Finding on_vote(const consensus::Vote& vote);
     [[nodiscard]] Finding on_view_change(const consensus::ViewChange& message);
     [[nodiscard]] Finding on_new_view(const consensus::NewView& message);
     [[nodiscard]] Finding vote_is_durable(const consensus::Vote& vote) const;
-    [[nodiscard]] Finding contradicts(const consensus::Vote& vote, const SaidViewChange& said) const;
 
     const consensus::Membership& membership_;
     consensus::ReplicaIndex self_;
-    const HeaderTree& tree_;
 
     // The voting state that the replica last synced to disk: the record of its own votes and views.
     std::optional<consensus::VotingState> voting_;
@@ -111,9 +100,7 @@ class SigningLedger {
     std::map<consensus::View, crypto::Digest> durable_view_changes_, durable_new_views_;
 
     std::map<std::pair<consensus::View, consensus::Height>, crypto::Digest> proposed_;
-    std::map<consensus::View, SaidInView> votes_;
-    std::map<consensus::View, SaidViewChange> view_changes_;
-    std::map<consensus::View, crypto::Digest> new_views_;
+    std::map<consensus::View, crypto::Digest> view_changes_, new_views_;
     // The last vote that was checked. It is kept so that a vote which is broadcast to all peers is checked only once.
     std::optional<consensus::Vote> last_vote_;
 };

@@ -481,6 +481,7 @@ void SimClient::write_ended(const Call& call, const Operation& operation, const 
         return ended(call, false, "not applied");
     }
     ++counters_.done;
+    context_.world.write_accepted(index_, result);
     if (auto finding = context_.world.chain().acknowledged(id_, result.session, call.mark, operation, result.outcome)) {
         context_.world.violation(fmt::format("client {}, {}: {}", index_, call.op.who, *finding));
     }
@@ -530,6 +531,7 @@ void SimClient::read_ended(const Call& call, const Range& range, const ReadResul
     if (auto finding = context_.world.chain().read_returned(call.mark, range, result.range)) {
         context_.world.violation(fmt::format("client {}, {}: {}", index_, call.op.who, *finding));
     }
+    context_.world.read_accepted(index_, range, call.begun, result);
     saw(call, result.range);
 }
 
@@ -681,6 +683,7 @@ void SimClient::ask(Call call, const kvstore::Query& query) {
                 context_.world.chain().query_returned(call.mark, query, {result.status, result.result}, id_)) {
             context_.world.violation(fmt::format("client {}, {}: {}", index_, call.op.who, *finding));
         }
+        context_.world.read_accepted(index_, query, call.begun, result);
         ended(call, true, "query answered");
     };
     if (random_.one_in(4)) {

@@ -38,6 +38,9 @@ class ClientWorld {
     // Returns the observer to which the run reports its events, or null if there is none.
     virtual Observer* observer() = 0;
     virtual void newcomer_admitted() = 0;
+    virtual void write_accepted(std::size_t client, const client::WriteResult& result) = 0;
+    virtual void read_accepted(std::size_t client, const kvstore::Query& query, TimeUs began,
+                               const client::ReadResult& result) = 0;
 };
 
 // The parts of the simulation that a simulated client uses. All of them must outlive the client.

@@ -12,6 +12,8 @@ loyal_test(sim_hosts_test SOURCES hosts_test.cpp LINK loyal_sim LABELS sim)
 # Tests of the bound on delay and of the calm tail.
 loyal_test(sim_liveness_test SOURCES liveness/bound_checker_test.cpp liveness/calm_tail_test.cpp
     LINK loyal_sim LABELS sim)
+# Tests of the checks of the safety proof's premises, and of the choice of a view's base against those premises.
+loyal_test(sim_premises_test SOURCES premises/base_choice_test.cpp premises/premises_test.cpp LINK loyal_sim LABELS unit)
 # Tests of the round-by-round schedules and of the swarm that they guide.
 loyal_test(sim_rounds_test SOURCES rounds_test.cpp LINK loyal_sim LABELS sim)
 # Tests of disks that fail, corrupt data, lose data or revert to an older image, both individually and in a swarm.

@@ -18,7 +18,6 @@ class SigningLedgerTest : public ::testing::Test {
  protected:
     SigningLedgerTest() { membership_.replicas.resize(4); }
 
-    // A block on `parent`; known to the tree.
     BlockRef block(const BlockRef& parent, std::uint64_t view, std::uint8_t salt = 0) {
         auto block = std::make_shared<consensus::Block>();
         block->header.view = View(view);
@@ -26,7 +25,6 @@ class SigningLedgerTest : public ::testing::Test {
         block->header.parent = parent.id;
         block->header.body_root.bytes[0] = salt;
         block->id = consensus::header_id(membership_.context, block->header);
-        tree_.add(*block);
         blocks_[block->id] = block;
         return block->ref();
     }
@@ -74,8 +72,7 @@ class SigningLedgerTest : public ::testing::Test {
     consensus::Membership membership_;
     ReplicaIndex self_{0};
     BlockRef genesis_ = consensus::genesis_block(membership_.context);
-    HeaderTree tree_{genesis_};
-    SigningLedger ledger_{membership_, self_, tree_};
+    SigningLedger ledger_{membership_, self_};
     std::map<crypto::Digest, consensus::BlockPtr> blocks_;
 };
 
@@ -119,34 +116,6 @@ TEST_F(SigningLedgerTest, E1_two_blocks_for_one_place) {
     EXPECT_THAT(propose(block(genesis_, 0, 2)), Optional(HasSubstr("E1")));
 }
 
-TEST_F(SigningLedgerTest, E2_votes_for_two_chains_of_a_view) {
-    const BlockRef a = block(genesis_, 0, 1), fork = block(genesis_, 0, 2), beyond = block(fork, 0);
-    persist(0, beyond);
-    EXPECT_EQ(vote(0, a), std::nullopt);
-    EXPECT_THAT(vote(0, beyond), Optional(HasSubstr("E2")));
-}
-
-TEST_F(SigningLedgerTest, E3_a_view_change_that_hides_a_vote) {
-    const BlockRef a = block(genesis_, 0), b = block(a, 0);
-    persist(0, b);
-    EXPECT_EQ(vote(0, b), std::nullopt);
-    EXPECT_THAT(view_change(1, {}, {View(0), a}), Optional(HasSubstr("E3")));
-}
-
-TEST_F(SigningLedgerTest, E3_a_vote_beyond_what_was_reported) {
-    const BlockRef a = block(genesis_, 0), b = block(a, 0);
-    EXPECT_EQ(view_change(1, {}, {View(0), a}), std::nullopt);
-    persist(1, b);
-    EXPECT_THAT(vote(0, b), Optional(testing::AnyOf(HasSubstr("E3"), HasSubstr("E4"))));
-}
-
-TEST_F(SigningLedgerTest, E4_a_view_change_that_hides_a_commit_vote) {
-    const BlockRef a = block(genesis_, 0);
-    persist(0, a, locked(0, a));
-    EXPECT_EQ(vote(0, a, a), std::nullopt);
-    EXPECT_THAT(view_change(2, {}, {View(0), a}), Optional(HasSubstr("E4")));
-}
-
 TEST_F(SigningLedgerTest, E7_two_view_changes_for_one_view) {
     const BlockRef a = block(genesis_, 0);
     EXPECT_EQ(view_change(1, {}, {View(0), a}), std::nullopt);
@@ -165,7 +134,7 @@ TEST_F(SigningLedgerTest, a_new_view_that_is_not_on_disk_is_found) {
     consensus::VotingState state;
     state.leading = 4;
     ledger_.durable({state, consensus::NewViewRecord{message}});
-    SigningLedger again(membership_, self_, tree_);
+    SigningLedger again(membership_, self_);
     again.durable({state, consensus::NewViewRecord{message}});
     EXPECT_EQ(again.sent(message), std::nullopt);
     message.base.block.height = Height(3);

@@ -1,0 +1,49 @@
+// VotingPremises: turns the log records and messages of correct replicas into the events of a History, and checks the
+// premises on which the proof of agreement rests.
+#pragma once
+
+#include "consensus/input_effect.h"
+#include "sim/premises/history.h"
+
+namespace loyal::sim::premises {
+
+class VotingPremises {
+ public:
+    explicit VotingPremises(History& history) : history_(history) {}
+
+    // These two also take the records and messages of faulty hosts, of which they keep only the block headers.
+    void durable(std::size_t host, const std::vector<consensus::LogRecord>& records);
+    void sent(std::size_t host, const consensus::PeerMessage& message);
+    // Call it when the replica has marked the block as committed.
+    void learn(std::size_t host, const BlockRef& block);
+
+ private:
+    struct PrimaryChain {  // A view of the crash model.
+        std::set<BlockRef> bases, proposals;
+        std::optional<BlockRef> top;  // The highest proposal.
+    };
+
+    [[nodiscard]] bool leads(std::size_t host, View view);
+    void voting_state(std::size_t host, const consensus::VotingState& state);
+    // Records a prepare head and those that led to it. Returns false if the head has no origin.
+    [[nodiscard]] bool trace_head(std::size_t host, View view, const BlockRef& block);
+    [[nodiscard]] bool trace_proposal(std::size_t host, View view, const BlockRef& block);
+    void vote(std::size_t host, const consensus::Vote& message);
+    void report(std::size_t host, const consensus::ViewChange& message);
+    void enter(std::size_t host, const consensus::NewView& message);
+    // Checks that the messages are from a quorum, and returns those of correct replicas.
+    template <class Message>
+    std::vector<const Message*> cited(const Event& event, const std::vector<Message>& messages);
+    BlockRef prepare_certificate(std::size_t host, const consensus::Certificate& certificate);  // Returns its block.
+    void commit_certificate(std::size_t host, const BlockRef& block, const consensus::Certificate& certificate);
+    void check_commit_votes(const Event& event, const BlockRef& block);
+    void propose(std::size_t host, const consensus::Block& block);
+    void announce(std::size_t host, View view, Height height);
+
+    History& history_;
+    std::set<std::pair<View, BlockRef>> certified_;
+    std::map<View, PrimaryChain> chains_;
+    std::vector<BlockRef> logged_;  // The blocks in the log write that is being checked.
+};
+
+}  // namespace loyal::sim::premises

@@ -1,0 +1,91 @@
+// The part of World that connects a run to the checks of the safety proof's premises (sim/premises/).
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "sim/world.h"
+
+namespace loyal::sim {
+
+premises::History World::empty_history() {
+    return {membership_.context, scenario_.fault_model == consensus::FaultModel::byzantine,
+            [this](std::size_t number) { return number >= hosts_.size() || !hosts_[number].is_correct(); },
+            [this](std::string_view premise, const premises::Event& event) { on_breach(premise, event); }};
+}
+
+void World::record_epochs() {
+    while (history_.epochs.size() <= membership_.epoch().value) {
+        const consensus::Membership next =
+            membership_.in(consensus::Epoch(static_cast<std::uint32_t>(history_.epochs.size())));
+        std::vector<std::size_t> members;
+        for (const crypto::PublicKey& key : next.replicas) {
+            const Host* holder = holder_of(key);
+            members.push_back(holder != nullptr ? holder->number : SIZE_MAX);
+        }
+        history_.epochs.push_back({next.quorum(), next.window, next.first_block(), std::move(members)});
+    }
+}
+
+// A run with a removed rule or too many Byzantine replicas must show the harm that follows, so it continues after a
+// breach. The exception is a replica that contradicts its own messages, which can be evidence against it (E2 to E4).
+void World::on_breach(std::string_view premise, const premises::Event& event) {
+    constexpr std::array<std::string_view, 5> contradictions = {"N3-one-chain", "N5-lock-accepted", "V2-promise",
+                                                                "V2-lock", "V2-last-vote"};
+    const auto is_within_bound = [this](const premises::EpochHistory& epoch) {
+        return static_cast<std::size_t>(std::ranges::count_if(epoch.members, history_.is_faulty)) <= epoch.quorum.fb;
+    };
+    const bool is_in_model = consensus::RuleSet(scenario_.core.rules_off).is_sound() &&
+                             consensus::RuleSet(scenario_.state_rules_off).is_sound() &&
+                             std::ranges::all_of(history_.epochs, is_within_bound);
+    if (!is_in_model && !options_.checks_all_premises && std::ranges::count(contradictions, premise) == 0) {
+        return;
+    }
+    if (event.by_client) {
+        violation(fmt::format("PREMISE {}: broken by the {} of client {}", premise, event.kind, event.actor));
+    } else if (const Host::Record& record = hosts_[event.actor].record; !record.put_back && !record.unaware) {
+        violation(fmt::format("PREMISE {}: broken by the {} of replica {} in view {} at height {}", premise, event.kind,
+                              event.actor, event.view.value, event.height.value));
+    }
+}
+
+void World::premises_at_start(const Host& host, const consensus::Recovered& recovered) {
+    if (host.is_correct()) {
+        voting_premises_.learn(host.number, recovered.committed);
+        voting_premises_.learn(host.number, {recovered.executed, recovered.executed_id});
+    }
+}
+
+void World::premises_at_step(const Host& host, const consensus::CoreState& status) {
+    if (!host.is_correct()) {
+        return;
+    }
+    voting_premises_.learn(host.number, status.committed);
+    const replica::Node& node = host.process.node();
+    if (host.is_member() && node.core().serving() && !node.state().checking_epoch_entry) {
+        const consensus::ReadTarget target = node.core().read_target();
+        read_premises_.target(host.number, target.view, target.block.height);
+    }
+}
+
+void World::premises_at_send(const Host& host, const consensus::PeerMessage& message) {
+    // The primary can announce a commit before the step that made it has ended.
+    const bool may_announce =
+        std::holds_alternative<consensus::Heartbeat>(message) || std::holds_alternative<consensus::Propose>(message);
+    if (may_announce && !history_.byzantine && host.is_correct()) {
+        voting_premises_.learn(host.number, host.process.node().core_state().committed);
+    }
+    voting_premises_.sent(host.number, message);
+}
+
+void World::write_accepted(std::size_t client, const client::WriteResult& result) {
+    read_premises_.write_accepted(client, client_memberships_[client].epoch(), result.outcome.height, result.replicas);
+}
+
+void World::read_accepted(std::size_t client, const kvstore::Query& query, TimeUs began,
+                          const client::ReadResult& result) {
+    if (result.path == client::ReadPath::fast) {
+        read_premises_.read_accepted(client, client_memberships_[client].epoch(), query, began, result.replicas);
+    }
+}
+
+}  // namespace loyal::sim

@@ -1,0 +1,326 @@
+// Each premise has a history that breaks it and no other. tests/proof/prove checks that none is missing.
+#include <gtest/gtest.h>
+
+#include "crypto/identity.h"
+#include "sim/premises/base_choice.h"
+#include "sim/world.h"
+
+namespace loyal::sim::premises {
+namespace {
+
+using consensus::Certificate;
+using consensus::Lock;
+using consensus::LockView;
+using consensus::NewView;
+using consensus::ReplicaIndex;
+using consensus::ViewChange;
+using consensus::Vote;
+
+// Four replicas and a window of 2. The blocks a, b and c form a chain of view 0, and x is a rival of a.
+class Premises : public testing::Test {
+ protected:
+    using Hosts = std::vector<std::uint16_t>;
+
+    Premises() {
+        history_.epochs.push_back(
+            {consensus::Quorum::of(consensus::FaultModel::byzantine, 4), 2, genesis_, {0, 1, 2, 3}});
+    }
+    void TearDown() override { EXPECT_EQ(broken_, std::set<std::string>()); }
+
+    void expect_breach(const std::string& premise, const std::function<void()>& step) {
+        EXPECT_EQ(std::exchange(broken_, {}), std::set<std::string>()) << "before " << premise;
+        step();
+        EXPECT_EQ(std::exchange(broken_, {}), std::set{premise});
+    }
+
+    BlockRef block(const BlockRef& parent, std::uint64_t view = 0, std::uint8_t version = 2) {
+        auto made = std::make_shared<consensus::Block>();
+        made->header.view = View(view);
+        made->header.height = parent.height.next();
+        made->header.parent = parent.id;
+        made->header.hlc = consensus::Hlc(blocks_.size());
+        made->header.execution_rules = version;
+        made->id = consensus::header_id({}, made->header);
+        history_.headers.emplace(made->id, made->header);
+        return blocks_.emplace(made->ref(), made).first->first;
+    }
+    static Lock lock(const BlockRef& at, std::uint64_t view = 0) { return {LockView(View(view)), at}; }
+    static consensus::VotingState head(const BlockRef& at, std::uint64_t view = 0) {
+        return {View(view), View(view), -1, {View(view), at}, {}};
+    }
+    void accept(std::uint16_t host, const BlockRef& at, std::uint64_t view = 0) {
+        voting_.durable(host, {consensus::BlockRecord{blocks_.at(at)}, head(at, view)});
+    }
+    Vote vote(std::uint16_t host, const BlockRef& prep, const BlockRef& com = {}, std::uint64_t view = 0) {
+        const Vote made{View(view), prep, com, ReplicaIndex(host), {}};
+        voting_.sent(host, made);
+        return made;
+    }
+    Certificate prepare(const BlockRef& at, const Hosts& hosts = {0, 1, 2}, std::uint64_t view = 0) {
+        Certificate made{consensus::CertKind::prepare, View(view), blocks_.at(at)->header, {}, {}};
+        for (const std::uint16_t host : hosts) {
+            accept(host, at, view);
+            made.votes.push_back(vote(host, at, {}, view));
+        }
+        return made;
+    }
+    void store(const Certificate& certificate) { voting_.durable(0, {consensus::LockRecord{certificate}}); }
+    // All replicas vote for the block in both rounds, and learn it.
+    Certificate commit(const BlockRef& at) {
+        Certificate made = prepare(at, all_);
+        store(made);
+        for (const std::uint16_t host : all_) {
+            made.votes[host] = vote(host, at, at);
+        }
+        learn(at);
+        return made;
+    }
+    void learn(const BlockRef& at) {
+        for (const std::uint16_t host : all_) {
+            voting_.learn(host, at);
+        }
+    }
+    ViewChange report(std::uint16_t host, const Lock& locked, const BlockRef& last) {
+        const ViewChange made{View(1), locked, {View(0), last}, ReplicaIndex(host), {}, {}};
+        voting_.sent(host, made);
+        return made;
+    }
+    NewView new_view(const Lock& locked, const BlockRef& last, const std::optional<Certificate>& proof = {}) {
+        return {View(1), locked, {report(0, locked, last), report(1, locked, last), report(2, locked, last)},
+                proof,   {},     {}};
+    }
+    void enter(const NewView& message, std::uint16_t host = 1) {
+        voting_.durable(host, {consensus::NewViewRecord{message}});
+    }
+    void propose(std::uint16_t host, const BlockRef& at) { voting_.sent(host, consensus::Propose{blocks_.at(at), {}}); }
+    static wire::ReadReply reply(std::uint64_t executed, std::uint64_t target) {
+        wire::ReadReply made;
+        made.digest.bytes[0] = static_cast<std::uint8_t>(executed);
+        made.executed = Height(executed);
+        made.lock = Height(target);
+        return made;
+    }
+
+    std::set<std::string> broken_;
+    std::set<std::size_t> faulty_;
+    History history_{{},
+                     true,
+                     [this](std::size_t host) { return faulty_.contains(host); },
+                     [this](std::string_view premise, const Event&) { broken_.emplace(premise); }};
+    VotingPremises voting_{history_};
+    ReadPremises reads_{history_};
+    std::map<BlockRef, consensus::BlockPtr> blocks_;
+    const Hosts all_{0, 1, 2, 3};
+    const BlockRef genesis_{}, a_ = block(genesis_), b_ = block(a_), c_ = block(b_), x_ = block(genesis_);
+};
+
+TEST_F(Premises, a_prepare_head_needs_a_valid_origin) {
+    expect_breach("V5-head-origin", [&] { voting_.durable(0, {head(a_)}); });
+    expect_breach("N3-view", [&] { accept(0, block(genesis_, 1)); });
+    expect_breach("N3-parent", [&] { accept(0, b_); });
+    accept(1, a_);
+    expect_breach("N3-version", [&] { accept(1, block(a_, 0, 1)); });
+    accept(1, b_);
+    expect_breach("N3-window", [&] { accept(1, c_); });
+}
+
+TEST_F(Premises, a_vote_agrees_with_the_earlier_events) {
+    expect_breach("N4-vote-for-head", [&] { vote(3, x_); });
+    const Certificate certificate = prepare(a_);
+    expect_breach("N5-certificate", [&] { vote(0, a_, a_); });
+    store(certificate);
+    accept(3, x_);
+    expect_breach("N5-lock-accepted", [&] { vote(3, x_, a_); });
+    expect_breach("N3-one-chain", [&] { prepare(x_, {1}); });
+    report(2, {}, a_);
+    vote(2, a_);  // A retransmission is not a new vote.
+    expect_breach("V2-promise", [&] { vote(2, a_, a_); });
+}
+
+TEST_F(Premises, a_report_hides_and_invents_nothing) {
+    commit(a_);
+    expect_breach("V2-lock", [&] { report(0, {}, a_); });
+    expect_breach("V2-last-vote", [&] { report(1, lock(a_), genesis_); });
+    expect_breach("V2-reports-head", [&] { report(2, lock(a_), b_); });
+}
+
+TEST_F(Premises, a_certificate_needs_real_votes_of_a_quorum_for_its_block) {
+    Certificate certificate = prepare(a_, {0, 1});
+    expect_breach("quorum-size", [&] { store(certificate); });
+    certificate.votes.push_back(certificate.votes.front());
+    expect_breach("quorum-size", [&] { store(certificate); });
+    certificate.votes.back().voter = ReplicaIndex(2);
+    expect_breach("authentic-messages", [&] { store(certificate); });
+    faulty_ = {2};
+    store(certificate);
+    certificate.target = blocks_.at(x_)->header;
+    expect_breach("cert-path", [&] { store(certificate); });
+}
+
+TEST_F(Premises, a_vote_for_the_base_does_not_certify_its_parent) {
+    prepare(a_);
+    const NewView message = new_view(lock(b_), b_, prepare(b_));
+    for (const std::uint16_t host : all_) {
+        enter(message, host);
+    }
+    Certificate certificate = prepare(b_, all_, 1);
+    certificate.target = blocks_.at(a_)->header;
+    expect_breach("cert-base", [&] { store(certificate); });
+}
+
+TEST_F(Premises, a_commit_certificate_needs_commit_votes_for_its_block) {
+    const Certificate of_a = commit(a_);
+    commit(b_);
+    expect_breach("N6-votes-cover", [&] { voting_.durable(0, {consensus::CommitRecord{b_, of_a}}); });
+    expect_breach("N6-locked", [&] { voting_.durable(0, {consensus::CommitRecord{b_, prepare(b_)}}); });
+}
+
+TEST_F(Premises, a_commit_without_a_certificate_needs_all_votes_and_locks) {
+    expect_breach("N10-commit-origin", [&] { learn(x_); });
+    prepare(a_, all_);
+    expect_breach("N6-locked", [&] { learn(a_); });
+    commit(a_);
+    prepare(b_);
+    expect_breach("N6-all-vote", [&] { learn(b_); });
+    prepare(c_, all_);
+    learn(c_);
+    const BlockRef d = block(c_);
+    prepare(d, all_);
+    expect_breach("N6-lock-near", [&] { learn(d); });
+}
+
+TEST_F(Premises, a_fast_commit_needs_locks_of_a_fast_version) {
+    const BlockRef old = block(genesis_, 0, 1), upgrade = block(old);
+    commit(old);
+    prepare(upgrade, all_);
+    expect_breach("N6-version", [&] { learn(upgrade); });
+}
+
+TEST_F(Premises, a_new_view_follows_from_its_reports) {
+    const Certificate certificate = prepare(a_);
+    prepare(b_);
+    NewView valid = new_view(lock(a_), b_, certificate);
+    valid.base.block = b_;
+    valid.headers = {blocks_.at(b_)->header};
+    enter(valid);
+    NewView wrong = valid;
+    const auto enter_wrong = [&] { enter(std::exchange(wrong, valid)); };
+    wrong.view = View(2);
+    expect_breach("V5-reports", enter_wrong);
+    wrong.certificate.reset();
+    expect_breach("V5-certificate", enter_wrong);
+    wrong.headers.clear();
+    expect_breach("V4-count", enter_wrong);
+    wrong.base.block = a_;
+    expect_breach("V4-fast", enter_wrong);
+    wrong.base.block = c_;
+    expect_breach("V4-raise-supported", enter_wrong);
+    faulty_ = {2};
+    wrong.view_changes[2].lock = lock(b_);
+    expect_breach("V4-highest-lock", enter_wrong);
+    enter(valid, 0);
+    wrong.certificate = prepare(b_, {0, 1, 2}, 1);
+    wrong.base = wrong.view_changes[2].lock = lock(b_, 1);
+    expect_breach("V5-lock-view", enter_wrong);
+    expect_breach("V4-base-extends-lock", [&] {
+        check_highest_lock({history_.on_breach, "", 0, {}, {}}, {valid.view_changes, lock(a_), x_}, history_.headers);
+    });
+}
+
+TEST_F(Premises, a_view_of_the_crash_model_has_one_chain) {
+    history_.byzantine = false;
+    expect_breach("crash-head-origin", [&] { accept(3, a_); });
+    propose(0, a_);
+    expect_breach("D3-one-chain", [&] { propose(0, x_); });
+    expect_breach("crash-lock-origin", [&] { report(3, lock(a_), genesis_); });
+    NewView message = new_view({}, genesis_);
+    message.base = lock(a_);
+    expect_breach("crash-lock-reported", [&] { enter(message); });
+    expect_breach("N2-extends-base", [&] { propose(1, block(x_, 1)); });
+    expect_breach("D3-one-base", [&] { enter(new_view({}, genesis_)); });
+}
+
+TEST_F(Premises, a_primary_announces_only_committed_blocks_of_its_durable_view) {
+    history_.byzantine = false;
+    const auto announce = [&](std::uint16_t primary) {
+        consensus::Heartbeat beat;
+        beat.entered = beat.promised = View(primary);
+        beat.committed = a_.height;
+        voting_.sent(primary, beat);
+    };
+    propose(0, a_);
+    expect_breach("crash-announce", [&] { announce(0); });
+    commit(a_);
+    announce(0);
+    expect_breach("crash-announce", [&] { announce(1); });
+    enter(new_view(lock(a_), a_));
+    announce(1);
+}
+
+TEST_F(Premises, a_read_target_covers_the_votes_and_the_base) {
+    commit(a_);
+    const Certificate certificate = prepare(b_, all_);
+    expect_breach("R2-vote", [&] { reads_.target(0, View(0), a_.height); });
+    enter(new_view(lock(b_), b_, certificate));
+    expect_breach("R2-base", [&] { reads_.target(1, View(1), a_.height); });
+    prepare(b_, {1}, 1);
+    expect_breach("R2-view", [&] { reads_.target(1, View(0), b_.height); });
+}
+
+TEST_F(Premises, a_response_covers_the_lock_at_its_arrival_from_a_committed_state) {
+    const BlockRef old = block(genesis_, 0, 1);
+    commit(old);
+    reads_.requested(0, {}, 0);
+    reads_.arrived(0, View(0), 0, 0);
+    commit(block(old));
+    reads_.responded(0, View(0), 0, reply(1, 1));
+    expect_breach("R2-lock", [&] { reads_.responded(0, View(0), 0, reply(1, 0)); });
+    expect_breach("R2-wait", [&] { reads_.responded(0, View(0), 0, reply(0, 1)); });
+    expect_breach("N7-committed-state", [&] { reads_.responded(0, View(0), 0, reply(3, 1)); });
+}
+
+TEST_F(Premises, a_client_needs_enough_fresh_responses) {
+    const ReadPremises::Group two{ReplicaIndex(0), ReplicaIndex(1)};
+    expect_breach("P2-replies", [&] { reads_.write_accepted(0, {}, a_.height, two); });
+    commit(a_);
+    reads_.write_accepted(0, {}, a_.height, two);
+    expect_breach("P2-replies", [&] { reads_.write_accepted(0, {}, a_.height, {two[0]}); });
+
+    reads_.requested(0, {}, 10);
+    const auto accept_read = [&] { reads_.read_accepted(0, {}, {}, 10, two); };
+    reads_.received(0, {}, two[0], reply(1, 1));
+    reads_.received(0, {}, two[1], reply(1, 1));
+    expect_breach("quorum-size", accept_read);
+    reads_.received(0, {}, ReplicaIndex(2), reply(2, 2));
+    expect_breach("R3-accept", accept_read);
+    reads_.received(0, {}, ReplicaIndex(3), reply(0, 0));
+    accept_read();
+    expect_breach("R1-fresh-responses", [&] { reads_.read_accepted(0, {}, {}, 11, two); });
+}
+
+TEST(PremisesInARun, the_real_code_breaks_them_without_its_rules) {
+    crypto::initialize();
+    struct Removal {
+        std::string rule, premise;
+        Failures failures = Failures::byzantine;
+    };
+    RunOptions options;
+    options.checks_all_premises = true;
+    for (const Removal& removal :
+         {Removal{"quorum-overlap", "quorum-size"}, Removal{"N6-locked", "N6-locked"}, Removal{"V4-fast", "V4-count"},
+          Removal{"R2-vote", "R2-vote"}, Removal{"8a-accept", "R2-lock", Failures::crash_recovery}}) {
+        Mix mix;
+        mix.kind = MixKind::rounds;
+        mix.failures = removal.failures;
+        bool is_found = false;
+        for (std::uint64_t seed = 1; seed <= 30 && !is_found; ++seed) {
+            Scenario scenario = make_scenario(seed, mix);
+            scenario.core.rules_off = {removal.rule};
+            is_found = run_scenario(scenario, options).failure.find("PREMISE " + removal.premise) != std::string::npos;
+        }
+        EXPECT_TRUE(is_found) << removal.rule;
+    }
+}
+
+}  // namespace
+}  // namespace loyal::sim::premises
