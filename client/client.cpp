@@ -3,9 +3,7 @@
 #include <cstdlib>
 #include <system_error>
 
-#include "base/assert.h"
 #include "base/limits.h"
-#include "base/thread_name.h"
 #include "client/client_loop.h"
 #include "crypto/client_key.h"
 
@@ -41,23 +39,14 @@ Result<std::unique_ptr<Client>> Client::open(ClientOptions options) {
     if (!overrides) {
         return fail(Errc::invalid_argument, "ClientOptions::connect_to: " + overrides.error().message);
     }
-    std::unique_ptr<State> state;
-    try {
-        state = std::make_unique<State>(std::move(options), std::move(*overrides));
-    } catch (const boost::system::system_error& error) {
-        return fail(Errc::system, "cannot create the client's event loop: " + error.code().message() +
-                                      "; close other clients, or raise the limit on open files (`ulimit -n`)");
+    std::shared_ptr<EventLoop> loop = options.event_loop;
+    if (!loop || options.identity->may_block()) {
+        loop = TRY(EventLoop::start());
     }
-    State* running = state.get();
-    try {
-        state->thread = std::thread([running] {
-            name_this_thread("loyal client");
-            running->run();
-        });
-    } catch (const std::system_error& error) {
-        return fail(Errc::internal, std::string("cannot start the client's thread: ") + error.what());
-    }
-    return std::unique_ptr<Client>(new Client(std::move(state)));
+    std::unique_ptr<Client> client(
+        new Client(std::make_unique<State>(std::move(options), std::move(*overrides), std::move(loop))));
+    (void)client->state_->submit([state = client->state_.get()] { state->start_links(); });
+    return client;
 }
 
 std::filesystem::path key_path_for(const config::Cluster& cluster, const std::string& name) {
@@ -312,56 +301,44 @@ std::future<ReadResult> Client::read(kvstore::Query query, const CallOptions& ca
     return promise->get_future();
 }
 
-namespace {
-
-// Waits for `future`. Asserts that the caller is not on the client's thread, where waiting would deadlock.
-template <class T>
-T wait_for(std::future<T> future, const std::thread& own) {
-    LOYAL_ASSERT(std::this_thread::get_id() != own.get_id(),
-                 "blocking calls are not allowed in a client callback: they would deadlock");
-    return future.get();
-}
-
-}  // namespace
-
 WriteResult Client::write_sync(kvstore::Operation operation, const CallOptions& call) {
-    return wait_for(write(std::move(operation), call), state_->thread);
+    return state_->wait_for(write(std::move(operation), call));
 }
 
 ReadResult Client::read_sync(kvstore::Query query, const CallOptions& call) {
-    return wait_for(read(std::move(query), call), state_->thread);
+    return state_->wait_for(read(std::move(query), call));
 }
 
 ReadResult Client::read_in_order_sync(kvstore::Query query, const CallOptions& call) {
     auto promise = std::make_shared<std::promise<ReadResult>>();
     read_in_order(
         std::move(query), [promise](const ReadResult& result) { promise->set_value(result); }, call);
-    return wait_for(promise->get_future(), state_->thread);
+    return state_->wait_for(promise->get_future());
 }
 
 ReadResult Client::read_stale_sync(kvstore::Query query, std::optional<ReplicaId> from, const CallOptions& call) {
     auto promise = std::make_shared<std::promise<ReadResult>>();
     read_stale(
         std::move(query), [promise](const ReadResult& result) { promise->set_value(result); }, from, call);
-    return wait_for(promise->get_future(), state_->thread);
+    return state_->wait_for(promise->get_future());
 }
 
 std::vector<ReplicaStatus> Client::status_sync(std::uint64_t timeout_ms) {
     auto promise = std::make_shared<std::promise<std::vector<ReplicaStatus>>>();
     status([promise](const std::vector<ReplicaStatus>& replicas) { promise->set_value(replicas); }, timeout_ms);
-    return wait_for(promise->get_future(), state_->thread);
+    return state_->wait_for(promise->get_future());
 }
 
 std::vector<ReplicaStatus> Client::poll_status_sync(std::uint64_t wait_ms) {
     auto promise = std::make_shared<std::promise<std::vector<ReplicaStatus>>>();
     poll_status([promise](const std::vector<ReplicaStatus>& replicas) { promise->set_value(replicas); }, wait_ms);
-    return wait_for(promise->get_future(), state_->thread);
+    return state_->wait_for(promise->get_future());
 }
 
 Result<std::string> Client::control_sync(ReplicaId replica, std::string command) {
     auto promise = std::make_shared<std::promise<Result<std::string>>>();
     control(replica, std::move(command), [promise](const Result<std::string>& result) { promise->set_value(result); });
-    return wait_for(promise->get_future(), state_->thread);
+    return state_->wait_for(promise->get_future());
 }
 
 config::Cluster Client::cluster() const {
@@ -376,10 +353,15 @@ Connections Client::connections() const {
 
 SessionStatus Client::session_status() {
     auto promise = std::make_shared<std::promise<SessionStatus>>();
-    if (!state_->submit([state = state_.get(), promise] { promise->set_value(state->session_status()); })) {
-        return {};
+    poll_session_status([promise](const SessionStatus& now) { promise->set_value(now); });
+    return state_->wait_for(promise->get_future());
+}
+
+void Client::poll_session_status(OnSessionStatus done) {
+    auto shared = std::make_shared<OnSessionStatus>(std::move(done));
+    if (!state_->submit([state = state_.get(), shared] { (*shared)(state->session_status()); })) {
+        (*shared)({});
     }
-    return wait_for(promise->get_future(), state_->thread);
 }
 
 }  // namespace loyal::client

@@ -7,12 +7,12 @@
 //     auto client = client::Client::open({.cluster = cluster, .identity = key});
 //     client::WriteResult put = (*client)->write_sync(kvstore::Put{key, value});
 //
-// Threads: each Client does its work on one background thread. Any method may be called from any thread, including from
-// a callback. The exceptions are the blocking methods (`*_sync`, session_status and close): called from a callback they
-// would deadlock, so they fail an assertion. Each completion callback runs exactly once, even if the client closes
-// first. It runs on the client's thread, or on the calling thread if the client was already closed. Callbacks should be
-// quick and must not throw. Up to `operations_max` operations may be pending at the same time; further ones fail
-// immediately as "not applied".
+// Threads: each Client does its work on one background thread, which it can share with other clients (EventLoop). Any
+// method may be called from any thread, including from a callback. The exceptions are the blocking methods (`*_sync`,
+// session_status, close and the destructor): in any callback on the client's thread they would deadlock, so they fail
+// an assertion. Each completion callback runs exactly once, even if the client closes first. It runs on the client's
+// thread, or on the calling thread if the client was already closed. Callbacks should be quick and must not throw. Up
+// to `operations_max` operations may be pending at the same time; further ones fail immediately as "not applied".
 //
 // The client follows membership changes automatically. In arguments and results, a ReplicaId is the replica's permanent
 // ID, as shown by `loyal status`, not its index in the current member list.
@@ -31,6 +31,7 @@
 
 #include "base/result.h"
 #include "client/connections.h"
+#include "client/loop/event_loop.h"
 #include "client/session.h"
 #include "config/cluster.h"
 #include "crypto/signature.h"
@@ -65,6 +66,9 @@ struct ClientOptions {
     // Called on the client's thread, once per membership change, if the client cannot save the change in its cache. The
     // client keeps working, but after a restart it may not find the cluster. The message names the remedy.
     std::function<void(const Error&)> on_cache_error = {};
+    // The event loop to share with other clients. The client starts one of its own if this is null, or if its key may
+    // block (Signer::may_block), because waiting for a signature would stall the other clients.
+    std::shared_ptr<EventLoop> event_loop = {};
 };
 
 // Returns the key file of the client called `name`: keys/client-NAME.key in the cluster directory, or NAME.key next to
@@ -91,9 +95,8 @@ struct ReplicaStatus {
 
 class Client {
  public:
-    // Creates a client, starts its thread and begins connecting. Returns without waiting for the connections. Fails
-    // with Errc::invalid_argument if the options are invalid, with Errc::system if the process is out of file
-    // descriptors, and with Errc::internal if the thread cannot be started.
+    // Creates a client and begins connecting. Returns without waiting for the connections. Fails with
+    // Errc::invalid_argument if the options are invalid, and otherwise like EventLoop::start().
     [[nodiscard]] static Result<std::unique_ptr<Client>> open(ClientOptions options);
     // Creates a client from a cluster directory: loads its cluster.toml and the key of the client called `name`.
     [[nodiscard]] static Result<std::unique_ptr<Client>> open(const std::filesystem::path& cluster,
@@ -193,8 +196,12 @@ class Client {
     [[nodiscard]] Connections connections() const;
     // Returns a snapshot of the session's state: the presumed primary, pending writes and connected replicas. Blocks.
     [[nodiscard]] SessionStatus session_status();
-    // Fails all pending operations and stops the client's thread. The result of each pending write states whether it
-    // may have been applied. Idempotent. Later calls fail as "not applied".
+    // Like session_status(), but does not block.
+    using OnSessionStatus = std::function<void(const SessionStatus&)>;
+    void poll_session_status(OnSessionStatus done);
+    // Fails all pending operations, closes the connections, and stops the client's thread unless it is shared. The
+    // result of each pending write states whether it may have been applied. Idempotent. Later calls fail as "not
+    // applied".
     void close();
 
  private:

@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "base/connection_estimate.h"
 #include "client/cluster_view.h"
+#include "client/loop/loop_thread.h"
 #include "config/epochs.h"
 #include "crypto/random.h"
 #include "wire/codec.h"
@@ -43,8 +44,10 @@ SessionOptions session_options(const ClientOptions& options) {
 
 }  // namespace
 
-Client::State::State(ClientOptions chosen, config::AddressOverrides connect_to)
-    : options(std::move(chosen)),
+Client::State::State(ClientOptions chosen, config::AddressOverrides connect_to, std::shared_ptr<EventLoop> runs_on)
+    : loop(std::move(runs_on)),
+      io(loop->thread_->io),
+      options(std::move(chosen)),
       overrides(std::move(connect_to)),
       membership(options.cluster.membership()),
       cluster(options.cluster),
@@ -68,7 +71,7 @@ bool Client::State::submit(std::function<void()> task) {
     }
     // One wake-up serves all tasks that arrive until it runs, so concurrent callers share an envelope.
     if (wake) {
-        asio::post(io, [this] { run_inbox(); });
+        asio::post(io, guard([this] { run_inbox(); }));
     }
     return true;
 }
@@ -85,16 +88,20 @@ void Client::State::run_inbox() {
     settle();
 }
 
-void Client::State::run() {
+void Client::State::start_links() {
     for (auto& link : links) {
         link->start();
     }
-    io.run();
+}
+
+void Client::State::assert_may_block() const {
+    LOYAL_ASSERT(stopped || !io.get_executor().running_in_this_thread(),
+                 "a blocking call, close() or ~Client() in a callback on the client's event loop would deadlock; "
+                 "make the call on another thread");
 }
 
 void Client::State::stop() {
-    LOYAL_ASSERT(std::this_thread::get_id() != thread.get_id(),
-                 "close() is not allowed in a client callback: it would deadlock");
+    assert_may_block();
     {
         const std::lock_guard lock(mutex);
         if (!open) {
@@ -102,8 +109,17 @@ void Client::State::stop() {
         }
         open = false;
     }
-    asio::post(io, [this] { shut_down(); });
-    thread.join();
+    const auto finished = std::make_shared<std::promise<void>>();
+    const std::future<void> future = finished->get_future();
+    asio::post(io, [this, finished] {
+        shut_down();
+        finished->set_value();
+    });
+    future.wait();
+    if (loop != options.event_loop) {
+        loop->thread_->stop();
+    }
+    stopped = true;
 }
 
 void Client::State::shut_down() {
@@ -124,7 +140,12 @@ void Client::State::shut_down() {
     for (const auto& waiting : std::exchange(after_next_scout, {})) {
         waiting();
     }
-    io.stop();
+    // Another thread destroys this object while the loop may keep running, so nothing in the loop may refer to it.
+    guard.revoke();
+    tick_timer.cancel();
+    group_timer.cancel();
+    links.clear();
+    far_ends.clear();
 }
 
 // ---- Connections
@@ -256,12 +277,12 @@ void Client::State::release_writes_when_due() {
     }
     if (!std::exchange(holding, true) || group.leaves_at() < group_timer.expiry()) {
         group_timer.expires_at(group.leaves_at());
-        group_timer.async_wait([this](const boost::system::error_code& cancelled) {
+        group_timer.async_wait(guard([this](const boost::system::error_code& cancelled) {
             if (!cancelled) {
                 holding = false;
                 settle();
             }
-        });
+        }));
     }
 }
 
@@ -330,12 +351,12 @@ void Client::State::arm_tick() {
     const std::uint64_t wait_ms = may_sleep(now + long_tick_ms) ? long_tick_ms : tick_ms;
     next_tick_ms = now + wait_ms;
     tick_timer.expires_after(std::chrono::milliseconds(wait_ms));
-    tick_timer.async_wait([this](const boost::system::error_code& error) {
+    tick_timer.async_wait(guard([this](const boost::system::error_code& error) {
         if (!error) {
             next_tick_ms.reset();
             on_tick();
         }
-    });
+    }));
 }
 
 void Client::State::on_tick() {
@@ -621,10 +642,10 @@ void Client::State::status(OnStatus done, Timeout timeout) {
                 timeout.excludes_network ? epoch_round_trips * connections.round_trip_ms : 0;
             const std::uint64_t wait_ms = std::min(timeout.ms, limits::epoch_trusted_ms) + network_ms;
             gathering->timer.emplace(io, begun + std::chrono::milliseconds(wait_ms));
-            gathering->timer->async_wait([this, gathering](const boost::system::error_code&) {
+            gathering->timer->async_wait(guard([this, gathering](const boost::system::error_code&) {
                 gathering->finish();
                 settle();
-            });
+            }));
             after_next_scout.emplace_back([gathering] { gathering->finish(); });
         };
         ask_for<wire::StatusReply>(from_public_id(gathering->replicas[place].replica), wire::StatusRequest{}, timeout,
@@ -760,10 +781,7 @@ void Client::State::scout(std::uint16_t replica, std::function<void(const Result
 }
 
 void Client::State::enter(config::Cluster later) {
-    for (auto& link : std::exchange(links, {})) {
-        link->stop();
-        stopped_links.push_back(std::move(link));
-    }
+    links.clear();
     auto open_asks = std::exchange(asks, {});
     membership = later.membership();
     {
@@ -776,9 +794,7 @@ void Client::State::enter(config::Cluster later) {
         report_cache_error(config::check_epoch_cache(cluster));
     }
     make_links();
-    for (auto& link : links) {
-        link->start();
-    }
+    start_links();
     session.enter_epoch(now_ms());
     for (auto& [nonce, each] : open_asks) {
         // An admin command may already have been executed. All other requests are read-only and safe to resend.

@@ -1,10 +1,9 @@
-// Client::State implements Client: it holds the event loop and everything that runs on the client's thread. This header
+// Client::State implements Client: it holds everything that runs on the client's thread. This header
 // uses Boost.Asio, so only client.cpp and client_loop.cpp include it. Connections and the session identify replicas by
 // index; callers identify them by permanent ID.
 #pragma once
 
 #include <atomic>
-#include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <chrono>
@@ -12,11 +11,11 @@
 #include <map>
 #include <memory>
 #include <mutex>
-#include <thread>
 #include <vector>
 
 #include "client/client.h"
 #include "client/client_signer.h"
+#include "client/loop/handler_guard.h"
 #include "client/replica_link.h"
 #include "client/value_encryption.h"
 #include "client/write_group.h"
@@ -67,7 +66,7 @@ struct FarEnd {
 };
 
 struct Client::State final : LinkObserver {
-    State(ClientOptions chosen, config::AddressOverrides connect_to);
+    State(ClientOptions chosen, config::AddressOverrides connect_to, std::shared_ptr<EventLoop> runs_on);
 
     // ---- The methods in this section may be called from any thread.
     // Queues `task` to run on the client's thread. Returns false if the client is closed.
@@ -79,9 +78,15 @@ struct Client::State final : LinkObserver {
     void submit_unwatch(WatchId id);
     [[nodiscard]] ValueEncryption::Store unencrypted_store();
     void stop();
+    void assert_may_block() const;
+    template <class T>
+    [[nodiscard]] T wait_for(std::future<T> future) const {
+        assert_may_block();
+        return future.get();
+    }
 
     // ---- Everything below runs only on the client's thread
-    void run();
+    void start_links();
     void run_inbox();
     void link_up(std::uint16_t replica) override;
     void link_down(std::uint16_t replica, const std::string& why) override;
@@ -173,6 +178,9 @@ struct Client::State final : LinkObserver {
     // Returns a monotonic time that, like the cluster's time, also advances while this machine is suspended.
     [[nodiscard]] static std::uint64_t since_boot_ms();
 
+    const std::shared_ptr<EventLoop> loop;  // First, so that it outlives the timers and sockets.
+    boost::asio::io_context& io;
+    HandlerGuard guard;  // Wraps every handler that refers to this object and can be queued during shut_down().
     const ClientOptions options;
     const ClientSigner signer{options.identity, options.timeout_ms};
     const config::AddressOverrides overrides;
@@ -186,8 +194,6 @@ struct Client::State final : LinkObserver {
     std::vector<std::function<void()>> inbox;
     bool open = true;
 
-    boost::asio::io_context io{1};
-    boost::asio::executor_work_guard<boost::asio::io_context::executor_type> work{io.get_executor()};
     boost::asio::steady_timer tick_timer{io};
     std::optional<std::uint64_t> next_tick_ms;  // Set while `tick_timer` runs.
     bool closing = false;
@@ -203,7 +209,7 @@ struct Client::State final : LinkObserver {
     enum class FirstWrite : std::uint8_t { none, waits, left };
     FirstWrite first_write = FirstWrite::none;
     Session session;
-    std::vector<std::unique_ptr<ReplicaLink>> links, stopped_links;
+    std::vector<std::unique_ptr<ReplicaLink>> links;
     std::vector<FarEnd> far_ends;
     std::vector<std::function<void()>> after_next_scout;
     // True if the client's cached membership is too old to trust. The client then accepts no responses until a quorum
@@ -219,7 +225,7 @@ struct Client::State final : LinkObserver {
     std::size_t next_stale = 0;
     std::atomic<std::uint64_t> next_watch{1};
     ValueEncryption encryption{unencrypted_store()};
-    std::thread thread;
+    std::atomic<bool> stopped{false};  // True once the loop no longer uses this object.
 };
 
 }  // namespace loyal::client

@@ -69,7 +69,13 @@ ReplicaLink::ReplicaLink(asio::io_context& io, ReplicaLinkOptions options, LinkO
       dialer_(io),
       jitter_(static_cast<std::minstd_rand::result_type>(options_.jitter_seed % 0x7FFFFFFFU)) {}
 
-ReplicaLink::~ReplicaLink() = default;
+ReplicaLink::~ReplicaLink() {
+    guard_.revoke();
+    if (attempt_) {  // Its pending read shares ownership, and would keep the socket open.
+        error_code ignored;
+        attempt_->socket.close(ignored);
+    }
+}
 
 void ReplicaLink::start() {
     begin_attempt();
@@ -80,16 +86,6 @@ void ReplicaLink::drop(const std::string& why) {
         up_since_ = std::chrono::steady_clock::now();  // Makes this count as a consecutive failure.
         lose(AttemptPtr(attempt_), address() + ": " + why, false);
     }
-}
-
-void ReplicaLink::stop() {
-    if (const AttemptPtr attempt = std::exchange(attempt_, nullptr)) {
-        error_code ignored;
-        attempt->socket.close(ignored);
-    }
-    dialer_.cancel();
-    up_ = pausing_ = false;
-    timer_.cancel();
 }
 
 void ReplicaLink::hurry() {
@@ -111,7 +107,7 @@ void ReplicaLink::begin_attempt() {
 // `time` counts from the start of the current attempt.
 void ReplicaLink::give_up_after(std::chrono::microseconds time) {
     timer_.expires_at(attempt_->begun + time);
-    timer_.async_wait([this, attempt = attempt_](const error_code& error) {
+    timer_.async_wait(guard_([this, attempt = attempt_](const error_code& error) {
         if (!error && is_current(attempt) && !up_) {
             lose(attempt,
                  dialer_.awaits_lookup() ? config::silent_lookup_text(options_.address.host)
@@ -120,7 +116,7 @@ void ReplicaLink::give_up_after(std::chrono::microseconds time) {
                  false);
             observer_.link_idle();
         }
-    });
+    }));
 }
 
 bool ReplicaLink::awaits_first_contact() const {
@@ -159,11 +155,11 @@ void ReplicaLink::connected(const AttemptPtr& attempt) {
 
 void ReplicaLink::await_check(const AttemptPtr& attempt) {
     timer_.expires_after(options_.check_interval);
-    timer_.async_wait([this, attempt](const error_code& error) {
+    timer_.async_wait(guard_([this, attempt](const error_code& error) {
         if (!error && is_current(attempt)) {
             check(attempt);
         }
-    });
+    }));
 }
 
 void ReplicaLink::check(const AttemptPtr& attempt) {
@@ -182,7 +178,8 @@ void ReplicaLink::check(const AttemptPtr& attempt) {
 
 void ReplicaLink::read(const AttemptPtr& attempt) {
     attempt->socket.async_read_some(
-        asio::buffer(attempt->buffer.get(), read_bytes), [this, attempt](const error_code& error, std::size_t size) {
+        asio::buffer(attempt->buffer.get(), read_bytes),
+        guard_([this, attempt](const error_code& error, std::size_t size) {
             if (!is_current(attempt)) {
                 return;
             }
@@ -196,7 +193,7 @@ void ReplicaLink::read(const AttemptPtr& attempt) {
             if (is_current(attempt)) {
                 read(attempt);
             }
-        });
+        }));
 }
 
 void ReplicaLink::received(const AttemptPtr& attempt, std::size_t size) {
@@ -274,7 +271,7 @@ void ReplicaLink::write(const AttemptPtr& attempt) {
         return;
     }
     asio::async_write(attempt->socket, asio::buffer(attempt->writing) + written,
-                      [this, attempt](const error_code& error, std::size_t) {
+                      guard_([this, attempt](const error_code& error, std::size_t) {
                           attempt->writing.clear();
                           if (!is_current(attempt)) {
                               return;
@@ -284,7 +281,7 @@ void ReplicaLink::write(const AttemptPtr& attempt) {
                           if (!error) {
                               write(attempt);
                           }
-                      });
+                      }));
 }
 
 void ReplicaLink::lose(const AttemptPtr& attempt, const std::string& why, bool denied) {
@@ -316,11 +313,11 @@ void ReplicaLink::pause() {
     const std::uint64_t pause_ms = whole / 2 + jitter_() % (whole / 2 + 1);
     pausing_ = true;
     timer_.expires_after(std::chrono::milliseconds(pause_ms));
-    timer_.async_wait([this](const error_code& error) {
+    timer_.async_wait(guard_([this](const error_code& error) {
         if (!error && pausing_) {
             begin_attempt();
         }
-    });
+    }));
 }
 
 }  // namespace loyal::client

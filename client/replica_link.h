@@ -15,6 +15,7 @@
 #include <string>
 
 #include "base/bytes.h"
+#include "client/loop/handler_guard.h"
 #include "config/dialer.h"
 #include "crypto/link.h"
 #include "wire/keepalive.h"
@@ -49,16 +50,13 @@ struct ReplicaLinkOptions {
 class ReplicaLink {
  public:
     ReplicaLink(boost::asio::io_context& io, ReplicaLinkOptions options, LinkObserver& observer);
-    ~ReplicaLink();
+    ~ReplicaLink();  // Closes the connection. The observer gets no further calls.
     ReplicaLink(const ReplicaLink&) = delete;
     ReplicaLink& operator=(const ReplicaLink&) = delete;
 
     void start();
     // Closes the connection as if it had broken. The link reconnects after the backoff delay.
     void drop(const std::string& why);
-    // Closes the connection permanently; the observer gets no further calls. The event loop may still hold handlers
-    // that refer to this object.
-    void stop();
     // Skips the rest of the backoff delay and starts the next connection attempt now.
     void hurry();
     [[nodiscard]] bool is_up() const { return up_; }
@@ -98,6 +96,7 @@ class ReplicaLink {
     boost::asio::io_context& io_;
     ReplicaLinkOptions options_;
     LinkObserver& observer_;
+    HandlerGuard guard_;
     // Timer for the connect timeout, then for check(), and after a failure for the delay before the next attempt.
     boost::asio::steady_timer timer_;
     config::Dialer dialer_;

@@ -4,6 +4,7 @@
 
 #include <atomic>
 #include <future>
+#include <thread>
 
 #include "tests/unit/client/loopback_cluster.h"
 #include "tests/unit/client/scripted_cluster.h"
@@ -93,6 +94,19 @@ TEST_F(SigningFailure, a_signer_that_hangs_is_called_once_and_does_not_hang_the_
     EXPECT_THAT(written.why, testing::HasSubstr("did not respond within 100 ms"));
     client->close();
     EXPECT_LE(signer->calls, 1);
+    signer->release.set_value();
+}
+
+TEST_F(SigningFailure, a_signer_that_hangs_does_not_stall_a_shared_event_loop) {
+    options.event_loop = EventLoop::start().value();
+    const auto other = Client::open(options).value();
+    signer->hangs = true;
+    const auto client = open_client();
+    while (signer->calls == 0) {
+        std::this_thread::yield();
+    }
+    auto written = other->write(test::put("k"));
+    EXPECT_EQ(written.wait_for(std::chrono::seconds(30)), std::future_status::ready);
     signer->release.set_value();
 }
 
