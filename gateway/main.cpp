@@ -286,6 +286,8 @@ void serve(const Arguments& arguments) {
         or_end(Members::of(cluster.cluster_id, arguments.advertise_url, arguments.gateway_urls), FatalCode::config);
 
     const std::size_t cache_bytes = arguments.read_cache_mib << 20U;
+    const auto loop = or_end(client::EventLoop::start(), FatalCode::system);
+    own_options.event_loop = loop;
     std::deque<KeyHolder> holders;
     KeyHolder& own = holders.emplace_back();
     own.open(std::move(own_options), users.empty() ? arguments.keyring : "", arguments.raw_values);
@@ -296,6 +298,7 @@ void serve(const Arguments& arguments) {
     for (const config::GatewayUser& user : users) {
         client::ClientOptions options = client_options(
             arguments, cluster, user.key.empty() ? client::key_path_for(cluster, user.name).string() : user.key);
+        options.event_loop = loop;
         options.operations_max /= users.size();
         accounts.push_back(or_end(account_for(user.name, user.password_hash, *options.identity, cluster.cluster_id),
                                   FatalCode::system));

@@ -200,9 +200,9 @@ void Backend::note_rollbacks(const client::SessionStatus& status) {
 }
 
 void Backend::check_quorum(std::function<void(const client::Answer<void>&)> take) {
-    auto done = [this, take = std::move(take),
-                 began = std::chrono::steady_clock::now()](const client::Answer<kvstore::Revision>& read) {
-        const client::SessionStatus status = client_.session_status();
+    using Clock = std::chrono::steady_clock;
+    auto judge = [this, take = std::move(take)](const client::Answer<kvstore::Revision>& read,
+                                                const client::SessionStatus& status, Clock::duration waited) {
         note_rollbacks(status);
         (void)loss_.observe(client_.connections());
         const std::uint64_t stall_timeout_ms = with_round_trips(10'000, 10);  // Enough for several view changes.
@@ -210,12 +210,20 @@ void Backend::check_quorum(std::function<void(const client::Answer<void>&)> take
             return take(tl::unexpected(client::Failure{.why = "no write was ordered in the last " +
                                                               std::to_string(status.ordering_stalled_ms) + " ms"}));
         }
-        const auto waited = std::chrono::steady_clock::now() - began;
         const auto since_ms = status.since_quorum_ms;
         if (read || (since_ms && std::chrono::milliseconds(static_cast<std::int64_t>(*since_ms)) < waited)) {
             return take({});
         }
         take(tl::unexpected(read.error()));
+    };
+    // Every user probes each second, so the server's thread must not wait here for the event loop that they share.
+    // `judge` is moved at each step, because it may own a call, which must be destroyed on the server's thread.
+    auto done = [this, judge = std::move(judge),
+                 began = Clock::now()](const client::Answer<kvstore::Revision>& read) mutable {
+        client_.poll_session_status(
+            [this, next = std::move(judge), began, read](const client::SessionStatus& status) mutable {
+                hand_over(std::bind_front(std::move(next), read, status, Clock::now() - began));
+            });
     };
     read_revision({probe_timeout_ms()}, std::move(done));
 }

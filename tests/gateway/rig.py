@@ -69,8 +69,8 @@ class Running:
 
 
 class Endpoint:
-    def __init__(self, url):
-        self.url, self.port = url, int(url.rpartition(":")[2])
+    def __init__(self, url, pid=None):
+        self.url, self.port, self.pid = url, int(url.rpartition(":")[2]), pid
         self.ctl = ["etcdctl", f"--endpoints={url}", "--dial-timeout=60s", "--command-timeout=60s"]
 
     def etcdctl(self, line, **how):
@@ -118,7 +118,7 @@ class Cluster:
             assert running.stop() == 0
 
         self.at_end.callback(stop)
-        return Endpoint(running.read()[0])
+        return Endpoint(running.read()[0], running.process.pid)
 
     def take_snapshot(self):
         """Restarts all replicas, and keeps a copy of their data for roll_back()."""

@@ -54,6 +54,14 @@ class Session:
         return {"http": response.status, **json.load(response)}
 
 
+def test_the_users_share_one_client_thread(start):
+    gateway = start()
+    for name, _ in PAIRS:
+        assert gateway.etcdctl(f"--user={name}:{name}-secret put {name}/k v") == "OK\n"
+    threads = [path.read_text() for path in Path(f"/proc/{gateway.pid}/task").glob("*/comm")]
+    assert threads.count("loyal client\n") == 1
+
+
 def test_etcdctl_users_cannot_read_watch_or_lock_each_others_keys(start):
     gateway = start()
     for name, other in PAIRS:
