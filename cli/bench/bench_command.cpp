@@ -31,6 +31,7 @@ constexpr std::size_t callers_max = 50'000;
 struct BenchArguments {
     BenchPlan plan;
     std::size_t identities = 1;
+    std::size_t threads = 1;
     std::string mix = "write";
     std::string prefix;  // prefix of existing keys; if empty, the run creates its own keys
     std::string history;
@@ -71,7 +72,8 @@ Answer<BenchPlan> plan_of(const Globals& globals, const BenchArguments& argument
 // Returns one client key file per identity. The first is the key that any other command would use; the rest belong to
 // clients whose names start with "bench".
 Answer<std::vector<std::filesystem::path>> keys_of(const Globals& globals, const config::Cluster& cluster,
-                                                   std::size_t identities) {
+                                                   const BenchArguments& arguments) {
+    const std::size_t identities = arguments.identities;
     std::vector<std::filesystem::path> keys = {key_path_of(globals, cluster, "default")};
     for (const config::ClientEntry& client : cluster.clients) {
         if (keys.size() < identities && client.name.starts_with("bench")) {
@@ -85,14 +87,55 @@ Answer<std::vector<std::filesystem::path>> keys_of(const Globals& globals, const
             "--client bench1=read,write --client bench2=read,write ...",
             identities, keys.size()));
     }
-    // Each client has an event loop and one connection per replica. A watch benchmark opens one more client.
+    // Each client has one connection per replica. A watch benchmark opens one more client, with its own event loop.
     constexpr std::size_t of_process = 16, of_event_loop = 3;
-    const std::size_t needed = of_process + (identities + 1) * (of_event_loop + cluster.replicas.size());
+    const std::size_t needed = of_process + (std::min(arguments.threads, identities) + 1) * of_event_loop +
+                               (identities + 1) * cluster.replicas.size();
     if (const Descriptors have{descriptor_limit()}; have.limit < needed) {
         return refuse_input(fmt::format("--identities {} needs {} open files, but the limit is {}; use fewer, or {}",
                                         identities, needed, have.limit, have.advice(needed)));
     }
     return keys;
+}
+
+using BenchClients = std::vector<std::unique_ptr<client::Client>>;
+
+// If the handshakes take longer than `patience`, the run begins anyway, and reports any failures.
+void await_handshakes(const BenchClients& clients, std::chrono::milliseconds patience) {
+    const auto deadline = std::chrono::steady_clock::now() + patience;
+    const auto is_connecting = [](const auto& client) {
+        const client::Connections now = client->connections();
+        return now.open < now.quorum && now.open + now.unreachable < now.replicas;
+    };
+    while (std::ranges::any_of(clients, is_connecting) && std::chrono::steady_clock::now() < deadline) {
+        std::this_thread::sleep_for(std::chrono::milliseconds(2));
+    }
+}
+
+// Opens a client for each key, on at most `threads` event loops. They connect a few at a time, because a replica limits
+// its concurrent handshakes, and because a client takes the time of a handshake for the replica's distance.
+Answer<BenchClients> open_bench_clients(const Globals& globals, const config::Cluster& cluster,
+                                        const crypto::Keyring& keyring, const std::vector<std::filesystem::path>& keys,
+                                        std::size_t threads) {
+    constexpr std::size_t connecting_together = 8;
+    std::vector<std::shared_ptr<client::EventLoop>> loops(std::min(threads, keys.size()));
+    for (auto& loop : loops) {
+        loop = TRY(client::EventLoop::start().map_error(failure_of));
+    }
+    BenchClients clients;
+    for (const std::filesystem::path& key : keys) {
+        client::ClientOptions options = TRY(client_options_of(cluster, key));
+        options.timeout_ms = globals.timeout_or(default_timeout_ms);
+        options.event_loop = loops[clients.size() % loops.size()];
+        auto opened = TRY(client::Client::open(std::move(options)).map_error(failure_of));
+        TRY(apply_keyring(globals, keyring, *opened));
+        clients.push_back(std::move(opened));
+        if (clients.size() % connecting_together == 0) {
+            await_handshakes(clients, std::chrono::milliseconds(100));
+        }
+    }
+    await_handshakes(clients, std::chrono::seconds(1));
+    return clients;
 }
 
 std::string progress_text(const BenchProgress& now, const BenchProgress& before) {
@@ -107,8 +150,8 @@ struct Outcome {
     Json stages;  // null unless --stages was given
 };
 
-Answer<Outcome> run_plan(const BenchPlan& plan, const BenchArguments& arguments,
-                         const std::vector<std::unique_ptr<client::Client>>& clients, HistoryFile* history) {
+Answer<Outcome> run_plan(const BenchPlan& plan, const BenchArguments& arguments, const BenchClients& clients,
+                         HistoryFile* history) {
     std::vector<client::Client*> pointers;
     pointers.reserve(clients.size());
     for (const auto& client : clients) {
@@ -145,23 +188,18 @@ Answer<Exit> bench_watches(const Globals& globals, const BenchArguments& argumen
     plan.prefix = fmt::format("bench/{:08x}/", crypto::random_u64() & 0xFFFFFFFFU);
     plan.drain_ms = globals.timeout_or(default_timeout_ms) + 10'000;
     const config::Cluster cluster = TRY(load_cluster_of(globals.cluster));
-    const std::vector<std::filesystem::path> keys = TRY(keys_of(globals, cluster, arguments.identities));
-    // The last client writes, and the others watch.
+    const std::vector<std::filesystem::path> keys = TRY(keys_of(globals, cluster, arguments));
     const crypto::Keyring keyring = TRY(keyring_of(globals));
-    std::vector<std::unique_ptr<client::Client>> clients;
-    for (std::size_t i = 0; i <= keys.size(); ++i) {
-        auto client = TRY(sign_in(cluster, keys[i % keys.size()], globals.timeout_or(default_timeout_ms), true));
-        TRY(apply_keyring(globals, keyring, *client));
-        clients.push_back(std::move(client));
-    }
+    const BenchClients clients = TRY(open_bench_clients(globals, cluster, keyring, keys, arguments.threads));
+    const BenchClients writer = TRY(open_bench_clients(globals, cluster, keyring, {keys.front()}, 1));
     std::vector<client::Client*> watchers;
-    for (std::size_t i = 0; i + 1 < clients.size(); ++i) {
-        watchers.push_back(clients[i].get());
+    for (const auto& client : clients) {
+        watchers.push_back(client.get());
     }
     ProgressLine progress;
     const std::atomic<bool>& interrupted = catch_interrupt(SecondInterrupt::ends_program);
     const WatchBenchReport report = TRY(run_watch_bench(
-        plan, watchers, *clients.back(), [&progress](const std::string& text) { progress.show(text); }, interrupted));
+        plan, watchers, *writer.front(), [&progress](const std::string& text) { progress.show(text); }, interrupted));
     print(globals.format == OutputFormat::json ? watch_bench_json(plan, report) : watch_bench_text(plan, report));
     if (report.lost + report.repeated + report.disordered + report.strange > 0) {
         return refuse(
@@ -172,19 +210,6 @@ Answer<Exit> bench_watches(const Globals& globals, const BenchArguments& argumen
     return Exit::done;
 }
 
-// Keeps the handshakes of many clients out of the measured time. If they take longer than a second, the run begins
-// anyway, and reports any failures.
-void await_handshakes(const std::vector<std::unique_ptr<client::Client>>& clients) {
-    const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(1);
-    const auto is_connecting = [](const auto& client) {
-        const client::Connections now = client->connections();
-        return now.open < now.quorum && now.open + now.unreachable < now.replicas;
-    };
-    while (std::ranges::any_of(clients, is_connecting) && std::chrono::steady_clock::now() < deadline) {
-        std::this_thread::sleep_for(std::chrono::milliseconds(2));
-    }
-}
-
 Answer<Exit> bench(const Globals& globals, const BenchArguments& arguments) {
     const RaisedDescriptorLimit raised;
     if (arguments.watchers > 0) {
@@ -192,19 +217,13 @@ Answer<Exit> bench(const Globals& globals, const BenchArguments& arguments) {
     }
     const BenchPlan plan = TRY(plan_of(globals, arguments));
     const config::Cluster cluster = TRY(load_cluster_of(globals.cluster));
-    const std::vector<std::filesystem::path> keys = TRY(keys_of(globals, cluster, arguments.identities));
+    const std::vector<std::filesystem::path> keys = TRY(keys_of(globals, cluster, arguments));
     std::unique_ptr<HistoryFile> history;
     if (!arguments.history.empty()) {
         history = TRY(HistoryFile::create(arguments.history));
     }
     const crypto::Keyring keyring = TRY(keyring_of(globals));
-    std::vector<std::unique_ptr<client::Client>> clients;
-    for (const std::filesystem::path& key : keys) {
-        auto client = TRY(sign_in(cluster, key, globals.timeout_or(default_timeout_ms), true));
-        TRY(apply_keyring(globals, keyring, *client));
-        clients.push_back(std::move(client));
-    }
-    await_handshakes(clients);
+    const BenchClients clients = TRY(open_bench_clients(globals, cluster, keyring, keys, arguments.threads));
     Answer<Outcome> run = run_plan(plan, arguments, clients, history.get());
     for (const auto& client : clients) {
         client->close();  // completes outstanding operations as unknown, so that they appear in the history
@@ -246,6 +265,9 @@ void add_bench_command(CLI::App& app, CommandContext& context) {
                      "begins with \"bench\"")
         ->check(CLI::Range(1, 1000))
         ->capture_default_str();
+    command->add_option("--threads", arguments->threads, "Number of event loops that the client keys share")
+        ->check(CLI::Range(1, 1000))
+        ->capture_default_str();
     command->add_option("--seconds", plan.seconds, "Duration of the run, in seconds")
         ->check(CLI::Range(0.1, 86'400.0))
         ->capture_default_str();
@@ -277,6 +299,11 @@ void add_bench_command(CLI::App& app, CommandContext& context) {
                      "Benchmark watches instead: open this many, each on its own prefix, and spread --rate writes per "
                      "second over them (default rate: 1000)")
         ->check(CLI::Range(std::size_t{1}, std::size_t{limits::watches_max}));
+    command
+        ->add_option("--warm-up", plan.warm_up_seconds,
+                     "Run the load for this many seconds before measuring throughput and latency (default: 0)")
+        ->check(CLI::Range(0.0, 86'400.0))
+        ->excludes("--watchers");
     command->add_flag(
         "--stages", arguments->stages,
         "Also show the mean time that writes spent in each processing stage, as reported by each replica");

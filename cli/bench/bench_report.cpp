@@ -73,6 +73,7 @@ Json bench_document(const BenchPlan& plan, const BenchReport& report) {
     document["rate_per_s"] = plan.rate_per_s > 0.0 ? Json(plan.rate_per_s) : Json();
     document["prefix"] = plan.shape.prefix;
     document["last_error"] = report.last_error.empty() ? Json() : Json(report.last_error);
+    document["begin_ns"] = report.begin_ns;
     return document;
 }
 

@@ -243,8 +243,8 @@ struct BenchEngine::State : std::enable_shared_from_this<BenchEngine::State> {
     void count(Caller& caller, const Ending& ending, std::uint64_t now) {
         BenchTally& tally = report.by_op[static_cast<std::size_t>(caller.op)];
         if (!ending.failure) {
-            if (!loading) {
-                ++answered;
+            answered += loading ? 0 : 1;
+            if (!loading && now >= report.begin_ns) {
                 tally.latency_ns.record(now > caller.intended_ns ? now - caller.intended_ns : 0);
                 tally.mismatched += ending.applied ? 0 : 1;
             }
@@ -360,12 +360,15 @@ Answer<BenchReport> BenchEngine::run(const std::function<void(const BenchProgres
                                      const std::atomic<bool>& stop) {
     State& state = *state_;
     const std::uint64_t begin = now_ns();
-    const std::uint64_t end = begin + static_cast<std::uint64_t>(state.plan.seconds * static_cast<double>(second_ns));
+    const std::uint64_t warm =
+        begin + static_cast<std::uint64_t>(state.plan.warm_up_seconds * static_cast<double>(second_ns));
+    const std::uint64_t end = warm + static_cast<std::uint64_t>(state.plan.seconds * static_cast<double>(second_ns));
     std::uint64_t next_progress = begin + second_ns;
     {
         const std::lock_guard lock(state.mutex);
         state.open = true;
         state.due_ns = begin;
+        state.report.begin_ns = warm;
     }
     for (std::uint64_t now = begin; now < end && !stop.load(); now = now_ns()) {
         state.start_idle();
@@ -393,7 +396,7 @@ Answer<BenchReport> BenchEngine::run(const std::function<void(const BenchProgres
         return tl::unexpected(*state.last);
     }
     BenchReport report = state.report;
-    report.seconds = static_cast<double>(now_ns() - begin) / static_cast<double>(second_ns);
+    report.seconds = static_cast<double>(std::max(now_ns(), warm) - warm) / static_cast<double>(second_ns);
     report.drained = drained;
     return report;
 }

@@ -31,6 +31,8 @@ struct BenchPlan {
     std::uint64_t seed = 0;
     // How long to wait for operations still in flight when the run is over. It should exceed the operation timeout.
     std::uint64_t drain_ms = 7'000;
+    // How long the load runs before `seconds` begin. Of that time, the report includes only the errors.
+    double warm_up_seconds = 0.0;
 };
 
 enum class BenchOp : std::uint8_t { put, get, cas };
@@ -56,6 +58,7 @@ struct BenchReport {
     // False if the benchmark gave up waiting for the operations that were still in flight at the end of the run. The
     // time limit for that wait is BenchPlan::drain_ms.
     bool drained = true;
+    std::uint64_t begin_ns = 0;  // The end of the warm-up on the monotonic clock, which a history uses too.
 };
 
 // Runs a benchmark against a cluster. The clients and the optional history file must outlive the engine.
