@@ -18,6 +18,10 @@ add_executable(loyal-etcd-load etcd/main.cpp etcd/load.cpp etcd/grpc_connection.
 target_link_libraries(loyal-etcd-load PRIVATE protobuf::libprotobuf loyal_etcd_proto loyal_cli CLI11::CLI11 fmt::fmt
     loyal_flags)
 
+# The load generator with etcd's official client. It is built only on request, because it needs Go.
+add_custom_target(loyal-etcd-go-load
+    COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/etcd_go/build ${PROJECT_BINARY_DIR}/bin/loyal-etcd-go-load VERBATIM)
+
 # The emulated wide-area network of `script/bench wan`.
 add_executable(loyal-wan-relay wan/relay.cpp)
 target_link_libraries(loyal-wan-relay PRIVATE loyal_flags)

@@ -3,6 +3,8 @@ import shutil
 import sys
 from contextlib import nullcontext
 from dataclasses import replace
+from types import SimpleNamespace
+from unittest.mock import patch
 
 import pytest
 from load import allowed_pauses
@@ -11,8 +13,8 @@ from versus import published
 from versus.figures import Figures
 from versus.headlines import rows
 from versus.history import Answered
-from versus.load import Load, Loader, Measured, combined, measured_of, run_once
-from versus.parts import failover, size, upkeep
+from versus.load import Load, Loader, Measured, combined, interpolated, measured_of, run_once
+from versus.parts import failover, independent, size, upkeep
 from versus.parts.against_etcd import native_points
 from versus.parts.catalogue import PARTS, PUBLISHED
 from versus.parts.effort import Effort
@@ -46,6 +48,14 @@ def sample(name):
     """Returns figures with the names that the part gives them."""
     points = {"clients": NATIVE, "gateway": GATEWAY, "state": [point_of("writes", SHAPES["100k"])]}
     figures = compared(points.get(name, []))
+    if name == "independent":
+        def climb(place, build, steps, seconds, _):
+            figures.add(independent.SIGNATURES, independent.label(256), "", build, 4)
+            return dict.fromkeys(steps, 100)
+
+        figures = compared(independent.etcd_points(4, 3, Effort(1, 1)))
+        with patch.multiple(independent, climb=climb, first_line=lambda *_: "loyal 0.4.0"):
+            independent.scaling_round(Place(TREE, TREE, release=TREE), 1, figures)
     if name == "keys":
         for count, value in (("20 keys", 2), ("10 keys", 1)):
             for what in ("reads", "writes"):
@@ -71,7 +81,7 @@ def test_a_load_names_its_callers_and_clients_and_passes_both():
     assert Load(1, 16, watchers=1_000).who() == "1 caller and 1,000 watchers in 16 clients"
 
 
-@pytest.mark.parametrize("callers, clients", [(1, 2), (256, 65), (1, 0)])
+@pytest.mark.parametrize("callers, clients", [(1, 2), (2_000, 1_001), (1, 0)])
 def test_a_load_that_the_systems_would_run_differently_is_rejected(callers, clients):
     with pytest.raises(ValueError):
         Load(callers, clients)
@@ -110,17 +120,44 @@ def test_only_the_cpu_time_during_the_run_counts(monkeypatch):
     assert (result.busiest_cpu_us, result.total_cpu_us) == pytest.approx((300, 600))
 
 
+def test_the_cpu_time_of_the_warm_up_does_not_count(monkeypatch):
+    # The server uses one core from second 0 to second 100, of which the generator reports two as measured.
+    clock = SimpleNamespace(now=0, monotonic=lambda: clock.now)
+
+    def children_cpu_seconds():  # first called after the first sample
+        clock.now = 100
+        return 0
+
+    monkeypatch.setattr("versus.load.time", clock)
+    monkeypatch.setattr("versus.load.cpu_seconds", lambda _: clock.now)
+    monkeypatch.setattr("versus.load.children_cpu_seconds", children_cpu_seconds)
+    program = f"import json, sys; assert '--warm-up' in sys.argv; print(json.dumps(dict({REPORT}, begin_ns=50e9)))"
+    assert Loader([1]).run([sys.executable, "-c", program], Load()).busiest_cpu_us == pytest.approx(2_000)
+    assert interpolated({0: [0], 1: [90], 3: [100], 4: [500]}, 2) == [95]
+
+
+@pytest.mark.parametrize(
+    "rates, share", [((50, 95, 100, 10), 1), ((50, 100, 70, 60), 0.7), ((20, 80, 100, 40), 0.4), ((1, 2, 3, 4), None)]
+)
+def test_overload_is_measured_one_step_beyond_saturation(rates, share):
+    assert independent.overload_share(dict(zip(independent.LADDER, rates))) == share
+
+
+def test_every_published_throughput_is_measured_for_ten_seconds():
+    assert all(PARTS[name].published.seconds >= 10 for name in PUBLISHED if name != "failover")
+
+
 @pytest.mark.parametrize("row", ["list-cold", "read-4k-cold", "read-16k-cold"])
 def test_a_cold_pass_reads_only_keys_that_its_gateway_has_not_seen(row, monkeypatch):
-    load = gateway_points(1.5)[row].load
+    load = gateway_points(1)[row].load
     gateways = []  # for each process, the prefixes of its runs
 
     def restart():
         gateways.append([])
         return gateways[-1]
 
-    def run(gateway, each, _, prefix):
-        assert "--once" in each.options()
+    def run(gateway, each, _, prefix, warm_up_s=0):
+        assert "--once" in each.options() and not warm_up_s
         gateway.append(prefix or ("cold/" if each.keys == load.keys else "other/"))
         return replace(measured(100), prefix=gateway[-1], seconds=0.25)
 
@@ -182,7 +219,7 @@ def test_failures_are_published_with_the_figures(result, note):
     assert note in text and " / failed |" in text
 
 
-@pytest.mark.parametrize("name, goals", [("clients", 14), ("gateway", 19), ("state", 1)])
+@pytest.mark.parametrize("name, goals", [("clients", 8), ("independent", 5), ("gateway", 17), ("state", 1)])
 def test_the_goals_find_their_figures(name, goals):
     assert len(rows([PartReport(name, "", Effort(1, 1), 1, sample(name))])) == goals
 
@@ -213,6 +250,7 @@ def test_every_published_part_reaches_the_real_pages(name, tmp_path):
     published.publish(Report("", "", "9.9.9"), part, tmp_path, tmp_path)
     text = (tmp_path / PERFORMANCE).read_text()
     assert (tmp_path / f"performance-{name}.md").read_text() in text and "etcd 9.9.9" in text
+    assert text.count("Measured with etcd") >= 1 + (name in published.OWN_SETUP)
     if name in BLOCKS[README]:
         assert (tmp_path / f"README-{name}.md").read_text() in (tmp_path / README).read_text()
 

@@ -115,8 +115,9 @@ class Load {
         if (plan_.mix.cas) {
             read_revisions();
         }
-        const std::uint64_t begin = now_ns();
-        due_ns_ = begin;
+        due_ns_ = now_ns();
+        const std::uint64_t begin = due_ns_ + static_cast<std::uint64_t>(plan_.warm_up_seconds * 1e9);
+        report_.begin_ns = begin;
         end_ns_ = begin + static_cast<std::uint64_t>(plan_.seconds * 1e9);
         while (now_ns() < end_ns_ && !stop.load() && !(exhausted() && all_idle())) {
             start_idle();
@@ -126,7 +127,7 @@ class Load {
         if (plan_.drain_ms > 0) {
             drain();
         }
-        report_.seconds = static_cast<double>(now_ns() - begin) / 1e9;
+        report_.seconds = static_cast<double>(std::max(now_ns(), begin) - begin) / 1e9;
         return report_;
     }
 
@@ -346,7 +347,9 @@ class Load {
     void arrived(std::size_t number) {
         Caller& caller = callers_[number];
         if (--caller.awaited == 0) {
-            report_.by_op[static_cast<std::size_t>(caller.op)].latency_ns.record(now_ns() - caller.begin_ns);
+            if (const std::uint64_t now = now_ns(); now >= report_.begin_ns) {
+                report_.by_op[static_cast<std::size_t>(caller.op)].latency_ns.record(now - caller.begin_ns);
+            }
             finish(number, cli::HistoryStatus::ok);
         }
     }

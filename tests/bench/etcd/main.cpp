@@ -46,6 +46,8 @@ int main(int argc, char** argv) {
     app.add_option("--clients", plan.callers, "Number of concurrent callers, each with at most one operation in flight")
         ->check(CLI::Range(1, 50'000));
     app.add_option("--seconds", plan.seconds, "Duration of the run, in seconds")->check(CLI::Range(0.1, 86'400.0));
+    app.add_option("--warm-up", plan.warm_up_seconds, "Run the load for this many seconds before measuring")
+        ->check(CLI::Range(0.0, 86'400.0));
     app.add_option("--keys", plan.shape.keys, "Number of distinct keys to operate on")
         ->check(CLI::Range(1, 10'000'000));
     app.add_option("--key-bytes", plan.shape.key_bytes, "Size of each key in bytes");

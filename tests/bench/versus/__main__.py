@@ -33,17 +33,17 @@ def directory(text: str) -> Path:
 
 
 def arguments(words: list[str]) -> argparse.Namespace:
-    listed = "\n".join(f"  {name:10} {part.what}" for name, part in PARTS.items())
+    listed = "\n".join(f"  {name:11} {part.what}" for name, part in PARTS.items())
     choices = [f"rows of the part {name}: {', '.join(part.rows)}" for name, part in PARTS.items() if part.rows]
     choices.append(f"cases of the part wan: {', '.join(CASES)}")
     parser = argparse.ArgumentParser(
         prog="script/bench",
         formatter_class=argparse.RawDescriptionHelpFormatter,
         description="Benchmark LoyalKV and etcd alternately on this machine, and measure LoyalKV under faults.",
-        epilog=f"parts:\n{listed}\n  quick      short versions of {', '.join(QUICK)}; takes under three minutes\n"
-        "             (if you also name parts, runs short versions of those instead)\n"
-        "  published  the figures of README.md and docs/reference/performance.md; takes under fifteen minutes\n"
-        f"             (runs {', '.join(PUBLISHED)}, or those of them that you name)\n\n"
+        epilog=f"parts:\n{listed}\n  quick       short versions of {', '.join(QUICK)}; takes under three minutes\n"
+        "              (if you also name parts, runs short versions of those instead)\n"
+        "  published   the figures of README.md and docs/reference/performance.md; takes about an hour\n"
+        f"              (runs {', '.join(PUBLISHED)}, or those of them that you name)\n\n"
         + "\n".join(textwrap.fill(line, 100, subsequent_indent="  ", break_on_hyphens=False) for line in choices),
     )
     parser.add_argument("part", nargs="*", choices=[*WORDS, []], metavar="PART", help="default: all parts")
@@ -59,7 +59,8 @@ def arguments(words: list[str]) -> argparse.Namespace:
         "separated by spaces or commas",
     )
     parser.add_argument(
-        "--shrink", type=int, default=1, metavar="N", help="divide the numbers of keys by N (parts keys, state, upkeep)"
+        "--shrink", type=int, default=1, metavar="N",
+        help="divide the numbers of keys by N (parts keys, state, upkeep, independent)",
     )
     parser.add_argument(
         "--write-docs",
@@ -74,6 +75,9 @@ def arguments(words: list[str]) -> argparse.Namespace:
         help=f"compare with the programs in DIR instead of etcd (parts {', '.join(COMPARING)}; default: clients)",
     )
     parser.add_argument(
+        "--release", type=directory, metavar="DIR", help="in the part independent, also measure the programs in DIR"
+    )
+    parser.add_argument(
         "--state-format", type=int, choices=(2, 3), help="state format of the LoyalKV clusters (not in the part wan)"
     )
     parser.add_argument("--no-etcd", action="store_true", help="measure only LoyalKV")
@@ -81,7 +85,8 @@ def arguments(words: list[str]) -> argparse.Namespace:
         "--tools",
         type=directory,
         metavar="DIR",
-        help="directory of loyal-etcd-load, loyal-wan-relay and loyal-flood (default: this tree's, even with --bin)",
+        help="directory of the load generators for etcd, loyal-wan-relay and loyal-flood "
+        "(default: this tree's, even with --bin)",
     )
     parser.add_argument(
         "--out", type=directory, default=TREE / "build/bench", help="directory for bench.json, bench.html and logs"
@@ -144,14 +149,14 @@ def parts_to_run(chosen: argparse.Namespace) -> list[str]:
 
 def tools_of(names: list[str], chosen: argparse.Namespace) -> list[str]:
     tools = {tool for name in names for tool in PARTS[name].tools}
-    if chosen.with_etcd and any(PARTS[name].beside_etcd for name in names):
-        tools.add("loyal-etcd-load")
+    if chosen.with_etcd:
+        tools |= {PARTS[name].etcd_load for name in names if PARTS[name].beside_etcd}
     return sorted(tools)
 
 
 def check_directories(names: list[str], chosen: argparse.Namespace) -> None:
     servers = ["loyal", "loyald", *(["loyal-gateway"] if {"gateway", "state", "wan"} & set(names) else [])]
-    needed = {"bin": servers, "against": servers, "tools": tools_of(names, chosen)}
+    needed = {"bin": servers, "against": servers, "release": ["loyal", "loyald"], "tools": tools_of(names, chosen)}
     for option, programs in needed.items():
         given: Path | None = getattr(chosen, option)
         for program in programs:
@@ -165,7 +170,7 @@ def check_etcd(names: list[str]) -> None:
     if missing and any(PARTS[name].beside_etcd for name in names):
         sys.exit(
             f"the comparison with etcd needs {' and '.join(missing)}. Installing etcd-server starts a system service, "
-            "so etcd is not installed automatically: run `script/bootstrap servers`. You can stop that service, "
+            "so etcd is not installed automatically: run `script/bootstrap bench`. You can stop that service, "
             "because script/bench starts its own etcd. To measure only LoyalKV, pass --no-etcd"
         )
 
@@ -234,7 +239,7 @@ def main() -> int:
         place = Place(
             chosen.bin or BUILT, Path(scratch), chosen.tools or BUILT, chosen.out, chosen.against, chosen.with_etcd
         )
-        place = replace(place, state_format=chosen.state_format)
+        place = replace(place, state_format=chosen.state_format, release=chosen.release)
         failed = run_parts(names, place, chosen, report)
     print(table(report.parts))
     print(f"{chosen.out / 'bench.json'}\n{chosen.out / 'bench.html'}")

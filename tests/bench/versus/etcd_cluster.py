@@ -1,4 +1,4 @@
-"""Starts a three-node etcd cluster on 127.0.0.1. To avoid sending requests to any other etcd, this module verifies
+"""Starts an etcd cluster on 127.0.0.1. To avoid sending requests to any other etcd, this module verifies
 before the first request that each client port belongs to the process that it started."""
 import json
 import os
@@ -16,7 +16,8 @@ from versus.load import Load, Loader, Measured
 from versus.machine import free_ports, listens_at
 from versus.systems import Contender, Place
 
-NODES = 3
+# The load generators. The first also drives the gateway; the second uses etcd's official client library.
+MINIMAL_LOAD, GO_LOAD = "loyal-etcd-load", "loyal-etcd-go-load"
 ATTEMPTS = 5
 START_S = 60.0
 COMPACT_EVERY_S = 5.0
@@ -48,7 +49,7 @@ class EtcdCluster:
         nodes: list[dict[str, Any]] = json.loads(done.stdout or "[]") or []
         for node in nodes:
             status = node["Status"]
-            if len(nodes) == NODES and status.get("leader") == status["header"]["member_id"]:
+            if len(nodes) == len(self.ports) and status.get("leader") == status["header"]["member_id"]:
                 return int(node["Endpoint"].rpartition(":")[2])
         return None
 
@@ -143,16 +144,16 @@ def stop(processes: list["subprocess.Popen[bytes]"]) -> None:
 
 
 @contextmanager
-def etcd_cluster(place: Place) -> Iterator[EtcdCluster]:
+def etcd_cluster(place: Place, nodes: int = 3, generator: str = MINIMAL_LOAD) -> Iterator[EtcdCluster]:
     last_words = ""
     for _ in range(ATTEMPTS):
         folder = Path(tempfile.mkdtemp(prefix="etcd-", dir=place.scratch))
-        ports = free_ports(2 * NODES)
+        ports = free_ports(2 * nodes)
         processes: list["subprocess.Popen[bytes]"] = []
         try:
-            for number in range(NODES):
-                processes.append(start_node(folder, number, ports[number], ports[NODES:]))
-            cluster = EtcdCluster(place.tool("loyal-etcd-load"), processes, ports[:NODES])
+            for number in range(nodes):
+                processes.append(start_node(folder, number, ports[number], ports[nodes:]))
+            cluster = EtcdCluster(place.tool(generator), processes, ports[:nodes])
             if is_up(processes, cluster):
                 yield cluster
                 return
@@ -163,5 +164,5 @@ def etcd_cluster(place: Place) -> Iterator[EtcdCluster]:
     raise EtcdFailed(f"etcd did not start in {ATTEMPTS} attempts; its logs:\n{last_words}")
 
 
-def etcd(place: Place) -> Contender:
-    return Contender("etcd", lambda: etcd_cluster(place))
+def etcd(place: Place, nodes: int = 3, generator: str = MINIMAL_LOAD) -> Contender:
+    return Contender("etcd", lambda: etcd_cluster(place, nodes, generator))

@@ -7,7 +7,9 @@ from versus import words
 from versus.figures import Figure, Spread
 from versus.load import Load
 from versus.parts.against_etcd import native_points
+from versus.parts.effort import Effort
 from versus.parts.gateway import gateway_points
+from versus.parts.independent import OVERLOAD, OVERLOAD_POINT, SIGNATURES, VERSUS, etcd_points, label
 from versus.parts.state import SHAPES, point_of
 from versus.report import PartReport
 from versus.systems import ETCD
@@ -32,10 +34,7 @@ def ratio(what: str, part: str, group: str, points: Iterable[str], goal: float, 
 # The goals for LoyalKV's throughput divided by etcd's, by part and row.
 ROW_GOALS = {
     "clients": {
-        "write-1-in-1": 0.7,
-        "write-16-in-16": 0.7,
-        "write-64-in-64": 0.75,
-        "read-64-in-64": 0.75,
+        "read-64-in-64": 1,
         "write-64-in-1": 2.2,
         "write-4k": 1.3,
         "write-16k": 1.1,
@@ -47,7 +46,6 @@ ROW_GOALS = {
         "read-4k-repeated": 1.5,
         "read-16k-cold": 0.9,
         "read-16k-repeated": 1.5,
-        "write-1-in-1": 0.7,
         "update-4k": 0.9,
         "mixed": 1.3,
         "watch": 2.5,  # per CPU second of all processes
@@ -70,9 +68,15 @@ def row_headlines(part: str, points: dict[str, Point]) -> Iterator[Headline]:
 WRITES, MANY = "writes" + RATE, Load(256).who()
 KEY_COUNTS = [point_of("", SHAPES[case]).label for case in ("10k", "100k", "1m")]
 VALUE_SIZES = [point_of("", SHAPES[case]).label for case in ("4k", "16k")]
+INDEPENDENT_READS = etcd_points(4, 3, Effort(1, 1))[0].label
 HEADLINES = (
     *row_headlines("clients", native_points(1)),
     *row_headlines("gateway", gateway_points(1)),
+    Headline(f"{SIGNATURES}, including votes, 256 clients", "independent", SIGNATURES, (label(256),), "", 4.1, False),
+    ratio("writes of 64 independent clients: LoyalKV / release 0.4.0", "independent", VERSUS, [label(64)], 1.25),
+    ratio("writes of 256 independent clients: LoyalKV / release 0.4.0", "independent", VERSUS, [label(256)], 1.5),
+    ratio("reads of 64 independent clients: LoyalKV / etcd", "independent", "reads" + RATE, [INDEPENDENT_READS], 1),
+    Headline(f"{OVERLOAD} at {OVERLOAD_POINT}", "independent", OVERLOAD, (), "", 0.85),
     ratio(f"write throughput, {MANY}: crash fault model / etcd", "crash", WRITES, [MANY], 4),
     ratio(f"write throughput, {MANY}: 7 replicas / 4 replicas", "replicas", WRITES, [MANY], 0.7),
     ratio("write throughput: 10 million keys (quick: 1 million) / 100,000 keys", "keys", WRITES, [], 0.6),
@@ -124,7 +128,7 @@ def reached(headline: Headline, parts: list[PartReport]) -> Spread | None:
         for figure in figures
         if figure.group.startswith(headline.group)
         and (not headline.points or figure.point in headline.points)
-        and (ETCD in figure.values or not headline.what.endswith(f"/ {ETCD}"))
+        and all(name in figure.values for name in (ETCD, "release 0.4.0") if headline.what.endswith(f"/ {name}"))
     ]
     spreads = [spread for figure in meant if (spread := spread_of_figure(figure, headline.unit)) is not None]
     return worst(spreads, headline.more_is_better) if spreads else None
@@ -142,7 +146,7 @@ def rows(parts: list[PartReport]) -> list[Row]:
     found: list[Row] = []
     for headline in HEADLINES:
         if (spread := reached(headline, parts)) is not None:
-            unit = "" if headline.unit in ("x", "/s") else f" {headline.unit}"
+            unit = "" if headline.unit in ("x", "/s", "") else f" {headline.unit}"
             met = spread.median >= headline.goal if headline.more_is_better else spread.median <= headline.goal
             bound = "at least" if headline.more_is_better else "at most"
             found.append(Row(headline.what, words.ratio(spread) + unit, f"{bound} {headline.goal:g}{unit}", met))

@@ -1,5 +1,6 @@
 """Runs a workload and parses its results. `loyal bench` and loyal-etcd-load accept the same options and print JSON in
 the same format."""
+import bisect
 import json
 import os
 import subprocess
@@ -14,7 +15,8 @@ from versus.words import counted
 
 SHORTEST_S = 0.1  # the shortest run that the load generators accept
 MORE_TIME_S = 3600  # for storing keys, and for what is under way at the end
-CLIENTS_MAX = 64  # the client keys that a LoyalKV cluster of the benchmark has
+CLIENTS_MAX = 1_000  # the most that the load generators accept
+SAMPLE_S = 0.05  # the interval between two readings of the CPU times
 KIB_4, KIB_16 = 4_096, 16_384
 LARGE_KEYS = 1_000  # the number of keys with large values
 
@@ -31,8 +33,7 @@ class Load:
     value_bytes: int = 256
     zipf: float = 0.0  # 0: all keys alike
     history: str = ""  # a file for every operation
-    warm: bool = True  # a short run goes before it
-    warm_up_s: float = 0.25  # the length of that run
+    warm: bool = True  # a warm-up precedes it
     timeout: str = ""  # of one operation; loyal-etcd-load waits this long for the last operations
     rate: float = 0.0  # operations to start per second; 0 selects a closed loop
     list_keys: int = 0  # each read returns a range of this many keys; only for the etcd API
@@ -44,6 +45,10 @@ class Load:
         if not 1 <= self.clients <= min(CLIENTS_MAX, max(self.callers, self.watchers)):
             raise ValueError(f"{self.who()}: use at most {CLIENTS_MAX} clients, and a caller or watcher for each")
 
+    @property
+    def warm_up_s(self) -> float:
+        return max(SHORTEST_S, min(1.5, self.seconds / 4))
+
     def who(self) -> str:
         """Returns the label of a figure, such as "64 callers in 16 clients"."""
         watchers = f" and {counted(self.watchers, 'watcher')}" if self.watchers else ""
@@ -53,7 +58,8 @@ class Load:
         # The programs' option --clients is the number of callers.
         options = f"--clients {self.callers} --identities {self.clients} --mix {self.mix}".split()
         options += f"--seconds {self.seconds} --keys {self.keys}".split()
-        options += f"--value-bytes {self.value_bytes} --zipf {self.zipf}".split()
+        options += ["--value-bytes", str(self.value_bytes)]
+        options += ["--zipf", str(self.zipf)] if self.zipf else []
         options += ["--timeout", self.timeout] if self.timeout else []
         options += ["--rate", str(self.rate)] if self.rate else []
         options += ["--list", str(self.list_keys)] if self.list_keys else []
@@ -120,20 +126,45 @@ def settle(pids: list[int]) -> None:
             return
 
 
-def run_once(command: list[str], load: Load, pids: list[int], prefix: str) -> Measured:
-    before = [cpu_seconds([pid]) for pid in pids]
-    children_before = children_cpu_seconds()
-    done = subprocess.run(
-        [*command, *load.options(), *(["--prefix", prefix] if prefix else [])],
-        capture_output=True,
-        text=True,
-        timeout=load.seconds + MORE_TIME_S,
-        check=False,
-    )
-    if done.returncode != 0:
-        raise LoadFailed(f"{command[0]} exited with code {done.returncode}: {done.stderr.strip()}")
-    used = [cpu_seconds([pid]) - earlier for pid, earlier in zip(pids, before)]
-    return measured_of(json.loads(done.stdout), used, children_cpu_seconds() - children_before)
+def interpolated(samples: dict[float, list[float]], moment: float) -> list[float]:
+    """Returns the values of counters at a moment between their first and last samples, which are keyed by time."""
+    times = list(samples)
+    later = bisect.bisect(times, moment, 1, len(times) - 1)
+    begin, end = times[later - 1], times[later]
+    return [a + (b - a) * (moment - begin) / (end - begin) for a, b in zip(samples[begin], samples[end])]
+
+
+def run_once(command: list[str], load: Load, pids: list[int], prefix: str, warm_up_s: float = 0) -> Measured:
+    """With a warm-up, only the CPU time of the measured interval counts. Without one, that of the whole run does."""
+    def sample(generator_cpu_s: float) -> None:
+        samples[time.monotonic()] = [*(cpu_seconds([pid]) for pid in pids), generator_cpu_s]
+
+    options = [*load.options(), *(["--prefix", prefix] if prefix else [])]
+    options += ["--warm-up", str(warm_up_s)] if warm_up_s else []
+    samples: dict[float, list[float]] = {}
+    sample(0)
+    children_before, deadline = children_cpu_seconds(), time.monotonic() + load.seconds + MORE_TIME_S
+    with subprocess.Popen([*command, *options], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as generator:
+        try:
+            while True:
+                try:
+                    output, errors = generator.communicate(timeout=SAMPLE_S)
+                    break
+                except subprocess.TimeoutExpired:
+                    if time.monotonic() > deadline:
+                        raise LoadFailed(f"{command[0]} is {MORE_TIME_S} s overdue") from None
+                    if warm_up_s:
+                        sample(cpu_seconds([generator.pid]))
+        finally:
+            generator.kill()
+    if generator.returncode != 0:
+        raise LoadFailed(f"{command[0]} exited with code {generator.returncode}: {errors.strip()}")
+    sample(children_cpu_seconds() - children_before)
+    report = json.loads(output)
+    begin = report["begin_ns"] / 1e9 if warm_up_s else min(samples)
+    end = begin + report["seconds"] if warm_up_s else max(samples)
+    used = [b - a for a, b in zip(interpolated(samples, begin), interpolated(samples, end))]
+    return measured_of(report, used[:-1], used[-1])
 
 
 class Loader:
@@ -141,19 +172,26 @@ class Loader:
 
     def __init__(self, pids: list[int]) -> None:
         self.pids = pids
+        self.warms_connections = True  # if false, the warm-up is a separate run
         self.prefixes: dict[tuple[int, int], str] = {}
 
-    def warm_up(self, command: list[str], load: Load, seconds: float) -> str:
-        """Runs a load without counting it, and returns its prefix. Stores its keys first, if it needs them."""
+    def run_on_keys(self, command: list[str], load: Load, warm_up_s: float) -> Measured:
+        """Stores the load's keys first, if it needs them and no earlier run has stored them."""
         stored = (load.keys, load.value_bytes) if load.mix != "write" else (0, 0)
-        first = run_once(command, replace(load, seconds=seconds, history=""), self.pids, self.prefixes.get(stored, ""))
+        measured = run_once(command, load, self.pids, self.prefixes.get(stored, ""), warm_up_s)
         if load.mix != "write":
-            self.prefixes[stored] = first.prefix
-        return first.prefix
+            self.prefixes[stored] = measured.prefix
+        return measured
+
+    def warm_up(self, command: list[str], load: Load, seconds: float) -> str:
+        """Runs a load without counting it, and returns its prefix."""
+        return self.run_on_keys(command, replace(load, seconds=seconds, history=""), 0).prefix
 
     def run(self, command: list[str], load: Load) -> Measured:
         if load.cold:
             return self.run_cold(lambda: command, load)
+        if load.warm and self.warms_connections:
+            return self.run_on_keys(command, load, load.warm_up_s)
         return run_once(command, load, self.pids, self.warm_up(command, load, load.warm_up_s) if load.warm else "")
 
     def run_cold(self, restart: Callable[[], list[str]], load: Load) -> Measured:

@@ -10,11 +10,13 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
+from functools import cache
 from pathlib import Path
 from typing import Any
 
 from versus.history import Answered, answered
-from versus.load import CLIENTS_MAX, Load, Loader, LoadFailed, Measured
+from versus.load import Load, Loader, LoadFailed, Measured
+from versus.progress import say
 from versus.systems import Contender, Place
 
 START_S = 60
@@ -30,8 +32,9 @@ class Writes:
 
 
 class LoyalCluster:
-    def __init__(self, program: str, folder: Path, replicas: list[dict[str, Any]]) -> None:
-        self.program = program
+    def __init__(self, place: Place, folder: Path, replicas: list[dict[str, Any]]) -> None:
+        self.program = place.program("loyal")
+        self.compared_builds = [build for build in (place.programs, place.against) if build]
         self.folder = folder
         self.replicas = replicas
         self.pids = [int(replica["pid"]) for replica in replicas]
@@ -46,6 +49,7 @@ class LoyalCluster:
         ).stdout
 
     def bench(self, load: Load) -> Measured:
+        self.loader.warms_connections = all(map(has_warm_up, self.compared_builds))
         return self.loader.run(self.command("-w", "json", "bench"), load)
 
     @contextmanager
@@ -100,9 +104,18 @@ def end_at_once(pids: list[int]) -> None:
             pass  # it has ended
 
 
+@cache
+def has_warm_up(programs: Path) -> bool:
+    """`loyal bench` up to 0.4.0 lacks the option."""
+    found = b"--warm-up" in subprocess.check_output([programs / "loyal", "bench", "--help"], timeout=START_S)
+    if not found:
+        say(f"  {programs / 'loyal'} has no `bench --warm-up`, so all builds are measured on new connections")
+    return found
+
+
 @contextmanager
 def loyal_cluster(
-    place: Place, replicas: int = 4, model: str = "byzantine", experiments: bool = False
+    place: Place, replicas: int = 4, model: str = "byzantine", experiments: bool = False, clients: int = 64
 ) -> Iterator[LoyalCluster]:
     folder = Path(tempfile.mkdtemp(prefix="loyal-", dir=place.scratch))
     program = place.program("loyal")
@@ -116,7 +129,7 @@ def loyal_cluster(
         "0",
         *(["--experiments"] if experiments else []),
         *(["--state-format", str(place.state_format)] if place.state_format else []),
-        *(word for number in range(1, CLIENTS_MAX) for word in ("--client", f"bench{number}=read,write")),
+        *(word for number in range(1, clients) for word in ("--client", f"bench{number}=read,write")),
     ]
     pids: list[int] = []
     try:
@@ -128,7 +141,7 @@ def loyal_cluster(
             check=True,
         )
         document = json.loads(done.stdout)
-        cluster = LoyalCluster(program, data, document["replicas"])
+        cluster = LoyalCluster(place, data, document["replicas"])
         pids = cluster.pids
         yield cluster
     finally:

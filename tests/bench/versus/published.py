@@ -8,7 +8,7 @@ from statistics import median
 from versus import words
 from versus.figures import Figure, Figures, spread_of
 from versus.load import Load
-from versus.parts import failover, size
+from versus.parts import failover, independent, size
 from versus.parts.gateway import LISTS, gateway_points
 from versus.report import PartReport, Report
 from versus.systems import ETCD, LOYAL
@@ -17,6 +17,7 @@ from versus.wan import cases
 
 PERFORMANCE, README = "docs/reference/performance.md", "README.md"
 SETUP = "setup"  # the block that describes the machine, and belongs to no part
+OWN_SETUP = ("independent",)  # the parts that name their machine themselves, and so can be measured on another
 
 
 def table(heading: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
@@ -62,6 +63,21 @@ def comparison(figures: Figures) -> str:
         for what, rate in rates(figures)
     ]
     return table(heading, rows)
+
+
+def independent_clients(figures: Figures) -> str:
+    groups = figures.groups()
+    compared = {each.point: each for each in groups.get(independent.VERSUS, [])}
+    names = list(groups[independent.SIGNATURES][0].values)
+    rows = []
+    for group in (independent.SCALING, independent.OVERLOAD, independent.SIGNATURES):
+        for each in groups.get(group, []):
+            figure = compared.get(each.point, each) if group == independent.SCALING else each
+            cells = [cell(figure, name) if name in figure.values else "" for name in names]
+            ratio = [words.ratio(figure.ratio())] if compared else []
+            rows.append([f"{capitalized(group)}, {figure.point}", *cells, *ratio])
+    heading = ["Four replicas", *map(capitalized, names), *(["Ratio"] if compared else [])]
+    return f"{comparison(figures)}\n\n{table(heading, rows)}"
 
 
 def sizes(figures: Figures) -> str:
@@ -146,6 +162,7 @@ def wide_area_summary(figures: Figures) -> str:
 BLOCKS: dict[str, dict[str, Callable[[Figures], str]]] = {
     PERFORMANCE: {
         "clients": comparison,
+        "independent": independent_clients,
         "gateway": comparison,
         "state": comparison,
         "keys": sizes,
@@ -191,9 +208,10 @@ def publish(report: Report, part: PartReport, out: Path, tree: Path | None) -> N
     for page in BLOCKS:
         if part.name not in BLOCKS[page]:
             continue
-        content = block(page, part)
+        content = block(page, part) + (f" {setup}" if part.name in OWN_SETUP else "")
         print(f"{page}, {part.name} ({part.seconds:.0f} s):\n\n{content}\n", flush=True)
         (out / f"{Path(page).stem}-{part.name}.md").write_text(content + "\n", encoding="utf-8")
         if tree is not None:
             rewrite(tree / page, part.name, content)
-            rewrite(tree / page, SETUP, setup)
+            if part.name not in OWN_SETUP:
+                rewrite(tree / page, SETUP, setup)

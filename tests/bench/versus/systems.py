@@ -23,6 +23,7 @@ class Place:
     against: Path | None = None  # the programs of another build
     with_etcd: bool = True
     state_format: int | None = None  # None selects the default of the programs
+    release: Path | None = None  # the programs of an earlier release, for the part `independent`
 
     def program(self, name: str) -> str:
         return str(self.programs / name)
@@ -32,7 +33,9 @@ class Place:
 
     def systems(self) -> dict[str, "Place"]:
         """Returns the systems to compare, each with the place of its programs."""
-        other = {OTHER_BUILD: replace(self, programs=self.against, state_format=None)} if self.against else {}
+        other = {}
+        if self.against:
+            other[OTHER_BUILD] = replace(self, programs=self.against, against=self.programs, state_format=None)
         return {LOYAL: self, **other, **({ETCD: self} if self.with_etcd else {})}
 
 

@@ -1,5 +1,5 @@
 """Runs the same workloads against LoyalKV and against etcd or another build."""
-from versus.etcd_cluster import etcd
+from versus.etcd_cluster import GO_LOAD, MINIMAL_LOAD, etcd
 from versus.figures import Figures
 from versus.load import KIB_4, KIB_16, LARGE_KEYS, Load
 from versus.loyal_cluster import loyal
@@ -13,10 +13,12 @@ YCSB_ZIPF = 0.99
 VALUES = {"16 B": 16, "256 B": 256, "1 KiB": 1024, **LARGE_VALUES, "64 KiB": 65536}
 
 
-def contenders(place: Place, replicas: int = 4, model: str = "byzantine") -> list[Contender]:
+def contenders(
+    place: Place, replicas: int = 4, model: str = "byzantine", generator: str = MINIMAL_LOAD
+) -> list[Contender]:
     suffix = "" if model == "byzantine" else f", {model} model"
     return [
-        etcd(place) if name == ETCD else loyal(programs, name + suffix, replicas, model)
+        etcd(place, generator=generator) if name == ETCD else loyal(programs, name + suffix, replicas, model)
         for name, programs in place.systems().items()
     ]
 
@@ -39,7 +41,8 @@ def chosen_points(points: dict[str, Point], effort: Effort) -> list[Point]:
 
 
 def clients(place: Place, effort: Effort) -> Figures:
-    return in_turns(contenders(place), chosen_points(native_points(effort.seconds), effort), effort.rounds)
+    points = chosen_points(native_points(effort.seconds), effort)
+    return in_turns(contenders(place, generator=GO_LOAD), points, effort.rounds)
 
 
 def ycsb(place: Place, effort: Effort) -> Figures:

@@ -2,12 +2,14 @@
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from versus.etcd_cluster import GO_LOAD, MINIMAL_LOAD
 from versus.figures import Figures
 from versus.parts.against_etcd import clients, crash, native_points, values, ycsb
 from versus.parts.effort import Effort
 from versus.parts.failover import failover
 from versus.parts.floods import floods
 from versus.parts.gateway import gateway, gateway_points
+from versus.parts.independent import independent
 from versus.parts.paths import paths
 from versus.parts.pauses import pauses
 from versus.parts.size import keys, replicas
@@ -27,6 +29,7 @@ class Part:
     effort: Effort
     quick: Effort
     beside_etcd: bool = False
+    etcd_load: str = MINIMAL_LOAD  # the program that sends the load to etcd
     needs_etcd: bool = False  # it cannot run with --no-etcd or --against
     missing: Callable[[], str | None] = lambda: None  # returns what this machine lacks to run it
     tools: tuple[str, ...] = ()  # the test programs that it needs even without etcd
@@ -41,7 +44,7 @@ PARTS = {
         keys,
         Effort(1, 60),
         Effort(1, 5, True),
-        published=Effort(1, 5, True),
+        published=Effort(1, 10, True),
     ),
     "failover": Part(
         "time to replace a killed or slow primary", failover, Effort(5, 3), Effort(1, 2, True), published=Effort(3, 1.5)
@@ -49,31 +52,42 @@ PARTS = {
     "clients": Part(
         "writes and linearizable reads by 1 to 64 callers in 1 to 64 clients, compared with etcd",
         clients,
-        Effort(3, 5),
+        Effort(3, 10),
         Effort(2, 1, True),
         beside_etcd=True,
-        published=Effort(3, 1.5),
+        published=Effort(3, 10),
         rows=tuple(native_points(1)),
+        etcd_load=GO_LOAD,
+    ),
+    "independent": Part(
+        "16 to 1,000 independent clients, and 7 replicas, compared with etcd and with --release",
+        independent,
+        Effort(2, 10),
+        Effort(1, 1, True),
+        beside_etcd=True,
+        needs_etcd=True,
+        published=Effort(2, 10),
+        etcd_load=GO_LOAD,
     ),
     "ycsb": Part(
-        "YCSB A and B with Zipfian keys, compared with etcd", ycsb, Effort(3, 5), Effort(1, 2, True), beside_etcd=True
+        "YCSB A and B with Zipfian keys, compared with etcd", ycsb, Effort(3, 10), Effort(1, 2, True), beside_etcd=True
     ),
     "crash": Part(
-        "3 crash-tolerant replicas, compared with etcd", crash, Effort(3, 5), Effort(1, 2, True), beside_etcd=True
+        "3 crash-tolerant replicas, compared with etcd", crash, Effort(3, 10), Effort(1, 2, True), beside_etcd=True
     ),
     "gateway": Part(
         "reads, writes, lists and watches through the gateway, compared with etcd",
         gateway,
-        Effort(3, 5),
+        Effort(3, 10),
         Effort(1, 2, True),
         beside_etcd=True,
         tools=("loyal-etcd-load",),
-        published=Effort(3, 1.5),
+        published=Effort(3, 10),
         rows=tuple(gateway_points(1)),
     ),
-    "replicas": Part("7 replicas, compared with 4", replicas, Effort(3, 5), Effort(1, 2, True)),
+    "replicas": Part("7 replicas, compared with 4", replicas, Effort(3, 10), Effort(1, 2, True)),
     "values": Part(
-        "values of 16 B to 64 KiB, compared with etcd", values, Effort(3, 4), Effort(1, 1, True), beside_etcd=True
+        "values of 16 B to 64 KiB, compared with etcd", values, Effort(3, 10), Effort(1, 1, True), beside_etcd=True
     ),
     "state": Part(
         "overwrites and reads of up to a million keys and of large values, compared with etcd",
@@ -108,7 +122,7 @@ PARTS = {
         beside_etcd=True,
         missing=missing_prerequisite,
         tools=("loyal-etcd-load", "loyal-wan-relay"),
-        published=Effort(1, 6, only=("world-64", "world-16k", "corner")),
+        published=Effort(1, 10, only=("world-64", "world-16k", "corner")),
     ),
     "pauses": Part(
         "recovery from a 5 s outage of the network, disks or primary", pauses, Effort(3, 5), Effort(1, 5, True)
@@ -131,5 +145,5 @@ PARTS = {
     ),
     "simulator": Part("simulator seeds per second", simulator, Effort(3, 1), Effort(1, 1, True)),
 }
-PUBLISHED = tuple(name for name, part in PARTS.items() if part.published)  # under fifteen minutes together
+PUBLISHED = tuple(name for name, part in PARTS.items() if part.published)  # about an hour together
 QUICK = ("clients", "idle", "commands", "simulator")  # under three minutes together

@@ -63,15 +63,9 @@ def gateway_cluster(place: Place) -> Iterator[Gateway]:
         yield Gateway(place, cluster)
 
 
-def repeated(what: str, load: Load) -> Point:
-    """The longer warm-up reads nearly every key several times."""
-    return Point(f"repeated {what}", replace(load, warm_up_s=0.75))
-
-
 def cold(what: str, load: Load) -> Point:
-    """The run is shorter, to make up for the restarts between its passes."""
     keys = COLD_KEYS[load.value_bytes]
-    return Point(f"cold {what}", replace(load, keys=keys, seconds=load.seconds / 1.5, cold=True, timeout=DRAIN))
+    return Point(f"cold {what}", replace(load, keys=keys, cold=True, timeout=DRAIN))
 
 
 def gateway_points(seconds: float) -> dict[str, Point]:
@@ -81,12 +75,10 @@ def gateway_points(seconds: float) -> dict[str, Point]:
         "read-4k": ("reads of 4 KiB", Load(64, 64, "read", seconds, LARGE_KEYS, KIB_4)),
         "read-16k": ("reads of 16 KiB", Load(64, 64, "read", seconds, LARGE_KEYS, KIB_16)),
     }
-    # Creating the watches counts toward the CPU time, so they get a longer run. They get no warm-up, whose watches
-    # would still be closing during the run.
-    watched = Load(1, 16, seconds=2 * seconds, keys=1, value_bytes=KIB_4, warm=False, watchers=1_000)
+    watched = Load(1, 16, seconds=seconds, keys=1, value_bytes=KIB_4, watchers=1_000)
     return {
         "read-64-in-64": Point("reads", Load(64, 64, "read", seconds)),
-        **{f"{name}-repeated": repeated(*read) for name, read in large_reads.items()},
+        **{f"{name}-repeated": Point(f"repeated {what}", load) for name, (what, load) in large_reads.items()},
         "mixed": Point("half reads and half writes", Load(16, 16, "50/50", seconds)),
         "write-1-in-1": Point("writes", Load(1, 1, "write", seconds)),
         "update-4k": Point("guarded updates of 4 KiB", Load(1, 1, "cas", seconds, LARGE_KEYS, KIB_4, timeout=DRAIN)),

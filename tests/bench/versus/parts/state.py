@@ -27,7 +27,7 @@ SHAPES = {
     "4k": Load(keys=10_000, value_bytes=KIB_4),
     "16k": Load(keys=10_000, value_bytes=KIB_16),
 }
-READ_S = 3
+READ_S = 10
 PAGE_KEYS, PAGE_REQUESTS = 500, 21
 # LoyalKV's default history.
 KEPT_REVISIONS, KEPT_BYTES = 100_000, 2**30
