@@ -31,7 +31,7 @@ loyal_test(consensus_test
         core/pitfalls_votes_test.cpp
         core/random_test.cpp
         core/ranking_test.cpp
-        core/repeated_work_test.cpp
+        repeated_work_test.cpp
         core/slow_votes_test.cpp
         core/suspicion_test.cpp
         core/tenure_test.cpp
