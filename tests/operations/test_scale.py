@@ -17,10 +17,12 @@ def test_a_large_cluster_commits_after_f_replicas_including_the_primary_are_kill
     for number in range(5):
         cluster.loyal(f"put before {number} --timeout 60s")
     view = max(each.get("view") or 0 for each in cluster.status().values())
-    killed = {(view + 3 * step) % size for step in range((size - 1) // 3)}
+    killed = {(view + step) % size for step in [1, *range(0, size - 4, 3)]}  # The next primary too.
+    assert len(killed) == (size - 1) // 3
     kill(*(Local(cluster, number).pid() for number in killed))
     cluster.loyal("put after 1 --timeout 60s")
     assert cluster.loyal("get before --timeout 60s").split()[-1] == "4"
+    assert max(each.get("view") or 0 for each in cluster.status().values()) >= view + 2
 
 
 def test_resent_view_changes_are_not_verified_again(tmp_path, at_end):
