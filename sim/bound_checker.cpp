@@ -36,20 +36,17 @@ bool BoundChecker::assumptions_hold(const std::vector<Replica>& correct, TimeUs 
 Finding BoundChecker::check_turn(const std::vector<Replica>& backups, TimeUs deadline, TimeUs now) {
     const TimeUs relay_us =
         scenario_.core.order_latency_ms * ms + disturbances_.write_us(scenario_.workload.bytes_in_flight());
-    std::size_t staying = 0, working = 0;
+    std::size_t working = 0;
     for (const Replica& backup : backups) {
         if (backup.entered == view_ && backup.promised == view_) {
-            ++staying;
-            working += committed_in_ == view_ || backup.held_us > relay_us ? 1 : 0;
+            working += committed_in_ == view_ || std::min(backup.held_us, now - view_since_) > relay_us ? 1 : 0;
         }
     }
-    if (!work_since_ && working > scenario_.quorum().f) {
-        work_since_ = now;
-    }
+    work_since_ = working > scenario_.quorum().f ? std::optional(work_since_.value_or(now)) : std::nullopt;
     const TimeUs lasted = now - work_since_.value_or(now);
     const TimeUs complaints_us =
         scenario_.core.order_latency_ms * ms + 4 * scenario_.core.tick_ms * ms + disturbances_.write_us(0);
-    if (staying <= scenario_.quorum().f || lasted <= deadline + complaints_us) {
+    if (lasted <= deadline + complaints_us) {
         return std::nullopt;
     }
     return fmt::format("DELAY: view {} has had work for {} ms, but the deadline of a turn is {} ms", view_.value,
@@ -77,15 +74,18 @@ Finding BoundChecker::check(const std::vector<Replica>& correct, TimeUs now) {
     for (const Replica& replica : correct) {
         if (replica.entered > view_) {
             view_ = replica.entered;
+            view_since_ = now;
             work_since_.reset();
         }
     }
+    const TimeUs elapsed = now - std::exchange(checked_at_, now);
     if (!assumptions_hold(correct, *deadline, now)) {
         assumed_since_ = now;
         work_since_.reset();
         committed_in_.reset();
         return std::nullopt;
     }
+    applied_us_ += elapsed;
     std::vector<Replica> backups = correct;
     std::erase_if(backups,
                   [this](const Replica& each) { return each.host == consensus::primary_of(view_, scenario_.n).value; });

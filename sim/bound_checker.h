@@ -31,6 +31,8 @@ class BoundChecker {
     void committed(consensus::View view) { committed_in_ = view; }
     // Call it periodically, with all replicas that are not faulty.
     [[nodiscard]] Finding check(const std::vector<Replica>& correct, TimeUs now);
+    // Returns for how long the assumptions of the bound have held.
+    [[nodiscard]] TimeUs applied_us() const { return applied_us_; }
 
  private:
     [[nodiscard]] bool assumptions_hold(const std::vector<Replica>& correct, TimeUs deadline, TimeUs now);
@@ -43,6 +45,7 @@ class BoundChecker {
     TimeUs assumed_since_ = 0;       // The assumptions have held since then, with the same faulty replicas.
     consensus::View view_;           // The highest view that a correct replica has entered.
     consensus::View doubled_below_;  // A disturbance may have doubled the deadline of earlier views.
+    TimeUs view_since_ = 0, checked_at_ = 0, applied_us_ = 0;
     std::optional<consensus::View> committed_in_;
     std::optional<TimeUs> work_since_;  // In `view_`.
 };

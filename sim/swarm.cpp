@@ -169,6 +169,7 @@ void add(RunNumbers& total, const RunNumbers& one) {
     total.recovery_us = std::max(total.recovery_us, one.recovery_us);
     total.slowest_us = std::max(total.slowest_us, one.slowest_us);
     total.latency_share = std::max(total.latency_share, one.latency_share);
+    total.bounded_us += one.bounded_us;
     total.events += one.events;
     total.messages += one.messages;
     total.blocks += one.blocks;
@@ -380,7 +381,7 @@ SwarmReport run_swarm(const SwarmOptions& options, const std::function<void(cons
     return Swarm(options, progress, [&](std::uint64_t) { return options.mix; }).run();
 }
 
-// Release 0.4.0 failed in 2 of 25,000 seeds. The budget is that rate plus three standard deviations.
+// Release 0.4.0 failed in 2 of 25,000 seeds, for any reason. The budget is that rate plus three standard deviations.
 std::size_t waste_budget(std::uint64_t seeds) {
     const double expected = static_cast<double>(seeds) * 2 / 25'000;
     return static_cast<std::size_t>(expected + 3 * std::sqrt(expected));

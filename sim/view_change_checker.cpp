@@ -17,7 +17,11 @@ ViewChangeChecker::ViewChangeChecker(const Scenario& scenario, const Disturbance
       recover_lasts_us_(12 * (scenario.core.heartbeat_ms + scenario.core.tick_ms) * ms + disturbances.round_trip_us()),
       deadline_us_(turn_deadline_us(scenario)),
       quorum_(scenario.quorum()),
-      judges_(scenario.judges_view_changes && scenario.traitors.size() <= quorum_.fb) {}
+      judges_(scenario.judges_view_changes && scenario.traitors.size() <= quorum_.fb) {
+    if (deadline_us_) {
+        *deadline_us_ -= 2 * scenario.core.tick_ms * ms;  // Replicas count whole ticks.
+    }
+}
 
 void ViewChangeChecker::sent(consensus::ReplicaIndex from, const consensus::PeerMessage& message, TimeUs now) {
     if (const auto* propose = std::get_if<consensus::Propose>(&message)) {
@@ -86,7 +90,7 @@ bool ViewChangeChecker::is_justified(const Turn& turn, TimeUs now) {
                            turn.left - turn.began <= disturbances_.write_us(block_bytes_) + recover_lasts_us_;
     // The deadline of a turn blames no primary (L5).
     const bool is_rotated =
-        rotated_.contains(view_) || (deadline_us_ && begun_.contains(view_) && now - turn.began >= *deadline_us_);
+        rotated_.contains(view_) || (deadline_us_ && begun_.contains(view_) && turn.left - turn.began >= *deadline_us_);
     const bool for_recovery = is_for_recovery(turn, now);
     const bool is_faulty = disturbances_.is_faulty(turn.primary.value, turn.began, turn.left);
     const bool is_far = is_distant(turn);

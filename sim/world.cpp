@@ -325,6 +325,7 @@ void World::count(RunNumbers& numbers) const {
     numbers.steady = endurance_.longest();
     numbers.view_ends = view_changes_.ends();
     numbers.latency_share = latency_.closest();
+    numbers.bounded_us = bound_.applied_us();
     numbers.traffic = traffic_.numbers();
     numbers.catch_up_us = catch_up_us_;
     for (const Host& host : hosts_) {

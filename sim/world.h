@@ -43,6 +43,7 @@ struct RunNumbers {
     TimeUs recovery_us = 0;
     TimeUs slowest_us = 0;     // The longest latency that any client operation had in the run.
     double latency_share = 0;  // The largest share of its latency bound that an operation used.
+    TimeUs bounded_us = 0;     // Virtual time in which the assumptions of the stated bound on delay held.
     std::uint64_t events = 0;
     std::uint64_t messages = 0;
     TimeUs delay_max_us = 0;  // The longest network delay that any message experienced in the run.

@@ -193,6 +193,8 @@ int swarm(Arguments arguments) {
                static_cast<double>(report.ran) / seconds(), report.failures.size(), summary(report.totals),
                milliseconds(report.totals.recovery_us));
     fmt::print("an operation used at most {:.0f} % of its latency bound\n", 100 * report.totals.latency_share);
+    fmt::print("the stated bound on delay applied for {} of {} virtual seconds\n", report.totals.bounded_us / second,
+               report.totals.virtual_us / second);
     if (options.mix.kind == MixKind::rounds) {
         fmt::print("{} protocol states reached\n", report.states);
     }
