@@ -34,15 +34,25 @@ void World::on_breach(std::string_view premise, const premises::Event& event) {
     const auto is_within_bound = [this](const premises::EpochHistory& epoch) {
         return static_cast<std::size_t>(std::ranges::count_if(epoch.members, history_.is_faulty)) <= epoch.quorum.fb;
     };
-    const bool is_in_model = consensus::RuleSet(scenario_.core.rules_off).is_sound() &&
-                             consensus::RuleSet(scenario_.state_rules_off).is_sound() &&
-                             std::ranges::all_of(history_.epochs, is_within_bound);
-    if (!is_in_model && !options_.checks_all_premises && std::ranges::count(contradictions, premise) == 0) {
+    const auto checks_all = [&] {
+        return options_.checks_all_premises || (consensus::RuleSet(scenario_.core.rules_off).is_sound() &&
+                                                consensus::RuleSet(scenario_.state_rules_off).is_sound() &&
+                                                std::ranges::all_of(history_.epochs, is_within_bound));
+    };
+    const bool contradicts = std::ranges::count(contradictions, premise) > 0;
+    if (!contradicts && (failure_ || !checks_all())) {
+        return;
+    }
+    // A replica whose disk was rolled back cannot honor the events that it has forgotten, until it notices.
+    constexpr std::array<std::string_view, 5> about_the_past = {"R2-view", "R2-lock", "R2-vote", "D3-one-base",
+                                                                "D3-one-chain"};
+    if ((contradicts || std::ranges::count(about_the_past, premise) > 0) &&
+        (hosts_[event.actor].record.put_back || hosts_[event.actor].record.unaware)) {
         return;
     }
     if (event.by_client) {
         violation(fmt::format("PREMISE {}: broken by the {} of client {}", premise, event.kind, event.actor));
-    } else if (const Host::Record& record = hosts_[event.actor].record; !record.put_back && !record.unaware) {
+    } else {
         violation(fmt::format("PREMISE {}: broken by the {} of replica {} in view {} at height {}", premise, event.kind,
                               event.actor, event.view.value, event.height.value));
     }
