@@ -237,6 +237,16 @@ client::ClientOptions client_options(const Arguments& arguments, const config::C
     return options;
 }
 
+// Returns the event loops that the clients share. They leave half of the cores to the server's thread and the kernel.
+std::vector<std::shared_ptr<client::EventLoop>> start_client_loops(std::size_t clients) {
+    std::vector<std::shared_ptr<client::EventLoop>> loops(
+        std::clamp<std::size_t>(std::thread::hardware_concurrency() / 2, 1, clients));
+    for (auto& loop : loops) {
+        loop = or_end(client::EventLoop::start(), FatalCode::system);
+    }
+    return loops;
+}
+
 // Everything that belongs to one client key: the gateway's own, or that of a user.
 struct KeyHolder {
     std::unique_ptr<client::Client> client;
@@ -286,8 +296,8 @@ void serve(const Arguments& arguments) {
         or_end(Members::of(cluster.cluster_id, arguments.advertise_url, arguments.gateway_urls), FatalCode::config);
 
     const std::size_t cache_bytes = arguments.read_cache_mib << 20U;
-    const auto loop = or_end(client::EventLoop::start(), FatalCode::system);
-    own_options.event_loop = loop;
+    const auto loops = start_client_loops(1 + users.size());
+    own_options.event_loop = loops.front();
     std::deque<KeyHolder> holders;
     KeyHolder& own = holders.emplace_back();
     own.open(std::move(own_options), users.empty() ? arguments.keyring : "", arguments.raw_values);
@@ -298,7 +308,7 @@ void serve(const Arguments& arguments) {
     for (const config::GatewayUser& user : users) {
         client::ClientOptions options = client_options(
             arguments, cluster, user.key.empty() ? client::key_path_for(cluster, user.name).string() : user.key);
-        options.event_loop = loop;
+        options.event_loop = loops[holders.size() % loops.size()];
         options.operations_max /= users.size();
         accounts.push_back(or_end(account_for(user.name, user.password_hash, *options.identity, cluster.cluster_id),
                                   FatalCode::system));

@@ -1,6 +1,7 @@
 """Several etcd users on one gateway, each with its own client key."""
 import contextlib
 import json
+import os
 import queue
 import socket
 import subprocess
@@ -54,12 +55,12 @@ class Session:
         return {"http": response.status, **json.load(response)}
 
 
-def test_the_users_share_one_client_thread(start):
+def test_the_users_share_one_client_thread_per_two_cores(start):
     gateway = start()
     for name, _ in PAIRS:
         assert gateway.etcdctl(f"--user={name}:{name}-secret put {name}/k v") == "OK\n"
     threads = [path.read_text() for path in Path(f"/proc/{gateway.pid}/task").glob("*/comm")]
-    assert threads.count("loyal client\n") == 1
+    assert 1 <= threads.count("loyal client\n") <= max(1, os.cpu_count() // 2)
 
 
 def test_etcdctl_users_cannot_read_watch_or_lock_each_others_keys(start):
