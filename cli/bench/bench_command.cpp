@@ -31,7 +31,7 @@ constexpr std::size_t callers_max = 50'000;
 struct BenchArguments {
     BenchPlan plan;
     std::size_t identities = 1;
-    std::size_t threads = 1;
+    std::size_t threads = std::max(1U, std::thread::hardware_concurrency() / 2);
     std::string mix = "write";
     std::string prefix;  // prefix of existing keys; if empty, the run creates its own keys
     std::string history;
@@ -265,9 +265,10 @@ void add_bench_command(CLI::App& app, CommandContext& context) {
                      "begins with \"bench\"")
         ->check(CLI::Range(1, 1000))
         ->capture_default_str();
-    command->add_option("--threads", arguments->threads, "Number of event loops that the client keys share")
-        ->check(CLI::Range(1, 1000))
-        ->capture_default_str();
+    command
+        ->add_option("--threads", arguments->threads,
+                     "Number of event loops that the client keys share (default: one per two cores)")
+        ->check(CLI::Range(1, 1000));
     command->add_option("--seconds", plan.seconds, "Duration of the run, in seconds")
         ->check(CLI::Range(0.1, 86'400.0))
         ->capture_default_str();
@@ -301,7 +302,8 @@ void add_bench_command(CLI::App& app, CommandContext& context) {
         ->check(CLI::Range(std::size_t{1}, std::size_t{limits::watches_max}));
     command
         ->add_option("--warm-up", plan.warm_up_seconds,
-                     "Run the load for this many seconds before measuring throughput and latency (default: 0)")
+                     "Run the load for this many seconds first; they count only toward errors, --stages and --history "
+                     "(default: 0)")
         ->check(CLI::Range(0.0, 86'400.0))
         ->excludes("--watchers");
     command->add_flag(
