@@ -154,7 +154,6 @@ void Replica::charge_client(const consensus::ClientId& client, std::size_t opera
     if (clients_.clients().find(client) != nullptr) {
         const Payer payer = scheduler_.payer(principal_of(client));
         payer.account->requests += operations;
-        payer.account->costliest_write = std::max(payer.account->costliest_write, time);
         payer.account->spend(time);
     }
 }
@@ -166,11 +165,16 @@ void Replica::charge_clients(const kvstore::ExecutedBlock& block) {
             !replies.outcomes.empty() &&
             pending_writes_.executed(replies.client, replies.session, replies.outcomes.back().seq, replies.envelope);
         charge_client(replies.client, replies.outcomes.size(), cost);
-        if (replies.scans && is_first_execution(replies, block.height)) {
-            PendingWrites::rest_after(*scheduler_.payer(principal_of(replies.client)).account, cost);
-        } else if (replies.scans && was_pending) {
-            PendingWrites::rest_alone_after(*scheduler_.payer(principal_of(replies.client)).account, cost,
-                                            membership_.quorum().n);
+        const bool is_first = is_first_execution(replies, block.height);
+        if (!is_first && !was_pending) {
+            continue;
+        }
+        Account& account = *scheduler_.payer(principal_of(replies.client)).account;
+        account.costliest_write = std::max(account.costliest_write, cost);
+        if (replies.scans && is_first) {
+            PendingWrites::rest_after(account, cost);
+        } else if (replies.scans) {
+            PendingWrites::rest_alone_after(account, cost, membership_.quorum().n);
         }
     }
 }
