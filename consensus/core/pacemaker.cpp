@@ -196,7 +196,7 @@ void Pacemaker::left_view(ViewChangeReason why, View entered, View promised, boo
 }
 
 // A turn needed a longer deadline if it was cut off while work had waited for two thirds of the current one (L5). The
-// deadline covers what f+1 primaries needed, so Byzantine ones can neither double it nor keep it from doubling.
+// deadline covers what f+1 primaries needed, so Byzantine ones cannot double it by themselves.
 void Pacemaker::adapt_deadline(ReplicaIndex primary, bool has_ended) {
     const std::uint64_t for_work_ms = has_ended ? 0 : std::min(turn_.waited_ms, deadline_ms_) * 3 / 2;
     needed_ms_.at(primary.value) = std::max(std::min(turn_.ms, deadline_ms_), for_work_ms);
@@ -395,7 +395,8 @@ void Pacemaker::time_turn(const ViewFacts& facts, std::uint64_t tick) {
     if (facts.executing) {
         executing_.add(tick, 1);
     }
-    turn_.began = facts.has_work || tenure_began_ ? std::optional(turn_.began.value_or(tick)) : std::nullopt;
+    const bool is_timed = facts.has_work || facts.oldest_request || tenure_began_;
+    turn_.began = is_timed ? std::optional(turn_.began.value_or(tick)) : std::nullopt;
     turn_.ms = setup_.ms_of(tick - turn_.began.value_or(tick));
     const std::uint64_t arriving_since =
         received_bytes_ > 0 ? std::max(last_commit_, turn_.began.value_or(tick)) : tick;
