@@ -48,6 +48,7 @@ void Ranking::led(View view, std::uint64_t ms) {
 void Ranking::ended_by_plan(View view) {
     if (short_below_ == view.plus(setup_.quorum.n + 1)) {
         short_below_ = View();
+        saw_long_turn_ = true;
     }
 }
 
