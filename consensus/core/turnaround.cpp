@@ -35,6 +35,7 @@ void Turnaround::begin_turn(ReplicaIndex primary) {
     }
     primary_ = primary;
     best_work_.at(primary.value) = 0;
+    work_ = {};
     open_.clear();
     voting_.reset();
     latencies_ms_.clear();
