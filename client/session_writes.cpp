@@ -612,6 +612,7 @@ void SessionWrites::send_first(SentEnvelope& envelope) {
 // client that may read or write may run it. The session neither resends it nor waits for its outcome.
 void SessionWrites::send_substitute(Stream& stream, const SentEnvelope& envelope) {
     if (envelope.open == 0 || envelope.sign_again || stream.stuck ||
+        count_of(cluster_.connected()) < cluster_.quorum.q ||
         stream.next.value - stream.ack_low().value >= limits::session_window || !samples_.take_substitute(envelope)) {
         return;
     }
