@@ -65,7 +65,7 @@ history_revisions = {}  # revisions kept before compaction, {} to {}; must be th
 
 [timers]
 heartbeat_ms = {}
-order_latency_ms = {}  # initial estimate of the time from a request to its commit
+order_latency_ms = {}  # expected time from a request to its commit
 progress_min_ms = {}  # shortest timeout before a primary that makes no progress is replaced
 progress_max_ms = {}
 precision_ms = {}  # maximum clock skew between replicas
