@@ -113,7 +113,12 @@ Connections::Outside World::connections_outside() {
 // A frame goes to every host that has the key which the sender knows for that index: a replica, and its twin.
 void World::peer_send(Host& from, const std::vector<ReplicaIndex>& to, const replica::OutgoingFrame& frame) {
     check_sent(from, frame.message());
-    premises_at_send(from, frame.message());
+    // A heartbeat to or from a non-voter only offers blocks, and announces no commit.
+    const auto is_voter = [&](ReplicaIndex index) { return index.value < from.membership.replicas.size(); };
+    if (!std::holds_alternative<consensus::Heartbeat>(frame.message()) ||
+        (from.is_member() && std::ranges::any_of(to, is_voter))) {
+        premises_at_send(from, frame.message());
+    }
     if (options_.observer != nullptr && scenario_.workload.clients == scenario_.workload.people) {
         note_batch(*options_.observer, scheduler_.now(), from.party, frame.message());
     }

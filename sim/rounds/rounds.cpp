@@ -315,13 +315,17 @@ void Rounds::wait(TimeUs time) {
 void Rounds::respond_to_reads() {
     std::vector<ReadResponse> responses = std::exchange(read_responses_, {});
     std::ranges::stable_sort(responses, {}, [](const ReadResponse& each) { return each.reply.executed; });
-    for (auto& [client, reply] : responses) {
+    const auto respond = [this](std::size_t client, const wire::ReadReply& reply) {
+        world_.read_premises_.received(client, world_.membership_.epoch(), reply.replica, reply);
         world_.clients_[client]->receive(reply.replica, reply);
+    };
+    for (auto& [client, reply] : responses) {
+        respond(client, reply);
         reply.lock = {};
         reply.executed = reply.executed.plus(world_.scenario_.window);
         for (const Host* liar : forged_) {
             reply.replica = id_of(*liar);
-            world_.clients_[client]->receive(reply.replica, reply);
+            respond(client, reply);
         }
     }
 }
