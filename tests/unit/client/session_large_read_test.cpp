@@ -120,24 +120,21 @@ TEST_F(LargeRead, does_not_wait_for_a_delivery_after_every_source_has_refused) {
 }
 
 TEST_F(LargeRead, a_silent_voter_does_not_get_the_time_of_a_delivery_after_the_others_disagreed) {
-    for (int i = 0; i < 5; ++i) {  // The client learns that a delivery takes a second.
+    for (int i = 0; i < 4; ++i) {  // All replicas take equally long, so a delivery gets a second and none is slow.
         cluster.read(list());
         const Requests requests = cluster.take_reads();
-        respond({requests.begin() + 1, requests.end()});
-        cluster.advance(1'000);
-        (void)cluster.take_reads();
-        respond({requests.front()});
+        cluster.advance(250);
+        respond(requests);
     }
-    ASSERT_EQ(succeeded(), 5U);
+    ASSERT_EQ(succeeded(), 4U);
     cluster.read(list());
     Requests requests = cluster.take_reads();
     ASSERT_EQ(requests.size(), 4U);
-    // The silent replica is one that has never been slow.
     requests.pop_back();
     for (const auto& [to, read] : requests) {
         cluster.answer_read(to, read, ScriptedCluster::value_result("k", std::string(40'000 + to, 'x')), 10, 10);
     }
-    cluster.advance(200);
+    cluster.advance(250);
     EXPECT_TRUE(cluster.take_envelopes().empty()) << "the last replica may still be scanning";
     cluster.advance(200);
     EXPECT_FALSE(cluster.take_envelopes().empty());
