@@ -347,7 +347,7 @@ class TurnDeadline : public ::testing::Test {
         Pacemaker::ViewFacts facts;
         facts.view = view;
         facts.has_work = true;
-        facts.relayed_bytes = EnvelopePool::relayed_bytes_max;
+        facts.relayed_bytes = 2 * limits::envelope_bytes_max;
         const std::uint64_t began = tick;
         while (pacemaker.why_leave(facts, tick) == nullptr && setup.ms_of(tick - began) < ends_ms) {
             pacemaker.heard_from_primary(setup.primary_of(view), tick += 10);
