@@ -13,7 +13,10 @@ namespace {
 constexpr std::size_t tiny_copy_bytes = 1U << 10U, small_copy_bytes = 32U << 10U;
 constexpr std::uint64_t exempt_ms = 3'000, exempt_again_ms = 30'000;
 constexpr std::size_t budget_parts = 10, budget_bytes_max = 8U << 20U;
-constexpr std::uint64_t copy_interval_ms = 50, substitute_interval_ms = 250;
+constexpr std::uint64_t copy_interval_ms = 50;
+// A substitute needs a block of its own, for which a write may have to wait. It therefore leaves after its envelope,
+// and only until shortly after the exemption of small copies has ended.
+constexpr std::uint64_t substitute_after_ms = 10, substitute_interval_ms = 250, substitute_longer_ms = 1'000;
 // A large envelope waits this long for a primary whose turn the backup replicas may not be timing yet (L5).
 constexpr std::uint64_t untimed_wait_ms = 1'000;
 constexpr unsigned slow_envelopes_max = 4;
@@ -119,8 +122,9 @@ bool SampleCopies::take_substitute(const SentEnvelope& envelope) {
     if (envelope.encoded.size() <= small_copy_bytes || cluster_.quorum.fb == 0 || now_ms < next_substitute_ms_) {
         return false;
     }
-    const bool is_sample =
-        now_ms == envelope.first_sent_ms && is_slow() && requests_ != 0 && !cluster_.distances.is_wide_area();
+    const bool is_sample = now_ms >= envelope.first_sent_ms + substitute_after_ms &&
+                           now_ms < exempt_until_ms_ + substitute_longer_ms && is_slow() && requests_ != 0 &&
+                           !cluster_.distances.is_wide_area();
     const bool starts_turn =
         !is_turn_timed_ && !envelope.to_all && now_ms >= envelope.waiting_since_ms + untimed_wait_ms;
     if (!is_sample && !starts_turn) {

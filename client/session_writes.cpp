@@ -311,7 +311,6 @@ void SessionWrites::launch(Stream& stream, std::vector<Asked> batch) {
     launched.first_ack_low = launched.newest.ack_low;
     launched_ms_ = cluster_.now_ms();
     send_first(launched);
-    send_substitute(stream, launched);
 }
 
 Moment SessionWrites::moment() const {
@@ -408,7 +407,8 @@ bool SessionWrites::only_waits(std::uint64_t until_ms) const {
         return !operation.open || (patience.deadline_ms > until_ms && !patience.stop.stop_possible());
     };
     const auto waits = [&](const SentEnvelope& envelope) {
-        return !envelope.sign_again && envelope.next_resend_ms > until_ms &&
+        // A substitute for a large envelope can be due on any tick.
+        return !envelope.sign_again && !envelope.is_large() && envelope.next_resend_ms > until_ms &&
                std::ranges::all_of(envelope.operations, has_time);
     };
     return waiting_.empty() &&

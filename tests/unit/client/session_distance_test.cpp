@@ -359,9 +359,11 @@ TEST(PrimarySamples, backup_replicas_get_a_tiny_substitute_for_each_slow_large_e
     DistantCluster cluster(all_at(0));
     cluster.primary_delay_ms = 300;
     cluster.write_loops(1, 64'000);
-    measure_after(cluster, 1'500, 3'000);
-    EXPECT_GE(cluster.counts.envelopes[1], 9U);
+    measure_after(cluster, 1'500, 2'400);
+    EXPECT_GE(cluster.counts.envelopes[1], 7U);
     EXPECT_LT(sent_per_value(cluster), 1.05);
+    measure_after(cluster, 2'000, 2'400);
+    EXPECT_LE(cluster.counts.envelopes[1], 1U) << "the backup replicas have had time to judge";
 }
 
 TEST(PrimarySamples, backup_replicas_learn_within_a_second_that_a_large_envelope_waits) {
