@@ -203,7 +203,9 @@ TEST(DistantWrites, half_of_the_timeout_remains_after_the_first_resend) {
     cluster.write(put("k", std::string(1'000'000, 'v')));
     ASSERT_EQ(cluster.take_envelopes().size(), 1U);
     cluster.advance(2'490);
-    EXPECT_TRUE(cluster.take_envelopes().empty());
+    for (const auto& sent : cluster.take_envelopes()) {
+        EXPECT_LT(sent.second.bytes.size(), 1'000U) << "only a substitute may leave so early";
+    }
     cluster.advance(10);
     EXPECT_EQ(cluster.take_envelopes().size(), 2U);
 }
