@@ -282,8 +282,11 @@ void Scheduler::review(Clock::time_point now) {
         const auto requests = static_cast<double>(std::exchange(account->requests, 0));
         account->cores = std::lerp(account->cores, spent_s / elapsed_s, weight);
         // A client that waits behind long work sends nothing, but must still be a rival when that work is charged.
+        // One that is busy itself must not get the others a CPU limit that way.
         const bool waits = party.kind == Party::Kind::client && account->own.estimated_ns > 0;
-        const double rate_min = waits ? std::min(account->requests_per_s, delayed_rival_requests_per_s) : 0;
+        const bool is_busy = account->cores > cpu_limit_min / 2;
+        const double kept_rate = is_busy ? delayed_rival_requests_per_s : rival_requests_per_s;
+        const double rate_min = waits ? std::min(account->requests_per_s, kept_rate) : 0;
         account->requests_per_s = std::max(rate_min, std::lerp(account->requests_per_s, requests / elapsed_s, weight));
         account->costliest_write = std::chrono::duration_cast<CpuTime>(account->costliest_write * write_cost_decay);
         if (requests > 0 || account->own.estimated_ns > 0) {
@@ -291,7 +294,7 @@ void Scheduler::review(Clock::time_point now) {
         }
         const bool competes = now - account->active_at < rival_lasts && !relaying_peer(party);
         uses.push_back({party.kind, account->cores, competes ? account->requests_per_s : 0});
-        is_any_busy = is_any_busy || account->cores > cpu_limit_min / 2;
+        is_any_busy = is_any_busy || is_busy;
     }
     if (!is_any_busy) {
         thread_times_.reset();

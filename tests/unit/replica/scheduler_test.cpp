@@ -428,9 +428,10 @@ TEST_F(SchedulerTest, a_client_remains_a_rival_while_its_request_waits) {
     };
     run();
     auto waiting = std::make_shared<Charge>(rival, 0, operation_cost);
-    rival.account->requests_per_s = idle.account->requests_per_s = 3;
+    rival.account->requests_per_s = idle.account->requests_per_s = rival_requests_per_s;
     ASSERT_TRUE(until([&] { return idle.account->requests_per_s < 1; }));
     EXPECT_TRUE(loader.account->has_rivals);
+    EXPECT_GE(rival.account->requests_per_s, rival_requests_per_s);
     waiting.reset();
     EXPECT_TRUE(until([&] { return !loader.account->has_rivals; }));
 }
