@@ -32,7 +32,7 @@ inline constexpr CpuTime operation_cost = 10 * work_unit_cost;  // Until the ope
 class PendingWrites {
  public:
     using Clock = std::chrono::steady_clock;
-    static constexpr std::chrono::seconds counted_for{1}, scan_extension_max{4};
+    static constexpr std::chrono::seconds counted_for{1}, scan_extension_max{2};
     // A refused client must get its turn before its request times out.
     static constexpr std::chrono::seconds rest_max{2};
     // With these estimates, the scans that a party has pending fit one block, and so share one work budget.

@@ -215,9 +215,9 @@ TEST(PendingWritesTest, a_slow_block_does_not_let_a_party_add_more_scans) {
         return pending.add(envelope_number(second), payer, CpuTime(), true, now);
     };
     EXPECT_TRUE(takes(0, true));
-    EXPECT_FALSE(takes(4, true));
-    EXPECT_TRUE(takes(5, true)) << "the first one may never be executed";
-    EXPECT_TRUE(takes(6, false));
+    EXPECT_FALSE(takes(2, true));
+    EXPECT_TRUE(takes(3, true)) << "the first one may never be executed";
+    EXPECT_TRUE(takes(4, false));
 }
 
 TEST(PendingWritesTest, a_party_has_as_many_scans_pending_as_their_recent_cost_allows) {
