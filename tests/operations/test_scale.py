@@ -30,9 +30,9 @@ def test_resent_view_changes_are_not_verified_again(tmp_path, at_end):
     cluster.loyal("put key value")
     view = max(each["view"] for each in cluster.status().values())
     order = [(view + step) % 7 for step in range(7)]
-    before = verifications(cluster, order[3:])
     kill(*(Local(cluster, number).pid() for number in order[:3]))
-    soon(lambda: verifications(cluster, order[3:]) >= before + 4 * 3, "a VIEW-CHANGE from each survivor")
+    soon(lambda: all("view change to" in Local(cluster, number).log.read_text() for number in order[3:]),
+         "a VIEW-CHANGE from each survivor")
 
     def is_quiet():
         count = verifications(cluster, order[3:])
