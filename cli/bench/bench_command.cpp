@@ -123,6 +123,7 @@ Answer<BenchClients> open_bench_clients(const Globals& globals, const config::Cl
         loop = TRY(client::EventLoop::start().map_error(failure_of));
     }
     BenchClients clients;
+    bool is_reachable = true;  // Otherwise, each further group would only wait for its own timeout.
     for (const std::filesystem::path& key : keys) {
         client::ClientOptions options = TRY(client_options_of(cluster, key));
         options.timeout_ms = globals.timeout_or(default_timeout_ms);
@@ -130,8 +131,9 @@ Answer<BenchClients> open_bench_clients(const Globals& globals, const config::Cl
         auto opened = TRY(client::Client::open(std::move(options)).map_error(failure_of));
         TRY(apply_keyring(globals, keyring, *opened));
         clients.push_back(std::move(opened));
-        if (clients.size() % connecting_together == 0) {
-            await_handshakes(clients, std::chrono::milliseconds(100));
+        if (is_reachable && clients.size() % connecting_together == 0) {
+            await_handshakes(clients, std::chrono::milliseconds(default_timeout_ms));
+            is_reachable = clients.back()->connections().open > 0;
         }
     }
     await_handshakes(clients, std::chrono::seconds(1));

@@ -5,9 +5,9 @@ from rig import Cluster
 
 
 def test_the_warm_up_is_in_the_history_but_not_in_the_report(tmp_path, at_end):
-    cluster = Cluster(tmp_path / "cluster", at_end, "--client bench1=read,write --client bench2=read,write")
+    cluster = Cluster(tmp_path / "cluster", at_end, " ".join(f"--client bench{i}=read,write" for i in range(9)))
     history = tmp_path / "history"
-    report = cluster.json("--timeout 60s bench --clients 3 --identities 3 --threads 2 --rate 50 --warm-up 2 "
+    report = cluster.json("--timeout 60s bench --clients 10 --identities 10 --threads 2 --rate 50 --warm-up 2 "
                           f"--seconds 0.5 --history {history}")
     writes = [json.loads(line) for line in history.read_text().splitlines()]
     assert report["errors"] == 0
