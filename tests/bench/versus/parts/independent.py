@@ -58,7 +58,12 @@ def measure_writes(cluster: LoyalCluster, name: str, clients: int, seconds: floa
     load = Load(clients, clients, seconds=seconds, history=str(history), timeout="30s")
     command = cluster.command("-w", "json", "bench", *replace(load, seconds=load.warm_up_s + seconds).options())
     before = verifications(cluster) if clients in COMPARED else None
-    report = json.loads(subprocess.check_output(command, timeout=seconds + MORE_TIME_S))
+    try:
+        report = json.loads(subprocess.check_output(command, timeout=seconds + MORE_TIME_S))
+    except subprocess.CalledProcessError as error:  # The other steps are still worth reporting.
+        figures.notes.append(f"{name}, {label(clients)}: `loyal bench` exited with code {error.returncode}.")
+        figures.failed = True
+        return 0
     writes = answered(history)
     begin_ns = min(write.begun_ns for write in writes) + int(load.warm_up_s * 1e9)
     rate = per_second(writes, begin_ns, begin_ns + int(seconds * 1e9))
