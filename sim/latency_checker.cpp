@@ -4,7 +4,21 @@
 
 #include <algorithm>
 
+#include "sim/bound_checker.h"
+
 namespace loyal::sim {
+namespace {
+
+// If the settings make a turn too short for the work, each doubling of its deadline takes f+1 turns (L5).
+TimeUs for_doublings(const Scenario& scenario, TimeUs work) {
+    TimeUs sum = 0;
+    for (TimeUs turn = turn_deadline_us(scenario).value_or(2 * work); 2 * turn < 3 * work; turn *= 2) {
+        sum += (scenario.quorum().f + 1) * turn;
+    }
+    return sum;
+}
+
+}  // namespace
 
 void LatencyChecker::rogue_request(std::size_t bytes, TimeUs now) {
     const TimeUs cost = scenario_.execute_us + disturbances_.write_us(bytes) - disturbances_.write_us(0);
@@ -52,7 +66,8 @@ Finding LatencyChecker::waits(std::size_t client, TimeUs since, TimeUs from, Tim
     const TimeUs aftermath = settled - std::min(settled, start);
     // A planned view change can abort the write. If a recovery keeps doing so, the views double until one is long
     // enough (A4). The aborted attempts take less than two writes together.
-    const TimeUs writes = 3 * disturbances_.write_us(scenario_.workload.bytes_in_flight()) + for_rogues(start);
+    const TimeUs write = disturbances_.write_us(scenario_.workload.bytes_in_flight()), rogues = for_rogues(start);
+    const TimeUs writes = 3 * write + rogues + for_doublings(scenario_, write + rogues);
     const TimeUs clients = for_clients(since, start), primaries = for_primaries(start);
     const TimeUs bound = writes + clients + primaries + aftermath;
     const double share = static_cast<double>(now - start) / static_cast<double>(bound);
