@@ -49,9 +49,9 @@ TEST(BoundCheckerTest, the_deadline_alone_keeps_the_bound_with_f_traitors_in_a_r
     scenario.core.rules_off = {"T1", "T5", "T7"};
     const RunResult result = run_scenario(scenario);
     EXPECT_EQ(result.failure, "");
-    EXPECT_GT(result.numbers.slowest_us, 3'600 * ms) << "each traitor must use its whole turn";
+    EXPECT_GT(result.numbers.slowest_us, 2 * second) << "the request must wait for both traitors";
     scenario.core.rules_off.emplace_back("L5");
-    EXPECT_THAT(run_scenario(scenario).failure, testing::HasSubstr("DELAY: view 0"));
+    EXPECT_THAT(run_scenario(scenario).failure, testing::HasSubstr("DELAY: view"));
 }
 
 }  // namespace

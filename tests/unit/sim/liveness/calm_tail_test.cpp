@@ -66,12 +66,30 @@ TEST_F(CalmTailTest, finds_an_endless_penalty) {
     EXPECT_THAT(outcome(), testing::ContainsRegex("68 views .* still penalizes"));
 }
 
-TEST_F(CalmTailTest, a_run_fails_if_its_timeouts_never_decay) {
+TEST_F(CalmTailTest, finds_a_timeout_that_never_decays) {
+    status_.progress_timeout_ms = 800;
+    EXPECT_THAT(outcome(), testing::ContainsRegex("50000 ms .* progress timeout"));
+}
+
+TEST_F(CalmTailTest, short_turns_end_after_several_disks_were_replaced) {
+    using Kind = faults::Machine::Kind;
     Scenario scenario = with_tail();
-    scenario.plan = {planned(6 * ms, "kill", "0")};
+    scenario.n = 4;
+    scenario.plan.clear();
+    scenario.faults_end_us = 12 * second;
+    scenario.workload = {};
+    scenario.workload.operations = 60;
+    scenario.workload.think_us = 200 * ms;
+    TimeUs at = 500 * ms;
+    for (std::uint16_t id = 3; id > 0; --id, at += 3'500 * ms) {
+        for (const Kind kind : {Kind::kill, Kind::lose_disk, Kind::start}) {
+            at += 10 * ms;
+            scenario.plan.push_back({at, faults::Order{{faults::Who::Role::ids, {id}}, faults::Machine{kind}}});
+        }
+    }
     EXPECT_EQ(run_scenario(scenario).failure, "");
-    scenario.core.rules_off = {"T6"};
-    EXPECT_THAT(run_scenario(scenario).failure, testing::ContainsRegex("AFTEREFFECT.*progress timeout"));
+    scenario.core.rules_off = {"L4-once"};
+    EXPECT_THAT(run_scenario(scenario).failure, testing::ContainsRegex("AFTEREFFECT.*cut short"));
 }
 
 }  // namespace
