@@ -9,8 +9,9 @@ loyal_test(sim_test
 loyal_test(sim_mutants_test SOURCES mutants_test.cpp LINK loyal_sim LABELS sim)
 # Tests of silent connections, and searches for the defects that silence, corrected clocks and slow disks once caused.
 loyal_test(sim_hosts_test SOURCES hosts_test.cpp LINK loyal_sim LABELS sim)
-# Tests of the bound on delay and of the calm tail.
+# Tests of the bound on delay, of the calm tail, and of the throughput with slow primaries.
 loyal_test(sim_liveness_test SOURCES liveness/bound_checker_test.cpp liveness/calm_tail_test.cpp
+            liveness/slow_primaries_test.cpp
     LINK loyal_sim LABELS sim)
 # Tests of the checks of the safety proof's premises, and of the choice of a view's base against those premises.
 loyal_test(sim_premises_test SOURCES premises/base_choice_test.cpp premises/premises_test.cpp LINK loyal_sim LABELS unit)
