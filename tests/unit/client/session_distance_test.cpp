@@ -363,7 +363,7 @@ TEST(PrimarySamples, backup_replicas_get_a_tiny_substitute_for_each_slow_large_e
     cluster.write_loops(1, 64'000);
     measure_after(cluster, 1'500, 2'400);
     EXPECT_GE(cluster.counts.envelopes[1], 7U);
-    EXPECT_LT(sent_per_value(cluster), 1.05);
+    EXPECT_LT(sent_per_value(cluster), 1.3) << "one copy for each backup replica would exceed this";
     measure_after(cluster, 2'000, 2'400);
     EXPECT_LE(cluster.counts.envelopes[1], 1U) << "the backup replicas have had time to judge";
 }

@@ -69,7 +69,8 @@ TEST(SlowVotes, disks_that_all_become_slow_cause_no_timeout) {
 
 // Every quorum needs a slow disk, but the two replicas with fast ones are enough to replace a primary.
 TEST(SlowVotes, replicas_with_fast_disks_learn_what_a_quorum_needs) {
-    const auto keeps_timing_out = [](const std::vector<std::string>& off) {
+    const auto keeps_timing_out = [](std::vector<std::string> off) {
+        off.emplace_back("T6-keep");  // It covers slow votes too, but only for 30 s of a turn.
         TimedCluster timed(with_turns_of(15'000, off));
         timed.load = {100, 0, everybody};
         run_with_disks(timed, {2, 3}, 1'000, 60'000);
