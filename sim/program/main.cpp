@@ -259,10 +259,14 @@ void add_reduction(CLI::App& app, Arguments& arguments) {
 }
 
 void add_without(CLI::App& app, Arguments& arguments) {
+    // The rules of earlier releases remain valid names. Every run is without them.
+    std::vector<std::string> rules{"H4-merge", "T2",         "T2-bytes",   "T2-others", "T2-seen",
+                                   "T3",       "T3-backlog", "T3-latency", "T3-rate"};
+    rules.insert(rules.end(), consensus::rule_switches().begin(), consensus::rule_switches().end());
     app.add_option(
            "--without", arguments.reduction.rules_off,
            "Disable the named protocol rule, to test that the checkers detect the resulting bug; can be repeated")
-        ->check(CLI::IsMember(consensus::rule_switches()).description(""));
+        ->check(CLI::IsMember(rules).description(""));
 }
 
 void add_geography_options(CLI::App& app, Mix& mix) {
