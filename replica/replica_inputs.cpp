@@ -437,7 +437,7 @@ void Replica::on_tick() {
     if (const auto now = std::chrono::steady_clock::now(); now >= next_look_) {
         next_look_ = now + slow_look_every;
         storage_.poll();
-        pending_writes_.expire(now, workers_.executor && workers_.executor->waiting_blocks() > 0);
+        pending_writes_.expire(now);
         waiting_reads_.clear();
         watch_progress();
         ticker_.rest_if_quiet(clients_.stats().frames_in);

@@ -22,8 +22,6 @@ constexpr std::chrono::milliseconds released_reads_max{500};
 // What a relay costs this replica and the primary. The primary cannot charge the client, because a faulty peer could
 // then run up a correct client's debt with copies.
 constexpr CpuTime relay_cost{150'000};
-// The event loop's contention overstates the executor's, because the loop waits for a core after every sleep.
-constexpr double rest_contention_max = 4;
 
 // Returns how many times as long this CPU takes to verify a signature as rule T7 assumes, or 1 if it is faster.
 double cpu_slowdown() {
@@ -156,6 +154,7 @@ void Replica::charge_client(const consensus::ClientId& client, std::size_t opera
     if (clients_.clients().find(client) != nullptr) {
         const Payer payer = scheduler_.payer(principal_of(client));
         payer.account->requests += operations;
+        payer.account->costliest_write = std::max(payer.account->costliest_write, time);
         payer.account->spend(time);
     }
 }
@@ -167,22 +166,11 @@ void Replica::charge_clients(const kvstore::ExecutedBlock& block) {
             !replies.outcomes.empty() &&
             pending_writes_.executed(replies.client, replies.session, replies.outcomes.back().seq, replies.envelope);
         charge_client(replies.client, replies.outcomes.size(), cost);
-        const bool is_first = is_first_execution(replies, block.height);
-        if (!is_first && !was_pending) {
-            continue;
-        }
-        Account& account = *scheduler_.payer(principal_of(replies.client)).account;
-        account.costliest_write = std::max(account.costliest_write, cost);
-        if (!replies.scans || cost < long_work) {
-            continue;
-        }
-        // The other parties also waited while the executor had no core.
-        const auto delay =
-            std::chrono::duration_cast<CpuTime>(cost * std::min(scheduler_.contention(), rest_contention_max));
-        if (is_first) {
-            PendingWrites::rest_after(account, delay);
-        } else {
-            PendingWrites::rest_alone_after(account, delay, membership_.quorum().n);
+        if (replies.scans && is_first_execution(replies, block.height)) {
+            PendingWrites::rest_after(*scheduler_.payer(principal_of(replies.client)).account, cost);
+        } else if (replies.scans && was_pending) {
+            PendingWrites::rest_alone_after(*scheduler_.payer(principal_of(replies.client)).account, cost,
+                                            membership_.quorum().n);
         }
     }
 }

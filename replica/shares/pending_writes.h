@@ -1,5 +1,5 @@
 // PendingWrites keeps each admitted envelope on its sender's account until it is executed, so that a party cannot queue
-// seconds of work for the cluster before it is charged for any of it. An envelope counts for a limited time, because
+// seconds of work for the cluster before it is charged for any of it. An envelope counts for a second at most, because
 // it may never be executed, and a cluster without a quorum must still serve its sender's other requests. Runs on the
 // event loop.
 #pragma once
@@ -32,7 +32,7 @@ inline constexpr CpuTime operation_cost = 10 * work_unit_cost;  // Until the ope
 class PendingWrites {
  public:
     using Clock = std::chrono::steady_clock;
-    static constexpr std::chrono::seconds counted_for{1}, scan_extension_max{2};
+    static constexpr std::chrono::seconds counted_for{1};
     // A refused client must get its turn before its request times out.
     static constexpr std::chrono::seconds rest_max{2};
     // With these estimates, the scans that a party has pending fit one block, and so share one work budget.
@@ -96,13 +96,9 @@ class PendingWrites {
         }
         return was_pending;
     }
-    // While the replica `is_executing` blocks, scans count for longer. A party could otherwise add one every second,
-    // however long they take.
-    void expire(Clock::time_point now, bool is_executing = false) {
+    void expire(Clock::time_point now) {
         for (auto entry = entries_.begin(); entry != entries_.end();) {
-            const bool is_extended = is_executing && entry->second.of_scans > CpuTime();
-            entry = entry->second.until <= (is_extended ? now - scan_extension_max : now) ? remove(entry)
-                                                                                          : std::next(entry);
+            entry = entry->second.until <= now ? remove(entry) : std::next(entry);
         }
     }
 

@@ -45,34 +45,8 @@ constexpr double shortage_weight = 0.3;
 // The limit on all clients together does not stop a party that has less than this queued.
 constexpr std::size_t little_inputs = 64, little_bytes = std::size_t{64} << 10U;
 
-// Moves `paid_at` to the time at which the party will have paid for all its CPU time at the rate `cpu_limit`.
-void schedule_payment(Account& account, double cpu_limit, Scheduler::Clock::time_point now) {
-    const std::int64_t spent_ns = account.own.spent_ns;
-    const CpuTime owed(spent_ns - std::exchange(account.paid_ns, spent_ns));
-    account.paid_at =
-        std::max(account.paid_at, now - saved_allowance_max) + std::chrono::duration_cast<CpuTime>(owed / cpu_limit);
-}
-
-// Ends the party's CPU limit, and turns its debt back into CPU time, which it pays at the rate of its next limit.
-// Returns true if it has a debt.
-//
-// Time that was used without a limit is not owed, except for a recent long write. That is charged only after it has
-// run, when the party has looked idle for a while, and so has no limit.
-bool carry_debt_over(Account& account, bool is_needed, Scheduler::Clock::time_point now) {
-    const std::optional<double> limit = std::exchange(account.cpu_limit, std::nullopt);
-    if (!limit || is_needed) {
-        const CpuTime owed_max = account.costliest_write >= long_work ? account.costliest_write : CpuTime();
-        account.paid_ns = std::clamp(account.paid_ns, account.reviewed_ns - owed_max.count(), account.reviewed_ns);
-        account.paid_at = {};
-        return CpuTime(account.reviewed_ns - account.paid_ns) >= long_work;
-    }
-    schedule_payment(account, *limit, now);
-    if (account.paid_at <= now) {
-        return false;
-    }
-    account.paid_ns -= std::chrono::duration_cast<CpuTime>((account.paid_at - now) * *limit).count();
-    account.paid_at = now;
-    return true;
+Scheduler::Clock::duration time_to_pay(std::int64_t cpu_ns, double cpu_limit) {
+    return CpuTime(static_cast<std::int64_t>(static_cast<double>(cpu_ns) / cpu_limit));
 }
 
 }  // namespace
@@ -211,7 +185,9 @@ bool Scheduler::is_in_debt(const Payer& payer, Clock::time_point now) const {
     if (!account.cpu_limit) {
         return false;
     }
-    schedule_payment(account, *account.cpu_limit, now);
+    const std::int64_t spent_ns = account.own.spent_ns;
+    account.paid_at = std::max(account.paid_at, now - saved_allowance_max) +
+                      time_to_pay(spent_ns - std::exchange(account.paid_ns, spent_ns), *account.cpu_limit);
     return account.paid_at > now && !hooks_.is_needed(payer.principal.party);
 }
 
@@ -272,29 +248,22 @@ void Scheduler::review(Clock::time_point now) {
     });
     const double reviews = elapsed_s / Seconds(review_interval).count();
     const double weight = std::min(1.0, review_weight * reviews);
-    const double write_cost_decay = std::exp2(-elapsed_s);
     std::vector<RecentUse> uses;
-    uses.reserve(accounts_.size());
     bool is_any_busy = !blocked_.empty();
     for (const auto& [party, account] : accounts_) {
         const std::int64_t spent_ns = account->own.spent_ns;
         const double spent_s = static_cast<double>(spent_ns - std::exchange(account->reviewed_ns, spent_ns)) / 1e9;
         const auto requests = static_cast<double>(std::exchange(account->requests, 0));
         account->cores = std::lerp(account->cores, spent_s / elapsed_s, weight);
-        // A client that waits behind long work sends nothing, but must still be a rival when that work is charged.
-        // One that is busy itself must not get the others a CPU limit that way.
-        const bool waits = party.kind == Party::Kind::client && account->own.estimated_ns > 0;
-        const bool is_busy = account->cores > cpu_limit_min / 2;
-        const double kept_rate = is_busy ? delayed_rival_requests_per_s : rival_requests_per_s;
-        const double rate_min = waits ? std::min(account->requests_per_s, kept_rate) : 0;
-        account->requests_per_s = std::max(rate_min, std::lerp(account->requests_per_s, requests / elapsed_s, weight));
-        account->costliest_write = std::chrono::duration_cast<CpuTime>(account->costliest_write * write_cost_decay);
+        account->requests_per_s = std::lerp(account->requests_per_s, requests / elapsed_s, weight);
+        account->costliest_write =
+            std::chrono::duration_cast<CpuTime>(account->costliest_write * std::exp2(-elapsed_s));
         if (requests > 0 || account->own.estimated_ns > 0) {
             account->active_at = now;
         }
         const bool competes = now - account->active_at < rival_lasts && !relaying_peer(party);
         uses.push_back({party.kind, account->cores, competes ? account->requests_per_s : 0});
-        is_any_busy = is_any_busy || is_busy;
+        is_any_busy = is_any_busy || account->cores > cpu_limit_min / 2;
     }
     if (!is_any_busy) {
         thread_times_.reset();
@@ -315,24 +284,26 @@ void Scheduler::review(Clock::time_point now) {
     for (const auto& entry : accounts_) {
         const auto& [party, account] = entry;
         account->has_rivals = senders > (is_sending(entry) ? 1 : 0);
-        const bool is_needed = hooks_.is_needed(party);
-        const bool has_debt = carry_debt_over(*account, is_needed, now);
+        if (!account->cpu_limit || hooks_.is_needed(party)) {
+            account->paid_ns = account->reviewed_ns;  // Time that was used without a limit is not owed.
+            account->paid_at = {};
+        }
         const bool is_relays = relaying_peer(party).has_value();
         const std::optional<double> base = is_relays ? cpu_limit_min : *limit;
         ++limit;
+        account->cpu_limit = std::nullopt;
         if (slack_ && base) {
             const double allowed = *base * *slack_;
             // A limit that the party is far from changes nothing, not even the work that it may queue.
-            const bool is_near = account->cores > allowed / 2 || has_debt;
+            const bool is_near = account->cores > allowed / 2 || account->paid_at > now;
             if (is_near && (!is_relays || may_limit_relays(party, account->cores > allowed, now))) {
                 account->cpu_limit = allowed;
-                schedule_payment(*account, allowed, now);
             }
         }
         // The pace itself can keep a client far from its limit, which must not release its backlog.
         const bool is_paced_client = slack_ && base && party.kind == Party::Kind::client;
         const double pace = is_paced_client ? *base * *slack_ : account->cpu_limit.value_or(1);
-        account->worker_pace = is_needed ? 1 : std::min(1.0, pace);
+        account->worker_pace = hooks_.is_needed(party) ? 1 : std::min(1.0, pace);
         const Seconds cost(slack_ ? account->cores / std::max(account->requests_per_s, 1.0) : 0);
         account->request_cost = std::min(std::chrono::duration_cast<CpuTime>(cost), queued_work_max);
     }

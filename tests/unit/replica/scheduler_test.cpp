@@ -204,22 +204,6 @@ TEST(PendingWritesTest, an_envelope_counts_until_it_is_executed_or_a_second_has_
     EXPECT_EQ(payer.account->own.inputs, 0U);
 }
 
-TEST(PendingWritesTest, a_slow_block_does_not_let_a_party_add_more_scans) {
-    const Payer payer{key_in("d", 1), std::make_shared<Account>(std::make_shared<Usage>())};
-    payer.account->costliest_write = 1s;
-    PendingWrites pending;
-    const PendingWrites::Clock::time_point start;
-    const auto takes = [&](std::uint64_t second, bool is_executing) {
-        const auto now = start + std::chrono::seconds(second);
-        pending.expire(now, is_executing);
-        return pending.add(envelope_number(second), payer, CpuTime(), true, now);
-    };
-    EXPECT_TRUE(takes(0, true));
-    EXPECT_FALSE(takes(2, true));
-    EXPECT_TRUE(takes(3, true)) << "the first one may never be executed";
-    EXPECT_TRUE(takes(4, false));
-}
-
 TEST(PendingWritesTest, a_party_has_as_many_scans_pending_as_their_recent_cost_allows) {
     const Payer payer{key_in("d", 1), std::make_shared<Account>(std::make_shared<Usage>())};
     PendingWrites pending;
@@ -396,44 +380,6 @@ TEST_F(SchedulerTest, a_flood_is_limited_only_while_the_host_is_short_of_cpu) {
     EXPECT_EQ(turns, before);
     is_short_of_cpu_ = false;
     EXPECT_TRUE(until([&] { return turns > before; }));
-}
-
-TEST_F(SchedulerTest, a_party_owes_a_long_write_that_it_was_charged_for_before_it_had_a_limit) {
-    const Payer writer = scheduler_.payer(key_in("d", 1)), reader = scheduler_.payer(key_in("c", 3));
-    const Payer rival = scheduler_.payer(key_in("a", 2));
-    std::function<void()> run = [&] {
-        rival.account->requests += 1'000;
-        scheduler_.post_input(scheduler_.payer(Principal::member(consensus::ReplicaIndex(1))), run);
-    };
-    run();
-    writer.account->costliest_write = 1h;
-    writer.account->spend(1h);
-    reader.account->spend(1h);
-    is_short_of_cpu_ = true;
-    ASSERT_TRUE(until([&] { return writer.account->cpu_limit.has_value(); }));
-    EXPECT_TRUE(scheduler_.is_in_debt(writer));
-    EXPECT_FALSE(scheduler_.is_in_debt(reader));
-    const auto paid_at = writer.account->paid_at;
-    is_short_of_cpu_ = false;
-    ASSERT_TRUE(until([&] { return writer.account->cpu_limit > 2 * cpu_limit_min; }));
-    EXPECT_LT(writer.account->paid_at, paid_at - 1min) << "a higher limit pays the debt sooner";
-    EXPECT_TRUE(until([&] { return !scheduler_.is_in_debt(writer); }));
-}
-
-TEST_F(SchedulerTest, a_client_remains_a_rival_while_its_request_waits) {
-    const Payer loader = scheduler_.payer(key_in("d", 1)), rival = scheduler_.payer(key_in("a", 2));
-    const Payer idle = scheduler_.payer(key_in("b", 3));
-    std::function<void()> run = [&] {
-        scheduler_.post_input(scheduler_.payer(Principal::member(consensus::ReplicaIndex(1))), run);
-    };
-    run();
-    auto waiting = std::make_shared<Charge>(rival, 0, operation_cost);
-    rival.account->requests_per_s = idle.account->requests_per_s = rival_requests_per_s;
-    ASSERT_TRUE(until([&] { return idle.account->requests_per_s < 1; }));
-    EXPECT_TRUE(loader.account->has_rivals);
-    EXPECT_GE(rival.account->requests_per_s, rival_requests_per_s);
-    waiting.reset();
-    EXPECT_TRUE(until([&] { return !loader.account->has_rivals; }));
 }
 
 TEST_F(SchedulerTest, a_loop_that_runs_far_longer_than_it_waits_can_still_be_short_of_cpu) {
