@@ -410,6 +410,7 @@ std::string status_json(const Report& report) {
     add_health(json, report, reasons_of(report));
     const auto quorum = works_with(report);
     json["works_with"] = quorum ? Json(*quorum) : Json();
+    json["links"] = report.peer_links;
     json["silent_peers"] = silent_peers_json(report);
     json["takes_writes"] = !report.refuses_writes;
     add_versions(json, report);

@@ -29,6 +29,8 @@ using Clock = std::chrono::steady_clock;
 constexpr std::uint64_t up_timeout_ms = 30'000;
 constexpr std::uint64_t look_ms = 200;  // How long a replica may take to respond to a status request.
 constexpr std::size_t last_words = 8;   // Number of log lines shown for a replica that exited.
+// How long to wait for the last connections between replicas. A replica redials at least once per second.
+constexpr std::chrono::seconds connections_wait{2};
 
 using DirectoryReplicas = std::vector<config::DirectoryReplica>;
 using DirectoryStanding = config::DirectoryReplica::Standing;
@@ -82,7 +84,8 @@ class Starting {
     Starting(const config::Cluster& cluster, const Globals& globals) : cluster_(cluster), globals_(globals) {}
 
     Answer<void> start(const DirectoryReplicas& wanted);
-    // Waits until a quorum is serving and every replica has responded or exited, or until the timeout.
+    // Waits until a quorum is serving and every replica has responded or exited, or until the timeout. Then waits
+    // briefly until the members are all connected to each other, because only then can any one of them fail.
     Answer<void> wait();
     UpResult take_result();
 
@@ -93,12 +96,14 @@ class Starting {
         bool ours = false;  // True if this process started the replica and can therefore read its exit code.
         bool dead = false;
         std::string role;  // Empty until the replica has responded or exited.
+        std::optional<std::uint64_t> connections = {};  // To other members, as this member last reported.
     };
 
     void look_for_deaths();
     void pause() const;
     void ask_status(client::Client& client);
     [[nodiscard]] bool all_settled() const;
+    [[nodiscard]] bool all_connected() const;
     [[nodiscard]] std::size_t living() const;
 
     const config::Cluster& cluster_;
@@ -169,15 +174,26 @@ void Starting::ask_status(client::Client& client) {
         if (answer == answers.end() || replica.dead || !answer->reachable) {
             continue;
         }
-        const auto said = parse_untrusted_json<nlohmann::json>(answer->json);
+        const auto said = parse_untrusted_json(answer->json);
         replica.role = said.is_object() && said.contains("role") && said["role"].is_string()
                            ? said["role"].get<std::string>()
                            : "answering";
+        replica.connections = json_unsigned(said, "links");
     }
 }
 
 bool Starting::all_settled() const {
     return std::all_of(replicas_.begin(), replicas_.end(), [](const auto& each) { return !each.role.empty(); });
+}
+
+bool Starting::all_connected() const {
+    std::vector<std::uint64_t> counts;
+    for (const Replica& replica : replicas_) {
+        if (!replica.dead && replica.connections) {
+            counts.push_back(*replica.connections);
+        }
+    }
+    return counts.empty() || std::ranges::min(counts) >= counts.size() - 1;
 }
 
 std::size_t Starting::living() const {
@@ -212,7 +228,7 @@ Answer<void> Starting::wait() {
     range.begin = bytes_of("up");
     (*client)->read(range, [read](const client::ReadResult& result) { read->set_value(result); });
 
-    const auto deadline = Clock::now() + std::chrono::milliseconds(timeout_ms);
+    auto deadline = Clock::now() + std::chrono::milliseconds(timeout_ms);
     while (Clock::now() < deadline) {
         look_for_deaths();
         if (!result_.serving && answer.valid() &&
@@ -231,7 +247,10 @@ Answer<void> Starting::wait() {
         look_for_deaths();
         const bool enough = result_.serving || !result_.quorum_possible;
         if (enough && all_settled()) {
-            break;
+            if (all_connected()) {
+                break;
+            }
+            deadline = std::min(deadline, Clock::now() + connections_wait);
         }
         if (!result_.serving && living() == 0) {
             result_.why = "every replica on this machine died";

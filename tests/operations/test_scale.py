@@ -11,6 +11,15 @@ def verifications(cluster, replicas):
     return sum(cluster.metrics(number)["loyal_verifications_total"] for number in replicas)
 
 
+def test_cluster_up_waits_until_all_replicas_are_connected_to_each_other(tmp_path, at_end):
+    cluster = Cluster(tmp_path / "cluster", at_end, "--replicas 7", up=False)
+    for _ in range(10):
+        cluster.loyal("cluster up")
+        assert [cluster.metrics(number)["loyal_links_up"] for number in range(7)] == [6] * 7
+        assert [row["links"] for row in cluster.status().values()] == [6] * 7
+        cluster.loyal("cluster down")
+
+
 @pytest.mark.parametrize("size", [16, 31])
 def test_a_large_cluster_commits_after_f_replicas_including_the_primary_are_killed(tmp_path, at_end, size):
     cluster = Cluster(tmp_path / "cluster", at_end, f"--replicas {size}")
