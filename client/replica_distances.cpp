@@ -15,6 +15,7 @@ namespace {
 // machine also responds slowly.
 constexpr std::uint64_t distant_us = 4'000, distant_again_us = 20'000;
 constexpr std::uint64_t fresh_probe_intervals = 3;
+constexpr std::uint64_t latencies_per_probe = 8;
 constexpr std::size_t initial_congestion_window_bytes = 14'000;
 
 }  // namespace
@@ -108,6 +109,12 @@ void ReplicaDistances::combine() {
 }
 
 // ---- Probes
+
+// The primary controls the latency, so it counts only up to a limit.
+void ReplicaDistances::pace_probes(std::uint64_t latency_ms) {
+    const std::uint64_t counted_ms = std::min(latency_ms, least_probe_every_ms_);
+    probe_every_ms_ = std::max(least_probe_every_ms_, latencies_per_probe * counted_ms);
+}
 
 void ReplicaDistances::want_probes(std::uint64_t age_ms, std::uint64_t now_ms) {
     const auto is_recent = [&](const std::optional<std::uint64_t>& at_ms) { return at_ms && now_ms < *at_ms + age_ms; };

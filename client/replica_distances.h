@@ -23,7 +23,7 @@ class ReplicaDistances {
 
     // `quorum` must outlive this object. With `probe_every_ms` = 0, no probe is ever due.
     ReplicaDistances(const consensus::Quorum& quorum, std::uint64_t probe_every_ms)
-        : quorum_(quorum), probe_every_ms_(probe_every_ms) {}
+        : quorum_(quorum), least_probe_every_ms_(probe_every_ms), probe_every_ms_(probe_every_ms) {}
 
     // ---- Measurements
     void add_handshake(consensus::ReplicaIndex replica, std::uint64_t round_trip_us);
@@ -42,6 +42,9 @@ class ReplicaDistances {
     void want_probes(std::uint64_t age_ms, std::uint64_t now_ms);
     // Requests probes if the regular interval has passed.
     void refresh(std::uint64_t now_ms) { want_probes(probe_every_ms_, now_ms); }
+    // Sets the probe interval from the latency of a write. A round of probes takes more messages than a write, so a
+    // fixed interval would add the most load to a cluster that is already overloaded.
+    void pace_probes(std::uint64_t latency_ms);
     // Requests a probe to one replica, to learn when everything sent to it so far has arrived.
     void want_probe(consensus::ReplicaIndex replica) { wanted_ |= probe_every_ms_ != 0 ? bit_of(replica) : 0; }
     // Returns the replicas to probe, and clears the requests.
@@ -85,7 +88,8 @@ class ReplicaDistances {
     void combine();
 
     const consensus::Quorum& quorum_;
-    const std::uint64_t probe_every_ms_;
+    const std::uint64_t least_probe_every_ms_;
+    std::uint64_t probe_every_ms_;
     std::array<Peer, limits::replicas_max> peers_{};
     ReplicaSet wanted_ = 0;
     bool loaded_ = false, has_distant_ = false;

@@ -827,6 +827,7 @@ void SessionWrites::measure(SentEnvelope& envelope) {
     const std::uint64_t now_ms = cluster_.now_ms();
     const std::uint64_t latency_ms = now_ms - envelope.first_sent_ms;
     const bool is_slow = timing_.is_slow(envelope, latency_ms);
+    cluster_.distances.pace_probes(is_slow ? latency_ms : 0);
     if (is_slow) {
         cluster_.distances.refresh(now_ms);
     }

@@ -30,6 +30,24 @@ void measure_after(DistantCluster& cluster, std::uint64_t warm_up_ms, std::uint6
     cluster.run(ms);
 }
 
+TEST(DistanceProbes, slow_writes_lengthen_the_interval_up_to_a_limit) {
+    const auto quorum = consensus::Quorum::of(consensus::FaultModel::byzantine, 4);
+    const auto rounds_in_16_seconds = [&](std::uint64_t latency_ms) {
+        ReplicaDistances distances(quorum, 1'000);
+        distances.pace_probes(700);  // Only the latest write counts.
+        distances.pace_probes(latency_ms);
+        int rounds = 0;
+        for (std::uint64_t now_ms = 0; now_ms < 16'000; now_ms += 100) {
+            distances.refresh(now_ms);
+            rounds += distances.take_probes(now_ms) != 0 ? 1 : 0;
+        }
+        return rounds;
+    };
+    EXPECT_EQ(rounds_in_16_seconds(0), 16);
+    EXPECT_EQ(rounds_in_16_seconds(500), 4);
+    EXPECT_EQ(rounds_in_16_seconds(UINT64_MAX), 2);
+}
+
 // ---- Resends
 
 TEST(DistantWrites, go_out_once_whatever_the_handshake_showed) {
