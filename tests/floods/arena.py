@@ -228,7 +228,8 @@ class Arenas:
         self.arena: Arena | None = None
 
     def measure(self, name: str, mode: str, seconds: float, with_times: bool = False) -> Outcome:
-        arena, self.arena = self.arena, None
+        # These floods fetch block 1, and the writes of an earlier flood can trigger a checkpoint that truncates it.
+        arena, self.arena = None if name in ("fetch.large", "blocks.large") else self.arena, None
         if arena is None or arena.kind != self.kinds[name] or arena.age_s() + 2 * seconds + 3 > TENURE_S:
             self.at_end.close()
             arena = Arena(self.folder, self.at_end, self.kinds[name], self.programs, self.tool)
