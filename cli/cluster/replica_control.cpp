@@ -96,7 +96,8 @@ class Starting {
         bool ours = false;  // True if this process started the replica and can therefore read its exit code.
         bool dead = false;
         std::string role;  // Empty until the replica has responded or exited.
-        std::optional<std::uint64_t> connections = {};  // To other members, as this member last reported.
+        // The number of other members that this member last reported being connected to.
+        std::optional<std::uint64_t> connections = {};
     };
 
     void look_for_deaths();
