@@ -352,10 +352,13 @@ def test_a_killed_primary_and_then_no_quorum(page, cluster, console):
     shows(page, "#summary", "All 4 replicas")
 
 
-def test_the_traitors_tab_shows_what_a_traitor_did(page, cluster, console):
-    visit(page, console, "traitors")
-    shows(page, "#traitors-tab", "No replica reports a Byzantine behaviour")
-    try:
+def test_the_traitors_tab_shows_what_a_traitor_did(page, tmp_path):
+    cluster = Cluster(tmp_path)  # Not the shared one, because the traitor is convicted if it becomes the primary.
+    with contextlib.ExitStack() as stack:
+        stack.callback(cluster.run, "cluster", "down")
+        cluster.run("cluster", "up", "--base-port", 0, "--experiments")
+        visit(page, stack.enter_context(cluster.console()), "traitors")
+        shows(page, "#traitors-tab", "No replica reports a Byzantine behaviour")
         cluster.run("traitor", 2, "censor=key:censored")
         shows(page, "#traitor-2", "Waiting", "a key with that prefix")
         cluster.run("traitor", 2, "wrong-execution")
@@ -364,8 +367,7 @@ def test_the_traitors_tab_shows_what_a_traitor_did(page, cluster, console):
         shows(page, "#traitor-2", "What it did", "What stopped it", "1 of 2 matching replies")
         assert page.js("return window.injected") is None
         look(page, "traitors")
-    finally:
-        cluster.run("fault", "clear")
+        page.driver.get("about:blank")
 
 
 def test_a_convicted_replica(page, cluster, console, tmp_path):
