@@ -1,7 +1,7 @@
 # loyal_data: the parts that clients need too, namely operations, the format of the state, and state proofs.
 file(GLOB data CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} checkpoint/*.cpp operation/*.cpp tables/*.cpp
     tree/*.cpp)
-list(APPEND data
+list(APPEND data journal/journal.cpp
     format2/checkpoint_reader.cpp format2/checkpoint_tables.cpp format2/checkpoint_taker.cpp
     format2/linked_checkpoints.cpp format2/linked_table.cpp format2/record_proof.cpp format2/snapshot_taker.cpp
     format2/sorted_runs.cpp format2/state_builder.cpp format2/state_digest.cpp format2/state_scrubber.cpp

@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "consensus/messages.h"
+#include "kvstore/journal/journal.h"
 #include "kvstore/operation/operation.h"
 #include "kvstore/operation/system_keys.h"
 
@@ -27,6 +28,7 @@ bool reveals_values(const Range& range) {
 struct Needs {
     const ClientRecord& client;
     bool has_system_keys = true;
+    bool has_journals = true;
 
     // The status of a fenced write reveals the lock's token, which may belong to another organization.
     [[nodiscard]] bool may_use(const std::optional<Fence>& fence) const {
@@ -52,6 +54,7 @@ struct Needs {
     bool operator()(const Range& range) const {
         const KeySpan keys{range.begin, end_of(range.end)};
         return may(client, keys, right_read) || (has_system_keys && may_read_system_keys(client, keys)) ||
+               (has_journals && may_read_journal_keys(client, keys)) ||
                (!reveals_values(range) && may_anything(client, right_auditor));
     }
     bool operator()(const Txn& txn) const {
@@ -108,7 +111,9 @@ Range range_of(const ChangeQuery& query) {
 }
 
 bool allows(const ClientRecord& client, const Operation& operation, std::uint8_t feature_version) {
-    return std::visit(Needs{client, feature_version >= consensus::feature_version_shared_records}, operation);
+    return std::visit(Needs{client, feature_version >= consensus::feature_version_shared_records,
+                            feature_version >= feature_version_journal},
+                      operation);
 }
 
 bool allows(const ClientRecord& client, const Query& query) {
