@@ -22,6 +22,22 @@ enum class Lines : std::uint8_t {
 // - combining marks beyond the first eight on one character.
 [[nodiscard]] std::string terminal_safe(std::string_view text, Lines lines);
 
+// The following functions show keys and values that another party may have chosen to mislead the reader.
+//
+// Returns the text in double quotes. Ordinary text in the common scripts stays readable. Invisible and look-alike
+// characters become \u{HEX}, and N > 2 spaces become \s{N}. Invalid UTF-8 gives `0xHEX (binary)`.
+[[nodiscard]] std::string quoted_text(std::string_view text);
+// Does the same for a key, prefix or name, and adds `(not ASCII: "...")` if the result has other characters.
+[[nodiscard]] std::string quoted_key(std::string_view key);
+// Returns true for one ASCII word that cannot be mistaken for the punctuation of a sentence around it.
+[[nodiscard]] bool is_plain_word(std::string_view text);
+// Returns a plain word as it is, and otherwise quoted_key().
+[[nodiscard]] std::string shown_key(std::string_view key);
+// Returns text that hides nothing as it is, and otherwise quoted_text(). The text must have a column or line to itself.
+[[nodiscard]] std::string shown_text(std::string_view text);
+// Escapes like quoted_text(), but keeps the layout, for text that a frame delimits.
+[[nodiscard]] std::string shown_block(std::string_view text);
+
 struct Utf8Character {
     char32_t point = 0;
     std::size_t length = 0;  // Length in bytes; 0 if the input is not valid UTF-8.
