@@ -4,9 +4,9 @@
 
 #include "base/assert.h"
 #include "consensus/messages.h"
-#include "kvstore/state/snapshot_pace.h"
 #include "kvstore/state/state_engine.h"
 #include "kvstore/state/tree_records.h"
+#include "kvstore/tree/snapshot_pace.h"
 #include "kvstore/tree/tree_commit.h"
 
 namespace loyal::kvstore {

@@ -2,9 +2,9 @@
 #pragma once
 
 #include "kvstore/state/key_layout.h"
-#include "kvstore/state/snapshot_pace.h"
 #include "kvstore/state/stored_records.h"
 #include "kvstore/tree/reached_height.h"
+#include "kvstore/tree/snapshot_pace.h"
 #include "kvstore/tree/tree_reader.h"
 #include "kvstore/tree/tree_roots.h"
 

@@ -5,8 +5,8 @@
 #include <gtest/gtest.h>
 
 #include "kvstore/state/block_budget.h"
-#include "kvstore/state/snapshot_pace.h"
 #include "kvstore/transfer/tree_builder.h"
+#include "kvstore/tree/snapshot_pace.h"
 #include "tests/unit/kvstore/tree/stepped_state.h"
 
 namespace loyal::kvstore {
