@@ -29,11 +29,12 @@ consensus/core      : consensus
 config              : base crypto consensus
 kvstore             : base crypto consensus
 kvstore/operation   :
+kvstore/journal     : kvstore/operation
 kvstore/store       :
 kvstore/tables      : kvstore/operation kvstore/store
 kvstore/tree        : kvstore/operation kvstore/store kvstore/tables
 kvstore/checkpoint  : kvstore/operation kvstore/store kvstore/tables kvstore/tree
-kvstore/state       : kvstore/operation kvstore/store kvstore/tables kvstore/checkpoint kvstore/tree
+kvstore/state       : kvstore/operation kvstore/store kvstore/tables kvstore/checkpoint kvstore/tree kvstore/journal
 kvstore/log         : kvstore/store
 kvstore/transfer    : kvstore/operation kvstore/store kvstore/tables kvstore/checkpoint kvstore/tree
 kvstore/format2     : kvstore/operation kvstore/store kvstore/tables kvstore/checkpoint kvstore/state kvstore/transfer

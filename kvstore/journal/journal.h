@@ -20,10 +20,10 @@
 #include "base/result.h"
 #include "crypto/digest.h"
 #include "kvstore/operation/outcome.h"
+#include "kvstore/operation/system_keys.h"
 
 namespace loyal::kvstore {
 
-inline constexpr std::uint8_t feature_version_journal = 8;
 inline constexpr std::size_t journals_max = 1'024;
 // These limits keep a copy within the limits of an ordinary key.
 inline constexpr std::size_t journaled_key_bytes_max = 4'000;

@@ -2,7 +2,6 @@
 #include <algorithm>
 
 #include "consensus/messages.h"
-#include "kvstore/journal/journal.h"
 #include "kvstore/operation/operation.h"
 #include "kvstore/operation/system_keys.h"
 

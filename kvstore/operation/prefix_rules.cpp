@@ -38,6 +38,19 @@ Result<void> check_parties(const PrefixRule& rule) {
     return {};
 }
 
+// Returns null if `flag` is no reason of a journal.
+const char* journal_refusal_text(std::uint8_t flag) {
+    switch (flag) {
+        case journal_refuses_lease: return "a record cannot expire; put it without a lease or TTL";
+        case journal_refuses_key: return "a key must have at most 4,000 bytes and no zero byte; use another key";
+        case journal_refuses_value: return "a value must have at most 1,528 KiB; split the value";
+        case journal_needs_signatures:
+            return "its salts need signed requests, which only the Byzantine fault model has; use another prefix, or "
+                   "restore the data into a Byzantine cluster";
+        default: return nullptr;
+    }
+}
+
 }  // namespace
 
 Result<void> check_rule(const PrefixRule& rule) {
@@ -119,6 +132,9 @@ Result<RuleBook> decode_rule_book(ByteView bytes) {
 }
 
 std::string RuleViolation::text() const {
+    if (const char* refusal = journal_refusal_text(flag)) {
+        return fmt::format("the prefix {:?} has a journal: {}", text_of(prefix), refusal);
+    }
     if (flag == seal_system) {
         return fmt::format("the replicas maintain this key below {}, so no client can change it", system_prefix);
     }
@@ -138,8 +154,10 @@ Bytes encode_violation(const RuleViolation& violation) {
 }
 
 std::optional<RuleViolation> decode_violation(ByteView result) {
-    if (result.empty() || !std::has_single_bit(result.front()) || result.front() > seal_system ||
-        result.size() > 1 + rule_violation_prefix_bytes_max) {
+    const auto is_known = [](std::uint8_t flag) {
+        return (std::has_single_bit(flag) && flag <= seal_system) || journal_refusal_text(flag) != nullptr;
+    };
+    if (result.empty() || !is_known(result.front()) || result.size() > 1 + rule_violation_prefix_bytes_max) {
         return std::nullopt;
     }
     return RuleViolation{result.front(), {result.begin() + 1, result.end()}};

@@ -49,9 +49,13 @@ struct RuleBook {
 [[nodiscard]] Bytes encode_rule_book(const RuleBook& book);
 [[nodiscard]] Result<RuleBook> decode_rule_book(ByteView bytes);
 
+// The reasons why a journal refuses a put (protocol rule G25). Release 0.4.0 reports them as a missing permission.
+inline constexpr std::uint8_t journal_refuses_lease = 32, journal_refuses_key = 33, journal_refuses_value = 34;
+inline constexpr std::uint8_t journal_needs_signatures = 35;
+
 // The result that accompanies Status::denied if a rule, and not a missing permission, refused an operation.
 struct RuleViolation {
-    std::uint8_t flag = 0;  // The one flag of seal.h that the operation violates.
+    std::uint8_t flag = 0;  // The one flag of seal.h that the operation violates, or one of the reasons above.
     Bytes prefix = {};
     // Returns a message that names the rule and the remedy.
     [[nodiscard]] std::string text() const;

@@ -18,6 +18,8 @@
 
 namespace loyal::kvstore {
 
+inline constexpr std::uint8_t feature_version_journal = 8;
+
 inline constexpr std::string_view system_prefix = "!loyal/";
 inline constexpr std::string_view rules_key = "!loyal/rules";
 inline constexpr std::string_view proposals_prefix = "!loyal/proposals/";

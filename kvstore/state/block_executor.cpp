@@ -168,6 +168,8 @@ Result<Replies> BlockExecutor::execute(const consensus::Envelope& envelope) {
     if (block_.header.execution_rules >= consensus::feature_version_organization_limits) {
         free_outcomes(submission.key);
     }
+    const bool is_signed = context_.charter.fault_model == consensus::FaultModel::byzantine;
+    writer_.journal().begin_envelope(is_signed ? &envelope.signature : nullptr);
     const bool had_changed_clients = changed_clients();
     for (std::uint16_t i = 0; i < envelope.count; ++i) {
         const Seq seq = envelope.seq0.plus(i);
@@ -389,6 +391,7 @@ Result<void> BlockExecutor::finish() {
         view_.meter().start({context_.work_limits.operation, true});
     }
     TRY(applier_.end_block());
+    writer_.journal().end_block();
     if (block_.header.execution_rules >= consensus::feature_version_reclaimed_sessions) {
         reclaim_sessions_and_clients();
     }
@@ -399,7 +402,8 @@ Result<void> BlockExecutor::settle_ledger() {
     constexpr std::uint64_t units_per_counted_record = 100;  // Keeps the count to a small part of a block's work.
     StorageLedger& ledger = context_.live.ledger;
     ledger.release(block_.header.hlc, context_.live.meta.discarded());
-    TRY(ledger.count(view_, std::max<std::uint64_t>(context_.work_limits.operation / units_per_counted_record, 1)));
+    TRY(ledger.count(view_, context_.live.journals,
+                     std::max<std::uint64_t>(context_.work_limits.operation / units_per_counted_record, 1)));
     if (auto encoded = ledger.take_changed()) {
         writer_.put(StateTable::meta, view_of(ledger_key), std::move(*encoded));
     }

@@ -70,16 +70,18 @@ void load_holdings(const ClientDirectory::Clients& clients, bool present, LiveSt
     }
 }
 
-Result<RuleBook> load_prefix_rules(StoredRecords& stored) {
+// Returns an empty value unless the replicas have written the key.
+template <class Value>
+Result<Value> load_system_key(StoredRecords& stored, std::string_view key, Result<Value> (*decode)(ByteView)) {
     auto* tree = dynamic_cast<TreeRecords*>(&stored);
-    const auto record = TRY(stored.find(StateTable::keys, view_of(rules_key)));
+    const auto record = TRY(stored.find(StateTable::keys, view_of(key)));
     if (tree == nullptr || !record) {
-        return RuleBook();
+        return Value();
     }
     const KeyEntry entry = TRY(decode_key_entry(*record));
     const ByteView encoded = TRY(tree->encoded_version(entry.version.id));
     const Version version = TRY(decode_version(encoded));
-    return seal_in(version.author).has(seal_system) ? decode_rule_book(version.now.value) : RuleBook();
+    return seal_in(version.author).has(seal_system) ? decode(version.now.value) : Value();
 }
 
 }  // namespace
@@ -115,7 +117,8 @@ Result<LiveState> load_state(StoredRecords& stored, const ClientDirectory::Clien
     if (ledger) {
         live.ledger = TRY(StorageLedger::decode(*ledger));
     }
-    live.prefix_rules = TRY(load_prefix_rules(stored));
+    live.prefix_rules = TRY(load_system_key(stored, rules_key, decode_rule_book));
+    live.journals = TRY(load_system_key(stored, journals_key, decode_journal_list));
     live.free_locks = TRY(FreeLocks::load(stored));
     const auto readings = TRY(stored.find(StateTable::lease_items, upkeep_key(Upkeep::session_times)));
     live.idle_sessions = TRY(IdleSessions::decode(readings.value_or(ByteView())));

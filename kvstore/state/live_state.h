@@ -5,6 +5,7 @@
 #include <set>
 
 #include "consensus/governance.h"
+#include "kvstore/journal/journal.h"
 #include "kvstore/operation/prefix_rules.h"
 #include "kvstore/operation/rights.h"
 #include "kvstore/state/holdings.h"
@@ -29,6 +30,7 @@ struct LiveState {
     Holdings holdings = Holdings();
     std::set<consensus::ClientId> genesis_clients = {};
     RuleBook prefix_rules = {};
+    JournalList journals = {};
     FreeLocks free_locks = {};
     IdleSessions idle_sessions = {};
     // The removed clients that still have a record, but are neither genesis clients nor counted in `holdings`.

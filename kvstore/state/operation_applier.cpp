@@ -112,7 +112,7 @@ Result<Growth> OperationApplier::growth_of(const Put& put) {
         const auto kept = TRY(writer_.reader().find(put.key));
         value_bytes = kept ? kept->value.size() : 0;
     }
-    return Growth::of_key(put.key, value_bytes);
+    return writer_.growth_of(put.key, value_bytes);
 }
 
 Result<Applied> OperationApplier::put(Caller& caller, const Put& put) {
@@ -166,6 +166,7 @@ Result<std::optional<OperationApplier::Erased>> OperationApplier::keys_of(const 
         const auto found = TRY(writer_.reader().find(erase.key));
         erased.keys.push_back(erase.key);
         erased.bytes = found ? replaced_size(erase.key, found->value) : 0;
+        erased.journal_units = writer_.journal().work_units(erase.key);
         return std::optional(std::move(erased));
     }
     bool too_many = false;
@@ -174,6 +175,7 @@ Result<std::optional<OperationApplier::Erased>> OperationApplier::keys_of(const 
         too_many = erased.keys.size() == limits::delete_keys_max || !writer_.may_replace(erased.bytes);
         if (!too_many) {
             erased.keys.emplace_back(key.begin(), key.end());
+            erased.journal_units += writer_.journal().work_units(key);
         }
         return !too_many;
     };
@@ -220,7 +222,7 @@ Result<Applied> OperationApplier::erase(const Delete& erase) {
     if (violation) {
         return violates(*violation);
     }
-    std::uint64_t units = erased->bytes / price::bytes_per_unit;
+    std::uint64_t units = erased->bytes / price::bytes_per_unit + erased->journal_units;
     for (const Bytes& key : erased->keys) {
         units += price::key_change + 2 * long_key_units(key);  // The key is looked up and written.
     }
@@ -245,11 +247,12 @@ Result<Applied> OperationApplier::compare_and_set(const CompareAndSet& cas) {
     if (!matches) {
         return refused(Status::mismatch);
     }
-    if (const auto violation = TRY(violation_by(writer_, cas.key, cas.value ? Intent::put : Intent::erase))) {
+    if (const auto violation = TRY(cas.value ? violation_by(writer_, cas.key, Intent::put, cas.value->size())
+                                             : violation_by(writer_, cas.key, Intent::erase))) {
         return violates(*violation);
     }
     if (cas.value) {
-        const Growth growth = Growth::of_key(cas.key, cas.value->size());
+        const Growth growth = writer_.growth_of(cas.key, cas.value->size());
         if (const auto quota = writer_.exceeded_quota({&growth, 1})) {
             return over_quota(*quota);
         }

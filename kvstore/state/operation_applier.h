@@ -77,8 +77,9 @@ class OperationApplier {
         bool succeeded = false;
         TxnPath path;
         Steps steps;
-        std::uint64_t write_units = 0;   // The work units that the transaction's puts and deletes will cost.
-        std::size_t replaced_bytes = 0;  // Total size of the values that will be overwritten or deleted.
+        std::uint64_t write_units = 0;    // The work units that the transaction's puts and deletes will cost.
+        std::uint64_t journal_units = 0;  // The part of them that journals cost.
+        std::size_t replaced_bytes = 0;   // Total size of the values that will be overwritten or deleted.
     };
     [[nodiscard]] Result<void> make_plan(const Caller& caller, const Txn& txn, TxnPlan& plan);
     [[nodiscard]] Result<Applied> run_plan(Caller& caller, const Txn& txn, TxnPlan plan);
@@ -90,8 +91,8 @@ class OperationApplier {
     [[nodiscard]] Result<bool> decide(const Txn& txn, std::vector<bool>& decisions);
     [[nodiscard]] Result<RangeResult> read_part(const Range& range, std::size_t& bytes_left);
     // Checks a transaction's operations without applying them. Returns ok if all of them would succeed, and otherwise
-    // the status of one that would fail. It fills in the plan's `violation` and `replaced_bytes`, and adds the number
-    // of keys that the operations would change to `keys`.
+    // the status of one that would fail. It fills in the plan's `violation`, `journal_units` and `replaced_bytes`, and
+    // adds the number of keys that the operations would change to `keys`.
     [[nodiscard]] Result<Status> check_branch(const Caller& caller, TxnPlan& plan, std::uint64_t& keys);
     [[nodiscard]] Bytes oldest_for(const Steps& steps);
     [[nodiscard]] Result<TxnPart> apply_part(const Caller& caller, const TxnOperation& operation,
@@ -141,6 +142,7 @@ class OperationApplier {
     struct Erased {
         std::vector<Bytes> keys;
         std::size_t bytes = 0;  // Total size of the values that the delete would remove.
+        std::uint64_t journal_units = 0;
     };
     // Returns the keys that a delete would remove, or nullopt if their number or total value size exceeds the limit for
     // one operation.

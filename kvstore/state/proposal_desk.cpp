@@ -349,7 +349,8 @@ Result<Status> ProposalDesk::plan_erasure(const RecordErasure& erasure) {
 }
 
 Result<Status> ProposalDesk::plan_key_change(const KeyChange& change) {
-    if (const auto violation = TRY(violation_by(writer_, change.key, Intent::approved_change))) {
+    const auto value_bytes = change.value ? std::optional(change.value->size()) : std::nullopt;
+    if (const auto violation = TRY(violation_by(writer_, change.key, Intent::approved_change, value_bytes))) {
         result_ = encode_violation(*violation);
         return Status::denied;
     }
@@ -358,7 +359,7 @@ Result<Status> ProposalDesk::plan_key_change(const KeyChange& change) {
         return Status::mismatch;
     }
     replaced_bytes_ += executes_ && current.exists() ? replaced_size(change.key, current.now.value) : 0;
-    const Growth growth = Growth::of_key(change.key, change.value ? change.value->size() : 0);
+    const Growth growth = writer_.growth_of(change.key, value_bytes.value_or(0));
     const auto exceeded = change.value ? writer_.exceeded_quota({&growth, 1}) : std::nullopt;
     return exceeded ? over_quota(*exceeded) : Status::ok;
 }

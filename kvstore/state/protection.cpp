@@ -28,7 +28,13 @@ std::uint8_t violated_flag(const PrefixRule& rule, const SealedVersion& current,
 
 }  // namespace
 
-Result<std::optional<RuleViolation>> violation_by(StateWriter& writer, ByteView key, Intent intent) {
+Result<std::optional<RuleViolation>> violation_by(StateWriter& writer, ByteView key, Intent intent,
+                                                  std::optional<std::size_t> value_bytes) {
+    if (value_bytes) {
+        if (auto violation = writer.journal().violation_by_put(key, *value_bytes, intent == Intent::leased_put)) {
+            return violation;
+        }
+    }
     const PrefixRule* rule = writer.prefix_rules().covering(key);
     if (!writer.has_seals() || (rule == nullptr && !is_system_key(key))) {
         return std::nullopt;
@@ -42,7 +48,8 @@ Result<std::optional<RuleViolation>> violation_by(StateWriter& writer, ByteView 
 }
 
 Result<std::optional<RuleViolation>> violation_by(StateWriter& writer, const Put& put) {
-    return violation_by(writer, put.key, put.lease.value != 0 || put.ttl_ms != 0 ? Intent::leased_put : Intent::put);
+    return violation_by(writer, put.key, put.lease.value != 0 || put.ttl_ms != 0 ? Intent::leased_put : Intent::put,
+                        put.value.size());
 }
 
 Result<std::optional<RuleViolation>> violation_by_deleting(StateWriter& writer, std::span<const Bytes> keys) {

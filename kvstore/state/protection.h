@@ -15,8 +15,10 @@ enum class Intent : std::uint8_t {
     approved_change,  // A put or delete that has the approvals that its rule requires.
 };
 
-// Returns the rule that forbids the author of the current operation this change, or nullopt.
-[[nodiscard]] Result<std::optional<RuleViolation>> violation_by(StateWriter& writer, ByteView key, Intent intent);
+// Returns the rule that forbids the author of the current operation this change, or nullopt. Every put must
+// pass `value_bytes`.
+[[nodiscard]] Result<std::optional<RuleViolation>> violation_by(StateWriter& writer, ByteView key, Intent intent,
+                                                                std::optional<std::size_t> value_bytes = {});
 [[nodiscard]] Result<std::optional<RuleViolation>> violation_by(StateWriter& writer, const Put& put);
 [[nodiscard]] Result<std::optional<RuleViolation>> violation_by_deleting(StateWriter& writer,
                                                                          std::span<const Bytes> keys);

@@ -12,6 +12,18 @@
 #include "kvstore/tree/read_result.h"
 
 namespace loyal::kvstore {
+namespace {
+
+ByteView author_of_journal_keys() {
+    static const Bytes author = [] {
+        Bytes sealed;
+        append_author(sealed, "", Seal{seal_system});
+        return sealed;
+    }();
+    return author;
+}
+
+}  // namespace
 
 StateWriter::StateWriter(StateView& view, Overlay& overlay, LiveState& live, std::uint8_t feature_version,
                          Changes changes)
@@ -23,8 +35,10 @@ StateWriter::StateWriter(StateView& view, Overlay& overlay, LiveState& live, std
       ledger_(live.ledger),
       live_(live),
       reader_(view, live.meta, feature_version),
-      // A restored cluster can have prefix rules before it has activated their feature version.
-      has_seals_((feature_version >= consensus::feature_version_shared_records || !live.prefix_rules.rules.empty()) &&
+      journal_(*this, live.journals),
+      // A restored cluster can have prefix rules and journals before it has activated their feature version.
+      has_seals_((feature_version >= consensus::feature_version_shared_records || !live.prefix_rules.rules.empty() ||
+                  !live.journals.prefixes.empty()) &&
                  view.layout().can_erase()),
       recorder_(view.layout().recorder(overlay, live.meta, feature_version)),
       feature_version_(feature_version),
@@ -32,6 +46,7 @@ StateWriter::StateWriter(StateView& view, Overlay& overlay, LiveState& live, std
 
 void StateWriter::begin_operation(const ClientRecord* author, const consensus::ClientId& id) {
     in_operation_ = false;
+    journal_.begin_operation();
     author_seal_.client = id;
     author_seal_.organization =
         author != nullptr && author->affiliation ? std::string_view(author->affiliation->organization) : "";
@@ -61,6 +76,16 @@ Result<std::optional<ByteView>> StateWriter::read_previous(ChangeView& change) {
 }
 
 Result<void> StateWriter::put_key(ByteView key, ByteView value, LeaseId lease, const Seal& extra) {
+    const KeyView now = TRY(put_version(key, value, lease, &extra));
+    return journals().prefixes.empty() ? Result<void>() : journal_.record_change(key, now);
+}
+
+Result<void> StateWriter::put_journal_key(ByteView key, ByteView value) {
+    TRY(put_version(key, value, LeaseId(), nullptr));
+    return {};
+}
+
+Result<KeyView> StateWriter::put_version(ByteView key, ByteView value, LeaseId lease, const Seal* extra) {
     ChangeView change;
     change.key = key;
     const auto replaced = TRY(read_previous(change));
@@ -74,17 +99,24 @@ Result<void> StateWriter::put_key(ByteView key, ByteView value, LeaseId lease, c
     change.now.lease = lease;
     change.now.value = value;
     TRY(record(change, replaced, extra));
-    if (old_lease == lease) {
-        return {};
+    if (old_lease != lease && old_lease.value != 0) {
+        TRY(detach(old_lease, LeaseItem::key, key));
     }
-    Result<void> done;
-    if (old_lease.value != 0) {
-        done = detach(old_lease, LeaseItem::key, key);
+    if (old_lease != lease && lease.value != 0) {
+        TRY(attach(lease, LeaseItem::key, key));
     }
-    return done && lease.value != 0 ? attach(lease, LeaseItem::key, key) : done;
+    return change.now;
 }
 
 Result<bool> StateWriter::delete_key(ByteView key, const Seal& extra) {
+    const bool existed = TRY(delete_without_entry(key, extra));
+    if (existed) {
+        TRY(journal_.record_change(key, KeyView()));
+    }
+    return existed;
+}
+
+Result<bool> StateWriter::delete_without_entry(ByteView key, const Seal& extra) {
     ChangeView change;
     change.key = key;
     const auto replaced = TRY(read_previous(change));
@@ -94,14 +126,14 @@ Result<bool> StateWriter::delete_key(ByteView key, const Seal& extra) {
     const LeaseId lease = change.previous->lease;
     change.now.id = next_change();
     change.now.timestamp = meta_.hlc;
-    TRY(record(change, replaced, extra));
+    TRY(record(change, replaced, &extra));
     return lease.value == 0 ? Result<bool>(true) : detach(lease, LeaseItem::key, key).map([] { return true; });
 }
 
 Result<void> StateWriter::keep_without_lease(ByteView key) {
     const auto content = TRY(view_.find(StateTable::keys, key));
     LOYAL_ASSERT(content.has_value(), "a key that is attached to a lease must exist");
-    const Version version = TRY(newest_version(*content));
+    const Version version = TRY(newest_version(view_, *content));
     const Bytes value(version.now.value.begin(), version.now.value.end());
     const std::string name = std::exchange(author_, std::string(author_name(version.author)));
     const Seal seal = std::exchange(author_seal_, seal_in(version.author));
@@ -115,9 +147,9 @@ Result<void> StateWriter::keep_without_lease(ByteView key) {
 
 // ---- Prefix rules
 
-Result<Version> StateWriter::newest_version(ByteView key_record) {
-    const KeyView now = TRY(view_.layout().version_in(key_record));
-    const StoredVersion stored = TRY(view_.layout().stored_version(now.id));
+Result<Version> newest_version(StateView& view, ByteView key_record) {
+    const KeyView now = TRY(view.layout().version_in(key_record));
+    const StoredVersion stored = TRY(view.layout().stored_version(now.id));
     return decode_version(stored.encoded);
 }
 
@@ -126,7 +158,7 @@ Result<SealedVersion> StateWriter::sealed_version(ByteView key) {
     if (!content) {
         return SealedVersion();
     }
-    const Version version = TRY(newest_version(*content));
+    const Version version = TRY(newest_version(view_, *content));
     return SealedVersion{version.now, seal_in(version.author), author_name(version.author)};
 }
 
@@ -299,6 +331,12 @@ void StateWriter::recount(const consensus::ClientId& client) {
     }
 }
 
+Growth StateWriter::growth_of(ByteView key, std::size_t value_bytes) const {
+    const Growth own = Growth::of_key(key, value_bytes);
+    const std::uint64_t journaled = journals().covering(key) != nullptr ? journal_charge(key, value_bytes, true) : 0;
+    return {key, own.bytes + journaled, own.guest_bytes + journaled};
+}
+
 Result<std::string> StateWriter::guest_of(StateTable table, ByteView key) {
     return ledger_.may_have_mark(key) ? read_guest_mark(view_, table, key) : Result<std::string>(std::string());
 }
@@ -345,12 +383,12 @@ Result<void> StateWriter::charge_proposed(const ChangeView& change, const Seal& 
 
 // ---- History
 
-Result<void> StateWriter::record(ChangeView change, std::optional<ByteView> replaced, const Seal& extra) {
+Result<void> StateWriter::record(ChangeView change, std::optional<ByteView> replaced, const Seal* extra) {
     view_.meter().add(price::change + long_key_units(change.key));
-    change.author = sealed_author(change, extra);
+    change.author = extra != nullptr ? sealed_author(change, *extra) : author_of_journal_keys();
     const std::size_t previous_bytes = change.previous ? change.previous->value.size() : 0;
-    if (ledger_.is_active()) {
-        TRY(has_seals_ && is_change_key(change.key) ? charge_proposed(change, extra) : charge(change));
+    if (ledger_.is_active() && extra != nullptr) {
+        TRY(has_seals_ && is_change_key(change.key) ? charge_proposed(change, *extra) : charge(change));
     }
     const bool may_drop_previous = feature_version_ == 0 && !ledger_.is_active();
     if (may_drop_previous && previous_bytes > 0 && replaced_bytes_ + previous_bytes > limits::history_block_bytes_max) {

@@ -10,6 +10,7 @@
 #include "base/limits.h"
 #include "kvstore/operation/rights.h"
 #include "kvstore/state/executed_block.h"
+#include "kvstore/state/journal_writer.h"
 #include "kvstore/state/key_reader.h"
 #include "kvstore/state/live_state.h"
 #include "kvstore/state/overlay.h"
@@ -28,6 +29,9 @@ struct SealedVersion {
     [[nodiscard]] bool is_system() const { return exists() && seal.has(seal_system); }
 };
 
+// Returns the version that a record of the table `keys` refers to. Requires state format 3.
+[[nodiscard]] Result<Version> newest_version(StateView& view, ByteView key_record);
+
 class StateWriter {
  public:
     // All references must outlive the writer. The writer updates `live` in place; the caller must set the time in its
@@ -41,7 +45,7 @@ class StateWriter {
     void end_revision() { in_operation_ = false; }
 
     // These two functions do not check the prefix rules (protection.h). The new version's seal gets the flags and
-    // approvers of `extra`, and that of a put also gets the rules of its prefix.
+    // approvers of `extra`, and that of a put also gets the rules of its prefix. They journal the change.
     [[nodiscard]] Result<void> put_key(ByteView key, ByteView value, LeaseId lease, const Seal& extra = {});
     // Returns false if the key does not exist.
     [[nodiscard]] Result<bool> delete_key(ByteView key, const Seal& extra = {});
@@ -56,6 +60,17 @@ class StateWriter {
     [[nodiscard]] Result<SealedVersion> sealed_version(ByteView key);
     [[nodiscard]] const RuleBook& prefix_rules() const { return live_.prefix_rules; }
     [[nodiscard]] Result<void> set_prefix_rules(RuleBook book);
+
+    // ---- Methods for journals (protocol rule G25)
+    [[nodiscard]] const JournalList& journals() const { return live_.journals; }
+    [[nodiscard]] JournalWriter& journal() { return journal_; }
+    // Returns the name of the current operation's author.
+    [[nodiscard]] const std::string& client_name() const { return author_; }
+    // Returns the revision that the operation's next change will have.
+    [[nodiscard]] Revision operation_revision() const { return in_operation_ ? meta_.revision : meta_.revision.next(); }
+    // Only JournalWriter may call these two.
+    [[nodiscard]] Result<void> put_journal_key(ByteView key, ByteView value);
+    [[nodiscard]] Result<bool> delete_without_entry(ByteView key, const Seal& extra);
 
     // ---- Methods that read and modify leases
     [[nodiscard]] Result<std::optional<LeaseRecord>> lease(LeaseId id);
@@ -99,6 +114,8 @@ class StateWriter {
     // Updates the holdings after the client's leases or sessions changed. Deletes the record of a removed client once
     // it holds nothing.
     void recount(const consensus::ClientId& client);
+    // Returns the most that a put can add to the storage usage, including its journal's records.
+    [[nodiscard]] Growth growth_of(ByteView key, std::size_t value_bytes) const;
     // Returns the quota or guest limit that the current operation would exceed with these writes, or nullopt.
     [[nodiscard]] std::optional<ExceededQuota> exceeded_quota(std::span<const Growth> writes) const {
         return ledger_.exceeded_quota(writes, organization_);
@@ -164,8 +181,10 @@ class StateWriter {
     [[nodiscard]] ChangeId next_change();
     // Reads the key's record into `change.previous`, and returns the record's content.
     [[nodiscard]] Result<std::optional<ByteView>> read_previous(ChangeView& change);
-    [[nodiscard]] Result<void> record(ChangeView change, std::optional<ByteView> replaced, const Seal& extra);
-    [[nodiscard]] Result<Version> newest_version(ByteView key_record);
+    // Puts a key without a journal entry, and returns its new version. If `extra` is null, the key is an entry or a
+    // copy, which names its author in its value and is charged together with the change that it records.
+    [[nodiscard]] Result<KeyView> put_version(ByteView key, ByteView value, LeaseId lease, const Seal* extra);
+    [[nodiscard]] Result<void> record(ChangeView change, std::optional<ByteView> replaced, const Seal* extra);
     [[nodiscard]] ByteView sealed_author(const ChangeView& change, const Seal& extra);
     [[nodiscard]] Result<void> charge(const ChangeView& change);
     [[nodiscard]] Result<void> charge_proposed(const ChangeView& change, const Seal& extra);
@@ -182,6 +201,7 @@ class StateWriter {
     LiveState& live_;
     bool changed_clients_ = false;
     KeyReader reader_;
+    JournalWriter journal_;
     bool in_operation_ = false;
     std::string author_;
     Seal author_seal_;

@@ -2,11 +2,12 @@
 
 #include <algorithm>
 #include <map>
+#include <tuple>
 #include <utility>
 
 #include "crypto/canonical.h"
 #include "kvstore/operation/operation.h"
-#include "kvstore/state/state_view.h"
+#include "kvstore/state/state_writer.h"
 #include "kvstore/tables/leases.h"
 
 namespace loyal::kvstore {
@@ -318,7 +319,7 @@ void StorageLedger::resize(StateTable table, ByteView key, const Charge& before,
     }
     Prefix& prefix = accounts_[at->first].prefixes[at->second];
     std::optional<Cursor>& cursor = prefix.uncounted;
-    if (!cursor || (table == cursor->table ? key_less(key, cursor->key) : table == StateTable::keys)) {
+    if (!cursor || cursor->has_passed(table, key)) {
         prefix.bytes = prefix.bytes + after.bytes - before.bytes;
         if (const auto held = prefix.guest_bytes.find(before.guest); held != prefix.guest_bytes.end()) {
             // A guest that left and joined again is no longer charged for its earlier records.
@@ -374,6 +375,47 @@ void StorageLedger::retain_proposed(const std::string& organization, std::uint64
         add_to_history(account->history, {now.wall_ms(), revision, bytes}, account->quota_bytes, periods_max);
         is_changed_ = true;
     }
+}
+
+// A copy needs no guest mark, because its entry names the organization.
+void StorageLedger::count_copy(Account& account, Prefix& prefix, const JournalEntry& put, std::size_t value_bytes) {
+    const std::uint64_t bytes = journal_charge(put.key, value_bytes, put.version == 1);
+    prefix.bytes += bytes;
+    if (const std::string guest = guest_name(put.organization); limits_guests_ && is_guest(account, guest)) {
+        account.guests.try_emplace(guest);
+        prefix.guest_bytes[guest] += bytes;
+    }
+}
+
+void StorageLedger::add_copy(const JournalEntry& put, std::size_t value_bytes) {
+    const auto at = locate(put.key);
+    if (!at) {
+        return;
+    }
+    Prefix& prefix = accounts_[at->first].prefixes[at->second];
+    if (!prefix.uncounted || prefix.uncounted->has_passed(StateTable::keys, journal_copy_key(put.key, put.number))) {
+        count_copy(accounts_[at->first], prefix, put, value_bytes);
+    } else {
+        prefix.uncounted->written_bytes += journal_charge(put.key, value_bytes, put.version == 1);
+    }
+    is_changed_ = true;
+}
+
+void StorageLedger::strip_copy(const JournalEntry& put, std::size_t value_bytes, Revision revision,
+                               consensus::Hlc now) {
+    const auto at = locate(put.key);
+    if (!at) {
+        return;
+    }
+    Prefix& prefix = accounts_[at->first].prefixes[at->second];
+    const Charge freed{value_bytes, guest_for(put.key, guest_name(put.organization))};
+    if (!prefix.uncounted || prefix.uncounted->has_passed(StateTable::keys, journal_copy_key(put.key, put.number))) {
+        prefix.bytes -= freed.bytes;
+        if (const auto held = prefix.guest_bytes.find(freed.guest); held != prefix.guest_bytes.end()) {
+            held->second -= std::min(held->second, freed.bytes);
+        }
+    }
+    retain(put.key, freed, revision, now);
 }
 
 // ---- The time that counts towards the retention (H7)
@@ -445,7 +487,39 @@ struct StorageLedger::CountBudget {
     [[nodiscard]] bool is_spent() const { return records == 0 || bytes == 0; }
 };
 
-Result<void> StorageLedger::count_table(StateView& view, Account& account, Prefix& prefix, CountBudget& budget) {
+bool StorageLedger::Cursor::has_passed(StateTable record_table, ByteView record_key) const {
+    const auto position = [](StateTable in, ByteView at) {
+        return std::tuple(in != StateTable::keys, is_journal_key(at), text_of(at));
+    };
+    return position(record_table, record_key) < position(table, key);
+}
+
+Result<std::uint64_t> StorageLedger::count_record(StateView& view, Account& account, Prefix& prefix, ByteView key,
+                                                  ByteView content) {
+    if (is_journal_key(key)) {
+        const Version version = TRY(newest_version(view, content));
+        const auto copy = TRY(journal_copy_in(version));
+        if (copy && copy->entry.kind == JournalEntry::Kind::put) {
+            count_copy(account, prefix, copy->entry, copy->kept ? copy->kept->value.size() : 0);
+        }
+        return charged_bytes(key, version.now.value.size());
+    }
+    const StateTable table = prefix.uncounted->table;
+    std::uint64_t bytes = charged_bytes(key, content.size());
+    if (table == StateTable::keys) {
+        const KeyView version = TRY(view.layout().version_in(content));
+        bytes = version.deleted() ? 0 : charged_bytes(key, version.value.size());
+    }
+    prefix.bytes += bytes;
+    if (limits_guests_ && bytes != 0) {
+        const std::string guest = TRY(read_guest_mark(view, table, key));
+        add_to_guest(account, prefix, table, key, {bytes, guest});
+    }
+    return bytes;
+}
+
+Result<void> StorageLedger::count_table(StateView& view, Account& account, Prefix& prefix, bool has_copies,
+                                        CountBudget& budget) {
     Cursor& cursor = *prefix.uncounted;
     std::optional<Bytes> resume;
     const auto visit = [&](ByteView key, ByteView content) -> Result<bool> {
@@ -453,23 +527,18 @@ Result<void> StorageLedger::count_table(StateView& view, Account& account, Prefi
             resume.emplace(key.begin(), key.end());
             return false;
         }
-        std::uint64_t bytes = charged_bytes(key, content.size());
-        if (cursor.table == StateTable::keys) {
-            const KeyView version = TRY(view.layout().version_in(content));
-            bytes = version.deleted() ? 0 : charged_bytes(key, version.value.size());
-        }
-        prefix.bytes += bytes;
-        if (limits_guests_ && bytes != 0) {
-            const std::string guest = TRY(read_guest_mark(view, cursor.table, key));
-            add_to_guest(account, prefix, cursor.table, key, {bytes, guest});
-        }
+        const std::uint64_t bytes = TRY(count_record(view, account, prefix, key, content));
         --budget.records;
         budget.bytes -= std::min(budget.bytes, bytes);
         return true;
     };
-    TRY(view.walk(cursor.table, cursor.key, end_of_prefix(prefix.prefix), false, visit));
+    const Bytes copies = bytes_of(std::string(kept_prefix).append(text_of(prefix.prefix)));
+    const bool is_at_copies = is_journal_key(cursor.key);
+    TRY(view.walk(cursor.table, cursor.key, end_of_prefix(is_at_copies ? copies : prefix.prefix), false, visit));
     if (resume) {
         cursor.key = std::move(*resume);
+    } else if (cursor.table == StateTable::keys && has_copies && !is_at_copies) {
+        cursor.key = copies;
     } else if (cursor.table == StateTable::keys) {
         cursor.table = StateTable::locks;
         cursor.key = prefix.prefix;
@@ -479,13 +548,14 @@ Result<void> StorageLedger::count_table(StateView& view, Account& account, Prefi
     return {};
 }
 
-Result<void> StorageLedger::count(StateView& view, std::uint64_t records_max) {
+Result<void> StorageLedger::count(StateView& view, const JournalList& journals, std::uint64_t records_max) {
     CountBudget budget{records_max};
     for (Account& account : accounts_) {
         for (Prefix& prefix : account.prefixes) {
             while (prefix.uncounted && !budget.is_spent()) {
                 is_changed_ = true;
-                TRY(count_table(view, account, prefix, budget));
+                const bool has_copies = fits_journal(prefix.prefix) && journals.overlapping(prefix.prefix) != nullptr;
+                TRY(count_table(view, account, prefix, has_copies, budget));
             }
         }
     }

@@ -5,7 +5,8 @@
 // until the retention has passed. Automatic compaction keeps those versions that long, so the quotas bound the history
 // that it cannot drop.
 //
-// A proposed change of a key and its approvals are charged to the organizations that wrote them.
+// A proposed change of a key and its approvals are charged to the organizations that wrote them. A journal's
+// records are charged like the put that caused them.
 //
 // A prefix may already hold data when it gets an owner. Blocks then count that data a part at a time.
 //
@@ -23,6 +24,7 @@
 #include "consensus/gap_mark.h"
 #include "consensus/governance.h"
 #include "crypto/canonical.h"
+#include "kvstore/journal/journal.h"
 #include "kvstore/operation/answers.h"
 #include "kvstore/operation/quota_use.h"
 #include "kvstore/operation/rights.h"
@@ -106,13 +108,16 @@ class StorageLedger {
     // key into the history.
     void add_proposed(const std::string& organization, std::uint64_t bytes);
     void retain_proposed(const std::string& organization, std::uint64_t bytes, Revision revision, consensus::Hlc now);
+    // Charges for the journal's records of a put, and moves the charge for their value to the history.
+    void add_copy(const JournalEntry& put, std::size_t value_bytes);
+    void strip_copy(const JournalEntry& put, std::size_t value_bytes, Revision revision, consensus::Hlc now);
     // Excludes the time between two consecutive blocks from the retention unless it counts (H7). Every block of
     // feature version 7 or later must call this before release().
     void pass_gap(consensus::Hlc parent, consensus::Hlc now, consensus::GapMark mark);
     // Ends the charges for history that is older than the retention, or that was compacted up to `discarded`.
     void release(consensus::Hlc now, Revision discarded);
     // Counts up to `records_max` of the records that have not been counted yet.
-    [[nodiscard]] Result<void> count(StateView& view, std::uint64_t records_max);
+    [[nodiscard]] Result<void> count(StateView& view, const JournalList& journals, std::uint64_t records_max);
 
     // Returns the encoded ledger if it has changed since the last call, and otherwise nullopt.
     [[nodiscard]] std::optional<Bytes> take_changed();
@@ -122,13 +127,14 @@ class StorageLedger {
     [[nodiscard]] std::optional<Bytes> restored() const;
 
  private:
-    // The first record of a prefix that has not been counted. The keys are counted before the locks.
+    // The first record of a prefix that has not been counted. The order is keys, journal copies, locks.
     struct Cursor {
         StateTable table = StateTable::keys;
         Bytes key;
         // The bytes written beyond the cursor. They are charged until the count is complete, so that a writer cannot
         // evade its quota by staying ahead of the count.
         std::uint64_t written_bytes = 0;
+        [[nodiscard]] bool has_passed(StateTable record_table, ByteView record_key) const;
     };
     struct Prefix {
         Bytes prefix;
@@ -178,7 +184,12 @@ class StorageLedger {
     void add_to_guest(Account& account, Prefix& prefix, StateTable table, ByteView key, const Charge& charge);
     void add_to_history(std::vector<Period>& history, const Period& added, std::uint64_t limit_bytes,
                         std::size_t count_max) const;
-    [[nodiscard]] Result<void> count_table(StateView& view, Account& account, Prefix& prefix, CountBudget& budget);
+    void count_copy(Account& account, Prefix& prefix, const JournalEntry& put, std::size_t value_bytes);
+    // Counts one record at the prefix's cursor, and returns its size.
+    [[nodiscard]] Result<std::uint64_t> count_record(StateView& view, Account& account, Prefix& prefix, ByteView key,
+                                                     ByteView content);
+    [[nodiscard]] Result<void> count_table(StateView& view, Account& account, Prefix& prefix, bool has_copies,
+                                           CountBudget& budget);
     [[nodiscard]] Bytes encode() const;
     static void write_history(crypto::CanonicalWriter& out, const std::vector<Period>& history);
     [[nodiscard]] static std::vector<Period> read_history(crypto::CanonicalReader& in, std::size_t count_max);

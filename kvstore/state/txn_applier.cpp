@@ -44,6 +44,13 @@ bool is_true_of(const Compare& compare, const std::optional<KeyView>& found) {
     return found && related(compare.relation, text_of(found->value), text_of(compare.value));
 }
 
+// Returns true if the step could delete an entry or a copy, even one that does not exist yet.
+bool deletes_journal_keys(const TxnOperation* step) {
+    const auto* erase = std::get_if<Delete>(step);
+    return erase != nullptr && (is_journal_key(erase->key) || covers(erase->key, erase->end, view_of(journal_prefix)) ||
+                                covers(erase->key, erase->end, view_of(kept_prefix)));
+}
+
 }  // namespace
 
 Result<std::optional<bool>> OperationApplier::holds(const Compare& compare) {
@@ -88,6 +95,7 @@ Result<Status> OperationApplier::check_branch(const Caller& caller, TxnPlan& pla
                 status = check_lease(caller, put->lease, true, ++attached[put->lease]);
             }
             ++keys;
+            plan.journal_units += writer_.journal().work_units(put->key);
             grants += put->ttl_ms != 0 ? 1 : 0;
             TRY(status);
             const auto before = TRY(writer_.reader().find(put->key));
@@ -101,9 +109,12 @@ Result<Status> OperationApplier::check_branch(const Caller& caller, TxnPlan& pla
             if (status && *status == Status::ok) {
                 const auto erased = TRY(keys_of(*erase));
                 status = erased ? Status::ok : Status::too_large;
-                replaced += erased ? erased->bytes : 0;
-                keys += erased ? erased->keys.size() : 0;
-                plan.violation = TRY(violation_by_deleting(writer_, erased ? erased->keys : std::span<const Bytes>()));
+                if (erased) {
+                    replaced += erased->bytes;
+                    keys += erased->keys.size();
+                    plan.journal_units += erased->journal_units;
+                    plan.violation = TRY(violation_by_deleting(writer_, erased->keys));
+                }
             }
         } else {
             status = writer_.reader().check(std::get<Range>(operation));
@@ -193,8 +204,13 @@ Result<void> OperationApplier::make_plan(const Caller& caller, const Txn& txn, T
     const std::uint64_t before = writer_.meter().used();
     std::uint64_t keys = 0;
     plan.status = TRY(check_branch(caller, plan, keys));
+    // The check has not seen the entries and copies that the transaction's own steps will add.
+    if (plan.status == Status::ok && plan.journal_units != 0 && std::ranges::any_of(plan.steps, deletes_journal_keys)) {
+        plan.status = Status::denied;
+        plan.violation = RuleViolation{seal_system};
+    }
     // The writes read again what the check has read, and once more for previous values.
-    plan.write_units = 2 * (writer_.meter().used() - before) + keys * price::key_change;
+    plan.write_units = 2 * (writer_.meter().used() - before) + keys * price::key_change + plan.journal_units;
     if (plan.status == Status::ok && writer_.ledger().is_active()) {
         std::vector<Growth> writes;
         for (const TxnOperation* step : plan.steps) {

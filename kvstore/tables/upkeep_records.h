@@ -1,6 +1,7 @@
-// The keys of the records by which blocks find unused locks and sessions (docs/internals/storage.md). Like the guest
-// marks, they are in the table `lease_items` under the lease ID 0. The tools of earlier releases back up and restore
-// such records unchanged, whereas they reject a new table or a new record in `meta`.
+// The keys of the records by which blocks find unused locks and sessions, and continue the journals
+// (docs/internals/storage.md). Like the guest marks, they are in the table `lease_items` under the lease ID 0. The
+// tools of earlier releases back up and restore such records unchanged, whereas they reject a new table or a new record
+// in `meta`.
 #pragma once
 
 #include "kvstore/tables/leases.h"
@@ -14,6 +15,8 @@ enum class Upkeep : std::uint8_t {
     released_lock = 5,
     expired_lock = 6,
     session_times = 7,
+    journal_head = 8,
+    journal_erased = 9,
 };
 
 [[nodiscard]] inline Bytes upkeep_key(Upkeep kind, ByteView rest = {}) {
