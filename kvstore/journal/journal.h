@@ -28,8 +28,8 @@ inline constexpr std::size_t journals_max = 1'024;
 // These limits keep a copy within the limits of an ordinary key.
 inline constexpr std::size_t journaled_key_bytes_max = 4'000;
 inline constexpr std::size_t journaled_value_bytes_max = limits::value_bytes_max - (8U << 10U);
-// The erasures of one proposal stop after this many copies or bytes.
-inline constexpr std::size_t journal_erasure_copies_max = 10'000, journal_erasure_bytes_max = 32U << 20U;
+// The erasures in one step of a proposal stop after this many copies or bytes.
+inline constexpr std::size_t journal_erasure_copies_max = 500, journal_erasure_bytes_max = 4U << 20U;
 
 struct JournalEntry {
     enum class Kind : std::uint8_t { put = 1, deletion = 2, erasure = 3, rule = 4 };

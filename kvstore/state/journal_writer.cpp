@@ -181,16 +181,19 @@ Result<std::optional<std::uint64_t>> JournalWriter::strip_copies(ByteView key) {
     bool is_complete = true;
     std::vector<std::pair<Bytes, Bytes>> stripped;  // A walk must not write.
     const auto visit = [&](ByteView copy_key, ByteView content) -> Result<bool> {
-        is_complete = visited_copies_ < journal_erasure_copies_max && visited_bytes_ < journal_erasure_bytes_max;
+        const Version version = TRY(newest_version(writer_.view(), content));
+        const auto copy = TRY(journal_copy_in(version));
+        if (!copy) {
+            return true;  // If keys from before the first journal counted, they could stall the erasure.
+        }
+        is_complete = may_strip_more();
         if (!is_complete) {
             return false;
         }
-        const Version version = TRY(newest_version(writer_.view(), content));
-        const auto copy = TRY(journal_copy_in(version));
         ++visited_copies_;
         visited_bytes_ += copy_key.size() + version.now.value.size();
-        through = copy ? copy->entry.number : through;
-        if (copy && copy->kept) {
+        through = copy->entry.number;
+        if (copy->kept) {
             writer_.ledger().strip_copy(copy->entry, copy->kept->value.size(), writer_.operation_revision(),
                                         writer_.meta().hlc);
             stripped.emplace_back(Bytes(copy_key.begin(), copy_key.end()),
@@ -208,8 +211,8 @@ Result<std::optional<std::uint64_t>> JournalWriter::strip_copies(ByteView key) {
 Result<void> JournalWriter::erase(ByteView key) {
     const Bytes* prefix = journals_.covering(key);
     LOYAL_ASSERT(prefix != nullptr && proposal_.has_value(), "only a proposal can erase, and only a journaled key");
-    if (const bool has_copies = TRY(can_erase(key)); !has_copies) {
-        return {};  // A proposal can name a key twice.
+    if (const bool has_copies = TRY(can_erase(key)); !has_copies || !may_strip_more()) {
+        return {};
     }
     const SealedVersion current = TRY(writer_.sealed_version(key));
     TRY(writer_.delete_without_entry(key,

@@ -56,7 +56,8 @@ class JournalWriter {
     // Adds an entry if the rule's prefix has a journal, or if `starts` gives it one. The caller must have checked that
     // a journal may start there.
     [[nodiscard]] Result<void> record_rule(const PrefixRule& rule, bool starts);
-    // Deletes a journaled key if it exists, and removes the salts and values from its copies, oldest first.
+    // Deletes a journaled key if it exists, and removes the salts and values from its copies, oldest first. It does
+    // nothing once the operation has reached journal_erasure_copies_max or journal_erasure_bytes_max.
     [[nodiscard]] Result<void> erase(ByteView key);
     // Adds an entry and a copy if the key is journaled. `now` is the key's new version.
     [[nodiscard]] Result<void> record_change(ByteView key, const KeyView& now);
@@ -70,6 +71,9 @@ class JournalWriter {
     [[nodiscard]] Result<Head*> head_of(const Bytes& prefix);
     [[nodiscard]] JournalEntry next_entry(JournalEntry::Kind kind, const Bytes& prefix, const Head& head) const;
     [[nodiscard]] Result<void> append(const JournalEntry& entry, const std::optional<SaltedValue>& kept, Head& head);
+    [[nodiscard]] bool may_strip_more() const {
+        return visited_copies_ < journal_erasure_copies_max && visited_bytes_ < journal_erasure_bytes_max;
+    }
     [[nodiscard]] Result<std::uint64_t> erased_through(ByteView key);
     [[nodiscard]] Result<void> walk_copies(ByteView key, std::uint64_t after, const StateView::Visitor& visit);
     // Returns the number up to which the copies are stripped, or nullopt if all of them are.
@@ -80,7 +84,7 @@ class JournalWriter {
     std::map<Bytes, Head, KeyLess> heads_;  // The journals that this block has changed.
     const crypto::Signature* signature_ = nullptr;
     std::optional<ExecutedProposal> proposal_;
-    std::size_t visited_copies_ = 0, visited_bytes_ = 0;  // What the proposal's erasures have read.
+    std::size_t visited_copies_ = 0, visited_bytes_ = 0;  // What the operation's erasures have read.
 };
 
 }  // namespace loyal::kvstore

@@ -554,7 +554,7 @@ Result<void> StorageLedger::count(StateView& view, const JournalList& journals, 
         for (Prefix& prefix : account.prefixes) {
             while (prefix.uncounted && !budget.is_spent()) {
                 is_changed_ = true;
-                const bool has_copies = fits_journal(prefix.prefix) && journals.overlapping(prefix.prefix) != nullptr;
+                const bool has_copies = journals.overlapping(prefix.prefix) != nullptr;
                 TRY(count_table(view, account, prefix, has_copies, budget));
             }
         }
