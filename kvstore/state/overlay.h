@@ -17,9 +17,9 @@
 #include "kvstore/state/changed_records.h"
 #include "kvstore/state/empty_spans.h"
 #include "kvstore/state/erasure.h"
-#include "kvstore/state/key_tally.h"
 #include "kvstore/tables/kv_tables.h"
 #include "kvstore/tables/sessions.h"
+#include "kvstore/tree/key_tally.h"
 #include "kvstore/tree/segments.h"
 
 namespace loyal::kvstore {

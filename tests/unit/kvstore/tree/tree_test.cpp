@@ -4,8 +4,8 @@
 
 #include <map>
 
-#include "kvstore/state/key_tally.h"
 #include "kvstore/transfer/tree_builder.h"
+#include "kvstore/tree/key_tally.h"
 #include "kvstore/tree/tree_commit.h"
 #include "kvstore/tree/tree_reader.h"
 #include "kvstore/tree/tree_scrubber.h"

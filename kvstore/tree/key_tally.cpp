@@ -1,4 +1,4 @@
-#include "kvstore/state/key_tally.h"
+#include "kvstore/tree/key_tally.h"
 
 #include <algorithm>
 
