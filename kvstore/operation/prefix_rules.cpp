@@ -66,6 +66,12 @@ Result<void> check_rule(const PrefixRule& rule) {
     if (!rule.has(seal_approved) && (rule.approvals != 0 || !rule.parties.empty())) {
         return fail(Errc::invalid_argument, "only the rule `approved` has parties and a number of approvals");
     }
+    if (rule.deletes > KeysToDelete::all || (rule.kinds == 0 && rule.has_options())) {
+        return fail(Errc::invalid_argument, "only a rule that is being set can start a journal or delete keys");
+    }
+    if (rule.journal && std::ranges::any_of(rule.prefix, [](std::uint8_t byte) { return byte == '!' || byte == 0; })) {
+        return fail(Errc::invalid_argument, "the prefix of a journal must not contain `!` or a zero byte");
+    }
     return rule.has(seal_approved) ? check_parties(rule) : Result<void>();
 }
 
@@ -131,9 +137,36 @@ Result<RuleBook> decode_rule_book(ByteView bytes) {
     return book;
 }
 
+Bytes encode_closed_prefixes(const std::vector<ClosedPrefix>& closed) {
+    crypto::CanonicalWriter out;
+    out.number(static_cast<std::uint8_t>(closed.size()));
+    for (const ClosedPrefix& each : closed) {
+        write_short(out, each.prefix);
+        out.number(each.until_ms);
+    }
+    return out.take();
+}
+
+Result<std::vector<ClosedPrefix>> decode_closed_prefixes(ByteView bytes) {
+    crypto::CanonicalReader in(bytes);
+    std::vector<ClosedPrefix> closed;
+    for (auto left = in.number<std::uint8_t>(); left > 0 && in.ok(); --left) {
+        const ByteView prefix = read_short(in);
+        closed.push_back({{prefix.begin(), prefix.end()}, in.number<std::uint64_t>()});
+    }
+    if (!in.finish() || closed.size() > prefix_rules_max) {
+        return fail(Errc::corrupted, "the record of the closed prefixes is malformed");
+    }
+    return closed;
+}
+
 std::string RuleViolation::text() const {
     if (const char* refusal = journal_refusal_text(flag)) {
         return fmt::format("the prefix {:?} has a journal: {}", text_of(prefix), refusal);
+    }
+    if (flag == ClosedPrefix::violation_flag) {
+        return fmt::format("an approved proposal is deleting the keys below {:?} in order to set a rule; retry later",
+                           text_of(prefix));
     }
     if (flag == seal_system) {
         return fmt::format("the replicas maintain this key below {}, so no client can change it", system_prefix);
@@ -155,7 +188,8 @@ Bytes encode_violation(const RuleViolation& violation) {
 
 std::optional<RuleViolation> decode_violation(ByteView result) {
     const auto is_known = [](std::uint8_t flag) {
-        return (std::has_single_bit(flag) && flag <= seal_system) || journal_refusal_text(flag) != nullptr;
+        return (std::has_single_bit(flag) && flag <= seal_system) || journal_refusal_text(flag) != nullptr ||
+               flag == ClosedPrefix::violation_flag;
     };
     if (result.empty() || !is_known(result.front()) || result.size() > 1 + rule_violation_prefix_bytes_max) {
         return std::nullopt;

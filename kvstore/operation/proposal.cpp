@@ -17,7 +17,9 @@ enum class ActionKind : std::uint8_t {
     erasure = 3,
     compaction = 4,
     key_change = 5,
-    lock_idle_time = 6
+    lock_idle_time = 6,
+    rule_with_options = 7,
+    erasure_under_any_rule = 8
 };
 
 // A proposal is stored as one value. This leaves space for the longest key and the other fields.
@@ -35,13 +37,19 @@ struct ActionWriter {
         out.number(action.rights);
     }
     void operator()(const PrefixRule& rule) const {
-        begin(ActionKind::rule);
+        begin(rule.has_options() ? ActionKind::rule_with_options : ActionKind::rule);
         write_rule(out, rule);
+        if (rule.has_options()) {
+            out.numbers(static_cast<std::uint8_t>(rule.journal), static_cast<std::uint8_t>(rule.deletes));
+        }
     }
     void operator()(const RecordErasure& erasure) const {
-        begin(ActionKind::erasure);
+        begin(erasure.any_rule ? ActionKind::erasure_under_any_rule : ActionKind::erasure);
         write_key(out, erasure.key);
         out.number(erasure.revision.value);
+        if (erasure.any_rule) {
+            out.number(static_cast<std::uint8_t>(erasure.any_revision));
+        }
     }
     void operator()(const Compact& compact) const {
         begin(ActionKind::compaction);
@@ -78,6 +86,16 @@ consensus::ClientAction read_client_action(crypto::CanonicalReader& in) {
     return action;
 }
 
+PrefixRule read_rule_with_options(crypto::CanonicalReader& in) {
+    PrefixRule rule = read_rule(in);
+    rule.journal = read_boolean(in);
+    rule.deletes = static_cast<KeysToDelete>(in.number<std::uint8_t>());
+    if (!rule.has_options()) {
+        in.reject();
+    }
+    return rule;
+}
+
 Action read_action(crypto::CanonicalReader& in) {
     switch (static_cast<ActionKind>(in.number<std::uint8_t>())) {
         case ActionKind::client: return read_client_action(in);
@@ -88,6 +106,9 @@ Action read_action(crypto::CanonicalReader& in) {
             return KeyChange{read_key(in, false), Revision(in.number<std::uint64_t>()),
                              read_boolean(in) ? std::optional(read_value(in)) : std::nullopt};
         case ActionKind::lock_idle_time: return LockIdleTime{in.number<std::uint64_t>()};
+        case ActionKind::rule_with_options: return read_rule_with_options(in);
+        case ActionKind::erasure_under_any_rule:
+            return RecordErasure{read_key(in, false), Revision(in.number<std::uint64_t>()), true, read_boolean(in)};
     }
     in.reject();
     return {};
@@ -105,7 +126,11 @@ struct ActionChecker {
         return demand_of_action(has_valid_rights(action), "a proposal cannot grant these permissions on this prefix");
     }
     Result<void> operator()(const PrefixRule& rule) const { return check_rule(rule); }
-    Result<void> operator()(const RecordErasure& erasure) const { return check_operation(Delete{erasure.key}); }
+    Result<void> operator()(const RecordErasure& erasure) const {
+        TRY(check_operation(Delete{erasure.key}));
+        return demand_of_action(!erasure.any_revision || (erasure.any_rule && erasure.revision.value == 0),
+                                "an erasure of any revision needs `any_rule` and the revision 0");
+    }
     Result<void> operator()(const Compact& compact) const { return check_operation(compact); }
     Result<void> operator()(const KeyChange& change) const {
         TRY(check_operation(Delete{change.key}));
@@ -121,6 +146,13 @@ struct ActionChecker {
 };
 
 }  // namespace
+
+bool needs_feature_version_8(const Action& action) {
+    const auto* rule = std::get_if<PrefixRule>(&action);
+    const auto* erasure = std::get_if<RecordErasure>(&action);
+    return (rule != nullptr && rule->has_options()) || (erasure != nullptr && erasure->any_rule) ||
+           std::holds_alternative<LockIdleTime>(action);
+}
 
 Result<void> check_proposal(const Proposal& proposal) {
     const std::vector<Action>& actions = proposal.actions;
@@ -179,6 +211,22 @@ crypto::Digest approvers_digest(const consensus::Roster& roster) {
 
 crypto::Digest approvers_digest(const PrefixRule& rule) {
     return crypto::digest_of("rule-approvers", encode_rule_book({{rule}}));
+}
+
+Bytes encode_obstacle(const Obstacle& obstacle) {
+    const ByteView name = ByteView(obstacle.name).first(std::min(obstacle.name.size(), Obstacle::name_bytes_max));
+    const auto is_cut = static_cast<std::uint8_t>(obstacle.is_cut || name.size() < obstacle.name.size());
+    crypto::CanonicalWriter out;
+    return out.numbers(static_cast<std::uint8_t>(obstacle.cause), obstacle.action, is_cut).raw(name).take();
+}
+
+std::optional<Obstacle> decode_obstacle(ByteView result) {
+    if (result.size() < 3 || result.size() > 3 + Obstacle::name_bytes_max || result[0] == 0 ||
+        result[0] > static_cast<std::uint8_t>(Obstacle::Cause::creator_remains) || result[2] > 1) {
+        return std::nullopt;
+    }
+    return Obstacle{
+        static_cast<Obstacle::Cause>(result[0]), result[1], {result.begin() + 3, result.end()}, result[2] == 1};
 }
 
 }  // namespace loyal::kvstore

@@ -11,6 +11,11 @@
 //   4 compaction      revision u64 | erase u8
 //   5 key change      key u16+bytes | revision u64 | has value u8 | [value u32+bytes]
 //   6 lock idle time  ms u64
+//   7 rule with options        rule | journal u8 | keys to delete u8
+//   8 erasure under any rule   key u16+bytes | revision u64 | any revision u8
+//
+// A new meaning needs a new kind. An earlier release then cannot decode the proposal, so it never shows its approver
+// less than the proposal does.
 #pragma once
 
 #include <array>
@@ -26,10 +31,21 @@ inline constexpr std::size_t proposal_actions_max = 64;
 // How many unexpired proposals one party may have made, including those that were withdrawn.
 inline constexpr std::size_t proposals_per_approver_max = 64, changes_per_party_max = 1'000;
 
-// Replaces a write-once record with a permanent marker. `revision` is the one that created it.
+// From this feature version on, the kinds 6 to 8 exist, and refusals name their Obstacle.
+inline constexpr std::uint8_t feature_version_rule_options = 8;
+// One step of a proposal stops deleting keys for its rules once it reaches one of these limits. A key's bytes count
+// several times, because a journal stores them again.
+inline constexpr std::size_t step_deleted_keys_max = 256, step_deleted_bytes_max = 2U << 20U, step_key_byte_weight = 8;
+
+// Deletes a protected record, and removes all its values from a journal. A write-once record leaves a permanent marker.
 struct RecordErasure {
     Bytes key;
-    Revision revision;
+    Revision revision;  // The revision of the key's last change, or 0 for a deleted key that has a journal.
+    // If false, the record must be write-once. If true, it may also have a journal, or be a creator-only record whose
+    // creator has left the cluster.
+    bool any_rule = false;
+    // Keeps the key's writers from making the proposal stale. It needs `any_rule` and the revision 0.
+    bool any_revision = false;
 };
 // Puts or deletes a key under the rule `approved`. It is the only action of its proposal.
 struct KeyChange {
@@ -44,6 +60,7 @@ struct LockIdleTime {
 };
 // Client actions and compactions need a governed cluster. Compact::keep_changes is not encoded.
 using Action = std::variant<consensus::ClientAction, PrefixRule, RecordErasure, Compact, KeyChange, LockIdleTime>;
+[[nodiscard]] bool needs_feature_version_8(const Action& action);
 
 struct Proposal {
     crypto::Digest cluster;
@@ -69,5 +86,44 @@ struct Proposal {
 
 [[nodiscard]] crypto::Digest approvers_digest(const consensus::Roster& roster);
 [[nodiscard]] crypto::Digest approvers_digest(const PrefixRule& rule);
+
+// The result of a successful step that had all approvals, but more to delete or erase than one step may. The proposal
+// stays pending, and each further approval continues it.
+[[nodiscard]] inline Bytes unfinished_result() {
+    return {1};
+}
+[[nodiscard]] inline bool is_unfinished(const Outcome& outcome) {
+    return outcome.status == Status::ok && outcome.result == unfinished_result();
+}
+
+// The result of a step that was refused because of a rule or an erasure in its proposal.
+//
+//   obstacle = cause u8 | action u8 | is cut u8 | name, cut to name_bytes_max
+struct Obstacle {
+    static constexpr std::size_t name_bytes_max = 61;  // A session caches only a short result.
+    enum class Cause : std::uint8_t {
+        key = 1,        // `name` is the rest of a key after the rule's prefix. The proposal does not delete that key.
+        protected_key,  // The same, for a key that no proposal for a rule can delete.
+        other_rule,     // `name` is the prefix of an overlapping rule.
+        other_journal,  // `name` is the prefix of an overlapping journal.
+        unknown_party,  // `name` is the party.
+        no_rule,
+        too_many_rules,
+        too_many_journals,
+        unsigned_requests,
+        // The remaining causes are those of an erasure.
+        no_record,
+        other_revision,
+        not_erasable,
+        creator_remains,
+    };
+    Cause cause = Cause::key;
+    std::uint8_t action = 0;  // The index in Proposal::actions.
+    Bytes name = {};
+    bool is_cut = false;
+    friend bool operator==(const Obstacle&, const Obstacle&) = default;
+};
+[[nodiscard]] Bytes encode_obstacle(const Obstacle& obstacle);
+[[nodiscard]] std::optional<Obstacle> decode_obstacle(ByteView result);
 
 }  // namespace loyal::kvstore

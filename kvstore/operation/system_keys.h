@@ -2,6 +2,7 @@
 // list, watch and prove them like any others. No organization can own a prefix that starts with `!`.
 //
 //   !loyal/rules                   the RuleBook
+//   !loyal/closed                  each ClosedPrefix, while there are any
 //   !loyal/proposals/ID            a Proposal that needs the cluster's approvers; ID is its hash in hexadecimal
 //   !loyal/changes/PREFIX!ID       a Proposal to change a key under the `approved` rule of PREFIX
 //   (a proposal's key)/PARTY       "approved" or "withdrawn"
@@ -21,7 +22,7 @@ namespace loyal::kvstore {
 inline constexpr std::uint8_t feature_version_journal = 8;
 
 inline constexpr std::string_view system_prefix = "!loyal/";
-inline constexpr std::string_view rules_key = "!loyal/rules";
+inline constexpr std::string_view rules_key = "!loyal/rules", closed_key = "!loyal/closed";
 inline constexpr std::string_view proposals_prefix = "!loyal/proposals/";
 inline constexpr std::string_view changes_prefix = "!loyal/changes/";
 inline constexpr std::string_view journals_key = "!loyal/journals";
