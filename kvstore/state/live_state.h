@@ -30,6 +30,7 @@ struct LiveState {
     Holdings holdings = Holdings();
     std::set<consensus::ClientId> genesis_clients = {};
     RuleBook prefix_rules = {};
+    std::vector<ClosedPrefix> closed_prefixes = {};
     JournalList journals = {};
     FreeLocks free_locks = {};
     IdleSessions idle_sessions = {};

@@ -59,7 +59,7 @@ Result<Status> ProposalDesk::load() {
     writer_.meter().add(price::key_change + proposal_bytes_ / price::result_bytes_per_unit);
     auto decoded = decode_proposal(encoded);
     const bool is_known =  // Earlier releases cannot decode a newer action.
-        decoded && (writer_.reclaims_locks() || std::ranges::none_of(decoded->actions, is_action<LockIdleTime>));
+        decoded && (has_rule_options() || std::ranges::none_of(decoded->actions, needs_feature_version_8));
     if (!is_known || !text_of(step_.key).ends_with(proposal_id(encoded).hex()) ||
         (proposes && !std::ranges::equal(encoded, step_.proposal))) {
         return proposes ? Status::invalid : Status::not_found;
@@ -67,6 +67,9 @@ Result<Status> ProposalDesk::load() {
     proposal_ = std::move(*decoded);
     lease_ = stored.is_system() ? stored.now.lease : LeaseId();
     const Seal& proposer = stored.is_system() ? stored.seal : writer_.author();
+    proposed_at_ = stored.is_system() ? stored.now.id.revision : writer_.meta().revision;
+    proposer_ = stored.is_system() ? std::string(stored.author) : writer_.clients().find(proposer.client)->name;
+    proposer_organization_ = proposer.organization;
     sponsor_ = proposer.organization.empty() ? sponsor_for(writer_.clients(), proposer.client) : proposer.organization;
     const std::vector<Bytes> keys =
         TRY(stored.is_system() ? writer_.items_of(lease_, LeaseItem::key) : std::vector<Bytes>());
@@ -175,6 +178,8 @@ Result<Status> ProposalDesk::plan_approval() {
         writer_.leases().count_of(lease_owner()) >= (rule_ ? changes_per_party_max : proposals_per_approver_max)) {
         return Status::exhausted;
     }
+    const std::size_t needed = approvals_needed();
+    resumes_ = approvers_.size() >= needed;
     if (std::ranges::find(approvers_, party_) != approvers_.end()) {
         party_.clear();
     } else {
@@ -187,13 +192,11 @@ Result<Status> ProposalDesk::plan_approval() {
             return over_quota(*exceeded);
         }
     }
-    const std::size_t needed = approvals_needed();
     executes_ = approvers_.size() >= needed;
     approvers_.resize(std::min(approvers_.size(), needed));
-    result_ = encode_count(needed - approvers_.size());
     const Status status = TRY(plan_actions());
-    if (status != Status::ok && status != Status::denied && status != Status::exhausted) {
-        result_.clear();
+    if (status == Status::ok) {
+        result_ = encode_count(needed - approvers_.size());
     }
     return status;
 }
@@ -227,7 +230,8 @@ Status ProposalDesk::over_quota(const ExceededQuota& exceeded) {
 Result<Status> ProposalDesk::plan_actions() {
     const consensus::Policy* policy = governor_.policy();
     replaced_bytes_ = executes_ ? proposal_bytes_ : 0;
-    for (const Action& action : proposal_.actions) {
+    for (; action_ < proposal_.actions.size(); ++action_) {
+        const Action& action = proposal_.actions[action_];
         Status status = Status::ok;
         if (const auto* rule = std::get_if<PrefixRule>(&action)) {
             status = TRY(plan_rule(*rule));
@@ -262,92 +266,6 @@ Result<Status> ProposalDesk::plan_actions() {
     return applies ? Status::ok : Status::no_client;
 }
 
-// Until a proposal has its approvals, a refusal must not tell an approver about keys that it may not list.
-bool ProposalDesk::may_look_at(const Bytes& begin, const std::optional<Bytes>& end) const {
-    const Query names = Range{.begin = begin, .end = end, .keys_only = true};
-    return executes_ || allows(*writer_.clients().find(writer_.author().client), names);
-}
-
-Result<Status> ProposalDesk::plan_rule(PrefixRule rule) {
-    if (!book_) {
-        book_ = writer_.prefix_rules();
-        const SealedVersion stored = TRY(writer_.sealed_version(view_of(rules_key)));
-        if (stored.exists() && !stored.is_system()) {
-            return Status::exists;  // A client wrote this key before it had a meaning.
-        }
-    }
-    writer_.meter().add(book_->rules.size() + rule.parties.size());
-    if (rule.kinds == 0) {
-        return plan_rule_removal(rule.prefix);
-    }
-    for (const std::string& party : rule.parties) {
-        if (const consensus::Policy* policy = governor_.policy()) {
-            const consensus::Organization* organization = policy->named(party);
-            if (organization == nullptr || organization->admin.empty()) {
-                return Status::no_client;
-            }
-        } else if (const auto id = writer_.clients().find_name(party)) {
-            rule.clients.push_back(*id);
-        } else {
-            return Status::no_client;
-        }
-    }
-    for (PrefixRule& other : book_->rules) {
-        if (other.prefix == rule.prefix && other.kinds == rule.kinds && rule.has(seal_approved)) {
-            other = std::move(rule);  // Only the parties change, so the prefix may have keys.
-            return Status::ok;
-        }
-        if (other.kinds != 0 && overlap(other.prefix, rule.prefix)) {
-            return Status::exists;
-        }
-    }
-    bool is_empty = true;
-    const auto note_key = [&](ByteView, const KeyView&) { return is_empty = false; };
-    if (may_look_at(rule.prefix, end_of_prefix(rule.prefix))) {
-        TRY(writer_.reader().walk(rule.prefix, end_of_prefix(rule.prefix), false, note_key));
-    }
-    if (!is_empty) {
-        return Status::exists;
-    }
-    if (book_->rules.size() == prefix_rules_max) {
-        result_.clear();
-        return Status::exhausted;
-    }
-    book_->rules.push_back(std::move(rule));
-    return Status::ok;
-}
-
-// A write-once rule stays in the book without effect if its prefix has records or markers, so that writes check them.
-Result<Status> ProposalDesk::plan_rule_removal(const Bytes& prefix) {
-    std::vector<PrefixRule>& rules = book_->rules;
-    const auto rule =
-        std::ranges::find_if(rules, [&](const PrefixRule& each) { return each.prefix == prefix && each.kinds != 0; });
-    if (rule == rules.end()) {
-        return Status::not_found;
-    }
-    const bool was_write_once = rule->has(seal_write_once);
-    rules.erase(rule);
-    bool has_records = false;
-    const auto note_record = [&](ByteView, ByteView) -> Result<bool> { return !(has_records = true); };
-    TRY(writer_.view().walk(StateTable::keys, prefix, end_of_prefix(prefix), false, note_record));
-    if (was_write_once && has_records && std::ranges::find(rules, PrefixRule{prefix}) == rules.end()) {
-        rules.push_back({prefix});
-    }
-    return Status::ok;
-}
-
-Result<Status> ProposalDesk::plan_erasure(const RecordErasure& erasure) {
-    if (!may_look_at(erasure.key, std::nullopt)) {
-        return Status::ok;
-    }
-    const SealedVersion current = TRY(writer_.sealed_version(erasure.key));
-    if (!current.exists() || !current.seal.has(seal_write_once) || current.now.id.revision != erasure.revision) {
-        return Status::mismatch;
-    }
-    replaced_bytes_ += replaced_size(erasure.key, current.now.value);
-    return writer_.may_replace(replaced_bytes_) ? Status::ok : Status::too_large;
-}
-
 Result<Status> ProposalDesk::plan_key_change(const KeyChange& change) {
     const auto value_bytes = change.value ? std::optional(change.value->size()) : std::nullopt;
     if (const auto violation = TRY(violation_by(writer_, change.key, Intent::approved_change, value_bytes))) {
@@ -359,6 +277,7 @@ Result<Status> ProposalDesk::plan_key_change(const KeyChange& change) {
         return Status::mismatch;
     }
     replaced_bytes_ += executes_ && current.exists() ? replaced_size(change.key, current.now.value) : 0;
+    action_units_ += writer_.journal().work_units(change.key);
     const Growth growth = writer_.growth_of(change.key, value_bytes.value_or(0));
     const auto exceeded = change.value ? writer_.exceeded_quota({&growth, 1}) : std::nullopt;
     return exceeded ? over_quota(*exceeded) : Status::ok;
@@ -368,7 +287,7 @@ Result<Status> ProposalDesk::plan_key_change(const KeyChange& change) {
 
 std::uint64_t ProposalDesk::work_units() const {
     const std::size_t keys = 2 + (executes_ ? 2 + approvals_.size() + proposal_.actions.size() : 0);
-    return writer_.meter().used() + keys * price::key_change +
+    return writer_.meter().used() + keys * price::key_change + (executes_ ? action_units_ : 0) +
            (proposal_bytes_ + replaced_bytes_) / price::bytes_per_unit;
 }
 
@@ -396,7 +315,14 @@ Result<std::optional<Compact>> ProposalDesk::apply() {
         return std::nullopt;
     }
     writer_.end_revision();
-    TRY(execute());
+    writer_.journal().set_proposal({proposer_, proposer_organization_, approvers_, proposal_.nonce});
+    const bool is_finished = TRY(delete_and_erase());
+    TRY(is_finished ? execute() : Result<void>());
+    TRY(update_closed_prefixes(is_finished));
+    if (!is_finished) {
+        result_ = unfinished_result();
+        return std::nullopt;
+    }
     writer_.executed_proposals().push_back(encode_proposal(proposal_));
     const std::vector<Bytes> keys = TRY(writer_.items_of(lease_, LeaseItem::key));
     for (const Bytes& key : keys) {
@@ -409,7 +335,11 @@ Result<std::optional<Compact>> ProposalDesk::apply() {
 Result<void> ProposalDesk::execute() {
     for (const Action& action : proposal_.actions) {
         if (const auto* erasure = std::get_if<RecordErasure>(&action)) {
-            TRY(writer_.delete_key(erasure->key, Seal{seal_write_once | seal_erased}));
+            const SealedVersion current = TRY(writer_.sealed_version(erasure->key));
+            const Seal marker{seal_write_once | seal_erased};
+            TRY(writer_.delete_key(erasure->key, current.seal.has(seal_write_once) ? marker : Seal()));
+        } else if (const auto* rule = std::get_if<PrefixRule>(&action)) {
+            TRY(writer_.journal().record_rule(*rule, rule->journal));
         } else if (const auto* change = std::get_if<KeyChange>(&action)) {
             const Seal approved{.flags = seal_approved, .approvers = approvers_};
             TRY(change->value ? writer_.put_key(change->key, *change->value, LeaseId(), approved)

@@ -5,20 +5,28 @@
 // expires. The step that completes the approvals creates two revisions: one for its approval, and one for the actions
 // and the deletion of those keys. A withdrawal is final, so a party cannot fill the history by changing its mind.
 //
+// If the actions delete or erase more than one step may, that step does only a part and returns unfinished_result().
+// The other actions take effect together in the last step.
+//
 // A successful proposal or approval returns the number of approvals that are still missing, and a successful withdrawal
 // has an empty result. Any other step changes nothing, and has one of these statuses:
 //   denied      the caller is no party to the proposal, or the key change violates a rule (RuleViolation)
 //   invalid     the proposal is malformed, is for another cluster, has a bad expiry time, or does not suit the cluster
-//   mismatch    the approvers or the rule have changed, or the key has another revision
+//   mismatch    the approvers or the rule have changed, the key has another revision or cannot be erased, or a
+//               journal is proposed in a crash fault model
 //   not_found   there is no such proposal, approval or rule; the proposal has expired; or all its approvals are
 //               withdrawn, and the step does not propose it again
-//   exists      the caller's party has withdrawn, or a new rule overlaps another one or has keys below its prefix
+//   exists      the caller's party has withdrawn, or a new rule overlaps another rule or journal, or has keys below
+//               its prefix that the proposal does not delete
 //   no_client   a client action does not apply, or a rule's party is unknown
 //   exhausted   the party has too many proposals or exceeds its quota (ExceededQuota), or there are too many rules
+//               or journals
 //   too_large   the actions need more work than the caller can get in one block, or erase too many bytes
 //   future_revision   the proposal compacts a revision that does not exist yet
+// From feature version 8 on, the result is an Obstacle if a rule or an erasure caused the status.
 #pragma once
 
+#include "kvstore/journal/journal.h"
 #include "kvstore/operation/proposal.h"
 #include "kvstore/state/governor.h"
 #include "kvstore/state/state_writer.h"
@@ -38,7 +46,7 @@ class ProposalDesk {
     [[nodiscard]] const Bytes& result() const { return result_; }
     [[nodiscard]] std::uint64_t work_units() const;
     [[nodiscard]] std::size_t replaced_bytes() const { return replaced_bytes_; }
-    // Requires Status::ok. Returns the compaction that the caller has to execute, if there is one.
+    // Requires Status::ok. Returns the compaction that the caller has to execute, if any. Can change result().
     [[nodiscard]] Result<std::optional<Compact>> apply();
 
  private:
@@ -59,13 +67,24 @@ class ProposalDesk {
     [[nodiscard]] consensus::ClientId lease_owner() const;
 
     [[nodiscard]] Result<Status> plan_actions();
-    [[nodiscard]] bool may_look_at(const Bytes& begin, const std::optional<Bytes>& end) const;
-    [[nodiscard]] Result<Status> plan_rule(PrefixRule rule);
-    [[nodiscard]] Result<Status> plan_rule_removal(const Bytes& prefix);
-    [[nodiscard]] Result<Status> plan_erasure(const RecordErasure& erasure);
     [[nodiscard]] Result<Status> plan_key_change(const KeyChange& change);
     [[nodiscard]] Status over_quota(const ExceededQuota& exceeded);
     [[nodiscard]] Result<void> execute();
+
+    // ---- Rules and erasures (proposal_rules.cpp)
+    [[nodiscard]] bool has_rule_options() const { return writer_.feature_version() >= feature_version_rule_options; }
+    [[nodiscard]] Status refuse(Status status, Obstacle::Cause cause, ByteView name = {});
+    [[nodiscard]] bool may_look_at(const Bytes& begin, const std::optional<Bytes>& end) const;
+    [[nodiscard]] Result<Status> plan_rule(const PrefixRule& proposed);
+    [[nodiscard]] Status resolve_parties(PrefixRule& rule);
+    [[nodiscard]] Status plan_journal(const PrefixRule& rule);
+    [[nodiscard]] Result<Status> plan_empty_prefix(const PrefixRule& rule);
+    [[nodiscard]] Result<Status> plan_rule_removal(const Bytes& prefix);
+    [[nodiscard]] Result<Status> plan_erasure(const RecordErasure& erasure);
+    [[nodiscard]] bool has_left(const Seal& creator) const;
+    // Does the work that can take several steps. Returns true if none is left.
+    [[nodiscard]] Result<bool> delete_and_erase();
+    [[nodiscard]] Result<void> update_closed_prefixes(bool is_finished);
 
     StateWriter& writer_;
     const Governor& governor_;
@@ -77,16 +96,26 @@ class ProposalDesk {
     std::size_t proposal_bytes_ = 0, replaced_bytes_ = 0;
     LeaseId lease_;        // 0 while the proposal is new.
     std::string sponsor_;  // The organization of the proposal's author.
+    std::string proposer_, proposer_organization_;
+    Revision proposed_at_;
     std::vector<Approval> approvals_;
     std::optional<PrefixRule> rule_;      // The rule under which the proposal changes a key.
     std::string party_;                   // The party whose approval this step writes. Empty if it writes none.
     std::vector<std::string> approvers_;  // The parties whose approvals count after this step.
     bool executes_ = false;
+    bool resumes_ = false;        // True if the proposal had all its approvals before this step.
     bool closes_change_ = false;  // True if this step withdraws the last approval of a key change.
     bool reopens_ = false;        // True if this step proposes again what has lost all its approvals.
     std::vector<consensus::ClientAction> client_actions_;
     std::optional<RuleBook> book_;  // The rules after the actions, if they change any.
+    JournalList new_journals_;
     std::optional<Compact> compaction_;
+    std::size_t action_ = 0;          // The index of the action that is being planned.
+    std::uint64_t action_units_ = 0;  // The work of executing the actions, beyond one key change for each.
+    std::vector<Bytes> deletions_;    // The keys that this step deletes for new rules.
+    std::size_t deleted_bytes_ = 0;
+    bool leaves_keys_ = false;  // True if a later step has to delete more.
+    std::vector<Bytes> journal_erasures_;
 };
 
 }  // namespace loyal::kvstore

@@ -1,5 +1,6 @@
 #include "kvstore/state/protection.h"
 
+#include "kvstore/operation/proposal.h"
 #include "kvstore/operation/system_keys.h"
 
 namespace loyal::kvstore {
@@ -33,6 +34,12 @@ Result<std::optional<RuleViolation>> violation_by(StateWriter& writer, ByteView 
     if (value_bytes) {
         if (auto violation = writer.journal().violation_by_put(key, *value_bytes, intent == Intent::leased_put)) {
             return violation;
+        }
+        for (const ClosedPrefix& closed : writer.closed_prefixes()) {
+            if (writer.feature_version() >= feature_version_rule_options &&
+                closed.until_ms > writer.meta().hlc.wall_ms() && text_of(key).starts_with(text_of(closed.prefix))) {
+                return RuleViolation{ClosedPrefix::violation_flag, closed.prefix};
+            }
         }
     }
     const PrefixRule* rule = writer.prefix_rules().covering(key);

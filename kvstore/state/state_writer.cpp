@@ -167,6 +167,14 @@ Result<void> StateWriter::set_prefix_rules(RuleBook book) {
     return put_key(view_of(rules_key), encode_rule_book(live_.prefix_rules), LeaseId(), Seal{seal_system});
 }
 
+Result<void> StateWriter::set_closed_prefixes(std::vector<ClosedPrefix> closed) {
+    live_.closed_prefixes = std::move(closed);
+    if (live_.closed_prefixes.empty()) {
+        return delete_key(view_of(closed_key)).map([](bool) {});
+    }
+    return put_key(view_of(closed_key), encode_closed_prefixes(live_.closed_prefixes), LeaseId(), Seal{seal_system});
+}
+
 ByteView StateWriter::sealed_author(const ChangeView& change, const Seal& extra) {
     const PrefixRule* rule = change.now.deleted() ? nullptr : live_.prefix_rules.covering(change.key);
     const auto flags = static_cast<std::uint8_t>(extra.flags | (rule != nullptr ? rule->kinds : 0));

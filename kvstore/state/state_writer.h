@@ -60,6 +60,8 @@ class StateWriter {
     [[nodiscard]] Result<SealedVersion> sealed_version(ByteView key);
     [[nodiscard]] const RuleBook& prefix_rules() const { return live_.prefix_rules; }
     [[nodiscard]] Result<void> set_prefix_rules(RuleBook book);
+    [[nodiscard]] const std::vector<ClosedPrefix>& closed_prefixes() const { return live_.closed_prefixes; }
+    [[nodiscard]] Result<void> set_closed_prefixes(std::vector<ClosedPrefix> closed);
 
     // ---- Methods for journals (protocol rule G25)
     [[nodiscard]] const JournalList& journals() const { return live_.journals; }

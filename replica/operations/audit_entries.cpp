@@ -191,11 +191,20 @@ struct ProposedActionFields {
             action["approvals"] = rule.approvals;
             action["parties"] = rule.parties;
         }
+        if (rule.journal) {
+            action["journal"] = true;
+        }
+        if (rule.deletes != kvstore::KeysToDelete::none) {
+            action["delete_keys"] = rule.deletes == kvstore::KeysToDelete::all ? "all" : "new";
+        }
     }
     void operator()(const kvstore::RecordErasure& erasure) const {
         AuditFields& action = begin("erase");
         add_bytes(action, "key", erasure.key);
         action["revision"] = erasure.revision.value;
+        if (erasure.any_revision) {
+            action["any_revision"] = true;
+        }
     }
     void operator()(const kvstore::LockIdleTime& idle) const { begin("lock_idle_time")["ms"] = idle.ms; }
     void operator()(const kvstore::KeyChange& change) const {
@@ -348,6 +357,10 @@ class BlockEntries {
 
     // Completes the last entry, and adds another one if the step executed the proposal.
     void add_proposal_step(const kvstore::ProposalStep& step, const kvstore::Outcome& outcome, std::size_t index) {
+        if (kvstore::is_unfinished(outcome)) {
+            entries_.back().fields.update({{"approvals_missing", 0}, {"unfinished", true}});
+            return add_proposal(entries_.back().fields, step.proposal);
+        }
         const auto missing = kvstore::decode_count(outcome.result);
         if (!missing) {
             return;  // A withdrawal has no result.
