@@ -12,6 +12,9 @@
 
 namespace loyal::config {
 
+// The file next to cluster.toml in which a restore records its parameters (client/backup/restore_parameters.h).
+inline constexpr const char* restore_parameters_name = "restore-parameters.json";
+
 struct Founders {
     std::vector<ReplicaEntry> members;  // The initial replicas. If empty, they are generated as InitOptions specifies.
     std::vector<ClientEntry> clients;   // The initial clients. If empty, `default` and `admin` are generated.
@@ -24,6 +27,8 @@ struct Founders {
     // If set, it replaces InitOptions::genesis_state, for a state that depends on the generated keys. The cluster that
     // it gets is valid and has a directory, but no ID yet.
     std::function<Result<crypto::Digest>(const Cluster&)> compute_genesis_state = {};
+    // If set, it returns the content of the file `restore_parameters_name`. It is called after the state is written.
+    std::function<std::string()> restore_parameters = {};
 };
 
 // Like init_cluster in cluster.h, but with the given replicas and clients. Fails with Errc::invalid_argument if two of

@@ -190,6 +190,7 @@ class Initializer {
         }
         TRY(write_unfinished_file());
         TRY(make_births());
+        TRY(write_restore_parameters());
         TRY(publish());
         undo_.keep();
         return InitReport{std::move(cluster_), std::move(warnings_)};
@@ -385,6 +386,16 @@ class Initializer {
             }
         }
         return {};
+    }
+
+    [[nodiscard]] Result<void> write_restore_parameters() {
+        if (!founders_.restore_parameters) {
+            return {};
+        }
+        const auto path = cluster_.directory / restore_parameters_name;
+        remove_temporary_files_of(path);
+        undo_.add(path);
+        return replace_file(path, view_of(founders_.restore_parameters()), 0644);
     }
 
     [[nodiscard]] Result<void> publish() {

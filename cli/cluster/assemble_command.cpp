@@ -60,59 +60,6 @@ void add_client_rows(std::vector<std::vector<std::string>>& rows, const config::
     }
 }
 
-// Prints everything that an organization should review before it starts its replica in this cluster.
-void print_charter(const Globals& globals, const config::Cluster& cluster, const Json& more, const std::string& last) {
-    const consensus::Membership membership = cluster.membership();
-    const consensus::Quorum quorum = membership.quorum();
-    const consensus::Roster& roster = membership.roster();
-    Json replicas = Json::array(), clients = Json::array(), approvers = Json::array();
-    std::vector<std::vector<std::string>> rows;
-    for (const config::ReplicaEntry& each : cluster.replicas) {
-        replicas.push_back({{"id", each.id},
-                            {"name", each.stem()},
-                            {"advertise", each.advertise},
-                            {"peer_port", each.peer_port},
-                            {"client_port", each.client_port},
-                            {"http_port", each.http_port},
-                            {"public_key", to_hex(each.public_key.bytes)}});
-        rows.push_back({fmt::format("replica {}", each.id), each.stem(), peer_address_of(each)});
-    }
-    for (const config::ClientEntry& each : cluster.clients) {
-        const std::vector<std::string> rights = config::names_of_rights(each.rights);
-        clients.push_back({{"name", each.name}, {"rights", rights}, {"public_key", to_hex(each.public_key.bytes)}});
-    }
-    for (const consensus::Approver& each : roster.approvers) {
-        approvers.push_back({{"name", each.name}, {"public_key", to_hex(each.key.bytes)}});
-    }
-    add_client_rows(rows, cluster, roster);
-    if (globals.format == OutputFormat::json) {
-        Json document = {{"cluster_id", cluster.cluster_id.hex()},
-                         {"epoch", membership.epoch().value},
-                         {"fault_model", config::name_of(cluster.fault_model)},
-                         {"n", quorum.n},
-                         {"f", quorum.f},
-                         {"quorum", quorum.q},
-                         {"approvals", roster.approvals_needed()},
-                         {"experiments", cluster.experiments},
-                         {"replicas", replicas},
-                         {"clients", clients},
-                         {"approvers", approvers},
-                         {"governance", policy_json(roster.policy)}};
-        document.update(more);
-        print_json(document);
-        return;
-    }
-    print(table(rows));
-    print(roster.policy ? policy_text(*roster.policy) : "");
-    print(fmt::format("tolerates {} faulty {} ({} fault model); a membership change needs {} of {} approvals\n",
-                      quorum.f, quorum.f == 1 ? "replica" : "replicas", config::name_of(cluster.fault_model),
-                      roster.approvals_needed(), roster.approvers.size()));
-    print(cluster.experiments
-              ? "experiments are allowed: any admin key can make any replica crash or behave maliciously\n"
-              : "");
-    print(fmt::format("cluster {}\n{}\n", spoken(cluster.cluster_id), last));
-}
-
 Answer<config::Parties> parties_in(const AssembleArguments& arguments) {
     config::Parties parties;
     for (const std::string& file : arguments.files) {
@@ -179,34 +126,6 @@ struct CheckArguments {
     std::vector<std::string> descriptions;
 };
 
-// Checks that the cluster file matches a public description. Comparing cluster IDs is not enough, because the ID does
-// not cover replica names and addresses.
-Answer<void> check_described(const config::Cluster& cluster, const std::string& file) {
-    const config::Description said = TRY(config::load_description(file).map_error(input_failure_of));
-    const auto is_client = [&cluster](const std::string& name, const crypto::PublicKey& key, std::uint8_t rights) {
-        return std::any_of(cluster.clients.begin(), cluster.clients.end(), [&](const auto& each) {
-            return each.name == name && each.public_key == key && (each.rights & rights) == rights;
-        });
-    };
-    const auto is_it = [&said](const config::ReplicaEntry& each) {
-        return each.public_key == said.key && each.name == said.name &&
-               said.address == consensus::Address{each.advertise, each.peer_port, each.client_port, each.http_port};
-    };
-    const auto& founders = cluster.founded().replicas;
-    const bool fits = said.is_client() ? is_client(said.name, said.key, 0)
-                                       : std::any_of(founders.begin(), founders.end(), is_it) &&
-                                             (!said.admin_key || is_client(config::admin_name_of(said.name),
-                                                                           *said.admin_key, config::right_admin));
-    if (!fits) {
-        return refuse(
-            Exit::integrity, "not_authentic",
-            fmt::format(
-                "the cluster file does not list {} with the keys and address given in {}; do not use this cluster file",
-                said.name, file));
-    }
-    return {};
-}
-
 Answer<std::string> holder_of(const config::Cluster& cluster, const std::filesystem::path& path, Json& more) {
     const crypto::PublicKey key = TRY(public_key_in(path).map_error(input_failure_of));
     for (const config::ReplicaEntry& replica : cluster.replicas) {
@@ -234,25 +153,113 @@ Answer<std::string> holder_of(const config::Cluster& cluster, const std::filesys
 
 Answer<Exit> check_cluster_file(const Globals& globals, const CheckArguments& arguments) {
     const std::filesystem::path path = arguments.file.empty() ? globals.cluster : arguments.file;
-    Answer<config::Cluster> cluster = load_cluster_of(path);
-    if (!cluster && config::examine_cluster(cluster_path_of(path)).id_mismatch) {
-        return refuse(Exit::integrity, "not_authentic", cluster.error().message);
-    }
-    TRY(cluster);
+    const config::Cluster cluster = TRY(load_checked_cluster(path));
     Json more = {{"key", nullptr}};
     std::string holder;
     if (!globals.key.empty() || !globals.as.empty()) {
-        holder = "this key belongs to " + TRY(holder_of(*cluster, key_path_of(globals, *cluster, ""), more)) + "; ";
+        holder = "this key belongs to " + TRY(holder_of(cluster, key_path_of(globals, cluster, ""), more)) + "; ";
     }
     for (const std::string& file : arguments.descriptions) {
-        TRY(check_described(*cluster, file));
+        TRY(check_described(cluster, file));
     }
-    print_charter(globals, *cluster, more,
+    if (!cluster.genesis_state.is_zero() && globals.format != OutputFormat::json) {
+        print(
+            "this cluster was restored; this command does not check its data, but `loyal cluster check-restore` "
+            "does\n");
+    }
+    more["restored"] = !cluster.genesis_state.is_zero();
+    print_charter(globals, cluster, more,
                   holder + "compare the cluster ID with the other organizations: it must be the same for all");
     return Exit::done;
 }
 
 }  // namespace
+
+Answer<config::Cluster> load_checked_cluster(const std::filesystem::path& path) {
+    Answer<config::Cluster> cluster = load_cluster_of(path);
+    if (!cluster && config::examine_cluster(cluster_path_of(path)).id_mismatch) {
+        return refuse(Exit::integrity, "not_authentic", cluster.error().message);
+    }
+    return cluster;
+}
+
+Answer<config::Description> check_described(const config::Cluster& cluster, const std::string& file) {
+    const config::Description said = TRY(config::load_description(file).map_error(input_failure_of));
+    const auto is_client = [&cluster](const std::string& name, const crypto::PublicKey& key, std::uint8_t rights) {
+        return std::any_of(cluster.clients.begin(), cluster.clients.end(), [&](const auto& each) {
+            return each.name == name && each.public_key == key && (each.rights & rights) == rights;
+        });
+    };
+    const auto is_it = [&said](const config::ReplicaEntry& each) {
+        return each.public_key == said.key && each.name == said.name &&
+               said.address == consensus::Address{each.advertise, each.peer_port, each.client_port, each.http_port};
+    };
+    const auto& founders = cluster.founded().replicas;
+    const bool fits = said.is_client() ? is_client(said.name, said.key, 0)
+                                       : std::any_of(founders.begin(), founders.end(), is_it) &&
+                                             (!said.admin_key || is_client(config::admin_name_of(said.name),
+                                                                           *said.admin_key, config::right_admin));
+    if (!fits) {
+        return refuse(
+            Exit::integrity, "not_authentic",
+            fmt::format(
+                "the cluster file does not list {} with the keys and address given in {}; do not use this cluster file",
+                said.name, file));
+    }
+    return said;
+}
+
+void print_charter(const Globals& globals, const config::Cluster& cluster, const Json& more, const std::string& last) {
+    const consensus::Membership membership = cluster.membership();
+    const consensus::Quorum quorum = membership.quorum();
+    const consensus::Roster& roster = membership.roster();
+    Json replicas = Json::array(), clients = Json::array(), approvers = Json::array();
+    std::vector<std::vector<std::string>> rows;
+    for (const config::ReplicaEntry& each : cluster.replicas) {
+        replicas.push_back({{"id", each.id},
+                            {"name", each.stem()},
+                            {"advertise", each.advertise},
+                            {"peer_port", each.peer_port},
+                            {"client_port", each.client_port},
+                            {"http_port", each.http_port},
+                            {"public_key", to_hex(each.public_key.bytes)}});
+        rows.push_back({fmt::format("replica {}", each.id), each.stem(), peer_address_of(each)});
+    }
+    for (const config::ClientEntry& each : cluster.clients) {
+        const std::vector<std::string> rights = config::names_of_rights(each.rights);
+        clients.push_back({{"name", each.name}, {"rights", rights}, {"public_key", to_hex(each.public_key.bytes)}});
+    }
+    for (const consensus::Approver& each : roster.approvers) {
+        approvers.push_back({{"name", each.name}, {"public_key", to_hex(each.key.bytes)}});
+    }
+    add_client_rows(rows, cluster, roster);
+    if (globals.format == OutputFormat::json) {
+        Json document = {{"cluster_id", cluster.cluster_id.hex()},
+                         {"epoch", membership.epoch().value},
+                         {"fault_model", config::name_of(cluster.fault_model)},
+                         {"n", quorum.n},
+                         {"f", quorum.f},
+                         {"quorum", quorum.q},
+                         {"approvals", roster.approvals_needed()},
+                         {"experiments", cluster.experiments},
+                         {"replicas", replicas},
+                         {"clients", clients},
+                         {"approvers", approvers},
+                         {"governance", policy_json(roster.policy)}};
+        document.update(more);
+        print_json(document);
+        return;
+    }
+    print(table(rows));
+    print(roster.policy ? policy_text(*roster.policy) : "");
+    print(fmt::format("tolerates {} faulty {} ({} fault model); a membership change needs {} of {} approvals\n",
+                      quorum.f, quorum.f == 1 ? "replica" : "replicas", config::name_of(cluster.fault_model),
+                      roster.approvals_needed(), roster.approvers.size()));
+    print(cluster.experiments
+              ? "experiments are allowed: any admin key can make any replica crash or behave maliciously\n"
+              : "");
+    print(fmt::format("cluster {}\n{}\n", spoken(cluster.cluster_id), last));
+}
 
 void add_assemble_commands(CLI::App& cluster, CommandContext& context) {
     auto parts = std::make_shared<AssembleArguments>();

@@ -17,6 +17,7 @@
 #include "cli/cluster/init_options.h"
 #include "cli/cluster/log_view.h"
 #include "cli/cluster/replica_control.h"
+#include "cli/cluster/restore_check_command.h"
 #include "cli/command.h"
 #include "cli/terminal/replica_numbers.h"
 #include "cli/terminal/shell_quote.h"
@@ -358,6 +359,7 @@ void add_cluster_commands(CLI::App& app, CommandContext& context) {
     when_chosen(init_command, context, [&context, init_arguments] { return init(context.globals, *init_arguments); });
 
     add_assemble_commands(*group, context);
+    add_restore_check_command(*group, context);
 
     auto up_arguments = std::make_shared<ClusterArguments>();
     CLI::App* up_command = add_command(

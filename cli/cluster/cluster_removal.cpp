@@ -13,6 +13,7 @@
 #include "cli/cluster/gateway_control.h"
 #include "config/cluster_directory.h"
 #include "config/data_directory.h"
+#include "config/founders.h"
 #include "config/processes.h"
 #include "crypto/stored_key.h"
 #include "kvstore/store/data_lock.h"
@@ -84,8 +85,9 @@ PathList own_cluster_files(const config::Cluster& cluster, const std::vector<con
     for (const char* kind : {"pid", "log", "url"}) {
         files.push_back(config::gateway_file(cluster, kind));
     }
-    files.insert(files.end(), {cluster.directory / "run" / "lock", cluster.directory / "cluster.epochs",
-                               cluster.directory / "cluster.toml"});
+    files.insert(files.end(),
+                 {cluster.directory / "run" / "lock", cluster.directory / "cluster.epochs",
+                  cluster.directory / config::restore_parameters_name, cluster.directory / "cluster.toml"});
     return files;
 }
 

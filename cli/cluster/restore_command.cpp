@@ -21,6 +21,7 @@
 #include "client/backup/restore.h"
 #include "client/backup/restore_from_data.h"
 #include "config/assemble.h"
+#include "config/founders.h"
 
 namespace loyal::cli {
 
@@ -163,16 +164,19 @@ Json restored_json(const RestoreArguments& arguments, const Restored& restored) 
                 {"n", made.replicas.size()}};
 }
 
-void print_how_to_start(const RestoreArguments& arguments) {
+// `input` holds the options with which a member names the input of the restore.
+void print_how_to_start(const RestoreArguments& arguments, const char* input) {
     if (arguments.members.empty()) {
         // A backup holds no private keys, and `loyal cluster up` needs one to check that the cluster serves requests.
         print(fmt::format("start it with: loyal cluster up {}{}\n", arguments.directory,
                           arguments.keep_clients ? " --key OLD_ADMIN_KEY" : ""));
     } else {
-        print(
-            fmt::format("send each member {0}/cluster.toml and its data directory from {0}/data; the member then "
-                        "starts its replica without --init: loyald --config cluster.toml --key NAME.key --data NAME\n",
-                        arguments.directory));
+        print(fmt::format(
+            "send each member {0}/cluster.toml and {0}/{1}; the member checks the restore, builds its data directory, "
+            "and starts its replica without --init:\n"
+            "  loyal cluster check-restore cluster.toml {2} --member NAME.toml --key NAME.key --create-data NAME\n"
+            "  loyald --config cluster.toml --key NAME.key --data NAME\n",
+            arguments.directory, config::restore_parameters_name, input));
     }
 }
 
@@ -182,7 +186,9 @@ void print_restored(const RestoreArguments& arguments, const Restored& restored)
         "{}: a new cluster of {} replicas, {}, with {} keys at revision {}, from cluster {} after block {}\n",
         arguments.directory, made.replicas.size(), made.cluster_id.short_hex(), restored.keys,
         restored.meta.revision.value, restored.old.cluster_id.short_hex(), restored.meta.height.value));
-    print_how_to_start(arguments);
+    print_how_to_start(arguments, arguments.data.empty()
+                                      ? "--old-cluster OLD_CLUSTER --from-file BACKUP"
+                                      : "--old-cluster OLD_CLUSTER --own-data OLD_DATA --from-data OTHER_DATA");
 }
 
 // ---- From a backup
@@ -241,7 +247,7 @@ Answer<Exit> restore_file(const Globals& globals, const RestoreArguments& argume
                               report.clients_kept));
         }
         print(
-            fmt::format("members can check the new state with: loyal backup verify {} --cluster OLD_CLUSTER "
+            fmt::format("to check only the root hash: loyal backup verify {} --cluster OLD_CLUSTER "
                         "--restored {} --skipped {}\n",
                         arguments.file, arguments.directory, report.skipped));
         print_restored(arguments, restored);
@@ -270,7 +276,7 @@ Answer<Exit> restore_etcd_file(const Globals& globals, const RestoreArguments& a
     const auto members = TRY(described_members(arguments));
     TRY(restore_from_etcd(globals, file, arguments.directory, arguments.init.options, members, arguments.etcd));
     if (globals.format != OutputFormat::json) {
-        print_how_to_start(arguments);
+        print_how_to_start(arguments, "--from-file SNAPSHOT");
     }
     return Exit::done;
 }
@@ -299,7 +305,8 @@ Json survivors_json(const backup::DataRestoreReport& report) {
                 {"basis_sequence", report.basis_height.value},
                 {"certified_sequence", report.certified.value},
                 {"clients_kept", report.clients_kept},
-                {"keys_copied", report.keys_copied}};
+                {"keys_copied", report.keys_copied},
+                {"skipped", report.skipped}};
 }
 
 std::string basis_text(const backup::DataRestoreReport& report) {

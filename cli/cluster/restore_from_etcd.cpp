@@ -113,6 +113,20 @@ std::optional<std::filesystem::path> etcd_database_at(const std::filesystem::pat
     return std::nullopt;
 }
 
+std::function<void(ByteView, const std::string&)> etcd_obstacle_printer(ProgressLine& progress) {
+    // Reasons that concern no single key are always listed, so that a long list of keys does not hide them.
+    return [&progress, keys = std::size_t{0}](ByteView key, const std::string& why) mutable {
+        progress.clear();
+        if (key.empty()) {
+            print_error(why + "\n");
+        } else if (++keys <= listed_obstacles_max) {
+            print_error(fmt::format("key {}: {}\n", etcd_key_text(key), why));
+        } else if (keys == listed_obstacles_max + 1) {
+            print_error("further keys are not listed\n");
+        }
+    };
+}
+
 Answer<void> restore_from_etcd(const Globals& globals, const std::filesystem::path& file, const std::string& directory,
                                const config::InitOptions& init, const std::vector<config::Description>& members,
                                const EtcdArguments& arguments) {
@@ -147,17 +161,7 @@ Answer<void> restore_from_etcd(const Globals& globals, const std::filesystem::pa
         }
         return {};
     };
-    // Reasons that concern no single key are always listed, so that a long list of keys does not hide them.
-    options.on_obstacle = [&progress, keys = std::size_t{0}](ByteView key, const std::string& why) mutable {
-        progress.clear();
-        if (key.empty()) {
-            print_error(why + "\n");
-        } else if (++keys <= listed_obstacles_max) {
-            print_error(fmt::format("key {}: {}\n", etcd_key_text(key), why));
-        } else if (keys == listed_obstacles_max + 1) {
-            print_error("further keys are not listed\n");
-        }
-    };
+    options.on_obstacle = etcd_obstacle_printer(progress);
     Result<backup::EtcdRestoreReport> done = backup::restore_etcd(options);
     progress.clear();
     const backup::EtcdRestoreReport report = TRY(std::move(done).map_error(input_failure_of));

@@ -3,6 +3,7 @@
 
 #include "cli/cluster/init_options.h"
 #include "cli/command.h"
+#include "cli/terminal/progress.h"
 
 namespace loyal::cli {
 
@@ -13,6 +14,8 @@ struct EtcdArguments {
 
 // Returns the database if `path` is an etcd snapshot, or the database or data directory of an etcd member.
 [[nodiscard]] std::optional<std::filesystem::path> etcd_database_at(const std::filesystem::path& path);
+// Returns a callback that prints the reasons for which a snapshot cannot be restored.
+[[nodiscard]] std::function<void(ByteView key, const std::string& why)> etcd_obstacle_printer(ProgressLine& progress);
 
 [[nodiscard]] Answer<void> restore_from_etcd(const Globals& globals, const std::filesystem::path& file,
                                              const std::string& directory, const config::InitOptions& init,

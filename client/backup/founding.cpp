@@ -11,6 +11,8 @@
 #include "client/backup/file_io.h"
 #include "client/backup/root_calculator.h"
 #include "config/assemble.h"
+#include "config/data_directory.h"
+#include "config/directory_feature_version.h"
 #include "kvstore/format2/state_builder.h"
 #include "kvstore/state/state_machine.h"
 #include "kvstore/store/lmdb_store.h"
@@ -79,43 +81,33 @@ class BucketFeed {
     std::vector<kvstore::StateRecord> records_;
 };
 
-using BuildGenesis = std::function<Result<void>(const config::Cluster&, kvstore::Store&)>;
+constexpr const char* first_state_name = "state.1";
 
-Result<void> build_genesis(const config::Cluster& cluster, const fs::path& state, const BuildGenesis& build) {
+Result<void> build_genesis(const config::Cluster& cluster, const fs::path& directory, const Genesis& state) {
     kvstore::LmdbOptions lmdb;
-    lmdb.path = state;
+    lmdb.path = directory;
     lmdb.tables = kvstore::StateMachine::state_tables(cluster.first_state_format());
     lmdb.lazy = true;
     auto store = TRY(kvstore::LmdbStore::open(lmdb));
-    TRY(build(cluster, *store));
+    const kvstore::StateRoot root{consensus::Height(0), cluster.genesis_state};
+    if (state.format == consensus::StateFormat::tree) {
+        TRY(load_tree(*store, root, state.stream));
+    } else {
+        TRY(build_state(*store, {kvstore::salt_of(cluster.salt_id()), cluster.checkpoint_interval}, root,
+                        state.records));
+    }
     return store->sync();
 }
 
-void inherit(const config::Cluster& old, const crypto::Digest& root, config::InitOptions& init,
-             config::Founders& founders) {
-    init.genesis_state = root;
-    init.genesis_cluster = old.salt_id();
-    // The checkpoint interval must be at least four times the window.
-    founders.window = init.checkpoint_interval == 0 ? old.window : std::min(old.window, init.checkpoint_interval / 4);
-}
-
-// Builds the first replica's state and copies it for the others.
-Result<config::InitReport> found_with(const fs::path& directory, config::InitOptions init,
-                                      const config::Founders& founders, const BuildGenesis& build) {
-    fs::path built;
-    init.fill_data = [&](const config::Cluster& cluster, std::uint16_t id) -> Result<void> {
-        const fs::path data = cluster.data_path(id), state = data / "state.1";
-        TRY(make_directory(state, 0700));
-        if (built.empty()) {
-            TRY(build_genesis(cluster, state, build));
-            built = state;
-        } else {
-            TRY(copy_durably(built / "data.mdb", state / "data.mdb"));
-        }
-        TRY(sync_directory(state));
-        return write_new_file(data / "state", view_of("1\n"), 0600);
-    };
-    return config::init_cluster(directory, std::move(init), founders);
+// Copies the state from the data directory `filled`, or builds it if that path is empty.
+Result<void> fill_data_directory(const config::Cluster& cluster, const fs::path& data, const Genesis& state,
+                                 const fs::path& filled) {
+    const fs::path directory = data / first_state_name;
+    TRY(make_directory(directory, 0700));
+    TRY(filled.empty() ? build_genesis(cluster, directory, state)
+                       : copy_durably(filled / first_state_name / "data.mdb", directory / "data.mdb"));
+    TRY(sync_directory(directory));
+    return write_new_file(data / "state", view_of("1\n"), 0600);
 }
 
 }  // namespace
@@ -147,31 +139,42 @@ Result<config::Founders> founders_of(const std::vector<config::Description>& mem
 }
 
 Result<config::InitReport> found_cluster(const fs::path& directory, config::InitOptions init, config::Founders founders,
-                                         const config::Cluster& old, const crypto::Digest& root,
-                                         const Records& records) {
-    init.state_format = consensus::StateFormat::linked_tables;
-    const auto build = [&](const config::Cluster& cluster, kvstore::Store& store) {
-        return build_state(store, {kvstore::salt_of(cluster.salt_id()), cluster.checkpoint_interval},
-                           {consensus::Height(0), root}, records);
+                                         const config::Cluster* old, const Genesis& state,
+                                         const RestoreParameters& parameters) {
+    init.state_format = state.format;
+    init.genesis_state = state.root;
+    init.genesis_cluster = state.origin;
+    if (old != nullptr) {
+        // The checkpoint interval must be at least four times the window.
+        founders.window =
+            init.checkpoint_interval == 0 ? old->window : std::min(old->window, init.checkpoint_interval / 4);
+    }
+    founders.restore_parameters = [&parameters] { return render_restore_parameters(parameters); };
+    fs::path filled;
+    init.fill_data = [&](const config::Cluster& cluster, std::uint16_t id) {
+        const fs::path data = cluster.data_path(id);
+        return fill_data_directory(cluster, data, state, std::exchange(filled, data));
     };
-    inherit(old, root, init, founders);
-    return found_with(directory, std::move(init), founders, build);
+    return config::init_cluster(directory, std::move(init), founders);
 }
 
-Result<config::InitReport> found_tree_cluster(const fs::path& directory, config::InitOptions init,
-                                              config::Founders founders, const config::Cluster& old,
-                                              const crypto::Digest& root, const TreeStream& stream) {
-    inherit(old, root, init, founders);
-    return found_tree_cluster(directory, std::move(init), founders, stream);
-}
-
-Result<config::InitReport> found_tree_cluster(const fs::path& directory, config::InitOptions init,
-                                              const config::Founders& founders, const TreeStream& stream) {
-    init.state_format = consensus::StateFormat::tree;
-    const auto build = [&](const config::Cluster& cluster, kvstore::Store& store) {
-        return load_tree(store, {consensus::Height(0), cluster.genesis_state}, stream);
-    };
-    return found_with(directory, std::move(init), founders, build);
+// The identity file comes last, so that an interrupted attempt is not mistaken for a new replica's directory.
+Result<void> create_data_directory(const config::Cluster& cluster, std::uint16_t id, const fs::path& data,
+                                   const Genesis& state) {
+    if (!config::is_unused_directory(data)) {
+        return fail(Errc::conflict, "cannot initialize " + data.string() + ": it is not an empty directory");
+    }
+    std::error_code ignored;
+    if (!fs::exists(data, ignored)) {
+        TRY(make_directory(data, 0700));
+        TRY(sync_directory_of(data));
+    }
+    if (const Result<void> filled = fill_data_directory(cluster, data, state, {}); !filled) {
+        (void)config::remove_state_directory(data / first_state_name);
+        return filled;
+    }
+    TRY(config::write_birth_file(data, {cluster.cluster_id, id}));
+    return config::raise_directory_feature_version(data, config::initial_directory_feature_version(cluster));
 }
 
 Result<consensus::StateFormat> restored_format(consensus::StateFormat old,

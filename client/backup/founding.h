@@ -1,10 +1,10 @@
-// Creates a new cluster whose initial state is not empty. Restoring from a backup and restoring from data directories
-// both use this code.
+// Creates a new cluster whose initial state is not empty. Every kind of restore uses this code.
 #pragma once
 
 #include <filesystem>
 #include <functional>
 
+#include "client/backup/restore_parameters.h"
 #include "client/backup/tree_stream.h"
 #include "config/description.h"
 #include "config/founders.h"
@@ -33,21 +33,24 @@ using Records = std::function<Result<void>(const TakeRecord&)>;
                                                    consensus::FaultModel model,
                                                    const std::optional<consensus::Policy>& policy = {});
 
-// Initializes a new cluster of state format 2 in `directory`, with `records` as the initial state of every replica. The
-// records come from the cluster `old`, and their Merkle root, computed with that cluster's hash salt, must equal
-// `root`. On failure, removes everything that it created.
+// The initial state of a new cluster. It has `stream` in state format 3, and `records` in format 2.
+struct Genesis {
+    consensus::StateFormat format = consensus::StateFormat::tree;
+    crypto::Digest origin = {};  // The new cluster's `genesis_cluster`, with which format 2 salts its hashes.
+    crypto::Digest root = {};
+    TreeStream stream = {};
+    Records records = {};
+};
+
+// Initializes a new cluster in `directory`, with `state` in every replica's data directory, and records `parameters`
+// there. `old` is the cluster that the state comes from, or null for etcd. On failure, removes everything that it
+// created.
 [[nodiscard]] Result<config::InitReport> found_cluster(const std::filesystem::path& directory, config::InitOptions init,
-                                                       config::Founders founders, const config::Cluster& old,
-                                                       const crypto::Digest& root, const Records& records);
-// Works like found_cluster(), but for state format 3.
-[[nodiscard]] Result<config::InitReport> found_tree_cluster(const std::filesystem::path& directory,
-                                                            config::InitOptions init, config::Founders founders,
-                                                            const config::Cluster& old, const crypto::Digest& root,
-                                                            const TreeStream& stream);
-// The same for a state that does not come from a LoyalKV cluster. `init` or `founders` must give its root.
-[[nodiscard]] Result<config::InitReport> found_tree_cluster(const std::filesystem::path& directory,
-                                                            config::InitOptions init, const config::Founders& founders,
-                                                            const TreeStream& stream);
+                                                       config::Founders founders, const config::Cluster* old,
+                                                       const Genesis& state, const RestoreParameters& parameters);
+// Creates `data`, which must be absent or empty, as found_cluster() does for the replica `id` of `cluster`.
+[[nodiscard]] Result<void> create_data_directory(const config::Cluster& cluster, std::uint16_t id,
+                                                 const std::filesystem::path& data, const Genesis& state);
 
 // Returns the state format of a cluster that is restored from a state of format `old`. If `requested` is nullopt, a
 // state of format 3 keeps its format, and any other gets `usual`. Fails with Errc::invalid_argument if the state would

@@ -6,6 +6,7 @@
 
 #include "client/backup/founding.h"
 #include "client/backup/kept_clients.h"
+#include "client/backup/reproduction.h"
 #include "client/backup/root_calculator.h"
 #include "client/backup/scratch_store.h"
 #include "config/assemble.h"
@@ -24,26 +25,20 @@ class Restoring {
  public:
     // Without `skipped`, the counters skip ahead according to the age of the backup.
     explicit Restoring(const RestoreOptions& options, std::uint64_t skipped = 0)
-        : options_(options), skipped_(skipped) {}
+        : options_(options), now_ms_(age_ms_of(consensus::Hlc(), options.now_ms)), skipped_(skipped) {}
 
-    [[nodiscard]] Result<RestoreReport> run();
+    [[nodiscard]] Result<RestoreReport> run(const Reproduction* reproduction = nullptr);
     // Returns nullopt unless a restore with these options can have created `made`.
     [[nodiscard]] Result<std::optional<RestoreCheck>> compare_with(const config::Cluster& made);
 
  private:
     using Clients = std::vector<kvstore::ClientRecord>;
-    // The initial state of the new cluster. It has `stream` in state format 3, and `records` in format 2.
-    struct Genesis {
-        crypto::Digest root;
-        TreeStream stream = {};
-        Records records = {};
-        std::shared_ptr<ScratchStore> scratch = {};  // Holds a converted state.
-    };
 
     [[nodiscard]] Result<Genesis> genesis(const BackupFacts& from, StateFormat format, const Clients& clients) const;
     [[nodiscard]] Result<BackupFacts> verify();
     [[nodiscard]] Result<void> read_again(const TakeRecord& take, const OnVersion& take_version = {}) const;
-    [[nodiscard]] Result<config::InitReport> found(const BackupFacts& from, const config::InitOptions& init);
+    [[nodiscard]] Result<config::InitReport> found(const BackupFacts& from, const config::InitOptions& init,
+                                                   const Reproduction* reproduction);
     void show(double begin, double fraction) const {
         if (options_.on_progress) {
             options_.on_progress(begin + fraction / 2);
@@ -51,6 +46,7 @@ class Restoring {
     }
 
     const RestoreOptions& options_;
+    std::uint64_t now_ms_;
     crypto::Digest root_;  // Of the restored records, in the format of the backup.
     std::uint64_t skipped_;
     std::optional<ClientCollector> old_clients_;  // Set only if they are kept.
@@ -67,7 +63,7 @@ Result<BackupFacts> Restoring::verify() {
             TRY(restored_format(so_far.format, options_.state_format, so_far.format));  // Fail before the slow part.
             linked.emplace(kvstore::salt_of(so_far.cluster.salt_id()));
             if (skipped_ == 0) {
-                skipped_ = numbers_to_skip(age_ms_of(so_far.proof.block.hlc, options_.now_ms));
+                skipped_ = numbers_to_skip(age_ms_of(so_far.proof.block.hlc, now_ms_));
             }
             if (options_.keep_clients) {
                 old_clients_.emplace(so_far.cluster);
@@ -86,9 +82,8 @@ Result<BackupFacts> Restoring::verify() {
     BackupFacts facts = TRY(verify_backup(
         options_.file, add, [this](double fraction) { show(0, fraction); }, {}, options_.decryption));
     if (const auto is_of = options_.expected ? check_is_of(facts, *options_.expected) : Result<void>(); !is_of) {
-        return fail(
-            Errc::unauthentic,
-            options_.file.string() + " does not belong to the cluster given with --cluster: " + is_of.error().message);
+        return fail(Errc::unauthentic, options_.file.string() +
+                                           " does not belong to the cluster that you named: " + is_of.error().message);
     }
     if (facts.format == StateFormat::tree) {
         const kvstore::NodeRef root = TRY(tree.finish());
@@ -109,9 +104,15 @@ Result<void> Restoring::read_again(const TakeRecord& take, const OnVersion& take
     return {};
 }
 
-Result<config::InitReport> Restoring::found(const BackupFacts& from, const config::InitOptions& init) {
+Result<config::InitReport> Restoring::found(const BackupFacts& from, const config::InitOptions& init,
+                                            const Reproduction* reproduction) {
+    const consensus::BlockRef last{from.meta.height, from.meta.block};
+    if (reproduction != nullptr) {
+        TRY(reproduction->check_last_block(last));
+    }
     const StateFormat format = TRY(restored_format(from.format, options_.state_format, init.state_format));
-    config::Founders founders = TRY(founders_of(options_.members, init.fault_model));
+    config::Founders founders =
+        TRY(reproduction != nullptr ? reproduction->founders() : founders_of(options_.members, init.fault_model));
     std::vector<kvstore::ClientRecord> clients;
     if (old_clients_) {
         const kvstore::ClientDirectory old = old_clients_->clients();
@@ -119,26 +120,28 @@ Result<config::InitReport> Restoring::found(const BackupFacts& from, const confi
         clients_kept_ = count_kept(old, founders, clients);
     }
     const Genesis state = TRY(genesis(from, format, clients));
-    return format == StateFormat::tree
-               ? found_tree_cluster(options_.directory, init, founders, from.cluster, state.root, state.stream)
-               : found_cluster(options_.directory, init, founders, from.cluster, state.root, state.records);
+    if (reproduction != nullptr) {
+        return reproduction->confirm(founders, state);
+    }
+    RestoreParameters parameters{RestoreSource::backup, now_ms_, from.cluster.cluster_id, last, options_.keep_clients};
+    parameters.name_clients(options_.members, init);
+    return found_cluster(options_.directory, init, founders, &from.cluster, state, parameters);
 }
 
-Result<Restoring::Genesis> Restoring::genesis(const BackupFacts& from, StateFormat format,
-                                              const Clients& clients) const {
+Result<Genesis> Restoring::genesis(const BackupFacts& from, StateFormat format, const Clients& clients) const {
     // Client records change the root, and computing it again takes another pass over the file.
     if (from.format == StateFormat::tree) {
         const TreeStream stream = tree_with_clients(
             [this](const TreeVisitor& visitor) { return read_again(visitor.record, visitor.version); }, clients);
         const crypto::Digest root = TRY(clients.empty() ? Result<crypto::Digest>(root_) : tree_root_of(stream));
-        return Genesis{.root = root, .stream = stream};
+        return Genesis{format, from.cluster.salt_id(), root, stream};
     }
     const kvstore::Salt salt = kvstore::salt_of(from.cluster.salt_id());
     const Records records =
         records_with_clients([this](const TakeRecord& take) { return read_again(take); }, salt, clients);
     const crypto::Digest root = TRY(clients.empty() ? Result<crypto::Digest>(root_) : root_of(salt, records));
     if (format == StateFormat::linked_tables) {
-        return Genesis{.root = root, .records = records};
+        return Genesis{format, from.cluster.salt_id(), root, {}, records};
     }
     // The conversion leaves the tables of format 2 in its store, so the new cluster gets a copy of the tree alone.
     const std::shared_ptr<ScratchStore> scratch = TRY(ScratchStore::open(scratch_directory_for(options_.directory)));
@@ -146,7 +149,8 @@ Result<Restoring::Genesis> Restoring::genesis(const BackupFacts& from, StateForm
     TRY(kvstore::convert_to_tree(scratch->store()));
     const kvstore::TreeRoots roots =
         TRY(scratch->store().begin_read().and_then([](const auto& txn) { return kvstore::read_tree_roots(*txn); }));
-    return Genesis{.root = roots.current.node.digest, .stream = stream_of(scratch->store()), .scratch = scratch};
+    return Genesis{format, from.cluster.salt_id(), roots.current.node.digest,
+                   [scratch](const TreeVisitor& visitor) { return stream_of(scratch->store())(visitor); }};
 }
 
 // Returns the clients of `made` that can be the admin keys of the members' descriptions.
@@ -204,15 +208,19 @@ Result<std::optional<RestoreCheck>> Restoring::compare_with(const config::Cluste
     return std::nullopt;
 }
 
-Result<RestoreReport> Restoring::run() {
+Result<RestoreReport> Restoring::run(const Reproduction* reproduction) {
     TRY(founders_of(options_.members, options_.init.fault_model));  // Fail before the slow part.
     auto facts = TRY(verify());
     config::InitOptions init = options_.init;
     if (options_.settle) {
         options_.settle(facts, init);
     }
-    auto made = TRY(found(facts, init));
-    return RestoreReport{std::move(facts), std::move(made), clients_kept_, skipped_};
+    auto made = TRY(found(facts, init, reproduction));
+    RestoreReport report{std::move(facts), std::move(made), clients_kept_, skipped_};
+    if (old_clients_) {
+        report.old_clients = old_clients_->clients().all();
+    }
+    return report;
 }
 
 }  // namespace
@@ -290,8 +298,8 @@ Result<std::optional<kvstore::StateRecord>> restored_record(const kvstore::State
 Result<RestoreCheck> check_restored(const std::filesystem::path& file, const Decryption& decryption,
                                     const BackupFacts& from, const config::Cluster& restored, std::uint64_t skipped) {
     // The number comes from the party that restored. Too small a skip would reuse the old cluster's fencing tokens.
-    constexpr std::uint64_t clock_error_ms = 86'400'000;
-    if (skipped < numbers_to_skip(0) || skipped > numbers_to_skip(age_ms_of(from.proof.block.hlc) + clock_error_ms)) {
+    if (skipped < numbers_to_skip(0) ||
+        skipped > numbers_to_skip(age_ms_of(from.proof.block.hlc) + restorer_clock_error_ms)) {
         return fail(Errc::unauthentic, "no restore of this backup can have skipped " + std::to_string(skipped) +
                                            " revisions; use the number that `loyal restore` printed");
     }
@@ -318,6 +326,13 @@ Result<RestoreCheck> check_restored(const std::filesystem::path& file, const Dec
 
 Result<RestoreReport> restore_backup(const RestoreOptions& options) {
     return Restoring(options).run();
+}
+
+Result<RestoreReport> reproduce_restore(RestoreOptions options, const Reproduction& reproduction) {
+    options.init = reproduction.init();
+    options.now_ms = reproduction.parameters().time_ms;
+    options.keep_clients = reproduction.parameters().keeps_clients;
+    return Restoring(options).run(&reproduction);
 }
 
 }  // namespace loyal::backup

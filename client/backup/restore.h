@@ -22,9 +22,12 @@
 #include "client/backup/verify.h"
 #include "config/cluster.h"
 #include "config/description.h"
+#include "kvstore/operation/rights.h"
 #include "kvstore/tables/state_digest.h"
 
 namespace loyal::backup {
+
+class Reproduction;
 
 struct RestoreOptions {
     std::filesystem::path file;
@@ -53,6 +56,7 @@ struct RestoreReport {
     config::InitReport made;
     std::size_t clients_kept = 0;
     std::uint64_t skipped = 0;  // How far the counters skipped ahead. check_restored() needs it.
+    kvstore::ClientDirectory::Clients old_clients = {};  // Empty unless the clients are kept.
 };
 
 // Creates a new cluster from a backup. Verifies the whole file before writing anything, and leaves nothing behind on
@@ -60,10 +64,16 @@ struct RestoreReport {
 // for a backup of format 3.
 [[nodiscard]] Result<RestoreReport> restore_backup(const RestoreOptions& options);
 
+// Repeats a restore to check it (reproduction.h). `options` must name the `file`, the `expected` cluster and a
+// `directory` for temporary files.
+[[nodiscard]] Result<RestoreReport> reproduce_restore(RestoreOptions options, const Reproduction& reproduction);
+
 struct RestoreCheck {
     // The clients in the new cluster.toml that the backup does not have with the same name, key and permissions.
     std::vector<config::ClientEntry> new_clients;
 };
+// The check for a restore without recorded parameters, as releases up to 0.4.0 made them.
+//
 // Checks that `restored` starts with the state that restore_backup() makes of the backup `file` when it skips `skipped`
 // numbers, and that it has no policy but the backup's. `from` is the result of verify_backup() for that file. Fails
 // with Errc::unauthentic otherwise. Only a conversion from state format 2 writes files, temporarily, in

@@ -8,6 +8,7 @@
 
 #include "client/backup/kept_clients.h"
 #include "client/backup/replay.h"
+#include "client/backup/reproduction.h"
 #include "client/backup/restore.h"
 #include "client/backup/survivors.h"
 #include "crypto/stored_key.h"
@@ -43,7 +44,9 @@ std::optional<crypto::Digest> claimed_root(const kvstore::Checkpoints& holder, H
 
 class DataRestoring {
  public:
-    explicit DataRestoring(const DataRestoreOptions& options) : options_(options) {}
+    explicit DataRestoring(const DataRestoreOptions& options, const Reproduction* reproduction = nullptr,
+                           std::filesystem::path own = {})
+        : options_(options), reproduction_(reproduction), own_(std::move(own)) {}
 
     [[nodiscard]] Result<DataRestoreReport> run();
 
@@ -65,15 +68,13 @@ class DataRestoring {
     [[nodiscard]] Result<void> from_own_states(const Chain& chain);
     [[nodiscard]] Result<void> from_states_above(const Chain& chain);
     [[nodiscard]] Result<void> execute(Replay& replay, const Chain& chain) const;
+    [[nodiscard]] Result<void> check_uncertified(const consensus::Block& block) const;
+    [[nodiscard]] std::size_t weight_of(const Survivor& survivor) const;
 
     [[nodiscard]] Result<void> found();
-    // These two methods create the cluster in one state format. `clients` are the records of its table `clients`.
-    [[nodiscard]] Result<config::InitReport> found_linked(const config::InitOptions& init,
-                                                          const config::Founders& founders,
-                                                          const std::vector<kvstore::ClientRecord>& clients);
-    [[nodiscard]] Result<config::InitReport> found_tree(const config::InitOptions& init,
-                                                        const config::Founders& founders,
-                                                        const std::vector<kvstore::ClientRecord>& clients);
+    // These two methods return the new state in one state format. `clients` are the records of its table `clients`.
+    [[nodiscard]] Result<Genesis> linked_genesis(const std::vector<kvstore::ClientRecord>& clients);
+    [[nodiscard]] Result<Genesis> tree_genesis(const std::vector<kvstore::ClientRecord>& clients);
     // Passes on a record of the old state as the new cluster must store it, if at all.
     [[nodiscard]] Result<void> restore(const kvstore::StateRecord& record, const TakeRecord& take);
     void collect_client_keys(const kvstore::ClientDirectory& clients, config::Founders& founders) const;
@@ -81,10 +82,11 @@ class DataRestoring {
     void report_directories();
 
     const DataRestoreOptions& options_;
+    const Reproduction* reproduction_;
+    std::filesystem::path own_;
     std::filesystem::path scratch_;
     std::unique_ptr<Survivors> left_;
     std::unique_ptr<Replay> state_;
-    std::uint64_t skipped_ = 0;
     DataRestoreReport report_;
 };
 
@@ -123,7 +125,7 @@ Result<void> DataRestoring::look_at_target() {
     std::error_code error;
     std::filesystem::path target = std::filesystem::absolute(options_.directory, error).lexically_normal();
     target = target.has_filename() ? target : target.parent_path();
-    if (std::filesystem::exists(target / "cluster.toml", error)) {
+    if (reproduction_ == nullptr && std::filesystem::exists(target / "cluster.toml", error)) {
         return fail(Errc::conflict, target.string() + " already holds a cluster; choose a new directory");
     }
     scratch_ = scratch_directory_for(target);
@@ -180,10 +182,30 @@ Result<void> DataRestoring::check_next_epoch() {
 
 // ---- The state
 
-Result<void> DataRestoring::execute(Replay& replay, const Chain& chain) const {
-    const consensus::Membership& membership = left_->membership();
+// A directory can claim a vote for any block. With an earlier time, such a block could replay expired requests, and
+// with an earlier feature version it could evade the checks of a later one.
+Result<void> DataRestoring::check_uncertified(const consensus::Block& block) const {
+    const consensus::Header& header = block.header;
+    const auto forged = [&header](const char* what) {
+        return fail(Errc::unauthentic, fmt::format("block {} {}, so the replicas that voted for it are Byzantine. Use "
+                                                   "only data directories that you trust",
+                                                   header.height.value, what));
+    };
+    const consensus::BlockPtr parent = left_->block({header.height.minus(1), header.parent});
+    if (parent && (header.hlc < parent->header.hlc || header.execution_rules < parent->header.execution_rules)) {
+        return forged("has an earlier time or feature version than its parent");
+    }
     const crypto::Ed25519Verifier signatures;
-    const consensus::MessageVerifier verifier(membership, signatures);
+    const consensus::MessageVerifier verifier(left_->membership(), signatures);
+    for (const consensus::Envelope& envelope : block.envelopes) {
+        if (!verifier.check_authentic(envelope)) {
+            return forged("contains a request that no client signed");
+        }
+    }
+    return {};
+}
+
+Result<void> DataRestoring::execute(Replay& replay, const Chain& chain) const {
     return replay.execute([&](Height height) -> Result<consensus::BlockPtr> {
         if (height > chain.last.voted.height) {
             return nullptr;
@@ -193,13 +215,8 @@ Result<void> DataRestoring::execute(Replay& replay, const Chain& chain) const {
         if (!block) {
             return fail(Errc::io, fmt::format("block {} can no longer be read", height.value));
         }
-        for (std::size_t i = 0; height > chain.last.certified.height && i < block->envelopes.size(); ++i) {
-            if (!verifier.check_authentic(block->envelopes[i])) {
-                return fail(Errc::unauthentic,
-                            fmt::format("block {} contains a request that no client signed, so the replicas that voted "
-                                        "for it are Byzantine. Use only data directories that you trust",
-                                        height.value));
-            }
+        if (height > chain.last.certified.height) {
+            TRY(check_uncertified(*block));
         }
         return block;
     });
@@ -271,13 +288,25 @@ Result<void> DataRestoring::from_checkpoints(const Chain& chain) {
     return is_whole && cluster().genesis_state.is_zero() ? from_checkpoint(chain, nullptr, {}) : Result<void>();
 }
 
+// Returns how much the directory counts towards the f+1 that must agree on an uncertified state. Nothing in a directory
+// proves whose it is, so a member that checks a restore must assume that the restorer made up all but its own.
+std::size_t DataRestoring::weight_of(const Survivor& survivor) const {
+    if (cluster().fault_model == consensus::FaultModel::crash) {
+        return 1;
+    }
+    if (reproduction_ != nullptr) {
+        return survivor.directory.path == own_ ? left_->membership().quorum().w : 0;
+    }
+    return survivor.doubt.empty() ? 1 : 0;
+}
+
 // Without a certified state, replays each directory's own state up to the last block and compares the results.
 Result<void> DataRestoring::from_own_states(const Chain& chain) {
     struct Outcome {
         std::unique_ptr<Replay> replay;
         Height from;
         std::vector<std::string> directories;
-        std::size_t sound = 0;
+        std::size_t weight = 0;
     };
     std::map<crypto::Digest, Outcome> outcomes;
     for (Survivor& survivor : left_->all()) {
@@ -302,12 +331,12 @@ Result<void> DataRestoring::from_own_states(const Chain& chain) {
         }
         Outcome& same = outcomes.try_emplace(*root, Outcome{std::move(replay), executed->height, {}}).first->second;
         same.directories.push_back(survivor.directory.path.string());
-        same.sound += survivor.doubt.empty() || cluster().fault_model == consensus::FaultModel::crash ? 1U : 0U;
+        same.weight += weight_of(survivor);
     }
     if (outcomes.empty()) {
         return {};
     }
-    const auto is_vouched = [&](const auto& each) { return each.second.sound >= left_->membership().quorum().w; };
+    const auto is_vouched = [&](const auto& each) { return each.second.weight >= left_->membership().quorum().w; };
     const auto vouched = std::find_if(outcomes.begin(), outcomes.end(), is_vouched);
     if (outcomes.size() > 1 && std::count_if(outcomes.begin(), outcomes.end(), is_vouched) != 1) {
         return fail(
@@ -382,13 +411,11 @@ Result<void> DataRestoring::restore(const kvstore::StateRecord& record, const Ta
     if (record.table == kvstore::StateTable::meta && text_of(record.key) == kvstore::meta_key) {
         report_.meta = TRY(kvstore::decode_meta(record.content));
     }
-    auto restored = TRY(restored_record(record, skipped_, !options_.new_clients));
+    auto restored = TRY(restored_record(record, report_.skipped, !options_.new_clients));
     return restored ? take(std::move(*restored)) : Result<void>();
 }
 
-Result<config::InitReport> DataRestoring::found_linked(const config::InitOptions& init,
-                                                       const config::Founders& founders,
-                                                       const std::vector<kvstore::ClientRecord>& clients) {
+Result<Genesis> DataRestoring::linked_genesis(const std::vector<kvstore::ClientRecord>& clients) {
     TRY(state_->set_clients(clients));
     const Records records = [this](const TakeRecord& take) {
         report_.keys = 0;
@@ -401,13 +428,12 @@ Result<config::InitReport> DataRestoring::found_linked(const config::InitOptions
         });
     };
     const crypto::Digest root = TRY(root_of(kvstore::salt_of(cluster().salt_id()), records));
-    return found_cluster(options_.directory, init, founders, cluster(), root, records);
+    return Genesis{StateFormat::linked_tables, cluster().salt_id(), root, {}, records};
 }
 
-Result<config::InitReport> DataRestoring::found_tree(const config::InitOptions& init, const config::Founders& founders,
-                                                     const std::vector<kvstore::ClientRecord>& clients) {
+Result<Genesis> DataRestoring::tree_genesis(const std::vector<kvstore::ClientRecord>& clients) {
     TRY(state_->convert());
-    const TreeStream without_clients = [&](const TreeVisitor& visitor) -> Result<void> {
+    const TreeStream without_clients = [this](const TreeVisitor& visitor) -> Result<void> {
         report_.keys = 0;
         const TakeRecord take = visitor.record;
         const auto add_record = [&](const kvstore::StateRecord& record) -> Result<void> {
@@ -421,32 +447,46 @@ Result<config::InitReport> DataRestoring::found_tree(const config::InitOptions& 
     };
     const TreeStream stream = tree_with_clients(without_clients, clients);
     const crypto::Digest root = TRY(tree_root_of(stream));
-    return found_tree_cluster(options_.directory, init, founders, cluster(), root, stream);
+    return Genesis{StateFormat::tree, cluster().salt_id(), root, stream};
 }
 
 Result<void> DataRestoring::found() {
     const kvstore::StateMachine& machine = state_->machine();
+    RestoreParameters parameters{RestoreSource::data, age_ms_of(consensus::Hlc()), cluster().cluster_id,
+                                 machine.executed_block(), !options_.new_clients};
+    if (reproduction_ != nullptr) {
+        TRY(reproduction_->check_last_block(parameters.last_block));
+        parameters = reproduction_->parameters();
+    }
     const auto clients = machine.clients();
     config::InitOptions init = options_.init;
     if (options_.settle) {
         options_.settle(cluster(), init);
     }
     const StateFormat format = TRY(restored_format(state_->format(), options_.state_format, init.state_format));
-    config::Founders founders = TRY(founders_of(options_.members, init.fault_model));
+    config::Founders founders =
+        TRY(reproduction_ != nullptr ? reproduction_->founders() : founders_of(options_.members, init.fault_model));
     std::vector<kvstore::ClientRecord> recorded;
     if (!options_.new_clients) {
         const auto& roster = machine.governance()->roster;
         recorded = TRY(keep_clients(*clients, roster.value_or(*left_->membership().founders), init.clients, founders));
         report_.clients_kept = count_kept(*clients, founders, recorded);
+        report_.old_clients = clients->all();
     }
-    skipped_ = numbers_to_skip(age_ms_of(machine.hlc()));
+    report_.skipped = numbers_to_skip(age_ms_of(machine.hlc(), parameters.time_ms));
+    step("computing the new state");
+    const Genesis state = TRY(format == StateFormat::tree ? tree_genesis(recorded) : linked_genesis(recorded));
+    if (reproduction_ != nullptr) {
+        report_.made = TRY(reproduction_->confirm(founders, state));
+        return {};
+    }
     step("writing the new cluster");
     const bool copies_keys = !options_.new_clients && options_.members.empty();
     if (copies_keys) {
         collect_client_keys(*clients, founders);
     }
-    report_.made = TRY(format == StateFormat::tree ? found_tree(init, founders, recorded)
-                                                   : found_linked(init, founders, recorded));
+    parameters.name_clients(options_.members, init);
+    report_.made = TRY(found_cluster(options_.directory, init, founders, &cluster(), state, parameters));
     for (const auto& [name, key] : founders.client_keys) {
         const auto copy = crypto::read_key_file(report_.made.cluster.client_key_path(name));
         if (copy && copy->identity.public_key() == key->identity.public_key()) {
@@ -494,6 +534,14 @@ void DataRestoring::report_directories() {
         report_.directories.push_back({survivor.directory.path, survivor.number, survivor.committed,
                                        survivor.voting.lock.block.height, survivor.voting.prep.block.height,
                                        survivor.doubt, survivor.directory.damage});
+        if (state_) {
+            const BlockRef last = state_->machine().executed_block(), vote = survivor.voting.prep.block;
+            DirectoryReport& entry = report_.directories.back();
+            entry.voted_for_last = left_->ancestor(vote, last.height) == last;
+            entry.is_vote_restored =
+                vote.height.value == 0 ||
+                (vote.height <= last.height && left_->ancestor(last, vote.height).value_or(vote) == vote);
+        }
     }
 }
 
@@ -514,6 +562,14 @@ Result<DataRestoreReport> DataRestoring::run() {
 
 Result<DataRestoreReport> restore_from_data(const DataRestoreOptions& options) {
     return DataRestoring(options).run();
+}
+
+Result<DataRestoreReport> reproduce_restore(DataRestoreOptions options, const std::filesystem::path& own,
+                                            const Reproduction& reproduction) {
+    options.init = reproduction.init();
+    options.new_clients = !reproduction.parameters().keeps_clients;
+    options.may_lose_writes = true;
+    return DataRestoring(options, &reproduction, own).run();
 }
 
 }  // namespace loyal::backup

@@ -17,9 +17,12 @@
 
 #include "config/cluster.h"
 #include "config/description.h"
+#include "kvstore/operation/rights.h"
 #include "kvstore/tables/kv_tables.h"
 
 namespace loyal::backup {
+
+class Reproduction;
 
 struct DataRestoreOptions {
     config::Cluster cluster;  // The old cluster's configuration. It may predate later membership changes.
@@ -52,6 +55,8 @@ struct DirectoryReport {
     // (survivors.h).
     std::string doubt;
     std::vector<std::string> damage;
+    bool voted_for_last = false;    // True if its last vote is for the last restored block, or for a descendant.
+    bool is_vote_restored = false;  // True if its last vote is for a restored block, or is too old to tell.
 };
 
 // A restore starts from a stored state and re-executes later blocks on top of it. This enum gives the reason why that
@@ -60,7 +65,7 @@ enum class StateBasis : std::uint8_t {
     genesis,     // The restore started from the old cluster's initial state.
     checkpoint,  // The starting state matches a checkpoint root that a quorum certified.
     // No certificate proves the starting state. It is trusted because re-executing the later blocks on the states of
-    // f+1 data directories gave the same final state.
+    // f+1 data directories gave the same final state. In a reproduction, only the member's own directory counts.
     directories,
     word,  // The starting state is unverified. It was accepted only because the user passed --trust-folders.
 };
@@ -81,11 +86,19 @@ struct DataRestoreReport {
     // Names of the clients whose key files were copied from the old cluster's directory.
     std::vector<std::string> keys_copied;
     config::InitReport made;
+    std::uint64_t skipped = 0;                      // How far the counters skipped ahead.
+    kvstore::ClientDirectory::Clients old_clients;  // Empty unless the clients are kept.
 };
 
 // Creates a new cluster from the given data directories, and leaves nothing behind on failure. Fails with
 // Errc::unavailable if acknowledged writes may be lost and `may_lose_writes` is false, with Errc::corrupted if no state
 // can be rebuilt, and with the errors of Survivors and init_cluster.
 [[nodiscard]] Result<DataRestoreReport> restore_from_data(const DataRestoreOptions& options);
+
+// Repeats a restore to check it (reproduction.h). `options` must name the `cluster`, the `directories` and a
+// `directory` for temporary files. `own` is the one of the `directories` that the member's own replica left, or is
+// empty. Possible losses do not make it fail, but are in the report.
+[[nodiscard]] Result<DataRestoreReport> reproduce_restore(DataRestoreOptions options, const std::filesystem::path& own,
+                                                          const Reproduction& reproduction);
 
 }  // namespace loyal::backup

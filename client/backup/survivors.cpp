@@ -202,7 +202,9 @@ std::optional<Lock> Survivors::commit_of(Survivor& survivor, Height top) {
             const consensus::Header& header = range->headers.front();
             return Lock{LockView(header.view), {at, consensus::header_id(membership_.context, header)}};
         }
+        // The keys of an epoch that has ended may have leaked since, and certify nothing after its last block.
         if (certificate && certificate->target.height == at &&
+            consensus::check_within(membership_, consensus::epoch_of(certificate->view), at) &&
             verifies(*certificate, consensus::CertKind::commit, survivor)) {
             return Lock{LockView(certificate->view),
                         {at, consensus::header_id(membership_.context, certificate->target)}};
@@ -247,6 +249,17 @@ consensus::BlockPtr Survivors::block(const BlockRef& block) const {
         }
     }
     return nullptr;
+}
+
+std::optional<BlockRef> Survivors::ancestor(BlockRef from, Height height) const {
+    while (from.height > height) {
+        const consensus::BlockPtr found = block(from);
+        if (!found) {
+            return std::nullopt;
+        }
+        from = {from.height.minus(1), found->header.parent};
+    }
+    return from;
 }
 
 Result<Chain> Survivors::chain(std::optional<Height> top) {

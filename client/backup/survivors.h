@@ -67,6 +67,8 @@ class Survivors {
     [[nodiscard]] Result<Chain> chain(std::optional<consensus::Height> top = {});
     // Returns the block from any directory that has an intact copy, or null if none does.
     [[nodiscard]] consensus::BlockPtr block(const consensus::BlockRef& block) const;
+    // Follows parent hashes from `from` to the first block at or below `height`. Returns nullopt if a block is missing.
+    [[nodiscard]] std::optional<consensus::BlockRef> ancestor(consensus::BlockRef from, consensus::Height height) const;
 
  private:
     Survivors() = default;

@@ -61,6 +61,7 @@ class Moved(Cluster):
             self.report = json.loads(self.loyal(f"restore {source} {self.folder} --base-port 0 -w json {options}"))
 
         init_on_reserved_ports(restore, self.folder, at_end)
+        self.loyal(f"cluster check-restore {self.folder} --from-file {source}")
         at_end.callback(self.loyal, "cluster down")
         self.loyal("cluster up")
 
@@ -277,6 +278,14 @@ def test_several_organizations(old, folder, at_end):
             f"--lease-owner={keys}/app.toml")
 
     init_on_reserved_ports(restore, new, at_end)
+    check = ["loyal", "cluster", "check-restore", new, "--from-file", file]
+    for name in "abcd":
+        shutil.rmtree(new / f"data/org-{name}")
+        shown = run(*check, "--key", keys / f"org-{name}.key", "--create-data", new / f"data/org-{name}")
+        assert public_key_in(keys / "app.toml") in shown and "etcd does not sign" in shown
+    old.put("shared/ours", "changed")
+    old.snapshot()
+    assert "state differs" in run(*check, code=6)
     moved = Cluster.__new__(Cluster)
     moved.folder, moved.at_end = new, at_end
     for name in "abcd":

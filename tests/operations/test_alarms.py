@@ -569,9 +569,12 @@ def test_two_of_four_disks_lost(options, tmp_path, at_end):
            **{letter: machine.description.name for letter, machine in zip("ABCD", new)})
     restored, app = cluster.admin.folder / "restored", Desk("app-again", tmp_path, cluster.office)
     for machine in new:
-        (restored / "data" / machine.name).rename(machine.data)
+        shutil.copy(restored / "restore-parameters.json", machine.folder)
     for site in [*new, app]:
         shutil.copy(restored / "cluster.toml", site.folder)
+    for machine, own in zip(new, [None, left[0].data, None, left[1].data]):
+        follow("majority-lost.md", "Check the restore", new=[machine], only=slice(0, 1) if own else slice(1, 2),
+               OLD=left[0].folder / "cluster.toml", OWN=own, DATA1=left[0].data, DATA2=left[1].data)
     follow("majority-lost.md", "Start the new cluster", new=new)
     app.key = new[0].folder / "org-a-admin.key" if cluster.governed else cluster.app.key
     rig.soon(lambda: "healthy: 4 replicas" in app.loyal("status", None))

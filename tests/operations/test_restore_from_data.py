@@ -22,11 +22,16 @@ def data(cluster, name):
 
 
 def restore(cluster, folders, options="", code=0):
-    """Into `new` beside the cluster. The report, or what it complained of."""
+    """Into `new` beside the cluster. The report, or what it complained of. Every restore must be reproducible."""
     given = " ".join(f"--from-data {data(cluster, each)}" for each in folders)
     line = f"restore {given} new {options}" + ("" if "--member" in options else " --base-port 0")
     if code == 0:
-        return cluster.json(line)
+        report = cluster.json(line)
+        checked = cluster.json(f"cluster check-restore new --old-cluster {cluster.folder} {given} "
+                               f"--own-data {data(cluster, list(folders)[-1])}")
+        is_certified = max(report["certified_sequence"], report["basis_sequence"]) == report["from"]["sequence"]
+        assert ("uncertified_blocks" not in str(checked["unproven"])) == is_certified
+        return report
     said = cluster.loyal(line, code)
     assert sorted(each.name for each in cluster.folder.parent.glob("*new*")) == []
     assert list(cluster.folder.parent.glob(".loyal-scratch*")) == []

@@ -11,6 +11,8 @@
 
 namespace loyal::backup {
 
+class Reproduction;
+
 struct EtcdRestoreOptions {
     std::filesystem::path file;
     std::filesystem::path directory;  // The directory of the new cluster.
@@ -34,5 +36,9 @@ struct EtcdRestoreReport {
 
 // Leaves nothing behind on failure. Returns the errors of BoltFile, convert_etcd_state() and config::init_cluster().
 [[nodiscard]] Result<EtcdRestoreReport> restore_etcd(const EtcdRestoreOptions& options);
+// Repeats a restore to check it (reproduction.h). `options` must name the `file` and an existing `directory` for
+// temporary files.
+[[nodiscard]] Result<EtcdRestoreReport> reproduce_restore(const EtcdRestoreOptions& options,
+                                                          const Reproduction& reproduction);
 
 }  // namespace loyal::backup

@@ -1,0 +1,181 @@
+#include "cli/cluster/restore_findings.h"
+
+#include <algorithm>
+#include <set>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <nlohmann/json.hpp>
+
+#include "cli/cluster/assemble_command.h"
+#include "cli/cluster/policy_text.h"
+
+namespace loyal::cli {
+namespace {
+
+Json restored_settings_of(const config::Cluster& cluster) {
+    const consensus::Membership membership = cluster.membership();
+    const consensus::Roster& roster = membership.roster();
+    std::multiset<std::string> replicas, approvers, faults;
+    std::set<std::string> listen, http_listen;
+    for (const config::ReplicaEntry& replica : cluster.replicas) {
+        replicas.insert(replica.stem());
+        listen.insert(replica.listen);
+        http_listen.insert(replica.http_listen.empty() ? replica.listen : replica.http_listen);
+        if (!replica.fault.empty()) {
+            faults.insert(replica.stem() + ": " + replica.fault);
+        }
+    }
+    for (const consensus::Approver& approver : roster.approvers) {
+        approvers.insert(approver.name);
+    }
+    Json settings{{"replicas", replicas},
+                  {"approvers", approvers},
+                  {"approvals", roster.approvals_needed()},
+                  {"governed", roster.policy.has_value()},
+                  {"fault_model", config::name_of(cluster.fault_model)},
+                  {"crash_mode", cluster.crash_mode == config::CrashMode::stop ? "stop" : "recovery"},
+                  {"experiments", cluster.experiments},
+                  {"faults", faults},
+                  {"listen", listen},
+                  {"http_listen", http_listen},
+                  {"state_format", static_cast<unsigned>(membership.state_formats().newest())},
+                  {"window", cluster.window},
+                  {"checkpoint_interval", cluster.checkpoint_interval},
+                  {"history_revisions", cluster.history_revisions},
+                  {"log_quota_bytes", cluster.log_quota_bytes}};
+    settings.update(consensus::timers_as<Json>(cluster.timers));
+    return settings;
+}
+
+// Escapes everything but printable ASCII, because the restorer chose the strings.
+std::string restored_setting_text(const Json& value) {
+    return value.dump(-1, ' ', true, Json::error_handler_t::replace);
+}
+
+// Collects the differences from the old cluster, except for the new keys and addresses that every member gets.
+class RestoreChanges {
+ public:
+    RestoreChanges(const config::Cluster& made, const backup::RestoreParameters& parameters,
+                   const RestoreFindings& findings)
+        : made_(made), parameters_(parameters), findings_(findings) {}
+
+    std::vector<RestoreCaveat> list() {
+        if (findings_.old) {
+            compare_settings(*findings_.old);
+        }
+        for (const config::ClientEntry& client : made_.founded().clients) {
+            compare_client(client);
+        }
+        if (const auto epoch = made_.membership().epoch().value; epoch > 0) {
+            changes_.push_back({"epoch", fmt::format("the new cluster has run already, and is in epoch {}", epoch)});
+        }
+        return std::move(changes_);
+    }
+
+ private:
+    void compare_settings(const config::Cluster& old) {
+        const Json before = restored_settings_of(old), after = restored_settings_of(made_);
+        for (const auto& [name, value] : after.items()) {
+            if (value != before[name]) {
+                changes_.push_back(
+                    {"setting", fmt::format("{} was {}, and is now {}", name, restored_setting_text(before[name]),
+                                            restored_setting_text(value))});
+            }
+        }
+        if (const std::optional<consensus::Policy> policy = made_.membership().roster().policy) {
+            for (const std::string& line : policy_differences(old.membership().roster().policy, *policy)) {
+                changes_.push_back({"policy", line});
+            }
+        }
+        if (!parameters_.keeps_clients) {
+            changes_.push_back({"clients_dropped", "the old clients and their permissions are not kept"});
+        }
+    }
+
+    void compare_client(const config::ClientEntry& client) {
+        const auto old = findings_.old_clients.find(config::client_id_of(client.public_key));
+        const bool is_known = old != findings_.old_clients.end();
+        const bool is_admin = std::ranges::count(parameters_.member_admins, client.name) > 0;
+        if (is_known && old->second.name != client.name) {
+            changes_.push_back({"client_renamed", fmt::format("the client {} has the key of the old client {}",
+                                                              client.name, old->second.name)});
+        }
+        if (!is_admin && (!is_known || std::ranges::count(parameters_.added_clients, client.name) > 0)) {
+            changes_.push_back(
+                {"client_added",
+                 fmt::format("the restorer added the client {} ({}), with the key {}", client.name,
+                             fmt::join(config::names_of_rights(client.rights), ","), to_hex(client.public_key.bytes))});
+        }
+    }
+
+    const config::Cluster& made_;
+    const backup::RestoreParameters& parameters_;
+    const RestoreFindings& findings_;
+    std::vector<RestoreCaveat> changes_;
+};
+
+std::string restored_state_text(const config::Cluster& made, const backup::RestoreParameters& parameters,
+                                const RestoreFindings& findings) {
+    std::string text = fmt::format("source: {} keys at revision {}, from ", findings.keys, findings.revision);
+    if (findings.old) {
+        text += fmt::format("{} of cluster {}, after block {} at {}\n",
+                            parameters.source == backup::RestoreSource::data ? "data directories" : "a backup",
+                            findings.old->cluster_id.short_hex(), parameters.last_block.height.value,
+                            rfc3339(findings.time.wall_ms()));
+    } else {
+        text += "an etcd snapshot\n";
+    }
+    text += fmt::format("restored at {} by the restorer's clock, so revisions and fencing tokens skip {}\n",
+                        rfc3339(parameters.time_ms), findings.skipped);
+    if (parameters.keeps_clients) {
+        text += "the old clients keep their keys and permissions, unless a member's new admin replaces them\n";
+    }
+    if (parameters.lease_owner) {
+        const auto owner = std::ranges::find(made.clients, *parameters.lease_owner, &config::ClientEntry::public_key);
+        text +=
+            fmt::format("the leases belong to the client with the key {} ({})\n", to_hex(parameters.lease_owner->bytes),
+                        owner != made.clients.end() ? owner->name : "not in cluster.toml");
+    }
+    return text;
+}
+
+}  // namespace
+
+void print_restore_findings(const Globals& globals, const config::Cluster& made,
+                            const backup::RestoreParameters& parameters, const RestoreFindings& findings,
+                            const std::string& data) {
+    const Json settings = restored_settings_of(made);
+    Json document{{"genesis_state", made.genesis_state.hex()},
+                  {"parameters", Json::parse(backup::render_restore_parameters(parameters))},
+                  {"keys", findings.keys},
+                  {"revision", findings.revision},
+                  {"time", findings.old ? json_of(findings.time) : Json()},
+                  {"skipped", findings.skipped},
+                  {"settings", settings},
+                  {"data", data.empty() ? Json() : Json(data)}};
+    std::string text = "\n" + restored_state_text(made, parameters, findings);
+    text += "reproduced: your input leads to the root hash " + made.genesis_state.hex() + "\n";
+    const auto add = [&](const char* field, const char* label, const std::vector<RestoreCaveat>& caveats) {
+        document[field] = Json::array();
+        for (const RestoreCaveat& caveat : caveats) {
+            document[field].push_back(Json{{"code", caveat.code}, {"text", caveat.text}});
+            text += fmt::format("{}: {}\n", label, caveat.text);
+        }
+    };
+    const std::vector<RestoreCaveat> changes = RestoreChanges(made, parameters, findings).list();
+    add("changed", "CHANGED", changes);
+    add("unproven", "NOT PROVEN", findings.unproven);
+    text += data.empty() ? "" : "created the data directory " + data + "\n";
+    text += fmt::format("start your replica only if {}every member's check shows the same cluster ID",
+                        changes.empty() ? "" : "you agreed to each change, and ");
+    if (globals.format != OutputFormat::json) {
+        for (const auto& [name, value] : settings.items()) {
+            print(fmt::format("{} = {}\n", name, restored_setting_text(value)));
+        }
+        print("\n");
+    }
+    print_charter(globals, made, document, text);
+}
+
+}  // namespace loyal::cli

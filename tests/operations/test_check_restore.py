@@ -1,0 +1,215 @@
+"""`loyal cluster check-restore`: a member reproduces a restore, and finds what a dishonest restorer has changed."""
+import base64
+import contextlib
+import hashlib
+import json
+import shutil
+import struct
+import tomllib
+
+import pytest
+from rig import Cluster, run
+from test_governed import start
+from test_members import ORGS, Party, assemble
+from test_restore_from_data import everything, settle
+
+PARAMETERS = "restore-parameters.json"
+DATA = "--from-data old/data/replica-0 --from-data old/data/replica-3"
+OWN = "--own-data old/data/replica-0"
+
+
+def run_and_stop(directory, replicas):
+    """Creates the cluster `old`. The copy `early` and early.lkv lack its last write, which late.lkv has."""
+    with contextlib.ExitStack() as at_end:
+        cluster = Cluster(directory / "old", at_end, f"--replicas {replicas}")
+        cluster.loyal("put payment 500")
+        cluster.loyal("backup early.lkv")
+        settle(cluster)
+        cluster.loyal("cluster down")
+        run("cp -a old early", cwd=directory)
+        cluster.loyal("cluster up")
+        cluster.loyal("put invoice 12")
+        cluster.loyal("backup late.lkv")
+        settle(cluster)
+    return directory
+
+
+@pytest.fixture(scope="module")
+def stopped_once(tmp_path_factory):
+    return run_and_stop(tmp_path_factory.mktemp("stopped"), 4)
+
+
+@pytest.fixture
+def stopped(stopped_once, tmp_path, monkeypatch):
+    run(f"cp -a {stopped_once}/. {tmp_path}")
+    monkeypatch.chdir(tmp_path)
+    return tmp_path
+
+
+def restore(options, target="new"):
+    run(f"loyal restore {options} {target} --base-port 0")
+
+
+def check(options=f"{OWN} {DATA}", code=0):
+    said = run(f"loyal cluster check-restore new --old-cluster old {options} -w json", code)
+    return said if code else json.loads(said)
+
+
+def codes(findings):
+    return {each["code"] for each in findings}
+
+
+def cluster_id(text):
+    """Computes the ID of a restored Byzantine cluster without a policy, as a forger would."""
+    def sized(word):
+        return struct.pack("<I", len(word)) + word.encode()
+
+    file = tomllib.loads(text)
+    head = file["cluster"]
+    data = sized(head["instance"]) + struct.pack("<HBH", head["protocol_version"], 1, len(file["replica"]))
+    data += b"".join(struct.pack("<H", each["id"]) + base64.b64decode(each["public_key"]) for each in file["replica"])
+    data += struct.pack("<I", len(file["client"]))
+    for each in sorted(file["client"], key=lambda client: client["name"]):
+        rights = sum({"read": 1, "write": 2, "admin": 4}[right] for right in each["rights"])
+        data += sized(each["name"]) + base64.b64decode(each["public_key"]) + bytes([rights])
+    data += sized(head["hash"]) + sized(head["signature"])
+    data += sized("genesis") + bytes.fromhex(head["genesis_state"] + head["genesis_cluster"])
+    data += sized("approvals") + bytes([head["approvals"]]) if "approvals" in head else b""
+    return hashlib.blake2b(data, digest_size=32, person=b"cluster").hexdigest()
+
+
+@pytest.mark.parametrize("source, given", [(DATA, f"{OWN} {DATA}"), ("late.lkv", "--from-file late.lkv")],
+                         ids=["data", "backup"])
+def test_replicas_run_on_the_directories_that_their_members_build(stopped, at_end, source, given):
+    restore(source)
+    for number in range(4):
+        options = f"{given} --key new/keys/replica-{number}.key --create-data new/data/replica-{number}"
+        assert "not an empty directory" in check(options, 2)
+        shutil.rmtree(f"new/data/replica-{number}")
+        assert codes(check(options)["unproven"]) - {"uncertified_blocks"} == {"member_keys", "completeness"}
+    check(f"{given} --key old/keys/replica-0.key --create-data other", 5)
+    new = Cluster(stopped / "new", at_end)
+    assert [each[:2] for each in everything(new)] == [("invoice", "12"), ("payment", "500")]
+    new.loyal("put after 1")
+
+
+def test_data_that_was_edited_in_a_private_cluster_is_refused(stopped, at_end):
+    restore(DATA, "private")
+    private = Cluster(stopped / "private", at_end)
+    private.loyal("put payment 500000")
+    settle(private)
+    private.loyal("cluster down")
+    restore(DATA.replace("old/", "private/"))
+    assert "but your old cluster is" in check(code=6)
+    shutil.copy(f"private/{PARAMETERS}", "new")
+    assert "state differs" in check(f"{OWN} {DATA} --key new/keys/replica-0.key --create-data mine", 6)
+    assert not (stopped / "mine").exists()
+    assert "belongs to cluster" in check(DATA.replace("old/", "private/"), 2)
+
+
+def test_only_a_members_own_directory_exposes_outdated_copies(stopped):
+    outdated = DATA.replace("old/", "early/")
+    restore(outdated)
+    assert "completeness" in codes(check(outdated)["unproven"])
+    assert "may have dropped writes" in check(f"{OWN} {outdated}", 6)
+
+
+def test_a_member_that_lagged_needs_the_other_directories(stopped):
+    restore(DATA)
+    assert "Add the directories" in check("--own-data early/data/replica-1", 6)
+    assert check(f"--own-data early/data/replica-1 {DATA}")["changed"] == []
+
+
+def test_an_older_backup_is_exposed(stopped):
+    restore("early.lkv --keep-clients")
+    assert "restored from a backup, but you gave data directories" in check(code=6)
+    assert "another backup" in check("--from-file late.lkv", 6)
+    assert "dropped_blocks" not in codes(check("--from-file early.lkv")["unproven"])
+    assert "dropped_blocks" in codes(check(f"--from-file early.lkv {OWN}")["unproven"])
+
+
+def test_other_members_directories_cannot_vouch_for_an_uncertified_state(tmp_path, monkeypatch):
+    """Both directories look sound, but their states are ahead of their logs, so they could hold anything."""
+    monkeypatch.chdir(run_and_stop(tmp_path, 6))  # Two of six are f+1, but too few to rule out later blocks.
+    for number in (0, 3):
+        shutil.rmtree(f"old/data/replica-{number}/log")
+        run(f"cp -a early/data/replica-{number}/log old/data/replica-{number}/")
+    restore(f"{DATA} --may-lose-writes")
+    assert "--trust-folders" in check(DATA, 6)
+    assert "trusted_state" in codes(check(f"{DATA} --trust-folders")["unproven"])
+    assert "own_state" in codes(check()["unproven"])
+
+
+def test_every_choice_of_the_restorer_is_shown(stopped):
+    restore(f"{DATA} --new-clients --client spy=read --replicas 3 --fault-model crash --experiments "
+            "--history-revisions 5000 --checkpoint-interval 64")
+    file = stopped / "new/cluster.toml"
+    file.write_text(file.read_text().replace("tenure_ms = 30000", "tenure_ms = 0"))
+    shown = run(f"loyal cluster check-restore new --old-cluster old {DATA}")
+    for name in "replicas fault_model experiments history_revisions checkpoint_interval tenure_ms".split():
+        assert f"CHANGED: {name} was" in shown
+    for text in ("the old clients", "the restorer added the client spy (read)", "the restorer added the client admin"):
+        assert f"CHANGED: {text}" in shown
+    assert "check-restore" in run("loyal cluster check new")
+
+
+def test_an_edited_cluster_file_is_refused_despite_a_matching_id(stopped):
+    restore(DATA)
+    file = stopped / "new/cluster.toml"
+    honest = file.read_text()
+    head = tomllib.loads(honest)["cluster"]
+    for old, new, error in [('["read", "write"]', '["read", "write", "admin"]', "permissions of the client default"),
+                            ('name = "default"', 'name = "other"', "lacks the client default"),
+                            ("epoch = 0", "epoch = 0\napprovals = 1", "approvals = 1"),
+                            (head["genesis_cluster"], "ab" * 32, "misstates the origin"),
+                            (head["instance"], "ab" * 16, "misstates the origin or the format")]:
+        forged = honest.replace(old, new)
+        file.write_text(forged.replace(head["id"], cluster_id(forged)))
+        assert error in check(code=6)
+
+
+def test_false_or_malformed_parameters_are_refused(stopped):
+    restore(f"{DATA} --client spy=read")
+    file = stopped / "new" / PARAMETERS
+    honest = json.loads(file.read_text())
+    assert codes(check()["changed"]) == {"client_added"}
+    for change in [{"added_clients": []}, {"added_clients": [], "member_admins": ["spy"]}, {"source": "etcd"},
+                   {"time_ms": honest["time_ms"] + 1}, {"time_ms": 2**64 - 1}, {"last_block": "00" * 32},
+                   {"last_height": honest["last_height"] + 1}]:
+        file.write_text(json.dumps(honest | change))
+        check(code=6)
+    for change in [{"time_ms": 0}, {"format": 2}, {"added_clients": ["a\nb"]}, {"added_clients": ["spy", "spy"]},
+                   *({name: value} for name in honest for value in (-1, "x"))]:
+        file.write_text(json.dumps(honest | change))
+        assert PARAMETERS in check(code=2)
+    file.write_text('{"format":' + "[" * 400_000 + "]" * 400_000 + "}")
+    check(code=2)
+    file.unlink()
+    assert "get it from the restorer" in check(code=2)
+
+
+def test_organizations_check_their_keys_and_their_policy(tmp_path, at_end, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    old = [Party(tmp_path, name, at_end) for name in ORGS]
+    assemble(tmp_path / "shared", old, "--governed")
+    start(tmp_path, old)
+    for each in old:
+        each.replica.stop()
+    (tmp_path / "shared").rename("old")
+    (tmp_path / "keys").mkdir()
+    new = [Party(tmp_path / "keys", name, at_end) for name in [*ORGS, "org-e"]]
+    data = " ".join(f"--from-data {each.folder}/data" for each in old)
+
+    def checked(members, options=""):
+        described = " ".join(f"--member {each.description}" for each in members)
+        shutil.rmtree("new", ignore_errors=True)
+        run(f"loyal restore --cluster old {data} {described} {options} new")
+        report = check(f"--own-data org-a/data {data} {described}")
+        assert "member_keys" not in codes(report["unproven"])
+        return "\n".join(each["text"] for each in report["changed"])
+
+    assert checked(new[:4]) == ""
+    assert "does not list org-b" in check(f"{data} --member {old[1].description}", 6)
+    assert "governed was true, and is now false" in checked(new[:4], "--new-clients")
+    changes = checked(new[1:])
+    assert "approvers was" in changes and "org-a" in changes.splitlines()[-1]
