@@ -16,6 +16,7 @@
 #include "kvstore/format2/state_builder.h"
 #include "kvstore/state/state_machine.h"
 #include "kvstore/store/lmdb_store.h"
+#include "kvstore/tables/upkeep_records.h"
 
 namespace loyal::backup {
 namespace {
@@ -110,6 +111,19 @@ Result<void> fill_data_directory(const config::Cluster& cluster, const fs::path&
     return write_new_file(data / "state", view_of("1\n"), 0600);
 }
 
+// Returns `stream`, and sets `found` when the head of a journal passes through it.
+TreeStream noting_journals(TreeStream stream, bool& found) {
+    return [stream = std::move(stream), &found](const TreeVisitor& visitor) {
+        const Bytes heads = kvstore::upkeep_key(kvstore::Upkeep::journal_head);
+        const auto note = [&](const kvstore::StateRecord& record) {
+            found = found || (record.table == kvstore::StateTable::lease_items &&
+                              text_of(record.key).starts_with(text_of(heads)));
+            return visitor.record(record);
+        };
+        return stream({note, visitor.version});
+    };
+}
+
 }  // namespace
 
 Result<crypto::Digest> root_of(const kvstore::Salt& salt, const Records& records) {
@@ -139,7 +153,7 @@ Result<config::Founders> founders_of(const std::vector<config::Description>& mem
 }
 
 Result<config::InitReport> found_cluster(const fs::path& directory, config::InitOptions init, config::Founders founders,
-                                         const config::Cluster* old, const Genesis& state,
+                                         const config::Cluster* old, Genesis state,
                                          const RestoreParameters& parameters) {
     init.state_format = state.format;
     init.genesis_state = state.root;
@@ -150,12 +164,20 @@ Result<config::InitReport> found_cluster(const fs::path& directory, config::Init
             init.checkpoint_interval == 0 ? old->window : std::min(old->window, init.checkpoint_interval / 4);
     }
     founders.restore_parameters = [&parameters] { return render_restore_parameters(parameters); };
+    bool has_journals = false;
+    state.stream = noting_journals(std::move(state.stream), has_journals);
     fs::path filled;
     init.fill_data = [&](const config::Cluster& cluster, std::uint16_t id) {
         const fs::path data = cluster.data_path(id);
         return fill_data_directory(cluster, data, state, std::exchange(filled, data));
     };
-    return config::init_cluster(directory, std::move(init), founders);
+    config::InitReport made = TRY(config::init_cluster(directory, std::move(init), founders));
+    if (has_journals && made.cluster.fault_model == consensus::FaultModel::crash) {
+        made.warnings.emplace_back(
+            "journaled prefixes will refuse puts, because requests are not signed in the crash fault model; to write "
+            "there, restore with --fault-model byzantine");
+    }
+    return made;
 }
 
 // The identity file comes last, so that an interrupted attempt is not mistaken for a new replica's directory.

@@ -47,7 +47,7 @@ struct Genesis {
 // created.
 [[nodiscard]] Result<config::InitReport> found_cluster(const std::filesystem::path& directory, config::InitOptions init,
                                                        config::Founders founders, const config::Cluster* old,
-                                                       const Genesis& state, const RestoreParameters& parameters);
+                                                       Genesis state, const RestoreParameters& parameters);
 // Creates `data`, which must be absent or empty, as found_cluster() does for the replica `id` of `cluster`.
 [[nodiscard]] Result<void> create_data_directory(const config::Cluster& cluster, std::uint16_t id,
                                                  const std::filesystem::path& data, const Genesis& state);

@@ -247,6 +247,13 @@ def test_data_beyond_the_limits_is_listed_and_refused(folder, at_end):
     assert Moved(old.snapshot(), at_end).report["keys"] == 10_002
 
 
+def test_a_snapshot_cannot_bring_a_journal(old):
+    keys = ["!loyal/journals", f"!loyal/journal/pay/!{1:020}", f"!loyal/kept/pay/1\0{2:020}"]
+    for key in keys:
+        old.put(key)
+    assert refused(old.snapshot()).count("reserved for journals") == len(keys)
+
+
 def test_several_organizations(old, folder, at_end):
     lease = old.post("lease/grant", TTL=3_600)["ID"]
     old.put("a/mine", "v" * 2_000, lease=lease)

@@ -9,7 +9,7 @@ import tomllib
 
 import pytest
 from rig import Cluster, run
-from test_governed import start
+from test_governed import notes_of, start
 from test_members import ORGS, Party, assemble
 from test_restore_from_data import everything, settle
 
@@ -213,3 +213,27 @@ def test_organizations_check_their_keys_and_their_policy(tmp_path, at_end, monke
     assert "governed was true, and is now false" in checked(new[:4], "--new-clients")
     changes = checked(new[1:])
     assert "approvers was" in changes and "org-a" in changes.splitlines()[-1]
+
+
+def test_a_journal_continues_through_every_kind_of_restore(tmp_path, at_end, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    cluster = Cluster(tmp_path / "old", at_end, "--replicas 4 --state-format 2")
+    cluster.loyal("put before 1")
+    cluster.loyal("members set state_format=3 --timeout 90s")
+    cluster.loyal("rule set pay/ creator-only --journal")
+    seen = ""
+    for step, source in enumerate([DATA, "2.lkv --keep-clients", f"{DATA} --new-clients", "4.lkv", None], 1):
+        cluster.loyal(f"put pay/{step} value-{step}")
+        seen += cluster.loyal("journal pay/ --position position")
+        assert cluster.loyal("journal pay/") == seen and f"value-{step}" in seen
+        cluster.loyal(f"backup {step}.lkv")
+        cluster.loyal("cluster down")
+        if source:
+            restore(source)
+            check(f"--from-file {step}.lkv" if ".lkv" in source else DATA)
+            if "--keep-clients" in source:
+                run("cp -p old/keys/client-admin.key old/keys/client-default.key new/keys")
+            shutil.rmtree("old")
+            shutil.move("new", "old")
+            cluster = Cluster(tmp_path / "old", at_end)
+    assert "will refuse puts" in notes_of("restore", "5.lkv", "crash", "--fault-model=crash", "--base-port=0")

@@ -11,6 +11,7 @@
 #include "client/backup/etcd/storage.pb.h"
 #include "client/backup/restore.h"
 #include "crypto/canonical.h"
+#include "kvstore/operation/system_keys.h"
 #include "kvstore/state/storage_ledger.h"
 #include "kvstore/tables/leases.h"
 
@@ -167,6 +168,10 @@ class EtcdConverter {
         }
         if (sorted.front() != stored_version) {
             return {};
+        }
+        // An imported key has no seal, so replicas and verifiers would ignore it. But etcd clients cannot see seals.
+        if (kvstore::is_journal_key(key) || text_of(key) == kvstore::journals_key) {
+            refuse(key, "the name is reserved for journals, which cannot be imported; delete the key in etcd");
         }
         ++state_.keys;
         const kvstore::Version version = TRY(kvstore::decode_version(encoded));
