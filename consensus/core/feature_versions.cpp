@@ -89,8 +89,8 @@ FeatureVersionStatus FeatureVersions::status(const Header* committed, std::uint6
     FeatureVersionStatus status;
     status.newest = setup_.options.feature_version;
     const UpgradeStance& upgrade = setup_.options.upgrade;
-    const std::uint8_t presumed = upgrade.under_way ? std::max(in_force_, upgrade.from) : status.newest;
-    status.in_force = committed != nullptr && committed->height.value > 0 ? committed->execution_rules : presumed;
+    const std::uint8_t known = in_force_ > 0 ? in_force_ : upgrade.under_way ? upgrade.from : status.newest;
+    status.in_force = committed != nullptr && committed->height.value > 0 ? committed->execution_rules : known;
     if (status.in_force >= status.newest) {
         return status;
     }

@@ -148,7 +148,9 @@ class StateMachine {
     [[nodiscard]] Revision compacted() const { return live_.meta.compacted; }
     // Takes the cluster feature version of the last executed block from the log, if the log holds that block. Call it
     // at startup, so that reads outside consensus give the same responses as on replicas that did not restart.
-    void recall_feature_version(const consensus::Recovered& recovered) {
+    // Without that block it takes `log_version`, the newest version that the log may hold.
+    void recall_feature_version(const consensus::Recovered& recovered, std::uint8_t log_version) {
+        last_feature_version_ = log_version;
         last_feature_version_ = feature_version_in(recovered);
     }
     // Returns the time at which the next block is needed even if no client writes, for example to expire a lease. The
@@ -227,7 +229,7 @@ class StateMachine {
     StateMachineOptions options_;
     ExecutionRules rules_;
     // The cluster feature version of the last executed block. After startup, it is the newest version until
-    // recall_feature_version() finds that block or another block is executed.
+    // recall_feature_version() is called or another block is executed.
     std::uint8_t last_feature_version_ = consensus::feature_version_newest;
     // True if permissions are checked when a request arrives, before it is ordered. Only tests that disable protocol
     // rule C6 do this.

@@ -115,7 +115,7 @@ Result<consensus::Recovered> recover_with(const OpenState& state, const kvstore:
             recovered->installed = recovered->stable->block;
         }
     }
-    state.machine->recall_feature_version(*recovered);
+    state.machine->recall_feature_version(*recovered, log.feature_version());
     recovered->due = state.machine->due(*recovered);
     return recovered;
 }

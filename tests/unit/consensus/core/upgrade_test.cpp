@@ -155,6 +155,17 @@ TEST(Upgrade, a_faulty_first_primary_cannot_hold_a_new_cluster_at_old_rules) {
         {"N3-birth"});
 }
 
+TEST(Upgrade, a_missing_header_does_not_pass_for_the_newest_version) {
+    const TestCluster keys(shape_of({}));
+    const consensus::Setup setup(Options{}, *keys.verifier, *keys.signers[0]);
+    FeatureVersions versions(setup);
+    Header header;
+    header.height = Height(5);
+    header.execution_rules = feature_version_tree;
+    versions.committed(&header);
+    EXPECT_EQ(versions.status(nullptr, 0).in_force, feature_version_tree);
+}
+
 // An earlier release started the cluster, and it was upgraded before its first write. R3 is down and reports no
 // version. Version 0 suits a cluster of release 0.1.0, but is too old for state format 3 and for governance.
 TEST(Upgrade, a_cluster_without_blocks_begins_at_the_version_of_the_release_that_created_it) {

@@ -159,10 +159,14 @@ TEST(LiveScans, a_restarted_replica_responds_to_fast_reads_like_the_others) {
         state.restart();
         consensus::Recovered recovered;
         recovered.blocks.push_back(state.chain().back());
-        state->recall_feature_version(recovered);
+        state->recall_feature_version(recovered, consensus::feature_version_newest);
         const QueryAnswer after = state.ask(test::between("k", "l"));
         EXPECT_EQ(after.status, version == version_6 ? Status::too_large : Status::ok);
         EXPECT_EQ(after.result, before.result);
+
+        state.restart();
+        state->recall_feature_version({}, version);  // The log has lost the block.
+        EXPECT_EQ(state.ask(test::between("k", "l")).status, before.status);
     }
 }
 
