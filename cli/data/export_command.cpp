@@ -29,6 +29,7 @@
 #include "cli/terminal/progress.h"
 #include "client/encryption/system_values.h"
 #include "client/recipes/page_read.h"
+#include "kvstore/journal/journal.h"
 #include "kvstore/operation/system_keys.h"
 
 namespace loyal::cli {
@@ -88,7 +89,7 @@ struct Exported {
     std::optional<kvstore::Revision> first;
     kvstore::Revision last;
     std::uint64_t marked = 0;       // records with a CSV cell that differs from the stored bytes
-    std::uint64_t system_keys = 0;  // keys of rules and proposals that were left out
+    std::uint64_t system_keys = 0;  // keys of rules, proposals and journals that were left out
     TsvSurvey survey;
 };
 
@@ -150,6 +151,11 @@ class Exporter {
     [[nodiscard]] Answer<bool> omits(const kvstore::Item& item) {
         if (with_system_keys_ || !client::has_system_key_form(item.key)) {
             return false;
+        }
+        // A read for each record of a journal would take longer than the export, and no other data has their format.
+        if (kvstore::is_journal_key(item.key) &&
+            (kvstore::decode_journal_entry(item.value) || kvstore::decode_journal_copy(item.value))) {
+            return true;
         }
         // The newest version may be a deletion since the page was read.
         const client::ReadResult versions = client_.read_sync(kvstore::Range{
@@ -248,8 +254,8 @@ void note_reading(const Exported& exported, const std::string& path, FileFormat 
     }
     if (exported.system_keys > 0) {
         print_error(
-            fmt::format("note: {0} keys below {1} were left out, because the replicas keep rules and proposals "
-                        "there; --prefix '{1}' exports them\n",
+            fmt::format("note: {0} keys below {1} were left out, because the replicas keep rules, proposals and "
+                        "journals there; --prefix '{1}' exports them\n",
                         exported.system_keys, kvstore::system_prefix));
     }
     if (exported.marked > 0) {

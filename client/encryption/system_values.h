@@ -1,4 +1,4 @@
-// The replicas write rules and proposals in plaintext, even if a keyring covers all keys.
+// The replicas write rules, proposals and journals in plaintext, even if a keyring covers all keys.
 #pragma once
 
 #include "crypto/encrypted_value.h"
@@ -21,8 +21,13 @@ namespace loyal::client {
     if (text.starts_with(kvstore::proposals_prefix)) {
         return names_proposal_or_approval(text.substr(kvstore::proposals_prefix.size()));
     }
+    if (kvstore::is_journal_key(key)) {
+        const std::size_t separator = text.find_last_not_of("0123456789");
+        return text.size() - separator == 1 + kvstore::journal_number_digits &&
+               text[separator] == (text.starts_with(kvstore::kept_prefix) ? '\0' : '!');
+    }
     if (!kvstore::is_change_key(key)) {
-        return text == kvstore::rules_key;
+        return text == kvstore::journals_key || text == kvstore::rules_key;
     }
     for (std::size_t at = kvstore::changes_prefix.size(); at < text.size(); ++at) {
         if (text[at] == '!' && names_proposal_or_approval(text.substr(at + 1))) {

@@ -9,7 +9,6 @@
 namespace loyal::kvstore {
 namespace {
 
-constexpr std::size_t journal_number_digits = 20;
 static_assert(kept_prefix.size() + journaled_key_bytes_max + 1 + journal_number_digits <= limits::tree_key_bytes_max);
 
 void write_journal_names(crypto::CanonicalWriter& out, const std::vector<std::string>& names) {
