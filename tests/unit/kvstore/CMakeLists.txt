@@ -61,6 +61,8 @@ loyal_test(shared_records_test
 # Tests of the deletion of unused records.
 loyal_test(upkeep_test SOURCES state/upkeep_test.cpp LINK loyal_kvstore LABELS unit memory)
 
+loyal_test(journal_writer_test SOURCES journal/journal_writer_test.cpp LINK loyal_kvstore LABELS unit memory)
+
 # Tests of defragmentation and erasure, which search real files.
 loyal_test(erasure_test
     SOURCES tree/erasure_test.cpp tree/log_growth_test.cpp log/log_erasure_test.cpp store/unused_space_test.cpp
