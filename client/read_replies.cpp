@@ -31,6 +31,7 @@ struct Decodes {
     bool operator()(const kvstore::LockQuery&) const { return kvstore::decode_lock_report(result).has_value(); }
     bool operator()(const kvstore::ClientQuery&) const { return kvstore::decode_client_report(result).has_value(); }
     bool operator()(const kvstore::MembersQuery&) const { return consensus::decode_governance(result).has_value(); }
+    bool operator()(const kvstore::ApprovalQuery&) const { return kvstore::decode_approval_report(result).has_value(); }
     bool operator()(const kvstore::UsageQuery&) const { return kvstore::decode_usage_report(result).has_value(); }
 };
 

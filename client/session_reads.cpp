@@ -59,8 +59,10 @@ void SessionReads::read(kvstore::Query query, OnRead done, std::optional<Replica
             return order(*added);
         }
         // An older replica drops a read with an unknown flag without a response, but rejects it when it is ordered.
-        if (requests_seals(added->query) && !stale_from &&
-            writes_.feature_version() < consensus::feature_version_shared_records) {
+        const bool may_be_unknown =
+            requests_seals(added->query) || std::holds_alternative<kvstore::ApprovalQuery>(added->query);
+        if (may_be_unknown && !stale_from &&
+            writes_.feature_version() < kvstore::feature_version_of(kvstore::to_operation(added->query))) {
             return order(*added);
         }
         enqueue(*added, window_.share_for(added->query));
@@ -287,6 +289,9 @@ void SessionReads::ordered_answer(PendingRead& read, const WriteResult& result) 
             answer.why = "this client does not have permission to read";
             answer.revision = result.outcome.revision;
             answer.replicas = result.replicas;
+        } else if (result.malformed && std::holds_alternative<kvstore::ApprovalQuery>(read.query)) {
+            answer.why = std::string(invalid_prefix) + "this query needs feature version 8; upgrade all replicas";
+            answer.status = Status::invalid;
         } else if (is_long_key_rejected(result)) {
             answer.why = invalid_prefix + kvstore::explain_long_key(kvstore::longest_key_bytes(read.query));
             answer.status = Status::invalid;

@@ -406,6 +406,18 @@ Result<UsageReport> decode_usage_report(ByteView bytes) {
     return report;
 }
 
+Bytes encode_approval_report(const ApprovalReport& report) {
+    return {static_cast<std::uint8_t>(report.state), static_cast<std::uint8_t>(report.is_own)};
+}
+
+std::optional<ApprovalReport> decode_approval_report(ByteView bytes) {
+    if (bytes.size() != 2 || bytes[0] == 0 || bytes[0] > static_cast<std::uint8_t>(ApprovalState::lapsed) ||
+        bytes[1] > 1) {
+        return std::nullopt;
+    }
+    return ApprovalReport{static_cast<ApprovalState>(bytes[0]), bytes[1] == 1};
+}
+
 Bytes encode_exceeded_quota(const ExceededQuota& exceeded) {
     CanonicalWriter out;
     out.number(exceeded.bytes);

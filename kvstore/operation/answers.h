@@ -156,6 +156,19 @@ struct UsageReport {
 [[nodiscard]] Bytes encode_usage_report(const UsageReport& report);
 [[nodiscard]] Result<UsageReport> decode_usage_report(ByteView bytes);
 
+enum class ApprovalState : std::uint8_t {
+    counted = 1,  // Execution has counted the approval, or its client may still approve for the party.
+    withdrawn = 2,
+    lapsed = 3,  // The approval is void: neither counted nor withdrawn.
+};
+// The result of an ApprovalQuery. Encoding: state u8 | is own u8.
+struct ApprovalReport {
+    ApprovalState state = ApprovalState::counted;
+    bool is_own = false;  // True if the caller wrote the approval, or its organization is the party.
+};
+[[nodiscard]] Bytes encode_approval_report(const ApprovalReport& report);
+[[nodiscard]] std::optional<ApprovalReport> decode_approval_report(ByteView bytes);
+
 // The result of a write that fails with Status::exhausted for lack of storage. Encoding: bytes u64 | [1 for a guest].
 struct ExceededQuota {
     std::uint64_t bytes = 0;

@@ -203,6 +203,11 @@ struct Encoder {
     void operator()(const MembersQuery& query) const {
         write_head(out, Kind::members_query, flags_of({{query.retractions, members_query_retractions}}));
     }
+    void operator()(const ApprovalQuery& query) const {
+        write_head(out, Kind::approval_query, 0);
+        write_key(out, query.key);
+        out.number(query.revision.value);
+    }
     void operator()(const UsageQuery& query) const {
         write_head(out, Kind::usage_query, flags_of({{query.guests, usage_query_guests}}));
     }
@@ -239,7 +244,8 @@ struct Encoder {
 bool is_query(const Operation& operation) {
     return std::holds_alternative<Range>(operation) || std::holds_alternative<LeaseQuery>(operation) ||
            std::holds_alternative<LockQuery>(operation) || std::holds_alternative<ClientQuery>(operation) ||
-           std::holds_alternative<MembersQuery>(operation) || std::holds_alternative<UsageQuery>(operation);
+           std::holds_alternative<MembersQuery>(operation) || std::holds_alternative<UsageQuery>(operation) ||
+           std::holds_alternative<ApprovalQuery>(operation);
 }
 
 Operation to_operation(Query query) {
@@ -262,6 +268,9 @@ Query to_query(Operation operation) {
     }
     if (const auto* usage = std::get_if<UsageQuery>(&operation)) {
         return *usage;
+    }
+    if (const auto* approval = std::get_if<ApprovalQuery>(&operation)) {
+        return *approval;
     }
     return std::get<Range>(std::move(operation));
 }

@@ -294,6 +294,13 @@ struct ProposalStep {
     Bytes proposal{};  // The encoded proposal. Set only when proposing.
 };
 
+// Returns an ApprovalReport on one party's approval of a key change, or Status::not_found. It needs the permission to
+// list the approval's key, and cluster feature version 8.
+struct ApprovalQuery {
+    Bytes key;            // The approval's key (system_keys.h).
+    Revision revision{};  // Selects the approval's last version up to this revision. 0 means the present.
+};
+
 // Returns the current configuration and pending membership changes, encoded by consensus::encode_governance. Only an
 // operator, an approver or an auditor may do this.
 struct MembersQuery {
@@ -309,9 +316,9 @@ struct UsageQuery {
 using Operation = std::variant<Put, Delete, CompareAndSet, Range, Txn, LeaseGrant, LeaseRevoke, LeaseKeepAlive,
                                LockAcquire, LockRelease, Compact, LeaseQuery, LockQuery, ClientAdd, ClientRemove,
                                RightGrant, RightRevoke, ClientQuery, SnapshotTake, MembersStep, MembersQuery,
-                               UsageQuery, RightSuspend, GuestLimit, ProposalStep>;
+                               UsageQuery, RightSuspend, GuestLimit, ProposalStep, ApprovalQuery>;
 // The read-only operations. A replica can serve them without ordering them through consensus.
-using Query = std::variant<Range, LeaseQuery, LockQuery, ClientQuery, MembersQuery, UsageQuery>;
+using Query = std::variant<Range, LeaseQuery, LockQuery, ClientQuery, MembersQuery, UsageQuery, ApprovalQuery>;
 [[nodiscard]] bool is_query(const Operation& operation);
 [[nodiscard]] Operation to_operation(Query query);
 // Converts a read-only operation to a Query. Asserts is_query(operation).

@@ -255,6 +255,7 @@ struct Checker {
                            step.kind == ProposalStep::Kind::propose ? limits::value_bytes_max : 0);
     }
     Result<void> operator()(const MembersQuery&) const { return {}; }
+    Result<void> operator()(const ApprovalQuery& query) const { return check_key(query.key, "approval's key"); }
     Result<void> operator()(const UsageQuery&) const { return {}; }
     Result<void> operator()(const RightSuspend& suspend) const { return check_right(suspend); }
     Result<void> operator()(const GuestLimit& limit) const {

@@ -34,6 +34,7 @@ enum class OperationKind : std::uint8_t {
     right_suspend = 23,
     guest_limit = 24,
     proposal_step = 25,
+    approval_query = 26,
 };
 
 inline constexpr std::uint8_t put_has_lease = 1;

@@ -360,6 +360,9 @@ Operation read_operation(CanonicalReader& in) {
         case Kind::lease_query: allow(in, flags, lease_query_after_key); return read_lease_query(in, flags);
         case Kind::client_query: allow(in, flags, client_query_suspended); return read_client_query(in, flags);
         case Kind::members_query: allow(in, flags, members_query_retractions); return MembersQuery{flags != 0};
+        case Kind::approval_query:
+            allow(in, flags, 0);
+            return ApprovalQuery{read_key(in, false), Revision(in.number<std::uint64_t>())};
         case Kind::usage_query: allow(in, flags, usage_query_guests); return UsageQuery{flags != 0};
         case Kind::right_suspend: allow(in, flags, suspend_resumes); return read_right_suspend(in, flags);
         case Kind::guest_limit: allow(in, flags, guest_limit_has_bytes); return read_guest_limit(in, flags);

@@ -89,6 +89,7 @@ struct Needs {
     }
     bool operator()(const MembersStep&) const { return is_operator_or_approver(client); }
     bool operator()(const MembersQuery&) const { return may_inspect(client); }
+    bool operator()(const ApprovalQuery& query) const { return (*this)(Range{.begin = query.key, .keys_only = true}); }
     bool operator()(const UsageQuery&) const { return true; }
     bool operator()(const RightSuspend& suspend) const {
         return client.affiliation && may(client, below(suspend.prefix), right_admin);

@@ -40,6 +40,7 @@ struct TakesNoRoom {
     // Membership changes are bounded in size, and are needed to move to larger disks.
     bool operator()(const MembersStep&) const { return true; }
     bool operator()(const MembersQuery&) const { return true; }
+    bool operator()(const ApprovalQuery&) const { return true; }
     bool operator()(const UsageQuery&) const { return true; }
     bool operator()(const RightSuspend&) const { return true; }
     bool operator()(const GuestLimit&) const { return true; }

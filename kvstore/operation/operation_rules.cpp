@@ -22,6 +22,8 @@ std::uint8_t version_for(const std::optional<Bytes>& value) {
     return value ? version_for(*value) : 0;
 }
 
+constexpr std::uint8_t feature_version_approval_states = 8;
+
 std::uint8_t version_for_rights(std::uint8_t rights) {
     return (rights & rights_of_roles) != 0 ? consensus::feature_version_governed : 0;
 }
@@ -64,6 +66,7 @@ struct LowestVersion {
     std::uint8_t operator()(const MembersQuery& query) const {
         return query.retractions ? consensus::feature_version_shared_records : consensus::feature_version_members;
     }
+    std::uint8_t operator()(const ApprovalQuery&) const { return feature_version_approval_states; }
     std::uint8_t operator()(const UsageQuery& query) const {
         return query.guests ? consensus::feature_version_organization_limits : consensus::feature_version_governed;
     }

@@ -200,6 +200,19 @@ Bytes proposal_key(const crypto::Digest& id, const PrefixRule* rule) {
                     id.hex());
 }
 
+std::string party_under(const PrefixRule& rule, ByteView key, const consensus::ClientId& id,
+                        const ClientRecord& client) {
+    for (std::size_t i = 0; i < rule.parties.size(); ++i) {
+        const bool is_party = rule.clients.empty()
+                                  ? client.affiliation && client.affiliation->organization == rule.parties[i]
+                                  : rule.clients[i] == id;
+        if (is_party && may(client, {key, std::nullopt}, right_write)) {
+            return rule.parties[i];
+        }
+    }
+    return "";
+}
+
 crypto::Digest approvers_digest(const consensus::Roster& roster) {
     crypto::CanonicalWriter out;
     out.number(roster.approvals);

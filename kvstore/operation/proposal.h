@@ -84,6 +84,10 @@ struct Proposal {
 // `rule` is the rule under which the proposal changes a key, and null for any other proposal.
 [[nodiscard]] Bytes proposal_key(const crypto::Digest& id, const PrefixRule* rule);
 
+// Returns the party for which the client may approve a change of `key` under `rule`, or an empty string.
+[[nodiscard]] std::string party_under(const PrefixRule& rule, ByteView key, const consensus::ClientId& id,
+                                      const ClientRecord& client);
+
 [[nodiscard]] crypto::Digest approvers_digest(const consensus::Roster& roster);
 [[nodiscard]] crypto::Digest approvers_digest(const PrefixRule& rule);
 

@@ -76,6 +76,7 @@ Result<Applied> OperationApplier::apply(Caller& caller, const Operation& operati
                 applier.governor_.apply(applier.writer_.clients().find(caller.client)->key, each), {}, false};
         }
         Result<Applied> operator()(const MembersQuery& each) const { return applier.query(caller, each); }
+        Result<Applied> operator()(const ApprovalQuery& each) const { return applier.query(caller, each); }
         Result<Applied> operator()(const UsageQuery& each) const { return applier.query(caller, each); }
         Result<Applied> operator()(const RightSuspend& each) const { return applier.suspend(each); }
         Result<Applied> operator()(const GuestLimit& each) const { return applier.limit_guest(caller, each); }

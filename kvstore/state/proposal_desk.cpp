@@ -123,17 +123,7 @@ std::string ProposalDesk::party_of(const consensus::ClientId& id) const {
         return "";
     }
     if (rule_) {
-        const auto is_party = [&](std::size_t i) {
-            return rule_->clients.empty()
-                       ? client->affiliation && client->affiliation->organization == rule_->parties[i]
-                       : rule_->clients[i] == id;
-        };
-        for (std::size_t i = 0; i < rule_->parties.size(); ++i) {
-            if (is_party(i) && may(*client, {proposal_.key_change()->key, std::nullopt}, right_write)) {
-                return rule_->parties[i];
-            }
-        }
-        return "";
+        return party_under(*rule_, proposal_.key_change()->key, id, *client);
     }
     if (!is_operator_or_approver(*client)) {
         return "";

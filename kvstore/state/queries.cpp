@@ -6,6 +6,8 @@
 #include "consensus/envelope.h"
 #include "consensus/governance.h"
 #include "consensus/messages.h"
+#include "kvstore/operation/proposal.h"
+#include "kvstore/operation/system_keys.h"
 #include "kvstore/state/locks.h"
 #include "kvstore/tables/leases.h"
 
@@ -171,6 +173,95 @@ QueryAnswer list_clients(const QuerySource& source, const ClientQuery& query, st
     return {Status::ok, encode_client_report(report)};
 }
 
+// Evaluates an ApprovalQuery. It reads only through KeyReader, which meters the work.
+class ApprovalLookup {
+ public:
+    explicit ApprovalLookup(const QuerySource& source) : source_(source) {}
+
+    Result<QueryAnswer> answer(const ApprovalQuery& query) {
+        const Found state = TRY(state_of(query));
+        if (refusal_) {
+            return *refusal_;
+        }
+        return state ? QueryAnswer{Status::ok, encode_approval_report({*state, is_own_})}
+                     : QueryAnswer{Status::not_found, {}};
+    }
+
+ private:
+    using Found = std::optional<ApprovalState>;
+
+    // Returns the key's last version up to `at`, which may be a deletion. Returns an empty item if there is none.
+    Result<Item> version_of(ByteView key, Revision at, bool keys_only = false) {
+        const Range range{.begin = Bytes(key.begin(), key.end()),
+                          .limit = 1,
+                          .keys_only = keys_only,
+                          .revision = at.value == 0 ? std::nullopt : std::optional(at),
+                          .history = true,
+                          .authors = true,
+                          .seals = true};
+        auto found = TRY(source_.reader.range(range, limits::range_bytes_max));
+        if (found.status != Status::ok) {
+            refusal_ = answer_range(source_, range, found);
+        }
+        Item item = found.range.items.empty() ? Item() : std::move(found.range.items.front());
+        source_.view.meter().add(item.value.size() / price::result_bytes_per_unit);
+        return item;
+    }
+
+    Result<Found> state_of(const ApprovalQuery& query) {
+        if (!is_change_key(query.key)) {
+            return Found();
+        }
+        Revision at = query.revision, executed;
+        Item approval = TRY(version_of(query.key, at));
+        if (approval.version == 0 && approval.revision.value > 1) {
+            executed = approval.author.empty() ? Revision() : approval.revision;  // An expiry has no author.
+            at = approval.revision.minus(1);
+            approval = TRY(version_of(query.key, at));
+        }
+        const std::string_view value = text_of(approval.value);
+        if (!approval.seal.has(seal_system) || (value != approval_given && value != approval_withdrawn)) {
+            return Found();
+        }
+        const std::size_t slash = text_of(query.key).rfind('/');
+        const std::string party(text_of(query.key).substr(slash + 1));
+        if (const ClientRecord* caller = source_.caller) {
+            is_own_ = consensus::client_id_of(caller->key) == approval.seal.client ||
+                      (caller->affiliation && caller->affiliation->organization == party);
+        }
+        if (value == approval_withdrawn) {
+            return Found(ApprovalState::withdrawn);
+        }
+        const Item stored = TRY(version_of(ByteView(query.key).first(slash), at));
+        const Result<Proposal> proposal = decode_proposal(stored.value);
+        if (!proposal || proposal->key_change() == nullptr) {
+            return Found();
+        }
+        const Bytes& key = proposal->key_change()->key;
+        const bool counts =
+            TRY(executed.value != 0 ? was_sealed(party, key, executed) : would_count(party, key, approval.seal.client));
+        return Found(counts ? ApprovalState::counted : ApprovalState::lapsed);
+    }
+
+    Result<bool> was_sealed(const std::string& party, const Bytes& key, Revision executed) {
+        const Item changed = TRY(version_of(key, executed, true));
+        return std::ranges::count(changed.seal.approvers, party) > 0;
+    }
+
+    Result<bool> would_count(const std::string& party, const Bytes& key, const consensus::ClientId& id) {
+        const Item stored = TRY(version_of(view_of(rules_key), Revision()));
+        const RuleBook book = decode_rule_book(stored.value).value_or(RuleBook());
+        source_.view.meter().add(book.rules.size());
+        const PrefixRule* rule = book.covering(key);
+        const ClientRecord* client = source_.clients.find(id);
+        return rule != nullptr && client != nullptr && party_under(*rule, key, id, *client) == party;
+    }
+
+    const QuerySource& source_;
+    std::optional<QueryAnswer> refusal_;
+    bool is_own_ = false;
+};
+
 }  // namespace
 
 QueryAnswer answer_range(const QuerySource& source, const Range& range, const KeyReader::Answer& found) {
@@ -220,7 +311,10 @@ Result<QueryAnswer> answer_query(const QuerySource& source, const Query& query, 
         }
         return QueryAnswer{Status::ok, consensus::encode_governance(governance)};
     }
-    static_assert(std::variant_size_v<Query> == 6, "a new kind of query needs a branch above");
+    if (const auto* approval = std::get_if<ApprovalQuery>(&query)) {
+        return ApprovalLookup(source).answer(*approval);
+    }
+    static_assert(std::variant_size_v<Query> == 7, "a new kind of query needs a branch above");
     return answer_lock(source.view, std::get<LockQuery>(query));
 }
 

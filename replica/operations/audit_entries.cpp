@@ -24,7 +24,7 @@ constexpr std::string_view operation_names[] = {
     "lease_revoke", "lease_keep_alive", "lock_acquire",  "lock_release", "compact",       "lease_query",
     "lock_query",   "client_add",       "client_remove", "right_grant",  "right_revoke",  "client_query",
     "snapshot",     "members",          "members_query", "usage_query",  "right_suspend", "guest_limit",
-    "proposal"};
+    "proposal",     "approval_query"};
 static_assert(std::size(operation_names) == std::variant_size_v<kvstore::Operation>);
 
 // `denied` can result from any operation. The other statuses are audited only for administrative operations.

@@ -102,6 +102,7 @@ const OTHERS: Record<number, [string, number, ((r: Reader, flags: number) => unk
     3,
     (r, step) => [valid(step <= 2), readKey(r), step === 0 && readValue(r)],
   ],
+  26: ['query an approval', 0, (r) => [readKey(r), r.u64()]],
 };
 
 function readRead(r: Reader, flags: number): Read {
