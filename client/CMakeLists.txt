@@ -18,4 +18,5 @@ target_include_directories(loyal_client INTERFACE released)
 
 add_subdirectory(backup)
 add_subdirectory(proof)
+add_subdirectory(proposals)
 add_subdirectory(library)

@@ -73,7 +73,7 @@ std::string breadth_marker(const consensus::ClientAction& grant, const consensus
     return owners.empty() ? "" : fmt::format("BROAD GRANT (a whole prefix of {}): ", fmt::join(owners, ", "));
 }
 
-std::string action_line(const consensus::ClientAction& action) {
+std::string action_line(const consensus::ClientAction& action, Audience audience) {
     using Kind = consensus::ClientAction::Kind;
     const std::string client = fmt::format("client {} ({})", action.client,
                                            action.organization.empty() ? "no organization" : action.organization);
@@ -87,8 +87,7 @@ std::string action_line(const consensus::ClientAction& action) {
     const bool reads_all = action.kind == Kind::grant && (action.rights & config::right_backup) != 0;
     return fmt::format(
         "{} {} {} on {}{}", client, action.kind == Kind::grant ? "is granted" : "loses", fmt::join(rights, ","),
-        action.prefix.empty() ? "all keys"
-                              : "keys that begin with " + printable(view_of(action.prefix), TextForm::plain),
+        action.prefix.empty() ? "all keys" : "keys that begin with " + key_for(audience, view_of(action.prefix)),
         reads_all ? "; a backup holds the data of every organization" : "");
 }
 
@@ -148,11 +147,12 @@ std::vector<std::string> policy_differences(const std::optional<consensus::Polic
     return lines;
 }
 
-std::vector<std::string> action_lines(const consensus::Actions& actions, const consensus::Policy& policy) {
+std::vector<std::string> action_lines(const consensus::Actions& actions, const consensus::Policy& policy,
+                                      Audience audience) {
     std::vector<std::string> lines;
     for (const consensus::ClientAction& action : actions.clients) {
         const bool grants = action.kind == consensus::ClientAction::Kind::grant;
-        lines.push_back((grants ? breadth_marker(action, policy) : "") + action_line(action));
+        lines.push_back((grants ? breadth_marker(action, policy) : "") + action_line(action, audience));
     }
     if (actions.compact_revision != 0) {
         lines.push_back(fmt::format("the history of every organization before revision {} is discarded{}",

@@ -31,6 +31,7 @@ inline constexpr std::array<QuantityUnit, 5> size_units{
 // them before they sign.
 [[nodiscard]] std::vector<std::string> policy_differences(const std::optional<consensus::Policy>& now,
                                                           const consensus::Policy& next);
-[[nodiscard]] std::vector<std::string> action_lines(const consensus::Actions& actions, const consensus::Policy& policy);
+[[nodiscard]] std::vector<std::string> action_lines(const consensus::Actions& actions, const consensus::Policy& policy,
+                                                    Audience audience);
 
 }  // namespace loyal::cli

@@ -26,7 +26,8 @@ Json proposal_json(const ApproverClient& approver, const Outlook& outlook, const
                    const CommandLines& commands) {
     const ChangeProgress progress = progress_of(approver, outlook, proposal);
     Json change = change_json(outlook.cluster, outlook.roster, proposal.roster, progress);
-    change["differences"] = escaped_lines(change["differences"]);
+    change["differences"] =
+        escaped_lines(differences(outlook.cluster, outlook.roster, proposal.roster, progress.faulty));
     change["proposer"] = approver_name(outlook.roster, proposal.author);
     change["warnings"] =
         warnings_of_change(outlook.cluster.fault_model, outlook.roster, proposal.roster, outlook.faulty);
@@ -34,7 +35,7 @@ Json proposal_json(const ApproverClient& approver, const Outlook& outlook, const
     const bool has_approved = std::ranges::any_of(
         proposal.approvals, [&](const consensus::Approval& approval) { return approval.key == approver.key(); });
     const auto line = [&](const std::string& verb, bool with_own_key) {
-        return commands.as_approver("members " + verb + " " + change_id(proposal.roster), with_own_key);
+        return commands.as_approver("members " + verb + " " + proposal.roster.id().hex(), with_own_key);
     };
     change["commands"] = Json::array();
     if (!proposal.approved) {

@@ -29,7 +29,7 @@ Json proposal_card(const ProposalFormatter& formatter, const ProposalRecord& rec
     const bool has_approved = std::ranges::count(parties, approver_name(formatter.roster, own_key)) > 0;
     const auto command = [&](const char* label, const std::string& verb, bool with_own_key) {
         return Json{{"label", label},
-                    {"line", commands.as_approver("members " + verb + " " + record.id(), with_own_key)}};
+                    {"line", commands.as_approver("members " + verb + " " + record.full_id(), with_own_key)}};
     };
     return Json{{"id", record.id()},
                 {"proposer", display_text(record.proposer)},
@@ -46,7 +46,8 @@ Json proposal_card(const ProposalFormatter& formatter, const ProposalRecord& rec
 
 Answer<Json> proposals_view(ApproverClient& approver, const CommandLines& commands) {
     const ProposalFormatter formatter{approver.client().cluster().membership().roster(), kvstore::RuleBook()};
-    std::vector<ProposalRecord> records = TRY(list_proposals_under(approver.client(), formatter.rules, nullptr));
+    std::vector<ProposalRecord> records =
+        TRY(list_proposals_under(approver.client(), formatter.rules, nullptr).map_error(failure_of_read));
     std::erase_if(records, [](const ProposalRecord& each) { return each.state != ProposalState::proposed; });
     Json proposals = Json::array();
     for (std::size_t i = 0; i < std::min(records.size(), listed_proposals_max); ++i) {

@@ -244,6 +244,29 @@ void ApproverClient::vouch_for(const consensus::Roster& next) {
     });
 }
 
+Answer<bool> has_feature_version_7(client::Client& client) {
+    const client::WriteResult probe = client.write_sync(kvstore::UsageQuery{true});
+    if (probe.malformed || probe.certainty == client::Certainty::done) {
+        return !probe.malformed;
+    }
+    TRY(probe.denied ? judge(probe) : Answer<void>());
+    return refuse(Exit::not_applied, "unavailable",
+                  "the cluster is not responding, so nothing was changed; `loyal status` shows which replicas are "
+                  "reachable");
+}
+
+Answer<void> require_shared_records(client::Client& client) {
+    const bool is_upgraded = TRY(has_feature_version_7(client));
+    if (is_upgraded && client.cluster().membership().state_formats().newest() == consensus::StateFormat::tree) {
+        return {};
+    }
+    return refuse(Exit::negative, "upgrade_needed",
+                  is_upgraded ? "prefix rules and their proposals need state format 3; convert the cluster with `loyal "
+                                "members set state_format=3`"
+                              : "prefix rules and their proposals need feature version 7; upgrade all replicas to "
+                                "release 0.4.0 or later");
+}
+
 tl::unexpected<Failure> refuse_older_releases(const ReplicaNumbers& numbers) {
     return refuse(Exit::negative, "upgrade_first",
                   fmt::format("upgrade replica{} {} first: the release running there does not support membership "

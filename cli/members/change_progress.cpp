@@ -215,8 +215,11 @@ class ChangeFollower {
                                       : fmt::format("change {} has not taken effect yet", change_id(next_));
         return refuse(Exit::maybe_applied, "change_under_way",
                       fmt::format("{}{}. The change continues in the background: `loyal members` shows its progress, "
-                                  "and running the same command again resumes waiting{}",
-                                  where, leavers.empty() ? "" : "; do not shut down " + leavers + " yet", hindrance_));
+                                  "and {} resumes waiting{}",
+                                  where, leavers.empty() ? "" : "; do not shut down " + leavers + " yet",
+                                  now_ == next_ ? "running the same command again"
+                                                : "`loyal members wait " + next_.id().hex() + "`",
+                                  hindrance_));
     }
 
     ApproverClient& approver_;
@@ -258,7 +261,7 @@ std::vector<std::string> progress_lines(const consensus::Roster& now, const cons
     std::vector<std::string> lines{fmt::format(
         "approvals {} of {}: {}{}", progress.approved_by.size(), now.approvals_needed(),
         fmt::join(progress.approved_by, ", "),
-        progress.state == "proposed" ? "; other approvers must run: loyal members approve " + change_id(next) : "")};
+        progress.state == "proposed" ? "; other approvers must run: loyal members approve " + next.id().hex() : "")};
     if (progress.withdrawals > 0) {
         lines.push_back(fmt::format("withdrawals {} of {}", progress.withdrawals, now.approvals_needed()));
     }
@@ -293,19 +296,20 @@ Json change_json(const config::Cluster& cluster, const consensus::Roster& now, c
                              {"bytes", awaited.bytes ? Json(*awaited.bytes) : Json()},
                              {"bytes_left", awaited.bytes_left ? Json(*awaited.bytes_left) : Json()}});
     }
-    Json document = {
-        {"change", is_change ? Json(change_id(next)) : Json()},
-        {"state", progress.state},
-        {"expires", is_change ? Json(rfc3339(next.expires.wall_ms())) : Json()},
-        {"differences", is_change ? differences(cluster, now, next, progress.faulty) : std::vector<std::string>()},
-        {"approvals_needed", now.approvals_needed()},
-        {"approved_by", progress.approved_by},
-        {"withdrawals", progress.withdrawals},
-        {"ready", progress.ready},
-        {"waits_for", waits_for},
-        {"confirmed_by", progress.confirmed},
-        {"tolerates", std::max(tolerance_after(cluster.fault_model, now, next, progress.faulty).spare, 0)},
-        {"new_epoch", is_change}};
+    Json document = {{"change", is_change ? Json(change_id(next)) : Json()},
+                     {"state", progress.state},
+                     {"expires", is_change ? Json(rfc3339(next.expires.wall_ms())) : Json()},
+                     {"differences", is_change ? differences(cluster, now, next, progress.faulty, Audience::program)
+                                               : std::vector<std::string>()},
+                     {"approvals_needed", now.approvals_needed()},
+                     {"approved_by", progress.approved_by},
+                     {"withdrawals", progress.withdrawals},
+                     {"ready", progress.ready},
+                     {"waits_for", waits_for},
+                     {"confirmed_by", progress.confirmed},
+                     {"tolerates", std::max(tolerance_after(cluster.fault_model, now, next, progress.faulty).spare, 0)},
+                     {"new_epoch", is_change},
+                     {"id", is_change ? Json(next.id().hex()) : Json()}};
     document.update(proposer_json(progress.proposer));
     document.update(roster_json(cluster, next));
     return document;

@@ -17,6 +17,7 @@
 #include "cli/members/conversion_request.h"
 #include "cli/members/departure_text.h"
 #include "cli/members/proposal_steps.h"
+#include "client/proposals/proposal_steps.h"
 #include "config/assemble.h"
 #include "kvstore/operation/governed_clients.h"
 
@@ -24,8 +25,7 @@ namespace loyal::cli {
 namespace {
 
 constexpr std::size_t change_id_digits_min = 4;
-// Subtracted from the maximum lifetime of a proposal, because the replicas check that limit with their own clocks.
-constexpr std::uint64_t proposal_margin_ms = 600'000;
+constexpr std::size_t safe_id_digits = 32;  // Finding two changes that share these takes 2^64 hashes.
 
 bool has_approved(const consensus::Proposal& proposal, const crypto::PublicKey& key) {
     return std::any_of(proposal.approvals.begin(), proposal.approvals.end(),
@@ -283,18 +283,23 @@ Answer<ChosenChange> choose_change(ApproverClient& approver, const std::string& 
     // A party to a rule need not be allowed to read the membership changes.
     const Answer<void> asked = approver.ask_proposals(chosen.outlook);
     TRY(!asked && asked.error().exit == Exit::not_allowed ? Answer<void>() : asked);
-    chosen.list = TRY(list_proposals(approver.client()));
+    // A very short ID also needs the withdrawn proposals, which the chosen one may have replaced.
+    const auto is_needed = [&id](const ProposalRecord& each) {
+        return each.full_id().starts_with(id) || !each.parties(kvstore::ApprovalState::withdrawn).empty();
+    };
+    const client::ProposalFilter filter{id.size() < client::short_id_digits ? "" : id, is_needed};
+    chosen.list = TRY(list_proposals(approver.client(), filter).map_error(failure_of_read));
     TRY(chosen.list.reads_changes ? Answer<void>() : asked);
     std::vector<std::string> ids;
     for (const consensus::Proposal& proposal : chosen.outlook.proposals) {
         if (proposal.roster.id().hex().starts_with(id)) {
-            ids.push_back(change_id(proposal.roster));
+            ids.push_back(proposal.roster.id().hex());
             chosen.change = proposal;
         }
     }
     for (const ProposalRecord& record : chosen.list.records) {
         if (id.empty() ? record.state == ProposalState::proposed : record.full_id().starts_with(id)) {
-            ids.push_back(record.id());
+            ids.push_back(record.full_id());
             chosen.record = record;
         }
     }
@@ -327,10 +332,13 @@ Answer<void> check_change_id(const std::string& id) {
 }
 
 tl::unexpected<Failure> refuse_unknown_change(const std::string& id) {
-    return refuse(Exit::negative, "not_found",
-                  id.empty()
-                      ? "no membership change or other proposal is pending"
-                      : fmt::format("change {} is not pending: it was withdrawn, has expired, or never existed", id));
+    return refuse(
+        Exit::negative, "not_found",
+        id.empty()
+            ? "no membership change or other proposal is pending"
+            : fmt::format("change {} is not pending: it was withdrawn, has expired, or never existed, or it ended "
+                          "before the retained history. Check whether it took effect before you propose it again",
+                          id));
 }
 
 }  // namespace
@@ -349,20 +357,21 @@ Answer<consensus::Governance> read_retractions(client::Client& client) {
 
 Answer<void> confirm_approval(const Globals& globals, const ChangeChoice& choice, const std::string& id,
                               const std::string& text, bool replaces_another) {
-    const bool has_full_id = choice.id.size() >= shown_id_digits;
-    if (choice.yes && !has_full_id && replaces_another) {
+    if (choice.yes && choice.id.size() < client::short_id_digits && replaces_another) {
         return refuse(Exit::negative, "replaced",
                       fmt::format("nothing was approved: the proposer of change {0} has withdrawn or replaced another "
                                   "proposal, so this may not be the one that you reviewed. Review it, and then run "
                                   "`loyal members approve {0} --yes`",
                                   id));
     }
+    if (choice.id.size() < safe_id_digits && (choice.yes || !choice.id.empty())) {
+        print_error(
+            fmt::format("warning: without the full ID, this approves whichever change matches now, and a proposer can "
+                        "make two changes match a short ID; pass at least {} digits of the ID that you reviewed. This "
+                        "change has the ID {}\n",
+                        safe_id_digits, id));
+    }
     if (choice.yes) {
-        print_error(has_full_id
-                        ? ""
-                        : fmt::format("warning: without the full ID, --yes approves whichever change matches "
-                                      "now; pass the ID that you reviewed, as in `loyal members approve {} --yes`\n",
-                                      id));
         return {};
     }
     if (!input_is_terminal()) {
@@ -403,7 +412,7 @@ Answer<std::uint64_t> lifetime_ms_of(const ProposeArguments& arguments) {
         return refuse_input(
             fmt::format("--within {}: expected a duration from 1s to 30d, such as 24h", arguments.within));
     }
-    return std::min(*within_ms, limits::proposal_ms_max - proposal_margin_ms);
+    return std::min(*within_ms, client::proposal_lifetime_ms_max);
 }
 
 Answer<Exit> propose_change(const Globals& globals, const ProposeArguments& arguments) {
@@ -481,16 +490,25 @@ Answer<Exit> approve_change(const Globals& globals, const ChangeChoice& choice) 
             return follow_change(approver, membership.roster(made->minus(1)), membership.roster(*made),
                                  waiting_of(globals, choice.no_wait, choice.skips_client_ports));
         }
-        const auto record = chosen.record ? chosen.record : find_past_proposal(globals, approver.client(), choice.id);
+        const auto record =
+            TRY(chosen.record ? chosen.record : find_past_proposal(globals, approver.client(), choice.id));
+        if (record && (choice.only_waits || record->executed_before.value != 0)) {
+            return await_proposal(globals, choice, approver, chosen.list, *record);
+        }
         const bool is_over =
             !record || record->state == ProposalState::withdrawn || record->state == ProposalState::expired;
         return is_over ? refuse_unknown_change(choice.id)
                        : approve_proposal(globals, choice, approver, chosen.list, *record);
     }
-    const std::vector<kvstore::ClientRecord> clients = TRY(known_clients(approver.client()));
-    TRY(approvers_in_office(outlook.roster, clients, approver.key()));
     const consensus::Roster& next = proposal->roster;
     const Proposer proposer = proposer_with(outlook.roster, proposal->author);
+    if (choice.only_waits) {
+        show_change(globals, approver, outlook, next, proposer);
+        return follow_change(approver, outlook.roster, next,
+                             waiting_of(globals, choice.no_wait, choice.skips_client_ports), proposer, outlook.faulty);
+    }
+    const std::vector<kvstore::ClientRecord> clients = TRY(known_clients(approver.client()));
+    TRY(approvers_in_office(outlook.roster, clients, approver.key()));
     warn_of_lost_permissions(clients, outlook.roster, next);
     warn_of_risks(outlook, next, approver.key());
     const std::string text = show_change(globals, approver, outlook, next, proposer);
@@ -499,7 +517,7 @@ Answer<Exit> approve_change(const Globals& globals, const ChangeChoice& choice) 
         TRY(check_members_differ(outlook.cluster, next));
         print_error(has_approved(*proposal, proposal->author) ? "" : "note: the proposer has withdrawn its approval\n");
         const consensus::Governance governance = TRY(read_retractions(approver.client()));
-        TRY(confirm_approval(globals, choice, change_id(next), text,
+        TRY(confirm_approval(globals, choice, next.id().hex(), text,
                              governance.replaces_another(*proposal, hlc_in(0)) ||
                                  chosen.list.has_retracted(proposer.name, proposer.organization)));
     }
@@ -524,7 +542,7 @@ Answer<Exit> withdraw_change(const Globals& globals, const ChangeChoice& choice)
         if (epoch_made_by(chosen.outlook.cluster.membership(), choice.id)) {
             return refuse_decided_change();
         }
-        const std::optional<ProposalRecord> past = find_past_proposal(globals, approver.client(), choice.id);
+        const std::optional<ProposalRecord> past = TRY(find_past_proposal(globals, approver.client(), choice.id));
         return past && past->state == ProposalState::done ? refuse_decided_change() : refuse_unknown_change(choice.id);
     }
     const std::string id = change_id(proposal->roster);
@@ -544,10 +562,11 @@ Answer<Exit> withdraw_change(const Globals& globals, const ChangeChoice& choice)
         }
         remove_local_newcomers(after.cluster, unwanted);
     } else if (left->approved) {
-        return refuse(Exit::maybe_applied, "change_under_way",
-                      fmt::format("withdrawals {} of {}: change {} is already approved, and continues until enough "
-                                  "other approvers run: loyal members withdraw {}",
-                                  left->withdrawals.size(), after.roster.approvals_needed(), id, id));
+        return refuse(
+            Exit::maybe_applied, "change_under_way",
+            fmt::format("withdrawals {} of {}: change {} is already approved, and continues until enough "
+                        "other approvers run: loyal members withdraw {}",
+                        left->withdrawals.size(), after.roster.approvals_needed(), id, proposal->roster.id().hex()));
     }
     return report_withdrawal(
         globals, id, left != nullptr ? progress_of(approver, after, *left).approved_by : std::vector<std::string>());

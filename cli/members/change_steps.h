@@ -24,13 +24,14 @@ struct ProposeArguments {
 // Parses --within.
 [[nodiscard]] Answer<std::uint64_t> lifetime_ms_of(const ProposeArguments& arguments);
 
-// The arguments of `loyal members approve` and `loyal members withdraw`.
+// The arguments of `loyal members approve`, `wait` and `withdraw`.
 struct ChangeChoice {
     // The ID of the change, or a prefix of it. It may be empty if only one change is pending.
     std::string id;
     bool yes = false;
     bool no_wait = false;
     bool skips_client_ports = false;
+    bool only_waits = false;  // If true, approve_change() follows the change without approving it.
 };
 
 [[nodiscard]] Answer<Exit> approve_change(const Globals& globals, const ChangeChoice& choice);
@@ -40,9 +41,9 @@ struct ChangeChoice {
 
 // Returns the pending membership changes with the retractions, or an empty record before feature version 7.
 [[nodiscard]] Answer<consensus::Governance> read_retractions(client::Client& client);
-// Asks the user to confirm the approval of the change `id`, which `text` describes, or checks that --yes may confirm
-// it. `replaces_another` is true if the proposer has withdrawn another proposal that the user may have reviewed
-// instead.
+// Asks the user to confirm the approval of the change with the full `id`, which `text` describes, or checks that --yes
+// may confirm it. `replaces_another` is true if the proposer has withdrawn another proposal that the user may have
+// reviewed instead.
 [[nodiscard]] Answer<void> confirm_approval(const Globals& globals, const ChangeChoice& choice, const std::string& id,
                                             const std::string& text, bool replaces_another);
 // `approvers` are the parties whose approvals keep the change pending.

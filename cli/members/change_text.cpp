@@ -176,7 +176,7 @@ std::string settings_text(const consensus::Roster& roster) {
 }
 
 std::vector<std::string> differences(const config::Cluster& cluster, const consensus::Roster& now,
-                                     const consensus::Roster& next, const health::Faults& faulty) {
+                                     const consensus::Roster& next, const health::Faults& faulty, Audience audience) {
     std::vector<std::string> lines;
     for (const consensus::Member& member : next.members) {
         if (std::string line = member_difference(cluster, now.member(member.number), member); !line.empty()) {
@@ -205,7 +205,7 @@ std::vector<std::string> differences(const config::Cluster& cluster, const conse
     if (next.policy) {
         std::ranges::move(policy_differences(now.policy, *next.policy), std::back_inserter(lines));
         add_admin_key_differences(lines, now, next);
-        std::ranges::move(action_lines(next.actions, *next.policy), std::back_inserter(lines));
+        std::ranges::move(action_lines(next.actions, *next.policy, audience), std::back_inserter(lines));
     }
     if (next.actions != consensus::Actions() && next.members == now.members) {
         return lines;  // An operation from `loyal propose` does not affect fault tolerance.

@@ -10,8 +10,8 @@
 
 namespace loyal::cli {
 
-// Returns the ID that users see for a membership change: the first 16 hexadecimal digits of the hash of the new
-// configuration (`roster`). That is long enough that an attacker cannot construct a different change with the same ID.
+// Returns the short ID that labels a membership change: the first 16 hexadecimal digits of the hash of the new
+// configuration (`roster`). Printed commands have the whole hash, because a proposer can make short IDs collide.
 [[nodiscard]] std::string change_id(const consensus::Roster& roster);
 // Returns the first 16 hexadecimal digits of a public key.
 [[nodiscard]] std::string key_prefix(const crypto::PublicKey& key);
@@ -37,7 +37,8 @@ struct Proposer {
 // Returns one line for each difference between two configurations. The list must be complete, because approvers review
 // it before they sign the change.
 [[nodiscard]] std::vector<std::string> differences(const config::Cluster& cluster, const consensus::Roster& now,
-                                                   const consensus::Roster& next, const health::Faults& faulty = {});
+                                                   const consensus::Roster& next, const health::Faults& faulty = {},
+                                                   Audience audience = Audience::person);
 // Returns warnings about a membership change that is allowed but risky. For example, if later changes would need the
 // signature of every approver, losing one key would block them.
 [[nodiscard]] std::vector<std::string> warnings_of_change(consensus::FaultModel model, const consensus::Roster& now,

@@ -6,6 +6,7 @@
 #include <fmt/ranges.h>
 
 #include "cli/cluster/known_clients.h"
+#include "cli/members/approver_client.h"
 #include "cli/members/conversion_request.h"
 #include "cli/members/proposal_text.h"
 #include "kvstore/operation/governed_clients.h"
@@ -44,7 +45,7 @@ void add_affected_rules(std::vector<std::string>& lines, const std::string& leav
         const auto remaining =
             std::ranges::count_if(rule.parties, [&](const std::string& party) { return next.named(party) != nullptr; });
         lines.push_back(fmt::format(
-            "the rule on {} ({}) still names {}; {}", printable(rule.prefix, TextForm::plain), rule_text(rule), leaving,
+            "the rule on {} ({}) still names {}; {}", shown_key(text_of(rule.prefix)), rule_text(rule), leaving,
             remaining < rule.approvals ? "too few parties remain, so no key changes until `loyal rule set` names others"
                                        : "change its parties with `loyal rule set`"));
     }
@@ -54,7 +55,7 @@ Answer<void> add_departures(std::vector<std::string>& lines, client::Client& cli
                             const consensus::Roster& next, const std::string& sponsor) {
     const bool is_upgraded = TRY(has_feature_version_7(client));
     const std::vector<kvstore::ClientRecord> clients = TRY(known_clients(client, is_upgraded));
-    const kvstore::RuleBook book = TRY(read_prefix_rules(client));
+    const kvstore::RuleBook book = TRY(read_prefix_rules(client).map_error(failure_of_read));
     kvstore::ClientDirectory before;
     for (const kvstore::ClientRecord& each : clients) {
         if (each.affiliation) {

@@ -93,7 +93,7 @@ struct PendingChanges {
     }
 
     Answer<void> add_other_proposals(const Globals& globals, ApproverClient& approver, const Outlook& outlook) {
-        const ProposalList list = TRY(list_proposals(approver.client()));
+        const ProposalList list = TRY(list_proposals(approver.client()).map_error(failure_of_read));
         ProposalFormatter formatter = formatter_for(globals, approver.client(), list.rules);
         formatter.abbreviates = true;
         for (const ProposalRecord& record : list.records) {
@@ -334,25 +334,38 @@ void add_members_commands(CLI::App& app, CommandContext& context) {
 
     auto choice = std::make_shared<ChangeChoice>();
     constexpr const char* which =
-        "ID of the change as shown by `loyal members`, or at least its first 4 digits (default: the only pending "
-        "change)";
+        "ID of the change, or at least its first 4 digits. Approving with fewer than 32 warns (default: the only "
+        "pending change)";
     CLI::App* command = add_command(
         *group, "approve", "Show a membership change or another proposal, ask for confirmation, and approve it",
-        "loyal members approve 5d1f07be --as org-b-admin");
+        "loyal members approve 5d1f07be9c2a4410e3b86f02d97c51a8 --as org-b-admin");
     command->add_option("id", choice->id, which);
     command->add_flag(
         "--yes", choice->yes,
-        "Approve without asking for confirmation; required if standard input is not a terminal. Without the "
-        "full ID, it warns, and refuses a proposal that has replaced another one");
+        "Approve without asking for confirmation; required if standard input is not a terminal. With fewer "
+        "than 16 digits of the ID, it refuses a proposal that has replaced another one");
     add_skip_client_ports(command, choice->skips_client_ports);
     add_no_wait(command, choice->no_wait);
     when_chosen(command, context, [&context, choice] { return approve_change(context.globals, *choice); });
+
+    command = add_command(*group, "wait",
+                          "Resume waiting for a membership change or another proposal, or show its outcome. It never "
+                          "proposes or approves",
+                          "loyal members wait 5d1f07be9c2a4410e3b86f02d97c51a8 --as a-app");
+    command->add_option("id", choice->id, "ID of the change, or at least its first 4 digits")->required();
+    add_skip_client_ports(command, choice->skips_client_ports);
+    add_no_wait(command, choice->no_wait);
+    when_chosen(command, context, [&context, choice] {
+        ChangeChoice awaited = *choice;
+        awaited.only_waits = true;
+        return approve_change(context.globals, awaited);
+    });
 
     command = add_command(
         *group, "withdraw",
         "Retract your approval of a change, which is canceled once it has no approvals left. Canceling a fully "
         "approved membership change takes as many approvers as approving it did",
-        "loyal members withdraw 5d1f07be --as org-a-admin");
+        "loyal members withdraw 5d1f07be9c2a4410e3b86f02d97c51a8 --as org-a-admin");
     command->add_option("id", choice->id, which);
     when_chosen(command, context, [&context, choice] { return withdraw_change(context.globals, *choice); });
 

@@ -12,14 +12,12 @@
 #include "cli/members/change_text.h"
 #include "cli/terminal/interrupt.h"
 #include "cli/terminal/keyring_option.h"
+#include "client/proposals/proposal_steps.h"
 #include "crypto/encrypted_value.h"
-#include "crypto/random.h"
 #include "kvstore/operation/rights.h"
 
 namespace loyal::cli {
 namespace {
-
-using ProposalStepKind = kvstore::ProposalStep::Kind;
 
 template <class Kind>
 bool has_action(const kvstore::Proposal& proposal) {
@@ -40,7 +38,7 @@ void warn_of_unowned_prefixes(const consensus::Roster& roster, const kvstore::Pr
             print_error(
                 fmt::format("warning: no organization owns {}, so keys there cannot be written; check the prefix, or "
                             "first assign it with `loyal members set prefixes.ORG=...` and then propose again\n",
-                            printable(view_of(prefix), TextForm::plain)));
+                            shown_key(prefix)));
         }
     };
     for (const kvstore::Action& action : proposal.actions) {
@@ -58,15 +56,16 @@ void warn_of_unowned_prefixes(const consensus::Roster& roster, const kvstore::Pr
 // ---- Steps
 
 // Fails if the step was not executed, or not allowed. The caller interprets any other status.
-Answer<client::WriteResult> send_proposal_step(client::Client& client, ProposalStepKind kind,
-                                               const ProposalRecord& record) {
-    const bool proposes = kind == ProposalStepKind::propose;
-    client::WriteResult result = client.write_sync(
-        kvstore::ProposalStep{kind, record.key, proposes ? kvstore::encode_proposal(*record.content) : Bytes()});
+Answer<void> check_step_executed(client::Client& client, const client::StepOutcome& step) {
+    if (!step.failed) {
+        return {};
+    }
+    const client::WriteResult& result = *step.failed;
+    const ProposalRecord& record = step.record;
     if (result.certainty == client::Certainty::maybe_applied) {
         return refuse(Exit::maybe_applied, "timed_out",
-                      fmt::format("{}; `loyal proposals --past` shows whether the request for change {} was applied",
-                                  result.why, record.id()));
+                      fmt::format("{}; `loyal members wait {}` shows whether the request was applied", result.why,
+                                  record.full_id()));
     }
     const bool is_denied = result.denied || result.outcome.status == kvstore::Status::denied;
     if (is_denied && !kvstore::decode_violation(result.outcome.result)) {
@@ -77,8 +76,7 @@ Answer<client::WriteResult> send_proposal_step(client::Client& client, ProposalS
                       "this client does not belong to a party that the rule names, or may not write the key; `loyal "
                       "rule list` shows the parties. Select another client with --as or --key");
     }
-    TRY(is_denied || result.certainty != client::Certainty::done ? judge(result) : Answer<void>());
-    return result;
+    return is_denied || result.certainty != client::Certainty::done ? judge(result) : Answer<void>();
 }
 
 std::string why_no_such_client(const kvstore::Proposal& proposal) {
@@ -144,30 +142,35 @@ Answer<void> judge_proposal_step(const client::WriteResult& result, const kvstor
     return status == kvstore::Status::no_client ? refused("no_client", why_no_such_client(proposal)) : judge(result);
 }
 
-// Marks the proposal as done if the successful step supplied its last approval.
-void note_execution(ProposalRecord& record, const client::WriteResult& result) {
-    if (kvstore::decode_count(result.outcome.result).value_or(1) == 0) {
-        record.state = ProposalState::done;
-        record.ended = result.outcome.revision;
+// Warns of a put that is probably a repeated command.
+void warn_of_same_value(client::Client& client, const kvstore::Proposal& proposal, const crypto::Keyring& keyring) {
+    const kvstore::KeyChange* change = proposal.key_change();
+    if (change != nullptr && rewrites_same_value(client, *change, keyring)) {
+        print_error(fmt::format(
+            "warning: {} already has this value, since revision {}, and this change writes it a second time. If the "
+            "command was repeated by mistake, withdraw the change; `loyal propose put --once` is safe to repeat\n",
+            shown_key(text_of(change->key)), change->revision.value));
     }
 }
 
-// Returns the proposal with its latest approvals, or unchanged if they cannot be read.
-ProposalRecord refreshed_proposal(client::Client& client, const ProposalRecord& record) {
-    const ProposalRecord latest = reread_proposal(client, record).value_or(record);
-    return record.state == ProposalState::done && latest.state != ProposalState::done ? record : latest;
+Answer<ProposalRecord> latest_state_of(client::Client& client, const ProposalRecord& record) {
+    return reread_proposal(client, record).map_error([](const client::Failure& failure) {
+        return failure.status == kvstore::Status::compacted
+                   ? Failure{Exit::maybe_applied, "outcome_unknown", failure.why}
+                   : failure_of_read(failure);
+    });
 }
 
 // ---- Waiting
 
-void print_proposal_json(ApproverClient& approver, const ProposalFormatter& formatter, const ProposalRecord& record) {
+Json proposal_document(ApproverClient& approver, const ProposalFormatter& formatter, const ProposalRecord& record) {
     const Outlook outlook = approver.ask_members();
     Json document = formatter.json(record);
     if (record.state == ProposalState::done) {
         document["confirmed_by"] = confirming(outlook.cluster, outlook.members);
     }
     document.update(roster_json(outlook.cluster, outlook.roster));
-    print_json(document);
+    return document;
 }
 
 Answer<Exit> follow_proposal(ApproverClient& approver, const ProposalFormatter& formatter, ProposalRecord record,
@@ -185,7 +188,7 @@ Answer<Exit> follow_proposal(ApproverClient& approver, const ProposalFormatter& 
             break;
         }
         std::this_thread::sleep_for(pause);
-        const Answer<ProposalRecord> latest = reread_proposal(approver.client(), record);
+        const Answer<ProposalRecord> latest = latest_state_of(approver.client(), record);
         if (!latest && latest.error().exit != Exit::not_applied) {
             return tl::unexpected(latest.error());
         }
@@ -193,20 +196,23 @@ Answer<Exit> follow_proposal(ApproverClient& approver, const ProposalFormatter& 
         line = latest ? formatter.progress(record) : "the cluster is not responding; still waiting";
     }
     if (record.state != ProposalState::proposed && record.state != ProposalState::done) {
-        return refuse(Exit::negative, "change_over",
-                      fmt::format("change {} was not applied: it {}", record.id(),
-                                  record.state == ProposalState::expired     ? "expired"
-                                  : record.state == ProposalState::withdrawn ? "was withdrawn"
-                                                                             : "is stale, so propose it again"));
+        return refuse(
+            Exit::negative, "change_over",
+            fmt::format(
+                "change {} was not applied: it {}", record.id(),
+                record.state == ProposalState::expired ? "expired"
+                : record.state == ProposalState::withdrawn
+                    ? "was withdrawn"
+                    : "is stale; check that no other change has had the same effect, and then propose it again"));
     }
     if (waiting.format == OutputFormat::json) {
-        print_proposal_json(approver, formatter, record);
+        print_json(proposal_document(approver, formatter, record));
     }
     if (record.state == ProposalState::proposed) {
         return refuse(Exit::maybe_applied, "change_under_way",
-                      fmt::format("change {0} has not taken effect yet. It stays pending: `loyal members` shows its "
-                                  "progress, and `loyal members approve {0}` resumes waiting",
-                                  record.id()));
+                      fmt::format("change {} has not taken effect yet. It stays pending: `loyal members` shows its "
+                                  "progress, and `loyal members wait {}` resumes waiting",
+                                  record.id(), record.full_id()));
     }
     if (record.content && has_action<kvstore::RecordErasure>(*record.content)) {
         print_error(
@@ -220,7 +226,7 @@ Answer<Exit> follow_proposal(ApproverClient& approver, const ProposalFormatter& 
 
 Answer<void> look_up_revision(client::Client& client, const Bytes& key, kvstore::Revision& revision, bool must_exist) {
     if (revision.value == present_revision) {
-        Answer<kvstore::Revision> read = read_revision_of(client, key);
+        Answer<kvstore::Revision> read = read_revision_of(client, key).map_error(failure_of_read);
         if (!read && read.error().exit == Exit::not_allowed) {
             read.error().message =
                 "this client may not read the key's revision; pass it with --revision, or select "
@@ -229,7 +235,7 @@ Answer<void> look_up_revision(client::Client& client, const Bytes& key, kvstore:
         revision = TRY(std::move(read));
     }
     if (must_exist && revision.value == 0) {
-        return refuse(Exit::negative, "not_found", "key not found: " + printable(key, TextForm::plain));
+        return refuse(Exit::negative, "not_found", "key not found: " + shown_key(text_of(key)));
     }
     return {};
 }
@@ -252,62 +258,54 @@ Answer<std::vector<kvstore::Action>> complete_actions(client::Client& client, co
     return actions;
 }
 
-// Returns an encoding that is equal for identical commands. Each encryption of a value gives a different ciphertext.
-Bytes intent_of(kvstore::Proposal proposal, const crypto::Keyring& keyring) {
-    proposal.nonce = {};
-    proposal.expires_ms = 0;
-    auto* change = std::get_if<kvstore::KeyChange>(&proposal.actions.front());
-    const bool is_valid =
-        change == nullptr || !change->value || crypto::decrypt_value(keyring, change->key, *change->value).has_value();
-    proposal.nonce.front() = is_valid ? 1 : 0;  // Plaintext under an encrypted prefix is not the same value.
-    return kvstore::encode_proposal(proposal);
+// For --once, fixes the revision, so that a repeated command means the same change.
+Answer<std::vector<kvstore::Action>> record_actions_of(const ProposedOperations& operations) {
+    std::vector<kvstore::Action> actions = operations.on_records;
+    auto* change = operations.once ? std::get_if<kvstore::KeyChange>(&actions.front()) : nullptr;
+    if (change != nullptr && change->revision.value == present_revision) {
+        if (!change->value) {
+            return refuse_input("--once needs the --revision to delete, which `loyal get KEY -w table` shows");
+        }
+        change->revision = kvstore::Revision();
+    }
+    return actions;
 }
 
-// Approves the oldest pending proposal that is identical to `own` and older, and returns it. Returns nullopt if there
-// is none that the caller's party can approve.
-Answer<std::optional<ProposalRecord>> join_identical(client::Client& client, const ProposalFormatter& formatter,
-                                                     const kvstore::PrefixRule* rule, const ProposalRecord& own) {
-    Answer<std::vector<ProposalRecord>> listed = list_proposals_under(client, formatter.rules, rule);
-    if (!listed && listed.error().exit == Exit::not_allowed) {
-        return rule == nullptr ? refuse_no_approver(formatter.roster)
-                               : refuse(Exit::not_allowed, "not_allowed",
-                                        "proposing a change needs the read permission on the rule's whole prefix, " +
-                                            printable(rule->prefix, TextForm::plain));
+// Returns true, and reports the outcome, if the proposal's key change has been applied already.
+Answer<bool> report_if_applied(const Globals& globals, ApproverClient& approver, const ProposalFormatter& formatter,
+                               const kvstore::Proposal& proposal) {
+    const kvstore::KeyChange& change = *proposal.key_change();
+    const auto applied =
+        TRY(find_applied_change(approver.client(), change, formatter.keyring).map_error(failure_of_read));
+    if (!applied) {
+        return false;
     }
-    std::vector<ProposalRecord> records = TRY(std::move(listed));
-    const Bytes intent = intent_of(*own.content, formatter.keyring);
-    for (ProposalRecord& record : records) {
-        if (record.key == own.key) {
-            break;
-        }
-        if (record.state == ProposalState::proposed && intent_of(*record.content, formatter.keyring) == intent) {
-            const client::WriteResult result = TRY(send_proposal_step(client, ProposalStepKind::approve, record));
-            if (result.outcome.status == kvstore::Status::ok) {
-                note_execution(record, result);
-                return std::optional(record);
-            }
-        }
+    ProposalRecord record{kvstore::proposal_key({}, formatter.rules.covering(change.key)), proposal,
+                          ProposalState::done};
+    record.ended = applied->revision;
+    for (const std::string& party : applied->seal.approvers) {
+        record.approvals[party] = {};
     }
-    return std::optional<ProposalRecord>();
+    if (globals.format == OutputFormat::json) {
+        Json document = proposal_document(approver, formatter, record);
+        document["change"] = document["id"] = document["expires"] = nullptr;  // A record does not name its proposal.
+        print_json(document);
+    } else {
+        print(fmt::format("nothing was proposed: this change is already {}\n", formatter.progress(record)));
+    }
+    return true;
 }
 
-Answer<ProposalRecord> submit_proposal(client::Client& client, const ProposalFormatter& formatter,
-                                       const kvstore::PrefixRule* rule, const kvstore::Proposal& proposal) {
-    ProposalRecord own{kvstore::proposal_key(kvstore::proposal_id(kvstore::encode_proposal(proposal)), rule), proposal};
-    const std::optional<ProposalRecord> joined = TRY(join_identical(client, formatter, rule, own));
-    if (joined) {
-        return *joined;
+tl::unexpected<Failure> refuse_unlisted(const ProposalFormatter& formatter,
+                                        const std::optional<kvstore::PrefixRule>& rule,
+                                        const client::Failure& failure) {
+    if (failure.status != kvstore::Status::denied) {
+        return tl::unexpected(failure_of_read(failure));
     }
-    const client::WriteResult result = TRY(send_proposal_step(client, ProposalStepKind::propose, own));
-    TRY(judge_proposal_step(result, proposal, true));
-    note_execution(own, result);
-    if (own.state == ProposalState::done) {
-        return own;
-    }
-    // If another party proposed the same at the same time, all parties converge on the older proposal.
-    const std::optional<ProposalRecord> older = join_identical(client, formatter, rule, own).value_or(std::nullopt);
-    TRY(older ? send_proposal_step(client, ProposalStepKind::withdraw, own) : result);
-    return older.value_or(own);
+    return rule ? refuse(Exit::not_allowed, "not_allowed",
+                         "proposing a change needs the read permission on the rule's whole prefix, " +
+                             shown_key(text_of(rule->prefix)))
+                : refuse_no_approver(formatter.roster);
 }
 
 // Completes a key change with the keyring, and returns its rule.
@@ -330,28 +328,43 @@ Answer<kvstore::PrefixRule> prepare_key_change(const Globals& globals, const cry
 }
 
 Answer<Exit> propose_without_epoch(const Globals& globals, ApproverClient& approver,
-                                   std::vector<kvstore::Action> actions, std::uint64_t lifetime_ms,
+                                   std::vector<kvstore::Action> actions, std::uint64_t lifetime_ms, bool once,
                                    const Waiting& waiting) {
     client::Client& client = approver.client();
-    kvstore::RuleBook rules = TRY(read_prefix_rules(client));
+    kvstore::RuleBook rules = TRY(read_prefix_rules(client).map_error(failure_of_read));
     ProposalFormatter formatter = formatter_for(globals, client, std::move(rules));
-    kvstore::Proposal proposal;
-    proposal.cluster = client.cluster().cluster_id;
-    crypto::fill_random(proposal.nonce);
-    proposal.expires_ms = hlc_in(lifetime_ms).wall_ms();
-    proposal.actions = std::move(actions);
     std::optional<kvstore::PrefixRule> rule;
-    if (auto* change = std::get_if<kvstore::KeyChange>(&proposal.actions.front())) {
-        rule = TRY(prepare_key_change(globals, proposal.cluster, formatter, *change));
+    if (auto* change = std::get_if<kvstore::KeyChange>(&actions.front())) {
+        rule = TRY(prepare_key_change(globals, client.cluster().cluster_id, formatter, *change));
     }
-    proposal.approvers = rule ? kvstore::approvers_digest(*rule) : kvstore::approvers_digest(formatter.roster);
+    const kvstore::Proposal proposal = draft_proposal(client, rule ? &*rule : nullptr, std::move(actions), lifetime_ms);
     TRY(kvstore::check_proposal(proposal).map_error(failure_of));
+    const bool is_repeated = TRY(once ? report_if_applied(globals, approver, formatter, proposal) : false);
+    if (is_repeated) {
+        return Exit::done;
+    }
     warn_of_unowned_prefixes(formatter.roster, proposal);
+    warn_of_same_value(client, proposal, formatter.keyring);
 
-    ProposalRecord record = TRY(submit_proposal(client, formatter, rule ? &*rule : nullptr, proposal));
-    record = refreshed_proposal(client, record);
-    print(globals.format == OutputFormat::json ? "" : formatter.text(record));
-    return follow_proposal(approver, formatter, record, waiting);
+    const auto step = submit_proposal(client, formatter.rules, proposal, formatter.keyring);
+    if (!step) {
+        return refuse_unlisted(formatter, rule, step.error());
+    }
+    if (once && step->failed && step->failed->verdict() == client::Verdict::refused) {
+        const bool was_overtaken = TRY(report_if_applied(globals, approver, formatter, proposal));
+        if (was_overtaken) {
+            return Exit::done;
+        }
+        if (step->failed->outcome.status == kvstore::Status::mismatch) {
+            return refuse(Exit::negative, "comparison_failed",
+                          "nothing was proposed: the key has another revision, and its retained history does not show "
+                          "this change. To change an existing key with --once, pass its --revision");
+        }
+    }
+    TRY(check_step_executed(client, *step));
+    TRY(step->failed ? judge_proposal_step(*step->failed, proposal, true) : Answer<void>());
+    print(globals.format == OutputFormat::json ? "" : formatter.text(step->record));
+    return follow_proposal(approver, formatter, step->record, waiting);
 }
 
 // Returns true if an approver has already proposed these actions as a membership change.
@@ -399,6 +412,7 @@ Answer<Exit> propose_operations(const Globals& globals, const ProposedOperations
                    : refuse_input(
                          "--new-epoch cannot be used with the operations rule, erase, lock-idle-time, put and del");
     }
+    const std::vector<kvstore::Action> on_records = TRY(record_actions_of(operations));
     ApproverClient approver = TRY(ApproverClient::open(globals));
     consensus::Actions on_clients;
     if (operations.words.actions != consensus::Actions()) {
@@ -411,8 +425,8 @@ Answer<Exit> propose_operations(const Globals& globals, const ProposedOperations
         }
     }
     TRY(operations.on_records.empty() ? Answer<void>() : require_shared_records(approver.client()));
-    std::vector<kvstore::Action> actions = TRY(complete_actions(approver.client(), on_clients, operations.on_records));
-    return propose_without_epoch(globals, approver, std::move(actions), lifetime_ms, waiting);
+    std::vector<kvstore::Action> actions = TRY(complete_actions(approver.client(), on_clients, on_records));
+    return propose_without_epoch(globals, approver, std::move(actions), lifetime_ms, operations.once, waiting);
 }
 
 Answer<Exit> approve_proposal(const Globals& globals, const ChangeChoice& choice, ApproverClient& approver,
@@ -428,6 +442,7 @@ Answer<Exit> approve_proposal(const Globals& globals, const ChangeChoice& choice
     ProposalRecord latest = record;
     if (record.state == ProposalState::proposed) {
         warn_of_unowned_prefixes(formatter.roster, *record.content);
+        warn_of_same_value(approver.client(), *record.content, formatter.keyring);
         // A client does not know for which party it approves a key change, so only an approver skips the confirmation.
         const std::vector<std::string> parties = record.parties();
         const bool has_approved = record.rule_prefix().empty() &&
@@ -435,44 +450,63 @@ Answer<Exit> approve_proposal(const Globals& globals, const ChangeChoice& choice
         const bool replaces_change = TRY(replaces_membership_change(approver.client(), formatter.roster, record));
         const bool replaces_another =
             replaces_change || list.has_retracted(record.party, record.organization, record.key);
-        TRY(has_approved ? Answer<void>()
-                         : confirm_approval(globals, choice, record.id(), formatter.text(record), replaces_another));
-        const client::WriteResult result =
-            TRY(send_proposal_step(approver.client(), ProposalStepKind::approve, record));
-        const Answer<void> judged = judge_proposal_step(result, *record.content, false);
-        if (judged) {
-            note_execution(latest, result);
-        }
-        latest = refreshed_proposal(approver.client(), latest);
-        // Other parties may have completed the approvals while the user was reading.
-        TRY(latest.state == ProposalState::done ? Answer<void>() : judged);
+        TRY(has_approved
+                ? Answer<void>()
+                : confirm_approval(globals, choice, record.full_id(), formatter.text(record), replaces_another));
+        const client::StepOutcome step = give_approval(approver.client(), record);
+        TRY(check_step_executed(approver.client(), step));
+        TRY(step.failed ? judge_proposal_step(*step.failed, *record.content, false) : Answer<void>());
+        latest = step.record;
+    } else if (record.state == ProposalState::stale) {
+        latest = TRY(latest_state_of(approver.client(), record));  // It may have been executed while it was listed.
     }
     return follow_proposal(approver, formatter, latest, waiting_of(globals, choice.no_wait));
 }
 
+Answer<Exit> await_proposal(const Globals& globals, const ChangeChoice& choice, ApproverClient& approver,
+                            const ProposalList& list, const ProposalRecord& record) {
+    const ProposalFormatter formatter = formatter_for(globals, approver.client(), list.rules);
+    const ProposalRecord latest = TRY(latest_state_of(approver.client(), record));
+    print(globals.format == OutputFormat::json ? "" : formatter.text(latest));
+    return follow_proposal(approver, formatter, latest, waiting_of(globals, choice.no_wait));
+}
+
 Answer<Exit> withdraw_proposal(const Globals& globals, ApproverClient& approver, const ProposalRecord& record) {
-    const client::WriteResult result = TRY(send_proposal_step(approver.client(), ProposalStepKind::withdraw, record));
-    const ProposalRecord left = TRY(reread_proposal(approver.client(), record));
-    if (result.outcome.status == kvstore::Status::not_found) {
-        return left.state == ProposalState::done
+    const client::StepOutcome step = withdraw_approval(approver.client(), record);
+    TRY(check_step_executed(approver.client(), step));
+    if (step.failed && step.failed->outcome.status == kvstore::Status::not_found) {
+        return step.record.state == ProposalState::done
                    ? refuse_decided_change()
                    : refuse(Exit::negative, "not_found",
                             fmt::format("change {} has no approval of yours to withdraw", record.id()));
     }
-    TRY(judge(result));
-    return report_withdrawal(globals, record.id(), left.parties());
+    TRY(step.failed ? judge(*step.failed) : Answer<void>());
+    std::vector<std::string> left = step.record.parties();
+    for (const std::string& party : step.record.parties(kvstore::ApprovalState::lapsed)) {
+        left.push_back(party + " (void)");
+    }
+    return report_withdrawal(globals, record.id(), left);
 }
 
-std::optional<ProposalRecord> find_past_proposal(const Globals& globals, client::Client& client,
-                                                 const std::string& id) {
+Answer<std::optional<ProposalRecord>> find_past_proposal(const Globals& globals, client::Client& client,
+                                                         const std::string& id) {
     std::optional<ProposalRecord> found;
-    if (id.empty() || !require_shared_records(client)) {
+    const Answer<void> supported = id.empty() ? Answer<void>() : require_shared_records(client);
+    if (id.empty() || (!supported && supported.error().exit != Exit::not_applied)) {
         return found;
     }
-    const ProposalList past =
-        ProposalFeed(client).start(true, globals.timeout_or(default_timeout_ms)).value_or(ProposalList());
+    TRY(supported);
+    const kvstore::RuleBook rules = TRY(read_prefix_rules(client).map_error(failure_of_read));
+    found = TRY(find_proposal(client, rules, id).map_error(failure_of_read));
+    if (found) {
+        return found;
+    }
+    // A short ID, or a removed rule, needs the history of all proposals.
+    const ProposalList past = TRY(client::ProposalFeed(client)
+                                      .start(true, globals.timeout_or(default_timeout_ms), {id})
+                                      .map_error(failure_of_read));
     for (const ProposalRecord& record : past.records) {
-        if (record.ended.value != 0 && record.full_id().starts_with(id)) {
+        if (record.ended.value != 0) {
             found = record;
         }
     }

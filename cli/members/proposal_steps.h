@@ -13,6 +13,7 @@ inline constexpr std::uint64_t present_revision = UINT64_MAX;
 struct ProposedOperations : ProposeArguments {
     std::vector<kvstore::Action> on_records;  // Rules, erasures and key changes. Values are in plaintext.
     bool new_epoch = false;
+    bool once = false;  // --once: a key change that has been applied is not proposed again.
 };
 
 // Proposes the operations and waits for them to take effect. If an identical proposal is pending, approves that one
@@ -22,12 +23,15 @@ struct ProposedOperations : ProposeArguments {
 [[nodiscard]] Answer<Exit> approve_proposal(const Globals& globals, const ChangeChoice& choice,
                                             ApproverClient& approver, const ProposalList& list,
                                             const ProposalRecord& record);
+// Shows the proposal, and waits for its outcome without approving it.
+[[nodiscard]] Answer<Exit> await_proposal(const Globals& globals, const ChangeChoice& choice, ApproverClient& approver,
+                                          const ProposalList& list, const ProposalRecord& record);
 [[nodiscard]] Answer<Exit> withdraw_proposal(const Globals& globals, ApproverClient& approver,
                                              const ProposalRecord& record);
 
 // Returns the latest proposal whose ID starts with `id`, if the retained history has one that the client may read.
-[[nodiscard]] std::optional<ProposalRecord> find_past_proposal(const Globals& globals, client::Client& client,
-                                                               const std::string& id);
+[[nodiscard]] Answer<std::optional<ProposalRecord>> find_past_proposal(const Globals& globals, client::Client& client,
+                                                                       const std::string& id);
 
 // Returns a formatter for the client's current configuration. Without a usable --keyring, values stay encrypted.
 [[nodiscard]] ProposalFormatter formatter_for(const Globals& globals, const client::Client& client,

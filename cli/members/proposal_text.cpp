@@ -17,9 +17,10 @@ constexpr std::size_t abbreviated_value_bytes = 200;
 
 struct ActionDescriber {
     const ProposalFormatter& formatter;
+    Audience audience = Audience::person;
 
     [[nodiscard]] std::string line_of(const consensus::Actions& actions) const {
-        return action_lines(actions, formatter.roster.policy.value_or(consensus::Policy())).front();
+        return action_lines(actions, formatter.roster.policy.value_or(consensus::Policy()), audience).front();
     }
     [[nodiscard]] std::string value_of_change(const kvstore::KeyChange& change) const {
         Bytes value = *change.value;
@@ -28,12 +29,17 @@ struct ActionDescriber {
             return fmt::format("an encrypted value of {} bytes, which needs the right --keyring to be shown",
                                value.size());
         }
-        const std::size_t shown = std::min(value.size(), formatter.abbreviates ? abbreviated_value_bytes : SIZE_MAX);
+        std::size_t shown = std::min(value.size(), formatter.abbreviates ? abbreviated_value_bytes : SIZE_MAX);
+        // Half a character would make the text look binary.
+        while (audience == Audience::person && shown < value.size() && shown + 3 > abbreviated_value_bytes &&
+               (value[shown] & 0xC0U) == 0x80U) {
+            --shown;
+        }
         const bool lacks_encryption = !is_encrypted && formatter.keyring.covers(change.key);
         return fmt::format("{} {}bytes{}{}: {}", value.size(), is_encrypted ? "encrypted " : "",
                            lacks_encryption ? " of PLAINTEXT (clients with this keyring will refuse to read them)" : "",
                            shown < value.size() ? ", which begin with" : "",
-                           printable(ByteView(value).first(shown), TextForm::plain));
+                           value_for(audience, ByteView(value).first(shown)));
     }
 
     std::string operator()(const consensus::ClientAction& action) const { return line_of({{action}}); }
@@ -42,14 +48,14 @@ struct ActionDescriber {
                                            : line_of({{}, compact.revision.value, compact.erase});
     }
     std::string operator()(const kvstore::PrefixRule& rule) const {
-        const std::string prefix = printable(rule.prefix, TextForm::plain);
+        const std::string prefix = key_for(audience, rule.prefix);
         return rule.kinds == 0
                    ? fmt::format("the rule on {} is removed, so only write-once records stay protected there", prefix)
                    : fmt::format("keys that begin with {} get the rule {}", prefix, rule_text(rule));
     }
     std::string operator()(const kvstore::RecordErasure& erasure) const {
         return fmt::format("the write-once record {} of revision {} is erased, and its key can never be used again",
-                           printable(erasure.key, TextForm::plain), erasure.revision.value);
+                           key_for(audience, erasure.key), erasure.revision.value);
     }
     std::string operator()(const kvstore::LockIdleTime& idle) const {
         return idle.ms == 0 ? "a lock whose holder expired keeps its record forever"
@@ -59,7 +65,7 @@ struct ActionDescriber {
                                   exact_duration_text(idle.ms));
     }
     std::string operator()(const kvstore::KeyChange& change) const {
-        const std::string key = printable(change.key, TextForm::plain);
+        const std::string key = key_for(audience, change.key);
         if (!change.value) {
             return fmt::format("key {} (revision {}) is deleted", key, change.revision.value);
         }
@@ -90,25 +96,14 @@ std::string rule_text(const kvstore::PrefixRule& rule) {
                 : "");
 }
 
-std::string_view state_name(ProposalState state) {
-    switch (state) {
-        case ProposalState::proposed: break;
-        case ProposalState::stale: return "stale";
-        case ProposalState::done: return "done";
-        case ProposalState::withdrawn: return "withdrawn";
-        case ProposalState::expired: return "expired";
-    }
-    return "proposed";
-}
-
-std::vector<std::string> ProposalFormatter::differences(const ProposalRecord& record) const {
+std::vector<std::string> ProposalFormatter::differences(const ProposalRecord& record, Audience audience) const {
     if (!record.content) {
         return {fmt::format("a key that begins with {} changes; the details need the read permission on that prefix",
-                            printable(record.rule_prefix(), TextForm::plain))};
+                            key_for(audience, record.rule_prefix()))};
     }
     std::vector<std::string> lines;
     for (const kvstore::Action& action : record.content->actions) {
-        lines.push_back(std::visit(ActionDescriber{*this}, action));
+        lines.push_back(std::visit(ActionDescriber{*this, audience}, action));
     }
     return lines;
 }
@@ -124,13 +119,26 @@ std::string ProposalFormatter::text(const ProposalRecord& record) const {
 }
 
 std::string ProposalFormatter::progress(const ProposalRecord& record) const {
-    const std::vector<std::string> approvers = record.parties(), withdrawn = record.parties(true);
+    const std::vector<std::string> approvers = record.parties(),
+                                   withdrawn = record.parties(kvstore::ApprovalState::withdrawn);
     const std::string withdrawals =
         withdrawn.empty() ? "" : fmt::format("; withdrawn by {}", fmt::join(withdrawn, ", "));
+    if (record.state == ProposalState::proposed && record.executed_before.value != 0) {
+        return fmt::format("a copy of the change that was done at revision {}; do not approve it again",
+                           record.executed_before.value);
+    }
     if (record.state == ProposalState::proposed) {
-        return fmt::format("approvals {} of {}: {}{}; other {} must run: loyal members approve {}", approvers.size(),
-                           approvals_needed_for(*this, record), fmt::join(approvers, ", "), withdrawals,
-                           record.rule_prefix().empty() ? "approvers" : "parties", record.id());
+        const std::vector<std::string> lapsed = record.parties(kvstore::ApprovalState::lapsed);
+        const std::string voids = lapsed.empty() ? ""
+                                                 : fmt::format("; void, because the client may no longer approve: {}",
+                                                               fmt::join(lapsed, ", "));
+        const std::size_t needed = approvals_needed_for(*this, record);
+        const char* who = approvers.size() >= needed     ? "to continue it, any of them"
+                          : record.rule_prefix().empty() ? "other approvers"
+                                                         : "other parties";
+        return fmt::format("approvals {} of {}{}{}{}{}; {} must run: loyal members approve {}", approvers.size(),
+                           needed, approvers.empty() ? "" : ": ", fmt::join(approvers, ", "), withdrawals, voids, who,
+                           record.full_id());
     }
     const std::string detail = record.state == ProposalState::done ? fmt::format(" at revision {}", record.ended.value)
                                : record.state == ProposalState::stale
@@ -145,15 +153,17 @@ Json ProposalFormatter::json(const ProposalRecord& record) const {
     Json document = {{"change", record.id()},
                      {"state", state_name(record.state)},
                      {"expires", record.content ? Json(rfc3339(record.content->expires_ms)) : Json()},
-                     {"differences", differences(record)},
+                     {"differences", differences(record, Audience::program)},
                      {"approvals_needed", approvals_needed_for(*this, record)},
                      {"approved_by", record.parties()},
-                     {"withdrawals", record.parties(true).size()},
+                     {"withdrawals", record.parties(kvstore::ApprovalState::withdrawn).size()},
                      {"ready", Json::array()},
                      {"waits_for", Json::array()},
                      {"confirmed_by", Json::array()},
                      {"new_epoch", false},
-                     {"revision", record.state == ProposalState::done ? Json(record.ended.value) : Json()}};
+                     {"revision", record.state == ProposalState::done ? Json(record.ended.value) : Json()},
+                     {"id", record.full_id()},
+                     {"void_approvals", record.parties(kvstore::ApprovalState::lapsed)}};
     document.update(proposer_json({record.proposer, record.organization}));
     if (const Bytes prefix = record.rule_prefix(); !prefix.empty()) {
         document["prefix"] = json_of(prefix);

@@ -1,15 +1,18 @@
 // Formats prefix rules and the proposals that start no epoch as text and as JSON. The functions do no I/O.
 #pragma once
 
-#include "cli/members/proposal_records.h"
 #include "cli/terminal/output.h"
+#include "client/proposals/proposal_records.h"
 #include "crypto/keyring.h"
 
 namespace loyal::cli {
 
+using client::ProposalList;
+using client::ProposalRecord;
+using client::ProposalState;
+
 // Describes a rule without its prefix, such as "write-once, approved by 2 of org-a, org-b, org-c".
 [[nodiscard]] std::string rule_text(const kvstore::PrefixRule& rule);
-[[nodiscard]] std::string_view state_name(ProposalState state);
 
 struct ProposalFormatter {
     consensus::Roster roster;
@@ -19,7 +22,8 @@ struct ProposalFormatter {
     bool abbreviates = false;
 
     // Returns one line for each action. The list must be complete, because approvers review it before they sign.
-    [[nodiscard]] std::vector<std::string> differences(const ProposalRecord& record) const;
+    [[nodiscard]] std::vector<std::string> differences(const ProposalRecord& record,
+                                                       Audience audience = Audience::person) const;
     // Returns a heading with the ID and the expiry time, the differences, and the proposer.
     [[nodiscard]] std::string text(const ProposalRecord& record) const;
     // Returns one line with the approvals and the state.

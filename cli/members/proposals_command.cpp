@@ -43,8 +43,9 @@ Answer<Exit> show_proposals(const Globals& globals, const ProposalsOptions& opti
     using namespace std::chrono_literals;
     ApproverClient approver = TRY(ApproverClient::open(globals));
     TRY(require_shared_records(approver.client()));
-    ProposalFeed feed(approver.client());
-    ProposalList list = TRY(feed.start(options.past, globals.timeout_or(default_timeout_ms)));
+    client::ProposalFeed feed(approver.client());
+    ProposalList list =
+        TRY(feed.start(options.past, globals.timeout_or(default_timeout_ms)).map_error(failure_of_read));
     std::erase_if(list.records, [&](const ProposalRecord& each) {
         return !options.past && each.state != ProposalState::proposed && each.state != ProposalState::stale;
     });
@@ -53,7 +54,7 @@ Answer<Exit> show_proposals(const Globals& globals, const ProposalsOptions& opti
         return Exit::done;
     }
     for (const std::atomic<bool>& interrupted = catch_interrupt(SecondInterrupt::ends_program); !interrupted;) {
-        list = TRY(feed.poll());
+        list = TRY(feed.poll().map_error(failure_of_read));
         if (list.records.empty()) {
             std::this_thread::sleep_for(100ms);
         } else {

@@ -21,7 +21,7 @@ struct TypedAction {
     std::optional<std::string> organization;
     std::string rights, prefix, value;
     std::uint64_t revision = present_revision;
-    bool erase = false, literal = false;
+    bool erase = false, literal = false, once = false;
     TextForm form = TextForm::plain;
     RuleArguments rule;
 };
@@ -100,6 +100,7 @@ Answer<void> read_key_change(const TypedAction& typed, ProposedOperations& opera
             TRY(typed.literal ? value_text(typed.value, typed.form) : value_argument(typed.value, typed.form));
     }
     operations.on_records.emplace_back(std::move(change));
+    operations.once = typed.once;
     return {};
 }
 
@@ -229,6 +230,11 @@ std::vector<ActionParser> add_key_operations(CLI::App& group) {
                                return read_key_change(typed, operations, false);
                            });
     del.offer_key();
+    for (const ActionParser* each : {&put, &del}) {
+        each->command->add_flag("--once", each->typed->once,
+                                "Make the command safe to repeat: if the key's history shows this change, propose "
+                                "nothing and exit with 0. An existing key needs --revision");
+    }
     return {put, del};
 }
 

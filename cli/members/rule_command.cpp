@@ -31,13 +31,13 @@ Json prefix_rule_json(const kvstore::PrefixRule& rule) {
 Answer<Exit> list_prefix_rules(const Globals& globals, TextForm form) {
     const Connection connection = TRY(connect(globals, {.fallback_key = "admin"}));
     TRY(require_shared_records(*connection.client));
-    kvstore::RuleBook book = TRY(read_prefix_rules(*connection.client));
+    kvstore::RuleBook book = TRY(read_prefix_rules(*connection.client).map_error(failure_of_read));
     std::ranges::stable_sort(book.rules, {}, &kvstore::PrefixRule::prefix);
     Json documents = Json::array();
     std::vector<std::vector<std::string>> rows{{"PREFIX", "RULE"}};
     for (const kvstore::PrefixRule& rule : book.rules) {
         documents.push_back(prefix_rule_json(rule));
-        rows.push_back({printable(rule.prefix, form),
+        rows.push_back({form == TextForm::plain ? shown_key(text_of(rule.prefix)) : printable(rule.prefix, form),
                         rule.kinds == 0 ? "removed; its write-once records stay protected" : rule_text(rule)});
     }
     if (globals.format == OutputFormat::json) {

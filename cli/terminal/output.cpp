@@ -95,6 +95,23 @@ std::string printable(ByteView bytes, TextForm form) {
     return terminal_safe(text_of(bytes), Lines::escaped);
 }
 
+std::string listed_key(ByteView key, TextForm form) {
+    return form == TextForm::plain && output_is_terminal() ? shown_key(text_of(key)) : printable(key, form);
+}
+
+std::string listed_value(ByteView value, TextForm form) {
+    return form == TextForm::plain && output_is_terminal() ? shown_text(text_of(value)) : printable(value, form);
+}
+
+std::string key_for(Audience audience, ByteView key) {
+    return audience == Audience::person ? shown_key(text_of(key)) : printable(key, TextForm::plain);
+}
+
+std::string value_for(Audience audience, ByteView value) {
+    return audience == Audience::person && !is_plain_word(text_of(value)) ? quoted_text(text_of(value))
+                                                                          : printable(value, TextForm::plain);
+}
+
 std::string table(const std::vector<std::vector<std::string>>& rows) {
     if (output_is_terminal()) {
         return table(rows, cell_columns_max);

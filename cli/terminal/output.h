@@ -10,6 +10,7 @@
 #include <nlohmann/json_fwd.hpp>
 
 #include "base/bytes.h"
+#include "base/safe_text.h"
 #include "cli/terminal/failure.h"
 #include "consensus/types.h"
 
@@ -38,6 +39,16 @@ enum class TextForm : std::uint8_t { plain, hex, base64 };
 // Encodes bytes for a table cell or message. In plain form, control characters and other bytes that are unsafe on a
 // terminal are escaped as \xNN (see base/safe_text.h).
 [[nodiscard]] std::string printable(ByteView bytes, TextForm form);
+// These two functions encode a key or a value for a list of stored data. A terminal gets shown_key() or shown_text() of
+// base/safe_text.h, and a pipe gets printable(), because scripts compare it.
+[[nodiscard]] std::string listed_key(ByteView key, TextForm form);
+[[nodiscard]] std::string listed_value(ByteView value, TextForm form);
+
+// The reader of a sentence that names keys or values. The sentences in JSON output do not quote them.
+enum class Audience : std::uint8_t { person, program };
+// These two functions quote anything but a plain word for a person.
+[[nodiscard]] std::string key_for(Audience audience, ByteView key);
+[[nodiscard]] std::string value_for(Audience audience, ByteView value);
 
 // The maximum width of a table cell when standard output is a terminal. Longer cells are truncated.
 inline constexpr std::size_t cell_columns_max = 100;

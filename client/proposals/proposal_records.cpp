@@ -1,29 +1,36 @@
-#include "cli/members/proposal_records.h"
+#include "client/proposals/proposal_records.h"
 
 #include <algorithm>
 #include <chrono>
 
 #include <fmt/format.h>
 
-#include "cli/members/approver_client.h"
+#include "base/safe_text.h"
 #include "client/recipes/keys.h"
 #include "client/recipes/range_pages.h"
 #include "kvstore/operation/system_keys.h"
 
-namespace loyal::cli {
+namespace loyal::client {
 namespace {
 
 using ProposalScope = ProposalAssembler::Scope;
 
-constexpr std::size_t proposal_id_digits = 64;
 constexpr std::uint64_t replay_progress_ms = 100;
 
-bool has_tree_state(const client::Client& client) {
+bool has_tree_state(const Client& client) {
     return client.cluster().membership().state_formats().newest() == consensus::StateFormat::tree;
 }
 
 ProposalScope scope_under(const kvstore::PrefixRule* rule) {
     return {rule != nullptr ? kvstore::changes_prefix_of(rule->prefix) : bytes_of(kvstore::proposals_prefix)};
+}
+
+Bytes key_in(const ProposalScope& scope, const std::string& id) {
+    return bytes_of(string_of(scope.prefix) + id);
+}
+
+bool is_proposal_id(std::string_view id) {
+    return id.size() == proposal_id_digits && id.find_first_not_of("0123456789abcdef") == std::string_view::npos;
 }
 
 std::vector<ProposalScope> proposal_scopes(const kvstore::RuleBook& rules) {
@@ -42,14 +49,14 @@ kvstore::RuleBook rules_in(ByteView value) {
 }
 
 // Reads the keys of `scope` that start with `prefix`.
-Answer<void> assemble_proposals(client::Client& client, const ProposalScope& scope, const Bytes& prefix,
+Answer<void> assemble_proposals(Client& client, const ProposalScope& scope, const Bytes& prefix,
                                 ProposalAssembler& assembler, std::optional<kvstore::Revision> at = {}) {
-    kvstore::Range range = client::with_prefix(text_of(prefix));
+    kvstore::Range range = with_prefix(text_of(prefix));
     range.keys_only = !scope.has_values;
     range.revision = at;
-    client::RangePages pages(client, range, 0, std::nullopt, {.raw_values = true});
-    for (client::ReadResult page;;) {
-        const bool has_page = TRY(pages.next(page).map_error(failure_of_read));
+    RangePages pages(client, range, 0, std::nullopt, {.raw_values = true});
+    for (ReadResult page;;) {
+        const bool has_page = TRY(pages.next(page));
         if (!has_page) {
             return {};
         }
@@ -61,34 +68,48 @@ Answer<void> assemble_proposals(client::Client& client, const ProposalScope& sco
 }
 
 // Returns the scope as the client may read it: with values, without them as an auditor, or not at all.
-Answer<std::optional<ProposalScope>> readable_scope(client::Client& client, ProposalScope scope) {
+Answer<std::optional<ProposalScope>> readable_scope(Client& client, ProposalScope scope) {
     for (const bool has_values : {true, false}) {
         // The scope's prefix is not the key of a proposal, so this read tests only the permission.
-        const Answer<void> read = judge(
+        const Answer<void> read = answer_to(
             client.read_sync(kvstore::Range{.begin = scope.prefix, .keys_only = !has_values}, {.raw_values = true}));
         if (read) {
             scope.has_values = has_values;
             return std::optional(scope);
         }
-        if (read.error().exit != Exit::not_allowed) {
+        if (read.error().status != kvstore::Status::denied) {
             return tl::unexpected(read.error());
         }
     }
     return std::optional<ProposalScope>();
 }
 
-kvstore::Range last_author_of(const Bytes& key) {
-    return {.begin = key, .limit = 1, .keys_only = true, .history = true, .authors = true};
+kvstore::Range seals_of(const Bytes& key) {
+    return {.begin = key, .keys_only = true, .history = true, .authors = true, .seals = true};
+}
+
+bool is_sealed_proposal(const kvstore::Item& version) {
+    return version.version != 0 && version.seal.has(kvstore::seal_system);
+}
+
+// Returns the oldest version in the history of a proposal's key that was executed, or the end. Its deletion precedes
+// it.
+auto first_executed(const std::vector<kvstore::Item>& history) {
+    auto found = history.end();
+    for (auto each = history.begin(); each != history.end(); ++each) {
+        if (each != history.begin() && is_sealed_proposal(*each) && !std::prev(each)->author.empty()) {
+            found = each;
+        }
+    }
+    return found;
 }
 
 // Drops the imitations, which lack the replicas' seal, and sets the proposers. Only a history read returns seals. A
 // proposal whose history has been compacted cannot be checked, and is dropped too.
-Answer<std::vector<ProposalRecord>> sealed_proposals(client::Client& client, std::vector<ProposalRecord> records) {
-    std::vector<std::future<client::ReadResult>> reads;
+Answer<std::vector<ProposalRecord>> sealed_proposals(Client& client, std::vector<ProposalRecord> records) {
+    std::vector<std::future<ReadResult>> reads;
     for (const ProposalRecord& record : records) {
-        kvstore::Range versions = last_author_of(record.key);
-        versions.seals = true;
-        versions.limit = 2;  // The newest version may be the deletion.
+        kvstore::Range versions = seals_of(record.key);
         if (record.ended.value != 0) {
             versions.revision = record.ended;
         }
@@ -96,21 +117,24 @@ Answer<std::vector<ProposalRecord>> sealed_proposals(client::Client& client, std
     }
     std::vector<ProposalRecord> sealed;
     for (std::size_t i = 0; i < records.size(); ++i) {
-        const client::ReadResult read = reads[i].get();
-        TRY(read.status == kvstore::Status::compacted ? Answer<void>() : judge(read));
+        const ReadResult read = reads[i].get();
+        TRY(read.status == kvstore::Status::compacted ? Answer<void>() : answer_to(read));
         const auto made = std::ranges::find_if(read.range.items, [&](const kvstore::Item& item) {
             return item.lease == records[i].lease && item.seal.has(kvstore::seal_system);
         });
         if (made != read.range.items.end()) {
             records[i].proposer = made->author;
             records[i].organization = made->seal.organization;
+            if (const auto first = first_executed(read.range.items); first > made && first != read.range.items.end()) {
+                records[i].executed_before = std::prev(first)->revision;
+            }
             sealed.push_back(std::move(records[i]));
         }
     }
     return sealed;
 }
 
-kvstore::Revision revision_in(const client::ReadResult& read) {
+kvstore::Revision revision_in(const ReadResult& read) {
     return read.range.items.empty() ? kvstore::Revision() : read.range.items.front().revision;
 }
 
@@ -133,7 +157,8 @@ void settle_proposal(ProposalRecord& record, const consensus::Roster& roster, co
     if (record.state == ProposalState::done) {
         return;
     }
-    if (!record.approvals.empty() && record.parties().empty()) {
+    if (!record.approvals.empty() &&
+        record.parties(kvstore::ApprovalState::withdrawn).size() == record.approvals.size()) {
         record.state = ProposalState::withdrawn;
     } else if (record.ended.value != 0 || (record.content && record.content->expires_ms <= now_ms)) {
         record.state = ProposalState::expired;
@@ -146,13 +171,43 @@ void settle_proposal(ProposalRecord& record, const consensus::Roster& roster, co
     }
 }
 
-// Sets the states. For key changes, that takes further reads, which run in parallel.
-std::vector<ProposalRecord> settled_proposals(client::Client& client, const kvstore::RuleBook& rules,
-                                              std::vector<ProposalRecord> records,
-                                              std::uint64_t now_ms = hlc_in(0).wall_ms()) {
+// Asks the replicas which approvals of key changes count. A client cannot tell, because it may not list the clients of
+// other organizations, and an auditor may not read the approvals either.
+Answer<void> settle_approvals(Client& client, std::vector<ProposalRecord>& records, bool are_events) {
+    std::vector<std::pair<ProposalRecord::Approval*, std::shared_future<ReadResult>>> reads;
+    for (ProposalRecord& record : records) {
+        if (!kvstore::is_change_key(record.key)) {
+            continue;
+        }
+        for (auto& [party, approval] : record.approvals) {
+            const kvstore::Revision at = are_events && record.ended.value == 0 ? approval.revision : record.ended;
+            reads.emplace_back(&approval,
+                               client.read(kvstore::ApprovalQuery{bytes_of(string_of(record.key) + "/" + party), at}));
+            if (reads.front().second.get().status == kvstore::Status::invalid) {
+                return {};  // The cluster has an older feature version.
+            }
+        }
+    }
+    for (const auto& [approval, pending] : reads) {
+        const ReadResult& read = pending.get();
+        if (const auto report = kvstore::decode_approval_report(read.result); read.ok && report) {
+            approval->state = report->state;
+            approval->is_own = report->is_own;
+        }
+        TRY(read.verdict() == Verdict::refused ? Answer<void>() : answer_to(read));  // The history may be compacted.
+    }
+    return {};
+}
+
+// Sets the states. For key changes, that takes further reads, which run in parallel. `are_events` is true for records
+// that a watch has reported, whose approvals may have changed since.
+Answer<std::vector<ProposalRecord>> settled_proposals(Client& client, const kvstore::RuleBook& rules,
+                                                      std::vector<ProposalRecord> records, bool are_events = false,
+                                                      std::uint64_t now_ms = local_time_ms()) {
+    TRY(settle_approvals(client, records, are_events));
     const config::Cluster cluster = client.cluster();
     const consensus::Roster roster = cluster.membership().roster();
-    std::vector<std::future<client::ReadResult>> targets(records.size());
+    std::vector<std::future<ReadResult>> targets(records.size());
     for (std::size_t i = 0; i < records.size(); ++i) {
         ProposalRecord& record = records[i];
         settle_proposal(record, roster, rules, now_ms);
@@ -166,7 +221,7 @@ std::vector<ProposalRecord> settled_proposals(client::Client& client, const kvst
     }
     for (std::size_t i = 0; i < records.size(); ++i) {
         ProposalRecord& record = records[i];
-        const client::ReadResult target = targets[i].valid() ? targets[i].get() : client::ReadResult();
+        const ReadResult target = targets[i].valid() ? targets[i].get() : ReadResult();
         if (target.ok && revision_in(target) != record.content->key_change()->revision) {
             record.state = ProposalState::stale;
         }
@@ -174,43 +229,82 @@ std::vector<ProposalRecord> settled_proposals(client::Client& client, const kvst
     return records;
 }
 
-Answer<ProposalRecord> read_proposal_at(client::Client& client, ProposalRecord record, std::uint64_t now_ms) {
-    const ProposalScope scope{Bytes(record.key.begin(), record.key.end() - proposal_id_digits),
-                              record.content.has_value()};
-    const kvstore::RuleBook rules = TRY(read_prefix_rules(client));
+Answer<std::vector<ProposalRecord>> selected_proposals(Client& client, const kvstore::RuleBook& rules,
+                                                       const ProposalAssembler& assembler,
+                                                       const ProposalFilter& filter) {
+    std::vector<ProposalRecord> records;
+    for (ProposalRecord& each : assembler.records()) {
+        if (each.full_id().starts_with(filter.id) && (!filter.selects || filter.selects(each))) {
+            records.push_back(std::move(each));
+        }
+    }
+    records = TRY(sealed_proposals(client, std::move(records)));
+    return settled_proposals(client, rules, std::move(records));
+}
+
+// Updates `record` from the history of its key. Returns nullopt if that has no proposal.
+Answer<std::optional<ProposalRecord>> read_proposal_at(Client& client, const kvstore::RuleBook& rules,
+                                                       const ProposalScope& scope, ProposalRecord record,
+                                                       std::uint64_t now_ms) {
+    // This read comes first, so that the history shows the end of a proposal that it misses.
     ProposalAssembler assembler;
     TRY(assemble_proposals(client, scope, record.key, assembler));
-    const std::vector<ProposalRecord> listed = TRY(sealed_proposals(client, assembler.records()));
-    if (!listed.empty()) {
-        return settled_proposals(client, rules, listed, now_ms).front();
+    const ReadResult read = client.read_sync(seals_of(record.key));
+    TRY(answer_to(read));
+    const std::vector<kvstore::Item>& history = read.range.items;
+    auto made = first_executed(history);
+    made = made != history.end() ? made : std::ranges::find_if(history, is_sealed_proposal);
+    if (made == history.end()) {
+        return std::optional<ProposalRecord>();
     }
-    const client::ReadResult history = client.read_sync(last_author_of(record.key));
-    TRY(judge(history));
-    if (history.range.items.empty()) {
-        return refuse(Exit::maybe_applied, "outcome_unknown",
-                      fmt::format("change {} has ended, but its history is compacted; check whether it took effect "
-                                  "before you propose it again",
-                                  record.id()));
+    const kvstore::Item* deletion = made == history.begin() ? nullptr : &*std::prev(made);
+    if (deletion != nullptr) {
+        const Answer<void> last = assemble_proposals(client, scope, record.key, assembler, deletion->revision.minus(1));
+        TRY(!last && last.error().status == kvstore::Status::compacted ? Answer<void>() : last);
     }
-    const kvstore::Item& last = history.range.items.front();
-    if (last.version != 0) {
-        return record;  // The proposal was made again between the two reads.
+    for (ProposalRecord& each : assembler.records()) {
+        if (each.lease == made->lease) {
+            record = std::move(each);
+        }
     }
-    // The final approvals are only for display, so this read may fail.
-    if (assemble_proposals(client, scope, record.key, assembler, last.revision.minus(1)) &&
-        !assembler.records().empty()) {
-        const std::string proposer = record.proposer;
-        record = assembler.records().front();
-        record.proposer = proposer;
+    record.proposer = made->author;
+    record.organization = made->seal.organization;
+    if (deletion != nullptr) {
+        record.ended = deletion->revision;
+        record.state = outcome_of_deletion(deletion->author);
     }
-    record.ended = last.revision;
-    record.state = outcome_of_deletion(last.author);
-    return settled_proposals(client, rules, {record}, now_ms).front();
+    std::vector<ProposalRecord> settled = TRY(settled_proposals(client, rules, {record}, false, now_ms));
+    return std::optional(std::move(settled.front()));
+}
+
+Answer<std::optional<ProposalRecord>> read_proposal(Client& client, const kvstore::RuleBook& rules,
+                                                    const ProposalScope& scope, const ProposalRecord& known) {
+    std::optional<ProposalRecord> record = TRY(read_proposal_at(client, rules, scope, known, local_time_ms()));
+    if (!record || record->ended.value != 0 ||
+        (record->state != ProposalState::stale && record->state != ProposalState::expired)) {
+        return record;
+    }
+    // The proposal itself may have changed its key between two reads, and only the cluster's clock decides an expiry.
+    const ReadResult now =
+        client.read_in_order_sync(kvstore::Range{.begin = bytes_of(kvstore::rules_key), .keys_only = true});
+    TRY(answer_to(now));
+    return read_proposal_at(client, rules, scope, *record, now.hlc.wall_ms());
 }
 
 }  // namespace
 
 // ---- Records
+
+std::string_view state_name(ProposalState state) {
+    switch (state) {
+        case ProposalState::proposed: break;
+        case ProposalState::stale: return "stale";
+        case ProposalState::done: return "done";
+        case ProposalState::withdrawn: return "withdrawn";
+        case ProposalState::expired: return "expired";
+    }
+    return "proposed";
+}
 
 std::string ProposalRecord::full_id() const {
     return string_of(ByteView(key).last(proposal_id_digits));
@@ -222,10 +316,10 @@ Bytes ProposalRecord::rule_prefix() const {
                : Bytes();
 }
 
-std::vector<std::string> ProposalRecord::parties(bool withdrawn) const {
+std::vector<std::string> ProposalRecord::parties(kvstore::ApprovalState with) const {
     std::vector<std::string> names;
     for (const auto& [name, approval] : approvals) {
-        if (approval.is_withdrawn == withdrawn) {
+        if (approval.state == with) {
             names.push_back(name);
         }
     }
@@ -238,63 +332,46 @@ bool ProposalList::has_retracted(const std::string& party, const std::string& or
             return false;
         }
         const auto own = each.approvals.find(each.party);
-        return each.key != key && own != each.approvals.end() && own->second.is_withdrawn &&
+        return each.key != key && own != each.approvals.end() &&
+               own->second.state == kvstore::ApprovalState::withdrawn &&
                (each.party == party || (!organization.empty() && each.organization == organization));
     });
 }
 
 // ---- Reads
 
-Answer<bool> has_feature_version_7(client::Client& client) {
-    const client::WriteResult probe = client.write_sync(kvstore::UsageQuery{true});
-    if (probe.malformed || probe.certainty == client::Certainty::done) {
-        return !probe.malformed;
-    }
-    TRY(probe.denied ? judge(probe) : Answer<void>());
-    return refuse(Exit::not_applied, "unavailable",
-                  "the cluster is not responding, so nothing was changed; `loyal status` shows which replicas are "
-                  "reachable");
+std::uint64_t local_time_ms() {
+    return static_cast<std::uint64_t>(std::chrono::system_clock::now().time_since_epoch() /
+                                      std::chrono::milliseconds(1));
 }
 
-Answer<void> require_shared_records(client::Client& client) {
-    const bool is_upgraded = TRY(has_feature_version_7(client));
-    if (is_upgraded && has_tree_state(client)) {
-        return {};
-    }
-    return refuse(Exit::negative, "upgrade_needed",
-                  is_upgraded ? "prefix rules and their proposals need state format 3; convert the cluster with `loyal "
-                                "members set state_format=3`"
-                              : "prefix rules and their proposals need feature version 7; upgrade all replicas to "
-                                "release 0.4.0 or later");
-}
-
-Answer<kvstore::RuleBook> read_prefix_rules(client::Client& client) {
-    const client::ReadResult read =
-        client.read_sync(kvstore::Range{bytes_of(kvstore::rules_key)}, {.raw_values = true});
-    const Answer<void> judged = judge(read);
-    if (!judged && judged.error().exit != Exit::not_allowed) {  // Before feature version 7, the key needs a permission.
+Answer<kvstore::RuleBook> read_prefix_rules(Client& client) {
+    const ReadResult read = client.read_sync(kvstore::Range{bytes_of(kvstore::rules_key)}, {.raw_values = true});
+    const Answer<void> judged = answer_to(read);
+    if (!judged &&
+        judged.error().status != kvstore::Status::denied) {  // Before feature version 7, the key needs a permission.
         return tl::unexpected(judged.error());
     }
     if (read.range.items.empty()) {
         return kvstore::RuleBook();
     }
-    kvstore::Range newest = last_author_of(bytes_of(kvstore::rules_key));
+    kvstore::Range newest = seals_of(bytes_of(kvstore::rules_key));
     newest.keys_only = false;
-    newest.seals = true;
-    const client::ReadResult history = client.read_sync(newest, {.raw_values = true});
-    TRY(judge(history));
+    newest.limit = 1;
+    const ReadResult history = client.read_sync(newest, {.raw_values = true});
+    TRY(answer_to(history));
     const std::vector<kvstore::Item>& versions = history.range.items;
     return !versions.empty() && versions.front().seal.has(kvstore::seal_system) ? rules_in(versions.front().value)
                                                                                 : kvstore::RuleBook();
 }
 
-Answer<kvstore::Revision> read_revision_of(client::Client& client, const Bytes& key) {
-    const client::ReadResult read = client.read_sync(kvstore::Range{.begin = key, .keys_only = true});
-    TRY(judge(read));
+Answer<kvstore::Revision> read_revision_of(Client& client, const Bytes& key) {
+    const ReadResult read = client.read_sync(kvstore::Range{.begin = key, .keys_only = true});
+    TRY(answer_to(read));
     return revision_in(read);
 }
 
-Answer<ProposalList> list_proposals(client::Client& client) {
+Answer<ProposalList> list_proposals(Client& client, const ProposalFilter& filter) {
     ProposalList list;
     if (!has_tree_state(client)) {
         return list;
@@ -304,34 +381,50 @@ Answer<ProposalList> list_proposals(client::Client& client) {
     for (const ProposalScope& each : proposal_scopes(list.rules)) {
         const std::optional<ProposalScope> scope = TRY(readable_scope(client, each));
         if (scope) {
-            TRY(assemble_proposals(client, *scope, scope->prefix, assembler));
+            TRY(assemble_proposals(client, *scope, key_in(*scope, filter.id), assembler));
             list.reads_changes = list.reads_changes || kvstore::is_change_key(scope->prefix);
         }
     }
-    std::vector<ProposalRecord> records = TRY(sealed_proposals(client, assembler.records()));
-    list.records = settled_proposals(client, list.rules, std::move(records));
+    list.records = TRY(selected_proposals(client, list.rules, assembler, filter));
     return list;
 }
 
-Answer<std::vector<ProposalRecord>> list_proposals_under(client::Client& client, const kvstore::RuleBook& rules,
-                                                         const kvstore::PrefixRule* rule) {
+Answer<std::vector<ProposalRecord>> list_proposals_under(Client& client, const kvstore::RuleBook& rules,
+                                                         const kvstore::PrefixRule* rule,
+                                                         const ProposalFilter& filter) {
     const ProposalScope scope = scope_under(rule);
     ProposalAssembler assembler;
-    TRY(assemble_proposals(client, scope, scope.prefix, assembler));
-    std::vector<ProposalRecord> records = TRY(sealed_proposals(client, assembler.records()));
-    return settled_proposals(client, rules, std::move(records));
+    TRY(assemble_proposals(client, scope, key_in(scope, filter.id), assembler));
+    return selected_proposals(client, rules, assembler, filter);
 }
 
-Answer<ProposalRecord> reread_proposal(client::Client& client, ProposalRecord record) {
-    record = TRY(read_proposal_at(client, record, hlc_in(0).wall_ms()));
-    if (record.ended.value != 0 || (record.state != ProposalState::stale && record.state != ProposalState::expired)) {
-        return record;
+Answer<std::optional<ProposalRecord>> find_proposal(Client& client, const kvstore::RuleBook& rules,
+                                                    const std::string& full_id) {
+    std::optional<ProposalRecord> found;
+    for (const ProposalScope& each : proposal_scopes(rules)) {
+        if (found || !is_proposal_id(full_id)) {
+            break;
+        }
+        const std::optional<ProposalScope> scope = TRY(readable_scope(client, each));
+        if (scope) {
+            found = TRY(read_proposal(client, rules, *scope, {key_in(*scope, full_id)}));
+        }
     }
-    // The proposal itself may have changed its key between two reads, and only the cluster's clock decides an expiry.
-    const client::ReadResult now =
-        client.read_in_order_sync(kvstore::Range{.begin = bytes_of(kvstore::rules_key), .keys_only = true});
-    TRY(judge(now));
-    return read_proposal_at(client, record, now.hlc.wall_ms());
+    return found;
+}
+
+Answer<ProposalRecord> reread_proposal(Client& client, ProposalRecord record) {
+    const ProposalScope scope{Bytes(record.key.begin(), record.key.end() - proposal_id_digits),
+                              record.content.has_value()};
+    const kvstore::RuleBook rules = TRY(read_prefix_rules(client));
+    std::optional<ProposalRecord> latest = TRY(read_proposal(client, rules, scope, record));
+    if (!latest) {
+        return tl::unexpected(Failure{Verdict::maybe_applied, kvstore::Status::compacted,
+                                      fmt::format("change {} has ended, but its history is compacted; check whether it "
+                                                  "took effect before you propose it again",
+                                                  record.id())});
+    }
+    return std::move(*latest);
 }
 
 // ---- ProposalAssembler
@@ -340,8 +433,7 @@ ProposalRecord* ProposalAssembler::take_version(const Scope& scope, const Bytes&
                                                 const kvstore::KeyRecord& version) {
     const std::size_t size = scope.prefix.size() + proposal_id_digits;
     const std::string_view id = text_of(key).substr(scope.prefix.size(), proposal_id_digits);
-    if (key.size() < size || version.lease.value == 0 ||
-        id.find_first_not_of("0123456789abcdef") != std::string_view::npos) {
+    if (!is_proposal_id(id) || version.lease.value == 0) {
         return nullptr;
     }
     const std::pair name(Bytes(key.begin(), key.begin() + size), version.lease);
@@ -363,15 +455,16 @@ ProposalRecord* ProposalAssembler::take_version(const Scope& scope, const Bytes&
         return nullptr;
     }
     ProposalRecord& record = found->second;
-    const std::string party = printable(ByteView(key).subspan(size + 1), TextForm::plain);
+    const std::string party = terminal_safe(text_of(key).substr(size + 1), Lines::escaped);
     if (version.created == record.created) {
         record.party = party;
     }
-    // An auditor cannot read an approval, whose second version is normally its withdrawal.
+    // An auditor cannot read an approval, whose second version is normally its withdrawal. See settle_approvals().
     const bool is_withdrawn =
         scope.has_values ? text_of(version.value) != kvstore::approval_given : version.version > 1;
     if (ProposalRecord::Approval& approval = record.approvals[party]; approval.revision <= version.id.revision) {
-        approval = {version.id.revision, is_withdrawn};
+        approval = {version.id.revision,
+                    is_withdrawn ? kvstore::ApprovalState::withdrawn : kvstore::ApprovalState::counted};
     }
     return &record;
 }
@@ -409,10 +502,10 @@ void ProposalAssembler::drop_ended() {
 
 // ---- ProposalFeed
 
-Answer<ProposalList> ProposalFeed::start(bool past, std::uint64_t stall_ms) {
-    client::WatchOptions watched;
+Answer<ProposalList> ProposalFeed::start(bool past, std::uint64_t stall_ms, const ProposalFilter& filter) {
+    WatchOptions watched;
     watched.begin = bytes_of(kvstore::rules_key);
-    rules_watcher_.emplace(TRY(client::Watcher::open(client_, watched).map_error(failure_of_read)));
+    rules_watcher_.emplace(TRY(Watcher::open(client_, watched)));
     const kvstore::Revision now = rules_watcher_->revision();
     rules_ = TRY(read_prefix_rules(client_));
     TRY(open_streams(rules_, past ? kvstore::Revision(1) : now.next()));
@@ -422,28 +515,29 @@ Answer<ProposalList> ProposalFeed::start(bool past, std::uint64_t stall_ms) {
         TRY(replay(stream, now, stall_ms));
     }
     if (streams_.empty()) {
-        return refuse(Exit::not_allowed, "not_allowed",
-                      "this client may not read any proposals; that needs an approver, an auditor, or the read "
-                      "permission on the whole prefix of an `approved` rule. Select a client with --as or --key");
+        return tl::unexpected(Failure{Verdict::refused, kvstore::Status::denied,
+                                      "this client may not read any proposals; that needs an approver, an auditor, or "
+                                      "the read permission on the whole prefix of an `approved` rule"});
     }
-    std::vector<ProposalRecord> records = TRY(sealed_proposals(client_, assembler_.records()));
-    return ProposalList{rules_, settled_proposals(client_, rules_, std::move(records))};
+    std::vector<ProposalRecord> records = TRY(selected_proposals(client_, rules_, assembler_, filter));
+    return ProposalList{rules_, std::move(records)};
 }
 
 Answer<ProposalList> ProposalFeed::poll() {
     assembler_.drop_ended();
-    const std::vector<kvstore::Change> books = TRY(rules_watcher_->next({.timeout_ms = 1}).map_error(failure_of_read));
+    const std::vector<kvstore::Change> books = TRY(rules_watcher_->next({.timeout_ms = 1}));
     for (const kvstore::Change& change : books) {
         rules_ = TRY(read_prefix_rules(client_));  // A watch does not show whether the change has a seal.
         TRY(open_streams(rules_in(change.now.value), change.now.id.revision));
     }
     std::vector<ProposalRecord> changed;
     for (Stream& stream : streams_) {
-        auto changes = TRY(stream.watcher->next({.timeout_ms = 1}).map_error(failure_of_read));
+        auto changes = TRY(stream.watcher->next({.timeout_ms = 1}));
         std::ranges::move(take(stream, std::move(changes)), std::back_inserter(changed));
     }
     changed = TRY(sealed_proposals(client_, std::move(changed)));
-    return ProposalList{rules_, settled_proposals(client_, rules_, std::move(changed))};
+    changed = TRY(settled_proposals(client_, rules_, std::move(changed), true));
+    return ProposalList{rules_, std::move(changed)};
 }
 
 Answer<void> ProposalFeed::open_streams(const kvstore::RuleBook& rules, kvstore::Revision from) {
@@ -463,8 +557,8 @@ Answer<void> ProposalFeed::open_streams(const kvstore::RuleBook& rules, kvstore:
 Answer<void> ProposalFeed::open_past_streams() {
     kvstore::Range versions{.begin = bytes_of(kvstore::rules_key), .history = true};
     for (bool more = true; more;) {
-        const client::ReadResult page = client_.read_sync(versions, {.raw_values = true});
-        TRY(page.status == kvstore::Status::compacted ? Answer<void>() : judge(page));
+        const ReadResult page = client_.read_sync(versions, {.raw_values = true});
+        TRY(page.status == kvstore::Status::compacted ? Answer<void>() : answer_to(page));
         for (const kvstore::Item& item : page.range.items) {
             TRY(open_streams(rules_in(item.value), kvstore::Revision(1)));
             versions.revision = item.revision.minus(1);
@@ -476,14 +570,14 @@ Answer<void> ProposalFeed::open_past_streams() {
 
 // A deletion's previous version describes a proposal that was made before the oldest retained revision.
 Answer<void> ProposalFeed::watch(Stream& stream, kvstore::Revision from) {
-    client::WatchOptions watched;
+    WatchOptions watched;
     watched.begin = stream.scope.prefix;
     watched.end = kvstore::end_of_prefix(stream.scope.prefix);
     watched.from = from;
     watched.want_previous = watched.want_authors = true;
     watched.progress_ms = replay_progress_ms;
     watched.keys_only = !stream.scope.has_values;
-    stream.watcher.emplace(TRY(client::Watcher::open(client_, watched).map_error(failure_of_read)));
+    stream.watcher.emplace(TRY(Watcher::open(client_, watched)));
     return {};
 }
 
@@ -497,14 +591,13 @@ Answer<void> ProposalFeed::replay(Stream& stream, kvstore::Revision until, std::
         } else if (changes.error().status == kvstore::Status::compacted) {
             TRY(watch(stream, changes.error().revision));
         } else {
-            return tl::unexpected(failure_of_read(changes.error()));
+            return tl::unexpected(changes.error());
         }
         if (stream.watcher->revision() > before) {
             advanced = std::chrono::steady_clock::now();
         } else if (std::chrono::steady_clock::now() > advanced + std::chrono::milliseconds(stall_ms)) {
-            return refuse(Exit::not_applied, "unavailable",
-                          "the replicas did not send the history of the proposals in time; check `loyal status`, or "
-                          "raise --timeout");
+            return tl::unexpected(Failure{
+                Verdict::not_applied, {}, "the replicas did not send the history of the proposals within the timeout"});
         }
     }
     return {};
@@ -530,4 +623,4 @@ std::vector<ProposalRecord> ProposalFeed::take(const Stream& stream, std::vector
     return changed;
 }
 
-}  // namespace loyal::cli
+}  // namespace loyal::client

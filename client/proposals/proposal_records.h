@@ -2,17 +2,17 @@
 // function returns only the proposals that the client may read, and blocks.
 #pragma once
 
+#include <functional>
 #include <list>
 #include <map>
 
-#include "cli/terminal/failure.h"
 #include "client/recipes/watcher.h"
 #include "kvstore/operation/proposal.h"
 
-namespace loyal::cli {
+namespace loyal::client {
 
-// The digits of a change ID that commands show. They are enough that an attacker cannot construct a matching change.
-inline constexpr std::size_t shown_id_digits = 16;
+// A short ID only labels a change, because its proposer can find two changes that share one in 2^32 hashes.
+inline constexpr std::size_t short_id_digits = 16, proposal_id_digits = 64;
 
 enum class ProposalState : std::uint8_t {
     proposed,
@@ -21,11 +21,13 @@ enum class ProposalState : std::uint8_t {
     withdrawn,
     expired,
 };
+[[nodiscard]] std::string_view state_name(ProposalState state);
 
 struct ProposalRecord {
     struct Approval {
         kvstore::Revision revision;
-        bool is_withdrawn = false;
+        kvstore::ApprovalState state = kvstore::ApprovalState::counted;
+        bool is_own = false;  // True for the client's party. Known only for key changes, from feature version 8 on.
     };
 
     Bytes key;
@@ -38,13 +40,15 @@ struct ProposalRecord {
     // it is unknown.
     std::string party = {}, proposer = {}, organization = {};
     std::map<std::string, Approval> approvals = {};  // By party.
+    // Any party can send an executed proposal again. This is then the revision that executed it, and otherwise 0.
+    kvstore::Revision executed_before = {};
 
     [[nodiscard]] std::string full_id() const;
-    [[nodiscard]] std::string id() const { return full_id().substr(0, shown_id_digits); }
+    [[nodiscard]] std::string id() const { return full_id().substr(0, short_id_digits); }
     // Returns the prefix of the rule under which the proposal changes a key, or nothing for any other proposal.
     [[nodiscard]] Bytes rule_prefix() const;
-    // Returns the parties whose approvals stand, or those that have withdrawn.
-    [[nodiscard]] std::vector<std::string> parties(bool withdrawn = false) const;
+    // Returns the parties whose approvals have this state. Before feature version 8, void approvals appear as counted.
+    [[nodiscard]] std::vector<std::string> parties(kvstore::ApprovalState with = kvstore::ApprovalState::counted) const;
 };
 
 struct ProposalList {
@@ -58,24 +62,33 @@ struct ProposalList {
                                      const Bytes& key = {}) const;
 };
 
-// Returns true if the cluster has activated feature version 7. The request goes through consensus.
-[[nodiscard]] Answer<bool> has_feature_version_7(client::Client& client);
-// Fails with exit code 1 and the code "upgrade_needed" unless the cluster also has state format 3.
-[[nodiscard]] Answer<void> require_shared_records(client::Client& client);
+// Selects proposals before any read is spent on them.
+struct ProposalFilter {
+    std::string id = {};  // The start of the ID.
+    // Gets the records oldest first, before their seals, states and proposers are read. Null selects all.
+    std::function<bool(const ProposalRecord&)> selects = {};
+};
+
+// Returns the Unix time in ms by the local clock.
+[[nodiscard]] std::uint64_t local_time_ms();
 
 // Returns an empty book if the cluster does not support rules, or if the key holds an imitation.
-[[nodiscard]] Answer<kvstore::RuleBook> read_prefix_rules(client::Client& client);
+[[nodiscard]] Answer<kvstore::RuleBook> read_prefix_rules(Client& client);
 // Returns the revision of the key's last change, or 0 if the key does not exist.
-[[nodiscard]] Answer<kvstore::Revision> read_revision_of(client::Client& client, const Bytes& key);
+[[nodiscard]] Answer<kvstore::Revision> read_revision_of(Client& client, const Bytes& key);
 
-[[nodiscard]] Answer<ProposalList> list_proposals(client::Client& client);
+[[nodiscard]] Answer<ProposalList> list_proposals(Client& client, const ProposalFilter& filter = {});
 // Lists the key changes under `rule`, or the cluster's proposals if it is null. Fails if the client may not read them.
-[[nodiscard]] Answer<std::vector<ProposalRecord>> list_proposals_under(client::Client& client,
-                                                                       const kvstore::RuleBook& rules,
-                                                                       const kvstore::PrefixRule* rule);
-// Returns the present state of a proposal, or its outcome. Fails with the code "outcome_unknown" if the history of its
-// keys has been compacted.
-[[nodiscard]] Answer<ProposalRecord> reread_proposal(client::Client& client, ProposalRecord record);
+[[nodiscard]] Answer<std::vector<ProposalRecord>> list_proposals_under(Client& client, const kvstore::RuleBook& rules,
+                                                                       const kvstore::PrefixRule* rule,
+                                                                       const ProposalFilter& filter = {});
+// Returns the proposal with this full ID, if it is listed or has ended within the retained history. It looks among the
+// cluster's proposals, and the key changes under `rules`.
+[[nodiscard]] Answer<std::optional<ProposalRecord>> find_proposal(Client& client, const kvstore::RuleBook& rules,
+                                                                  const std::string& full_id);
+// Returns the present state of a proposal, or the outcome of its first execution. Fails with Status::compacted if the
+// history of its keys has been compacted.
+[[nodiscard]] Answer<ProposalRecord> reread_proposal(Client& client, ProposalRecord record);
 
 // Assembles proposals from the versions of their keys.
 class ProposalAssembler {
@@ -100,18 +113,18 @@ class ProposalAssembler {
 // Follows the proposals with watches. Call start() once, and then poll().
 class ProposalFeed {
  public:
-    explicit ProposalFeed(client::Client& client) : client_(client) {}
+    explicit ProposalFeed(Client& client) : client_(client) {}
 
     // Returns the listed proposals, and with `past` also those that have ended within the retained history. Fails if
-    // the history does not advance for `stall_ms`.
-    [[nodiscard]] Answer<ProposalList> start(bool past, std::uint64_t stall_ms);
+    // the history does not advance for `stall_ms`, or if the client may read no proposals.
+    [[nodiscard]] Answer<ProposalList> start(bool past, std::uint64_t stall_ms, const ProposalFilter& filter = {});
     // Returns the proposals that have changed since the last call, without waiting for a change.
     [[nodiscard]] Answer<ProposalList> poll();
 
  private:
     struct Stream {
         ProposalAssembler::Scope scope;
-        std::optional<client::Watcher> watcher = {};
+        std::optional<Watcher> watcher = {};
     };
 
     [[nodiscard]] Answer<void> open_streams(const kvstore::RuleBook& rules, kvstore::Revision from);
@@ -120,11 +133,11 @@ class ProposalFeed {
     [[nodiscard]] Answer<void> replay(Stream& stream, kvstore::Revision until, std::uint64_t stall_ms);
     [[nodiscard]] std::vector<ProposalRecord> take(const Stream& stream, std::vector<kvstore::Change> changes);
 
-    client::Client& client_;
+    Client& client_;
     kvstore::RuleBook rules_;
-    std::optional<client::Watcher> rules_watcher_;
+    std::optional<Watcher> rules_watcher_;
     std::list<Stream> streams_;
     ProposalAssembler assembler_;
 };
 
-}  // namespace loyal::cli
+}  // namespace loyal::client

@@ -1,0 +1,198 @@
+#include "client/proposals/proposal_steps.h"
+
+#include <algorithm>
+
+#include "crypto/encrypted_value.h"
+#include "crypto/random.h"
+
+namespace loyal::client {
+namespace {
+
+using StepKind = kvstore::ProposalStep::Kind;
+
+// Marks the proposal as done if the step supplies its last approval.
+StepOutcome send_step(Client& client, StepKind kind, ProposalRecord record) {
+    WriteResult result = client.write_sync(kvstore::ProposalStep{
+        kind, record.key, kind == StepKind::propose ? kvstore::encode_proposal(*record.content) : Bytes()});
+    while (result.verdict() == Verdict::success && kvstore::is_unfinished(result.outcome)) {
+        result = client.write_sync(kvstore::ProposalStep{StepKind::approve, record.key});
+    }
+    if (result.verdict() != Verdict::success) {
+        return {std::move(record), std::move(result)};
+    }
+    if (kvstore::decode_count(result.outcome.result).value_or(1) == 0) {
+        record.state = ProposalState::done;
+        record.ended = result.outcome.revision;
+    }
+    return {std::move(record)};
+}
+
+// Returns false if the step was not allowed, or got no response.
+bool was_evaluated(const StepOutcome& step) {
+    return !step.failed || (step.failed->certainty == Certainty::done && !step.failed->denied &&
+                            step.failed->outcome.status != kvstore::Status::denied);
+}
+
+StepOutcome with_latest_record(Client& client, StepOutcome step) {
+    if (was_evaluated(step)) {
+        Answer<ProposalRecord> latest = reread_proposal(client, step.record);
+        if (latest && (step.record.state != ProposalState::done || latest->state == ProposalState::done)) {
+            step.record = std::move(*latest);
+        }
+    }
+    return step;
+}
+
+// Each encryption of a value gives a different ciphertext. Plaintext under an encrypted prefix is not the same value.
+bool is_same_value(const crypto::Keyring& keyring, const Bytes& key, std::optional<Bytes> one,
+                   std::optional<Bytes> other) {
+    return one == other || (one && other && crypto::decrypt_value(keyring, key, *one) &&
+                            crypto::decrypt_value(keyring, key, *other) && one == other);
+}
+
+// Returns true if the proposals differ only in their nonces, expiry times and ciphertexts.
+bool is_identical(const kvstore::Proposal& own, const kvstore::Proposal& other, const crypto::Keyring& keyring) {
+    if (own.cluster != other.cluster || own.approvers != other.approvers) {
+        return false;
+    }
+    const kvstore::KeyChange *change = own.key_change(), *others = other.key_change();
+    if (change != nullptr && others != nullptr) {
+        return change->key == others->key && change->revision == others->revision &&
+               is_same_value(keyring, change->key, change->value, others->value);
+    }
+    kvstore::Proposal renamed = own;
+    renamed.actions = other.actions;
+    return kvstore::encode_proposal(renamed) == kvstore::encode_proposal(own);
+}
+
+// Approves the oldest pending proposal that is identical to `own` and older. Returns nullopt if there is none that the
+// caller's party can approve.
+Answer<std::optional<StepOutcome>> join_identical(Client& client, const kvstore::RuleBook& rules,
+                                                  const kvstore::PrefixRule* rule, const ProposalRecord& own,
+                                                  const crypto::Keyring& keyring) {
+    bool is_older = true;
+    const auto selects = [&](const ProposalRecord& each) {
+        is_older = is_older && each.key != own.key;
+        return is_older && is_identical(*own.content, *each.content, keyring);
+    };
+    const std::vector<ProposalRecord> records = TRY(list_proposals_under(client, rules, rule, {.selects = selects}));
+    for (const ProposalRecord& record : records) {
+        if (record.state == ProposalState::proposed && record.executed_before.value == 0) {
+            StepOutcome step = give_approval(client, record);
+            if (!step.failed || !was_evaluated(step) || kvstore::decode_obstacle(step.failed->outcome.result)) {
+                return std::optional(std::move(step));
+            }
+        }
+    }
+    return std::optional<StepOutcome>();
+}
+
+bool is_result_of(const kvstore::Item& version, const kvstore::KeyChange& change, const crypto::Keyring& keyring) {
+    return version.seal.has(kvstore::seal_approved) && !version.seal.has(kvstore::seal_erased) &&
+           is_same_value(keyring, change.key, change.value,
+                         version.version == 0 ? std::nullopt : std::optional(version.value));
+}
+
+}  // namespace
+
+kvstore::Proposal draft_proposal(const Client& client, const kvstore::PrefixRule* rule,
+                                 std::vector<kvstore::Action> actions, std::uint64_t lifetime_ms) {
+    const config::Cluster cluster = client.cluster();
+    kvstore::Proposal proposal;
+    proposal.cluster = cluster.cluster_id;
+    crypto::fill_random(proposal.nonce);
+    proposal.expires_ms = local_time_ms() + std::min(lifetime_ms, proposal_lifetime_ms_max);
+    proposal.approvers =
+        rule != nullptr ? kvstore::approvers_digest(*rule) : kvstore::approvers_digest(cluster.membership().roster());
+    proposal.actions = std::move(actions);
+    return proposal;
+}
+
+Answer<std::optional<kvstore::Item>> find_applied_change(Client& client, const kvstore::KeyChange& change,
+                                                         const crypto::Keyring& keyring) {
+    const bool creates = change.revision.value == 0;
+    kvstore::Range versions{.begin = change.key, .limit = 2, .history = true, .authors = true, .seals = true};
+    std::optional<kvstore::Item> match;  // The last version visited, if it has the change's value.
+    for (bool more = true; more; versions.limit = 0) {
+        ReadResult page = client.read_sync(versions, {.raw_values = true});
+        TRY(page.status == kvstore::Status::compacted ? Answer<void>() : answer_to(page));
+        more = page.range.more && !page.range.items.empty();
+        for (kvstore::Item& item : page.range.items) {
+            if (item.revision <= change.revision) {
+                return item.revision == change.revision && item.version != 0 ? match : std::nullopt;
+            }
+            versions.revision = item.revision.minus(1);
+            match.reset();
+            if (is_result_of(item, change, keyring)) {
+                item.value.clear();
+                match = std::move(item);
+            }
+            if (creates && match && match->version == 1) {
+                return match;
+            }
+        }
+    }
+    // The replaced version is compacted, so the oldest retained one stands for its successor.
+    return !creates && match && match->created <= change.revision ? match : std::nullopt;
+}
+
+bool rewrites_same_value(Client& client, const kvstore::KeyChange& change, const crypto::Keyring& keyring) {
+    if (!change.value || change.revision.value == 0) {
+        return false;
+    }
+    const ReadResult read = client.read_sync(kvstore::Range{change.key}, {.raw_values = true});
+    return !read.range.items.empty() && read.range.items.front().revision == change.revision &&
+           is_same_value(keyring, change.key, change.value, read.range.items.front().value);
+}
+
+Answer<StepOutcome> submit_proposal(Client& client, const kvstore::RuleBook& rules, const kvstore::Proposal& proposal,
+                                    const crypto::Keyring& keyring) {
+    const kvstore::KeyChange* change = proposal.key_change();
+    const kvstore::PrefixRule* rule = change != nullptr ? rules.covering(change->key) : nullptr;
+    const ProposalRecord own{kvstore::proposal_key(kvstore::proposal_id(kvstore::encode_proposal(proposal)), rule),
+                             proposal};
+    const std::optional<StepOutcome> joined = TRY(join_identical(client, rules, rule, own, keyring));
+    if (joined) {
+        return *joined;
+    }
+    StepOutcome step = send_step(client, StepKind::propose, own);
+    if (step.failed) {
+        return step;
+    }
+    if (step.record.state != ProposalState::done) {
+        // If another party proposed the same at the same time, all parties converge on the older proposal.
+        const auto older = join_identical(client, rules, rule, own, keyring).value_or(std::nullopt);
+        if (older && !older->failed) {
+            step = send_step(client, StepKind::withdraw, own);
+            if (!step.failed) {
+                return *older;
+            }
+            if (step.failed->certainty != Certainty::maybe_applied) {
+                step.failed.reset();  // The caller's own proposal is still pending, or has been executed.
+            }
+        }
+    }
+    return with_latest_record(client, std::move(step));
+}
+
+StepOutcome give_approval(Client& client, ProposalRecord record) {
+    if (record.executed_before.value != 0) {
+        record.state = ProposalState::done;
+        record.ended = record.executed_before;
+        return with_latest_record(client, {std::move(record)});
+    }
+    if (record.state == ProposalState::done) {
+        return {std::move(record)};
+    }
+    StepOutcome step = with_latest_record(client, send_step(client, StepKind::approve, std::move(record)));
+    if (step.record.state == ProposalState::done) {
+        step.failed.reset();  // Other parties have completed the approvals meanwhile.
+    }
+    return step;
+}
+
+StepOutcome withdraw_approval(Client& client, const ProposalRecord& record) {
+    return with_latest_record(client, send_step(client, StepKind::withdraw, record));
+}
+
+}  // namespace loyal::client

@@ -1,0 +1,46 @@
+// Proposes, approves and withdraws the proposals that start no epoch (protocol rule G24), for `loyal` and the gateway.
+// The functions block. They return a Failure only if a read fails before they have changed anything.
+#pragma once
+
+#include "base/limits.h"
+#include "client/proposals/proposal_records.h"
+#include "crypto/keyring.h"
+
+namespace loyal::client {
+
+// Less than the replicas accept, because they check that limit with their own clocks.
+inline constexpr std::uint64_t proposal_lifetime_ms_max = limits::proposal_ms_max - 600'000;
+
+struct StepOutcome {
+    ProposalRecord record;  // The proposal after the step, or before it if it cannot be read again.
+    // The step's result, if it was refused or may not have been applied. kvstore/state/proposal_desk.h lists the
+    // statuses.
+    std::optional<WriteResult> failed = {};
+};
+
+// Returns a proposal with a random nonce. `rule` is the rule of a key change, and null for any other actions. The
+// caller encrypts a value beforehand, and calls kvstore::check_proposal() afterwards.
+[[nodiscard]] kvstore::Proposal draft_proposal(const Client& client, const kvstore::PrefixRule* rule,
+                                               std::vector<kvstore::Action> actions, std::uint64_t lifetime_ms);
+
+// Returns the version with which an approved proposal has already made this change, that is, replaced
+// `change.revision` with this value. Returns nullopt if the retained history shows none. A value is compared after its
+// decryption with `keyring`, and is not part of the result.
+[[nodiscard]] Answer<std::optional<kvstore::Item>> find_applied_change(Client& client, const kvstore::KeyChange& change,
+                                                                       const crypto::Keyring& keyring);
+
+// Returns true if the key is known to have the change's value already, so that the change may be a repeated one.
+[[nodiscard]] bool rewrites_same_value(Client& client, const kvstore::KeyChange& change,
+                                       const crypto::Keyring& keyring);
+
+// Proposes, or approves the oldest identical proposal that is pending. To make a key change safe to repeat, keep its
+// revision fixed, and call find_applied_change() first, and again after Status::mismatch.
+[[nodiscard]] Answer<StepOutcome> submit_proposal(Client& client, const kvstore::RuleBook& rules,
+                                                  const kvstore::Proposal& proposal, const crypto::Keyring& keyring);
+
+// Succeeds without a step if the proposal has been executed, so a repeated call never executes it again.
+[[nodiscard]] StepOutcome give_approval(Client& client, ProposalRecord record);
+// Fails with Status::not_found if the caller's party has no approval to withdraw, as in a repeated call.
+[[nodiscard]] StepOutcome withdraw_approval(Client& client, const ProposalRecord& record);
+
+}  // namespace loyal::client
