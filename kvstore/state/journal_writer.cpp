@@ -117,7 +117,7 @@ Result<void> JournalWriter::append(const JournalEntry& entry, const std::optiona
 
 Result<void> JournalWriter::record_change(ByteView key, const KeyView& now) {
     const Bytes* prefix = journals_.covering(key);
-    if (prefix == nullptr) {
+    if (prefix == nullptr || !fits_journal(key)) {  // Only release 0.4.0, after a restore, can have put such a key.
         return {};
     }
     Head* head = TRY(head_of(*prefix));

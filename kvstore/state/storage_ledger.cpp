@@ -410,7 +410,7 @@ void StorageLedger::strip_copy(const JournalEntry& put, std::size_t value_bytes,
     Prefix& prefix = accounts_[at->first].prefixes[at->second];
     const Charge freed{value_bytes, guest_for(put.key, guest_name(put.organization))};
     if (!prefix.uncounted || prefix.uncounted->has_passed(StateTable::keys, journal_copy_key(put.key, put.number))) {
-        prefix.bytes -= freed.bytes;
+        prefix.bytes -= std::min(prefix.bytes, freed.bytes);
         if (const auto held = prefix.guest_bytes.find(freed.guest); held != prefix.guest_bytes.end()) {
             held->second -= std::min(held->second, freed.bytes);
         }
