@@ -169,7 +169,7 @@ class RestoreChecker {
         options.trust_folders = arguments_.trust_folders;
         options.on_note = [this](const std::string& note) {
             progress_.clear();
-            print_error("note: " + note + "\n");
+            print_error("note: " + printable(view_of(note), TextForm::plain) + "\n");
         };
         options.on_step = [this](const std::string& step) { show(step); };
         const backup::DataRestoreReport report =
@@ -192,7 +192,9 @@ class RestoreChecker {
 
     void list_unproven_in(const backup::DataRestoreReport& report) {
         const backup::DirectoryReport* own = arguments_.own_data.empty() ? nullptr : &report.directories.front();
-        if (report.basis == backup::StateBasis::word) {
+        findings_.own_committed = own != nullptr ? own->committed : consensus::Height();
+        findings_.is_verified = report.basis != backup::StateBasis::word;
+        if (!findings_.is_verified) {
             unproven("trusted_state",
                      fmt::format("ANY RECORD: --trust-folders accepted the state after block {} without verifying it",
                                  report.basis_height.value));
@@ -217,7 +219,7 @@ class RestoreChecker {
                 unproven(
                     "dropped_blocks",
                     fmt::format("that no acknowledged write was dropped: {} has {} block {}, which is not restored",
-                                directory.path.string(), is_committed ? "COMMITTED" : "voted for",
+                                directory.path.string(), is_committed ? "committed" : "voted for",
                                 (is_committed ? directory.committed : directory.voted).value));
             }
         }
@@ -239,14 +241,8 @@ class RestoreChecker {
             for (const std::string& damage : survivor.directory.damage) {
                 print_error(fmt::format("note: {}: {}\n", arguments_.own_data, damage));
             }
-            const auto committed =
+            findings_.own_committed =
                 std::max(survivor.committed, survivor.directory.executed.value_or(consensus::BlockRef()).height);
-            if (committed > reproduction_.parameters().last_block.height) {
-                unproven("dropped_blocks",
-                         fmt::format("that no acknowledged write was dropped: {} has COMMITTED block {}, which is not "
-                                     "in the backup; `loyal restore --from-data` would keep it",
-                                     arguments_.own_data, committed.value));
-            }
         }
         backup::RestoreOptions options;
         options.file = arguments_.file;
@@ -261,8 +257,14 @@ class RestoreChecker {
         const config::Cluster old =
             TRY(config::with_handovers(*findings_.old, from.cluster.membership().handovers_from({}))
                     .map_error(input_failure_of));
-        findings_ = {old,           report.old_clients,           from.keys, from.meta.revision.value, report.skipped,
-                     from.meta.hlc, std::move(findings_.unproven)};
+        findings_ = {old,
+                     report.old_clients,
+                     from.keys,
+                     from.meta.revision.value,
+                     report.skipped,
+                     from.meta.hlc,
+                     std::move(findings_.unproven),
+                     findings_.own_committed};
         unproven("completeness", "that this is the newest backup; all writes and permission changes after " +
                                      rfc3339(from.meta.hlc.wall_ms()) + " are lost");
         return {};

@@ -9,6 +9,7 @@
 
 #include "cli/cluster/assemble_command.h"
 #include "cli/cluster/policy_text.h"
+#include "client/backup/reproduction.h"
 
 namespace loyal::cli {
 namespace {
@@ -61,6 +62,16 @@ class RestoreChanges {
         : made_(made), parameters_(parameters), findings_(findings) {}
 
     std::vector<RestoreCaveat> list() {
+        if (const consensus::Height last = parameters_.last_block.height; findings_.own_committed > last) {
+            changes_.push_back(
+                {"blocks_lost", fmt::format("the restore DISCARDS blocks {} to {}, which your own replica committed",
+                                            last.value + 1, findings_.own_committed.value)});
+        }
+        if (age_ms(consensus::Hlc(parameters_.time_ms + backup::restorer_clock_error_ms, 0)) > 0) {
+            changes_.push_back({"time",
+                                "the restore is dated more than a day ago; if it was backdated, the new cluster may "
+                                "reuse revisions and fencing tokens"});
+        }
         if (findings_.old) {
             compare_settings(*findings_.old);
         }
@@ -155,7 +166,8 @@ void print_restore_findings(const Globals& globals, const config::Cluster& made,
                   {"settings", settings},
                   {"data", data.empty() ? Json() : Json(data)}};
     std::string text = "\n" + restored_state_text(made, parameters, findings);
-    text += "reproduced: your input leads to the root hash " + made.genesis_state.hex() + "\n";
+    text += fmt::format("{} input leads to the root hash {}\n",
+                        findings.is_verified ? "reproduced: your" : "UNVERIFIED", made.genesis_state.hex());
     const auto add = [&](const char* field, const char* label, const std::vector<RestoreCaveat>& caveats) {
         document[field] = Json::array();
         for (const RestoreCaveat& caveat : caveats) {

@@ -18,6 +18,8 @@ struct RestoreFindings {
     std::uint64_t keys = 0, revision = 0, skipped = 0;
     consensus::Hlc time = {};  // The time of the old state. Zero for etcd.
     std::vector<RestoreCaveat> unproven = {};
+    consensus::Height own_committed = {};  // The last block that the member's own replica committed.
+    bool is_verified = true;               // False if --trust-folders was needed.
 };
 
 // `data` is the data directory that the command has created, or is empty.

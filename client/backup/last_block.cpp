@@ -69,4 +69,22 @@ LastBlock last_block(const Heads& heads, const ParentOf& parent_of) {
     }
 }
 
+Result<void> check_uncertified_header(const consensus::Header& header, const consensus::Header& parent,
+                                      std::uint64_t latest_ms) {
+    const auto forged = [&header](const char* what) {
+        return fail(Errc::unauthentic, "the uncertified block " + std::to_string(header.height.value) + " " + what +
+                                           ". Use only data directories that you trust");
+    };
+    if (header.hlc < parent.hlc) {
+        return forged("has an earlier time than its parent");
+    }
+    if (header.hlc.wall_ms() > latest_ms) {
+        return forged("has a time in the future, unless this machine's clock is wrong");
+    }
+    if (header.execution_rules < parent.execution_rules || header.execution_rules > consensus::feature_version_newest) {
+        return forged("has a feature version that cannot follow its parent's");
+    }
+    return {};
+}
+
 }  // namespace loyal::backup

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "base/result.h"
-#include "consensus/types.h"
+#include "consensus/messages.h"
 
 namespace loyal::backup {
 
@@ -41,5 +41,11 @@ struct LastBlock {
     bool is_sure = true;
 };
 [[nodiscard]] LastBlock last_block(const Heads& heads, const ParentOf& parent_of);
+
+// A directory can claim a vote for any block. With an earlier time than its `parent`, such a block could replay expired
+// requests, and with an earlier feature version it could evade the checks of a later one. Fails with Errc::unauthentic
+// in those cases, and if the block's time is after `latest_ms`.
+[[nodiscard]] Result<void> check_uncertified_header(const consensus::Header& header, const consensus::Header& parent,
+                                                    std::uint64_t latest_ms);
 
 }  // namespace loyal::backup

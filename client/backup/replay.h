@@ -29,7 +29,7 @@ class Replay {
     // when `next` returns null. The results are checked against the execution digests in the block headers.
     [[nodiscard]] Result<void> execute(const std::function<Result<consensus::BlockPtr>(consensus::Height)>& next);
 
-    // ---- The methods below may be called only after execute() has run.
+    // ---- The methods below may be called only after execute() has run, except that `next` may call machine().
     [[nodiscard]] const kvstore::StateMachine& machine() const { return *machine_; }
     [[nodiscard]] consensus::StateFormat format() const {
         return is_converted_ ? consensus::StateFormat::tree : machine_->format();

@@ -68,7 +68,8 @@ class DataRestoring {
     [[nodiscard]] Result<void> from_own_states(const Chain& chain);
     [[nodiscard]] Result<void> from_states_above(const Chain& chain);
     [[nodiscard]] Result<void> execute(Replay& replay, const Chain& chain) const;
-    [[nodiscard]] Result<void> check_uncertified(const consensus::Block& block) const;
+    [[nodiscard]] Result<void> check_uncertified(const consensus::Block& block, consensus::Hlc state_time,
+                                                 std::uint64_t latest_ms) const;
     [[nodiscard]] std::size_t weight_of(const Survivor& survivor) const;
 
     [[nodiscard]] Result<void> found();
@@ -182,30 +183,33 @@ Result<void> DataRestoring::check_next_epoch() {
 
 // ---- The state
 
-// A directory can claim a vote for any block. With an earlier time, such a block could replay expired requests, and
-// with an earlier feature version it could evade the checks of a later one.
-Result<void> DataRestoring::check_uncertified(const consensus::Block& block) const {
+Result<void> DataRestoring::check_uncertified(const consensus::Block& block, consensus::Hlc state_time,
+                                              std::uint64_t latest_ms) const {
     const consensus::Header& header = block.header;
-    const auto forged = [&header](const char* what) {
-        return fail(Errc::unauthentic, fmt::format("block {} {}, so the replicas that voted for it are Byzantine. Use "
-                                                   "only data directories that you trust",
-                                                   header.height.value, what));
-    };
-    const consensus::BlockPtr parent = left_->block({header.height.minus(1), header.parent});
-    if (parent && (header.hlc < parent->header.hlc || header.execution_rules < parent->header.execution_rules)) {
-        return forged("has an earlier time or feature version than its parent");
+    consensus::Header parent;
+    if (const consensus::BlockPtr found = left_->block({header.height.minus(1), header.parent})) {
+        parent = found->header;
+    } else if (header.height.value > 1) {  // The first block may be older than a restored initial state.
+        parent.hlc = state_time;
     }
+    TRY(check_uncertified_header(header, parent, latest_ms));
     const crypto::Ed25519Verifier signatures;
     const consensus::MessageVerifier verifier(left_->membership(), signatures);
     for (const consensus::Envelope& envelope : block.envelopes) {
         if (!verifier.check_authentic(envelope)) {
-            return forged("contains a request that no client signed");
+            return fail(Errc::unauthentic,
+                        fmt::format("block {} contains a request that no client signed, so the replicas that voted for "
+                                    "it are Byzantine. Use only data directories that you trust",
+                                    header.height.value));
         }
     }
     return {};
 }
 
 Result<void> DataRestoring::execute(Replay& replay, const Chain& chain) const {
+    constexpr std::uint64_t clock_skew_ms = 600'000;
+    // A restore only warns of a clock that is behind. A check sets the limit once, so that blocks cannot creep past it.
+    std::uint64_t latest_ms = reproduction_ != nullptr ? 0 : UINT64_MAX;
     return replay.execute([&](Height height) -> Result<consensus::BlockPtr> {
         if (height > chain.last.voted.height) {
             return nullptr;
@@ -216,7 +220,11 @@ Result<void> DataRestoring::execute(Replay& replay, const Chain& chain) const {
             return fail(Errc::io, fmt::format("block {} can no longer be read", height.value));
         }
         if (height > chain.last.certified.height) {
-            TRY(check_uncertified(*block));
+            const consensus::Hlc state_time = replay.machine().hlc();
+            if (latest_ms == 0) {
+                latest_ms = state_time.wall_ms() + age_ms_of(state_time) + clock_skew_ms;
+            }
+            TRY(check_uncertified(*block, state_time, latest_ms));
         }
         return block;
     });

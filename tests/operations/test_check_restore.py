@@ -124,8 +124,8 @@ def test_an_older_backup_is_exposed(stopped):
     restore("early.lkv --keep-clients")
     assert "restored from a backup, but you gave data directories" in check(code=6)
     assert "another backup" in check("--from-file late.lkv", 6)
-    assert "dropped_blocks" not in codes(check("--from-file early.lkv")["unproven"])
-    assert "dropped_blocks" in codes(check(f"--from-file early.lkv {OWN}")["unproven"])
+    assert check("--from-file early.lkv")["changed"] == []
+    assert codes(check(f"--from-file early.lkv {OWN}")["changed"]) == {"blocks_lost"}
 
 
 def test_other_members_directories_cannot_vouch_for_an_uncertified_state(tmp_path, monkeypatch):

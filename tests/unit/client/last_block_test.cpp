@@ -133,5 +133,23 @@ TEST_F(KeptClients, those_for_whom_the_file_has_no_room_are_in_the_state) {
     EXPECT_EQ(in_file()["zed"], 7);
 }
 
+TEST(UncertifiedBlock, CannotTurnBackOrLeapAheadInTimeOrFeatureVersion) {
+    const auto header = [](std::uint64_t wall_ms, unsigned version) {
+        consensus::Header made;
+        made.hlc = consensus::Hlc(wall_ms, 0);
+        made.execution_rules = static_cast<std::uint8_t>(version);
+        return made;
+    };
+    const auto follows = [&](std::uint64_t wall_ms, unsigned version) {
+        return check_uncertified_header(header(wall_ms, version), header(100, 7), 200).has_value();
+    };
+    EXPECT_TRUE(follows(101, 7));
+    EXPECT_TRUE(follows(200, consensus::feature_version_newest));
+    EXPECT_FALSE(follows(99, 7));
+    EXPECT_FALSE(follows(201, 7));
+    EXPECT_FALSE(follows(101, 6));
+    EXPECT_FALSE(follows(101, consensus::feature_version_newest + 1U));
+}
+
 }  // namespace
 }  // namespace loyal::backup
