@@ -10,6 +10,7 @@
 
 #include "cli/cluster/known_clients.h"
 #include "cli/members/change_text.h"
+#include "cli/members/rule_steps.h"
 #include "cli/terminal/interrupt.h"
 #include "cli/terminal/keyring_option.h"
 #include "client/proposals/proposal_steps.h"
@@ -67,6 +68,16 @@ Answer<void> check_step_executed(client::Client& client, const client::StepOutco
                       fmt::format("{}; `loyal members wait {}` shows whether the request was applied", result.why,
                                   record.full_id()));
     }
+    if (step.is_partial) {
+        const std::string partial = fmt::format(
+            "the change has already deleted or erased some data, but is not complete; `loyal members approve {}` "
+            "continues it",
+            record.full_id());
+        if (result.certainty != client::Certainty::done) {
+            return refuse(Exit::maybe_applied, "change_under_way", partial + ". Its next step was " + result.why);
+        }
+        print_error("note: " + partial + "\n");
+    }
     const bool is_denied = result.denied || result.outcome.status == kvstore::Status::denied;
     if (is_denied && !kvstore::decode_violation(result.outcome.result)) {
         if (record.rule_prefix().empty()) {
@@ -76,7 +87,8 @@ Answer<void> check_step_executed(client::Client& client, const client::StepOutco
                       "this client does not belong to a party that the rule names, or may not write the key; `loyal "
                       "rule list` shows the parties. Select another client with --as or --key");
     }
-    return is_denied || result.certainty != client::Certainty::done ? judge(result) : Answer<void>();
+    return is_denied || (result.certainty != client::Certainty::done && !result.malformed) ? judge(result)
+                                                                                           : Answer<void>();
 }
 
 std::string why_no_such_client(const kvstore::Proposal& proposal) {
@@ -98,8 +110,10 @@ std::string why_no_such_client(const kvstore::Proposal& proposal) {
     return fmt::format("{}", fmt::join(causes, "; or "));
 }
 
-// Explains the statuses of kvstore/state/proposal_desk.h. The replicas do not say which action caused one.
+// Explains the statuses of kvstore/state/proposal_desk.h. Before feature version 8, the replicas do not say which
+// action caused one.
 Answer<void> judge_proposal_step(const client::WriteResult& result, const kvstore::Proposal& proposal, bool is_new) {
+    TRY(judge_rule_step(result, proposal, is_new));
     const auto refused = [is_new](const char* code, const std::string& why) {
         return refuse(Exit::negative, code, (is_new ? "nothing was proposed: " : "nothing was approved: ") + why);
     };
@@ -113,8 +127,8 @@ Answer<void> judge_proposal_step(const client::WriteResult& result, const kvstor
             fmt::format("the replicas rejected the proposal as invalid; {}check that this machine's clock is correct. "
                         "Operations on "
                         "clients and compactions can be proposed only in a governed cluster",
-                        has_action<kvstore::LockIdleTime>(proposal)
-                            ? "the lock idle time needs feature version 8, so finish upgrading the replicas; or else "
+                        std::ranges::any_of(proposal.actions, kvstore::needs_feature_version_8)
+                            ? "it needs feature version 8, so finish upgrading the replicas; or else "
                             : ""));
     }
     if (status == kvstore::Status::mismatch) {
@@ -134,7 +148,7 @@ Answer<void> judge_proposal_step(const client::WriteResult& result, const kvstor
         return refused("exists",
                        causes("your party has withdrawn from this change, which is final, so propose it again",
                               "a new rule needs a prefix that has no keys and overlaps no other rule (see "
-                              "`loyal rule list`)"));
+                              "`loyal rule list`), and a key !loyal/rules that a client wrote must be deleted"));
     }
     if (status == kvstore::Status::too_large) {
         return refused("too_large", "the proposal exceeds the work limit; split it into smaller proposals");
@@ -162,6 +176,12 @@ Answer<ProposalRecord> latest_state_of(client::Client& client, const ProposalRec
 }
 
 // ---- Waiting
+
+bool can_take_steps(const kvstore::Action& action) {
+    const auto* rule = std::get_if<kvstore::PrefixRule>(&action);
+    return rule != nullptr ? rule->deletes != kvstore::KeysToDelete::none
+                           : std::holds_alternative<kvstore::RecordErasure>(action);
+}
 
 Json proposal_document(ApproverClient& approver, const ProposalFormatter& formatter, const ProposalRecord& record) {
     const Outlook outlook = approver.ask_members();
@@ -196,6 +216,12 @@ Answer<Exit> follow_proposal(ApproverClient& approver, const ProposalFormatter& 
         line = latest ? formatter.progress(record) : "the cluster is not responding; still waiting";
     }
     if (record.state != ProposalState::proposed && record.state != ProposalState::done) {
+        if (record.content &&
+            record.approvals.size() >= (formatter.roster.policy ? formatter.roster.approvals_needed() : 1U) &&
+            std::ranges::any_of(record.content->actions, can_take_steps)) {
+            print_error(
+                "note: if the change had all its approvals for a time, it may have deleted or erased some data\n");
+        }
         return refuse(
             Exit::negative, "change_over",
             fmt::format(
@@ -245,7 +271,8 @@ Answer<std::vector<kvstore::Action>> complete_actions(client::Client& client, co
     std::vector<kvstore::Action> actions(on_clients.clients.begin(), on_clients.clients.end());
     for (kvstore::Action& action : on_records) {
         if (auto* erasure = std::get_if<kvstore::RecordErasure>(&action)) {
-            TRY(look_up_revision(client, erasure->key, erasure->revision, true));
+            TRY(look_up_revision(client, erasure->key, erasure->revision, false));
+            TRY(complete_erasure(client, *erasure));
         } else if (auto* change = std::get_if<kvstore::KeyChange>(&action)) {
             TRY(look_up_revision(client, change->key, change->revision, !change->value));
         }

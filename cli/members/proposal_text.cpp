@@ -8,6 +8,7 @@
 
 #include "cli/cluster/policy_text.h"
 #include "cli/members/change_text.h"
+#include "cli/members/rule_steps.h"
 #include "crypto/encrypted_value.h"
 
 namespace loyal::cli {
@@ -51,11 +52,11 @@ struct ActionDescriber {
         const std::string prefix = key_for(audience, rule.prefix);
         return rule.kinds == 0
                    ? fmt::format("the rule on {} is removed, so only write-once records stay protected there", prefix)
-                   : fmt::format("keys that begin with {} get the rule {}", prefix, rule_text(rule));
+                   : fmt::format("keys that begin with {} get the rule {}{}", prefix, rule_text(rule),
+                                 rule_options_text(rule));
     }
     std::string operator()(const kvstore::RecordErasure& erasure) const {
-        return fmt::format("the write-once record {} of revision {} is erased, and its key can never be used again",
-                           key_for(audience, erasure.key), erasure.revision.value);
+        return erasure_text(erasure, key_for(audience, erasure.key));
     }
     std::string operator()(const kvstore::LockIdleTime& idle) const {
         return idle.ms == 0 ? "a lock whose holder expired keeps its record forever"

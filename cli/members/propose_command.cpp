@@ -21,7 +21,7 @@ struct TypedAction {
     std::optional<std::string> organization;
     std::string rights, prefix, value;
     std::uint64_t revision = present_revision;
-    bool erase = false, literal = false, once = false;
+    bool erase = false, literal = false, once = false, any_revision = false;
     TextForm form = TextForm::plain;
     RuleArguments rule;
 };
@@ -76,7 +76,10 @@ Answer<void> read_proposed_rule(const TypedAction& typed, ProposedOperations& op
 
 Answer<void> read_erasure(const TypedAction& typed, ProposedOperations& operations) {
     const Bytes key = TRY(key_argument(typed.subject, typed.form));
-    operations.on_records.emplace_back(kvstore::RecordErasure{key, kvstore::Revision(typed.revision)});
+    operations.on_records.emplace_back(
+        kvstore::RecordErasure{.key = key,
+                               .revision = kvstore::Revision(typed.any_revision ? 0 : typed.revision),
+                               .any_revision = typed.any_revision});
     return {};
 }
 
@@ -196,10 +199,15 @@ std::vector<ActionParser> add_rule_operations(CLI::App& group) {
     rule.typed->rule.offer_kinds(rule.command);
 
     const ActionParser erase(group, "erase",
-                             "Replace a write-once record with a permanent marker. Its value stays in the history "
+                             "Erase a write-once record, a key with all its values in a journal, or a creator-only "
+                             "record whose creator has left. The values stay in the history "
                              "until a compaction",
                              "loyal propose erase shared/invoices/17", read_erasure);
     erase.offer_key();
+    erase.command
+        ->add_flag("--any-revision", erase.typed->any_revision,
+                   "Erase the key even if it changes before the last approval")
+        ->excludes("--revision");
 
     const ActionParser idle(group, "lock-idle-time",
                             "Set how long a lock is kept after its holder has expired. Deleting the lock frees its "

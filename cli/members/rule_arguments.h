@@ -11,6 +11,8 @@ struct RuleArguments {
     std::string kinds = "none";  // Comma-separated rule names. "none" removes the rule.
     std::size_t approvals = 0;
     std::vector<std::string> parties;
+    bool journal = false;
+    std::string deletes;  // "new", "all", or empty.
     TextForm form = TextForm::plain;
 
     void offer_prefix(CLI::App* command);

@@ -6,9 +6,11 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
+#include "base/safe_text.h"
 #include "cli/members/proposal_options.h"
 #include "cli/members/proposal_steps.h"
 #include "cli/members/rule_arguments.h"
+#include "cli/members/rule_steps.h"
 #include "cli/terminal/bytes_argument.h"
 
 namespace loyal::cli {
@@ -33,17 +35,27 @@ Answer<Exit> list_prefix_rules(const Globals& globals, TextForm form) {
     TRY(require_shared_records(*connection.client));
     kvstore::RuleBook book = TRY(read_prefix_rules(*connection.client).map_error(failure_of_read));
     std::ranges::stable_sort(book.rules, {}, &kvstore::PrefixRule::prefix);
-    Json documents = Json::array();
+    const kvstore::JournalList journals = TRY(read_journaled_prefixes(*connection.client));
+    Json document = {{"rules", Json::array()}, {"journals", Json::array()}};
     std::vector<std::vector<std::string>> rows{{"PREFIX", "RULE"}};
+    const auto add_row = [&](const Bytes& prefix, const std::string& text) {
+        rows.push_back({form == TextForm::plain ? shown_key(text_of(prefix)) : printable(prefix, form),
+                        text + (journals.covering(prefix) != nullptr ? "; journal" : "")});
+    };
     for (const kvstore::PrefixRule& rule : book.rules) {
-        documents.push_back(prefix_rule_json(rule));
-        rows.push_back({form == TextForm::plain ? shown_key(text_of(rule.prefix)) : printable(rule.prefix, form),
-                        rule.kinds == 0 ? "removed; its write-once records stay protected" : rule_text(rule)});
+        document["rules"].push_back(prefix_rule_json(rule));
+        add_row(rule.prefix, rule.kinds == 0 ? "removed; its write-once records stay protected" : rule_text(rule));
+    }
+    for (const Bytes& prefix : journals.prefixes) {
+        document["journals"].push_back(json_of(prefix));
+        if (std::ranges::count(book.rules, prefix, &kvstore::PrefixRule::prefix) == 0) {
+            add_row(prefix, "removed");
+        }
     }
     if (globals.format == OutputFormat::json) {
-        print_json({{"rules", documents}});
+        print_json(document);
     } else {
-        print(book.rules.empty() ? "no prefix has a rule\n" : table(rows, SIZE_MAX));
+        print(rows.size() == 1 ? "no prefix has a rule\n" : table(rows, SIZE_MAX));
     }
     return Exit::done;
 }
@@ -85,6 +97,14 @@ void RuleArguments::offer_kinds(CLI::App* command) {
         ->delimiter(',')
         ->allow_extra_args(false)
         ->type_name("NAMES");
+    command->add_flag("--journal", journal,
+                      "Keep a provable journal of every change below the prefix. It cannot be turned off");
+    command
+        ->add_option("--delete-keys", deletes,
+                     "Delete the keys below the prefix once the rule is approved: `new` for those created after the "
+                     "proposal, or `all` (default: any key there fails the rule)")
+        ->check(CLI::IsMember({"new", "all"}).description(""))
+        ->type_name("new|all");
 }
 
 Answer<kvstore::PrefixRule> RuleArguments::rule() const {
@@ -102,6 +122,10 @@ Answer<kvstore::PrefixRule> RuleArguments::rule() const {
         return refuse_input("the rule `approved` needs --approvals and --parties");
     }
     result.approvals = static_cast<std::uint8_t>(approvals);
+    result.journal = journal;
+    if (!deletes.empty()) {
+        result.deletes = deletes == "all" ? kvstore::KeysToDelete::all : kvstore::KeysToDelete::newer;
+    }
     result.parties = parties;
     std::ranges::sort(result.parties);
     TRY(kvstore::check_rule(result).map_error(failure_of));
@@ -117,16 +141,19 @@ void add_rule_commands(CLI::App& app, CommandContext& context) {
     group->require_subcommand(1);
     add_rule_change(
         add_command(*group, "set", "Set a rule on an empty prefix, or change the parties of an `approved` rule",
-                    "loyal rule set shared/invoices/ write-once\n"
+                    "loyal rule set shared/invoices/ write-once --journal --delete-keys new\n"
                     "  loyal rule set shared/payments/ approved --approvals 2 --parties org-a,org-b,org-c"),
         context, true);
     add_rule_change(
-        add_command(*group, "remove", "Remove the rule of exactly this prefix. Write-once records stay protected",
-                    "loyal rule remove shared/payments/"),
+        add_command(
+            *group, "remove",
+            "Remove the rule of exactly this prefix. Write-once records stay protected, and a journal continues",
+            "loyal rule remove shared/payments/"),
         context, false);
 
     auto form = std::make_shared<TextForm>(TextForm::plain);
-    CLI::App* list = add_command(*group, "list", "List the rules, which every client may read", "loyal rule list");
+    CLI::App* list =
+        add_command(*group, "list", "List the rules and journals, which every client may read", "loyal rule list");
     add_text_form(list, *form);
     when_chosen(list, context, [&context, form] { return list_prefix_rules(context.globals, *form); });
 }

@@ -27,7 +27,7 @@ namespace loyal::client {
                text[separator] == (text.starts_with(kvstore::kept_prefix) ? '\0' : '!');
     }
     if (!kvstore::is_change_key(key)) {
-        return text == kvstore::journals_key || text == kvstore::rules_key;
+        return text == kvstore::journals_key || text == kvstore::rules_key || text == kvstore::closed_key;
     }
     for (std::size_t at = kvstore::changes_prefix.size(); at < text.size(); ++at) {
         if (text[at] == '!' && names_proposal_or_approval(text.substr(at + 1))) {

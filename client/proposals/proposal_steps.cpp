@@ -14,11 +14,12 @@ using StepKind = kvstore::ProposalStep::Kind;
 StepOutcome send_step(Client& client, StepKind kind, ProposalRecord record) {
     WriteResult result = client.write_sync(kvstore::ProposalStep{
         kind, record.key, kind == StepKind::propose ? kvstore::encode_proposal(*record.content) : Bytes()});
+    const bool takes_steps = kvstore::is_unfinished(result.outcome);
     while (result.verdict() == Verdict::success && kvstore::is_unfinished(result.outcome)) {
         result = client.write_sync(kvstore::ProposalStep{StepKind::approve, record.key});
     }
     if (result.verdict() != Verdict::success) {
-        return {std::move(record), std::move(result)};
+        return {std::move(record), std::move(result), takes_steps};
     }
     if (kvstore::decode_count(result.outcome.result).value_or(1) == 0) {
         record.state = ProposalState::done;

@@ -16,6 +16,7 @@ struct StepOutcome {
     // The step's result, if it was refused or may not have been applied. kvstore/state/proposal_desk.h lists the
     // statuses.
     std::optional<WriteResult> failed = {};
+    bool is_partial = false;  // True if the failed step followed others that deleted or erased data.
 };
 
 // Returns a proposal with a random nonce. `rule` is the rule of a key change, and null for any other actions. The

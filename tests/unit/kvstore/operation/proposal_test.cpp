@@ -34,6 +34,9 @@ TEST(ProposalCodec, every_action_and_step_has_one_encoding) {
     for (const Proposal& proposal :
          {proposal_with({test::granting('p', "a", "b", right_read), test::two_of("s/"), test::rule_on("t", 0),
                          RecordErasure{key, Revision(4)}, Compact{Revision(5), false, true}, LockIdleTime{1'000}}),
+          proposal_with({PrefixRule{.prefix = key, .kinds = seal_write_once, .journal = true},
+                         PrefixRule{.prefix = key, .kinds = seal_write_once, .deletes = KeysToDelete::all},
+                         RecordErasure{key, Revision(4), true}, RecordErasure{key, Revision(), true, true}}),
           proposal_with({KeyChange{key, Revision(), Bytes()}}), proposal_with({KeyChange{key, Revision(6)}})}) {
         expect_one_encoding(encode_proposal(proposal), decode_proposal, encode_proposal);
     }
@@ -54,6 +57,10 @@ TEST(ProposalCodec, rejects_actions_that_no_proposal_may_have) {
         {change, compact},
         {compact, compact},
         {Compact{}},
+        {RecordErasure{change.key, Revision(1), true, true}},
+        {PrefixRule{.prefix = change.key, .deletes = KeysToDelete::all}},
+        {PrefixRule{.prefix = bytes_of("s!"), .kinds = seal_write_once, .journal = true}},
+        {PrefixRule{.prefix = {'s', 0}, .kinds = seal_write_once, .journal = true}},
         {LockIdleTime{LockIdleTime::ms_min - 1}},
         {LockIdleTime{LockIdleTime::ms_max + 1}},
         {KeyChange{change.key, Revision()}},

@@ -1,0 +1,27 @@
+// Completes, describes and judges the actions of a proposal that set rules or erase records.
+#pragma once
+
+#include "cli/terminal/failure.h"
+#include "client/client.h"
+#include "kvstore/journal/journal.h"
+#include "kvstore/operation/proposal.h"
+
+namespace loyal::cli {
+
+// Returns an empty list if the cluster does not support journals, or if their key holds an imitation.
+[[nodiscard]] Answer<kvstore::JournalList> read_journaled_prefixes(client::Client& client);
+
+// Sets `any_rule` only if the key needs it, so that release 0.4.0 can still approve the erasure of a write-once record.
+// The revision must be known.
+[[nodiscard]] Answer<void> complete_erasure(client::Client& client, kvstore::RecordErasure& erasure);
+
+// Returns the clauses that tell an approver what the rule's options do, each with a leading semicolon.
+[[nodiscard]] std::string rule_options_text(const kvstore::PrefixRule& rule);
+// `key` is the key as it is shown.
+[[nodiscard]] std::string erasure_text(const kvstore::RecordErasure& erasure, const std::string& key);
+
+// Fails if the replicas refused the step because of a rule or an erasure, and named the cause.
+[[nodiscard]] Answer<void> judge_rule_step(const client::WriteResult& result, const kvstore::Proposal& proposal,
+                                           bool is_new);
+
+}  // namespace loyal::cli
