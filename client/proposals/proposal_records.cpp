@@ -33,8 +33,8 @@ bool is_proposal_id(std::string_view id) {
     return id.size() == proposal_id_digits && id.find_first_not_of("0123456789abcdef") == std::string_view::npos;
 }
 
-std::vector<ProposalScope> proposal_scopes(const kvstore::RuleBook& rules) {
-    std::vector<ProposalScope> scopes{scope_under(nullptr)};
+std::vector<ProposalScope> proposal_scopes(const kvstore::RuleBook& rules, bool only_key_changes = false) {
+    std::vector<ProposalScope> scopes(only_key_changes ? 0 : 1, scope_under(nullptr));
     for (const kvstore::PrefixRule& rule : rules.rules) {
         if (rule.has(kvstore::seal_approved)) {
             scopes.push_back(scope_under(&rule));
@@ -378,7 +378,7 @@ Answer<ProposalList> list_proposals(Client& client, const ProposalFilter& filter
     }
     list.rules = TRY(read_prefix_rules(client));
     ProposalAssembler assembler;
-    for (const ProposalScope& each : proposal_scopes(list.rules)) {
+    for (const ProposalScope& each : proposal_scopes(list.rules, filter.only_key_changes)) {
         const std::optional<ProposalScope> scope = TRY(readable_scope(client, each));
         if (scope) {
             TRY(assemble_proposals(client, *scope, key_in(*scope, filter.id), assembler));
@@ -399,9 +399,9 @@ Answer<std::vector<ProposalRecord>> list_proposals_under(Client& client, const k
 }
 
 Answer<std::optional<ProposalRecord>> find_proposal(Client& client, const kvstore::RuleBook& rules,
-                                                    const std::string& full_id) {
+                                                    const std::string& full_id, bool only_key_changes) {
     std::optional<ProposalRecord> found;
-    for (const ProposalScope& each : proposal_scopes(rules)) {
+    for (const ProposalScope& each : proposal_scopes(rules, only_key_changes)) {
         if (found || !is_proposal_id(full_id)) {
             break;
         }

@@ -67,6 +67,7 @@ struct ProposalFilter {
     std::string id = {};  // The start of the ID.
     // Gets the records oldest first, before their seals, states and proposers are read. Null selects all.
     std::function<bool(const ProposalRecord&)> selects = {};
+    bool only_key_changes = false;
 };
 
 // Returns the Unix time in ms by the local clock.
@@ -85,7 +86,8 @@ struct ProposalFilter {
 // Returns the proposal with this full ID, if it is listed or has ended within the retained history. It looks among the
 // cluster's proposals, and the key changes under `rules`.
 [[nodiscard]] Answer<std::optional<ProposalRecord>> find_proposal(Client& client, const kvstore::RuleBook& rules,
-                                                                  const std::string& full_id);
+                                                                  const std::string& full_id,
+                                                                  bool only_key_changes = false);
 // Returns the present state of a proposal, or the outcome of its first execution. Fails with Status::compacted if the
 // history of its keys has been compacted.
 [[nodiscard]] Answer<ProposalRecord> reread_proposal(Client& client, ProposalRecord record);
