@@ -12,7 +12,7 @@ constexpr std::size_t users_file_bytes_max = 256U << 10U, user_name_bytes_max = 
 
 GatewayUser read_user(const toml::table& table, const std::filesystem::path& directory,
                       const std::vector<GatewayUser>& earlier, Problems& problems) {
-    Fields fields(table, "[[user]]", problems, {"name", "password_hash", "key", "keyring"});
+    Fields fields(table, "[[user]]", problems, {"name", "password_hash", "key", "keyring", "proposals"});
     // An empty value, for example from an unset shell variable, must not select the default.
     const auto text = [&](std::string_view key) {
         std::string value = fields.text(key, "");
@@ -21,7 +21,8 @@ GatewayUser read_user(const toml::table& table, const std::filesystem::path& dir
         }
         return value;
     };
-    GatewayUser user{text("name"), text("password_hash"), text("key"), text("keyring")};
+    GatewayUser user{text("name"), text("password_hash"), text("key"), text("keyring"),
+                     fields.flag("proposals", false)};
     if (user.name.empty() || user.name.size() > user_name_bytes_max) {
         fields.refuse("name", fmt::format("expected a name of 1 to {} bytes", user_name_bytes_max));
     } else if (std::ranges::count(earlier, user.name, &GatewayUser::name) != 0) {

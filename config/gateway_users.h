@@ -18,6 +18,7 @@ struct GatewayUser {
     std::string password_hash;
     std::string key;  // A key file or a PKCS#11 URI.
     std::string keyring;
+    bool proposals = false;  // True if the user may propose and approve changes of keys through the gateway.
 };
 
 // Returns at least one user. Fails if other users of the machine can read the file.

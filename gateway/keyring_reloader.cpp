@@ -22,6 +22,7 @@ Result<void> KeyringReloader::load() {
     seen_ = keyring_file_status(path_);
     const crypto::Keyring keyring = TRY(crypto::read_keyring_file(path_));
     TRY(client_.use_keyring(keyring));
+    in_use_ = std::make_shared<const crypto::Keyring>(keyring);
     spdlog::info("event=keyring_loaded file={:?} fingerprint={} active_key={}", path_,
                  crypto::keyring_fingerprint(keyring), keyring.active().hex());
     return {};

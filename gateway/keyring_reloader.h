@@ -18,10 +18,12 @@ class KeyringReloader {
     // Loads the file again if it has changed. If that fails, logs a warning, and the previous keyring stays in use.
     // Returns true if the client has a new keyring.
     [[nodiscard]] bool tick();
+    [[nodiscard]] const std::shared_ptr<const crypto::Keyring>& in_use() const { return in_use_; }
 
  private:
     client::Client& client_;
     std::string path_;
+    std::shared_ptr<const crypto::Keyring> in_use_;
     struct stat seen_ {};  // The status of the file at the last attempt to load it; zero if it was missing.
     bool must_retry_ = false;
 };

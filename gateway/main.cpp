@@ -24,6 +24,7 @@
 #include "consensus/envelope.h"
 #include "crypto/bulk_cipher.h"
 #include "crypto/identity.h"
+#include "crypto/keyring.h"
 #include "crypto/password_hash.h"
 #include "crypto/token_key.h"
 #include "gateway/etcd/authenticator.h"
@@ -91,7 +92,8 @@ void define(CLI::App& app, Arguments& arguments) {
     CLI::Option* users =
         app.add_option("--users-file", arguments.users_file,
                        "TOML file that maps etcd users to client keys. Callers must then authenticate with a password "
-                       "or a certificate, and the key of --as or --key signs only health checks")
+                       "or a certificate, and the key of --as or --key signs only health checks. A user with "
+                       "`proposals = true` can propose and approve changes of keys")
             ->check(empty_path_problem);
     app.add_option("--auth-token-ttl", arguments.token_ttl, "How long an unused token stays valid (maximum 1d)")
         ->needs(users);
@@ -267,6 +269,7 @@ struct KeyHolder {
         backend->tick();
         if (keyring && keyring->tick()) {
             backend->cache().clear();  // It may hold values that the new keyring cannot decrypt.
+            backend->keyring = keyring->in_use();
         }
     }
 };
@@ -312,11 +315,16 @@ void serve(const Arguments& arguments) {
         options.operations_max /= users.size();
         accounts.push_back(or_end(account_for(user.name, user.password_hash, *options.identity, cluster.cluster_id),
                                   FatalCode::system));
-        const EtcdUser identity{user.name, consensus::client_id_of(options.identity->public_key())};
+        const EtcdUser identity{user.name, consensus::client_id_of(options.identity->public_key()), user.proposals};
         KeyHolder& holder = holders.emplace_back();
         holder.open(std::move(options), user.keyring.empty() ? arguments.keyring : user.keyring, arguments.raw_values);
         backends.push_back(
             &holder.backend.emplace(shared, *holder.client, cluster, cache_bytes / users.size(), identity));
+        if (holder.keyring) {
+            holder.backend->keyring = holder.keyring->in_use();
+        } else if (!arguments.raw_values) {
+            holder.backend->keyring = std::make_shared<const crypto::Keyring>();
+        }
     }
     std::optional<PasswordWorker> passwords;
     std::optional<Authenticator> authenticator;
@@ -360,6 +368,7 @@ void serve(const Arguments& arguments) {
     for (KeyHolder& holder : holders) {
         holder.client->close();
         holder.backend->proof_thread.stop();
+        holder.backend->proposal_thread.stop();
     }
     spdlog::info("event=stopped");
 }

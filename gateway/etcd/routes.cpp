@@ -54,6 +54,11 @@ Service for_anyone(Service service) {
     return service;
 }
 
+Service strict(Service service) {
+    service.is_strict = true;
+    return service;
+}
+
 // The handler of a call that has already failed.
 class Refused final : public Handler {
  public:
@@ -102,6 +107,8 @@ constexpr Elsewhere elsewhere[] = {
     {"/etcdserverpb.Maintenance/MoveLeader", "maintenance/transfer",
      "the primary rotates automatically; see `loyal status`"},
     {"/etcdserverpb.Maintenance/Downgrade", "maintenance/downgrade", "use --etcd-version to report another version"},
+    {"/loyalkv.Proposals/", "loyal/proposals",
+     "the routes below /v3/loyal/proposals/ are propose, list, get, approve and withdraw"},
 };
 
 }  // namespace
@@ -136,6 +143,11 @@ EtcdRoutes::EtcdRoutes(Backend& backend, std::vector<Backend*> users) : backend_
     add("etcdserverpb.Maintenance/Defragment", {"maintenance/defragment"}, unary(serve_defragment));
     add("etcdserverpb.Auth/Authenticate", {"auth/authenticate"}, for_anyone(unary(serve_authenticate)));
     add("loyalkv.Proofs/Prove", {"loyal/proof"}, blocking(etcd::ProofRequest::default_instance(), serve_proof));
+    add("loyalkv.Proposals/Propose", {"loyal/proposals/propose"}, strict(unary(serve_propose)));
+    add("loyalkv.Proposals/ProposalList", {"loyal/proposals/list"}, strict(unary(serve_proposals)));
+    add("loyalkv.Proposals/ProposalGet", {"loyal/proposals/get"}, strict(unary(serve_proposal)));
+    add("loyalkv.Proposals/ProposalApprove", {"loyal/proposals/approve"}, strict(unary(serve_approve)));
+    add("loyalkv.Proposals/ProposalWithdraw", {"loyal/proposals/withdraw"}, strict(unary(serve_withdraw)));
     add("grpc.health.v1.Health/Check", {}, for_anyone(unary(serve_health)));
 }
 
@@ -155,7 +167,7 @@ void EtcdRoutes::add(const std::string& name, std::initializer_list<const char*>
         (*backend)->admit(call, service.streams);
         return service.begin(**backend, std::move(call));
     };
-    const Method method{service.request, service.streams, begin};
+    const Method method{service.request, service.streams, begin, service.is_strict};
     methods_["/" + name] = method;
     for (const char* post : posts) {
         methods_[post] = method;

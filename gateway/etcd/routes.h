@@ -11,6 +11,7 @@ struct Service {
     bool streams = false;
     std::function<std::shared_ptr<Handler>(Backend&, CallPtr)> begin;
     bool is_public = false;  // True if it needs no user.
+    bool is_strict = false;  // See Method::is_strict.
 };
 
 class EtcdRoutes final : public Routes {

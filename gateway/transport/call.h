@@ -111,7 +111,13 @@ struct Method {
     const Message* request = nullptr;
     bool streams = false;  // True for a bidirectional streaming method.
     std::function<std::shared_ptr<Handler>(std::shared_ptr<Call>)> begin;
+    // A strict method rejects unknown fields. It accepts only a POST with the type application/json, which a browser
+    // does not send to another origin without the server's consent, and so neither WebSocket nor gRPC.
+    bool is_strict = false;
 };
+inline const Ending needs_json_post{
+    Code::invalid_argument,
+    "this route accepts only an HTTP/1.1 POST with the header `Content-Type: application/json`"};
 
 struct Page {
     unsigned status = 200;

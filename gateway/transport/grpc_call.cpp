@@ -127,6 +127,9 @@ void GrpcCall::on_headers_end() {
     if (!method_ || bad_header_) {
         return end(method_ ? *bad_header_ : method_.error());
     }
+    if ((*method_)->is_strict) {
+        return end(needs_json_post);
+    }
     session_.line.requested(caller);
     if (session_.line.routes.knows(caller)) {
         session_.has_known_caller = true;

@@ -307,6 +307,11 @@ class Http final : public Protocol {
             return {};
         }
         const Method* method = TRY(line_.routes.method(path));
+        const std::string_view type = request[http::field::content_type];
+        if (method->is_strict &&
+            (upgrades || !boost::beast::iequals(type.substr(0, type.find_first_of("; ")), "application/json"))) {
+            return tl::unexpected(needs_json_post);
+        }
         const std::string_view key = request[http::field::sec_websocket_key];
         if (upgrades && (key.empty() || request[http::field::sec_websocket_version] != "13")) {
             return refuse(Code::invalid_argument, "a WebSocket request needs a key and protocol version 13");

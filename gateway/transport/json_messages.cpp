@@ -41,6 +41,12 @@ bool is_nested_too_deeply(std::string_view text) {
     return depth > json_depth_max;
 }
 
+const google::protobuf::FieldDescriptor* field_named(const google::protobuf::Descriptor& type,
+                                                     const std::string& name) {
+    const auto* field = type.FindFieldByName(name);
+    return field != nullptr ? field : type.FindFieldByCamelcaseName(name);
+}
+
 // Removes the fields that `type` does not define, and the line breaks that many encoders put into base64.
 void keep_known(json& value, const google::protobuf::Descriptor* type) {
     if (!value.is_structured()) {
@@ -49,8 +55,7 @@ void keep_known(json& value, const google::protobuf::Descriptor* type) {
     for (auto each = value.begin(); each != value.end();) {
         const google::protobuf::Descriptor* inner = type;
         if (value.is_object() && type != nullptr) {
-            const auto* field = type->FindFieldByName(each.key());
-            field = field != nullptr ? field : type->FindFieldByCamelcaseName(each.key());
+            const auto* field = field_named(*type, each.key());
             if (field == nullptr) {
                 each = value.erase(each);
                 continue;
@@ -66,6 +71,19 @@ void keep_known(json& value, const google::protobuf::Descriptor* type) {
 
 tl::unexpected<Ending> bad_json(const std::string& why) {
     return refuse(Code::invalid_argument, why.substr(0, quoted_bytes_max));
+}
+
+Reply<void> check_field_names(const json& request, const google::protobuf::Descriptor& type) {
+    for (auto each = request.begin(); each != request.end(); ++each) {
+        if (field_named(type, each.key()) == nullptr) {
+            std::string known;
+            for (int i = 0; i < type.field_count(); ++i) {
+                known.append(type.field(i)->name()).append(", ");
+            }
+            return bad_json("this request takes " + known + "but no field " + json(each.key()).dump());
+        }
+    }
+    return {};
 }
 
 }  // namespace
@@ -89,6 +107,7 @@ Reply<std::vector<std::unique_ptr<Message>>> requests_in(const std::string& body
         if (!value.is_object()) {
             return bad_json("the body is not a valid " + std::string(method.request->GetTypeName()));
         }
+        TRY(method.is_strict ? check_field_names(value, *method.request->GetDescriptor()) : Reply<void>());
         keep_known(value, method.request->GetDescriptor());
         const auto status = google::protobuf::util::JsonStringToMessage(
             value.dump(), requests.emplace_back(method.request->New()).get());

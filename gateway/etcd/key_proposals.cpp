@@ -1,0 +1,440 @@
+#include "gateway/etcd/key_proposals.h"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "base/safe_text.h"
+#include "client/recipes/keys.h"
+#include "crypto/encrypted_value.h"
+#include "kvstore/operation/system_keys.h"
+
+namespace loyal::gateway {
+
+namespace {
+
+using client::ProposalRecord;
+using client::ProposalState;
+using kvstore::ApprovalState;
+
+constexpr std::int64_t proposal_page_default = 100, proposal_page_max = 1'000;
+constexpr std::size_t proposal_page_bytes = 4U << 20U;  // A page ends with the value that reaches this size.
+constexpr std::uint64_t proposal_lifetime_default_ms = 86'400'000;
+
+// Unlike outer(), keeps 0 for "none".
+std::int64_t outer_or_none(kvstore::Revision revision) {
+    return revision.value == 0 ? 0 : outer(revision);
+}
+
+Ending invalid_proposal(const Error& error) {
+    return {Code::invalid_argument, error.message};
+}
+
+const kvstore::KeyChange* change_in(const ProposalRecord& record) {
+    return record.content ? record.content->key_change() : nullptr;
+}
+
+Reply<kvstore::KeyChange> requested_change(const etcd::ProposeRequest& request) {
+    if (request.key().empty()) {
+        return errors::empty_key;
+    }
+    if (request.has_value() == request.delete_()) {
+        return refuse(Code::invalid_argument, R"(pass either "value" or "delete": true)");
+    }
+    // etcd's revision 1 is the empty store.
+    if (request.mod_revision() < 2 && (request.mod_revision() != 0 || request.delete_())) {
+        return refuse(
+            Code::invalid_argument,
+            "mod_revision must be the one that /v3/kv/range returns for the key; omit it only to create a key");
+    }
+    if (request.after_revision() < 0 || request.expires() < 0) {
+        return refuse(Code::invalid_argument, "expires and after_revision must not be negative");
+    }
+    return kvstore::KeyChange{bytes_of(request.key()), inner(request.mod_revision()),
+                              request.has_value() ? std::optional(bytes_of(request.value())) : std::nullopt};
+}
+
+Reply<std::uint64_t> lifetime_ms_until(std::int64_t expires_s) {
+    if (expires_s == 0) {
+        return proposal_lifetime_default_ms;
+    }
+    const auto now_ms = static_cast<std::int64_t>(client::local_time_ms());
+    if (expires_s <= now_ms / 1'000) {
+        return refuse(Code::failed_precondition, "the time in expires has passed; pass a later one to propose again");
+    }
+    if (expires_s > (now_ms + static_cast<std::int64_t>(limits::proposal_ms_max)) / 1'000) {
+        return refuse(Code::invalid_argument, "expires must be in seconds since 1970, and at most 30 days from now");
+    }
+    return static_cast<std::uint64_t>(expires_s * 1'000 - now_ms);
+}
+
+tl::unexpected<Ending> refuse_unreadable_proposals() {
+    return refuse(
+        Code::permission_denied,
+        "this needs the read permission on the whole prefix of the `approved` rule; grant it to the user's client");
+}
+
+ProposalError error_of_proposal_read(const client::Failure& failure) {
+    return failure.status == kvstore::Status::denied ? ProposalError(refuse_unreadable_proposals().value()) : failure;
+}
+
+tl::unexpected<Ending> refuse_closed_proposal(ProposalState state) {
+    return refuse(Code::failed_precondition,
+                  fmt::format("nothing was approved: the proposal {}; read the key and propose again",
+                              state == ProposalState::stale ? "is stale, because its key, rule or cluster has changed"
+                              : state == ProposalState::withdrawn ? "was withdrawn"
+                              : state == ProposalState::expired   ? "has expired"
+                                                                  : "is no longer pending"));
+}
+
+// Explains the statuses of kvstore/state/proposal_desk.h.
+tl::unexpected<ProposalError> refuse_proposal_step(const client::StepOutcome& step) {
+    const auto refused = [](Code code, const char* why) { return tl::unexpected<ProposalError>(Ending{code, why}); };
+    const client::Failure failure = client::answer_to(*step.failed).error();
+    if (failure.violates_rule || failure.verdict != client::Verdict::refused) {
+        return tl::unexpected<ProposalError>(failure);
+    }
+    switch (failure.status) {
+        case kvstore::Status::denied:
+            return refused(Code::permission_denied,
+                           "the user's client must belong to a party of the rule (see `loyal rule list`), and have the "
+                           "write permission on the key");
+        case kvstore::Status::mismatch:
+            return refused(Code::failed_precondition,
+                           "the key has another mod_revision, or its rule has just changed; read the key, and propose "
+                           "with its mod_revision");
+        case kvstore::Status::exists:
+            return refused(
+                Code::failed_precondition,
+                "the user's party has withdrawn from this proposal, which is final; propose the change again");
+        case kvstore::Status::invalid:
+            return refused(Code::failed_precondition,
+                           "the replicas rejected the proposal's expiry time; check expires and the gateway's clock");
+        case kvstore::Status::not_found:
+            return tl::unexpected<ProposalError>(refuse_closed_proposal(step.record.state).value());
+        default: return tl::unexpected<ProposalError>(failure);
+    }
+}
+
+// Returns the ID of the proposal that got an approval in the revision before `executed`. Returns an empty string if
+// there is none, or if that revision is compacted.
+client::Answer<std::string> id_approved_before(client::Client& client, const kvstore::PrefixRule& rule,
+                                               kvstore::Revision executed) {
+    const kvstore::Revision approved = executed.minus(1);
+    kvstore::Range keys = client::with_prefix(text_of(kvstore::changes_prefix_of(rule.prefix)));
+    keys.limit = 1;
+    keys.keys_only = true;
+    keys.revision = approved;
+    keys.selection = kvstore::Selection{.modified = {approved, approved}};
+    const client::ReadResult read = client.read_sync(keys);
+    const bool is_unknown = read.status == kvstore::Status::compacted || read.status == kvstore::Status::too_large;
+    TRY(is_unknown ? client::Answer<void>() : client::answer_to(read));
+    return read.range.items.empty()
+               ? std::string()
+               : string_of(read.range.items.front().key).substr(keys.begin.size(), client::proposal_id_digits);
+}
+
+bool is_full_proposal_id(std::string_view id) {
+    return id.size() == client::proposal_id_digits &&
+           id.find_first_not_of("0123456789abcdef") == std::string_view::npos;
+}
+
+}  // namespace
+
+// ---- Requests
+
+ProposalReply<etcd::Proposal> KeyProposals::propose(const etcd::ProposeRequest& request) {
+    kvstore::KeyChange change = TRY(requested_change(request));
+    if (change.value && keyring_) {
+        TRY(crypto::encrypt_value(*keyring_, change.key, *change.value).map_error(invalid_proposal));
+    }
+    kvstore::Proposal proposal;
+    proposal.actions.emplace_back(change);
+    TRY(kvstore::check_proposal(proposal).map_error(invalid_proposal));
+
+    rules_ = TRY(client::read_prefix_rules(client_));
+    const kvstore::Revision after = inner(request.after_revision());
+    std::optional<etcd::Proposal> applied = TRY(find_applied(change, after));
+    if (applied) {
+        return *applied;
+    }
+    ProposalReply<etcd::Proposal> submitted = submit(change, request.expires(), after);
+    // Another party may have completed the same change meanwhile, which then caused the refusal.
+    if (submitted ? submitted->state() == client::state_name(ProposalState::stale)
+                  : std::holds_alternative<Ending>(submitted.error())) {
+        applied = TRY(find_applied(change, after));
+    }
+    return applied ? *applied : submitted;
+}
+
+ProposalReply<etcd::ProposalListResponse> KeyProposals::list(const etcd::ProposalListRequest& request) {
+    if (request.limit() < 0 || request.limit() > proposal_page_max || request.after_revision() < 0) {
+        return refuse(Code::invalid_argument,
+                      fmt::format("limit must be 1 to {}, and after_revision must not be negative", proposal_page_max));
+    }
+    etcd::ProposalListResponse response;
+    std::int64_t left = request.limit() != 0 ? request.limit() : proposal_page_default;
+    std::size_t bytes = 0;
+    kvstore::Revision last;
+    const auto is_on_page = [&](const ProposalRecord& record) {
+        const kvstore::KeyChange* change = change_in(record);
+        const bool matches = change != nullptr ? text_of(change->key).starts_with(request.prefix())
+                                               : kvstore::overlap(record.rule_prefix(), view_of(request.prefix()));
+        if (!matches || record.created <= inner(request.after_revision())) {
+            return false;
+        }
+        if (left == 0 || bytes >= proposal_page_bytes) {
+            response.set_next_after_revision(outer(last));
+            return false;
+        }
+        --left;
+        bytes += change != nullptr && change->value ? change->value->size() : 0;
+        last = record.created;
+        return true;
+    };
+    client::ProposalList listed =
+        TRY(client::list_proposals(client_, {.selects = is_on_page, .only_key_changes = true}));
+    rules_ = std::move(listed.rules);
+    const auto needs_approvals = [](const kvstore::PrefixRule& rule) { return rule.has(kvstore::seal_approved); };
+    if (!listed.reads_changes && std::ranges::any_of(rules_.rules, needs_approvals)) {
+        return refuse_unreadable_proposals();
+    }
+    for (const ProposalRecord& record : listed.records) {
+        *response.add_proposals() = describe(record);
+    }
+    return response;
+}
+
+ProposalReply<etcd::Proposal> KeyProposals::get(const etcd::ProposalRequest& request) {
+    const ProposalRecord record = TRY(find(request.id()));
+    return describe(record);
+}
+
+ProposalReply<etcd::Proposal> KeyProposals::approve(const etcd::ProposalRequest& request) {
+    const ProposalRecord record = TRY(find(request.id()));
+    if (!record.content) {
+        return refuse_unreadable_proposals();
+    }
+    if (record.state != ProposalState::done) {
+        if (record.state != ProposalState::proposed) {
+            return refuse_closed_proposal(record.state);
+        }
+        // The caller cannot have seen such a value, and readers with its keyring could not use it.
+        if (const std::string why = describe(record).value_error(); !why.empty()) {
+            return refuse(Code::failed_precondition, "nothing was approved: " + why);
+        }
+    }
+    TRY(check_not_canceled());
+    const client::StepOutcome step = client::give_approval(client_, record);
+    if (step.failed) {
+        return refuse_proposal_step(step);
+    }
+    return describe(step.record);
+}
+
+ProposalReply<etcd::Proposal> KeyProposals::withdraw(const etcd::ProposalRequest& request) {
+    ProposalRecord record = TRY(find(request.id()));
+    if (record.ended.value == 0) {
+        TRY(check_not_canceled());
+        const client::StepOutcome step = client::withdraw_approval(client_, record);
+        if (!step.failed) {
+            return describe(step.record);
+        }
+        if (step.failed->outcome.status != kvstore::Status::not_found) {
+            return refuse_proposal_step(step);
+        }
+        record = TRY(find(request.id()));
+    }
+    if (record.state == ProposalState::done) {
+        return refuse(Code::failed_precondition, "the change has already been applied; propose another one to undo it");
+    }
+    const std::string party = TRY(withdrawn_party(record));
+    if (party.empty() && record.state != ProposalState::withdrawn && record.state != ProposalState::expired) {
+        return refuse(
+            Code::failed_precondition,
+            "this proposal has no approval that the user may withdraw; /v3/loyal/proposals/get shows its approvals");
+    }
+    return describe(record);
+}
+
+// ---- Their parts
+
+const crypto::Keyring& KeyProposals::keyring() const {
+    static const crypto::Keyring none;
+    return keyring_ ? *keyring_ : none;
+}
+
+Reply<void> KeyProposals::check_not_canceled() const {
+    return canceled_.stop_requested() ? Reply<void>(errors::timed_out) : Reply<void>();
+}
+
+ProposalReply<ProposalRecord> KeyProposals::find(const std::string& id) {
+    if (!is_full_proposal_id(id)) {
+        return refuse(Code::invalid_argument,
+                      "id must be the full ID of 64 lowercase hexadecimal digits, as in /v3/loyal/proposals/list");
+    }
+    rules_ = TRY(client::read_prefix_rules(client_));
+    std::optional<ProposalRecord> record = TRY(client::find_proposal(client_, rules_, id, true));
+    if (!record) {
+        return refuse(Code::not_found,
+                      "no change of a key that the user may read has this ID. If the proposal has ended and is "
+                      "compacted, read the key instead. Other kinds of proposals need `loyal members`");
+    }
+    return std::move(*record);
+}
+
+ProposalReply<std::optional<etcd::Proposal>> KeyProposals::find_applied(const kvstore::KeyChange& change,
+                                                                        kvstore::Revision after) {
+    const std::optional<kvstore::Item> version =
+        TRY(client::find_applied_change(client_, change, keyring()).map_error(error_of_proposal_read));
+    if (!version || version->revision <= after) {
+        return std::nullopt;
+    }
+    etcd::Proposal applied = describe(change);
+    applied.set_state(std::string(client::state_name(ProposalState::done)));
+    applied.set_revision(outer(version->revision));
+    applied.mutable_approved_by()->Add(version->seal.approvers.begin(), version->seal.approvers.end());
+    if (const kvstore::PrefixRule* rule = rules_.covering(change.key)) {
+        const std::string id =
+            TRY(id_approved_before(client_, *rule, version->revision).map_error(error_of_proposal_read));
+        const std::optional<ProposalRecord> record =
+            TRY(is_full_proposal_id(id) ? client::find_proposal(client_, rules_, id, true)
+                                        : std::optional<ProposalRecord>());
+        if (record && record->ended == version->revision) {
+            applied = describe(*record);
+        }
+    }
+    const kvstore::Revision now = TRY(client::read_revision_of(client_, change.key));
+    applied.set_superseded(now != (change.value ? version->revision : kvstore::Revision()));
+    return applied;
+}
+
+ProposalReply<etcd::Proposal> KeyProposals::submit(const kvstore::KeyChange& change, std::int64_t expires_s,
+                                                   kvstore::Revision after) {
+    const kvstore::PrefixRule* rule = rules_.covering(change.key);
+    if (rule == nullptr || !rule->has(kvstore::seal_approved)) {
+        return refuse(Code::failed_precondition,
+                      fmt::format("the key {} is not under the rule `approved`; write it directly",
+                                  shown_key(text_of(change.key))));
+    }
+    TRY(check_not_withdrawn(*rule, change, after));
+    const std::uint64_t lifetime_ms = TRY(lifetime_ms_until(expires_s));
+    const kvstore::Proposal proposal = client::draft_proposal(client_, rule, {change}, lifetime_ms);
+    TRY(check_not_canceled());
+    const client::StepOutcome step = TRY(client::submit_proposal(client_, rules_, proposal, keyring()));
+    if (step.failed) {
+        return refuse_proposal_step(step);
+    }
+    return describe(step.record);
+}
+
+ProposalReply<void> KeyProposals::check_not_withdrawn(const kvstore::PrefixRule& rule, const kvstore::KeyChange& change,
+                                                      kvstore::Revision after) {
+    const auto is_same = [&, wanted = describe(change).SerializeAsString()](const ProposalRecord& record) {
+        const kvstore::KeyChange* other = change_in(record);
+        return other != nullptr && other->key == change.key && describe(*other).SerializeAsString() == wanted;
+    };
+    const std::vector<ProposalRecord> records = TRY(
+        client::list_proposals_under(client_, rules_, &rule, {.selects = is_same}).map_error(error_of_proposal_read));
+    kvstore::Revision withdrawn;
+    for (const ProposalRecord& record : records) {
+        const std::string party = TRY(withdrawn_party(record));
+        // After simultaneous proposals, a party withdraws from its own one only to approve the oldest.
+        const auto is_approved = [&party](const ProposalRecord& each) {
+            return each.state == ProposalState::proposed && std::ranges::count(each.parties(), party) != 0;
+        };
+        if (!party.empty() && std::ranges::none_of(records, is_approved)) {
+            withdrawn = std::max(withdrawn, record.approvals.at(party).revision);
+        }
+    }
+    if (withdrawn <= after) {
+        return {};
+    }
+    return refuse(
+        Code::failed_precondition,
+        fmt::format(R"(the user's party has withdrawn from this change; to propose it again, add "after_revision": {})",
+                    outer(withdrawn)));
+}
+
+client::Answer<std::string> KeyProposals::withdrawn_party(const ProposalRecord& record) {
+    for (const std::string& party : record.parties(ApprovalState::withdrawn)) {
+        if (record.approvals.at(party).is_own) {
+            return party;
+        }
+        // Before feature version 8, only the authors of the withdrawal and the approval show the caller's party.
+        const client::ReadResult read =
+            client_.read_sync(kvstore::Range{.begin = bytes_of(string_of(record.key) + "/" + party),
+                                             .limit = 2,
+                                             .keys_only = true,
+                                             .history = true,
+                                             .authors = true,
+                                             .seals = true});
+        TRY(client::answer_to(read));
+        if (std::ranges::any_of(read.range.items, [this](const kvstore::Item& each) {
+                return each.version != 0 && each.seal.client == caller_;
+            })) {
+            return party;
+        }
+    }
+    return std::string();
+}
+
+// ---- Responses
+
+etcd::Proposal KeyProposals::describe(const kvstore::KeyChange& change) const {
+    etcd::Proposal described;
+    described.set_key(string_of(change.key));
+    described.set_mod_revision(outer_or_none(change.revision));
+    described.set_delete_(!change.value);
+    if (!change.value) {
+        return described;
+    }
+    Bytes value = *change.value;
+    const Result<void> decrypted = keyring_ ? crypto::decrypt_value(*keyring_, change.key, value) : Result<void>();
+    if (decrypted) {
+        described.set_value(string_of(value));
+    } else if (decrypted.error().code == Errc::not_found) {
+        described.set_value_error(
+            "the value is encrypted, and the user lacks its keyring or key; give the user the proposer's keyring");
+    } else {
+        described.set_value_error(fmt::format("the value {}; it must be proposed again with the keyring",
+                                              crypto::has_encrypted_value_marker(value)
+                                                  ? "is not a valid ciphertext for this key"
+                                                  : "is plaintext under an encrypted prefix"));
+    }
+    return described;
+}
+
+etcd::Proposal KeyProposals::describe(const ProposalRecord& record) const {
+    const kvstore::KeyChange* change = change_in(record);
+    etcd::Proposal described = change != nullptr ? describe(*change) : etcd::Proposal();
+    described.set_id(record.full_id());
+    // A proposal that a party has sent again after its execution must not look like one that waits for approvals.
+    const kvstore::Revision executed = record.state == ProposalState::done ? record.ended : record.executed_before;
+    described.set_state(std::string(client::state_name(executed.value != 0 ? ProposalState::done : record.state)));
+    described.set_revision(outer_or_none(executed));
+    described.set_prefix(string_of(record.rule_prefix()));
+    described.set_proposer(record.proposer);
+    described.set_organization(record.organization);
+    described.set_proposed_revision(outer_or_none(record.created));
+    if (record.content) {
+        described.set_expires(static_cast<std::int64_t>(record.content->expires_ms / 1'000));
+    }
+    const kvstore::PrefixRule* rule = rules_.covering(record.rule_prefix());
+    if (rule != nullptr && (!record.content || record.content->approvers == kvstore::approvers_digest(*rule))) {
+        described.set_approvals_needed(rule->approvals);
+    }
+    for (const auto& [party, approval] : record.approvals) {
+        if (approval.state == ApprovalState::counted) {
+            described.add_approved_by(party);
+        } else if (approval.state == ApprovalState::lapsed) {
+            described.add_void_approvals(party);
+        } else {
+            described.add_withdrawn_by(party);
+            described.set_withdrawn_revision(std::max(described.withdrawn_revision(), outer(approval.revision)));
+        }
+    }
+    return described;
+}
+
+}  // namespace loyal::gateway

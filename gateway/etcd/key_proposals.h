@@ -1,0 +1,52 @@
+// KeyProposals executes one user's requests on proposed changes of keys (docs/develop/http-approvals.md), and never
+// acts on any other proposal. It keeps no state, so a request can be repeated at any gateway. Its methods block.
+#pragma once
+
+#include "client/proposals/proposal_steps.h"
+#include "gateway/etcd/translation.h"
+
+namespace loyal::gateway {
+
+// Either the gateway's own refusal, or a failure that Backend::fail() translates.
+using ProposalError = std::variant<Ending, client::Failure>;
+template <class T>
+using ProposalReply = tl::expected<T, ProposalError>;
+
+class KeyProposals {
+ public:
+    // A null `keyring` passes values as they are stored. No step begins after `canceled` is signaled.
+    KeyProposals(client::Client& client, const consensus::ClientId& caller,
+                 std::shared_ptr<const crypto::Keyring> keyring, std::stop_token canceled)
+        : client_(client), caller_(caller), keyring_(std::move(keyring)), canceled_(std::move(canceled)) {}
+
+    [[nodiscard]] ProposalReply<etcd::Proposal> propose(const etcd::ProposeRequest& request);
+    [[nodiscard]] ProposalReply<etcd::ProposalListResponse> list(const etcd::ProposalListRequest& request);
+    [[nodiscard]] ProposalReply<etcd::Proposal> get(const etcd::ProposalRequest& request);
+    [[nodiscard]] ProposalReply<etcd::Proposal> approve(const etcd::ProposalRequest& request);
+    [[nodiscard]] ProposalReply<etcd::Proposal> withdraw(const etcd::ProposalRequest& request);
+
+ private:
+    [[nodiscard]] const crypto::Keyring& keyring() const;
+    [[nodiscard]] Reply<void> check_not_canceled() const;
+    [[nodiscard]] ProposalReply<client::ProposalRecord> find(const std::string& id);
+    // Returns the proposal that has already made this change after the revision `after`, if there is one.
+    [[nodiscard]] ProposalReply<std::optional<etcd::Proposal>> find_applied(const kvstore::KeyChange& change,
+                                                                            kvstore::Revision after);
+    [[nodiscard]] ProposalReply<etcd::Proposal> submit(const kvstore::KeyChange& change, std::int64_t expires_s,
+                                                       kvstore::Revision after);
+    // Fails if the caller has withdrawn from a listed proposal of this change after the revision `after`.
+    [[nodiscard]] ProposalReply<void> check_not_withdrawn(const kvstore::PrefixRule& rule,
+                                                          const kvstore::KeyChange& change, kvstore::Revision after);
+    // Returns the caller's party if it has withdrawn from the proposal, and otherwise an empty string.
+    [[nodiscard]] client::Answer<std::string> withdrawn_party(const client::ProposalRecord& record);
+    [[nodiscard]] etcd::Proposal describe(const kvstore::KeyChange& change) const;
+    [[nodiscard]] etcd::Proposal describe(const client::ProposalRecord& record) const;
+
+    client::Client& client_;
+    consensus::ClientId caller_;
+    std::shared_ptr<const crypto::Keyring> keyring_;
+    std::stop_token canceled_;
+    kvstore::RuleBook rules_;  // Each request reads them again.
+};
+
+}  // namespace loyal::gateway

@@ -1,0 +1,250 @@
+"""The gateway's routes for proposed changes of keys."""
+import json
+import re
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+import grpc
+import pytest
+import websocket
+from rig import PATIENCE_S, ROOT, b64, prefix, run, soon
+from test_tls import SERVER, Client, issue
+from test_users import Session, entry, write_users
+
+ROUTES = "propose", "list", "get", "approve", "withdraw"
+PATH, JSON, ON = "/v3/loyal/proposals/", {"Content-Type": "application/json"}, "proposals = true\n"
+PAYMENT = {"key": b64("pay/1"), "value": b64("500 EUR")}
+
+
+class User(Session):
+    def __call__(self, route, status=200, **request):
+        """Returns the response, or its error message."""
+        response = self.gateway.http(PATH + route, json.dumps(request), Authorization=self.token, **JSON)
+        body = json.load(response)
+        assert response.status == status, body
+        return body if status == 200 else body["message"]
+
+    def pending(self):
+        return [each["id"] for each in self("list").get("proposals", []) if each["state"] == "proposed"]
+
+    def stored(self, key="pay/1"):
+        return self.post("kv/range", key=b64(key)).get("kvs", [None])[0]
+
+
+@pytest.fixture
+def users(cluster, tmp_path, monkeypatch):
+    """Returns a function that starts a gateway with these users and further lines of their entries."""
+    monkeypatch.chdir(tmp_path)
+    for name in ("alice", "bob", "carol"):
+        cluster.loyal(f"auth add-client {name} --rights read,write --prefix pay/")
+    cluster.loyal("rule set pay/ approved --approvals 2 --parties alice,bob,carol")
+
+    def start(*options, **entries):
+        write_users("".join(entry(name, more) for name, more in entries.items()))
+        gateway = cluster.gateway("--users-file=users.toml", *options)
+        return [User(gateway, name) for name in entries]
+
+    return start
+
+
+def compact(cluster):
+    cluster.loyal(f"compact {json.loads(cluster.loyal('put other 1 -w json'))['revision']}")
+
+
+def test_a_payment_is_made_once_however_often_each_call_is_repeated(cluster, users):
+    (alice, bob), (alice_elsewhere, carol) = users(alice=ON, bob=ON), users(alice=ON, carol=ON)
+    made = alice("propose", **PAYMENT)
+    assert made == {**made, **PAYMENT, "state": "proposed", "approved_by": ["alice"], "approvals_needed": 2}
+    assert alice_elsewhere("propose", **PAYMENT) == alice("approve", id=made["id"]) == made
+    assert bob("list") == {"proposals": [made]} and bob.stored() is None
+
+    done = bob("approve", id=made["id"])
+    assert done == {**made, "state": "done", "approved_by": ["alice", "bob"], "revision": bob.stored()["mod_revision"]}
+    for user in (alice_elsewhere, bob, carol):
+        assert user("propose", **PAYMENT) == user("approve", id=made["id"]) == user("get", id=made["id"]) == done
+    assert "already been applied" in alice("withdraw", 412, id=made["id"])
+
+    compact(cluster)
+    assert alice("propose", **PAYMENT)["revision"] == done["revision"]
+    assert "compacted" in bob("approve", 404, id=made["id"])
+    assert bob.stored()["version"] == "1" and bob("list") == {}
+
+
+def test_a_late_retry_does_not_undo_later_changes(users):
+    alice, bob = users(alice=ON, bob=ON)
+
+    def agree(request):
+        assert alice("propose", **request)["state"] == "proposed"
+        return bob("propose", **request)["revision"]
+
+    rival = alice("propose", key=b64("pay/1"), value=b64("1 EUR"))["id"]
+    created = agree(PAYMENT)
+    assert "stale" in bob("approve", 412, id=rival)
+    assert "another mod_revision" in alice("propose", 412, key=b64("pay/1"), value=b64("1 EUR"))
+    alice("withdraw", id=rival)
+    update = {"key": b64("pay/1"), "value": "", "mod_revision": created}
+    delete = {"key": b64("pay/1"), "delete": True, "mod_revision": agree(update)}
+    agree(delete)
+    repeated = [alice("propose", **request) for request in (PAYMENT, update, delete)]
+    assert [(each["state"], "superseded" in each) for each in repeated] == [("done", True)] * 2 + [("done", False)]
+    assert alice.stored() is None and alice.pending() == []
+
+    again = {**PAYMENT, "after_revision": created}
+    assert agree(again) == alice("propose", **again)["revision"] == alice.stored()["mod_revision"]
+
+
+def test_a_retry_revives_neither_a_withdrawn_nor_an_expired_proposal(cluster, users):
+    alice, bob = users(alice=ON, bob=ON)
+    first = alice("propose", **PAYMENT)["id"]
+    assert "no approval" in bob("withdraw", 412, id=first)
+    gone = alice("withdraw", id=first)
+    assert (gone["state"], gone["withdrawn_by"]) == ("withdrawn", ["alice"]) and alice("withdraw", id=first) == gone
+    compact(cluster)
+    assert f'"after_revision": {gone["withdrawn_revision"]}' in alice("propose", 412, **PAYMENT)
+    assert "withdrawn" in bob("approve", 412, id=first) and bob.pending() == []
+    bob("propose", **PAYMENT)  # One party's withdrawal does not stop another.
+    alice("propose", 412, **PAYMENT)
+    assert alice("propose", **PAYMENT, after_revision=gone["withdrawn_revision"])["state"] == "done"
+
+    brief = {"key": b64("pay/2"), "value": "", "expires": int(time.time()) + 6}
+    made = alice("propose", **brief)
+    soon(lambda: time.time() > brief["expires"] and bob("get", id=made["id"])["state"] == "expired")
+    assert "has passed" in alice("propose", 412, **brief) and "expired" in bob("approve", 412, id=made["id"])
+    assert alice("withdraw", id=made["id"])["state"] == "expired"
+
+
+def test_the_approvals_shown_are_those_that_count(cluster, users):
+    cluster.loyal("rule set pay/ approved --approvals 3 --parties alice,bob,carol")
+    alice, bob, carol = users(alice=ON, bob=ON, carol=ON)
+    change = alice("propose", **PAYMENT)["id"]
+    bob("approve", id=change)
+    assert bob("withdraw", id=change) == bob("withdraw", id=change)
+    assert "final" in bob("approve", 412, id=change)
+    cluster.loyal("auth revoke alice write --prefix pay/")
+    shown = carol("approve", id=change)
+    assert (shown["approved_by"], shown["withdrawn_by"], shown["void_approvals"]) == (["carol"], ["bob"], ["alice"])
+
+
+def test_simultaneous_proposals_make_one_change(users):
+    callers = users(alice=ON, bob=ON) + users(alice=ON, bob=ON)
+    with ThreadPoolExecutor(len(callers)) as pool:
+        for key in (f"pay/{number}" for number in range(10)):
+            list(pool.map(lambda user: user("propose", key=b64(key), value=""), callers))
+            assert callers[0].stored(key)["version"] == "1"
+    assert callers[0].pending() == []
+
+
+def test_a_call_that_times_out_in_an_outage_can_be_repeated(cluster, users):
+    alice, = users(alice=ON)
+    cluster.loyal("cluster down")
+    headers = {"Authorization": alice.token, "Grpc-Timeout": "200m", **JSON}
+    assert alice.gateway.http(PATH + "propose", json.dumps(PAYMENT), **headers).status in (503, 504)
+    cluster.loyal("cluster up")
+    assert [alice("propose", **PAYMENT)["id"]] == alice.pending()
+
+
+def test_only_an_enabled_user_votes_and_only_with_its_own_key(cluster, users):
+    cluster.loyal("auth add-client audit --rights auditor")
+    alice, bob, default, writer, audit = users("--as=carol", alice=ON, bob="", default=ON, writer=ON, audit=ON)
+    change, without_users = alice("propose", **PAYMENT)["id"], cluster.gateway("--as=bob")
+    for route in ROUTES:
+        assert "proposals = true" in bob(route, 403)
+        assert without_users.http(PATH + route, "{}", **JSON).status == 403
+        assert b"user name is empty" in alice.gateway.http(PATH + route, "{}", **JSON).read()
+    assert "party" in default("approve", 403, id=change) and "party" in default("propose", 403, **PAYMENT)
+    assert "read permission" in writer("list", 403) and "read permission" in writer("propose", 403, **PAYMENT)
+    writer("get", 404, id=change)
+    audit("approve", 403, id=change)
+    seen, = audit("list")["proposals"]
+    assert seen["approved_by"] == ["alice"] and not {"key", "value"} & set(seen)
+
+
+def test_an_approver_cannot_reach_other_proposals(cluster, users):
+    admin, = users(admin=ON)
+    change = json.loads(cluster.loyal("rule set once/ write-once -w json"))["id"]
+    for route in ("get", "approve", "withdraw"):
+        assert "need `loyal members`" in admin(route, 404, id=change)
+    assert "not under the rule" in admin("propose", 412, key=b64("once/a"), value="")
+
+
+def test_a_web_page_cannot_approve_even_with_credentials(cluster, users):
+    alice, bob = users(alice=ON, bob=ON)
+    body, gateway = json.dumps({"id": alice("propose", **PAYMENT)["id"]}), bob.gateway
+    rebound = f"page.example:{gateway.port}"  # Only a header; every connection goes to the gateway.
+    for host, origin, status in ((None, "null", 403), (rebound, f"http://{rebound}", 403), (None, gateway.url, 400)):
+        with pytest.raises(websocket.WebSocketBadStatusException) as refusal:
+            websocket.create_connection(f"ws://127.0.0.1:{gateway.port}{PATH}approve", PATIENCE_S, host=host,
+                                        origin=origin, header={"Authorization": bob.token, **JSON})
+        assert refusal.value.status_code == status
+    with grpc.insecure_channel(f"127.0.0.1:{gateway.port}") as channel:
+        for path in (PATH + "list", "/loyalkv.Proposals/ProposalList"):
+            with pytest.raises(grpc.RpcError, match="accepts only"):
+                channel.unary_unary(path)(b"", PATIENCE_S, [("token", bob.token)])
+
+    # Unlike a token, a browser sends a client certificate by itself.
+    for names in (["root"], ["server", "root"], ["bob", "root"]):
+        issue(*names)
+    browser = Client(cluster.gateway("--users-file=users.toml", *SERVER, "--trusted-ca-file=root.pem"), "bob")
+
+    def send(method, headers):
+        link = browser.connect()
+        link.request(method, PATH + "approve", body, headers)
+        return link.getresponse().status
+
+    for method in ("POST", "OPTIONS"):
+        assert send(method, {**JSON, "Origin": "https://page.example"}) == 403
+        assert send(method, {**JSON, "Origin": f"https://{rebound}", "Host": rebound}) == 403
+    for simple in ("", "text/plain;application/json", "application/x-www-form-urlencoded", "multipart/form-data"):
+        assert send("POST", {"Content-Type": simple}) == 400
+    assert send("GET", JSON) == 405 and bob.stored() is None
+    assert send("POST", {"Content-Type": "application/json; charset=utf-8"}) == 200 and bob.stored()
+
+
+def test_values_are_encrypted_and_never_approved_unseen(cluster, users):
+    cluster.loyal("keyring new pay/ --keyring app.keyring")
+    with_keyring = ON + 'keyring = "app.keyring"'
+    alice, bob, carol = users(alice=with_keyring, bob=with_keyring, carol=ON)
+    made = alice("propose", **PAYMENT)
+    assert made["value"] == PAYMENT["value"] and alice("propose", **PAYMENT) == made == bob("get", id=made["id"])
+    assert "value" not in carol("get", id=made["id"]) and "encrypted" in carol("approve", 412, id=made["id"])
+    raw, = users("--raw-values", carol=ON)
+    assert raw("get", id=made["id"])["value"].startswith(b64("\x89LKVEN"))
+
+    plain = carol("propose", **PAYMENT)["id"]
+    assert "plaintext" in bob("approve", 412, id=plain) and bob.pending() == [made["id"], plain]
+    assert bob("propose", **PAYMENT)["id"] == alice("propose", **PAYMENT)["id"] == made["id"]
+    assert bob.stored()["value"] == PAYMENT["value"] != raw.stored()["value"]
+
+
+def test_a_list_has_pages_and_bad_requests_change_nothing(users):
+    alice, = users(alice=ON)
+    ids = [alice("propose", key=b64(f"pay/{number}"), value=b64("v" * 1_500_000))["id"] for number in range(4)]
+    for request, count in (({}, 3), ({"limit": 2}, 2)):
+        first = alice("list", **request)
+        rest = alice("list", **request, after_revision=first["next_after_revision"])
+        assert [each["id"] for each in first["proposals"] + rest["proposals"]] == ids
+        assert len(first["proposals"]) == count and "next_after_revision" not in rest
+    assert [each["id"] for each in alice("list", prefix=b64("pay/2"))["proposals"]] == [ids[2]]
+
+    for bad in ("", ids[0][:16], ids[0][:63], ids[0] + "/alice", "G" * 64):
+        assert "64" in alice("approve", 400, id=bad)
+    for bad in ({"key": ""}, {"value": None}, {"delete": True}, {"value": None, "delete": True}, {"revision": 5},
+                {"mod_revision": 1}, {"mod_revision": -1}, {"expires": 2**63 - 1}, {"expires": -1}, {"value": "5 €"},
+                {"key": b64("pay/" + "k" * 70_000)}, {"value": b64("v" * 1_570_000)}):
+        alice("propose", 400, **{**PAYMENT, **bad})
+    alice("list", 400, limit=1001)
+    assert alice.post("kv/range", count_only=True, **prefix("!loyal/changes/pay/"))["count"] == "8"
+    alice("propose", **PAYMENT, expires=int(time.time()) + 30 * 86_400)
+
+
+def test_the_example_of_the_manual_can_be_watched_and_approved_with_loyal(cluster, users):
+    cluster.loyal("auth grant alice read,write --prefix shared/payments/")
+    cluster.loyal("rule set shared/payments/ approved --approvals 2 --parties alice,default")
+    alice, = users(alice=ON)
+    watch = alice.stream("watch", create_request=prefix("!loyal/changes/shared/payments/"))
+    assert json.loads(watch.readline())["result"]["created"]
+    script = re.search(r"```\nURL=\S+\n(.*?)```", (ROOT / "docs/develop/http-approvals.md").read_text(), re.S)[1]
+    made = json.loads(run("env", f"URL={alice.gateway.url}/v3", "sh", "-ec", script))
+    assert json.loads(watch.readline())["result"]["events"]
+    cluster.loyal(f"members approve {made['id']} --yes --as default")
+    assert alice.stored("shared/payments/17")["value"] == b64("500 EUR")
