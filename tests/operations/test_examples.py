@@ -1,4 +1,5 @@
 """Runs the two multi-machine examples of the manual: the demo of four organisations, and the Compose file."""
+import json
 import os
 import re
 import shlex
@@ -20,6 +21,9 @@ def test_four_organisations(tmp_path):
     shown = rig.run(f"env TMPDIR={tmp_path} LOYAL_DEMO_OUTPUT={kept} {rig.ROOT}/script/demo_organisations")
     assert "\nhello\n" in shown and "\nwelcome\n" in shown and "epoch 1: 4 replicas" in shown
     assert "\n500 EUR\n" in shown and "1200 EUR" in shown.split("invoice.proof --cluster")[-1]
+    assert '"approved_by":["org-a","org-b"]' in shown and "no longer contains" in shown
+    copied = [json.loads(line) for line in shown.splitlines() if line.startswith('{"number"')]
+    assert [each["change"] for each in copied] == ["rule", "put", "put", "erase", "put"] and "EUR" not in str(copied)
     assert list(tmp_path.iterdir()) == [kept] and f"{kept}/invoice.proof" in shown
     assert (kept / "verify.html").exists() == (rig.ROOT / "client/verifier/dist/verify.html").exists()
     verified = rig.run(f"loyal verify {kept}/invoice.proof --cluster {kept}/cluster.toml")
