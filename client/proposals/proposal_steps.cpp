@@ -2,8 +2,11 @@
 
 #include <algorithm>
 
+#include "client/recipes/keys.h"
+#include "client/recipes/range_pages.h"
 #include "crypto/encrypted_value.h"
 #include "crypto/random.h"
+#include "kvstore/journal/journal.h"
 
 namespace loyal::client {
 namespace {
@@ -94,6 +97,43 @@ bool is_result_of(const kvstore::Item& version, const kvstore::KeyChange& change
                          version.version == 0 ? std::nullopt : std::optional(version.value));
 }
 
+// A journal still shows the creation of a key that has since been deleted and compacted.
+Answer<std::optional<kvstore::Item>> find_journaled_creation(Client& client, const kvstore::KeyChange& change,
+                                                             const crypto::Keyring& keyring) {
+    std::optional<kvstore::Item> found;
+    if (!kvstore::fits_journal(change.key)) {
+        return found;
+    }
+    RangePages pages(client, with_prefix(text_of(kvstore::journal_copies_prefix(change.key))), 0, std::nullopt,
+                     {.raw_values = true});
+    for (ReadResult page;;) {
+        const Answer<bool> read = pages.next(page);
+        // Before feature version 8, these keys need a permission.
+        const bool has_page = TRY(!read && read.error().status == kvstore::Status::denied ? false : read);
+        if (!has_page) {
+            return found;
+        }
+        for (const kvstore::Item& item : page.range.items) {
+            const auto copy = kvstore::decode_journal_copy(item.value);
+            if (!copy || !copy->kept || copy->entry.version != 1 || copy->entry.approvers.empty() ||
+                !is_same_value(keyring, change.key, change.value, bytes_of(text_of(copy->kept->value)))) {
+                continue;
+            }
+            const ReadResult sealed = client.read_sync(kvstore::Range{
+                .begin = item.key, .limit = 1, .keys_only = true, .history = true, .authors = true, .seals = true});
+            TRY(answer_to(sealed));
+            if (!sealed.range.items.empty() && sealed.range.items.front().revision == item.revision &&
+                sealed.range.items.front().seal.has(kvstore::seal_system)) {
+                found = sealed.range.items.front();
+                found->key = change.key;
+                found->seal = {.flags = kvstore::seal_approved,
+                               .organization = copy->entry.organization,
+                               .approvers = copy->entry.approvers};
+            }
+        }
+    }
+}
+
 }  // namespace
 
 kvstore::Proposal draft_proposal(const Client& client, const kvstore::PrefixRule* rule,
@@ -133,8 +173,11 @@ Answer<std::optional<kvstore::Item>> find_applied_change(Client& client, const k
             }
         }
     }
+    if (creates) {
+        return find_journaled_creation(client, change, keyring);
+    }
     // The replaced version is compacted, so the oldest retained one stands for its successor.
-    return !creates && match && match->created <= change.revision ? match : std::nullopt;
+    return match && match->created <= change.revision ? match : std::nullopt;
 }
 
 bool rewrites_same_value(Client& client, const kvstore::KeyChange& change, const crypto::Keyring& keyring) {
