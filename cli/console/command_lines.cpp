@@ -26,11 +26,12 @@ std::string key_option_of(const Globals& globals, const config::Cluster& cluster
     return " --key " + (crypto::is_token_uri(key.native()) ? "PKCS11_URI" : absolute_argument(key));
 }
 
-// Returns true if `key` can be passed as quoted text. Otherwise it has characters that do not survive the clipboard or
-// a terminal, a backslash (which fish interprets even in single quotes), or a start that the option parser interprets.
+// Returns true if `key` can be passed as quoted text. Otherwise it has characters that mislead or do not survive the
+// clipboard or a terminal, a backslash (which fish interprets even in single quotes), or a start that the option parser
+// interprets.
 bool is_typable(std::string_view key) {
-    return terminal_safe(key, Lines::escaped) == key && key.find('\\') == std::string_view::npos &&
-           key.find_first_of("-+[@") != 0;
+    return terminal_safe(key, Lines::escaped) == key && shown_block(key) == key &&
+           key.find('\\') == std::string_view::npos && key.find_first_of("-+[@") != 0;
 }
 
 }  // namespace

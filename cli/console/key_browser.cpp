@@ -31,7 +31,7 @@ Json breadcrumbs_of(ByteView prefix) {
     constexpr std::size_t crumbs_max = 16;
     for (std::size_t begin = 0; begin < prefix.size();) {
         const ByteView part = crumbs.size() + 1 < crumbs_max ? directory_of(prefix, begin).value_or(prefix) : prefix;
-        crumbs.push_back({{"hex", to_hex(part)}, {"text", display_text(text_of(part.subspan(begin)))}});
+        crumbs.push_back({{"hex", to_hex(part)}, {"text", display_key(part.subspan(begin))}});
         begin = part.size();
     }
     return crumbs;
@@ -41,7 +41,7 @@ Json breadcrumbs_of(ByteView prefix) {
 Json entry_json(ByteView path, ByteView prefix) {
     const std::size_t slash = text_of(prefix).rfind('/');
     const std::size_t omitted = slash == std::string_view::npos || slash + 1 == path.size() ? 0 : slash + 1;
-    return {{"hex", to_hex(path)}, {"text", display_text(text_of(path.subspan(omitted)))}};
+    return {{"hex", to_hex(path)}, {"text", display_key(path.subspan(omitted))}};
 }
 
 bool is_text(std::string_view value) {
@@ -60,7 +60,7 @@ Json value_json(ByteView value) {
     return {{"bytes", value.size()},
             {"binary", !text},
             {"truncated", value.size() > (text ? text_value_bytes_max : binary_value_bytes_max)},
-            {"text", text ? display_text(text_of(value), text_value_bytes_max, Lines::kept)
+            {"text", text ? display_value(value, text_value_bytes_max)
                           : to_hex(value.first(std::min(value.size(), binary_value_bytes_max)))}};
 }
 

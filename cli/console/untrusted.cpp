@@ -7,6 +7,17 @@
 #include "base/limits.h"
 
 namespace loyal::cli {
+namespace {
+
+std::string shown_start(std::string_view text, std::size_t bytes_max, std::string (*show)(std::string_view)) {
+    std::size_t end = 0;
+    while (end < std::min(text.size(), bytes_max)) {
+        end += std::max<std::size_t>(character_at(text.substr(end)).length, 1);
+    }
+    return terminal_safe(show(text.substr(0, end)), Lines::kept) + (end < text.size() ? "…" : "");
+}
+
+}  // namespace
 
 Json count_or_null(const Json& value) {
     constexpr std::uint64_t exact_max = std::uint64_t{1} << 53U;
@@ -21,16 +32,20 @@ Json text_or_null(const Json& value, std::size_t bytes_max) {
     return value.is_string() ? Json(display_text(value.get_ref<const std::string&>(), bytes_max)) : Json();
 }
 
-std::string display_text(std::string_view text, std::size_t bytes_max, Lines lines) {
-    std::size_t end = 0;
-    while (end < std::min(text.size(), bytes_max)) {
-        end += std::max<std::size_t>(character_at(text.substr(end)).length, 1);
-    }
-    return terminal_safe(text.substr(0, end), lines) + (end < text.size() ? "…" : "");
+std::string display_text(std::string_view text, std::size_t bytes_max) {
+    return shown_start(text, bytes_max, [](std::string_view start) { return terminal_safe(start, Lines::escaped); });
+}
+
+std::string display_key(ByteView key, std::size_t bytes_max) {
+    return key.empty() ? "" : shown_start(text_of(key), bytes_max, shown_key);
+}
+
+std::string display_value(ByteView value, std::size_t bytes_max) {
+    return shown_start(text_of(value), bytes_max, shown_block);
 }
 
 Json key_json(ByteView key) {
-    return {{"hex", to_hex(key)}, {"text", display_text(text_of(key), limits::tree_key_bytes_max)}};
+    return {{"hex", to_hex(key)}, {"text", display_key(key, limits::tree_key_bytes_max)}};
 }
 
 Json failure_json(const Failure& failure) {

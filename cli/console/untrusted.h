@@ -22,8 +22,10 @@ inline constexpr std::size_t message_bytes_max = 400;
 
 // Truncates text to about `bytes_max` bytes plus an ellipsis, and escapes invalid UTF-8, control characters and
 // characters that change the text direction as \xNN.
-[[nodiscard]] std::string display_text(std::string_view text, std::size_t bytes_max = message_bytes_max,
-                                       Lines lines = Lines::escaped);
+[[nodiscard]] std::string display_text(std::string_view text, std::size_t bytes_max = message_bytes_max);
+// These two functions truncate likewise, and escape with shown_key() and shown_block().
+[[nodiscard]] std::string display_key(ByteView key, std::size_t bytes_max = message_bytes_max);
+[[nodiscard]] std::string display_value(ByteView value, std::size_t bytes_max);
 // Returns a key or prefix as {"hex", "text"}. The page identifies it by `hex` and displays `text`.
 [[nodiscard]] Json key_json(ByteView key);
 // Returns a failure as {"denied", "message"}.

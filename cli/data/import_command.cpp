@@ -387,7 +387,7 @@ void show_dry_run(const Globals& globals, const Input& input) {
     std::vector<std::vector<std::string>> rows = {{"KEY", "VALUE"}};
     for (const Record& record : input.first_records) {
         items.push_back({{"key", json_of(record.key)}, {"value", json_of(record.value)}});
-        rows.push_back({printable(record.key, TextForm::plain), printable(record.value, TextForm::plain)});
+        rows.push_back({listed_key(record.key, TextForm::plain), listed_value(record.value, TextForm::plain)});
     }
     if (globals.format == OutputFormat::json) {
         print_with_reading({{"records", *input.records}, {"items", items}}, input);

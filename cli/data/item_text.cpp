@@ -18,32 +18,33 @@ Json item_json(const kvstore::Item& item, bool keys_only) {
 }
 
 std::string value_line(ByteView value, TextForm form) {
-    if (form != TextForm::plain) {
-        return text_in_form(value, form);
+    if (form != TextForm::plain || output_is_terminal()) {
+        return listed_value(value, form);
     }
     return write_record({}, value, RecordFormat::tsv).substr(1);
 }
 
 void print_value(const Globals& globals, ByteView value, TextForm form) {
-    print(text_in_form(value, form));
+    const std::string text = text_in_form(value, form);
+    print(output_is_terminal() ? shown_block(text) : text);
     print(output_is_terminal() || form != TextForm::plain || globals.session != nullptr ? "\n" : "");
 }
 
 std::string item_line(const kvstore::Item& item, TextForm form, bool keys_only) {
-    if (form == TextForm::plain) {
+    if (form == TextForm::plain && !output_is_terminal()) {
         const std::string line = write_record(item.key, item.value, RecordFormat::tsv);
         return keys_only ? line.substr(0, line.find('\t')) : line;
     }
-    const std::string key = text_in_form(item.key, form);
-    return keys_only ? key : key + "\t" + text_in_form(item.value, form);
+    const std::string key = listed_key(item.key, form);
+    return keys_only ? key : key + "\t" + listed_value(item.value, form);
 }
 
 std::string item_table(const std::vector<kvstore::Item>& items, TextForm form, bool keys_only) {
     std::vector<std::vector<std::string>> rows = {{"KEY", "REVISION", "VERSION", "LEASE", "TIMESTAMP", "VALUE"}};
     for (const kvstore::Item& item : items) {
-        rows.push_back({printable(item.key, form), std::to_string(item.revision.value), std::to_string(item.version),
+        rows.push_back({listed_key(item.key, form), std::to_string(item.revision.value), std::to_string(item.version),
                         item.lease.value == 0 ? "-" : std::to_string(item.lease.value),
-                        rfc3339(item.timestamp.wall_ms()), printable(item.value, form)});
+                        rfc3339(item.timestamp.wall_ms()), listed_value(item.value, form)});
     }
     if (keys_only) {
         for (auto& row : rows) {

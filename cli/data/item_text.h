@@ -15,7 +15,7 @@ namespace loyal::cli {
 
 [[nodiscard]] Json item_json(const kvstore::Item& item, bool keys_only);
 // Formats a key and its value as one TSV line without the trailing newline. Plain text is escaped as in `loyal export`,
-// so the result is a single line whatever bytes the item contains.
+// so the result is a single line whatever bytes the item contains. A terminal gets listed_key() and listed_value().
 [[nodiscard]] std::string item_line(const kvstore::Item& item, TextForm form, bool keys_only);
 [[nodiscard]] std::string item_table(const std::vector<kvstore::Item>& items, TextForm form, bool keys_only);
 // Formats a value without its key, escaped in the same way as in item_line().

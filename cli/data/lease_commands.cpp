@@ -140,7 +140,7 @@ void print_ttl(const kvstore::LeaseReport& report, bool with_keys, OutputFormat 
     if (with_keys) {
         std::string keys;
         for (const Bytes& key : report.keys) {
-            keys += (keys.empty() ? "" : " ") + printable(key, TextForm::plain);
+            keys += (keys.empty() ? "" : " ") + listed_key(key, TextForm::plain);
         }
         line += fmt::format(", attached keys([{}{}])", keys, report.more ? " ..." : "");
     }

@@ -211,9 +211,9 @@ void print_leader(const Globals& globals, const LockOptions& options, const kvst
                         {"client_id", to_hex(leader.client.bytes)},
                         {"waiting", report.queue.size() - 1}});
     } else if (options.observe || globals.format == OutputFormat::table) {
-        print(fmt::format("{}\t{}\n", report.token, printable(leader.value, TextForm::plain)));
+        print(fmt::format("{}\t{}\n", report.token, listed_value(leader.value, TextForm::plain)));
     } else {
-        print(string_of(leader.value) + "\n");
+        print((output_is_terminal() ? shown_text(text_of(leader.value)) : string_of(leader.value)) + "\n");
     }
 }
 

@@ -167,10 +167,10 @@ std::string responses_table(const ResponseComparison& comparison, TextForm form)
         const std::string missing = printable(view_of(missing_value_text(response)), TextForm::plain);
         rows.push_back({std::to_string(response.replica), verdict_name(response.verdict),
                         item != nullptr ? std::to_string(item->revision.value) : "-",
-                        item != nullptr ? printable(item->value, form) : "(" + missing + ")"});
+                        item != nullptr ? listed_value(item->value, form) : "(" + missing + ")"});
     }
     const kvstore::Item* accepted = item_in(comparison.accepted);
-    return table(rows) + (accepted != nullptr ? "accepted: " + printable(accepted->value, form) + "\n" : "");
+    return table(rows) + (accepted != nullptr ? "accepted: " + listed_value(accepted->value, form) + "\n" : "");
 }
 
 }  // namespace

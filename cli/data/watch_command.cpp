@@ -150,13 +150,13 @@ class WatchPrinter {
         }
         ended_.notify_all();
     }
-    // Formats a key or value. Control characters are escaped on a terminal; other output uses the escaping of `export`.
-    [[nodiscard]] std::string field(ByteView bytes) const {
+    // Formats a key or value. Misleading text is quoted on a terminal; other output uses the escaping of `export`.
+    [[nodiscard]] std::string field(ByteView bytes, bool is_key = false) const {
         if (arguments_.form != TextForm::plain) {
             return text_in_form(bytes, arguments_.form);
         }
         if (output_is_terminal()) {
-            return printable(bytes, arguments_.form);
+            return is_key ? shown_key(text_of(bytes)) : shown_text(text_of(bytes));
         }
         const std::string line = write_record(bytes, {}, RecordFormat::tsv);
         return line.substr(0, line.size() - 1);
@@ -185,7 +185,7 @@ class WatchPrinter {
         if (format_ == OutputFormat::table) {
             line += fmt::format("{:>10}  {}  ", change.now.id.revision.value, rfc3339(change.now.timestamp.wall_ms()));
         }
-        line += fmt::format("{}\t{}", deleted ? "DELETE" : "PUT", field(change.key));
+        line += fmt::format("{}\t{}", deleted ? "DELETE" : "PUT", field(change.key, true));
         if (!deleted && !arguments_.keys_only) {
             line += "\t" + field(change.now.value);
         }

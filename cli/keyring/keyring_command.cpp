@@ -53,7 +53,7 @@ Answer<Exit> print_keyring(const Globals& globals, const crypto::Keyring& keyrin
     }
     for (const Bytes& prefix : keyring.prefixes()) {
         document["prefixes"].push_back(json_of(prefix));
-        rows.push_back({"prefix", prefix.empty() ? "(all keys)" : printable(prefix, form)});
+        rows.push_back({"prefix", prefix.empty() ? "(all keys)" : listed_key(prefix, form)});
     }
     for (const crypto::Keyring::Key& key : keyring.keys()) {
         document["keys"].push_back(key.id.hex());
@@ -159,7 +159,7 @@ Answer<Exit> reencrypt_values(const Globals& globals, const KeyringArguments& ar
     Json skipped = Json::array();
     for (const Bytes& key : report.protected_keys) {
         skipped.push_back(json_of(key));
-        text += fmt::format("skipped, because a prefix rule protects it: {}\n", printable(key, TextForm::plain));
+        text += fmt::format("skipped, because a prefix rule protects it: {}\n", listed_key(key, TextForm::plain));
     }
     if (globals.format == OutputFormat::json) {
         print_json({{"rewritten", report.rewritten},

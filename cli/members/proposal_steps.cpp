@@ -508,8 +508,9 @@ Answer<Exit> withdraw_proposal(const Globals& globals, ApproverClient& approver,
                             fmt::format("change {} has no approval of yours to withdraw", record.id()));
     }
     TRY(step.failed ? judge(*step.failed) : Answer<void>());
-    std::vector<std::string> left = step.record.parties();
-    for (const std::string& party : step.record.parties(kvstore::ApprovalState::lapsed)) {
+    const ProposalRecord latest = TRY(latest_state_of(approver.client(), record));
+    std::vector<std::string> left = latest.parties();
+    for (const std::string& party : latest.parties(kvstore::ApprovalState::lapsed)) {
         left.push_back(party + " (void)");
     }
     return report_withdrawal(globals, record.id(), left);

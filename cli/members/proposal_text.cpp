@@ -37,10 +37,15 @@ struct ActionDescriber {
             --shown;
         }
         const bool lacks_encryption = !is_encrypted && formatter.keyring.covers(change.key);
-        return fmt::format("{} {}bytes{}{}: {}", value.size(), is_encrypted ? "encrypted " : "",
+        // A long value can push its key off the screen, and end like the description of another change.
+        const std::string ending =
+            audience == Audience::person && shown > abbreviated_value_bytes
+                ? fmt::format(" (end of the {} bytes for key {})", shown, key_for(audience, change.key))
+                : "";
+        return fmt::format("{} {}bytes{}{}: {}{}", value.size(), is_encrypted ? "encrypted " : "",
                            lacks_encryption ? " of PLAINTEXT (clients with this keyring will refuse to read them)" : "",
                            shown < value.size() ? ", which begin with" : "",
-                           value_for(audience, ByteView(value).first(shown)));
+                           value_for(audience, ByteView(value).first(shown)), ending);
     }
 
     std::string operator()(const consensus::ClientAction& action) const { return line_of({{action}}); }

@@ -269,11 +269,11 @@ def test_long_listings_and_histories_have_pages(page, cluster, console, tmp_path
 
 def test_hostile_keys_and_values_are_text(page, cluster, console, tmp_path):
     shown_as = {
-        MARKUP.encode(): MARKUP,
-        b"'; touch injected; '$(touch injected)`touch injected`\"": None,
-        b"line\nbreak\x1b[2J\x00\xff": "line\\x0abreak\\x1b[2J\\x00\\xff",
-        "exe.\u202etxt".encode(): "exe.\\xe2\\x80\\xaetxt",
-        b"__proto__": None, b"#?%2f ..": None, b"W" * 4000: None}
+        **{name.encode(): json.dumps(name) for name in (
+            MARKUP, "'; touch injected; '$(touch injected)`touch injected`\"", "#?%2f ..")},
+        b"line\n\x1b\x00\xff": "0x6c696e650a1b00ff (binary)",
+        "exe.\u202etxt".encode(): r'"exe.\u{202e}txt"', "inv\u043eice\u200b".encode(): r'"inv\u{43e}ice\u{200b}"',
+        b"__proto__": None, b"W" * 4000: None}
     visit(page, console, keys_route(b"hostile/"))
     shows(page, "#listing", "Live")
     for name in shown_as:
@@ -285,7 +285,9 @@ def test_hostile_keys_and_values_are_text(page, cluster, console, tmp_path):
     look(page, "hostile-keys")
     for number, name in enumerate(expected, 1):
         page.click(f"#listing li:nth-child({number}) a")
-        soon(lambda: texts(page, "#history .key") == ["hostile/" + name], name)
+        whole = ('"hostile/' + name[1:] if name[0] == '"' else
+                 "0x" + b"hostile/".hex() + name[2:] if name.startswith("0x") else "hostile/" + name)
+        soon(lambda: texts(page, "#history .key") == [whole], name)
         assert texts(page, "#history pre") == [MARKUP]
         assert paste(command(page, "Read"), tmp_path).strip() in (MARKUP, MARKUP.encode().hex())
         if len(name) == 4000:
@@ -437,7 +439,7 @@ def test_an_auditor_sees_authors_and_proposals_but_no_values(page, governed):
         governed.run("--as", "org-d-admin", "propose", "grant", "org-d-admin", "read", "--prefix", "a/" + MARKUP,
                      "--no-wait", code=4)
         visit(page, server, "members")
-        shows(page, "#changes", "org-d-admin (org-d) is granted read on keys that begin with a/<img src=x")
+        shows(page, "#changes", 'org-d-admin (org-d) is granted read on keys that begin with "a/<img src=x')
         paste(command(page, "Approve").replace("APPROVER", "org-c-admin") + " --yes --no-wait", governed.directory,
               code=4)
         shows(page, "#changes", "2 of 3 approvals", "org-c-admin approved")

@@ -1,0 +1,44 @@
+#include <fstream>
+
+#include <gtest/gtest.h>
+#include <nlohmann/json.hpp>
+
+#include "base/safe_text.h"
+#include "cli/terminal/bytes_argument.h"
+
+namespace loyal::cli {
+namespace {
+
+TEST(QuotedText, agrees_with_the_vectors_of_the_offline_verifier) {
+    const auto vectors = nlohmann::json::parse(std::ifstream(LOYAL_QUOTED_TEXT));
+    ASSERT_FALSE(vectors.empty());
+    for (const auto& each : vectors) {
+        const std::string text =
+            string_of(decode_text(each.at("hex").get<std::string>(), TextForm::hex, "hex").value());
+        EXPECT_EQ(quoted_text(text), each.at("text").get<std::string>());
+        EXPECT_EQ(quoted_key(text), each.at("key").get<std::string>());
+    }
+}
+
+TEST(QuotedText, only_a_plain_word_is_a_key_without_quotes) {
+    EXPECT_EQ(shown_key("shared/invoices/17.pdf"), "shared/invoices/17.pdf");
+    for (const char* key : {"", "a/ ", "a/,", "a/.", "a/;", "(none)", "\"a\"", "a\\n", "a/\u200b", "\u00e4"}) {
+        EXPECT_EQ(shown_key(key), quoted_key(key));
+    }
+}
+
+TEST(QuotedText, a_value_in_its_own_column_is_quoted_only_if_it_could_mislead) {
+    for (const char* value : {"", "500 EUR", R"({"to": "Müller"})", "Счёт 17"}) {
+        EXPECT_EQ(shown_text(value), value);
+    }
+    for (const char* value : {"a ", " a", "a  b", "a\tb", "\"a\"", "0xff (binary)", "\xff", "5\u041e"}) {
+        EXPECT_EQ(shown_text(value), quoted_text(value));
+    }
+}
+
+TEST(QuotedText, a_block_keeps_its_layout) {
+    EXPECT_EQ(shown_block("{\n    \"a\u200b\":\t\"\\n\\u{200b}\xff"), "{\n    \"a\\u{200b}\":\t\"\\n\\\\u{200b}\\xff");
+}
+
+}  // namespace
+}  // namespace loyal::cli
