@@ -162,8 +162,8 @@ def test_a_withdrawal_removes_one_approval_and_a_swap_needs_the_full_id(orgs, pa
         for part in ("BROAD GRANT (all keys)", "proposed by org-d-admin (org-d)", "withdrawn or replaced"):
             assert part in refusal
     assert c.json("members")["changes"][0]["approved_by"] == ["org-d-admin"]
-    assert "warning" not in b.loyal(f"members approve {swapped} --yes --no-wait", 4)
-    done = c.json(f"members approve {swapped} --yes")
+    assert "without the full ID" in b.loyal(f"members approve {swapped} --yes --no-wait", 4)
+    done = c.json(f"members approve {c.json('members')['changes'][0]['id']} --yes")
     assert (done["state"], done["new_epoch"], done["epoch"]) == ("done", bool(path), int(bool(path)))
     assert d.loyal("get a/first").strip() == "1"
 

@@ -38,6 +38,35 @@ TEST_F(Proposals, an_organization_counts_once_and_approvals_outlive_compaction_a
     EXPECT_EQ(cluster.machine->governance()->epoch().value, 0U);
 }
 
+TEST_F(Proposals, a_query_reports_an_approval_as_execution_counts_it) {
+    cluster.add_writer('x', 'p');
+    cluster.add('x', 'q', "a");
+    const ProposalStep step = putting("1");
+    const auto about = [&](const std::string& suffix, Revision at = {}) {
+        return ApprovalQuery{bytes_of(string_of(step.key) + suffix), at};
+    };
+    const auto report = [&](const std::string& suffix) {
+        return decode_approval_report(cluster.ask('y', about(suffix)).result).value();
+    };
+    EXPECT_EQ(cluster.missing_after('p', step), 1U);
+    EXPECT_EQ(report("/a").state, ApprovalState::counted);
+    EXPECT_EQ(cluster.status('q', about("/a")), Status::denied);
+    EXPECT_EQ(cluster.status('y', about("/b")), Status::not_found);
+    EXPECT_EQ(cluster.status('y', about("")), Status::not_found);
+    EXPECT_EQ(cluster.status('y', about("/a", Revision(UINT64_MAX))), Status::future_revision);
+    EXPECT_EQ(cluster.status('x', ClientRemove{"p"}), Status::ok);
+    EXPECT_EQ(cluster.missing_after('y', step), 1U);
+    cluster.enact({Compact{cluster.machine->revision()}});
+    cluster.restart();
+    EXPECT_EQ(report("/a").state, ApprovalState::lapsed);
+    EXPECT_EQ(report("/b").state, ApprovalState::counted);
+    EXPECT_TRUE(report("/b").is_own && !report("/a").is_own);
+    EXPECT_EQ(cluster.missing_after('z', step), 0U);
+    cluster.enact({test::rule_on("s/k", 0)});
+    EXPECT_EQ(report("/a").state, ApprovalState::lapsed);
+    EXPECT_EQ(report("/c").state, ApprovalState::counted);
+}
+
 TEST_F(Proposals, an_executed_one_needs_new_approvals_to_run_again) {
     const ProposalStep step = cluster.proposing({test::granting('z', "c", "a", right_read)});
     EXPECT_EQ(cluster.missing_after('z', step), 1U);

@@ -1,0 +1,161 @@
+"""What proposers and approvers are shown, how they resume, and what a payment costs."""
+import contextlib
+import json
+import os
+import re
+import shlex
+import subprocess
+
+import pytest
+import rig
+from test_governed import agree, as_client, new_client
+from test_shared_records import PAYMENTS, orgs, share  # noqa: F401
+
+
+@pytest.fixture
+def pay(cluster):
+    """A cluster in which `admin` proposes changes below p/, and `default` completes them."""
+    cluster.loyal("rule set p/ approved --approvals 2 --parties default,admin")
+    return cluster
+
+
+def printed_id(shown):
+    return re.search(r"loyal members wait (\w{64})", shown)[1]
+
+
+def propose(cluster, line):
+    return printed_id(cluster.loyal(f"propose {line} --no-wait", 4))
+
+
+def enact(cluster, line):
+    return cluster.json(f"members approve {propose(cluster, line)} --yes --as default")["revision"]
+
+
+def on_terminal(cluster, line):
+    screen, terminal = os.openpty()
+    output = b""
+    with open(screen, "rb", buffering=0) as source, contextlib.suppress(OSError), subprocess.Popen(
+            shlex.split(f"{cluster.command} {line}"), stdout=terminal, env=rig.environment()):
+        os.close(terminal)
+        while part := source.read(4096):
+            output += part
+    return output.decode()
+
+
+def test_people_see_hidden_characters_and_programs_get_the_bytes(pay):
+    key, value = "p/1\u200b", "Счёт 5\u041e EUR"
+    shown_key, shown_value = r'"p/1\u{200b}"', r'"Счёт 5\u{41e} EUR"'
+    change = propose(pay, f"put {key} '{value}'")
+    [listed] = pay.json("proposals")["proposals"]
+    assert listed["differences"] == [f"key {key} (new) is set to 16 bytes: {value}"]
+    for line in ("proposals", "members", f"members approve {change} --yes --as default"):
+        assert f"key {shown_key} (new) is set to 16 bytes: {shown_value}\n" in pay.loyal(line)
+    for line in ("get --prefix p/", "get --prefix p/ -w table"):
+        seen, piped = on_terminal(pay, line), pay.loyal(line)
+        assert shown_key in seen and shown_value in seen and key in piped and value in piped
+    assert shown_value in on_terminal(pay, f"history {key}")
+    assert on_terminal(pay, f"get {key}").strip() == shown_value[1:-1]
+    assert pay.loyal(f"get {key}") == value
+    assert '"r/ "' in pay.loyal("rule set 'r/ ' write-once") and '"r/ "' in pay.loyal("rule list")
+    assert "(end of the 300 bytes for key p/long)" in pay.loyal(f"propose put p/long {'請' * 100} --no-wait", 4)
+    assert f'begin with: "{"請" * 66}"' in pay.loyal("proposals")
+
+
+def test_waiting_never_proposes_or_approves(pay, at_end, tmp_path):
+    change = propose(pay, "put p/1 x")
+    assert "approvals 1 of 2" in pay.loyal(f"members wait {change} --no-wait --as default", 4)
+    waiting = rig.Running(f"{pay.command} members wait {change}", tmp_path / "waiting", at_end)
+    waiting.says("approvals 1 of 2")
+    revision = pay.json(f"members approve {change} --yes --as default")["revision"]
+    assert waiting.wait() == 0
+    for digits in (64, 16):
+        assert pay.json(f"members wait {change[:digits]}")["revision"] == revision
+    assert pay.json("proposals")["proposals"] == []
+
+    repeated = pay.loyal("propose put p/1 x --no-wait", 4)
+    again = printed_id(repeated)
+    assert "a second time" in repeated and "a second time" in pay.loyal(f"members approve {again} --as default", 2)
+    pay.loyal(f"members withdraw {again}")
+    assert "was withdrawn" in pay.loyal(f"members wait {again}", 1)
+    pay.loyal(f"members wait {'0' * 64}", 1)
+
+
+def test_a_change_with_once_is_not_made_again_whatever_followed_it(pay):
+    pay.loyal("propose del p/1 --once", 2)
+    assert propose(pay, "put p/1 x --once") == propose(pay, "put p/1 x --once")
+    done, revision = {}, 0
+    for change in ("put p/1 x", "put p/1 y", "put p/1 y", "del p/1"):
+        line = f"{change} --once" + (f" --revision {revision}" if revision else "")
+        done[line] = revision = enact(pay, line)
+        assert {each: pay.json(f"propose {each} --no-wait")["revision"] for each in done} == done
+    assert pay.json("proposals")["proposals"] == []
+    enact(pay, "put p/1 z --once")
+    assert "--revision" in pay.loyal("propose put p/1 other --once --no-wait", 1)
+
+
+def test_once_survives_a_compaction(pay):
+    pay.loyal("rule set j/ approved --approvals 2 --parties default,admin --journal")
+    lines = ["put j/1 x --once", "put p/1 x --once", f"put p/2 y --once --revision {enact(pay, 'put p/2 x')}"]
+    done = {line: enact(pay, line) for line in lines}
+    pay.loyal(f"compact {enact(pay, 'del j/1')}")
+    assert {line: pay.json(f"propose {line} --no-wait")["revision"] for line in lines} == done
+
+
+def test_approving_with_fewer_than_128_bits_warns(pay):
+    change = propose(pay, "put p/1 x")
+    assert f"loyal members approve {change}" in pay.loyal("proposals")
+    for digits in (16, 31, 32):
+        assert ("warning" in pay.loyal(f"members approve {change[:digits]} --yes --no-wait", 4)) == (digits < 32)
+
+
+def test_other_pending_payments_add_no_reads_to_a_payment(pay):
+    def reads():
+        return sum(count for number in range(4) for name, count in pay.metrics(number).items()
+                   if name.startswith("loyal_reads_total")) / 4
+
+    def cost(key):
+        before = reads()
+        enact(pay, f"put {key} x")
+        return reads() - before
+
+    alone = cost("p/first")
+    for number in range(20):
+        propose(pay, f"put p/other/{number} x")
+    assert 0 < cost("p/second") < alone + 15
+
+
+def test_lists_name_the_approvals_that_execution_counts(orgs):  # noqa: F811
+    a, b, c, _ = orgs
+    share(orgs, f"rule {PAYMENTS} approved --approvals 2 --parties org-a,org-b,org-c")
+    changes = one, two, three = [
+        printed_id(as_client(b, "b-app", f"propose put {PAYMENTS}{number} x --no-wait", 4)) for number in range(3)]
+
+    def expect(*rows):
+        for client in ("a-app", "audit"):
+            listed = json.loads(as_client(a, client, "-w json proposals --past"))["proposals"]
+            assert tuple((each["state"], each["approved_by"], each["void_approvals"], each["withdrawals"])
+                         for each in listed if each["id"] in changes) == rows
+
+    b.loyal("auth remove-client b-app")
+    expect(*[("proposed", [], ["org-b"], 0)] * 3)
+    b.loyal(f"auth add-client b-new --public-key {new_client(b, 'b-new')}")
+    agree(orgs, "propose grant b-new rw --prefix shared/ --organization org-b")
+    assert "approvals 1 of 2: org-a; void" in as_client(a, "a-app", f"members approve {one} --yes --no-wait", 4)
+    as_client(b, "b-new", f"members approve {two} --yes --no-wait", 4)
+    as_client(b, "b-new", f"members withdraw {three}")
+    expect(("proposed", ["org-a"], ["org-b"], 0), ("proposed", ["org-b"], [], 0), ("withdrawn", [], [], 1))
+    for change in (one, two):
+        as_client(c, "c-app", f"members approve {change} --yes")
+    c.loyal("auth remove-client c-app")
+    expect(("done", ["org-a", "org-c"], ["org-b"], 0), ("done", ["org-b", "org-c"], [], 0), ("withdrawn", [], [], 1))
+
+
+def test_a_membership_change_shows_hidden_characters_and_can_be_awaited(orgs):  # noqa: F811
+    a, b, c, _ = orgs
+    change = printed_id(a.loyal("propose grant org-a-admin read --prefix b/\u200b --new-epoch --no-wait", 4))
+    assert r'"b/\u{200b}"' in b.loyal(f"members wait {change} --no-wait", 4)
+    assert [(each["id"], each["approved_by"]) for each in c.json("members")["changes"]] == [(change, ["org-a-admin"])]
+    b.loyal(f"members approve {change} --yes --no-wait", 4)
+    c.loyal(f"members approve {change} --yes")
+    assert a.json(f"members wait {change}")["state"] == "done"
+    assert r'"b/\u{200b}"' in a.loyal("auth list")
