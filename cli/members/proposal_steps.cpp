@@ -244,6 +244,16 @@ Answer<Exit> follow_proposal(ApproverClient& approver, const ProposalFormatter& 
         print_error(
             fmt::format("note: the erased value stays in the history until you run: loyal {}compact {} --erase\n",
                         formatter.roster.policy ? "propose " : "", record.ended.value));
+        const auto needs_proposals = [&](const kvstore::Action& action) {
+            const auto* erasure = std::get_if<kvstore::RecordErasure>(&action);
+            const kvstore::PrefixRule* rule = erasure != nullptr ? formatter.rules.covering(erasure->key) : nullptr;
+            return rule != nullptr && rule->has(kvstore::seal_approved);
+        };
+        if (std::ranges::any_of(record.content->actions, needs_proposals)) {
+            print_error(
+                "note: a proposal to write the key keeps its value while `loyal proposals` lists it; if there "
+                "is one, have it withdrawn, and compact again once it is gone\n");
+        }
     }
     return Exit::done;
 }

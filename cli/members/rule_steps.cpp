@@ -25,8 +25,8 @@ std::string obstacle_text(const kvstore::Obstacle& obstacle, const std::string& 
                 shown, named(subject));
         case ObstacleCause::protected_key:
             return fmt::format(
-                "the rule on {} needs an empty prefix, but the key {} is a protected record; delete or "
-                "erase it first, or choose another prefix",
+                "the rule on {} needs an empty prefix, but the key {} is a protected record; choose "
+                "another prefix, or to change only the parties, omit --journal and --delete-keys",
                 shown, named(subject));
         case ObstacleCause::other_rule:
             return fmt::format(
