@@ -87,6 +87,10 @@ tl::unexpected<Ending> refuse_closed_proposal(ProposalState state) {
                                                                   : "is no longer pending"));
 }
 
+tl::unexpected<Ending> refuse_applied_change() {
+    return refuse(Code::failed_precondition, "the change has already been applied; propose another one to undo it");
+}
+
 // Explains the statuses of kvstore/state/proposal_desk.h.
 tl::unexpected<ProposalError> refuse_proposal_step(const client::StepOutcome& step) {
     const auto refused = [](Code code, const char* why) { return tl::unexpected<ProposalError>(Ending{code, why}); };
@@ -237,22 +241,22 @@ ProposalReply<etcd::Proposal> KeyProposals::withdraw(const etcd::ProposalRequest
     if (record.ended.value == 0) {
         TRY(check_not_canceled());
         const client::StepOutcome step = client::withdraw_approval(client_, record);
-        if (!step.failed) {
-            return describe(step.record);
-        }
-        if (step.failed->outcome.status != kvstore::Status::not_found) {
+        if (step.failed && step.failed->outcome.status != kvstore::Status::not_found) {
             return refuse_proposal_step(step);
         }
         record = TRY(find(request.id()));
     }
     if (record.state == ProposalState::done) {
-        return refuse(Code::failed_precondition, "the change has already been applied; propose another one to undo it");
+        return refuse_applied_change();
     }
-    const std::string party = TRY(withdrawn_party(record));
+    const std::string party = TRY(own_party(record, ApprovalState::withdrawn));
     if (party.empty() && record.state != ProposalState::withdrawn && record.state != ProposalState::expired) {
         return refuse(
             Code::failed_precondition,
             "this proposal has no approval that the user may withdraw; /v3/loyal/proposals/get shows its approvals");
+    }
+    if (!party.empty() && change_in(record) != nullptr) {
+        TRY(withdraw_duplicates(record, party));
     }
     return describe(record);
 }
@@ -277,8 +281,8 @@ ProposalReply<ProposalRecord> KeyProposals::find(const std::string& id) {
     std::optional<ProposalRecord> record = TRY(client::find_proposal(client_, rules_, id, true));
     if (!record) {
         return refuse(Code::not_found,
-                      "no change of a key that the user may read has this ID. If the proposal has ended and is "
-                      "compacted, read the key instead. Other kinds of proposals need `loyal members`");
+                      "no change of a key that the user may read has this ID. If the proposal is compacted or its rule "
+                      "removed, read the key instead. Other kinds of proposals need `loyal members`");
     }
     return std::move(*record);
 }
@@ -317,9 +321,20 @@ ProposalReply<etcd::Proposal> KeyProposals::submit(const kvstore::KeyChange& cha
                       fmt::format("the key {} is not under the rule `approved`; write it directly",
                                   shown_key(text_of(change.key))));
     }
-    TRY(check_not_withdrawn(*rule, change, after));
-    const std::uint64_t lifetime_ms = TRY(lifetime_ms_until(expires_s));
-    const kvstore::Proposal proposal = client::draft_proposal(client_, rule, {change}, lifetime_ms);
+    const std::vector<ProposalRecord> records = TRY(proposals_of(change));
+    TRY(check_not_withdrawn(records, after));
+    const Reply<std::uint64_t> lifetime_ms = lifetime_ms_until(expires_s);
+    if (!lifetime_ms) {
+        // An earlier attempt may have approved a proposal that expires later.
+        for (const ProposalRecord& record : records) {
+            const std::string party = TRY(own_party(record, ApprovalState::counted));
+            if (!party.empty() && record.state == ProposalState::proposed) {
+                return describe(record);
+            }
+        }
+        return tl::unexpected(lifetime_ms.error());
+    }
+    const kvstore::Proposal proposal = client::draft_proposal(client_, rule, {change}, *lifetime_ms);
     TRY(check_not_canceled());
     const client::StepOutcome step = TRY(client::submit_proposal(client_, rules_, proposal, keyring()));
     if (step.failed) {
@@ -328,17 +343,44 @@ ProposalReply<etcd::Proposal> KeyProposals::submit(const kvstore::KeyChange& cha
     return describe(step.record);
 }
 
-ProposalReply<void> KeyProposals::check_not_withdrawn(const kvstore::PrefixRule& rule, const kvstore::KeyChange& change,
-                                                      kvstore::Revision after) {
-    const auto is_same = [&, wanted = describe(change).SerializeAsString()](const ProposalRecord& record) {
+ProposalReply<std::vector<ProposalRecord>> KeyProposals::proposals_of(const kvstore::KeyChange& change) {
+    const etcd::Proposal wanted = describe(change);
+    const auto is_same = [&](const ProposalRecord& record) {
         const kvstore::KeyChange* other = change_in(record);
-        return other != nullptr && other->key == change.key && describe(*other).SerializeAsString() == wanted;
+        if (other == nullptr || other->key != change.key || other->revision != change.revision) {
+            return false;
+        }
+        const etcd::Proposal found = describe(*other);
+        return other->value == change.value ||
+               (found.has_value() && wanted.has_value() && found.value() == wanted.value());
     };
-    const std::vector<ProposalRecord> records = TRY(
-        client::list_proposals_under(client_, rules_, &rule, {.selects = is_same}).map_error(error_of_proposal_read));
+    return client::list_proposals_under(client_, rules_, rules_.covering(change.key), {.selects = is_same})
+        .map_error(error_of_proposal_read);
+}
+
+ProposalReply<void> KeyProposals::withdraw_duplicates(const ProposalRecord& record, const std::string& party) {
+    const std::vector<ProposalRecord> records = TRY(proposals_of(*change_in(record)));
+    for (const ProposalRecord& other : records) {
+        const auto own = other.approvals.find(party);
+        if (own != other.approvals.end() && own->second.state != ApprovalState::withdrawn &&
+            own->second.revision < record.approvals.at(party).revision) {
+            const client::StepOutcome step = client::withdraw_approval(client_, other);
+            if (step.record.state == ProposalState::done) {
+                return refuse_applied_change();
+            }
+            if (step.failed && step.failed->outcome.status != kvstore::Status::not_found) {
+                return refuse_proposal_step(step);
+            }
+        }
+    }
+    return {};
+}
+
+ProposalReply<void> KeyProposals::check_not_withdrawn(const std::vector<ProposalRecord>& records,
+                                                      kvstore::Revision after) {
     kvstore::Revision withdrawn;
     for (const ProposalRecord& record : records) {
-        const std::string party = TRY(withdrawn_party(record));
+        const std::string party = TRY(own_party(record, ApprovalState::withdrawn));
         // After simultaneous proposals, a party withdraws from its own one only to approve the oldest.
         const auto is_approved = [&party](const ProposalRecord& each) {
             return each.state == ProposalState::proposed && std::ranges::count(each.parties(), party) != 0;
@@ -356,8 +398,8 @@ ProposalReply<void> KeyProposals::check_not_withdrawn(const kvstore::PrefixRule&
                     outer(withdrawn)));
 }
 
-client::Answer<std::string> KeyProposals::withdrawn_party(const ProposalRecord& record) {
-    for (const std::string& party : record.parties(ApprovalState::withdrawn)) {
+client::Answer<std::string> KeyProposals::own_party(const ProposalRecord& record, ApprovalState state) {
+    for (const std::string& party : record.parties(state)) {
         if (record.approvals.at(party).is_own) {
             return party;
         }

@@ -34,11 +34,17 @@ class KeyProposals {
                                                                             kvstore::Revision after);
     [[nodiscard]] ProposalReply<etcd::Proposal> submit(const kvstore::KeyChange& change, std::int64_t expires_s,
                                                        kvstore::Revision after);
-    // Fails if the caller has withdrawn from a listed proposal of this change after the revision `after`.
-    [[nodiscard]] ProposalReply<void> check_not_withdrawn(const kvstore::PrefixRule& rule,
-                                                          const kvstore::KeyChange& change, kvstore::Revision after);
-    // Returns the caller's party if it has withdrawn from the proposal, and otherwise an empty string.
-    [[nodiscard]] client::Answer<std::string> withdrawn_party(const client::ProposalRecord& record);
+    // Returns the listed proposals of this change. Simultaneous requests can leave more than one.
+    [[nodiscard]] ProposalReply<std::vector<client::ProposalRecord>> proposals_of(const kvstore::KeyChange& change);
+    // Fails if the caller's party has withdrawn from these proposals of one change after the revision `after`.
+    [[nodiscard]] ProposalReply<void> check_not_withdrawn(const std::vector<client::ProposalRecord>& records,
+                                                          kvstore::Revision after);
+    // Withdraws the approvals that `party` gave to other proposals of the same change before it withdrew from `record`.
+    [[nodiscard]] ProposalReply<void> withdraw_duplicates(const client::ProposalRecord& record,
+                                                          const std::string& party);
+    // Returns the caller's party if its approval has this state, and otherwise an empty string.
+    [[nodiscard]] client::Answer<std::string> own_party(const client::ProposalRecord& record,
+                                                        kvstore::ApprovalState state);
     [[nodiscard]] etcd::Proposal describe(const kvstore::KeyChange& change) const;
     [[nodiscard]] etcd::Proposal describe(const client::ProposalRecord& record) const;
 

@@ -113,6 +113,21 @@ def test_a_retry_revives_neither_a_withdrawn_nor_an_expired_proposal(cluster, us
     assert alice("withdraw", id=made["id"])["state"] == "expired"
 
 
+def test_no_response_hides_an_approval_that_stands(cluster, users):
+    cluster.loyal("rule set pay/ approved --approvals 3 --parties alice,bob,carol")
+    alice, bob, carol = users(alice=ON, bob=ON, carol=ON)
+    first = bob("propose", **PAYMENT)["id"]
+    alice("approve", id=first)
+    assert alice("propose", **PAYMENT, expires=1)["id"] == first
+    carol("propose", 412, **PAYMENT, expires=1)
+
+    second = bob("propose", **PAYMENT, after_revision=bob("withdraw", id=first)["withdrawn_revision"])["id"]
+    alice("approve", id=second)
+    alice("withdraw", id=first)
+    bob("withdraw", id=first)  # This repeats a call that preceded the second proposal.
+    assert carol("get", id=second)["approved_by"] == ["bob"]
+
+
 def test_the_approvals_shown_are_those_that_count(cluster, users):
     cluster.loyal("rule set pay/ approved --approvals 3 --parties alice,bob,carol")
     alice, bob, carol = users(alice=ON, bob=ON, carol=ON)
