@@ -1,7 +1,7 @@
 # loyal_reference_model: a second, simple implementation of the data model. The simulator and the tests compare the
 # state machine with it.
 loyal_library(loyal_reference_model
-    SOURCES checkers/reference_model.cpp
+    SOURCES checkers/reference_journal.cpp checkers/reference_model.cpp
     PUBLIC loyal_kvstore)
 
 # loyal_sim: the deterministic simulator. It runs the production core, node, state machine, log and client session with
@@ -9,10 +9,10 @@ loyal_library(loyal_reference_model
 loyal_library(loyal_sim
     SOURCES checkers/chain_checker.cpp checkers/change_ledger.cpp checkers/epoch_ledger.cpp
             checkers/linearizability.cpp checkers/performance.cpp checkers/recovery_checker.cpp
-            checkers/signing_ledger.cpp checkers/store_model.cpp
+            checkers/signing_ledger.cpp checkers/store_model.cpp checkers/store_model_proposals.cpp
             checkers/traffic_checker.cpp checkers/validity_checker.cpp
             clients/greedy_client.cpp clients/hostile_client.cpp clients/operation_source.cpp clients/sim_client.cpp
-            clients/sim_watch.cpp
+            clients/proposal_source.cpp clients/sim_watch.cpp
             devices/bandwidth.cpp devices/network.cpp devices/sim_file_system.cpp devices/sim_signer.cpp
             devices/sim_store.cpp devices/trace.cpp
             adversary.cpp bound_checker.cpp calm_tail.cpp

@@ -188,6 +188,9 @@ std::string describe(const Scenario& s) {
     if (const auto rights = s.workload.guest_rights) {
         text += fmt::format("  guests     {}\n", (*rights & kvstore::right_write) != 0 ? "may write" : "read-only");
     }
+    if (s.approvals > 0) {
+        text += fmt::format("  approvals  {} for each proposal\n", s.approvals);
+    }
     if (s.core.feature_version != consensus::feature_version_newest) {
         text +=
             fmt::format("  release    replicas start with support for feature version {}\n", s.core.feature_version);

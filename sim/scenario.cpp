@@ -33,6 +33,7 @@ enum Stream : std::uint64_t {
     release_stream = 32,
     recent_release_stream = 3301,
     calm_tail_stream = 7401,
+    approvals_stream = 7501,
     governed_stream = 3001
 };
 
@@ -291,6 +292,16 @@ void choose_governance(Scenario& s, const Mix& mix) {
     s.workload.mix.administration = 0;
     s.workload.guest_rights = kvstore::right_read;
     Planner(s, random, Theme::calm).add_hostile_client(4, 24);
+}
+
+void choose_approvals(Scenario& s) {
+    const auto is_episode = [](const PlannedFault& planned) {
+        const auto* fault = std::get_if<SimFault>(&planned.what);
+        return fault != nullptr && fault->kind == SimFault::Kind::hostile_episode;
+    };
+    if (s.is_reconfigurable() && std::ranges::any_of(s.plan, is_episode)) {
+        s.approvals = Random(s.seed, approvals_stream).one_in(3) ? 1 : 2;
+    }
 }
 
 // With the shorter intervals, regular and extra checkpoints follow each other in every order.
@@ -611,6 +622,7 @@ Scenario make_scenario(std::uint64_t seed, const Mix& mix) {
     } else {
         choose_governance(scenario, mix);
     }
+    choose_approvals(scenario);
     return scenario;
 }
 

@@ -270,6 +270,9 @@ struct Scenario {
     consensus::StateFormat state_format = consensus::StateFormat::tree;  // The format at genesis.
     // If true, the cluster starts governed, and its membership changes also change the policy and carry actions.
     bool governed = false;
+    // The number of approvals, 1 or 2, that proposals and membership changes need. If it is 0, the cluster lacks the
+    // approvers of proposal_source.h, and nobody makes proposals.
+    std::uint8_t approvals = 0;
     bool converts_state = false;  // If true, a random membership change converts the state to format 3.
     // If true, the replicas compare their settings in ECHO messages, which gives a mutating replica real ones to edit.
     bool compares_settings = false;

@@ -189,6 +189,7 @@ void add(RunNumbers& total, const RunNumbers& one) {
     total.amnesias += one.amnesias;
     total.epochs += one.epochs;
     total.executed_proposals += one.executed_proposals;
+    total.journal_entries += one.journal_entries;
     total.evictions += one.evictions;
     total.accusations += one.accusations;
     total.undecided += one.undecided;

@@ -61,12 +61,13 @@ std::vector<SimSigner> make_keys(std::uint64_t base, std::size_t count) {
     return keys;
 }
 
-// A reconfigurable scenario gets one more client: the operator.
+// A reconfigurable scenario gets one more client for each approval that a membership change needs.
 Scenario with_operator(Scenario scenario) {
     if (WorkloadShape& w = scenario.workload; scenario.is_reconfigurable()) {
         w.shared_key = w.shared_key && w.clients > 1;
-        ++w.clients;
-        ++w.people;
+        const std::size_t signers = std::max<std::size_t>(scenario.approvals, 1);
+        w.clients += signers;
+        w.people += signers;
     }
     return scenario;
 }
@@ -228,8 +229,7 @@ void World::make_guests(std::uint8_t rights) {
         [this](ReplicaIndex to, const consensus::ClientId& from, const wire::ClientMessage& message) {
             rogue_send(to, from, message);
         },
-        &chain_.model(),
-        [this](kvstore::Operation operation) { clients_.front()->submit(std::move(operation), [](const auto&) {}); }});
+        &chain_.model()});
 }
 
 // ---- The run
@@ -318,6 +318,7 @@ void World::count(RunNumbers& numbers) const {
     numbers.view = numbers.view_changes = highest_view_.value % limits::views_per_epoch;
     numbers.epochs = membership_.epoch().value;
     numbers.executed_proposals = chain_.executed_proposals();
+    numbers.journal_entries = chain_.model().journal_entries();
     numbers.evictions = chain_.evictions();
     numbers.completed = completed_ && !failure_ ? 1 : 0;
     numbers.disagreed = disagreed_ ? 1 : 0;

@@ -74,7 +74,8 @@ struct RunNumbers {
     std::uint64_t amnesias = 0;
     std::uint64_t epochs = 0;              // Number of completed membership changes.
     std::uint64_t executed_proposals = 0;  // Those that start no epoch.
-    std::uint64_t evictions = 0;           // Number of times that a client was evicted from a lock's queue.
+    std::uint64_t journal_entries = 0;
+    std::uint64_t evictions = 0;    // Number of times that a client was evicted from a lock's queue.
     std::uint64_t accusations = 0;  // Number of times that a replica obtained evidence against a Byzantine replica.
     // Number of keys for which the linearizability check was inconclusive, because it reached its search limit.
     std::uint64_t undecided = 0;
@@ -293,6 +294,8 @@ class World final : private ClientWorld {
     // Functions that enable membership changes and let hosts and clients learn of them. They are implemented in
     // world_epochs.cpp.
     void make_reconfigurable();
+    // `signer` is 0 for the operator, and 1 for the approver that signs after it.
+    void sign_change(const consensus::Roster& roster, std::size_t signer);
     void make_governed(consensus::Roster& founders);
     void on_handovers(ByteView handovers);
     void hosts_follow_epochs();

@@ -6,14 +6,14 @@
 
 #include "base/assert.h"
 #include "crypto/canonical.h"
-#include "sim/clients/operation_source.h"
+#include "sim/clients/proposal_source.h"
 #include "sim/world.h"
 
 namespace loyal::sim {
 
 using consensus::ReplicaIndex;
 
-// The last client is the operator, and the only approver that signs changes.
+// The last client is the operator. If changes need two approvals, the client before it gives the second.
 void World::make_reconfigurable() {
     const crypto::PublicKey& approver = client_keys_.back().public_key();
     kvstore::add_rights(state_options_.clients.at(client_ids_.back()), {}, kvstore::right_admin);
@@ -27,6 +27,18 @@ void World::make_reconfigurable() {
     }
     if (scenario_.governed) {
         make_governed(founders);
+    }
+    if (scenario_.approvals > 1) {
+        const std::size_t cosigner = client_keys_.size() - 2;
+        kvstore::add_rights(state_options_.clients.at(client_ids_[cosigner]), {}, kvstore::right_admin);
+        founders.approvers.push_back({"cosigner", client_keys_[cosigner].public_key()});
+    }
+    if (scenario_.approvals > 0) {
+        founders.approvals = scenario_.approvals;
+        add_approvers(founders, state_options_.clients);
+        for (std::size_t i = 0; i < record_approvers; ++i) {
+            signatures_.learn(approver_key(i));
+        }
     }
     membership_.founders = std::make_shared<const consensus::Roster>(std::move(founders));
     chain_.set_founders(membership_.founders);
@@ -97,16 +109,21 @@ consensus::Roster World::next_roster() const {
 void World::propose(const consensus::Roster& roster) {
     proposed_epoch_ = roster.epoch;
     trace_.event("change", roster.epoch.value, roster.members.size(), roster.window);
+    sign_change(roster, 0);
+}
+
+void World::sign_change(const consensus::Roster& roster, std::size_t signer) {
+    const std::size_t index = clients_.size() - 1 - signer;
     const kvstore::MembersStep step{
         kvstore::MembersStep::Kind::propose,
         encode_roster(roster),
         {},
-        client_keys_.back().sign(consensus::approval_bytes(membership_.context.cluster_id, roster.id()))};
-    clients_.back()->submit(step, [this, roster](const client::WriteResult& result) {
+        client_keys_[index].sign(consensus::approval_bytes(membership_.context.cluster_id, roster.id()))};
+    clients_[index]->submit(step, [this, roster, signer](const client::WriteResult& result) {
         // A client does not send writes while too many disks are full. If the change is never applied, the run fails
         // because it is still pending at the end.
         if (result.verdict() == client::Verdict::not_applied) {
-            scheduler_.after(100 * ms, [this, roster] { propose(roster); });
+            scheduler_.after(100 * ms, [this, roster, signer] { sign_change(roster, signer); });
         } else if (result.outcome.status == kvstore::Status::no_client && !roster.actions.clients.empty()) {
             consensus::Roster without_actions = roster;  // They were drawn without regard to the current clients.
             without_actions.actions.clients.clear();
@@ -114,6 +131,8 @@ void World::propose(const consensus::Roster& roster) {
         } else if (result.verdict() != client::Verdict::success) {
             violation(
                 fmt::format("a membership change was rejected: {} {}", to_string(result.outcome.status), result.why));
+        } else if (signer + 1 < scenario_.approvals) {
+            sign_change(roster, signer + 1);
         }
     });
 }

@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "kvstore/operation/long_keys.h"
+#include "kvstore/operation/system_keys.h"
 #include "kvstore/state/block_budget.h"
 
 namespace loyal::sim {
@@ -111,6 +112,16 @@ Finding ChainChecker::executed(consensus::ReplicaIndex replica, const consensus:
     return first_execution(block, result);
 }
 
+void ChainChecker::observe_rules(const std::vector<kvstore::Change>& changes) {
+    for (const kvstore::Change& change : changes) {
+        if (loyal::text_of(change.key) == kvstore::rules_key) {
+            const kvstore::RuleBook book = kvstore::decode_rule_book(change.now.value).value_or(kvstore::RuleBook());
+            genesis_.observe_rules(change.now.id.revision, book);
+            model_.observe_rules(change.now.id.revision, book);
+        }
+    }
+}
+
 Finding ChainChecker::first_execution(const consensus::Block& block, const kvstore::ExecutedBlock& result) {
     const std::uint64_t height = block.header.height.value;
     if (result.governance && result.governance->epoch() > epoch_) {
@@ -124,6 +135,9 @@ Finding ChainChecker::first_execution(const consensus::Block& block, const kvsto
     heights_.back().feature_version = block.header.execution_rules;
     model_.begin_block(block.header.hlc, heights_.back().lease_margin_ms, heights_.back().actions,
                        heights_.back().feature_version);
+    if (result.changes) {
+        observe_rules(*result.changes);
+    }
     result_bytes_ = 0;
     auto replies = result.replies.begin();
     for (const consensus::Envelope& envelope : block.envelopes) {
@@ -188,7 +202,7 @@ Finding ChainChecker::execute_one(const consensus::Header& header, const consens
     const bool is_query = operation != nullptr && kvstore::is_query(*operation);
     const auto check = [&] {
         return wraps_lease_list(header, operation) ? expect(outcome.status, outcome)
-                                                   : apply(envelope.client, operation, outcome);
+                                                   : apply(envelope, operation, outcome);
     };
     auto session = sessions_.find({envelope.client, envelope.session});
     if (session != sessions_.end() && session->second.executed.contains(outcome.seq)) {
@@ -228,7 +242,8 @@ Finding ChainChecker::execute_one(const consensus::Header& header, const consens
     return finding;
 }
 
-Finding ChainChecker::apply(const consensus::ClientId& client, const Operation* operation, const Outcome& outcome) {
+Finding ChainChecker::apply(const consensus::Envelope& envelope, const Operation* operation, const Outcome& outcome) {
+    const consensus::ClientId& client = envelope.client;
     if (operation == nullptr || !model_.allows(client, *operation)) {
         return expect(operation == nullptr ? Status::invalid : Status::denied, outcome);
     }
@@ -239,9 +254,9 @@ Finding ChainChecker::apply(const consensus::ClientId& client, const Operation* 
         result_bytes_ += outcome.status == Status::too_large ? whole_results_bytes_max : outcome.result.size();
         return expect(outcome.status, outcome);
     }
-    const StoreModel::Answer expected = model_.apply(*operation, client);
+    const StoreModel::Answer expected = model_.apply(*operation, client, envelope.signature);
     if (!kvstore::is_query(*operation)) {
-        heights_.back().applied.emplace_back(*operation, client);
+        heights_.back().applied.emplace_back(*operation, client, envelope.signature);
     }
     result_bytes_ += expected.result.size();
     if (auto finding = expect(expected.status, outcome)) {
@@ -331,8 +346,8 @@ Finding ChainChecker::query_returned(const Mark& mark, const kvstore::Query& que
         past.begin_block(heights_[height].hlc, heights_[height].lease_margin_ms, heights_[height].actions,
                          heights_[height].feature_version);
         compare(height > mark.height.value);  // an ordered query executes in the middle of a block
-        for (const auto& [operation, writer] : heights_[height].applied) {
-            (void)past.apply(operation, writer);
+        for (const auto& [operation, writer, signature] : heights_[height].applied) {
+            (void)past.apply(operation, writer, signature);
             compare(height > mark.height.value);
         }
         past.end_block(heights_[height].actions);

@@ -93,8 +93,8 @@ class ChainChecker {
         crypto::Digest id, digest;
         consensus::Hlc hlc;
         std::uint64_t lease_margin_ms = 0;
-        // The writes of this block that the checker applied to its reference model, each with the client that sent it.
-        std::vector<std::pair<kvstore::Operation, consensus::ClientId>> applied;
+        // The writes of this block that the checker applied to its reference model, with their clients and signatures.
+        std::vector<std::tuple<kvstore::Operation, consensus::ClientId, crypto::Signature>> applied;
         consensus::Actions actions = {};  // The approved actions, if this block started an epoch.
         std::uint8_t feature_version = 0;
         std::shared_ptr<const consensus::Roster> roster = {};  // Null if the block cannot execute proposals.
@@ -118,6 +118,7 @@ class ChainChecker {
     using SessionKey = std::pair<consensus::ClientId, consensus::SessionId>;
     using NextReplies = std::vector<kvstore::Replies>::const_iterator;
 
+    void observe_rules(const std::vector<kvstore::Change>& changes);
     [[nodiscard]] Finding first_execution(const consensus::Block& block, const kvstore::ExecutedBlock& result);
     [[nodiscard]] Finding execute_envelope(const consensus::Header& header, const consensus::Envelope& envelope,
                                            NextReplies& replies, NextReplies end);
@@ -125,7 +126,7 @@ class ChainChecker {
     // could not be parsed. Whether it can be parsed depends on the cluster feature version that applies to the block.
     [[nodiscard]] Finding execute_one(const consensus::Header& header, const consensus::Envelope& envelope,
                                       const kvstore::Operation* operation, const kvstore::Outcome& outcome);
-    [[nodiscard]] Finding apply(const consensus::ClientId& client, const kvstore::Operation* operation,
+    [[nodiscard]] Finding apply(const consensus::Envelope& envelope, const kvstore::Operation* operation,
                                 const kvstore::Outcome& outcome);
     [[nodiscard]] Finding expect(kvstore::Status status, const kvstore::Outcome& outcome) const;
     [[nodiscard]] static bool is_same_answer(const Execution& first, const kvstore::Outcome& now);

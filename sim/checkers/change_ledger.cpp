@@ -14,24 +14,19 @@ bool is_item(const KeyRecord& record, const kvstore::Item& item) {
            record.id.revision == item.revision && record.timestamp == item.timestamp && record.lease == item.lease;
 }
 
-std::optional<kvstore::Item> item_at(const ReferenceModel& model, const Bytes& key, Revision revision) {
-    kvstore::Range range;
-    range.begin = key;
-    auto found = model.read(range, revision).items;
-    return found.empty() ? std::nullopt : std::optional(std::move(found.front()));
-}
-
 }  // namespace
 
 Finding ChangeLedger::compare(const Change& change, const ReferenceModel& model) {
     const Revision at = change.now.id.revision;
-    const auto now = item_at(model, change.key, at);
-    if (now ? change.now.version == 0 || !is_item(change.now, *now) : change.now.version != 0) {
+    const std::span<const kvstore::Item> expected = model.changes_of(change.key);
+    const std::size_t index = counts_[change.key]++;
+    if (index >= expected.size() || !is_item(change.now, expected[index])) {
         return fmt::format("CHANGES: the change at revision {} differs from the model", at.value);
     }
-    const auto before = item_at(model, change.key, at.minus(1));
-    const bool same =
-        before ? change.previous_dropped || (change.previous && is_item(*change.previous, *before)) : !change.previous;
+    const kvstore::Item* before = index > 0 && expected[index - 1].version != 0 ? &expected[index - 1] : nullptr;
+    const bool same = before != nullptr
+                          ? change.previous_dropped || (change.previous && is_item(*change.previous, *before))
+                          : !change.previous;
     if (!same) {
         return fmt::format("CHANGES: the previous value of the change at revision {} differs from the model", at.value);
     }
@@ -56,6 +51,10 @@ Finding ChangeLedger::committed(const kvstore::ExecutedBlock& block, const Refer
             return finding;
         }
         changes_.push_back(change);
+    }
+    if (changes_.size() != model.changes()) {
+        return fmt::format("CHANGES: {} keys have changed up to revision {}, but the model expects {}", changes_.size(),
+                           block.revision.value, model.changes());
     }
     if (revision_ != block.revision) {
         return fmt::format("CHANGES: the block ends at revision {}, but its list of changes ends at revision {}",

@@ -2,7 +2,7 @@
 // that watches deliver are checked against this list.
 #pragma once
 
-#include <optional>
+#include <map>
 #include <vector>
 
 #include "kvstore/state/state_machine.h"
@@ -21,9 +21,10 @@ class ChangeLedger {
     [[nodiscard]] kvstore::Revision revision() const { return revision_; }
 
  private:
-    [[nodiscard]] static Finding compare(const kvstore::Change& change, const ReferenceModel& model);
+    [[nodiscard]] Finding compare(const kvstore::Change& change, const ReferenceModel& model);
 
     std::vector<kvstore::Change> changes_;
+    std::map<Bytes, std::size_t> counts_;  // The number of changes of each key.
     kvstore::Revision revision_;
 };
 

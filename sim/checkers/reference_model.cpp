@@ -191,6 +191,11 @@ std::vector<Item> ReferenceModel::versions(const Bytes& key, Revision revision) 
     return items;
 }
 
+std::span<const Item> ReferenceModel::changes_of(const Bytes& key) const {
+    const auto found = keys_.find(key);
+    return found == keys_.end() ? std::span<const Item>() : found->second;
+}
+
 std::vector<Bytes> ReferenceModel::keys_of(LeaseId id) const {
     std::vector<Bytes> keys;
     for (const auto& [key, items] : keys_) {
@@ -316,6 +321,7 @@ void ReferenceModel::add(Item item) {
     if (item.version == 1) {
         item.created = item.revision;
     }
+    ++changes_;
     keys_[item.key].push_back(std::move(item));
 }
 
@@ -330,13 +336,14 @@ void ReferenceModel::set(const Bytes& key, const Bytes& value, LeaseId lease) {
     item.version = before != nullptr ? before->version + 1 : 1;
     if (const PrefixRule* rule = rule_of(key); rule != nullptr && rule->has(seal_write_once)) {
         write_once_.insert(key);
-    } else if (rule != nullptr && rule->has(seal_creator_only) && before == nullptr) {
-        creators_[key] = {organization_, client_};
+    } else if (rule != nullptr && rule->has(seal_creator_only)) {
+        creators_[key] = author_;
     }
     add(std::move(item));
+    journal_change(key);
 }
 
-bool ReferenceModel::remove(const Bytes& key) {
+bool ReferenceModel::remove(const Bytes& key, bool adds_entry) {
     if (at(key, revision()) == nullptr) {
         return false;
     }
@@ -345,6 +352,9 @@ bool ReferenceModel::remove(const Bytes& key) {
     Item item;
     item.key = key;
     add(std::move(item));
+    if (adds_entry) {
+        journal_change(key);
+    }
     return true;
 }
 
@@ -422,8 +432,60 @@ const PrefixRule* ReferenceModel::rule_of(const Bytes& key) const {
     return nullptr;
 }
 
+std::optional<bool> ReferenceModel::stores_anything_below(const Bytes& prefix) const {
+    std::optional<bool> stores = false;
+    for (const auto& [key, items] : keys_) {
+        if (text_of(key).starts_with(text_of(prefix))) {
+            if (items.back().version != 0 || items.back().revision > discarded_ || write_once_.contains(key)) {
+                return true;
+            }
+            stores.reset();
+        }
+    }
+    return stores;
+}
+
+std::optional<RuleViolation> ReferenceModel::violation_by_put(const Bytes& key, bool has_lease) const {
+    if (!journals_.empty() && is_journal_key(key)) {
+        return RuleViolation{seal_system};
+    }
+    const Bytes* journal = journal_of(key);
+    if (journal != nullptr && (has_lease || key.size() > 4'000 || std::ranges::count(key, 0) > 0)) {
+        return RuleViolation{has_lease ? journal_refuses_lease : journal_refuses_key, *journal};
+    }
+    for (const ClosedPrefix& each : closed_) {
+        if (each.until_ms > now_.wall_ms() && text_of(key).starts_with(text_of(each.prefix))) {
+            return RuleViolation{ClosedPrefix::violation_flag, each.prefix};
+        }
+    }
+    return std::nullopt;
+}
+
+// Returns true if a transaction writes a journaled key, and also deletes where the entry or the copy could go.
+bool ReferenceModel::deletes_own_entries(const std::vector<TxnOperation>& steps) const {
+    const auto is_journaled = [this](const Bytes& key) { return journal_of(key) != nullptr; };
+    bool adds = false, deletes = false;
+    for (const TxnOperation& each : steps) {
+        if (const auto* put = std::get_if<Put>(&each)) {
+            adds = adds || is_journaled(put->key);
+        } else if (const auto* erase = std::get_if<Delete>(&each)) {
+            adds = adds ||
+                   (erase->end ? std::ranges::any_of(live(erase->key, erase->end, revision()), is_journaled, &Item::key)
+                               : is_journaled(erase->key));
+            deletes = deletes || is_journal_key(erase->key) ||
+                      inside(bytes_of(journal_prefix), erase->key, erase->end) ||
+                      inside(bytes_of(kept_prefix), erase->key, erase->end);
+        }
+    }
+    return adds && deletes;
+}
+
 std::optional<ReferenceModel::Answer> ReferenceModel::violation(const Bytes& key, Write write,
                                                                 const consensus::ClientId& client) const {
+    const bool puts = write != Write::erase && write != Write::approved_erase;
+    if (const auto refused = puts ? violation_by_put(key, write == Write::leased_put) : std::nullopt) {
+        return Answer{Status::denied, encode_violation(*refused)};
+    }
     if (system_keys_.contains(key)) {
         return Answer{Status::denied, encode_violation({seal_system})};
     }
@@ -437,11 +499,11 @@ std::optional<ReferenceModel::Answer> ReferenceModel::violation(const Bytes& key
         flag = exists ? seal_write_once : seal_erased;
     } else if (rule->has(seal_write_once) && write == Write::leased_put) {
         flag = seal_write_once;
-    } else if (rule->has(seal_approved) && write != Write::approved) {
+    } else if (rule->has(seal_approved) && write != Write::approved_put && write != Write::approved_erase) {
         flag = seal_approved;
     } else if (rule->has(seal_creator_only) && exists) {
-        const auto& [organization, creator] = creators_.at(key);
-        if (organization.empty() ? creator != client : organization != organization_) {
+        const Author& creator = creator_of(key);
+        if (creator.organization.empty() ? creator.client != client : creator.organization != author_.organization) {
             flag = seal_creator_only;
         }
     }
@@ -479,6 +541,18 @@ void ReferenceModel::set_rules(RuleBook book) {
     set_system_key(bytes_of(rules_key), encode_rule_book(rules_), LeaseId());
 }
 
+void ReferenceModel::set_closed(std::vector<ClosedPrefix> closed) {
+    if (closed == closed_) {
+        return;
+    }
+    closed_ = std::move(closed);
+    if (closed_.empty()) {
+        remove(bytes_of(closed_key));
+    } else {
+        set_system_key(bytes_of(closed_key), encode_closed_prefixes(closed_), LeaseId());
+    }
+}
+
 void ReferenceModel::write_approved(const Bytes& key, const std::optional<Bytes>& value) {
     if (value) {
         set(key, *value, LeaseId());
@@ -507,7 +581,7 @@ ReferenceModel::Answer ReferenceModel::apply_one(const Delete& erase) {
     if (const Status status = fence(erase.fence); status != Status::ok) {
         return {status, {}};
     }
-    if (auto refused = violation(erase, client_)) {
+    if (auto refused = violation(erase, author_.client)) {
         return *refused;
     }
     std::uint64_t deleted = 0;
@@ -529,7 +603,7 @@ ReferenceModel::Answer ReferenceModel::apply_one(const CompareAndSet& cas) {
     if (!matches) {
         return {Status::mismatch, {}};
     }
-    if (auto refused = violation(cas.key, cas.value ? Write::put : Write::erase, client_)) {
+    if (auto refused = violation(cas.key, cas.value ? Write::put : Write::erase, author_.client)) {
         return *refused;
     }
     if (cas.value) {
@@ -596,6 +670,9 @@ ReferenceModel::Answer ReferenceModel::apply_one(const Txn& txn, const consensus
             return *refused;
         }
     }
+    if (!journals_.empty() && deletes_own_entries(branch)) {
+        return {Status::denied, encode_violation({seal_system})};
+    }
     result.parts.emplace();
     for (const TxnOperation& each : branch) {
         if (const auto* put = std::get_if<Put>(&each)) {
@@ -651,7 +728,7 @@ ReferenceModel::Answer ReferenceModel::apply_one(const Compact& compact) {
 
 ReferenceModel::Answer ReferenceModel::apply(const Operation& operation, const consensus::ClientId& client) {
     stepped_ = false;
-    client_ = client;
+    author_.client = client;
     if (is_query(operation)) {
         return query(to_query(operation));
     }

@@ -4,13 +4,14 @@
 // The simulator executes each block on both implementations and compares the results. It also asks the model what a
 // read at a given revision must return. RapidCheck tests drive both with random operations.
 //
-// The model omits permissions, the authors of writes, and limits that take thousands of keys, leases or bytes to reach.
+// The model omits permissions, the authors in reads, and limits that take thousands of keys, leases or bytes to reach.
 // It also omits the limit on work per block: operations that exceed it change nothing and are not passed to the model.
 #pragma once
 
 #include <map>
 #include <optional>
 #include <set>
+#include <span>
 #include <vector>
 
 #include "consensus/messages.h"
@@ -51,6 +52,9 @@ class ReferenceModel {
     [[nodiscard]] kvstore::Revision revision() const { return kvstore::Revision(times_.size() - 1); }
     // Returns the oldest revision that a watch can continue after.
     [[nodiscard]] kvstore::Revision discarded() const { return discarded_; }
+    // Returns all changes of a key, oldest first. A deletion has the version 0.
+    [[nodiscard]] std::span<const kvstore::Item> changes_of(const Bytes& key) const;
+    [[nodiscard]] std::size_t changes() const { return changes_; }
     [[nodiscard]] std::size_t leases() const { return leases_.size(); }
     // A lease that expired at the end of the most recent block.
     struct Expired {
@@ -70,17 +74,32 @@ class ReferenceModel {
     [[nodiscard]] std::uint64_t token_floor() const { return token_floor_; }
 
     // ---- Prefix rules (G23), and the writes with which StoreModel executes proposals (G24)
-    // Sets the organization for which the following operations act. It is empty for a client without one.
-    void act_for(std::string organization) { organization_ = std::move(organization); }
+    struct Author {
+        consensus::ClientId client = {};
+        std::string name = {}, organization = {};
+        crypto::Signature signature = {};  // That of the request. It is zeros in the crash fault model.
+        // These are set while a proposal executes.
+        std::string proposer = {}, proposer_organization = {};
+        std::vector<std::string> approvers = {};
+    };
+    // Sets the author of the following changes.
+    void act_for(Author author) { author_ = std::move(author); }
+    [[nodiscard]] const Author& author() const { return author_; }
     [[nodiscard]] const kvstore::RuleBook& rules() const { return rules_; }
     // Returns the key's current version, or null.
     [[nodiscard]] const kvstore::Item* current(const Bytes& key) const { return at(key, revision()); }
     [[nodiscard]] const kvstore::PrefixRule* rule_of(const Bytes& key) const;
-    enum class Write : std::uint8_t { put, leased_put, erase, approved };
+    enum class Write : std::uint8_t { put, leased_put, erase, approved_put, approved_erase };
     // Returns the response with which a rule refuses the write, or nullopt.
     [[nodiscard]] std::optional<Answer> violation(const Bytes& key, Write write,
                                                   const consensus::ClientId& client) const;
     [[nodiscard]] bool is_write_once(const Bytes& key) const { return write_once_.contains(key); }
+    [[nodiscard]] const Author& creator_of(const Bytes& key) const { return creators_.at(key); }
+    // Returns whether the real store has a record or a tombstone below `prefix`. Returns nullopt if that depends on how
+    // many of the compacted tombstones it has dropped so far.
+    [[nodiscard]] std::optional<bool> stores_anything_below(const Bytes& prefix) const;
+    [[nodiscard]] const std::vector<kvstore::ClosedPrefix>& closed() const { return closed_; }
+    void set_closed(std::vector<kvstore::ClosedPrefix> closed);
     void begin_revision() { stepped_ = false; }
     [[nodiscard]] kvstore::LeaseId grant_for_proposal(const consensus::ClientId& owner, std::uint64_t ttl_ms);
     void end_proposal(kvstore::LeaseId lease) { (void)end(lease); }
@@ -89,7 +108,21 @@ class ReferenceModel {
     // Deletes the key if `value` is nullopt. A write-once key can then never be created again.
     void write_approved(const Bytes& key, const std::optional<Bytes>& value);
 
+    // ---- Journals (reference_journal.cpp)
+    // Returns the prefix of the key's journal, or null.
+    [[nodiscard]] const Bytes* journal_of(const Bytes& key) const;
+    [[nodiscard]] std::set<Bytes> journals() const;
+    [[nodiscard]] std::uint64_t journal_entries() const { return journal_entries_; }
+    void journal_rule(const kvstore::PrefixRule& rule, ByteView nonce);
+    [[nodiscard]] bool has_copies_to_erase(const Bytes& key) const { return unerased_.contains(key); }
+    // Erases up to `budget` copies, and deducts them from it. Returns true if none is left.
+    [[nodiscard]] bool erase_copies(const Bytes& key, std::size_t& budget);
+
  private:
+    struct Journal {
+        std::uint64_t entries = 0;
+        crypto::Digest hash, secret;
+    };
     struct Lease {
         consensus::ClientId owner;
         std::uint64_t ttl = 0;
@@ -122,7 +155,12 @@ class ReferenceModel {
     void step();
     void add(kvstore::Item item);
     void set(const Bytes& key, const Bytes& value, kvstore::LeaseId lease);
-    bool remove(const Bytes& key);
+    bool remove(const Bytes& key, bool adds_entry = true);
+    Bytes add_entry(const Bytes& prefix, std::uint8_t kind, ByteView fields);
+    void add_entry_and_copy(const Bytes& key, std::uint8_t kind, ByteView fields, ByteView tail);
+    void journal_change(const Bytes& key);
+    [[nodiscard]] std::optional<kvstore::RuleViolation> violation_by_put(const Bytes& key, bool has_lease) const;
+    [[nodiscard]] bool deletes_own_entries(const std::vector<kvstore::TxnOperation>& steps) const;
     kvstore::LeaseId grant(const consensus::ClientId& client, std::uint64_t ttl, kvstore::LeaseId chosen = {});
     std::uint64_t end(kvstore::LeaseId id, bool expires = false);
     kvstore::Status leave(const Bytes& name, kvstore::LeaseId id, bool expires = false);
@@ -138,6 +176,7 @@ class ReferenceModel {
     // The history of each key, oldest entry first. A deletion is stored as an entry whose version number is 0.
     std::map<Bytes, std::vector<kvstore::Item>> keys_;
     std::vector<consensus::Hlc> times_{consensus::Hlc()};  // The timestamp of each store revision, indexed by revision.
+    std::size_t changes_ = 0;
     bool stepped_ = false;
     consensus::Hlc now_;
     // The logical clock against which leases expire, in ms. It advances with the block timestamps.
@@ -159,13 +198,16 @@ class ReferenceModel {
     std::uint64_t retention_ms_ = 0, lock_idle_ms_ = 0, idle_time_since_ms_ = 0, token_floor_ = 0;
     std::set<consensus::ClientId> operators_;
 
-    // The author of the current operation.
-    consensus::ClientId client_;
-    std::string organization_;
+    Author author_;
     kvstore::RuleBook rules_;
     std::set<Bytes> write_once_;  // Includes the erased keys.
     std::set<Bytes> system_keys_;
-    std::map<Bytes, std::pair<std::string, consensus::ClientId>> creators_;  // Of the creator-only keys.
+    std::map<Bytes, Author> creators_;  // The latest authors of the creator-only keys.
+    std::vector<kvstore::ClosedPrefix> closed_;
+    std::map<Bytes, Journal> journals_;
+    // For each key and entry number, what a copy that no erasure has reached yet will hold afterwards.
+    std::map<Bytes, std::map<std::uint64_t, Bytes>> unerased_;
+    std::uint64_t journal_entries_ = 0;
 };
 
 }  // namespace loyal::sim

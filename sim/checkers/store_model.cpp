@@ -5,7 +5,6 @@
 #include "base/limits.h"
 #include "consensus/envelope.h"
 #include "consensus/messages.h"
-#include "kvstore/operation/system_keys.h"
 
 namespace loyal::sim {
 
@@ -28,6 +27,9 @@ bool StoreModel::allows(const consensus::ClientId& client, const kvstore::Operat
 bool StoreModel::predicts(const kvstore::Operation& operation) const {
     if (const auto* range = std::get_if<kvstore::Range>(&operation)) {
         return !range->authors;
+    }
+    if (const auto* approval = std::get_if<kvstore::ApprovalQuery>(&operation)) {  // It forgets ended proposals.
+        return approval->revision.value == 0 && data_.current(approval->key) != nullptr;
     }
     if (const auto* leases = std::get_if<kvstore::LeaseQuery>(&operation)) {
         return leases->limit == 0 && data_.leases() <= limits::range_items_max;
@@ -91,7 +93,7 @@ Status StoreModel::suspend(const kvstore::RightSuspend& suspend) {
     return Status::no_client;
 }
 
-// In every scenario, the one organization that has an admin owns the prefix "h".
+// In every scenario, the one organization that manages its clients owns the prefix "h".
 Status StoreModel::refusal_in_governed_cluster(const kvstore::Operation& operation,
                                                const kvstore::Affiliation& caller) {
     const auto* remove = std::get_if<kvstore::ClientRemove>(&operation);
@@ -156,14 +158,16 @@ void StoreModel::end_block(const consensus::Actions& actions) {
     data_.end_block();
 }
 
-StoreModel::Answer StoreModel::apply(const kvstore::Operation& operation, const consensus::ClientId& client) {
+StoreModel::Answer StoreModel::apply(const kvstore::Operation& operation, const consensus::ClientId& client,
+                                     const crypto::Signature& signature) {
     if (kvstore::is_query(operation)) {
         return query(kvstore::to_query(operation), client);
     }
+    const kvstore::ClientRecord& author = clients_.at(client);
+    data_.act_for({client, author.name, author.affiliation.value_or(kvstore::Affiliation()).organization, signature});
     if (const auto* step = std::get_if<kvstore::ProposalStep>(&operation)) {
         return take_step(*step, client);
     }
-    data_.act_for(clients_.at(client).affiliation.value_or(kvstore::Affiliation()).organization);
     std::optional<kvstore::Affiliation> affiliation;
     if (const std::optional<kvstore::Affiliation>& caller = clients_.at(client).affiliation) {
         if (const Status status = refusal_in_governed_cluster(operation, *caller); status != Status::ok) {
@@ -202,7 +206,7 @@ StoreModel::Answer StoreModel::apply(const kvstore::Operation& operation, const 
     if (const auto* change = std::get_if<kvstore::RightSuspend>(&operation)) {
         return {suspend(*change), {}};
     }
-    if (const auto* limit = std::get_if<kvstore::GuestLimit>(&operation)) {  // The other organization is "shared".
+    if (const auto* limit = std::get_if<kvstore::GuestLimit>(&operation)) {  // No other organization is drawn.
         return {limit->guest.empty() || limit->guest == "shared" ? Status::ok : Status::not_found, {}};
     }
     return data_.apply(operation, client);
@@ -215,6 +219,9 @@ StoreModel::Answer StoreModel::query(const kvstore::Query& query, const consensu
     if (const auto* listing = std::get_if<kvstore::ClientQuery>(&query)) {
         return list_clients(*listing, governed);
     }
+    if (const auto* approval = std::get_if<kvstore::ApprovalQuery>(&query)) {
+        return approval_state(approval->key, client);
+    }
     Answer answer = data_.query(query);
     const auto* leases = std::get_if<kvstore::LeaseQuery>(&query);
     if (governed == nullptr || leases == nullptr || answer.status != Status::ok) {
@@ -226,272 +233,42 @@ StoreModel::Answer StoreModel::query(const kvstore::Query& query, const consensu
                                                              : Answer{Status::ok, kvstore::encode_lease_report(report)};
 }
 
-// `caller` is null unless the cluster is governed. No scenario has a second organization with clients.
+// `caller` is null unless the cluster is governed. Of another organization's client, it sees the grants that
+// reach into its own prefixes.
 StoreModel::Answer StoreModel::list_clients(const kvstore::ClientQuery& listing,
                                             const kvstore::ClientRecord* caller) const {
-    const bool sees_all = caller == nullptr || !caller->affiliation->organization.empty() ||
-                          kvstore::may_anything(*caller, kvstore::right_auditor);
+    const bool sees_all = caller == nullptr || kvstore::may_anything(*caller, kvstore::right_auditor);
+    const auto is_elsewhere = [caller](const kvstore::Grant& grant) {
+        return std::ranges::none_of(caller->grants, [&](const kvstore::Grant& own) {
+            return (own.rights & kvstore::right_admin) != 0 && kvstore::overlap(own.prefix, grant.prefix);
+        });
+    };
     kvstore::ClientReport report;
-    for (const auto& [id, client] : clients_) {
-        if (client.name > listing.after && (sees_all || client.affiliation->organization.empty())) {
-            std::vector<kvstore::Grant>& grants = report.clients.emplace_back(client).grants;
-            if (client.affiliation && !listing.suspended) {
-                report.clients.back().affiliation->sponsor.clear();
-            }
-            for (kvstore::Grant& grant : grants) {
-                grant.suspended = listing.suspended ? grant.suspended : std::uint8_t{0};
-            }
-            std::erase_if(grants, [](const kvstore::Grant& each) { return each.rights == 0 && each.suspended == 0; });
+    for (const auto& [id, record] : clients_) {
+        kvstore::ClientRecord client = record;
+        const bool is_foreign = !sees_all && !client.affiliation->organization.empty() &&
+                                client.affiliation->organization != caller->affiliation->organization;
+        if (is_foreign) {
+            std::erase_if(client.grants, is_elsewhere);
         }
+        if (client.name <= listing.after || (is_foreign && client.grants.empty())) {
+            continue;
+        }
+        if (client.affiliation && !listing.suspended) {
+            client.affiliation->sponsor.clear();
+        }
+        for (kvstore::Grant& grant : client.grants) {
+            grant.suspended = listing.suspended ? grant.suspended : std::uint8_t{0};
+        }
+        std::erase_if(client.grants,
+                      [](const kvstore::Grant& each) { return each.rights == 0 && each.suspended == 0; });
+        report.clients.push_back(std::move(client));
     }
     std::sort(report.clients.begin(), report.clients.end(),
               [](const auto& a, const auto& b) { return a.name < b.name; });
     report.more = listing.limit != 0 && report.clients.size() > listing.limit;
     report.clients.resize(report.more ? listing.limit : report.clients.size());
     return {Status::ok, kvstore::encode_client_report(report)};
-}
-
-// ==== Proposals that start no epoch (G24)
-//
-// This code relies on three facts about scenarios:
-// - Only the replicas write keys below !loyal/.
-// - One approval is enough for the cluster's proposals, so only proposed changes of keys are ever pending.
-// - No write-once rule is removed. The result would depend on which tombstones compaction has dropped so far.
-
-namespace {
-
-bool is_rule_action(const kvstore::Action& action) {
-    return std::holds_alternative<kvstore::PrefixRule>(action);
-}
-
-bool is_idle_time_action(const kvstore::Action& action) {
-    return std::holds_alternative<kvstore::LockIdleTime>(action);
-}
-
-Bytes approval_key(const Bytes& proposal, const std::string& party) {
-    return bytes_of(string_of(proposal) + "/" + party);
-}
-
-}  // namespace
-
-StoreModel::Answer StoreModel::take_step(const kvstore::ProposalStep& step, const consensus::ClientId& client) {
-    using Kind = kvstore::ProposalStep::Kind;
-    if (!roster_) {
-        return {Status::invalid, {}};
-    }
-    data_.begin_revision();
-    const auto known = pending_.find(step.key);
-    const bool is_new = known == pending_.end();
-    if (is_new && step.kind != Kind::propose) {
-        return {Status::not_found, {}};
-    }
-    if (step.kind == Kind::withdraw) {
-        return withdraw(step.key, client);
-    }
-    const Result<kvstore::Proposal> proposal =
-        is_new ? kvstore::decode_proposal(step.proposal) : Result<kvstore::Proposal>(known->second.proposal);
-    const std::string id = kvstore::proposal_id(step.proposal).hex();
-    if (step.kind == Kind::propose && !loyal::text_of(step.key).ends_with(id)) {
-        return {Status::invalid, {}};
-    }
-    if (is_new && (!proposal || proposal->cluster != cluster_id_ ||
-                   (feature_version_ < consensus::feature_version_reclaimed_locks &&
-                    std::ranges::any_of(proposal->actions, is_idle_time_action)) ||
-                   proposal->expires_ms > now_.wall_ms() + limits::proposal_ms_max)) {
-        return {Status::invalid, {}};
-    }
-    if (proposal->expires_ms <= now_.wall_ms()) {
-        return {is_new ? Status::invalid : Status::not_found, {}};
-    }
-    const kvstore::KeyChange* change = proposal->key_change();
-    const kvstore::PrefixRule* rule = change != nullptr ? data_.rule_of(change->key) : nullptr;
-    if ((change != nullptr && (rule == nullptr || !rule->has(kvstore::seal_approved))) ||
-        proposal->approvers !=
-            (rule != nullptr ? kvstore::approvers_digest(*rule) : kvstore::approvers_digest(*roster_))) {
-        return {Status::mismatch, {}};
-    }
-    const std::string directory =
-        rule != nullptr ? "!loyal/changes/" + string_of(rule->prefix) + "!" : "!loyal/proposals/";
-    if (is_new && string_of(step.key) != directory + id) {
-        return {Status::invalid, {}};
-    }
-    return approve(step, is_new ? Pending{*proposal} : known->second, client);
-}
-
-StoreModel::Answer StoreModel::withdraw(const Bytes& key, const consensus::ClientId& client) {
-    Pending& pending = pending_.at(key);
-    for (auto& [party, signer] : pending.signers) {
-        if (signer == client) {  // No organization has a pending proposal, because only one can be a party.
-            signer.reset();
-            data_.set_system_key(approval_key(key, party), bytes_of("withdrawn"), pending.lease);
-            return {};
-        }
-    }
-    return {Status::not_found, {}};
-}
-
-std::string StoreModel::party_of(const consensus::ClientId& id, const kvstore::Proposal& proposal) const {
-    if (!knows(id)) {
-        return "";
-    }
-    const kvstore::ClientRecord& client = clients_.at(id);
-    if (const kvstore::KeyChange* change = proposal.key_change()) {
-        const kvstore::PrefixRule& rule = *data_.rule_of(change->key);
-        for (std::size_t i = 0; i < rule.parties.size() && allows(id, kvstore::Delete{change->key}); ++i) {
-            if (client.affiliation ? client.affiliation->organization == rule.parties[i] : rule.clients[i] == id) {
-                return rule.parties[i];
-            }
-        }
-        return "";
-    }
-    if (const consensus::Approver* approver = roster_->approver(client.key)) {
-        return approver->name;
-    }
-    return kvstore::is_operator(client) && std::ranges::all_of(proposal.actions, is_rule_action) ? client.name : "";
-}
-
-StoreModel::Answer StoreModel::approve(const kvstore::ProposalStep& step, Pending pending,
-                                       const consensus::ClientId& client) {
-    const kvstore::Proposal& proposal = pending.proposal;
-    const std::string party = party_of(client, proposal);
-    if (party.empty()) {
-        return {Status::denied, {}};
-    }
-    const bool is_new = pending.signers.empty();
-    const bool is_closed =
-        !is_new && std::ranges::none_of(pending.signers, [](const auto& each) { return each.second.has_value(); });
-    if (is_closed && step.kind != kvstore::ProposalStep::Kind::propose) {
-        return {Status::not_found, {}};
-    }
-    if (pending.signers.contains(party) && !pending.signers.at(party)) {
-        return {Status::exists, {}};
-    }
-    std::set<std::string> counted;
-    for (const auto& [name, signer] : pending.signers) {
-        if (signer && party_of(*signer, proposal) == name) {
-            counted.insert(name);
-        }
-    }
-    const bool adds_approval = counted.insert(party).second;
-    const kvstore::KeyChange* change = proposal.key_change();
-    const std::size_t needed = change != nullptr ? data_.rule_of(change->key)->approvals : 1U;
-
-    const auto clients_before = clients_;
-    kvstore::RuleBook book = data_.rules();
-    const std::string sponsor = clients_.at(client).affiliation.value_or(kvstore::Affiliation()).organization;
-    if (Answer refusal = try_actions(proposal, sponsor, book); refusal.status != Status::ok) {
-        clients_ = clients_before;
-        return refusal;
-    }
-    if (is_new) {
-        consensus::ClientId owner;
-        const crypto::Digest hash =
-            crypto::digest_of(change != nullptr ? "change-party" : "proposal-party", view_of(party));
-        std::copy_n(hash.bytes.begin(), owner.bytes.size(), owner.bytes.begin());
-        pending.lease = data_.grant_for_proposal(owner, proposal.expires_ms - now_.wall_ms());
-        data_.set_system_key(step.key, step.proposal, pending.lease);
-    }
-    if (adds_approval) {
-        pending.signers[party] = client;
-        data_.set_system_key(approval_key(step.key, party), bytes_of("approved"), pending.lease);
-    }
-    if (counted.size() < needed) {
-        pending_.insert_or_assign(step.key, std::move(pending));
-        return {Status::ok, kvstore::encode_count(needed - counted.size())};
-    }
-    pending_.erase(step.key);
-    execute(pending, book);
-    return {Status::ok, kvstore::encode_count(0)};
-}
-
-StoreModel::Answer StoreModel::try_actions(const kvstore::Proposal& proposal, const std::string& sponsor,
-                                           kvstore::RuleBook& book) {
-    const auto revision_of = [this](const Bytes& key) {
-        const kvstore::Item* item = data_.current(key);
-        return item != nullptr ? item->revision : kvstore::Revision();
-    };
-    bool applies = true;
-    for (const kvstore::Action& action : proposal.actions) {
-        Status status = Status::ok;
-        if (const auto* rule = std::get_if<kvstore::PrefixRule>(&action)) {
-            status = change_rule(*rule, book);
-        } else if (const auto* erasure = std::get_if<kvstore::RecordErasure>(&action)) {
-            const bool matches = data_.is_write_once(erasure->key) && erasure->revision.value != 0 &&
-                                 revision_of(erasure->key) == erasure->revision;
-            status = matches ? Status::ok : Status::mismatch;
-        } else if (const auto* change = std::get_if<kvstore::KeyChange>(&action)) {
-            if (auto refusal = data_.violation(change->key, ReferenceModel::Write::approved, {})) {
-                return *refusal;
-            }
-            status = revision_of(change->key) == change->revision ? Status::ok : Status::mismatch;
-        } else if (is_idle_time_action(action)) {
-            continue;
-        } else if (!roster_->policy) {
-            status = Status::invalid;
-        } else if (const auto* compact = std::get_if<kvstore::Compact>(&action)) {
-            status = compact->revision > data_.revision() ? Status::future_revision : Status::ok;
-        } else {
-            applies = apply_action(std::get<consensus::ClientAction>(action), sponsor) && applies;
-        }
-        if (status != Status::ok) {
-            return {status, {}};
-        }
-    }
-    return {applies ? Status::ok : Status::no_client, {}};
-}
-
-Status StoreModel::change_rule(kvstore::PrefixRule rule, kvstore::RuleBook& book) {
-    if (rule.kinds == 0) {
-        const auto removed = std::erase_if(book.rules, [&](const auto& each) { return each.prefix == rule.prefix; });
-        return removed > 0 ? Status::ok : Status::not_found;
-    }
-    for (const std::string& party : rule.parties) {
-        const kvstore::ClientRecord* client = named(party);
-        if (roster_->policy ? party != "guests" : client == nullptr) {
-            return Status::no_client;
-        }
-        if (!roster_->policy) {
-            rule.clients.push_back(consensus::client_id_of(client->key));
-        }
-    }
-    for (kvstore::PrefixRule& other : book.rules) {
-        if (other.prefix == rule.prefix && other.kinds == rule.kinds && rule.has(kvstore::seal_approved)) {
-            other = rule;
-            return Status::ok;
-        }
-        if (kvstore::overlap(other.prefix, rule.prefix)) {
-            return Status::exists;
-        }
-    }
-    if (!data_.read({rule.prefix, kvstore::end_of_prefix(rule.prefix)}, data_.revision()).items.empty()) {
-        return Status::exists;
-    }
-    book.rules.push_back(std::move(rule));
-    return Status::ok;
-}
-
-void StoreModel::execute(const Pending& pending, const kvstore::RuleBook& book) {
-    ++executed_proposals_;
-    data_.begin_revision();
-    const kvstore::Compact* compact = nullptr;
-    for (const kvstore::Action& action : pending.proposal.actions) {
-        if (const auto* erasure = std::get_if<kvstore::RecordErasure>(&action)) {
-            data_.write_approved(erasure->key, std::nullopt);
-        } else if (const auto* change = std::get_if<kvstore::KeyChange>(&action)) {
-            data_.write_approved(change->key, change->value);
-        } else if (const auto* idle = std::get_if<kvstore::LockIdleTime>(&action)) {
-            data_.set_lock_idle_time(idle->ms);
-        } else if (std::holds_alternative<kvstore::Compact>(action)) {
-            compact = &std::get<kvstore::Compact>(action);
-        }
-    }
-    if (std::ranges::any_of(pending.proposal.actions, is_rule_action)) {
-        data_.set_rules(book);
-    }
-    data_.end_proposal(pending.lease);
-    if (compact != nullptr) {
-        (void)data_.apply(*compact, {});
-    }
 }
 
 }  // namespace loyal::sim

@@ -26,7 +26,8 @@ class StoreModel {
     // response and compares only the store's contents afterwards.
     [[nodiscard]] bool predicts(const kvstore::Operation& operation) const;
     // Executes `operation` on the model. The caller must have checked the client's permissions with allows().
-    [[nodiscard]] Answer apply(const kvstore::Operation& operation, const consensus::ClientId& client);
+    [[nodiscard]] Answer apply(const kvstore::Operation& operation, const consensus::ClientId& client,
+                               const crypto::Signature& signature);
     [[nodiscard]] Answer query(const kvstore::Query& query, const consensus::ClientId& client) const;
     // Sets the configuration that applies from the next block on. It is null if the cluster cannot have proposals.
     // `retention_ms` is 0 if the cluster is not governed.
@@ -35,6 +36,11 @@ class StoreModel {
         retention_ms_ = retention_ms;
         cluster_id_ = cluster_id;
         roster_ = std::move(roster);
+    }
+    // Records the rules that the real store wrote at `revision`. They decide only whether a removed rule stays listed
+    // where both results are correct (ReferenceModel::stores_anything_below).
+    void observe_rules(kvstore::Revision revision, kvstore::RuleBook book) {
+        observed_rules_[revision] = std::move(book);
     }
     // These two functions enclose a block. `actions` are those of the epoch that the block starts, if any.
     void begin_block(consensus::Hlc now, std::uint64_t lease_margin_ms, const consensus::Actions& actions,
@@ -58,27 +64,56 @@ class StoreModel {
     // Returns false if the action does not apply, or adds a client whose name or key was taken.
     bool apply_action(const consensus::ClientAction& action, const std::string& sponsor);
 
-    // ---- Proposals that start no epoch (G24)
+    // ---- Proposals that start no epoch (store_model_proposals.cpp)
+    struct Signer {
+        consensus::ClientId client;
+        bool has_withdrawn = false;
+    };
     struct Pending {
         kvstore::Proposal proposal;
+        ReferenceModel::Author proposer;
+        kvstore::Revision proposed_at;
         kvstore::LeaseId lease = {};
-        std::map<std::string, std::optional<consensus::ClientId>> signers = {};  // By party; nullopt once withdrawn.
+        std::map<std::string, Signer> signers = {};  // By party.
     };
+    // What one approval would do.
+    struct Plan {
+        const Pending& pending;
+        kvstore::RuleBook book;
+        std::set<Bytes> journals;
+        bool executes = false;
+        bool resumes = false;  // True if the proposal had enough approvals before.
+        std::uint8_t action = 0;
+        std::vector<Bytes> deletions = {};
+        bool leaves_keys = false;
+    };
+    using Refusal = std::optional<Answer>;
+    [[nodiscard]] Answer approval_state(const Bytes& key, const consensus::ClientId& caller) const;
     [[nodiscard]] Answer take_step(const kvstore::ProposalStep& step, const consensus::ClientId& client);
     [[nodiscard]] Answer withdraw(const Bytes& key, const consensus::ClientId& client);
     [[nodiscard]] Answer approve(const kvstore::ProposalStep& step, Pending pending, const consensus::ClientId& client);
     [[nodiscard]] std::string party_of(const consensus::ClientId& id, const kvstore::Proposal& proposal) const;
-    // Applies the actions to `book` and to the clients, and checks the others.
-    [[nodiscard]] Answer try_actions(const kvstore::Proposal& proposal, const std::string& sponsor,
-                                     kvstore::RuleBook& book);
-    [[nodiscard]] kvstore::Status change_rule(kvstore::PrefixRule rule, kvstore::RuleBook& book);
-    void execute(const Pending& pending, const kvstore::RuleBook& book);
+    [[nodiscard]] Answer obstacle(const Plan& plan, kvstore::Status status, kvstore::Obstacle::Cause cause,
+                                  ByteView name = {}) const;
+    [[nodiscard]] bool may_look(const Plan& plan, kvstore::Range range) const;
+    [[nodiscard]] bool has_admin(const std::string& organization) const;
+    [[nodiscard]] Refusal plan_actions(Plan& plan);
+    [[nodiscard]] Refusal plan_rule(const kvstore::PrefixRule& proposed, Plan& plan);
+    [[nodiscard]] Refusal plan_removal(const Bytes& prefix, Plan& plan) const;
+    [[nodiscard]] Refusal plan_deletions(const kvstore::PrefixRule& rule, Plan& plan) const;
+    [[nodiscard]] Refusal check_erasure(const kvstore::RecordErasure& erasure, const Plan& plan) const;
+    // Returns true if all of them applied.
+    bool apply_client_actions(const Pending& pending);
+    // Deletes and erases as much as one step may. Returns true if nothing is left.
+    [[nodiscard]] bool clear(const Plan& plan);
+    void execute(const Plan& plan);
 
     crypto::Digest cluster_id_;
     std::shared_ptr<const consensus::Roster> roster_;
     std::uint64_t retention_ms_ = 0;
     consensus::Hlc now_;
     std::map<Bytes, Pending> pending_;
+    std::map<kvstore::Revision, kvstore::RuleBook> observed_rules_;
     std::uint64_t executed_proposals_ = 0;
     ReferenceModel data_;
     std::map<consensus::ClientId, kvstore::ClientRecord> clients_;

@@ -6,6 +6,7 @@
 #include <array>
 
 #include "base/limits.h"
+#include "sim/clients/proposal_source.h"
 
 namespace loyal::sim {
 
@@ -15,7 +16,7 @@ namespace {
 
 constexpr std::uint64_t episode_stream = 20'000;
 // The proposals of an episode have consecutive numbers, which select their random streams and sessions.
-constexpr std::uint64_t proposal_stream = 4'900'000, proposals_per_episode = 12;
+constexpr std::uint64_t proposal_stream = 4'900'000, proposals_per_episode = 24;
 constexpr std::uint64_t short_episode_max = 12;     // envelopes
 constexpr std::uint64_t audiences = 5;              // values of Audience
 constexpr std::uint64_t first_eviction_id = 1'000;  // above the session and lease IDs of ordinary episodes
@@ -62,35 +63,29 @@ void HostileClient::begin_episode(std::uint64_t number, std::uint64_t envelopes_
     if (outside_.scenario.governed) {
         attempt_eviction(random, number);
     }
-    for (std::uint64_t i = 0; outside_.scenario.is_reconfigurable() && i < proposals_per_episode; ++i) {
-        outside_.scheduler.after(i * 60 * ms,
+    for (std::uint64_t i = 0; outside_.scenario.approvals > 0 && i < proposals_per_episode; ++i) {
+        outside_.scheduler.after(i * 30 * ms,
                                  [this, attempt = number * proposals_per_episode + i] { attempt_proposal(attempt); });
     }
 }
 
-// Each step is drawn when it is sent, so that it usually matches the state. A write follows it, to meet the rules.
+// Each step is drawn when it is sent, so that it usually matches the state. In a governed cluster,
+// the prefix "h" has a small quota, and the hostile client may not read the other one.
 void HostileClient::attempt_proposal(std::uint64_t number) {
     if (outside_.scheduler.now() >= outside_.scenario.faults_end_us) {
         return;
     }
     Random random(outside_.scenario.seed, proposal_stream + number);
-    OperationSource source(random, "h", outside_.present(), false);
-    const OperationSource::Cluster cluster{outside_.membership.context.cluster_id, outside_.membership.roster(),
-                                           *outside_.store};
-    const bool is_governed = outside_.scenario.governed, sets_rules = number % proposals_per_episode == 0;
-    std::vector<kvstore::Operation> operations;
-    if (sets_rules) {  // A rule needs an empty prefix.
-        operations = {kvstore::Delete{bytes_of("h1"), bytes_of("h4")}, source.rule_proposal(cluster)};
-    } else {
-        operations = {source.proposal_step(cluster), source.write()};
-    }
-    if (sets_rules && !is_governed) {
-        std::ranges::for_each(operations, outside_.operate);
-        return;
-    }
-    const std::size_t sender = is_governed && !random.one_in(4) ? 0 : random.below(guest_names.size());
+    const bool is_shared = outside_.scenario.governed && outside_.scenario.seed % 3 != 0;
+    const auto read = [&store = *outside_.store](const kvstore::Range& range) {
+        return store.read(range, store.revision()).items;
+    };
+    ProposalSource source(
+        random, is_shared ? records_prefix : "h",
+        {outside_.membership.context.cluster_id, outside_.membership.roster(), outside_.present(), read});
+    auto [sender, operations] = source.next();
     const auto episode =
-        std::make_shared<Episode>(Episode{Random(random.next()), number / proposals_per_episode, guest_key(sender)});
+        std::make_shared<Episode>(Episode{Random(random.next()), number / proposals_per_episode, sender});
     episode->session = proposal_stream + number;
     episode->left = 1;
     episode->audience = Audience::all;

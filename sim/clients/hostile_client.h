@@ -8,6 +8,7 @@
 #include <memory>
 #include <vector>
 
+#include "sim/checkers/reference_model.h"
 #include "sim/clients/operation_source.h"
 #include "sim/devices/trace.h"
 #include "sim/scenario.h"
@@ -26,9 +27,7 @@ class HostileClient {
         std::function<OperationSource::Present()> present;
         std::function<void(consensus::ReplicaIndex to, const consensus::ClientId& from, const wire::ClientMessage&)>
             send;
-        // These two are needed only in a reconfigurable scenario. `operate` submits an operation as an operator.
-        const ReferenceModel* store = nullptr;
-        std::function<void(kvstore::Operation)> operate = {};
+        const ReferenceModel* store = nullptr;  // Needed only in a scenario with proposals.
     };
     explicit HostileClient(Outside outside) : outside_(std::move(outside)) {}
 

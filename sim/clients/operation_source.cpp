@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "base/limits.h"
-#include "kvstore/operation/system_keys.h"
 
 namespace loyal::sim {
 
@@ -237,88 +236,6 @@ kvstore::Query OperationSource::query() {
         case 2: return kvstore::LeaseQuery{{}, random_.one_in(2) ? lease() : kvstore::LeaseId()};
         default: return range();
     }
-}
-
-kvstore::ProposalStep OperationSource::propose(const Cluster& cluster, std::vector<kvstore::Action> actions) {
-    kvstore::Proposal proposal{cluster.id,
-                               {static_cast<std::uint8_t>(random_.next())},
-                               present_.wall_ms + random_.pick(std::array<std::uint64_t, 3>{1'000, 5'000, 60'000}),
-                               kvstore::approvers_digest(cluster.roster),
-                               std::move(actions)};
-    const kvstore::KeyChange* change = proposal.key_change();
-    const kvstore::PrefixRule* rule = change != nullptr ? cluster.store.rule_of(change->key) : nullptr;
-    proposal.approvers = rule != nullptr ? kvstore::approvers_digest(*rule) : proposal.approvers;
-    const std::uint64_t flaw = random_.below(24);
-    switch (flaw) {
-        case 0: proposal.cluster = {}; break;
-        case 1: proposal.approvers = {}; break;
-        case 2: proposal.expires_ms = random_.one_in(2) ? 0 : UINT64_MAX; break;
-        default: break;
-    }
-    Bytes encoded = kvstore::encode_proposal(proposal);
-    encoded.resize(flaw == 3 ? random_.below(encoded.size()) : encoded.size());
-    const kvstore::PrefixRule other{bytes_of("other")};
-    return {kvstore::ProposalStep::Kind::propose,
-            kvstore::proposal_key(kvstore::proposal_id(encoded), flaw == 4 ? &other : rule), encoded};
-}
-
-// Each prefix always gets the same kind of rule, so that no write-once rule is removed (store_model.cpp).
-kvstore::ProposalStep OperationSource::rule_proposal(const Cluster& cluster) {
-    kvstore::PrefixRule approved{bytes_of(prefix_ + "3"), kvstore::seal_approved, 1, {"guests"}};
-    if (!cluster.roster.policy) {
-        approved.approvals = 2;
-        approved.parties = {"guest1", "guest2", "hostile"};
-    }
-    std::vector<kvstore::Action> actions;
-    for (kvstore::PrefixRule rule :
-         {kvstore::PrefixRule{bytes_of(prefix_ + "1"), kvstore::seal_write_once},
-          kvstore::PrefixRule{bytes_of(prefix_ + "2"), kvstore::seal_creator_only}, approved}) {
-        if (cluster.store.rule_of(rule.prefix) == nullptr) {
-            actions.emplace_back(std::move(rule));
-        } else if (!rule.has(kvstore::seal_write_once) && random_.one_in(6)) {
-            actions.emplace_back(kvstore::PrefixRule{rule.prefix});
-        }
-    }
-    if (actions.empty()) {
-        actions.emplace_back(approved);
-    }
-    return propose(cluster, std::move(actions));
-}
-
-kvstore::ProposalStep OperationSource::proposal_step(const Cluster& cluster) {
-    const ReferenceModel& store = cluster.store;
-    const Bytes changes = bytes_of(kvstore::changes_prefix);
-    const std::vector<kvstore::Item> pending =
-        store.read({changes, kvstore::end_of_prefix(changes)}, store.revision()).items;
-    if (!pending.empty() && !random_.one_in(4)) {  // The key may be that of an approval.
-        using Kind = kvstore::ProposalStep::Kind;
-        const kvstore::Item& item = pending[random_.below(pending.size())];
-        const Kind kind = random_.pick(std::array{Kind::propose, Kind::approve, Kind::approve, Kind::withdraw});
-        return {kind, item.key, kind == Kind::propose ? item.value : Bytes()};
-    }
-    const std::uint64_t choice = random_.below(8);
-    if (choice == 0) {
-        const consensus::Actions drawn = random_actions(random_, present_.revision);
-        std::vector<kvstore::Action> actions(drawn.clients.begin(), drawn.clients.end());
-        if (drawn.compact_revision != 0) {
-            actions.emplace_back(kvstore::Compact{kvstore::Revision(drawn.compact_revision)});
-        }
-        return propose(cluster, std::move(actions));
-    }
-    const Bytes target = random_.one_in(6) ? key() : bytes_of(prefix_ + (choice < 3 ? "1" : "3"));
-    const kvstore::Item* item = store.current(target);
-    const kvstore::Revision at = random_.one_in(8) ? revision()
-                                 : item != nullptr ? item->revision
-                                                   : kvstore::Revision();
-    if (choice == 2 && item == nullptr) {  // There is nothing to erase. An idle time of 500 ms is invalid.
-        constexpr std::array<std::uint64_t, 5> idle_ms{1'000, 1'000, 2'500, 0, 500};
-        return propose(cluster, {kvstore::LockIdleTime{idle_ms.at(store.revision().value % idle_ms.size())}});
-    }
-    if (choice < 3) {
-        return propose(cluster, {kvstore::RecordErasure{target, at}});
-    }
-    return propose(cluster,
-                   {kvstore::KeyChange{target, at, random_.one_in(4) ? std::nullopt : std::optional(value())}});
 }
 
 kvstore::Operation OperationSource::guest_control() {

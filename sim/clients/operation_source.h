@@ -7,8 +7,6 @@
 
 #include "consensus/policy.h"
 #include "kvstore/operation/operation.h"
-#include "kvstore/operation/proposal.h"
-#include "sim/checkers/reference_model.h"
 #include "sim/devices/random.h"
 #include "sim/devices/sim_signer.h"
 
@@ -52,22 +50,11 @@ class OperationSource {
     [[nodiscard]] kvstore::Operation administration(std::uint64_t favourite = 0);
     // Generates an operation with which the owner of the prefix "h" in a governed cluster controls its guests.
     [[nodiscard]] kvstore::Operation guest_control();
-    // The state that a valid proposal must match.
-    struct Cluster {
-        crypto::Digest id;
-        const consensus::Roster& roster;
-        const ReferenceModel& store;
-    };
-    // Generates a proposal that sets or removes prefix rules on this source's keys.
-    [[nodiscard]] kvstore::ProposalStep rule_proposal(const Cluster& cluster);
-    // Generates any step of a proposal. Some steps are malformed, expired or meant for other approvers.
-    [[nodiscard]] kvstore::ProposalStep proposal_step(const Cluster& cluster);
     // Returns a transaction with the maximum number of comparisons and operations.
     [[nodiscard]] kvstore::Txn largest_txn();
 
  private:
     [[nodiscard]] bool extreme() { return at_limits_ && random_.one_in(4); }
-    [[nodiscard]] kvstore::ProposalStep propose(const Cluster& cluster, std::vector<kvstore::Action> actions);
     [[nodiscard]] Bytes key();
     [[nodiscard]] Bytes end();
     [[nodiscard]] Bytes value();

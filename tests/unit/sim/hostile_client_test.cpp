@@ -5,6 +5,7 @@
 #include <set>
 
 #include "crypto/identity.h"
+#include "sim/clients/proposal_source.h"
 #include "sim/shrink.h"
 
 namespace loyal::sim {
@@ -16,13 +17,13 @@ TEST(OperationSourceTest, draws_valid_operations_of_every_kind_and_of_old_and_ne
     std::set<std::size_t> kinds;
     std::set<std::uint8_t> feature_versions;
     const consensus::Roster roster{};
-    const ReferenceModel store{};
+    const ProposalSource::Cluster cluster{{}, roster, {}, [](const auto&) { return std::vector<kvstore::Item>(); }};
     for (int i = 0; i < 1'000; ++i) {
         OperationSource source(random, "h", {kvstore::Revision(9), 10'000}, i % 2 == 0);
+        const std::vector<kvstore::Operation> proposed = ProposalSource(random, "h", cluster).next().operations;
         for (const kvstore::Operation& operation :
              {source.write(), kvstore::to_operation(source.query()), source.administration(), source.guest_control(),
-              kvstore::Operation(source.rule_proposal({{}, roster, store})),
-              kvstore::Operation(source.proposal_step({{}, roster, store}))}) {
+              proposed.front(), proposed.back()}) {
             ASSERT_TRUE(kvstore::check_operation(operation)) << kvstore::check_operation(operation).error().message;
             ASSERT_TRUE(kvstore::decode_operations(kvstore::encode_operation(operation), 1));
             kinds.insert(operation.index());
@@ -32,7 +33,8 @@ TEST(OperationSourceTest, draws_valid_operations_of_every_kind_and_of_old_and_ne
     EXPECT_EQ(kinds.size(), std::variant_size_v<kvstore::Operation> - 2) << "all but the two for membership changes";
     EXPECT_EQ(feature_versions,
               (std::set<std::uint8_t>{0, 1, consensus::feature_version_etcd, consensus::feature_version_etcd_limits,
-                                      consensus::feature_version_organization_limits}));
+                                      consensus::feature_version_organization_limits,
+                                      kvstore::feature_version_rule_options}));
     EXPECT_TRUE(kvstore::check_operation(OperationSource(random, "h", {}, true).largest_txn()));
 }
 

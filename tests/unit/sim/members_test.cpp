@@ -621,6 +621,7 @@ TEST(ChangingSwarm, evicts_clients_from_locks_in_governed_clusters) {
     EXPECT_TRUE(report.failures.empty()) << report.failures.front().seed << ": " << report.failures.front().reason;
     EXPECT_GT(report.totals.evictions, 0U);
     EXPECT_GT(report.totals.executed_proposals, 0U);
+    EXPECT_GT(report.totals.journal_entries, 0U);
 }
 
 TEST(ChangingSwarm, notices_an_epoch_that_does_not_end) {
