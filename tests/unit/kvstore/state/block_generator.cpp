@@ -287,6 +287,9 @@ std::vector<Action> BlockGenerator::proposed_actions(const StateMachine& state, 
     const Revision revision = current_item(state, key).revision;
     const PrefixRule* rule = book.covering(view_of(key));
     if (rule != nullptr && rule->kinds != 0 && !dice_.one_in(8)) {
+        if (state.executed().value % 4 == 0) {
+            return {RecordErasure{bytes_of(key), {}, true, true}};
+        }
         if (rule->has(seal_write_once) && revision.value != 0) {
             return {RecordErasure{bytes_of(key), revision}};
         }
@@ -305,6 +308,10 @@ std::vector<Action> BlockGenerator::proposed_actions(const StateMachine& state, 
     if (rule == nullptr || rule->kinds == 0) {
         made.kinds = dice_.any_of<std::uint8_t>(
             {seal_write_once, seal_creator_only, seal_approved, seal_write_once | seal_approved});
+        if (const std::uint64_t turn = state.executed().value; feature_version_ >= feature_version_rule_options) {
+            made.journal = turn % 2 == 0;
+            made.deletes = static_cast<KeysToDelete>(turn % 3);
+        }
     }
     if (made.has(seal_approved)) {
         const bool is_governed = state.governance()->roster && state.governance()->roster->policy;
