@@ -2,6 +2,7 @@
 // accepted re-encodes to the same bytes.
 #include <cstdlib>
 
+#include "kvstore/journal/journal.h"
 #include "kvstore/operation/operation.h"
 #include "kvstore/operation/proposal.h"
 #include "kvstore/tree/read_result.h"
@@ -34,6 +35,23 @@ loyal::Bytes encode_each(const std::vector<EncodedOperation>& operations) {
     return all;
 }
 
+loyal::Bytes encode_copy(const JournalCopy& copy) {
+    return encode_journal_copy(encode_journal_entry(copy.entry), copy.kept);
+}
+
+// A fuzzer cannot guess a commitment, so this makes the copy of a put, which must decode only with its own value.
+void check_copy_of(JournalEntry put) {
+    const SaltedValue kept{put.commitment, put.key};
+    put.commitment = journal_commitment(kept);
+    loyal::Bytes copy = encode_journal_copy(encode_journal_entry(put), kept);
+    const auto decoded = decode_journal_copy(copy);
+    expect_same(copy, decoded, encode_copy);
+    copy.back() ^= 1U;
+    if (!decoded || decode_journal_copy(copy)) {
+        std::abort();
+    }
+}
+
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
@@ -57,6 +75,16 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     expect_same(bytes, decode_proposal(bytes), encode_proposal);
     expect_same(bytes, decode_rule_book(bytes), encode_rule_book);
     expect_same(bytes, decode_violation(bytes), encode_violation);
+    expect_same(bytes, decode_approval_report(bytes), encode_approval_report);
+    expect_same(bytes, decode_obstacle(bytes), encode_obstacle);
+    expect_same(bytes, decode_closed_prefixes(bytes), encode_closed_prefixes);
+    expect_same(bytes, decode_journal_list(bytes), encode_journal_list);
+    expect_same(bytes, decode_journal_copy(bytes), encode_copy);
+    const auto entry = decode_journal_entry(bytes);
+    expect_same(bytes, entry, encode_journal_entry);
+    if (entry && entry->kind == JournalEntry::Kind::put) {
+        check_copy_of(*entry);
+    }
     if (const Seal seal = seal_in(bytes); seal != Seal()) {
         expect_same(bytes, &seal, [&](const Seal& decoded) {
             loyal::Bytes author;
