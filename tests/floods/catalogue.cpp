@@ -5,6 +5,7 @@
 
 #include "consensus/view_change_safety.h"
 #include "crypto/random.h"
+#include "kvstore/journal/journal.h"
 #include "kvstore/operation/proposal.h"
 #include "kvstore/transfer/tree_parts.h"
 #include "wire/keepalive.h"
@@ -131,13 +132,46 @@ Operations many_steps() {
     return operations;
 }
 
-// Returns a proposed change that the replicas must decode and hash before they find that it has expired.
-Operations large_proposal(const Sender& sender) {
+// Returns a proposal that the replicas must decode and hash before they find that it has expired.
+Operations expired_proposal(const Sender& sender, std::vector<kvstore::Action> actions) {
     const kvstore::PrefixRule rule{bytes_of("d/")};
-    const kvstore::KeyChange change{bytes_of("d/proposed"), {}, Bytes(limits::early_value_bytes_max / 2, 'v')};
-    const Bytes encoded = kvstore::encode_proposal({sender.membership.context.cluster_id, {}, 0, {}, {change}});
+    const Bytes encoded =
+        kvstore::encode_proposal({sender.membership.context.cluster_id, {}, 0, {}, std::move(actions)});
     return {kvstore::ProposalStep{kvstore::ProposalStep::Kind::propose,
                                   kvstore::proposal_key(kvstore::proposal_id(encoded), &rule), encoded}};
+}
+
+Operations large_proposal(const Sender& sender) {
+    return expired_proposal(
+        sender, {kvstore::KeyChange{bytes_of("d/proposed"), {}, Bytes(limits::early_value_bytes_max / 2, 'v')}});
+}
+
+Operations many_actions(const Sender& sender) {
+    kvstore::PrefixRule rule{bytes_of(seeded_prefix),   kvstore::seal_approved, 1, {}, {}, true,
+                             kvstore::KeysToDelete::all};
+    while (rule.parties.size() < kvstore::rule_parties_max) {
+        rule.parties.push_back("party" + std::to_string(10 + rule.parties.size()));
+    }
+    std::vector<kvstore::Action> actions(kvstore::proposal_actions_max / 2, rule);
+    actions.resize(kvstore::proposal_actions_max, kvstore::RecordErasure{bytes_of(large_key), {}, true, true});
+    Operations operations(16, expired_proposal(sender, std::move(actions)).front());
+    return operations;
+}
+
+// Returns puts of `count` keys below the journal that arena.py starts, and their deletion. Each key costs six changes.
+Operations journaled_writes(const Sender& sender, std::size_t count, std::size_t key_bytes, std::size_t value_bytes) {
+    const Bytes prefix = bytes_of("d/journal/");
+    if (sender.execute(sender.envelope({kvstore::Put{prefix, {}, {}, 1'000}})).status != kvstore::Status::denied) {
+        throw std::runtime_error("this flood needs `loyal rule set d/journal/ creator-only --journal`");
+    }
+    Operations operations;
+    while (operations.size() < count) {
+        Bytes key = bytes_of(string_of(prefix) + std::to_string(operations.size()));
+        key.resize(key_bytes, 'k');
+        operations.emplace_back(kvstore::Put{key, Bytes(value_bytes, 'v')});
+    }
+    operations.emplace_back(kvstore::Delete{prefix, kvstore::end_of_prefix(prefix)});
+    return operations;
 }
 
 StateRequest root_request(const Sender& sender) {
@@ -246,6 +280,28 @@ wire::Read versions_of(kvstore::Range range, bool want_result) {
     read.takes_versions = true;
     read.want_result = want_result;
     return read;
+}
+
+// Returns a read of two bytes for which a replica decodes a large proposal. arena.py sets the proposal's rule.
+Frames approval_reads(const Sender& sender) {
+    const kvstore::Outcome rules = sender.execute(sender.envelope({kvstore::Range{bytes_of(kvstore::rules_key)}}));
+    const kvstore::PrefixRule rule =
+        must(kvstore::decode_rule_book(must(kvstore::decode_range_result(rules.result)).items.at(0).value)).rules.at(0);
+    const kvstore::KeyChange change{rule.prefix, {}, Bytes(kvstore::journaled_value_bytes_max, 'v')};
+    const Bytes encoded = kvstore::encode_proposal({sender.membership.context.cluster_id,
+                                                    {},
+                                                    rules.hlc.wall_ms() + 600'000,
+                                                    kvstore::approvers_digest(rule),
+                                                    {change}});
+    const Bytes key = kvstore::proposal_key(kvstore::proposal_id(encoded), &rule);
+    wire::Read read = read_of({});
+    read.query = kvstore::ApprovalQuery{bytes_of(string_of(key) + "/flood")};
+    const Operations setup{kvstore::ProposalStep{kvstore::ProposalStep::Kind::propose, key, encoded},
+                           kvstore::to_operation(read.query)};
+    if (sender.execute(sender.envelope(setup)).status != kvstore::Status::ok) {
+        throw std::runtime_error("cannot make the proposal whose approval the flood reads");
+    }
+    return only(read, any_response);
 }
 
 // A receipt contains the operation.
@@ -522,6 +578,15 @@ Variants variants(Of<wire::Submit> /*type*/) {
         early.expiry = -std::chrono::hours(1);
         return only(Submit{early.envelope(puts(1, 0))});
     };
+    const Prepare journal_batch = [](const Sender& s) {
+        return envelopes<Submit>(s, journaled_writes(s, most - 1, 16, 0), 500);
+    };
+    const Prepare journal_keys = [](const Sender& s) {
+        return envelopes<Submit>(s, journaled_writes(s, most - 1, kvstore::journaled_key_bytes_max, 0), 40);
+    };
+    const Prepare journal_values = [](const Sender& s) {
+        return envelopes<Submit>(s, journaled_writes(s, 1, 16, kvstore::journaled_value_bytes_max), 40);
+    };
     return {"submit",
             [](const Sender& s) { return envelopes<Submit>(s, puts(1, 0), 4000); },
             [](const Sender& s) { return envelopes<Submit>(s, puts(1, limits::value_bytes_max), 40); },
@@ -534,6 +599,10 @@ Variants variants(Of<wire::Submit> /*type*/) {
              {"expired", expired},
              {"retries", retries},
              {"proposals", [](const Sender& s) { return envelopes<Submit>(s, large_proposal(s), 100); }},
+             {"actions", [](const Sender& s) { return envelopes<Submit>(s, many_actions(s), 200); }},
+             {"journal_batch", journal_batch},
+             {"journal_keys", journal_keys},
+             {"journal_values", journal_values},
              {"steps", [](const Sender& s) { return envelopes<Submit>(s, many_steps(), 10); }},
              {"retried_steps", [](const Sender& s) { return retries_of(s, many_steps()); }}}};
 }
@@ -547,6 +616,7 @@ Variants variants(Of<wire::Read> /*type*/) {
              {"digests", [](const Sender&) { return only(versions_of({bytes_of(large_key)}, false), any_response); }},
              {"keepalive",
               [](const Sender&) { return keepalives(read_of({bytes_of(small_key)}), wire::client_keepalive()); }},
+             {"approvals", approval_reads},
              {"scan", [](const Sender&) { return only(read_of(sorted_range()), any_response); }},
              {"long_scan", [](const Sender& s) { return only(read_of(long_sorted_range(s)), any_response); }}}};
 }
