@@ -60,7 +60,7 @@ def arguments(words: list[str]) -> argparse.Namespace:
     )
     parser.add_argument(
         "--shrink", type=int, default=1, metavar="N",
-        help="divide the numbers of keys by N (parts keys, state, upkeep, independent)",
+        help="divide the numbers of keys by N (parts keys, state, upkeep, journal, independent)",
     )
     parser.add_argument(
         "--write-docs",

@@ -10,6 +10,7 @@ from versus.parts.failover import failover
 from versus.parts.floods import floods
 from versus.parts.gateway import gateway, gateway_points
 from versus.parts.independent import independent
+from versus.parts.journal import journal
 from versus.parts.paths import paths
 from versus.parts.pauses import pauses
 from versus.parts.size import keys, replicas
@@ -101,6 +102,12 @@ PARTS = {
         "memory and pauses during a replacement, a backup and restarts with 2 GiB (quick: 128 MiB)",
         upkeep,
         Effort(1, 20),
+        Effort(1, 2, True),
+    ),
+    "journal": Part(
+        "journaled writes, compared with plain ones, and the verification of 200,000 entries (quick: 10,000)",
+        journal,
+        Effort(3, 10),
         Effort(1, 2, True),
     ),
     "paths": Part("write performance with and without each fast path", paths, Effort(3, 6), Effort(1, 3, True)),
