@@ -15,6 +15,29 @@ tl::unexpected<Error> not_proven(const std::string& why) {
     return fail(Errc::unauthentic, why);
 }
 
+// Nothing in `proof` has been verified, so the text reports only its claims.
+std::string other_cluster_text(const Proof& proof, const crypto::Digest& own, const crypto::Digest& origin) {
+    const std::string other = proof.cluster_id.short_hex();
+    if (!origin.is_zero() && proof.cluster_id == origin) {
+        return "it names the earlier cluster " + other + ", from whose data this cluster (" + own.short_hex() +
+               ") was restored; verify it with the cluster.toml from before the restore, which may have lost what the "
+               "proof shows";
+    }
+    std::string text = "it belongs to cluster " + other + ", not to cluster " + own.short_hex();
+    if (!origin.is_zero()) {
+        return text +
+               "; this cluster was restored, and every restore changes the ID, so use the cluster.toml of the proof's "
+               "time";
+    }
+    if (const auto* state = std::get_if<kvstore::StateProof>(&proof.content)) {
+        const auto meta = kvstore::decode_meta(state->tree ? state->tree->meta : state->meta.content.value_or(Bytes()));
+        if (meta && meta->restored.first.value != 0) {
+            text += "; it claims to be of a restored cluster, so get that cluster's file from a source that you trust";
+        }
+    }
+    return text;
+}
+
 // ---- Signatures on a state root
 
 Result<void> check_certified(const consensus::MessageVerifier& verifier, const kvstore::CertifiedRoot& certified,
@@ -161,6 +184,7 @@ Result<ProvenRecord> tree_record_of(const kvstore::StateProof& proof, const Proo
 ProofVerifier::ProofVerifier(const config::Cluster& cluster)
     : membership_(cluster.membership()),
       salt_(kvstore::salt_of(cluster.salt_id())),
+      origin_(cluster.genesis_cluster),
       signatures_(ed25519_),
       verifier_(membership_, ed25519_) {}
 
@@ -170,8 +194,7 @@ ProofVerifier::ProofVerifier(const consensus::Membership& membership, const kvst
 
 Result<consensus::Membership> ProofVerifier::members_of(const Proof& proof) const {
     if (proof.cluster_id != membership_.context.cluster_id) {
-        return not_proven("it belongs to cluster " + proof.cluster_id.short_hex() + ", not to cluster " +
-                          membership_.context.cluster_id.short_hex());
+        return not_proven(other_cluster_text(proof, membership_.context.cluster_id, origin_));
     }
     return consensus::carried_epoch(membership_, signatures_, proof.handovers);
 }

@@ -84,6 +84,7 @@ class ProofVerifier {
 
     consensus::Membership membership_;
     kvstore::Salt salt_;
+    crypto::Digest origin_;  // The cluster file's genesis_cluster.
     crypto::Ed25519Verifier ed25519_;
     const crypto::SignatureVerifier& signatures_;
     consensus::MessageVerifier verifier_;

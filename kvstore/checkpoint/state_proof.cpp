@@ -260,6 +260,7 @@ Result<StateFacts> facts_of_meta(ByteView content, const StateRoot& root) {
     facts.block = meta->block;
     facts.hlc = meta->hlc;
     facts.revision = meta->revision;
+    facts.restored = meta->restored;
     return facts;
 }
 

@@ -88,6 +88,8 @@ struct StateFacts {
     crypto::Digest block;
     consensus::Hlc hlc;  // The timestamp of that block.
     Revision revision;   // The store's revision after that block.
+    // The last restore, unless `restored.first` is 0.
+    RestoredFrom restored = {};
 };
 // Decodes the `meta` record of the state with this root. Fails with Errc::unauthentic if it is of another height.
 [[nodiscard]] Result<StateFacts> facts_of_meta(ByteView content, const StateRoot& root);
