@@ -3,6 +3,7 @@
 
 #include "client/client.h"
 #include "client/proof/collect.h"
+#include "client/proof/journal_reader.h"
 #include "client/proof/proven_values.h"
 #include "client/proof/verify_proof.h"
 #include "client/recipes/keys.h"

@@ -22,6 +22,10 @@ loyal_test(page_read_test SOURCES page_read_test.cpp page_bisection_test.cpp
     LINK client_test_support loyal_client loyal_kvstore
     LABELS unit memory)
 
+loyal_test(journal_reader_test SOURCES journal_reader_test.cpp
+    LINK client_test_support loyal_proof_collect
+    LABELS unit memory)
+
 loyal_test(backup_test SOURCES ${PROJECT_SOURCE_DIR}/tests/unit/base/no_rename_flags.cpp backup_world.cpp backup_test.cpp restore_test.cpp
             any_epoch_test.cpp last_block_test.cpp encrypted_backup_test.cpp record_sorter_test.cpp
     LINK loyal_backup loyal_etcd_restore loyal_proof loyal_state_transfer loyal_kvstore
