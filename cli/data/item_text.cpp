@@ -78,19 +78,37 @@ std::string AuthorColumn::text(const std::string& author, const std::string& org
     return author_text(author, {});
 }
 
+Json rule_names_json(std::uint8_t flags) {
+    Json list = Json::array();
+    for (const std::uint8_t rule : {kvstore::seal_write_once, kvstore::seal_creator_only, kvstore::seal_approved}) {
+        if ((flags & rule) != 0) {
+            list.push_back(kvstore::rule_names(rule));
+        }
+    }
+    return list;
+}
+
+Json party_names_json(const std::vector<std::string>& names) {
+    Json list = Json::array();
+    for (const std::string& name : names) {
+        list.push_back(json_of(view_of(name)));
+    }
+    return list;
+}
+
+std::string party_names_text(const std::vector<std::string>& names) {
+    std::string text;
+    for (const std::string& name : names) {
+        text += (text.empty() ? "" : ", ") + shown_key(name);
+    }
+    return text;
+}
+
 Json provenance_json(const kvstore::Item& item) {
     const kvstore::Seal& seal = item.seal;
     Json document = author_json(item.author, seal.organization);
-    document["rules"] = Json::array();
-    for (const std::uint8_t rule : {kvstore::seal_write_once, kvstore::seal_creator_only, kvstore::seal_approved}) {
-        if (seal.has(rule)) {
-            document["rules"].push_back(kvstore::rule_names(rule));
-        }
-    }
-    document["approvers"] = Json::array();
-    for (const std::string& approver : seal.approvers) {
-        document["approvers"].push_back(json_of(view_of(approver)));
-    }
+    document["rules"] = rule_names_json(seal.flags);
+    document["approvers"] = party_names_json(seal.approvers);
     document["erased"] = seal.has(kvstore::seal_erased);
     document["maintained_by_replicas"] = seal.has(kvstore::seal_system);
     return document;
@@ -110,9 +128,7 @@ std::string provenance_text(const kvstore::Item& item) {
         const bool may_have_changed = seal.has(kvstore::seal_creator_only) || seal.has(kvstore::seal_approved);
         text += (may_have_changed ? "; rules at that time: " : "; rules: ") + rules;
     }
-    for (std::size_t i = 0; i < seal.approvers.size(); ++i) {
-        text += (i == 0 ? "; approved by " : ", ") + printable(view_of(seal.approvers[i]), TextForm::plain);
-    }
+    text += seal.approvers.empty() ? "" : "; approved by " + party_names_text(seal.approvers);
     return text + (seal.has(kvstore::seal_system) ? "; maintained by the replicas" : "");
 }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <map>
 #include <utility>
 
 #include <fmt/format.h>
@@ -9,6 +10,7 @@
 #include <nlohmann/json.hpp>
 
 #include "cli/data/item_text.h"
+#include "cli/data/restore_note.h"
 #include "cli/data/undecryptable_values.h"
 #include "cli/terminal/keyring_option.h"
 #include "client/proof/collect.h"
@@ -23,13 +25,6 @@ namespace {
 tl::unexpected<Failure> refuse_proof(const Error& error, const std::string& file) {
     return refuse(Exit::integrity, "no_proof",
                   fmt::format("the proof file {} was not written: {}", file, error.message));
-}
-
-Answer<void> save(const proof::Proof& proof, const std::string& file) {
-    if (const Result<void> written = proof::write_proof_file(file, proof); !written) {
-        return refuse_proof(written.error(), file);
-    }
-    return {};
 }
 
 Json proven_item(const Bytes& key, const std::optional<kvstore::Item>& item) {
@@ -51,8 +46,8 @@ Answer<Exit> print_item(const Globals& globals, const Json& document, const std:
         print_json(document);
     } else if (item && globals.format == OutputFormat::table) {
         print(table({{"KEY", "REVISION", "VERSION", "TIMESTAMP", "VALUE"},
-                     {printable(item->key, form), std::to_string(item->revision.value), std::to_string(item->version),
-                      rfc3339(item->timestamp.wall_ms()), printable(item->value, form)}}));
+                     {listed_key(item->key, form), std::to_string(item->revision.value), std::to_string(item->version),
+                      rfc3339(item->timestamp.wall_ms()), listed_value(item->value, form)}}));
     } else if (item) {
         print_value(globals, item->value, form);
     }
@@ -100,23 +95,31 @@ void report_checkpoint(const Globals& globals, const config::Cluster& cluster, c
     }
 }
 
-// Adds the markers of erased records to the JSON document, or prints notes about them and about the authors. Of a
-// range, only the records under a rule get a note.
-void report_provenance(const Globals& globals, const proof::ProvenRecord& record, TextForm form, Json& document) {
+// Adds the restore and the markers of erased records to the JSON document, or prints notes about them and about the
+// author. A range gets one summary.
+void report_provenance(const Globals& globals, const RestoreNote& restore, const proof::ProvenRecord& record,
+                       TextForm form, Json& document) {
     if (globals.format == OutputFormat::json) {
         document["erased_records"] = proven_versions_json(record.erased);
+        document["erased_count"] = record.erased.size();
+        document["restore"] = restore.json();
         return;
     }
-    const auto note = [form](const kvstore::Item& item) {
-        print_error(fmt::format("note: {} was {}\n", printable(item.key, form), provenance_text(item)));
-    };
+    if (const std::string text = restore.text(); !text.empty()) {
+        print_error("note: " + text + "\n");
+    }
     if (record.range) {
-        for (const kvstore::Item& item : record.range->items) {
-            if (item.seal.flags != 0) {
-                note(item);
-            }
+        if (const std::string summary = range_summary(record); !summary.empty()) {
+            print_error("note: the range has " + summary + "; `loyal verify` describes each\n");
         }
-    } else if (record.item && !record.item->author.empty()) {
+        return;
+    }
+    const auto note = [&](const kvstore::Item& item) {
+        print_error(fmt::format("note: {} was {}{}\n",
+                                form == TextForm::plain ? shown_key(text_of(item.key)) : printable(item.key, form),
+                                provenance_text(item), restore.age_text(item.revision)));
+    };
+    if (record.item && (!record.item->author.empty() || !restore.text().empty())) {
         note(*record.item);
     }
     std::ranges::for_each(record.erased, note);
@@ -131,25 +134,28 @@ Answer<Exit> get_at_checkpoint(const Globals& globals, const Connection& connect
         TRY(collect(*connection.client, verifier, key, globals.timeout_or(default_timeout_ms)).map_error(failure_of));
     auto proven = TRY(verifier.check(proof).map_error(failure_of));
     TRY(decrypt_proven(globals, proven));
-    TRY(save(proof, file));
+    TRY(save_proof(proof, file));
     const auto& record = std::get<proof::ProvenRecord>(proven.what);
     Json document = proven_item(key, record.item);
+    const RestoreNote restore(connection.cluster, &record);
     if (record.item) {
         document.update(provenance_json(*record.item));
+        restore.mark(document);
     }
     report_checkpoint(globals, connection.client->cluster(), proven, file, document);
-    report_provenance(globals, record, form, document);
+    report_provenance(globals, restore, record, form, document);
     return print_item(globals, document, record.item, form);
 }
 
 // Prints the items in the same format as a `loyal get` without a proof. `rest` has the other fields of the JSON output.
 void print_proven_items(const Globals& globals, const std::vector<kvstore::Item>& items, TextForm form,
-                        const Json& rest) {
+                        const RestoreNote& restore, const Json& rest) {
     if (globals.format == OutputFormat::json) {
         print("{\"items\":[");
         for (const kvstore::Item& item : items) {
             Json entry = item_json(item, false);
             entry.update(provenance_json(item));
+            restore.mark(entry);
             print((&item == items.data() ? "" : ",") + entry.dump(-1, ' ', false, Json::error_handler_t::replace));
         }
         print("]," + rest.dump(-1, ' ', false, Json::error_handler_t::replace).substr(1) + "\n");
@@ -194,6 +200,29 @@ Json proven_versions_json(const std::vector<kvstore::Item>& items, bool has_valu
     return list;
 }
 
+std::string range_summary(const proof::ProvenRecord& record) {
+    const std::vector<kvstore::Item>& items = record.range->items;
+    const kvstore::Revision restored = record.facts.restored.first;
+    constexpr std::uint8_t rule_flags = kvstore::seal_write_once | kvstore::seal_creator_only | kvstore::seal_approved;
+    std::map<std::uint8_t, std::size_t> by_rules;
+    std::size_t older = 0;
+    for (const kvstore::Item& item : items) {
+        ++by_rules[item.seal.flags & rule_flags];
+        older += item.revision <= restored ? 1U : 0U;
+    }
+    if (by_rules.size() == by_rules.count(0) && record.erased.empty() && restored.value == 0) {
+        return {};
+    }
+    std::string text =
+        fmt::format("{} record{} and {} erased", items.size(), items.size() == 1 ? "" : "s", record.erased.size());
+    for (const auto& [rules, count] : by_rules) {
+        text += fmt::format("; {} {}", count, rules == 0 ? "without a rule" : kvstore::rule_names(rules));
+    }
+    return text + (restored.value == 0
+                       ? ""
+                       : fmt::format("; {} older than the restore, {} newer", older, items.size() - older));
+}
+
 Answer<void> decrypt_proven(const Globals& globals, proof::Proven& proven) {
     TRY(decrypt_proven_silently(globals, proven));
     UndecryptableValues undecryptable(globals);
@@ -218,6 +247,13 @@ Answer<void> check_proof_file(const std::string& file) {
     return {};
 }
 
+Answer<void> save_proof(const proof::Proof& proof, const std::string& file) {
+    if (const Result<void> written = proof::write_proof_file(file, proof); !written) {
+        return refuse_proof(written.error(), file);
+    }
+    return {};
+}
+
 Answer<void> save_receipt(const Globals& globals, const Connection& connection, const kvstore::Operation& operation,
                           const client::WriteResult& result, const std::string& file) {
     const proof::ProofVerifier verifier(connection.cluster);
@@ -226,7 +262,7 @@ Answer<void> save_receipt(const Globals& globals, const Connection& connection, 
     if (!proof) {
         return refuse_proof(proof.error(), file);
     }
-    return save(*proof, file);
+    return save_proof(*proof, file);
 }
 
 void add_get_proof_options(CLI::App* command, ProofFiles& files) {
@@ -265,7 +301,7 @@ Answer<Exit> get_range_with_proof(const Globals& globals, const kvstore::Range& 
                 .map_error(failure_of));
     auto proven = TRY(verifier.check(proof).map_error(failure_of));
     TRY(decrypt_proven_silently(globals, proven));
-    TRY(save(proof, file));
+    TRY(save_proof(proof, file));
     auto& record = std::get<proof::ProvenRecord>(proven.what);
     std::vector<kvstore::Item>& items = record.range->items;
     if (range.reverse) {
@@ -276,10 +312,11 @@ Answer<Exit> get_range_with_proof(const Globals& globals, const kvstore::Range& 
               {"revision", record.facts.revision.value},
               {"snapshot", true}};
     report_checkpoint(globals, connection.client->cluster(), proven, file, rest);
-    report_provenance(globals, record, form, rest);
+    const RestoreNote restore(connection.cluster, &record);
+    report_provenance(globals, restore, record, form, rest);
     UndecryptableValues undecryptable(globals);
     undecryptable.remove_from(items);
-    print_proven_items(globals, items, form, rest);
+    print_proven_items(globals, items, form, restore, rest);
     TRY(undecryptable.check());
     return Exit::done;
 }

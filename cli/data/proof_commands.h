@@ -10,8 +10,10 @@
 #include "kvstore/operation/operation.h"
 
 namespace loyal::proof {
+struct Proof;
 struct Proven;
-}
+struct ProvenRecord;
+}  // namespace loyal::proof
 
 namespace loyal::cli {
 
@@ -20,6 +22,7 @@ void add_proof_option(CLI::App* command, std::string& file);
 // Fails if the proof file already exists. Call this before sending the operation. An empty `file` means that no proof
 // was requested, and is accepted.
 [[nodiscard]] Answer<void> check_proof_file(const std::string& file);
+[[nodiscard]] Answer<void> save_proof(const proof::Proof& proof, const std::string& file);
 // Fetches the receipt (the proof that an operation was committed) from the replicas and writes it to `file`. Operations
 // with a negative result, such as a failed comparison, have receipts too. The operation stays committed even if this
 // function fails.
@@ -50,6 +53,10 @@ void add_get_proof_options(CLI::App* command, ProofFiles& files);
 // Formats a version with its provenance (item_text.h). The value is null for a deletion, or if `has_value` is false.
 [[nodiscard]] Json proven_version_json(const kvstore::Item& item, bool has_value = true);
 [[nodiscard]] Json proven_versions_json(const std::vector<kvstore::Item>& items, bool has_values = true);
+
+// Counts the records of a proven range by their rules and their age, and the erased ones. Returns an empty string if
+// there is no rule, erasure or restore to report.
+[[nodiscard]] std::string range_summary(const proof::ProvenRecord& record);
 
 // Decrypts the values in a verified proof with --keyring. With --raw-values, it leaves them unchanged.
 [[nodiscard]] Answer<void> decrypt_proven(const Globals& globals, proof::Proven& proven);

@@ -1,4 +1,5 @@
 // `loyal verify`: checks a receipt or state proof offline. It needs only the cluster file and contacts no replica.
+#include <algorithm>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -12,7 +13,10 @@
 #include "base/safe_text.h"
 #include "cli/command.h"
 #include "cli/data/item_text.h"
+#include "cli/data/journal_text.h"
 #include "cli/data/proof_commands.h"
+#include "cli/data/restore_note.h"
+#include "cli/terminal/keyring_option.h"
 #include "client/proof/proof_file.h"
 #include "client/proof/proven_values.h"
 #include "client/proof/verify_proof.h"
@@ -23,7 +27,7 @@ namespace loyal::cli {
 namespace {
 
 struct VerifyOptions {
-    std::string file;
+    std::vector<std::string> files;
     TextForm form = TextForm::plain;
 };
 
@@ -180,19 +184,19 @@ Json document_of_operation(const config::Cluster& cluster, const proof::ProvenOp
     return document;
 }
 
-Json document_of_record(const proof::ProvenRecord& proven) {
+Json document_of_record(const proof::ProvenRecord& proven, const RestoreNote& restore) {
     Json document{{"op", "state"}, {"key", json_of(proven.key)}, {"value", nullptr}, {"item", nullptr}};
     if (proven.range) {
         document = {{"op", "state"},
                     {"key", json_of(proven.key)},
                     {"to", proven.range->end.empty() ? Json() : json_of(proven.range->end)},
-                    {"items", proven_versions_json(proven.range->items)},
                     {"count", proven.range->items.size()}};
     } else if (proven.item) {
         document["value"] = json_of(proven.item->value);
         document["item"] = proven_version_json(*proven.item);
+        restore.mark(document["item"]);
     }
-    document["erased_records"] = proven_versions_json(proven.erased);
+    document["erased_count"] = proven.erased.size();
     document["revision"] = proven.facts.revision.value;
     document["timestamp"] = json_of(proven.facts.hlc);
     document["sequence"] = proven.facts.height.value;
@@ -200,6 +204,46 @@ Json document_of_record(const proof::ProvenRecord& proven) {
     document["state_format"] = static_cast<int>(proven.format);
     document["gap_replicas"] = json_of(proven.gap_signers);
     return document;
+}
+
+// Prints an object without its closing brace, so that print_json_list() can add fields.
+void print_open_object(const Json& object) {
+    std::string text = object.dump(-1, ' ', output_is_terminal(), Json::error_handler_t::replace);
+    text.pop_back();
+    print(text);
+}
+
+// Prints a list of versions one by one, because their JSON objects take many times the memory of the proof.
+template <class Version, class Format>
+void print_json_list(std::string_view name, const std::vector<Version>& versions, const RestoreNote& restore,
+                     const Format& format) {
+    print(fmt::format(",\"{}\":[", name));
+    for (const Version& version : versions) {
+        Json object = format(version);
+        restore.mark(object);
+        print_open_object(object);
+        print(&version == &versions.back() ? "}" : "},");
+    }
+    print("]");
+}
+
+void print_json_lists(const proof::ProvenRecord& record, const std::vector<proof::ProvenJournal>& journals,
+                      const RestoreNote& restore) {
+    const auto format = [](const kvstore::Item& item) { return proven_version_json(item); };
+    if (record.range) {
+        print_json_list("items", record.range->items, restore, format);
+    }
+    print_json_list("erased_records", record.erased, restore, format);
+    print(",\"journal\":[");
+    for (const proof::ProvenJournal& journal : journals) {
+        print_open_object({{"prefix", json_of(journal.changes.front().entry.prefix)},
+                           {"key", journal.key ? json_of(*journal.key) : Json()},
+                           {"from_start", journal.from_start},
+                           {"to_end", journal.to_end}});
+        print_json_list("entries", journal.changes, restore, journal_change_json);
+        print(&journal == &journals.back() ? "}" : "},");
+    }
+    print("]");
 }
 
 std::string text_of_signers(const std::vector<consensus::ReplicaId>& signers) {
@@ -210,81 +254,16 @@ std::string text_of_signers(const std::vector<consensus::ReplicaId>& signers) {
     return text;
 }
 
-// Returns true for a character that shows nothing, looks like a space or can move other text. The table has the format,
-// separator, private-use and default-ignorable characters of Unicode, which client/verifier escapes too.
-bool is_invisible_character(char32_t point) {
-    static constexpr char32_t ranges[][2] = {
-        {0xA0, 0xA0},       {0xAD, 0xAD},       {0x34F, 0x34F},     {0x600, 0x605},     {0x6DD, 0x6DD},
-        {0x70F, 0x70F},     {0x890, 0x891},     {0x8E2, 0x8E2},     {0x115F, 0x1160},   {0x1680, 0x1680},
-        {0x17B4, 0x17B5},   {0x180B, 0x180F},   {0x2000, 0x200F},   {0x2028, 0x202F},   {0x205F, 0x206F},
-        {0x3000, 0x3000},   {0x3164, 0x3164},   {0xE000, 0xF8FF},   {0xFE00, 0xFE0F},   {0xFEFF, 0xFEFF},
-        {0xFFA0, 0xFFA0},   {0xFFF0, 0xFFFB},   {0x110BD, 0x110BD}, {0x110CD, 0x110CD}, {0x13430, 0x1343F},
-        {0x1BCA0, 0x1BCA3}, {0x1D173, 0x1D17A}, {0xE0000, 0x10FFFF}};
-    if (point > 0x7F) {
-        for (const auto& range : ranges) {
-            if (range[0] <= point && point <= range[1]) {
-                return true;
-            }
-        }
-    }
-    return display_width_of(point) < 0;
-}
-
-bool is_invisible_or_not_ascii(char32_t point) {
-    return point < 0x20 || point > 0x7E;
-}
-
-// Returns true if `text` is valid UTF-8, and has no character for which `is_escaped` returns true.
-bool needs_no_escape(std::string_view text, bool (*is_escaped)(char32_t)) {
-    while (!text.empty()) {
-        const Utf8Character character = character_at(text);
-        if (character.length == 0 || is_escaped(character.point)) {
-            return false;
-        }
-        text.remove_prefix(character.length);
-    }
-    return true;
-}
-
-// Quotes and escapes bytes like quote() in client/verifier/src/describe.ts.
-std::string quoted_proof_bytes(ByteView bytes, bool (*is_escaped)(char32_t)) {
-    std::string inner;
-    for (std::string_view rest = text_of(bytes); !rest.empty();) {
-        const auto [point, length] = character_at(rest);
-        if (length == 0) {
-            return "0x" + to_hex(bytes) + " (binary)";
-        }
-        if (point == U'\n') {
-            inner += "\\n";
-        } else if (is_escaped(point)) {
-            inner += fmt::format("\\u{{{:x}}}", static_cast<std::uint32_t>(point));
-        } else {
-            inner += point == U'"' || point == U'\\' ? "\\" : "";
-            inner += rest.substr(0, length);
-        }
-        rest.remove_prefix(length);
-    }
-    return fmt::format("\"{}\"", terminal_safe(inner, Lines::escaped));
-}
-
 // Formats the keys, bounds and values of a proof, which the proof's sender may have chosen to mislead. Ordinary ones
 // are printed as they are. The others are quoted, so that they cannot pass for other bytes or for the text around them.
 struct ProvenText {
+    const RestoreNote& restore;
     TextForm form = TextForm::plain;
     bool describes_ciphertext = false;
     bool is_decrypted = false;
 
     [[nodiscard]] std::string key(ByteView bytes) const {
-        const std::string_view text = text_of(bytes);
-        const bool is_ordinary = !text.empty() && text.find(' ') == std::string_view::npos && !text.starts_with('"') &&
-                                 needs_no_escape(text, is_invisible_or_not_ascii);
-        if (form != TextForm::plain || is_ordinary) {
-            return printable(bytes, form);
-        }
-        // Letters of different scripts can look alike.
-        const std::string readable = quoted_proof_bytes(bytes, is_invisible_character);
-        const std::string ascii = quoted_proof_bytes(bytes, is_invisible_or_not_ascii);
-        return readable == ascii ? ascii : fmt::format("{} (not ASCII: {})", readable, ascii);
+        return form == TextForm::plain ? shown_key(text_of(bytes)) : printable(bytes, form);
     }
 
     [[nodiscard]] std::string value(ByteView bytes) const {
@@ -299,11 +278,15 @@ struct ProvenText {
                                bytes.size() - crypto::encrypted_value_overhead_bytes, id->hex());
         }
         const std::string_view text = text_of(bytes);
-        const bool looks_like_remark = (text.starts_with('(') && text.ends_with(')')) || text.ends_with(" (binary)") ||
-                                       text == "none" || text.starts_with("none:") || text.starts_with("not proven:");
-        const bool is_ordinary = !looks_like_remark && !text.starts_with('"') && !text.starts_with(' ') &&
-                                 !text.ends_with(' ') && needs_no_escape(text, is_invisible_character);
-        return is_ordinary ? printable(bytes, form) : quoted_proof_bytes(bytes, is_invisible_character);
+        const bool looks_like_remark = (text.starts_with('(') && text.ends_with(')')) || text == "none" ||
+                                       text.starts_with("none:") || text.starts_with("not proven:");
+        return looks_like_remark ? quoted_text(text) : shown_text(text);
+    }
+
+    // Returns an empty string if the proof shows neither the author nor a restore.
+    [[nodiscard]] std::string provenance(std::string_view label, const kvstore::Item& item) const {
+        const std::string age = restore.age_text(item.revision);
+        return item.author.empty() && age.empty() ? "" : fmt::format("{}{}{}\n", label, provenance_text(item), age);
     }
 };
 
@@ -315,7 +298,7 @@ std::string text_of_item(const std::optional<kvstore::Item>& item, const ProvenT
     return fmt::format("  value      {}\n  written    revision {}, version {}, {}\n{}",
                        has_value ? shown.value(item->value) : "not proven: the read requested only the key",
                        item->revision.value, item->version, rfc3339(item->timestamp.wall_ms()),
-                       item->author.empty() ? "" : "  record     " + provenance_text(*item) + "\n");
+                       shown.provenance("  record     ", *item));
 }
 
 std::string text_of_end(const std::optional<Bytes>& end, const ProvenText& shown) {
@@ -397,27 +380,53 @@ std::string text_of_operation(const config::Cluster& cluster, const proof::Prove
     return text;
 }
 
-std::string text_of_proven_range(const Bytes& begin, const proof::ProvenRange& range, const ProvenText& shown) {
+std::string text_of_proven_range(const proof::ProvenRecord& proven, const ProvenText& shown) {
+    const proof::ProvenRange& range = *proven.range;
     std::string text =
         fmt::format("  keys from  {}\n  up to      {}\n  items      {} (no other key is in this range)\n",
-                    begin.empty() ? "(no lower bound)" : shown.key(begin),
+                    proven.key.empty() ? "(no lower bound)" : shown.key(proven.key),
                     range.end.empty() ? "(no upper bound)" : shown.key(range.end), range.items.size());
+    const bool is_journal =
+        !range.items.empty() && proven.erased.empty() && std::ranges::all_of(range.items, proof::is_journal_record);
+    if (const std::string summary = range_summary(proven); !summary.empty() && !is_journal) {
+        text += fmt::format("  summary    {}\n", summary);
+    }
     for (const kvstore::Item& item : range.items) {
-        text += fmt::format("    {}\t{}\n", shown.key(item.key), shown.value(item.value));
-        text += item.author.empty() ? "" : fmt::format("      {}\n", provenance_text(item));
+        if (!proof::is_journal_record(item)) {
+            text += fmt::format("    {}\t{}\n{}", shown.key(item.key), shown.value(item.value),
+                                shown.provenance("      ", item));
+        }
     }
     return text;
 }
 
-std::string text_of_record(const proof::ProvenRecord& proven, const ProvenText& shown) {
-    std::string text =
-        proven.range ? text_of_proven_range(proven.key, *proven.range, shown)
-                     : fmt::format("  state of   {}\n{}", shown.key(proven.key), text_of_item(proven.item, shown));
+std::string text_of_journal(const proof::ProvenJournal& journal, const ProvenText& shown) {
+    std::string text = fmt::format("  {}    {}\n", journal.key ? "history" : "journal", journal_extent_text(journal));
+    for (const proof::JournalChange& change : journal.changes) {
+        const kvstore::JournalEntry& entry = change.entry;
+        text += fmt::format("    entry {}: {} {}{}\n      {}{}\n", entry.number, change_name(entry),
+                            shown.key(entry.key.empty() ? entry.prefix : entry.key),
+                            change.value       ? "\t" + shown.value(*change.value)
+                            : change.is_erased ? "\t(erased)"
+                                               : "",
+                            journal_entry_text(entry), shown.restore.age_text(entry.revision));
+    }
+    return text + (journal.key ? "" : fmt::format("  last hash  {}\n", journal.changes.back().hash.hex()));
+}
+
+std::string text_of_record(const proof::ProvenRecord& proven, const std::vector<proof::ProvenJournal>& journals,
+                           const ProvenText& shown) {
+    std::string text = proven.range ? text_of_proven_range(proven, shown)
+                                    : fmt::format("  state of   {}\n{}", shown.key(proven.key),
+                                                  journals.empty() ? text_of_item(proven.item, shown) : "");
+    for (const proof::ProvenJournal& journal : journals) {
+        text += text_of_journal(journal, shown);
+    }
     for (const kvstore::Item& marker : proven.erased) {
         text += fmt::format(
             "  marker     {} was {}; the key cannot be created again, and its value stays in the "
             "history until that is compacted\n",
-            shown.key(marker.key), provenance_text(marker));
+            shown.key(marker.key), provenance_text(marker) + shown.restore.age_text(marker.revision));
     }
     text += fmt::format("  revision   {} (of the store)\n  sequence   {}\n  time       {}\n",
                         proven.facts.revision.value, proven.facts.height.value, rfc3339(proven.facts.hlc.wall_ms()));
@@ -442,60 +451,142 @@ bool is_proven_ciphertext(ByteView value) {
     return crypto::encryption_key_of(value).has_value();
 }
 
-Answer<Exit> verify(const Globals& globals, const VerifyOptions& options) {
-    const config::Cluster cluster = TRY(load_cluster_of(globals.cluster));
-    const auto proof = proof::read_proof_file(options.file);
+struct VerifiedFile {
+    proof::Proven proven;
+    std::vector<proof::ProvenJournal> journals = {};
+    // A verifier does not need the keyring. Without it, plain text describes each ciphertext, and the other formats
+    // show its bytes.
+    bool is_decrypted = false;
+    std::size_t unreadable = 0;  // The number of values that are still encrypted, or placeholders.
+};
+
+Answer<void> decrypt_verified(const Globals& globals, VerifiedFile& verified) {
+    const bool decrypts = verified.is_decrypted = !globals.keyring.empty() && !globals.raw_values;
+    if (decrypts) {
+        TRY(decrypt_proven(globals, verified.proven));
+    }
+    const auto is_unreadable = decrypts ? crypto::is_undecryptable_placeholder : is_proven_ciphertext;
+    verified.unreadable = TRY(count_proven_values(verified.proven, is_unreadable));
+    if (verified.journals.empty()) {
+        return {};
+    }
+    const crypto::Keyring keyring = TRY(keyring_of(globals));
+    for (proof::ProvenJournal& journal : verified.journals) {
+        for (proof::JournalChange& change : journal.changes) {
+            if (decrypts && !decrypt_change(globals, keyring, change)) {
+                change.value = bytes_of(crypto::undecryptable_placeholder);
+            }
+            verified.unreadable += change.value && is_unreadable(*change.value) ? 1U : 0U;
+        }
+    }
+    return {};
+}
+
+Answer<VerifiedFile> verify_file(const Globals& globals, const proof::ProofVerifier& verifier,
+                                 const std::string& file) {
+    const auto proof = proof::read_proof_file(file);
     if (!proof) {
         Failure failure = input_failure_of(proof.error());
         failure.exit = proof.error().code == Errc::corrupted ? Exit::integrity : Exit::usage;
         return tl::unexpected(std::move(failure));
     }
-    auto proven = proof::ProofVerifier(cluster).check(*proof);
-    if (!proven) {
-        return refuse(Exit::integrity, "unproven",
-                      fmt::format("{} is not a valid proof: {}", options.file, proven.error().message));
+    const auto unproven = [&](const Error& error) {
+        const bool is_foreign = proof->cluster_id != verifier.membership().context.cluster_id;
+        return Failure{
+            Exit::integrity, "unproven",
+            fmt::format("{} is not a valid proof{}: {}", file, is_foreign ? " for this cluster" : "", error.message)};
+    };
+    proof::Proven proven = TRY(verifier.check(*proof).map_error(unproven));
+    VerifiedFile verified{std::move(proven)};
+    if (const auto* record = std::get_if<proof::ProvenRecord>(&verified.proven.what)) {
+        verified.journals = TRY(proof::journals_in(*record).map_error(unproven));
     }
-    // A verifier does not need the keyring. Without it, plain text describes each ciphertext, and the other formats
-    // show its bytes.
-    const bool decrypts = !globals.keyring.empty() && !globals.raw_values;
-    if (decrypts) {
-        TRY(decrypt_proven(globals, *proven));
-    }
-    const std::size_t unreadable =
-        TRY(count_proven_values(*proven, decrypts ? crypto::is_undecryptable_placeholder : is_proven_ciphertext));
-    const auto* operation = std::get_if<proof::ProvenOperation>(&proven->what);
-    const auto* record = std::get_if<proof::ProvenRecord>(&proven->what);
+    TRY(decrypt_verified(globals, verified));
+    return verified;
+}
+
+// Fails, after printing, if a value cannot be decrypted.
+Answer<void> print_verified(const Globals& globals, const VerifyOptions& options, const config::Cluster& cluster,
+                            const std::string& file, const VerifiedFile& verified) {
+    const proof::Proven& proven = verified.proven;
+    const auto* operation = std::get_if<proof::ProvenOperation>(&proven.what);
+    const auto* record = std::get_if<proof::ProvenRecord>(&proven.what);
     const std::string organization =
-        operation != nullptr ? organization_of_client(cluster, proven->epoch, operation->client) : "";
+        operation != nullptr ? organization_of_client(cluster, proven.epoch, operation->client) : "";
+    const RestoreNote restore(cluster, record);
     if (globals.format == OutputFormat::json) {
         Json document{{"proven", true}, {"kind", operation != nullptr ? "operation" : "state"}};
         document.update(operation != nullptr ? document_of_operation(cluster, *operation, organization)
-                                             : document_of_record(*record));
+                                             : document_of_record(*record, restore));
         document["cluster_id"] = cluster.cluster_id.hex();
-        document["replicas"] = json_of(proven->signers);
-        document["epoch"] = proven->epoch.value;
-        if (!decrypts && unreadable != 0) {
+        document["restore"] = restore.json();
+        document["replicas"] = json_of(proven.signers);
+        document["epoch"] = proven.epoch.value;
+        if (!verified.is_decrypted && verified.unreadable != 0) {
             document["encrypted"] = true;
         }
-        print_json(document);
+        if (options.files.size() > 1) {
+            document["file"] = file;
+        }
+        print_open_object(document);
+        if (record != nullptr) {
+            print_json_lists(*record, verified.journals, restore);
+        }
+        print("}\n");
     } else {
-        const ProvenText shown{
-            .form = options.form, .describes_ciphertext = !decrypts && !globals.raw_values, .is_decrypted = decrypts};
-        print(fmt::format("proven: {}\n", options.file));
+        const ProvenText shown{.restore = restore,
+                               .form = options.form,
+                               .describes_ciphertext = !verified.is_decrypted && !globals.raw_values,
+                               .is_decrypted = verified.is_decrypted};
+        print(fmt::format("proven: {}\n", shown_text(file)));
+        if (const std::string text = restore.text(); !text.empty()) {
+            print(fmt::format("  restore    {}{}\n", text,
+                              operation != nullptr ? "; the operation is newer than the restore" : ""));
+        }
         print(operation != nullptr ? text_of_operation(cluster, *operation, organization, shown)
-                                   : text_of_record(*record, shown));
+                                   : text_of_record(*record, verified.journals, shown));
         print(fmt::format("  signed by  replica {} of {}{} ({} signature{})\n  cluster    {}\n",
-                          text_of_signers(proven->signers), proven->replicas,
-                          proven->epoch.value == 0 ? "" : fmt::format(" in epoch {}", proven->epoch.value),
-                          proven->signers.size(), proven->signers.size() == 1 ? "" : "s", cluster.cluster_id.hex()));
+                          text_of_signers(proven.signers), proven.replicas,
+                          proven.epoch.value == 0 ? "" : fmt::format(" in epoch {}", proven.epoch.value),
+                          proven.signers.size(), proven.signers.size() == 1 ? "" : "s", cluster.cluster_id.hex()));
     }
-    if (decrypts && unreadable != 0) {
+    if (verified.is_decrypted && verified.unreadable != 0) {
         return refuse(Exit::integrity, "cannot_decrypt",
                       fmt::format("the proof is valid, but {} of its values cannot be decrypted; use their keyring, or "
                                   "read the stored bytes (--raw-values)",
-                                  unreadable));
+                                  verified.unreadable));
     }
-    return Exit::done;
+    return {};
+}
+
+Answer<Exit> verify(const Globals& globals, const VerifyOptions& options) {
+    const config::Cluster cluster = TRY(load_cluster_of(globals.cluster));
+    const proof::ProofVerifier verifier(cluster);
+    const bool is_json = globals.format == OutputFormat::json;
+    Exit worst = Exit::done;
+    for (const std::string& file : options.files) {
+        const Answer<VerifiedFile> verified = verify_file(globals, verifier, file);
+        const Answer<void> printed =
+            verified ? print_verified(globals, options, cluster, file, *verified) : tl::unexpected(verified.error());
+        if (printed) {
+            continue;
+        }
+        const Failure& failure = printed.error();
+        if (options.files.size() == 1) {
+            return tl::unexpected(failure);
+        }
+        worst = std::max(worst, failure.exit);
+        if (is_json && !verified) {
+            print_json({{"file", file},
+                        {"proven", false},
+                        {"exit", static_cast<int>(failure.exit)},
+                        {"message", failure.message}});
+        } else {
+            TRY(finish_output());
+            print_error(describe(failure, is_json));
+        }
+    }
+    return worst;
 }
 
 }  // namespace
@@ -506,7 +597,10 @@ void add_verify_command(CLI::App& app, CommandContext& context) {
         app, "verify", "Verify a receipt or state proof offline, using only the cluster file",
         "loyal put greeting hello --proof greeting.proof\n  loyal verify greeting.proof --cluster cluster.toml\n\n"
         "Exit codes: 0 if the proof is valid, 6 if it is invalid, 2 if the file is not a readable proof file.");
-    command->add_option("file", options->file, "Proof file written by --proof or --proof-state")->required();
+    command
+        ->add_option("file", options->files,
+                     "Proof files written by --proof or --proof-state; the highest exit code counts")
+        ->required();
     add_text_form(command, options->form);
     when_chosen(command, context, [&context, options] { return verify(context.globals, *options); });
 }

@@ -1,0 +1,137 @@
+#include "cli/data/journal_text.h"
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include "base/safe_text.h"
+#include "cli/data/item_text.h"
+#include "crypto/encrypted_value.h"
+
+namespace loyal::cli {
+
+namespace {
+
+using EntryKind = kvstore::JournalEntry::Kind;
+
+Json journal_name_json(const std::string& name) {
+    return name.empty() ? Json() : json_of(view_of(name));
+}
+
+std::string journal_client_text(const std::string& name, const std::string& organization) {
+    return shown_key(name) + (organization.empty() ? "" : " (" + shown_key(organization) + ")");
+}
+
+std::string journal_action_text(const kvstore::JournalEntry& entry) {
+    switch (entry.kind) {
+        case EntryKind::put: return "written";
+        case EntryKind::deletion: return "deleted";
+        case EntryKind::erasure:
+            return entry.erased_through == entry.number ? "erased"
+                                                        : fmt::format("erased up to entry {}", entry.erased_through);
+        case EntryKind::rule: break;
+    }
+    if (entry.rules == 0) {
+        return "rule removed";
+    }
+    return "rule set to " + kvstore::rule_names(entry.rules) +
+           (entry.parties.empty() ? "" : fmt::format(" ({} of {})", entry.approvals, party_names_text(entry.parties)));
+}
+
+}  // namespace
+
+Failure failure_of_journal(const proof::JournalFailure& failure) {
+    switch (failure.kind) {
+        case proof::JournalFailure::Kind::diverged:
+            return {Exit::integrity, "journal_diverged",
+                    failure.cause.why +
+                        ". A restore or rollback has lost or changed entries. Keep your copy as evidence, and read "
+                        "the journal from the start to find the first hash that differs"};
+        case proof::JournalFailure::Kind::inconsistent:
+            return {Exit::integrity, "journal_inconsistent",
+                    "the journal is inconsistent: " + failure.cause.why +
+                        ". The data was changed without being journaled; if the cluster was restored, have its "
+                        "members run `loyal cluster check-restore`"};
+        case proof::JournalFailure::Kind::read: break;
+    }
+    return failure_of_read(failure.cause);
+}
+
+const char* change_name(const kvstore::JournalEntry& entry) {
+    constexpr const char* names[] = {"put", "del", "erase", "rule"};
+    return names[static_cast<std::size_t>(entry.kind) - 1];
+}
+
+Json journal_change_json(const proof::JournalChange& change) {
+    const kvstore::JournalEntry& entry = change.entry;
+    Json document = Json::object();
+    document.get_ref<Json::object_t&>().reserve(22);  // An ordered object copies its fields when it grows.
+    document["number"] = entry.number;
+    document["change"] = change_name(entry);
+    document["key"] = entry.kind == EntryKind::rule ? Json() : json_of(entry.key);
+    if (change.value || change.is_erased) {
+        document["value"] = change.value ? json_of(*change.value) : Json();
+        document["erased"] = change.is_erased;
+    }
+    document["revision"] = entry.revision.value;
+    document["timestamp"] = json_of(entry.time);
+    document["author"] = journal_name_json(entry.author);
+    document["organization"] = journal_name_json(entry.organization);
+    document["client_id"] = to_hex(entry.client.bytes);
+    document["proposer"] = journal_name_json(entry.proposer);
+    document["proposer_organization"] = journal_name_json(entry.proposer_organization);
+    document["approvers"] = party_names_json(entry.approvers);
+    if (entry.kind == EntryKind::put) {
+        document["version"] = entry.version;
+        document["rules"] = rule_names_json(entry.rules);
+        document["commitment"] = entry.commitment.hex();
+    } else if (entry.kind == EntryKind::erasure) {
+        document["erased_through"] = entry.erased_through;
+    } else if (entry.kind == EntryKind::rule) {
+        document["rules"] = rule_names_json(entry.rules);
+        document["approvals"] = entry.approvals;
+        document["parties"] = party_names_json(entry.parties);
+    }
+    document["hash"] = change.hash.hex();
+    document["previous"] = entry.previous.hex();
+    return document;
+}
+
+std::string journal_entry_text(const kvstore::JournalEntry& entry) {
+    std::string text = fmt::format("{} by {}{} at {}, revision {}", journal_action_text(entry),
+                                   entry.approvers.empty() ? "" : "the last approver ",
+                                   journal_client_text(entry.author, entry.organization), rfc3339(entry.time.wall_ms()),
+                                   entry.revision.value);
+    if (entry.kind == EntryKind::put) {
+        text += "; rules at that time: " + (entry.rules == 0 ? "none" : kvstore::rule_names(entry.rules));
+    }
+    if (!entry.proposer.empty()) {
+        text += "; proposed by " + journal_client_text(entry.proposer, entry.proposer_organization);
+    }
+    return text + (entry.approvers.empty() ? "; no approvals" : "; approved by " + party_names_text(entry.approvers));
+}
+
+std::string journal_extent_text(const proof::ProvenJournal& journal) {
+    const kvstore::JournalEntry& first = journal.changes.front().entry;
+    std::size_t erasures = 0;
+    for (const proof::JournalChange& change : journal.changes) {
+        erasures += change.entry.kind == EntryKind::erasure ? 1U : 0U;
+    }
+    const char* extent = journal.from_start && journal.to_end ? "complete since the journal began"
+                         : journal.to_end                     ? "up to the newest, but earlier ones are not proven"
+                         : journal.from_start                 ? "incomplete: later ones may exist"
+                                                              : "incomplete: earlier and later ones may exist";
+    const std::size_t count = journal.changes.size();
+    return fmt::format("{} of {}, with {} erasure{} ({})",
+                       journal.key  ? fmt::format("{} change{}", count, count == 1 ? "" : "s")
+                       : count == 1 ? fmt::format("entry {}", first.number)
+                                    : fmt::format("entries {} to {}", first.number, first.number + (count - 1)),
+                       shown_key(text_of(journal.key ? *journal.key : first.prefix)), erasures,
+                       erasures == 1 ? "" : "s", extent);
+}
+
+bool decrypt_change(const Globals& globals, const crypto::Keyring& keyring, proof::JournalChange& change) {
+    return globals.raw_values || !change.value ||
+           crypto::decrypt_value(keyring, change.entry.key, *change.value).has_value();
+}
+
+}  // namespace loyal::cli
