@@ -1,5 +1,6 @@
-// `loyal history` lists the versions of a key.
+// `loyal history` lists the versions of a key, from its journal if it has one, and otherwise from the store's history.
 #include <memory>
+#include <set>
 #include <utility>
 
 #include <fmt/format.h>
@@ -9,9 +10,15 @@
 #include "base/limits.h"
 #include "cli/command.h"
 #include "cli/data/item_text.h"
+#include "cli/data/journal_text.h"
 #include "cli/data/proof_commands.h"
+#include "cli/data/restore_note.h"
 #include "cli/terminal/bytes_argument.h"
+#include "cli/terminal/keyring_option.h"
 #include "cli/terminal/model_arguments.h"
+#include "client/proof/collect.h"
+#include "client/recipes/range_pages.h"
+#include "crypto/encrypted_value.h"
 
 namespace loyal::cli {
 
@@ -21,6 +28,7 @@ struct HistoryOptions {
     std::string key;
     std::string revision;
     std::string proof;
+    std::string proof_state;
     std::uint64_t limit = 0;
     bool authors = false;
     bool keys_only = false;
@@ -41,35 +49,109 @@ Json version_json(const kvstore::Item& item, const HistoryOptions& options) {
     return document;
 }
 
-void print_versions(const std::vector<kvstore::Item>& items, const HistoryOptions& options, OutputFormat format,
-                    bool first) {
-    if (format == OutputFormat::table) {
-        std::vector<std::vector<std::string>> rows = {{"REVISION", "VERSION", "TIMESTAMP", "CHANGE", "VALUE"}};
-        for (const kvstore::Item& item : items) {
-            rows.push_back({std::to_string(item.revision.value), std::to_string(item.version),
-                            rfc3339(item.timestamp.wall_ms()), item.version == 0 ? "del" : "put",
-                            printable(item.value, options.form)});
+class VersionPrinter {
+ public:
+    VersionPrinter(const HistoryOptions& options, OutputFormat format, Bytes key)
+        : options_(options), format_(format), key_(std::move(key)) {}
+
+    [[nodiscard]] bool empty() const { return count_ == 0; }
+    [[nodiscard]] bool has_more() const { return more_; }
+    [[nodiscard]] std::uint64_t left() const { return options_.limit == 0 ? UINT64_MAX : options_.limit - count_; }
+
+    // `change` is set if the version comes from a journal. Returns false, and prints nothing, beyond the limit.
+    bool add(const kvstore::Item& item, const proof::JournalChange* change = nullptr) {
+        if (left() == 0) {
+            more_ = true;
+            return false;
         }
-        for (std::size_t i = 0; options.authors && i < rows.size(); ++i) {
-            rows[i].insert(rows[i].begin(),
-                           i == 0 ? "AUTHOR" : author_text(items[i - 1].author, items[i - 1].seal.organization));
-        }
-        print(table(rows));
-        return;
-    }
-    AuthorColumn author_column;
-    for (const kvstore::Item& item : items) {
-        if (format == OutputFormat::json) {
-            print((first ? "" : ",") +
-                  version_json(item, options).dump(-1, ' ', false, Json::error_handler_t::replace));
-            first = false;
+        const char* name = change == nullptr   ? (item.version == 0 ? "del" : "put")
+                           : change->is_erased ? "put-erased"
+                                               : change_name(change->entry);
+        if (format_ == OutputFormat::json) {
+            add_json(item, change);
+        } else if (format_ == OutputFormat::table) {
+            add_row(item, name, change != nullptr);
         } else {
-            print(options.authors ? author_column.text(item.author, item.seal.organization) + "\t" : "");
-            print(fmt::format("{}\t{}\t{}\t{}\n", item.revision.value, rfc3339(item.timestamp.wall_ms()),
-                              item.version == 0 ? "del" : "put", value_line(item.value, options.form)));
+            if (options_.authors) {
+                const bool names_approvers = output_is_terminal() && !item.seal.approvers.empty();
+                print(author_column_.text(item.author, item.seal.organization));
+                print(names_approvers ? ", approved by " + party_names_text(item.seal.approvers) + "\t" : "\t");
+            }
+            print(fmt::format("{}\t{}\t{}\t{}\n", item.revision.value, rfc3339(item.timestamp.wall_ms()), name,
+                              value_line(item.value, options_.form)));
+        }
+        ++count_;
+        return true;
+    }
+
+    [[nodiscard]] Answer<Exit> finish(bool more) {
+        if (empty()) {
+            return refuse(Exit::negative, "not_found", "key not found, and its history is empty");
+        }
+        flush_table();
+        if (format_ == OutputFormat::json) {
+            print(fmt::format("],\"more\":{}}}\n", more || more_));
+        }
+        return Exit::done;
+    }
+
+    void flush_table() {
+        if (!rows_.empty()) {
+            print(table(std::exchange(rows_, {})));
+        }
+        row_bytes_ = 0;
+    }
+
+ private:
+    void add_json(const kvstore::Item& item, const proof::JournalChange* change) const {
+        Json document = version_json(item, options_);
+        if (change != nullptr) {
+            document["entry"] = change->entry.number;
+            document["change"] = change_name(change->entry);
+            if (change->is_erased) {
+                document["value"] = nullptr;
+                document["erased"] = true;
+            }
+            if (options_.authors) {
+                const Json proposer = author_json(change->entry.proposer, change->entry.proposer_organization);
+                document["proposer"] = proposer.at("author");
+                document["proposer_organization"] = proposer.at("organization");
+            }
+        }
+        print(empty() ? "{\"key\":" + json_of(key_).dump() + ",\"versions\":[" : ",");
+        print(document.dump(-1, ' ', false, Json::error_handler_t::replace));
+    }
+
+    void add_row(const kvstore::Item& item, const char* name, bool is_journaled) {
+        const auto append = [&](const std::string& author, const std::string& approvers, std::vector<std::string> row) {
+            if (options_.authors) {
+                row.insert(row.begin(), is_journaled ? 1 : 0, approvers);
+                row.insert(row.begin(), author);
+            }
+            rows_.push_back(std::move(row));
+        };
+        if (rows_.empty()) {
+            append("AUTHOR", "APPROVERS", {"REVISION", "VERSION", "TIMESTAMP", "CHANGE", "VALUE"});
+        }
+        append(author_text(item.author, item.seal.organization),
+               item.seal.approvers.empty() ? "-" : party_names_text(item.seal.approvers),
+               {std::to_string(item.revision.value), std::to_string(item.version), rfc3339(item.timestamp.wall_ms()),
+                name, listed_value(item.value, options_.form)});
+        row_bytes_ += item.value.size();
+        if (rows_.size() > limits::range_items_max || row_bytes_ > limits::range_bytes_max) {
+            flush_table();
         }
     }
-}
+
+    const HistoryOptions& options_;
+    OutputFormat format_;
+    Bytes key_;
+    std::uint64_t count_ = 0;
+    bool more_ = false;
+    AuthorColumn author_column_;
+    std::vector<std::vector<std::string>> rows_;
+    std::size_t row_bytes_ = 0;
+};
 
 // Reads one page through consensus, and saves its receipt.
 Answer<client::ReadResult> read_with_receipt(const Globals& globals, const Connection& connection, kvstore::Range range,
@@ -86,51 +168,171 @@ Answer<client::ReadResult> read_with_receipt(const Globals& globals, const Conne
     return page;
 }
 
+// Lists the store's history, beginning with `page`, which is the result of `range`.
+Answer<Exit> print_retained(const Connection& connection, kvstore::Range range, client::ReadResult page,
+                            bool is_only_page, VersionPrinter& printer) {
+    // The older versions may be compacted at any time.
+    while (printer.empty() || page.status != kvstore::Status::compacted) {
+        TRY(judge(page));
+        const std::vector<kvstore::Item>& items = page.range.items;
+        for (const kvstore::Item& item : items) {
+            printer.add(item);
+        }
+        printer.flush_table();
+        if (!page.range.more || printer.left() == 0 || is_only_page || items.empty() ||
+            items.back().revision.value <= 1) {
+            return printer.finish(page.range.more);
+        }
+        // A key changes at most once in a revision.
+        range.revision = kvstore::Revision(items.back().revision.value - 1);
+        range.limit = client::page_limit(printer.left());
+        page = connection.client->read_sync(range);
+    }
+    return printer.finish(false);
+}
+
+Answer<std::optional<Bytes>> journal_of_key(client::Client& client, const Bytes& key) {
+    if (client.cluster().membership().state_formats().newest() != consensus::StateFormat::tree) {
+        return std::nullopt;
+    }
+    auto prefix = proof::journal_covering(client, key);
+    if (!prefix && prefix.error().cause.verdict == client::Verdict::refused) {
+        return std::nullopt;  // The replicas are of a release without journals.
+    }
+    return std::move(prefix).map_error(failure_of_journal);
+}
+
+// Prints a change like a version in the store's history. `created` is the revision of the put that created the key.
+Answer<bool> print_journaled(const Globals& globals, const crypto::Keyring& keyring, proof::JournalChange& change,
+                             kvstore::Revision created, VersionPrinter& printer) {
+    const kvstore::JournalEntry& entry = change.entry;
+    if (change.value && !globals.raw_values && printer.left() != 0) {
+        if (const Result<void> decrypted = crypto::decrypt_value(keyring, entry.key, *change.value); !decrypted) {
+            return refuse(Exit::integrity, "cannot_decrypt", decrypted.error().message);
+        }
+    }
+    const bool is_erasure = entry.kind == kvstore::JournalEntry::Kind::erasure;
+    return printer.add(
+        {entry.key,
+         change.value.value_or(Bytes()),
+         entry.revision,
+         entry.version == 0 ? kvstore::Revision() : created,
+         entry.version,
+         entry.time,
+         {},
+         entry.author,
+         {is_erasure ? kvstore::seal_erased : entry.rules, entry.organization, entry.client, entry.approvers}},
+        &change);
+}
+
+// Lists the journal's copies that `range` selects, and narrows `range` to the versions from before the journal.
+Answer<void> print_copies(const Globals& globals, client::Client& client, const Bytes& prefix, kvstore::Range& range,
+                          VersionPrinter& printer) {
+    const crypto::Keyring keyring = TRY(keyring_of(globals));
+    const auto values = range.keys_only ? proof::JournalValues::omitted : proof::JournalValues::included;
+    const auto read = [&](const std::function<bool(proof::JournalChange&)>& visit) {
+        return proof::read_key_history(client, prefix, range.begin, values,
+                                       [&](proof::JournalChange& change) {
+                                           return (range.revision && change.entry.revision > *range.revision) ||
+                                                  visit(change);
+                                       })
+            .map_error(failure_of_journal);
+    };
+    // Only JSON has the revision that created the key. It comes after the versions that need it, so it takes a pass.
+    std::set<kvstore::Revision, std::greater<>> creations;
+    if (globals.format == OutputFormat::json) {
+        std::uint64_t count = 0;
+        TRY(read([&](const proof::JournalChange& change) {
+            if (count++ == 0) {
+                range.revision = change.entry.revision;
+            }
+            if (change.entry.version == 1) {
+                creations.insert(change.entry.revision);
+            }
+            return count < printer.left() || change.entry.version > 1;
+        }));
+    }
+    Answer<bool> continues = true;
+    std::optional<kvstore::Revision> older = range.revision;
+    TRY(read([&](proof::JournalChange& change) {
+        const auto created = creations.lower_bound(change.entry.revision);
+        older = change.entry.revision.minus(1);
+        continues = print_journaled(globals, keyring, change,
+                                    created != creations.end() ? *created : change.entry.revision, printer);
+        return continues.value_or(false);
+    }));
+    TRY(continues);
+    printer.flush_table();
+    range.revision = older;
+    return {};
+}
+
+// Saves a proof of all copies of a key, and lists them.
+Answer<Exit> prove_history(const Globals& globals, const Connection& connection, const Bytes& key,
+                           const std::string& file, VersionPrinter& printer) {
+    const crypto::Keyring keyring = TRY(keyring_of(globals));
+    const proof::ProofVerifier verifier(connection.cluster);
+    const Bytes copies = kvstore::journal_copies_prefix(key);
+    const proof::ProofRange range{.begin = copies, .end = kvstore::end_of_prefix(copies), .from_snapshot = true};
+    const auto proof =
+        TRY(proof::collect_range_proof(*connection.client, verifier, range, globals.timeout_or(default_timeout_ms))
+                .map_error(failure_of));
+    const auto proven = TRY(verifier.check(proof).map_error(failure_of));
+    const auto& record = std::get<proof::ProvenRecord>(proven.what);
+    auto journals = TRY(proof::journals_in(record).map_error(failure_of));
+    TRY(save_proof(proof, file));
+    if (const std::string note = RestoreNote(connection.cluster, &record).text();
+        !note.empty() && globals.format != OutputFormat::json) {
+        print_error("note: " + note + "\n");
+    }
+    for (proof::ProvenJournal& journal : journals) {
+        for (std::size_t left = journal.changes.size(); left > 0; --left) {
+            proof::JournalChange& change = journal.changes[left - 1];
+            // journals_in() has checked that the versions count up from 1.
+            const auto& creation = journal.changes[left - std::max<std::uint64_t>(change.entry.version, 1)];
+            TRY(print_journaled(globals, keyring, change, creation.entry.revision, printer));
+        }
+    }
+    return printer.finish(false);
+}
+
 Answer<Exit> history(const Globals& globals, const HistoryOptions& options) {
-    Bytes key = TRY(key_argument(options.key, options.form));
-    kvstore::Range range;
-    range.begin = std::move(key);
+    const Bytes key = TRY(key_argument(options.key, options.form));
+    kvstore::Range range{.begin = key, .limit = client::page_limit(options.limit), .keys_only = options.keys_only};
     range.history = true;
     range.authors = range.seals = options.authors;
-    range.keys_only = options.keys_only;
     if (!options.revision.empty()) {
         const std::uint64_t revision = TRY(number_argument(options.revision, "--rev: a revision"));
         range.revision = kvstore::Revision(revision);
     }
-    TRY(check_proof_file(options.proof));
-    Connection connection = TRY(connect(globals, {.shared = true}));
-    std::uint64_t left = options.limit == 0 ? UINT64_MAX : options.limit;
-    bool more = false;
-    for (bool first = true;; first = false) {
-        range.limit = static_cast<std::uint32_t>(std::min<std::uint64_t>(left, limits::range_items_max));
-        const client::ReadResult page =
-            TRY(options.proof.empty() ? Answer<client::ReadResult>(connection.client->read_sync(range))
-                                      : read_with_receipt(globals, connection, range, options.proof));
-        if (!first && page.status == kvstore::Status::compacted) {
-            more = false;
-            break;  // the older versions were compacted while we were paging
-        }
+    TRY(check_proof_file(options.proof.empty() ? options.proof_state : options.proof));
+    const Connection connection = TRY(connect(globals, {.shared = true}));
+    client::ReadResult page =
+        TRY(options.proof.empty() ? Answer<client::ReadResult>(connection.client->read_sync(range))
+                                  : read_with_receipt(globals, connection, range, options.proof));
+    if (page.status != kvstore::Status::compacted && !page.undecryptable) {
         TRY(judge(page));
-        if (first && page.range.items.empty()) {
-            return refuse(Exit::negative, "not_found", "key not found, and its history is empty");
-        }
-        if (first && globals.format == OutputFormat::json) {
-            print("{\"key\":" + json_of(range.begin).dump() + ",\"versions\":[");
-        }
-        print_versions(page.range.items, options, globals.format, first);
-        left -= std::min<std::uint64_t>(left, page.range.items.size());
-        more = page.range.more;
-        if (!more || left == 0 || !options.proof.empty() || page.range.items.empty() ||
-            page.range.items.back().revision.value <= 1) {
-            break;
-        }
-        // A key changes at most once in a revision.
-        range.revision = kvstore::Revision(page.range.items.back().revision.value - 1);
     }
-    if (globals.format == OutputFormat::json) {
-        print(fmt::format("],\"more\":{}}}\n", more));
+    const std::optional<Bytes> journal = TRY(journal_of_key(*connection.client, key));
+    VersionPrinter printer(options, globals.format, key);
+    if (!options.proof_state.empty()) {
+        if (!journal || !kvstore::fits_journal(key)) {
+            return refuse(Exit::negative, "no_journal",
+                          "--proof-state needs a journal, and the key has none; use --proof for a receipt of its "
+                          "retained versions");
+        }
+        return prove_history(globals, connection, key, options.proof_state, printer);
     }
-    return Exit::done;
+    if (journal && options.proof.empty()) {
+        TRY(print_copies(globals, *connection.client, *journal, range, printer));
+        if (printer.has_more()) {
+            return printer.finish(true);
+        }
+        page = connection.client->read_sync(range);
+    } else if (journal && globals.format != OutputFormat::json) {
+        print_error("note: a receipt omits compacted versions; --proof-state proves the key's whole history\n");
+    }
+    return print_retained(connection, range, std::move(page), !options.proof.empty(), printer);
 }
 
 }  // namespace
@@ -150,6 +352,11 @@ void add_history_commands(CLI::App& app, CommandContext& context) {
     command->add_option(
         "--proof", options->proof,
         "List only the first page of versions, and save a signed receipt of it to this new file for `loyal verify`");
+    command
+        ->add_option("--proof-state", options->proof_state,
+                     "Save a proof of the whole history of a journaled key, with its values, authors and approvers, to "
+                     "this new file")
+        ->excludes("--proof", "--rev", "--limit", "--keys-only");
     add_text_form(command, options->form);
     when_chosen(command, context, [&context, options] { return history(context.globals, *options); });
 }
