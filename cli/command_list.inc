@@ -14,6 +14,7 @@ COMMAND(add_txn_command)
 COMMAND(add_lease_commands)
 COMMAND(add_lock_commands)
 COMMAND(add_history_commands)
+COMMAND(add_journal_command)
 COMMAND(add_verify_command)
 
 HEADING("Experiments")

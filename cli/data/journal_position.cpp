@@ -1,0 +1,106 @@
+#include "cli/data/journal_position.h"
+
+#include <array>
+#include <charconv>
+#include <filesystem>
+
+#include <fmt/format.h>
+
+#include "base/files.h"
+#include "base/safe_text.h"
+#include "cli/terminal/bytes_argument.h"
+#include "kvstore/tree/tree_entries.h"
+
+namespace loyal::cli {
+
+namespace {
+
+constexpr std::size_t position_bytes_max = 160;  // Every proof is longer.
+
+Answer<SavedPosition> parse_position(std::string_view text, const Bytes& prefix, const std::string& source) {
+    constexpr std::size_t hash_at = 1, hash_digits = 64, cluster_at = 75, cluster_digits = 32;
+    text = text.substr(0, text.find_last_not_of("\r\n ") + 1);
+    SavedPosition saved;
+    const char* end = text.data() + text.size();
+    const std::string rest(std::from_chars(text.data(), end, saved.entry.number).ptr, end);
+    const bool has_form = saved.entry.number != 0 && rest.size() == cluster_at + cluster_digits &&
+                          rest.find_first_not_of("0123456789abcdef-") == std::string::npos;
+    const auto hash = decode_text(has_form ? rest.substr(hash_at, hash_digits) : "", TextForm::hex, "a position");
+    if (!has_form || !hash) {
+        return refuse_input(source + "; use the field \"position\" of the last line that `loyal journal` printed");
+    }
+    std::ranges::copy(*hash, saved.entry.hash.bytes.begin());
+    saved.compared = rest.substr(cluster_at);
+    if (saved.text(prefix) != text) {
+        return refuse_input(fmt::format("the position is not from the journal of {}; keep one position per prefix",
+                                        shown_key(text_of(prefix))));
+    }
+    return saved;
+}
+
+// Verifies nothing.
+Answer<proof::JournalPosition> newest_entry_in(const proof::Proof& proof, const Bytes& prefix) {
+    const auto* state = std::get_if<kvstore::StateProof>(&proof.content);
+    for (std::size_t i = state != nullptr && state->tree ? state->tree->range.versions.size() : 0; i > 0; --i) {
+        const auto version = kvstore::decode_version(state->tree->range.versions[i - 1]);
+        if (!version || !kvstore::seal_in(version->author).has(kvstore::seal_system)) {
+            continue;
+        }
+        const auto entry = kvstore::decode_journal_entry(version->now.value);
+        if (entry && std::ranges::equal(version->key, kvstore::journal_entry_key(prefix, entry->number))) {
+            return proof::JournalPosition{entry->number, kvstore::journal_entry_hash(version->now.value)};
+        }
+    }
+    return refuse_input(fmt::format("the proof holds no entry of the journal of {}; use one from `loyal journal`",
+                                    shown_key(text_of(prefix))));
+}
+
+}  // namespace
+
+std::string SavedPosition::text(ByteView prefix) const {
+    return fmt::format("{}-{}-{}-{}", entry.number, entry.hash.hex(),
+                       crypto::digest_of("journal-prefix", prefix).short_hex(), compared);
+}
+
+Answer<proof::JournalPosition> newest_proven_entry(const proof::Proof& proof, const Bytes& prefix,
+                                                   const config::Cluster& cluster) {
+    const auto invalid = [](const Error& error) {
+        return Failure{Exit::integrity, "unproven", "the proof of the journal is not valid: " + error.message};
+    };
+    const proof::Proven proven = TRY(proof::ProofVerifier(cluster).check(proof).map_error(invalid));
+    if (const auto* record = std::get_if<proof::ProvenRecord>(&proven.what)) {
+        TRY(proof::journals_in(*record).map_error(invalid));
+    }
+    return newest_entry_in(proof, prefix);
+}
+
+Answer<SavedPosition> read_position_file(const std::string& file, const Bytes& prefix) {
+    std::array<std::uint8_t, position_bytes_max> buffer{};
+    const auto size = read_file(file, buffer, Secrecy::open_to_all);
+    if (!size && size.error().code == Errc::not_found) {
+        return SavedPosition();
+    }
+    if (!size && size.error().code != Errc::invalid_argument) {
+        return tl::unexpected(input_failure_of(size.error()));
+    }
+    return parse_position(text_of(ByteView(buffer).first(size.value_or(0))), prefix, file + " holds no position");
+}
+
+Answer<SavedPosition> position_argument(const std::string& argument, const Bytes& prefix,
+                                        const config::Cluster& cluster) {
+    std::error_code error;
+    const std::uintmax_t size = std::filesystem::file_size(argument, error);
+    if (error) {
+        return parse_position(argument, prefix, quoted_text(argument) + " is neither a position nor a readable file");
+    }
+    if (size <= position_bytes_max) {
+        return read_position_file(argument, prefix);
+    }
+    const proof::Proof proof = TRY(proof::read_proof_file(argument).map_error(input_failure_of));
+    const bool is_earlier = proof.cluster_id != cluster.cluster_id && !cluster.genesis_cluster.is_zero();
+    const proof::JournalPosition entry =
+        TRY(is_earlier ? newest_entry_in(proof, prefix) : newest_proven_entry(proof, prefix, cluster));
+    return SavedPosition{entry, SavedPosition::cluster_tag(proof.cluster_id)};
+}
+
+}  // namespace loyal::cli

@@ -1,0 +1,144 @@
+"""`loyal journal`, `history` and `verify`, as docs/develop/journal.md describes them."""
+import json
+import re
+import sqlite3
+import sys
+
+import pytest
+from rig import ROOT, Cluster, Running, run, soon
+
+
+@pytest.fixture
+def journaled(tmp_path, at_end):
+    cluster = Cluster(tmp_path / "cluster", at_end)
+    cluster.loyal("auth add-client audit --rights auditor")
+    cluster.loyal("rule set j/ creator-only --journal")
+    return cluster
+
+
+def entries(cluster, options=""):
+    return [json.loads(line) for line in cluster.loyal(f"journal j/ {options}").splitlines()]
+
+
+def changes(listed):
+    return [(each["change"], each.get("value")) for each in listed]
+
+
+def erase(cluster, key):
+    cluster.loyal(f"propose erase {key}")
+    cluster.loyal(f"compact {cluster.json('put other x')['revision']} --as admin")
+
+
+def restore(cluster, backup, at_end):
+    cluster.loyal("cluster down")
+    cluster.loyal(f"restore {backup}.lkv {backup} --base-port 0")
+    return Cluster(cluster.folder.parent / backup, at_end)
+
+
+def test_a_history_verifies_after_another_erasure_and_two_restores(journaled, at_end):
+    cluster = journaled
+    cluster.loyal("rule set pay/ approved --approvals 2 --parties default,admin --journal")
+    for line in "put pay/1 500", "put pay/1 50", "del pay/1":
+        cluster.loyal(f"propose {line} --no-wait --as admin", 4)
+        cluster.loyal(f"propose {line} --as default")
+    retained = cluster.json("history pay/1 --proof receipt.proof")["versions"]
+    cluster.loyal("put j/1 secret")
+    erase(cluster, "j/1")
+    assert changes(cluster.json("history pay/1 --keys-only --as audit")["versions"]) == [
+        ("del", None), ("put", None), ("put", None)]
+    cluster.loyal("history pay/1 --proof-state denied.proof --as audit", 5)
+    for backup in "first", "second":
+        cluster.loyal(f"backup {backup}.lkv")
+        cluster = restore(cluster, backup, at_end)
+    listed = cluster.json("history pay/1 --authors")
+    assert [{name: each[name] for name in retained[0]} for each in listed["versions"]] == retained
+    assert cluster.json("history pay/1 --authors --proof-state pay.proof") == listed
+    page = cluster.json(f"history pay/1 --authors --limit 1 --rev {retained[1]['revision']}")
+    assert page["more"] and page["versions"] == listed["versions"][1:2]
+    assert re.findall(r"Z\t(.*)", cluster.loyal("history j/1")) == ["erase\t", "put-erased\t"]
+    assert "has none" in cluster.loyal("history other --proof-state none.proof", 1)
+    cluster.loyal("cluster down")
+    [proven] = cluster.json("verify pay.proof")["journal"]
+    assert proven["from_start"] and proven["to_end"]
+    assert changes(proven["entries"]) == [("put", "500"), ("put", "50"), ("del", None)]
+    assert cluster.loyal("verify pay.proof").count("by admin; approved by admin, default; older than the restore") == 3
+
+
+def test_an_auditor_proves_completeness_and_detects_a_lost_entry(journaled, tmp_path, at_end):
+    journaled.loyal("put j/1 secret")
+    first = entries(journaled, "--as audit --full-proof all.proof")
+    assert changes(first) == [("rule", None), ("put", None)] and b"secret" not in (tmp_path / "all.proof").read_bytes()
+    assert "entries 1 to 2 of j/, with 0 erasures (complete" in journaled.loyal("verify all.proof")
+    assert entries(journaled, "--limit 1 --full-proof part.proof")[0]["hash"] == first[1]["previous"]
+    assert "later ones may exist" in journaled.loyal("verify part.proof")
+    journaled.loyal("backup old.lkv")
+    journaled.loyal("put j/2 1200")
+    [lost] = entries(journaled, "--as audit --after all.proof --proof lost.proof")
+    restored = restore(journaled, "old", at_end)
+    assert "entry 3 is missing" in restored.loyal("journal j/ --after lost.proof", 6)
+    restored.loyal("put j/2 12")
+    assert restored.json(f"journal j/ --after {lost['position']}", 6)["error"]["code"] == "journal_diverged"
+    assert changes(entries(restored, "--after all.proof")) == [("put", "12")]
+    (tmp_path / "saved").write_text(first[1]["position"])
+    for is_first in True, False:
+        notes = run(f"sh -c '{restored.command} journal j/ --position saved 2>&1'", cwd=tmp_path)
+        assert ("keys match" in notes) == is_first
+    assert "earlier cluster" in restored.loyal("verify lost.proof", 6)
+    restored.loyal("get --prefix j/ --proof-state now.proof --snapshot")
+    assert [each["before_restore"] for each in restored.json("verify now.proof")["items"]] == [True, False]
+    assert "restored cluster" in journaled.loyal("verify now.proof", 6)
+
+
+def test_a_follower_resumes_from_its_file_and_outlasts_a_restart(journaled, tmp_path, at_end):
+    journaled.loyal("put j/1 a")
+    assert len(entries(journaled, "--position saved")) == 2 and entries(journaled, "--position saved") == []
+    follower = Running(f"{journaled.command} journal j/ --position saved --follow --limit 2", tmp_path / "log", at_end)
+    journaled.loyal("put j/1 b")
+    soon(lambda: (tmp_path / "saved").read_text().startswith("3-"), "the saved position")
+    journaled.loyal("cluster down")
+    follower.says("waiting for the cluster")
+    journaled.loyal("cluster up")
+    journaled.loyal("del j/1")
+    assert follower.wait() == 0 and re.findall(r'"number":(\d+)', follower.log.read_text()) == ["3", "4"]
+    journaled.loyal("put j/1 c")
+    run(f"sh -c '{journaled.command} journal j/ --position saved > /dev/full'", 7, tmp_path)
+    assert changes(entries(journaled, "--position saved")) == [("put", "c")]
+    assert "one position per prefix" in journaled.loyal("journal k/ --position saved", 2)
+    for options in "--after ''", "--after 3", "--after missing.proof", "--position log", "--follow --proof p":
+        journaled.loyal(f"journal j/ {options}", 2)
+    assert "has no journal" in journaled.loyal("journal k/", 1) and "part of" in journaled.loyal("journal j/1", 1)
+
+
+def test_the_sqlite_example_keeps_a_copy_and_erases_values(journaled, tmp_path):
+    script = re.search(r"```python\n(.*?)```", (ROOT / "docs/develop/journal.md").read_text(), re.S)[1]
+    (tmp_path / "copy_journal.py").write_text(script)
+
+    def records():
+        run(f"{sys.executable} copy_journal.py j.db j/ --cluster cluster", cwd=tmp_path)
+        return dict(sqlite3.connect(tmp_path / "j.db").execute("SELECT * FROM records"))
+    for line in "put j/1 personal", "put j/2 a", "put j/2 b", "put --hex 6a2fff 00ff":
+        journaled.loyal(line)
+    assert records() == records() == {"j/1": "personal", "j/2": "b", b"j/\xff": b"\0\xff"}
+    journaled.loyal("del j/2")
+    erase(journaled, "j/1")
+    assert records() == {b"j/\xff": b"\0\xff"} and b"personal" not in (tmp_path / "j.db").read_bytes()
+
+
+def test_encrypted_values_are_decrypted_or_passed_on(journaled):
+    journaled.loyal("keyring new j/ --keyring ring")
+    journaled.loyal("put j/1 secret --keyring ring")
+    assert entries(journaled, "--keyring ring")[1]["value"] == "secret"
+    assert '"stored_value":{"base64"' in journaled.loyal("journal j/", 6)
+    assert "secret" in journaled.loyal("history j/1 --keyring ring --proof-state a.proof")
+    assert "6 bytes encrypted" in journaled.loyal("verify a.proof")
+    assert "secret" in journaled.loyal("verify a.proof --keyring ring")
+
+
+def test_a_range_proof_has_one_summary_that_counts_erasures(cluster, tmp_path):
+    cluster.loyal("rule set r/ write-once")
+    for number in range(4):
+        cluster.loyal(f"put r/{number} x")
+    cluster.loyal("propose erase r/3")
+    notes = run(f"sh -c '{cluster.command} get --prefix r/ --proof-state a.proof --snapshot 2>&1'", cwd=tmp_path)
+    assert notes.count("note:") == 2 and "3 records and 1 erased" in notes
+    assert "3 records and 1 erased" in cluster.loyal("verify a.proof").split("r/0")[0]
