@@ -1,9 +1,12 @@
+import { fileURLToPath } from 'node:url';
 import js from '@eslint/js';
 import typescript from 'typescript-eslint';
+
+const tsconfigRootDir = fileURLToPath(new URL('.', import.meta.url));
 
 export default typescript.config({
   files: ['src/*.ts', 'page/*.ts'],
   extends: [js.configs.recommended, ...typescript.configs.recommendedTypeChecked],
-  languageOptions: { parserOptions: { projectService: true, tsconfigRootDir: import.meta.dirname } },
+  languageOptions: { parserOptions: { projectService: true, tsconfigRootDir } },
   rules: { '@typescript-eslint/explicit-module-boundary-types': 'error' },
 });
