@@ -3,7 +3,7 @@ import { ed25519 } from '@noble/curves/ed25519.js';
 import { bytesToNumberLE } from '@noble/curves/utils.js';
 import { blake2b } from '@noble/hashes/blake2.js';
 import { sha512 } from '@noble/hashes/sha2.js';
-import { type Bytes, concat, equal, utf8 } from './bytes.js';
+import { type Bytes, concat, equal, hex, utf8 } from './bytes.js';
 
 const { Point } = ed25519;
 const ORDER = Point.Fn.ORDER;
@@ -14,6 +14,20 @@ export function hash(tag: string, ...parts: Bytes[]): Bytes {
   const state = blake2b.create({ dkLen: 32, personalization });
   for (const part of parts) state.update(part);
   return state.digest();
+}
+
+const MAX_CACHED_KEYS = 64;
+const USES_BEFORE_TABLE = 16;
+const keys = new Map<string, { point: typeof Point.BASE; uses: number }>();
+
+/** Gives a frequent key a table of multiples, which speeds up the verification of many proofs. */
+function decodeKey(key: Bytes) {
+  const name = hex(key);
+  const known = keys.get(name) ?? { point: Point.fromBytes(key, false), uses: 0 };
+  if (++known.uses === USES_BEFORE_TABLE && known.point.isTorsionFree()) known.point.precompute(6);
+  if (keys.size === MAX_CACHED_KEYS) keys.clear();
+  keys.set(name, known);
+  return known.point;
 }
 
 /**
@@ -27,7 +41,7 @@ export function verifySignature(key: Bytes, message: Bytes, signature: Bytes): b
   if (s >= ORDER) return false;
   let point;
   try {
-    point = Point.fromBytes(key, false);
+    point = decodeKey(key);
   } catch {
     return false; // The key is not the canonical encoding of a point.
   }
