@@ -11,6 +11,8 @@ export class VerifyError extends Error {
   constructor(
     readonly code: ErrorCode,
     message: string,
+    /** Set if the proof is `invalid` because it names another cluster, whose cluster.toml might verify it. */
+    readonly reason?: 'earlier_cluster' | 'other_cluster',
   ) {
     super(message);
   }
@@ -26,10 +28,12 @@ export const concat: (...parts: Bytes[]) => Bytes = concatBytes;
 
 export const EMPTY: Bytes = new Uint8Array(0);
 export const ZERO: Bytes = new Uint8Array(32);
-export const utf8 = (text: string): Bytes => new TextEncoder().encode(text);
+const ENCODER = new TextEncoder();
+export const utf8 = (text: string): Bytes => ENCODER.encode(text);
 export const latin1 = (bytes: Bytes): string => String.fromCharCode(...bytes);
 export const isZero = (bytes: Bytes): boolean => bytes.every((byte) => byte === 0);
 export const equal = (a: Bytes, b: Bytes): boolean => compare(a, b) === 0;
+export const startsWith = (bytes: Bytes, prefix: Bytes): boolean => prefix.every((byte, i) => bytes[i] === byte);
 export const isName = (text: string): boolean => /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/.test(text);
 export const within = (n: number | bigint, min: number | bigint, max: number | bigint): boolean => n >= min && n <= max;
 export const distinct = <T>(list: T[]): boolean => new Set(list).size === list.length;

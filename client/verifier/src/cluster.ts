@@ -20,6 +20,7 @@ import {
 import { byText, checkPolicy, type Policy } from './configuration.js';
 import { hash } from './crypto.js';
 import { type Cluster, verifyChain } from './membership.js';
+import { quoteKey } from './quote.js';
 
 const RIGHTS = ['read', 'write', 'admin', 'auditor', 'backup'];
 
@@ -29,7 +30,8 @@ class Table {
   constructor(value: unknown, keys: string) {
     check(typeof value === 'object' && value !== null && !Array.isArray(value), 'a table is missing');
     this.fields = value as Record<string, unknown>;
-    for (const key of Object.keys(value)) check(keys.split(' ').includes(key), `the key '${key}' is unknown`);
+    for (const key of Object.keys(value))
+      check(keys.split(' ').includes(key), `the key ${quoteKey(utf8(key))} is unknown`);
   }
 
   has(key: string): boolean {
@@ -180,6 +182,7 @@ function readCluster(source: string): Cluster {
     byzantine,
     firstEpoch: Number(head.integer('epoch', 0, 2 ** 32 - 1, 0n)),
     setsApprovals: head.has('approvals'),
+    origin: isZero(genesisCluster) ? undefined : genesisCluster,
     salt: hash('salt', isZero(genesisCluster) ? id : genesisCluster),
     clients: clients.map(({ name, key }) => ({ name, id: hash('client', key).subarray(0, 16) })),
     epochs: [

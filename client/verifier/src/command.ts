@@ -2,8 +2,9 @@
 import { readFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { hex } from './bytes.js';
-import { printable } from './describe.js';
 import { describe, parseCluster, type Proof, VerifyError, verifyProof } from './index.js';
+import type { Fields } from './phrases.js';
+import { ascii, showPath } from './quote.js';
 
 const USAGE = `Usage: loyal-verify FILE... --cluster cluster.toml [--json]
 
@@ -16,15 +17,14 @@ function toJson(this: Record<string, unknown>, key: string, value: unknown): unk
 }
 
 function toText(file: string, proof: Proof): string {
-  const { proven, records, signedBy, notProven } = describe(proof);
+  const { proven, records, timelines, signedBy, notProven } = describe(proof);
   const section = (title: string, lines: string[]) => [title, ...lines.map((line) => `  ${line}`)].join('\n');
+  const rows = (fields: Fields, indent = '') => fields.map((field) => indent + field.join(': '));
   return [
-    section(`${printable(file)} is valid. It proves:`, proven),
-    ...records.map((fields) =>
-      section(
-        'Record:',
-        fields.map((field) => field.join(': ')),
-      ),
+    section(`${showPath(file)} is valid. It proves:`, proven),
+    ...records.map((fields) => section('Record:', rows(fields))),
+    ...timelines.map(({ title, summary, events }) =>
+      section(`${title}:`, [...summary, ...events.flatMap((event) => [event.title, ...rows(event.fields, '  ')])]),
     ),
     section('Signed by:', signedBy),
     section('Not proven:', notProven),
@@ -32,11 +32,11 @@ function toText(file: string, proof: Proof): string {
 }
 
 function report(file: string, error: unknown, json = false): number {
-  const code = error instanceof VerifyError ? error.code : 'unreadable';
+  const { code, reason } = error instanceof VerifyError ? error : { code: 'unreadable', reason: undefined };
   const message = error instanceof Error ? error.message : String(error);
   const exit = code === 'invalid' ? 6 : 2;
-  if (json) console.log(JSON.stringify({ file, proven: false, code, message, exit }));
-  else console.error(printable(`${file}: ${code === 'invalid' ? 'invalid proof: ' : ''}${message}`));
+  if (json) console.log(JSON.stringify({ file, proven: false, code, reason, message, exit }));
+  else console.error(`${showPath(file)}: ${code === 'invalid' && !reason ? 'invalid proof: ' : ''}${ascii(message)}`);
   return exit;
 }
 

@@ -1,49 +1,34 @@
 // Puts a verified proof into plain words, for the command and the page.
-import { type Bytes, hex, within } from './bytes.js';
+import { hex, startsWith, utf8, within } from './bytes.js';
 import type { Member } from './configuration.js';
+import { isJournalKey, isJournalRecord } from './journal.js';
 import type { Read, Span } from './operation.js';
+import { count, type Fields, names, NO_APPROVALS, NO_RULE, party, time } from './phrases.js';
 import type { Proof } from './proof.js';
+import { quote, quoteKey } from './quote.js';
 import type { Receipt } from './receipt.js';
 import type { Item, Page, Seal } from './records.js';
+import { describeRestore, restoreFields } from './restore.js';
 import { faultsTolerated } from './signatures.js';
 import type { StateProof } from './state.js';
+import { countChanges, describeSection, type Timeline } from './timeline.js';
 
-export type Fields = [label: string, text: string][];
-/** The texts hold no control characters, but they do hold untrusted keys and values. Never treat them as markup. */
+/** The texts hold no control characters, but they do quote untrusted keys and values. Never treat them as markup. */
 export interface Description {
   proven: string[];
+  /** The erased records come first. The records of journals are in `timelines` instead. */
   records: Fields[];
+  timelines: Timeline[];
   signedBy: string[];
   notProven: string[];
 }
-type Claims = Omit<Description, 'signedBy'>;
+type Claims = Omit<Description, 'signedBy' | 'timelines'>;
 
-const escaped = (c: string) => (c === '\n' ? '\\n' : `\\u{${c.codePointAt(0)!.toString(16)}}`);
-
-/** Escapes the characters that are invisible or could move other text. */
-export function printable(text: string): string {
-  return text.replace(/(?! )[\p{C}\p{Z}\p{Default_Ignorable_Code_Point}]/gu, escaped);
-}
-
-function quote(bytes: Bytes): string {
-  let text;
-  try {
-    text = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytes);
-  } catch {
-    return `0x${hex(bytes)} (binary)`;
-  }
-  return `"${printable(text.replace(/["\\]/g, '\\$&'))}"`;
-}
-
-/** Adds an escaped form to a key that is not ASCII, because letters of different scripts can look alike. */
-function quoteKey(bytes: Bytes): string {
-  const text = quote(bytes);
-  const ascii = text.replace(/[^ -~]/gu, escaped);
-  return ascii === text ? text : `${text} (not ASCII: ${ascii})`;
-}
-
-const time = (hlc: bigint) => new Date(Number(hlc >> 16n)).toISOString().replace('T', ' ').replace('Z', ' UTC');
-const count = (n: number | bigint, noun: string) => `${n} ${noun}${Number(n) === 1 ? '' : 's'}`;
+const SYSTEM_PREFIX = utf8('!loyal/');
+const NOT_IN_RECEIPT = 'This receipt shows none. A state proof would show any.';
+const isErased = ({ version, seal }: Item) => version === 0n && !!seal?.erased;
+const hasRule = ({ seal }: Item) =>
+  seal && (seal.writeOnce || seal.creatorOnly || seal.approvers || seal.maintainedByReplicas);
 const replicas = (members: Member[]) =>
   members.map(({ id, name }) => `replica ${id}${name && name !== `replica-${id}` ? ` (${name})` : ''}`).join(', ');
 
@@ -55,7 +40,7 @@ function span({ key, end }: Span): string {
 function rules(seal: Seal): string[] {
   const creator =
     seal.organization.length > 0
-      ? `the organization ${quote(seal.organization)}`
+      ? `the organization ${quoteKey(seal.organization)}`
       : `the client with ID ${hex(seal.clientId ?? new Uint8Array())}`;
   return [
     seal.writeOnce && 'Write-once: the key cannot be changed or deleted. Only an approved erasure removes its value.',
@@ -67,8 +52,17 @@ function rules(seal: Seal): string[] {
   ].filter((rule) => typeof rule === 'string');
 }
 
-function record({ key, value, version, revision, hlc, lease, author, seal }: Item, hasValue = true): Fields {
+function record(item: Item, proof: StateProof | Receipt, hasValue = true): Fields {
+  const { key, value, version, revision, hlc, lease, author, seal } = item;
+  const showsSeal = proof.kind === 'state' || seal !== undefined; // Most reads omit the seal.
   const fields: Fields = [['Key', quoteKey(key)]];
+  if (version !== 0n && startsWith(key, SYSTEM_PREFIX) && !seal?.maintainedByReplicas)
+    fields.push([
+      'Warning',
+      showsSeal
+        ? 'A client wrote this key. It is not a rule, proposal or journal entry of the cluster.'
+        : 'This receipt does not show whether the replicas wrote this key, or a client that imitates them.',
+    ]);
   if (version === 0n)
     fields.push(
       seal?.erased
@@ -79,48 +73,93 @@ function record({ key, value, version, revision, hlc, lease, author, seal }: Ite
         : ['Deleted', 'This change deleted the key.'],
     );
   else if (hasValue) fields.push(['Value', quote(value)]);
-  const organization = seal?.organization.length ? ` of the organization ${quote(seal.organization)}` : '';
-  const role = seal?.approvers || seal?.erased ? 'Last approver' : 'Author';
-  fields.push([role, (author.length > 0 ? quote(author) : 'Not named in this proof') + organization]);
-  if (seal?.approvers) fields.push(['Approved by', seal.approvers.map(quote).join(', ') || 'No party is listed']);
+  fields.push([seal?.approvers || seal?.erased ? 'Last approver' : 'Author', party(author, seal?.organization)]);
+  if (seal?.approvers) fields.push(['Approved by', names(seal.approvers) || 'No party is listed']);
+  else if (seal?.erased) fields.push(['Approvals', 'The marker names only the last approver of the erasure.']);
+  else if (!seal?.maintainedByReplicas) fields.push(['Approvals', showsSeal ? NO_APPROVALS : NOT_IN_RECEIPT]);
   fields.push(['Committed', `${time(hlc)}, at revision ${revision}`]);
   for (const rule of seal ? rules(seal) : []) fields.push(['Rule', rule]);
+  if (!hasRule(item) && !isErased(item)) fields.push(['Rule', showsSeal ? NO_RULE : NOT_IN_RECEIPT]);
   if (lease !== 0n) fields.push(['Lease', `The key is deleted when lease ${lease} expires.`]);
-  return fields;
+  return [...fields, ...restoreFields(item, proof.restore)];
+}
+
+/** Counts what a reader would otherwise have to find among the records of a range. */
+function summarize(items: Item[], deleted: Item[], { restore }: StateProof): string[] {
+  const among = (label: string, matches: (item: Item) => boolean) =>
+    `${label}: ${items.filter(matches).length} of ${items.length}.`;
+  const lines = [];
+  if (items.length > 0) {
+    lines.push(
+      `${among('Keys without a rule', (item) => !hasRule(item))} ${among('Without approvals', ({ seal }) => !seal?.approvers)}`,
+    );
+    if (restore?.point) lines.push(among('Keys written after the restore', (item) => !item.beforeRestore));
+  }
+  if (deleted.length > 0) lines.push(`The proof also shows ${count(deleted.length, 'deleted key')}.`);
+  return lines;
 }
 
 function describeState(proof: StateProof): Claims {
-  const { items, tombstones } = proof;
-  const fact = proof.end
-    ? `held exactly ${count(items.length, 'key')}`
-    : items.length > 0
-      ? 'had the value shown below'
-      : tombstones[0]?.seal?.erased
-        ? 'had been erased'
-        : 'did not exist';
-  return {
-    proven: [`At ${time(proof.hlc)} (revision ${proof.revision}, block ${proof.height}), ${span(proof)} ${fact}.`],
-    records: [...items, ...tombstones].map((item) => record(item)),
-    notProven: [
-      proof.end
-        ? 'The proof says nothing about keys outside this range. Check that its bounds are the ones you expect.'
-        : 'The proof says nothing about other keys, or about earlier values of this key.',
-    ],
-  };
+  const { journal, tombstones } = proof;
+  const items = proof.items.filter((item) => !isJournalRecord(item));
+  const [erased, deleted] = [tombstones.filter(isErased), tombstones.filter((item) => !isErased(item))];
+  const at = `At ${time(proof.hlc)} (revision ${proof.revision}, block ${proof.height})`;
+  const records = [...erased, ...items, ...deleted].map((item) => record(item, proof));
+  const [proven, notProven]: [string[], string[]] = [[], []];
+  if (journal.length > 0) {
+    // A wide range can hold both an entry and its copy.
+    const all = journal.flatMap((section) => section.entries);
+    const entries = journal.length === 1 ? all : [...new Map(all.map((entry) => [hex(entry.hash), entry])).values()];
+    const parts = journal.filter(({ fromStart, toEnd }) => !fromStart || !toEnd).length;
+    proven.push(`${at}, the proven range held the journal entries shown below: ${countChanges(entries)}.`);
+    if (parts > 0)
+      proven.push(
+        `The proof covers only a part of ${journal.length === 1 ? 'this timeline' : count(parts, 'timeline')}.`,
+      );
+    notProven.push(
+      'One proof does not show that a journal still contains an earlier copy of it. The command loyal journal checks that.',
+    );
+    if (entries.some(({ change }) => change === 'erase'))
+      notProven.push(
+        'An erased value stays on the replicas until the history is compacted, and in any backup or proof that has it.',
+      );
+  } else if (isJournalKey(proof.key)) {
+    notProven.push(
+      'The proof holds no journal entry. It does not show that a journal exists, so changes may have gone unrecorded.',
+    );
+  }
+  if (journal.length > 0 && records.length === 0) {
+    notProven.push(`The proof covers only ${span(proof)}. Other keys and journals may have entries too.`);
+  } else if (proof.end) {
+    const markers = erased.length > 0 ? ` and ${count(erased.length, 'erased record')}` : '';
+    const keys = count(items.length, journal.length > 0 ? 'other key' : 'key');
+    proven.push(`${at}, ${span(proof)} held exactly ${keys}${markers}.`, ...summarize(items, deleted, proof));
+    notProven.push(
+      'The proof says nothing about keys outside this range. Check that its bounds are the ones you expect.',
+      'Only write-once records leave a permanent marker. Other keys may have been deleted or erased without a trace in this range.',
+    );
+  } else {
+    const fact =
+      items.length > 0 ? 'had the value shown below' : erased.length > 0 ? 'had been erased' : 'did not exist';
+    proven.push(`${at}, ${span(proof)} ${fact}.`);
+    notProven.push('The proof says nothing about other keys, or about earlier values of this key.');
+  }
+  return { proven, records, notProven };
 }
 
-function describeRead(read: Read, page: Page, executed: bigint): Claims {
+function describeRead(read: Read, page: Page, receipt: Receipt): Claims {
+  const erasures = page.items.filter(isErased).length;
   const proven = [
     read.countOnly
       ? `The read counted ${count(page.count, 'key')}.`
-      : `The read returned ${count(page.items.length, read.history ? 'version' : 'key')}.`,
+      : `The read returned ${count(page.items.length, read.history ? 'version' : 'key')}${erasures > 0 ? `, including ${count(erasures, 'erasure')}` : ''}.`,
   ];
   const notProven = [];
   if (read.history) {
     notProven.push(
       'The read listed versions from the history. These need not be current, and compacted versions are missing.',
     );
-  } else if (read.hlc !== undefined && read.hlc >= executed) {
+  } else if (read.hlc !== undefined && read.hlc >= receipt.hlc) {
     notProven.push(
       `The read asked for the state at ${time(read.hlc)}, which had not passed yet. The result covers only the time of execution.`,
     );
@@ -144,13 +183,13 @@ function describeRead(read: Read, page: Page, executed: bigint): Claims {
   const items = read.countOnly ? [] : page.items;
   if (page.more || (read.limit > 0 && items.length >= read.limit && (read.end || read.history)))
     notProven.push('The result reached a limit, so it may be incomplete.');
-  return { proven, records: items.map((item) => record(item, !read.keysOnly)), notProven };
+  return { proven, records: items.map((item) => record(item, receipt, !read.keysOnly)), notProven };
 }
 
 function describeReceipt(receipt: Receipt): Claims {
   const { operation: op, page, status } = receipt;
   const claims: Claims =
-    op.kind === 'read' && page ? describeRead(op, page, receipt.hlc) : { proven: [], records: [], notProven: [] };
+    op.kind === 'read' && page ? describeRead(op, page, receipt) : { proven: [], records: [], notProven: [] };
   const values: Fields = [];
   let request;
   switch (op.kind) {
@@ -203,7 +242,7 @@ function describeReceipt(receipt: Receipt): Claims {
   if (values.length > 0)
     claims.records.push(
       status === 0
-        ? values
+        ? [...values, ['Approvals', 'None. One client made this change.'], ['Rule', NOT_IN_RECEIPT]]
         : [
             [
               refusesAttempt ? 'Not applied by this attempt' : 'Not applied',
@@ -218,7 +257,7 @@ function describeReceipt(receipt: Receipt): Claims {
     : `the client with ID ${id}`;
   claims.proven.unshift(
     `At ${time(receipt.hlc)} (revision ${receipt.revision}, block ${receipt.height}), the cluster processed a request to ${request}.`,
-    status === 0 ? 'The request succeeded.' : `The outcome was "${receipt.statusName}" (status ${status}).${effect}`,
+    status === 0 ? 'The request succeeded.' : `The outcome was: ${receipt.statusName} (status ${status}).${effect}`,
     `The request came from ${client}.`,
   );
   claims.notProven.push(
@@ -242,13 +281,19 @@ export function describe(proof: Proof): Description {
         `Membership change ${epoch}, at block ${last.height}, ${approvedBy.length > 0 ? `was approved by ${approvedBy.join(', ')}` : 'is accepted because cluster.toml lists it'}. The members after it: ${replicas(members)}.`,
       );
   }
+  if (proof.restore) {
+    const restore = describeRestore(proof.restore);
+    proven.splice(1, 0, restore.proven);
+    notProven.unshift(...restore.notProven);
+  }
   return {
     proven,
     records,
+    timelines: proof.kind === 'state' ? proof.journal.map((section) => describeSection(section, proof.restore)) : [],
     signedBy,
     notProven: [
       'The proof is only as trustworthy as this cluster.toml. Get that file from a source that you trust, and not just from the sender of the proof. A matching cluster ID does not authenticate the file: the ID covers neither the membership changes that it lists nor its replica names.',
-      'The proof says nothing about later changes to the data or to the members.',
+      'The proof says nothing about later changes to the data or to the members, or about a later restore.',
       ...notProven,
       proof.byzantine
         ? `The proof could be false if more than ${faultsTolerated(members)} of the ${members} replicas were dishonest or had their keys stolen, even after leaving the cluster.`

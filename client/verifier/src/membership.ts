@@ -18,6 +18,8 @@ export interface Cluster extends Identity {
   /** Epoch 0, and the epochs that `[members] handovers` proves. */
   epochs: [Epoch, ...Epoch[]];
   setsApprovals: boolean;
+  /** `genesis_cluster`, if the cluster was restored. */
+  origin?: Bytes;
   salt: Bytes;
   clients: { name: string; id: Bytes }[];
 }

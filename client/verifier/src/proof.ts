@@ -3,6 +3,7 @@ import { type Bytes, check, decode, EMPTY, equal, utf8, VerifyError, within } fr
 import { hash } from './crypto.js';
 import { type Cluster, verifyChain } from './membership.js';
 import { type Receipt, verifyReceipt } from './receipt.js';
+import { wrongCluster } from './restore.js';
 import type { Epoch } from './signatures.js';
 import { type StateProof, verifyState } from './state.js';
 
@@ -33,7 +34,7 @@ export function verifyProof(file: Bytes, cluster: Cluster): Proof {
   }));
   check(kind === 2 || (kind === 1 && version <= 2), 'the kind of proof is unknown');
   check(version % 2 === 1 || chain.length > 0, 'the membership changes are missing');
-  check(equal(clusterId, cluster.id), 'the proof is from a different cluster than this cluster.toml');
+  if (!equal(clusterId, cluster.id)) throw wrongCluster(clusterId, cluster);
 
   const epochs = verifyChain(cluster, chain, false);
   const proven = decode(content, (r) =>

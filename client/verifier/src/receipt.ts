@@ -5,6 +5,7 @@ import { hash } from './crypto.js';
 import type { Cluster } from './membership.js';
 import { type Operation, readOperation } from './operation.js';
 import { type Meta, type Page, readPage } from './records.js';
+import { type Restore, restoreOf } from './restore.js';
 import { DOMAIN, type Epoch, readSignature, verifySigners } from './signatures.js';
 
 export interface Receipt extends Meta {
@@ -19,6 +20,7 @@ export interface Receipt extends Meta {
   result: Bytes;
   /** The decoded result of a successful read. */
   page?: Page;
+  restore?: Restore;
   signingEpoch: number;
   signers: Member[];
 }
@@ -93,6 +95,7 @@ export function verifyReceipt(r: Reader, cluster: Cluster, epoch: Epoch): Receip
     ...receipt,
     statusName: STATUSES[receipt.status] ?? 'unknown',
     clientName: cluster.clients.find(({ id }) => equal(id, receipt.clientId))?.name,
+    restore: restoreOf(cluster),
     signingEpoch: epoch.epoch,
     signers: verifySigners(cluster, epoch, DOMAIN.receipt, body, r.list(2, readSignature)),
   };

@@ -12,11 +12,15 @@ export interface Seal {
   clientId?: Bytes;
   approvers?: Bytes[];
 }
+export interface Dated {
+  revision: bigint;
+  /** Present if the proof shows at which revision the cluster was last restored. */
+  beforeRestore?: boolean;
+}
 /** A version of a key. `version` is 0 in a tombstone, and `author` is empty if the record does not name one. */
-export interface Item {
+export interface Item extends Dated {
   key: Bytes;
   value: Bytes;
-  revision: bigint;
   created: bigint;
   version: bigint;
   hlc: bigint;
@@ -36,6 +40,12 @@ export interface Meta {
   block: Bytes;
   hlc: bigint;
   revision: bigint;
+}
+/** The restored state had `lastRevision` and the time `hlc`. The new cluster calls that state `firstRevision`. */
+export interface RestorePoint {
+  lastRevision: bigint;
+  firstRevision: bigint;
+  hlc: bigint;
 }
 
 function readSeal(r: Reader): Seal {
@@ -109,7 +119,7 @@ export function readPage(r: Reader): Page {
   return { more: Boolean(flags & 1), count, total, items };
 }
 
-export function decodeMeta(content: Bytes, rootHeight: bigint): Meta {
+export function decodeMeta(content: Bytes, rootHeight: bigint): { meta: Meta; point?: RestorePoint } {
   return decode(content, (r) => {
     check(r.uint(2) === 3, "the state's format is unknown");
     const meta = { height: r.u64(), block: r.take(32), hlc: r.u64(), revision: r.u64() };
@@ -119,12 +129,14 @@ export function decodeMeta(content: Bytes, rootHeight: bigint): Meta {
       within(digests.length, 1, 66) && digests.at(-1)!.height === rootHeight && meta.height === rootHeight,
       'the state is not at the signed height',
     );
-    if (r.left > 0) r.take(5 * 8);
+    if (r.left === 0) return { meta };
+    const point = { lastRevision: r.u64(), firstRevision: r.u64(), hlc: r.u64() };
+    r.take(2 * 8); // token floor, last snapshot
     if (r.left > 0) {
       const flags = r.uint(1);
       check([1, 2, 3, 6, 7].includes(flags), "the state's flags are invalid");
       if (flags & 2) check(!isZero(r.take(4 * 8)) || flags & 4, "the state's erasure schedule is empty");
     }
-    return meta;
+    return { meta, point: point.firstRevision === 0n ? undefined : point };
   });
 }

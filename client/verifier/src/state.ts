@@ -1,9 +1,11 @@
 // docs/internals/protocol/proofs.md, "Verifying a state root".
 import { ascending, type Bytes, check, concat, type Reader, sized, uint, within } from './bytes.js';
 import type { Member } from './configuration.js';
+import { type JournalSection, verifyJournal } from './journal.js';
 import type { Cluster } from './membership.js';
 import type { Span } from './operation.js';
 import { decodeMeta, type Item, type Meta } from './records.js';
+import { markBeforeRestore, type Restore, restoreOf } from './restore.js';
 import {
   byIndex,
   checkHeaderChain,
@@ -29,6 +31,9 @@ export interface StateProof extends Meta, Span {
   items: Item[];
   /** The deleted keys that the proof reveals, including the markers of erased records. */
   tombstones: Item[];
+  /** The journal records among `items`, decoded and checked. */
+  journal: JournalSection[];
+  restore?: Restore;
   gaps: { begin: Bytes; end: Bytes; signers: Member[] }[];
   signingEpoch: number;
   signers: Member[];
@@ -104,13 +109,17 @@ export function verifyState(r: Reader, cluster: Cluster, epochs: Epoch[], fileVe
   const { epoch, signers } = signed.verify(); // Before the tree, which can be large.
   const { span, versions, meta, gaps } = format === 2 ? openFormat2(r, root, cluster.salt) : openFormat3(r, root);
   check(gaps.length > 0 || epoch === newest, 'the votes are from another epoch');
+  const state = decodeMeta(meta, height);
+  const items = versions.filter(({ version }) => version !== 0n);
+  const journal = verifyJournal(span, items);
+  markBeforeRestore([...versions, ...journal.flatMap(({ entries }) => entries)], state.point);
   return {
     kind: 'state',
     format,
     certified,
     ...span,
-    ...decodeMeta(meta, height),
-    items: versions.filter(({ version }) => version !== 0n),
+    ...state.meta,
+    items,
     tombstones: versions.filter(({ version }) => version === 0n),
     gaps: gaps.map(({ begin, end, signatures }) => ({
       begin,
@@ -123,6 +132,8 @@ export function verifyState(r: Reader, cluster: Cluster, epochs: Epoch[], fileVe
         signatures,
       ),
     })),
+    journal,
+    restore: restoreOf(cluster, state.point),
     signingEpoch: epoch.epoch,
     signers,
   };
