@@ -6,6 +6,8 @@ from pathlib import Path
 
 import pytest
 
+from signed_proofs import CRASH
+
 ROOT = Path(__file__).resolve().parents[2]
 
 
@@ -28,6 +30,28 @@ def dist(tarball: Path) -> Path:
 @pytest.fixture(scope="session")
 def loyal() -> Path:
     return Path(os.environ.get("LOYAL_BIN", ROOT / "build/release/bin")) / "loyal"
+
+
+@pytest.fixture
+def verify(tmp_path):
+    def run(command, proof, cluster=CRASH, code=0):
+        (tmp_path / "proof").write_bytes(proof)
+        (tmp_path / "cluster.toml").write_text(cluster.toml)
+        done = subprocess.run([*command, "proof", "--cluster", "cluster.toml"], cwd=tmp_path, timeout=60,
+                              env={"HOME": str(tmp_path), "PATH": os.environ["PATH"]}, capture_output=True)
+        assert done.returncode == code, done.stderr
+        return (done.stderr if code else done.stdout).decode()
+    return run
+
+
+@pytest.fixture
+def cpp(verify, loyal):
+    return lambda proof, *options, **expected: verify([loyal.resolve(), "verify", *options], proof, **expected)
+
+
+@pytest.fixture
+def typescript(verify, dist):
+    return lambda proof, **expected: verify(["node", dist / "command.js"], proof, **expected)
 
 
 def pytest_unconfigure(config: pytest.Config) -> None:

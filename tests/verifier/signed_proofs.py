@@ -14,6 +14,7 @@ Signers = Sequence[int] | None
 SODIUM = ctypes.CDLL(ctypes.util.find_library("sodium"))
 assert SODIUM.sodium_init() >= 0
 HLC = 1_700_000_000_000 << 16
+SKIP = 10**12  # The revisions that a restore skips.
 
 
 def flat(part: Any) -> bytes:
@@ -29,7 +30,8 @@ def u(width: int, *values: int) -> list[bytes]:
 
 
 def sized(width: int, part: Any) -> bytes:
-    return flat([u(width, len(flat(part))), part])
+    data = flat(part)
+    return len(data).to_bytes(width, "little") + data
 
 
 def counted(width: int, entries: list[Any]) -> Any:
@@ -58,7 +60,7 @@ ADMIN, SECOND_ADMIN, STRANGER = Key(9), Key(10), Key(11)
 class Cluster:
     """`signers` are the replica indices that sign by default. All admins must approve a membership change."""
 
-    def __init__(self, byzantine: bool, admins: dict[str, Key]) -> None:
+    def __init__(self, byzantine: bool, admins: dict[str, Key], origin: bytes = b"") -> None:
         self.byzantine, self.admins = byzantine, admins
         self.replicas = [Key(i) for i in range(4 if byzantine else 3)]
         self.signers = (0, 1) if byzantine else (0,)
@@ -66,7 +68,9 @@ class Cluster:
                          [[u(2, i), key.public] for i, key in enumerate(self.replicas)], u(4, len(admins)),
                          [[sized(4, name.encode()), key.public, u(1, 7)] for name, key in admins.items()],
                          sized(4, b"blake2b-256"), sized(4, b"ed25519-libsodium-1.0.18"),
+                         [sized(4, b"genesis"), origin, origin] * bool(origin),
                          [sized(4, b"approvals"), u(1, len(admins))] * (len(admins) > 1))
+        genesis = f'genesis_state = "{origin.hex()}"\ngenesis_cluster = "{origin.hex()}"\n' * bool(origin)
         self.toml = f"""[cluster]
 id = "{self.id.hex()}"
 instance = "{"0" * 32}"
@@ -75,7 +79,7 @@ hash = "blake2b-256"
 signature = "ed25519-libsodium-1.0.18"
 fault_model = "{"byzantine" if byzantine else "crash"}"
 replicas = {len(self.replicas)}
-""" + f"approvals = {len(admins)}\n" * (len(admins) > 1) + "".join(f"""[[client]]
+{genesis}""" + f"approvals = {len(admins)}\n" * (len(admins) > 1) + "".join(f"""[[client]]
 name = "{name}"
 public_key = "{base64.b64encode(key.public).decode()}"
 rights = ["read", "write", "admin"]
@@ -106,6 +110,7 @@ http_port = {7600 + i}
 
 
 CRASH, BYZANTINE = Cluster(False, {"admin": ADMIN}), Cluster(True, {"admin": ADMIN, "second": SECOND_ADMIN})
+RESTORED = Cluster(False, {"admin": ADMIN}, CRASH.id)
 CLUSTER_TOML = CRASH.toml
 
 KEY, VALUE, NAME = sized(2, b"k"), sized(4, b"v"), sized(1, b"app")
@@ -123,7 +128,7 @@ OPERATIONS = [
     [u(1, 14, 0), NAME, ADMIN.public], [u(1, 15, 0), NAME], [u(1, 16, 0), GRANT], [u(1, 17, 0), GRANT],
     [u(1, 18, 1), NAME, u(4, 1)], u(1, 19, 1), [u(1, 20, 0), VALUE, bytes(64)], [u(1, 20, 3), bytes(64)], u(1, 21, 1),
     u(1, 22, 1), [u(1, 23, 1), GRANT], [u(1, 24, 1), NAME, u(8, 1)],
-    [u(1, 25, 0), KEY, VALUE], [u(1, 25, 2), KEY], [u(1, 4, 200), KEY, u(4, 0)],
+    [u(1, 25, 0), KEY, VALUE], [u(1, 25, 2), KEY], [u(1, 4, 200), KEY, u(4, 0)], [u(1, 26, 0), KEY, u(8, 1)],
 ]
 AUTHORS = [b"app" + seal for seal in (b"", b"\0\0\1A", b"\0\2\1A" + bytes(16), b"\0\5\1A\2\1A\1B", b"\0\x09\0",
                                       b"\0\x10\0" + bytes(16), b"\0\x21\1A")]
@@ -142,15 +147,47 @@ def receipt(operation: Any, edit: Edit = flat, chain: bytes = b"", status: int =
     return cluster.proof_file(2, 1, content, chain) if chain else cluster.proof_file(1, 1, content)
 
 
+def time_of(revision: int) -> int:
+    """Returns a time shortly before HLC, which rises by a second per revision."""
+    return HLC - ((10**6 - revision % SKIP) * 1000 << 16)
+
+
+def content(value: bytes = b"v", author: bytes = b"app", version: int = 1, revision: int = 7) -> Any:
+    return [u(8, revision), u(4, 0), u(8, 3, version, HLC, 0, 3), u(4, 0), sized(1, author), value]
+
+
+def state_meta(height: int, restored_after: int | None = None) -> Any:
+    restore = (0, 0, 0) if restored_after is None else (restored_after, restored_after + SKIP, time_of(restored_after))
+    return [u(2, 3), u(8, height), bytes(32), u(8, HLC, restore[1] + 7, 0, 0, 0, 0), u(4, 0), u(8, 0, 0), u(2, 1),
+            u(8, height), bytes(32), u(8, *restore, 0, 0), u(1, 3), u(8, 1, 0, 0, 0)]
+
+
+def many(contents: dict[bytes, Any], bounds: tuple[bytes, bytes | None], restored_after: int | None = None) -> bytes:
+    """Proves the keys within `bounds`, or one key if they have no end. After a restore, the cluster is RESTORED."""
+    cluster, (begin, end) = CRASH if restored_after is None else RESTORED, bounds
+    limit = begin + b"\0" if end is None else end
+    stored = {key: flat(contents[key]) for key in sorted(contents) if begin <= key and (key < limit or not limit)}
+    meta = flat(state_meta(9, restored_after))
+    entries = [digest("tree-entry", b"\1", key, digest("tree-content", each)) for key, each in stored.items()]
+    last = digest("tree-entry", b"\3state", digest("tree-content", meta))
+    size = u(2, len(entries) + 1)
+    root, node = [u(8, 9), digest("tree-node", u(1, 0), size, entries, last, bytes(32))], [u(4, 1), size, bytes(32)]
+    has_upper = not any(key + b"\0" == limit for key in stored)  # The upper boundary is the meta record.
+    return cluster.proof_file(3, 2, [
+        u(1, 4), root, cluster.signatures(26, root), sized(2, begin), u(1, (end is not None) + 4 * has_upper),
+        [] if end is None else sized(2, end), [sized(2, b"\3state"), digest("tree-content", meta)] * has_upper,
+        counted(4, [sized(4, sized(2, key) + each) for key, each in stored.items()]),
+        u(1, 1), u(2, 0), node, counted(2, [last] * (not has_upper)),
+        sized(4, meta), u(1, 1), counted(2, entries), node, u(2, 0), u(1, 0)])
+
+
 def state(edit: Edit = flat, value: bytes = b"v", author: bytes = b"app", version: int = 1, key: bytes = b"k",
           bounds: tuple[bytes, bytes] | None = None, cluster: Cluster = CRASH, signers: Signers = None,
           voters: Signers = None, gap_signers: Signers = None) -> bytes:
     """Proves `key`, or the range `bounds` around it, whose upper end is a gap. With `voters`, the root is certified."""
     height = 9 if voters is None else 8192
-    content = edit([u(8, 7), u(4, 0), u(8, 3, version, HLC, 0, 3), u(4, 0), sized(1, author), value])
-    meta = edit([u(2, 3), u(8, height), bytes(32), u(8, HLC, 7, 0, 0, 0, 0), u(4, 0), u(8, 0, 0), u(2, 1),
-                 u(8, height), bytes(32), bytes(40), u(1, 3), u(8, 1, 0, 0, 0)])
-    first = digest("tree-entry", b"\1", key, digest("tree-content", content))
+    stored, meta = edit(content(value, author, version)), edit(state_meta(height))
+    first = digest("tree-entry", b"\1", key, digest("tree-content", stored))
     second = digest("tree-entry", b"\3state", digest("tree-content", meta))
     root = [u(8, height), digest("tree-node", u(1, 0), u(2, 2), first, second, bytes(32))]
     if voters is None:
@@ -166,7 +203,7 @@ def state(edit: Edit = flat, value: bytes = b"v", author: bytes = b"app", versio
         gaps = [counted(1, cluster.signatures(29, [root, sized(2, key + b"\0"), sized(2, bounds[1])], gap_signers))]
     node = [u(4, 1), u(2, 2), bytes(32)]
     return cluster.proof_file(5 if flat(head)[0] == 5 else 3, 2, [
-        head, span, u(4, 1), sized(4, [sized(2, key), content]), u(1, 1), u(2, 0), node, u(2, 1), second,
+        head, span, u(4, 1), sized(4, [sized(2, key), stored]), u(1, 1), u(2, 0), node, u(2, 1), second,
         sized(4, meta), u(1, 1), u(2, 1), first, node, u(2, 0), counted(1, gaps)])
 
 

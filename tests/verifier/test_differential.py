@@ -12,13 +12,14 @@ from pathlib import Path
 
 import pytest
 
+import signed_journals as journals
 import signed_proofs as signed
 from signed_proofs import flat, sized, with_checksum
 
 HERE = Path(__file__).parent
 COUNT = int(os.environ.get("VERIFIER_MUTATIONS", 1000))
 SEED = int(os.environ.get("LOYAL_TEST_SEED", 1))
-BATCH = 500
+BATCH = 2500
 
 
 @pytest.fixture(scope="module")
@@ -61,7 +62,8 @@ def cpp_records(r):
     """Returns the records that `loyal verify` reports, in the form of ts_records()."""
     items = r.get("items", [r["item"]] if r.get("item") else []) + r.get("erased_records", [])
     return [(raw(i["key"]), raw(i["value"]), i["revision"], raw(i["author"]), raw(i["organization"]), i["rules"],
-             list(map(raw, i["approvers"])), i["erased"], i["maintained_by_replicas"]) for i in items]
+             list(map(raw, i["approvers"])), i["erased"], i["maintained_by_replicas"], i.get("before_restore"))
+            for i in items]
 
 
 def ts_records(r):
@@ -78,22 +80,56 @@ def ts_records(r):
         records.append((unhex(i["key"]), unhex(i["value"]) * has_value, int(i["revision"]), unhex(i["author"]),
                         unhex(seal.get("organization", "")), [name for name, holds in rules.items() if holds],
                         list(map(unhex, seal.get("approvers", []))), seal.get("erased", False),
-                        seal.get("maintainedByReplicas", False)))
+                        seal.get("maintainedByReplicas", False), i.get("beforeRestore")))
     return records
+
+
+def hlc_text(packed):
+    return "%d.%d" % divmod(int(packed), 1 << 16)
+
+
+def cpp_journal(r):
+    """Returns the restore and every field of every journal entry, in the form of ts_journal()."""
+    def entry(e):
+        return ([e[f] for f in ("change", "hash", "previous", "client_id")], e.get("commitment"), e.get("erased"),
+                [e.get(f, 0) for f in ("number", "revision", "version", "erased_through", "approvals")],
+                [raw(e.get(f)).hex() for f in "key value author organization proposer proposer_organization".split()],
+                [[raw(name).hex() for name in e.get(f, [])] for f in ("approvers", "parties")], e.get("rules", []),
+                e["timestamp"]["hlc"], e.get("before_restore"))
+    restore = r["restore"] or {}
+    point = restore.get("timestamp") and (restore["last_revision"], restore["first_revision"],
+                                          restore["timestamp"]["hlc"])
+    return bool(restore), restore.get("origin_cluster"), point, [
+        (raw(s["prefix"]).hex(), raw(s["key"]).hex(), s["from_start"], s["to_end"], list(map(entry, s["entries"])))
+        for s in r.get("journal", [])]
+
+
+def ts_journal(r):
+    def entry(e):
+        rules = {"write-once": "writeOnce", "creator-only": "creatorOnly", "approved": "approved"}
+        return ([e[f] for f in ("change", "hash", "previous", "clientId")], e.get("commitment"), e.get("erased"),
+                [int(e.get(f, 0)) for f in ("number", "revision", "version", "erasedThrough", "approvals")],
+                [e.get(f, "") for f in "key value author organization proposer proposerOrganization".split()],
+                [e.get(f, []) for f in ("approvers", "parties")],
+                [name for name, field in rules.items() if e.get("rules", {}).get(field)],
+                hlc_text(e["hlc"]), e.get("beforeRestore"))
+    restore = r.get("restore", {})
+    point = restore.get("point")
+    point = point and (int(point["lastRevision"]), int(point["firstRevision"]), hlc_text(point["hlc"]))
+    return bool(restore), restore.get("originCluster"), point, [
+        (s["prefix"], s.get("key", ""), s["fromStart"], s["toEnd"], list(map(entry, s["entries"])))
+        for s in r.get("journal", [])]
 
 
 @pytest.fixture
 def compare(loyal, dist, tmp_path):
     """Returns a function that verifies proofs with both programs, and returns the exit codes on which they agree."""
-    def reference(path):
-        # `loyal verify` would also trust epochs that are cached beside cluster.toml or in the user's cache.
-        done = subprocess.run([loyal, "verify", path, "--cluster", path.with_name("cluster.toml"), "-w", "json"],
-                              env={"HOME": str(path.parent)}, capture_output=True, timeout=60)
-        if done.returncode:
-            return done.returncode, done.stdout + done.stderr
-        r = json.loads(done.stdout)
+    def reference(line):
+        r = json.loads(line)
+        if not r.get("proven"):
+            return r["exit"], r["message"]
         return 0, (r["revision"], r["sequence"], r["block"], r["replicas"], r.get("status"), r["timestamp"]["hlc"],
-                   cpp_subject(r), cpp_records(r))
+                   cpp_subject(r), cpp_records(r), cpp_journal(r))
 
     def second(line):
         r = json.loads(line)
@@ -101,7 +137,7 @@ def compare(loyal, dist, tmp_path):
             assert r["code"] != "unreadable", r
             return r["exit"], r["message"]
         return 0, (int(r["revision"]), int(r["height"]), r["block"], [m["id"] for m in r["signers"]],
-                   r.get("statusName"), "%d.%d" % divmod(int(r["hlc"]), 1 << 16), ts_subject(r), ts_records(r))
+                   r.get("statusName"), hlc_text(r["hlc"]), ts_subject(r), ts_records(r), ts_journal(r))
 
     def run(cluster, proofs):
         directory = tmp_path / "batch"
@@ -110,11 +146,18 @@ def compare(loyal, dist, tmp_path):
         paths = [directory / f"{i}.bin" for i in range(len(proofs))]
         for path, proof in zip(paths, proofs):
             path.write_bytes(proof)
-        with ThreadPoolExecutor(2) as pool:
-            ours = pool.submit(subprocess.run, ["node", dist / "command.js", "--json", "--cluster",
-                                                directory / "cluster.toml", *paths], capture_output=True)
-            expected = list(pool.map(reference, paths))
-        actual = [second(line) for line in ours.result().stdout.splitlines()]
+
+        def lines(command):
+            # `loyal verify` would also trust epochs that are cached beside cluster.toml or in the user's cache.
+            done = subprocess.run([*command, "--cluster", "cluster.toml", *(path.name for path in paths)],
+                                  cwd=directory, env={"HOME": str(directory), "PATH": os.environ["PATH"]},
+                                  capture_output=True, timeout=60 + len(paths))
+            assert done.returncode in (0, 2, 6), done.stderr
+            return (done.stdout or done.stderr).splitlines()
+        with ThreadPoolExecutor(1) as pool:
+            ours = pool.submit(lines, ["node", dist / "command.js", "--json"])
+            expected = list(map(reference, lines([loyal.resolve(), "verify", "-w", "json"])))
+        actual = list(map(second, ours.result()))
         differences = [f"{path}: C++ {a}, TypeScript {b}" for path, a, b in zip(paths, expected, actual, strict=True)
                        if a[0] != b[0] or (a[0] == 0 and a != b)]
         assert not differences, f"seed {SEED}:\n" + "\n".join(differences)
@@ -188,6 +231,54 @@ def mutate_and_sign(rng):
     if choice == 1:
         return signed.after_change(edit, rng.choice(signed.SETTINGS), rng.random() < 0.5)
     return signed.receipt(rng.choice(signed.OPERATIONS), edit, status=rng.choice([0, 0, rng.randrange(22)]))
+
+
+def random_changes(rng, keys):
+    changes = [(journals.RULE, b"", rng.choice([1, 2, 4, 5]))]
+    for number in range(2, rng.randint(3, 7)):
+        key = rng.choice(keys)
+        changes.append(rng.choice([(journals.PUT, key, rng.randbytes(rng.randrange(3)))] * 4 + [
+            (journals.DELETE, key, None), (journals.RULE, b"", rng.choice([0, 4])),
+            (journals.ERASE, key, rng.choice([number, rng.randrange(number + 2)]))]))
+    return changes
+
+
+def mutate_journal(rng, restored_after):
+    """Changes a journal before it is chained, its records before they are signed, or the finished proof."""
+    prefix, key = journals.PREFIX, journals.KEY
+    choice = rng.randrange(12)
+    if choice == 0:  # Names at and beyond their limits.
+        prefix = rng.choice([prefix] * 5 + [b"", b"p!", b"p\0", b"\xff" * 128, b"p" * 129])
+        key = rng.choice([prefix, prefix + b"!", prefix + b"\0", b"q", prefix.ljust(4000), prefix.ljust(4001)])
+    changes = random_changes(rng, [key, key, key, prefix + b"170"])
+    edited = rng.randint(1, len(changes)) if 1 <= choice <= 4 else 0
+    values = journals.records(changes, lambda n, entry: mutate_field(rng, entry) if n == edited else flat(entry),
+                              restored_after, prefix)
+    victims = [name for name in values if edited in (0, int(name[-20:])) and (choice != 8 or b"/kept/" in name)]
+    victim = rng.choice(victims or list(values))
+    stem, authors = victim[:-20], {}
+    nearby = stem + b"%020d" % rng.randrange(9)
+    if choice == 5:
+        values[victim] = mutate_bytes(rng, values[victim])
+    elif choice == 6:
+        del values[victim]
+    elif choice == 7:
+        values[rng.choice([nearby, mutate_bytes(rng, victim) or b"k"])] = rng.choice([values.get, values.pop])(victim)
+    elif choice == 8:  # Strips a copy, cuts its salt, extends it, or undoes its erasure.
+        size = 2 + int.from_bytes(values[victim][:2], "little")
+        earlier = journals.records(changes[:int(victim[-20:])], restored_after=restored_after)[victim]
+        values[victim] = rng.choice([earlier[:size], earlier[:size + 31], earlier + bytes(32), earlier])
+    elif choice == 9:
+        authors[victim] = rng.choice([*signed.AUTHORS, mutate_bytes(rng, journals.SYSTEM)])
+    elif choice == 10:  # Splices in the records of a fork, or those of a second journal.
+        other = rng.choice([prefix, b"pay"])
+        fork = journals.records(random_changes(rng, [key]), restored_after=restored_after, prefix=other)
+        values |= {name: value for name, value in fork.items() if name[-20:] >= victim[-20:] or other != prefix}
+    after = stem[:-1] + bytes([stem[-1] + 1])
+    bounds = (rng.choice([stem] * 8 + [b"", stem + b"\0", min(nearby, victim), victim]),
+              rng.choice([after] * 8 + [b"", stem + b"\xff", max(nearby, victim) + b"\0"]))
+    proof = journals.proof(values, (victim, None) if rng.random() < 0.1 else bounds, authors, restored_after)
+    return mutate_file(rng, [proof]) if choice == 11 else proof
 
 
 def batches(count):
@@ -266,3 +357,12 @@ def test_mutated_and_signed_again(compare):
         codes += compare(signed.CLUSTER_TOML, [mutate_and_sign(rng) for _ in range(size)])
     print("exit codes:", dict(codes))
     assert codes[0] and codes[6]
+
+
+def test_mutated_journals(compare):
+    rng, codes = random.Random(SEED), collections.Counter()
+    for cluster, restored_after in (signed.CRASH, None), (signed.RESTORED, 3):
+        for size in batches(COUNT // 2):
+            codes += compare(cluster.toml, [mutate_journal(rng, restored_after) for _ in range(size)])
+    print("exit codes:", dict(codes))
+    assert min(codes[0], codes[6]) > COUNT // 10

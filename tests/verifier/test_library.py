@@ -105,6 +105,12 @@ def test_seals(dist):
     assert call(dist, "decodeAuthor", fields) == [{"author": "61"}] * len(fields)
 
 
+def test_untrusted_text_is_quoted_as_in_the_shared_vectors(dist):
+    vectors = json.loads((PROOFS.parent / "quoted_text.json").read_bytes())
+    for function, field in ("quote", "text"), ("quoteKey", "key"):
+        assert call(dist, function, [[bytes.fromhex(v["hex"])] for v in vectors]) == [v[field] for v in vectors]
+
+
 def test_the_tarball_installs_without_a_registry(tarball, tmp_path):
     (tmp_path / "package.json").write_text('{"type": "module"}')
     subprocess.run(["npm", "install", "--offline", "--no-audit", "--no-fund", "--cache", "cache", tarball],

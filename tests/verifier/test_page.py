@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 
+import signed_journals as journals
 import signed_proofs as signed
 
 webdriver = pytest.importorskip("selenium.webdriver", reason="no Selenium; script/bootstrap installs it")
@@ -45,6 +46,22 @@ def pick(browser, dist, tmp_path):
     assert browser.execute_script("return performance.getEntriesByType('resource')") == []
 
 
+def check_widths(browser, directory):
+    def resize(width, height):
+        browser.execute_cdp_cmd("Emulation.setDeviceMetricsOverride",
+                                dict(width=width, height=height, deviceScaleFactor=1, mobile=False))
+    for width in 1280, 360:
+        resize(width, 600)
+        assert browser.execute_script("return document.documentElement.scrollWidth") <= width
+        resize(width, min(4000, browser.execute_script("return document.documentElement.scrollHeight")))
+        browser.save_screenshot(str(directory / f"{width}.png"))
+
+
+def texts(browser, selector):
+    return browser.execute_script("return [...document.querySelectorAll(arguments[0])].map((e) => e.textContent)",
+                                  selector)
+
+
 def test_a_sealed_record_with_a_hostile_value(pick, browser, tmp_path):
     text = pick(signed.state(value="<img src=x>\u202e\n".encode() + b"w" * 90, author=b"app\0\5\5org-a\2\1A\1B"))
     for words in ("The proof is valid", r'"<img src=x>\u{202e}\nww', '"app" of the organization "org-a"', '"A", "B"',
@@ -52,11 +69,40 @@ def test_a_sealed_record_with_a_hostile_value(pick, browser, tmp_path):
         assert words in text
     assert not browser.find_elements("tag name", "img")
     assert "default-src 'none'" in browser.find_element("css selector", "[http-equiv]").get_attribute("content")
-    for width, height in (1280, 1150), (360, 1750):
-        browser.execute_cdp_cmd("Emulation.setDeviceMetricsOverride",
-                                dict(width=width, height=height, deviceScaleFactor=1, mobile=False))
-        assert browser.execute_script("return document.documentElement.scrollWidth") <= width
-        browser.save_screenshot(str(tmp_path / f"{width}.png"))
+    check_widths(browser, tmp_path)
+
+
+def test_a_value_cannot_imitate_rows(pick, browser, tmp_path):
+    value = '90000 EUR\\"' + " " * 120 + "\U0001d5d4pproved by" + " " * 120 + '"org-a", "org-b\\'
+    text = pick(signed.state(value=value.encode()))
+    assert "No rule is recorded" in text and "No approval is recorded" in text
+    assert texts(browser, "dd samp") == [
+        '"k"', r'"90000 EUR\\\"\s{120}\u{1d5d4}pproved by\s{120}\"org-a\", \"org-b\\"', '"app"']
+    box, label = (browser.find_element("css selector", selector) for selector in ("dd samp", "dt"))
+    for style in "font-family", "background-color":
+        assert box.value_of_css_property(style) != label.value_of_css_property(style)
+    check_widths(browser, tmp_path)
+
+
+def test_a_timeline_across_a_restore(pick, browser, tmp_path):
+    proof = journals.proof(journals.records(restored_after=4), journals.HISTORY, restored_after=4)
+    assert "comes from a restored cluster" in pick(proof, signed.RESTORED.toml)
+    assert texts(browser, ".timeline h3") == ["Entry 2: created", "Entry 3: erased", "Entry 4: created", "Restore",
+                                              "Entry 6: changed", "Entry 8: deleted"]
+    check_widths(browser, tmp_path)
+    text = pick(journals.proof(journals.records(), journals.HISTORY), signed.RESTORED.toml)
+    assert "Not verified" in text and "from before a restore" in text and "EUR" not in text
+
+
+def test_a_long_range_shows_its_erasure_first_and_can_be_searched(pick, browser, tmp_path):
+    contents = {b"k%03d" % i: signed.content(author=b"app\0\1\1A") for i in range(60)}
+    text = pick(signed.many(contents | {b"k999": signed.content(b"", b"app\0\x09\0", 0)}, (b"a", b"z")))
+    assert "60 keys and 1 erased record" in text and "50 of 61" in text and "k999" in texts(browser, "dl")[0]
+    check_widths(browser, tmp_path)
+    browser.find_element("tag name", "button").click()
+    assert len(texts(browser, "dl")) == 61
+    browser.find_element("css selector", "[type=search]").send_keys("K059")
+    assert texts(browser, "dd:first-of-type") == ['"k059"']
 
 
 def test_claims_are_qualified(pick):

@@ -1,32 +1,12 @@
 """The text of both verifiers claims no more than a valid proof shows, whatever keys and values it has."""
 import json
-import os
-import subprocess
+import random
+import re
 
 import pytest
 
 import signed_proofs as signed
 from signed_proofs import HLC, KEY, RANGE, sized, u
-
-
-@pytest.fixture
-def verify(tmp_path):
-    def run(command, proof):
-        (tmp_path / "proof").write_bytes(proof)
-        (tmp_path / "cluster.toml").write_text(signed.CLUSTER_TOML)
-        return subprocess.check_output([*command, "proof", "--cluster", "cluster.toml"], cwd=tmp_path, timeout=60,
-                                       env={"HOME": str(tmp_path), "PATH": os.environ["PATH"]}).decode()
-    return run
-
-
-@pytest.fixture
-def cpp(verify, loyal):
-    return lambda proof, *options: verify([loyal.resolve(), "verify", *options], proof)
-
-
-@pytest.fixture
-def typescript(verify, dist):
-    return lambda proof: verify(["node", dist / "command.js"], proof)
 
 
 @pytest.fixture(params=["cpp", "typescript"])
@@ -36,7 +16,8 @@ def either(request):
 
 @pytest.mark.parametrize("key, shown", [
     (b"k ", '"k "'), ("k\u200b".encode(), r'"k\u{200b}"'), (b"k\n\x1b\\", r'"k\n\u{1b}\\"'), (b'"k"', r'"\"k\""'),
-    (b"k\xff", "0x6bff (binary)"), ("k\u0430".encode(), '"k\u0430" (not ASCII: "k\\u{430}")'),
+    (b"k\xff", "0x6bff (binary)"), ("k\u0430".encode(), '"k\\u{430}"'),
+    ("k\u00e4".encode(), '"k\u00e4" (not ASCII: "k\\u{e4}")'), (b"k    k", r'"k\s{4}k"'),
     (b"(no lower bound)", '"(no lower bound)"')])
 def test_misleading_keys_and_bounds_are_quoted(either, key, shown):
     assert shown in either(signed.state(key=key))
@@ -66,6 +47,51 @@ def test_rules_and_approvers(either):
     assert "last approver" in either(signed.state(author=b"app\0\5\1A\2\1A\1B")).lower()
     text = either(signed.state(value=b"", author=b"app\0\x09\0", version=0))
     assert "last approver" in text.lower() and "stays in the history" in text
+
+
+def test_a_missing_rule_is_stated_only_where_it_is_proven(typescript):
+    for author, has_rule, has_approvals in (0, False, False), (1, False, False), (2, True, False), (3, True, True):
+        text = typescript(signed.state(author=signed.AUTHORS[author]))
+        assert ("Rule: None" not in text, "Approvals: None" not in text) == (has_rule, has_approvals)
+    unsealed = [u(1, 0), u(8, 1), u(4, 1), KEY, signed.VALUE, u(8, 2, 2, 1, HLC, 0)]
+    text = typescript(signed.receipt(signed.OPERATIONS[5], page=unsealed))
+    assert "Rule: This receipt shows none" in text and "Approvals: This receipt shows none" in text
+
+
+def test_the_summary_of_a_range_counts_erasures(either):
+    contents = {b"k1": signed.content(), b"k2": signed.content(b"", version=0),
+                b"k3": signed.content(b"", b"app\0\x09\0", 0)}
+    assert "1 erased" in either(signed.many(contents, (b"a", b"z"))).split("k1")[0]
+
+
+def test_a_record_is_older_or_newer_than_the_restore(either):
+    def text(revision, restored_after):
+        contents = {b"k": signed.content(author=b"app\0\1\1A", revision=revision)}
+        return either(signed.many(contents, (b"k", None), restored_after), cluster=signed.RESTORED).lower()
+    older, newer = text(7, 7), text(signed.SKIP + 8, 7)
+    assert "older than the restore" in older and "newer than the restore" not in older
+    assert "newer than the restore" in newer and "older than the restore" not in newer
+    assert signed.CRASH.id.hex() in newer
+    assert "older than the last restore, but" in text(signed.SKIP + 8, signed.SKIP + 8)
+    assert "restored" in either(signed.receipt(signed.PUT, cluster=signed.RESTORED), cluster=signed.RESTORED)
+    assert "restored" not in either(signed.state())
+
+
+def test_a_proof_of_the_earlier_cluster_is_explained_but_not_accepted(either):
+    assert "from whose data" in either(signed.state(), cluster=signed.RESTORED, code=6)
+    assert "from whose data" not in either(signed.state(cluster=signed.BYZANTINE), cluster=signed.RESTORED, code=6)
+
+
+def test_both_quote_every_character_alike(cpp, typescript):
+    rng, points = random.Random(1), [*range(0xD800), *range(0xE000, 0x20100), *range(0x2A600, 0x2A800)]
+    # The three contexts tell all kinds of character apart.
+    texts = ["".join(f"a{c}a 1{c} {c} " for c in map(chr, points[i:i + 256])) + "\u0436"
+             for i in range(0, len(points), 256)]
+    texts += ["".join(rng.choices('a1   "\\\n\u0301\u0430\u0436\u05d0\u2013\u4e00', k=6)) for _ in range(1000)]
+    proof = signed.many({b"k%04d" % i: signed.content(b" " + t.encode()) for i, t in enumerate(texts)}, (b"", b""))
+    ours, theirs = re.findall(r"(?m)^  Value: (.*)", typescript(proof)), re.findall(r"(?m)^    k\d+\t(.*)", cpp(proof))
+    assert len(ours) == len(theirs) == len(texts)
+    assert [ascii(text[:12]) for text, a, b in zip(texts, ours, theirs) if a != b] == []
 
 
 def test_a_refused_attempt_and_the_limits_of_trust(typescript):
