@@ -22,7 +22,7 @@ loyal_test(page_read_test SOURCES page_read_test.cpp page_bisection_test.cpp
     LINK client_test_support loyal_client loyal_kvstore
     LABELS unit memory)
 
-loyal_test(journal_reader_test SOURCES journal_reader_test.cpp
+loyal_test(journal_reader_test SOURCES journal/journal_reader_test.cpp
     LINK client_test_support loyal_proof_collect
     LABELS unit memory)
 
