@@ -103,13 +103,16 @@ class JournalFeed {
             at_.compared = cluster;
         }
         TRY(options_.follow ? follow() : options_.proof_file().empty() ? catch_up() : catch_up_with_proof());
+        const char* compared = reader_.values() == proof::JournalValues::included
+                                   ? "; the current keys and values match the journal"
+                                   : "; the current keys and revisions match the journal";
         const std::uint64_t count = at_.entry.number - after_;
-        note_journal(globals_,
-                     fmt::format("verified {} new {} ({} erasure{}), up to entry {}{}{}{}", count,
-                                 count == 1 ? "entry" : "entries", erasures_, erasures_ == 1 ? "" : "s",
-                                 at_.entry.number, newest_ > at_.entry.number ? fmt::format(" of {}", newest_) : "",
-                                 after_ == 0 ? "" : "; the journal still contains the earlier copy",
-                                 compares ? "; the current keys match the journal" : ""));
+        note_journal(
+            globals_,
+            fmt::format("verified {} new {} ({} erasure{}), up to entry {}{}{}{}", count,
+                        count == 1 ? "entry" : "entries", erasures_, erasures_ == 1 ? "" : "s", at_.entry.number,
+                        newest_ > at_.entry.number ? fmt::format(" of {}", newest_) : "",
+                        after_ == 0 ? "" : "; the journal still contains the earlier copy", compares ? compared : ""));
         if (undecryptable_ != 0) {
             return refuse(Exit::integrity, "cannot_decrypt",
                           fmt::format("{} of the values cannot be decrypted, and are printed as \"stored_value\"; use "

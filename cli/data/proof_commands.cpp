@@ -214,7 +214,8 @@ std::string range_summary(const proof::ProvenRecord& record) {
         return {};
     }
     std::string text =
-        fmt::format("{} record{} and {} erased", items.size(), items.size() == 1 ? "" : "s", record.erased.size());
+        fmt::format("{} record{} and {} erased write-once record{}", items.size(), items.size() == 1 ? "" : "s",
+                    record.erased.size(), record.erased.size() == 1 ? "" : "s");
     for (const auto& [rules, count] : by_rules) {
         text += fmt::format("; {} {}", count, rules == 0 ? "without a rule" : kvstore::rule_names(rules));
     }

@@ -2,6 +2,7 @@
 // merged. The entries have another order. They are compared with the copies as sets, by the XOR of their hashes under a
 // random key, which the author of the state cannot know.
 #include <algorithm>
+#include <deque>
 
 #include "base/safe_text.h"
 #include "client/proof/journal_cursor.h"
@@ -14,6 +15,7 @@ class JournalReader::Comparison {
     explicit Comparison(const JournalReader& reader)
         : reader_(reader),
           has_values_(reader.values_ == JournalValues::included),
+          compares_seals_(has_values_ && !reader.client_->cluster().genesis_cluster.is_zero()),
           copies_(*reader.client_,
                   detail::keys_below(bytes_of(std::string(kvstore::kept_prefix).append(text_of(reader.prefix_))),
                                      reader.values_)),
@@ -24,9 +26,11 @@ class JournalReader::Comparison {
     [[nodiscard]] JournalAnswer<void> run() {
         TRY(read_new_entries());
         start_ = chain_;
+        TRY(check_not_backdated(kvstore::journal_entry_key(reader_.prefix_, start_.number + 1)));
         for (bool more = true; more;) {
             more = TRY(compare_next_key());
         }
+        TRY(await_seals(0));
         // Of the changes that were made meanwhile, only those count whose copies the scan has met.
         for (JournalPosition position = start_; position.number < chain_.number;) {
             const std::vector<JournalChange> changes = TRY(reader_.entries_after(position, chain_.number));
@@ -49,6 +53,42 @@ class JournalReader::Comparison {
     }
 
  private:
+    static constexpr std::size_t seal_reads_max = 128;
+
+    struct KeyCopies {
+        JournalChange last;       // Without values, it has only the number and the revision.
+        KeyHistoryCheck history;  // Has the copies from before the comparison.
+        bool was_erased_meanwhile = false;
+    };
+
+    // Proofs go by the seal, so a forged record must not pass for a client's imitation here.
+    [[nodiscard]] JournalAnswer<void> check_not_backdated(const Bytes& key) const {
+        const auto sealed = TRY(detail::read_system_key(*reader_.client_, key, true));
+        if (sealed && sealed->revision < reader_.started_) {
+            return detail::inconsistent("the record " + quoted_key(text_of(key)) + " is older than entry 1");
+        }
+        return {};
+    }
+
+    // Compares the authors and seals of current keys with their entries, until `left` reads are pending.
+    [[nodiscard]] JournalAnswer<void> await_seals(std::size_t left) {
+        constexpr std::uint8_t rule_flags =
+            kvstore::seal_write_once | kvstore::seal_creator_only | kvstore::seal_approved;
+        for (; seals_.size() > left; seals_.pop_front()) {
+            const kvstore::JournalEntry& entry = seals_.front().first;
+            const kvstore::RangeResult page = TRY(detail::page_of(seals_.front().second.get()));
+            for (const kvstore::Item& item : page.items) {
+                if (item.revision == entry.revision &&
+                    (item.author != entry.author || item.seal.organization != entry.organization ||
+                     item.seal.approvers != entry.approvers || (item.seal.flags & rule_flags) != entry.rules)) {
+                    return detail::inconsistent("the author, rules or approvers of " + shown_key(text_of(item.key)) +
+                                                " differ from entry " + std::to_string(entry.number));
+                }
+            }
+        }
+        return {};
+    }
+
     void toggle(ByteView member) {
         const crypto::Digest hash = crypto::Hasher("journal-set").update(secret_.view()).update(member).finish();
         std::ranges::transform(difference_.bytes, hash.bytes, difference_.bytes.begin(), std::bit_xor<std::uint8_t>());
@@ -80,11 +120,7 @@ class JournalReader::Comparison {
     [[nodiscard]] JournalAnswer<std::optional<detail::CopyName>> next_copy_name() {
         const kvstore::Item* item = TRY(copies_.peek());
         while (item != nullptr && item->revision < reader_.started_) {
-            // Proofs go by the seal, so a forged copy must not pass for a client's imitation here.
-            const auto sealed = TRY(detail::read_system_key(*reader_.client_, item->key, true));
-            if (sealed && sealed->revision == item->revision) {
-                return detail::inconsistent("the copy " + quoted_key(text_of(item->key)) + " is older than entry 1");
-            }
+            TRY(check_not_backdated(item->key));
             copies_.pop();
             item = TRY(copies_.peek());
         }
@@ -95,9 +131,9 @@ class JournalReader::Comparison {
         return name;
     }
 
-    // Consumes the next copies of `key`, and leaves the newest in `last`. Without values, it sets only the number and
-    // the revision there.
-    [[nodiscard]] JournalAnswer<void> take_copies(const Bytes& key, JournalChange& last, KeyHistoryCheck& history) {
+    // Consumes the next copies of `key`.
+    [[nodiscard]] JournalAnswer<void> take_copies(const Bytes& key, KeyCopies& taken) {
+        JournalChange& last = taken.last;
         for (;; copies_.pop()) {
             const auto name = TRY(next_copy_name());
             if (!name || name->key != key) {
@@ -114,7 +150,11 @@ class JournalReader::Comparison {
             const kvstore::Item* item = TRY(copies_.peek());
             if (has_values_) {
                 last = TRY(decode_journal_record(*item).map_error(detail::inconsistency_of));
-                history.add(last);
+                if (name->number <= start_.number) {
+                    taken.history.add(last);
+                } else if (last.entry.kind == kvstore::JournalEntry::Kind::erasure) {
+                    taken.was_erased_meanwhile = true;
+                }
                 toggle(last);
             } else {
                 last.entry.number = name->number;
@@ -153,26 +193,34 @@ class JournalReader::Comparison {
             return false;
         }
         const Bytes& key = item != nullptr ? item->key : name->key;
-        JournalChange last;
-        KeyHistoryCheck history;
-        TRY(take_copies(key, last, history));
-        const Result<void> agreed = history.result(key).and_then([&] { return check_current(key, item, last); });
-        if (!agreed && last.entry.number <= start_.number && kvstore::fits_journal(key)) {
+        KeyCopies taken;
+        const auto check = [&]() -> Result<void> {
+            TRY(taken.was_erased_meanwhile ? Result<void>() : taken.history.result(key));
+            return taken.last.entry.number > start_.number ? Result<void>() : check_current(key, item, taken.last);
+        };
+        TRY(take_copies(key, taken));
+        if (!check() && kvstore::fits_journal(key)) {
             // The key may have changed after the page of copies was read.
-            copies_.seek(kvstore::journal_copy_key(key, start_.number + 1));
-            TRY(take_copies(key, last, history));
+            copies_.seek(kvstore::journal_copy_key(key, std::max(start_.number, taken.last.entry.number) + 1));
+            TRY(take_copies(key, taken));
         }
-        if (!agreed && last.entry.number <= start_.number) {
-            return detail::inconsistent(agreed.error().message);
+        TRY(check().map_error(detail::inconsistency_of));
+        if (item == nullptr) {
+            return true;
         }
-        if (item != nullptr) {
-            current_.pop();
+        if (compares_seals_ && taken.last.value) {
+            seals_.emplace_back(std::move(taken.last.entry),
+                                reader_.client_->read(detail::sealed_version_of(key, true)));
+            TRY(await_seals(seals_.size() < seal_reads_max ? seal_reads_max : seal_reads_max / 2));
         }
+        current_.pop();
         return true;
     }
 
     const JournalReader& reader_;
     bool has_values_;
+    bool compares_seals_;  // That takes a read per key, so it is reserved for restored clusters.
+    std::deque<std::pair<kvstore::JournalEntry, std::future<client::ReadResult>>> seals_;
     detail::JournalCursor copies_, current_;
     JournalPosition start_;                                // The newest entry when the comparison began.
     JournalPosition chain_;                                // The newest entry that has been verified.

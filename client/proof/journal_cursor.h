@@ -31,11 +31,16 @@ inline kvstore::Range keys_below(const Bytes& prefix, JournalValues values = Jou
     return {.begin = prefix, .end = kvstore::end_of_prefix(prefix), .keys_only = values == JournalValues::omitted};
 }
 
-// Reads the current version of a key, unless a client wrote it. Only a history read returns the seal.
+// Only a history read returns the seal.
+inline kvstore::Range sealed_version_of(Bytes key, bool keys_only) {
+    return {
+        .begin = std::move(key), .limit = 1, .keys_only = keys_only, .history = true, .authors = true, .seals = true};
+}
+
+// Reads the current version of a key, unless a client wrote it.
 inline JournalAnswer<std::optional<kvstore::Item>> read_system_key(client::Client& client, Bytes key, bool keys_only) {
-    kvstore::Range range{.begin = std::move(key), .limit = 1, .keys_only = keys_only};
-    range.history = range.authors = range.seals = true;
-    kvstore::RangeResult page = TRY(page_of(client.read_sync(range, {.raw_values = true})));
+    kvstore::RangeResult page =
+        TRY(page_of(client.read_sync(sealed_version_of(std::move(key), keys_only), {.raw_values = true})));
     if (page.items.empty() || page.items.front().version == 0 || !page.items.front().seal.has(kvstore::seal_system)) {
         return std::nullopt;
     }

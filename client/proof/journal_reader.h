@@ -45,6 +45,7 @@ class JournalReader {
     // `prefix` must be a result of journal_covering(), and `client` must outlive the reader.
     [[nodiscard]] static JournalAnswer<JournalReader> open(client::Client& client, Bytes prefix, JournalValues values);
 
+    [[nodiscard]] JournalValues values() const { return values_; }
     // Returns the position of the newest entry.
     [[nodiscard]] JournalAnswer<JournalPosition> head() const;
     // Checks that the journal contains `position`. Then visits one page of the entries after it, up to the number

@@ -57,6 +57,12 @@ def test_a_history_verifies_after_another_erasure_and_two_restores(journaled, at
     assert page["more"] and page["versions"] == listed["versions"][1:2]
     assert re.findall(r"Z\t(.*)", cluster.loyal("history j/1")) == ["erase\t", "put-erased\t"]
     assert "has none" in cluster.loyal("history other --proof-state none.proof", 1)
+    cluster.loyal("put j/2 x")
+    cluster.loyal("rule remove j/")
+    cluster.loyal("put j/3 x")
+    cluster.loyal("propose put pay/2 1 --no-wait --as default", 4)
+    cluster.loyal("propose put pay/2 1 --as admin")
+    assert len(entries(cluster)) == 6 and len(cluster.loyal("journal pay/").splitlines()) == 5
     cluster.loyal("cluster down")
     [proven] = cluster.json("verify pay.proof")["journal"]
     assert proven["from_start"] and proven["to_end"]
@@ -82,7 +88,7 @@ def test_an_auditor_proves_completeness_and_detects_a_lost_entry(journaled, tmp_
     (tmp_path / "saved").write_text(first[1]["position"])
     for is_first in True, False:
         notes = run(f"sh -c '{restored.command} journal j/ --position saved 2>&1'", cwd=tmp_path)
-        assert ("keys match" in notes) == is_first
+        assert ("values match" in notes) == is_first
     assert "earlier cluster" in restored.loyal("verify lost.proof", 6)
     restored.loyal("get --prefix j/ --proof-state now.proof --snapshot")
     assert [each["before_restore"] for each in restored.json("verify now.proof")["items"]] == [True, False]

@@ -124,7 +124,11 @@ class JournalReading : public testing::Test {
     Edit between_reads_;
     std::set<std::string> seen_;
     client::test::LoopbackCluster cluster_;
-    std::unique_ptr<client::Client> client_ = client::Client::open(cluster_.options()).value();
+    std::unique_ptr<client::Client> client_ = [this] {
+        client::ClientOptions restored = cluster_.options();
+        restored.cluster.genesis_cluster.bytes[0] = 1;
+        return client::Client::open(restored).value();
+    }();
 };
 
 TEST_F(JournalReading, the_comparison_finds_every_edit_of_the_state) {
@@ -136,6 +140,11 @@ TEST_F(JournalReading, the_comparison_finds_every_edit_of_the_state) {
         {"ok", false, [](S&) {}},
         {"p/a differs", true, [](S& s) { s.keys["p/a"].value = bytes_of("9"); }},
         {"p/a differs", false, [](S& s) { s.keys["p/a"].revision = kvstore::Revision(999); }},
+        {"approvers of p/a differ", true,
+         [](S& s) {
+             s.keys["p/a"].seal = {kvstore::seal_approved, "", {}, {"b"}};
+         }},
+        {"older than entry 1", false, [](S& s) { s.imitate(S::entry(7), kvstore::seal_system); }},
         {"p/c is absent", false, [](S& s) { s.keys.erase("p/c"); }},
         {"p/b exists, but was removed", false, [](S& s) { s.store("p/b", {}); }},
         {"p/z exists, but has no history", false, [](S& s) { s.store("p/z", {}); }},
@@ -178,6 +187,19 @@ TEST_F(JournalReading, concurrent_writes_neither_raise_an_alarm_nor_hide_an_edit
                   seed % 3 == 0 ? "the key p/ff exists, but has no history" : "ok")
             << seed;
     }
+}
+
+TEST_F(JournalReading, rewriting_a_key_does_not_hide_that_an_old_value_was_removed) {
+    JournalState state = honest_journal();
+    state.store(JournalState::copy("p/a", 2),
+                kvstore::encode_journal_copy(state.keys[JournalState::entry(2)].value, std::nullopt));
+    const Edit write = [left = 20](JournalState& now) mutable {
+        if (left-- > 0) {
+            now.append(Kind::put, "p/a");
+        }
+    };
+    EXPECT_EQ(outcome(reader_of(state, JournalValues::included, write).compare_with_state()),
+              "in the history of p/a, entry 2 has lost its value without an erasure");
 }
 
 TEST_F(JournalReading, a_lost_or_rewritten_position_diverges) {
