@@ -1,13 +1,14 @@
 // Executes generated proposals and writes on one state machine. The simulator's model checks every result until the
 // first restore. Throughout, each journal must list exactly the changes that watches saw, and replay to the records.
-#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "client/backup/restore.h"
 #include "client/backup/tree_stream.h"
+#include "client/proof/proven_journal.h"
 #include "crypto/identity.h"
 #include "kvstore/journal/journal.h"
 #include "kvstore/operation/governed_clients.h"
+#include "kvstore/tables/upkeep_records.h"
 #include "sim/checkers/chain_checker.h"
 #include "sim/checkers/change_ledger.h"
 #include "sim/clients/proposal_source.h"
@@ -100,13 +101,15 @@ class JournalRun {
         }
     }
 
-    // All approvers send the proposal, which allows for two steps.
-    void enact(const Action& action) {
+    // All approvers send the proposal, which allows for two steps. `meanwhile` runs before each approval.
+    void enact(
+        const Action& action, const std::function<void()>& meanwhile = [] {}) {
         const Bytes encoded =
             encode_proposal({founders_->previous, {}, now_ms_ + 60'000, approvers_digest(*founders_), {action}});
         const Bytes key = proposal_key(proposal_id(encoded), nullptr);
         execute({{sim::approver_key(0), {ProposalStep{ProposalStep::Kind::propose, key, encoded}}}});
         for (std::size_t i = 1; i < sim::record_approvers; ++i) {
+            meanwhile();
             execute({{sim::approver_key(i), {ProposalStep{ProposalStep::Kind::approve, key}}}});
         }
     }
@@ -117,6 +120,9 @@ class JournalRun {
         const backup::TreeStream restored = [this](const backup::TreeVisitor& visitor) {
             const auto convert = [&](const StateRecord& record) {
                 const auto kept = must(backup::restored_record(record, backup::numbers_to_skip(0)));
+                if (text_of(record.key).starts_with(text_of(upkeep_key(Upkeep::journal_head)))) {
+                    EXPECT_TRUE(kept && kept->content == record.content) << "the secret of the salts must be kept";
+                }
                 return kept ? visitor.record(*kept) : Result<void>();
             };
             return backup::stream_of(*store_)({convert, visitor.version});
@@ -145,7 +151,7 @@ class JournalRun {
         }
     }
 
-    // After a compaction, the whole state must contain no salt of an erased put.
+    // After a compaction, the whole state must contain exactly the salts of the puts that are not erased.
     void expect_no_erased_salt() {
         const Compact compact{machine_->revision(), false, true};
         founders_->policy ? enact(compact) : execute({{sim::approver_key(0), {compact}}});
@@ -153,18 +159,23 @@ class JournalRun {
             execute({});
         }
         restart();
-        const auto search = [this](ByteView bytes) {
+        std::set<crypto::Digest> found;
+        const auto search = [&](ByteView bytes) {
             for (crypto::Digest window; bytes.size() >= window.bytes.size(); bytes = bytes.subspan(1)) {
                 std::copy_n(bytes.begin(), window.bytes.size(), window.bytes.begin());
-                EXPECT_FALSE(erased_salts_.contains(window));
+                if (used_salts_.contains(window)) {
+                    found.insert(window);
+                }
             }
             return Result<void>();
         };
         must(backup::stream_of(*store_)({[&](const StateRecord& record) { return search(record.content); }, search}));
+        for (const crypto::Digest& salt : used_salts_) {
+            EXPECT_NE(found.contains(salt), erased_salts_.contains(salt));
+        }
         reached_["erased salt"] += static_cast<int>(erased_salts_.size());
     }
 
- private:
     void restart() {
         if (machine_->freeze()) {
             must(machine_->write_frozen(Durability::synced));
@@ -173,20 +184,28 @@ class JournalRun {
         machine_ = must(StateMachine::open(*store_, options_));
     }
 
+ private:
     std::vector<Item> read(Range range) const {
         std::vector<Item> items;
         for (;; range.begin = key_after(items.back().key)) {
             const RangeResult page =
                 must(decode_range_result(must(decode_query_answer(must(machine_->read(range)).result)).result));
             items.insert(items.end(), page.items.begin(), page.items.end());
-            if (!page.more) {
+            if (!page.more || range.history) {
                 return items;
             }
         }
     }
+    // Only a read of the history shows the seal.
+    Item sealed(const Bytes& key) const {
+        return read({.begin = key, .limit = 1, .history = true, .authors = true, .seals = true}).at(0);
+    }
+    // Omits the imitations of system keys.
     std::vector<Item> below(const Bytes& prefix) const {
         std::vector<Item> items = read({prefix, end_of_prefix(prefix)});
-        std::erase_if(items, [](const Item& item) { return text_of(item.value) == "imitation"; });
+        std::erase_if(items, [this](const Item& item) {
+            return is_system_key(item.key) && !sealed(item.key).seal.has(seal_system);
+        });
         return items;
     }
 
@@ -220,8 +239,11 @@ class JournalRun {
     }
 
     // Returns the value in the entry's copy, which must have one exactly if it is a put that no erasure covers.
-    std::optional<Bytes> kept_value(const JournalEntry& entry, std::uint64_t erased_through) {
-        const Item item = read({journal_copy_key(entry.key, entry.number)}).at(0);
+    std::optional<Bytes> kept_value(const JournalEntry& entry, std::uint64_t erased_through,
+                                    proof::KeyHistoryCheck& history) {
+        const Item item = sealed(journal_copy_key(entry.key, entry.number));
+        EXPECT_TRUE(proof::is_journal_record(item));
+        history.add(must(proof::decode_journal_record(item)));
         const JournalCopy copy = must(decode_journal_copy(item.value));
         EXPECT_TRUE(copy.entry == entry);
         EXPECT_EQ(copy.kept.has_value(), entry.kind == EntryKind::put && entry.number > erased_through);
@@ -245,13 +267,14 @@ class JournalRun {
         const auto is_journaled = [&](const Change& each) {
             return each.now.id.revision > chain.front().revision && text_of(each.key).starts_with(text_of(prefix));
         };
+        std::map<Bytes, proof::KeyHistoryCheck> histories;
         auto change = std::ranges::find_if(watched_, is_journaled);
         std::map<Bytes, std::tuple<std::optional<Bytes>, Revision, std::uint64_t>> replayed, stored;
         for (const JournalEntry& entry : chain) {
             if (entry.kind == EntryKind::rule) {
                 continue;
             }
-            const std::optional<Bytes> value = kept_value(entry, erased_through[entry.key]);
+            const std::optional<Bytes> value = kept_value(entry, erased_through[entry.key], histories[entry.key]);
             if (entry.kind == EntryKind::put) {
                 replayed[entry.key] = {value, entry.revision, entry.version};
             } else if (replayed.erase(entry.key) == 0 && entry.kind == EntryKind::erasure) {
@@ -268,6 +291,9 @@ class JournalRun {
             stored[item.key] = {item.value, item.revision, item.version};
         }
         EXPECT_TRUE(replayed == stored);
+        for (const auto& [key, history] : histories) {
+            must(history.result(key));
+        }
     }
 
     sim::Random random_;
@@ -342,11 +368,15 @@ TEST(JournalProperty, an_erasure_in_several_steps_leaves_no_salt) {
     const std::vector<Operation> puts(journal_erasure_copies_max / 2, test::put("d1", "secret"));
     run.execute({3, {sim::approver_key(0), puts}});
     run.replay_journals();
-    run.enact(RecordErasure{bytes_of("d1"), {}, true, true});
+    run.enact(RecordErasure{bytes_of("d1"), {}, true, true}, [&run] {
+        run.execute({{sim::approver_key(0), {test::put("d1", "meanwhile")}}});
+        run.restart();
+        run.replay_journals();
+    });
     run.replay_journals();
     run.expect_no_erased_salt();
     EXPECT_EQ(reached["unfinished step"], 1);
-    EXPECT_EQ(reached["erased salt"], static_cast<int>(3 * puts.size()));
+    EXPECT_EQ(reached["erased salt"], static_cast<int>(3 * puts.size() + 2));
 }
 
 TEST(JournalProperty, no_journal_starts_without_signed_requests) {
