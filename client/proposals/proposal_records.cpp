@@ -230,10 +230,9 @@ Answer<std::vector<ProposalRecord>> settled_proposals(Client& client, const kvst
 }
 
 Answer<std::vector<ProposalRecord>> selected_proposals(Client& client, const kvstore::RuleBook& rules,
-                                                       const ProposalAssembler& assembler,
-                                                       const ProposalFilter& filter) {
+                                                       ProposalAssembler assembler, const ProposalFilter& filter) {
     std::vector<ProposalRecord> records;
-    for (ProposalRecord& each : assembler.records()) {
+    for (ProposalRecord& each : std::move(assembler).records()) {
         if (each.full_id().starts_with(filter.id) && (!filter.selects || filter.selects(each))) {
             records.push_back(std::move(each));
         }
@@ -262,7 +261,7 @@ Answer<std::optional<ProposalRecord>> read_proposal_at(Client& client, const kvs
         const Answer<void> last = assemble_proposals(client, scope, record.key, assembler, deletion->revision.minus(1));
         TRY(!last && last.error().status == kvstore::Status::compacted ? Answer<void>() : last);
     }
-    for (ProposalRecord& each : assembler.records()) {
+    for (ProposalRecord& each : std::move(assembler).records()) {
         if (each.lease == made->lease) {
             record = std::move(each);
         }
@@ -377,7 +376,7 @@ Answer<ProposalList> list_proposals(Client& client, const ProposalFilter& filter
         return list;
     }
     list.rules = TRY(read_prefix_rules(client));
-    ProposalAssembler assembler;
+    ProposalAssembler assembler(filter.key);
     for (const ProposalScope& each : proposal_scopes(list.rules, filter.only_key_changes)) {
         const std::optional<ProposalScope> scope = TRY(readable_scope(client, each));
         if (scope) {
@@ -385,7 +384,7 @@ Answer<ProposalList> list_proposals(Client& client, const ProposalFilter& filter
             list.reads_changes = list.reads_changes || kvstore::is_change_key(scope->prefix);
         }
     }
-    list.records = TRY(selected_proposals(client, list.rules, assembler, filter));
+    list.records = TRY(selected_proposals(client, list.rules, std::move(assembler), filter));
     return list;
 }
 
@@ -393,9 +392,9 @@ Answer<std::vector<ProposalRecord>> list_proposals_under(Client& client, const k
                                                          const kvstore::PrefixRule* rule,
                                                          const ProposalFilter& filter) {
     const ProposalScope scope = scope_under(rule);
-    ProposalAssembler assembler;
+    ProposalAssembler assembler(filter.key);
     TRY(assemble_proposals(client, scope, key_in(scope, filter.id), assembler));
-    return selected_proposals(client, rules, assembler, filter);
+    return selected_proposals(client, rules, std::move(assembler), filter);
 }
 
 Answer<std::optional<ProposalRecord>> find_proposal(Client& client, const kvstore::RuleBook& rules,
@@ -439,6 +438,10 @@ ProposalRecord* ProposalAssembler::take_version(const Scope& scope, const Bytes&
     const std::pair name(Bytes(key.begin(), key.begin() + size), version.lease);
     if (key.size() == size) {
         auto content = kvstore::decode_proposal(version.value);
+        const kvstore::KeyChange* change = content ? content->key_change() : nullptr;
+        if (!only_key_.empty() && (change == nullptr || change->key != only_key_)) {
+            return nullptr;
+        }
         if (scope.has_values && (!content || kvstore::proposal_id(version.value).hex() != id)) {
             return nullptr;
         }
@@ -487,10 +490,10 @@ ProposalRecord* ProposalAssembler::take_change(const Scope& scope, const kvstore
     return record;
 }
 
-std::vector<ProposalRecord> ProposalAssembler::records() const {
+std::vector<ProposalRecord> ProposalAssembler::records() && {
     std::vector<ProposalRecord> all;
-    for (const auto& entry : records_) {
-        all.push_back(entry.second);
+    for (auto& entry : records_) {
+        all.push_back(std::move(entry.second));
     }
     std::ranges::sort(all, {}, &ProposalRecord::created);
     return all;

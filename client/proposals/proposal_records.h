@@ -68,6 +68,7 @@ struct ProposalFilter {
     // Gets the records oldest first, before their seals, states and proposers are read. Null selects all.
     std::function<bool(const ProposalRecord&)> selects = {};
     bool only_key_changes = false;
+    Bytes key = {};  // If set, a list drops the changes of other keys while it reads them, which saves their memory.
 };
 
 // Returns the Unix time in ms by the local clock.
@@ -101,13 +102,17 @@ class ProposalAssembler {
         bool has_values = true;
     };
 
+    ProposalAssembler() = default;
+    explicit ProposalAssembler(Bytes only_key) : only_key_(std::move(only_key)) {}  // See ProposalFilter::key.
+
     // These two return the affected proposal, or null if the key is not part of one.
     ProposalRecord* take_version(const Scope& scope, const Bytes& key, const kvstore::KeyRecord& version);
     ProposalRecord* take_change(const Scope& scope, const kvstore::Change& change);
-    [[nodiscard]] std::vector<ProposalRecord> records() const;  // Oldest first.
+    [[nodiscard]] std::vector<ProposalRecord> records() &&;  // Oldest first.
     void drop_ended();
 
  private:
+    Bytes only_key_;
     // A proposal can be made again after it has ended, and then has another lease.
     std::map<std::pair<Bytes, kvstore::LeaseId>, ProposalRecord> records_;
 };

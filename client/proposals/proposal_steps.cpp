@@ -79,7 +79,9 @@ Answer<std::optional<StepOutcome>> join_identical(Client& client, const kvstore:
         is_older = is_older && each.key != own.key;
         return is_older && is_identical(*own.content, *each.content, keyring);
     };
-    const std::vector<ProposalRecord> records = TRY(list_proposals_under(client, rules, rule, {.selects = selects}));
+    const kvstore::KeyChange* change = own.content->key_change();
+    const ProposalFilter filter{.selects = selects, .key = change != nullptr ? change->key : Bytes()};
+    const std::vector<ProposalRecord> records = TRY(list_proposals_under(client, rules, rule, filter));
     for (const ProposalRecord& record : records) {
         if (record.state == ProposalState::proposed && record.executed_before.value == 0) {
             StepOutcome step = give_approval(client, record);

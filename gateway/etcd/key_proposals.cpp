@@ -354,7 +354,8 @@ ProposalReply<std::vector<ProposalRecord>> KeyProposals::proposals_of(const kvst
         return other->value == change.value ||
                (found.has_value() && wanted.has_value() && found.value() == wanted.value());
     };
-    return client::list_proposals_under(client_, rules_, rules_.covering(change.key), {.selects = is_same})
+    return client::list_proposals_under(client_, rules_, rules_.covering(change.key),
+                                        {.selects = is_same, .key = change.key})
         .map_error(error_of_proposal_read);
 }
 
