@@ -148,8 +148,8 @@ std::string spelled_glyphs(std::string_view text, const std::vector<Glyph>& glyp
             char* end = std::to_chars(digits.data(), digits.data() + digits.size(), std::uint32_t{glyph.point}, 16).ptr;
             out.append("\\u{").append(digits.data(), end).append("}");
         } else {
-            const bool needs_backslash =
-                is_block ? text.starts_with("\\u{") : glyph.point == '"' || glyph.point == '\\';
+            const bool needs_backslash = is_block ? text.starts_with("\\u{") || text.starts_with("\\x")
+                                                  : glyph.point == '"' || glyph.point == '\\';
             out.append(needs_backslash ? "\\" : "").append(text.substr(0, length));
         }
         text.remove_prefix(length);

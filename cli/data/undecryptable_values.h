@@ -24,8 +24,7 @@ class UndecryptableValues {
             return false;
         }
         ++count_;
-        print_error(fmt::format("warning: the value of \"{}\" cannot be decrypted{}\n",
-                                terminal_safe(text_of(key), Lines::escaped),
+        print_error(fmt::format("warning: the value of {} cannot be decrypted{}\n", quoted_key(text_of(key)),
                                 has_keyring_ ? "" : ", because no keyring was given"));
         return true;
     }

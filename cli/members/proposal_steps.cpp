@@ -161,9 +161,9 @@ void warn_of_same_value(client::Client& client, const kvstore::Proposal& proposa
     const kvstore::KeyChange* change = proposal.key_change();
     if (change != nullptr && rewrites_same_value(client, *change, keyring)) {
         print_error(fmt::format(
-            "warning: {} already has this value, since revision {}, and this change writes it a second time. If the "
-            "command was repeated by mistake, withdraw the change; `loyal propose put --once` is safe to repeat\n",
-            shown_key(text_of(change->key)), change->revision.value));
+            "warning: {} was already given this value, and this change writes it a second time. If the command was "
+            "repeated by mistake, withdraw the change; `loyal propose put --once` is safe to repeat\n",
+            shown_key(text_of(change->key))));
     }
 }
 
@@ -312,8 +312,13 @@ Answer<std::vector<kvstore::Action>> record_actions_of(const ProposedOperations&
 Answer<bool> report_if_applied(const Globals& globals, ApproverClient& approver, const ProposalFormatter& formatter,
                                const kvstore::Proposal& proposal) {
     const kvstore::KeyChange& change = *proposal.key_change();
-    const auto applied =
-        TRY(find_applied_change(approver.client(), change, formatter.keyring).map_error(failure_of_read));
+    const auto explained = [](const client::Failure& failure) {
+        return failure.status == kvstore::Status::mismatch
+                   ? Failure{Exit::negative, "comparison_failed",
+                             "nothing was proposed: " + failure.why + "; omit --once if it is a new change"}
+                   : failure_of_read(failure);
+    };
+    const auto applied = TRY(find_applied_change(approver.client(), change, formatter.keyring).map_error(explained));
     if (!applied) {
         return false;
     }

@@ -15,6 +15,7 @@ namespace {
 
 using ProposalScope = ProposalAssembler::Scope;
 
+constexpr std::size_t approval_reads_max = 64;  // How many are in flight.
 constexpr std::uint64_t replay_progress_ms = 100;
 
 bool has_tree_state(const Client& client) {
@@ -183,6 +184,9 @@ Answer<void> settle_approvals(Client& client, std::vector<ProposalRecord>& recor
             const kvstore::Revision at = are_events && record.ended.value == 0 ? approval.revision : record.ended;
             reads.emplace_back(&approval,
                                client.read(kvstore::ApprovalQuery{bytes_of(string_of(record.key) + "/" + party), at}));
+            if (reads.size() > approval_reads_max) {
+                reads[reads.size() - approval_reads_max].second.wait();
+            }
             if (reads.front().second.get().status == kvstore::Status::invalid) {
                 return {};  // The cluster has an older feature version.
             }

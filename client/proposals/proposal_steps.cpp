@@ -99,26 +99,43 @@ bool is_result_of(const kvstore::Item& version, const kvstore::KeyChange& change
                          version.version == 0 ? std::nullopt : std::optional(version.value));
 }
 
-// A journal still shows the creation of a key that has since been deleted and compacted.
-Answer<std::optional<kvstore::Item>> find_journaled_creation(Client& client, const kvstore::KeyChange& change,
-                                                             const crypto::Keyring& keyring) {
+// A journal still shows a change whose history has been compacted.
+Answer<std::optional<kvstore::Item>> find_journaled_change(Client& client, const kvstore::KeyChange& change,
+                                                           const crypto::Keyring& keyring, kvstore::Revision after) {
     std::optional<kvstore::Item> found;
     if (!kvstore::fits_journal(change.key)) {
         return found;
     }
     RangePages pages(client, with_prefix(text_of(kvstore::journal_copies_prefix(change.key))), 0, std::nullopt,
                      {.raw_values = true});
+    bool is_erased = false;
+    kvstore::Revision current;  // The key's revision after the copies so far, or 0 if it is absent.
     for (ReadResult page;;) {
         const Answer<bool> read = pages.next(page);
         // Before feature version 8, these keys need a permission.
         const bool has_page = TRY(!read && read.error().status == kvstore::Status::denied ? false : read);
+        if (!has_page && !found && is_erased) {
+            return tl::unexpected(Failure{Verdict::refused, kvstore::Status::mismatch,
+                                          "an approved change of this key and revision was applied, and its value is "
+                                          "erased, so this may repeat it"});
+        }
         if (!has_page) {
             return found;
         }
         for (const kvstore::Item& item : page.range.items) {
             const auto copy = kvstore::decode_journal_copy(item.value);
-            if (!copy || !copy->kept || copy->entry.version != 1 || copy->entry.approvers.empty() ||
-                !is_same_value(keyring, change.key, change.value, bytes_of(text_of(copy->kept->value)))) {
+            if (!copy) {
+                continue;
+            }
+            const kvstore::JournalEntry& entry = copy->entry;
+            const bool puts = entry.kind == kvstore::JournalEntry::Kind::put, lacks_value = puts && !copy->kept;
+            const kvstore::Revision before = std::exchange(current, puts ? entry.revision : kvstore::Revision());
+            const bool may_be_same = change.value
+                                         ? lacks_value || (puts && is_same_value(keyring, change.key, change.value,
+                                                                                 bytes_of(text_of(copy->kept->value))))
+                                         : entry.kind == kvstore::JournalEntry::Kind::deletion;
+            if ((entry.version == 1 ? kvstore::Revision() : before) != change.revision || entry.approvers.empty() ||
+                !may_be_same || entry.revision <= after) {
                 continue;
             }
             const ReadResult sealed = client.read_sync(kvstore::Range{
@@ -126,6 +143,10 @@ Answer<std::optional<kvstore::Item>> find_journaled_creation(Client& client, con
             TRY(answer_to(sealed));
             if (!sealed.range.items.empty() && sealed.range.items.front().revision == item.revision &&
                 sealed.range.items.front().seal.has(kvstore::seal_system)) {
+                if (lacks_value) {
+                    is_erased = true;
+                    continue;
+                }
                 found = sealed.range.items.front();
                 found->key = change.key;
                 found->seal = {.flags = kvstore::seal_approved,
@@ -152,7 +173,7 @@ kvstore::Proposal draft_proposal(const Client& client, const kvstore::PrefixRule
 }
 
 Answer<std::optional<kvstore::Item>> find_applied_change(Client& client, const kvstore::KeyChange& change,
-                                                         const crypto::Keyring& keyring) {
+                                                         const crypto::Keyring& keyring, kvstore::Revision after) {
     const bool creates = change.revision.value == 0;
     kvstore::Range versions{.begin = change.key, .limit = 2, .history = true, .authors = true, .seals = true};
     std::optional<kvstore::Item> match;  // The last version visited, if it has the change's value.
@@ -166,7 +187,7 @@ Answer<std::optional<kvstore::Item>> find_applied_change(Client& client, const k
             }
             versions.revision = item.revision.minus(1);
             match.reset();
-            if (is_result_of(item, change, keyring)) {
+            if (item.revision > after && is_result_of(item, change, keyring)) {
                 item.value.clear();
                 match = std::move(item);
             }
@@ -175,16 +196,19 @@ Answer<std::optional<kvstore::Item>> find_applied_change(Client& client, const k
             }
         }
     }
-    if (creates) {
-        return find_journaled_creation(client, change, keyring);
+    // A key's second version is known to have replaced the one that created it.
+    if (match && match->version == 2 && match->created == change.revision) {
+        return match;
     }
-    // The replaced version is compacted, so the oldest retained one stands for its successor.
-    return match && match->created <= change.revision ? match : std::nullopt;
+    return find_journaled_change(client, change, keyring, after);
 }
 
 bool rewrites_same_value(Client& client, const kvstore::KeyChange& change, const crypto::Keyring& keyring) {
-    if (!change.value || change.revision.value == 0) {
+    if (!change.value) {
         return false;
+    }
+    if (change.revision.value == 0) {
+        return find_applied_change(client, change, keyring).value_or(std::nullopt).has_value();
     }
     const ReadResult read = client.read_sync(kvstore::Range{change.key}, {.raw_values = true});
     return !read.range.items.empty() && read.range.items.front().revision == change.revision &&

@@ -25,12 +25,14 @@ struct StepOutcome {
                                                std::vector<kvstore::Action> actions, std::uint64_t lifetime_ms);
 
 // Returns the version with which an approved proposal has already made this change, that is, replaced
-// `change.revision` with this value. Returns nullopt if the retained history shows none. A value is compared after its
-// decryption with `keyring`, and is not part of the result.
+// `change.revision` with this value. Returns nullopt if neither the retained history nor a journal shows one, and fails
+// with Status::mismatch if an erasure leaves that open. A value is compared after its decryption with `keyring`, and is
+// not part of the result. Versions up to `after` are ignored.
 [[nodiscard]] Answer<std::optional<kvstore::Item>> find_applied_change(Client& client, const kvstore::KeyChange& change,
-                                                                       const crypto::Keyring& keyring);
+                                                                       const crypto::Keyring& keyring,
+                                                                       kvstore::Revision after = {});
 
-// Returns true if the key is known to have the change's value already, so that the change may be a repeated one.
+// Returns true if the key has the change's value already, or was created with it before, as after a repeated command.
 [[nodiscard]] bool rewrites_same_value(Client& client, const kvstore::KeyChange& change,
                                        const crypto::Keyring& keyring);
 

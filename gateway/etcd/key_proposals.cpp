@@ -289,9 +289,12 @@ ProposalReply<ProposalRecord> KeyProposals::find(const std::string& id) {
 
 ProposalReply<std::optional<etcd::Proposal>> KeyProposals::find_applied(const kvstore::KeyChange& change,
                                                                         kvstore::Revision after) {
-    const std::optional<kvstore::Item> version =
-        TRY(client::find_applied_change(client_, change, keyring()).map_error(error_of_proposal_read));
-    if (!version || version->revision <= after) {
+    const auto found = client::find_applied_change(client_, change, keyring(), after);
+    if (!found && found.error().status == kvstore::Status::mismatch) {
+        return refuse(Code::failed_precondition, found.error().why + "; set after_revision if it is a new change");
+    }
+    const std::optional<kvstore::Item> version = TRY(found.map_error(error_of_proposal_read));
+    if (!version) {
         return std::nullopt;
     }
     etcd::Proposal applied = describe(change);

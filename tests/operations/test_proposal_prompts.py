@@ -97,8 +97,14 @@ def test_once_survives_a_compaction(pay):
     pay.loyal("rule set j/ approved --approvals 2 --parties default,admin --journal")
     lines = ["put j/1 x --once", "put p/1 x --once", f"put p/2 y --once --revision {enact(pay, 'put p/2 x')}"]
     done = {line: enact(pay, line) for line in lines}
-    pay.loyal(f"compact {enact(pay, 'del j/1')}")
-    assert {line: pay.json(f"propose {line} --no-wait")["revision"] for line in lines} == done
+    revision = done[lines[0]]
+    for change in ("put j/1 y", "del j/1"):
+        line = f"{change} --once --revision {revision}"
+        done[line] = revision = enact(pay, line)
+    pay.loyal(f"compact {revision}")
+    assert {line: pay.json(f"propose {line} --no-wait")["revision"] for line in done} == done
+    pay.loyal(f"compact {pay.json('propose erase j/1')['revision']}")
+    assert "is erased" in pay.loyal("propose put j/1 x --once --no-wait", 1)
 
 
 def test_approving_with_fewer_than_128_bits_warns(pay):
