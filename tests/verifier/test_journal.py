@@ -1,4 +1,6 @@
 """What the TypeScript verifier accepts as a journal, and what it says about one."""
+import re
+
 import pytest
 
 import signed_journals as journals
@@ -35,7 +37,7 @@ def test_the_entries_show_the_head_and_no_value(typescript):
 
 
 def test_a_change_counts_once_in_a_proof_of_its_entry_and_its_copy(typescript):
-    assert "shown below: 4 writes, 1 deletion, 1 erasure, 2 rule changes." in typescript(proof(GOOD, (b"", b"")))
+    assert "below: 4 writes, 1 deletion, 1 erasure, 1 rule change, 1 rule removal." in typescript(proof(GOOD, (b"", b"")))
 
 
 @pytest.mark.parametrize("whole", [ENTRIES, HISTORY], ids=["entries", "history"])
@@ -45,6 +47,14 @@ def test_chosen_bounds_cannot_pass_for_the_whole(typescript, whole):
         text = typescript(proof(GOOD, bounds))
         assert "Part of the" in text and f"does not cover what came {hidden} entry 4" in text
         assert "from the start" not in text and "Entry 4 was the newest" not in text
+
+
+def test_the_timeline_has_each_restore_whose_position_is_proven(typescript):
+    def events(bounds):
+        twice = proof(journals.records(restored_after=3), bounds, restored_after=signed.SKIP + 8)
+        return " ".join(re.findall(r"(?m)^  (?:Entry )?(\d(?=:)|Restore$)", typescript(twice, cluster=signed.RESTORED)))
+    assert events(HISTORY) == "2 3 Restore 4 6 8 Restore"
+    assert events((numbered(HISTORY, 4), numbered(HISTORY, 7))) == "4 6"
 
 
 def test_an_imitation_is_not_a_history(typescript):

@@ -53,6 +53,7 @@ def test_a_missing_rule_is_stated_only_where_it_is_proven(typescript):
     for author, has_rule, has_approvals in (0, False, False), (1, False, False), (2, True, False), (3, True, True):
         text = typescript(signed.state(author=signed.AUTHORS[author]))
         assert ("Rule: None" not in text, "Approvals: None" not in text) == (has_rule, has_approvals)
+    assert "None" not in typescript(signed.state(version=0))  # An approved erasure can leave a plain tombstone.
     unsealed = [u(1, 0), u(8, 1), u(4, 1), KEY, signed.VALUE, u(8, 2, 2, 1, HLC, 0)]
     text = typescript(signed.receipt(signed.OPERATIONS[5], page=unsealed))
     assert "Rule: This receipt shows none" in text and "Approvals: This receipt shows none" in text

@@ -70,16 +70,17 @@ function record(item: Item, proof: StateProof | Receipt, hasValue = true): Field
             'Erased',
             'This write-once record was erased. Its marker is permanent, and the key cannot be created again. The erased value stays in the history until that is compacted.',
           ]
-        : ['Deleted', 'This change deleted the key.'],
+        : ['Deleted', 'This change deleted the key. The erasure of a record that is not write-once looks the same.'],
     );
   else if (hasValue) fields.push(['Value', quote(value)]);
   fields.push([seal?.approvers || seal?.erased ? 'Last approver' : 'Author', party(author, seal?.organization)]);
   if (seal?.approvers) fields.push(['Approved by', names(seal.approvers) || 'No party is listed']);
   else if (seal?.erased) fields.push(['Approvals', 'The marker names only the last approver of the erasure.']);
+  else if (version === 0n) fields.push(['Approvals', 'This record shows none. A journal would show any.']);
   else if (!seal?.maintainedByReplicas) fields.push(['Approvals', showsSeal ? NO_APPROVALS : NOT_IN_RECEIPT]);
   fields.push(['Committed', `${time(hlc)}, at revision ${revision}`]);
   for (const rule of seal ? rules(seal) : []) fields.push(['Rule', rule]);
-  if (!hasRule(item) && !isErased(item)) fields.push(['Rule', showsSeal ? NO_RULE : NOT_IN_RECEIPT]);
+  if (!hasRule(item) && version !== 0n) fields.push(['Rule', showsSeal ? NO_RULE : NOT_IN_RECEIPT]);
   if (lease !== 0n) fields.push(['Lease', `The key is deleted when lease ${lease} expires.`]);
   return [...fields, ...restoreFields(item, proof.restore)];
 }
@@ -95,7 +96,8 @@ function summarize(items: Item[], deleted: Item[], { restore }: StateProof): str
     );
     if (restore?.point) lines.push(among('Keys written after the restore', (item) => !item.beforeRestore));
   }
-  if (deleted.length > 0) lines.push(`The proof also shows ${count(deleted.length, 'deleted key')}.`);
+  if (deleted.length > 0)
+    lines.push(`The proof also shows ${count(deleted.length, 'deleted key')}, which may have been erased.`);
   return lines;
 }
 
@@ -117,7 +119,7 @@ function describeState(proof: StateProof): Claims {
         `The proof covers only a part of ${journal.length === 1 ? 'this timeline' : count(parts, 'timeline')}.`,
       );
     notProven.push(
-      'One proof does not show that a journal still contains an earlier copy of it. The command loyal journal checks that.',
+      'This check does not compare the journal with an earlier copy, or the history of a key with the hash chain. The command loyal journal does.',
     );
     if (entries.some(({ change }) => change === 'erase'))
       notProven.push(

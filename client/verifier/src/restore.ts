@@ -14,7 +14,7 @@ export interface Restore {
 }
 
 const ETCD = hash('origin', utf8('etcd'));
-const MIN_SKIPPED_REVISIONS = 10n ** 12n; // No cluster reaches this revision without a restore.
+export const MIN_SKIPPED_REVISIONS = 10n ** 12n; // No cluster reaches this revision without a restore.
 
 export function restoreOf({ origin }: Cluster, point?: RestorePoint): Restore | undefined {
   const fromEtcd = origin !== undefined && equal(origin, ETCD);
@@ -75,7 +75,7 @@ export function describeRestore(restore: Restore): { proven: string; notProven: 
     proven: origin ? `${restored} The data originally came from ${origin}.` : restored,
     notProven: [
       'A restore loses the changes that followed the restored state. A key that is absent may have existed, a write-once key may have had another value, and an erased value may be back.',
-      'The signatures do not show that the restore left the older records, authors and approvals unchanged. Ask the members whether each of them checked the restore.',
+      'A dishonest restore could have added, changed or dropped records, approvals and journal entries, including ones that appear newer. Ask the members whether each of them checked the restore.',
     ],
   };
 }

@@ -3,7 +3,7 @@ import { hex } from './bytes.js';
 import type { JournalEntry, JournalSection, Rules } from './journal.js';
 import { count, type Fields, names, NO_APPROVALS, NO_RULE, party, time } from './phrases.js';
 import { quote, quoteKey } from './quote.js';
-import { isImport, type Restore, restoredState, restoreFields } from './restore.js';
+import { isImport, MIN_SKIPPED_REVISIONS, type Restore, restoredState, restoreFields } from './restore.js';
 
 export interface TimelineEvent {
   kind: JournalEntry['change'] | 'restore';
@@ -68,14 +68,36 @@ export function countChanges(entries: JournalEntry[]): string {
   const partial = entries.filter((entry) => entry.change === 'erase' && entry.erasedThrough < entry.number).length;
   const counts = [count(of('put'), 'write'), count(of('del'), 'deletion'), count(of('erase') - partial, 'erasure')];
   if (partial > 0) counts.push(count(partial, 'partial erasure'));
-  if (of('rule') > 0) counts.push(count(of('rule'), 'rule change'));
+  const removals = entries.filter((entry) => entry.change === 'rule' && !ruleNames(entry.rules)).length;
+  if (of('rule') > removals) counts.push(count(of('rule') - removals, 'rule change'));
+  if (removals > 0) counts.push(count(removals, 'rule removal'));
   return counts.join(', ');
 }
 
-export function describeSection(
-  { prefix, key, fromStart, toEnd, entries }: JournalSection,
-  restore?: Restore,
-): Timeline {
+/** Places each restore between the entries, where the proof shows its position. */
+function listEvents({ key, fromStart, toEnd, entries }: JournalSection, restore?: Restore): TimelineEvent[] {
+  const events: TimelineEvent[] = [];
+  const point = restore && !isImport(restore) ? restore.point : undefined;
+  const addRestore = (state: string) => {
+    const effect = `The cluster continued from ${state}. Any later changes in the earlier cluster are missing here.`;
+    events.push({ kind: 'restore', title: 'Restore', fields: [['Effect', effect]] });
+  };
+  const addRestoresBetween = (before?: JournalEntry, after?: JournalEntry) => {
+    if (!point || before?.beforeRestore === false) return;
+    const skipped = (after?.beforeRestore ? after.revision : point.lastRevision) - (before?.revision ?? 0n);
+    if (skipped >= MIN_SKIPPED_REVISIONS) addRestore('a state whose time this proof does not show');
+    if (!after?.beforeRestore) addRestore(restoredState(point));
+  };
+  entries.forEach((entry, i) => {
+    if (i > 0 || fromStart) addRestoresBetween(entries[i - 1], entry);
+    events.push(describeEntry(entry, !key, restore));
+  });
+  if (toEnd) addRestoresBetween(entries.at(-1));
+  return events;
+}
+
+export function describeSection(section: JournalSection, restore?: Restore): Timeline {
+  const { prefix, key, fromStart, toEnd, entries } = section;
   const isWhole = fromStart && toEnd;
   const [first, last] = [entries[0]!, entries.at(-1)!];
   const summary = [`It has ${countChanges(entries)}.`];
@@ -89,14 +111,7 @@ export function describeSection(
   if (key) summary.push('Entries are numbered across the whole journal, so those of one key can skip numbers.');
   if (!key && first !== last) summary.push(`Entries ${first.number} to ${last.number} form an unbroken hash chain.`);
   if (!key) summary.push(`Entry ${last.number}${toEnd ? ' was the newest, and' : ''} has the hash ${hex(last.hash)}.`);
-
-  const events = entries.map((entry) => describeEntry(entry, !key, restore));
-  const point = restore?.point;
-  if (point && !isImport(restore)) {
-    const older = entries.filter((entry) => entry.beforeRestore).length;
-    const effect = `The cluster continued from ${restoredState(point)}. Any later changes in the earlier cluster are missing here.`;
-    events.splice(older, 0, { kind: 'restore', title: 'Restore', fields: [['Effect', effect]] });
-  }
+  summary.push(`The last change shown is entry ${last.number} (${describeChange(last)[0]}), at ${time(last.hlc)}.`);
   const subject = key ? `history of ${quoteKey(key)}` : `journal of ${quoteKey(prefix)}`;
-  return { title: `${isWhole ? 'The' : 'Part of the'} ${subject}`, summary, events };
+  return { title: `${isWhole ? 'The' : 'Part of the'} ${subject}`, summary, events: listEvents(section, restore) };
 }
