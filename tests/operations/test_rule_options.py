@@ -1,5 +1,5 @@
 """Rules on occupied prefixes, journals and erasures, as the command line proposes them."""
-from test_governed import agree, as_client
+from test_governed import as_client
 from test_shared_records import approve, orgs, propose, share  # noqa: F401
 
 
@@ -19,7 +19,7 @@ def test_keys_that_are_written_meanwhile_do_not_veto_a_rule(orgs):  # noqa: F811
     as_client(a, "a-app", "get shared/r/2", 1)
     as_client(a, "a-app", "put shared/r/2 invoice")
     assert "write-once" in as_client(c, "c-app", "del shared/r/2", 5)
-    assert "ANY revision" in agree(orgs, "propose erase shared/r/2 --any-revision")
+    assert "ANY revision" in approve(propose(a, "propose erase shared/r/2 --any-revision"), b, c)
     assert "erased" in as_client(a, "a-app", "put shared/r/2 again", 5)
 
 
