@@ -60,9 +60,10 @@ def test_a_history_verifies_after_another_erasure_and_two_restores(journaled, at
     cluster.loyal("put j/2 x")
     cluster.loyal("rule remove j/")
     cluster.loyal("put j/3 x")
+    cluster.loyal("rule set pay/ approved --approvals 2 --parties default,admin")  # These clients have new keys.
     cluster.loyal("propose put pay/2 1 --no-wait --as default", 4)
     cluster.loyal("propose put pay/2 1 --as admin")
-    assert len(entries(cluster)) == 6 and len(cluster.loyal("journal pay/").splitlines()) == 5
+    assert len(entries(cluster)) == 6 and len(cluster.loyal("journal pay/").splitlines()) == 6
     cluster.loyal("cluster down")
     [proven] = cluster.json("verify pay.proof")["journal"]
     assert proven["from_start"] and proven["to_end"]

@@ -94,7 +94,8 @@ class JournalReading : public testing::Test {
         cluster_.serve_ranges([this](const kvstore::Range& range) {
             const std::lock_guard lock(mutex_);
             // All replicas must give the same response, so the state changes only before a range's first read.
-            const bool is_new = seen_.insert(string_of(kvstore::encode_query(range))).second;
+            const bool is_latency_probe = range.begin == Bytes{0};
+            const bool is_new = !is_latency_probe && seen_.insert(string_of(kvstore::encode_query(range))).second;
             if (is_new && between_reads_) {
                 between_reads_(state_);
             }
