@@ -105,8 +105,8 @@ tl::unexpected<ProposalError> refuse_proposal_step(const client::StepOutcome& st
                            "write permission on the key");
         case kvstore::Status::mismatch:
             return refused(Code::failed_precondition,
-                           "the key has another mod_revision, or its rule has just changed; read the key, and propose "
-                           "with its mod_revision");
+                           "the key has another mod_revision, or its rule has just changed; read the key, and unless "
+                           "it already has this change, propose with its mod_revision");
         case kvstore::Status::exists:
             return refused(
                 Code::failed_precondition,
@@ -238,7 +238,7 @@ ProposalReply<etcd::Proposal> KeyProposals::approve(const etcd::ProposalRequest&
 
 ProposalReply<etcd::Proposal> KeyProposals::withdraw(const etcd::ProposalRequest& request) {
     ProposalRecord record = TRY(find(request.id()));
-    if (record.ended.value == 0) {
+    if (record.ended.value == 0 && record.state != ProposalState::expired) {
         TRY(check_not_canceled());
         const client::StepOutcome step = client::withdraw_approval(client_, record);
         if (step.failed && step.failed->outcome.status != kvstore::Status::not_found) {
@@ -291,7 +291,8 @@ ProposalReply<std::optional<etcd::Proposal>> KeyProposals::find_applied(const kv
                                                                         kvstore::Revision after) {
     const auto found = client::find_applied_change(client_, change, keyring(), after);
     if (!found && found.error().status == kvstore::Status::mismatch) {
-        return refuse(Code::failed_precondition, found.error().why + "; set after_revision if it is a new change");
+        return refuse(Code::failed_precondition,
+                      found.error().why + "; if it is a new change, pass the current revision as after_revision");
     }
     const std::optional<kvstore::Item> version = TRY(found.map_error(error_of_proposal_read));
     if (!version) {

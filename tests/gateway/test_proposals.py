@@ -93,6 +93,18 @@ def test_a_late_retry_does_not_undo_later_changes(users):
     assert agree(again) == alice("propose", **again)["revision"] == alice.stored()["mod_revision"]
 
 
+def test_a_journal_recognizes_a_retry_after_a_compaction_and_an_erasure(cluster, users):
+    cluster.loyal("rule set pay/ approved --approvals 1 --parties alice --journal")
+    alice, = users(alice=ON)
+    created = alice("propose", **PAYMENT)["revision"]
+    alice("propose", key=PAYMENT["key"], delete=True, mod_revision=created)
+    compact(cluster)
+    assert alice("propose", **PAYMENT)["revision"] == created
+    cluster.loyal("propose erase pay/1")
+    assert "erased" in alice("propose", 412, **PAYMENT) and alice.stored() is None
+    assert alice("propose", **PAYMENT, after_revision=created)["revision"] == alice.stored()["mod_revision"]
+
+
 def test_a_retry_revives_neither_a_withdrawn_nor_an_expired_proposal(cluster, users):
     alice, bob = users(alice=ON, bob=ON)
     first = alice("propose", **PAYMENT)["id"]
