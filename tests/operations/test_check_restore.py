@@ -221,11 +221,15 @@ def test_a_journal_continues_through_every_kind_of_restore(tmp_path, at_end, mon
     cluster.loyal("put before 1")
     cluster.loyal("members set state_format=3 --timeout 90s")
     cluster.loyal("rule set pay/ creator-only --journal")
-    seen = ""
+
+    def entries(options=""):  # A position also names the cluster that it was read from.
+        return [json.loads(line) | {"position": None} for line in cluster.loyal(f"journal pay/ {options}").splitlines()]
+
+    seen = []
     for step, source in enumerate([DATA, "2.lkv --keep-clients", f"{DATA} --new-clients", "4.lkv", None], 1):
         cluster.loyal(f"put pay/{step} value-{step}")
-        seen += cluster.loyal("journal pay/ --position position")
-        assert cluster.loyal("journal pay/") == seen and f"value-{step}" in seen
+        seen += entries("--position position")
+        assert entries() == seen and (seen[-1]["number"], seen[-1]["value"]) == (step + 1, f"value-{step}")
         cluster.loyal(f"backup {step}.lkv")
         cluster.loyal("cluster down")
         if source:
