@@ -1,0 +1,48 @@
+"""What an erasure leaves of a journaled value and its salt (protocol rule G25), in the files of real replicas."""
+import hashlib
+import re
+
+from rig import Cluster
+
+VALUE = b"born-on-1970-01-01"
+
+
+def digest(tag, data):
+    return hashlib.blake2b(data, digest_size=32, person=tag).digest()
+
+
+def contents(cluster):
+    files = [path for birth in cluster.folder.rglob("birth") for path in birth.parent.rglob("*") if path.is_file()]
+    return (path.read_bytes() for path in files)
+
+
+def found(cluster, pattern):
+    return {match for content in contents(cluster) for match in re.findall(pattern, content, re.S)}
+
+
+def test_no_file_keeps_the_salt_or_anything_that_it_was_derived_from(tmp_path, at_end):
+    cluster = Cluster(tmp_path / "cluster", at_end)
+    cluster.loyal("rule set j/ creator-only --journal")
+    cluster.loyal("backup 1.lkv")  # A backup flushes the state.
+    first = bytes.fromhex(cluster.json("journal j/")["hash"])
+    cluster.loyal(f"put j/erased {VALUE.decode()}")
+    cluster.loyal("put j/kept another-record")
+    cluster.loyal("backup 2.lkv")
+
+    # In a proposal, the nonce precedes the expiry time, the approvers and the rule.
+    [nonce] = found(cluster, rb"\x01\x07\x02j/(?<=(.{16}).{45})")
+    # The secret follows the hash of the last entry, and the signature follows the last operation of a request.
+    signatures = found(cluster, VALUE + b"(.{64})")
+    inputs = {digest(b"journal-salt", secret + signature): (secret, signature)
+              for secret in found(cluster, re.escape(first) + b"(.{32})") for signature in signatures}
+    [salt] = {each for content in contents(cluster) for each in inputs if each + VALUE in content}
+
+    cluster.loyal("propose erase j/erased")
+    erased = cluster.json("history j/erased")["versions"][0]["revision"]
+    cluster.loyal(f"compact {erased} --erase --timeout 120s")
+    for name, part in zip(("value", "salt", "nonce", "secret", "signature"), (VALUE, salt, nonce, *inputs[salt])):
+        assert not found(cluster, re.escape(part)), name
+    assert found(cluster, re.escape(digest(b"journal-value", salt + VALUE)))
+    assert "another-record" in cluster.loyal("journal j/")
+    exported = cluster.loyal("export")
+    assert "j/kept" in exported and "!loyal/" not in exported
