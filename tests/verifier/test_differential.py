@@ -124,15 +124,13 @@ def ts_journal(r):
 @pytest.fixture
 def compare(loyal, dist, tmp_path):
     """Returns a function that verifies proofs with both programs, and returns the exit codes on which they agree."""
-    def reference(line):
-        r = json.loads(line)
+    def reference(r):
         if not r.get("proven"):
-            return r["exit"], r["message"]
+            return r["exit"], r
         return 0, (r["revision"], r["sequence"], r["block"], r["replicas"], r.get("status"), r["timestamp"]["hlc"],
                    cpp_subject(r), cpp_records(r), cpp_journal(r))
 
-    def second(line):
-        r = json.loads(line)
+    def second(r):
         if not r["proven"]:
             assert r["code"] != "unreadable", r
             return r["exit"], r["message"]
@@ -147,16 +145,17 @@ def compare(loyal, dist, tmp_path):
         for path, proof in zip(paths, proofs):
             path.write_bytes(proof)
 
-        def lines(command):
+        def results(command):
             # `loyal verify` would also trust epochs that are cached beside cluster.toml or in the user's cache.
             done = subprocess.run([*command, "--cluster", "cluster.toml", *(path.name for path in paths)],
                                   cwd=directory, env={"HOME": str(directory), "PATH": os.environ["PATH"]},
                                   capture_output=True, timeout=60 + len(paths))
             assert done.returncode in (0, 2, 6), done.stderr
-            return (done.stdout or done.stderr).splitlines()
+            # With one file, the error of `loyal verify` does not repeat the exit code.
+            return [{"exit": done.returncode} | json.loads(line) for line in (done.stdout or done.stderr).splitlines()]
         with ThreadPoolExecutor(1) as pool:
-            ours = pool.submit(lines, ["node", dist / "command.js", "--json"])
-            expected = list(map(reference, lines([loyal.resolve(), "verify", "-w", "json"])))
+            ours = pool.submit(results, ["node", dist / "command.js", "--json"])
+            expected = list(map(reference, results([loyal.resolve(), "verify", "-w", "json"])))
         actual = list(map(second, ours.result()))
         differences = [f"{path}: C++ {a}, TypeScript {b}" for path, a, b in zip(paths, expected, actual, strict=True)
                        if a[0] != b[0] or (a[0] == 0 and a != b)]

@@ -52,7 +52,8 @@ def test_chosen_bounds_cannot_pass_for_the_whole(typescript, whole):
 def test_the_timeline_has_each_restore_whose_position_is_proven(typescript):
     def events(bounds):
         twice = proof(journals.records(restored_after=3), bounds, restored_after=signed.SKIP + 8)
-        return " ".join(re.findall(r"(?m)^  (?:Entry )?(\d(?=:)|Restore$)", typescript(twice, cluster=signed.RESTORED)))
+        text = typescript(twice, cluster=signed.RESTORED)
+        return " ".join(re.findall(r"(?m)^  (?:Entry )?(\d(?=:)|Restore$)", text))
     assert events(HISTORY) == "2 3 Restore 4 6 8 Restore"
     assert events((numbered(HISTORY, 4), numbered(HISTORY, 7))) == "4 6"
 

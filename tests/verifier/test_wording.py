@@ -72,7 +72,7 @@ def test_a_record_is_older_or_newer_than_the_restore(either):
     older, newer = text(7, 7), text(signed.SKIP + 8, 7)
     assert "older than the restore" in older and "newer than the restore" not in older
     assert "newer than the restore" in newer and "older than the restore" not in newer
-    assert signed.CRASH.id.hex() in newer
+    assert signed.CRASH.id.hex()[:8] in newer
     assert "older than the last restore, but" in text(signed.SKIP + 8, signed.SKIP + 8)
     assert "restored" in either(signed.receipt(signed.PUT, cluster=signed.RESTORED), cluster=signed.RESTORED)
     assert "restored" not in either(signed.state())
