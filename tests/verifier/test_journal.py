@@ -37,7 +37,8 @@ def test_the_entries_show_the_head_and_no_value(typescript):
 
 
 def test_a_change_counts_once_in_a_proof_of_its_entry_and_its_copy(typescript):
-    assert "below: 4 writes, 1 deletion, 1 erasure, 1 rule change, 1 rule removal." in typescript(proof(GOOD, (b"", b"")))
+    text = typescript(proof(GOOD, (b"", b"")))
+    assert "below: 4 writes, 1 deletion, 1 erasure, 1 rule change, 1 rule removal." in text
 
 
 @pytest.mark.parametrize("whole", [ENTRIES, HISTORY], ids=["entries", "history"])
