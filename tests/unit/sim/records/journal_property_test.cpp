@@ -91,8 +91,13 @@ class JournalRun {
             ASSERT_EQ(checker_.executed({}, *last_, block), std::nullopt);
             ASSERT_EQ(ledger_.committed(block, checker_.model()), std::nullopt);
         }
-        std::ranges::copy_if(*block.changes, std::back_inserter(watched_),
-                             [](const Change& each) { return !is_system_key(each.key); });
+        for (const Change& change : *block.changes) {
+            if (!is_system_key(change.key)) {
+                watched_.push_back(change);
+            } else if (text_of(change.key).starts_with(journal_prefix) && change.previous) {
+                EXPECT_FALSE(decode_journal_entry(change.previous->value).has_value()) << "an entry was replaced";
+            }
+        }
         for (const Replies& replies : block.replies) {
             std::ranges::for_each(replies.outcomes, [this](const Outcome& each) { count(each); });
         }
