@@ -45,7 +45,14 @@ struct Item {
     std::string author{};
     // The author's organization, the rules and the approvers. Set only with Range::seals, and in such a state proof.
     Seal seal{};
-    friend bool operator==(const Item&, const Item&) = default;
+    // `author` and `seal` each count only if both items have one, so a version of a key equals itself however it was
+    // read or proven.
+    friend bool operator==(const Item& a, const Item& b) {
+        return a.key == b.key && a.value == b.value && a.revision == b.revision && a.created == b.created &&
+               a.version == b.version && a.timestamp == b.timestamp && a.lease == b.lease &&
+               (a.author.empty() || b.author.empty() || a.author == b.author) &&
+               (a.seal == Seal() || b.seal == Seal() || a.seal == b.seal);
+    }
 };
 // Maximum number of keys that one count-only range read counts.
 //
