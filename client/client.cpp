@@ -99,6 +99,10 @@ void Client::use_raw_values() {
     state_->encryption.use_raw_values();
 }
 
+void Client::set_undecryptable(Undecryptable mode, OnPlaceholder report) {
+    state_->encryption.set_undecryptable(mode, std::move(report));
+}
+
 ValueEncryption::Store Client::State::unencrypted_store() {
     const auto post = [this](const std::function<void()>& task) {
         if (!submit(task)) {
@@ -265,8 +269,9 @@ void Client::state_proof_part(ReplicaId replica, wire::StateProofAsk ask, OnStat
 WatchId Client::watch(WatchOptions watched, OnWatch told) {
     const WatchId id(state_->next_watch++);
     auto shared = std::make_shared<OnWatch>(
-        watched.keys_only ? std::move(told)
-                          : state_->encryption.decrypting(id, std::move(told), watched.end.has_value()));
+        watched.keys_only
+            ? std::move(told)
+            : state_->encryption.decrypting(id, std::move(told), watched.end && !watched.no_placeholders));
     if (!state_->submit([state = state_.get(), id, watched = std::move(watched), shared]() mutable {
             state->session.watch(id, std::move(watched), state->now_ms(), std::move(*shared));
             state->session.tick(state->now_ms());  // Delivers the notification now if the watch was rejected.

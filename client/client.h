@@ -32,13 +32,10 @@
 #include "base/result.h"
 #include "client/connections.h"
 #include "client/loop/event_loop.h"
+#include "client/placeholders.h"
 #include "client/session.h"
 #include "config/cluster.h"
 #include "crypto/signature.h"
-
-namespace loyal::crypto {
-class Keyring;
-}
 
 namespace loyal::client {
 
@@ -120,6 +117,9 @@ class Client {
     // Makes all later calls and watches pass values as they are stored, like CallOptions::raw_values. Without this, a
     // read of an encrypted value fails unless the keyring can decrypt it.
     void use_raw_values();
+    // Chooses whether a range with a value that cannot be decrypted fails, or has a placeholder, which is the default.
+    // It applies without a keyring too. The callback `report` runs once for each placeholder, before its result.
+    void set_undecryptable(Undecryptable mode, OnPlaceholder report = {});
 
     // ---- Asynchronous methods that report their result through a callback
     // Submits a write. `done` receives the outcome once f+1 replicas agree on it, or else the failure.

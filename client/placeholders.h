@@ -1,8 +1,9 @@
-// In the result of a range, a value that cannot be decrypted is replaced with crypto::undecryptable_placeholder
-// (docs/develop/encryption.md#errors). These functions return true if a result has such a value.
+// In the result of a range, a value that cannot be decrypted is by default replaced with
+// crypto::undecryptable_placeholder (docs/develop/encryption.md#errors).
 #pragma once
 
 #include <algorithm>
+#include <functional>
 #include <vector>
 
 #include "crypto/encrypted_value.h"
@@ -10,6 +11,15 @@
 
 namespace loyal::client {
 
+// What a read or watch of a range does with a value that cannot be decrypted.
+enum class Undecryptable : std::uint8_t {
+    placeholder,  // It succeeds, so that one writer of a shared prefix cannot block the readers of the other keys.
+    fail,         // It fails like the read of that key. Use this if one party owns the prefix.
+};
+// Receives the error of a value that has been replaced. The message names the key, the cause and the remedy.
+using OnPlaceholder = std::function<void(const Error&)>;
+
+// These functions return true if a result has a placeholder.
 [[nodiscard]] inline bool holds_placeholder(const kvstore::RangeResult& range) {
     return std::any_of(range.items.begin(), range.items.end(),
                        [](const kvstore::Item& item) { return crypto::is_undecryptable_placeholder(item.value); });

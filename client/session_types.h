@@ -130,8 +130,8 @@ struct WriteResult {
     // before retrying.
     bool timed_out = false;
     // True if a value that the operation compares or returns cannot be decrypted. If it returns a range, it succeeds
-    // with a placeholder. Otherwise the verdict is `maybe_applied` for a transaction that has changed keys, or
-    // `refused`.
+    // with a placeholder by default. Otherwise the verdict is `maybe_applied` for a transaction that has changed keys,
+    // or `refused`.
     bool undecryptable = false;
     // What the replicas executed, which is needed to fetch the receipt. Set only if the client has a keyring.
     std::shared_ptr<const StoredWrite> stored = {};
@@ -172,7 +172,7 @@ struct ReadResult {
     // True if the read failed its integrity check: replicas responded, but no quorum agreed on a well-formed result.
     bool integrity = false;
     // True if a value in the result cannot be decrypted. The read of one key then fails as `invalid`. The read of a
-    // range succeeds, and has crypto::undecryptable_placeholder for that value.
+    // range succeeds with a placeholder for that value, unless the client uses Undecryptable::fail.
     bool undecryptable = false;
     // True if this read revealed that the cluster was rolled back (SessionStatus::rollbacks). The result is valid, and
     // shows the state after the rollback.

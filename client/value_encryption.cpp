@@ -6,7 +6,6 @@
 #include "base/safe_text.h"
 #include "client/encryption/comparisons.h"
 #include "client/encryption/system_values.h"
-#include "client/placeholders.h"
 #include "crypto/keyring_file.h"
 
 namespace loyal::client {
@@ -304,7 +303,29 @@ DecryptValue ValueEncryption::decrypter(bool is_range) {
         const bool is_plain = kind == crypto::ValueOf::key && is_system_value(key, value);
         return is_plain ? Result<void>() : crypto::decrypt_value(*in_use, key, value, kind);
     };
-    return is_range ? with_placeholders(decrypt) : decrypt;
+    return is_range ? for_range(decrypt) : decrypt;
+}
+
+DecryptValue ValueEncryption::for_range(DecryptValue decrypt) const {
+    const std::lock_guard lock(mutex_);
+    if (undecryptable_ == Undecryptable::fail) {
+        return decrypt;
+    }
+    return [strict = std::move(decrypt), report = report_](ByteView key, Bytes& value, crypto::ValueOf kind) {
+        if (const Result<void> decrypted = strict(key, value, kind); !decrypted) {
+            value = bytes_of(crypto::undecryptable_placeholder);
+            if (report) {
+                (*report)(decrypted.error());
+            }
+        }
+        return Result<void>();
+    };
+}
+
+void ValueEncryption::set_undecryptable(Undecryptable mode, OnPlaceholder report) {
+    const std::lock_guard lock(mutex_);
+    undecryptable_ = mode;
+    report_ = report ? std::make_shared<OnPlaceholder>(std::move(report)) : nullptr;
 }
 
 Result<void> ValueEncryption::use_keyring(const crypto::Keyring& keyring) {
@@ -353,7 +374,8 @@ void ValueEncryption::write(kvstore::Operation operation, OnWrite done, const Ca
             if (result.verdict() != Verdict::success) {
                 return done(result);
             }
-            const Result<void> decrypted = decrypt_lock_report(decrypter(), name, result.outcome.result);
+            const Result<void> decrypted =
+                decrypt_lock_report(decrypter(), decrypter(true), name, result.outcome.result);
             result.undecryptable = lock_report_holds_placeholder(result.outcome.result);
             done(decrypted ? result : undecryptable_write(decrypted.error()));
         };
@@ -374,7 +396,7 @@ void ValueEncryption::write(kvstore::Operation operation, OnWrite done, const Ca
             done(result);
         };
     } else if (returns_values) {
-        done = [in_use, is_txn, is_range, done = std::move(done)](const WriteResult& written) {
+        done = [this, in_use, is_txn, is_range, done = std::move(done)](const WriteResult& written) {
             if (!contains_marker(written.outcome.result)) {
                 return done(written);
             }
@@ -382,7 +404,7 @@ void ValueEncryption::write(kvstore::Operation operation, OnWrite done, const Ca
             const DecryptValue decrypt = [&](ByteView key, Bytes& value, crypto::ValueOf kind) {
                 return crypto::decrypt_value(*in_use, key, value, kind);
             };
-            done(with_decrypted_values(is_range ? with_placeholders(decrypt) : decrypt, is_txn, nullptr, written));
+            done(with_decrypted_values(is_range ? for_range(decrypt) : decrypt, is_txn, nullptr, written));
         };
     }
     store_.write(std::move(operation), std::move(done), call);
@@ -395,7 +417,7 @@ bool ValueEncryption::prepare_read(const kvstore::Query& query, OnRead& done, co
     if (const auto* lock = std::get_if<kvstore::LockQuery>(&query)) {
         done = [this, name = lock->name, done = std::move(done)](ReadResult read) {
             const Result<void> decrypted =
-                read.ok ? decrypt_lock_report(decrypter(), name, read.result) : Result<void>();
+                read.ok ? decrypt_lock_report(decrypter(), decrypter(true), name, read.result) : Result<void>();
             read.undecryptable = read.ok && lock_report_holds_placeholder(read.result);
             done(decrypted ? read : invalid_read(decrypted.error().message, true));
         };

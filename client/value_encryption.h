@@ -9,6 +9,7 @@
 #include <mutex>
 
 #include "client/encryption/operations.h"
+#include "client/placeholders.h"
 #include "client/session_types.h"
 #include "client/watch.h"
 #include "crypto/keyring.h"
@@ -33,12 +34,13 @@ class ValueEncryption {
     // if it holds a key that the keyring in use has retired.
     [[nodiscard]] Result<void> use_keyring(const crypto::Keyring& keyring);
     void use_raw_values() { is_raw_ = true; }
+    void set_undecryptable(Undecryptable mode, OnPlaceholder report);
 
     void write(kvstore::Operation operation, OnWrite done, const CallOptions& call);
     // Call this before sending `query`. It makes `done` decrypt the result, or else fails the read and returns false.
     [[nodiscard]] bool prepare_read(const kvstore::Query& query, OnRead& done, const CallOptions& call);
     // Returns a callback that decrypts the notifications of a watch and passes them to `told`. A value that cannot be
-    // decrypted ends the watch of one key, and becomes a placeholder in the watch of a range.
+    // decrypted ends the watch of one key. The watch of a range follows set_undecryptable().
     [[nodiscard]] OnWatch decrypting(WatchId id, OnWatch told, bool is_range = false);
 
  private:
@@ -49,15 +51,18 @@ class ValueEncryption {
     [[nodiscard]] std::shared_ptr<const crypto::Keyring> keyring_with(const crypto::EncryptionKeyId& id);
     // Returns a function that decrypts the values of one response. Another process may rotate the key and write with
     // it before this one has reloaded the keyring, so the function looks for an unknown key in the keyring's file.
-    // For the values of a range, the function yields placeholders instead of errors.
     [[nodiscard]] DecryptValue decrypter(bool is_range = false);
+    // Returns a function that treats the values that `decrypt` rejects as set_undecryptable() has chosen.
+    [[nodiscard]] DecryptValue for_range(DecryptValue decrypt) const;
     void reject(OnWrite done, WriteResult result) const;
 
     const Store store_;
     std::atomic<bool> is_raw_{false};
     std::atomic<std::size_t> comparing_{0};  // Number of pending writes that compare encrypted values.
-    mutable std::mutex mutex_;               // Guards `keyring_`.
+    mutable std::mutex mutex_;               // Guards the members below.
     std::shared_ptr<const crypto::Keyring> keyring_ = std::make_shared<const crypto::Keyring>();
+    Undecryptable undecryptable_ = Undecryptable::placeholder;
+    std::shared_ptr<const OnPlaceholder> report_;  // Shared, because a copy would duplicate the callback's state.
 };
 
 }  // namespace loyal::client

@@ -33,6 +33,7 @@ struct WatchOptions {
     bool prompt = false;
     // If true, the values and previous values are empty. From cluster feature version 7 on, the auditor role suffices.
     bool keys_only = false;
+    bool no_placeholders = false;  // If true, this watch uses Undecryptable::fail, whatever the client's mode is.
 };
 
 // One notification of a watch.
@@ -62,7 +63,7 @@ struct WatchNews {
     Ending ending = Ending::closed;
     std::string why;  // The error message, if this notification reports that the watch has terminated.
     // True if the watch has terminated, as `invalid`, because a value in the change at `revision` cannot be decrypted.
-    // The watch of a range continues instead, and this is true if a value in `changes` is a placeholder.
+    // By default, the watch of a range continues instead, and this is true if a value in `changes` is a placeholder.
     bool undecryptable = false;
     // True if the watch has terminated, as `compacted`, because the whole cluster was rolled back to an earlier state.
     // Changes that the watch has delivered may be lost.

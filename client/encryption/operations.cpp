@@ -76,15 +76,6 @@ kvstore::RangeResult* items_in(kvstore::TxnPart& part) {
 
 }  // namespace
 
-DecryptValue with_placeholders(DecryptValue decrypt) {
-    return [strict = std::move(decrypt)](ByteView key, Bytes& value, crypto::ValueOf kind) -> Result<void> {
-        if (!strict(key, value, kind)) {
-            value = bytes_of(crypto::undecryptable_placeholder);
-        }
-        return {};
-    };
-}
-
 bool returns_range(const kvstore::Operation& operation) {
     return std::visit(RangeFinder{}, operation);
 }
@@ -115,11 +106,11 @@ Result<void> decrypt_items(const DecryptValue& decrypt, kvstore::RangeResult& re
     return {};
 }
 
-Result<void> decrypt_lock_report(const DecryptValue& decrypt, ByteView name, Bytes& result) {
+Result<void> decrypt_lock_report(const DecryptValue& of_holder, const DecryptValue& of_waiter, ByteView name,
+                                 Bytes& result) {
     if (Result<kvstore::LockReport> report = kvstore::decode_lock_report(result)) {
-        const DecryptValue of_waiter = with_placeholders(decrypt);
         for (kvstore::LockWaiter& waiter : report->queue) {
-            const DecryptValue& chosen = &waiter == &report->queue.front() ? decrypt : of_waiter;
+            const DecryptValue& chosen = &waiter == &report->queue.front() ? of_holder : of_waiter;
             TRY(chosen(name, waiter.value, crypto::ValueOf::lock));
         }
         result = kvstore::encode_lock_report(*report);

@@ -12,10 +12,8 @@ namespace loyal::client {
 // Decrypts one value in place, like crypto::decrypt_value().
 using DecryptValue = std::function<Result<void>(ByteView key, Bytes& value, crypto::ValueOf kind)>;
 
-// Returns a function that never fails: it replaces a value that `decrypt` rejects with the placeholder.
-[[nodiscard]] DecryptValue with_placeholders(DecryptValue decrypt);
 // Returns true if `operation` may return the values of a key range. The caller has not chosen those keys, so such a
-// result has placeholders, while an operation that names all its keys fails.
+// result may have placeholders, while an operation that names all its keys fails.
 [[nodiscard]] bool returns_range(const kvstore::Operation& operation);
 [[nodiscard]] bool returns_range(const kvstore::Txn& txn);
 
@@ -32,9 +30,9 @@ using DecryptValue = std::function<Result<void>(ByteView key, Bytes& value, cryp
 }
 // Decrypts the result of a read that includes values.
 [[nodiscard]] Result<void> decrypt_items(const DecryptValue& decrypt, kvstore::RangeResult& result);
-// Decrypts the encoded result of a query of the lock `name`. Only the holder's value can make it fail; those of
-// the waiters become placeholders. An undecodable result is left for the caller to report.
-[[nodiscard]] Result<void> decrypt_lock_report(const DecryptValue& decrypt, ByteView name, Bytes& result);
+// Decrypts the encoded result of a query of the lock `name`. An undecodable result is left for the caller to report.
+[[nodiscard]] Result<void> decrypt_lock_report(const DecryptValue& of_holder, const DecryptValue& of_waiter,
+                                               ByteView name, Bytes& result);
 // Decrypts the result of `txn`. `txn` may be null if the keyring has no prefixes.
 [[nodiscard]] Result<void> decrypt_parts(const DecryptValue& decrypt, const kvstore::Txn* txn,
                                          kvstore::TxnResult& result);

@@ -42,7 +42,7 @@ Result<void> for_each_value(Proven& proven, const ValueVisitor& visit) {
     return record.range ? visit_proven_items(record.range->items, visit) : Result<void>();
 }
 
-Result<void> decrypt_values(const crypto::Keyring& keyring, Proven& proven) {
+Result<void> decrypt_values(const crypto::Keyring& keyring, Proven& proven, client::Undecryptable mode) {
     const auto* operation = std::get_if<ProvenOperation>(&proven.what);
     const auto* read = operation != nullptr ? std::get_if<kvstore::Range>(&operation->operation) : nullptr;
     const bool is_range = operation != nullptr ? read != nullptr && read->end.has_value()
@@ -52,7 +52,7 @@ Result<void> decrypt_values(const crypto::Keyring& keyring, Proven& proven) {
             return {};
         }
         Result<void> decrypted = crypto::decrypt_value(keyring, key, value);
-        if (decrypted || !is_range) {
+        if (decrypted || !is_range || mode == client::Undecryptable::fail) {
             return decrypted;
         }
         value = bytes_of(crypto::undecryptable_placeholder);

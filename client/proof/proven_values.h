@@ -4,6 +4,7 @@
 
 #include <functional>
 
+#include "client/placeholders.h"
 #include "client/proof/verify_proof.h"
 #include "crypto/keyring.h"
 
@@ -15,7 +16,8 @@ using ValueVisitor = std::function<Result<void>(ByteView key, Bytes& value)>;
 [[nodiscard]] Result<void> for_each_value(Proven& proven, const ValueVisitor& visit);
 
 // Decrypts those values in place. Fails like decrypt_value() in crypto/encrypted_value.h, except that in the proof of a
-// range, a value that cannot be decrypted becomes crypto::undecryptable_placeholder.
-[[nodiscard]] Result<void> decrypt_values(const crypto::Keyring& keyring, Proven& proven);
+// range, `mode` decides about a value that cannot be decrypted.
+[[nodiscard]] Result<void> decrypt_values(const crypto::Keyring& keyring, Proven& proven,
+                                          client::Undecryptable mode = client::Undecryptable::placeholder);
 
 }  // namespace loyal::proof

@@ -5,6 +5,7 @@
 #include <map>
 #include <random>
 
+#include "client/proof/proven_values.h"
 #include "client/proof/verify_proof.h"
 #include "kvstore/checkpoint/tree_prover.h"
 #include "kvstore/tree/tree_loader.h"
@@ -263,6 +264,35 @@ TEST(TreeProofFile, a_proof_of_one_format_does_not_verify_as_the_other) {
         std::get<StateProof>(mixed.content).certified = std::get<StateProof>(root.content).certified;
         EXPECT_FALSE(tree_world().verifier().check(mixed));
     }
+}
+
+TEST(TreeProofFile, a_proven_item_equals_the_plainly_read_one_and_no_other) {
+    const proof::Proven proven = tree_world().verifier().check(proof_with_two_gaps()).value();
+    Item item = std::get<proof::ProvenRecord>(proven.what).range->items.at(0);
+    ASSERT_NE(item.author, "");
+    item.seal.organization = "org-a";
+    const Item plain{item.key, item.value, item.revision, item.created, item.version, item.timestamp, item.lease};
+    EXPECT_TRUE(item == plain && plain == item);
+    std::vector others(9, item);
+    others[0].key.push_back(0);
+    others[1].value.push_back(0);
+    others[2].revision = item.revision.next();
+    others[3].created = item.created.next();
+    ++others[4].version;
+    others[5].timestamp = {};
+    ++others[6].lease.value;
+    others[7].author += "x";
+    others[8].seal.organization = "org-b";
+    EXPECT_EQ(std::ranges::count(others, item), 0);
+}
+
+TEST(TreeProofFile, an_undecryptable_value_in_a_range_fails_or_becomes_a_placeholder) {
+    proof::Proven proven = tree_world().verifier().check(proof_with_two_gaps()).value();
+    Bytes& value = std::get<proof::ProvenRecord>(proven.what).range->items.at(0).value;
+    value.assign(crypto::encrypted_value_marker.begin(), crypto::encrypted_value_marker.end());
+    EXPECT_FALSE(proof::decrypt_values(crypto::Keyring(), proven, client::Undecryptable::fail));
+    EXPECT_TRUE(proof::decrypt_values(crypto::Keyring(), proven));
+    EXPECT_TRUE(crypto::is_undecryptable_placeholder(value));
 }
 
 TEST(TreeProofFile, the_judge_of_the_mutations_notices_a_missing_key) {

@@ -337,6 +337,41 @@ TEST(ValueEncryption, returns_a_placeholder_in_a_range_and_refuses_to_write_it) 
     check(stranger);
 }
 
+TEST(ValueEncryption, a_range_fails_or_reports_each_placeholder_if_the_keyring_is_missing_or_outdated) {
+    const kvstore::Range all{bytes_of("s/"), bytes_of("s0")};
+    EncryptingClient owner;
+    owner.put_directly(secret_key, bytes_of("v"));
+    WatchNews news;
+    news.changes.resize(1);
+    news.changes[0].key = secret_key;
+    news.changes[0].now.id.revision = owner.store.revision();
+    news.changes[0].now.version = 1;
+    news.changes[0].now.value = kvstore::decode_range_result(owner.store.query(all).result).value().items.at(0).value;
+    const auto check = [&](EncryptingClient& client, Undecryptable mode) {
+        const bool fails = mode == Undecryptable::fail;
+        std::vector<std::string> reports;
+        client.store = owner.store;
+        client.layer.set_undecryptable(mode, [&](const Error& error) { reports.push_back(error.message); });
+        const ReadResult read = client.read(all);
+        EXPECT_TRUE(read.undecryptable);
+        EXPECT_NE(read.ok, fails);
+        EXPECT_EQ(client.write(all).verdict(), fails ? Verdict::refused : Verdict::success);
+        EXPECT_EQ(client.write(kvstore::Txn{{}, {all}, {}}).verdict(), fails ? Verdict::refused : Verdict::success);
+        EXPECT_EQ(client.write(kvstore::Txn{{}, {kvstore::Put{bytes_of("other"), {}}, all}, {}}).verdict(),
+                  fails ? Verdict::maybe_applied : Verdict::success);
+        EXPECT_TRUE(client.read(kvstore::Range{.begin = all.begin, .end = all.end, .keys_only = true}).ok);
+        const auto told = [&](const WatchNews& each) { EXPECT_EQ(each.changes.empty(), fails); };
+        client.layer.decrypting(WatchId(7), told, true)(news);
+        EXPECT_NE(client.unwatched.empty(), fails);
+        EXPECT_EQ(reports, std::vector(fails ? 0U : 5U, client.read(kvstore::Range{secret_key}).why));
+    };
+    for (const Undecryptable mode : {Undecryptable::placeholder, Undecryptable::fail}) {
+        EncryptingClient outdated, stranger(std::nullopt);
+        check(outdated, mode);
+        check(stranger, mode);
+    }
+}
+
 TEST(ValueEncryption, accepts_plaintext_only_in_the_keys_of_rules_and_proposals) {
     EncryptingClient client("");
     const auto is_rejected = [&](const std::string& name) {
