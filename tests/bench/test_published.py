@@ -7,6 +7,7 @@ from types import SimpleNamespace
 from unittest.mock import patch
 
 import pytest
+from gateway_arena import Outcome
 from load import allowed_pauses
 from versus import __main__ as command_line
 from versus import published
@@ -14,7 +15,7 @@ from versus.figures import Figures
 from versus.headlines import rows
 from versus.history import Answered
 from versus.load import Load, Loader, Measured, combined, interpolated, measured_of, run_once
-from versus.parts import failover, independent, size, upkeep
+from versus.parts import failover, gateway_floods, independent, size, upkeep
 from versus.parts.against_etcd import native_points
 from versus.parts.catalogue import PARTS, PUBLISHED
 from versus.parts.effort import Effort
@@ -65,6 +66,8 @@ def sample(name):
     if name == "failover":
         for event in (failover.KILLED, failover.SLOW):
             figures.add(event, "", "s", LOYAL, 1)
+    if name == "gateway-floods":
+        gateway_floods.add_outcome(figures, "json.lists", Outcome(1, True, [1], 1))
     if name == "wan":
         for case in PARTS["wan"].published.only:
             for row in CASES[case].rows:
@@ -230,6 +233,18 @@ def test_watches_are_judged_by_cpu_time():
     add_measured(figures, point, ETCD, measured(1))
     found = rows([PartReport("gateway", "", Effort(1, 1), 1, figures)])
     assert [(row.goal, row.met) for row in found] == [("at most 0.4", True), ("at most 1", False)]
+
+
+@pytest.mark.parametrize("slow, kept_lease, is_met", [(1, True, True), (2, True, False), (2, False, False)])
+def test_the_worst_flood_of_the_gateway_decides_and_a_lost_lease_fails(monkeypatch, slow, kept_lease, is_met):
+    def measure(name, *_):
+        return Outcome(1, kept_lease, [900] * slow + [9] * (100 - slow) if name == "json.lists" else [5], 1)
+
+    monkeypatch.setattr("gateway_arena.measure", measure)
+    figures = gateway_floods.gateway_floods(Place(TREE, TREE), Effort(1, 1, only=("json", "resume.grpc")))
+    assert figures.failed != kept_lease
+    assert [row.met for row in rows([PartReport("gateway-floods", "", Effort(1, 1), 1, figures)])] == [is_met]
+    assert published.flooded_gateway(figures).split("`")[1::2] == ["json.lists", "resume.grpc"]
 
 
 def test_only_the_named_block_is_replaced():

@@ -33,17 +33,17 @@ def directory(text: str) -> Path:
 
 
 def arguments(words: list[str]) -> argparse.Namespace:
-    listed = "\n".join(f"  {name:11} {part.what}" for name, part in PARTS.items())
+    listed = "\n".join(f"  {name:14} {part.what}" for name, part in PARTS.items())
     choices = [f"rows of the part {name}: {', '.join(part.rows)}" for name, part in PARTS.items() if part.rows]
     choices.append(f"cases of the part wan: {', '.join(CASES)}")
     parser = argparse.ArgumentParser(
         prog="script/bench",
         formatter_class=argparse.RawDescriptionHelpFormatter,
         description="Benchmark LoyalKV and etcd alternately on this machine, and measure LoyalKV under faults.",
-        epilog=f"parts:\n{listed}\n  quick       short versions of {', '.join(QUICK)}; takes under three minutes\n"
-        "              (if you also name parts, runs short versions of those instead)\n"
-        "  published   the figures of README.md and docs/reference/performance.md; takes about an hour\n"
-        f"              (runs {', '.join(PUBLISHED)}, or those of them that you name)\n\n"
+        epilog=f"parts:\n{listed}\n  quick          short versions of {', '.join(QUICK)}; takes under three minutes\n"
+        "                 (if you also name parts, runs short versions of those instead)\n"
+        "  published      the figures of README.md and docs/reference/performance.md; takes about an hour\n"
+        f"                 (runs {', '.join(PUBLISHED)}, or those of them that you name)\n\n"
         + "\n".join(textwrap.fill(line, 100, subsequent_indent="  ", break_on_hyphens=False) for line in choices),
     )
     parser.add_argument("part", nargs="*", choices=[*WORDS, []], metavar="PART", help="default: all parts")
@@ -54,7 +54,7 @@ def arguments(words: list[str]) -> argparse.Namespace:
         nargs="+",
         default=[],
         metavar="NAME",
-        help="rows (parts clients and gateway), cases (parts state and wan), behaviors and the roles primary or backup "
+        help="rows (listed below), cases (parts state and wan), behaviors and the roles primary or backup "
         "(part traitors), fast paths (part paths), or messages, variants, senders and modes (part floods) to measure, "
         "separated by spaces or commas",
     )
@@ -155,7 +155,8 @@ def tools_of(names: list[str], chosen: argparse.Namespace) -> list[str]:
 
 
 def check_directories(names: list[str], chosen: argparse.Namespace) -> None:
-    servers = ["loyal", "loyald", *(["loyal-gateway"] if {"gateway", "state", "wan"} & set(names) else [])]
+    has_gateway = {"gateway", "gateway-floods", "state", "wan"} & set(names)
+    servers = ["loyal", "loyald", *(["loyal-gateway"] if has_gateway else [])]
     needed = {"bin": servers, "against": servers, "release": ["loyal", "loyald"], "tools": tools_of(names, chosen)}
     for option, programs in needed.items():
         given: Path | None = getattr(chosen, option)

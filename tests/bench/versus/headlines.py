@@ -9,6 +9,7 @@ from versus.load import Load
 from versus.parts.against_etcd import native_points
 from versus.parts.effort import Effort
 from versus.parts.gateway import gateway_points
+from versus.parts.gateway_floods import KEEP_ALIVE_TAIL
 from versus.parts.independent import OVERLOAD, OVERLOAD_POINT, SIGNATURES, VERSUS, etcd_points, label
 from versus.parts.state import SHAPES, point_of
 from versus.report import PartReport
@@ -72,6 +73,7 @@ INDEPENDENT_READS = etcd_points(4, 3, Effort(1, 1))[0].label
 HEADLINES = (
     *row_headlines("clients", native_points(1)),
     *row_headlines("gateway", gateway_points(1)),
+    Headline(f"{KEEP_ALIVE_TAIL}, worst flood of the gateway", "gateway-floods", KEEP_ALIVE_TAIL, (), "ms", 100, False),
     Headline(f"{SIGNATURES}, including votes, 256 clients", "independent", SIGNATURES, (label(256),), "", 4.1, False),
     ratio("writes of 64 independent clients: LoyalKV / release 0.4.0", "independent", VERSUS, [label(64)], 1.25),
     ratio("writes of 256 independent clients: LoyalKV / release 0.4.0", "independent", VERSUS, [label(256)], 1.5),

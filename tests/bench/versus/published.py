@@ -10,6 +10,7 @@ from versus.figures import Figure, Figures, spread_of
 from versus.load import Load
 from versus.parts import failover, independent, size
 from versus.parts.gateway import LISTS, gateway_points
+from versus.parts.gateway_floods import KEEP_ALIVE_TAIL
 from versus.report import PartReport, Report
 from versus.systems import ETCD, LOYAL
 from versus.turns import BUSIEST_CPU, MEDIAN, RATE, TOTAL_CPU
@@ -17,7 +18,8 @@ from versus.wan import cases
 
 PERFORMANCE, README = "docs/reference/performance.md", "README.md"
 SETUP = "setup"  # the block that describes the machine, and belongs to no part
-OWN_SETUP = ("independent",)  # the parts that name their machine themselves, and so can be measured on another
+# The parts that name their machine themselves, and so can be measured on another.
+OWN_SETUP = ("independent", "gateway-floods")
 
 
 def table(heading: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
@@ -102,6 +104,14 @@ def failover_times(figures: Figures) -> str:
     return table([f"Four replicas, {failover.LOAD.who()}", "Seconds"], rows)
 
 
+def flooded_gateway(figures: Figures) -> str:
+    """Shows the worst flood of each group."""
+    tails = sorted(figures.groups()[KEEP_ALIVE_TAIL], key=lambda each: median(each.values[LOYAL]))
+    worst = {each.point.split(".")[0]: each for each in tails}
+    rows = sorted([f"`{each.point}`", cell(each, LOYAL)] for each in worst.values())
+    return table(["Worst flood of its group", f"{KEEP_ALIVE_TAIL}, ms"], rows)
+
+
 def wide_area(figures: Figures) -> str:
     rows = [
         [
@@ -164,6 +174,7 @@ BLOCKS: dict[str, dict[str, Callable[[Figures], str]]] = {
         "clients": comparison,
         "independent": independent_clients,
         "gateway": comparison,
+        "gateway-floods": flooded_gateway,
         "state": comparison,
         "keys": sizes,
         "failover": failover_times,

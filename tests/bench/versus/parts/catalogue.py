@@ -9,6 +9,7 @@ from versus.parts.effort import Effort
 from versus.parts.failover import failover
 from versus.parts.floods import floods
 from versus.parts.gateway import gateway, gateway_points
+from versus.parts.gateway_floods import FLOOD_ROWS, gateway_floods
 from versus.parts.independent import independent
 from versus.parts.journal import journal
 from versus.parts.paths import paths
@@ -120,6 +121,14 @@ PARTS = {
         Effort(1, 1.5),
         Effort(1, 0.5, True),
         tools=("loyal-flood",),
+    ),
+    "gateway-floods": Part(
+        "the keep-alives of one connection while others flood the gateway, or 1,000 watchers resume",
+        gateway_floods,
+        Effort(1, 6),  # longer than the lease
+        Effort(1, 1, True),
+        published=Effort(1, 10),
+        rows=FLOOD_ROWS,
     ),
     "wan": Part(
         "members on different continents, compared with etcd",
