@@ -19,7 +19,7 @@ from versus.parts import failover, gateway_floods, independent, size, upkeep
 from versus.parts.against_etcd import native_points
 from versus.parts.catalogue import PARTS, PUBLISHED
 from versus.parts.effort import Effort
-from versus.parts.gateway import gateway_points
+from versus.parts.gateway import Gateway, gateway_points
 from versus.parts.state import SHAPES, point_of
 from versus.published import BLOCKS, PERFORMANCE, README
 from versus.report import PartReport, Report
@@ -150,7 +150,7 @@ def test_every_published_throughput_is_measured_for_ten_seconds():
     assert all(PARTS[name].published.seconds >= 10 for name in PUBLISHED if name != "failover")
 
 
-@pytest.mark.parametrize("row", ["list-cold", "read-4k-cold", "read-16k-cold"])
+@pytest.mark.parametrize("row", ["read-cold", "list-cold", "read-4k-cold", "read-16k-cold"])
 def test_a_cold_pass_reads_only_keys_that_its_gateway_has_not_seen(row, monkeypatch):
     load = gateway_points(1)[row].load
     gateways = []  # for each process, the prefixes of its runs
@@ -169,6 +169,26 @@ def test_a_cold_pass_reads_only_keys_that_its_gateway_has_not_seen(row, monkeypa
     result = Loader([]).run_cold(restart, load)
     assert (result.prefix, result.seconds) == ("cold/", 1)
     assert gateways == [["other/", "cold/"]] * 5  # The first gateway stores the keys, and is not measured.
+
+
+@pytest.mark.parametrize("runs_with_misses, notes", [(3, 0), (1_000, 1)])
+def test_a_cached_row_starts_with_a_full_cache_or_says_that_it_did_not(monkeypatch, runs_with_misses, notes):
+    def run(*_):
+        reads.update(hit=reads["hit"] + 9, miss=min(reads["miss"] + 1, runs_with_misses))
+        return measured(1)
+
+    reads, figures, point = {"hit": 0, "miss": 0}, Figures(), gateway_points(1)["read-repeated"]
+    monkeypatch.setattr("versus.load.run_once", run)
+    monkeypatch.setattr(Gateway, "restart", lambda _: [])
+    monkeypatch.setattr("versus.parts.gateway.scrape", lambda _: {
+        f'loyal_gateway_cache_reads_total{{result="{result}"}}': count for result, count in reads.items()})
+    add_measured(figures, point, LOYAL, Gateway(Place(TREE, TREE), SimpleNamespace(pids=[])).bench(point.load))
+    assert len(figures.notes) == notes
+
+
+def test_the_cold_figures_come_first_and_the_cached_ones_last():
+    kinds = [line.split()[1] for line in BLOCKS[PERFORMANCE]["gateway"](sample("gateway")).splitlines()[2:]]
+    assert kinds[:4] == ["Cold"] * 4 and kinds[-4:] == ["Cached"] * 4
 
 
 def test_passes_are_weighted_by_their_time_and_operations():

@@ -38,6 +38,7 @@ class Load:
     rate: float = 0.0  # operations to start per second; 0 selects a closed loop
     list_keys: int = 0  # each read returns a range of this many keys; only for the etcd API
     cold: bool = False  # no gateway process is asked for a key twice; only for the etcd API
+    cached: bool = False  # a gateway has every result in its read cache from the start
     watchers: int = 0  # of all keys, spread over the clients; only for the etcd API
 
     def __post_init__(self) -> None:
@@ -78,6 +79,7 @@ class Measured:
     errors: int
     prefix: str  # of the keys
     seconds: float
+    hit_share: float | None = None  # of a cached load's reads, those that the gateway's cache served
 
 
 class LoadFailed(Exception):

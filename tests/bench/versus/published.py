@@ -19,7 +19,7 @@ from versus.wan import cases
 PERFORMANCE, README = "docs/reference/performance.md", "README.md"
 SETUP = "setup"  # the block that describes the machine, and belongs to no part
 # The parts that name their machine themselves, and so can be measured on another.
-OWN_SETUP = ("independent", "gateway-floods")
+OWN_SETUP = ("independent", "gateway", "gateway-floods")
 
 
 def table(heading: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
@@ -53,7 +53,8 @@ def rates(figures: Figures) -> list[tuple[str, Figure]]:
     return [(each.group.removesuffix(RATE), each) for each in figures.all.values() if each.group.endswith(RATE)]
 
 
-def comparison(figures: Figures) -> str:
+def comparison(figures: Figures, rank: Callable[[str], int] = lambda _: 0) -> str:
+    """`rank` orders the workloads, given their names."""
     heading = ["Workload", "Per second", "Ratio", "Median latency, ms", "Busiest server, µs", "All processes, µs"]
     rows = [
         [
@@ -62,9 +63,14 @@ def comparison(figures: Figures) -> str:
             words.ratio(rate.ratio()),
             *(both(figures.all[what + ending, rate.point]) for ending in (MEDIAN, BUSIEST_CPU, TOTAL_CPU)),
         ]
-        for what, rate in rates(figures)
+        for what, rate in sorted(rates(figures), key=lambda each: rank(each[0]))
     ]
     return table(heading, rows)
+
+
+def cold_first(figures: Figures) -> str:
+    ranks = {point.what: point.load.cached - point.load.cold for point in gateway_points(1).values()}
+    return comparison(figures, ranks.__getitem__)
 
 
 def independent_clients(figures: Figures) -> str:
@@ -144,11 +150,12 @@ def gateway_summary(figures: Figures) -> str:
         return median_ratio(figures.all[points[row].what + RATE, points[row].label])
 
     return (
-        f"Through the gateway, {Load(clients=64).who()} reach {ratio('write-64-in-64')} of etcd's throughput for small "
-        f"writes, {ratio('read-64-in-64')} for small reads, and {ratio('read-16k-cold')} for cold reads of 16 KiB "
-        f"({ratio('read-16k-repeated')} when repeated). One caller reaches {ratio('list-cold')} for cold {LISTS} "
-        f"({ratio('list-repeated')} when repeated), {ratio('update-4k')} for guarded updates of 4 KiB, and "
-        f"{ratio('watch')} for writes to 1,000 watchers."
+        f"Through the gateway, {Load(clients=64).who()} reach {ratio('read-cold')} of etcd's throughput for cold "
+        f"(uncached) small reads, {ratio('read-16k-cold')} for cold reads of 16 KiB, and {ratio('write-64-in-64')} for "
+        f"small writes. One caller reaches {ratio('list-cold')} for cold {LISTS}, {ratio('update-4k')} for guarded "
+        f"updates of 4 KiB, and {ratio('watch')} for writes to 1,000 watchers. With every read cached, which is rare, "
+        f"those reads and lists reach {ratio('read-repeated')}, {ratio('read-16k-repeated')} and "
+        f"{ratio('list-repeated')}."
     )
 
 
@@ -173,7 +180,7 @@ BLOCKS: dict[str, dict[str, Callable[[Figures], str]]] = {
     PERFORMANCE: {
         "clients": comparison,
         "independent": independent_clients,
-        "gateway": comparison,
+        "gateway": cold_first,
         "gateway-floods": flooded_gateway,
         "state": comparison,
         "keys": sizes,

@@ -35,6 +35,8 @@ def add_measured(figures: Figures, point: Point, contender: str, measured: Measu
         figures.add(point.what + ending, point.label, unit, contender, value, more_is_better=False)
     if measured.errors > 0:
         figures.notes.append(f"{contender}, {point.what}, {point.label}: {measured.errors} operations failed.")
+    if measured.hit_share is not None and measured.hit_share < 0.99:
+        figures.notes.append(f"{contender}, {point.what}: the cache served only {measured.hit_share:.1%} of the reads.")
     if measured.per_second == 0:
         figures.notes.append(f"{contender}, {point.what}, {point.label}: no operation completed.")
 
