@@ -5,6 +5,7 @@ import random
 
 import pytest
 from rig import SEED, b64, prefix
+from test_cache import cached, reads
 
 KEYS = ["\0", "a", "a\0", "ab", "b", "c", "c" * 480, "\xff"]
 # Format 2 has its own handling of long range bounds and of large counts.
@@ -106,6 +107,39 @@ def test_random_requests(gateway, etcd):
     for revision in (requests.now + 2, requests.now, requests.now, 2, 1):
         same(gateway, etcd, "kv/compaction", revision=revision)
         same(gateway, etcd, "kv/range", key=b64("a"), revision=revision)
+
+
+def cache_all_keys(gateway, etcd):
+    """Makes the gateway cache the empty prefix. Hits on a large value pay for the feed during the next requests."""
+    same(gateway, etcd, "kv/put", key=b64("large"), value=b64("v" * 200_000))
+    for _ in range(30):
+        cached(gateway, key=b64("\0"), range_end=b64("\0"))
+    same(gateway, etcd, "kv/deleterange", key=b64("large"))
+
+
+def test_random_requests_with_all_keys_cached_from_the_start(gateway, etcd):
+    """Random reads alone never start the cache. Each round also repeats a few reads between its writes, so that the
+    feed has to keep their results current."""
+    for lease in (1, -1):
+        same(gateway, etcd, "lease/grant", TTL=9000, ID=lease)
+    requests, hits, goal = Requests(SEED), 0, 10_000 if "LOYAL_LONG" in os.environ else 500
+    for _ in range(goal // 5):
+        cache_all_keys(gateway, etcd)
+        before = reads(gateway)
+        repeated = [{**requests.keys(), **requests.some(limit=requests.randint(1, 3))} for _ in range(12)]
+        for _ in range(100):
+            path, request = requests.any()
+            if request.get("lease") == 7:
+                request.pop("ignore_value", None)  # two reasons
+            requests.now = int(same(gateway, etcd, path, **request).get("header", {}).get("revision", requests.now))
+            for read in requests.sample(repeated, 3):
+                same(gateway, etcd, "kv/range", **read, **requests.some(revision=requests.revision()))
+            if requests.random() < 0.02 and requests.now > 3:
+                same(gateway, etcd, "kv/compaction", revision=requests.now - 1)
+        hits += reads(gateway) - before
+        if hits >= goal:
+            break
+    assert hits >= goal
 
 
 def test_what_is_not_there(gateway, etcd):
