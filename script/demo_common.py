@@ -8,6 +8,7 @@ import subprocess
 import sys
 import tempfile
 import time
+import tomllib
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -28,11 +29,11 @@ def wait_for(what: str, holds: Callable[[], object]) -> None:
         time.sleep(0.2)
 
 
-def hold_port(at_end: contextlib.ExitStack) -> int:
-    """Returns a free port, and keeps it bound without listening so that no outgoing connection takes it."""
+def hold_port(at_end: contextlib.ExitStack, port: int = 0) -> int:
+    """Returns `port` or a free one, and keeps it bound without listening so that no outgoing connection takes it."""
     holder = at_end.enter_context(socket.socket())
     holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-    holder.bind(("127.0.0.1", 0))
+    holder.bind(("127.0.0.1", port))
     return int(holder.getsockname()[1])
 
 
@@ -94,6 +95,43 @@ class Cluster:
         killed: list[int] = []
         wait_for("a correct primary", kill)
         return killed[0]
+
+
+class GovernedCluster(Cluster):
+    """Four organizations with a replica each. org-a owns `prefixes`, and runs the gateway for its `client`. A governed
+    cluster allows no fault injection, so betray() fails."""
+
+    def __init__(self, stage: Path, at_end: contextlib.ExitStack, client: str, prefixes: list[str]) -> None:
+        def start(name: str, *words: str) -> int:
+            with (directory / f"run/{name}.log").open("wb") as log:
+                process = at_end.enter_context(subprocess.Popen(words, cwd=directory, stdout=log, stderr=log))
+            at_end.callback(process.kill)
+            return process.pid
+
+        self.stage, self.traitor, self.pids = stage, None, []
+        directory, names = stage / "cluster", [f"org-{letter}" for letter in "abcd"]
+        (directory / "run").mkdir(parents=True)
+        for name in names:
+            loyal("key", "new", name, "--host", "127.0.0.1", "--base-port", "0", "--out", str(directory))
+            description = tomllib.loads((directory / f"{name}.toml").read_text())
+            for port in ("peer_port", "client_port", "http_port"):
+                hold_port(at_end, description[port])
+        loyal("cluster", "assemble", str(directory), *(f"{directory}/{name}.toml" for name in names), "--governed",
+              "--set", f"prefixes.org-a={','.join(prefixes)}")
+        for name in names:
+            replica = ["loyald", "--config", "cluster.toml", "--key", f"{name}.key", "--data", f"{name}-data"]
+            subprocess.run([*replica, "--init"], cwd=directory, stdout=subprocess.DEVNULL, check=True)
+            self.pids.append(start(name, *replica))
+        os.environ["LOYAL_KEY"] = str(directory / "org-a-admin.key")
+        loyal("auth", "add-client", client, "--rights", "read,write", "--prefix", prefixes[0], "--timeout", "60s")
+        for prefix in prefixes[1:]:
+            loyal("auth", "grant", client, "read,write", "--prefix", prefix, "--timeout", "60s")
+        url = directory / "run/gateway.url"
+        start("gateway", "loyal-gateway", f"--as={client}", "--ignore-compact", "--listen=127.0.0.1:0",
+              f"--url-file={url}")
+        wait_for("the gateway to listen", lambda: url.exists() and url.read_text())
+        self.gateway = url.read_text().strip()
+        tell(f"Started a governed cluster of four organizations, and org-a's etcd gateway at {self.gateway}.")
 
 
 def run_demo(show: Callable[[Path, contextlib.ExitStack], None], logs: str) -> None:

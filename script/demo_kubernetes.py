@@ -2,7 +2,7 @@
 """`script/demo kubernetes`: a real kube-apiserver stores its objects in a LoyalKV cluster, in which one replica turns
 Byzantine and the primary is killed. Exits with 0 if watches, lists and reads return exactly the acknowledged writes,
 and the apiserver has disabled no storage feature. With --from-etcd, the apiserver starts on a real etcd, whose snapshot
-becomes that cluster."""
+becomes that cluster. With --governed, it owns only its prefixes of a governed cluster, and no replica is Byzantine."""
 import argparse
 import contextlib
 import functools
@@ -21,16 +21,18 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from demo_common import Cluster, hold_port, run_demo, tell, wait_for
+from demo_common import Cluster, GovernedCluster, hold_port, loyal, run_demo, tell, wait_for
 from kube_apiserver import ApiError, ApiServer
 
 NAMESPACE = "/api/v1/namespaces/demo"
 CONFIG_MAPS = f"{NAMESPACE}/configmaps"
 WRITES_PER_PHASE = 40
 EVENT_TTL_S = 40
+COMPACTION_KEY = "compact_rev_key"  # where apiservers coordinate their compactions, outside /registry/
 REQUEST_ERRORS = (ApiError, OSError, http.client.HTTPException)
 # What the apiserver logs when it finds that its etcd lacks a feature, or fails to find out.
 DISABLED_FEATURE = re.compile(r"feature_support_checker|RequestWatchProgress|storage feature")
+FAILED_COMPACTION = re.compile(r"^[EW].* compact\.go:")
 
 
 class Version(NamedTuple):
@@ -198,9 +200,32 @@ CHECKS = {
 }
 
 
-def verify(load: Workload) -> bool:
+def check_compaction(load: Workload) -> Iterator[str]:
+    """The apiserver stores a revision in COMPACTION_KEY, and then compacts to it. Its next write of that key therefore
+    shows that the call has returned."""
+    def announced() -> int:
+        try:
+            return int(loyal("get", COMPACTION_KEY)["value"])
+        except subprocess.CalledProcessError:
+            return 0  # The key does not exist before the first compaction.
+
+    first = load.acknowledged[0][1]  # It has since been overwritten and deleted.
+    wait_for("a compaction", lambda: announced() > int(load.acknowledged[-1][1].resource_version))
+    revision = announced()
+    wait_for("the next compaction", lambda: announced() > revision)
+    yield from filter(FAILED_COMPACTION.search, load.api.log.read_text().splitlines())
+    try:
+        loyal("get", f"/registry/configmaps/demo/{first.name}", "--rev", first.resource_version, "--timeout", "60s")
+    except subprocess.CalledProcessError:
+        yield f"cannot read {first}"
+
+
+GOVERNED_CHECKS = CHECKS | {"the apiserver's compactions succeed, and the cluster keeps its history": check_compaction}
+
+
+def verify(load: Workload, governed: bool) -> bool:
     passed = True
-    for claim, check in CHECKS.items():
+    for claim, check in (GOVERNED_CHECKS if governed else CHECKS).items():
         try:
             problems = list(check(load))
         except REQUEST_ERRORS as error:
@@ -292,27 +317,30 @@ def move_from_etcd(stage: Path, at_end: contextlib.ExitStack) -> tuple[Cluster, 
     return cluster, restarted
 
 
-def show(from_etcd: bool, stage: Path, at_end: contextlib.ExitStack) -> None:
+def show(from_etcd: bool, governed: bool, stage: Path, at_end: contextlib.ExitStack) -> None:
     try:
         if from_etcd:
             cluster, api = move_from_etcd(stage, at_end)
         else:
-            cluster = Cluster(stage, at_end, "kubernetes", "")
-            api = ApiServer(stage / "apiserver", cluster.gateway, at_end)
+            cluster = (GovernedCluster(stage, at_end, "kubernetes", ["/registry/", COMPACTION_KEY]) if governed
+                       else Cluster(stage, at_end, "kubernetes", ""))
+            options = ["--etcd-compaction-interval=2s"] if governed else []
+            api = ApiServer(stage / "apiserver", cluster.gateway, at_end, *options)
             tell(f"kube-apiserver {api.call('GET', '/version')['gitVersion']} is ready, with the gateway as its etcd.")
         load = Workload(api)
         at_end.callback(load.over.set)
         load.await_writes()
         tell("One client keeps creating, updating and deleting ConfigMaps, and another watches them.")
-        cluster.betray()
-        load.await_writes()
+        if not governed:
+            cluster.betray()
+            load.await_writes()
         tell(f"Killed the primary, replica {cluster.kill_primary()}.")
         load.await_writes()
         load.stop()
     except REQUEST_ERRORS as error:
         sys.exit(f"a request to the apiserver failed: {error}")
-    tell(f"The apiserver acknowledged all {len(load.acknowledged)} writes. Checking them, with both faults in place:")
-    if not verify(load):
+    tell(f"The apiserver acknowledged all {len(load.acknowledged)} writes. Checking them, with every fault in place:")
+    if not verify(load, governed):
         sys.exit("the demo failed: see the checks marked FAILED")
     tell("Kubernetes saw exactly what was acknowledged.")
 
@@ -332,11 +360,13 @@ def require_apiserver() -> None:
 
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(prog="script/demo kubernetes")
-    parser.add_argument("--from-etcd", action="store_true", help="start on etcd, and move its snapshot to LoyalKV")
+    variant = parser.add_mutually_exclusive_group()
+    variant.add_argument("--governed", action="store_true", help="run on a governed cluster of four organizations")
+    variant.add_argument("--from-etcd", action="store_true", help="start on etcd, and move its snapshot to LoyalKV")
     parser.add_argument("--check", action="store_true", help="only check for the programs, before the long build")
     arguments = parser.parse_args()
     require_apiserver()
     if arguments.from_etcd and not (shutil.which("etcd") and shutil.which("etcdctl")):
         parser.error("--from-etcd needs etcd and etcdctl in PATH (Debian's packages etcd-server and etcd-client)")
     if not arguments.check:
-        run_demo(functools.partial(show, arguments.from_etcd), "*apiserver/log")
+        run_demo(functools.partial(show, arguments.from_etcd, arguments.governed), "*apiserver/log")

@@ -295,9 +295,10 @@ def test_a_real_apiserver_accepts_the_manifest(cluster, tmp_path, at_end):
 
 
 @pytest.mark.skipif(not shutil.which("kube-apiserver"), reason="kube-apiserver is not in PATH")
-def test_the_demo(tmp_path):
+@pytest.mark.parametrize("option", ["", "--governed"], ids=["default", "governed"])
+def test_the_demo(tmp_path, option):
     (tmp_path / "kube-apiserver").symlink_to(shutil.which("kube-apiserver"))
-    shown = rig.run(f"env PATH={tmp_path}:{rig.environment()['PATH']} {rig.ROOT}/script/demo_kubernetes.py")
+    shown = rig.run(f"env PATH={tmp_path}:{rig.environment()['PATH']} {rig.ROOT}/script/demo_kubernetes.py {option}")
     assert "Kubernetes saw exactly what was acknowledged" in shown
 
 
