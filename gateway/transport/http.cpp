@@ -58,7 +58,8 @@ class HttpCall final : public Call {
     }
     void end(const Ending& ending) override {
         if (is_websocket_) {
-            return end_websocket(ending);
+            const bool goes_away = is_draining && ending.code == Code::unavailable;
+            return end_websocket(goes_away ? CloseStatus::going_away : close_status_of(ending.code), ending);
         }
         const std::string error = ending.code == Code::ok ? "" : json_of(ending, streams) + "\n";
         if (!responds_) {
@@ -72,8 +73,8 @@ class HttpCall final : public Call {
     }
     [[nodiscard]] std::size_t backlog() const override { return out.backlog(); }
 
-    void give(const Page& page) {
-        write_head(page, fmt::format("Content-Length: {}\r\n", page.body.size()));
+    void give(const Page& page, std::string_view headers = "") {
+        write_head(page, fmt::format("{}Content-Length: {}\r\n", headers, page.body.size()));
         write(head_only ? "" : page.body);
         ended = true;
     }
@@ -87,21 +88,21 @@ class HttpCall final : public Call {
         close_after_response();
     }
     void write_frame(Opcode opcode, std::string_view payload) { write(websocket_frame(opcode, payload)); }
+    void end_websocket(CloseStatus status, const Ending& ending = {}) {
+        if (ending.code != Code::ok) {
+            write_frame(Opcode::text, json_of(ending, streams));
+        }
+        write(websocket_close_frame(status));
+        ended = true;
+    }
     [[nodiscard]] bool keeps_alive() const { return keeps_alive_; }
     void close_after_response() { keeps_alive_ = false; }
 
-    bool streams = false, head_only = false;
+    bool streams = false, head_only = false, is_draining = false;
     bool ended = false;  // Once true, the call does not touch `line_` again.
     SendQueue out;
 
  private:
-    void end_websocket(const Ending& ending) {
-        if (ending.code != Code::ok) {
-            write_frame(Opcode::text, json_of(ending, streams));
-        }
-        write_frame(Opcode::close, "\x03\xE8");  // Status 1000, a normal closure.
-        ended = true;
-    }
     void on_evicted() {
         ended = true;
         close_after_response();
@@ -183,6 +184,7 @@ class Http final : public Protocol {
             return;
         }
         call_->close_after_response();
+        call_->is_draining = true;
         if (call_->streams || (websocket_ && !has_request_)) {
             call_->end(server_stopped);
         }
@@ -314,7 +316,9 @@ class Http final : public Protocol {
         }
         const std::string_view key = request[http::field::sec_websocket_key];
         if (upgrades && (key.empty() || request[http::field::sec_websocket_version] != "13")) {
-            return refuse(Code::invalid_argument, "a WebSocket request needs a key and protocol version 13");
+            const Ending why{Code::invalid_argument, "a WebSocket request needs a key and protocol version 13"};
+            call_->give({http_status_of(why.code), json_of(why, false) + "\n"}, "Sec-WebSocket-Version: 13\r\n");
+            return {};
         }
         if (upgrades && in_.size() > anonymous_request_bytes_max) {
             return refuse(Code::invalid_argument,
@@ -357,7 +361,7 @@ class Http final : public Protocol {
         std::vector<WebSocketReader::Received> messages;
         has_unread_input_ = false;
         std::string_view rest = in_;
-        Reply<std::optional<WebSocketReader::Received>> next;
+        FrameResult<std::optional<WebSocketReader::Received>> next;
         while ((next = websocket_->next(rest)) && *next) {
             messages.push_back(std::move(**next));
         }
@@ -365,17 +369,18 @@ class Http final : public Protocol {
         count_input();
         for (const WebSocketReader::Received& message : messages) {
             if (const Reply<void> taken = take(message); !taken) {
-                call_->end(taken.error());
+                const bool is_too_big = taken.error().code == Code::resource_exhausted;
+                call_->end_websocket(is_too_big ? CloseStatus::too_big : CloseStatus::invalid_payload, taken.error());
             }
         }
         if (!next) {
-            call_->end(next.error());
+            call_->end_websocket(next.error().status, next.error().ending);
         }
     }
 
     Reply<void> take(const WebSocketReader::Received& message) {
         if (message.opcode == Opcode::close) {
-            call_->end({});
+            call_->end_websocket(message.status);
         } else if (message.opcode == Opcode::ping) {
             call_->write_frame(Opcode::pong, message.payload);
         } else if (message.opcode != Opcode::pong && !call_->ended && (call_->streams || !has_request_)) {

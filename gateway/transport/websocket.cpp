@@ -3,12 +3,13 @@
 #include <openssl/evp.h>
 #include <openssl/sha.h>
 
-#include <algorithm>
 #include <array>
 #include <utility>
 
 #include "base/big_endian.h"
 #include "base/bytes.h"
+#include "base/safe_text.h"
+#include "gateway/transport/json_messages.h"
 #include "gateway/transport/protocol.h"
 
 namespace loyal::gateway {
@@ -29,11 +30,36 @@ struct FrameHeader {
     std::uint64_t payload_bytes = 0;
 };
 
-tl::unexpected<Ending> invalid_frame(const std::string& why) {
-    return refuse(Code::invalid_argument, "invalid WebSocket frame: " + why);
+tl::unexpected<WebSocketError> invalid_frame(const std::string& why, CloseStatus status = CloseStatus::protocol_error) {
+    return tl::unexpected(WebSocketError{status, {Code::invalid_argument, "invalid WebSocket frame: " + why}});
 }
 
-Reply<std::optional<FrameHeader>> frame_header_in(ByteView in) {
+FrameResult<void> check_utf8(std::string_view text) {
+    while (!text.empty()) {
+        const std::size_t length = static_cast<unsigned char>(text.front()) < 0x80 ? 1 : character_at(text).length;
+        if (length == 0) {
+            return invalid_frame("its text is not UTF-8", CloseStatus::invalid_payload);
+        }
+        text.remove_prefix(length);
+    }
+    return {};
+}
+
+FrameResult<CloseStatus> close_status_in(std::string_view payload) {
+    if (payload.empty()) {
+        return CloseStatus::normal;
+    }
+    const int status = payload.size() < 2 ? 0 : read_big_endian<std::uint16_t>(view_of(payload));
+    const bool is_registered = (status >= 1000 && status <= 1003) || (status >= 1007 && status <= 1014);
+    const bool is_of_application = status >= 3000 && status <= 4999;
+    if (!is_registered && !is_of_application) {
+        return invalid_frame("its close status is truncated or reserved");
+    }
+    TRY(check_utf8(payload.substr(2)));
+    return static_cast<CloseStatus>(status);
+}
+
+FrameResult<std::optional<FrameHeader>> frame_header_in(ByteView in) {
     if (in.size() < 2) {
         return std::nullopt;
     }
@@ -57,10 +83,26 @@ Reply<std::optional<FrameHeader>> frame_header_in(ByteView in) {
         header.payload_bytes = length == length_in_2_bytes ? read_big_endian<std::uint16_t>(in.subspan(2))
                                                            : read_big_endian<std::uint64_t>(in.subspan(2));
     }
+    if (header.payload_bytes > std::uint64_t{INT64_MAX}) {
+        return invalid_frame("the highest bit of its length is set");
+    }
     return header;
 }
 
 }  // namespace
+
+CloseStatus close_status_of(Code code) {
+    if (code == Code::ok) {
+        return CloseStatus::normal;
+    }
+    return http_status_of(code) < 500 ? CloseStatus::policy_violation : CloseStatus::internal_error;
+}
+
+std::string websocket_close_frame(CloseStatus status) {
+    Bytes payload;
+    append_big_endian(payload, static_cast<std::uint16_t>(status));
+    return websocket_frame(Opcode::close, text_of(payload));
+}
 
 std::string websocket_accept(std::string_view key) {
     const std::string text = std::string(key) + "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
@@ -85,7 +127,7 @@ std::string websocket_frame(Opcode opcode, std::string_view payload) {
     return string_of(header).append(payload);
 }
 
-Reply<std::optional<WebSocketReader::Received>> WebSocketReader::next(std::string_view& in) {
+FrameResult<std::optional<WebSocketReader::Received>> WebSocketReader::next(std::string_view& in) {
     while (true) {
         const std::optional<FrameHeader> header = TRY(frame_header_in(view_of(in)));
         if (!header) {
@@ -95,8 +137,8 @@ Reply<std::optional<WebSocketReader::Received>> WebSocketReader::next(std::strin
             return invalid_frame("the fragments of a message are out of order");
         }
         if (!header->is_control && header->payload_bytes > message_bytes_max_ - buffered_bytes()) {
-            const std::uint64_t bytes = std::max(header->payload_bytes, header->payload_bytes + buffered_bytes());
-            return tl::unexpected(request_too_large(bytes, message_bytes_max_));
+            const std::uint64_t bytes = header->payload_bytes + buffered_bytes();
+            return tl::unexpected(WebSocketError{CloseStatus::too_big, request_too_large(bytes, message_bytes_max_)});
         }
         if (in.size() - header->bytes < header->payload_bytes) {
             return std::nullopt;
@@ -108,7 +150,8 @@ Reply<std::optional<WebSocketReader::Received>> WebSocketReader::next(std::strin
         }
         in.remove_prefix(header->bytes + payload.size());
         if (header->is_control) {
-            return Received{header->opcode, std::move(payload)};
+            const CloseStatus status = TRY(close_status_in(header->opcode == Opcode::close ? payload : ""));
+            return Received{header->opcode, std::move(payload), status};
         }
         if (message_) {
             message_->payload += payload;
@@ -116,6 +159,7 @@ Reply<std::optional<WebSocketReader::Received>> WebSocketReader::next(std::strin
             message_ = Received{header->opcode, std::move(payload)};
         }
         if (header->is_final) {
+            TRY(message_->opcode == Opcode::text ? check_utf8(message_->payload) : FrameResult<void>());
             return std::exchange(message_, std::nullopt);
         }
     }

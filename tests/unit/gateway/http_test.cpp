@@ -134,6 +134,10 @@ class GatewayWebSocket : public GatewayHttp {
         server_->receive(bytes);
         return read();
     }
+    static std::string status_bytes(int status) {
+        return {static_cast<char>(status / 256), static_cast<char>(status % 256)};
+    }
+    static std::string closure_with(int status) { return "\x88\x02" + status_bytes(status); }
     const std::string closure = "\x88\x02\x03\xE8";
 };
 
@@ -165,21 +169,60 @@ TEST_F(GatewayWebSocket, a_unary_call_takes_one_message_of_any_length) {
 
 TEST_F(GatewayWebSocket, a_bad_frame_ends_the_call_with_its_reason) {
     const std::string half(request_bytes_max + 1, ' ');
-    for (const auto& [bytes, reason] : std::vector<std::pair<std::string, std::string>>{
-             {"\x81\x02{}", "must mask"},
-             {masked(0xC1, "{}"), "reserved"},
-             {masked(0x83, "{}"), "reserved"},
-             {masked(0x80, "{}"), "out of order"},
-             {masked(0x01, "{") + masked(0x81, "}"), "out of order"},
-             {masked(0x09, ""), "control frame"},
-             {masked(0x89, std::string(126, 'a')), "control frame"},
-             {masked(0x81, "{"), "not valid JSON"},
-             {"\x81" + std::string(13, '\xFF'), "larger than max"},
-             {masked(0x01, half) + masked(0x00, half).substr(0, 14), "larger than max"}}) {
+    for (const auto& [bytes, reason, status] : std::vector<std::tuple<std::string, std::string, int>>{
+             {"\x81\x02{}", "must mask", 1002},
+             {masked(0xC1, "{}"), "reserved", 1002},
+             {masked(0x83, "{}"), "reserved", 1002},
+             {masked(0x80, "{}"), "out of order", 1002},
+             {masked(0x01, "{") + masked(0x81, "}"), "out of order", 1002},
+             {masked(0x09, ""), "control frame", 1002},
+             {masked(0x89, std::string(126, 'a')), "control frame", 1002},
+             {"\x81" + std::string(13, '\xFF'), "highest bit", 1002},
+             {masked(0x88, "\x03"), "close status", 1002},
+             {masked(0x88, status_bytes(1000) + "\xFF"), "not UTF-8", 1007},
+             {masked(0x81, "{\"a\":\"\xED\xA0\x80\"}"), "not UTF-8", 1007},
+             {masked(0x81, "{"), "not valid JSON", 1007},
+             {"\x81\xFF\x7F" + std::string(11, '\xFF'), "larger than max", 1009},
+             {masked(0x81, json_of(txn_of_size(request_bytes_max + 1))), "larger than max", 1009},
+             {masked(0x01, half) + masked(0x00, half).substr(0, 14), "larger than max", 1009}}) {
         upgrade("/stream");
-        EXPECT_THAT(exchange(bytes), AllOf(HasSubstr(reason), EndsWith(closure)));
+        EXPECT_THAT(exchange(bytes), AllOf(HasSubstr(reason), EndsWith(closure_with(status))));
         EXPECT_TRUE(server_->is_over());
     }
+}
+
+TEST_F(GatewayWebSocket, a_character_may_span_two_fragments) {
+    upgrade("/stream");
+    EXPECT_EQ(exchange(masked(0x01, "{\"a\":\"\xC3") + masked(0x80, "\xA4\"}")), "");
+    EXPECT_EQ(begun_.at(0).requests.size(), 1U);
+}
+
+TEST_F(GatewayWebSocket, the_close_status_of_a_client_is_echoed_unless_it_is_reserved) {
+    for (const int status : {1000, 1003, 1007, 1014, 3000, 4999}) {
+        upgrade("/stream");
+        EXPECT_EQ(exchange(masked(0x88, status_bytes(status) + "bye") + masked(0x89, "")), closure_with(status));
+    }
+    for (const int status : {0, 999, 1004, 1005, 1006, 1015, 2999, 5000}) {
+        upgrade("/stream");
+        EXPECT_THAT(exchange(masked(0x88, status_bytes(status))), EndsWith(closure_with(1002)));
+    }
+}
+
+TEST_F(GatewayWebSocket, a_failed_call_or_a_shutdown_is_not_a_normal_closure) {
+    for (const auto& [code, status] : {std::pair(Code::permission_denied, 1008), std::pair(Code::unavailable, 1011)}) {
+        upgrade("/stream");
+        begun_.back().call->end({code, "the cause"});
+        EXPECT_THAT(read(), AllOf(HasSubstr("the cause"), EndsWith(closure_with(status))));
+    }
+    upgrade("/stream");
+    server_->drain();
+    EXPECT_THAT(read(), EndsWith(closure_with(1001)));
+}
+
+TEST_F(GatewayWebSocket, the_refusal_of_a_version_names_the_supported_one) {
+    EXPECT_THAT(upgrade("/stream", "Sec-WebSocket-Version: 8\r\n"),
+                AllOf(StartsWith("HTTP/1.1 400"), HasSubstr("\r\nSec-WebSocket-Version: 13\r\n")));
+    EXPECT_TRUE(begun_.empty());
 }
 
 TEST_F(GatewayWebSocket, input_is_taken_once_per_write_even_behind_a_backlog) {
