@@ -50,6 +50,7 @@ struct Arguments {
     std::string cache;
     std::size_t read_cache_mib = 128;
     ServerOptions server;
+    std::vector<std::string> metrics_urls;
     std::string advertise_url;
     std::vector<std::string> gateway_urls;
     std::string url_file;
@@ -110,6 +111,11 @@ void define(CLI::App& app, Arguments& arguments) {
     app.add_option("--listen", arguments.server.listen,
                    "ADDRESS:PORT on which to serve gRPC and JSON. A non-loopback address requires TLS, and "
                    "--trusted-ca-file or --users-file. Port 0 picks a free port");
+    app.add_option("--listen-metrics-urls", arguments.metrics_urls,
+                   "Comma-separated URLs, such as http://0.0.0.0:2381, that serve only /metrics and the health "
+                   "endpoints. An http URL needs no credentials, and an https URL has the TLS settings of --listen")
+        ->delimiter(',')
+        ->default_str("");
     app.add_option("--advertise-url", arguments.advertise_url,
                    "This gateway's URL in etcd's member list (default: the host and port that the client used)");
     app.add_option("--gateway-urls", arguments.gateway_urls,
@@ -154,6 +160,13 @@ T or_end(Result<T> result, FatalCode code) {
     return std::move(*result);
 }
 
+std::string or_end(tl::expected<std::string, NoServer> url) {
+    if (!url) {
+        fatal(url.error().code, url.error().message);
+    }
+    return std::move(*url);
+}
+
 std::uint64_t duration_ms(const std::string& option, const std::string& text) {
     const Result<std::uint64_t> ms = parse_duration_ms(text, 86'400'000);
     if (ms.value_or(0) == 0) {
@@ -163,11 +176,12 @@ std::uint64_t duration_ms(const std::string& option, const std::string& text) {
 }
 
 // Returns the number of connections that leaves enough descriptors for the gateway's own files and for the replicas.
-std::size_t connections_allowed(std::size_t replicas, std::size_t users) {
+std::size_t connections_allowed(std::size_t replicas, std::size_t users, std::size_t metrics_ports) {
     constexpr std::size_t own = 20, per_user = 6, connections_min = 4, recommended = 4096;
     const std::size_t per_replica = 3 * (1 + users);
     const Descriptors have = process_descriptors();
-    const std::size_t needed = own + per_user * users + per_replica * replicas + connections_min;
+    const std::size_t needed = own + per_user * users + per_replica * replicas +
+                               (1 + metrics_connections_max) * metrics_ports + connections_min;
     if (have.usable() < needed) {
         fatal(FatalCode::system, fmt::format("the limit of {} open files is too low: the gateway needs at least {}; {}",
                                              have.limit, needed, have.advice(std::max(needed, recommended))));
@@ -285,7 +299,7 @@ void serve(const Arguments& arguments) {
         warn_of_cache(writable.error());
     }
     ServerOptions serving = arguments.server;
-    serving.connections_max = connections_allowed(cluster.replicas.size(), users.size());
+    serving.connections_max = connections_allowed(cluster.replicas.size(), users.size(), arguments.metrics_urls.size());
     serving.has_users = !users.empty();
 
     Server* running = nullptr;
@@ -335,16 +349,17 @@ void serve(const Arguments& arguments) {
     }
 
     EtcdRoutes routes(*own.backend, std::move(backends));
+    MetricsRoutes metrics_routes(routes);
     Server server(routes);
     running = &server;
-    const auto url = server.listen(serving);
-    if (!url) {
-        fatal(url.error().code, url.error().message);
+    const std::string url = or_end(server.listen(serving));
+    for (const std::string& each : arguments.metrics_urls) {
+        spdlog::info("event=metrics_listening url={}", or_end(server.listen_for_metrics(each, metrics_routes)));
     }
     if (!arguments.url_file.empty()) {
-        write_url_in_background(arguments.url_file, *url);
+        write_url_in_background(arguments.url_file, url);
     }
-    spdlog::info("event=listening url={} cluster={} key={:?}", *url, cluster.cluster_id.short_hex(),
+    spdlog::info("event=listening url={} cluster={} key={:?}", url, cluster.cluster_id.short_hex(),
                  crypto::is_token_uri(key) ? "token" : key);  // A URI may hold a PIN.
     const auto awaits_cleanups = [&own, &shared,
                                   end = std::optional<std::chrono::steady_clock::time_point>()]() mutable {

@@ -95,6 +95,9 @@ class RefusedWatches final : public Handler {
     Ending why_;
 };
 
+constexpr const char* only_metrics =
+    "this port serves only GET /metrics, /health, /livez and /readyz; the etcd API is at the address of --listen";
+
 // Unsupported etcd methods, by path prefix, with the advice that their error message gives.
 struct Elsewhere {
     std::string_view grpc, post, advice;
@@ -225,6 +228,18 @@ void EtcdRoutes::get(std::string_view target, std::function<void(const Page&)> d
               "Use GET for /version, /health, /livez, /readyz and /metrics, and POST for the etcd API under /v3/\n",
               "text/plain"});
     }
+}
+
+Reply<const Method*> MetricsRoutes::method(std::string_view) const {
+    return refuse(Code::not_found, only_metrics);
+}
+
+void MetricsRoutes::get(std::string_view target, std::function<void(const Page&)> done) {
+    const std::string_view first = target.substr(0, target.find_first_of("/?", 1));
+    if (first == "/metrics" || first == "/health" || first == "/livez" || first == "/readyz") {
+        return all_.get(target, std::move(done));
+    }
+    done({404, fmt::format("{}\n", only_metrics), "text/plain"});
 }
 
 }  // namespace loyal::gateway

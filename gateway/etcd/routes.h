@@ -38,4 +38,18 @@ class EtcdRoutes final : public Routes {
     CallCounts calls_;
 };
 
+// The routes of a metrics port, which has only /metrics and the health pages of `all`.
+class MetricsRoutes final : public Routes {
+ public:
+    explicit MetricsRoutes(Routes& all) : all_(all) {}
+
+    [[nodiscard]] Reply<const Method*> method(std::string_view path) const override;
+    void get(std::string_view target, std::function<void(const Page&)> done) override;
+    [[nodiscard]] bool knows(const Caller&) override { return false; }
+    [[nodiscard]] bool has_methods() const override { return false; }
+
+ private:
+    Routes& all_;
+};
+
 }  // namespace loyal::gateway

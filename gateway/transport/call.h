@@ -142,6 +142,8 @@ class Routes {
     virtual void get(std::string_view target, std::function<void(const Page&)> done) = 0;
     // Returns false if the caller has yet to authenticate. A full server closes the connections of such callers.
     [[nodiscard]] virtual bool knows(const Caller&) { return true; }
+    // Returns false if the routes serve only GET requests, so that a connection needs no buffer for a body.
+    [[nodiscard]] virtual bool has_methods() const { return true; }
     // Called when the server begins to shut down. It must end the unary calls that could block for a long time.
     virtual void stop() {}
 

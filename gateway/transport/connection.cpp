@@ -42,18 +42,18 @@ std::string common_name_of(const X509* certificate) {
 
 }  // namespace
 
-Connection::Connection(boost::asio::ip::tcp::socket socket, ServerState& server, std::string url,
+Connection::Connection(boost::asio::ip::tcp::socket socket, ServerState& server, Routes& routes, std::string url,
                        std::unique_ptr<ConnectionSlots::Slot> slot)
     : server_(server),
       socket_(std::move(socket)),
       timer_(socket_.get_executor()),
       protocol_timer_(socket_.get_executor()),
-      line_{server.routes, server.buffers, std::move(url), [this] { wake(); }, [this] { close_within({}); }},
+      line_{routes, server.buffers, std::move(url), [this] { wake(); }, [this] { close_within({}); }},
       slot_(std::move(slot)) {
     server_.connections.insert(this);
     slot_->on_eviction([this] { close(); });
     line_.requested = [this](const Caller& caller) {
-        is_known_ = is_known_ || server_.routes.knows(caller);
+        is_known_ = is_known_ || line_.routes.knows(caller);
         if (is_known_) {
             slot_->establish();
         }
@@ -65,7 +65,7 @@ Connection::~Connection() {
     server_.connections.erase(this);
 }
 
-void Connection::start() {
+void Connection::start(bool uses_tls) {
     error_code ignored;
     socket_.set_option(boost::asio::ip::tcp::no_delay(true), ignored);
     socket_.set_option(boost::asio::socket_base::keep_alive(true), ignored);
@@ -73,7 +73,7 @@ void Connection::start() {
         ::setsockopt(socket_.native_handle(), IPPROTO_TCP, option, &keepalive_seconds, sizeof(keepalive_seconds));
     }
     line_.caller.address = socket_.remote_endpoint(ignored).address().to_string();
-    if (!server_.tls) {
+    if (!uses_tls) {
         return read();
     }
     close_within(handshake_time);

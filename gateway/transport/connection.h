@@ -28,13 +28,13 @@ struct ServerState {
 
 class Connection : public std::enable_shared_from_this<Connection> {
  public:
-    Connection(boost::asio::ip::tcp::socket socket, ServerState& server, std::string url,
+    Connection(boost::asio::ip::tcp::socket socket, ServerState& server, Routes& routes, std::string url,
                std::unique_ptr<ConnectionSlots::Slot> slot);
     ~Connection();
     Connection(const Connection&) = delete;
     Connection& operator=(const Connection&) = delete;
 
-    void start();
+    void start(bool uses_tls);
     // Closes the connection if the server's current TLS context does not trust the client's certificate.
     void check_client();
     // Closes the connection once its unary calls have finished (Protocol::drain).

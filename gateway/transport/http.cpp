@@ -134,7 +134,7 @@ class Http final : public Protocol {
     ~Http() override { drop_call(); }
 
     void receive(std::string_view bytes) override {
-        if (in_.size() > body_bytes_max) {
+        if (in_.size() > (line_.routes.has_methods() ? body_bytes_max : header_bytes_max)) {
             return abort();
         }
         if (!over_) {

@@ -3,6 +3,7 @@
 #include <spdlog/spdlog.h>
 
 #include <charconv>
+#include <list>
 
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/post.hpp>
@@ -32,7 +33,7 @@ tl::unexpected<NoServer> no_server(FatalCode code, std::string message) {
     return tl::unexpected(NoServer{code, std::move(message)});
 }
 
-Started<tcp::endpoint> endpoint_of(const std::string& text) {
+Started<tcp::endpoint> endpoint_of(const std::string& option, const std::string& text) {
     const std::size_t colon = text.rfind(':');
     std::string host = text.substr(0, colon);
     if (host.starts_with('[') && host.ends_with(']')) {
@@ -46,7 +47,7 @@ Started<tcp::endpoint> endpoint_of(const std::string& text) {
     if (error || parsed.ec != std::errc() || parsed.ptr != digits.end()) {
         return no_server(
             FatalCode::config,
-            "--listen: \"" + text + "\" is not an IP address with a port, such as 127.0.0.1:2379 or [::1]:2379");
+            option + ": \"" + text + "\" is not an IP address with a port, such as 127.0.0.1:2379 or [::1]:2379");
     }
     return tcp::endpoint(address, port);
 }
@@ -62,12 +63,26 @@ int choose_protocol(SSL*, const unsigned char** chosen, unsigned char* size, con
 
 }  // namespace
 
-struct Server::Loop {
-    explicit Loop(Routes& all) : state{all} {}
+struct ListeningPort {
+    ListeningPort(asio::io_context& io, Routes& served, bool with_tls, std::size_t connections_max)
+        : routes(served), uses_tls(with_tls), acceptor(io), slots(connections_max, pending_connections_max) {}
+
+    // Returns the port's URL. `option` is the command-line option that gave the address.
+    [[nodiscard]] Started<std::string> open(const tcp::endpoint& at, std::string_view option,
+                                            std::string_view address) {
+        error_code error;
+        if (acceptor.open(at.protocol(), error) || acceptor.set_option(tcp::acceptor::reuse_address(true), error) ||
+            acceptor.bind(at, error) || acceptor.listen(tcp::acceptor::max_listen_connections, error)) {
+            return no_server(FatalCode::port_in_use,
+                             fmt::format("cannot listen on {}: {}; choose another address with {}", address,
+                                         error.message(), option));
+        }
+        return url_of(acceptor.local_endpoint());
+    }
 
     [[nodiscard]] std::string url_of(const tcp::endpoint& at) const {
         const std::string host = at.address().to_string();
-        return fmt::format("{}://{}:{}", state.tls ? "https" : "http", at.address().is_v6() ? "[" + host + "]" : host,
+        return fmt::format("{}://{}:{}", uses_tls ? "https" : "http", at.address().is_v6() ? "[" + host + "]" : host,
                            at.port());
     }
 
@@ -76,40 +91,60 @@ struct Server::Loop {
         error_code gone;
         const asio::ip::address from = socket.remote_endpoint(gone).address();
         auto slot = gone ? nullptr : slots.take(from.to_string());
-        if (!slot && !gone && full_warning.is_due()) {
+        if (slot || gone || !full_warning.is_due()) {
+            return slot;
+        }
+        if (routes.has_methods()) {
             spdlog::warn(R"(event=connections_refused why="the limit on open files allows only {} connections; {}")",
                          slots.total_max(), "raise it with `ulimit -n` or LimitNOFILE=");
+        } else {
+            spdlog::warn(R"(event=connections_refused why="a metrics port allows only {} connections; {}")",
+                         slots.total_max(), "restrict it to probes and scrapers");
         }
-        return slot;
+        return nullptr;
     }
 
-    void accept() {
-        accepts = true;
-        acceptor.async_accept([this](error_code error, tcp::socket socket) {
-            if (!acceptor.is_open()) {
+    Routes& routes;
+    const bool uses_tls;
+    tcp::acceptor acceptor;
+    ConnectionSlots slots;
+    OncePerMinute full_warning;
+    bool accepts = false;
+};
+
+struct Server::Loop {
+    explicit Loop(Routes& all) : state{all} {}
+
+    void accept(ListeningPort& port) {
+        port.accepts = true;
+        port.acceptor.async_accept([this, &port](error_code error, tcp::socket socket) {
+            if (!port.acceptor.is_open()) {
                 return;
             }
             if (error) {  // Usually out of file descriptors. every_second() retries.
-                accepts = false;
+                port.accepts = false;
                 if (accept_warning.is_due()) {
                     spdlog::warn(R"(event=accept_failed why="{}")", error.message());
                 }
                 return;
             }
-            auto slot = slot_for(socket);
+            auto slot = port.slot_for(socket);
             if (!slot) {
-                return accept();
+                return accept(port);
             }
-            std::string url = url_of(socket.local_endpoint(error));
+            std::string url = port.url_of(socket.local_endpoint(error));
             reload_tls();  // As in etcd, a new connection always sees the current files.
-            std::make_shared<Connection>(std::move(socket), state, std::move(url), std::move(slot))->start();
-            accept();
+            std::make_shared<Connection>(std::move(socket), state, port.routes, std::move(url), std::move(slot))
+                ->start(port.uses_tls);
+            accept(port);
         });
     }
 
     void every_second() {
-        if (!accepts) {
-            accept();
+        for (ListeningPort& port : ports) {
+            if (!port.accepts) {
+                accept(port);
+            }
         }
         reload_tls();
         state.buffers.evict_excess();
@@ -149,7 +184,9 @@ struct Server::Loop {
 
     void shut_down() {
         error_code ignored;
-        acceptor.close(ignored);
+        for (ListeningPort& port : ports) {
+            port.acceptor.close(ignored);
+        }
         for (Connection* connection : state.connections) {
             connection->drain();
         }
@@ -166,12 +203,10 @@ struct Server::Loop {
     config::TlsReloader tls_reloader;
     std::uint64_t logged_evictions = 0;
     asio::io_context io{1};
-    tcp::acceptor acceptor{io};
+    std::list<ListeningPort> ports;
     asio::steady_timer timer{io};
     asio::signal_set signals{io, SIGTERM, SIGINT};
-    ConnectionSlots slots{0, 0};
-    OncePerMinute accept_warning, full_warning;
-    bool accepts = false;
+    OncePerMinute accept_warning;
 };
 
 Server::Server(Routes& routes) : loop_(std::make_unique<Loop>(routes)) {
@@ -185,7 +220,7 @@ Server::Server(Routes& routes) : loop_(std::make_unique<Loop>(routes)) {
 Server::~Server() = default;
 
 tl::expected<std::string, NoServer> Server::listen(const ServerOptions& options) {
-    const tcp::endpoint at = TRY(endpoint_of(options.listen));
+    const tcp::endpoint at = TRY(endpoint_of("--listen", options.listen));
     const bool authenticates = options.has_users || !options.client_authority.empty();
     if (!at.address().is_loopback() && (options.certificate.empty() || !authenticates)) {
         const char* const why =
@@ -205,16 +240,24 @@ tl::expected<std::string, NoServer> Server::listen(const ServerOptions& options)
         }
         loop_->use_tls(std::move(*tls));
     }
-    loop_->slots.resize(options.connections_max, pending_connections_max);
-    tcp::acceptor& acceptor = loop_->acceptor;
-    error_code error;
-    if (acceptor.open(at.protocol(), error) || acceptor.set_option(tcp::acceptor::reuse_address(true), error) ||
-        acceptor.bind(at, error) || acceptor.listen(tcp::acceptor::max_listen_connections, error)) {
-        return no_server(FatalCode::port_in_use,
-                         fmt::format("cannot listen on {}: {}; choose another address with --listen", options.listen,
-                                     error.message()));
+    return loop_->ports
+        .emplace_back(loop_->io, loop_->state.routes, loop_->state.tls != nullptr, options.connections_max)
+        .open(at, "--listen", options.listen);
+}
+
+tl::expected<std::string, NoServer> Server::listen_for_metrics(const std::string& url, Routes& routes) {
+    const std::string option = "--listen-metrics-urls";
+    const bool uses_tls = url.starts_with("https://");
+    if (!uses_tls && !url.starts_with("http://")) {
+        return no_server(
+            FatalCode::config,
+            fmt::format("{}: {:?} is not an http or https URL, such as http://127.0.0.1:2381", option, url));
     }
-    return loop_->url_of(acceptor.local_endpoint());
+    if (uses_tls && !loop_->state.tls) {
+        return no_server(FatalCode::config, fmt::format("{}: {} needs --cert-file and --key-file", option, url));
+    }
+    const tcp::endpoint at = TRY(endpoint_of(option, url.substr(url.find("//") + 2)));
+    return loop_->ports.emplace_back(loop_->io, routes, uses_tls, metrics_connections_max).open(at, option, url);
 }
 
 void Server::run(const std::function<void()>& tick, const std::function<bool()>& lingers) {

@@ -1,4 +1,4 @@
-// Server is the gateway's single-threaded network server. It listens on one port, with or without TLS, and detects from
+// Server is the gateway's single-threaded network server. It listens with or without TLS, and detects from
 // the first bytes of each connection whether the client uses gRPC or JSON.
 #pragma once
 
@@ -18,6 +18,9 @@ struct ServerOptions {
     std::string certificate, key, client_authority;
     bool has_users = false;  // True if the routes authenticate their callers.
 };
+// Each metrics port has its own limit, so that clients and probes cannot lock each other out.
+inline constexpr std::size_t metrics_connections_max = 32;
+
 struct NoServer {
     FatalCode code;
     std::string message;
@@ -31,6 +34,9 @@ class Server {
     // Starts listening and returns the server's URL. A non-loopback address requires TLS, and either client
     // certificates or users.
     [[nodiscard]] tl::expected<std::string, NoServer> listen(const ServerOptions& options);
+    // Also serves `routes` at `url`, which may have any address, and returns that URL with the chosen port. Call it
+    // after listen(), whose TLS settings apply to an https URL. `routes` must outlive the server.
+    [[nodiscard]] tl::expected<std::string, NoServer> listen_for_metrics(const std::string& url, Routes& routes);
     // Serves requests until SIGTERM or SIGINT, and then gives unary calls a few seconds to finish. Calls `tick`
     // immediately and then at every tick_interval. After closing the connections, it keeps running posted tasks for as
     // long as `lingers` returns true.

@@ -39,6 +39,15 @@ def soon(holds):
     return found
 
 
+def logged(_capfd, text):
+    """Waits for `text` in the captured standard error, and returns all of it. readouterr() could lose a line."""
+    def log():
+        return os.pread(2, os.fstat(2).st_size, 0).decode()
+
+    soon(lambda: text in log())
+    return log()
+
+
 def run(*words, code=0, stdin=""):
     done = subprocess.run(words, input=stdin, capture_output=True, text=True, env=ENVIRONMENT, timeout=5 * PATIENCE_S)
     assert code in (None, done.returncode), done
