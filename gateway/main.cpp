@@ -49,6 +49,7 @@ struct Arguments {
     std::string connect_to;
     std::string cache;
     std::size_t read_cache_mib = 128;
+    bool ignores_compact = false;
     ServerOptions server;
     std::vector<std::string> metrics_urls;
     std::string advertise_url;
@@ -142,6 +143,9 @@ void define(CLI::App& app, Arguments& arguments) {
                    "Memory for keys and values that are read repeatedly, in MiB. Cached reads are still linearizable. "
                    "0 turns the cache off")
         ->check(CLI::Range(0, 1 << 20));
+    app.add_flag("--ignore-compact", arguments.ignores_compact,
+                 "Acknowledge Compact without compacting, and leave the history to the cluster's retention. Kubernetes "
+                 "needs this on a governed cluster");
     app.add_option("--etcd-version", arguments.etcd_version,
                    "etcd version to report, as MAJOR.MINOR.PATCH. Clients enable features by it; the gateway's "
                    "behavior does not change")
@@ -309,6 +313,11 @@ void serve(const Arguments& arguments) {
     shared.progress_ms = duration_ms("--progress-interval", arguments.progress);
     shared.timeout_ms = own_options.timeout_ms;
     shared.etcd_version = arguments.etcd_version;
+    shared.ignores_compact = arguments.ignores_compact;
+    if (shared.ignores_compact) {
+        spdlog::info("event=ignoring_compact text={:?}",
+                     "Compact is acknowledged without effect; the cluster's retention limits the history");
+    }
     shared.members =
         or_end(Members::of(cluster.cluster_id, arguments.advertise_url, arguments.gateway_urls), FatalCode::config);
 

@@ -6,6 +6,7 @@
 #include <mutex>
 #include <set>
 
+#include "base/refusal_log_limiter.h"
 #include "client/recipes/answer.h"
 #include "gateway/etcd/cleanups.h"
 #include "gateway/etcd/connection_loss.h"
@@ -37,6 +38,8 @@ struct SharedState {
     std::string etcd_version;       // The version that the gateway reports, as MAJOR.MINOR.PATCH.
     std::uint64_t progress_ms = 0;  // Interval between progress notifications for watches that request them.
     std::uint64_t timeout_ms = 0;   // How long to wait for the cluster if a request has no deadline.
+    bool ignores_compact = false;   // If true, Compact succeeds and discards nothing.
+    OncePerMinute compact_notice;
 
     Cleanups cleanups;  // The writes that add waiters to their queues or remove canceled ones.
     // The member IDs of the NOSPACE alarms that clients have activated on this gateway.

@@ -1,4 +1,6 @@
 // Implements etcd's KV service: Range, Put, DeleteRange, Txn and Compact.
+#include <spdlog/spdlog.h>
+
 #include <utility>
 
 #include "client/recipes/delete_check.h"
@@ -115,6 +117,24 @@ class Deletion : public std::enable_shared_from_this<Deletion> {
     etcd::DeleteRangeResponse response_;
 };
 
+// Changes nothing, so it needs no permission to compact.
+void acknowledge_compact(Backend& backend, const CallPtr& call, std::int64_t revision) {
+    auto done = [&backend, call, revision](const client::Answer<kvstore::Revision>& now) {
+        if (!backend.goes_on(*call, now)) {
+            return;
+        }
+        if (revision > outer(*now)) {
+            return backend.fail(*call, errors::future_revision.value());
+        }
+        if (backend.shared.compact_notice.is_due()) {
+            spdlog::info("event=compact_ignored revision={} why={:?}", revision,
+                         "--ignore-compact leaves the history to the cluster's retention");
+        }
+        backend.finish(*call, backend.response_at<etcd::HeaderResponse>(*now));
+    };
+    backend.read_revision(Backend::options_of(*call), std::move(done));
+}
+
 }  // namespace
 
 // Reads are linearizable even if the request sets `serializable`, because a single replica may be Byzantine.
@@ -177,6 +197,10 @@ Reply<void> serve_txn(Backend& backend, const CallPtr& call, const etcd::TxnRequ
 Reply<void> serve_compact(Backend& backend, const CallPtr& call, const etcd::CompactionRequest& request) {
     if (request.revision() < 0) {
         return errors::compacted;
+    }
+    if (backend.shared.ignores_compact) {
+        acknowledge_compact(backend, call, request.revision());
+        return {};
     }
     if (request.revision() <= 1) {  // Nothing precedes revision 1, so just check that it is not compacted.
         backend.write(call, kvstore::Range{.begin = {0}, .count_only = true, .at = consensus::Hlc()});
