@@ -43,6 +43,7 @@ struct Arguments {
     std::string key;
     std::string keyring;
     bool raw_values = false;
+    std::string undecryptable = "placeholder";
     std::string users_file;
     std::string token_ttl = "5m";
     bool hashes_password = false;
@@ -91,6 +92,11 @@ void define(CLI::App& app, Arguments& arguments) {
         ->check(empty_path_problem)
         ->excludes(app.add_flag("--raw-values", arguments.raw_values,
                                 "Pass encrypted values through as ciphertext, instead of failing the request"));
+    app.add_option("--undecryptable", arguments.undecryptable,
+                   "Whether a read or watch of a range fails on a value that cannot be decrypted, or returns a "
+                   "placeholder for it. Use fail unless several parties write under the same prefix")
+        ->check(CLI::IsMember({"fail", "placeholder"}))
+        ->excludes("--raw-values");
     CLI::Option* users =
         app.add_option("--users-file", arguments.users_file,
                        "TOML file that maps etcd users to client keys. Callers must then authenticate with a password "
@@ -313,6 +319,8 @@ void serve(const Arguments& arguments) {
     shared.progress_ms = duration_ms("--progress-interval", arguments.progress);
     shared.timeout_ms = own_options.timeout_ms;
     shared.etcd_version = arguments.etcd_version;
+    shared.undecryptable =
+        arguments.undecryptable == "fail" ? client::Undecryptable::fail : client::Undecryptable::placeholder;
     shared.ignores_compact = arguments.ignores_compact;
     if (shared.ignores_compact) {
         spdlog::info("event=ignoring_compact text={:?}",

@@ -167,6 +167,14 @@ groups:
           summary: "{{ $labels.instance }} found that the cluster was rolled back and has lost committed writes"
           runbook: rollback.md
 
+      # increase() would miss an application that lists its keys once, before the first scrape.
+      - alert: LoyalPlaceholders
+        expr: max by (job, instance) (loyal_gateway_placeholders_total{job="loyalkv-gateway"}) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} returned placeholders for values that it cannot decrypt"
+          runbook: placeholders.md
+
       - alert: LoyalChangeWaits
         expr: max by (job, instance) (loyal_change_pending_seconds{job="loyalkv"}) > 3600
         labels: {severity: warning}

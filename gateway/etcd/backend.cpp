@@ -50,7 +50,16 @@ Backend::Backend(SharedState& state, client::Client& client, const config::Clust
       port_(std::make_unique<ClientPort>(*this, client)),
       feeds_(std::make_unique<Feeds>(*port_)),
       cache_(std::make_unique<ReadCache>(*port_, cache_bytes, state.unsent_hit_bytes)),
-      cluster_id_(read_big_endian<std::uint64_t>(cluster.cluster_id.view())) {}
+      cluster_id_(read_big_endian<std::uint64_t>(cluster.cluster_id.view())) {
+    auto report = [&count = state.placeholders, whose = user ? fmt::format(" user={:?}", user->name) : "",
+                   warning = OncePerMinute()](const Error& error) mutable {
+        ++count;
+        if (warning.is_due()) {
+            spdlog::warn("event=placeholder_returned why={:?}{}", error.message, whose);
+        }
+    };
+    client.set_undecryptable(state.undecryptable, std::move(report));
+}
 
 Backend::~Backend() = default;
 

@@ -2,6 +2,7 @@
 // its own. It runs on the server's thread, and moves the client library's callbacks onto that thread.
 #pragma once
 
+#include <atomic>
 #include <map>
 #include <mutex>
 #include <set>
@@ -38,7 +39,8 @@ struct SharedState {
     std::string etcd_version;       // The version that the gateway reports, as MAJOR.MINOR.PATCH.
     std::uint64_t progress_ms = 0;  // Interval between progress notifications for watches that request them.
     std::uint64_t timeout_ms = 0;   // How long to wait for the cluster if a request has no deadline.
-    bool ignores_compact = false;   // If true, Compact succeeds and discards nothing.
+    client::Undecryptable undecryptable = client::Undecryptable::placeholder;
+    bool ignores_compact = false;  // If true, Compact succeeds and discards nothing.
     OncePerMinute compact_notice;
 
     Cleanups cleanups;  // The writes that add waiters to their queues or remove canceled ones.
@@ -51,6 +53,7 @@ struct SharedState {
     // Size of the large results that all read caches have served and that are not sent yet.
     std::shared_ptr<std::size_t> unsent_hit_bytes = std::make_shared<std::size_t>(0);
     std::map<Code, std::uint64_t> failures;
+    std::atomic<std::uint64_t> placeholders{0};  // The client library's threads increment it.
 };
 
 struct EtcdUser {

@@ -114,6 +114,8 @@ std::string metrics_page(Backend& backend, std::span<Backend* const> users, cons
                 transport.evictions),
         counter("loyal_gateway_rollbacks_total", "Times that the whole cluster was found at an earlier revision.",
                 session.rollbacks.count),
+        counter("loyal_gateway_placeholders_total", "Undecryptable values that were replaced with a placeholder.",
+                backend.shared.placeholders),
         gauge("loyal_gateway_tls_reload_failed", "1 while changed TLS files cannot be loaded, otherwise 0.",
               transport.tls_reload_failed ? 1 : 0),
         gauge("etcd_server_has_leader", "1 while a quorum of replicas responds, otherwise 0.",

@@ -61,12 +61,6 @@ bool has_placeholder(const kvstore::RangeResult& result) {
                        [](const kvstore::Item& item) { return crypto::is_undecryptable_placeholder(item.value); });
 }
 
-bool has_placeholder(const WatchNews& news) {
-    return std::any_of(news.changes.begin(), news.changes.end(), [](const kvstore::Change& change) {
-        return crypto::is_undecryptable_placeholder(change.now.value);
-    });
-}
-
 std::int64_t cost_of(const EncodedRange& result) {
     return cache_cost::read(result.kvs.size(), result.bytes());
 }
@@ -224,13 +218,14 @@ void ReadCache::open(std::string text, Revision start) {
                                 .from = start.next(),
                                 .progress_ms = limits::watch_progress_ms,
                                 .whole_revisions = true,
-                                .prompt = true},
+                                .prompt = true,
+                                .no_placeholders = true},
                                told);
     prefixes_.push_back(prefix);
 }
 
 void ReadCache::on_news(Prefix& prefix, const WatchNews& news) {
-    if (news.kind == WatchNews::Kind::ended || news.kind == WatchNews::Kind::behind || has_placeholder(news)) {
+    if (news.kind == WatchNews::Kind::ended || news.kind == WatchNews::Kind::behind) {
         return drop(prefix, true);
     }
     prefix.content->apply(news);

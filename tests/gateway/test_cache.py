@@ -201,6 +201,15 @@ def test_a_new_keyring_applies_to_cached_values(cluster, tmp_path):
     assert "error" in gateway.post("kv/range", key=gateway.post("kv/range", **ALL)["kvs"][0]["key"])
 
 
+def test_an_undecryptable_value_that_only_the_cache_sees_is_not_reported(cluster, gateway):
+    fill(gateway)
+    cached(gateway, **ALL)
+    cluster.loyal(f"put --raw-values --hex {b'app/0'.hex()} 894c4b56454e43")
+    assert gateway.post("kv/range", key=b64("app/0"))["http"] == 412
+    soon(lambda: gateway.metric("loyal_gateway_cache_prefixes") == 0)
+    assert gateway.metric("loyal_gateway_placeholders_total") == 0
+
+
 def test_a_rollback_that_new_writes_conceal_empties_the_cache(cluster, at_end):
     cluster.take_snapshot()
     running = at_end.enter_context(

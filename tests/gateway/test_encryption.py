@@ -6,7 +6,7 @@ import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from rig import ENVIRONMENT, GATEWAY, Endpoint, Running, b64, prefix, run, soon
+from rig import ENVIRONMENT, GATEWAY, Endpoint, Running, b64, logged, prefix, run, soon
 
 SECRET, PUBLIC = "marker-that-must-stay-secret", "marker-that-is-public"
 
@@ -228,6 +228,34 @@ def test_a_value_that_looks_encrypted_blocks_no_other_key(cluster, keyring, tmp_
     assert [each["kv"]["value"] for each in events] == expected
     deleted = gateway.post("kv/deleterange", **prefix("secret/"), prev_kv=True)
     assert [each["value"] for each in deleted["prev_kvs"]] == expected
+
+
+@pytest.mark.parametrize("is_outdated", [False, True], ids=["missing", "outdated"])
+def test_without_the_right_keyring_a_range_fails_or_its_placeholders_are_reported(
+        cluster, keyring, owner, tmp_path, capfd, is_outdated):
+    options = [f"--keyring={shutil.copy(keyring, tmp_path / 'old')}"] if is_outdated else []
+    owner("keyring rotate")
+    owner("put secret/a v")
+    owner("put secret/b v")
+    strict, lenient = cluster.gateway(*options, "--undecryptable=fail"), cluster.gateway(*options)
+    secrets = prefix("secret/")
+
+    def watched(gateway):
+        with gateway.http("/v3/watch", json.dumps({"create_request": {**secrets, "start_revision": 1}})) as watch:
+            results = (json.loads(line)["result"] for line in watch)
+            return next(each for each in results if "events" in each or "canceled" in each)
+
+    for refusal in strict.post("kv/range", **secrets), strict.post("kv/txn", success=[{"request_range": secrets}]):
+        assert refusal["http"] == 412 and "secret/a" in refusal["message"] and "keyring" in refusal["message"]
+    assert "secret/a" in watched(strict)["cancel_reason"]
+    assert len(strict.post("kv/range", **secrets, keys_only=True)["kvs"]) == 2
+    assert strict.metric("loyal_gateway_placeholders_total") == 0
+
+    assert len(lenient.post("kv/range", **secrets)["kvs"]) == 2
+    assert lenient.metric("loyal_gateway_placeholders_total") == 2
+    assert "secret/a" in logged(capfd, "event=placeholder_returned")
+    assert watched(lenient)["events"]
+    assert lenient.metric("loyal_gateway_placeholders_total") > 2
 
 
 def test_receipts_import_export_and_sharing(cluster, keyring, owner, tmp_path):

@@ -342,6 +342,20 @@ tests:
               summary: "a found that the cluster was rolled back and has lost committed writes"
               runbook: rollback.md
 
+  - name: placeholders fire from the first scrape until the gateway restarts
+    interval: 1m
+    input_series:
+      - {series: 'loyal_gateway_placeholders_total{job="loyalkv-gateway", instance="a"}', values: 3 3 0}
+    alert_rule_test:
+      - {eval_time: 2m, alertname: LoyalPlaceholders}
+      - eval_time: 1m
+        alertname: LoyalPlaceholders
+        exp_alerts:
+          - exp_labels: {job: loyalkv-gateway, instance: a, severity: warning}
+            exp_annotations:
+              summary: "a returned placeholders for values that it cannot decrypt"
+              runbook: placeholders.md
+
   - name: different settings fire after 15 minutes
     interval: 1m
     input_series:

@@ -193,6 +193,32 @@ def test_rollback_of_all_replicas(cluster, tmp_path, at_end):
     assert gateway.stop() == 0
 
 
+def test_placeholders_of_a_gateway_without_its_keyring(cluster, tmp_path, at_end):
+    app, address = cluster.app, "127.0.0.1:2379"  # In the test's own network namespace, where Prometheus scrapes it.
+    keyring = f"--keyring {tmp_path}/keyring"
+    app.loyal(f"keyring new a/secret/ {keyring}")
+    app.loyal(f"--timeout 60s put a/secret/k v {keyring}")
+
+    def list_through(name, options=""):
+        line = f"{app.host.run} loyal-gateway --cluster {app.folder} --key {app.key} --listen {address} {options}"
+        gateway = rig.Running(line, tmp_path / f"{name}.log", at_end)
+        gateway.says("event=listening")
+        request = json.dumps({"key": "YS9zZWNyZXQv", "range_end": "YS9zZWNyZXQw"})  # The prefix "a/secret/"
+        assert "kvs" in app.run(f"curl --silent --data '{request}' http://{address}/v3/kv/range")
+        return gateway
+
+    gateway = list_through("gateway")
+    cluster.raises("LoyalPlaceholders")
+    [(_, diagnose)] = commands("placeholders.md", "Diagnose")
+    gateway.says(diagnose.split()[-1])
+    assert gateway.stop() == 0
+    gateway = list_through("restarted", keyring)
+    rig.soon(lambda: cluster.monitor.query("loyal_gateway_placeholders_total == 0"), "a scrape of the new gateway")
+    app.loyal("--timeout 60s del a/secret/k")
+    cluster.is_well()
+    assert gateway.stop() == 0
+
+
 def dashboard_queries():
     """Returns the queries of each panel, by its title."""
     return {panel["title"]: [target["expr"].replace("$instance", ".*").replace("$__rate_interval", "1m")
