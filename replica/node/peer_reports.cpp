@@ -63,6 +63,8 @@ PeerReports::PeerReports(const NodeState& state)
 
 void PeerReports::link_up(ReplicaIndex peer) {
     peers_.at(peer.value) = {};
+    // The quorum is kept through a view change, so it can still have a primary that has crashed and restarted since.
+    circle_ &= ~consensus::bit_of(peer.value);
 }
 
 std::vector<Setting> PeerReports::settings() const {

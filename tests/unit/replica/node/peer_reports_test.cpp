@@ -45,6 +45,17 @@ TEST(PeerReports, replicas_with_equal_settings_work_together_and_know_it) {
     }
 }
 
+TEST(PeerReports, a_peer_that_reconnects_is_not_counted_until_it_reports_that_it_votes) {
+    World world(4);
+    world.link_all();
+    world.tick(60);
+    world.nodes[1]->peer_down(replica(0));
+    world.nodes[1]->peer_up(replica(0));
+    EXPECT_EQ(world.nodes[1]->peers_view().circle, 0b1110U);
+    world.tick(60);
+    EXPECT_EQ(world.nodes[1]->peers_view().circle, 0b1111U);
+}
+
 TEST(PeerReports, one_with_another_setting_is_refused_by_name_and_the_others_go_on) {
     World world(4, consensus::FaultModel::byzantine, {}, revisions({100'000, 100'000, 1'000, 100'000}));
     world.link_all();
