@@ -1,12 +1,15 @@
 // SendGate holds each outgoing message until the log record that it depends on is durable (protocol rule D1). A message
 // never waits for an unrelated record. For example, a PROPOSE does not wait for the votes cast in the same tick to be
 // written. Waiting messages are released in the order of their records, and in submission order within one record.
-// Single-threaded.
+//
+// A replica whose log is stalled still follows view changes, so the gate keeps the messages of only the last two views.
+// To the other replicas, a dropped message is one that the network lost. Single-threaded.
 #pragma once
 
 #include <algorithm>
 #include <map>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include "base/assert.h"
@@ -23,6 +26,9 @@ class SendGate {
         if (send.after <= durable_) {
             let_go(std::move(send), leave);
             return;
+        }
+        if (std::holds_alternative<consensus::ViewChange>(send.message) && send.after > last_view_change_) {
+            drop_before(std::exchange(last_view_change_, send.after));
         }
         waiting_[send.after].push_back(std::move(send));
         ++waiting_count_;
@@ -53,7 +59,15 @@ class SendGate {
         leave(std::move(send));
     }
 
+    void drop_before(consensus::PersistId id) {
+        while (!waiting_.empty() && waiting_.begin()->first < id) {
+            waiting_count_ -= waiting_.begin()->second.size();
+            waiting_.erase(waiting_.begin());
+        }
+    }
+
     consensus::PersistId durable_;
+    consensus::PersistId last_view_change_;  // The record of the last VIEW-CHANGE that had to wait.
     std::map<consensus::PersistId, std::vector<consensus::Send>> waiting_;
     std::size_t waiting_count_ = 0;
 };

@@ -63,6 +63,21 @@ TEST_F(SendGateTest, an_older_persisted_takes_nothing_back) {
     EXPECT_EQ(left_, (std::vector<std::uint64_t>{1}));
 }
 
+TEST(SendGate, a_stalled_log_holds_the_messages_of_only_the_last_two_views) {
+    SendGate gate;
+    std::vector<std::uint64_t> records;
+    const auto leave = [&records](const Send& send) { records.push_back(send.after.value); };
+    for (std::uint64_t view = 1; view <= 100; ++view) {
+        gate.submit({ReplicaIndex(1), consensus::ViewChange{}, PersistId(2 * view)}, leave);
+        gate.submit({ReplicaIndex(2), consensus::ViewChange{}, PersistId(2 * view)}, leave);
+        gate.submit({std::nullopt, consensus::NewView{}, PersistId(2 * view + 1)}, leave);
+        ASSERT_LE(gate.waiting(), 6U);
+    }
+    gate.persisted(PersistId(201), leave);
+    EXPECT_EQ(records, (std::vector<std::uint64_t>{198, 198, 199, 200, 200, 201}));
+    EXPECT_EQ(gate.waiting(), 0U);
+}
+
 RC_GTEST_PROP(SendGateProperty, each_message_leaves_once_after_its_record_and_in_order,
               (std::vector<std::pair<bool, std::uint8_t>> steps)) {
     SendGate gate;
