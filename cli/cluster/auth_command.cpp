@@ -130,7 +130,7 @@ std::string rights_text(std::uint8_t rights) {
 
 // Describes the keys that a permission applies to: "all keys", or those with the given prefix.
 std::string place_text(const Bytes& prefix, TextForm form) {
-    return prefix.empty() ? "all keys" : fmt::format("keys that begin with {}", shown_prefix(prefix, form));
+    return prefix.empty() ? "all keys" : fmt::format("keys that begin with {}", listed_key(prefix, form));
 }
 
 // ---- list
@@ -184,7 +184,7 @@ void print_clients(const std::vector<kvstore::ClientRecord>& clients, const Glob
         }
         for (const kvstore::Grant& grant : client.grants) {
             rows.push_back({client.name, grant_text(grant),
-                            grant.prefix.empty() ? "(all keys)" : shown_prefix(grant.prefix, form),
+                            grant.prefix.empty() ? "(all keys)" : listed_key(grant.prefix, form),
                             to_hex(client.key.bytes)});
         }
         for (std::size_t i = first_row; client.affiliation && i < rows.size(); ++i) {

@@ -338,7 +338,10 @@ Answer<Exit> verify_restored(const Globals& globals, const BackupArguments& argu
         print_json(document);
     } else {
         print_facts(arguments.file, facts);
-        print(text + "its settings and data directories are not checked; use `loyal cluster check-restore` for that\n");
+        print(text);
+        print_error(
+            "note: the new cluster's settings and data directories are not checked; use `loyal cluster check-restore` "
+            "for that\n");
     }
     return Exit::done;
 }

@@ -136,7 +136,7 @@ void verify_checksums(kvstore::Store& store, const std::vector<std::string>& tab
             if (i < kvstore::tree_tables.front().index &&
                 !crypto::verify_checksum(tables[i], (*entry)->key, (*entry)->value)) {
                 add_damage(found, fmt::format("table {}: the record with key \"{}\" is corrupt", tables[i],
-                                              shown_key(text_of((*entry)->key))));
+                                              printable((*entry)->key, TextForm::plain)));
             }
         }
         if (!entry) {

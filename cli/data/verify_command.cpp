@@ -254,6 +254,13 @@ std::string text_of_signers(const std::vector<consensus::ReplicaId>& signers) {
     return text;
 }
 
+// Returns true for ASCII text that a pipe gets without quotes, because scripts compare it.
+bool is_piped_verbatim(std::string_view text) {
+    return !text.empty() && !text.starts_with('"') && !text.starts_with(' ') && !text.ends_with(' ') &&
+           !text.ends_with(" (binary)") && std::ranges::all_of(text, [](char c) { return c >= ' ' && c <= '~'; }) &&
+           !output_is_terminal();
+}
+
 // Formats the keys, bounds and values of a proof, which the proof's sender may have chosen to mislead. Ordinary ones
 // are printed as they are. The others are quoted, so that they cannot pass for other bytes or for the text around them.
 struct ProvenText {
@@ -263,7 +270,9 @@ struct ProvenText {
     bool is_decrypted = false;
 
     [[nodiscard]] std::string key(ByteView bytes) const {
-        return form == TextForm::plain ? shown_key(text_of(bytes)) : printable(bytes, form);
+        const std::string_view text = text_of(bytes);
+        const bool is_verbatim = text.find(' ') == std::string_view::npos && is_piped_verbatim(text);
+        return form == TextForm::plain && !is_verbatim ? shown_key(text) : printable(bytes, form);
     }
 
     [[nodiscard]] std::string value(ByteView bytes) const {
@@ -280,7 +289,7 @@ struct ProvenText {
         const std::string_view text = text_of(bytes);
         const bool looks_like_remark = (text.starts_with('(') && text.ends_with(')')) || text == "none" ||
                                        text.starts_with("none:") || text.starts_with("not proven:");
-        return looks_like_remark ? quoted_text(text) : shown_text(text);
+        return looks_like_remark ? quoted_text(text) : is_piped_verbatim(text) ? std::string(text) : shown_text(text);
     }
 
     // Returns an empty string if the proof shows neither the author nor a restore.
@@ -538,7 +547,7 @@ Answer<void> print_verified(const Globals& globals, const VerifyOptions& options
                                .form = options.form,
                                .describes_ciphertext = !verified.is_decrypted && !globals.raw_values,
                                .is_decrypted = verified.is_decrypted};
-        print(fmt::format("proven: {}\n", shown_text(file)));
+        print(fmt::format("proven: {}\n", listed_value(view_of(file), TextForm::plain)));
         if (const std::string text = restore.text(); !text.empty()) {
             print(fmt::format("  restore    {}{}\n", text,
                               operation != nullptr ? "; the operation is newer than the restore" : ""));

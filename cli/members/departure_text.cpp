@@ -45,7 +45,8 @@ void add_affected_rules(std::vector<std::string>& lines, const std::string& leav
         const auto remaining =
             std::ranges::count_if(rule.parties, [&](const std::string& party) { return next.named(party) != nullptr; });
         lines.push_back(fmt::format(
-            "the rule on {} ({}) still names {}; {}", shown_key(text_of(rule.prefix)), rule_text(rule), leaving,
+            "the rule on {} ({}) still names {}; {}", listed_key(rule.prefix, TextForm::plain), rule_text(rule),
+            leaving,
             remaining < rule.approvals ? "too few parties remain, so no key changes until `loyal rule set` names others"
                                        : "change its parties with `loyal rule set`"));
     }

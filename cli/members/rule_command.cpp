@@ -39,7 +39,7 @@ Answer<Exit> list_prefix_rules(const Globals& globals, TextForm form) {
     Json document = {{"rules", Json::array()}, {"journals", Json::array()}};
     std::vector<std::vector<std::string>> rows{{"PREFIX", "RULE"}};
     const auto add_row = [&](const Bytes& prefix, const std::string& text) {
-        rows.push_back({shown_prefix(prefix, form), text + (journals.covering(prefix) != nullptr ? "; journal" : "")});
+        rows.push_back({listed_key(prefix, form), text + (journals.covering(prefix) != nullptr ? "; journal" : "")});
     };
     for (const kvstore::PrefixRule& rule : book.rules) {
         document["rules"].push_back(prefix_rule_json(rule));

@@ -56,9 +56,17 @@ def test_people_see_hidden_characters_and_programs_get_the_bytes(pay):
     assert shown_value in on_terminal(pay, f"history {key}")
     assert on_terminal(pay, f"get {key}").strip() == shown_value[1:-1]
     assert pay.loyal(f"get {key}") == value
-    assert '"r/ "' in pay.loyal("rule set 'r/ ' write-once") and '"r/ "' in pay.loyal("rule list")
+    assert '"r/ "' in pay.loyal("rule set 'r/ ' write-once") and '"r/ "' in on_terminal(pay, "rule list")
     assert "(end of the 300 bytes for key p/long)" in pay.loyal(f"propose put p/long {'請' * 100} --no-wait", 4)
     assert f'begin with: "{"請" * 66}"' in pay.loyal("proposals")
+
+
+def test_only_a_terminal_gets_quoted_prefixes(cluster):
+    prefix, shown = "r(1)/\u200b", r'"r(1)/\u{200b}"'
+    cluster.loyal(f"rule set {prefix} write-once")
+    cluster.loyal("auth add-client app")
+    for line in (f"auth grant app read --prefix {prefix}", "auth list", "rule list"):
+        assert prefix in cluster.loyal(line).split() and shown in on_terminal(cluster, line)
 
 
 def test_waiting_never_proposes_or_approves(pay, at_end, tmp_path):
@@ -164,4 +172,4 @@ def test_a_membership_change_shows_hidden_characters_and_can_be_awaited(orgs):  
     b.loyal(f"members approve {change} --yes --no-wait", 4)
     c.loyal(f"members approve {change} --yes")
     assert a.json(f"members wait {change}")["state"] == "done"
-    assert r'"b/\u{200b}"' in a.loyal("auth list")
+    assert " b/\u200b " in a.loyal("auth list")

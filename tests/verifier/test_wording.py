@@ -34,6 +34,10 @@ def test_loyal_quotes_only_misleading_values(cpp):
     assert "  keys from  a\n  up to      z\n" in text and '    k\t"\\u{1b}[2J\\u{202e}"\n' in text
 
 
+def test_piped_ascii_is_printed_as_in_release_0_4_0(cpp):
+    assert "  state of   k(1),2.\n  value      a   b\n" in cpp(signed.state(key=b"k(1),2.", value=b"a   b"))
+
+
 def test_a_read_at_a_future_time(either):
     for hlc in HLC - 1, HLC, HLC + 1:
         text = either(signed.receipt([u(1, 4, 32), KEY, u(4, 0), u(8, hlc)]))
