@@ -111,6 +111,21 @@ def test_untrusted_text_is_quoted_as_in_the_shared_vectors(dist):
         assert call(dist, function, [[bytes.fromhex(v["hex"])] for v in vectors]) == [v[field] for v in vectors]
 
 
+def test_describe_lists_every_record_as_in_release_0_4_0(dist):
+    def described(name):
+        script = f"""import * as v from '{(dist / "index.js").as_uri()}'; import fs from 'node:fs';
+            const cluster = v.parseCluster(fs.readFileSync('{(PROOFS / name).parent}/cluster.toml', 'utf8'));
+            const proof = v.verifyProof(fs.readFileSync('{PROOFS / name}'), cluster);
+            console.log(JSON.stringify([v.describe(proof).records, proof.items?.map((i) => v.quoteKey(i.key))]));"""
+        return json.loads(subprocess.check_output(["node", "--input-type=module", "-e", script]))
+
+    records, keys = described("journal/entries.bin")
+    assert keys and [dict(fields)["Key"] for fields in records] == keys
+    assert [label for label, _ in records[0][:4]] == ["Key", "Value", "Author", "Committed"]
+    [unprotected], _ = described("bft/put.bin")
+    assert "Rule" not in dict(unprotected)
+
+
 def test_the_tarball_installs_without_a_registry(tarball, tmp_path):
     (tmp_path / "package.json").write_text('{"type": "module"}')
     subprocess.run(["npm", "install", "--offline", "--no-audit", "--no-fund", "--cache", "cache", tarball],

@@ -1,7 +1,7 @@
 // Takes the two files, verifies the proof, and shows the verdict.
 import { utf8, VerifyError } from '../src/bytes.js';
 import { parseCluster } from '../src/cluster.js';
-import { describe, type Description } from '../src/describe.js';
+import { explain, type Explanation } from '../src/describe.js';
 import { looksLikeProof, MAX_FILE_BYTES, verifyProof } from '../src/proof.js';
 import { ascii, quote } from '../src/quote.js';
 import { render, textElement } from './view.js';
@@ -10,7 +10,7 @@ const chosen: { proof?: File; cluster?: File } = {};
 const byId = (id: string) => document.getElementById(id)!;
 let latestRun = 0;
 
-function show(state: string, title: string, detail: string, description?: Description): void {
+function show(state: string, title: string, detail: string, description?: Explanation): void {
   byId('verdict').className = state;
   byId('verdict').replaceChildren(textElement('strong', title), textElement('p', detail));
   byId('result').replaceChildren(...(description ? render(description) : []));
@@ -31,7 +31,7 @@ async function update(): Promise<void> {
       'valid',
       proven.restore ? 'The proof is valid, and comes from a restored cluster' : 'The proof is valid',
       `${quote(utf8(proof.name))} was verified against ${quote(utf8(cluster.name))}.`,
-      describe(proven),
+      explain(proven),
     );
   } catch (error) {
     if (run !== latestRun) return;

@@ -1,6 +1,6 @@
 // Renders a description. Keys, values and names are untrusted: they reach the document only as text nodes, each inside
 // a box that the page's own words never have.
-import type { Description } from '../src/describe.js';
+import type { Explanation } from '../src/describe.js';
 import type { Fields } from '../src/phrases.js';
 import { splitQuoted } from '../src/quote.js';
 import type { Timeline, TimelineEvent } from '../src/timeline.js';
@@ -80,7 +80,7 @@ function timeline({ title, summary, events }: Timeline): HTMLElement {
   );
 }
 
-export function render({ proven, records, timelines, signedBy, notProven }: Description): HTMLElement[] {
+export function render({ proven, records, timelines, signedBy, notProven }: Explanation): HTMLElement[] {
   const section = (heading: string, lines: string[]) => element('section', element('h2', heading), bullets(lines));
   return [
     section('What is proven', proven),

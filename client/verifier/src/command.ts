@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { hex } from './bytes.js';
-import { describe, parseCluster, type Proof, VerifyError, verifyProof } from './index.js';
+import { explain, parseCluster, type Proof, VerifyError, verifyProof } from './index.js';
 import type { Fields } from './phrases.js';
 import { ascii, showPath } from './quote.js';
 
@@ -17,7 +17,7 @@ function toJson(this: Record<string, unknown>, key: string, value: unknown): unk
 }
 
 function toText(file: string, proof: Proof): string {
-  const { proven, records, timelines, signedBy, notProven } = describe(proof);
+  const { proven, records, timelines, signedBy, notProven } = explain(proof);
   const section = (title: string, lines: string[]) => [title, ...lines.map((line) => `  ${line}`)].join('\n');
   const rows = (fields: Fields, indent = '') => fields.map((field) => indent + field.join(': '));
   return [

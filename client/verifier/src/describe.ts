@@ -16,13 +16,15 @@ import { countChanges, describeSection, type Timeline } from './timeline.js';
 /** The texts hold no control characters, but they do quote untrusted keys and values. Never treat them as markup. */
 export interface Description {
   proven: string[];
-  /** The erased records come first. The records of journals are in `timelines` instead. */
   records: Fields[];
-  timelines: Timeline[];
   signedBy: string[];
   notProven: string[];
 }
-type Claims = Omit<Description, 'signedBy' | 'timelines'>;
+/** The erased records come first in `records`, and the records of journals are in `timelines` instead. */
+export interface Explanation extends Description {
+  timelines: Timeline[];
+}
+type Claims = Omit<Description, 'signedBy'>;
 
 const SYSTEM_PREFIX = utf8('!loyal/');
 const NOT_IN_RECEIPT = 'This receipt shows none. A state proof would show any.';
@@ -268,7 +270,8 @@ function describeReceipt(receipt: Receipt): Claims {
   return claims;
 }
 
-export function describe(proof: Proof): Description {
+/** Arranges a proof for a reader, as the page and the command show it. */
+export function explain(proof: Proof): Explanation {
   const { proven, records, notProven } = proof.kind === 'state' ? describeState(proof) : describeReceipt(proof);
   const members = proof.epochs[proof.signingEpoch]!.members.length;
   const signedBy = [
@@ -303,4 +306,20 @@ export function describe(proof: Proof): Description {
       "The proof shows what was recorded, and not that it is true or what an encrypted value means. Times come from the cluster's clocks.",
     ],
   };
+}
+
+/** Programs rely on the positions of a record's fields, and take a field `Rule` to mean that the record has one. */
+function inStableOrder(fields: Fields): Fields {
+  const stated = fields.filter(([label, text]) => label !== 'Rule' || (text !== NO_RULE && text !== NOT_IN_RECEIPT));
+  const isRemark = ([label]: Fields[number]) => label === 'Warning' || label === 'Approvals';
+  return [...stated.filter((field) => !isRemark(field)), ...stated.filter(isRemark)];
+}
+
+/** Like explain(), but the records of a state proof are all of its `items`, followed by its `tombstones`. */
+export function describe(proof: Proof): Description {
+  const { proven, records, signedBy, notProven } = explain(proof);
+  if (proof.restore) proven.push(...proven.splice(1, 1)); // A restore must not move the other statements.
+  const all =
+    proof.kind === 'state' ? [...proof.items, ...proof.tombstones].map((item) => record(item, proof)) : records;
+  return { proven, records: all.map(inStableOrder), signedBy, notProven };
 }

@@ -2,7 +2,7 @@ export { type ErrorCode, VerifyError } from './bytes.js';
 export { parseCluster } from './cluster.js';
 export type { Member } from './configuration.js';
 export { verifySignature } from './crypto.js';
-export { describe, type Description } from './describe.js';
+export { describe, type Description, explain, type Explanation } from './describe.js';
 export type { JournalEntry, JournalSection } from './journal.js';
 export type { Cluster } from './membership.js';
 export type { Operation } from './operation.js';
