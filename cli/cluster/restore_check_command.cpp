@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <set>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -30,7 +31,7 @@ namespace {
 
 struct RestoreCheckArguments {
     std::string path, old_cluster, own_data, file, decrypt_with, create_data;
-    std::vector<std::string> data, members;
+    std::vector<std::string> data, members, accepted;
     bool trust_folders = false;
 };
 
@@ -57,11 +58,58 @@ class RestoreChecker {
         if (findings_.old && findings_.old->fault_model == consensus::FaultModel::crash) {
             unproven("unsigned", "that your input is authentic, because replicas do not sign in the crash fault model");
         }
-        print_restore_findings(globals_, made_, reproduction_.parameters(), findings_, arguments_.create_data);
-        return Exit::done;
+        return conclude();
     }
 
  private:
+    Answer<Exit> conclude() {
+        const std::vector<RestoreCaveat> changes = restore_changes(made_, reproduction_.parameters(), findings_);
+        std::set<std::string> unaccepted;
+        for (const RestoreCaveat& change : changes) {
+            const std::string name = change.code + (change.subject.empty() ? "" : ":" + change.subject);
+            const auto accepts = [&](const std::string& each) { return each == name || each == change.code; };
+            if (std::ranges::none_of(arguments_.accepted, accepts)) {
+                unaccepted.insert(name);
+            }
+        }
+        TRY(unaccepted.empty() ? Answer<void>() : discard_data_directory());
+        print_restore_findings(globals_, made_, reproduction_.parameters(), findings_, changes,
+                               unaccepted.empty() ? arguments_.create_data : "");
+        if (unaccepted.empty()) {
+            return Exit::done;
+        }
+        return refuse(Exit::negative, "changes_not_accepted",
+                      fmt::format("the restore made changes that you have not accepted; do not start the new cluster, "
+                                  "or if you agree to each, repeat this command with --accept {}",
+                                  fmt::join(unaccepted, ",")));
+    }
+
+    [[nodiscard]] std::set<std::filesystem::path> data_directory_entries() const {
+        std::error_code absent;
+        return {std::filesystem::directory_iterator(arguments_.create_data, absent),
+                std::filesystem::directory_iterator()};
+    }
+
+    // The changes are known only after the directory has been filled. The directory itself may be a mount point.
+    [[nodiscard]] Answer<void> discard_data_directory() const {
+        if (arguments_.create_data.empty()) {
+            return {};
+        }
+        for (const std::filesystem::path& entry : data_directory_entries()) {
+            std::error_code error;
+            if (!earlier_entries_.contains(entry)) {
+                std::filesystem::remove_all(entry, error);
+            }
+            if (error) {
+                return refuse_input(
+                    fmt::format("the restore made changes that you have not accepted, and {} cannot be removed: {}; "
+                                "repeat this command without --create-data to see them",
+                                entry.string(), error.message()));
+            }
+        }
+        return {};
+    }
+
     void unproven(const char* code, std::string text) { findings_.unproven.push_back({code, std::move(text)}); }
     void show(const std::string& text) {
         if (progress_.due()) {
@@ -150,6 +198,7 @@ class RestoreChecker {
             return refuse(Exit::not_allowed, "not_allowed",
                           "the key given with --key does not belong to any replica of the new cluster");
         }
+        earlier_entries_ = data_directory_entries();
         reproduction_.create_data(own->id, arguments_.create_data);
         return {};
     }
@@ -295,6 +344,7 @@ class RestoreChecker {
     config::Cluster made_;
     backup::Reproduction reproduction_;
     std::filesystem::path scratch_;
+    std::set<std::filesystem::path> earlier_entries_;  // What --create-data held before, such as lost+found.
     ProgressLine progress_;
     RestoreFindings findings_;
 };
@@ -333,7 +383,8 @@ void add_restore_check_command(CLI::App& cluster, CommandContext& context) {
     CLI::App* command =
         add_command(cluster, "check-restore",
                     "Recompute the initial state of a cluster that another party restored, and show what that party "
-                    "chose and what remains unproven. Exits with 6 if your input does not lead to that cluster",
+                    "chose and what remains unproven. Exits with 6 if your input does not lead to that cluster, and "
+                    "with 1 if it has changes that --accept does not name",
                     "loyal cluster check-restore restored --old-cluster old/cluster.toml --own-data old/data "
                     "--from-data copy-of-d\n"
                     "  loyal cluster check-restore restored --old-cluster old/cluster.toml --from-file monday.lkv");
@@ -380,6 +431,13 @@ void add_restore_check_command(CLI::App& cluster, CommandContext& context) {
                      "If the check passes, create this data directory for the new replica whose key is given with "
                      "--key. Use it only before that replica's first start")
         ->type_name("DATA");
+    command
+        ->add_option("--accept", arguments->accepted,
+                     "Comma-separated changes that you agree to, as a failed check names them, such as "
+                     "setting:replicas. The part before a colon accepts all changes of that kind")
+        ->delimiter(',')
+        ->type_name("CHANGES")
+        ->allow_extra_args(false);
     when_chosen(command, context, [&context, arguments] { return check_restore(context.globals, *arguments); });
 }
 

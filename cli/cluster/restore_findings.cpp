@@ -89,9 +89,10 @@ class RestoreChanges {
         const Json before = restored_settings_of(old), after = restored_settings_of(made_);
         for (const auto& [name, value] : after.items()) {
             if (value != before[name]) {
-                changes_.push_back(
-                    {"setting", fmt::format("{} was {}, and is now {}", name, restored_setting_text(before[name]),
-                                            restored_setting_text(value))});
+                changes_.push_back({"setting",
+                                    fmt::format("{} was {}, and is now {}", name, restored_setting_text(before[name]),
+                                                restored_setting_text(value)),
+                                    name});
             }
         }
         if (const std::optional<consensus::Policy> policy = made_.membership().roster().policy) {
@@ -109,14 +110,17 @@ class RestoreChanges {
         const bool is_known = old != findings_.old_clients.end();
         const bool is_admin = std::ranges::count(parameters_.member_admins, client.name) > 0;
         if (is_known && old->second.name != client.name) {
-            changes_.push_back({"client_renamed", fmt::format("the client {} has the key of the old client {}",
-                                                              client.name, old->second.name)});
+            changes_.push_back(
+                {"client_renamed",
+                 fmt::format("the client {} has the key of the old client {}", client.name, old->second.name),
+                 client.name});
         }
         if (!is_admin && (!is_known || std::ranges::count(parameters_.added_clients, client.name) > 0)) {
             changes_.push_back(
                 {"client_added",
                  fmt::format("the restorer added the client {} ({}), with the key {}", client.name,
-                             fmt::join(config::names_of_rights(client.rights), ","), to_hex(client.public_key.bytes))});
+                             fmt::join(config::names_of_rights(client.rights), ","), to_hex(client.public_key.bytes)),
+                 client.name});
         }
     }
 
@@ -153,9 +157,14 @@ std::string restored_state_text(const config::Cluster& made, const backup::Resto
 
 }  // namespace
 
+std::vector<RestoreCaveat> restore_changes(const config::Cluster& made, const backup::RestoreParameters& parameters,
+                                           const RestoreFindings& findings) {
+    return RestoreChanges(made, parameters, findings).list();
+}
+
 void print_restore_findings(const Globals& globals, const config::Cluster& made,
                             const backup::RestoreParameters& parameters, const RestoreFindings& findings,
-                            const std::string& data) {
+                            const std::vector<RestoreCaveat>& changes, const std::string& data) {
     const Json settings = restored_settings_of(made);
     Json document{{"genesis_state", made.genesis_state.hex()},
                   {"parameters", Json::parse(backup::render_restore_parameters(parameters))},
@@ -175,7 +184,6 @@ void print_restore_findings(const Globals& globals, const config::Cluster& made,
             text += fmt::format("{}: {}\n", label, caveat.text);
         }
     };
-    const std::vector<RestoreCaveat> changes = RestoreChanges(made, parameters, findings).list();
     add("changed", "CHANGED", changes);
     add("unproven", "NOT PROVEN", findings.unproven);
     text += data.empty() ? "" : "created the data directory " + data + "\n";

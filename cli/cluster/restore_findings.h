@@ -10,6 +10,7 @@ namespace loyal::cli {
 struct RestoreCaveat {
     const char* code;  // For scripts. docs/operate/backup.md lists the codes.
     std::string text;
+    std::string subject = {};  // The name of the setting or client that has changed.
 };
 
 struct RestoreFindings {
@@ -22,9 +23,14 @@ struct RestoreFindings {
     bool is_verified = true;               // False if --trust-folders was needed.
 };
 
+// Returns the differences from the old cluster.
+[[nodiscard]] std::vector<RestoreCaveat> restore_changes(const config::Cluster& made,
+                                                         const backup::RestoreParameters& parameters,
+                                                         const RestoreFindings& findings);
+
 // `data` is the data directory that the command has created, or is empty.
 void print_restore_findings(const Globals& globals, const config::Cluster& made,
                             const backup::RestoreParameters& parameters, const RestoreFindings& findings,
-                            const std::string& data);
+                            const std::vector<RestoreCaveat>& changes, const std::string& data);
 
 }  // namespace loyal::cli

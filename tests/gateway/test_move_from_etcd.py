@@ -61,7 +61,7 @@ class Moved(Cluster):
             self.report = json.loads(self.loyal(f"restore {source} {self.folder} --base-port 0 -w json {options}"))
 
         init_on_reserved_ports(restore, self.folder, at_end)
-        self.loyal(f"cluster check-restore {self.folder} --from-file {source}")
+        self.loyal(f"cluster check-restore {self.folder} --from-file {source} --accept client_added")
         at_end.callback(self.loyal, "cluster down")
         self.loyal("cluster up")
 
@@ -285,7 +285,7 @@ def test_several_organizations(old, folder, at_end):
             f"--lease-owner={keys}/app.toml")
 
     init_on_reserved_ports(restore, new, at_end)
-    check = ["loyal", "cluster", "check-restore", new, "--from-file", file]
+    check = ["loyal", "cluster", "check-restore", new, "--from-file", file, "--accept", "client_added"]
     for name in "abcd":
         shutil.rmtree(new / f"data/org-{name}")
         shown = run(*check, "--key", keys / f"org-{name}.key", "--create-data", new / f"data/org-{name}")

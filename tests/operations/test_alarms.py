@@ -598,9 +598,10 @@ def test_two_of_four_disks_lost(options, tmp_path, at_end):
         shutil.copy(restored / "restore-parameters.json", machine.folder)
     for site in [*new, app]:
         shutil.copy(restored / "cluster.toml", site.folder)
+    old_file = f"{left[0].folder}/cluster.toml --accept setting"  # The operators agree to the new names and settings.
     for machine, own in zip(new, [None, left[0].data, None, left[1].data]):
         follow("majority-lost.md", "Check the restore", new=[machine], only=slice(0, 1) if own else slice(1, 2),
-               OLD=left[0].folder / "cluster.toml", OWN=own, DATA1=left[0].data, DATA2=left[1].data)
+               OLD=old_file, OWN=own, DATA1=left[0].data, DATA2=left[1].data)
     follow("majority-lost.md", "Start the new cluster", new=new)
     app.key = new[0].folder / "org-a-admin.key" if cluster.governed else cluster.app.key
     rig.soon(lambda: "healthy: 4 replicas" in app.loyal("status", None))

@@ -94,7 +94,8 @@ def test_a_restore_checks_the_cluster_and_members_check_the_restore(
         skipped = cluster.json(f"restore agreed.lkv {name} --base-port 0 {option}")["skipped"]
         checked = cluster.json(f"backup verify agreed.lkv --restored {name} --skipped {skipped}")["restored"]
         assert sorted(each["name"] for each in checked["new_clients"]) == new_clients
-        cluster.loyal(f"cluster check-restore {name} --old-cluster {cluster.folder} --from-file agreed.lkv")
+        cluster.loyal(f"cluster check-restore {name} --old-cluster {cluster.folder} --from-file agreed.lkv "
+                      "--accept setting,clients_dropped,client_added")
         assert "differs" in cluster.loyal(f"backup verify later.lkv --restored {name} --skipped {skipped}", 6)
         assert "differs" in cluster.loyal(f"backup verify agreed.lkv --restored {name} --skipped {skipped + 1}", 6)
     assert "can have skipped" in cluster.loyal("backup verify agreed.lkv --restored new --skipped 1", 6)

@@ -16,6 +16,7 @@ from test_restore_from_data import everything, settle
 PARAMETERS = "restore-parameters.json"
 DATA = "--from-data old/data/replica-0 --from-data old/data/replica-3"
 OWN = "--own-data old/data/replica-0"
+NEW_CLIENTS = "--accept clients_dropped,client_added"
 
 
 def run_and_stop(directory, replicas):
@@ -78,7 +79,8 @@ def cluster_id(text):
     return hashlib.blake2b(data, digest_size=32, person=b"cluster").hexdigest()
 
 
-@pytest.mark.parametrize("source, given", [(DATA, f"{OWN} {DATA}"), ("late.lkv", "--from-file late.lkv")],
+@pytest.mark.parametrize("source, given",
+                         [(DATA, f"{OWN} {DATA}"), ("late.lkv", f"--from-file late.lkv {NEW_CLIENTS}")],
                          ids=["data", "backup"])
 def test_replicas_run_on_the_directories_that_their_members_build(stopped, at_end, source, given):
     restore(source)
@@ -125,7 +127,11 @@ def test_an_older_backup_is_exposed(stopped):
     assert "restored from a backup, but you gave data directories" in check(code=6)
     assert "another backup" in check("--from-file late.lkv", 6)
     assert check("--from-file early.lkv")["changed"] == []
-    assert codes(check(f"--from-file early.lkv {OWN}")["changed"]) == {"blocks_lost"}
+    options = f"--from-file early.lkv {OWN} --key new/keys/replica-0.key --create-data mine"
+    assert "--accept blocks_lost" in check(f"{options} --accept time", 1)
+    assert list(stopped.glob("mine/*")) == []
+    assert codes(check(f"{options} --accept blocks_lost")["changed"]) == {"blocks_lost"}
+    assert (stopped / "mine/birth").exists()
 
 
 def test_other_members_directories_cannot_vouch_for_an_uncertified_state(tmp_path, monkeypatch):
@@ -136,8 +142,8 @@ def test_other_members_directories_cannot_vouch_for_an_uncertified_state(tmp_pat
         run(f"cp -a early/data/replica-{number}/log old/data/replica-{number}/")
     restore(f"{DATA} --may-lose-writes")
     assert "--trust-folders" in check(DATA, 6)
-    assert "trusted_state" in codes(check(f"{DATA} --trust-folders")["unproven"])
-    assert "own_state" in codes(check()["unproven"])
+    assert "trusted_state" in codes(check(f"{DATA} --trust-folders --accept setting")["unproven"])
+    assert "own_state" in codes(check(f"{OWN} {DATA} --accept setting,blocks_lost")["unproven"])
 
 
 def test_every_choice_of_the_restorer_is_shown(stopped):
@@ -145,7 +151,11 @@ def test_every_choice_of_the_restorer_is_shown(stopped):
             "--history-revisions 5000 --checkpoint-interval 64")
     file = stopped / "new/cluster.toml"
     file.write_text(file.read_text().replace("tenure_ms = 30000", "tenure_ms = 0"))
-    shown = run(f"loyal cluster check-restore new --old-cluster old {DATA}")
+    shown = run(f"loyal cluster check-restore new --old-cluster old {DATA}", 1)
+    accepted = shown.split("--accept ")[1].split()[0]
+    check(f"{DATA} --accept {accepted}")
+    for name in ("setting:fault_model", "client_added:spy"):
+        assert f"--accept {name}" in check(f"{DATA} --accept {accepted.replace(name + ',', '')}", 1)
     for name in "replicas fault_model experiments history_revisions checkpoint_interval tenure_ms".split():
         assert f"CHANGED: {name} was" in shown
     for text in ("the old clients", "the restorer added the client spy (read)", "the restorer added the client admin"):
@@ -172,7 +182,7 @@ def test_false_or_malformed_parameters_are_refused(stopped):
     restore(f"{DATA} --client spy=read")
     file = stopped / "new" / PARAMETERS
     honest = json.loads(file.read_text())
-    assert codes(check()["changed"]) == {"client_added"}
+    assert codes(check(f"{DATA} --accept client_added:spy")["changed"]) == {"client_added"}
     for change in [{"added_clients": []}, {"added_clients": [], "member_admins": ["spy"]}, {"source": "etcd"},
                    {"time_ms": honest["time_ms"] + 1}, {"time_ms": 2**64 - 1}, {"last_block": "00" * 32},
                    {"last_height": honest["last_height"] + 1}]:
@@ -200,18 +210,19 @@ def test_organizations_check_their_keys_and_their_policy(tmp_path, at_end, monke
     new = [Party(tmp_path / "keys", name, at_end) for name in [*ORGS, "org-e"]]
     data = " ".join(f"--from-data {each.folder}/data" for each in old)
 
-    def checked(members, options=""):
+    def checked(members, options="", accept=""):
         described = " ".join(f"--member {each.description}" for each in members)
         shutil.rmtree("new", ignore_errors=True)
         run(f"loyal restore --cluster old {data} {described} {options} new")
-        report = check(f"--own-data org-a/data {data} {described}")
+        report = check(f"--own-data org-a/data {data} {described} {accept}")
         assert "member_keys" not in codes(report["unproven"])
         return "\n".join(each["text"] for each in report["changed"])
 
     assert checked(new[:4]) == ""
     assert "does not list org-b" in check(f"{data} --member {old[1].description}", 6)
-    assert "governed was true, and is now false" in checked(new[:4], "--new-clients")
-    changes = checked(new[1:])
+    assert "governed was true, and is now false" in checked(new[:4], "--new-clients", f"{NEW_CLIENTS},setting")
+    assert "setting:governed" in check(f"--own-data org-a/data {data} {NEW_CLIENTS}", 1)
+    changes = checked(new[1:], accept="--accept setting,policy")
     assert "approvers was" in changes and "org-a" in changes.splitlines()[-1]
 
 
@@ -234,7 +245,7 @@ def test_a_journal_continues_through_every_kind_of_restore(tmp_path, at_end, mon
         cluster.loyal("cluster down")
         if source:
             restore(source)
-            check(f"--from-file {step}.lkv" if ".lkv" in source else DATA)
+            check((f"--from-file {step}.lkv" if ".lkv" in source else DATA) + f" {NEW_CLIENTS},setting")
             if "--keep-clients" in source:
                 run("cp -p old/keys/client-admin.key old/keys/client-default.key new/keys")
             shutil.rmtree("old")

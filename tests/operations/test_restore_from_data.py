@@ -28,7 +28,8 @@ def restore(cluster, folders, options="", code=0):
     if code == 0:
         report = cluster.json(line)
         checked = cluster.json(f"cluster check-restore new --old-cluster {cluster.folder} {given} "
-                               f"--own-data {data(cluster, list(folders)[-1])}")
+                               f"--own-data {data(cluster, list(folders)[-1])} "
+                               "--accept setting,policy,clients_dropped,client_added,client_renamed,blocks_lost")
         is_certified = max(report["certified_sequence"], report["basis_sequence"]) == report["from"]["sequence"]
         assert ("uncertified_blocks" not in str(checked["unproven"])) == is_certified
         return report
