@@ -7,6 +7,7 @@
 #include "crypto/encrypted_value.h"
 #include "crypto/random.h"
 #include "kvstore/journal/journal.h"
+#include "kvstore/operation/system_keys.h"
 
 namespace loyal::client {
 namespace {
@@ -69,11 +70,27 @@ bool is_identical(const kvstore::Proposal& own, const kvstore::Proposal& other, 
     return kvstore::encode_proposal(renamed) == kvstore::encode_proposal(own);
 }
 
-// Approves the oldest pending proposal that is identical to `own` and older. Returns nullopt if there is none that the
-// caller's party can approve.
-Answer<std::optional<StepOutcome>> join_identical(Client& client, const kvstore::RuleBook& rules,
-                                                  const kvstore::PrefixRule* rule, const ProposalRecord& own,
-                                                  const crypto::Keyring& keyring) {
+kvstore::Range proposal_keys_under(const kvstore::PrefixRule* rule) {
+    return with_prefix(rule != nullptr ? string_of(kvstore::changes_prefix_of(rule->prefix))
+                                       : std::string(kvstore::proposals_prefix));
+}
+
+// Returns false if no other proposal that is identical to `own` was made after `since`. It reads only the newer ones.
+bool may_have_twin(Client& client, const kvstore::PrefixRule* rule, const ProposalRecord& own, kvstore::Revision since,
+                   const crypto::Keyring& keyring) {
+    kvstore::Range newer = proposal_keys_under(rule);
+    newer.selection = kvstore::Selection{.modified = {kvstore::Revision(since.value + 1)}};
+    const ReadResult read = client.read_sync(newer, {.raw_values = true});
+    return !answer_to(read) || read.range.more || std::ranges::any_of(read.range.items, [&](const kvstore::Item& item) {
+        const auto other = kvstore::decode_proposal(item.value);
+        return item.key != own.key && other && is_identical(*own.content, *other, keyring);
+    });
+}
+
+// Returns the proposals that are identical to `own` and older.
+Answer<std::vector<ProposalRecord>> list_identical(Client& client, const kvstore::RuleBook& rules,
+                                                   const kvstore::PrefixRule* rule, const ProposalRecord& own,
+                                                   const crypto::Keyring& keyring) {
     bool is_older = true;
     const auto selects = [&](const ProposalRecord& each) {
         is_older = is_older && each.key != own.key;
@@ -81,16 +98,20 @@ Answer<std::optional<StepOutcome>> join_identical(Client& client, const kvstore:
     };
     const kvstore::KeyChange* change = own.content->key_change();
     const ProposalFilter filter{.selects = selects, .key = change != nullptr ? change->key : Bytes()};
-    const std::vector<ProposalRecord> records = TRY(list_proposals_under(client, rules, rule, filter));
+    return list_proposals_under(client, rules, rule, filter);
+}
+
+// Approves the first of these proposals that is pending. Returns nullopt if the caller's party can approve none.
+std::optional<StepOutcome> join_oldest(Client& client, const std::vector<ProposalRecord>& records) {
     for (const ProposalRecord& record : records) {
         if (record.state == ProposalState::proposed && record.executed_before.value == 0) {
             StepOutcome step = give_approval(client, record);
             if (!step.failed || !was_evaluated(step) || kvstore::decode_obstacle(step.failed->outcome.result)) {
-                return std::optional(std::move(step));
+                return step;
             }
         }
     }
-    return std::optional<StepOutcome>();
+    return std::nullopt;
 }
 
 bool is_result_of(const kvstore::Item& version, const kvstore::KeyChange& change, const crypto::Keyring& keyring) {
@@ -215,13 +236,26 @@ bool rewrites_same_value(Client& client, const kvstore::KeyChange& change, const
            is_same_value(keyring, change.key, change.value, read.range.items.front().value);
 }
 
+kvstore::Revision newest_proposal_revision(Client& client, const kvstore::PrefixRule* rule) {
+    kvstore::Range newest = proposal_keys_under(rule);
+    newest.limit = 1;
+    newest.reverse = newest.keys_only = true;
+    newest.selection = kvstore::Selection{kvstore::SortBy::modified};
+    const ReadResult read = client.read_sync(newest);
+    return read.range.items.empty() ? kvstore::Revision() : read.range.items.front().revision;
+}
+
 Answer<StepOutcome> submit_proposal(Client& client, const kvstore::RuleBook& rules, const kvstore::Proposal& proposal,
-                                    const crypto::Keyring& keyring) {
+                                    const crypto::Keyring& keyring, std::optional<KnownProposals> known) {
     const kvstore::KeyChange* change = proposal.key_change();
     const kvstore::PrefixRule* rule = change != nullptr ? rules.covering(change->key) : nullptr;
     const ProposalRecord own{kvstore::proposal_key(kvstore::proposal_id(kvstore::encode_proposal(proposal)), rule),
                              proposal};
-    const std::optional<StepOutcome> joined = TRY(join_identical(client, rules, rule, own, keyring));
+    if (!known) {
+        known = KnownProposals{newest_proposal_revision(client, rule)};
+        known->records = TRY(list_identical(client, rules, rule, own, keyring));
+    }
+    const std::optional<StepOutcome> joined = join_oldest(client, known->records);
     if (joined) {
         return *joined;
     }
@@ -229,9 +263,10 @@ Answer<StepOutcome> submit_proposal(Client& client, const kvstore::RuleBook& rul
     if (step.failed) {
         return step;
     }
-    if (step.record.state != ProposalState::done) {
+    if (step.record.state != ProposalState::done && may_have_twin(client, rule, own, known->newest, keyring)) {
         // If another party proposed the same at the same time, all parties converge on the older proposal.
-        const auto older = join_identical(client, rules, rule, own, keyring).value_or(std::nullopt);
+        const auto older = join_oldest(
+            client, list_identical(client, rules, rule, own, keyring).value_or(std::vector<ProposalRecord>()));
         if (older && !older->failed) {
             step = send_step(client, StepKind::withdraw, own);
             if (!step.failed) {

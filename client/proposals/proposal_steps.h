@@ -36,10 +36,20 @@ struct StepOutcome {
 [[nodiscard]] bool rewrites_same_value(Client& client, const kvstore::KeyChange& change,
                                        const crypto::Keyring& keyring);
 
+// Returns the last revision that wrote a listed proposal or approval under `rule`, or 0 if none is known.
+[[nodiscard]] kvstore::Revision newest_proposal_revision(Client& client, const kvstore::PrefixRule* rule);
+
+// The result of a caller's own search for identical proposals, which saves reading all pending ones again.
+struct KnownProposals {
+    kvstore::Revision newest;  // The result of newest_proposal_revision() before the search.
+    std::vector<ProposalRecord> records = {};
+};
+
 // Proposes, or approves the oldest identical proposal that is pending. To make a key change safe to repeat, keep its
 // revision fixed, and call find_applied_change() first, and again after Status::mismatch.
 [[nodiscard]] Answer<StepOutcome> submit_proposal(Client& client, const kvstore::RuleBook& rules,
-                                                  const kvstore::Proposal& proposal, const crypto::Keyring& keyring);
+                                                  const kvstore::Proposal& proposal, const crypto::Keyring& keyring,
+                                                  std::optional<KnownProposals> known = {});
 
 // Succeeds without a step if the proposal has been executed, so a repeated call never executes it again.
 [[nodiscard]] StepOutcome give_approval(Client& client, ProposalRecord record);

@@ -325,6 +325,7 @@ ProposalReply<etcd::Proposal> KeyProposals::submit(const kvstore::KeyChange& cha
                       fmt::format("the key {} is not under the rule `approved`; write it directly",
                                   shown_key(text_of(change.key))));
     }
+    const kvstore::Revision newest = client::newest_proposal_revision(client_, rule);
     const std::vector<ProposalRecord> records = TRY(proposals_of(change));
     TRY(check_not_withdrawn(records, after));
     const Reply<std::uint64_t> lifetime_ms = lifetime_ms_until(expires_s);
@@ -340,7 +341,8 @@ ProposalReply<etcd::Proposal> KeyProposals::submit(const kvstore::KeyChange& cha
     }
     const kvstore::Proposal proposal = client::draft_proposal(client_, rule, {change}, *lifetime_ms);
     TRY(check_not_canceled());
-    const client::StepOutcome step = TRY(client::submit_proposal(client_, rules_, proposal, keyring()));
+    const client::KnownProposals known{newest, records};
+    const client::StepOutcome step = TRY(client::submit_proposal(client_, rules_, proposal, keyring(), known));
     if (step.failed) {
         return refuse_proposal_step(step);
     }

@@ -138,6 +138,23 @@ def test_other_pending_payments_add_no_reads_to_a_payment(pay):
     assert 0 < cost("p/second") < alone + 15
 
 
+def test_proposing_downloads_the_pending_values_only_once(pay):
+    def sent():
+        return sum(count for number in range(4) for name, count in pay.metrics(number).items()
+                   if name.startswith("loyal_client_bytes_out_total"))
+
+    def cost(line, code):
+        before = sent()
+        pay.loyal(line, code)
+        return sent() - before
+
+    for number in range(4):
+        propose(pay, f"put p/other/{number} {'v' * 100_000}")
+    once = cost("get --prefix !loyal/changes/p/ -w json", 0)
+    # A slow replica makes the client repeat a read, so one cheap attempt is enough.
+    assert any(cost(f"propose put p/{number} x --no-wait", 4) < 1.5 * once for number in range(10))
+
+
 def test_lists_name_the_approvals_that_execution_counts(orgs):  # noqa: F811
     a, b, c, _ = orgs
     share(orgs, f"rule {PAYMENTS} approved --approvals 2 --parties org-a,org-b,org-c")
