@@ -255,7 +255,7 @@ Answer<StepOutcome> submit_proposal(Client& client, const kvstore::RuleBook& rul
         known = KnownProposals{newest_proposal_revision(client, rule)};
         known->records = TRY(list_identical(client, rules, rule, own, keyring));
     }
-    const std::optional<StepOutcome> joined = join_oldest(client, known->records);
+    const std::optional<StepOutcome> joined = known->may_join ? join_oldest(client, known->records) : std::nullopt;
     if (joined) {
         return *joined;
     }
@@ -263,7 +263,8 @@ Answer<StepOutcome> submit_proposal(Client& client, const kvstore::RuleBook& rul
     if (step.failed) {
         return step;
     }
-    if (step.record.state != ProposalState::done && may_have_twin(client, rule, own, known->newest, keyring)) {
+    if (step.record.state != ProposalState::done && known->may_join &&
+        may_have_twin(client, rule, own, known->newest, keyring)) {
         // If another party proposed the same at the same time, all parties converge on the older proposal.
         const auto older = join_oldest(
             client, list_identical(client, rules, rule, own, keyring).value_or(std::vector<ProposalRecord>()));

@@ -43,6 +43,7 @@ struct StepOutcome {
 struct KnownProposals {
     kvstore::Revision newest;  // The result of newest_proposal_revision() before the search.
     std::vector<ProposalRecord> records = {};
+    bool may_join = true;  // If false, no other proposal gets the caller's approval.
 };
 
 // Proposes, or approves the oldest identical proposal that is pending. To make a key change safe to repeat, keep its

@@ -7,6 +7,7 @@
 #include "base/safe_text.h"
 #include "client/recipes/keys.h"
 #include "crypto/encrypted_value.h"
+#include "kvstore/journal/journal.h"
 #include "kvstore/operation/system_keys.h"
 
 namespace loyal::gateway {
@@ -136,6 +137,33 @@ client::Answer<std::string> id_approved_before(client::Client& client, const kvs
     return read.range.items.empty()
                ? std::string()
                : string_of(read.range.items.front().key).substr(keys.begin.size(), client::proposal_id_digits);
+}
+
+// Returns true if the key may have been created and deleted after the revision `after` without leaving evidence. Any
+// other change names a revision of its key, and so cannot be applied twice.
+ProposalReply<bool> may_repeat_unseen(client::Client& client, const kvstore::PrefixRule& rule,
+                                      const kvstore::KeyChange& change, kvstore::Revision after) {
+    if (change.revision.value != 0 || rule.has(kvstore::seal_write_once)) {
+        return false;
+    }
+    const client::ReadResult past = client.read_sync(
+        kvstore::Range{.begin = change.key, .keys_only = true, .revision = std::max(after, kvstore::Revision(1))});
+    if (past.status == kvstore::Status::future_revision) {
+        return refuse(Code::invalid_argument, "after_revision must not exceed the current revision");
+    }
+    if (past.status != kvstore::Status::compacted) {
+        TRY(client::answer_to(past));
+        return false;
+    }
+    const client::ReadResult journal =
+        client.read_sync(kvstore::Range{.begin = kvstore::journal_entry_key(rule.prefix, 1),
+                                        .limit = 1,
+                                        .keys_only = true,
+                                        .history = true,
+                                        .authors = true,
+                                        .seals = true});
+    TRY(journal.verdict() == client::Verdict::refused ? client::Answer<void>() : client::answer_to(journal));
+    return journal.range.items.empty() || !journal.range.items.front().seal.has(kvstore::seal_system);
 }
 
 bool is_full_proposal_id(std::string_view id) {
@@ -328,9 +356,20 @@ ProposalReply<etcd::Proposal> KeyProposals::submit(const kvstore::KeyChange& cha
     const kvstore::Revision newest = client::newest_proposal_revision(client_, rule);
     const std::vector<ProposalRecord> records = TRY(proposals_of(change));
     TRY(check_not_withdrawn(records, after));
-    const Reply<std::uint64_t> lifetime_ms = lifetime_ms_until(expires_s);
+    Reply<std::uint64_t> lifetime_ms = lifetime_ms_until(expires_s);
+    // Without after_revision, a new request looks like a late retry. It may then open a proposal, which takes effect
+    // only if another party approves its new ID.
+    const bool may_repeat = TRY(may_repeat_unseen(client_, *rule, change, after));
+    if (lifetime_ms && may_repeat &&
+        (after.value != 0 || rule->approvals == 1 ||
+         std::ranges::count(records, ProposalState::proposed, &ProposalRecord::state) != 0)) {
+        lifetime_ms = refuse(
+            Code::failed_precondition,
+            "the history is compacted and the prefix has no journal, so this may repeat a change whose key was deleted "
+            "since; if it is a new change, pass the current revision as after_revision, or approve it by its id");
+    }
     if (!lifetime_ms) {
-        // An earlier attempt may have approved a proposal that expires later.
+        // An earlier attempt may have approved a proposal that is still pending.
         for (const ProposalRecord& record : records) {
             const std::string party = TRY(own_party(record, ApprovalState::counted));
             if (!party.empty() && record.state == ProposalState::proposed) {
@@ -341,7 +380,7 @@ ProposalReply<etcd::Proposal> KeyProposals::submit(const kvstore::KeyChange& cha
     }
     const kvstore::Proposal proposal = client::draft_proposal(client_, rule, {change}, *lifetime_ms);
     TRY(check_not_canceled());
-    const client::KnownProposals known{newest, records};
+    const client::KnownProposals known{newest, records, !may_repeat};
     const client::StepOutcome step = TRY(client::submit_proposal(client_, rules_, proposal, keyring(), known));
     if (step.failed) {
         return refuse_proposal_step(step);

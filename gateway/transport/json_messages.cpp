@@ -73,7 +73,7 @@ tl::unexpected<Ending> bad_json(const std::string& why) {
     return refuse(Code::invalid_argument, why.substr(0, quoted_bytes_max));
 }
 
-Reply<void> check_field_names(const json& request, const google::protobuf::Descriptor& type) {
+Reply<void> check_strict_fields(const json& request, const google::protobuf::Descriptor& type) {
     for (auto each = request.begin(); each != request.end(); ++each) {
         if (field_named(type, each.key()) == nullptr) {
             std::string known;
@@ -81,6 +81,9 @@ Reply<void> check_field_names(const json& request, const google::protobuf::Descr
                 known.append(type.field(i)->name()).append(", ");
             }
             return bad_json("this request takes " + known + "but no field " + json(each.key()).dump());
+        }
+        if (each->is_null()) {
+            return bad_json("the field " + each.key() + " is null; give it a value, or omit it");
         }
     }
     return {};
@@ -107,7 +110,7 @@ Reply<std::vector<std::unique_ptr<Message>>> requests_in(const std::string& body
         if (!value.is_object()) {
             return bad_json("the body is not a valid " + std::string(method.request->GetTypeName()));
         }
-        TRY(method.is_strict ? check_field_names(value, *method.request->GetDescriptor()) : Reply<void>());
+        TRY(method.is_strict ? check_strict_fields(value, *method.request->GetDescriptor()) : Reply<void>());
         keep_known(value, method.request->GetDescriptor());
         const auto status = google::protobuf::util::JsonStringToMessage(
             value.dump(), requests.emplace_back(method.request->New()).get());

@@ -27,6 +27,9 @@ class User(Session):
     def pending(self):
         return [each["id"] for each in self("list").get("proposals", []) if each["state"] == "proposed"]
 
+    def revision(self):
+        return self.post("kv/range", key=PAYMENT["key"])["header"]["revision"]
+
     def stored(self, key="pay/1"):
         return self.post("kv/range", key=b64(key)).get("kvs", [None])[0]
 
@@ -103,6 +106,38 @@ def test_a_journal_recognizes_a_retry_after_a_compaction_and_an_erasure(cluster,
     cluster.loyal("propose erase pay/1")
     assert "erased" in alice("propose", 412, **PAYMENT) and alice.stored() is None
     assert alice("propose", **PAYMENT, after_revision=created)["revision"] == alice.stored()["mod_revision"]
+    assert alice("propose", key=b64("pay/2"), value="")["state"] == "done"
+
+
+@pytest.mark.parametrize("approvals", [1, 2])
+def test_retries_do_not_repeat_a_payment_that_was_deleted_and_compacted(cluster, users, approvals):
+    cluster.loyal(f"rule set pay/ approved --approvals {approvals} --parties alice,bob")
+    alice, bob = users(alice=ON, bob=ON)
+
+    def agree(**request):
+        alice("propose", **request)
+        return bob("propose", **request)["revision"]
+
+    dated = {**PAYMENT, "after_revision": alice.revision()}
+    agree(key=PAYMENT["key"], delete=True, mod_revision=agree(**dated))
+    compact(cluster)
+    assert "may repeat" in alice("propose", 412, **dated) and alice.pending() == []
+    if approvals == 2:
+        assert alice("propose", **PAYMENT) == alice("propose", **PAYMENT)
+    assert "may repeat" in bob("propose", 412, **PAYMENT) and bob.stored() is None
+    assert agree(**PAYMENT, after_revision=alice.revision()) == bob.stored()["mod_revision"]
+
+
+def test_a_short_lived_proposal_does_not_use_up_the_request_that_joins_it(cluster, users):
+    cluster.loyal("rule set pay/ approved --approvals 3 --parties alice,bob,carol")
+    alice, bob = users(alice=ON, bob=ON)
+    request = {**PAYMENT, "expires": int(time.time()) + 3600}
+    brief = bob("propose", **PAYMENT, expires=int(time.time()) + 10)
+    joined = alice("propose", **request)
+    assert (joined["id"] == brief["id"]) == (joined["expires"] == brief["expires"])
+    soon(lambda: alice("get", id=brief["id"])["state"] == "expired")
+    again = alice("propose", **request)
+    assert alice.pending() == [again["id"]] and again["approved_by"] == ["alice"]
 
 
 def test_a_retry_revives_neither_a_withdrawn_nor_an_expired_proposal(cluster, users):
@@ -116,7 +151,7 @@ def test_a_retry_revives_neither_a_withdrawn_nor_an_expired_proposal(cluster, us
     assert "withdrawn" in bob("approve", 412, id=first) and bob.pending() == []
     bob("propose", **PAYMENT)  # One party's withdrawal does not stop another.
     alice("propose", 412, **PAYMENT)
-    assert alice("propose", **PAYMENT, after_revision=gone["withdrawn_revision"])["state"] == "done"
+    assert alice("propose", **PAYMENT, after_revision=alice.revision())["state"] == "done"
 
     brief = {"key": b64("pay/2"), "value": "", "expires": int(time.time()) + 6}
     made = alice("propose", **brief)
@@ -255,10 +290,12 @@ def test_a_list_has_pages_and_bad_requests_change_nothing(users):
 
     for bad in ("", ids[0][:16], ids[0][:63], ids[0] + "/alice", "G" * 64):
         assert "64" in alice("approve", 400, id=bad)
-    for bad in ({"key": ""}, {"value": None}, {"delete": True}, {"value": None, "delete": True}, {"revision": 5},
+    for bad in ({"key": ""}, {"value": None}, {"delete": True}, {"mod_revision": None}, {"revision": 5},
                 {"mod_revision": 1}, {"mod_revision": -1}, {"expires": 2**63 - 1}, {"expires": -1}, {"value": "5 €"},
                 {"key": b64("pay/" + "k" * 70_000)}, {"value": b64("v" * 1_570_000)}):
         alice("propose", 400, **{**PAYMENT, **bad})
+    for bad in ({}, {"delete": True}, {"value": "", "after_revision": 2**40}):
+        alice("propose", 400, key=PAYMENT["key"], **bad)
     alice("list", 400, limit=1001)
     assert alice.post("kv/range", count_only=True, **prefix("!loyal/changes/pay/"))["count"] == "8"
     alice("propose", **PAYMENT, expires=int(time.time()) + 30 * 86_400)
