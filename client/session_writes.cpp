@@ -858,10 +858,12 @@ std::string limit_message(const SentEnvelope& envelope, const SentOperation& ope
     return sent ? kvstore::explain_status(*sent, outcome.status, outcome.result) : "";
 }
 
-WriteResult result_of_denied(const Agreed& agreed) {
+WriteResult result_of_denied(const SentEnvelope& envelope, const SentOperation& operation, const Agreed& agreed) {
     const auto violation = kvstore::decode_violation(agreed.outcome.result);
     WriteResult result{Certainty::not_applied, agreed.outcome, members_of(agreed.replicas), not_applied_prefix, true};
-    result.why += violation ? violation->text() : "this client does not have permission for this operation";
+    const auto sent = violation ? operation_in(envelope, operation) : std::nullopt;
+    result.why += sent ? kvstore::explain_status(*sent, Status::denied, agreed.outcome.result)
+                       : "this client does not have permission for this operation";
     result.violates_rule = violation.has_value();
     return result;
 }
@@ -967,7 +969,7 @@ void SessionWrites::on_agreed(Stream& stream, SentEnvelope& envelope, SentOperat
                 ask_again_alone(envelope, operation);
             }
             return;
-        case Status::denied: settle(envelope, operation, result_of_denied(agreed)); return;
+        case Status::denied: settle(envelope, operation, result_of_denied(envelope, operation, agreed)); return;
         case Status::too_large:
             // A query is retried in another block, unless the result names the work limit that it exceeds. Any other
             // operation is retried once, alone in its envelope.

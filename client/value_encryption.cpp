@@ -332,9 +332,9 @@ Result<void> ValueEncryption::use_keyring(const crypto::Keyring& keyring) {
     const std::lock_guard lock(mutex_);
     for (const Bytes& prefix : keyring_->prefixes()) {
         if (!keyring.covers(prefix)) {
-            return fail(Errc::invalid_argument, "the new keyring does not encrypt the prefix \"" +
-                                                    terminal_safe(text_of(prefix), Lines::escaped) +
-                                                    "\"; add the prefix, or restart the client to stop encrypting it");
+            return fail(Errc::invalid_argument, "the new keyring does not encrypt the prefix " +
+                                                    quoted_key(text_of(prefix)) +
+                                                    "; add the prefix, or restart the client to stop encrypting it");
         }
     }
     for (const crypto::Keyring::Key& key : keyring.keys()) {

@@ -32,9 +32,8 @@ Bytes associated_data_of(ByteView stored, const Digest& cluster, ByteView key, V
 // Returns the subject of an error message about the value of `key`.
 std::string value_named(ByteView key, ValueOf kind) {
     constexpr std::size_t shown_bytes_max = 200;
-    return (kind == ValueOf::lock ? "a value of the lock \"" : "the value of \"") +
-           terminal_safe(text_of(key).substr(0, shown_bytes_max), Lines::escaped) +
-           (key.size() > shown_bytes_max ? "...\"" : "\"");
+    return (kind == ValueOf::lock ? "a value of the lock " : "the value of ") +
+           quoted_key(text_of(key).substr(0, shown_bytes_max)) + (key.size() > shown_bytes_max ? "..." : "");
 }
 
 tl::unexpected<Error> not_covered(const Keyring& keyring, ByteView key, ValueOf kind) {

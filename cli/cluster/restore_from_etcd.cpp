@@ -4,6 +4,7 @@
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
+#include "base/safe_text.h"
 #include "cli/terminal/interrupt.h"
 #include "cli/terminal/progress.h"
 #include "cli/terminal/shell_quote.h"
@@ -120,7 +121,10 @@ std::function<void(ByteView, const std::string&)> etcd_obstacle_printer(Progress
         if (key.empty()) {
             print_error(why + "\n");
         } else if (++keys <= listed_obstacles_max) {
-            print_error(fmt::format("key {}: {}\n", etcd_key_text(key), why));
+            print_error(fmt::format("key {}: {}\n",
+                                    quoted_key(text_of(key).substr(0, etcd_key_columns_max)) +
+                                        (key.size() > etcd_key_columns_max ? "..." : ""),
+                                    why));
         } else if (keys == listed_obstacles_max + 1) {
             print_error("further keys are not listed\n");
         }

@@ -1,9 +1,12 @@
 #include "kvstore/operation/limit_errors.h"
 
+#include <algorithm>
 #include <set>
 
 #include "base/limits.h"
+#include "base/safe_text.h"
 #include "kvstore/operation/proposal.h"
+#include "kvstore/operation/system_keys.h"
 
 namespace loyal::kvstore {
 
@@ -153,6 +156,61 @@ std::string explain_too_large_write(const Operation& operation) {
                   : "; split it into smaller ones");
 }
 
+// A violation holds only its prefix, so this class finds the keys that the operation would change below that prefix.
+class SuspectKeys {
+ public:
+    explicit SuspectKeys(const RuleViolation& violation)
+        : prefix_(violation.flag == seal_system ? bytes_of(system_prefix) : violation.prefix) {}
+
+    [[nodiscard]] std::string text(const Operation& operation) {
+        std::visit(*this, operation);
+        std::string list;
+        for (std::size_t i = 0; i < names_.size(); ++i) {
+            list += (i == 0 ? "" : " or ") + (i < names_max ? names_[i] : "another key");
+        }
+        return list.empty() ? "" : " (refused for " + list + ")";
+    }
+
+    void operator()(const Put& put) { add_key(put.key); }
+    void operator()(const CompareAndSet& cas) { add_key(cas.key); }
+    void operator()(const Delete& erase) {
+        if (!erase.end) {
+            add_key(erase.key);
+        } else if (is_below(erase.key) || covers(erase.key, erase.end, prefix_)) {
+            add("a key in the range from " + shown(erase.key));
+        }
+    }
+    void operator()(const Txn& txn) {
+        for (const auto* branch : {&txn.then, &txn.otherwise}) {
+            for (const TxnOperation& each : *branch) {
+                std::visit(*this, each);
+            }
+        }
+    }
+    void operator()(const auto& /*other*/) {}
+
+ private:
+    static constexpr std::size_t names_max = 4, shown_bytes_max = 128;  // A gRPC error must fit into a header.
+
+    static std::string shown(ByteView key) {
+        return quoted_key(text_of(key).substr(0, shown_bytes_max)) + (key.size() > shown_bytes_max ? "..." : "");
+    }
+    [[nodiscard]] bool is_below(ByteView key) const { return text_of(key).starts_with(text_of(prefix_)); }
+    void add_key(ByteView key) {
+        if (is_below(key)) {
+            add("the key " + shown(key));
+        }
+    }
+    void add(std::string name) {
+        if (names_.size() <= names_max && std::ranges::count(names_, name) == 0) {
+            names_.push_back(std::move(name));
+        }
+    }
+
+    Bytes prefix_;
+    std::vector<std::string> names_;
+};
+
 }  // namespace
 
 std::string explain_status(const Operation& operation, Status status, ByteView result) {
@@ -160,7 +218,7 @@ std::string explain_status(const Operation& operation, Status status, ByteView r
         return is_query(operation) ? explain_too_large_read(result) : explain_too_large_write(operation);
     }
     if (const auto violation = decode_violation(result); violation && status == Status::denied) {
-        return violation->text();
+        return violation->text() + SuspectKeys(*violation).text(operation);
     }
     if (const auto quota = decode_exceeded_quota(result); quota && status == Status::exhausted) {
         return explain_quota(*quota);

@@ -7,6 +7,7 @@
 #include <functional>
 #include <numeric>
 
+#include "base/safe_text.h"
 #include "crypto/identity.h"
 #include "kvstore/operation/operation_codec.h"
 #include "kvstore/operation/system_keys.h"
@@ -161,12 +162,13 @@ Result<std::vector<ClosedPrefix>> decode_closed_prefixes(ByteView bytes) {
 }
 
 std::string RuleViolation::text() const {
+    const std::string shown = quoted_key(text_of(prefix));
     if (const char* refusal = journal_refusal_text(flag)) {
-        return fmt::format("the prefix {:?} has a journal: {}", text_of(prefix), refusal);
+        return fmt::format("the prefix {} has a journal: {}", shown, refusal);
     }
     if (flag == ClosedPrefix::violation_flag) {
-        return fmt::format("an approved proposal is deleting the keys below {:?} in order to set a rule; retry later",
-                           text_of(prefix));
+        return fmt::format("an approved proposal is deleting the keys below {} in order to set a rule; retry later",
+                           shown);
     }
     if (flag == seal_system) {
         return fmt::format("the replicas maintain this key below {}, so no client can change it", system_prefix);
@@ -176,7 +178,7 @@ std::string RuleViolation::text() const {
                           ? "a record cannot be changed, deleted or attached to a lease; use a new key"
                       : flag == seal_approved ? "a change needs approvals; propose it with `loyal propose put` or `del`"
                                               : "only the creator of a record can change or delete it";
-    return fmt::format("the prefix {:?} has the rule {}: {}", text_of(prefix),
+    return fmt::format("the prefix {} has the rule {}: {}", shown,
                        rule_names(flag == seal_erased ? seal_write_once : flag), why);
 }
 

@@ -54,6 +54,19 @@ def test_a_refused_write_names_its_cause(journaled, gateway):
     assert len(values(gateway, ENTRIES)) == 1
 
 
+def test_a_violation_names_the_keys_below_the_prefix(journaled, gateway):
+    journaled.loyal("rule set once/ write-once")
+    gateway.put("once/1 ", "x")
+
+    def refusal(*keys):
+        return gateway.post("kv/txn", success=[{"request_put": {"key": b64(key)}} for key in keys])["message"]
+
+    assert '(refused for the key "once/1 ")' in refusal("other", "once/1 ")
+    assert 'the key "once/2" or the key "once/1 ")' in refusal("once/2", "once/1 ")
+    assert '"once/3" or another key)' in refusal(*(f"once/{number}" for number in range(9)), "once/1 ")
+    assert 'the key "once/1 "' in gateway.post("kv/deleterange", key=b64("once/1 "))["message"]
+
+
 def test_a_keyring_for_all_keys_leaves_the_journal_readable_and_its_values_encrypted(journaled, gateway, tmp_path):
     keyring = f"--keyring={tmp_path / 'app.keyring'}"
     run("loyal", "--cluster", journaled.folder, "keyring", "new", "", keyring)

@@ -197,7 +197,7 @@ TEST(EncryptedValue, needs_its_key_after_a_rotation) {
 
 TEST(EncryptedValue, rejects_plaintext_every_truncation_and_every_flipped_bit) {
     const Keyring keyring = keyring_for("s/");
-    EXPECT_THAT(decrypted(keyring, "s/\x1b", bytes_of("v")), HasSubstr("\"s/\\x1b\" is plaintext"));
+    EXPECT_THAT(decrypted(keyring, "s/\x1b", bytes_of("v")), HasSubstr("\"s/\\u{1b}\" is plaintext"));
     const Bytes stored = encrypted(keyring, "s/k", "value");
     for (std::size_t at = 0; at < stored.size(); ++at) {
         EXPECT_THAT(decrypted(keyring, "s/k", Bytes(stored.data(), stored.data() + at)), HasSubstr("error: ")) << at;
