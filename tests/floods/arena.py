@@ -26,9 +26,12 @@ RETURNED_MIB = 16  # The wait for memory ends when at most this much of the grow
 RETURN_S = 3
 ALONE_S = 0.25
 OWN_WORK_S = 0.02  # Covers a replica's own work within ALONE_S, and the rounding of its CPU time to clock ticks.
-RULES = {  # The prefix rules that floods need.
-    **{f"submit.journal_{what}": "d/journal/ creator-only --journal" for what in ("batch", "keys", "values")},
-    "read.approvals": "d/approved/ approved --approvals 2 --parties admin,flood",
+JOURNAL = "rule set d/journal/ creator-only --journal"
+SETUP = {  # The admin commands that floods need.
+    **{f"submit.journal_{what}": JOURNAL for what in ("batch", "keys", "values")},
+    "state_proof_ask.journal": JOURNAL,
+    "submit.rules": "auth grant flood admin",
+    "read.approvals": "rule set d/approved/ approved --approvals 2 --parties admin,flood",
 }
 
 Metrics = dict[str, float]
@@ -180,8 +183,8 @@ class Arena:
 
     def measure(self, name: str, mode: str, seconds: float, with_times: bool) -> Outcome:
         """`with_times` adds the throughput at saturation, waits for the memory to return, and omits `charged_share`."""
-        if name in RULES:
-            self.cluster.loyal(f"--as admin rule set {RULES[name]}")
+        if name in SETUP:
+            self.cluster.loyal(f"--as admin {SETUP[name]}")
         if with_times and not self.baseline_per_second:
             self.baseline_per_second = self.honest(SATURATING, seconds, Outcome(), self.memory_mib())["ops_per_s"]
         outcome, memory = Outcome(baseline_per_second=self.baseline_per_second), self.memory_mib()
@@ -242,7 +245,7 @@ class Arenas:
         outcome = arena.measure(name, mode, seconds, with_times)
         # A claim to recover, a spent fetch budget, pending scans, a ban and a rule would distort the next flood.
         has_aftermath = name in ("recover.amnesiac", "fetch.large", "submit.scans") or name.endswith(".invalid")
-        self.arena = arena if outcome.is_harmless() and not has_aftermath and name not in RULES else None
+        self.arena = arena if outcome.is_harmless() and not has_aftermath and name not in SETUP else None
         return outcome
 
 

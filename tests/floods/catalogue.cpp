@@ -158,6 +158,32 @@ Operations many_actions(const Sender& sender) {
     return operations;
 }
 
+// Returns a proposal whose rules the replicas must plan, with a whole step of deletions, before they refuse the last.
+Operations refused_rules(const Sender& sender) {
+    std::vector<kvstore::Action> actions;
+    const auto add = [&actions](std::string_view prefix, kvstore::KeysToDelete deletes) {
+        actions.emplace_back(kvstore::PrefixRule{bytes_of(prefix), kvstore::seal_write_once, 0, {}, {}, true, deletes});
+    };
+    add(seeded_prefix, kvstore::KeysToDelete::all);
+    while (actions.size() + 1 < kvstore::proposal_actions_max) {
+        add("d/rule/" + std::to_string(actions.size()) + "/", kvstore::KeysToDelete::none);
+    }
+    add(large_key, kvstore::KeysToDelete::none);
+    const std::uint64_t now_ms = sender.execute(sender.envelope(puts(1, 0))).hlc.wall_ms();
+    const Bytes encoded = kvstore::encode_proposal({sender.membership.context.cluster_id,
+                                                    {},
+                                                    now_ms + 600'000,
+                                                    kvstore::approvers_digest(sender.membership.roster()),
+                                                    std::move(actions)});
+    Operations operations{kvstore::ProposalStep{
+        kvstore::ProposalStep::Kind::propose, kvstore::proposal_key(kvstore::proposal_id(encoded), nullptr), encoded}};
+    const auto obstacle = kvstore::decode_obstacle(sender.execute(sender.envelope(operations)).result);
+    if (!obstacle || obstacle->action != kvstore::proposal_actions_max - 1) {
+        throw std::runtime_error("the replicas did not plan every rule; this flood needs the admin permission");
+    }
+    return operations;
+}
+
 // Returns puts of `count` keys below the journal that arena.py starts, and their deletion. Each key costs six changes.
 Operations journaled_writes(const Sender& sender, std::size_t count, std::size_t key_bytes, std::size_t value_bytes) {
     const Bytes prefix = bytes_of("d/journal/");
@@ -315,6 +341,16 @@ Frames proof_of(const Sender& sender, const kvstore::Range& range, std::size_t r
     wire::StateProofAsk ask{1, range.begin, true, range.end};
     ask.from_snapshot = true;
     return only(ask, response_bytes);
+}
+
+Frames journal_proof(const Sender& sender) {
+    constexpr std::size_t keys = 200, key_bytes = 256;
+    const Height written = sender.execute(sender.envelope(journaled_writes(sender, keys, key_bytes, 0))).height;
+    while (sender.snapshot() < written) {
+        // The replicas take no snapshot while that of an earlier flood is recent.
+    }
+    const Bytes entries = kvstore::journal_entries_prefix(view_of("d/journal/"));
+    return proof_of(sender, {entries, kvstore::end_of_prefix(entries)}, keys * key_bytes);
 }
 
 // Returns as many watches as one connection may have.
@@ -600,6 +636,7 @@ Variants variants(Of<wire::Submit> /*type*/) {
              {"retries", retries},
              {"proposals", [](const Sender& s) { return envelopes<Submit>(s, large_proposal(s), 100); }},
              {"actions", [](const Sender& s) { return envelopes<Submit>(s, many_actions(s), 200); }},
+             {"rules", [](const Sender& s) { return envelopes<Submit>(s, refused_rules(s), 1000); }},
              {"journal_batch", journal_batch},
              {"journal_keys", journal_keys},
              {"journal_values", journal_values},
@@ -678,8 +715,10 @@ Variants variants(Of<wire::ReceiptAsk> /*type*/) {
 }
 
 Variants variants(Of<wire::StateProofAsk> /*type*/) {
-    return {"state_proof_ask", [](const Sender& s) { return proof_of(s, {bytes_of(small_key)}, any_response); },
-            [](const Sender& s) { return proof_of(s, seeded_range(), large_response / 4); }};
+    return {"state_proof_ask",
+            [](const Sender& s) { return proof_of(s, {bytes_of(small_key)}, any_response); },
+            [](const Sender& s) { return proof_of(s, seeded_range(), large_response / 4); },
+            {{"journal", journal_proof}}};
 }
 
 // Each watch replays one change that has two values of the maximum size.
