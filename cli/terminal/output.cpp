@@ -95,12 +95,8 @@ std::string printable(ByteView bytes, TextForm form) {
     return terminal_safe(text_of(bytes), Lines::escaped);
 }
 
-std::string shown_prefix(ByteView prefix, TextForm form) {
-    return form == TextForm::plain ? shown_key(text_of(prefix)) : text_in_form(prefix, form);
-}
-
 std::string listed_key(ByteView key, TextForm form) {
-    return output_is_terminal() ? shown_prefix(key, form) : printable(key, form);
+    return form == TextForm::plain && output_is_terminal() ? shown_key(text_of(key)) : printable(key, form);
 }
 
 std::string listed_value(ByteView value, TextForm form) {

@@ -39,8 +39,6 @@ enum class TextForm : std::uint8_t { plain, hex, base64 };
 // Encodes bytes for a table cell or message. In plain form, control characters and other bytes that are unsafe on a
 // terminal are escaped as \xNN (see base/safe_text.h).
 [[nodiscard]] std::string printable(ByteView bytes, TextForm form);
-// Encodes the prefix of a rule or a permission. The plain form is shown_key() even in a pipe, which may end in a pager.
-[[nodiscard]] std::string shown_prefix(ByteView prefix, TextForm form);
 // These two functions encode a key or a value for a list of stored data. A terminal gets shown_key() or shown_text() of
 // base/safe_text.h, and a pipe gets printable(), because scripts compare it.
 [[nodiscard]] std::string listed_key(ByteView key, TextForm form);
