@@ -258,6 +258,21 @@ def test_without_the_right_keyring_a_range_fails_or_its_placeholders_are_reporte
     assert lenient.metric("loyal_gateway_placeholders_total") > 2
 
 
+def test_an_undecryptable_value_cancels_only_the_watches_that_would_receive_it(cluster):
+    gateway = cluster.gateway("--undecryptable=fail")
+    before = gateway.put("app/a")
+    cluster.loyal(f"put --raw-values --hex {b'app/b'.hex()} 894c4b56454e43")
+    after = gateway.put("app/c")
+    requests = [{"create_request": {**prefix("app/"), "start_revision": at, "watch_id": at}} for at in (before, after)]
+    seen = {before: [], after: []}
+    with gateway.http("/v3/watch", "".join(map(json.dumps, requests))) as watch:
+        while "canceled" not in seen[before] or not seen[after]:
+            result = json.loads(watch.readline())["result"]
+            keys = [each["kv"]["key"] for each in result.get("events", [])]
+            seen[int(result["watch_id"])] += ["canceled"] if "canceled" in result else keys
+    assert seen[before] in ([b64("app/a"), "canceled"], ["canceled"]) and seen[after] == [b64("app/c")]
+
+
 def test_receipts_import_export_and_sharing(cluster, keyring, owner, tmp_path):
     for index, line in enumerate(("put secret/a old", f"cas secret/a old {SECRET}", "get secret/a")):
         receipt = tmp_path / f"{index}.proof"
