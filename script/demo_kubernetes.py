@@ -205,8 +205,10 @@ def check_compaction(load: Workload) -> Iterator[str]:
     shows that the call has returned."""
     def announced() -> int:
         try:
-            return int(loyal("get", COMPACTION_KEY)["value"])
-        except subprocess.CalledProcessError:
+            return int(loyal("get", COMPACTION_KEY, "--timeout", "60s")["value"])
+        except subprocess.CalledProcessError as error:
+            if error.returncode != 1:
+                raise
             return 0  # The key does not exist before the first compaction.
 
     first = load.acknowledged[0][1]  # It has since been overwritten and deleted.
@@ -214,6 +216,8 @@ def check_compaction(load: Workload) -> Iterator[str]:
     revision = announced()
     wait_for("the next compaction", lambda: announced() > revision)
     yield from filter(FAILED_COMPACTION.search, load.api.log.read_text().splitlines())
+    if "event=compact_ignored" not in Path(os.environ["LOYAL_CLUSTER"], "run/gateway.log").read_text():
+        yield "the gateway has acknowledged no compaction"
     try:
         loyal("get", f"/registry/configmaps/demo/{first.name}", "--rev", first.resource_version, "--timeout", "60s")
     except subprocess.CalledProcessError:
