@@ -72,12 +72,15 @@ async def peak_growth_mib(pid: int, flood: asyncio.Task[Any]) -> float:
     return peak - before
 
 
+async def log_in(client: Json) -> None:
+    client.token = json.loads(await client.post("auth/authenticate", {"name": HOLDER, "password": PASSWORD}))["token"]
+
+
 async def flood_beside_lease(name: str, seconds: float, port: int, pid: int, has_users: bool) -> Outcome:
     with contextlib.ExitStack() as at_end:
         client = await connected(Json(), port, at_end)
         if has_users:
-            login = await client.post("auth/authenticate", {"name": HOLDER, "password": PASSWORD})
-            client.token = json.loads(login)["token"]
+            await log_in(client)
         await gateway_floods.store_keys(client)
         stream = (await connected(Grpc(client.token), port, at_end)).open("Lease/LeaseKeepAlive")
         lease = int(json.loads(await client.post("lease/grant", {"TTL": LEASE_TTL_S}))["ID"])
@@ -86,6 +89,8 @@ async def flood_beside_lease(name: str, seconds: float, port: int, pid: int, has
         flood = asyncio.create_task(run_sender(name, port, seconds))
         report, times, mib = await asyncio.gather(flood, keep_alive(stream, lease, flood), peak_growth_mib(pid, flood))
         held = json.loads(await client.post("kv/range", {"key": b64(b"held")}))
+        if has_users:
+            await log_in(client)  # The flood came from the same address.
     begin, end = report["begin"], report["end"]
     latencies_ms = [1e3 * (received - sent) for sent, received in times if received >= begin and sent <= end]
     return Outcome(report["completed"] / (end - begin), "kvs" in held, latencies_ms, mib)

@@ -43,13 +43,13 @@ class Json(Connection):
         """Returns the status and the content length of the response, whose body is still unread."""
         headers += f"Authorization: {self.token}\r\n" if self.token else ""
         headers += f"Host: 127.0.0.1\r\nContent-Length: {len(body)}\r\n"
-        self.writer.write(f"{method} /v3/{path} HTTP/1.1\r\n{headers}\r\n".encode() + body)
+        self.writer.write(f"{method} {path} HTTP/1.1\r\n{headers}\r\n".encode() + body)
         head = await self.reader.readuntil(b"\r\n\r\n")
         length = re.search(rb"Content-Length: (\d+)", head)
         return int(head[9:12]), int(length[1]) if length else 0
 
     async def post(self, path: str, request: object, statuses: tuple[int, ...] = (200,)) -> bytes:
-        status, length = await self.request("POST", path, json.dumps(request).encode())
+        status, length = await self.request("POST", f"/v3/{path}", json.dumps(request).encode())
         body = await self.reader.readexactly(length) if length else b"".join([each async for each in self.chunks()])
         assert status in statuses, f"{path} returned the status {status}: {body[:200]!r}"
         return body
@@ -71,7 +71,7 @@ class Json(Connection):
 class WebSocket(Json):
     async def upgrade(self, path: str) -> None:
         headers = "Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n"
-        status, _ = await self.request("GET", path, headers=f"{headers}Sec-WebSocket-Key: {'A' * 22}==\r\n")
+        status, _ = await self.request("GET", f"/v3/{path}", headers=f"{headers}Sec-WebSocket-Key: {'A' * 22}==\r\n")
         assert status == 101, f"the upgrade returned the status {status}"
 
     def send(self, messages: Iterable[object], opcode: int = TEXT) -> None:

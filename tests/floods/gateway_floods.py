@@ -85,6 +85,28 @@ def json_calls(connections: int, path: str, request: object, values: int = 0) ->
     return on_connections(connections, Json, lambda run, client: run.repeat(partial(call, client)))
 
 
+async def large_values(run: Run, client: Json) -> None:
+    """Each request or response is expensive by itself."""
+    async def put_and_list() -> None:
+        for number in range(count):
+            await client.post("kv/put", {"key": b64(b"x/%d" % number), "value": value})
+        listed = await client.post("kv/range", {"key": b64(b"x/"), "range_end": b64(b"x0")})
+        assert len(listed) > count * len(value), "a response lacks values"
+
+    count, value = 16, b64(b"v" * 1_000_000)
+    await run.repeat(put_and_list, count + 1)
+
+
+async def probes(run: Run, client: Json) -> None:
+    async def get() -> None:
+        for path in ("/readyz", "/metrics"):
+            status, length = await client.request("GET", path)
+            body = await client.reader.readexactly(length)
+            assert status == 200, f"{path} returned {body!r}"
+
+    await run.repeat(get, 2)
+
+
 def logins(name: str, password: str, *statuses: int) -> Flood:
     """Each attempt replaces `{}` in the name and the password with a new number."""
     async def call(client: Json) -> None:
@@ -136,21 +158,21 @@ async def websocket_pings(run: Run, client: WebSocket) -> None:
 
 # ---- Watchers that resume
 
-async def catch_up(client: Grpc | Json, skipped_revisions: int, keys: list[bytes]) -> None:
+async def catch_up(client: Grpc | Json, end: bytes, skipped_revisions: int, keys: list[bytes]) -> None:
     """`keys` are WATCHED in the client's encoding."""
     start = FIRST_REVISION + skipped_revisions
-    request: Any = {"create_request": {"key": b64(b"w/"), "range_end": b64(b"w0"), "start_revision": start}}
+    request: Any = {"create_request": {"key": b64(b"w/"), "range_end": b64(end), "start_revision": start}}
     source: Stream | Json
     if isinstance(client, Grpc):
         source, pattern = client.open("Watch/Watch"), rb"w/\d{4}"
-        await source.send(protobuf({1: protobuf({1: b"w/", 2: b"w0", 3: start})}))
+        await source.send(protobuf({1: protobuf({1: b"w/", 2: end, 3: start})}))
     else:
         source, pattern = client, rb'"key":"(.{8})"'
         if isinstance(client, WebSocket):
             await client.upgrade("watch")
             client.send([request])
         else:
-            status, _ = await client.request("POST", "watch", json.dumps(request).encode())
+            status, _ = await client.request("POST", "/v3/watch", json.dumps(request).encode())
             assert status == 200, f"a watch returned the status {status}"
     received: list[bytes] = []
     while keys[-1] not in received:
@@ -158,13 +180,14 @@ async def catch_up(client: Grpc | Json, skipped_revisions: int, keys: list[bytes
     assert received == keys[skipped_revisions * KEYS_PER_REVISION:], f"a watch from revision {start} got {received}"
 
 
-def resuming(connections: int, kind: type[Grpc] | type[Json]) -> Flood:
-    """All watchers connect, catch up and disconnect together, repeatedly."""
+def resuming(connections: int, kind: type[Grpc] | type[Json], ranges: int = 1) -> Flood:
+    """All watchers connect, catch up and disconnect together, repeatedly. Each of the `ranges` holds all of WATCHED."""
     async def wave(port: int) -> None:
         with contextlib.ExitStack() as at_end:
             clients: list[Any] = [await connected(kind(), port, at_end) for _ in range(connections)]
-            await asyncio.gather(*(catch_up(clients[number % connections], number % START_REVISIONS, keys)
-                                   for number in range(WATCHERS)))
+            await asyncio.gather(*(
+                catch_up(clients[number % connections], b"w0%d" % (number % ranges), number % START_REVISIONS, keys)
+                for number in range(WATCHERS)))
 
     keys = WATCHED if kind is Grpc else list(map(base64.b64encode, WATCHED))
     return lambda run: run.repeat(partial(wave, run.port), WATCHERS)
@@ -180,12 +203,15 @@ FLOODS = {
     "json.lists": json_calls(64, "kv/range", LIST, len(LISTED)),
     "json.sorted_lists": json_calls(64, "kv/range", {**LIST, "sort_order": "DESCEND"}, len(LISTED)),  # never cached
     "json.txns": json_calls(16, "kv/txn", puts([b"txn/%d" % number for number in range(128)], 256)),
+    "json.large_values": on_connections(1, Json, large_values),
+    "json.probes": on_connections(64, Json, probes),
     "websocket.watches": on_connections(16, WebSocket, websocket_watches),
     "websocket.pings": on_connections(16, WebSocket, websocket_pings),
     "logins.right": logins(USER, PASSWORD, 200),
     "logins.wrong": logins(USER, "guess-{}", 400, 429),
     "logins.unknown": logins("user-{}", PASSWORD, 400),
     "resume.grpc": resuming(16, Grpc),
+    "resume.ranges": resuming(16, Grpc, WATCHERS),
     "resume.json": resuming(WATCHERS, Json),
     "resume.websocket": resuming(WATCHERS, WebSocket),
 }

@@ -125,7 +125,7 @@ PARTS = {
     "gateway-floods": Part(
         "the keep-alives of one connection while others flood the gateway, or 1,000 watchers resume",
         gateway_floods,
-        Effort(1, 6),  # longer than the lease
+        Effort(1, 5),
         Effort(1, 1, True),
         published=Effort(1, 10),
         rows=FLOOD_ROWS,
