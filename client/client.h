@@ -55,7 +55,7 @@ struct ClientOptions {
     std::size_t operations_max = 100'000;  // Maximum number of reads and writes pending at the same time.
     // If true, an operation fails early when no replica can be reached: the client tries once more to connect to each
     // replica, and then gives up. If false, the operation waits for its timeout, which a long-running program may
-    // prefer.
+    // prefer. A client whose key is removed while it runs is denied in both cases.
     bool fail_fast = true;
     // Addresses to connect to instead of the advertised ones, for replicas that have moved or are behind NAT. Each is
     // "ID@ADVERTISED_HOST[:PORT]=HOST[:PORT]", for example "2@10.0.0.3=10.0.1.3" (docs/operate/addresses.md).

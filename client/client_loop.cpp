@@ -154,7 +154,9 @@ void Client::State::link_up(std::uint16_t replica) {
     if (counts(replica)) {
         admit_to_session(replica);
     }
+    far_ends[replica].denied = far_ends[replica].rejected = false;
     publish_connections();
+    was_accepted = was_accepted || connections.open >= membership.quorum().w;
     for (auto& [nonce, each] : asks) {
         if (each.replica.value == replica && !each.sent) {
             send_ask(each);
@@ -171,6 +173,7 @@ void Client::State::link_down(std::uint16_t replica, const std::string& why) {
 
 // A rejected handshake may mean that the membership has changed, so fetch the epoch before reporting it.
 void Client::State::link_failed(std::uint16_t replica, const std::string& why, bool denied) {
+    far_ends[replica].rejected = denied;
     publish_connections();
     if (!denied) {
         not_reached(replica, why, false);
@@ -202,29 +205,38 @@ void Client::State::not_reached(std::uint16_t replica, const std::string& why, b
 
 // Finds the time since which an attempt to reach every unconnected replica has failed. Operations submitted before then
 // that could not be sent to any replica have had their chance, and fail.
+//
+// A rejected handshake names no height, and f+1 rejections may come from f Byzantine replicas and one that has not
+// executed the block that added this client. A request is therefore denied only when a quorum has rejected the key
+// since the request was made (C6). The other replicas cannot delay that.
 void Client::State::fail_what_nobody_took() {
-    if (!options.fail_fast) {
-        return;
-    }
+    const consensus::Quorum quorum = membership.quorum();
     std::uint64_t tried_by_ms = now_ms();
-    std::size_t denials = 0, up = 0;
+    std::vector<std::uint64_t> denied_ms;
+    std::size_t up = 0;
     for (std::size_t i = 0; i < links.size(); ++i) {
-        if (!links[i]->is_up()) {
-            tried_by_ms = std::min(tried_by_ms, far_ends[i].last_failure_ms);
-            denials += far_ends[i].denied ? 1U : 0U;
-        } else {
+        if (links[i]->is_up()) {
             ++up;
+            continue;
+        }
+        tried_by_ms = std::min(tried_by_ms, far_ends[i].last_failure_ms);
+        if (far_ends[i].denied) {
+            denied_ms.push_back(far_ends[i].last_failure_ms);
         }
     }
-    if (tried_by_ms == 0 || hears_of_later_epoch() || (in_doubt && up >= membership.quorum().q)) {
+    if (hears_of_later_epoch() || (in_doubt && up >= quorum.q)) {
         return;
     }
-    // If fewer than a quorum reject our key, they may just not have executed the block that added this client yet.
-    const bool denied = denials >= membership.quorum().q;
-    const std::string why =
-        denied ? "the replicas do not recognize this client's key: it was never added to this cluster, or was removed"
-               : links_text();
-    session.unreachable(tried_by_ms - 1, why, denied, now_ms());
+    // Without `fail_fast`, a client may start before its key is added, and waits for that.
+    if (denied_ms.size() >= quorum.q && (options.fail_fast || was_accepted)) {
+        std::ranges::sort(denied_ms, std::greater<>());
+        session.unreachable(
+            denied_ms[quorum.q - 1] - 1,
+            "the replicas do not recognize this client's key: it was never added to this cluster, or was removed", true,
+            now_ms());
+    } else if (options.fail_fast && tried_by_ms != 0) {
+        session.unreachable(tried_by_ms - 1, links_text(), false, now_ms());
+    }
 }
 
 std::string Client::State::links_text() const {
@@ -686,6 +698,7 @@ void Client::State::publish_connections() {
         const auto& link = links[place];
         now.open += link->is_up() ? 1U : 0U;
         now.unreachable += link->is_unreachable() ? 1U : 0U;
+        now.rejecting += far_ends[place].rejected ? 1U : 0U;
         if (link->round_trip().count() > 0) {
             round_trips_ms.push_back(round_trip_ms(place));
         }

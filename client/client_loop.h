@@ -61,6 +61,7 @@ struct Ask {
 struct FarEnd {
     std::uint64_t last_failure_ms = 0;  // Time of the last failed connection attempt; 0 if none has failed.
     bool denied = false;  // True if the last connection attempt failed because the replica rejected this client's key.
+    bool rejected = false;  // Like `denied`, but set before a membership change has been ruled out as the cause.
     std::optional<wire::Welcome> welcome;
     config::EpochFetcher scout;
 };
@@ -197,6 +198,7 @@ struct Client::State final : LinkObserver {
     boost::asio::steady_timer tick_timer{io};
     std::optional<std::uint64_t> next_tick_ms;  // Set while `tick_timer` runs.
     bool closing = false;
+    bool was_accepted = false;  // True once f+1 replicas, and so an honest one, have accepted this client's key.
     struct HeldWrite {
         kvstore::Operation operation;
         OnWrite done;

@@ -16,6 +16,7 @@ struct Connections {
     // The round trip to the most distant replica as measured by handshakes and responses, ignoring the f slowest
     // because they may be faulty. It is at most 1 s, and 0 on a local network or until a replica has responded.
     std::uint64_t round_trip_ms = 0;
+    std::size_t rejecting = 0;  // Number of the unreachable replicas that respond, but reject the handshake's key.
 };
 
 }  // namespace loyal::client

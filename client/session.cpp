@@ -246,7 +246,8 @@ SessionStatus Session::status(std::uint64_t now_ms) const {
             cluster_.since_quorum_ms(now_ms),
             writes_.stalled_ms(std::max(now_ms, cluster_.now_ms())),
             consensus::client_id_of(options_.key),
-            cluster_.history.rollbacks()};
+            cluster_.history.rollbacks(),
+            writes_.outcomes()};
 }
 
 bool Session::busy() const {

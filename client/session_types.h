@@ -222,6 +222,7 @@ struct SessionStatus {
     std::uint64_t ordering_stalled_ms = 0;
     consensus::ClientId client = {};  // This client's ID, as it appears in lock and lease reports.
     Rollbacks rollbacks = {};
+    std::uint64_t outcomes = 0;  // Total number of outcomes that the replicas have agreed on, including refusals.
 };
 
 }  // namespace loyal::client

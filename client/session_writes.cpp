@@ -351,7 +351,7 @@ bool SessionWrites::sign(SentEnvelope& envelope) {
     const auto& context = cluster_.membership.context;
     auto version = consensus::make_parsed_envelope(content, context.cluster_id, context.epoch, signer_);
     if (!version) {
-        fail_unsigned(envelope, version.error().message);
+        fail_envelope(envelope, version.error().message);
         return false;
     }
     envelope.newest = std::move(*version);
@@ -436,7 +436,7 @@ void SessionWrites::fail_waiting(const std::string& why, bool deletes_too) {
 }
 
 // The replicas may still execute a version of the envelope that was signed earlier.
-void SessionWrites::fail_unsigned(SentEnvelope& envelope, const std::string& why) {
+void SessionWrites::fail_envelope(SentEnvelope& envelope, const std::string& why) {
     for (SentOperation& operation : envelope.operations) {
         if (!operation.open) {
             continue;
@@ -466,8 +466,13 @@ void SessionWrites::fail_unsent(std::uint64_t asked_by_ms, const std::string& wh
             const auto is_later = [&](const SentOperation& each) {
                 return each.open && each.asked.asked_ms > asked_by_ms;
             };
-            if (envelope.sent == 0 && std::ranges::none_of(envelope.operations, is_later)) {
+            if (std::ranges::any_of(envelope.operations, is_later)) {
+                continue;
+            }
+            if (envelope.sent == 0 || (denied && envelope.operations.front().asked.is_query)) {
                 settle_all(envelope, not_applied(why, denied));
+            } else if (denied) {
+                fail_envelope(envelope, why);
             }
         }
     }
@@ -935,6 +940,7 @@ void SessionWrites::on_reply(ReplicaIndex from, const wire::Reply& reply) {
 void SessionWrites::on_agreed(Stream& stream, SentEnvelope& envelope, SentOperation& operation, const Agreed& agreed) {
     const kvstore::Outcome& outcome = agreed.outcome;
     agreed_ms_ = cluster_.now_ms();
+    ++outcomes_;
     stream.last_used = {agreed_ms_, std::max(stream.last_used.cluster_ms.value_or(0), outcome.hlc.wall_ms())};
     // f+1 replicas can repeat a stored outcome long after the quorum has gone, so only the time of sending counts.
     cluster_.quorum_worked(envelope.first_sent_ms);

@@ -65,13 +65,15 @@ class SessionWrites {
     void resend_due();
     // Sends the pending envelopes to the new primary if the view has changed.
     void follow_view();
-    // Fails the writes submitted at or before `asked_by_ms` that have not been sent to any replica.
+    // Fails the writes submitted at or before `asked_by_ms` that have not been sent to any replica. If the key is
+    // `denied`, no outcome can arrive, so the sent ones fail too, as "may have been applied".
     void fail_unsent(std::uint64_t asked_by_ms, const std::string& why, bool denied);
     void close(const std::string& why);
 
     [[nodiscard]] std::size_t in_flight() const;
     [[nodiscard]] std::uint64_t stalled_ms(std::uint64_t now_ms) const;  // See SessionStatus::ordering_stalled_ms.
     [[nodiscard]] std::size_t waiting() const { return waiting_.size(); }
+    [[nodiscard]] std::uint64_t outcomes() const { return outcomes_; }
     [[nodiscard]] std::uint64_t resends() const { return resends_; }
     [[nodiscard]] bool busy() const { return !waiting_.empty() || in_flight() > 0; }
     // Returns true if all writes have been sent, and none can be resent, time out or be canceled up to `until_ms`.
@@ -136,7 +138,7 @@ class SessionWrites {
     void settle_all(SentEnvelope& envelope, const WriteResult& result);
     [[nodiscard]] WriteResult timed_out(const SentEnvelope& envelope, const SentOperation& operation) const;
     void forget_settled();
-    void fail_unsigned(SentEnvelope& envelope, const std::string& why);
+    void fail_envelope(SentEnvelope& envelope, const std::string& why);
     void fail_waiting(const std::string& why, bool deletes_too = true);
 
     const SessionOptions& options_;
@@ -156,6 +158,7 @@ class SessionWrites {
     std::uint64_t launched_ms_ = 0;         // When the last envelope was launched.
     std::uint64_t resends_ = 0;
     std::uint64_t agreed_ms_ = 0;  // When the replicas last agreed on an outcome.
+    std::uint64_t outcomes_ = 0;
     // The feature version that the cluster is taken to have. It rises when the cluster executes a newer operation.
     std::uint8_t feature_version_ = consensus::feature_version_members;
 };

@@ -187,7 +187,7 @@ void WatchTable::end(WatchId id, WatchNews::Ending ending, Revision revision, st
 
 void WatchTable::fail_unheard(std::uint64_t asked_by_ms, const std::string& why, bool denied) {
     for (const auto& [id, watch] : watches_) {
-        if (!watch.heard && !watch.over && watch.begun && watch.asked_ms <= asked_by_ms) {
+        if ((denied || (watch.begun && !watch.heard)) && watch.asked_ms <= asked_by_ms) {
             end(id, denied ? WatchNews::Ending::denied : WatchNews::Ending::unavailable, {}, why);
         }
     }

@@ -46,7 +46,7 @@ class WatchTable {
     void end(WatchId id, WatchNews::Ending ending, kvstore::Revision revision, std::string why,
              bool rolled_back = false);
     // Called when too few replicas are reachable. Terminates the watches that have not yet received events from any
-    // replica. Watches added after the time `asked_by_ms` are not affected.
+    // replica, or all if the key is `denied`. Watches added after the time `asked_by_ms` are not affected.
     void fail_unheard(std::uint64_t asked_by_ms, const std::string& why, bool denied);
     // Returns and clears the list of watches for which f+1 replicas have denied permission. Those replicas may simply
     // not have applied a recent permission change yet. So the caller must verify each denial with a read, and then call

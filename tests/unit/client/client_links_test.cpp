@@ -286,6 +286,66 @@ TEST(ClientLinks, a_replica_that_starts_late_is_found) {
     EXPECT_EQ(written.get().certainty, Certainty::done);
 }
 
+TEST(ClientLinks, a_removed_client_is_denied_although_one_replica_keeps_its_connection) {
+    for (const bool fail_fast : {true, false}) {
+        LoopbackCluster cluster;
+        cluster.set_silent(true);
+        ClientOptions options = cluster.options();
+        options.fail_fast = fail_fast;
+        options.timeout_ms = 60'000;
+        std::promise<WatchNews::Ending> ending;
+        const auto client = open(options);
+        auto sent = client->write(put("k"));
+        while (client->session_status().in_flight == 0) {
+            std::this_thread::yield();
+        }
+        WatchOptions watched;
+        watched.begin = bytes_of("k");
+        (void)client->watch(watched, [&](const WatchNews& news) { ending.set_value(news.ending); });
+        for (const std::size_t i : {0U, 1U, 2U}) {
+            cluster.set_knows_client(i, false);
+        }
+        EXPECT_EQ(ending.get_future().get(), WatchNews::Ending::denied);
+        const WriteResult unknown = sent.get();
+        EXPECT_EQ(unknown.verdict(), Verdict::maybe_applied);
+        EXPECT_FALSE(unknown.timed_out);
+        EXPECT_TRUE(client->read_sync(key_range("k")).denied);
+        EXPECT_TRUE(client->write_sync(put("k")).denied);
+    }
+}
+
+TEST(ClientLinks, a_lagging_replica_and_a_byzantine_one_cannot_deny_a_new_client) {
+    LoopbackCluster cluster;
+    cluster.set_knows_client(2, false);
+    cluster.set_knows_client(3, false);
+    ClientOptions options = cluster.options();
+    options.timeout_ms = options.connect_timeout_ms = 60'000;
+    const auto client = open(options);
+    EXPECT_EQ(client->write_sync(put("k")).verdict(), Verdict::success);
+    cluster.stop(1);
+    while (client->connections().unreachable < 3) {
+        std::this_thread::yield();
+    }
+    EXPECT_EQ(client->read_sync(key_range("k")).verdict(), Verdict::not_applied);
+}
+
+TEST(ClientLinks, a_patient_client_waits_until_its_key_is_added) {
+    LoopbackCluster cluster;
+    for (const std::size_t i : {0U, 1U, 2U}) {
+        cluster.set_knows_client(i, false);
+    }
+    ClientOptions options = cluster.options();
+    options.fail_fast = false;
+    options.timeout_ms = 60'000;
+    const auto client = open(options);
+    auto written = client->write(put("k"));
+    for (int attempt = 0; attempt < 3; ++attempt) {
+        (void)client->status_sync(hour_ms);
+    }
+    cluster.set_knows_client(0, true);
+    EXPECT_EQ(written.get().verdict(), Verdict::success);
+}
+
 TEST(ClientLinks, silence_may_have_been_applied) {
     LoopbackCluster cluster;
     cluster.set_silent(true);

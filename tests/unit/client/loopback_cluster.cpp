@@ -53,6 +53,7 @@ struct LoopbackCluster::State {
         std::uint16_t port = 0;
         std::set<LinkPtr> links;
         bool announces_false_epoch = false;
+        bool knows_client = true;
     };
 
     asio::io_context io{1};
@@ -96,8 +97,9 @@ struct LoopbackCluster::State {
             }
             const crypto::LinkOptions link{cluster.cluster_id, cluster.epoch, crypto::LinkRole::replica,
                                            &replicas[index].identity, &verifier};
-            auto channel = wire::SecureChannel::responder(link, [this](const crypto::LinkPeer& peer) {
-                return peer.role == crypto::LinkRole::client && peer.key == client->public_key();
+            auto channel = wire::SecureChannel::responder(link, [this, index](const crypto::LinkPeer& peer) {
+                return replicas[index].knows_client && peer.role == crypto::LinkRole::client &&
+                       peer.key == client->public_key();
             });
             if (greets_early) {
                 channel.greet_early([this, index] { return std::vector<Bytes>{wire::encode(welcome(index))}; });
@@ -308,6 +310,10 @@ void LoopbackCluster::cut_links(std::size_t replica) {
             state_->drop(replica, link);
         }
     });
+}
+void LoopbackCluster::set_knows_client(std::size_t replica, bool knows) {
+    state_->run([&] { state_->replicas[replica].knows_client = knows; });
+    cut_links(replica);
 }
 void LoopbackCluster::set_silent(bool silent) {
     state_->run([&] { state_->silent = silent; });

@@ -20,7 +20,8 @@ class LoopbackCluster {
     void stop(std::size_t replica);   // closes its links and its socket
     void start(std::size_t replica);  // on the same port
     void cut_links(std::size_t replica);
-    void set_silent(bool silent);  // takes everything, answers no write or read
+    void set_knows_client(std::size_t replica, bool knows);  // Also closes the replica's connections.
+    void set_silent(bool silent);                            // takes everything, answers no write or read
     // Delays everything that the replicas send, except for TCP's own handshake.
     void set_delay(std::chrono::milliseconds delay);
     // Makes the replicas send their WELCOME with the second handshake frame, and not again.
