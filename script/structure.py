@@ -46,7 +46,8 @@ health              : base crypto consensus faults
 client              : base crypto consensus kvstore wire config
 gateway             : base crypto consensus kvstore config client
 gateway/transport   :
-gateway/etcd        : gateway/transport
+gateway/quorum      :
+gateway/etcd        : gateway/transport gateway/quorum
 replica             : base crypto consensus kvstore wire config faults
 replica/node        :
 replica/activity    : replica/node

@@ -12,6 +12,11 @@ namespace loyal::gateway {
 
 namespace {
 
+// Permission to read any key suffices for this query, so it does not fill the audit logs with refusals.
+kvstore::LeaseQuery probe_query() {
+    return {.lease = kvstore::LeaseId(UINT64_MAX), .limit = 1};
+}
+
 class ClientPort final : public ClusterPort {
  public:
     ClientPort(Backend& backend, client::Client& client) : backend_(backend), client_(client) {}
@@ -114,9 +119,7 @@ void Backend::read_revision(client::CallOptions options, std::function<void(clie
         newest_ = std::max(newest_, read.revision);
         take(read.revision);  // A denial that the replicas agree on also carries the revision.
     };
-    // Permission to read any key suffices for this query, so it does not fill the audit logs with refusals.
-    client_.read(kvstore::LeaseQuery{.lease = kvstore::LeaseId(UINT64_MAX), .limit = 1},
-                 back<client::ReadResult>(std::move(done)), options);
+    client_.read(probe_query(), back<client::ReadResult>(std::move(done)), options);
 }
 
 void Backend::read_together(const Call& call, const kvstore::Range& range, client::OnRead take) {
@@ -170,6 +173,7 @@ Ending Backend::ending_of(const client::Failure& failure) {
                 "the cluster feature version does not support this request yet; upgrade all replicas"};
     }
     if (failure.verdict == client::Verdict::maybe_applied) {
+        shared.stall.suspect(std::chrono::steady_clock::now());  // The write may have come and gone between two probes.
         return errors::timed_out.value();
     }
     switch (failure.status) {
@@ -190,6 +194,9 @@ Ending Backend::ending_of(const client::Failure& failure) {
 // Returns the error for a request that got no result and changed nothing. If the quorum is working, the request merely
 // waited too long behind others.
 Ending Backend::unavailable() {
+    if (is_key_rejected_) {
+        return errors::denied.value();
+    }
     const std::uint64_t recent_ms = with_round_trips(1'500, 2);  // Somewhat more than the interval between probes.
     const client::SessionStatus status = client_.session_status();
     if (status.disks_full) {
@@ -208,20 +215,60 @@ void Backend::note_rollbacks(const client::SessionStatus& status) {
     }
 }
 
-void Backend::check_quorum(std::function<void(const client::Answer<void>&)> take) {
+client::Answer<void> Backend::check_ordering(const client::SessionStatus& status, bool serves_reads) {
+    const auto now = std::chrono::steady_clock::now();
+    if (std::exchange(outcomes_, status.outcomes) != status.outcomes || status.disks_full) {
+        shared.stall.clear();
+    }
+    if (status.ordering_stalled_ms > 0 && !probes_ordering_) {
+        shared.stall.suspect(now);
+    }
+    const std::uint64_t timeout_ms = with_round_trips(9'000, 7);  // Enough for several view changes.
+    if (serves_reads && !probes_ordering_ &&
+        shared.stall.begin_probe(now, std::chrono::milliseconds(with_round_trips(900, 3)))) {
+        probes_ordering_ = true;
+        const auto done = [this](const client::ReadResult& read) {
+            probes_ordering_ = false;
+            if (!read.replicas.empty()) {
+                shared.stall.clear();
+            }
+        };
+        client_.read_in_order(probe_query(), back<client::ReadResult>(done), {.timeout_ms = timeout_ms});
+    }
+    if (const std::uint64_t ms = shared.stall.duration_ms(now); ms >= timeout_ms) {
+        return tl::unexpected(client::Failure{.why = fmt::format("no write was ordered in the last {} ms", ms)});
+    }
+    return {};
+}
+
+void Backend::check_quorum(OnQuorum take) {
+    quorum_checks_.push_back(std::move(take));
+    if (quorum_checks_.size() == 1) {
+        serve_quorum_checks();
+    }
+}
+
+void Backend::serve_quorum_checks() {
+    probe_quorum([this, count = std::ssize(quorum_checks_)](const client::Answer<void>& works) {
+        std::vector<OnQuorum> served = std::move(quorum_checks_);
+        quorum_checks_.assign(served.begin() + count, served.end());
+        if (!quorum_checks_.empty()) {
+            serve_quorum_checks();
+        }
+        std::for_each_n(served.begin(), count, [&](const OnQuorum& each) { each(works); });
+    });
+}
+
+void Backend::probe_quorum(OnQuorum take) {
     using Clock = std::chrono::steady_clock;
     auto judge = [this, take = std::move(take)](const client::Answer<kvstore::Revision>& read,
                                                 const client::SessionStatus& status, Clock::duration waited) {
         note_rollbacks(status);
         (void)loss_.observe(client_.connections());
-        const std::uint64_t stall_timeout_ms = with_round_trips(10'000, 10);  // Enough for several view changes.
-        if (status.ordering_stalled_ms >= stall_timeout_ms && !status.disks_full) {
-            return take(tl::unexpected(client::Failure{.why = "no write was ordered in the last " +
-                                                              std::to_string(status.ordering_stalled_ms) + " ms"}));
-        }
+        const client::Answer<void> orders = check_ordering(status, read.has_value());
         const auto since_ms = status.since_quorum_ms;
         if (read || (since_ms && std::chrono::milliseconds(static_cast<std::int64_t>(*since_ms)) < waited)) {
-            return take({});
+            return take(orders);
         }
         take(tl::unexpected(read.error()));
     };
@@ -276,21 +323,29 @@ void Backend::tick() {
         }
     }
     // While the quorum is lost, the probes follow each other closely, so that its return is noticed quickly.
-    if ((has_quorum_ && !is_new_second) || std::exchange(probes_, true)) {
+    if ((has_quorum() && !is_new_second) || std::exchange(probes_, true)) {
         return;
     }
-    check_quorum([this, in_loss, timeout_ms = probe_timeout_ms()](const client::Answer<void>& works) {
+    probe_quorum([this, in_loss, timeout_ms = probe_timeout_ms()](const client::Answer<void>& works) {
         probes_ = false;
         if (!works && probe_timeout_ms() > timeout_ms + timeout_ms / 2) {
             return;  // The probe began before the handshakes had shown how distant the replicas are.
         }
         loss_.probed(in_loss);
-        if (std::exchange(has_quorum_, works.has_value()) == works.has_value()) {
+        // A rejection comes from a quorum too. The client library denies the calls, until the key is added.
+        const bool is_rejected = !works && works.error().status == kvstore::Status::denied;
+        const std::pair before(has_quorum_, is_key_rejected_);
+        has_quorum_ = works || is_rejected;
+        is_key_rejected_ = is_rejected;
+        if (before == std::pair(has_quorum_, is_key_rejected_)) {
             return;
         }
         const std::string whose = user ? fmt::format(" user={:?}", user->name) : "";
         if (works) {
             return spdlog::info("event=quorum revision={}{}", newest_.value, whose);
+        }
+        if (is_rejected) {
+            return spdlog::warn("event=key_rejected why={:?}{}", works.error().why, whose);
         }
         spdlog::warn("event=no_quorum why={:?}{}", works.error().why, whose);
         fail_calls_that_need_leader();

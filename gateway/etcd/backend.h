@@ -10,10 +10,11 @@
 #include "base/refusal_log_limiter.h"
 #include "client/recipes/answer.h"
 #include "gateway/etcd/cleanups.h"
-#include "gateway/etcd/connection_loss.h"
 #include "gateway/etcd/job_thread.h"
 #include "gateway/etcd/members.h"
 #include "gateway/etcd/translation.h"
+#include "gateway/quorum/connection_loss.h"
+#include "gateway/quorum/ordering_stall.h"
 
 namespace loyal::gateway {
 
@@ -43,6 +44,7 @@ struct SharedState {
     bool ignores_compact = false;  // If true, Compact succeeds and discards nothing.
     OncePerMinute compact_notice;
 
+    OrderingStall stall;
     Cleanups cleanups;  // The writes that add waiters to their queues or remove canceled ones.
     // The member IDs of the NOSPACE alarms that clients have activated on this gateway.
     std::set<std::uint64_t> manual_alarms;
@@ -65,6 +67,7 @@ struct EtcdUser {
 class Backend {
  public:
     using Task = std::function<void()>;
+    using OnQuorum = std::function<void(const client::Answer<void>&)>;
 
     Backend(SharedState& state, client::Client& client, const config::Cluster& cluster, std::size_t cache_bytes,
             std::optional<EtcdUser> for_user);
@@ -129,8 +132,9 @@ class Backend {
     // If neither a probe read nor any other request reaches a quorum within this time, the quorum counts as lost.
     [[nodiscard]] std::uint64_t probe_timeout_ms() const { return with_round_trips(3'000, 3); }
     // Sends a probe read, and passes to `take` whether a quorum of replicas works. If the probe times out behind other
-    // requests, the responses to those requests count instead.
-    void check_quorum(std::function<void(const client::Answer<void>&)> take);
+    // requests, the responses to those requests count instead. The checks that arrive during a probe share the next
+    // one. The failure has the status `denied` if the replicas reject the key.
+    void check_quorum(OnQuorum take);
     // Checks the quorum. While there is none, fails the calls that have etcd's "require leader" option. Call it at
     // every tick_interval.
     void tick();
@@ -141,7 +145,9 @@ class Backend {
     }
     void end_streams();  // Fails all calls that were added with add_stream(), because the gateway is shutting down.
     [[nodiscard]] bool has_stopped() const { return has_stopped_; }
-    [[nodiscard]] bool has_quorum() const { return has_quorum_; }
+    // Returns true if the last probe found a working quorum that accepts the key.
+    [[nodiscard]] bool has_quorum() const { return has_quorum_ && !is_key_rejected_; }
+    [[nodiscard]] bool is_key_rejected() const { return is_key_rejected_; }
     // Returns the highest store revision that the gateway has seen so far.
     [[nodiscard]] kvstore::Revision newest() const { return newest_; }
     // Returns the rollbacks of the cluster that the gateway has reported so far.
@@ -165,6 +171,9 @@ class Backend {
     [[nodiscard]] Ending ending_of(const client::Failure& failure);
     [[nodiscard]] Ending unavailable();
     void fail_calls_that_need_leader();
+    void probe_quorum(OnQuorum take);
+    void serve_quorum_checks();
+    [[nodiscard]] client::Answer<void> check_ordering(const client::SessionStatus& status, bool serves_reads);
 
     client::Client& client_;
     // What these hold was read with the permissions and the keyring of `client_`, and must serve no other client.
@@ -180,6 +189,9 @@ class Backend {
     std::uint64_t ticks_ = 0;
     bool has_stopped_ = false;
     bool has_quorum_ = true, probes_ = false;
+    bool is_key_rejected_ = false, probes_ordering_ = false;
+    std::uint64_t outcomes_ = 0;  // SessionStatus::outcomes at the last probe.
+    std::vector<OnQuorum> quorum_checks_;
     ConnectionLoss loss_;
     std::vector<std::pair<CallPtr, std::weak_ptr<Handler>>> streams_;
     std::map<const Call*, std::weak_ptr<Call>> need_leader_;  // The pending calls that require a leader.

@@ -98,6 +98,9 @@ Reply<void> serve_status(Backend& backend, const CallPtr& call, const etcd::Empt
             backend.db_used_bytes = std::clamp<std::int64_t>(median_size(replicas, "db_used_bytes"), 1, bytes);
         }
         backend.check_quorum([&backend, call](const auto& read) {
+            if (!read && read.error().status == kvstore::Status::denied) {
+                return backend.fail(*call, read.error());
+            }
             auto response = backend.response_at<etcd::StatusResponse>(backend.newest());
             response.set_version(backend.shared.etcd_version);
             response.set_dbsize(backend.db_bytes);
@@ -124,7 +127,8 @@ Reply<void> serve_status(Backend& backend, const CallPtr& call, const etcd::Empt
 // alarm that a client activates applies only to this gateway, but stops the writes of all its users.
 Reply<void> serve_alarm(Backend& backend, const CallPtr& call, const etcd::AlarmRequest& request) {
     constexpr std::size_t manual_alarms_max = 64;
-    if (request.action() != etcd::AlarmRequest::GET && backend.user && backend.user->name != "root") {
+    const bool may_change = !backend.user || (backend.user->name == "root" && !backend.is_key_rejected());
+    if (request.action() != etcd::AlarmRequest::GET && !may_change) {
         return errors::denied;
     }
     const bool is_about_space = request.alarm() == etcd::AlarmMember::NOSPACE;

@@ -15,6 +15,7 @@ from rig import GATEWAY, PATIENCE_S, Endpoint, Running, b64, prefix, run, soon
 from test_tls import SERVER, issue
 
 DENIED = "etcdserver: permission denied"
+NEEDS_LEADER = {"Grpc-Metadata-hasleader": "true"}
 PAIRS = ("alice", "bob"), ("bob", "alice")
 
 
@@ -43,16 +44,53 @@ def start(cluster, tmp_path, monkeypatch):
 class Session:
     """A JSON client with a token."""
 
-    def __init__(self, gateway, name):
-        self.gateway = gateway
+    def __init__(self, gateway, name, **headers):
+        self.gateway, self.headers = gateway, headers
         self.token = gateway.post("auth/authenticate", name=name, password=f"{name}-secret")["token"]
 
     def stream(self, path, **request):
-        return self.gateway.http(f"/v3/{path}", json.dumps(request), Authorization=self.token)
+        return self.gateway.http(f"/v3/{path}", json.dumps(request), Authorization=self.token, **self.headers)
 
     def post(self, path, **request):
         response = self.stream(path, **request)
         return {"http": response.status, **json.load(response)}
+
+    def watch(self, key):
+        """Returns a watch that has delivered an event."""
+        watch = self.stream("watch", create_request={"key": b64(key)})
+        assert b"created" in watch.readline()
+        self.post("kv/put", key=b64(key))
+        assert b"events" in watch.readline()
+        return watch
+
+
+def health(gateway):
+    return gateway.http("/readyz").status, gateway.http("/health").status, gateway.metric("etcd_server_has_leader")
+
+
+def test_an_outage_that_one_user_meets_is_reported_until_it_is_over(cluster, start):
+    gateway = start()
+    alice = Session(gateway, "alice", **{"Grpc-Timeout": "2S"})
+    soon(lambda: alice.post("kv/put", key=b64("alice/k"))["http"] == 200)
+    cluster.loyal("net cut all all")
+    soon(lambda: alice.post("kv/put", key=b64("alice/k"))["http"] != 200 and health(gateway) == (503, 503, 0))
+    cluster.loyal("net heal")
+    soon(lambda: health(gateway) == (200, 200, 1))
+
+
+def test_a_removed_client_is_denied_and_is_no_outage(cluster, start):
+    gateway = start()
+    alice = Session(gateway, "alice")
+    watch = alice.watch("alice/k")
+    with Running("loyal", "--cluster", cluster.folder, "--as", "alice", "watch", "alice/k", "--rev", "1") as direct:
+        direct.read()
+        cluster.loyal("auth remove-client alice")
+        assert direct.process.wait(PATIENCE_S) == 5
+    assert json.loads(watch.readline())["result"]["cancel_reason"] == DENIED
+    alice.headers = NEEDS_LEADER
+    for path in "kv/range", "kv/put", "maintenance/status":
+        soon(lambda: alice.post(path, key=b64("alice/k")).get("error") == DENIED)
+    soon(lambda: health(gateway) == (200, 200, 1))
 
 
 def test_the_users_share_one_client_thread_per_two_cores(start):

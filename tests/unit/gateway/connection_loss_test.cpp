@@ -1,5 +1,5 @@
 // When the gateway refuses calls that require a leader, before a probe has timed out.
-#include "gateway/etcd/connection_loss.h"
+#include "gateway/quorum/connection_loss.h"
 
 #include <gtest/gtest.h>
 
@@ -29,6 +29,14 @@ TEST(ConnectionLossTest, a_membership_change_is_no_loss) {
     EXPECT_FALSE(loss.observe(of_four(4, 0)));
     EXPECT_FALSE(loss.observe(of_four(0, 0))) << "the connections close before the client learns of the new epoch";
     EXPECT_FALSE(loss.observe(of_four(2, 2, 1)));
+}
+
+TEST(ConnectionLossTest, a_removed_key_is_no_loss) {
+    ConnectionLoss loss;
+    EXPECT_FALSE(loss.observe(of_four(4, 0)));
+    client::Connections removed = of_four(0, 4);
+    removed.rejecting = 3;
+    EXPECT_FALSE(loss.observe(removed));
 }
 
 TEST(ConnectionLossTest, only_a_probe_that_began_after_the_loss_ends_the_refusal) {

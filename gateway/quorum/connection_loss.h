@@ -2,7 +2,7 @@
 // then refused without waiting for a probe to time out.
 //
 // Too few connections alone do not show an outage. A membership change closes and reopens all of them, and a gateway
-// that reaches only f+1 replicas can still use a working cluster.
+// that reaches only f+1 replicas can still use a working cluster. A replica that rejects the key is not lost.
 #pragma once
 
 #include <optional>
@@ -19,7 +19,7 @@ class ConnectionLoss {
         if (now.open >= now.quorum) {
             connected_in_ = now.epoch;
         }
-        return connected_in_ == now.epoch && now.unreachable + now.quorum > now.replicas;
+        return connected_in_ == now.epoch && now.unreachable + now.quorum > now.replicas + now.rejecting;
     }
     // Records the end of a probe. `began_in_loss` is what observe() returned when the probe began. If it is true, the
     // probe's result replaces the suspicion.
