@@ -37,10 +37,6 @@ std::string attempt_host(const std::string& address) {
     return is_local ? "localhost" : host_of_address(address);
 }
 
-void log_failure(const std::string& address, const std::string& name) {
-    spdlog::warn("event=authentication_failed address={} user={:?}", address, name);
-}
-
 }  // namespace
 
 // Signatures are deterministic, and this one never leaves the process. The protocol's messages start with "LKV1", so
@@ -76,6 +72,17 @@ crypto::Digest Authenticator::secret_hash(std::string_view first, std::string_vi
 
 // ---- Passwords
 
+void Authenticator::note_failure(User& user, const crypto::Digest& check, const std::string& address) const {
+    spdlog::warn("event=authentication_failed address={} user={:?}", address, user.account.name);
+    if (user.wrong.insert_or_assign(check, environment_.now()).second) {
+        user.wrong_order.push_back(check);
+    }
+    if (user.wrong.size() > wrong_passwords_max) {
+        user.wrong.erase(user.wrong_order.front());
+        user.wrong_order.pop_front();
+    }
+}
+
 void Authenticator::authenticate(const std::string& address, const std::string& name, const std::string& password,
                                  OnToken done) {
     // As in etcd, names are no secret. An unknown one takes no counter and no check, so it cannot delay any user.
@@ -101,21 +108,27 @@ void Authenticator::authenticate(const std::string& address, const std::string& 
         return waiting.size() < calls_per_check_max ? waiting.push_back(std::move(done))
                                                     : done(errors::too_many_requests);
     }
-    forgiven_at = std::max(forgiven_at, now) + attempt_interval;
+    const auto earlier = user.wrong.find(id);
+    if (earlier != user.wrong.end() && now < earlier->second + recheck_interval) {
+        return done(errors::wrong_password);
+    }
+    const std::chrono::seconds cost = earlier == user.wrong.end() ? attempt_interval : std::chrono::seconds(0);
     const auto of_host = std::ranges::count_if(checks_, [&](const auto& each) { return each.second.host == host; });
     if (checks_.size() == checks_max || static_cast<std::size_t>(of_host) == checks_per_host_max) {
         if (user.verified) {  // The caller can tell that the password was wrong.
-            log_failure(address, name);
+            forgiven_at = std::max(forgiven_at, now) + cost;
+            note_failure(user, id, address);
         }
         return done(errors::too_many_requests);
     }
+    forgiven_at = std::max(forgiven_at, now) + cost;
     checks_.emplace(id, Check{host, {std::move(done)}});
-    auto on_verified = [this, id, &user, offered, address, &forgiven_at](bool is_right) {
+    auto on_verified = [this, id, &user, offered, address, cost, &forgiven_at](bool is_right) {
         if (is_right) {
             user.verified = offered;
-            forgiven_at -= attempt_interval;
+            forgiven_at -= cost;
         } else {
-            log_failure(address, user.account.name);
+            note_failure(user, id, address);
         }
         const Check check = std::move(checks_.extract(id).mapped());
         for (const OnToken& each : check.waiting) {

@@ -2,6 +2,7 @@
 // the server's thread. gateway/README.md describes the tokens and the limits on attempts.
 #pragma once
 
+#include <deque>
 #include <map>
 #include <unordered_map>
 #include <vector>
@@ -24,9 +25,13 @@ struct Account {
 
 class Authenticator {
  public:
-    // Each host may try this many wrong passwords for a name, and then one per `attempt_interval`.
+    // Each host may try this many different wrong passwords for a name, and then one per `attempt_interval`.
     static constexpr int attempts_max = 10;
     static constexpr std::chrono::seconds attempt_interval{2};
+    // Repeating one of a user's latest wrong passwords is no attempt. It is verified and logged once per interval,
+    // because a check also fails if memory is short.
+    static constexpr std::size_t wrong_passwords_max = 1'024;
+    static constexpr std::chrono::minutes recheck_interval{1};
     // Limits on the passwords that wait to be verified, and on the calls that wait for one of them.
     static constexpr std::size_t checks_max = 256, checks_per_host_max = 64, calls_per_check_max = 256;
     static constexpr std::size_t tokens_per_user_max = 4'096;  // Further tokens are not extended by their use.
@@ -53,6 +58,8 @@ class Authenticator {
         Account account;
         std::optional<crypto::Digest> verified{};  // A keyed hash of the password, once Argon2id has confirmed it.
         std::size_t tokens = 0;                    // Number of its entries in `tokens_`.
+        std::map<crypto::Digest, Time> wrong{};    // When each check failed last, by the keys of `checks_`.
+        std::deque<crypto::Digest> wrong_order{};  // The keys of `wrong`, oldest first.
     };
     struct Check {
         std::string host;
@@ -65,6 +72,7 @@ class Authenticator {
 
     [[nodiscard]] std::optional<std::size_t> find(const std::string& name) const;
     [[nodiscard]] crypto::Digest secret_hash(std::string_view first, std::string_view second) const;
+    void note_failure(User& user, const crypto::Digest& check, const std::string& address) const;
     [[nodiscard]] std::string issue_token(const User& user) const;
     [[nodiscard]] Reply<std::size_t> user_of_token(const std::string& token);
     [[nodiscard]] std::chrono::milliseconds wall_ms() const;

@@ -1,5 +1,6 @@
 """Several etcd users on one gateway, each with its own client key."""
 import contextlib
+import itertools
 import json
 import os
 import queue
@@ -207,7 +208,10 @@ def test_only_the_member_list_and_the_pages_need_no_user(start):
         response = gateway.http(f"/v3/{path}", "{}")
         assert response.status == 400 and b"user name is empty" in response.read(), path
     assert [gateway.http(page).status for page in ("/version", "/health", "/metrics")] == [200] * 3
-    soon(lambda: gateway.post("auth/authenticate", name="alice", password="guess")["http"] == 429)
+    assert {gateway.post("auth/authenticate", name="alice", password="old")["http"] for _ in range(30)} == {400}
+    assert Session(gateway, "alice").token
+    guesses = itertools.count()
+    soon(lambda: gateway.post("auth/authenticate", name="alice", password=str(next(guesses)))["http"] == 429)
     assert Session(gateway, "bob").token
 
 

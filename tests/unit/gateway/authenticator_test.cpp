@@ -79,7 +79,7 @@ TEST_F(GatewayAuthenticator, attempts_are_limited_for_each_host_and_name) {
     EXPECT_EQ(user(log_in("bob", "b")), 1);
     for (const std::string name : {"bob", "alice"}) {
         for (int i = 0; i < Authenticator::attempts_max; ++i) {
-            EXPECT_EQ(log_in(name, "guess", "127.0.0." + std::to_string(i + 1)), wrong_);
+            EXPECT_EQ(log_in(name, std::to_string(i), "127.0.0." + std::to_string(i + 1)), wrong_);
         }
         EXPECT_EQ(log_in(name, "guess"), busy_);
         EXPECT_EQ(log_in(name, "b", "::1"), busy_);
@@ -90,6 +90,30 @@ TEST_F(GatewayAuthenticator, attempts_are_limited_for_each_host_and_name) {
         EXPECT_EQ(log_in(name, "guess"), busy_);
         time_ += Authenticator::attempts_max * Authenticator::attempt_interval;
     }
+    EXPECT_EQ(user(log_in("bob", "b")), 1);
+}
+
+TEST_F(GatewayAuthenticator, a_repeated_wrong_password_is_one_guess) {
+    for (int round = 1; round <= 2; ++round, time_ += Authenticator::recheck_interval) {
+        for (int i = 0; i < 100; ++i) {
+            ASSERT_EQ(log_in("bob", "old" + std::to_string(i % 9)), wrong_);
+        }
+        EXPECT_EQ(user(log_in("bob", "b")), 1);
+        EXPECT_EQ(hashes_, 1 + 9 * round);
+    }
+}
+
+TEST_F(GatewayAuthenticator, a_repeated_wrong_password_is_one_guess_while_the_queue_is_full) {
+    log_in("alice", "a");
+    for (int host = 0; checks_.size() < Authenticator::checks_max; ++host) {
+        begin("bob", "guess", "192.0." + std::to_string(host / 200) + "." + std::to_string(host % 200));
+    }
+    for (int i = 0; i < 100; ++i) {
+        begin("alice", "old");
+        begin("bob", "old");
+    }
+    finish_checks();
+    EXPECT_EQ(user(log_in("alice", "a")), 0);
     EXPECT_EQ(user(log_in("bob", "b")), 1);
 }
 
