@@ -22,7 +22,7 @@ loyal_library(loyal_gateway
     PUBLIC loyal_gateway_transport loyal_etcd_proto loyal_client
     PRIVATE loyal_proof_collect loyal_proposals nlohmann_json::nlohmann_json PkgConfig::prometheus spdlog::spdlog)
 
-add_executable(loyal-gateway main.cpp keyring_reloader.cpp password_worker.cpp)
+add_executable(loyal-gateway main.cpp key_holder.cpp keyring_reloader.cpp password_worker.cpp users.cpp)
 # Link the full Protobuf library first. It contains all of libprotobuf-lite, which loyal_wire depends on.
 target_link_libraries(loyal-gateway PRIVATE protobuf::libprotobuf loyal_gateway loyal_gateway_users loyal_password_hash
     loyal_openssl_cipher loyal_help CLI11::CLI11 spdlog::spdlog loyal_flags)

@@ -6,20 +6,8 @@
 
 namespace loyal::gateway {
 
-namespace {
-
-struct stat keyring_file_status(const std::string& path) {
-    struct stat status {};
-    if (::stat(path.c_str(), &status) != 0) {
-        status = {};
-    }
-    return status;
-}
-
-}  // namespace
-
 Result<void> KeyringReloader::load() {
-    seen_ = keyring_file_status(path_);
+    seen_ = stamp_of(path_);
     const crypto::Keyring keyring = TRY(crypto::read_keyring_file(path_));
     TRY(client_.use_keyring(keyring));
     in_use_ = std::make_shared<const crypto::Keyring>(keyring);
@@ -29,9 +17,7 @@ Result<void> KeyringReloader::load() {
 }
 
 bool KeyringReloader::tick() {
-    const struct stat now = keyring_file_status(path_);
-    const bool has_changed = now.st_ino != seen_.st_ino || now.st_size != seen_.st_size ||
-                             now.st_ctim.tv_sec != seen_.st_ctim.tv_sec || now.st_ctim.tv_nsec != seen_.st_ctim.tv_nsec;
+    const bool has_changed = stamp_of(path_) != seen_;
     if (!has_changed && !must_retry_) {
         return false;
     }

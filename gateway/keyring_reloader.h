@@ -2,11 +2,10 @@
 // restart.
 #pragma once
 
-#include <sys/stat.h>
-
 #include <string>
 
 #include "client/client.h"
+#include "gateway/file_stamp.h"
 
 namespace loyal::gateway {
 
@@ -24,7 +23,7 @@ class KeyringReloader {
     client::Client& client_;
     std::string path_;
     std::shared_ptr<const crypto::Keyring> in_use_;
-    struct stat seen_ {};  // The status of the file at the last attempt to load it; zero if it was missing.
+    FileStamp seen_;  // At the last attempt to load the file.
     bool must_retry_ = false;
 };
 

@@ -7,7 +7,6 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdlib>
-#include <deque>
 #include <fstream>
 #include <iostream>
 #include <optional>
@@ -20,19 +19,13 @@
 #include "base/signals.h"
 #include "config/address_overrides.h"
 #include "config/epochs.h"
-#include "config/gateway_users.h"
-#include "consensus/envelope.h"
 #include "crypto/bulk_cipher.h"
 #include "crypto/identity.h"
-#include "crypto/keyring.h"
 #include "crypto/password_hash.h"
 #include "crypto/token_key.h"
-#include "gateway/etcd/authenticator.h"
-#include "gateway/etcd/read_cache.h"
 #include "gateway/etcd/routes.h"
-#include "gateway/keyring_reloader.h"
-#include "gateway/password_worker.h"
 #include "gateway/transport/server.h"
+#include "gateway/users.h"
 
 namespace loyal::gateway {
 namespace {
@@ -98,10 +91,11 @@ void define(CLI::App& app, Arguments& arguments) {
         ->check(CLI::IsMember({"fail", "placeholder"}))
         ->excludes("--raw-values");
     CLI::Option* users =
-        app.add_option("--users-file", arguments.users_file,
-                       "TOML file that maps etcd users to client keys. Callers must then authenticate with a password "
-                       "or a certificate, and the key of --as or --key signs only health checks. A user with "
-                       "`proposals = true` can propose and approve changes of keys")
+        app.add_option(
+               "--users-file", arguments.users_file,
+               "TOML file that maps etcd users to client keys. Callers must then authenticate with a password "
+               "or a certificate, and the key of --as or --key signs only health checks. A user with "
+               "`proposals = true` can propose and approve changes of keys. The file is reloaded when it changes")
             ->check(empty_path_problem);
     app.add_option("--auth-token-ttl", arguments.token_ttl, "How long an unused token stays valid (maximum 1d)")
         ->needs(users);
@@ -177,6 +171,13 @@ std::string or_end(tl::expected<std::string, NoServer> url) {
     return std::move(*url);
 }
 
+template <class T>
+void end_on_error(const Setup<T>& setup) {
+    if (!setup) {
+        fatal(setup.error().exit_code, setup.error().error.message);
+    }
+}
+
 std::uint64_t duration_ms(const std::string& option, const std::string& text) {
     const Result<std::uint64_t> ms = parse_duration_ms(text, 86'400'000);
     if (ms.value_or(0) == 0) {
@@ -186,15 +187,16 @@ std::uint64_t duration_ms(const std::string& option, const std::string& text) {
 }
 
 // Returns the number of connections that leaves enough descriptors for the gateway's own files and for the replicas.
-std::size_t connections_allowed(std::size_t replicas, std::size_t users, std::size_t metrics_ports) {
+Result<std::size_t> connections_allowed(std::size_t replicas, std::size_t metrics_ports, std::size_t users) {
     constexpr std::size_t own = 20, per_user = 6, connections_min = 4, recommended = 4096;
     const std::size_t per_replica = 3 * (1 + users);
     const Descriptors have = process_descriptors();
     const std::size_t needed = own + per_user * users + per_replica * replicas +
                                (1 + metrics_connections_max) * metrics_ports + connections_min;
     if (have.usable() < needed) {
-        fatal(FatalCode::system, fmt::format("the limit of {} open files is too low: the gateway needs at least {}; {}",
-                                             have.limit, needed, have.advice(std::max(needed, recommended))));
+        return fail(Errc::system,
+                    fmt::format("the limit of {} open files is too low: the gateway needs at least {}; {}", have.limit,
+                                needed, have.advice(std::max(needed, recommended))));
     }
     const std::size_t spare = have.usable() - needed;
     const std::size_t for_new_members = std::min(spare / 4, per_replica * limits::replicas_max);
@@ -235,89 +237,38 @@ void print_password_hash() {
     }
 }
 
-std::vector<config::GatewayUser> users_of(const Arguments& arguments) {
-    if (arguments.users_file.empty()) {
-        return {};
-    }
-    auto users = or_end(config::load_gateway_users(arguments.users_file), FatalCode::config);
-    for (const config::GatewayUser& user : users) {
-        if (user.password_hash.empty() && arguments.server.client_authority.empty()) {
-            fatal(FatalCode::config,
-                  fmt::format("{}: the user {:?} cannot authenticate; give it a password_hash, or accept client "
-                              "certificates with --trusted-ca-file",
-                              arguments.users_file, user.name));
-        }
-    }
-    return users;
+ClientSettings client_settings(const Arguments& arguments, const config::Cluster& cluster) {
+    ClientSettings settings{{cluster, nullptr}, arguments.keyring, arguments.raw_values};
+    settings.options.connect_to = {arguments.connect_to};
+    settings.options.timeout_ms = duration_ms("--timeout", arguments.timeout);
+    settings.options.on_cache_error = warn_of_cache;
+    settings.options.event_loop = or_end(client::EventLoop::start(), FatalCode::system);
+    return settings;
 }
-
-client::ClientOptions client_options(const Arguments& arguments, const config::Cluster& cluster,
-                                     const std::string& key) {
-    Result<client::ClientOptions> loaded_key = client::options_for(cluster, key);
-    // A supervisor should restart the gateway until an absent token appears, but must not repeat a wrong PIN.
-    const bool is_token_absent = !loaded_key && loaded_key.error().code == Errc::unavailable;
-    client::ClientOptions options = or_end(std::move(loaded_key), is_token_absent ? FatalCode::system : FatalCode::key);
-    options.connect_to = {arguments.connect_to};
-    options.timeout_ms = duration_ms("--timeout", arguments.timeout);
-    options.on_cache_error = warn_of_cache;
-    return options;
-}
-
-// Returns the event loops that the clients share. They leave half of the cores to the server's thread and the kernel.
-std::vector<std::shared_ptr<client::EventLoop>> start_client_loops(std::size_t clients) {
-    std::vector<std::shared_ptr<client::EventLoop>> loops(
-        std::clamp<std::size_t>(std::thread::hardware_concurrency() / 2, 1, clients));
-    for (auto& loop : loops) {
-        loop = or_end(client::EventLoop::start(), FatalCode::system);
-    }
-    return loops;
-}
-
-// Everything that belongs to one client key: the gateway's own, or that of a user.
-struct KeyHolder {
-    std::unique_ptr<client::Client> client;
-    std::optional<KeyringReloader> keyring;
-    std::optional<Backend> backend;
-
-    void open(client::ClientOptions options, const std::string& keyring_file, bool raw_values) {
-        client = or_end(loyal::client::Client::open(std::move(options)), FatalCode::system);
-        if (!keyring_file.empty()) {
-            if (const Result<void> loaded = keyring.emplace(*client, keyring_file).load(); !loaded) {
-                fatal(FatalCode::key, "--keyring: " + loaded.error().message);
-            }
-        } else if (raw_values) {
-            client->use_raw_values();
-        }
-    }
-    void tick() {
-        backend->tick();
-        if (keyring && keyring->tick()) {
-            backend->cache().clear();  // It may hold values that the new keyring cannot decrypt.
-            backend->keyring = keyring->in_use();
-        }
-    }
-};
 
 void serve(const Arguments& arguments) {
     const config::Cluster cluster = or_end(config::load_cluster(arguments.cluster), FatalCode::config);
     const std::string key =
         arguments.key.empty() ? client::key_path_for(cluster, arguments.as).string() : arguments.key;
     or_end(config::AddressOverrides::parse({arguments.connect_to}), FatalCode::config);
-    const std::vector<config::GatewayUser> users = users_of(arguments);
-    client::ClientOptions own_options = client_options(arguments, cluster, key);
+    const auto own_key = load_key(key);
+    end_on_error(own_key);
     if (const Result<void> writable = config::check_epoch_cache(cluster); !writable) {
         warn_of_cache(writable.error());
     }
     ServerOptions serving = arguments.server;
-    serving.connections_max = connections_allowed(cluster.replicas.size(), users.size(), arguments.metrics_urls.size());
-    serving.has_users = !users.empty();
+    const auto connections_for =
+        std::bind_front(connections_allowed, cluster.replicas.size(), arguments.metrics_urls.size());
+    serving.connections_max = or_end(connections_for(0U), FatalCode::system);
+    serving.has_users = !arguments.users_file.empty();
+    const ClientSettings clients = client_settings(arguments, cluster);
 
     Server* running = nullptr;
     SharedState shared;
     shared.post = [&running](Backend::Task task) { running->post(std::move(task)); };
     shared.post_after = [&running](auto delay, Backend::Task task) { running->post_after(delay, std::move(task)); };
     shared.progress_ms = duration_ms("--progress-interval", arguments.progress);
-    shared.timeout_ms = own_options.timeout_ms;
+    shared.timeout_ms = clients.options.timeout_ms;
     shared.etcd_version = arguments.etcd_version;
     shared.undecryptable =
         arguments.undecryptable == "fail" ? client::Undecryptable::fail : client::Undecryptable::placeholder;
@@ -330,42 +281,26 @@ void serve(const Arguments& arguments) {
         or_end(Members::of(cluster.cluster_id, arguments.advertise_url, arguments.gateway_urls), FatalCode::config);
 
     const std::size_t cache_bytes = arguments.read_cache_mib << 20U;
-    const auto loops = start_client_loops(1 + users.size());
-    own_options.event_loop = loops.front();
-    std::deque<KeyHolder> holders;
-    KeyHolder& own = holders.emplace_back();
-    own.open(std::move(own_options), users.empty() ? arguments.keyring : "", arguments.raw_values);
-    own.backend.emplace(shared, *own.client, cluster, users.empty() ? cache_bytes : 0, std::nullopt);
-    // The users divide the cache and the pending operations, so that the gateway's memory does not grow with them.
-    std::vector<Account> accounts;
-    std::vector<Backend*> backends;
-    for (const config::GatewayUser& user : users) {
-        client::ClientOptions options = client_options(
-            arguments, cluster, user.key.empty() ? client::key_path_for(cluster, user.name).string() : user.key);
-        options.event_loop = loops[holders.size() % loops.size()];
-        options.operations_max /= users.size();
-        accounts.push_back(or_end(account_for(user.name, user.password_hash, *options.identity, cluster.cluster_id),
-                                  FatalCode::system));
-        const EtcdUser identity{user.name, consensus::client_id_of(options.identity->public_key()), user.proposals};
-        KeyHolder& holder = holders.emplace_back();
-        holder.open(std::move(options), user.keyring.empty() ? arguments.keyring : user.keyring, arguments.raw_values);
-        backends.push_back(
-            &holder.backend.emplace(shared, *holder.client, cluster, cache_bytes / users.size(), identity));
-        if (holder.keyring) {
-            holder.backend->keyring = holder.keyring->in_use();
-        } else if (!arguments.raw_values) {
-            holder.backend->keyring = std::make_shared<const crypto::Keyring>();
-        }
-    }
-    std::optional<PasswordWorker> passwords;
-    std::optional<Authenticator> authenticator;
-    if (!users.empty()) {
-        shared.authenticator = &authenticator.emplace(
-            std::move(accounts), std::chrono::milliseconds(duration_ms("--auth-token-ttl", arguments.token_ttl)),
-            Authenticator::Environment{std::bind_front(&PasswordWorker::verify, &passwords.emplace(shared.post))});
+    ClientSettings own_settings = clients;
+    own_settings.keyring = serving.has_users ? "" : arguments.keyring;
+    KeyHolder own;
+    end_on_error(own.open(std::move(own_settings), *own_key));
+    own.start(shared, serving.has_users ? 0 : cache_bytes, std::nullopt);
+    std::optional<Users> users;
+    if (serving.has_users) {
+        const auto limit_connections = [&serving, &running](std::size_t count) {
+            serving.connections_max = count;
+            if (running != nullptr) {
+                running->limit_connections(count);
+            }
+        };
+        const std::chrono::milliseconds token_ttl(duration_ms("--auth-token-ttl", arguments.token_ttl));
+        users.emplace(*own.backend, UsersOptions{arguments.users_file, !serving.client_authority.empty(), token_ttl,
+                                                 cache_bytes, clients, connections_for, limit_connections});
+        end_on_error(users->load());
     }
 
-    EtcdRoutes routes(*own.backend, std::move(backends));
+    EtcdRoutes routes(*own.backend);
     MetricsRoutes metrics_routes(routes);
     Server server(routes);
     running = &server;
@@ -386,22 +321,17 @@ void serve(const Arguments& arguments) {
         end = deadline;
         return shared.cleanups.is_pending() && now < deadline;
     };
-    const auto tick = [&holders, &authenticator] {
-        for (KeyHolder& holder : holders) {
-            holder.tick();
-        }
-        if (authenticator) {
-            authenticator->tick();
+    const auto tick = [&own, &users] {
+        own.tick();
+        if (users) {
+            users->tick();
         }
     };
     server.run(tick, awaits_cleanups);
-    // These threads post to the server, so stop them while the server still exists.
-    passwords.reset();
-    for (KeyHolder& holder : holders) {
-        holder.client->close();
-        holder.backend->proof_thread.stop();
-        holder.backend->proposal_thread.stop();
+    if (users) {
+        users->stop();
     }
+    own.stop();
     spdlog::info("event=stopped");
 }
 

@@ -54,8 +54,24 @@ Authenticator::Authenticator(std::vector<Account> accounts, std::chrono::millise
                              Environment environment)
     : token_ttl_(token_ttl), environment_(std::move(environment)), forgiven_at_(attempt_counters) {
     crypto::fill_random(secret_.bytes);
+    set_accounts(std::move(accounts));
+}
+
+void Authenticator::set_accounts(std::vector<Account> accounts) {
+    std::vector<User> users;
+    std::vector<std::optional<std::size_t>> new_index(users_.size());
     for (Account& account : accounts) {
-        users_.push_back({std::move(account)});
+        if (const auto old = find(account.name); old && users_[*old].account.token_key == account.token_key) {
+            new_index[*old] = users.size();
+            users.push_back(std::exchange(users_[*old], {}));
+        } else {
+            users.push_back({std::move(account)});
+        }
+    }
+    users_ = std::move(users);
+    std::erase_if(tokens_, [&](const auto& each) { return !new_index[each.second.user]; });
+    for (auto& [hash, token] : tokens_) {
+        token.user = *new_index[token.user];
     }
 }
 
@@ -98,7 +114,7 @@ void Authenticator::authenticate(const std::string& address, const std::string& 
     if (forgiven_at > now + (attempts_max - 1) * attempt_interval) {
         return done(errors::too_many_requests);
     }
-    const crypto::Digest offered = secret_hash(name, password);
+    const crypto::Digest offered = secret_hash(text_of(user.account.token_key.view()), password);
     if (user.verified == offered) {
         return done(issue_token(user));
     }
@@ -123,16 +139,26 @@ void Authenticator::authenticate(const std::string& address, const std::string& 
     }
     forgiven_at = std::max(forgiven_at, now) + cost;
     checks_.emplace(id, Check{host, {std::move(done)}});
-    auto on_verified = [this, id, &user, offered, address, cost, &forgiven_at](bool is_right) {
+    auto on_verified = [this, id, account = user.account, password, offered, address, cost,
+                        &forgiven_at](bool is_right) {
+        const Check check = std::move(checks_.extract(id).mapped());
+        const std::optional<std::size_t> current = find(account.name);
+        if (!current || users_[*current].account.token_key != account.token_key) {  // The result is outdated.
+            forgiven_at -= cost;
+            for (const OnToken& each : check.waiting) {
+                authenticate(address, account.name, password, each);
+            }
+            return;
+        }
+        User& checked = users_[*current];
         if (is_right) {
-            user.verified = offered;
+            checked.verified = offered;
             forgiven_at -= cost;
         } else {
-            note_failure(user, id, address);
+            note_failure(checked, id, address);
         }
-        const Check check = std::move(checks_.extract(id).mapped());
         for (const OnToken& each : check.waiting) {
-            each(is_right ? Reply<std::string>(issue_token(user)) : Reply<std::string>(errors::wrong_password));
+            each(is_right ? Reply<std::string>(issue_token(checked)) : Reply<std::string>(errors::wrong_password));
         }
     };
     environment_.verify(user.account.password_hash, password, std::move(on_verified));

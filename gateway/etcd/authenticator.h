@@ -46,6 +46,8 @@ class Authenticator {
 
     Authenticator(std::vector<Account> accounts, std::chrono::milliseconds token_ttl, Environment environment);
 
+    // Replaces the accounts. Only one whose token key is unchanged keeps its tokens and what is known of its password.
+    void set_accounts(std::vector<Account> accounts);
     // Passes a new token or an error to `done`, possibly from within this function.
     void authenticate(const std::string& address, const std::string& name, const std::string& password, OnToken done);
     // Returns the index of the caller's account, and extends its token. A token takes precedence over a certificate.
@@ -83,7 +85,7 @@ class Authenticator {
     crypto::Digest secret_;
     // For each pair of a host and a name, by hash: the time by which its failed attempts are all forgiven.
     std::vector<Time> forgiven_at_;
-    std::map<crypto::Digest, Check> checks_;                // By the hash of the host, the name and the password.
+    std::map<crypto::Digest, Check> checks_;                // By the hash of the host, the account and the password.
     std::unordered_map<crypto::Digest, UsedToken> tokens_;  // By the hash of the token.
     Time next_sweep_;
 };

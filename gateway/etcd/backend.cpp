@@ -37,7 +37,7 @@ class ClientPort final : public ClusterPort {
     }
     void defer(std::function<void()> task) override { backend_.hand_over(std::move(task)); }
     void defer_for(std::chrono::milliseconds delay, std::function<void()> task) override {
-        backend_.shared.post_after(delay, std::move(task));
+        backend_.shared.post_after(delay, [pinned = backend_.pin(), task = std::move(task)] { task(); });
     }
 
  private:
@@ -76,7 +76,7 @@ void Backend::hand_over(Task task) {
         return;
     }
     lock.unlock();
-    shared.post([this] {
+    shared.post([this, pinned = pin()] {
         std::unique_lock taking(mutex_);
         const std::vector<Task> tasks = std::exchange(handed_over_, {});
         taking.unlock();
@@ -91,6 +91,18 @@ void Backend::end_streams() {
     for (const auto& [call, handler] : streams_) {
         call->end({Code::unavailable, "etcdserver: server stopped"});
     }
+}
+
+void Backend::retire(const Ending& why) {
+    has_stopped_ = true;
+    retirement_ = why;
+    for (const auto& [call, handler] : std::exchange(streams_, {})) {
+        if (!handler.expired()) {
+            fail(*call, why);
+        }
+    }
+    cache_->clear();
+    cache_->resize(0);
 }
 
 void Backend::write(const CallPtr& call, kvstore::Operation operation) {
@@ -194,6 +206,9 @@ Ending Backend::ending_of(const client::Failure& failure) {
 // Returns the error for a request that got no result and changed nothing. If the quorum is working, the request merely
 // waited too long behind others.
 Ending Backend::unavailable() {
+    if (retirement_) {
+        return *retirement_;
+    }
     if (is_key_rejected_) {
         return errors::denied.value();
     }
@@ -286,6 +301,7 @@ void Backend::probe_quorum(OnQuorum take) {
 
 // A write that is refused before it is sent gets "no leader", which is safe to retry.
 void Backend::admit(const CallPtr& call, bool streams) {
+    call->pinned = pin();
     if (call->needs_leader && (!has_quorum_ || (!streams && loss_.observe(client_.connections())))) {
         fail(*call, errors::no_leader.value());
     } else if (call->needs_leader) {

@@ -19,6 +19,7 @@
 namespace loyal::gateway {
 
 class Authenticator;
+class Backend;
 class ClusterPort;
 class Feeds;
 class ReadCache;
@@ -36,6 +37,8 @@ struct SharedState {
     std::function<void(std::function<void()>)> post;
     std::function<void(std::chrono::milliseconds, std::function<void()>)> post_after;  // See Server::post_after().
     Authenticator* authenticator = nullptr;  // Null if the gateway has no users.
+    std::vector<Backend*> users;             // In the order of the authenticator's accounts.
+    bool users_reload_failed = false;
     Members members;
     std::string etcd_version;       // The version that the gateway reports, as MAJOR.MINOR.PATCH.
     std::uint64_t progress_ms = 0;  // Interval between progress notifications for watches that request them.
@@ -80,7 +83,7 @@ class Backend {
     // result back to the server's thread and calls `take` there. It may be called only once.
     template <class T, class Take>
     [[nodiscard]] auto back(Take take) {
-        return [this, take = std::move(take)](T result) mutable {
+        return [this, pinned = pin(), take = std::move(take)](T result) mutable {
             hand_over([take = std::move(take), result = std::move(result)]() mutable { take(std::move(result)); });
         };
     }
@@ -144,6 +147,13 @@ class Backend {
         streams_.emplace_back(call, handler);
     }
     void end_streams();  // Fails all calls that were added with add_stream(), because the gateway is shutting down.
+    // Fails the streams and empties the cache, because the user was changed or removed. No tick() or call may follow.
+    void retire(const Ending& why);
+    [[nodiscard]] const std::optional<Ending>& retirement() const { return retirement_; }
+    // A retired backend is destroyed once its client is closed and no pin is left. A task or timer that refers to the
+    // backend must hold a pin, or one of its calls. Callable from any thread.
+    [[nodiscard]] std::shared_ptr<void> pin() const { return pins_; }
+    [[nodiscard]] bool is_pinned() const { return pins_.use_count() > 1; }
     [[nodiscard]] bool has_stopped() const { return has_stopped_; }
     // Returns true if the last probe found a working quorum that accepts the key.
     [[nodiscard]] bool has_quorum() const { return has_quorum_ && !is_key_rejected_; }
@@ -176,6 +186,8 @@ class Backend {
     [[nodiscard]] client::Answer<void> check_ordering(const client::SessionStatus& status, bool serves_reads);
 
     client::Client& client_;
+    const std::shared_ptr<void> pins_ = std::make_shared<bool>();
+    std::optional<Ending> retirement_;
     // What these hold was read with the permissions and the keyring of `client_`, and must serve no other client.
     std::unique_ptr<ClusterPort> port_;
     std::unique_ptr<Feeds> feeds_;

@@ -118,6 +118,8 @@ std::string metrics_page(Backend& backend, std::span<Backend* const> users, cons
                 backend.shared.placeholders),
         gauge("loyal_gateway_tls_reload_failed", "1 while changed TLS files cannot be loaded, otherwise 0.",
               transport.tls_reload_failed ? 1 : 0),
+        gauge("loyal_gateway_users_reload_failed", "1 while a changed users file cannot be loaded, otherwise 0.",
+              backend.shared.users_reload_failed ? 1 : 0),
         gauge("etcd_server_has_leader", "1 while a quorum of replicas responds, otherwise 0.",
               backend.has_quorum() ? 1 : 0),
         gauge("process_resident_memory_bytes", "Resident memory of the gateway, in bytes.", resident_bytes())};

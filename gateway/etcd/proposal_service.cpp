@@ -21,7 +21,7 @@ Reply<void> queue_proposal_call(Backend& backend, const CallPtr& call, const Req
     if (!backend.user->uses_proposals) {
         return refuse(Code::permission_denied,
                       fmt::format("proposals are off for the user {:?}; set `proposals = true` in its entry of the "
-                                  "--users-file, and restart the gateway",
+                                  "--users-file",
                                   backend.user->name));
     }
     if (backend.proposal_calls >= proposal_calls_of_user_max || backend.shared.proposal_calls >= proposal_calls_max) {

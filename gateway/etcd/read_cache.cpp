@@ -267,6 +267,18 @@ void ReadCache::clear() {
     }
 }
 
+void ReadCache::resize(std::size_t bytes_max) {
+    bytes_max_ = bytes_max;
+    evict_excess();
+}
+
+void ReadCache::add_counters(const Counters& more) {
+    counters_.hits += more.hits;
+    counters_.misses += more.misses;
+    counters_.fallbacks += more.fallbacks;
+    counters_.probes += more.probes;
+}
+
 void ReadCache::tick() {
     admission_.tick();
     for (const PrefixPtr& prefix : std::vector(prefixes_)) {

@@ -31,6 +31,8 @@ class ReadCache {
     void read(kvstore::Range range, client::CallOptions options, Done done);
     // Drops everything, including what pending reads would add. Call it when the client's keyring changes.
     void clear();
+    void resize(std::size_t bytes_max);
+    void add_counters(const Counters& more);
     void tick();  // Call it at every tick_interval.
 
     [[nodiscard]] const Counters& counters() const { return counters_; }

@@ -19,6 +19,9 @@ Service unary(Reply<void> (*serve)(Backend&, const CallPtr&, const Request&)) {
      public:
         Once(Backend& with, Serve by, CallPtr call) : backend_(with), serve_(by), call_(std::move(call)) {}
         void take(const Message& request) override {
+            if (backend_.retirement()) {  // The user changed between the call's headers and its request.
+                return backend_.fail(*call_, *backend_.retirement());
+            }
             (void)backend_.goes_on(*call_, serve_(backend_, call_, static_cast<const Request&>(request)));
         }
 
@@ -116,7 +119,7 @@ constexpr Elsewhere elsewhere[] = {
 
 }  // namespace
 
-EtcdRoutes::EtcdRoutes(Backend& backend, std::vector<Backend*> users) : backend_(backend), users_(std::move(users)) {
+EtcdRoutes::EtcdRoutes(Backend& backend) : backend_(backend) {
     add("etcdserverpb.KV/Range", {"kv/range"}, unary(serve_range));
     add("etcdserverpb.KV/Put", {"kv/put"}, unary(serve_put));
     add("etcdserverpb.KV/DeleteRange", {"kv/deleterange"}, unary(serve_delete_range));
@@ -182,12 +185,12 @@ Reply<Backend*> EtcdRoutes::backend_for(const Caller& caller) {
         return &backend_;
     }
     const std::size_t index = TRY(backend_.shared.authenticator->identify(caller));
-    return users_.at(index);
+    return backend_.shared.users.at(index);
 }
 
 void EtcdRoutes::stop() {
     backend_.end_streams();
-    for (Backend* user : users_) {
+    for (Backend* user : backend_.shared.users) {
         user->end_streams();
     }
 }
@@ -222,7 +225,8 @@ void EtcdRoutes::get(std::string_view target, std::function<void(const Page&)> d
         done({200, fmt::format(R"({{"etcdserver":"{}","etcdcluster":"{}.0"}})", version,
                                version.substr(0, version.rfind('.')))});
     } else if (path == "/metrics") {
-        done({200, metrics_page(backend_, users_, calls_, transport_report()), "text/plain; version=0.0.4"});
+        done({200, metrics_page(backend_, backend_.shared.users, calls_, transport_report()),
+              "text/plain; version=0.0.4"});
     } else if (!serve_health_page(backend_, path, query, done)) {
         done({method(path) ? 405U : 404U,
               "Use GET for /version, /health, /livez, /readyz and /metrics, and POST for the etcd API under /v3/\n",

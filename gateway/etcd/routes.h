@@ -16,9 +16,9 @@ struct Service {
 
 class EtcdRoutes final : public Routes {
  public:
-    // `backend` has the gateway's own key. If there are `users`, in the order of the authenticator's accounts, it
-    // serves only the pages and the public methods. The backends must outlive this object.
-    EtcdRoutes(Backend& backend, std::vector<Backend*> users);
+    // `backend` has the gateway's own key. If there are users, it serves only the pages and the public methods. It must
+    // outlive this object.
+    explicit EtcdRoutes(Backend& backend);
 
     [[nodiscard]] Reply<const Method*> method(std::string_view path) const override;
     void get(std::string_view target, std::function<void(const Page&)> done) override;
@@ -33,7 +33,6 @@ class EtcdRoutes final : public Routes {
     void count_by_api_version(const Call& call, bool streams);
 
     Backend& backend_;
-    std::vector<Backend*> users_;
     std::map<std::string, Method, std::less<>> methods_;
     CallCounts calls_;
 };

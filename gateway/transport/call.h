@@ -91,6 +91,8 @@ class Call {
     // quorum.
     bool needs_leader = false;
     Caller caller;
+    std::shared_ptr<void> pinned;  // Keeps the backend that serves the call from being destroyed.
+
     std::string api_version;  // The `client-api-version` metadata, which etcd's Go client sends; otherwise empty.
     std::string url;          // The URL at which the client reached the gateway.
     std::stop_source gone;    // Signalled when the call is over for any reason, before its handler is destroyed.

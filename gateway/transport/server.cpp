@@ -272,6 +272,10 @@ void Server::run(const std::function<void()>& tick, const std::function<bool()>&
     }
 }
 
+void Server::limit_connections(std::size_t count) {
+    loop_->ports.front().slots.resize(count, pending_connections_max);
+}
+
 void Server::post(std::function<void()> task) {
     asio::post(loop_->io, std::move(task));
 }

@@ -41,6 +41,7 @@ class Server {
     // immediately and then at every tick_interval. After closing the connections, it keeps running posted tasks for as
     // long as `lingers` returns true.
     void run(const std::function<void()>& tick, const std::function<bool()>& lingers = {});
+    void limit_connections(std::size_t count);  // Changes ServerOptions::connections_max for later connections.
     // Schedules `task` on the server's thread. Callable from any thread.
     void post(std::function<void()> task);
     // Runs `task` after `delay`, unless the server stops first. Callable only from the server's thread.

@@ -6,6 +6,7 @@ import os
 import queue
 import socket
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import etcd3
@@ -65,6 +66,14 @@ class Session:
         return watch
 
 
+def threads_of(gateway):
+    names = []
+    for thread in os.listdir(f"/proc/{gateway.pid}/task"):
+        with contextlib.suppress(OSError):  # The thread has just ended.
+            names.append(Path(f"/proc/{gateway.pid}/task/{thread}/comm").read_text())
+    return names
+
+
 def health(gateway):
     return gateway.http("/readyz").status, gateway.http("/health").status, gateway.metric("etcd_server_has_leader")
 
@@ -94,12 +103,84 @@ def test_a_removed_client_is_denied_and_is_no_outage(cluster, start):
     soon(lambda: health(gateway) == (200, 200, 1))
 
 
+def test_a_reload_ends_the_access_of_a_removed_user_and_disturbs_no_other(cluster, start, at_end):
+    of_bob = entry("bob")
+    write_users(entry("alice") + of_bob)
+    gateway = start()
+    alice, bob = Session(gateway, "alice"), Session(gateway, "bob")
+    ended, kept = alice.watch("alice/k"), bob.watch("bob/k")
+    alice.post("kv/put", key=b64("alice/big"), value=b64("v" * 100_000))
+    hits = 'loyal_gateway_cache_reads_total{result="hit"}'
+    soon(lambda: alice.post("kv/range", **prefix("alice/"))["kvs"] and gateway.metric(hits))
+    held, waits = (alice.post("lease/grant", TTL=600)["ID"] for _ in range(2))
+    alice.post("lock/lock", name=b64("alice/l"), lease=held)
+    pool = ThreadPoolExecutor()
+    at_end.callback(pool.shutdown, wait=False)
+    waiter = pool.submit(alice.post, "lock/lock", name=b64("alice/l"), lease=waits)
+    soon(lambda: alice.post("kv/range", **prefix("alice/l/"))["count"] == "2")
+    assert alice.stream("loyal/proof", key=b64("alice/k")).status == 200
+    assert "proofs\n" in threads_of(gateway)
+
+    write_users(of_bob + entry("carol", 'key = "cluster/keys/client-alice.key"'))
+    assert DENIED in ended.readline().decode() and waiter.result(PATIENCE_S)["error"] == DENIED
+    assert alice.post("kv/range", **prefix("alice/"))["http"] == 401
+    assert gateway.post("auth/authenticate", name="alice", password="alice-secret")["http"] == 400
+    assert gateway.metric(hits) > 0
+    carol = Session(gateway, "carol")
+    soon(lambda: carol.post("kv/range", **prefix("alice/l/"))["count"] == "1")
+    soon(lambda: "proofs\n" not in threads_of(gateway))  # The removed user's backend is gone.
+    assert bob.post("kv/put", key=b64("bob/k"))["http"] == 200 and b"events" in kept.readline()
+
+
+def test_a_new_password_or_key_ends_the_users_tokens_and_streams(cluster, start):
+    def replace_key():
+        (cluster.folder / "keys/client-alice.key").write_bytes((cluster.folder / "keys/client-bob.key").read_bytes())
+        Path("users.toml").touch()
+
+    gateway = start()
+    for change in lambda: write_users(entry("alice")), replace_key:  # Each hash has a new salt.
+        alice = Session(gateway, "alice")
+        watch = alice.watch("alice/k")
+        change()
+        assert b"the user has changed" in watch.readline()
+        assert alice.post("kv/range", key=b64("alice/k"))["http"] == 401
+    assert Session(gateway, "alice").post("kv/range", key=b64("alice/k"))["error"] == DENIED
+
+
+def test_a_broken_or_half_written_users_file_changes_nothing(cluster, start):
+    file = Path("users.toml")
+    whole, of_carol = file.read_text(), entry("carol")
+    gateway = start()
+    bob = Session(gateway, "bob")
+    watch = bob.watch("bob/k")
+
+    def expect(failed):
+        soon(lambda: gateway.metric("loyal_gateway_users_reload_failed") == failed)
+        assert bob.post("kv/put", key=b64("bob/k"))["http"] == 200 and b"events" in watch.readline()
+
+    for damage in lambda: write_users(whole[:-10]), file.unlink, lambda: file.chmod(0o644):
+        damage()
+        expect(failed=1)
+        write_users(whole)
+        expect(failed=0)
+    with file.open("w") as writer:
+        half = whole.rindex("[[user]]")
+        print(whole[:half], file=writer, flush=True)
+        expect(failed=1)
+        writer.write(whole[half:])
+    expect(failed=0)
+    write_users(whole + of_carol)
+    expect(failed=1)
+    cluster.loyal("auth add-client carol --rights read,write --prefix carol/")  # Creates the missing key file.
+    expect(failed=0)
+    assert Session(gateway, "carol").token
+
+
 def test_the_users_share_one_client_thread_per_two_cores(start):
     gateway = start()
     for name, _ in PAIRS:
         assert gateway.etcdctl(f"--user={name}:{name}-secret put {name}/k v") == "OK\n"
-    threads = [path.read_text() for path in Path(f"/proc/{gateway.pid}/task").glob("*/comm")]
-    assert 1 <= threads.count("loyal client\n") <= max(1, os.cpu_count() // 2)
+    assert 1 <= threads_of(gateway).count("loyal client\n") <= max(1, os.cpu_count() // 2)
 
 
 def test_etcdctl_users_cannot_read_watch_or_lock_each_others_keys(start):

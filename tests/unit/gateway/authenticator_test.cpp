@@ -163,6 +163,33 @@ TEST_F(GatewayAuthenticator, a_token_works_at_gateways_with_the_same_key_and_pas
     EXPECT_EQ(user("-800000000000000" + token.substr(16)), -1);
 }
 
+TEST_F(GatewayAuthenticator, only_unchanged_accounts_keep_their_tokens_and_passwords) {
+    const std::string of_alice = log_in("alice", "a"), of_bob = log_in("bob", "b");
+    EXPECT_EQ(log_in("alice", "new"), wrong_);
+    time_ += ttl / 2;
+    EXPECT_EQ(user(of_alice), 0);
+    EXPECT_EQ(user(of_bob), 1);
+    gateway_.set_accounts({account("bob", "b", 2), account("alice", "new", 1)});
+    EXPECT_EQ(user(of_alice), -1);
+    EXPECT_EQ(log_in("alice", "a"), wrong_);
+    EXPECT_EQ(user(log_in("alice", "new")), 1);
+    EXPECT_FALSE(gateway_.identify({.certificate_name = "carol"}));
+    time_ += ttl / 2;
+    EXPECT_EQ(user(of_bob), 0);
+}
+
+TEST_F(GatewayAuthenticator, a_pending_login_is_decided_by_the_new_accounts) {
+    begin("alice", "a");
+    begin("bob", "b");
+    begin("bob", "new");
+    gateway_.set_accounts({account("bob", "new", 2)});
+    finish_checks();
+    ASSERT_EQ(replies_.size(), 3U);
+    EXPECT_EQ(replies_[0], wrong_);
+    EXPECT_EQ(replies_[1], wrong_);
+    EXPECT_EQ(user(replies_[2]), 0);
+}
+
 TEST_F(GatewayAuthenticator, a_token_expires_unless_it_is_used) {
     const std::string used = log_in("alice", "a"), idle = log_in("alice", "a");
     for (int i = 0; i < 3; ++i) {
