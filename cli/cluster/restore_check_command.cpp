@@ -58,6 +58,7 @@ class RestoreChecker {
         if (findings_.old && findings_.old->fault_model == consensus::FaultModel::crash) {
             unproven("unsigned", "that your input is authentic, because replicas do not sign in the crash fault model");
         }
+        warn_of_long_revisions(findings_.revision + findings_.skipped + (findings_.old ? 1 : 0));
         return conclude();
     }
 

@@ -20,6 +20,7 @@
 #include "cli/terminal/progress.h"
 #include "client/backup/restore.h"
 #include "client/backup/restore_from_data.h"
+#include "client/backup/restore_parameters.h"
 #include "config/assemble.h"
 #include "config/founders.h"
 
@@ -74,6 +75,7 @@ struct Restored {
     std::uint64_t keys;
     const config::InitReport& made;
     bool is_proved;  // True if replica signatures prove the restored state.
+    std::uint64_t skipped;
 };
 
 void warn_of_lost_governance(const config::Cluster& old, const config::Cluster& made) {
@@ -134,6 +136,7 @@ void warn_of_reused_keys(const config::Cluster& old, const config::Cluster& made
 }
 
 void warn_of(const Restored& restored) {
+    warn_of_long_revisions(restored.meta.revision.value + restored.skipped + 1);
     warn_of_reused_keys(restored.old, restored.made.cluster);
     warn_of_lost_governance(restored.old, restored.made.cluster);
     warn_of_members_without_organization(restored.old, restored.made.cluster);
@@ -234,7 +237,8 @@ Answer<Exit> restore_file(const Globals& globals, const RestoreArguments& argume
     if (arguments.cluster_variable) {
         warn_of_backup_origin(globals, from);
     }
-    const Restored restored{from.cluster, from.meta, from.keys, report.made, from.proved_by_signatures()};
+    const Restored restored{from.cluster,  from.meta, from.keys, report.made, from.proved_by_signatures(),
+                            report.skipped};
     warn_of(restored);
     if (globals.format == OutputFormat::json) {
         Json document = restored_json(arguments, restored);
@@ -395,7 +399,7 @@ Answer<Exit> restore_directories(const Globals& globals, const RestoreArguments&
     const backup::DataRestoreReport report = TRY(std::move(done).map_error(data_restore_failure));
     const bool is_proved =
         report.from.fault_model == consensus::FaultModel::byzantine && report.basis <= backup::StateBasis::checkpoint;
-    const Restored restored{report.from, report.meta, report.keys, report.made, is_proved};
+    const Restored restored{report.from, report.meta, report.keys, report.made, is_proved, report.skipped};
     warn_of(restored);
     if (globals.format == OutputFormat::json) {
         Json document = restored_json(arguments, restored);
@@ -424,7 +428,8 @@ Answer<Exit> restore_cluster(const Globals& globals, RestoreArguments& arguments
     if (const auto file = arguments.data.empty() ? etcd_database_at(arguments.file) : std::nullopt) {
         return restore_etcd_file(globals, arguments, *file);
     }
-    const bool expects_etcd = arguments.etcd.policy.governed || !arguments.etcd.lease_owner.empty();
+    const bool expects_etcd =
+        arguments.etcd.policy.governed || !arguments.etcd.lease_owner.empty() || arguments.etcd.above_revision != 0;
     std::error_code ignored;
     if (const bool is_directory = std::filesystem::is_directory(arguments.file, ignored);
         arguments.data.empty() && (is_directory || expects_etcd)) {
@@ -435,8 +440,8 @@ Answer<Exit> restore_cluster(const Globals& globals, RestoreArguments& arguments
         }
     }
     if (expects_etcd) {
-        return refuse_input("restore: --governed and --lease-owner need an etcd snapshot, and " + arguments.file +
-                            " is not one; to keep the policy of a backup, use --keep-clients");
+        return refuse_input("restore: --above-revision, --governed and --lease-owner need an etcd snapshot, and " +
+                            arguments.file + " is not one; to keep the policy of a backup, use --keep-clients");
     }
     if (arguments.data.empty()) {
         return restore_file(globals, arguments);
@@ -507,6 +512,12 @@ void add_restore_command(CLI::App& app, CommandContext& context) {
                      "Client that owns the leases of an etcd snapshot, and whose key the gateways must use: a client's "
                      "name, or a description file NAME.toml from `loyal key new` (default: the client \"default\")")
         ->type_name("CLIENT");
+    command
+        ->add_option("--above-revision", arguments->etcd.above_revision,
+                     "When you repeat a move from etcd: the last revision that clients saw after the earlier move. "
+                     "The new cluster starts at least 10^12 above it")
+        ->type_name("N")
+        ->check(CLI::Range(std::uint64_t{1}, backup::above_revision_max));
     add_policy_options(command, arguments->etcd.policy);
     add_init_options(command, arguments->init);
     const CLI::Option* cluster = app.get_option("--cluster");

@@ -141,8 +141,9 @@ std::string restored_state_text(const config::Cluster& made, const backup::Resto
     } else {
         text += "an etcd snapshot\n";
     }
-    text += fmt::format("restored at {} by the restorer's clock, so revisions and fencing tokens skip {}\n",
-                        rfc3339(parameters.time_ms), findings.skipped);
+    text += fmt::format("restored at {} by the restorer's clock{}, so revisions and fencing tokens skip {}\n",
+                        rfc3339(parameters.time_ms), parameters.above_revision != 0 ? " with --above-revision" : "",
+                        findings.skipped);
     if (parameters.keeps_clients) {
         text += "the old clients keep their keys and permissions, unless a member's new admin replaces them\n";
     }

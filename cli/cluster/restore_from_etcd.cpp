@@ -88,13 +88,14 @@ void print_etcd_report(const Globals& globals, const std::string& directory, con
     const auto count_of = [](std::uint64_t count, const char* noun) {
         return fmt::format("{} {}{}", count, noun, count == 1 ? "" : "s");
     };
-    print(
-        fmt::format("{}: a new cluster of {}, {}, with {} and {} from etcd at revision {}\n"
-                    "etcd clients continue at revision {}; a watch or read at an earlier revision fails as compacted\n"
-                    "not carried over: the history ({}, counting deletions), etcd's members, alarms, users and roles\n",
-                    directory, count_of(made.replicas.size(), "replica"), made.cluster_id.short_hex(),
-                    count_of(report.keys, "key"), count_of(report.leases, "lease"), report.etcd_revision,
-                    report.revision.value + 1, count_of(report.dropped_versions, "earlier version")));
+    print(fmt::format(
+        "{}: a new cluster of {}, {}, with {} and {} from etcd at revision {}\n"
+        "etcd clients continue at revision {}; a watch or read at an earlier revision fails as compacted\n"
+        "if clients have seen a higher revision after an earlier move, restore again with --above-revision\n"
+        "not carried over: the history ({}, counting deletions), etcd's members, alarms, users and roles\n",
+        directory, count_of(made.replicas.size(), "replica"), made.cluster_id.short_hex(), count_of(report.keys, "key"),
+        count_of(report.leases, "lease"), report.etcd_revision, report.revision.value + 1,
+        count_of(report.dropped_versions, "earlier version")));
     if (!commands.empty()) {
         print(
             fmt::format("once the cluster runs, these commands create clients with the permissions of etcd's users{}:\n"
@@ -112,6 +113,16 @@ std::optional<std::filesystem::path> etcd_database_at(const std::filesystem::pat
         }
     }
     return std::nullopt;
+}
+
+void warn_of_long_revisions(std::uint64_t etcd_revision) {
+    if (etcd_revision >= 100'000'000'000'000) {
+        print_error(fmt::format(
+            "warning: etcd clients continue at revision {}, which is above 10^14. Lua's cjson rounds such numbers to "
+            "14 digits, so a watch of APISIX, for example, can skip events; make such clients send revisions as "
+            "strings, or copy the keys into a new cluster with `loyal export` and `loyal import`\n",
+            etcd_revision));
+    }
 }
 
 std::function<void(ByteView, const std::string&)> etcd_obstacle_printer(ProgressLine& progress) {
@@ -142,6 +153,7 @@ Answer<void> restore_from_etcd(const Globals& globals, const std::filesystem::pa
     options.directory = directory;
     options.init = init;
     options.members = members;
+    options.above_revision = arguments.above_revision;
     options.policy = TRY(policy_of(arguments.policy, members));
     if (arguments.lease_owner.ends_with(".toml")) {
         const auto owner = TRY(config::load_description(arguments.lease_owner).map_error(input_failure_of));
@@ -178,6 +190,7 @@ Answer<void> restore_from_etcd(const Globals& globals, const std::filesystem::pa
     for (const std::string& warning : report.made.warnings) {
         print_error("warning: " + warning + "\n");
     }
+    warn_of_long_revisions(report.revision.value + 1);
     print_etcd_report(globals, directory, report);
     if (report.leases > 0 && globals.format != OutputFormat::json) {
         print(fmt::format("the leases belong to the client {}; give its key to the gateway whose callers renew them\n",

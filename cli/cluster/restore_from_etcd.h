@@ -9,11 +9,14 @@ namespace loyal::cli {
 
 struct EtcdArguments {
     std::string lease_owner;
+    std::uint64_t above_revision = 0;
     PolicyArguments policy;
 };
 
 // Returns the database if `path` is an etcd snapshot, or the database or data directory of an etcd member.
 [[nodiscard]] std::optional<std::filesystem::path> etcd_database_at(const std::filesystem::path& path);
+// Warns if a restored cluster starts at a revision, as etcd clients see it, that some of those clients would round.
+void warn_of_long_revisions(std::uint64_t etcd_revision);
 // Returns a callback that prints the reasons for which a snapshot cannot be restored.
 [[nodiscard]] std::function<void(ByteView key, const std::string& why)> etcd_obstacle_printer(ProgressLine& progress);
 

@@ -80,6 +80,9 @@ std::string render_restore_parameters(const RestoreParameters& parameters) {
     } else if (parameters.lease_owner) {
         document["lease_owner"] = to_hex(parameters.lease_owner->bytes);
     }
+    if (parameters.above_revision != 0) {
+        document["above_revision"] = parameters.above_revision;
+    }
     return document.dump(2) + "\n";
 }
 
@@ -115,6 +118,12 @@ Result<RestoreParameters> load_restore_parameters(const std::filesystem::path& f
         TRY(read("keeps_clients", parameters.keeps_clients));
     } else if (document.contains("lease_owner")) {
         TRY(read("lease_owner", parameters.lease_owner.emplace().bytes));
+    }
+    if (parameters.source == RestoreSource::etcd && document.contains("above_revision")) {
+        TRY(read("above_revision", parameters.above_revision));
+    }
+    if (parameters.above_revision > above_revision_max) {
+        return malformed("above_revision is too large");
     }
     if (parameters.time_ms == 0) {
         return malformed("time_ms is 0");

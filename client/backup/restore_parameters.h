@@ -21,6 +21,8 @@ namespace loyal::backup {
 
 enum class RestoreSource : std::uint8_t { backup, data, etcd };
 inline constexpr std::array<const char*, 3> restore_source_names{"backup", "data", "etcd"};
+// Half of the range in which JSON's numbers are exact.
+inline constexpr std::uint64_t above_revision_max = std::uint64_t{1} << 52U;
 
 struct RestoreParameters {
     RestoreSource source = RestoreSource::backup;
@@ -32,6 +34,8 @@ struct RestoreParameters {
     std::vector<std::string> member_admins = {};        // The clients that came from the members' descriptions.
     std::vector<std::string> added_clients = {};        // The clients that came from --client.
     std::optional<crypto::PublicKey> lease_owner = {};  // Only for etcd.
+    // Only for etcd: the last revision of an earlier move, which all counters must exceed, or 0.
+    std::uint64_t above_revision = 0;
 
     // Sets the two lists of clients.
     void name_clients(const std::vector<config::Description>& members, const config::InitOptions& init);

@@ -347,3 +347,28 @@ def test_other_commands_and_options_name_the_right_one(old):
     assert "member/snap/db" in refused(old.data / "member", "--lease-owner app")
     file.write_text("something else")
     assert "need an etcd snapshot" in refused(file, "--lease-owner app")
+
+
+def test_a_repeated_move_exceeds_the_given_revision_and_every_restore_warns_above_14_digits(old, folder, at_end):
+    def warns(line):
+        done = subprocess.run(["loyal", *line.split()], capture_output=True, text=True, env=ENVIRONMENT, cwd=folder)
+        assert done.returncode == 0, done
+        return "10^14" in done.stderr
+
+    file = old.snapshot()
+    assert not warns(f"restore {file} first")
+    assert warns(f"restore {file} second --above-revision {10**14}")
+    assert warns(f"cluster check-restore second --from-file {file}")
+    recorded = folder / "second/restore-parameters.json"
+    for forged, code in (10**14 + 1, 6), (2**64 - 1, 2), ("1", 2):
+        recorded.write_text(json.dumps(json.loads(recorded.read_text()) | {"above_revision": forged}))
+        run("loyal", "cluster", "check-restore", recorded.parent, "--from-file", file, code=code)
+    assert "--above-revision" in refused(file, f"--above-revision {2**63}")
+
+    moved = Moved(file, at_end, f"--above-revision {985 * 10**11}")
+    assert 995 * 10**11 < moved.gateway().put("k") < 10**14
+    moved.loyal(f"backup {folder}/backup")
+    assert warns("restore backup third")
+    assert "need an etcd snapshot" in refused(folder / "backup", "--above-revision 5")
+    moved.loyal("cluster down")
+    assert warns("restore fourth" + "".join(f" --from-data {each}" for each in (moved.folder / "data").iterdir()))

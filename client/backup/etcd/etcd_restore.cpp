@@ -35,6 +35,7 @@ class EtcdRestoring {
 
     Result<EtcdRestoreReport> run() {
         RestoreParameters parameters{RestoreSource::etcd, age_ms_of(consensus::Hlc())};
+        parameters.above_revision = options_.above_revision;
         parameters.name_clients(options_.members, options_.init);
         config::Founders founders = TRY(founders_of(options_.members, options_.init.fault_model, options_.policy));
         // The state names the owner of the leases, whose key may not exist yet.
@@ -75,8 +76,10 @@ class EtcdRestoring {
         users_ = TRY(read_etcd_users(file_));
         const auto owner =
             parameters.lease_owner ? std::optional(consensus::client_id_of(*parameters.lease_owner)) : std::nullopt;
-        state_ = TRY(convert_etcd_state(
-            file_, {scratch, owner, policy, parameters.time_ms, progress(0.1, 0.45), options_.on_obstacle}));
+        EtcdConversion conversion{
+            scratch, owner, policy, parameters.time_ms, progress(0.1, 0.45), options_.on_obstacle};
+        conversion.above_revision = parameters.above_revision;
+        state_ = TRY(convert_etcd_state(file_, conversion));
         return tree_root_of(stream(0.55, 0.15));
     }
 

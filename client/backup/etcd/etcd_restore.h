@@ -22,6 +22,7 @@ struct EtcdRestoreOptions {
     // The name of a client of the new cluster, or the key of a client that is registered later. By default the client
     // `default` owns the leases, if the cluster has it.
     std::variant<std::monostate, std::string, crypto::PublicKey> lease_owner;
+    std::uint64_t above_revision = 0;  // See RestoreParameters.
     CheckedProgress on_progress = EtcdConversion().on_progress;
     decltype(EtcdConversion::on_obstacle) on_obstacle = EtcdConversion().on_obstacle;
 };

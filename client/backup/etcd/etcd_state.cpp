@@ -23,9 +23,7 @@ using kvstore::StateTable;
 
 constexpr std::uint8_t versions_tag = 0xFF;  // Sorts the versions behind the records of all tables.
 constexpr std::uint64_t etcd_revision_max = std::uint64_t{1} << 62U;
-// A snapshot does not say when it was taken. Counting its age from a fixed time, the start of 2026, still makes each
-// restore skip the revisions that an earlier restore of the same file has issued.
-constexpr consensus::Hlc assumed_snapshot_time(1'767'225'600'000, 0);
+constexpr consensus::Hlc start_of_2026(1'767'225'600'000, 0), start_of_2028(1'830'297'600'000, 0);
 
 // The key of a version in etcd's bucket `key`: `revision u64 | '_' | part u64 | ['t' for a deletion]`, big-endian.
 struct EtcdChange {
@@ -299,7 +297,7 @@ class EtcdConverter {
             }
             return {};
         }));
-        const std::uint64_t skipped = numbers_to_skip(age_ms_of(assumed_snapshot_time, options_.now_ms));
+        const std::uint64_t skipped = numbers_to_skip_from_etcd(options_.now_ms, options_.above_revision);
         const Revision last(state_.etcd_revision - 1);
         kvstore::StateMeta meta;
         meta.hlc = meta.compacted_at = time();
@@ -337,6 +335,16 @@ Result<void> EtcdState::visit(const TreeVisitor& visitor) {
         record.content.assign(content.begin(), content.end());
         return visitor.record(record);
     });
+}
+
+// A snapshot does not say when it was taken. A skip that grows with the date still passes the revisions that an earlier
+// restore of the same file has issued. Until 2028, it is the skip of release 0.4.0, which reaches 10^14 in 2029. The
+// later rate spreads the numbers that remain below 10^14 over the years through 2100.
+std::uint64_t numbers_to_skip_from_etcd(std::uint64_t now_ms, std::uint64_t above_revision) {
+    constexpr std::uint64_t later_per_ms = 15;
+    const std::uint64_t later_ms = age_ms_of(start_of_2028, now_ms);
+    return std::max(numbers_to_skip(age_ms_of(start_of_2026, now_ms) - later_ms) + later_ms * later_per_ms,
+                    numbers_to_skip(0) + above_revision);
 }
 
 Result<EtcdState> convert_etcd_state(const BoltFile& file, const EtcdConversion& conversion) {

@@ -21,6 +21,7 @@ struct EtcdConversion {
     // Gets each reason for which the data cannot be restored. `key` is empty if the reason is not about one key.
     std::function<void(ByteView key, const std::string& why)> on_obstacle = [](ByteView, const std::string&) {};
     RecordSorter::Limits sorting = {};
+    std::uint64_t above_revision = 0;  // See RestoreParameters.
 };
 
 struct EtcdState {
@@ -33,6 +34,9 @@ struct EtcdState {
     // Works like a TreeStream.
     [[nodiscard]] Result<void> visit(const TreeVisitor& visitor);
 };
+
+// Returns how far revisions, fencing tokens and lease IDs skip ahead in a restore at `now_ms`.
+[[nodiscard]] std::uint64_t numbers_to_skip_from_etcd(std::uint64_t now_ms, std::uint64_t above_revision);
 
 // Fails with Errc::corrupted if the file is damaged, and with Errc::invalid_argument if there was an obstacle.
 [[nodiscard]] Result<EtcdState> convert_etcd_state(const BoltFile& file, const EtcdConversion& conversion);

@@ -14,6 +14,7 @@
 #include "base/files.h"
 #include "base/limits.h"
 #include "client/backup/backup_file.h"
+#include "client/backup/etcd/etcd_state.h"
 #include "client/backup/restore.h"
 #include "client/backup/root_calculator.h"
 #include "client/backup/take.h"
@@ -784,6 +785,21 @@ TEST(RestoredRecord, of_a_cluster_that_was_restored_itself_forgets_what_was_befo
     EXPECT_EQ(after->compacted_at, consensus::Hlc(1'000, 0));
     EXPECT_EQ(after->restored,
               (kvstore::RestoredFrom{kvstore::Revision(5'005), kvstore::Revision(6'005), meta.hlc, 6'000}));
+}
+
+TEST(NumbersToSkip, from_etcd_match_release_0_4_0_until_2028_and_grow_within_14_digits_through_2100) {
+    constexpr std::uint64_t day_ms = 86'400'000, in_2026 = 20'454 * day_ms, in_2028 = 21'184 * day_ms;
+    constexpr std::uint64_t in_2101 = 47'847 * day_ms, trillion = 1'000'000'000'000;
+    for (std::uint64_t now_ms = in_2026; now_ms <= in_2101; now_ms += day_ms) {
+        const std::uint64_t skipped = numbers_to_skip_from_etcd(now_ms, 0);
+        const std::uint64_t released = trillion + (now_ms - in_2026) * 1'000;
+        ASSERT_LT(skipped, 99 * trillion) << now_ms;
+        ASSERT_TRUE(now_ms > in_2028 || skipped == released) << now_ms;
+        ASSERT_GE(numbers_to_skip_from_etcd(now_ms + day_ms, 0), skipped + 15 * day_ms) << now_ms;
+        ASSERT_EQ(numbers_to_skip_from_etcd(now_ms, released), released + trillion) << now_ms;
+        ASSERT_GE(numbers_to_skip_from_etcd(now_ms, 1), skipped) << now_ms;
+    }
+    EXPECT_EQ(numbers_to_skip_from_etcd(1, 0), trillion);
 }
 
 TEST(NumbersToSkip, are_a_million_for_each_second_that_the_backup_is_old) {
