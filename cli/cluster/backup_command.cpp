@@ -5,14 +5,12 @@
 #include <array>
 #include <chrono>
 #include <memory>
-#include <thread>
 
 #include <fmt/format.h>
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
 #include "base/files.h"
-#include "base/limits.h"
 #include "base/path_arguments.h"
 #include "cli/cluster/backup_keys.h"
 #include "cli/cluster/backup_metrics.h"
@@ -20,6 +18,7 @@
 #include "cli/terminal/broken_pipe.h"
 #include "cli/terminal/progress.h"
 #include "client/backup/backup_directory.h"
+#include "client/backup/client_source.h"
 #include "client/backup/restore.h"
 #include "client/backup/take.h"
 #include "client/backup/verify.h"
@@ -43,58 +42,6 @@ struct BackupArguments {
     std::uint64_t skipped = 0;
     std::size_t keep = 0;  // 0 keeps all backups.
 };
-
-constexpr std::string_view take_checkpoint =
-    "`loyal backup --checkpoint` copies the latest certified checkpoint instead, which omits later writes";
-
-// Adapts the client library to the backup::Source interface. No callback outlives the client, because closing the
-// client completes all pending requests.
-class ClientSource final : public backup::Source {
- public:
-    explicit ClientSource(client::Client& client) : client_(client) {}
-    void checkpoint(consensus::ReplicaId replica, OnCheckpoint done) override {
-        client_.checkpoint(replica, std::move(done));
-    }
-    void part(consensus::ReplicaId replica, consensus::StateRequest request, OnPart done) override {
-        client_.state_part(replica, std::move(request), std::move(done));
-    }
-    Result<consensus::Height> keep_state() override;
-    void snapshot(consensus::ReplicaId replica, consensus::Height from, OnCheckpoint done) override {
-        client_.checkpoint(replica, std::move(done), from);
-    }
-    std::optional<consensus::Membership> later_than(consensus::Epoch epoch) override {
-        const config::Cluster now = client_.cluster();
-        return now.as_changed && now.as_changed->epoch() > epoch ? std::optional(*now.as_changed) : std::nullopt;
-    }
-
- private:
-    client::Client& client_;
-};
-
-Result<consensus::Height> ClientSource::keep_state() {
-    client::WriteResult result = client_.write_sync(kvstore::SnapshotTake{});
-    // Status::exhausted means that another backup requested a snapshot moments ago. That snapshot predates this backup,
-    // so retry until a new one is allowed.
-    const auto until = std::chrono::steady_clock::now() + std::chrono::milliseconds(backup_timeout_ms);
-    while (result.outcome.status == kvstore::Status::exhausted && std::chrono::steady_clock::now() < until) {
-        std::this_thread::sleep_for(std::chrono::milliseconds(limits::snapshot_pause_ms / 4));
-        result = client_.write_sync(kvstore::SnapshotTake{});
-    }
-    if (result.malformed) {
-        return consensus::Height(0);
-    }
-    if (result.certainty == client::Certainty::done && result.outcome.status == kvstore::Status::ok) {
-        return result.outcome.height;
-    }
-    if (result.denied) {
-        return fail(Errc::permission,
-                    "taking a backup requires admin permission on all keys or the backup role; select such a client "
-                    "with --as or --key");
-    }
-    const std::string why = result.why.empty() ? std::string(to_string(result.outcome.status)) : result.why;
-    return fail(Errc::unavailable, fmt::format("the replicas could not take a snapshot of the current state ({}); {}",
-                                               why, take_checkpoint));
-}
 
 std::string size_text(std::uint64_t bytes) {
     constexpr std::array<const char*, 4> units = {"bytes", "KiB", "MiB", "GiB"};
@@ -165,7 +112,7 @@ Answer<backup::TakeReport> take_into_file(const Connection& connection, const Ba
         (void)connection.client->poll_status_sync(1'000);  // learn the current membership; no write will reveal it
     }
     ProgressLine progress;
-    ClientSource source(*connection.client);
+    backup::ClientSource source(*connection.client);
     options.cluster = connection.cluster;
     options.cluster_text = cluster_text_of(connection.cluster);
     options.read_back = !arguments.directory.empty() || !arguments.metrics_file.empty();
@@ -423,7 +370,9 @@ void add_backup_command(CLI::App& app, CommandContext& context) {
         "Verify a backup file offline and show its cluster, height and revision. With --cluster, also check that it "
         "belongs to that cluster. Exits with 0 if the backup is intact and with 6 if verification fails",
         "loyal backup verify monday.lkv\n  loyal backup verify monday.lkv --cluster ./loyal-cluster");
-    verify_command->add_option("file", verify_arguments->file, "Backup file written by `loyal backup`")->required();
+    verify_command
+        ->add_option("file", verify_arguments->file, "Backup file from `loyal backup`, or a gateway's snapshot")
+        ->required();
     add_decrypt_option(verify_command, verify_arguments->decrypt_with);
     CLI::Option* restored =
         verify_command

@@ -11,6 +11,7 @@
 #include <fmt/format.h>
 
 #include "cli/terminal/terminal_text.h"
+#include "client/backup/backup_file.h"
 #include "client/backup/etcd/bolt_file.h"
 
 namespace loyal::cli {
@@ -229,6 +230,9 @@ Answer<FileHandle> copy_decoded_as(const TextFile& text, const std::string& enco
 Answer<std::string> encoding_of(std::string_view head) {
     if (backup::is_bolt_header(view_of(head))) {
         return refuse_input("the input is an etcd snapshot; create a cluster from it with `loyal restore FILE DIR`");
+    }
+    if (backup::is_backup_header(view_of(head))) {
+        return refuse_input("the input is a backup; create a cluster from it with `loyal restore FILE DIR`");
     }
     for (const Signature& container : containers) {
         if (head.starts_with(container.bytes)) {

@@ -19,7 +19,7 @@
 //
 // BackupReader is the only reader, and it treats the file as untrusted: it checks each section's length before
 // allocating. The file is known to be intact only once next() has returned the end section. Compression is Zstandard
-// (RFC 8878). An encrypted backup wraps this whole file (encrypted_file.h).
+// (RFC 8878). An encrypted backup (encrypted_file.h) and a gateway's snapshot (snapshot_file.h) wrap this whole file.
 //
 // Each object must be used by one thread only. Errors: Errc::corrupted (the file is corrupt, truncated or not a
 // backup), disk_full, io, not_found, conflict.
@@ -29,6 +29,7 @@
 #include <filesystem>
 #include <memory>
 #include <optional>
+#include <stop_token>
 
 #include "base/bytes.h"
 #include "base/result.h"
@@ -57,9 +58,11 @@ class BackupWriter {
  public:
     // Creates the file, which is encrypted unless `encryption` is null. Fails with Errc::conflict if it exists.
     // With `stream`, it writes to a duplicate of that descriptor instead, and `path` appears only in error messages.
+    // add() fails once `stop` is signalled.
     [[nodiscard]] static Result<std::unique_ptr<BackupWriter>> create(const std::filesystem::path& path,
                                                                       const Encryption* encryption = nullptr,
-                                                                      std::optional<int> stream = {});
+                                                                      std::optional<int> stream = {},
+                                                                      std::stop_token stop = {});
     ~BackupWriter();
     BackupWriter(const BackupWriter&) = delete;
     BackupWriter& operator=(const BackupWriter&) = delete;
@@ -74,6 +77,9 @@ class BackupWriter {
     explicit BackupWriter(std::unique_ptr<State> state);
     std::unique_ptr<State> state_;
 };
+
+// Returns true if `head` is the start of a backup, which may be wrapped.
+[[nodiscard]] bool is_backup_header(ByteView head);
 
 class BackupReader {
  public:

@@ -11,6 +11,7 @@
 #include "base/files.h"
 #include "client/backup/backup_file.h"
 #include "client/backup/file_io.h"
+#include "client/backup/snapshot_file.h"
 #include "crypto/canonical.h"
 #include "crypto/digest.h"
 
@@ -22,6 +23,11 @@ namespace {
 constexpr int window_log_max = 23;
 
 }  // namespace
+
+bool is_backup_header(ByteView head) {
+    const std::string_view magic = text_of(head).substr(0, file_magic.size());
+    return magic == file_magic || magic == encrypted_file_magic || magic == snapshot_file_magic;
+}
 
 struct BackupReader::State {
     std::filesystem::path path;
@@ -137,11 +143,15 @@ Result<std::unique_ptr<BackupReader>> BackupReader::open(const std::filesystem::
     state->size = static_cast<std::uint64_t>(facts.st_size);
     std::array<std::uint8_t, file_magic.size()> magic{};
     std::size_t got = TRY(state->read_plain(magic));
-    if (text_of(magic) == encrypted_file_magic) {
+    std::uint64_t plain_bytes = state->size;
+    if (text_of(magic) == snapshot_file_magic) {
+        plain_bytes = TRY(check_snapshot_file(state->file.get(), path, state->size));
+        got = TRY(state->read_plain(magic));
+    } else if (text_of(magic) == encrypted_file_magic) {
         state->decrypting = TRY(DecryptingReader::open(state->file.get(), path, state->size, decryption));
+        plain_bytes = state->decrypting->plain_bytes();
         got = TRY(state->read_plain(magic));
     }
-    const std::uint64_t plain_bytes = state->decrypting ? state->decrypting->plain_bytes() : state->size;
     const std::size_t around = file_magic.size() + sizeof(crypto::Digest::bytes);
     if (plain_bytes <= around) {
         return state->damaged("it is only " + std::to_string(state->size) + " bytes long");

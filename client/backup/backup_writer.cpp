@@ -20,6 +20,7 @@ namespace loyal::backup {
 struct BackupWriter::State {
     std::filesystem::path path;
     FileHandle file;
+    std::stop_token stop;
     std::unique_ptr<EncryptingWriter> encrypting;  // Null if the backup is not encrypted.
     crypto::Hasher hasher{digest_tag};
     ZSTD_CCtx* context = nullptr;
@@ -61,9 +62,11 @@ BackupWriter::BackupWriter(std::unique_ptr<State> state) : state_(std::move(stat
 BackupWriter::~BackupWriter() = default;
 
 Result<std::unique_ptr<BackupWriter>> BackupWriter::create(const std::filesystem::path& path,
-                                                           const Encryption* encryption, std::optional<int> stream) {
+                                                           const Encryption* encryption, std::optional<int> stream,
+                                                           std::stop_token stop) {
     auto state = std::make_unique<State>();
     state->path = path;
+    state->stop = std::move(stop);
     state->file = FileHandle(stream ? ::fcntl(*stream, F_DUPFD_CLOEXEC, 0)
                                     : ::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600));
     if (!state->file.valid()) {
@@ -84,6 +87,7 @@ Result<std::unique_ptr<BackupWriter>> BackupWriter::create(const std::filesystem
 
 Result<void> BackupWriter::add(SectionKind kind, ByteView payload) {
     LOYAL_ASSERT(payload.size() <= section_bytes_max, "a section is at most section_bytes_max long");
+    TRY(check_not_canceled(state_->stop));
     crypto::CanonicalWriter head;
     head.number(static_cast<std::uint8_t>(kind)).number(static_cast<std::uint32_t>(payload.size()));
     return state_->compress(head.view(), ZSTD_e_continue).and_then([&] {

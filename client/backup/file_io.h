@@ -9,6 +9,7 @@
 #include <cstdlib>
 #include <filesystem>
 #include <optional>
+#include <stop_token>
 #include <string_view>
 
 #include "base/bytes.h"
@@ -18,12 +19,17 @@ namespace loyal::backup {
 
 inline constexpr std::string_view file_magic = "LKVBACK1";
 inline constexpr std::string_view encrypted_file_magic = "LKVBENC1";
+inline constexpr std::string_view snapshot_file_magic = "LKVSNAP1";
 inline constexpr std::string_view digest_tag = "backup";
 // A backup has this suffix until it is complete.
 inline constexpr std::string_view partial_suffix = ".partial";
 
 [[nodiscard]] inline tl::unexpected<Error> corrupt_backup(const std::filesystem::path& path, const std::string& why) {
     return fail(Errc::corrupted, path.string() + " is corrupt, truncated or not a backup: " + why);
+}
+
+[[nodiscard]] inline Result<void> check_not_canceled(const std::stop_token& stop) {
+    return stop.stop_requested() ? fail(Errc::unavailable, "the backup was canceled") : Result<void>();
 }
 
 [[nodiscard]] inline Result<void> write_all(int descriptor, ByteView bytes, const std::filesystem::path& path) {

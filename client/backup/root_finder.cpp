@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "client/backup/check_snapshot.h"
+#include "client/backup/file_io.h"
 #include "client/backup/mailbox.h"
 
 namespace loyal::backup {
@@ -71,7 +72,7 @@ bool RootFinder::ask_all(const Ask& ask, const Take& take, std::uint64_t rest_ms
     std::set<ReplicaIndex> answered;
     std::size_t succeeded = 0;
     std::uint64_t until_ms = monotonic_ms() + checkpoint_wait_ms;
-    while (answered.size() < replicas() && (monotonic_ms() < until_ms)) {
+    while (answered.size() < replicas() && monotonic_ms() < until_ms && !options_.stop.stop_requested()) {
         auto answers = poll->take_within(poll_pause);
         if (follow_members()) {
             return false;
@@ -161,6 +162,7 @@ bool RootFinder::is_signed_by(ReplicaIndex from, const kvstore::SnapshotProof& p
 Result<ProvenRoot> RootFinder::snapshot_from(consensus::Height height, std::uint64_t patience_ms) {
     Progress progress(replicas(), membership_.quorum().w);
     while (progress.none_for_ms() <= patience_ms) {
+        TRY(check_not_canceled(options_.stop));
         std::vector<kvstore::SnapshotProof> said;  // Each distinct root, with its signatures.
         std::optional<kvstore::SnapshotProof> agreed;
         const auto take = [&](ReplicaIndex from, const wire::CheckpointAnswer& answer) {

@@ -182,9 +182,10 @@ Result<bool> Taking::fetch_from_members() {
     while (!fetch.done() && !fetch.failed()) {
         const std::uint64_t work_began_ms = monotonic_ms();
         fetch.tick(work_began_ms);
-        while (fetch.work()) {
+        while (!options_.stop.stop_requested() && fetch.work()) {
             send(fetch);
         }
+        TRY(check_not_canceled(options_.stop));
         last_progress_ms += monotonic_ms() - work_began_ms;  // Local work on a large state can outlast the patience.
         if (fetch.done()) {
             break;
@@ -225,7 +226,8 @@ Result<bool> Taking::fetch_from_members() {
 }
 
 Result<void> Taking::write_file(const std::filesystem::path& partial) {
-    auto made = TRY(BackupWriter::create(partial, encryption_ ? &*encryption_ : nullptr, options_.stream));
+    auto made =
+        TRY(BackupWriter::create(partial, encryption_ ? &*encryption_ : nullptr, options_.stream, options_.stop));
     BackupWriter& writer = *made;
     if (auto added = writer.add(SectionKind::cluster, view_of(options_.cluster_text)); !added) {
         return added;

@@ -18,6 +18,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <stop_token>
 #include <string>
 #include <vector>
 
@@ -79,6 +80,7 @@ struct TakeOptions {
     // If set, the backup is written to this descriptor, such as a pipe, and is not read back. `path` then only selects
     // the directory of the temporary files. After a failure, the stream may hold a part of a backup.
     std::optional<int> stream = {};
+    std::stop_token stop = {};  // Cancels the backup, which then fails with Errc::unavailable.
 };
 
 struct TakeReport {
