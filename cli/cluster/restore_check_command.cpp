@@ -17,6 +17,7 @@
 #include "cli/terminal/progress.h"
 #include "cli/terminal/unlocked_keys.h"
 #include "client/backup/etcd/etcd_restore.h"
+#include "client/backup/packed_file.h"
 #include "client/backup/reproduction.h"
 #include "client/backup/restore.h"
 #include "client/backup/restore_from_data.h"
@@ -359,6 +360,7 @@ Answer<Exit> check_restore(const Globals& globals, const RestoreCheckArguments& 
     if (!arguments.file.empty() && ::access(arguments.file.c_str(), R_OK) != 0) {
         return refuse_input(fail_errno("cannot read", arguments.file, errno).value().message);
     }
+    TRY(backup::check_not_packed(arguments.file).map_error(input_failure_of));
     const config::Cluster made = TRY(load_checked_cluster(arguments.path));
     if (made.genesis_state.is_zero()) {
         return refuse(Exit::integrity, "not_authentic",

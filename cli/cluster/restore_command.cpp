@@ -18,6 +18,7 @@
 #include "cli/cluster/restore_from_etcd.h"
 #include "cli/command.h"
 #include "cli/terminal/progress.h"
+#include "client/backup/packed_file.h"
 #include "client/backup/restore.h"
 #include "client/backup/restore_from_data.h"
 #include "client/backup/restore_parameters.h"
@@ -440,6 +441,7 @@ Answer<Exit> restore_cluster(const Globals& globals, RestoreArguments& arguments
         }
     }
     if (expects_etcd) {
+        TRY(backup::check_not_packed(arguments.file).map_error(input_failure_of));
         return refuse_input("restore: --above-revision, --governed and --lease-owner need an etcd snapshot, and " +
                             arguments.file + " is not one; to keep the policy of a backup, use --keep-clients");
     }

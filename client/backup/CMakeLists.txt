@@ -5,7 +5,7 @@ loyal_library(loyal_backup
         founding.cpp kept_clients.cpp last_block.cpp replay.cpp restore_from_data.cpp stopped_replica.cpp survivors.cpp
         linked_download.cpp root_finder.cpp scratch_store.cpp tree_download.cpp tree_sections.cpp tree_stream.cpp
         backup_directory.cpp encrypted_file.cpp encrypted_scratch.cpp reproduction.cpp restore_parameters.cpp
-        snapshot_file.cpp
+        packed_file.cpp snapshot_file.cpp
     PUBLIC loyal_config loyal_wire loyal_kvstore loyal_consensus loyal_crypto
     PRIVATE loyal_state_transfer PkgConfig::sodium PkgConfig::zstd fmt::fmt nlohmann_json::nlohmann_json Threads::Threads)
 

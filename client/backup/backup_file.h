@@ -83,7 +83,8 @@ class BackupWriter {
 
 class BackupReader {
  public:
-    // Fails with Errc::permission if the file is encrypted and `decryption` has no key for it.
+    // Fails with Errc::permission if the file is encrypted and `decryption` has no key for it, and as
+    // check_not_packed() does.
     [[nodiscard]] static Result<std::unique_ptr<BackupReader>> open(const std::filesystem::path& path,
                                                                     const Decryption& decryption = {});
     ~BackupReader();

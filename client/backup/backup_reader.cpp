@@ -11,6 +11,7 @@
 #include "base/files.h"
 #include "client/backup/backup_file.h"
 #include "client/backup/file_io.h"
+#include "client/backup/packed_file.h"
 #include "client/backup/snapshot_file.h"
 #include "crypto/canonical.h"
 #include "crypto/digest.h"
@@ -140,6 +141,7 @@ Result<std::unique_ptr<BackupReader>> BackupReader::open(const std::filesystem::
     if (!S_ISREG(facts.st_mode)) {
         return fail(Errc::invalid_argument, path.string() + " is not a regular file");
     }
+    TRY(check_not_packed(path));
     state->size = static_cast<std::uint64_t>(facts.st_size);
     std::array<std::uint8_t, file_magic.size()> magic{};
     std::size_t got = TRY(state->read_plain(magic));

@@ -372,3 +372,20 @@ def test_a_repeated_move_exceeds_the_given_revision_and_every_restore_warns_abov
     assert "need an etcd snapshot" in refused(folder / "backup", "--above-revision 5")
     moved.loyal("cluster down")
     assert warns("restore fourth" + "".join(f" --from-data {each}" for each in (moved.folder / "data").iterdir()))
+
+
+@pytest.mark.parametrize("pack", ["gzip -c", "zstd -c", "xz -c", "bzip2 -c", "lz4 -c", "pigz -zc", "zip -", "tar -c"])
+def test_every_command_names_the_command_that_unpacks_a_file(old, folder, pack):
+    tool = pack.split()[0]
+    if not shutil.which(tool) or tool == "zip" and not shutil.which("unzip"):
+        pytest.skip(f"{tool} is not installed")
+    file, packed = old.snapshot(), folder / "elsewhere/FILE"
+    packed.parent.mkdir()
+    packed.write_bytes(subprocess.check_output([*pack.split(), file.name], cwd=folder))
+    run("loyal", "restore", file, folder / "new")
+    error = refused(packed)
+    assert "corrupt" not in error
+    assert error == refused(packed, "--lease-owner app") == run("loyal", "backup", "verify", packed, code=2)
+    assert error == run("loyal", "cluster", "check-restore", folder / "new", "--from-file", packed, code=2)
+    subprocess.run(error.split("`")[1], shell=True, cwd=packed.parent, check=True)
+    assert [each.read_bytes() for each in packed.parent.iterdir() if each != packed] == [file.read_bytes()]
