@@ -49,6 +49,7 @@ struct Arguments {
     std::string advertise_url;
     std::vector<std::string> gateway_urls;
     std::string url_file;
+    bool allows_snapshots = false;
     std::string timeout = "60s";
     std::string progress = "10m";
     std::string etcd_version = "3.5.24";
@@ -133,6 +134,9 @@ void define(CLI::App& app, Arguments& arguments) {
                    "CA certificates in PEM format. Every client must present a certificate issued by one of them")
         ->needs(certificate)
         ->check(empty_path_problem);
+    app.add_flag("--allow-snapshots", arguments.allows_snapshots,
+                 "Serve a LoyalKV backup to `etcdctl snapshot save`, if the caller's key may take backups. "
+                 "etcd cannot restore it. Temporary files go to TMPDIR");
     app.add_option("--url-file", arguments.url_file, "Write the gateway's URL to this file once it is listening");
     app.add_option(
         "--timeout", arguments.timeout,
@@ -216,6 +220,15 @@ void write_url_in_background(const std::string& file, const std::string& url) {
     }).detach();
 }
 
+std::filesystem::path snapshot_directory() {
+    std::error_code error;
+    std::filesystem::path directory = std::filesystem::temp_directory_path(error);
+    if (error || ::access(directory.c_str(), W_OK | X_OK) != 0) {
+        fatal(FatalCode::config, "--allow-snapshots: the temporary directory is missing or not writable; set TMPDIR");
+    }
+    return directory;
+}
+
 void print_password_hash() {
     std::string password;
     if (::isatty(STDIN_FILENO) != 0) {
@@ -277,6 +290,7 @@ void serve(const Arguments& arguments) {
         spdlog::info("event=ignoring_compact text={:?}",
                      "Compact is acknowledged without effect; the cluster's retention limits the history");
     }
+    shared.snapshot_directory = arguments.allows_snapshots ? snapshot_directory() : "";
     shared.members =
         or_end(Members::of(cluster.cluster_id, arguments.advertise_url, arguments.gateway_urls), FatalCode::config);
 
@@ -328,6 +342,8 @@ void serve(const Arguments& arguments) {
         }
     };
     server.run(tick, awaits_cleanups);
+    shared.stop_snapshots.request_stop();
+    shared.snapshot_thread.stop();
     if (users) {
         users->stop();
     }

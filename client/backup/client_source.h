@@ -6,7 +6,7 @@
 
 namespace loyal::backup {
 
-class ClientSource final : public Source {
+class ClientSource : public Source {
  public:
     // `stop` cancels keep_state().
     explicit ClientSource(client::Client& client, std::stop_token stop = {})

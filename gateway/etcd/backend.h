@@ -3,6 +3,7 @@
 #pragma once
 
 #include <atomic>
+#include <filesystem>
 #include <map>
 #include <mutex>
 #include <set>
@@ -59,6 +60,11 @@ struct SharedState {
     std::shared_ptr<std::size_t> unsent_hit_bytes = std::make_shared<std::size_t>(0);
     std::map<Code, std::uint64_t> failures;
     std::atomic<std::uint64_t> placeholders{0};  // The client library's threads increment it.
+
+    std::filesystem::path snapshot_directory;  // For temporary files. It is empty if snapshots are off.
+    // Signal the first and stop the second while the server and the backends still exist.
+    std::stop_source stop_snapshots;
+    JobThread snapshot_thread{"snapshots"};
 };
 
 struct EtcdUser {
@@ -170,7 +176,7 @@ class Backend {
     const std::optional<EtcdUser> user;  // Absent for the gateway's own key.
     // The last database sizes that the replicas reported. They are never 0, because etcdctl divides by the first.
     std::int64_t db_bytes = 4096, db_used_bytes = 4096;
-    std::size_t pending_proofs = 0, proposal_calls = 0;
+    std::size_t pending_proofs = 0, proposal_calls = 0, pending_snapshots = 0;
     // The client's keyring, for the values inside proposals. It is null if the client passes raw values.
     std::shared_ptr<const crypto::Keyring> keyring;
     // These serve this user's calls that block. Stop them after closing the client, while the server still exists.

@@ -109,7 +109,8 @@ constexpr Elsewhere elsewhere[] = {
     {"/etcdserverpb.Auth/", "auth/",
      "list users in the gateway's --users-file, and set the permissions of their keys with `loyal auth`"},
     {"/etcdserverpb.Cluster/", "cluster/", "use `loyal members` to show and change the replicas"},
-    {"/etcdserverpb.Maintenance/Snapshot", "maintenance/snapshot", "use `loyal backup`"},
+    {"/etcdserverpb.Maintenance/Snapshot", "maintenance/snapshot",
+     "start it with --allow-snapshots, or use `loyal backup`"},
     {"/etcdserverpb.Maintenance/MoveLeader", "maintenance/transfer",
      "the primary rotates automatically; see `loyal status`"},
     {"/etcdserverpb.Maintenance/Downgrade", "maintenance/downgrade", "use --etcd-version to report another version"},
@@ -147,6 +148,10 @@ EtcdRoutes::EtcdRoutes(Backend& backend) : backend_(backend) {
     add("etcdserverpb.Maintenance/Hash", {"maintenance/hash"}, unary(serve_hash));
     add("etcdserverpb.Maintenance/HashKV", {"maintenance/hashkv"}, unary(serve_hash));
     add("etcdserverpb.Maintenance/Defragment", {"maintenance/defragment"}, unary(serve_defragment));
+    if (!backend.shared.snapshot_directory.empty()) {
+        add("etcdserverpb.Maintenance/Snapshot", {"maintenance/snapshot"},
+            stream(etcd::EmptyRequest::default_instance(), serve_snapshot));
+    }
     add("etcdserverpb.Auth/Authenticate", {"auth/authenticate"}, for_anyone(unary(serve_authenticate)));
     add("loyalkv.Proofs/Prove", {"loyal/proof"}, blocking(etcd::ProofRequest::default_instance(), serve_proof));
     add("loyalkv.Proposals/Propose", {"loyal/proposals/propose"}, strict(unary(serve_propose)));

@@ -43,6 +43,9 @@ namespace loyal::gateway {
 // ---- Handler of etcd's Hash and HashKV methods (hash_service.cpp)
 [[nodiscard]] Reply<void> serve_hash(Backend& backend, const CallPtr& call, const etcd::HashRequest& request);
 
+// ---- Handler of etcd's Snapshot method (snapshot_service.cpp)
+[[nodiscard]] std::shared_ptr<Handler> serve_snapshot(Backend& backend, CallPtr call);
+
 // ---- Handler of LoyalKV's own method for state proofs (proof_service.cpp)
 [[nodiscard]] std::shared_ptr<Handler> serve_proof(Backend& backend, CallPtr call);
 

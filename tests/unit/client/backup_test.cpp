@@ -17,6 +17,7 @@
 #include "client/backup/etcd/etcd_state.h"
 #include "client/backup/restore.h"
 #include "client/backup/root_calculator.h"
+#include "client/backup/snapshot_file.h"
 #include "client/backup/take.h"
 #include "client/backup/verify.h"
 #include "crypto/canonical.h"
@@ -131,6 +132,40 @@ TEST_P(Backup, holds_every_record_and_proves_itself) {
 }
 
 // What was acknowledged before is in the state that is asked for, whatever the newest checkpoint is.
+TEST_P(Backup, stops_without_a_file_if_it_is_canceled_during_or_after_the_download) {
+    everybody_has(interval, 300);
+    for (const double fraction : {0.0, 1.0}) {
+        std::stop_source stop;
+        TakeOptions canceled = options();
+        canceled.stop = stop.get_token();
+        canceled.on_progress = [&](const TakeProgress& now) {
+            (void)(now.fraction >= fraction && stop.request_stop());
+        };
+        const auto report = take_backup(canceled, source);
+        ASSERT_FALSE(report);
+        EXPECT_THAT(report.error().message, HasSubstr("canceled"));
+        EXPECT_TRUE(std::filesystem::is_empty(directory.path()));
+    }
+}
+
+TEST_P(Backup, is_sent_as_a_snapshot_only_after_it_has_been_verified) {
+    everybody_has(interval, 300);
+    std::string sent;
+    const auto send = [&](const SnapshotChunk& chunk) {
+        sent += text_of(chunk.bytes);
+        return Result<void>();
+    };
+    TakeOptions unverifiable = options();
+    unverifiable.cluster_text = "not a cluster";
+    EXPECT_FALSE(send_snapshot_file(unverifiable, source, send));
+    EXPECT_THAT(sent, IsEmpty());
+
+    ASSERT_TRUE(send_snapshot_file(options(), source, send));
+    EXPECT_EQ(sent.size() % 512, 32U);
+    loyal::test::write_text(path(), sent);
+    expect_backup_of(interval, 300);
+}
+
 TEST_P(Backup, holds_the_state_that_was_kept_for_it) {
     everybody_has(interval, 10);
     source.on_keep = [this] { everybody_has(interval + 7, 300); };
