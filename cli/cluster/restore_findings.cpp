@@ -72,6 +72,10 @@ class RestoreChanges {
                                 "the restore is dated more than a day ago; if it was backdated, the new cluster may "
                                 "reuse revisions and fencing tokens"});
         }
+        if (parameters_.above_revision != 0) {
+            changes_.push_back({"above_revision", fmt::format("the restorer chose to start above revision {}",
+                                                              parameters_.above_revision)});
+        }
         if (findings_.old) {
             compare_settings(*findings_.old);
         }
@@ -141,9 +145,8 @@ std::string restored_state_text(const config::Cluster& made, const backup::Resto
     } else {
         text += "an etcd snapshot\n";
     }
-    text += fmt::format("restored at {} by the restorer's clock{}, so revisions and fencing tokens skip {}\n",
-                        rfc3339(parameters.time_ms), parameters.above_revision != 0 ? " with --above-revision" : "",
-                        findings.skipped);
+    text += fmt::format("restored at {} by the restorer's clock, so revisions and fencing tokens skip {}\n",
+                        rfc3339(parameters.time_ms), findings.skipped);
     if (parameters.keeps_clients) {
         text += "the old clients keep their keys and permissions, unless a member's new admin replaces them\n";
     }

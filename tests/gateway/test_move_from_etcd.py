@@ -61,7 +61,7 @@ class Moved(Cluster):
             self.report = json.loads(self.loyal(f"restore {source} {self.folder} --base-port 0 -w json {options}"))
 
         init_on_reserved_ports(restore, self.folder, at_end)
-        self.loyal(f"cluster check-restore {self.folder} --from-file {source} --accept client_added")
+        self.loyal(f"cluster check-restore {self.folder} --from-file {source} --accept client_added,above_revision")
         at_end.callback(self.loyal, "cluster down")
         self.loyal("cluster up")
 
@@ -358,7 +358,8 @@ def test_a_repeated_move_exceeds_the_given_revision_and_every_restore_warns_abov
     file = old.snapshot()
     assert not warns(f"restore {file} first")
     assert warns(f"restore {file} second --above-revision {10**14}")
-    assert warns(f"cluster check-restore second --from-file {file}")
+    assert warns(f"cluster check-restore second --from-file {file} --accept client_added,above_revision")
+    assert "above_revision" in run("loyal", "cluster", "check-restore", folder / "second", "--from-file", file, code=1)
     recorded = folder / "second/restore-parameters.json"
     for forged, code in (10**14 + 1, 6), (2**64 - 1, 2), ("1", 2):
         recorded.write_text(json.dumps(json.loads(recorded.read_text()) | {"above_revision": forged}))
