@@ -191,12 +191,14 @@ std::uint64_t duration_ms(const std::string& option, const std::string& text) {
 }
 
 // Returns the number of connections that leaves enough descriptors for the gateway's own files and for the replicas.
-Result<std::size_t> connections_allowed(std::size_t replicas, std::size_t metrics_ports, std::size_t users) {
-    constexpr std::size_t own = 20, per_user = 6, connections_min = 4, recommended = 4096;
+Result<std::size_t> connections_allowed(std::size_t replicas, std::size_t metrics_ports, bool allows_snapshots,
+                                        std::size_t users) {
+    constexpr std::size_t own = 20, per_user = 6, for_snapshot = 6, connections_min = 4, recommended = 4096;
     const std::size_t per_replica = 3 * (1 + users);
     const Descriptors have = process_descriptors();
     const std::size_t needed = own + per_user * users + per_replica * replicas +
-                               (1 + metrics_connections_max) * metrics_ports + connections_min;
+                               (1 + metrics_connections_max) * metrics_ports + (allows_snapshots ? for_snapshot : 0) +
+                               connections_min;
     if (have.usable() < needed) {
         return fail(Errc::system,
                     fmt::format("the limit of {} open files is too low: the gateway needs at least {}; {}", have.limit,
@@ -270,8 +272,8 @@ void serve(const Arguments& arguments) {
         warn_of_cache(writable.error());
     }
     ServerOptions serving = arguments.server;
-    const auto connections_for =
-        std::bind_front(connections_allowed, cluster.replicas.size(), arguments.metrics_urls.size());
+    const auto connections_for = std::bind_front(connections_allowed, cluster.replicas.size(),
+                                                 arguments.metrics_urls.size(), arguments.allows_snapshots);
     serving.connections_max = or_end(connections_for(0U), FatalCode::system);
     serving.has_users = !arguments.users_file.empty();
     const ClientSettings clients = client_settings(arguments, cluster);
