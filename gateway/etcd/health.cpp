@@ -47,12 +47,15 @@ void report_health(Backend& backend, std::string_view query, const PageTaker& do
     }
 }
 
-Page checks_page(const std::vector<HealthCheck>& checks, bool is_verbose, bool has_quorum) {
+Page checks_page(const std::vector<HealthCheck>& checks, bool is_verbose, const client::Answer<void>& works) {
+    const bool has_quorum = works.has_value();
+    const char* const why = !works && works.error().status == kvstore::Status::denied
+                                ? "the replicas reject the gateway's key"
+                                : "no quorum of replicas is working";
     std::string lines;
     for (const HealthCheck& check : checks) {
-        lines += check.needs_quorum && !has_quorum
-                     ? fmt::format("[-]{} failed: no quorum of replicas is working\n", check.name)
-                     : fmt::format("[+]{} ok\n", check.name);
+        lines += check.needs_quorum && !has_quorum ? fmt::format("[-]{} failed: {}\n", check.name, why)
+                                                   : fmt::format("[+]{} ok\n", check.name);
     }
     return has_quorum ? Page{200, (is_verbose ? lines : "") + "ok\n", "text/plain"} : Page{503, lines, "text/plain"};
 }
@@ -76,11 +79,10 @@ bool serve_health_page(Backend& backend, std::string_view path, std::string_view
     }
     const bool is_verbose = has_parameter(query, "verbose");
     if (std::ranges::any_of(checks, &HealthCheck::needs_quorum)) {
-        backend.check_quorum([checks, is_verbose, done](const auto& works) {
-            done(checks_page(checks, is_verbose, works.has_value()));
-        });
+        backend.check_quorum(
+            [checks, is_verbose, done](const auto& works) { done(checks_page(checks, is_verbose, works)); });
     } else {
-        done(checks_page(checks, is_verbose, true));
+        done(checks_page(checks, is_verbose, {}));
     }
     return true;
 }

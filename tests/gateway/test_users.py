@@ -89,7 +89,7 @@ def test_an_outage_that_one_user_meets_is_reported_until_it_is_over(cluster, sta
 
 
 def test_a_removed_client_is_denied_and_is_no_outage(cluster, start):
-    gateway = start()
+    gateway, of_alice = start(), cluster.gateway("--as=alice")
     alice = Session(gateway, "alice")
     watch = alice.watch("alice/k")
     with Running("loyal", "--cluster", cluster.folder, "--as", "alice", "watch", "alice/k", "--rev", "1") as direct:
@@ -100,6 +100,8 @@ def test_a_removed_client_is_denied_and_is_no_outage(cluster, start):
     alice.headers = NEEDS_LEADER
     for path in "kv/range", "kv/put", "maintenance/status":
         soon(lambda: alice.post(path, key=b64("alice/k")).get("error") == DENIED)
+    soon(lambda: b"reject the gateway's key" in of_alice.http("/readyz").read() and health(of_alice) == (503, 503, 0))
+    assert DENIED in of_alice.http("/v3/kv/range", json.dumps(prefix("alice/")), **NEEDS_LEADER).read().decode()
     soon(lambda: health(gateway) == (200, 200, 1))
 
 
