@@ -12,13 +12,13 @@ endif()
 # loyal_replica: connects the node to sockets, threads and the disk.
 loyal_library(loyal_replica
     SOURCES
-        alarms.cpp clock.cpp evidence_store.cpp faulty_clock.cpp health.cpp message_trace.cpp metrics.cpp slowness_monitor.cpp process_faults.cpp
+        alarms.cpp clock.cpp evidence_store.cpp health.cpp metrics.cpp slowness_monitor.cpp
         replica.cpp admin_requests.cpp experiments.cpp transport.cpp replica_inputs.cpp replica_outputs.cpp
         clock_monitor.cpp peer_log.cpp storage_manager.cpp ticker.cpp
         learner_status.cpp replica_report.cpp report.cpp stage_times.cpp workers.cpp
-        disk/bit_rot.cpp disk/data_directory.cpp disk/disk_reserve.cpp disk/faulty_store.cpp disk/lasting_fault.cpp
+        disk/data_directory.cpp disk/disk_reserve.cpp
         disk/data_recovery.cpp disk/key_erasure.cpp disk/start_plan.cpp disk/state_directory.cpp
-        links/client_links.cpp links/descriptor_budget.cpp links/faulty_links.cpp links/http_server.cpp links/link.cpp links/link_faults.cpp
+        links/client_links.cpp links/descriptor_budget.cpp links/http_server.cpp links/link.cpp
         links/link_set.cpp links/listener.cpp links/peer_receiver.cpp links/peer_transport.cpp links/send_queue.cpp
         shares/cpu_limits.cpp shares/relay_queues.cpp shares/scheduler.cpp
         workers/background.cpp workers/clock_record.cpp workers/executor.cpp workers/log_writer.cpp workers/state_keeper.cpp
@@ -26,6 +26,8 @@ loyal_library(loyal_replica
         workers/proof_answers.cpp workers/verify_pool.cpp host.cpp epoch_transition.cpp links/epoch_watch.cpp
         operations/audit_entries.cpp operations/audit_file.cpp operations/audit_log.cpp operations/disk_watchdog.cpp operations/local_setup.cpp
         operations/log.cpp operations/host_services.cpp check.cpp disk/directory_formats.cpp upgrade.cpp
+        ./faults/bit_rot.cpp ./faults/faulty_clock.cpp ./faults/faulty_links.cpp ./faults/faulty_store.cpp ./faults/lasting_fault.cpp
+        ./faults/link_faults.cpp ./faults/message_trace.cpp ./faults/process_faults.cpp
         activity/action_recorder.cpp activity/message_changes.cpp activity/observation_log.cpp
     PUBLIC loyal_daemon loyal_node loyal_control loyal_config loyal_local loyal_tls loyal_scout loyal_crypto Boost::headers Threads::Threads
     PRIVATE OpenSSL::SSL spdlog::spdlog nlohmann_json::nlohmann_json PkgConfig::prometheus)

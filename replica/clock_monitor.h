@@ -9,7 +9,7 @@
 
 #include "replica/alarms.h"
 #include "replica/clock_steps.h"
-#include "replica/faulty_clock.h"
+#include "replica/faults/faulty_clock.h"
 #include "replica/node/node.h"
 #include "replica/report.h"
 #include "replica/workers/clock_record.h"

@@ -12,9 +12,9 @@
 #include "faults/traitor_file.h"
 #include "kvstore/state/state_machine.h"
 #include "replica/clock.h"
-#include "replica/disk/bit_rot.h"
-#include "replica/disk/lasting_fault.h"
-#include "replica/process_faults.h"
+#include "replica/faults/bit_rot.h"
+#include "replica/faults/lasting_fault.h"
+#include "replica/faults/process_faults.h"
 #include "wire/codec.h"
 
 namespace loyal::replica {

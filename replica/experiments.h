@@ -13,10 +13,10 @@
 #include "faults/fault.h"
 #include "replica/activity/action_recorder.h"
 #include "replica/activity/observation_log.h"
-#include "replica/faulty_clock.h"
+#include "replica/faults/faulty_clock.h"
+#include "replica/faults/faulty_links.h"
+#include "replica/faults/message_trace.h"
 #include "replica/host.h"
-#include "replica/links/faulty_links.h"
-#include "replica/message_trace.h"
 #include "replica/node/node.h"
 #include "replica/transport.h"
 

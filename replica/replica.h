@@ -30,7 +30,7 @@
 #include "replica/epoch_transition.h"
 #include "replica/evidence_store.h"
 #include "replica/experiments.h"
-#include "replica/faulty_clock.h"
+#include "replica/faults/faulty_clock.h"
 #include "replica/host.h"
 #include "replica/links/client_links.h"
 #include "replica/links/http_server.h"

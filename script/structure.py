@@ -52,7 +52,8 @@ replica             : base crypto consensus kvstore wire config faults
 replica/node        :
 replica/activity    : replica/node
 replica/state       :
-replica/disk        : replica/state
+replica/faults      : replica/node
+replica/disk        : replica/state replica/faults
 replica/shares      :
 replica/links       : replica/shares
 replica/workers     : replica/node replica/state replica/disk replica/shares

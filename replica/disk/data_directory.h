@@ -29,9 +29,9 @@
 #include "kvstore/state/state_machine.h"
 #include "kvstore/store/data_lock.h"
 #include "kvstore/store/store.h"
-#include "replica/disk/faulty_store.h"
 #include "replica/disk/start_plan.h"
 #include "replica/disk/state_directory.h"
+#include "replica/faults/faulty_store.h"
 
 namespace loyal::replica {
 

@@ -12,7 +12,7 @@
 #include "kvstore/log/log_takeover.h"
 #include "replica/disk/directory_formats.h"
 #include "replica/disk/disk_reserve.h"
-#include "replica/disk/faulty_log_records.h"
+#include "replica/faults/faulty_log_records.h"
 
 namespace loyal::replica {
 namespace {

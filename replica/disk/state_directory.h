@@ -14,7 +14,7 @@
 
 #include "base/result.h"
 #include "config/cluster.h"
-#include "replica/disk/faulty_store.h"
+#include "replica/faults/faulty_store.h"
 #include "replica/state/state_recovery.h"
 
 namespace loyal::replica {

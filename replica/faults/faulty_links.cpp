@@ -1,4 +1,4 @@
-#include "replica/links/faulty_links.h"
+#include "replica/faults/faulty_links.h"
 
 #include <algorithm>
 #include <chrono>

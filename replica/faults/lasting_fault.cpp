@@ -1,4 +1,4 @@
-#include "replica/disk/lasting_fault.h"
+#include "replica/faults/lasting_fault.h"
 
 #include <algorithm>
 #include <system_error>

@@ -1,4 +1,4 @@
-#include "replica/faulty_clock.h"
+#include "replica/faults/faulty_clock.h"
 
 #include <algorithm>
 #include <utility>

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "kvstore/log/log_records.h"
-#include "replica/disk/faulty_store.h"
+#include "replica/faults/faulty_store.h"
 
 namespace loyal::replica {
 

@@ -1,4 +1,4 @@
-#include "replica/process_faults.h"
+#include "replica/faults/process_faults.h"
 
 #include <fcntl.h>
 #include <linux/close_range.h>

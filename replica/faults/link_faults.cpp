@@ -1,4 +1,4 @@
-#include "replica/links/link_faults.h"
+#include "replica/faults/link_faults.h"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-#include "replica/message_trace.h"
+#include "replica/faults/message_trace.h"
 
 #include <array>
 #include <nlohmann/json.hpp>

@@ -19,7 +19,7 @@
 
 #include "base/bytes.h"
 #include "consensus/types.h"
-#include "replica/links/link_faults.h"
+#include "replica/faults/link_faults.h"
 
 namespace boost::asio {
 class io_context;

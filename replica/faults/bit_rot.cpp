@@ -1,4 +1,4 @@
-#include "replica/disk/bit_rot.h"
+#include "replica/faults/bit_rot.h"
 
 #include <fcntl.h>
 #include <unistd.h>

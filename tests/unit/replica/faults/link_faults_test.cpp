@@ -1,5 +1,5 @@
 // What becomes of the frames of a bad link: decisions by seed, without sockets, and then on an event loop.
-#include "replica/links/link_faults.h"
+#include "replica/faults/link_faults.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -9,7 +9,7 @@
 #include <nlohmann/json.hpp>
 
 #include "faults/control.h"
-#include "replica/links/faulty_links.h"
+#include "replica/faults/faulty_links.h"
 #include "tests/unit/replica/loop_fixture.h"
 
 namespace loyal::replica {

@@ -1,4 +1,4 @@
-#include "replica/disk/faulty_store.h"
+#include "replica/faults/faulty_store.h"
 
 #include <chrono>
 #include <thread>
