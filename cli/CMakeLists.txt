@@ -11,7 +11,7 @@ list(REMOVE_ITEM sources main.cpp without_lab.cpp ${lab_sources})
 loyal_library(loyal_cli
     SOURCES ${sources}
     PUBLIC loyal_client loyal_proposals loyal_processes loyal_config loyal_control loyal_health nlohmann_json::nlohmann_json
-    PRIVATE loyal_backup_source loyal_etcd_restore loyal_faults loyal_help loyal_proof loyal_proof_collect loyal_scout CLI11::CLI11 fmt::fmt tomlplusplus::tomlplusplus
+    PRIVATE loyal_backup_source loyal_etcd_restore loyal_faults loyal_help loyal_proof loyal_proof_collect loyal_net CLI11::CLI11 fmt::fmt tomlplusplus::tomlplusplus
         Boost::headers protobuf::libprotobuf PkgConfig::sodium PkgConfig::lmdb PkgConfig::edit ${CSV_LIBRARY})
 set_source_files_properties(version_command.cpp experiment/sweep_command.cpp
     PROPERTIES COMPILE_DEFINITIONS LOYAL_VERSION="${PROJECT_VERSION}")

@@ -11,7 +11,7 @@ loyal_library(loyal_client
         encryption/comparisons.cpp encryption/operations.cpp value_encryption.cpp recipes/reencrypt.cpp
         client_signer.cpp loop/event_loop.cpp
     PUBLIC loyal_wire loyal_config loyal_consensus loyal_data loyal_crypto
-    PRIVATE loyal_scout fmt::fmt Boost::headers Threads::Threads)
+    PRIVATE loyal_net fmt::fmt Boost::headers Threads::Threads)
 # released/ keeps the header paths of earlier releases working. It is only for applications; the library and the
 # programs do not use it.
 target_include_directories(loyal_client INTERFACE released)

@@ -178,7 +178,7 @@ void Client::State::link_failed(std::uint16_t replica, const std::string& why, b
     if (!denied) {
         not_reached(replica, why, false);
     } else if (!far_ends[replica].scout.is_out()) {
-        scout(replica, [this, replica, why](const Result<config::EpochAnswer>& answer) {
+        scout(replica, [this, replica, why](const Result<net::EpochAnswer>& answer) {
             if (!links[replica]->is_up()) {
                 not_reached(replica, why, !answer || answer->key == membership.replicas[replica]);
             }
@@ -687,7 +687,7 @@ std::uint64_t Client::State::round_trip_ms(std::uint16_t replica) const {
     const std::chrono::microseconds time = links[replica]->is_up() && counts(replica)
                                                ? std::chrono::milliseconds(session.distance_ms(ReplicaIndex(replica)))
                                                : links[replica]->round_trip();
-    return static_cast<std::uint64_t>(std::min(time, config::round_trip_allowed_max).count()) / 1'000;
+    return static_cast<std::uint64_t>(std::min(time, net::round_trip_allowed_max).count()) / 1'000;
 }
 
 void Client::State::publish_connections() {
@@ -772,9 +772,9 @@ bool Client::State::hears_of_later_epoch() const {
                        [](const FarEnd& each) { return each.welcome && each.scout.is_out(); });
 }
 
-void Client::State::scout(std::uint16_t replica, std::function<void(const Result<config::EpochAnswer>&)> stays) {
+void Client::State::scout(std::uint16_t replica, std::function<void(const Result<net::EpochAnswer>&)> stays) {
     const config::HostPort where = overrides.client_address(cluster.replicas[replica]);
-    const auto done = [this, stays = std::move(stays)](const Result<config::EpochAnswer>& answer) {
+    const auto done = [this, stays = std::move(stays)](const Result<net::EpochAnswer>& answer) {
         consensus::Membership later = membership;
         if (answer) {
             (void)later.learn(answer->handovers, verifier);  // Keeps the valid prefix of the certificates.

@@ -19,8 +19,8 @@
 #include "client/replica_link.h"
 #include "client/value_encryption.h"
 #include "client/write_group.h"
-#include "config/epoch_fetcher.h"
 #include "crypto/identity.h"
+#include "net/epoch_fetcher.h"
 
 namespace loyal::client {
 
@@ -63,7 +63,7 @@ struct FarEnd {
     bool denied = false;  // True if the last connection attempt failed because the replica rejected this client's key.
     bool rejected = false;  // Like `denied`, but set before a membership change has been ruled out as the cause.
     std::optional<wire::Welcome> welcome;
-    config::EpochFetcher scout;
+    net::EpochFetcher scout;
 };
 
 struct Client::State final : LinkObserver {
@@ -120,7 +120,7 @@ struct Client::State final : LinkObserver {
     // Asks a replica for proof of membership changes that the client has missed (epoch-change certificates). If the
     // proof is valid, the client switches to the new membership. If the membership stays unchanged, the callback
     // `stays` receives the response or the error.
-    void scout(std::uint16_t replica, std::function<void(const Result<config::EpochAnswer>&)> stays);
+    void scout(std::uint16_t replica, std::function<void(const Result<net::EpochAnswer>&)> stays);
     // Returns true if a replica has announced a membership change and the client is still fetching the proof of that
     // change.
     [[nodiscard]] bool hears_of_later_epoch() const;

@@ -11,7 +11,7 @@
 #include <utility>
 
 #include "base/limits.h"
-#include "config/vanished.h"
+#include "net/vanished.h"
 #include "wire/secure_channel.h"
 
 namespace loyal::client {
@@ -28,7 +28,7 @@ constexpr std::uint64_t backoff_first_ms = 20;
 // failure.
 constexpr auto stable_after = std::chrono::milliseconds(100);
 
-// A host that vanishes is detected after this time (config/vanished.h), even if the limit for silence is longer.
+// A host that vanishes is detected after this time (net/vanished.h), even if the limit for silence is longer.
 constexpr auto host_silence_max = std::chrono::seconds(20);
 
 // Returns the time after which the response to a handshake frame is overdue.
@@ -100,7 +100,7 @@ void ReplicaLink::begin_attempt() {
     attempt_ = std::make_shared<Attempt>(
         io_, wire::SecureChannel::initiator(options_.link, {crypto::LinkRole::replica, options_.key}));
     give_up_after(std::chrono::milliseconds(options_.connect_timeout_ms));
-    dialer_.dial(options_.address, failed_attempts_,
+    dialer_.dial(options_.address.host, options_.address.port, failed_attempts_,
                  [this, attempt = attempt_](Result<tcp::socket> socket) { dialed(attempt, std::move(socket)); });
 }
 
@@ -110,7 +110,7 @@ void ReplicaLink::give_up_after(std::chrono::microseconds time) {
     timer_.async_wait(guard_([this, attempt = attempt_](const error_code& error) {
         if (!error && is_current(attempt) && !up_) {
             lose(attempt,
-                 dialer_.awaits_lookup() ? config::silent_lookup_text(options_.address.host)
+                 dialer_.awaits_lookup() ? net::silent_lookup_text(options_.address.host)
                                          : "no response from " + address() + " within " +
                                                std::to_string(options_.connect_timeout_ms) + " ms",
                  false);
@@ -121,7 +121,7 @@ void ReplicaLink::give_up_after(std::chrono::microseconds time) {
 
 bool ReplicaLink::awaits_first_contact() const {
     return !has_lost_ && attempt_ && !attempt_->hello_sent &&
-           std::chrono::steady_clock::now() < attempt_->begun + overdue_after(config::round_trip_allowed_max);
+           std::chrono::steady_clock::now() < attempt_->begun + overdue_after(net::round_trip_allowed_max);
 }
 
 bool ReplicaLink::is_about_to_open() const {
@@ -145,7 +145,7 @@ void ReplicaLink::connected(const AttemptPtr& attempt) {
     attempt->socket.set_option(tcp::no_delay(true), ignored);
     attempt->socket.non_blocking(true, ignored);
     enable_keepalive(attempt->socket);
-    round_trip_ = config::tcp_round_trip(attempt->socket);
+    round_trip_ = net::tcp_round_trip(attempt->socket);
     give_up_after(std::chrono::milliseconds(options_.connect_timeout_ms) + 2 * round_trip_);
     attempt->hello_sent = std::chrono::steady_clock::now();
     attempt->queued = attempt->channel.start();
@@ -165,7 +165,7 @@ void ReplicaLink::await_check(const AttemptPtr& attempt) {
 void ReplicaLink::check(const AttemptPtr& attempt) {
     using Step = wire::ClientKeepalive::Step;
     const Step step = keepalive_.check();
-    if (step == Step::close || config::has_vanished(attempt->socket.native_handle(), host_silence_max)) {
+    if (step == Step::close || net::has_vanished(attempt->socket.native_handle(), host_silence_max)) {
         lose(attempt, address() + ": connection lost: the replica, or a proxy in between, stopped responding", false);
         return observer_.link_idle();
     }
@@ -221,7 +221,7 @@ void ReplicaLink::received(const AttemptPtr& attempt, std::size_t size) {
         up_since_ = std::chrono::steady_clock::now();
         // Unlike TCP's measurement, this one includes the distance behind a proxy.
         const auto handshake = up_since_ - attempt->hello_sent.value_or(up_since_);
-        round_trip_ = std::min(std::chrono::ceil<std::chrono::microseconds>(handshake), config::round_trip_allowed_max);
+        round_trip_ = std::min(std::chrono::ceil<std::chrono::microseconds>(handshake), net::round_trip_allowed_max);
         last_error_.clear();
         observer_.link_up(options_.place);
     }

@@ -16,8 +16,9 @@
 
 #include "base/bytes.h"
 #include "client/loop/handler_guard.h"
-#include "config/dialer.h"
+#include "config/address_overrides.h"
 #include "crypto/link.h"
+#include "net/dialer.h"
 #include "wire/keepalive.h"
 
 namespace loyal::client {
@@ -81,7 +82,7 @@ class ReplicaLink {
 
     void begin_attempt();
     void give_up_after(std::chrono::microseconds time);
-    void dialed(const AttemptPtr& attempt, Result<config::Dialer::Socket> socket);
+    void dialed(const AttemptPtr& attempt, Result<net::Dialer::Socket> socket);
     void connected(const AttemptPtr& attempt);
     void await_check(const AttemptPtr& attempt);
     void check(const AttemptPtr& attempt);
@@ -99,7 +100,7 @@ class ReplicaLink {
     HandlerGuard guard_;
     // Timer for the connect timeout, then for check(), and after a failure for the delay before the next attempt.
     boost::asio::steady_timer timer_;
-    config::Dialer dialer_;
+    net::Dialer dialer_;
     std::size_t failed_attempts_ = 0;  // Never reset. It rotates the addresses of a name.
     AttemptPtr attempt_;
     wire::ClientKeepalive keepalive_;

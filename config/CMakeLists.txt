@@ -1,13 +1,10 @@
 # loyal_config: reads and writes cluster.toml. It depends on crypto and consensus, because it fills in their types.
 loyal_library(loyal_config
-    SOURCES birth.cpp cluster.cpp cluster_id.cpp epochs.cpp init.cpp log_quota.cpp parse.cpp ports.cpp validate.cpp write.cpp
+    SOURCES birth.cpp cluster.cpp cluster_id.cpp epochs.cpp init.cpp log_quota.cpp parse.cpp validate.cpp write.cpp
         description.cpp assemble.cpp data_directory.cpp
-        address_overrides.cpp local_hosts.cpp resolver.cpp approvers.cpp fault_model_names.cpp
-    PUBLIC loyal_consensus loyal_crypto
+        address_overrides.cpp approvers.cpp fault_model_names.cpp
+    PUBLIC loyal_net loyal_consensus loyal_crypto
     PRIVATE tomlplusplus::tomlplusplus fmt::fmt Threads::Threads)
-
-# loyal_scout: connects to a replica, and fetches epoch-change certificates from it. Both replicas and clients use it.
-loyal_library(loyal_scout SOURCES dialer.cpp epoch_fetcher.cpp PUBLIC loyal_config PRIVATE Boost::headers Threads::Threads)
 
 # loyal_processes: starts and stops replica processes on the local machine.
 loyal_library(loyal_processes SOURCES processes.cpp cluster_directory.cpp PUBLIC loyal_config PRIVATE fmt::fmt)
@@ -19,7 +16,4 @@ if(LOYAL_PROGRAMS)
     # loyal_gateway_users: reads the gateway's file of etcd users.
     loyal_library(loyal_gateway_users SOURCES gateway_users.cpp
         PUBLIC loyal_config PRIVATE loyal_password_hash tomlplusplus::tomlplusplus fmt::fmt)
-
-    # loyal_tls: loads a server's TLS certificate and key from files, and reloads them when they change.
-    loyal_library(loyal_tls SOURCES tls.cpp PUBLIC loyal_base PRIVATE OpenSSL::SSL spdlog::spdlog)
 endif()

@@ -7,8 +7,8 @@
 #include <charconv>
 #include <optional>
 
-#include "config/ports.h"
 #include "config/validate.h"
+#include "net/ports.h"
 
 namespace loyal::config {
 namespace {
@@ -38,7 +38,7 @@ Result<HostPort> parse_host_port(std::string_view text) {
     if (host.starts_with('[') && host.ends_with(']')) {
         host = host.substr(1, host.size() - 2);
     }
-    if (!is_valid_host(host) || (host.find(':') != std::string_view::npos && !is_address(std::string(host)))) {
+    if (!is_valid_host(host) || (host.find(':') != std::string_view::npos && !net::is_address(std::string(host)))) {
         return invalid("a host must be a name or an IP address, and an IPv6 address with a port needs brackets");
     }
     return HostPort{std::string(host), port};

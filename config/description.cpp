@@ -7,10 +7,10 @@
 #include <set>
 
 #include "base/files.h"
-#include "config/ports.h"
 #include "config/validate.h"
 #include "crypto/canonical.h"
 #include "crypto/identity.h"
+#include "net/ports.h"
 
 namespace loyal::config {
 namespace {
@@ -47,7 +47,7 @@ Bytes description_bytes(const Description& description) {
 
 Result<void> check_dialled_host(const std::string& host) {
     if (!is_valid_host(host) || host.find('%') != std::string::npos || host == "0.0.0.0" || host == "::" ||
-        (host.find(':') != std::string::npos && !is_address(host))) {
+        (host.find(':') != std::string::npos && !net::is_address(host))) {
         return invalid(
             fmt::format("\"{}\" is not an address that other machines can connect to; use a host name or IP address, "
                         "without port or brackets",
@@ -207,16 +207,16 @@ Result<Description> load_description(const std::filesystem::path& path) {
 Result<consensus::Address> address_at(const std::string& host, std::uint16_t base_port) {
     TRY(check_dialled_host(host));
     if (base_port == 0) {
-        const auto ports = TRY(find_free_ports(std::vector<std::string>(3, listen_of(host))));
+        const auto ports = TRY(net::find_free_ports(std::vector<std::string>(3, listen_of(host))));
         return consensus::Address{host, ports[0], ports[1], ports[2]};
     }
-    if (base_port > UINT16_MAX - http_port_offset) {
+    if (base_port > UINT16_MAX - net::http_port_offset) {
         return invalid(
             fmt::format("--base-port: {} is too high for the client and HTTP ports that follow it; use at most {}",
-                        base_port, UINT16_MAX - http_port_offset));
+                        base_port, UINT16_MAX - net::http_port_offset));
     }
-    return consensus::Address{host, base_port, static_cast<std::uint16_t>(base_port + client_port_offset),
-                              static_cast<std::uint16_t>(base_port + http_port_offset)};
+    return consensus::Address{host, base_port, static_cast<std::uint16_t>(base_port + net::client_port_offset),
+                              static_cast<std::uint16_t>(base_port + net::http_port_offset)};
 }
 
 }  // namespace loyal::config

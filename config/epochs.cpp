@@ -7,11 +7,11 @@
 #include <functional>
 
 #include "base/files.h"
-#include "config/ports.h"
 #include "config/validate.h"
 #include "crypto/canonical.h"
 #include "crypto/identity.h"
 #include "crypto/random.h"
+#include "net/ports.h"
 
 namespace loyal::config {
 namespace {
@@ -89,10 +89,11 @@ ReplicaEntry entry_of(const Cluster& cluster, const consensus::Member& member) {
     if (!address.host.empty()) {
         if (entry.advertise != address.host && entry.listen != "::" && entry.listen != "0.0.0.0") {
             // HTTP is exposed to other machines only if cluster.toml exposed it for the initial member.
-            const bool stays_here = entry.http_listen.empty() && (entry.listen.empty() || is_loopback(entry.listen));
+            const bool stays_here =
+                entry.http_listen.empty() && (entry.listen.empty() || net::is_loopback(entry.listen));
             entry.listen = listen_of(address.host);
             if (stays_here) {
-                entry.http_listen = is_loopback(entry.listen) ? entry.listen : http_listen_of(entry.listen);
+                entry.http_listen = net::is_loopback(entry.listen) ? entry.listen : http_listen_of(entry.listen);
             }
         }
         entry.advertise = address.host;

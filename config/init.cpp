@@ -17,19 +17,19 @@
 #include "config/data_directory.h"
 #include "config/directory_feature_version.h"
 #include "config/founders.h"
-#include "config/ports.h"
 #include "config/recreate.h"
 #include "config/validate.h"
 #include "crypto/identity.h"
 #include "crypto/random.h"
 #include "crypto/stored_key.h"
+#include "net/ports.h"
 
 namespace loyal::config {
 namespace {
 
 using consensus::FaultModel;
 
-static_assert(limits::replicas_max <= client_port_offset, "the three port ranges do not overlap");
+static_assert(limits::replicas_max <= net::client_port_offset, "the three port ranges do not overlap");
 
 constexpr const char* unfinished_cluster_name = "cluster.toml.unfinished";
 
@@ -109,10 +109,10 @@ Result<void> check_options(const InitOptions& options) {
     if (options.crash_mode == CrashMode::stop && options.fault_model != FaultModel::crash) {
         return invalid("--crash-mode stop requires --fault-model crash");
     }
-    if (options.base_port != 0 && options.base_port + http_port_offset + options.replicas - 1 > UINT16_MAX) {
+    if (options.base_port != 0 && options.base_port + net::http_port_offset + options.replicas - 1 > UINT16_MAX) {
         return invalid(fmt::format("--base-port: {} is too high for the ports of {} replicas; use at most {}",
                                    options.base_port, options.replicas,
-                                   UINT16_MAX - http_port_offset - options.replicas + 1));
+                                   UINT16_MAX - net::http_port_offset - options.replicas + 1));
     }
     TRY(check_hosts(options));
     return check_clients(options);
@@ -127,14 +127,14 @@ Result<void> assign_addresses(const InitOptions& options, Cluster& cluster) {
         replica.listen = listen_of(replica.advertise);
         replica.http_listen = http_listen_of(replica.listen);
         replica.peer_port = static_cast<std::uint16_t>(options.base_port + i);
-        replica.client_port = static_cast<std::uint16_t>(replica.peer_port + client_port_offset);
-        replica.http_port = static_cast<std::uint16_t>(replica.peer_port + http_port_offset);
+        replica.client_port = static_cast<std::uint16_t>(replica.peer_port + net::client_port_offset);
+        replica.http_port = static_cast<std::uint16_t>(replica.peer_port + net::http_port_offset);
         wanted.insert(wanted.end(), 3, replica.listen);
     }
     if (options.base_port != 0) {
         return {};
     }
-    const auto ports = TRY(find_free_ports(wanted));
+    const auto ports = TRY(net::find_free_ports(wanted));
     auto port = ports.begin();
     for (auto& replica : cluster.replicas) {
         replica.peer_port = *port++;

@@ -9,10 +9,10 @@
 
 #include "base/limits.h"
 #include "config/log_quota.h"
-#include "config/ports.h"
 #include "config/timers.h"
 #include "consensus/quorum.h"
 #include "crypto/identity.h"
+#include "net/ports.h"
 
 namespace loyal::config {
 namespace {
@@ -304,11 +304,11 @@ std::string listen_of(const std::string& host) {
     if (host == "localhost") {
         return "127.0.0.1";
     }
-    return is_address(host) ? host : "::";
+    return net::is_address(host) ? host : "::";
 }
 
 std::string http_listen_of(const std::string& listen) {
-    return is_loopback(listen) ? "" : "127.0.0.1";
+    return net::is_loopback(listen) ? "" : "127.0.0.1";
 }
 
 std::string no_host(const std::string& host) {

@@ -8,13 +8,13 @@
 #include <cstring>
 
 #include "base/safe_text.h"
-#include "config/epoch_fetcher.h"
 #include "config/epochs.h"
-#include "config/ports.h"
-#include "config/resolver.h"
 #include "config/validate.h"
 #include "kvstore/store/data_lock.h"
 #include "kvstore/store/lmdb_version.h"
+#include "net/epoch_fetcher.h"
+#include "net/ports.h"
+#include "net/resolver.h"
 #include "replica/disk/key_erasure.h"
 #include "replica/disk/start_plan.h"
 #include "replica/links/descriptor_budget.h"
@@ -39,7 +39,7 @@ class StartCheck {
         check_data();
         if (!other_.init) {  // --init exits before it reads the local file or opens a port.
             check_local_file();
-            const std::vector<Result<config::EpochAnswer>> answers = ask_replicas();
+            const std::vector<Result<net::EpochAnswer>> answers = ask_replicas();
             check_ports(answers);
             judge_peers(answers);
         }
@@ -226,25 +226,25 @@ class StartCheck {
     }
 
     // Queries all replicas in parallel. The results are ordered by replica index.
-    [[nodiscard]] std::vector<Result<config::EpochAnswer>> ask_replicas() const {
+    [[nodiscard]] std::vector<Result<net::EpochAnswer>> ask_replicas() const {
         const std::size_t n = cluster_.replicas.size();
-        std::vector<Result<config::EpochAnswer>> answers(n, fail(Errc::invalid_argument, "the replica has no address"));
+        std::vector<Result<net::EpochAnswer>> answers(n, fail(Errc::invalid_argument, "the replica has no address"));
         boost::asio::io_context loop;
-        std::vector<config::EpochFetcher> scouts(n);
+        std::vector<net::EpochFetcher> scouts(n);
         for (std::size_t i = 0; i < n; ++i) {
             const config::ReplicaEntry& replica = cluster_.replicas[i];
             if (config::is_valid_host(replica.advertise) && replica.peer_port != 0) {
                 const config::HostPort where = overrides_.peer_address(replica);
                 scouts[i].ask(loop, where.host, where.port, {cluster_.cluster_id, cluster_.membership().epoch(), 0},
                               peer_answer_ms,
-                              [&answers, i](const Result<config::EpochAnswer>& answer) { answers[i] = answer; });
+                              [&answers, i](const Result<net::EpochAnswer>& answer) { answers[i] = answer; });
             }
         }
         loop.run();
         return answers;
     }
 
-    void check_ports(const std::vector<Result<config::EpochAnswer>>& answers) {
+    void check_ports(const std::vector<Result<net::EpochAnswer>>& answers) {
         if (!own_) {
             return;
         }
@@ -261,15 +261,15 @@ class StartCheck {
                 continue;
             }
             const std::string where = fmt::format("{} on {}", what, config::HostPort{host, port}.text());
-            if (const Result<std::string> address = config::address_to_bind(host); !address) {
+            if (const Result<std::string> address = net::address_to_bind(host); !address) {
                 error({FatalCode::port_in_use, "cannot listen for " + where + ": " + address.error().message});
-            } else if (const int why = config::try_to_bind(*address, port); why == 0) {
+            } else if (const int why = net::try_to_bind(*address, port); why == 0) {
                 ok("can listen for " + where);
             } else if (why == EADDRINUSE && may_run) {
                 ok("the port for " + where + " is in use, probably by this replica");
             } else {
                 const char* remedy = why == EADDRINUSE      ? "stop the process that uses the port"
-                                     : why == EADDRNOTAVAIL ? config::foreign_address_remedy
+                                     : why == EADDRNOTAVAIL ? net::foreign_address_remedy
                                                             : "check this replica's listen address and ports";
                 error(
                     {FatalCode::port_in_use, "cannot listen for " + where + ": " + std::strerror(why) + "; " + remedy});
@@ -277,11 +277,11 @@ class StartCheck {
         }
     }
 
-    void judge_peers(const std::vector<Result<config::EpochAnswer>>& answers) {
+    void judge_peers(const std::vector<Result<net::EpochAnswer>>& answers) {
         const consensus::Epoch known = cluster_.membership().epoch();
         for (std::size_t i = 0; i < answers.size(); ++i) {
             const config::ReplicaEntry& replica = cluster_.replicas[i];
-            const Result<config::EpochAnswer>& answer = answers[i];
+            const Result<net::EpochAnswer>& answer = answers[i];
             if ((own_ && own_->public_key == replica.public_key) ||
                 (!answer && answer.error().code == Errc::invalid_argument)) {
                 continue;

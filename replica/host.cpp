@@ -6,7 +6,7 @@
 
 #include "base/files.h"
 #include "config/epochs.h"
-#include "config/ports.h"
+#include "net/ports.h"
 #include "replica/disk/key_erasure.h"
 
 namespace loyal::replica {
@@ -177,7 +177,7 @@ std::optional<consensus::Member> Host::last_as(const crypto::PublicKey& key) con
 
 config::ReplicaEntry Host::entry_as(const consensus::Member& member) const {
     config::ReplicaEntry entry = config::entry_of(cluster_, member);
-    if (entry.http_listen.empty() && config::is_loopback(entry.listen)) {
+    if (entry.http_listen.empty() && net::is_loopback(entry.listen)) {
         entry.http_listen = entry.listen;  // --listen opens no HTTP
     }
     entry.listen = listen_.empty() ? entry.listen : listen_;

@@ -14,9 +14,9 @@
 #include "base/help_format.h"
 #include "base/safe_text.h"
 #include "base/signals.h"
-#include "config/resolver.h"
 #include "crypto/bulk_cipher.h"
 #include "faults/traitor_file.h"
+#include "net/resolver.h"
 #include "replica/allocator.h"
 #include "replica/check.h"
 #include "replica/disk/fatal_of.h"
@@ -203,7 +203,7 @@ void serve(const Arguments& arguments, Host& host, HostServices& services, loyal
     auto [fault, source] = *first;
     // Resolves the names to listen on while SIGTERM still ends the process, because a lookup can take seconds.
     for (const std::string& listen : {host.entry().listen, services.http_host(host.entry())}) {
-        if (const auto found = loyal::config::address_to_bind(listen); !found) {
+        if (const auto found = loyal::net::address_to_bind(listen); !found) {
             end(host, services, FatalCode::port_in_use, "cannot listen on " + listen + ": " + found.error().message);
         }
     }

@@ -26,7 +26,8 @@ base                :
 crypto              : base
 consensus           : base crypto
 consensus/core      : consensus
-config              : base crypto consensus
+net                 : base crypto consensus
+config              : base crypto consensus net
 kvstore             : base crypto consensus
 kvstore/operation   :
 kvstore/journal     : kvstore/operation
@@ -43,12 +44,12 @@ faults              : base crypto consensus kvstore wire
 faults/traitors     : faults
 faults/mutation     : faults faults/traitors
 health              : base crypto consensus faults
-client              : base crypto consensus kvstore wire config
-gateway             : base crypto consensus kvstore config client
+client              : base crypto consensus kvstore wire net config
+gateway             : base crypto consensus kvstore net config client
 gateway/transport   :
 gateway/quorum      :
 gateway/etcd        : gateway/transport gateway/quorum
-replica             : base crypto consensus kvstore wire config faults
+replica             : base crypto consensus kvstore wire net config faults
 replica/node        :
 replica/activity    : replica/node
 replica/state       :
@@ -66,7 +67,7 @@ lab/run             : lab/plan lab/judge
 lab/report          : lab/plan lab/judge
 lab/live            : lab/plan lab/judge lab/run lab/report
 lab/sweep           : lab/plan lab/judge lab/run lab/report
-cli                 : base crypto consensus kvstore config faults health client lab
+cli                 : base crypto consensus kvstore net config faults health client lab
 cli/terminal        :
 cli/records         : cli/terminal
 cli/data            : cli cli/terminal cli/records
@@ -112,9 +113,9 @@ FORBIDDEN = (
      r"client/released/kvstore/state_builder\.h|tests/)", r"kvstore/format2/"),
     (r"wire/", "|".join((NETWORK, ARGUMENTS))),
     (r"(?!gateway/transport/|tests/)", r"nghttp2/"),
-    (r"(?!gateway/transport/|config/tls\.cpp|crypto/openssl_cipher\.cpp|replica/links/http_server\.cpp|tests/)",
+    (r"(?!gateway/transport/|net/tls\.cpp|crypto/openssl_cipher\.cpp|replica/links/http_server\.cpp|tests/)",
      r"openssl/|boost/asio/ssl"),
-    (r"config/", "|".join((PROTOBUF, ARGUMENTS))),
+    (r"(net|config)/", "|".join((PROTOBUF, ARGUMENTS))),
     # This code receives the time as an argument and does no I/O, so that the simulator can run it.
     (r"replica/(node|state)/", "|".join((NETWORK, THREADS, CHANCE))),
     (r"sim/(?!program/main\.cpp|swarm\.cpp)", "|".join((NETWORK, THREADS, CHANCE))),
@@ -257,7 +258,7 @@ class Structure:
                 yield f"{folder}/ has {count} {kind} files (limit: {FILES_OF_A_KIND_MAX}); split it into subdirectories"
 
     def check_names(self) -> Iterator[str]:
-        mentioned = re.compile(rf'(?<![\w./{{}}\-"$])(?:{"|".join(map(re.escape, sorted(self.tops)))})/[\w./\-]*')
+        mentioned = re.compile(rf'(?<![\w./{{}}\-"$<])(?:{"|".join(map(re.escape, sorted(self.tops)))})/[\w./\-]*')
         for name in self.files:
             if not re.search(r"\.(h|cpp|proto|txt|cmake|bash|py)$|^(script|\.ci)/", name):
                 continue

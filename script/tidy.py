@@ -22,7 +22,7 @@ ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 CLEAN = os.path.join(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"), "loyalkv", "tidy")
 BATCH = 48
 WITHOUT_ANALYZER = "-clang-analyzer-*"
-OUR_SOURCES = "/(base|crypto|consensus|config|kvstore|wire|faults|health|client|replica|sim|lab|gateway|cli|tests)/[^.]*\\.(h|cpp)$"
+OUR_SOURCES = "/(base|crypto|consensus|net|config|kvstore|wire|faults|health|client|replica|sim|lab|gateway|cli|tests)/[^.]*\\.(h|cpp)$"
 
 
 def flags_of(entry):

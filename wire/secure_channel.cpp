@@ -13,7 +13,7 @@ namespace {
 
 constexpr std::uint8_t kind_handshake = 1;
 constexpr std::uint8_t kind_refusal = 2;
-// A request for epoch-change certificates, or its response (config/epoch_fetcher.h).
+// A request for epoch-change certificates, or its response (net/epoch_fetcher.h).
 constexpr std::uint8_t kind_epochs = 3;
 constexpr std::size_t opening_frame_bytes_max = crypto::LinkHandshake::frame_bytes_max + 1;
 constexpr std::size_t sealed_frame_bytes_max = limits::frame_bytes_max + crypto::LinkCipher::overhead_bytes;

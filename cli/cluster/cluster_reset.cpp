@@ -8,10 +8,10 @@
 #include "cli/cluster/cluster_removal.h"
 #include "cli/cluster/replica_control.h"
 #include "config/data_directory.h"
-#include "config/ports.h"
 #include "config/processes.h"
 #include "config/recreate.h"
 #include "kvstore/store/data_lock.h"
+#include "net/ports.h"
 
 namespace loyal::cli {
 namespace {
@@ -26,7 +26,7 @@ tl::unexpected<Failure> refuse_reset(const std::string& cause, const char* remed
 
 Answer<void> check_is_local(const config::Cluster& cluster, const config::DirectoryReplica& replica) {
     const config::ReplicaEntry& entry = replica.entry;
-    if (!config::is_loopback(entry.advertise)) {
+    if (!net::is_loopback(entry.advertise)) {
         return refuse_reset(
             fmt::format("replica {} is at {}, which is not a loopback address", entry.id, entry.advertise),
             wipe_instead);

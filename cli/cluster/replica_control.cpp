@@ -16,9 +16,9 @@
 #include "base/untrusted_json.h"
 #include "cli/terminal/output.h"
 #include "cli/terminal/replica_numbers.h"
-#include "config/local_hosts.h"
 #include "config/processes.h"
 #include "crypto/identity.h"
+#include "net/local_hosts.h"
 
 namespace loyal::cli {
 
@@ -67,7 +67,7 @@ void keep_local_replicas(DirectoryReplicas& replicas) {
             hosts.insert(replica.entry.advertise);
         }
     }
-    const config::LocalHosts found = config::find_local_hosts(hosts, config::LookUntil::all_are_known);
+    const net::LocalHosts found = net::find_local_hosts(hosts, net::LookUntil::all_are_known);
     for (const std::string& failure : found.failures) {
         print_error(fmt::format(
             "warning: {}; replicas with that address are not started; use --only N to start replica N anyway\n",

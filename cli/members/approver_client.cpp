@@ -23,13 +23,13 @@ constexpr std::uint64_t members_step_ms = 15'000;
 
 // Asks `replicas` in parallel for epoch-change certificates, and passes each response to `take` until it returns true.
 void scout_at(const std::vector<config::ReplicaEntry>& replicas, const config::Cluster& cluster,
-              const config::AddressOverrides& overrides, const std::function<bool(const config::EpochAnswer&)>& take) {
+              const config::AddressOverrides& overrides, const std::function<bool(const net::EpochAnswer&)>& take) {
     boost::asio::io_context loop;
-    std::vector<config::EpochFetcher> scouts(replicas.size());
+    std::vector<net::EpochFetcher> scouts(replicas.size());
     for (std::size_t i = 0; i < replicas.size(); ++i) {
         const config::HostPort where = overrides.client_address(replicas[i]);
         scouts[i].ask(loop, where.host, where.port, {cluster.cluster_id, cluster.membership().epoch()}, member_look_ms,
-                      [&](const Result<config::EpochAnswer>& answer) {
+                      [&](const Result<net::EpochAnswer>& answer) {
                           if (answer && take(*answer)) {
                               loop.stop();
                           }
@@ -213,13 +213,13 @@ config::AddressOverrides ApproverClient::overrides() const {
     return config::AddressOverrides::parse(options_.connect_to).value_or(config::AddressOverrides());
 }
 
-Result<config::EpochAnswer> ApproverClient::probe(const config::HostPort& where) const {
+Result<net::EpochAnswer> ApproverClient::probe(const config::HostPort& where) const {
     const config::Cluster cluster = client_->cluster();
-    Result<config::EpochAnswer> result;
+    Result<net::EpochAnswer> result;
     boost::asio::io_context loop;
-    config::EpochFetcher fetcher;
+    net::EpochFetcher fetcher;
     fetcher.ask(loop, where.host, where.port, {cluster.cluster_id, cluster.membership().epoch()}, member_look_ms,
-                [&result](const Result<config::EpochAnswer>& answer) { result = answer; });
+                [&result](const Result<net::EpochAnswer>& answer) { result = answer; });
     loop.run();
     return result;
 }
@@ -230,7 +230,7 @@ void ApproverClient::vouch_for(const consensus::Roster& next) {
     for (const consensus::Member& member : next.members) {
         members.push_back(config::entry_of(known, member));
     }
-    scout_at(members, known, overrides(), [&](const config::EpochAnswer& answer) {
+    scout_at(members, known, overrides(), [&](const net::EpochAnswer& answer) {
         const auto later = config::with_handovers(known, answer.handovers, {.roster = next.id()});
         if (!later || later->membership().epoch() < next.epoch) {
             return false;

@@ -4,9 +4,9 @@
 #include "cli/members/member_status.h"
 #include "cli/terminal/connection.h"
 #include "config/address_overrides.h"
-#include "config/epoch_fetcher.h"
 #include "consensus/governance.h"
 #include "health/cluster_health.h"
+#include "net/epoch_fetcher.h"
 
 namespace loyal::cli {
 
@@ -61,8 +61,8 @@ class ApproverClient {
     // Returns the address overrides of this client.
     [[nodiscard]] config::AddressOverrides overrides() const;
     // Asks the replica at `where`, a peer port or a client port, for its key and epoch. The response is not verified.
-    // Fails like config::EpochFetcher::ask.
-    [[nodiscard]] Result<config::EpochAnswer> probe(const config::HostPort& where) const;
+    // Fails like net::EpochFetcher::ask.
+    [[nodiscard]] Result<net::EpochAnswer> probe(const config::HostPort& where) const;
     // Switches this client to the new configuration `next`, if the membership change has taken effect. It fetches the
     // proof of the change (the epoch-change certificate) from the new members.
     // Normally a client accepts such a proof only if an admin listed in its own cluster.toml approved the change. That

@@ -27,7 +27,7 @@ std::optional<AwaitedReplica> awaited_member(const Outlook& outlook, std::uint16
 AwaitedReplica awaited_new_key(const ApproverClient& approver, const Outlook& outlook,
                                const consensus::Member& member) {
     const config::ReplicaEntry entry = config::entry_of(outlook.cluster, member);
-    const Result<config::EpochAnswer> answer = approver.probe(approver.overrides().client_address(entry));
+    const Result<net::EpochAnswer> answer = approver.probe(approver.overrides().client_address(entry));
     if (const auto problem = client_port_problem(approver, outlook, member, answer)) {
         return *problem;
     }
@@ -53,7 +53,7 @@ AwaitedReplica awaited_new_key(const ApproverClient& approver, const Outlook& ou
 
 std::optional<AwaitedReplica> client_port_problem(const ApproverClient& approver, const Outlook& outlook,
                                                   const consensus::Member& member,
-                                                  const Result<config::EpochAnswer>& answer) {
+                                                  const Result<net::EpochAnswer>& answer) {
     const config::ReplicaEntry entry = config::entry_of(outlook.cluster, member);
     const config::HostPort advertised{entry.advertise, entry.client_port};
     const config::HostPort actual = approver.overrides().client_address(entry);

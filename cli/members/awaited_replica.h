@@ -14,7 +14,7 @@ struct AwaitedReplica {
 // Checks that `answer`, from the client port of `member`, is that of the member or of the replica that it replaces.
 [[nodiscard]] std::optional<AwaitedReplica> client_port_problem(const ApproverClient& approver, const Outlook& outlook,
                                                                 const consensus::Member& member,
-                                                                const Result<config::EpochAnswer>& answer);
+                                                                const Result<net::EpochAnswer>& answer);
 // Describes the status that a learner reports.
 [[nodiscard]] AwaitedReplica awaited_learner(const MemberStatus& status);
 // Returns why `member` of the approved change is not ready, or nullopt if it is a current member without a known

@@ -8,8 +8,8 @@
 
 #include "cli/members/local_newcomers.h"
 #include "cli/terminal/interrupt.h"
-#include "config/dialer.h"
 #include "config/epochs.h"
+#include "net/dialer.h"
 
 namespace loyal::cli {
 namespace {
@@ -21,9 +21,9 @@ enum class TcpResponse : std::uint8_t { none, unknown_host, accepts_or_refuses }
 TcpResponse tcp_response_at(const config::HostPort& where) {
     boost::asio::io_context loop;
     const auto work = boost::asio::make_work_guard(loop);
-    config::Dialer dialer(loop);
+    net::Dialer dialer(loop);
     TcpResponse response = TcpResponse::none;
-    dialer.dial(where, 0, [&](const Result<config::Dialer::Socket>& socket) {
+    dialer.dial(where.host, where.port, 0, [&](const Result<net::Dialer::Socket>& socket) {
         if (socket || socket.error().code == Errc::not_found) {
             response = socket ? TcpResponse::accepts_or_refuses : TcpResponse::unknown_host;
         }
@@ -58,7 +58,7 @@ void check_client_port(const ApproverClient& approver, const Outlook& outlook, c
                        ClientPortFindings& findings) {
     const config::ReplicaEntry entry = config::entry_of(outlook.cluster, member);
     const config::HostPort where = approver.overrides().client_address(entry);
-    const Result<config::EpochAnswer> answer = approver.probe(where);
+    const Result<net::EpochAnswer> answer = approver.probe(where);
     const std::optional<AwaitedReplica> problem = client_port_problem(approver, outlook, member, answer);
     if (!problem) {
         return;

@@ -10,8 +10,8 @@
 #include "cli/members/own_keys.h"
 #include "cli/terminal/output.h"
 #include "config/data_directory.h"
-#include "config/local_hosts.h"
 #include "config/processes.h"
+#include "net/local_hosts.h"
 
 namespace loyal::cli {
 namespace {
@@ -30,7 +30,7 @@ bool has_only_local_hosts(const config::Cluster& cluster) {
     for (const config::ReplicaEntry& replica : cluster.replicas) {
         hosts.insert(replica.advertise);
     }
-    const config::LocalHosts found = config::find_local_hosts(hosts, config::LookUntil::one_is_not_local);
+    const net::LocalHosts found = net::find_local_hosts(hosts, net::LookUntil::one_is_not_local);
     for (const std::string& failure : found.failures) {
         print_error("warning: " + failure + "\n");
     }

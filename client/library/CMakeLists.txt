@@ -1,6 +1,6 @@
 # Defines the client library for applications: LoyalKV::client (shared) and LoyalKV::client_static. Both are built from
 # the same object files as the programs.
-set(parts loyal_base loyal_crypto loyal_consensus loyal_config loyal_scout loyal_data loyal_wire_proto loyal_wire loyal_client
+set(parts loyal_base loyal_crypto loyal_consensus loyal_config loyal_net loyal_data loyal_wire_proto loyal_wire loyal_client
     loyal_proof loyal_proof_collect)
 set(objects)
 foreach(part ${parts})
@@ -25,7 +25,7 @@ target_link_libraries(loyalkv_static INTERFACE "$<INSTALL_INTERFACE:${needed}>")
 # The SOVERSION includes the minor version, because public types may change size between minor versions.
 set_target_properties(loyalkv PROPERTIES VERSION ${PROJECT_VERSION} SOVERSION ${PROJECT_VERSION_MAJOR}.${PROJECT_VERSION_MINOR}
     LINK_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/interface.map)
-# A name lookup can outlive the client that started it (config/resolver.h), so dlclose() must not unload its code.
+# A name lookup can outlive the client that started it (net/resolver.h), so dlclose() must not unload its code.
 target_link_options(loyalkv PRIVATE LINKER:-z,nodelete)
 target_link_options(loyalkv PRIVATE LINKER:--version-script=${CMAKE_CURRENT_SOURCE_DIR}/interface.map LINKER:--gc-sections)
 

@@ -11,8 +11,8 @@
 #include <boost/asio/steady_timer.hpp>
 
 #include "base/connection_slots.h"
-#include "config/tls.h"
 #include "gateway/transport/protocol.h"
+#include "net/tls.h"
 
 namespace loyal::gateway {
 
@@ -22,7 +22,7 @@ class Connection;
 struct ServerState {
     Routes& routes;
     BufferBudget buffers{};
-    std::shared_ptr<const config::TlsContext> tls{};  // Null if connections are unencrypted.
+    std::shared_ptr<const net::TlsContext> tls{};  // Null if connections are unencrypted.
     std::unordered_set<Connection*> connections{};
 };
 

@@ -10,8 +10,8 @@
 #include <boost/asio/signal_set.hpp>
 
 #include "base/refusal_log_limiter.h"
-#include "config/tls.h"
 #include "gateway/transport/connection.h"
+#include "net/tls.h"
 
 namespace loyal::gateway {
 
@@ -160,7 +160,7 @@ struct Server::Loop {
         timer.async_wait([this, &tick, count](error_code) { keep_ticking(tick, count + 1); });
     }
 
-    void use_tls(std::shared_ptr<const config::TlsContext> context) {
+    void use_tls(std::shared_ptr<const net::TlsContext> context) {
         SSL_CTX_set_alpn_select_cb(context->get(), choose_protocol, nullptr);
         state.tls = std::move(context);
     }
@@ -200,7 +200,7 @@ struct Server::Loop {
     }
 
     ServerState state;
-    config::TlsReloader tls_reloader;
+    net::TlsReloader tls_reloader;
     std::uint64_t logged_evictions = 0;
     asio::io_context io{1};
     std::list<ListeningPort> ports;
@@ -233,8 +233,8 @@ tl::expected<std::string, NoServer> Server::listen(const ServerOptions& options)
                          fmt::format("--listen {} is not a loopback address, and {}", options.listen, why));
     }
     if (!options.certificate.empty()) {
-        auto tls = config::TlsContext::load(options.certificate, options.key, options.client_authority,
-                                            config::TlsContext::ClientCertificate::required);
+        auto tls = net::TlsContext::load(options.certificate, options.key, options.client_authority,
+                                         net::TlsContext::ClientCertificate::required);
         if (!tls) {
             return no_server(FatalCode::key, tls.error().message);
         }

@@ -43,7 +43,7 @@ void EpochWatch::send(Post& post, const Address& address) {
     post.pause = std::min(2 * post.pause, question_pause_max);
     post.scout.ask(loop_, address.first, address.second,
                    {membership_.context.cluster_id, membership_.epoch(), peer_port_}, question_timeout_ms,
-                   [this, &post](const Result<config::EpochAnswer>& answer) {
+                   [this, &post](const Result<net::EpochAnswer>& answer) {
                        post.key = answer ? std::optional(answer->key) : std::nullopt;
                        if (answer && !answer->handovers.empty()) {
                            offered_(answer->handovers);
@@ -59,7 +59,7 @@ std::optional<crypto::PublicKey> EpochWatch::who_is_at(const Address& address) c
 // All peers that this replica knows may have been replaced. So if an isolated replica is polled by one in a later
 // epoch, it polls that replica in return.
 Bytes EpochWatch::answer(ByteView question, const std::string& from_host, const std::function<Bytes(Bytes)>& filter) {
-    const auto asked = config::decode_epoch_question(question);
+    const auto asked = net::decode_epoch_question(question);
     if (!asked) {
         return {};
     }
@@ -67,7 +67,7 @@ Bytes EpochWatch::answer(ByteView question, const std::string& from_host, const 
         asked->peer_port != 0) {
         send(stranger_, {from_host, asked->peer_port});
     }
-    Bytes answer = config::answer_epoch_question(*asked, membership_, key_);
+    Bytes answer = net::answer_epoch_question(*asked, membership_, key_);
     constexpr std::size_t page_at = sizeof key_.bytes + sizeof asked->known.value;
     if (answer.size() >= page_at) {
         const Bytes page = filter(Bytes(answer.begin() + page_at, answer.end()));

@@ -11,7 +11,7 @@
 #include <set>
 #include <string>
 
-#include "config/epoch_fetcher.h"
+#include "net/epoch_fetcher.h"
 
 namespace loyal::replica {
 
@@ -42,7 +42,7 @@ class EpochWatch {
  private:
     using Clock = std::chrono::steady_clock;
     struct Post {
-        config::EpochFetcher scout;
+        net::EpochFetcher scout;
         Clock::time_point due;
         std::chrono::milliseconds pause{50};
         std::optional<crypto::PublicKey> key;

@@ -3,13 +3,13 @@
 
 #include <optional>
 
-#include "config/tls.h"
 #include "crypto/digest.h"
+#include "net/tls.h"
 
 namespace loyal::replica {
 
 struct HttpAccess {
-    std::shared_ptr<const config::TlsContext> tls;  // Null for plain HTTP.
+    std::shared_ptr<const net::TlsContext> tls;  // Null for plain HTTP.
     // True if a valid TLS client certificate authenticates an HTTP caller. The bearer token is the alternative. If
     // neither is configured, the HTTP port requires no authentication.
     bool takes_certificates = false;

@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "base/limits.h"
-#include "config/vanished.h"
+#include "net/vanished.h"
 
 namespace loyal::replica {
 namespace {
@@ -24,7 +24,7 @@ constexpr CpuTime sent_frame_cost{2'000}, sent_byte_cost{2};
 constexpr std::size_t write_bytes_max = std::size_t{256} << 10U;  // Limit of one batched write.
 constexpr std::size_t kept_bytes_max = std::size_t{16} << 10U;    // Largest write buffer that is kept for reuse.
 // A host that disappears is detected after about 6 s: by TCP keepalive if the connection is idle, and
-// otherwise by checking for acknowledgments (config/vanished.h). Reconnecting after a partition is faster than waiting
+// otherwise by checking for acknowledgments (net/vanished.h). Reconnecting after a partition is faster than waiting
 // for TCP's exponential retransmission timer.
 constexpr int keepalive_idle_s = 3, keepalive_interval_s = 1, keepalive_probes = 3;
 constexpr int looks_per_silence = 6;
@@ -132,7 +132,7 @@ void Link::watch() {
 }
 
 bool Link::other_side_is_gone() {
-    return config::has_vanished(socket_.native_handle(), limits_.silence_max);
+    return net::has_vanished(socket_.native_handle(), limits_.silence_max);
 }
 
 void Link::send_keepalive() {

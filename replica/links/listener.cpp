@@ -8,7 +8,7 @@
 #include <boost/asio/ip/v6_only.hpp>
 #include <utility>
 
-#include "config/resolver.h"
+#include "net/resolver.h"
 
 namespace loyal::replica {
 namespace {
@@ -59,7 +59,7 @@ Result<std::shared_ptr<Listener>> Listener::open(asio::io_context& loop, const s
         }
         kept->erase({address, port});
     }
-    const Result<std::string> found = config::address_to_bind(address);
+    const Result<std::string> found = net::address_to_bind(address);
     const std::string where = what + " on " + address + " port " + std::to_string(port);
     if (!found) {
         return fail(Errc::conflict, "cannot listen for " + where + ": " + found.error().message);
@@ -80,7 +80,7 @@ Result<std::shared_ptr<Listener>> Listener::open(asio::io_context& loop, const s
         const char* remedy =
             error == asio::error::address_in_use
                 ? "stop the process that uses the port, or give this replica a different port in cluster.toml"
-            : error == boost::system::errc::address_not_available ? config::foreign_address_remedy
+            : error == boost::system::errc::address_not_available ? net::foreign_address_remedy
                                                                   : "check this replica's listen address and ports";
         return fail(Errc::conflict, "cannot listen for " + where + ": " + error.message() + "; " + remedy);
     }

@@ -164,9 +164,9 @@ void PeerTransport::dial(ReplicaIndex id) {
     const config::HostPort where = overrides_.peer_address(*entry_of(id));
     after(id, options_.connect_timeout, [this, id, &peer, where] {
         attempt_failed(
-            id, peer.dialer.awaits_lookup() ? config::silent_lookup_text(where.host) : "connection attempt timed out");
+            id, peer.dialer.awaits_lookup() ? net::silent_lookup_text(where.host) : "connection attempt timed out");
     });
-    peer.dialer.dial(where, peer.failures, [this, id, &peer](Result<Socket> socket) {
+    peer.dialer.dial(where.host, where.port, peer.failures, [this, id, &peer](Result<Socket> socket) {
         if (!socket) {
             return attempt_failed(id, socket.error().message);
         }

@@ -20,10 +20,11 @@
 
 #include "base/limits.h"
 #include "base/result.h"
+#include "config/address_overrides.h"
 #include "config/cluster.h"
-#include "config/dialer.h"
 #include "consensus/input_effect.h"
 #include "crypto/signature.h"
+#include "net/dialer.h"
 #include "replica/links/clone_detector.h"
 #include "replica/links/link_set.h"
 
@@ -105,7 +106,7 @@ class PeerTransport final : public LinkSet {
         Link* link = nullptr;       // The established connection, or null if there is none.
         std::uint64_t dialled = 0;  // ID of the last connection that this replica dialed to the peer.
         bool is_reverse = false;    // True if `link` is a reverse connection.
-        config::Dialer dialer;
+        net::Dialer dialer;
         std::size_t failures = 0;  // Number of failed connection attempts, which rotates the addresses of a name.
         boost::asio::steady_timer timer;  // Times out the current connection attempt, or schedules the next one.
         std::chrono::milliseconds backoff{0};

@@ -74,7 +74,7 @@ class HostServices {
     mutable std::mutex mutex_;
     std::shared_ptr<const LocalSetup> setup_;
     std::atomic<bool> reload_failed_{false}, stopped_{false}, timers_agreed_{false};
-    config::TlsReloader tls_reloader_;
+    net::TlsReloader tls_reloader_;
     std::thread hangups_;
 };
 

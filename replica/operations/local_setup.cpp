@@ -11,7 +11,7 @@
 
 #include "base/files.h"
 #include "base/whitespace.h"
-#include "config/ports.h"
+#include "net/ports.h"
 
 namespace loyal::replica {
 namespace {
@@ -109,9 +109,9 @@ std::shared_ptr<const HttpAccess> read_http_access(LocalSetup& setup) {
     NamedFiles files(setup);
     auto access = std::make_shared<HttpAccess>();
     if (settings.certificate_file.is_given()) {
-        const auto context = std::make_shared<config::TlsContext>();
+        const auto context = std::make_shared<net::TlsContext>();
         access->tls = context;
-        config::TlsContext& tls = *context;
+        net::TlsContext& tls = *context;
         if (files.use("[http] certificate_file", settings.certificate_file, FatalCode::key,
                       [&](const fs::path& file) { return tls.use_certificate(file); })) {
             warn_of_end(setup, "the certificate in " + settings.certificate_file.path.string(), tls.expiry(),
@@ -120,7 +120,7 @@ std::shared_ptr<const HttpAccess> read_http_access(LocalSetup& setup) {
         files.use_secret("[http] key_file", settings.key_file, [&](const fs::path& file) { return tls.use_key(file); });
         access->takes_certificates =
             files.use("[http] client_ca_file", settings.client_ca_file, FatalCode::key, [&](const fs::path& file) {
-                return tls.verify_clients(file, config::TlsContext::ClientCertificate::if_shown);
+                return tls.verify_clients(file, net::TlsContext::ClientCertificate::if_shown);
             });
     }
     files.use_secret("[http] token_file", settings.token_file, [&](const fs::path& file) {
@@ -171,7 +171,7 @@ void judge_http(LocalSetup& setup, const config::ReplicaEntry& own, const std::s
     const std::string host = http_host_of(own, chosen);
     const bool has_tls = settings.certificate_file.is_given();
     const bool has_login = settings.token_file.is_given() || settings.client_ca_file.is_given();
-    if (config::is_loopback(host) || (has_tls && has_login)) {
+    if (net::is_loopback(host) || (has_tls && has_login)) {
         return;
     }
     const std::string text = fmt::format(

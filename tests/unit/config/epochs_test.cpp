@@ -9,8 +9,8 @@
 #include <boost/asio/write.hpp>
 #include <thread>
 
-#include "config/epoch_fetcher.h"
 #include "crypto/canonical.h"
+#include "net/epoch_fetcher.h"
 #include "tests/unit/base/temporary_directory.h"
 #include "tests/unit/config/sample_cluster.h"
 
@@ -116,7 +116,8 @@ TEST(Epochs, a_cache_never_goes_back) {
 }
 
 // What a scout makes of a server that answers its question with these bytes.
-Result<EpochAnswer> scout_with(const std::function<Bytes(const EpochQuestion&)>& answer, const EpochQuestion& asked) {
+Result<net::EpochAnswer> scout_with(const std::function<Bytes(const net::EpochQuestion&)>& answer,
+                                    const net::EpochQuestion& asked) {
     namespace asio = boost::asio;
     asio::io_context loop, servers_loop;
     asio::ip::tcp::acceptor door(servers_loop, {asio::ip::address_v4::loopback(), 0});
@@ -126,18 +127,20 @@ Result<EpochAnswer> scout_with(const std::function<Bytes(const EpochQuestion&)>&
         Bytes frame(4 + 1 + 32 + 4 + 2);
         asio::read(socket, asio::buffer(frame));
         boost::system::error_code closed;
-        asio::write(socket, asio::buffer(answer(decode_epoch_question(ByteView(frame).subspan(5)).value())), closed);
+        asio::write(socket, asio::buffer(answer(net::decode_epoch_question(ByteView(frame).subspan(5)).value())),
+                    closed);
     });
-    Result<EpochAnswer> got = fail(Errc::internal, "it was not told");
-    EpochFetcher scout;
-    scout.ask(loop, "127.0.0.1", port, asked, 60'000, [&got](const Result<EpochAnswer>& told) { got = told; });
+    Result<net::EpochAnswer> got = fail(Errc::internal, "it was not told");
+    net::EpochFetcher scout;
+    scout.ask(loop, "127.0.0.1", port, asked, 60'000, [&got](const Result<net::EpochAnswer>& told) { got = told; });
     loop.run();
     return got;
 }
 
-Bytes honest_answer(const EpochQuestion& question) {
+Bytes honest_answer(const net::EpochQuestion& question) {
     crypto::CanonicalWriter frame;
-    frame.number(std::uint8_t{3}).raw(answer_epoch_question(question, later_cluster().membership(), test::key_of(1)));
+    frame.number(std::uint8_t{3})
+        .raw(net::answer_epoch_question(question, later_cluster().membership(), test::key_of(1)));
     return crypto::CanonicalWriter().sized(frame.view()).take();
 }
 
@@ -153,9 +156,9 @@ TEST(EpochFetcher, gets_the_handovers_that_it_lacks) {
 }
 
 TEST(EpochFetcher, takes_nothing_that_is_cut_short_or_too_long) {
-    const EpochQuestion question{founded_cluster().cluster_id, Epoch(0)};
+    const net::EpochQuestion question{founded_cluster().cluster_id, Epoch(0)};
     for (const std::size_t size : {std::size_t{0}, std::size_t{3}, std::size_t{100}, std::size_t{4} << 20U}) {
-        const auto resized = [size](const EpochQuestion& asked) {
+        const auto resized = [size](const net::EpochQuestion& asked) {
             Bytes frame = honest_answer(asked);
             frame.resize(size);
             return frame;

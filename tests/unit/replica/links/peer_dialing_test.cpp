@@ -1,5 +1,5 @@
 // How replicas connect to each other, and reconnect.
-#include "config/vanished.h"
+#include "net/vanished.h"
 #include "tests/unit/replica/links/transport_fixture.h"
 
 namespace loyal::replica::links_test {
@@ -27,7 +27,7 @@ TEST(Vanished, is_who_answers_neither_data_nor_probes) {
         info.tcpi_retransmits = static_cast<std::uint8_t>(repeats);
         info.tcpi_probes = static_cast<std::uint8_t>(probes);
         info.tcpi_last_ack_recv = silence_ms;
-        return config::has_vanished(info, 6s);
+        return net::has_vanished(info, 6s);
     };
     EXPECT_TRUE(after(5, 0, 6'000));
     EXPECT_TRUE(after(0, 2, 6'000));

@@ -1,4 +1,4 @@
-#include "config/resolver.h"
+#include "net/resolver.h"
 
 #include <netdb.h>
 #include <sys/socket.h>
@@ -17,10 +17,10 @@
 #include <utility>
 
 #include "base/thread_name.h"
-#include "config/local_hosts.h"
-#include "config/ports.h"
+#include "net/local_hosts.h"
+#include "net/ports.h"
 
-namespace loyal::config {
+namespace loyal::net {
 namespace {
 
 constexpr std::size_t addresses_per_name_max = 32;
@@ -175,4 +175,4 @@ Result<std::string> address_to_bind(const std::string& host) {
     return found->front();
 }
 
-}  // namespace loyal::config
+}  // namespace loyal::net

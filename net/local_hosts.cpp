@@ -1,4 +1,4 @@
-#include "config/local_hosts.h"
+#include "net/local_hosts.h"
 
 #include <algorithm>
 #include <condition_variable>
@@ -6,9 +6,9 @@
 #include <mutex>
 #include <utility>
 
-#include "config/ports.h"
+#include "net/ports.h"
 
-namespace loyal::config {
+namespace loyal::net {
 
 LocalHosts find_local_hosts(const std::set<std::string>& hosts, LookUntil until, Resolver& resolver,
                             std::chrono::milliseconds timeout) {
@@ -52,4 +52,4 @@ LocalHosts find_local_hosts(const std::set<std::string>& hosts, LookUntil until,
     return found;
 }
 
-}  // namespace loyal::config
+}  // namespace loyal::net

@@ -15,7 +15,7 @@
 
 #include "base/result.h"
 
-namespace loyal::config {
+namespace loyal::net {
 
 class Resolver {
  public:
@@ -61,4 +61,4 @@ inline constexpr const char* foreign_address_remedy =
 // system to try a second name server.
 [[nodiscard]] Result<std::string> address_to_bind(const std::string& host);
 
-}  // namespace loyal::config
+}  // namespace loyal::net

@@ -9,7 +9,7 @@
 
 #include <chrono>
 
-namespace loyal::config {
+namespace loyal::net {
 
 // Minimum number of unanswered TCP retransmissions before the remote host can be considered dead. A long time without
 // an acknowledgment is not enough, because that also occurs on an idle connection that has just lost a packet or two.
@@ -30,4 +30,4 @@ inline constexpr unsigned unanswered_probes_min = 2;
     return ::getsockopt(socket, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 && has_vanished(info, silence_max);
 }
 
-}  // namespace loyal::config
+}  // namespace loyal::net

@@ -1,4 +1,4 @@
-#include "config/dialer.h"
+#include "net/dialer.h"
 
 #include <netinet/tcp.h>
 #include <sys/socket.h>
@@ -9,7 +9,7 @@
 #include <deque>
 #include <utility>
 
-namespace loyal::config {
+namespace loyal::net {
 namespace {
 
 constexpr std::chrono::milliseconds next_address_after{250};
@@ -122,19 +122,19 @@ struct Dialer::Race : std::enable_shared_from_this<Race> {
     bool refused = false;
 };
 
-void Dialer::dial(const HostPort& where, std::size_t turn, Done done) {
+void Dialer::dial(const std::string& host, std::uint16_t port, std::size_t turn, Done done) {
     cancel();
-    race_ = std::make_shared<Race>(loop_, where.port, turn, std::move(done));
-    race_->add({where.host});
+    race_ = std::make_shared<Race>(loop_, port, turn, std::move(done));
+    race_->add({host});
     if (!race_->addresses.empty()) {
         return race_->advance();  // An IP address needs no lookup.
     }
-    race_->add(resolver_.last_good(where.host));
+    race_->add(resolver_.last_good(host));
     if (!race_->addresses.empty()) {
         race_->advance_after(Resolver::patience);
     }
-    race_->lookup = resolver_.resolve(
-        where.host, [&loop = loop_, weak = std::weak_ptr(race_)](const Result<Resolver::Addresses>& found) {
+    race_->lookup =
+        resolver_.resolve(host, [&loop = loop_, weak = std::weak_ptr(race_)](const Result<Resolver::Addresses>& found) {
             boost::asio::post(loop, [weak, found] {
                 if (const auto race = weak.lock()) {
                     race->resolved(found);
@@ -164,4 +164,4 @@ std::chrono::microseconds tcp_round_trip(Dialer::Socket& socket) {
     return std::min(std::chrono::microseconds(info.tcpi_rtt), round_trip_allowed_max);
 }
 
-}  // namespace loyal::config
+}  // namespace loyal::net

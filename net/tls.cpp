@@ -1,4 +1,4 @@
-#include "config/tls.h"
+#include "net/tls.h"
 
 #include <openssl/err.h>
 #include <openssl/ssl.h>
@@ -12,7 +12,7 @@
 
 #include "base/files.h"
 
-namespace loyal::config {
+namespace loyal::net {
 namespace {
 
 constexpr long client_chain_bytes_max = 32L << 10U;
@@ -181,4 +181,4 @@ std::shared_ptr<const TlsContext> TlsReloader::poll(const TlsContext* current) {
     return nullptr;
 }
 
-}  // namespace loyal::config
+}  // namespace loyal::net

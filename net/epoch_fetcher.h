@@ -21,7 +21,7 @@ namespace boost::asio {
 class io_context;
 }
 
-namespace loyal::config {
+namespace loyal::net {
 
 struct EpochQuestion {
     crypto::Digest cluster_id;
@@ -68,4 +68,4 @@ class EpochFetcher {
     std::size_t failures_ = 0;  // Number of failed requests, which rotates the addresses of a name.
 };
 
-}  // namespace loyal::config
+}  // namespace loyal::net

@@ -6,9 +6,9 @@
 #include <string>
 #include <vector>
 
-#include "config/resolver.h"
+#include "net/resolver.h"
 
-namespace loyal::config {
+namespace loyal::net {
 
 // How long to wait for a name that may be this machine's. It is long enough for the system to try a second name server.
 inline constexpr std::chrono::seconds local_lookup_timeout{12};
@@ -25,4 +25,4 @@ enum class LookUntil { all_are_known, one_is_not_local };
                                           Resolver& resolver = Resolver::shared(),
                                           std::chrono::milliseconds timeout = local_lookup_timeout);
 
-}  // namespace loyal::config
+}  // namespace loyal::net

@@ -1,4 +1,4 @@
-#include "config/ports.h"
+#include "net/ports.h"
 
 #include <netdb.h>
 #include <netinet/in.h>
@@ -16,7 +16,7 @@
 #include "base/files.h"
 #include "crypto/random.h"
 
-namespace loyal::config {
+namespace loyal::net {
 namespace {
 
 using AddressList = std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)>;
@@ -170,4 +170,4 @@ bool is_loopback(const std::string& host) {
     return ntohl(reinterpret_cast<const sockaddr_in*>(list->ai_addr)->sin_addr.s_addr) >> 24U == IN_LOOPBACKNET;
 }
 
-}  // namespace loyal::config
+}  // namespace loyal::net

@@ -1,4 +1,4 @@
-#include "config/ports.h"
+#include "net/ports.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -10,7 +10,7 @@
 
 #include "base/files.h"
 
-namespace loyal::config {
+namespace loyal::net {
 namespace {
 
 using testing::HasSubstr;
@@ -54,4 +54,4 @@ TEST(IsAddress, tells_addresses_from_names) {
 }
 
 }  // namespace
-}  // namespace loyal::config
+}  // namespace loyal::net

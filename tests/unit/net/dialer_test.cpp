@@ -1,5 +1,5 @@
 // Resolver and Dialer, with a name service that the test controls.
-#include "config/dialer.h"
+#include "net/dialer.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -12,9 +12,9 @@
 #include <set>
 #include <thread>
 
-#include "config/local_hosts.h"
+#include "net/local_hosts.h"
 
-namespace loyal::config {
+namespace loyal::net {
 namespace {
 
 using namespace std::chrono_literals;
@@ -90,7 +90,7 @@ class DialerTest : public testing::Test {
     std::string dial(const std::string& host, const Tcp::acceptor& server, std::size_t turn = 0) {
         Dialer dialer(loop_, resolver_);
         std::string outcome = "no outcome";
-        dialer.dial({host, server.local_endpoint().port()}, turn, [&](Result<Tcp::socket> socket) {
+        dialer.dial(host, server.local_endpoint().port(), turn, [&](Result<Tcp::socket> socket) {
             outcome = socket ? socket->remote_endpoint().address().to_string() : socket.error().message;
             loop_.stop();
         });
@@ -110,7 +110,7 @@ TEST_F(DialerTest, a_silent_name_delays_no_other) {
     names_->silence("b");
     names_->set("a", {"127.0.0.1"});
     Dialer stuck(loop_, resolver_);
-    stuck.dial({"b", server.local_endpoint().port()}, 0, [](auto) { ADD_FAILURE(); });
+    stuck.dial("b", server.local_endpoint().port(), 0, [](auto) { ADD_FAILURE(); });
     EXPECT_EQ(dial("a", server), "127.0.0.1");
     EXPECT_TRUE(stuck.awaits_lookup());
 }
@@ -120,7 +120,7 @@ TEST_F(DialerTest, nothing_waits_for_a_lookup_when_it_is_destroyed) {
     Resolver resolver([names = names_](const std::string& host) { return names->look_up(host); });
     boost::asio::io_context loop;
     Dialer dialer(loop, resolver);
-    dialer.dial({"b", 1}, 0, [](auto) { ADD_FAILURE(); });
+    dialer.dial("b", 1, 0, [](auto) { ADD_FAILURE(); });
     loop.poll();
 }
 
@@ -223,4 +223,4 @@ TEST(Resolver, its_threads_block_signals) {
 }
 
 }  // namespace
-}  // namespace loyal::config
+}  // namespace loyal::net

@@ -13,7 +13,7 @@
 struct ssl_ctx_st;
 struct ssl_st;
 
-namespace loyal::config {
+namespace loyal::net {
 
 // An OpenSSL server context for TLS 1.2 and later. Its methods fail with Errc::invalid_argument and name the offending
 // file. Once it is set up, any thread may use it.
@@ -73,4 +73,4 @@ class TlsReloader {
     std::atomic<bool> has_failed_{false};
 };
 
-}  // namespace loyal::config
+}  // namespace loyal::net

@@ -3,7 +3,7 @@
 //
 // It tries every address of a name, as in RFC 8305: the next one starts when the previous one has failed or has been
 // silent for a moment, and the first to connect wins. If the lookup is slow, it starts with the name's last good
-// addresses (config/resolver.h).
+// addresses (net/resolver.h).
 //
 // It has no timeout, and a lookup does not count as work of the event loop, so the owner must run a timer. Everything
 // runs on the thread of the io_context, which must outlive this object.
@@ -12,13 +12,14 @@
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <chrono>
+#include <cstdint>
 #include <functional>
 #include <memory>
+#include <string>
 
-#include "config/address_overrides.h"
-#include "config/resolver.h"
+#include "net/resolver.h"
 
-namespace loyal::config {
+namespace loyal::net {
 
 class Dialer {
  public:
@@ -36,7 +37,7 @@ class Dialer {
     //
     // `turn` selects which of a name's addresses comes first. Increase it after a failure, so that an address that
     // accepts connections but has the wrong server behind it cannot hide the others.
-    void dial(const HostPort& where, std::size_t turn, Done done);
+    void dial(const std::string& host, std::uint16_t port, std::size_t turn, Done done);
     // Cancels the attempt, if any. Its callback will not be called.
     void cancel();
     // Returns true if an attempt is pending and has no address to connect to yet.
@@ -58,4 +59,4 @@ inline constexpr std::chrono::microseconds round_trip_allowed_max = std::chrono:
 // connecting, that is the duration of the TCP handshake.
 [[nodiscard]] std::chrono::microseconds tcp_round_trip(Dialer::Socket& socket);
 
-}  // namespace loyal::config
+}  // namespace loyal::net

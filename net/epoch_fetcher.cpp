@@ -1,4 +1,4 @@
-#include "config/epoch_fetcher.h"
+#include "net/epoch_fetcher.h"
 
 #include <algorithm>
 #include <boost/asio/io_context.hpp>
@@ -8,10 +8,10 @@
 #include <boost/asio/write.hpp>
 #include <utility>
 
-#include "config/dialer.h"
 #include "crypto/canonical.h"
+#include "net/dialer.h"
 
-namespace loyal::config {
+namespace loyal::net {
 namespace {
 
 namespace asio = boost::asio;
@@ -134,7 +134,7 @@ void EpochFetcher::ask(asio::io_context& loop, const std::string& host, std::uin
     request->round_trip_max = std::chrono::milliseconds(round_trip_ms_max);
     request->give_up_at(std::chrono::steady_clock::now() + std::chrono::milliseconds(timeout_ms));
     // The timer's handler keeps the request alive, and the request owns the dialer.
-    request->dialer.dial({host, port}, failures_,
+    request->dialer.dial(host, port, failures_,
                          [self = request.get()](Result<tcp::socket> connected) { self->write(std::move(connected)); });
 }
 
@@ -150,4 +150,4 @@ bool EpochFetcher::is_out() const {
     return request && request->done;
 }
 
-}  // namespace loyal::config
+}  // namespace loyal::net

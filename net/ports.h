@@ -7,7 +7,7 @@
 
 #include "base/result.h"
 
-namespace loyal::config {
+namespace loyal::net {
 
 // Default offsets of a replica's client port and HTTP port from its peer port. They do not apply if free ports are
 // picked automatically.
@@ -28,4 +28,4 @@ inline constexpr std::uint16_t http_port_offset = 200;
 // Returns true if `host` is "localhost", in 127.0.0.0/8, or ::1.
 [[nodiscard]] bool is_loopback(const std::string& host);
 
-}  // namespace loyal::config
+}  // namespace loyal::net
