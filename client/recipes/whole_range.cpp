@@ -20,14 +20,16 @@ class Gathering : public std::enable_shared_from_this<Gathering> {
  public:
     using Done = std::function<void(Answer<kvstore::RangeResult>)>;
 
-    Gathering(Client& client, kvstore::Range range, std::vector<RangeSource> sources, Done done, CallOptions call)
+    Gathering(Client& client, kvstore::Range range, std::vector<RangeSource> sources, Done done, CallOptions call,
+              PageGate gate)
         : client_(client),
           range_(std::move(range)),
           order_(range_.selection.value_or(kvstore::Selection{}).order),
           selector_(range_, range_.limit == 0 ? SIZE_MAX : range_.limit, whole_bytes_max),
           sources_(std::move(sources)),
           done_(std::move(done)),
-          call_(std::move(call)) {}
+          call_(std::move(call)),
+          gate_(std::move(gate)) {}
 
     void go_on() {
         if (sources_.empty() || (selector_.has_more() && range_.limit == 0)) {
@@ -41,8 +43,11 @@ class Gathering : public std::enable_shared_from_this<Gathering> {
         // If keys arrive in the requested order, those beyond the limit only need to be counted.
         const bool is_past_limit = is_first_source_ && order_ == kvstore::SortBy::key && selector_.has_more();
         page.count_only = sources_.back().without.empty() && (range_.count_only || is_past_limit);
-        read_page(
-            client_, page, [self = shared_from_this()](const ReadResult& result) { self->take(result); }, call_);
+        const auto read = [self = shared_from_this(), page] {
+            read_page(
+                self->client_, page, [self](const ReadResult& result) { self->take(result); }, self->call_);
+        };
+        gate_ ? gate_(range_.limit == 0 ? bytes_ : std::min(bytes_, range_.limit * largest_item_), read) : read();
     }
 
  private:
@@ -58,6 +63,9 @@ class Gathering : public std::enable_shared_from_this<Gathering> {
             };
             if (!source.keys.count_only && std::none_of(source.without.begin(), source.without.end(), has_it)) {
                 const Bytes value = std::exchange(item.value, {});
+                const std::size_t bytes = sizeof(item) + item.key.size() + value.size();
+                bytes_ = std::min(bytes_ + bytes, whole_bytes_max);
+                largest_item_ = std::max(largest_item_, bytes);
                 selector_.add(std::move(item), value);
             }
         }
@@ -87,6 +95,8 @@ class Gathering : public std::enable_shared_from_this<Gathering> {
     std::vector<RangeSource> sources_;
     Done done_;
     CallOptions call_;
+    PageGate gate_;
+    std::size_t bytes_ = 0, largest_item_ = 0;  // Of the items that the selector was offered.
     std::uint64_t counted_ = 0;
     bool is_first_source_ = true;
 };
@@ -110,6 +120,7 @@ struct Listing {
     WholeRange whole;
     std::function<void(Answer<WholeRange>)> done;
     CallOptions call;
+    PageGate gate;
     std::size_t bytes = 0;
 };
 
@@ -134,7 +145,8 @@ void append_page(const std::shared_ptr<Listing>& list, const kvstore::RangeResul
         const Answer<void> answer = answer_to(next);
         answer ? append_page(list, next.range) : list->done(tl::unexpected(answer.error()));
     };
-    read_page(list->client, list->rest, take, list->call);
+    const auto read = [list, take] { read_page(list->client, list->rest, take, list->call); };
+    list->gate ? list->gate(list->bytes + all.items.size() * sizeof(kvstore::Item), read) : read();
 }
 
 }  // namespace
@@ -145,18 +157,29 @@ bool is_whole(const kvstore::Range& range, const kvstore::RangeResult& page) {
 
 void gather(Client& client, kvstore::Range range, std::vector<RangeSource> sources,
             std::function<void(Answer<kvstore::RangeResult>)> done, CallOptions call) {
+    gather_paced(client, std::move(range), std::move(sources), std::move(done), std::move(call), {});
+}
+
+void gather_paced(Client& client, kvstore::Range range, std::vector<RangeSource> sources,
+                  std::function<void(Answer<kvstore::RangeResult>)> done, CallOptions call, PageGate gate) {
     call.exact_revision = false;
     std::erase_if(sources, [](const RangeSource& source) { return source.keys.revision == kvstore::Revision(0); });
-    std::make_shared<Gathering>(client, std::move(range), std::move(sources), std::move(done), std::move(call))
+    std::make_shared<Gathering>(client, std::move(range), std::move(sources), std::move(done), std::move(call),
+                                std::move(gate))
         ->go_on();
 }
 
 void read_whole(Client& client, kvstore::Range range, std::function<void(Answer<WholeRange>)> done, CallOptions call) {
+    read_whole_paced(client, std::move(range), std::move(done), std::move(call), {});
+}
+
+void read_whole_paced(Client& client, kvstore::Range range, std::function<void(Answer<WholeRange>)> done,
+                      CallOptions call, PageGate gate) {
     if (!range.selection && (range.history || (range.end && range.limit != 0))) {
         range.selection.emplace();  // A selection returns the total count, and is rejected for a history query.
     }
     call.exact_revision = true;
-    auto take = [&client, range, call, done = std::move(done)](const ReadResult& first) {
+    auto take = [&client, range, call, gate = std::move(gate), done = std::move(done)](const ReadResult& first) {
         if (const Answer<void> answer = answer_to(first); !answer) {
             return done(tl::unexpected(answer.error()));
         }
@@ -170,7 +193,8 @@ void read_whole(Client& client, kvstore::Range range, std::function<void(Answer<
             source.keys.revision = first.revision;
         }
         if (can_continue(range, first.range)) {
-            const auto list = std::make_shared<Listing>(Listing{client, source.keys, {{}, first.revision}, done, call});
+            const auto list =
+                std::make_shared<Listing>(Listing{client, source.keys, {{}, first.revision}, done, call, gate});
             list->rest.selection.reset();
             list->call.exact_revision = false;
             list->whole.range.total = first.range.total;
@@ -181,7 +205,7 @@ void read_whole(Client& client, kvstore::Range range, std::function<void(Answer<
                 return WholeRange{std::move(all), revision};
             }));
         };
-        gather(client, range, {std::move(source)}, gathered, call);
+        gather_paced(client, range, {std::move(source)}, gathered, call, gate);
     };
     read_page(client, std::move(range), std::move(take), call);
 }

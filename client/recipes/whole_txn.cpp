@@ -10,12 +10,13 @@ namespace {
 
 class Completion : public std::enable_shared_from_this<Completion> {
  public:
-    Completion(Client& client, kvstore::Txn txn, WholeTxn answer, OnWholeTxn done, CallOptions call)
+    Completion(Client& client, kvstore::Txn txn, WholeTxn answer, OnWholeTxn done, CallOptions call, PageGate gate = {})
         : client_(client),
           txn_(std::move(txn)),
           answer_(std::move(answer)),
           done_(std::move(done)),
-          call_(std::move(call)) {}
+          call_(std::move(call)),
+          gate_(std::move(gate)) {}
 
     void begin() {
         kvstore::TxnResult& result = answer_.result;
@@ -52,9 +53,12 @@ class Completion : public std::enable_shared_from_this<Completion> {
         if (const auto* erase = std::get_if<kvstore::Delete>(steps_[at_])) {
             range.count_only = !erase->want_previous;
         }
-        gather(
+        const PageGate step_gate = [gate = gate_, earlier = bytes_](std::size_t bytes, std::function<void()> read) {
+            gate ? gate(earlier + bytes, std::move(read)) : read();
+        };
+        gather_paced(
             client_, range, sources_of(range), [self = shared_from_this()](auto read) { self->take(std::move(read)); },
-            call_);
+            call_, step_gate);
     }
 
     [[nodiscard]] kvstore::TxnPart& part() { return (*answer_.result.parts)[at_]; }
@@ -135,6 +139,7 @@ class Completion : public std::enable_shared_from_this<Completion> {
     WholeTxn answer_;
     OnWholeTxn done_;
     CallOptions call_;
+    PageGate gate_;
     kvstore::Steps steps_;
     bool is_lost_ = false;
     std::size_t at_ = 0;
@@ -148,14 +153,21 @@ void make_whole(Client& client, kvstore::Txn txn, WholeTxn answer, OnWholeTxn do
 }
 
 void write_whole(Client& client, kvstore::Txn txn, OnWholeTxn done, CallOptions call) {
+    write_whole_paced(client, std::move(txn), std::move(done), std::move(call), {});
+}
+
+void write_whole_paced(Client& client, kvstore::Txn txn, OnWholeTxn done, CallOptions call, PageGate gate) {
     txn.want_path = true;
-    auto take = [&client, txn, call, done = std::move(done)](const WriteResult& written) mutable {
+    auto take = [&client, txn, call, gate = std::move(gate),
+                 done = std::move(done)](const WriteResult& written) mutable {
         auto result = answer_to(written).and_then(
             [&] { return kvstore::decode_txn_result(written.outcome.result).map_error(undecodable); });
         if (!result) {
             return done(tl::unexpected(std::move(result.error())));
         }
-        make_whole(client, std::move(txn), {std::move(*result), written.outcome.revision}, std::move(done), call);
+        std::make_shared<Completion>(client, std::move(txn), WholeTxn{std::move(*result), written.outcome.revision},
+                                     std::move(done), call, gate)
+            ->begin();
     };
     client.write(std::move(txn), std::move(take), call);
 }

@@ -11,7 +11,7 @@
 #include <functional>
 
 #include "client/placeholders.h"
-#include "client/recipes/answer.h"
+#include "client/recipes/whole_range.h"
 
 namespace loyal::client {
 
@@ -28,6 +28,8 @@ using OnWholeTxn = std::function<void(Answer<WholeTxn>)>;
 // Runs `txn` and passes its complete result to `done`. If the transaction changed something but the missing results
 // cannot be read, the verdict is maybe_applied, and the caller must not repeat the transaction.
 void write_whole(Client& client, kvstore::Txn txn, OnWholeTxn done, CallOptions call = {});
+// Like write_whole(), but reads the missing results through `gate`, unless that is empty.
+void write_whole_paced(Client& client, kvstore::Txn txn, OnWholeTxn done, CallOptions call, PageGate gate);
 // Takes the partial result of a transaction that has already run, and reconstructs the missing step results from the
 // history. The partial result must record which branches were taken (`answer.result.path`).
 void make_whole(Client& client, kvstore::Txn txn, WholeTxn answer, OnWholeTxn done, CallOptions call = {});
