@@ -5,8 +5,9 @@ loyal_proto(etcd_proto gateway/etcd/etcd.proto protobuf::libprotobuf)
 # loyal_gateway_transport: accepts connections and decodes gRPC and JSON requests into calls. It contains no key-value
 # logic.
 loyal_library(loyal_gateway_transport
-    SOURCES transport/authority.cpp transport/buffers.cpp transport/call.cpp transport/connection.cpp transport/grpc.cpp
+    SOURCES transport/authority.cpp transport/buffers.cpp transport/connection.cpp transport/grpc.cpp
         transport/grpc_call.cpp transport/gzip.cpp transport/http.cpp transport/json_messages.cpp transport/protocol.cpp
+        transport/list_memory.cpp transport/request_window.cpp transport/response_encoder.cpp transport/turns.cpp
         transport/server.cpp transport/websocket.cpp
     PUBLIC loyal_daemon protobuf::libprotobuf
     PRIVATE loyal_tls Boost::headers OpenSSL::SSL PkgConfig::nghttp2 PkgConfig::zlib nlohmann_json::nlohmann_json
@@ -17,7 +18,7 @@ loyal_library(loyal_gateway
     SOURCES etcd/authenticator.cpp etcd/backend.cpp etcd/cache_policy.cpp etcd/cached_range.cpp etcd/cluster_service.cpp
         etcd/election_service.cpp etcd/feeds.cpp etcd/hash_service.cpp etcd/health.cpp etcd/kv_service.cpp
         etcd/lease_service.cpp etcd/lock_service.cpp etcd/members.cpp etcd/metrics.cpp etcd/proof_service.cpp
-        etcd/key_proposals.cpp etcd/proposal_service.cpp etcd/snapshot_service.cpp
+        etcd/cluster_port.cpp etcd/key_proposals.cpp etcd/proposal_service.cpp etcd/snapshot_service.cpp
         etcd/queue_follower.cpp etcd/read_cache.cpp etcd/routes.cpp etcd/translation.cpp etcd/watch_service.cpp
     PUBLIC loyal_gateway_transport loyal_etcd_proto loyal_client
     PRIVATE loyal_backup_source loyal_proof_collect loyal_proposals nlohmann_json::nlohmann_json PkgConfig::prometheus

@@ -280,8 +280,7 @@ void serve(const Arguments& arguments) {
 
     Server* running = nullptr;
     SharedState shared;
-    shared.post = [&running](Backend::Task task) { running->post(std::move(task)); };
-    shared.post_after = [&running](auto delay, Backend::Task task) { running->post_after(delay, std::move(task)); };
+    shared.post_after = [&running](auto delay, Task task) { running->post_after(delay, std::move(task)); };
     shared.progress_ms = duration_ms("--progress-interval", arguments.progress);
     shared.timeout_ms = clients.options.timeout_ms;
     shared.etcd_version = arguments.etcd_version;
@@ -318,7 +317,7 @@ void serve(const Arguments& arguments) {
 
     EtcdRoutes routes(*own.backend);
     MetricsRoutes metrics_routes(routes);
-    Server server(routes);
+    Server server(routes, shared.turns, shared.buffers);
     running = &server;
     const std::string url = or_end(server.listen(serving));
     for (const std::string& each : arguments.metrics_urls) {
@@ -337,7 +336,8 @@ void serve(const Arguments& arguments) {
         end = deadline;
         return shared.cleanups.is_pending() && now < deadline;
     };
-    const auto tick = [&own, &users] {
+    const auto tick = [&own, &users, &shared] {
+        shared.lists->tick();
         own.tick();
         if (users) {
             users->tick();

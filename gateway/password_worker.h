@@ -5,7 +5,7 @@
 #include <functional>
 #include <string>
 
-#include "gateway/etcd/job_thread.h"
+#include "gateway/transport/job_thread.h"
 
 namespace loyal::gateway {
 

@@ -17,33 +17,13 @@ kvstore::LeaseQuery probe_query() {
     return {.lease = kvstore::LeaseId(UINT64_MAX), .limit = 1};
 }
 
-class ClientPort final : public ClusterPort {
- public:
-    ClientPort(Backend& backend, client::Client& client) : backend_(backend), client_(client) {}
-
-    client::WatchId watch(client::WatchOptions options, client::OnWatch told) override {
-        return client_.watch(std::move(options), [this, told = std::move(told)](client::WatchNews news) {
-            backend_.hand_over([told, news = std::move(news)] { told(news); });
-        });
-    }
-    void unwatch(client::WatchId id) override { client_.unwatch(id); }
-    void read_whole(kvstore::Range range, const client::CallOptions& options, OnRange done) override {
-        client::read_whole(client_, std::move(range),
-                           backend_.back<client::Answer<client::WholeRange>>(std::move(done)), options);
-    }
-    void probe(kvstore::Range range, client::OnRead done) override {
-        client_.read(std::move(range), backend_.back<client::ReadResult>(std::move(done)),
-                     {.timeout_ms = backend_.with_round_trips(500, 4), .exact_revision = true, .raw_values = true});
-    }
-    void defer(std::function<void()> task) override { backend_.hand_over(std::move(task)); }
-    void defer_for(std::chrono::milliseconds delay, std::function<void()> task) override {
-        backend_.shared.post_after(delay, [pinned = backend_.pin(), task = std::move(task)] { task(); });
-    }
-
- private:
-    Backend& backend_;
-    client::Client& client_;
-};
+// Each window has this size, and as much again for each step of the round trip to the replicas.
+constexpr std::size_t window_cost = 1'024 * RequestWindow::request_cost;
+constexpr std::uint64_t window_step_ms = 10, window_steps_max = 15;
+// What each step of a transaction adds to its cost, and what a step that can return a whole page adds.
+constexpr std::size_t txn_step_cost = 2U << 10U, txn_page_cost = 32U << 10U;
+constexpr std::uint32_t few_keys_max = 16;
+constexpr std::size_t ticked_streams_max = 64;  // Per task.
 
 }  // namespace
 
@@ -52,10 +32,14 @@ Backend::Backend(SharedState& state, client::Client& client, const config::Clust
     : shared(state),
       user(std::move(for_user)),
       client_(client),
-      port_(std::make_unique<ClientPort>(*this, client)),
-      feeds_(std::make_unique<Feeds>(*port_)),
-      cache_(std::make_unique<ReadCache>(*port_, cache_bytes, state.unsent_hit_bytes)),
-      cluster_id_(read_big_endian<std::uint64_t>(cluster.cluster_id.view())) {
+      watch_port_(open_port(*this, Lane::Kind::fan_out)),
+      cache_port_(open_port(*this, Lane::Kind::shared)),
+      feeds_(std::make_unique<Feeds>(*watch_port_)),
+      cache_(std::make_unique<ReadCache>(*cache_port_, cache_bytes, state.unsent_hit_bytes)),
+      cluster_id_(read_big_endian<std::uint64_t>(cluster.cluster_id.view())),
+      reads_(std::make_shared<RequestWindow>(state.buffers, window_cost)),
+      writes_(std::make_shared<RequestWindow>(state.buffers, window_cost)),
+      tick_lane_(state.turns.open(Lane::Kind::fan_out)) {
     auto report = [&count = state.placeholders, whose = user ? fmt::format(" user={:?}", user->name) : "",
                    warning = OncePerMinute()](const Error& error) mutable {
         ++count;
@@ -68,22 +52,71 @@ Backend::Backend(SharedState& state, client::Client& client, const config::Clust
 
 Backend::~Backend() = default;
 
-// One wake-up serves all tasks that arrive until it runs.
-void Backend::hand_over(Task task) {
-    std::unique_lock lock(mutex_);
-    handed_over_.push_back(std::move(task));
-    if (handed_over_.size() > 1) {
-        return;
+void Backend::enter(Access access, const LanePtr& lane, const client::CallOptions& options, Weight weight,
+                    std::function<void(client::Answer<Reservation>)> take) {
+    RequestWindow& window = access == Access::read ? *reads_ : *writes_;
+    const std::chrono::milliseconds timeout(options.timeout_ms != 0 ? options.timeout_ms : shared.timeout_ms);
+    RequestWindow::Request request{lane, weight.bytes, weight.extra_cost, std::chrono::steady_clock::now() + timeout,
+                                   options.stop};
+    if (window.refuses(request)) {
+        return lane->add([pinned = pin(), take = std::move(take)] {
+            take(tl::unexpected(
+                client::Failure{client::Verdict::refused, kvstore::Status::exhausted,
+                                "the requests that wait in the gateway fill its memory budget; retry later"}));
+        });
     }
-    lock.unlock();
-    shared.post([this, pinned = pin()] {
-        std::unique_lock taking(mutex_);
-        const std::vector<Task> tasks = std::exchange(handed_over_, {});
-        taking.unlock();
-        for (const Task& each : tasks) {
-            each();
+    request.start = [pinned = pin(), take = std::move(take)](Reservation part) {
+        part ? take(std::move(part)) : take(tl::unexpected(client::Failure{.why = "the request was not sent"}));
+    };
+    window.enter(std::move(request));
+}
+
+void Backend::start(Access access, const CallPtr& call, Weight weight, Task task) {
+    enter(access, call->lane, options_of(*call), weight,
+          [this, call, task = std::move(task)](client::Answer<Reservation> part) {
+              if (goes_on(*call, part)) {
+                  call->reserved.push_back(std::move(*part));
+                  task();
+              }
+          });
+}
+
+Backend::Weight Backend::weight_of(const kvstore::Txn& txn) {
+    Weight weight;
+    const auto add_keys = [&weight](const Bytes& key, const std::optional<Bytes>& end, bool returns_page) {
+        weight.bytes += key.size() + (end ? end->size() : 0);
+        weight.extra_cost += end && returns_page ? txn_page_cost : 0;
+    };
+    for (const kvstore::Compare& compare : txn.compares) {
+        weight.bytes += sizeof(compare) + compare.value.size();
+        add_keys(compare.key, compare.end, false);
+    }
+    weight.extra_cost += txn_step_cost * std::max(txn.then.size(), txn.otherwise.size());
+    for (const auto* branch : {&txn.then, &txn.otherwise}) {
+        for (const kvstore::TxnOperation& step : *branch) {
+            weight.bytes += sizeof(step);
+            if (const auto* put = std::get_if<kvstore::Put>(&step)) {
+                weight.bytes += put->key.size() + put->value.size();
+            } else if (const auto* erase = std::get_if<kvstore::Delete>(&step)) {
+                add_keys(erase->key, erase->end, erase->want_previous);
+            } else if (const auto* range = std::get_if<kvstore::Range>(&step)) {
+                add_keys(range->begin, range->end, range->limit == 0 || range->limit > few_keys_max);
+            } else {
+                const Weight nested = weight_of(std::get<kvstore::Txn>(step));
+                weight = {weight.bytes + nested.bytes, weight.extra_cost + nested.extra_cost};
+            }
         }
-    });
+    }
+    return weight;
+}
+
+// All results pass the same lane, so that an older status never replaces a newer one.
+void Backend::refresh_status(Task task, LanePtr lane) {
+    auto take = [this, task = std::move(task), lane = std::move(lane)](const client::SessionStatus& status) mutable {
+        status_ = status;
+        lane->add([pinned = pin(), next = std::move(task)] { next(); });
+    };
+    client_.poll_session_status(back<client::SessionStatus>(std::move(take), shared.turns.common()));
 }
 
 void Backend::end_streams() {
@@ -111,12 +144,19 @@ void Backend::write(const CallPtr& call, kvstore::Operation operation) {
             finish(*call, response_at<etcd::HeaderResponse>(written.outcome.revision));
         }
     };
-    client_.write(std::move(operation), back<client::WriteResult>(std::move(done)), options_of(*call));
+    const auto* put = std::get_if<kvstore::Put>(&operation);
+    const auto* txn = std::get_if<kvstore::Txn>(&operation);
+    const Weight weight =
+        txn != nullptr ? weight_of(*txn) : Weight{put != nullptr ? put->key.size() + put->value.size() : 0};
+    start(Access::write, call, weight,
+          [this, call, done = std::move(done), operation = std::move(operation)]() mutable {
+              client_.write(std::move(operation), back<client::WriteResult>(std::move(done)), options_of(*call));
+          });
 }
 
 std::set<std::uint64_t> Backend::space_alarms() {
     std::set<std::uint64_t> members = shared.manual_alarms;
-    if (client_.session_status().disks_full) {
+    if (status_.disks_full) {
         members.insert(member_id());
     }
     return members;
@@ -131,25 +171,40 @@ void Backend::read_revision(client::CallOptions options, std::function<void(clie
         newest_ = std::max(newest_, read.revision);
         take(read.revision);  // A denial that the replicas agree on also carries the revision.
     };
-    client_.read(probe_query(), back<client::ReadResult>(std::move(done)), options);
+    client_.read(probe_query(), back<client::ReadResult>(std::move(done), shared.turns.common()), options);
 }
 
 void Backend::read_together(const Call& call, const kvstore::Range& range, client::OnRead take) {
+    client::CallOptions options = options_of(call);
+    options.timeout_ms = probe_timeout_ms();
+    auto join = [this, lane = call.lane, range, options,
+                 take = std::move(take)](client::Answer<Reservation> part) mutable {
+        part ? join_read(range, options, {lane, std::move(*part), std::move(take)}) : take({});
+    };
+    enter(Access::read, call.lane, options, {range.begin.size() + (range.end ? range.end->size() : 0)},
+          std::move(join));
+}
+
+void Backend::join_read(const kvstore::Range& range, client::CallOptions options, JointReader reader) {
     const auto [entry, is_first] = unsent_reads_.try_emplace(string_of(kvstore::encode_query(range)));
-    entry->second.push_back(std::move(take));
+    entry->second.push_back(std::move(reader));
     if (!is_first) {
         return;
     }
-    hand_over([this, unsent = entry, range, options = options_of(call)]() mutable {
-        std::vector<client::OnRead> takers = std::move(unsent_reads_.extract(unsent).mapped());
-        options.timeout_ms = probe_timeout_ms();
-        if (takers.size() > 1) {
+    shared.turns.common()->add([this, pinned = pin(), unsent = entry, range, options]() mutable {
+        std::vector<JointReader> readers = std::move(unsent_reads_.extract(unsent).mapped());
+        if (readers.size() > 1) {
             options.stop = {};  // One caller must not cancel the read of the others.
         }
-        auto done = [takers = std::move(takers)](const client::ReadResult& read) {
-            for (const client::OnRead& each : takers) {
-                each(read);
-            }
+        auto done = [this, readers = std::move(readers)](client::ReadResult result) mutable {
+            const auto read = std::make_shared<const client::ReadResult>(std::move(result));
+            auto tell = [this, read, all = std::move(readers)]() mutable {
+                for (JointReader& each : all) {
+                    each.lane->add([kept = pin(), read, take = std::move(each.take)] { take(*read); });
+                }
+            };
+            const bool may_show_rollback = read->rolled_back || read->revision < newest_;
+            may_show_rollback ? refresh_status(std::move(tell), shared.turns.common()) : tell();
         };
         client_.read(range, back<client::ReadResult>(std::move(done)), options);
     });
@@ -165,24 +220,33 @@ void Backend::fill_header(etcd::ResponseHeader& header, kvstore::Revision revisi
 
 void Backend::finish(Call& call, const Message& response, std::span<const EncodedField> fields) {
     need_leader_.erase(&call);
-    fields.empty() ? call.send(response) : call.send_with(response, fields);
+    call.send_with(response, fields);
     call.end({});
 }
 
 void Backend::fail(Call& call, const Ending& ending) {
     need_leader_.erase(&call);
     ++shared.failures[ending.code];
+    call.reserved.clear();
     call.end(ending);
 }
 
-Ending Backend::ending_of(const client::Failure& failure) {
+void Backend::fail(Call& call, const client::Failure& failure) {
+    if (const std::optional<Ending> ending = ending_of(failure)) {
+        return fail(call, *ending);
+    }
+    refresh_status([this, kept = call.shared_from_this()] { fail(*kept, unavailable()); }, call.lane);
+}
+
+// Returns nullopt if unavailable() has to find the cause.
+std::optional<Ending> Backend::ending_of(const client::Failure& failure) {
     spdlog::debug("event=failed why={:?}", failure.why);
     if (failure.undecryptable || failure.violates_rule) {
-        return {Code::failed_precondition, failure.why};  // etcd clients do not retry this code.
+        return Ending{Code::failed_precondition, failure.why};  // etcd clients do not retry this code.
     }
     if (failure.malformed) {
-        return {Code::unavailable,
-                "the cluster feature version does not support this request yet; upgrade all replicas"};
+        return Ending{Code::unavailable,
+                      "the cluster feature version does not support this request yet; upgrade all replicas"};
     }
     if (failure.verdict == client::Verdict::maybe_applied) {
         shared.stall.suspect(std::chrono::steady_clock::now());  // The write may have come and gone between two probes.
@@ -192,14 +256,14 @@ Ending Backend::ending_of(const client::Failure& failure) {
         case kvstore::Status::not_found: return errors::no_key.value();
         case kvstore::Status::denied: return errors::denied.value();
         // A long key in state format 2. The translation has already rejected every other invalid request.
-        case kvstore::Status::invalid: return {Code::invalid_argument, failure.why};
+        case kvstore::Status::invalid: return Ending{Code::invalid_argument, failure.why};
         case kvstore::Status::too_large: return errors::too_large.value();
         case kvstore::Status::compacted: return errors::compacted.value();
         case kvstore::Status::future_revision: return errors::future_revision.value();
         case kvstore::Status::no_lease: return errors::no_lease.value();
         case kvstore::Status::exists: return errors::lease_exists.value();
-        case kvstore::Status::exhausted: return {Code::resource_exhausted, "limit reached: " + failure.why};
-        default: return unavailable();
+        case kvstore::Status::exhausted: return Ending{Code::resource_exhausted, "limit reached: " + failure.why};
+        default: return std::nullopt;
     }
 }
 
@@ -213,11 +277,10 @@ Ending Backend::unavailable() {
         return errors::denied.value();
     }
     const std::uint64_t recent_ms = with_round_trips(1'500, 2);  // Somewhat more than the interval between probes.
-    const client::SessionStatus status = client_.session_status();
-    if (status.disks_full) {
+    if (status_.disks_full) {
         return errors::no_space.value();
     }
-    const bool is_overload = has_quorum_ && status.since_quorum_ms.value_or(UINT64_MAX) < recent_ms;
+    const bool is_overload = has_quorum_ && status_.since_quorum_ms.value_or(UINT64_MAX) < recent_ms;
     return (is_overload ? errors::timed_out : errors::no_leader).value();
 }
 
@@ -287,14 +350,10 @@ void Backend::probe_quorum(OnQuorum take) {
         }
         take(tl::unexpected(read.error()));
     };
-    // Every user probes each second, so the server's thread must not wait here for the event loop that they share.
-    // `judge` is moved at each step, because it may own a call, which must be destroyed on the server's thread.
     auto done = [this, judge = std::move(judge),
                  began = Clock::now()](const client::Answer<kvstore::Revision>& read) mutable {
-        client_.poll_session_status(
-            [this, next = std::move(judge), began, read](const client::SessionStatus& status) mutable {
-                hand_over(std::bind_front(std::move(next), read, status, Clock::now() - began));
-            });
+        refresh_status([this, next = std::move(judge), began, read] { next(read, status_, Clock::now() - began); },
+                       shared.turns.common());
     };
     read_revision({probe_timeout_ms()}, std::move(done));
 }
@@ -324,19 +383,37 @@ void Backend::fail_calls_that_need_leader() {
     }
 }
 
+void Backend::tick_streams(std::size_t first) {
+    is_ticking_ = first < streams_.size();
+    if (!is_ticking_) {
+        return;
+    }
+    tick_lane_->add_bulk([this, pinned = pin(), first] {
+        for (std::size_t i = first; i < std::min(first + ticked_streams_max, streams_.size()); ++i) {
+            if (const auto handler = streams_[i].second.lock();
+                handler && (has_quorum_ || !streams_[i].first->needs_leader)) {
+                handler->tick();
+            }
+        }
+        tick_streams(first + ticked_streams_max);
+    });
+}
+
 void Backend::tick() {
     cache_->tick();
     const bool in_loss = loss_.observe(client_.connections());
-    std::erase_if(streams_, [](const auto& stream) { return stream.second.expired(); });
+    const std::uint64_t steps = std::min(client_.connections().round_trip_ms / window_step_ms, window_steps_max);
+    for (RequestWindow* window : {reads_.get(), writes_.get()}) {
+        window->tick(std::chrono::steady_clock::now(), (1 + steps) * window_cost);
+    }
     std::erase_if(need_leader_, [](const auto& call) { return call.second.expired(); });
     const bool is_new_second = ticks_++ % (std::chrono::seconds(1) / tick_interval) == 0;
     if (!has_quorum_ && is_new_second) {
         fail_calls_that_need_leader();
     }
-    for (const auto& [call, weak] : streams_) {
-        if (const auto handler = weak.lock(); handler && (has_quorum_ || !call->needs_leader)) {
-            handler->tick();
-        }
+    if (!is_ticking_) {
+        std::erase_if(streams_, [](const auto& stream) { return stream.second.expired(); });
+        tick_streams(0);
     }
     // While the quorum is lost, the probes follow each other closely, so that its return is noticed quickly.
     if ((has_quorum() && !is_new_second) || std::exchange(probes_, true)) {

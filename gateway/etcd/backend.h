@@ -5,17 +5,18 @@
 #include <atomic>
 #include <filesystem>
 #include <map>
-#include <mutex>
 #include <set>
 
 #include "base/refusal_log_limiter.h"
 #include "client/recipes/answer.h"
 #include "gateway/etcd/cleanups.h"
-#include "gateway/etcd/job_thread.h"
 #include "gateway/etcd/members.h"
 #include "gateway/etcd/translation.h"
 #include "gateway/quorum/connection_loss.h"
 #include "gateway/quorum/ordering_stall.h"
+#include "gateway/transport/job_thread.h"
+#include "gateway/transport/list_memory.h"
+#include "gateway/transport/request_window.h"
 
 namespace loyal::gateway {
 
@@ -34,8 +35,12 @@ inline constexpr std::uint64_t only_term = 1;
 
 // The settings, limits and counters that all backends of a gateway share.
 struct SharedState {
-    // Schedules a task on the server's thread. It is called from the client library's threads.
-    std::function<void(std::function<void()>)> post;
+    BufferBudget buffers;
+    std::atomic<std::size_t> waiting_news_bytes = 0;  // Size of the watch notifications that wait in lanes.
+    Turns turns;
+    std::shared_ptr<ListMemory> lists = std::make_shared<ListMemory>(buffers);
+    // Schedules a task on the server's thread. Callable from any thread.
+    std::function<void(Task)> post = [this](Task task) { turns.common()->post(std::move(task)); };
     std::function<void(std::chrono::milliseconds, std::function<void()>)> post_after;  // See Server::post_after().
     Authenticator* authenticator = nullptr;  // Null if the gateway has no users.
     std::vector<Backend*> users;             // In the order of the authenticator's accounts.
@@ -75,7 +80,10 @@ struct EtcdUser {
 
 class Backend {
  public:
-    using Task = std::function<void()>;
+    enum class Access : std::uint8_t { read, write };
+    struct Weight {
+        std::size_t bytes = 0, extra_cost = 0;  // As in RequestWindow::Request.
+    };
     using OnQuorum = std::function<void(const client::Answer<void>&)>;
 
     Backend(SharedState& state, client::Client& client, const config::Cluster& cluster, std::size_t cache_bytes,
@@ -83,17 +91,40 @@ class Backend {
     ~Backend();
 
     [[nodiscard]] client::Client& client() { return client_; }
+    [[nodiscard]] ClusterPort& watch_port() { return *watch_port_; }
     [[nodiscard]] Feeds& feeds() { return *feeds_; }
     [[nodiscard]] ReadCache& cache() { return *cache_; }
     // Wraps the callback `take` for use with the client library, which runs on its own thread. The wrapper moves the
-    // result back to the server's thread and calls `take` there. It may be called only once.
+    // result to `lane`, by default that of the running task, and calls `take` there. It may be called only once.
     template <class T, class Take>
-    [[nodiscard]] auto back(Take take) {
-        return [this, pinned = pin(), take = std::move(take)](T result) mutable {
-            hand_over([take = std::move(take), result = std::move(result)]() mutable { take(std::move(result)); });
+    [[nodiscard]] auto back(Take take, LanePtr lane = nullptr) {
+        // The library may keep copies of the wrapper, but `take` must be destroyed on the server's thread.
+        return [this, pinned = pin(), to = lane ? std::move(lane) : shared.turns.current(),
+                once = std::make_shared<std::optional<Take>>(std::move(take))](T result) {
+            std::size_t bytes = 0;
+            if constexpr (std::is_same_v<T, client::ReadResult>) {
+                bytes = 2 * result.result.size();  // It is there encoded and decoded.
+            }
+            auto task = [pinned, once, memory = shared.buffers.hold(bytes), result = std::move(result)]() mutable {
+                (**once)(std::move(result));
+                once->reset();
+            };
+            to->post(std::move(task), bytes > ListMemory::small_bytes_max);
         };
     }
-    void hand_over(Task task);  // Runs `task` on the server's thread. Callable from any thread.
+
+    // Calls `take` once the request fits the window of reads or of writes, which may be immediately. A failure means
+    // that the request must not be sent, and is never passed from within this function.
+    void enter(Access access, const LanePtr& lane, const client::CallOptions& options, Weight weight,
+               std::function<void(client::Answer<Reservation>)> take);
+    // Like enter() for a unary call, which keeps its part of the window until its response, or else fails.
+    void start(Access access, const CallPtr& call, Weight weight, Task task);
+    [[nodiscard]] static Weight weight_of(const kvstore::Txn& txn);
+
+    // Returns the client's status as of the last refresh, which happens at least at every probe.
+    [[nodiscard]] const client::SessionStatus& status() const { return status_; }
+    // Refreshes status(), and then runs `task` in `lane`. Callable from any thread.
+    void refresh_status(Task task, LanePtr lane);
 
     // Returns the options that the LoyalKV client uses to serve an etcd call. They keep the timeout that the etcd
     // client set. A shorter timeout would be unsafe, because some etcd clients repeat a write that fails with a timeout
@@ -108,12 +139,12 @@ class Backend {
     [[nodiscard]] Reply<void> check_alarms() const {
         return shared.manual_alarms.empty() ? Reply<void>() : Reply<void>(errors::no_space);
     }
-    // Returns the member IDs of the active NOSPACE alarms, including the one for full disks.
+    // Returns the member IDs of the active NOSPACE alarms, including the one for full disks in status().
     [[nodiscard]] std::set<std::uint64_t> space_alarms();
     // Reads the store's current revision. This works even if the gateway's key has no read permission.
     void read_revision(client::CallOptions options, std::function<void(client::Answer<kvstore::Revision>)> take);
     // Performs a linearizable read for `call` within probe_timeout_ms(). Identical reads that arrive together share one
-    // request, which is sent after all of them.
+    // request, which is sent after all of them. status() includes any rollback that the result shows.
     void read_together(const Call& call, const kvstore::Range& range, client::OnRead take);
 
     template <class Response>
@@ -124,7 +155,7 @@ class Backend {
     }
     void finish(Call& call, const Message& response, std::span<const EncodedField> fields = {});
     void fail(Call& call, const Ending& ending);
-    void fail(Call& call, const client::Failure& failure) { fail(call, ending_of(failure)); }
+    void fail(Call& call, const client::Failure& failure);  // May take effect in a later task.
     // Returns true if the cluster's `answer` is a success, so that handling the etcd call can continue. Otherwise fails
     // the call with the answer's error and returns false.
     [[nodiscard]] bool goes_on(Call& call, const auto& answer) {
@@ -183,8 +214,16 @@ class Backend {
     JobThread proof_thread{"proofs"}, proposal_thread{"proposals"};
 
  private:
+    struct JointReader {
+        LanePtr lane;
+        Reservation window_part;
+        client::OnRead take;
+    };
+
+    void join_read(const kvstore::Range& range, client::CallOptions options, JointReader reader);
+    void tick_streams(std::size_t first);
     void fill_header(etcd::ResponseHeader& header, kvstore::Revision revision);
-    [[nodiscard]] Ending ending_of(const client::Failure& failure);
+    [[nodiscard]] std::optional<Ending> ending_of(const client::Failure& failure);
     [[nodiscard]] Ending unavailable();
     void fail_calls_that_need_leader();
     void probe_quorum(OnQuorum take);
@@ -195,13 +234,15 @@ class Backend {
     const std::shared_ptr<void> pins_ = std::make_shared<bool>();
     std::optional<Ending> retirement_;
     // What these hold was read with the permissions and the keyring of `client_`, and must serve no other client.
-    std::unique_ptr<ClusterPort> port_;
+    std::unique_ptr<ClusterPort> watch_port_, cache_port_;
     std::unique_ptr<Feeds> feeds_;
     std::unique_ptr<ReadCache> cache_;
     std::uint64_t cluster_id_;
-    std::mutex mutex_;
-    std::vector<Task> handed_over_;
-    std::map<std::string, std::vector<client::OnRead>> unsent_reads_;  // Of read_together(), by encoded query.
+    std::shared_ptr<RequestWindow> reads_, writes_;
+    LanePtr tick_lane_;
+    bool is_ticking_ = false;
+    client::SessionStatus status_;
+    std::map<std::string, std::vector<JointReader>> unsent_reads_;  // Of read_together(), by encoded query.
     kvstore::Revision newest_;
     client::Rollbacks rollbacks_;
     std::uint64_t ticks_ = 0;

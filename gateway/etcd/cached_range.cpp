@@ -19,22 +19,42 @@ bool is_before(std::string_view key, std::string_view end) {
 
 }  // namespace
 
-std::size_t EncodedRange::bytes() const {
-    std::size_t sum = 0;
-    for (const EncodedField& kv : kvs) {
-        sum += kv->size();
+EncodedRange encode_range(const client::WholeRange& whole) {
+    constexpr std::size_t joined_bytes_target = 256U << 10U;
+    const std::vector<kvstore::Item>& items = whole.range.items;
+    EncodedRange encoded{whole.revision, {}, whole.range.total.value_or(whole.range.count), whole.range.more};
+    encoded.kvs.reserve(std::min(items.size(), cached_list_keys_max));
+    std::string joined;
+    for (const kvstore::Item& item : items) {
+        if (items.size() <= cached_list_keys_max) {
+            encoded.kvs.push_back(encode_kv(item));
+        } else if (joined.append(*encode_kv(item)).size() >= joined_bytes_target || &item == &items.back()) {
+            encoded.kvs.push_back(std::make_shared<const std::string>(joined));
+            joined.clear();
+        }
     }
-    return sum;
+    return encoded;
+}
+
+std::size_t memory_of(const kvstore::RangeResult& result) {
+    std::size_t bytes = 0;
+    for (const kvstore::Item& item : result.items) {
+        bytes += sizeof(item) + item.key.size() + item.value.size();
+    }
+    return bytes;
 }
 
 std::size_t CachedRange::Listing::bytes() const {
     return sizeof(Listing) + begin.size() + end.size() + known_end.size();
 }
 
-// Keeps an existing entry.
-void CachedRange::insert(std::string_view key, Entry entry) {
+// Keeps an existing entry. Returns the hint for the next key.
+CachedRange::Entries::iterator CachedRange::insert(Entries::iterator hint, std::string_view key, Entry entry) {
     const std::size_t bytes = entry_overhead_bytes + key.size() + entry.kv->size();
-    bytes_ += entries_.try_emplace(std::string(key), std::move(entry)).second ? bytes : 0;
+    const std::size_t before = entries_.size();
+    const auto place = entries_.try_emplace(hint, std::string(key), std::move(entry));
+    bytes_ += entries_.size() > before ? bytes : 0;
+    return std::next(place);
 }
 
 void CachedRange::erase(Entries::iterator entry) {
@@ -59,7 +79,7 @@ void CachedRange::apply(const client::WatchNews& news) {
             erase(old);
         }
         if (!deletes) {
-            insert(key, {change.now.created, revision, encode_kv(change)});
+            insert(entries_.end(), key, {change.now.created, revision, encode_kv(change)});
         }
         if (change.now.version > 1) {
             continue;
@@ -80,9 +100,10 @@ void CachedRange::add(const kvstore::Range& range, const std::vector<kvstore::It
     if (read_at < horizon_ || items.empty()) {
         return;
     }
+    auto hint = entries_.end();
     for (std::size_t i = 0; i < items.size(); ++i) {
         if (items[i].revision <= position_) {  // The feed will deliver the others.
-            insert(text_of(items[i].key), {items[i].created, items[i].revision, encoded.kvs[i]});
+            hint = insert(hint, text_of(items[i].key), {items[i].created, items[i].revision, encoded.kvs[i]});
         }
     }
     if (!range.end) {
@@ -124,7 +145,8 @@ std::optional<EncodedRange> CachedRange::find(const kvstore::Range& range) const
         return EncodedRange{position_, {entry->second.kv}, 1};
     }
     const Listing* listing = listing_of(range);
-    if (listing == nullptr || listing->read_at > position_ || last_creation_ > at) {
+    if (listing == nullptr || listing->read_at > position_ || last_creation_ > at ||
+        keys_in(range) > cached_list_keys_max) {
         return std::nullopt;
     }
     EncodedRange result{position_, {}, listing->count, range.limit != 0 && range.limit < listing->count};
@@ -137,7 +159,20 @@ std::optional<EncodedRange> CachedRange::find(const kvstore::Range& range) const
     return result;
 }
 
+std::uint64_t CachedRange::keys_in(const kvstore::Range& range) const {
+    const Listing* listing = range.end ? listing_of(range) : nullptr;
+    return listing == nullptr ? 1
+                              : std::min<std::uint64_t>(listing->count, range.limit == 0 ? UINT64_MAX : range.limit);
+}
+
+// One turn can bring hundreds of requests, so only the start of a long list is examined.
 bool CachedRange::expects(const kvstore::Range& range) const {
+    constexpr std::uint32_t examined_keys_max = 512;
+    if (const std::uint64_t keys = keys_in(range); keys > examined_keys_max) {
+        kvstore::Range start = range;
+        start.limit = examined_keys_max;
+        return keys <= cached_list_keys_max && expects(start);
+    }
     const Listing* listing = range.end && !range.revision ? listing_of(range) : nullptr;
     return (listing != nullptr && (listing->read_at > position_ || listing->known_end == listing->end)) || find(range);
 }

@@ -9,11 +9,15 @@
 
 #include <map>
 
+#include "client/recipes/whole_range.h"
 #include "client/watch.h"
 #include "gateway/transport/call.h"
 #include "kvstore/operation/operation.h"
 
 namespace loyal::gateway {
+
+// A longer list is not cached, because adding it or finding it would take too long for one turn.
+inline constexpr std::size_t cached_list_keys_max = 50'000;
 
 // The content of a RangeResponse.
 struct EncodedRange {
@@ -21,9 +25,13 @@ struct EncodedRange {
     std::vector<EncodedField> kvs{};
     std::uint64_t count = 0;
     bool more = false;
+    std::vector<Reservation> reserved{};  // For Call::reserved.
 
-    [[nodiscard]] std::size_t bytes() const;
+    [[nodiscard]] std::size_t bytes() const { return size_of(kvs); }
 };
+// Each element of `kvs` holds one key, or several if the list is too long to be cached.
+[[nodiscard]] EncodedRange encode_range(const client::WholeRange& whole);
+[[nodiscard]] std::size_t memory_of(const kvstore::RangeResult& result);
 
 // Every `range` below must lie under the prefix, and request keys and values in ascending order without a filter.
 class CachedRange {
@@ -38,6 +46,7 @@ class CachedRange {
     [[nodiscard]] std::optional<EncodedRange> find(const kvstore::Range& range) const;
     // Returns true if find() succeeds, or probably will once the feed has caught up.
     [[nodiscard]] bool expects(const kvstore::Range& range) const;
+    [[nodiscard]] std::uint64_t keys_in(const kvstore::Range& range) const;  // Bounds the keys that find() visits.
     // Frees some memory. Requires that bytes() is not 0.
     void evict();
 
@@ -60,7 +69,7 @@ class CachedRange {
     };
     using Entries = std::map<std::string, Entry, std::less<>>;
 
-    void insert(std::string_view key, Entry entry);
+    Entries::iterator insert(Entries::iterator hint, std::string_view key, Entry entry);
     void erase(Entries::iterator entry);
     void erase_listings(const std::function<bool(const Listing&)>& matches);
     [[nodiscard]] const Listing* listing_of(const kvstore::Range& range) const;

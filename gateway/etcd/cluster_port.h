@@ -4,16 +4,21 @@
 #include <chrono>
 
 #include "client/recipes/whole_range.h"
+#include "gateway/etcd/cached_range.h"
 
 namespace loyal::gateway {
 
+class Backend;
+
 // The methods are those of the client library. Callbacks run on the server's thread, in the order in which the library
-// made them, and never from within a method.
+// made them, and never from within a method. Only the result of read_whole() can be overtaken.
 class ClusterPort {
  public:
-    using OnRange = std::function<void(const client::Answer<client::WholeRange>&)>;
+    // Takes a result in both forms.
+    using OnRange = std::function<void(const client::Answer<EncodedRange>&, const kvstore::RangeResult&)>;
 
     virtual ~ClusterPort() = default;
+    // The watch ends as `unavailable` if too many notifications are waiting. It must then still be unwatched.
     virtual client::WatchId watch(client::WatchOptions options, client::OnWatch told) = 0;
     virtual void unwatch(client::WatchId id) = 0;  // Notifications that are on their way still arrive.
     virtual void read_whole(kvstore::Range range, const client::CallOptions& options, OnRange done) = 0;
@@ -22,6 +27,12 @@ class ClusterPort {
     // Runs `task` after the requests that have already arrived.
     virtual void defer(std::function<void()> task) = 0;
     virtual void defer_for(std::chrono::milliseconds delay, std::function<void()> task) = 0;
+    [[nodiscard]] virtual LanePtr caller() const = 0;  // Returns the lane of the request that is being served.
+    virtual void defer_in(const LanePtr& lane, Task task, bool is_bulk) = 0;
+    virtual void discard(std::shared_ptr<void> garbage) = 0;  // See Turns::discard().
 };
+
+// Returns a port to the backend's client, whose callbacks have a lane of their own.
+[[nodiscard]] std::unique_ptr<ClusterPort> open_port(Backend& backend, Lane::Kind kind);
 
 }  // namespace loyal::gateway

@@ -81,6 +81,16 @@ class Defragmentation : public std::enable_shared_from_this<Defragmentation> {
     std::size_t finished_ = 0, failed_ = 0, refused_ = 0;
 };
 
+void send_alarms(Backend& backend, Call& call, const std::set<std::uint64_t>& members) {
+    auto response = backend.response_at<etcd::AlarmResponse>(backend.newest());
+    for (const std::uint64_t member : members) {
+        etcd::AlarmMember& alarm = *response.add_alarms();
+        alarm.set_memberid(member);
+        alarm.set_alarm(etcd::AlarmMember::NOSPACE);
+    }
+    backend.finish(call, response);
+}
+
 }  // namespace
 
 Reply<void> serve_members(Backend& backend, const CallPtr& call, const etcd::EmptyRequest&) {
@@ -119,7 +129,9 @@ Reply<void> serve_status(Backend& backend, const CallPtr& call, const etcd::Empt
             backend.finish(*call, response);
         });
     };
-    backend.client().poll_status(backend.back<Replicas>(done), status_timeout_ms);
+    backend.start(Backend::Access::read, call, {0, 2 * RequestWindow::request_cost}, [&backend, call, done] {
+        backend.client().poll_status(backend.back<Replicas>(done), status_timeout_ms);
+    });
     return {};
 }
 
@@ -148,25 +160,22 @@ Reply<void> serve_alarm(Backend& backend, const CallPtr& call, const etcd::Alarm
             members.insert(request.memberid());
         }
     } else if (request.action() == etcd::AlarmRequest::GET && request.alarm() != etcd::AlarmMember::CORRUPT) {
-        members = backend.space_alarms();
+        backend.refresh_status([&backend, call] { send_alarms(backend, *call, backend.space_alarms()); }, call->lane);
+        return {};
     }
-    auto response = backend.response_at<etcd::AlarmResponse>(backend.newest());
-    for (const std::uint64_t member : members) {
-        etcd::AlarmMember& alarm = *response.add_alarms();
-        alarm.set_memberid(member);
-        alarm.set_alarm(etcd::AlarmMember::NOSPACE);
-    }
-    backend.finish(*call, response);
+    send_alarms(backend, *call, members);
     return {};
 }
 
 Reply<void> serve_defragment(Backend& backend, const CallPtr& call, const etcd::EmptyRequest&) {
-    const config::Cluster cluster = backend.client().cluster();
-    const auto defragmentation = std::make_shared<Defragmentation>(
-        backend, call, consensus::Quorum::of(cluster.fault_model, cluster.replicas.size()));
-    for (const config::ReplicaEntry& replica : cluster.replicas) {
-        defragmentation->ask(consensus::ReplicaId(replica.id));
-    }
+    backend.start(Backend::Access::read, call, {0, 2 * RequestWindow::request_cost}, [&backend, call] {
+        const config::Cluster cluster = backend.client().cluster();
+        const auto defragmentation = std::make_shared<Defragmentation>(
+            backend, call, consensus::Quorum::of(cluster.fault_model, cluster.replicas.size()));
+        for (const config::ReplicaEntry& replica : cluster.replicas) {
+            defragmentation->ask(consensus::ReplicaId(replica.id));
+        }
+    });
     return {};
 }
 

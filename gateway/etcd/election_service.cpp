@@ -98,8 +98,9 @@ Reply<void> serve_proclaim(Backend& backend, const CallPtr& call, const etcd::Le
         }
         backend.finish(*call, backend.response_at<etcd::HeaderResponse>(answer->revision));
     };
-    client::write_whole(backend.client(), std::move(txn), backend.back<Proclaimed>(std::move(done)),
-                        Backend::options_of(*call));
+    backend.start(Backend::Access::write, call, Backend::weight_of(txn), [&backend, call, done, txn] {
+        client::write_whole(backend.client(), txn, backend.back<Proclaimed>(done), Backend::options_of(*call));
+    });
     return {};
 }
 
@@ -124,8 +125,10 @@ Reply<void> serve_leader(Backend& backend, const CallPtr& call, const etcd::Lead
         fill(*response.mutable_kv(), found->range.items.front());
         backend.finish(*call, response);
     };
-    client::read_whole(backend.client(), queue_of(request.name(), 1), backend.back<Found>(std::move(done)),
-                       Backend::options_of(*call));
+    const kvstore::Range queue = queue_of(request.name(), 1);
+    backend.start(Backend::Access::read, call, {2 * queue.begin.size()}, [&backend, call, done, queue] {
+        client::read_whole(backend.client(), queue, backend.back<Found>(done), Backend::options_of(*call));
+    });
     return {};
 }
 

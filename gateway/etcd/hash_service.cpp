@@ -61,8 +61,10 @@ Reply<void> serve_hash(Backend& backend, const CallPtr& call, const etcd::HashRe
         everything.set_revision(wanted > 0 ? wanted : outer(read.revision));
         StoreHash{backend, call, *translate(everything), std::move(response)}.read();
     };
-    backend.client().read(kvstore::Range{.begin = {0}, .count_only = true, .at = consensus::Hlc()},
-                          backend.back<client::ReadResult>(std::move(done)), Backend::options_of(*call));
+    backend.start(Backend::Access::read, call, {0, limits::range_bytes_max / 2}, [&backend, call, done] {
+        backend.client().read(kvstore::Range{.begin = {0}, .count_only = true, .at = consensus::Hlc()},
+                              backend.back<client::ReadResult>(done), Backend::options_of(*call));
+    });
     return {};
 }
 

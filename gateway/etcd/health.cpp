@@ -64,7 +64,8 @@ Page checks_page(const std::vector<HealthCheck>& checks, bool is_verbose, const 
 
 bool serve_health_page(Backend& backend, std::string_view path, std::string_view query, const PageTaker& done) {
     if (path == "/health") {
-        report_health(backend, query, done);
+        backend.refresh_status([&backend, kept = std::string(query), done] { report_health(backend, kept, done); },
+                               backend.shared.turns.current());
         return true;
     }
     std::vector<HealthCheck> checks;

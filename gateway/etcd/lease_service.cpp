@@ -10,6 +10,7 @@ namespace loyal::gateway {
 namespace {
 
 constexpr std::int64_t etcd_ttl_seconds_max = 9'000'000'000;
+constexpr std::size_t lease_list_cost = 128U << 10U;  // In the read window, for a list of leases or of their keys.
 
 constexpr std::int64_t seconds_of(std::uint64_t ms) {
     return static_cast<std::int64_t>(ms / 1'000);
@@ -93,23 +94,32 @@ class KeepAlives final : public Handler, public std::enable_shared_from_this<Kee
         if (call_->backlog() > limits::client_outbound_bytes_max) {
             return backend_.fail(*call_, errors::too_many_requests.value());
         }
-        const auto& request = static_cast<const etcd::LeaseRequest&>(message);
         ++open_;
-        if (request.id() == 0) {
-            return without_lease(backend_, call_,
-                                 [self = shared_from_this()](kvstore::Revision now) { self->respond(0, 0, now); });
-        }
-        auto done = [self = shared_from_this(), id = request.id(),
-                     sent = std::chrono::steady_clock::now()](const client::WriteResult& written) {
-            self->answer(id, written,
-                         std::chrono::floor<std::chrono::seconds>(std::chrono::steady_clock::now() - sent));
+        auto start = [self = shared_from_this(), id = static_cast<const etcd::LeaseRequest&>(message).id()](
+                         const client::Answer<Reservation>& part) {
+            if (self->backend_.goes_on(*self->call_, part)) {
+                self->renew(id, *part);
+            }
         };
-        backend_.client().write(kvstore::LeaseKeepAlive{lease_of(request)}, backend_.back<client::WriteResult>(done),
-                                Backend::options_of(*call_));
+        backend_.enter(Backend::Access::write, call_->lane, Backend::options_of(*call_), {}, std::move(start));
     }
     void requests_ended() override { close_one(); }
 
  private:
+    void renew(std::int64_t id, const Reservation& part) {
+        if (id == 0) {
+            return without_lease(backend_, call_, [self = shared_from_this(), part](kvstore::Revision now) {
+                self->respond(0, 0, now);
+            });
+        }
+        auto done = [self = shared_from_this(), id, part,
+                     sent = std::chrono::steady_clock::now()](const client::WriteResult& written) {
+            self->answer(id, written,
+                         std::chrono::floor<std::chrono::seconds>(std::chrono::steady_clock::now() - sent));
+        };
+        backend_.client().write(kvstore::LeaseKeepAlive{kvstore::LeaseId(static_cast<std::uint64_t>(id))},
+                                backend_.back<client::WriteResult>(std::move(done)), Backend::options_of(*call_));
+    }
     // etcd's clients count the TTL from when the response arrives, but the lease runs from its block's timestamp. The
     // whole seconds that the renewal `took` are therefore subtracted. A TTL of 0 would mean that the lease has expired.
     void answer(std::int64_t id, const client::WriteResult& written, std::chrono::milliseconds took) {
@@ -161,8 +171,10 @@ Reply<void> serve_grant(Backend& backend, const CallPtr& call, const etcd::Lease
             backend.finish(*call, response);
         }
     };
-    backend.client().write(kvstore::LeaseGrant{static_cast<std::uint64_t>(ttl) * 1'000, lease_of(request)},
-                           backend.back<client::WriteResult>(done), Backend::options_of(*call));
+    backend.start(Backend::Access::write, call, {}, [&backend, call, done, ttl, lease = lease_of(request)] {
+        backend.client().write(kvstore::LeaseGrant{static_cast<std::uint64_t>(ttl) * 1'000, lease},
+                               backend.back<client::WriteResult>(done), Backend::options_of(*call));
+    });
     return {};
 }
 
@@ -175,26 +187,31 @@ Reply<void> serve_revoke(Backend& backend, const CallPtr& call, const etcd::Leas
 }
 
 Reply<void> serve_time_to_live(Backend& backend, const CallPtr& call, const etcd::LeaseRequest& request) {
-    const auto done = [&backend, call, request](const kvstore::LeaseReport& report, kvstore::Revision revision) {
+    const auto done = [&backend, call, id = request.id(), wants_keys = request.keys()](
+                          const kvstore::LeaseReport& report, kvstore::Revision revision) {
         auto response = backend.response_at<etcd::LeaseResponse>(revision);
-        response.set_id(request.id());
+        response.set_id(id);
         // Some time has passed since the block whose clock this is, so a lease never has its whole TTL left.
         const auto left = [](std::uint64_t ms) { return seconds_of(std::max<std::uint64_t>(ms, 1) - 1); };
         response.set_ttl(report.leases.empty() ? -1 : left(report.leases.back().left_ms));
         response.set_grantedttl(report.leases.empty() ? 0 : seconds_of(report.leases.back().ttl_ms));
-        if (!request.keys() || report.leases.empty()) {
+        if (!wants_keys || report.leases.empty()) {
             return backend.finish(*call, response);
         }
         for (const Bytes& key : report.keys) {
             response.add_keys(string_of(key));
         }
-        check_lease_keys(backend, call, report, [&backend, call, response] { backend.finish(*call, response); });
+        check_lease_keys(backend, call, report,
+                         [&backend, call, response = std::move(response)] { backend.finish(*call, response); });
     };
-    if (request.id() == 0) {
-        without_lease(backend, call, [done](kvstore::Revision now) { done({}, now); });
-    } else {
-        LeasePages{backend, call, {lease_of(request), {}, request.keys() ? 0U : 1U}, done}.read();
-    }
+    const kvstore::LeaseQuery query{lease_of(request), {}, request.keys() ? 0U : 1U};
+    backend.start(Backend::Access::read, call, {0, request.keys() ? lease_list_cost : 0},
+                  [&backend, call, done, query, id = request.id()] {
+                      if (id == 0) {
+                          return without_lease(backend, call, [done](kvstore::Revision now) { done({}, now); });
+                      }
+                      LeasePages{backend, call, query, done}.read();
+                  });
     return {};
 }
 
@@ -206,7 +223,9 @@ Reply<void> serve_leases(Backend& backend, const CallPtr& call, const etcd::Empt
         }
         backend.finish(*call, response);
     };
-    LeasePages{backend, call, {}, done}.read();
+    backend.start(Backend::Access::read, call, {0, lease_list_cost}, [&backend, call, done] {
+        LeasePages{backend, call, {}, done}.read();
+    });
     return {};
 }
 

@@ -59,6 +59,16 @@ class Waiter final : public QueueFollower {
         if (!backend().goes_on(call(), backend().check_alarms())) {
             return;
         }
+        backend().start(Backend::Access::write, call().shared_from_this(), {request_.ByteSizeLong()},
+                        [weak = weak_self()] {
+                            if (const auto self = weak.lock()) {
+                                self->get_lease();
+                            }
+                        });
+    }
+
+ private:
+    void get_lease() {
         if (request_.lease() != 0) {
             return join();
         }
@@ -74,7 +84,6 @@ class Waiter final : public QueueFollower {
                                  backend().back<client::WriteResult>(std::move(done)), Backend::options_of(call()));
     }
 
- private:
     [[nodiscard]] std::weak_ptr<Waiter> weak_self() { return std::static_pointer_cast<Waiter>(shared_from_this()); }
 
     // Writes the caller's key. If the key exists, it keeps its create revision and thus its place in the queue.
@@ -92,7 +101,8 @@ class Waiter final : public QueueFollower {
         first.keys_only = true;
         const kvstore::Range own{.begin = key_, .keys_only = true};
         kvstore::Txn txn{{}, {*put, own, first}, {}};
-        auto done = [weak = weak_self(), &owner = backend(), key = key_](const JoinAnswer& joined) {
+        auto done = [weak = weak_self(), &owner = backend(), key = key_,
+                     window_part = std::exchange(call().reserved, {})](const JoinAnswer& joined) {
             if (const auto self = weak.lock()) {
                 self->on_joined(joined);
             } else if (joined) {

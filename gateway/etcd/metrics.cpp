@@ -82,11 +82,11 @@ std::string metrics_page(Backend& backend, std::span<Backend* const> users, cons
     for (const auto& [code, count] : backend.shared.failures) {
         failures[std::to_string(static_cast<int>(code))] = count;
     }
-    const client::SessionStatus session = backend.client().session_status();
+    const client::SessionStatus& session = backend.status();
     BackendTotals totals;
     totals.add(backend, session);
     for (Backend* user : users) {
-        totals.add(*user, user->client().session_status());
+        totals.add(*user, user->status());
     }
     const ReadCache::Counters& cache = totals.cache;
     std::vector families{
@@ -108,7 +108,7 @@ std::string metrics_page(Backend& backend, std::span<Backend* const> users, cons
         gauge("loyal_gateway_writes_pending", "Writes that are waiting for a response from the cluster.",
               totals.writes_pending),
         gauge("loyal_gateway_replicas_connected", "Replicas that the gateway is connected to.", session.connected),
-        gauge("loyal_gateway_buffered_bytes", "Memory of unsent responses and incomplete requests.",
+        gauge("loyal_gateway_buffered_bytes", "Memory of requests and responses in progress.",
               transport.buffered_bytes),
         counter("loyal_gateway_evicted_calls_total", "Calls that were ended to bound the buffered bytes.",
                 transport.evictions),

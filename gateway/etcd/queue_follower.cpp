@@ -1,5 +1,7 @@
 #include "gateway/etcd/queue_follower.h"
 
+#include "gateway/etcd/cluster_port.h"
+
 namespace loyal::gateway {
 
 kvstore::Range queue_of(const std::string& name, std::uint32_t limit) {
@@ -36,20 +38,25 @@ void QueueFollower::read_again() {
             self->must_read_ = true;
         }
     };
-    client::read_whole(backend_.client(), keys_, backend_.back<Found>(std::move(done)), Backend::options_of(*call_));
+    const client::CallOptions options = Backend::options_of(*call_);
+    auto start = [&backend = backend_, keys = keys_, options, done](const client::Answer<Reservation>& part) {
+        if (!part) {
+            return done(tl::unexpected(client::Failure{.why = part.error().why}));
+        }
+        client::read_whole(backend.client(), keys,
+                           backend.back<Found>([done, part](const Found& found) { done(found); }), options);
+    };
+    backend_.enter(Backend::Access::read, call_->lane, options, {2 * keys_.begin.size()}, std::move(start));
 }
 
 void QueueFollower::watch(const kvstore::Range& keys, kvstore::Revision revision) {
     stop_watching();
-    const auto told = [&backend = backend_, weak = weak_from_this(),
-                       number = watch_number_](const client::WatchNews& news) {
-        backend.hand_over([weak, number, news] {
-            if (const auto self = weak.lock()) {
-                self->on_news(number, news);
-            }
-        });
+    const auto told = [weak = weak_from_this(), number = watch_number_](const client::WatchNews& news) {
+        if (const auto self = weak.lock()) {
+            self->on_news(number, news);
+        }
     };
-    watch_ = backend_.client().watch({.begin = keys.begin, .end = keys.end, .from = revision.next()}, told);
+    watch_ = backend_.watch_port().watch({.begin = keys.begin, .end = keys.end, .from = revision.next()}, told);
     ++backend_.shared.watches;
 }
 

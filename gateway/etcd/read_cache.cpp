@@ -13,6 +13,7 @@ using client::WatchNews;
 using kvstore::Revision;
 
 constexpr std::size_t prefixes_max = 64;
+constexpr std::uint64_t quick_hit_keys_max = 256;
 constexpr Revision unreachable_revision(INT64_MAX);
 // While the large hits that clients have not received yet exceed `unsent_bytes_max`, further ones go to the cluster,
 // whose window paces them. A burst of lists would otherwise exceed the budget of the gateway's buffers.
@@ -44,15 +45,6 @@ bool is_cacheable(const kvstore::Range& range) {
     const kvstore::Selection selection = range.selection.value_or(kvstore::Selection());
     return !range.reverse && !range.keys_only && !range.count_only && !range.at && !range.history &&
            selection.order == kvstore::SortBy::key && holds_all(selection.created) && holds_all(selection.modified);
-}
-
-EncodedRange encode_range(const client::WholeRange& whole) {
-    EncodedRange encoded{whole.revision, {}, whole.range.total.value_or(whole.range.count), whole.range.more};
-    encoded.kvs.reserve(whole.range.items.size());
-    for (const kvstore::Item& item : whole.range.items) {
-        encoded.kvs.push_back(encode_kv(item));
-    }
-    return encoded;
 }
 
 // A placeholder must not be cached, because a read of that key alone has to fail with the cause.
@@ -96,7 +88,7 @@ ReadCache::PrefixPtr ReadCache::covering(const kvstore::Range& range) const {
 }
 
 void ReadCache::read(kvstore::Range range, client::CallOptions options, Done done) {
-    Read read{std::move(range), std::move(options), std::move(done)};
+    Read read{std::move(range), std::move(options), std::move(done), port_.caller()};
     const PrefixPtr prefix = covering(read.range);
     if (prefix) {
         prefix->last_used = counters_.hits + counters_.misses;
@@ -127,18 +119,18 @@ void ReadCache::schedule_probe(const PrefixPtr& prefix) {
 // A result is added only to a prefix that has been cached throughout the read, so no rollback and no change of the
 // keyring lies between them.
 void ReadCache::read_from_cluster(Read read) {
-    auto take = [this, prefix = covering(read.range), range = read.range,
-                 done = std::move(read.done)](const client::Answer<client::WholeRange>& whole) {
-        const client::Answer<EncodedRange> result = whole.map(encode_range);
-        if (!result || result->bytes() >= bytes_max_ / 2 || !is_cacheable(range) || has_placeholder(whole->range)) {
+    auto take = [this, prefix = covering(read.range), range = read.range, done = std::move(read.done)](
+                    const client::Answer<EncodedRange>& result, const kvstore::RangeResult& plain) {
+        if (!result || plain.items.size() > cached_list_keys_max || result->bytes() >= bytes_max_ / 2 ||
+            !is_cacheable(range) || has_placeholder(plain)) {
             return done(result);
         }
         if (prefix && prefix->content) {
-            prefix->content->add(range, whole->range.items, *result);
+            prefix->content->add(range, plain.items, *result);
             evict_excess();
         } else if (prefixes_.size() < prefixes_max && !covering(range)) {
-            if (auto text = admission_.note_read(range, whole->range, cost_of(*result))) {
-                open(std::move(*text), whole->revision);
+            if (auto text = admission_.note_read(range, plain, cost_of(*result))) {
+                open(std::move(*text), result->revision);
             }
         }
         done(result);
@@ -153,7 +145,7 @@ void ReadCache::send_probe(const PrefixPtr& prefix) {
     std::vector<Read> batch = std::exchange(prefix->batch, {});
     ++prefix->batch_number;
     if (!prefix->content) {
-        return on_probe(*prefix, batch, {}, {});
+        return on_probe(prefix, batch, {}, {});
     }
     Revision oldest = unreachable_revision;
     for (const Read& read : batch) {
@@ -168,38 +160,48 @@ void ReadCache::send_probe(const PrefixPtr& prefix) {
         if (!prefix->batch.empty()) {
             send_probe(prefix);
         }
-        on_probe(*prefix, batch, probe, floor);
+        on_probe(prefix, batch, probe, floor);
     };
     port_.probe({.begin = begin, .end = kvstore::end_of_prefix(begin), .limit = 1, .revision = oldest},
                 std::move(done));
 }
 
 // `floor` is the feed's position when the probe was sent. Only a rollback can put the store below it.
-void ReadCache::on_probe(Prefix& prefix, std::vector<Read>& batch, const client::ReadResult& probe, Revision floor) {
+void ReadCache::on_probe(const PrefixPtr& prefix, std::vector<Read>& batch, const client::ReadResult& probe,
+                         Revision floor) {
     const bool is_permitted =
         probe.ok || probe.status == kvstore::Status::future_revision || probe.status == kvstore::Status::compacted;
     if (probe.denied || probe.rolled_back || (is_permitted && probe.revision < floor)) {
-        drop(prefix, probe.denied);
+        drop(*prefix, probe.denied);
     }
-    std::int64_t savings = -cache_cost::read(0, probe.result.size());
-    std::vector<EncodedField>
-        counted;  // JSON and gzip copy a result, but it must still count for the rest of the batch.
+    std::int64_t unpaid = cache_cost::read(0, probe.result.size());
+    std::int64_t reads_left = std::ssize(batch);
     for (Read& read : batch) {
-        const bool is_confirmed = is_permitted && (probe.ok || !read.range.revision) && prefix.content &&
-                                  prefix.content->position() >= probe.revision && !read.options.stop.stop_requested();
-        if (auto result = is_confirmed ? prefix.content->find(read.range) : std::nullopt;
-            result && count_until_sent(*result, unsent_bytes_)) {
-            counted.push_back(result->kvs.empty() ? nullptr : result->kvs.back());
-            ++counters_.hits;
-            savings += cost_of(*result);
-            read.done(std::move(*result));
-        } else {
-            ++counters_.fallbacks;
-            savings -= cache_cost::probe;  // The read has lost a round trip.
-            read_from_cluster(std::move(read));
-        }
+        const bool is_confirmed = is_permitted && (probe.ok || !read.range.revision) && prefix->content &&
+                                  prefix->content->position() >= probe.revision;
+        const bool is_bulk = is_confirmed && prefix->content->keys_in(read.range) > quick_hit_keys_max;
+        const std::int64_t cost = unpaid / reads_left--;
+        unpaid -= cost;
+        const LanePtr lane = std::move(read.lane);
+        auto task = [this, prefix, is_confirmed, cost, each = std::move(read)]() mutable {
+            serve(*prefix, std::move(each), is_confirmed, cost);
+        };
+        port_.defer_in(lane, std::move(task), is_bulk);
     }
-    add_credit(prefix, savings);
+}
+
+// The feed may have advanced since the probe. Its position is still a committed revision, and not before the probe's.
+void ReadCache::serve(Prefix& prefix, Read read, bool is_confirmed, std::int64_t probe_cost) {
+    const bool may_hit = is_confirmed && prefix.content && !read.options.stop.stop_requested();
+    if (auto result = may_hit ? prefix.content->find(read.range) : std::nullopt;
+        result && count_until_sent(*result, unsent_bytes_)) {
+        ++counters_.hits;
+        add_credit(prefix, cost_of(*result) - probe_cost);
+        return read.done(std::move(*result));
+    }
+    ++counters_.fallbacks;
+    add_credit(prefix, -cache_cost::probe - probe_cost);  // The read has lost a round trip.
+    read_from_cluster(std::move(read));
 }
 
 // ---- Feeds
@@ -253,6 +255,7 @@ void ReadCache::drop(Prefix& prefix, bool backs_off) {
     if (!prefix.content) {
         return;
     }
+    port_.discard(std::make_shared<CachedRange>(std::move(*prefix.content)));
     prefix.content.reset();
     port_.unwatch(prefix.feed);
     if (backs_off) {

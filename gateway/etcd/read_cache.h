@@ -44,6 +44,7 @@ class ReadCache {
         kvstore::Range range;
         client::CallOptions options;
         Done done;
+        LanePtr lane;
     };
     struct Prefix;
     using PrefixPtr = std::shared_ptr<Prefix>;
@@ -52,7 +53,9 @@ class ReadCache {
     void read_from_cluster(Read read);
     void schedule_probe(const PrefixPtr& prefix);
     void send_probe(const PrefixPtr& prefix);
-    void on_probe(Prefix& prefix, std::vector<Read>& batch, const client::ReadResult& probe, kvstore::Revision floor);
+    void on_probe(const PrefixPtr& prefix, std::vector<Read>& batch, const client::ReadResult& probe,
+                  kvstore::Revision floor);
+    void serve(Prefix& prefix, Read read, bool is_confirmed, std::int64_t probe_cost);
     void open(std::string text, kvstore::Revision start);
     void on_news(Prefix& prefix, const client::WatchNews& news);
     void add_credit(Prefix& prefix, std::int64_t amount);

@@ -222,6 +222,28 @@ Reply<const Method*> EtcdRoutes::method(std::string_view path) const {
                               known != std::end(elsewhere) ? known->advice : "it serves the v3 API of etcd 3.5"));
 }
 
+// Polls the clients of all users together. The requests that arrive meanwhile share the next page.
+void EtcdRoutes::serve_metrics() {
+    SharedState& shared = backend_.shared;
+    const auto polled = [this, left = std::make_shared<std::size_t>(1 + shared.users.size()),
+                         count = std::ssize(metrics_requests_)] {
+        if (--*left != 0) {
+            return;
+        }
+        const Page page{200, metrics_page(backend_, backend_.shared.users, calls_, transport_report()),
+                        "text/plain; version=0.0.4"};
+        std::for_each_n(metrics_requests_.begin(), count, [&page](const auto& done) { done(page); });
+        metrics_requests_.erase(metrics_requests_.begin(), metrics_requests_.begin() + count);
+        if (!metrics_requests_.empty()) {
+            serve_metrics();
+        }
+    };
+    backend_.refresh_status(polled, shared.turns.common());
+    for (Backend* user : shared.users) {
+        user->refresh_status(polled, shared.turns.common());
+    }
+}
+
 void EtcdRoutes::get(std::string_view target, std::function<void(const Page&)> done) {
     const std::string_view path = target.substr(0, target.find('?'));
     const std::string_view query = target.substr(std::min(target.size(), path.size() + 1));
@@ -230,8 +252,10 @@ void EtcdRoutes::get(std::string_view target, std::function<void(const Page&)> d
         done({200, fmt::format(R"({{"etcdserver":"{}","etcdcluster":"{}.0"}})", version,
                                version.substr(0, version.rfind('.')))});
     } else if (path == "/metrics") {
-        done({200, metrics_page(backend_, backend_.shared.users, calls_, transport_report()),
-              "text/plain; version=0.0.4"});
+        metrics_requests_.push_back(std::move(done));
+        if (metrics_requests_.size() == 1) {
+            serve_metrics();
+        }
     } else if (!serve_health_page(backend_, path, query, done)) {
         done({method(path) ? 405U : 404U,
               "Use GET for /version, /health, /livez, /readyz and /metrics, and POST for the etcd API under /v3/\n",

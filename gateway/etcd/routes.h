@@ -31,10 +31,12 @@ class EtcdRoutes final : public Routes {
     void add(const std::string& name, std::initializer_list<const char*> posts, const Service& service);
     [[nodiscard]] Reply<Backend*> backend_for(const Caller& caller);
     void count_by_api_version(const Call& call, bool streams);
+    void serve_metrics();
 
     Backend& backend_;
     std::map<std::string, Method, std::less<>> methods_;
     CallCounts calls_;
+    std::vector<std::function<void(const Page&)>> metrics_requests_;
 };
 
 // The routes of a metrics port, which has only /metrics and the health pages of `all`.

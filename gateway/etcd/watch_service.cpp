@@ -197,7 +197,7 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
             const bool starts_too_early = watch.starts_at_compaction && watch.request.start_revision() == 1 &&
                                           kvstore::decode_count(read.result).value_or(0) == 1;
             if (read.rolled_back || read.revision < backend_.newest()) {
-                backend_.note_rollbacks(backend_.client().session_status());
+                backend_.note_rollbacks(backend_.status());
             }
             // A client whose stream broke during a rollback resumes after a revision that no longer exists.
             const bool resumes_lost_history = read.revision < watch.told && watch.told <= backend_.rollbacks().from;
@@ -344,7 +344,7 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
     }
     void on_end(std::int64_t id, const WatchNews& news) {
         if (news.rolled_back) {
-            backend_.note_rollbacks(backend_.client().session_status());
+            backend_.note_rollbacks(backend_.status());
             cancel_for_rollback(id);
             return cancel_rolled_back();
         }

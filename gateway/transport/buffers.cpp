@@ -43,7 +43,7 @@ void BufferBudget::Account::note_progress() {
 }
 
 void BufferBudget::evict_excess() {
-    while (used_ > limit_) {
+    while (is_full() && !accounts_.empty()) {
         Account& slowest = *accounts_.front();
         if (used_ <= 4 * limit_ && std::chrono::steady_clock::now() - slowest.progress_at_ < patience_) {
             return;
@@ -97,9 +97,10 @@ void SendQueue::clear() {
     account_.resize(0);
 }
 
-std::size_t SendQueue::backlog() const {
-    const bool must_pause = size_ > congested_backlog_bytes_max && account_.budget().is_congested();
-    return must_pause ? std::max(size_, limits::watch_backlog_bytes_max + 1) : size_;
+std::size_t SendQueue::backlog(std::size_t unencoded) const {
+    const std::size_t bytes = size_ + unencoded;
+    const bool must_pause = bytes > congested_backlog_bytes_max && account_.budget().is_congested();
+    return must_pause ? std::max(bytes, limits::watch_backlog_bytes_max + 1) : bytes;
 }
 
 }  // namespace loyal::gateway

@@ -1,7 +1,8 @@
 // Bounds the memory that slow clients occupy across all connections, with responses that they have not read and
-// requests that they have not finished.
+// requests that they have not finished. Work in progress counts toward the same budget.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <deque>
@@ -10,11 +11,40 @@
 #include <memory>
 #include <span>
 #include <string>
+#include <utility>
 
 namespace loyal::gateway {
 
 // The limit for all buffers together. It is twice the size of the largest response.
 inline constexpr std::size_t buffered_bytes_max = 512U << 20U;
+
+// Adds to a counter for as long as it exists. It can be used on any thread. A copy counts again.
+class HeldBytes {
+ public:
+    HeldBytes() = default;
+    HeldBytes(std::atomic<std::size_t>* counter, std::size_t bytes) : counter_(counter), bytes_(bytes) {
+        if (bytes_ != 0) {
+            *counter_ += bytes_;
+        }
+    }
+    HeldBytes(const HeldBytes& other) : HeldBytes(other.counter_, other.bytes_) {}
+    HeldBytes(HeldBytes&& other) noexcept : counter_(other.counter_), bytes_(std::exchange(other.bytes_, 0)) {}
+    HeldBytes& operator=(HeldBytes other) noexcept {
+        std::swap(counter_, other.counter_);
+        std::swap(bytes_, other.bytes_);
+        return *this;
+    }
+    ~HeldBytes() {
+        if (bytes_ != 0) {
+            *counter_ -= bytes_;
+        }
+    }
+    [[nodiscard]] std::size_t bytes() const { return bytes_; }
+
+ private:
+    std::atomic<std::size_t>* counter_ = nullptr;
+    std::size_t bytes_ = 0;
+};
 
 // Counts the bytes in all buffers. Above its limit, it evicts the buffers that have gone longest without progress.
 // A buffer that made progress recently is evicted only above four times the limit, so that a burst of large responses
@@ -51,14 +81,21 @@ class BufferBudget {
     // A buffer counts as stalled after `patience` without progress.
     BufferBudget(std::size_t limit, std::chrono::milliseconds patience) : limit_(limit), patience_(patience) {}
 
-    [[nodiscard]] std::size_t used() const { return used_; }
-    [[nodiscard]] bool is_congested() const { return used_ > limit_ / 4; }
+    // Counts work in progress, which cannot be evicted. Callable from any thread. The result must not outlive the
+    // budget.
+    [[nodiscard]] HeldBytes hold(std::size_t bytes) { return {&held_, bytes}; }
+
+    [[nodiscard]] std::size_t used() const { return used_ + held_; }
+    [[nodiscard]] bool is_congested() const { return used() > limit_ / 4; }
+    [[nodiscard]] bool is_full() const { return used() > limit_; }
+    [[nodiscard]] bool is_full_of_work() const { return held_ > limit_; }
     [[nodiscard]] std::uint64_t evictions() const { return evictions_; }
     // Evicts what exceeds the limit. Happens whenever a buffer grows; call it every second too.
     void evict_excess();
 
  private:
     std::size_t limit_, used_ = 0;
+    std::atomic<std::size_t> held_ = 0;
     std::chrono::milliseconds patience_;
     std::uint64_t evictions_ = 0;
     std::list<Account*> accounts_;  // The non-empty accounts, in the order of their last progress.
@@ -77,7 +114,8 @@ class SendQueue {
     void clear();
     [[nodiscard]] std::size_t size() const { return size_; }
     [[nodiscard]] bool empty() const { return size_ == 0; }
-    [[nodiscard]] std::size_t backlog() const;  // See Call::backlog().
+    // See Call::backlog(). `unencoded` is the size of the responses that are yet to be pushed.
+    [[nodiscard]] std::size_t backlog(std::size_t unencoded) const;
 
  private:
     std::deque<std::shared_ptr<const std::string>> pieces_;

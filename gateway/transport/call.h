@@ -13,6 +13,7 @@
 #include <string_view>
 
 #include "base/result.h"
+#include "gateway/transport/turns.h"
 
 namespace google::protobuf {
 class Message;
@@ -55,6 +56,13 @@ using Reply = tl::expected<T, Ending>;
 
 // One field of a response in Protobuf's encoding, including its tag. Any number of responses can share it.
 using EncodedField = std::shared_ptr<const std::string>;
+[[nodiscard]] inline std::size_t size_of(std::span<const EncodedField> fields) {
+    std::size_t sum = 0;
+    for (const EncodedField& field : fields) {
+        sum += field->size();
+    }
+    return sum;
+}
 
 // What the connection and the request show about the client.
 struct Caller {
@@ -71,12 +79,12 @@ struct Caller {
 
 // The server's side of one remote call. It may outlive the client's connection; messages sent after the client has
 // gone, or after end(), are discarded.
-class Call {
+class Call : public std::enable_shared_from_this<Call> {
  public:
     virtual ~Call() = default;
-    virtual void send(const Message& answer) = 0;
+    virtual void send(const Message& answer) { send_with(answer, {}); }
     // Sends one message that consists of `answer` and the further `fields`.
-    virtual void send_with(const Message& answer, std::span<const EncodedField> fields);
+    virtual void send_with(const Message& answer, std::span<const EncodedField> fields) = 0;
     // Sends `answer`, except that a plain HTTP request gets only `content`, as a binary body.
     virtual void send_file(const Message& answer, const std::string& /*content*/) { send(answer); }
     virtual void end(const Ending& ending) = 0;
@@ -90,6 +98,8 @@ class Call {
     // True if the client set etcd's "require leader" option, so the call fails instead of waiting while there is no
     // quorum.
     bool needs_leader = false;
+    LanePtr lane;                       // The lane of its connection.
+    std::vector<Reservation> reserved;  // Released once the next response is encoded.
     Caller caller;
     std::shared_ptr<void> pinned;  // Keeps the backend that serves the call from being destroyed.
 

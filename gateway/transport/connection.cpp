@@ -4,7 +4,6 @@
 #include <netinet/tcp.h>
 #include <spdlog/spdlog.h>
 
-#include <boost/asio/post.hpp>
 #include <boost/asio/write.hpp>
 
 #include "base/bytes.h"
@@ -20,6 +19,8 @@ constexpr std::chrono::seconds handshake_time(10), linger_time(2);
 constexpr std::chrono::milliseconds shutdown_linger_time(200);
 // TCP keepalive probes detect a client whose machine has vanished while a call is blocked. etcd uses the same interval.
 constexpr int keepalive_seconds = 30;
+// A larger read can hold many requests, and a larger write is likely to be followed by more.
+constexpr std::size_t quick_read_bytes_max = 2U << 10U, quick_write_bytes_max = 32U << 10U;
 
 RefusalLogLimiter& handshake_failures() {
     static RefusalLogLimiter limiter;
@@ -48,7 +49,8 @@ Connection::Connection(boost::asio::ip::tcp::socket socket, ServerState& server,
       socket_(std::move(socket)),
       timer_(socket_.get_executor()),
       protocol_timer_(socket_.get_executor()),
-      line_{routes, server.buffers, std::move(url), [this] { wake(); }, [this] { close_within({}); }},
+      line_{routes,         server.buffers,     server.turns.open(),
+            std::move(url), [this] { wake(); }, [this] { close_within({}); }},
       slot_(std::move(slot)) {
     server_.connections.insert(this);
     slot_->on_eviction([this] { close(); });
@@ -61,7 +63,10 @@ Connection::Connection(boost::asio::ip::tcp::socket socket, ServerState& server,
 }
 
 Connection::~Connection() {
-    close();
+    over_ = true;
+    error_code ignored;
+    socket_.close(ignored);
+    protocol_.reset();
     server_.connections.erase(this);
 }
 
@@ -80,16 +85,20 @@ void Connection::start(bool uses_tls) {
     // A connection that closes without sending anything is a TCP probe, and is not logged.
     socket_.async_receive(boost::asio::buffer(in_, 1), boost::asio::socket_base::message_peek,
                           [self = shared_from_this()](error_code error, std::size_t) {
-                              error || self->over_ ? self->close() : self->shake_hands();
+                              if (error || self->over_) {
+                                  return self->close();
+                              }
+                              self->slot_->progressed();
+                              self->line_.lane->add_bulk([self] { self->shake_hands(); });
                           });
 }
 
 void Connection::shake_hands() {
-    SSL* const session = SSL_new(server_.tls->get());
+    SSL* const session = over_ ? nullptr : SSL_new(server_.tls->get());
     if (session == nullptr) {
         return close();
     }
-    slot_->progressed();
+    server_.turns.end_slice();  // Asio computes the handshake after this turn.
     tls_.emplace(socket_, session)
         .async_handshake(boost::asio::ssl::stream_base::server,
                          [self = shared_from_this()](error_code error) { self->handshake_ended(error); });
@@ -130,17 +139,24 @@ void Connection::drain() {
 }
 
 void Connection::read() {
-    if (reads_ || !socket_.is_open() || (protocol_ && !over_ && !protocol_->wants_input())) {
+    if (reads_ || !socket_.is_open()) {
+        return;
+    }
+    if (protocol_ && !over_ && !(protocol_->wants_input() && line_.lane->wants_input())) {
+        line_.lane->on_input_wanted = [self = shared_from_this()] { self->read(); };
         return;
     }
     reads_ = true;
     auto done = [self = shared_from_this()](error_code error, std::size_t size) {
-        self->reads_ = false;
-        if (error) {
-            return self->close();
-        }
-        self->received({self->in_.data(), size});
-        self->read();
+        const auto take = [self, error, size] {
+            self->reads_ = false;
+            if (error) {
+                return self->close();
+            }
+            self->received({self->in_.data(), size});
+            self->read();
+        };
+        self->line_.lane->add(take, size > quick_read_bytes_max);
     };
     tls_ ? tls_->async_read_some(boost::asio::buffer(in_), std::move(done))
          : socket_.async_read_some(boost::asio::buffer(in_), std::move(done));
@@ -162,15 +178,21 @@ void Connection::received(std::string_view bytes) {
     wake();
 }
 
-// Schedules the write after the other ready handlers, so that several responses share one write.
+// Schedules the write after the lane's other tasks, so that several responses share one write.
 void Connection::wake() {
     if (over_) {
         return;
     }
     set_protocol_timer();
-    if (!std::exchange(writes_, true)) {
-        boost::asio::post(socket_.get_executor(), [self = shared_from_this()] { self->write(); });
+    is_woken_ = true;
+    if (!writes_) {
+        schedule_write(false);
     }
+}
+
+void Connection::schedule_write(bool is_bulk) {
+    writes_ = true;
+    line_.lane->add([self = shared_from_this()] { self->write(); }, is_bulk);
 }
 
 void Connection::write() {
@@ -178,11 +200,12 @@ void Connection::write() {
         return;
     }
     out_.clear();
+    is_woken_ = false;
     protocol_->produce(out_);
     writes_ = !out_.empty();
     if (writes_) {
-        auto done = [self = shared_from_this()](error_code error, std::size_t) {
-            error ? self->close() : self->write();
+        auto done = [self = shared_from_this()](error_code error, std::size_t size) {
+            error ? self->close() : self->schedule_write(size > quick_write_bytes_max);
         };
         tls_ ? boost::asio::async_write(*tls_, boost::asio::buffer(out_), std::move(done))
              : boost::asio::async_write(socket_, boost::asio::buffer(out_), std::move(done));
@@ -192,6 +215,8 @@ void Connection::write() {
         error_code ignored;
         socket_.shutdown(boost::asio::socket_base::shutdown_send, ignored);
         close_within(is_draining_ ? shutdown_linger_time : std::chrono::milliseconds(linger_time));
+    } else if (is_woken_) {
+        schedule_write(false);
     }
     read();
 }
@@ -204,12 +229,17 @@ void Connection::set_protocol_timer() {
     protocol_timer_due_ = next;
     protocol_timer_.expires_at(*next);
     protocol_timer_.async_wait([self = shared_from_this()](error_code cancelled) {
-        if (!cancelled && !self->over_) {
-            self->protocol_->on_timer();
-            self->protocol_timer_due_.reset();
-            self->wake();
-            self->read();
+        if (cancelled) {
+            return;
         }
+        self->line_.lane->add([self] {
+            if (!self->over_) {
+                self->protocol_->on_timer();
+                self->protocol_timer_due_.reset();
+                self->wake();
+                self->read();
+            }
+        });
     });
 }
 
@@ -231,8 +261,18 @@ void Connection::close() {
     socket_.close(ignored);
     timer_.cancel();
     protocol_timer_.cancel();
-    protocol_.reset();
+    release_protocol();
     slot_.reset();
+    if (Task owner = std::exchange(line_.lane->on_input_wanted, nullptr)) {
+        line_.lane->add(std::move(owner));  // The caller may be iterating over the connections.
+    }
+}
+
+void Connection::release_protocol() {
+    if (protocol_ && protocol_->release_calls()) {
+        return line_.lane->add_bulk([self = shared_from_this()] { self->release_protocol(); });
+    }
+    protocol_.reset();
 }
 
 }  // namespace loyal::gateway

@@ -1,5 +1,5 @@
-// Connection moves bytes between a client's socket and a Protocol. It stays alive as long as a read, a write or
-// a timer is pending.
+// Connection moves bytes between a client's socket and a Protocol. It stays alive as long as a read, a write, a
+// task or a timer is pending, or while it has paused reading.
 #pragma once
 
 #include <array>
@@ -21,7 +21,8 @@ class Connection;
 // The state that a server shares with all its connections. It must outlive them.
 struct ServerState {
     Routes& routes;
-    BufferBudget buffers{};
+    Turns& turns;
+    BufferBudget& buffers;
     std::shared_ptr<const net::TlsContext> tls{};  // Null if connections are unencrypted.
     std::unordered_set<Connection*> connections{};
 };
@@ -47,7 +48,9 @@ class Connection : public std::enable_shared_from_this<Connection> {
     void read();
     void received(std::string_view bytes);
     void wake();
+    void schedule_write(bool is_bulk);
     void write();
+    void release_protocol();
     void set_protocol_timer();
     void close_within(std::chrono::milliseconds time);
 
@@ -61,7 +64,8 @@ class Connection : public std::enable_shared_from_this<Connection> {
     std::unique_ptr<Protocol> protocol_;
     std::array<char, 16U << 10U> in_{};
     std::string first_bytes_, out_;
-    bool writes_ = false;  // True if a write is in progress or scheduled.
+    bool writes_ = false;    // True if a write is in progress or scheduled.
+    bool is_woken_ = false;  // True if wake() was called since the last write began.
     bool reads_ = false, is_established_ = false, is_draining_ = false, over_ = false;
     bool is_known_ = false;  // True once a request has come from a caller that the routes know.
 };

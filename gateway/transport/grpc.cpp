@@ -23,6 +23,7 @@ constexpr std::size_t queued_frames_per_stream_max = 4;
 // A cancelled call frees its stream at once, but the work that it started may continue ("rapid reset"). A client may
 // therefore cancel all its streams together, and beyond that, the connection reads slowly enough to keep this spacing.
 constexpr std::chrono::microseconds cancellation_spacing(100);
+constexpr std::size_t ended_calls_max = 256;  // The calls that one task ends, at their deadline or with the connection.
 
 class Grpc final : public Protocol {
  public:
@@ -100,7 +101,8 @@ class Grpc final : public Protocol {
     void on_timer() override {
         const Clock::time_point now = session_.line.now();
         is_throttled_ = is_throttled_ && now < next_cancellation_;
-        while (!session_.timers.empty() && session_.timers.begin()->first <= now) {
+        for (std::size_t i = 0;
+             i < ended_calls_max && !session_.timers.empty() && session_.timers.begin()->first <= now; ++i) {
             GrpcCall& call = *calls_.at(session_.timers.begin()->second);
             count_cancellation(call);
             call.on_timer();
@@ -116,6 +118,12 @@ class Grpc final : public Protocol {
                 call->end(server_stopped);
             }
         }
+    }
+    bool release_calls() override {
+        for (std::size_t i = 0; i < ended_calls_max && !calls_.empty(); ++i) {
+            calls_.extract(calls_.begin()).mapped()->on_close();
+        }
+        return !calls_.empty();
     }
 
  private:

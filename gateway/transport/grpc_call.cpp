@@ -16,8 +16,10 @@ namespace loyal::gateway {
 namespace {
 
 constexpr std::size_t prefix_bytes = 5;  // compressed u8 | length u32
-// A larger response is sent uncompressed, because compressing it would delay all other calls for too long.
+// A larger response is sent uncompressed, because compressing it would occupy a worker thread for too long.
 constexpr std::size_t compressed_response_bytes_max = 16U << 20U;
+// A worker thread decodes a request that is larger, or that gzip expands more. The ratio bounds the work of one read.
+constexpr std::size_t inline_request_bytes_max = 128U << 10U, inline_gzip_ratio_max = 8;
 
 // nghttp2 copies both.
 nghttp2_nv header(std::string_view name, std::string_view value) {
@@ -52,19 +54,56 @@ class StatusFields {
     std::string code_, message_;
 };
 
-// `further_bytes` is the size of the fields that follow an uncompressed message.
-std::string framed(const Message& message, bool may_compress, std::size_t further_bytes = 0) {
+void set_prefix(std::string& frame, bool is_compressed, std::size_t message_bytes) {
+    Bytes prefix{static_cast<std::uint8_t>(is_compressed)};
+    append_big_endian(prefix, static_cast<std::uint32_t>(message_bytes));
+    text_of(prefix).copy(frame.data(), prefix_bytes);
+}
+
+// `further_bytes` is the size of the fields that follow the message.
+std::string framed(const Message& message, std::size_t further_bytes) {
     const std::size_t size = message.ByteSizeLong();
     std::string frame(prefix_bytes + size, 0);
     (void)message.SerializeWithCachedSizesToArray(reinterpret_cast<std::uint8_t*>(frame.data() + prefix_bytes));
-    const bool compresses = may_compress && size != 0 && size <= compressed_response_bytes_max;
-    if (compresses) {
-        frame = std::string(prefix_bytes, 0).append(gzip(std::string_view(frame).substr(prefix_bytes)));
-    }
-    Bytes prefix{static_cast<std::uint8_t>(compresses)};
-    append_big_endian(prefix, static_cast<std::uint32_t>(frame.size() - prefix_bytes + further_bytes));
-    text_of(prefix).copy(frame.data(), prefix_bytes);
+    set_prefix(frame, false, size + further_bytes);
     return frame;
+}
+
+std::string framed_with_gzip(const Message& message, std::span<const EncodedField> fields) {
+    const std::size_t further_bytes = size_of(fields);
+    std::string frame = framed(message, further_bytes);
+    frame.reserve(frame.size() + further_bytes);
+    for (const EncodedField& field : fields) {
+        frame += *field;
+    }
+    if (frame.size() > prefix_bytes && frame.size() - prefix_bytes <= compressed_response_bytes_max) {
+        frame = std::string(prefix_bytes, 0).append(gzip(std::string_view(frame).substr(prefix_bytes)));
+        set_prefix(frame, true, frame.size() - prefix_bytes);
+    }
+    return frame;
+}
+
+// Fails with Code::resource_exhausted if the request expands to more than `bytes_max`.
+Reply<std::unique_ptr<Message>> decode_request(const Message& type, std::string_view bytes, bool is_compressed,
+                                               std::size_t bytes_max) {
+    std::optional<std::string> inflated;
+    if (is_compressed) {
+        inflated = gunzip(bytes, bytes_max + 1);
+        if (!inflated) {
+            return refuse(Code::internal, "grpc: failed to decompress the received message: invalid gzip data");
+        }
+        if (inflated->size() > bytes_max) {
+            return tl::unexpected(request_too_large(inflated->size(), bytes_max, true));
+        }
+        bytes = *inflated;
+    }
+    // The parser fails beyond 100 levels of nested messages, which bounds the recursion of all code that follows.
+    std::unique_ptr<Message> request(type.New());
+    if (!request->ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
+        return refuse(Code::invalid_argument, "the request is not a valid " + std::string(request->GetTypeName()) +
+                                                  ", or is nested too deeply");
+    }
+    return request;
 }
 
 }  // namespace
@@ -83,6 +122,7 @@ GrpcCall::GrpcCall(GrpcSession& session, std::int32_t id)
           set_timer(session_.line.now());
       }) {
     url = session.line.url;
+    lane = session.line.lane;
     caller = session.line.caller;
 }
 
@@ -149,7 +189,7 @@ void GrpcCall::on_data(std::string_view data) {
     std::string received = std::exchange(in_, {});
     in_account_.resize(0);
     std::string_view rest = received.append(data);
-    while (takes_requests() && rest.size() >= prefix_bytes) {
+    while (takes_requests() && !is_decoding_ && rest.size() >= prefix_bytes) {
         const std::size_t size = read_big_endian<std::uint32_t>(view_of(rest).subspan(1));
         if (size > request_bytes_max_) {
             return end(request_too_large(size, request_bytes_max_));
@@ -169,33 +209,59 @@ void GrpcCall::on_data(std::string_view data) {
 }
 
 Reply<void> GrpcCall::take(std::string_view bytes, char compressed) {
-    std::optional<std::string> inflated;
-    if (compressed != 0) {
-        if (compressed != 1 || !uses_gzip_) {
-            return refuse(Code::internal, "grpc: compressed flag set with identity or empty encoding");
-        }
-        inflated = gunzip(bytes, request_bytes_max_ + 1);
-        if (!inflated) {
-            return refuse(Code::internal, "grpc: failed to decompress the received message: invalid gzip data");
-        }
-        if (inflated->size() > request_bytes_max_) {
-            return tl::unexpected(request_too_large(inflated->size(), request_bytes_max_, true));
-        }
-        bytes = *inflated;
-    }
-    // The parser fails beyond 100 levels of nested messages, which bounds the recursion of all code that follows.
-    const std::unique_ptr<Message> request((*method_)->request->New());
-    if (!request->ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
-        return refuse(Code::invalid_argument, "the request is not a valid " + std::string(request->GetTypeName()) +
-                                                  ", or is nested too deeply");
+    if (compressed != 0 && (compressed != 1 || !uses_gzip_)) {
+        return refuse(Code::internal, "grpc: compressed flag set with identity or empty encoding");
     }
     has_request_ = true;
-    handler_->take(*request);
+    const std::size_t expanded = bytes.size() * (compressed != 0 ? inline_gzip_ratio_max : 1);
+    if (expanded <= inline_request_bytes_max) {
+        const auto request =
+            decode_request(*(*method_)->request, bytes, compressed != 0, std::min(expanded, request_bytes_max_));
+        if (request) {
+            handler_->take(**request);
+            return {};
+        }
+        if (request.error().code != Code::resource_exhausted) {
+            return tl::unexpected(request.error());
+        }
+    }
+    take_later(bytes, compressed != 0);
     return {};
 }
 
+void GrpcCall::take_later(std::string_view bytes, bool is_compressed) {
+    is_decoding_ = true;
+    const auto result = std::make_shared<Reply<std::unique_ptr<Message>>>();
+    auto work = [result, type = (*method_)->request, copy = std::string(bytes), is_compressed,
+                 most = request_bytes_max_] {
+        *result = decode_request(*type, copy, is_compressed, most);
+        if (*result) {
+            (**result)->DiscardUnknownFields();
+        }
+    };
+    // A stream pauses its connection, so that its next requests do not pile up.
+    auto done = [this, self = shared_from_this(), result, memory = session_.line.buffers.hold(bytes.size()),
+                 input = lane->hold_input((*method_)->streams ? Lane::input_bytes_max : bytes.size())] {
+        is_decoding_ = false;
+        if (!*result) {
+            return end(result->error());
+        }
+        if (is_running()) {
+            handler_->take(***result);
+        }
+        lane->turns().discard(std::move(**result));
+        on_data({});
+        if (has_requests_end_) {
+            on_requests_end();
+        }
+    };
+    lane->offload(bytes.size() * (is_compressed ? inline_gzip_ratio_max : 1), std::move(work), std::move(done),
+                  gone.get_token());
+}
+
 void GrpcCall::on_requests_end() {
-    if (!takes_requests()) {
+    has_requests_end_ = true;
+    if (!takes_requests() || is_decoding_) {
         return;
     }
     if (!in_.empty() || !(*method_)->streams) {
@@ -206,25 +272,23 @@ void GrpcCall::on_requests_end() {
 
 // ---- Responses
 
-void GrpcCall::send(const Message& answer) {
-    if (!ending_) {
-        respond();
-        out_.push(framed(answer, uses_gzip_));
-    }
-}
-
 void GrpcCall::send_with(const Message& answer, std::span<const EncodedField> fields) {
-    if (uses_gzip_) {
-        return Call::send_with(answer, fields);
+    std::vector<Reservation> until_encoded = std::exchange(reserved, {});
+    if (ending_) {
+        return;
     }
-    if (!ending_) {
-        std::size_t bytes = 0;
-        for (const EncodedField& field : fields) {
-            bytes += field->size();
-        }
+    if (!uses_gzip_) {
         respond();
-        out_.push(framed(answer, false, bytes), fields);
+        return out_.push(framed(answer, size_of(fields)), fields);
     }
+    if (!encoder_) {
+        encoder_ = std::make_shared<ResponseEncoder>(session_.line, framed_with_gzip, [this](std::string frame) {
+            respond();
+            out_.push(std::move(frame));
+        });
+    }
+    encoder_->add(answer, fields, std::move(until_encoded));
+    respond();
 }
 
 void GrpcCall::end(const Ending& ending) {
@@ -264,7 +328,7 @@ void GrpcCall::respond() {
 ssize_t GrpcCall::prepare_data(std::size_t capacity, std::uint32_t& flags) {
     const std::size_t filled = std::min(capacity, out_.size());
     flags |= NGHTTP2_DATA_FLAG_NO_COPY;
-    if (filled == out_.size() && ending_ && !is_reset_) {
+    if (filled == out_.size() && unencoded_bytes() == 0 && ending_ && !is_reset_) {
         flags |= NGHTTP2_DATA_FLAG_EOF | NGHTTP2_DATA_FLAG_NO_END_STREAM;
         const StatusFields status(*ending_);
         std::vector<nghttp2_nv> trailers;
@@ -277,17 +341,24 @@ ssize_t GrpcCall::prepare_data(std::size_t capacity, std::uint32_t& flags) {
 }
 
 void GrpcCall::on_data_sent() {
-    if (out_.empty() && takes_requests()) {
+    if (has_sent_all() && takes_requests()) {
         handler_->drained();
     }
 }
 
 // ---- Calls that end early
 
+void GrpcCall::discard_responses() {
+    out_.clear();
+    if (encoder_) {
+        encoder_->cancel();
+    }
+}
+
 void GrpcCall::reset(nghttp2_error_code error) {
     ending_.emplace();
     is_reset_ = true;
-    out_.clear();
+    discard_responses();
     nghttp2_submit_rst_stream(session_.http2, NGHTTP2_FLAG_NONE, id_, error);
     session_.line.wake();
 }
@@ -303,7 +374,7 @@ void GrpcCall::set_timer(std::optional<Clock::time_point> time) {
 }
 
 void GrpcCall::on_timer() {
-    if (out_.empty()) {
+    if (has_sent_all()) {
         end(deadline_exceeded);
     } else {
         reset(NGHTTP2_CANCEL);  // A status cannot follow a message that is cut short.
@@ -313,7 +384,7 @@ void GrpcCall::on_timer() {
 
 void GrpcCall::on_close() {
     ending_.emplace();
-    out_.clear();
+    discard_responses();
     release_handler();
 }
 

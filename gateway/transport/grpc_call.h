@@ -6,7 +6,7 @@
 
 #include <set>
 
-#include "gateway/transport/protocol.h"
+#include "gateway/transport/response_encoder.h"
 
 namespace loyal::gateway {
 
@@ -18,14 +18,13 @@ struct GrpcSession {
     std::set<std::pair<Clock::time_point, std::int32_t>> timers{};  // When to call on_timer(), and for which stream.
 };
 
-class GrpcCall final : public Call, public std::enable_shared_from_this<GrpcCall> {
+class GrpcCall final : public Call {
  public:
     GrpcCall(GrpcSession& session, std::int32_t id);
 
-    void send(const Message& answer) override;
     void send_with(const Message& answer, std::span<const EncodedField> fields) override;
     void end(const Ending& ending) override;
-    [[nodiscard]] std::size_t backlog() const override { return out_.backlog(); }
+    [[nodiscard]] std::size_t backlog() const override { return out_.backlog(unencoded_bytes()); }
 
     // Returns true if a handler has begun the call, and the call has not ended.
     [[nodiscard]] bool is_running() const { return handler_ && !ending_; }
@@ -47,6 +46,10 @@ class GrpcCall final : public Call, public std::enable_shared_from_this<GrpcCall
  private:
     [[nodiscard]] bool takes_requests() const { return is_running() && ((*method_)->streams || !has_request_); }
     [[nodiscard]] Reply<void> take(std::string_view bytes, char compressed);
+    void take_later(std::string_view bytes, bool is_compressed);
+    [[nodiscard]] std::size_t unencoded_bytes() const { return encoder_ ? encoder_->bytes() : 0; }
+    [[nodiscard]] bool has_sent_all() const { return out_.empty() && unencoded_bytes() == 0; }
+    void discard_responses();
     void respond();
     [[nodiscard]] ssize_t prepare_data(std::size_t capacity, std::uint32_t& flags);
     void reset(nghttp2_error_code error);
@@ -59,10 +62,13 @@ class GrpcCall final : public Call, public std::enable_shared_from_this<GrpcCall
     std::optional<Ending> bad_header_;
     std::shared_ptr<Handler> handler_;
     bool is_grpc_ = false, uses_gzip_ = false, has_request_ = false, responds_ = false, is_reset_ = false;
+    bool is_decoding_ = false;  // True while a worker thread decodes a request. What follows it waits in `in_`.
+    bool has_requests_end_ = false;
     std::size_t request_bytes_max_ = anonymous_request_bytes_max;
     std::string in_;  // The beginning of a request that has not fully arrived.
     BufferBudget::Account in_account_;
     SendQueue out_;
+    std::shared_ptr<ResponseEncoder> encoder_;  // Only for gzip.
     std::optional<Ending> ending_;
     std::optional<Clock::time_point> timer_;
 };

@@ -14,9 +14,10 @@
 #include <boost/beast/http/string_body.hpp>
 #include <boost/beast/websocket/rfc6455.hpp>
 
+#include "base/assert.h"
 #include "gateway/transport/authority.h"
 #include "gateway/transport/json_messages.h"
-#include "gateway/transport/protocol.h"
+#include "gateway/transport/response_encoder.h"
 #include "gateway/transport/websocket.h"
 
 namespace loyal::gateway {
@@ -27,6 +28,16 @@ namespace http = boost::beast::http;
 
 // Leaves space for base64, field names and whitespace. requests_in() checks the size of the decoded requests.
 constexpr std::size_t body_bytes_max = 2 * request_bytes_max;
+// A worker thread decodes a larger body. Each JSON object in it counts as some further bytes.
+constexpr std::size_t inline_body_bytes_max = 8U << 10U, object_cost_bytes = 128;
+// What one call of produce() takes from the input.
+constexpr std::size_t parsed_bytes_target = 64U << 10U, taken_requests_max = 32, taken_messages_max = 8;
+
+using Requests = std::vector<std::unique_ptr<Message>>;
+
+std::string chunk_of(const std::string& text) {
+    return fmt::format("{:x}\r\n{}\r\n", text.size(), text);
+}
 
 // The response to one request.
 class HttpCall final : public Call {
@@ -35,28 +46,31 @@ class HttpCall final : public Call {
         : out(line.buffers, [this] { on_evicted(); }),
           line_(line),
           is_http_1_1_(is_http_1_1),
-          keeps_alive_(keeps_alive && is_http_1_1) {}
+          keeps_alive_(keeps_alive && is_http_1_1) {
+        lane = line.lane;
+    }
 
-    void send(const Message& answer) override {
-        if (ended) {
+    void send_with(const Message& answer, std::span<const EncodedField> fields) override {
+        std::vector<Reservation> until_encoded = std::exchange(reserved, {});
+        if (!is_open()) {
             return;
         }
-        if (is_websocket_) {
-            write_frame(Opcode::text, streams ? R"({"result":)" + json_of(answer) + "}" : json_of(answer));
-            return streams ? void() : end({});
+        if (!encoder_) {
+            encoder_ =
+                std::make_shared<ResponseEncoder>(line_, encoding(), std::bind_front(&HttpCall::on_encoded, this));
         }
+        encoder_->add(answer, fields, std::move(until_encoded));
         if (!streams) {
-            return give({200, json_of(answer)});
+            end({});
         }
-        if (!std::exchange(responds_, true)) {
-            write_head({}, is_http_1_1_ ? "Transfer-Encoding: chunked\r\n" : "");
-        }
-        write_chunk(R"({"result":)" + json_of(answer) + "}\n");
     }
     void send_file(const Message& answer, const std::string& content) override {
         is_websocket_ ? send(answer) : give({200, content, "application/octet-stream"});
     }
     void end(const Ending& ending) override {
+        if (unencoded_bytes() != 0) {
+            return defer_end([this, ending] { end(ending); });
+        }
         if (is_websocket_) {
             const bool goes_away = is_draining && ending.code == Code::unavailable;
             return end_websocket(goes_away ? CloseStatus::going_away : close_status_of(ending.code), ending);
@@ -71,11 +85,18 @@ class HttpCall final : public Call {
         write_chunk("");
         ended = true;
     }
-    [[nodiscard]] std::size_t backlog() const override { return out.backlog(); }
+    [[nodiscard]] std::size_t backlog() const override { return out.backlog(unencoded_bytes()); }
+    [[nodiscard]] std::size_t unencoded_bytes() const { return encoder_ ? encoder_->bytes() : 0; }
+    [[nodiscard]] bool is_open() const { return !ended && !deferred_end_; }
+    void discard_unencoded() {
+        if (encoder_) {
+            encoder_->cancel();
+        }
+    }
 
-    void give(const Page& page, std::string_view headers = "") {
+    void give(Page page, std::string_view headers = "") {
         write_head(page, fmt::format("{}Content-Length: {}\r\n", headers, page.body.size()));
-        write(head_only ? "" : page.body);
+        write(head_only ? "" : std::move(page.body));
         ended = true;
     }
     // `has_bearer` says that the client sent its token as a subprotocol, which the response then has to name.
@@ -89,6 +110,9 @@ class HttpCall final : public Call {
     }
     void write_frame(Opcode opcode, std::string_view payload) { write(websocket_frame(opcode, payload)); }
     void end_websocket(CloseStatus status, const Ending& ending = {}) {
+        if (unencoded_bytes() != 0) {
+            return defer_end([this, status, ending] { end_websocket(status, ending); });
+        }
         if (ending.code != Code::ok) {
             write_frame(Opcode::text, json_of(ending, streams));
         }
@@ -103,6 +127,38 @@ class HttpCall final : public Call {
     SendQueue out;
 
  private:
+    [[nodiscard]] ResponseEncoder::Encode encoding() const {
+        return [is_stream = streams, is_framed = is_websocket_, is_chunked = is_http_1_1_](
+                   Message& answer, std::span<const EncodedField> fields) {
+            for (const EncodedField& field : fields) {
+                const bool is_valid = answer.MergeFromString(*field);
+                LOYAL_ASSERT(is_valid, "the gateway can parse a field that it has encoded");
+            }
+            std::string text =
+                is_stream ? R"({"result":)" + json_of(answer) + (is_framed ? "}" : "}\n") : json_of(answer);
+            if (is_framed) {
+                return websocket_frame(Opcode::text, text);
+            }
+            return is_stream && is_chunked ? chunk_of(text) : std::move(text);
+        };
+    }
+    void defer_end(Task task) {
+        if (!deferred_end_) {
+            deferred_end_ = std::move(task);
+        }
+    }
+    void on_encoded(std::string text) {
+        if (!is_websocket_ && !streams) {
+            return give({200, std::move(text)});
+        }
+        if (!is_websocket_ && !std::exchange(responds_, true)) {
+            write_head({}, is_http_1_1_ ? "Transfer-Encoding: chunked\r\n" : "");
+        }
+        write(std::move(text));
+        if (deferred_end_ && unencoded_bytes() == 0) {
+            deferred_end_();
+        }
+    }
     void on_evicted() {
         ended = true;
         close_after_response();
@@ -119,11 +175,11 @@ class HttpCall final : public Call {
         write(fmt::format("HTTP/1.1 {} {}\r\nContent-Type: {}\r\n{}{}\r\n", page.status, reason, page.type, length,
                           keeps_alive_ ? "" : "Connection: close\r\n"));
     }
-    void write_chunk(const std::string& text) {
-        write(is_http_1_1_ ? fmt::format("{:x}\r\n{}\r\n", text.size(), text) : text);
-    }
+    void write_chunk(const std::string& text) { write(is_http_1_1_ ? chunk_of(text) : text); }
 
     const Line& line_;
+    std::shared_ptr<ResponseEncoder> encoder_;
+    Task deferred_end_;  // Follows the responses that are not encoded yet.
     bool is_http_1_1_, keeps_alive_;
     bool responds_ = false, is_websocket_ = false;
 };
@@ -151,6 +207,7 @@ class Http final : public Protocol {
         if (!call_) {
             return;
         }
+        take_requests();
         if (websocket_) {
             read_messages();
         }
@@ -162,7 +219,10 @@ class Http final : public Protocol {
         if (call_->ended) {
             over_ = over_ || !call_->keeps_alive();
             drop_call();
-        } else if (handler_ && bytes != 0) {
+            if (!in_.empty()) {
+                line_.wake();
+            }
+        } else if (handler_ && bytes != 0 && call_->unencoded_bytes() == 0) {
             handler_->drained();
         }
     }
@@ -173,6 +233,7 @@ class Http final : public Protocol {
     [[nodiscard]] std::optional<Clock::time_point> next_timer() const override { return deadline_; }
     void on_timer() override {
         if (deadline_ && *deadline_ <= line_.now()) {
+            call_->discard_unencoded();
             call_->end(deadline_exceeded);
             release_handler();
         }
@@ -200,6 +261,9 @@ class Http final : public Protocol {
         if (call_) {
             call_->ended = true;
             call_->out.clear();
+            call_->discard_unencoded();
+            requests_.clear();
+            is_decoding_ = ends_requests_ = false;
             release_handler();
             call_.reset();
         }
@@ -229,7 +293,7 @@ class Http final : public Protocol {
         }
         boost::system::error_code error;
         std::size_t parsed = 0;
-        while (parsed < in_.size() && !parser_->is_done() && !error) {
+        while (parsed < std::min(in_.size(), parsed_bytes_target) && !parser_->is_done() && !error) {
             const bool had_header = parser_->is_header_done();
             try {
                 const std::size_t taken = parser_->put(boost::asio::buffer(in_) + parsed, error);
@@ -253,11 +317,14 @@ class Http final : public Protocol {
                                                           parser_->get().body().size()) > anonymous_request_bytes_max &&
                                   !line_.routes.knows(caller_of(parser_->get()));
         if (!is_invalid && !is_too_large && !parser_->is_done()) {
+            if (!error && !in_.empty()) {
+                line_.wake();
+            }
             return count_input();
         }
         // Take the request out of the budget, so that a handler's response cannot evict it while it is in use.
         const bool keeps_alive = !is_invalid && !is_too_large && parser_->keep_alive();
-        const http::request<http::string_body> request = parser_->release();
+        http::request<http::string_body> request = parser_->release();
         parser_.reset();
         count_input();
         call_ = std::make_shared<HttpCall>(line_, is_invalid || request.version() == 11, keeps_alive);
@@ -266,7 +333,7 @@ class Http final : public Protocol {
         }
         call_->caller = caller_of(request);
         line_.requested(call_->caller);
-        if (const Reply<void> begun = begin(request, is_too_large); !begun) {
+        if (const Reply<void> begun = begin(std::move(request), is_too_large); !begun) {
             call_->end(begun.error());
         }
     }
@@ -295,7 +362,7 @@ class Http final : public Protocol {
         return request_too_large(bytes, body_bytes_max);
     }
 
-    Reply<void> begin(const http::request<http::string_body>& request, bool is_too_large) {
+    Reply<void> begin(http::request<http::string_body> request, bool is_too_large) {
         const std::string path(request.target().substr(0, request.target().find('?')));
         call_->head_only = request.method() == http::verb::head;
         // Without this check, any web page open in a browser on this machine could write with the gateway's key.
@@ -324,73 +391,123 @@ class Http final : public Protocol {
             return refuse(Code::invalid_argument,
                           "a WebSocket client must wait for the upgrade before it sends frames");
         }
-        static const std::string no_body;
-        const auto requests = TRY(requests_in(is_too_large ? no_body : request.body(), *method));
+        method_ = method;
+        std::string body = is_too_large ? "" : std::move(request.body());
+        decode(std::move(body), [this, head = std::move(request), is_too_large](Requests requests) {
+            return begin_handler(head, is_too_large, std::move(requests));
+        });
+        return {};
+    }
+
+    Reply<void> begin_handler(const http::request<http::string_body>& request, bool is_too_large, Requests requests) {
+        const bool upgrades = boost::beast::websocket::is_upgrade(request);
         if (const std::string_view timeout = request["Grpc-Timeout"]; !timeout.empty()) {
             call_->timeout_ms = TRY(timeout_ms_of(timeout));
             deadline_ = line_.now() + std::chrono::milliseconds(call_->timeout_ms);
             line_.wake();
         }
         call_->url = url_used(request[http::field::host], line_.url, false);
-        call_->streams = method->streams;
+        call_->streams = method_->streams;
         call_->needs_leader = request["Grpc-Metadata-hasleader"] == "true";
-        method_ = method;
         if (upgrades) {
-            call_->accept_websocket(key, !subprotocol_token_in(request).empty());
+            call_->accept_websocket(request[http::field::sec_websocket_key], !subprotocol_token_in(request).empty());
             websocket_.emplace(line_.routes.knows(call_->caller) ? body_bytes_max : anonymous_request_bytes_max);
         }
-        handler_ = method->begin(call_);
+        handler_ = method_->begin(call_);
         if (is_too_large) {  // Unless the method has already refused the caller, which says more.
             return refuse(Code::unauthenticated, "a request of this size needs a valid token or client certificate");
         }
         if (!upgrades) {
-            take(requests);
-            handler_->requests_ended();
+            enqueue(std::move(requests), true);
         }
         return {};
     }
 
-    void take(const std::vector<std::unique_ptr<Message>>& requests) {
-        for (auto each = requests.begin(); each != requests.end() && !call_->ended; ++each) {
-            handler_->take(**each);
-        }
-    }
-
-    void read_messages() {
-        // A response can evict the input and so clear `in_`, so all messages are decoded before the first is handled.
-        std::vector<WebSocketReader::Received> messages;
-        has_unread_input_ = false;
-        std::string_view rest = in_;
-        FrameResult<std::optional<WebSocketReader::Received>> next;
-        while ((next = websocket_->next(rest)) && *next) {
-            messages.push_back(std::move(**next));
-        }
-        in_.erase(0, in_.size() - rest.size());
-        count_input();
-        for (const WebSocketReader::Received& message : messages) {
-            if (const Reply<void> taken = take(message); !taken) {
-                const bool is_too_big = taken.error().code == Code::resource_exhausted;
-                call_->end_websocket(is_too_big ? CloseStatus::too_big : CloseStatus::invalid_payload, taken.error());
+    // Passes the requests in `text` to `next`, now or after a worker thread has decoded them. An error ends the call.
+    template <class Next>
+    void decode(std::string text, Next next) {
+        const std::size_t bytes = text.size();
+        const auto go_on = [this](Reply<Requests> requests, const Next& with) {
+            if (!requests && websocket_) {
+                const bool is_too_big = requests.error().code == Code::resource_exhausted;
+                call_->end_websocket(is_too_big ? CloseStatus::too_big : CloseStatus::invalid_payload,
+                                     requests.error());
+            } else if (const Reply<void> taken = std::move(requests).and_then(with); !taken) {
+                call_->end(taken.error());
             }
+        };
+        has_large_requests_ =
+            bytes > inline_body_bytes_max ||
+            bytes + object_cost_bytes * static_cast<std::size_t>(std::ranges::count(text, '{')) > inline_body_bytes_max;
+        if (!has_large_requests_) {
+            return go_on(requests_in(text, *method_), next);
         }
-        if (!next) {
-            call_->end_websocket(next.error().status, next.error().ending);
+        is_decoding_ = true;
+        const auto result = std::make_shared<Reply<Requests>>();
+        auto work = [result, method = method_, body = std::move(text)] { *result = requests_in(body, *method); };
+        auto done = [this, result, go_on, with = std::move(next), memory = line_.buffers.hold(bytes),
+                     input = line_.lane->hold_input(Lane::input_bytes_max)] {
+            is_decoding_ = false;
+            if (call_->is_open()) {
+                go_on(std::move(*result), with);
+            }
+            line_.wake();
+        };
+        line_.lane->offload(bytes, std::move(work), std::move(done), call_->gone.get_token());
+    }
+
+    void enqueue(Requests requests, bool are_last) {
+        requests_ = std::move(requests);
+        std::ranges::reverse(requests_);
+        ends_requests_ = are_last;
+        take_requests();
+    }
+    void take_requests() {
+        for (std::size_t taken = 0; !requests_.empty() && call_->is_open(); ++taken) {
+            if (taken == taken_requests_max) {
+                return line_.wake();
+            }
+            handler_->take(*requests_.back());
+            if (has_large_requests_ && !call_->streams) {
+                line_.lane->turns().discard(std::move(requests_.back()));
+            }
+            requests_.pop_back();
+        }
+        if (std::exchange(ends_requests_, false) && call_->is_open()) {
+            handler_->requests_ended();
         }
     }
 
-    Reply<void> take(const WebSocketReader::Received& message) {
+    // A response can evict the input, which clears `in_` and `websocket_`.
+    void read_messages() {
+        for (std::size_t taken = 0; websocket_ && !is_decoding_ && requests_.empty(); ++taken) {
+            if (taken == taken_messages_max) {
+                return line_.wake();
+            }
+            std::string_view rest = in_;
+            FrameResult<std::optional<WebSocketReader::Received>> next = websocket_->next(rest);
+            in_.erase(0, in_.size() - rest.size());
+            count_input();
+            if (!next || !*next) {
+                has_unread_input_ = false;
+                return next ? void() : call_->end_websocket(next.error().status, next.error().ending);
+            }
+            take(std::move(**next));
+        }
+    }
+
+    void take(WebSocketReader::Received message) {
         if (message.opcode == Opcode::close) {
             call_->end_websocket(message.status);
         } else if (message.opcode == Opcode::ping) {
             call_->write_frame(Opcode::pong, message.payload);
-        } else if (message.opcode != Opcode::pong && !call_->ended && (call_->streams || !has_request_)) {
+        } else if (message.opcode != Opcode::pong && call_->is_open() && (call_->streams || !has_request_)) {
             has_request_ = true;
-            take(TRY(requests_in(message.payload, *method_)));
-            if (!call_->streams) {
-                handler_->requests_ended();
-            }
+            decode(std::move(message.payload), [this](Requests requests) {
+                enqueue(std::move(requests), !call_->streams);
+                return Reply<void>();
+            });
         }
-        return {};
     }
 
     const Line line_;
@@ -403,6 +520,9 @@ class Http final : public Protocol {
     std::optional<Clock::time_point> deadline_;
     std::shared_ptr<HttpCall> call_;
     std::shared_ptr<Handler> handler_;
+    Requests requests_;           // The decoded requests that the handler has not taken. The next one comes last.
+    bool ends_requests_ = false;  // True if no request will follow `requests_`.
+    bool is_decoding_ = false, has_large_requests_ = false;
     bool over_ = false, has_unread_input_ = false;
     bool has_request_ = false;  // True once a WebSocket message has brought a request.
 };

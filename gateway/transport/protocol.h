@@ -28,14 +28,17 @@ class Protocol {
     virtual void on_timer() = 0;
     // Begins a graceful shutdown: ends the streaming calls, lets the unary calls finish, and accepts no new calls.
     virtual void drain() = 0;
+    // Releases some calls of a closed connection, and returns true if more remain. Only the destructor may follow.
+    [[nodiscard]] virtual bool release_calls() { return false; }
 };
 
 // The interface that a network connection gives to its wire protocol (gRPC or JSON).
 struct Line {
     Routes& routes;
     BufferBudget& buffers;
+    LanePtr lane;
     std::string url;  // The URL of the gateway's end of the socket.
-    // Callback through which the protocol signals that it has bytes to send. The connection fetches them later, never
+    // Callback through which the protocol signals that produce() has work. The connection calls that later, never
     // from inside this callback.
     std::function<void()> wake;
     // Callback that makes the connection close soon, even if the client has stopped reading.

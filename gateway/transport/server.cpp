@@ -113,7 +113,7 @@ struct ListeningPort {
 };
 
 struct Server::Loop {
-    explicit Loop(Routes& all) : state{all} {}
+    Loop(Routes& all, Turns& turns, BufferBudget& buffers) : state{all, turns, buffers} {}
 
     void accept(ListeningPort& port) {
         port.accepts = true;
@@ -209,7 +209,9 @@ struct Server::Loop {
     OncePerMinute accept_warning;
 };
 
-Server::Server(Routes& routes) : loop_(std::make_unique<Loop>(routes)) {
+Server::Server(Routes& routes, Turns& turns, BufferBudget& buffers)
+    : loop_(std::make_unique<Loop>(routes, turns, buffers)) {
+    turns.start([&io = loop_->io, &turns] { asio::post(io, [&turns] { turns.run(); }); });
     routes.transport_report = [&loop = *loop_] {
         const ServerState& state = loop.state;
         return TransportReport{state.buffers.used(), state.buffers.evictions(),
@@ -217,7 +219,10 @@ Server::Server(Routes& routes) : loop_(std::make_unique<Loop>(routes)) {
                                loop.tls_reloader.has_failed()};
     };
 }
-Server::~Server() = default;
+
+Server::~Server() {
+    loop_->state.turns.stop();  // Its tasks own connections.
+}
 
 tl::expected<std::string, NoServer> Server::listen(const ServerOptions& options) {
     const tcp::endpoint at = TRY(endpoint_of("--listen", options.listen));
@@ -274,10 +279,6 @@ void Server::run(const std::function<void()>& tick, const std::function<bool()>&
 
 void Server::limit_connections(std::size_t count) {
     loop_->ports.front().slots.resize(count, pending_connections_max);
-}
-
-void Server::post(std::function<void()> task) {
-    asio::post(loop_->io, std::move(task));
 }
 
 void Server::post_after(std::chrono::milliseconds delay, std::function<void()> task) {

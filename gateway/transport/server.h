@@ -5,6 +5,7 @@
 #include <chrono>
 
 #include "base/fatal.h"
+#include "gateway/transport/buffers.h"
 #include "gateway/transport/call.h"
 
 namespace loyal::gateway {
@@ -28,7 +29,8 @@ struct NoServer {
 
 class Server {
  public:
-    explicit Server(Routes& routes);  // `routes` must outlive the server.
+    // The arguments must outlive the server, which starts and stops `turns`.
+    Server(Routes& routes, Turns& turns, BufferBudget& buffers);
     ~Server();
 
     // Starts listening and returns the server's URL. A non-loopback address requires TLS, and either client
@@ -42,8 +44,6 @@ class Server {
     // long as `lingers` returns true.
     void run(const std::function<void()>& tick, const std::function<bool()>& lingers = {});
     void limit_connections(std::size_t count);  // Changes ServerOptions::connections_max for later connections.
-    // Schedules `task` on the server's thread. Callable from any thread.
-    void post(std::function<void()> task);
     // Runs `task` after `delay`, unless the server stops first. Callable only from the server's thread.
     void post_after(std::chrono::milliseconds delay, std::function<void()> task);
 

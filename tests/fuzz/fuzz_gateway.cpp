@@ -46,12 +46,15 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     const std::string_view bytes = text_of({data, size});
     EchoRoutes routes;
     BufferBudget buffers(1024, {});  // Small enough for inputs to cause evictions.
-    const auto protocol =
-        (bytes.starts_with(http2_mark) ? speak_grpc : speak_json)({routes, buffers, "", [] {}, [] {}});
+    Turns turns;
+    bool is_woken = false;
+    const auto protocol = (bytes.starts_with(http2_mark) ? speak_grpc : speak_json)(
+        {routes, buffers, turns.open(), "", [&is_woken] { is_woken = true; }, [] {}});
     for (const std::string_view piece : {bytes.substr(0, size / 2), bytes.substr(size / 2)}) {
         protocol->receive(piece);
         protocol->on_timer();
-        for (std::string out = "?"; !out.empty(); protocol->produce(out)) {
+        for (std::string out = "?"; turns.run() || std::exchange(is_woken, false) || !out.empty();
+             protocol->produce(out)) {
             out.clear();
         }
     }

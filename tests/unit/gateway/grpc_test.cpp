@@ -29,7 +29,7 @@ class GrpcClient {
         std::optional<std::uint32_t> reset;
     };
 
-    explicit GrpcClient(Line line) : server(speak_grpc(std::move(line))) {
+    explicit GrpcClient(const Line& line) : server(speak_grpc(line)), turns_(line.lane->turns()) {
         nghttp2_session_callbacks* callbacks = nullptr;
         nghttp2_session_callbacks_new(&callbacks);
         nghttp2_session_callbacks_set_on_header_callback(callbacks, on_header);
@@ -67,12 +67,16 @@ class GrpcClient {
     }
     // Moves bytes in both directions until neither side has any more.
     void exchange() {
-        for (std::string out = "?"; !out.empty();) {
+        do {
             write();
-            out.clear();
-            server->produce(out);
-            ASSERT_GE(nghttp2_session_mem_recv(session_, view_of(out).data(), out.size()), 0);
-        }
+        } while (read());
+    }
+    // Takes the server's next bytes without running its tasks. Returns false if there are none.
+    bool read() {
+        std::string out;
+        server->produce(out);
+        EXPECT_GE(nghttp2_session_mem_recv(session_, view_of(out).data(), out.size()), 0);
+        return !out.empty();
     }
     // Makes a unary call and returns the fields of the response.
     Fields call(std::string body, Fields fields = {}) {
@@ -90,6 +94,7 @@ class GrpcClient {
         for (ssize_t size = 0; (size = nghttp2_session_mem_send(session_, &data)) > 0;) {
             server->receive(text_of({data, static_cast<std::size_t>(size)}));
         }
+        settle(turns_);
     }
     static ssize_t read_body(nghttp2_session*, std::int32_t, std::uint8_t* to, std::size_t capacity, std::uint32_t*,
                              nghttp2_data_source* source, void*) {
@@ -121,6 +126,7 @@ class GrpcClient {
         return 0;
     }
 
+    Turns& turns_;
     nghttp2_session* session_ = nullptr;
     std::map<std::int32_t, Stream> streams_;
 };
@@ -172,6 +178,23 @@ TEST_F(GatewayGrpc, a_gzip_request_gets_a_gzip_response) {
     client_.exchange();
     EXPECT_EQ(stream.fields["grpc-encoding"], "gzip");
     EXPECT_EQ(stream.data, frame_of(gzip(plain), true));
+}
+
+TEST_F(GatewayGrpc, responses_that_await_compression_are_counted_and_precede_the_status) {
+    auto& stream = client_.open("/stream", empty_request_, gzipped_);
+    std::string expected;
+    for (const std::size_t bytes : {1'000'000U, 1U, 20'000U}) {
+        begun_.at(0).call->send(txn_with(bytes));
+        expected += frame_of(gzip(txn_with(bytes).SerializeAsString()), true);
+    }
+    begun_[0].call->end({});
+    EXPECT_GT(std::min(begun_[0].call->backlog(), buffers_.used()), 1'000'000U);
+    client_.read();
+    EXPECT_FALSE(stream.fields.contains("grpc-status"));
+    client_.exchange();
+    EXPECT_EQ(stream.data, expected);
+    EXPECT_EQ(stream.fields["grpc-status"], "0");
+    EXPECT_EQ(buffers_.used(), 0U);
 }
 
 TEST_F(GatewayGrpc, bad_compression_fails_only_its_call) {

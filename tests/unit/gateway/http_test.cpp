@@ -27,7 +27,7 @@ class GatewayHttp : public TransportRig {
     }
     std::string read() {
         std::string all;
-        for (std::string out = "?"; !out.empty(); all += out) {
+        for (std::string out = "?"; turns_.run() || std::exchange(is_woken_, false) || !out.empty(); all += out) {
             out.clear();
             server_->produce(out);
         }
@@ -111,6 +111,43 @@ TEST_F(GatewayHttp, a_stream_responds_with_one_line_per_message_until_shutdown) 
     server_->drain();
     EXPECT_THAT(read(), AllOf(HasSubstr("\"grpc_code\":14"), EndsWith("0\r\n\r\n")));
     EXPECT_TRUE(server_->is_over());
+}
+
+TEST_F(GatewayHttp, a_response_keeps_its_reservations_until_it_is_encoded_or_its_client_leaves) {
+    for (const bool leaves : {false, true}) {
+        post("/unary", "{}");
+        Call& call = *begun_.back().call;
+        const std::weak_ptr<void> reservation = call.reserved.emplace_back(std::make_shared<int>());
+        call.send(txn_with(100'000));
+        call.end({});
+        EXPECT_FALSE(reservation.expired());
+        if (leaves) {
+            server_.reset();
+            settle(turns_);
+        } else {
+            EXPECT_THAT(read(), EndsWith(json_of(txn_with(100'000))));
+        }
+        EXPECT_TRUE(reservation.expired());
+        EXPECT_EQ(buffers_.used(), 0U);
+    }
+}
+
+TEST_F(GatewayHttp, a_body_of_many_requests_is_served_in_parts_and_in_order) {
+    std::string body, out;
+    for (std::size_t i = 0; i < 200; ++i) {
+        body += json_of(txn_with(i));
+    }
+    send("POST /stream HTTP/1.1\r\nContent-Length: " + std::to_string(body.size()) + "\r\n\r\n");
+    server_->receive(body);
+    server_->produce(out);
+    EXPECT_TRUE(begun_.empty());
+    settle(turns_);
+    EXPECT_LT(begun_.at(0).requests.size(), 100U);
+    read();
+    for (const etcd::TxnRequest& request : begun_[0].requests) {
+        out += json_of(request);
+    }
+    EXPECT_EQ(out, body);
 }
 
 class GatewayWebSocket : public GatewayHttp {
@@ -262,6 +299,7 @@ TEST_F(GatewayHttp, a_client_that_does_not_read_is_disconnected) {
     post("/stream", "{}");
     while (aborts_ == 0) {
         begun_.at(0).call->send(txn_with(1'000'000));
+        settle(turns_);
         ASSERT_LE(buffers_.used(), budget_bytes);
     }
     EXPECT_EQ(read(), "");

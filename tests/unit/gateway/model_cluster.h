@@ -123,7 +123,7 @@ class ModelCluster final : public ClusterPort {
             if (status_of(range) == kvstore::Status::ok) {
                 answer = client::WholeRange{range_at(range, range.revision.value_or(revision())), revision()};
             }
-            defer([done, answer] { done(answer); });
+            defer([done, answer] { done(answer.map(encode_range), answer ? answer->range : kvstore::RangeResult()); });
         });
     }
     void probe(kvstore::Range range, client::OnRead done) override {
@@ -147,6 +147,9 @@ class ModelCluster final : public ClusterPort {
     void defer_for(std::chrono::milliseconds, std::function<void()> task) override {
         timers_.push_back(std::move(task));
     }
+    [[nodiscard]] LanePtr caller() const override { return nullptr; }
+    void defer_in(const LanePtr&, Task task, bool) override { defer(std::move(task)); }
+    void discard(std::shared_ptr<void>) override {}
     void expire_timers() {
         for (const auto& task : std::exchange(timers_, {})) {
             task();

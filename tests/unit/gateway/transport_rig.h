@@ -10,6 +10,11 @@
 
 namespace loyal::gateway {
 
+inline void settle(Turns& turns) {
+    while (turns.run()) {
+    }
+}
+
 class TransportRig : public ::testing::Test, public Routes {
  protected:
     static constexpr std::size_t budget_bytes = 8U << 20U;
@@ -30,7 +35,13 @@ class TransportRig : public ::testing::Test, public Routes {
     [[nodiscard]] bool knows(const Caller& caller) override { return caller.token == token_; }
 
     [[nodiscard]] Line line() {
-        return {*this, buffers_, "", [] {}, [this] { ++aborts_; }, [this] { return now_; }};
+        return {*this,
+                buffers_,
+                turns_.open(),
+                "",
+                [this] { is_woken_ = true; },
+                [this] { ++aborts_; },
+                [this] { return now_; }};
     }
     // Returns a transaction with one put of a value of `bytes` bytes, inside `depth` nested transactions.
     static etcd::TxnRequest txn_with(std::size_t bytes, int depth = 0) {
@@ -48,6 +59,8 @@ class TransportRig : public ::testing::Test, public Routes {
     }
 
     BufferBudget buffers_{budget_bytes, {}};
+    Turns turns_;
+    bool is_woken_ = false;
     Clock::time_point now_{std::chrono::hours(1)};
     int aborts_ = 0;
     std::string token_;  // The token of a known caller.

@@ -26,6 +26,7 @@ class JobThread {
     }
     // Waits for the job that is running, and starts no other.
     void stop() { thread_ = std::jthread(); }
+    void clear() { jobs_.clear(); }  // Discards the jobs that stop() has left.
 
  private:
     void run(const std::stop_token& token) {

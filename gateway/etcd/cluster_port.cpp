@@ -1,0 +1,213 @@
+#include "gateway/etcd/cluster_port.h"
+
+#include "gateway/etcd/backend.h"
+
+namespace loyal::gateway {
+
+namespace {
+
+using client::WatchNews;
+using WholeAnswer = client::Answer<client::WholeRange>;
+
+// While this much news waits for the server's thread, a watch ends if it has more than a little of it.
+constexpr std::size_t waiting_news_bytes_max = 64U << 20U, little_news_bytes = 4U << 10U;
+constexpr std::size_t inline_list_bytes_max = 1U << 20U;  // A worker thread encodes a larger list.
+
+std::size_t news_bytes(const WatchNews& news) {
+    std::size_t bytes = sizeof(news);
+    for (const kvstore::Change& change : news.changes) {
+        bytes += sizeof(change) + change.key.size() + change.now.value.size();
+        bytes += change.previous ? change.previous->value.size() : 0;
+    }
+    return bytes;
+}
+
+// One range read, from the read window to its encoded result.
+class RangeRead : public std::enable_shared_from_this<RangeRead> {
+ public:
+    RangeRead(Backend& backend, LanePtr port_lane, kvstore::Range range, client::CallOptions options,
+              ClusterPort::OnRange done)
+        : backend_(backend),
+          port_lane_(std::move(port_lane)),
+          lane_(backend.shared.turns.current()),
+          range_(std::move(range)),
+          options_(std::move(options)),
+          done_(std::move(done)),
+          list_(backend.shared.lists->open(lane_, options_.stop)) {}
+
+    void start() {
+        const std::size_t bytes = range_.begin.size() + (range_.end ? range_.end->size() : 0);
+        backend_.enter(Backend::Access::read, lane_, options_, {bytes},
+                       [self = shared_from_this()](client::Answer<Reservation> part) {
+                           if (!part) {
+                               return self->fail(part.error());
+                           }
+                           self->window_part_ = std::move(*part);
+                           self->read();
+                       });
+    }
+
+ private:
+    void read() {
+        if (options_.stop.stop_requested()) {
+            return lane_->add([self = shared_from_this()] { self->fail({.why = "the read was canceled"}); });
+        }
+        auto take = [self = shared_from_this()](WholeAnswer answer) {
+            HeldBytes held = self->backend_.shared.buffers.hold(answer ? memory_of(answer->range) : 0);
+            // The port's lane keeps the result behind the news of a rollback.
+            self->port_lane_->post([self, memory = std::move(held), result = std::move(answer)]() mutable {
+                self->on_result(std::move(result), std::exchange(memory, {}).bytes());
+            });
+        };
+        auto gate = [self = shared_from_this()](std::size_t bytes, Task next) {
+            self->port_lane_->post([self, bytes, read_page = std::move(next)] {
+                if (self->keeps(bytes)) {
+                    self->backend_.shared.lists->await_page(self->list_, read_page);
+                }
+            });
+        };
+        client::read_whole_paced(backend_.client(), range_, std::move(take), options_, std::move(gate));
+    }
+    // Counts the result so far. Returns false if it has to be dropped, in which case the read starts again later.
+    bool keeps(std::size_t bytes) {
+        ListMemory& lists = *backend_.shared.lists;
+        if (list_->bytes() != 0 || (bytes > ListMemory::small_bytes_max && lists.takes_new_list())) {
+            lists.resize(*list_, std::max<std::size_t>(bytes, 1));
+        } else if (bytes > ListMemory::small_bytes_max) {
+            lists.await_page(list_, [self = shared_from_this()] { self->read(); });
+            return false;
+        }
+        return true;
+    }
+    void on_result(WholeAnswer answer, std::size_t bytes) {
+        if (!answer) {
+            return fail(answer.error());
+        }
+        if (!keeps(bytes)) {
+            return;
+        }
+        whole_ = std::move(*answer);
+        const auto self = shared_from_this();
+        if (bytes <= inline_list_bytes_max) {
+            return lane_->add(
+                [self] {
+                    self->finish(encode_range(self->whole_));
+                    self->whole_ = {};
+                },
+                bytes > ListMemory::small_bytes_max);
+        }
+        const auto encoded = std::make_shared<EncodedRange>();
+        const auto done = [self, encoded] {
+            self->finish(std::move(*encoded));
+            self->lane_->turns().discard(std::make_shared<client::WholeRange>(std::move(self->whole_)));
+        };
+        lane_->offload(
+            bytes, [self, encoded] { *encoded = encode_range(self->whole_); }, done);
+    }
+    // These two give up all that belongs to the server's thread, because the library's thread may destroy this object.
+    void finish(EncodedRange encoded) {
+        encoded.reserved = {std::move(window_part_), std::move(list_)};
+        std::exchange(done_, nullptr)(std::move(encoded), whole_.range);
+    }
+    void fail(const client::Failure& failure) {
+        window_part_.reset();
+        list_.reset();
+        std::exchange(done_, nullptr)(tl::unexpected(failure), {});
+    }
+
+    Backend& backend_;
+    const std::shared_ptr<void> pinned_ = backend_.pin();
+    const LanePtr port_lane_, lane_;
+    const kvstore::Range range_;
+    const client::CallOptions options_;
+    ClusterPort::OnRange done_;
+    ListMemory::ListPtr list_;
+    Reservation window_part_;
+    client::WholeRange whole_;
+};
+
+class ClientPort final : public ClusterPort {
+ public:
+    ClientPort(Backend& backend, Lane::Kind kind) : backend_(backend), lane_(backend.shared.turns.open(kind)) {}
+
+    client::WatchId watch(client::WatchOptions options, client::OnWatch told) override {
+        const auto watcher = std::make_shared<Watcher>();
+        watcher->told = std::move(told);
+        return backend_.client().watch(std::move(options), std::bind_front(&ClientPort::pass_on, this, watcher));
+    }
+    void unwatch(client::WatchId id) override { backend_.client().unwatch(id); }
+    void read_whole(kvstore::Range range, const client::CallOptions& options, OnRange done) override {
+        std::make_shared<RangeRead>(backend_, lane_, std::move(range), options, std::move(done))->start();
+    }
+    void probe(kvstore::Range range, client::OnRead done) override {
+        backend_.client().read(
+            std::move(range), backend_.back<client::ReadResult>(std::move(done), lane_),
+            {.timeout_ms = backend_.with_round_trips(500, 4), .exact_revision = true, .raw_values = true});
+    }
+    void defer(Task task) override { defer_in(lane_, std::move(task), false); }
+    void defer_for(std::chrono::milliseconds delay, Task task) override {
+        backend_.shared.post_after(delay, [pinned = backend_.pin(), task = std::move(task)] { task(); });
+    }
+    [[nodiscard]] LanePtr caller() const override { return backend_.shared.turns.current(); }
+    void defer_in(const LanePtr& lane, Task task, bool is_bulk) override {
+        lane->add([pinned = backend_.pin(), task = std::move(task)] { task(); }, is_bulk);
+    }
+    void discard(std::shared_ptr<void> garbage) override { backend_.shared.turns.discard(std::move(garbage)); }
+
+ private:
+    struct Watcher {
+        client::OnWatch told;
+        std::atomic<std::size_t> waiting_bytes = 0;
+        bool has_overflowed = false;
+    };
+    struct WaitingNews {
+        std::shared_ptr<void> pinned;
+        std::shared_ptr<Watcher> watcher;
+        WatchNews news;
+        HeldBytes in_watch, in_all_watches, in_budget;
+    };
+
+    // Runs on the library's thread, which cannot pause a watch.
+    void pass_on(const std::shared_ptr<Watcher>& watcher, const WatchNews& news) {
+        if (watcher->has_overflowed) {
+            return;
+        }
+        SharedState& shared = backend_.shared;
+        const std::size_t bytes = news_bytes(news);
+        if (news.kind != WatchNews::Kind::ended && shared.waiting_news_bytes > waiting_news_bytes_max &&
+            watcher->waiting_bytes + bytes > little_news_bytes) {
+            WatchNews ended;
+            ended.kind = WatchNews::Kind::ended;
+            ended.ending = WatchNews::Ending::unavailable;
+            pass_on(watcher, ended);
+            watcher->has_overflowed = true;
+            return;
+        }
+        if (news.rolled_back) {
+            // The cache must learn of this before the next probe, and etcd watches need a fresh Backend::status().
+            WatchNews behind;
+            behind.kind = WatchNews::Kind::behind;
+            pass_on(watcher, behind);
+            return backend_.refresh_status([watcher, news] { watcher->told(news); }, lane_);
+        }
+        WaitingNews waiting{backend_.pin(),
+                            watcher,
+                            news,
+                            {&watcher->waiting_bytes, bytes},
+                            {&shared.waiting_news_bytes, bytes},
+                            shared.buffers.hold(bytes)};
+        lane_->post([each = std::move(waiting)] { each.watcher->told(each.news); },
+                    bytes > ListMemory::small_bytes_max);
+    }
+
+    Backend& backend_;
+    LanePtr lane_;
+};
+
+}  // namespace
+
+std::unique_ptr<ClusterPort> open_port(Backend& backend, Lane::Kind kind) {
+    return std::make_unique<ClientPort>(backend, kind);
+}
+
+}  // namespace loyal::gateway
