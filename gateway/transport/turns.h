@@ -96,6 +96,8 @@ class Turns {
     [[nodiscard]] const LanePtr& common() const { return common_; }  // A shared lane for very short tasks.
     // Returns the lane of the running task, or else common().
     [[nodiscard]] const LanePtr& current() const { return current_ ? current_ : common_; }
+    // Returns true if the running task should leave its remaining work to another task.
+    [[nodiscard]] bool is_over() const { return now_() >= slice_end_; }
     void end_slice() { slice_end_ = {}; }  // For a task that starts expensive work outside any lane.
     [[nodiscard]] bool has_stopped() const { return has_stopped_; }
     // Drops a reference on a worker thread, because freeing many small objects takes long.
