@@ -288,6 +288,11 @@ void Client::unwatch(WatchId id) {
     state_->submit_unwatch(id);
 }
 
+void Client::await_progress(WatchId id, kvstore::Revision revision) {
+    (void)state_->submit(
+        [state = state_.get(), id, revision] { state->session.await_progress(id, revision, state->now_ms()); });
+}
+
 void Client::State::submit_unwatch(WatchId id) {
     (void)submit([this, id] { session.unwatch(id, now_ms()); });
 }

@@ -174,6 +174,9 @@ class Client {
     WatchId watch(WatchOptions watched, OnWatch told);
     // Cancels a watch, without a last notification. Notifications that were already being delivered may still arrive.
     void unwatch(WatchId id);
+    // Makes a watch that has `progress_ms` report its progress as soon as f+1 replicas have sent it, instead of at that
+    // interval, until it has reached `revision`.
+    void await_progress(WatchId id, kvstore::Revision revision);
 
     // ---- Asynchronous methods that return their result as a future
     [[nodiscard]] std::future<WriteResult> write(kvstore::Operation operation, const CallOptions& call = {});

@@ -48,6 +48,12 @@ void Session::unwatch(WatchId id, std::uint64_t now_ms) {
     watches_.book().remove(id);
 }
 
+void Session::await_progress(WatchId id, kvstore::Revision revision, std::uint64_t now_ms) {
+    cluster_.now_is(now_ms);
+    watches_.book().await_progress(id, revision);
+    tell_answers();
+}
+
 // ---- Events
 
 void Session::enter_epoch(std::uint64_t now_ms) {

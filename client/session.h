@@ -50,6 +50,7 @@ class Session {
     // as receive() or tick().
     void watch(WatchId id, WatchOptions watched, std::uint64_t now_ms, OnWatch told);
     void unwatch(WatchId id, std::uint64_t now_ms);
+    void await_progress(WatchId id, kvstore::Revision revision, std::uint64_t now_ms);  // See Client.
 
     // Switches the session to the new membership after a membership change. The caller must first update the Membership
     // passed to the constructor and close every connection. Pending operations continue with the new members, and

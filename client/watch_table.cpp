@@ -77,7 +77,7 @@ struct WatchTable::Link {
     std::set<std::pair<std::uint64_t, WatchId>> to_ask;
     // The watch requests that this replica has not responded to yet, as (deadline, watch ID).
     std::set<std::pair<std::uint64_t, WatchId>> unanswered;
-    std::set<WatchId> prompt;  // The prompt watches (watch.h) that were requested on this connection.
+    std::set<WatchId> prompt;  // The watches on this connection that report their progress immediately.
     std::uint64_t lost_ms = 0;
     std::size_t ahead_bytes = 0;
 };
@@ -101,6 +101,9 @@ struct WatchTable::Watch {
     // The time since which f+1 replicas have been reporting that they compacted the history that this watch needs. It
     // is 0 if there are not that many reports.
     std::uint64_t compacted_since_ms = 0;
+    kvstore::Revision awaited;  // See await_progress().
+
+    [[nodiscard]] bool awaits_progress() const { return whole_revision(progress_told) < awaited; }
 };
 
 // ==== Requests and timers
@@ -163,6 +166,24 @@ void WatchTable::remove(WatchId id) {
         give_up(id, stream, replica);
     }
     watches_.erase(found);
+}
+
+void WatchTable::await_progress(WatchId id, Revision revision) {
+    const auto found = watches_.find(id);
+    if (found == watches_.end() || found->second.over || found->second.options.progress_ms == 0) {
+        return;
+    }
+    Watch& watch = found->second;
+    watch.awaited = std::max(watch.awaited, revision);
+    if (!watch.begun) {
+        return;
+    }
+    tell_progress(id, watch);
+    if (watch.awaits_progress()) {
+        for (Link& link : links_) {
+            link.prompt.insert(id);
+        }
+    }
 }
 
 void WatchTable::end(WatchId id, WatchNews::Ending ending, Revision revision, std::string why, bool rolled_back) {
@@ -249,7 +270,7 @@ void WatchTable::ask(WatchId id, Watch& watch, std::size_t replica) {
     stream.answer_by_ms = now_ms_ + watch_backoff(answer_wait_ms, stream.tries) + delivery_ms();
     links_[replica].unanswered.emplace(stream.answer_by_ms, id);
     stream.upto = watch.at;
-    if (watch.options.prompt) {
+    if (watch.options.prompt || watch.awaits_progress()) {
         links_[replica].prompt.insert(id);
     }
     wire::Watch request;
@@ -439,19 +460,28 @@ void WatchTable::tick_watch(WatchId id, Watch& watch) {
         advance(id, watch);
     }
     if (watch.options.progress_ms != 0 && now_ms_ >= watch.progress_told_ms + watch.options.progress_ms) {
-        advance(id, watch);
-        watch.progress_told_ms = now_ms_;
-        if (watch.at > watch.progress_told) {
-            watch.progress_told = watch.at;
-            WatchNews news;
-            news.kind = WatchNews::Kind::progress;
-            news.revision = whole_revision(watch.at);
-            tell(id, std::move(news));
-        }
+        tell_progress(id, watch);
     }
 }
 
 // ---- Notifications
+
+void WatchTable::tell_progress(WatchId id, Watch& watch) {
+    advance(id, watch);
+    watch.progress_told_ms = now_ms_;
+    if (watch.at > watch.progress_told) {
+        watch.progress_told = watch.at;
+        WatchNews news;
+        news.kind = WatchNews::Kind::progress;
+        news.revision = whole_revision(watch.at);
+        tell(id, std::move(news));
+    }
+    if (!watch.options.prompt && !watch.awaits_progress()) {
+        for (Link& link : links_) {
+            link.prompt.erase(id);
+        }
+    }
+}
 
 void WatchTable::tell(WatchId id, WatchNews news) {
     news_.emplace_back(id, std::move(news));
@@ -583,7 +613,8 @@ void WatchTable::receive(ReplicaIndex from, const wire::WatchEvents& events, std
     // Record the message number only now, because a progress report that waits for it covers its changes.
     note(links_[replica], events.number);
     if (found != watches_.end()) {
-        advance(events.id, found->second);
+        Watch& watch = found->second;
+        watch.begun&& watch.awaits_progress() ? tell_progress(events.id, watch) : advance(events.id, watch);
     }
     ask_due(replica);
 }
@@ -655,7 +686,7 @@ void WatchTable::receive(ReplicaIndex from, const wire::WatchProgress& progress,
     std::sort(claims.begin(), claims.end(), std::greater<>());
     const ChangeId credible = std::min(link.progress.upto, claims[quorum_.w - 1]);
     for (auto next = link.prompt.begin(); next != link.prompt.end();) {
-        const WatchId id = *next++;  // A watch that ends leaves the set.
+        const WatchId id = *next++;  // The watch may leave the set.
         if (Watch& watch = watches_.at(id); watch.progress_told < credible) {
             watch.progress_told_ms = 0;
             tick_watch(id, watch);

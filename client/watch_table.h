@@ -42,6 +42,7 @@ class WatchTable {
     void add(WatchId id, WatchOptions options, OnWatch told, std::uint64_t now_ms);
     void begin(WatchId id, const kvstore::ChangeId& after);
     void remove(WatchId id);
+    void await_progress(WatchId id, kvstore::Revision revision);  // See Client::await_progress().
     // Terminates a watch and queues a last notification with the reason.
     void end(WatchId id, WatchNews::Ending ending, kvstore::Revision revision, std::string why,
              bool rolled_back = false);
@@ -109,6 +110,7 @@ class WatchTable {
     void tick_link(std::size_t replica);
     void look_for_losses(std::size_t replica);
     void tick_watch(WatchId id, Watch& watch);
+    void tell_progress(WatchId id, Watch& watch);
     void tell(WatchId id, WatchNews news);
 
     consensus::Quorum quorum_;

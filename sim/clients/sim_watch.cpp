@@ -28,6 +28,9 @@ void SimWatch::tick() {
         }
         begin(from);
     }
+    if (running_ && !options_.prompt && id_.value % 2 == 0) {
+        outside_.session.await_progress(id_, outside_.ledger.revision(), now);
+    }
 }
 
 void SimWatch::begin(std::optional<Revision> from) {

@@ -37,7 +37,7 @@ class WatchTableTest : public testing::Test {
         WatchOptions options;
         options.begin = bytes_of("key");
         options.from = from;
-        options.progress_ms = prompt ? 1 : 0;
+        options.progress_ms = prompt ? 1 : progress_ms;
         options.prompt = prompt;
         book->add(
             the_watch, options, [this](const WatchNews& news) { hear(news); }, now);
@@ -105,7 +105,7 @@ class WatchTableTest : public testing::Test {
     test::Committed log;
     std::vector<Change> changes;
     std::optional<WatchTable> book;
-    std::uint64_t now = 1'000;
+    std::uint64_t now = 1'000, progress_ms = 0;
     std::map<std::uint16_t, wire::Watch> asking;
     std::map<std::uint16_t, std::uint64_t> numbers;
     std::size_t askings = 0, unwatches = 0;
@@ -125,6 +125,24 @@ TEST_F(WatchTableTest, a_prompt_watch_reports_progress_as_soon_as_two_replicas_h
     book->remove(the_watch);
     say(1, wire::WatchProgress{end_of(Revision(4)), 1});
     EXPECT_EQ(all_news.size(), 2U);
+}
+
+TEST_F(WatchTableTest, awaited_progress_needs_two_replicas_and_no_timer) {
+    progress_ms = 100;
+    begin(Revision(3));
+    book->await_progress(the_watch, Revision(3));
+    say(0, events(0, 2, 3));
+    say(0, wire::WatchProgress{end_of(Revision(1'000)), 1});
+    EXPECT_EQ(all_news.back().kind, WatchNews::Kind::started);
+    say(1, events(1, 2, 3));
+    EXPECT_EQ(all_news.back().revision, Revision(3));
+    say(1, wire::WatchProgress{end_of(Revision(20)), 1});
+    EXPECT_EQ(all_news.back().revision, Revision(3));  // Nothing is awaited.
+    book->await_progress(the_watch, Revision(30));
+    take();
+    EXPECT_EQ(all_news.back().revision, Revision(20));
+    say(1, wire::WatchProgress{end_of(Revision(30)), 1});
+    EXPECT_EQ(all_news.back().revision, Revision(30));
 }
 
 TEST_F(WatchTableTest, a_prompt_watch_is_behind_once_two_replicas_have_reconnected) {
