@@ -2,6 +2,7 @@
 
 #include "crypto/client_key.h"
 #include "crypto/keyring.h"
+#include "gateway/etcd/feeds.h"
 #include "gateway/etcd/read_cache.h"
 
 namespace loyal::gateway {
@@ -42,6 +43,7 @@ void KeyHolder::tick() {
     backend->tick();
     if (keyring && keyring->tick()) {
         backend->cache().clear();  // It may hold values that the new keyring cannot decrypt.
+        backend->feeds().drop_events();
         backend->keyring = keyring->in_use();
     }
 }

@@ -34,7 +34,7 @@ Backend::Backend(SharedState& state, client::Client& client, const config::Clust
       client_(client),
       watch_port_(open_port(*this, Lane::Kind::fan_out)),
       cache_port_(open_port(*this, Lane::Kind::shared)),
-      feeds_(std::make_unique<Feeds>(*watch_port_)),
+      feeds_(std::make_unique<Feeds>(*watch_port_, state.feed_bytes)),
       cache_(std::make_unique<ReadCache>(*cache_port_, cache_bytes, state.unsent_hit_bytes)),
       cluster_id_(read_big_endian<std::uint64_t>(cluster.cluster_id.view())),
       reads_(std::make_shared<RequestWindow>(state.buffers, window_cost)),
@@ -401,6 +401,7 @@ void Backend::tick_streams(std::size_t first) {
 
 void Backend::tick() {
     cache_->tick();
+    feeds_->tick();
     const bool in_loss = loss_.observe(client_.connections());
     const std::uint64_t steps = std::min(client_.connections().round_trip_ms / window_step_ms, window_steps_max);
     for (RequestWindow* window : {reads_.get(), writes_.get()}) {

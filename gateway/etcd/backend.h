@@ -61,6 +61,7 @@ struct SharedState {
     std::size_t pending_proofs = 0, proposal_calls = 0;
     std::size_t watch_requests = 0;       // Number of requests that wait in all watch streams.
     std::size_t batched_event_bytes = 0;  // Size of the events that all watches have collected while catching up.
+    std::size_t feed_bytes = 0;           // Size of the events in the feeds of all users.
     // Size of the large results that all read caches have served and that are not sent yet.
     std::shared_ptr<std::size_t> unsent_hit_bytes = std::make_shared<std::size_t>(0);
     std::map<Code, std::uint64_t> failures;

@@ -136,6 +136,9 @@ class ClientPort final : public ClusterPort {
         return backend_.client().watch(std::move(options), std::bind_front(&ClientPort::pass_on, this, watcher));
     }
     void unwatch(client::WatchId id) override { backend_.client().unwatch(id); }
+    void await_progress(client::WatchId id, kvstore::Revision revision) override {
+        backend_.client().await_progress(id, revision);
+    }
     void read_whole(kvstore::Range range, const client::CallOptions& options, OnRange done) override {
         std::make_shared<RangeRead>(backend_, lane_, std::move(range), options, std::move(done))->start();
     }

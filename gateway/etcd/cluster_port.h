@@ -21,6 +21,7 @@ class ClusterPort {
     // The watch ends as `unavailable` if too many notifications are waiting. It must then still be unwatched.
     virtual client::WatchId watch(client::WatchOptions options, client::OnWatch told) = 0;
     virtual void unwatch(client::WatchId id) = 0;  // Notifications that are on their way still arrive.
+    virtual void await_progress(client::WatchId id, kvstore::Revision revision) = 0;
     virtual void read_whole(kvstore::Range range, const client::CallOptions& options, OnRange done) = 0;
     // Performs a linearizable read with an exact revision and a short timeout, and does not decrypt its result.
     virtual void probe(kvstore::Range range, client::OnRead done) = 0;

@@ -1,11 +1,11 @@
-// Feeds lets identical etcd watches share one *feed*, which is a watch of the client library. It does no I/O.
+// Feeds lets the etcd watches of the same keys share their events, whatever revisions they start at. It does no I/O.
 //
-// A feed has a *quiet interval*, from its last change to the revision that it has reached. All watches of the same keys
-// whose positions lie in that interval await the same next change. A new watch therefore joins the feed whose interval
-// holds its position, and two feeds merge once their intervals overlap. No events are buffered, and a watch never waits
-// for one that lags.
+// A *feed* holds all changes of those keys in an interval of revisions, as encoded events. A watch of the client
+// library, its *source*, extends the interval until it meets the next feed. A subscription is only a position, from
+// which its owner reads at its own pace. A feed may therefore drop any event: a later reader gets a new feed.
 #pragma once
 
+#include <list>
 #include <map>
 
 #include "gateway/etcd/cluster_port.h"
@@ -13,20 +13,24 @@
 
 namespace loyal::gateway {
 
-// One notification of a feed, which all of its subscribers receive.
-class FeedNews {
- public:
-    explicit FeedNews(const client::WatchNews& told) : news(told), events_(told.changes.size()) {}
-    // Returns news.changes[index] as an event of a WatchResponse. Only the first call encodes it.
-    [[nodiscard]] const EncodedField& event(std::size_t index);
+struct FeedEvent {
+    kvstore::Revision revision;
+    bool is_deletion = false;
+    EncodedField field;  // An element of WatchResponse.events.
 
-    const client::WatchNews& news;
+    [[nodiscard]] std::size_t bytes() const { return 96 + field->size(); }  // Includes the allocations.
+};
 
- private:
-    std::vector<EncodedField> events_;
+struct FeedLimits {
+    std::size_t feed_bytes = 16U << 20U;
+    // Above `all_bytes` in the whole gateway, `small_feed_bytes` replaces `feed_bytes`. A feed can exceed its limit by
+    // one notification, except above four times `all_bytes`.
+    std::size_t all_bytes = 64U << 20U, small_feed_bytes = 64U << 10U;
 };
 
 class Feeds {
+    class Group;
+
  public:
     // What watches must have in common to share a feed.
     struct Topic {
@@ -36,39 +40,61 @@ class Feeds {
         std::uint64_t rollbacks = 0;  // Revisions from before and after a rollback of the cluster are not comparable.
         friend auto operator<=>(const Topic&, const Topic&) = default;
     };
-    using Listener = std::function<void(FeedNews&)>;
-    struct Subscription {
-        std::uint64_t id = 0;
-        kvstore::Revision position;  // The keys did not change between the requested revision and this one.
+    struct Start {
+        kvstore::Revision after;
+        kvstore::Revision now;  // A recent revision of the store.
+        // False if the changes after `after` may have been compacted. The subscription then gets no events, even if a
+        // feed holds them, until the replicas have accepted a watch from that revision.
+        bool has_history = true;
     };
 
-    explicit Feeds(ClusterPort& port) : port_(port) {}
+    class Subscription {
+     public:
+        // `wake` is called when the subscription has events, has ended, or has advanced toward an awaited revision. It
+        // may only schedule a read(). The owner must also read once at the start.
+        Subscription(Feeds& feeds, const Topic& topic, const Start& start, std::function<void()> wake);
+        ~Subscription();
+        Subscription(const Subscription&) = delete;
+        Subscription& operator=(const Subscription&) = delete;
 
-    // Passes the changes after revision `after` to `listener`, in whole revisions. If `checks_compaction` is true, the
-    // subscriber shares no feed until the replicas have confirmed that they still have that history. A listener may
-    // subscribe and unsubscribe. A subscription whose feed has ended must still be unsubscribed.
-    [[nodiscard]] Subscription subscribe(const Topic& topic, kvstore::Revision after, bool checks_compaction,
-                                         Listener listener);
-    void unsubscribe(std::uint64_t id);
-    [[nodiscard]] std::size_t size() const { return size_; }  // Returns the number of feeds.
+        // Appends the next events to `out`, in whole revisions, until they amount to `bytes`. Returns true if there are
+        // more, in which case the owner must read again without being woken.
+        bool read(std::size_t bytes, std::vector<FeedEvent>& out);
+        // Makes position() reach `revision`, which must be committed, without waiting for periodic progress.
+        void await(kvstore::Revision revision);
+        // Returns the revision up to which all changes have been read.
+        [[nodiscard]] kvstore::Revision position() const { return position_; }
+        // Returns the notification that ended the subscription, or null.
+        [[nodiscard]] std::shared_ptr<const client::WatchNews> ending() const { return ending_; }
+
+     private:
+        friend class Group;
+
+        std::shared_ptr<Group> group_;
+        std::list<Subscription*>::iterator place_;
+        std::function<void()> wake_;
+        kvstore::Revision position_, awaited_;
+        bool has_history_;
+        bool waits_ = false;  // True if it has read all that the feeds have for it.
+        std::shared_ptr<const client::WatchNews> ending_;
+    };
+
+    // `all_bytes` counts the events in the feeds of all users.
+    Feeds(ClusterPort& port, std::size_t& all_bytes, FeedLimits bounds = {})
+        : port_(port), all_bytes_(all_bytes), limits_(bounds) {}
+
+    void tick();         // Call it at every tick_interval.
+    void drop_events();  // Call it when the keyring changes.
+    // While this is true, an owner that cannot read must give up its subscription, so that its events can be dropped.
+    [[nodiscard]] bool is_full() const { return all_bytes_ > limits_.all_bytes; }
+    [[nodiscard]] std::size_t size() const { return sources_; }  // Returns the number of watches at the replicas.
 
  private:
-    struct Feed;
-    using FeedPtr = std::shared_ptr<Feed>;
-    using Index = std::map<std::pair<Topic, kvstore::Revision>, FeedPtr>;
-
-    [[nodiscard]] FeedPtr open(const Topic& topic, kvstore::Revision after);
-    void close(Feed& feed);
-    [[nodiscard]] FeedPtr overlapping(const Topic& topic, kvstore::Revision first, kvstore::Revision last) const;
-    void share(FeedPtr feed);
-    void stop_sharing(Feed& feed);
-    void on_news(const FeedPtr& feed, const client::WatchNews& news);
-
     ClusterPort& port_;
-    std::map<std::uint64_t, FeedPtr> feed_of_;  // By subscription.
-    Index shared_;  // The feeds that can be joined, by the start of their quiet intervals, which are disjoint.
-    std::uint64_t next_id_ = 1;
-    std::size_t size_ = 0;
+    std::size_t& all_bytes_;
+    FeedLimits limits_;
+    std::map<Topic, Group*> groups_;  // Each belongs to its subscriptions.
+    std::size_t sources_ = 0;
 };
 
 }  // namespace loyal::gateway

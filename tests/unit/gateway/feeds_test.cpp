@@ -10,104 +10,215 @@ namespace loyal::gateway {
 namespace {
 
 using kvstore::Revision;
+using FeedEnding = client::WatchNews::Ending;
 
+// Reads only after it was woken, so a missing wake-up loses events.
 struct Subscriber {
-    Subscriber(Feeds& from, const Feeds::Topic& topic, std::uint64_t start, bool checks_compaction = false)
-        : feeds(from), key(topic.begin), after(start) {
-        subscription = feeds.subscribe(topic, after, checks_compaction, [this](FeedNews& shared) {
-            ++notifications;
-            has_ended = shared.news.kind == client::WatchNews::Kind::ended;
-            for (std::size_t i = 0; i < shared.news.changes.size(); ++i) {
-                EXPECT_GT(shared.news.changes[i].now.id.revision, subscription.position);
-                changes.push_back(shared.news.changes[i]);
-                last_event = shared.event(i);
-            }
-            subscription.position = shared.news.revision;
-        });
-    }
-    Subscriber(const Subscriber&) = delete;
-    ~Subscriber() { feeds.unsubscribe(subscription.id); }
+    Subscriber(Feeds& feeds, const Feeds::Topic& topic, const Feeds::Start& start)
+        : key(topic.begin), after(start.after), subscription(feeds, topic, start, [this] { is_ready = true; }) {}
 
-    Feeds& feeds;
+    void read(std::size_t bytes = SIZE_MAX) {
+        if (is_ready && !is_stalled) {
+            is_ready = subscription.read(bytes, events);
+        }
+    }
+
     std::string key;
     Revision after;
+    bool is_ready = true, is_stalled = false;
+    std::vector<FeedEvent> events;
     Feeds::Subscription subscription;
-    std::vector<kvstore::Change> changes;
-    EncodedField last_event;
-    int notifications = 0;
-    bool has_ended = false;
+};
+
+struct FeedWorld {
+    explicit FeedWorld(FeedLimits bounds = {}, std::uint64_t seed = 1) : cluster(seed), feeds(cluster, bytes, bounds) {}
+
+    Subscriber& subscribe(std::uint64_t after, const Feeds::Topic& topic = {"a", {}}, bool has_history = true) {
+        return subscribers.emplace_back(feeds, topic, Feeds::Start{Revision(after), cluster.revision(), has_history});
+    }
+    void write(int count) {
+        for (int i = 0; i < count; ++i) {
+            cluster.write("a", "v");
+        }
+    }
+    void run(int ticks = 1) {
+        for (int i = 0; i < ticks; ++i) {
+            feeds.tick();
+            cluster.advance_all();
+            for (Subscriber& each : subscribers) {
+                each.read();
+            }
+        }
+    }
+    static void end(ModelCluster::Watch watch, FeedEnding ending) {
+        client::WatchNews news;
+        news.kind = client::WatchNews::Kind::ended;
+        news.ending = ending;
+        watch.told(news);
+    }
+    void end_newest(FeedEnding ending) const { end(cluster.watches.rbegin()->second, ending); }
+    // Returns true if the subscriber has read exactly the changes up to its position, in order.
+    [[nodiscard]] bool is_exact(const Subscriber& reader) const {
+        std::vector<Revision> expected;
+        for (const kvstore::Change& change : cluster.history) {
+            const Revision at = change.now.id.revision;
+            if (text_of(change.key) == reader.key && at > reader.after && at <= reader.subscription.position()) {
+                expected.push_back(at);
+            }
+        }
+        return std::ranges::equal(expected, reader.events, {}, {}, &FeedEvent::revision);
+    }
+    [[nodiscard]] bool all_caught_up() const {
+        return std::ranges::all_of(subscribers, [this](const Subscriber& each) {
+            return is_exact(each) && each.subscription.position() == cluster.revision();
+        });
+    }
+
+    ModelCluster cluster;
+    std::size_t bytes = 0;
+    Feeds feeds;
+    std::list<Subscriber> subscribers;
 };
 
 TEST(Feeds, only_identical_watches_share_a_feed_and_its_encoded_events) {
-    ModelCluster cluster;
-    Feeds feeds(cluster);
-    Subscriber first(feeds, {"a", {}}, 0), second(feeds, {"a", {}}, 0), range(feeds, {"a", ""}, 0),
-        previous(feeds, {"a", {}, true}, 0), after_rollback(feeds, {"a", {}, false, 1}, 0);
-    cluster.write("a", "1");
-    cluster.advance_all();
-    EXPECT_EQ(cluster.watches_begun, 4U);
-    EXPECT_EQ(feeds.size(), 4U);
-    ASSERT_TRUE(first.last_event);
-    EXPECT_EQ(first.last_event, second.last_event);
+    FeedWorld world;
+    const Subscriber &first = world.subscribe(0), &second = world.subscribe(0);
+    world.subscribe(0, {"a", ""});
+    world.subscribe(0, {"a", {}, true});
+    world.subscribe(0, {"a", {}, false, 1});
+    world.write(1);
+    world.run();
+    EXPECT_EQ(world.cluster.watches_begun, 4U);
+    EXPECT_EQ(world.feeds.size(), 4U);
+    EXPECT_EQ(first.events.at(0).field, second.events.at(0).field);
 }
 
-TEST(Feeds, an_ended_feed_notifies_all_subscribers_and_cannot_be_joined) {
-    ModelCluster cluster;
-    Feeds feeds(cluster);
-    Subscriber first(feeds, {"a", {}}, 0), second(feeds, {"a", {}}, 0);
-    cluster.tell_all(client::WatchNews::Kind::ended);
-    Subscriber third(feeds, {"a", {}}, 0);
-    EXPECT_TRUE(first.has_ended && second.has_ended);
-    EXPECT_EQ(cluster.watches_begun, 2U);
-}
-
-TEST(Feeds, a_merge_notifies_only_the_subscribers_that_move) {
-    ModelCluster cluster;
-    Feeds feeds(cluster);
-    std::list<Subscriber> subscribers;
-    for (int i = 0; i < 100; ++i) {
-        subscribers.emplace_back(feeds, Feeds::Topic{"a", {}}, cluster.revision().value);
-        cluster.write("other", "");
+TEST(Feeds, watches_that_resume_from_different_revisions_share_their_catch_up) {
+    for (const std::uint64_t stride : {1U, 499U, 137U}) {  // Ascending, descending and scattered.
+        FeedWorld world;
+        world.write(500);
+        for (std::uint64_t i = 1; i <= 1'000; ++i) {
+            world.subscribe(i * stride % 500);
+        }
+        world.run(3);
+        EXPECT_TRUE(world.all_caught_up());
+        EXPECT_LE(world.cluster.watches_begun, 12U);
+        EXPECT_EQ(world.feeds.size(), 1U);
+        world.run(20);
+        EXPECT_EQ(world.bytes, 0U);
     }
-    cluster.advance_all();
-    EXPECT_EQ(feeds.size(), 1U);
-    for (const Subscriber& each : subscribers) {
-        EXPECT_EQ(each.notifications, 1);
+}
+
+TEST(Feeds, a_current_watch_does_not_wait_for_one_that_catches_up) {
+    FeedWorld world;
+    world.write(10);
+    world.subscribe(0);
+    Subscriber& current = world.subscribe(10);
+    world.write(1);
+    world.cluster.advance(world.cluster.watches.rbegin()->first, 1);
+    current.read();
+    EXPECT_EQ(current.events.size(), 1U);
+}
+
+TEST(Feeds, kept_events_do_not_reach_a_watch_whose_start_is_compacted) {
+    FeedWorld world;
+    const Subscriber& running = world.subscribe(0);
+    world.write(5);
+    world.run();
+    Subscriber& late = world.subscribe(2, {"a", {}}, false);
+    late.read();
+    world.end_newest(FeedEnding::compacted);
+    EXPECT_TRUE(late.is_ready && late.subscription.ending() && late.events.empty());
+    EXPECT_FALSE(running.subscription.ending());
+}
+
+TEST(Feeds, an_undecryptable_value_does_not_end_the_watches_that_start_after_it) {
+    FeedWorld world;
+    world.write(10);
+    const Subscriber &before = world.subscribe(0), &beyond = world.subscribe(1);
+    ASSERT_EQ(world.feeds.size(), 1U);
+    world.end_newest(FeedEnding::invalid);
+    world.run();
+    EXPECT_TRUE(before.subscription.ending() && before.events.empty());
+    EXPECT_EQ(beyond.events.size(), 9U);
+}
+
+TEST(Feeds, a_denial_ends_all_subscribers_and_drops_the_events) {
+    FeedWorld world;
+    const Subscriber &first = world.subscribe(0), &second = world.subscribe(0);
+    world.write(3);
+    world.cluster.advance_all();
+    world.end_newest(FeedEnding::denied);
+    EXPECT_TRUE(first.subscription.ending() && second.subscription.ending());
+    EXPECT_EQ(world.bytes + world.feeds.size(), 0U);
+}
+
+TEST(Feeds, progress_wakes_only_the_subscribers_that_await_it) {
+    FeedWorld world;
+    Subscriber &idle = world.subscribe(0), &waiting = world.subscribe(0);
+    world.run();
+    world.cluster.write("other", "");
+    waiting.subscription.await(Revision(1));
+    EXPECT_EQ(world.cluster.watches.begin()->second.awaited, Revision(1));
+    EXPECT_EQ(waiting.subscription.position(), Revision(0));
+    world.cluster.advance_all();
+    EXPECT_TRUE(waiting.is_ready && !idle.is_ready && world.all_caught_up());
+}
+
+TEST(Feeds, a_stalled_subscriber_takes_bounded_memory_and_holds_up_no_other) {
+    for (const bool is_alone : {true, false}) {
+        FeedWorld world({.feed_bytes = 1'000});
+        Subscriber& slow = world.subscribe(0);
+        slow.is_stalled = true;
+        const Subscriber& last = is_alone ? slow : world.subscribe(0);
+        for (int i = 0; i < 100; ++i) {
+            world.write(1);
+            world.run();
+            ASSERT_LT(world.bytes, 1'200U);
+        }
+        EXPECT_EQ(last.events.size(), is_alone ? 0U : 100U);
+        slow.is_stalled = false;
+        world.run(2);
+        EXPECT_TRUE(world.all_caught_up());
     }
 }
 
 TEST(Feeds, subscribers_get_each_change_once_and_end_up_on_one_feed) {
-    for (std::uint64_t seed = 1; seed <= 200; ++seed) {
+    for (std::uint64_t seed = 1; seed <= 300; ++seed) {
         SCOPED_TRACE(seed);
-        ModelCluster cluster(seed);
-        Feeds feeds(cluster);
-        std::list<Subscriber> subscribers;
-        for (int step = 0; step < 300; ++step) {
+        FeedWorld world(seed % 3 == 0 ? FeedLimits() : FeedLimits{500, seed % 3 == 1 ? 2'000U : 200U, 5}, seed);
+        ModelCluster& cluster = world.cluster;
+        for (int step = 0; step < 500; ++step) {
             const std::string key(1, static_cast<char>('a' + cluster.below(3)));
-            const std::uint64_t now = cluster.revision().value, action = cluster.below(20);
-            if (action < 4) {
+            const std::uint64_t now = cluster.revision().value, action = cluster.below(50);
+            if (action < 8) {
                 cluster.write(key, "v");
-            } else if (action < 7) {
-                const std::uint64_t start = cluster.below(2) == 0 ? now : cluster.below(now + 1);
-                subscribers.emplace_back(feeds, Feeds::Topic{key, {}}, start, start < now);
-            } else if (action == 7 && !subscribers.empty()) {
-                subscribers.pop_front();
+            } else if (action < 12 || world.subscribers.empty()) {
+                const std::uint64_t start = cluster.below(2) == 0 ? now : cluster.below(now + 4);
+                world.subscribe(start, {key, {}}, cluster.below(4) != 0);
+            } else if (action == 12) {
+                world.subscribers.pop_front();
+            } else if (action == 13 && !cluster.watches.empty()) {
+                world.end_newest(FeedEnding::unavailable);
+            } else if (action == 14) {
+                world.feeds.drop_events();
+            } else if (action < 19) {
+                world.feeds.tick();
+            } else if (action < 35) {
+                const auto index = static_cast<std::ptrdiff_t>(cluster.below(world.subscribers.size()));
+                Subscriber& reader = *std::next(world.subscribers.begin(), index);
+                action == 19 ? reader.subscription.await(cluster.revision()) : reader.read(1 + cluster.below(500));
+                ASSERT_TRUE(world.is_exact(reader));
             } else {
                 cluster.advance_one();
             }
         }
-        cluster.advance_all();
+        world.write(4);  // Reaches the starts in the future.
+        world.run(60);
+        ASSERT_TRUE(world.all_caught_up());
         EXPECT_LE(cluster.watches.size(), 3U);
-        for (const Subscriber& each : subscribers) {
-            std::vector<kvstore::Change> expected = cluster.history;
-            std::erase_if(expected, [&](const kvstore::Change& change) {
-                return text_of(change.key) != each.key || change.now.id.revision <= each.after;
-            });
-            ASSERT_EQ(each.changes, expected);
-            ASSERT_EQ(each.subscription.position, cluster.revision());
-        }
-        subscribers.clear();
-        EXPECT_EQ(cluster.watches.size() + feeds.size(), 0U);
+        world.subscribers.clear();
+        EXPECT_EQ(cluster.watches.size() + world.feeds.size() + world.bytes, 0U);
     }
 }
 

@@ -16,6 +16,7 @@ class ModelCluster final : public ClusterPort {
         client::WatchOptions options;
         client::OnWatch told;
         Revision position;
+        Revision awaited{};
     };
 
     explicit ModelCluster(std::uint64_t seed = 1) : random_(seed) {}
@@ -116,6 +117,7 @@ class ModelCluster final : public ClusterPort {
             .first->first;
     }
     void unwatch(client::WatchId id) override { watches.erase(id); }
+    void await_progress(client::WatchId id, Revision wanted) override { watches.at(id).awaited = wanted; }
     void read_whole(kvstore::Range range, const client::CallOptions&, OnRange done) override {
         defer([this, range, done] {
             client::Answer<client::WholeRange> answer =
