@@ -613,8 +613,11 @@ void WatchTable::receive(ReplicaIndex from, const wire::WatchEvents& events, std
     // Record the message number only now, because a progress report that waits for it covers its changes.
     note(links_[replica], events.number);
     if (found != watches_.end()) {
-        Watch& watch = found->second;
-        watch.begun&& watch.awaits_progress() ? tell_progress(events.id, watch) : advance(events.id, watch);
+        if (Watch& watch = found->second; watch.begun && watch.awaits_progress()) {
+            tell_progress(events.id, watch);
+        } else {
+            advance(events.id, watch);
+        }
     }
     ask_due(replica);
 }

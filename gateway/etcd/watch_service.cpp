@@ -128,6 +128,16 @@ struct EtcdWatch {
     }
 };
 
+using Subscriptions = std::vector<std::unique_ptr<Feeds::Subscription>>;
+
+void unsubscribe_in_turns(Backend& backend, const LanePtr& lane, const std::shared_ptr<Subscriptions>& left) {
+    constexpr std::size_t per_turn = 128;
+    left->resize(left->size() - std::min(left->size(), per_turn));
+    if (!left->empty()) {
+        lane->add_bulk([&backend, pinned = backend.pin(), lane, left] { unsubscribe_in_turns(backend, lane, left); });
+    }
+}
+
 class WatchStream final : public Handler, public std::enable_shared_from_this<WatchStream> {
  public:
     WatchStream(Backend& backend, CallPtr call) : backend_(backend), call_(std::move(call)) {}
@@ -135,9 +145,13 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
         for (const WaitingRequest& request : requests_) {
             backend_.shared.watch_requests -= weight_of(request.message);
         }
-        while (!watches_.empty()) {
-            remove(watches_.begin()->first);
+        auto subscriptions = std::make_shared<Subscriptions>();
+        for (auto& [id, watch] : watches_) {
+            take_batch(watch);
+            subscriptions->push_back(std::move(watch.feed));
         }
+        backend_.shared.watches -= watches_.size();
+        unsubscribe_in_turns(backend_, call_->lane, subscriptions);
     }
 
     void take(const Message& message) override {
@@ -464,9 +478,14 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
         const Feeds::Topic topic{string_of(watch.keys.begin),
                                  watch.keys.end ? std::optional(string_of(*watch.keys.end)) : std::nullopt,
                                  watch.request.prev_kv(), watch.rollbacks};
+        auto on_wake = [weak = weak_from_this(), id, &watch] {
+            if (const auto self = weak.lock()) {
+                self->wake(id, watch);
+            }
+        };
         watch.feed = std::make_unique<Feeds::Subscription>(
             backend_.feeds(), topic, Feeds::Start{watch.resume_after, watch.created_at, has_history},
-            [this, id, &watch] { wake(id, watch); });
+            std::move(on_wake));
     }
     std::vector<FeedEvent> take_batch(EtcdWatch& watch) {
         backend_.shared.batched_event_bytes -= std::exchange(watch.batch_bytes, 0);
