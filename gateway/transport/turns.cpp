@@ -1,12 +1,13 @@
 #include "gateway/transport/turns.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace loyal::gateway {
 
 namespace {
 
-constexpr std::size_t streak_max = 16;
+constexpr std::size_t streak_max = 16, fresh_fan_out_max = 8;
 constexpr std::size_t small_job_bytes_max = 32U << 10U, medium_job_bytes_max = 1U << 20U;
 // Few enough to make a worker's queue a round robin of the lanes, and enough for one lane to keep the worker occupied.
 constexpr std::size_t started_jobs_max = 2;
@@ -113,11 +114,16 @@ void Turns::discard(std::shared_ptr<void> garbage) {
 }
 
 void Turns::schedule(Lane& lane) {
-    if (std::exchange(lane.is_scheduled_, true)) {
+    if (!current_ && lane.is_held_back_ &&
+        !lane.tasks_.back().is_bulk) {  // Its client or the cluster has sent something.
+        busy_.erase(std::find(busy_.begin(), busy_.end(), lane.shared_from_this()));
+    } else if (std::exchange(lane.is_scheduled_, true)) {
         return;
     }
-    const bool is_busy = is_in_bulk_ || lane.tasks_.front().is_bulk;
-    (lane.kind_ != Lane::Kind::connection ? shared_ : is_busy ? busy_ : fresh_).push_back(lane.shared_from_this());
+    Round* round = lane.kind_ != Lane::Kind::connection ? &shared_ : lane.tasks_.front().is_bulk ? &busy_ : &fresh_;
+    lane.is_held_back_ = round == &fresh_ && current_ && fresh_wakes_ == 0;
+    fresh_wakes_ -= fresh_wakes_ == 0 ? 0U : 1U;
+    (lane.is_held_back_ ? busy_ : *round).push_back(lane.shared_from_this());
     if (!current_) {
         request_turn();
     }
@@ -162,7 +168,8 @@ void Turns::serve(Round& round) {
         Lane& lane = *current_;
         Lane::Entry entry = std::move(lane.tasks_.front());
         lane.tasks_.pop_front();
-        is_in_bulk_ = entry.is_bulk || lane.kind_ == Lane::Kind::fan_out;
+        lane.is_held_back_ = false;
+        fresh_wakes_ = entry.is_bulk ? 0 : lane.kind_ == Lane::Kind::fan_out ? fresh_fan_out_max : SIZE_MAX;
         std::exchange(entry.task, nullptr)();
         lane.is_scheduled_ = !lane.tasks_.empty();
         if (!lane.is_scheduled_ || entry.is_bulk || lane.tasks_.front().is_bulk || ++lane.streak_ == streak_max) {
@@ -172,9 +179,8 @@ void Turns::serve(Round& round) {
                 (&round == &shared_ ? shared_ : busy_).push_back(current_);
             }
         }
-    } while (!round.empty() && now_() < slice_end_);
+    } while (!round.empty() && !is_over());
     current_.reset();
-    is_in_bulk_ = false;
 }
 
 }  // namespace loyal::gateway

@@ -27,7 +27,7 @@ class Lane : public std::enable_shared_from_this<Lane> {
     enum class Kind : std::uint8_t {
         connection,
         shared,   // Serves all connections.
-        fan_out,  // Like `shared`, but the connections that it gives work count as busy.
+        fan_out,  // Like `shared`, but if a task wakes many connections, they count as busy.
     };
     // A connection stops reading while its waiting requests have this size.
     static constexpr std::size_t input_bytes_max = 4U << 20U;
@@ -73,6 +73,7 @@ class Lane : public std::enable_shared_from_this<Lane> {
     std::size_t input_bytes_ = 0;
     std::size_t streak_ = 0;  // The tasks that have run since the lane reached the front of its round robin.
     bool is_scheduled_ = false;
+    bool is_held_back_ = false;  // True if it waits among the busy lanes only because of the task that woke it.
 };
 using LanePtr = std::shared_ptr<Lane>;
 
@@ -115,7 +116,7 @@ class Turns {
     Round shared_, fresh_, busy_;
     LanePtr common_ = open(Lane::Kind::shared), current_;
     std::chrono::steady_clock::time_point slice_end_;
-    bool is_in_bulk_ = false;
+    std::size_t fresh_wakes_ = 0;  // How many more lanes the running task may add to `fresh_`.
 
     std::mutex mutex_;  // Guards the next four. Only the server's thread changes `wake_` and `has_stopped_`.
     Task wake_;

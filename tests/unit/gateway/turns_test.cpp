@@ -52,13 +52,17 @@ TEST_F(GatewayTurns, a_quiet_connection_overtakes_a_fan_out_without_starving_it)
         for (int i = 0; i < 1'000; ++i) {
             turns_.open()->add(slow('w'));
         }
+        a_->add([] {});  // It has a watch too.
     });
-    turns_.run();
+    for (int i = 0; i < 10; ++i) {
+        turns_.run();
+    }
+    order_.clear();
     for (int i = 0; i < 3; ++i) {
         a_->post(slow('a'));
         turns_.run();
     }
-    EXPECT_EQ(order_, "wawawaw");
+    EXPECT_EQ(order_, "awawaw");
 }
 
 TEST_F(GatewayTurns, a_connection_with_many_small_tasks_gives_way) {
