@@ -1,19 +1,31 @@
 """What an erasure leaves of a journaled value and its salt (protocol rule G25), in the files of real replicas."""
+import contextlib
 import hashlib
 import re
 
 from rig import Cluster
 
 VALUE = b"born-on-1970-01-01"
+SECTOR_BYTES, SECTOR_HEADER_BYTES = 512, 32
 
 
 def digest(tag, data):
     return hashlib.blake2b(data, digest_size=32, person=tag).digest()
 
 
+def payload_of(path):
+    """Omits the log's sector headers. Where they split a block depends on the records that were appended with it."""
+    data = path.read_bytes()
+    if path.parent.name != "log":
+        return data
+    return b"".join(data[at + SECTOR_HEADER_BYTES:at + SECTOR_BYTES] for at in range(0, len(data), SECTOR_BYTES))
+
+
 def contents(cluster):
     files = [path for birth in cluster.folder.rglob("birth") for path in birth.parent.rglob("*") if path.is_file()]
-    return (path.read_bytes() for path in files)
+    for path in files:
+        with contextlib.suppress(FileNotFoundError):  # A running replica renames and deletes files.
+            yield payload_of(path)
 
 
 def found(cluster, pattern):
