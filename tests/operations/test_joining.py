@@ -42,6 +42,10 @@ def local_file(override):
 
 def test_a_replica_that_cannot_reach_its_own_address_joins_and_moves(cluster, at_end):
     learner, port = Learner(cluster, at_end), base_port()
+    for each in (port, port + 100, port + 200):  # Reserved until the move, as reserve_ports() does.
+        holder = at_end.enter_context(socket.socket())
+        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        holder.bind(("127.0.0.1", each))
     overrides = ",".join(blocked(0, each, at_end) for each in (learner.peer_port, port))
     (learner.directory / "e.local.toml").write_text(local_file(overrides))
     learner.start().says("event=address_override_unused")
