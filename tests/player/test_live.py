@@ -247,7 +247,8 @@ def test_real_processes(page, tmp_path):
     with serving("--real", env={**os.environ, "TMPDIR": str(tmp_path)}) as server:
         page.open(server.url)
         shown(1001, "read 10:00")
-        assert "real time" in page.text("#clock") and "calendar 10:00" in card(page, 3)
+        shown(3, "calendar 10:00")  # The read needs only three replicas.
+        assert "real time" in page.text("#clock")
         assert {"ask", "offer", "vote", "answer", "read", "value"} <= set(
             page.js("return lab.playback.show.flights.map((flight) => flight.plain)"))
         do(page, 0, "Crash")
