@@ -69,8 +69,10 @@ TEST_F(Convicted, an_equivocating_primary_by_a_proof_that_survives_its_holder_an
     const int holder = holders().front();
     ASSERT_NE(holder, traitor);
     EXPECT_TRUE(cluster.logs(holder, "event=accuse culprit=" + std::to_string(traitor))) << cluster.log_of(holder);
-    // It is on the disk soon: with the next write at the latest.
+    // The holder stores the evidence with its next vote at the latest. Without the traitor, a write needs that vote.
+    ASSERT_EQ(cluster.loyal({"net", "isolate", std::to_string(traitor)}).exit, 0);
     ASSERT_EQ(cluster.loyal({"put", "after", "3", "--timeout", "20s"}).exit, 0);
+    ASSERT_EQ(cluster.loyal({"net", "heal"}).exit, 0);
     cluster.kill(holder);
     EXPECT_THAT(holders(), Not(Contains(holder)));
     cluster.up();
