@@ -48,12 +48,12 @@ void add_safety_rules(std::vector<RuleEntry>& table) {
     add("A2", RuleSearch{"ordinary", Faults::disks, "guard"});
     add("A3-proof", RuleSearch{"ordinary", Faults::disks});
     // This needs a Byzantine replica, a partition and a lost disk together.
-    add("A5-M2", DirectedTest{"Pitfall10.old_promises_are_waited_out"});
+    add("A5-M2", DirectedTest{"Pitfall10.recovery_waits_past_every_view_that_the_replica_may_have_promised"});
     add("S6-forward", RuleSearch{"ordinary", Faults::disks_and_crashes});
 
     // Membership changes.
     add("G5", RuleSearch{"ordinary", Faults::members});
-    add("G2", DirectedTest{"Schedule4.a_certificate_of_the_epoch_before_proves_no_base_below_its_end"});
+    add("G2", DirectedTest{"Schedule4.a_certificate_of_the_previous_epoch_cannot_justify_a_base_below_its_last_block"});
     add("G8-echo", DirectedTest{"Schedule6.an_image_from_two_epochs_ago_is_put_back"});
     add("G8-end", DirectedTest{"Schedule21.who_voted_in_an_epoch_and_lost_its_disk_sees_that_epoch_begin"});
     add("G8-folder", DirectedTest{"Schedule5.a_newcomer_votes_loses_its_disk_and_joins_again"});

@@ -36,7 +36,7 @@ TEST_F(ConnectionSlotsTest, the_host_with_the_most_pending_connections_loses_its
     EXPECT_EQ(evicted_, "abc");
 }
 
-TEST_F(ConnectionSlotsTest, a_silent_connection_goes_before_an_older_one_that_made_progress) {
+TEST_F(ConnectionSlotsTest, a_silent_connection_is_evicted_before_an_older_one_that_made_progress) {
     const auto a = take("host", "a"), b = take("host", "b"), c = take("host", "c");
     a->progressed(now_);
     EXPECT_TRUE(take("host", "d"));
@@ -57,7 +57,7 @@ TEST_F(ConnectionSlotsTest, a_burst_does_not_evict_itself_but_cannot_keep_out_an
     EXPECT_EQ(evicted_, "ab");
 }
 
-TEST_F(ConnectionSlotsTest, idle_addresses_go_before_a_host_with_several_handshakes) {
+TEST_F(ConnectionSlotsTest, idle_addresses_are_evicted_before_a_host_with_several_handshakes) {
     const auto a = take("peer", "a"), b = take("peer", "b"), c = take("idle", "c");
     a->progressed(now_);
     b->progressed(now_);
@@ -65,7 +65,7 @@ TEST_F(ConnectionSlotsTest, idle_addresses_go_before_a_host_with_several_handsha
     EXPECT_EQ(evicted_, "c");
 }
 
-TEST_F(ConnectionSlotsTest, a_long_silent_connection_goes_first) {
+TEST_F(ConnectionSlotsTest, a_long_silent_connection_is_evicted_first) {
     const auto a = take("idle", "a");
     now_ += ConnectionSlots::grace;
     const auto b = take("peer", "b"), c = take("peer", "c");
@@ -73,7 +73,7 @@ TEST_F(ConnectionSlotsTest, a_long_silent_connection_goes_first) {
     EXPECT_EQ(evicted_, "a");
 }
 
-TEST_F(ConnectionSlotsTest, a_stalled_connection_goes_before_a_new_one) {
+TEST_F(ConnectionSlotsTest, a_stalled_connection_is_evicted_before_a_new_one) {
     const auto a = take("host", "a");
     a->progressed(now_);
     now_ += ConnectionSlots::grace;
@@ -89,7 +89,7 @@ TEST_F(ConnectionSlotsTest, an_ipv6_network_is_one_host_and_mapped_ipv4_addresse
     EXPECT_EQ(evicted_, "bac");
 }
 
-TEST_F(ConnectionSlotsTest, established_connections_stay_and_count) {
+TEST_F(ConnectionSlotsTest, established_connections_are_never_evicted_and_count_toward_the_limit) {
     std::vector<std::unique_ptr<ConnectionSlots::Slot>> held;
     for (int i = 0; i < 4; ++i) {
         held.emplace_back(take("host", "x"))->establish();

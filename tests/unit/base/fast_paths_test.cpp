@@ -10,7 +10,7 @@ class FastPathsTest : public ::testing::Test {
     void TearDown() override { ASSERT_TRUE(leave_out_fast_paths("")); }
 };
 
-TEST_F(FastPathsTest, only_those_that_are_named_are_left_out) {
+TEST_F(FastPathsTest, only_the_named_fast_paths_are_disabled) {
     EXPECT_TRUE(takes(FastPath::log_file));
     ASSERT_TRUE(leave_out_fast_paths("log-file,quick-seals,work-on-loop"));
     EXPECT_FALSE(takes(FastPath::log_file));
@@ -27,7 +27,7 @@ TEST_F(FastPathsTest, the_retired_names_are_accepted_without_effect_and_not_offe
     EXPECT_EQ(leave_out_fast_paths("?").error().message.find("lean-results"), std::string::npos);
 }
 
-TEST_F(FastPathsTest, a_rule_of_safety_is_none_and_changes_nothing) {
+TEST_F(FastPathsTest, naming_a_safety_rule_fails_and_disables_nothing) {
     const auto left_out = leave_out_fast_paths("fast-commit,D1");
     ASSERT_FALSE(left_out);
     EXPECT_NE(left_out.error().message.find("'D1'"), std::string::npos);

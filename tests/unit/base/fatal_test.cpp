@@ -14,7 +14,7 @@ constexpr FatalCode all_codes[] = {FatalCode::config,       FatalCode::key,     
                                    FatalCode::data_foreign, FatalCode::data_in_use, FatalCode::disk_full,
                                    FatalCode::io,           FatalCode::crash_stop,  FatalCode::system};
 
-TEST(Fatal, ends_with_the_code_and_one_line_that_names_it) {
+TEST(Fatal, exits_with_the_code_and_prints_one_line_that_names_it) {
     for (const auto code : all_codes) {
         const std::string line = "^time=[0-9]+-[0-9]+-[0-9]+T[0-9]+:[0-9]+:[0-9]+[.][0-9]+[-+][0-9]+:[0-9]+ fatal: " +
                                  std::string(name_of(code)) + " \\(exit " + std::to_string(static_cast<int>(code)) +
@@ -23,7 +23,7 @@ TEST(Fatal, ends_with_the_code_and_one_line_that_names_it) {
     }
 }
 
-TEST(Fatal, a_message_of_several_lines_stays_one) {
+TEST(Fatal, a_multiline_message_is_printed_as_one_line) {
     EXPECT_EXIT(fatal(FatalCode::io, "one\ntwo"), testing::ExitedWithCode(69), "one two");
 }
 
@@ -31,7 +31,7 @@ TEST(Fatal, control_characters_are_escaped) {
     EXPECT_EXIT(fatal(FatalCode::io, "a\x1b[2J\xc2\x9b"), testing::ExitedWithCode(69), "a.x1b.2J.xc2.x9b\n");
 }
 
-TEST(Fatal, codes_and_names_are_distinct_and_no_success) {
+TEST(Fatal, exit_codes_are_nonzero_and_codes_and_names_are_distinct) {
     std::set<int> numbers;
     std::set<std::string_view> names;
     for (const auto code : all_codes) {

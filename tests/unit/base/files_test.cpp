@@ -21,7 +21,7 @@ using test::TemporaryDirectory;
 using test::write_text;
 using testing::HasSubstr;
 
-TEST(WriteNewFile, writes_all_or_refuses) {
+TEST(WriteNewFile, writes_the_whole_file_or_fails) {
     const TemporaryDirectory directory;
     ASSERT_TRUE(write_new_file(directory / "a", view_of("content"), 0640));
     EXPECT_EQ(read_text(directory / "a"), "content");
@@ -32,7 +32,7 @@ TEST(WriteNewFile, writes_all_or_refuses) {
     EXPECT_EQ(entries_in(directory.path()), 1U);
 }
 
-TEST(WriteNewFile, does_the_same_where_renames_know_no_flags) {
+TEST(WriteNewFile, also_works_where_rename_flags_are_unsupported) {
     const TemporaryDirectory directory;
     const test::NoRenameFlags as_on_nfs;
     ASSERT_TRUE(write_new_file(directory / "a", view_of("content"), 0640));
@@ -55,7 +55,7 @@ TEST(WriteNewFile, skips_the_temporary_files_of_a_process_with_the_same_id) {
     EXPECT_EQ(entries_in(directory.path()), taken + 1);
 }
 
-TEST(WriteNewFile, names_the_folder_that_is_missing) {
+TEST(WriteNewFile, the_error_names_the_missing_directory) {
     const TemporaryDirectory directory;
     const auto written = write_new_file(directory / "missing" / "a", view_of("x"), 0600);
     ASSERT_FALSE(written);
@@ -63,7 +63,7 @@ TEST(WriteNewFile, names_the_folder_that_is_missing) {
     EXPECT_THAT(written.error().message, HasSubstr("missing/a"));
 }
 
-TEST(WriteNewFile, of_many_writers_one_wins) {
+TEST(WriteNewFile, exactly_one_of_many_concurrent_writers_succeeds) {
     const TemporaryDirectory directory;
     std::array<bool, 8> won{};
     std::vector<std::thread> writers;
@@ -82,7 +82,7 @@ TEST(WriteNewFile, of_many_writers_one_wins) {
     EXPECT_EQ(entries_in(directory.path()), 1U);
 }
 
-TEST(WriteNewFile, reports_a_full_disk_as_one) {
+TEST(WriteNewFile, a_full_disk_is_reported_as_disk_full) {
     if (::access("/dev/full", W_OK) != 0) {
         GTEST_SKIP() << "no /dev/full here";
     }
@@ -104,7 +104,7 @@ TEST(ReadFile, reads_up_to_its_bound) {
     EXPECT_THAT(size.error().message, HasSubstr("too large"));
 }
 
-TEST(ReadFile, a_secret_behind_a_link_is_judged_by_the_target) {
+TEST(ReadFile, the_permissions_of_a_symlinked_secret_are_checked_on_the_target) {
     const TemporaryDirectory directory;
     write_text(directory / "a", "12345");
     ASSERT_EQ(::chmod((directory / "a").c_str(), 0600), 0);
@@ -118,7 +118,7 @@ TEST(ReadFile, a_secret_behind_a_link_is_judged_by_the_target) {
     EXPECT_EQ(size.error().code, Errc::permission);
 }
 
-TEST(FileHandle, closes_what_it_holds_once) {
+TEST(FileHandle, closes_its_descriptor_exactly_once) {
     const TemporaryDirectory directory;
     write_text(directory / "a", "x");
     const int descriptor = ::open((directory / "a").c_str(), O_RDONLY);

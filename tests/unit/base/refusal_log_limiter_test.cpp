@@ -5,7 +5,7 @@
 namespace loyal {
 namespace {
 
-TEST(RefusalLogLimiter, a_reason_is_news_once_until_the_other_side_is_well_again) {
+TEST(RefusalLogLimiter, a_reason_is_logged_once_per_peer_until_the_peer_recovers) {
     RefusalLogLimiter news;
     const RefusalLogLimiter::Clock::time_point now{};
     EXPECT_TRUE(news.is_new("a", "wrong cluster", now));
@@ -17,7 +17,7 @@ TEST(RefusalLogLimiter, a_reason_is_news_once_until_the_other_side_is_well_again
     EXPECT_FALSE(news.is_new("b", "wrong cluster", now));
 }
 
-TEST(RefusalLogLimiter, strangers_cannot_fill_the_log) {
+TEST(RefusalLogLimiter, many_unknown_peers_cannot_fill_the_log) {
     RefusalLogLimiter news;
     const RefusalLogLimiter::Clock::time_point begun{};
     std::size_t lines = 0;

@@ -36,7 +36,7 @@ TEST(UntrustedJson, malformed_or_too_deep_text_has_no_fields) {
     }
 }
 
-TEST(Nesting, only_the_dots_of_one_toml_key_count) {
+TEST(Nesting, toml_depth_counts_only_the_dots_within_one_key) {
     const std::string deep = "a.b.c.d.e.f.g.h.i";
     for (const std::string& line : {"x = \"\\\"" + deep + "\"", "x = '\\' # " + deep + " '", "x = '''" + deep + "''''",
                                     "x = \"\"\"" + deep + "\"\"\"\"", std::string("x = \"\""),
@@ -47,7 +47,7 @@ TEST(Nesting, only_the_dots_of_one_toml_key_count) {
     EXPECT_EQ(line_of_deep_toml_key(R"(x = {"".'' . a.a.a.a.a.a.a = 1})"), 1U);
 }
 
-TEST(CsvCell, labels_are_no_formulas_and_numbers_stay_numbers) {
+TEST(CsvCell, labels_cannot_become_spreadsheet_formulas_and_numbers_stay_numbers) {
     for (const std::string formula : {"=1+1", "+A1", "-1+1", "@SUM(A1)", " =1", "-", "-1e", "-5ms", "＝1"}) {
         EXPECT_EQ(csv_label(formula), "'" + formula);
     }

@@ -30,7 +30,7 @@ CheckpointGrid grid_of(std::uint64_t first, const std::vector<std::pair<std::uin
     return grid;
 }
 
-TEST(CheckpointGrid, the_old_interval_holds_up_to_the_first_checkpoint_above_the_end) {
+TEST(CheckpointGrid, the_old_interval_applies_until_the_first_checkpoint_of_the_new_epoch) {
     EXPECT_EQ(checkpoints_of(grid_of(32, {})), (Heights{0, 32, 64, 96}));
     EXPECT_EQ(checkpoints_of(grid_of(32, {{40, 15}})), (Heights{0, 32, 64, 79, 94}));
     EXPECT_EQ(checkpoints_of(grid_of(32, {{32, 15}})), (Heights{0, 32, 64, 79, 94}));
@@ -44,7 +44,7 @@ TEST(CheckpointGrid, of_two_changes_between_two_checkpoints_the_later_one_counts
 }
 
 // Who is still in the epoch before computes with the old grid.
-TEST(CheckpointGrid, a_change_alters_no_answer_about_a_height_up_to_the_end) {
+TEST(CheckpointGrid, a_new_interval_moves_no_checkpoint_of_the_old_epoch) {
     for (Height end(1); end.value < 70; end = end.next()) {
         const CheckpointGrid before = grid_of(8, {{1, 12}}), since = grid_of(8, {{1, 12}, {end.value, 5}});
         for (Height height; height <= end; height = height.next()) {
@@ -54,7 +54,7 @@ TEST(CheckpointGrid, a_change_alters_no_answer_about_a_height_up_to_the_end) {
     }
 }
 
-TEST(CheckpointGrid, without_an_interval_there_is_none_ever) {
+TEST(CheckpointGrid, an_interval_of_zero_disables_checkpoints_permanently) {
     const CheckpointGrid grid = grid_of(0, {{10, 8}});
     EXPECT_FALSE(grid.any());
     EXPECT_EQ(checkpoints_of(grid), Heights{0});

@@ -203,7 +203,7 @@ ClusterContext golden_context() {
     return {crypto::digest_of("golden", view_of("cluster")), Epoch(3)};
 }
 
-TEST(EncodingGolden, a_vote) {
+TEST(EncodingGolden, a_vote_has_the_expected_bytes) {
     Vote vote;
     vote.view = View(0x0102030405060708);
     vote.prep = {Height(9), {}};
@@ -230,7 +230,7 @@ TEST(EncodingGolden, signed_bytes_name_the_kind_the_cluster_and_the_epoch) {
                   "7879");
 }
 
-TEST(EncodingGolden, a_header_id) {
+TEST(EncodingGolden, a_header_has_the_expected_id) {
     Header header;
     header.view = View(1);
     header.height = Height(2);
@@ -253,7 +253,7 @@ TEST(EncodingGolden, a_header_id) {
     EXPECT_NE(genesis_block(golden_context()).id, genesis_block(other).id);
 }
 
-TEST(EncodingGolden, an_envelope) {
+TEST(EncodingGolden, an_envelope_has_the_expected_bytes) {
     EnvelopeContent content;
     content.key.bytes.fill(0x11);
     content.session = SessionId(0x22);
@@ -309,7 +309,7 @@ TEST(EncodingBounds, a_length_over_the_limit_is_refused_before_anything_is_read)
     EXPECT_FALSE(parse_body(std::make_shared<const Bytes>(limits::body_bytes_max + 1)).has_value());
 }
 
-TEST(EncodingBounds, a_block_is_its_header_and_nothing_else) {
+TEST(EncodingBounds, a_block_must_match_its_header_exactly) {
     const TestCluster cluster({});
     const BlockPtr block = cluster.block(0, View(0), cluster.genesis(), Hlc(), "x");
     const ClusterContext& context = cluster.membership.context;
@@ -333,7 +333,7 @@ TEST(EncodingBounds, a_block_is_its_header_and_nothing_else) {
 }
 
 // Clients have to follow a cluster that is newer than they are, by the headers in its handovers.
-TEST(EncodingBounds, of_a_later_release_a_header_is_read_and_a_block_is_refused) {
+TEST(EncodingBounds, a_header_of_a_later_release_is_decoded_but_its_block_is_rejected) {
     const TestCluster cluster({});
     const BlockPtr block = cluster.block(0, View(0), cluster.genesis(), Hlc(), "x");
     Header header = block->header;

@@ -48,7 +48,7 @@ TEST_F(HandoverCheck, needs_a_quorum_that_voted_to_commit_that_block) {
     EXPECT_THAT(refusal(made), HasSubstr("lacks a commit certificate"));
 }
 
-TEST_F(HandoverCheck, all_keys_of_the_replicas_forge_none_without_approvals) {
+TEST_F(HandoverCheck, all_replica_keys_together_cannot_forge_an_epoch_change_without_approvals) {
     const Approval first = good.approvals[0];
     const crypto::PublicKey second = good.approvals[1].key;
     for (const Approval& bad :
@@ -59,13 +59,13 @@ TEST_F(HandoverCheck, all_keys_of_the_replicas_forge_none_without_approvals) {
     EXPECT_FALSE(membership.check(unapproved, signatures, {.all = true})) << "where the file asks for approvals";
 }
 
-TEST_F(HandoverCheck, leads_to_a_sound_roster_only) {
+TEST_F(HandoverCheck, rejects_an_invalid_next_configuration) {
     Roster three = next();
     three.members.pop_back();
     EXPECT_THAT(refusal(handover(decision(three))), HasSubstr("number of replicas"));
 }
 
-TEST(Handover, without_approvals_counts_only_for_who_was_told_by_other_means) {
+TEST(Handover, an_epoch_change_without_approvals_needs_out_of_band_confirmation) {
     Epochs epochs(FaultModel::byzantine, 0);
     const Handover made = epochs.handover({epochs.next(), {}, {}});
     EXPECT_FALSE(epochs.membership.check(made, epochs.signatures));
@@ -74,13 +74,13 @@ TEST(Handover, without_approvals_counts_only_for_who_was_told_by_other_means) {
     EXPECT_TRUE(epochs.membership.check(made, epochs.signatures, {.all = true}));
 }
 
-TEST(Handover, of_the_crash_fault_model_needs_approvals_and_no_certificate) {
+TEST(Handover, an_epoch_change_in_crash_mode_needs_approvals_but_no_commit_certificate) {
     Epochs epochs(FaultModel::crash);
     EXPECT_TRUE(epochs.membership.check(epochs.handover(epochs.decision(epochs.next())), epochs.signatures));
     EXPECT_FALSE(epochs.membership.check(epochs.handover({epochs.next(), {}, {}}), epochs.signatures));
 }
 
-TEST(Handovers, are_learnt_in_order_as_far_as_they_are_good) {
+TEST(Handovers, epoch_changes_are_applied_in_order_up_to_the_first_invalid_one) {
     Epochs epochs, fork;
     Membership known = epochs.membership;
     for (int i = 0; i < 3; ++i) {
@@ -103,7 +103,7 @@ TEST(Handovers, are_learnt_in_order_as_far_as_they_are_good) {
                 HasSubstr("ended with a different block"));
 }
 
-TEST(Membership, members_have_the_first_places_and_who_left_the_next_and_all_keep_their_numbers) {
+TEST(Membership, members_are_indexed_before_removed_members_and_all_keep_their_ids) {
     Epochs epochs;
     const Membership first = epochs.membership;
     Roster roster = first.roster().successor();
@@ -179,7 +179,7 @@ class NextEpoch : public testing::Test, protected Epochs {
 
 using Schedule4 = NextEpoch;
 
-TEST_F(Schedule4, view_changes_of_the_epoch_before_begin_no_view) {
+TEST_F(Schedule4, view_changes_from_the_previous_epoch_start_no_view) {
     EXPECT_EQ(refusal(new_view_on({})), "");
     std::vector<ViewChange> old{view_change(before, 0), view_change(before, 3), view_change(membership, 1)};
     EXPECT_THAT(refusal(new_view(old)), HasSubstr("for another view"));
@@ -191,14 +191,14 @@ TEST_F(Schedule4, view_changes_of_the_epoch_before_begin_no_view) {
     EXPECT_THAT(refusal(new_view(old)), HasSubstr("bad signature"));
 }
 
-TEST_F(Schedule4, a_certificate_of_the_epoch_before_proves_no_base_below_its_end) {
+TEST_F(Schedule4, a_certificate_of_the_previous_epoch_cannot_justify_a_base_below_its_last_block) {
     const NewView message = new_view_on(certificate(before, CertKind::prepare, View(), block_at(95, View())));
     EXPECT_THAT(refusal(message), HasSubstr("from an earlier epoch"));
     EXPECT_EQ(refusal(message, 1, {"G2"}), "");
     EXPECT_LT(message.base.block.height, membership.first_block().height);
 }
 
-TEST_F(NextEpoch, no_view_change_asks_for_its_first_view) {
+TEST_F(NextEpoch, a_view_change_to_the_first_view_of_an_epoch_is_rejected) {
     ViewChange change = view_change(membership, 1);
     change.new_view = first;
     change.last_prep.view = View();
@@ -206,7 +206,7 @@ TEST_F(NextEpoch, no_view_change_asks_for_its_first_view) {
     EXPECT_THAT(refusal(change), HasSubstr("not for a view after"));
 }
 
-TEST_F(NextEpoch, a_new_view_on_the_genesis_lock_begins_from_the_handover) {
+TEST_F(NextEpoch, a_new_view_on_the_genesis_lock_starts_from_the_last_block_of_the_previous_epoch) {
     const BlockRef invented{Height(101), crypto::digest_of("test", view_of("invented"))};
     NewView message = new_view_on({});
     for (ViewChange& change : message.view_changes) {
@@ -220,7 +220,7 @@ TEST_F(NextEpoch, a_new_view_on_the_genesis_lock_begins_from_the_handover) {
 
 using Schedule15 = NextEpoch;
 
-TEST_F(Schedule15, votes_of_the_new_epoch_make_no_lock_on_the_block_that_it_began_with) {
+TEST_F(Schedule15, votes_of_a_new_epoch_cannot_lock_the_last_block_of_the_previous_one) {
     const auto proof = [&](const Header& target) { return certificate(membership, CertKind::prepare, first, target); };
     EXPECT_EQ(refusal(view_change(membership, 1, proof(block_at(101, first)))), "");
     for (const Header& target : {membership.handovers.at(0)->last, block_at(100, first), block_at(99, View())}) {
@@ -232,7 +232,7 @@ TEST_F(Schedule15, votes_of_the_new_epoch_make_no_lock_on_the_block_that_it_bega
     EXPECT_THAT(refusal(from_the_origin), HasSubstr("genesis lock on the wrong block"));
 }
 
-TEST_F(NextEpoch, the_members_before_certify_their_own_blocks_and_no_other_end) {
+TEST_F(NextEpoch, previous_members_can_certify_only_blocks_of_their_own_epoch) {
     EXPECT_EQ(refusal(committed(before, block_at(99, View()))), "");
     EXPECT_EQ(refusal(committed(before, membership.handovers.at(0)->last)), "");
     EXPECT_THAT(refusal(committed(before, block_at(100, View()))), HasSubstr("from an earlier epoch"));
@@ -241,7 +241,7 @@ TEST_F(NextEpoch, the_members_before_certify_their_own_blocks_and_no_other_end) 
     EXPECT_NE(refusal(committed(membership, block_at(99, View()))), "");
 }
 
-TEST_F(NextEpoch, who_left_gives_a_newcomer_takes_and_neither_has_a_voice) {
+TEST_F(NextEpoch, removed_members_may_serve_blocks_learners_may_fetch_them_and_neither_may_vote) {
     constexpr std::uint16_t leaver = 4, newcomer = 5;
     EXPECT_EQ(refusal(committed(before, block_at(99, View())), leaver), "");
     EXPECT_NE(refusal(committed(before, block_at(99, View())), newcomer), "");

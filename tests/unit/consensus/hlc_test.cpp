@@ -101,7 +101,7 @@ RC_GTEST_PROP(HlcProperty, timestamps_rise_with_the_sequence_and_stay_near_real_
     world.cluster.check_agreement();
 }
 
-TEST(BadClock, of_a_backup_harms_nobody) {
+TEST(BadClock, a_wrong_clock_on_a_backup_does_not_affect_the_cluster) {
     for (const std::int64_t off : {-hour_ms, -2'000L, 2'000L, hour_ms}) {
         OffClocks world({0, 0, off, 0});
         for (std::uint64_t seq = 1; seq <= 10; ++seq) {
@@ -119,7 +119,7 @@ TEST(BadClock, of_a_backup_harms_nobody) {
     }
 }
 
-TEST(BadClock, of_the_primary_costs_it_its_office_and_nothing_else) {
+TEST(BadClock, a_wrong_clock_on_the_primary_only_gets_it_replaced) {
     for (const std::int64_t off : {-hour_ms, -2'000L, 2'000L, hour_ms}) {
         OffClocks world({off, 0, 0, 0});
         world.submit_to_all("first", 1);
@@ -137,7 +137,7 @@ TEST(BadClock, of_the_primary_costs_it_its_office_and_nothing_else) {
     }
 }
 
-TEST(BadClock, that_jumps_while_its_owner_leads_does_not_carry_the_chain_along) {
+TEST(BadClock, a_clock_jump_on_the_primary_does_not_move_the_block_timestamps) {
     for (const std::int64_t jump : {-hour_ms, hour_ms}) {
         OffClocks world({0, 0, 0, 0});
         world.submit_to_all("before", 1);
@@ -186,7 +186,7 @@ TEST(ClocksPutRight, running_replicas_commit_whatever_became_of_a_block_from_the
 }
 
 // All machines were five minutes ahead, and are right when the replicas start again.
-TEST(ClocksPutRight, writes_go_on_at_once_and_time_waits_for_the_clocks) {
+TEST(ClocksPutRight, writes_continue_immediately_and_timestamps_wait_for_the_corrected_clocks) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             constexpr std::int64_t ahead_ms = 300'000;

@@ -64,7 +64,7 @@ class ViewChangeResends : public testing::Test {
     TestCluster cluster_{seven()};
 };
 
-TEST_F(ViewChangeResends, they_slow_down_only_for_backup_replicas_that_have_joined) {
+TEST_F(ViewChangeResends, resends_slow_down_only_for_backup_replicas_that_have_joined) {
     EXPECT_EQ(copies_to(3), 4);
     EXPECT_EQ(copies_to(3), 1);
     EXPECT_EQ(copies_to(1), 4) << "the new primary";

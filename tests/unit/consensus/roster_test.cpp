@@ -21,7 +21,7 @@ class Successor : public testing::Test, protected Epochs {
     void add(Roster& roster) { roster.members.push_back({roster.unused_number++, "new", new_key(), {"e", 1, 2, 3}}); }
 };
 
-TEST_F(Successor, follows_the_roster_in_force_and_no_other) {
+TEST_F(Successor, must_name_the_current_configuration_as_its_predecessor) {
     EXPECT_EQ(refusal([](Roster&) {}), "");
     EXPECT_THAT(refusal([](Roster& r) { r.epoch = Epoch(2); }), HasSubstr("not a successor of epoch 0"));
     EXPECT_THAT(refusal([](Roster& r) { r.previous = {}; }), HasSubstr("not a successor of epoch 0"));
@@ -40,7 +40,7 @@ TEST_F(Successor, has_enough_members_for_its_fault_model_and_not_too_many) {
     }
 }
 
-TEST_F(Successor, gives_no_key_two_numbers_and_no_number_out_again) {
+TEST_F(Successor, cannot_give_a_key_two_replica_ids_or_reuse_an_id) {
     EXPECT_THAT(refusal([](Roster& r) { std::swap(r.members[0].key, r.members[1].key); }),
                 HasSubstr("same key as another"));
     EXPECT_THAT(refusal([&](Roster& r) { r.members[0].key = r.members[1].key = new_key(); }),
@@ -79,7 +79,7 @@ TEST_F(Successor, has_names_and_addresses_that_are_safe_in_paths_and_logs) {
     EXPECT_THAT(refusal(nowhere), HasSubstr("has no host")) << "cluster.toml knows the founders only";
 }
 
-TEST_F(Successor, can_be_changed_again) {
+TEST_F(Successor, needs_valid_approvers_and_a_reachable_number_of_approvals) {
     EXPECT_THAT(refusal([](Roster& r) { r.approvals = 0; }), HasSubstr("approvals would be 0"));
     EXPECT_THAT(refusal([](Roster& r) { r.approvals = 4; }), HasSubstr("approvals would be 4"));
     EXPECT_THAT(refusal([](Roster& r) { r.approvers.clear(); }), HasSubstr("number of approvers"));
@@ -88,7 +88,7 @@ TEST_F(Successor, can_be_changed_again) {
     EXPECT_THAT(refusal([](Roster& r) { std::swap(r.approvers[0], r.approvers[1]); }), HasSubstr("out of order"));
 }
 
-TEST_F(Successor, has_settings_that_work) {
+TEST_F(Successor, is_rejected_if_its_settings_are_out_of_range) {
     EXPECT_THAT(refusal([](Roster& r) { r.window = 0; }), HasSubstr("window"));
     EXPECT_THAT(refusal([](Roster& r) { r.window = 9; }), HasSubstr("at least 4 windows"));
     EXPECT_THAT(refusal([](Roster& r) { r.checkpoint_interval = 0; }), HasSubstr("checkpoint_interval"));
@@ -132,7 +132,7 @@ TEST_F(Successor, sets_only_timers_with_which_the_cluster_can_change_them_again)
     }
 }
 
-TEST_F(Successor, that_sets_timers_leaves_their_place_among_the_approvers_free) {
+TEST_F(Successor, must_leave_one_approver_slot_free_if_it_sets_timers) {
     const auto with_approvers = [this](std::uint8_t first, std::uint8_t last) {
         return refusal([&](Roster& r) {
             r.timers = TimerChange{};
@@ -181,7 +181,7 @@ TEST_F(Successor, carries_timers_in_fields_that_earlier_clients_accept) {
     EXPECT_EQ(decode_roster(encode_roster(plain)).value(), plain) << "release 0.2.0 may have accepted this approver";
 }
 
-TEST(EpochBytes, are_canonical) {
+TEST(EpochBytes, the_encodings_are_canonical) {
     Epochs epochs;
     Roster roster = epochs.next();
     roster.members[2].address = {"e.example", 1, 2, 3};
@@ -203,7 +203,7 @@ TEST(EpochBytes, are_canonical) {
     EXPECT_FALSE(decode_governance(with_empty_list));
 }
 
-TEST(EpochBytes, a_roster_is_laid_out_as_documented) {
+TEST(EpochBytes, a_configuration_is_encoded_as_documented) {
     const Roster roster{Epoch(1), {}, Hlc(2), 3, 4, 5, 6, 7, {{"a", {}}}, {{8, "b", {}, {"c", 9, 10, 11}}}};
     const std::string zeros(64, '0');
     EXPECT_EQ(to_hex(encode_roster(roster)), "010001000000" + zeros +
@@ -213,7 +213,7 @@ TEST(EpochBytes, a_roster_is_laid_out_as_documented) {
                                                  zeros + "010008000100000062" + zeros + "010000006309000a000b00");
 }
 
-TEST(EpochBytes, the_largest_that_can_be_approved_fit_their_bounds_and_longer_lists_are_refused) {
+TEST(EpochBytes, the_largest_valid_configurations_fit_their_bounds_and_longer_lists_are_rejected) {
     Epochs epochs;
     Decision decision{epochs.next(), {limits::approvers_max, Approval()}, {limits::replicas_max, Newcomer()}};
     Roster& roster = decision.roster;

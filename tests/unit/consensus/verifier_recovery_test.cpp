@@ -61,7 +61,7 @@ constexpr const char* not_carried = "checkpoint height is invalid or does not ma
 constexpr const char* not_linked = "checkpoint proof's headers are not hash-linked";
 constexpr const char* not_certified = "checkpoint without its commit certificate";
 
-TEST_F(VerifyingRecovery, checkpoints) {
+TEST_F(VerifyingRecovery, a_valid_checkpoint_proof_is_accepted) {
     EXPECT_EQ(why_not(proof()), "");
     EXPECT_EQ(proof().root(), (StateRoot{Height(step), crypto::digest_of("root", {})}));
     CheckpointProof alone = proof();
@@ -70,7 +70,7 @@ TEST_F(VerifyingRecovery, checkpoints) {
     EXPECT_EQ(why_not(alone), "");
 }
 
-TEST_F(VerifyingRecovery, checkpoints_of_another_step_or_height) {
+TEST_F(VerifyingRecovery, a_checkpoint_proof_for_the_wrong_height_is_rejected) {
     CheckpointProof wrong = proof();
     wrong.block.height = Height(step + 1);
     EXPECT_EQ(why_not(wrong), not_carried);
@@ -99,7 +99,7 @@ TEST_F(VerifyingRecovery, checkpoints_of_another_step_or_height) {
     EXPECT_EQ(why_not(CheckpointProof{at->header, {top->header}, commit_of(top)}), not_carried);
 }
 
-TEST_F(VerifyingRecoveryInCrashMode, extra_checkpoints) {
+TEST_F(VerifyingRecoveryInCrashMode, an_extra_checkpoint_needs_the_right_header_height_and_feature_version) {
     Shape shape = checkpoint_shape({}, {0, 1, 2}, FaultModel::crash);
     shape.checkpoint_interval = 200;
     const TestCluster wide(shape);
@@ -118,7 +118,7 @@ TEST_F(VerifyingRecoveryInCrashMode, extra_checkpoints) {
     EXPECT_FALSE(is_accepted(201, 233, feature_version_extra_checkpoints - 1));
 }
 
-TEST_F(VerifyingRecovery, checkpoints_out_of_bounds) {
+TEST_F(VerifyingRecovery, a_checkpoint_proof_outside_the_bounds_is_rejected) {
     CheckpointProof wrong = proof();
     wrong.headers.clear();
     EXPECT_EQ(why_not(wrong), "checkpoint proof has no headers or too many");
@@ -133,7 +133,7 @@ TEST_F(VerifyingRecovery, checkpoints_out_of_bounds) {
     EXPECT_FALSE(other.verifier->verify(answer, ReplicaIndex(1)).has_value());
 }
 
-TEST_F(VerifyingRecovery, checkpoints_with_unlinked_headers) {
+TEST_F(VerifyingRecovery, a_checkpoint_proof_with_unchained_headers_is_rejected) {
     CheckpointProof wrong = proof();
     wrong.headers[0].checkpoint_root.bytes[0] ^= 1U;  // a root that nobody certified
     EXPECT_EQ(why_not(wrong), not_linked);
@@ -144,7 +144,7 @@ TEST_F(VerifyingRecovery, checkpoints_with_unlinked_headers) {
     EXPECT_EQ(why_not(CheckpointProof{at->header, {carrier->header, higher->header}, commit_of(higher)}), not_linked);
 }
 
-TEST_F(VerifyingRecovery, checkpoints_without_their_certificate) {
+TEST_F(VerifyingRecovery, a_checkpoint_proof_without_its_certificate_is_rejected) {
     CheckpointProof wrong = proof();
     wrong.commit.reset();
     EXPECT_EQ(why_not(wrong), not_certified);
@@ -165,7 +165,7 @@ TEST_F(VerifyingRecovery, checkpoints_without_their_certificate) {
     EXPECT_EQ(why_not(wrong), "certificate has a vote for a height outside its path");
 }
 
-TEST_F(VerifyingRecovery, a_checkpoint_comes_alone) {
+TEST_F(VerifyingRecovery, a_response_with_both_a_checkpoint_and_blocks_is_rejected) {
     Blocks answer;
     answer.checkpoint = proof();
     answer.blocks.push_back(top);
@@ -196,7 +196,7 @@ TEST_F(VerifyingRecoveryInCrashMode, fetched_blocks_carry_no_certificate) {
     EXPECT_EQ(why_not(answer), "fetched blocks with a bad prepare certificate");
 }
 
-TEST_F(VerifyingRecovery, echoes) {
+TEST_F(VerifyingRecovery, an_echo_is_accepted_only_with_validly_signed_contents) {
     EXPECT_EQ(why_not(Echo{}), "");
     const Echo good{cluster.vote(2, View(0), top->ref(), carrier->ref()), change(2, 3)};
     EXPECT_EQ(why_not(good), "");
@@ -221,7 +221,7 @@ TEST_F(VerifyingRecovery, echoes) {
     EXPECT_EQ(why_not(wrong), "view change from an unknown replica");
 }
 
-TEST_F(VerifyingRecovery, answers_to_recover) {
+TEST_F(VerifyingRecovery, a_response_to_recover_is_accepted_only_if_it_proves_its_view) {
     EXPECT_EQ(why_not(RecoverAck{7, View(0), {}, {}}), "") << "view 0 needs no proof";
     EXPECT_EQ(why_not(RecoverAck{7, View(1), new_view(), {}}), "");
     EXPECT_EQ(why_not(RecoverAck{7, View(3), {}, {change(0, 3), change(2, 4)}}), "") << "fb+1 that are there or beyond";

@@ -60,7 +60,7 @@ class Verifying : public ::testing::Test {
     std::vector<BlockPtr> chain;
 };
 
-TEST_F(Verifying, votes) {
+TEST_F(Verifying, a_vote_must_come_from_its_voter_and_commit_only_what_it_prepares) {
     Vote vote = cluster.vote(1, View(0), chain[1]->ref(), chain[0]->ref());
     EXPECT_EQ(why_not(vote, 1), "");
     EXPECT_EQ(why_not(vote, 2), "vote names a different voter than its sender");
@@ -75,7 +75,7 @@ TEST_F(Verifying, votes) {
               "vote commits a block that it does not prepare");
 }
 
-TEST_F(Verifying, a_signature_of_one_kind_is_none_of_another) {
+TEST_F(Verifying, a_signature_for_one_message_type_is_invalid_for_another) {
     Vote vote = cluster.vote(1, View(0), chain[1]->ref());
     for (const SignDomain domain : {SignDomain::propose, SignDomain::view_change, SignDomain::new_view,
                                     SignDomain::submit, SignDomain::receipt, SignDomain::hello}) {
@@ -84,7 +84,7 @@ TEST_F(Verifying, a_signature_of_one_kind_is_none_of_another) {
     }
 }
 
-TEST_F(Verifying, proposals) {
+TEST_F(Verifying, a_proposal_must_come_from_the_primary_and_have_valid_signatures) {
     EXPECT_EQ(why_not(Propose{chain[0], Height()}, 0), "");
     EXPECT_EQ(why_not(Propose{chain[0], Height()}, 1), "proposal from a replica that is not the primary of its view");
     auto forged = std::make_shared<Block>(*chain[0]);
@@ -95,7 +95,7 @@ TEST_F(Verifying, proposals) {
     EXPECT_EQ(why_not(Propose{unsigned_envelope, Height()}, 0), "bad signature on an envelope");
 }
 
-TEST_F(Verifying, the_same_envelope_twice_in_a_block) {
+TEST_F(Verifying, a_block_with_a_duplicate_envelope_is_rejected_from_feature_version_1) {
     const auto with_twins = [&](std::uint8_t feature_version) {
         auto block = std::make_shared<Block>(*chain[0]);
         block->envelopes.push_back(block->envelopes[0]);
@@ -111,7 +111,7 @@ TEST_F(Verifying, the_same_envelope_twice_in_a_block) {
     EXPECT_TRUE(lax.verify(Propose{with_twins(1), Height()}, ReplicaIndex(0)));
 }
 
-TEST_F(Verifying, envelopes) {
+TEST_F(Verifying, an_envelope_needs_a_valid_signature_and_the_client_of_its_connection) {
     const Envelope good = cluster.envelope("x");
     EXPECT_TRUE(cluster.verifier->verify_envelope(good, good.client).has_value());
     ClientId other = good.client;
@@ -124,7 +124,7 @@ TEST_F(Verifying, envelopes) {
     EXPECT_EQ(why_not(Relay{forged}, 2), "bad signature on an envelope");
 }
 
-TEST_F(Verifying, certificates) {
+TEST_F(Verifying, malformed_certificates_and_those_without_a_quorum_are_rejected) {
     EXPECT_EQ(why_not(certificate()), "");
     EXPECT_EQ(why_not(certificate(CertKind::commit)), "");
     Certificate broken = certificate();
@@ -169,7 +169,7 @@ TEST_F(Verifying, certificates) {
     EXPECT_EQ(why_not(broken), "certificate has more votes than the cluster has replicas");
 }
 
-TEST_F(Verifying, certificates_whose_headers_are_wrong_although_a_quorum_signed_them) {
+TEST_F(Verifying, a_certificate_with_wrong_headers_is_rejected_although_a_quorum_signed_it) {
     const auto of = [&](const Header& target, std::vector<Header> path) {
         Certificate made{CertKind::prepare, View(0), target, std::move(path), {}};
         for (std::size_t voter = 0; voter < 3; ++voter) {
@@ -213,7 +213,7 @@ TEST_F(Verifying, prepare_certificates_stop_at_the_base) {
         "prepare certificate is for a block below its view's base block");
 }
 
-TEST_F(Verifying, view_changes) {
+TEST_F(Verifying, a_view_change_needs_the_signature_of_its_sender_and_a_proven_lock) {
     EXPECT_EQ(why_not(change(1, 1), 1), "");
     EXPECT_EQ(why_not(change(1, 1), 2), "view change names a different voter than its sender");
     ViewChange broken = change(1, 1);
@@ -251,13 +251,13 @@ TEST_F(Verifying, view_changes) {
         "certificate for a lock that needs none");
 }
 
-TEST_F(Verifying, a_lock_of_a_later_view_than_its_certificate) {
+TEST_F(Verifying, a_lock_from_a_later_view_than_its_certificate_is_rejected) {
     const Lock inflated{LockView(View(1)), chain[0]->ref()};
     EXPECT_EQ(why_not(cluster.view_change(1, View(2), inflated, {View(1), chain[2]->ref()}, certificate()), 1),
               "certificate that does not prove its lock");
 }
 
-TEST_F(Verifying, the_headers_of_a_view_change) {
+TEST_F(Verifying, the_headers_of_a_view_change_must_be_the_chain_of_its_last_vote) {
     const std::string elsewhere = "view change has headers that are not the chain of its last vote";
     const auto reporting = [&](const BlockRef& vote, std::vector<Header> headers) {
         ViewChange made = cluster.view_change(1, View(1), genesis_lock_of(cluster), {View(0), vote});
@@ -271,7 +271,7 @@ TEST_F(Verifying, the_headers_of_a_view_change) {
               "view change with too many headers");
 }
 
-TEST_F(Verifying, a_base_is_not_raised_above_a_lock_of_rules_without_fast_commits) {
+TEST_F(Verifying, a_base_is_not_raised_above_a_lock_from_a_feature_version_without_fast_commits) {
     cluster.shape.feature_version = feature_version_fast_commits - 1;
     chain[0] = cluster.block(0, View(0), cluster.genesis(), Hlc(), "old");
     for (const std::size_t i : {1UL, 2UL}) {
@@ -283,7 +283,7 @@ TEST_F(Verifying, a_base_is_not_raised_above_a_lock_of_rules_without_fast_commit
     EXPECT_EQ(why_not(signed_again(message), 1), "");
 }
 
-TEST_F(Verifying, new_views) {
+TEST_F(Verifying, any_peer_may_forward_a_valid_new_view_and_invalid_ones_are_rejected) {
     EXPECT_EQ(why_not(new_view(), 1), "");
     EXPECT_EQ(why_not(new_view(), 3), "") << "anybody may hand it on";
     NewView broken = new_view();
@@ -397,7 +397,7 @@ TEST_F(Verifying, a_commit_certificate_needs_the_headers_that_it_certifies) {
     EXPECT_EQ(why_not(answer, 2), "fetch response has an unneeded commit certificate");
 }
 
-TEST_F(Verifying, fetched_blocks) {
+TEST_F(Verifying, malformed_or_oversized_fetch_requests_and_responses_are_rejected) {
     const auto answer = [&] {
         Blocks blocks;
         blocks.headers = {chain[0]->header};

@@ -18,7 +18,7 @@ void cut(Participations& participations, std::size_t a, std::size_t b) {
     participations[b]->hears &= ~bit_of(a);
 }
 
-TEST(WorkingQuorum, all_that_vote_in_one_view_belong_to_it) {
+TEST(WorkingQuorum, includes_all_replicas_that_vote_in_one_view) {
     EXPECT_EQ(working_quorum(FaultModel::byzantine, of(4)), 0b1111U);
     EXPECT_EQ(working_quorum(FaultModel::byzantine, of(4, View(6))), 0b1111U);
     Participations participations = of(4);
@@ -28,7 +28,7 @@ TEST(WorkingQuorum, all_that_vote_in_one_view_belong_to_it) {
     EXPECT_EQ(working_quorum(FaultModel::byzantine, participations), 0U);
 }
 
-TEST(WorkingQuorum, its_leader_must_be_in_it) {
+TEST(WorkingQuorum, must_include_the_primary) {
     Participations participations = of(4, View(6));
     participations[2].reset();
     EXPECT_EQ(working_quorum(FaultModel::byzantine, participations), 0U) << "replica 2 leads view 6";
@@ -37,7 +37,7 @@ TEST(WorkingQuorum, its_leader_must_be_in_it) {
     EXPECT_EQ(working_quorum(FaultModel::byzantine, participations), 0U);
 }
 
-TEST(WorkingQuorum, who_is_in_another_view_does_not_count) {
+TEST(WorkingQuorum, excludes_a_replica_in_another_view) {
     Participations participations = of(4);
     participations[1]->view = participations[2]->view = View(1);
     EXPECT_EQ(working_quorum(FaultModel::byzantine, participations), 0U);
@@ -46,14 +46,14 @@ TEST(WorkingQuorum, who_is_in_another_view_does_not_count) {
 }
 
 // Each has links to two others, which are a quorum with it; but no three hear each other.
-TEST(WorkingQuorum, a_ring_of_links_is_none) {
+TEST(WorkingQuorum, replicas_that_are_connected_only_in_a_ring_do_not_form_one) {
     Participations participations = of(4);
     cut(participations, 0, 3);
     cut(participations, 1, 2);
     EXPECT_EQ(working_quorum(FaultModel::byzantine, participations), 0U);
 }
 
-TEST(WorkingQuorum, one_that_hears_too_few_is_left_out) {
+TEST(WorkingQuorum, excludes_a_replica_that_reaches_too_few_peers) {
     Participations participations = of(7);
     for (const std::size_t other : {1U, 2U, 3U}) {
         cut(participations, 6, other);
@@ -65,14 +65,14 @@ TEST(WorkingQuorum, one_that_hears_too_few_is_left_out) {
     EXPECT_EQ(working_quorum(FaultModel::byzantine, participations), 0b0111101U);
 }
 
-TEST(WorkingQuorum, hearing_is_mutual) {
+TEST(WorkingQuorum, a_connection_counts_only_if_it_works_in_both_directions) {
     Participations participations = of(4);
     participations[3].reset();
     participations[1]->hears = 0;
     EXPECT_EQ(working_quorum(FaultModel::byzantine, participations), 0U);
 }
 
-TEST(WorkingQuorum, in_the_crash_model_links_with_the_leader_are_enough) {
+TEST(WorkingQuorum, connections_to_the_primary_suffice_in_crash_mode) {
     Participations participations = of(5);
     for (std::size_t i = 1; i < 5; ++i) {
         participations[i]->hears = bit_of(0);

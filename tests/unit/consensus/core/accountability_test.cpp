@@ -35,7 +35,7 @@ class Accusing : public ::testing::Test {
     TestCluster cluster{shape_of({})};
 };
 
-TEST_F(Accusing, two_votes_at_one_height) {
+TEST_F(Accusing, two_votes_at_one_height_are_evidence) {
     const BlockRef b = propose_to(cluster, 0, {0, 1, 2}, "b");
     const BlockPtr other = cluster.block(0, View(0), cluster.genesis(), Hlc(), "other");
     ASSERT_TRUE(cluster.inject(3, 1, cluster.vote(3, View(0), b)));
@@ -43,7 +43,7 @@ TEST_F(Accusing, two_votes_at_one_height) {
     EXPECT_EQ(kinds_at(1), Kinds{EvidenceKind::two_votes});
 }
 
-TEST_F(Accusing, votes_for_two_chains_at_different_heights) {
+TEST_F(Accusing, votes_for_two_chains_at_different_heights_are_evidence) {
     propose_to(cluster, 0, {0, 1, 2}, "b");
     settle(cluster, {0, 1, 2});
     const BlockRef c = propose_to(cluster, 0, {0, 1, 2}, "c", 2);
@@ -64,7 +64,7 @@ TEST_F(Accusing, votes_for_two_chains_at_different_heights) {
     EXPECT_TRUE(check_evidence(*fresh.verifier, found));
 }
 
-TEST_F(Accusing, a_vote_that_somebody_else_carries_in_a_certificate) {
+TEST_F(Accusing, a_conflicting_vote_inside_a_certificate_is_evidence) {
     const BlockRef b = propose_to(cluster, 0, {0, 1, 2}, "b");
     const BlockPtr other = cluster.block(0, View(0), cluster.genesis(), Hlc(), "other");
     ASSERT_TRUE(cluster.inject(3, 1, cluster.vote(3, View(0), other->ref())));
@@ -79,7 +79,7 @@ TEST_F(Accusing, a_vote_that_somebody_else_carries_in_a_certificate) {
     EXPECT_EQ(kinds_at(1), Kinds{EvidenceKind::two_votes});
 }
 
-TEST_F(Accusing, a_view_change_that_hides_votes_in_either_order) {
+TEST_F(Accusing, a_view_change_that_hides_votes_is_evidence_in_either_arrival_order) {
     const BlockRef b = propose_to(cluster, 0, {0, 1, 2}, "b");
     const ViewChange lie = cluster.view_change(3, View(1), genesis_lock_of(cluster), {});
     ASSERT_TRUE(cluster.inject(3, 1, cluster.vote(3, View(0), b)));
@@ -90,7 +90,7 @@ TEST_F(Accusing, a_view_change_that_hides_votes_in_either_order) {
     EXPECT_EQ(kinds_at(2), Kinds{EvidenceKind::hidden_lock});
 }
 
-TEST_F(Accusing, two_view_changes_for_one_view_also_inside_a_new_view) {
+TEST_F(Accusing, two_view_changes_for_one_view_are_evidence_even_inside_a_new_view) {
     const BlockRef b = propose_to(cluster, 0, {0, 1, 2}, "b");
     const ViewChange one = cluster.view_change(3, View(1), genesis_lock_of(cluster), {});
     const ViewChange other = cluster.view_change(3, View(1), genesis_lock_of(cluster), {View(0), b});
@@ -107,7 +107,7 @@ TEST_F(Accusing, two_view_changes_for_one_view_also_inside_a_new_view) {
     EXPECT_EQ(kinds_at(0), Kinds{EvidenceKind::two_view_changes});
 }
 
-TEST_F(Accusing, two_new_views_for_one_view) {
+TEST_F(Accusing, two_new_view_messages_for_one_view_are_evidence) {
     promise(cluster, {0, 1, 2}, View(3));
     std::vector<ViewChange> changes;
     for (const std::size_t replica : {0U, 1U, 2U}) {
@@ -123,13 +123,13 @@ TEST_F(Accusing, two_new_views_for_one_view) {
     EXPECT_EQ(kinds_at(0).size(), 1U);
 }
 
-TEST_F(Accusing, what_the_verifier_refused_is_kept_too) {
+TEST_F(Accusing, a_new_view_that_the_verifier_rejected_is_kept_as_evidence) {
     const std::vector<ViewChange> twice(3, cluster.view_change(3, View(3), genesis_lock_of(cluster), {}));
     ASSERT_FALSE(cluster.inject(3, 1, cluster.new_view(3, View(3), twice, genesis_lock_of(cluster))));
     EXPECT_EQ(kinds_at(1), Kinds{EvidenceKind::bad_new_view});
 }
 
-TEST_F(Accusing, proposals_of_a_view_that_is_over) {
+TEST_F(Accusing, two_proposals_of_a_past_view_are_evidence_but_cause_no_view_change) {
     promise(cluster, {0, 1, 2}, View(3));
     lead(cluster, {0, 1, 2}, View(3));
     const BlockPtr one = cluster.block(3, View(3), cluster.genesis(), Hlc(), "one");
@@ -143,7 +143,7 @@ TEST_F(Accusing, proposals_of_a_view_that_is_over) {
     EXPECT_EQ(cluster.status(0).promised, promised) << "pitfall 28: it moves nobody";
 }
 
-TEST_F(Accusing, is_written_soon_and_known_after_a_restart) {
+TEST_F(Accusing, evidence_is_written_promptly_and_survives_a_restart) {
     const BlockRef b = propose_to(cluster, 0, {0, 1, 2}, "b");
     const BlockPtr other = cluster.block(0, View(0), cluster.genesis(), Hlc(), "other");
     ASSERT_TRUE(cluster.inject(3, 1, cluster.vote(3, View(0), b)));
@@ -162,7 +162,7 @@ TEST_F(Accusing, is_written_soon_and_known_after_a_restart) {
 }
 
 // Blocks below a commit certificate come without a checked signature, for instance.
-TEST_F(Accusing, of_nothing_that_it_cannot_prove) {
+TEST_F(Accusing, evidence_with_an_invalid_signature_is_discarded) {
     const BlockPtr one = cluster.block(3, View(3), cluster.genesis(), Hlc(), "one");
     auto forged = std::make_shared<Block>(*cluster.block(3, View(3), cluster.genesis(), Hlc(), "other"));
     forged->signature = {};
@@ -171,7 +171,7 @@ TEST_F(Accusing, of_nothing_that_it_cannot_prove) {
     EXPECT_TRUE(effects.empty());
 }
 
-TEST_F(Accusing, a_productive_traitor_fills_no_disk) {
+TEST_F(Accusing, evidence_against_one_byzantine_replica_cannot_fill_the_disk) {
     for (std::uint64_t view = 1; view < 200; ++view) {
         const BlockRef b{Height(1), crypto::digest_of("test", view_of("b"))};
         const BlockRef c{Height(1), crypto::digest_of("test", view_of("c"))};
@@ -183,7 +183,7 @@ TEST_F(Accusing, a_productive_traitor_fills_no_disk) {
 }
 
 // V1: proof against the leader of the current view asks for the next one, whenever it turns up.
-TEST(Accountability, a_second_proposal_for_a_committed_height_deposes_the_leader) {
+TEST(Accountability, a_second_proposal_for_a_committed_height_replaces_the_primary) {
     TestCluster cluster{Shape{}};
     cluster.submit(0, "a");
     cluster.run(20);
@@ -197,7 +197,7 @@ TEST(Accountability, a_second_proposal_for_a_committed_height_deposes_the_leader
 
 // A replica that voted for the losing side of an equivocation, and cannot tell any more what won at that height, must
 // not vote in this view again.
-TEST(Accountability, the_loser_of_an_equivocation_never_votes_for_the_winner) {
+TEST(Accountability, a_replica_that_voted_for_the_losing_block_never_votes_for_the_winning_one) {
     Shape shape = shape_of({}, {0});
     shape.window = 2;
     TestCluster cluster(shape);
@@ -281,17 +281,17 @@ Trials try_everybody(const Chaos& given, std::uint64_t seeds) {
     return trials;
 }
 
-TEST(Accountability, no_prosecutor_convicts_a_correct_replica_of_four) {
+TEST(Accountability, no_evidence_can_be_built_against_a_correct_replica_of_four) {
     const Trials trials = try_everybody({}, 150);
     EXPECT_GE(trials.accusations, 100U) << "traitors are found out";
     EXPECT_GE(trials.convictions, trials.accusations);
 }
-TEST(Accountability, no_prosecutor_convicts_a_correct_replica_of_seven) {
+TEST(Accountability, no_evidence_can_be_built_against_a_correct_replica_of_seven) {
     Chaos chaos;
     chaos.n = 7;
     EXPECT_GE(try_everybody(chaos, 12).accusations, 12U);
 }
-TEST(Accountability, a_window_of_one_makes_no_difference) {
+TEST(Accountability, no_evidence_can_be_built_against_a_correct_replica_with_a_window_of_one) {
     Chaos chaos;
     chaos.window = 1;
     EXPECT_GE(try_everybody(chaos, 60).accusations, 20U);

@@ -159,7 +159,7 @@ class DistantReplica {
 constexpr std::size_t large = 600'000, large_blocks = 16;
 constexpr std::uint64_t line_ms = large * large_blocks / line_bytes_per_ms;
 
-TEST(DistantCatchUp, large_blocks_arrive_once_and_fill_the_line) {
+TEST(DistantCatchUp, large_blocks_are_fetched_once_and_use_the_full_bandwidth) {
     for (const bool has_probes : {true, false}) {  // A learner has no clock probes.
         DistantReplica world(300);
         world.has_probes = has_probes;
@@ -279,7 +279,7 @@ TEST(DistantCatchUp, a_proposal_that_arrives_slowly_is_not_fetched) {
     EXPECT_LT(world.overhead(), 1.1);
 }
 
-TEST(ProposalFlow, slow_start_earns_a_round_trip_per_doubling) {
+TEST(ProposalFlow, tcp_slow_start_is_allowed_one_round_trip_per_doubling) {
     ProposalFlow flow;
     std::uint64_t now_ms = 0;
     for (std::uint64_t bytes = 14'000; bytes < 1'000'000; bytes *= 2) {
@@ -365,7 +365,7 @@ std::uint64_t bytes_of_a_flood(Fetch::What what, const std::vector<std::string>&
     return bytes;
 }
 
-TEST(FetchFlood, gets_the_burst_and_then_a_sixth_of_the_slowest_uplink) {
+TEST(FetchFlood, a_flooding_peer_is_limited_to_a_burst_and_then_a_sixth_of_the_slowest_uplink) {
     const std::uint64_t allowed = FetchBudget::burst_bytes + 30'000 * ConnectionEstimate::uplink_bytes_per_ms_min / 6;
     for (const Fetch::What what : {Fetch::What::committed, Fetch::What::by_id}) {
         EXPECT_NEAR(static_cast<double>(bytes_of_a_flood(what, {})), static_cast<double>(allowed), 3.0 * large);
@@ -404,7 +404,7 @@ TEST(FetchFlood, each_peer_can_fetch_the_whole_log_once_without_waiting) {
     EXPECT_TRUE(budget.has_credit(ReplicaIndex(3), 0)) << "requests for truncated blocks get only a proof";
 }
 
-TEST(FetchFlood, the_price_below_the_stable_checkpoint_depends_on_where_the_log_begins) {
+TEST(FetchFlood, the_budget_cost_of_blocks_below_the_stable_checkpoint_depends_on_the_start_of_the_log) {
     const TestCluster keys(shape_of({}));
     const consensus::Setup setup(Options{}, *keys.verifier, *keys.signers[0]);
     const Distances distances(setup);

@@ -41,7 +41,7 @@ TEST(Checkpoint, a_header_carries_the_root_of_the_state_one_interval_below) {
     }
 }
 
-TEST(Checkpoint, without_an_interval_headers_carry_nothing) {
+TEST(Checkpoint, headers_carry_no_state_root_if_the_interval_is_zero) {
     Shape shape = checkpoint_shape();
     shape.checkpoint_interval = 0;
     TestCluster cluster(shape);
@@ -52,7 +52,7 @@ TEST(Checkpoint, without_an_interval_headers_carry_nothing) {
     EXPECT_EQ(cluster.status(0).stable_checkpoint, Height(0));
 }
 
-TEST(Checkpoint, a_restart_tells_what_is_stable_whether_the_log_hands_it_in_or_not) {
+TEST(Checkpoint, a_restart_restores_the_stable_checkpoint_with_or_without_its_log_record) {
     for (const bool hands_in : {true, false}) {
         TestCluster cluster(checkpoint_shape());
         for (TestCluster::Replica& replica : cluster.replicas) {
@@ -69,7 +69,7 @@ TEST(Checkpoint, a_restart_tells_what_is_stable_whether_the_log_hands_it_in_or_n
 
 // Seed 214792 of the simulator: with an older log put back, and nothing more to order, it asked for ever for blocks
 // that nobody had.
-TEST(Checkpoint, that_a_peer_proves_is_stable_for_who_has_it_too) {
+TEST(Checkpoint, a_proof_from_a_peer_makes_the_matching_local_checkpoint_stable) {
     TestCluster cluster(checkpoint_shape());
     ASSERT_TRUE(write_until(cluster, Height(2 * step - 1), everybody));
     ASSERT_TRUE(write_until(cluster, Height(2 * step + 1), {0, 1, 2}));
@@ -84,7 +84,7 @@ TEST(Checkpoint, that_a_peer_proves_is_stable_for_who_has_it_too) {
     EXPECT_TRUE(cluster.status(3).state_lost.empty());
 }
 
-TEST(Checkpoint, all_of_them_restart_with_truncated_logs) {
+TEST(Checkpoint, the_cluster_continues_after_all_replicas_restart_with_truncated_logs) {
     for (const FaultModel model : {FaultModel::byzantine, FaultModel::crash}) {
         TestCluster cluster(checkpoint_shape({}, {}, model));
         Members members;
@@ -109,7 +109,7 @@ TEST(Checkpoint, all_of_them_restart_with_truncated_logs) {
 
 // ---- S3
 
-TEST(Checkpoint, nobody_is_blamed_while_roots_are_being_computed) {
+TEST(Checkpoint, the_primary_is_not_suspected_while_state_roots_are_being_computed) {
     TestCluster cluster(checkpoint_shape());
     for (TestCluster::Replica& replica : cluster.replicas) {
         replica.auto_root = false;
@@ -130,14 +130,14 @@ TEST(Checkpoint, nobody_is_blamed_while_roots_are_being_computed) {
     EXPECT_EQ(cluster.status(0).entered, View(0));
 }
 
-TEST(Checkpoint, a_leader_without_its_root_is_replaced_by_one_that_has_it) {
+TEST(Checkpoint, a_primary_without_its_state_root_is_replaced_by_one_that_has_it) {
     TestCluster cluster(checkpoint_shape());
     cluster.replicas[0].auto_root = false;
     ASSERT_TRUE(write_until(cluster, Height(2 * step + 2), everybody));
     EXPECT_GE(cluster.status(1).entered, View(1));
 }
 
-TEST(Checkpoint, a_backup_holds_a_proposal_until_its_own_root_is_there) {
+TEST(Checkpoint, a_backup_holds_a_proposal_until_it_has_computed_its_own_state_root) {
     TestCluster cluster(checkpoint_shape());
     cluster.replicas[1].auto_root = false;
     ASSERT_TRUE(write_until(cluster, Height(2 * step - 1), everybody));
@@ -178,7 +178,7 @@ TEST(Checkpoint, a_root_that_cannot_be_compared_yet_is_not_voted_for) {
         {"S3-wait"});
 }
 
-TEST(Checkpoint, another_root_is_not_voted_for) {
+TEST(Checkpoint, a_proposal_with_a_different_state_root_gets_no_vote) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(checkpoint_shape(off, {0}));
@@ -191,7 +191,7 @@ TEST(Checkpoint, another_root_is_not_voted_for) {
         {"S4-root"});
 }
 
-TEST(Checkpoint, a_leader_with_another_root_is_deposed) {
+TEST(Checkpoint, a_primary_with_a_different_state_root_is_replaced) {
     TestCluster cluster(checkpoint_shape({}, {0}));
     for (std::uint64_t height = 1; height < 2 * step; ++height) {
         traitor_proposes(cluster, {});
@@ -204,7 +204,7 @@ TEST(Checkpoint, a_leader_with_another_root_is_deposed) {
               TestCluster::root_of(cluster.replicas[1].digests[step]));
 }
 
-TEST(Checkpoint, only_the_headers_of_the_step_name_a_checkpoint) {
+TEST(Checkpoint, a_proposal_that_names_a_checkpoint_at_the_wrong_height_gets_no_vote) {
     for (const std::uint64_t height : {3UL, step, 2 * step}) {
         TestCluster cluster(checkpoint_shape({}, {0}));
         for (std::uint64_t below = 1; below < height; ++below) {
@@ -233,7 +233,7 @@ void expect_diverged(TestCluster& cluster, std::size_t replica) {
     EXPECT_FALSE(cluster.replicas[replica].fetches.empty());
 }
 
-TEST(Divergence, is_noticed_within_the_window_and_healed_from_the_first_state) {
+TEST(Divergence, is_detected_within_the_window_and_repaired_from_genesis) {
     TestCluster cluster(checkpoint_shape());
     ASSERT_TRUE(write_until(cluster, Height(3), everybody));
     const Height before = cluster.status(2).executed;
@@ -249,7 +249,7 @@ TEST(Divergence, is_noticed_within_the_window_and_healed_from_the_first_state) {
     EXPECT_TRUE(same_state(cluster, 1, 2));
 }
 
-TEST(Divergence, is_healed_from_the_newest_stable_checkpoint) {
+TEST(Divergence, is_repaired_from_the_newest_stable_checkpoint) {
     for (const FaultModel model : {FaultModel::byzantine, FaultModel::crash}) {
         TestCluster cluster(checkpoint_shape({}, {}, model));
         const Members members = model == FaultModel::crash ? Members{0, 1, 2} : everybody;
@@ -303,7 +303,7 @@ TEST(Divergence, only_the_missing_header_of_a_response_can_change_the_checkpoint
     EXPECT_EQ(replica.fetches.back().checkpoint.height, Height(2 * step));
 }
 
-TEST(Divergence, of_the_root_alone_is_noticed_before_and_after_the_header_is_committed) {
+TEST(Divergence, a_wrong_state_root_is_detected_before_and_after_its_header_commits) {
     for (const bool late : {false, true}) {
         TestCluster cluster(checkpoint_shape());
         cluster.replicas[3].wrong_roots = true;
@@ -326,7 +326,7 @@ TEST(Divergence, of_the_root_alone_is_noticed_before_and_after_the_header_is_com
     }
 }
 
-TEST(Divergence, a_leader_that_lost_its_state_hands_over_at_once) {
+TEST(Divergence, a_primary_that_lost_its_state_gives_up_its_view_immediately) {
     for (const FaultModel model : {FaultModel::byzantine, FaultModel::crash}) {
         TestCluster cluster(checkpoint_shape({}, {}, model));
         const Members members = model == FaultModel::crash ? Members{0, 1, 2} : everybody;

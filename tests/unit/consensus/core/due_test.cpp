@@ -28,7 +28,7 @@ std::vector<Header> executed_headers(const TimedCluster& timed, std::size_t repl
     return headers;
 }
 
-TEST(Due, an_idle_cluster_makes_a_block_whenever_one_is_due_and_suspects_nobody) {
+TEST(Due, an_idle_cluster_commits_each_scheduled_block_without_a_timeout) {
     for (const FaultModel model : {FaultModel::byzantine, FaultModel::crash}) {
         TimedCluster timed(with_deadlines(model));
         timed.network = [](const Packet&) { return std::optional<std::uint64_t>(10); };
@@ -49,7 +49,7 @@ TEST(Due, an_idle_cluster_makes_a_block_whenever_one_is_due_and_suspects_nobody)
     }
 }
 
-TEST(Due, who_leads_next_makes_the_block_of_a_leader_that_is_gone) {
+TEST(Due, the_next_primary_proposes_the_scheduled_block_of_a_failed_one) {
     TimedCluster timed(with_deadlines());
     timed.cluster.submit(0, "a");
     timed.run(200);
@@ -63,7 +63,7 @@ TEST(Due, who_leads_next_makes_the_block_of_a_leader_that_is_gone) {
 }
 
 // It is heard and votes, but orders nothing that nobody asked for.
-TEST(Due, a_leader_that_lets_time_stand_still_is_deposed) {
+TEST(Due, a_primary_that_omits_a_scheduled_block_is_replaced) {
     TimedCluster timed(with_deadlines());
     timed.network = [](const Packet& packet) {
         const auto* propose = std::get_if<Propose>(&packet.message);
@@ -96,7 +96,7 @@ BlockPtr empty_block(const TestCluster& cluster) {
                        body);
 }
 
-TEST(Due, an_empty_block_before_its_time_is_nobodys) {
+TEST(Due, an_empty_block_is_rejected_before_its_scheduled_time) {
     for (const bool empty : {false, true}) {
         Shape shape = with_deadlines();
         shape.traitors = {0};
@@ -117,7 +117,7 @@ TEST(Due, an_empty_block_before_its_time_is_nobodys) {
 }
 
 // Otherwise a leader could choose what an operation does.
-TEST(FeatureVersion, a_block_never_goes_back_to_those_of_an_earlier_release) {
+TEST(FeatureVersion, a_block_cannot_lower_the_feature_version) {
     for (const std::uint8_t feature_version : {std::uint8_t(0), feature_version_newest}) {
         TestCluster cluster(shape_of({}, {0}));
         const BlockPtr first = cluster.block(0, View(0), cluster.genesis(), Hlc(), "a");

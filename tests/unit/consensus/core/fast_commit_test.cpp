@@ -45,7 +45,7 @@ struct Settled : TestCluster {
     }
 };
 
-TEST(FastCommit, everybodys_prepare_votes_commit_a_block_and_write_no_lock) {
+TEST(FastCommit, prepare_votes_from_all_replicas_commit_a_block_without_writing_a_lock) {
     Settled cluster({});
     const std::size_t sent = cluster.history.size();
     cluster.submit(0, "second", settled + 1);
@@ -70,7 +70,7 @@ TEST(FastCommit, everybodys_prepare_votes_commit_a_block_and_write_no_lock) {
         }));
 }
 
-TEST(FastCommit, one_silent_replica_costs_a_moment_once) {
+TEST(FastCommit, a_silent_replica_delays_only_one_commit) {
     Settled cluster({});
     const Members others{0, 1, 2};
     cluster.submit(0, "second", settled + 1);
@@ -103,7 +103,7 @@ TEST(FastCommit, votes_that_are_always_late_are_not_waited_for) {
 
 // R3 votes for R0 only, which commits at once, and would leave the others without its commit vote until they have
 // theirs.
-TEST(FastCommit, who_alone_hears_everybody_writes_locks_for_the_others) {
+TEST(FastCommit, the_only_replica_that_receives_all_votes_still_locks_for_the_others) {
     Settled cluster({});
     const auto is_heard = [](const Packet& packet) {
         return !is<Vote>(packet) || packet.from.value != 3 || packet.to.value == 0;
@@ -128,7 +128,7 @@ TEST(FastCommit, who_alone_hears_everybody_writes_locks_for_the_others) {
 }
 
 // R3 alone has seen all votes and has executed the block; the others change the view without it.
-TEST(FastCommit, a_new_view_takes_up_what_everybody_voted_for) {
+TEST(FastCommit, a_new_view_keeps_a_block_that_all_replicas_voted_for) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             Settled cluster(off);
@@ -146,7 +146,7 @@ TEST(FastCommit, a_new_view_takes_up_what_everybody_voted_for) {
 }
 
 // The same, one view later: R1 has voted for the base of view 1, R2 has not heard of that view.
-TEST(FastCommit, votes_of_different_views_lead_to_the_same_block) {
+TEST(FastCommit, a_new_view_keeps_a_block_whose_reported_votes_are_from_different_views) {
     Settled cluster({});
     cluster.vote_on("second", settled + 1, {3});
     promise_alone(cluster, {0, 1, 2}, View(1));
@@ -168,7 +168,7 @@ TEST(FastCommit, votes_of_different_views_lead_to_the_same_block) {
 
 // R1 alone locks "a" in view 0. Everybody votes for "b" in view 2, and only R0 sees the votes. No quorum has a lock of
 // view 2, so view 3 begins from R1's older one.
-TEST(FastCommit, needs_locks_of_its_view_at_a_quorum) {
+TEST(FastCommit, requires_a_quorum_with_locks_from_the_same_view) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off));
@@ -190,7 +190,7 @@ TEST(FastCommit, needs_locks_of_its_view_at_a_quorum) {
 }
 
 // A leader that begins from the highest certificate, as if nothing could be above it.
-TEST(FastCommit, a_leader_cannot_leave_out_what_was_voted_for) {
+TEST(FastCommit, a_new_primary_cannot_omit_a_block_that_all_replicas_voted_for) {
     Settled cluster({});
     cluster.vote_on("second", settled + 1, {3});
     promise_alone(cluster, {0, 1, 2}, View(1));
@@ -219,7 +219,7 @@ TEST(FastCommit, a_leader_cannot_leave_out_what_was_voted_for) {
 
 // R0 gives W blocks to R2 alone, the first two too large for one response, reports them in its view change, and falls
 // silent. Two reports raise the base of view 1 to the last of them.
-TEST(FastCommit, blocks_planted_on_one_backup_cost_no_further_view) {
+TEST(FastCommit, blocks_sent_to_only_one_backup_cause_no_further_view_change) {
     const auto costs_a_view = [] {
         TestCluster cluster(shape_of({}, {0}));
         const Members correct{1, 2, 3};
@@ -281,7 +281,7 @@ void mix_feature_versions(TestCluster& cluster) {
     }
 }
 
-TEST(FastCommit, a_leader_that_mixes_execution_rules_stops_nobody) {
+TEST(FastCommit, a_primary_that_mixes_feature_versions_cannot_stall_the_cluster) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(upgraded_shape(off));
@@ -331,7 +331,7 @@ TEST(FastCommit, after_a_power_cut_the_last_fast_commit_gets_its_certificate) {
 }
 
 // A finished write has been seen by R3 only; any other replica has voted for it.
-TEST(FastCommit, a_read_waits_for_what_was_voted_for) {
+TEST(FastCommit, a_read_waits_for_the_last_block_that_the_replica_voted_for) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             Settled cluster(off);
@@ -358,7 +358,7 @@ TEST(FastCommit, a_read_waits_for_a_voted_block_that_is_corrupt_in_the_log) {
     EXPECT_TRUE(core.is_executed(core.read_target().block));
 }
 
-TEST(FastCommit, begins_only_where_everybody_knows_of_it) {
+TEST(FastCommit, is_disabled_at_feature_version_1) {
     Settled cluster({}, [](Options& options) { options.feature_version = 1; });
     cluster.vote_on("second", settled + 1, {3});
     EXPECT_FALSE(cluster.executed_text(3, "second"));
@@ -370,7 +370,7 @@ TEST(FastCommit, begins_only_where_everybody_knows_of_it) {
 
 // R3's votes are its own, but nobody else could tell: its link's word is enough to commit, and no certificate needs
 // them.
-TEST(FastCommit, a_vote_with_a_bad_signature_is_found_out_when_a_certificate_is_made) {
+TEST(FastCommit, a_vote_with_a_bad_signature_is_detected_when_a_certificate_is_built) {
     TestCluster cluster(shape_of({}));
     const Members others{0, 1, 2};
     std::uint64_t seq = 0;
@@ -405,7 +405,7 @@ TEST(FastCommit, a_vote_with_a_bad_signature_is_found_out_when_a_certificate_is_
     }
 }
 
-TEST(FastCommit, an_exposed_voter_causes_only_a_few_signature_checks_per_tick) {
+TEST(FastCommit, a_voter_with_bad_signatures_causes_only_a_few_signature_checks_per_tick) {
     TestCluster cluster(shape_of({}));
     const auto checks_of_a_flood = [&] {
         const std::uint64_t before = cluster.signatures.verifications();

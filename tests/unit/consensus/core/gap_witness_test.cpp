@@ -59,7 +59,7 @@ struct GapCluster : TimedCluster {
     }
 };
 
-TEST(GapMarks, idle_time_counts_without_blocks_even_if_the_primary_fails) {
+TEST(GapMarks, idle_time_counts_for_leases_without_blocks_even_if_the_primary_fails) {
     for (const FaultModel model : {FaultModel::byzantine, FaultModel::crash}) {
         GapCluster timed(true, {}, model);
         timed.run(15'000);
@@ -71,7 +71,7 @@ TEST(GapMarks, idle_time_counts_without_blocks_even_if_the_primary_fails) {
     }
 }
 
-TEST(GapMarks, an_outage_between_two_due_times_costs_at_most_two_seconds) {
+TEST(GapMarks, an_outage_between_two_scheduled_blocks_costs_leases_at_most_two_seconds) {
     for (const bool only_votes : {false, true}) {
         GapCluster timed(true);
         for (std::size_t replica = 0; only_votes && replica < 4; ++replica) {
@@ -143,7 +143,7 @@ TEST(GapMarks, the_time_that_slewing_clocks_gain_does_not_count) {
     }
 }
 
-TEST(GapMarks, no_sequence_of_steps_counts_and_none_costs_a_view) {
+TEST(GapMarks, clock_steps_use_up_no_lease_time_and_cause_no_view_change) {
     for (const bool defers : {false, true}) {
         GapCluster timed(defers);
         for (const std::uint64_t by_ms : {300U, 1'100U, 3'000U, 9'000U, 50'000U}) {
@@ -160,7 +160,7 @@ TEST(GapMarks, no_sequence_of_steps_counts_and_none_costs_a_view) {
     }
 }
 
-TEST(GapMarks, a_primary_cannot_hide_a_step) {
+TEST(GapMarks, a_primary_cannot_hide_a_clock_step) {
     for (const bool checks : {true, false}) {
         GapCluster timed(false, checks ? std::vector<std::string>{} : std::vector<std::string>{"H7"});
         timed.step_clocks(1'200, {1, 2, 3});
@@ -203,7 +203,7 @@ TEST(GapMarks, a_replica_that_keeps_reporting_outages_causes_few_blocks) {
     EXPECT_GE(timed.counted_ms(), 48'000U);
 }
 
-TEST(GapMarks, backups_that_pause_in_turn_cost_no_view) {
+TEST(GapMarks, backups_that_pause_in_turn_cause_no_view_change) {
     GapCluster timed(true);
     for (const std::size_t replica : {2U, 3U}) {
         timed.down = {replica};
@@ -216,7 +216,7 @@ TEST(GapMarks, backups_that_pause_in_turn_cost_no_view) {
     EXPECT_TRUE(timed.all_in(View(0)));
 }
 
-TEST(GapMarks, a_rolling_restart_loses_no_time) {
+TEST(GapMarks, lease_time_keeps_running_during_a_rolling_restart) {
     GapCluster timed(true);
     timed.run(8'000);
     for (const std::size_t replica : {2U, 3U}) {

@@ -47,7 +47,7 @@ TEST(Rejoin, a_new_view_whose_base_is_long_committed_is_entered) {
 }
 
 // The base's body is on its way while votes commit it: R2 knows the base by its certificate's header only.
-TEST(Rejoin, a_base_that_votes_commit_is_fetched_all_the_same) {
+TEST(Rejoin, a_base_block_is_still_fetched_after_votes_have_committed_it) {
     TestCluster cluster(shape_of({}, {}));
     propose_to(cluster, 0, {1, 3}, "b");
     exchange_prepare_votes(cluster, {0, 1, 3});
@@ -95,17 +95,17 @@ bool silent_after(std::uint64_t away_ms, const std::vector<std::string>& rules_o
     return 2 * voted.size() < timed.cluster.status(0).committed.height.value - before.value;
 }
 
-TEST(Rejoin, who_was_cut_off_under_steady_load_votes_again_in_its_view) {
+TEST(Rejoin, a_replica_that_was_partitioned_under_load_votes_again_in_the_same_view) {
     expect_rule_matters([](const std::vector<std::string>& off) { return silent_after(300, off); }, {"N10-gap"});
 }
 
 // Long enough for its time-outs.
-TEST(Rejoin, a_lone_time_out_costs_nobody_its_vote) {
+TEST(Rejoin, a_replica_that_times_out_alone_keeps_voting) {
     expect_rule_matters([](const std::vector<std::string>& off) { return silent_after(800, off); }, {"V1-complaint"});
 }
 
 // R0 is mute towards two of three. They take R3 along, which saw nothing wrong.
-TEST(Rejoin, as_many_complaints_as_must_hold_a_correct_one_move_everybody) {
+TEST(Rejoin, f_plus_one_complaints_make_all_replicas_change_views) {
     TimedCluster timed(shape_of({}, {}));
     timed.network = [](const Packet& packet) {
         const bool mute = packet.from == ReplicaIndex(0) && packet.to != ReplicaIndex(3);
@@ -155,7 +155,7 @@ TEST(Rejoin, the_losing_side_of_an_equivocation_executes_what_the_others_committ
 }
 
 // R3 leads view 3 and starts it twice: base a for R0, genesis for R1 and R2, who commit x. R0 was misled, not wrong.
-TEST(Traitor, two_new_views_of_one_view_halt_nobody) {
+TEST(Traitor, two_new_view_messages_for_one_view_halt_no_replica) {
     TestCluster cluster(shape_of({}));
     const BlockRef a = propose_to(cluster, 0, {1, 2}, "a");
     cluster.deliver([](const Packet& packet) { return is_prepare_vote(packet) && packet.to == ReplicaIndex(0); });
@@ -190,7 +190,7 @@ TEST(Traitor, two_new_views_of_one_view_halt_nobody) {
 }
 
 // The same, and the misled replica does not have the body of its base when it learns what the others committed.
-TEST(Traitor, a_base_that_lost_halts_nobody) {
+TEST(Traitor, a_replica_whose_base_block_was_abandoned_catches_up_without_halting) {
     TestCluster cluster(shape_of({}));
     const BlockRef a = propose_to(cluster, 0, {1}, "a");
     cluster.deliver([](const Packet& packet) { return is_prepare_vote(packet) && packet.to == ReplicaIndex(0); });
@@ -230,7 +230,7 @@ TEST(Traitor, a_base_that_lost_halts_nobody) {
 }
 
 // n = 7: R6 claims a view that does not exist, R0 is dead and was ahead. R3 lags; it must still ask the living.
-TEST(Traitor, a_liar_and_a_dead_peer_do_not_starve_catch_up) {
+TEST(Traitor, a_byzantine_and_a_dead_peer_do_not_starve_catch_up) {
     Shape shape;
     shape.n = 7;
     shape.traitors = {6};
@@ -277,7 +277,7 @@ std::optional<Blocks> one_block(const TestCluster& cluster, std::size_t donor, H
 }
 
 // R2 was away. R3 gives it one block every 40 ms, unasked, and empty answers in between.
-TEST(Traitor, a_slow_feeder_keeps_nobody_to_itself) {
+TEST(Traitor, a_peer_that_trickles_blocks_cannot_keep_a_replica_behind) {
     const auto stays_behind = [](const std::vector<std::string>& rules_off) {
         TestCluster cluster(shape_of(rules_off, {}));
         for (std::uint64_t seq = 1; seq <= 200; ++seq) {
@@ -301,7 +301,7 @@ TEST(Traitor, a_slow_feeder_keeps_nobody_to_itself) {
 
 // R0 keeps the only certificate of b to itself. R1 and R2 voted for b, went on without it, and were restarted: nothing
 // but their logs has its body when R0 shows its lock in each view change.
-TEST(Traitor, a_base_that_only_logs_hold_ends_the_view_change) {
+TEST(Traitor, a_view_change_completes_when_its_base_block_exists_only_in_logs) {
     const auto never_ends = [](const std::vector<std::string>& rules_off) {
         TestCluster cluster(shape_of(rules_off, {0}));
         const Members good{1, 2, 3};
@@ -376,7 +376,7 @@ TEST(Traitor, blocks_planted_in_each_view_do_not_pile_up) {
 }
 
 // A traitor's heartbeat of an absurd height, answers that nobody asked for, and garbage of every kind: nothing moves.
-TEST(Traitor, absurd_numbers_move_nobody) {
+TEST(Traitor, absurdly_high_numbers_in_messages_have_no_effect) {
     TestCluster cluster(shape_of({}));
     const std::uint64_t huge = 1ULL << 61U;
     const BlockRef nowhere{Height(huge), crypto::digest_of("test", view_of("nowhere"))};
@@ -402,7 +402,7 @@ TEST(Traitor, absurd_numbers_move_nobody) {
 }
 
 // Crash mode: R0 leads a view that the others left, its word is old, and R1 is dead. R2 needs R0's agreement.
-TEST(CrashMode, the_stuck_leader_of_an_old_view_lets_the_others_go_on) {
+TEST(CrashMode, the_stuck_primary_of_an_old_view_does_not_block_a_view_change) {
     Shape shape = shape_of({}, {});
     shape.n = 3;
     shape.fault_model = FaultModel::crash;
@@ -454,13 +454,13 @@ View highest_view_while(std::uint64_t transfer_ms, std::uint64_t block_ms, const
     return timed.highest_view();
 }
 
-TEST(Transfer, a_long_block_on_its_way_is_a_sign_of_life) {
+TEST(Transfer, a_large_block_in_transit_counts_as_a_heartbeat) {
     expect_rule_matters([](const std::vector<std::string>& off) { return highest_view_while(700, 700, off) > View(0); },
                         {"T1-transfer"});
 }
 
 // Four callers write a mebibyte each, again and again, and each block takes a quarter of a second to get through.
-TEST(Transfer, who_orders_megabytes_is_not_late) {
+TEST(Transfer, a_primary_is_not_replaced_for_the_transfer_time_of_large_blocks) {
     Shape shape = shape_of({}, {});
     shape.tune = [](Options& options) { options.tenure_ms = 0; };
     TimedCluster timed(shape);
@@ -475,7 +475,7 @@ TEST(Transfer, who_orders_megabytes_is_not_late) {
 }
 
 // As many bytes are committed as a slow link would carry, but R0 only holds them back, and its messages come at once.
-TEST(Transfer, bytes_are_no_excuse_for_a_leader_that_waits) {
+TEST(Transfer, a_primary_that_holds_back_large_blocks_is_replaced) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             Shape shape = shape_of(off, {});
@@ -492,7 +492,7 @@ TEST(Transfer, bytes_are_no_excuse_for_a_leader_that_waits) {
 }
 
 // R0's block leaves for longer than a time-out, parts of it arrive everywhere, and R3 wants another view all the time.
-TEST(Transfer, a_leader_does_not_depose_itself_while_its_block_is_leaving) {
+TEST(Transfer, a_primary_does_not_time_out_while_it_is_sending_its_block) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TimedCluster timed(shape_of(off));
@@ -516,7 +516,7 @@ TEST(Transfer, a_leader_does_not_depose_itself_while_its_block_is_leaving) {
         {"T1-leader"});
 }
 
-TEST(Transfer, one_that_never_ends_keeps_nobody_in_office) {
+TEST(Transfer, a_primary_whose_message_never_finishes_is_replaced) {
     EXPECT_GT(highest_view_while(3'000, 1'000'000, {}), View(0));
 }
 

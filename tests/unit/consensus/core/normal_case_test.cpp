@@ -5,7 +5,7 @@
 namespace loyal::consensus::test {
 namespace {
 
-TEST(NormalCase, a_submitted_envelope_is_executed_by_everybody) {
+TEST(NormalCase, a_submitted_envelope_is_executed_by_all_replicas) {
     TestCluster cluster({});
     cluster.submit(0, "a");
     cluster.run(5);
@@ -16,7 +16,7 @@ TEST(NormalCase, a_submitted_envelope_is_executed_by_everybody) {
     cluster.check_agreement();
 }
 
-TEST(NormalCase, a_thousand_envelopes_in_every_shape) {
+TEST(NormalCase, envelopes_commit_in_one_view_for_each_cluster_size_fault_model_and_window) {
     for (const auto& [model, n] : {std::pair(FaultModel::byzantine, 4UL), std::pair(FaultModel::byzantine, 7UL),
                                    std::pair(FaultModel::crash, 3UL), std::pair(FaultModel::crash, 5UL)}) {
         for (const std::uint64_t window : {1UL, 2UL, 8UL}) {
@@ -37,7 +37,7 @@ TEST(NormalCase, a_thousand_envelopes_in_every_shape) {
     }
 }
 
-TEST(NormalCase, a_backup_hands_a_clients_envelope_to_the_primary) {
+TEST(NormalCase, a_backup_relays_a_client_envelope_to_the_primary) {
     TestCluster cluster({});
     cluster.submit(2, "a");
     cluster.run(20);
@@ -70,7 +70,7 @@ TEST(ViewChange, a_dead_primary_is_replaced_and_comes_back) {
     }
 }
 
-TEST(ViewChange, an_equivocating_primary_is_deposed_and_named) {
+TEST(ViewChange, an_equivocating_primary_is_replaced_and_accused) {
     Shape shape;
     shape.traitors = {0};
     TestCluster cluster(shape);
@@ -93,7 +93,7 @@ TEST(ViewChange, an_equivocating_primary_is_deposed_and_named) {
     cluster.check_agreement();
 }
 
-TEST(Restart, everybody_at_once_loses_nothing_and_goes_on) {
+TEST(Restart, restarting_all_replicas_together_loses_nothing_and_commits_continue) {
     for (const auto model : {FaultModel::byzantine, FaultModel::crash}) {
         const std::size_t n = model == FaultModel::byzantine ? 4 : 3;
         TestCluster cluster({n, model, 8, {}, {}});

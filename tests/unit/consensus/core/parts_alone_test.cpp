@@ -58,7 +58,7 @@ std::size_t blocks_until_it_stops(const consensus::Setup& setup) {
     return blocks;
 }
 
-TEST_F(PartAlone, who_counts_on_everybody_sooner_than_others_waits_for_them) {
+TEST_F(PartAlone, a_replica_that_resumes_fast_commits_first_gives_the_others_time_to_follow) {
     constexpr std::size_t needed = 8;  // by those who begin now; twice as many by those who were disturbed once
     EXPECT_GT(blocks_until_it_stops(setup), 4 * needed);
     EXPECT_LT(blocks_until_it_stops(setup), 16 * needed) << "they lack votes";
@@ -82,7 +82,7 @@ TEST_F(PartAlone, a_long_stall_of_the_disk_is_not_repeated_as_a_wait_for_the_las
 
 // ---- Voting times
 
-TEST(VotingTimesAlone, a_slow_primary_cannot_preserve_one_slow_commit_of_a_correct_one) {
+TEST(VotingTimesAlone, a_slow_primary_cannot_keep_an_outlier_of_a_correct_primary_in_the_estimate) {
     VotingTimes times(4, 1);
     times.add(ReplicaIndex(1), 2'000, 0);
     times.add(ReplicaIndex(0), 2'000, 0);
@@ -125,7 +125,7 @@ class JournalAlone : public PartAlone {
     Journal journal{out, VotingState{}};
 };
 
-TEST_F(JournalAlone, what_can_wait_goes_with_what_cannot) {
+TEST_F(JournalAlone, a_lazy_record_is_written_with_the_next_urgent_one) {
     journal.write_lazily(CommitRecord{});
     EXPECT_FALSE(journal.flush(VotingState{}));
     EXPECT_TRUE(effects.empty());
@@ -151,7 +151,7 @@ TEST_F(JournalAlone, a_voting_state_is_durable_when_its_write_or_a_later_one_is)
     EXPECT_EQ(journal.under_way(), 0U);
 }
 
-TEST_F(JournalAlone, evidence_can_be_written_without_the_rest) {
+TEST_F(JournalAlone, evidence_can_be_written_without_the_other_pending_records) {
     journal.write_lazily(CommitRecord{});
     journal.write_lazily(EvidenceRecord{});
     journal.flush_evidence();
@@ -182,7 +182,7 @@ class CheckpointsAlone : public PartAlone {
     Checkpoints checkpoints{setup, out, Recovered{}, {}, Height(0)};
 };
 
-TEST_F(CheckpointsAlone, another_root_than_the_certified_one_means_that_the_own_state_is_wrong) {
+TEST_F(CheckpointsAlone, a_local_root_that_differs_from_the_certified_one_marks_the_state_as_wrong) {
     EXPECT_FALSE(checkpoints.computed({Height(10), root("mine")}, {Height(15), Height(15), 1}));
     EXPECT_TRUE(checkpoints.committed(carrying(20, root("theirs")), {Height(20), Height(19), 2}));
     EXPECT_TRUE(checkpoints.state_lost());
@@ -190,7 +190,7 @@ TEST_F(CheckpointsAlone, another_root_than_the_certified_one_means_that_the_own_
     EXPECT_TRUE(all_of<Stable>(effects).empty());
 }
 
-TEST_F(CheckpointsAlone, the_own_root_makes_a_certified_checkpoint_stable) {
+TEST_F(CheckpointsAlone, a_matching_local_root_makes_a_certified_checkpoint_stable) {
     EXPECT_FALSE(checkpoints.committed(carrying(20, root("same")), {Height(20), Height(19), 1}));
     checkpoints.certified(Height(20), {Height(20), Height(19), 1});
     EXPECT_TRUE(all_of<Stable>(effects).empty());
@@ -210,13 +210,13 @@ TEST_F(CheckpointsAlone, a_state_transfer_can_target_a_checkpoint_whose_block_wa
     EXPECT_EQ(all_of<FetchState>(effects).back().checkpoint.height, Height(10));
 }
 
-TEST_F(CheckpointsAlone, one_peer_alone_is_doubted_for_a_second) {
+TEST_F(CheckpointsAlone, a_checkpoint_offered_by_one_peer_is_accepted_only_after_a_second) {
     EXPECT_FALSE(checkpoints.offered(ReplicaIndex(1), proof(50), {Height(5), Height(5), 100}));
     EXPECT_FALSE(checkpoints.offered(ReplicaIndex(1), proof(50), {Height(5), Height(5), 199}));
     EXPECT_TRUE(checkpoints.offered(ReplicaIndex(1), proof(50), {Height(5), Height(5), 200}));
 }
 
-TEST_F(CheckpointsAlone, two_peers_are_believed_at_once) {
+TEST_F(CheckpointsAlone, a_checkpoint_offered_by_two_peers_is_accepted_immediately) {
     EXPECT_FALSE(checkpoints.offered(ReplicaIndex(1), proof(50), {Height(5), Height(5), 100}));
     EXPECT_TRUE(checkpoints.offered(ReplicaIndex(2), proof(60), {Height(5), Height(5), 100}));
     const auto wanted = all_of<FetchState>(effects);
@@ -242,14 +242,14 @@ class PacemakerAlone : public PartAlone {
     Pacemaker pacemaker{setup, distances};
 };
 
-TEST_F(PacemakerAlone, a_silent_leader_goes_but_never_the_own_lead) {
+TEST_F(PacemakerAlone, a_replica_times_out_on_a_silent_primary_but_never_on_itself) {
     pacemaker.heard_from_primary(ReplicaIndex(1), 100);
     EXPECT_EQ(pacemaker.why_leave(in_view(1), 120), nullptr);
     EXPECT_STREQ(pacemaker.why_leave(in_view(1), 150), "the primary is silent");
     EXPECT_EQ(pacemaker.why_leave(in_view(0), 150), nullptr);
 }
 
-TEST_F(PacemakerAlone, time_outs_double_with_views_that_commit_nothing_and_heal_with_commits) {
+TEST_F(PacemakerAlone, timeouts_double_with_views_that_commit_nothing_and_shrink_with_commits) {
     const std::uint64_t first = pacemaker.progress_ticks(View(2));
     pacemaker.entered(start_of(2), View(1), 10);
     pacemaker.left_view(ViewChangeReason::timed_out, View(2), View(2), false);
@@ -279,7 +279,7 @@ TEST_F(PacemakerAlone, work_starts_the_progress_timer_and_a_commit_stops_it) {
 
 // T5: each of three backups can relay seven envelopes that need a block each. Small blocks get no such allowance, and
 // large ones only a bounded one.
-TEST_F(PacemakerAlone, execution_of_large_relayed_envelopes_is_excused) {
+TEST_F(PacemakerAlone, executing_large_relayed_envelopes_does_not_count_against_the_primary) {
     const auto blocks_until_unfair = [&](std::uint32_t body_bytes) {
         Pacemaker alone(setup, distances);
         alone.start(View(1), 0);
@@ -305,7 +305,7 @@ TEST_F(PacemakerAlone, execution_of_large_relayed_envelopes_is_excused) {
 }
 
 // L2: parts of a long message that never ends give a suspect no more than a multiple of its own short time.
-TEST_F(PacemakerAlone, a_suspect_gains_little_by_sending_for_ever) {
+TEST_F(PacemakerAlone, an_endless_message_extends_the_timeout_of_a_suspected_primary_only_briefly) {
     const auto leads_for = [&](std::vector<std::string> rules_off) {
         Options options;
         options.rules_off = std::move(rules_off);
@@ -734,7 +734,7 @@ TEST_F(FruitlessFetches, of_a_new_view_from_one_peer_do_not_delay_the_request_to
     expect_one_per_second();
 }
 
-TEST_F(CatchUpAlone, who_keeps_up_asks_nobody) {
+TEST_F(CatchUpAlone, a_replica_that_is_up_to_date_sends_no_fetch) {
     for (std::uint64_t tick = 100; tick < 200; ++tick) {
         for (std::uint16_t peer = 1; peer <= 3; ++peer) {
             hear(peer, tick + 1);
@@ -745,7 +745,7 @@ TEST_F(CatchUpAlone, who_keeps_up_asks_nobody) {
     }
 }
 
-TEST_F(CatchUpAlone, a_block_that_the_log_lost_is_asked_for_until_it_is_here) {
+TEST_F(CatchUpAlone, a_block_that_the_log_lost_is_requested_until_it_arrives) {
     const BlockRef lost{Height(3), crypto::digest_of("test", view_of("lost"))};
     catch_up.log_damaged({lost});
     const auto questions = catch_up.questions(at(5, 5, 100));

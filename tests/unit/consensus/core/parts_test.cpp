@@ -14,7 +14,7 @@ namespace {
 
 // ---- Quorums (docs/internals/protocol/model.md)
 
-TEST(Quorums, the_table) {
+TEST(Quorums, sizes_match_the_documented_table) {
     struct Row {
         FaultModel model;
         std::size_t n, f, q, w;
@@ -31,7 +31,7 @@ TEST(Quorums, the_table) {
     }
 }
 
-TEST(Quorums, any_two_meet_in_a_correct_replica_and_the_correct_ones_are_one) {
+TEST(Quorums, any_two_share_a_correct_replica_and_the_correct_replicas_form_a_quorum) {
     for (const FaultModel model : {FaultModel::byzantine, FaultModel::crash}) {
         for (std::size_t n = 3; n <= limits::replicas_max; ++n) {
             const Quorum quorum = Quorum::of(model, n);
@@ -55,7 +55,7 @@ class Tree : public ::testing::Test {
     BlockTree tree{cluster.genesis()};
 };
 
-TEST_F(Tree, says_what_is_on_a_chain) {
+TEST_F(Tree, reports_whether_a_block_is_on_a_chain) {
     const BlockPtr a = child(cluster.genesis(), "a");
     const BlockPtr b = child(a->ref(), "b");
     const BlockPtr other = child(cluster.genesis(), "other");
@@ -74,7 +74,7 @@ TEST_F(Tree, says_what_is_on_a_chain) {
     EXPECT_EQ(tree.contains({Height(7), b->id}, a->ref()), Relation::unknown);
 }
 
-TEST_F(Tree, a_header_is_not_a_body) {
+TEST_F(Tree, a_known_header_does_not_count_as_a_stored_body) {
     const BlockPtr a = child(cluster.genesis(), "a");
     const BlockPtr b = cluster.block(0, View(0), a->ref(), Hlc(), "b");
     tree.add_header(b->id, b->header);
@@ -86,7 +86,7 @@ TEST_F(Tree, a_header_is_not_a_body) {
     EXPECT_TRUE(tree.has_body(cluster.genesis().id));
 }
 
-TEST_F(Tree, forgets_below_the_floor) {
+TEST_F(Tree, drops_the_blocks_below_a_given_height) {
     BlockRef at = cluster.genesis();
     for (int i = 0; i < 10; ++i) {
         at = child(at, std::to_string(i))->ref();
@@ -114,7 +114,7 @@ TEST(MemberSet, has_an_index_for_members_only) {
                   !std::is_constructible_v<MemberIndex, std::size_t>);
 }
 
-TEST(Votes, the_newest_of_a_view_stands_for_all_before) {
+TEST(Votes, only_the_newest_vote_of_a_voter_in_a_view_is_kept) {
     VoteSet votes(four_members);
     const BlockRef one{Height(1), crypto::digest_of("test", view_of("1"))};
     const BlockRef two{Height(2), crypto::digest_of("test", view_of("2"))};
@@ -139,7 +139,7 @@ TEST(Votes, are_found_by_view_and_voter) {
     EXPECT_EQ(votes.of(member_at(1)).size(), 2U);
 }
 
-TEST(Votes, of_two_views_at_most) {
+TEST(Votes, only_the_two_highest_views_of_a_voter_are_kept) {
     VoteSet votes(four_members);
     for (std::uint64_t view = 0; view < 100; ++view) {
         add_vote(votes, {View(view), {Height(1), {}}, {}, ReplicaIndex(3), {}});
@@ -163,7 +163,7 @@ Principal key_of(const std::string& organization, std::uint8_t key) {
 }
 
 // Parties with up to 200 keys take and release holdings at random, and one modest key then asks for its part.
-TEST(Shares, a_key_gets_its_part_whatever_the_others_did) {
+TEST(Shares, a_key_gets_its_fair_share_whatever_other_keys_hold) {
     constexpr std::size_t capacity = 400, amount_max = 4;
     for (std::uint64_t seed = 1; seed <= 40; ++seed) {
         SCOPED_TRACE(seed);
@@ -291,7 +291,7 @@ std::vector<Envelope> order_block(EnvelopePool& pool) {
     return block.envelopes;
 }
 
-TEST(Pool, a_party_alone_may_fill_it_and_makes_room_for_another) {
+TEST(Pool, one_party_may_fill_the_pool_and_is_evicted_for_another) {
     EnvelopePool pool;
     std::uint64_t seq = 0;
     const auto flood = [&] {
@@ -323,7 +323,7 @@ TEST(Pool, a_session_has_no_more_envelopes_than_its_window) {
     EXPECT_TRUE(pool.add(envelope_of(2, 1), 0, true, member_at(2)));
 }
 
-TEST(Pool, bytes_are_shared_too) {
+TEST(Pool, the_byte_capacity_is_shared_between_clients) {
     EnvelopePool pool(64'000);
     std::vector<std::size_t> taken(2);
     for (std::uint8_t client = 0; client < 2; ++client) {
@@ -335,7 +335,7 @@ TEST(Pool, bytes_are_shared_too) {
     EXPECT_EQ(pool.size(), 12U);
 }
 
-TEST(Pool, what_backups_relay_has_room_of_its_own_and_goes_first) {
+TEST(Pool, relayed_envelopes_have_reserved_capacity_and_priority) {
     constexpr std::size_t quota = EnvelopePool::relayed_envelopes_max;
     EnvelopePool pool(10'000);
     std::uint64_t seq = 0;
@@ -501,7 +501,7 @@ TEST(Pool, priority_is_limited_for_each_peer_and_no_peer_can_take_it_away) {
     EXPECT_EQ(first_sessions(), Sessions(50, 4));
 }
 
-TEST(Pool, no_more_is_handed_over_than_the_leader_has_room_for) {
+TEST(Pool, a_backup_relays_no_more_than_its_quota_at_the_primary) {
     EnvelopePool pool;
     for (std::uint64_t seq = 1; seq <= 2 * EnvelopePool::relayed_envelopes_max; ++seq) {
         pool.add(of_client(1, seq), 0, false);
@@ -533,7 +533,7 @@ TEST(Pool, relays_are_bounded_in_operations_and_clients_take_turns) {
     EXPECT_EQ(relayed[0].digest, other.digest);
 }
 
-TEST(Pool, a_client_whose_every_envelope_fills_the_relays_does_not_keep_them) {
+TEST(Pool, a_client_whose_envelopes_each_fill_the_relay_quota_cannot_monopolize_it) {
     EnvelopePool pool;
     for (std::uint64_t session = 1; session <= 10; ++session) {
         pool.add(envelope_of(1, 256, 8, session), 0, false);
@@ -595,7 +595,7 @@ TEST(Pool, relays_cannot_keep_another_party_out_of_a_block) {
 }
 
 // The leader orders one of the other client's each time, and never so many that the long one fits.
-TEST(Pool, a_long_envelope_is_not_passed_for_ever_on_its_way_to_the_leader) {
+TEST(Pool, smaller_envelopes_cannot_starve_the_relay_of_a_large_one) {
     EnvelopePool pool;
     std::uint64_t seq = 0;
     const auto short_one = [&] { return pool.add(of_client(1, ++seq, 300'000), 0, false); };
@@ -621,7 +621,7 @@ TEST(Pool, a_long_envelope_is_not_passed_for_ever_on_its_way_to_the_leader) {
     EXPECT_TRUE(handed_over);
 }
 
-TEST(Pool, batches_are_filled_in_turns_of_the_clients) {
+TEST(Pool, batches_take_envelopes_from_the_clients_in_rotation) {
     EnvelopePool pool;
     for (std::uint64_t seq = 1; seq <= 3'000; ++seq) {
         pool.add(of_client(1, seq), 0, true);
@@ -654,7 +654,7 @@ TEST(Pool, a_shorter_batch_keeps_its_first_envelope_and_small_ones_unless_one_wa
     EXPECT_EQ(pool.next_batch(0).size(), 6U);
 }
 
-TEST(Pool, a_batch_is_within_one_body) {
+TEST(Pool, a_batch_fits_in_one_block_body) {
     EnvelopePool pool;
     pool.add(envelope_of(1, 1, 2U << 20U), 0, true);  // larger than the target, alone
     pool.add(envelope_of(2, 1, 600'000), 0, true);
@@ -681,7 +681,7 @@ TEST(Pool, a_batch_is_within_one_body) {
     EXPECT_LE(operations, limits::block_ops_max);
 }
 
-TEST(Pool, what_can_execute_no_more_leaves) {
+TEST(Pool, expired_envelopes_are_removed) {
     EnvelopePool pool;
     pool.add(envelope_of(1, 1, 8, 1, Hlc(1000, 0)), 0, true);
     pool.add(envelope_of(2, 1, 8, 1, Hlc(2000, 0)), 0, true);
@@ -709,14 +709,14 @@ ViewChange with_lock(std::int64_t view, std::uint64_t height, const std::string&
     return change;
 }
 
-TEST(SelectBase, view_first_then_height) {
+TEST(SelectBase, locks_are_compared_by_view_and_then_by_height) {
     EXPECT_FALSE(select_base({}));
     const auto base = select_base({with_lock(0, 9, "tall"), with_lock(1, 2, "new"), with_lock(1, 1, "low")});
     ASSERT_TRUE(base);
     EXPECT_EQ(base->block, with_lock(1, 2, "new").lock.block);
 }
 
-TEST(SelectBase, equal_locks_agree_and_unequal_ones_at_the_top_do_not) {
+TEST(SelectBase, fails_only_if_the_highest_locks_name_different_blocks) {
     EXPECT_TRUE(select_base({with_lock(1, 2, "a"), with_lock(1, 2, "a")}));
     EXPECT_FALSE(select_base({with_lock(1, 2, "a"), with_lock(1, 2, "b")}));
     EXPECT_TRUE(select_base({with_lock(1, 2, "a"), with_lock(1, 2, "b"), with_lock(2, 1, "c")}))

@@ -67,11 +67,11 @@ bool creeping_delay(const std::vector<std::string>& off) {
     return !deposed;
 }
 
-TEST(Pitfall15, a_leader_that_slows_down_little_by_little_is_deposed) {
+TEST(Pitfall15, a_primary_that_slows_down_gradually_is_replaced) {
     expect_rule_matters(creeping_delay, {"T7"});
 }
 
-TEST(Pitfall15, a_leader_cannot_train_its_own_time_out) {
+TEST(Pitfall15, a_primary_cannot_inflate_its_own_timeout) {
     TimedCluster timed(shape_with({}, [](Options& options) { options.tenure_ms = 35'000; }));
     timed.load = {20, 0, everybody};
     let_r3_lead(timed);
@@ -86,7 +86,7 @@ TEST(Pitfall15, a_leader_cannot_train_its_own_time_out) {
 
 // (b) For a minute nothing of what honest leaders send to order arrives. Then R3 leads, the attack stops, and R3 orders
 // as late as it may. True: the doubled time-outs outlive the attack by more than log2(Tmax / Tmin) of its batches.
-TEST(Pitfall15, an_attack_on_the_network_does_not_outlive_itself) {
+TEST(Pitfall15, timeouts_return_to_normal_after_an_attack_on_the_network) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TimedCluster timed(shape_with(off, [](Options& options) { options.tenure_ms = 0; }));
@@ -118,7 +118,7 @@ TEST(Pitfall15, an_attack_on_the_network_does_not_outlive_itself) {
 }
 
 // The cap: without it doubled time-outs grow beyond every bound.
-TEST(Pitfall15, no_time_out_exceeds_its_cap) {
+TEST(Pitfall15, no_timeout_exceeds_its_cap) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TimedCluster timed(shape_with(off, [](Options& options) { options.progress_max_ms = 2'000; }));
@@ -131,7 +131,7 @@ TEST(Pitfall15, no_time_out_exceeds_its_cap) {
 }
 
 // (c) R3 serves everybody but one client.
-TEST(Pitfall15, one_client_that_is_left_out_is_enough) {
+TEST(Pitfall15, a_primary_that_censors_one_client_is_replaced) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TimedCluster timed(shape_with(off, [](Options& options) { options.tenure_ms = 5'000; }));
@@ -158,7 +158,7 @@ TEST(Pitfall15, one_client_that_is_left_out_is_enough) {
 }
 
 // (d) Heartbeats in time, no proposals.
-TEST(Pitfall15, heartbeats_alone_are_not_enough) {
+TEST(Pitfall15, a_primary_that_sends_heartbeats_but_no_proposals_is_replaced) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TimedCluster timed(shape_with(off, {}));
@@ -175,7 +175,7 @@ TEST(Pitfall15, heartbeats_alone_are_not_enough) {
 
 // Spinning's traitor delays to just under the time-out whenever it leads. After one failure it gets the time of a
 // healthy leader on its next turn, no more.
-TEST(Pitfall15, a_leader_that_failed_lately_gets_a_short_first_time_out) {
+TEST(Pitfall15, a_primary_that_failed_recently_gets_a_short_first_timeout) {
     const auto waited_for_r1 = [](const std::vector<std::string>& off, bool adaptive) {
         TimedCluster timed(shape_with(off, [&](Options& options) {
             options.tenure_ms = 2'000;

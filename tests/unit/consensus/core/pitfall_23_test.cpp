@@ -15,7 +15,7 @@ bool deposed(const TimedCluster& timed) {
     return timed.highest_view() > View(0);
 }
 
-TEST(Pitfall23, a_client_that_sends_to_two_backups_only) {
+TEST(Pitfall23, a_client_that_sends_only_to_two_backups_causes_no_view_change) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TimedCluster timed(shape_of(off, {}));
@@ -32,7 +32,7 @@ TEST(Pitfall23, a_client_that_sends_to_two_backups_only) {
 }
 
 // It keeps the leader's pool full, and gives one more to the backups only.
-TEST(Pitfall23, a_client_that_fills_its_share_at_the_leader) {
+TEST(Pitfall23, a_client_that_fills_its_share_at_the_primary_causes_no_view_change) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             Shape shape = shape_of(off, {});
@@ -67,7 +67,7 @@ TEST(Pitfall23, a_client_that_fills_its_share_at_the_leader) {
 }
 
 // Byzantine R3 relays a full quota of the client's envelopes, and the client gives one more to the correct backups.
-TEST(Pitfall23, a_byzantine_backup_that_relays_a_backlog) {
+TEST(Pitfall23, a_byzantine_backup_that_relays_a_backlog_causes_no_view_change) {
     TimedCluster timed(shape_of({}, {}));
     timed.network = [](const Packet&) { return std::optional<std::uint64_t>(10); };
     timed.run(500);
@@ -83,7 +83,7 @@ TEST(Pitfall23, a_byzantine_backup_that_relays_a_backlog) {
 }
 
 // The leader gets it after every time-out that the backups could have started when they got it.
-TEST(Pitfall23, a_client_that_sends_late_to_the_leader) {
+TEST(Pitfall23, a_client_that_sends_late_to_the_primary_causes_no_view_change) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TimedCluster timed(shape_of(off, {}));
@@ -116,7 +116,7 @@ TEST(Pitfall23, a_client_cannot_make_a_leader_look_slow) {
 
 // The leader orders A. B, which has A's sequence number, is handed to it by the backups; it refuses B, as every replica
 // that executed A does (the node's admission: here the network loses it).
-TEST(Pitfall23, a_client_that_sends_something_else_to_the_backups) {
+TEST(Pitfall23, a_client_that_sends_conflicting_envelopes_to_the_backups_causes_no_view_change) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TimedCluster timed(shape_of(off, {}));
@@ -158,21 +158,21 @@ bool deposed_by_inadmissible(const std::vector<std::string>& off, std::uint64_t 
     return deposed(timed);
 }
 
-TEST(Pitfall23, a_client_whose_envelopes_become_inadmissible_before_they_are_relayed) {
+TEST(Pitfall23, envelopes_that_become_inadmissible_before_their_relay_cause_no_view_change) {
     expect_rule_matters([](const auto& off) { return deposed_by_inadmissible(off, 1, 0); }, {"C2-readmit"});
 }
 
-TEST(Pitfall23, a_client_whose_envelopes_become_inadmissible_after_they_were_relayed) {
+TEST(Pitfall23, envelopes_that_become_inadmissible_after_their_relay_cause_no_view_change) {
     expect_rule_matters([](const auto& off) { return deposed_by_inadmissible(off, 1, 200); }, {"C2-readmit"});
 }
 
 // Dropping them takes longer than the progress timeout, so none of them may start the timer on its way out.
-TEST(Pitfall23, a_client_that_gives_the_backups_a_backlog_that_becomes_inadmissible) {
+TEST(Pitfall23, a_backlog_that_becomes_inadmissible_at_the_backups_causes_no_view_change) {
     EXPECT_FALSE(deposed_by_inadmissible({}, backlog, 0));
 }
 
 // After three fast tenures, one envelope per tick goes to the backups only. Some relay is always on its way.
-TEST(Pitfall23, a_client_that_trickles_envelopes_to_the_backups) {
+TEST(Pitfall23, a_client_that_trickles_envelopes_to_the_backups_causes_no_view_change) {
     Shape shape = shape_of({}, {});
     shape.tune = [](Options& options) { options.tenure_ms = 0; };
     TimedCluster timed(shape);
@@ -195,7 +195,7 @@ TEST(Pitfall23, a_client_that_trickles_envelopes_to_the_backups) {
 }
 
 // Each block takes longer to execute than the progress timeout, and the primary may be only W blocks ahead.
-TEST(Pitfall23, a_client_whose_operations_keep_the_executors_busy) {
+TEST(Pitfall23, operations_that_execute_slowly_cause_no_view_change) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             Shape shape = shape_of(off, {});
@@ -242,7 +242,7 @@ bool deposed_behind_slow_blocks(const std::vector<std::string>& off, int blocks_
 }
 
 // The primary's admission of a relay waits behind the W blocks that it has yet to execute.
-TEST(Pitfall23, a_client_whose_slow_blocks_delay_a_relay) {
+TEST(Pitfall23, a_relay_that_waits_behind_slow_blocks_causes_no_view_change) {
     expect_rule_matters([](const auto& off) { return deposed_behind_slow_blocks(off, 8); }, {"T1-executing"});
 }
 
@@ -266,7 +266,7 @@ TEST(Relay, only_voting_members_can_relay_a_request) {
 }
 
 // What was handed over and lost with a connection is handed over again, before anybody blames the leader.
-TEST(Relay, one_that_was_lost_is_sent_again) {
+TEST(Relay, a_lost_relay_is_sent_again) {
     TimedCluster timed(shape_of({}, {}));
     std::uint64_t lost = 0;
     timed.network = [&](const Packet& packet) -> std::optional<std::uint64_t> {

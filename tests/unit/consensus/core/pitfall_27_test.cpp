@@ -47,10 +47,10 @@ void run_with_crashes(FaultModel model, std::size_t n) {
     expect_nobody_amnesiac(cluster);
 }
 
-TEST(Pitfall27, restarts_with_the_disk_are_no_loss) {
+TEST(Pitfall27, a_restart_with_an_intact_disk_is_not_taken_for_a_disk_loss) {
     run_with_crashes(FaultModel::byzantine, 4);
 }
-TEST(Pitfall27, restarts_with_the_disk_are_no_loss_in_crash_mode) {
+TEST(Pitfall27, a_restart_with_an_intact_disk_is_not_taken_for_a_disk_loss_in_crash_mode) {
     run_with_crashes(FaultModel::crash, 3);
 }
 
@@ -71,7 +71,7 @@ TEST(Pitfall27, an_echo_of_another_epoch_is_refused) {
 }
 
 // A traitor cannot make up what another one signed, and what it signed itself concerns nobody else.
-TEST(Pitfall27, a_traitors_echo_proves_nothing_of_others) {
+TEST(Pitfall27, a_forged_echo_cannot_make_a_replica_amnesiac) {
     TestCluster cluster(losing_shape(4, FaultModel::byzantine, {}, {3}));
     const BlockRef far{Height(9), crypto::digest_of("test", view_of("far"))};
     Vote forged = cluster.vote(3, View(9), far, far);
@@ -82,7 +82,7 @@ TEST(Pitfall27, a_traitors_echo_proves_nothing_of_others) {
 }
 
 // The same statements convict one whose disk is an old copy.
-TEST(Pitfall27, an_echo_that_is_beyond_the_log_is_a_loss) {
+TEST(Pitfall27, an_echo_that_is_ahead_of_the_log_makes_the_replica_amnesiac) {
     for (const FaultModel model : {FaultModel::byzantine, FaultModel::crash}) {
         TestCluster cluster(losing_shape(4, model));
         const Members all{0, 1, 2, 3};

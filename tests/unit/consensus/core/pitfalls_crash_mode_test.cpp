@@ -40,7 +40,7 @@ void change_view(TestCluster& cluster, const Members& members, View view) {
 
 // 17. R0 alone has b of view 0. View 1: R1's x reaches R2, and R1 dies before its own write. View 2 of {R0, R2} starts
 // from x and commits it at R2. View 3 of {R0, R1} must start from x as well.
-TEST(Pitfall17, accepting_a_base_is_locking_it) {
+TEST(Pitfall17, accepting_the_base_of_a_new_view_locks_it_in_crash_mode) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(crash_shape(3, off));
@@ -87,7 +87,7 @@ TEST(Pitfall17, accepting_a_base_is_locking_it) {
 }
 
 // 18. R4 alone holds b of view 0; the others commit x in view 1. The leader's word about view 1 says nothing of b.
-TEST(Pitfall18, the_leaders_committed_height_counts_in_its_own_view_only) {
+TEST(Pitfall18, the_committed_height_of_a_primary_is_trusted_only_in_its_own_view) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(crash_shape(5, off));
@@ -107,7 +107,7 @@ TEST(Pitfall18, the_leaders_committed_height_counts_in_its_own_view_only) {
 
 // The other side of 18. R0 leads view 0 and is cut off with R3, who has its b; the others commit x in view 1. R0 comes
 // back and learns of x, but not yet of view 1: what it says as the leader of view 0 must not commit b at R3.
-TEST(Pitfall18, a_leader_that_caught_up_with_a_later_view_says_nothing_of_its_own_blocks) {
+TEST(Pitfall18, an_old_primary_that_caught_up_does_not_make_backups_commit_its_abandoned_blocks) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(crash_shape(5, off));
@@ -201,7 +201,7 @@ TEST(Pitfall18, a_primary_announces_no_height_until_its_view_is_durable) {
 // 24. R0 and R1 commit b. R1's newest copy of its voting state rots, and the one that is left is of before b. If it
 // were used, R1 and R2 would start view 1 without b. R1 cannot tell what the newer one said: it is amnesiac (A6), and
 // waits for somebody who remembers.
-TEST(Pitfall24, an_older_copy_of_the_votes_is_a_loss) {
+TEST(Pitfall24, a_replica_with_only_an_older_copy_of_its_votes_becomes_amnesiac) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(crash_shape(3, off));
@@ -232,7 +232,7 @@ TEST(Pitfall24, an_older_copy_of_the_votes_is_a_loss) {
 }
 
 // The promise of 17's leader: what it did not write, it did not lock.
-TEST(CrashMode, a_restarted_backup_is_asked_before_it_moves_everybody) {
+TEST(CrashMode, pre_vote_keeps_a_disconnected_backup_from_forcing_a_view_change) {
     TestCluster cluster(crash_shape(3, {}));
     cluster.submit(0, "a");
     cluster.run(5);
@@ -279,7 +279,7 @@ TEST(CrashMode, a_proposal_does_not_become_too_old_while_the_base_is_fetched) {
 
 // R0's clock is 10 s ahead, and nobody else accepts what it proposes. R1, which leads next, has the others' word that
 // it was not committed, and moves nobody's time.
-TEST(CrashMode, what_only_a_wrong_clock_found_timely_is_not_taken_up) {
+TEST(CrashMode, a_new_view_drops_a_future_block_that_only_its_proposer_accepted) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(crash_shape(3, off));

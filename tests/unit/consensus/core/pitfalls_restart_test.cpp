@@ -10,7 +10,7 @@ namespace {
 
 // 2. R1 promises view 3 and dies; if the promise is gone and its VIEW-CHANGE is not, it helps to commit b in view 0 and
 // to start view 3 without b.
-TEST(Pitfall2, a_promise_is_durable_before_anybody_hears_of_it) {
+TEST(Pitfall2, a_view_change_is_durable_before_it_is_sent) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off));
@@ -56,7 +56,7 @@ TEST(Pitfall2, a_promise_is_durable_before_anybody_hears_of_it) {
         {"V2", "A1-echo"});  // R1 would see its own VIEW-CHANGE in the NEWVIEW, and know what it lost
 }
 
-TEST(Pitfall2, a_promise_binds_after_a_restart) {
+TEST(Pitfall2, a_replica_that_left_a_view_does_not_vote_in_it_after_a_restart) {
     TestCluster cluster(shape_of({}));
     time_out(cluster, 1);
     const ViewChange said = *cluster.last_view_change(1);
@@ -134,7 +134,7 @@ bool stale_read(const TestCluster& cluster) {
     return old_answers >= cluster.membership.quorum().q;
 }
 
-TEST(Pitfall9, a_read_waits_for_the_own_lock) {
+TEST(Pitfall9, a_read_waits_until_the_locked_block_is_executed) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off));
@@ -163,7 +163,7 @@ TEST(Pitfall9, the_base_of_the_view_survives_a_restart) {
 }
 
 // 25. R1 leads view 1 and dies after its NEWVIEW left; the next one would name another set.
-TEST(Pitfall25, one_new_view_a_view_ever) {
+TEST(Pitfall25, a_primary_never_sends_two_new_view_messages_for_one_view) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off));
@@ -195,7 +195,7 @@ TEST(Pitfall25, one_new_view_a_view_ever) {
 
 // The same, with the first NEWVIEW on the disk: it may be handed on, never replaced, and the leader asks for the next
 // view.
-TEST(Pitfall25, a_leader_that_restarts_in_its_view_asks_for_the_next) {
+TEST(Pitfall25, a_primary_that_restarts_in_its_view_requests_the_next_view) {
     TestCluster cluster(shape_of({}));
     promise(cluster, {0, 1, 2}, View(1));
     cluster.deliver();

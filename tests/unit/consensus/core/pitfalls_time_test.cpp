@@ -9,7 +9,7 @@ namespace {
 constexpr std::uint64_t ten_years_ms = 10ULL * 365 * 24 * 3600 * 1000;
 
 // 19. Blocks are as timely by the back door (BLOCKS) as by the front door (PROPOSE).
-TEST(Pitfall19, a_fetched_block_must_be_timely_too) {
+TEST(Pitfall19, the_timestamp_of_a_fetched_block_is_checked_too) {
     for (const bool by_propose : {false, true}) {
         expect_rule_matters(
             [&](const std::vector<std::string>& off) {
@@ -33,7 +33,7 @@ TEST(Pitfall19, a_fetched_block_must_be_timely_too) {
     }
 }
 
-TEST(Pitfall19, a_block_from_the_past_is_not_timely_either) {
+TEST(Pitfall19, a_block_with_a_timestamp_that_is_too_old_is_rejected) {
     TestCluster cluster(shape_of({}, {0}));
     const BlockPtr b = cluster.block(0, View(0), cluster.genesis(), Hlc(), "b");
     for (std::size_t i = 1; i < 4; ++i) {
@@ -85,7 +85,7 @@ TEST(Pitfall29, an_early_block_is_held_until_its_time) {
 }
 
 // H1. R1 leads next, and its clock is 100 ms behind the one before.
-TEST(Hlc, a_leader_whose_clock_is_behind_counts_its_parents_time_on) {
+TEST(Hlc, a_primary_whose_clock_is_behind_increments_the_timestamp_of_the_parent_block) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster late(shape_of(off, {}));
@@ -128,7 +128,7 @@ TEST(Hlc, the_counter_carries_into_the_milliseconds) {
 }
 
 // R0 is a traitor, and the chain's time is two hours ahead of clocks that were put right.
-TEST(Hlc, who_leads_cannot_push_time_further_ahead) {
+TEST(Hlc, a_primary_cannot_push_the_cluster_time_further_ahead) {
     constexpr std::uint64_t ahead_ms = 7'200'000;
     const auto takes = [&](const std::function<Hlc(Hlc)>& time_after) {
         TestCluster cluster(shape_of({}, {0}));

@@ -66,7 +66,7 @@ TEST(Pitfall6, a_view_change_for_another_view_does_not_count) {
 }
 
 // A lock of the new view itself: R3 starts view 3 with R0 and R1, has them prepare y, and offers y to R2 as a base.
-TEST(Pitfall6, a_lock_of_the_new_view_is_no_base_for_it) {
+TEST(Pitfall6, a_lock_from_the_view_that_is_starting_cannot_be_its_base) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off));
@@ -195,7 +195,7 @@ TEST(Pitfall12, an_envelope_that_fell_out_of_the_chain_is_proposed_again) {
     EXPECT_EQ(cluster.status(1).pending_envelopes, 0U);
 }
 
-TEST(Pitfall12, a_traitor_that_orders_an_envelope_twice_stops_nobody) {
+TEST(Pitfall12, a_byzantine_primary_that_orders_an_envelope_twice_cannot_stall_the_cluster) {
     TestCluster cluster(shape_of({}, {0}));
     const BlockPtr first = cluster.block(0, View(0), cluster.genesis(), Hlc(), "e");
     const BlockPtr second = cluster.block(0, View(0), first->ref(), first->header.hlc, "e");
@@ -286,7 +286,7 @@ TEST(Pitfall14, a_view_change_is_repeated_byte_for_byte) {
 }
 
 // 21. R2's lock is of a block that the others have long forgotten; R3 is silent. A new leader needs no body of it.
-TEST(Pitfall21, a_forgotten_lock_does_not_stop_a_view_change) {
+TEST(Pitfall21, a_lock_on_a_truncated_block_does_not_stall_a_view_change) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             Shape shape = shape_of(off, {});
@@ -311,7 +311,7 @@ TEST(Pitfall21, a_forgotten_lock_does_not_stop_a_view_change) {
 }
 
 // 26. R3 puts a lock of the maximal rank, on another block, into its NEWVIEW: dropped, and nobody dies.
-TEST(Pitfall26, two_highest_locks_are_a_bad_message_and_nothing_worse) {
+TEST(Pitfall26, a_new_view_with_conflicting_highest_locks_is_rejected_without_halting) {
     TestCluster cluster(shape_of({}));
     const BlockRef b = propose_to(cluster, 0, {1, 2}, "b");
     exchange_prepare_votes(cluster, {0, 1, 2});
@@ -338,7 +338,7 @@ TEST(Pitfall26, two_highest_locks_are_a_bad_message_and_nothing_worse) {
 }
 
 // 28. Two headers of a view that nobody is in move nobody.
-TEST(Pitfall28, an_equivocation_in_a_far_view_moves_nobody) {
+TEST(Pitfall28, an_equivocation_in_a_far_future_view_causes_no_view_change) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off));
@@ -367,7 +367,7 @@ BlockPtr end_block(const TestCluster& cluster, std::size_t primary, View view) {
         plain->body);
 }
 
-TEST(Pitfall28, the_end_of_a_view_does_not_end_the_next_one) {
+TEST(Pitfall28, an_end_block_of_one_view_does_not_end_the_next_view) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off, {0}));
@@ -386,7 +386,7 @@ TEST(Pitfall28, the_end_of_a_view_does_not_end_the_next_one) {
         {"V1-end"});
 }
 
-TEST(Pitfall28, the_end_of_a_view_ends_it) {
+TEST(Pitfall28, committing_an_end_block_ends_its_view) {
     TestCluster cluster(shape_of({}, {0}));
     const BlockPtr end = end_block(cluster, 0, View(0));
     for (std::size_t i = 1; i < 4; ++i) {

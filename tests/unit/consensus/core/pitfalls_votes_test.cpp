@@ -28,7 +28,7 @@ TEST(Pitfall1, a_vote_with_a_bad_signature_never_counts) {
 }
 
 // 3. R1's commit vote leaves before its lock is on the disk, and R1 dies.
-TEST(Pitfall3, a_commit_vote_leaves_only_after_its_lock_is_durable) {
+TEST(Pitfall3, a_commit_vote_is_sent_only_after_its_lock_is_durable) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off));
@@ -48,7 +48,7 @@ TEST(Pitfall3, a_commit_vote_leaves_only_after_its_lock_is_durable) {
 }
 
 // 4. Commit votes of view 0 and view 2 added up commit b, which view 3 then loses to x of view 1.
-TEST(Pitfall4, commit_votes_of_different_views_are_never_added) {
+TEST(Pitfall4, commit_votes_of_different_views_never_form_a_quorum) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off));
@@ -87,7 +87,7 @@ TEST(Pitfall4, commit_votes_of_different_views_are_never_added) {
 }
 
 // 5. A tall old lock against a short newer one that was committed.
-TEST(Pitfall5, the_highest_lock_is_by_view_first) {
+TEST(Pitfall5, the_highest_lock_is_chosen_by_view_before_height) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off));
@@ -115,7 +115,7 @@ TEST(Pitfall5, the_highest_lock_is_by_view_first) {
 }
 
 // 8. The traitor leads view 3 and equivocates; a vote at the right height for the other block is no support.
-TEST(Pitfall8, a_vote_counts_only_through_its_chain) {
+TEST(Pitfall8, a_vote_counts_only_for_ancestors_of_its_block) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off));
@@ -135,7 +135,7 @@ TEST(Pitfall8, a_vote_counts_only_through_its_chain) {
 }
 
 // 16. Votes of view 1 for its base b make no certificate of view 1 for a, which is below the base.
-TEST(Pitfall16, no_prepare_certificate_below_the_base) {
+TEST(Pitfall16, a_prepare_certificate_below_the_base_of_its_view_is_invalid) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off));
@@ -173,7 +173,7 @@ TEST(Pitfall16, no_prepare_certificate_below_the_base) {
 }
 
 // 30. The lock moves, and before its record is durable the time-out fires.
-TEST(Pitfall30, no_vote_of_a_view_leaves_after_the_promise_of_the_next) {
+TEST(Pitfall30, a_replica_sends_no_vote_in_a_view_that_it_has_left) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off));

@@ -34,19 +34,19 @@ std::uint64_t first_unsafe(const std::vector<std::string>& rules_off, std::uint6
     return 0;
 }
 
-TEST(Random, four_replicas_and_a_traitor) {
+TEST(Random, four_replicas_with_a_byzantine_one_stay_safe_and_live) {
     expect_safe_and_live({4, FaultModel::byzantine, 8, {}}, 600);
 }
-TEST(Random, four_replicas_and_a_traitor_with_a_window_of_one) {
+TEST(Random, four_replicas_with_a_byzantine_one_stay_safe_and_live_with_a_window_of_one) {
     expect_safe_and_live({4, FaultModel::byzantine, 1, {}}, 200);
 }
-TEST(Random, seven_replicas_and_two_traitors) {
+TEST(Random, seven_replicas_with_two_byzantine_ones_stay_safe_and_live) {
     expect_safe_and_live({7, FaultModel::byzantine, 8, {}}, 60);
 }
-TEST(Random, three_replicas_that_crash) {
+TEST(Random, three_replicas_in_crash_mode_stay_safe_and_live) {
     expect_safe_and_live({3, FaultModel::crash, 8, {}}, 400);
 }
-TEST(Random, five_replicas_that_crash) {
+TEST(Random, five_replicas_in_crash_mode_stay_safe_and_live) {
     expect_safe_and_live({5, FaultModel::crash, 4, {}}, 200);
 }
 
@@ -75,18 +75,18 @@ void expect_checkpoints_safe_and_live(const Chaos& chaos, std::uint64_t seeds) {
     EXPECT_GE(transfers, seeds / 2);
 }
 
-TEST(RandomCheckpoints, four_replicas_and_a_traitor) {
+TEST(RandomCheckpoints, four_replicas_with_a_byzantine_one_stay_safe_and_live) {
     expect_checkpoints_safe_and_live(with_checkpoints(4, FaultModel::byzantine, 1), 150);
 }
-TEST(RandomCheckpoints, four_replicas_and_a_traitor_with_a_window_of_two) {
+TEST(RandomCheckpoints, four_replicas_with_a_byzantine_one_stay_safe_and_live_with_a_window_of_two) {
     expect_checkpoints_safe_and_live(with_checkpoints(4, FaultModel::byzantine, 2), 100);
 }
-TEST(RandomCheckpoints, three_replicas_that_crash) {
+TEST(RandomCheckpoints, three_replicas_in_crash_mode_stay_safe_and_live) {
     expect_checkpoints_safe_and_live(with_checkpoints(3, FaultModel::crash, 2), 100);
 }
 
 // Without S3-wait they find nothing: two roots have to be late when a traitor leads (checkpoint_test.cpp directs it).
-TEST(RandomMutant, a_root_that_nobody_compared) {
+TEST(RandomMutant, the_checker_catches_votes_for_unchecked_state_roots) {
     Chaos chaos = with_checkpoints(4, FaultModel::byzantine, 1);
     chaos.rules_off = {"S4-root"};
     chaos.must_recover = false;
@@ -97,19 +97,19 @@ TEST(RandomMutant, a_root_that_nobody_compared) {
     EXPECT_TRUE(found);
 }
 
-TEST(RandomMutant, a_lock_that_does_not_last) {
+TEST(RandomMutant, the_checker_catches_locks_that_are_not_kept) {
     EXPECT_NE(first_unsafe({"N5-lock"}, 1000), 0U);
 }
-TEST(RandomMutant, votes_that_leave_before_they_are_durable) {
+TEST(RandomMutant, the_checker_catches_votes_sent_before_they_are_durable) {
     EXPECT_NE(first_unsafe({"D1"}, 1000), 0U);
 }
-TEST(RandomMutant, a_new_view_of_one_voter_twice) {
+TEST(RandomMutant, the_checker_catches_a_new_view_that_counts_one_voter_twice) {
     EXPECT_NE(first_unsafe({"V5-distinct"}, 1000), 0U);
 }
-TEST(RandomMutant, votes_without_a_path) {
+TEST(RandomMutant, the_checker_catches_certificates_with_an_unchecked_header_path) {
     EXPECT_NE(first_unsafe({"cert-path"}, 1000), 0U);
 }
-TEST(RandomMutant, reads_that_do_not_wait) {
+TEST(RandomMutant, the_checker_catches_reads_that_do_not_wait_for_execution) {
     EXPECT_NE(first_unsafe({"R2"}, 1000), 0U);
 }
 

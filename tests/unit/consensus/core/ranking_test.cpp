@@ -59,7 +59,7 @@ TEST(Turnaround, the_first_primary_is_replaced_within_two_seconds_if_it_delays_r
     }
 }
 
-TEST(Turnaround, a_small_delay_takes_longer_to_count) {
+TEST(Turnaround, a_primary_with_a_small_delay_is_replaced_only_after_a_longer_time) {
     TimedCluster timed(shape_of({}, {}));
     timed.load = {0, 1, everybody};
     delay_proposals(timed, 0, 10);
@@ -391,7 +391,7 @@ TEST_F(RankingAlone, interruptions_lengthen_the_turns_of_all_replicas_equally_an
     EXPECT_EQ(ranking.least_view_ms(View(70)), 10'000U);
 }
 
-TEST_F(RankingAlone, at_most_f_replicas_are_passed_over_and_only_f_views_in_a_row) {
+TEST_F(RankingAlone, at_most_f_replicas_are_skipped_and_only_f_views_in_a_row) {
     for (ReplicaIndex peer(1); peer.value < 7; peer = peer.next()) {
         for (int failures = 0; failures < (peer.value < 3 ? 5 : 3); ++failures) {
             ranking.failed(peer, View(0));

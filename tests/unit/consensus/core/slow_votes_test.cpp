@@ -82,7 +82,7 @@ TEST(SlowVotes, replicas_with_fast_disks_learn_what_a_quorum_needs) {
 }
 
 // The delay is not in any disk, and no other primary confirms it.
-TEST(SlowVotes, a_commit_does_not_undo_the_doubling_that_it_needed) {
+TEST(SlowVotes, a_commit_keeps_the_doubled_timeout_that_it_needed) {
     const auto keeps_timing_out = [](std::vector<std::string> off) {
         off.insert(off.end(), {"T8-votes", "T7"});
         TimedCluster timed(with_turns_of(0, off));
@@ -117,7 +117,7 @@ TEST(SlowVotes, slow_votes_under_one_primary_lengthen_no_timeout) {
     EXPECT_GE(timed.highest_view(), View(4));
 }
 
-TEST(SlowVotes, the_timeouts_return_when_the_disks_are_fast_again) {
+TEST(SlowVotes, the_timeouts_shrink_when_the_disks_are_fast_again) {
     TimedCluster timed(with_turns_of(8'000));
     timed.load = {100, 0, everybody};
     run_with_disks(timed, everybody, 300, 20'000);

@@ -91,7 +91,7 @@ TEST(HeartbeatWindow, a_regular_peer_is_suspected_sooner_than_an_irregular_one) 
     EXPECT_GT(patience_ms(noisy, now_ms), calm + beat_ms);
 }
 
-TEST(HeartbeatWindow, pauses_that_grow_slowly_train_it_no_further_than_four_intervals) {
+TEST(HeartbeatWindow, slowly_growing_pauses_raise_the_estimate_to_at_most_four_intervals) {
     std::uint64_t now_ms = 1'000;
     HeartbeatWindow window;
     window.restart(now_ms, beat_ms);
@@ -123,7 +123,7 @@ TEST(HeartbeatWindow, a_burst_counts_as_one_interval_and_a_gap_in_it_is_seen) {
     EXPECT_GT(patience_ms(gaps, now_ms), before + beat_ms);
 }
 
-TEST(HeartbeatWindow, forgets_everything_with_its_role) {
+TEST(HeartbeatWindow, a_restart_discards_all_samples) {
     std::uint64_t now_ms = 1'000;
     HeartbeatWindow window = regular(4 * beat_ms, 100, now_ms);
     EXPECT_TRUE(window.trained());
@@ -132,7 +132,7 @@ TEST(HeartbeatWindow, forgets_everything_with_its_role) {
     EXPECT_LT(window.phi(now_ms), 1);
 }
 
-TEST(LatelyAdded, counts_from_a_tick_on) {
+TEST(LatelyAdded, sums_the_recent_amounts_since_a_given_tick) {
     LatelyAdded bytes;
     EXPECT_EQ(bytes.since(0), 0U);
     bytes.add(5, 100);

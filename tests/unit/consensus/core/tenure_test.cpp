@@ -36,7 +36,7 @@ void expect_no_suspicion(const TimedCluster& timed) {
     }
 }
 
-TEST(Tenure, a_busy_primary_hands_over_by_plan_and_nobody_is_suspected) {
+TEST(Tenure, a_busy_primary_is_rotated_on_schedule_without_becoming_a_suspect) {
     TimedCluster timed(with_tenure(1'000));
     timed.load = {20, 0, everybody};
     timed.network = [](const Packet&) { return std::optional<std::uint64_t>(10); };
@@ -69,7 +69,7 @@ TEST(Tenure, a_planned_view_change_is_quick) {
     EXPECT_LE(timed.now_ms() - ended_ms, 80U) << "and three more delays to the first commit";
 }
 
-TEST(Tenure, may_end_by_blocks) {
+TEST(Tenure, a_turn_can_end_after_a_number_of_blocks) {
     TimedCluster timed(tuned([](Options& options) { options.tenure_blocks = 10; }));
     timed.load = {20, 0, everybody};
     timed.run(2'000);
@@ -99,7 +99,7 @@ TEST(Tenure, a_primary_without_further_work_ends_its_view_with_an_empty_block) {
     expect_no_suspicion(timed);
 }
 
-TEST(Tenure, none_in_the_crash_model_and_none_when_it_is_zero) {
+TEST(Tenure, rotation_is_off_in_crash_mode_and_when_the_interval_is_zero) {
     for (const bool crash : {false, true}) {
         Shape shape = with_tenure(crash ? 1'000 : 0);
         shape.fault_model = crash ? FaultModel::crash : FaultModel::byzantine;
@@ -113,7 +113,7 @@ TEST(Tenure, none_in_the_crash_model_and_none_when_it_is_zero) {
 }
 
 // R0 does not end its view. The others do, a tenth later.
-TEST(Tenure, a_primary_that_stays_is_deposed) {
+TEST(Tenure, a_primary_that_overstays_its_turn_is_replaced) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TimedCluster timed(
@@ -134,7 +134,7 @@ TEST(Tenure, a_primary_that_stays_is_deposed) {
 
 // The END block that ended view 0 is only prepared there: it becomes the base of view 1 and commits there. Its own view
 // counts, so view 1 does not end with it.
-TEST(Pitfall28, an_end_block_that_commits_as_a_base_ends_nothing) {
+TEST(Pitfall28, an_end_block_that_commits_as_a_base_does_not_end_the_new_view) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TimedCluster timed(tuned([](Options& options) { options.tenure_ms = 1'000; }, off));
@@ -158,7 +158,7 @@ TEST(Pitfall28, an_end_block_that_commits_as_a_base_ends_nothing) {
         {"V1-end"});
 }
 
-TEST(Tenure, no_block_of_a_view_follows_its_end) {
+TEST(Tenure, no_block_follows_the_end_block_in_its_view) {
     TimedCluster timed(shape_of({}, {0}));
     const BlockPtr plain = timed.cluster.block(0, View(0), timed.cluster.genesis(), Hlc(), "last");
     Header header = plain->header;
@@ -226,7 +226,7 @@ TEST(Silence, is_noticed_sooner_by_the_adaptive_detector) {
 }
 
 // Heartbeats that come irregularly, at most 200 ms late, depose nobody.
-TEST(Silence, an_irregular_leader_is_left_in_peace) {
+TEST(Silence, a_primary_with_irregular_heartbeats_is_not_replaced) {
     TimedCluster timed(shape_of({}, {}));
     std::uint64_t state = 1;
     timed.network = [&](const Packet& packet) {
@@ -240,7 +240,7 @@ TEST(Silence, an_irregular_leader_is_left_in_peace) {
 // On a narrow link a leader's heartbeats queue behind its blocks, for longer than ten of them. Each silence that ends a
 // view without a commit doubles the next one, until a leader gets through; and its blocks, older than MSGDELAY allows,
 // are taken once that has grown as well (H3). True: nobody ever gets through.
-TEST(Silence, grows_until_a_leader_on_a_narrow_link_gets_through) {
+TEST(Silence, the_timeout_grows_until_a_primary_on_a_slow_connection_gets_through) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TimedCluster timed(tuned([](Options& options) { options.tenure_ms = 0; }, off));

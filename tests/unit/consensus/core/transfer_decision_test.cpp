@@ -72,7 +72,7 @@ TEST(Transfer, a_replica_behind_the_logs_asks_for_the_state_and_votes_again) {
 }
 
 // Not even stale reads: they may be old, but nobody is taken back behind what this replica has served before.
-TEST(Transfer, nothing_is_answered_from_a_state_older_than_what_the_log_knows_to_be_committed) {
+TEST(Transfer, no_read_is_served_from_a_state_behind_the_committed_log) {
     TestCluster cluster(checkpoint_shape());
     ASSERT_TRUE(write_until(cluster, Height(3), everybody));
     TestCluster::Replica& replica = cluster.replicas[3];
@@ -86,7 +86,7 @@ TEST(Transfer, nothing_is_answered_from_a_state_older_than_what_the_log_knows_to
     EXPECT_TRUE(replica.core->serving());
 }
 
-TEST(Transfer, of_a_replica_that_slept_through_views) {
+TEST(Transfer, a_replica_that_missed_several_views_fetches_the_state_and_votes_again) {
     TestCluster cluster(checkpoint_shape());
     const Members awake{0, 1, 2};
     ASSERT_TRUE(write_until(cluster, Height(3), everybody));
@@ -124,7 +124,7 @@ TEST(Transfer, a_replica_that_lost_everything_but_its_votes_comes_back) {
     EXPECT_TRUE(same_state(cluster, 0, 1));
 }
 
-TEST(Transfer, the_same_state_is_asked_for_again_when_nothing_happens) {
+TEST(Transfer, a_stalled_state_transfer_is_requested_again) {
     TestCluster cluster(checkpoint_shape());
     ASSERT_TRUE(write_until(cluster, Height(3), everybody));
     cluster.lose_state(2, "a record is damaged");
@@ -136,7 +136,7 @@ TEST(Transfer, the_same_state_is_asked_for_again_when_nothing_happens) {
 }
 
 // S6: the others have the blocks; one that says that they are gone is not enough to fetch the whole state.
-TEST(Transfer, one_liar_cannot_make_a_replica_fetch_the_state) {
+TEST(Transfer, one_byzantine_peer_cannot_make_a_replica_fetch_the_state) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(checkpoint_shape(off));
@@ -159,7 +159,7 @@ TEST(Transfer, one_liar_cannot_make_a_replica_fetch_the_state) {
 }
 
 // But if nobody else answers, it is believed.
-TEST(Transfer, one_peer_alone_is_believed_when_no_other_helps) {
+TEST(Transfer, the_offer_of_a_single_peer_is_accepted_if_no_other_peer_helps) {
     TestCluster cluster(checkpoint_shape());
     const std::size_t late = leave_one_behind(cluster, Height(3 * step + 1));
     for (int i = 0; i < 300 && !asks(cluster, late); ++i) {
@@ -168,7 +168,7 @@ TEST(Transfer, one_peer_alone_is_believed_when_no_other_helps) {
     EXPECT_TRUE(asks(cluster, late));
 }
 
-TEST(Transfer, only_forward) {
+TEST(Transfer, an_offer_of_an_older_checkpoint_starts_no_state_transfer) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(checkpoint_shape(off));
@@ -186,7 +186,7 @@ TEST(Transfer, only_forward) {
         {"S6-forward"});
 }
 
-TEST(Transfer, goes_on_to_the_newest_checkpoint_and_never_back) {
+TEST(Transfer, a_state_transfer_switches_to_newer_checkpoints_but_never_to_older_ones) {
     TestCluster cluster(checkpoint_shape());
     const std::size_t late = leave_one_behind(cluster, Height(3 * step + 1));
     Blocks old;
@@ -224,7 +224,7 @@ TEST(Transfer, a_false_header_of_the_checkpoint_is_outvoted) {
 }
 
 // The others are no further, and so have nothing to offer: nobody would outvote the liar.
-TEST(Transfer, nobody_renames_the_block_of_a_checkpoint_that_was_committed_here) {
+TEST(Transfer, a_peer_cannot_replace_the_header_of_a_locally_committed_checkpoint) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(checkpoint_shape(off));
@@ -241,7 +241,7 @@ TEST(Transfer, nobody_renames_the_block_of_a_checkpoint_that_was_committed_here)
 }
 
 // V4, pitfall 21 with truncated logs: nobody has the block of an old lock any more.
-TEST(Transfer, an_old_lock_whose_block_is_in_no_log_stops_nobody) {
+TEST(Transfer, an_old_lock_whose_block_is_in_no_log_does_not_stall_the_cluster) {
     TestCluster cluster(checkpoint_shape());
     const std::size_t late = leave_one_behind(cluster, Height(5 * step + 3));
     EXPECT_FALSE(cluster.status(late).lock.view.is_genesis());
@@ -351,7 +351,7 @@ class LostBlocks : public ::testing::TestWithParam<FaultModel> {
     std::vector<BlockRef> lost_;  // lowest first; the last one is still in memory
 };
 
-TEST_P(LostBlocks, are_asked_for_and_stored_again) {
+TEST_P(LostBlocks, are_fetched_and_stored_again) {
     const std::size_t before = stored(lost_[0].id), recent = stored(lost_[2].id);
     cluster_.log_damaged(self_, {{lost_[0].height.minus(1), {}}, lost_[0], lost_[1], lost_[2]});
     EXPECT_EQ(stored(lost_[2].id), recent + 1) << "without asking anybody";
@@ -366,7 +366,7 @@ TEST_P(LostBlocks, are_asked_for_and_stored_again) {
     cluster_.check_agreement();
 }
 
-TEST_P(LostBlocks, peers_are_asked_in_turn_and_not_all_the_time_until_one_answers) {
+TEST_P(LostBlocks, peers_are_asked_in_rotation_and_at_intervals_until_one_responds) {
     const std::size_t before = stored(lost_[0].id);
     cluster_.log_damaged(self_, {lost_[0]});
     const auto asked_before = questions().size();
@@ -409,7 +409,7 @@ class LostBlocksForEver : public LostBlocks {
     LostBlocksForEver() : LostBlocks({"A6-repair"}) {}
 };
 
-TEST_P(LostBlocksForEver, stay_lost_without_the_rule) {
+TEST_P(LostBlocksForEver, corrupt_blocks_are_not_fetched_again_if_the_repair_rule_is_disabled) {
     const std::size_t before = stored(lost_[0].id);
     cluster_.log_damaged(self_, lost_);
     cluster_.run(500);

@@ -86,7 +86,7 @@ class Upgrade {
 };
 
 // R1 is new and leads. Were it to name its newest rules, nobody would take its blocks.
-TEST(Upgrade, a_new_leader_goes_on_by_the_old_rules) {
+TEST(Upgrade, an_upgraded_primary_keeps_the_old_feature_version_in_a_mixed_cluster) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             Upgrade cluster(off);
@@ -101,7 +101,7 @@ TEST(Upgrade, a_new_leader_goes_on_by_the_old_rules) {
         {"N2-rules"});
 }
 
-TEST(Upgrade, the_new_rules_come_with_the_last_replica) {
+TEST(Upgrade, the_feature_version_rises_when_the_last_replica_is_upgraded) {
     Upgrade cluster({});
     ASSERT_TRUE(cluster.write("old"));
     for (const std::size_t replica : {3UL, 2UL, 1UL}) {
@@ -118,7 +118,7 @@ TEST(Upgrade, the_new_rules_come_with_the_last_replica) {
 
 // Nothing is written yet, so R0 and R1 begin with blocks that R2 and R3 refuse. R2 leads the third view and has to read
 // their view changes.
-TEST(Upgrade, a_new_cluster_of_two_releases_begins_by_the_older_one) {
+TEST(Upgrade, a_new_cluster_of_two_releases_starts_at_the_older_feature_version) {
     Upgrade cluster({}, {2, 3});
     cluster.write("first");
     ASSERT_TRUE(cluster.timed.run_until([&] { return cluster.timed.cluster.executed_text(1, "first"); }, 20'000));
@@ -136,7 +136,7 @@ TEST(Upgrade, a_new_cluster_of_two_releases_begins_although_a_member_is_down) {
 }
 
 // R0 proposes a first block by the oldest rules, and from then on claims that it knows no others.
-TEST(Upgrade, a_faulty_first_primary_cannot_hold_a_new_cluster_at_old_rules) {
+TEST(Upgrade, a_faulty_first_primary_cannot_hold_a_new_cluster_at_an_old_feature_version) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off, {0}));
@@ -184,7 +184,7 @@ TEST(Upgrade, a_cluster_without_blocks_begins_at_the_version_of_the_release_that
     }
 }
 
-TEST(Upgrade, who_is_down_is_waited_for_until_a_quorum_of_operators_gives_it_up) {
+TEST(Upgrade, a_member_that_is_down_delays_the_feature_version_until_a_quorum_excludes_it) {
     Upgrade cluster({});
     ASSERT_TRUE(cluster.write("old"));
     cluster.restart_as_new(3);
@@ -202,7 +202,7 @@ TEST(Upgrade, who_is_down_is_waited_for_until_a_quorum_of_operators_gives_it_up)
     EXPECT_EQ(cluster.newest_feature_version(), feature_version_newest);
 }
 
-TEST(Upgrade, one_operator_holds_it) {
+TEST(Upgrade, one_operator_can_hold_back_the_feature_version) {
     for (const std::size_t holder : {0UL, 2UL}) {
         Upgrade cluster({});
         ASSERT_TRUE(cluster.write("old"));
@@ -220,7 +220,7 @@ TEST(Upgrade, one_operator_holds_it) {
 }
 
 // R1 comes to lead, and names the newest rules at once. With the votes of R0 and R2 it would shut R3 out.
-TEST(Upgrade, a_leader_cannot_bring_new_rules_about_by_itself) {
+TEST(Upgrade, a_primary_cannot_raise_the_feature_version_alone) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             Upgrade cluster(off);
@@ -237,7 +237,7 @@ TEST(Upgrade, a_leader_cannot_bring_new_rules_about_by_itself) {
 }
 
 // R3 tells the leader alone that it is new. A leader that believed it would be deposed by the others.
-TEST(Upgrade, who_tells_different_things_costs_no_view) {
+TEST(Upgrade, a_replica_that_announces_inconsistent_feature_versions_causes_no_view_change) {
     Upgrade cluster({});
     ASSERT_TRUE(cluster.write("old"));
     for (const std::size_t replica : {2UL, 1UL, 0UL}) {
@@ -258,7 +258,7 @@ TEST(Upgrade, who_tells_different_things_costs_no_view) {
 }
 
 // R3 says of itself that it is old, for ever.
-TEST(Upgrade, a_new_cluster_begins_with_the_newest_rules) {
+TEST(Upgrade, a_new_cluster_starts_at_the_newest_feature_version) {
     TestCluster cluster(shape_of({}));
     for (std::size_t i = 0; i < 3; ++i) {
         cluster.inject(3, i, Heartbeat{});

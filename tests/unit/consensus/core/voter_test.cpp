@@ -93,7 +93,7 @@ TEST_F(VoterAlone, does_not_follow_a_commit_below_its_base) {
 
 // ---- Prepared blocks and locks
 
-TEST_F(VoterAlone, learns_nothing_prepared_after_it_has_left_the_view) {
+TEST_F(VoterAlone, ignores_prepare_quorums_after_it_has_left_the_view) {
     votes(others, accept_next());
     ASSERT_TRUE(voter->learn_prepared({}));
     votes(others, accept_next());
@@ -176,7 +176,7 @@ TEST_F(VoterAlone, commits_fast_only_with_a_quorum_of_locks_within_the_window) {
 }
 
 // A new view raises its base only above a lock whose rules allow fast commits.
-TEST_F(VoterAlone, does_not_commit_fast_on_locks_of_older_execution_rules) {
+TEST_F(VoterAlone, does_not_commit_fast_on_locks_of_an_older_feature_version) {
     keys.shape.feature_version = feature_version_fast_commits - 1;
     const BlockRef locked = accept_next();
     keys.shape.feature_version = feature_version_fast_commits;
@@ -254,7 +254,7 @@ TEST_F(VoterAlone, commits_without_a_certificate_when_the_votes_have_no_common_p
     EXPECT_FALSE(committed->certificate);
 }
 
-TEST_F(VoterAlone, does_not_count_an_unverified_vote_of_an_exposed_voter) {
+TEST_F(VoterAlone, does_not_count_an_unverified_vote_after_a_bad_signature_from_its_voter) {
     voter->expose(member(3));
     vote_with_a_bad_signature(3, accept_next());
     EXPECT_TRUE(voter->votes().all().empty());
