@@ -16,7 +16,7 @@ loyal_test(client_test
             signing_failure_test.cpp silent_replica_test.cpp loop/event_loop_test.cpp
     LINK client_test_support released_application loyal_client loyal_wire Boost::headers Threads::Threads rapidcheck rapidcheck_gtest
     LABELS unit memory
-    LONG SessionLiars.up_to_f_of_them_change_nothing)
+    LONG SessionLiars.up_to_f_byzantine_replicas_cannot_change_a_result)
 
 loyal_test(page_read_test SOURCES page_read_test.cpp page_bisection_test.cpp
     LINK client_test_support loyal_client loyal_kvstore

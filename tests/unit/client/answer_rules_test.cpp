@@ -21,7 +21,7 @@ Hlc at(std::uint64_t wall_ms) {
     return Hlc(wall_ms, 0);
 }
 
-TEST(ClusterClock, one_replica_is_not_believed_where_one_may_lie) {
+TEST(ClusterClock, has_no_estimate_until_f_plus_1_replicas_report_their_time) {
     ClusterClock clock(4, 2);
     clock.report(ReplicaIndex(0), at(1'000), 0);
     EXPECT_FALSE(clock.believed_ms(0));
@@ -29,7 +29,7 @@ TEST(ClusterClock, one_replica_is_not_believed_where_one_may_lie) {
     EXPECT_EQ(clock.believed_ms(0), 1'000U);
 }
 
-TEST(ClusterClock, reports_are_carried_forward) {
+TEST(ClusterClock, advances_with_local_time_and_ignores_an_older_report) {
     ClusterClock clock(3, 1);
     clock.report(ReplicaIndex(2), at(1'000), 50);
     EXPECT_EQ(clock.believed_ms(80), 1'030U);
@@ -37,7 +37,7 @@ TEST(ClusterClock, reports_are_carried_forward) {
     EXPECT_EQ(clock.believed_ms(90), 1'040U) << "the time of an older block does not turn the clock back";
 }
 
-TEST(ClusterClock, follows_a_time_that_steps_back_or_stands_still_but_not_a_liar_or_a_delayed_message) {
+TEST(ClusterClock, follows_a_clock_that_steps_back_or_stops_but_not_a_byzantine_or_delayed_report) {
     constexpr std::uint64_t minute = 60'000;
     ClusterClock clock(4, 2);
     const auto welcome = [&](std::uint16_t replicas, std::uint64_t time_ms, std::uint64_t now_ms) {
@@ -54,7 +54,7 @@ TEST(ClusterClock, follows_a_time_that_steps_back_or_stands_still_but_not_a_liar
     EXPECT_EQ(welcome(3, 11 * minute, 21 * minute), 30 * minute);
 }
 
-TEST(ClusterClock, an_agreed_block_time_lifts_or_restarts_it) {
+TEST(ClusterClock, an_agreed_block_time_raises_or_resets_the_estimate) {
     ClusterClock clock(4, 2);
     clock.at_least(at(7'000), 10);
     EXPECT_EQ(clock.believed_ms(10), 7'000U);
@@ -65,7 +65,7 @@ TEST(ClusterClock, an_agreed_block_time_lifts_or_restarts_it) {
     EXPECT_EQ(clock.believed_ms(25), 8'005U);
 }
 
-RC_GTEST_PROP(ClusterClock, with_all_honest_reports_in_the_belief_lies_between_two_of_them, ()) {
+RC_GTEST_PROP(ClusterClock, the_estimate_lies_within_the_honest_reports, ()) {
     const auto n = *rc::gen::element<std::size_t>(4, 5, 7, 10);
     const Quorum quorum = Quorum::of(FaultModel::byzantine, n);
     ClusterClock clock(n, quorum.w);
@@ -94,26 +94,26 @@ ReadVote vote(std::uint16_t replica, std::uint8_t result, std::uint64_t executed
 }
 const Quorum four = Quorum::of(FaultModel::byzantine, 4);
 
-TEST(ReadQuorum, q_equal_answers_are_believed) {
+TEST(ReadQuorum, accepts_a_quorum_of_equal_responses) {
     EXPECT_EQ(accepted_result({vote(0, 1, 5, 9), vote(1, 1, 5, 9), vote(2, 1, 5, 9)}, four), value(1));
 }
 
-TEST(ReadQuorum, fewer_than_q_answers_are_not_however_equal) {
+TEST(ReadQuorum, rejects_fewer_than_a_quorum_of_responses_even_if_they_are_equal) {
     EXPECT_FALSE(accepted_result({vote(0, 1, 9, 9), vote(1, 1, 9, 9)}, four));
 }
 
-TEST(ReadQuorum, w_answers_that_reach_the_index_of_some_quorum_are_believed) {
+TEST(ReadQuorum, accepts_f_plus_1_equal_responses_that_reach_the_read_index) {
     EXPECT_EQ(accepted_result({vote(0, 2, 10, 10), vote(1, 2, 10, 10), vote(2, 1, 8, 8)}, four), value(2));
 }
 
-TEST(ReadQuorum, an_inflated_lock_of_one_liar_does_not_stop_the_others) {
+TEST(ReadQuorum, a_byzantine_replica_cannot_block_a_read_by_inflating_its_locked_height) {
     const std::vector<ReadVote> votes = {vote(0, 2, 10, 10), vote(1, 2, 11, 9), vote(2, 1, 8, 8), vote(3, 9, 1, 1'000)};
     EXPECT_EQ(accepted_result(votes, four), value(2));
 }
 
 // Pitfall 9, the client's side: a write that one replica has executed and another has locked. Two old answers and a lie
 // of the same content are a quorum only if nobody among them had the lock.
-TEST(ReadQuorum, two_old_answers_and_an_echo_lose_against_a_lock_among_them) {
+TEST(ReadQuorum, stale_responses_lose_to_a_replica_with_a_higher_locked_height) {
     // R1 locked height 1 and has not executed it: its honest answer is not possible before it has (R2), so it is
     // silent.
     EXPECT_FALSE(accepted_result({vote(2, 0, 0, 0), vote(3, 0, 0, 0)}, four));
@@ -124,13 +124,13 @@ TEST(ReadQuorum, two_old_answers_and_an_echo_lose_against_a_lock_among_them) {
               value(1));
 }
 
-TEST(ReadQuorum, in_the_crash_model_one_answer_that_reaches_the_index_of_a_majority_is_enough) {
+TEST(ReadQuorum, in_the_crash_model_one_response_that_reaches_the_read_index_suffices) {
     const Quorum three = Quorum::of(FaultModel::crash, 3);
     EXPECT_FALSE(accepted_result({vote(0, 1, 10, 10)}, three));
     EXPECT_EQ(accepted_result({vote(1, 1, 7, 7), vote(0, 2, 10, 10)}, three), value(2));
 }
 
-TEST(ReadQuorum, the_claim_is_what_w_replicas_say_they_have_executed) {
+TEST(ReadQuorum, the_executed_height_is_the_highest_that_f_plus_1_replicas_report) {
     EXPECT_EQ(executed_claim({vote(0, 1, 5, 0), vote(1, 1, 9, 0), vote(2, 1, 1'000, 0)}, four), Height(9));
     EXPECT_EQ(executed_claim({vote(0, 1, 5, 0)}, four), Height(0));
 }
@@ -138,7 +138,7 @@ TEST(ReadQuorum, the_claim_is_what_w_replicas_say_they_have_executed) {
 // A model of the replicas: a write at height h is finished, so at least q-fb honest replicas have a lock at or above h,
 // and whoever answers honestly has executed at least its own lock. Liars say anything. No accepted answer may be from
 // before h: results are named after the height class they come from.
-RC_GTEST_PROP(ReadQuorum, a_finished_write_is_never_missed, ()) {
+RC_GTEST_PROP(ReadQuorum, a_read_never_misses_an_acknowledged_write, ()) {
     const auto n = *rc::gen::element<std::size_t>(4, 5, 6, 7);
     const Quorum quorum = Quorum::of(FaultModel::byzantine, n);
     constexpr std::uint64_t finished = 10;
@@ -172,7 +172,7 @@ wire::OutcomeReply word(const kvstore::Outcome& outcome, bool full) {
     return reply;
 }
 
-TEST(Ballot, w_digests_and_one_outcome_that_hashes_to_it) {
+TEST(Ballot, agreement_needs_f_plus_1_digests_and_one_matching_full_outcome) {
     Ballot ballot(4);
     const kvstore::Outcome outcome = ScriptedCluster::outcome(Seq(1));
     ballot.take(ReplicaIndex(0), word(outcome, false));
@@ -192,7 +192,7 @@ TEST(Ballot, one_replica_counts_once) {
     EXPECT_FALSE(ballot.agreed(2));
 }
 
-TEST(Ballot, an_outcome_that_does_not_hash_to_its_digest_is_no_word) {
+TEST(Ballot, ignores_an_outcome_that_does_not_match_its_digest) {
     Ballot ballot(4);
     wire::OutcomeReply forged = word(ScriptedCluster::outcome(Seq(1)), true);
     forged.outcome->revision = kvstore::Revision(666);
@@ -204,7 +204,7 @@ TEST(Ballot, an_outcome_that_does_not_hash_to_its_digest_is_no_word) {
     EXPECT_EQ(ballot.voters(), 0U);
 }
 
-TEST(Ballot, a_later_word_replaces_the_earlier_one) {
+TEST(Ballot, a_later_reply_of_a_replica_replaces_its_earlier_one) {
     Ballot ballot(4);
     const kvstore::Outcome refused = ScriptedCluster::outcome(Seq(1), kvstore::Status::window);
     const kvstore::Outcome done = ScriptedCluster::outcome(Seq(1));

@@ -102,7 +102,7 @@ class AnyEpoch : public testing::Test {
     const Membership first = cluster.membership(), second = next_epoch(first, 100), third = next_epoch(second, 200);
 };
 
-TEST_F(AnyEpoch, a_receipt_of_each_epoch_verifies_in_each_and_names_numbers) {
+TEST_F(AnyEpoch, a_receipt_verifies_in_every_epoch_and_names_its_signers_by_id) {
     for (const Membership* then : {&first, &second, &third}) {
         const std::uint16_t lowest = then->id_of(ReplicaIndex(0));
         const proof::Proof proof = receipt_in(*then, 50);
@@ -116,7 +116,7 @@ TEST_F(AnyEpoch, a_receipt_of_each_epoch_verifies_in_each_and_names_numbers) {
     }
 }
 
-TEST_F(AnyEpoch, a_receipt_needs_the_handovers_of_its_own_epoch_and_no_other) {
+TEST_F(AnyEpoch, a_receipt_needs_exactly_the_epoch_change_certificates_of_its_epoch) {
     proof::Proof proof = receipt_in(second, 150);
     for (const Membership* other : {&first, &third}) {
         proof.handovers = other->handovers_from({});
@@ -124,12 +124,12 @@ TEST_F(AnyEpoch, a_receipt_needs_the_handovers_of_its_own_epoch_and_no_other) {
     }
 }
 
-TEST_F(AnyEpoch, who_knows_the_end_of_an_epoch_believes_nothing_signed_in_it_of_later_blocks) {
+TEST_F(AnyEpoch, rejects_a_receipt_for_a_block_after_the_end_of_its_epoch) {
     EXPECT_TRUE(check(second, receipt_in(first, 100)));
     EXPECT_THAT(check(second, receipt_in(first, 101)).error().message, testing::HasSubstr("had ended before"));
 }
 
-TEST_F(AnyEpoch, no_byte_of_carried_handovers_can_be_changed_even_where_they_are_known) {
+TEST_F(AnyEpoch, rejects_any_changed_byte_in_epoch_change_certificates_even_known_ones) {
     const Bytes good = second.handovers_from({});
     for (std::size_t at = 0; at < good.size(); at += 3) {
         Bytes changed = good;
@@ -142,7 +142,7 @@ TEST_F(AnyEpoch, no_byte_of_carried_handovers_can_be_changed_even_where_they_are
     EXPECT_FALSE(carried(third, third.handovers_from(Epoch(1))));
 }
 
-TEST_F(AnyEpoch, another_end_of_a_known_epoch_is_refused_and_so_is_one_that_nobody_approved) {
+TEST_F(AnyEpoch, rejects_a_conflicting_or_unapproved_epoch_change) {
     const Bytes other = next_epoch(first, 101).handovers_from({});
     EXPECT_TRUE(carried(first, other));
     EXPECT_FALSE(carried(second, other));
@@ -151,7 +151,7 @@ TEST_F(AnyEpoch, another_end_of_a_known_epoch_is_refused_and_so_is_one_that_nobo
     EXPECT_TRUE(carried(unapproved, unapproved.handovers_from({})));
 }
 
-TEST_F(AnyEpoch, evidence_convicts_who_had_the_place_when_it_signed_whichever_view_it_names) {
+TEST_F(AnyEpoch, evidence_convicts_the_member_that_signed_it_whichever_view_it_names) {
     for (const Epoch named : {Epoch(0), Epoch(1), Epoch(7)}) {
         const auto vote = [&](const char* block) {
             return vote_of(second, 0, consensus::first_view_of(named), {Height(150), crypto::digest_of(block, {})});
@@ -206,7 +206,7 @@ TakeOptions options_for(const config::Cluster& cluster, const std::filesystem::p
     return options;
 }
 
-TEST_F(AnyEpoch, a_backup_goes_on_with_the_next_members_and_keeps_the_signatures_that_it_has) {
+TEST_F(AnyEpoch, a_backup_continues_across_a_membership_change_and_keeps_its_signatures) {
     const loyal::test::TemporaryDirectory directory;
     ChangingSource source(cluster, second);
     const TakeOptions options = options_for(cluster, directory / "backup");
@@ -221,7 +221,7 @@ TEST_F(AnyEpoch, a_backup_goes_on_with_the_next_members_and_keeps_the_signatures
     EXPECT_FALSE(check_is_of(*facts, config::in_epoch(cluster, next_epoch(first, 31))));
 }
 
-TEST_F(AnyEpoch, a_backup_of_format_3_goes_on_with_the_next_members) {
+TEST_F(AnyEpoch, a_backup_of_format_3_continues_across_a_membership_change) {
     const loyal::test::TemporaryDirectory directory;
     const config::Cluster tree = test::sample_cluster(consensus::FaultModel::byzantine, consensus::StateFormat::tree);
     ChangingSource source(tree, next_epoch(tree.membership(), 100), 3);
@@ -267,7 +267,7 @@ TEST_F(ConvertingBackup, starts_again_in_format_3_when_the_old_state_is_gone) {
     EXPECT_EQ(facts.keys, 310U);
 }
 
-TEST_F(AnyEpoch, the_record_of_members_is_not_restored) {
+TEST_F(AnyEpoch, a_restore_drops_the_membership_record) {
     EXPECT_EQ(restored_record({kvstore::StateTable::meta, bytes_of(kvstore::governance_key), {1, 2}}, 5).value(),
               std::nullopt);
 }

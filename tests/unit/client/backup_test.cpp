@@ -115,7 +115,7 @@ class LinkedBackup : public BackupWorld {
     LinkedBackup() : BackupWorld(StateFormat::linked_tables) {}
 };
 
-TEST_P(Backup, holds_every_record_and_proves_itself) {
+TEST_P(Backup, holds_every_record_and_verifies) {
     everybody_has(interval, 500);
     const auto report = take_backup(options(), source);
     ASSERT_TRUE(report) << report.error().message;
@@ -166,7 +166,7 @@ TEST_P(Backup, is_sent_as_a_snapshot_only_after_it_has_been_verified) {
     expect_backup_of(interval, 300);
 }
 
-TEST_P(Backup, holds_the_state_that_was_kept_for_it) {
+TEST_P(Backup, holds_the_requested_snapshot_with_f_plus_1_signatures) {
     everybody_has(interval, 10);
     source.on_keep = [this] { everybody_has(interval + 7, 300); };
     source.kept = consensus::Height(interval + 7);
@@ -187,7 +187,7 @@ TEST_P(Backup, holds_the_state_that_was_kept_for_it) {
     EXPECT_EQ(facts->root(), report->root);
 }
 
-TEST_P(Backup, believes_no_single_replica) {
+TEST_P(Backup, fails_if_only_one_replica_signs_the_snapshot) {
     source.kept = consensus::Height(interval + 7);
     source.current[2] = std::make_shared<const Snapshot>(cluster, interval + 7, sample_data(10));
     TakeOptions impatient = options();
@@ -199,7 +199,7 @@ TEST_P(Backup, believes_no_single_replica) {
 }
 
 // Each takes longer than the patience; the first one is ready at once, or lies.
-TEST_P(Backup, waits_while_as_many_replicas_as_must_agree_get_further) {
+TEST_P(Backup, does_not_time_out_while_f_plus_1_replicas_make_progress) {
     source.kept = consensus::Height(interval + 7);
     std::uint32_t asked = 0;
     source.looked_at = [&](consensus::ReplicaIndex replica) {
@@ -215,7 +215,7 @@ TEST_P(Backup, waits_while_as_many_replicas_as_must_agree_get_further) {
     expect_backup_of(interval + 7, 10);
 }
 
-TEST_P(Backup, does_not_wait_for_a_single_replica_that_says_so) {
+TEST_P(Backup, times_out_if_only_one_replica_reports_progress) {
     source.kept = consensus::Height(interval + 7);
     std::uint32_t asked = 0;
     source.looked_at = [&](consensus::ReplicaIndex replica) {
@@ -229,7 +229,7 @@ TEST_P(Backup, does_not_wait_for_a_single_replica_that_says_so) {
     EXPECT_LT(asked, 50U);
 }
 
-TEST_P(Backup, has_patience_anew_with_a_newer_state) {
+TEST_P(Backup, restarts_its_timeout_when_it_switches_to_a_newer_snapshot) {
     everybody_has(interval + 7, 2'000, "old ");
     source.kept = consensus::Height(interval + 7);
     TakeOptions impatient = options();
@@ -253,7 +253,7 @@ TEST_P(Backup, has_patience_anew_with_a_newer_state) {
     expect_backup_of(interval + 9, 2'100, "new ");
 }
 
-TEST_P(Backup, of_a_cluster_without_checkpoints_says_so_at_once) {
+TEST_P(Backup, fails_immediately_if_the_cluster_takes_no_checkpoints) {
     cluster.checkpoint_interval = 0;
     source.kept = consensus::Height(interval + 7);
     source.on_keep = [] { FAIL(); };
@@ -263,7 +263,7 @@ TEST_P(Backup, of_a_cluster_without_checkpoints_says_so_at_once) {
     EXPECT_THAT(report.error().message, HasSubstr("checkpoint_interval = 0"));
 }
 
-TEST_P(Backup, goes_on_with_the_state_that_another_backup_had_kept) {
+TEST_P(Backup, switches_to_the_snapshot_that_another_backup_requested) {
     everybody_has(interval + 7, 2'000, "old ");
     source.kept = consensus::Height(interval + 7);
     std::size_t asked = 0;
@@ -279,7 +279,7 @@ TEST_P(Backup, goes_on_with_the_state_that_another_backup_had_kept) {
     expect_backup_of(interval + 9, 2'100, "new ");
 }
 
-TEST_P(Backup, of_a_checkpoint_asks_for_nothing) {
+TEST_P(Backup, of_a_checkpoint_requests_no_snapshot) {
     everybody_has(interval, 10);
     source.on_keep = [] { FAIL(); };
     TakeOptions as_it_is = options();
@@ -290,7 +290,7 @@ TEST_P(Backup, of_a_checkpoint_asks_for_nothing) {
     expect_backup_of(interval, 10);
 }
 
-TEST_P(Backup, is_written_where_renames_know_no_flags) {
+TEST_P(Backup, works_on_a_file_system_without_rename_flags) {
     everybody_has(interval, 20);
     const loyal::test::NoRenameFlags as_on_nfs;
     const auto report = take_backup(options(), source);
@@ -299,7 +299,7 @@ TEST_P(Backup, is_written_where_renames_know_no_flags) {
     EXPECT_EQ(entries_in(directory.path()), 1U) << "the temporary files are gone";
 }
 
-TEST_P(Backup, does_without_replicas_that_lie_and_names_them) {
+TEST_P(Backup, succeeds_despite_byzantine_replicas_and_names_them) {
     everybody_has(interval, 500);
     source.spoil = [](consensus::ReplicaIndex replica, const consensus::StateRequest&, consensus::StateChunk& chunk) {
         if (replica.value == 2 && chunk.content && !chunk.content->empty()) {
@@ -314,7 +314,7 @@ TEST_P(Backup, does_without_replicas_that_lie_and_names_them) {
     expect_backup_of(interval, 500);
 }
 
-TEST_P(Backup, does_without_replicas_that_are_away) {
+TEST_P(Backup, succeeds_despite_unreachable_replicas) {
     everybody_has(interval, 200);
     source.unreachable[consensus::ReplicaIndex(1)] = Error{Errc::unavailable, "connection refused"};
     source.unreachable[consensus::ReplicaIndex(3)] = Error{Errc::unavailable, "connection refused"};
@@ -346,7 +346,7 @@ TEST_P(Backup, waits_for_the_certificate_of_a_checkpoint_that_is_due) {
     expect_backup_of(interval, 10);
 }
 
-TEST_P(Backup, follows_a_cluster_that_has_forgotten_the_checkpoint) {
+TEST_P(Backup, switches_to_a_newer_checkpoint_if_the_replicas_discard_the_first) {
     everybody_has(interval, 2'000, "old ");
     source.before_part = [this](std::size_t answered) {
         if (is_midway(answered, 400)) {
@@ -359,7 +359,7 @@ TEST_P(Backup, follows_a_cluster_that_has_forgotten_the_checkpoint) {
     expect_backup_of(4 * interval, 2'100, "new ");
 }
 
-TEST_P(Backup, says_how_far_away_the_first_checkpoint_is) {
+TEST_P(Backup, reports_the_blocks_that_remain_until_the_first_checkpoint) {
     const auto report = take_backup(options(), source);
     ASSERT_FALSE(report);
     EXPECT_EQ(report.error().code, Errc::not_found);
@@ -367,7 +367,7 @@ TEST_P(Backup, says_how_far_away_the_first_checkpoint_is) {
     EXPECT_EQ(entries_in(directory.path()), 0U);
 }
 
-TEST_P(Backup, says_why_nobody_could_be_asked) {
+TEST_P(Backup, reports_a_permission_error_if_all_replicas_deny_it) {
     for (std::uint16_t id = 0; id < 4; ++id) {
         source.unreachable[consensus::ReplicaIndex(id)] = Error{Errc::permission, "only a client with the admin right"};
     }
@@ -416,7 +416,7 @@ TEST_P(Backup, counts_each_replica_once_per_poll) {
     expect_backup_of(interval + 7, 10);
 }
 
-TEST_P(Backup, gives_up_when_nothing_comes) {
+TEST_P(Backup, times_out_without_a_file_if_the_replicas_stop_responding) {
     everybody_has(interval, 100);
     source.before_part = [this](std::size_t answered) {
         if (is_midway(answered, 50)) {
@@ -433,7 +433,7 @@ TEST_P(Backup, gives_up_when_nothing_comes) {
     EXPECT_EQ(entries_in(directory.path()), 0U);
 }
 
-TEST_P(Backup, replaces_a_file_only_when_told) {
+TEST_P(Backup, overwrites_a_file_only_with_force) {
     everybody_has(interval, 10);
     write_text(path(), "mine");
     const auto refused = take_backup(options(), source);
@@ -465,7 +465,7 @@ TEST_P(Backup, never_replaces_a_pipe_or_the_name_of_a_descriptor) {
     EXPECT_TRUE(take_backup(forced, source)) << "a link to a regular file is replaced";
 }
 
-TEST_P(Backup, deletes_only_its_own_leftovers) {
+TEST_P(Backup, deletes_a_partial_file_only_if_it_is_an_interrupted_backup) {
     everybody_has(interval, 10);
     write_text(directory / "backup.spool", "mine");
     write_text(directory / "backup.partial", "mine");
@@ -479,7 +479,7 @@ TEST_P(Backup, deletes_only_its_own_leftovers) {
     EXPECT_EQ(entries_in(directory.path()), 2U);
 }
 
-TEST_P(Backup, of_the_crash_model_is_whole_but_not_proved) {
+TEST_P(Backup, of_the_crash_model_verifies_as_intact_but_unsigned) {
     cluster = sample_cluster(consensus::FaultModel::crash, GetParam());
     everybody_has(interval, 10);
     ASSERT_TRUE(take_backup(options(), source));
@@ -501,7 +501,7 @@ TEST_P(Backup, with_any_flipped_byte_is_refused) {
     }
 }
 
-TEST_P(Backup, cut_anywhere_or_lengthened_is_refused) {
+TEST_P(Backup, truncated_or_extended_is_refused) {
     everybody_has(interval, 60);
     ASSERT_TRUE(take_backup(options(), source));
     const std::string good = read_text(path());
@@ -558,7 +558,7 @@ class ForgedBackup : public LinkedBackup {
     }
 };
 
-TEST_F(ForgedBackup, untouched_is_accepted) {
+TEST_F(ForgedBackup, an_unmodified_backup_is_accepted) {
     EXPECT_EQ(refusal_of({}), "");
 }
 
@@ -583,7 +583,7 @@ TEST_F(ForgedBackup, with_another_certificate_is_refused) {
     EXPECT_THAT(refusal_of({{}, block, {}}), HasSubstr("different blocks"));
 }
 
-TEST_F(ForgedBackup, with_other_words_for_its_state_is_refused) {
+TEST_F(ForgedBackup, with_invalid_snapshot_signatures_is_refused) {
     const auto said = [](const Snapshot& state, std::vector<std::uint16_t> replicas) {
         kvstore::SnapshotProof proof = state.word_of(consensus::ReplicaIndex(replicas.front()));
         for (std::size_t i = 1; i < replicas.size(); ++i) {
@@ -658,7 +658,7 @@ class ForgedTreeBackup : public BackupWorld {
     const Snapshot snapshot{cluster, interval, sample_data(20)};
 };
 
-TEST_F(ForgedTreeBackup, untouched_is_accepted) {
+TEST_F(ForgedTreeBackup, an_unmodified_backup_is_accepted) {
     EXPECT_EQ(refusal_of(untouched()), "");
 }
 
@@ -747,7 +747,7 @@ TEST_F(TreeBackup, has_no_temporary_file_that_a_kill_could_leave) {
 
 // ---- What comes along
 
-TEST_F(LinkedBackup, restored_records_are_the_users_data_and_nothing_else) {
+TEST_F(LinkedBackup, a_restore_keeps_only_the_records_with_user_data) {
     everybody_has(interval, 5);
     std::size_t keys = 0, sessions = 0, metas = 0;
     for (const auto& [name, record] : source.current[0]->records()) {
@@ -787,7 +787,7 @@ TEST_F(LinkedBackup, restored_records_are_the_users_data_and_nothing_else) {
     EXPECT_EQ(metas, 1U);
 }
 
-TEST(RestoredRecord, of_a_lock_has_a_token_that_nobody_ever_had) {
+TEST(RestoredRecord, a_lock_gets_a_fencing_token_that_was_never_issued) {
     kvstore::LockReport lock{7, {{kvstore::LeaseId(3), {}, {}}}};
     const auto restored =
         restored_record({kvstore::StateTable::locks, bytes_of("lock"), kvstore::encode_lock_report(lock)}, 1'000);
@@ -806,7 +806,7 @@ TEST(RestoredRecord, of_a_guest_mark_is_kept_only_with_the_clients) {
 }
 
 // Otherwise there would be two gaps between its revisions.
-TEST(RestoredRecord, of_a_cluster_that_was_restored_itself_forgets_what_was_before_that) {
+TEST(RestoredRecord, a_second_restore_compacts_the_history_before_the_first) {
     kvstore::StateMeta meta;
     meta.revision = kvstore::Revision(5'005);
     meta.hlc = consensus::Hlc(2'000, 0);

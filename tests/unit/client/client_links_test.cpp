@@ -48,7 +48,7 @@ TEST(ClientLinks, writes_and_reads_back) {
     EXPECT_TRUE(client->read_sync(key_range("absent")).range.items.empty());
 }
 
-TEST(ClientLinks, the_welcome_that_accompanies_the_handshake_is_enough_to_write) {
+TEST(ClientLinks, can_write_as_soon_as_the_handshake_completes) {
     LoopbackCluster cluster;
     cluster.greet_early();
     const WriteResult written = open(cluster.options())->write_sync(put("k"));
@@ -120,7 +120,7 @@ TEST(ClientLinks, a_lease_is_renewed_again_while_a_response_is_overdue) {
     EXPECT_GE(cluster.executed(), 3U) << "the put and two renewals";
 }
 
-TEST(ClientLinks, a_stale_read_comes_from_whoever_is_there_or_from_the_one_that_was_named) {
+TEST(ClientLinks, a_stale_read_uses_any_reachable_replica_unless_one_is_named) {
     LoopbackCluster cluster;
     cluster.stop(0);
     cluster.stop(1);
@@ -172,7 +172,7 @@ TEST(ClientLinks, many_threads_share_one_client) {
     EXPECT_EQ(cluster.executed(), static_cast<std::size_t>(threads * each)) << "each exactly once";
 }
 
-TEST(ClientLinks, nobody_there_is_told_soon_and_surely_not_applied) {
+TEST(ClientLinks, a_write_fails_fast_as_not_applied_if_no_replica_is_reachable) {
     LoopbackCluster cluster;
     const ClientOptions options = cluster.options();
     for (std::size_t i = 0; i < 4; ++i) {
@@ -196,7 +196,7 @@ TEST(ClientLinks, an_unknown_key_is_denied) {
     EXPECT_EQ(cluster.executed(), 0U);
 }
 
-TEST(ClientLinks, a_replica_with_another_key_is_not_spoken_to_and_the_others_serve) {
+TEST(ClientLinks, ignores_a_replica_with_the_wrong_key_and_uses_the_others) {
     LoopbackCluster cluster;
     ClientOptions options = cluster.options();
     options.cluster.replicas[0].public_key = options.cluster.replicas[1].public_key;
@@ -251,7 +251,7 @@ TEST(ClientLinks, a_connection_has_keepalive_and_no_deadline_for_unread_data) {
     EXPECT_EQ(connections, 1);
 }
 
-TEST(ClientLinks, broken_links_come_back_and_nothing_is_lost_or_doubled) {
+TEST(ClientLinks, reconnects_without_losing_or_duplicating_writes) {
     LoopbackCluster cluster;
     const auto client = open(cluster.options());
     std::size_t asked = 0;
@@ -346,7 +346,7 @@ TEST(ClientLinks, a_patient_client_waits_until_its_key_is_added) {
     EXPECT_EQ(written.get().verdict(), Verdict::success);
 }
 
-TEST(ClientLinks, silence_may_have_been_applied) {
+TEST(ClientLinks, a_write_without_a_response_is_maybe_applied) {
     LoopbackCluster cluster;
     cluster.set_silent(true);
     ClientOptions options = cluster.options();
@@ -358,7 +358,7 @@ TEST(ClientLinks, silence_may_have_been_applied) {
     EXPECT_FALSE(client->read_sync(key_range("k")).ok);
 }
 
-TEST(ClientLinks, status_has_a_row_for_every_replica_also_for_one_that_is_gone) {
+TEST(ClientLinks, status_lists_every_replica_including_an_unreachable_one) {
     LoopbackCluster cluster;
     cluster.stop(2);
     const auto client = open(cluster.options());
@@ -370,7 +370,7 @@ TEST(ClientLinks, status_has_a_row_for_every_replica_also_for_one_that_is_gone) 
     EXPECT_NE(status[2].why.find("refused"), std::string::npos) << status[2].why;
 }
 
-TEST(ClientLinks, a_fault_is_set_or_refused_by_the_replica_itself) {
+TEST(ClientLinks, a_fault_command_returns_the_response_or_refusal_of_the_replica) {
     LoopbackCluster cluster;
     const auto client = open(cluster.options());
     const auto none = client->control_sync(consensus::ReplicaId(1), "none");
@@ -382,7 +382,7 @@ TEST(ClientLinks, a_fault_is_set_or_refused_by_the_replica_itself) {
     EXPECT_EQ(client->control_sync(consensus::ReplicaId(9), "none").error().code, Errc::invalid_argument);
 }
 
-TEST(ClientLinks, closing_answers_everything_and_what_comes_later) {
+TEST(ClientLinks, close_fails_all_pending_and_later_operations) {
     LoopbackCluster cluster;
     cluster.set_silent(true);
     const auto client = open(cluster.options());
@@ -399,7 +399,7 @@ TEST(ClientLinks, closing_answers_everything_and_what_comes_later) {
     client->close();
 }
 
-TEST(ClientLinks, more_operations_than_allowed_are_refused_at_once) {
+TEST(ClientLinks, operations_above_the_pending_limit_fail_immediately) {
     LoopbackCluster cluster;
     cluster.set_silent(true);
     ClientOptions options = cluster.options();
@@ -411,7 +411,7 @@ TEST(ClientLinks, more_operations_than_allowed_are_refused_at_once) {
     EXPECT_NE(first.get().certainty, Certainty::done);
 }
 
-TEST(ClientLinks, options_that_make_no_sense_are_refused) {
+TEST(ClientLinks, invalid_options_are_refused) {
     LoopbackCluster cluster;
     ClientOptions options = cluster.options();
     options.identity = nullptr;

@@ -39,39 +39,39 @@ class LastBlockOf : public testing::Test {
     std::map<BlockRef, BlockRef> parents_;
 };
 
-TEST_F(LastBlockOf, a_lock_above_every_commit_is_it) {
+TEST_F(LastBlockOf, chooses_a_locked_block_above_all_commits) {
     EXPECT_EQ(last({{lock(0, "a"), lock(0, "aa")}, {lock(0, "aa"), lock(0, "aaaa")}, {}, 2}).voted, block("aaaa"));
 }
 
-TEST_F(LastBlockOf, locks_is_the_one_of_the_later_view_though_it_is_lower) {
+TEST_F(LastBlockOf, prefers_the_lock_of_the_later_view_even_at_a_lower_height) {
     EXPECT_EQ(last({{lock(0, "a")}, {lock(1, "aaaa"), lock(2, "ab")}, {}, 2}).voted, block("ab"));
     EXPECT_EQ(last({{lock(2, "a")}, {lock(1, "aaaa")}, {}, 2}).voted, block("a"));
 }
 
 // In the crash fault model only the view in which a committed block was proposed is known.
-TEST_F(LastBlockOf, a_commit_and_a_lock_beside_or_below_it_is_the_commit) {
+TEST_F(LastBlockOf, prefers_a_commit_to_a_conflicting_or_lower_lock) {
     EXPECT_EQ(last({{lock(1, "ab")}, {lock(2, "aaaa"), lock(3, "a")}, {}, 2}).voted, block("ab"));
 }
 
-TEST_F(LastBlockOf, votes_above_the_lock_is_what_enough_of_them_contain_in_whichever_later_view) {
+TEST_F(LastBlockOf, chooses_the_common_ancestor_of_enough_votes_above_the_lock) {
     const LastBlock found = last({{lock(1, "a")}, {lock(1, "aa")}, {vote(1, "aaaaa"), vote(2, "aaaab")}, 2});
     EXPECT_EQ(found.certified, block("aa"));
     EXPECT_EQ(found.voted, block("aaaa"));
     EXPECT_TRUE(found.is_sure);
 }
 
-TEST_F(LastBlockOf, votes_of_an_earlier_view_or_beside_the_lock_is_the_lock) {
+TEST_F(LastBlockOf, ignores_votes_that_are_older_than_the_lock_or_conflict_with_it) {
     EXPECT_EQ(last({{lock(2, "aa")}, {}, {vote(1, "aaa"), vote(1, "aaa")}, 2}).voted, block("aa"));
     EXPECT_EQ(last({{lock(2, "aa")}, {}, {vote(2, "aba"), vote(2, "aba")}, 2}).voted, block("aa"));
 }
 
-TEST_F(LastBlockOf, two_correct_replicas_and_a_liar_is_what_both_voted_for) {
+TEST_F(LastBlockOf, chooses_the_block_of_two_correct_votes_despite_a_byzantine_one) {
     for (const char* lie : {"a", "abbbb", "aab"}) {
         EXPECT_EQ(last({{lock(0, "a")}, {}, {vote(0, lie), vote(0, "aaa"), vote(0, "aaa")}, 2}).voted, block("aaa"));
     }
 }
 
-TEST_F(LastBlockOf, a_vote_for_what_is_damaged_is_not_sure) {
+TEST_F(LastBlockOf, is_uncertain_if_an_ancestor_of_the_voted_block_is_missing) {
     missing = "aa";
     EXPECT_FALSE(last({{lock(0, "a")}, {}, {vote(0, "aaa"), vote(0, "aaa")}, 2}).is_sure);
 }
@@ -98,7 +98,7 @@ class KeptClients : public testing::Test {
     const kvstore::ClientRecord a = named("a", 7), b = named("b", 7), c = named("c", 7);
 };
 
-TEST_F(KeptClients, an_operator_that_could_not_approve_stays_an_operator_that_cannot) {
+TEST_F(KeptClients, a_restore_does_not_turn_an_operator_into_an_approver) {
     for (const auto& each : {a, b, c}) {
         add(each);
     }
@@ -109,7 +109,7 @@ TEST_F(KeptClients, an_operator_that_could_not_approve_stays_an_operator_that_ca
     EXPECT_EQ(founders.approvals, 2);
 }
 
-TEST_F(KeptClients, the_admins_of_new_members_take_the_place_of_the_approvers) {
+TEST_F(KeptClients, the_admins_of_new_members_replace_the_old_approvers) {
     add(a);
     add(b);
     founders.clients = {{"x-admin", a.key, 7}};
@@ -123,7 +123,7 @@ TEST_F(KeptClients, the_admins_of_new_members_take_the_place_of_the_approvers) {
     EXPECT_EQ(keep_clients(clients, roster, {{"a", 1}}, founders).error().code, Errc::invalid_argument);
 }
 
-TEST_F(KeptClients, those_for_whom_the_file_has_no_room_are_in_the_state) {
+TEST_F(KeptClients, clients_beyond_the_limit_of_the_cluster_file_go_into_the_state) {
     for (std::size_t i = 0; i < limits::clients_max + 5; ++i) {
         add(named("app" + std::to_string(i), 1));
     }

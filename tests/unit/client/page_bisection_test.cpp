@@ -67,7 +67,7 @@ class ScannedGaps : public testing::TestWithParam<std::uint8_t> {
     kvstore::Range all = kvstore::test::between("k", "l");
 };
 
-TEST_P(ScannedGaps, pages_cross_them_in_both_directions) {
+TEST_P(ScannedGaps, paging_skips_runs_of_deleted_keys_in_both_directions) {
     ASSERT_EQ(client->read_sync(all).status, kvstore::Status::too_large);
     EXPECT_EQ(paged(), (std::vector{key(300), key(601)}));
     EXPECT_EQ(paged(StaleSource{}), (std::vector{key(300), key(601)}));
@@ -144,7 +144,7 @@ TEST(PageBisection, reaches_any_key_and_tries_few_pages) {
 }
 
 // A stale read trusts one replica, whose counts can be anything.
-TEST(PageBisection, ends_whatever_the_counts_are) {
+TEST(PageBisection, terminates_whatever_counts_a_replica_returns) {
     std::mt19937 random(1);
     for (unsigned keys_one_in : {1U, 2U, 1'000'000U}) {
         PageRead read(kvstore::test::between("k", "l"));

@@ -62,7 +62,7 @@ class Gaps : public testing::Test {
     kvstore::Range all = store::between("k", "l");
 };
 
-TEST_F(Gaps, pages_cross_them_in_both_directions) {
+TEST_F(Gaps, paging_skips_runs_of_deleted_keys_in_both_directions) {
     // Format 3 skips deleted keys.
     ASSERT_EQ(client->read_sync(all).status, tests_format_2() ? kvstore::Status::too_large : kvstore::Status::ok);
     EXPECT_EQ(paged(all), (Keys{key(300), key(601)}));
@@ -144,7 +144,7 @@ TEST(WholeRange, a_list_of_several_pages_reads_each_key_once_at_one_revision) {
 }
 
 // A stale read trusts one replica, which can claim that the run of deleted keys never ends.
-TEST(PageRead, an_endless_gap_fails) {
+TEST(PageRead, fails_if_a_replica_reports_deleted_keys_without_end) {
     PageRead read(store::between("k", "l"));
     ReadResult result;
     bool is_final = false;

@@ -53,7 +53,7 @@ TEST(ProofFile, every_proof_is_read_back_and_has_one_encoding) {
     }
 }
 
-TEST(ProofFile, what_is_no_proof_and_what_is_damaged_are_told_apart) {
+TEST(ProofFile, distinguishes_a_corrupt_proof_from_another_kind_of_file) {
     const Bytes& good = byzantine().proofs().front();
     EXPECT_EQ(decode_proof({}).error().code, Errc::invalid_argument);
     EXPECT_EQ(decode_proof(view_of("hello, world")).error().code, Errc::invalid_argument);
@@ -69,7 +69,7 @@ TEST(ProofFile, what_is_no_proof_and_what_is_damaged_are_told_apart) {
     }
 }
 
-TEST(ProofFile, a_file_is_written_once) {
+TEST(ProofFile, is_never_overwritten) {
     std::string pattern = (std::filesystem::temp_directory_path() / "loyal-proof-XXXXXX").string();
     const std::filesystem::path directory = ::mkdtemp(pattern.data());
     const auto proof = *decode_proof(byzantine().proofs().front());
@@ -82,7 +82,7 @@ TEST(ProofFile, a_file_is_written_once) {
     std::filesystem::remove_all(directory);
 }
 
-TEST(Receipt, needs_exactly_w_signatures_of_different_replicas) {
+TEST(Receipt, needs_signatures_of_exactly_f_plus_1_different_replicas) {
     auto [proof, operation] = all_of<ProvenOperation>(byzantine()).front();
     auto& signatures = std::get<SignedReceipt>(proof.content).signatures;
     ASSERT_EQ(signatures.size(), 2U);
@@ -101,7 +101,7 @@ TEST(Receipt, needs_exactly_w_signatures_of_different_replicas) {
     EXPECT_TRUE(verifies(crash(), alone));
 }
 
-TEST(Receipt, is_worth_nothing_in_another_cluster) {
+TEST(Receipt, does_not_verify_in_another_cluster) {
     auto [proof, operation] = all_of<ProvenOperation>(byzantine()).front();
     proof.cluster_id.bytes[0] ^= 1U;
     EXPECT_FALSE(verifies(byzantine(), proof));
@@ -121,7 +121,7 @@ TEST(Receipt, proves_absence_and_refusal_as_well_as_success) {
     }
 }
 
-TEST(StateProof, of_values_and_of_absences_with_neighbours_and_without) {
+TEST(StateProof, proves_present_and_absent_keys_with_and_without_neighbors) {
     int values = 0;
     int absences = 0;
     int beside_others = 0;
@@ -139,7 +139,7 @@ TEST(StateProof, of_values_and_of_absences_with_neighbours_and_without) {
     EXPECT_GT(beside_others, 0);
 }
 
-TEST(StateProof, a_record_cannot_be_left_out_nor_made_up) {
+TEST(StateProof, rejects_an_omitted_or_invented_record) {
     for (auto& [proof, record] : all_of<ProvenRecord>(byzantine())) {
         auto& state = std::get<kvstore::StateProof>(proof.content);
         const auto honest = state;
@@ -162,7 +162,7 @@ TEST(StateProof, a_record_cannot_be_left_out_nor_made_up) {
     }
 }
 
-TEST(StateProof, an_absent_key_of_the_same_bucket_is_absent_too) {
+TEST(StateProof, a_proof_of_absence_covers_other_absent_keys_of_its_bucket) {
     const auto& keys = byzantine().keys();
     for (auto& [proof, record] : all_of<ProvenRecord>(byzantine())) {
         auto& state = std::get<kvstore::StateProof>(proof.content);
@@ -176,7 +176,7 @@ TEST(StateProof, an_absent_key_of_the_same_bucket_is_absent_too) {
     }
 }
 
-TEST(StateProof, the_crash_model_and_the_byzantine_one_do_not_believe_each_others) {
+TEST(StateProof, a_byzantine_cluster_rejects_a_proof_of_the_crash_model) {
     auto [proof, record] = all_of<ProvenRecord>(byzantine()).front();
     auto [other, same] = all_of<ProvenRecord>(crash()).front();
     auto& state = std::get<kvstore::StateProof>(proof.content);
@@ -187,7 +187,7 @@ TEST(StateProof, the_crash_model_and_the_byzantine_one_do_not_believe_each_other
 }
 
 // The check itself is checked: an objection is raised against what is false.
-TEST(Mutations, the_judge_knows_false_from_true) {
+TEST(Mutations, the_oracle_accepts_true_proofs_and_objects_to_false_ones) {
     auto [proof, operation] = all_of<ProvenOperation>(byzantine()).front();
     const Bytes file = encode_proof(proof);
     Proven proven{operation, {}};
@@ -202,7 +202,7 @@ TEST(Mutations, the_judge_knows_false_from_true) {
     EXPECT_NE(byzantine().objection(file, state, Proven{record, {}}), "") << "other bytes than the proof's";
 }
 
-TEST(Mutations, few_are_enough_to_find_no_false_one_here) {
+TEST(Mutations, no_mutated_proof_verifies_with_a_false_claim) {
     mutations::ProofMutator mutator(byzantine().proofs(), byzantine().keys(), 7);
     std::map<bool, int> decoded;
     for (int i = 0; i < 3'000; ++i) {

@@ -120,7 +120,7 @@ INSTANTIATE_TEST_SUITE_P(Format, Restore,
                                     std::to_string(static_cast<unsigned>(each.param.to));
                          });
 
-TEST_P(Restore, makes_a_cluster_that_begins_with_the_data) {
+TEST_P(Restore, creates_a_cluster_that_starts_with_the_data_of_the_backup) {
     const auto report = restore_backup(options());
     ASSERT_TRUE(report) << report.error().message;
     const auto made = config::load_cluster(directory / "new");
@@ -147,7 +147,7 @@ TEST_P(Restore, makes_a_cluster_that_begins_with_the_data) {
     }
 }
 
-TEST_P(Restore, of_one_backup_twice_gives_two_clusters_with_one_state) {
+TEST_P(Restore, two_restores_of_a_backup_give_different_clusters_with_equal_state) {
     RestoreOptions second = options();
     second.directory = directory / "other";
     const auto one = restore_backup(options());
@@ -158,7 +158,7 @@ TEST_P(Restore, of_one_backup_twice_gives_two_clusters_with_one_state) {
 }
 
 // People remember what the first one gave out in that hour.
-TEST_P(Restore, of_one_backup_an_hour_later_begins_beyond_the_first_cluster) {
+TEST_P(Restore, a_restore_an_hour_later_starts_above_the_revisions_of_the_first) {
     constexpr std::uint64_t hour_ms = 3'600'000;
     RestoreOptions later = options();
     later.directory = directory / "other";
@@ -187,7 +187,7 @@ TEST_P(Restore, never_converts_back_to_format_2) {
     EXPECT_EQ(restore_backup(given).value().made.cluster.first_state_format(), StateFormat::tree);
 }
 
-TEST_P(Restore, of_a_damaged_file_leaves_nothing_behind) {
+TEST_P(Restore, of_a_corrupt_file_leaves_nothing_behind) {
     std::string text = read_text(directory / "backup");
     text[text.size() / 2] = static_cast<char>(text[text.size() / 2] ^ 1);
     write_text(directory / "backup", text);
@@ -197,7 +197,7 @@ TEST_P(Restore, of_a_damaged_file_leaves_nothing_behind) {
     EXPECT_EQ(entries_in(directory.path()), 1U);
 }
 
-TEST_P(Restore, leaves_nothing_behind_in_a_folder_that_is_taken) {
+TEST_P(Restore, leaves_nothing_behind_in_an_occupied_directory) {
     std::filesystem::create_directories(directory / "new");
     write_text(directory / "new/cluster.toml", "somebody's");
     const auto report = restore_backup(options());

@@ -11,14 +11,14 @@ using namespace test;
 using kvstore::Status;
 using wire::RefusalCode;
 
-TEST_F(SessionWrite, never_handed_to_anybody_is_surely_not_applied) {
+TEST_F(SessionWrite, a_write_that_was_never_sent_is_not_applied) {
     index = cluster.write(put("k"));
     cluster.advance(5'000);
     ASSERT_TRUE(result());
     EXPECT_EQ(result()->certainty, Certainty::not_applied);
 }
 
-TEST_F(SessionWrite, unreachable_replicas_are_reported_at_once) {
+TEST_F(SessionWrite, fails_immediately_if_the_replicas_are_unreachable) {
     index = cluster.write(put("k"));
     const std::size_t read = cluster.read(key_range("k"));
     cluster.session.unreachable(cluster.now_ms, "connection refused", false, cluster.now_ms);
@@ -35,14 +35,14 @@ TEST_F(SessionWrite, unreachable_replicas_are_reported_at_once) {
     EXPECT_TRUE(result()->denied);
 }
 
-TEST_F(SessionWrite, handed_over_and_unanswered_may_have_been_applied) {
+TEST_F(SessionWrite, a_sent_write_without_a_response_is_maybe_applied) {
     (void)launched();
     cluster.advance(5'000);
     ASSERT_TRUE(result());
     EXPECT_EQ(result()->certainty, Certainty::maybe_applied);
 }
 
-TEST_F(SessionWrite, refused_by_all_proves_nothing_where_replicas_may_lie) {
+TEST_F(SessionWrite, a_write_that_all_replicas_refuse_is_maybe_applied_in_the_byzantine_model) {
     const consensus::Envelope envelope = launched();
     cluster.advance(100);
     (void)cluster.take_envelopes();
@@ -68,7 +68,7 @@ class SessionWriteFull : public SessionWrite {
     bool takes_deletes = false;
 };
 
-TEST_F(SessionWriteFull, what_takes_no_room_is_handed_over_while_the_replicas_take_it) {
+TEST_F(SessionWriteFull, deletes_are_sent_while_full_replicas_still_accept_them) {
     cluster.connect_all();
     takes_deletes = true;
     for (std::size_t i = 0; i < 4; ++i) {
@@ -93,7 +93,7 @@ TEST_F(SessionWriteFull, what_takes_no_room_is_handed_over_while_the_replicas_ta
     EXPECT_EQ(result()->certainty, Certainty::not_applied);
 }
 
-TEST_F(SessionWriteFull, what_takes_no_room_goes_in_short_envelopes) {
+TEST_F(SessionWriteFull, deletes_for_full_replicas_are_sent_in_small_envelopes) {
     cluster.connect_all();
     takes_deletes = true;
     for (std::size_t i = 0; i < 4; ++i) {
@@ -123,7 +123,7 @@ TEST_F(SessionWriteFull, what_takes_no_room_goes_in_short_envelopes) {
     EXPECT_EQ(count, 20U);
 }
 
-TEST_F(SessionWriteFull, without_a_quorum_that_has_room_nothing_is_handed_over) {
+TEST_F(SessionWriteFull, no_put_is_sent_unless_a_quorum_has_disk_space) {
     cluster.connect_all();
     announce(0);
     announce(1);
@@ -138,7 +138,7 @@ TEST_F(SessionWriteFull, without_a_quorum_that_has_room_nothing_is_handed_over) 
     EXPECT_EQ(cluster.take_envelopes().size(), 1U) << "one has room again";
 }
 
-TEST_F(SessionWriteFull, f_replicas_alone_keep_nobody_from_writing) {
+TEST_F(SessionWriteFull, f_full_replicas_do_not_block_writes) {
     cluster.connect_all();
     announce(3);
     announce(3);
@@ -146,7 +146,7 @@ TEST_F(SessionWriteFull, f_replicas_alone_keep_nobody_from_writing) {
     EXPECT_EQ(cluster.take_envelopes().size(), 1U);
 }
 
-TEST_F(SessionWriteFull, when_one_is_full_the_others_are_heard_first) {
+TEST_F(SessionWriteFull, a_write_waits_for_the_status_of_the_others_if_one_replica_is_full) {
     cluster.connect(0);
     announce(0);
     cluster.connect(1);
@@ -195,7 +195,7 @@ TEST_F(SessionWriteFull, puts_and_deletes_are_separated_for_a_full_primary_but_n
     EXPECT_EQ(operations_in_first_envelope(), 1);
 }
 
-TEST_F(SessionWriteFull, what_was_handed_over_before_may_have_been_applied) {
+TEST_F(SessionWriteFull, a_write_sent_before_the_disks_filled_is_maybe_applied) {
     const consensus::Envelope envelope = launched();
     for (std::size_t i = 0; i < 4; ++i) {
         cluster.refuse(i, envelope, RefusalCode::disk_full);
@@ -205,7 +205,7 @@ TEST_F(SessionWriteFull, what_was_handed_over_before_may_have_been_applied) {
     EXPECT_EQ(result()->certainty, Certainty::maybe_applied);
 }
 
-TEST(SessionWriteCrash, refused_by_all_who_were_asked_is_surely_not_applied) {
+TEST(SessionWriteCrash, a_write_that_every_recipient_refused_is_not_applied) {
     ScriptedCluster cluster(3, FaultModel::crash);
     cluster.connect_all();
     const std::size_t index = cluster.write(put("k"));
@@ -269,7 +269,7 @@ TEST(SessionWriteCrash, a_rejected_write_may_be_applied_while_its_envelope_is_re
     EXPECT_EQ(cluster.writes[second]->certainty, Certainty::not_applied);
 }
 
-TEST(SessionWriteCrash, the_leaders_reply_is_enough_and_nothing_is_signed) {
+TEST(SessionWriteCrash, the_reply_of_the_primary_suffices_and_nothing_is_signed) {
     ScriptedCluster cluster(3, FaultModel::crash);
     cluster.connect_all(1);
     const std::size_t index = cluster.write(put("k"));
@@ -284,7 +284,7 @@ TEST(SessionWriteCrash, the_leaders_reply_is_enough_and_nothing_is_signed) {
 
 // ---- Refusals at the door (C6)
 
-TEST_F(SessionWrite, a_missing_right_is_believed_from_w_replicas_that_executed_it) {
+TEST_F(SessionWrite, is_denied_once_f_plus_1_replicas_have_executed_it_as_denied) {
     const consensus::Envelope envelope = launched();
     cluster.reply_all_operations(3, envelope, Status::denied);
     EXPECT_FALSE(result());
@@ -294,7 +294,7 @@ TEST_F(SessionWrite, a_missing_right_is_believed_from_w_replicas_that_executed_i
     EXPECT_EQ(result()->certainty, Certainty::not_applied);
 }
 
-TEST_F(SessionWrite, a_violation_is_definite_and_names_the_rule) {
+TEST_F(SessionWrite, a_rule_violation_is_definite_and_names_the_rule) {
     const consensus::Envelope envelope = launched();
     kvstore::Outcome outcome = ScriptedCluster::outcome(envelope.seq0, Status::denied);
     outcome.result = {kvstore::seal_write_once, 'k'};
@@ -307,7 +307,7 @@ TEST_F(SessionWrite, a_violation_is_definite_and_names_the_rule) {
 }
 
 // Two backups have yet to execute the grant; the others order the write.
-TEST(SessionWriteDoor, what_is_refused_there_may_be_applied_a_moment_later) {
+TEST(SessionWriteDoor, a_write_rejected_at_admission_can_still_succeed) {
     for (const bool with_rule : {true, false}) {
         for (const RefusalCode code : {RefusalCode::denied, RefusalCode::invalid}) {
             ScriptedCluster cluster(4, FaultModel::byzantine,
@@ -330,7 +330,7 @@ TEST(SessionWriteDoor, what_is_refused_there_may_be_applied_a_moment_later) {
 }
 
 // Replicas of an earlier release say so while they recover: only what a quorum says of one copy counts.
-TEST_F(SessionWrite, found_malformed_by_one_replica_after_another_goes_on) {
+TEST_F(SessionWrite, stays_pending_if_replicas_reject_it_as_malformed_one_at_a_time) {
     const consensus::Envelope envelope = launched();
     for (const std::size_t replica : {1U, 2U, 3U}) {
         while (cluster.take_envelopes().empty()) {
@@ -346,7 +346,7 @@ TEST_F(SessionWrite, found_malformed_by_one_replica_after_another_goes_on) {
 }
 
 // Of an earlier release: nobody orders it, so that no execution says so.
-TEST_F(SessionWrite, refused_as_denied_to_the_end_it_may_have_been_applied_and_the_reason_is_told) {
+TEST_F(SessionWrite, denied_at_admission_until_the_timeout_is_maybe_applied_and_denied) {
     (void)launched();
     while (!result()) {
         cluster.advance(10);
@@ -358,7 +358,7 @@ TEST_F(SessionWrite, refused_as_denied_to_the_end_it_may_have_been_applied_and_t
     EXPECT_TRUE(result()->denied);
 }
 
-TEST_F(SessionWrite, a_refusal_of_somebody_who_was_not_asked_counts_for_nothing) {
+TEST_F(SessionWrite, ignores_refusals_from_replicas_that_did_not_get_the_write) {
     const consensus::Envelope envelope = launched();  // only replica 0 has it
     for (std::size_t i = 1; i < 4; ++i) {
         cluster.refuse(i, envelope, RefusalCode::denied);
@@ -368,7 +368,7 @@ TEST_F(SessionWrite, a_refusal_of_somebody_who_was_not_asked_counts_for_nothing)
 
 // ---- Expiry (C4)
 
-TEST_F(SessionWrite, an_expired_operation_is_signed_again_under_the_same_number) {
+TEST_F(SessionWrite, an_expired_operation_is_signed_again_with_the_same_sequence_number) {
     const consensus::Envelope envelope = launched();
     const std::uint64_t later_ms = envelope.not_after.wall_ms() + 5'000;
     for (const std::size_t from : {0U, 1U}) {
@@ -393,7 +393,7 @@ TEST_F(SessionWrite, an_expired_operation_is_signed_again_under_the_same_number)
     EXPECT_EQ(result()->certainty, Certainty::done);
 }
 
-TEST_F(SessionWrite, one_replicas_word_that_it_expired_changes_nothing) {
+TEST_F(SessionWrite, is_not_signed_again_if_only_one_replica_reports_expiry) {
     const consensus::Envelope envelope = launched();
     cluster.reply_all_operations(3, envelope, Status::expired, 50, envelope.not_after.wall_ms() + 5'000);
     cluster.advance(100);
@@ -402,7 +402,7 @@ TEST_F(SessionWrite, one_replicas_word_that_it_expired_changes_nothing) {
     }
 }
 
-TEST_F(SessionWrite, expired_at_its_end_is_surely_not_applied) {
+TEST_F(SessionWrite, is_not_applied_if_it_executes_as_expired_just_before_the_timeout) {
     const consensus::Envelope envelope = launched();
     cluster.advance(4'990);
     for (const std::size_t from : {0U, 1U}) {
@@ -430,7 +430,7 @@ TEST_F(SessionWrite, an_envelope_that_is_too_old_to_be_signed_again_fails_before
     EXPECT_FALSE(cluster.session.busy());
 }
 
-TEST_F(SessionWrite, expired_after_the_session_may_have_been_evicted_proves_nothing) {
+TEST_F(SessionWrite, an_expired_write_is_maybe_applied_if_its_session_may_have_been_evicted) {
     cluster.connect_all();
     std::optional<WriteResult> outcome;
     cluster.session.write(put("k"), cluster.now_ms, [&](const WriteResult& written) { outcome = written; },
@@ -449,7 +449,7 @@ TEST_F(SessionWrite, expired_after_the_session_may_have_been_evicted_proves_noth
 // In these tests the client is suspended: the cluster's time advances, but the monotonic clock does not.
 constexpr std::uint64_t resumed_wall_ms = cluster_wall_ms + 2 * limits::session_horizon_ms;
 
-TEST_F(SessionWrite, expired_after_a_suspend_proves_nothing) {
+TEST_F(SessionWrite, an_expired_write_is_maybe_applied_after_the_machine_was_suspended) {
     const consensus::Envelope envelope = launched();
     for (const std::size_t from : {0U, 1U}) {
         cluster.reply_all_operations(from, envelope, Status::expired, 50, resumed_wall_ms);
@@ -506,7 +506,7 @@ TEST_F(SessionWrite, the_first_write_after_a_suspend_waits_for_new_reports_of_th
     EXPECT_GT(cluster.take_envelopes().at(0).second.not_after.wall_ms(), resumed_wall_ms);
 }
 
-TEST_F(SessionWrite, reports_from_before_a_suspend_do_not_settle_a_dispute) {
+TEST_F(SessionWrite, time_reports_from_before_a_suspend_do_not_settle_a_disputed_time) {
     cluster.connect_all();
     for (std::size_t from = 0; from < 4; ++from) {
         cluster.disconnect(from);
@@ -527,7 +527,7 @@ TEST_F(SessionWrite, a_disputed_time_delays_the_first_signature_until_a_third_re
     EXPECT_GT(cluster.take_envelopes().at(0).second.not_after.wall_ms(), cluster_wall_ms);
 }
 
-TEST_F(SessionWrite, refused_as_expired_by_w_it_is_signed_again_with_a_later_end) {
+TEST_F(SessionWrite, is_signed_with_a_later_expiry_after_f_plus_1_reject_it_as_expired) {
     const consensus::Envelope envelope = launched();
     cluster.advance(100);
     (void)cluster.take_envelopes();
@@ -540,7 +540,7 @@ TEST_F(SessionWrite, refused_as_expired_by_w_it_is_signed_again_with_a_later_end
 }
 
 // A refusal does not name the version that it is about: it may be an earlier one than the last that was signed.
-TEST_F(SessionWrite, refused_as_expired_at_its_end_may_have_been_applied) {
+TEST_F(SessionWrite, is_maybe_applied_if_admission_rejects_it_as_expired_before_the_timeout) {
     const consensus::Envelope envelope = launched();
     cluster.advance(4'990);
     (void)cluster.take_envelopes();
@@ -551,7 +551,7 @@ TEST_F(SessionWrite, refused_as_expired_at_its_end_may_have_been_applied) {
     EXPECT_EQ(result()->certainty, Certainty::maybe_applied);
 }
 
-TEST_F(SessionWrite, beyond_the_horizon_the_clock_begins_again_from_what_w_agree_on) {
+TEST_F(SessionWrite, resets_its_clock_if_f_plus_1_replicas_find_the_expiry_too_far_ahead) {
     for (std::size_t i = 0; i < 4; ++i) {
         cluster.connect(i, 0, cluster_wall_ms + 4 * limits::session_horizon_ms);
     }

@@ -50,7 +50,7 @@ TEST(DistanceProbes, slow_writes_lengthen_the_interval_up_to_a_limit) {
 
 // ---- Resends
 
-TEST(DistantWrites, go_out_once_whatever_the_handshake_showed) {
+TEST(DistantWrites, are_sent_once_whatever_round_trip_the_handshake_measured) {
     for (const Handshake handshake : {Handshake::unknown, Handshake::real, Handshake::near}) {
         for (const std::uint64_t ms : {80U, 300U, 1'000U}) {
             DistantCluster cluster(all_at(ms), handshake);
@@ -73,7 +73,7 @@ TEST(DistantWrites, a_megabyte_on_a_slow_line_goes_out_once) {
     }
 }
 
-TEST(DistantWrites, follow_a_distance_that_grows) {
+TEST(DistantWrites, adapt_to_a_growing_round_trip) {
     DistantCluster cluster(all_at(0));
     cluster.write_loops(1, 16'384);
     cluster.run(20);
@@ -92,7 +92,7 @@ TEST(DistantWrites, a_slow_cluster_next_to_the_client_causes_no_lasting_resends)
     EXPECT_EQ(cluster.scripted.session.status().resends, resends);
 }
 
-TEST(DistantWrites, one_replica_cannot_change_the_wait_much) {
+TEST(DistantWrites, one_replica_cannot_change_the_resend_timeout_much) {
     for (const DistantCluster::RoundTrips& trips : {DistantCluster::RoundTrips{0, 0, 0, 2'000}, {2'000, 0, 0, 0}}) {
         DistantCluster cluster(trips);
         cluster.primary_delay_ms = 60'000;
@@ -184,7 +184,7 @@ TEST(DistantWrites, a_local_primary_cannot_postpone_a_resend_by_connecting_late)
     EXPECT_LE(resend_time(early_ms - 20), early_ms);
 }
 
-TEST(DistantWrites, one_that_is_given_up_while_it_waits_for_the_primary_is_never_sent) {
+TEST(DistantWrites, a_write_abandoned_while_it_waits_for_the_primary_is_never_sent) {
     ScriptedCluster cluster;
     for (const std::uint16_t id : {std::uint16_t{1}, std::uint16_t{2}}) {
         cluster.session.measured(ReplicaIndex(id), 60'000);
@@ -201,7 +201,7 @@ TEST(DistantWrites, one_that_is_given_up_while_it_waits_for_the_primary_is_never
     EXPECT_EQ(cluster.take_envelopes().at(0).second.count, 1U);
 }
 
-TEST(DistantWrites, a_primary_that_ignores_large_ones_cannot_grow_the_wait) {
+TEST(DistantWrites, a_primary_that_ignores_large_writes_cannot_raise_the_resend_timeout) {
     for (const std::uint64_t ms : {0U, 20U}) {
         DistantCluster cluster(all_at(ms));
         cluster.primary_delay_ms = 60'000;
@@ -267,7 +267,7 @@ TEST(Distances, reads_that_wait_for_commits_do_not_delay_resends) {
 
 // ---- Windows
 
-TEST(DistantWrites, hardly_wait_in_the_client) {
+TEST(DistantWrites, queueing_in_the_client_adds_little_latency) {
     for (const std::size_t callers : {64U, 2'048U}) {
         DistantCluster cluster(all_at(124));
         cluster.write_loops(callers, 100);
@@ -278,7 +278,7 @@ TEST(DistantWrites, hardly_wait_in_the_client) {
     }
 }
 
-TEST(DistantWrites, a_burst_is_divided_only_over_a_distance) {
+TEST(DistantWrites, a_burst_is_split_only_if_the_replicas_are_distant) {
     for (const std::uint64_t ms : {0U, 100U}) {
         DistantCluster cluster(all_at(ms));
         cluster.run(500);
@@ -301,7 +301,7 @@ TEST(DistantWrites, a_burst_that_must_keep_its_order_is_not_divided) {
     EXPECT_EQ(cluster.scripted.take_envelopes().at(0).second.count, 60);
 }
 
-TEST(DistantWrites, fill_the_line_without_a_long_queue) {
+TEST(DistantWrites, use_the_full_bandwidth_without_a_long_queue) {
     for (const std::uint64_t rate : {ten_mbit, fifty_mbit}) {
         DistantCluster cluster(continents);
         cluster.bytes_per_ms = rate;
@@ -440,7 +440,7 @@ TEST(DistantReads, go_to_the_nearest_quorum) {
     }
 }
 
-TEST(DistantReads, a_near_replica_that_ignores_them_loses_its_place) {
+TEST(DistantReads, avoid_a_near_replica_that_ignores_reads) {
     DistantCluster cluster(continents);
     cluster.ignores_reads = 0;
     cluster.read_loops(8);
@@ -462,7 +462,7 @@ std::size_t percent_of_reads(const DistantCluster::RoundTrips& round_trips_ms, s
     return 10 * cluster.counts.completed / healthy;
 }
 
-TEST(SlowReplica, costs_few_reads_whichever_it_delays) {
+TEST(SlowReplica, costs_at_most_5_percent_of_the_read_throughput) {
     for (const std::size_t callers : {1U, 4U}) {
         for (const std::uint64_t ms : {1U, 12U, 19U, 1'000U}) {
             EXPECT_GE(percent_of_reads(all_at(2), callers, [ms](const auto&) { return ms; }), 95U) << ms;
@@ -494,7 +494,7 @@ TEST(SlowReplica, gives_way_to_a_distant_one_only_if_that_is_faster) {
     EXPECT_LT(mean_latency_ms(near), 10U);
 }
 
-TEST(SlowReplica, gets_its_share_again_and_jitter_keeps_the_shares_equal) {
+TEST(SlowReplica, gets_an_equal_share_of_reads_after_it_recovers_despite_jitter) {
     DistantCluster cluster(all_at(2));
     cluster.read_loops(8);
     cluster.late_ms = [](std::size_t replica) { return replica == 0 ? 12 : 0; };

@@ -140,7 +140,7 @@ TEST_F(LargeRead, a_silent_voter_does_not_get_the_time_of_a_delivery_after_the_o
     EXPECT_FALSE(cluster.take_envelopes().empty());
 }
 
-TEST_F(LargeRead, replicas_that_ignore_the_limit_are_understood) {
+TEST_F(LargeRead, succeeds_with_replicas_that_ignore_the_requested_size_limit) {
     for (int i = 0; i < 10; ++i) {
         cluster.read(list());
     }

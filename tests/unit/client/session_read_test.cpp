@@ -25,7 +25,7 @@ class SessionRead : public testing::Test {
     const kvstore::QueryAnswer denial{kvstore::Status::denied, {}};
 };
 
-TEST_F(SessionRead, asks_all_and_believes_q_equal_answers) {
+TEST_F(SessionRead, queries_all_replicas_and_accepts_a_quorum_of_equal_responses) {
     const auto questions = asked();
     ASSERT_EQ(questions.size(), 4U);
     std::size_t in_full = 0;
@@ -65,7 +65,7 @@ class SparingRead : public SessionRead {
     }
 };
 
-TEST_F(SparingRead, asks_a_quorum_of_which_enough_send_the_result) {
+TEST_F(SparingRead, queries_only_a_quorum_and_requests_the_full_result_from_f_plus_1) {
     const auto questions = spared();
     ASSERT_EQ(questions.size(), 3U);
     EXPECT_EQ(questions[0].second.want_result + questions[1].second.want_result + questions[2].second.want_result, 2);
@@ -104,7 +104,7 @@ TEST_F(SparingRead, takes_a_long_result_from_one_replica_until_that_fails) {
     EXPECT_EQ(copies(asked()), 2);
 }
 
-TEST_F(SparingRead, asks_the_rest_when_those_do_not_agree) {
+TEST_F(SparingRead, queries_the_remaining_replica_if_the_quorum_disagrees) {
     const auto questions = spared();
     ASSERT_EQ(questions.size(), 3U);
     cluster.answer_read(questions[0].first, questions[0].second, new_value, 10, 10);
@@ -120,7 +120,7 @@ TEST_F(SparingRead, asks_the_rest_when_those_do_not_agree) {
     EXPECT_EQ(value(), "new");
 }
 
-TEST_F(SparingRead, asks_the_rest_when_one_is_mute_and_then_everybody_for_a_while) {
+TEST_F(SparingRead, queries_all_replicas_after_one_stays_silent) {
     const auto questions = spared();
     ASSERT_EQ(questions.size(), 3U);
     cluster.answer_read(questions[0].first, questions[0].second, new_value, 10, 10);
@@ -137,7 +137,7 @@ TEST_F(SparingRead, asks_the_rest_when_one_is_mute_and_then_everybody_for_a_whil
 }
 
 // Found by SessionLiars: its round never ended then.
-TEST_F(SparingRead, a_round_ends_also_when_the_rest_came_by_itself) {
+TEST_F(SparingRead, is_repeated_on_timeout_even_if_the_spare_replica_reconnected) {
     cluster.advance(10);
     const auto questions = spared();
     ASSERT_EQ(questions.size(), 3U);
@@ -151,7 +151,7 @@ TEST_F(SparingRead, a_round_ends_also_when_the_rest_came_by_itself) {
     EXPECT_EQ(cluster.take_reads().size(), 4U) << "the request is repeated";
 }
 
-TEST_F(SparingRead, who_loses_its_link_is_made_up_for_at_once) {
+TEST_F(SparingRead, queries_another_replica_immediately_after_a_disconnection) {
     const auto questions = spared();
     ASSERT_EQ(questions.size(), 3U);
     cluster.answer_read(questions[0].first, questions[0].second, new_value, 10, 10);
@@ -163,7 +163,7 @@ TEST_F(SparingRead, who_loses_its_link_is_made_up_for_at_once) {
     EXPECT_TRUE(result());
 }
 
-TEST_F(SessionRead, believes_w_answers_that_reach_the_index) {
+TEST_F(SessionRead, accepts_f_plus_1_responses_that_reach_the_read_index) {
     const auto questions = asked();
     cluster.answer_read(questions[2].first, questions[2].second, old_value, 8, 8);
     cluster.answer_read(questions[0].first, questions[0].second, new_value, 10, 10);
@@ -175,7 +175,7 @@ TEST_F(SessionRead, believes_w_answers_that_reach_the_index) {
 
 // Pitfall 9, the client's side: R2 knows nothing of the write, R3 lies the same old value; without a third answer
 // nothing is believed, and the third has waited for its lock.
-TEST_F(SessionRead, an_old_answer_and_a_lie_of_the_same_are_no_quorum) {
+TEST_F(SessionRead, a_stale_response_and_a_matching_byzantine_one_are_not_accepted) {
     const auto questions = asked();
     std::map<std::size_t, wire::Read> to;
     for (const auto& [replica, read] : questions) {
@@ -198,7 +198,7 @@ TEST_F(SessionRead, an_old_answer_and_a_lie_of_the_same_are_no_quorum) {
     EXPECT_EQ(value(), "new");
 }
 
-TEST_F(SessionRead, a_result_that_does_not_hash_to_its_digest_is_no_answer) {
+TEST_F(SessionRead, ignores_a_result_that_does_not_match_its_digest) {
     const auto questions = asked();
     wire::ReadReply forged;
     forged.nonce = questions[0].second.nonce;
@@ -214,7 +214,7 @@ TEST_F(SessionRead, a_result_that_does_not_hash_to_its_digest_is_no_answer) {
     EXPECT_EQ(value(), "old");
 }
 
-TEST_F(SessionRead, one_replica_is_heard_once) {
+TEST_F(SessionRead, counts_each_replica_once) {
     const auto questions = asked();
     for (int i = 0; i < 4; ++i) {
         cluster.answer_read(questions[0].first, questions[0].second, old_value, 10, 10);
@@ -222,7 +222,7 @@ TEST_F(SessionRead, one_replica_is_heard_once) {
     EXPECT_FALSE(result());
 }
 
-TEST_F(SessionRead, without_agreement_it_asks_again_from_the_height_that_w_claim_and_then_reads_in_order) {
+TEST_F(SessionRead, retries_after_a_disagreement_and_then_reads_through_consensus) {
     auto questions = asked();
     const auto disagree = [&] {
         std::uint64_t executed = 10;
@@ -254,7 +254,7 @@ TEST_F(SessionRead, without_agreement_it_asks_again_from_the_height_that_w_claim
     EXPECT_EQ(value(), "new");
 }
 
-TEST_F(SessionRead, silence_repeats_the_request_but_does_not_order_it) {
+TEST_F(SessionRead, a_timeout_repeats_the_read_without_using_consensus) {
     (void)asked();
     cluster.advance(300);
     EXPECT_EQ(cluster.take_reads().size(), 4U);
@@ -399,7 +399,7 @@ TEST_F(SessionRead, a_quorum_is_proven_by_a_read_but_not_by_late_replies_to_a_wr
 
 // ---- Denied (C6)
 
-TEST_F(SessionRead, is_denied_by_answers_as_it_is_answered) {
+TEST_F(SessionRead, a_denial_needs_the_same_agreement_as_a_result) {
     const auto questions = asked();
     cluster.answer_query(questions[0].first, questions[0].second, denial, 10, 10);
     cluster.answer_query(questions[1].first, questions[1].second, denial, 10, 10);
@@ -411,7 +411,7 @@ TEST_F(SessionRead, is_denied_by_answers_as_it_is_answered) {
 }
 
 // Two have yet to execute the grant, which is in the block that the others have locked and executed.
-TEST_F(SessionRead, a_denial_from_before_the_grant_is_not_believed) {
+TEST_F(SessionRead, a_denial_from_before_the_grant_is_not_accepted) {
     const auto questions = asked();
     cluster.answer_query(questions[2].first, questions[2].second, denial, 9, 9);
     cluster.answer_query(questions[3].first, questions[3].second, denial, 9, 9);
@@ -423,7 +423,7 @@ TEST_F(SessionRead, a_denial_from_before_the_grant_is_not_believed) {
 }
 
 // Replicas of earlier releases say nothing of heights.
-TEST_F(SessionRead, a_denial_without_heights_counts_when_a_quorum_says_so) {
+TEST_F(SessionRead, a_denial_without_heights_needs_a_quorum) {
     const auto questions = asked();
     cluster.refuse_read(questions[0].first, questions[0].second, wire::RefusalCode::denied);
     cluster.refuse_read(questions[1].first, questions[1].second, wire::RefusalCode::denied);
@@ -433,7 +433,7 @@ TEST_F(SessionRead, a_denial_without_heights_counts_when_a_quorum_says_so) {
     EXPECT_TRUE(result()->denied);
 }
 
-TEST_F(SessionRead, a_replica_that_comes_back_is_asked) {
+TEST_F(SessionRead, is_sent_to_a_replica_that_reconnects) {
     cluster.connect(0);
     cluster.connect(1);
     index = cluster.read(key_range("k"));
@@ -450,7 +450,7 @@ TEST_F(SessionRead, a_replica_that_comes_back_is_asked) {
     EXPECT_EQ(value(), "new");
 }
 
-TEST_F(SessionRead, stale_is_one_replicas_word_as_it_is) {
+TEST_F(SessionRead, a_stale_read_returns_the_response_of_the_chosen_replica) {
     cluster.connect_all();
     index = cluster.read(key_range("k"), ReplicaIndex(2));
     const auto questions = cluster.take_reads();
@@ -466,7 +466,7 @@ TEST_F(SessionRead, stale_is_one_replicas_word_as_it_is) {
     EXPECT_EQ(value(), "old");
 }
 
-TEST_F(SessionRead, a_malformed_question_is_refused_here) {
+TEST_F(SessionRead, a_malformed_query_is_refused_by_the_client) {
     cluster.connect_all();
     index = cluster.read(key_range(std::string(limits::tree_key_bytes_max + 1, 'k')));
     cluster.advance(10);
@@ -491,7 +491,7 @@ TEST_F(SessionRead, a_negative_answer_is_agreed_on_like_any_other) {
     EXPECT_EQ(result()->replicas.size(), 2U);
 }
 
-TEST_F(SessionRead, other_queries_get_their_own_kind_of_answer) {
+TEST_F(SessionRead, a_lock_query_returns_a_lock_report) {
     cluster.connect_all();
     index = cluster.read(kvstore::LockQuery{bytes_of("lock")});
     kvstore::LockReport report;
@@ -505,7 +505,7 @@ TEST_F(SessionRead, other_queries_get_their_own_kind_of_answer) {
     EXPECT_EQ(kvstore::decode_lock_report(result()->result), report);
 }
 
-TEST_F(SessionRead, an_answer_of_another_kind_than_was_asked_for_is_no_answer) {
+TEST_F(SessionRead, ignores_a_response_of_the_wrong_kind) {
     cluster.connect_all();
     index = cluster.read(kvstore::LockQuery{bytes_of("lock")});
     for (const auto& [to, read] : cluster.take_reads()) {
@@ -516,7 +516,7 @@ TEST_F(SessionRead, an_answer_of_another_kind_than_was_asked_for_is_no_answer) {
     EXPECT_TRUE(result()->integrity);
 }
 
-TEST_F(SessionRead, a_read_in_order_is_an_operation_from_the_beginning) {
+TEST_F(SessionRead, an_ordered_read_goes_directly_through_consensus) {
     cluster.connect_all();
     std::optional<ReadResult> read;
     cluster.session.read_in_order(key_range("k"), cluster.now_ms, [&](const ReadResult& answer) { read = answer; });
@@ -537,7 +537,7 @@ TEST_F(SessionRead, a_read_in_order_is_an_operation_from_the_beginning) {
     EXPECT_EQ(string_of(read->range.items.at(0).value), "new");
 }
 
-TEST_F(SessionRead, any_number_of_reads_may_be_asked_for_and_a_bounded_number_is_under_way) {
+TEST_F(SessionRead, queues_any_number_of_reads_and_bounds_those_in_flight) {
     cluster.connect_all();
     for (int i = 0; i < 2'000; ++i) {
         cluster.read(key_range("k"));
@@ -559,7 +559,7 @@ TEST_F(SessionRead, any_number_of_reads_may_be_asked_for_and_a_bounded_number_is
     EXPECT_EQ(answered, 2'000U);
 }
 
-TEST(SessionReadCrash, a_majority_sets_the_index_and_one_answer_that_reaches_it_is_enough) {
+TEST(SessionReadCrash, one_response_suffices_if_it_reaches_the_read_index_of_a_majority) {
     ScriptedCluster cluster(3, FaultModel::crash);
     cluster.connect_all();
     const std::size_t index = cluster.read(key_range("k"));
@@ -573,7 +573,7 @@ TEST(SessionReadCrash, a_majority_sets_the_index_and_one_answer_that_reaches_it_
     EXPECT_EQ(string_of(cluster.reads[index]->range.items.at(0).value), "new");
 }
 
-TEST_F(SessionRead, an_exact_revision_is_not_a_liars) {
+TEST_F(SessionRead, a_byzantine_replica_cannot_falsify_an_exact_revision) {
     cluster.connect_all();
     std::optional<ReadResult> answer;
     cluster.session.read(key_range("k"), cluster.now_ms, [&](const ReadResult& read) { answer = read; }, {},
@@ -590,7 +590,7 @@ TEST_F(SessionRead, an_exact_revision_is_not_a_liars) {
     EXPECT_EQ(answer.value().revision, kvstore::Revision(7));
 }
 
-TEST_F(SessionRead, an_ordered_denial_tells_who_agreed_at_which_revision) {
+TEST_F(SessionRead, a_denied_ordered_read_reports_its_replicas_and_revision) {
     cluster.connect_all();
     ReadResult answer;
     cluster.session.read_in_order(key_range("k"), cluster.now_ms, [&](const ReadResult& read) { answer = read; });

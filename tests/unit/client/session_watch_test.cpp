@@ -32,7 +32,7 @@ class SessionWatch : public testing::Test {
     std::vector<WatchNews> news;
 };
 
-TEST_F(SessionWatch, goes_on_when_a_read_shows_that_the_client_may) {
+TEST_F(SessionWatch, survives_f_plus_1_denials_if_a_read_confirms_the_permission) {
     const auto questions = denied_by_two();
     ASSERT_EQ(questions.size(), 4U);
     EXPECT_FALSE(ended());
@@ -43,7 +43,7 @@ TEST_F(SessionWatch, goes_on_when_a_read_shows_that_the_client_may) {
     EXPECT_FALSE(ended());
 }
 
-TEST_F(SessionWatch, ends_when_the_read_is_denied) {
+TEST_F(SessionWatch, fails_as_denied_if_a_read_confirms_the_denial) {
     for (const auto& [to, read] : denied_by_two()) {
         cluster.answer_query(to, read, {kvstore::Status::denied, {}}, 10, 10);
     }
@@ -52,7 +52,7 @@ TEST_F(SessionWatch, ends_when_the_read_is_denied) {
 }
 
 // Each replica speaks of what it has executed so far, and the grant may be in the next block.
-TEST_F(SessionWatch, is_not_denied_by_refusals_at_the_door) {
+TEST_F(SessionWatch, fails_as_unavailable_and_not_denied_after_rejections_at_admission) {
     cluster.connect_all();
     WatchOptions options;
     options.begin = bytes_of("k");

@@ -17,7 +17,7 @@ using namespace test;
 using kvstore::Status;
 using wire::RefusalCode;
 
-TEST_F(SessionWrite, goes_to_the_primary_and_is_done_when_w_replicas_agree) {
+TEST_F(SessionWrite, goes_to_the_primary_and_completes_when_f_plus_1_replicas_agree) {
     cluster.connect_all(6);
     index = cluster.write(put("k"));
     const auto sent = cluster.take_envelopes();
@@ -34,7 +34,7 @@ TEST_F(SessionWrite, goes_to_the_primary_and_is_done_when_w_replicas_agree) {
     EXPECT_FALSE(cluster.session.busy());
 }
 
-TEST_F(SessionWrite, the_envelope_is_signed_and_says_until_when_it_may_execute) {
+TEST_F(SessionWrite, the_envelope_is_signed_and_has_an_expiry) {
     const consensus::Envelope envelope = launched();
     const Bytes signed_form =
         consensus::signed_bytes(cluster.membership.context, consensus::SignDomain::submit, envelope.digest.view());
@@ -56,7 +56,7 @@ TEST_F(SessionWrite, ticks_may_be_skipped_exactly_until_the_first_resend) {
     EXPECT_FALSE(cluster.take_envelopes().empty());
 }
 
-TEST_F(SessionWrite, no_tick_may_be_skipped_with_a_read_a_lost_primary_or_a_call_that_can_end) {
+TEST_F(SessionWrite, no_tick_is_skipped_with_a_read_a_lost_primary_or_an_expiring_call) {
     const std::stop_source source;
     const std::vector<std::function<void(ScriptedCluster&)>> events{
         [](ScriptedCluster& each) { (void)each.read(key_range("k")); },
@@ -79,7 +79,7 @@ TEST_F(SessionWrite, no_tick_may_be_skipped_with_a_read_a_lost_primary_or_a_call
     }
 }
 
-TEST_F(SessionWrite, one_liar_cannot_make_it_believe_anything) {
+TEST_F(SessionWrite, one_byzantine_replica_cannot_forge_a_result) {
     const consensus::Envelope envelope = launched();
     kvstore::Outcome lie = ScriptedCluster::outcome(Seq(1), Status::mismatch);
     for (int i = 0; i < 10; ++i) {
@@ -94,7 +94,7 @@ TEST_F(SessionWrite, one_liar_cannot_make_it_believe_anything) {
     EXPECT_EQ(result()->outcome.status, Status::ok);
 }
 
-TEST_F(SessionWrite, who_speaks_is_known_from_the_link_not_from_the_message) {
+TEST_F(SessionWrite, attributes_a_reply_to_its_connection_and_not_to_its_claimed_sender) {
     const consensus::Envelope envelope = launched();
     const kvstore::Outcome lie = ScriptedCluster::outcome(Seq(1), Status::mismatch);
     for (std::uint16_t claimed = 0; claimed < 4; ++claimed) {
@@ -107,7 +107,7 @@ TEST_F(SessionWrite, who_speaks_is_known_from_the_link_not_from_the_message) {
     EXPECT_FALSE(result());
 }
 
-TEST_F(SessionWrite, operations_that_arrive_meanwhile_share_envelopes_of_which_two_fly) {
+TEST_F(SessionWrite, writes_queue_while_two_envelopes_are_in_flight) {
     cluster.connect_all();
     cluster.write(put("a"));
     ASSERT_EQ(cluster.take_envelopes().size(), 1U);
@@ -174,7 +174,7 @@ TEST_F(SessionWrite, an_envelope_holds_at_most_256_operations_and_its_byte_targe
     EXPECT_EQ(big[0].second.count, 2U) << "256 KiB hold two of 100 kB";
 }
 
-TEST_F(SessionWrite, the_largest_value_passes_and_a_larger_one_is_refused_here) {
+TEST_F(SessionWrite, the_largest_value_is_sent_and_a_larger_one_is_refused_locally) {
     cluster.connect_all();
     const std::string largest(limits::value_bytes_max, 'x');
     kvstore::CompareAndSet cas{Bytes(limits::key_bytes_max, 'k'), bytes_of(largest),
@@ -204,7 +204,7 @@ TEST_F(SessionWrite, an_operation_that_an_older_cluster_rejects_shares_no_envelo
     }
 }
 
-TEST_F(SessionWrite, such_operations_share_envelopes_once_the_cluster_has_executed_one) {
+TEST_F(SessionWrite, new_kinds_of_operation_share_envelopes_once_the_cluster_executed_one) {
     const auto grant = [this](std::uint64_t id) { cluster.write(kvstore::LeaseGrant{60'000, kvstore::LeaseId(id)}); };
     for (std::uint64_t id = 1; id <= 6; ++id) {
         grant(id);
@@ -228,7 +228,7 @@ TEST_F(SessionWrite, the_status_shows_how_long_nothing_was_ordered) {
     EXPECT_EQ(cluster.session.status().ordering_stalled_ms, 0U);
 }
 
-TEST_F(SessionWrite, nothing_leaves_before_w_replicas_have_told_the_time) {
+TEST_F(SessionWrite, sends_nothing_until_f_plus_1_replicas_have_reported_their_time) {
     index = cluster.write(put("k"));
     EXPECT_TRUE(cluster.take_envelopes().empty());
     cluster.connect(0);
@@ -237,7 +237,7 @@ TEST_F(SessionWrite, nothing_leaves_before_w_replicas_have_told_the_time) {
     EXPECT_EQ(cluster.take_envelopes().size(), 1U);
 }
 
-TEST_F(SessionWrite, a_liars_clock_does_not_reach_not_after) {
+TEST_F(SessionWrite, a_byzantine_clock_does_not_affect_the_expiry_of_an_envelope) {
     cluster.connect(0, 0, cluster_wall_ms * 2);
     cluster.connect(1);
     cluster.connect(2);
@@ -247,7 +247,7 @@ TEST_F(SessionWrite, a_liars_clock_does_not_reach_not_after) {
     EXPECT_LT(sent[0].second.not_after.wall_ms(), cluster_wall_ms + limits::session_horizon_ms);
 }
 
-TEST_F(SessionWrite, after_t_retry_it_goes_to_all_and_then_less_and_less_often) {
+TEST_F(SessionWrite, is_resent_to_all_replicas_with_a_growing_backoff) {
     const consensus::Envelope envelope = launched();
     cluster.advance(90);
     EXPECT_TRUE(cluster.take_envelopes().empty());
@@ -272,7 +272,7 @@ TEST_F(SessionWrite, after_t_retry_it_goes_to_all_and_then_less_and_less_often) 
     EXPECT_GE(cluster.session.status().resends, 4U);
 }
 
-TEST_F(SessionWrite, a_long_one_has_the_time_that_it_takes) {
+TEST_F(SessionWrite, a_large_write_waits_for_its_transfer_time_before_a_resend) {
     cluster.connect_all();
     cluster.write(put("k", std::string(limits::early_value_bytes_max, 'v')));
     ASSERT_EQ(cluster.take_envelopes().size(), 1U);
@@ -282,7 +282,7 @@ TEST_F(SessionWrite, a_long_one_has_the_time_that_it_takes) {
     EXPECT_EQ(cluster.take_envelopes().size(), 4U);
 }
 
-TEST_F(SessionWrite, one_of_64_envelopes_goes_to_all_at_once) {
+TEST_F(SessionWrite, one_of_64_envelopes_is_broadcast_immediately) {
     cluster.connect_all();
     std::size_t probes = 0;
     for (int i = 0; i < 128; ++i) {
@@ -295,14 +295,14 @@ TEST_F(SessionWrite, one_of_64_envelopes_goes_to_all_at_once) {
     EXPECT_EQ(probes, 2U);
 }
 
-TEST_F(SessionWrite, when_the_primarys_link_breaks_the_others_get_it_at_once) {
+TEST_F(SessionWrite, is_sent_to_the_other_replicas_when_the_primary_disconnects) {
     (void)launched();
     cluster.disconnect(0);
     cluster.advance(10);
     EXPECT_EQ(cluster.take_envelopes().size(), 3U);
 }
 
-TEST_F(SessionWrite, it_follows_the_primary_that_w_replicas_name) {
+TEST_F(SessionWrite, follows_the_primary_that_f_plus_1_replicas_name) {
     cluster.connect_all(0);
     cluster.deliver(3, wire::Welcome{ReplicaIndex(3), View(7), ReplicaIndex(3), Hlc(cluster_wall_ms, 0)});
     cluster.write(put("a"));
@@ -320,7 +320,7 @@ TEST_F(SessionWrite, it_follows_the_primary_that_w_replicas_name) {
 
 // ---- Sessions that cannot go on
 
-TEST_F(SessionWrite, a_lost_operation_is_acknowledged_so_that_the_session_goes_on) {
+TEST_F(SessionWrite, the_next_write_acknowledges_the_sequence_number_of_a_timed_out_one) {
     (void)launched();
     cluster.advance(5'000);
     ASSERT_TRUE(result());
@@ -332,7 +332,7 @@ TEST_F(SessionWrite, a_lost_operation_is_acknowledged_so_that_the_session_goes_o
     EXPECT_EQ(sent[0].second.ack_low, Seq(2)) << "no copy of number 1 executes after this one";
 }
 
-TEST_F(SessionWrite, while_an_operation_is_open_ack_low_does_not_pass_it) {
+TEST_F(SessionWrite, never_acknowledges_the_sequence_number_of_a_pending_operation) {
     const consensus::Envelope first = launched();
     cluster.write(put("second"));
     auto sent = cluster.take_envelopes();
@@ -345,7 +345,7 @@ TEST_F(SessionWrite, while_an_operation_is_open_ack_low_does_not_pass_it) {
     EXPECT_EQ(sent[0].second.ack_low, first.seq0);
 }
 
-TEST_F(SessionWrite, numbers_beyond_the_window_make_it_open_another_session) {
+TEST_F(SessionWrite, opens_a_new_session_if_its_sequence_numbers_exceed_the_window) {
     const consensus::Envelope envelope = launched();
     cluster.reply_all_operations(0, envelope, Status::window);
     cluster.reply_all_operations(1, envelope, Status::window);
@@ -374,7 +374,7 @@ TEST_F(SessionWrite, a_session_that_was_idle_for_long_is_not_used_again) {
     EXPECT_NE(sent[0].second.session, envelope.session);
 }
 
-TEST_F(SessionWrite, closing_tells_the_certainty_of_everything) {
+TEST_F(SessionWrite, close_reports_sent_writes_as_maybe_applied_and_others_as_not_applied) {
     (void)launched();
     ScriptedCluster alone;
     const std::size_t unsent = alone.write(put("k"));
@@ -385,7 +385,7 @@ TEST_F(SessionWrite, closing_tells_the_certainty_of_everything) {
     EXPECT_EQ(alone.writes[unsent]->certainty, Certainty::not_applied);
 }
 
-TEST_F(SessionWrite, a_completion_may_ask_for_more) {
+TEST_F(SessionWrite, a_callback_can_submit_another_write) {
     cluster.connect_all();
     int done = 0;
     std::function<void(const WriteResult&)> again = [&](const WriteResult&) {
@@ -443,7 +443,7 @@ TEST_F(SessionWrite, a_range_over_the_work_limit_is_not_asked_again) {
     EXPECT_TRUE(cluster.take_envelopes().empty());
 }
 
-TEST_F(SessionWrite, what_is_too_large_alone_is_told_so) {
+TEST_F(SessionWrite, fails_as_too_large_after_one_retry_in_an_envelope_of_its_own) {
     cluster.connect_all();
     kvstore::Delete erase;
     erase.key = bytes_of("a");
@@ -462,7 +462,7 @@ TEST_F(SessionWrite, what_is_too_large_alone_is_told_so) {
     EXPECT_TRUE(cluster.take_envelopes().empty());
 }
 
-TEST_F(SessionWrite, an_answer_that_says_no_is_done) {
+TEST_F(SessionWrite, a_negative_outcome_completes_the_write_with_its_status) {
     cluster.connect_all();
     for (const Status status : {Status::compacted, Status::future_revision, Status::no_lease, Status::fenced,
                                 Status::no_lock, Status::exhausted}) {
@@ -492,7 +492,7 @@ TEST_F(SessionWrite, an_operation_beyond_the_limits_is_refused_before_it_is_sent
     EXPECT_TRUE(cluster.take_envelopes().empty());
 }
 
-TEST_F(SessionWrite, what_has_to_follow_earlier_puts_waits_for_their_envelope_and_shares_the_next) {
+TEST_F(SessionWrite, ordered_writes_wait_for_earlier_puts_and_share_the_next_envelope) {
     const consensus::Envelope first = launched();
     const OnWrite ignore = [](const WriteResult&) {};
     cluster.session.write(put("other"), cluster.now_ms, ignore);
@@ -512,7 +512,7 @@ TEST_F(SessionWrite, what_has_to_follow_earlier_puts_waits_for_their_envelope_an
     EXPECT_EQ(after[0].second.count, 3U);
 }
 
-TEST(SessionCalls, each_has_its_own_time_out_and_can_be_cancelled) {
+TEST(SessionCalls, each_call_has_its_own_timeout_and_can_be_canceled) {
     for (const Verdict verdict : {Verdict::not_applied, Verdict::maybe_applied}) {
         ScriptedCluster cluster;
         if (verdict == Verdict::maybe_applied) {
@@ -540,7 +540,7 @@ TEST(SessionCalls, each_has_its_own_time_out_and_can_be_cancelled) {
     }
 }
 
-TEST(WriteGroup, waits_a_moment_for_those_that_were_answered_together_and_never_for_a_single_caller) {
+TEST(WriteGroup, waits_briefly_to_batch_concurrent_callers_but_never_delays_a_single_one) {
     WriteGroup group;
     WriteGroup::Time now(std::chrono::seconds(1));
     for (const int callers : {1, 3, 10'000}) {

@@ -62,7 +62,7 @@ TEST_F(SigningFailure, a_signer_written_for_an_earlier_release_works) {
     EXPECT_EQ(Client::open(options).value()->write_sync(test::put("k")).certainty, Certainty::done);
 }
 
-TEST_F(SigningFailure, in_the_handshake_reaches_a_caller_that_would_wait) {
+TEST_F(SigningFailure, a_failure_in_the_handshake_is_reported_even_without_fail_fast) {
     signer->fails = true;
     options.fail_fast = false;
     const auto client = open_client();

@@ -46,14 +46,14 @@ class SilentReplica : public ::testing::Test, public LinkObserver {
     int ups_ = 0, downs_ = 0, frames_ = 0;
 };
 
-TEST_F(SilentReplica, is_connected_again) {
+TEST_F(SilentReplica, the_client_reconnects_to_it) {
     cluster_.set_silent(true);
     EXPECT_TRUE(until([&] { return ups_ == 2; }));
     EXPECT_EQ(downs_, 1);
 }
 
 // The test's timer runs on the link's thread and at the same interval, so it counts the link's checks.
-TEST_F(SilentReplica, is_left_sooner_after_a_request) {
+TEST_F(SilentReplica, is_disconnected_sooner_while_a_request_is_pending) {
     cluster_.set_silent(true);
     ASSERT_TRUE(until([&] { return frames_ == 1; })) << "the greeting";
     link_->send(wire::client_keepalive());

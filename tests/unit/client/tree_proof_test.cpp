@@ -206,7 +206,7 @@ TEST(TreeProof, tombstones_count_towards_the_size_of_a_page) {
     EXPECT_EQ(prove_page(loaded.tree, {{}, Bytes(), 1}, admin)->versions.size(), PageFill::versions_max);
 }
 
-TEST(TreeProof, a_true_page_is_rejected_if_it_is_not_the_requested_one) {
+TEST(TreeProof, a_valid_page_is_rejected_if_it_is_not_the_requested_one) {
     const LoadedTree loaded({{"a", "1"}, {"b", "2"}, {"c", "3"}, {"d", "4"}});
     const PageRequest request{bytes_of("a"), bytes_of("z"), 2};
     const auto accepts = [&](const PageRequest& served) {
@@ -238,7 +238,7 @@ proof::Proof proof_with_two_gaps() {
     return {};
 }
 
-TEST(TreeProofFile, each_gap_needs_exactly_w_signatures_of_its_own) {
+TEST(TreeProofFile, each_gap_needs_exactly_f_plus_1_signatures_of_its_own) {
     proof::Proof file = proof_with_two_gaps();
     EXPECT_EQ(std::get<proof::ProvenRecord>(tree_world().verifier().check(file).value().what).gap_signers.size(), 2U);
     auto& gaps = std::get<StateProof>(file.content).tree->gaps;
@@ -295,7 +295,7 @@ TEST(TreeProofFile, an_undecryptable_value_in_a_range_fails_or_becomes_a_placeho
     EXPECT_TRUE(crypto::is_undecryptable_placeholder(value));
 }
 
-TEST(TreeProofFile, the_judge_of_the_mutations_notices_a_missing_key) {
+TEST(TreeProofFile, the_mutation_oracle_detects_a_missing_key) {
     const proof::Proof file = proof_with_two_gaps();
     proof::Proven proven = tree_world().verifier().check(file).value();
     EXPECT_EQ(tree_world().objection(proof::encode_proof(file), file, proven), "");

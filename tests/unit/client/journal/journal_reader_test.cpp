@@ -235,7 +235,7 @@ TEST_F(JournalReading, the_cost_depends_on_the_new_entries_only) {
     EXPECT_EQ(reads(), 4U);
 }
 
-TEST_F(JournalReading, imitations_from_before_the_journal_are_skipped) {
+TEST_F(JournalReading, skips_fake_entries_that_predate_the_journal) {
     JournalState state = honest_journal();
     for (const std::uint64_t number : {3U, 7U, 8U, 9U, 10U}) {
         state.imitate(JournalState::copy("p/a", number));
