@@ -29,7 +29,7 @@ TEST(Checksum, verifies_checksums_of_release_0_1_0) {
     EXPECT_FALSE(verify_checksum("kv", view_of("key"), stored));
 }
 
-TEST(Checksum, of_two_parts_is_that_of_the_whole) {
+TEST(Checksum, of_two_parts_equals_that_of_their_concatenation) {
     Bytes content(5'000);
     for (std::size_t i = 0; i < content.size(); ++i) {
         content[i] = static_cast<std::uint8_t>(i * i >> 3U);
@@ -43,7 +43,7 @@ TEST(Checksum, of_two_parts_is_that_of_the_whole) {
 }
 
 // What a disk gives in the place of a sector that it cannot read.
-TEST(Checksum, zeros_match_none) {
+TEST(Checksum, a_record_of_zeros_never_verifies) {
     for (std::size_t size = 0; size < 5'000; ++size) {
         EXPECT_FALSE(verify_checksum("kv", view_of("key"), Bytes(size))) << size;
     }

@@ -28,14 +28,14 @@ TEST(Digest, without_a_tag_is_plain_blake2b_256) {
     EXPECT_EQ(digest_of("", view_of("abc")).hex(), "bddd813c634239723171ef3fee98579b94964e3bb1cb3e427262c8c068d52319");
 }
 
-TEST(Digest, of_one_kind_never_equals_that_of_another) {
+TEST(Digest, differs_between_tags) {
     std::set<Digest> digests;
     for (const auto* tag : {"", "h", "hd", "hdr", "hdr2", "body", "client", "cluster", "keyfile"}) {
         EXPECT_TRUE(digests.insert(digest_of(tag, view_of("the same bytes"))).second) << tag;
     }
 }
 
-TEST(Digest, has_a_hexadecimal_name) {
+TEST(Digest, prints_as_hexadecimal) {
     const Digest digest = digest_of("body", view_of("abc"));
     EXPECT_EQ(digest.hex().size(), 64U);
     EXPECT_EQ(digest.short_hex(), digest.hex().substr(0, 8));

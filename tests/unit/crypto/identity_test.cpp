@@ -57,7 +57,7 @@ TEST(Identity, signs_as_rfc_8032_says) {
     }
 }
 
-TEST(Identity, generated_ones_differ_and_survive_a_move) {
+TEST(Identity, generated_keys_differ_and_survive_a_move) {
     Identity first = Identity::generate();
     const Identity second = Identity::generate();
     EXPECT_NE(first.public_key(), second.public_key());
@@ -115,7 +115,7 @@ TEST(Ed25519Verifier, refuses_keys_of_small_order) {
     EXPECT_TRUE(is_valid_public_key(Identity::from_seed(seed_of(3)).public_key()));
 }
 
-TEST(Base64, known_answers) {
+TEST(Base64, matches_the_test_vectors) {
     EXPECT_EQ(to_base64(view_of("")), "");
     EXPECT_EQ(to_base64(view_of("f")), "Zg==");
     EXPECT_EQ(to_base64(view_of("foobar")), "Zm9vYmFy");
@@ -123,14 +123,14 @@ TEST(Base64, known_answers) {
     EXPECT_EQ(from_base64(""), Bytes{});
 }
 
-TEST(Base64, has_one_form_only) {
+TEST(Base64, rejects_noncanonical_encodings) {
     for (const auto* text :
          {"Zg", "Zg=", "Zg===", "Zh==", "Z", "Zm9v\n", " Zm9v", "Zm-v", "Zm9vYmFy=", "====", "aaa\xDE"}) {
         EXPECT_FALSE(from_base64(text)) << text;
     }
 }
 
-RC_GTEST_PROP(Base64, round_trip, (const Bytes& bytes)) {
+RC_GTEST_PROP(Base64, decodes_what_it_encoded, (const Bytes& bytes)) {
     const auto back = from_base64(to_base64(bytes));
     RC_ASSERT(back.has_value());
     RC_ASSERT(*back == bytes);

@@ -35,7 +35,7 @@ void write_private(const std::filesystem::path& path, const std::string& text) {
     ASSERT_EQ(::chmod(path.c_str(), 0600), 0);
 }
 
-TEST(KeyFile, comes_back_as_it_was_written) {
+TEST(KeyFile, survives_a_round_trip) {
     const TemporaryDirectory directory;
     const auto path = directory / "replica-3.key";
     ASSERT_TRUE(write_key_file(path, sample_key()));
@@ -47,7 +47,7 @@ TEST(KeyFile, comes_back_as_it_was_written) {
     EXPECT_EQ(key->identity.sign(view_of("m")), sample_key().identity.sign(view_of("m")));
 }
 
-TEST(KeyFile, is_private_in_a_private_folder_whatever_the_umask) {
+TEST(KeyFile, has_private_file_and_directory_modes_whatever_the_umask) {
     const TemporaryDirectory directory;
     const mode_t before = ::umask(0);
     const auto path = directory / "keys" / "replica-3.key";
@@ -84,7 +84,7 @@ TEST(KeyFile, is_not_written_through_a_symbolic_link) {
     EXPECT_FALSE(std::filesystem::exists(directory / "elsewhere"));
 }
 
-TEST(KeyFile, is_not_put_where_others_may_write) {
+TEST(KeyFile, is_not_written_to_a_directory_that_others_can_write) {
     const TemporaryDirectory directory;
     ASSERT_EQ(::chmod(directory.path().c_str(), 0777), 0);
     const auto written = write_key_file(directory / "a.key", sample_key());
@@ -151,7 +151,7 @@ TEST(KeyFile, is_read_from_a_kubernetes_secret) {
     }
 }
 
-TEST(KeyFile, that_is_missing_or_no_file_is_named) {
+TEST(KeyFile, the_error_names_a_path_that_is_missing_or_not_a_file) {
     const TemporaryDirectory temporary;
     const auto missing = read_key_file(temporary / "a.key");
     ASSERT_FALSE(missing);
@@ -219,7 +219,7 @@ TEST(KeyFile, a_public_key_of_another_secret_is_refused) {
     EXPECT_NE(key.error().message.find("does not belong"), std::string::npos) << key.error().message;
 }
 
-TEST(KeyFile, names_cannot_leave_their_folder) {
+TEST(KeyFile, a_key_name_cannot_escape_its_directory) {
     const TemporaryDirectory directory;
     for (const auto* name : {"", ".", "..", "../x", "a/b", "-x", ".x", "a b", "a\n", "\xC3\xA4"}) {
         EXPECT_FALSE(is_valid_key_name(name)) << name;

@@ -7,7 +7,7 @@
 namespace loyal::crypto {
 namespace {
 
-TEST(KeyedHash, tells_keys_apart_and_stays_the_same) {
+TEST(KeyedHash, is_repeatable_and_differs_between_keys) {
     const KeyedHash hash;
     std::set<std::size_t> values;
     for (int i = 0; i < 10'000; ++i) {

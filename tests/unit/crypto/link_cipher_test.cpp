@@ -35,7 +35,7 @@ TEST(LinkCipher, frames_arrive_in_both_directions) {
     }
 }
 
-TEST(LinkCipher, both_ciphers_keep_what_they_are_given) {
+TEST(LinkCipher, a_frame_decrypts_only_if_both_ends_use_the_same_cipher) {
     initialize();
     if (!has_fast_aes()) {
         GTEST_SKIP() << "this machine has no instructions for AES";
@@ -63,7 +63,7 @@ TEST(LinkCipher, both_ciphers_keep_what_they_are_given) {
     }
 }
 
-TEST(LinkCipher, equal_frames_look_different) {
+TEST(LinkCipher, equal_frames_have_different_ciphertexts) {
     Ends ends = make_ends();
     EXPECT_NE(ends.a.seal(view_of("same")), ends.a.seal(view_of("same")));
 }
@@ -107,7 +107,7 @@ TEST(LinkCipher, a_cut_or_lengthened_frame_is_noticed) {
     EXPECT_FALSE(ends.b.open(frame));
 }
 
-TEST(LinkCipher, a_frame_sent_back_to_its_author_is_refused) {
+TEST(LinkCipher, a_frame_reflected_to_its_sender_is_refused) {
     Ends ends = make_ends();
     EXPECT_FALSE(ends.a.open(ends.a.seal(view_of("echo"))));
 }
@@ -122,7 +122,7 @@ TEST(LinkCipher, the_largest_frame_passes_and_a_larger_one_is_refused) {
     EXPECT_NE(plain.error().message.find("too short or too long"), std::string::npos);
 }
 
-TEST(LinkCipher, a_used_up_counter_ends_the_link) {
+TEST(LinkCipher, fails_once_its_nonce_counter_is_exhausted) {
     Ends ends = make_ends(link_frames_max - 1);
     const Bytes last = ends.a.seal(view_of("last"));
     EXPECT_TRUE(ends.b.open(last));
@@ -206,7 +206,7 @@ TEST_F(BulkFrames, every_changed_byte_and_a_replay_are_noticed) {
     EXPECT_EQ(keys_made, std::ssize(frame) + 2);
 }
 
-TEST(LinkCipher, no_key_comes_back) {
+TEST(LinkCipher, rekeying_never_reuses_a_key) {
     LinkCipher every_frame = end_with({.frames = 1}, true), every_other = end_with({.frames = 2}, true);
     for (int i = 0; i < 20; ++i) {
         EXPECT_EQ(every_frame.seal(view_of("x")) == every_other.seal(view_of("x")), i == 0) << i;
@@ -225,7 +225,7 @@ TEST(LinkCipher, a_connection_with_an_older_release_fails_at_the_limit_in_both_d
 }
 
 // The whole counter is in the nonce, not only its low bits.
-TEST(LinkCipher, a_frame_of_a_far_counter_does_not_open_at_a_near_one) {
+TEST(LinkCipher, a_frame_does_not_decrypt_under_a_distant_nonce_counter) {
     for (const unsigned shift : {8U, 16U, 32U, 40U, 56U}) {
         Ends far = make_ends(std::uint64_t{1} << shift);
         Ends near = make_ends();
@@ -233,7 +233,7 @@ TEST(LinkCipher, a_frame_of_a_far_counter_does_not_open_at_a_near_one) {
     }
 }
 
-RC_GTEST_PROP(LinkCipher, any_stream_arrives_whole, (const std::vector<Bytes>& stream)) {
+RC_GTEST_PROP(LinkCipher, any_sequence_of_frames_decrypts_unchanged, (const std::vector<Bytes>& stream)) {
     Ends ends = make_ends();
     for (const auto& plain : stream) {
         const auto opened = ends.b.open(ends.a.seal(plain));
@@ -242,7 +242,7 @@ RC_GTEST_PROP(LinkCipher, any_stream_arrives_whole, (const std::vector<Bytes>& s
     }
 }
 
-RC_GTEST_PROP(LinkCipher, garbage_never_opens, (const Bytes& garbage)) {
+RC_GTEST_PROP(LinkCipher, garbage_never_decrypts, (const Bytes& garbage)) {
     RC_ASSERT(!make_ends().b.open(garbage).has_value());
 }
 

@@ -117,7 +117,7 @@ TEST_F(LinkHandshakeTest, both_ends_choose_the_same_cipher) {
     }
 }
 
-TEST_F(LinkHandshakeTest, two_replicas_get_a_link) {
+TEST_F(LinkHandshakeTest, succeeds_between_two_replicas) {
     auto caller = call();
     auto callee = answer();
     const auto second = callee.receive(caller.first_frame());
@@ -140,7 +140,7 @@ TEST_F(LinkHandshakeTest, two_replicas_get_a_link) {
     EXPECT_EQ(near.open(far.seal(view_of("pong"))), bytes_of("pong"));
 }
 
-TEST_F(LinkHandshakeTest, a_client_gets_a_link_and_is_known_as_one) {
+TEST_F(LinkHandshakeTest, succeeds_for_a_client_and_identifies_its_role) {
     auto caller = LinkHandshake::initiator(options_of(stranger_, LinkRole::client), callee());
     auto callee = LinkHandshake::responder(options_of(responder_),
                                            [](const LinkPeer& peer) { return peer.role == LinkRole::client; });
@@ -153,7 +153,7 @@ TEST_F(LinkHandshakeTest, a_client_gets_a_link_and_is_known_as_one) {
     EXPECT_EQ(callee.peer().key, stranger_.public_key());
 }
 
-TEST_F(LinkHandshakeTest, every_link_has_keys_of_its_own) {
+TEST_F(LinkHandshakeTest, every_connection_has_its_own_session_keys) {
     const auto link = [this] {
         auto caller = call();
         auto callee = answer();
@@ -181,7 +181,7 @@ TEST_F(LinkHandshakeTest, frames_fit_their_bound) {
 
 // ---- Refusals by name, before any public-key work
 
-TEST_F(LinkHandshakeTest, another_cluster_is_refused_by_name) {
+TEST_F(LinkHandshakeTest, refuses_another_cluster_and_names_the_cause) {
     auto options = options_of(initiator_);
     options.cluster_id = digest_of("cluster", view_of("theirs"));
     auto callee = answer();
@@ -191,7 +191,7 @@ TEST_F(LinkHandshakeTest, another_cluster_is_refused_by_name) {
     EXPECT_EQ(public_key_work(), 0);
 }
 
-TEST_F(LinkHandshakeTest, another_epoch_is_refused_by_name) {
+TEST_F(LinkHandshakeTest, refuses_another_epoch_and_names_the_cause) {
     auto options = options_of(initiator_);
     options.epoch = 5;
     auto callee = answer();
@@ -202,7 +202,7 @@ TEST_F(LinkHandshakeTest, another_epoch_is_refused_by_name) {
     EXPECT_EQ(public_key_work(), 0);
 }
 
-TEST_F(LinkHandshakeTest, an_unknown_key_is_refused_by_name) {
+TEST_F(LinkHandshakeTest, refuses_an_unknown_key_and_names_the_cause) {
     auto callee = answer();
     const auto result = callee.receive(LinkHandshake::initiator(options_of(stranger_), this->callee()).first_frame());
     ASSERT_FALSE(result);
@@ -219,7 +219,7 @@ TEST_F(LinkHandshakeTest, a_known_key_in_another_role_is_refused) {
     EXPECT_NE(error_of(result).find("unknown client key"), std::string::npos) << error_of(result);
 }
 
-TEST_F(LinkHandshakeTest, an_answer_from_somebody_else_is_refused) {
+TEST_F(LinkHandshakeTest, refuses_a_responder_with_an_unexpected_key) {
     auto caller = call();
     auto other = LinkHandshake::responder(options_of(stranger_), [](const LinkPeer&) { return true; });
     const auto second = other.receive(caller.first_frame());
@@ -231,7 +231,7 @@ TEST_F(LinkHandshakeTest, an_answer_from_somebody_else_is_refused) {
     EXPECT_EQ(verifier_.checks, 0);
 }
 
-TEST_F(LinkHandshakeTest, an_answer_from_another_cluster_or_epoch_is_refused_by_name) {
+TEST_F(LinkHandshakeTest, refuses_a_responder_of_another_cluster_or_epoch_and_names_the_cause) {
     for (const bool cluster : {true, false}) {
         auto caller = call();
         const Bytes first = caller.first_frame();
@@ -259,11 +259,11 @@ TEST_F(LinkHandshakeTest, a_reflected_hello_is_refused) {
 
 // ---- Attacks on the frames
 
-TEST_F(LinkHandshakeTest, without_a_change_it_completes) {
+TEST_F(LinkHandshakeTest, completes_if_no_frame_is_modified) {
     EXPECT_TRUE(completes(call(), answer(), -1, [](Bytes&) {}));
 }
 
-TEST_F(LinkHandshakeTest, every_flipped_bit_of_every_frame_prevents_the_link) {
+TEST_F(LinkHandshakeTest, fails_if_any_bit_of_any_frame_is_flipped) {
     const std::size_t sizes[] = {hello_bytes, hello_bytes + 64, 65};
     for (int at = 0; at < 3; ++at) {
         for (std::size_t bit = 0; bit < sizes[at] * 8; ++bit) {
@@ -307,7 +307,7 @@ TEST_F(LinkHandshakeTest, frames_of_an_earlier_handshake_are_refused) {
     EXPECT_EQ(answered.error().code, Errc::unauthentic);
 }
 
-TEST_F(LinkHandshakeTest, the_responders_signature_is_no_proof_of_the_initiator) {
+TEST_F(LinkHandshakeTest, the_signature_of_the_responder_cannot_authenticate_the_initiator) {
     auto callee = answer();
     auto caller = call();
     const Bytes second = *callee.receive(caller.first_frame()).value();
@@ -316,7 +316,7 @@ TEST_F(LinkHandshakeTest, the_responders_signature_is_no_proof_of_the_initiator)
     EXPECT_FALSE(callee.receive(proof));
 }
 
-TEST_F(LinkHandshakeTest, frames_out_of_turn_are_refused) {
+TEST_F(LinkHandshakeTest, frames_out_of_order_are_refused) {
     auto caller = call();
     auto callee = answer();
     const Bytes first = caller.first_frame();
