@@ -16,14 +16,14 @@ DataDirIdentity sample_birth() {
     return {crypto::digest_of("cluster", view_of("ours")), 2};
 }
 
-TEST(DataDirIdentity, a_folder_knows_whose_it_is) {
+TEST(DataDirIdentity, a_written_identity_file_passes_the_check) {
     const TemporaryDirectory directory;
     ASSERT_TRUE(write_birth(directory / "d", sample_birth()));
     EXPECT_TRUE(check_birth(directory / "d", sample_birth()));
     EXPECT_TRUE(write_birth(directory.path() / "e", sample_birth()));
 }
 
-TEST(DataDirIdentity, a_newcomers_folder_is_known_by_its_key) {
+TEST(DataDirIdentity, the_directory_of_a_learner_is_identified_by_its_key) {
     const TemporaryDirectory directory;
     DataDirIdentity joined{sample_birth().cluster_id, 0};
     joined.joined_with.bytes.fill(7);
@@ -35,7 +35,7 @@ TEST(DataDirIdentity, a_newcomers_folder_is_known_by_its_key) {
     EXPECT_EQ(check_birth(directory / "d", joined).error().code, Errc::conflict);
 }
 
-TEST(DataDirIdentity, a_folder_of_another_cluster_or_replica_is_a_conflict) {
+TEST(DataDirIdentity, a_directory_of_another_cluster_or_replica_is_a_conflict) {
     const TemporaryDirectory directory;
     ASSERT_TRUE(write_birth(directory / "d", sample_birth()));
     const DataDirIdentity others[] = {{crypto::digest_of("cluster", view_of("theirs")), 2},
@@ -48,7 +48,7 @@ TEST(DataDirIdentity, a_folder_of_another_cluster_or_replica_is_a_conflict) {
     }
 }
 
-TEST(DataDirIdentity, a_missing_folder_or_record_is_not_found) {
+TEST(DataDirIdentity, a_missing_directory_or_identity_file_is_not_found) {
     const TemporaryDirectory directory;
     for (const auto& path : {directory / "missing", directory.path()}) {
         const auto checked = check_birth(path, sample_birth());
@@ -58,7 +58,7 @@ TEST(DataDirIdentity, a_missing_folder_or_record_is_not_found) {
     }
 }
 
-TEST(DataDirIdentity, happens_once_and_only_in_an_empty_folder) {
+TEST(DataDirIdentity, is_written_only_once_and_only_in_an_empty_directory) {
     const TemporaryDirectory directory;
     ASSERT_TRUE(write_birth(directory / "d", sample_birth()));
     const auto again = write_birth(directory / "d", {sample_birth().cluster_id, 3});

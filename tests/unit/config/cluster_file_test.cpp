@@ -30,7 +30,7 @@ std::string error_of(const std::string& text) {
     return cluster ? "accepted" : cluster.error().message;
 }
 
-TEST(ClusterFile, comes_back_as_it_was_written) {
+TEST(ClusterFile, survives_a_round_trip) {
     Cluster cluster = sample_cluster();
     cluster.experiments = true;
     cluster.window = 3;
@@ -72,7 +72,7 @@ TEST(ClusterFile, comes_back_as_it_was_written) {
     EXPECT_EQ(read->directory, "/c");
 }
 
-TEST(ClusterFile, a_fault_from_the_start_comes_back_and_needs_experiments) {
+TEST(ClusterFile, a_startup_fault_survives_a_round_trip_and_needs_experiments) {
     Cluster cluster = sample_cluster();
     cluster.experiments = true;
     cluster.replicas[2].fault = "byzantine mute-to=0,1 clock-lie=+10s";
@@ -90,7 +90,7 @@ TEST(ClusterFile, a_fault_from_the_start_comes_back_and_needs_experiments) {
     EXPECT_THAT(error_of(replaced(text, "\"byzantine mute-to=0,1 clock-lie=+10s\"", "7")), HasSubstr("fault"));
 }
 
-TEST(ClusterFile, crash_modes_come_back) {
+TEST(ClusterFile, crash_modes_survive_a_round_trip) {
     for (const auto mode : {CrashMode::recovery, CrashMode::stop}) {
         Cluster cluster = sample_cluster(3);
         cluster.fault_model = consensus::FaultModel::crash;
@@ -149,7 +149,7 @@ void PrintTo(const Mistake& mistake, std::ostream* out) {
 
 class ClusterFileMistake : public testing::TestWithParam<Mistake> {};
 
-TEST_P(ClusterFileMistake, is_named_with_its_remedy) {
+TEST_P(ClusterFileMistake, the_error_names_the_file_the_mistake_and_the_remedy) {
     const auto& mistake = GetParam();
     const std::string error = error_of(replaced(sample_text(), mistake.from, mistake.to));
     EXPECT_THAT(error, HasSubstr("/c/cluster.toml")) << "the file is named";
@@ -299,7 +299,7 @@ TEST(ClusterFile, one_port_may_serve_on_different_hosts) {
     EXPECT_THAT(error_of(render_cluster(cluster)), HasSubstr("7400"));
 }
 
-TEST(ClusterFile, garbage_is_refused_and_named) {
+TEST(ClusterFile, garbage_is_refused_with_its_cause) {
     EXPECT_THAT(error_of(""), HasSubstr("[cluster]"));
     EXPECT_THAT(error_of("\xFF\xFE binary"), HasSubstr("not TOML"));
     EXPECT_THAT(error_of(std::string(2U << 20, '#')), HasSubstr("larger than"));
@@ -318,7 +318,7 @@ TEST(ClusterFile, too_many_clients_are_refused) {
     EXPECT_THAT(error_of(text), HasSubstr("too many"));
 }
 
-TEST(LoadCluster, takes_the_file_or_its_folder) {
+TEST(LoadCluster, accepts_the_file_or_its_directory) {
     const TemporaryDirectory directory;
     write_text(directory / "cluster.toml", sample_text());
     for (const auto& path : {directory.path(), directory / "cluster.toml", directory.path() / ""}) {
@@ -333,7 +333,7 @@ TEST(LoadCluster, takes_the_file_or_its_folder) {
     }
 }
 
-TEST(LoadCluster, says_how_to_get_a_cluster_when_there_is_none) {
+TEST(LoadCluster, explains_how_to_create_a_missing_cluster) {
     const TemporaryDirectory directory;
     const auto cluster = load_cluster(directory.path());
     ASSERT_FALSE(cluster);
@@ -342,7 +342,7 @@ TEST(LoadCluster, says_how_to_get_a_cluster_when_there_is_none) {
     EXPECT_THAT(cluster.error().message, HasSubstr(directory.path().string()));
 }
 
-TEST(Membership, is_what_the_file_says) {
+TEST(Membership, matches_the_cluster_file) {
     Cluster cluster = sample_cluster(7);
     cluster.window = 5;
     cluster.epoch = 2;
@@ -360,7 +360,7 @@ TEST(Membership, is_what_the_file_says) {
     EXPECT_TRUE(std::equal(digest.bytes.begin(), digest.bytes.begin() + 16, client_id_of(key_of(101)).bytes.begin()));
 }
 
-TEST(Rights, are_words_or_letters) {
+TEST(Rights, are_parsed_from_words_or_letters) {
     EXPECT_EQ(parse_rights("read"), right_read);
     EXPECT_EQ(parse_rights("read,write"), right_read | right_write);
     EXPECT_EQ(parse_rights("admin,read"), right_read | right_admin);

@@ -66,7 +66,7 @@ TEST(ClusterId, does_not_depend_on_the_order_of_clients_in_the_file) {
     EXPECT_EQ(compute_cluster_id(cluster), sample_cluster().cluster_id);
 }
 
-RC_GTEST_PROP(ClusterId, is_unaffected_by_everything_else, ()) {
+RC_GTEST_PROP(ClusterId, does_not_depend_on_the_other_settings, ()) {
     Cluster cluster = sample_cluster();
     const auto number = [] { return *rc::gen::arbitrary<std::uint16_t>(); };
     const auto text = [] { return *rc::gen::arbitrary<std::string>(); };

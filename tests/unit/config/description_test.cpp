@@ -40,7 +40,7 @@ TEST_F(Descriptions, are_read_as_they_were_written) {
     EXPECT_FALSE(next->is_client());
 }
 
-TEST_F(Descriptions, lose_no_line_and_no_bit_unnoticed) {
+TEST_F(Descriptions, any_missing_line_or_flipped_bit_is_detected) {
     const std::string text = sign(party(1)).value();
     for (std::size_t at = text.find('\n') + 1; at < text.size(); ++at) {
         std::string changed = text;
@@ -54,7 +54,7 @@ TEST_F(Descriptions, lose_no_line_and_no_bit_unnoticed) {
     EXPECT_FALSE(parse_description(text + std::string(description_bytes_max, '\n')));
 }
 
-TEST_F(Descriptions, name_only_keys_that_signed_and_hosts_that_can_be_dialled) {
+TEST_F(Descriptions, need_a_signature_of_every_key_and_a_usable_host) {
     EXPECT_FALSE(sign(party(2)));
     EXPECT_FALSE(sign({"a\"b", own_.public_key(), {}, {}}));
     EXPECT_FALSE(sign({"a", own_.public_key(), consensus::Address{"h", 1, 1, 2}, {}}));
@@ -66,7 +66,7 @@ TEST_F(Descriptions, name_only_keys_that_signed_and_hosts_that_can_be_dialled) {
     EXPECT_FALSE(address_at("::1", 65336));
 }
 
-TEST_F(Descriptions, make_a_cluster_whose_id_everybody_has_a_part_in) {
+TEST_F(Descriptions, assemble_into_a_cluster_whose_id_depends_on_their_nonces) {
     Parties parties{{party(1), party(2), party(3), party(4)}, {}, {}};
     const Cluster cluster = assemble_cluster(parties, {}).value();
     EXPECT_EQ(cluster.approvals, 3);

@@ -55,7 +55,7 @@ Cluster later_cluster() {
     });
 }
 
-TEST(Epochs, members_are_found_by_number_and_founders_keep_the_files_address) {
+TEST(Epochs, members_are_found_by_id_and_initial_ones_keep_their_configured_address) {
     const Cluster now = later_cluster();
     EXPECT_EQ(now.replica(1), nullptr);
     EXPECT_EQ(now.replica(2), &now.replicas[1]);
@@ -67,7 +67,7 @@ TEST(Epochs, members_are_found_by_number_and_founders_keep_the_files_address) {
     EXPECT_EQ(now.founded().window, 8U);
 }
 
-TEST(Epochs, an_exported_file_is_the_first_one_and_its_handovers) {
+TEST(Epochs, an_exported_file_is_the_original_plus_its_epoch_change_certificates) {
     const std::string first = render_cluster(founded_cluster()), text = render_cluster(later_cluster());
     EXPECT_TRUE(text.starts_with(first));
     const auto read = parse_cluster(text, "now.toml");
@@ -83,7 +83,7 @@ TEST(Epochs, an_exported_file_is_the_first_one_and_its_handovers) {
     EXPECT_THAT(refused.error().message, testing::HasSubstr("[members] handovers"));
 }
 
-TEST(Epochs, no_changed_or_missing_byte_of_their_file_is_believed) {
+TEST(Epochs, any_changed_or_missing_byte_of_the_epoch_file_is_rejected) {
     const loyal::test::TemporaryDirectory directory;
     const Cluster first = founded_cluster();
     EXPECT_EQ(with_epochs_of(first, directory / "epochs").error().code, Errc::not_found);
@@ -102,7 +102,7 @@ TEST(Epochs, no_changed_or_missing_byte_of_their_file_is_believed) {
     }
 }
 
-TEST(Epochs, a_cache_never_goes_back) {
+TEST(Epochs, the_cache_never_returns_to_an_older_epoch) {
     const loyal::test::TemporaryDirectory directory;
     Cluster first = founded_cluster();
     first.directory = directory.path();
@@ -144,7 +144,7 @@ Bytes honest_answer(const net::EpochQuestion& question) {
     return crypto::CanonicalWriter().sized(frame.view()).take();
 }
 
-TEST(EpochFetcher, gets_the_handovers_that_it_lacks) {
+TEST(EpochFetcher, fetches_the_missing_epoch_change_certificates) {
     const Cluster first = founded_cluster();
     const auto answer = scout_with(honest_answer, {first.cluster_id, Epoch(0)});
     ASSERT_TRUE(answer) << answer.error().message;
@@ -155,7 +155,7 @@ TEST(EpochFetcher, gets_the_handovers_that_it_lacks) {
     EXPECT_FALSE(scout_with(honest_answer, {test::sample_cluster().cluster_id, Epoch(0)}));
 }
 
-TEST(EpochFetcher, takes_nothing_that_is_cut_short_or_too_long) {
+TEST(EpochFetcher, rejects_truncated_and_oversized_responses) {
     const net::EpochQuestion question{founded_cluster().cluster_id, Epoch(0)};
     for (const std::size_t size : {std::size_t{0}, std::size_t{3}, std::size_t{100}, std::size_t{4} << 20U}) {
         const auto resized = [size](const net::EpochQuestion& asked) {

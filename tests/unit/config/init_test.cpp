@@ -39,7 +39,7 @@ InitOptions options_for(std::size_t replicas, FaultModel model = FaultModel::byz
     return options;
 }
 
-TEST(InitCluster, writes_a_cluster_as_the_contract_says) {
+TEST(InitCluster, writes_the_cluster_file_keys_and_directories_with_the_right_modes) {
     const TemporaryDirectory temporary;
     const auto directory = temporary / "c";
     const auto report = init_cluster(directory, {});
@@ -101,7 +101,7 @@ TEST(InitCluster, works_for_every_size_of_both_models) {
     }
 }
 
-TEST(InitCluster, warns_of_a_wasted_replica_and_of_no_tolerance) {
+TEST(InitCluster, warns_of_a_replica_that_adds_no_tolerance_and_of_f_equal_to_0) {
     const auto warnings = [](std::size_t n, FaultModel model) {
         const TemporaryDirectory directory;
         return init_cluster(directory.path(), options_for(n, model)).value().warnings;
@@ -114,7 +114,7 @@ TEST(InitCluster, warns_of_a_wasted_replica_and_of_no_tolerance) {
     EXPECT_THAT(warnings(7, FaultModel::byzantine), IsEmpty());
 }
 
-TEST(InitCluster, two_clusters_have_nothing_in_common) {
+TEST(InitCluster, two_clusters_share_no_id_or_key) {
     const TemporaryDirectory directory;
     const auto one = init_cluster(directory / "a", {});
     const auto two = init_cluster(directory / "b", {});
@@ -185,7 +185,7 @@ InitOptions with(void (*change)(InitOptions&)) {
 
 class InitClusterRefusal : public testing::TestWithParam<BadOptions> {};
 
-TEST_P(InitClusterRefusal, is_named_and_touches_nothing) {
+TEST_P(InitClusterRefusal, names_the_invalid_option_and_creates_nothing) {
     const TemporaryDirectory directory;
     const auto report = init_cluster(directory / "c", GetParam().options);
     ASSERT_FALSE(report);
@@ -254,7 +254,7 @@ TEST(InitCluster, highest_base_port_fits) {
     EXPECT_EQ(load_cluster(directory.path()).value().replicas[3].http_port, 65535);
 }
 
-TEST(InitCluster, refuses_a_folder_that_holds_a_cluster) {
+TEST(InitCluster, refuses_a_directory_that_holds_a_cluster) {
     const TemporaryDirectory directory;
     ASSERT_TRUE(init_cluster(directory.path(), {}));
     const std::string before = read_text(directory / "cluster.toml");
@@ -267,7 +267,7 @@ TEST(InitCluster, refuses_a_folder_that_holds_a_cluster) {
     EXPECT_EQ(entries_in(directory / "keys"), 6U);
 }
 
-TEST(InitCluster, refuses_somebodys_data) {
+TEST(InitCluster, refuses_to_overwrite_an_existing_data_directory) {
     const TemporaryDirectory directory;
     std::filesystem::create_directories(directory / "data" / "replica-2");
     write_text(directory / "data" / "replica-2" / "data.mdb", "precious");
@@ -339,7 +339,7 @@ TEST(InitCluster, keeps_the_keys_that_a_wipe_left) {
     EXPECT_THAT(after->warnings, ElementsAre(HasSubstr("kept 5 keys")));
 }
 
-TEST(InitCluster, does_not_take_a_key_for_that_of_another) {
+TEST(InitCluster, refuses_the_key_file_of_another_replica) {
     const TemporaryDirectory directory;
     ASSERT_TRUE(init_cluster(directory.path(), {}));
     std::filesystem::remove(directory / "cluster.toml");
@@ -362,7 +362,7 @@ TEST(InitCluster, refuses_a_key_that_others_can_read) {
     EXPECT_EQ(report.error().code, Errc::permission);
 }
 
-TEST(InitCluster, refuses_a_file_in_the_place_of_its_folder) {
+TEST(InitCluster, refuses_a_file_in_place_of_its_directory) {
     const TemporaryDirectory directory;
     write_text(directory / "c", "a file");
     const auto report = init_cluster(directory / "c", {});
@@ -395,7 +395,7 @@ TEST_P(InitClusterOnFullDisk, leaves_nothing_behind) {
 
 INSTANTIATE_TEST_SUITE_P(Each, InitClusterOnFullDisk, testing::Values(100U, 1500U));
 
-TEST(InitCluster, of_two_at_once_one_wins_and_is_whole) {
+TEST(InitCluster, exactly_one_of_two_concurrent_runs_creates_a_complete_cluster) {
     for (int round = 0; round < 10; ++round) {
         const TemporaryDirectory directory;
         Result<InitReport> first;

@@ -33,7 +33,7 @@ TEST(LogQuota, the_interval_that_a_quota_allows_is_the_largest_that_fits) {
     EXPECT_EQ(checkpoint_interval_allowed(0), 0U);
 }
 
-TEST(LogQuota, when_the_file_gives_none_it_is_what_the_interval_needs) {
+TEST(LogQuota, defaults_to_what_the_checkpoint_interval_needs) {
     Cluster cluster = test::sample_cluster();
     cluster.checkpoint_interval = limits::checkpoint_interval_default;
     EXPECT_EQ(log_quota_of(cluster), limits::log_quota_bytes) << "enough for the default interval";

@@ -6,7 +6,7 @@
 namespace loyal::config {
 namespace {
 
-TEST(Samples, are_clusters) {
+TEST(Samples, every_sample_cluster_file_loads) {
     int seen = 0;
     for (const auto& entry : std::filesystem::directory_iterator(LOYAL_SAMPLES)) {
         const auto cluster = load_cluster(entry.path());
@@ -17,7 +17,7 @@ TEST(Samples, are_clusters) {
 }
 
 // Two libraries that may not see each other name the same bits.
-TEST(Rights, are_those_of_the_state_machine) {
+TEST(Rights, have_the_same_values_in_the_config_and_the_state_machine) {
     EXPECT_EQ(right_read, kvstore::right_read);
     EXPECT_EQ(right_write, kvstore::right_write);
     EXPECT_EQ(right_admin, kvstore::right_admin);
