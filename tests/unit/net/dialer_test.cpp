@@ -105,7 +105,7 @@ class DialerTest : public testing::Test {
     boost::asio::io_context loop_;
 };
 
-TEST_F(DialerTest, a_silent_name_delays_no_other) {
+TEST_F(DialerTest, a_hanging_dns_lookup_delays_no_other_name) {
     const Tcp::acceptor server = listen("127.0.0.1");
     names_->silence("b");
     names_->set("a", {"127.0.0.1"});
@@ -115,7 +115,7 @@ TEST_F(DialerTest, a_silent_name_delays_no_other) {
     EXPECT_TRUE(stuck.awaits_lookup());
 }
 
-TEST_F(DialerTest, nothing_waits_for_a_lookup_when_it_is_destroyed) {
+TEST_F(DialerTest, destruction_does_not_wait_for_a_dns_lookup) {
     names_->silence("b");
     Resolver resolver([names = names_](const std::string& host) { return names->look_up(host); });
     boost::asio::io_context loop;
@@ -206,7 +206,7 @@ TEST_F(DialerTest, a_first_address_that_refuses_does_not_block_the_second) {
     EXPECT_EQ(names_->lookups("127.0.0.2"), 0);
 }
 
-TEST_F(DialerTest, the_next_turn_starts_with_the_next_address) {
+TEST_F(DialerTest, the_next_attempt_starts_with_the_next_address) {
     const auto [first, second] = listen_twice(16);
     names_->set("a", {"127.0.0.2", "127.0.0.1"});
     EXPECT_EQ(dial("a", second, 1), "127.0.0.1");

@@ -25,7 +25,7 @@ bool can_listen(std::uint16_t port) {
            ::listen(socket.get(), 1) == 0;
 }
 
-TEST(FindFreePorts, gives_different_ones_that_can_be_listened_on) {
+TEST(FindFreePorts, returns_distinct_ports_that_can_be_bound) {
     // So many that, drawn from some 22,000 without looking, two would almost surely be alike.
     constexpr std::size_t count = 600;
     const auto ports = find_free_ports(std::vector<std::string>(count, "127.0.0.1"));
@@ -36,7 +36,7 @@ TEST(FindFreePorts, gives_different_ones_that_can_be_listened_on) {
     }
 }
 
-TEST(FindFreePorts, says_which_address_is_not_of_this_machine) {
+TEST(FindFreePorts, reports_an_address_that_is_not_local) {
     const auto ports = find_free_ports({"127.0.0.1", "203.0.113.7"});
     ASSERT_FALSE(ports);
     EXPECT_THAT(ports.error().message, HasSubstr("203.0.113.7"));
@@ -44,7 +44,7 @@ TEST(FindFreePorts, says_which_address_is_not_of_this_machine) {
     EXPECT_FALSE(find_free_ports({"no-address"}));
 }
 
-TEST(IsAddress, tells_addresses_from_names) {
+TEST(IsAddress, distinguishes_ip_addresses_from_host_names) {
     for (const auto* address : {"127.0.0.1", "::1", "fd00::9", "0.0.0.0"}) {
         EXPECT_TRUE(is_address(address)) << address;
     }
