@@ -90,7 +90,7 @@ TEST_F(StateProofForms, a_checkpoint_that_is_not_kept_cannot_be_proven) {
     EXPECT_EQ(none.error().code, Errc::not_found);
 }
 
-TEST_F(StateProofForms, nothing_else_leads_to_the_root) {
+TEST_F(StateProofForms, a_changed_key_content_table_or_sibling_does_not_verify) {
     ASSERT_TRUE(leads_to_the_root(proof.record));
     RecordProof other = proof.record;
     other.key.push_back('x');
@@ -110,7 +110,7 @@ TEST_F(StateProofForms, nothing_else_leads_to_the_root) {
     }
 }
 
-TEST_F(StateProofForms, a_neighbour_of_another_bucket_or_with_the_own_name_is_refused) {
+TEST_F(StateProofForms, a_neighbor_from_another_bucket_or_with_the_proven_name_is_rejected) {
     const LeafName own = leaf_name(test::test_salt, StateTable::keys, proof.record.key);
     RecordProof other = proof.record;
     other.neighbours.push_back({own, {}});
@@ -122,7 +122,7 @@ TEST_F(StateProofForms, a_neighbour_of_another_bucket_or_with_the_own_name_is_re
     EXPECT_EQ(root_over(test::test_salt, other).error().code, Errc::unauthentic);
 }
 
-TEST_F(StateProofForms, only_one_encoding_is_read) {
+TEST_F(StateProofForms, a_non_canonical_encoding_is_rejected) {
     const Bytes good = encode_state_proof(proof);
     ASSERT_TRUE(decode_state_proof(good));
     for (std::size_t size = 0; size < good.size(); ++size) {
@@ -181,7 +181,7 @@ TEST(Receipt, is_read_back_and_has_one_encoding) {
     EXPECT_FALSE(decode_receipt(longer));
 }
 
-TEST(Receipt, a_path_that_its_place_does_not_need_is_refused) {
+TEST(Receipt, a_merkle_path_that_does_not_fit_the_leaf_index_is_rejected) {
     Receipt receipt = receipt_of(Put{bytes_of("k"), bytes_of("v")}, Status::ok);
     receipt.path.emplace_back();
     EXPECT_FALSE(decode_receipt(encode_receipt(receipt)));
@@ -192,7 +192,7 @@ TEST(Receipt, a_path_that_its_place_does_not_need_is_refused) {
     EXPECT_FALSE(decode_receipt(encode_receipt(receipt))) << "the first of three has two neighbours";
 }
 
-TEST(Receipt, what_cannot_be_read_is_no_receipt) {
+TEST(Receipt, undecodable_content_is_rejected) {
     Receipt receipt = receipt_of(Put{bytes_of("k"), bytes_of("v")}, Status::ok);
     receipt.operation.push_back(0);
     EXPECT_FALSE(decode_receipt(encode_receipt(receipt)));

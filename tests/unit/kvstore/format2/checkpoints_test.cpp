@@ -178,7 +178,7 @@ RC_GTEST_PROP(Checkpoints, stay_readable_beyond_their_time_while_somebody_fetche
     RC_ASSERT(must(parse_pre_key(rows.begin()->first)).first == checkpoints.roots().front().height);
 }
 
-TEST(Checkpoints, stay_readable_for_so_many_intervals_at_most) {
+TEST(Checkpoints, one_that_is_being_fetched_stays_readable_for_a_bounded_number_of_intervals) {
     bool checked = false;
     EXPECT_TRUE(rc::check([&] {
         if (std::exchange(checked, true)) {
@@ -197,7 +197,7 @@ TEST(Checkpoints, stay_readable_for_so_many_intervals_at_most) {
     }));
 }
 
-TEST(Checkpoints, nothing_is_taken_before_the_store_has_the_checkpoint) {
+TEST(Checkpoints, computation_starts_only_after_the_checkpoint_height_is_flushed) {
     EXPECT_TRUE(rc::check([] {
         FixedReplica fixed;
         fixed.replica.execute_to(test_interval - 1);
@@ -211,7 +211,7 @@ TEST(Checkpoints, nothing_is_taken_before_the_store_has_the_checkpoint) {
     }));
 }
 
-TEST(Checkpoints, a_block_behind_a_checkpoint_waits_for_the_freeze) {
+TEST(Checkpoints, the_overlay_must_be_frozen_before_the_block_after_a_checkpoint) {
     EXPECT_TRUE(rc::check([] {
         FixedReplica fixed;
         fixed.replica.execute_to(test_interval);
@@ -232,7 +232,7 @@ TEST(Checkpoints, a_block_behind_a_checkpoint_waits_for_the_freeze) {
         "must be called at each checkpoint");
 }
 
-TEST(Checkpoints, without_an_interval_nothing_is_kept) {
+TEST(Checkpoints, none_is_kept_without_a_checkpoint_interval) {
     test::MemoryStore store;
     const auto machine = must(StateMachine::open(store, test::in_format(StateFormat::linked_tables)));
     const auto checkpoints = must(Checkpoints::open(store, test::checkpoint_options(0)));
@@ -251,7 +251,7 @@ TEST(Checkpoints, without_an_interval_nothing_is_kept) {
 
 // ---- Damage
 
-TEST(CheckpointDamage, is_served_to_nobody) {
+TEST(CheckpointDamage, corrupt_data_is_never_served) {
     EXPECT_TRUE(rc::check([] {
         FixedReplica fixed;
         fixed.to(2 * test_interval + 2);
@@ -275,7 +275,7 @@ TEST(CheckpointDamage, is_served_to_nobody) {
     }));
 }
 
-TEST(CheckpointDamage, a_bucket_that_does_not_give_its_digest_is_an_error_and_not_an_answer) {
+TEST(CheckpointDamage, reading_a_bucket_that_does_not_match_its_digest_fails) {
     EXPECT_TRUE(rc::check([] {
         FixedReplica fixed;
         fixed.to(test_interval);
@@ -294,7 +294,7 @@ TEST(CheckpointDamage, a_bucket_that_does_not_give_its_digest_is_an_error_and_no
 
 // Seed 208819 of the simulator: the root was that of what the key held later, and a leader in crash mode told it to
 // all.
-TEST(CheckpointDamage, a_hidden_record_of_what_changed_is_missed_when_the_next_one_is_taken) {
+TEST(CheckpointDamage, a_lost_copy_on_write_record_fails_the_next_checkpoint) {
     EXPECT_TRUE(rc::check([] {
         FixedReplica fixed;
         fixed.to(test_interval);
@@ -329,7 +329,7 @@ std::vector<std::string> scrub_once(Checkpoints& checkpoints) {
     return found;
 }
 
-TEST(Scrub, finds_nothing_in_a_sound_state) {
+TEST(Scrub, reports_no_corruption_in_an_intact_state) {
     EXPECT_TRUE(rc::check([] {
         FixedReplica fixed;
         live(fixed.replica, test::pick<std::uint64_t>(1, 3 * test_interval));
@@ -359,7 +359,7 @@ TEST(Scrub, finds_every_flipped_bit) {
     }));
 }
 
-TEST(Scrub, finds_hidden_records_of_the_state) {
+TEST(Scrub, detects_missing_state_records) {
     EXPECT_TRUE(rc::check([] {
         FixedReplica fixed;
         fixed.to(test_interval + 1);
@@ -376,7 +376,7 @@ TEST(Scrub, finds_hidden_records_of_the_state) {
 }
 
 // Bad memory: sealed and linked as it should be, but not what was executed.
-TEST(Scrub, finds_a_record_that_is_not_the_one_whose_digest_was_kept) {
+TEST(Scrub, detects_a_record_that_does_not_match_its_stored_digest) {
     EXPECT_TRUE(rc::check([] {
         FixedReplica fixed;
         fixed.to(test_interval);

@@ -124,7 +124,7 @@ RC_GTEST_PROP(LinkedTables, behave_as_a_map, ()) {
     }
 }
 
-TEST(LinkedTables, a_hidden_record_is_noticed_wherever_somebody_looks_for_it) {
+TEST(LinkedTables, every_lookup_detects_a_missing_record) {
     const std::vector<std::string> names{"b", "d", "f", "h"};
     for (std::size_t hidden = 0; hidden < names.size(); ++hidden) {
         LinkedStore linked = store_of(names);
@@ -151,7 +151,7 @@ TEST(LinkedTables, a_hidden_record_is_noticed_wherever_somebody_looks_for_it) {
     }
 }
 
-TEST(LinkedTables, several_hidden_records_are_noticed_at_both_ends_of_the_table) {
+TEST(LinkedTables, missing_records_are_detected_at_both_ends_of_the_table) {
     for (const auto& hidden : {std::vector<std::string>{"b", "d"}, {"f", "h"}, {"b", "d", "f", "h"}}) {
         LinkedStore linked = store_of({"b", "d", "f", "h"});
         for (const std::string& name : hidden) {
@@ -165,7 +165,7 @@ TEST(LinkedTables, several_hidden_records_are_noticed_at_both_ends_of_the_table)
     }
 }
 
-TEST(LinkedTables, a_range_notices_what_is_hidden_behind_its_last_record) {
+TEST(LinkedTables, a_range_read_detects_a_missing_record_after_its_last_result) {
     LinkedStore linked = store_of({"b", "d", "f"});
     linked.store.tables[keys_table].erase(bytes_of("d"));
     const auto txn = must(linked.store.begin_read());
@@ -174,7 +174,7 @@ TEST(LinkedTables, a_range_notices_what_is_hidden_behind_its_last_record) {
     EXPECT_TRUE(noticed(cursor.advance()));   // "f" does not follow it
 }
 
-TEST(LinkedTables, without_its_end_a_table_proves_nothing_above_its_last_key) {
+TEST(LinkedTables, a_lookup_above_the_last_key_fails_without_the_end_marker) {
     LinkedStore linked = store_of({"b"});
     linked.store.tables[keys_table].erase(Bytes(end_key().begin(), end_key().end()));
     EXPECT_TRUE(noticed(find(linked.store, "c")));
@@ -183,7 +183,7 @@ TEST(LinkedTables, without_its_end_a_table_proves_nothing_above_its_last_key) {
     EXPECT_EQ(find(linked.store, "b").value(), "of b");
 }
 
-TEST(LinkedTables, a_table_that_is_gone_is_noticed_and_one_never_written_to_is_empty) {
+TEST(LinkedTables, a_lost_table_is_detected_and_an_unused_one_is_empty) {
     MemoryStore untouched;
     EXPECT_EQ(find(untouched, "a").value(), std::nullopt);
     EXPECT_TRUE(walk(untouched, "", false).value().empty());
@@ -195,14 +195,14 @@ TEST(LinkedTables, a_table_that_is_gone_is_noticed_and_one_never_written_to_is_e
     EXPECT_TRUE(noticed(walk(linked.store, "", true)));
 }
 
-TEST(LinkedTables, a_record_in_another_ones_place_is_refused) {
+TEST(LinkedTables, a_record_stored_under_the_wrong_key_is_rejected) {
     LinkedStore linked = store_of({"b", "d"});
     auto& table = linked.store.tables[keys_table];
     table[bytes_of("d")] = table[bytes_of("b")];
     EXPECT_TRUE(noticed(find(linked.store, "d")));
 }
 
-TEST(LinkedTables, every_key_that_a_client_may_use_is_below_the_end) {
+TEST(LinkedTables, every_valid_key_sorts_below_the_end_marker) {
     LinkedStore linked;
     const Bytes highest(limits::key_bytes_max, 0xFF);
     linked.put(highest, bytes_of("top"));

@@ -103,7 +103,7 @@ class Replica {
 };
 
 // A cluster with the default interval, just begun.
-TEST(Snapshot, is_there_long_before_the_first_checkpoint) {
+TEST(Snapshot, can_be_taken_and_read_before_the_first_checkpoint) {
     Replica replica;
     EXPECT_EQ(replica.execute('a', test::put("k", "old")).status, Status::ok);
     EXPECT_EQ(replica.execute('a', SnapshotTake{}).status, Status::denied);
@@ -124,7 +124,7 @@ TEST(Snapshot, is_there_long_before_the_first_checkpoint) {
 }
 
 // A replica that is ready early waits for the others.
-TEST(Snapshot, is_kept_while_somebody_asks_for_its_root) {
+TEST(Snapshot, is_kept_while_its_root_is_requested) {
     Replica replica;
     (void)replica.execute('o', SnapshotTake{});
     for (int i = 0; i < 3; ++i) {
@@ -138,7 +138,7 @@ TEST(Snapshot, is_kept_while_somebody_asks_for_its_root) {
     EXPECT_FALSE(replica.checkpoints->snapshot()) << "nobody has asked for long";
 }
 
-TEST(Snapshot, that_nobody_reads_goes_when_room_is_short) {
+TEST(Snapshot, an_unread_one_is_dropped_when_disk_space_is_low) {
     for (const bool is_read : {true, false}) {
         Replica replica(limits::checkpoint_interval_default, is_read ? std::chrono::hours(1) : std::chrono::hours(0));
         (void)replica.execute('a', test::put("k", "old"));
@@ -155,7 +155,7 @@ TEST(Snapshot, that_nobody_reads_goes_when_room_is_short) {
 }
 
 // Each is overtaken by the next one before its digests are whole.
-TEST(Snapshot, after_snapshot_keeps_no_checkpoint_from_being_taken) {
+TEST(Snapshot, frequent_snapshots_do_not_starve_checkpoints) {
     Replica replica(test_interval);
     test::Submission submission;
     for (int i = 0; i < 200; ++i) {
@@ -176,7 +176,7 @@ TEST(Snapshot, after_snapshot_keeps_no_checkpoint_from_being_taken) {
 }
 
 // Release 2c1d6a4 found it malformed, with everything else in its envelope.
-TEST(Snapshot, is_no_operation_by_the_first_rules) {
+TEST(Snapshot, is_an_invalid_operation_at_feature_version_0) {
     test::Machine machine(test::in_format(StateFormat::linked_tables));
     test::Submission submission;
     submission.key = test::key_of('o');

@@ -194,7 +194,7 @@ Result<void> put_each(StateBuilder& builder, const std::vector<StateRecord>& rec
     return {};
 }
 
-TEST(StateBuilders, give_a_genesis_that_is_not_empty) {
+TEST(StateBuilders, can_build_a_genesis_state_that_holds_keys) {
     const auto records = restored_genesis();
     MemoryStore store;
     const auto builder = must(StateBuilder::begin(store, checkpoint_options(), root_of_records(records)));
@@ -211,7 +211,7 @@ TEST(StateBuilders, give_a_genesis_that_is_not_empty) {
     EXPECT_EQ(node_digest(must(checkpoints->subtree(Height(0), 0))), root_of_records(records).root);
 }
 
-TEST(StateBuilders, the_genesis_of_a_restored_cluster_is_under_its_first_root) {
+TEST(StateBuilders, the_first_root_of_a_restored_cluster_covers_its_genesis_state) {
     EXPECT_TRUE(rc::check([] {
         const auto records = restored_genesis();
         MemoryStore store;
@@ -244,7 +244,7 @@ TEST(StateBuilders, refuse_a_store_that_is_in_use) {
     EXPECT_EQ(StateBuilder::begin(other, checkpoint_options(), {Height(3), {}}).error().code, Errc::invalid_argument);
 }
 
-TEST(StateBuilders, refuse_leaves_and_records_that_do_not_fit) {
+TEST(StateBuilders, reject_leaves_and_records_that_do_not_match) {
     const auto records = restored_genesis();
     MemoryStore store;
     const auto builder = must(StateBuilder::begin(store, checkpoint_options(), root_of_records(records)));

@@ -45,7 +45,7 @@ Leaf leaf_in(Bucket bucket, std::uint32_t number) {
 }
 
 // Pinned: replicas of different versions must agree on every one of these.
-TEST(StateDigest, known_vectors) {
+TEST(StateDigest, digests_match_the_pinned_test_vectors) {
     const LeafName name = leaf_name(salt, StateTable::keys, view_of("sky"));
     const Digest leaf = leaf_digest(StateTable::keys, view_of("sky"), view_of("blue"));
     const Digest bucket = bucket_digest({{name, leaf}});
@@ -59,7 +59,7 @@ TEST(StateDigest, known_vectors) {
     EXPECT_EQ(tree.root().hex(), "3b6aa513dfc6fe5c444f738fc034a19b6ed66585606e8a3c5d570fdb48ec6033");
 }
 
-TEST(StateDigest, names_and_leaves_depend_on_everything_that_they_are_of) {
+TEST(StateDigest, leaf_names_and_digests_depend_on_all_their_inputs) {
     const LeafName name = leaf_name(salt, StateTable::keys, view_of("k"));
     EXPECT_NE(name, leaf_name(salt, StateTable::sessions, view_of("k")));
     EXPECT_NE(name, leaf_name(salt, StateTable::keys, view_of("l")));
@@ -71,7 +71,7 @@ TEST(StateDigest, names_and_leaves_depend_on_everything_that_they_are_of) {
     EXPECT_EQ(bucket_of(LeafName{0x12, 0x34, 0x56}), 0x1234U);
 }
 
-TEST(StateDigest, nothing_has_the_zero_digest) {
+TEST(StateDigest, empty_input_has_the_zero_digest) {
     EXPECT_TRUE(bucket_digest({}).is_zero());
     EXPECT_TRUE(node_digest(std::vector<Digest>(tree_fan_out)).is_zero());
     EXPECT_TRUE(node_digest(std::vector<Digest>(subtree_digests)).is_zero());
@@ -85,7 +85,7 @@ TEST(StateDigest, nothing_has_the_zero_digest) {
     EXPECT_TRUE(tree.root().is_zero());
 }
 
-TEST(StateDigest, one_child_more_is_another_digest) {
+TEST(StateDigest, an_additional_child_changes_the_digest) {
     std::vector<Digest> children(tree_fan_out);
     children[3] = numbered_digest(3);
     const Digest one = node_digest(children);

@@ -131,7 +131,7 @@ TEST(StateFetchTest, an_empty_replica_fetches_everything_from_all_peers_at_once)
     EXPECT_EQ(world.asked[0], 0U) << "it does not ask itself";
 }
 
-TEST(StateFetchTest, the_empty_state_needs_nobody) {
+TEST(StateFetchTest, an_empty_state_needs_no_peer) {
     MemoryState state;
     FetchWorld world(state);
     kvstore::NoLocalState local;
@@ -150,7 +150,7 @@ TEST(StateFetchTest, records_of_a_mebibyte_arrive_in_pieces) {
     EXPECT_TRUE(world.dropped.empty()) << world.reasons;
 }
 
-TEST(StateFetchTest, only_what_differs_is_asked_for) {
+TEST(StateFetchTest, only_records_that_differ_are_requested) {
     MemoryState state = sample_state(3'000);
     MemoryState old = sample_state(3'000);
     for (int i = 0; i < 40; ++i) {
@@ -166,7 +166,7 @@ TEST(StateFetchTest, only_what_differs_is_asked_for) {
     EXPECT_EQ(world.fetch->progress().records_local, 2'960U);
 }
 
-TEST(StateFetchTest, damaged_records_of_the_own_state_are_not_believed) {
+TEST(StateFetchTest, corrupt_local_records_are_not_reused) {
     MemoryState state = sample_state(500);
     MemoryState old = sample_state(500);
     MemoryLocal local(&old);
@@ -261,7 +261,7 @@ INSTANTIATE_TEST_SUITE_P(
             [](const StateRequest&, const StateChunk& chunk) { return std::vector<StateChunk>(30, chunk); }}),
     [](const auto& parameter) { return std::string(parameter.param.name); });
 
-TEST_P(StateFetchLies, the_liar_is_dropped_and_named_and_the_state_is_right) {
+TEST_P(StateFetchLies, a_byzantine_peer_is_dropped_and_reported_and_the_fetched_state_is_correct) {
     MemoryState state = sample_state(6'000);
     FetchWorld world(state);
     world.behave(2, GetParam().manner);
@@ -273,7 +273,7 @@ TEST_P(StateFetchLies, the_liar_is_dropped_and_named_and_the_state_is_right) {
     EXPECT_EQ(world.fetch->progress().peers_dropped, 1U);
 }
 
-TEST(StateFetchTest, f_liars_of_seven_do_not_keep_the_state_from_coming) {
+TEST(StateFetchTest, the_transfer_completes_with_f_byzantine_peers_of_seven) {
     MemoryState state = sample_state(2'000);
     FetchWorld world(state, 7);
     world.behave(1, spoils(StatePart::records));
@@ -285,7 +285,7 @@ TEST(StateFetchTest, f_liars_of_seven_do_not_keep_the_state_from_coming) {
     EXPECT_EQ(world.dropped, std::set<std::uint16_t>{1});
 }
 
-TEST(StateFetchTest, who_withholds_is_asked_less_and_not_waited_for) {
+TEST(StateFetchTest, a_peer_that_withholds_responses_gets_fewer_requests_and_is_not_awaited) {
     MemoryState state = sample_state(6'000);
     FetchWorld world(state);
     world.behave(3, [](const StateRequest&, const StateChunk&) { return std::vector<StateChunk>(); });
@@ -298,7 +298,7 @@ TEST(StateFetchTest, who_withholds_is_asked_less_and_not_waited_for) {
     EXPECT_TRUE(world.dropped.empty()) << "slow is not false";
 }
 
-TEST(StateFetchTest, who_answers_late_is_not_called_a_liar) {
+TEST(StateFetchTest, a_slow_peer_is_not_reported_as_byzantine) {
     MemoryState state = sample_state(3'000);
     FetchWorld world(state);
     auto held = std::make_shared<std::deque<StateChunk>>();
@@ -318,7 +318,7 @@ TEST(StateFetchTest, who_answers_late_is_not_called_a_liar) {
     EXPECT_TRUE(world.dropped.empty()) << world.reasons;
 }
 
-TEST(StateFetchTest, a_server_that_moved_on_is_not_a_liar_and_when_all_did_a_newer_target_is_wanted) {
+TEST(StateFetchTest, peers_that_dropped_the_checkpoint_are_not_blamed_and_a_newer_target_is_requested) {
     MemoryState state = sample_state(3'000);
     FetchWorld world(state);
     kvstore::NoLocalState local;
@@ -348,7 +348,7 @@ TEST(StateFetchTest, a_server_that_moved_on_is_not_a_liar_and_when_all_did_a_new
     EXPECT_TRUE(world.dropped.empty()) << world.reasons;
 }
 
-TEST(StateFetchTest, one_peer_without_the_checkpoint_is_no_hindrance) {
+TEST(StateFetchTest, the_transfer_completes_if_one_peer_lacks_the_checkpoint) {
     MemoryState state = sample_state(1'000);
     FetchWorld world(state);
     world.behave(1, [](const StateRequest& request, const StateChunk&) {
@@ -361,7 +361,7 @@ TEST(StateFetchTest, one_peer_without_the_checkpoint_is_no_hindrance) {
     EXPECT_TRUE(world.dropped.empty());
 }
 
-TEST(StateFetchTest, an_interrupted_transfer_goes_on_where_it_was) {
+TEST(StateFetchTest, an_interrupted_transfer_resumes) {
     MemoryState state = sample_state(1'500);
     FetchWorld world(state);
     std::uint64_t fetched = 0;
@@ -383,7 +383,7 @@ TEST(StateFetchTest, an_interrupted_transfer_goes_on_where_it_was) {
     EXPECT_TRUE(world.dropped.empty()) << world.reasons;
 }
 
-TEST(StateFetchTest, what_was_begun_goes_on_while_it_is_served_and_then_what_differs_follows) {
+TEST(StateFetchTest, the_old_target_is_finished_before_the_differences_to_a_newer_one_are_fetched) {
     MemoryState first = sample_state(2'000);
     MemoryState second = sample_state(2'000);
     second.put("key-7", "changed");
@@ -407,7 +407,7 @@ TEST(StateFetchTest, what_was_begun_goes_on_while_it_is_served_and_then_what_dif
     EXPECT_EQ(world.fetch->progress().records_fetched, 2'001U);
 }
 
-TEST(StateFetchTest, a_newer_state_that_comes_while_the_first_is_put_in_its_place_costs_what_differs) {
+TEST(StateFetchTest, a_newer_target_during_the_final_merge_fetches_only_the_differences) {
     MemoryState first = sample_state(800);
     std::deque<MemoryState> newer;
     FetchWorld world(first);
@@ -430,7 +430,7 @@ TEST(StateFetchTest, a_newer_state_that_comes_while_the_first_is_put_in_its_plac
 }
 
 // Peers keep two checkpoints, and a new one comes long before everything is fetched.
-TEST(StateFetchTest, under_load_the_target_moves_all_the_time_and_the_state_comes_all_the_same) {
+TEST(StateFetchTest, the_transfer_completes_although_its_target_keeps_advancing) {
     constexpr std::size_t keys = 5'000, changed_each = 60;
     constexpr int steps_each = 12;
     std::deque<MemoryState> states;
@@ -468,7 +468,7 @@ TEST(StateFetchTest, under_load_the_target_moves_all_the_time_and_the_state_come
 }
 
 // One of three peers may be faulty: that it alone still answers, however slowly, keeps nobody from the newer state.
-TEST(StateFetchTest, who_alone_still_serves_the_older_state_does_not_hold_the_transfer_up) {
+TEST(StateFetchTest, the_last_peer_that_serves_an_old_checkpoint_cannot_stall_the_transfer) {
     MemoryState first = sample_state(2'000);
     MemoryState second = sample_state(2'000);
     second.put("key-7", "changed");
@@ -499,7 +499,7 @@ TEST(StateFetchTest, who_alone_still_serves_the_older_state_does_not_hold_the_tr
     EXPECT_TRUE(world.dropped.empty()) << world.reasons;
 }
 
-TEST(StateFetchTest, of_the_digest_tree_only_what_differs_from_the_own_one_is_asked_for) {
+TEST(StateFetchTest, only_subtrees_that_differ_from_the_local_tree_are_requested) {
     MemoryState old = sample_state(3'000);
     MemoryState state = sample_state(3'000);
     state.put("key-1", "changed");
@@ -518,7 +518,7 @@ TEST(StateFetchTest, of_the_digest_tree_only_what_differs_from_the_own_one_is_as
     EXPECT_EQ(subtrees, 2U) << "the root's part and the one that the changed bucket is in";
 }
 
-TEST(StateFetchTest, a_newer_state_at_any_moment_is_what_it_ends_with) {
+TEST(StateFetchTest, the_transfer_can_switch_to_a_newer_target_at_any_moment) {
     MemoryState first = sample_state(400);
     MemoryState second = sample_state(400, "new ");
     for (int moment = 0; moment < 25; ++moment) {
@@ -537,7 +537,7 @@ TEST(StateFetchTest, a_newer_state_at_any_moment_is_what_it_ends_with) {
     }
 }
 
-TEST(StateFetchTest, with_loss_and_a_liar_the_state_still_comes) {
+TEST(StateFetchTest, the_transfer_completes_despite_message_loss_and_a_byzantine_peer) {
     MemoryState state = sample_state(600);
     for (std::uint32_t seed = 1; seed <= 12; ++seed) {
         std::mt19937 random(seed);
@@ -556,7 +556,7 @@ TEST(StateFetchTest, with_loss_and_a_liar_the_state_still_comes) {
     }
 }
 
-TEST(StateFetchTest, when_everybody_was_dropped_everybody_gets_another_chance) {
+TEST(StateFetchTest, all_peers_are_retried_once_all_have_been_dropped) {
     MemoryState state = sample_state(300);
     FetchWorld world(state);
     auto lies = std::make_shared<int>(3);
@@ -575,7 +575,7 @@ TEST(StateFetchTest, when_everybody_was_dropped_everybody_gets_another_chance) {
     EXPECT_EQ(world.dropped.size(), 3U);
 }
 
-TEST(StateFetchTest, what_the_builder_refuses_ends_the_transfer) {
+TEST(StateFetchTest, an_error_of_the_state_builder_fails_the_transfer) {
     MemoryState state = sample_state(300);
     FetchWorld world(state);
     kvstore::NoLocalState local;
@@ -587,7 +587,7 @@ TEST(StateFetchTest, what_the_builder_refuses_ends_the_transfer) {
     EXPECT_TRUE(world.fetch->take_requests().empty());
 }
 
-TEST(StateFetchTest, what_is_outstanding_is_bounded) {
+TEST(StateFetchTest, outstanding_requests_are_bounded) {
     MemoryState state = sample_state(6'000);
     FetchWorld world(state);
     kvstore::NoLocalState local;
@@ -636,7 +636,7 @@ class RottenCheckpoints final : public kvstore::Checkpoints {
     LeafName rotten_;
 };
 
-TEST(OldStateTest, a_damaged_record_takes_no_other_with_it) {
+TEST(OldStateTest, a_corrupt_record_leaves_the_other_records_usable) {
     MemoryState state = sample_state(40'000);
     MemoryCheckpoints intact;
     intact.keep(checkpoint, &state);
@@ -656,7 +656,7 @@ TEST(OldStateTest, a_damaged_record_takes_no_other_with_it) {
     EXPECT_TRUE(nothing.subtrees(0).empty() && nothing.leaves(bucket).empty() && nothing.records(leaves).empty());
 }
 
-TEST(ServeStateTest, leaves_of_several_buckets_go_there_and_back) {
+TEST(ServeStateTest, the_leaves_of_several_buckets_round_trip_through_their_encoding) {
     MemoryState state = sample_state(2'000);
     std::vector<std::vector<Leaf>> groups;
     for (Bucket bucket = 100; bucket < 164; ++bucket) {
@@ -675,7 +675,7 @@ TEST(ServeStateTest, leaves_of_several_buckets_go_there_and_back) {
     }
 }
 
-TEST(ServeStateTest, what_is_not_here_or_out_of_range_is_not_available) {
+TEST(ServeStateTest, a_missing_or_out_of_range_part_is_reported_as_unavailable) {
     MemoryState state = sample_state(10);
     MemoryCheckpoints kept;
     kept.keep(64, &state);
@@ -690,7 +690,7 @@ TEST(ServeStateTest, what_is_not_here_or_out_of_range_is_not_available) {
     EXPECT_FALSE(served.error);
 }
 
-TEST(FetchPeersTest, who_has_no_link_is_neither_asked_nor_hoped_for) {
+TEST(FetchPeersTest, a_disconnected_peer_is_neither_asked_nor_awaited) {
     using consensus::ReplicaIndex;
     ReplicaIndex linked(1);
     kvstore::FetchPeers peers(ReplicaIndex(0), 4, {}, [&linked](ReplicaIndex peer) { return peer == linked; });
@@ -706,7 +706,7 @@ TEST(FetchPeersTest, who_has_no_link_is_neither_asked_nor_hoped_for) {
     EXPECT_TRUE(peers.nobody_has_it());
 }
 
-TEST(FetchPeersTest, who_never_answers_is_left_alone_while_another_does_also_for_a_newer_checkpoint) {
+TEST(FetchPeersTest, a_silent_peer_is_skipped_while_another_responds_even_for_a_newer_checkpoint) {
     const consensus::ReplicaIndex dead(1), alive(2);
     const kvstore::FetchPeerLimits bounds;
     kvstore::FetchPeers peers(consensus::ReplicaIndex(0), 3, bounds);

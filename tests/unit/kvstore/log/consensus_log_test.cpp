@@ -36,7 +36,7 @@ void append_blocks(Log& log, const std::vector<BlockPtr>& chain) {
     }
 }
 
-TEST(ConsensusLog, an_empty_one_is_fresh) {
+TEST(ConsensusLog, an_empty_log_recovers_as_a_first_start) {
     Log log(Log::In::files);
     const auto recovered = log.recover();
     EXPECT_TRUE(recovered.fresh);
@@ -46,7 +46,7 @@ TEST(ConsensusLog, an_empty_one_is_fresh) {
     EXPECT_TRUE(log.recover().fresh);
 }
 
-TEST(ConsensusLog, gives_back_what_was_appended) {
+TEST(ConsensusLog, returns_the_appended_records) {
     Log log(Log::In::files);
     const auto chain = chain_on(nullptr, 3);
     consensus::NewView new_view;
@@ -80,7 +80,7 @@ TEST(ConsensusLog, gives_back_what_was_appended) {
     }
 }
 
-TEST(ConsensusLog, a_group_is_one_transaction_and_its_last_voting_state_counts) {
+TEST(ConsensusLog, an_append_is_one_transaction_and_its_last_voting_state_wins) {
     Log log(Log::In::files);
     const auto chain = chain_on(nullptr, 2);
     std::vector<consensus::Persist> group(2);
@@ -91,7 +91,7 @@ TEST(ConsensusLog, a_group_is_one_transaction_and_its_last_voting_state_counts) 
     EXPECT_EQ(log.recover().voting, voting_for(chain[1]));
 }
 
-TEST(ConsensusLog, blocks_without_a_voting_state_are_no_first_start) {
+TEST(ConsensusLog, a_log_with_blocks_but_no_voting_state_is_not_a_first_start) {
     Log log(Log::In::files);
     log.append({BlockRecord{chain_on(nullptr, 1)[0]}});
     log.reopen();
@@ -135,7 +135,7 @@ TEST(ConsensusLog, a_commit_waits_for_blocks_that_come_later) {
     EXPECT_EQ(log->committed(), Height(3));
 }
 
-TEST(ConsensusLog, a_commit_beside_the_committed_chain_is_an_error) {
+TEST(ConsensusLog, a_commit_that_conflicts_with_the_committed_chain_is_an_error) {
     Log log(Log::In::files);
     const auto chain = chain_on(nullptr, 2);
     const auto other = chain_on(nullptr, 3, 20, View(1));
@@ -152,7 +152,7 @@ TEST(ConsensusLog, a_commit_beside_the_committed_chain_is_an_error) {
     EXPECT_TRUE(log.damage_names("two different blocks are committed"));
 }
 
-TEST(ConsensusLog, recovery_reaches_two_windows_below_what_is_executed_and_committed) {
+TEST(ConsensusLog, recovery_loads_two_windows_of_blocks_below_the_executed_and_committed_heights) {
     Log log(Log::In::files);
     const auto chain = chain_on(nullptr, 200);
     append_blocks(log, chain);
@@ -163,7 +163,7 @@ TEST(ConsensusLog, recovery_reaches_two_windows_below_what_is_executed_and_commi
     EXPECT_EQ(heights_of(log.recover(10).blocks), numbers(1, 200));
 }
 
-TEST(ConsensusLog, recovery_has_the_chains_of_prep_lock_base_and_commit_each_block_once) {
+TEST(ConsensusLog, recovery_loads_each_block_of_the_voted_locked_base_and_committed_chains_once) {
     Log log(Log::In::files);
     const auto common = chain_on(nullptr, 2);
     const auto own = chain_on(common[1], 2, 10, View(0));
@@ -183,7 +183,7 @@ TEST(ConsensusLog, recovery_has_the_chains_of_prep_lock_base_and_commit_each_blo
     EXPECT_EQ(heights_of(blocks), (std::vector<std::uint64_t>{1, 2, 3, 3, 4}));
 }
 
-TEST(ConsensusLog, what_a_later_view_may_choose_is_recovered_too) {
+TEST(ConsensusLog, recovery_loads_competing_blocks_that_a_later_view_may_choose) {
     Log log(Log::In::files);
     const auto common = chain_on(nullptr, 2);
     append_blocks(log, common);
@@ -209,7 +209,7 @@ TEST(ConsensusLog, bodies_that_are_missing_are_left_out_for_the_core_to_fetch) {
     EXPECT_EQ(log.recover().voting, voting_for(chain[2]));
 }
 
-TEST(ConsensusLog, a_lock_without_its_certificate_makes_amnesiac_unless_no_lock_ever_had_one) {
+TEST(ConsensusLog, a_missing_lock_certificate_causes_amnesia_unless_no_lock_ever_had_one) {
     const auto chain = chain_on(nullptr, 2);
     Log crash_mode;
     append_blocks(crash_mode, chain);
@@ -282,7 +282,7 @@ TEST(ConsensusLog, a_committed_range_sends_the_bodies_that_fit_and_one_at_least)
     EXPECT_EQ(heights_of(range.blocks), numbers(4, 4));
 }
 
-TEST(ConsensusLog, reads_while_it_appends) {
+TEST(ConsensusLog, can_be_read_during_appends) {
     Log log(Log::In::files);
     const auto chain = chain_on(nullptr, 150);
     std::atomic<bool> done{false};
@@ -302,7 +302,7 @@ TEST(ConsensusLog, reads_while_it_appends) {
     reader.join();
 }
 
-TEST(ConsensusLog, gives_back_the_room_of_what_it_forgot_and_does_not_find_it_again) {
+TEST(ConsensusLog, truncation_frees_disk_space_and_the_records_do_not_reappear) {
     Log log(Log::In::files);
     for (const BlockPtr& block : chain_on(nullptr, 300, 50'000)) {
         log.append({BlockRecord{block}, commit_of(block), voting_for(block)});

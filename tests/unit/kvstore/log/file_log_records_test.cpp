@@ -103,7 +103,7 @@ class FileLogRecordsTest : public ::testing::Test {
     LogSequence last_ = 0;
 };
 
-TEST_F(FileLogRecordsTest, a_group_that_misses_a_sector_was_never_written) {
+TEST_F(FileLogRecordsTest, an_append_with_an_unwritten_sector_is_discarded) {
     write(10);
     write(5'000);
     const Written written = watch(5'000);
@@ -119,7 +119,7 @@ TEST_F(FileLogRecordsTest, a_group_that_misses_a_sector_was_never_written) {
     }
 }
 
-TEST_F(FileLogRecordsTest, what_a_torn_group_left_is_never_taken_for_a_part_of_a_later_one) {
+TEST_F(FileLogRecordsTest, leftovers_of_a_torn_append_never_become_part_of_a_later_one) {
     write(10);
     Written written = watch(20'000);
     Bytes torn = written.after;
@@ -143,7 +143,7 @@ TEST_F(FileLogRecordsTest, what_a_torn_group_left_is_never_taken_for_a_part_of_a
     EXPECT_EQ(found().doubt, "");
 }
 
-TEST_F(FileLogRecordsTest, the_newest_state_survives_a_damaged_page_anywhere) {
+TEST_F(FileLogRecordsTest, the_newest_voting_state_survives_any_one_corrupt_page) {
     write(10);
     const Written written = watch(20'000);
     constexpr std::size_t page_bytes = page_sectors * sector_bytes;
@@ -166,7 +166,7 @@ TEST_F(FileLogRecordsTest, the_newest_state_survives_a_damaged_page_anywhere) {
     EXPECT_TRUE(found().complete && found().damage.empty());
 }
 
-TEST_F(FileLogRecordsTest, both_copies_of_the_newest_state_damaged_is_a_doubt) {
+TEST_F(FileLogRecordsTest, two_corrupt_copies_of_the_voting_state_report_possible_vote_loss) {
     write(10);
     const Written written = watch(5'000);
     Bytes damaged = written.after;
@@ -182,7 +182,7 @@ TEST_F(FileLogRecordsTest, both_copies_of_the_newest_state_damaged_is_a_doubt) {
     EXPECT_EQ(found().doubt, "") << "the next group settles it";
 }
 
-TEST_F(FileLogRecordsTest, a_last_group_that_is_damaged_from_end_to_end_is_a_doubt) {
+TEST_F(FileLogRecordsTest, a_completely_corrupt_last_append_reports_possible_vote_loss) {
     write(10);
     const Written written = watch(10);
     Bytes damaged = written.after;
@@ -196,7 +196,7 @@ TEST_F(FileLogRecordsTest, a_last_group_that_is_damaged_from_end_to_end_is_a_dou
 }
 
 // Zeros, or what was there before, are no crash when the group was on disk once.
-TEST_F(FileLogRecordsTest, a_group_that_vanished_after_it_was_written_is_a_doubt) {
+TEST_F(FileLogRecordsTest, a_completed_append_that_vanished_reports_possible_vote_loss) {
     write(10);
     const Bytes before = bytes_of_file(newest_file());
     write(10);
@@ -220,7 +220,7 @@ TEST_F(FileLogRecordsTest, a_group_that_vanished_after_it_was_written_is_a_doubt
     EXPECT_NE(found().doubt, "");
 }
 
-TEST_F(FileLogRecordsTest, damage_in_the_middle_costs_nothing_but_what_was_there) {
+TEST_F(FileLogRecordsTest, corruption_in_the_middle_loses_only_the_affected_records) {
     write(10);
     const Written written = watch(10);
     open();
@@ -238,7 +238,7 @@ TEST_F(FileLogRecordsTest, damage_in_the_middle_costs_nothing_but_what_was_there
     EXPECT_EQ(found().doubt, "");
 }
 
-TEST_F(FileLogRecordsTest, a_file_that_was_cut_or_is_gone_is_a_doubt) {
+TEST_F(FileLogRecordsTest, a_truncated_or_missing_file_reports_possible_vote_loss) {
     write(10);
     must(log_->prepare());
     log_.reset();
@@ -263,7 +263,7 @@ TEST_F(FileLogRecordsTest, a_file_that_was_cut_or_is_gone_is_a_doubt) {
 }
 
 // A group that fills its file at once cannot name the file that is made after it.
-TEST_F(FileLogRecordsTest, the_next_file_is_missed_also_when_it_was_made_after_the_last_group) {
+TEST_F(FileLogRecordsTest, a_missing_file_is_detected_even_if_it_was_created_after_the_last_append) {
     write(10);
     must(log_->prepare());
     write(5 << 20);
@@ -282,7 +282,7 @@ TEST_F(FileLogRecordsTest, the_next_file_is_missed_also_when_it_was_made_after_t
 }
 
 // What the first start does to the files may be just what hides the loss from the next one.
-TEST_F(FileLogRecordsTest, a_doubt_lasts_until_a_write_has_settled_it) {
+TEST_F(FileLogRecordsTest, possible_vote_loss_is_reported_until_a_write_has_recorded_it) {
     options_.file_bytes = 16'384;
     open();
     for (int i = 0; i < 3; ++i) {
@@ -308,7 +308,7 @@ TEST_F(FileLogRecordsTest, a_doubt_lasts_until_a_write_has_settled_it) {
     EXPECT_EQ(numbers(), "1 2 3");
 }
 
-TEST_F(FileLogRecordsTest, a_log_in_the_place_of_a_lost_one_is_a_doubt_from_its_first_byte_on) {
+TEST_F(FileLogRecordsTest, a_log_that_replaces_a_lost_one_reports_possible_vote_loss_from_its_creation) {
     log_.reset();
     must(FileLogRecords::remove(directory()));
     options_.lost = true;
@@ -323,7 +323,7 @@ TEST_F(FileLogRecordsTest, a_log_in_the_place_of_a_lost_one_is_a_doubt_from_its_
     EXPECT_TRUE(found().never_written()) << "another log";
 }
 
-TEST_F(FileLogRecordsTest, files_are_used_again_and_a_crash_there_finds_the_log_as_well) {
+TEST_F(FileLogRecordsTest, files_are_reused_and_the_log_survives_a_crash_in_a_reused_file) {
     options_.file_bytes = 32'768;
     open();
     std::uint32_t highest = 0;
@@ -356,7 +356,7 @@ TEST_F(FileLogRecordsTest, files_are_used_again_and_a_crash_there_finds_the_log_
 }
 
 // Any sectors of a write may be there after a crash; nothing else may come of it than the log before or after it.
-TEST_F(FileLogRecordsTest, random_crashes_leave_the_log_before_a_group_or_after_it) {
+TEST_F(FileLogRecordsTest, random_crashes_leave_each_append_complete_or_absent) {
     std::mt19937 random(7);
     options_.file_bytes = 65'536;
     open();
@@ -403,7 +403,7 @@ ssize_t write_while_there_is_room(int file, const void* bytes, std::size_t size,
     return -1;
 }
 
-TEST_F(FileLogRecordsTest, a_group_that_finds_no_room_leaves_nothing_and_may_be_tried_again) {
+TEST_F(FileLogRecordsTest, an_append_on_a_full_disk_writes_nothing_and_can_be_retried) {
     write(10);
     for (const int left : {0, 1, 2}) {
         writes_left = left;
@@ -436,7 +436,7 @@ ssize_t write_without_room_for_files(int file, const void* bytes, std::size_t si
     return ::pwrite64(file, bytes, size, at);
 }
 
-TEST_F(FileLogRecordsTest, without_room_a_file_is_used_again_as_soon_as_nobody_reads_it) {
+TEST_F(FileLogRecordsTest, on_a_full_disk_a_file_is_reused_as_soon_as_it_has_no_reader) {
     options_.file_bytes = LogFile::growth_bytes / 2;  // two groups
     open();
     for (int i = 0; i < 4; ++i) {
@@ -463,7 +463,7 @@ TEST_F(FileLogRecordsTest, without_room_a_file_is_used_again_as_soon_as_nobody_r
     EXPECT_EQ(found().doubt, "");
 }
 
-TEST_F(FileLogRecordsTest, a_file_that_was_cut_between_long_frames_is_a_doubt) {
+TEST_F(FileLogRecordsTest, a_file_truncated_between_long_frames_reports_possible_vote_loss) {
     for (int i = 0; i < 15; ++i) {
         write(100'000);
         must(log_->prepare());
@@ -480,7 +480,7 @@ TEST_F(FileLogRecordsTest, a_file_that_was_cut_between_long_frames_is_a_doubt) {
     EXPECT_NE(found().doubt, "");
 }
 
-TEST_F(FileLogRecordsTest, a_receipt_may_find_no_room_but_not_a_failing_disk) {
+TEST_F(FileLogRecordsTest, a_write_receipt_tolerates_a_full_disk_but_not_an_io_error) {
     static int refusal = 0;
     write(10);
     write_instead = [](int, const void*, std::size_t, off_t) -> ssize_t {

@@ -65,7 +65,7 @@ class LogCheckpoint : public testing::Test {
     std::vector<BlockPtr> chain_;
 };
 
-TEST_F(LogCheckpoint, one_is_proved_by_the_first_certificate_at_or_above_its_carrier) {
+TEST_F(LogCheckpoint, the_proof_uses_the_first_certificate_at_or_above_the_block_that_carries_the_root) {
     grow(19, 4);
     EXPECT_EQ(log_->newest_checkpoint(), Height(0));
     EXPECT_FALSE(must(log_->checkpoint_proof(Height(10))).has_value());
@@ -96,7 +96,7 @@ TEST_F(LogCheckpoint, a_certificate_that_is_too_far_above_proves_nothing) {
     EXPECT_TRUE(must(log_->checkpoint_proof(Height(20))).has_value()) << "85 is 55 above 30";
 }
 
-TEST_F(LogCheckpoint, a_rotten_certificate_is_done_without) {
+TEST_F(LogCheckpoint, the_proof_skips_a_corrupt_certificate_and_uses_the_next) {
     grow(30, 1);
     // Record 2h-1 is block h, record 2h its commit.
     Bytes rotten = log_.stored(records_table, sequence_key(40));
@@ -106,7 +106,7 @@ TEST_F(LogCheckpoint, a_rotten_certificate_is_done_without) {
     EXPECT_TRUE(log_.damage_names("log record 40"));
 }
 
-TEST_F(LogCheckpoint, truncation_keeps_the_proof_of_the_stable_one) {
+TEST_F(LogCheckpoint, truncation_keeps_the_proof_of_the_stable_checkpoint) {
     grow(200, 3);
     log_->release_below(Height(180));
     while (log_->wants_append()) {

@@ -62,7 +62,7 @@ class LogDamage : public testing::Test {
     Bytes older_;  // copy a, before the last transaction
 };
 
-TEST_F(LogDamage, one_damaged_copy_is_survived_by_the_other_and_repaired_by_the_next_append) {
+TEST_F(LogDamage, one_corrupt_copy_of_the_voting_state_is_tolerated_and_repaired_by_the_next_append) {
     for (const TableIndex table : {vote_a_table, vote_b_table}) {
         Bytes copy = log_.stored(table, view_of(vote_key));
         flip(copy, 20);
@@ -77,25 +77,25 @@ TEST_F(LogDamage, one_damaged_copy_is_survived_by_the_other_and_repaired_by_the_
 
 // Pitfall 24: the newest copy rots, the other one is a promise that was rolled back. It must not be taken for the
 // truth.
-TEST_F(LogDamage, an_older_survivor_makes_amnesiac_pitfall_24) {
+TEST_F(LogDamage, an_outdated_surviving_voting_state_causes_amnesia_pitfall_24) {
     put_copy(log_, vote_b_table, Bytes(200, 7));
     put_copy(log_, vote_a_table, older_);
     expect_amnesia("was written with record 1");
 }
 
-TEST_F(LogDamage, two_copies_that_differ_make_amnesiac) {
+TEST_F(LogDamage, differing_copies_of_the_voting_state_cause_amnesia) {
     put_copy(log_, vote_a_table, older_);
     expect_amnesia("differ");
 }
 
-TEST_F(LogDamage, two_copies_that_are_both_old_make_amnesiac) {
+TEST_F(LogDamage, two_outdated_copies_of_the_voting_state_cause_amnesia) {
     const auto old = must(open_log_state(vote_a_table_name, older_));
     put_copy(log_, vote_a_table, older_);
     put_copy(log_, vote_b_table, checksummed_log_state(vote_b_table_name, old));
     expect_amnesia("was written with record 1");
 }
 
-TEST_F(LogDamage, a_copy_in_the_place_of_the_other_does_not_count) {
+TEST_F(LogDamage, a_voting_state_copy_in_the_wrong_slot_is_ignored) {
     const Bytes a = log_.stored(vote_a_table, view_of(vote_key));
     put_copy(log_, vote_b_table, a);  // sealed for table a
     expect_votes_kept();              // a alone is intact
@@ -104,7 +104,7 @@ TEST_F(LogDamage, a_copy_in_the_place_of_the_other_does_not_count) {
     expect_amnesia("no copy");
 }
 
-TEST_F(LogDamage, lost_copies_beside_records_make_amnesiac) {
+TEST_F(LogDamage, records_without_any_copy_of_the_voting_state_cause_amnesia) {
     log_.tamper([&](WriteTxn& txn) {
         must(txn.erase(vote_a_table, view_of(vote_key)));
         must(txn.erase(vote_b_table, view_of(vote_key)));
@@ -113,7 +113,7 @@ TEST_F(LogDamage, lost_copies_beside_records_make_amnesiac) {
     EXPECT_EQ(log_->committed(), Height(2));
 }
 
-TEST_F(LogDamage, a_voting_state_written_alone_moves_the_last_record_too) {
+TEST_F(LogDamage, an_outdated_copy_is_detected_after_an_append_of_only_the_voting_state) {
     const Bytes before = log_.stored(vote_a_table, view_of(vote_key));
     auto promised = voting_for(chain_[2]);
     promised.promised = consensus::View(5);
@@ -129,7 +129,7 @@ TEST_F(LogDamage, a_missing_last_record_is_noticed) {
     EXPECT_EQ(log_->committed(), Height(0)) << "record 4 was the commit";
 }
 
-TEST_F(LogDamage, a_log_that_lost_sight_of_everything_is_not_taken_for_a_new_one) {
+TEST_F(LogDamage, a_log_that_lost_all_its_contents_is_not_mistaken_for_a_new_one) {
     log_.append({BlockRecord{chain_on(chain_[2], 1, 100'000)[0]}});
     log_.tamper([](WriteTxn& txn) {
         for (LogSequence sequence = 1; sequence <= 5; ++sequence) {
@@ -141,13 +141,13 @@ TEST_F(LogDamage, a_log_that_lost_sight_of_everything_is_not_taken_for_a_new_one
     expect_amnesia("contains no records");
 }
 
-TEST_F(LogDamage, a_key_that_is_no_number_at_the_end_makes_amnesiac_and_does_not_stop_appends) {
+TEST_F(LogDamage, a_malformed_last_record_key_causes_amnesia_but_does_not_stop_appends) {
     log_.tamper([](WriteTxn& txn) { must(txn.put(records_table, bytes_of("~~~~~~~~~"), Bytes(40, 1))); });
     expect_amnesia("the end of the log cannot be read");
     log_.append({BlockRecord{chain_on(chain_[2], 1)[0]}});
 }
 
-TEST_F(LogDamage, a_folder_made_anew_begins_amnesiac) {
+TEST_F(LogDamage, a_recreated_log_directory_starts_amnesiac) {
     Log anew(LogOptions{true, 0, {}});
     EXPECT_FALSE(anew.recover().fresh);
     EXPECT_TRUE(anew.recover().voting.amnesiac);
@@ -161,7 +161,7 @@ TEST_F(LogDamage, a_folder_made_anew_begins_amnesiac) {
 }
 
 // A6: "bad block above the committed ones: fetch it again by its id, keep the vote".
-TEST_F(LogDamage, a_missing_block_is_named_and_the_vote_for_it_stands) {
+TEST_F(LogDamage, a_missing_block_is_reported_and_the_vote_for_it_is_kept) {
     erase(3);
     expect_votes_kept();
     EXPECT_TRUE(log_.damage_names("log record 3 is missing"));
@@ -218,7 +218,7 @@ TEST_F(LogDamage, a_flipped_bit_anywhere_in_a_record_is_never_served) {
     EXPECT_TRUE(log_->damage().empty());
 }
 
-TEST_F(LogDamage, a_damaged_body_is_refused_by_name_and_may_be_stored_again) {
+TEST_F(LogDamage, a_corrupt_block_body_is_reported_and_can_be_stored_again) {
     const std::size_t bytes = log_.stored(records_table, sequence_key(2)).size();
     rot(2, bytes - 40);
     log_.reopen();
@@ -271,7 +271,7 @@ class LogSupport : public LogDamage {
     consensus::VotingState voting_;
 };
 
-TEST_F(LogSupport, a_lock_whose_certificate_rotted_cannot_be_proved) {
+TEST_F(LogSupport, a_lock_with_a_corrupt_certificate_cannot_be_proved) {
     lean(true);
     rot(5, 30);
     expect_amnesia("certificate of the replica's lock");
@@ -286,13 +286,13 @@ TEST_F(LogSupport, a_lock_whose_certificate_is_missing_cannot_be_proved) {
 }
 
 // Pitfall 9, second variant: without the base a read target would be genesis.
-TEST_F(LogSupport, a_lost_new_view_makes_amnesiac_when_nothing_stands_in_for_the_base) {
+TEST_F(LogSupport, a_lost_new_view_causes_amnesia_if_no_lock_replaces_its_base) {
     lean(false);
     rot(6, 20);
     expect_amnesia("NEWVIEW");
 }
 
-TEST_F(LogSupport, a_lost_new_view_is_made_up_for_by_a_lock_of_its_view) {
+TEST_F(LogSupport, a_lost_new_view_is_harmless_with_a_lock_of_the_same_view) {
     lean(true);
     erase(6);
     log_.reopen();
@@ -301,7 +301,7 @@ TEST_F(LogSupport, a_lost_new_view_is_made_up_for_by_a_lock_of_its_view) {
 }
 
 // It is silent until a higher view; nothing that it may sign then contradicts what it forgot.
-TEST_F(LogSupport, a_lost_view_change_is_no_lost_vote) {
+TEST_F(LogSupport, a_corrupt_view_change_record_leaves_the_voting_state_intact) {
     lean(false);
     rot(7, 20);
     log_.reopen();
@@ -310,14 +310,14 @@ TEST_F(LogSupport, a_lost_view_change_is_no_lost_vote) {
     EXPECT_TRUE(log_.damage_names("log record 7"));
 }
 
-TEST_F(LogSupport, what_rots_after_the_start_is_known_until_the_next_start) {
+TEST_F(LogSupport, a_certificate_corrupted_after_startup_stays_in_memory_until_the_next_restart) {
     lean(false);
     rot(5, 30);
     EXPECT_TRUE(log_.recover().lock_certificate);
     expect_amnesia("certificate of the replica's lock");
 }
 
-TEST(LogDamageInCrashMode, a_damaged_record_beside_a_lock_is_no_lost_certificate) {
+TEST(LogDamageInCrashMode, a_lost_record_causes_no_amnesia_because_locks_need_no_certificate) {
     Log log;
     const auto chain = chain_on(nullptr, 2);
     log.append({BlockRecord{chain[0]}, voting_for(chain[0], chain[0])});

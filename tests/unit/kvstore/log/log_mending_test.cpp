@@ -121,7 +121,7 @@ TEST_F(LogMending, a_damaged_body_is_found_and_stored_again_in_its_place) {
 }
 
 // Bits all over every record, one at a time, while the log is in use.
-TEST_F(LogMending, whatever_bit_of_a_record_flips_it_is_found_and_mended_without_a_restart) {
+TEST_F(LogMending, any_flipped_bit_in_a_record_is_detected_and_repaired_without_a_restart) {
     const auto flip_all = [&](const std::function<LogSequence()>& where) {
         const std::size_t size = log_.stored(records_table, sequence_key(where())).size();
         for (std::size_t at = 0; at < size; at += 61) {
@@ -176,7 +176,7 @@ TEST_F(LogMending, missing_records_are_found_at_the_beginning_in_between_and_at_
     EXPECT_TRUE(log_->damage().empty());
 }
 
-TEST_F(LogMending, a_copy_of_the_voting_state_that_rots_is_written_again) {
+TEST_F(LogMending, a_corrupt_copy_of_the_voting_state_is_rewritten) {
     for (const TableIndex table : {vote_a_table, vote_b_table}) {
         EXPECT_FALSE(log_->wants_append());
         rot(table, Bytes(view_of(vote_key).begin(), view_of(vote_key).end()), 30);
@@ -194,7 +194,7 @@ TEST_F(LogMending, a_copy_of_the_voting_state_that_rots_is_written_again) {
     expect_whole();  // the process knew what it had voted for
 }
 
-TEST_F(LogMending, a_block_that_nobody_committed_waits_until_its_height_is_decided) {
+TEST_F(LogMending, a_corrupt_uncommitted_block_is_given_up_only_once_its_height_is_decided) {
     rot(10, 60);
     scrub();
     mend();
@@ -211,7 +211,7 @@ TEST_F(LogMending, a_block_that_nobody_committed_waits_until_its_height_is_decid
     EXPECT_EQ(log_->committed(), Height(4));
 }
 
-TEST_F(LogMending, a_voted_block_that_rots_is_asked_for_when_it_is_committed) {
+TEST_F(LogMending, a_corrupt_voted_block_is_requested_once_it_is_committed) {
     rot(10, 60);
     scrub();
     log_.append({commit_of(chain_[3])});
@@ -225,7 +225,7 @@ TEST_F(LogMending, a_voted_block_that_rots_is_asked_for_when_it_is_committed) {
 
 // What a start found and put out of the way is still known to be missing at the next one.
 // Seed 202416 of the simulator: what nobody could check was served, as if this were crash mode.
-TEST(LogOfOneCertificate, serves_nothing_when_that_has_rotted) {
+TEST(LogOfOneCertificate, serves_no_blocks_if_the_certificate_is_corrupt) {
     LogOptions options;
     options.fault_model = consensus::FaultModel::byzantine;
     Log log(options);
@@ -255,7 +255,7 @@ TEST(LogIndex, a_damaged_block_at_the_base_leaves_the_chain_above_it_whole) {
     EXPECT_EQ(index.whole(), chain[1]->ref());
 }
 
-TEST_F(LogMending, the_next_start_knows_that_something_was_lost) {
+TEST_F(LogMending, an_unrepairable_record_still_counts_as_lost_after_a_restart) {
     voting_.prep.view = voting_.entered;
     voting_.lock.view = consensus::LockView(voting_.entered);
     auto certificate = test::certificate_of(consensus::CertKind::prepare, chain_[0]);
@@ -274,7 +274,7 @@ TEST_F(LogMending, the_next_start_knows_that_something_was_lost) {
     EXPECT_NE(log_.recover().votes_lost.find("NEWVIEW"), std::string::npos) << log_.recover().votes_lost;
 }
 
-TEST_F(LogMending, holes_go_with_what_is_forgotten) {
+TEST_F(LogMending, truncation_clears_the_corrupt_and_missing_records_below_it) {
     const auto chain = chain_on(chain_[3], 300);
     std::vector<consensus::LogRecord> records{commit_of(chain_[3])};
     for (const auto& block : chain) {
@@ -297,7 +297,7 @@ TEST_F(LogMending, holes_go_with_what_is_forgotten) {
     EXPECT_GT(log_->first_height(), Height(200));
 }
 
-TEST_F(LogMending, what_is_committed_above_a_hole_is_known) {
+TEST_F(LogMending, recovery_reports_the_committed_height_above_a_corrupt_block) {
     rot(4, 60);  // block 1
     log_.reopen();
     const consensus::Recovered recovered = log_.recover();
@@ -322,7 +322,7 @@ class LogMadeAnew : public testing::Test {
     Log log_{lost()};
 };
 
-TEST_F(LogMadeAnew, begins_above_the_state_and_misses_nothing_below_it) {
+TEST_F(LogMadeAnew, starts_above_the_executed_height_and_reports_no_older_block_as_missing) {
     must(log_->begin_above(executed_));
     EXPECT_EQ(log_->first_height(), Height(4));
     follow();
@@ -335,25 +335,25 @@ TEST_F(LogMadeAnew, begins_above_the_state_and_misses_nothing_below_it) {
     EXPECT_EQ(must(log_->recover(executed_)).committed, chain_[4]->ref());
 }
 
-TEST_F(LogMadeAnew, otherwise_would_miss_what_nobody_has_any_more) {
+TEST_F(LogMadeAnew, reports_older_blocks_as_missing_unless_its_start_is_raised) {
     follow();
     EXPECT_EQ(log_->damaged_blocks().size(), 3U);
 }
 
-TEST_F(LogMadeAnew, forgets_no_vote_by_it) {
+TEST_F(LogMadeAnew, stays_amnesiac_when_its_start_is_raised) {
     must(log_->begin_above(executed_));
     log_.reopen();
     EXPECT_TRUE(must(log_->recover(executed_)).voting.amnesiac);
 }
 
-TEST_F(LogMadeAnew, begins_where_it_began_once_blocks_are_committed) {
+TEST_F(LogMadeAnew, its_start_cannot_be_raised_once_blocks_are_committed) {
     must(log_->begin_above(executed_));
     follow();
     must(log_->begin_above(chain_[4]->ref()));
     EXPECT_EQ(log_->first_height(), Height(4));
 }
 
-TEST_F(LogMending, a_log_that_lost_nothing_begins_where_it_began) {
+TEST_F(LogMending, the_start_of_an_intact_log_cannot_be_raised) {
     must(log_->begin_above({Height(9), chain_[3]->ref().id}));
     EXPECT_EQ(log_->first_height(), Height(1));
 }

@@ -93,7 +93,7 @@ class LogRecordsTest : public ::testing::Test {
 using Implementations = ::testing::Types<InFiles, InLmdb, InMemory>;
 TYPED_TEST_SUITE(LogRecordsTest, Implementations);
 
-TYPED_TEST(LogRecordsTest, begins_empty_and_says_that_nothing_was_ever_written) {
+TYPED_TEST(LogRecordsTest, a_new_log_is_empty_and_reports_that_it_was_never_written) {
     const auto view = this->look();
     EXPECT_EQ(must(view->last()), 0U);
     EXPECT_FALSE(must(view->next(0)));
@@ -101,7 +101,7 @@ TYPED_TEST(LogRecordsTest, begins_empty_and_says_that_nothing_was_ever_written) 
     EXPECT_TRUE(must(view->voting_state()).never_written());
 }
 
-TYPED_TEST(LogRecordsTest, a_group_is_there_when_write_returns_and_after_a_restart) {
+TYPED_TEST(LogRecordsTest, an_append_is_readable_at_once_and_after_a_restart) {
     this->write({{1, "a"}, {2, "b"}});
     this->write({{3, "c"}});
     const auto expect_all_there = [this] {
@@ -119,7 +119,7 @@ TYPED_TEST(LogRecordsTest, a_group_is_there_when_write_returns_and_after_a_resta
     EXPECT_GT((*this->log_).used_bytes(), 0U);
 }
 
-TYPED_TEST(LogRecordsTest, a_record_takes_the_place_of_another_and_what_is_below_the_new_end_is_gone) {
+TYPED_TEST(LogRecordsTest, an_append_can_replace_records_and_truncate_older_ones) {
     this->write({{1, "a"}, {2, "b"}, {3, "c"}, {5, "e"}});
     this->write({{3, "C"}, {4, "d"}, {6, "f"}}, 3);
     const auto view = this->look();
@@ -128,7 +128,7 @@ TYPED_TEST(LogRecordsTest, a_record_takes_the_place_of_another_and_what_is_below
     EXPECT_EQ(must(view->next(1))->number, 3U);
 }
 
-TYPED_TEST(LogRecordsTest, a_view_shows_its_moment_whatever_is_written_meanwhile) {
+TYPED_TEST(LogRecordsTest, a_reader_sees_a_snapshot_despite_later_writes) {
     this->write({{1, "a"}, {2, "b"}});
     const auto before = this->look();
     const ByteView bytes = must(before->read(1)).value();
@@ -139,7 +139,7 @@ TYPED_TEST(LogRecordsTest, a_view_shows_its_moment_whatever_is_written_meanwhile
     EXPECT_EQ(this->all(*this->look()), "2=B 3=c");
 }
 
-TYPED_TEST(LogRecordsTest, a_group_is_made_from_what_is_there_and_an_error_writes_nothing) {
+TYPED_TEST(LogRecordsTest, the_write_callback_sees_the_current_records_and_its_error_writes_nothing) {
     this->write({{1, "a"}});
     const auto refused = (*this->log_).write([&](const LogRecords::View& before) -> Result<LogRecords::Group> {
         EXPECT_EQ(this->all(before), "1=a");

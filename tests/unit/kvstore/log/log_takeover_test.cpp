@@ -42,14 +42,14 @@ class LogTakeover : public ::testing::Test {
     test::Log released_;
 };
 
-TEST_F(LogTakeover, everything_is_there_afterwards) {
+TEST_F(LogTakeover, migration_preserves_the_contents_of_the_log) {
     released_.close();
     take_over();
     expect_all_there();
 }
 
 // As long as data.mdb is there, it counts: here the process was killed right before it went.
-TEST_F(LogTakeover, what_was_interrupted_begins_anew) {
+TEST_F(LogTakeover, an_interrupted_migration_starts_again) {
     released_.close();
     const fs::path kept = released_.directory() / "kept";
     fs::copy(directory() / "data.mdb", kept);
@@ -60,7 +60,7 @@ TEST_F(LogTakeover, what_was_interrupted_begins_anew) {
     expect_all_there();
 }
 
-TEST_F(LogTakeover, votes_that_may_be_forgotten_stay_so) {
+TEST_F(LogTakeover, a_log_with_lost_votes_is_still_amnesiac_after_migration) {
     released_.tamper([](WriteTxn& txn) {
         must(txn.erase(vote_a_table, view_of(vote_key)));
         must(txn.erase(vote_b_table, view_of(vote_key)));
@@ -73,7 +73,7 @@ TEST_F(LogTakeover, votes_that_may_be_forgotten_stay_so) {
     EXPECT_TRUE(must(log->recover({})).voting.amnesiac);
 }
 
-TEST_F(LogTakeover, without_room_the_old_log_stays_and_can_be_used) {
+TEST_F(LogTakeover, without_disk_space_the_old_log_stays_usable) {
     released_.close();
     const std::uint64_t needed = take_over(1U << 20U).bytes_needed;
     EXPECT_GT(needed, 9 * 900'000U);
@@ -91,7 +91,7 @@ TEST_F(LogTakeover, without_room_the_old_log_stays_and_can_be_used) {
     expect_all_there();
 }
 
-TEST_F(LogTakeover, a_log_that_nothing_was_written_to_is_still_one) {
+TEST_F(LogTakeover, an_empty_log_is_still_a_first_start_after_migration) {
     test::Log empty;
     empty.close();
     must(take_over_released_log(empty.directory() / "log", test::test_context(), {},

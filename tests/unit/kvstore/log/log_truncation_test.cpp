@@ -99,7 +99,7 @@ class LogTruncation : public testing::Test {
     consensus::VotingState voting_;
 };
 
-TEST_F(LogTruncation, what_lies_below_goes_in_bounded_steps_and_what_is_needed_stays) {
+TEST_F(LogTruncation, deletes_old_records_in_bounded_steps_and_keeps_the_needed_ones) {
     fill(300);
     EXPECT_FALSE(log_->wants_append());
     log_->release_below(Height(250));
@@ -134,7 +134,7 @@ TEST_F(LogTruncation, an_append_that_votes_wait_for_deletes_few_records_but_more
     EXPECT_EQ(newest(log_).first, before + 6);
 }
 
-TEST_F(LogTruncation, what_the_votes_have_left_behind_goes) {
+TEST_F(LogTruncation, deletes_obsolete_lock_and_view_change_records) {
     fill(200);
     log_->release_below(Height(150));
     auto later = voting_for(chain_.back());
@@ -211,7 +211,7 @@ class FailingStore final : public Store {
     Store& store_;
 };
 
-TEST_F(LogTruncation, a_crash_at_any_write_of_a_step_leaves_the_log_as_before_it_or_after_it) {
+TEST_F(LogTruncation, each_step_is_atomic_under_a_crash_at_any_write) {
     fill(200);
     FailingStore failing(log_.store());
     bool done = false;
@@ -240,7 +240,7 @@ TEST_F(LogTruncation, a_crash_at_any_write_of_a_step_leaves_the_log_as_before_it
 }
 
 // Taken for done, it would let records go while the chain still began below them.
-TEST_F(LogTruncation, a_step_that_found_no_room_is_done_later) {
+TEST_F(LogTruncation, a_step_that_fails_on_a_full_disk_is_retried) {
     fill(200);
     FailingStore failing(log_.store());
     for (int writes = 0; writes < 8; ++writes) {
@@ -260,7 +260,7 @@ TEST_F(LogTruncation, a_step_that_found_no_room_is_done_later) {
 }
 
 // The state may be ahead of the commit records, which are written lazily.
-TEST_F(LogTruncation, what_was_given_up_before_it_was_known_to_be_committed_goes_later) {
+TEST_F(LogTruncation, released_blocks_are_deleted_only_once_their_commit_is_logged) {
     const auto chain = chain_on(nullptr, 300);
     Log log;
     std::vector<consensus::LogRecord> records = records_of(chain);
@@ -276,7 +276,7 @@ TEST_F(LogTruncation, what_was_given_up_before_it_was_known_to_be_committed_goes
 }
 
 // Everybody's votes committed the last blocks, which proves it to this replica alone.
-TEST_F(LogTruncation, what_others_need_to_be_shown_a_checkpoint_stays) {
+TEST_F(LogTruncation, keeps_the_records_that_prove_a_checkpoint_to_peers) {
     const auto chain = chain_on(nullptr, 300);
     Log log;
     std::vector<consensus::LogRecord> records = records_of(chain);
@@ -322,7 +322,7 @@ TEST_F(LogTruncation, constant_appends_do_not_let_the_file_grow) {
     EXPECT_EQ(log_->committed(), Height(4'000));
 }
 
-TEST_F(LogTruncation, readers_never_meet_a_record_that_moved_as_damage) {
+TEST_F(LogTruncation, readers_never_see_a_moved_record_as_corrupt) {
     fill(200);
     std::atomic<bool> done{false};
     std::thread reader([&] {
@@ -347,7 +347,7 @@ TEST_F(LogTruncation, readers_never_meet_a_record_that_moved_as_damage) {
 }
 
 // It is not forgotten: the process still knows it.
-TEST_F(LogTruncation, a_rotten_record_that_the_votes_lean_on_is_written_again_from_memory) {
+TEST_F(LogTruncation, a_corrupt_record_that_votes_depend_on_is_rewritten_from_memory) {
     fill(200);
     Bytes rotten = log_.stored(records_table, sequence_key(2));  // NEWVIEW
     rotten[20] ^= 1U;
@@ -361,7 +361,7 @@ TEST_F(LogTruncation, a_rotten_record_that_the_votes_lean_on_is_written_again_fr
 }
 
 // A state that came by transfer: the log begins above its block.
-TEST_F(LogTruncation, an_installed_state_begins_the_chain_anew) {
+TEST_F(LogTruncation, the_chain_restarts_at_an_installed_checkpoint) {
     fill(20);
     consensus::Header far;
     far.height = Height(500);

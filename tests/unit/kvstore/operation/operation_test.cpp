@@ -132,7 +132,7 @@ TEST(Operations, an_empty_key_is_refused) {
     EXPECT_TRUE(decode_operations(encode_operations({between("", "")}), 1));
 }
 
-TEST(Operations, keys_and_values_have_their_limits) {
+TEST(Operations, oversized_keys_and_values_are_rejected) {
     const std::string key(limits::tree_key_bytes_max, 'k');
     const std::string value(limits::value_bytes_max, 'v');
     EXPECT_TRUE(decode_operations(encode_operations({put(key, value)}), 1));
@@ -162,7 +162,7 @@ TEST(Operations, unknown_kinds_and_flags_are_refused) {
     }
 }
 
-TEST(Operations, a_query_decodes_alone_and_nothing_else_as_a_query) {
+TEST(Operations, only_a_query_decodes_as_a_query) {
     Range range = between("a", "z");
     range.limit = 7;
     range.reverse = true;
@@ -222,7 +222,7 @@ RangeResult some_result() {
     return result;
 }
 
-TEST(RangeResults, decode_to_what_was_encoded_and_refuse_what_is_cut) {
+TEST(RangeResults, round_trip_and_reject_truncated_input) {
     const RangeResult result = some_result();
     const Bytes bytes = encode_range_result(result);
     const auto decoded = decode_range_result(bytes);
@@ -239,7 +239,7 @@ TEST(RangeResults, a_huge_count_of_items_is_refused_before_it_is_allocated) {
     EXPECT_FALSE(decode_range_result(bytes));
 }
 
-TEST(Outcomes, every_field_is_under_the_digest) {
+TEST(Outcomes, the_digest_covers_every_field) {
     Outcome outcome;
     outcome.result = bytes_of("r");
     const auto digest = outcome_digest(outcome);

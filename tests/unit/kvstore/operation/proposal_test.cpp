@@ -80,7 +80,7 @@ TEST(ProposalCodec, rejects_actions_that_no_proposal_may_have) {
     }
 }
 
-TEST(RuleCodec, a_book_has_one_encoding_and_prefers_a_rule_in_force) {
+TEST(RuleCodec, the_rule_list_has_one_encoding_and_prefers_an_active_rule) {
     RuleBook book{{test::rule_on("s/", 0), test::two_of("s/a", {"x", "y"})}};
     book.rules.back().clients = {test::client_of('x'), test::client_of('y')};
     expect_one_encoding(encode_rule_book(book), decode_rule_book, encode_rule_book);

@@ -37,7 +37,7 @@ TEST(ResultTree, every_leaf_has_a_path_to_the_root) {
     }
 }
 
-TEST(ResultTree, a_path_proves_one_leaf_at_one_place_among_so_many) {
+TEST(ResultTree, a_path_is_valid_only_for_its_leaf_index_and_leaf_count) {
     const std::vector<Digest> leaves = leaves_of(7);
     const ResultTree tree(leaves);
     for (std::uint32_t i = 0; i < 7; ++i) {
@@ -60,7 +60,7 @@ TEST(ResultTree, a_path_proves_one_leaf_at_one_place_among_so_many) {
     EXPECT_EQ(root_over(leaves[0], 0, limits::block_ops_max + 1, {}), std::nullopt);
 }
 
-TEST(ResultTree, roots_tell_how_many_leaves_there_are) {
+TEST(ResultTree, the_root_depends_on_the_number_of_leaves) {
     std::set<Digest> roots{ResultTree().root()};
     for (std::uint32_t count = 1; count <= 40; ++count) {
         EXPECT_TRUE(roots.insert(ResultTree(leaves_of(count)).root()).second) << count;
@@ -96,7 +96,7 @@ TEST(ResultTree, a_leaf_covers_every_field) {
     EXPECT_TRUE(changed([](Outcome& o) { o.result.push_back(0); }));
 }
 
-TEST(BlockResults, what_a_block_did_is_under_the_digest_of_its_receipts) {
+TEST(BlockResults, the_receipt_digest_covers_the_results_of_the_block) {
     Machine machine;
     Submission one;
     one.operations = {put("k", "v"), get("k"), del("absent")};
@@ -117,7 +117,7 @@ TEST(BlockResults, what_a_block_did_is_under_the_digest_of_its_receipts) {
 }
 
 // Replicas of older releases hash the results of every block.
-TEST(BlockResults, by_older_rules_the_execution_digest_has_the_results_in_it) {
+TEST(BlockResults, only_older_feature_versions_include_the_result_root_in_the_execution_digest) {
     Submission submission;
     submission.operations = {put("k", "v")};
     const auto envelope = test::envelope_of(submission);
@@ -148,7 +148,7 @@ TEST(BlockResults, execution_builds_the_result_tree_only_without_the_lean_rule) 
 }
 
 // The same number with another operation: the stored outcome says nothing of it, so there is no leaf for it.
-TEST(BlockResults, a_stored_outcome_is_no_result_of_the_operation_that_asked_again) {
+TEST(BlockResults, an_operation_that_reuses_a_sequence_number_gets_no_result_leaf) {
     Machine machine;
     Submission submission;
     submission.operations = {put("k", "v")};

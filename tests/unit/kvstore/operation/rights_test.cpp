@@ -67,7 +67,7 @@ TEST_F(Rights, a_prefix_covers_its_keys_and_the_ranges_within) {
     EXPECT_TRUE(covers("\xff", "\xff", "")) << "nothing is behind it";
 }
 
-TEST_F(Rights, what_was_granted_is_allowed_and_nothing_else) {
+TEST_F(Rights, only_granted_operations_are_allowed) {
     EXPECT_EQ(status('b', test::put("b/x", "1")), Status::denied);
     EXPECT_EQ(status('a', grant("b", "b/", right_write)), Status::ok);
     EXPECT_EQ(status('b', test::put("b/x", "1")), Status::ok);
@@ -97,7 +97,7 @@ TEST_F(Rights, a_transaction_needs_the_rights_of_both_branches_and_of_its_compar
     EXPECT_EQ(status('b', txn), Status::ok);
 }
 
-TEST_F(Rights, an_admin_of_a_prefix_passes_rights_on_below_it) {
+TEST_F(Rights, an_admin_of_a_prefix_can_grant_permissions_below_it) {
     EXPECT_EQ(status('a', grant("b", "b/", right_admin)), Status::ok);
     EXPECT_EQ(status('b', grant("b", "b/", right_write)), Status::ok);
     EXPECT_EQ(status('b', grant("b", "b/c/", right_read)), Status::ok);
@@ -106,7 +106,7 @@ TEST_F(Rights, an_admin_of_a_prefix_passes_rights_on_below_it) {
     EXPECT_EQ(status('b', ClientAdd{"c", key_of('c')}), Status::denied);
 }
 
-TEST_F(Rights, clients_come_and_go) {
+TEST_F(Rights, clients_can_be_added_and_removed) {
     EXPECT_EQ(status('c', test::put("x", "1")), Status::denied);
     EXPECT_EQ(status('a', ClientAdd{"c", key_of('c')}), Status::ok);
     EXPECT_EQ(status('a', ClientAdd{"c", key_of('d')}), Status::exists);
@@ -123,7 +123,7 @@ TEST_F(Rights, clients_come_and_go) {
     EXPECT_EQ(list().clients.size(), 1U);
 }
 
-TEST_F(Rights, somebody_must_be_left_who_may_change_them) {
+TEST_F(Rights, the_last_client_that_can_change_permissions_must_remain) {
     EXPECT_EQ(status('a', ClientRemove{"a"}), Status::last_operator);
     EXPECT_EQ(status('a', revoke("a", "", right_admin)), Status::last_operator);
     EXPECT_EQ(status('a', grant("b", "", right_admin)), Status::ok);
@@ -131,7 +131,7 @@ TEST_F(Rights, somebody_must_be_left_who_may_change_them) {
     EXPECT_EQ(status('a', grant("a", "", right_admin)), Status::denied);
 }
 
-TEST_F(Rights, survive_a_restart_and_are_the_same_everywhere) {
+TEST_F(Rights, permissions_survive_a_restart_and_are_equal_on_all_replicas) {
     Machine other(an_operator_and_a_guest());
     EXPECT_EQ(status('a', ClientAdd{"c", key_of('c')}), Status::ok);
     EXPECT_EQ(status('a', grant("c", "c/", right_write)), Status::ok);
@@ -148,7 +148,7 @@ TEST_F(Rights, survive_a_restart_and_are_the_same_everywhere) {
     EXPECT_EQ(other->recent_digests().back(), machine->recent_digests().back());
 }
 
-TEST_F(Rights, an_operation_is_judged_by_the_rights_before_it_in_its_envelope) {
+TEST_F(Rights, an_operation_sees_permission_changes_made_earlier_in_its_envelope) {
     test::Submission submission;
     submission.seq0 = submission.ack_low = 1;
     submission.session = 5;
@@ -159,7 +159,7 @@ TEST_F(Rights, an_operation_is_judged_by_the_rights_before_it_in_its_envelope) {
     EXPECT_EQ(outcomes.at(2).status, Status::denied);
 }
 
-TEST_F(Rights, a_block_that_changes_them_says_so) {
+TEST_F(Rights, an_executed_block_reports_that_it_changed_permissions) {
     EXPECT_EQ(machine.execute(std::vector<consensus::Envelope>{}).clients, nullptr);
     test::Submission submission;
     submission.seq0 = submission.ack_low = 1;
@@ -212,7 +212,7 @@ TEST_F(Rights, stored_clients_with_one_name_are_all_listed_and_all_removed) {
     EXPECT_EQ(status('a', ClientAdd{"b", key_of('e')}), Status::ok);
 }
 
-TEST(KeyRotation, blocks_of_older_rules_list_and_remove_one_client_per_name) {
+TEST(KeyRotation, older_feature_versions_list_and_remove_one_client_per_name) {
     Machine machine(an_operator_and_a_guest());
     const auto by_old_feature_version = [&](const Operation& operation) {
         const std::uint64_t number = machine.chain().size() + 1;

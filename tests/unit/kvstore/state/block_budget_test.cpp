@@ -71,7 +71,7 @@ class WorkBudget : public testing::Test {
     std::uint64_t sessions = 0, now_ms = test::start_ms, step_ms = 1;
 };
 
-TEST_F(WorkBudget, ranges_in_transactions_are_charged_from_rules_6_on) {
+TEST_F(WorkBudget, ranges_in_transactions_are_charged_from_feature_version_6) {
     feature_version = consensus::feature_version_block_budget - 1;
     fill(0, 500);
     const ExecutedBlock old = execute({from('r', {counts(128)})});
@@ -221,7 +221,7 @@ TEST_F(FullBlock, a_revoke_that_fills_the_block_deletes_all_its_keys) {
     EXPECT_EQ(count_in(replies.outcomes.at(1)), 0U);
 }
 
-TEST_F(WorkBudget, the_list_of_leases_behind_the_highest_id_is_empty_from_rules_6_on) {
+TEST_F(WorkBudget, listing_leases_after_the_highest_id_returns_none_from_feature_version_6) {
     const LeaseQuery behind_all{{}, LeaseId(UINT64_MAX)};
     feature_version = consensus::feature_version_block_budget - 1;
     ASSERT_EQ(alone(LeaseGrant{60'000}).status, Status::ok);
@@ -231,7 +231,7 @@ TEST_F(WorkBudget, the_list_of_leases_behind_the_highest_id_is_empty_from_rules_
     EXPECT_EQ(machine.ask(behind_all).result, encode_lease_report({}));
 }
 
-TEST_F(WorkBudget, a_client_with_large_responses_leaves_room_for_those_of_others) {
+TEST_F(WorkBudget, a_client_with_large_responses_leaves_capacity_for_other_clients) {
     test::Machine real;
     ASSERT_EQ(real.one(test::put("large", std::string(limits::value_bytes_max, 'v'))).status, Status::ok);
     std::vector<consensus::Envelope> envelopes;
@@ -326,7 +326,7 @@ class ErasedMarkers : public WorkBudget, public testing::WithParamInterface<std:
 INSTANTIATE_TEST_SUITE_P(Version, ErasedMarkers,
                          testing::Values(consensus::feature_version_block_budget, consensus::feature_version_newest));
 
-TEST_P(ErasedMarkers, are_passed_once) {
+TEST_P(ErasedMarkers, repeated_range_reads_scan_each_deletion_marker_only_once) {
     feature_version = GetParam();
     fill(0, 1'000);
     machine.flush();

@@ -10,7 +10,7 @@ namespace loyal::kvstore {
 namespace {
 
 // Asked for their order after one change, after a few and after many.
-TEST(ChangedRecords, are_found_and_in_order_as_in_a_map) {
+TEST(ChangedRecords, lookups_and_ordering_match_a_map) {
     std::mt19937_64 random(3);
     ChangedRecords records;
     std::map<std::string, std::optional<std::string>> model;

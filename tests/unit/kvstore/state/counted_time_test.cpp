@@ -21,7 +21,7 @@ ExecutedBlock grant_for_a_day(test::Machine& machine, std::uint8_t version) {
     return machine.execute(test::block_on(nullptr, {envelope}, test::start_ms, consensus::View(0), version));
 }
 
-TEST(CountedTime, marks_apply_from_feature_version_8) {
+TEST(CountedTime, gap_marks_apply_from_feature_version_8) {
     for (const std::uint8_t version : {std::uint8_t{7}, std::uint8_t{8}}) {
         test::Machine machine(test::two_clients());
         const auto used_ms = [&] {

@@ -74,7 +74,7 @@ TEST(Crash, the_log_keeps_every_appended_group_and_its_voting_state) {
     }
 }
 
-TEST(Crash, a_log_that_forgets_loses_nothing_that_is_still_needed) {
+TEST(Crash, log_truncation_loses_no_record_that_is_still_needed) {
     for (const int steps : {90, 130, 170}) {
         const TemporaryDirectory directory;
         const int finished = killed_after(steps, [&](auto report) {
@@ -112,7 +112,7 @@ TEST(Crash, a_log_that_forgets_loses_nothing_that_is_still_needed) {
     }
 }
 
-TEST(Crash, the_state_is_at_the_height_of_a_whole_batch) {
+TEST(Crash, the_state_recovers_to_the_end_of_a_complete_flush) {
     for (const int steps : {1, 5, 20}) {
         const TemporaryDirectory directory;
         const int finished = killed_after(steps, [&](auto report) {

@@ -36,7 +36,7 @@ class FeatureVersionFour : public testing::Test {
     std::uint64_t sessions = 0, filled = 0;
 };
 
-TEST_F(FeatureVersionFour, an_older_block_executes_nothing_of_an_envelope_that_needs_them) {
+TEST_F(FeatureVersionFour, an_older_block_executes_nothing_of_an_envelope_that_needs_version_4) {
     const std::vector<Operation> all{selection(),
                                      swap("v"),
                                      compare_all,
@@ -55,7 +55,7 @@ TEST_F(FeatureVersionFour, an_older_block_executes_nothing_of_an_envelope_that_n
     }
 }
 
-TEST_F(FeatureVersionFour, what_tells_of_keys_needs_the_right_to_read_them) {
+TEST_F(FeatureVersionFour, operations_that_reveal_keys_need_read_permission) {
     const Txn erase{{}, {Delete{.key = bytes_of("k"), .want_previous = true}}, {}};
     (void)by('o', {RightGrant{"w", bytes_of("a"), right_read}});
     Txn compare = compare_all;
@@ -66,7 +66,7 @@ TEST_F(FeatureVersionFour, what_tells_of_keys_needs_the_right_to_read_them) {
     }
 }
 
-TEST_F(FeatureVersionFour, a_retry_is_told_the_path) {
+TEST_F(FeatureVersionFour, a_retried_nested_transaction_returns_the_branches_that_it_took) {
     Txn txn{{}, {test::put("k", std::string(100, 'v')), test::get("k")}, {}};
     TxnPath path{true, {}};
     for (std::uint64_t i = 2; i < limits::txn_parts_max; ++i) {
@@ -97,7 +97,7 @@ TEST_F(FeatureVersionFour, a_range_that_is_too_long_is_neither_sorted_nor_compar
 }
 
 // A record that is dropped leaves a mark in the overlay until that is written, which each replica does when it likes.
-TEST_F(FeatureVersionFour, how_much_a_block_may_read_does_not_depend_on_what_was_written) {
+TEST_F(FeatureVersionFour, the_read_limit_of_a_block_does_not_depend_on_flushes) {
     fill(2 * block_scan_max / limits::envelope_ops_max);
     machine.flush();
     (void)by('a', {Delete{{}, Bytes()}});

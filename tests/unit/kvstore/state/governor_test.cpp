@@ -115,7 +115,7 @@ TEST(Governor, a_change_needs_different_approvers_each_with_its_own_signature) {
     EXPECT_NE(cluster.state().approved(), nullptr);
 }
 
-TEST(Governor, what_cannot_follow_is_not_even_a_proposal) {
+TEST(Governor, an_invalid_next_configuration_cannot_be_proposed) {
     Governed cluster;
     Roster three = cluster.next(), of_another_epoch = cluster.next();
     three.members.pop_back();
@@ -170,7 +170,7 @@ TEST(Governor, each_approver_has_one_proposal_and_the_first_that_is_approved_end
     EXPECT_EQ(cluster.state().approved()->roster, second);
 }
 
-TEST(Governor, a_withdrawal_removes_one_approval_and_an_approved_change_takes_as_many_as_approved_it) {
+TEST(Governor, a_withdrawal_removes_one_approval_and_canceling_an_approved_change_needs_the_threshold) {
     Governed cluster(3);
     const Roster roster = cluster.next();
     cluster.agree_on(roster);
@@ -253,14 +253,14 @@ TEST(Governor, below_feature_version_7_an_author_deletes_its_proposal_with_all_a
     EXPECT_EQ(encode_governance(cluster.state()), consensus::encode_governance({}));
 }
 
-TEST(Governor, no_operator_dismisses_an_approver) {
+TEST(Governor, an_operator_cannot_remove_an_approver) {
     Governed cluster;
     EXPECT_EQ(cluster.by('x', ClientRemove{"y"}), Status::last_operator);
     EXPECT_EQ(cluster.by('o', RightRevoke{"y", {}, right_admin}), Status::last_operator);
     EXPECT_EQ(cluster.by('x', ClientRemove{"o"}), Status::ok);
 }
 
-TEST(Governor, where_the_file_asks_for_no_approvals_the_first_operators_approve_as_long_as_there_is_one) {
+TEST(Governor, without_configured_approvals_only_genesis_operators_approve_until_all_are_removed) {
     Governed cluster(0);
     Roster roster = cluster.next();
     for (const char* name : {"x", "y", "z"}) {
@@ -273,7 +273,7 @@ TEST(Governor, where_the_file_asks_for_no_approvals_the_first_operators_approve_
     EXPECT_NE(cluster.state().approved(), nullptr);
 }
 
-TEST(Schedule13, a_withdrawn_change_is_sent_again_with_its_old_approvals) {
+TEST(Schedule13, replayed_approvals_do_not_revive_a_withdrawn_membership_change) {
     Governed cluster;
     const Roster roster = cluster.next();
     const std::vector<consensus::Envelope> old{cluster.envelope('x', cluster.step(Step::propose, 'x', roster)),
@@ -289,7 +289,7 @@ TEST(Schedule13, a_withdrawn_change_is_sent_again_with_its_old_approvals) {
     EXPECT_FALSE(cluster.are_ready("0123", roster));
 }
 
-TEST(Schedule13, a_forgotten_newcomer_is_switched_on_after_three_months) {
+TEST(Schedule13, a_learner_that_starts_after_its_change_has_expired_cannot_complete_it) {
     Governed cluster;
     const Roster roster = cluster.with_newcomers("N");
     cluster.agree_on(roster);
@@ -301,7 +301,7 @@ TEST(Schedule13, a_forgotten_newcomer_is_switched_on_after_three_months) {
 
 // ---- Replicas
 
-TEST(Governor, ready_counts_of_the_next_members_for_the_approved_change_within_its_minute) {
+TEST(Governor, only_a_timely_ready_of_a_next_member_for_the_approved_change_counts) {
     Governed cluster;
     const Roster roster = cluster.with_newcomers("N");
     const auto admits = [&](const test::Submission& ready) {
@@ -332,7 +332,7 @@ TEST(Governor, ready_counts_of_the_next_members_for_the_approved_change_within_i
     EXPECT_EQ(cluster.by('N', test::put("k", "v")), Status::denied) << "it is its only right";
 }
 
-TEST(Schedule12, one_newcomer_is_ready_on_monday_and_dead_when_the_other_is_ready_on_wednesday) {
+TEST(Schedule12, an_expired_ready_of_a_learner_does_not_count_toward_a_membership_change) {
     Governed cluster;
     const Roster roster = cluster.with_newcomers("MW");
     cluster.agree_on(roster);
@@ -344,7 +344,7 @@ TEST(Schedule12, one_newcomer_is_ready_on_monday_and_dead_when_the_other_is_read
     EXPECT_TRUE(cluster.are_ready("M", roster));
 }
 
-TEST(Schedule12, three_healthy_ones_of_seven_are_removed_while_two_others_are_down) {
+TEST(Schedule12, shrinking_the_cluster_waits_until_a_quorum_of_the_remaining_members_is_ready) {
     Governed cluster(2, 7);
     Roster roster = cluster.next();
     roster.members.resize(4);
@@ -395,7 +395,7 @@ TEST(Governor, new_approvers_are_operators_from_the_first_block_of_their_epoch_o
 }
 
 // Its block has rules that all know (N2), by which it is what it is to an old release: bytes that do not parse.
-TEST(Schedule11, a_change_is_sent_past_the_tool_while_old_releases_take_part) {
+TEST(Schedule11, membership_operations_are_rejected_in_blocks_of_an_older_feature_version) {
     Governed cluster(1);
     const Roster roster = cluster.next();
     const auto in_old_block = [&](const consensus::Envelope& envelope) {
@@ -413,7 +413,7 @@ TEST(Schedule11, a_change_is_sent_past_the_tool_while_old_releases_take_part) {
     EXPECT_EQ(cluster.propose('x', roster), Status::ok);
 }
 
-TEST(MembersSteps, are_read_as_they_were_written_and_no_other_kind_is) {
+TEST(MembersSteps, round_trip_and_reject_unknown_kinds) {
     Governed cluster;
     for (const Step kind : {Step::propose, Step::approve, Step::withdraw, Step::ready}) {
         Bytes bytes = encode_operation(cluster.step(kind, 'x', cluster.next()));

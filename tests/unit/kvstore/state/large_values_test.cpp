@@ -42,7 +42,7 @@ class LargeValues : public testing::Test {
     Machine machine;
 };
 
-TEST_F(LargeValues, that_one_client_replaces_end_nobodys_past) {
+TEST_F(LargeValues, replacing_them_does_not_compact_the_history_of_other_keys) {
     const Revision first = machine.one(put("bob", "1")).revision;
     machine.one(put("bob", "2"));
     put_large(6);
@@ -60,7 +60,7 @@ TEST_F(LargeValues, that_one_client_replaces_end_nobodys_past) {
 }
 
 // What release 2c1d6a4 ordered gives what it gave there.
-TEST_F(LargeValues, in_blocks_of_the_first_rules_end_everybodys_past) {
+TEST_F(LargeValues, replacing_them_compacts_the_whole_history_at_feature_version_0) {
     const Revision first = machine.one(put("bob", "1")).revision;
     machine.one(put("bob", "2"));
     put_large(6);
@@ -74,7 +74,7 @@ TEST_F(LargeValues, in_blocks_of_the_first_rules_end_everybodys_past) {
 }
 
 // There the values that ends of leases delete were counted with those of the block's operations.
-TEST_F(LargeValues, of_a_lease_end_the_past_in_blocks_of_the_first_rules) {
+TEST_F(LargeValues, their_lease_expiry_compacts_the_history_at_feature_version_0) {
     const LeaseId lease(must(decode_count(machine.one(LeaseGrant{limits::lease_ttl_ms_min}).result)));
     put_large(2, lease);
     for (std::size_t i = 0; i < 3; ++i) {
@@ -91,7 +91,7 @@ TEST_F(LargeValues, of_a_lease_end_the_past_in_blocks_of_the_first_rules) {
     EXPECT_EQ(machine->compacted(), executed.revision);
 }
 
-TEST_F(LargeValues, beyond_what_a_block_may_replace_wait_for_the_next_one) {
+TEST_F(LargeValues, writes_beyond_the_replacement_limit_of_a_block_wait_for_the_next_block) {
     put_large(block_values + 4);
     Submission submission;
     for (std::size_t i = 0; i < block_values + 4; ++i) {
@@ -126,7 +126,7 @@ TEST_F(LargeValues, too_many_for_one_operation_are_refused) {
     EXPECT_EQ(left(), 1U);
 }
 
-TEST_F(LargeValues, of_a_lease_go_block_by_block) {
+TEST_F(LargeValues, those_of_an_ended_lease_are_deleted_over_several_blocks) {
     const LeaseId lease(must(decode_count(machine.one(LeaseGrant{60'000}).result)));
     const LeaseId next(must(decode_count(machine.one(LeaseGrant{60'000}).result)));
     machine.one(LockAcquire{bytes_of("lock"), lease});
@@ -151,7 +151,7 @@ void compact_all(Machine& machine) {
     ASSERT_EQ(machine.submit(compaction).at(0).status, Status::ok);
 }
 
-TEST_F(LargeValues, are_deleted_without_room_when_the_delete_is_thawed_for_its_compaction) {
+TEST_F(LargeValues, a_delete_that_is_flushed_with_its_compaction_needs_no_space_for_the_old_values) {
     put_large(4);
     machine.flush();
     const std::uint64_t written = machine.store().written_bytes();
@@ -174,7 +174,7 @@ TEST_F(LargeValues, are_deleted_without_room_when_the_delete_is_thawed_for_its_c
     EXPECT_EQ(machine.value("carol"), "1");
 }
 
-TEST(Thawing, leaves_the_generation_of_a_checkpoint_alone) {
+TEST(Thawing, an_overlay_that_was_frozen_for_a_checkpoint_cannot_be_reopened) {
     StateMachineOptions options = test::two_clients();
     options.checkpoints = 2;
     Machine machine(options);

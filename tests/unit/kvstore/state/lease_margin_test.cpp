@@ -45,7 +45,7 @@ struct Lock {
     test::Machine machine;
 };
 
-TEST(LeaseMargin, a_leader_that_lies_about_time_gives_a_lock_to_nobody_else) {
+TEST(LeaseMargin, a_primary_with_false_timestamps_cannot_pass_a_held_lock_to_another_client) {
     Lock lock(1);
     lock.execute({}, earliest_ms);
     EXPECT_EQ(lock.holder(), LeaseId(1));
@@ -54,14 +54,14 @@ TEST(LeaseMargin, a_leader_that_lies_about_time_gives_a_lock_to_nobody_else) {
     EXPECT_EQ(without.holder(), LeaseId(2)) << "two holders";
 }
 
-TEST(LeaseMargin, blocks_of_the_first_release_do_what_they_did) {
+TEST(LeaseMargin, feature_version_0_expires_a_lease_without_a_margin) {
     Lock lock(0);
     lock.execute({}, earliest_ms);
     EXPECT_EQ(lock.holder(), LeaseId(2));
 }
 
 // The holder is told what it may rely on; a keep-alive in the margin is in time.
-TEST(LeaseMargin, is_not_part_of_what_remains) {
+TEST(LeaseMargin, the_reported_ttl_excludes_the_margin_in_which_a_keep_alive_still_succeeds) {
     Lock lock(1);
     EXPECT_EQ(lock.remaining_ms(LeaseId(1)), 999U);
     std::uint64_t at_ms = latest_ms;

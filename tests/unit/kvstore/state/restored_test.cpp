@@ -47,7 +47,7 @@ class RestoredState : public testing::Test {
     }()};
 };
 
-TEST_F(RestoredState, counts_on_beyond_what_was_skipped) {
+TEST_F(RestoredState, revisions_lease_ids_and_fencing_tokens_continue_above_the_skipped_range) {
     machine.one(put("k", "1"));
     machine.one(LeaseGrant{60'000});
     machine.one(LockAcquire{bytes_of("old"), LeaseId(1)});
@@ -59,7 +59,7 @@ TEST_F(RestoredState, counts_on_beyond_what_was_skipped) {
     EXPECT_EQ(place.token, skipped + 1) << "the old cluster may have given out tokens of a lock that it made later";
 }
 
-TEST_F(RestoredState, keeps_its_past_and_knows_nothing_of_revisions_in_between) {
+TEST_F(RestoredState, keeps_its_history_and_cannot_be_read_at_skipped_revisions) {
     machine.one(put("k", "1"));
     machine.one(put("k", "2"));
     restore();
@@ -85,7 +85,7 @@ TEST_F(RestoredState, keeps_its_past_and_knows_nothing_of_revisions_in_between) 
     EXPECT_EQ(compacted_after(first.minus(1)), std::nullopt);
 }
 
-TEST_F(RestoredState, forgets_as_many_changes_as_any_other) {
+TEST_F(RestoredState, skipped_revisions_do_not_count_toward_the_history_limit) {
     for (const char* value : {"1", "2", "3"}) {
         machine.one(put("k", value));
     }
@@ -99,7 +99,7 @@ TEST_F(RestoredState, forgets_as_many_changes_as_any_other) {
 }
 
 // Otherwise whoever begins anew where it is told to is sent away again.
-TEST_F(RestoredState, that_was_compacted_later_names_a_revision_that_it_knows) {
+TEST_F(RestoredState, a_compacted_error_names_a_readable_revision) {
     machine.one(put("k", "1"));
     machine.one(put("k", "2"));
     restore();
@@ -115,7 +115,7 @@ TEST_F(RestoredState, that_was_compacted_later_names_a_revision_that_it_knows) {
     EXPECT_EQ(value_at(oldest), "4");
 }
 
-TEST_F(RestoredState, without_a_past_can_be_read_by_time_and_compacted) {
+TEST_F(RestoredState, a_state_without_history_can_be_read_by_time_and_compacted) {
     machine.one(put("k", "1"));
     machine.one(Compact{Revision(1)});
     restore();

@@ -53,7 +53,7 @@ TEST(StateMachine, a_put_creates_and_then_changes_a_key) {
     EXPECT_EQ(item.timestamp, machine.chain().back()->header.hlc);
 }
 
-TEST(StateMachine, del_says_whether_the_key_was_there) {
+TEST(StateMachine, a_delete_reports_whether_the_key_existed) {
     Machine machine;
     machine.one(put("k", "1"));
     EXPECT_EQ(machine.one(del("k")).status, Status::ok);
@@ -67,7 +67,7 @@ TEST(StateMachine, del_says_whether_the_key_was_there) {
     EXPECT_EQ(item.version, 1U);
 }
 
-TEST(StateMachine, cas_changes_only_what_compares) {
+TEST(StateMachine, compare_and_set_writes_only_if_the_comparison_holds) {
     Machine machine;
     EXPECT_EQ(machine.one(cas("k", "1", "2")).status, Status::mismatch);
     EXPECT_EQ(machine.one(cas("k", {}, {})).status, Status::ok);
@@ -93,7 +93,7 @@ TEST(StateMachine, an_ordered_range_sees_the_writes_before_it_in_its_block) {
     EXPECT_EQ(outcomes[1].revision, Revision(1));
 }
 
-TEST(StateMachine, ranges_merge_what_is_written_frozen_and_stored) {
+TEST(StateMachine, range_reads_merge_the_active_overlay_the_frozen_overlay_and_the_store) {
     Machine machine;
     for (const char* key : {"a", "b", "c", "d", "e"}) {
         machine.one(put(key, "stored"));
@@ -143,7 +143,7 @@ TEST(StateMachine, a_page_ends_at_its_limit_and_says_that_there_is_more) {
     EXPECT_TRUE(page.items.empty());
 }
 
-TEST(StateMachine, a_page_ends_at_its_bytes_but_holds_one_item_at_least) {
+TEST(StateMachine, a_page_ends_at_its_byte_limit_but_holds_at_least_one_item) {
     Machine machine;
     const std::string big(limits::value_bytes_max, 'v');
     for (const char* key : {"a", "b", "c"}) {
@@ -199,7 +199,7 @@ TEST(StateMachine, malformed_operations_are_executed_as_invalid) {
 }
 
 // C6: the right may be in a block that is not executed here yet.
-TEST(StateMachine, a_missing_right_is_for_the_execution_to_tell) {
+TEST(StateMachine, admission_rejects_unknown_clients_but_leaves_permission_checks_to_execution) {
     Submission submission;
     submission.operations = {put("k", "v")};
     submission.key = test::key_of('r');
@@ -245,7 +245,7 @@ TEST(StateMachine, very_many_transaction_steps_count_as_a_scan_and_are_charged_e
 }
 
 // Every log keeps what is compared, whatever becomes of the state.
-TEST(StateMachine, what_takes_no_room_is_short) {
+TEST(StateMachine, only_small_envelopes_of_deletes_count_as_needing_no_disk_space) {
     Machine machine;
     const auto takes_no_room = [&](std::vector<Operation> operations) {
         Submission submission;
@@ -369,7 +369,7 @@ TEST(StateMachine, executes_and_reads_while_another_thread_writes_a_batch) {
     }
 }
 
-TEST(StateMachineDeathTest, only_the_next_block_may_be_executed_and_only_what_is_written_dropped) {
+TEST(StateMachineDeathTest, executing_out_of_order_or_dropping_unwritten_changes_aborts) {
     Machine machine;
     machine.one(put("a", "1"));
     EXPECT_DEATH((void)machine->execute(*machine.chain().front()), "height order");
@@ -377,7 +377,7 @@ TEST(StateMachineDeathTest, only_the_next_block_may_be_executed_and_only_what_is
     EXPECT_DEATH(machine->drop_frozen(), "written to the store before it is dropped");
 }
 
-TEST(StateMachine, counting_goes_on_where_one_answer_ends) {
+TEST(StateMachine, a_count_can_be_continued_where_a_response_ends) {
     Machine machine;
     constexpr std::uint64_t keys = range_count_max + 10;
     Submission submission;
@@ -408,7 +408,7 @@ TEST(StateMachine, counting_goes_on_where_one_answer_ends) {
     EXPECT_FALSE(page.more);
 }
 
-TEST(ExecutedBlocks, say_when_a_query_is_asked_again) {
+TEST(ExecutedBlocks, flag_the_reply_to_a_repeated_query) {
     test::Machine machine;
     test::Submission query;
     query.operations = {test::get("sky")};
@@ -451,7 +451,7 @@ std::optional<consensus::Hlc> due_after_restart(test::Machine& machine) {
     return machine->due(recovered);
 }
 
-TEST(ExecutedBlocks, ask_for_the_next_one_until_what_was_compacted_is_dropped) {
+TEST(ExecutedBlocks, request_further_blocks_until_the_compacted_history_is_deleted) {
     test::Machine machine;
     const ExecutedBlock first = compact_long_history(machine, consensus::feature_version_newest);
     EXPECT_EQ(first.due, first.hlc);
@@ -461,14 +461,14 @@ TEST(ExecutedBlocks, ask_for_the_next_one_until_what_was_compacted_is_dropped) {
     EXPECT_FALSE(test::is_due_before_erasure(due_after_restart(machine)));
 }
 
-TEST(ExecutedBlocks, ask_for_none_that_earlier_releases_would_refuse) {
+TEST(ExecutedBlocks, request_no_cleanup_block_that_earlier_releases_would_reject) {
     test::Machine machine;
     EXPECT_FALSE(
         test::is_due_before_erasure(compact_long_history(machine, consensus::feature_version_fast_commits).due));
     EXPECT_FALSE(test::is_due_before_erasure(due_after_restart(machine)));
 }
 
-TEST(ExecutedBlocks, ask_for_none_where_a_record_is_compacted_in_part) {
+TEST(ExecutedBlocks, request_no_cleanup_block_for_a_partly_compacted_history_record) {
     test::Machine machine;
     test::Submission puts;
     puts.operations = {test::put("a", "1"), test::put("b", "2"), test::put("c", "3"), Compact{Revision(2)}};

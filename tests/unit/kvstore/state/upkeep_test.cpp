@@ -172,7 +172,7 @@ TEST(FreeLocks, a_backlog_takes_several_blocks_and_survives_a_restart) {
     }
 }
 
-TEST(IdleSessions, go_after_the_horizon_with_their_removed_client_and_a_replay_is_refused) {
+TEST(IdleSessions, are_deleted_after_the_horizon_with_their_removed_client_and_a_replay_is_rejected) {
     Consortium cluster(test::three_organizations(), StateFormat::tree);
     cluster.add('x', 'p', "a");
     const consensus::Envelope write = cluster.in_new_session('x', {test::put("a", "")});

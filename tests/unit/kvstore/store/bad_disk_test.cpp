@@ -141,7 +141,7 @@ int fail_with_enospc(int) {
 }
 
 // Whoever hears "disk full" waits for room and tries again: after a failed sync that would call a lost write written.
-TEST(BadDisk, a_failed_sync_is_never_a_full_disk) {
+TEST(BadDisk, a_failed_sync_is_never_reported_as_a_full_disk) {
     const SmallDisk disk;
     if (!disk.mounted()) {
         GTEST_SKIP() << "needs root and the right to mount a tmpfs";
@@ -181,7 +181,7 @@ TEST(BadDisk, no_sync_or_commit_succeeds_after_a_sync_has_failed) {
 }
 
 // LMDB calls it an input/output error, and by then others may have freed some room.
-TEST(BadDisk, a_write_that_is_cut_short_is_a_full_disk) {
+TEST(BadDisk, a_short_write_is_reported_as_a_full_disk) {
     const TemporaryDirectory directory;
     const auto store = open(directory.path(), true);
     must(put(*store, "k", 100));
@@ -202,7 +202,7 @@ TEST(BadDisk, a_write_that_is_cut_short_is_a_full_disk) {
 }
 
 // LMDB takes the commit back and begins nothing any more; the next start finds the commit whole.
-TEST(BadDisk, a_failed_write_of_a_meta_page_ends_the_store_and_damages_nothing) {
+TEST(BadDisk, a_failed_meta_page_write_stops_the_store_without_corrupting_it) {
     for (const int error : {EIO, ENOSPC}) {
         for (const bool grows : {false, true}) {
             const TemporaryDirectory directory;
@@ -234,7 +234,7 @@ TEST(BadDisk, a_failed_write_of_a_meta_page_ends_the_store_and_damages_nothing) 
     }
 }
 
-TEST(BadDisk, a_sector_that_cannot_be_read_is_damage_and_no_failure) {
+TEST(BadDisk, an_unreadable_sector_is_reported_as_corruption_not_as_an_io_error) {
     const TemporaryDirectory directory;
     {
         const auto store = open(directory.path());
@@ -287,7 +287,7 @@ TEST(BadDisk, a_sector_of_the_log_that_cannot_be_read_costs_no_votes) {
 class Unreadable : public testing::TestWithParam<std::size_t> {};
 INSTANTIATE_TEST_SUITE_P(BadDisk, Unreadable, testing::Values(100'000, 1'000'000));
 
-TEST_P(Unreadable, what_cannot_be_read_through_the_map_is_zeros) {
+TEST_P(Unreadable, unreadable_mapped_pages_read_as_zeros) {
     const std::size_t value_bytes = GetParam();
     const TemporaryDirectory directory;
     const auto store = open(directory.path());
@@ -336,7 +336,7 @@ std::vector<std::size_t> continued_lists(const std::string& file) {
 }
 
 // They have no seal. Zeros would say that page 0 is free, where LMDB has one of its two roots.
-TEST(BadDisk, zeros_in_the_lists_of_free_pages_are_damage) {
+TEST(BadDisk, zeroed_free_lists_are_reported_as_corruption) {
     const TemporaryDirectory directory;
     const auto store = open(directory.path(), true);
     for (const bool there : {true, false}) {
@@ -381,7 +381,7 @@ TEST(BadDisk, zeros_in_the_lists_of_free_pages_are_damage) {
 }
 
 // What is there is nobody's to remove.
-TEST(BadDisk, a_data_file_that_cannot_be_looked_at_is_left_alone) {
+TEST(BadDisk, an_inaccessible_data_file_is_left_unchanged) {
     const TemporaryDirectory directory;
     const auto data = directory.path() / "env" / "data.mdb";
     std::filesystem::create_directory(directory.path() / "env");
@@ -400,7 +400,7 @@ TEST(BadDisk, a_store_opens_where_there_are_no_symbolic_links) {
     EXPECT_EQ(size_of(**store, "k"), 900U);
 }
 
-TEST(BadDiskDeathTest, another_bus_error_ends_the_process_as_ever) {
+TEST(BadDiskDeathTest, an_unrelated_bus_error_still_kills_the_process) {
     if (sanitized) {
         GTEST_SKIP();
     }
@@ -433,7 +433,7 @@ TEST(BadDisk, a_store_opens_on_a_full_disk) {
     EXPECT_FALSE(std::filesystem::exists(disk.path() / "new" / "data.mdb")) << "half of it would be damage";
 }
 
-TEST(BadDisk, the_folder_of_a_new_store_is_synced) {
+TEST(BadDisk, the_directory_of_a_new_store_is_synced) {
     const TemporaryDirectory directory;
     std::set<std::pair<dev_t, ino_t>> synced;
     synced_directories = &synced;
@@ -446,7 +446,7 @@ TEST(BadDisk, the_folder_of_a_new_store_is_synced) {
     }
 }
 
-TEST(BadDisk, a_limit_of_addresses_is_named_with_its_remedy) {
+TEST(BadDisk, an_address_space_limit_is_reported_with_its_remedy) {
     if (sanitized) {
         GTEST_SKIP();
     }
@@ -468,7 +468,7 @@ TEST(BadDisk, a_limit_of_addresses_is_named_with_its_remedy) {
 
 // ---- Room
 
-TEST(GiveBackRoom, what_was_erased_goes_back_to_the_file_system) {
+TEST(GiveBackRoom, the_space_of_erased_records_returns_to_the_file_system) {
     for (const bool lazy : {false, true}) {
         const TemporaryDirectory directory;
         const auto data = directory.path() / "env" / "data.mdb";
@@ -520,7 +520,7 @@ TEST(GiveBackRoom, what_was_erased_goes_back_to_the_file_system) {
 }
 
 // The sync behind it succeeds.
-TEST(BadDisk, a_piece_that_the_disk_refuses_is_a_failed_sync) {
+TEST(BadDisk, a_failed_partial_sync_of_a_paced_write_is_an_io_error) {
     const TemporaryDirectory directory;
     const auto store = open(directory.path(), true);
     std::thread([&] {

@@ -7,7 +7,7 @@
 namespace loyal::kvstore {
 namespace {
 
-TEST(DataLock, a_second_holder_is_refused_by_a_message_that_names_the_folder) {
+TEST(DataLock, a_second_holder_gets_an_error_that_names_the_directory) {
     const test::TemporaryDirectory directory;
     const auto first = DataLock::acquire(directory.path());
     ASSERT_TRUE(first);
@@ -27,7 +27,7 @@ TEST(DataLock, is_free_again_when_its_holder_is_gone) {
     EXPECT_FALSE(DataLock::acquire(directory.path()));
 }
 
-TEST(DataLock, a_missing_folder_is_named) {
+TEST(DataLock, a_missing_directory_is_reported_as_not_found) {
     const test::TemporaryDirectory directory;
     const auto lock = DataLock::acquire(directory.path() / "absent");
     ASSERT_FALSE(lock);

@@ -46,7 +46,7 @@ TEST(LmdbStore, keeps_what_was_committed_over_a_reopen) {
     }
 }
 
-TEST(LmdbStore, forgets_what_was_not_committed) {
+TEST(LmdbStore, discards_uncommitted_writes) {
     const TemporaryDirectory directory;
     const auto store = open(directory);
     {
@@ -152,7 +152,7 @@ TEST(LmdbStore, erasing_an_absent_key_is_no_error) {
     EXPECT_TRUE(txn->erase(0, view_of("k")));
 }
 
-TEST(LmdbStore, a_transaction_is_of_no_use_after_its_commit) {
+TEST(LmdbStore, a_transaction_cannot_be_used_after_its_commit) {
     const TemporaryDirectory directory;
     const auto store = open(directory);
     auto txn = must(store->begin_write());
@@ -166,7 +166,7 @@ TEST(LmdbStoreDeathTest, opening_an_environment_twice_in_a_process_is_a_bug) {
     EXPECT_DEATH((void)open(directory), "at most once per process");
 }
 
-TEST(LmdbStore, a_full_map_is_a_full_disk_and_loses_nothing) {
+TEST(LmdbStore, a_full_map_is_reported_as_a_full_disk_and_loses_nothing) {
     const TemporaryDirectory directory;
     LmdbOptions options{directory.path() / "env", {"one"}, false};
     options.map_bytes = 1U << 20U;
@@ -182,7 +182,7 @@ TEST(LmdbStore, a_full_map_is_a_full_disk_and_loses_nothing) {
     EXPECT_EQ(get(*store, 0, "before"), "here");
 }
 
-TEST(LmdbStore, a_file_that_is_no_environment_is_corrupted) {
+TEST(LmdbStore, a_file_that_is_not_an_lmdb_file_is_reported_as_corrupt) {
     const TemporaryDirectory directory;
     std::filesystem::create_directory(directory.path() / "env");
     std::ofstream(directory.path() / "env" / "data.mdb") << std::string(16384, 'x');

@@ -119,7 +119,7 @@ TEST_F(OtherMachine, an_unknown_library_is_refused_before_a_file_is_created) {
     EXPECT_TRUE(std::filesystem::is_empty(directory_.path()));
 }
 
-TEST_F(OtherMachine, another_file_format_is_told_from_a_flipped_bit) {
+TEST_F(OtherMachine, another_file_format_is_distinguished_from_a_flipped_bit) {
     ASSERT_TRUE(open_store("state.1"));
     const auto file = directory_.path() / "state.1" / "data.mdb";
     std::string content = test::read_file(file);

@@ -46,7 +46,7 @@ void change(const std::filesystem::path& file, std::size_t at, const std::string
     out.write(bytes.data(), static_cast<std::streamsize>(bytes.size()));
 }
 
-TEST(StoreCheck, a_sound_store_is_sound_and_is_not_changed) {
+TEST(StoreCheck, an_intact_store_passes_and_is_not_modified) {
     const TemporaryDirectory directory;
     fill(directory.path());
     const std::string before = test::read_file(directory.path() / "env" / "data.mdb");
@@ -57,7 +57,7 @@ TEST(StoreCheck, a_sound_store_is_sound_and_is_not_changed) {
     EXPECT_EQ(checked(directory.path()), std::nullopt);
 }
 
-TEST(StoreCheck, what_was_never_written_is_sound_and_what_is_not_there_is_an_error) {
+TEST(StoreCheck, an_empty_store_passes_and_a_missing_one_is_an_error) {
     const TemporaryDirectory directory;
     EXPECT_EQ(check_store({directory.path() / "env", two_tables, {}}).error().code, Errc::not_found);
     { const auto store = must(LmdbStore::open({directory.path() / "env", two_tables, false})); }
@@ -72,7 +72,7 @@ TEST(StoreCheck, a_missing_table_is_named) {
     EXPECT_EQ(must(check_store({directory.path() / "env", {"one", "three"}, {}})), "the table three is missing");
 }
 
-TEST(StoreCheck, a_file_that_was_cut_kills_the_child_only) {
+TEST(StoreCheck, a_truncated_file_kills_only_the_child_process) {
     const TemporaryDirectory directory;
     fill(directory.path());
     std::filesystem::resize_file(directory.path() / "env" / "data.mdb", 5 * 4096);
@@ -80,7 +80,7 @@ TEST(StoreCheck, a_file_that_was_cut_kills_the_child_only) {
     ASSERT_TRUE(found);
 }
 
-TEST(StoreCheck, meta_pages_that_are_no_meta_pages_are_damage) {
+TEST(StoreCheck, invalid_meta_pages_are_reported_as_corruption) {
     const TemporaryDirectory directory;
     fill(directory.path());
     change(directory.path() / "env" / "data.mdb", 0, std::string(8192, '\x5a'));
@@ -158,7 +158,7 @@ TEST(StoreCheck, bytes_that_are_wrong_anywhere_in_the_pages_never_kill_the_calle
     EXPECT_EQ(checked(directory.path()), std::nullopt);
 }
 
-TEST(StoreCheck, a_free_list_that_cannot_be_is_noticed) {
+TEST(StoreCheck, an_inconsistent_free_list_is_detected) {
     const TemporaryDirectory directory;
     fill(directory.path());
     const auto path = directory.path() / "env" / "data.mdb";
@@ -180,7 +180,7 @@ TEST(StoreCheck, a_free_list_that_cannot_be_is_noticed) {
     EXPECT_GE(noticed, 1);
 }
 
-TEST(StoreCheck, a_store_that_is_only_looked_at_reads_like_another_and_refuses_writes) {
+TEST(StoreCheck, a_read_only_store_serves_reads_and_rejects_writes) {
     const TemporaryDirectory directory;
     fill(directory.path());
     const auto looked = must(open_read_only(directory.path() / "env", two_tables));
@@ -206,7 +206,7 @@ TEST(StoreCheck, a_store_that_is_only_looked_at_reads_like_another_and_refuses_w
     }
 }
 
-TEST(RunInChild, hears_what_is_said_and_how_it_ended) {
+TEST(RunInChild, returns_the_output_of_the_child_and_how_it_exited) {
     std::vector<std::string> lines;
     const auto heard = [&](std::string_view line) { lines.emplace_back(line); };
     auto end = must(run_in_child(

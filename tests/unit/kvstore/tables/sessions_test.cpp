@@ -65,7 +65,7 @@ TEST(Sessions, admission_gives_the_stored_replies_without_consensus) {
     EXPECT_EQ(must(machine->admit(envelope_of(puts(3, 2)))).verdict, Admission::admit);  // 4 is new
 }
 
-TEST(Sessions, a_range_is_ordered_and_executed_again) {
+TEST(Sessions, a_retried_range_read_is_ordered_and_executed_again) {
     Machine machine;
     machine.one(put("k", "1"));
     Submission submission;
@@ -79,7 +79,7 @@ TEST(Sessions, a_range_is_ordered_and_executed_again) {
 }
 
 // Otherwise a write under a range's number would execute once for each copy of its envelope.
-TEST(Sessions, a_write_under_the_number_of_a_range_is_not_executed) {
+TEST(Sessions, a_write_that_reuses_the_sequence_number_of_a_read_is_not_executed) {
     Machine machine;
     Submission submission;
     submission.operations = {get("k")};
@@ -111,7 +111,7 @@ TEST(Sessions, overlapping_envelopes_execute_each_number_once) {
     EXPECT_EQ(version_of(machine, "k"), 8U);
 }
 
-TEST(Sessions, what_was_acknowledged_is_neither_executed_nor_answered) {
+TEST(Sessions, an_acknowledged_operation_is_neither_executed_nor_answered_again) {
     Machine machine;
     Submission submission = puts(1, 3);
     machine.submit(submission);
@@ -146,7 +146,7 @@ TEST(Sessions, a_number_beyond_the_window_is_refused_and_not_recorded) {
     EXPECT_EQ(version_of(machine, "k"), 3U);
 }
 
-TEST(Sessions, an_expired_envelope_is_refused_but_what_it_did_is_still_told) {
+TEST(Sessions, an_expired_envelope_is_rejected_but_still_gets_its_stored_outcomes) {
     Machine machine;
     Submission submission = puts(1, 1);
     submission.not_after = Hlc(start_ms + 10, std::uint16_t{0});
@@ -162,7 +162,7 @@ TEST(Sessions, an_expired_envelope_is_refused_but_what_it_did_is_still_told) {
     EXPECT_EQ(machine.submit(puts(2, 1)).at(0).status, Status::ok);
 }
 
-TEST(Sessions, an_envelope_executes_up_to_the_instant_of_its_not_after) {
+TEST(Sessions, an_envelope_executes_up_to_and_including_its_expiry_time) {
     Machine machine;
     Submission submission = puts(1, 1);
     submission.not_after = Hlc(start_ms + 10, std::uint16_t{0});
@@ -209,7 +209,7 @@ TEST(Sessions, a_client_with_too_many_sessions_gets_no_other_until_one_is_idle_f
     EXPECT_EQ(version_of(machine, "new"), 2U);  // of clients a and b
 }
 
-TEST(Sessions, a_client_is_remembered_up_to_a_bound_that_acknowledging_gives_back) {
+TEST(Sessions, stored_outcomes_per_client_are_limited_and_acknowledgments_free_capacity) {
     Machine machine;
     std::vector<consensus::Envelope> envelopes;
     constexpr std::size_t batch = limits::envelope_ops_max;
@@ -294,7 +294,7 @@ TEST(Sessions, an_envelope_of_an_evicted_session_never_executes_again_pitfall_22
     EXPECT_EQ(versions_after_replay({}), 1U);
 }
 
-TEST(Sessions, without_the_horizon_rule_it_would) {
+TEST(Sessions, without_the_horizon_rule_a_replay_after_eviction_executes_twice) {
     EXPECT_EQ(versions_after_replay({"horizon"}), 2U);
 }
 
@@ -317,7 +317,7 @@ TEST(Sessions, an_envelope_in_two_blocks_executes_once_pitfall_12) {
     EXPECT_EQ(versions_after_two_blocks({}, true), 2U);
 }
 
-TEST(Sessions, without_deduplication_it_would_execute_twice) {
+TEST(Sessions, without_deduplication_an_envelope_in_two_blocks_executes_twice) {
     EXPECT_EQ(versions_after_two_blocks({"C4"}, false), 4U);
 }
 

@@ -68,7 +68,7 @@ TEST_F(SingleServerFetchTest, after_a_quick_refusal_the_peer_is_asked_for_the_ne
     EXPECT_EQ(requests_.size(), 2U);
 }
 
-TEST_F(SingleServerFetchTest, after_a_slow_refusal_the_peer_rests_also_for_the_next_checkpoint) {
+TEST_F(SingleServerFetchTest, after_a_slow_refusal_the_peer_stays_paused_for_the_next_checkpoint) {
     wait(kvstore::FetchPeerLimits().timeout_first_ms + 10, true);
     ASSERT_EQ(fetch_->progress().late, 0U);
     refuse_and_switch();
@@ -77,19 +77,19 @@ TEST_F(SingleServerFetchTest, after_a_slow_refusal_the_peer_rests_also_for_the_n
     EXPECT_EQ(requests_.size(), 2U);
 }
 
-TEST_F(SingleServerFetchTest, an_ordinary_response_gives_a_round_trip) {
+TEST_F(SingleServerFetchTest, an_ordinary_response_yields_a_round_trip_sample) {
     wait(100);
     respond();
     EXPECT_TRUE(has_short_round_trip());
 }
 
-TEST_F(SingleServerFetchTest, a_request_that_spans_a_stall_gives_no_round_trip) {
+TEST_F(SingleServerFetchTest, a_request_that_spans_a_stall_yields_no_round_trip_sample) {
     step(5'000);
     respond();
     EXPECT_FALSE(has_short_round_trip());
 }
 
-TEST_F(SingleServerFetchTest, a_repeated_request_gives_no_round_trip) {
+TEST_F(SingleServerFetchTest, a_repeated_request_yields_no_round_trip_sample) {
     wait(kvstore::FetchPeerLimits().timeout_first_ms + 10);
     ASSERT_EQ(requests_.size(), 2U);
     respond();

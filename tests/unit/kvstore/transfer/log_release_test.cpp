@@ -10,7 +10,7 @@ using consensus::ReplicaIndex;
 
 constexpr Height all(1'000'000);  // the own state is durable
 
-TEST(LogReleaseTest, what_lies_below_a_stable_checkpoint_goes_when_the_own_state_is_durable) {
+TEST(LogReleaseTest, the_log_below_a_stable_checkpoint_is_released_once_the_local_state_is_durable) {
     kvstore::LogRelease release;
     EXPECT_EQ(release.below(all, true, 0), Height(0));
     release.stable(Height(100));
@@ -20,7 +20,7 @@ TEST(LogReleaseTest, what_lies_below_a_stable_checkpoint_goes_when_the_own_state
     EXPECT_EQ(release.below(Height(150), true, 0), Height(100));
 }
 
-TEST(LogReleaseTest, what_a_peer_needs_behind_the_state_that_it_fetches_stays_for_a_while) {
+TEST(LogReleaseTest, blocks_after_a_checkpoint_that_a_peer_fetches_are_kept_for_a_while) {
     kvstore::LogRelease release;
     release.stable(Height(100));
     ASSERT_EQ(release.below(all, true, 0), Height(100));
@@ -34,7 +34,7 @@ TEST(LogReleaseTest, what_a_peer_needs_behind_the_state_that_it_fetches_stays_fo
     EXPECT_EQ(release.below(all, true, 1'001 + kvstore::LogRelease::kept_ms), Height(300));
 }
 
-TEST(LogReleaseTest, who_asks_on_and_on_holds_up_a_bounded_number_of_blocks) {
+TEST(LogReleaseTest, a_peer_that_keeps_fetching_pins_a_bounded_number_of_blocks) {
     kvstore::LogRelease release;
     for (std::uint64_t i = 1; i < 100; ++i) {
         release.asked(ReplicaIndex(1), Height(100), i);
@@ -44,7 +44,7 @@ TEST(LogReleaseTest, who_asks_on_and_on_holds_up_a_bounded_number_of_blocks) {
     }
 }
 
-TEST(LogReleaseTest, nothing_is_kept_for_others_where_there_is_no_room_and_what_went_does_not_come_back) {
+TEST(LogReleaseTest, low_disk_space_keeps_no_blocks_for_peers_and_a_release_is_final) {
     kvstore::LogRelease release;
     release.asked(ReplicaIndex(1), Height(100), 0);
     release.stable(Height(300));

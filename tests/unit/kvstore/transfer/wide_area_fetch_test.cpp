@@ -134,7 +134,7 @@ MemoryState medium_records() {
     return sample_state(1'200, "", 16U << 10U);
 }
 
-TEST(WideAreaFetchTest, fills_the_line_from_all_peers) {
+TEST(WideAreaFetchTest, saturates_the_bandwidth_by_fetching_from_all_peers) {
     MemoryState state = medium_records();
     for (const std::size_t rate : {10 * mbit, 50 * mbit}) {
         WideArea net(state, rate, {70, 160, 300});
@@ -155,7 +155,7 @@ TEST(WideAreaFetchTest, small_records_take_few_round_trips) {
     EXPECT_LT(net.now_ms, 18U * 300);
 }
 
-TEST(WideAreaFetchTest, large_records_that_share_a_slow_line_are_requested_once) {
+TEST(WideAreaFetchTest, large_records_on_a_slow_network_are_requested_once) {
     MemoryState state = sample_state(300);
     for (int i = 0; i < 12; ++i) {
         state.put("large-" + std::to_string(i), std::string(limits::value_bytes_max - 100, 'v'));
@@ -168,7 +168,7 @@ TEST(WideAreaFetchTest, large_records_that_share_a_slow_line_are_requested_once)
     }
 }
 
-TEST(WideAreaFetchTest, a_line_that_slows_down_causes_few_duplicates) {
+TEST(WideAreaFetchTest, a_drop_in_bandwidth_causes_few_duplicate_requests) {
     MemoryState state = medium_records();
     WideArea net(state, 100 * mbit, {100, 100, 100});
     net.run([&] {

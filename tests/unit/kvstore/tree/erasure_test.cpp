@@ -105,7 +105,7 @@ class Erasure : public testing::Test {
     Reclaimer::Clock::time_point local_time_;
 };
 
-TEST_F(Erasure, an_idle_cluster_erases_once_and_then_rests) {
+TEST_F(Erasure, an_idle_cluster_runs_only_one_erasure_round) {
     const Revision deleted = write_and_delete_secret();
     EXPECT_FALSE(due_);
     ASSERT_EQ(execute({Compact{deleted}}, 'a'), Status::ok);

@@ -105,7 +105,7 @@ TEST(LogSize, feature_version_7_keeps_its_log_until_the_upgrade) {
     EXPECT_EQ(state.extras, std::vector{Height(201 + 66)});
 }
 
-TEST(LogSize, a_large_state_waits_for_as_much_log_unless_the_writes_stop) {
+TEST(LogSize, a_large_state_gets_a_checkpoint_once_the_log_is_as_large_or_the_writes_stop) {
     GrowingState state(8'192);
     state.write(400, 400);
     state.idle();

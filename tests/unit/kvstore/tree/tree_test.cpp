@@ -490,7 +490,7 @@ void store_leaf(Store& store, const Records& records, const std::function<void(B
     must(txn->commit(Durability::lazy));
 }
 
-TEST(Tree, a_commit_finds_keys_that_are_out_of_order_corrupt) {
+TEST(Tree, a_commit_reports_unordered_keys_as_corruption) {
     MemoryStore store;
     const Records records{{tree_key(StateTable::locks, view_of("b")), {}},
                           {tree_key(StateTable::locks, view_of("c")), {}}};
@@ -500,7 +500,7 @@ TEST(Tree, a_commit_finds_keys_that_are_out_of_order_corrupt) {
     EXPECT_EQ(committed.error().code, Errc::corrupted);
 }
 
-TEST(Tree, a_commit_finds_a_store_that_is_ahead_of_it_corrupt) {
+TEST(Tree, a_commit_reports_a_store_that_is_ahead_of_it_as_corrupt) {
     MemoryStore store;
     must(commit(store, {}));
     TreeCommit again;
@@ -520,7 +520,7 @@ TEST(Tree, a_key_that_is_too_long_to_be_rewritten_is_corrupt) {
     EXPECT_FALSE(parses(8'193));
 }
 
-TEST(Tree, a_transfer_finds_two_references_to_one_version_corrupt) {
+TEST(Tree, a_transfer_reports_two_references_to_one_version_as_corruption) {
     Version version{view_of("a"), {}, {}, {}};
     version.now.id = {Revision(1), 0};
     VersionBuffer versions;
