@@ -202,7 +202,7 @@ TEST_F(ArgumentsTest, a_missing_cluster_is_named_with_the_remedy) {
     EXPECT_THAT(ran.error, HasSubstr("--cluster"));
 }
 
-TEST_F(ArgumentsTest, global_options_stand_before_and_after_the_command) {
+TEST_F(ArgumentsTest, global_options_work_before_and_after_the_command) {
     const std::string path = cluster();
     for (const std::vector<std::string>& arguments :
          {std::vector<std::string>{"--cluster", path, "--timeout", "300ms", "put", "k", "v"},
@@ -241,7 +241,7 @@ TEST_F(ArgumentsTest, keys_may_be_named_like_commands_and_values_may_look_like_l
     }
 }
 
-TEST_F(ArgumentsTest, cas_wants_as_many_values_as_are_not_stood_for) {
+TEST_F(ArgumentsTest, cas_requires_each_value_that_no_option_replaces) {
     const std::string path = cluster();
     const auto cas = [&](std::vector<std::string> words) {
         std::vector<std::string> arguments = {"--cluster", path, "--timeout", "300ms", "cas", "k"};
@@ -386,7 +386,7 @@ TEST_F(ArgumentsTest, wipe_keeps_and_names_what_the_cluster_did_not_create) {
     EXPECT_EQ(left, foreign);
 }
 
-TEST_F(ArgumentsTest, a_stopped_cluster_is_down_again_without_complaint) {
+TEST_F(ArgumentsTest, down_succeeds_on_a_stopped_cluster) {
     const std::string path = cluster();
     const Ran ran = loyal({"cluster", "down", path});
     EXPECT_EQ(ran.exit, 0);
@@ -409,7 +409,7 @@ TEST_F(ArgumentsTest, version_names_program_and_libraries) {
     EXPECT_TRUE(document["libraries"].contains("libsodium"));
 }
 
-TEST_F(ArgumentsTest, an_unknown_word_is_named_with_the_nearest_one) {
+TEST_F(ArgumentsTest, a_misspelled_argument_gets_a_suggestion) {
     EXPECT_THAT(loyal({"gte", "a"}).error, HasSubstr("unknown command `loyal gte` (did you mean `loyal get`?)"));
     EXPECT_THAT(loyal({"set", "a", "1"}).error, HasSubstr("did you mean `loyal put`"));
     EXPECT_THAT(loyal({"--as", "x", "delete", "a"}).error, HasSubstr("did you mean `loyal del`"));

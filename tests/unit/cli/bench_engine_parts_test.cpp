@@ -37,7 +37,7 @@ RC_GTEST_PROP(HistogramTest, percentiles_are_within_one_percent_of_the_exact_one
     RC_ASSERT(histogram.count() == values.size());
 }
 
-TEST(HistogramTest, merging_is_recording_both) {
+TEST(HistogramTest, merging_equals_recording_both_sets_of_values) {
     Histogram a;
     Histogram b;
     Histogram both;
@@ -51,7 +51,7 @@ TEST(HistogramTest, merging_is_recording_both) {
     EXPECT_EQ(a.percentile(99), both.percentile(99));
 }
 
-TEST(HistogramTest, the_largest_values_and_an_empty_one_are_no_trouble) {
+TEST(HistogramTest, handles_the_largest_values_and_no_values) {
     Histogram histogram;
     EXPECT_EQ(histogram.percentile(50), 0U);
     histogram.record(UINT64_MAX);
@@ -61,7 +61,7 @@ TEST(HistogramTest, the_largest_values_and_an_empty_one_are_no_trouble) {
     EXPECT_EQ(histogram.percentile(50), 0U);
 }
 
-TEST(MixTest, is_read_and_bad_ones_are_refused) {
+TEST(MixTest, parses_valid_mixes_and_refuses_invalid_ones) {
     EXPECT_EQ(parse_mix("write")->read_percent, 0U);
     EXPECT_EQ(parse_mix("read")->read_percent, 100U);
     EXPECT_EQ(parse_mix("95/5")->read_percent, 95U);
@@ -110,7 +110,7 @@ TEST(WorkloadTest, keys_and_values_have_their_sizes_and_differ) {
     EXPECT_NE(value_text(small, UINT32_MAX, UINT32_MAX - 1), value_text(small, UINT32_MAX, UINT32_MAX));
 }
 
-TEST(HistoryTest, lines_are_those_of_the_contract) {
+TEST(HistoryTest, lines_have_the_documented_format) {
     HistoryEntry put{0, "put", "x", "1", {}, {}, {}, HistoryStatus::ok, 10, 40};
     EXPECT_EQ(history_line(put), R"({"client":0,"op":"put","key":"x","value":"1","status":"ok","call":10,"ret":40})");
     HistoryEntry get{1, "get", "x", {}, {}, "1", {}, HistoryStatus::ok, 20, 30};
@@ -150,7 +150,7 @@ BenchReport report_of_three() {
     return report;
 }
 
-TEST(BenchReportTest, json_has_the_fields_of_the_contract) {
+TEST(BenchReportTest, json_has_the_documented_fields) {
     BenchPlan plan;
     plan.callers = 5;
     plan.shape.prefix = "bench/x/";

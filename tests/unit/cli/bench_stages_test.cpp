@@ -17,7 +17,7 @@ client::ReplicaStatus said(std::uint16_t id, const std::string& json) {
     return status;
 }
 
-TEST(BenchStages, the_mean_is_of_what_came_between_the_two_looks) {
+TEST(BenchStages, the_mean_covers_only_the_interval_between_two_samples) {
     const auto stages =
         stages_between({said(0, R"({"role":"primary","stages":{"ordered":{"count":10,"microseconds":90000}}})")},
                        {said(0, R"({"role":"primary","stages":{"ordered":{"count":14,"microseconds":100000}}})")});
@@ -29,7 +29,7 @@ TEST(BenchStages, the_mean_is_of_what_came_between_the_two_looks) {
     EXPECT_THAT(stages_text(stages), ::testing::HasSubstr("2.500"));
 }
 
-TEST(BenchStages, words_that_make_no_sense_are_left_out) {
+TEST(BenchStages, implausible_stage_counters_are_ignored) {
     client::ReplicaStatus away;
     away.replica = consensus::ReplicaId(3);
     const std::vector<client::ReplicaStatus> before = {

@@ -49,7 +49,7 @@ class Wishes : public testing::Test {
     ChangeRequest request_;
 };
 
-TEST_F(Wishes, a_replacement_takes_the_number_and_its_party_the_seat) {
+TEST_F(Wishes, a_replacement_keeps_the_replica_id_and_replaces_the_approver) {
     request_.replace = {{2, party(9)}};
     EXPECT_EQ(next().members[2], (consensus::Member{2, "org-9", party(9).key, party(9).address.value()}));
     EXPECT_EQ(next().members[1], now().members[1]);
@@ -79,7 +79,7 @@ TEST_F(Wishes, an_approver_that_replaced_a_leaked_key_leaves_with_the_replica) {
     EXPECT_EQ(approver_names(next()), "org-0-admin, org-1-admin, org-3-admin, org-9-admin");
 }
 
-TEST_F(Wishes, a_newcomer_gets_no_say_where_members_have_none) {
+TEST_F(Wishes, a_new_member_gets_no_approver_if_the_members_have_none) {
     cluster_.clients = {{"admin", party(8).key, config::right_admin}};
     cluster_.approvals = 0;
     request_.add = {party(9)};
@@ -87,7 +87,7 @@ TEST_F(Wishes, a_newcomer_gets_no_say_where_members_have_none) {
     EXPECT_EQ(next().approvals, 1);
 }
 
-TEST_F(Wishes, a_next_key_changes_the_key_alone) {
+TEST_F(Wishes, a_key_rotation_changes_only_the_key) {
     request_.replace = {{1, {"1", party(9).key, party(9).address, {}, {}, party(1).key}}};
     consensus::Roster expected = now().successor();
     expected.members[1].key = party(9).key;
@@ -109,7 +109,7 @@ TEST_F(Wishes, approvals_stay_a_quorum_if_they_were_one) {
     EXPECT_THAT(refusal(), HasSubstr("259 approvals from 7"));
 }
 
-TEST_F(Wishes, fewer_faults_have_to_be_asked_for) {
+TEST_F(Wishes, lowering_the_fault_tolerance_needs_an_explicit_option) {
     cluster_ = founded_by(7);
     request_.remove = {6};
     EXPECT_EQ(granted().error().code, "fewer_faults");
@@ -119,7 +119,7 @@ TEST_F(Wishes, fewer_faults_have_to_be_asked_for) {
     EXPECT_EQ(granted().error().code, "too_few");
 }
 
-TEST_F(Wishes, nothing_is_shared_but_the_place_of_who_leaves) {
+TEST_F(Wishes, a_new_member_may_reuse_only_the_address_of_a_removed_one) {
     config::Description twin = party(9);
     twin.address = consensus::Address{"ORG-1.example", 7500, 1, 2};
     request_.add = {twin};
@@ -130,7 +130,7 @@ TEST_F(Wishes, nothing_is_shared_but_the_place_of_who_leaves) {
     EXPECT_THAT(refusal(), HasSubstr("the name org-0"));
 }
 
-TEST_F(Wishes, what_has_come_true_changes_nothing) {
+TEST_F(Wishes, an_already_applied_request_changes_nothing) {
     request_.add = {party(3)};
     request_.replace = {{2, party(2)}};
     request_.move = {{1, party(1).address.value()}};
@@ -138,7 +138,7 @@ TEST_F(Wishes, what_has_come_true_changes_nothing) {
     EXPECT_EQ(granted().value(), std::nullopt);
 }
 
-TEST_F(Wishes, old_clients_need_founders_and_no_larger_w) {
+TEST_F(Wishes, old_clients_need_founding_members_and_no_larger_reply_quorum) {
     request_.replace = {{0, party(8)}, {1, party(9)}};
     EXPECT_TRUE(serves_old_clients(cluster_, next()));
     request_.move = {{2, party(7).address.value()}};

@@ -80,7 +80,7 @@ TEST_F(ExperimentCommands, deeply_nested_files_are_refused_before_they_are_parse
     EXPECT_THAT(told({"evidence", "verify", json}).error, HasSubstr("not an evidence file"));
 }
 
-TEST_F(ExperimentCommands, what_is_right_is_understood_and_fails_only_because_nobody_answers) {
+TEST_F(ExperimentCommands, valid_commands_fail_only_because_no_replica_responds) {
     for (const Words& words : {Words{"fault", "set", "0", "none"},
                                {"fault", "set", "0", "byzantine", "silent", "clock-lie=-1h"},
                                {"fault", "set", "0,2", "crash-stop", "--after", "5s"},
@@ -115,7 +115,7 @@ TEST_F(ExperimentCommands, what_is_right_is_understood_and_fails_only_because_no
     }
 }
 
-TEST_F(ExperimentCommands, what_is_wrong_is_named_before_anybody_is_asked) {
+TEST_F(ExperimentCommands, invalid_commands_are_refused_before_any_request) {
     const std::vector<std::pair<Words, const char*>> bad = {
         {{"fault", "set", "0", "silly"}, "silly"},
         {{"fault", "set", "4", "silent"}, "there is no replica 4"},
@@ -166,7 +166,7 @@ TEST_F(ExperimentCommands, what_is_wrong_is_named_before_anybody_is_asked) {
     }
 }
 
-TEST_F(ExperimentCommands, a_cluster_without_experiments_refuses_with_5) {
+TEST_F(ExperimentCommands, exit_with_code_5_if_experiments_are_off) {
     init("without", {});
     for (const Words& words : {Words{"fault", "set", "0", "silent"},
                                {"fault", "clear"},
@@ -214,7 +214,7 @@ TEST(NetWords, a_partition_cuts_between_groups_and_nowhere_else) {
                 ElementsAre(NetLink{0, 2}, NetLink{1, 0}, NetLink{1, 2}));
 }
 
-TEST(NetWords, shares_and_rates_are_read_as_people_write_them) {
+TEST(NetWords, percentages_and_rates_are_parsed_with_their_units) {
     EXPECT_DOUBLE_EQ(*faults::parse_link_share("30%"), 0.3);
     EXPECT_DOUBLE_EQ(*faults::parse_link_share("0.25"), 0.25);
     EXPECT_DOUBLE_EQ(*faults::parse_link_share("0"), 0);
@@ -231,7 +231,7 @@ TEST(NetWords, shares_and_rates_are_read_as_people_write_them) {
     }
 }
 
-TEST(NetWords, one_line_tells_a_sender_all_links_with_the_same_fault) {
+TEST(NetWords, links_of_a_sender_with_the_same_fault_share_one_command) {
     const faults::LinkFault lossy{.drop = 0.3}, cut{.cut = true};
     const std::vector<Order> orders =
         orders_for({{{0, 1}, lossy}, {{0, 2}, lossy}, {{0, 3}, cut}, {{0, std::nullopt}, lossy}, {{1, 0}, {}}});
@@ -244,7 +244,7 @@ TEST(NetWords, one_line_tells_a_sender_all_links_with_the_same_fault) {
                 ElementsAre("0: net to=clients drop=0.3", "0: net to=1,2 drop=0.3", "0: net to=3 cut", "1: net to=0"));
 }
 
-TEST(NetWords, what_a_replica_says_of_its_links_is_read_or_refused) {
+TEST(NetWords, reported_network_faults_are_parsed_or_refused) {
     const auto faults = faults_of_answer(
         2, R"({"from":2,"links":[{"to":0,"fault":"drop=0.5"},{"to":"clients","fault":""}],"held_bytes":0})");
     ASSERT_TRUE(faults);

@@ -32,7 +32,7 @@ WriteResult not_executed(Certainty certainty, bool denied = false) {
     return result;
 }
 
-TEST(ExitCodes, of_writes_that_were_decided) {
+TEST(ExitCodes, a_committed_write_exits_according_to_its_status) {
     using kvstore::Status;
     EXPECT_EQ(exit_of(judge(executed(Status::ok))), 0);
     EXPECT_EQ(exit_of(judge(executed(Status::not_found))), 1);
@@ -44,7 +44,7 @@ TEST(ExitCodes, of_writes_that_were_decided) {
     EXPECT_EQ(exit_of(judge(executed(Status::denied))), 5);
 }
 
-TEST(ExitCodes, of_answers_that_say_no) {
+TEST(ExitCodes, a_negative_result_exits_with_code_1) {
     using kvstore::Status;
     for (const Status negative : {Status::compacted, Status::future_revision, Status::no_lease, Status::fenced,
                                   Status::no_lock, Status::exhausted, Status::too_large}) {
@@ -62,7 +62,7 @@ TEST(ExitCodes, of_answers_that_say_no) {
     EXPECT_THAT(judge(read).error().message, HasSubstr("at revision 9"));
 }
 
-TEST(ExitCodes, what_was_not_sent_because_it_breaks_a_limit_is_bad_input) {
+TEST(ExitCodes, a_request_over_a_limit_exits_as_bad_input) {
     WriteResult write = not_executed(Certainty::not_applied);
     write.outcome.status = kvstore::Status::invalid;
     write.why = "not applied: invalid: the key is empty";
@@ -74,7 +74,7 @@ TEST(ExitCodes, what_was_not_sent_because_it_breaks_a_limit_is_bad_input) {
     EXPECT_EQ(exit_of(judge(read)), 2);
 }
 
-TEST(ExitCodes, of_writes_without_a_decision) {
+TEST(ExitCodes, an_unconfirmed_write_exits_by_whether_it_may_have_been_applied) {
     EXPECT_EQ(exit_of(judge(not_executed(Certainty::not_applied))), 3);
     EXPECT_EQ(exit_of(judge(not_executed(Certainty::maybe_applied))), 4);
     EXPECT_EQ(exit_of(judge(not_executed(Certainty::not_applied, true))), 5);
@@ -82,7 +82,7 @@ TEST(ExitCodes, of_writes_without_a_decision) {
     EXPECT_EQ(exit_of(judge(not_executed(Certainty::maybe_applied, true))), 4);
 }
 
-TEST(ExitCodes, of_reads) {
+TEST(ExitCodes, a_failed_read_exits_according_to_its_cause) {
     ReadResult read;
     read.ok = true;
     EXPECT_EQ(exit_of(judge(read)), 0);
@@ -94,7 +94,7 @@ TEST(ExitCodes, of_reads) {
     EXPECT_EQ(exit_of(judge(read)), 5);
 }
 
-TEST(ExitCodes, of_errors_of_the_library) {
+TEST(ExitCodes, library_errors_map_to_exit_codes) {
     const auto exit_for = [](Errc code) { return static_cast<int>(failure_of(Error{code, "m"}).exit); };
     EXPECT_EQ(exit_for(Errc::invalid_argument), 2);
     EXPECT_EQ(exit_for(Errc::conflict), 2);
@@ -128,7 +128,7 @@ TEST(Failures, are_text_or_json) {
     EXPECT_EQ(document["error"]["applied"], "unknown");
 }
 
-TEST(Failures, with_a_message_that_is_no_utf8_are_still_json) {
+TEST(Failures, stay_valid_json_if_the_message_is_not_utf8) {
     EXPECT_TRUE(nlohmann::json::accept(describe({Exit::usage, "bad_input", "\xFF.tsv"}, true)));
 }
 

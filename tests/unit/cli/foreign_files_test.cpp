@@ -55,7 +55,7 @@ TEST(ForeignFiles, a_comment_with_the_columns_of_the_table_may_be_a_row) {
     EXPECT_THAT(read("# one, two, three\na,1\n# four, five, six\n"), warns("<a|1>", "--no-comments"));
 }
 
-TEST(ForeignFiles, env_files) {
+TEST(ForeignFiles, env_files_are_imported_as_keys_and_values) {
     const Dialect env = with(&Dialect::format, FileFormat::env);
     EXPECT_THAT(read("HOSTS=a,b\nPORT=1\n"), warns("<HOSTS|a,b><PORT|1>", "--format env"));
     EXPECT_THAT(read("# c\nhosts=a,b\n", {}, "app/.env.local"), warns("<hosts|a,b>", "--format env"));
@@ -92,7 +92,7 @@ TEST(ForeignFiles, a_list_of_etcd_keys_does_not_erase_values) {
     EXPECT_THAT(read(R"({"header":{"cluster_id":1},"count":5})"), warns("", "--count-only"));
 }
 
-TEST(ForeignFiles, consul_exports) {
+TEST(ForeignFiles, consul_exports_are_imported_with_decoded_values) {
     EXPECT_EQ(read(R"([{"key":"a","flags":0,"value":"b25l"},{"key":"d/","flags":0,"value":null}])"), "<a|one><d/|>");
     EXPECT_THAT(read(R"([{"LockIndex":0,"Key":"a","Flags":42,"Value":"b25l","CreateIndex":1,"ModifyIndex":1}])"),
                 warns("<a|one>", "flags are not imported"));
@@ -153,7 +153,7 @@ TEST(ForeignFiles, wide_json_keeps_its_content) {
     EXPECT_THAT(read("{" + members + R"("key":1})"), asks(201, "exactly the fields"));
 }
 
-TEST(ExportFormats, follow_the_name_or_are_refused) {
+TEST(ExportFormats, follow_the_file_extension_or_are_refused) {
     EXPECT_EQ(export_format_of("ALL.CSV").value(), FileFormat::csv);
     EXPECT_EQ(export_format_of("all.json").value(), FileFormat::json);
     EXPECT_EQ(export_format_of("all.ndjson").value(), FileFormat::jsonl);

@@ -147,7 +147,7 @@ class InspectTest : public ::testing::Test {
     config::Cluster cluster_;
 };
 
-TEST_F(InspectTest, a_clean_folder_is_clean_in_every_form_and_stays_as_it_is) {
+TEST_F(InspectTest, an_intact_directory_is_reported_clean_and_left_unchanged) {
     serve();
     expect_clean(data_ / "log" / "records.1");
 }
@@ -181,11 +181,11 @@ void InspectTest::expect_clean(const fs::path& log_file) const {
     EXPECT_EQ(fs::file_size(log_file), size);
 }
 
-TEST_F(InspectTest, a_folder_of_a_replica_that_never_ran_is_clean) {
+TEST_F(InspectTest, the_directory_of_a_replica_that_never_ran_is_clean) {
     EXPECT_EQ(inspect().exit, 0);
 }
 
-TEST_F(InspectTest, what_is_no_data_folder_or_is_in_use_is_refused) {
+TEST_F(InspectTest, a_directory_that_is_in_use_or_has_no_replica_is_refused) {
     EXPECT_EQ(said({"--cluster", (directory_ / "c").string(), "inspect", directory_.string()}).exit, 2);
     EXPECT_EQ(said({"--cluster", (directory_ / "c").string(), "inspect", (directory_ / "none").string()}).exit, 2);
     serve();
@@ -196,13 +196,13 @@ TEST_F(InspectTest, what_is_no_data_folder_or_is_in_use_is_refused) {
     EXPECT_THAT(answer.error, HasSubstr("stop the replica"));
 }
 
-TEST_F(InspectTest, a_damaged_body_in_the_log_is_named) {
+TEST_F(InspectTest, a_corrupt_block_body_in_the_log_is_reported) {
     serve();
     rot_log(3, 200);
     (void)expect_damage("log record 3");
 }
 
-TEST_F(InspectTest, votes_that_cannot_be_trusted_are_named_and_left_as_they_are) {
+TEST_F(InspectTest, untrustworthy_vote_records_are_reported_and_left_unchanged) {
     serve_as_released();
     {
         const auto store = open_released_log();
@@ -216,7 +216,7 @@ TEST_F(InspectTest, votes_that_cannot_be_trusted_are_named_and_left_as_they_are)
     }
 }
 
-TEST_F(InspectTest, a_damaged_record_of_the_state_is_named) {
+TEST_F(InspectTest, a_corrupt_state_record_is_reported) {
     serve();
     {
         const auto store =
@@ -232,14 +232,14 @@ TEST_F(InspectTest, a_damaged_record_of_the_state_is_named) {
     EXPECT_THAT(inspect("simple").out, HasSubstr("damage: state: "));
 }
 
-TEST_F(InspectTest, a_log_that_was_cut_short_is_named) {
+TEST_F(InspectTest, a_truncated_log_is_reported) {
     serve();
     fs::resize_file(data_ / "log" / "records.1", 2 * 4096);
     const auto document = expect_damage("after its last intact record").document();
     EXPECT_FALSE(document["log"]["votes_lost"].get<std::string>().empty());
 }
 
-TEST_F(InspectTest, pages_that_kill_who_reads_them_are_survived_and_named) {
+TEST_F(InspectTest, corrupt_database_pages_are_reported_without_a_crash) {
     serve_as_released();
     fs::resize_file(data_ / "log" / "data.mdb", 2 * 4096);
     const Inspected answer = expect_damage("\"log\"");
@@ -247,7 +247,7 @@ TEST_F(InspectTest, pages_that_kill_who_reads_them_are_survived_and_named) {
     EXPECT_TRUE(answer.document()["state"]["damage"].empty()) << answer.out;
 }
 
-TEST_F(InspectTest, what_is_gone_is_named) {
+TEST_F(InspectTest, missing_files_are_reported) {
     serve();
     fs::remove_all(data_ / "state.1");
     fs::remove_all(data_ / "log");

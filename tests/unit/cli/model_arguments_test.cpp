@@ -25,7 +25,7 @@ TEST(TimeToLive, is_a_duration_or_a_number_of_seconds) {
     EXPECT_EQ(ttl_argument("366d"), limits::lease_ttl_ms_max);
 }
 
-TEST(TimeToLive, that_makes_no_sense_is_bad_input) {
+TEST(TimeToLive, an_invalid_value_is_refused_as_bad_input) {
     for (const char* text : {"", "nan", "NaN", "-1", "-5s", "inf", "1e9", "10 s", "ten"}) {
         expect_bad_input(ttl_argument(text), "not a valid duration", text);
     }
@@ -51,7 +51,7 @@ TEST(PointInTime, is_rfc_3339_and_means_the_end_of_that_millisecond) {
     EXPECT_EQ(time_argument("1970-01-01T00:00:00Z"), Hlc(0, UINT16_MAX));
 }
 
-TEST(PointInTime, that_makes_no_sense_is_bad_input) {
+TEST(PointInTime, an_invalid_value_is_refused_as_bad_input) {
     for (const char* text :
          {"", "now", "yesterday", "1772366400125", "1772366400125.", ".7", "-5.0", "1.65536", "281474976710656.0",
           "2026-13-01T00:00:00Z", "2026-02-30T00:00:00Z", "2026-03-01T25:00:00Z", "2026-03-01", "12:00:00",
@@ -62,7 +62,7 @@ TEST(PointInTime, that_makes_no_sense_is_bad_input) {
     expect_bad_input(time_argument("1969-12-31T23:59:59Z"), "before 1970", "long ago");
 }
 
-TEST(Numbers, count_from_1) {
+TEST(Numbers, must_be_positive) {
     EXPECT_EQ(number_argument("1", "a revision"), 1U);
     EXPECT_EQ(number_argument("18446744073709551615", "a revision"), UINT64_MAX);
     for (const char* text : {"", "0", "-1", "+1", "1.5", "1 ", " 1", "0x1", "18446744073709551616", "many"}) {

@@ -36,7 +36,7 @@ RC_GTEST_FIXTURE_PROP(OutputTest, hexadecimal_and_base64_arguments_read_back,
     }
 }
 
-TEST_F(OutputTest, timestamps_have_both_forms) {
+TEST_F(OutputTest, timestamps_are_printed_as_hlc_and_as_rfc_3339) {
     EXPECT_EQ(json_of(consensus::Hlc(1'772'366'400'125, 7)).dump(),
               R"({"hlc":"1772366400125.7","rfc3339":"2026-03-01T12:00:00.125Z"})");
     EXPECT_EQ(rfc3339(0), "1970-01-01T00:00:00.000Z");
@@ -50,7 +50,7 @@ TEST_F(OutputTest, tables_align_words_left_and_numbers_right) {
     EXPECT_EQ(table({{"A", "B"}, {"\xC3\xA4", "x"}}), "A  B\n\xC3\xA4  x\n") << "a two-byte letter takes one column";
 }
 
-TEST_F(OutputTest, what_a_terminal_would_act_on_is_shown_as_hexadecimal) {
+TEST_F(OutputTest, control_characters_are_shown_as_hexadecimal) {
     EXPECT_EQ(printable(view_of("a\x1B[2J"), TextForm::plain), "a\\x1b[2J");
     EXPECT_EQ(printable(view_of("\xFFk"), TextForm::plain), "\\xffk");
 }
@@ -66,7 +66,7 @@ TEST_F(OutputTest, malformed_arguments_are_named) {
     EXPECT_THAT(value_argument("@/does/not/exist", TextForm::plain).error().message, HasSubstr("/does/not/exist"));
 }
 
-RC_GTEST_FIXTURE_PROP(OutputTest, the_end_of_a_prefix_divides_keys_with_it_from_those_behind, ()) {
+RC_GTEST_FIXTURE_PROP(OutputTest, a_prefix_range_holds_exactly_the_keys_with_that_prefix, ()) {
     const auto byte = rc::gen::elementOf(Bytes{0x00, 0x61, 0xFE, 0xFF});
     const auto prefix = *rc::gen::container<Bytes>(byte);
     const auto key = *rc::gen::container<Bytes>(byte);
@@ -76,7 +76,7 @@ RC_GTEST_FIXTURE_PROP(OutputTest, the_end_of_a_prefix_divides_keys_with_it_from_
     RC_ASSERT(has_prefix == in_range || (end.empty() && !prefix.empty() && key >= prefix));
 }
 
-TEST_F(OutputTest, a_prefix_of_the_last_bytes_has_no_end) {
+TEST_F(OutputTest, a_prefix_of_ff_bytes_has_no_range_end) {
     EXPECT_EQ(kvstore::end_of_prefix(view_of("")), Bytes{});
     EXPECT_EQ(kvstore::end_of_prefix(view_of("\xFF\xFF")), Bytes{});
     EXPECT_EQ(kvstore::end_of_prefix(view_of("a\xFF")), bytes_of("b"));

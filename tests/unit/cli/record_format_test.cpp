@@ -48,7 +48,7 @@ Bytes any_bytes(std::size_t least, std::size_t most) {
              {2, rc::gen::elementOf(Bytes{'\t', '\n', '\\', 't', 'n', '"', '{', '\0', '\r', 0xC3, 0xA9, 0xFF})}}));
 }
 
-RC_GTEST_FIXTURE_PROP(RecordFormatTest, what_is_written_is_read_back_to_the_same_bytes, ()) {
+RC_GTEST_FIXTURE_PROP(RecordFormatTest, any_record_round_trips, ()) {
     const Record record{any_bytes(1, 40), any_bytes(0, 200)};
     for (const RecordFormat format : {RecordFormat::tsv, RecordFormat::jsonl}) {
         const std::string line = write_record(record.key, record.value, format);
@@ -99,7 +99,7 @@ TEST_F(RecordFormatTest, jsonl_has_strings_and_base64_for_what_is_no_utf8) {
               R"({"key":"k","value":{"base64":"/w=="}})");
 }
 
-TEST_F(RecordFormatTest, bad_lines_are_named) {
+TEST_F(RecordFormatTest, invalid_lines_are_refused_with_the_cause) {
     EXPECT_THAT(why_not("no tab here", RecordFormat::tsv), ::testing::HasSubstr("no tab"));
     EXPECT_THAT(why_not("", RecordFormat::tsv), ::testing::HasSubstr("no tab"));
     EXPECT_THAT(why_not("a\tb\tc", RecordFormat::tsv), ::testing::HasSubstr("more than one tab"));
@@ -146,7 +146,7 @@ TEST_F(RecordFormatTest, lines_end_with_a_newline_or_with_the_file) {
     EXPECT_EQ(lines_of(long_line + "\ny"), (std::vector<std::string>{long_line, "y"}));
 }
 
-TEST_F(RecordFormatTest, a_line_beyond_every_record_is_refused_with_its_number) {
+TEST_F(RecordFormatTest, an_oversized_line_is_refused_with_its_number) {
     const MemoryFile input("a\n" + std::string(line_bytes_max + 1, 'x'));
     LineReader reader(input.descriptor());
     ASSERT_TRUE(reader.next().has_value());

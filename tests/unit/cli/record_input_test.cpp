@@ -20,7 +20,7 @@ std::string utf16(std::u16string_view text, bool big_endian = false) {
     return bytes;
 }
 
-TEST(RecordInput, the_same_records_come_from_however_they_were_saved) {
+TEST(RecordInput, every_format_and_encoding_yields_the_same_records) {
     for (const std::string& text : std::vector<std::string>{
              "u/1\tJürgen\nu/2\t007\n",
              "\nu/1\tJürgen\n \n\t\nu/2\t007\n\n",
@@ -50,7 +50,7 @@ TEST(RecordInput, the_same_records_come_from_however_they_were_saved) {
     }
 }
 
-TEST(RecordInput, nothing_is_no_error) {
+TEST(RecordInput, empty_input_is_not_an_error) {
     for (const char* text : {"", "\n", "\xEF\xBB\xBF", "[]", "{}", "key,value\n", R"({"header":{"cluster_id":1}})"}) {
         EXPECT_EQ(read(text), "") << text;
     }
@@ -80,7 +80,7 @@ TEST(RecordInput, characters_and_rows_may_cross_any_buffer) {
     EXPECT_THAT(from_file(utf16(text + u"no comma")), asks(80'001, "no comma"));
 }
 
-TEST(RecordInput, quotes_in_tsv_are_a_spreadsheets_or_the_values) {
+TEST(RecordInput, spreadsheet_quoting_in_tsv_is_distinguished_from_literal_quotes) {
     EXPECT_EQ(read("a/1\t\"x \"\"y\"\"\"\r\na/2\t\"1\n2\t3\"\r\n"), "<a/1|x \"y\"><a/2|1\n2\t3>");
     EXPECT_EQ(read("a/1\t{\"n\":1}\r\n"), "<a/1|{\"n\":1}>");
     EXPECT_EQ(read("a/1\t{\"n\":1}\na/2\t\"text\"\n"), "<a/1|{\"n\":1}><a/2|\"text\">");
@@ -92,7 +92,7 @@ TEST(RecordInput, quotes_in_tsv_are_a_spreadsheets_or_the_values) {
     EXPECT_EQ(read(either, with(&Dialect::quotes, false)), "<a/1|1><a/2|\"x \"\"y\"\"\">");
 }
 
-TEST(RecordInput, backslashes_are_a_paths_or_escapes) {
+TEST(RecordInput, backslashes_in_paths_are_distinguished_from_escapes) {
     EXPECT_EQ(read("p/1\tC:\\Users\\anna\np/2\tC:\\temp\n"), "<p/1|C:\\Users\\anna><p/2|C:\\temp>");
     EXPECT_EQ(read("p,C:\\temp\\new\n"), "<p|C:\\temp\\new>");
     EXPECT_EQ(read("p\tC:\\temp\\new\r\n"), "<p|C:\\temp\\new>");
@@ -104,7 +104,7 @@ TEST(RecordInput, backslashes_are_a_paths_or_escapes) {
     EXPECT_EQ(read("p\t1\\n2\r\n", with(&Dialect::escapes, true)), "<p|1\n2>");
 }
 
-TEST(RecordInput, mixed_line_ends_are_never_passed_over) {
+TEST(RecordInput, mixed_line_endings_are_never_silently_accepted) {
     EXPECT_THAT(read("a/1\t1\na/2\t2\r\n"), asks(2, "CRLF"));
     EXPECT_THAT(read("a/1\t1\na/2\t2\r\na/3\t3\n"), HasSubstr("<a/2|2\r><a/3|3> warning: line 2"));
 }
@@ -164,7 +164,7 @@ TEST(RecordInput, json_keeps_its_digits_and_drops_nothing) {
     EXPECT_THAT(read(std::string(10'000, '[')), asks(1, "nested more than"));
 }
 
-TEST(RecordInput, what_etcdctl_prints) {
+TEST(RecordInput, the_output_of_etcdctl_is_imported) {
     EXPECT_THAT(read(R"({"header":{"cluster_id":1},"kvs":[{"key":"YQ==","mod_revision":2,"value":"MQoy","lease":7},)"
                      R"({"key":"Yg==","mod_revision":3}],"count":2})"),
                 testing::MatchesRegex("<a\\|1\n2><b\\|> warning: revisions are not imported.* watch .*"
@@ -177,7 +177,7 @@ TEST(RecordInput, what_etcdctl_prints) {
     }
 }
 
-TEST(RecordInput, a_pipe_is_read_before_it_ends_and_what_comes_late_is_told) {
+TEST(RecordInput, a_pipe_is_streamed_and_a_late_ambiguity_is_reported) {
     Pipe pipe("a/1\t1\n");
     Answer<RecordInput> input = open_records(pipe.out.get(), "-", {});
     ASSERT_TRUE(input);
@@ -208,7 +208,7 @@ RC_GTEST_PROP(RecordInput, an_export_reads_back_by_itself_unless_it_says_that_it
     }
 }
 
-RC_GTEST_PROP(RecordInput, what_a_spreadsheet_saves_is_what_was_in_its_cells, ()) {
+RC_GTEST_PROP(RecordInput, a_saved_spreadsheet_yields_the_content_of_its_cells, ()) {
     const std::string delimiter = *rc::gen::element<std::string>(",", ";", "\t");
     const std::string end = *rc::gen::element<std::string>("\n", "\r\n");
     const auto saved = [&](const std::string& cell) {
@@ -231,7 +231,7 @@ RC_GTEST_PROP(RecordInput, what_a_spreadsheet_saves_is_what_was_in_its_cells, ()
     RC_ASSERT(from_file(file) == expected);
 }
 
-RC_GTEST_PROP(RecordInput, anything_is_read_or_refused_at_a_line, ()) {
+RC_GTEST_PROP(RecordInput, any_input_is_read_or_refused_with_a_line_number, ()) {
     const std::string outcome =
         from_file(misleading_text(0, 30), {}, *rc::gen::element<std::string>("f", "f.csv", "f.json"));
     const bool as_promised = outcome.empty() || outcome.starts_with("<") || outcome.starts_with("line ");

@@ -63,7 +63,7 @@ ImportState some_state() {
     return state;
 }
 
-TEST_F(ResumeTest, a_state_reads_back_and_takes_the_place_of_the_one_before) {
+TEST_F(ResumeTest, a_state_file_round_trips_and_replaces_the_previous_one) {
     const fs::path path = directory_ / "state";
     const auto none = read_import_state(path);
     ASSERT_TRUE(none.has_value());
@@ -78,7 +78,7 @@ TEST_F(ResumeTest, a_state_reads_back_and_takes_the_place_of_the_one_before) {
     EXPECT_FALSE(fs::exists(directory_ / "state.new"));
 }
 
-TEST_F(ResumeTest, what_is_no_state_is_refused) {
+TEST_F(ResumeTest, an_invalid_state_file_is_refused) {
     EXPECT_THAT(decode_import_state("k\tv\n", "S").error().message, HasSubstr("S is not a usable import state file"));
     EXPECT_FALSE(decode_import_state("{}", "S").has_value());
     const std::string whole = encode(some_state());
@@ -97,7 +97,7 @@ TEST_F(ResumeTest, what_is_no_state_is_refused) {
     EXPECT_FALSE(changed("prefix_digest\":\"", "prefix_digest\":\"0").has_value());
 }
 
-TEST_F(ResumeTest, the_digest_of_a_beginning_does_not_depend_on_its_steps) {
+TEST_F(ResumeTest, the_digest_of_a_file_prefix_does_not_depend_on_read_sizes) {
     const fs::path path = file(std::string(200'000, 'x') + "end");
     const FileHandle handle(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
     InputDigest once(handle.get());
@@ -113,7 +113,7 @@ TEST_F(ResumeTest, the_digest_of_a_beginning_does_not_depend_on_its_steps) {
     EXPECT_THAT(once.advance_to(300'000).error().message, HasSubstr("unexpected end of file"));
 }
 
-TEST_F(ResumeTest, a_line_reader_says_where_a_line_ends_and_whether_it_does) {
+TEST_F(ResumeTest, the_line_reader_reports_offsets_and_an_unterminated_line) {
     const fs::path path = file("a\tb\nc\td");
     const FileHandle handle(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
     LineReader lines(handle.get());
@@ -130,7 +130,7 @@ TEST_F(ResumeTest, a_line_reader_says_where_a_line_ends_and_whether_it_does) {
     EXPECT_EQ(rest.offset(), 7U);
 }
 
-TEST_F(ResumeTest, an_export_goes_on_behind_the_last_complete_record) {
+TEST_F(ResumeTest, an_export_resumes_after_the_last_complete_record) {
     Answer<ExportFile> opened = continued("a\t1\nb\t2\nc\t3 and this was cu");
     ASSERT_TRUE(opened.has_value());
     EXPECT_EQ(opened->records_before(), 2U);
@@ -143,7 +143,7 @@ TEST_F(ResumeTest, an_export_goes_on_behind_the_last_complete_record) {
     EXPECT_EQ(fresh->records_before(), 0U);
 }
 
-TEST_F(ResumeTest, a_file_that_is_no_beginning_of_the_export_is_left_as_it_is) {
+TEST_F(ResumeTest, a_file_that_is_not_a_partial_export_is_left_unchanged) {
     const auto refused = [&](const std::string& text, const std::string& prefix, const std::string& why) {
         const Answer<ExportFile> opened = continued(text, prefix);
         ASSERT_FALSE(opened.has_value()) << text;
@@ -187,7 +187,7 @@ TEST_F(ResumeTest, an_export_replaces_no_file_unasked) {
     EXPECT_EQ(content(), "a\t1\n");
 }
 
-TEST(TransferProgressTest, a_bar_needs_the_whole_and_the_rest_goes_at_this_runs_rate) {
+TEST(TransferProgressTest, the_bar_needs_a_total_and_the_estimate_uses_this_runs_rate) {
     TransferProgress progress;
     progress.records = 500;
     progress.bytes = 5'120;

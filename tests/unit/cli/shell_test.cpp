@@ -52,7 +52,7 @@ TEST(ShellWords, any_byte_can_be_written) {
                 ElementsAre("put", std::string("\0\xFF\n\t\r\\'\"", 8), "x"));
 }
 
-TEST(ShellWords, what_cannot_be_understood_is_refused_and_not_guessed) {
+TEST(ShellWords, malformed_quoting_is_refused) {
     EXPECT_THAT(refusal_for("put 'open"), HasSubstr("quote at character 5 is not closed"));
     EXPECT_THAT(refusal_for("put \"open"), HasSubstr("not closed"));
     EXPECT_THAT(refusal_for("put $'open"), HasSubstr("not closed"));
@@ -142,7 +142,7 @@ TEST_F(CompletionTest, values_of_a_fixed_set_are_offered) {
     EXPECT_THAT(candidates("export --format j"), ElementsAre("json", "jsonl"));
 }
 
-TEST_F(CompletionTest, keys_are_asked_for_where_a_key_stands) {
+TEST_F(CompletionTest, keys_are_fetched_for_a_key_argument) {
     EXPECT_THAT(candidates("get us"), ElementsAre("us1", "us2"));
     EXPECT_THAT(candidates("get -w json us"), ElementsAre("us1", "us2"));
     EXPECT_THAT(candidates("get --prefix us"), ElementsAre("us1", "us2"));
@@ -155,7 +155,7 @@ TEST_F(CompletionTest, keys_are_asked_for_where_a_key_stands) {
     EXPECT_THAT(asked_, IsEmpty());
 }
 
-TEST_F(CompletionTest, files_are_offered_where_a_file_stands) {
+TEST_F(CompletionTest, files_are_offered_for_a_file_argument) {
     std::string pattern = (std::filesystem::temp_directory_path() / "loyal-complete-XXXXXX").string();
     const std::filesystem::path directory = ::mkdtemp(pattern.data());
     std::filesystem::create_directory(directory / "beta");
@@ -167,14 +167,14 @@ TEST_F(CompletionTest, files_are_offered_where_a_file_stands) {
     std::filesystem::remove_all(directory);
 }
 
-TEST_F(CompletionTest, what_is_common_ends_at_a_character) {
+TEST_F(CompletionTest, the_common_prefix_never_splits_a_utf8_character) {
     EXPECT_EQ(common_beginning({}), "");
     EXPECT_EQ(common_beginning({"users/1", "users/2"}), "users/");
     EXPECT_EQ(common_beginning({"\xC3\xA4", "\xC3\xB6"}), "") << "the first byte alone is no character";
     EXPECT_EQ(common_beginning({"\xFF\x01", "\xFF\x02"}), "\xFF") << "a byte that is none is whole";
 }
 
-TEST(ShellHistory, its_file_is_in_the_state_folder_of_the_user) {
+TEST(ShellHistory, is_stored_in_the_users_state_directory) {
     ::setenv("XDG_STATE_HOME", "/tmp/state", 1);
     EXPECT_EQ(history_path(), "/tmp/state/loyal/history");
     ::unsetenv("XDG_STATE_HOME");

@@ -160,7 +160,7 @@ TEST(StatusReport, one_replica_cannot_accuse_another_without_proof) {
     }
 }
 
-TEST(StatusReport, w_replicas_of_the_present_epoch_convict_without_proof) {
+TEST(StatusReport, f_plus_1_replicas_of_the_current_epoch_convict_without_proof) {
     const auto document_with = [](const std::string& epoch) {
         return status_document(
             cluster_of(4), {answer(0, "primary"), answer(1, "backup"), answer_with(2, R"("epoch":0,"convicted":[1])"),
@@ -186,7 +186,7 @@ TEST(StatusReport, an_unreachable_replica_has_a_row_with_every_field) {
     EXPECT_EQ(row["why"], "connection refused");
 }
 
-TEST(StatusReport, a_replica_can_say_nothing_about_its_id_and_nonsense_counts_as_silence) {
+TEST(StatusReport, a_reported_id_is_ignored_and_a_malformed_status_counts_as_none) {
     client::ReplicaStatus liar = answer(0, "primary");
     liar.json = R"({"id":7,"reachable":false,"role":"backup"})";
     client::ReplicaStatus babbler = answer(1, "backup");
@@ -197,7 +197,7 @@ TEST(StatusReport, a_replica_can_say_nothing_about_its_id_and_nonsense_counts_as
     EXPECT_EQ(document["replicas"][1]["reachable"], false);
 }
 
-TEST(StatusReport, the_table_has_a_row_a_replica_and_survives_odd_values) {
+TEST(StatusReport, the_table_has_one_row_per_replica_even_with_odd_values) {
     client::ReplicaStatus odd = answer(1, "backup");
     odd.json = R"({"role":["x"],"view":"many","clock":7,"suspicion":[],"alarms":[{"a":1}],"db_bytes":"big"})";
     const std::string text = status_table(status_document(cluster_of(4), {answer(0, "primary"), odd, silence(2)}));
@@ -250,7 +250,7 @@ TEST(StatusReport, the_table_tells_how_far_a_state_transfer_is) {
     EXPECT_THAT(status_table(status_document(cluster_of(4), {garbled})), HasSubstr(" 0 %"));
 }
 
-TEST(StatusReport, a_long_fault_line_is_told_below_and_a_row_fits_a_terminal) {
+TEST(StatusReport, a_long_fault_is_printed_below_the_table_so_that_rows_fit) {
     const std::string fault = "byzantine lie-to-clients equivocate bad-view-change seed=17";
     const std::string text = row_with(
         R"("suspicion":{"0":10.2,"1":10.6,"3":11.2},"clock":{"offset_ms":-9000.4,"uncertainty_ms":0.26},"fault":")" +

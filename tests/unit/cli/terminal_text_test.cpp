@@ -12,7 +12,7 @@ std::string cell_of(std::string_view text) {
     return terminal_safe(text, Lines::escaped);
 }
 
-TEST(TerminalText, what_a_terminal_acts_on_is_escaped_byte_by_byte) {
+TEST(TerminalText, control_characters_are_escaped_byte_by_byte) {
     EXPECT_EQ(cell_of("a\x1B[2J"), "a\\x1b[2J");
     EXPECT_EQ(cell_of("\x1B]0;title\x07"), "\\x1b]0;title\\x07");
     EXPECT_EQ(cell_of("back\bspace\rreturn\x7F"), "back\\x08space\\x0dreturn\\x7f");
@@ -34,12 +34,12 @@ TEST(TerminalText, invalid_utf8_is_escaped_and_what_is_around_it_is_not) {
               "gr\xC3\xBC\xC3\x9F \xE4\xBD\xA0 \xF0\x9F\x98\x80");
 }
 
-TEST(TerminalText, lines_are_kept_where_there_may_be_several) {
+TEST(TerminalText, newlines_are_kept_in_multiline_text) {
     EXPECT_EQ(terminal_safe("a\tb\nc\r\n", Lines::kept), "a\tb\nc\\x0d\n");
     EXPECT_EQ(cell_of("a\tb\nc"), "a\\x09b\\x0ac");
 }
 
-TEST(TerminalText, marks_do_not_pile_up_without_bound) {
+TEST(TerminalText, combining_marks_are_limited) {
     std::string pile = "a";
     for (int i = 0; i < 20; ++i) {
         pile += "\xCC\x81";  // U+0301
@@ -54,7 +54,7 @@ TEST(TerminalText, marks_do_not_pile_up_without_bound) {
     EXPECT_EQ(cell_of(pile), expected);
 }
 
-TEST(TerminalText, columns_are_those_of_a_terminal) {
+TEST(TerminalText, width_is_counted_in_terminal_columns) {
     EXPECT_EQ(columns_of("abc"), 3U);
     EXPECT_EQ(columns_of("\xC3\xA4"), 1U);
     EXPECT_EQ(columns_of("a\xCC\x88"), 1U) << "a letter and its mark";
@@ -72,7 +72,7 @@ TEST(TerminalText, a_long_text_is_cut_at_a_column_and_says_so) {
     EXPECT_EQ(table({{"K"}, {"abcdefg"}}, 4), "K\nabc…\n");
 }
 
-RC_GTEST_PROP(TerminalText, nothing_of_any_bytes_drives_a_terminal, (const std::string& text)) {
+RC_GTEST_PROP(TerminalText, no_input_yields_a_control_sequence, (const std::string& text)) {
     const std::string safe = cell_of(text);
     for (std::size_t at = 0; at < safe.size();) {
         const std::size_t length = utf8_length(std::string_view(safe).substr(at));

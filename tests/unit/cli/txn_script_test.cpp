@@ -49,7 +49,7 @@ T request_of(const std::string& line) {
     return request && std::holds_alternative<T>(*request) ? std::get<T>(*request) : T{};
 }
 
-TEST(TxnScript, the_example_of_etcds_manual) {
+TEST(TxnScript, parses_the_example_of_etcds_manual) {
     TxnScript script(TextForm::plain);
     ASSERT_TRUE(feed(script,
                      "mod(\"key1\") > \"0\"\n"
@@ -124,7 +124,7 @@ TEST(TxnScript, requests_take_the_options_of_the_commands) {
     EXPECT_EQ(request_of<kvstore::Delete>("del a --prefix").end, bytes_of("b"));
 }
 
-TEST(TxnScript, what_does_not_parse_is_named_with_its_line) {
+TEST(TxnScript, a_syntax_error_names_its_line) {
     EXPECT_THAT(refusal("mod(\"a\") > \"0\"\nnonsense\n"), HasSubstr("line 2: expected a comparison"));
     EXPECT_THAT(refusal("size(\"a\") > \"0\"\n"), HasSubstr("line 1: unknown comparison target \"size\""));
     EXPECT_THAT(refusal("mod(\"a\") ~ \"0\"\n"), HasSubstr("operator"));
@@ -144,7 +144,7 @@ TEST(TxnScript, what_does_not_parse_is_named_with_its_line) {
     EXPECT_THAT(refusal("\n\n\nput a b\n"), HasSubstr("line 4: unexpected text after the third section"));
 }
 
-TEST(TxnScript, one_part_too_many_is_refused_where_it_is) {
+TEST(TxnScript, exceeding_the_limit_of_steps_is_refused_with_the_line) {
     std::string most = "\n";
     for (std::size_t i = 0; i < limits::txn_parts_max; ++i) {
         most += "put key" + std::to_string(i) + " v\n";
