@@ -6,7 +6,7 @@
 namespace loyal::lab {
 namespace {
 
-TEST(StatusAnswer, becomes_a_sample) {
+TEST(StatusAnswer, a_replicas_status_is_parsed_into_a_sample) {
     const Sample sample = sample_of_status(
         2, 1.5,
         R"({"id":2,"role":"backup","view":3,"executed":17,"state_digest":"ab","fault":"none","suspicion":{"0":1.5},)"
@@ -20,7 +20,7 @@ TEST(StatusAnswer, becomes_a_sample) {
     EXPECT_EQ(sample.recent_digests, (std::map<std::uint64_t, std::string>{{16, "cd"}, {17, "ab"}}));
 }
 
-TEST(Answers, that_make_no_sense_are_left_out) {
+TEST(Answers, malformed_responses_are_ignored) {
     for (const char* text : {"", "{", "[]", "null", "17", "{\"evidence\":7}", "{\"evidence\":[1,{\"kind\":\"E9\"},{}]}",
                              "{\"messages\":{}}", "{\"messages\":[3]}"}) {
         EXPECT_TRUE(proofs_of_answer(text).empty()) << text;
@@ -32,7 +32,7 @@ TEST(Answers, that_make_no_sense_are_left_out) {
     EXPECT_TRUE(odd.suspicion.empty());
 }
 
-TEST(EvidenceAnswer, that_is_made_up_does_not_verify) {
+TEST(EvidenceAnswer, forged_evidence_does_not_verify) {
     const auto proofs = proofs_of_answer(
         R"({"evidence":[{"id":"aa","kind":"E1","culprit":3,"first":"00ff","second":"zz","path":""}]})");
     ASSERT_EQ(proofs.size(), 1U);
@@ -63,7 +63,7 @@ TEST(Trace, joins_sends_and_receipts_into_messages) {
     EXPECT_FALSE(messages[1].received_s);  // lost, as far as anybody saw
 }
 
-TEST(Trace, has_what_clients_asked_and_were_answered_as_an_experiment_let_it_pass) {
+TEST(Trace, records_client_requests_and_replies_after_injected_faults) {
     const Trace trace = trace_of_answer(2, R"({"more":true,"executed":[{"us":2500,"height":7}],"clients":[
         {"us":1000,"dir":"asked","client":"aa","delay_us":500,"kind":"SUBMIT","says":"10:00"},
         {"us":1200,"dir":"asked","client":"stranger","delay_us":0,"kind":"SUBMIT"},

@@ -92,7 +92,7 @@ TEST(Judge, names_the_first_height_at_which_correct_replicas_differ) {
     EXPECT_THAT(only_violation(verdict).text, HasSubstr("replica 2"));
 }
 
-TEST(Judge, does_not_ask_traitors_for_their_state) {
+TEST(Judge, ignores_the_state_of_byzantine_replicas) {
     Record record = clean();
     record.digests[31][2] = "other";
     record.traitors = {2};
@@ -119,7 +119,7 @@ TEST(Judge, finds_an_acknowledged_write_that_is_gone_at_the_end) {
     EXPECT_EQ(judge(plain(), record).durable, false);
 }
 
-TEST(Judge, accepts_at_the_end_what_an_unanswered_write_left) {
+TEST(Judge, accepts_a_final_value_from_an_unacknowledged_write) {
     Record record = clean();
     Operation late = record.operations[100];  // a put
     late.client = 9;
@@ -141,7 +141,7 @@ TEST(Judge, finds_a_write_that_was_executed_twice) {
     EXPECT_THAT(only_violation(verdict).text, AllOf(HasSubstr("391"), HasSubstr("390")));
 }
 
-TEST(Judge, finds_a_gap_and_says_when) {
+TEST(Judge, reports_a_gap_in_progress_with_its_time) {
     Record record = clean();
     std::erase_if(record.operations, [](const Operation& operation) {
         return operation.ret_ns > 1'200 * ms && operation.call_ns < 2'500 * ms;
@@ -202,7 +202,7 @@ TEST(Judge, a_recovery_that_was_waited_for_counts_and_one_that_never_came_does_n
     EXPECT_EQ(judge(scenario, record).live, false);
 }
 
-TEST(Judge, wants_the_expected_proof_verified_and_against_the_traitor) {
+TEST(Judge, expected_evidence_must_verify_and_accuse_the_byzantine_replica) {
     Scenario scenario = plain();
     scenario.expect.evidence = {"E1"};
     Record record = clean();
@@ -256,7 +256,7 @@ TEST(Judge, is_inconclusive_when_the_run_went_wrong_or_shows_nothing) {
     EXPECT_EQ(judge(plain(), Record{}).outcome, Outcome::inconclusive);
 }
 
-TEST(VerdictJson, has_the_fields_of_the_contract) {
+TEST(VerdictJson, has_the_documented_fields) {
     lab::Run run{plain(), clean(), {}};
     run.verdict = judge(run.scenario, run.record);
     const auto json = nlohmann::json::parse(verdict_json({run}));
@@ -274,7 +274,7 @@ TEST(VerdictJson, has_the_fields_of_the_contract) {
     EXPECT_EQ(both["variants"].size(), 2U);
 }
 
-TEST(HistoryFile, has_one_line_an_operation_as_the_contract_says) {
+TEST(HistoryFile, has_one_line_per_operation_in_the_documented_format) {
     Record record = clean();
     record.operations.resize(2);
     record.operations[0].status = Operation::Status::unknown;
@@ -286,7 +286,7 @@ TEST(HistoryFile, has_one_line_an_operation_as_the_contract_says) {
         "\"ret\":5000000}\n");
 }
 
-TEST(Judge, a_history_breaks_with_the_answer_that_nothing_explains_and_that_stands_first) {
+TEST(Judge, a_linearizability_violation_starts_at_the_impossible_response) {
     Record record = clean();
     record.operations[401].out = "7";
     const Verdict verdict = judge(plain(), record);
@@ -298,7 +298,7 @@ TEST(Judge, a_history_breaks_with_the_answer_that_nothing_explains_and_that_stan
     EXPECT_NEAR(violation_events(verdict, record.end_s).at(0).at_s, 2.005, 1e-9);
 }
 
-TEST(Judge, agreement_breaks_when_the_second_state_comes_to_be) {
+TEST(Judge, a_disagreement_is_dated_by_the_second_conflicting_state) {
     Record record = clean();
     record.digests[20][3] = "other";
     record.facts = {{{"wrote", 0, {}, {{"height", 20}}}, 1.2},
@@ -317,7 +317,7 @@ TEST(Judge, a_write_that_was_thrown_away_as_older_is_lost_whatever_came_later) {
     EXPECT_EQ(judge(plain(), record).durable, true) << "that one really was newer";
 }
 
-TEST(Judge, answers_are_no_liveness_when_no_quorum_is_left) {
+TEST(Judge, responses_do_not_count_as_liveness_without_a_quorum) {
     Record record = clean();
     record.samples = {{2.0, 1, true, "halted", 0, 0, "", "none", {}}};
     EXPECT_EQ(judge(plain(), record).live, true);
@@ -327,7 +327,7 @@ TEST(Judge, answers_are_no_liveness_when_no_quorum_is_left) {
     EXPECT_THAT(only_violation(verdict).text, HasSubstr("2 of 4 replicas have halted"));
 }
 
-TEST(Judge, what_did_not_happen_before_a_run_was_stopped_is_no_violation) {
+TEST(Judge, unmet_expectations_of_an_interrupted_run_are_not_violations) {
     Record record = clean();
     record.operations.resize(100);
     record.read_back.clear();
@@ -340,7 +340,7 @@ TEST(Judge, what_did_not_happen_before_a_run_was_stopped_is_no_violation) {
     EXPECT_EQ(verdict.reasons, record.failures);
 }
 
-TEST(Judge, holds_figures_against_their_bounds_and_does_not_call_a_miss_a_broken_property) {
+TEST(Judge, a_figure_outside_its_bound_is_unexpected_but_not_a_violation) {
     Scenario scenario = plain();
     scenario.expect.bounds = {{"ops_per_s", 199, 201}, {"p99_ms", {}, 2}, {"view_changes", {}, 0}};
     EXPECT_EQ(judge(scenario, clean()).outcome, Outcome::as_expected);

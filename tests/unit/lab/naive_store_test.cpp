@@ -30,7 +30,7 @@ TEST(NaiveStore, loses_a_write_behind_a_clock_that_is_ahead) {
     EXPECT_EQ(store.get(2, "k"), "newest");
 }
 
-TEST(NaiveStore, clocks_drift_and_freeze_and_are_mended) {
+TEST(NaiveStore, clock_drift_and_freezes_apply_until_cleared) {
     NaiveStore store(2);
     ASSERT_TRUE(store.apply(0, faults::Clock{Kind::drift, 100'000}, 0));
     EXPECT_EQ(store.wall_us(0, 10 * second_us), 11'000'000);

@@ -31,7 +31,7 @@ const PriceRow& row_of(const std::vector<PriceRow>& rows, const std::string& nam
     throw std::out_of_range(name);
 }
 
-TEST(Price, is_counted_an_operation_and_compared) {
+TEST(Price, costs_are_counted_per_operation_and_compared) {
     const std::vector<PriceRow> rows = price_rows(example());
     EXPECT_DOUBLE_EQ(row_of(rows, "messages").crash, 2.0);
     EXPECT_DOUBLE_EQ(row_of(rows, "messages").byzantine, 6.0);
@@ -44,7 +44,7 @@ TEST(Price, is_counted_an_operation_and_compared) {
     EXPECT_DOUBLE_EQ(row_of(rows, "ops_per_s").ratio.value(), 0.5);
 }
 
-TEST(Price, what_the_crash_model_does_not_spend_has_no_ratio) {
+TEST(Price, a_cost_that_is_zero_in_the_crash_model_has_no_ratio) {
     const std::vector<PriceRow> rows = price_rows(example());
     EXPECT_EQ(row_of(rows, "signatures").crash, 0.0);
     EXPECT_DOUBLE_EQ(row_of(rows, "signatures").byzantine, 2.0);
@@ -52,14 +52,14 @@ TEST(Price, what_the_crash_model_does_not_spend_has_no_ratio) {
     EXPECT_TRUE(price_document(example())["ratio"]["signatures"].is_null());
 }
 
-TEST(Price, of_idleness_is_counted_a_second) {
+TEST(Price, idle_costs_are_counted_per_second) {
     const std::vector<PriceRow> rows = price_rows(example());
     EXPECT_DOUBLE_EQ(row_of(rows, "messages", true).crash, 60.0);
     EXPECT_DOUBLE_EQ(row_of(rows, "messages", true).byzantine, 240.0);
     EXPECT_DOUBLE_EQ(row_of(rows, "messages", true).ratio.value(), 4.0);
 }
 
-TEST(Price, of_nothing_is_nothing) {
+TEST(Price, an_empty_measurement_has_no_costs) {
     for (const PriceRow& row : price_rows(Price{})) {
         EXPECT_EQ(row.crash, 0.0);
         EXPECT_EQ(row.byzantine, 0.0);
@@ -77,7 +77,7 @@ TEST(Price, is_summed_up_in_a_sentence) {
         "cluster's.");
 }
 
-TEST(Price, as_a_document_has_both_sides_and_the_ratios) {
+TEST(Price, the_json_has_both_fault_models_and_their_ratios) {
     const Json document = price_document(example());
     EXPECT_EQ(document["crash"]["n"], 3);
     EXPECT_EQ(document["crash"]["ops"], 8'000);

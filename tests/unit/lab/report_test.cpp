@@ -102,7 +102,7 @@ TEST(Report, shows_every_event_numbered_in_the_list_and_in_the_chart) {
     }
 }
 
-TEST(Report, cuts_of_links_stand_on_the_lane_of_the_sender_each_for_its_time) {
+TEST(Report, shows_each_network_cut_on_its_senders_lane_for_its_duration) {
     const Json lanes = timeline_of(crash_and_flapping())["lanes"];
     ASSERT_EQ(lanes[1]["faults"].size(), 6U);
     EXPECT_EQ(lanes[1]["faults"][0]["text"], "cut to 3");
@@ -134,7 +134,7 @@ TEST(Report, takes_the_statements_from_the_wire_when_the_evidence_has_none) {
     EXPECT_THAT(page, HasSubstr("to replica 3: PROPOSE in view 0, height 57, 77bc90ef"));
 }
 
-TEST(Report, one_statement_alone_has_no_letter) {
+TEST(Report, a_single_statement_of_evidence_is_not_labelled) {
     lab::Run run = equivocating_primary();
     run.record.messages.clear();
     run.record.evidence[0].statements = {"a new view without votes"};
@@ -167,7 +167,7 @@ TEST(EvidenceWords, say_what_two_proposals_and_two_votes_differ_in) {
     EXPECT_THAT(votes[0] + votes[1], HasSubstr("vote in view 3: prepare height 58"));
 }
 
-TEST(EvidenceWords, of_what_does_not_decode_are_none) {
+TEST(EvidenceWords, undecodable_evidence_has_no_description) {
     consensus::Evidence evidence;
     EXPECT_TRUE(words_of(evidence).empty());
     evidence.kind = consensus::EvidenceKind::two_votes;
@@ -175,7 +175,7 @@ TEST(EvidenceWords, of_what_does_not_decode_are_none) {
     EXPECT_TRUE(words_of(evidence).empty());
 }
 
-TEST(Report, says_that_silence_is_no_proof_when_a_traitor_left_none) {
+TEST(Report, explains_why_a_byzantine_replica_left_no_evidence) {
     lab::Run run = equivocating_primary();
     run.record.evidence.clear();
     run.verdict.evidence.clear();
@@ -192,7 +192,7 @@ TEST(Report, says_where_agreement_broke) {
     EXPECT_EQ(count_of(between(page, ">56</th>", "</tr>"), "<b>A</b>"), 3U) << "equal one height before";
 }
 
-TEST(Report, draws_the_operations_that_do_not_fit_together) {
+TEST(Report, draws_the_operations_that_violate_linearizability) {
     const Json histories = data_of(page_of(lie_among_crash_tolerant()))[0]["histories"];
     ASSERT_EQ(histories.size(), 2U);
     EXPECT_TRUE(histories[0].is_null()) << "the first violation names no operations";
@@ -282,7 +282,7 @@ TEST(Play, has_lost_messages_and_clients_and_no_heartbeats) {
     EXPECT_GT(of_clients, 0U);
 }
 
-TEST(Claims, are_read_from_what_both_kinds_of_runner_and_release_wrote) {
+TEST(Claims, are_parsed_from_the_traces_of_every_runner_and_release) {
     for (const char* detail :
          {"prepare 12 4fd0a81c, commit 11 07ab33e0", "prepare 12 block 4fd0a81c, commit 11 block 07ab33e0"}) {
         const Claim claim = claim_of({0, 0, 0, 1, "VOTE", 0, 12, detail});
@@ -308,7 +308,7 @@ bool has_message_at(const Record& record, double at_s) {
                                [at_s](const Message& each) { return std::abs(each.sent_s - at_s) < 1e-6; });
 }
 
-TEST(Moments, of_a_busy_run_are_each_step_the_first_loss_the_lie_and_the_finding) {
+TEST(Moments, a_busy_run_keeps_only_the_messages_around_notable_events) {
     Record record = busy();
     record.events = {{0.5, Event::Kind::inject, {}, "harmless"}, {1.5, Event::Kind::inject, {}, "lossy"}};
     record.messages[2200].received_s.reset();
@@ -328,7 +328,7 @@ TEST(Moments, of_a_busy_run_are_each_step_the_first_loss_the_lie_and_the_finding
     EXPECT_EQ(record.messages_left_out, 5000 - record.messages.size());
 }
 
-TEST(Moments, of_a_calm_run_are_all_but_what_repeats) {
+TEST(Moments, a_calm_run_keeps_all_messages_except_repetitions) {
     Record record = busy();
     record.messages.resize(30);
     record.messages.push_back(record.messages.back());
@@ -401,7 +401,7 @@ TEST(ReportEscaping, bytes_that_are_no_text_are_shown_as_hexadecimal) {
     EXPECT_FALSE(data_of(page).is_discarded());
 }
 
-TEST(ReportEscaping, the_places_of_the_template_in_a_text_are_not_filled) {
+TEST(ReportEscaping, template_placeholders_in_user_text_are_not_expanded) {
     const std::string page = page_of(filled_with("@SCRIPT@ @DATA@ @BODY@"));
     EXPECT_THAT(page, HasSubstr("<code>@SCRIPT@ @DATA@ @BODY@</code>"));
     EXPECT_EQ(count_of(page, "class Timeline {"), 1U);
@@ -434,7 +434,7 @@ TEST(Report, needs_no_network) {
     }
 }
 
-TEST(Report, of_an_empty_record_is_a_page_all_the_same) {
+TEST(Report, an_empty_run_still_renders_a_page) {
     const std::string page = page_of(empty_run());
     EXPECT_THAT(page, HasSubstr("</html>"));
     EXPECT_THAT(page, HasSubstr("No operation completed"));
@@ -444,7 +444,7 @@ TEST(Report, of_an_empty_record_is_a_page_all_the_same) {
     EXPECT_GT(timeline["end"].get<double>(), 0.0);
 }
 
-TEST(Report, of_a_huge_record_is_bounded_and_keeps_its_peaks) {
+TEST(Report, a_huge_run_renders_a_bounded_page_that_keeps_its_peaks) {
     lab::Run run = equivocating_primary();
     Record& record = run.record;
     record.end_s = 3600;

@@ -34,7 +34,7 @@ std::string refusal(const std::string& rest) {
     return error_of(with(rest));
 }
 
-TEST(Scenario, says_what_its_file_says) {
+TEST(Scenario, is_parsed_with_the_values_of_its_file) {
     const Scenario scenario = read(R"(
 [cluster]
 replicas = 7
@@ -132,7 +132,7 @@ TEST(Scenario, is_refused_when_it_is_incomplete_or_no_toml) {
     EXPECT_THAT(refusal("[[variant]]\nname = \"alone\"\n"), HasSubstr("define at least two"));
 }
 
-TEST(Scenario, knows_only_the_replicas_of_its_cluster) {
+TEST(Scenario, refuses_a_replica_id_outside_its_cluster) {
     EXPECT_THAT(refusal("[[step]]\nat = 1\nfault = \"4 byzantine silent\"\n"),
                 AllOf(HasSubstr("no replica 4"), HasSubstr("0 to 3")));
     EXPECT_THAT(refusal("[[step]]\nat = 1\nnet = \"partition 0 | 1,2\"\n"), HasSubstr("must contain all 4"));
@@ -152,12 +152,12 @@ TEST(Scenario, seven_traitors_of_four_are_refused_and_so_is_one_too_many_by_acci
                 HasSubstr("exceeds the 0"));
 }
 
-TEST(Scenario, who_lies_must_be_known_beforehand) {
+TEST(Scenario, a_byzantine_replica_must_be_named_by_its_id) {
     EXPECT_THAT(refusal("[[step]]\nat = 1\nfault = \"primary byzantine silent\"\n"), HasSubstr("must be given by ID"));
     EXPECT_EQ(read("[[step]]\nat = 1\nkill = \"primary\"\n[[step]]\nat = 2\nrestart = \"dead\"\n").steps.size(), 2U);
 }
 
-TEST(Scenario, steps_happen_within_the_run_and_among_the_living) {
+TEST(Scenario, steps_must_fall_within_the_run_and_target_running_replicas) {
     EXPECT_THAT(refusal("[[step]]\nat = 80\nkill = 0\n"), HasSubstr("out of range"));
     EXPECT_THAT(refusal("[[step]]\nat = 1\nkill = 0\nrepeat = 9\nevery = 5\n"), HasSubstr("after the run"));
     EXPECT_THAT(refusal("[[step]]\nat = 7\npause = \"0 5s\"\n"), HasSubstr("after the run"));
@@ -169,7 +169,7 @@ TEST(Scenario, steps_happen_within_the_run_and_among_the_living) {
                 HasSubstr("expect-restart-refused"));
 }
 
-TEST(Scenario, disks_are_lost_and_put_back) {
+TEST(Scenario, parses_steps_that_lose_and_roll_back_disks) {
     const Scenario scenario = read(R"(
 [cluster]
 checkpoint_interval = 32
@@ -211,7 +211,7 @@ restart = "0,3"
     EXPECT_THAT(refusal("[cluster]\ncheckpoint_interval = 0\n"), HasSubstr("checkpoint_interval"));
 }
 
-TEST(Scenario, a_holder_of_a_lock_is_stopped_where_there_are_locks) {
+TEST(Scenario, pausing_a_lock_holder_needs_a_workload_with_locks) {
     const std::string locked = "runners = [\"real\"]\n[workload]\nreads = 40\ncas = 60\ncas_by = \"fenced-lock\"\n";
     const Scenario scenario = read(locked + "lock_ttl = \"2s\"\n[[step]]\nat = 1\npause-holder = \"3s\"\n");
     EXPECT_EQ(scenario.workload.cas_by, CasBy::fenced_lock);
@@ -288,7 +288,7 @@ TEST(Scenario, timers_are_checked_as_a_cluster_checks_them) {
     EXPECT_THAT(refusal("[timers]\nphi_threshold = 80\n"), HasSubstr("phi_threshold"));
 }
 
-TEST(Scenario, people_run_scripted_operations) {
+TEST(Scenario, named_clients_run_scripted_operations) {
     const std::string people = "workload.people = ['Ada', 'Ben']\n";
     const Scenario scenario = read(people + step("ask = 'ben put meeting half past ten'") + step("pause = 'Ada 2s'"));
     const sim::ScriptedOperation* put = scripted_operation_of(scenario.steps.at(0));
@@ -323,7 +323,7 @@ TEST(Scenario, a_split_affects_only_the_clients_that_it_names) {
     EXPECT_THAT(refusal(people + step("split = '0,ada | 1,2,3 views=1'")), HasSubstr("only to messages between"));
 }
 
-TEST(Edit, that_changes_nothing_gives_every_shipped_scenario_again) {
+TEST(Edit, an_empty_edit_preserves_every_shipped_scenario) {
     for (const ShippedScenario& shipped : shipped_scenarios()) {
         Edit edit;
         for (const Scenario& before : parse_scenario(shipped.text, "x").value().runs()) {
@@ -339,7 +339,7 @@ TEST(Edit, that_changes_nothing_gives_every_shipped_scenario_again) {
     }
 }
 
-TEST(Edit, sets_fields_and_words_and_makes_room_for_added_steps) {
+TEST(Edit, sets_fields_and_extends_the_run_for_added_steps) {
     Edit edit;
     edit.settings = {
         {"step.delay", "75ms"}, {"step.slow-primary", "0.5"}, {"step.2.at", "2.5"}, {"timers.heartbeat_ms", "20ms"}};

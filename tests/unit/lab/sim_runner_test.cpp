@@ -137,7 +137,7 @@ TEST(SimRunnerTest, a_traitor_is_seen_convicted_and_replaced) {
     }
 }
 
-TEST(SimRunnerTest, the_same_traitor_among_replicas_that_only_crash_breaks_agreement) {
+TEST(SimRunnerTest, a_byzantine_replica_breaks_agreement_in_the_crash_fault_model) {
     const Record record = run(scenario_of(R"(
 [[step]]
 at = 1.0
@@ -151,7 +151,7 @@ beyond_model = true
     EXPECT_GT(events_of(record, Event::Kind::violation), 0U);
 }
 
-TEST(SimRunnerTest, killing_the_primary_and_starting_it_again) {
+TEST(SimRunnerTest, the_cluster_survives_a_crash_and_restart_of_the_primary) {
     const Record record = run(scenario_of(R"(
 [[step]]
 at = 1.0
@@ -169,7 +169,7 @@ restart = "dead"
     EXPECT_TRUE(agrees(record));
 }
 
-TEST(SimRunnerTest, more_dead_than_tolerated_is_a_stall_until_they_return) {
+TEST(SimRunnerTest, more_than_f_crashes_stall_the_cluster_until_the_restart) {
     const Record record = run(scenario_of(R"(
 [[step]]
 at = 1.0
@@ -182,7 +182,7 @@ restart = "dead"
     EXPECT_TRUE(answered_between(record, 3, 5));
 }
 
-TEST(SimRunnerTest, links_clocks_disks_and_pauses_are_translated) {
+TEST(SimRunnerTest, network_clock_disk_and_pause_faults_reach_the_simulator) {
     const auto plan = plan_for_simulator(scenario_of(R"(
 [[step]]
 at = 1.0
@@ -232,7 +232,7 @@ expect-restart-refused = 1
     EXPECT_NE(plan.error().message.find("needs real processes"), std::string::npos) << plan.error().message;
 }
 
-TEST(SimRunnerTest, tells_how_far_it_is_and_stops_when_told_to) {
+TEST(SimRunnerTest, reports_progress_and_can_be_canceled) {
     RunOptions options;
     std::vector<std::string> phases;
     options.progress = [&](const Progress& progress) {
@@ -261,12 +261,12 @@ TEST(SimRunnerTest, requests_can_be_lost) {
     }
 }
 
-TEST(SimRunnerTest, a_geography_outlasts_healing) {
+TEST(SimRunnerTest, healing_the_network_keeps_the_geographic_delays) {
     const Scenario scenario = scenario_of("[[step]]\nat = 1\nheal = true\n", "[cluster]\ngeography = '80ms'\n");
     EXPECT_GE(judge(scenario, run(scenario)).during.p50_ms, 80);
 }
 
-TEST(SimRunnerTest, a_slow_primary_is_as_slow_as_its_share_says) {
+TEST(SimRunnerTest, a_slow_primary_delays_by_its_configured_share) {
     const auto slowest_ms = [](const std::string& share) {
         const Scenario scenario = scenario_of("[[step]]\nat = 1\nfault = '0 byzantine slow-primary=" + share + "'\n");
         return judge(scenario, run(scenario)).during.p99_ms;

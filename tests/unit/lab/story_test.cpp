@@ -19,7 +19,7 @@ Story story_of(const Run& run) {
     return story_of(run.record, run.scenario, run.verdict);
 }
 
-TEST(Story, of_an_equivocating_primary_tells_gap_view_change_proof_and_numbers) {
+TEST(Story, reports_the_gap_view_change_and_evidence_of_an_equivocation) {
     const lab::Run run = equivocating_primary();
     const Story story = story_of(run);
     EXPECT_THAT(story.seen, HasSubstr("Four replicas in the byzantine fault model (tolerating 1 Byzantine replica"));
@@ -40,7 +40,7 @@ TEST(Story, of_an_equivocating_primary_tells_gap_view_change_proof_and_numbers) 
     EXPECT_THAT(story.because, Not(HasSubstr("VIOLATION")));
 }
 
-TEST(Story, of_a_broken_run_says_what_broke_and_why_it_could) {
+TEST(Story, names_a_violated_property_and_its_cause) {
     const Story story = story_of(lie_among_crash_tolerant());
     EXPECT_THAT(story.seen, HasSubstr("this fault model tolerates no Byzantine replicas"));
     EXPECT_THAT(story.seen, HasSubstr("The primary did not change."));
@@ -50,7 +50,7 @@ TEST(Story, of_a_broken_run_says_what_broke_and_why_it_could) {
     EXPECT_THAT(story.because, Not(HasSubstr("had the same state")));
 }
 
-TEST(Story, of_many_violations_tells_one_of_each_property_and_how_many_more) {
+TEST(Story, shows_one_violation_per_property_and_counts_the_rest) {
     lab::Run run = lie_among_crash_tolerant();
     run.verdict.agreement = true;
     run.verdict.violations.erase(run.verdict.violations.begin());
@@ -65,7 +65,7 @@ TEST(Story, of_many_violations_tells_one_of_each_property_and_how_many_more) {
     EXPECT_THAT(story.because, Not(HasSubstr("quorums of")));
 }
 
-TEST(Story, tells_the_death_and_return_of_a_replica_and_why_it_is_not_as_expected) {
+TEST(Story, reports_a_crash_a_restart_and_the_unmet_expectation) {
     const Story story = story_of(crash_and_flapping());
     EXPECT_THAT(story.seen, HasSubstr("Replica 0 went down once and was restarted."));
     EXPECT_THAT(story.seen, HasSubstr("the old primary was down"));
@@ -74,14 +74,14 @@ TEST(Story, tells_the_death_and_return_of_a_replica_and_why_it_is_not_as_expecte
                                      HasSubstr("The evidence E1 that was expected against replica 0 was not found.")));
 }
 
-TEST(Story, shouts_when_an_honest_replica_was_convicted) {
+TEST(Story, highlights_the_conviction_of_a_correct_replica) {
     lab::Run run = equivocating_primary();
     run.record.evidence[0].culprit = 3;
     run.verdict.evidence = run.record.evidence;
     EXPECT_THAT(story_of(run).because, HasSubstr("ALTHOUGH IT WAS A CORRECT REPLICA"));
 }
 
-TEST(Story, of_nothing_is_short_and_does_not_claim_anything) {
+TEST(Story, claims_nothing_about_an_empty_run) {
     const Story story = story_of(empty_run());
     EXPECT_THAT(story.seen, HasSubstr("No operation completed."));
     EXPECT_THAT(story.because, Not(HasSubstr("same state")));
@@ -99,7 +99,7 @@ Deposition::Cause cause_of(const Run& run, double phi_threshold) {
     return first_deposition(run.record, 1.5, phi_threshold).value().cause;
 }
 
-TEST(Depositions, are_told_apart_by_what_came_before) {
+TEST(Depositions, the_cause_of_a_view_change_is_inferred_from_earlier_events) {
     EXPECT_EQ(cause_of(equivocating_primary(), 8), Deposition::Cause::proof);
     EXPECT_EQ(cause_of(crash_and_flapping(), 8), Deposition::Cause::death);
     EXPECT_EQ(cause_of(without_proof(), 8), Deposition::Cause::progress) << "phi rose to 4 only";
@@ -118,7 +118,7 @@ TEST(Depositions, are_told_apart_by_what_came_before) {
     EXPECT_EQ(cause_of(quick, 8), Deposition::Cause::planned) << "answers never stopped";
 }
 
-TEST(Depositions, name_the_time_out_that_the_replicas_name) {
+TEST(Depositions, a_view_change_names_the_timeout_that_the_replicas_report) {
     lab::Run run = without_proof();
     for (Sample& sample : run.record.samples) {
         sample.time_out = sample.replica == 2 && sample.at_s > 2.2 ? "no progress" : "";
@@ -131,7 +131,7 @@ TEST(Depositions, name_the_time_out_that_the_replicas_name) {
     EXPECT_EQ(cause_of(run, 8), Deposition::Cause::progress) << "it had named that one before";
 }
 
-TEST(Depositions, proof_that_was_asked_for_a_little_later_counts_unless_a_time_out_is_named) {
+TEST(Depositions, slightly_later_evidence_is_the_cause_unless_a_timeout_is_reported) {
     lab::Run run = equivocating_primary();
     run.record.evidence[0].at_s = 2.9;
     EXPECT_EQ(cause_of(run, 8), Deposition::Cause::proof);
@@ -146,7 +146,7 @@ TEST(Depositions, proof_that_was_asked_for_a_little_later_counts_unless_a_time_o
     EXPECT_EQ(cause_of(run, 8), Deposition::Cause::progress) << "that proof is of something later";
 }
 
-TEST(Depositions, do_not_believe_traitors) {
+TEST(Depositions, views_reported_by_byzantine_replicas_are_ignored) {
     lab::Run run = without_proof();
     for (Sample& sample : run.record.samples) {
         sample.view = sample.replica == 0 ? 99 : 0;
@@ -157,7 +157,7 @@ TEST(Depositions, do_not_believe_traitors) {
 
 // ---- record.json
 
-TEST(RecordJson, reading_gives_what_was_written) {
+TEST(RecordJson, a_run_record_round_trips) {
     for (const lab::Run& run :
          {equivocating_primary(), lie_among_crash_tolerant(), crash_and_flapping(), empty_run()}) {
         Record record = run.record;
@@ -201,7 +201,7 @@ RC_GTEST_PROP(RecordJson, keeps_any_bytes, (const std::string& key, const std::s
     RC_ASSERT(read->evidence[0].statements == (std::vector<std::string>{key, value}));
 }
 
-TEST(RecordJson, what_is_no_record_is_an_error_that_says_what_is_wrong) {
+TEST(RecordJson, an_invalid_record_is_refused_with_the_cause) {
     const std::string good = record_to_json(equivocating_primary().record);
     for (const std::string& text :
          {std::string(), std::string("{"), std::string("[]"), std::string("{}"), good.substr(0, good.size() / 2)}) {
