@@ -34,7 +34,7 @@ std::string refusal(std::string_view line, std::size_t replicas = 4) {
     return command ? std::string() : command.error().message;
 }
 
-TEST(Control, understands_fault_lines) {
+TEST(Control, parses_fault_commands) {
     EXPECT_EQ(parsed<faults::Mend>("fault none").part, faults::Mend::Part::behaviour);
     EXPECT_EQ(parsed<faults::Crash>("fault crash-stop --after 5s").after_ms, 5'000U);
     EXPECT_EQ(to_string(parsed<faults::Lies>("fault silent")), "byzantine silent");
@@ -42,7 +42,7 @@ TEST(Control, understands_fault_lines) {
     EXPECT_THAT(refusal("fault"), HasSubstr("empty"));
 }
 
-TEST(Control, understands_faults_of_links) {
+TEST(Control, parses_network_faults) {
     const auto all =
         parsed<faults::Links>("net to=all drop=0.3 delay=20ms jitter=5ms duplicate=0.1 reorder=1 rate=65536 cut");
     EXPECT_TRUE(all.to.empty());
@@ -55,7 +55,7 @@ TEST(Control, understands_faults_of_links) {
     EXPECT_EQ(parsed<faults::Mend>("  net \t heal ").part, faults::Mend::Part::links);
 }
 
-TEST(Control, refuses_bad_links_by_name) {
+TEST(Control, refuses_invalid_network_faults_with_the_cause) {
     EXPECT_THAT(refusal("net"), HasSubstr("net show"));
     EXPECT_THAT(refusal("net heal now"), HasSubstr("now"));
     EXPECT_THAT(refusal("net drop=0.3"), HasSubstr("drop=0.3"));
@@ -77,7 +77,7 @@ TEST(Control, refuses_bad_links_by_name) {
     EXPECT_THAT(refusal("net to=1 drop=0.3 drop=0.4"), HasSubstr("twice"));
 }
 
-TEST(Control, understands_clocks_pauses_and_disks) {
+TEST(Control, parses_clock_pause_and_disk_faults) {
     const auto offset = parsed<faults::Clock>("clock offset=-5s");
     EXPECT_EQ(offset.kind, faults::Clock::Kind::offset);
     EXPECT_EQ(offset.value, -5'000);
@@ -98,7 +98,7 @@ TEST(Control, understands_clocks_pauses_and_disks) {
     (void)parsed<faults::ActivityQuery>("activity");
 }
 
-TEST(Control, refuses_the_rest_by_name) {
+TEST(Control, refuses_invalid_commands_with_the_cause) {
     EXPECT_THAT(refusal(""), HasSubstr("empty"));
     EXPECT_THAT(refusal("clocks mend"), HasSubstr("clocks"));
     EXPECT_THAT(refusal("clock offset=5"), HasSubstr("unit"));
@@ -166,7 +166,7 @@ RC_GTEST_PROP(ControlProperty, a_link_fault_reads_back_as_it_was_written, ()) {
     RC_ASSERT(fault.none() == to_string(fault).empty());
 }
 
-RC_GTEST_PROP(ControlProperty, no_line_does_harm, ()) {
+RC_GTEST_PROP(ControlProperty, no_input_crashes_the_parser, ()) {
     const auto words = *rc::gen::container<std::vector<std::string>>(rc::gen::element<std::string>(
         "net", "clock", "disk", "pause", "fault", "to=", "to=1", "drop=", "drop=1e400", "=", "offset=-", "rot=", "cut",
         "since=99999999999999999999", "--after", "5s", ",", "\t", "18446744073709551615ms"));

@@ -27,7 +27,7 @@ class EquivocateTest : public FaultTest {
     }
 };
 
-TEST_F(EquivocateTest, backups_get_two_different_blocks_for_one_place_both_valid) {
+TEST_F(EquivocateTest, backups_get_two_different_valid_blocks_for_one_height) {
     for (std::uint64_t seed = 0; seed < 20; ++seed) {
         const auto fault = make("equivocate", seed);
         const auto block = this->block(1, consensus::genesis_block(membership_.context).id, {"a", "b"});
@@ -83,7 +83,7 @@ TEST_F(EquivocateTest, now_and_then_a_backup_gets_both_votes) {
     EXPECT_LT(both, 60U);
 }
 
-TEST_F(EquivocateTest, under_another_primary_it_says_what_it_means) {
+TEST_F(EquivocateTest, a_backup_replica_does_not_equivocate) {
     const auto fault = make("equivocate");
     const auto block = this->block(1, consensus::genesis_block(membership_.context).id, {"a"}, 1);
     EXPECT_EQ(proposed(*fault, 2, block)->id, block->id);
@@ -92,7 +92,7 @@ TEST_F(EquivocateTest, under_another_primary_it_says_what_it_means) {
     EXPECT_EQ(std::get<Vote>(out.front().message), vote_for(block));
 }
 
-TEST_F(EquivocateTest, the_same_seed_tells_the_same_stories) {
+TEST_F(EquivocateTest, the_same_seed_gives_the_same_equivocations) {
     const auto block = this->block(1, consensus::genesis_block(membership_.context).id, {"a", "b"});
     for (std::uint16_t to = 1; to < n; ++to) {
         EXPECT_EQ(proposed(*make("equivocate", 3), to, block)->id, proposed(*make("equivocate", 3), to, block)->id);

@@ -61,7 +61,7 @@ faults::Fault arbitrary_behaviour() {
     }
 }
 
-RC_GTEST_PROP(FaultProperty, what_is_written_is_read_back, ()) {
+RC_GTEST_PROP(FaultProperty, a_fault_round_trips_through_its_text, ()) {
     const faults::Fault fault = arbitrary_behaviour();
     const auto back = faults::parse_fault(to_string(fault));
     RC_ASSERT(back.has_value());
@@ -98,13 +98,13 @@ TEST_F(FaultLineTest, every_behaviour_of_the_list_can_be_made_and_says_its_name)
     }
 }
 
-TEST_F(FaultLineTest, several_are_put_around_one_another) {
+TEST_F(FaultLineTest, several_behaviours_can_be_combined) {
     EXPECT_EQ(make("byzantine reorder mute-to=1")->name(), "byzantine reorder mute-to=1");
     EXPECT_EQ(faults::parse_fault("reorder mute-to=1").value(),
               faults::parse_fault("byzantine  reorder\tmute-to=1 ").value());
 }
 
-TEST_F(FaultLineTest, nonsense_is_named_with_its_remedy) {
+TEST_F(FaultLineTest, an_invalid_line_is_refused_with_a_remedy) {
     EXPECT_THAT(error_of(""), HasSubstr("empty"));
     EXPECT_THAT(error_of("byzantine"), HasSubstr("needs a behaviour"));
     EXPECT_THAT(error_of("byzantine lazy"), testing::AllOf(HasSubstr("\"lazy\""), HasSubstr("wrong-execution")));

@@ -60,7 +60,7 @@ TEST_F(LieToClientsTest, a_digest_without_an_outcome_is_wrong_too) {
     EXPECT_NE(told(*make("lie-to-clients"), honest).outcomes.front().digest, honest.outcomes.front().digest);
 }
 
-TEST_F(LieToClientsTest, reads_never_tell_the_truth_and_carry_their_own_digest) {
+TEST_F(LieToClientsTest, read_results_are_always_wrong_and_match_their_digest) {
     const auto liar = make("lie-to-clients");
     for (int i = 0; i < 50; ++i) {
         const auto honest = read_of("v" + std::to_string(i), static_cast<std::uint64_t>(i + 1));
@@ -74,7 +74,7 @@ TEST_F(LieToClientsTest, reads_never_tell_the_truth_and_carry_their_own_digest) 
     }
 }
 
-TEST_F(LieToClientsTest, an_old_value_is_told_for_a_new_one) {
+TEST_F(LieToClientsTest, a_read_can_return_a_stale_value) {
     const auto liar = make("lie-to-clients");
     (void)told(*liar, read_of("old", 1));
     std::size_t stale = 0;
@@ -92,13 +92,13 @@ TEST_F(LieToClientsTest, wrong_execution_falsifies_reads_too) {
     EXPECT_EQ(lie.digest, crypto::digest_of("read", *lie.result));
 }
 
-TEST_F(LieToClientsTest, two_liars_tell_one_lie) {
+TEST_F(LieToClientsTest, two_byzantine_replicas_return_the_same_wrong_result) {
     const auto honest = reply(Status::ok);
     EXPECT_EQ(told(*make("lie-to-clients", 1), honest).outcomes.front().digest,
               told(*make("lie-to-clients", 2), honest).outcomes.front().digest);
 }
 
-TEST_F(LieToClientsTest, peers_hear_the_truth) {
+TEST_F(LieToClientsTest, messages_to_peers_are_unchanged) {
     consensus::Heartbeat beat;
     beat.committed = consensus::Height(3);
     const auto out = make("lie-to-clients")->to_peer({replica(2), beat});

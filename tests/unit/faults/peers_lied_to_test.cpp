@@ -57,7 +57,7 @@ TEST_F(PeersLiedToTest, a_double_voter_signs_two_votes_for_one_height) {
     EXPECT_GT(both, 3U);
 }
 
-TEST_F(PeersLiedToTest, a_double_voter_tells_whoever_votes_otherwise_that_he_is_right) {
+TEST_F(PeersLiedToTest, a_double_voter_sends_a_matching_vote_to_a_dissenting_peer) {
     const auto fault = make("double-vote");
     const BlockRef own{consensus::Height(3), crypto::digest_of("test", view_of("own"))};
     const BlockRef theirs{consensus::Height(3), crypto::digest_of("test", view_of("theirs"))};
@@ -74,7 +74,7 @@ TEST_F(PeersLiedToTest, a_double_voter_tells_whoever_votes_otherwise_that_he_is_
     }));
 }
 
-TEST_F(PeersLiedToTest, a_forger_speaks_in_every_kind_of_name_and_nobody_opens) {
+TEST_F(PeersLiedToTest, messages_with_forged_senders_all_fail_verification) {
     const auto fault = make("forge");
     const auto block = this->block(1, genesis().id, {"a"});
     EXPECT_TRUE(fault->from_peer(replica(1), consensus::Propose{block, {}}));
@@ -96,7 +96,7 @@ TEST_F(PeersLiedToTest, a_forger_speaks_in_every_kind_of_name_and_nobody_opens) 
     EXPECT_GT(all * 3, out.size() * 2);
 }
 
-TEST_F(PeersLiedToTest, a_replayer_says_again_what_it_and_others_said_long_ago) {
+TEST_F(PeersLiedToTest, a_replayer_resends_old_messages_of_its_own_and_of_peers) {
     const auto fault = make("replay");
     const BlockRef block{consensus::Height(3), crypto::digest_of("test", view_of("old"))};
     EXPECT_TRUE(actions(*fault, 3).empty());
@@ -134,7 +134,7 @@ TEST_F(PeersLiedToTest, a_flood_is_large_bounded_and_mostly_looks_valid) {
     EXPECT_GT(blocks.size(), 1'000U);
 }
 
-TEST_F(PeersLiedToTest, bits_are_flipped_as_often_as_it_was_told) {
+TEST_F(PeersLiedToTest, bits_are_flipped_at_the_configured_rate) {
     const auto fault = make("corrupt-bits=0.01");
     std::size_t flipped = 0;
     for (int i = 0; i < 1'000; ++i) {

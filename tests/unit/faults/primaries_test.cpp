@@ -54,7 +54,7 @@ TEST_F(PrimariesTest, a_slow_primary_proposes_just_before_the_time_out_and_hides
     EXPECT_EQ(only<Heartbeat>(fault->to_peer({replica(1), Heartbeat{{}, {}, {}, Height(1)}})).prepared, Height(1));
 }
 
-TEST_F(PrimariesTest, a_slow_primary_is_quick_under_another) {
+TEST_F(PrimariesTest, a_slow_primary_delays_nothing_while_it_is_a_backup) {
     const auto fault = make("slow-primary");
     EXPECT_EQ(fault->to_peer({replica(1), vote(1, {Height(1), genesis().id}, {}, 0)}).size(), 1U);
     EXPECT_EQ(fault->to_peer({replica(1), Propose{block(1, genesis().id, {"a"}, 1), {}}}).size(), 1U);
@@ -115,7 +115,7 @@ TEST_F(PrimariesTest, a_repeated_envelope_is_proposed_twice) {
     EXPECT_EQ(told->envelopes.front().digest, told->envelopes.back().digest);
 }
 
-TEST_F(PrimariesTest, a_false_checkpoint_is_told_to_all_alike_and_voted_for) {
+TEST_F(PrimariesTest, a_false_checkpoint_is_proposed_to_all_peers_and_voted_for) {
     const auto fault = make("bad-checkpoint");
     const auto block = this->block(1, genesis().id, {"a"});
     const auto told = only<Propose>(fault->to_peer({replica(1), Propose{block, {}}})).block;
@@ -166,7 +166,7 @@ TEST_F(PrimariesTest, a_wrong_executor_falsifies_each_outcome_once_and_as_others
     }
 }
 
-TEST_F(PrimariesTest, colluders_tell_the_same_two_stories_and_vote_for_the_listeners) {
+TEST_F(PrimariesTest, colluders_share_two_forks_and_vote_for_each_recipients_fork) {
     share_key_of(1);
     const auto primary = make("collude=1");
     const auto block = this->block(1, genesis().id, {"a"});
@@ -203,7 +203,7 @@ TEST_F(PrimariesTest, colluders_tell_the_same_two_stories_and_vote_for_the_liste
     EXPECT_TRUE(accomplice->to_peer({replica(2), vote(2, block->ref(), {}, 1)}).empty());
 }
 
-TEST_F(PrimariesTest, in_the_crash_fault_model_two_stories_need_no_signature) {
+TEST_F(PrimariesTest, equivocation_needs_no_signature_in_the_crash_fault_model) {
     membership_.fault_model = consensus::FaultModel::crash;
     const auto fault = make("equivocate");
     const auto block = this->block(1, genesis().id, {"a", "b"});

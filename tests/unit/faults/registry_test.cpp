@@ -22,7 +22,7 @@ TEST_F(FaultTest, an_unknown_behaviour_is_refused_with_the_list_of_known_ones) {
     EXPECT_THAT(fault.error().message, testing::AllOf(testing::HasSubstr("lazy"), testing::HasSubstr("equivocate")));
 }
 
-TEST_F(FaultTest, a_silent_replica_says_nothing_to_anybody) {
+TEST_F(FaultTest, a_silent_replica_sends_no_messages) {
     const auto silent = make("silent");
     EXPECT_TRUE(silent->to_peer({replica(1), consensus::Heartbeat{}}).empty());
     EXPECT_TRUE(silent->to_client(client_, wire::Welcome{}).empty());

@@ -48,7 +48,7 @@ class ViewChangesTest : public FaultTest {
     }
 };
 
-TEST_F(ViewChangesTest, a_primary_with_broken_sets_convinces_nobody_but_one) {
+TEST_F(ViewChangesTest, a_bad_new_view_is_valid_for_only_one_peer) {
     ASSERT_TRUE(is_accepted(new_view()));
     for (std::uint64_t seed = 0; seed < 30; ++seed) {
         const auto fault = make("bad-view-change", seed);
@@ -66,7 +66,7 @@ TEST_F(ViewChangesTest, a_primary_with_broken_sets_convinces_nobody_but_one) {
     }
 }
 
-TEST_F(ViewChangesTest, false_view_changes_are_refused_or_move_nobody) {
+TEST_F(ViewChangesTest, false_view_changes_are_refused_or_have_no_effect) {
     const auto fault = make("bad-view-change");
     (void)fault->to_peer({replica(1), Heartbeat{View(7), View(7), {}, {}}});
     std::size_t refused = 0, huge = 0, accepted_locks = 0;
@@ -154,7 +154,7 @@ TEST_F(ViewChangesTest, corrupt_answers_are_refused_and_withheld_ones_hold_no_bl
     }
 }
 
-TEST_F(ViewChangesTest, endless_answers_repeat_the_past_after_each_question) {
+TEST_F(ViewChangesTest, endless_sync_resends_old_blocks_after_each_request) {
     const auto fault = make("bad-state-transfer=endless");
     (void)fault->to_peer({replica(2), answer()});
     const auto first = actions(*fault, 1'000);
@@ -167,7 +167,7 @@ TEST_F(ViewChangesTest, endless_answers_repeat_the_past_after_each_question) {
     EXPECT_FALSE(actions(*fault, 3).empty());
 }
 
-TEST_F(ViewChangesTest, it_claims_to_be_far_ahead_to_be_asked) {
+TEST_F(ViewChangesTest, a_faulty_sync_source_overstates_its_height_to_attract_requests) {
     const auto fault = make("bad-state-transfer");
     const auto out = fault->to_peer({replica(2), Heartbeat{{}, {}, Height(5), Height(6)}});
     EXPECT_GT(std::get<Heartbeat>(out.front().message).committed, Height(100'000));
@@ -175,7 +175,7 @@ TEST_F(ViewChangesTest, it_claims_to_be_far_ahead_to_be_asked) {
 
 // ---- Readers
 
-TEST_F(ViewChangesTest, a_stale_reader_answers_what_it_answered_first_as_of_now) {
+TEST_F(ViewChangesTest, stale_reads_return_the_first_result_with_the_current_height) {
     const auto fault = make("stale-reads");
     const auto ask = [&](std::uint64_t nonce, const char* key, const char* truth, std::uint64_t executed) {
         wire::Read read;

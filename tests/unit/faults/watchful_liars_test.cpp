@@ -77,7 +77,7 @@ TEST_F(WatchfulLiarsTest, a_slow_feeder_stops_voting_when_the_one_it_feeds_is_ne
     EXPECT_EQ(said(*fault, 1, own), 1U);
 }
 
-TEST_F(WatchfulLiarsTest, who_asks_for_the_unknown_block_of_a_vote_gets_one_from_beyond_every_chain) {
+TEST_F(WatchfulLiarsTest, fetching_the_block_of_a_false_vote_returns_one_at_a_huge_height) {
     const auto fault = make("plant-blocks");
     const BlockPtr known = block(3, genesis().id, {"a"}, 1);
     std::vector<crypto::Digest> unknown;
@@ -137,7 +137,7 @@ TEST_F(WatchfulLiarsTest, a_hoarded_lock_is_shown_when_the_others_have_left_its_
     EXPECT_TRUE(actions(*fault, 80).empty());
 }
 
-TEST_F(WatchfulLiarsTest, votes_and_answers_come_at_the_last_minute) {
+TEST_F(WatchfulLiarsTest, votes_and_responses_are_delayed_until_just_before_the_timeout) {
     const auto fault = make("last-minute");
     const BlockPtr block = this->block(1, genesis().id, {"a"});
     EXPECT_TRUE(actions(*fault, 1).empty());
@@ -156,7 +156,7 @@ TEST_F(WatchfulLiarsTest, votes_and_answers_come_at_the_last_minute) {
     EXPECT_EQ(left, (std::map<std::string, std::uint64_t>{{"BLOCKS", 50}, {"VOTE", 330}}));
 }
 
-TEST_F(WatchfulLiarsTest, a_friend_in_fair_weather_is_gone_when_somebody_is_behind) {
+TEST_F(WatchfulLiarsTest, a_fair_weather_replica_goes_silent_when_a_peer_lags) {
     const auto fault = make("fair-weather");
     const Vote own = vote(0, genesis(), {}, 0);
     for (std::uint16_t peer = 1; peer < n; ++peer) {
@@ -173,7 +173,7 @@ TEST_F(WatchfulLiarsTest, a_friend_in_fair_weather_is_gone_when_somebody_is_behi
     EXPECT_EQ(said(*fault, 1, own), 0U) << "nobody was heard for a second";
 }
 
-TEST_F(WatchfulLiarsTest, who_plays_dead_denies_its_part_and_changes_nothing_else) {
+TEST_F(WatchfulLiarsTest, playing_dead_only_reports_that_the_replica_does_not_participate) {
     const auto fault = make("play-dead");
     Heartbeat own = beat(3, 7);
     own.hears = 0b1111;
