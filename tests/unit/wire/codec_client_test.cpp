@@ -17,7 +17,7 @@ Result<ClientMessage> decode(const v1::ClientFrame& frame) {
     return decode_client(view_of(bytes));
 }
 
-RC_GTEST_PROP(CodecClient, every_message_survives_the_wire, ()) {
+RC_GTEST_PROP(CodecClient, every_message_round_trips, ()) {
     const ClientMessage message = any_client_message();
     const auto decoded = decode_client(encode(message));
     RC_ASSERT(decoded.has_value());
@@ -37,7 +37,7 @@ RC_GTEST_PROP(CodecClient, cut_or_changed_frames_never_crash, ()) {
     }
 }
 
-TEST(CodecClient, a_truncated_envelope_is_refused_by_name) {
+TEST(CodecClient, a_truncated_envelope_is_refused_with_the_message_type) {
     EXPECT_TRUE(rc::check([] {
         const Bytes good = encode(ClientMessage(Submit{any_envelope()}));
         v1::ClientFrame frame;
@@ -49,7 +49,7 @@ TEST(CodecClient, a_truncated_envelope_is_refused_by_name) {
     }));
 }
 
-TEST(CodecClient, bounds_are_checked) {
+TEST(CodecClient, fields_beyond_their_limits_are_refused) {
     v1::ClientFrame frame;
     frame.set_submit(std::string(limits::envelope_bytes_max + 1, 'x'));
     EXPECT_FALSE(decode(frame));
@@ -67,7 +67,7 @@ TEST(CodecClient, bounds_are_checked) {
     EXPECT_FALSE(decode(frame));
 }
 
-RC_GTEST_PROP(CodecClient, submits_and_nothing_else_begin_as_one, ()) {
+RC_GTEST_PROP(CodecClient, only_a_submit_is_recognized_as_one_by_its_first_bytes, ()) {
     const ClientMessage message = any_client_message();
     RC_ASSERT(begins_as_submit(encode(message)) == std::holds_alternative<Submit>(message));
 }

@@ -21,7 +21,7 @@ Result<PeerMessage> decode(const v1::PeerFrame& frame) {
     return decode_peer(context(), view_of(bytes));
 }
 
-RC_GTEST_PROP(CodecPeer, every_message_survives_the_wire, ()) {
+RC_GTEST_PROP(CodecPeer, every_message_round_trips, ()) {
     const PeerMessage message = any_peer_message();
     RC_TAG(std::string(name_of(message)));
     const auto decoded = decode_peer(context(), encode(message));
@@ -30,7 +30,7 @@ RC_GTEST_PROP(CodecPeer, every_message_survives_the_wire, ()) {
     RC_ASSERT(unchanged);
 }
 
-RC_GTEST_PROP(CodecPeer, a_cut_frame_is_refused_or_another_message_never_a_crash, ()) {
+RC_GTEST_PROP(CodecPeer, a_truncated_frame_never_crashes_the_decoder, ()) {
     const Bytes whole = encode(any_peer_message());
     const auto size = *rc::gen::inRange<std::size_t>(0, whole.size());
     const auto decoded = decode_peer(context(), ByteView(whole).first(size));
@@ -41,7 +41,7 @@ RC_GTEST_PROP(CodecPeer, a_cut_frame_is_refused_or_another_message_never_a_crash
     }
 }
 
-RC_GTEST_PROP(CodecPeer, a_changed_byte_is_refused_or_another_message_never_a_crash, ()) {
+RC_GTEST_PROP(CodecPeer, a_changed_byte_never_crashes_the_decoder, ()) {
     Bytes bytes = encode(any_peer_message());
     RC_PRE(!bytes.empty());
     const auto at = *rc::gen::inRange<std::size_t>(0, bytes.size());
@@ -135,7 +135,7 @@ TEST(CodecPeer, unused_announcements_limits_and_padding_are_not_encoded) {
     EXPECT_EQ(to_hex(encode(ClockProbe{7})), "b201020807");
 }
 
-TEST(CodecPeer, a_frame_without_a_message_is_refused_by_name) {
+TEST(CodecPeer, a_frame_without_a_message_is_refused) {
     const auto empty = decode_peer(context(), {});
     ASSERT_FALSE(empty);
     EXPECT_EQ(empty.error().code, Errc::invalid_argument);
@@ -173,7 +173,7 @@ TEST(CodecPeer, fetch_asks_for_a_bounded_number_of_whole_ids) {
     EXPECT_FALSE(decode(frame));
 }
 
-TEST(CodecPeer, a_block_whose_body_is_not_the_headers_is_refused) {
+TEST(CodecPeer, a_block_whose_body_does_not_match_its_header_is_refused) {
     EXPECT_TRUE(rc::check([] {
         const Bytes good = encode(PeerMessage(Propose{any_block(), Height(0)}));
         v1::PeerFrame frame;

@@ -30,7 +30,7 @@ TEST(CodecReplica, a_reply_encodes_wants_copy_only_if_it_is_set) {
     EXPECT_TRUE(std::get<Reply>(decode_replica(frames[0]).value()).wants_copy) << "a split reply keeps the field";
 }
 
-RC_GTEST_PROP(CodecReplica, every_message_survives_the_wire, ()) {
+RC_GTEST_PROP(CodecReplica, every_message_round_trips, ()) {
     const ReplicaMessage message = any_replica_message();
     const auto decoded = decode_replica(encode(message));
     RC_ASSERT(decoded.has_value());
@@ -117,7 +117,7 @@ TEST(CodecReplica, more_outcomes_than_an_envelope_holds_are_refused) {
     EXPECT_FALSE(decode(frame));
 }
 
-TEST(CodecReplica, bounds_are_checked) {
+TEST(CodecReplica, fields_beyond_their_limits_are_refused) {
     v1::ReplicaFrame frame;
     frame.mutable_welcome()->set_replica(limits::replicas_max);
     EXPECT_FALSE(decode(frame));
@@ -147,7 +147,7 @@ TEST(CodecReplica, bounds_are_checked) {
     EXPECT_FALSE(decode(frame));
 }
 
-TEST(CodecReplica, long_texts_are_cut_before_they_leave) {
+TEST(CodecReplica, long_texts_are_truncated_when_encoded) {
     const Refusal refusal{consensus::ReplicaIndex(1), RefusalCode::busy, false, {}, 1, std::string(5'000, 'w')};
     const auto decoded = decode_replica(encode(ReplicaMessage(refusal)));
     ASSERT_TRUE(decoded) << decoded.error().message;

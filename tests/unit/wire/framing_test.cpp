@@ -84,7 +84,7 @@ TEST(Framing, the_bound_can_change_between_two_frames_that_came_together) {
     EXPECT_EQ((*second)->size(), 50U);
 }
 
-TEST(Framing, taken_bytes_do_not_pile_up) {
+TEST(Framing, a_long_stream_of_unaligned_reads_yields_every_frame) {
     FrameReader reader(1'000);
     Bytes stream;
     for (int i = 0; i < 10; ++i) {

@@ -99,7 +99,7 @@ TEST(HostileFrames, a_length_that_promises_more_than_there_is_is_refused) {
     }
 }
 
-TEST(HostileFrames, a_million_unknown_fields_cost_what_they_weigh) {
+TEST(HostileFrames, a_million_unknown_fields_are_refused_in_bounded_memory) {
     const Bytes frame = empty_fields(15, 2'000'000);
     const long before = resident_peak_kib();
     EXPECT_FALSE(decode_client(frame));
@@ -107,7 +107,7 @@ TEST(HostileFrames, a_million_unknown_fields_cost_what_they_weigh) {
     EXPECT_LT(resident_peak_kib() - before, 48 * 1024);
 }
 
-TEST(HostileFrames, groups_are_refused) {
+TEST(HostileFrames, protobuf_groups_are_refused) {
     Bytes frame;
     for (int i = 0; i < 100'000; ++i) {
         put_varint(frame, 9U << 3U | 3U);  // start group, never ended

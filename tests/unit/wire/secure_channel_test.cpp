@@ -53,7 +53,7 @@ class SecureChannelTest : public testing::Test {
     crypto::Identity stranger_ = crypto::Identity::from_seed(seed_of(3));
 };
 
-TEST_F(SecureChannelTest, both_ends_know_each_other_and_talk) {
+TEST_F(SecureChannelTest, both_ends_authenticate_and_exchange_frames) {
     SecureChannel client = caller();
     SecureChannel replica = answerer();
     EXPECT_TRUE(replica.start().empty());
@@ -155,7 +155,7 @@ TEST_F(SecureChannelTest, the_stream_may_be_split_anywhere_and_the_first_frames_
     }));
 }
 
-TEST_F(SecureChannelTest, an_unknown_key_is_told_so) {
+TEST_F(SecureChannelTest, a_caller_with_an_unknown_key_receives_that_reason) {
     SecureChannel client = caller();
     SecureChannel replica = answerer(false);
     const auto refused = replica.receive(client.start());
@@ -168,7 +168,7 @@ TEST_F(SecureChannelTest, an_unknown_key_is_told_so) {
     EXPECT_TRUE(replica.take_refusal().empty());
 }
 
-TEST_F(SecureChannelTest, another_cluster_is_not_a_question_of_keys) {
+TEST_F(SecureChannelTest, a_wrong_cluster_is_not_reported_as_an_unknown_key) {
     SecureChannel client = caller(2);
     SecureChannel replica = answerer();
     ASSERT_FALSE(replica.receive(client.start()));
@@ -177,7 +177,7 @@ TEST_F(SecureChannelTest, another_cluster_is_not_a_question_of_keys) {
     EXPECT_EQ(told.error().code, Errc::conflict);
 }
 
-TEST_F(SecureChannelTest, an_impostor_in_the_replicas_place_is_found_out) {
+TEST_F(SecureChannelTest, a_server_without_the_replicas_key_is_rejected) {
     SecureChannel client = caller();
     SecureChannel impostor = SecureChannel::responder(options(stranger_, crypto::LinkRole::replica),
                                                       [](const crypto::LinkPeer&) { return true; });
@@ -187,7 +187,7 @@ TEST_F(SecureChannelTest, an_impostor_in_the_replicas_place_is_found_out) {
     EXPECT_FALSE(client.established());
 }
 
-TEST_F(SecureChannelTest, nothing_is_taken_from_a_channel_that_failed) {
+TEST_F(SecureChannelTest, a_failed_channel_delivers_no_further_frames) {
     SecureChannel client = caller();
     SecureChannel replica = answerer();
     establish(client, replica);
@@ -206,7 +206,7 @@ TEST_F(SecureChannelTest, a_replayed_frame_is_refused) {
     EXPECT_FALSE(replica.receive(frame));
 }
 
-TEST_F(SecureChannelTest, a_stranger_may_not_announce_more_than_a_handshake_frame) {
+TEST_F(SecureChannelTest, an_oversized_frame_is_refused_before_authentication) {
     SecureChannel replica = answerer();
     EXPECT_FALSE(replica.receive(Bytes{0x02, 0x02, 0x00, 0x00}));  // 514
     SecureChannel other = answerer();
