@@ -24,14 +24,14 @@ TEST(ConnectionLossTest, a_gateway_that_never_reached_a_quorum_waits_for_its_pro
     EXPECT_FALSE(loss.observe(of_four(2, 2)));
 }
 
-TEST(ConnectionLossTest, a_membership_change_is_no_loss) {
+TEST(ConnectionLossTest, a_membership_change_does_not_count_as_a_lost_quorum) {
     ConnectionLoss loss;
     EXPECT_FALSE(loss.observe(of_four(4, 0)));
     EXPECT_FALSE(loss.observe(of_four(0, 0))) << "the connections close before the client learns of the new epoch";
     EXPECT_FALSE(loss.observe(of_four(2, 2, 1)));
 }
 
-TEST(ConnectionLossTest, a_removed_key_is_no_loss) {
+TEST(ConnectionLossTest, a_removed_client_key_does_not_count_as_a_lost_quorum) {
     ConnectionLoss loss;
     EXPECT_FALSE(loss.observe(of_four(4, 0)));
     client::Connections removed = of_four(0, 4);
