@@ -124,7 +124,7 @@ TEST(ClusterHealth, no_commit_is_promised_while_the_clocks_are_split) {
     EXPECT_THAT(verdict_of(rows), StartsWith("NOT HEALTHY, writes may not commit: 4 of 4"));
 }
 
-TEST(ClusterHealth, healthy_is_said_only_when_everybody_takes_part) {
+TEST(ClusterHealth, healthy_requires_all_replicas_to_participate) {
     Json rows = answers(4);
     EXPECT_EQ(verdict_of(rows), "healthy: 4 replicas, byzantine fault model, tolerates 1 faulty, quorum 3");
     take_down(rows, 2);
@@ -139,7 +139,7 @@ TEST(ClusterHealth, healthy_is_said_only_when_everybody_takes_part) {
     EXPECT_FALSE(health_of(rows).is_usable());
 }
 
-TEST(ClusterHealth, who_gives_a_reason_that_hinders_does_not_count) {
+TEST(ClusterHealth, a_replica_with_a_blocking_problem_does_not_count_as_participating) {
     for (const char* what : {"part", "all"}) {
         Json rows = answers(4);
         hinder(rows[3], what);
@@ -151,7 +151,7 @@ TEST(ClusterHealth, who_gives_a_reason_that_hinders_does_not_count) {
     EXPECT_EQ(health_of(rows).tolerates, 1U);
 }
 
-TEST(ClusterHealth, writes_need_a_quorum_that_takes_them) {
+TEST(ClusterHealth, writes_need_a_quorum_that_accepts_them) {
     Json rows = answers(4);
     refuse_writes(rows[0]);
     EXPECT_TRUE(health_of(rows).is_usable());
@@ -165,7 +165,7 @@ TEST(ClusterHealth, writes_need_a_quorum_that_takes_them) {
     EXPECT_THAT(verdict_of(rows), HasSubstr("4 of 4 replicas take part, 2 of them refuse writes"));
 }
 
-TEST(ClusterHealth, nobody_takes_part_by_its_own_word_alone) {
+TEST(ClusterHealth, participation_needs_confirmation_by_peers) {
     Json rows = answers(4);
     for (const std::size_t honest : {0U, 1U, 2U}) {
         rows[honest]["works_with"] = {0, 1, 2};
@@ -184,7 +184,7 @@ TEST(ClusterHealth, replicas_of_release_2c1d6a4_count_by_their_role) {
     EXPECT_EQ(health_of(rows).taking_part.size(), 4U) << "one has been upgraded";
 }
 
-TEST(ClusterHealth, nonsense_is_no_part) {
+TEST(ClusterHealth, a_malformed_role_does_not_count_as_participating) {
     Json rows = answers(4);
     rows[0]["reasons"] = "all";
     rows[1]["reasons"] = {1, nullptr, {{"hinders", 7}}};

@@ -74,7 +74,7 @@ class AuditEntries : public testing::Test {
     kvstore::Revision revision_;
 };
 
-TEST_F(AuditEntries, of_writes_only_below_the_prefixes_and_each_with_its_own_author) {
+TEST_F(AuditEntries, cover_only_writes_below_the_prefixes_and_name_each_author) {
     put(1, "a/1");
     execute(2, kvstore::Range{bytes_of("a/1")});
     put(1, "b/1");
@@ -86,7 +86,7 @@ TEST_F(AuditEntries, of_writes_only_below_the_prefixes_and_each_with_its_own_aut
         ElementsAre(R"("key_written"0"admin""a/1")", R"("key_written"3"alice""a/2")", R"("key_expired"--"a/1")"));
 }
 
-TEST_F(AuditEntries, no_key_gets_out_of_its_field) {
+TEST_F(AuditEntries, keys_are_escaped_so_that_they_cannot_forge_a_field) {
     for (const char* key : {"\"}\n{\"event\":", "\"}{\\", "M\xC3\xBC\xE2\x80\xA8", "\xFF"}) {
         execute(2, kvstore::Delete{bytes_of(key)}, Status::denied);
     }
@@ -107,7 +107,7 @@ TEST_F(AuditEntries, name_a_client_that_came_and_went_within_the_block) {
                     R"("refused""admin""admin")", R"(!"client_removed""admin""brief")"));
 }
 
-TEST_F(AuditEntries, tell_of_a_proposal_that_has_run_out) {
+TEST_F(AuditEntries, record_an_expired_proposal) {
     consensus::Governance before;
     before.proposals.push_back({founders_.successor(), key_of(1), {}});
     rules_.governance = std::make_shared<const consensus::Governance>(before);
@@ -127,7 +127,7 @@ TEST_F(AuditEntries, record_the_last_approval_and_the_actions_without_values) {
                             R"("proposal_executed"[{"operation":"put","key":"k","revision":0,"value_bytes":6}])"));
 }
 
-TEST(EntryBudget, no_source_uses_up_anothers_and_what_is_over_is_counted) {
+TEST(EntryBudget, each_source_has_its_own_budget_and_the_excess_is_counted) {
     EntryBudget budget(2, 2);
     std::string taken;
     for (const char source : std::string("aaaabcdb")) {

@@ -67,7 +67,7 @@ TEST(SlewedClockTest, reaches_the_wall_clock_in_the_end) {
     EXPECT_EQ(static_cast<std::int64_t>(clock.now_ms()), fake.wall / 1'000);
 }
 
-RC_GTEST_PROP(SlewedClockProperty, never_goes_back_and_never_runs_away,
+RC_GTEST_PROP(SlewedClockProperty, never_goes_backward_and_keeps_a_bounded_rate,
               (std::vector<std::pair<std::uint16_t, std::int32_t>> steps)) {
     Fake fake;
     SlewedClock clock(fake.source());
@@ -85,7 +85,7 @@ RC_GTEST_PROP(SlewedClockProperty, never_goes_back_and_never_runs_away,
 // ---- From one process to the next
 
 // Started ten minutes behind, then the time service stepped the wall clock, before or after the process ended.
-TEST(SlewedClockTest, the_next_process_goes_on_where_the_last_one_was) {
+TEST(SlewedClockTest, a_restarted_process_continues_from_the_saved_time) {
     for (const bool stepped_while_down : {false, true}) {
         Fake fake;
         SlewedClock before(fake.source("run 1"));
@@ -103,7 +103,7 @@ TEST(SlewedClockTest, the_next_process_goes_on_where_the_last_one_was) {
 }
 
 // What CLOCK_BOOTTIME counted says nothing then.
-TEST(SlewedClockTest, after_a_restart_of_the_machine_it_goes_on_from_its_distance_to_the_wall_clock) {
+TEST(SlewedClockTest, a_reboot_preserves_the_offset_from_the_wall_clock) {
     Fake fake;
     SlewedClock before(fake.source("run 1"));
     fake.wall += hour;
@@ -116,7 +116,7 @@ TEST(SlewedClockTest, after_a_restart_of_the_machine_it_goes_on_from_its_distanc
     EXPECT_EQ(SlewedClock(fake.source("run 2"), record).now_us(), static_cast<std::uint64_t>(fake.wall - behind));
 }
 
-TEST(SlewedClockTest, a_record_lasts_until_the_clock_moves_against_what_it_follows) {
+TEST(SlewedClockTest, the_saved_record_is_outdated_only_when_the_clock_is_slewed) {
     Fake fake;
     SlewedClock clock(fake.source("run 1"));
     const ClockRecord record = clock.record();
@@ -130,7 +130,7 @@ TEST(SlewedClockTest, a_record_lasts_until_the_clock_moves_against_what_it_follo
     EXPECT_FALSE(clock.has_left(clock.record()));
 }
 
-TEST(ClockRecordTest, a_damaged_line_counts_for_nothing) {
+TEST(ClockRecordTest, a_corrupt_record_is_ignored) {
     const std::filesystem::path data =
         std::filesystem::temp_directory_path() / ("loyal-clock-" + std::to_string(::getpid()));
     std::filesystem::create_directories(data);
@@ -148,7 +148,7 @@ TEST(ClockRecordTest, a_damaged_line_counts_for_nothing) {
     std::filesystem::remove_all(data);
 }
 
-TEST(ClockRecordFileTest, it_holds_what_was_said_last_and_tries_again) {
+TEST(ClockRecordFileTest, stores_the_latest_record_and_retries_a_failed_write) {
     const std::filesystem::path data =
         std::filesystem::temp_directory_path() / ("loyal-clock-file-" + std::to_string(::getpid()));
     const ClockRecord record{"run", 1, 2, 3}, later{"run", 4, 5, 6};
@@ -169,7 +169,7 @@ TEST(ClockRecordFileTest, it_holds_what_was_said_last_and_tries_again) {
 
 // ---- What operators are told
 
-TEST(TimeAhead, one_machines_wrong_clock_is_not_the_clusters) {
+TEST(TimeAhead, one_wrong_local_clock_does_not_count_as_cluster_time) {
     ClockRecord clock;
     clock.wall_us = 5 * hour;
     clock.time_us = 6 * hour;
@@ -196,7 +196,7 @@ struct StepWatch {
     }
 };
 
-TEST(ClockStepsTest, a_step_is_noticed_once_and_its_size_is_told) {
+TEST(ClockStepsTest, a_step_is_reported_once_with_its_size) {
     for (const std::int64_t step : {-hour, 10 * a_second, -200'000L}) {
         StepWatch watch;
         for (int i = 0; i < 100; ++i) {
@@ -214,7 +214,7 @@ TEST(ClockStepsTest, a_step_is_noticed_once_and_its_size_is_told) {
     }
 }
 
-TEST(ClockStepsTest, a_long_sleep_and_a_pause_between_readings_are_no_steps) {
+TEST(ClockStepsTest, a_long_sleep_or_a_pause_between_readings_is_not_a_step) {
     StepWatch watch;
     EXPECT_FALSE(watch.pass(10'000));
     EXPECT_FALSE(watch.pass(hour));

@@ -181,7 +181,7 @@ TEST(Health, a_replica_that_works_with_the_others_is_healthy) {
     EXPECT_EQ(spare_replicas(well()), 1U);
 }
 
-TEST(Health, a_peer_whose_clock_is_apart_is_not_spare) {
+TEST(Health, a_peer_with_clock_skew_does_not_count_as_a_spare_replica) {
     Report report = well();
     report.clock.peers.resize(4);
     report.clock.peers[0] = PeerClock{.is_apart = true};
@@ -195,7 +195,7 @@ TEST(Health, short_throttling_and_a_quota_below_80_percent_are_not_problems) {
     EXPECT_TRUE(reasons_of(report).empty());
 }
 
-TEST(Health, every_reason_has_its_sentence_its_remedy_and_what_it_hinders) {
+TEST(Health, every_reason_has_a_text_a_remedy_and_an_impact) {
     for (const Case& wanted : cases()) {
         SCOPED_TRACE(wanted.name);
         Report report = well();
@@ -223,7 +223,7 @@ TEST(Health, every_reason_has_its_sentence_its_remedy_and_what_it_hinders) {
 }
 
 // The disk may say that it has room: a quota, or the metadata of the file system, has none.
-TEST(Health, a_log_that_finds_no_room_keeps_its_replica_from_taking_part) {
+TEST(Health, a_replica_whose_log_has_no_disk_space_does_not_participate) {
     Report report = well();
     report.log_waits = true;
     report.refuses_writes = true;
@@ -277,7 +277,7 @@ TEST(Health, too_many_empty_data_directories_point_to_the_volumes_or_a_restore) 
     }
 }
 
-TEST(Health, a_moment_without_a_primary_is_nothing) {
+TEST(Health, a_brief_absence_of_the_primary_is_not_a_problem) {
     Report report = well();
     report.peers.apart_ms = 900;
     report.oldest_request_ms = 900;
@@ -289,7 +289,7 @@ TEST(Health, a_moment_without_a_primary_is_nothing) {
     EXPECT_EQ(spare_replicas(report), 0U);
 }
 
-TEST(Health, an_old_request_beside_fresh_commits_is_no_standstill) {
+TEST(Health, an_old_request_is_not_a_stall_while_blocks_commit) {
     Report report = well();
     report.oldest_request_ms = 60'000;
     report.last_commit_ms = 10;
@@ -298,7 +298,7 @@ TEST(Health, an_old_request_beside_fresh_commits_is_no_standstill) {
     EXPECT_FALSE(is_healthy(report)) << "nothing was committed since start";
 }
 
-TEST(Health, a_lonely_replica_names_who_is_missing) {
+TEST(Health, an_isolated_replica_names_the_missing_peers) {
     Report report = well();
     report.peers.apart_ms = 7'500;
     report.peers.words[0].silent = true;
@@ -309,7 +309,7 @@ TEST(Health, a_lonely_replica_names_who_is_missing) {
     EXPECT_EQ(reasons_of(report).size(), 1U) << "who takes no part itself misses no quorum";
 }
 
-TEST(Health, settings_that_part_the_cluster_are_named_first_where_they_matter) {
+TEST(Health, a_quorum_lost_to_differing_settings_names_the_cluster_file_as_remedy) {
     Report report = well();
     report.peers.words[0].refused = "replica 0 has window 4, this replica has 8";
     report.peers.words[1].refused = "replica 1 has window 4, this replica has 8";
@@ -321,7 +321,7 @@ TEST(Health, settings_that_part_the_cluster_are_named_first_where_they_matter) {
     EXPECT_FALSE(is_healthy(report));
 }
 
-TEST(Health, a_replica_that_has_just_started_does_not_know_yet_with_whom_it_works) {
+TEST(Health, works_with_is_null_right_after_startup) {
     Report report = well();
     report.peers.circle = 0;
     report.peers.apart_ms = 100;

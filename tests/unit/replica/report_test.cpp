@@ -77,7 +77,7 @@ Report with_numbers() {
     return report;
 }
 
-TEST(ReportTest, status_tells_clocks_suspicion_and_costs) {
+TEST(ReportTest, status_reports_clocks_suspicion_and_costs) {
     const auto json = nlohmann::json::parse(status_json(with_numbers()));
     EXPECT_EQ(json["clock"]["offset_ms"], -1500.25);
     EXPECT_EQ(json["clock"]["uncertainty_ms"], 0.125);
@@ -125,7 +125,7 @@ TEST(ReportTest, a_clock_without_a_majority_to_compare_with_has_no_offset) {
     }
 }
 
-TEST(ReportTest, metrics_tell_clocks_suspicion_and_costs) {
+TEST(ReportTest, metrics_report_clocks_suspicion_and_costs) {
     const std::string text = metrics_text(with_numbers());
     for (const char* line : {"loyal_suspicion_phi{peer=\"0\"} 8.25",
                              "loyal_suspicion_phi{peer=\"1\"} +Inf",
@@ -162,7 +162,7 @@ TEST(ReportTest, metrics_tell_clocks_suspicion_and_costs) {
     }
 }
 
-TEST(ReportTest, roles) {
+TEST(ReportTest, halted_and_recovering_take_precedence_over_the_primary_role) {
     Report report = healthy();
     report.core.is_primary = true;
     EXPECT_EQ(role_of(report), "primary");
@@ -207,7 +207,7 @@ TEST(ReportTest, a_replica_that_recovers_says_so_and_is_not_healthy) {
     EXPECT_FALSE(is_healthy(report));
 }
 
-TEST(ReportTest, healthy_needs_links_to_a_quorum_and_execution) {
+TEST(ReportTest, healthy_needs_connections_to_a_quorum_and_execution) {
     EXPECT_TRUE(is_healthy(healthy()));
     Report report = healthy();
     report.peer_links = 2;

@@ -31,7 +31,7 @@ SlownessReport after(unsigned count, SlownessMonitor& pace, Durations& syncs, co
     return pace.view();
 }
 
-TEST(SlownessMonitor, most_syncs_over_a_tenth_of_a_second_are_a_slow_disk) {
+TEST(SlownessMonitor, a_disk_is_slow_if_most_syncs_exceed_100_ms) {
     SlownessMonitor pace(4, 1);
     Durations syncs;
     const auto slow = [&](unsigned, SlownessMonitor::ThreadTimes&) {
@@ -43,7 +43,7 @@ TEST(SlownessMonitor, most_syncs_over_a_tenth_of_a_second_are_a_slow_disk) {
     EXPECT_TRUE(after(11, pace, syncs, slow).slow_disk);
 }
 
-TEST(SlownessMonitor, one_long_wait_among_quick_syncs_is_no_slow_disk) {
+TEST(SlownessMonitor, one_long_sync_does_not_mark_the_disk_as_slow) {
     SlownessMonitor pace(4, 1);
     Durations syncs;
     syncs.add(seconds(20));
@@ -110,7 +110,7 @@ TEST(DiskCall, only_the_outermost_call_of_a_thread_is_pending) {
 
 constexpr consensus::Height highest{1'000'000};
 
-TEST(SlownessMonitor, a_peer_is_late_by_what_its_votes_come_after_those_of_the_others) {
+TEST(SlownessMonitor, a_peers_delay_is_measured_against_the_votes_of_the_others) {
     SlownessMonitor pace(4, 1);
     Durations syncs;
     std::uint64_t height = 0;
@@ -145,7 +145,7 @@ TEST(SlownessMonitor, a_distant_peer_is_slow_only_if_its_round_trip_does_not_exp
     EXPECT_EQ(view.slow_peers, (std::vector<bool>{false, false, false, true, false}));
 }
 
-TEST(SlownessMonitor, one_vote_that_came_very_late_makes_no_slow_peer) {
+TEST(SlownessMonitor, one_late_vote_does_not_mark_a_peer_as_slow) {
     SlownessMonitor pace(4, 1);
     Durations syncs;
     const SlownessReport view = after(12, pace, syncs, [&](unsigned i, SlownessMonitor::ThreadTimes&) {
@@ -159,7 +159,7 @@ TEST(SlownessMonitor, one_vote_that_came_very_late_makes_no_slow_peer) {
     EXPECT_FALSE(view.slow_peers[2]);
 }
 
-TEST(SlownessMonitor, votes_of_nobody_and_for_blocks_that_cannot_be_there_do_not_count) {
+TEST(SlownessMonitor, votes_of_unknown_replicas_or_for_impossible_heights_are_ignored) {
     SlownessMonitor pace(4, 1);
     pace.voted(vote_of(9, 1), highest, start);
     Durations syncs;
@@ -169,7 +169,7 @@ TEST(SlownessMonitor, votes_of_nobody_and_for_blocks_that_cannot_be_there_do_not
     EXPECT_FALSE(view.vote_late_ms[3]);
 }
 
-TEST(SlownessMonitor, the_loop_ran_and_waited_for_a_share_of_the_time) {
+TEST(SlownessMonitor, reports_the_percentages_of_time_that_the_loop_ran_and_waited) {
     SlownessMonitor pace(4, 1);
     Durations syncs;
     const SlownessReport view = after(12, pace, syncs, [&](unsigned, SlownessMonitor::ThreadTimes& loop) {

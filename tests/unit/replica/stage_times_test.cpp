@@ -24,7 +24,7 @@ std::uint64_t count(const StageTimes& times, Stage stage) {
     return times.of(stage).total();
 }
 
-TEST(StageTimes, an_envelope_of_an_own_client_is_followed_into_its_block) {
+TEST(StageTimes, only_envelopes_of_directly_connected_clients_are_timed_and_only_once) {
     StageTimes times;
     crypto::Digest envelope;
     envelope.bytes.fill(7);
@@ -39,7 +39,7 @@ TEST(StageTimes, an_envelope_of_an_own_client_is_followed_into_its_block) {
     EXPECT_EQ(count(times, Stage::ordered), 1U);
 }
 
-TEST(StageTimes, what_was_synced_together_counts_for_each) {
+TEST(StageTimes, a_group_commit_records_a_sample_for_each_write) {
     StageTimes times;
     times.persisting(PersistId(1));
     times.persisting(PersistId(2));
@@ -50,7 +50,7 @@ TEST(StageTimes, what_was_synced_together_counts_for_each) {
     EXPECT_EQ(count(times, Stage::synced), 3U);
 }
 
-TEST(StageTimes, a_block_is_answered_once_after_it_was_executed) {
+TEST(StageTimes, each_executed_block_records_one_reply_sample) {
     StageTimes times;
     times.answered();
     EXPECT_EQ(count(times, Stage::answered), 0U);
@@ -64,7 +64,7 @@ TEST(StageTimes, a_block_is_answered_once_after_it_was_executed) {
     EXPECT_EQ(count(times, Stage::answered), 2U);
 }
 
-TEST(StageTimes, blocks_that_are_executed_again_take_the_place_of_those_that_were_given_up) {
+TEST(StageTimes, reexecuted_blocks_replace_abandoned_ones) {
     StageTimes times;
     times.ordered(block_with(8, {}));
     times.ordered(block_with(9, {}));

@@ -49,7 +49,7 @@ void start_live_watches(HubWorld& world, std::uint64_t count) {
     world.answer_reads();
 }
 
-TEST(WatchHub, tells_the_history_first_and_then_what_happens) {
+TEST(WatchHub, sends_the_history_and_then_live_changes) {
     Committed log = some_writes(20);
     HubWorld world(log);
     world.execute_all();
@@ -102,7 +102,7 @@ TEST(WatchHub, many_runs_of_a_long_history_continue_each_other) {
     EXPECT_TRUE(world.told_of<WatchEvents>(link).back().live);
 }
 
-TEST(WatchHub, progress_counts_what_was_told_and_comes_without_events_too) {
+TEST(WatchHub, progress_counts_the_sent_messages_and_is_also_sent_when_idle) {
     Committed log = some_writes(3);
     HubWorld world(log);
     world.execute_all();
@@ -173,7 +173,7 @@ TEST(WatchHub, a_large_change_waits_for_space_in_its_party_but_not_for_a_cpu_deb
     }
 }
 
-TEST(WatchHub, who_does_not_read_is_told_so_and_fed_when_it_reads_again) {
+TEST(WatchHub, a_slow_reader_is_marked_behind_and_catches_up_when_it_reads_again) {
     Committed log = some_writes(2);
     WatchBounds bounds;
     bounds.recent_bytes = 1'000;
@@ -274,7 +274,7 @@ TEST(WatchHub, no_history_is_read_for_a_connection_that_does_not_read) {
     EXPECT_EQ(world.told_of<WatchEvents>(link).size(), watches);
 }
 
-TEST(WatchHub, asking_again_replaces_and_an_older_asking_changes_nothing) {
+TEST(WatchHub, a_newer_request_replaces_a_watch_and_an_older_one_is_ignored) {
     const Committed log = some_writes(6);
     HubWorld world(log);
     world.execute_all();
@@ -309,7 +309,7 @@ TEST(WatchHub, watches_that_come_and_go_leave_nothing_behind) {
     EXPECT_EQ(world.hub.counters().reads, 1U);
 }
 
-TEST(WatchHub, compacted_denied_and_too_many_are_told) {
+TEST(WatchHub, reports_compacted_denied_and_too_many) {
     const Committed log = some_writes(10);
     WatchBounds bounds;
     bounds.total = 2;
@@ -334,7 +334,7 @@ TEST(WatchHub, compacted_denied_and_too_many_are_told) {
     EXPECT_EQ(world.hub.size(), 1U);
 }
 
-TEST(WatchHub, after_a_new_state_nothing_is_claimed_from_the_old_one) {
+TEST(WatchHub, reads_of_the_old_state_are_discarded_after_a_state_transfer) {
     Committed log = some_writes(10);
     HubWorld world(log);
     for (int i = 0; i < 4; ++i) {
@@ -458,7 +458,7 @@ TEST(WatchHub, a_party_that_holds_all_memory_for_long_keys_makes_room) {
     EXPECT_TRUE(world.told_of<WatchEnd>(other_party).empty());
 }
 
-TEST(WatchHub, a_party_that_holds_all_watches_makes_room_and_is_told) {
+TEST(WatchHub, a_party_that_holds_all_watches_loses_some_and_is_notified) {
     const Committed log = some_writes(1);
     WatchBounds bounds;
     bounds.total = 90;
@@ -666,7 +666,7 @@ TEST_F(CrowdedKey, the_watches_of_a_closed_connection_are_removed_in_steps) {
     EXPECT_EQ(world_->hub.size(), few);
 }
 
-TEST(WatchHub, a_watch_from_a_revision_to_come_is_told_nothing_earlier) {
+TEST(WatchHub, a_watch_from_a_future_revision_gets_no_earlier_events) {
     Committed log = some_writes(3);
     HubWorld world(log);
     world.execute_all();

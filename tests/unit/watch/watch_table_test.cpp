@@ -156,7 +156,7 @@ TEST_F(WatchTableTest, a_prompt_watch_is_behind_once_two_replicas_have_reconnect
     EXPECT_EQ(all_news.back().kind, WatchNews::Kind::behind);
 }
 
-TEST_F(WatchTableTest, one_word_is_none_and_w_are_enough) {
+TEST_F(WatchTableTest, a_change_is_delivered_only_after_f_plus_one_replicas_report_it) {
     begin(Revision(1));
     ASSERT_EQ(askings, 4U);
     EXPECT_EQ(asking[2].after, end_of(Revision(0)));
@@ -170,7 +170,7 @@ TEST_F(WatchTableTest, one_word_is_none_and_w_are_enough) {
     EXPECT_EQ(revisions(), list({1, 2, 4, 5, 7, 8}));
 }
 
-TEST_F(WatchTableTest, a_lie_is_never_told_and_holds_nothing_up) {
+TEST_F(WatchTableTest, a_forged_change_is_never_delivered_and_delays_nothing) {
     begin(Revision(1));
     wire::WatchEvents lie = events(0, 0, 8);
     lie.changes[0].now.value = bytes_of("forged");
@@ -185,7 +185,7 @@ TEST_F(WatchTableTest, a_lie_is_never_told_and_holds_nothing_up) {
     EXPECT_EQ(told[0].now.value, bytes_of("v0"));
 }
 
-TEST_F(WatchTableTest, a_lost_run_is_asked_for_again_from_where_the_watch_is) {
+TEST_F(WatchTableTest, lost_events_are_requested_again_from_the_current_position) {
     begin(Revision(1));
     say(0, events(0, 0, 2));
     say(1, events(1, 0, 2));
@@ -201,7 +201,7 @@ TEST_F(WatchTableTest, a_lost_run_is_asked_for_again_from_where_the_watch_is) {
     EXPECT_EQ(revisions(), list({1, 2, 4, 5, 7, 8}));
 }
 
-TEST_F(WatchTableTest, repeated_and_overtaken_runs_change_nothing) {
+TEST_F(WatchTableTest, duplicate_and_reordered_messages_change_nothing) {
     begin(Revision(1));
     const auto first = events(0, 0, 2);
     const auto second = events(0, 2, 5);
@@ -247,7 +247,7 @@ TEST_F(WatchTableTest, progress_from_before_a_replica_fell_back_to_an_older_stat
     EXPECT_EQ(revisions(), list({4, 5, 7, 8, 10}));
 }
 
-TEST_F(WatchTableTest, a_position_moves_with_the_progress_of_w) {
+TEST_F(WatchTableTest, the_position_advances_with_the_progress_of_f_plus_one_replicas) {
     begin(Revision(1));
     for (std::uint16_t replica = 0; replica < 3; ++replica) {
         say(replica, events(replica, 0, 2));
@@ -260,7 +260,7 @@ TEST_F(WatchTableTest, a_position_moves_with_the_progress_of_w) {
     EXPECT_EQ(asking[3].after, end_of(Revision(60)));  // what one alone says counts for nothing
 }
 
-TEST_F(WatchTableTest, compaction_is_believed_of_w_and_names_where_to_go_on) {
+TEST_F(WatchTableTest, compaction_needs_f_plus_one_reports_and_names_the_restart_revision) {
     begin(Revision(1));
     const auto compacted = [this](std::uint16_t replica, std::uint64_t oldest) {
         return wire::WatchEnd{the_watch, asking[replica].nonce, ++numbers[replica], wire::WatchEndReason::compacted,
@@ -308,7 +308,7 @@ TEST_F(WatchTableTest, a_replica_that_was_compacted_does_not_end_a_watch_that_ot
 }
 
 // C6: from what each has executed so far. Whoever owns the book finds out.
-TEST_F(WatchTableTest, denied_by_w_is_a_question) {
+TEST_F(WatchTableTest, f_plus_one_denials_request_a_check_without_ending_the_watch) {
     begin(Revision(1));
     const auto denied = [this](std::uint16_t replica) {
         return wire::WatchEnd{the_watch, asking[replica].nonce, ++numbers[replica], wire::WatchEndReason::denied, {}};
@@ -327,7 +327,7 @@ TEST_F(WatchTableTest, denied_by_w_is_a_question) {
     EXPECT_EQ(revisions(), list({1, 2, 4, 5}));
 }
 
-TEST_F(WatchTableTest, as_many_watches_as_some_take_are_no_end_while_others_take_more) {
+TEST_F(WatchTableTest, too_many_ends_a_watch_only_when_a_quorum_reports_it) {
     begin(Revision(1));
     const auto full = [this](std::uint16_t replica) {
         return wire::WatchEnd{the_watch, asking[replica].nonce, ++numbers[replica], wire::WatchEndReason::too_many, {}};
@@ -339,7 +339,7 @@ TEST_F(WatchTableTest, as_many_watches_as_some_take_are_no_end_while_others_take
     EXPECT_EQ(all_news.back().ending, WatchNews::Ending::too_many);
 }
 
-TEST_F(WatchTableTest, junk_ahead_takes_bounded_memory_and_honest_words_go_on) {
+TEST_F(WatchTableTest, forged_changes_take_bounded_memory_and_honest_ones_still_arrive) {
     WatchBounds bounds;
     bounds.ahead_bytes = 10'000;
     begin(Revision(1), bounds);
@@ -363,7 +363,7 @@ TEST_F(WatchTableTest, junk_ahead_takes_bounded_memory_and_honest_words_go_on) {
     EXPECT_EQ(revisions(), list({1, 2, 4, 5, 7, 8, 10, 11}));
 }
 
-TEST_F(WatchTableTest, an_honest_one_that_was_too_far_ahead_is_asked_again_when_the_others_have_come) {
+TEST_F(WatchTableTest, a_replica_that_ran_too_far_ahead_is_asked_again_when_the_others_catch_up) {
     WatchBounds bounds;
     bounds.ahead_bytes = 2 * sizeof(Change) + 100;  // two changes
     begin(Revision(1), bounds);
@@ -452,7 +452,7 @@ TEST_F(WatchTableTest, a_mute_replica_is_asked_less_and_less_often) {
     EXPECT_LT(askings, 12U);
 }
 
-TEST_F(WatchTableTest, in_the_crash_model_one_word_is_enough) {
+TEST_F(WatchTableTest, one_report_suffices_in_the_crash_model) {
     book.emplace(consensus::Quorum::of(consensus::FaultModel::crash, 3), WatchBounds{});
     for (std::uint16_t i = 0; i < 3; ++i) {
         book->connected(ReplicaIndex(i), now);

@@ -277,13 +277,13 @@ void run_seeds(Traitor traitor) {
     }
 }
 
-TEST(WatchWay, nothing_is_lost_repeated_or_out_of_order_over_bad_links) {
+TEST(WatchWay, nothing_is_lost_repeated_or_out_of_order_over_bad_connections) {
     run_seeds(Traitor::none);
 }
-TEST(WatchWay, with_a_mute_replica) {
+TEST(WatchWay, all_changes_arrive_despite_a_silent_replica) {
     run_seeds(Traitor::mute);
 }
-TEST(WatchWay, with_a_liar) {
+TEST(WatchWay, all_changes_arrive_despite_a_lying_replica) {
     run_seeds(Traitor::liar);
 }
 

@@ -58,7 +58,7 @@ class DataDirectoryTest : public ::testing::Test {
     config::Cluster cluster_ = config::test::sample_cluster();
 };
 
-TEST_F(DataDirectoryTest, a_new_folder_opens_as_a_new_replica) {
+TEST_F(DataDirectoryTest, a_new_directory_opens_as_a_new_replica) {
     create();
     auto opened = open_data_directory(cluster_, {cluster_.cluster_id, 0}, data());
     ASSERT_TRUE(opened) << opened.error().message;
@@ -83,7 +83,7 @@ TEST_F(DataDirectoryTest, a_path_may_be_relative_and_end_with_a_slash) {
     fs::current_path(before);
 }
 
-TEST_F(DataDirectoryTest, another_checkpoint_interval_than_the_states_is_an_error_of_the_file_that_names_both) {
+TEST_F(DataDirectoryTest, a_changed_checkpoint_interval_is_a_config_error_that_names_both_values) {
     create();
     const std::uint64_t begun_with = cluster_.checkpoint_interval;
     {
@@ -114,7 +114,7 @@ TEST_F(DataDirectoryTest, another_checkpoint_interval_than_the_states_is_an_erro
 }
 
 // "Never started as new": it is made anew, for a replica that may have forgotten votes.
-TEST_F(DataDirectoryTest, a_missing_folder_is_a_lost_disk_and_made_anew_for_an_amnesiac) {
+TEST_F(DataDirectoryTest, a_missing_directory_is_recreated_and_the_replica_is_amnesiac) {
     {
         auto opened = open_data_directory(cluster_, {cluster_.cluster_id, 0}, data());
         ASSERT_TRUE(opened) << opened.error().message;
@@ -163,7 +163,7 @@ TEST_F(DataDirectoryTest, the_log_of_release_2c1d6a4_becomes_files_and_keeps_its
     }
 }
 
-TEST_F(DataDirectoryTest, a_new_folder_has_the_newest_formats_and_one_of_a_later_release_is_refused) {
+TEST_F(DataDirectoryTest, a_new_directory_has_the_newest_formats_and_one_of_a_later_release_is_refused) {
     create();
     ASSERT_TRUE(open_data_directory(cluster_, {cluster_.cluster_id, 0}, data()));
     EXPECT_FALSE(kvstore::has_released_log(data() / "log"));
@@ -175,7 +175,7 @@ TEST_F(DataDirectoryTest, a_new_folder_has_the_newest_formats_and_one_of_a_later
 }
 
 // The power fails between the first file of the new log and the record in it that says what was lost.
-TEST_F(DataDirectoryTest, a_log_that_was_being_made_anew_is_still_of_a_replica_that_was_before) {
+TEST_F(DataDirectoryTest, a_replica_stays_amnesiac_if_recreating_its_log_is_interrupted) {
     kvstore::write_instead = write_zeros_only;
     const StartError error = failure();
     kvstore::write_instead = nullptr;
@@ -186,7 +186,7 @@ TEST_F(DataDirectoryTest, a_log_that_was_being_made_anew_is_still_of_a_replica_t
     EXPECT_TRUE(opened->recovered.voting.amnesiac);
 }
 
-TEST_F(DataDirectoryTest, a_folder_that_was_being_made_anew_is_still_of_a_replica_that_was_before) {
+TEST_F(DataDirectoryTest, a_replica_stays_amnesiac_if_recreating_its_directory_is_interrupted) {
     create();
     fs::remove_all(data());
     ASSERT_TRUE(open_data_directory(cluster_, {cluster_.cluster_id, 0}, data()));
@@ -196,7 +196,7 @@ TEST_F(DataDirectoryTest, a_folder_that_was_being_made_anew_is_still_of_a_replic
     EXPECT_TRUE(opened->recovered.voting.amnesiac);
 }
 
-TEST_F(DataDirectoryTest, a_folder_without_a_birth_record_is_kept_aside) {
+TEST_F(DataDirectoryTest, a_directory_without_an_identity_file_is_moved_aside) {
     create();
     ASSERT_TRUE(open_data_directory(cluster_, {cluster_.cluster_id, 0}, data()));
     fs::remove(data() / "birth");
@@ -314,7 +314,7 @@ TEST_F(DataDirectoryTest, a_corrupt_log_of_the_first_release_is_set_aside_alone)
 
 // ---- Lost logs
 
-TEST_F(DataDirectoryTest, a_lost_log_makes_an_amnesiac_although_the_birth_record_is_there) {
+TEST_F(DataDirectoryTest, a_lost_log_makes_the_replica_amnesiac_despite_its_identity_file) {
     create();
     {
         auto opened = open_data_directory(cluster_, {cluster_.cluster_id, 0}, data());
@@ -327,7 +327,7 @@ TEST_F(DataDirectoryTest, a_lost_log_makes_an_amnesiac_although_the_birth_record
     EXPECT_TRUE(opened->recovered.voting.amnesiac);
 }
 
-TEST_F(DataDirectoryTest, under_crash_stop_a_lost_disk_stays_lost) {
+TEST_F(DataDirectoryTest, crash_stop_mode_refuses_to_start_after_a_lost_disk) {
     cluster_ = config::test::sample_cluster(3);
     cluster_.fault_model = consensus::FaultModel::crash;
     cluster_.crash_mode = config::CrashMode::stop;
@@ -355,7 +355,7 @@ TEST_F(DataDirectoryTest, a_state_that_is_gone_is_fetched_and_votes_are_not_affe
     EXPECT_FALSE(opened->recovered.voting.amnesiac);
 }
 
-TEST_F(DataDirectoryTest, the_file_that_names_the_generation_is_believed_only_whole) {
+TEST_F(DataDirectoryTest, a_malformed_generation_file_marks_the_state_as_lost) {
     create();
     ASSERT_TRUE(open_data_directory(cluster_, {cluster_.cluster_id, 0}, data()));
     for (const char* text : {"", "2", "x\n", "-1\n", "0\n", "1\n\n"}) {
@@ -369,7 +369,7 @@ TEST_F(DataDirectoryTest, the_file_that_names_the_generation_is_believed_only_wh
 }
 
 // A process that found its state wrong and ended before it had another one.
-TEST_F(DataDirectoryTest, a_state_that_was_found_wrong_is_lost_until_another_one_is_in_force) {
+TEST_F(DataDirectoryTest, a_diverged_state_stays_lost_until_a_new_generation_is_activated) {
     create();
     ASSERT_TRUE(open_data_directory(cluster_, {cluster_.cluster_id, 0}, data()));
     ASSERT_TRUE(mark_lost(data(), first_generation, {"of another root", consensus::StateLoss::diverged}));
@@ -391,7 +391,7 @@ TEST_F(DataDirectoryTest, a_state_that_was_found_wrong_is_lost_until_another_one
     EXPECT_FALSE(fs::exists(data() / "state.lost")) << "it says something of the state before";
 }
 
-TEST_F(DataDirectoryTest, a_mark_has_its_kind_on_the_second_line_or_as_release_0_2_0_wrote_it) {
+TEST_F(DataDirectoryTest, the_lost_state_marker_is_read_in_the_current_and_the_0_2_0_format) {
     using consensus::StateLoss;
     create();
     ASSERT_TRUE(open_data_directory(cluster_, {cluster_.cluster_id, 0}, data()));
@@ -407,7 +407,7 @@ TEST_F(DataDirectoryTest, a_mark_has_its_kind_on_the_second_line_or_as_release_0
     }
 }
 
-TEST_F(DataDirectoryTest, a_mark_that_cannot_be_read_counts) {
+TEST_F(DataDirectoryTest, a_malformed_lost_state_marker_still_marks_the_state_as_lost) {
     create();
     ASSERT_TRUE(open_data_directory(cluster_, {cluster_.cluster_id, 0}, data()));
     for (const char* text : {"", "x\n", "7 later\n", "1"}) {
@@ -419,7 +419,7 @@ TEST_F(DataDirectoryTest, a_mark_that_cannot_be_read_counts) {
     }
 }
 
-TEST_F(DataDirectoryTest, a_state_under_construction_stays_and_older_ones_go) {
+TEST_F(DataDirectoryTest, startup_keeps_the_next_state_generation_and_deletes_stray_ones) {
     create();
     ASSERT_TRUE(open_data_directory(cluster_, {cluster_.cluster_id, 0}, data()));
     for (const char* name : {"state.2", "state.3", "state.7"}) {
@@ -433,7 +433,7 @@ TEST_F(DataDirectoryTest, a_state_under_construction_stays_and_older_ones_go) {
     EXPECT_FALSE(fs::exists(data() / "state.7"));
 }
 
-TEST_F(DataDirectoryTest, putting_a_generation_in_force_replaces_the_name_whole) {
+TEST_F(DataDirectoryTest, activating_a_generation_replaces_the_generation_file) {
     create();
     ASSERT_TRUE(put_in_force(data(), 4));
     EXPECT_EQ(generation_in_force(data()).value(), 4U);
@@ -444,7 +444,7 @@ TEST_F(DataDirectoryTest, putting_a_generation_in_force_replaces_the_name_whole)
     }
 }
 
-TEST_F(DataDirectoryTest, a_folder_of_another_replica_or_cluster_is_refused) {
+TEST_F(DataDirectoryTest, a_directory_of_another_replica_or_cluster_is_refused) {
     create();
     EXPECT_EQ(failure(1).code, FatalCode::data_foreign);
     cluster_.instance = "another";
@@ -452,14 +452,14 @@ TEST_F(DataDirectoryTest, a_folder_of_another_replica_or_cluster_is_refused) {
     EXPECT_EQ(failure().code, FatalCode::data_foreign);
 }
 
-TEST_F(DataDirectoryTest, one_process_a_folder) {
+TEST_F(DataDirectoryTest, a_second_process_cannot_open_the_directory) {
     create();
     auto first = open_data_directory(cluster_, {cluster_.cluster_id, 0}, data());
     ASSERT_TRUE(first);
     EXPECT_EQ(failure().code, FatalCode::data_in_use);
 }
 
-TEST_F(DataDirectoryTest, a_crash_is_seen_at_the_next_start_and_an_orderly_stop_is_none) {
+TEST_F(DataDirectoryTest, the_next_start_distinguishes_a_crash_from_a_clean_shutdown) {
     create();
     ASSERT_TRUE(open_data_directory(cluster_, {cluster_.cluster_id, 0}, data()));
     {

@@ -46,7 +46,7 @@ class DiskReserveTest : public ::testing::Test {
     bool mounted_ = false;
 };
 
-TEST_F(DiskReserveTest, it_is_there_when_others_have_filled_the_disk) {
+TEST_F(DiskReserveTest, can_be_released_in_parts_after_other_files_fill_the_disk) {
     DiskReserve reserve(disk());
     EXPECT_EQ(reserve.bytes(), 0U);
     EXPECT_FALSE(reserve.give_up_a_part());
@@ -66,7 +66,7 @@ TEST_F(DiskReserveTest, it_is_there_when_others_have_filled_the_disk) {
     EXPECT_EQ(room(), whole);
 }
 
-TEST_F(DiskReserveTest, what_writes_need_is_left_to_them) {
+TEST_F(DiskReserveTest, preallocation_leaves_the_space_that_writes_need) {
     DiskReserve reserve(disk());
     std::filesystem::resize_file(disk() / "reserve", 0);
     {
@@ -79,7 +79,7 @@ TEST_F(DiskReserveTest, what_writes_need_is_left_to_them) {
     EXPECT_LT(reserve.bytes(), reserve_wanted / 2);
 }
 
-TEST_F(DiskReserveTest, the_next_process_holds_it_on_and_starts_on_a_full_disk) {
+TEST_F(DiskReserveTest, survives_a_restart_and_frees_space_to_start_on_a_full_disk) {
     DiskReserve(disk()).fill(Share::whole);
     write_until_full();
     DiskReserve again(disk());
@@ -90,7 +90,7 @@ TEST_F(DiskReserveTest, the_next_process_holds_it_on_and_starts_on_a_full_disk) 
 }
 
 // Another program may take all that is left at once.
-TEST_F(DiskReserveTest, a_part_of_it_is_held_while_there_is_plenty_and_is_enough_for_deletes) {
+TEST_F(DiskReserveTest, the_permanent_part_suffices_for_deletes_on_a_full_disk) {
     DiskReserve reserve(disk());
     reserve.fill(Share::always);
     EXPECT_EQ(reserve.bytes(), reserve_wanted / 16 * 3);
@@ -106,7 +106,7 @@ TEST_F(DiskReserveTest, a_part_of_it_is_held_while_there_is_plenty_and_is_enough
 }
 
 // As `cp --sparse=always` and `rsync -S` leave it.
-TEST(SparseReserve, a_file_without_blocks_is_nothing) {
+TEST(SparseReserve, a_sparse_file_counts_as_no_reserved_space) {
     const test::TemporaryDirectory directory;
     const auto file = directory.path() / "reserve";
     std::ofstream(file).close();

@@ -27,7 +27,7 @@ bool raised(const DiskWatch& watch, std::string_view name) {
     return false;
 }
 
-TEST(DiskWatchTest, with_room_everything_is_accepted) {
+TEST(DiskWatchTest, all_writes_are_accepted_while_there_is_disk_space) {
     DiskWatch watch({8 * gib, 16 * gib});
     watch.look(plenty());
     EXPECT_FALSE(watch.refuses_writes());
@@ -70,7 +70,7 @@ TEST(DiskWatchTest, the_state_at_its_quota_refuses_writes_until_an_eighth_is_fre
     EXPECT_FALSE(watch.refuses_writes());
 }
 
-TEST(DiskWatchTest, a_disk_is_full_before_the_reserve_is_touched) {
+TEST(DiskWatchTest, writes_are_refused_when_free_space_falls_below_the_reserve) {
     DiskWatch watch({8 * gib, 16 * gib});
     DiskUse use = plenty();
     use.free_bytes = limits::disk_reserve_bytes - 1;
@@ -85,7 +85,7 @@ TEST(DiskWatchTest, a_disk_is_full_before_the_reserve_is_touched) {
     EXPECT_FALSE(watch.refuses_writes());
 }
 
-TEST(DiskWatchTest, a_small_disk_keeps_an_eighth_of_itself) {
+TEST(DiskWatchTest, a_small_disk_reserves_an_eighth_of_its_size) {
     DiskWatch watch({8 * gib, 16 * gib});
     DiskUse use = plenty();
     use.total_bytes = 80 * mib;
@@ -97,7 +97,7 @@ TEST(DiskWatchTest, a_small_disk_keeps_an_eighth_of_itself) {
     EXPECT_TRUE(watch.refuses_writes());
 }
 
-TEST(DiskWatchTest, the_last_eighth_of_the_reserve_is_for_what_is_under_way) {
+TEST(DiskWatchTest, deletes_are_refused_in_the_last_eighth_of_the_reserve) {
     DiskWatch watch({8 * gib, 16 * gib});
     DiskUse use = plenty();
     use.free_bytes = limits::disk_reserve_bytes / 8;
@@ -113,7 +113,7 @@ TEST(DiskWatchTest, the_last_eighth_of_the_reserve_is_for_what_is_under_way) {
     EXPECT_FALSE(watch.refuses_deletes());
 }
 
-TEST(DiskWatchTest, what_the_replica_holds_itself_is_room) {
+TEST(DiskWatchTest, the_preallocated_reserve_counts_as_free_space) {
     DiskWatch watch({8 * gib, 16 * gib});
     DiskUse use = plenty();
     use.free_bytes = 0;
@@ -126,7 +126,7 @@ TEST(DiskWatchTest, what_the_replica_holds_itself_is_room) {
     EXPECT_TRUE(watch.refuses_deletes());
 }
 
-TEST(DiskWatchTest, what_fails_tells_more_than_free_bytes) {
+TEST(DiskWatchTest, failing_writes_raise_disk_full_despite_free_space) {
     DiskWatch watch({8 * gib, 16 * gib});
     DiskUse use = plenty();
     use.finds_none = true;
@@ -156,7 +156,7 @@ TEST(DiskWatchTest, writes_are_accepted_only_when_every_limit_is_kept) {
     EXPECT_FALSE(watch.refuses_writes());
 }
 
-TEST(DiskWatchTest, a_state_that_waits_for_room_takes_the_compaction_that_makes_it) {
+TEST(DiskWatchTest, deletes_are_accepted_while_only_the_state_waits_for_disk_space) {
     DiskWatch watch({8 * gib, 16 * gib});
     DiskUse use = plenty();
     use.finds_none = use.executes_on = true;

@@ -55,7 +55,7 @@ void set(FaultyClock& clock, const std::string& line) {
     }
 }
 
-TEST(FaultyClock, without_a_fault_it_is_right) {
+TEST(FaultyClock, shows_the_true_time_without_a_fault) {
     FakeTime time;
     FaultyClock clock(time.source());
     time.pass(3 * second_us);
@@ -63,7 +63,7 @@ TEST(FaultyClock, without_a_fault_it_is_right) {
     EXPECT_EQ(clock.in_force(), "");
 }
 
-TEST(FaultyClock, an_offset_shows_at_once_and_is_mended_at_once) {
+TEST(FaultyClock, an_offset_applies_and_clears_immediately) {
     FakeTime time;
     FaultyClock clock(time.source());
     set(clock, "clock offset=-5s");
@@ -76,7 +76,7 @@ TEST(FaultyClock, an_offset_shows_at_once_and_is_mended_at_once) {
     EXPECT_EQ(clock.now_us(), static_cast<std::uint64_t>(start_us + second_us));
 }
 
-TEST(FaultyClock, drift_grows_with_time_and_keeps_what_it_made_when_it_changes) {
+TEST(FaultyClock, drift_accumulates_and_is_kept_when_its_rate_changes) {
     FakeTime time;
     FaultyClock clock(time.source());
     set(clock, "clock drift=1000ppm");
@@ -87,7 +87,7 @@ TEST(FaultyClock, drift_grows_with_time_and_keeps_what_it_made_when_it_changes) 
     EXPECT_EQ(clock.now_us(), static_cast<std::uint64_t>(start_us + 150 * second_us + 50'000));
 }
 
-TEST(FaultyClock, a_jump_of_the_wall_clock_is_slewed_and_shows_as_one) {
+TEST(FaultyClock, a_wall_clock_jump_is_slewed_and_reported) {
     FakeTime time;
     FaultyClock clock(time.source());
     (void)clock.now_us();
@@ -98,7 +98,7 @@ TEST(FaultyClock, a_jump_of_the_wall_clock_is_slewed_and_shows_as_one) {
     EXPECT_EQ(clock.in_force(), "clock jump=10000ms");
 }
 
-TEST(FaultyClock, a_frozen_clock_stands_still_whatever_else_is_said) {
+TEST(FaultyClock, a_frozen_clock_ignores_other_clock_faults) {
     FakeTime time;
     FaultyClock clock(time.source());
     const std::uint64_t then = clock.now_us();
@@ -111,7 +111,7 @@ TEST(FaultyClock, a_frozen_clock_stands_still_whatever_else_is_said) {
     EXPECT_EQ(clock.now_us(), then + 20 * second_us);
 }
 
-TEST(FaultyClock, never_tells_a_time_before_1970) {
+TEST(FaultyClock, never_returns_a_time_before_1970) {
     FakeTime time;
     time.wall_us = second_us;
     FaultyClock clock(time.source());
@@ -157,13 +157,13 @@ class DiskFaultsTest : public ::testing::Test {
     std::unique_ptr<FaultyStore> store_;
 };
 
-TEST_F(DiskFaultsTest, a_good_disk_stores) {
+TEST_F(DiskFaultsTest, writes_succeed_without_a_fault) {
     ASSERT_TRUE(put("k", Bytes(10, 7)));
     EXPECT_EQ(get("k"), Bytes(10, 7));
     EXPECT_EQ(faults_->in_force(), "");
 }
 
-TEST_F(DiskFaultsTest, a_failing_sync_is_an_io_error_that_stores_nothing_and_mends) {
+TEST_F(DiskFaultsTest, a_failing_sync_stores_nothing_until_the_fault_is_cleared) {
     set("disk fail-sync");
     const auto failed = put("k", Bytes(10, 7));
     ASSERT_FALSE(failed);
@@ -183,7 +183,7 @@ TEST_F(DiskFaultsTest, a_slow_disk_takes_its_time_to_sync) {
     EXPECT_EQ(faults_->in_force(), "disk slow=60ms");
 }
 
-TEST_F(DiskFaultsTest, a_full_disk_has_its_reserve_left_and_then_nothing) {
+TEST_F(DiskFaultsTest, a_full_disk_accepts_writes_until_its_reserve_is_used) {
     ASSERT_TRUE(put("before", Bytes(10, 1)));
     set("disk full");
     EXPECT_TRUE(faults_->full());
@@ -203,7 +203,7 @@ TEST_F(DiskFaultsTest, a_full_disk_has_its_reserve_left_and_then_nothing) {
     EXPECT_TRUE(put("again", Bytes(10, 3))) << "another full disk, another reserve";
 }
 
-TEST_F(DiskFaultsTest, rot_flips_as_many_bits_of_records_as_it_was_told_to) {
+TEST_F(DiskFaultsTest, rot_flips_the_requested_number_of_bits) {
     for (int i = 0; i < 50; ++i) {
         ASSERT_TRUE(put("k" + std::to_string(i), Bytes(100, static_cast<std::uint8_t>(i))));
     }
@@ -221,7 +221,7 @@ TEST_F(DiskFaultsTest, rot_flips_as_many_bits_of_records_as_it_was_told_to) {
     EXPECT_TRUE(wrong_bits == 9 || wrong_bits == 7) << wrong_bits << ": two flips of one bit undo each other";
 }
 
-TEST_F(DiskFaultsTest, the_log_meets_them_as_well) {
+TEST_F(DiskFaultsTest, disk_faults_also_apply_to_the_log) {
     auto files = *kvstore::FileLogRecords::open(directory_.path() / "log");
     const kvstore::FileLogRecords& inside = *files;
     FaultyLogRecords log(std::move(files), faults_, 100'000);
@@ -281,7 +281,7 @@ TEST(ProcessFaults, a_restart_after_a_crash_keeps_the_arguments_and_waits) {
 }
 
 // A child of the test pauses itself repeatedly, so the test sees it stop and resume however late the test is scheduled.
-TEST(ProcessFaults, a_pause_stops_the_process_and_lets_it_go_on) {
+TEST(ProcessFaults, a_pause_stops_and_then_resumes_the_process) {
     const auto begin = std::chrono::steady_clock::now();
     const pid_t child = ::fork();
     ASSERT_GE(child, 0);
@@ -301,13 +301,13 @@ TEST(ProcessFaults, a_pause_stops_the_process_and_lets_it_go_on) {
     ::waitpid(child, &status, 0);
 }
 
-TEST(ProcessFaults, a_crash_is_a_kill) {
+TEST(ProcessFaults, a_crash_fault_kills_the_process) {
     EXPECT_EXIT(crash_now(), ::testing::KilledBySignal(SIGKILL), "");
 }
 
 // ---- The fault that outlives its process
 
-TEST(LastingFault, only_amnesia_is_kept_and_none_removes_it) {
+TEST(LastingFault, only_a_fault_with_amnesia_is_saved_and_clearing_it_deletes_it) {
     const loyal::test::TemporaryDirectory directory;
     EXPECT_EQ(*kept_fault(directory.path()), "");
     ASSERT_TRUE(keep_fault(directory.path(), *faults::parse_fault("silent")));
@@ -352,7 +352,7 @@ TEST(MessageTrace, remembers_the_last_messages_in_order) {
     EXPECT_EQ(nlohmann::json::parse(trace.json(501))["messages"].size(), 1U);
 }
 
-TEST(MessageTrace, an_answer_is_bounded_and_says_when_there_is_more) {
+TEST(MessageTrace, a_response_is_bounded_and_flags_further_messages) {
     MessageTrace trace(consensus::ReplicaIndex(0), 1'000);
     for (std::uint64_t i = 0; i < 1'000; ++i) {
         trace.sent(consensus::ReplicaIndex(1), consensus::Heartbeat{}, i);

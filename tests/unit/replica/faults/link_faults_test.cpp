@@ -25,7 +25,7 @@ LinkFaults link_with(const faults::LinkFault& fault, std::uint64_t seed = 7) {
     return link;
 }
 
-TEST(LinkFaults, a_link_without_a_fault_lets_everything_through_at_once) {
+TEST(LinkFaults, a_connection_without_a_fault_lets_everything_through_immediately) {
     LinkFaults link(1);
     for (std::uint64_t now = 0; now < 1'000; ++now) {
         EXPECT_EQ(link.depart(now, frame_bytes), std::vector<std::uint64_t>{now});
@@ -33,7 +33,7 @@ TEST(LinkFaults, a_link_without_a_fault_lets_everything_through_at_once) {
     EXPECT_EQ(link.counters().lost + link.counters().delayed + link.counters().duplicated, 0U);
 }
 
-TEST(LinkFaults, a_cut_link_loses_everything) {
+TEST(LinkFaults, a_cut_connection_loses_everything) {
     LinkFaults link = link_with({.cut = true});
     for (int i = 0; i < 100; ++i) {
         EXPECT_TRUE(link.depart(5, frame_bytes).empty());
@@ -44,7 +44,7 @@ TEST(LinkFaults, a_cut_link_loses_everything) {
 }
 
 // Of 20,000 frames at 0.3 the share is within five standard deviations.
-TEST(LinkFaults, as_many_are_lost_and_doubled_as_was_said) {
+TEST(LinkFaults, frames_are_dropped_and_duplicated_at_the_configured_rates) {
     LinkFaults link = link_with({.drop = 0.3, .duplicate = 0.1});
     std::size_t lost = 0, twice = 0;
     for (int i = 0; i < 20'000; ++i) {
@@ -58,7 +58,7 @@ TEST(LinkFaults, as_many_are_lost_and_doubled_as_was_said) {
     EXPECT_EQ(link.counters().duplicated, twice);
 }
 
-TEST(LinkFaults, the_ends_of_the_scale_are_never_and_always) {
+TEST(LinkFaults, probability_zero_never_applies_and_one_always_does) {
     LinkFaults always = link_with({.drop = 1});
     LinkFaults never = link_with({.duplicate = 0, .reorder = 0});
     for (int i = 0; i < 5'000; ++i) {
@@ -115,7 +115,7 @@ TEST(LinkFaults, reordered_frames_are_overtaken) {
     }
 }
 
-TEST(LinkFaults, a_rate_spreads_frames_over_time_and_bounds_what_waits) {
+TEST(LinkFaults, a_rate_limit_spaces_out_frames_and_bounds_the_queue) {
     LinkFaults link = link_with({.rate_bytes_s = 50'000});
     for (std::uint64_t i = 1; i <= 100; ++i) {
         EXPECT_EQ(link.depart(0, 500), std::vector<std::uint64_t>{i * 10'000});
@@ -130,14 +130,14 @@ TEST(LinkFaults, a_rate_spreads_frames_over_time_and_bounds_what_waits) {
     EXPECT_GT(accepted, 2U);
 }
 
-TEST(LinkFaults, a_new_setting_does_not_wait_for_an_old_one) {
+TEST(LinkFaults, a_new_setting_is_not_delayed_by_the_backlog_of_the_old_one) {
     LinkFaults link = link_with({.delay_ms = 600'000, .rate_bytes_s = 100});
     (void)link.depart(0, 1'000'000);
     link.set({.delay_ms = 1});
     EXPECT_EQ(link.depart(10, 1), std::vector<std::uint64_t>{1'010});
 }
 
-TEST(LinkFaults, the_same_seed_decides_the_same) {
+TEST(LinkFaults, the_same_seed_gives_the_same_faults) {
     const faults::LinkFault fault{0.2, 0.2, 0.2, 10, 5, 0, false};
     LinkFaults a = link_with(fault, 3), b = link_with(fault, 3), c = link_with(fault, 4);
     bool differs = false;
@@ -183,7 +183,7 @@ class FaultyLinksTest : public test::LoopTest {
     FaultyLinks links_;
 };
 
-TEST_F(FaultyLinksTest, a_fault_is_of_its_link_alone) {
+TEST_F(FaultyLinksTest, a_fault_affects_only_its_own_connection) {
     set("net to=1 cut");
     send(1, 1);
     send(2, 2);
@@ -216,7 +216,7 @@ TEST_F(FaultyLinksTest, a_rate_limit_between_replicas_is_left_to_the_connection)
     EXPECT_EQ(rates_[2], 0U);
 }
 
-TEST_F(FaultyLinksTest, clients_have_one_setting_and_links_of_their_own) {
+TEST_F(FaultyLinksTest, a_fault_for_clients_does_not_affect_peers) {
     set("net to=clients drop=1");
     links_.send(ClientLinkId{5}, std::make_shared<const Bytes>(Bytes(1, 1)));
     send(1, 2);
@@ -228,7 +228,7 @@ TEST_F(FaultyLinksTest, clients_have_one_setting_and_links_of_their_own) {
     links_.closed(5);
 }
 
-TEST_F(FaultyLinksTest, healing_lets_what_waits_go_at_once) {
+TEST_F(FaultyLinksTest, healing_releases_delayed_frames_immediately) {
     set("net to=1,2 delay=10m");
     send(1, 1);
     send(2, 2);
@@ -240,7 +240,7 @@ TEST_F(FaultyLinksTest, healing_lets_what_waits_go_at_once) {
     EXPECT_EQ(names(), (std::vector<int>{1, 2, 3}));
 }
 
-TEST_F(FaultyLinksTest, what_waits_on_a_link_that_is_cut_is_lost) {
+TEST_F(FaultyLinksTest, cutting_a_connection_drops_its_delayed_frames) {
     set("net to=1 delay=20ms");
     send(1, 1);
     set("net to=1 cut");
@@ -250,7 +250,7 @@ TEST_F(FaultyLinksTest, what_waits_on_a_link_that_is_cut_is_lost) {
     EXPECT_EQ(names(), std::vector<int>{2});
 }
 
-TEST_F(FaultyLinksTest, tells_the_faults_of_all_links) {
+TEST_F(FaultyLinksTest, reports_the_faults_of_all_connections) {
     set("net to=all drop=0.5");
     set("net to=2 delay=7ms jitter=2ms");
     const auto said = nlohmann::json::parse(links_.json());

@@ -49,7 +49,7 @@ class ClientLinksTest : public TransportTest {
     std::vector<std::uint64_t> down_;
 };
 
-TEST_F(ClientLinksTest, a_known_client_gets_in_and_is_answered) {
+TEST_F(ClientLinksTest, a_known_client_connects_and_gets_a_response) {
     start_clients();
     const auto one = client(101);
     ASSERT_TRUE(until([&] { return one->up && up_.size() == 1; }));
@@ -247,7 +247,7 @@ TEST_F(ClientLinksTest, a_client_that_reads_nothing_is_disconnected) {
     EXPECT_EQ(down_.size(), 1U);
 }
 
-TEST_F(ClientLinksTest, all_links_together_hold_so_much_and_the_largest_is_closed_first) {
+TEST_F(ClientLinksTest, total_buffer_memory_is_bounded_by_closing_the_largest_connection) {
     start_clients({.held_bytes_max = 2U << 20U});
     const auto one = client(101);
     const auto two = client(102);
@@ -263,7 +263,7 @@ TEST_F(ClientLinksTest, all_links_together_hold_so_much_and_the_largest_is_close
 }
 
 // Whoever announces a frame and keeps back its end.
-TEST_F(ClientLinksTest, what_is_not_complete_counts_too) {
+TEST_F(ClientLinksTest, incomplete_frames_count_toward_the_memory_bound) {
     start_clients({.held_bytes_max = 100'000});
     const auto one = client(101);
     ASSERT_TRUE(until([&] { return up_.size() == 1; }));

@@ -69,7 +69,7 @@ TEST_F(HttpTest, a_connection_answers_several_requests) {
     EXPECT_NE(answer.find("HTTP/1.1 503"), std::string::npos);
 }
 
-TEST_F(HttpTest, all_addresses_are_those_of_both_families) {
+TEST_F(HttpTest, the_wildcard_address_accepts_ipv4_and_ipv6) {
     HttpServer everywhere(loop_, [](const std::string&) { return HttpAnswer{200, "text/plain", "yes"}; });
     ASSERT_TRUE(everywhere.listen("::", 0));
     Socket old_family = connect(everywhere.port());  // 127.0.0.1

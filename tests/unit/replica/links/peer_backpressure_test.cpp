@@ -35,7 +35,7 @@ TEST_F(TransportTest, a_peer_gains_no_share_by_reconnecting_and_holds_up_no_othe
 
 // Its window is closed, which a timeout of unacknowledged data would count as silence. Neither side receives a
 // message for longer than the limit of rule W4, and only the busy side's keepalives arrive.
-TEST_F(TransportTest, a_peer_that_is_too_busy_to_read_keeps_its_link) {
+TEST_F(TransportTest, a_peer_that_is_too_busy_to_read_keeps_its_connection) {
     for (const bool mutant : {false, true}) {
         PeerTransportOptions options;
         // Keepalives come every third of this. Each one restarts the kernel's probe timer of 200 ms, which must expire
@@ -72,7 +72,7 @@ TEST_F(TransportTest, a_frame_of_the_largest_size_arrives_whole) {
     EXPECT_EQ(caller_->transport.stats().frames_dropped, 1U) << "too large for any frame: dropped, not asserted";
 }
 
-TEST_F(TransportTest, what_waits_for_a_slow_peer_is_bounded_and_the_oldest_goes) {
+TEST_F(TransportTest, the_queue_for_a_slow_peer_is_bounded_and_drops_the_oldest_frames) {
     start({.outbound_bytes_max = 1U << 20U});
     const auto peer = call(2);
     ASSERT_TRUE(until([&] { return peer->up && callee_->transport.links_up() == 1; }));
@@ -112,7 +112,7 @@ TEST_F(TransportTest, few_proposals_wait_for_a_peer_that_does_not_read) {
     EXPECT_EQ(callee_->transport.outbound_bytes(), waiting + 100) << "anything else waits";
 }
 
-TEST_F(TransportTest, a_paused_transport_reads_nothing_until_it_goes_on) {
+TEST_F(TransportTest, a_paused_transport_reads_nothing_until_it_is_resumed) {
     start();
     dial();
     callee_->transport.pause_all(true);
@@ -127,7 +127,7 @@ TEST_F(TransportTest, a_paused_transport_reads_nothing_until_it_goes_on) {
     EXPECT_TRUE(until([&] { return callee_->got.size() == 50; }));
 }
 
-TEST_F(TransportTest, a_link_is_read_no_further_than_its_frames_are_handled) {
+TEST_F(TransportTest, a_connection_is_read_no_further_than_its_frames_are_handled) {
     start();
     dial();
     callee_->handles = false;

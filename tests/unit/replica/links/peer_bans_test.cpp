@@ -14,7 +14,7 @@ class PeerBansTest : public ::testing::Test {
     PeerBans::Clock::time_point now_ = PeerBans::Clock::now();
 };
 
-TEST_F(PeerBansTest, the_third_bad_message_is_too_many) {
+TEST_F(PeerBansTest, the_third_bad_message_bans_the_peer) {
     EXPECT_FALSE(bans_.strike(who_, now_));
     EXPECT_FALSE(bans_.strike(who_, now_));
     EXPECT_FALSE(bans_.banned(who_, now_));
@@ -33,7 +33,7 @@ TEST_F(PeerBansTest, a_lifted_ban_ends_and_does_not_lengthen_the_next) {
     }
 }
 
-TEST_F(PeerBansTest, nobody_else_is_kept_out) {
+TEST_F(PeerBansTest, a_ban_affects_no_other_key) {
     crypto::PublicKey other{};
     other.bytes[0] = 1;
     for (int i = 0; i < 3; ++i) {

@@ -5,7 +5,7 @@
 namespace loyal::replica::links_test {
 namespace {
 
-TEST_F(TransportTest, two_replicas_link_up_and_talk_both_ways) {
+TEST_F(TransportTest, two_replicas_connect_and_send_in_both_directions) {
     start();
     dial();
     caller_->transport.send(ReplicaIndex(3), frame("hello"));
@@ -21,7 +21,7 @@ TEST_F(TransportTest, two_replicas_link_up_and_talk_both_ways) {
     EXPECT_EQ(callee_->transport.stats().frames_in, 2U);
 }
 
-TEST(Vanished, is_who_answers_neither_data_nor_probes) {
+TEST(Vanished, a_host_counts_as_gone_if_it_acknowledges_neither_data_nor_probes) {
     const auto after = [](unsigned repeats, unsigned probes, unsigned silence_ms) {
         tcp_info info{};
         info.tcpi_retransmits = static_cast<std::uint8_t>(repeats);
@@ -49,7 +49,7 @@ TEST_F(TransportTest, a_silent_connection_is_closed_and_an_idle_one_is_kept) {
     EXPECT_TRUE(callee_->got.empty()) << "a keepalive is not delivered";
 }
 
-TEST_F(TransportTest, a_lost_link_is_dialled_again) {
+TEST_F(TransportTest, a_lost_connection_is_dialled_again) {
     start();
     dial();
     callee_->transport.link_of(ReplicaIndex(0))->close("test");
@@ -133,7 +133,7 @@ TEST_F(TransportTest, the_member_at_the_advertised_address_displaces_a_stale_cop
     EXPECT_TRUE(lower.link_of(ReplicaIndex(3))->is_outgoing());
 }
 
-TEST_F(TransportTest, a_newer_link_of_the_same_replica_replaces_the_older) {
+TEST_F(TransportTest, a_newer_connection_of_the_same_replica_replaces_the_older) {
     start();
     const auto first = call(2);
     ASSERT_TRUE(until([&] { return first->up && callee_->transport.links_up() == 1; }));

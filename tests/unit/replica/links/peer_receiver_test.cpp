@@ -89,7 +89,7 @@ TEST_F(PeerReceiverTest, an_invalid_fragment_is_delivered_and_fails_to_decode) {
     }
 }
 
-RC_GTEST_PROP(ReassemblerProperty, corrupt_lost_and_repeated_fragments_give_no_memory_and_no_other_class, ()) {
+RC_GTEST_PROP(ReassemblerProperty, bad_fragments_cannot_inflate_memory_or_change_the_traffic_class, ()) {
     static const std::vector<Bytes> pool = [] {
         std::vector<Bytes> all;
         for (const Tag tag : {Tag::proposal, Tag::relay, Tag::blocks}) {

@@ -18,7 +18,7 @@ TEST_F(TransportTest, an_unknown_key_is_refused_and_told_why) {
     still_alive();
 }
 
-TEST_F(TransportTest, a_client_key_is_no_replica) {
+TEST_F(TransportTest, a_client_key_cannot_connect_as_a_replica) {
     start();
     const auto client = call(101, crypto::LinkRole::client);
     ASSERT_TRUE(until([&] { return client->closed; }));
@@ -83,7 +83,7 @@ TEST_F(TransportTest, idle_connections_do_not_lock_out_a_peer_and_are_not_report
     EXPECT_TRUE(callee_->refused.empty());
 }
 
-TEST_F(TransportTest, a_replayed_frame_ends_the_link) {
+TEST_F(TransportTest, a_replayed_frame_ends_the_connection) {
     start();
     const auto peer = call(2);
     ASSERT_TRUE(until([&] { return peer->up; }));
@@ -97,7 +97,7 @@ TEST_F(TransportTest, a_replayed_frame_ends_the_link) {
     still_alive();
 }
 
-TEST_F(TransportTest, a_changed_frame_ends_the_link) {
+TEST_F(TransportTest, a_changed_frame_ends_the_connection) {
     start();
     const auto peer = call(2);
     ASSERT_TRUE(until([&] { return peer->up; }));
@@ -109,7 +109,7 @@ TEST_F(TransportTest, a_changed_frame_ends_the_link) {
     still_alive();
 }
 
-TEST_F(TransportTest, an_oversized_frame_after_the_handshake_ends_the_link) {
+TEST_F(TransportTest, an_oversized_frame_after_the_handshake_ends_the_connection) {
     start();
     const auto peer = call(2);
     ASSERT_TRUE(until([&] { return peer->up; }));
@@ -119,7 +119,7 @@ TEST_F(TransportTest, an_oversized_frame_after_the_handshake_ends_the_link) {
 }
 
 // docs/internals/protocol/model.md.
-TEST_F(TransportTest, three_bad_messages_disconnect_and_keep_out_for_a_while) {
+TEST_F(TransportTest, three_bad_messages_disconnect_and_temporarily_ban_a_peer) {
     start();
     const auto peer = call(2);
     ASSERT_TRUE(until([&] { return peer->up && callee_->transport.links_up() == 1; }));

@@ -67,7 +67,7 @@ struct Bench {
     std::vector<std::int64_t> ahead_us;
 };
 
-TEST(ClockSyncTest, an_exchange_bounds_the_offset_by_its_way) {
+TEST(ClockSyncTest, the_uncertainty_of_an_offset_is_half_the_round_trip) {
     Bench bench;
     bench.ahead_us[1] = 30'000;
     bench.exchange(1, 2'000, 6'000);
@@ -82,7 +82,7 @@ TEST(ClockSyncTest, an_exchange_bounds_the_offset_by_its_way) {
     EXPECT_FALSE(view.peers[2]) << "never answered";
 }
 
-TEST(ClockSyncTest, each_peer_is_asked_in_its_turn_about_once_a_second) {
+TEST(ClockSyncTest, each_peer_is_probed_about_once_a_second) {
     Bench bench;
     std::vector<int> asked(4, 0);
     std::size_t most_at_once = 0;
@@ -103,7 +103,7 @@ TEST(ClockSyncTest, each_peer_is_asked_in_its_turn_about_once_a_second) {
     EXPECT_EQ(most_at_once, 1U);
 }
 
-TEST(ClockSyncTest, the_fastest_of_the_last_exchanges_counts_and_grows_stale) {
+TEST(ClockSyncTest, the_fastest_recent_sample_is_used_and_its_uncertainty_grows_with_age) {
     Bench bench;
     bench.ahead_us[1] = -5'000;
     bench.exchange(1, 100, 100);
@@ -122,7 +122,7 @@ TEST(ClockSyncTest, the_fastest_of_the_last_exchanges_counts_and_grows_stale) {
     EXPECT_FALSE(bench.view().peers[1]) << "silent for half a minute";
 }
 
-TEST(ClockSyncTest, drift_while_the_answer_is_under_way_counts) {
+TEST(ClockSyncTest, the_uncertainty_covers_drift_during_the_round_trip) {
     Bench bench;
     const ClockProbe probe = bench.await_probe(1);
     const std::uint64_t read = bench.clock_of(1);  // at once
@@ -134,7 +134,7 @@ TEST(ClockSyncTest, drift_while_the_answer_is_under_way_counts) {
     EXPECT_GE(view.peers[1]->offset_us + view.peers[1]->uncertainty_us, 1'000);
 }
 
-TEST(ClockSyncTest, old_exchanges_make_room_for_new_ones) {
+TEST(ClockSyncTest, new_samples_replace_old_ones) {
     Bench bench;
     bench.exchange(1, 100, 100);
     for (int i = 0; i < 8; ++i) {
@@ -143,7 +143,7 @@ TEST(ClockSyncTest, old_exchanges_make_room_for_new_ones) {
     EXPECT_EQ(bench.view().peers[1]->round_trip_us, 6'000) << "the ninth last is forgotten";
 }
 
-TEST(ClockSyncTest, answers_that_nobody_asked_for_are_dropped) {
+TEST(ClockSyncTest, unsolicited_responses_are_dropped) {
     Bench bench;
     const ClockProbe probe = bench.await_probe(1);
     bench.pass(1'000);
@@ -160,7 +160,7 @@ TEST(ClockSyncTest, answers_that_nobody_asked_for_are_dropped) {
     EXPECT_EQ(bench.view().answers, 1U);
 }
 
-TEST(ClockSyncTest, answers_that_no_clock_can_give_are_counted) {
+TEST(ClockSyncTest, impossible_responses_are_counted) {
     constexpr std::uint64_t last = std::numeric_limits<std::uint64_t>::max();
     Bench bench;
     const auto say = [&](std::uint64_t received, std::uint64_t sent) {
@@ -180,7 +180,7 @@ TEST(ClockSyncTest, answers_that_no_clock_can_give_are_counted) {
     EXPECT_LT(bench.view().peers[1]->offset_us, -1'600'000'000'000'000);
 }
 
-TEST(ClockSyncTest, who_asks_too_often_is_not_answered) {
+TEST(ClockSyncTest, a_peer_that_probes_too_often_gets_no_response) {
     Bench bench;
     int answers = 0;
     for (int i = 0; i < 1'000; ++i) {
@@ -199,7 +199,7 @@ TEST(ClockSyncTest, who_asks_too_often_is_not_answered) {
 
 // ---- The majority
 
-TEST(ClockSyncTest, too_few_known_clocks_say_nothing) {
+TEST(ClockSyncTest, too_few_known_clocks_give_no_verdict) {
     Bench bench;
     EXPECT_EQ(bench.view().verdict, ClockVerdict::unknown);
     bench.exchange(1, 100, 100);
@@ -208,7 +208,7 @@ TEST(ClockSyncTest, too_few_known_clocks_say_nothing) {
     EXPECT_EQ(bench.view().verdict, ClockVerdict::inside);
 }
 
-TEST(ClockSyncTest, a_clock_with_the_majority_is_inside_whatever_one_peer_says) {
+TEST(ClockSyncTest, one_peer_cannot_put_a_correct_clock_outside_the_majority) {
     Bench bench;
     bench.ahead_us = {0, 2'000, -1'000, 86'400'000'000};
     for (int i = 0; i < 3; ++i) {
@@ -224,7 +224,7 @@ TEST(ClockSyncTest, a_clock_with_the_majority_is_inside_whatever_one_peer_says) 
     EXPECT_LE(view.uncertainty_us, 3'000);
 }
 
-TEST(ClockSyncTest, a_clock_of_its_own_is_outside_by_how_much_it_is_off) {
+TEST(ClockSyncTest, a_skewed_clock_is_reported_with_its_distance_from_the_majority) {
     for (const std::int64_t off_us : {-700'000, 9'000'000}) {
         Bench bench;
         bench.ahead_us[0] = off_us;
@@ -238,7 +238,7 @@ TEST(ClockSyncTest, a_clock_of_its_own_is_outside_by_how_much_it_is_off) {
     }
 }
 
-TEST(ClockSyncTest, clocks_that_are_all_over_the_place_have_no_majority) {
+TEST(ClockSyncTest, scattered_clocks_have_no_majority) {
     Bench bench;
     bench.ahead_us = {0, 1'000'000, 2'000'000, 3'000'000};
     for (const std::size_t peer : {1UL, 2UL, 3UL}) {
@@ -261,7 +261,7 @@ struct Jumps : ::testing::Test {
     Bench bench;
 };
 
-TEST_F(Jumps, of_a_peer_are_noticed_and_its_new_time_is_believed) {
+TEST_F(Jumps, a_peers_clock_jump_is_detected_and_its_new_time_accepted) {
     all_answer();
     bench.ahead_us[2] = 4'000'000;
     all_answer(10);
@@ -273,7 +273,7 @@ TEST_F(Jumps, of_a_peer_are_noticed_and_its_new_time_is_believed) {
     EXPECT_EQ(view.verdict, ClockVerdict::inside);
 }
 
-TEST_F(Jumps, make_older_and_faster_exchanges_worthless) {
+TEST_F(Jumps, a_clock_jump_invalidates_earlier_samples) {
     all_answer();
     bench.ahead_us[2] = 4'000'000;
     for (int i = 0; i < 6; ++i) {
@@ -295,7 +295,7 @@ TEST_F(Jumps, are_logged_with_the_replica_id_after_a_member_was_removed) {
     EXPECT_THAT(bench.sync.take_notes(), ElementsAre(HasSubstr("replica 3 jumped")));
 }
 
-TEST_F(Jumps, of_the_own_clock_forward_are_not_blamed_on_the_peers) {
+TEST_F(Jumps, a_local_forward_jump_is_not_blamed_on_the_peers) {
     all_answer();
     bench.ahead_us[0] = 4'000'000;
     all_answer(4);
@@ -309,7 +309,7 @@ TEST_F(Jumps, of_the_own_clock_forward_are_not_blamed_on_the_peers) {
     EXPECT_EQ(view.verdict, ClockVerdict::outside);
 }
 
-TEST_F(Jumps, of_the_own_clock_back_are_seen_at_once) {
+TEST_F(Jumps, a_local_backward_jump_is_detected_immediately) {
     all_answer();
     const ClockProbe before = bench.await_probe(1);
     bench.ahead_us[0] = -4'000'000;
@@ -324,7 +324,7 @@ TEST_F(Jumps, of_the_own_clock_back_are_seen_at_once) {
     EXPECT_NEAR(static_cast<double>(view.outside_by_us), 4'000'000, 2'000);
 }
 
-TEST_F(Jumps, that_never_end_do_not_fill_the_log) {
+TEST_F(Jumps, repeated_clock_jumps_do_not_flood_the_log) {
     all_answer();
     for (int i = 1; i <= 60; ++i) {
         bench.ahead_us[3] = i * 1'000'000;
@@ -336,7 +336,7 @@ TEST_F(Jumps, that_never_end_do_not_fill_the_log) {
     EXPECT_LE(lines, bench.now_us / 10'000'000 + 1);
 }
 
-TEST_F(Jumps, a_slewed_clock_is_followed_without_a_word) {
+TEST_F(Jumps, a_slewed_clock_is_not_reported_as_a_jump) {
     for (int i = 0; i < 200; ++i) {
         bench.ahead_us[3] += 10'000;  // as fast as SlewedClock moves in half a second
         all_answer(1);
@@ -371,7 +371,7 @@ RC_GTEST_PROP(ClockSyncProperty, agreement_is_the_hull_of_the_points_that_enough
 
 // Whatever numbers peer 3 sends at whatever time: nothing overflows (the sanitizers watch), and the estimates of the
 // others, the verdict and the interval are as if it had been right.
-RC_GTEST_PROP(ClockSyncProperty, hostile_answers_move_nothing,
+RC_GTEST_PROP(ClockSyncProperty, hostile_responses_do_not_shift_the_agreed_time,
               (std::vector<std::pair<std::uint64_t, std::uint64_t>> lies, bool matching)) {
     Bench bench;
     for (const auto& [received, sent] : lies) {

@@ -204,7 +204,7 @@ TEST(ClockWorldTest, brief_errors_do_not_add_up_to_a_step) {
     }
 }
 
-TEST(ClockWorldTest, clocks_return_to_the_system_clocks_whichever_had_stepped_and_despite_a_liar) {
+TEST(ClockWorldTest, clocks_return_to_the_system_clocks_whichever_had_stepped_and_despite_a_byzantine_replica) {
     for (const std::int64_t by_ms : {-hour_ms, hour_ms, 100 * hour_ms}) {
         for (std::size_t stepped = 1; stepped <= 3; ++stepped) {
             ClockWorld world({4, 9, 400, 0});
@@ -218,7 +218,7 @@ TEST(ClockWorldTest, clocks_return_to_the_system_clocks_whichever_had_stepped_an
     }
 }
 
-TEST(ClockWorldTest, a_liar_and_one_wrong_system_clock_cause_no_step_even_on_command) {
+TEST(ClockWorldTest, a_byzantine_replica_and_one_wrong_system_clock_cause_no_step_even_on_command) {
     for (const std::int64_t by_ms : {-hour_ms, hour_ms}) {
         ClockWorld world({4, 9, 400, 0});
         world.start();
@@ -273,7 +273,7 @@ TEST(ClockWorldTest, the_return_from_a_step_back_needs_no_command_even_hours_lat
     EXPECT_EQ(world.nodes[0]->clock_step(), ClockStep::automatic);
 }
 
-TEST(ClockWorldTest, a_jump_is_noticed_by_all_and_blamed_on_the_one_who_jumped) {
+TEST(ClockWorldTest, all_replicas_attribute_a_clock_jump_to_the_right_replica) {
     for (const std::int64_t by_ms : {-5'000, 5'000}) {
         ClockWorld world({4, 9, 400, 0});
         world.start();
@@ -362,7 +362,7 @@ void start_with_lies(Lied& lied, std::uint64_t seed) {
 }
 
 // Correct clocks that show the same time: f liars among n = 3f + 1 cannot move the majority's interval off it.
-RC_GTEST_PROP(ClockWorldProperty, liars_do_not_move_the_majority_off_the_truth, (std::uint64_t seed)) {
+RC_GTEST_PROP(ClockWorldProperty, byzantine_replicas_cannot_shift_the_majority_time, (std::uint64_t seed)) {
     Lied lied = with_liars(seed, 0);
     start_with_lies(lied, seed);
     for (sim::TimeUs now = 2 * sim::second; now < 10 * sim::second; now += 700 * sim::ms) {

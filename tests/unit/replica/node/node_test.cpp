@@ -64,7 +64,7 @@ TEST(NodeTest, a_long_result_comes_in_full_from_f_plus_one) {
 }
 
 // Rule 8e.
-TEST(NodeTest, only_the_leader_replies_in_the_crash_model) {
+TEST(NodeTest, only_the_primary_replies_in_the_crash_model) {
     World world(3, Model::crash);
     world.result_bytes = 1000;
     for (std::size_t i = 0; i < 3; ++i) {
@@ -82,7 +82,7 @@ TEST(NodeTest, only_the_leader_replies_in_the_crash_model) {
 }
 
 // Rule D1 and pitfall 2: neither a vote nor a view change is out before the disk has it.
-TEST(NodeTest, nothing_leaves_before_its_record_is_durable) {
+TEST(NodeTest, no_message_is_sent_before_its_log_record_is_durable) {
     World world(4);
     for (std::size_t i = 0; i < 4; ++i) {
         connect(world, i, 10 + i);
@@ -114,7 +114,7 @@ void wait_in_vain(World& world) {
     }
 }
 
-TEST(NodeTest, a_view_change_leaves_only_when_the_promise_is_durable) {
+TEST(NodeTest, a_view_change_is_sent_only_after_its_promise_is_durable) {
     World world(4);
     connect(world, 1, 11);
     world.settle();
@@ -129,7 +129,7 @@ TEST(NodeTest, a_view_change_leaves_only_when_the_promise_is_durable) {
     EXPECT_FALSE(world.ports[1].sent_of<consensus::ViewChange>().empty());
 }
 
-TEST(NodeTest, without_the_gate_the_view_change_would_leave_too_early) {
+TEST(NodeTest, without_the_send_gate_a_view_change_is_sent_too_early) {
     World world(4, Model::byzantine, {"D1"});
     connect(world, 1, 11);
     world.settle();
@@ -139,7 +139,7 @@ TEST(NodeTest, without_the_gate_the_view_change_would_leave_too_early) {
     EXPECT_FALSE(world.ports[1].sent_of<consensus::ViewChange>().empty());
 }
 
-TEST(NodeTest, clients_hear_of_a_new_view) {
+TEST(NodeTest, clients_are_notified_of_a_new_view) {
     World world(4);
     for (std::size_t i = 0; i < 4; ++i) {
         connect(world, i, 10 + i);
@@ -187,7 +187,7 @@ TEST(NodeTest, a_backup_of_the_crash_model_answers_a_retry_that_it_executed) {
     EXPECT_EQ(world.ports[2].told_to<wire::Reply>(12).size(), 1U);
 }
 
-TEST(NodeTest, what_is_not_admitted_is_refused_by_name) {
+TEST(NodeTest, a_rejection_at_admission_names_its_reason) {
     using kvstore::Admission;
     using wire::RefusalCode;
     const std::vector<std::pair<Admission, RefusalCode>> cases = {
@@ -223,7 +223,7 @@ TEST(NodeTest, the_rejection_of_an_expired_envelope_comes_with_a_welcome) {
     EXPECT_EQ(world.ports[0].told_to<wire::Refusal>(10).at(0).code, wire::RefusalCode::expired);
 }
 
-TEST(NodeTest, a_full_disk_refuses_new_writes_until_there_is_room_again) {
+TEST(NodeTest, a_full_disk_refuses_new_writes_until_space_is_freed) {
     World world(4);
     connect(world, 0, 10);
     world.nodes[0]->refuse_writes(wire::RefusalCode::disk_full);
@@ -246,7 +246,7 @@ TEST(NodeTest, a_full_disk_refuses_new_writes_until_there_is_room_again) {
     EXPECT_EQ(world.ports[0].told_to<wire::Reply>(10).size(), 1U);
 }
 
-TEST(NodeTest, a_nearly_full_disk_takes_what_takes_no_room) {
+TEST(NodeTest, a_nearly_full_disk_accepts_writes_that_need_no_space) {
     World world(4);
     connect(world, 0, 10);
     world.nodes[0]->refuse_writes(wire::RefusalCode::disk_full, true);
@@ -306,7 +306,7 @@ void relay(World& world, std::size_t from, std::uint64_t seq) {
 }
 
 // C2: the leader is deposed for what it leaves out.
-TEST(NodeTest, what_one_backup_hands_over_keeps_out_nothing_of_another) {
+TEST(NodeTest, relays_of_one_backup_replica_cannot_crowd_out_those_of_another) {
     World world(4);
     for (std::uint64_t seq = 1; seq <= admissions_max + 1; ++seq) {
         relay(world, 1, seq);
@@ -371,7 +371,7 @@ TEST(EpochEntryCheck, a_peer_that_fills_the_buffer_makes_room_for_another) {
     EXPECT_EQ(std::get<consensus::Received>(held.back()).from, replica(2));
 }
 
-TEST(NodeTest, blocks_are_taken_from_whoever_was_asked_for_them_once) {
+TEST(NodeTest, blocks_are_accepted_once_and_only_from_the_requested_peer) {
     World world(4);
     EXPECT_FALSE(world.nodes[0]->expects_blocks(replica(1)));
     consensus::Heartbeat ahead;
@@ -420,7 +420,7 @@ TEST(NodeTest, a_read_waits_for_the_lock_and_answers_with_its_height) {
     EXPECT_EQ(replies[0].result, bytes_of("the result"));
 }
 
-TEST(NodeTest, a_read_that_does_not_wait_for_the_lock_is_what_rule_r2_forbids) {
+TEST(NodeTest, without_rule_r2_a_read_does_not_wait_for_the_lock) {
     World world(4, Model::byzantine, {"R2"});
     connect(world, 0, 10);
     connect(world, 1, 11);
@@ -430,7 +430,7 @@ TEST(NodeTest, a_read_that_does_not_wait_for_the_lock_is_what_rule_r2_forbids) {
     EXPECT_EQ(world.ports[1].reads.size(), 1U);
 }
 
-TEST(NodeTest, a_read_that_waits_too_long_is_told_busy) {
+TEST(NodeTest, a_read_that_waits_too_long_is_refused_as_busy) {
     World world(4);
     for (std::size_t i = 0; i < 4; ++i) {
         connect(world, i, 10 + i);
@@ -470,7 +470,7 @@ TEST(NodeTest, a_result_beyond_the_clients_limit_is_sent_as_its_digest) {
     }
 }
 
-TEST(NodeTest, a_digest_is_enough_when_the_client_says_so) {
+TEST(NodeTest, a_read_returns_only_the_digest_on_request) {
     World world(4);
     connect(world, 1, 11);
     wire::Read read;
@@ -484,7 +484,7 @@ TEST(NodeTest, a_digest_is_enough_when_the_client_says_so) {
     EXPECT_EQ(replies[0].digest, crypto::digest_of("read", view_of("long")));
 }
 
-TEST(NodeTest, a_reader_without_the_right_is_refused) {
+TEST(NodeTest, a_read_without_permission_is_refused) {
     World world(4);
     connect(world, 1, 11);
     world.nodes[1]->read_done(11, wire::Read{}, consensus::Height(0), fail(Errc::permission, "no right to read"));
@@ -503,7 +503,7 @@ class Mute final : public faults::FaultModel {
     }
 };
 
-TEST(NodeTest, a_fault_model_sees_everything_that_leaves) {
+TEST(NodeTest, a_fault_model_sees_every_outgoing_message) {
     World world(4);
     EXPECT_EQ(world.nodes[3]->fault(), "none");
     world.nodes[3]->set_fault(std::make_unique<Mute>());

@@ -32,7 +32,7 @@ bool writes(World& world, std::size_t node, std::uint64_t seq) {
     return world.nodes[node]->counters().operations_executed > before;
 }
 
-TEST(PeerReports, replicas_with_equal_settings_work_together_and_know_it) {
+TEST(PeerReports, replicas_with_equal_settings_report_a_working_quorum) {
     World world(4, consensus::FaultModel::byzantine, {}, revisions({100'000, 100'000, 100'000, 100'000}));
     world.link_all();
     EXPECT_TRUE(world.nodes[1]->peers_view().apart_ms) << "not before it has heard of them";
@@ -56,7 +56,7 @@ TEST(PeerReports, a_peer_that_reconnects_is_not_counted_until_it_reports_that_it
     EXPECT_EQ(world.nodes[1]->peers_view().circle, 0b1111U);
 }
 
-TEST(PeerReports, one_with_another_setting_is_refused_by_name_and_the_others_go_on) {
+TEST(PeerReports, a_peer_with_different_settings_is_refused_and_the_others_continue) {
     World world(4, consensus::FaultModel::byzantine, {}, revisions({100'000, 100'000, 1'000, 100'000}));
     world.link_all();
     EXPECT_EQ(world.nodes[0]->peers_view().words[2].refused,
@@ -71,7 +71,7 @@ TEST(PeerReports, one_with_another_setting_is_refused_by_name_and_the_others_go_
     EXPECT_TRUE(world.nodes[2]->peers_view().apart_ms);
 }
 
-TEST(PeerReports, two_against_two_are_no_quorum_at_once) {
+TEST(PeerReports, settings_split_two_against_two_are_reported_as_no_quorum) {
     World world(4, consensus::FaultModel::byzantine, {}, revisions({1'000, 1'000, 2'000, 2'000}));
     world.link_all();
     EXPECT_FALSE(writes(world, 0, 1));
@@ -82,7 +82,7 @@ TEST(PeerReports, two_against_two_are_no_quorum_at_once) {
 }
 
 // A traitor that leads and does everything right could otherwise have the whole cluster called unhealthy.
-TEST(PeerReports, a_leader_that_belittles_itself_cuts_nobody_off) {
+TEST(PeerReports, a_primary_that_falsely_reports_being_inactive_causes_no_outage_report) {
     World world(4);
     const faults::FaultContext context{world.cluster.membership, replica(0), *world.cluster.signers[0], 1, {}};
     const faults::Fault fault = faults::parse_fault("byzantine play-dead").value();
@@ -98,7 +98,7 @@ TEST(PeerReports, a_leader_that_belittles_itself_cuts_nobody_off) {
     }
 }
 
-TEST(PeerReports, logs_that_find_no_room_are_told_and_missed_before_anybody_asks_for_a_write) {
+TEST(PeerReports, peers_with_full_logs_are_reported_missing_without_any_write) {
     World world(4);
     world.link_all();
     world.tick(60);
@@ -114,7 +114,7 @@ TEST(PeerReports, logs_that_find_no_room_are_told_and_missed_before_anybody_asks
     EXPECT_FALSE(world.nodes[1]->peers_view().apart_ms);
 }
 
-TEST(PeerReports, a_release_that_tells_no_settings_is_taken_as_it_is) {
+TEST(PeerReports, an_old_release_that_sends_no_settings_is_accepted) {
     auto settings = revisions({1'000, 1'000, 1'000, 1'000});
     settings[2].clear();
     World world(4, consensus::FaultModel::byzantine, {}, settings);
@@ -148,7 +148,7 @@ struct Alone {
     std::uint64_t now_ms = 10'000;
 };
 
-TEST(PeerReports, a_refused_peer_may_change_its_mind_or_come_back_with_another_file) {
+TEST(PeerReports, a_refused_peer_is_accepted_after_it_corrects_its_settings_or_reconnects) {
     Alone alone;
     const consensus::Echo wrong{std::nullopt, std::nullopt, {{"window", 4}}};
     const consensus::Echo right{std::nullopt, std::nullopt, {{"window", 8}}};
@@ -186,7 +186,7 @@ TEST(PeerReports, a_cluster_created_in_format_3_refuses_a_release_without_it) {
     EXPECT_FALSE(alone.of(0).must_upgrade);
 }
 
-TEST(PeerReports, timers_that_differ_refuse_nobody) {
+TEST(PeerReports, differing_timers_do_not_exclude_a_peer) {
     Alone alone({{"window", 8}}, {{"tenure_ms", 0}});
     EXPECT_TRUE(alone.hear(0, consensus::Echo{std::nullopt, std::nullopt, {{"window", 8}, {"tenure_ms", 9}}}));
     EXPECT_TRUE(alone.hear(0, Heartbeat()));
@@ -194,7 +194,7 @@ TEST(PeerReports, timers_that_differ_refuse_nobody) {
     EXPECT_EQ(alone.of(0).unlike, "replica 0 has tenure_ms 9, this replica has 0");
 }
 
-TEST(PeerReports, a_heartbeat_says_whom_this_replica_hears_and_what_part_it_takes) {
+TEST(PeerReports, a_heartbeat_reports_reachable_peers_and_participation) {
     Alone alone;
     EXPECT_EQ(alone.speak().hears, 0U);
     EXPECT_TRUE(alone.hear(0, Heartbeat()));
@@ -208,7 +208,7 @@ TEST(PeerReports, a_heartbeat_says_whom_this_replica_hears_and_what_part_it_take
     EXPECT_EQ(alone.speak().hears, 0U);
 }
 
-TEST(PeerReports, who_is_far_behind_what_one_correct_peer_says_takes_no_part) {
+TEST(PeerReports, a_replica_far_behind_f_plus_one_peers_reports_not_participating) {
     Alone alone;
     Heartbeat ahead;
     ahead.committed = consensus::Height(1'000);
@@ -251,7 +251,7 @@ TEST(PeerReports, reports_an_incomplete_quorum_only_after_startup) {
 }
 
 // One that halted compares clocks for ever.
-TEST(PeerReports, who_sends_no_heartbeats_works_with_nobody) {
+TEST(PeerReports, a_peer_without_heartbeats_does_not_count_as_working) {
     Alone alone;
     for (const std::size_t peer : {0U, 2U, 3U}) {
         EXPECT_TRUE(alone.hear(peer, beat(Part::refuses_writes)));
@@ -272,7 +272,7 @@ TEST(PeerReports, who_sends_no_heartbeats_works_with_nobody) {
 }
 
 // Then its vote is needed, and it says that there is none: no status may promise that a write commits.
-TEST(PeerReports, a_leader_is_believed_when_the_others_are_no_quorum_without_it) {
+TEST(PeerReports, an_inactive_primary_means_an_outage_only_if_the_quorum_needs_it) {
     Alone alone;
     EXPECT_TRUE(alone.hear(0, beat(Part::none)));
     EXPECT_TRUE(alone.hear(2, beat(Part::whole)));
@@ -283,7 +283,7 @@ TEST(PeerReports, a_leader_is_believed_when_the_others_are_no_quorum_without_it)
     EXPECT_FALSE(alone.words->view(alone.now_ms).apart_ms);
 }
 
-TEST(PeerReports, a_quorum_that_stops_is_missed_from_then_on) {
+TEST(PeerReports, an_outage_is_timed_from_the_loss_of_the_quorum) {
     Alone alone;
     EXPECT_TRUE(alone.hear(0, beat(Part::whole)));
     EXPECT_TRUE(alone.hear(2, beat(Part::whole)));

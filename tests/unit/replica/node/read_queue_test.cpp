@@ -64,7 +64,7 @@ class ReadQueueTest : public ::testing::Test {
 using Ready = std::vector<std::pair<std::uint64_t, std::uint64_t>>;
 
 // Pitfall 9, first variant: R1 locked b and has not executed it. It must not answer from the old state.
-TEST_F(ReadQueueTest, a_read_waits_until_the_own_lock_is_executed) {
+TEST_F(ReadQueueTest, a_read_waits_until_the_locked_block_is_executed) {
     view_.execute(block_at(1, "a"));
     view_.lock = block_at(2, "b");
     EXPECT_TRUE(queue_.submit(1, request(7), view_));
@@ -75,7 +75,7 @@ TEST_F(ReadQueueTest, a_read_waits_until_the_own_lock_is_executed) {
     EXPECT_EQ(ready_, (Ready{{7, 2}}));
 }
 
-TEST_F(ReadQueueTest, an_executed_lock_is_answered_at_once) {
+TEST_F(ReadQueueTest, a_read_is_served_immediately_if_the_locked_block_is_executed) {
     view_.execute(block_at(1, "a"));
     view_.lock = block_at(1, "a");
     EXPECT_FALSE(queue_.submit(1, request(7), view_));
@@ -83,7 +83,7 @@ TEST_F(ReadQueueTest, an_executed_lock_is_answered_at_once) {
 }
 
 // Ancestry, not height, counts: another block of the lock's height is executed.
-TEST_F(ReadQueueTest, a_lock_that_lost_is_not_taken_for_executed) {
+TEST_F(ReadQueueTest, a_read_keeps_waiting_if_another_block_replaced_the_locked_one) {
     view_.lock = block_at(2, "lost");
     view_.execute(block_at(1, "a"));
     view_.execute(block_at(2, "won"));
@@ -93,7 +93,7 @@ TEST_F(ReadQueueTest, a_lock_that_lost_is_not_taken_for_executed) {
     EXPECT_TRUE(ready_.empty());
 }
 
-TEST_F(ReadQueueTest, a_new_view_captures_targets_again) {
+TEST_F(ReadQueueTest, a_new_view_recomputes_the_block_that_a_read_waits_for) {
     view_.execute(block_at(1, "a"));
     view_.lock = block_at(2, "lost");
     queue_.submit(1, request(7), view_);
@@ -132,7 +132,7 @@ TEST_F(ReadQueueTest, waits_for_the_height_that_the_client_asks_for) {
     EXPECT_EQ(ready_, (Ready{{7, 1}})) << "lock_h stays the height of the target";
 }
 
-TEST_F(ReadQueueTest, says_busy_after_the_longest_wait) {
+TEST_F(ReadQueueTest, a_read_is_refused_as_busy_after_the_maximum_wait) {
     view_.lock = block_at(2, "b");
     queue_.submit(1, request(7), view_);
     for (int i = 0; i < 4; ++i) {
@@ -182,7 +182,7 @@ TEST_F(ReadQueueTest, large_queries_share_a_bounded_size) {
     EXPECT_EQ(queue.size(), 1U);
 }
 
-TEST_F(ReadQueueTest, is_bounded) {
+TEST_F(ReadQueueTest, the_number_of_waiting_reads_is_bounded) {
     view_.lock = block_at(2, "b");
     for (std::uint64_t nonce = 1; nonce <= 4; ++nonce) {
         queue_.submit(1, request(nonce), view_);
@@ -201,7 +201,7 @@ TEST_F(ReadQueueTest, a_stale_read_waits_for_nothing) {
     EXPECT_EQ(ready_.size(), 1U);
 }
 
-TEST_F(ReadQueueTest, a_closed_link_takes_its_reads_along) {
+TEST_F(ReadQueueTest, closing_a_connection_drops_its_waiting_reads) {
     view_.lock = block_at(2, "b");
     queue_.submit(1, request(7), view_);
     queue_.submit(2, request(8), view_);

@@ -95,7 +95,7 @@ TEST_F(ReceiptBookTest, a_client_gets_its_own_receipts_only) {
     EXPECT_EQ(signer.asked, 0) << "nothing is signed for who asks for nothing";
 }
 
-TEST_F(ReceiptBookTest, what_is_not_executed_yet_is_asked_for_again_and_what_is_forgotten_is_not) {
+TEST_F(ReceiptBookTest, a_future_height_is_unavailable_and_an_evicted_one_is_not_found) {
     EXPECT_EQ(book.answer(client_named(1), ask_for(1), signer).error().code, Errc::unavailable);
     for (std::uint64_t height = 1; height <= 5; ++height) {
         book.add(block_of(height, {1}));
@@ -106,7 +106,7 @@ TEST_F(ReceiptBookTest, what_is_not_executed_yet_is_asked_for_again_and_what_is_
     EXPECT_EQ(book.answer(client_named(1), ask_for(2), signer).error().code, Errc::not_found);
 }
 
-TEST_F(ReceiptBookTest, large_blocks_are_forgotten_sooner_and_the_newest_never) {
+TEST_F(ReceiptBookTest, large_blocks_are_evicted_sooner_but_never_the_newest) {
     book.add(block_of(1, {1}, 6'000));
     book.add(block_of(2, {1}, 6'000));
     EXPECT_EQ(book.heights(), 1U);
@@ -117,7 +117,7 @@ TEST_F(ReceiptBookTest, large_blocks_are_forgotten_sooner_and_the_newest_never) 
     EXPECT_LE(book.bytes(), 10'000U);
 }
 
-TEST_F(ReceiptBookTest, a_gap_begins_the_book_anew) {
+TEST_F(ReceiptBookTest, a_gap_in_the_heights_clears_the_cache) {
     book.add(block_of(7, {1}));
     book.add(block_of(9, {1}));
     EXPECT_EQ(book.heights(), 1U);
@@ -126,7 +126,7 @@ TEST_F(ReceiptBookTest, a_gap_begins_the_book_anew) {
     EXPECT_EQ(book.heights(), 0U);
 }
 
-TEST_F(ReceiptBookTest, a_refused_signature_is_no_answer_and_is_not_remembered) {
+TEST_F(ReceiptBookTest, a_failed_signature_is_not_cached) {
     book.add(block_of(7, {1}));
     signer.refuses = true;
     EXPECT_EQ(book.answer(client_named(1), ask_for(7), signer).error().code, Errc::unavailable);
@@ -171,7 +171,7 @@ TEST_F(GuardedReceipts, a_gap_is_signed_only_for_the_one_root_of_its_height) {
     EXPECT_FALSE(signs(guard, consensus::SignDomain::state_gap, view_of("junk")));
 }
 
-TEST_F(GuardedReceipts, one_state_a_height) {
+TEST_F(GuardedReceipts, only_one_state_is_signed_per_height) {
     const SigningGuard guard(key, context_of_test(), 4, ReplicaIndex(2), recovered);
     EXPECT_TRUE(signs_receipt(guard, 7, "a"));
     EXPECT_TRUE(signs_receipt(guard, 7, "a")) << "the same again";
@@ -184,7 +184,7 @@ TEST_F(GuardedReceipts, one_state_a_height) {
     EXPECT_FALSE(signs_root(guard, 7, "b"));
 }
 
-TEST_F(GuardedReceipts, what_is_no_longer_remembered_is_not_signed) {
+TEST_F(GuardedReceipts, evicted_heights_are_not_signed) {
     const SigningGuard guard(key, context_of_test(), 4, ReplicaIndex(2), recovered);
     for (std::uint64_t height = 10; height < 10 + 2 * limits::receipt_heights_max; ++height) {
         ASSERT_TRUE(signs_receipt(guard, height, "a"));
@@ -194,7 +194,7 @@ TEST_F(GuardedReceipts, what_is_no_longer_remembered_is_not_signed) {
     EXPECT_FALSE(signs_receipt(guard, 10, "b")) << "forgotten, and older than all that is remembered";
 }
 
-TEST_F(GuardedReceipts, who_may_have_forgotten_votes_signs_none) {
+TEST_F(GuardedReceipts, an_amnesiac_replica_signs_no_receipts) {
     recovered.fresh = false;
     recovered.voting.amnesiac = true;
     const SigningGuard guard(key, context_of_test(), 4, ReplicaIndex(2), recovered);

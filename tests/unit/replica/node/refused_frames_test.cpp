@@ -41,7 +41,7 @@ class RefusedFrames : public ::testing::Test {
     Cluster cluster{4};
 };
 
-TEST_F(RefusedFrames, a_body_that_is_no_body_convicts_the_leader_who_signed_for_it) {
+TEST_F(RefusedFrames, a_malformed_body_convicts_the_primary_that_signed_it) {
     const auto found = proof(propose(Bytes(64, 9), 1));
     ASSERT_TRUE(found);
     EXPECT_EQ(found->kind, EvidenceKind::bad_proposal);
@@ -49,7 +49,7 @@ TEST_F(RefusedFrames, a_body_that_is_no_body_convicts_the_leader_who_signed_for_
     EXPECT_TRUE(proof(propose(good_body(), 3))) << "it counts three envelopes of two";
 }
 
-TEST_F(RefusedFrames, so_does_an_envelope_that_its_client_never_signed) {
+TEST_F(RefusedFrames, a_forged_envelope_convicts_the_primary) {
     Bytes body = good_body();
     body.back() ^= 1U;
     const auto found = proof(propose(body, 2));
@@ -57,18 +57,18 @@ TEST_F(RefusedFrames, so_does_an_envelope_that_its_client_never_signed) {
     EXPECT_EQ(found->kind, EvidenceKind::bad_proposal);
 }
 
-TEST_F(RefusedFrames, a_body_that_the_leader_did_not_sign_for_convicts_nobody) {
+TEST_F(RefusedFrames, a_body_that_the_primary_did_not_sign_for_convicts_nobody) {
     EXPECT_FALSE(proof(propose(Bytes(64, 9), 1, false)));
     Bytes empty_frame;
     EXPECT_FALSE(proof_in_refused(*cluster.verifier, empty_frame));
 }
 
-TEST_F(RefusedFrames, nothing_is_signed_in_the_crash_model) {
+TEST_F(RefusedFrames, the_crash_model_yields_no_evidence) {
     const Cluster crash(3, consensus::FaultModel::crash);
     EXPECT_FALSE(proof_in_refused(*crash.verifier, propose(Bytes(64, 9), 1)));
 }
 
-TEST_F(RefusedFrames, a_node_tells_of_them_once) {
+TEST_F(RefusedFrames, a_node_reports_the_same_evidence_only_once) {
     Port port;
     consensus::Recovered fresh;
     NodeOptions options;
@@ -91,7 +91,7 @@ TEST_F(RefusedFrames, a_node_tells_of_them_once) {
 }
 
 // A correct leader's frame, changed anywhere on its way.
-RC_GTEST_FIXTURE_PROP(RefusedFrames, damage_convicts_no_correct_leader, ()) {
+RC_GTEST_FIXTURE_PROP(RefusedFrames, a_corrupted_frame_never_convicts_a_correct_primary, ()) {
     Bytes frame = propose(good_body(), 2);
     for (int i = *rc::gen::inRange(1, 6); i > 0; --i) {
         const auto at = *rc::gen::inRange<std::size_t>(0, frame.size());

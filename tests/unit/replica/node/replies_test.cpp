@@ -35,7 +35,7 @@ RC_GTEST_PROP(RepliesP1, long_results_come_in_full_from_exactly_f_plus_one_repli
     RC_ASSERT(full == quorum.f + 1);
 }
 
-TEST(RepliesTest, the_digest_is_the_outcomes_whether_in_full_or_not) {
+TEST(RepliesTest, full_and_digest_only_replies_carry_the_same_digest) {
     kvstore::Replies replies;
     for (std::uint64_t seq = 0; seq < 4; ++seq) {
         replies.outcomes.push_back(outcome(seq, 1000));

@@ -25,7 +25,7 @@ class ReturnRoutesTest : public ::testing::Test {
 };
 
 // A backup sees most sessions only in blocks.
-TEST_F(ReturnRoutesTest, an_unknown_session_is_answered_over_all_links_of_its_client) {
+TEST_F(ReturnRoutesTest, an_unknown_session_is_answered_over_all_connections_of_its_client) {
     connect(1, 1);
     connect(2, 1);
     connect(3, 2);
@@ -43,7 +43,7 @@ TEST_F(ReturnRoutesTest, a_session_is_answered_where_it_was_seen_last) {
     EXPECT_EQ(routes_.links(client(1), SessionId(5)), (Links{2}));
 }
 
-TEST_F(ReturnRoutesTest, a_later_link_that_sent_nothing_may_be_the_reconnected_session) {
+TEST_F(ReturnRoutesTest, a_later_connection_that_sent_nothing_may_be_the_reconnected_session) {
     connect(1, 1);
     routes_.used(1, client(1), SessionId(5));
     connect(2, 1);
@@ -52,7 +52,7 @@ TEST_F(ReturnRoutesTest, a_later_link_that_sent_nothing_may_be_the_reconnected_s
     EXPECT_EQ(routes_.links(client(1), SessionId(5)), (Links{1}));
 }
 
-TEST_F(ReturnRoutesTest, a_closed_link_is_forgotten) {
+TEST_F(ReturnRoutesTest, a_closed_connection_is_forgotten) {
     connect(1, 1);
     connect(2, 1);
     routes_.used(1, client(1), SessionId(5));

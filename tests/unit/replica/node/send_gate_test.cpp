@@ -29,7 +29,7 @@ class SendGateTest : public ::testing::Test {
     std::vector<std::uint64_t> left_;
 };
 
-TEST_F(SendGateTest, nothing_leaves_before_its_record_is_durable) {
+TEST_F(SendGateTest, no_message_is_sent_before_its_log_record_is_durable) {
     submit(message(1, 1));
     submit(message(2, 2));
     EXPECT_TRUE(left_.empty());
@@ -56,7 +56,7 @@ TEST_F(SendGateTest, one_group_commit_releases_all_before_it_in_order) {
     EXPECT_EQ(left_, (std::vector<std::uint64_t>{1, 2, 3}));
 }
 
-TEST_F(SendGateTest, an_older_persisted_takes_nothing_back) {
+TEST_F(SendGateTest, a_late_notice_of_an_older_sync_does_not_hold_back_messages) {
     persisted(7);
     persisted(3);
     submit(message(1, 5));

@@ -55,7 +55,7 @@ class SigningGuardTest : public ::testing::Test {
 };
 
 // A2, A5.
-TEST_F(SigningGuardTest, is_silent_while_votes_may_be_lost_and_never_says_anything_of_those_views_again) {
+TEST_F(SigningGuardTest, an_amnesiac_signs_no_votes_and_never_votes_in_earlier_views) {
     Recovered lost;
     lost.votes_lost = "the data folder is gone";
     SigningGuard key = guard(1, lost);
@@ -82,7 +82,7 @@ TEST_F(SigningGuardTest, is_silent_while_votes_may_be_lost_and_never_says_anythi
 }
 
 // What an echo found out in a running process.
-TEST_F(SigningGuardTest, falls_silent_with_the_voting_state) {
+TEST_F(SigningGuardTest, signs_no_new_vote_once_the_voting_state_is_amnesiac) {
     SigningGuard key = guard();
     const BlockRef a = block(1, "a");
     EXPECT_TRUE(key.check(vote(0, a)));
@@ -94,7 +94,7 @@ TEST_F(SigningGuardTest, falls_silent_with_the_voting_state) {
     EXPECT_EQ(key.refusals(), 1U);
 }
 
-TEST_F(SigningGuardTest, signs_votes_that_only_extend) {
+TEST_F(SigningGuardTest, signs_votes_that_extend_earlier_ones) {
     SigningGuard key = guard();
     EXPECT_FALSE(key.sign(to_sign(vote(0, block(1, "a")))).is_zero());
     EXPECT_FALSE(key.sign(to_sign(vote(0, block(2, "b"), block(1, "a")))).is_zero());
@@ -103,7 +103,7 @@ TEST_F(SigningGuardTest, signs_votes_that_only_extend) {
     EXPECT_EQ(key.signatures(), 3U);
 }
 
-TEST_F(SigningGuardTest, what_it_signs_verifies) {
+TEST_F(SigningGuardTest, its_signatures_verify) {
     SigningGuard key = guard();
     consensus::Vote one = vote(0, block(1, "a"));
     one.signature = key.sign(to_sign(one));
@@ -127,7 +127,7 @@ TEST_F(SigningGuardTest, refuses_heads_that_fall_back_within_a_view) {
     EXPECT_TRUE(key.check(vote(2, block(4, "a"), block(3, "a")))) << "a re-send";
 }
 
-TEST_F(SigningGuardTest, a_re_send_passes_although_the_heads_moved_on) {
+TEST_F(SigningGuardTest, signs_a_resent_vote_after_the_heads_have_advanced) {
     SigningGuard key = guard();
     ASSERT_TRUE(key.check(vote(0, block(1, "a"))));
     ASSERT_TRUE(key.check(vote(0, block(2, "b"))));
@@ -187,7 +187,7 @@ TEST_F(SigningGuardTest, refuses_a_block_under_a_false_id) {
     EXPECT_FALSE(key.check(consensus::Propose{forged, Height(0)}));
 }
 
-TEST_F(SigningGuardTest, is_still_bound_after_a_restart) {
+TEST_F(SigningGuardTest, earlier_votes_still_restrict_signing_after_a_restart) {
     SigningGuard key = guard(1, recovered());
     EXPECT_TRUE(key.sign(to_sign(vote(2, block(6, "x")))).is_zero()) << "below the promise";
     EXPECT_TRUE(key.sign(to_sign(vote(3, block(5, "b")))).is_zero()) << "a second prepare digest";
@@ -223,7 +223,7 @@ TEST_F(SigningGuardTest, the_stored_newview_may_be_sent_again_but_no_other) {
     EXPECT_FALSE(key.check(other));
 }
 
-TEST_F(SigningGuardTest, one_newview_a_view) {
+TEST_F(SigningGuardTest, signs_only_one_newview_per_view) {
     SigningGuard key = guard();
     consensus::NewView one{View(1), {}, {}, {}, replica(1), {}};
     EXPECT_TRUE(key.check(one));
@@ -263,7 +263,7 @@ TEST_F(SigningGuardTest, refuses_bytes_that_are_no_message_of_this_cluster) {
         key.sign(consensus::signed_bytes(cluster_.membership.context, SignDomain::vote, view_of("short"))).is_zero());
 }
 
-TEST_F(SigningGuardTest, signs_in_nobody_elses_name) {
+TEST_F(SigningGuardTest, refuses_to_sign_for_another_replica) {
     SigningGuard key = guard(1);
     EXPECT_TRUE(key.sign(to_sign(vote(0, block(1, "a"), {}, 2))).is_zero());
 }

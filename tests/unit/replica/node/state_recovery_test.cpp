@@ -164,7 +164,7 @@ TEST_F(StateRecoveryTest, a_false_header_is_not_installed_and_the_true_one_needs
     EXPECT_EQ(recovery_->status().transfers, 1U);
 }
 
-TEST_F(StateRecoveryTest, a_header_counts_that_arrives_just_before_the_check_but_none_after_it) {
+TEST_F(StateRecoveryTest, a_header_is_replaced_only_until_it_has_been_checked) {
     recovery_->fetch(with_false_header(8), now_ms_);
     ASSERT_TRUE(run_until(TransferPhase::opening));
     recovery_->fetch(checkpoint(8), now_ms_);

@@ -417,7 +417,7 @@ TEST_F(StateRepair, a_power_failure_at_any_commit_leaves_a_marked_state_with_a_w
     EXPECT_GT(commits, 8U);
 }
 
-TEST_F(StateRepair, nothing_is_given_up_while_the_peers_cannot_supply_the_damaged_part) {
+TEST_F(StateRepair, the_old_state_is_kept_while_no_peer_can_supply_the_corrupt_part) {
     install_disk(with_corrupt_value(), 0);
     peers_serve_ = false;
     start(StateLoss::damaged);

@@ -357,7 +357,7 @@ TEST(ExecutorTest, a_backlog_of_history_reads_delays_neither_blocks_nor_other_cl
     }
 }
 
-TEST(ExecutorTest, what_the_loop_does_itself_keeps_the_order) {
+TEST(ExecutorTest, inline_and_queued_tasks_run_in_submission_order) {
     ExecutorRig rig;
     int here = 0;
     const auto give = [&](ExecutorTask task) {
@@ -384,7 +384,7 @@ TEST(ExecutorTest, what_the_loop_does_itself_keeps_the_order) {
 }
 
 // Nobody hands a task over any more, and the thread has to wake up by itself.
-TEST(ExecutorTest, what_the_loop_executed_is_written_in_time) {
+TEST(ExecutorTest, a_block_executed_inline_is_flushed_without_further_input) {
     ExecutorOptions options;
     options.flush.freeze_ms = 50;
     ExecutorRig rig(options);
@@ -417,7 +417,7 @@ TEST(ExecutorTest, the_loop_runs_no_reads_for_a_second_after_a_page_fault) {
     EXPECT_GE(std::chrono::steady_clock::now() - begin, 1s);
 }
 
-TEST(ExecutorTest, the_loop_does_nothing_that_may_take_long) {
+TEST(ExecutorTest, long_tasks_never_run_on_the_event_loop) {
     ExecutorOptions options;
     options.short_tasks_here = false;
     ExecutorRig off(options);
@@ -497,7 +497,7 @@ TEST(ExecutorTest, the_loop_runs_nothing_for_a_second_after_it_has_read_a_large_
     }
 }
 
-TEST(ExecutorTest, who_may_not_read_is_told_so_in_an_answer_of_that_height) {
+TEST(ExecutorTest, a_denied_read_reports_the_executed_height) {
     ExecutorRig rig;
     rig.execute(blocks(3));
     rig.read(1, 'w');
@@ -509,7 +509,7 @@ TEST(ExecutorTest, who_may_not_read_is_told_so_in_an_answer_of_that_height) {
 }
 
 // Whoever asks faster than its answers can be sent.
-TEST(ExecutorTest, answers_that_nobody_takes_are_bounded) {
+TEST(ExecutorTest, unconsumed_responses_are_bounded) {
     ExecutorRig rig;
     kvstore::test::Submission submission;
     submission.operations = {kvstore::test::put("absent", std::string(limits::early_value_bytes_max, 'v'))};
@@ -592,7 +592,7 @@ TEST(ExecutorTest, a_slow_disk_makes_execution_wait_so_that_the_overlay_stays_bo
     EXPECT_EQ(rig.stored_height(), 200U);
 }
 
-TEST(ExecutorTest, a_full_disk_is_waited_for_and_reads_go_on) {
+TEST(ExecutorTest, reads_continue_while_writes_wait_for_disk_space) {
     ExecutorRig rig({.flush = {.freeze_bytes = 100, .freeze_ms = 1'000'000}});
     const auto chain = blocks(2);
     rig.disk.full = true;
@@ -628,7 +628,7 @@ TEST(ExecutorTest, stop_does_not_wait_for_a_full_disk) {
     EXPECT_EQ(rig.disk.writes, 0) << "the log has the block";
 }
 
-TEST(ExecutorTest, a_state_that_is_found_damaged_ends_the_wait_for_room) {
+TEST(ExecutorTest, detecting_corruption_ends_the_wait_for_disk_space) {
     ExecutorRig rig({.flush = {.freeze_bytes = 100, .freeze_ms = 1'000'000}});
     rig.disk.full = true;
     rig.execute(blocks(1));
@@ -644,7 +644,7 @@ TEST(ExecutorTest, a_state_that_is_found_damaged_ends_the_wait_for_room) {
     EXPECT_EQ(rig.disk.writes, 0);
 }
 
-TEST(ExecutorTest, stop_executes_what_waits_and_syncs_the_state) {
+TEST(ExecutorTest, stop_executes_queued_blocks_and_syncs_the_state) {
     ExecutorRig rig;
     const int syncs = rig.disk.syncs;
     rig.execute(blocks(30));
@@ -654,7 +654,7 @@ TEST(ExecutorTest, stop_executes_what_waits_and_syncs_the_state) {
     EXPECT_EQ(rig.disk.syncs, syncs + 1);
 }
 
-TEST(ExecutorTest, a_damaged_state_is_told_once_and_nothing_is_executed_read_or_written_any_more) {
+TEST(ExecutorTest, a_corrupt_state_is_reported_once_and_stops_all_work) {
     ExecutorRig rig;
     const auto chain = blocks(2);
     rig.execute({chain[0]});
@@ -677,7 +677,7 @@ TEST(ExecutorTest, a_damaged_state_is_told_once_and_nothing_is_executed_read_or_
     EXPECT_TRUE(rig.results.take().empty()) << "told once";
 }
 
-TEST(ExecutorTest, what_finds_no_room_is_written_together_with_a_later_compaction) {
+TEST(ExecutorTest, a_flush_that_lacks_space_is_merged_with_a_later_compaction) {
     ExecutorOptions options;
     options.flush.freeze_bytes = 1;
     ExecutorRig rig(options);
@@ -705,7 +705,7 @@ TEST(ExecutorTest, what_finds_no_room_is_written_together_with_a_later_compactio
     EXPECT_EQ(rig.stored_height(), 2U);
 }
 
-TEST(ExecutorTest, after_a_long_write_a_keeper_with_work_has_the_store_for_as_long) {
+TEST(ExecutorTest, a_long_write_is_followed_by_equal_time_for_checkpoint_work) {
     const std::atomic<bool> keeper_works{true};
     ExecutorOptions options;
     options.flush.freeze_bytes = 1;
@@ -724,7 +724,7 @@ TEST(ExecutorTest, after_a_long_write_a_keeper_with_work_has_the_store_for_as_lo
 }
 
 // Blocks of 100 KB come every 10 ms, and would fill the overlay, or reach the checkpoint, in a fraction of the write.
-TEST(WritePace, execution_slows_down_and_goes_on_through_a_write_of_5_s) {
+TEST(WritePace, execution_slows_down_but_continues_during_a_write_of_5_s) {
     for (const std::uint64_t height : {0U, 8'000U}) {
         BlocksLeft left{100'000, 0, limits::overlay_bytes_max, height, 8'192};
         EXPECT_EQ(block_spacing(400ms, left), 0ms);

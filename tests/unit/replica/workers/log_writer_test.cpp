@@ -18,7 +18,7 @@ using test::Waiter;
 
 const Error no_space{Errc::disk_full, "no space left"};
 
-TEST(LogWriterTest, what_waits_is_one_transaction_and_the_last_is_named) {
+TEST(LogWriterTest, queued_writes_share_a_transaction_and_are_acknowledged_in_order) {
     Waiter waiter;
     Inbox<PersistId> durable(waiter.bell);
     TestLog log;
@@ -42,7 +42,7 @@ TEST(LogWriterTest, what_waits_is_one_transaction_and_the_last_is_named) {
     EXPECT_EQ(writer.transactions(), static_cast<std::uint64_t>(log.writes()));
 }
 
-TEST(LogWriterTest, stop_writes_what_was_handed_over) {
+TEST(LogWriterTest, stop_writes_all_queued_records) {
     Waiter waiter;
     Inbox<PersistId> durable(waiter.bell);
     TestLog log;
@@ -96,7 +96,7 @@ TEST(LogWriterTest, a_full_disk_is_waited_for_and_nothing_is_called_durable_mean
     EXPECT_TRUE(durable.take().empty());
 }
 
-TEST(LogWriterTest, flush_waits_until_all_is_written_and_an_empty_persist_tells_nobody) {
+TEST(LogWriterTest, flush_waits_for_all_writes_and_an_empty_write_is_not_acknowledged) {
     Waiter waiter;
     Inbox<PersistId> durable(waiter.bell);
     TestLog log;
@@ -115,7 +115,7 @@ TEST(LogWriterTest, flush_waits_until_all_is_written_and_an_empty_persist_tells_
 }
 
 // Whoever flushed appends to the log itself, and that takes one writing thread.
-TEST(LogWriterTest, flush_waits_until_the_next_write_is_made_ready_but_votes_do_not) {
+TEST(LogWriterTest, flush_waits_for_the_preparation_of_the_next_write_but_votes_do_not) {
     Waiter waiter;
     Inbox<PersistId> durable(waiter.bell);
     TestLog log;
@@ -133,7 +133,7 @@ TEST(LogWriterTest, flush_waits_until_the_next_write_is_made_ready_but_votes_do_
 }
 
 // To hand over one short write and to be told takes as long as the write.
-TEST(LogWriterTest, the_caller_writes_itself_while_nothing_waits_and_the_disk_is_quick) {
+TEST(LogWriterTest, writes_run_inline_while_the_queue_is_empty_and_the_disk_is_fast) {
     Waiter waiter;
     Inbox<PersistId> durable(waiter.bell);
     TestLog log;
@@ -222,7 +222,7 @@ TEST(LogWriterTest, a_blocked_inline_write_that_finds_the_disk_full_is_repeated_
     EXPECT_EQ(ids.back(), PersistId(2));
 }
 
-TEST(LogWriterDeathTest, a_log_that_cannot_be_written_ends_the_process_by_name) {
+TEST(LogWriterDeathTest, an_unwritable_log_exits_with_a_named_error) {
     ::testing::FLAGS_gtest_death_test_style = "threadsafe";
     EXPECT_EXIT(
         {

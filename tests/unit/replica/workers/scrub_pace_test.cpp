@@ -25,7 +25,7 @@ class ScrubPaceTest : public ::testing::Test {
     ScrubPace::Time now_ = ScrubPace::Time() + std::chrono::hours(1);
 };
 
-TEST_F(ScrubPaceTest, reads_for_its_share_of_a_period_and_not_again_before_the_next) {
+TEST_F(ScrubPaceTest, scrubs_only_for_its_share_of_each_period) {
     const ScrubPace::Time begin = now_;
     EXPECT_EQ(look(microseconds(20)), ScrubPace::share / microseconds(20));
     EXPECT_EQ(look(microseconds(20)), 0);
@@ -35,7 +35,7 @@ TEST_F(ScrubPaceTest, reads_for_its_share_of_a_period_and_not_again_before_the_n
     EXPECT_EQ(look(microseconds(20)), ScrubPace::share / microseconds(20));
 }
 
-TEST_F(ScrubPaceTest, makes_one_step_however_long_it_takes_and_pauses_for_that) {
+TEST_F(ScrubPaceTest, a_long_step_is_followed_by_a_proportional_but_bounded_pause) {
     const ScrubPace::Time begin = now_;
     EXPECT_EQ(look(ScrubPace::share * 10), 1);
     now_ = begin + 10 * ScrubPace::period - microseconds(1);
@@ -66,7 +66,7 @@ TEST_F(ScrubPaceTest, a_long_round_is_followed_by_the_next_after_a_period) {
     EXPECT_GT(look(microseconds(10)), 1);
 }
 
-TEST_F(ScrubPaceTest, what_failed_is_tried_again_later) {
+TEST_F(ScrubPaceTest, a_failed_step_is_retried_later) {
     EXPECT_EQ(look(microseconds(10), ScrubPace::Step::failed), 1);
     now_ += ScrubPace::period;
     EXPECT_EQ(look(microseconds(10)), 0);

@@ -42,7 +42,7 @@ consensus::ServeCommitted ask(std::uint64_t from, std::uint64_t top, std::size_t
     return request;
 }
 
-TEST(BackgroundTest, a_range_that_reaches_the_top_takes_the_tail_along) {
+TEST(BackgroundTest, a_range_up_to_the_committed_height_includes_the_log_tail) {
     TestLog log;
     log.commit_blocks(10);
     const auto blocks = read_committed(*log, ask(6, 10, 2));
@@ -87,7 +87,7 @@ TEST(BackgroundTest, the_limits_of_a_request_apply_to_bodies_and_not_to_headers)
     EXPECT_EQ(bodies(0, 0), 8U);
 }
 
-TEST(BackgroundTest, nothing_committed_above_gives_the_tail_alone) {
+TEST(BackgroundTest, a_request_above_the_committed_height_gets_only_the_log_tail) {
     TestLog log;
     log.commit_blocks(10);
     const auto blocks = read_committed(*log, ask(11, 10, 2));
@@ -96,7 +96,7 @@ TEST(BackgroundTest, nothing_committed_above_gives_the_tail_alone) {
     EXPECT_EQ(blocks->blocks.size(), 2U);
 }
 
-TEST(BackgroundTest, serves_ranges_and_looks_at_the_disk) {
+TEST(BackgroundTest, serves_block_ranges_and_reports_disk_usage) {
     Waiter waiter;
     Inbox<ServedRange> served(waiter.bell);
     Inbox<DiskUse> disk(waiter.bell);
@@ -122,7 +122,7 @@ TEST(BackgroundTest, serves_ranges_and_looks_at_the_disk) {
     EXPECT_EQ(use[0].log_bytes, log->used_bytes());
 }
 
-TEST(BackgroundTest, who_waits_for_room_is_told_again_and_again_to_try) {
+TEST(BackgroundTest, a_thread_that_waits_for_disk_space_is_woken_repeatedly) {
     Waiter waiter;
     Inbox<ServedRange> served(waiter.bell);
     Inbox<DiskUse> disk(waiter.bell);
@@ -162,7 +162,7 @@ TEST(BackgroundTest, without_checkpoints_a_part_of_a_state_is_not_available) {
     EXPECT_FALSE(answer.chunk.available);
 }
 
-TEST(BackgroundTest, a_damaged_log_is_an_error_and_not_an_end) {
+TEST(BackgroundTest, a_corrupt_log_returns_an_error_without_exiting) {
     TestLog log;
     log.commit_blocks(10);
     log.rot_block(1);
@@ -195,7 +195,7 @@ class VerifyPoolTest : public ::testing::Test {
     Inbox<VerifyResult> results_{waiter_.bell};
 };
 
-TEST_F(VerifyPoolTest, results_of_a_link_keep_the_order_of_its_frames) {
+TEST_F(VerifyPoolTest, results_of_a_connection_keep_the_order_of_its_frames) {
     VerifyPool pool(*verifier_, results_, 2);
     for (std::uint64_t i = 0; i < 200; ++i) {
         for (std::uint64_t link = 1; link <= 3; ++link) {
@@ -212,7 +212,7 @@ TEST_F(VerifyPoolTest, results_of_a_link_keep_the_order_of_its_frames) {
     EXPECT_EQ(pool.waiting(), 0U);
 }
 
-TEST_F(VerifyPoolTest, what_does_not_decode_or_verify_is_an_error_in_its_place) {
+TEST_F(VerifyPoolTest, an_invalid_frame_yields_an_error_in_frame_order) {
     VerifyPool pool(*verifier_, results_, 1);
     consensus::ViewChange forged;
     forged.new_view = consensus::View(1);
@@ -342,7 +342,7 @@ TEST_F(VerifyPoolTest, a_proposal_never_overtakes_the_control_frames_before_it) 
     EXPECT_EQ(proposals_seen, rounds);
 }
 
-TEST_F(VerifyPoolTest, a_bad_signature_far_behind_is_found) {
+TEST_F(VerifyPoolTest, a_bad_signature_at_the_end_of_a_long_proposal_is_detected) {
     Bytes proposal = long_proposal(membership_.context, ReplicaIndex(3), 200);
     auto decoded = wire::decode_peer(membership_.context, proposal);
     auto block = std::make_shared<consensus::Block>(*std::get<consensus::Propose>(*decoded).block);
