@@ -54,10 +54,10 @@ void add_safety_rules(std::vector<RuleEntry>& table) {
     // Membership changes.
     add("G5", RuleSearch{"ordinary", Faults::members});
     add("G2", DirectedTest{"Schedule4.a_certificate_of_the_previous_epoch_cannot_justify_a_base_below_its_last_block"});
-    add("G8-echo", DirectedTest{"Schedule6.an_image_from_two_epochs_ago_is_put_back"});
-    add("G8-end", DirectedTest{"Schedule21.who_voted_in_an_epoch_and_lost_its_disk_sees_that_epoch_begin"});
-    add("G8-folder", DirectedTest{"Schedule5.a_newcomer_votes_loses_its_disk_and_joins_again"});
-    add("G12", DirectedTest{"Schedule9.a_client_reads_from_a_quorum_that_stayed_behind"});
+    add("G8-echo", DirectedTest{"Schedule6.a_replica_restored_from_two_epochs_ago_never_votes_twice"});
+    add("G8-end", DirectedTest{"Schedule21.a_replica_that_recovers_in_the_previous_epoch_stays_amnesiac_in_the_next"});
+    add("G8-folder", DirectedTest{"Schedule5.a_new_member_that_loses_its_disk_and_rejoins_never_votes_twice"});
+    add("G12", DirectedTest{"Schedule9.a_client_rejects_a_stale_read_from_a_quorum_in_the_old_epoch"});
 }
 
 // Only the rules whose removal a swarm finds within seconds have a search.

@@ -207,7 +207,7 @@ TEST_F(ChainCheckerTest, a_read_of_an_older_state_is_found) {
     EXPECT_EQ(read("a", 1, before), nothing) << "a read that began before the acknowledgement";
 }
 
-TEST_F(ChainCheckerTest, a_read_of_what_never_was_is_found) {
+TEST_F(ChainCheckerTest, a_read_of_a_value_that_was_never_written_is_found) {
     ASSERT_EQ(execute(next({"a"}, 1)), nothing);
     EXPECT_THAT(read("invented", 1, checker_.begin()), Optional(HasSubstr("FALSE READ")));
 }

@@ -79,13 +79,13 @@ TEST_P(DiskFaultsTest, checkpoints_are_taken_and_equal_everywhere) {
     EXPECT_EQ(result.numbers.amnesias, 0U);
 }
 
-TEST_P(DiskFaultsTest, whoever_lost_its_disk_signs_nothing_until_it_may_and_takes_part_again) {
+TEST_P(DiskFaultsTest, a_replica_that_lost_its_disk_signs_nothing_until_it_has_recovered) {
     const RunResult result =
         run(quiet(), {order(1 * second, Kind::lose_disk, 2, DiskPart::all), order(1'100 * ms, Kind::start, 2)});
     EXPECT_EQ(result.numbers.amnesias, 1U);
 }
 
-TEST_P(DiskFaultsTest, a_disk_lost_late_comes_back_with_a_state_of_the_others) {
+TEST_P(DiskFaultsTest, a_disk_that_is_lost_late_is_recovered_by_state_transfer) {
     const RunResult result = run(
         long_and_quiet(), {order(3'500 * ms, Kind::lose_disk, 2, DiskPart::all), order(3'600 * ms, Kind::start, 2)});
     EXPECT_EQ(result.numbers.amnesias, 1U);
@@ -98,13 +98,13 @@ TEST_P(DiskFaultsTest, the_first_primary_may_lose_its_disk_too) {
     EXPECT_EQ(result.numbers.amnesias, 1U);
 }
 
-TEST_P(DiskFaultsTest, a_lost_log_is_lost_votes_whatever_the_state_is) {
+TEST_P(DiskFaultsTest, a_lost_log_makes_a_replica_amnesiac_even_with_an_intact_state) {
     const RunResult result =
         run(quiet(), {order(1 * second, Kind::lose_disk, 1, DiskPart::log), order(1'100 * ms, Kind::start, 1)});
     EXPECT_EQ(result.numbers.amnesias, 1U);
 }
 
-TEST_P(DiskFaultsTest, a_lost_state_costs_no_vote_and_is_executed_again) {
+TEST_P(DiskFaultsTest, a_lost_state_is_rebuilt_from_the_log_without_losing_votes) {
     const RunResult result =
         run(quiet(), {order(1 * second, Kind::lose_disk, 1, DiskPart::state), order(1'100 * ms, Kind::start, 1)});
     EXPECT_EQ(result.numbers.amnesias, 0U);
@@ -125,13 +125,13 @@ TEST_P(DiskFaultsTest, two_of_seven_lose_everything_at_once) {
     EXPECT_EQ(result.numbers.amnesias, 2U);
 }
 
-TEST_P(DiskFaultsTest, whoever_was_away_longer_than_the_logs_reach_fetches_the_state) {
+TEST_P(DiskFaultsTest, a_replica_behind_the_truncated_logs_fetches_the_state) {
     const RunResult result = run(long_and_quiet(), {order(300 * ms, Kind::kill, 3), order(3'800 * ms, Kind::start, 3)});
     EXPECT_GE(result.numbers.installs, 1U);
     EXPECT_EQ(result.numbers.amnesias, 0U);
 }
 
-TEST_P(DiskFaultsTest, rot_in_the_state_is_found_and_repaired) {
+TEST_P(DiskFaultsTest, state_corruption_is_detected_and_repaired) {
     std::vector<PlannedFault> plan;
     for (std::uint64_t i = 0; i < 12; ++i) {
         plan.push_back(rot((1'000 + 20 * i) * ms, DiskPart::state, i % 2 == 1));
@@ -141,7 +141,7 @@ TEST_P(DiskFaultsTest, rot_in_the_state_is_found_and_repaired) {
     EXPECT_EQ(result.numbers.amnesias, 0U);
 }
 
-TEST_P(DiskFaultsTest, rot_in_the_log_is_found_at_the_next_start) {
+TEST_P(DiskFaultsTest, log_corruption_is_detected_at_the_next_start) {
     std::vector<PlannedFault> plan;
     for (std::uint64_t i = 0; i < 12; ++i) {
         plan.push_back(rot((1'000 + i) * ms, DiskPart::log, i % 2 == 1));
@@ -162,13 +162,13 @@ std::vector<PlannedFault> log_rots_while_it_runs() {
     return plan;
 }
 
-TEST_P(DiskFaultsTest, rot_in_the_log_is_repaired_while_the_replica_runs) {
+TEST_P(DiskFaultsTest, log_corruption_is_repaired_while_the_replica_runs) {
     const RunResult result = run(quiet(), log_rots_while_it_runs());
     EXPECT_EQ(result.numbers.amnesias, 0U) << "what it voted for it still knows";
     EXPECT_EQ(result.numbers.crashes, 0U);
 }
 
-TEST_P(DiskFaultsTest, rot_in_the_log_stays_without_the_rule) {
+TEST_P(DiskFaultsTest, log_corruption_remains_if_the_repair_rule_is_disabled) {
     Scenario scenario = quiet();
     scenario.core.rules_off = {"A6-repair"};
     scenario.plan = log_rots_while_it_runs();
@@ -179,7 +179,7 @@ TEST_P(DiskFaultsTest, rot_in_the_log_stays_without_the_rule) {
 }
 
 // A replica that knows that its state is wrong knows it after a crash, too.
-TEST_P(DiskFaultsTest, a_state_that_was_found_damaged_is_not_believed_by_the_next_process) {
+TEST_P(DiskFaultsTest, a_state_that_was_found_corrupt_is_not_trusted_after_a_restart) {
     std::vector<PlannedFault> plan;
     for (std::uint64_t i = 0; i < 12; ++i) {
         plan.push_back(rot((1'000 + 20 * i) * ms, DiskPart::state, i % 2 == 1));
@@ -198,11 +198,11 @@ TEST_P(DiskFaultsTest, a_disk_that_fails_one_operation_in_ten_costs_nothing_but_
     EXPECT_GE(result.numbers.crashes, 1U);
 }
 
-TEST_P(DiskFaultsTest, power_fails_for_several_at_once) {
+TEST_P(DiskFaultsTest, the_cluster_survives_a_power_failure_of_several_replicas) {
     (void)run(quiet(), {planned(1 * second, "power-cut", "0,1,2"), planned(1'200 * ms, "restart", "dead")});
 }
 
-TEST_P(DiskFaultsTest, an_old_image_of_the_state_alone_is_made_good_from_the_log) {
+TEST_P(DiskFaultsTest, a_rolled_back_state_is_brought_up_to_date_from_the_log) {
     const RunResult result =
         run(quiet(), {order(600 * ms, Kind::save_disk, 1), order(800 * ms, Kind::roll_back_disk, 1, DiskPart::state),
                       order(850 * ms, Kind::start, 1)});
@@ -219,7 +219,7 @@ INSTANTIATE_TEST_SUITE_P(Models, DiskFaultsTest,
 
 class DeceivedTest : public DiskFaultsTest {};
 
-TEST_P(DeceivedTest, an_old_image_of_the_disk_is_told_by_its_peers) {
+TEST_P(DeceivedTest, a_replica_learns_from_its_peers_that_its_disk_was_rolled_back) {
     const RunResult result =
         run(quiet(), {order(500 * ms, Kind::save_disk, 1), order(1'500 * ms, Kind::roll_back_disk, 1, DiskPart::all),
                       order(1'550 * ms, Kind::start, 1)});

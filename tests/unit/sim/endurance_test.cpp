@@ -59,7 +59,7 @@ class EnduranceTest : public ::testing::Test {
     std::optional<Endurance> endurance_;
 };
 
-TEST_F(EnduranceTest, who_could_vote_and_does_not_is_found_long_before_a_tenure_ends) {
+TEST_F(EnduranceTest, a_replica_that_could_vote_but_does_not_is_reported_early) {
     commit(50);
     EXPECT_FALSE(look(0));
     EXPECT_FALSE(look(2)) << "half a second is no time";
@@ -71,14 +71,14 @@ TEST_F(EnduranceTest, who_could_vote_and_does_not_is_found_long_before_a_tenure_
     EXPECT_FALSE(look(2));
 }
 
-TEST_F(EnduranceTest, nobody_has_to_vote_while_nothing_is_committed) {
+TEST_F(EnduranceTest, no_vote_is_required_while_nothing_commits) {
     commit(50);
     now_ += 100 * second;
     commit(1);
     EXPECT_FALSE(look(2));
 }
 
-TEST_F(EnduranceTest, who_may_not_vote_is_excused) {
+TEST_F(EnduranceTest, a_replica_that_may_not_vote_is_not_reported) {
     status_.amnesiac = true;
     commit(1'000);
     EXPECT_FALSE(look(2));
@@ -92,7 +92,7 @@ TEST_F(EnduranceTest, who_may_not_vote_is_excused) {
 }
 
 // A lone time-out costs nobody its vote; with the complaints of a traitor it is a promise.
-TEST_F(EnduranceTest, a_promise_excuses_only_where_somebody_lies) {
+TEST_F(EnduranceTest, a_pending_view_change_excuses_missing_votes_only_with_a_byzantine_replica) {
     status_.in_view_change = true;
     commit(1'000);
     EXPECT_TRUE(look(2));
@@ -108,7 +108,7 @@ TEST_F(EnduranceTest, a_promise_excuses_only_where_somebody_lies) {
     EXPECT_FALSE(other.step(ReplicaIndex(2), status_, chain_));
 }
 
-TEST_F(EnduranceTest, correct_primaries_are_not_deposed_again_and_again) {
+TEST_F(EnduranceTest, repeated_replacement_of_correct_primaries_is_reported) {
     scenario_.traitors = {3};
     endurance().entered(View(1), now_);
     now_ += 100 * second;
@@ -131,7 +131,7 @@ TEST_F(EnduranceTest, correct_primaries_are_not_deposed_again_and_again) {
     EXPECT_TRUE(finding->starts_with("DEPOSED"));
 }
 
-TEST_F(EnduranceTest, a_vote_now_and_then_is_not_taking_part) {
+TEST_F(EnduranceTest, a_replica_that_votes_only_occasionally_is_reported_as_silent) {
     for (int i = 0; i < 20; ++i) {
         commit(10);
         vote(2);
@@ -158,7 +158,7 @@ TEST_F(EnduranceTest, a_vote_now_and_then_is_not_taking_part) {
     EXPECT_TRUE(finding->starts_with("SILENT"));
 }
 
-TEST_F(EnduranceTest, requests_end_within_what_the_time_outs_add_up_to) {
+TEST_F(EnduranceTest, a_request_that_outlasts_the_sum_of_the_timeouts_is_reported) {
     scenario_.core.progress_max_ms = 1'000;
     now_ = 50 * second;
     EXPECT_FALSE(endurance().waits(0, 1 * second, 55 * second)) << "before the faults ended it might wait";

@@ -45,7 +45,7 @@ class FaultMixTest : public ::testing::Test {
     consensus::ClientId client_;
 };
 
-TEST_F(FaultMixTest, every_line_it_draws_makes_a_traitor) {
+TEST_F(FaultMixTest, every_generated_fault_is_a_valid_byzantine_behavior) {
     Random random(1);
     for (int i = 0; i < 2'000; ++i) {
         const std::vector<std::uint16_t> traitors =
@@ -54,7 +54,7 @@ TEST_F(FaultMixTest, every_line_it_draws_makes_a_traitor) {
     }
 }
 
-TEST_F(FaultMixTest, every_behaviour_there_is_gets_its_turn) {
+TEST_F(FaultMixTest, every_behavior_is_generated) {
     Random random(1);
     std::set<std::string> seen;
     for (int i = 0; i < 5'000; ++i) {
@@ -76,7 +76,7 @@ TEST_F(FaultMixTest, a_lonely_traitor_has_nobody_to_collude_with) {
     }
 }
 
-TEST_F(FaultMixTest, optional_arguments_come_with_and_without) {
+TEST_F(FaultMixTest, behaviors_are_generated_with_and_without_their_optional_arguments) {
     Random random(1);
     std::set<std::string> drawn;
     for (int i = 0; i < 200; ++i) {

@@ -27,7 +27,7 @@ void PrintTo(const HostRule& rule, std::ostream* out) {
 class HostRules : public ::testing::TestWithParam<HostRule> {};
 
 // The first seed is arbitrary: each budget is at least ten times the mean number of seeds that a search needs.
-TEST_P(HostRules, are_missed_by_a_seed_that_passes_with_them) {
+TEST_P(HostRules, disabling_a_rule_fails_a_seed_that_otherwise_passes) {
     crypto::initialize();
     SwarmOptions options;
     options.first = 1'000'000;
@@ -99,7 +99,7 @@ TEST(HostFaults, are_drawn_by_ordinary_seeds) {
 class DeadProxy : public ::testing::TestWithParam<std::tuple<SimFault::Kind, Silenced>> {};
 
 // The proxy dies before the first check of its connections, and after the client has opened its watches.
-TEST_P(DeadProxy, is_left_in_time_and_only_with_rule_W4) {
+TEST_P(DeadProxy, a_silent_connection_is_replaced_in_time_only_with_rule_W4) {
     crypto::initialize();
     Mix mix;
     mix.uniform = true;

@@ -105,7 +105,7 @@ TEST(Linearizability, a_write_executed_twice_is_found) {
     EXPECT_FALSE(linearizable({put(1, 2, "a"), put(3, 4, "b"), get(5, 6, "b"), get(7, 8, "a")}));
 }
 
-TEST(Linearizability, an_answer_names_what_cannot_be_explained) {
+TEST(Linearizability, a_failure_names_the_operation_that_cannot_be_linearized) {
     auto lost = get(5, 6, std::nullopt);
     lost.who = "client 3";
     const auto result = check_register({put(1, 2, "a"), lost});
@@ -113,7 +113,7 @@ TEST(Linearizability, an_answer_names_what_cannot_be_explained) {
     EXPECT_NE(result.why.find("client 3"), std::string::npos);
 }
 
-TEST(Linearizability, a_bound_on_states_gives_no_verdict) {
+TEST(Linearizability, exceeding_the_search_limit_gives_no_verdict) {
     std::vector<RegisterOp> history;
     for (std::uint64_t i = 0; i < 24; ++i) {
         history.push_back(put(i, 1'000, "v" + std::to_string(i)));

@@ -169,12 +169,12 @@ std::string propose_beyond_the_end(const std::vector<std::string>& rules_off, bo
     return run.outcome();
 }
 
-TEST(Schedule1, a_leader_proposes_beyond_the_end_to_who_knows_of_it) {
+TEST(Schedule1, a_proposal_beyond_the_last_block_of_the_epoch_is_rejected) {
     EXPECT_EQ(propose_beyond_the_end({}, true), "");
     EXPECT_THAT(propose_beyond_the_end({"G5"}, true), HasSubstr("BEYOND"));
 }
 
-TEST(Schedule1, a_leader_proposes_beyond_the_end_to_who_has_not_heard) {
+TEST(Schedule1, a_replica_unaware_of_the_epoch_end_does_not_vote_beyond_it) {
     EXPECT_EQ(propose_beyond_the_end({}, false), "");
     EXPECT_THAT(propose_beyond_the_end({"G5-wait"}, false),
                 HasSubstr("no correct replica has computed its execution digest"));
@@ -182,7 +182,7 @@ TEST(Schedule1, a_leader_proposes_beyond_the_end_to_who_has_not_heard) {
 
 // ---- The next epoch begins on a certified last block: G6, G7
 
-TEST(Schedule2, a_decided_change_is_not_in_force_while_the_old_members_fill_the_window) {
+TEST(Schedule2, a_decided_change_takes_effect_only_after_the_last_block_of_the_epoch) {
     Schedule run;
     run.replace({2});
     const Height last = run.until_decided();
@@ -199,7 +199,7 @@ TEST(Schedule2, a_decided_change_is_not_in_force_while_the_old_members_fill_the_
     EXPECT_EQ(run.world.membership().first_block().height, last);
 }
 
-TEST(Schedule3, one_alone_sees_the_last_block_prepared_and_the_others_change_the_view) {
+TEST(Schedule3, the_epoch_ends_safely_if_only_one_replica_saw_its_last_block_prepared) {
     Schedule run;
     run.replace({2});
     const Height last = run.until_decided();
@@ -219,7 +219,7 @@ TEST(Schedule3, one_alone_sees_the_last_block_prepared_and_the_others_change_the
     EXPECT_EQ(run.outcome(), "");
 }
 
-TEST(Schedule7, who_has_votes_for_the_last_block_that_make_no_certificate_stays_and_goes_on_voting) {
+TEST(Schedule7, a_replica_without_a_valid_certificate_for_the_last_block_keeps_voting) {
     Schedule run;
     run.corrupt(3);
     run.replace({});
@@ -246,7 +246,7 @@ TEST(Schedule7, who_has_votes_for_the_last_block_that_make_no_certificate_stays_
     EXPECT_EQ(run.outcome(), "");
 }
 
-TEST(Schedule8, the_only_one_with_the_handover_was_replaced_and_stays_until_a_quorum_has_it) {
+TEST(Schedule8, a_removed_member_stays_until_a_quorum_has_the_epoch_change_certificate) {
     Schedule run;
     run.replace({0});
     const Height last = run.until_decided();
@@ -293,7 +293,7 @@ Scenario short_run(std::uint64_t seed) {
     return scenario;
 }
 
-TEST(Schedule14, each_member_is_killed_before_in_or_after_its_entry_in_all_combinations) {
+TEST(Schedule14, an_epoch_change_survives_crashes_before_during_and_after_each_entry) {
     for (unsigned combination = 0; combination < 81; ++combination) {
         Schedule run(short_run(combination));
         run.replace({2});
@@ -318,7 +318,7 @@ TEST(Schedule14, each_member_is_killed_before_in_or_after_its_entry_in_all_combi
     }
 }
 
-TEST(Schedule14, all_lose_their_power_before_in_or_after_the_entry_of_one) {
+TEST(Schedule14, an_epoch_change_survives_a_power_failure_of_all_replicas) {
     for (const Moment moment : {Moment::before, Moment::entering, Moment::after}) {
         for (const std::size_t member : next_members) {
             Schedule run(short_run(member));
@@ -333,7 +333,7 @@ TEST(Schedule14, all_lose_their_power_before_in_or_after_the_entry_of_one) {
     }
 }
 
-TEST(Schedule20, the_first_leader_of_an_epoch_is_the_newcomer_and_dies_at_once) {
+TEST(Schedule20, a_new_member_that_crashes_as_the_first_primary_is_replaced) {
     Schedule run;
     run.replace({0});
     run.until("it entered", [&] { return run[4].epoch() == 1; });
@@ -343,7 +343,7 @@ TEST(Schedule20, the_first_leader_of_an_epoch_is_the_newcomer_and_dies_at_once) 
     EXPECT_GT(run.core_state(1).entered, consensus::first_view_of(consensus::Epoch(1)));
 }
 
-TEST(Schedule20, the_first_leader_of_an_epoch_proposes_before_the_others_have_entered) {
+TEST(Schedule20, an_epoch_progresses_if_its_primary_proposes_before_the_others_have_entered) {
     Schedule run(calm({"G8-echo"}));  // a correct one would wait for their echoes
     run.hold({1, 2, 3});
     run.replace({});
@@ -378,7 +378,7 @@ std::string join_twice(const std::vector<std::string>& rules_off) {
     return run.outcome();
 }
 
-TEST(Schedule5, a_newcomer_votes_loses_its_disk_and_joins_again) {
+TEST(Schedule5, a_new_member_that_loses_its_disk_and_rejoins_never_votes_twice) {
     EXPECT_EQ(join_twice({}), "");
     EXPECT_THAT(join_twice({"G8-folder"}), HasSubstr("TWICE"));
 }
@@ -398,7 +398,7 @@ std::string put_an_old_image_back(const std::vector<std::string>& rules_off) {
     return run.outcome();
 }
 
-TEST(Schedule6, an_image_from_two_epochs_ago_is_put_back) {
+TEST(Schedule6, a_replica_restored_from_two_epochs_ago_never_votes_twice) {
     EXPECT_EQ(put_an_old_image_back({}), "");
     EXPECT_THAT(put_an_old_image_back({"G8-echo"}), HasSubstr("TWICE"));
 }
@@ -421,7 +421,7 @@ std::string recover_in_the_epoch_before(const std::vector<std::string>& rules_of
     return run.outcome();
 }
 
-TEST(Schedule21, who_voted_in_an_epoch_and_lost_its_disk_sees_that_epoch_begin) {
+TEST(Schedule21, a_replica_that_recovers_in_the_previous_epoch_stays_amnesiac_in_the_next) {
     EXPECT_EQ(recover_in_the_epoch_before({}), "");
     EXPECT_THAT(recover_in_the_epoch_before({"G8-end"}), HasSubstr("has lost what it signed"));
 }
@@ -429,7 +429,7 @@ TEST(Schedule21, who_voted_in_an_epoch_and_lost_its_disk_sees_that_epoch_begin) 
 // ---- Who comes late: G2, G11
 
 // A correct replica's frame that is refused is a violation.
-TEST(Schedule16, one_enters_ten_seconds_late_and_holds_nothing_against_the_others) {
+TEST(Schedule16, a_replica_that_enters_an_epoch_late_accuses_no_peer) {
     Schedule run;
     run.hold({1});
     run.replace({2});
@@ -440,7 +440,7 @@ TEST(Schedule16, one_enters_ten_seconds_late_and_holds_nothing_against_the_other
     EXPECT_EQ(run.numbers.accusations, 0U);
 }
 
-TEST(Schedule17, one_is_away_while_all_others_are_replaced_one_after_the_other) {
+TEST(Schedule17, a_replica_catches_up_after_all_others_were_replaced_while_it_was_down) {
     Schedule run;
     run[1].process.crash();
     for (const std::size_t place : {0U, 2U, 3U}) {
@@ -512,12 +512,12 @@ std::string read_from_those_behind(const std::vector<std::string>& rules_off) {
     return run.outcome();
 }
 
-TEST(Schedule9, a_client_reads_from_a_quorum_that_stayed_behind) {
+TEST(Schedule9, a_client_rejects_a_stale_read_from_a_quorum_in_the_old_epoch) {
     EXPECT_EQ(read_from_those_behind({}), "");
     EXPECT_THAT(read_from_those_behind({"G12"}), HasSubstr("STALE"));
 }
 
-TEST(Schedule10, the_one_who_leaves_and_a_newcomer_tell_the_same_lie) {
+TEST(Schedule10, matching_false_responses_from_different_epochs_do_not_form_a_quorum) {
     Schedule run;
     run.replace({2});
     run.until_it_votes(4, 1);
@@ -579,7 +579,7 @@ std::string retry_across_the_change(const std::vector<std::string>& rules_off) {
     return outcome;
 }
 
-TEST(Schedule19, writes_leases_and_watches_are_under_way_while_all_members_are_replaced) {
+TEST(Schedule19, no_operation_executes_twice_while_all_members_are_replaced) {
     EXPECT_EQ(retry_across_the_change({}), "");
     EXPECT_THAT(retry_across_the_change({"C4"}), HasSubstr("DUPLICATE"));
 }

@@ -61,7 +61,7 @@ void PrintTo(const FoundSeed& found, std::ostream* out) {
 
 class FoundSeeds : public ::testing::TestWithParam<FoundSeed> {};
 
-TEST_P(FoundSeeds, pass) {
+TEST_P(FoundSeeds, seeds_that_once_failed_now_pass) {
     crypto::initialize();
     SwarmOptions options;
     options.first = GetParam().seed;

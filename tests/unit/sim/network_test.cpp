@@ -29,7 +29,7 @@ class NetworkTest : public ::testing::Test {
     int corrupted_ = 0;
 };
 
-TEST_F(NetworkTest, messages_take_their_time) {
+TEST_F(NetworkTest, messages_arrive_after_their_delay) {
     LinkQuality quality;
     quality.delay_min_us = 100;
     quality.delay_spread_us = 50;
@@ -60,7 +60,7 @@ TEST_F(NetworkTest, an_ordered_link_keeps_order_and_an_unordered_one_does_not) {
     }
 }
 
-TEST_F(NetworkTest, a_blocked_direction_loses_what_is_sent_and_what_is_under_way) {
+TEST_F(NetworkTest, a_blocked_direction_drops_new_and_in_flight_messages) {
     send(0, 1, 1);
     network_.block(0, 1);
     send(0, 1, 2);
@@ -108,7 +108,7 @@ TEST_F(NetworkTest, a_fault_of_one_direction_leaves_the_other_and_all_others_alo
     EXPECT_EQ(arrived_.size(), 200U);
 }
 
-TEST_F(NetworkTest, what_a_fault_swallows_looks_sent_and_what_a_broken_link_loses_does_not) {
+TEST_F(NetworkTest, send_succeeds_under_an_injected_cut_and_fails_on_a_broken_connection) {
     faults::LinkFault cut;
     cut.cut = true;
     network_.set_fault(0, 1, cut);
@@ -151,7 +151,7 @@ TEST_F(NetworkTest, delay_and_jitter_add_up_and_a_rate_queues) {
     EXPECT_EQ(times_, (std::vector<TimeUs>{begin + second / 2, begin + second, begin + 3 * second / 2}));
 }
 
-TEST_F(NetworkTest, messages_overtake_each_other_where_they_are_told_to) {
+TEST_F(NetworkTest, the_reorder_fault_reorders_messages) {
     faults::LinkFault fault;
     fault.reorder = 0.5;
     network_.set_fault(0, 1, fault);

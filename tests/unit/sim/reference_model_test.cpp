@@ -60,7 +60,7 @@ TEST_F(ReferenceModelTest, only_the_last_reads_of_a_transaction_may_be_left_to_t
     EXPECT_FALSE(is_valid_with(1, {{}, false}));
 }
 
-TEST_F(ReferenceModelTest, what_changes_nothing_takes_no_revision) {
+TEST_F(ReferenceModelTest, an_operation_without_effect_creates_no_revision) {
     EXPECT_EQ(apply(kvstore::Delete{bytes_of("a")}), Status::not_found);
     kvstore::CompareAndSet cas{bytes_of("a"), bytes_of("1"), bytes_of("2")};
     EXPECT_EQ(apply(cas), Status::mismatch);

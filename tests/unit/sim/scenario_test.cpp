@@ -27,7 +27,7 @@ std::string name_of(const faults::Order& order) {
     return names.at(std::get<faults::Machine>(order.what).kind);
 }
 
-TEST(ScenarioTest, a_seed_always_means_the_same) {
+TEST(ScenarioTest, a_seed_always_generates_the_same_scenario) {
     for (std::uint64_t seed = 1; seed <= 50; ++seed) {
         EXPECT_EQ(describe(make_scenario(seed)), describe(make_scenario(seed)));
     }
@@ -108,7 +108,7 @@ TEST(ScenarioTest, timing_and_failure_models_all_occur_and_can_be_asked_for) {
 }
 
 // Those who end for good and those who lie are at most f together, in every model: nobody makes up for them.
-TEST(ScenarioTest, whoever_never_returns_counts_against_what_the_cluster_tolerates) {
+TEST(ScenarioTest, permanent_crashes_count_toward_the_fault_limit) {
     std::size_t stopped_in_all = 0, with_f_stopped = 0;
     for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
         const Scenario s = make_scenario(seed);
@@ -172,7 +172,7 @@ TEST(ScenarioTest, only_the_steady_mix_has_a_steady_load) {
     EXPECT_STREQ(conflicting_option(steady), "--disk-faults");
 }
 
-TEST(ScenarioTest, most_scenarios_have_what_a_new_cluster_has_and_the_rest_cover_what_releases_left) {
+TEST(ScenarioTest, scenarios_mostly_use_the_newest_format_and_version_but_cover_all_released_ones) {
     using consensus::StateFormat;
     std::map<std::pair<StateFormat, std::uint8_t>, std::uint64_t> drawn;
     std::uint64_t tree_upgrades = 0;

@@ -76,7 +76,7 @@ class SigningLedgerTest : public ::testing::Test {
     std::map<crypto::Digest, consensus::BlockPtr> blocks_;
 };
 
-TEST_F(SigningLedgerTest, an_orderly_life_has_no_findings) {
+TEST_F(SigningLedgerTest, a_correct_sequence_of_messages_has_no_findings) {
     const BlockRef a = block(genesis_, 0), b = block(a, 0);
     persist(0, genesis_, {}, 0);
     EXPECT_EQ(propose(a), std::nullopt);
@@ -105,18 +105,18 @@ TEST_F(SigningLedgerTest, a_commit_vote_whose_lock_is_not_on_disk_is_found) {
     EXPECT_THAT(vote(0, a, a), Optional(HasSubstr("lock")));
 }
 
-TEST_F(SigningLedgerTest, a_proposal_before_leading_is_on_disk_is_found) {
+TEST_F(SigningLedgerTest, a_proposal_before_the_primary_role_is_durable_is_found) {
     const BlockRef a = block(genesis_, 0);
     EXPECT_THAT(propose(a), Optional(HasSubstr("leading")));
 }
 
-TEST_F(SigningLedgerTest, E1_two_blocks_for_one_place) {
+TEST_F(SigningLedgerTest, two_proposals_for_one_view_and_height_are_found_as_E1) {
     persist(0, genesis_, {}, 0);
     EXPECT_EQ(propose(block(genesis_, 0, 1)), std::nullopt);
     EXPECT_THAT(propose(block(genesis_, 0, 2)), Optional(HasSubstr("E1")));
 }
 
-TEST_F(SigningLedgerTest, E7_two_view_changes_for_one_view) {
+TEST_F(SigningLedgerTest, two_view_changes_for_one_view_are_found_as_E7) {
     const BlockRef a = block(genesis_, 0);
     EXPECT_EQ(view_change(1, {}, {View(0), a}), std::nullopt);
     EXPECT_THAT(view_change(1, locked(0, a), {View(0), a}), Optional(HasSubstr("E7")));
@@ -170,7 +170,7 @@ TEST_F(SigningLedgerTest, a_lost_disk_must_be_noticed) {
     EXPECT_EQ(ledger_.sent(consensus::Recover{1}), std::nullopt);
 }
 
-TEST_F(SigningLedgerTest, what_was_said_before_a_loss_stays_said) {
+TEST_F(SigningLedgerTest, messages_signed_before_a_disk_loss_still_bind_the_replica) {
     const BlockRef a = block(genesis_, 0);
     persist(0, a);
     EXPECT_EQ(view_change(7, {}, {View(0), a}), std::nullopt);
@@ -181,7 +181,7 @@ TEST_F(SigningLedgerTest, what_was_said_before_a_loss_stays_said) {
     EXPECT_EQ(view_change(9, locked(6, b), {View(6), b}), std::nullopt);
 }
 
-TEST_F(SigningLedgerTest, an_amnesiac_is_silent_as_long_as_its_disk_says_so) {
+TEST_F(SigningLedgerTest, a_replica_must_not_sign_while_its_disk_marks_it_amnesiac) {
     const BlockRef a = block(genesis_, 0);
     ledger_.disk_rolled_back({});
     consensus::VotingState state;

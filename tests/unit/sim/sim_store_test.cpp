@@ -165,14 +165,14 @@ TEST_F(SimStoreTest, a_hidden_record_is_found_by_no_lookup_and_no_walk) {
     EXPECT_EQ(intact(), 49U);
 }
 
-TEST_F(SimStoreTest, a_disk_that_rots_does_so_behind_commits) {
+TEST_F(SimStoreTest, corruption_is_injected_after_commits) {
     store_.set_faults({0, 0, 0, 500'000, 500'000});
     fill(100);
     EXPECT_LT(store_.table(0).size(), 95U);
     EXPECT_LT(intact(), store_.table(0).size());
 }
 
-TEST_F(SimStoreTest, what_was_lost_is_gone_and_an_image_brings_an_old_state_back) {
+TEST_F(SimStoreTest, a_lost_disk_is_empty_and_an_image_restores_the_old_state) {
     write("a", "1", Durability::synced);
     const auto used = store_.used_bytes();
     const SimStore::Image image = store_.image();
@@ -188,7 +188,7 @@ TEST_F(SimStoreTest, what_was_lost_is_gone_and_an_image_brings_an_old_state_back
     EXPECT_EQ(store_.unsynced_commits(), 0U) << "nothing of it goes with a crash";
 }
 
-TEST_F(SimStoreTest, equal_disks_fail_alike) {
+TEST_F(SimStoreTest, disks_with_the_same_seed_fail_identically) {
     const auto outcomes = [] {
         SimStore store(1, Random(7));
         store.set_faults({200'000, 200'000, 200'000, 0, 0});

@@ -34,7 +34,7 @@ TEST_F(TimingTest, synchronous_networks_lose_nothing_and_keep_their_bound) {
     }
 }
 
-TEST_F(TimingTest, in_a_synchronous_run_only_failing_processes_lose_their_office) {
+TEST_F(TimingTest, a_synchronous_run_without_faults_has_no_view_change) {
     for (const Failures failures : failures_) {
         for (std::uint64_t seed = 1; seed <= 30; ++seed) {
             Scenario scenario = uniform(seed, Timing::synchronous, failures);
@@ -114,7 +114,7 @@ TEST_F(TimingTest, an_adversary_that_shuffles_breaks_nothing_either) {
     }
 }
 
-TEST_F(TimingTest, who_crashed_for_good_stays_down_and_the_rest_goes_on) {
+TEST_F(TimingTest, the_cluster_continues_without_a_permanently_crashed_replica) {
     for (const auto& [model, failures, n] : std::vector<std::tuple<consensus::FaultModel, Failures, std::size_t>>{
              {consensus::FaultModel::crash, Failures::crash_stop, 5},
              {consensus::FaultModel::byzantine, Failures::byzantine, 7}}) {
@@ -148,7 +148,7 @@ TEST_F(TimingTest, who_crashed_for_good_stays_down_and_the_rest_goes_on) {
     }
 }
 
-TEST_F(TimingTest, one_more_crash_than_tolerated_stops_everything_and_breaks_nothing) {
+TEST_F(TimingTest, one_crash_too_many_stops_progress_but_keeps_safety) {
     Scenario scenario = uniform(1, Timing::synchronous, Failures::crash_stop);
     scenario.plan = {{200 * ms, SimFault{SimFault::Kind::crash_for_good, 1}},
                      {200 * ms, SimFault{SimFault::Kind::crash_for_good, 2}}};
@@ -196,12 +196,12 @@ TEST_F(TooManyTraitorsTest, break_agreement_and_are_noticed) {
     EXPECT_GT(disagreed(Failures::byzantine), 50U);
 }
 
-TEST_F(TooManyTraitorsTest, one_liar_is_too_many_among_replicas_that_only_crash) {
+TEST_F(TooManyTraitorsTest, one_byzantine_replica_breaks_the_crash_fault_model) {
     EXPECT_GT(disagreed(Failures::crash_recovery), 50U);
     EXPECT_GT(disagreed(Failures::crash_stop), 50U);
 }
 
-TEST_F(TooManyTraitorsTest, the_same_liar_harms_nobody_where_liars_are_expected) {
+TEST_F(TooManyTraitorsTest, one_byzantine_replica_is_harmless_in_the_byzantine_fault_model) {
     for (std::uint64_t seed = 1; seed <= 30; ++seed) {
         Scenario crash = uniform(seed, Timing::synchronous, Failures::crash_recovery);
         Scenario byzantine = uniform(seed, Timing::synchronous, Failures::byzantine);

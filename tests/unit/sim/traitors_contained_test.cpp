@@ -24,7 +24,7 @@ class ContainedTest : public TraitorsTest, public ::testing::WithParamInterface<
 };
 
 // Replica 0 leads the first view; elsewhere the traitor is a backup until it is its turn.
-TEST_P(ContainedTest, one_of_four_does_no_harm) {
+TEST_P(ContainedTest, one_byzantine_replica_of_four_does_no_harm) {
     for (std::uint64_t seed = 1; seed <= 6; ++seed) {
         (void)contained(stage(seed, 4, {{0, GetParam()}}));
         // A backup, under a first primary who is soon gone.
@@ -53,7 +53,7 @@ INSTANTIATE_TEST_SUITE_P(
         return std::to_string(given.index) + "_" + name;
     });
 
-TEST_F(ContainedTest, two_of_seven_do_no_harm) {
+TEST_F(ContainedTest, two_byzantine_replicas_of_seven_do_no_harm) {
     const std::vector<std::vector<Traitor>> pairs{
         {{0, "equivocate"}, {1, "equivocate"}},
         {{0, "equivocate"}, {1, "double-vote"}},

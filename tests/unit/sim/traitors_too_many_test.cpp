@@ -40,7 +40,7 @@ TEST_F(TooManyTest, two_colluders_of_four_make_two_correct_replicas_commit_diffe
     EXPECT_GT(broken.disagreed, 0U) << broken.failure;
 }
 
-TEST_F(TooManyTest, two_colluders_of_four_break_it_also_when_a_correct_replica_leads_first) {
+TEST_F(TooManyTest, two_colluders_of_four_break_agreement_even_if_the_first_primary_is_correct) {
     const Broken broken = run_all(4, {{1, "collude=2"}, {2, "collude=1"}});
     // Less time is left for it: a run in which the evidence is faster may pass.
     EXPECT_GE(broken.unsafe + 2, broken.runs) << broken.failure;
@@ -53,14 +53,14 @@ TEST_F(TooManyTest, three_colluders_of_seven_make_correct_replicas_commit_differ
     EXPECT_GT(broken.disagreed, 0U) << broken.failure;
 }
 
-TEST_F(TooManyTest, two_liars_of_four_are_believed_by_clients) {
+TEST_F(TooManyTest, clients_accept_false_results_from_two_byzantine_replicas_of_four) {
     for (const std::string fault : {"lie-to-clients", "wrong-execution"}) {
         const Broken broken = run_all(4, {{1, fault}, {2, fault}});
         EXPECT_EQ(broken.unsafe, broken.runs) << fault << broken.failure;
     }
 }
 
-TEST_F(TooManyTest, two_of_four_who_answer_from_the_past_are_believed_by_readers) {
+TEST_F(TooManyTest, clients_accept_stale_reads_from_two_byzantine_replicas_of_four) {
     const Broken broken = run_all(4, {{1, "stale-reads"}, {2, "stale-reads"}}, FaultModel::byzantine, 20);
     EXPECT_GT(broken.unsafe, 0U);
     EXPECT_NE(broken.failure.find("STALE"), std::string::npos) << broken.failure;
@@ -73,7 +73,7 @@ TEST_F(TooManyTest, one_equivocating_leader_splits_a_crash_cluster_of_three) {
     EXPECT_GT(broken.disagreed, 0U) << broken.failure;
 }
 
-TEST_F(TooManyTest, one_liar_is_believed_in_a_crash_cluster) {
+TEST_F(TooManyTest, clients_accept_a_false_result_from_one_replica_of_a_crash_cluster) {
     EXPECT_GT(run_all(3, {{0, "lie-to-clients"}}, FaultModel::crash).unsafe, 0U);
     EXPECT_GT(run_all(3, {{0, "wrong-execution"}}, FaultModel::crash).unsafe, 0U);
 }

@@ -45,7 +45,7 @@ TEST_F(WorldTest, a_seed_gives_the_same_run_to_the_last_event) {
     }
 }
 
-TEST_F(WorldTest, the_text_of_a_trace_is_the_same_and_reading_it_changes_nothing) {
+TEST_F(WorldTest, a_trace_is_deterministic_and_does_not_affect_the_run) {
     const auto traced = [](std::uint64_t seed, std::string& text) {
         RunOptions options;
         options.trace = [&text](const std::string& line) { text += line + "\n"; };
@@ -106,7 +106,7 @@ TEST_F(WorldTest, an_equivocating_primary_is_convicted_and_replaced) {
     EXPECT_GT(result.numbers.view, 0U);
 }
 
-TEST_F(WorldTest, a_client_is_not_fooled_by_one_liar) {
+TEST_F(WorldTest, a_client_rejects_the_false_results_of_one_byzantine_replica) {
     Scenario scenario = quiet(consensus::FaultModel::byzantine, 4);
     scenario.traitors = {2};
     scenario.plan = {planned(0, "fault", "2 lie-to-clients")};
@@ -189,7 +189,7 @@ class Spectator final : public Observer {
     CostsSeen costs;
 };
 
-TEST_F(WorldTest, whoever_watches_changes_nothing) {
+TEST_F(WorldTest, an_observer_does_not_affect_the_run) {
     for (std::uint64_t seed = 1; seed <= 40; ++seed) {
         Spectator spectator;
         RunOptions options;
@@ -200,7 +200,7 @@ TEST_F(WorldTest, whoever_watches_changes_nothing) {
     }
 }
 
-TEST_F(WorldTest, who_watches_sees_everything) {
+TEST_F(WorldTest, an_observer_receives_all_events_and_costs) {
     Scenario scenario = quiet(consensus::FaultModel::byzantine, 4);
     scenario.traitors = {0};
     scenario.plan = {planned(0, "fault", "0 equivocate"), planned(600 * ms, "kill", "2"),
@@ -230,7 +230,7 @@ TEST_F(WorldTest, who_watches_sees_everything) {
     EXPECT_LT(spectator.costs.messages, result.numbers.messages) << "a traitor's are not counted, nor clients'";
 }
 
-TEST_F(WorldTest, who_watches_may_end_the_run) {
+TEST_F(WorldTest, an_observer_can_stop_the_run) {
     Spectator spectator;
     spectator.stop_at = 3;
     RunOptions options;
@@ -254,7 +254,7 @@ TEST_F(WorldTest, a_run_may_end_by_reading_every_key_back) {
     EXPECT_EQ(spectator.keys, (std::set<std::string>{"key-000", "key-001", "key-002", "key-003", "key-004"}));
 }
 
-TEST_F(WorldTest, a_run_that_shall_go_on_after_a_violation_sees_what_follows) {
+TEST_F(WorldTest, a_run_can_continue_after_a_violation) {
     Scenario scenario = quiet(consensus::FaultModel::crash, 3);
     scenario.traitors = {0};
     scenario.plan = {planned(0, "fault", "0 equivocate")};
@@ -269,7 +269,7 @@ TEST_F(WorldTest, a_run_that_shall_go_on_after_a_violation_sees_what_follows) {
     EXPECT_GE(whole.numbers.virtual_us, scenario.faults_end_us);
 }
 
-TEST(SimClockTest, shows_offset_drift_jumps_and_stops_and_forgets_them_when_mended) {
+TEST(SimClockTest, offset_drift_jump_and_freeze_apply_until_they_are_cleared) {
     SimClock clock(100, 1'000);
     const auto at = [&](TimeUs now) {
         return static_cast<std::int64_t>(clock.wall_us(now)) - SimClock::epoch_ms * 1'000;

@@ -298,7 +298,7 @@ TEST_F(Premises, a_client_needs_enough_fresh_responses) {
     expect_breach("R1-fresh-responses", [&] { reads_.read_accepted(0, {}, {}, 11, two); });
 }
 
-TEST(PremisesInARun, the_real_code_breaks_them_without_its_rules) {
+TEST(PremisesInARun, disabling_a_rule_violates_a_premise_of_the_proof) {
     crypto::initialize();
     struct Removal {
         std::string rule, premise;
