@@ -243,7 +243,7 @@ def test_failures_are_published_with_the_figures(result, note):
 
 
 @pytest.mark.parametrize("name, goals", [("clients", 8), ("independent", 5), ("gateway", 17), ("state", 1)])
-def test_the_goals_find_their_figures(name, goals):
+def test_each_goal_matches_a_measured_figure(name, goals):
     assert len(rows([PartReport(name, "", Effort(1, 1), 1, sample(name))])) == goals
 
 
@@ -290,7 +290,7 @@ def test_every_published_part_reaches_the_real_pages(name, tmp_path):
         assert (tmp_path / f"README-{name}.md").read_text() in (tmp_path / README).read_text()
 
 
-def test_a_failed_part_loses_no_other(tmp_path, monkeypatch):
+def test_a_failed_part_keeps_the_results_of_the_other_parts(tmp_path, monkeypatch):
     monkeypatch.setitem(PARTS, "clients", replace(PARTS["clients"], run=lambda *_: 1 / 0))
     monkeypatch.setitem(PARTS, "gateway", replace(PARTS["gateway"], run=lambda *_: sample("gateway")))
     chosen = command_line.arguments(["published", "--out", str(tmp_path)])

@@ -54,7 +54,7 @@ def test_planned_rotations_are_not_counted():
     assert unplanned_changes(view=1, deposed=0, seconds=45, tenure_s=0) == 1
 
 
-def test_a_setting_must_exist():
+def test_changing_an_unknown_setting_fails():
     assert with_settings("tenure_ms = 30000  # ms\n", {"tenure_ms": 0}) == "tenure_ms = 0  # ms\n"
     with pytest.raises(Failed):
         with_settings("window = 8\n", {"tenure_ms": 0})
@@ -73,7 +73,7 @@ def test_a_setting_must_exist():
         (ETCD, False, {LOYAL: FAILED}, False),
     ],
 )
-def test_goals(goal, more_is_better, cells, met):
+def test_a_row_compares_its_cells_with_its_goal(goal, more_is_better, cells, met):
     assert Row("key", "what", "s", goal, more_is_better).is_met(cells) is met
 
 
@@ -108,7 +108,7 @@ def test_every_case_runs_once_and_the_longest_starts_first():
     assert light[0] == "far" and at_once == 1
 
 
-def test_only_selects_roles_and_behaviors():
+def test_the_only_option_selects_roles_and_behaviors():
     known = ["silent", "flood"]
     assert selection(Effort(1, 1, only=("flood",)), known) == (["primary", "backup"], ["flood"])
     assert selection(Effort(1, 1, only=("backup",)), known) == (["backup"], known)
@@ -116,7 +116,7 @@ def test_only_selects_roles_and_behaviors():
         selection(Effort(1, 1, only=("unknown",)), known)
 
 
-def test_only_narrows_the_floods_by_each_group_that_it_names():
+def test_the_only_option_narrows_the_floods_by_each_group_that_it_names():
     def chosen(*only):
         kinds = {"vote.small": "replica", "vote.large": "replica", "read.small": "client"}
         return [" ".join(each) for each in floods.selection(Effort(1, 1, only=only), kinds)]
@@ -128,12 +128,12 @@ def test_only_narrows_the_floods_by_each_group_that_it_names():
         chosen("unknown")
 
 
-def test_only_accepts_commas_and_spaces_and_a_part_after_it():
+def test_the_only_option_accepts_commas_spaces_and_a_following_part():
     chosen = command_line.arguments(["--only", "far,put", "large", "wan"])
     assert (chosen.part, chosen.only) == (["wan"], ["far", "put", "large"])
 
 
-def test_only_gives_each_part_its_own_rows():
+def test_the_only_option_gives_each_part_its_own_rows():
     chosen = command_line.arguments("clients gateway --only write-4k mixed write-1-in-1".split())
     assert command_line.effort_of("clients", chosen).only == ("write-4k", "write-1-in-1")
     assert command_line.effort_of("gateway", chosen).only == ("mixed", "write-1-in-1")

@@ -38,7 +38,7 @@ def at_end(tmp_path):
 
 
 @pytest.mark.parametrize("name", FLOODS)
-def test_flood(clusters, name):
+def test_a_flood_does_not_harm_an_honest_client(clusters, name):
     """The long tier runs every mode. The others run one, which the seed rotates."""
     rotated = MODES[(list(FLOODS).index(name) + rig.SEED) % len(MODES)]
     for mode in MODES if os.environ.get("LOYAL_LONG") else [rotated]:
@@ -122,7 +122,7 @@ def call_until(stopped, port, requests, responses):
                 responses[connection.recv(10)] += 1
 
 
-def test_unauthenticated_callers_flood_every_port(tmp_path, at_end):
+def test_unauthenticated_floods_of_every_port_do_not_harm_an_honest_client(tmp_path, at_end):
     arena = Arena(tmp_path / "cluster", at_end, "client", rig.PROGRAMS, TOOL)
     file = tomllib.loads((arena.cluster.folder / "cluster.toml").read_text())
     garbage = random.Random(rig.SEED).randbytes(512)

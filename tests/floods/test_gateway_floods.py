@@ -7,7 +7,7 @@ BUFFER_BUDGET_MIB = 512
 
 
 @pytest.mark.parametrize("name", FLOODS)
-def test_another_connection_keeps_its_lease(tmp_path, name):
+def test_a_flood_of_the_gateway_does_not_expire_the_lease_of_another_connection(tmp_path, name):
     """The flood outlasts the lease's TTL, and its sender checks the responses."""
     outcome = measure(name, LEASE_TTL_S + 1, tmp_path)
     assert outcome.kept_lease, f"a keep-alive took {outcome.percentile_ms(100):.0f} ms"

@@ -7,7 +7,7 @@ import pytest
 from rig import GATEWAY, PATIENCE_S, Endpoint, b64, run, soon
 
 
-def test_what_it_does_not_start_with(cluster, gateway):
+def test_invalid_options_stop_the_gateway_with_their_cause(cluster, gateway):
     free = "--listen=127.0.0.1:0"
     for options, code, said in [
         ("--listen=0.0.0.0:0", 2, "--trusted-ca-file"), ("--listen=2379", 2, "not an IP address with a port"),
@@ -19,7 +19,7 @@ def test_what_it_does_not_start_with(cluster, gateway):
         assert said in run(GATEWAY, "--cluster", cluster.folder, *options.split(), code=code)
 
 
-def test_cluster_up_starts_one_and_down_stops_it(cluster, gateway):
+def test_cluster_up_starts_a_gateway_and_cluster_down_stops_it(cluster, gateway):
     up = "cluster up -w json --gateway --gateway-listen 127.0.0.1:"
     assert "in use" in cluster.loyal(f"{up}{gateway.port}", code=1)
     started = json.loads(cluster.loyal(f"{up}0 --as writer"))["gateway"]
@@ -30,7 +30,7 @@ def test_cluster_up_starts_one_and_down_stops_it(cluster, gateway):
     assert "gateway" not in cluster.loyal("cluster down")
 
 
-def test_tls_takes_only_clients_of_its_authority(cluster, tmp_path, monkeypatch):
+def test_tls_accepts_only_client_certificates_of_the_trusted_ca(cluster, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     signed = "-CA ca.pem -CAkey ca.key -addext subjectAltName=IP:127.0.0.1"
     for name, more in {"ca": "", "stranger": "", "server": signed, "client": signed}.items():
@@ -44,7 +44,7 @@ def test_tls_takes_only_clients_of_its_authority(cluster, tmp_path, monkeypatch)
     assert run(*curl, code=None) == run("curl", "-s", f"http://127.0.0.1:{gateway.port}/version", code=None) == ""
 
 
-def test_it_has_the_rights_of_its_key(cluster):
+def test_the_gateway_has_the_permissions_of_its_client_key(cluster):
     reader, writer = cluster.gateway("--as=reader"), cluster.gateway("--as=writer")
     denied = "etcdserver: permission denied"
     writer.put("k")
@@ -84,7 +84,7 @@ def test_bad_requests_are_named_and_change_nothing(gateway):
     assert gateway.put("k") == 2
 
 
-def test_full_disks_are_an_alarm(cluster, gateway):
+def test_full_disks_raise_the_nospace_alarm(cluster, gateway):
     gateway.put("k")
     cluster.loyal("disk all full")
     soon(lambda: "NOSPACE" in gateway.etcdctl("alarm list"))

@@ -44,7 +44,8 @@ def unpacked(backup):
     return subprocess.run(["zstd", "-dc"], input=stream, capture_output=True, check=True).stdout
 
 
-def test_a_marker_reaches_no_replica_and_survives_a_rotation_and_a_restore(cluster, keyring, owner, tmp_path, at_end):
+def test_plaintext_reaches_no_replica_and_is_readable_after_a_key_rotation_and_a_restore(
+        cluster, keyring, owner, tmp_path, at_end):
     gateway = cluster.gateway(f"--keyring={keyring}")
     gateway.etcdctl(f"put secret/a {SECRET}")
     gateway.etcdctl(f"put public {PUBLIC}")
@@ -273,7 +274,7 @@ def test_an_undecryptable_value_cancels_only_the_watches_that_would_receive_it(c
     assert seen[before] in ([b64("app/a"), "canceled"], ["canceled"]) and seen[after] == [b64("app/c")]
 
 
-def test_receipts_import_export_and_sharing(cluster, keyring, owner, tmp_path):
+def test_receipts_import_export_and_key_sharing_work_with_encrypted_values(cluster, keyring, owner, tmp_path):
     for index, line in enumerate(("put secret/a old", f"cas secret/a old {SECRET}", "get secret/a")):
         receipt = tmp_path / f"{index}.proof"
         owner(f"{line} --proof {receipt}")

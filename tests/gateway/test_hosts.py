@@ -75,7 +75,7 @@ def is_served(link, path):
     return link.recv(4096).startswith(b"HTTP/1.1 200")
 
 
-def test_a_limit_that_is_too_low_is_refused_with_its_remedy(folder):
+def test_a_low_open_file_limit_is_refused_with_its_remedy(folder):
     replica = ["loyald", "--config", folder, "--id", "0"]
     for words in (replica, [*replica, "--check"], gateway_words(folder)):
         assert "ulimit -n" in run(*limited(30, *words), code=71)

@@ -83,7 +83,7 @@ class Requests(random.Random):
 
 
 @in_each_format
-def test_random_requests(gateway, etcd):
+def test_random_requests_get_the_same_responses_as_from_etcd(gateway, etcd):
     assert plain(gateway.post("lease/grant", TTL=9000)) == plain(etcd.post("lease/grant", TTL=9000, ID=1))
     for _ in range(2):
         same(gateway, etcd, "lease/grant", TTL=9000, ID=-1)
@@ -117,7 +117,7 @@ def cache_all_keys(gateway, etcd):
     same(gateway, etcd, "kv/deleterange", key=b64("large"))
 
 
-def test_random_requests_with_all_keys_cached_from_the_start(gateway, etcd):
+def test_responses_match_etcd_with_all_keys_cached_from_the_start(gateway, etcd):
     """Random reads alone never start the cache. Each round also repeats a few reads between its writes, so that the
     feed has to keep their results current."""
     for lease in (1, -1):
@@ -142,7 +142,7 @@ def test_random_requests_with_all_keys_cached_from_the_start(gateway, etcd):
     assert hits >= goal
 
 
-def test_what_is_not_there(gateway, etcd):
+def test_unknown_leases_unknown_fields_and_exceeded_limits_are_handled_as_by_etcd(gateway, etcd):
     for path in ("lease/revoke", "kv/lease/timetolive", "lease/keepalive", "lease/leases", "auth/authenticate"):
         for lease in (0, "77", -1):
             same(gateway, etcd, path, ID=lease)
@@ -154,7 +154,7 @@ def test_what_is_not_there(gateway, etcd):
         assert json.load(gateway.http(page)).keys() >= json.load(etcd.http(page)).keys()
 
 
-def test_the_largest_and_the_deepest_request(gateway, etcd):
+def test_the_largest_and_the_deepest_request_are_handled_as_by_etcd(gateway, etcd):
     for size in (1_500_000, 1_600_000):
         same(gateway, etcd, "kv/put", key=b64("large"), value=b64("v" * size), prev_kv=True)
     txn = {"success": [{"request_put": {"key": b64("large"), "value": b64("w" * 1_500_000), "prev_kv": True}}]}
@@ -167,7 +167,7 @@ def test_the_largest_and_the_deepest_request(gateway, etcd):
     assert ours == theirs
 
 
-def test_watches_around_the_compaction_revision(gateway, etcd):
+def test_watches_around_the_compaction_revision_behave_as_in_etcd(gateway, etcd):
     for value in "abcd":
         same(gateway, etcd, "kv/put", key=b64("k"), value=b64(value))
     for compaction, start in [(2, 1), (2, 2), (4, 1), (4, 3), (4, 4), (4, 5)]:
@@ -178,7 +178,7 @@ def test_watches_around_the_compaction_revision(gateway, etcd):
         assert ours == theirs, start
 
 
-def test_an_alarm_that_a_client_activates(gateway, etcd):
+def test_an_alarm_that_a_client_activates_behaves_as_in_etcd(gateway, etcd):
     alarm = {"memberID": 123, "alarm": "NOSPACE"}
     for action in ("ACTIVATE", "GET", "DEACTIVATE", "DEACTIVATE", "GET"):
         ours, theirs = (server.post("maintenance/alarm", action=action, **alarm) for server in (gateway, etcd))
@@ -188,7 +188,7 @@ def test_an_alarm_that_a_client_activates(gateway, etcd):
 
 
 @in_each_format
-def test_answers_of_many_pages(gateway, etcd):
+def test_ranges_that_span_many_pages_match_etcd(gateway, etcd):
     for server in (gateway, etcd):
         server.fill([f"k{i:0479}" for i in range(2500)])
         server.fill([f"many{i}" for i in range(50_100)])

@@ -123,7 +123,7 @@ def test_a_gateway_that_stops_removes_the_key_of_a_join_in_flight(cluster, gatew
     queued(gateway, holders)
 
 
-def test_an_election(server, pool):
+def test_leadership_passes_to_the_next_candidate_and_the_old_leader_cannot_proclaim(server, pool):
     def campaign(number, value):
         return server.post("election/campaign", name=b64("q"), lease=number, value=b64(value))["leader"]
 

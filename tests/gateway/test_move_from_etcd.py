@@ -254,7 +254,7 @@ def test_a_snapshot_cannot_bring_a_journal(old):
     assert refused(old.snapshot()).count("reserved for journals") == len(keys)
 
 
-def test_several_organizations(old, folder, at_end):
+def test_an_etcd_snapshot_restores_into_a_governed_cluster_that_members_can_check(old, folder, at_end):
     lease = old.post("lease/grant", TTL=3_600)["ID"]
     old.put("a/mine", "v" * 2_000, lease=lease)
     old.put("shared/ours")

@@ -11,7 +11,7 @@ import pytest
 from rig import PATIENCE_S, ROOT, Running, b64, prefix, run, soon
 
 
-def test_etcdctl_keys(troubled):
+def test_etcdctl_reads_writes_watches_and_compacts_keys(troubled):
     ctl = troubled.etcdctl
     with Running(*troubled.ctl, "watch", "--prefix", "k", "--rev=2", "--prev-kv") as watch:
         assert ctl("put k2 a") == "OK\n"
@@ -25,7 +25,7 @@ def test_etcdctl_keys(troubled):
     assert "Error: etcdserver: mvcc: required revision has been compacted" in ctl("get k2 --rev=3", code=1)
 
 
-def test_etcdctl_leases_and_maintenance(troubled):
+def test_etcdctl_lease_and_maintenance_commands_work(troubled):
     ctl = troubled.etcdctl
     lease = ctl("lease grant 600").split()[1]
     ctl(f"put k v --lease={lease}")
@@ -46,7 +46,7 @@ def test_etcdctl_leases_and_maintenance(troubled):
 
 
 @pytest.mark.parametrize("command", [["lock", "it"], ["elect", "it", "me"]], ids=["lock", "elect"])
-def test_etcdctl_takes_turns(troubled, command):
+def test_a_second_etcdctl_lock_or_elect_waits_for_the_first(troubled, command):
     with Running(*troubled.ctl, *command) as first:
         held = first.read()
         with Running(*troubled.ctl, *command) as second:
@@ -57,7 +57,7 @@ def test_etcdctl_takes_turns(troubled, command):
 
 
 @pytest.mark.parametrize("way", [1, -1], ids=["from_etcd", "to_etcd"])
-def test_etcdctl_mirrors(etcd, troubled, way):
+def test_etcdctl_make_mirror_works_to_and_from_etcd(etcd, troubled, way):
     source, target = [etcd, troubled][::way]
     source.fill([f"k{i}" for i in range(1200)], value=b64("v"))
 
@@ -72,7 +72,7 @@ def test_etcdctl_mirrors(etcd, troubled, way):
 
 
 @pytest.mark.skipif("LOYAL_LONG" not in os.environ, reason="a minute each; LOYAL_LONG=1 runs it")
-def test_etcdctl_check_perf(troubled):
+def test_etcdctl_check_perf_runs_against_the_gateway(troubled):
     said = troubled.etcdctl("check perf --auto-compact --auto-defrag", code=None)
     print(*(line for line in said.splitlines() if "%" not in line), sep="\n")
     assert "Throughput" in said and "errors" not in said
@@ -80,7 +80,7 @@ def test_etcdctl_check_perf(troubled):
 
 
 @pytest.mark.filterwarnings("ignore::pytest.PytestUnhandledThreadExceptionWarning")  # how its watcher ends
-def test_python(troubled):
+def test_the_python_client_can_use_keys_watches_leases_and_locks(troubled):
     with etcd3.client("127.0.0.1", troubled.port, timeout=PATIENCE_S) as client:
         told = queue.Queue()
         watch = client.add_watch_prefix_callback("k", lambda response: list(map(told.put, response.events)))
@@ -95,7 +95,7 @@ def test_python(troubled):
         client.cancel_watch(watch)
 
 
-def test_curl(troubled):
+def test_curl_can_put_get_and_watch_through_json(troubled):
     curl = ["curl", "-sN", "-d"]
     with Running(*curl, '{"create_request":{"key":"aw=="}}', f"{troubled.url}/v3/watch") as watch:
         assert json.loads(watch.read()[0])["result"]["created"]
@@ -130,5 +130,5 @@ def test_each_write_happens_once_and_has_its_whole_answer_while_primaries_die(cl
 
 
 @pytest.mark.skipif(not shutil.which("patroni"), reason="script/bootstrap postgres installs Patroni")
-def test_patroni():
+def test_patroni_fails_over_without_a_split_brain():
     assert "No split brain" in run(ROOT / "script/demo_postgres.py")

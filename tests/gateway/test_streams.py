@@ -62,7 +62,7 @@ def test_a_websocket_adds_and_cancels_watches(gateway, at_end):
     soon(lambda: gateway.metric("loyal_gateway_watches") == 0)
 
 
-def test_a_compacted_start_names_one_that_works(gateway):
+def test_a_compacted_watch_reports_a_revision_from_which_it_can_resume(gateway):
     gateway.post("kv/compaction", revision=[gateway.put("k") for _ in range(4)][2])
     told = stream(gateway, {"create_request": {"key": b64("k"), "start_revision": 2}})
     assert next(told)["created"]
@@ -104,7 +104,7 @@ def test_past_events_come_together_and_later_ones_by_revision(gateway, at_end):
     assert gateway.metric('etcd_server_client_requests_total{client_api_version="3.6",type="stream"}') == 1
 
 
-def test_progress_comes_behind_the_events_and_is_never_0(gateway):
+def test_a_progress_notification_follows_its_events_and_never_has_revision_0(gateway):
     quiet = stream(gateway, {"create_request": {"key": b64("quiet"), "progress_notify": True, "watch_id": 7}})
     assert next(quiet)["watch_id"] == "7" and next(quiet)["header"]["revision"] == "1"
     gateway.fill([f"k{i}" for i in range(3000)])
@@ -117,7 +117,7 @@ def test_progress_comes_behind_the_events_and_is_never_0(gateway):
     soon(lambda: next(quiet)["header"]["revision"] == now)
 
 
-def test_a_revision_is_told_at_once_or_in_fragments(gateway):
+def test_the_events_of_a_revision_arrive_in_one_response_or_in_fragments(gateway):
     lease = gateway.post("lease/grant", TTL=600)["ID"]
     gateway.fill([f"k{i}" for i in range(2500)], lease=lease, value=b64("v" * 1000))
     assert len(set(gateway.post("lease/timetolive", ID=lease, keys=True)["keys"])) == 2500
@@ -131,7 +131,7 @@ def test_a_revision_is_told_at_once_or_in_fragments(gateway):
     assert [event for each in fragments for event in each["events"]] == events
 
 
-def test_who_reads_late_misses_nothing(gateway, at_end):
+def test_a_slow_watcher_misses_no_event(gateway, at_end):
     watches = Watches(gateway, at_end)
     watches.ask(create_request={"key": b"k"})
     told = stream(gateway, {"create_request": {"key": b64("k")}})
@@ -147,7 +147,7 @@ def test_a_lease_that_ran_out_has_no_ttl(gateway):
     assert "TTL" not in gateway.post("lease/keepalive", ID=lease)["result"]
 
 
-def test_without_a_quorum(cluster, gateway, at_end):
+def test_watches_without_require_leader_resume_after_a_lost_quorum(cluster, gateway, at_end):
     needy, patient = Watches(gateway, at_end, [("hasleader", "true")]), Watches(gateway, at_end)
     assert needy.ask(create_request={"key": b"k"}).created and patient.ask(create_request={"key": b"k"}).created
     hasty = cluster.gateway("--timeout=1s")

@@ -332,7 +332,7 @@ def test_a_certificate_names_a_user_with_its_own_key_and_keyring(cluster, start)
     assert gateway.etcdctl(f"{stranger} --user=bob:bob-secret put bob/k v") == "OK\n"
 
 
-def test_what_it_does_not_start_with(cluster, start):
+def test_an_invalid_users_file_stops_the_gateway_with_its_cause(cluster, start):
     def refusal(*options, code=2):
         return run(GATEWAY, "--cluster", cluster.folder, "--users-file=users.toml", *options, code=code)
 

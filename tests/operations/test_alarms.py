@@ -90,11 +90,11 @@ def cluster(kept, request, tmp_path_factory):
 def faulty(cluster):
     """For the tests that inject a fault."""
     if cluster.governed:
-        pytest.skip("a governed cluster refuses fault injection; see test_the_runbooks_for_injected_faults")
+        pytest.skip("a governed cluster refuses fault injection; see test_the_runbooks_for_injected_faults_*")
     return cluster
 
 
-def test_settings_differ(cluster):
+def test_differing_settings_raise_an_alert_that_the_runbook_clears(cluster):
     peer = cluster.members[3]
     file = peer.folder / "cluster.toml"
     right = shutil.copy(file, peer.folder / "right")
@@ -107,7 +107,7 @@ def test_settings_differ(cluster):
     cluster.is_well()
 
 
-def test_clone(cluster):
+def test_a_cloned_replica_raises_an_alert_that_the_runbook_clears(cluster):
     original, copy = cluster.members[3], cluster.machine()
     shutil.copy(original.key, copy.key)
     settings = (original.folder / "cluster.toml").read_text()
@@ -120,7 +120,7 @@ def test_clone(cluster):
     cluster.is_well()
 
 
-def test_rollback_of_all_replicas(cluster, tmp_path, at_end):
+def test_a_rollback_of_all_replicas_raises_an_alert_that_the_runbook_clears(cluster, tmp_path, at_end):
     app, address = cluster.app, "127.0.0.1:2379"  # In the test's own network namespace, where Prometheus scrapes it.
     key = "YS9yb2xsZWQ="  # "a/rolled" in base64
 
@@ -226,7 +226,7 @@ def dashboard_queries():
             for panel in json.loads((MONITORING / "dashboard.json").read_text())["panels"]}
 
 
-def test_no_quorum_and_the_dashboard(cluster):
+def test_a_lost_quorum_raises_an_alert_and_the_dashboard_queries_return_data(cluster):
     tested_below = ("Throttled parties", "Storage quotas used")
     queries = {query for title, some in dashboard_queries().items() if title not in tested_below for query in some}
 
@@ -250,7 +250,7 @@ def test_no_quorum_and_the_dashboard(cluster):
     cluster.is_well()
 
 
-def test_replica_down(cluster):
+def test_a_dead_replica_raises_an_alert_that_the_runbook_clears(cluster):
     cluster.own.running.kill()
     cluster.raises("LoyalReplicaDown")
     assert "3 of 4 replicas take part" in cluster.follow("replica-down.md", "Diagnose")
@@ -260,7 +260,7 @@ def test_replica_down(cluster):
 
 @long
 @pytest.mark.usefixtures("faulty")
-def test_no_commit(cluster):
+def test_stalled_commits_raise_an_alert_that_the_runbook_clears(cluster):
     with cluster.writes():
         cluster.admin.loyal("disk 1,2 slow 60s")
         cluster.raises("LoyalNoCommit")
@@ -270,7 +270,7 @@ def test_no_commit(cluster):
 
 
 @long
-def test_takes_no_part(cluster):
+def test_a_replica_that_cannot_vote_raises_an_alert_that_the_runbook_clears(cluster):
     for machine in (cluster.own, cluster.members[1]):
         machine.stop()
     shutil.rmtree(cluster.own.data)
@@ -282,7 +282,7 @@ def test_takes_no_part(cluster):
 
 
 @pytest.mark.usefixtures("faulty")
-def test_a_clock_that_ran_away(cluster):
+def test_a_wrong_clock_raises_an_alert_that_the_runbook_clears(cluster):
     cluster.admin.loyal("clock 0 offset 1h")
     cluster.raises("LoyalClockOff")
     assert "clock differs" in cluster.follow("clock.md", "Diagnose")
@@ -292,7 +292,7 @@ def test_a_clock_that_ran_away(cluster):
 
 @long
 @pytest.mark.usefixtures("faulty")
-def test_clocks_that_ran_away_together(cluster):
+def test_clocks_that_were_all_ahead_raise_an_alert_that_clears_by_itself(cluster):
     cluster.admin.loyal("clock all offset 25s")
     cluster.app.loyal("--timeout 60s put a/early yes")
     for machine in cluster.members.values():
@@ -302,7 +302,7 @@ def test_clocks_that_ran_away_together(cluster):
     cluster.is_well()
 
 
-def test_disk_low_then_full(cluster):
+def test_low_and_full_disks_raise_alerts_that_the_runbook_clears(cluster):
     disk = cluster.own.data.parent
     rig.run(f"mount -o remount,size=1G {disk}")
     cluster.raises("LoyalDiskLow")
@@ -360,7 +360,7 @@ def test_a_large_delete_is_split(cluster):
     assert admin.json("del --prefix a/parts/")["deleted"] == 101
 
 
-def test_quota_low_then_full(tmp_path, at_end):
+def test_low_and_full_quotas_raise_alerts_that_the_runbook_clears(tmp_path, at_end):
     cluster = Watched(tmp_path, at_end, options="--governed --set quota.org-a=4KiB")
     cluster.becomes_whole()
     cluster.admin.loyal(f"--timeout 60s put a/logs/1 {'x' * 3300}")
@@ -390,7 +390,7 @@ def test_quota_low_then_full(tmp_path, at_end):
 
 
 @pytest.mark.parametrize("governed", [False, pytest.param(True, marks=long)])
-def test_throttled(governed, tmp_path, at_end):
+def test_a_throttled_party_raises_an_alert_that_the_runbook_clears(governed, tmp_path, at_end):
     """One party holds all client connections, so each `loyal status` displaces one of them."""
     cluster = Watched(tmp_path, at_end, options="--governed" if governed else "")
     cluster.becomes_whole()
@@ -418,7 +418,7 @@ def test_throttled(governed, tmp_path, at_end):
 
 @long
 @pytest.mark.usefixtures("faulty")
-def test_disk_damaged(cluster):
+def test_a_corrupt_disk_raises_an_alert_that_the_runbook_clears(cluster):
     cluster.admin.loyal("disk 0 rot 20")
     cluster.app.loyal("get --prefix ''")
     cluster.raises("LoyalDiskDamaged")
@@ -441,7 +441,7 @@ def test_a_slow_disk_is_replaced_and_the_log_truncated(cluster):
         cluster.follow("disk-full.md", "Truncate the log")
 
 
-def test_certificate_ends(cluster):
+def test_an_expiring_certificate_raises_an_alert_that_the_runbook_clears(cluster):
     cluster.monitor.issue("http.pem", "http-key.pem", days=13)
     cluster.follow("certificate-ends.md", "Renew the certificate", only=slice(-1, None))
     cluster.raises("LoyalCertificateEnds")
@@ -451,7 +451,7 @@ def test_certificate_ends(cluster):
     cluster.is_well()
 
 
-def test_key_ends(cluster):
+def test_an_expiring_key_raises_an_alert_that_the_runbook_clears(cluster):
     made = time.time() - 360 * 86400
     os.utime(cluster.own.key, (made, made))
     cluster.raises("LoyalKeyEnds")
@@ -464,7 +464,7 @@ def test_key_ends(cluster):
     cluster.is_well()
 
 
-def test_backup_old(cluster, tmp_path, at_end):
+def test_an_old_backup_raises_an_alert_that_the_runbook_clears(cluster, tmp_path, at_end):
     """A file server in the office's network namespace stands in for the node exporter."""
     service = BackupService(tmp_path, cluster.office.run)
     shutil.copy(cluster.admin.folder / "cluster.toml", service.settings)
@@ -489,7 +489,7 @@ def test_backup_old(cluster, tmp_path, at_end):
     cluster.is_well()
 
 
-def test_change_waits(cluster):
+def test_a_stuck_membership_change_raises_an_alert_that_the_runbook_clears(cluster):
     cluster.admin.run("loyal key new typo --host 198.18.200.200 --no-admin-key")  # on the switch, nobody's
     for admin, words in zip(cluster.admins, ["replace 2 typo.toml", "approve --yes", "approve --yes"]):
         admin.loyal(f"members {words} --no-wait", 4)
@@ -501,7 +501,7 @@ def test_change_waits(cluster):
 
 
 @long
-def test_peer_missing(cluster):
+def test_a_missing_peer_raises_an_alert_until_it_is_replaced(cluster):
     cluster.discard(cluster.members[2])
     assert "2" in [labels["peer"] for labels in cluster.raises("LoyalPeerMissing")]
     assert "3 of 4 replicas take part" in cluster.follow("peer-missing.md", "Diagnose")
@@ -510,7 +510,7 @@ def test_peer_missing(cluster):
 
 
 @pytest.mark.usefixtures("faulty")
-def test_liar_found(cluster):
+def test_a_byzantine_replica_raises_an_alert_until_it_is_replaced(cluster):
     liar = cluster.members[3]
     with cluster.writes():
         cluster.admin.loyal("traitor 3 double-vote")
@@ -527,7 +527,7 @@ def test_liar_found(cluster):
     cluster.is_well()
 
 
-def test_the_runbooks_for_injected_faults(cluster):
+def test_the_runbooks_for_injected_faults_also_work_under_governance(cluster):
     """A governed cluster refuses fault injection, so these runbooks are followed there without their alerts."""
     if not cluster.governed:
         pytest.skip("the tests of the alerts follow these runbooks")
@@ -540,7 +540,7 @@ def test_the_runbooks_for_injected_faults(cluster):
 
 
 @long
-def test_leaked_keys_of_an_admin_and_a_client(cluster):
+def test_the_runbook_for_leaked_admin_and_client_keys_works(cluster):
     old, kept = cluster.admin, ",".join(admin.name for admin in cluster.admins[1:])
     heading = "Replace an admin key" + (" in a governed cluster" if cluster.governed else "")
     with cluster.writes():  # The first block of the new epoch then locks the old key out at once.
@@ -558,7 +558,7 @@ def test_leaked_keys_of_an_admin_and_a_client(cluster):
 
 @long
 @pytest.mark.parametrize("options", KINDS)
-def test_upgrade_waits(options, tmp_path, at_end):
+def test_an_incomplete_upgrade_raises_an_alert_that_the_runbook_clears(options, tmp_path, at_end):
     release = os.popen(str(rig.ROOT / "tests/released/build")).read().strip()
     if not release:
         pytest.skip("git does not have the last release here")
@@ -578,7 +578,7 @@ def test_upgrade_waits(options, tmp_path, at_end):
 
 @long
 @pytest.mark.parametrize("options", KINDS)
-def test_two_of_four_disks_lost(options, tmp_path, at_end):
+def test_the_runbook_recovers_the_data_after_two_of_four_disks_are_lost(options, tmp_path, at_end):
     cluster = Consortium(tmp_path, at_end, options)
     follow = Operators(cluster).follow
     cluster.start()

@@ -34,7 +34,7 @@ def ordered(local):
             for each in local.entries() if "height" in each and each["event"] != "refused"}
 
 
-def test_all_replicas_tell_alike_who_did_what(audited):
+def test_all_replicas_audit_the_same_actions_and_authors(audited):
     cluster, first = audited[0].cluster, audited[0]
     for line in ("auth add-client alice --as admin", "auth grant alice rw --prefix a/ --as admin",
                  "put a/1 secret --as alice", "put b/1 other", "put a/2 v --ttl 1s", "del a/1",
@@ -65,7 +65,7 @@ def test_all_replicas_tell_alike_who_did_what(audited):
     assert not first.entries(key="a/4")
 
 
-def test_a_next_key_is_told_and_begins_its_age_anew(audited):
+def test_a_key_rotation_is_audited_and_resets_the_key_age(audited):
     cluster, first = audited[0].cluster, audited[0]
     key = cluster.folder / "keys/replica-0.key"
     os.utime(key, (0, 0))
@@ -79,7 +79,7 @@ def test_a_next_key_is_told_and_begins_its_age_anew(audited):
     assert not first.entries("login_refused")
 
 
-def test_refusals_are_told_escaped_and_within_a_budget(audited, tmp_path):
+def test_audited_refusals_are_escaped_and_rate_limited(audited, tmp_path):
     cluster, first = audited[0].cluster, audited[0]
 
     def somebody_has(event, **fields):
@@ -115,7 +115,7 @@ def test_refusals_are_told_escaped_and_within_a_budget(audited, tmp_path):
     assert cluster.metrics(0)["loyal_audit_suppressed_total"] >= 6
 
 
-def test_a_crash_leaves_nothing_out_and_a_state_transfer_is_a_gap(audited):
+def test_a_crash_loses_no_audit_entry_and_a_state_transfer_is_logged_as_a_gap(audited):
     cluster, first, last = audited[0].cluster, audited[0], audited[3]
     cluster.loyal("put a/1 v")
     last.entry("key_written", key="a/1")
@@ -139,7 +139,7 @@ def test_a_crash_leaves_nothing_out_and_a_state_transfer_is_a_gap(audited):
     assert first.entries("stopped", why="signal")
 
 
-def test_the_replica_goes_on_when_its_audit_log_does_not(tmp_path, at_end):
+def test_a_blocked_audit_log_does_not_stop_the_replica(tmp_path, at_end):
     cluster = Cluster(tmp_path / "cluster", at_end)
     first = Local(cluster)
     first.reload('[log]\nlevel = "error"\n')

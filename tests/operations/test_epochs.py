@@ -36,7 +36,7 @@ def start_alone(cluster, at_end, folder, stem, more=""):
                    f"--data {cluster.folder}/data/{stem} {more}", folder / "log", at_end)
 
 
-def test_writes_a_watch_and_a_lock_go_on_while_everybody_is_replaced(tmp_path, at_end, cluster):
+def test_writes_a_watch_and_a_lock_continue_while_all_members_are_replaced(tmp_path, at_end, cluster):
     loyal = elsewhere(cluster, tmp_path / "client")
     load = Load(tmp_path / "load", loyal, at_end)
     first = cluster.json("put told/0 x")["revision"]
@@ -59,7 +59,7 @@ def test_writes_a_watch_and_a_lock_go_on_while_everybody_is_replaced(tmp_path, a
     assert load.finish().errors() == 0
 
 
-def test_everybody_is_killed_around_the_end_of_an_epoch(tmp_path, at_end, cluster):
+def test_the_cluster_recovers_when_all_replicas_are_killed_during_an_epoch_change(tmp_path, at_end, cluster):
     load = Load(tmp_path / "load", elsewhere(cluster, tmp_path / "client"), at_end)
     logs = [cluster.folder / f"run/replica-{number}.log" for number in range(4)]
     chance = random.Random(SEED)
@@ -81,7 +81,7 @@ def test_everybody_is_killed_around_the_end_of_an_epoch(tmp_path, at_end, cluste
     load.finish()
 
 
-def test_who_was_away_while_all_others_were_replaced_is_found(tmp_path, at_end, cluster):
+def test_a_replica_rejoins_after_all_others_were_replaced_while_it_was_down(tmp_path, at_end, cluster):
     cluster.loyal("put a 1")
     cluster.loyal("members set window=4 " + WAIT)
     cluster.loyal("cluster down --only 1")
@@ -109,7 +109,7 @@ def test_a_replica_that_left_erases_its_key_and_never_runs_again(tmp_path, at_en
     assert start_alone(cluster, at_end, tmp_path / "leaver", "replica-2").wait() == 72
 
 
-def test_a_newcomer_with_a_second_folder_recovers_before_it_votes(tmp_path, at_end):
+def test_a_new_member_with_a_second_data_directory_recovers_before_it_votes(tmp_path, at_end):
     cluster = Cluster(tmp_path / "cluster", at_end, "--replicas 4 --checkpoint-interval 32", up=False)
     file = cluster.folder / "cluster.toml"
     file.write_text(file.read_text().replace("recovery_rotation_ms = 10000", "recovery_rotation_ms = 500"))
@@ -139,7 +139,7 @@ def test_a_newcomer_with_a_second_folder_recovers_before_it_votes(tmp_path, at_e
 
 
 @pytest.mark.parametrize("harm", ["identity file lost", "log lost"])
-def test_a_newcomer_whose_folder_came_to_harm_joins_with_a_new_one(tmp_path, at_end, cluster, harm):
+def test_a_learner_with_a_corrupt_data_directory_joins_with_a_new_one(tmp_path, at_end, cluster, harm):
     shutil.copy(cluster.folder / "cluster.toml", tmp_path)
     run("loyal key new heir --host 127.0.0.1 --base-port 0", cwd=tmp_path)
     line = "loyald --config . --join heir.toml --key heir.key --data heir"
@@ -162,7 +162,7 @@ def test_a_newcomer_whose_folder_came_to_harm_joins_with_a_new_one(tmp_path, at_
     assert (tmp_path / "heir/nonce").read_bytes() != nonce and any((tmp_path / "heir/damaged.1").iterdir())
 
 
-def test_a_founder_cannot_begin_anew_by_joining(tmp_path):
+def test_a_founding_member_cannot_reinitialize_itself_with_join(tmp_path):
     for name in "abcd":
         run(f"loyal key new {name} --host 127.0.0.1 --base-port 0", cwd=tmp_path)
     run("loyal cluster assemble . a.toml b.toml c.toml d.toml", cwd=tmp_path)
@@ -175,7 +175,7 @@ def test_a_founder_cannot_begin_anew_by_joining(tmp_path):
     assert not (tmp_path / "data").exists()
 
 
-def test_a_client_that_was_long_away_believes_only_a_quorum(tmp_path, cluster):
+def test_a_client_with_an_old_membership_cache_requires_a_quorum(tmp_path, cluster):
     loyal = elsewhere(cluster, tmp_path / "client")
     cache = tmp_path / "client/cluster.epochs"
     soon(lambda: run(f"{loyal} put a 1 {WAIT}") and cache.exists(), "the cache")

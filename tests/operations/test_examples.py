@@ -16,7 +16,7 @@ needs_namespaces = pytest.mark.skipif(bool(network.why_not()), reason=str(networ
 
 
 @needs_namespaces
-def test_four_organisations(tmp_path):
+def test_the_demo_of_four_organizations_runs_and_leaves_a_valid_proof(tmp_path):
     kept = tmp_path / "kept"
     shown = rig.run(f"env TMPDIR={tmp_path} LOYAL_DEMO_OUTPUT={kept} {rig.ROOT}/script/demo_organisations")
     assert "\nhello\n" in shown and "\nwelcome\n" in shown and "epoch 1: 4 replicas" in shown
@@ -85,7 +85,7 @@ class Compose:
 
 
 @needs_namespaces
-def test_the_commands_on_the_containers_page(tmp_path, at_end):
+def test_the_commands_on_the_containers_page_work(tmp_path, at_end):
     compose = Compose(tmp_path, at_end)
     lines = [line.split()[2:] for line in (rig.ROOT / "docs/operate/containers.md").read_text().splitlines()
              if line.startswith("docker compose ")]

@@ -133,7 +133,7 @@ def test_every_behaviour_has_a_case():
 
 
 @pytest.mark.parametrize("case", CASES, ids=lambda case: f"{case[0].split('=')[0]}-{case[1]}")
-def test_the_action_is_reported(cluster, case):
+def test_the_fault_report_shows_the_action_of_each_behavior(cluster, case):
     fault, role, provoke, action, defense = case
 
     def inject(traitor):

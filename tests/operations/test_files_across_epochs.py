@@ -94,7 +94,7 @@ def test_proofs_and_backups_verify_with_the_first_file_and_the_last(story, epoch
     assert (story.here / f"receipt-{epoch}").read_bytes()[8] == (2 if epoch else 1)
 
 
-def test_certificates_name_numbers_not_places(story):
+def test_certificates_name_replica_ids_and_not_indices(story):
     state = story.first.says(f"verify {story.here}/state-2")
     assert state["epoch"] == 2 and set(state["replicas"]) < {3, 4, 5, 6}
     assert story.first.says(f"backup verify {story.here}/checkpoint-2")["epoch"] == 2
@@ -113,7 +113,7 @@ def test_evidence_names_its_culprit_in_its_own_epoch(story, tmp_path):
         story.last.says(f"evidence verify {tmp_path}/changed", 6)
 
 
-def test_a_liar_is_accused_until_it_is_replaced_and_no_longer(story):
+def test_a_byzantine_replica_is_accused_only_until_it_is_replaced(story):
     assert (story.seen["grown"], story.seen["convicted"], story.seen["replaced"]) == ({1}, {5}, set())
     listed = story.seen["evidence"]
     found = {(each["culprit"], each["epoch"], each["member"]) for each in listed["evidence"]}
@@ -121,7 +121,7 @@ def test_a_liar_is_accused_until_it_is_replaced_and_no_longer(story):
     assert [(each["id"], each["unproven"]) for each in listed["replicas"]] == [(3, []), (4, []), (5, []), (6, [])]
 
 
-def test_inspect_reads_founders_newcomers_and_those_who_left(story):
+def test_inspect_reads_the_directories_of_founding_new_and_removed_members(story):
     folders = [birth.parent for birth in story.folder.glob("data/*/birth")]
     found = {folder.name: story.first.says(f"inspect {folder}") for folder in folders}
     assert all(each["clean"] for each in found.values())
@@ -136,7 +136,7 @@ def test_a_restored_backup_begins_in_epoch_0_and_can_change_members(story, tmp_p
     assert new.json(f"{WAIT} members set history_revisions=5000")["epoch"] == 1
 
 
-def test_folders_of_the_last_members_bring_everything_back_and_others_do_not_count(story, tmp_path, at_end):
+def test_a_restore_counts_only_the_data_directories_of_the_latest_members(story, tmp_path, at_end):
     def line(*names):
         return f"restore {' '.join(f'--from-data {story.folder}/data/replica-{each}' for each in names)} {tmp_path}/new"
 
@@ -159,7 +159,7 @@ def test_the_first_checkpoint_proves_as_soon_as_its_last_write_is_done(tmp_path,
 
 
 @pytest.mark.parametrize("options", ["--replicas 4", "--replicas 3 --fault-model crash"], ids=["byzantine", "crash"])
-def test_proofs_and_backups_go_on_through_changes(tmp_path, at_end, options):
+def test_proofs_and_backups_keep_working_during_membership_changes(tmp_path, at_end, options):
     cluster = Cluster(tmp_path / "cluster", at_end, f"{options} --checkpoint-interval 32")
     first = Stranger(tmp_path / "first", cluster.folder / "cluster.toml")
     write_blocks(cluster, 66)
@@ -193,7 +193,7 @@ def test_proofs_and_backups_go_on_through_changes(tmp_path, at_end, options):
     assert {first.says(line)["epoch"] for line in made[::len(made) // 30 + 1] + made[-3:]} >= {0, 3}
 
 
-def test_the_gateway_follows_changes(cluster, tmp_path, at_end):
+def test_the_gateway_follows_membership_changes(cluster, tmp_path, at_end):
     url = f"http://127.0.0.1:{free_ports()[0]}"
     line = f"loyal-gateway --cluster {cluster.folder} --listen {url.removeprefix('http://')}"
     Running(line, tmp_path / "gateway", at_end).says("event=listening")

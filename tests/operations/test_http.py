@@ -49,7 +49,7 @@ def days_left(page, name):
     return round((float(value.split()[1]) - time.time()) / 86400)
 
 
-def test_a_token_or_a_certificate_lets_in_and_sighup_changes_both(down, at_end):
+def test_http_accepts_a_token_or_a_certificate_and_sighup_reloads_both(down, at_end):
     settings = Local(down).audit_to_file() + TLS + 'token_file = "token"\nclient_ca_file = "ca.pem"\n'
     Local(down).file.write_text(settings + '[key]\nmax_age = "100d"\n')
     os.utime(down.folder / "keys/replica-0.key", (0, time.time() - 10 * 86400))
@@ -107,7 +107,7 @@ def test_changed_tls_files_need_no_signal_and_an_intermediate_authority_is_enoug
     assert "\nloyal_reload_failed 0" in page()
 
 
-def test_handshakes_that_never_end_are_ended(down, at_end):
+def test_stalled_tls_handshakes_are_closed(down, at_end):
     Local(down).file.write_text(TLS)
     start(down, at_end)
     stalled = [at_end.enter_context(socket.create_connection(("127.0.0.1", down.founder(0)["http_port"]), PATIENCE_S))
@@ -118,7 +118,7 @@ def test_handshakes_that_never_end_are_ended(down, at_end):
     assert {each.recv(1) for each in stalled} == {b""}
 
 
-def test_beyond_loopback_it_needs_tls_and_a_login_unless_the_file_is_an_old_one(down, tmp_path):
+def test_http_beyond_loopback_needs_tls_and_a_login_except_with_an_old_cluster_file(down, tmp_path):
     assert "http_listen" not in (down.folder / "cluster.toml").read_text(), "release 2c1d6a4 would refuse it"
     run(f"loyal cluster init {tmp_path}/far --hosts a.example,b.example,c.example,d.example")
     assert (tmp_path / "far/cluster.toml").read_text().count('http_listen = "127.0.0.1"') == 4
@@ -141,7 +141,7 @@ def test_beyond_loopback_it_needs_tls_and_a_login_unless_the_file_is_an_old_one(
     check("", 2)
 
 
-def test_it_binds_its_own_address(down, at_end):
+def test_the_http_server_binds_its_own_configured_address(down, at_end):
     edit(down.folder / "cluster.toml", 'listen = "127.0.0.1"', 'listen = "127.0.0.1"\nhttp_listen = "127.0.0.2"')
     start(down, at_end)
     port = down.founder(0)["http_port"]

@@ -28,7 +28,7 @@ def names_in(folder):
     return sorted(str(each.relative_to(folder)) for each in folder.rglob("*"))
 
 
-def test_loyald_init(tmp_path):
+def test_an_interrupted_loyald_init_can_be_repeated(tmp_path):
     run("loyal cluster init c --base-port 0", cwd=tmp_path)
     line = "loyald --init --config c --id 2 --data data"
     for _ in interruptions(line, tmp_path):
@@ -47,7 +47,7 @@ def test_a_repeated_init_syncs_the_directories_that_the_first_one_created(tmp_pa
             assert f"<{parent.resolve()}>" in (tmp_path / "trace").read_text()
 
 
-def test_key_new(tmp_path):
+def test_an_interrupted_key_new_can_be_repeated(tmp_path):
     line = "loyal key new a --host 127.0.0.1 --out own"
     for _ in interruptions(line, tmp_path):
         if not (tmp_path / "own/a.toml").exists():
@@ -61,7 +61,7 @@ def test_key_new(tmp_path):
     assert "never overwritten" in run(line, 2, tmp_path)
 
 
-def test_cluster_init(tmp_path):
+def test_an_interrupted_cluster_init_can_be_repeated(tmp_path):
     run("loyal cluster init whole --replicas 3", cwd=tmp_path)
     line = "loyal cluster init c --replicas 3"
     for _ in interruptions(line, tmp_path):
@@ -72,7 +72,7 @@ def test_cluster_init(tmp_path):
         shutil.rmtree(tmp_path / "c")
 
 
-def test_a_half_wiped_replica_is_not_new(tmp_path):
+def test_an_interrupted_wipe_never_makes_a_data_directory_look_unused(tmp_path):
     """Without its log and the marker `opened`, a directory that kept its identity file would look unused."""
     def cluster_that_ran():
         shutil.rmtree(tmp_path / "c", ignore_errors=True)

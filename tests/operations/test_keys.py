@@ -126,7 +126,7 @@ def test_a_token_key_is_reused_only_on_request_and_errors_do_not_show_the_pin(tm
 
 
 @needs_softhsm
-def test_the_gateway_and_shared_keyrings_with_protected_keys(tmp_path, cluster):
+def test_the_gateway_and_shared_keyrings_work_with_protected_keys(tmp_path, cluster):
     token = Token(tmp_path)
     secrets = f"LOYAL_PIN_FILE={token.pin_file} LOYAL_PASSPHRASE_FILE={secret_file(tmp_path / 'words', 'sesame')}"
     loyal = f"loyal --cluster {cluster.folder} -w json"

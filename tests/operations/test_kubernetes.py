@@ -173,7 +173,7 @@ def operator(tmp_path, at_end):
 
 
 @needs_root
-def test_the_life_of_a_pod(operator):
+def test_the_documented_procedures_for_a_pod_work(operator):
     operator.follow("Create the configuration and the Secrets")
     operator.follow("Start the replica for the first time")
     operator.follow("Connect an application")
@@ -296,7 +296,7 @@ def test_a_real_apiserver_accepts_the_manifest(cluster, tmp_path, at_end):
 
 @pytest.mark.skipif(not shutil.which("kube-apiserver"), reason="kube-apiserver is not in PATH")
 @pytest.mark.parametrize("option", ["", "--governed"], ids=["default", "governed"])
-def test_the_demo(tmp_path, option):
+def test_the_kubernetes_demo_passes_its_checks(tmp_path, option):
     (tmp_path / "kube-apiserver").symlink_to(shutil.which("kube-apiserver"))
     shown = rig.run(f"env PATH={tmp_path}:{rig.environment()['PATH']} {rig.ROOT}/script/demo_kubernetes.py {option}")
     assert "Kubernetes saw exactly what was acknowledged" in shown

@@ -36,7 +36,7 @@ def written(path, operations):
     (2, [put("a", 1, 2) | {"op": "cas"}]),
     (2, []),
 ])
-def test_verdicts(tmp_path, code, operations):
+def test_the_linearizability_checker_classifies_known_histories(tmp_path, code, operations):
     rig.run(f"loyal-linearizable {written(tmp_path / 'h', operations)}", code)
 
 

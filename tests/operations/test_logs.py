@@ -7,7 +7,7 @@ from local import Local, edit
 from rig import PATIENCE_S, ROOT, Cluster, Running, environment, run, soon
 
 
-def test_sighup_follows_the_name_of_the_log_and_takes_new_settings_whole_or_not_at_all(cluster):
+def test_sighup_reopens_the_log_and_applies_new_settings_atomically(cluster):
     local = Local(cluster)
     old = local.log.rename(local.log.with_suffix(".1"))
     assert "settings=new" in local.reload('[log]\nlevel = "debug"\n')
@@ -34,7 +34,7 @@ def test_sighup_follows_the_name_of_the_log_and_takes_new_settings_whole_or_not_
     assert "event=next_start_fails" in said
 
 
-def test_the_rules_of_the_package_rotate_log_and_audit_log(tmp_path, at_end):
+def test_the_packaged_logrotate_rules_rotate_the_log_and_the_audit_log(tmp_path, at_end):
     cluster = Cluster(tmp_path / "cluster", at_end, up=False)
     logs = tmp_path / "logs"
     logs.mkdir(0o750)
@@ -62,7 +62,7 @@ def test_the_rules_of_the_package_rotate_log_and_audit_log(tmp_path, at_end):
     assert "fatal: port_in_use" in log.read_text()
 
 
-def test_lines_tell_the_journal_their_levels_and_nobody_else(tmp_path, at_end):
+def test_log_lines_have_level_prefixes_only_for_the_systemd_journal(tmp_path, at_end):
     cluster = Cluster(tmp_path / "cluster", at_end, up=False)
     Local(cluster).file.write_text('[key]\nmax_age = "1s"\n')
     at_end.enter_context(socket.create_server(("127.0.0.1", cluster.founder(0)["peer_port"])))

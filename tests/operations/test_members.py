@@ -113,7 +113,7 @@ def test_keys_are_private_and_never_replaced(tmp_path):
     assert before == {path: path.read_bytes() for path in tmp_path.iterdir()}
 
 
-def test_everybody_assembles_the_same_file_and_can_check_it(tmp_path, parties):
+def test_every_organization_assembles_the_same_cluster_file_and_can_check_it(tmp_path, parties):
     run("loyal key new alice --client", cwd=tmp_path)
     client = f"--client {tmp_path}/alice.toml=read,write"
     assert "needs 3 of 4 approvals" in assemble(tmp_path / "x", parties, client)
@@ -147,7 +147,7 @@ def test_assembling_again_keeps_the_state_format(tmp_path: Path, parties: list[P
     assert (tmp_path / "old/cluster.toml").read_text() == before
 
 
-def test_assemble_refuses_what_is_damaged_or_twice(tmp_path, parties):
+def test_assemble_refuses_corrupt_or_duplicate_descriptions(tmp_path, parties):
     assert "twice" in assemble(tmp_path / "x", parties + parties[:1], code=2)
     assert "1 to 4" in assemble(tmp_path / "x", parties, "--approvals 5", 2)
     assert "describes a replica" in assemble(tmp_path / "x", parties[1:], f"--client {parties[0].description}=read", 2)
@@ -160,7 +160,7 @@ def test_assemble_refuses_what_is_damaged_or_twice(tmp_path, parties):
 # ---- Four organisations
 
 
-def test_three_of_four_replace_the_fourth(tmp_path, at_end, orgs):
+def test_three_of_four_organizations_can_replace_the_fourth(tmp_path, at_end, orgs):
     a, b, c, d = orgs
     e = Party(tmp_path, "org-e", at_end)
     replace = f"members replace 2 {e.description}"
@@ -203,7 +203,7 @@ def test_three_of_four_replace_the_fourth(tmp_path, at_end, orgs):
     assert e.loyal("get before").strip() == "1", "with the newcomer's vote"
 
 
-def test_a_wrong_port_changes_nothing_and_is_withdrawn(tmp_path, at_end, orgs):
+def test_a_membership_change_with_a_wrong_port_stays_pending_and_can_be_withdrawn(tmp_path, at_end, orgs):
     a, b, c, d = orgs
     port = base_port()
     for each in (port, port + 100):
@@ -244,7 +244,7 @@ def test_a_party_starts_its_own_replica_alone(tmp_path, at_end, parties):
 # ---- One folder
 
 
-def test_from_four_to_seven_and_back(cluster):
+def test_a_cluster_grows_from_four_to_seven_members_and_shrinks_back(cluster):
     cluster.loyal("put a 1")
     assert cluster.json(f"members add --count 3 {WAIT}")["f"] == 2
     all_take_part(cluster, list(range(7)))
@@ -256,7 +256,7 @@ def test_from_four_to_seven_and_back(cluster):
     assert cluster.loyal("get a").strip() == "1"
 
 
-def test_numbers_stay_when_one_in_the_middle_goes(cluster):
+def test_replica_ids_stay_the_same_when_another_member_is_removed(cluster):
     assert list(names(cluster.json(f"members change --remove 1 --add-count 1 {WAIT}"))) == [0, 2, 3, 4]
     assert list(names(cluster.json(f"members add {WAIT}"))) == [0, 2, 3, 4, 5]
     assert "nothing to change" in cluster.loyal("members remove 1")
@@ -284,7 +284,7 @@ def test_numbers_stay_when_one_in_the_middle_goes(cluster):
     cluster.loyal("cluster init --base-port 0")
 
 
-def test_a_lost_disk_is_replaced_although_all_stop_in_between(cluster):
+def test_the_replacement_of_a_replica_survives_a_restart_of_the_cluster(cluster):
     cluster.loyal("put a 1")
     cluster.loyal("cluster down --only 2")
     shutil.rmtree(cluster.folder / "data/replica-2")
@@ -304,7 +304,7 @@ def test_a_lost_disk_is_replaced_although_all_stop_in_between(cluster):
     assert cluster.loyal("get a").strip() == "1"
 
 
-def test_next_key_and_new_address_in_the_same_process(tmp_path, at_end, cluster):
+def test_a_replica_changes_its_key_and_address_without_a_restart(tmp_path, at_end, cluster):
     key, description = cluster.folder / "keys/replica-1.key", cluster.folder / "keys/replica-1.toml"
     pid = (cluster.folder / "run/replica-1.pid").read_text()
     made = cluster.json(f"key next {key}")
@@ -359,7 +359,7 @@ def test_settings_change_only_as_they_are_typed(tmp_path, cluster):
     assert "epoch 2" in cluster.loyal("members", 3)
 
 
-def test_an_operator_changes_members_when_the_first_ones_are_gone(tmp_path, cluster):
+def test_a_later_operator_can_change_members_once_the_founding_operators_are_removed(tmp_path, cluster):
     cluster.loyal("auth add-client heir --rights rwa")
     cluster.loyal("members set window=16 --as heir", 5)
     cluster.loyal("auth remove-client admin --as heir")
@@ -368,7 +368,7 @@ def test_an_operator_changes_members_when_the_first_ones_are_gone(tmp_path, clus
     run(f"loyal put a 1 --cluster now.toml --key {cluster.folder}/keys/client-default.key", cwd=tmp_path)
 
 
-def test_the_crash_fault_model(tmp_path, at_end):
+def test_membership_changes_work_in_the_crash_fault_model(tmp_path, at_end):
     cluster = Cluster(tmp_path / "cluster", at_end, "--replicas 3 --fault-model crash")
     cluster.loyal("put a 1")
     assert "tolerating a fault requires 3" in cluster.loyal("members remove 0 --fewer-faults", 1)

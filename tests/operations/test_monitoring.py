@@ -25,7 +25,7 @@ needs_promtool = pytest.mark.skipif(not PROMTOOL, reason="prometheus is not inst
 
 
 @needs_promtool
-def test_rules():
+def test_the_alert_rules_pass_their_promtool_tests():
     rig.run(f"{PROMTOOL} check rules --lint-fatal {MONITORING}/rules.yml")
     rig.run(f"{PROMTOOL} test rules {HERE}/rules_test.yml")
 

@@ -101,7 +101,7 @@ def test_a_change_with_once_is_not_made_again_whatever_followed_it(pay):
     assert "--revision" in pay.loyal("propose put p/1 other --once --no-wait", 1)
 
 
-def test_once_survives_a_compaction(pay):
+def test_the_once_option_prevents_a_repeat_even_after_a_compaction(pay):
     pay.loyal("rule set j/ approved --approvals 2 --parties default,admin --journal")
     lines = ["put j/1 x --once", "put p/1 x --once", f"put p/2 y --once --revision {enact(pay, 'put p/2 x')}"]
     done = {line: enact(pay, line) for line in lines}

@@ -134,7 +134,7 @@ def test_nothing_acknowledged_is_missing_after_all_died_under_load(tmp_path, at_
     assert new.json("put after x")["revision"] > 10**12
 
 
-def test_what_all_survivors_voted_for_comes_along_without_a_lock(cluster, at_end):
+def test_a_restore_includes_an_uncertified_block_that_all_survivors_voted_for(cluster, at_end):
     """For all that they know, the two others voted for it as well, and it was acknowledged."""
     cluster.loyal("put first 1")
     settle(cluster)
@@ -148,7 +148,7 @@ def test_what_all_survivors_voted_for_comes_along_without_a_lock(cluster, at_end
     assert restored(cluster, at_end).loyal("get last") == "2"
 
 
-def test_a_survivor_that_lagged_costs_nothing(tmp_path, at_end):
+def test_a_restore_loses_no_write_if_one_of_two_survivors_lagged(tmp_path, at_end):
     cluster = Cluster(tmp_path / "cluster", at_end, SMALL)
     cluster.loyal("put first 1")
     soon(lambda: cluster.status()[3]["executed"] > 0, "the first block in the log of replica 3")
@@ -163,7 +163,8 @@ def test_a_survivor_that_lagged_costs_nothing(tmp_path, at_end):
 
 
 @pytest.mark.parametrize("old_format, new_format", [(2, 2), (2, 3), (3, 3)])
-def test_clients_keep_their_keys_and_rights_and_tokens_go_on(tmp_path, at_end, old_format, new_format):
+def test_a_restore_keeps_client_keys_and_permissions_and_raises_fencing_tokens(
+        tmp_path, at_end, old_format, new_format):
     cluster = Cluster(tmp_path / "cluster", at_end, f"--state-format {old_format}")
     cluster.loyal("put app/old 1")
     cluster.loyal("auth add-client app")
@@ -187,14 +188,14 @@ def test_clients_keep_their_keys_and_rights_and_tokens_go_on(tmp_path, at_end, o
     assert int(new.loyal("lock job -- true")) > token + 10**12
 
 
-def test_new_clients(ended, at_end):
+def test_a_restore_with_new_clients_rejects_the_old_client_keys(ended, at_end):
     restore(ended, [0, 1], "--new-clients")
     new = restored(ended, at_end)
     assert everything(new) == ended.items
     new.loyal(f"--key {ended.folder}/keys/client-default.key get k1", 5)
 
 
-def test_too_few_sound_folders_need_consent(ended, at_end):
+def test_a_restore_from_too_few_intact_directories_needs_may_lose_writes(ended, at_end):
     assert "sound data directories from 2 of the 4 replicas" in restore(ended, [2], code=1)
     assert f"old-copy {UNSOUND}: it is an outdated copy" in restore(ended, ["old-copy", 2], code=1)
     shutil.rmtree(data(ended, 3))
@@ -208,7 +209,7 @@ def test_too_few_sound_folders_need_consent(ended, at_end):
     assert everything(restored(ended, at_end)) == ended.items
 
 
-def test_folders_that_cannot_be_meant_are_named(ended, tmp_path, at_end):
+def test_a_restore_names_foreign_duplicate_busy_and_corrupt_directories(ended, tmp_path, at_end):
     other = Cluster(tmp_path / "other", at_end, up=False)
     assert f"{data(other, 1)} belongs to cluster" in restore(ended, [0, str(data(other, 1))], code=2)
     assert "data directories of the same replica" in restore(ended, [0, 1, 0], code=2)
@@ -223,7 +224,7 @@ def test_folders_that_cannot_be_meant_are_named(ended, tmp_path, at_end):
     assert "replica-2/birth is corrupt" in restore(ended, [0, 2], code=6)
 
 
-def test_a_damaged_state_is_named_and_another_folders_is_used(ended, at_end):
+def test_a_restore_reports_a_corrupt_state_and_uses_another_directory(ended, at_end):
     spoil(next(data(ended, 0).glob("state.*/data.mdb")))
     report = restore(ended, [0, 1])
     assert [bool(each["damage"]) for each in report["folders"]] == [True, False]
@@ -231,7 +232,7 @@ def test_a_damaged_state_is_named_and_another_folders_is_used(ended, at_end):
     assert everything(restored(ended, at_end)) == ended.items
 
 
-def test_a_state_that_is_not_the_certified_one_is_not_believed(ended, tmp_path, at_end):
+def test_a_restore_rejects_a_state_that_differs_from_the_certified_one(ended, tmp_path, at_end):
     """Well-formed, and with checkpoints at the same heights: that of a twin of the cluster."""
     twin = tmp_path / "twin"
     shutil.copytree(ended.folder, twin, ignore=shutil.ignore_patterns("log", "state*", "opened", "old-copy"))
@@ -248,7 +249,7 @@ def test_a_state_that_is_not_the_certified_one_is_not_believed(ended, tmp_path, 
         f"restore --from-data {data(ended, 1)} --from-data {data(other, 2)} {tmp_path}/third --may-lose-writes", 6)
 
 
-def test_a_state_without_a_log_is_one_replicas_word(ended, at_end):
+def test_a_restore_from_a_state_without_a_log_needs_explicit_trust(ended, at_end):
     shutil.rmtree(data(ended, 0) / "log")
     assert "its log cannot be read" in restore(ended, [0], code=1)
     assert "--trust-folders" in restore(ended, [0], "--may-lose-writes", code=6)
@@ -257,7 +258,8 @@ def test_a_state_without_a_log_is_one_replicas_word(ended, at_end):
     assert everything(restored(ended, at_end)) == ended.items
 
 
-def test_folders_from_before_and_after_a_conversion(tmp_path: Path, at_end: contextlib.ExitStack) -> None:
+def test_a_restore_combines_directories_from_before_and_after_a_format_conversion(
+        tmp_path: Path, at_end: contextlib.ExitStack) -> None:
     cluster = Cluster(tmp_path / "cluster", at_end, f"{SMALL} --state-format 2")
     write_blocks(cluster, 70, "early")
     settle(cluster)
@@ -295,7 +297,7 @@ def test_folders_from_before_and_after_a_conversion(tmp_path: Path, at_end: cont
     assert check({1: 3, 2: 3}) > converted
 
 
-def test_folders_of_the_first_release(tmp_path, at_end):
+def test_a_restore_reads_the_data_directories_of_the_first_release(tmp_path, at_end):
     run(f"tar -xSf {ROOT}/tests/released/2c1d6a4.tar.zst -C {tmp_path}")
     old = Cluster(tmp_path / "cluster", at_end, up=False)
     before = fingerprint(old.folder / "data")

@@ -15,7 +15,7 @@ def moved(text, root):
     return re.sub(r"(/etc|/var/lib|/var/log)/loyalkv", lambda found: f"{root}{found[0]}", text)
 
 
-def test_it_serves_a_number_a_name_and_a_newcomer(tmp_path, at_end):
+def test_the_service_runs_a_replica_by_id_by_name_and_as_a_learner(tmp_path, at_end):
     root, own = tmp_path / "root", tmp_path / "own"
     setup = moved((DEBIAN / "loyald-setup").read_text(), root).replace("((EUID == 0))", "true")
     (tmp_path / "setup").write_text(setup.replace("user=loyalkv", f"user={getpass.getuser()}"))

@@ -20,14 +20,14 @@ def soak(options, tmp_path, at_end):
     return process
 
 
-def test_each_event_once(tmp_path, at_end):
+def test_a_short_soak_with_each_event_passes(tmp_path, at_end):
     # Another test runs beside this one. `script/bench upkeep` enforces the limits without slack.
     process = soak("--short --rate 100 --slack 10", tmp_path, at_end)
     print(process.stdout.read())
     assert process.wait() == 0
 
 
-def test_nothing_is_left_after_sigterm(tmp_path, at_end):
+def test_the_soak_cleans_up_after_sigterm(tmp_path, at_end):
     process = soak("--assemble --rate 100", tmp_path, at_end)
     rig.soon(lambda: len(list(tmp_path.glob("*/load/*.jsonl"))) == 2, "the load")
     children = Path(f"/proc/{process.pid}/task/{process.pid}/children").read_text().split()

@@ -129,7 +129,7 @@ def use(cluster, name):
 
 
 @from_each_release
-def test_replica_by_replica_under_load_and_lies_with_steps_back(tmp_path, at_end, old_version):
+def test_a_rolling_upgrade_with_downgrades_and_a_byzantine_replica_loses_no_write(tmp_path, at_end, old_version):
     machines = Machines(tmp_path / "cluster", at_end, programs_of(old_version))
     new, old = machines.new, machines.old
     version = rig.run("loyald --version").split()[1]
@@ -200,7 +200,7 @@ def test_replica_by_replica_under_load_and_lies_with_steps_back(tmp_path, at_end
 
 
 @from_each_release
-def test_the_state_travels_between_releases(tmp_path, at_end, old_version):
+def test_state_transfer_works_between_releases(tmp_path, at_end, old_version):
     machines = Machines(tmp_path / "cluster", at_end, programs_of(old_version))
     new, old = machines.new, machines.old
     for number in range(4):
@@ -406,7 +406,7 @@ def left_by_the_first_release(tmp_path: Path, at_end: contextlib.ExitStack, old:
     return Machines(unpack(COMMITS[FIRST], tmp_path), at_end, old)
 
 
-def test_a_replica_that_is_gone_is_waited_for_until_the_others_give_it_up(tmp_path, at_end):
+def test_an_upgrade_waits_for_a_dead_replica_until_upgrade_without_names_it(tmp_path, at_end):
     released = left_by_the_first_release(tmp_path, at_end)
     new = released.new
     for wrong in ("4", "2,3"):
@@ -422,7 +422,7 @@ def test_a_replica_that_is_gone_is_waited_for_until_the_others_give_it_up(tmp_pa
     released.await_switch()
 
 
-def test_a_new_cluster_has_nothing_to_wait_for(cluster):
+def test_a_new_cluster_has_no_pending_upgrade(cluster):
     for _ in range(2):  # before its first block, too
         assert cluster.json("status", None)["upgrade"] is None
         assert not any(row["can_go_back"] or row["earlier_log"] for row in cluster.status().values())

@@ -186,7 +186,7 @@ def test_bad_input_is_rejected(cluster, console, tmp_path):
     assert "do not recognize" in refusal("--key", tmp_path / "stranger.key", code=5)
 
 
-def test_a_healthy_cluster(page, cluster, console):
+def test_the_console_shows_the_replicas_and_plots_of_a_healthy_cluster(page, cluster, console):
     visit(page, console)
     shows(page, "#summary", "Writes commit", "All 4 replicas participate")
     assert texts(page, "#tolerates dd")[0] == "1"
@@ -322,7 +322,7 @@ def test_encrypted_values_are_decrypted_or_explained(page, cluster, console):
         page.driver.get("about:blank")
 
 
-def test_a_killed_primary_and_then_no_quorum(page, cluster, console):
+def test_the_console_reports_a_killed_primary_a_lost_quorum_and_the_recovery(page, cluster, console):
     pids = cluster.pids()
     visit(page, console)
     shows(page, "#summary", "All 4 replicas")
@@ -372,7 +372,7 @@ def test_the_traitors_tab_shows_what_a_traitor_did(page, tmp_path):
         page.driver.get("about:blank")
 
 
-def test_a_convicted_replica(page, cluster, console, tmp_path):
+def test_the_console_shows_a_convicted_replica_with_verifiable_evidence(page, cluster, console, tmp_path):
     cluster.run("traitor", 3, "double-vote")
     soon(lambda: cluster.run("put", "vote", "1") and console.post("status", {})["overview"]["convicted"], "evidence")
     visit(page, console)
@@ -392,7 +392,7 @@ def test_a_convicted_replica(page, cluster, console, tmp_path):
     assert "replica 3" in paste(verify, tmp_path)
 
 
-def test_a_pending_change_in_a_governed_cluster(page, governed):
+def test_the_console_follows_a_pending_change_in_a_governed_cluster(page, governed):
     with governed.console("--as", "org-b-admin") as server:
         visit(page, server, "members")
         shows(page, "#changes", "No proposal is pending")
@@ -417,7 +417,7 @@ def test_a_pending_change_in_a_governed_cluster(page, governed):
         page.driver.get("about:blank")
 
 
-def test_a_full_quota_is_an_alert_for_those_who_may_know(page, governed):
+def test_the_console_shows_a_full_quota_only_to_permitted_clients(page, governed):
     usage = governed.json("--as", "b-app", "usage")["organizations"][0]
     free = usage["quota_bytes"] - usage["data_bytes"] - usage["history_bytes"]
     governed.run("--as", "b-app", "put", "b/large", "x" * (free - 200))

@@ -79,7 +79,7 @@ SOLUTIONS = {1: split_the_brain, 2: crash_the_only_replica_that_committed, 3: cu
 
 
 @pytest.mark.parametrize("number", EXERCISES)
-def test_doing_nothing_does_not_solve_it_and_following_the_hints_does(page, server, number):
+def test_an_exercise_is_solved_by_following_its_hints_and_not_by_doing_nothing(page, server, number):
     begin(page, server, number)
     assert page.text("#goal").startswith("Rule off:") and page.js("return lab.playback.show.scripted")
     page.to_the_end()

@@ -25,7 +25,7 @@ def card(page, who):
 
 @pytest.mark.parametrize("size, scheme, motion", [(DESKTOP, "light", "no-preference"), (PHONE, "dark", "reduce")])
 @pytest.mark.parametrize("number", [number for number in LESSONS if number != SIDE_BY_SIDE])
-def test_from_question_to_end_by_clicks(page, server, number, size, scheme, motion):
+def test_a_lesson_can_be_completed_with_the_mouse(page, server, number, size, scheme, motion):
     page.open(server.url, size, scheme, motion)
     page.press(lesson(number))
     page.until("lab.asking")
@@ -53,7 +53,7 @@ def test_from_question_to_end_by_clicks(page, server, number, size, scheme, moti
     assert len(page.text(".summary ul").splitlines()) == 3 and page.text("nav .concept") in page.text(".summary h3")
 
 
-def test_by_keyboard_alone(page, server):
+def test_a_lesson_can_be_completed_with_the_keyboard(page, server):
     from selenium.webdriver import Keys
     page.open(f"{server.url}/{lesson(7)}/0")
     page.js("window.heard = []; new MutationObserver(() => heard.push(say.innerText)).observe(say, {childList: true})")

@@ -33,7 +33,7 @@ def do(page, who, button, **choices):
     page.until(f"lab.future.clicks.length > {clicks}")
 
 
-def test_it_moves_without_being_asked(page, server):
+def test_the_playground_starts_playing_automatically(page, server):
     page.open(server.url + "/playground")
     page.until("document.querySelector('#air .message')")
     first = page.js("return document.querySelector('#air .message').getAttribute('transform')")
@@ -42,7 +42,7 @@ def test_it_moves_without_being_asked(page, server):
 
 
 @pytest.mark.parametrize("key, value", STEPS)
-def test_a_step_leaves_the_past_as_it_was(server, catalogue, key, value):
+def test_an_added_step_does_not_change_earlier_events(server, catalogue, key, value):
     def past(run):
         return ([{**message, "r": None} for message in run["messages"] if message["t"] < 1045],
                 [fact for fact in run["facts"] if fact["t"] < 1045])
@@ -101,7 +101,7 @@ def test_an_action_follows_the_last_visible_event(page, server):
         assert 0 < page.js("return lab.future.clicks.at(-1).at") - replied < 50
 
 
-def test_fifty_actions_in_the_playground(page, server):
+def test_the_playground_accepts_fifty_actions(page, server):
     page.open(server.url + "/playground/0/1")
     steps = [step for i in range(10) for step in (
         ("kill", str(i % 4)), ("ask", f"ada put k v{i}"), ("restart", str(i % 4)), ("ask", f"ben put k w{i}"),
@@ -134,7 +134,7 @@ def test_a_late_action_of_a_real_run_can_be_simulated(server, catalogue):
     assert told["t"] > 40_000 and told["outcome"] == "saved" and run["outcome"] == "as-expected"
 
 
-def test_two_traitors_stop_time_and_the_lab_judges_the_same(page, server, tmp_path):
+def test_two_traitors_stop_the_playback_with_the_violation_that_lab_run_reports(page, server, tmp_path):
     page.open(server.url + "/playground/0/0")
     do(page, 0, "Turn traitor", behaviour="collude", whom="1")
     page.to_the_end()
@@ -146,7 +146,7 @@ def test_two_traitors_stop_time_and_the_lab_judges_the_same(page, server, tmp_pa
     assert verdict["trace_hash"] == page.js("return lab.playback.show.run.hash")
 
 
-def test_a_line_is_cut_and_what_is_lost_is_drawn(page, server):
+def test_messages_on_a_cut_connection_are_drawn_as_lost(page, server):
     from selenium.webdriver import ActionChains
     page.open(server.url + "/playground/0/0")
     ActionChains(page.driver).move_to_element(page.find('.touch[data-line="0-1"]')).click().perform()
@@ -157,7 +157,7 @@ def test_a_line_is_cut_and_what_is_lost_is_drawn(page, server):
     assert page.js("return document.querySelectorAll('#air .lost').length") > 0
 
 
-def test_what_is_no_value_is_not_said_to_be_written(page, tmp_path):
+def test_a_lock_request_is_not_narrated_as_a_written_value(page, tmp_path):
     (tmp_path / "door.toml").write_text("title = 't'\nparagraph = 'p'\nworkload = {clients = 0, people = ['Ada']}\n"
                                         "step = [{at = 1, ask = 'ada lock door 9s'}]\n")
     with serving(tmp_path / "door.toml") as server:
@@ -166,7 +166,7 @@ def test_what_is_no_value_is_not_said_to_be_written(page, tmp_path):
     assert "handles the lock request" in sentences and "commits “lock”" not in sentences
 
 
-def test_what_people_type_stays_text_and_a_shared_page_needs_no_server(page, tmp_path):
+def test_user_input_is_escaped_and_a_shared_page_needs_no_server(page, tmp_path):
     value = "<i>**a**</script"
     with serving() as server:
         page.open(server.url + "/playground/0/1")
@@ -183,7 +183,7 @@ def test_what_people_type_stays_text_and_a_shared_page_needs_no_server(page, tmp
 
 
 @pytest.mark.parametrize("size, scheme", [(DESKTOP, "dark"), (PHONE, "light")])
-def test_seven_replicas_with_two_traitors(page, server, size, scheme):
+def test_the_playground_with_seven_replicas_stays_safe_with_two_traitors(page, server, size, scheme):
     page.open(server.url + "/playground/0/0", size, scheme)
     page.press("7 replicas")
     page.until("lab.playback.show.run.n === 7")
@@ -193,7 +193,7 @@ def test_seven_replicas_with_two_traitors(page, server, size, scheme):
     assert page.text("#say h2") == "Safe"
 
 
-def test_a_step_that_makes_no_sense_is_said_and_changes_nothing(browser, server):
+def test_an_invalid_step_is_reported_and_changes_nothing(browser, server):
     browser.open(server.url + "/playground/0/1")
     browser.click('.card[data-id="1000"]')
     browser.press("do")
@@ -203,7 +203,7 @@ def test_a_step_that_makes_no_sense_is_said_and_changes_nothing(browser, server)
     assert browser.js("return lab.future.clicks") == []
 
 
-def test_only_its_own_page_may_ask(server, catalogue):
+def test_the_server_accepts_requests_only_from_its_own_page(server, catalogue):
     wish = {"name": "x", "scenario": catalogue["chapters"][0]["text"]}
     assert server.key not in server.ask("")[1]
     assert server.ask("run", wish)[0] == 200
@@ -229,7 +229,7 @@ def test_bad_requests_are_named(server, catalogue, change, status, words):
     assert answer[0] == status and words in answer[1]
 
 
-def test_what_cannot_be_shown_is_refused_at_once(server):
+def test_a_scenario_that_cannot_be_played_is_refused_at_startup(server):
     assert "add --real" in loyal("lab", "live", "zombie-holder", code=2).stderr
     assert "omit --real" in loyal("lab", "live", "twins", "--real", code=2).stderr
     assert "equivocating-primary" in loyal("lab", "live", "equivocating-primari", code=2).stderr
@@ -240,7 +240,7 @@ def replicas_in(folder):
     return [int(file.read_text()) for file in folder.glob("loyal-lab.*/cluster/run/*.pid")]
 
 
-def test_real_processes(page, tmp_path):
+def test_the_playground_runs_real_processes_and_stops_them_with_the_page(page, tmp_path):
     def shown(who, words):
         soon(lambda: page.js("lab.move((p) => p.go(Infinity))") or words in card(page, who), f"{words} at {who}")
 

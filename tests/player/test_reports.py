@@ -82,7 +82,7 @@ def test_an_interrupted_run_keeps_what_was_finished_and_is_no_violation(tmp_path
     loyal("lab", "report", tmp_path / "out")
 
 
-def test_a_variant_that_cannot_start_takes_no_other_with_it(tmp_path):
+def test_a_variant_that_cannot_start_does_not_stop_the_others(tmp_path):
     (tmp_path / "s.toml").write_text(QUICK + "expect.live = 'either'\nvariant = [{name = 'a', runners = ['sim']}, "
                                      "{name = 'b', runners = ['sim']}, {name = 'on processes'}]")
     done = loyal("-w", "json", "lab", "run", tmp_path / "s.toml", "--out", tmp_path, code=1,
@@ -117,6 +117,6 @@ def test_a_sweep_has_the_medians_of_the_runs_that_it_stands_for(page, tmp_path):
     (["--set", "step.delay"], "step.delay=0..200ms/25ms"), (["--set", "step.dorp=1,2"], 'no matching step has "dorp"'),
     (["--set", "timers.heartbeat_ms=50,900"], "heartbeat_ms=900"),
     (["--csv", "/nowhere/s.csv"], "check that its directory exists"), (["--models", "paxos"], "byzantine")])
-def test_a_sweep_that_makes_no_sense_runs_nothing(words, remedy):
+def test_an_invalid_sweep_runs_nothing(words, remedy):
     done = loyal("lab", "sweep", "slow-network", "--seeds", 100_000, *words, code=2)
     assert remedy in done.stderr and done.stdout == ""

@@ -48,7 +48,7 @@ def test_a_file_of_the_user_with_the_name_of_a_page_stops_the_command(tmp_path, 
     assert [(file.name, file.read_text()) for file in tmp_path.iterdir()] == [(name, "mine")]
 
 
-def test_a_file_is_not_a_directory(tmp_path):
+def test_a_regular_file_is_refused_as_the_output_directory(tmp_path):
     (tmp_path / "notes").write_text("mine")
     assert "not a directory" in loyal("lab", "site", tmp_path / "notes", code=2).stderr
     assert (tmp_path / "notes").read_text() == "mine"

@@ -12,7 +12,7 @@ namespace {
 using nlohmann::json;
 using ::testing::HasSubstr;
 
-TEST(Auth, a_client_may_do_what_it_was_granted_from_then_on_and_until_it_is_revoked) {
+TEST(Auth, a_permission_applies_from_its_grant_until_its_revocation) {
     ClusterOfProcesses cluster;
     cluster.up();
     const Ran added = cluster.loyal({"auth", "add-client", "alice", "--rights", "rw", "--prefix", "alice/"});
@@ -35,7 +35,7 @@ TEST(Auth, a_client_may_do_what_it_was_granted_from_then_on_and_until_it_is_revo
     EXPECT_EQ(list["clients"][1]["grants"], json::parse(R"([{"prefix":"alice/","rights":["read"]}])"));
 }
 
-TEST(Auth, rights_survive_a_restart_of_everybody_and_a_removed_client_is_turned_away) {
+TEST(Auth, permissions_survive_a_cluster_restart_and_a_removed_client_is_rejected) {
     ClusterOfProcesses cluster;
     cluster.up();
     ASSERT_EQ(cluster.loyal({"auth", "add-client", "alice", "--rights", "rw"}).exit, 0);
@@ -78,7 +78,7 @@ TEST(Auth, a_refused_client_leaves_no_key_behind) {
     EXPECT_EQ(cluster.loyal({"put", "k", "1"}).exit, 0) << "the key of `default` is what it was";
 }
 
-TEST(Auth, mistakes_are_named) {
+TEST(Auth, invalid_commands_fail_with_their_specific_error_codes) {
     ClusterOfProcesses cluster;
     cluster.up();
     const auto code = [&](const std::vector<std::string>& words) {

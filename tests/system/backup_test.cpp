@@ -65,7 +65,7 @@ TEST(BackupAndRestore, a_dash_streams_to_a_pipe_and_a_broken_pipe_is_an_error) {
     EXPECT_FALSE(fs::exists(cluster.directory() / "-"));
 }
 
-TEST(BackupAndRestore, of_a_cluster_under_load_gives_another_one_with_all_its_data) {
+TEST(BackupAndRestore, a_backup_under_load_restores_all_data_into_a_new_cluster) {
     ClusterOfProcesses cluster(soon);
     cluster.up();
     ASSERT_EQ(cluster.loyal({"import", "-"}, numbered(1'000)).exit, 0);
@@ -116,7 +116,7 @@ TEST(BackupAndRestore, of_a_cluster_under_load_gives_another_one_with_all_its_da
 }
 
 // A new cluster with the default checkpoint_interval, of which nothing is certified for its first 16,384 blocks.
-TEST(BackupAndRestore, lose_nothing_that_was_acknowledged_and_give_no_number_twice) {
+TEST(BackupAndRestore, a_restore_keeps_acknowledged_writes_and_reuses_no_revision_or_token) {
     ClusterOfProcesses cluster;
     cluster.up();
     ASSERT_EQ(cluster.loyal({"put", "important", "yes"}).exit, 0);
@@ -143,7 +143,7 @@ TEST(BackupAndRestore, lose_nothing_that_was_acknowledged_and_give_no_number_twi
     EXPECT_THAT(watch.error, HasSubstr("compacted"));
 }
 
-TEST(BackupAndRestore, refuses_what_it_must) {
+TEST(BackupAndRestore, invalid_requests_and_corrupt_backups_are_refused) {
     ClusterOfProcesses cluster(soon);
     cluster.up();
     ASSERT_EQ(cluster.loyal({"put", "k", "v"}).exit, 0);

@@ -35,7 +35,7 @@ void expect_refused(const ClusterOfProcesses& cluster, const std::string& file, 
     EXPECT_EQ(cluster.loyal({"cluster", "up"}).exit, 2);
 }
 
-TEST(BadInput, a_cluster_file_that_makes_no_sense_is_refused_by_name) {
+TEST(BadInput, an_invalid_cluster_file_is_refused_with_its_cause) {
     const ClusterOfProcesses cluster;
     const std::string good = read_text(cluster.directory() / "cluster.toml");
     expect_refused(cluster, replaced(good, "\nid = 1\n", "\nid = 2\n"), "id");
@@ -56,7 +56,7 @@ TEST(BadInput, a_cluster_file_that_makes_no_sense_is_refused_by_name) {
     EXPECT_EQ(cluster.loyal({"cluster", "up"}).exit, 0) << "the good file still is";
 }
 
-TEST(BadInput, a_word_that_is_no_choice_is_named_with_those_that_are) {
+TEST(BadInput, an_unknown_option_value_is_reported_with_the_valid_choices) {
     const ClusterOfProcesses cluster;
     const auto refused = [&](const std::vector<std::string>& words, const char* remedy) {
         const Ran ran = cluster.loyal(words);
@@ -114,7 +114,7 @@ TEST(BadInput, a_port_in_use_is_named) {
     EXPECT_EQ(cluster.loyal({"put", "k", "v"}).exit, 0) << "the one that had the ports serves on";
 }
 
-TEST(BadInput, a_missing_data_folder_is_a_lost_disk_and_never_started_as_new) {
+TEST(BadInput, a_missing_data_directory_counts_as_a_lost_disk_and_not_as_a_new_replica) {
     ClusterOfProcesses cluster;
     cluster.up();
     ASSERT_EQ(cluster.loyal({"put", "k", "v"}).exit, 0);
@@ -125,7 +125,7 @@ TEST(BadInput, a_missing_data_folder_is_a_lost_disk_and_never_started_as_new) {
     EXPECT_EQ(cluster.get("k"), "v") << "three of four serve on";
 }
 
-TEST(BadInput, a_data_folder_of_another_cluster_or_replica_is_refused) {
+TEST(BadInput, a_data_directory_of_another_cluster_or_replica_is_refused) {
     const ClusterOfProcesses cluster;
     const ClusterOfProcesses other;
     const fs::path data = cluster.directory() / "data";
@@ -139,7 +139,7 @@ TEST(BadInput, a_data_folder_of_another_cluster_or_replica_is_refused) {
     EXPECT_EQ(cluster.start_loyald(0)->finish().exit, 66);
 }
 
-TEST(BadInput, a_second_process_on_one_data_folder_is_refused) {
+TEST(BadInput, a_second_process_on_one_data_directory_is_refused) {
     ClusterOfProcesses cluster;
     cluster.up();
     const Ran second = cluster.start_loyald(1)->finish();
@@ -147,7 +147,7 @@ TEST(BadInput, a_second_process_on_one_data_folder_is_refused) {
     EXPECT_EQ(cluster.loyal({"status"}).exit, 0);
 }
 
-TEST(BadInput, loyald_wants_an_id_of_the_cluster) {
+TEST(BadInput, loyald_requires_a_valid_replica_id) {
     const ClusterOfProcesses cluster;
     EXPECT_EQ(cluster.start_loyald(4)->finish().exit, 2);
     const std::string loyald = (program_directory() / "loyald").string();

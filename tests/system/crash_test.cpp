@@ -63,7 +63,7 @@ void await_load(const std::string& history) {
     })) << "the load did not begin";
 }
 
-TEST_P(Crash, writes_go_on_when_the_primary_is_killed_under_load) {
+TEST_P(Crash, writes_continue_when_the_primary_is_killed_under_load) {
     ClusterOfProcesses cluster(GetParam().init);
     cluster.up();
     const std::string file = cluster.path("history");
@@ -186,7 +186,7 @@ TEST(Pause, a_primary_that_freezes_is_replaced_and_follows_when_it_thaws) {
     EXPECT_EQ(cluster.get("k"), "x");
 }
 
-TEST(Signals, a_hangup_is_noted_and_ends_nothing) {
+TEST(Signals, sighup_is_logged_and_does_not_stop_the_replica) {
     ClusterOfProcesses cluster;
     cluster.up();
     const pid_t replica = cluster.pid_of(1);
@@ -203,7 +203,7 @@ TEST(Signals, a_hangup_is_noted_and_ends_nothing) {
     EXPECT_EQ(cluster.down().exit, 0) << "and SIGTERM still does";
 }
 
-TEST(FastPaths, replicas_without_them_work_with_others_and_take_them_at_their_next_start) {
+TEST(FastPaths, replicas_with_and_without_fast_paths_interoperate_and_can_switch_at_a_restart) {
     ClusterOfProcesses cluster;
     const std::string all = "log-file,fast-commit,waiting-locks,late-signatures,quick-seals,paced-state,work-on-loop";
     const Ran up =

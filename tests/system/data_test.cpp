@@ -33,7 +33,7 @@ TEST(Data, put_get_cas_and_del_answer_with_their_exit_codes) {
     EXPECT_EQ(json::parse(absent.error)["error"]["code"], "not_found");
 }
 
-TEST(Data, json_has_the_fields_of_the_contract) {
+TEST(Data, json_output_has_the_documented_fields) {
     ClusterOfProcesses cluster;
     cluster.up();
     const json put = json::parse(cluster.loyal({"put", "k", "v", "-w", "json"}).out);
@@ -88,7 +88,7 @@ TEST(Data, keys_and_values_are_bytes) {
     EXPECT_EQ(cluster.loyal({"put", std::string(4097, 'k'), "v"}).exit, 2);
 }
 
-TEST(Data, ranges_come_in_order_and_in_parts) {
+TEST(Data, ranges_are_ordered_and_paginated) {
     ClusterOfProcesses cluster;
     cluster.up();
     std::string records;
@@ -146,7 +146,7 @@ TEST(Data, what_export_writes_is_what_import_read_byte_for_byte) {
     EXPECT_EQ(cluster.loyal({"export", "--prefix", "key-00000"}).out, many_records(10));
 }
 
-TEST(Data, an_import_says_exactly_what_a_bad_line_left_behind) {
+TEST(Data, an_import_reports_what_it_stored_before_an_invalid_line) {
     ClusterOfProcesses cluster;
     cluster.up();
     write_text(cluster.path("bad.tsv"), "a\t1\nb\t2\nno tab\nc\t3\n");
@@ -160,7 +160,7 @@ TEST(Data, an_import_says_exactly_what_a_bad_line_left_behind) {
     EXPECT_EQ(cluster.get("a"), "3");
 }
 
-TEST(Data, output_that_cannot_be_written_is_no_success) {
+TEST(Data, a_command_fails_if_its_output_cannot_be_written) {
     ClusterOfProcesses cluster;
     cluster.up();
     ASSERT_EQ(cluster.loyal({"put", "k", "v"}).exit, 0);
@@ -171,7 +171,7 @@ TEST(Data, output_that_cannot_be_written_is_no_success) {
     EXPECT_THAT(full.error, HasSubstr("standard output"));
 }
 
-TEST(Data, rights_are_enforced_by_the_replicas) {
+TEST(Data, permissions_are_enforced_by_the_replicas) {
     ClusterOfProcesses cluster({"--client", "viewer=read", "--client", "logger=write"});
     cluster.up();
     ASSERT_EQ(cluster.loyal({"put", "k", "v"}).exit, 0);
@@ -217,7 +217,7 @@ TEST(Data, up_and_down_are_idempotent_and_wipe_wants_a_stopped_cluster) {
 }
 
 // A script that reads everything `up` prints, through any descriptor, must not wait for the replicas to end.
-TEST(Data, replicas_keep_nothing_of_their_starter_open) {
+TEST(Data, replicas_do_not_inherit_the_file_descriptors_of_cluster_up) {
     ClusterOfProcesses cluster;
     const std::string loyal = (program_directory() / "loyal").string();
     const std::string up = loyal + " --cluster " + cluster.directory().string() + " cluster up";
@@ -226,7 +226,7 @@ TEST(Data, replicas_keep_nothing_of_their_starter_open) {
     EXPECT_EQ(std::atoi(ran.out.c_str()), 5) << "one line for each replica, and one about the console";
 }
 
-TEST(Data, up_makes_what_is_missing) {
+TEST(Data, cluster_up_creates_a_missing_cluster) {
     ClusterOfProcesses cluster;
     const std::string other = cluster.path("other");
     const Ran up =
@@ -259,7 +259,7 @@ TEST(Data, two_processes_may_share_a_client_key) {
     }
 }
 
-TEST(Data, identities_share_the_load_or_say_how_to_make_them) {
+TEST(Data, bench_uses_several_client_keys_and_explains_how_to_add_missing_ones) {
     ClusterOfProcesses cluster({"--client", "bench1=read,write", "--client", "bench2=read,write"});
     cluster.up();
     const Ran three = cluster.loyal(

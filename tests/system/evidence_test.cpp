@@ -61,7 +61,7 @@ class Convicted : public ::testing::Test {
     std::string id;
 };
 
-TEST_F(Convicted, an_equivocating_primary_by_a_proof_that_survives_its_holder_and_needs_no_replica) {
+TEST_F(Convicted, evidence_of_an_equivocating_primary_is_durable_and_verifies_offline) {
     for (const json& each : evidence_of(cluster)) {
         EXPECT_EQ(each["culprit"], traitor) << each.dump();
     }
@@ -93,7 +93,7 @@ TEST_F(Convicted, an_equivocating_primary_by_a_proof_that_survives_its_holder_an
     EXPECT_EQ(json::parse(verdict.out)["id"], id);
 }
 
-TEST_F(Convicted, nobody_by_a_file_that_was_altered_or_is_of_another_cluster) {
+TEST_F(Convicted, altered_evidence_or_that_of_another_cluster_is_rejected) {
     const std::string file = cluster.path("proof.json");
     ASSERT_EQ(cluster.loyal({"evidence", "save", id, file}).exit, 0);
     const json good = json::parse(read_text(file));

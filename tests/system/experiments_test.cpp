@@ -103,7 +103,7 @@ TEST(CrashFault, crash_recovery_dies_and_comes_back_again_and_again_until_it_is_
     EXPECT_TRUE(eventually([&] { return !alive(pid); }));
 }
 
-TEST(CrashFault, while_down_nothing_is_held_and_cluster_down_ends_it) {
+TEST(CrashFault, a_crashed_replica_releases_its_resources_and_cluster_down_stops_it) {
     ClusterOfProcesses cluster({"--experiments"});
     cluster.up();
     const pid_t pid = cluster.pid_of(1);
@@ -124,7 +124,7 @@ TEST(CrashFault, while_down_nothing_is_held_and_cluster_down_ends_it) {
 
 // ---- Faults from the start, and faults that last
 
-TEST(FaultFromTheStart, is_in_force_from_cluster_toml_and_from_the_command_line) {
+TEST(FaultFromTheStart, a_fault_from_cluster_toml_or_the_command_line_is_active_at_startup) {
     ClusterOfProcesses cluster({"--experiments"});
     const auto file = cluster.directory() / "cluster.toml";
     const std::string good = read_text(file);
@@ -161,7 +161,7 @@ TEST(FaultFromTheStart, is_in_force_from_cluster_toml_and_from_the_command_line)
     EXPECT_EQ(cluster.loyal({"fault", "list"}).exit, 0);
 }
 
-TEST(FaultFromTheStart, needs_a_cluster_that_is_made_for_it) {
+TEST(FaultFromTheStart, a_startup_fault_requires_experiments) {
     const ClusterOfProcesses cluster;
     const std::string loyald = (program_directory() / "loyald").string();
     const Ran ran =
@@ -170,7 +170,7 @@ TEST(FaultFromTheStart, needs_a_cluster_that_is_made_for_it) {
     EXPECT_THAT(ran.error, HasSubstr("experiments"));
 }
 
-TEST(Amnesia, stays_in_force_over_a_crash_until_it_is_taken_back) {
+TEST(Amnesia, the_fault_survives_a_crash_until_it_is_cleared) {
     ClusterOfProcesses cluster({"--experiments"});
     cluster.up();
     ASSERT_EQ(cluster.loyal({"traitor", "1", "amnesia"}).exit, 0);
@@ -192,7 +192,7 @@ TEST(Amnesia, stays_in_force_over_a_crash_until_it_is_taken_back) {
 
 // ---- Clock, pause
 
-TEST(ClockFault, a_wrong_clock_shows_and_harms_nobody) {
+TEST(ClockFault, a_wrong_clock_is_reported_and_does_no_harm) {
     ClusterOfProcesses cluster({"--experiments"});
     cluster.up();
     const int backup = (cluster.await_primary() + 1) % 4;
@@ -226,7 +226,7 @@ TEST(ClockFault, a_step_of_the_wall_clock_is_noticed) {
     EXPECT_EQ(cluster.loyal({"put", "k", "v"}).exit, 0);
 }
 
-TEST(Pause, a_replica_told_to_stand_still_does_and_goes_on_by_itself) {
+TEST(Pause, a_paused_replica_stops_and_resumes_automatically) {
     ClusterOfProcesses cluster({"--experiments"});
     cluster.up();
     const int primary = cluster.await_primary();
@@ -253,7 +253,7 @@ TEST(Pause, a_paused_replica_can_be_killed_and_nothing_of_the_pause_is_left) {
 
 // ---- Disk
 
-TEST(DiskFault, a_full_disk_refuses_writes_serves_reads_and_recovers_when_mended) {
+TEST(DiskFault, a_full_disk_refuses_writes_serves_reads_and_recovers_when_cleared) {
     ClusterOfProcesses cluster({"--experiments"});
     cluster.up();
     ASSERT_EQ(cluster.loyal({"put", "k", "before"}).exit, 0);
@@ -321,7 +321,7 @@ TEST(DiskFault, a_failing_sync_ends_the_replica_with_the_exit_code_of_io) {
     EXPECT_EQ(cluster.get("k"), "v");
 }
 
-TEST(DiskFault, rotten_records_never_become_wrong_answers) {
+TEST(DiskFault, corrupt_records_never_cause_wrong_responses) {
     ClusterOfProcesses cluster({"--experiments"});
     cluster.up();
     for (int i = 0; i < 5; ++i) {
@@ -339,7 +339,7 @@ TEST(DiskFault, rotten_records_never_become_wrong_answers) {
 
 // ---- Bad input
 
-TEST(ExperimentsBadInput, who_is_no_admin_is_refused_and_changes_nothing) {
+TEST(ExperimentsBadInput, a_client_without_the_admin_permission_cannot_inject_faults) {
     ClusterOfProcesses cluster({"--experiments"});
     cluster.up();
     for (const std::vector<std::string>& words : {std::vector<std::string>{"--as", "default", "traitor", "0", "silent"},
@@ -355,7 +355,7 @@ TEST(ExperimentsBadInput, who_is_no_admin_is_refused_and_changes_nothing) {
     EXPECT_EQ(fault_of(cluster, 0), "none");
 }
 
-TEST(ExperimentsBadInput, a_replica_refuses_what_a_careless_client_lets_through) {
+TEST(ExperimentsBadInput, a_replica_rejects_invalid_faults_that_the_client_did_not_check) {
     ClusterOfProcesses cluster({"--experiments"});
     cluster.up();
     for (const std::vector<std::string>& words : {std::vector<std::string>{"traitor", "0", "censor=client:nobody"},

@@ -20,7 +20,7 @@ class FilesTest : public ::testing::Test {
     ClusterOfProcesses cluster_;
 };
 
-TEST_F(FilesTest, a_sheet_is_asked_about_then_shown_then_stored) {
+TEST_F(FilesTest, an_ambiguous_csv_file_is_imported_only_with_explicit_options) {
     const std::string sheet = file("cities.csv", "Stadt;Land;Leute\r\nM\xFCnchen;BY;1,5\r\n");
     EXPECT_EQ(cluster_.loyal({"import", sheet}).exit, 2);
     std::vector<std::string> words = {"import",      "--encoding", "windows-1252", "--columns",
@@ -98,7 +98,7 @@ TEST_F(FilesTest, a_value_is_a_file_or_itself_for_put_cas_and_txn) {
     EXPECT_EQ(cluster_.loyal({"export"}).out, "a\t-\nb\tbytes\nc\tbytes\nd\t@" + path + "\ne\tbytes\nf\t@x\n");
 }
 
-TEST_F(FilesTest, a_script_gets_a_line_for_each_answer) {
+TEST_F(FilesTest, a_script_prints_one_line_per_response) {
     EXPECT_EQ(cluster_.loyal({"shell"}, "\xEF\xBB\xBFput a one\r\nput b two\r\nget a\r\nget b\r\n").out,
               "OK\nOK\none\ntwo\n");
     EXPECT_EQ(cluster_.loyal({"lease", "grant", "60"}).out, "1\n");

@@ -88,7 +88,7 @@ std::vector<std::string> garbage() {
             noise(70'000)};
 }
 
-TEST(Garbage, no_replica_dies_of_what_strangers_send) {
+TEST(Garbage, no_replica_dies_of_unauthenticated_garbage) {
     ClusterOfProcesses cluster;
     cluster.up();
     ASSERT_EQ(cluster.loyal({"put", "k", "v"}).exit, 0);

@@ -68,7 +68,7 @@ TEST(Health, without_a_quorum_the_replicas_that_are_left_say_what_is_missing) {
 }
 
 // It does everything right, and its heartbeats say that it takes no part.
-TEST(Health, a_primary_that_denies_its_part_makes_nobody_unhealthy) {
+TEST(Health, a_primary_that_falsely_claims_to_be_inactive_leaves_the_cluster_healthy) {
     ClusterOfProcesses cluster({"--experiments"});
     cluster.up();
     const int primary = cluster.await_primary();

@@ -30,7 +30,7 @@ class Library : public testing::Test {
     std::unique_ptr<Client> store;
 };
 
-TEST_F(Library, the_history_gives_the_answer_that_a_transaction_had) {
+TEST_F(Library, the_result_of_a_transaction_can_be_rebuilt_from_the_history) {
     kvstore::Revision now;
     const kvstore::test::OperationGenerator generate([&now] { return now; });
     std::size_t compared = 0;
@@ -96,7 +96,7 @@ TEST_F(Library, if_unchanged_fails_after_any_write_to_the_key) {
     EXPECT_FALSE(is_unchanged(first)) << "the new key has the same value and version, but another revision";
 }
 
-TEST_F(Library, pages_show_one_revision_and_go_on_behind_the_longest_keys) {
+TEST_F(Library, pages_show_one_revision_and_continue_after_keys_of_maximum_length) {
     std::string records;
     for (int i = 0; i < 2'100; ++i) {
         records += fmt::format("k{:04095}\tv\n", i);
@@ -144,7 +144,7 @@ TEST_F(Library, a_waiter_does_not_mistake_another_clients_lease_with_its_id_for_
     EXPECT_EQ(turn.error().status, Status::no_lease);
 }
 
-TEST_F(Library, a_watcher_that_is_asked_late_misses_nothing) {
+TEST_F(Library, a_watcher_that_is_polled_late_misses_no_event) {
     WatchOptions watched;
     watched.begin = bytes_of("k");
     watched.want_authors = true;

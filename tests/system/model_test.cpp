@@ -244,7 +244,7 @@ TEST(Model, a_command_whose_lock_is_lost_is_ended) {
 }
 
 // The holder is stopped past its lease, as by a long pause of its machine.
-TEST(Model, a_zombie_holder_is_refused_with_a_fence_and_not_without) {
+TEST(Model, a_write_by_an_expired_lock_holder_is_refused_only_if_it_is_fenced) {
     ClusterOfProcesses cluster;
     cluster.up();
     const auto zombie = cluster.start_loyal({"lock", "l", "--ttl", "1s"});
@@ -261,7 +261,7 @@ TEST(Model, a_zombie_holder_is_refused_with_a_fence_and_not_without) {
     EXPECT_THAT(woken.error, HasSubstr("the lock was lost"));
 }
 
-TEST(Model, one_leads_and_others_see_who) {
+TEST(Model, an_election_has_one_leader_that_observers_see) {
     ClusterOfProcesses cluster;
     cluster.up();
     EXPECT_EQ(cluster.loyal({"elect", "e", "--query"}).exit, 1);

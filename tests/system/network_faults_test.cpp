@@ -47,7 +47,7 @@ class NetworkFaults : public ::testing::Test {
     ClusterOfProcesses cluster_{{"--experiments"}};
 };
 
-TEST_F(NetworkFaults, an_isolated_primary_is_deposed_and_follows_when_healed) {
+TEST_F(NetworkFaults, an_isolated_primary_is_replaced_and_catches_up_when_healed) {
     const int primary = cluster_.await_primary();
     net({"isolate", std::to_string(primary)});
     expect_writes("2");
@@ -58,7 +58,7 @@ TEST_F(NetworkFaults, an_isolated_primary_is_deposed_and_follows_when_healed) {
     EXPECT_EQ(cluster_.status_of(primary)["fault"], "none");
 }
 
-TEST_F(NetworkFaults, a_primary_that_hears_but_is_not_heard_is_deposed) {
+TEST_F(NetworkFaults, a_primary_that_can_receive_but_not_send_is_replaced) {
     const int primary = cluster_.await_primary();
     net({"isolate", std::to_string(primary), "--one-way"});
     for (const json& each : links()) {
@@ -75,7 +75,7 @@ TEST_F(NetworkFaults, a_primary_that_hears_but_is_not_heard_is_deposed) {
     })) << cluster_.status().dump(1);
 }
 
-TEST_F(NetworkFaults, halves_stop_and_go_on_when_they_are_one_again) {
+TEST_F(NetworkFaults, an_even_partition_stops_commits_until_it_is_healed) {
     net({"partition", "0,1", "/", "2,3"});
     const Ran put = cluster_.loyal({"put", "k", "lost?", "--timeout", "2s"});
     EXPECT_TRUE(put.exit == 3 || put.exit == 4) << put.exit << put.error;
@@ -109,7 +109,7 @@ TEST_F(NetworkFaults, a_third_of_all_messages_lost_slows_but_loses_no_write) {
     expect_writes("5");
 }
 
-TEST_F(NetworkFaults, slow_links_make_writes_slow) {
+TEST_F(NetworkFaults, slow_connections_make_writes_slow) {
     // Proposal and prepare votes: two hops between replicas, since everybody votes.
     net({"delay", "all", "all", "60ms"});
     EXPECT_GE(write_time(), 115ms);
@@ -144,7 +144,7 @@ TEST_F(NetworkFaults, doubled_and_reordered_messages_change_nothing) {
     EXPECT_GT(sum_of("delayed"), 10U);
 }
 
-TEST_F(NetworkFaults, a_narrow_link_takes_its_time) {
+TEST_F(NetworkFaults, a_bandwidth_limit_delays_transfers) {
     const std::string big(60'000, 'x');
     net({"rate", "all", "all", "300kB/s"});
     const auto begin = std::chrono::steady_clock::now();
@@ -156,7 +156,7 @@ TEST_F(NetworkFaults, a_narrow_link_takes_its_time) {
     EXPECT_EQ(cluster_.get("big"), big);
 }
 
-TEST_F(NetworkFaults, some_links_can_be_healed_and_others_not) {
+TEST_F(NetworkFaults, connections_can_be_healed_individually) {
     net({"drop", "0", "1,2", "20%", "--one-way"});
     net({"heal", "0", "1"});
     EXPECT_EQ(cluster_.status_of(0)["fault"], "net to=2 drop=0.2");

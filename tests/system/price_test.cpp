@@ -16,7 +16,7 @@ Ran price(const std::vector<std::string>& options) {
     return run(command, {"", {{"TMPDIR", scratch_directory().string()}}}, std::chrono::seconds(100));
 }
 
-TEST(Price, of_a_moment_has_every_figure_of_both_clusters) {
+TEST(Price, a_short_run_reports_every_figure_for_both_fault_models) {
     const Ran ran = price({"--seconds", "0.6", "--idle", "0.4", "--clients", "4", "-w", "json"});
     ASSERT_EQ(ran.exit, 0) << ran.error;
     const Json document = Json::parse(ran.out, nullptr, false);
@@ -46,7 +46,7 @@ TEST(Price, of_a_moment_has_every_figure_of_both_clusters) {
     EXPECT_GT(document["ratio"]["messages"], 1.0);
 }
 
-TEST(Price, is_a_table_and_a_sentence_for_people) {
+TEST(Price, the_text_output_has_a_table_and_a_summary) {
     const Ran ran = price({"--seconds", "0.3", "--idle", "0.2", "--clients", "2"});
     ASSERT_EQ(ran.exit, 0) << ran.error;
     for (const char* part :

@@ -24,7 +24,7 @@ json proof_document(const ClusterOfProcesses& cluster, const std::string& file) 
     return ran.exit == 0 ? json::parse(ran.out) : json();
 }
 
-TEST(Proof, of_writes_and_reads_while_a_replica_lies) {
+TEST(Proof, receipts_of_writes_and_reads_verify_despite_a_byzantine_replica) {
     ClusterOfProcesses cluster({"--experiments"});
     cluster.up();
     for (int liar = 0; liar < 4; ++liar) {  // the primary among them
@@ -95,7 +95,7 @@ TEST(Proof, a_tampered_file_proves_nothing_and_other_files_are_no_proofs) {
     EXPECT_EQ(cluster.loyal({"get", "--prefix", "k", "--proof", cluster.path("b")}).exit, 2);
 }
 
-TEST(Proof, of_the_state_at_a_checkpoint_in_state_format_2) {
+TEST(Proof, checkpoint_proofs_verify_in_state_format_2) {
     for (const char* model : {"byzantine", "crash"}) {
         const bool crash = std::string(model) == "crash";
         ClusterOfProcesses cluster({"--fault-model", model, "--replicas", crash ? "3" : "4", "--experiments",
@@ -182,7 +182,7 @@ void check_proofs_of_format_3(const ClusterOfProcesses& cluster, std::size_t gap
     EXPECT_EQ(cluster.loyal({"--as", "bob", "get", "--prefix", "b", "--proof-state", cluster.path("no")}).exit, 5);
 }
 
-TEST(Proof, of_keys_absences_and_ranges_in_state_format_3) {
+TEST(Proof, proofs_of_keys_absences_and_ranges_verify_in_state_format_3) {
     for (const bool crash : {false, true}) {
         SCOPED_TRACE(crash ? "crash" : "byzantine");
         ClusterOfProcesses cluster({"--fault-model", crash ? "crash" : "byzantine", "--replicas", crash ? "3" : "4",

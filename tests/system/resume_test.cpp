@@ -47,7 +47,7 @@ class ResumeTest : public ::testing::Test {
     std::string state_ = cluster_.path("import.state");
 };
 
-TEST_F(ResumeTest, an_import_that_was_killed_goes_on_where_it_was) {
+TEST_F(ResumeTest, an_import_that_was_killed_resumes_at_its_position) {
     const std::string text = records(100'000);
     write_text(input_, text);
     const auto import = cluster_.start_loyal({"import", input_, "--resume", state_});
@@ -68,7 +68,7 @@ TEST_F(ResumeTest, an_import_that_was_killed_goes_on_where_it_was) {
     expect_round_trip(text);
 }
 
-TEST_F(ResumeTest, a_converted_file_goes_on_only_as_it_was_read) {
+TEST_F(ResumeTest, a_converted_file_resumes_only_with_the_same_parsing_options) {
     std::string sheet = "key;value\r\n";
     std::string text;
     for (int i = 100'000; i < 200'000; ++i) {
@@ -86,7 +86,7 @@ TEST_F(ResumeTest, a_converted_file_goes_on_only_as_it_was_read) {
     expect_round_trip(text);
 }
 
-TEST_F(ResumeTest, an_import_that_was_interrupted_or_lost_its_quorum_goes_on) {
+TEST_F(ResumeTest, an_import_resumes_after_an_interrupt_or_a_lost_quorum) {
     const std::string text = records(60'000);
     write_text(input_, text);
     const auto interrupted = cluster_.start_loyal({"import", input_, "--resume", state_});
@@ -119,7 +119,7 @@ TEST_F(ResumeTest, an_import_that_was_interrupted_or_lost_its_quorum_goes_on) {
     expect_round_trip(text);
 }
 
-TEST_F(ResumeTest, a_state_goes_on_with_a_corrected_file_and_with_no_other) {
+TEST_F(ResumeTest, an_import_resumes_with_a_corrected_file_but_not_with_a_different_one) {
     // What an interrupted import leaves.
     write_text(input_, records(60'000));
     const auto import = cluster_.start_loyal({"import", input_, "--resume", state_});
@@ -177,7 +177,7 @@ TEST_F(ResumeTest, a_line_that_is_cut_short_is_named_and_nothing_behind_it_is_sk
     EXPECT_THAT(cluster_.loyal({"import", cluster_.path("cut.jsonl")}).error, HasSubstr("line 2: not a JSON object"));
 }
 
-TEST_F(ResumeTest, an_export_goes_on_behind_its_last_whole_record) {
+TEST_F(ResumeTest, an_export_resumes_after_its_last_complete_record) {
     const std::string text = records(20'000);
     write_text(input_, text);
     ASSERT_EQ(cluster_.loyal({"import", input_}).exit, 0);
@@ -206,7 +206,7 @@ TEST_F(ResumeTest, an_export_goes_on_behind_its_last_whole_record) {
     EXPECT_EQ(read_text(out), "zebra\t1\nkey-0000001\tx\n");
 }
 
-TEST_F(ResumeTest, progress_is_shown_to_a_person_and_to_nobody_else) {
+TEST_F(ResumeTest, progress_is_shown_only_on_a_terminal) {
     write_text(input_, records(30'000));
     const Ran quiet = cluster_.loyal({"import", input_});
     EXPECT_EQ(quiet.exit, 0);

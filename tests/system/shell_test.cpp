@@ -112,7 +112,7 @@ TEST_F(ShellTest, a_script_prints_outputs_alone_and_ends_with_its_first_failure)
     EXPECT_EQ(cluster_.loyal({"shell", "--as", "nobody"}, "get a\nget a --as default\n").exit, 2);
 }
 
-TEST_F(ShellTest, what_was_stored_does_not_drive_a_terminal) {
+TEST_F(ShellTest, stored_control_characters_are_escaped_on_a_terminal) {
     cluster_.up();
     const std::string hostile =
         "a\x1b[2J\x1b]0;owned\x07\xff\xe2\x80\xae"

@@ -89,7 +89,7 @@ class StateTransferLiar : public ::testing::TestWithParam<const char*> {};
 INSTANTIATE_TEST_SUITE_P(Ways, StateTransferLiar, ::testing::Values("corrupt", "withhold", "endless"),
                          [](const auto& parameter) { return std::string(parameter.param); });
 
-TEST_P(StateTransferLiar, a_traitor_who_serves_it_badly_does_not_keep_the_state_from_coming) {
+TEST_P(StateTransferLiar, a_byzantine_source_cannot_block_a_state_transfer) {
     ClusterWithCheckpoints cluster({"--experiments"});
     fall_behind(cluster, 3);
     ASSERT_EQ(cluster.loyal({"traitor", "1", std::string("bad-state-transfer=") + GetParam()}).exit, 0);
@@ -124,7 +124,7 @@ TEST(StateTransfer, a_replica_whose_disk_was_lost_recovers_its_state_and_its_vot
     EXPECT_EQ(cluster.get("meanwhile"), "2");
 }
 
-TEST(StateTransfer, a_state_that_rots_while_it_is_served_is_repaired) {
+TEST(StateTransfer, a_state_that_becomes_corrupt_while_it_is_served_is_repaired) {
     ClusterWithCheckpoints cluster({"--experiments"});
     ASSERT_EQ(cluster.loyal({"put", "k", "v"}).exit, 0);
     cluster.load("2");

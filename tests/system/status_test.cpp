@@ -55,7 +55,7 @@ TEST(Status, replicas_of_one_machine_find_their_clocks_equal) {
     }
 }
 
-TEST(Status, every_peer_has_a_suspicion_and_a_dead_ones_rises) {
+TEST(Status, the_suspicion_level_of_a_dead_peer_rises) {
     ClusterOfProcesses cluster;
     cluster.up();
     write_some(cluster, "a");

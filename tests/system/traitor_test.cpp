@@ -23,7 +23,7 @@ void expect_right_answers(const ClusterOfProcesses& cluster, const std::string& 
     EXPECT_EQ(history.objections(), std::vector<std::string>{});
 }
 
-TEST(Traitor, a_primary_that_equivocates_is_deposed_and_the_data_stay_right) {
+TEST(Traitor, a_primary_that_equivocates_is_replaced_and_the_data_stays_correct) {
     ClusterOfProcesses cluster({"--experiments"});
     cluster.up();
     ASSERT_EQ(cluster.loyal({"put", "before", "1"}).exit, 0);
@@ -42,7 +42,7 @@ TEST(Traitor, a_primary_that_equivocates_is_deposed_and_the_data_stay_right) {
     EXPECT_EQ(cluster.status_of(traitor)["fault"], "none");
 }
 
-TEST(Traitor, a_silent_primary_is_deposed) {
+TEST(Traitor, a_silent_primary_is_replaced) {
     ClusterOfProcesses cluster({"--experiments"});
     cluster.up();
     ASSERT_EQ(cluster.loyal({"put", "before", "1"}).exit, 0);

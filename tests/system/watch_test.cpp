@@ -50,7 +50,7 @@ void expect_all(const std::string& lines, int rounds, int count) {
     }
 }
 
-TEST(Watch, a_killed_primary_and_liars_change_nothing_of_what_is_told) {
+TEST(Watch, a_killed_primary_and_byzantine_replicas_do_not_change_the_events) {
     constexpr int count = 100;
     ClusterOfProcesses cluster({"--experiments"});
     cluster.up();
@@ -78,7 +78,7 @@ TEST(Watch, a_killed_primary_and_liars_change_nothing_of_what_is_told) {
     expect_all(ran.out, 6, count);
 }
 
-TEST(Watch, lost_repeated_and_overtaken_messages_are_made_good) {
+TEST(Watch, events_survive_lost_duplicated_and_reordered_messages) {
     constexpr int count = 100;
     ClusterOfProcesses cluster({"--experiments"});
     cluster.up();
@@ -93,7 +93,7 @@ TEST(Watch, lost_repeated_and_overtaken_messages_are_made_good) {
     expect_all(ran.out, 3, count);
 }
 
-TEST(Watch, begins_now_tells_previous_values_and_deletions_and_ends_with_an_interrupt) {
+TEST(Watch, starts_at_the_current_revision_reports_previous_values_and_deletions_and_exits_on_sigint) {
     ClusterOfProcesses cluster;
     cluster.up();
     ASSERT_EQ(cluster.loyal({"put", "k", "before"}).exit, 0);
@@ -112,7 +112,7 @@ TEST(Watch, begins_now_tells_previous_values_and_deletions_and_ends_with_an_inte
     EXPECT_EQ(endless->finish().exit, 0);
 }
 
-TEST(Watch, what_was_compacted_is_an_error_that_says_where_to_go_on) {
+TEST(Watch, a_compacted_start_fails_and_names_the_revision_to_resume_from) {
     ClusterOfProcesses cluster({"--history-revisions", "100"});
     cluster.up();
     for (int round = 0; round < 15; ++round) {

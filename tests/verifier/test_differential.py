@@ -325,7 +325,7 @@ def test_both_reject_counts_that_the_file_cannot_hold(compare):
     assert compare(signed.CLUSTER_TOML, proofs) == {6: len(proofs)}
 
 
-def test_cluster_files_that_name_epochs_or_change_unhashed_settings(corpus, compare):
+def test_both_verifiers_agree_on_cluster_files_with_epochs_or_changed_settings(corpus, compare):
     def knowing(cluster, chain):
         return f'{cluster}\n[members]\nhandovers = "{base64.b64encode(chain).decode()}"\n'
     for cluster, proofs in corpus.items():
@@ -341,7 +341,7 @@ def test_cluster_files_that_name_epochs_or_change_unhashed_settings(corpus, comp
     assert compare(shifted, proofs) == {6: 2}
 
 
-def test_mutated_files(corpus, compare):
+def test_both_verifiers_agree_on_mutated_files(corpus, compare):
     rng, codes = random.Random(SEED), collections.Counter()
     for cluster, proofs in corpus.items():
         for size in batches(-(-COUNT // (2 * len(corpus)))):
@@ -350,7 +350,7 @@ def test_mutated_files(corpus, compare):
     assert codes[6]
 
 
-def test_mutated_and_signed_again(compare):
+def test_both_verifiers_agree_on_mutated_proofs_with_valid_signatures(compare):
     rng, codes = random.Random(SEED), collections.Counter()
     for size in batches(COUNT // 2):
         codes += compare(signed.CLUSTER_TOML, [mutate_and_sign(rng) for _ in range(size)])
@@ -358,7 +358,7 @@ def test_mutated_and_signed_again(compare):
     assert codes[0] and codes[6]
 
 
-def test_mutated_journals(compare):
+def test_both_verifiers_agree_on_mutated_journals(compare):
     rng, codes = random.Random(SEED), collections.Counter()
     for cluster, restored_after in (signed.CRASH, None), (signed.RESTORED, 3):
         for size in batches(COUNT // 2):

@@ -42,7 +42,7 @@ def test_a_change_counts_once_in_a_proof_of_its_entry_and_its_copy(typescript):
 
 
 @pytest.mark.parametrize("whole", [ENTRIES, HISTORY], ids=["entries", "history"])
-def test_chosen_bounds_cannot_pass_for_the_whole(typescript, whole):
+def test_a_partial_range_is_not_presented_as_the_whole_journal(typescript, whole):
     for bounds, hidden in (((whole[0], numbered(whole, 5)), "after"), ((numbered(whole, 4), whole[1]), "before"),
                            ((numbered(whole, 4), None), "after")):
         text = typescript(proof(GOOD, bounds))

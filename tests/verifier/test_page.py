@@ -62,7 +62,7 @@ def texts(browser, selector):
                                   selector)
 
 
-def test_a_sealed_record_with_a_hostile_value(pick, browser, tmp_path):
+def test_the_page_shows_a_sealed_record_and_escapes_its_hostile_value(pick, browser, tmp_path):
     text = pick(signed.state(value="<img src=x>\u202e\n".encode() + b"w" * 90, author=b"app\0\5\5org-a\2\1A\1B"))
     for words in ("The proof is valid", r'"<img src=x>\u{202e}\nww', '"app" of the organization "org-a"', '"A", "B"',
                   "Write-once", "2023-11-14 22:13:20", "only as trustworthy as", "later changes", "single dishonest"):
@@ -84,7 +84,7 @@ def test_a_value_cannot_imitate_rows(pick, browser, tmp_path):
     check_widths(browser, tmp_path)
 
 
-def test_a_timeline_across_a_restore(pick, browser, tmp_path):
+def test_the_timeline_shows_a_restore_between_its_entries(pick, browser, tmp_path):
     proof = journals.proof(journals.records(restored_after=4), journals.HISTORY, restored_after=4)
     assert "comes from a restored cluster" in pick(proof, signed.RESTORED.toml)
     assert texts(browser, ".timeline h3") == ["Entry 2: created", "Entry 3: erased", "Entry 4: created", "Restore",
@@ -105,7 +105,7 @@ def test_a_long_range_shows_its_erasure_first_and_can_be_searched(pick, browser,
     assert texts(browser, "dd:first-of-type") == ['"k059"']
 
 
-def test_claims_are_qualified(pick):
+def test_the_page_states_what_a_proof_does_not_prove(pick):
     assert "had been erased" in pick(signed.state(value=b"", author=b"app\0\x09\0", version=0))
     assert "nor that the range became empty" in pick(signed.receipt(signed.OPERATIONS[3]))
     assert "did not take effect" in pick(signed.receipt(signed.PUT, status=8))
@@ -120,7 +120,7 @@ def test_bad_files_prove_nothing(pick):
     assert "The proof is not valid" in text and "EUR" not in text
 
 
-def test_keyboard_and_drop(browser, dist):
+def test_files_can_be_chosen_by_keyboard_or_by_drag_and_drop(browser, dist):
     browser.get((dist / "verify.html").as_uri())
     for field in "proof", "cluster":
         webdriver.ActionChains(browser).send_keys(webdriver.Keys.TAB).perform()

@@ -38,13 +38,13 @@ def test_piped_ascii_is_printed_as_in_release_0_4_0(cpp):
     assert "  state of   k(1),2.\n  value      a   b\n" in cpp(signed.state(key=b"k(1),2.", value=b"a   b"))
 
 
-def test_a_read_at_a_future_time(either):
+def test_a_read_at_a_future_time_is_said_to_prove_only_the_time_of_execution(either):
     for hlc in HLC - 1, HLC, HLC + 1:
         text = either(signed.receipt([u(1, 4, 32), KEY, u(4, 0), u(8, hlc)]))
         assert ("only the time of execution" in text) == (hlc >= HLC)
 
 
-def test_rules_and_approvers(either):
+def test_the_output_names_the_rules_and_the_last_approver(either):
     text = either(signed.state(author=b"app\0\2\1A" + bytes(16)))
     assert "rules at that time: creator-only" in text or "when this version was written" in text
     assert "last approver" not in text.lower()
@@ -99,7 +99,7 @@ def test_both_quote_every_character_alike(cpp, typescript):
     assert [ascii(text[:12]) for text, a, b in zip(texts, ours, theirs) if a != b] == []
 
 
-def test_a_refused_attempt_and_the_limits_of_trust(typescript):
+def test_the_output_states_the_limits_of_a_refusal_receipt_and_of_the_cluster_file(typescript):
     for status in 3, 4, 7, 8:
         text = typescript(signed.receipt(signed.PUT, status=status))
         assert ("only one attempt" in text) == (status in (4, 7)) != ("did not take effect" in text)
@@ -114,7 +114,7 @@ def test_a_count_has_no_records(either):
     assert "k-cursor" not in either(COUNT)
 
 
-def test_the_json_of_loyal(cpp):
+def test_the_json_of_loyal_verify_lists_the_proven_items(cpp):
     assert json.loads(cpp(COUNT, "-w", "json"))["items"] == []
     for read in [u(1, 4, 192), KEY, u(4, 0)], [u(1, 4, 128), KEY, u(4, 0), u(1, 0), u(8, 1, 2, 1, 2)]:
         proven = json.loads(cpp(signed.receipt(read), "-w", "json"))
