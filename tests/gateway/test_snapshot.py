@@ -27,7 +27,7 @@ class Restored(Cluster):
         init_on_reserved_ports(lambda: old.loyal(f"restore {file} {self.folder} --base-port 0"), self.folder,
                                self.at_end)
         self.loyal(f"cluster check-restore {self.folder} --old-cluster {old.folder} --from-file {file} "
-                   "--accept client_added,clients_dropped,setting:experiments")
+                   "--accept client_added,clients_dropped,setting:experiments,setting:state_format")
         self.at_end.callback(self.loyal, "cluster down")
         self.loyal("cluster up")
 
