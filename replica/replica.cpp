@@ -102,7 +102,7 @@ Replica::Replica(ReplicaOptions options, Host& host, HostServices& services, Ope
                    [this](const FailedHandshake& failure) {
                        services_.audit().handshake_failed("client", failure.host, failure.refusal.reason, failure.why);
                    },
-                   [this] { return early_greeting(); }}),
+                   [this] { return early_greeting(); }, [this] { return knows_current_clients(); }}),
       sockets_(peers_, clients_, [this](VerifyResult&& result) { deliver(std::move(result)); }),
       http_(
           loop_, [this](const std::string& path) { return http_answer(path); },

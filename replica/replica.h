@@ -208,6 +208,7 @@ class Replica final : private NodePort, private WatchScheduler {
     bool run_loop_once();  // Returns false if the loop has stopped.
     void end_batch();
     [[nodiscard]] std::vector<Bytes> early_greeting() const;
+    [[nodiscard]] bool knows_current_clients() const;
     [[nodiscard]] bool may_write_here(const consensus::Persist& persist) const;
     void write_here();
     void hand_over_writes();

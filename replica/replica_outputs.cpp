@@ -91,6 +91,15 @@ std::vector<Bytes> Replica::early_greeting() const {
     return frames;
 }
 
+// Clients take a quorum's rejection of their key for its removal (C6). A member that has lost its state knows only the
+// clients of cluster.toml, and one that has restarted may not have executed all blocks that it voted for.
+bool Replica::knows_current_clients() const {
+    const consensus::Core& core = node_.core();
+    const bool has_caught_up = node_.executed_height() >= data_.recovered.voting.prep.block.height ||
+                               core.is_executed(core.read_target().block);
+    return node_.state().is_guest() || (core.serving() && has_caught_up);
+}
+
 // A backup replica's event loop can afford an occasional slow sync, because the others still form a quorum. A blocked
 // primary would stall all writes, and its own write starts earlier anyway.
 bool Replica::may_write_here(const consensus::Persist& persist) const {

@@ -26,6 +26,7 @@ struct ClientEvents {
     std::function<void(const FailedHandshake&)> refused = {};
     // Returns the frames that accompany this side's handshake frame. The client is not authenticated yet.
     std::function<std::vector<Bytes>()> greeting = {};
+    std::function<bool()> knows_current_keys = [] { return true; };
 };
 
 struct ClientLinksOptions {
@@ -63,6 +64,7 @@ class ClientLinks final : public LinkSet {
 
  private:
     [[nodiscard]] bool admits(const crypto::LinkPeer& caller) const override;
+    [[nodiscard]] bool knows_current_keys() const override { return events_.knows_current_keys(); }
     [[nodiscard]] consensus::Principal principal_of(const crypto::PublicKey& key) const override;
     [[nodiscard]] bool is_privileged(const crypto::PublicKey& key) const override;
     [[nodiscard]] std::vector<Bytes> greeting() const override;

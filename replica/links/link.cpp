@@ -335,7 +335,7 @@ void Link::count_unsent() {
 
 // A caller is told why before the connection closes, so that it can name the reason.
 void Link::refuse(const Error& error) {
-    const Bytes refusal = channel_.take_refusal();
+    const Bytes refusal = refusal_.empty() ? channel_.take_refusal() : wire::SecureChannel::refusal_frame(refusal_);
     if (refusal.empty()) {
         // A correct peer may refuse our key, or run a release that does not replace session keys.
         close(error.message, error.code != Errc::permission && error.code != Errc::unavailable);

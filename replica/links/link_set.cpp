@@ -70,6 +70,8 @@ void LinkSet::accepted(Link::Socket socket) {
             handshakes_.at(id)->turn_away(report_full_port(port()));
         } else if (may) {
             slot_of_.at(id)->progressed();
+        } else if (!knows_current_keys()) {
+            handshakes_.at(id)->turn_away("the replica is recovering, and cannot check this key yet; try again");
         }
         return may;
     };

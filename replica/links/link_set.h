@@ -77,6 +77,8 @@ class LinkSet {
     // Returns true if the key that an incoming connection presents is allowed to connect. It is called before any
     // signature is verified, so the key is not authenticated yet.
     [[nodiscard]] virtual bool admits(const crypto::LinkPeer& caller) const = 0;
+    // Returns false while admits() may not know a valid key yet. The refusal then does not blame the key.
+    [[nodiscard]] virtual bool knows_current_keys() const { return true; }
     // Returns the principal that pays for the connections of this key.
     [[nodiscard]] virtual consensus::Principal principal_of(const crypto::PublicKey& key) const = 0;
     // Returns true if this key must get a connection even if every other party holds only one.

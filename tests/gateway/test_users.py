@@ -4,6 +4,7 @@ import itertools
 import json
 import os
 import queue
+import signal
 import socket
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
@@ -103,6 +104,43 @@ def test_a_removed_client_is_denied_and_is_no_outage(cluster, start):
     soon(lambda: b"reject the gateway's key" in of_alice.http("/readyz").read() and health(of_alice) == (503, 503, 0))
     assert DENIED in of_alice.http("/v3/kv/range", json.dumps(prefix("alice/")), **NEEDS_LEADER).read().decode()
     soon(lambda: health(gateway) == (200, 200, 1))
+
+
+def test_a_valid_key_is_not_denied_after_a_crash_of_all_replicas_or_a_new_epoch(cluster, start):
+    gateway = start()
+    watch = Session(gateway, "alice").watch("alice/k")
+
+    def expect_event():
+        cluster.loyal("put alice/k v --timeout 60s")
+        assert b"events" in watch.readline()
+
+    pids = [int(file.read_text()) for file in cluster.folder.glob("run/replica-*.pid")]
+    for pid in pids:
+        os.kill(pid, signal.SIGKILL)
+    cluster.loyal("cluster down")
+    cluster.loyal("cluster up")
+    expect_event()
+    cluster.loyal("members set history_revisions=500000 --timeout 60s")
+    expect_event()
+
+
+def test_replicas_without_their_volumes_do_not_deny_a_valid_key(cluster, start):
+    gateway = start()
+    alice = Session(gateway, "alice")
+    watch = alice.watch("alice/k")
+    data = cluster.folder / "data"
+    cluster.loyal("cluster down")
+    data.rename("volumes")
+    data.mkdir()
+    with contextlib.ExitStack() as empty:
+        for number in "0123":
+            empty.enter_context(Running("loyald", "--config", cluster.folder, "--id", number))
+        soon(lambda: cluster.loyal("get alice/k --as alice", code=3).count("cannot check this key yet") == 4)
+    data.rename("empty")
+    Path("volumes").rename(data)
+    cluster.loyal("cluster up")
+    cluster.loyal("put alice/k v --timeout 60s")
+    assert b"events" in watch.readline()
 
 
 def test_a_reload_ends_the_access_of_a_removed_user_and_disturbs_no_other(cluster, start, at_end):
