@@ -1,13 +1,12 @@
 """Several etcd users on one gateway, each with its own client key."""
 import contextlib
-import itertools
 import json
 import os
 import queue
 import signal
 import socket
 import subprocess
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, as_completed
 from pathlib import Path
 
 import etcd3
@@ -330,9 +329,11 @@ def test_only_the_member_list_and_the_pages_need_no_user(start):
         assert response.status == 400 and b"user name is empty" in response.read(), path
     assert [gateway.http(page).status for page in ("/version", "/health", "/metrics")] == [200] * 3
     assert {gateway.post("auth/authenticate", name="alice", password="old")["http"] for _ in range(30)} == {400}
-    assert Session(gateway, "alice").token
-    guesses = itertools.count()
-    soon(lambda: gateway.post("auth/authenticate", name="alice", password=str(next(guesses)))["http"] == 429)
+    assert Session(gateway, "alice").token and Session(gateway, "bob").token
+    pool = ThreadPoolExecutor(30)  # On a slow machine, one guess after the other would stay within the limit.
+    guesses = [pool.submit(gateway.post, "auth/authenticate", name="alice", password=str(i)) for i in range(30)]
+    pool.shutdown(wait=False)
+    assert any(guess.result()["http"] == 429 for guess in as_completed(guesses))
     assert Session(gateway, "bob").token
 
 
