@@ -45,7 +45,7 @@ loyal_test(consensus_test
         working_quorum_test.cpp
     LINK consensus_test_support rapidcheck rapidcheck_gtest
     LABELS unit
-    LONG Random.* RandomCheckpoints.* RandomMutant.* Pitfall15.* Pitfall16.a_prepare_certificate_below_the_base_of_its_view_is_invalid
+    LONG Random.* RandomCheckpoints.* RandomMutant.* Pitfall15.* Pitfall16.a_prepare*
          Accountability.no_evidence_can_be_built_*)
 if(LOYAL_SANITIZE)
     # The part of consensus_test that decodes and verifies what peers send. The rest is too slow to compile for CI.
