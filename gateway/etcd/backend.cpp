@@ -39,6 +39,7 @@ Backend::Backend(SharedState& state, client::Client& client, const config::Clust
       cluster_id_(read_big_endian<std::uint64_t>(cluster.cluster_id.view())),
       reads_(std::make_shared<RequestWindow>(state.buffers, window_cost)),
       writes_(std::make_shared<RequestWindow>(state.buffers, window_cost)),
+      large_pages_(std::make_shared<RequestWindow>(state.buffers, window_cost)),
       tick_lane_(state.turns.open(Lane::Kind::fan_out)) {
     auto report = [&count = state.placeholders, whose = user ? fmt::format(" user={:?}", user->name) : "",
                    warning = OncePerMinute()](const Error& error) mutable {
@@ -54,7 +55,7 @@ Backend::~Backend() = default;
 
 void Backend::enter(Access access, const LanePtr& lane, const client::CallOptions& options, Weight weight,
                     std::function<void(client::Answer<Reservation>)> take) {
-    RequestWindow& window = access == Access::read ? *reads_ : *writes_;
+    RequestWindow& window = access == Access::read ? *reads_ : access == Access::write ? *writes_ : *large_pages_;
     const std::chrono::milliseconds timeout(options.timeout_ms != 0 ? options.timeout_ms : shared.timeout_ms);
     RequestWindow::Request request{lane, weight.bytes, weight.extra_cost, std::chrono::steady_clock::now() + timeout,
                                    options.stop};
@@ -404,7 +405,7 @@ void Backend::tick() {
     feeds_->tick();
     const bool in_loss = loss_.observe(client_.connections());
     const std::uint64_t steps = std::min(client_.connections().round_trip_ms / window_step_ms, window_steps_max);
-    for (RequestWindow* window : {reads_.get(), writes_.get()}) {
+    for (RequestWindow* window : {reads_.get(), writes_.get(), large_pages_.get()}) {
         window->tick(std::chrono::steady_clock::now(), (1 + steps) * window_cost);
     }
     std::erase_if(need_leader_, [](const auto& call) { return call.second.expired(); });

@@ -81,7 +81,7 @@ struct EtcdUser {
 
 class Backend {
  public:
-    enum class Access : std::uint8_t { read, write };
+    enum class Access : std::uint8_t { read, write, large_page };  // Each has a window of its own.
     struct Weight {
         std::size_t bytes = 0, extra_cost = 0;  // As in RequestWindow::Request.
     };
@@ -114,7 +114,7 @@ class Backend {
         };
     }
 
-    // Calls `take` once the request fits the window of reads or of writes, which may be immediately. A failure means
+    // Calls `take` once the request fits its window, which may be immediately. A failure means
     // that the request must not be sent, and is never passed from within this function.
     void enter(Access access, const LanePtr& lane, const client::CallOptions& options, Weight weight,
                std::function<void(client::Answer<Reservation>)> take);
@@ -239,7 +239,7 @@ class Backend {
     std::unique_ptr<Feeds> feeds_;
     std::unique_ptr<ReadCache> cache_;
     std::uint64_t cluster_id_;
-    std::shared_ptr<RequestWindow> reads_, writes_;
+    std::shared_ptr<RequestWindow> reads_, writes_, large_pages_;
     LanePtr tick_lane_;
     bool is_ticking_ = false;
     client::SessionStatus status_;

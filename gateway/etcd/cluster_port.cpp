@@ -22,12 +22,46 @@ std::size_t news_bytes(const WatchNews& news) {
     return bytes;
 }
 
+// Predicts what a page costs in the window of large pages. Every other response queues behind those pages in the client
+// library, so only as many may be in flight as keep its thread occupied.
+class PageCosts {
+ public:
+    // Returns 0 for a small page. An unknown list is assumed to resemble the last one.
+    [[nodiscard]] std::size_t of(const kvstore::Range& range) const {
+        const auto known = costs_.find(hash_of(range));
+        return known != costs_.end() ? known->second : range.end ? last_list_ : 0;
+    }
+    void learn(const kvstore::Range& range, std::size_t bytes) {
+        const std::size_t cost = bytes <= ListMemory::small_bytes_max ? 0 : std::min(2 * bytes, cost_max);
+        if (costs_.size() == ranges_max) {
+            costs_.clear();
+        }
+        if (range.end || cost != of(range)) {
+            costs_[hash_of(range)] = cost;
+        }
+        last_list_ = range.end ? cost : last_list_;
+    }
+
+ private:
+    static constexpr std::size_t cost_max = 1U << 20U, ranges_max = 1'024;
+
+    static std::size_t hash_of(const kvstore::Range& range) {
+        const std::hash<std::string_view> hash;
+        return hash(text_of(range.begin)) + (range.end ? 3 * hash(text_of(*range.end)) : 0) +
+               4 * std::size_t{range.limit} + (range.keys_only ? 1U : 0U) + (range.count_only ? 2U : 0U);
+    }
+
+    std::unordered_map<std::size_t, std::size_t> costs_;
+    std::size_t last_list_ = cost_max;
+};
+
 // One range read, from the read window to its encoded result.
 class RangeRead : public std::enable_shared_from_this<RangeRead> {
  public:
-    RangeRead(Backend& backend, LanePtr port_lane, kvstore::Range range, client::CallOptions options,
+    RangeRead(Backend& backend, PageCosts& costs, LanePtr port_lane, kvstore::Range range, client::CallOptions options,
               ClusterPort::OnRange done)
         : backend_(backend),
+          costs_(costs),
           port_lane_(std::move(port_lane)),
           lane_(backend.shared.turns.current()),
           range_(std::move(range)),
@@ -48,7 +82,24 @@ class RangeRead : public std::enable_shared_from_this<RangeRead> {
     }
 
  private:
+    void request_page(Task send) {
+        const std::size_t cost = costs_.of(range_);
+        if (cost == 0) {
+            return send();
+        }
+        auto take = [self = shared_from_this(), send = std::move(send)](const client::Answer<Reservation>& part) {
+            if (!part) {
+                return self->fail(part.error());
+            }
+            self->page_part_ = self->costs_.of(self->range_) == 0 ? nullptr : *part;  // More may be known by now.
+            send();
+        };
+        backend_.enter(Backend::Access::large_page, lane_, options_, {0, cost}, std::move(take));
+    }
     void read() {
+        request_page([self = shared_from_this()] { self->read_first_page(); });
+    }
+    void read_first_page() {
         if (options_.stop.stop_requested()) {
             return lane_->add([self = shared_from_this()] { self->fail({.why = "the read was canceled"}); });
         }
@@ -62,7 +113,8 @@ class RangeRead : public std::enable_shared_from_this<RangeRead> {
         auto gate = [self = shared_from_this()](std::size_t bytes, Task next) {
             self->port_lane_->post([self, bytes, read_page = std::move(next)] {
                 if (self->keeps(bytes)) {
-                    self->backend_.shared.lists->await_page(self->list_, read_page);
+                    self->backend_.shared.lists->await_page(self->list_,
+                                                            [self, read_page] { self->request_page(read_page); });
                 }
             });
         };
@@ -70,6 +122,8 @@ class RangeRead : public std::enable_shared_from_this<RangeRead> {
     }
     // Counts the result so far. Returns false if it has to be dropped, in which case the read starts again later.
     bool keeps(std::size_t bytes) {
+        costs_.learn(range_, bytes);
+        page_part_.reset();
         ListMemory& lists = *backend_.shared.lists;
         if (list_->bytes() != 0 || (bytes > ListMemory::small_bytes_max && lists.takes_new_list())) {
             lists.resize(*list_, std::max<std::size_t>(bytes, 1));
@@ -110,19 +164,21 @@ class RangeRead : public std::enable_shared_from_this<RangeRead> {
         std::exchange(done_, nullptr)(std::move(encoded), whole_.range);
     }
     void fail(const client::Failure& failure) {
+        page_part_.reset();
         window_part_.reset();
         list_.reset();
         std::exchange(done_, nullptr)(tl::unexpected(failure), {});
     }
 
     Backend& backend_;
+    PageCosts& costs_;
     const std::shared_ptr<void> pinned_ = backend_.pin();
     const LanePtr port_lane_, lane_;
     const kvstore::Range range_;
     const client::CallOptions options_;
     ClusterPort::OnRange done_;
     ListMemory::ListPtr list_;
-    Reservation window_part_;
+    Reservation window_part_, page_part_;
     client::WholeRange whole_;
 };
 
@@ -140,7 +196,7 @@ class ClientPort final : public ClusterPort {
         backend_.client().await_progress(id, revision);
     }
     void read_whole(kvstore::Range range, const client::CallOptions& options, OnRange done) override {
-        std::make_shared<RangeRead>(backend_, lane_, std::move(range), options, std::move(done))->start();
+        std::make_shared<RangeRead>(backend_, costs_, lane_, std::move(range), options, std::move(done))->start();
     }
     void probe(kvstore::Range range, client::OnRead done) override {
         backend_.client().read(
@@ -205,6 +261,7 @@ class ClientPort final : public ClusterPort {
 
     Backend& backend_;
     LanePtr lane_;
+    PageCosts costs_;
 };
 
 }  // namespace
