@@ -1,4 +1,5 @@
 """The gateway's routes for proposed changes of keys."""
+import itertools
 import json
 import re
 import time
@@ -41,10 +42,12 @@ def users(cluster, tmp_path, monkeypatch):
     for name in ("alice", "bob", "carol"):
         cluster.loyal(f"auth add-client {name} --rights read,write --prefix pay/")
     cluster.loyal("rule set pay/ approved --approvals 2 --parties alice,bob,carol")
+    numbers = itertools.count()
 
     def start(*options, **entries):
-        write_users("".join(entry(name, more) for name, more in entries.items()))
-        gateway = cluster.gateway("--users-file=users.toml", *options)
+        file = f"users-{next(numbers)}.toml"  # A running gateway would reload a shared file.
+        write_users("".join(entry(name, more) for name, more in entries.items()), file)
+        gateway = cluster.gateway(f"--users-file={file}", *options)
         return [User(gateway, name) for name in entries]
 
     return start
@@ -246,7 +249,7 @@ def test_a_web_page_cannot_approve_even_with_credentials(cluster, users):
     # Unlike a token, a browser sends a client certificate by itself.
     for names in (["root"], ["server", "root"], ["bob", "root"]):
         issue(*names)
-    browser = Client(cluster.gateway("--users-file=users.toml", *SERVER, "--trusted-ca-file=root.pem"), "bob")
+    browser = Client(cluster.gateway("--users-file=users-0.toml", *SERVER, "--trusted-ca-file=root.pem"), "bob")
 
     def send(method, headers):
         link = browser.connect()

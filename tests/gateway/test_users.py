@@ -21,9 +21,9 @@ NEEDS_LEADER = {"Grpc-Metadata-hasleader": "true"}
 PAIRS = ("alice", "bob"), ("bob", "alice")
 
 
-def write_users(text):
-    Path("users.toml").write_text(text)
-    Path("users.toml").chmod(0o600)
+def write_users(text, file="users.toml"):
+    Path(file).write_text(text)
+    Path(file).chmod(0o600)
 
 
 def entry(name, more=""):
