@@ -14,7 +14,10 @@ using kvstore::Revision;
 class Feeds::Group : public std::enable_shared_from_this<Group> {
  public:
     Group(Feeds& owner, const Topic& topic) : owner_(owner), entry_(owner.groups_.emplace(topic, this).first) {}
-    ~Group() { owner_.groups_.erase(entry_); }
+    ~Group() {
+        leave_queue();
+        owner_.groups_.erase(entry_);
+    }
     Group(const Group&) = delete;
     Group& operator=(const Group&) = delete;
 
@@ -52,6 +55,12 @@ class Feeds::Group : public std::enable_shared_from_this<Group> {
             sweep();
         }
         is_paused_ = false;
+        if (!queued_) {
+            serve_waiting();
+        }
+    }
+    void serve_waiting() {
+        leave_queue();
         if (std::exchange(has_unserved_, false)) {
             // The oldest position comes first, so that the others can wait for its feed.
             readers_.sort([](const Subscription* a, const Subscription* b) { return a->position_ < b->position_; });
@@ -83,7 +92,9 @@ class Feeds::Group : public std::enable_shared_from_this<Group> {
         Feed(const Feed&) = delete;
         Feed& operator=(const Feed&) = delete;
 
+        void leave_window() { owner.in_window_ -= std::exchange(is_in_window, false) ? 1U : 0U; }
         void stop() {
+            leave_window();
             if (const auto id = std::exchange(source, nullptr)) {
                 owner.port_.unwatch(*id);
                 --owner.sources_;
@@ -92,6 +103,7 @@ class Feeds::Group : public std::enable_shared_from_this<Group> {
         void append(const kvstore::Change& change) {
             events.push_back({change.now.id.revision, change.now.version == 0, encode_event(change)});
             bytes += events.back().bytes();
+            fetched_bytes += events.back().bytes();
             owner.all_bytes_ += events.back().bytes();
         }
         void drop_until(Revision last) {
@@ -113,7 +125,9 @@ class Feeds::Group : public std::enable_shared_from_this<Group> {
         Revision started_at;                      // The store's revision when the source started.
         Revision awaited;                         // The source reports its progress immediately up to here.
         Revision swept;                           // `position` at the last sweep.
-        bool is_used = false;
+        bool is_used = false, is_in_window = false;
+        std::size_t fetched_bytes = 0;  // Since the source started.
+        std::uint64_t start_tick = 0;
     };
     using FeedPtr = std::unique_ptr<Feed>;
 
@@ -156,16 +170,25 @@ class Feeds::Group : public std::enable_shared_from_this<Group> {
         const std::uint64_t gap_max = feed.position < feed.started_at ? newest_.minus(at.value).value : current_lag_max;
         return feed.source && at.value - feed.position.value <= gap_max;
     }
-    // Returns a feed with a source at the reader's position, or null if that has to wait for the next tick.
+    void leave_queue() {
+        if (const auto place = std::exchange(queued_, std::nullopt)) {
+            owner_.queue_.erase(*place);
+        }
+    }
+    // Returns a feed with a source at the reader's position, or null if that has to wait for a tick or the window.
     Feed* open(const Subscription& reader, Feed* before) {
         const Revision after = reader.position_;
-        if (!reader.has_history_) {
-            FeedPtr& trial = trials_[after];
-            if (!trial) {
-                trial = std::make_unique<Feed>(owner_, after);
-                start(*trial);
+        if (!reader.has_history_ && trials_.contains(after)) {
+            return trials_.at(after).get();
+        }
+        if (after < newest_ && owner_.in_window_ >= owner_.window_) {
+            if (!queued_) {
+                queued_ = owner_.queue_.insert(owner_.queue_.end(), this);
             }
-            return trial.get();
+            return nullptr;
+        }
+        if (!reader.has_history_) {
+            return start(*trials_.emplace(after, std::make_unique<Feed>(owner_, after)).first->second);
         }
         if (before != nullptr && before->position == after) {
             return start(*before);
@@ -181,12 +204,17 @@ class Feeds::Group : public std::enable_shared_from_this<Group> {
     Feed* start(Feed& feed) {
         const Topic& topic = entry_->first;
         feed.started_at = newest_;
-        feed.awaited = {};
+        feed.start_tick = ticks_;
+        feed.fetched_bytes = 0;
+        feed.is_in_window = feed.position < newest_;
+        owner_.in_window_ += feed.is_in_window ? 1U : 0U;
+        feed.awaited = newest_;
         feed.source = std::make_shared<client::WatchId>();
         const auto told = [this, &feed, source = std::weak_ptr(feed.source)](const WatchNews& news) {
             // `started` and `behind` confirm no position.
             if (!source.expired() && news.kind != WatchNews::Kind::started && news.kind != WatchNews::Kind::behind) {
                 news.kind == WatchNews::Kind::ended ? on_end(feed, news) : on_news(feed, news);
+                owner_.fill_window();
                 notify_all();
             }
         };
@@ -198,6 +226,9 @@ class Feeds::Group : public std::enable_shared_from_this<Group> {
                                            .whole_revisions = true},
                                           told);
         ++owner_.sources_;
+        if (feed.is_in_window) {
+            owner_.port_.await_progress(*feed.source, feed.awaited);
+        }
         return &feed;
     }
 
@@ -256,11 +287,20 @@ class Feeds::Group : public std::enable_shared_from_this<Group> {
                 feed.append(change);
             }
         }
+        if (feed.is_in_window) {
+            owner_.resize_window(feed.fetched_bytes, feed.position >= feed.started_at);
+        }
+        if (feed.position >= feed.started_at) {
+            feed.leave_window();
+        }
     }
     // A compaction or an undecryptable value concerns only the subscriptions at the feed's position. Those that get
     // there later start the source again, and those beyond it get another feed.
     void on_end(Feed& feed, const WatchNews& news) {
         const FeedPtr trial = take_trial(feed);
+        if (feed.is_in_window) {
+            owner_.resize_window(feed.fetched_bytes, true);
+        }
         feed.stop();
         if (news.ending == WatchNews::Ending::unavailable) {
             is_paused_ = true;
@@ -327,6 +367,9 @@ class Feeds::Group : public std::enable_shared_from_this<Group> {
             if (!std::exchange(feed->is_used, false)) {
                 feed->stop();
             }
+            if (ticks_ >= feed->start_tick + sweep_ticks) {
+                feed->leave_window();  // A long catch-up must not block the others.
+            }
             feed->drop_until(std::min(slowest, std::exchange(feed->swept, feed->position)));
             shrink(*feed);
         }
@@ -336,6 +379,7 @@ class Feeds::Group : public std::enable_shared_from_this<Group> {
 
     Feeds& owner_;
     std::map<Topic, Group*>::iterator entry_;
+    std::optional<std::list<Group*>::iterator> queued_;
     std::list<Subscription*> readers_;
     std::vector<FeedPtr> feeds_;  // In the order of their intervals, which do not overlap.
     // The feeds whose first notification will show whether the replicas have the history, by their start.
@@ -344,7 +388,7 @@ class Feeds::Group : public std::enable_shared_from_this<Group> {
     std::uint64_t ticks_ = 0;
     std::size_t catch_ups_left_ = catch_ups_between_ticks;
     bool is_paused_ = false;     // True if no source may start before the next tick.
-    bool has_unserved_ = false;  // True if a subscription waits for that tick.
+    bool has_unserved_ = false;  // True if a subscription waits for that tick or for the window.
 };
 
 Feeds::Subscription::Subscription(Feeds& feeds, const Topic& topic, const Start& start, std::function<void()> wake)
@@ -369,7 +413,22 @@ void Feeds::Subscription::await(Revision revision) {
     group_->await(*this, revision);
 }
 
+void Feeds::resize_window(std::size_t fetched_bytes, bool has_caught_up) {
+    const std::size_t fitting = std::clamp(window_bytes / (fetched_bytes + 1), window_min, window_max);
+    window_ = std::min(window_ + (has_caught_up ? 3U : 0U), fitting);
+}
+
+void Feeds::fill_window() {
+    while (!queue_.empty() && in_window_ < window_) {
+        queue_.front()->serve_waiting();
+    }
+}
+
 void Feeds::tick() {
+    fill_window();
+    if (in_window_ == 0) {
+        window_ = window_initial;
+    }
     for (const auto& [topic, group] : groups_) {
         group->tick();
     }

@@ -90,11 +90,20 @@ class Feeds {
     [[nodiscard]] std::size_t size() const { return sources_; }  // Returns the number of watches at the replicas.
 
  private:
+    // The replicas send past events as fast as they can, ahead of the responses to all other calls. Only a *window* of
+    // sources therefore catches up at a time. It quadruples with each round trip, until they fetch `window_bytes`.
+    static constexpr std::size_t window_min = 2, window_initial = 8, window_max = 1'024, window_bytes = 512U << 10U;
+
+    void resize_window(std::size_t fetched_bytes, bool has_caught_up);
+    void fill_window();
+
     ClusterPort& port_;
     std::size_t& all_bytes_;
     FeedLimits limits_;
     std::map<Topic, Group*> groups_;  // Each belongs to its subscriptions.
     std::size_t sources_ = 0;
+    std::size_t window_ = window_initial, in_window_ = 0;
+    std::list<Group*> queue_;  // The groups that wait for the window.
 };
 
 }  // namespace loyal::gateway

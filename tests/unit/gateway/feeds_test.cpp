@@ -109,6 +109,22 @@ TEST(Feeds, watches_that_resume_from_different_revisions_share_their_catch_up) {
     }
 }
 
+TEST(Feeds, large_catch_ups_take_turns_and_small_ones_need_few_round_trips) {
+    for (const bool is_large : {false, true}) {
+        FeedWorld world;
+        world.cluster.write("a", std::string(is_large ? 100'000 : 1, 'v'));
+        for (int i = 0; i < 200; ++i) {
+            world.subscribe(0, {"a", "b" + std::to_string(i)});
+        }
+        for (int round_trip = 0; round_trip < (is_large ? 40 : 4); ++round_trip) {
+            const auto lags = [](const auto& each) { return each.second.position.value == 0; };
+            ASSERT_TRUE(!is_large || std::ranges::count_if(world.cluster.watches, lags) <= 8);
+            world.run();
+        }
+        EXPECT_TRUE(world.all_caught_up());
+    }
+}
+
 TEST(Feeds, a_current_watch_does_not_wait_for_one_that_catches_up) {
     FeedWorld world;
     world.write(10);
