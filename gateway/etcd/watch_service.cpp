@@ -20,7 +20,9 @@ constexpr std::size_t response_bytes_target = 1U << 20U;
 constexpr std::size_t batch_bytes_max = 16U << 20U, all_batches_bytes_max = 64U << 20U;
 constexpr std::size_t watch_step_bytes = 32U << 10U;  // The events that one watch takes in a step.
 constexpr std::size_t all_requests_max = 4 * limits::watches_per_link_max;  // Waiting requests of all streams.
-constexpr std::size_t start_checks_max = 256;  // The new watches of one stream whose reads are in flight.
+// The new watches of one stream whose reads are in flight. Other calls wait behind those reads and the watch requests
+// that follow them, so the number grows only with the round trip to the replicas.
+constexpr std::uint64_t start_checks_min = 32, start_checks_per_ms = 4, start_checks_max = 256;
 constexpr std::size_t progress_reads_max = 4;  // Further progress requests of a stream share the next read.
 // A *series* consists of permitted create requests that each follow the previous response within `series_pause_max`.
 constexpr std::size_t series_length_min = 3;
@@ -255,7 +257,8 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
 
     [[nodiscard]] bool can_check() const {
         return checked_ < requests_.size() &&
-               (checks_ < start_checks_max || !requests_[checked_].message.has_create_request());
+               (!requests_[checked_].message.has_create_request() ||
+                checks_ < std::min(backend_.with_round_trips(start_checks_min, start_checks_per_ms), start_checks_max));
     }
     void check_start(WaitingRequest& request) {
         const etcd::WatchCreateRequest& wanted = request.message.create_request();
