@@ -16,7 +16,9 @@ loyal_library(loyal_client
 # programs do not use it.
 target_include_directories(loyal_client INTERFACE released)
 
-add_subdirectory(backup)
+if(LOYAL_PROGRAMS)
+    add_subdirectory(backup)
+endif()
 add_subdirectory(proof)
 add_subdirectory(proposals)
 add_subdirectory(library)
