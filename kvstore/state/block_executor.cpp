@@ -185,7 +185,8 @@ Result<Replies> BlockExecutor::execute(const consensus::Envelope& envelope) {
         touch_session(submission);
     }
     replies.asked_again = submission.asked_again;
-    replies.work_units = submission.work_units;
+    // Replicas charge for the bytes of an envelope, but a journal can write many times as much.
+    replies.work_units = submission.work_units + writer_.journal().end_envelope();
     // A block that changes any client ends with a copy of all clients (ExecutedBlock::clients). The first envelope that
     // causes the copy pays for it. The block's budget is not charged, so results do not depend on this price.
     if (changed_clients() && !had_changed_clients) {

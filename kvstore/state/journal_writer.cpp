@@ -40,8 +40,8 @@ std::optional<RuleViolation> JournalWriter::violation_by_put(ByteView key, std::
 
 // A short range delete writes each key three more times, so the price of the keys' bytes has to bound its memory.
 std::uint64_t JournalWriter::work_units(ByteView key) const {
-    constexpr std::size_t key_bytes_per_unit = 32;
-    return journals_.covering(key) != nullptr ? 2 * (price::seek + price::change) + key.size() / key_bytes_per_unit : 0;
+    const std::uint64_t units = 2 * (price::seek + price::change) + key.size() / written_bytes_per_unit;
+    return journals_.covering(key) != nullptr ? units : 0;
 }
 
 Result<bool> JournalWriter::can_erase(ByteView key) {
@@ -72,6 +72,10 @@ Result<JournalWriter::Head*> JournalWriter::head_of(const Bytes& prefix) {
         return fail(Errc::corrupted, "the record of a journal's head is missing or malformed");
     }
     return &heads_.emplace(prefix, head).first->second;
+}
+
+std::uint64_t JournalWriter::end_envelope() {
+    return std::exchange(written_bytes_, 0) / written_bytes_per_unit;
 }
 
 void JournalWriter::end_block() {
@@ -112,7 +116,9 @@ Result<void> JournalWriter::append(const JournalEntry& entry, const std::optiona
     if (entry.kind == JournalEntry::Kind::rule) {
         return {};
     }
-    return writer_.put_journal_key(journal_copy_key(entry.key, entry.number), encode_journal_copy(encoded, kept));
+    const Bytes key = journal_copy_key(entry.key, entry.number), copy = encode_journal_copy(encoded, kept);
+    written_bytes_ += encoded.size() + key.size() + copy.size();
+    return writer_.put_journal_key(key, copy);
 }
 
 Result<void> JournalWriter::record_change(ByteView key, const KeyView& now) {

@@ -35,6 +35,8 @@ class JournalWriter {
 
     // `signature` must outlive the envelope's operations. It is null in the crash fault models.
     void begin_envelope(const crypto::Signature* signature) { signature_ = signature; }
+    // Returns the work units for the bytes that the envelope has added to journals.
+    [[nodiscard]] std::uint64_t end_envelope();
     void begin_operation() { proposal_.reset(); }
     // Stores the head of each journal that the block has changed.
     void end_block();
@@ -63,6 +65,8 @@ class JournalWriter {
     [[nodiscard]] Result<void> record_change(ByteView key, const KeyView& now);
 
  private:
+    static constexpr std::size_t written_bytes_per_unit = 32;
+
     struct Head {
         std::uint64_t number = 0;
         crypto::Digest hash, secret;
@@ -85,6 +89,7 @@ class JournalWriter {
     const crypto::Signature* signature_ = nullptr;
     std::optional<ExecutedProposal> proposal_;
     std::size_t visited_copies_ = 0, visited_bytes_ = 0;  // What the operation's erasures have read.
+    std::size_t written_bytes_ = 0;
 };
 
 }  // namespace loyal::kvstore

@@ -123,6 +123,17 @@ TEST(JournalWriter, every_kind_of_write_is_kept_through_compaction_a_restart_and
     EXPECT_EQ(entries[9].client, test::client_of('y'));
 }
 
+TEST(JournalWriter, a_client_is_charged_for_the_bytes_that_its_short_request_adds_to_a_journal) {
+    JournaledCluster cluster;
+    cluster.start();
+    ASSERT_EQ(cluster.status('x', test::put("s/" + std::string(3'200, 'k'), "")), Status::ok);
+    const ExecutedBlock block =
+        cluster.machine.execute({cluster.in_new_session('x', {Delete{bytes_of("s/"), bytes_of("s0")}}),
+                                 cluster.in_new_session('x', {test::put("a", "")})});
+    EXPECT_GT(block.replies.at(0).work_units, 300U);
+    EXPECT_LT(block.replies.at(1).work_units, 100U);
+}
+
 TEST(JournalWriter, only_the_changes_of_a_proposal_name_its_proposer_and_approvers) {
     JournaledCluster cluster;
     cluster.start(test::two_of("s/"));
