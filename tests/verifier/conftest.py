@@ -2,13 +2,15 @@
 import os
 import shutil
 import subprocess
+from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 
-from signed_proofs import CRASH
+from signed_proofs import CRASH, Cluster
 
 ROOT = Path(__file__).resolve().parents[2]
+Verifier = Callable[..., str]
 
 
 @pytest.fixture(scope="session")
@@ -33,8 +35,8 @@ def loyal() -> Path:
 
 
 @pytest.fixture
-def verify(tmp_path):
-    def run(command, proof, cluster=CRASH, code=0):
+def verify(tmp_path: Path) -> Verifier:
+    def run(command: list[str | Path], proof: bytes, cluster: Cluster = CRASH, code: int = 0) -> str:
         (tmp_path / "proof").write_bytes(proof)
         (tmp_path / "cluster.toml").write_text(cluster.toml)
         done = subprocess.run([*command, "proof", "--cluster", "cluster.toml"], cwd=tmp_path, timeout=60,
@@ -45,12 +47,12 @@ def verify(tmp_path):
 
 
 @pytest.fixture
-def cpp(verify, loyal):
+def cpp(verify: Verifier, loyal: Path) -> Verifier:
     return lambda proof, *options, **expected: verify([loyal.resolve(), "verify", *options], proof, **expected)
 
 
 @pytest.fixture
-def typescript(verify, dist):
+def typescript(verify: Verifier, dist: Path) -> Verifier:
     return lambda proof, **expected: verify(["node", dist / "command.js"], proof, **expected)
 
 
