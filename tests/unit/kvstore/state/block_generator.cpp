@@ -344,6 +344,11 @@ consensus::Envelope BlockGenerator::proposal_envelope(const StateMachine& state)
     if (const auto* set = std::get_if<PrefixRule>(&proposal.actions.front())) {  // A rule needs an empty prefix.
         operations.insert(operations.begin(), Delete{set->prefix, end_of_prefix(set->prefix)});
     }
+    if (feature_version_ >= feature_version_of(ApprovalQuery{})) {
+        for (const char* party : {"/x", "/one"}) {
+            operations.emplace_back(ApprovalQuery{bytes_of(string_of(last_proposal_->key) + party)});
+        }
+    }
     return wrap(key, std::move(operations));
 }
 

@@ -118,7 +118,8 @@ class DisturbedRun {
 
 TEST(TreeState, flushes_restarts_and_garbage_collection_change_no_response_and_no_root) {
     std::map<std::string, int> events;
-    for (std::uint64_t seed = 1; seed <= seed_count() && !HasFailure(); ++seed) {
+    // A thaw needs a compaction right after a freeze, which few seeds have.
+    for (std::uint64_t seed = 1; seed <= seed_count() * (events["thaw"] > 0 ? 1 : 10) && !HasFailure(); ++seed) {
         SCOPED_TRACE("seed " + std::to_string(seed));
         DisturbedRun run(seed);
         for (int height = 1; height <= 64 && !HasFailure(); ++height) {
