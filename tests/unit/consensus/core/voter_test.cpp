@@ -184,6 +184,14 @@ TEST_F(VoterAlone, does_not_commit_fast_on_locks_of_an_older_feature_version) {
     EXPECT_FALSE(voter->learn_unanimous_commit());
 }
 
+TEST_F(VoterAlone, does_not_commit_fast_if_one_replica_prepared_another_chain) {
+    const BlockRef locked = accept_next();
+    const BlockRef block = accept_next();
+    votes({0, 1, 2}, block, locked);
+    votes({3}, known(known(locked, View(0), "rival")), locked);
+    EXPECT_FALSE(voter->learn_unanimous_commit());
+}
+
 TEST_F(VoterAlone, does_not_commit_the_last_block_of_an_epoch_fast) {
     const BlockRef locked = accept_next();
     votes(everybody, accept(known(locked, View(0), "last", flag_last)), locked);
