@@ -98,9 +98,9 @@ class Backend {
     // Wraps the callback `take` for use with the client library, which runs on its own thread. The wrapper moves the
     // result to `lane`, by default that of the running task, and calls `take` there. It may be called only once.
     template <class T, class Take>
-    [[nodiscard]] auto back(Take take, LanePtr lane = nullptr) {
+    [[nodiscard]] auto back(Take take, const LanePtr& lane = nullptr) {
         // The library may keep copies of the wrapper, but `take` must be destroyed on the server's thread.
-        return [this, pinned = pin(), to = lane ? std::move(lane) : shared.turns.current(),
+        return [this, pinned = pin(), to = lane ? lane : shared.turns.current(),
                 once = std::make_shared<std::optional<Take>>(std::move(take))](T result) {
             std::size_t bytes = 0;
             if constexpr (std::is_same_v<T, client::ReadResult>) {
