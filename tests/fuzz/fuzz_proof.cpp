@@ -53,3 +53,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     }
     return 0;
 }
+
+// Builds the worlds before libFuzzer starts to time the inputs.
+extern "C" int LLVMFuzzerInitialize(int* /*argc*/, char*** /*argv*/) {
+    return LLVMFuzzerTestOneInput(nullptr, 0);
+}
