@@ -439,7 +439,7 @@ ProposalRecord* ProposalAssembler::take_version(const Scope& scope, const Bytes&
     if (!is_proposal_id(id) || version.lease.value == 0) {
         return nullptr;
     }
-    const std::pair name(Bytes(key.begin(), key.begin() + size), version.lease);
+    const std::pair name(bytes_of(text_of(key).substr(0, size)), version.lease);
     if (key.size() == size) {
         auto content = kvstore::decode_proposal(version.value);
         const kvstore::KeyChange* change = content ? content->key_change() : nullptr;
