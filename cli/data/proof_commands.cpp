@@ -110,7 +110,7 @@ void report_provenance(const Globals& globals, const RestoreNote& restore, const
     }
     if (record.range) {
         if (const std::string summary = range_summary(record); !summary.empty()) {
-            print_error("note: the range has " + summary + "; `loyal verify` describes each\n");
+            print_error("note: the range has " + summary + "; `loyal verify` describes each record\n");
         }
         return;
     }
@@ -210,7 +210,7 @@ std::string range_summary(const proof::ProvenRecord& record) {
         ++by_rules[item.seal.flags & rule_flags];
         older += item.revision <= restored ? 1U : 0U;
     }
-    if (by_rules.size() == by_rules.count(0) && record.erased.empty() && restored.value == 0) {
+    if (by_rules.size() == by_rules.count(0) && record.erased.empty() && record.deleted == 0 && restored.value == 0) {
         return {};
     }
     std::string text =
@@ -219,9 +219,14 @@ std::string range_summary(const proof::ProvenRecord& record) {
     for (const auto& [rules, count] : by_rules) {
         text += fmt::format("; {} {}", count, rules == 0 ? "without a rule" : kvstore::rule_names(rules));
     }
-    return text + (restored.value == 0
-                       ? ""
-                       : fmt::format("; {} older than the restore, {} newer", older, items.size() - older));
+    if (restored.value != 0) {
+        text += fmt::format("; {} older than the restore, {} newer", older, items.size() - older);
+    }
+    if (record.deleted != 0) {
+        text += fmt::format("; the proof also shows {} deleted key{}, which may have been erased", record.deleted,
+                            record.deleted == 1 ? "" : "s");
+    }
+    return text;
 }
 
 Answer<void> decrypt_proven(const Globals& globals, proof::Proven& proven) {

@@ -395,8 +395,8 @@ std::string text_of_proven_range(const proof::ProvenRecord& proven, const Proven
         fmt::format("  keys from  {}\n  up to      {}\n  items      {} (no other key is in this range)\n",
                     proven.key.empty() ? "(no lower bound)" : shown.key(proven.key),
                     range.end.empty() ? "(no upper bound)" : shown.key(range.end), range.items.size());
-    const bool is_journal =
-        !range.items.empty() && proven.erased.empty() && std::ranges::all_of(range.items, proof::is_journal_record);
+    const bool is_journal = !range.items.empty() && proven.erased.empty() && proven.deleted == 0 &&
+                            std::ranges::all_of(range.items, proof::is_journal_record);
     if (const std::string summary = range_summary(proven); !summary.empty() && !is_journal) {
         text += fmt::format("  summary    {}\n", summary);
     }
@@ -430,6 +430,14 @@ std::string text_of_record(const proof::ProvenRecord& proven, const std::vector<
                                                   journals.empty() ? text_of_item(proven.item, shown) : "");
     for (const proof::ProvenJournal& journal : journals) {
         text += text_of_journal(journal, shown);
+    }
+    if (journals.empty() && kvstore::is_journal_key(proven.key)) {
+        text +=
+            "  note       the proof holds no journal entry. It does not show that a journal exists, so changes may "
+            "have gone unrecorded\n";
+    }
+    if (!proven.range && proven.deleted != 0) {
+        text += "  note       the proof shows 1 deleted key, which may have been erased\n";
     }
     for (const kvstore::Item& marker : proven.erased) {
         text += fmt::format(

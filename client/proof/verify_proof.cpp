@@ -166,6 +166,8 @@ Result<ProvenRecord> tree_record_of(const kvstore::StateProof& proof, const Proo
         if (version.now.deleted()) {
             if (item.seal.has(kvstore::seal_erased)) {
                 record.erased.push_back(std::move(item));
+            } else {
+                ++record.deleted;
             }
             continue;
         }

@@ -42,6 +42,8 @@ struct ProvenRecord {
     // The markers of the erased write-once records among the proven keys. Each names the author and time of the
     // erasure.
     std::vector<kvstore::Item> erased = {};
+    // The number of other tombstones. The erasure of a record that is not write-once looks like a deletion.
+    std::size_t deleted = 0;
 };
 struct Proven {
     std::variant<ProvenOperation, ProvenRecord> what;

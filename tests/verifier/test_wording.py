@@ -69,6 +69,22 @@ def test_the_summary_of_a_range_counts_erasures(either):
     assert "1 erased" in either(signed.many(contents, (b"a", b"z"))).split("k1")[0]
 
 
+def test_a_deleted_key_may_have_been_erased(either):
+    for count, text in (1, "1 deleted key"), (2, "2 deleted keys"):
+        contents = {b"k%d" % i: signed.content(b"", version=0) for i in range(count)}
+        assert f"{text}, which may have been erased" in either(signed.many(contents, (b"a", b"z")))
+
+
+def test_the_tombstone_of_a_single_key_may_be_an_erasure(either):
+    assert re.search("may have been erased|erasure .* looks the same", either(signed.state(version=0)))
+
+
+def test_an_empty_history_does_not_prove_that_a_journal_exists(either):
+    for begin in b"!loyal/kept/k\0", b"a":
+        text = either(signed.many({b"k": signed.content()}, (begin, begin + b"\xff")))
+        assert ("not show that a journal exists, so changes may have gone unrecorded" in text) == (begin != b"a")
+
+
 def test_a_record_is_older_or_newer_than_the_restore(either):
     def text(revision, restored_after):
         contents = {b"k": signed.content(author=b"app\0\1\1A", revision=revision)}
