@@ -64,9 +64,10 @@ class VersionPrinter {
             more_ = true;
             return false;
         }
-        const char* name = change == nullptr   ? (item.version == 0 ? "del" : "put")
-                           : change->is_erased ? "put-erased"
-                                               : change_name(change->entry);
+        const char* name = change == nullptr                   ? (item.version == 0 ? "del" : "put")
+                           : change->is_erased                 ? "put-erased"
+                           : is_partial_erasure(change->entry) ? "erase-partial"
+                                                               : change_name(change->entry);
         if (format_ == OutputFormat::json) {
             add_json(item, change);
         } else if (format_ == OutputFormat::table) {
@@ -108,6 +109,9 @@ class VersionPrinter {
         if (change != nullptr) {
             document["entry"] = change->entry.number;
             document["change"] = change_name(change->entry);
+            if (change->entry.kind == kvstore::JournalEntry::Kind::erasure) {
+                document["erased_through"] = change->entry.erased_through;
+            }
             if (change->is_erased) {
                 document["value"] = nullptr;
                 document["erased"] = true;

@@ -107,12 +107,11 @@ class JournalFeed {
                                    ? "; the current keys and values match the journal"
                                    : "; the current keys and revisions match the journal";
         const std::uint64_t count = at_.entry.number - after_;
-        note_journal(
-            globals_,
-            fmt::format("verified {} new {} ({} erasure{}), up to entry {}{}{}{}", count,
-                        count == 1 ? "entry" : "entries", erasures_, erasures_ == 1 ? "" : "s", at_.entry.number,
-                        newest_ > at_.entry.number ? fmt::format(" of {}", newest_) : "",
-                        after_ == 0 ? "" : "; the journal still contains the earlier copy", compares ? compared : ""));
+        note_journal(globals_, fmt::format("verified {} new {} ({}), up to entry {}{}{}{}", count,
+                                           count == 1 ? "entry" : "entries", erasures_.text(), at_.entry.number,
+                                           newest_ > at_.entry.number ? fmt::format(" of {}", newest_) : "",
+                                           after_ == 0 ? "" : "; the journal still contains the earlier copy",
+                                           compares ? compared : ""));
         if (undecryptable_ != 0) {
             return refuse(Exit::integrity, "cannot_decrypt",
                           fmt::format("{} of the values cannot be decrypted, and are printed as \"stored_value\"; use "
@@ -131,7 +130,7 @@ class JournalFeed {
             Json stored = std::exchange(line["value"], nullptr);
             line["stored_value"] = std::move(stored);
         }
-        erasures_ += change.entry.kind == kvstore::JournalEntry::Kind::erasure ? 1U : 0U;
+        erasures_.add(change.entry);
         line["position"] = at_.text(prefix_);
         print_json(line);
     }
@@ -221,7 +220,8 @@ class JournalFeed {
     SavedPosition at_;
     std::string stored_;          // The text in the position file.
     std::uint64_t after_, last_;  // The entries to print are (after_, last_].
-    std::uint64_t newest_ = 0, erasures_ = 0, undecryptable_ = 0;
+    std::uint64_t newest_ = 0, undecryptable_ = 0;
+    ErasureCount erasures_;
     const std::atomic<bool>* interrupted_ = nullptr;
 };
 

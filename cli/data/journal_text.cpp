@@ -26,8 +26,7 @@ std::string journal_action_text(const kvstore::JournalEntry& entry) {
         case EntryKind::put: return "written";
         case EntryKind::deletion: return "deleted";
         case EntryKind::erasure:
-            return entry.erased_through == entry.number ? "erased"
-                                                        : fmt::format("erased up to entry {}", entry.erased_through);
+            return is_partial_erasure(entry) ? fmt::format("erased up to entry {}", entry.erased_through) : "erased";
         case EntryKind::rule: break;
     }
     if (entry.rules == 0) {
@@ -54,6 +53,21 @@ Failure failure_of_journal(const proof::JournalFailure& failure) {
         case proof::JournalFailure::Kind::read: break;
     }
     return failure_of_read(failure.cause);
+}
+
+bool is_partial_erasure(const kvstore::JournalEntry& entry) {
+    return entry.kind == EntryKind::erasure && entry.erased_through != entry.number;
+}
+
+void ErasureCount::add(const kvstore::JournalEntry& entry) {
+    if (entry.kind == EntryKind::erasure) {
+        ++(is_partial_erasure(entry) ? partial_ : complete_);
+    }
+}
+
+std::string ErasureCount::text() const {
+    return fmt::format("{} erasure{}", complete_, complete_ == 1 ? "" : "s") +
+           (partial_ == 0 ? "" : fmt::format(", {} partial erasure{}", partial_, partial_ == 1 ? "" : "s"));
 }
 
 const char* change_name(const kvstore::JournalEntry& entry) {
@@ -112,21 +126,20 @@ std::string journal_entry_text(const kvstore::JournalEntry& entry) {
 
 std::string journal_extent_text(const proof::ProvenJournal& journal) {
     const kvstore::JournalEntry& first = journal.changes.front().entry;
-    std::size_t erasures = 0;
+    ErasureCount erasures;
     for (const proof::JournalChange& change : journal.changes) {
-        erasures += change.entry.kind == EntryKind::erasure ? 1U : 0U;
+        erasures.add(change.entry);
     }
     const char* extent = journal.from_start && journal.to_end ? "complete since the journal began"
                          : journal.to_end                     ? "up to the newest, but earlier ones are not proven"
                          : journal.from_start                 ? "incomplete: later ones may exist"
                                                               : "incomplete: earlier and later ones may exist";
     const std::size_t count = journal.changes.size();
-    return fmt::format("{} of {}, with {} erasure{} ({})",
+    return fmt::format("{} of {}, with {} ({})",
                        journal.key  ? fmt::format("{} change{}", count, count == 1 ? "" : "s")
                        : count == 1 ? fmt::format("entry {}", first.number)
                                     : fmt::format("entries {} to {}", first.number, first.number + (count - 1)),
-                       shown_key(text_of(journal.key ? *journal.key : first.prefix)), erasures,
-                       erasures == 1 ? "" : "s", extent);
+                       shown_key(text_of(journal.key ? *journal.key : first.prefix)), erasures.text(), extent);
 }
 
 bool decrypt_change(const Globals& globals, const crypto::Keyring& keyring, proof::JournalChange& change) {

@@ -11,6 +11,19 @@ namespace loyal::cli {
 
 [[nodiscard]] Failure failure_of_journal(const proof::JournalFailure& failure);
 
+// Returns true for an erasure that reached its work limit, and left some of the key's values in the journal.
+[[nodiscard]] bool is_partial_erasure(const kvstore::JournalEntry& entry);
+
+class ErasureCount {
+ public:
+    void add(const kvstore::JournalEntry& entry);  // Ignores other kinds of entry.
+    // Returns text such as "0 erasures" or "1 erasure, 2 partial erasures".
+    [[nodiscard]] std::string text() const;
+
+ private:
+    std::uint64_t complete_ = 0, partial_ = 0;
+};
+
 // Returns "put", "del", "erase" or "rule".
 [[nodiscard]] const char* change_name(const kvstore::JournalEntry& entry);
 // Returns the fields that docs/develop/journal.md lists, except for "position".

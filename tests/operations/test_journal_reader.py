@@ -116,19 +116,38 @@ def test_a_follower_resumes_from_its_file_and_outlasts_a_restart(journaled, tmp_
     assert "has no journal" in journaled.loyal("journal k/", 1) and "part of" in journaled.loyal("journal j/1", 1)
 
 
-def test_the_sqlite_example_keeps_a_copy_and_erases_values(journaled, tmp_path):
+def sqlite_copy(tmp_path, options=""):
     script = re.search(r"```python\n(.*?)```", (ROOT / "docs/develop/journal.md").read_text(), re.S)[1]
     (tmp_path / "copy_journal.py").write_text(script)
+    run(f"{sys.executable} copy_journal.py j.db j/ --cluster cluster {options}", cwd=tmp_path)
+    return sqlite3.connect(tmp_path / "j.db")
 
+
+def test_the_sqlite_example_keeps_a_copy_and_erases_values(journaled, tmp_path):
     def records():
-        run(f"{sys.executable} copy_journal.py j.db j/ --cluster cluster", cwd=tmp_path)
-        return dict(sqlite3.connect(tmp_path / "j.db").execute("SELECT * FROM records"))
+        return dict(sqlite_copy(tmp_path).execute("SELECT * FROM records"))
     for line in "put j/1 personal", "put j/2 a", "put j/2 b", "put --hex 6a2fff 00ff":
         journaled.loyal(line)
     assert records() == records() == {"j/1": "personal", "j/2": "b", b"j/\xff": b"\0\xff"}
     journaled.loyal("del j/2")
     erase(journaled, "j/1")
     assert records() == {b"j/\xff": b"\0\xff"} and b"personal" not in (tmp_path / "j.db").read_bytes()
+
+
+def test_partial_erasures_are_not_reported_as_complete(journaled, tmp_path):
+    (tmp_path / "value").write_text("x" * 1_400_000)
+    for _ in range(7):
+        journaled.loyal("put j/1 @value")
+    sqlite_copy(tmp_path)
+    journaled.loyal("propose erase j/1")
+    through = [each["erased_through"] for each in entries(journaled)[8:]]
+    history = journaled.loyal("history j/1 --proof-state a.proof")
+    assert re.findall(r"\t(erase.*)\t", history) == ["erase", "erase-partial", "erase-partial"]
+    assert [each.get("erased_through") for each in journaled.json("history j/1")["versions"][:3]] == through[::-1]
+    assert "1 erasure, 2 partial erasures" in journaled.loyal("verify a.proof")
+    assert "(0 erasures, 1 partial erasure)" in run(f"sh -c '{journaled.command} journal j/ --limit 9 2>&1'")
+    kept = sqlite_copy(tmp_path, "--limit 1").execute("SELECT number FROM changes WHERE value IS NOT NULL")
+    assert [number for number, in kept] == list(range(through[0] + 1, 9))
 
 
 def test_encrypted_values_are_decrypted_or_passed_on(journaled):
