@@ -55,7 +55,7 @@ class Feeds::Group : public std::enable_shared_from_this<Group> {
             sweep();
         }
         is_paused_ = false;
-        if (!queued_) {
+        if (queued_.empty()) {
             serve_waiting();
         }
     }
@@ -171,9 +171,10 @@ class Feeds::Group : public std::enable_shared_from_this<Group> {
         return feed.source && at.value - feed.position.value <= gap_max;
     }
     void leave_queue() {
-        if (const auto place = std::exchange(queued_, std::nullopt)) {
-            owner_.queue_.erase(*place);
+        for (const auto& [lane, entry] : queued_) {
+            owner_.queue_.erase(entry);
         }
+        queued_.clear();
     }
     // Returns a feed with a source at the reader's position, or null if that has to wait for a tick or the window.
     Feed* open(const Subscription& reader, Feed* before) {
@@ -182,8 +183,8 @@ class Feeds::Group : public std::enable_shared_from_this<Group> {
             return trials_.at(after).get();
         }
         if (after < newest_ && owner_.in_window_ >= owner_.window_) {
-            if (!queued_) {
-                queued_ = owner_.queue_.insert(owner_.queue_.end(), this);
+            if (!queued_.contains(reader.lane_)) {
+                queued_.emplace(reader.lane_, owner_.queue_.emplace(reader.lane_, this));
             }
             return nullptr;
         }
@@ -379,7 +380,7 @@ class Feeds::Group : public std::enable_shared_from_this<Group> {
 
     Feeds& owner_;
     std::map<Topic, Group*>::iterator entry_;
-    std::optional<std::list<Group*>::iterator> queued_;
+    std::map<const Lane*, Queue::iterator> queued_;  // One entry per waiting connection.
     std::list<Subscription*> readers_;
     std::vector<FeedPtr> feeds_;  // In the order of their intervals, which do not overlap.
     // The feeds whose first notification will show whether the replicas have the history, by their start.
@@ -395,6 +396,7 @@ Feeds::Subscription::Subscription(Feeds& feeds, const Topic& topic, const Start&
     : wake_(std::move(wake)),
       position_(start.after),
       awaited_(start.now),
+      lane_(start.lane),
       has_history_(start.has_history || start.after >= start.now) {
     const auto found = feeds.groups_.find(topic);
     group_ = found == feeds.groups_.end() ? std::make_shared<Group>(feeds, topic) : found->second->shared_from_this();
@@ -420,7 +422,10 @@ void Feeds::resize_window(std::size_t fetched_bytes, bool has_caught_up) {
 
 void Feeds::fill_window() {
     while (!queue_.empty() && in_window_ < window_) {
-        queue_.front()->serve_waiting();
+        const auto later = queue_.upper_bound(last_served_);
+        const auto next = later == queue_.end() ? queue_.begin() : later;
+        last_served_ = next->first;
+        next->second->serve_waiting();
     }
 }
 

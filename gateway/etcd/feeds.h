@@ -46,6 +46,7 @@ class Feeds {
         // False if the changes after `after` may have been compacted. The subscription then gets no events, even if a
         // feed holds them, until the replicas have accepted a watch from that revision.
         bool has_history = true;
+        const Lane* lane = nullptr;  // Identifies the connection, and is never dereferenced.
     };
 
     class Subscription {
@@ -74,6 +75,7 @@ class Feeds {
         std::list<Subscription*>::iterator place_;
         std::function<void()> wake_;
         kvstore::Revision position_, awaited_;
+        const Lane* lane_;
         bool has_history_;
         bool waits_ = false;  // True if it has read all that the feeds have for it.
         std::shared_ptr<const client::WatchNews> ending_;
@@ -94,6 +96,10 @@ class Feeds {
     // sources therefore catches up at a time. It quadruples with each round trip, until they fetch `window_bytes`.
     static constexpr std::size_t window_min = 2, window_initial = 8, window_max = 1'024, window_bytes = 512U << 10U;
 
+    // The groups that wait for the window, in order of arrival for each connection. The connections take turns. Unlike
+    // in a FairQueue, an entry can be removed from any position.
+    using Queue = std::multimap<const Lane*, Group*>;
+
     void resize_window(std::size_t fetched_bytes, bool has_caught_up);
     void fill_window();
 
@@ -103,7 +109,8 @@ class Feeds {
     std::map<Topic, Group*> groups_;  // Each belongs to its subscriptions.
     std::size_t sources_ = 0;
     std::size_t window_ = window_initial, in_window_ = 0;
-    std::list<Group*> queue_;  // The groups that wait for the window.
+    Queue queue_;
+    const Lane* last_served_ = nullptr;
 };
 
 }  // namespace loyal::gateway

@@ -430,7 +430,7 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
             return cancel(id, "", outer(Revision(1)));
         }
         watch.starts_at_compaction = found.compaction.has_value();
-        subscribe(id, watch, found.has_history);
+        subscribe(id, watch, watch.created_at, found.has_history);
         wake(id, watch);
     }
 
@@ -477,7 +477,7 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
 
     // ---- Events
 
-    void subscribe(std::int64_t id, EtcdWatch& watch, bool has_history) {
+    void subscribe(std::int64_t id, EtcdWatch& watch, Revision now, bool has_history) {
         const Feeds::Topic topic{string_of(watch.keys.begin),
                                  watch.keys.end ? std::optional(string_of(*watch.keys.end)) : std::nullopt,
                                  watch.request.prev_kv(), watch.rollbacks};
@@ -487,7 +487,7 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
             }
         };
         watch.feed = std::make_unique<Feeds::Subscription>(
-            backend_.feeds(), topic, Feeds::Start{watch.resume_after, watch.created_at, has_history},
+            backend_.feeds(), topic, Feeds::Start{watch.resume_after, now, has_history, call_->lane.get()},
             std::move(on_wake));
     }
     std::vector<FeedEvent> take_batch(EtcdWatch& watch) {
@@ -500,6 +500,13 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
         take_batch(watch);
         watch.feed.reset();
     }
+    // Passes the newest known revision, so that the changes missed since rest() count toward the catch-up window.
+    void resubscribe(std::int64_t id, EtcdWatch& watch) {
+        // Only a watch that starts in the past and has not left its start behind needs the check for compaction.
+        const bool has_history = watch.resume_after >= watch.created_at ||
+                                 outer(watch.resume_after) >= std::max<std::int64_t>(watch.request.start_revision(), 2);
+        subscribe(id, watch, std::max({watch.created_at, now_, backend_.newest()}), has_history);
+    }
 
     void serve(std::int64_t id, EtcdWatch& watch) {
         if (watch.rollbacks != rollbacks_) {
@@ -508,9 +515,8 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
         if (watch.check) {
             return watch.check->found.is_done ? finish_check(id, watch) : void();
         }
-        if (!watch.feed) {  // A watch that has left its start behind has passed the check for compaction.
-            subscribe(id, watch,
-                      outer(watch.resume_after) >= std::max<std::int64_t>(watch.request.start_revision(), 2));
+        if (!watch.feed) {
+            resubscribe(id, watch);
         }
         if (const auto ending = watch.feed->ending()) {
             return on_end(id, *ending);

@@ -125,6 +125,30 @@ TEST(Feeds, large_catch_ups_take_turns_and_small_ones_need_few_round_trips) {
     }
 }
 
+TEST(Feeds, connections_take_turns_to_catch_up) {
+    Turns turns;
+    const LanePtr first = turns.open(), second = turns.open();
+    for (const auto& [busy, other] : {std::pair(first.get(), second.get()), std::pair(second.get(), first.get())}) {
+        for (const char* end : {"c", "b199"}) {  // A topic of its own, and the last one of the busy connection.
+            FeedWorld world;
+            world.cluster.write("a", std::string(100'000, 'v'));
+            world.write(1);
+            for (int i = 0; i < 200; ++i) {
+                world.subscribers.emplace_back(world.feeds, Feeds::Topic{"a", "b" + std::to_string(i)},
+                                               Feeds::Start{Revision(0), Revision(2), true, busy});
+            }
+            const Subscriber& late = world.subscribers.emplace_back(
+                world.feeds, Feeds::Topic{"a", end}, Feeds::Start{Revision(1), Revision(2), true, other});
+            world.run(2);
+            EXPECT_EQ(late.events.size(), 1U);
+            EXPECT_LT(world.cluster.watches_begun, 50U);
+            world.subscribers.erase(std::next(world.subscribers.begin(), 100));  // This one is still queued.
+            world.run(40);
+            EXPECT_TRUE(world.all_caught_up());
+        }
+    }
+}
+
 TEST(Feeds, a_current_watch_does_not_wait_for_one_that_catches_up) {
     FeedWorld world;
     world.write(10);
