@@ -26,6 +26,8 @@ std::size_t news_bytes(const WatchNews& news) {
 // library, so only as many may be in flight as keep its thread occupied.
 class PageCosts {
  public:
+    static constexpr std::size_t cost_max = 1U << 20U;
+
     // Returns 0 for a small page. An unknown list is assumed to resemble the last one.
     [[nodiscard]] std::size_t of(const kvstore::Range& range) const {
         const auto known = costs_.find(hash_of(range));
@@ -43,7 +45,7 @@ class PageCosts {
     }
 
  private:
-    static constexpr std::size_t cost_max = 1U << 20U, ranges_max = 1'024;
+    static constexpr std::size_t ranges_max = 1'024;
 
     static std::size_t hash_of(const kvstore::Range& range) {
         const std::hash<std::string_view> hash;
@@ -112,6 +114,7 @@ class RangeRead : public std::enable_shared_from_this<RangeRead> {
         };
         auto gate = [self = shared_from_this()](std::size_t bytes, Task next) {
             self->port_lane_->post([self, bytes, read_page = std::move(next)] {
+                self->had_full_page_ = true;
                 if (self->keeps(bytes)) {
                     self->backend_.shared.lists->await_page(self->list_,
                                                             [self, read_page] { self->request_page(read_page); });
@@ -122,7 +125,8 @@ class RangeRead : public std::enable_shared_from_this<RangeRead> {
     }
     // Counts the result so far. Returns false if it has to be dropped, in which case the read starts again later.
     bool keeps(std::size_t bytes) {
-        costs_.learn(range_, bytes);
+        // The result of a sorted or filtered list can be far smaller than its pages.
+        costs_.learn(range_, had_full_page_ ? PageCosts::cost_max : bytes);
         page_part_.reset();
         ListMemory& lists = *backend_.shared.lists;
         if (list_->bytes() != 0 || (bytes > ListMemory::small_bytes_max && lists.takes_new_list())) {
@@ -180,6 +184,7 @@ class RangeRead : public std::enable_shared_from_this<RangeRead> {
     ListMemory::ListPtr list_;
     Reservation window_part_, page_part_;
     client::WholeRange whole_;
+    bool had_full_page_ = false;
 };
 
 class ClientPort final : public ClusterPort {
