@@ -2,13 +2,14 @@
 import json
 import sys
 import threading
+import time
 import tomllib
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import websocket
 from etcd3 import etcdrpc
-from rig import PATIENCE_S, ROOT, b64, prefix
+from rig import PATIENCE_S, ROOT, b64, prefix, soon
 from test_shared_watches import revisions, watch
 from test_streams import Watches, stream
 
@@ -97,3 +98,21 @@ def test_requested_progress_covers_completed_writes_and_follows_their_events(clu
     writer.result()
     for completed, progress, before in claims:
         assert progress >= completed and before == [revision for revision in written if revision <= progress]
+
+
+def test_a_progress_request_takes_one_round_trip(cluster, gateway, at_end):
+    """Two round trips can never take less than twice the delay, so a slow machine only needs more attempts."""
+    link = websocket.create_connection(f"ws://127.0.0.1:{gateway.port}/v3/watch", PATIENCE_S, http_no_proxy=["*"])
+    at_end.callback(link.close)
+    link.send(json.dumps({"create_request": prefix("k")}))
+    link.recv()
+    cluster.loyal("net delay all clients 500ms")
+
+    def seconds_for_progress():
+        written = gateway.put("other")
+        began = time.monotonic()
+        link.send(json.dumps({"progress_request": {}}))
+        assert int(json.loads(link.recv())["result"]["header"]["revision"]) == written
+        return time.monotonic() - began
+
+    soon(lambda: 0.45 < seconds_for_progress() < 0.95)
