@@ -156,7 +156,7 @@ void Connection::read() {
             self->received({self->in_.data(), size});
             self->read();
         };
-        self->line_.lane->add(take, size > quick_read_bytes_max);
+        self->line_.lane->add(take, error || size > quick_read_bytes_max);  // Many clients can leave at once.
     };
     tls_ ? tls_->async_read_some(boost::asio::buffer(in_), std::move(done))
          : socket_.async_read_some(boost::asio::buffer(in_), std::move(done));

@@ -8,6 +8,7 @@ namespace loyal::gateway {
 namespace {
 
 constexpr std::size_t streak_max = 16, fresh_fan_out_max = 8;
+constexpr std::size_t new_lane_tasks = 24;  // Enough for a handshake and the first few requests.
 constexpr std::size_t small_job_bytes_max = 32U << 10U, medium_job_bytes_max = 1U << 20U;
 // Few enough to make a worker's queue a round robin of the lanes, and enough for one lane to keep the worker occupied.
 constexpr std::size_t started_jobs_max = 2;
@@ -100,7 +101,7 @@ void Turns::stop() {
     for (JobThread& worker : workers_) {
         worker.clear();
     }
-    for (Round* round : {&shared_, &fresh_, &busy_}) {
+    for (Round* round : rounds()) {
         for (const LanePtr& lane : std::exchange(*round, {})) {
             lane->tasks_.clear();
         }
@@ -120,8 +121,9 @@ void Turns::schedule(Lane& lane) {
     } else if (std::exchange(lane.is_scheduled_, true)) {
         return;
     }
-    Round* round = lane.kind_ != Lane::Kind::connection ? &shared_ : lane.tasks_.front().is_bulk ? &busy_ : &fresh_;
-    lane.is_held_back_ = round == &fresh_ && current_ && fresh_wakes_ == 0;
+    Round* const quick = lane.age_ < new_lane_tasks ? &new_ : &fresh_;
+    Round* round = lane.kind_ != Lane::Kind::connection ? &shared_ : lane.tasks_.front().is_bulk ? &busy_ : quick;
+    lane.is_held_back_ = round == quick && current_ && fresh_wakes_ == 0;
     fresh_wakes_ -= fresh_wakes_ == 0 ? 0U : 1U;
     (lane.is_held_back_ ? busy_ : *round).push_back(lane.shared_from_this());
     if (!current_) {
@@ -137,7 +139,7 @@ void Turns::request_turn() {
 }
 
 bool Turns::run() {
-    const auto has_tasks = [this] { return !shared_.empty() || !fresh_.empty() || !busy_.empty(); };
+    const auto has_tasks = [this] { return !std::ranges::all_of(rounds(), &Round::empty); };
     std::unique_lock lock(mutex_);
     auto posted = std::exchange(posted_, {});
     lock.unlock();
@@ -145,7 +147,7 @@ bool Turns::run() {
         lane->add(std::move(entry.task), entry.is_bulk);
     }
     const bool had_tasks = has_tasks();
-    for (Round* round : {&shared_, &fresh_, &busy_}) {
+    for (Round* round : rounds()) {
         serve(*round);
     }
     lock.lock();
@@ -169,6 +171,7 @@ void Turns::serve(Round& round) {
         Lane::Entry entry = std::move(lane.tasks_.front());
         lane.tasks_.pop_front();
         lane.is_held_back_ = false;
+        ++lane.age_;
         fresh_wakes_ = entry.is_bulk ? 0 : lane.kind_ == Lane::Kind::fan_out ? fresh_fan_out_max : SIZE_MAX;
         std::exchange(entry.task, nullptr)();
         lane.is_scheduled_ = !lane.tasks_.empty();

@@ -1,9 +1,9 @@
 // Turns divides the time of the server's thread between connections. Work waits in *lanes* and runs in short *turns*,
 // between which the server polls its sockets. Work that cannot be divided runs on worker threads.
 //
-// A turn gives equal time to three round robins: the lanes that serve all connections, the connections that were idle
-// and now have little to do, and the busy connections. A keep-alive therefore waits for a turn, and not for a round of
-// all busy connections.
+// A turn gives equal time to four round robins: the lanes that serve all connections, the connections that were idle
+// and now have little to do, the new connections that have little to do, and the busy connections. A keep-alive
+// therefore waits for a turn, and not for a round of all busy connections or of a crowd that has just connected.
 #pragma once
 
 #include <array>
@@ -72,6 +72,7 @@ class Lane : public std::enable_shared_from_this<Lane> {
     std::array<Jobs, worker_count> jobs_;
     std::size_t input_bytes_ = 0;
     std::size_t streak_ = 0;  // The tasks that have run since the lane reached the front of its round robin.
+    std::size_t age_ = 0;     // The tasks that have ever run.
     bool is_scheduled_ = false;
     bool is_held_back_ = false;  // True if it waits among the busy lanes only because of the task that woke it.
 };
@@ -108,15 +109,16 @@ class Turns {
     friend class Lane;
     using Round = std::deque<LanePtr>;
 
+    [[nodiscard]] std::array<Round*, 4> rounds() { return {&shared_, &fresh_, &new_, &busy_}; }
     void schedule(Lane& lane);
     void request_turn();
     void serve(Round& round);
 
     Now now_;
-    Round shared_, fresh_, busy_;
+    Round shared_, fresh_, new_, busy_;
     LanePtr common_ = open(Lane::Kind::shared), current_;
     std::chrono::steady_clock::time_point slice_end_;
-    std::size_t fresh_wakes_ = 0;  // How many more lanes the running task may add to `fresh_`.
+    std::size_t fresh_wakes_ = 0;  // How many more lanes the running task may add to `fresh_` or `new_`.
 
     std::mutex mutex_;  // Guards the next four. Only the server's thread changes `wake_` and `has_stopped_`.
     Task wake_;

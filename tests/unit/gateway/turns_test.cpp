@@ -65,6 +65,19 @@ TEST_F(GatewayTurns, a_quiet_connection_overtakes_a_fan_out_without_starving_it)
     EXPECT_EQ(order_, "awawaw");
 }
 
+TEST_F(GatewayTurns, an_established_connection_overtakes_a_crowd_of_new_ones_without_starving_it) {
+    for (int i = 0; i < 100; ++i) {
+        a_->add([] {});
+    }
+    settle(turns_);
+    for (int i = 0; i < 1'000; ++i) {
+        turns_.open()->add(slow('n'));
+    }
+    a_->add(slow('a'));
+    turns_.run();
+    EXPECT_EQ(order_, "an");
+}
+
 TEST_F(GatewayTurns, a_connection_with_many_small_tasks_gives_way) {
     for (int i = 0; i < 1'000; ++i) {
         a_->add(slow('a'));
