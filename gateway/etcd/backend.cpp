@@ -19,6 +19,8 @@ kvstore::LeaseQuery probe_query() {
 
 // Each window has this size, and as much again for each step of the round trip to the replicas.
 constexpr std::size_t window_cost = 1'024 * RequestWindow::request_cost;
+// The writes' window starts smaller, because a keep-alive is ordered behind all writes in it.
+constexpr std::size_t write_window_cost = 384 * RequestWindow::request_cost;
 constexpr std::uint64_t window_step_ms = 10, window_steps_max = 15;
 // What each step of a transaction adds to its cost, and what a step that can return a whole page adds.
 constexpr std::size_t txn_step_cost = 2U << 10U, txn_page_cost = 32U << 10U;
@@ -38,7 +40,7 @@ Backend::Backend(SharedState& state, client::Client& client, const config::Clust
       cache_(std::make_unique<ReadCache>(*cache_port_, cache_bytes, state.unsent_hit_bytes)),
       cluster_id_(read_big_endian<std::uint64_t>(cluster.cluster_id.view())),
       reads_(std::make_shared<RequestWindow>(state.buffers, window_cost)),
-      writes_(std::make_shared<RequestWindow>(state.buffers, window_cost)),
+      writes_(std::make_shared<RequestWindow>(state.buffers, write_window_cost)),
       large_pages_(std::make_shared<RequestWindow>(state.buffers, window_cost)),
       tick_lane_(state.turns.open(Lane::Kind::fan_out)) {
     auto report = [&count = state.placeholders, whose = user ? fmt::format(" user={:?}", user->name) : "",
@@ -406,7 +408,8 @@ void Backend::tick() {
     const bool in_loss = loss_.observe(client_.connections());
     const std::uint64_t steps = std::min(client_.connections().round_trip_ms / window_step_ms, window_steps_max);
     for (RequestWindow* window : {reads_.get(), writes_.get(), large_pages_.get()}) {
-        window->tick(std::chrono::steady_clock::now(), (1 + steps) * window_cost);
+        const std::size_t base = window == writes_.get() ? write_window_cost : window_cost;
+        window->tick(std::chrono::steady_clock::now(), base + steps * window_cost);
     }
     std::erase_if(need_leader_, [](const auto& call) { return call.second.expired(); });
     const bool is_new_second = ticks_++ % (std::chrono::seconds(1) / tick_interval) == 0;
