@@ -36,9 +36,9 @@ class DiskReserve {
     // could be freed.
     [[nodiscard]] bool give_up_a_part();
     [[nodiscard]] std::uint64_t bytes() const { return bytes_; }
+    [[nodiscard]] std::uint64_t part_bytes() const;
 
  private:
-    [[nodiscard]] std::uint64_t part_bytes() const;
     // Returns true if the reserve file really occupies its size on disk, meaning that it is not sparse. Otherwise
     // truncates the file to zero and returns false.
     [[nodiscard]] bool keeps_only_blocks();

@@ -225,7 +225,11 @@ std::chrono::milliseconds Background::look_at_disk() {
         use = disk_use();
     }
     const auto next = may_fill_soon(use) ? look_for_room_every : look_every;
-    if (!room_.awaited()) {
+    // Freeing garbage needs disk space too. The keeper runs on this thread, so it cannot wait in DiskSpace. The last
+    // part of the reserve stays for the log.
+    if (keeper_.take_space_shortage() && reserve_.bytes() >= 2 * reserve_.part_bytes()) {
+        (void)reserve_.give_up_a_part();
+    } else if (!room_.awaited()) {
         reserve_.fill(may_fill_soon(use) ? DiskReserve::Share::whole : DiskReserve::Share::always);
     }
     clock_record_.write();

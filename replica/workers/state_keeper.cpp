@@ -83,10 +83,14 @@ bool StateKeeper::give_back_room(std::optional<std::uint64_t> worth_evicting) {
         !evicted) {
         upkeep_.write_failed(evicted.error());
     }
-    if (!given && given.error().code == Errc::io) {
+    if (!given && (given.error().code == Errc::io || given.error().code == Errc::disk_full)) {
         upkeep_.write_failed(given.error());
     }
     return given && *given > 0;
+}
+
+bool StateKeeper::take_space_shortage() {
+    return std::exchange(lacks_space_, false);
 }
 
 void StateKeeper::serve(consensus::ReplicaIndex to, const consensus::StateRequest& request) {
@@ -214,6 +218,10 @@ void StateKeeper::root_ready(const kvstore::StateRoot& root) {
 
 void StateKeeper::exit_with(const Error& error) {
     fatal(fatal_code_of(error.code), error.message);
+}
+
+void StateKeeper::upkeep_failed(const Error& error) {
+    lacks_space_ = lacks_space_ || error.code == Errc::disk_full;
 }
 
 void StateKeeper::damage_found(const std::string& why) {

@@ -130,6 +130,8 @@ class StateKeeper final : private RecoveryListener, private UpkeepListener {
     // If `worth_evicting` is set, it evicts the checkpoints if they keep that many bytes of a compaction from being
     // freed.
     [[nodiscard]] bool give_back_room(std::optional<std::uint64_t> worth_evicting = std::nullopt);
+    // Returns true if a write to the active state has failed for lack of disk space since the last call.
+    [[nodiscard]] bool take_space_shortage();
     // Returns the object that defragments and erases the active state, or null while there is no usable state.
     [[nodiscard]] kvstore::Reclaimer* reclaimer() {
         return upkeep_.usable() != nullptr ? &upkeep_.reclaimer() : nullptr;
@@ -157,6 +159,7 @@ class StateKeeper final : private RecoveryListener, private UpkeepListener {
     void root_ready(const kvstore::StateRoot& root) override;
     void damage_found(const std::string& why) override;
     void exit_with(const Error& error) override;
+    void upkeep_failed(const Error& error) override;
 
     [[nodiscard]] consensus::StateChunk part_of(const consensus::StateRequest& request);
     [[nodiscard]] Result<kvstore::StateProof> newest_certified_root() const;
@@ -178,6 +181,7 @@ class StateKeeper final : private RecoveryListener, private UpkeepListener {
     std::weak_ptr<kvstore::Store> store_;  // `recovery_` decides when the store is closed.
     Clock::time_point next_reclaim_;
     ScrubPace scrub_pace_;
+    bool lacks_space_ = false;
 
     mutable std::mutex mutex_;
     KeeperStatus status_;

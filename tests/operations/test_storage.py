@@ -56,11 +56,12 @@ def on_small_disks(tmp_path, at_end, mib, options=""):
     return cluster, disks
 
 
-def fill(disk, leave_mib):
+def fill(disk, leave_mib, at_most_mib=1024):
     space = os.statvfs(disk)
+    size = min(space.f_bavail * space.f_frsize - leave_mib * MIB, at_most_mib * MIB)
     with (disk / "other").open("ab") as other:
         try:
-            os.posix_fallocate(other.fileno(), other.tell(), max(1, space.f_bavail * space.f_frsize - leave_mib * MIB))
+            os.posix_fallocate(other.fileno(), other.tell(), max(1, size))
         except OSError as error:
             assert error.errno == errno.ENOSPC  # A running replica has taken the space first.
 
@@ -163,6 +164,9 @@ def test_fill_back_up_delete_compact_and_write_on_full_disks(tmp_path, at_end):
     assert not any(has_reason(row, "checkpoint_evicted") for row in cluster.status().values())
 
     cluster.loyal(f"compact {cluster.json('del --prefix big/')['revision']}")
+    # The backup's snapshot keeps the values for 10 s. Replica 3 must then use its reserve to free them.
+    await_all(cluster, "the eviction", lambda row: has_reason(row, "checkpoint_evicted"))
+    fill(disks[3], 0, at_most_mib=4)
     await_all(cluster, "free space",
               lambda row: has_reason(row, "checkpoint_evicted") and not has_reason(row, "disk_full"))
     cluster.loyal("put more 1")
