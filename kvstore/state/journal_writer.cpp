@@ -117,7 +117,8 @@ Result<void> JournalWriter::append(const JournalEntry& entry, const std::optiona
         return {};
     }
     const Bytes key = journal_copy_key(entry.key, entry.number), copy = encode_journal_copy(encoded, kept);
-    written_bytes_ += encoded.size() + key.size() + copy.size();
+    constexpr std::size_t key_weight = 8;  // Unlike a value, a key is hashed and written again with its whole leaf.
+    written_bytes_ += encoded.size() + key_weight * key.size() + copy.size();
     return writer_.put_journal_key(key, copy);
 }
 

@@ -130,7 +130,7 @@ TEST(JournalWriter, a_client_is_charged_for_the_bytes_that_its_short_request_add
     const ExecutedBlock block =
         cluster.machine.execute({cluster.in_new_session('x', {Delete{bytes_of("s/"), bytes_of("s0")}}),
                                  cluster.in_new_session('x', {test::put("a", "")})});
-    EXPECT_GT(block.replies.at(0).work_units, 300U);
+    EXPECT_GT(block.replies.at(0).work_units, 1'000U);
     EXPECT_LT(block.replies.at(1).work_units, 100U);
 }
 
