@@ -59,6 +59,19 @@ Result<bool> JournalWriter::can_erase(ByteView key) {
     return has_copy;
 }
 
+Result<bool> JournalWriter::ends_with_erasure(ByteView key) {
+    bool is_erasure = false;
+    const auto visit = [&](ByteView, ByteView content) -> Result<bool> {
+        const Version version = TRY(newest_version(writer_.view(), content));
+        const auto copy = TRY(journal_copy_in(version));
+        is_erasure = copy && copy->entry.kind == JournalEntry::Kind::erasure;
+        return !copy;
+    };
+    const Bytes copies = journal_copies_prefix(key);
+    TRY(writer_.view().walk_keys(copies, end_of_prefix(copies), true, visit));
+    return is_erasure;
+}
+
 // ---- Appending
 
 Result<JournalWriter::Head*> JournalWriter::head_of(const Bytes& prefix) {

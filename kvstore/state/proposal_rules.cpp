@@ -175,7 +175,10 @@ Result<Status> ProposalDesk::plan_erasure(const RecordErasure& erasure) {
     const SealedVersion current = TRY(writer_.sealed_version(erasure.key));
     const bool is_journaled = writer_.journals().covering(erasure.key) != nullptr;
     const bool has_copies = TRY(is_journaled ? writer_.journal().can_erase(erasure.key) : Result<bool>(false));
-    const bool is_begun = resumes_ && is_journaled && !current.exists();  // The first step deletes the record.
+    bool is_begun = resumes_ && is_journaled && !current.exists();  // The first step deletes the record.
+    if (is_begun && has_copies) {
+        is_begun = TRY(writer_.journal().ends_with_erasure(erasure.key));  // No approval covers a later write.
+    }
     if (!is_begun && !current.exists() && !has_copies) {
         return refuse(Status::mismatch, Obstacle::Cause::no_record);
     }

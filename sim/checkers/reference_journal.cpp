@@ -72,6 +72,11 @@ void ReferenceModel::add_entry_and_copy(const Bytes& key, std::uint8_t kind, Byt
     const Bytes entry = add_entry(prefix, kind, with_length(key).raw(fields).view());
     const std::uint64_t number = journals_.at(prefix).entries;
     unerased_[key][number] = with_length(entry).take();
+    if (kind == erasure_entry) {
+        written_since_erasure_.erase(key);
+    } else {
+        written_since_erasure_.insert(key);
+    }
     set_system_key(key_of_copy(key, number), with_length(entry).raw(tail).take(), {});
 }
 

@@ -115,6 +115,7 @@ class ReferenceModel {
     [[nodiscard]] std::uint64_t journal_entries() const { return journal_entries_; }
     void journal_rule(const kvstore::PrefixRule& rule, ByteView nonce);
     [[nodiscard]] bool has_copies_to_erase(const Bytes& key) const { return unerased_.contains(key); }
+    [[nodiscard]] bool is_written_since_erasure(const Bytes& key) const { return written_since_erasure_.contains(key); }
     // Erases up to `budget` copies, and deducts them from it. Returns true if none is left.
     [[nodiscard]] bool erase_copies(const Bytes& key, std::size_t& budget);
 
@@ -207,6 +208,7 @@ class ReferenceModel {
     std::map<Bytes, Journal> journals_;
     // For each key and entry number, what a copy that no erasure has reached yet will hold afterwards.
     std::map<Bytes, std::map<std::uint64_t, Bytes>> unerased_;
+    std::set<Bytes> written_since_erasure_;  // The journaled keys whose newest entry is not an erasure.
     std::uint64_t journal_entries_ = 0;
 };
 

@@ -324,7 +324,8 @@ StoreModel::Refusal StoreModel::plan_deletions(const kvstore::PrefixRule& rule, 
 StoreModel::Refusal StoreModel::check_erasure(const kvstore::RecordErasure& erasure, const Plan& plan) const {
     const kvstore::Item* item = data_.current(erasure.key);
     const bool is_journaled = data_.journal_of(erasure.key) != nullptr;
-    const bool has_begun = plan.resumes && is_journaled && item == nullptr;
+    const bool has_begun =
+        plan.resumes && is_journaled && item == nullptr && !data_.is_written_since_erasure(erasure.key);
     if (item == nullptr && !has_begun && !data_.has_copies_to_erase(erasure.key)) {
         return obstacle(plan, Status::mismatch, Obstacle::Cause::no_record);
     }

@@ -297,6 +297,23 @@ TEST(JournalWriter, many_or_large_versions_are_erased_in_bounded_steps) {
     }
 }
 
+TEST(JournalWriter, a_resumed_erasure_does_not_reach_a_value_that_was_written_after_its_first_step) {
+    JournaledCluster cluster(false);
+    cluster.start();
+    for (int i = 0; i < 5; ++i) {
+        cluster.by('x', test::put("s/k", std::string(journal_erasure_bytes_max / 4, 'v')));
+    }
+    const ProposalStep step = cluster.erasing("s/k");
+    ASSERT_EQ(cluster.status('x', step), Status::ok);
+    ASSERT_EQ(cluster.status('y', test::approval_of(step)), Status::ok);
+    ASSERT_EQ(cluster.status('x', test::put("s/k", "later")), Status::ok);
+    ASSERT_EQ(cluster.status('x', test::del("s/k")), Status::ok);
+    EXPECT_EQ(cluster.status('y', test::approval_of(step)), Status::mismatch);
+    EXPECT_EQ(std::ranges::count(cluster.history("s/k"), "later"), 1);
+    EXPECT_EQ(cluster.erase("s/k"), 1);
+    EXPECT_EQ(std::ranges::count(cluster.history("s/k"), "stripped"), 6);
+}
+
 // ---- Permissions
 
 TEST(JournalKeys, entries_need_the_whole_prefix_or_the_auditor_role_and_copies_need_their_key) {
