@@ -8,6 +8,7 @@
 #include "client/long_keys.h"
 #include "crypto/canonical.h"
 #include "kvstore/operation/limit_errors.h"
+#include "kvstore/operation/operation_codec.h"
 #include "kvstore/operation/prefix_rules.h"
 
 namespace loyal::client {
@@ -46,6 +47,13 @@ WriteResult still_being_sent(const Patience& patience) {
                  ", but it is still being sent together with another one; it may be applied in the next few minutes: "
                  "read before you repeat it";
     return result;
+}
+
+// Replicas without disk space reject a delete in a journal, and with it the keep-alives in the same envelope.
+bool may_delete_keys(const Asked& asked) {
+    using Kind = kvstore::OperationKind;
+    const auto kind = static_cast<Kind>(asked.encoded.front());
+    return asked.takes_no_room && (kind == Kind::erase || kind == Kind::compare_and_set || kind == Kind::txn);
 }
 
 // Returns true if the writes would make a large envelope (SentEnvelope::is_large).
@@ -218,10 +226,11 @@ SessionWrites::Stream& SessionWrites::add_stream() {
 void SessionWrites::launch() {
     if (cluster_.refuses_writes()) {
         const bool deletes_too = cluster_.refuses_deletes();
-        fail_waiting(std::to_string(count_of(cluster_.full())) + " of " + std::to_string(cluster_.quorum.n) +
-                         " replicas reject writes because they are out of disk space (disk_full)" +
-                         (deletes_too ? "" : "; delete keys or compact the history, which is still allowed"),
-                     deletes_too);
+        fail_waiting(
+            std::to_string(count_of(cluster_.full())) + " of " + std::to_string(cluster_.quorum.n) +
+                " replicas reject writes because they are out of disk space (disk_full)" +
+                (deletes_too ? "" : "; delete keys outside journals or compact the history, which is still allowed"),
+            deletes_too);
     }
     while (!waiting_.empty() && !could_pass_earlier(waiting_.front()) && may_launch()) {
         Stream* stream = choose_stream();
@@ -245,7 +254,7 @@ std::vector<Asked> SessionWrites::next_batch() {
     std::vector<Asked> batch;
     std::size_t bytes = 0;
     const bool queries = waiting_.front().is_query;
-    const bool takes_no_room = waiting_.front().takes_no_room;
+    const bool takes_no_room = waiting_.front().takes_no_room, deletes = may_delete_keys(waiting_.front());
     const auto primary = cluster_.primary();
     const bool lacks_space = cluster_.refuses_writes() || (primary && (cluster_.full() & bit_of(*primary)) != 0);
     const std::size_t count_max = queries ? queries_per_envelope_max : operations_max();
@@ -255,7 +264,9 @@ std::vector<Asked> SessionWrites::next_batch() {
     while (!waiting_.empty() && batch.size() < count_max) {
         Asked& next = waiting_.front();
         const bool fits = batch.empty() || bytes + next.encoded.size() <= bytes_target;
-        const bool same_kind = next.is_query == queries && (!lacks_space || next.takes_no_room == takes_no_room);
+        const bool same_kind =
+            next.is_query == queries &&
+            (!lacks_space || (next.takes_no_room == takes_no_room && may_delete_keys(next) == deletes));
         // An operation that the cluster does not support yet would invalidate its whole envelope.
         const bool alone = next.alone || next.feature_version > feature_version_;
         const bool is_held =

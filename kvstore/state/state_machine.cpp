@@ -25,6 +25,23 @@ using consensus::Envelope;
 using consensus::Height;
 using consensus::Seq;
 
+// Returns true if an operation can delete a journaled key, which grows the journal permanently.
+struct DeletesJournaledKey {
+    const JournalList& journals;
+
+    bool operator()(const Delete& erase) const {
+        const auto next = std::ranges::upper_bound(journals.prefixes, erase.key, KeyLess());
+        return journals.covering(erase.key) != nullptr ||
+               (erase.end && next != journals.prefixes.end() && (erase.end->empty() || KeyLess()(*next, *erase.end)));
+    }
+    bool operator()(const CompareAndSet& cas) const { return !cas.value && journals.covering(cas.key) != nullptr; }
+    bool operator()(const Txn& txn) const {
+        const auto deletes = [this](const TxnOperation& each) { return std::visit(*this, each); };
+        return std::ranges::any_of(txn.then, deletes) || std::ranges::any_of(txn.otherwise, deletes);
+    }
+    bool operator()(const auto& /*other*/) const { return false; }
+};
+
 // Returns true if the first block of the next epoch changes clients. New approvers cannot trigger that block with a
 // write of their own (rule G3), and a policy and its actions must take effect in an idle cluster too (G21).
 bool epoch_needs_block(const LiveState& live) {
@@ -257,7 +274,7 @@ bool StateMachine::needs_disk_space(const Operation& operation) const {
         shorten_bounds(shortened);
         return has_long_key(shortened);
     };
-    return !takes_no_room(operation) ||
+    return !takes_no_room(operation) || std::visit(DeletesJournaledKey{live_.journals}, operation) ||
            (!options_.formats.tree_from && has_long_key(operation) && has_long_single_key(operation));
 }
 

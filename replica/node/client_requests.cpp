@@ -23,7 +23,7 @@ constexpr const char* other_epoch_now =
     "this replica is not serving the client's epoch because of a membership change; try again";
 constexpr const char* only_deletes_now =
     "this replica is low on disk space or over a quota, and accepts only writes that free space (del, compact, lease "
-    "revoke)";
+    "revoke), which a delete in a journal does not";
 
 std::size_t admission_bytes_of(const consensus::Envelope& envelope) {
     return std::max(envelope.bytes.size(), ClientRequests::admission_bytes_min);

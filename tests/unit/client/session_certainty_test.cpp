@@ -195,6 +195,18 @@ TEST_F(SessionWriteFull, puts_and_deletes_are_separated_for_a_full_primary_but_n
     EXPECT_EQ(operations_in_first_envelope(), 1);
 }
 
+TEST_F(SessionWriteFull, a_keep_alive_does_not_share_an_envelope_with_deletes) {
+    cluster.connect_all();
+    takes_deletes = true;
+    announce(0);
+    const kvstore::Delete erase{bytes_of("k")};
+    for (const kvstore::Operation& operation : std::vector<kvstore::Operation>{
+             erase, kvstore::Txn{{}, {erase}, {}}, kvstore::LeaseKeepAlive{kvstore::LeaseId(1)}}) {
+        cluster.session.write(operation, cluster.now_ms, [](const WriteResult&) {});
+    }
+    EXPECT_EQ(cluster.take_envelopes().at(0).second.count, 2);
+}
+
 TEST_F(SessionWriteFull, a_write_sent_before_the_disks_filled_is_maybe_applied) {
     const consensus::Envelope envelope = launched();
     for (std::size_t i = 0; i < 4; ++i) {

@@ -338,6 +338,20 @@ TEST(JournalKeys, entries_need_the_whole_prefix_or_the_auditor_role_and_copies_n
 
 // ---- Quotas
 
+TEST(JournalWriter, a_delete_that_can_reach_a_journal_needs_disk_space) {
+    JournaledCluster cluster;
+    cluster.start();
+    const auto needs_space = [&](const Operation& operation) {
+        return !must(cluster.machine->admit(cluster.in_new_session('x', {operation}))).takes_no_room;
+    };
+    const auto between = [](const char* begin, const char* end) { return Delete{bytes_of(begin), bytes_of(end)}; };
+    EXPECT_TRUE(needs_space(test::del("s/k")));
+    EXPECT_TRUE(needs_space(CompareAndSet{bytes_of("s/k"), bytes_of("v")}));
+    EXPECT_TRUE(needs_space(between("a", "")));
+    EXPECT_TRUE(needs_space(Txn{{}, {}, {Txn{{}, {between("a", "s/a")}, {}}}}));
+    EXPECT_FALSE(needs_space(Txn{{}, {test::del("s"), between("a", "s/"), between("s0", "")}, {}}));
+}
+
 TEST(JournalWriter, a_guest_pays_for_its_copies_until_they_are_erased_and_can_always_delete) {
     JournaledCluster cluster;
     cluster.start(test::rule_on("a/", seal_creator_only));
