@@ -15,11 +15,18 @@ constexpr std::size_t tally_entry_bytes = 16;
 constexpr std::size_t session_node_bytes = 160;
 constexpr std::size_t session_operation_bytes = 120;
 
+// Only a few long keys fit in a node of the tree, so flushing them takes far more time and memory than their size
+// suggests, and a larger batch saves nothing. They count several times, so that they are flushed sooner.
+std::size_t key_weight(ByteView key) {
+    constexpr std::size_t short_key_bytes_max = 512, extra_weight = 12;
+    return key.size() + (key.size() > short_key_bytes_max ? extra_weight * (key.size() - short_key_bytes_max) : 0);
+}
+
 }  // namespace
 
 void Overlay::put(StateTable table, ByteView key, Bytes content) {
     const ChangedRecords::Entry entry = active_.table(table).at(HashedKey(key));
-    active_.bytes += content.size() + (entry.is_new ? record_bytes + key.size() : 0);
+    active_.bytes += content.size() + (entry.is_new ? record_bytes + key_weight(key) : 0);
     active_.bytes -= entry.content ? entry.content->size() : 0;
     entry.content = std::move(content);
     empty_spans(table).split_at(key);
@@ -30,7 +37,7 @@ void Overlay::put(StateTable table, ByteView key, Bytes content) {
 
 void Overlay::erase(StateTable table, ByteView key) {
     const ChangedRecords::Entry entry = active_.table(table).at(HashedKey(key));
-    active_.bytes += entry.is_new ? record_bytes + key.size() : 0;
+    active_.bytes += entry.is_new ? record_bytes + key_weight(key) : 0;
     active_.bytes -= entry.content ? entry.content->size() : 0;
     entry.content.reset();
 }
