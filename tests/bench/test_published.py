@@ -21,7 +21,7 @@ from versus.parts.catalogue import PARTS, PUBLISHED
 from versus.parts.effort import Effort
 from versus.parts.gateway import Gateway, gateway_points
 from versus.parts.state import SHAPES, point_of
-from versus.published import BLOCKS, PERFORMANCE, README
+from versus.published import BLOCKS, PERFORMANCE, README, README_ROWS
 from versus.report import PartReport, Report
 from versus.systems import ETCD, LOYAL, TREE, Contender, Place
 from versus.turns import Point, add_measured, in_turns
@@ -187,7 +187,7 @@ def test_a_cached_row_starts_with_a_full_cache_or_says_that_it_did_not(monkeypat
 
 
 def test_the_cold_figures_come_first_and_the_cached_ones_last():
-    kinds = [line.split()[1] for line in BLOCKS[PERFORMANCE]["gateway"](sample("gateway")).splitlines()[2:]]
+    kinds = [line.split()[1] for line in BLOCKS["gateway"](sample("gateway")).splitlines()[2:]]
     assert kinds[:4] == ["Cold"] * 4 and kinds[-4:] == ["Cached"] * 4
 
 
@@ -225,20 +225,27 @@ def test_a_comparison_shows_medians_and_the_ratios_of_each_round():
     )
 
 
-def test_the_readme_pairs_the_writes_and_reads_of_each_load():
-    writes, reads = (compared([p for p in NATIVE if p.load.mix == mix], loyal=(rate,))
-                     for mix, rate in (("write", 100), ("read", 600)))
-    writes.all.update(reads.all)
-    lines = published.native_summary(writes).splitlines()
-    assert "| 64 callers in 64 clients, 256 bytes | 0.50 | 3.00 |" in lines
-    assert "| 64 callers in 1 client, 16 KiB | 0.50 | 3.00 |" in lines
+def test_the_readme_has_one_unbroken_table_of_the_published_rows():
+    section = (TREE / README).read_text().split("## Performance\n")[1].split("\n## ")[0]
+    (lines,) = [paragraph.splitlines() for paragraph in section.split("\n\n") if "|" in paragraph]
+    assert all(line.count("|") == 5 for line in lines)
+    assert [line.split("|")[1].strip() for line in lines[2:]] == [row for part in README_ROWS.values() for row in part]
+
+
+@pytest.mark.parametrize(
+    "name, cells",
+    [("wan", ["1.00/s | 2.00/s | 0.50 |", "1.00 ms | 2.00 ms |  |"]), ("failover", ["1.00 s | not measured |  |"])],
+)
+def test_readme_rows_have_units_and_only_throughputs_have_a_ratio(name, cells):
+    found = published.readme_rows(PartReport(name, "", Effort(1, 1), 1, sample(name)))
+    assert [row.split(" | ", 1)[1] for row in found.values()] == cells
 
 
 @pytest.mark.parametrize("result, note", [(measured(5, errors=3), "3 operations"), (measured(0), "no operation")])
 def test_failures_are_published_with_the_figures(result, note):
     figures = Figures()
     add_measured(figures, Point("writes", Load()), LOYAL, result)
-    text = published.block(PERFORMANCE, PartReport("clients", "", Effort(1, 1), 1, figures))
+    text = published.block(Report("", "", ""), PartReport("clients", "", Effort(1, 1), 1, figures))
     assert note in text and " / failed |" in text
 
 
@@ -276,18 +283,64 @@ def test_only_the_named_block_is_replaced():
         published.with_block(page, "three", "new")
 
 
-@pytest.mark.parametrize("name", PUBLISHED)
-def test_every_published_part_reaches_the_real_pages(name, tmp_path):
+@pytest.fixture
+def tree(tmp_path):
+    """Returns a directory with copies of the real pages."""
     (tmp_path / PERFORMANCE).parent.mkdir(parents=True)
-    for page in BLOCKS:
+    for page in (PERFORMANCE, README):
         shutil.copy(TREE / page, tmp_path / page)
+    return tmp_path
+
+
+def other_text(root, names):
+    """Returns both pages without the blocks and rows of the named parts."""
+    performance, readme = (root / PERFORMANCE).read_text(), (root / README).read_text()
+    for name in names:
+        performance = published.with_block(performance, name, "")
+        for row in README_ROWS.get(name, {}):
+            readme = published.with_row(readme, row, "")
+    return performance, readme
+
+
+@pytest.mark.parametrize("name", PUBLISHED)
+def test_every_published_part_changes_only_its_own_block_and_rows(name, tree):
     part = PartReport(name, "", PARTS[name].published, 1, sample(name))
-    published.publish(Report("", "", "9.9.9"), part, tmp_path, tmp_path)
-    text = (tmp_path / PERFORMANCE).read_text()
-    assert (tmp_path / f"performance-{name}.md").read_text() in text and "etcd 9.9.9" in text
-    assert text.count("Measured with etcd") >= 1 + (name in published.OWN_SETUP)
-    if name in BLOCKS[README]:
-        assert (tmp_path / f"README-{name}.md").read_text() in (tmp_path / README).read_text()
+    published.publish(Report("", "", "9.9.9"), part, tree, tree)
+    text = (tree / PERFORMANCE).read_text()
+    assert (tree / f"performance-{name}.md").read_text() in text and text.count("etcd 9.9.9") == 1
+    if name in README_ROWS:
+        assert (tree / f"README-{name}.md").read_text() in (tree / README).read_text()
+    assert other_text(tree, [name]) == other_text(TREE, [name])
+
+
+def test_measuring_the_gateway_on_another_machine_updates_both_pages_and_relabels_no_other_part(tree, monkeypatch):
+    figures = sample("gateway")
+    for rate, row in enumerate(("read-4k-cold", "list-cold", "write-1-in-1", "write-64-in-64"), 2):
+        figures.all.update(compared([gateway_points(1)[row]], loyal=(100 * rate,)).all)
+    for name, result in (("gateway", figures), ("gateway-floods", sample("gateway-floods"))):
+        monkeypatch.setitem(PARTS, name, replace(PARTS[name], run=lambda *_, each=result: each))
+    monkeypatch.setattr(command_line, "TREE", tree)
+    words = "published gateway gateway-floods --rounds 2 --write-docs --out".split()
+    chosen = command_line.arguments([*words, str(tree)])
+    report = replace(Report("", "", "9.9.9"), machine="99 cores")
+    assert command_line.run_parts(command_line.parts_to_run(chosen), Place(tree, tree), chosen, report) == []
+    assert (
+        "| etcd clients: 64 readers, uncached, 4 KiB values | 200/s | 200/s | 1.00 |\n"
+        "| etcd client: 1 reader, uncached lists of 500 × 4 KiB | 300/s | 200/s | 1.50 |\n"
+        "| etcd client: 1 writer | 400/s | 200/s | 2.00 |\n"
+        "| etcd clients: 64 writers | 500/s | 200/s | 2.50 |\n"
+    ) in (tree / README).read_text()
+    text = (tree / PERFORMANCE).read_text()
+    assert "| Writes, 1 caller in 1 client | 400 / 200 | 2.00 |" in text and "| `json.lists` | 1.00 |" in text
+    assert text.count("Medians of 2 rounds of 10 s. Setup: 99 cores, etcd 9.9.9.") == 2
+    assert other_text(tree, ["gateway", "gateway-floods"]) == other_text(TREE, ["gateway", "gateway-floods"])
+
+
+def test_a_missing_readme_row_fails_before_a_page_is_changed(tree):
+    (tree / README).write_text("no table\n")
+    with pytest.raises(ValueError, match="Three continents"):
+        published.publish(Report("", "", ""), PartReport("wan", "", Effort(1, 1), 1, sample("wan")), tree, tree)
+    assert (tree / PERFORMANCE).read_text() == (TREE / PERFORMANCE).read_text()
 
 
 def test_a_failed_part_keeps_the_results_of_the_other_parts(tmp_path, monkeypatch):

@@ -1,5 +1,7 @@
-"""Formats the results of `script/bench published` as Markdown, and puts them into the pages that show them. A page
-marks the place of a part's results with the lines `<!-- bench: PART -->` and `<!-- /bench -->`."""
+"""Formats the results of `script/bench published` as Markdown, and puts them into the pages that show them.
+
+The performance page marks a part's block with the lines `<!-- bench: PART -->` and `<!-- /bench -->`. The README's rows
+are found by their first cell, because a comment between two rows would end the table."""
 import re
 from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
@@ -7,7 +9,6 @@ from statistics import median
 
 from versus import words
 from versus.figures import Figure, Figures, spread_of
-from versus.load import Load
 from versus.parts import failover, independent, size
 from versus.parts.gateway import LISTS, gateway_points
 from versus.parts.gateway_floods import KEEP_ALIVE_TAIL
@@ -17,9 +18,27 @@ from versus.turns import BUSIEST_CPU, MEDIAN, RATE, TOTAL_CPU
 from versus.wan import cases
 
 PERFORMANCE, README = "docs/reference/performance.md", "README.md"
-SETUP = "setup"  # the block that describes the machine, and belongs to no part
-# The parts that name their machine themselves, and so can be measured on another.
-OWN_SETUP = ("independent", "gateway", "gateway-floods")
+
+# The README's table: for each part, the name of each row with the group and the point of its figure.
+# The point is None if the group has only one figure.
+README_ROWS: dict[str, dict[str, tuple[str, str | None]]] = {
+    "gateway": {
+        "etcd clients: 64 readers, uncached, 4 KiB values": ("cold reads of 4 KiB" + RATE, "64 callers in 64 clients"),
+        "etcd client: 1 reader, uncached lists of 500 × 4 KiB": (f"cold {LISTS}{RATE}", "1 caller in 1 client"),
+        "etcd client: 1 writer": ("writes" + RATE, "1 caller in 1 client"),
+        "etcd clients: 64 writers": ("writes" + RATE, "64 callers in 64 clients"),
+    },
+    "independent": {
+        "Native clients: 64 independent readers": ("reads" + RATE, "4 replicas / 3 nodes, 64 callers in 64 clients"),
+        "Native clients: 64 independent writers": ("writes" + RATE, "4 replicas / 3 nodes, 64 callers in 64 clients"),
+    },
+    "clients": {"Native client shared by 64 writers": ("writes" + RATE, "64 callers in 1 client")},
+    "wan": {
+        "Three continents: native client shared by 64 writers": (cases.SMALL_ROW.what, None),
+        "Three continents: latency of one write": (cases.LONE_ROW.what, None),
+    },
+    "failover": {"Failover: write pause after `kill -9` of the primary": (failover.KILLED, None)},
+}
 
 
 def table(heading: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
@@ -130,81 +149,49 @@ def wide_area(figures: Figures) -> str:
     return table(["Case", LOYAL, ETCD], rows)
 
 
-def native_summary(figures: Figures) -> str:
-    rows = [
-        [
-            f"{rate.point},{what.removeprefix('writes').removeprefix(' of') or ' 256 bytes'}",
-            median_ratio(rate),
-            median_ratio(figures.all[what.replace("writes", "reads") + RATE, rate.point]),
-        ]
-        for what, rate in rates(figures)
-        if what.startswith("writes")
-    ]
-    return table(["Load and value size", "Writes", "Linearizable reads"], rows)
-
-
-def gateway_summary(figures: Figures) -> str:
-    points = gateway_points(1)
-
-    def ratio(row: str) -> str:
-        return median_ratio(figures.all[points[row].what + RATE, points[row].label])
-
-    return (
-        f"Through the gateway, {Load(clients=64).who()} reach {ratio('read-cold')} of etcd's throughput for cold "
-        f"(uncached) small reads, {ratio('read-16k-cold')} for cold reads of 16 KiB, and {ratio('write-64-in-64')} for "
-        f"small writes. One caller reaches {ratio('list-cold')} for cold {LISTS}, {ratio('update-4k')} for guarded "
-        f"updates of 4 KiB, and {ratio('watch')} for writes to 1,000 watchers. With every read cached, which is rare, "
-        f"those reads and lists reach {ratio('read-repeated')}, {ratio('read-16k-repeated')} and "
-        f"{ratio('list-repeated')}."
-    )
-
-
-def failover_summary(figures: Figures) -> str:
-    killed, slow = (cell(figures.groups()[event][0], LOYAL) for event in (failover.KILLED, failover.SLOW))
-    return (
-        f"After `kill -9` of the primary, writes resume in {killed} s. A deliberately slow primary is replaced in "
-        f"{slow} s."
-    )
-
-
-def wide_area_summary(figures: Figures) -> str:
-    lone, small, large = (figures.groups()[row.what][0] for row in (cases.LONE_ROW, cases.SMALL_ROW, cases.LARGE_ROW))
-    return (
-        f"With members on three continents, a write takes {cell(lone, LOYAL)} ms against etcd's {cell(lone, ETCD)} ms. "
-        f"There, {Load().who()} reach {median_ratio(small)} of etcd's write throughput with small values, and "
-        f"{median_ratio(large)} with values of 16 KiB."
-    )
-
-
-BLOCKS: dict[str, dict[str, Callable[[Figures], str]]] = {
-    PERFORMANCE: {
-        "clients": comparison,
-        "independent": independent_clients,
-        "gateway": cold_first,
-        "gateway-floods": flooded_gateway,
-        "state": comparison,
-        "keys": sizes,
-        "failover": failover_times,
-        "wan": wide_area,
-    },
-    README: {
-        "clients": native_summary,
-        "gateway": gateway_summary,
-        "failover": failover_summary,
-        "wan": wide_area_summary,
-    },
+BLOCKS: dict[str, Callable[[Figures], str]] = {
+    "clients": comparison,
+    "independent": independent_clients,
+    "gateway": cold_first,
+    "gateway-floods": flooded_gateway,
+    "state": comparison,
+    "keys": sizes,
+    "failover": failover_times,
+    "wan": wide_area,
 }
 
 
-def block(page: str, part: PartReport) -> str:
-    """Returns a part's Markdown for a page. The performance page also says how long it ran, and what failed."""
-    text = BLOCKS[page][part.name](part.figures)
-    if page != PERFORMANCE:
-        return text
+def block(report: Report, part: PartReport) -> str:
+    """Returns a part's Markdown for the performance page, with how long it ran, what failed, and on which machine."""
     runs = "One run" if part.effort.rounds == 1 else f"Medians of {part.effort.rounds} rounds"
     # The duration of a failover is the result, and not a setting.
     length = "" if part.name == "failover" else f" of {part.effort.seconds:g} s"
-    return f"{text}\n\n" + " ".join([f"{runs}{length}.", *part.figures.notes])
+    setup = f"Setup: {report.machine}, etcd {report.etcd}."
+    return f"{BLOCKS[part.name](part.figures)}\n\n" + " ".join([f"{runs}{length}.", *part.figures.notes, setup])
+
+
+def readme_row(name: str, figure: Figure) -> str:
+    """Only throughputs get a ratio, so that a ratio below 1 always means that etcd is faster."""
+    is_rate = figure.unit.endswith("/s")
+    unit = "/s" if is_rate else f" {figure.unit}"
+    loyal, etcd = (cell(figure, each) + unit if each in figure.values else "not measured" for each in (LOYAL, ETCD))
+    return f"| {name} | {loyal} | {etcd} | {median_ratio(figure) if is_rate else ''} |"
+
+
+def readme_rows(part: PartReport) -> dict[str, str]:
+    """Returns a part's lines of the README's table, by row name."""
+    return {
+        name: readme_row(name, part.figures.all[group, point] if point else part.figures.groups()[group][0])
+        for name, (group, point) in README_ROWS.get(part.name, {}).items()
+    }
+
+
+def with_row(text: str, name: str, row: str) -> str:
+    """Returns the text of a page with a new line for the table row whose first cell is `name`."""
+    changed, found = re.subn(rf"(?m)^\| {re.escape(name)} \|.*$", lambda _: row, text)
+    if found != 1:
+        raise ValueError(f"expected one table row named {name!r}, found {found}")
+    return changed
 
 
 def with_block(text: str, name: str, content: str) -> str:
@@ -216,20 +203,22 @@ def with_block(text: str, name: str, content: str) -> str:
     return changed
 
 
-def rewrite(page: Path, name: str, content: str) -> None:
-    page.write_text(with_block(page.read_text(encoding="utf-8"), name, content), encoding="utf-8")
+def show(page: str, part: PartReport, content: str, out: Path) -> None:
+    print(f"{page}, {part.name} ({part.seconds:.0f} s):\n\n{content}\n", flush=True)
+    (out / f"{Path(page).stem}-{part.name}.md").write_text(content + "\n", encoding="utf-8")
 
 
 def publish(report: Report, part: PartReport, out: Path, tree: Path | None) -> None:
     """Prints a part's Markdown and saves it in `out`. If `tree` is given, also rewrites the pages in it."""
-    setup = f"Measured with etcd {report.etcd}, on a machine with {report.machine}."
-    for page in BLOCKS:
-        if part.name not in BLOCKS[page]:
-            continue
-        content = block(page, part) + (f" {setup}" if part.name in OWN_SETUP else "")
-        print(f"{page}, {part.name} ({part.seconds:.0f} s):\n\n{content}\n", flush=True)
-        (out / f"{Path(page).stem}-{part.name}.md").write_text(content + "\n", encoding="utf-8")
-        if tree is not None:
-            rewrite(tree / page, part.name, content)
-            if part.name not in OWN_SETUP:
-                rewrite(tree / page, SETUP, setup)
+    content = block(report, part)
+    show(PERFORMANCE, part, content, out)
+    if rows := readme_rows(part):
+        show(README, part, "\n".join(rows.values()), out)
+    if tree is None:
+        return
+    pages = {page: (tree / page).read_text(encoding="utf-8") for page in (PERFORMANCE, README)}
+    pages[PERFORMANCE] = with_block(pages[PERFORMANCE], part.name, content)
+    for name, row in rows.items():
+        pages[README] = with_row(pages[README], name, row)
+    for page, text in pages.items():
+        (tree / page).write_text(text, encoding="utf-8")
