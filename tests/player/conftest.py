@@ -154,8 +154,10 @@ class Page:
         for old in self.downloads.iterdir():
             old.unlink()
         self.press(button)
-        complete = (".toml", ".html", ".json")
-        return soon(lambda: [file for file in self.downloads.iterdir() if file.suffix in complete], button)[0]
+
+        def is_complete(file):  # Chromium reserves the name with an empty file, which the download then replaces.
+            return file.suffix in (".toml", ".html", ".json") and file.stat().st_size > 0
+        return soon(lambda: list(filter(is_complete, self.downloads.iterdir())), button)[0]
 
     def errors(self):
         return [entry["message"] for entry in self.driver.get_log("browser") if entry["level"] == "SEVERE"]
