@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <deque>
+#include <map>
 
 #include "client/proof/journal_cursor.h"
 
@@ -66,6 +67,38 @@ JournalAnswer<JournalChange> entry_of_copy(client::Client& client, ByteView pref
         return inconsistent(entry_name(name->number) + " differs from its copy");
     }
     return change;
+}
+
+// Returns those copies of the puts in `changes` that range reads find cheaply, by entry number. Copies are adjacent if
+// their keys are numbered in sequence, or if one key changes often. Otherwise, this gives up after one small read.
+std::map<std::uint64_t, kvstore::Item> read_adjacent_copies(client::Client& client,
+                                                            const std::vector<JournalChange>& changes) {
+    constexpr std::uint32_t first_read_items = 32;
+    std::map<std::string, std::uint64_t, std::less<>> wanted;
+    for (const JournalChange& change : changes) {
+        if (const kvstore::JournalEntry& entry = change.entry; entry.kind == kvstore::JournalEntry::Kind::put) {
+            wanted.emplace(string_of(kvstore::journal_copy_key(entry.key, entry.number)), entry.number);
+        }
+    }
+    std::map<std::uint64_t, kvstore::Item> found;
+    std::size_t items = 0, bytes = 0;
+    while (wanted.size() >= first_read_items && 4 * found.size() >= items && bytes < value_bytes_ahead) {
+        kvstore::Range range{bytes_of(wanted.begin()->first), kvstore::key_after(view_of(wanted.rbegin()->first))};
+        range.limit = items == 0 ? first_read_items : static_cast<std::uint32_t>(wanted.size());
+        auto page = page_of(client.read_sync(range, {.raw_values = true}));
+        if (!page || page->items.empty()) {
+            break;  // The reads of the single copies report the cause.
+        }
+        items += page->items.size();
+        for (kvstore::Item& item : page->items) {
+            bytes += item.key.size() + item.value.size();
+            if (const auto match = wanted.find(text_of(item.key)); match != wanted.end()) {
+                found.emplace(match->second, std::move(item));
+                wanted.erase(match);
+            }
+        }
+    }
+    return found;
 }
 
 }  // namespace
@@ -170,22 +203,33 @@ JournalAnswer<void> JournalReader::read_page(JournalPosition& position, std::uin
     const auto needs_copy = [this](const JournalChange& change) {
         return values_ == JournalValues::included && change.entry.kind == kvstore::JournalEntry::Kind::put;
     };
+    std::map<std::uint64_t, kvstore::Item> adjacent;
+    if (values_ == JournalValues::included) {
+        adjacent = read_adjacent_copies(*client_, changes);
+    }
     std::deque<std::future<client::ReadResult>> copies;
+    const auto take_copy = [&](std::uint64_t number) -> JournalAnswer<JournalChange> {
+        if (const auto found = adjacent.find(number); found != adjacent.end()) {
+            return decode_journal_record(found->second).map_error(inconsistency_of);
+        }
+        client::ReadResult result = copies.front().get();
+        copies.pop_front();
+        return record_in(std::move(result), "the copy of " + entry_name(number));
+    };
     std::size_t window = 1, largest = 1;
     auto ahead = changes.begin();
     for (JournalChange& listed : changes) {
         // The window is refilled by halves, so that the requests share packets.
         for (const bool refills = copies.size() <= window / 2;
              refills && ahead != changes.end() && copies.size() < window; ++ahead) {
-            if (needs_copy(*ahead)) {
+            if (needs_copy(*ahead) && !adjacent.contains(ahead->entry.number)) {
                 const kvstore::Range copy{kvstore::journal_copy_key(ahead->entry.key, ahead->entry.number)};
                 copies.push_back(client_->read(copy, client::CallOptions{.raw_values = true}));
             }
         }
         JournalChange change = std::move(listed);
         if (needs_copy(change)) {
-            JournalChange copy = TRY(record_in(copies.front().get(), "the copy of " + entry_name(change.entry.number)));
-            copies.pop_front();
+            JournalChange copy = TRY(take_copy(change.entry.number));
             if (copy.hash != change.hash) {
                 return inconsistent(entry_name(change.entry.number) + " differs from its copy");
             }

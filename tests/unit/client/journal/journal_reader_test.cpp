@@ -235,6 +235,31 @@ TEST_F(JournalReading, the_cost_depends_on_the_new_entries_only) {
     EXPECT_EQ(reads(), 4U);
 }
 
+TEST_F(JournalReading, adjacent_values_are_read_in_pages_and_still_verified) {
+    const auto numbered = [](const std::string& value) {
+        JournalState state;
+        state.append(Kind::rule);
+        for (int i = 100; i < 400; ++i) {
+            state.append(Kind::put, "p/" + std::to_string(i), value + std::to_string(i));
+        }
+        return state;
+    };
+    JournalState state = numbered("p/");
+    const auto read_all = [&] {
+        JournalPosition position;
+        return outcome(reader_of(state).read_page(position, state.head.number, [](JournalChange& change) {
+            EXPECT_EQ(change.value.value_or(Bytes()), change.entry.key);
+        }));
+    };
+    EXPECT_EQ(read_all(), "ok");
+    EXPECT_LT(reads(), 250U);
+    const std::string copy = JournalState::copy("p/110", 12);
+    state.keys[copy] = numbered("forged").keys[copy];
+    EXPECT_EQ(read_all(), "entry 12 differs from its copy");
+    state.keys.erase(copy);
+    EXPECT_EQ(read_all(), "the copy of entry 12 is missing");
+}
+
 TEST_F(JournalReading, skips_fake_entries_that_predate_the_journal) {
     JournalState state = honest_journal();
     for (const std::uint64_t number : {3U, 7U, 8U, 9U, 10U}) {
