@@ -500,11 +500,11 @@ void Executor::handle(ReadTask& task) {
     }
     const std::size_t bytes = answer ? answer->result.size() : 0;
     answer_bytes_.fetch_add(bytes, std::memory_order_relaxed);
-    const std::size_t read_bytes = answer ? bytes + answer->withheld_bytes : 0;
-    if (here_ && read_bytes > short_answer_bytes) {
+    const std::size_t full_bytes = answer ? bytes + answer->withheld_bytes : 0;
+    if (here_ && full_bytes > short_answer_bytes) {
         not_here_yet_ = std::chrono::steady_clock::now() + not_here_for;
     }
-    rest_after(task.charge, flow_of(task), took(), read_bytes);
+    rest_after(task.charge, flow_of(task), took(), full_bytes);
     finish(
         ReadDone{task.link, std::move(task.request), task.lock, std::move(answer), std::move(task.charge), gave_way});
 }
