@@ -32,7 +32,7 @@ void add_safety_rules(std::vector<RuleEntry>& table) {
         add(name, RuleSearch{"bad-primary"});
     }
     // This needs an idle cluster, a long lease, an outage and a lying primary together.
-    add("H7", DirectedTest{"GapMarks.a_primary_cannot_count_an_outage_that_the_others_saw"});
+    add("H7", DirectedTest{"GapMarks.a_primary_cannot_count_an_outage_as_lease_time_if_backups_observed_the_outage"});
     add("V1", RuleSearch{"rounds"});
     add("N9", RuleSearch{"ordinary", Faults::byzantine});
 
@@ -48,12 +48,13 @@ void add_safety_rules(std::vector<RuleEntry>& table) {
     add("A2", RuleSearch{"ordinary", Faults::disks, "guard"});
     add("A3-proof", RuleSearch{"ordinary", Faults::disks});
     // This needs a Byzantine replica, a partition and a lost disk together.
-    add("A5-M2", DirectedTest{"Pitfall10.recovery_waits_past_every_view_that_the_replica_may_have_promised"});
+    add("A5-M2",
+        DirectedTest{"Pitfall10.recovery_from_disk_loss_skips_every_view_that_the_replica_may_have_requested_before"});
     add("S6-forward", RuleSearch{"ordinary", Faults::disks_and_crashes});
 
     // Membership changes.
     add("G5", RuleSearch{"ordinary", Faults::members});
-    add("G2", DirectedTest{"Schedule4.a_certificate_of_the_previous_epoch_cannot_justify_a_base_below_its_last_block"});
+    add("G2", DirectedTest{"Schedule4.a_new_view_based_on_a_certificate_from_the_previous_epoch_is_rejected"});
     add("G8-echo", DirectedTest{"Schedule6.a_replica_restored_from_two_epochs_ago_never_votes_twice"});
     add("G8-end", DirectedTest{"Schedule21.a_replica_that_recovers_in_the_previous_epoch_stays_amnesiac_in_the_next"});
     add("G8-folder", DirectedTest{"Schedule5.a_new_member_that_loses_its_disk_and_rejoins_never_votes_twice"});

@@ -76,7 +76,7 @@ def sample(name):
     return figures
 
 
-def test_a_load_names_its_callers_and_clients_and_passes_both():
+def test_a_workload_has_its_caller_and_client_counts_in_its_label_and_options():
     load = Load(callers=64, clients=16)
     options = dict(zip(load.options()[::2], load.options()[1::2]))
     assert (options["--clients"], options["--identities"]) == ("64", "16")
@@ -172,7 +172,7 @@ def test_a_cold_pass_reads_only_keys_that_its_gateway_has_not_seen(row, monkeypa
 
 
 @pytest.mark.parametrize("runs_with_misses, notes", [(3, 0), (1_000, 1)])
-def test_a_cached_row_starts_with_a_full_cache_or_says_that_it_did_not(monkeypatch, runs_with_misses, notes):
+def test_the_cached_read_benchmark_warms_the_cache_or_notes_that_it_could_not(monkeypatch, runs_with_misses, notes):
     def run(*_):
         reads.update(hit=reads["hit"] + 9, miss=min(reads["miss"] + 1, runs_with_misses))
         return measured(1)
@@ -191,19 +191,19 @@ def test_the_cold_figures_come_first_and_the_cached_ones_last():
     assert kinds[:4] == ["Cold"] * 4 and kinds[-4:] == ["Cached"] * 4
 
 
-def test_passes_are_weighted_by_their_time_and_operations():
+def test_combined_benchmark_passes_are_weighted_by_duration_and_operation_count():
     result = combined([measured(600, errors=1), replace(measured(100, errors=2), seconds=3, total_cpu_us=420)])
     assert (result.per_second, result.total_cpu_us, result.errors) == (225, 220, 3)
 
 
-def test_the_longest_pause_does_not_add_up_a_backlog():
+def test_the_longest_pause_excludes_the_queueing_delay_of_a_backlog():
     # Writes are due every 50 ms, but take 200 ms, so the last of them ends 15 s after it was due.
     probes = [Answered((1_000 + 200 * i) * MS, (1_200 + 200 * i) * MS) for i in range(100)]
     assert size.longest_pause_s(probes, probes[-1].ended_ns) == 0.2
     assert size.longest_pause_s(probes, probes[-1].ended_ns + 3_000 * MS) == 3
 
 
-def test_the_pause_is_measured_before_large_states_are_deleted(tmp_path, monkeypatch):
+def test_the_key_count_benchmark_runs_first_and_starts_with_the_smaller_state(tmp_path, monkeypatch):
     def measure_keys(_, count, effort, figures):
         counts.append(count)
         figures.add("writes", "", "/s", str(count), 1 / count)
@@ -254,7 +254,7 @@ def test_each_goal_matches_a_measured_figure(name, goals):
     assert len(rows([PartReport(name, "", Effort(1, 1), 1, sample(name))])) == goals
 
 
-def test_watches_are_judged_by_cpu_time():
+def test_the_watch_benchmark_goals_compare_cpu_time_with_etcd():
     figures, point = Figures(), gateway_points(1)["watch"]
     add_measured(figures, point, LOYAL, replace(measured(1), total_cpu_us=40, busiest_cpu_us=31))
     add_measured(figures, point, ETCD, measured(1))
@@ -263,7 +263,7 @@ def test_watches_are_judged_by_cpu_time():
 
 
 @pytest.mark.parametrize("slow, kept_lease, is_met", [(1, True, True), (2, True, False), (2, False, False)])
-def test_the_worst_flood_of_the_gateway_decides_and_a_lost_lease_fails(monkeypatch, slow, kept_lease, is_met):
+def test_the_worst_gateway_flood_sets_the_result_and_lease_loss_fails_it(monkeypatch, slow, kept_lease, is_met):
     def measure(name, *_):
         return Outcome(1, kept_lease, [900] * slow + [9] * (100 - slow) if name == "json.lists" else [5], 1)
 
@@ -274,7 +274,7 @@ def test_the_worst_flood_of_the_gateway_decides_and_a_lost_lease_fails(monkeypat
     assert published.flooded_gateway(figures).split("`")[1::2] == ["json.lists", "resume.grpc"]
 
 
-def test_only_the_named_block_is_replaced():
+def test_publishing_replaces_only_the_named_section_of_a_page():
     page = "a\n<!-- bench: one -->\nold\n<!-- /bench -->\nb\n<!-- bench: two -->\n<!-- /bench -->\n"
     once = published.with_block(page, "one", r"new \1")
     assert once == page.replace("old\n", "\nnew \\1\n\n")
@@ -303,7 +303,7 @@ def other_text(root, names):
 
 
 @pytest.mark.parametrize("name", PUBLISHED)
-def test_every_published_part_changes_only_its_own_block_and_rows(name, tree):
+def test_publishing_a_benchmark_changes_only_its_own_section_and_readme_rows(name, tree):
     part = PartReport(name, "", PARTS[name].published, 1, sample(name))
     published.publish(Report("", "", "9.9.9"), part, tree, tree)
     text = (tree / PERFORMANCE).read_text()
@@ -370,5 +370,5 @@ def test_an_exceeded_limit_fails_the_part_and_keeps_its_figures(tmp_path, monkey
     assert str(mib) in (tmp_path / "bench.json").read_text()
 
 
-def test_every_upkeep_event_has_a_published_limit():
+def test_every_maintenance_event_has_a_published_pause_limit():
     assert {row for _, row in upkeep.EVENTS.values()} <= allowed_pauses().keys()

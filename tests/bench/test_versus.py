@@ -23,13 +23,13 @@ from versus.wan.table import FAILED, Row
 SECOND = 10**9
 
 
-def test_only_successful_operations_are_read(tmp_path):
+def test_the_history_parser_returns_only_successful_operations(tmp_path):
     entries = [{"status": status, "call": 1, "ret": 2} for status in ("ok", "fail", "unknown")]
     (tmp_path / "history").write_text("".join(json.dumps(entry) + "\n" for entry in entries))
     assert answered(tmp_path / "history") == [Answered(1, 2)]
 
 
-def test_a_pause_that_lasts_until_the_end_counts():
+def test_the_longest_pause_includes_one_that_lasts_until_the_run_ends():
     operations = [Answered(0, seconds * SECOND) for seconds in (1, 2, 5)]
     assert longest_silence_s(operations, 0) == 3
     assert longest_silence_s(operations, 0, 12 * SECOND) == 7
@@ -47,7 +47,7 @@ def test_the_worst_window_is_found_at_any_offset():
     assert worst_window([(0, 50), (2, 250)]) == 100
 
 
-def test_planned_rotations_are_not_counted():
+def test_the_view_change_count_excludes_planned_primary_rotations():
     assert unplanned_changes(view=1, deposed=0, seconds=45, tenure_s=30) == 0
     assert unplanned_changes(view=1, deposed=1, seconds=45, tenure_s=30) == 1
     assert unplanned_changes(view=2, deposed=0, seconds=20, tenure_s=30) == 2
@@ -73,11 +73,11 @@ def test_changing_an_unknown_setting_fails():
         (ETCD, False, {LOYAL: FAILED}, False),
     ],
 )
-def test_a_row_compares_its_cells_with_its_goal(goal, more_is_better, cells, met):
+def test_a_result_row_reports_whether_its_measurements_meet_its_goal(goal, more_is_better, cells, met):
     assert Row("key", "what", "s", goal, more_is_better).is_met(cells) is met
 
 
-def test_light_cases_run_together_and_a_failure_affects_only_its_cell(tmp_path, monkeypatch):
+def test_light_wan_benchmarks_run_concurrently_and_a_failed_case_keeps_other_results(tmp_path, monkeypatch):
     both_systems = threading.Barrier(2, timeout=60)
 
     def light(trial):
@@ -108,7 +108,7 @@ def test_every_case_runs_once_and_the_longest_starts_first():
     assert light[0] == "far" and at_once == 1
 
 
-def test_the_only_option_selects_roles_and_behaviors():
+def test_the_row_filter_selects_replica_roles_and_byzantine_behaviors():
     known = ["silent", "flood"]
     assert selection(Effort(1, 1, only=("flood",)), known) == (["primary", "backup"], ["flood"])
     assert selection(Effort(1, 1, only=("backup",)), known) == (["backup"], known)
@@ -116,7 +116,7 @@ def test_the_only_option_selects_roles_and_behaviors():
         selection(Effort(1, 1, only=("unknown",)), known)
 
 
-def test_the_only_option_narrows_the_floods_by_each_group_that_it_names():
+def test_the_row_filter_selects_the_floods_that_match_every_given_category():
     def chosen(*only):
         kinds = {"vote.small": "replica", "vote.large": "replica", "read.small": "client"}
         return [" ".join(each) for each in floods.selection(Effort(1, 1, only=only), kinds)]
@@ -128,12 +128,12 @@ def test_the_only_option_narrows_the_floods_by_each_group_that_it_names():
         chosen("unknown")
 
 
-def test_the_only_option_accepts_commas_spaces_and_a_following_part():
+def test_the_row_filter_accepts_commas_spaces_and_a_trailing_benchmark_name():
     chosen = command_line.arguments(["--only", "far,put", "large", "wan"])
     assert (chosen.part, chosen.only) == (["wan"], ["far", "put", "large"])
 
 
-def test_the_only_option_gives_each_part_its_own_rows():
+def test_the_row_filter_passes_each_benchmark_only_its_own_row_names():
     chosen = command_line.arguments("clients gateway --only write-4k mixed write-1-in-1".split())
     assert command_line.effort_of("clients", chosen).only == ("write-4k", "write-1-in-1")
     assert command_line.effort_of("gateway", chosen).only == ("mixed", "write-1-in-1")

@@ -170,7 +170,7 @@ def test_the_quick_start_in_the_readme_works_as_written(tmp_path):
     ("$ echo etcdctl get a", "fixed ports"),
     ("a$ true", "no fenced block"),
 ])
-def test_a_wrong_page_fails(tmp_path, block, error):
+def test_the_tutorial_runner_fails_on_a_page_with_an_incorrect_example(tmp_path, block, error):
     with pytest.raises(AssertionError, match=error):
         run_page(f"```\n{block}\n```\n", tmp_path)
 

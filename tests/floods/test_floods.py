@@ -94,7 +94,7 @@ def test_watches_that_read_the_history_do_not_keep_a_new_client_from_connecting(
     assert outcome.arrived and outcome.failures == 0
 
 
-def test_a_client_pays_for_the_cached_replies_to_its_retries(clusters):
+def test_cached_replies_to_retries_count_against_the_clients_cpu_limit(clusters):
     assert clusters.measure("submit.retries", "one", 0.7).charged_share >= 0.75
 
 

@@ -142,7 +142,7 @@ def test_cached_lists_show_one_revision_while_keys_come_and_go(cluster, gateway)
     assert len(got["kvs"]) == len(KEYS) + 1
 
 
-def test_permission_to_list_keys_does_not_open_the_cached_values(cluster):
+def test_permission_to_list_keys_does_not_allow_reading_cached_values(cluster):
     cluster.loyal("auth grant writer read --prefix app/")
     gateway = cluster.gateway("--as=writer")
     fill(gateway)
@@ -171,7 +171,7 @@ def test_a_compacted_revision_is_not_served(gateway):
     assert "compacted" in gateway.post("kv/range", **ALL, revision=old)["error"]
 
 
-def test_memory_is_bounded_and_deleted_values_and_costly_feeds_are_dropped(cluster):
+def test_the_cache_stays_within_its_limit_and_evicts_deleted_values_and_write_heavy_prefixes(cluster):
     gateway = cluster.gateway("--read-cache-mib=1")
     fill(gateway)
     cached(gateway, **ALL)
@@ -210,7 +210,7 @@ def test_an_undecryptable_value_that_only_the_cache_sees_is_not_reported(cluster
     assert gateway.metric("loyal_gateway_placeholders_total") == 0
 
 
-def test_a_rollback_that_new_writes_conceal_empties_the_cache(cluster, at_end):
+def test_a_cluster_rollback_invalidates_the_cache_even_if_new_writes_hide_it(cluster, at_end):
     cluster.take_snapshot()
     running = at_end.enter_context(
         Running(GATEWAY, "--cluster", cluster.folder, "--listen=127.0.0.1:0", "--url-file=/dev/stdout"))

@@ -56,7 +56,7 @@ def test_the_gateway_has_the_permissions_of_its_client_key(cluster):
     assert writer.http("/health").status == 200
 
 
-def test_bad_requests_are_named_and_change_nothing(gateway):
+def test_invalid_requests_get_specific_errors_and_write_nothing(gateway):
     for path, body, status, said in [
         ("kv/put", "{", 400, "not valid JSON"), ("kv/put", "[]", 400, "not a valid etcd.PutRequest"),
         ("kv/put", "{}{}", 400, "more"),

@@ -145,7 +145,7 @@ def test_value_comparisons_lose_no_update_while_keys_rotate(cluster, keyring, ow
             assert json.loads(loyal_watch.read()[0])["value"] == value
 
 
-def test_a_missing_key_plaintext_and_a_moved_value_are_errors(cluster, keyring, owner, tmp_path):
+def test_reads_fail_without_the_encryption_key_and_for_plaintext_or_moved_ciphertext(cluster, keyring, owner, tmp_path):
     gateway, plain_gateway = cluster.gateway(f"--keyring={keyring}"), cluster.gateway()
     owner("put secret/a v")
     for line in ("get secret/a", "get --prefix secret/", "export", "watch secret/a --rev 1"):
@@ -232,7 +232,7 @@ def test_a_value_that_looks_encrypted_blocks_no_other_key(cluster, keyring, tmp_
 
 
 @pytest.mark.parametrize("is_outdated", [False, True], ids=["missing", "outdated"])
-def test_without_the_right_keyring_a_range_fails_or_its_placeholders_are_reported(
+def test_an_undecryptable_range_fails_in_strict_mode_and_otherwise_returns_logged_placeholders(
         cluster, keyring, owner, tmp_path, capfd, is_outdated):
     options = [f"--keyring={shutil.copy(keyring, tmp_path / 'old')}"] if is_outdated else []
     owner("keyring rotate")

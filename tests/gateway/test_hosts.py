@@ -122,7 +122,7 @@ def test_audit_entries_lost_at_exit_are_reported_by_the_next_start(folder, tmp_p
     assert said.count('"event":"lost","entries":3') == 1 and said.count("event=audit_entries_lost") == 1
 
 
-def test_a_tcp_probe_is_not_logged_and_a_failed_handshake_once_until_one_succeeds(folder, tmp_path, at_end):
+def test_repeated_tls_handshake_failures_are_logged_once_and_tcp_probes_never(folder, tmp_path, at_end):
     key, pem, client = certificate(tmp_path)
     words = gateway_words(folder, f"--cert-file={pem}", f"--key-file={key}", f"--trusted-ca-file={pem}")
     gateway, endpoint = start_gateway(at_end, words, tmp_path / "url", stderr=subprocess.PIPE, text=True)
@@ -190,7 +190,7 @@ def test_text_from_a_file_or_an_argument_is_escaped(folder, tmp_path):
         assert r"\x1b[2J\xc2\x9b" in said and not any(raw in said for raw in ("\x1b", "\x9b", "\nforged")), words
 
 
-def test_a_membership_change_is_cached_or_else_reported(cluster, tmp_path, at_end):
+def test_the_gateway_caches_a_membership_change_or_logs_that_it_cannot(cluster, tmp_path, at_end):
     etc = tmp_path / "etc"
     (etc / "cluster.epochs").mkdir(parents=True)  # Not even root can write this cache.
     shutil.copy(cluster.folder / "cluster.toml", etc)

@@ -54,7 +54,7 @@ def test_a_refused_write_names_its_cause(journaled, gateway):
     assert len(values(gateway, ENTRIES)) == 1
 
 
-def test_a_violation_names_the_keys_below_the_prefix(journaled, gateway):
+def test_a_write_once_violation_lists_only_the_keys_under_the_rules_prefix(journaled, gateway):
     journaled.loyal("rule set once/ write-once")
     gateway.put("once/1 ", "x")
 
@@ -76,7 +76,7 @@ def test_a_keyring_for_all_keys_leaves_the_journal_readable_and_its_values_encry
         assert values(owner, keys) == values(gateway, keys) and b"a secret" not in b"".join(values(owner, keys))
 
 
-def test_a_delete_in_parts_journals_every_key(journaled, gateway):
+def test_a_range_delete_split_into_batches_journals_every_key(journaled, gateway):
     gateway.fill([f"log/{number:05}" for number in range(10_100)])
     assert gateway.post("kv/deleterange", **prefix("log/"))["deleted"] == "10100"
     assert gateway.post("kv/range", count_only=True, **ENTRIES)["count"] == "20201"

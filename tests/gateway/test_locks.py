@@ -99,7 +99,7 @@ def test_a_gateway_that_stops_takes_its_waiters_out_of_the_queue(cluster, gatewa
 
 
 @pytest.mark.parametrize("holders", [0, 1])
-def test_a_gateway_that_stops_removes_the_key_of_a_join_in_flight(cluster, gateway, pool, holders):
+def test_gateway_shutdown_removes_the_key_of_an_in_flight_lock_request(cluster, gateway, pool, holders):
     def signal_replicas(number):
         for file in (cluster.folder / "run").glob("replica-*.pid"):
             os.kill(int(file.read_text()), number)
@@ -156,7 +156,7 @@ def test_an_observer_waits_for_the_first_leader(gateway, pool):
     assert json.loads(observer.result(PATIENCE_S).readline())["result"]["kv"]["value"] == b64("me")
 
 
-def test_a_candidate_whose_lease_ended_is_not_elected(gateway, pool):
+def test_a_candidate_whose_lease_was_revoked_is_not_elected(gateway, pool):
     first = gateway.post("election/campaign", name=b64("q"))["leader"]
     second = pool.submit(gateway.post, "election/campaign", name=b64("q"), lease=lease(gateway, 500))
     queued(gateway, 2)

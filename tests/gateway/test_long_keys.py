@@ -8,7 +8,7 @@ LONGEST = "k" * 4096
 REMEDY = "loyal members set state_format=3"
 
 
-def test_format_3_takes_keys_of_4096_bytes(tmp_path: Path, at_end: contextlib.ExitStack) -> None:
+def test_state_format_3_accepts_keys_of_4096_bytes(tmp_path: Path, at_end: contextlib.ExitStack) -> None:
     cluster = Cluster(tmp_path, at_end)
     gateway = cluster.gateway()
     lease = gateway.post("lease/grant", TTL=600)["ID"]
@@ -34,7 +34,7 @@ def test_format_3_takes_keys_of_4096_bytes(tmp_path: Path, at_end: contextlib.Ex
     assert LONGEST in cluster.loyal("auth list")
 
 
-def test_format_2_names_its_limit_and_the_remedy(tmp_path: Path, at_end: contextlib.ExitStack) -> None:
+def test_state_format_2_rejects_keys_over_480_bytes(tmp_path: Path, at_end: contextlib.ExitStack) -> None:
     cluster = Cluster(tmp_path, at_end, "--state-format 2")
     gateway = cluster.gateway()
     key = "k" * 481

@@ -20,7 +20,7 @@ def listed_urls(gateway, **headers):
     return [url for member in members for url in member["clientURLs"]]
 
 
-def test_a_client_that_follows_the_list_survives_the_loss_of_a_gateway(cluster, at_end):
+def test_a_client_using_the_member_list_urls_survives_the_loss_of_a_gateway(cluster, at_end):
     urls = [reserve_url(at_end) for _ in range(3)]
     running = [at_end.enter_context(Running(
         GATEWAY, "--cluster", cluster.folder, "--listen", url.removeprefix("http://"), "--url-file=/dev/stdout",

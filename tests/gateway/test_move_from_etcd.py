@@ -125,7 +125,7 @@ def random_steps(chance, count):
 
 
 @pytest.mark.parametrize("source", ["snapshot", "database", "data directory"])
-def test_a_random_history_keeps_every_field(old, at_end, source):
+def test_migration_preserves_all_keys_and_leases_after_random_operations(old, at_end, source):
     chance = random.Random(f"{SEED} {source}")
     for path, request in random_steps(chance, 600):
         old.post(path, **request)
@@ -182,7 +182,7 @@ def test_a_resumed_watch_is_told_that_its_revision_is_compacted(old, at_end):
     assert (event["prev_kv"]["value"], event["prev_kv"]["mod_revision"]) == (b64("1"), str(first))
 
 
-def test_the_owner_renews_a_lease_and_another_lease_expires(old, at_end):
+def test_migrated_leases_expire_and_only_their_owner_can_renew_them(old, at_end):
     kept = old.post("lease/grant", TTL=600)["ID"]
     old.put("kept", lease=kept)
     old.post("lease/grant", ID=77, TTL=600)
@@ -208,7 +208,7 @@ def test_an_empty_etcd_gives_an_empty_cluster(old, at_end):
     assert gateway.put("a") > 10**12
 
 
-def test_the_printed_commands_give_the_permissions_of_the_users(old, at_end):
+def test_the_printed_auth_commands_recreate_the_permissions_of_etcd_users(old, at_end):
     for line in ["role add team", "role grant-permission team readwrite --prefix it's/", "role add viewer",
                  "role grant-permission viewer read --prefix public/", "role grant-permission viewer read single",
                  "user add alice:secret", "user grant-role alice team", "user grant-role alice viewer",
@@ -247,7 +247,7 @@ def test_data_beyond_the_limits_is_listed_and_refused(folder, at_end):
     assert Moved(old.snapshot(), at_end).report["keys"] == 10_002
 
 
-def test_a_snapshot_cannot_bring_a_journal(old):
+def test_an_etcd_snapshot_with_reserved_journal_keys_is_rejected(old):
     keys = ["!loyal/journals", f"!loyal/journal/pay/!{1:020}", f"!loyal/kept/pay/1\0{2:020}"]
     for key in keys:
         old.put(key)
@@ -339,7 +339,7 @@ def test_a_damaged_file_is_refused(old):
             shutil.rmtree(new)
 
 
-def test_other_commands_and_options_name_the_right_one(old):
+def test_a_wrong_migration_command_option_or_path_gets_a_specific_error(old):
     file = old.snapshot()
     assert "loyal restore" in run("loyal", "import", file, "--dry-run", code=2)
     assert "do not apply to an etcd snapshot" in refused(file, "--keep-clients")
@@ -349,7 +349,7 @@ def test_other_commands_and_options_name_the_right_one(old):
     assert "need an etcd snapshot" in refused(file, "--lease-owner app")
 
 
-def test_a_repeated_move_exceeds_the_given_revision_and_every_restore_warns_above_14_digits(old, folder, at_end):
+def test_restore_honors_above_revision_and_warns_of_revisions_over_14_digits(old, folder, at_end):
     def warns(line):
         done = subprocess.run(["loyal", *line.split()], capture_output=True, text=True, env=ENVIRONMENT, cwd=folder)
         assert done.returncode == 0, done
@@ -376,7 +376,7 @@ def test_a_repeated_move_exceeds_the_given_revision_and_every_restore_warns_abov
 
 
 @pytest.mark.parametrize("pack", ["gzip -c", "zstd -c", "xz -c", "bzip2 -c", "lz4 -c", "pigz -zc", "zip -", "tar -c"])
-def test_every_command_names_the_command_that_unpacks_a_file(old, folder, pack):
+def test_a_compressed_snapshot_is_rejected_with_the_command_to_unpack_it(old, folder, pack):
     tool = pack.split()[0]
     if not shutil.which(tool) or tool == "zip" and not shutil.which("unzip"):
         pytest.skip(f"{tool} is not installed")

@@ -105,7 +105,7 @@ def test_curl_can_put_get_and_watch_through_json(troubled):
         assert kv in watch.read()[0]
 
 
-def test_each_write_happens_once_and_has_its_whole_answer_while_primaries_die(cluster, gateway):
+def test_puts_apply_exactly_once_and_return_prev_kv_across_primary_failovers(cluster, gateway):
     over = threading.Event()
 
     def swap(name):

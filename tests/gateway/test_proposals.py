@@ -57,7 +57,7 @@ def compact(cluster):
     cluster.loyal(f"compact {json.loads(cluster.loyal('put other 1 -w json'))['revision']}")
 
 
-def test_a_payment_is_made_once_however_often_each_call_is_repeated(cluster, users):
+def test_a_proposed_write_applies_once_despite_repeated_propose_and_approve_calls(cluster, users):
     (alice, bob), (alice_elsewhere, carol) = users(alice=ON, bob=ON), users(alice=ON, carol=ON)
     made = alice("propose", **PAYMENT)
     assert made == {**made, **PAYMENT, "state": "proposed", "approved_by": ["alice"], "approvals_needed": 2}
@@ -131,7 +131,7 @@ def test_retries_do_not_repeat_a_payment_that_was_deleted_and_compacted(cluster,
     assert agree(**PAYMENT, after_revision=alice.revision()) == bob.stored()["mod_revision"]
 
 
-def test_a_short_lived_proposal_does_not_use_up_the_request_that_joins_it(cluster, users):
+def test_a_request_merged_into_a_proposal_that_expires_can_be_proposed_again(cluster, users):
     cluster.loyal("rule set pay/ approved --approvals 3 --parties alice,bob,carol")
     alice, bob = users(alice=ON, bob=ON)
     request = {**PAYMENT, "expires": int(time.time()) + 3600}
@@ -163,7 +163,7 @@ def test_a_retry_revives_neither_a_withdrawn_nor_an_expired_proposal(cluster, us
     assert alice("withdraw", id=made["id"])["state"] == "expired"
 
 
-def test_no_response_hides_an_approval_that_stands(cluster, users):
+def test_propose_and_withdraw_find_the_callers_approval_among_duplicate_proposals(cluster, users):
     cluster.loyal("rule set pay/ approved --approvals 3 --parties alice,bob,carol")
     alice, bob, carol = users(alice=ON, bob=ON, carol=ON)
     first = bob("propose", **PAYMENT)["id"]
@@ -178,7 +178,7 @@ def test_no_response_hides_an_approval_that_stands(cluster, users):
     assert carol("get", id=second)["approved_by"] == ["bob"]
 
 
-def test_the_approvals_shown_are_those_that_count(cluster, users):
+def test_withdrawn_and_void_approvals_are_listed_apart_from_valid_ones(cluster, users):
     cluster.loyal("rule set pay/ approved --approvals 3 --parties alice,bob,carol")
     alice, bob, carol = users(alice=ON, bob=ON, carol=ON)
     change = alice("propose", **PAYMENT)["id"]
@@ -224,7 +224,7 @@ def test_only_an_enabled_user_votes_and_only_with_its_own_key(cluster, users):
     assert seen["approved_by"] == ["alice"] and not {"key", "value"} & set(seen)
 
 
-def test_an_approver_cannot_reach_other_proposals(cluster, users):
+def test_rule_change_proposals_are_not_accessible_through_the_gateway(cluster, users):
     admin, = users(admin=ON)
     change = json.loads(cluster.loyal("rule set once/ write-once -w json"))["id"]
     for route in ("get", "approve", "withdraw"):
@@ -265,7 +265,7 @@ def test_a_web_page_cannot_approve_even_with_credentials(cluster, users):
     assert send("POST", {"Content-Type": "application/json; charset=utf-8"}) == 200 and bob.stored()
 
 
-def test_values_are_encrypted_and_never_approved_unseen(cluster, users):
+def test_proposed_values_are_encrypted_and_approval_requires_the_keyring(cluster, users):
     cluster.loyal("keyring new pay/ --keyring app.keyring")
     with_keyring = ON + 'keyring = "app.keyring"'
     alice, bob, carol = users(alice=with_keyring, bob=with_keyring, carol=ON)
@@ -281,7 +281,7 @@ def test_values_are_encrypted_and_never_approved_unseen(cluster, users):
     assert bob.stored()["value"] == PAYMENT["value"] != raw.stored()["value"]
 
 
-def test_a_list_has_pages_and_bad_requests_change_nothing(users):
+def test_proposal_lists_are_paginated_and_invalid_requests_change_nothing(users):
     alice, = users(alice=ON)
     ids = [alice("propose", key=b64(f"pay/{number}"), value=b64("v" * 1_500_000))["id"] for number in range(4)]
     for request, count in (({}, 3), ({"limit": 2}, 2)):

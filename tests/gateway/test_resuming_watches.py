@@ -17,7 +17,7 @@ sys.path.append(str(ROOT / "tests/bench"))
 from versus.metrics import scrape  # noqa: E402
 
 
-def test_watches_from_different_revisions_share_what_the_replicas_send(cluster, gateway):
+def test_watches_from_different_revisions_share_events_fetched_from_the_replicas(cluster, gateway):
     written = [gateway.put("k") for _ in range(100)]
     starts = written[::-1] * 3
     told = stream(gateway, *({"create_request": {**prefix("k"), "start_revision": start}} for start in starts),
@@ -63,7 +63,7 @@ def test_responses_keep_the_order_of_the_requests_and_denied_watches_get_no_even
     assert "permission denied" in (first if first.canceled else next(series.told)).cancel_reason
 
 
-def test_events_that_a_feed_still_holds_are_not_served_after_their_compaction(cluster, gateway):
+def test_buffered_watch_events_are_not_served_to_new_watches_after_compaction(cluster, gateway):
     stalled = watch(gateway)
     last = [gateway.put("k", "v" * 500_000) for _ in range(24)][-1]
     cluster.loyal(f"compact {last - 1}")  # This is etcd's revision `last`, whose events go too.
@@ -72,7 +72,7 @@ def test_events_that_a_feed_still_holds_are_not_served_after_their_compaction(cl
     assert revisions(stalled, 1) == [2]
 
 
-def test_requested_progress_covers_completed_writes_and_follows_their_events(cluster, gateway, at_end):
+def test_a_progress_response_covers_completed_writes_and_follows_their_events(cluster, gateway, at_end):
     cluster.loyal("fault set 1 byzantine lie-to-clients")
     link = websocket.create_connection(f"ws://127.0.0.1:{gateway.port}/v3/watch", PATIENCE_S, http_no_proxy=["*"])
     at_end.callback(link.close)

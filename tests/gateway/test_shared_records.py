@@ -17,7 +17,7 @@ def verify(cluster, path):
     return json.loads(cluster.loyal(f"verify {path} -w json"))
 
 
-def test_a_violation_names_the_rule_on_every_path(ruled, gateway):
+def test_a_write_once_violation_names_the_rule_in_cli_etcdctl_and_json_errors(ruled, gateway):
     for line in ("put once/a 2", "del once/a", "del --prefix once/", "put once/b 1 --ttl 60s"):
         assert "rule write-once" in ruled.loyal(line, code=5)
     assert '"rule_violation"' in ruled.loyal("put once/a 2 -w json", code=5)
@@ -29,7 +29,7 @@ def test_a_violation_names_the_rule_on_every_path(ruled, gateway):
     ruled.loyal("get free", code=1)
 
 
-def test_a_delete_in_parts_checks_the_rules_before_it_deletes(cluster, gateway):
+def test_a_large_range_delete_deletes_nothing_if_one_key_is_write_once(cluster, gateway):
     cluster.loyal("rule set big/y/ creator-only")
     cluster.loyal("rule set big/z/ write-once")
     keys = [f"big/{number:05}" for number in range(10_100)]
@@ -44,14 +44,14 @@ def test_a_delete_in_parts_checks_the_rules_before_it_deletes(cluster, gateway):
     assert cluster.loyal("del big/ --to big/z").strip() == "10101"
 
 
-def test_a_delete_in_parts_checks_the_system_keys_before_it_deletes(ruled, gateway):
+def test_a_large_range_delete_deletes_nothing_if_it_covers_a_system_key(ruled, gateway):
     gateway.fill([f"!a/{number:05}" for number in range(10_100)])  # These keys precede !loyal/rules.
     assert "the replicas maintain this key" in ruled.loyal("del --prefix !", code=5)
     assert "the replicas maintain this key" in gateway.post("kv/deleterange", **prefix("!"))["message"]
     assert ruled.loyal("get --prefix !a/ --count").strip() == "10100"
 
 
-def test_import_resumes_export_omits_and_reencrypt_skips(ruled, tmp_path):
+def test_write_once_keys_survive_a_resumed_import_and_are_skipped_by_reencrypt(ruled, tmp_path):
     records, keyring = tmp_path / "records.tsv", f"--keyring {tmp_path / 'app.keyring'}"
     records.write_text("once/a\t1\nonce/b\t2\n")
     ruled.loyal(f"import {records} --resume {tmp_path / 'state'}")
@@ -85,7 +85,7 @@ def test_the_gateway_serves_proofs_after_a_compaction(ruled, gateway, tmp_path):
     assert ruled.gateway("--as=writer").post("loyal/proof", key=b64("once/a"))["http"] == 403
 
 
-def test_an_auditor_watches_and_proves_without_values(ruled, tmp_path):
+def test_an_auditor_can_watch_keys_and_get_proofs_but_sees_no_values(ruled, tmp_path):
     ruled.loyal("auth add-client audit --rights auditor")
     watch = "--as audit watch --prefix once/ --rev 1 --limit 1 --authors"
     assert ruled.loyal(f"{watch} --keys-only") == "default\tPUT\tonce/a\n"
@@ -108,7 +108,7 @@ def test_a_restore_keeps_rules_and_authors(ruled, tmp_path, at_end):
     assert '"write-once"' in run(*restored, "history", "once/a", "--authors", "-w", "json")
 
 
-def test_a_restore_keeps_markers_and_makes_pending_proposals_stale(ruled, tmp_path, at_end):
+def test_a_restore_keeps_erasure_markers_and_makes_pending_proposals_stale(ruled, tmp_path, at_end):
     def restored(line, code=0):
         return run("loyal", "--cluster", tmp_path / "restored", *line.split(), code=code)
 

@@ -51,7 +51,7 @@ def test_watches_that_are_created_together_start_after_all_completed_writes(gate
         assert all(pool.map(create, range(200)))
 
 
-def test_lagging_watches_join_while_the_keys_change(cluster, gateway):
+def test_lagging_watches_merge_into_one_upstream_watch_under_load_and_miss_no_event(cluster, gateway):
     cluster.loyal("fault set 1 byzantine lie-to-clients")
     while gateway.put("k") < 100:
         pass
@@ -74,7 +74,7 @@ def test_lagging_watches_join_while_the_keys_change(cluster, gateway):
         assert revisions(told, last + 1 - start) == list(range(start, last + 1))
 
 
-def test_a_slow_reader_holds_up_no_other_watch_and_joins_again(gateway, at_end):
+def test_a_slow_watcher_blocks_no_other_watch_and_catches_up(gateway, at_end):
     slow, quick = watch(gateway), Watches(gateway, at_end)
     quick.ask(create_request={"key": b"k", "range_end": b"l"})
     for _ in range(40):
@@ -85,7 +85,7 @@ def test_a_slow_reader_holds_up_no_other_watch_and_joins_again(gateway, at_end):
     soon(lambda: feeds(gateway) == 1)
 
 
-def test_a_compacted_start_cancels_only_that_watch(gateway):
+def test_a_watch_from_a_compacted_revision_is_canceled_without_affecting_others(gateway):
     running = watch(gateway, progress_notify=True)
     now = [gateway.put("other") for _ in range(4)][-1]
     gateway.post("kv/compaction", revision=now)

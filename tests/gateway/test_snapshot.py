@@ -115,7 +115,7 @@ def test_a_snapshot_needs_the_option_and_a_caller_that_may_take_backups(cluster,
     cluster.loyal(f"backup verify {save(gateway, '--user=saver:saver-secret')}")
 
 
-def test_the_stream_has_etcds_form_and_a_changed_file_is_corrupt(cluster, start):
+def test_the_snapshot_stream_has_etcd_framing_and_verify_detects_tampering(cluster, start):
     gateway = start()
     revision = gateway.put("k", "v")
     parts = [json.loads(line)["result"] for line in gateway.http("/v3/maintenance/snapshot", "")]
@@ -147,7 +147,7 @@ def test_the_stream_has_etcds_form_and_a_changed_file_is_corrupt(cluster, start)
         assert "corrupt" in cluster.loyal("backup verify file", code=6)
 
 
-def test_snapshots_take_turns_and_a_canceled_one_leaves_nothing(start, at_end):
+def test_concurrent_snapshots_are_queued_and_canceled_ones_leave_no_temporary_file(start, at_end):
     gateway = start()
     fill_randomly(gateway)
     first = open_stream(gateway, at_end)
@@ -164,7 +164,7 @@ def test_snapshots_take_turns_and_a_canceled_one_leaves_nothing(start, at_end):
     soon(lambda: temporary_files(gateway) == [])
 
 
-def test_the_gateway_stops_during_a_snapshot(start, at_end):
+def test_sigterm_during_a_snapshot_stops_the_gateway_and_leaves_no_temporary_file(start, at_end):
     gateway = start()
     fill_randomly(gateway)
     streams = [open_stream(gateway, at_end)]
@@ -179,7 +179,7 @@ def test_the_gateway_stops_during_a_snapshot(start, at_end):
 
 
 @pytest.mark.skipif(not os.environ.get("LOYAL_LONG"), reason="takes a minute")
-def test_a_client_that_stops_reading_loses_its_turn(start, at_end):
+def test_a_stalled_snapshot_stream_is_aborted_so_that_the_next_can_run(start, at_end):
     gateway = start()
     fill_randomly(gateway)
     stalled = open_stream(gateway, at_end)
@@ -189,7 +189,7 @@ def test_a_client_that_stops_reading_loses_its_turn(start, at_end):
         list(stalled)
 
 
-def test_a_job_fails_with_the_cause_instead_of_hanging(cluster, start):
+def test_a_snapshot_fails_with_the_cause_if_the_cluster_or_temp_directory_is_gone(cluster, start):
     gateway = start("--timeout=1s")
     cluster.loyal("cluster down")
     assert "loyal backup --checkpoint" in save(gateway, code=1)

@@ -90,7 +90,7 @@ def test_a_watch_gets_no_progress_before_its_start(gateway, at_end):
     assert next(told)["events"] and next(watches.told).events
 
 
-def test_past_events_come_together_and_later_ones_by_revision(gateway, at_end):
+def test_a_watch_batches_past_events_and_sends_live_events_one_revision_at_a_time(gateway, at_end):
     past = [gateway.put("k", "v" * 600_000) for _ in range(5)]
     go_client, other = Watches(gateway, at_end, [("client-api-version", "3.6")]), Watches(gateway, at_end)
     for watches in (go_client, other):

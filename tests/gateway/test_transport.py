@@ -24,7 +24,7 @@ def test_a_client_may_compress_and_its_retry_policy_applies(gateway):
         assert read.kvs[0].value == value
 
 
-def test_a_call_ends_at_its_deadline_when_its_client_leaves_and_at_shutdown(cluster):
+def test_a_watch_terminates_on_deadline_client_disconnect_or_gateway_shutdown(cluster):
     watch = json.dumps({"create_request": {"key": b64("k")}})
     with Running(GATEWAY, "--cluster", cluster.folder, "--listen=127.0.0.1:0", "--url-file=/dev/stdout") as running:
         gateway = Endpoint(running.read()[0])

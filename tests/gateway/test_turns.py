@@ -44,7 +44,7 @@ def test_large_json_and_gzip_are_converted_off_the_servers_thread(gateway):
             assert share_of_the_servers_thread(gateway, work) < 0.5, work.__name__
 
 
-def test_calls_beyond_the_windows_all_finish_and_release_their_memory(cluster):
+def test_a_burst_of_large_requests_completes_and_releases_its_buffers(cluster):
     gateway = cluster.gateway("--read-cache-mib=0", "--timeout=60s")
     keys = [f"k/{n:04}" for n in range(1_100)]  # Each list reserves a second page.
     gateway.fill(keys)

@@ -78,7 +78,7 @@ def health(gateway):
     return gateway.http("/readyz").status, gateway.http("/health").status, gateway.metric("etcd_server_has_leader")
 
 
-def test_an_outage_that_one_user_meets_is_reported_until_it_is_over(cluster, start):
+def test_health_checks_fail_after_a_users_request_hits_an_outage_and_then_recover(cluster, start):
     gateway = start()
     alice = Session(gateway, "alice", **{"Grpc-Timeout": "2S"})
     soon(lambda: alice.post("kv/put", key=b64("alice/k"))["http"] == 200)
@@ -88,7 +88,7 @@ def test_an_outage_that_one_user_meets_is_reported_until_it_is_over(cluster, sta
     soon(lambda: health(gateway) == (200, 200, 1))
 
 
-def test_a_removed_client_is_denied_and_is_no_outage(cluster, start):
+def test_a_removed_client_is_denied_and_the_shared_gateway_stays_healthy(cluster, start):
     gateway, of_alice = start(), cluster.gateway("--as=alice")
     alice = Session(gateway, "alice")
     watch = alice.watch("alice/k")
@@ -319,7 +319,7 @@ def test_a_websocket_can_send_its_token_as_a_subprotocol(start, at_end):
         assert json.loads(link.recv())["result"].get("cancel_reason") == reason
 
 
-def test_only_the_member_list_and_the_pages_need_no_user(start):
+def test_api_calls_require_authentication_but_version_health_and_metrics_do_not(start):
     gateway = start()
     for path in ("kv/range kv/put kv/deleterange kv/txn kv/compaction watch lease/grant lease/revoke lease/keepalive "
                  "lease/timetolive lease/leases lock/lock lock/unlock election/campaign election/proclaim "

@@ -4,7 +4,7 @@ import signal
 from rig import Cluster, Running, run, soon
 
 
-def test_overrides_connect_members_that_moved_together_and_end_with_the_move(tmp_path, at_end):
+def test_address_overrides_connect_moved_replicas_until_the_membership_is_updated(tmp_path, at_end):
     cluster = Cluster(tmp_path / "cluster", at_end, "--replicas 4", up=False)
     # All four have moved, so no replica can reach another at its advertised address.
     overrides = [f"{n}@127.0.0.1=127.0.0.2" for n in range(4)]
@@ -24,7 +24,7 @@ def test_overrides_connect_members_that_moved_together_and_end_with_the_move(tmp
     assert "LOYAL_CONNECT_TO" in run(f"env LOYAL_CONNECT_TO=2=x loyal --cluster {cluster.folder} get a", 2)
 
 
-def test_a_foreign_listen_address_names_the_option(tmp_path, at_end):
+def test_a_nonlocal_listen_address_fails_with_a_hint_at_the_listen_option(tmp_path, at_end):
     cluster = Cluster(tmp_path / "cluster", at_end, "--replicas 4", up=False)
     for option in ("", "--check"):
         assert "set it with --listen" in run(f"loyald --config {cluster.folder} --id 0 --listen 192.0.2.1 {option}", 64)

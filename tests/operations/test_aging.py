@@ -17,7 +17,7 @@ class BriefAging(Aging):
         super().settle()
 
 
-def test_ten_times_the_operations_leave_the_same_footprint(tmp_path, at_end, monkeypatch):
+def test_resource_usage_does_not_grow_after_ten_times_as_many_operations(tmp_path, at_end, monkeypatch):
     for delay in ("DECOMMIT", "SEGMENT_DECOMMIT", "PURGE"):
         monkeypatch.setenv(f"MIMALLOC_{delay}_DELAY", "0")
     # Huge pages, and the history that governance keeps by time, would make the result depend on the machine's speed.

@@ -193,7 +193,7 @@ def test_a_rollback_of_all_replicas_raises_an_alert_that_the_runbook_clears(clus
     assert gateway.stop() == 0
 
 
-def test_placeholders_of_a_gateway_without_its_keyring(cluster, tmp_path, at_end):
+def test_a_gateway_without_its_keyring_raises_an_alert_that_the_runbook_clears(cluster, tmp_path, at_end):
     app, address = cluster.app, "127.0.0.1:2379"  # In the test's own network namespace, where Prometheus scrapes it.
     keyring = f"--keyring {tmp_path}/keyring"
     app.loyal(f"keyring new a/secret/ {keyring}")

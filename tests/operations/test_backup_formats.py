@@ -77,7 +77,7 @@ def test_a_compacted_and_already_restored_cluster_restores_again(tmp_path: Path,
         assert cluster.loyal(f"get a --rev {compacted}") == "22"
 
 
-def test_a_restore_checks_the_cluster_and_members_check_the_restore(
+def test_restore_rejects_a_foreign_backup_and_verify_matches_a_restored_cluster_to_its_backup(
         tmp_path: Path, at_end: contextlib.ExitStack) -> None:
     cluster = Cluster(tmp_path / "cluster", at_end)
     for line in ("put balance 1", "backup agreed.lkv", "put balance 1000", "backup later.lkv", "cluster down"):
@@ -104,7 +104,7 @@ def test_a_restore_checks_the_cluster_and_members_check_the_restore(
 
 
 @pytest.mark.parametrize("release", ["2c1d6a4", "9ec6c4c"])
-def test_the_backup_of_a_release_restores_alike_into_both_formats(
+def test_a_backup_from_an_earlier_release_restores_the_same_data_in_both_state_formats(
         tmp_path: Path, at_end: contextlib.ExitStack, release: str) -> None:
     run(f"tar -xSf {ROOT}/tests/released/{release}.tar.zst -C {tmp_path}")
     answers = []
@@ -120,7 +120,7 @@ def test_the_backup_of_a_release_restores_alike_into_both_formats(
 
 
 @pytest.mark.parametrize("old_version", [pytest.param("0.1.0", marks=long), "0.2.0"])
-def test_a_released_client_is_told_to_upgrade(tmp_path: Path, at_end: contextlib.ExitStack, old_version: str) -> None:
+def test_backup_tells_an_old_client_to_upgrade(tmp_path: Path, at_end: contextlib.ExitStack, old_version: str) -> None:
     programs = programs_of(old_version)
     cluster = Cluster(tmp_path / "cluster", at_end)
     old = Cluster(cluster.folder, at_end, up=False, programs=programs)

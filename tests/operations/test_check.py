@@ -87,7 +87,7 @@ def test_check_predicts_that_a_learner_without_its_log_starts_over(tmp_path, at_
     assert "initialize the directory again" in run(f"loyald --check {options}", cwd=tmp_path)
 
 
-def test_a_replaced_disk_may_hold_the_log_file(tmp_path, at_end):
+def test_recovery_starts_on_a_replaced_disk_that_holds_only_the_daemons_log_file(tmp_path, at_end):
     Cluster(tmp_path / "cluster", at_end, up=False)
     (tmp_path / "disk/lost+found").mkdir(parents=True)
     options = "--config cluster --id 0 --data disk --log-file disk/loyald.log"

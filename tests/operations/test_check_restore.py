@@ -82,7 +82,7 @@ def cluster_id(text):
 @pytest.mark.parametrize("source, given",
                          [(DATA, f"{OWN} {DATA}"), ("late.lkv", f"--from-file late.lkv {NEW_CLIENTS}")],
                          ids=["data", "backup"])
-def test_replicas_run_on_the_directories_that_their_members_build(stopped, at_end, source, given):
+def test_a_restored_cluster_runs_on_data_directories_created_by_check_restore(stopped, at_end, source, given):
     restore(source)
     for number in range(4):
         options = f"{given} --key new/keys/replica-{number}.key --create-data new/data/replica-{number}"
@@ -109,20 +109,20 @@ def test_data_that_was_edited_in_a_private_cluster_is_refused(stopped, at_end):
     assert "belongs to cluster" in check(DATA.replace("old/", "private/"), 2)
 
 
-def test_only_a_members_own_directory_exposes_outdated_copies(stopped):
+def test_a_restore_from_outdated_copies_is_detected_only_with_the_members_own_data(stopped):
     outdated = DATA.replace("old/", "early/")
     restore(outdated)
     assert "completeness" in codes(check(outdated)["unproven"])
     assert "may have dropped writes" in check(f"{OWN} {outdated}", 6)
 
 
-def test_a_member_that_lagged_needs_the_other_directories(stopped):
+def test_a_lagging_member_needs_other_data_directories_to_verify_a_restore(stopped):
     restore(DATA)
     assert "Add the directories" in check("--own-data early/data/replica-1", 6)
     assert check(f"--own-data early/data/replica-1 {DATA}")["changed"] == []
 
 
-def test_an_older_backup_is_exposed(stopped):
+def test_a_restore_from_an_outdated_backup_is_detected(stopped):
     restore("early.lkv --keep-clients")
     assert "restored from a backup, but you gave data directories" in check(code=6)
     assert "another backup" in check("--from-file late.lkv", 6)
@@ -134,7 +134,7 @@ def test_an_older_backup_is_exposed(stopped):
     assert (stopped / "mine/birth").exists()
 
 
-def test_other_members_directories_cannot_vouch_for_an_uncertified_state(tmp_path, monkeypatch):
+def test_an_uncertified_state_from_other_members_requires_explicit_trust(tmp_path, monkeypatch):
     """Both directories look sound, but their states are ahead of their logs, so they could hold anything."""
     monkeypatch.chdir(run_and_stop(tmp_path, 6))  # Two of six are f+1, but too few to rule out later blocks.
     for number in (0, 3):
@@ -146,7 +146,7 @@ def test_other_members_directories_cannot_vouch_for_an_uncertified_state(tmp_pat
     assert "own_state" in codes(check(f"{OWN} {DATA} --accept setting,blocks_lost")["unproven"])
 
 
-def test_every_choice_of_the_restorer_is_shown(stopped):
+def test_every_setting_and_client_changed_by_a_restore_is_reported(stopped):
     restore(f"{DATA} --new-clients --client spy=read --replicas 3 --fault-model crash --experiments "
             "--history-revisions 5000 --checkpoint-interval 64")
     file = stopped / "new/cluster.toml"
@@ -198,7 +198,7 @@ def test_false_or_malformed_parameters_are_refused(stopped):
     assert "get it from the restorer" in check(code=2)
 
 
-def test_organizations_check_their_keys_and_their_policy(tmp_path, at_end, monkeypatch):
+def test_check_restore_detects_changed_member_keys_and_governance_policy(tmp_path, at_end, monkeypatch):
     monkeypatch.chdir(tmp_path)
     old = [Party(tmp_path, name, at_end) for name in ORGS]
     assemble(tmp_path / "shared", old, "--governed")

@@ -12,7 +12,7 @@ def lags_s(cluster):
     return [cluster.metrics(number)["loyal_clock_behind_wall_seconds"] for number in range(4)]
 
 
-def test_a_long_step_needs_a_quorum_and_the_command_and_a_short_one_only_the_quorum(cluster):
+def test_a_clock_step_needs_a_quorum_and_a_large_step_also_needs_an_admin_command(cluster):
     cluster.loyal("--timeout 60s put leased kept --ttl 30m")
 
     cluster.loyal("clock 0 jump 3h")
@@ -39,7 +39,7 @@ def test_a_long_step_needs_a_quorum_and_the_command_and_a_short_one_only_the_quo
     assert max(audited) == 1 and sum(audited) >= 2, "only a step is audited, and the others follow two replicas"
 
 
-def test_clocks_return_from_the_future_across_a_restart_and_status_warns_of_late_leases(cluster):
+def test_clocks_step_back_after_a_forward_jump_and_status_warns_of_late_lease_expiry(cluster):
     cluster.loyal("--timeout 60s put before 1")
     cluster.loyal("clock all jump 1h")
     logs = [cluster.folder / f"run/replica-{number}.log" for number in range(4)]
@@ -55,7 +55,7 @@ def test_clocks_return_from_the_future_across_a_restart_and_status_warns_of_late
     soon(lambda: warning in " ".join(cluster.loyal("status", None).split()), "the warning")
 
 
-def test_wrong_wall_clocks_without_a_quorum_do_not_move_their_replicas(cluster):
+def test_replica_clocks_ignore_a_wall_clock_jump_that_no_quorum_shares(cluster):
     cluster.loyal("clock 0,1 jump -1h")
     soon(lambda: "no quorum of wall clocks agrees" in alarms(cluster)[0], "the alarm of replica 0")
     before = cluster.metrics(0)

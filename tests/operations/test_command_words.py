@@ -18,7 +18,7 @@ def test_help_is_a_command_outside_and_inside_the_shell(tmp_path, line, command)
     assert run("loyal shell", cwd=tmp_path, stdin=line).splitlines()[:2] == expected.splitlines()[:2]
 
 
-def test_help_is_an_ordinary_word_after_a_command(tmp_path):
+def test_help_after_a_command_is_parsed_as_an_ordinary_argument(tmp_path):
     assert "no cluster" in run("loyal get help", 2, tmp_path)
     assert "not expected" in run("loyal put a b help", 2, tmp_path)
 
@@ -33,13 +33,13 @@ def test_commands_are_completed_after_help():
     ("cluster stop", "cluster down"), ("lease grand 5", "lease grant"), ("delta", None), ("led", None),
     ("compare", None), ("cluster restart", None), ("cluster download", None), ("cluster wide", None),
     ("members remote", None), ("xylophone", None)])
-def test_a_suggestion_is_close_and_never_destructive_for_a_harmless_word(tmp_path, line, meant):
+def test_a_mistyped_command_suggests_only_a_close_match_and_no_unintended_destructive_one(tmp_path, line, meant):
     error = run(f"loyal {line}", 2, tmp_path)
     assert "unknown command" in error
     assert re.findall(r"did you mean `loyal (.*)`", error) == ([meant] if meant else [])
 
 
-def test_the_everyday_commands_come_first_and_tools_find_the_commands_of_all_groups():
+def test_help_lists_common_commands_first_and_the_reference_covers_all_commands():
     first = run("loyal --help").partition("Subcommands:\n")[2].partition("\n\n")[0]
     assert {"demo", "put", "get", "status", "shell"} <= set(re.findall(r"^  (\S+)", first, re.M))
     assert "\n  traitor" not in first
@@ -66,14 +66,14 @@ def test_a_fault_model_name_selects_the_crash_mode(tmp_path, mode, other):
         run(f"loyal cluster up {tmp_path} --only 9 --fault-model crash-{other}", 2)
 
 
-def test_commands_accept_the_partitions_of_scenarios(cluster):
+def test_net_partition_accepts_the_partition_syntax_of_scenario_files(cluster):
     expected = cluster.loyal("net partition 0,1 / 2,3")
     assert cluster.loyal("net partition '0, 1 | 2, 3'") == expected
     assert cluster.loyal("shell", stdin="net partition 0,1 | 2,3") == expected
     assert "not a replica ID" in cluster.loyal("net partition 0 1 / 2,3", 2)
 
 
-def test_scenarios_accept_the_notation_of_commands(tmp_path):
+def test_scenario_files_accept_the_fault_syntax_of_the_command_line(tmp_path):
     def history(model, separator, faults):
         (tmp_path / "s.toml").write_text(f"""title = "Notation"
             times = {{before = 0.2, during = 2, after = 1.5}}

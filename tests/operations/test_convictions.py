@@ -5,7 +5,7 @@ import urllib.request
 import rig
 
 
-def test_a_convicted_replica_is_named_until_it_is_replaced(cluster: rig.Cluster) -> None:
+def test_status_reports_a_proven_byzantine_replica_until_it_is_replaced(cluster: rig.Cluster) -> None:
     cluster.loyal("--timeout 60s put before 1")
     rig.soon(lambda: "\nhealthy: 4 replicas" in cluster.loyal("status", None), "health")
     culprit = 3

@@ -100,7 +100,7 @@ def test_a_script_runs_on_seven_replicas_whose_primary_is_the_first_traitor(tmp_
     assert read == "hello"
 
 
-def test_the_users_cluster_and_keys_are_ignored_and_the_exit_code_is_the_scripts(tmp_path):
+def test_the_demo_ignores_the_users_cluster_variables_and_returns_the_script_exit_code(tmp_path):
     variables = "LOYAL_CLUSTER=mine LOYAL_KEY=my.key LOYAL_KEYRING=my.keyring"
     output = piped(tmp_path, "--timeout 60s", "put a hello\nget missing\nget a\ndemo\n", 1, variables)
     assert "\nhello\n" in output and "inside the shell" in output

@@ -127,7 +127,7 @@ def provoked(cluster, role, inject, provoke, holds):
     return rig.soon(attempt, "the expected report")
 
 
-def test_every_behaviour_has_a_case():
+def test_every_byzantine_behavior_has_a_fault_report_test_case():
     listed = rig.run("loyal fault set --help").split("of which there are:\n")[1].split("\n\n")[0]
     assert {"script", *re.findall(r"^    ([a-z-]+)", listed, re.M)} == {case[0].split("=")[0] for case in CASES}
 
@@ -148,7 +148,7 @@ def test_the_fault_report_shows_the_action_of_each_behavior(cluster, case):
     assert all(each["observers"] for each in found["stopped_by"])
 
 
-def test_a_traitor_that_changes_nothing_waits_and_inherits_no_reactions(cluster):
+def test_an_idle_byzantine_replica_is_reported_without_the_effects_of_earlier_faults(cluster):
     assert "No replica reports" in cluster.loyal("fault report")
     traitor = provoked(cluster, "backup", lambda n: cluster.loyal(f"traitor {n} forge"), idle,
                        lambda found: "rejected" in kinds(found["stopped_by"]))["id"]
@@ -165,7 +165,7 @@ def test_a_traitor_that_changes_nothing_waits_and_inherits_no_reactions(cluster)
     assert cluster.json("fault report")["traitors"] == []
 
 
-def test_an_equivocation_outlasts_the_message_trace(cluster):
+def test_an_equivocation_is_still_reported_after_the_message_trace_overflows(cluster):
     found = provoked(cluster, "primary", lambda n: cluster.loyal(f"traitor {n} equivocate"), write,
                      lambda found: "votes" in kinds(found["stopped_by"]))
     assert re.search(r"got [12] of 3 votes", texts(found["stopped_by"]))
@@ -178,7 +178,7 @@ def test_an_equivocation_outlasts_the_message_trace(cluster):
 
 
 @pytest.mark.parametrize("model", ["byzantine", "crash"])
-def test_a_fork_is_not_reported_as_stopped(tmp_path, at_end, model):
+def test_a_fork_is_reported_as_a_successful_attack(tmp_path, at_end, model):
     replicas = 4 if model == "byzantine" else 3
     cluster = rig.Cluster(tmp_path / "cluster", at_end, f"--replicas {replicas} --fault-model {model} --experiments")
 
@@ -195,7 +195,7 @@ def test_a_fork_is_not_reported_as_stopped(tmp_path, at_end, model):
              "two states")
 
 
-def test_a_lie_that_the_client_accepts_is_not_reported_as_stopped(cluster):
+def test_a_wrong_reply_that_the_client_accepts_is_reported_as_a_successful_attack(cluster):
     cluster.loyal("--timeout 60s put k first")
     cluster.loyal("traitor 1,2 wrong-execution")
     cluster.loyal("net drop 0,3 clients 100%")
@@ -204,7 +204,7 @@ def test_a_lie_that_the_client_accepts_is_not_reported_as_stopped(cluster):
     assert [each["observers"] for each in found["not_stopped"]][:1] == [[1, 2]] and found["stopped_by"] == []
 
 
-def test_a_replica_that_is_down_is_named(cluster):
+def test_the_report_lists_a_stopped_replica_as_missing(cluster):
     cluster.loyal("traitor 1 silent")
     cluster.loyal("cluster down --only 2")
     write(cluster)

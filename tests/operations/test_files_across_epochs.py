@@ -84,7 +84,7 @@ def story(tmp_path_factory):
 
 
 @pytest.mark.parametrize("epoch, members", [(0, {0, 1, 2, 3}), (1, set(range(7))), (2, {3, 4, 5, 6})])
-def test_proofs_and_backups_verify_with_the_first_file_and_the_last(story, epoch, members):
+def test_proofs_and_backups_verify_with_the_oldest_and_newest_cluster_file(story, epoch, members):
     for stranger in story.first, story.last:
         receipt = stranger.says(f"verify {story.here}/receipt-{epoch}")
         assert (receipt["value"], receipt["epoch"]) == (str(epoch), epoch) and set(receipt["replicas"]) <= members
@@ -152,7 +152,7 @@ def test_a_restore_counts_only_the_data_directories_of_the_latest_members(story,
     assert run(f"loyal --cluster {new.folder} --key {story.folder}/keys/client-default.key get epoch") == "3"
 
 
-def test_the_first_checkpoint_proves_as_soon_as_its_last_write_is_done(tmp_path, at_end):
+def test_a_state_proof_is_available_right_after_the_first_checkpoint(tmp_path, at_end):
     cluster = Cluster(tmp_path / "cluster", at_end, "--replicas 4 --checkpoint-interval 32")
     cluster.loyal("shell", stdin="".join(f"put k{i} v{i}\n" for i in range(64)) + "get k1 --proof-state state\n")
     assert "v1" in cluster.loyal("verify state")

@@ -2,7 +2,7 @@
 from rig import Cluster, soon
 
 
-def test_a_restore_keeps_the_lock_idle_time_and_the_tokens_of_a_deleted_lock_fenced(cluster, tmp_path, at_end):
+def test_a_restore_keeps_the_lock_idle_time_and_still_rejects_old_fencing_tokens(cluster, tmp_path, at_end):
     def idle_times():
         return {row.get("settings", {}).get("lock_idle_ms") for row in cluster.status().values()}
 
@@ -30,7 +30,7 @@ def test_a_restore_keeps_the_lock_idle_time_and_the_tokens_of_a_deleted_lock_fen
     soon(lambda: idle_times() == {0}, "no idle time after the restore")
 
 
-def test_a_restore_does_not_opt_into_the_lock_idle_time(tmp_path, at_end):
+def test_a_restore_does_not_enable_the_deletion_of_idle_locks(tmp_path, at_end):
     old = Cluster(tmp_path / "old", at_end, "--state-format 2")
     old.loyal("put k v")
     old.loyal(f"backup {tmp_path}/b.lkv")

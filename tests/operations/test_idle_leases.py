@@ -14,7 +14,7 @@ def wait_for_quiet(cluster, seconds):
     soon(is_quiet, f"{seconds} s without a block")
 
 
-def test_a_long_lease_counts_down_without_blocks(cluster):
+def test_a_long_lease_counts_down_while_the_cluster_is_idle(cluster):
     lease = cluster.loyal("--timeout 60s lease grant 24h").strip()
 
     def counts_idle_time():  # A pause of the machine is an outage, and needs another attempt.

@@ -54,7 +54,7 @@ def test_a_replica_that_cannot_reach_its_own_address_joins_and_moves(cluster, at
     cluster.loyal(f"members move 0 --base-port {port} {WAIT}")
 
 
-def test_a_stuck_learner_reports_each_reason_to_an_approver_that_its_file_lacks(cluster, at_end):
+def test_a_newly_added_approver_sees_each_reason_why_a_learner_cannot_join(cluster, at_end):
     cluster.loyal("auth add-client heir --rights rwa")
     cluster.loyal(f"members set approvers=heir {WAIT}")
     learner, members = Learner(cluster, at_end), [Local(cluster, number) for number in (1, 2)]
@@ -123,7 +123,7 @@ def test_a_script_can_approve_with_a_timeout_and_start_the_learner_afterwards(cl
     soon(lambda: cluster.json("members")["epoch"] == 1, "the change")
 
 
-def test_the_plan_warns_of_a_dead_member_and_of_an_approver_without_a_key(tmp_path, cluster):
+def test_a_membership_change_warns_of_a_dead_member_and_of_an_approver_without_a_key(tmp_path, cluster):
     def plan(words):
         return run(f"sh -c '{cluster.command} members {words} {WAIT} 2>&1'", cwd=tmp_path)
     assert "n = 5, tolerates 1" in plan("add")

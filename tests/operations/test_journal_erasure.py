@@ -32,7 +32,7 @@ def found(cluster, pattern):
     return {match for content in contents(cluster) for match in re.findall(pattern, content, re.S)}
 
 
-def test_no_file_keeps_the_salt_or_anything_that_it_was_derived_from(tmp_path, at_end):
+def test_erasure_removes_the_value_its_salt_and_the_salt_inputs_from_all_files(tmp_path, at_end):
     cluster = Cluster(tmp_path / "cluster", at_end)
     cluster.loyal("rule set j/ creator-only --journal")
     cluster.loyal("backup 1.lkv")  # A backup flushes the state.

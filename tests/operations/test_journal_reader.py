@@ -96,7 +96,7 @@ def test_an_auditor_proves_completeness_and_detects_a_lost_entry(journaled, tmp_
     assert "restored cluster" in journaled.loyal("verify now.proof", 6)
 
 
-def test_a_follower_resumes_from_its_file_and_outlasts_a_restart(journaled, tmp_path, at_end):
+def test_journal_follow_resumes_from_its_saved_position_and_survives_a_restart(journaled, tmp_path, at_end):
     journaled.loyal("put j/1 a")
     assert len(entries(journaled, "--position saved")) == 2 and entries(journaled, "--position saved") == []
     follower = Running(f"{journaled.command} journal j/ --position saved --follow --limit 2", tmp_path / "log", at_end)
@@ -150,7 +150,7 @@ def test_partial_erasures_are_not_reported_as_complete(journaled, tmp_path):
     assert [number for number, in kept] == list(range(through[0] + 1, 9))
 
 
-def test_encrypted_values_are_decrypted_or_passed_on(journaled):
+def test_journal_values_are_decrypted_with_a_keyring_and_otherwise_stay_encrypted(journaled):
     journaled.loyal("keyring new j/ --keyring ring")
     journaled.loyal("put j/1 secret --keyring ring")
     assert entries(journaled, "--keyring ring")[1]["value"] == "secret"

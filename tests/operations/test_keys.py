@@ -177,7 +177,7 @@ def at_terminal(words, answers, cwd):
 
 @needs_softhsm
 @pytest.mark.parametrize("device", ["yubihsm", "nethsm"])
-def test_a_key_is_generated_and_found_by_its_name_on_other_devices(tmp_path, device):
+def test_a_key_is_generated_and_found_by_name_on_nonstandard_pkcs11_tokens(tmp_path, device):
     token = Token(tmp_path)
     new = f"TOKEN_QUIRK={device} LOYAL_PIN_FILE={token.pin_file} loyal -w json key new"
     first = json.loads(token.run(f"{new} app --client --token pkcs11:token=office?{QUIRKY}"))
@@ -197,7 +197,7 @@ def stopped_cluster(folder):
 
 
 @needs_softhsm
-def test_only_a_typed_pin_spends_the_last_attempt(tmp_path):
+def test_the_last_pkcs11_login_attempt_requires_an_interactively_typed_pin(tmp_path):
     token, failures = Token(tmp_path), tmp_path / "wrong-pins"
     failures.touch()
     uri, stale = f"pkcs11:token=office?{QUIRKY}", secret_file(tmp_path / "stale", "outdated")

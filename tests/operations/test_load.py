@@ -40,7 +40,7 @@ def test_the_linearizability_checker_classifies_known_histories(tmp_path, code, 
     rig.run(f"loyal-linearizable {written(tmp_path / 'h', operations)}", code)
 
 
-def test_one_old_value_is_found_in_a_long_history(tmp_path):
+def test_the_linearizability_checker_finds_one_stale_read_in_a_long_history(tmp_path):
     operations = [put("lost", 1, 0, "unknown")]
     for i in range(1, 4_000):
         operations += [put(f"v{i}", 10 * i, 10 * i + 3), get(f"v{i}", 10 * i + 2, 10 * i + 4),
@@ -50,7 +50,7 @@ def test_one_old_value_is_found_in_a_long_history(tmp_path):
     assert "get -> v3997" in rig.run(f"loyal-linearizable {written(tmp_path / 'h', operations)}", 1)
 
 
-def test_a_pause_counts_in_full_and_for_reads_and_writes_apart(tmp_path):
+def test_the_longest_pause_is_measured_in_full_and_separately_for_reads_and_writes(tmp_path):
     second = 10**9
     history = History([written(tmp_path / "h", [put(f"{t}", 0, t * second) for t in (1, 2, 7, 8, 9, 10, 11, 12)]
                                + [get(None, 0, t * second) for t in (1, 2, 3, 4, 5, 6, 7, 8, 9, 12)])])

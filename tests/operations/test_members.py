@@ -230,7 +230,7 @@ def test_a_membership_change_with_a_wrong_port_stays_pending_and_can_be_withdraw
     assert (now["epoch"], now["changes"], names(now)[2]) == (0, [], "org-c")
 
 
-def test_a_party_starts_its_own_replica_alone(tmp_path, at_end, parties):
+def test_cluster_up_starts_only_the_organizations_own_replica(tmp_path, at_end, parties):
     a = parties[0]
     assemble(a.folder, parties)
     run("loyald --init --config cluster.toml --key org-a.key", cwd=a.folder)
@@ -328,7 +328,7 @@ def test_a_replica_changes_its_key_and_address_without_a_restart(tmp_path, at_en
     assert [each["pid"] for each in cluster.json("cluster up --only 1")["replicas"]] == [int(pid)]
 
 
-def test_settings_change_only_as_they_are_typed(tmp_path, cluster):
+def test_members_set_rejects_invalid_input_and_changes_only_the_given_settings(tmp_path, cluster):
     taken = cluster.founder(0)["peer_port"]
     run(f"loyal key new twin --host 127.0.0.1 --base-port {taken}", cwd=tmp_path)
     run("loyal key new replica-1 --host 127.0.0.1 --base-port 0", cwd=tmp_path)

@@ -19,7 +19,7 @@ STUCK_KEY = f"--key pkcs11:token=office?{QUIRKY}&pin-value={PIN}"
     (f"loyal-gateway --cluster cluster --listen 127.0.0.1:0 {STUCK_KEY}", "is stuck", signal.SIGTERM),
     (f"loyal --cluster cluster {STUCK_KEY} get a", "is stuck", signal.SIGINT),
 ], ids=["loyald", "gateway", "loyal"])
-def test_a_signal_ends_a_program_that_is_still_starting(tmp_path, at_end, line, started, number):
+def test_a_signal_terminates_a_program_that_is_still_starting_as_pid_1(tmp_path, at_end, line, started, number):
     stopped_cluster(tmp_path)
     settings = f"--default-signal TOKEN_QUIRK=stuck SOFTHSM2_CONF={Token(tmp_path).settings}"
     parent = Running(f"unshare --pid --kill-child env {settings} {line}", tmp_path / "log", at_end)

@@ -42,7 +42,7 @@ def on_terminal(cluster, line):
     return output.decode()
 
 
-def test_people_see_hidden_characters_and_programs_get_the_bytes(pay):
+def test_invisible_characters_are_escaped_for_display_but_kept_in_piped_data_and_json(pay):
     key, value = "p/1\u200b", "Счёт 5\u041e EUR"
     shown_key, shown_value = r'"p/1\u{200b}"', r'"Счёт 5\u{41e} EUR"'
     change = propose(pay, f"put {key} '{value}'")
@@ -61,7 +61,7 @@ def test_people_see_hidden_characters_and_programs_get_the_bytes(pay):
     assert f'begin with: "{"請" * 66}"' in pay.loyal("proposals")
 
 
-def test_only_a_terminal_gets_quoted_prefixes(cluster):
+def test_unusual_prefixes_are_quoted_on_a_terminal_but_not_in_a_pipe(cluster):
     prefix, shown = "r(1)/\u200b", r'"r(1)/\u{200b}"'
     cluster.loyal(f"rule set {prefix} write-once")
     cluster.loyal("auth add-client app")
@@ -69,7 +69,7 @@ def test_only_a_terminal_gets_quoted_prefixes(cluster):
         assert prefix in cluster.loyal(line).split() and shown in on_terminal(cluster, line)
 
 
-def test_waiting_never_proposes_or_approves(pay, at_end, tmp_path):
+def test_members_wait_neither_creates_nor_approves_a_proposal(pay, at_end, tmp_path):
     change = propose(pay, "put p/1 x")
     assert "approvals 1 of 2" in pay.loyal(f"members wait {change} --no-wait --as default", 4)
     waiting = rig.Running(f"{pay.command} members wait {change}", tmp_path / "waiting", at_end)
@@ -88,7 +88,7 @@ def test_waiting_never_proposes_or_approves(pay, at_end, tmp_path):
     pay.loyal(f"members wait {'0' * 64}", 1)
 
 
-def test_a_change_with_once_is_not_made_again_whatever_followed_it(pay):
+def test_a_proposal_with_the_once_option_is_not_reapplied_after_later_writes(pay):
     pay.loyal("propose del p/1 --once", 2)
     assert propose(pay, "put p/1 x --once") == propose(pay, "put p/1 x --once")
     done, revision = {}, 0
@@ -122,7 +122,7 @@ def test_approving_with_fewer_than_128_bits_warns(pay):
         assert ("warning" in pay.loyal(f"members approve {change[:digits]} --yes --no-wait", 4)) == (digits < 32)
 
 
-def test_other_pending_payments_add_no_reads_to_a_payment(pay):
+def test_the_reads_per_proposal_do_not_grow_with_other_pending_proposals(pay):
     def reads():
         return sum(count for number in range(4) for name, count in pay.metrics(number).items()
                    if name.startswith("loyal_reads_total")) / 4
@@ -155,7 +155,7 @@ def test_proposing_downloads_the_pending_values_only_once(pay):
     assert any(cost(f"propose put p/{number} x --no-wait", 4) < 1.5 * once for number in range(10))
 
 
-def test_lists_name_the_approvals_that_execution_counts(orgs):  # noqa: F811
+def test_proposal_lists_separate_valid_void_and_withdrawn_approvals(orgs):  # noqa: F811
     a, b, c, _ = orgs
     share(orgs, f"rule {PAYMENTS} approved --approvals 2 --parties org-a,org-b,org-c")
     changes = one, two, three = [

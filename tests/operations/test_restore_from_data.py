@@ -100,7 +100,7 @@ def ended(ended_once, tmp_path, at_end):
 @pytest.mark.parametrize("options, left", [
     pytest.param("--replicas 4", [1, 3], id="byzantine"),
     pytest.param("--replicas 3 --fault-model crash", [1, 2], id="crash")])
-def test_nothing_acknowledged_is_missing_after_all_died_under_load(tmp_path, at_end, options, left):
+def test_no_acknowledged_write_is_lost_after_all_replicas_are_killed_under_load(tmp_path, at_end, options, left):
     # The load stops short of the next checkpoint. Just after one, a replica has released its older state but may not
     # have stored the certificate for the newer one, and the restore then uses another basis.
     cluster = Cluster(tmp_path / "cluster", at_end, f"{options} --checkpoint-interval 256")
@@ -195,7 +195,7 @@ def test_a_restore_with_new_clients_rejects_the_old_client_keys(ended, at_end):
     new.loyal(f"--key {ended.folder}/keys/client-default.key get k1", 5)
 
 
-def test_a_restore_from_too_few_intact_directories_needs_may_lose_writes(ended, at_end):
+def test_a_restore_from_too_few_intact_directories_requires_accepting_write_loss(ended, at_end):
     assert "sound data directories from 2 of the 4 replicas" in restore(ended, [2], code=1)
     assert f"old-copy {UNSOUND}: it is an outdated copy" in restore(ended, ["old-copy", 2], code=1)
     shutil.rmtree(data(ended, 3))

@@ -3,7 +3,7 @@ from test_governed import as_client
 from test_shared_records import approve, orgs, propose, share  # noqa: F401
 
 
-def test_keys_that_are_written_meanwhile_do_not_veto_a_rule(orgs):  # noqa: F811
+def test_keys_written_after_a_rule_proposal_block_it_unless_it_may_delete_them(orgs):  # noqa: F811
     a, b, c, _ = orgs
     share(orgs)
     plain = propose(a, "rule set shared/r/ write-once")

@@ -57,7 +57,7 @@ def test_the_service_runs_a_replica_by_id_by_name_and_as_a_learner(tmp_path, at_
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can change the owner of a file")
-def test_it_gives_the_service_user_only_the_files_of_the_replica(tmp_path, at_end):
+def test_setup_gives_the_service_user_only_the_files_of_the_replica(tmp_path, at_end):
     setup = moved((DEBIAN / "loyald-setup").read_text(), tmp_path)
     (tmp_path / "setup").write_text(setup.replace("user=loyalkv", "user=daemon"))
     Cluster(tmp_path / "cluster", at_end, up=False)

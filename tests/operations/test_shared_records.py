@@ -47,7 +47,7 @@ def outcomes(listed):
     return {each["change"]: each["state"] for each in json.loads(listed)["proposals"]}
 
 
-def test_an_operator_sets_rules_at_once_without_governance(cluster):
+def test_prefix_rules_apply_without_approvals_in_an_ungoverned_cluster(cluster):
     for line in ("r/ once", "r/ approved", "r/ write-once,creator-only", "r/ write-once --approvals 1", "! write-once"):
         cluster.loyal(f"rule set {line}", 2)
     cluster.loyal("rule set r/ write-once --as default", 5)
@@ -71,7 +71,7 @@ def test_an_operator_sets_rules_at_once_without_governance(cluster):
     assert cluster.json("members")["epoch"] == 0
 
 
-def test_parties_approve_key_changes_and_an_auditor_follows_them(orgs, at_end):
+def test_organizations_approve_proposed_writes_and_an_auditor_sees_the_outcomes(orgs, at_end):
     a, b, c, _ = orgs
     auditor = Running("loyal --as audit proposals --watch --past", a.folder / "audit.log", at_end)
     shown = share(orgs, f"rule {PAYMENTS} approved --approvals 2 --parties org-a,org-b")
@@ -145,7 +145,7 @@ def test_erasure_needs_approvals_and_a_compaction(orgs):
 
 
 @pytest.mark.parametrize("path", ["", "--new-epoch"])
-def test_a_withdrawal_removes_one_approval_and_a_swap_needs_the_full_id(orgs, path):
+def test_withdraw_removes_one_approval_and_approving_a_replaced_proposal_needs_its_full_id(orgs, path):
     a, b, c, d = orgs
     harmless = "propose grant org-d-admin read --prefix a/public/ --organization org-d"
     change = propose(d, f"{harmless} {path}")
@@ -169,7 +169,7 @@ def test_a_withdrawal_removes_one_approval_and_a_swap_needs_the_full_id(orgs, pa
 
 
 @pytest.mark.parametrize("first, second", [("--new-epoch", ""), ("", "--new-epoch")])
-def test_a_swap_for_the_other_kind_of_proposal_needs_the_full_id(orgs, first, second):
+def test_approving_a_proposal_that_replaced_one_of_another_kind_needs_its_full_id(orgs, first, second):
     a, b, c, d = orgs
     propose(d, f"propose grant org-d-admin read --prefix a/public/ {first}")
     d.loyal("members withdraw")
@@ -177,7 +177,7 @@ def test_a_swap_for_the_other_kind_of_proposal_needs_the_full_id(orgs, first, se
     assert "withdrawn or replaced" in b.loyal("members approve --yes", 1)
 
 
-def test_a_withdrawn_key_change_does_not_count_against_a_grant(orgs):
+def test_a_withdrawn_write_proposal_does_not_block_approving_a_grant_by_short_id(orgs):
     a, b, *_ = orgs
     share(orgs, f"rule {PAYMENTS} approved --approvals 2 --parties org-a,org-b")
     agree(orgs, "propose grant org-b-admin read --prefix shared/ --organization org-b")  # It now lists key changes.
@@ -187,7 +187,7 @@ def test_a_withdrawn_key_change_does_not_count_against_a_grant(orgs):
     assert "without the full ID" in b.loyal(f"members approve {grant[:8]} --yes --no-wait", 4)
 
 
-def test_only_competing_configurations_discard_each_other(orgs):
+def test_a_new_epoch_discards_competing_configuration_proposals_but_keeps_pending_grants(orgs):
     a, b, c, d = orgs
     grants = [propose(d, f"propose grant org-d-admin read --prefix {name}/x") for name in "ab"]
     loser = d.begin("members set window=16")
@@ -204,7 +204,7 @@ def test_only_competing_configurations_discard_each_other(orgs):
     assert a.json("members")["epoch"] == 1
 
 
-def test_a_removal_lists_and_removes_what_the_organization_leaves_behind(orgs):
+def test_removing_an_organization_lists_and_removes_its_sponsored_clients_and_leases(orgs):
     a, b, c, d = orgs
     assert "is reserved" in d.loyal("auth add-client org-a-billing", 1)
     d.loyal("auth add-client org-d-billing")
@@ -226,7 +226,7 @@ def test_a_removal_lists_and_removes_what_the_organization_leaves_behind(orgs):
     soon(lambda: not a.loyal("get a/in/leased", None), "the end of the lease")
 
 
-def test_lists_omit_imitations(cluster):
+def test_rule_and_proposal_lists_omit_system_keys_forged_by_a_client(cluster):
     def put(key, value, options=""):
         cluster.loyal(f"put --hex {key.encode().hex()} {value} {options}")
 

@@ -90,7 +90,7 @@ def test_a_new_idle_cluster_proves_the_latest_write(tmp_path, at_end, model):
 
 
 @pytest.mark.parametrize("fault", ["traitor 1 lie-to-clients", "cluster down --only 1"])
-def test_a_snapshot_proves_what_the_checkpoint_lacks_despite_a_faulty_replica(tmp_path, at_end, fault):
+def test_a_snapshot_proof_covers_writes_after_the_checkpoint_despite_a_faulty_replica(tmp_path, at_end, fault):
     cluster = rig.Cluster(tmp_path / "cluster", at_end, "--replicas 4 --experiments --checkpoint-interval 32")
     cluster.loyal("put k old")
     commit_blocks(cluster, 70)
@@ -111,7 +111,7 @@ def test_concurrent_readers_share_snapshots_while_others_write(tmp_path, at_end)
     assert len({cluster.json(f"verify {number}.proof")["sequence"] for number in range(8)}) <= 4
 
 
-def test_an_extra_checkpoint_ends_an_erasure_and_serves_a_transfer_and_a_backup(tmp_path, at_end):
+def test_the_checkpoint_forced_by_an_erasure_serves_state_transfer_and_backup(tmp_path, at_end):
     cluster = rig.Cluster(tmp_path / "cluster", at_end, "--replicas 4 --checkpoint-interval 300")
     cluster.loyal("put secret SECRET-value")
     commit_blocks(cluster, 305)
@@ -145,7 +145,7 @@ def test_low_disk_space_keeps_the_stable_checkpoint(tmp_path, at_end):
 
 
 @needs_mounts
-def test_fill_back_up_delete_compact_and_write_on_full_disks(tmp_path, at_end):
+def test_full_disks_allow_backup_delete_and_compaction_and_then_accept_writes_again(tmp_path, at_end):
     cluster, disks = on_small_disks(tmp_path, at_end, 192)
     cluster.loyal("import -", stdin="".join(f"big/{number}\t{os.urandom(2**17).hex()}\n" for number in range(160)))
     cluster.loyal("compact 1 --erase")  # The stable checkpoint now holds all the values.
@@ -191,7 +191,7 @@ def test_overwrites_of_one_key_do_not_fill_small_disks(tmp_path, at_end):
 
 
 @needs_mounts
-def test_full_disks_free_a_log_that_is_smaller_than_the_state(tmp_path, at_end):
+def test_full_disks_trigger_log_truncation_even_if_the_log_is_smaller_than_the_state(tmp_path, at_end):
     cluster, disks = on_small_disks(tmp_path, at_end, 192)
     cluster.loyal("import -", stdin="".join(f"big/{number}\t{os.urandom(2**17).hex()}\n" for number in range(160)))
     await_all(cluster, "the flush", lambda row: row["db_bytes"] > 40 * MIB)
@@ -204,7 +204,7 @@ def test_full_disks_free_a_log_that_is_smaller_than_the_state(tmp_path, at_end):
     cluster.loyal("put more 1")
 
 
-def test_a_regular_checkpoint_outlives_its_log_and_a_lagging_replica_fetches_the_state(tmp_path, at_end):
+def test_a_periodic_checkpoint_survives_log_truncation_and_a_lagging_replica_fetches_the_state(tmp_path, at_end):
     cluster = rig.Cluster(tmp_path / "cluster", at_end,
                           "--replicas 4 --checkpoint-interval 400 --history-revisions 100")
     cluster.loyal("cluster down --only 3")

@@ -12,7 +12,7 @@ def await_timers(cluster, timers, agreed):
                      for row in cluster.status().values()), "the timers on all replicas")
 
 
-def test_agreed_timers_override_the_file_until_they_are_given_back(cluster, tmp_path):
+def test_timers_set_by_consensus_override_cluster_toml_until_they_are_reset(cluster, tmp_path):
     file = cluster.folder / "cluster.toml"
     in_file = tomllib.loads(file.read_text())["timers"]
     assert cluster.json("members")["timers"] == in_file

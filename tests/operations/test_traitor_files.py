@@ -48,7 +48,7 @@ def test_the_example_of_the_manual_yields_evidence(cluster, tmp_path):
     assert rig.soon(lambda: convicted_after_a_write(cluster), "a conviction") == [3]
 
 
-def test_the_equivocating_example_is_convicted(cluster):
+def test_the_example_script_that_equivocates_produces_evidence(cluster):
     def convicted():  # Repeated, because the primary may change before it proposes.
         cluster.loyal("fault clear")
         cluster.loyal(f"traitor primary script={EXAMPLES}/two-blocks.toml", None)
@@ -58,7 +58,7 @@ def test_the_equivocating_example_is_convicted(cluster):
     assert "E1" in cluster.loyal("-w json evidence list", None)
 
 
-def test_the_other_examples_are_outvoted(cluster):
+def test_the_example_scripts_with_bad_votes_or_replies_do_not_affect_results(cluster):
     for example in ("unreliable-voter", "wrong-replies"):
         cluster.loyal(f"fault set 3 byzantine script={EXAMPLES}/{example}.toml")
         for _ in range(3):
@@ -67,7 +67,7 @@ def test_the_other_examples_are_outvoted(cluster):
     rig.soon(lambda: "jello" in cluster.loyal("get key --responses", None), "a wrong reply")
 
 
-def test_the_rules_outlive_their_file_a_restart_with_amnesia_and_the_removal_of_a_recipient(tmp_path, at_end):
+def test_a_fault_script_survives_file_deletion_a_restart_and_a_membership_change(tmp_path, at_end):
     cluster = rig.Cluster(tmp_path / "cluster", at_end, "--replicas 5 --experiments")
     file = tmp_path / "my rules.toml"
     file.write_text(manual(0).replace("[0, 1]", '[0, 4]\nview = "1000000000.."'), "utf-8-sig", newline="\r\n")
@@ -81,7 +81,7 @@ def test_the_rules_outlive_their_file_a_restart_with_amnesia_and_the_removal_of_
     assert "byzantine script=my_rules.toml amnesia\n" in cluster.loyal("fault list")
 
 
-def test_a_file_needs_valid_rules_and_the_admin_permission_and_can_always_be_cleared(cluster, tmp_path):
+def test_a_fault_script_must_be_valid_needs_admin_permission_and_can_be_cleared(cluster, tmp_path):
     (tmp_path / "bad.toml").write_text(DROP_VOTES + "to = 9\n")
     (tmp_path / "mute.toml").write_text('[[rule]]\ndrop = true\n[[rule]]\nto = "clients"\ndrop = true\n')
     assert "bad.toml, line 4: to: there is no replica 9" in cluster.loyal("traitor 1 bad.toml", 2)
@@ -96,7 +96,7 @@ def test_a_file_needs_valid_rules_and_the_admin_permission_and_can_always_be_cle
         assert cluster.loyal("traitor 1 none") == "replica 1: none\n"
 
 
-def test_a_file_needs_a_cluster_for_experiments(tmp_path, at_end):
+def test_a_fault_script_is_refused_unless_experiments_are_enabled(tmp_path, at_end):
     cluster = rig.Cluster(tmp_path / "cluster", at_end, "--replicas 4", up=False)
     assert "--experiments" in cluster.loyal(f"traitor 1 {EXAMPLES}/two-blocks.toml", 5)
 
@@ -112,7 +112,7 @@ def test_the_labs_web_server_opens_no_path_that_it_receives(tmp_path, at_end):
     assert "a path is not accepted here" in refusal.value.read().decode()
 
 
-def test_the_fields_that_the_manual_names_are_listed():
+def test_fault_fields_lists_every_message_field_in_the_manual():
     text = (rig.ROOT / "docs/experiments/traitor-files.md").read_text().partition("## Kinds and fields")[2]
     rows = [re.findall("`(.*?)`", line) for line in text.splitlines() if line.startswith("| `")]
     assert rows

@@ -28,7 +28,7 @@ def test_a_ban_is_shown_and_clearing_the_fault_lifts_it(cluster, clear):
     assert max(bans_on(cluster, 3), default=0) <= 1_000, "messages in flight can earn only a first ban"
 
 
-def test_responses_show_the_old_value_that_a_plain_read_gets(cluster):
+def test_get_responses_shows_a_replica_serving_stale_reads_as_outvoted(cluster):
     write_everywhere(cluster, "old")
     cluster.loyal("traitor 2 stale-reads")
     assert value_at(cluster, 2) == "old"
@@ -41,7 +41,7 @@ def test_responses_show_the_old_value_that_a_plain_read_gets(cluster):
     ("--replicas 7", "0,1,2 collude", [3, 4, 5, 6]),
     ("--replicas 3 --fault-model crash", "primary equivocate", [0, 1, 2]),
 ], ids=["two-of-four", "three-of-seven", "crash-model"])
-def test_one_traitor_too_many_leaves_different_values(tmp_path, at_end, options, traitors, correct):
+def test_too_many_byzantine_replicas_make_correct_replicas_diverge(tmp_path, at_end, options, traitors, correct):
     cluster = Cluster(tmp_path / "cluster", at_end, f"{options} --experiments")
     write_everywhere(cluster, "old")
     cluster.loyal(f"traitor {traitors}")
@@ -57,7 +57,7 @@ def test_one_traitor_too_many_leaves_different_values(tmp_path, at_end, options,
     soon(values_differ_at_one_height, "different values at one height")
 
 
-def test_all_traitors_are_cleared_beside_a_crashed_replica(cluster):
+def test_clearing_all_byzantine_faults_succeeds_while_one_replica_is_down(cluster):
     cluster.loyal("traitor 2 lie-to-clients")
     cluster.loyal("traitor 3 crash-stop")
     soon(lambda: not cluster.status()[3]["reachable"], "the crash")

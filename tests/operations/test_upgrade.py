@@ -229,7 +229,7 @@ def test_state_transfer_works_between_releases(tmp_path, at_end, old_version):
 
 
 @pytest.mark.parametrize("old_version", ["0.3.0", PREVIOUS])
-def test_a_governed_cluster_is_upgraded_with_a_step_back(tmp_path, at_end, old_version):
+def test_a_governed_cluster_stays_available_in_a_rolling_upgrade_with_one_downgrade(tmp_path, at_end, old_version):
     machines = GovernedMachines(tmp_path / "cluster", at_end, old_version)
     new, old = machines.new, machines.old
 
@@ -351,7 +351,7 @@ def test_clients_of_the_previous_release_follow_and_make_membership_changes(clus
     use(old, "old-client-new-cluster")
 
 
-def test_timers_wait_for_the_upgrade_and_earlier_clients_follow_their_change(tmp_path, at_end):
+def test_timer_changes_require_upgraded_replicas_and_keep_old_clients_working(tmp_path, at_end):
     machines = Machines(tmp_path / "cluster", at_end, programs_of("0.2.0"))
     new, old = machines.new, machines.old
     for number in range(4):
@@ -406,7 +406,7 @@ def left_by_the_first_release(tmp_path: Path, at_end: contextlib.ExitStack, old:
     return Machines(unpack(COMMITS[FIRST], tmp_path), at_end, old)
 
 
-def test_an_upgrade_waits_for_a_dead_replica_until_upgrade_without_names_it(tmp_path, at_end):
+def test_an_upgrade_waits_for_a_dead_replica_until_it_is_explicitly_excluded(tmp_path, at_end):
     released = left_by_the_first_release(tmp_path, at_end)
     new = released.new
     for wrong in ("4", "2,3"):
@@ -430,7 +430,7 @@ def test_a_new_cluster_has_no_pending_upgrade(cluster):
 
 
 @pytest.mark.parametrize("with_its_programs", [False, pytest.param(True, marks=long)])
-def test_the_released_cluster_takes_part_in_its_first_change(tmp_path, at_end, with_its_programs):
+def test_a_cluster_from_the_first_release_can_change_members_once_upgraded(tmp_path, at_end, with_its_programs):
     released = left_by_the_first_release(tmp_path, at_end, programs_of(FIRST) if with_its_programs else rig.PROGRAMS)
     new, old = released.new, released.old
     new.loyal("cluster up --only 0,1,2")
@@ -454,7 +454,7 @@ def test_the_released_cluster_takes_part_in_its_first_change(tmp_path, at_end, w
     assert old.loyal("get written").strip() == new.loyal("get written").strip() == "in-epoch-1"
 
 
-def test_a_released_client_is_served_only_regular_checkpoints(tmp_path, at_end):
+def test_an_old_client_is_served_periodic_checkpoints_but_not_forced_ones(tmp_path, at_end):
     new = rig.Cluster(tmp_path / "cluster", at_end, "--replicas 4 --checkpoint-interval 200")
     old = rig.Cluster(new.folder, at_end, up=False, programs=programs_of("0.3.0"))
     new.loyal("put k v")

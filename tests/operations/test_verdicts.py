@@ -31,7 +31,7 @@ def write_until_forked(cluster):
     return rig.soon(forked, "a fork")
 
 
-def test_a_fork_in_the_crash_model_is_named(tmp_path, at_end):
+def test_status_reports_a_fork_in_the_crash_fault_model(tmp_path, at_end):
     cluster = rig.Cluster(tmp_path / "cluster", at_end, "--replicas 3 --fault-model crash --experiments")
     cluster.loyal("--timeout 60s put k old")
     assert "tolerates only crashes" in warning_of(cluster, "traitor all equivocate")
@@ -52,7 +52,7 @@ def test_commit_certificates_prove_the_fork_of_two_colluders(cluster):
     assert not any({2, 3} <= set(group) for group in disagreement["groups"])
 
 
-def test_faults_of_every_kind_count_together(cluster):
+def test_faults_of_every_kind_count_toward_the_same_fault_tolerance_limit(cluster):
     verdict_when(cluster, condition="healthy")
     assert warning_of(cluster, "traitor 1 stale-reads") == ""
     assert warning_of(cluster, "net delay all all 1ms") == ""
@@ -72,7 +72,7 @@ def test_faults_of_every_kind_count_together(cluster):
     verdict_when(cluster, condition="too_many_faults")
 
 
-def test_a_replica_that_only_this_client_misses_is_not_called_down(cluster, at_end):
+def test_a_replica_unreachable_only_from_this_client_is_not_reported_as_down(cluster, at_end):
     cluster.loyal("traitor 3 crash-stop")
     verdict_when(cluster, writes="commit", taking_part=3)
     silent = at_end.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1]
@@ -110,7 +110,7 @@ def test_the_status_of_seven_replicas_fits_80_columns(tmp_path, at_end):
         assert words in " ".join(text.split())
 
 
-def test_the_lab_records_the_verdict(tmp_path):
+def test_the_lab_report_records_an_unsafe_or_forked_cluster_status(tmp_path):
     rig.run(f"loyal lab run one-traitor-too-many --out {tmp_path}/run", None, tmp_path)
     report = next(tmp_path.rglob("report.html")).read_text()
     assert "status: UNSAFE" in report or "status: FORKED" in report

@@ -208,7 +208,7 @@ def test_the_console_shows_the_replicas_and_plots_of_a_healthy_cluster(page, clu
     shows(page, "main", "No evidence against any replica")
 
 
-def test_every_remedy_is_built_in(page, console):
+def test_the_console_serves_every_runbook_that_its_alerts_link_to(page, console):
     source = (Path(__file__).parents[2] / "cli/console/alerts.cpp").read_text()
     remedies = {word for word in source.split('"') if ".md" in word and " " not in word}
     assert len(remedies) > 10
@@ -267,7 +267,7 @@ def test_long_listings_and_histories_have_pages(page, cluster, console, tmp_path
     soon(lambda: texts(page, "#history pre") == ["v0", "v"], "the oldest versions")
 
 
-def test_hostile_keys_and_values_are_text(page, cluster, console, tmp_path):
+def test_markup_and_control_characters_in_keys_and_values_are_escaped(page, cluster, console, tmp_path):
     shown_as = {
         **{name.encode(): json.dumps(name) for name in (
             MARKUP, "'; touch injected; '$(touch injected)`touch injected`\"", "#?%2f ..")},

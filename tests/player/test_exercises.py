@@ -97,7 +97,7 @@ def test_an_exercise_is_solved_by_following_its_hints_and_not_by_doing_nothing(p
     assert page.js("return [lab.playback.show.run.without, lab.playback.show.run.breach]") == [None, None]
 
 
-def test_faults_that_also_break_the_store_with_the_rule_on_are_not_a_solution(page, server):
+def test_faults_that_also_break_the_unweakened_protocol_do_not_solve_an_exercise(page, server):
     begin(page, server, 2)
     act(page, 0, "Turn traitor", behaviour=page.js("return lab.behaviours.find((b) => b.name === 'collude').plain"))
     assert judgement(page)[0] == "Not a solution"
@@ -162,5 +162,5 @@ def test_an_invalid_file_is_refused(server, text, words):
     assert status == 422 and words in json.loads(answer)["error"]
 
 
-def test_real_processes_refuse_an_exercise(tmp_path):
+def test_exercises_run_only_in_the_simulator(tmp_path):
     assert "only in the simulator" in loyal("lab", "live", "--real", "--no-open", EXERCISES[1], code=2).stderr

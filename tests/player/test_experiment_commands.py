@@ -49,7 +49,7 @@ def test_the_first_experiment_works_from_the_help_alone(shell):
     assert "accepted: goodbye" in output
 
 
-def test_both_remedies_for_a_cluster_without_experiments_work(shell, tmp_path):
+def test_both_suggested_ways_to_enable_experiments_work(shell, tmp_path):
     shell("loyal cluster up --base-port 0 && loyal put kept yes")
     separate, restart = suggested_commands(shell("loyal traitor 1 silent", code=5).stderr)
     assert "byzantine silent" in shell(f"{separate}\nloyal traitor 1 silent --cluster lab-cluster").stdout
@@ -59,7 +59,7 @@ def test_both_remedies_for_a_cluster_without_experiments_work(shell, tmp_path):
     assert output.endswith("yesreplica 1: byzantine silent\n")
 
 
-def test_the_remedy_for_a_missing_cluster_allows_experiments(shell):
+def test_the_command_suggested_for_a_missing_cluster_enables_experiments(shell):
     advice = re.search(r"`(loyal cluster up .*)`", shell("loyal traitor 1 silent", code=2).stderr)[1]
     assert "byzantine silent" in shell(f"{advice}\nloyal traitor 1 silent").stdout
 
@@ -71,7 +71,7 @@ def test_traitor_accepts_the_crash_options_that_its_help_lists(cluster):
     cluster("traitor", 3, "none")
 
 
-def test_responses_show_each_replica_and_keep_the_exit_code(cluster):
+def test_the_responses_option_shows_each_replicas_reply_and_keeps_the_exit_code(cluster):
     cluster("put", "key", "old", "--timeout", "60s")
     cluster("traitor", 3, "stale-reads")
     soon(lambda: cluster("get", "key", "--responses").stdout.count("agrees") == 4, "all replicas to execute the put")
@@ -91,11 +91,11 @@ def test_responses_show_each_replica_and_keep_the_exit_code(cluster):
 
 
 @pytest.mark.parametrize("words", [["--prefix", "k"], ["k", "--count"], ["k", "--consistency", "stale"]])
-def test_responses_need_a_linearizable_read_of_one_key(words):
+def test_the_responses_option_requires_a_linearizable_read_of_one_key(words):
     assert "single key" in loyal("get", *words, "--responses", code=2).stderr
 
 
-def test_primary_selects_the_primary_and_a_backup_gets_a_note(cluster):
+def test_a_fault_can_target_the_current_primary_and_primary_only_faults_warn_on_a_backup(cluster):
     def primary():
         return [row["id"] for row in json.loads(cluster("status", "-w", "json").stdout)["replicas"]
                 if row["role"] == "primary"]
@@ -123,7 +123,7 @@ def test_primary_is_unknown_in_a_stopped_cluster(shell):
     assert "cannot determine the primary" in shell("loyal traitor primary silent --timeout 200ms", code=3).stderr
 
 
-def test_the_lab_with_real_processes_refuses_a_cluster_and_names_the_console(shell):
+def test_lab_live_rejects_the_cluster_option_and_suggests_the_console(shell):
     for line in "loyal --cluster 'my cluster' lab live --real", "loyal lab live --real --cluster 'my cluster'":
         done = shell(line + " --no-open", code=2)
         assert "`loyal console --cluster 'my cluster'`" in done.stderr and done.stdout == ""

@@ -52,7 +52,7 @@ def face(ms):
     return f"{60 + ms / 1000:.3f} s"
 
 
-def test_lesson_4_stamps_each_write_where_the_text_says(play):
+def test_lesson_4_shows_the_write_timestamps_that_its_text_states(play):
     naive = play(4, 0)
     assert [(each["from"], each["to"]) for each in naive.messages("SUBMIT")] == [(ADA, 0), (BEN, 1)]
     assert "at replica 0" in naive.card(ADA) and "at replica 1" in naive.card(BEN)
@@ -87,7 +87,7 @@ def test_lesson_5_draws_the_intervals_that_the_replicas_measured(play, variant, 
 
 
 @pytest.mark.parametrize("variant, balance, outcome", [(0, "120", "saved"), (1, "150", "refused")])
-def test_lesson_6_never_shows_more_of_a_lease_than_the_text_grants(play, variant, balance, outcome):
+def test_lesson_6_never_shows_a_lease_time_above_the_ttl_in_its_text(play, variant, balance, outcome):
     lesson = play(6, variant)
     assert lesson.shown("dd.value") == balance and lesson.facts("told", who=ADA)[-1]["outcome"] == outcome
     (lease,) = {fact["ms"] / 1000 for fact in lesson.facts("asks", verb="lock")}
@@ -245,7 +245,7 @@ def test_lesson_15_detects_the_flip_by_a_checksum_and_repairs_it_from_the_log(pl
     (0, "back", 1000, ["would not fire", "fires"]),
     (1, "forward", 100, ["would fire", "does not fire"]),
 ])
-def test_lesson_16_times_out_by_the_real_silence_despite_the_jump(play, variant, direction, silence, outcomes):
+def test_lesson_16_timeouts_follow_elapsed_time_despite_a_wall_clock_jump(play, variant, direction, silence, outcomes):
     lesson = play(16, variant)
     (step,) = lesson.facts("skew", who=1)
     assert f"set {direction} by {abs(step['ms']) / 1000:g} s" in lesson.text

@@ -53,7 +53,7 @@ def test_an_added_step_does_not_change_earlier_events(server, catalogue, key, va
     assert after["hash"] != before["hash"]
 
 
-def test_every_behaviour_is_offered_and_one_traitor_breaks_nothing_whatever_else_happens(server, catalogue):
+def test_one_byzantine_replica_plus_random_faults_never_violates_safety(server, catalogue):
     help_text = loyal("traitor", "--help").stdout
     dice = random.Random(17)
     for behaviour in catalogue["behaviours"]:
@@ -69,7 +69,7 @@ def test_every_behaviour_is_offered_and_one_traitor_breaks_nothing_whatever_else
         assert (run["breach"], run["outcome"]) == (None, "as-expected"), run["text"]
 
 
-def test_a_click_branches_and_the_saved_file_gives_the_same_run(page, server, tmp_path):
+def test_an_injected_fault_branches_the_run_and_the_saved_scenario_replays_it(page, server, tmp_path):
     page.open(server.url + "/playground/0/0.2")
     do(page, 1, "Crash")
     assert "Replica 1 crashes" in page.text("#say") and "dead" in card(page, 1)
@@ -224,7 +224,7 @@ def test_the_server_accepts_requests_only_from_its_own_page(server, catalogue):
     ({"clicks": 7}, 400, "malformed request"),
     ({"clicks": [{"at": 1, "key": "restart", "value": "0"}]}, 422, "no earlier step stopped it"),
     ({"deep": json.loads("[" * 50 + "]" * 50)}, 400, "too deeply")])
-def test_bad_requests_are_named(server, catalogue, change, status, words):
+def test_invalid_run_requests_get_specific_errors(server, catalogue, change, status, words):
     answer = server.ask("run", {"name": "x", "scenario": catalogue["chapters"][0]["text"], **change})
     assert answer[0] == status and words in answer[1]
 

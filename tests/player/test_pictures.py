@@ -58,7 +58,7 @@ def test_the_logs_of_lesson_7_follow_the_playback_and_keep_both_writes(page, ser
     assert page.js(LOGS) == [""] * 4
 
 
-def test_a_point_of_view_hides_other_logs_and_other_messages(page, server):
+def test_selecting_a_node_hides_the_logs_and_messages_that_it_cannot_see(page, server):
     open_lesson(page, server, 7)
     at_sentence(page, "one prepare vote")
     assert [0, 1] in arrows(page)
@@ -129,7 +129,7 @@ def test_lesson_3_counts_down_the_timeout_that_fires_and_shows_both_costs(page, 
     assert f"{timeout} timeout fired" in card(page, who) and timeout in page.text("#say")
 
 
-def test_lesson_8_times_out_one_replica_or_a_quorum(page, server):
+def test_lesson_8_changes_the_primary_only_when_a_quorum_times_out(page, server):
     open_lesson(page, server, 8, 0)
     after_sentence(page, "timeout fires")
     assert ["timeout fired" in card(page, who) for who in (1, 2, 3)] == [False, False, True]
@@ -148,7 +148,7 @@ def test_lesson_9_marks_the_logs_that_differ(page, server):
 
 @pytest.mark.parametrize("who, share, lie", [(0, 1, "proposes “. → .” to replica.*, and “. → .” to"),
                                              (0, 0.3, "Replica 0 lies to"), (2, 1, "Replica 2 lies to Ben")])
-def test_the_default_traitor_tells_a_lie_that_can_be_seen(page, server, who, share, lie):
+def test_the_default_byzantine_behavior_shows_up_in_the_narration(page, server, who, share, lie):
     page.open(f"{server.url}/playground/0/{share}")
     do(page, who, "Turn traitor")
     assert re.search(lie, " ".join(page.to_the_end()))

@@ -27,7 +27,7 @@ def open_report(page, folder, size=DESKTOP):
     ("equivocating-primary", "Replica 0 equivocates", DESKTOP), ("lossy-network", "is lost", PHONE),
     ("one-traitor-too-many", "become Byzantine", DESKTOP), ("liars-of-seven", "traitor", DESKTOP),
     ("last-write-wins", "5 s behind", PHONE), ("twins", "is partitioned", DESKTOP)])
-def test_a_report_plays_the_fault(page, tmp_path, name, sentence, size):
+def test_the_html_report_replays_and_narrates_the_injected_fault(page, tmp_path, name, sentence, size):
     verdict = json.loads(loyal("-w", "json", "lab", "run", name, "--sim", "--seed", 1, "--out", tmp_path).stdout)
     open_report(page, tmp_path, size)
     broken = [found["at_s"] for found in verdict["violations"] if found["property"] != "live"]
@@ -57,7 +57,7 @@ def started(tmp_path, *words):
                             stderr=subprocess.DEVNULL, env={**os.environ, "TMPDIR": str(tmp_path / "temporary")})
 
 
-def test_nothing_is_left_of_a_lab_that_is_killed(tmp_path):
+def test_killing_the_lab_leaves_no_replica_processes_or_temporary_files(tmp_path):
     with started(tmp_path, "paused-primary") as lab:
         soon(lambda: len(list(tmp_path.glob("temporary/*/cluster/data/*/running"))) == 4, "four replicas")
         processes = [os.pidfd_open(pid) for pid in replicas_in(tmp_path / "temporary")]
@@ -67,7 +67,7 @@ def test_nothing_is_left_of_a_lab_that_is_killed(tmp_path):
     assert len(select.select(processes, [], [], 0)[0]) == 4
 
 
-def test_an_interrupted_run_keeps_what_was_finished_and_is_no_violation(tmp_path):
+def test_an_interrupted_run_keeps_finished_results_and_reports_no_violation(tmp_path):
     (tmp_path / "s.toml").write_text(QUICK + "expect.live = 'either'\nvariant = [{name = 'first'}, "
                                      "{name = 'long', times = {after = 300}}, {name = 'third'}]")
     with started(tmp_path, tmp_path / "s.toml") as lab:
@@ -92,7 +92,7 @@ def test_a_variant_that_cannot_start_does_not_stop_the_others(tmp_path):
     assert "cannot create directory" in variants[2]["reasons"][0] and (tmp_path / "report.html").exists()
 
 
-def test_a_sweep_has_the_medians_of_the_runs_that_it_stands_for(page, tmp_path):
+def test_a_sweep_reports_the_min_median_and_max_of_its_individual_runs(page, tmp_path):
     def scenario(delay, model):
         (tmp_path / "s.toml").write_text(QUICK + f"expect.live = 'either'\ncluster.fault_model = '{model}'\n"
                                          f"step = [{{at = 0.4, net = 'all -> all delay={delay} jitter=4ms'}}]")

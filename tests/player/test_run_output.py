@@ -36,7 +36,7 @@ def test_a_cluster_that_serves_only_reads_is_not_live(tmp_path):
     assert (verdict["live"], verdict["recovery_s"]) == (False, None)
 
 
-def test_one_traitor_too_many_does_not_recover(tmp_path):
+def test_a_run_with_more_than_f_byzantine_replicas_has_no_recovery_time(tmp_path):
     done = loyal("lab", "run", "one-traitor-too-many", "--sim", "--seed", 1, "--out", tmp_path, "-w", "json")
     assert json.loads(done.stdout)["recovery_s"] is None
 

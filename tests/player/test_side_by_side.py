@@ -16,7 +16,7 @@ def end_of_sentence(page, index):
 
 
 @pytest.mark.parametrize("size, scheme", [(DESKTOP, "light"), (PHONE, "dark")])
-def test_five_runs_look_the_same_to_the_client_and_the_text_matches_them(page, server, size, scheme):
+def test_five_different_runs_are_indistinguishable_to_the_waiting_client(page, server, size, scheme):
     page.open(f"{server.url}/{lesson(SIDE_BY_SIDE)}", size, scheme)
     assert "200 ms" in page.text("#say") and of_columns(page, ".title") == [f"Run {i}" for i in range(1, 6)]
     assert len(set(page.js("return [...document.querySelectorAll('.column')].map((e) => e.offsetTop)"))) == 1

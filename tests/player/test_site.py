@@ -76,7 +76,7 @@ def test_every_lesson_plays_offline(offline, site):
 
 
 @pytest.mark.parametrize("name", EXERCISES.values())
-def test_an_exercise_plays_its_recorded_solution_and_names_the_command(offline, site, name):
+def test_an_offline_exercise_plays_its_solution_and_shows_the_lab_live_command(offline, site, name):
     page = offline
     page.open((site / f"{name}.html").as_uri())
     assert f"loyal lab live {name}" in page.text("#exercise")

@@ -47,7 +47,7 @@ def test_the_svg_describes_the_experiment_and_marks_thin_samples(page, tmp_path)
                    ) == [0, 0, 0, 0], "nothing is drawn outside the image"
 
 
-def test_other_file_names_get_html(tmp_path):
+def test_a_plot_is_written_as_html_unless_its_file_name_ends_in_svg(tmp_path):
     done = sweep(tmp_path, "--set", "cluster.replicas=4,7", "--seeds", 1, "--plot", tmp_path / "figure.png",
                  "-w", "json")
     text = (tmp_path / "figure.png").read_text()

@@ -27,7 +27,7 @@ def replay(directory, row):
     return json.loads(loyal(*shlex.split(row["replay"])[1:], "-w", "json", cwd=directory, code=code).stdout)
 
 
-def test_one_traitor_too_many_stalls_deceives_or_forks_and_each_row_replays(tmp_path):
+def test_a_sweep_shows_failures_only_beyond_f_byzantine_replicas_and_is_reproducible(tmp_path):
     done, rows = sweep(tmp_path, "--behaviors", "silent,lie-to-clients,collude", "--seed", 5, "--plot", "grid.svg")
     beyond = {"silent": "stalled", "lie-to-clients": "wrong", "collude": "forked"}
     assert [(row["behavior"], row["traitors"], row["result"]) for row in rows] == [("", "0", "safe")] + [
@@ -59,7 +59,7 @@ def test_f_depends_on_the_size_and_the_fault_model(page, tmp_path):
     assert page.js("return document.documentElement.scrollWidth <= innerWidth")
 
 
-def test_the_crash_modes_are_fault_models(tmp_path):
+def test_a_sweep_accepts_crash_stop_and_crash_recovery_as_fault_models(tmp_path):
     models = ["byzantine", "crash-stop", "crash-recovery"]
     _, rows = sweep(tmp_path, "--traitors", 1, "--behaviors", "lie-to-clients", "--models", ",".join(models),
                     more="cluster = {fault_model = 'crash', crash_mode = 'stop'}")

@@ -47,7 +47,7 @@ TEST(Auth, permissions_survive_a_cluster_restart_and_a_removed_client_is_rejecte
     EXPECT_EQ(cluster.get("k"), "1");
 }
 
-TEST(Auth, a_removed_client_that_is_added_again_gets_a_new_key_and_the_old_one_stays_worthless) {
+TEST(Auth, a_client_added_again_after_removal_gets_a_new_key_and_its_old_key_is_rejected) {
     ClusterOfProcesses cluster;
     cluster.up();
     const auto keys = cluster.directory() / "keys";

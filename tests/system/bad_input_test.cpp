@@ -93,7 +93,7 @@ TEST(BadInput, a_replica_key_is_refused_when_others_can_read_it_or_it_is_missing
     EXPECT_EQ(cluster.start_loyald(0)->finish().exit, 5);
 }
 
-TEST(BadInput, a_port_in_use_is_named) {
+TEST(BadInput, startup_fails_and_reports_the_port_that_is_already_in_use) {
     ClusterOfProcesses cluster;
     cluster.up();
     // A second cluster file with the first one's ports.

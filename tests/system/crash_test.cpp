@@ -170,7 +170,7 @@ TEST(CrashStop, a_replica_that_crashed_may_not_return_but_one_that_was_stopped_m
 }
 
 // A hung replica is not a dead one: SIGSTOP the primary, then let it go on.
-TEST(Pause, a_primary_that_freezes_is_replaced_and_follows_when_it_thaws) {
+TEST(Pause, a_paused_primary_is_replaced_and_catches_up_when_resumed) {
     ClusterOfProcesses cluster;
     cluster.up();
     ASSERT_EQ(cluster.loyal({"put", "k", "v"}).exit, 0);

@@ -13,7 +13,7 @@ namespace {
 using nlohmann::json;
 using ::testing::HasSubstr;
 
-TEST(Data, put_get_cas_and_del_answer_with_their_exit_codes) {
+TEST(Data, put_get_cas_and_del_exit_with_0_on_success_and_1_on_a_mismatch_or_missing_key) {
     ClusterOfProcesses cluster;
     cluster.up();
     EXPECT_EQ(cluster.loyal({"put", "k", "one"}).exit, 0);
@@ -129,7 +129,7 @@ std::string many_records(std::size_t count) {
     return text;
 }
 
-TEST(Data, what_export_writes_is_what_import_read_byte_for_byte) {
+TEST(Data, export_reproduces_imported_data_byte_for_byte) {
     ClusterOfProcesses cluster;
     cluster.up();
     const std::string tsv = many_records(3'000);
@@ -188,7 +188,7 @@ TEST(Data, permissions_are_enforced_by_the_replicas) {
     EXPECT_EQ(cluster.loyal({"--key", foreign, "status"}).exit, 5);
 }
 
-TEST(Data, up_and_down_are_idempotent_and_wipe_wants_a_stopped_cluster) {
+TEST(Data, cluster_up_and_down_are_idempotent_and_wipe_requires_a_stopped_cluster) {
     ClusterOfProcesses cluster;
     cluster.up();
     std::vector<pid_t> pids;

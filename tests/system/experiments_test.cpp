@@ -38,7 +38,7 @@ bool alive(pid_t pid) {
 
 // ---- Crashes
 
-TEST(CrashFault, a_replica_told_to_crash_ends_as_by_kill_9_and_may_come_back) {
+TEST(CrashFault, an_injected_crash_skips_clean_shutdown_and_the_replica_can_restart) {
     ClusterOfProcesses cluster({"--experiments"});
     cluster.up();
     ASSERT_EQ(cluster.loyal({"put", "before", "1"}).exit, 0);
@@ -55,7 +55,7 @@ TEST(CrashFault, a_replica_told_to_crash_ends_as_by_kill_9_and_may_come_back) {
     EXPECT_EQ(fault_of(cluster, 3), "none") << "it did what it was told";
 }
 
-TEST(CrashFault, where_a_crashed_replica_may_not_return_crash_recovery_is_refused_and_crash_stop_is_final) {
+TEST(CrashFault, crash_stop_mode_rejects_crash_recovery_faults_and_restarts_after_a_crash) {
     ClusterOfProcesses cluster({"--experiments", "--replicas", "3", "--fault-model", "crash", "--crash-mode", "stop"});
     cluster.up();
     const Ran refused = cluster.loyal({"fault", "set", "2", "crash-recovery"});
@@ -71,7 +71,7 @@ TEST(CrashFault, where_a_crashed_replica_may_not_return_crash_recovery_is_refuse
     EXPECT_EQ(cluster.loyal({"put", "k", "v"}).exit, 0) << "the other two serve on";
 }
 
-TEST(CrashFault, crash_recovery_dies_and_comes_back_again_and_again_until_it_is_told_to_stop) {
+TEST(CrashFault, a_crash_recovery_fault_restarts_the_replica_repeatedly_until_cleared) {
     ClusterOfProcesses cluster({"--experiments"});
     cluster.up();
     ASSERT_EQ(cluster.loyal({"put", "before", "1"}).exit, 0);
@@ -240,7 +240,7 @@ TEST(Pause, a_paused_replica_stops_and_resumes_automatically) {
     EXPECT_EQ(cluster.get("during"), "1");
 }
 
-TEST(Pause, a_paused_replica_can_be_killed_and_nothing_of_the_pause_is_left) {
+TEST(Pause, a_paused_replica_can_be_killed_and_restarted) {
     ClusterOfProcesses cluster({"--experiments"});
     cluster.up();
     const pid_t pid = cluster.pid_of(2);
@@ -296,7 +296,7 @@ TEST(DiskFault, a_slow_disk_makes_writes_slow) {
     EXPECT_EQ(cluster.get("k"), "2");
 }
 
-TEST(DiskFault, a_replica_whose_disk_hangs_reports_that_although_it_has_paused_its_clients) {
+TEST(DiskFault, status_reports_a_hung_disk_even_while_the_replica_applies_backpressure) {
     ClusterOfProcesses cluster({"--experiments"});
     cluster.up({"--only", "0,1,2"});
     const auto victim = cluster.start_loyald(3);
@@ -308,7 +308,7 @@ TEST(DiskFault, a_replica_whose_disk_hangs_reports_that_although_it_has_paused_i
     EXPECT_TRUE(eventually([&] { return cluster.loyal({"status"}).out.find("the disk hangs") != std::string::npos; }));
 }
 
-TEST(DiskFault, a_failing_sync_ends_the_replica_with_the_exit_code_of_io) {
+TEST(DiskFault, a_failed_fsync_makes_the_replica_exit_with_the_io_error_code) {
     ClusterOfProcesses cluster({"--experiments"});
     cluster.up({"--only", "0,1,2"});
     const auto victim = cluster.start_loyald(3);
@@ -374,7 +374,7 @@ TEST(ExperimentsBadInput, a_replica_rejects_invalid_faults_that_the_client_did_n
     EXPECT_EQ(fault_of(cluster, 0), "byzantine collude=2");
 }
 
-TEST(ExperimentsBadInput, when_one_of_several_is_unreachable_it_is_named_and_nothing_is_half_done) {
+TEST(ExperimentsBadInput, fault_injection_changes_no_replica_if_one_target_is_unreachable) {
     ClusterOfProcesses cluster({"--experiments"});
     cluster.up();
     cluster.kill(2);

@@ -35,7 +35,7 @@ TEST_F(FilesTest, an_ambiguous_csv_file_is_imported_only_with_explicit_options) 
     EXPECT_EQ(cluster_.get("key"), "value");
 }
 
-TEST_F(FilesTest, what_get_prints_is_imported) {
+TEST_F(FilesTest, import_accepts_the_json_and_range_output_of_get) {
     const std::string value = "two\nlines \xFF";
     ASSERT_EQ(cluster_.loyal({"put", "k", value}).exit, 0);
     for (const Ran& got :
@@ -47,7 +47,7 @@ TEST_F(FilesTest, what_get_prints_is_imported) {
     }
 }
 
-TEST_F(FilesTest, an_export_that_looks_like_a_file_from_windows_says_so) {
+TEST_F(FilesTest, an_export_that_looks_like_a_crlf_file_suggests_the_exact_option) {
     const std::string text = "a\t1\r\nb\t2\r\n";
     ASSERT_EQ(cluster_.loyal({"import", "-", "--exact"}, text).exit, 0);
     const Ran exported = cluster_.loyal({"export"});
@@ -69,7 +69,7 @@ TEST_F(FilesTest, an_export_has_the_format_of_its_name_and_is_imported_unchanged
     }
 }
 
-TEST_F(FilesTest, lines_of_one_key_share_blocks_and_become_its_versions_in_order) {
+TEST_F(FilesTest, import_batches_repeated_writes_to_one_key_and_preserves_their_order) {
     constexpr std::size_t count = 3'000;
     std::string text;
     for (std::size_t i = 1; i <= count; ++i) {
@@ -84,7 +84,7 @@ TEST_F(FilesTest, lines_of_one_key_share_blocks_and_become_its_versions_in_order
     }
 }
 
-TEST_F(FilesTest, a_value_is_a_file_or_itself_for_put_cas_and_txn) {
+TEST_F(FilesTest, values_can_be_given_as_literals_or_read_from_files) {
     const std::string path = file("value", "bytes");
     EXPECT_THAT(cluster_.loyal({"put", "a", "@anna"}).error, HasSubstr("--literal"));
     ASSERT_EQ(cluster_.loyal({"put", "a", "--literal", "@anna"}).exit, 0);

@@ -116,7 +116,7 @@ TEST(Garbage, no_replica_dies_of_unauthenticated_garbage) {
 }
 
 // A frame that announces more than any frame has ends the connection; it does not wait for 4 GiB.
-TEST(Garbage, an_impossible_length_ends_the_connection) {
+TEST(Garbage, an_oversized_frame_length_closes_the_connection) {
     ClusterOfProcesses cluster;
     cluster.up();
     const std::vector<std::uint16_t> ports = ports_of(cluster);
@@ -131,7 +131,7 @@ TEST(Garbage, an_impossible_length_ends_the_connection) {
 }
 
 // Connections that say nothing must not keep others out.
-TEST(Garbage, many_mute_connections_do_not_keep_clients_out) {
+TEST(Garbage, many_idle_connections_do_not_lock_out_clients) {
     ClusterOfProcesses cluster;
     cluster.up();
     std::vector<std::unique_ptr<Connection>> mute;

@@ -54,7 +54,7 @@ TEST(Health, one_unreachable_replica_is_not_called_healthy_but_writes_commit) {
     EXPECT_EQ(status["tolerates"], 0);
 }
 
-TEST(Health, without_a_quorum_the_replicas_that_are_left_say_what_is_missing) {
+TEST(Health, without_a_quorum_status_is_unhealthy_and_reports_missing_peer_connections) {
     ClusterOfProcesses cluster;
     cluster.up();
     cluster.kill(0);
@@ -84,7 +84,7 @@ TEST(Health, a_primary_that_falsely_claims_to_be_inactive_leaves_the_cluster_hea
 }
 
 // Two of four with another history_revisions would compute another state: nobody could commit for long.
-TEST(Health, settings_that_differ_in_a_rolling_restart_are_named_at_once) {
+TEST(Health, status_reports_mismatched_settings_during_a_rolling_restart) {
     ClusterOfProcesses cluster;
     cluster.up();
     ASSERT_EQ(cluster.loyal({"put", "k", "v"}).exit, 0);

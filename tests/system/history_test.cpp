@@ -35,7 +35,7 @@ TEST(HistoryChecker, finds_lost_stale_and_invented_values) {
     EXPECT_NE(history.objection_to("x", "3", 100), "");
 }
 
-TEST(HistoryChecker, an_unknown_write_may_have_landed_or_not) {
+TEST(HistoryChecker, accepts_the_old_or_new_value_after_a_write_with_unknown_outcome) {
     const History history = history_of(
         two_puts + R"({"client":1,"op":"put","key":"x","value":"3","status":"unknown","call":35,"ret":0})" + "\n");
     EXPECT_EQ(history.objection_to("x", "3", 100), "");
@@ -67,7 +67,7 @@ TEST(HistoryChecker, finds_a_stale_read_and_a_read_from_the_future) {
         0U);
 }
 
-TEST(HistoryChecker, measures_the_longest_silence) {
+TEST(HistoryChecker, measures_the_longest_interval_without_an_acknowledged_operation) {
     EXPECT_EQ(history_of(two_puts).longest_silence_ns(15), 20U);
     EXPECT_EQ(history_of(two_puts +
                          R"({"client":1,"op":"put","key":"x","value":"3","status":"unknown","call":90,"ret":0})" + "\n")

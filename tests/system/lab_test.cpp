@@ -115,7 +115,7 @@ TEST_F(Lab, equivocating_primary_is_convicted_and_safety_holds) {
     EXPECT_FALSE(read_text(directory_ / "out" / "report.html").empty());
 }
 
-TEST_F(Lab, one_traitor_too_many_breaks_safety_and_the_verdict_shows_where) {
+TEST_F(Lab, more_than_f_byzantine_replicas_violate_safety_and_the_report_locates_the_violation) {
     const Ran ran = lab({"run", "one-traitor-too-many", "--out", out(), "-w", "json"});
     EXPECT_EQ(ran.exit, 0) << ran.out << ran.error;
     const Json result = verdict();
@@ -140,7 +140,7 @@ TEST_F(Lab, a_wrong_expectation_exits_with_1_and_says_why) {
     EXPECT_THAT(verdict()["reasons"].dump(), HasSubstr("a violation of agreement was expected"));
 }
 
-TEST_F(Lab, an_interrupted_run_ends_its_replicas) {
+TEST_F(Lab, an_interrupted_run_fails_and_cleans_up_its_replicas) {
     Process process(command({"run", scenario("[workload]\nclients = 2\n"), "--out", out()}), options());
     ASSERT_TRUE(eventually([&] { return !left_nothing(); }));
     process.signal(SIGINT);

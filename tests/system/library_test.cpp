@@ -56,7 +56,7 @@ TEST_F(Library, the_result_of_a_transaction_can_be_rebuilt_from_the_history) {
     EXPECT_GT(compared, 100U);
 }
 
-TEST_F(Library, if_value_holds_only_for_an_existing_key_with_that_value) {
+TEST_F(Library, a_value_comparison_succeeds_only_for_an_existing_key_with_that_value) {
     const auto replace = [&](std::string_view key, std::string_view expected, std::string_view value) {
         Transaction txn;
         txn.if_value(key, expected).then.put(key, value);
@@ -73,7 +73,7 @@ TEST_F(Library, if_value_holds_only_for_an_existing_key_with_that_value) {
     EXPECT_FALSE(get_key(*store, "absent").value().has_value());
 }
 
-TEST_F(Library, if_unchanged_fails_after_any_write_to_the_key) {
+TEST_F(Library, the_if_unchanged_condition_fails_after_any_write_to_the_key) {
     const auto current = [&] { return get_key(*store, "k").value().value(); };
     const auto is_unchanged = [&](const kvstore::Item& item) {
         Transaction txn;
@@ -111,7 +111,7 @@ TEST_F(Library, pages_show_one_revision_and_continue_after_keys_of_maximum_lengt
     EXPECT_EQ(keys, 2'100U);
 }
 
-TEST_F(Library, a_lock_passes_on_and_fences_its_last_holder) {
+TEST_F(Library, a_released_lock_goes_to_the_next_waiter_and_the_previous_holder_is_fenced) {
     Lock first = Lock::acquire(*store, "it").value();
     Lock second = Lock::enter(*store, "it", {.value = "me"}).value();
     EXPECT_EQ(second.wait_for_turn({50}).error().status, Status::no_lock);

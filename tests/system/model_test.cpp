@@ -103,7 +103,7 @@ TEST(Model, txn_repeats_the_reads_that_the_replicas_left_unanswered) {
     EXPECT_TRUE(third["items"][0]["value"] == large) << "as it was before the put";
 }
 
-TEST(Model, a_transaction_does_all_of_one_branch) {
+TEST(Model, a_transaction_executes_exactly_one_branch_atomically) {
     ClusterOfProcesses cluster;
     cluster.up();
     const std::string script =
@@ -139,7 +139,7 @@ TEST(Model, a_transaction_does_all_of_one_branch) {
     EXPECT_EQ(cluster.loyal({"get", "k0"}).exit, 1);
 }
 
-TEST(Model, keys_end_with_their_lease) {
+TEST(Model, keys_are_deleted_when_their_lease_expires_or_is_revoked) {
     ClusterOfProcesses cluster;
     cluster.up();
     const json put = json::parse(cluster.loyal({"put", "short", "v", "--ttl", "1s", "-w", "json"}).out);
@@ -197,7 +197,7 @@ TEST(Model, a_command_runs_while_the_lock_is_held_and_older_tokens_are_fenced) {
     EXPECT_EQ(cluster.loyal({"lease", "list"}).out, "found 0 leases\n") << "all were given up";
 }
 
-TEST(Model, a_lock_is_held_by_one_and_passed_on_in_order) {
+TEST(Model, a_lock_is_exclusive_and_granted_to_waiters_in_fifo_order) {
     ClusterOfProcesses cluster;
     cluster.up();
     const auto holder = cluster.start_loyal({"lock", "l"});
@@ -226,7 +226,7 @@ TEST(Model, a_lock_is_held_by_one_and_passed_on_in_order) {
     EXPECT_EQ(third->finish().out, "3\n");
 }
 
-TEST(Model, a_command_whose_lock_is_lost_is_ended) {
+TEST(Model, a_command_run_under_a_lock_is_terminated_when_the_lock_is_lost) {
     ClusterOfProcesses cluster;
     cluster.up();
     const auto holder = cluster.start_loyal({"lock", "l", "--", "sh", "-c", "sleep 300; echo survived"});

@@ -83,7 +83,7 @@ TEST_F(NetworkFaults, an_even_partition_stops_commits_until_it_is_healed) {
     expect_writes("2");
 }
 
-TEST_F(NetworkFaults, a_minority_partition_leaves_the_majority_at_work) {
+TEST_F(NetworkFaults, the_majority_keeps_committing_while_a_minority_is_partitioned) {
     const int away = (cluster_.await_primary() + 1) % 4;
     std::string rest;
     for (int id = 0; id < 4; ++id) {
@@ -121,7 +121,7 @@ TEST_F(NetworkFaults, slow_connections_make_writes_slow) {
     net({"heal"});
 }
 
-TEST_F(NetworkFaults, clients_that_get_no_answer_do_not_lose_their_write) {
+TEST_F(NetworkFaults, a_put_fails_while_replies_are_dropped_and_reads_work_after_healing) {
     net({"drop", "all", "clients", "100%"});
     const Ran put = cluster_.loyal({"put", "k", "unheard", "--timeout", "2s"});
     EXPECT_TRUE(put.exit == 3 || put.exit == 4) << put.exit << put.error;

@@ -66,7 +66,7 @@ TEST(Proof, receipts_of_writes_and_reads_verify_despite_a_byzantine_replica) {
     }
 }
 
-TEST(Proof, a_tampered_file_proves_nothing_and_other_files_are_no_proofs) {
+TEST(Proof, verify_rejects_tampered_foreign_and_non_proof_files) {
     ClusterOfProcesses cluster;
     cluster.up();
     const std::string file = cluster.path("a.proof");
@@ -208,7 +208,7 @@ TEST(Proof, proofs_of_keys_absences_and_ranges_verify_in_state_format_3) {
     }
 }
 
-TEST(Proof, in_the_crash_model_one_replica_signs) {
+TEST(Proof, a_receipt_has_one_signature_in_the_crash_fault_model) {
     ClusterOfProcesses cluster({"--fault-model", "crash", "--replicas", "3"});
     cluster.up();
     const std::string file = cluster.path("a.proof");

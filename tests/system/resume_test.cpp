@@ -158,7 +158,7 @@ TEST_F(ResumeTest, an_import_resumes_with_a_corrected_file_but_not_with_a_differ
     EXPECT_EQ(cluster_.get("z"), "corrected");
 }
 
-TEST_F(ResumeTest, a_line_that_is_cut_short_is_named_and_nothing_behind_it_is_skipped) {
+TEST_F(ResumeTest, import_reports_a_truncated_line_and_stores_nothing_after_it) {
     write_text(input_, "a\t1\nb\t2\nc\tcut sho");
     const Ran file = cluster_.loyal({"import", input_});
     EXPECT_EQ(file.exit, 2);

@@ -89,7 +89,7 @@ TEST_F(ShellTest, an_interrupt_ends_the_command_and_not_the_shell) {
     EXPECT_EQ(shell->finish(), 0);
 }
 
-TEST_F(ShellTest, a_script_prints_outputs_alone_and_ends_with_its_first_failure) {
+TEST_F(ShellTest, a_script_prints_only_results_and_returns_the_exit_code_of_its_first_failure) {
     cluster_.up();
     const Ran ran = cluster_.loyal({"shell"},
                                    "# a script\n"

@@ -82,7 +82,7 @@ TEST(Status, the_suspicion_level_of_a_dead_peer_rises) {
     EXPECT_THAT(table.out, HasSubstr(" " + std::to_string(dead) + ":")) << "it leads the list of the suspected";
 }
 
-TEST(Status, costs_grow_with_the_work) {
+TEST(Status, operation_signature_and_sync_counters_grow_with_writes) {
     ClusterOfProcesses cluster;
     cluster.up();
     // One at a time everywhere: a replica that lags behind the answers puts several blocks into one sync.

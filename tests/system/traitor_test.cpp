@@ -84,7 +84,7 @@ TEST(Traitor, lies_to_clients_are_outvoted) {
     }
 }
 
-TEST(Traitor, faults_need_experiments_the_admin_right_and_a_known_name) {
+TEST(Traitor, fault_injection_requires_experiments_admin_permission_and_a_known_behavior) {
     ClusterOfProcesses honest;
     honest.up();
     const Ran off = honest.loyal({"traitor", "0", "silent"});

@@ -112,7 +112,7 @@ TEST(Watch, starts_at_the_current_revision_reports_previous_values_and_deletions
     EXPECT_EQ(endless->finish().exit, 0);
 }
 
-TEST(Watch, a_compacted_start_fails_and_names_the_revision_to_resume_from) {
+TEST(Watch, a_watch_from_a_compacted_revision_fails_with_the_revision_to_resume_from) {
     ClusterOfProcesses cluster({"--history-revisions", "100"});
     cluster.up();
     for (int round = 0; round < 15; ++round) {

@@ -284,19 +284,19 @@ def batches(count):
     return [min(BATCH, count - start) for start in range(0, count, BATCH)]
 
 
-def test_both_accept_every_released_and_recorded_proof(corpus, compare):
+def test_both_verifiers_accept_every_released_and_recorded_proof(corpus, compare):
     for cluster, proofs in corpus.items():
         assert proofs and compare(cluster, proofs) == {0: len(proofs)}
 
 
-def test_both_accept_every_kind_of_operation_and_setting(compare):
+def test_both_verifiers_accept_every_kind_of_operation_and_setting(compare):
     proofs = [signed.state(), *map(signed.receipt, signed.OPERATIONS)]
     proofs += [signed.state(author=author, version=version) for author in signed.AUTHORS for version in (0, 1)]
     proofs += [signed.after_change(flat, setting, governed) for setting in signed.SETTINGS for governed in (0, 1)]
     assert compare(signed.CLUSTER_TOML, proofs) == {0: len(proofs)}
 
 
-def test_both_enforce_the_byzantine_thresholds(compare):
+def test_both_verifiers_enforce_the_byzantine_signature_thresholds(compare):
     cluster, first, second, stranger = signed.BYZANTINE, signed.ADMIN, signed.SECOND_ADMIN, signed.STRANGER
     receipt = functools.partial(signed.receipt, signed.PUT, cluster=cluster)
     state = functools.partial(signed.state, cluster=cluster, bounds=(b"a", b"z"))
@@ -315,7 +315,7 @@ def test_both_enforce_the_byzantine_thresholds(compare):
     assert compare(cluster.toml, invalid) == {6: len(invalid)}
 
 
-def test_both_reject_counts_that_the_file_cannot_hold(compare):
+def test_both_verifiers_reject_element_counts_that_do_not_match_the_data(compare):
     head, content, _ = split(signed.state())
     proofs = []
     # The number of versions follows the key and the flags, and the number of nodes precedes a node of two entries.

@@ -29,14 +29,14 @@ def test_the_history_of_a_key_has_its_values_authors_and_approvers(typescript):
         assert row in events[3]
 
 
-def test_the_entries_show_the_head_and_no_value(typescript):
+def test_a_proof_of_journal_entries_shows_the_newest_hash_and_no_values(typescript):
     text = typescript(proof(GOOD, ENTRIES))
     head = signed.digest("journal-entry", GOOD[numbered(ENTRIES, 8)]).hex()
     assert f"Entry 8 was the newest, and has the hash {head}" in text and "EUR" not in text
     assert 'needs 2 of "org-a", "org-b"' in text and "Entry 7: rule removed" in text
 
 
-def test_a_change_counts_once_in_a_proof_of_its_entry_and_its_copy(typescript):
+def test_the_summary_counts_a_change_once_if_it_is_in_both_journal_and_key_history(typescript):
     text = typescript(proof(GOOD, (b"", b"")))
     assert "below: 4 writes, 1 deletion, 1 erasure, 1 rule change, 1 rule removal." in text
 
@@ -59,7 +59,7 @@ def test_the_timeline_has_each_restore_whose_position_is_proven(typescript):
     assert events((numbered(HISTORY, 4), numbered(HISTORY, 7))) == "4 6"
 
 
-def test_an_imitation_is_not_a_history(typescript):
+def test_journal_keys_forged_by_a_client_are_not_shown_as_history(typescript):
     text = typescript(proof(GOOD, HISTORY, dict.fromkeys(GOOD, b"d-app")))
     assert "A client wrote this key" in text and "holds no journal entry" in text and "Approved by" not in text
 

@@ -89,7 +89,7 @@ def test_signatures_are_judged_as_by_libsodium(dist):
     assert all(verdict == {False} for verdict in verdicts.values())
 
 
-def test_seals_are_decoded_and_malformed_ones_ignored(dist):
+def test_rule_metadata_in_the_author_field_is_decoded_or_ignored_if_malformed(dist):
     client = bytes(range(16))
     plain = dict(writeOnce=False, creatorOnly=False, erased=False, maintainedByReplicas=False, organization="")
     seals = {

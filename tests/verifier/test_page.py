@@ -62,7 +62,7 @@ def texts(browser, selector):
                                   selector)
 
 
-def test_the_page_shows_a_sealed_record_and_escapes_its_hostile_value(pick, browser, tmp_path):
+def test_the_page_shows_a_write_once_record_and_escapes_html_in_its_value(pick, browser, tmp_path):
     text = pick(signed.state(value="<img src=x>\u202e\n".encode() + b"w" * 90, author=b"app\0\5\5org-a\2\1A\1B"))
     for words in ("The proof is valid", r'"<img src=x>\u{202e}\nww', '"app" of the organization "org-a"', '"A", "B"',
                   "Write-once", "2023-11-14 22:13:20", "only as trustworthy as", "later changes", "single dishonest"):
@@ -113,7 +113,7 @@ def test_the_page_states_what_a_proof_does_not_prove(pick):
     assert "had filters" in text and "no value is proven" in text and "past state" in text and '"v"' not in text
 
 
-def test_bad_files_prove_nothing(pick):
+def test_the_page_rejects_invalid_cluster_files_and_malformed_or_tampered_proofs(pick):
     assert "cluster file cannot be used" in pick(signed.state(), "[")
     assert "not a LoyalKV proof" in pick(b"hello")
     text = pick(signed.with_checksum(signed.state(value=b"100 EUR")[:-32].replace(b"100 EUR", b"900 EUR")))

@@ -38,7 +38,7 @@ def test_piped_ascii_is_printed_as_in_release_0_4_0(cpp):
     assert "  state of   k(1),2.\n  value      a   b\n" in cpp(signed.state(key=b"k(1),2.", value=b"a   b"))
 
 
-def test_a_read_at_a_future_time_is_said_to_prove_only_the_time_of_execution(either):
+def test_a_receipt_for_a_future_timestamp_read_claims_only_the_execution_time(either):
     for hlc in HLC - 1, HLC, HLC + 1:
         text = either(signed.receipt([u(1, 4, 32), KEY, u(4, 0), u(8, hlc)]))
         assert ("only the time of execution" in text) == (hlc >= HLC)
@@ -53,7 +53,7 @@ def test_the_output_names_the_rules_and_the_last_approver(either):
     assert "last approver" in text.lower() and "stays in the history" in text
 
 
-def test_a_missing_rule_is_stated_only_where_it_is_proven(typescript):
+def test_the_output_claims_that_a_key_has_no_rule_only_if_the_proof_shows_it(typescript):
     for author, has_rule, has_approvals in (0, False, False), (1, False, False), (2, True, False), (3, True, True):
         text = typescript(signed.state(author=signed.AUTHORS[author]))
         assert ("Rule: None" not in text, "Approvals: None" not in text) == (has_rule, has_approvals)
@@ -69,13 +69,13 @@ def test_the_summary_of_a_range_counts_erasures(either):
     assert "1 erased" in either(signed.many(contents, (b"a", b"z"))).split("k1")[0]
 
 
-def test_a_deleted_key_may_have_been_erased(either):
+def test_a_range_proof_notes_that_deleted_keys_may_have_been_erased(either):
     for count, text in (1, "1 deleted key"), (2, "2 deleted keys"):
         contents = {b"k%d" % i: signed.content(b"", version=0) for i in range(count)}
         assert f"{text}, which may have been erased" in either(signed.many(contents, (b"a", b"z")))
 
 
-def test_the_tombstone_of_a_single_key_may_be_an_erasure(either):
+def test_a_tombstone_proof_notes_that_the_key_may_have_been_erased(either):
     assert re.search("may have been erased|erasure .* looks the same", either(signed.state(version=0)))
 
 
@@ -85,7 +85,7 @@ def test_an_empty_history_does_not_prove_that_a_journal_exists(either):
         assert ("not show that a journal exists, so changes may have gone unrecorded" in text) == (begin != b"a")
 
 
-def test_a_record_is_older_or_newer_than_the_restore(either):
+def test_the_output_states_whether_a_record_predates_the_restore(either):
     def text(revision, restored_after):
         contents = {b"k": signed.content(author=b"app\0\1\1A", revision=revision)}
         return either(signed.many(contents, (b"k", None), restored_after), cluster=signed.RESTORED).lower()
@@ -103,7 +103,7 @@ def test_a_proof_of_the_earlier_cluster_is_explained_but_not_accepted(either):
     assert "from whose data" not in either(signed.state(cluster=signed.BYZANTINE), cluster=signed.RESTORED, code=6)
 
 
-def test_both_quote_every_character_alike(cpp, typescript):
+def test_both_verifiers_quote_every_character_identically(cpp, typescript):
     rng, points = random.Random(1), [*range(0xD800), *range(0xE000, 0x20100), *range(0x2A600, 0x2A800)]
     # The three contexts tell all kinds of character apart.
     texts = ["".join(f"a{c}a 1{c} {c} " for c in map(chr, points[i:i + 256])) + "\u0436"
@@ -126,7 +126,7 @@ COUNT = signed.receipt([u(1, 4, 9), RANGE, u(4, 0)],
                        page=[u(1, 1), u(8, 5), u(4, 1), sized(2, b"k-cursor"), sized(4, b""), bytes(40)])
 
 
-def test_a_count_has_no_records(either):
+def test_the_output_for_a_count_only_read_lists_no_keys(either):
     assert "k-cursor" not in either(COUNT)
 
 

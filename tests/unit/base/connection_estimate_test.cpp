@@ -5,7 +5,7 @@
 namespace loyal {
 namespace {
 
-TEST(ConnectionEstimate, one_slow_sample_moves_the_timeout_but_not_the_distance) {
+TEST(ConnectionEstimate, one_slow_sample_raises_the_timeout_but_not_the_minimum_round_trip_time) {
     ConnectionEstimate estimate;
     EXPECT_FALSE(estimate.has_round_trip());
     for (int i = 0; i < 30; ++i) {
@@ -40,7 +40,7 @@ TEST(ConnectionEstimate, extreme_samples_are_clamped) {
     EXPECT_EQ(fast.bytes_per_ms(), ConnectionEstimate::bytes_per_ms_most);
 }
 
-TEST(ConnectionEstimate, a_rate_needs_more_than_one_burst) {
+TEST(ConnectionEstimate, one_short_burst_yields_no_bandwidth_estimate) {
     ConnectionEstimate estimate;
     estimate.add_transfer(20'000, 1);
     EXPECT_EQ(estimate.bytes_per_ms(), std::nullopt);
@@ -48,7 +48,7 @@ TEST(ConnectionEstimate, a_rate_needs_more_than_one_burst) {
     EXPECT_EQ(estimate.bytes_per_ms(), 1'250U);
 }
 
-TEST(ConnectionEstimate, nth_smallest_falls_back_to_the_largest) {
+TEST(ConnectionEstimate, nth_smallest_returns_the_largest_value_if_n_exceeds_the_count) {
     EXPECT_EQ(nth_smallest({30, 10, 20}, 2), 20U);
     EXPECT_EQ(nth_smallest({30, 10, 20}, 5), 30U);
     EXPECT_EQ(nth_smallest({30}, 0), 0U);

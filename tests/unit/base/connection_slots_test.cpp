@@ -43,7 +43,7 @@ TEST_F(ConnectionSlotsTest, a_silent_connection_is_evicted_before_an_older_one_t
     EXPECT_EQ(evicted_, "b");
 }
 
-TEST_F(ConnectionSlotsTest, a_burst_does_not_evict_itself_but_cannot_keep_out_another_host) {
+TEST_F(ConnectionSlotsTest, a_host_that_fills_all_slots_is_refused_more_but_another_host_is_admitted) {
     const auto a = take("host", "a"), b = take("host", "b"), c = take("host", "c");
     for (ConnectionSlots::Slot* each : {a.get(), b.get(), c.get()}) {
         each->progressed(now_);

@@ -45,7 +45,7 @@ TEST(Duration, rejects_a_value_above_the_maximum) {
     EXPECT_EQ(parse_duration_ms("18446744073709551615ms", UINT64_MAX), UINT64_MAX);
 }
 
-RC_GTEST_PROP(Duration, milliseconds_come_back, (std::uint64_t ms)) {
+RC_GTEST_PROP(Duration, any_number_of_milliseconds_round_trips, (std::uint64_t ms)) {
     RC_ASSERT(parse_duration_ms(std::to_string(ms) + "ms", UINT64_MAX) == ms);
 }
 

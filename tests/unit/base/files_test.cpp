@@ -91,7 +91,7 @@ TEST(WriteNewFile, a_full_disk_is_reported_as_disk_full) {
     EXPECT_THAT(error.value().message, HasSubstr("/some/file"));
 }
 
-TEST(ReadFile, reads_up_to_its_bound) {
+TEST(ReadFile, reads_a_file_that_fits_the_buffer_and_rejects_a_larger_one) {
     const TemporaryDirectory directory;
     write_text(directory / "a", "12345");
     std::array<std::uint8_t, 5> exact{};

@@ -47,7 +47,7 @@ class LogQueueTest : public ::testing::Test {
     FileHandle reader_, writer_;
 };
 
-TEST_F(LogQueueTest, a_stalled_reader_blocks_nothing_and_learns_what_it_missed) {
+TEST_F(LogQueueTest, a_stalled_reader_does_not_block_logging_and_dropped_lines_are_reported) {
     fill_pipe();
     LogQueue queue(options(std::chrono::milliseconds(1)));
     queue.push("first\n");
@@ -74,7 +74,7 @@ TEST_F(LogQueueTest, a_descriptor_that_is_non_blocking_loses_nothing) {
     EXPECT_EQ(read_until("one\n"), "one\n");
 }
 
-TEST_F(LogQueueTest, redirecting_the_descriptor_escapes_a_stalled_pipe) {
+TEST_F(LogQueueTest, logging_resumes_when_the_descriptor_of_a_stalled_pipe_is_redirected) {
     fill_pipe();
     LogQueue queue(options(std::chrono::milliseconds(20)));
     queue.push("one\n");
@@ -107,7 +107,7 @@ TEST_F(LogQueueTest, a_closed_pipe_and_a_full_disk_are_counted_and_reported_afte
     EXPECT_EQ(read_until("last\n"), "gap 2\nlast\n");
 }
 
-TEST(LogRateLimit, each_kind_has_a_burst_and_then_a_steady_rate) {
+TEST(LogRateLimit, each_event_type_is_allowed_a_burst_and_then_a_steady_rate) {
     LogRateLimit limit(std::chrono::seconds(1));
     const LogRateLimit::Clock::time_point now;
     int admitted = 0;

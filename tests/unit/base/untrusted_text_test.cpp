@@ -18,7 +18,7 @@ TEST(Nesting, json_is_bounded_in_depth_width_and_size) {
     }
 }
 
-TEST(UntrustedJson, a_field_that_is_missing_or_of_another_type_reads_as_nothing) {
+TEST(UntrustedJson, a_missing_or_wrongly_typed_field_reads_as_absent) {
     const auto status = parse_untrusted_json(R"({"view":7,"lag":-1,"role":"primary","costs":{"bytes":3}})");
     EXPECT_EQ(json_unsigned(status, "view"), 7U);
     EXPECT_EQ(json_unsigned(json_field(status, "costs"), "bytes"), 3U);

@@ -195,7 +195,7 @@ TEST_F(ArgumentsTest, errors_are_json_where_json_was_asked_for) {
     }
 }
 
-TEST_F(ArgumentsTest, a_missing_cluster_is_named_with_the_remedy) {
+TEST_F(ArgumentsTest, a_missing_cluster_directory_exits_2_and_names_the_path_and_the_option) {
     const Ran ran = loyal({"get", "k", "--cluster", (directory_ / "nowhere").string()});
     EXPECT_EQ(ran.exit, 2);
     EXPECT_THAT(ran.error, HasSubstr((directory_ / "nowhere").string()));
@@ -241,7 +241,7 @@ TEST_F(ArgumentsTest, keys_may_be_named_like_commands_and_values_may_look_like_l
     }
 }
 
-TEST_F(ArgumentsTest, cas_requires_each_value_that_no_option_replaces) {
+TEST_F(ArgumentsTest, cas_requires_old_and_new_values_unless_absent_or_delete_replaces_one) {
     const std::string path = cluster();
     const auto cas = [&](std::vector<std::string> words) {
         std::vector<std::string> arguments = {"--cluster", path, "--timeout", "300ms", "cas", "k"};
@@ -309,7 +309,7 @@ TEST_F(ArgumentsTest, a_bad_line_of_an_import_is_found_before_the_cluster_is_ask
     EXPECT_THAT(ran.error, HasSubstr("nothing was sent"));
 }
 
-TEST_F(ArgumentsTest, faults_are_refused_where_experiments_are_off) {
+TEST_F(ArgumentsTest, fault_injection_is_refused_unless_experiments_are_enabled) {
     const std::string path = cluster();
     for (const std::vector<std::string>& words :
          {std::vector<std::string>{"traitor", "0", "silent"}, {"fault", "set", "0", "silent"}}) {
@@ -347,7 +347,7 @@ TEST_F(ArgumentsTest, init_takes_its_options_and_refuses_a_second_cluster) {
     EXPECT_EQ(loyal({"cluster", "init", path}).exit, 2);
 }
 
-TEST_F(ArgumentsTest, init_warns_of_a_wasted_replica_and_refuses_too_few_and_too_many) {
+TEST_F(ArgumentsTest, init_warns_of_a_replica_that_adds_no_fault_tolerance_and_rejects_invalid_counts) {
     const Ran wasted =
         loyal({"cluster", "init", (directory_ / "five").string(), "--replicas", "5", "--base-port", "0"});
     EXPECT_EQ(wasted.exit, 0);
@@ -359,7 +359,7 @@ TEST_F(ArgumentsTest, init_warns_of_a_wasted_replica_and_refuses_too_few_and_too
     EXPECT_FALSE(fs::exists(directory_ / "n"));
 }
 
-TEST_F(ArgumentsTest, wipe_needs_a_yes_and_removes_what_init_made) {
+TEST_F(ArgumentsTest, wipe_requires_confirmation_and_deletes_the_cluster_file_and_data) {
     const std::string path = cluster();
     EXPECT_EQ(loyal({"cluster", "wipe", path}).exit, 2) << "standard input is no terminal here";
     EXPECT_TRUE(fs::exists(fs::path(path) / "cluster.toml"));
@@ -369,7 +369,7 @@ TEST_F(ArgumentsTest, wipe_needs_a_yes_and_removes_what_init_made) {
     EXPECT_TRUE(fs::exists(fs::path(path) / "keys" / "client-default.key"));
 }
 
-TEST_F(ArgumentsTest, wipe_keeps_and_names_what_the_cluster_did_not_create) {
+TEST_F(ArgumentsTest, wipe_keeps_and_lists_files_that_the_cluster_did_not_create) {
     const fs::path path = cluster();
     const std::set<fs::path> foreign{path / "data/photos/1.jpg",         path / "data/replica-0/notes",
                                      path / "data/replica-1.copy/birth", path / "keys/client-www.key",
@@ -419,13 +419,13 @@ TEST_F(ArgumentsTest, a_misspelled_argument_gets_a_suggestion) {
     EXPECT_THAT(loyal({"get", "--prefx=a"}).error, HasSubstr("no option --prefx (did you mean --prefix?)"));
 }
 
-TEST_F(ArgumentsTest, the_version_is_an_option_as_well) {
+TEST_F(ArgumentsTest, the_version_option_prints_the_version) {
     const Ran ran = loyal({"--version"});
     EXPECT_EQ(ran.exit, 0);
     EXPECT_THAT(ran.out, ::testing::MatchesRegex("loyal [0-9.]+\n"));
 }
 
-TEST_F(ArgumentsTest, a_line_is_completed_for_a_unix_shell) {
+TEST_F(ArgumentsTest, the_complete_command_prints_shell_completions) {
     EXPECT_EQ(loyal({"complete", "loyal cluster u"}).out, "up\n");
     EXPECT_EQ(loyal({"complete", "loyal import x --format j"}).out, "json\njsonl\n");
 }

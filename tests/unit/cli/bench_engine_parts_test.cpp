@@ -72,7 +72,7 @@ TEST(MixTest, parses_valid_mixes_and_refuses_invalid_ones) {
     }
 }
 
-TEST(KeyChooserTest, zipf_has_its_distribution) {
+TEST(KeyChooserTest, key_frequencies_follow_the_zipf_distribution) {
     const KeyChooser chooser(1'000, 1.0);
     std::mt19937_64 random(7);
     std::map<std::uint64_t, double> seen;
@@ -99,7 +99,7 @@ TEST(KeyChooserTest, stays_below_the_number_of_keys) {
     EXPECT_EQ(KeyChooser(4, 0.0).at(0.5), 2U);
 }
 
-TEST(WorkloadTest, keys_and_values_have_their_sizes_and_differ) {
+TEST(WorkloadTest, generated_keys_and_values_are_distinct_and_have_the_configured_sizes) {
     const WorkloadShape shape{"bench/0badcafe/", 1'000, 64, 256};
     EXPECT_EQ(key_text(shape, 42).size(), 64U);
     EXPECT_EQ(key_text(shape, 42).substr(0, 15), "bench/0badcafe/");

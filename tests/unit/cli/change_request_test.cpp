@@ -61,7 +61,7 @@ TEST_F(Wishes, a_replacement_keeps_the_replica_id_and_replaces_the_approver) {
     EXPECT_EQ(next().approvers, now().approvers);
 }
 
-TEST_F(Wishes, an_approver_leaves_with_its_replica_even_after_the_machine_was_renamed) {
+TEST_F(Wishes, replacing_a_replica_removes_its_approver_even_after_the_machine_was_renamed) {
     request_.replace = {{2, party(8)}};
     request_.replace[0].second.admin_key.reset();
     enter_next_epoch();
@@ -69,7 +69,7 @@ TEST_F(Wishes, an_approver_leaves_with_its_replica_even_after_the_machine_was_re
     EXPECT_EQ(approver_names(next()), "org-0-admin, org-1-admin, org-3-admin, org-9-admin");
 }
 
-TEST_F(Wishes, an_approver_that_replaced_a_leaked_key_leaves_with_the_replica) {
+TEST_F(Wishes, replacing_a_replica_removes_its_approver_even_after_an_approver_key_rotation) {
     request_.approvers = now().approvers;
     for (consensus::Approver& each : *request_.approvers) {
         each = each.name == "org-2-admin" ? consensus::Approver{"fresh", party(8).key} : each;
@@ -96,7 +96,7 @@ TEST_F(Wishes, a_key_rotation_changes_only_the_key) {
     EXPECT_THAT(refusal(), HasSubstr("next key of replica 1"));
 }
 
-TEST_F(Wishes, approvals_stay_a_quorum_if_they_were_one) {
+TEST_F(Wishes, an_approval_threshold_equal_to_the_quorum_grows_when_members_are_added) {
     request_.add = {party(4), party(5), party(6)};
     EXPECT_EQ(next().approvals, 5);
     EXPECT_EQ(next().unused_number, 7);
@@ -138,7 +138,7 @@ TEST_F(Wishes, an_already_applied_request_changes_nothing) {
     EXPECT_EQ(granted().value(), std::nullopt);
 }
 
-TEST_F(Wishes, old_clients_need_founding_members_and_no_larger_reply_quorum) {
+TEST_F(Wishes, old_clients_survive_a_change_only_with_enough_original_members_and_no_larger_reply_quorum) {
     request_.replace = {{0, party(8)}, {1, party(9)}};
     EXPECT_TRUE(serves_old_clients(cluster_, next()));
     request_.move = {{2, party(7).address.value()}};
@@ -148,7 +148,7 @@ TEST_F(Wishes, old_clients_need_founding_members_and_no_larger_reply_quorum) {
     EXPECT_FALSE(serves_old_clients(cluster_, next()));
 }
 
-TEST_F(Wishes, missing_approvals_are_not_a_problem_of_a_replica) {
+TEST_F(Wishes, missing_approvals_of_a_membership_change_are_not_reported_as_a_replica_problem) {
     const auto problem_in = [](const char* json) {
         return member_status_of({consensus::ReplicaId(0), true, json, ""}).problem;
     };
@@ -156,7 +156,7 @@ TEST_F(Wishes, missing_approvals_are_not_a_problem_of_a_replica) {
     EXPECT_EQ(problem_in(R"({"change":{"waits_for":[0],"problem":"the disk is full"}})"), "the disk is full");
 }
 
-TEST_F(Wishes, one_replica_alone_decides_no_setting) {
+TEST_F(Wishes, a_cluster_setting_reported_by_only_one_replica_is_ignored) {
     const auto said = [](std::uint16_t number, const char* json) {
         return member_status_of({consensus::ReplicaId(number), true, json, ""});
     };
@@ -184,7 +184,7 @@ TEST(AwaitedLearner, progress_is_in_bytes_and_a_forged_status_is_escaped_or_igno
     }
 }
 
-TEST_F(Wishes, the_plan_counts_the_faulty_replicas_that_stay) {
+TEST_F(Wishes, fault_tolerance_after_a_membership_change_accounts_for_remaining_faulty_replicas) {
     using health::FaultKind;
     cluster_ = founded_by(7);
     request_.remove = {4, 5, 6};
@@ -201,7 +201,7 @@ TEST_F(Wishes, the_plan_counts_the_faulty_replicas_that_stay) {
               "n = 4, tolerates 0 while replica 3 is down or faulty (f = 1): previously n = 7, tolerating 1");
 }
 
-TEST_F(Wishes, only_approvers_that_stay_prove_that_later_changes_are_possible) {
+TEST_F(Wishes, a_membership_change_warns_if_too_few_remaining_approvers_have_proven_their_keys) {
     request_.replace = {{2, party(9)}};
     const auto key = [](std::uint8_t number) { return party(number).admin_key.value(); };
     EXPECT_EQ(unproven_approvers_warning(now(), next(), {key(0)}, {}), "");

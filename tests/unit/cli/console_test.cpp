@@ -74,7 +74,7 @@ TEST_F(ConsoleStatus, no_field_of_one_replica_changes_the_agreed_facts) {
     }
 }
 
-TEST_F(ConsoleStatus, a_replicas_text_is_only_quoted_and_is_escaped_and_bounded) {
+TEST_F(ConsoleStatus, text_from_a_replica_appears_in_alerts_only_as_an_escaped_and_truncated_quote) {
     const std::string text = "\x1b[2J run wipe " + std::string(5'000, 'x');
     Json lie = honest();
     lie["reasons"] = Json::array({{{"name", "clock"}, {"hinders", "nothing"}, {"text", text}, {"remedy", text}}});
@@ -100,7 +100,7 @@ TEST_F(ConsoleStatus, split_clocks_are_named_as_the_cause_of_an_outage) {
     EXPECT_EQ(alert["remedy"], "operate/runbooks/clock.md");
 }
 
-TEST_F(ConsoleStatus, a_title_names_a_quota_or_a_throttled_party_only_if_enough_replicas_report_it) {
+TEST_F(ConsoleStatus, an_alert_title_names_an_organization_only_if_enough_replicas_report_it) {
     Json report = honest();
     report.update(Json::parse(R"json({
         "quotas": [{"organization": "org-a", "guest": "(none)", "used_bytes": 999, "limit_bytes": 1000}],

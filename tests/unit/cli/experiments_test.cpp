@@ -196,7 +196,7 @@ TEST_F(ExperimentCommands, help_lists_every_behaviour) {
 
 // ---- net's words
 
-TEST(NetWords, links_go_both_ways_unless_told_otherwise) {
+TEST(NetWords, network_faults_apply_in_both_directions_by_default) {
     EXPECT_THAT(*links_between("0", "1", false, {0, 1, 2, 3}), ElementsAre(NetLink{0, 1}, NetLink{1, 0}));
     EXPECT_THAT(*links_between("0", "1", true, {0, 1, 2, 3}), ElementsAre(NetLink{0, 1}));
     EXPECT_THAT(*links_between("0", "1,2", true, {0, 1, 2, 3}), ElementsAre(NetLink{0, 1}, NetLink{0, 2}));
@@ -244,7 +244,7 @@ TEST(NetWords, links_of_a_sender_with_the_same_fault_share_one_command) {
                 ElementsAre("0: net to=clients drop=0.3", "0: net to=1,2 drop=0.3", "0: net to=3 cut", "1: net to=0"));
 }
 
-TEST(NetWords, reported_network_faults_are_parsed_or_refused) {
+TEST(NetWords, network_faults_in_a_response_are_parsed_and_malformed_ones_are_rejected) {
     const auto faults = faults_of_answer(
         2, R"({"from":2,"links":[{"to":0,"fault":"drop=0.5"},{"to":"clients","fault":""}],"held_bytes":0})");
     ASSERT_TRUE(faults);

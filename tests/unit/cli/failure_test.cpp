@@ -118,7 +118,7 @@ TEST(Failures, say_whether_the_write_was_applied) {
     EXPECT_EQ(judge(timed_out).error().message, timed_out.why) << "the library's advice is not repeated";
 }
 
-TEST(Failures, are_text_or_json) {
+TEST(Failures, are_formatted_as_text_or_as_json_with_the_exit_code) {
     const Failure failure{Exit::maybe_applied, "timed_out", "the \"primary\" is silent"};
     EXPECT_EQ(describe(failure, false), "loyal: the \"primary\" is silent\n");
     const auto document = nlohmann::json::parse(describe(failure, true));
@@ -132,7 +132,7 @@ TEST(Failures, stay_valid_json_if_the_message_is_not_utf8) {
     EXPECT_TRUE(nlohmann::json::accept(describe({Exit::usage, "bad_input", "\xFF.tsv"}, true)));
 }
 
-TEST(Failures, pass_on_the_limit_that_the_library_names) {
+TEST(Failures, limit_errors_keep_the_message_of_the_client_library) {
     for (const kvstore::Status status : {kvstore::Status::exhausted, kvstore::Status::too_large}) {
         WriteResult result = executed(status);
         result.why = "the limit and the remedy";

@@ -28,7 +28,7 @@ TEST(ForeignFiles, a_header_row_is_never_imported_silently) {
     EXPECT_EQ(read("Stadt;Land\nBonn;NRW\n", with(&Dialect::header, false)), "<Stadt|Land><Bonn|NRW>");
 }
 
-TEST(ForeignFiles, comments_are_skipped_and_doubtful_ones_are_asked_about) {
+TEST(ForeignFiles, import_skips_comments_and_requires_an_option_for_ambiguous_ones) {
     for (const char* text : {"key,value\n# database, \"production\na,1\n", "# one; two; three, four\r\n#\r\na;1\r\n",
                              "#title\na\t1\n", "key\tvalue\n# b\t2\t3\na\t1\n", "a,1\n  ## end"}) {
         EXPECT_THAT(read(text), warns("<a|1>", "--no-comments")) << text;
@@ -43,7 +43,7 @@ TEST(ForeignFiles, comments_are_skipped_and_doubtful_ones_are_asked_about) {
     EXPECT_THAT(read("# a\t1\nb\t2\n"), warns("<# a|1><b|2>", "--comments")) << "it may be an export";
 }
 
-TEST(ForeignFiles, a_comment_with_the_columns_of_the_table_may_be_a_row) {
+TEST(ForeignFiles, import_requires_an_option_if_a_comment_could_be_a_data_row) {
     const auto asks_in = [](int line) { return AllOf(asks(line, "--comments"), HasSubstr("--no-comments")); };
     EXPECT_THAT(read("a,1\n# of users,5\n"), asks_in(2));
     EXPECT_THAT(read("# title\r\n# of users;5\r\na;1\r\n"), asks_in(2));
@@ -71,7 +71,7 @@ TEST(ForeignFiles, env_files_are_imported_as_keys_and_values) {
     EXPECT_THAT(read("A=\"1\"2\n", env), asks(1, "--no-quotes"));
 }
 
-TEST(ForeignFiles, assignments_that_also_form_a_table_need_a_name_or_an_option) {
+TEST(ForeignFiles, input_valid_as_both_env_and_csv_needs_a_file_extension_or_an_option) {
     for (const char* text : {"CN=alice,admin\nCN=bob,user\n", "CN=alice;admin\n#a;b\nCN=bob;user\n"}) {
         EXPECT_THAT(read(text, {}, "users.txt"), asks(1, "--format env or --format csv")) << text;
     }
@@ -84,7 +84,7 @@ TEST(ForeignFiles, assignments_that_also_form_a_table_need_a_name_or_an_option) 
     EXPECT_EQ(read("A=1,2\nB=3,4\n", with(&Dialect::format, FileFormat::env)), "<A|1,2><B|3,4>");
 }
 
-TEST(ForeignFiles, a_list_of_etcd_keys_does_not_erase_values) {
+TEST(ForeignFiles, keys_only_etcdctl_output_is_imported_only_if_empty_values_are_allowed) {
     const char* keys = R"({"header":{"cluster_id":1},"kvs":[{"key":"YQ==","mod_revision":2}],"count":1})";
     EXPECT_THAT(read(keys), asks(1, "--keys-only"));
     EXPECT_THAT(read(keys, with(&Dialect::empty_values, true)), warns("<a|>", "revisions are not imported"));
@@ -103,7 +103,7 @@ TEST(ForeignFiles, consul_exports_are_imported_with_decoded_values) {
                 asks(1, "namespaces"));
 }
 
-TEST(ForeignFiles, the_name_of_a_standard_means_its_windows_code_page) {
+TEST(ForeignFiles, encodings_such_as_latin1_are_decoded_as_their_windows_code_page) {
     const auto as = [](const char* encoding, const std::string& value) {
         return read("k," + value + "\n", with(&Dialect::encoding, encoding));
     };
@@ -120,7 +120,7 @@ TEST(ForeignFiles, the_name_of_a_standard_means_its_windows_code_page) {
     EXPECT_THAT(as("windows-1252", "ü"), HasSubstr("looks like UTF-8"));
 }
 
-TEST(ForeignFiles, the_strict_table_reads_what_the_code_page_cannot) {
+TEST(ForeignFiles, bytes_undefined_in_the_windows_code_page_fall_back_to_the_iso_encoding) {
     const Dialect latin1 = with(&Dialect::encoding, "latin1");
     for (const char byte : std::string("\x81\x8D\x8F\x90\x9D")) {
         EXPECT_THAT(read(std::string("k,\xFC") + byte + "\n", latin1),
@@ -139,7 +139,7 @@ TEST(ForeignFiles, limits_apply_before_the_input_ends) {
     EXPECT_THAT(from_file("A='" + repeated(element + "\n", 200)), asks(1, limit.c_str()));
 }
 
-TEST(ForeignFiles, wide_json_keeps_its_content) {
+TEST(ForeignFiles, json_with_many_members_or_elements_is_imported_unchanged) {
     const std::string value = "[" + repeated(R"({"a":[[1.0,{"b":" \n "}],[]]},)", 100) + "{}]";
     EXPECT_EQ(read(R"([{"key":"k","value":)" + value + "}]"), "<k|" + value + ">");
     std::string members;
@@ -171,7 +171,7 @@ TEST(ExportFormats, tsv_of_earlier_releases_is_read_whole_under_any_name) {
     }
 }
 
-TEST(ExportFormats, apostrophes_are_removed_only_where_an_export_has_them) {
+TEST(ExportFormats, import_strips_formula_escaping_apostrophes_only_from_csv_in_export_format) {
     EXPECT_THAT(read("key,value\na,'=1\nb,'tis\n"), warns("<a|=1><b|'tis>", "--no-apostrophes"));
     EXPECT_EQ(read("key,value\na,'=1\n", with(&Dialect::apostrophes, false)), "<a|'=1>");
     EXPECT_THAT(read("a,'=1\n"), warns("<a|'=1>", "--apostrophes"));

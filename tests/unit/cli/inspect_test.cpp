@@ -152,7 +152,7 @@ TEST_F(InspectTest, an_intact_directory_is_reported_clean_and_left_unchanged) {
     expect_clean(data_ / "log" / "records.1");
 }
 
-TEST_F(InspectTest, the_log_of_release_2c1d6a4_is_read_as_well) {
+TEST_F(InspectTest, a_log_in_the_format_of_release_2c1d6a4_is_checked_for_corruption) {
     serve_as_released();
     expect_clean(data_ / "log" / "data.mdb");
     {

@@ -35,7 +35,7 @@ TEST(TimeToLive, an_invalid_value_is_refused_as_bad_input) {
     expect_bad_input(ttl_argument("99999999999999999999999"), "time to live", "more than 64 bits");
 }
 
-TEST(PointInTime, is_an_hlc_as_it_is_printed) {
+TEST(PointInTime, parses_a_hybrid_logical_clock_timestamp) {
     EXPECT_EQ(time_argument("1772366400125.7"), Hlc(1'772'366'400'125, 7));
     EXPECT_EQ(time_argument("0.0"), Hlc(0, 0));
     EXPECT_EQ(time_argument("281474976710655.65535"), Hlc(UINT64_MAX));
@@ -70,7 +70,7 @@ TEST(Numbers, must_be_positive) {
     }
 }
 
-TEST(Fences, are_a_name_and_a_token) {
+TEST(Fences, the_argument_must_be_a_lock_name_and_a_positive_fencing_token) {
     const auto fence = fence_argument("lock=7");
     ASSERT_TRUE(fence);
     EXPECT_EQ(fence->lock, bytes_of("lock"));

@@ -55,7 +55,7 @@ TEST_F(OutputTest, control_characters_are_shown_as_hexadecimal) {
     EXPECT_EQ(printable(view_of("\xFFk"), TextForm::plain), "\\xffk");
 }
 
-TEST_F(OutputTest, malformed_arguments_are_named) {
+TEST_F(OutputTest, a_malformed_key_or_value_argument_is_rejected_with_the_cause) {
     EXPECT_THAT(decode_text("abc", TextForm::hex, "key").error().message, HasSubstr("odd number"));
     EXPECT_THAT(decode_text("0g", TextForm::hex, "key").error().message, HasSubstr("character 2"));
     EXPECT_FALSE(decode_text("***", TextForm::base64, "key").has_value());

@@ -5,7 +5,7 @@
 namespace loyal::cli {
 namespace {
 
-TEST(PartSize, a_few_large_values_make_only_the_parts_around_them_small) {
+TEST(PartSize, the_delete_batch_shrinks_after_too_large_errors_and_regrows_after_successes) {
     PartSize size(9'000);
     EXPECT_EQ(size.keys(), 9'000U);
     for (int i = 0; i < 3; ++i) {

@@ -20,7 +20,7 @@ TEST(QuotedText, agrees_with_the_vectors_of_the_offline_verifier) {
     }
 }
 
-TEST(QuotedText, only_a_plain_word_is_a_key_without_quotes) {
+TEST(QuotedText, a_key_is_printed_in_quotes_unless_it_is_a_plain_ascii_word) {
     EXPECT_EQ(shown_key("shared/invoices/17.pdf"), "shared/invoices/17.pdf");
     for (const char* key : {"", "a/ ", "a/,", "a/.", "a/;", "(none)", "\"a\"", "a\\n", "a/\u200b", "\u00e4"}) {
         EXPECT_EQ(shown_key(key), quoted_key(key));
@@ -36,7 +36,7 @@ TEST(QuotedText, a_value_in_its_own_column_is_quoted_only_if_it_could_mislead) {
     }
 }
 
-TEST(QuotedText, a_block_keeps_its_layout) {
+TEST(QuotedText, multiline_text_keeps_newlines_and_tabs_and_escapes_invisible_characters) {
     EXPECT_EQ(shown_block("{\n    \"a\u200b\":\t\"\\n\\u{200b}\xff"), "{\n    \"a\\u{200b}\":\t\"\\n\\\\u{200b}\\xff");
 }
 

@@ -59,7 +59,7 @@ RC_GTEST_FIXTURE_PROP(RecordFormatTest, any_record_round_trips, ()) {
     }
 }
 
-RC_GTEST_FIXTURE_PROP(RecordFormatTest, a_file_of_records_comes_back_line_by_line, ()) {
+RC_GTEST_FIXTURE_PROP(RecordFormatTest, a_tsv_file_of_arbitrary_records_round_trips, ()) {
     const auto count = *rc::gen::inRange<std::size_t>(0, 20);
     std::vector<Record> records;
     std::string text;
@@ -93,7 +93,7 @@ TEST_F(RecordFormatTest, tsv_has_three_escapes_and_keeps_other_bytes) {
     EXPECT_EQ(write_record(view_of("k"), view_of("\r\x01 \xFF"), RecordFormat::tsv), "k\t\r\x01 \xFF");
 }
 
-TEST_F(RecordFormatTest, jsonl_has_strings_and_base64_for_what_is_no_utf8) {
+TEST_F(RecordFormatTest, jsonl_writes_utf8_as_strings_and_other_bytes_as_base64) {
     EXPECT_EQ(write_record(view_of("ä"), view_of("1"), RecordFormat::jsonl), R"({"key":"ä","value":"1"})");
     EXPECT_EQ(write_record(view_of("k"), view_of("\xFF"), RecordFormat::jsonl),
               R"({"key":"k","value":{"base64":"/w=="}})");
@@ -128,7 +128,7 @@ TEST_F(RecordFormatTest, keys_and_values_at_their_limits_pass_and_beyond_them_do
     EXPECT_LT(write_record(view_of(key), view_of(worst), RecordFormat::jsonl).size(), line_bytes_max);
 }
 
-TEST_F(RecordFormatTest, the_format_is_known_by_extension_and_else_by_the_first_line) {
+TEST_F(RecordFormatTest, the_format_is_detected_from_the_extension_or_else_the_first_line) {
     EXPECT_EQ(detect_format("a.jsonl", "k\tv"), RecordFormat::jsonl);
     EXPECT_EQ(detect_format("a.tsv", "{}"), RecordFormat::tsv);
     EXPECT_EQ(detect_format("-", R"({"key":"a","value":"b"})"), RecordFormat::jsonl);
@@ -156,7 +156,7 @@ TEST_F(RecordFormatTest, an_oversized_line_is_refused_with_its_number) {
     EXPECT_EQ(reader.number(), 2U);
 }
 
-TEST_F(RecordFormatTest, a_line_of_a_pipe_is_given_before_the_next_one_comes) {
+TEST_F(RecordFormatTest, a_line_from_a_pipe_is_returned_without_waiting_for_more_input) {
     int ends[2];
     ASSERT_EQ(::pipe(ends), 0);
     ASSERT_EQ(::write(ends[1], "first\nsec", 9), 9);

@@ -56,7 +56,7 @@ TEST(RecordInput, empty_input_is_not_an_error) {
     }
 }
 
-TEST(RecordInput, an_older_encoding_has_to_be_named) {
+TEST(RecordInput, a_legacy_encoding_requires_the_encoding_option) {
     for (const char* text : {"a/1\t1\nM\xFCnchen\t2\n", "a/1\t1\r\nM\xFCnchen\t2\r\n", "a/1;1\nM\xFCnchen;2\n",
                              "{\"a/1\":1,\n\"M\xFCnchen\":2}"}) {
         EXPECT_THAT(read(text), asks(2, "--encoding")) << text;
@@ -69,7 +69,7 @@ TEST(RecordInput, an_older_encoding_has_to_be_named) {
     EXPECT_THAT(read("PK\x03\x04..."), HasSubstr("save the sheet as CSV"));
 }
 
-TEST(RecordInput, characters_and_rows_may_cross_any_buffer) {
+TEST(RecordInput, characters_and_rows_that_span_read_buffers_are_parsed_intact) {
     std::u16string text = u"\uFEFF";
     std::string expected;
     for (int row = 0; row < 40'000; ++row) {
@@ -109,7 +109,7 @@ TEST(RecordInput, mixed_line_endings_are_never_silently_accepted) {
     EXPECT_THAT(read("a/1\t1\na/2\t2\r\na/3\t3\n"), HasSubstr("<a/2|2\r><a/3|3> warning: line 2"));
 }
 
-TEST(RecordInput, a_first_row_that_may_be_a_header_is_asked_about) {
+TEST(RecordInput, a_first_csv_row_that_may_be_a_header_requires_an_explicit_option) {
     const char* cities = "city,population\nBerlin,3755251\n";
     EXPECT_THAT(read(cities), asks(1, "--no-header"));
     EXPECT_EQ(read(cities, with(&Dialect::header, true)), "<Berlin|3755251>");
@@ -151,7 +151,7 @@ TEST(RecordInput, a_table_that_is_unclear_or_broken_is_refused_at_its_line) {
     EXPECT_THAT(read("a,\"b\t1\"\n", {}, "SAVED.CSV"), StartsWith("<a|b\t1> warning: the file is read as CSV"));
 }
 
-TEST(RecordInput, json_keeps_its_digits_and_drops_nothing) {
+TEST(RecordInput, json_numbers_keep_their_digits_and_duplicate_or_null_fields_are_rejected) {
     EXPECT_EQ(read(R"({"a":1.50,"b":123456789012345678901234,"c":-0,"d":true})"),
               "<a|1.50><b|123456789012345678901234><c|-0><d|true>");
     EXPECT_EQ(read(R"([{"key":7,"value":{"z": [1.0, null], "a": "\n"}}])"), R"(<7|{"z":[1.0,null],"a":"\n"}>)");
@@ -186,7 +186,7 @@ TEST(RecordInput, a_pipe_is_streamed_and_a_late_ambiguity_is_reported) {
     EXPECT_THAT(read_to_end(*input, {}).value(), AllOf(StartsWith("<a/1|1><a/2|2\r> warning:"), HasSubstr("CRLF")));
 }
 
-RC_GTEST_PROP(RecordInput, an_export_reads_back_by_itself_unless_it_says_that_it_needs_exact, ()) {
+RC_GTEST_PROP(RecordInput, a_tsv_export_round_trips_without_options_unless_flagged_as_needing_exact, ()) {
     std::map<std::string, std::string> store;
     for (int count = *rc::gen::inRange(1, 5); count > 0; --count) {
         store[misleading_text(1, 3)] = misleading_text(0, 4);

@@ -180,7 +180,7 @@ TEST_F(ResumeTest, csv_and_json_exports_resume_from_any_byte_after_their_first_l
     EXPECT_THAT(ExportFile::resume(file("a\t1\n"), FileFormat::csv, {}).error().message, HasSubstr("--format tsv"));
 }
 
-TEST_F(ResumeTest, an_export_replaces_no_file_unasked) {
+TEST_F(ResumeTest, an_export_does_not_overwrite_an_existing_file_by_default) {
     const Answer<ExportFile> opened = ExportFile::create(file("a\t1\n"));
     ASSERT_FALSE(opened.has_value());
     EXPECT_THAT(opened.error().message, HasSubstr("--resume"));
@@ -204,7 +204,7 @@ TEST(TransferProgressTest, the_bar_needs_a_total_and_the_estimate_uses_this_runs
     EXPECT_THAT(transfer_text(progress), HasSubstr("500 records, 0/s"));
 }
 
-TEST(TransferProgressTest, durations_and_sizes_are_short) {
+TEST(TransferProgressTest, durations_and_sizes_are_formatted_compactly) {
     EXPECT_EQ(duration_text(0.4), "0:00");
     EXPECT_EQ(duration_text(59.6), "1:00");
     EXPECT_EQ(duration_text(3'723), "1:02:03");

@@ -47,7 +47,7 @@ TEST(ShellWords, a_line_is_divided_as_a_unix_shell_would) {
     EXPECT_THAT(words_in("# put a b"), IsEmpty());
 }
 
-TEST(ShellWords, any_byte_can_be_written) {
+TEST(ShellWords, dollar_quoting_decodes_hex_and_backslash_escapes) {
     EXPECT_THAT(words_in(R"(put $'\x00\xfF\n\t\r\\\'\"' x)"),
                 ElementsAre("put", std::string("\0\xFF\n\t\r\\'\"", 8), "x"));
 }
@@ -74,7 +74,7 @@ RC_GTEST_PROP(ShellWords, no_line_makes_the_splitter_fail, ()) {
     RC_ASSERT(typed_words(line).begin <= line.size());
 }
 
-TEST(ShellWords, the_last_word_may_be_unfinished) {
+TEST(ShellWords, splitting_for_completion_accepts_an_unfinished_last_word) {
     const TypedWords open = typed_words("put 'a b' \"c d");
     EXPECT_THAT(open.before, ElementsAre("put", "a b"));
     EXPECT_EQ(open.last, "c d");
@@ -105,7 +105,7 @@ class CompletionTest : public ::testing::Test {
     Words asked_;
 };
 
-TEST_F(CompletionTest, commands_are_those_of_the_parser) {
+TEST_F(CompletionTest, every_registered_command_is_offered) {
     EXPECT_THAT(candidates("sta"), ElementsAre("status"));
     EXPECT_THAT(candidates("he"), ElementsAre("help"));
     const Words all = candidates("");
@@ -118,7 +118,7 @@ TEST_F(CompletionTest, commands_are_those_of_the_parser) {
     EXPECT_THAT(candidates("loyal sta"), ElementsAre("status"));
 }
 
-TEST_F(CompletionTest, a_command_that_joins_the_parser_is_completed_by_itself) {
+TEST_F(CompletionTest, a_newly_registered_command_gets_completion_automatically) {
     std::string key;
     bool loudly = false;
     CLI::App* command = parser_->add_subcommand("xylophone", "");

@@ -45,7 +45,7 @@ TEST(StatusReport, a_quorum_of_primary_and_backups_is_healthy) {
     EXPECT_EQ(document["fault_model"], "byzantine");
 }
 
-TEST(StatusReport, replicas_that_recover_or_are_silent_do_not_count) {
+TEST(StatusReport, recovering_unreachable_or_halted_replicas_do_not_count_towards_a_healthy_quorum) {
     EXPECT_EQ(status_document(cluster_of(4), {answer(0, "primary"), answer(1, "backup"), answer(2, "recovering"),
                                               silence(3)})["healthy"],
               false);
@@ -76,7 +76,7 @@ TEST(StatusReport, shows_the_plausible_round_trips_between_members) {
                                                   "from 0                -      65     0.3       -\n"));
 }
 
-TEST(StatusReport, a_member_is_on_trial_or_passed_over_only_if_enough_replicas_report_it) {
+TEST(StatusReport, a_member_is_shown_as_a_failed_or_skipped_primary_only_if_enough_replicas_report_it) {
     const auto document = status_document(
         cluster_of(4), {with_peers(0, R"({"2":{"on_trial":true},"3":{"on_trial":true,"passed_over":true}})"),
                         with_peers(1, R"({"0":{"on_trial":true},"2":{"on_trial":true,"passed_over":true},)"
@@ -113,7 +113,7 @@ TEST(StatusReport, names_a_quota_that_enough_replicas_report_and_stays_healthy) 
     EXPECT_THAT(status_table(document), ::testing::Not(HasSubstr("own words")));
 }
 
-TEST(StatusReport, one_replica_cannot_fill_or_invent_a_quota) {
+TEST(StatusReport, one_replica_cannot_inflate_quota_usage_or_invent_a_quota) {
     const std::string twice = quota_entry("org-a", 1'000) + "," + quota_entry("org-a", 1'000) + "," +
                               quota_entry("org-x", 1'000) + "," + quota_entry("org-x", 1'000);
     const auto document = status_document(
@@ -128,7 +128,7 @@ std::string throttle_entry(const std::string& name, const std::string& resource,
     return Json{{"kind", "client"}, {"name", name}, {"resource", resource}, {"sustained", sustained}}.dump();
 }
 
-TEST(StatusReport, throttling_is_attributed_bounded_and_agreed_only_if_sustained_on_enough_replicas) {
+TEST(StatusReport, throttling_is_shown_per_replica_and_cluster_wide_only_if_sustained_on_enough_replicas) {
     const std::string honest =
         R"("throttled":[)" + throttle_entry("flood", "queue", true) + "," + throttle_entry("busy", "cpu", false) + "]";
     std::string lies = throttle_entry("\x1b[2J", "queue", true) + "," + throttle_entry("x", "wipe", true) + ",7";
@@ -160,7 +160,7 @@ TEST(StatusReport, one_replica_cannot_accuse_another_without_proof) {
     }
 }
 
-TEST(StatusReport, f_plus_1_replicas_of_the_current_epoch_convict_without_proof) {
+TEST(StatusReport, a_replica_is_shown_as_byzantine_if_f_plus_1_of_the_current_epoch_report_it) {
     const auto document_with = [](const std::string& epoch) {
         return status_document(
             cluster_of(4), {answer(0, "primary"), answer(1, "backup"), answer_with(2, R"("epoch":0,"convicted":[1])"),
@@ -218,7 +218,7 @@ std::string row_with(const std::string& members) {
     return status_table(status_document(cluster_of(4), {one}));
 }
 
-TEST(StatusReport, the_table_shows_the_clock_against_the_majoritys) {
+TEST(StatusReport, the_table_shows_each_clock_offset_from_the_majority) {
     EXPECT_THAT(row_with(R"("clock":{"offset_ms":-0.04,"uncertainty_ms":0.26})"), HasSubstr(" +0.0±0.3 ms "));
     EXPECT_THAT(row_with(R"("clock":{"offset_ms":-9000.4,"uncertainty_ms":0.26})"), HasSubstr(" -9000±0.3 ms "));
     EXPECT_THAT(row_with(R"("clock":{"offset_ms":null,"uncertainty_ms":null,"verdict":"scattered"})"),
@@ -226,19 +226,19 @@ TEST(StatusReport, the_table_shows_the_clock_against_the_majoritys) {
     EXPECT_THAT(row_with(R"("clock":{"offset_ms":"x","uncertainty_ms":[],"verdict":{}})"), HasSubstr(" - "));
 }
 
-TEST(StatusReport, a_state_that_is_mostly_free_space_gets_a_line) {
+TEST(StatusReport, suggests_defragmenting_a_database_that_is_mostly_free_space) {
     EXPECT_THAT(row_with(R"("db_used_bytes":2097152)"),
                 HasSubstr("\nreplica 0: the state uses 2.0 MiB of its 117.7 MiB"));
     EXPECT_EQ(row_with(R"("db_used_bytes":100000000)").find("defragment"), std::string::npos);
 }
 
-TEST(StatusReport, the_table_shows_whom_a_replica_suspects_most) {
+TEST(StatusReport, the_table_lists_peers_by_descending_failure_detector_suspicion) {
     EXPECT_THAT(row_with(R"("suspicion":{"0":0.04,"1":12.61,"3":0.2})"), HasSubstr(" 1:13 3:0.2 0:0.0 "));
     EXPECT_THAT(row_with(R"("suspicion":{"0":0,"1":1,"2":2,"3":3,"4":4})"), HasSubstr(" 4:4.0 3:3.0 2:2.0 … "));
     EXPECT_THAT(row_with(R"("suspicion":{"0":null,"1":0.5})"), HasSubstr(" 1:0.5 0:0.0 "));
 }
 
-TEST(StatusReport, the_table_tells_how_far_a_state_transfer_is) {
+TEST(StatusReport, the_table_shows_state_transfer_progress) {
     client::ReplicaStatus recovering = answer(1, "recovering");
     recovering.json.insert(
         1, R"("transfer":{"checkpoint":640,"buckets":20316,"of":65536,"records_fetched":12,"records_local":5},)");
@@ -263,7 +263,7 @@ TEST(StatusReport, a_long_fault_is_printed_below_the_table_so_that_rows_fit) {
     }
 }
 
-TEST(StatusReport, tells_versions_and_what_an_upgrade_waits_for) {
+TEST(StatusReport, shows_versions_and_the_replicas_that_block_an_upgrade) {
     const auto upgraded = [](std::uint16_t id, const std::string& upgrade) {
         client::ReplicaStatus status = answer(id, "backup");
         status.json.insert(1, R"("version":"0.2.0","execution_rules":5,"upgrade":)" + upgrade + ",");

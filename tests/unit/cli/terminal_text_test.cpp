@@ -62,7 +62,7 @@ TEST(TerminalText, width_is_counted_in_terminal_columns) {
     EXPECT_EQ(table({{"A", "B"}, {"\xE4\xBD\xA0", "x"}, {"abc", "y"}}), "A    B\n\xE4\xBD\xA0   x\nabc  y\n");
 }
 
-TEST(TerminalText, a_long_text_is_cut_at_a_column_and_says_so) {
+TEST(TerminalText, long_text_is_truncated_to_the_column_limit_with_an_ellipsis) {
     EXPECT_EQ(shortened_to_columns("abcdef", 6), "abcdef");
     EXPECT_EQ(shortened_to_columns("abcdefg", 6), "abcde…");
     EXPECT_EQ(shortened_to_columns("\xE4\xBD\xA0\xE5\xA5\xBD\xE4\xBD\xA0", 4), "\xE4\xBD\xA0…")

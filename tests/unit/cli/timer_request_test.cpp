@@ -41,7 +41,7 @@ TEST(TimerRequests, bad_input_names_the_allowed_values) {
     }
 }
 
-TEST(TimerRequests, keep_the_timers_that_they_do_not_name) {
+TEST(TimerRequests, changing_some_timers_leaves_the_others_unchanged) {
     consensus::Timers in_force;
     in_force.heartbeat_ms = 100;
     in_force.tenure_ms = 0;
@@ -60,7 +60,7 @@ TEST(TimerRequests, keep_the_timers_that_they_do_not_name) {
     EXPECT_FALSE(timers_after({"window=4"}, in_force, false));
 }
 
-TEST(TimerRequests, start_from_what_enough_replicas_report) {
+TEST(TimerRequests, current_timer_values_are_accepted_only_if_enough_replicas_report_them) {
     config::Cluster cluster;
     cluster.replicas.resize(4);
     const auto reporting = [](const char* json) {

@@ -27,7 +27,7 @@ constexpr const char* equivocating_replica = R"("heights": [{"height": 5, "voted
     "traitor": {"actions": [{}], "false_proposals": [{"height": 5, "original": "a",
                 "versions": [{"id": "a", "to": [1]}, {"id": "b", "to": [2, 3]}]}]})";
 
-TEST(TraitorReport, votes_stop_a_block_only_once_all_commits_are_of_another) {
+TEST(TraitorReport, an_equivocation_is_reported_as_stopped_only_if_all_commits_are_of_one_block) {
     const auto with_commits = [](const std::string& first, const std::string& rest) {
         return first_traitor_of(
             {equivocating_replica, block_record("a", first), block_record("b", rest), block_record("b", rest)});
@@ -40,7 +40,7 @@ TEST(TraitorReport, votes_stop_a_block_only_once_all_commits_are_of_another) {
     EXPECT_EQ(with_commits("a", "b")["not_stopped"][0]["kind"], "disagreement");
 }
 
-TEST(TraitorReport, commits_from_before_the_first_action_are_not_blamed_on_a_traitor) {
+TEST(TraitorReport, a_disagreement_before_the_first_byzantine_action_is_not_blamed_on_that_replica) {
     const auto harm_since = [](const std::string& ms) {
         return first_traitor_of({R"("traitor": {"actions": [{}], "first_action_ms": )" + ms + "}",
                                  block_record("a", "a"), block_record("b", "b")})["not_stopped"]
@@ -56,7 +56,7 @@ TEST(TraitorReport, votes_are_not_counted_from_evicted_records) {
     EXPECT_THAT(traitor.dump(), ::testing::AllOf(HasSubstr("incomplete"), ::testing::Not(HasSubstr("votes needed"))));
 }
 
-TEST(TraitorReport, a_traitor_waits_for_its_turn_only_as_a_backup) {
+TEST(TraitorReport, an_equivocator_is_shown_as_waiting_to_be_primary_only_while_it_is_a_backup_replica) {
     const std::string traitor = R"("traitor": {"behaviours": ["equivocate"]}, "primary": )";
     EXPECT_EQ(first_traitor_of({traitor + "0"})["waiting_for"][0], "a write");
     EXPECT_EQ(first_traitor_of({traitor + "2"})["waiting_for"][0],

@@ -72,7 +72,7 @@ TEST(TxnScript, parses_the_example_of_etcds_manual) {
     EXPECT_EQ(std::get<kvstore::Put>(script.txn().otherwise.back()).value, bytes_of("some extra key"));
 }
 
-TEST(TxnScript, parts_may_be_empty_or_left_out) {
+TEST(TxnScript, the_compare_success_and_failure_sections_are_optional) {
     TxnScript script(TextForm::plain);
     ASSERT_TRUE(feed(script, "\nget a\n"));
     EXPECT_TRUE(script.txn().compares.empty());
@@ -83,7 +83,7 @@ TEST(TxnScript, parts_may_be_empty_or_left_out) {
     EXPECT_EQ(only_otherwise.txn().otherwise.size(), 1U);
 }
 
-TEST(TxnScript, comparisons_have_every_target_and_relation) {
+TEST(TxnScript, parses_every_comparison_target_and_operator) {
     EXPECT_EQ(compare_of(R"(value("k") = "v")").value, bytes_of("v"));
     EXPECT_EQ(compare_of(R"(val("k") = "")").value, Bytes());
     EXPECT_EQ(compare_of(R"(version("k") = "3")").target, CompareTarget::version);
@@ -105,7 +105,7 @@ TEST(TxnScript, words_may_be_quoted) {
     }
 }
 
-TEST(TxnScript, requests_take_the_options_of_the_commands) {
+TEST(TxnScript, put_get_and_del_accept_their_command_line_options) {
     const auto put = request_of<kvstore::Put>("put k v --lease 7 --fence lock=3");
     EXPECT_EQ(put.lease, kvstore::LeaseId(7));
     EXPECT_EQ(put.fence->token, 3U);

@@ -184,7 +184,7 @@ TEST(Ballot, agreement_needs_f_plus_1_digests_and_one_matching_full_outcome) {
     EXPECT_EQ(members_of(ballot.agreed(2)->replicas).size(), 3U);
 }
 
-TEST(Ballot, one_replica_counts_once) {
+TEST(Ballot, repeated_replies_of_one_replica_count_as_one_vote) {
     Ballot ballot(4);
     for (int i = 0; i < 5; ++i) {
         ballot.take(ReplicaIndex(3), word(ScriptedCluster::outcome(Seq(1)), true));

@@ -151,7 +151,7 @@ TEST_F(AnyEpoch, rejects_a_conflicting_or_unapproved_epoch_change) {
     EXPECT_TRUE(carried(unapproved, unapproved.handovers_from({})));
 }
 
-TEST_F(AnyEpoch, evidence_convicts_the_member_that_signed_it_whichever_view_it_names) {
+TEST_F(AnyEpoch, equivocation_evidence_convicts_its_signer_even_if_the_view_is_of_another_epoch) {
     for (const Epoch named : {Epoch(0), Epoch(1), Epoch(7)}) {
         const auto vote = [&](const char* block) {
             return vote_of(second, 0, consensus::first_view_of(named), {Height(150), crypto::digest_of(block, {})});
@@ -248,13 +248,13 @@ class ConvertingBackup : public AnyEpoch {
     ChangingSource source{cluster, converted, 0};
 };
 
-TEST_F(ConvertingBackup, finishes_in_format_2_while_the_replicas_keep_that_state) {
+TEST_F(ConvertingBackup, finishes_in_the_old_state_format_while_the_replicas_keep_the_old_state) {
     const BackupFacts facts = take();
     EXPECT_EQ(facts.format, consensus::StateFormat::linked_tables);
     EXPECT_EQ(facts.keys, 300U);
 }
 
-TEST_F(ConvertingBackup, starts_again_in_format_3_when_the_old_state_is_gone) {
+TEST_F(ConvertingBackup, restarts_in_the_new_state_format_if_the_replicas_discard_the_old_state) {
     source.inner.before_part = [this](std::size_t answered) {
         if (answered == 50) {
             const config::Cluster now = config::in_epoch(cluster, converted);

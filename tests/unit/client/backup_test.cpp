@@ -279,7 +279,7 @@ TEST_P(Backup, switches_to_the_snapshot_that_another_backup_requested) {
     expect_backup_of(interval + 9, 2'100, "new ");
 }
 
-TEST_P(Backup, of_a_checkpoint_requests_no_snapshot) {
+TEST_P(Backup, the_checkpoint_option_requests_no_new_snapshot) {
     everybody_has(interval, 10);
     source.on_keep = [] { FAIL(); };
     TakeOptions as_it_is = options();
@@ -407,7 +407,7 @@ class RepeatedDenials final : public Source {
     int polls_ = 0;
 };
 
-TEST_P(Backup, counts_each_replica_once_per_poll) {
+TEST_P(Backup, repeated_denials_from_one_replica_do_not_fail_the_backup) {
     everybody_has(interval + 7, 10);
     source.kept = consensus::Height(interval + 7);
     RepeatedDenials denials(source);
@@ -446,7 +446,7 @@ TEST_P(Backup, overwrites_a_file_only_with_force) {
     expect_backup_of(interval, 10);
 }
 
-TEST_P(Backup, never_replaces_a_pipe_or_the_name_of_a_descriptor) {
+TEST_P(Backup, never_overwrites_a_fifo_or_a_symlink_to_a_file_descriptor) {
     namespace fs = std::filesystem;
     everybody_has(interval, 10);
     write_text(directory / "file", "mine");
@@ -562,7 +562,7 @@ TEST_F(ForgedBackup, an_unmodified_backup_is_accepted) {
     EXPECT_EQ(refusal_of({}), "");
 }
 
-TEST_F(ForgedBackup, with_other_records_is_refused) {
+TEST_F(ForgedBackup, missing_modified_or_reordered_records_are_rejected) {
     EXPECT_THAT(refusal_of({{}, {}, [](auto& records) { records.pop_back(); }}), HasSubstr("do not match"));
     EXPECT_THAT(refusal_of({{}, {}, [](auto& records) { records[3].content.back() ^= 1U; }}),
                 HasSubstr("do not match"));
@@ -572,7 +572,7 @@ TEST_F(ForgedBackup, with_other_records_is_refused) {
                 HasSubstr("out of order"));
 }
 
-TEST_F(ForgedBackup, with_another_certificate_is_refused) {
+TEST_F(ForgedBackup, a_mismatched_or_incomplete_checkpoint_certificate_is_rejected) {
     const Snapshot other(cluster, interval, sample_data(21));
     EXPECT_THAT(refusal_of({{}, other.proof(), {}}), HasSubstr("do not match"));
     consensus::CheckpointProof unsigned_proof = other.proof();
@@ -662,7 +662,7 @@ TEST_F(ForgedTreeBackup, an_unmodified_backup_is_accepted) {
     EXPECT_EQ(refusal_of(untouched()), "");
 }
 
-TEST_F(ForgedTreeBackup, with_other_records_is_refused) {
+TEST_F(ForgedTreeBackup, missing_modified_or_reordered_records_are_rejected) {
     EXPECT_THAT(refusal_after([](Records& all, Versions&) { std::swap(all[3], all[4]); }), HasSubstr("out of order"));
     EXPECT_THAT(refusal_after([](Records& all, Versions&) { all[3].content.front() = 0; }),
                 HasSubstr("certified root"));
@@ -680,7 +680,7 @@ TEST_F(ForgedTreeBackup, with_other_records_is_refused) {
     EXPECT_THAT(refusal_after(change_value), HasSubstr("certified root"));
 }
 
-TEST_F(ForgedTreeBackup, with_other_versions_is_refused) {
+TEST_F(ForgedTreeBackup, missing_modified_or_reordered_key_versions_are_rejected) {
     const auto mismatch = HasSubstr("versions of the state do not match");
     for (std::size_t i = 0; i < snapshot.versions().size(); ++i) {
         const auto at = static_cast<std::ptrdiff_t>(i);
@@ -694,7 +694,7 @@ TEST_F(ForgedTreeBackup, with_other_versions_is_refused) {
     EXPECT_THAT(refusal_after([](Records&, Versions& all) { all[3].resize(10); }), HasSubstr("malformed version"));
 }
 
-TEST_F(ForgedTreeBackup, with_other_sections_is_refused) {
+TEST_F(ForgedTreeBackup, missing_extra_or_reordered_file_sections_are_rejected) {
     Sections swapped = untouched(), mixed = untouched(), late = untouched(), without_versions = untouched();
     std::swap(swapped[2], swapped[3]);
     EXPECT_THAT(refusal_of(swapped), HasSubstr("not in order"));
@@ -795,7 +795,7 @@ TEST(RestoredRecord, a_lock_gets_a_fencing_token_that_was_never_issued) {
     EXPECT_EQ((*restored)->content, kvstore::encode_lock_report(lock));
 }
 
-TEST(RestoredRecord, of_a_guest_mark_is_kept_only_with_the_clients) {
+TEST(RestoredRecord, quota_attribution_records_are_restored_only_if_the_clients_are_kept) {
     const auto item_of = [](std::uint64_t lease) {
         const Bytes key = kvstore::lease_item_key(kvstore::LeaseId(lease), kvstore::LeaseItem::key, bytes_of("a"));
         return kvstore::StateRecord{kvstore::StateTable::lease_items, key, bytes_of(lease == 0 ? "guest" : "")};
@@ -822,7 +822,7 @@ TEST(RestoredRecord, a_second_restore_compacts_the_history_before_the_first) {
               (kvstore::RestoredFrom{kvstore::Revision(5'005), kvstore::Revision(6'005), meta.hlc, 6'000}));
 }
 
-TEST(NumbersToSkip, from_etcd_match_release_0_4_0_until_2028_and_grow_within_14_digits_through_2100) {
+TEST(NumbersToSkip, the_revision_bump_from_etcd_matches_0_4_0_until_2028_and_fits_14_digits_through_2100) {
     constexpr std::uint64_t day_ms = 86'400'000, in_2026 = 20'454 * day_ms, in_2028 = 21'184 * day_ms;
     constexpr std::uint64_t in_2101 = 47'847 * day_ms, trillion = 1'000'000'000'000;
     for (std::uint64_t now_ms = in_2026; now_ms <= in_2101; now_ms += day_ms) {
@@ -837,7 +837,7 @@ TEST(NumbersToSkip, from_etcd_match_release_0_4_0_until_2028_and_grow_within_14_
     EXPECT_EQ(numbers_to_skip_from_etcd(1, 0), trillion);
 }
 
-TEST(NumbersToSkip, are_a_million_for_each_second_that_the_backup_is_old) {
+TEST(NumbersToSkip, a_restore_skips_a_million_revisions_per_second_of_backup_age) {
     for (const std::uint64_t seconds : {0U, 1U, 86'400U, 31'536'000U, 315'360'000U}) {
         EXPECT_GT(numbers_to_skip(seconds * 1'000), seconds * 1'000'000 + 100'000'000) << seconds;
         EXPECT_LT(numbers_to_skip(seconds * 1'000), std::uint64_t{1} << 50U) << "JSON's numbers end at 2^53";

@@ -84,7 +84,7 @@ TEST(ClientLinks, fast_responses_correct_the_round_trip_of_a_slow_handshake) {
     EXPECT_LT(client->connections().round_trip_ms, 150U);
 }
 
-TEST(ClientLinks, an_unproven_epoch_does_not_hold_a_status_beyond_its_timeout) {
+TEST(ClientLinks, a_status_call_keeps_its_timeout_if_a_replica_announces_a_false_epoch) {
     LoopbackCluster cluster;
     cluster.announce_false_epoch(3);
     ClientOptions options = cluster.options();
@@ -134,7 +134,7 @@ TEST(ClientLinks, a_stale_read_uses_any_reachable_replica_unless_one_is_named) {
     EXPECT_TRUE(client->read_stale_sync(key_range("k"), consensus::ReplicaId(3)).ok);
 }
 
-TEST(ClientLinks, a_value_of_a_mebibyte_fits) {
+TEST(ClientLinks, a_1_mib_value_is_written_and_read_back) {
 #if defined(LOYAL_THREAD_SANITIZER)
     GTEST_SKIP() << "copying mebibytes byte by byte takes the thread sanitizer longer than a read's retries last";
 #endif
@@ -270,7 +270,7 @@ TEST(ClientLinks, reconnects_without_losing_or_duplicating_writes) {
     EXPECT_EQ(cluster.executed(), asked);
 }
 
-TEST(ClientLinks, a_replica_that_starts_late_is_found) {
+TEST(ClientLinks, a_pending_write_succeeds_once_stopped_replicas_start) {
     LoopbackCluster cluster;
     const ClientOptions options = cluster.options();
     for (const std::size_t i : {0U, 1U, 2U}) {
@@ -329,7 +329,7 @@ TEST(ClientLinks, a_lagging_replica_and_a_byzantine_one_cannot_deny_a_new_client
     EXPECT_EQ(client->read_sync(key_range("k")).verdict(), Verdict::not_applied);
 }
 
-TEST(ClientLinks, a_patient_client_waits_until_its_key_is_added) {
+TEST(ClientLinks, without_fail_fast_a_write_waits_until_the_client_key_is_authorized) {
     LoopbackCluster cluster;
     for (const std::size_t i : {0U, 1U, 2U}) {
         cluster.set_knows_client(i, false);

@@ -133,7 +133,7 @@ TEST_F(KeptClients, clients_beyond_the_limit_of_the_cluster_file_go_into_the_sta
     EXPECT_EQ(in_file()["zed"], 7);
 }
 
-TEST(UncertifiedBlock, CannotTurnBackOrLeapAheadInTimeOrFeatureVersion) {
+TEST(UncertifiedBlock, is_rejected_if_its_time_or_feature_version_goes_back_or_too_far_ahead) {
     const auto header = [](std::uint64_t wall_ms, unsigned version) {
         consensus::Header made;
         made.hlc = consensus::Hlc(wall_ms, 0);

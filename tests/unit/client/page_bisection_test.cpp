@@ -76,7 +76,7 @@ TEST_P(ScannedGaps, paging_skips_runs_of_deleted_keys_in_both_directions) {
     EXPECT_EQ(paged(), (std::vector{key(601), key(300)}));
 }
 
-TEST_P(ScannedGaps, a_whole_range_finds_the_first_key_and_the_total_while_keys_change) {
+TEST_P(ScannedGaps, a_limited_range_read_returns_the_first_key_and_total_despite_concurrent_deletes) {
     deletes_once_pinned = true;
     all.limit = 1;
     std::promise<Answer<WholeRange>> promise;
@@ -125,7 +125,7 @@ int pages_to_find(const Bytes& key, bool reverse) {
     }
 }
 
-TEST(PageBisection, reaches_any_key_and_tries_few_pages) {
+TEST(PageBisection, finds_any_key_within_a_bounded_number_of_page_reads) {
     std::vector<Bytes> keys{{0}, {0, 0}, {0xFF}, {0xFF, 0xFF, 0}, Bytes(limits::tree_key_bytes_max, 'k')};
     std::mt19937 random(1);
     while (keys.size() < 200) {

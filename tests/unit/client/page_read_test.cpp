@@ -85,7 +85,7 @@ TEST_F(Gaps, a_whole_range_shows_one_revision_while_keys_change) {
     EXPECT_EQ(whole->revision, before);
 }
 
-TEST_F(Gaps, a_page_that_stays_too_large_fails) {
+TEST_F(Gaps, a_page_read_fails_if_even_one_key_is_too_large) {
     cluster.serve_ranges([](const kvstore::Range& range) {
         kvstore::RangeResult one;
         one.count = 1;

@@ -187,7 +187,7 @@ TEST(StateProof, a_byzantine_cluster_rejects_a_proof_of_the_crash_model) {
 }
 
 // The check itself is checked: an objection is raised against what is false.
-TEST(Mutations, the_oracle_accepts_true_proofs_and_objects_to_false_ones) {
+TEST(Mutations, the_test_oracle_accepts_true_proofs_and_rejects_false_ones) {
     auto [proof, operation] = all_of<ProvenOperation>(byzantine()).front();
     const Bytes file = encode_proof(proof);
     Proven proven{operation, {}};

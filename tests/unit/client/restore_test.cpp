@@ -197,7 +197,7 @@ TEST_P(Restore, of_a_corrupt_file_leaves_nothing_behind) {
     EXPECT_EQ(entries_in(directory.path()), 1U);
 }
 
-TEST_P(Restore, leaves_nothing_behind_in_an_occupied_directory) {
+TEST_P(Restore, fails_and_adds_no_files_if_the_target_directory_has_a_cluster_file) {
     std::filesystem::create_directories(directory / "new");
     write_text(directory / "new/cluster.toml", "somebody's");
     const auto report = restore_backup(options());
@@ -232,7 +232,7 @@ class StoredTree : public testing::Test {
     kvstore::NodeRef root;
 };
 
-TEST_F(StoredTree, yields_all_versions_in_order_whatever_the_batch) {
+TEST_F(StoredTree, a_traversal_in_small_batches_yields_all_key_versions_in_order) {
     std::vector<Bytes> seen;
     const TreeVisitor visitor{[](const kvstore::StateRecord&) { return Result<void>(); },
                               [&](ByteView encoded) {
@@ -250,7 +250,7 @@ TEST_F(StoredTree, with_a_false_value_is_refused) {
     EXPECT_THAT(loaded.error().message, HasSubstr("does not match its digest"));
 }
 
-TEST_F(StoredTree, with_another_root_is_refused) {
+TEST_F(StoredTree, loading_fails_if_the_root_hash_does_not_match) {
     kvstore::test::MemoryStore copy;
     EXPECT_FALSE(load_tree(copy, {consensus::Height(interval), crypto::digest_of("false", {})}, stream_of(store)));
 }

@@ -146,7 +146,7 @@ TEST_F(SessionWriteFull, f_full_replicas_do_not_block_writes) {
     EXPECT_EQ(cluster.take_envelopes().size(), 1U);
 }
 
-TEST_F(SessionWriteFull, a_write_waits_for_the_status_of_the_others_if_one_replica_is_full) {
+TEST_F(SessionWriteFull, a_write_waits_for_the_disk_status_of_other_replicas_if_one_disk_is_full) {
     cluster.connect(0);
     announce(0);
     cluster.connect(1);
@@ -178,7 +178,7 @@ TEST_F(SessionWriteFull, an_absent_replica_is_waited_for_only_once) {
     EXPECT_EQ(cluster.take_envelopes().size(), 1U);
 }
 
-TEST_F(SessionWriteFull, puts_and_deletes_are_separated_for_a_full_primary_but_not_for_one_backup_replica) {
+TEST_F(SessionWriteFull, puts_and_deletes_are_batched_apart_for_a_full_primary_but_not_a_full_backup_replica) {
     cluster.connect_all();
     takes_deletes = true;
     const auto operations_in_first_envelope = [&] {
@@ -230,7 +230,7 @@ TEST(SessionWriteCrash, a_write_that_every_recipient_refused_is_not_applied) {
     EXPECT_EQ(cluster.writes[index]->certainty, Certainty::not_applied);
 }
 
-TEST(SessionWriteCrash, one_copy_that_was_not_refused_may_have_been_applied) {
+TEST(SessionWriteCrash, a_write_is_maybe_applied_if_one_sent_copy_was_never_rejected) {
     ScriptedCluster cluster(3, FaultModel::crash);
     cluster.connect_all();
     const std::size_t index = cluster.write(put("k"));
@@ -249,7 +249,7 @@ TEST(SessionWriteCrash, one_copy_that_was_not_refused_may_have_been_applied) {
     EXPECT_EQ(cluster.writes[index]->certainty, Certainty::maybe_applied);
 }
 
-TEST(SessionWriteCrash, a_duplicate_rejection_does_not_count_for_a_copy_that_was_accepted) {
+TEST(SessionWriteCrash, duplicate_rejections_leave_a_write_maybe_applied_if_one_copy_was_not_rejected) {
     ScriptedCluster cluster(3, FaultModel::crash);
     cluster.connect_all();
     const std::size_t index = cluster.write(put("k"));
@@ -264,7 +264,7 @@ TEST(SessionWriteCrash, a_duplicate_rejection_does_not_count_for_a_copy_that_was
     EXPECT_EQ(cluster.writes[index]->certainty, Certainty::maybe_applied);
 }
 
-TEST(SessionWriteCrash, a_rejected_write_may_be_applied_while_its_envelope_is_resent_for_another) {
+TEST(SessionWriteCrash, a_rejected_write_is_maybe_applied_if_its_batch_is_still_being_resent) {
     ScriptedCluster cluster(3, FaultModel::crash);
     const std::size_t first = cluster.write(put("first"));
     cluster.advance(1'000);
@@ -306,7 +306,7 @@ TEST_F(SessionWrite, is_denied_once_f_plus_1_replicas_have_executed_it_as_denied
     EXPECT_EQ(result()->certainty, Certainty::not_applied);
 }
 
-TEST_F(SessionWrite, a_rule_violation_is_definite_and_names_the_rule) {
+TEST_F(SessionWrite, a_write_that_violates_a_write_once_rule_is_refused_with_the_rule_name) {
     const consensus::Envelope envelope = launched();
     kvstore::Outcome outcome = ScriptedCluster::outcome(envelope.seq0, Status::denied);
     outcome.result = {kvstore::seal_write_once, 'k'};
@@ -358,7 +358,7 @@ TEST_F(SessionWrite, stays_pending_if_replicas_reject_it_as_malformed_one_at_a_t
 }
 
 // Of an earlier release: nobody orders it, so that no execution says so.
-TEST_F(SessionWrite, denied_at_admission_until_the_timeout_is_maybe_applied_and_denied) {
+TEST_F(SessionWrite, a_write_denied_at_admission_times_out_as_maybe_applied_with_the_denied_flag) {
     (void)launched();
     while (!result()) {
         cluster.advance(10);
@@ -425,7 +425,7 @@ TEST_F(SessionWrite, is_not_applied_if_it_executes_as_expired_just_before_the_ti
     EXPECT_EQ(result()->certainty, Certainty::not_applied) << result()->why;
 }
 
-TEST_F(SessionWrite, an_envelope_that_is_too_old_to_be_signed_again_fails_before_its_deadline) {
+TEST_F(SessionWrite, an_expired_write_too_old_to_sign_again_fails_early_as_not_applied) {
     cluster.connect_all();
     std::optional<WriteResult> outcome;
     cluster.session.write(put("k"), cluster.now_ms, [&](const WriteResult& written) { outcome = written; },
@@ -518,7 +518,7 @@ TEST_F(SessionWrite, the_first_write_after_a_suspend_waits_for_new_reports_of_th
     EXPECT_GT(cluster.take_envelopes().at(0).second.not_after.wall_ms(), resumed_wall_ms);
 }
 
-TEST_F(SessionWrite, time_reports_from_before_a_suspend_do_not_settle_a_disputed_time) {
+TEST_F(SessionWrite, a_write_ignores_clock_reports_from_before_a_suspend_if_replica_clocks_disagree) {
     cluster.connect_all();
     for (std::size_t from = 0; from < 4; ++from) {
         cluster.disconnect(from);
@@ -529,7 +529,7 @@ TEST_F(SessionWrite, time_reports_from_before_a_suspend_do_not_settle_a_disputed
     EXPECT_TRUE(cluster.take_envelopes().empty());
 }
 
-TEST_F(SessionWrite, a_disputed_time_delays_the_first_signature_until_a_third_replica_reports) {
+TEST_F(SessionWrite, the_first_write_waits_for_a_third_clock_report_if_two_replica_clocks_disagree) {
     cluster.connect(0);
     cluster.connect(1, 0, 1);
     cluster.write(put("k"));

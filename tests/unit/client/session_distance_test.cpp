@@ -30,7 +30,7 @@ void measure_after(DistantCluster& cluster, std::uint64_t warm_up_ms, std::uint6
     cluster.run(ms);
 }
 
-TEST(DistanceProbes, slow_writes_lengthen_the_interval_up_to_a_limit) {
+TEST(DistanceProbes, slow_writes_lengthen_the_latency_probe_interval_up_to_a_limit) {
     const auto quorum = consensus::Quorum::of(consensus::FaultModel::byzantine, 4);
     const auto rounds_in_16_seconds = [&](std::uint64_t latency_ms) {
         ReplicaDistances distances(quorum, 1'000);
@@ -62,7 +62,7 @@ TEST(DistantWrites, are_sent_once_whatever_round_trip_the_handshake_measured) {
     }
 }
 
-TEST(DistantWrites, a_megabyte_on_a_slow_line_goes_out_once) {
+TEST(DistantWrites, a_1_mb_write_is_not_resent_on_a_low_bandwidth_connection) {
     for (const std::uint64_t ms : {0U, 20U, 1'000U}) {
         DistantCluster cluster(all_at(ms));
         cluster.bytes_per_ms = ten_mbit;
@@ -82,7 +82,7 @@ TEST(DistantWrites, adapt_to_a_growing_round_trip) {
     EXPECT_LT(sent_per_value(cluster), 1.3);
 }
 
-TEST(DistantWrites, a_slow_cluster_next_to_the_client_causes_no_lasting_resends) {
+TEST(DistantWrites, resends_stop_once_the_client_adapts_to_slow_commits_of_a_nearby_cluster) {
     DistantCluster cluster(all_at(0));
     cluster.commit_ms = 900;
     cluster.write_loops(1, 100);
@@ -127,7 +127,7 @@ TEST(DistantWrites, go_to_a_new_primary_immediately_and_once) {
     }
 }
 
-TEST(DistantWrites, a_large_one_waits_for_the_first_connection_to_the_primary) {
+TEST(DistantWrites, a_large_write_waits_for_the_first_connection_to_the_primary) {
     ScriptedCluster cluster;
     for (const std::uint16_t id : {std::uint16_t{1}, std::uint16_t{2}}) {
         cluster.session.measured(ReplicaIndex(id), 60'000);
@@ -143,7 +143,7 @@ TEST(DistantWrites, a_large_one_waits_for_the_first_connection_to_the_primary) {
 }
 
 // Seed 779005160: the nearest replicas connect first, so the cluster looks local until the others have connected.
-TEST(DistantWrites, a_large_one_does_not_go_to_all_replicas_while_their_distances_are_unknown) {
+TEST(DistantWrites, a_large_write_is_not_broadcast_while_round_trip_times_are_unknown) {
     ScriptedCluster cluster;
     for (const std::uint16_t id : {std::uint16_t{1}, std::uint16_t{2}}) {
         cluster.session.measured(ReplicaIndex(id), 500);
@@ -228,7 +228,7 @@ TEST(DistantWrites, half_of_the_timeout_remains_after_the_first_resend) {
     EXPECT_EQ(cluster.take_envelopes().size(), 2U);
 }
 
-TEST(DistantWrites, a_large_one_that_has_reached_a_near_primary_is_resent_early) {
+TEST(DistantWrites, a_large_write_is_resent_early_if_a_nearby_primary_stalls) {
     DistantCluster cluster(all_at(0));
     cluster.primary_delay_ms = 60'000;
     cluster.write_loops(1, 1'000'000);
@@ -238,7 +238,7 @@ TEST(DistantWrites, a_large_one_that_has_reached_a_near_primary_is_resent_early)
 
 // ---- Distances
 
-TEST(Distances, only_a_second_slow_probe_outweighs_the_handshake) {
+TEST(Distances, the_round_trip_estimate_of_the_handshake_rises_only_after_a_second_slow_probe) {
     for (const std::uint64_t second_ms : {0U, 300U}) {
         const ScriptedCluster cluster;
         const ClusterView view(cluster.membership, 0);
@@ -342,7 +342,7 @@ TEST(DistantWrites, an_ordered_write_never_overtakes_one_that_timed_out) {
 
 // ---- Samples
 
-TEST(PrimarySamples, each_backup_replica_gets_copies_while_the_primary_is_slow) {
+TEST(PrimarySamples, writes_are_copied_to_each_backup_replica_when_the_primary_becomes_slow) {
     for (const std::uint64_t delay_ms : {20U, 60U, 400U}) {
         DistantCluster cluster(all_at(0));
         cluster.primary_delay_ms = delay_ms;
@@ -357,7 +357,7 @@ TEST(PrimarySamples, each_backup_replica_gets_copies_while_the_primary_is_slow) 
     }
 }
 
-TEST(PrimarySamples, rejections_do_not_hide_a_slow_primary) {
+TEST(PrimarySamples, writes_are_copied_to_backup_replicas_even_if_a_slow_primary_sends_rejections) {
     DistantCluster cluster(all_at(0));
     cluster.primary_delay_ms = 60;
     cluster.primary_rejects = true;
@@ -366,7 +366,7 @@ TEST(PrimarySamples, rejections_do_not_hide_a_slow_primary) {
     EXPECT_GE(cluster.counts.envelopes[1], 10U);
 }
 
-TEST(PrimarySamples, large_copies_stay_within_the_budget) {
+TEST(PrimarySamples, copying_large_writes_to_backup_replicas_adds_at_most_11_percent_traffic) {
     DistantCluster cluster(all_at(0));
     cluster.primary_delay_ms = 30;
     cluster.write_loops(1, 40'000);
@@ -375,7 +375,7 @@ TEST(PrimarySamples, large_copies_stay_within_the_budget) {
     EXPECT_LT(sent_per_value(cluster), 1.11);
 }
 
-TEST(PrimarySamples, backup_replicas_get_a_tiny_substitute_for_each_slow_large_envelope) {
+TEST(PrimarySamples, backup_replicas_get_a_small_probe_instead_of_a_copy_of_a_slow_large_write) {
     DistantCluster cluster(all_at(0));
     cluster.primary_delay_ms = 300;
     cluster.write_loops(1, 64'000);
@@ -398,14 +398,14 @@ TEST(PrimarySamples, backup_replicas_learn_within_a_second_that_a_large_envelope
     }
 }
 
-TEST(PrimarySamples, a_healthy_primary_costs_one_broadcast_in_64) {
+TEST(PrimarySamples, only_one_write_in_64_is_broadcast_while_the_primary_is_healthy) {
     DistantCluster cluster(all_at(0));
     cluster.write_loops(1, 100);
     cluster.run(130);
     EXPECT_EQ(cluster.counts.envelopes[1], 2U);
 }
 
-TEST(PrimarySamples, a_primary_that_serves_only_relays_gains_nothing) {
+TEST(PrimarySamples, throughput_holds_if_the_primary_orders_only_writes_relayed_by_backup_replicas) {
     DistantCluster cluster(all_at(0));
     cluster.commit_ms = 4;
     cluster.primary_delay_ms = 60'000;
@@ -480,7 +480,7 @@ TEST(SlowReplica, costs_at_most_5_percent_of_the_read_throughput) {
     }
 }
 
-TEST(SlowReplica, gives_way_to_a_distant_one_only_if_that_is_faster) {
+TEST(SlowReplica, reads_move_to_a_more_distant_replica_only_if_it_responds_sooner) {
     DistantCluster cluster({2, 2, 2, 80});
     cluster.late_ms = [](std::size_t replica) { return replica == 0 ? 12 : 0; };
     cluster.read_loops(16);
@@ -523,7 +523,7 @@ std::size_t percent_of_absence(std::size_t callers, const std::function<void(Dis
     return 100 * completed(fault) / completed([](DistantCluster& cluster) { cluster.scripted.disconnect(0); });
 }
 
-TEST(SlowReplica, does_not_hold_up_the_reads_whose_votes_disagree) {
+TEST(SlowReplica, does_not_stall_reads_that_are_retried_after_responses_disagree) {
     // A write overtakes every seventh read, so that only replica 3 has executed it in the first round.
     const auto writes = [](DistantCluster& cluster) {
         cluster.alter = [](std::size_t replica, const wire::Read& request, DistantCluster::Response& response) {
@@ -551,7 +551,7 @@ TEST(SlowReplica, is_not_asked_while_it_is_silent_however_much_the_others_jitter
     EXPECT_GT(cluster.counts.completed, 1'000U);
 }
 
-TEST(SlowReplica, cannot_escape_its_rating_by_making_the_client_ask_all_replicas) {
+TEST(SlowReplica, cannot_cut_read_throughput_much_by_alternating_false_and_slow_responses) {
     const auto large = [](DistantCluster& cluster) { cluster.result_bytes = 40'000; };
     // It lies promptly in one read of 65, after which the next 64 go to all replicas. In those, it is a slow source.
     const auto lies_or_delays = [](DistantCluster& cluster) {
@@ -569,7 +569,7 @@ TEST(SlowReplica, cannot_escape_its_rating_by_making_the_client_ask_all_replicas
     EXPECT_GE(percent_of_absence(1, large, lies_or_delays), 70U);
 }
 
-TEST(LyingReplica, is_avoided_after_a_large_result_that_the_client_did_not_permit) {
+TEST(LyingReplica, gets_no_more_reads_after_sending_a_result_above_the_requested_size) {
     DistantCluster cluster(all_at(2));
     cluster.result_bytes = 4'096;
     cluster.alter = [](std::size_t replica, const wire::Read& request, DistantCluster::Response& response) {
@@ -595,14 +595,14 @@ TEST(DistantReads, digests_that_disagree_do_not_end_the_wait_for_a_large_result)
     EXPECT_EQ(cluster.counts.result_bytes, 1'000'000U) << "the result is requested once";
 }
 
-TEST(DistantReads, the_window_grows_with_the_distance) {
+TEST(DistantReads, the_limit_on_reads_in_flight_grows_with_the_round_trip_time) {
     DistantCluster cluster(all_at(300));
     cluster.read_loops(1'000);
     cluster.run(320);
     EXPECT_EQ(cluster.counts.completed, 1'000U);
 }
 
-TEST(DistantReads, a_large_result_crosses_a_slow_line_once) {
+TEST(DistantReads, a_large_result_is_transferred_only_once_on_a_low_bandwidth_connection) {
     DistantCluster cluster(all_at(80));
     cluster.bytes_per_ms = ten_mbit;
     cluster.result_bytes = 1'000'000;
@@ -621,7 +621,7 @@ TEST(DistantReads, results_that_wait_behind_each_other_are_not_requested_again) 
     EXPECT_LE(cluster.counts.result_bytes, (cluster.counts.completed + 4) * 1'000'000);
 }
 
-TEST(DistantReads, one_small_result_does_not_end_the_wait_for_a_source) {
+TEST(DistantReads, a_false_small_result_does_not_cause_a_second_download_of_a_large_one) {
     std::size_t lies = 0;
     for (const std::size_t liar : {0U, 2U, 3U}) {  // Replica 1 is the source.
         DistantCluster cluster(all_at(80));
@@ -640,7 +640,7 @@ TEST(DistantReads, one_small_result_does_not_end_the_wait_for_a_source) {
     EXPECT_GT(lies, 0U);
 }
 
-TEST(DistantReads, a_silent_source_gets_time_for_the_size_of_the_result_and_not_for_the_largest_size) {
+TEST(DistantReads, the_timeout_for_a_silent_replica_depends_on_the_actual_result_size) {
     for (const std::size_t bytes : {40'000U, 200'000U}) {
         for (const bool is_written : {false, true}) {
             DistantCluster cluster(all_at(80));
@@ -662,7 +662,7 @@ TEST(DistantReads, a_silent_source_gets_time_for_the_size_of_the_result_and_not_
     }
 }
 
-TEST(DistantReads, the_pause_after_busy_replicas_does_not_include_a_transfer) {
+TEST(DistantReads, the_retry_delay_after_busy_responses_excludes_the_result_transfer_time) {
     DistantCluster distant(all_at(80));
     ScriptedCluster& cluster = distant.scripted;
     cluster.read(key_range("k"));

@@ -79,7 +79,7 @@ TEST_F(LargeRead, small_reads_do_not_wait_for_large_ones) {
     EXPECT_TRUE(cluster.reads[key] && cluster.reads[scan]);
 }
 
-TEST_F(LargeRead, cancelled_reads_are_not_sent_and_keep_their_share_while_replicas_work_on_them) {
+TEST_F(LargeRead, canceled_reads_are_not_resent_and_count_against_the_byte_limit_while_in_flight) {
     std::stop_source stop;
     for (int i = 0; i < 100; ++i) {
         cluster.session.read(list(), cluster.now_ms, [](const ReadResult&) {}, {}, {.stop = stop.get_token()});
@@ -98,7 +98,7 @@ TEST_F(LargeRead, cancelled_reads_are_not_sent_and_keep_their_share_while_replic
     EXPECT_EQ(succeeded(), 1U);
 }
 
-TEST_F(LargeRead, a_slow_source_is_still_used) {
+TEST_F(LargeRead, accepts_a_late_result_without_falling_back_to_consensus) {
     cluster.read(list());
     const Requests requests = cluster.take_reads();
     respond({requests.begin() + 1, requests.end()});
@@ -108,7 +108,7 @@ TEST_F(LargeRead, a_slow_source_is_still_used) {
     EXPECT_EQ(succeeded(), 1U);
 }
 
-TEST_F(LargeRead, does_not_wait_for_a_delivery_after_every_source_has_refused) {
+TEST_F(LargeRead, falls_back_to_consensus_promptly_if_every_replica_refuses_to_send_the_result) {
     cluster.read(list());
     Requests requests = cluster.take_reads();
     respond({requests.begin() + 1, requests.end()});
@@ -119,7 +119,7 @@ TEST_F(LargeRead, does_not_wait_for_a_delivery_after_every_source_has_refused) {
     EXPECT_FALSE(cluster.take_envelopes().empty()) << "consensus chooses a revision for the next round";
 }
 
-TEST_F(LargeRead, a_silent_voter_does_not_get_the_time_of_a_delivery_after_the_others_disagreed) {
+TEST_F(LargeRead, waits_only_briefly_for_a_silent_replica_after_the_others_disagree) {
     for (int i = 0; i < 4; ++i) {  // All replicas take equally long, so a delivery gets a second and none is slow.
         cluster.read(list());
         const Requests requests = cluster.take_reads();
@@ -151,7 +151,7 @@ TEST_F(LargeRead, succeeds_with_replicas_that_ignore_the_requested_size_limit) {
     EXPECT_EQ(succeeded(), 10U);
 }
 
-TEST_F(LargeRead, junk_that_arrives_quickly_does_not_make_slow_sources_late) {
+TEST_F(LargeRead, a_fast_false_result_does_not_shorten_the_timeout_for_slow_correct_replicas) {
     std::size_t replacements = 0;
     for (int i = 0; i < 5; ++i) {
         cluster.read(list());
@@ -206,7 +206,7 @@ TEST_F(LargeRead, results_above_the_requested_size_are_bounded_for_each_replica)
     EXPECT_EQ(completed(), 48);
 }
 
-TEST_F(LargeRead, if_replicas_differ_consensus_only_chooses_the_revision) {
+TEST_F(LargeRead, is_retried_at_a_revision_chosen_by_consensus_if_replicas_disagree) {
     const std::size_t index = cluster.read(list());
     const Requests first = cluster.take_reads();
     for (const auto& [to, read] : first) {
@@ -230,7 +230,7 @@ TEST_F(LargeRead, if_replicas_differ_consensus_only_chooses_the_revision) {
     EXPECT_EQ(cluster.reads[index].value().revision, outcome.revision);
 }
 
-TEST(ReadSources, the_wait_scales_with_size_and_f_replicas_do_not_control_it) {
+TEST(ReadSources, the_timeout_scales_with_result_size_and_f_replicas_cannot_skew_it) {
     ReadSources sources;
     sources.delivered(ReplicaIndex(0), 100'000, 40'000);
     sources.delivered(ReplicaIndex(1), 200, 1'000'000);

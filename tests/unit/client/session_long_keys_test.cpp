@@ -44,7 +44,7 @@ class SessionLongKeys : public testing::Test {
     WatchNews news;
 };
 
-TEST_F(SessionLongKeys, format_2_fails_a_write_a_read_and_a_watch_with_the_limit_and_the_remedy) {
+TEST_F(SessionLongKeys, in_state_format_2_requests_fail_with_the_key_size_limit_and_a_remedy) {
     cluster.write(put(key));
     answer(kvstore::Status::invalid);
     EXPECT_EQ(cluster.writes[0].value().certainty, Certainty::not_applied);
@@ -72,7 +72,7 @@ TEST_F(SessionLongKeys, do_not_share_an_envelope_in_format_2) {
     EXPECT_EQ(unconnected.take_envelopes().at(0).second.count, 1U);
 }
 
-TEST_F(SessionLongKeys, a_write_gets_shorter_bounds_only_after_format_2_rejected_it) {
+TEST_F(SessionLongKeys, a_range_delete_is_retried_with_shorter_bounds_if_state_format_2_rejects_it) {
     const kvstore::Delete erase{bytes_of(key), Bytes{'z'}};
     cluster.write(erase);
     EXPECT_EQ(answer(kvstore::Status::invalid), kvstore::encode_operation(erase));
@@ -80,7 +80,7 @@ TEST_F(SessionLongKeys, a_write_gets_shorter_bounds_only_after_format_2_rejected
     EXPECT_EQ(cluster.writes[0].value().certainty, Certainty::done);
 }
 
-TEST_F(SessionLongKeys, reads_and_watches_have_their_own_bounds_again_after_a_conversion) {
+TEST_F(SessionLongKeys, reads_and_watches_stop_shortening_range_bounds_after_a_state_format_upgrade) {
     cluster.read(kvstore::Range{bytes_of(key), Bytes{'z'}});
     EXPECT_EQ(std::get<kvstore::Range>(cluster.take_reads().at(0).second.query).begin, next_short_key);
     watch(Bytes{'z'});
@@ -95,7 +95,7 @@ TEST_F(SessionLongKeys, reads_and_watches_have_their_own_bounds_again_after_a_co
     EXPECT_EQ(std::get<wire::Watch>(sent[1].message).begin, bytes_of(key));
 }
 
-TEST_F(SessionLongKeys, a_watch_starts_if_the_cluster_turns_out_to_have_converted) {
+TEST_F(SessionLongKeys, a_pending_watch_on_a_long_key_starts_after_a_state_format_upgrade) {
     watch({});
     convert();
     answer(kvstore::Status::ok);

@@ -33,7 +33,7 @@ class ReadFallback : public testing::Test {
     ScriptedCluster cluster;
 };
 
-TEST_F(ReadFallback, responses_that_disagree_prove_a_quorum) {
+TEST_F(ReadFallback, disagreeing_responses_still_count_as_contact_with_a_quorum) {
     cluster.connect_all();
     const wire::Read read = start(5'000);
     vote(read, {0, 1});
@@ -43,7 +43,7 @@ TEST_F(ReadFallback, responses_that_disagree_prove_a_quorum) {
     EXPECT_EQ(cluster.session.status().since_quorum_ms, 50U);
 }
 
-TEST_F(ReadFallback, a_write_proves_a_quorum_from_when_it_left_the_queue) {
+TEST_F(ReadFallback, a_completed_write_counts_as_quorum_contact_at_the_time_it_was_sent) {
     cluster.write(put("k"));
     cluster.advance(2'000);
     cluster.connect_all();
@@ -67,7 +67,7 @@ TEST_F(ReadFallback, a_withheld_vote_costs_at_most_half_of_the_timeout) {
     }
 }
 
-TEST_F(ReadFallback, unknown_nonces_and_newer_reads_do_not_excuse_a_withheld_vote) {
+TEST_F(ReadFallback, replies_to_unknown_or_newer_reads_do_not_delay_the_fallback_to_consensus) {
     cluster.connect_all();
     vote(start(60'000), {0, 1});
     wire::Read unknown;
@@ -97,7 +97,7 @@ TEST_F(ReadFallback, a_replica_that_works_through_older_reads_is_waited_for) {
     EXPECT_EQ(ordered(), 0U);
 }
 
-TEST_F(ReadFallback, busy_replicas_do_not_end_the_second_round) {
+TEST_F(ReadFallback, busy_responses_to_a_retry_cause_another_retry_instead_of_a_consensus_read) {
     cluster.connect_all();
     disagree(start(5'000));
     for (const auto& [to, read] : cluster.take_reads()) {

@@ -78,7 +78,7 @@ TEST_F(SparingRead, queries_only_a_quorum_and_requests_the_full_result_from_f_pl
     EXPECT_EQ(asked().size(), 3U) << "and goes on so";
 }
 
-TEST_F(SparingRead, takes_a_long_result_from_one_replica_until_that_fails) {
+TEST_F(SparingRead, requests_a_large_result_from_only_one_replica_until_a_result_is_wrong) {
     const Bytes long_value = ScriptedCluster::value_result("k", std::string(4'096, 'v'));
     for (const auto& [to, read] : spared()) {
         cluster.answer_read(to, read, long_value, 10, 10);
@@ -279,7 +279,7 @@ TEST_F(SessionRead, answers_of_a_quorum_that_never_agree_are_an_integrity_failur
     EXPECT_TRUE(result()->integrity);
 }
 
-TEST_F(SessionRead, late_replies_are_used) {
+TEST_F(SessionRead, late_replies_still_complete_the_read_on_the_fast_path) {
     const auto first = asked();
     cluster.advance(3'000);
     for (const auto& [to, read] : first) {
@@ -330,7 +330,7 @@ TEST_F(SessionRead, a_replica_has_one_vote_over_all_rounds) {
     EXPECT_FALSE(result());
 }
 
-TEST_F(SessionRead, is_ordered_when_only_w_replicas_respond) {
+TEST_F(SessionRead, falls_back_to_consensus_if_only_f_plus_1_replicas_respond) {
     const auto questions = asked();
     cluster.answer_read(questions[0].first, questions[0].second, new_value, 10, 10);
     cluster.answer_read(questions[1].first, questions[1].second, new_value, 10, 10);
@@ -340,7 +340,7 @@ TEST_F(SessionRead, is_ordered_when_only_w_replicas_respond) {
     EXPECT_FALSE(cluster.take_envelopes().empty());
 }
 
-TEST_F(SessionRead, is_ordered_immediately_only_while_a_quorum_is_out_of_reach) {
+TEST_F(SessionRead, goes_directly_through_consensus_only_while_no_quorum_is_connected) {
     cluster.connect(0);
     cluster.connect(1);
     cluster.advance(300);
@@ -382,7 +382,7 @@ TEST_F(SessionRead, busy_replicas_are_asked_again_after_a_pause) {
     EXPECT_EQ(result()->path, ReadPath::fast);
 }
 
-TEST_F(SessionRead, a_quorum_is_proven_by_a_read_but_not_by_late_replies_to_a_write) {
+TEST_F(SessionRead, a_read_refreshes_the_last_quorum_contact_but_late_write_replies_do_not) {
     cluster.connect_all();
     cluster.write(put("k"));
     const consensus::Envelope envelope = cluster.take_envelopes().at(0).second;
@@ -411,7 +411,7 @@ TEST_F(SessionRead, a_denial_needs_the_same_agreement_as_a_result) {
 }
 
 // Two have yet to execute the grant, which is in the block that the others have locked and executed.
-TEST_F(SessionRead, a_denial_from_before_the_grant_is_not_accepted) {
+TEST_F(SessionRead, stale_permission_denials_from_lagging_replicas_are_not_accepted) {
     const auto questions = asked();
     cluster.answer_query(questions[2].first, questions[2].second, denial, 9, 9);
     cluster.answer_query(questions[3].first, questions[3].second, denial, 9, 9);
@@ -423,7 +423,7 @@ TEST_F(SessionRead, a_denial_from_before_the_grant_is_not_accepted) {
 }
 
 // Replicas of earlier releases say nothing of heights.
-TEST_F(SessionRead, a_denial_without_heights_needs_a_quorum) {
+TEST_F(SessionRead, a_permission_denial_without_a_block_height_needs_a_full_quorum) {
     const auto questions = asked();
     cluster.refuse_read(questions[0].first, questions[0].second, wire::RefusalCode::denied);
     cluster.refuse_read(questions[1].first, questions[1].second, wire::RefusalCode::denied);
@@ -476,7 +476,7 @@ TEST_F(SessionRead, a_malformed_query_is_refused_by_the_client) {
     EXPECT_TRUE(cluster.take_reads().empty());
 }
 
-TEST_F(SessionRead, a_negative_answer_is_agreed_on_like_any_other) {
+TEST_F(SessionRead, a_compacted_error_needs_the_same_agreement_as_a_value) {
     const auto questions = asked();
     const kvstore::QueryAnswer compacted{kvstore::Status::compacted, kvstore::encode_count(17)};
     cluster.answer_query(questions[0].first, questions[0].second, compacted, 10, 10);

@@ -139,7 +139,7 @@ TEST_F(SessionRollback, is_reported_once_and_ends_the_watches) {
     EXPECT_EQ(news.back().ending, WatchNews::Ending::compacted);
 }
 
-TEST_F(SessionRollback, is_found_below_the_revision_of_a_write) {
+TEST_F(SessionRollback, is_detected_if_a_read_returns_a_revision_below_an_acknowledged_write) {
     cluster.write(put("k"));
     const consensus::Envelope envelope = cluster.take_envelopes().at(0).second;
     kvstore::Outcome outcome = ScriptedCluster::outcome(envelope.seq0);
@@ -172,7 +172,7 @@ TEST_F(SessionRollback, is_not_inferred_from_concurrent_stale_or_inexact_reads) 
     EXPECT_EQ(revealed, std::vector<bool>(7, false));
 }
 
-TEST_F(SessionRollback, is_not_inferred_from_a_future_start_or_one_replica) {
+TEST_F(SessionRollback, is_not_inferred_from_a_watch_on_a_future_revision_or_one_byzantine_replica) {
     watch_after(500, {900, 500, 500, 500});
     for (const std::uint64_t lie : {99U, 1U}) {
         const Requests requests = read();

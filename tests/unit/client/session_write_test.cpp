@@ -45,7 +45,7 @@ TEST_F(SessionWrite, the_envelope_is_signed_and_has_an_expiry) {
     EXPECT_EQ(envelope.ack_low, Seq(1));
 }
 
-TEST_F(SessionWrite, ticks_may_be_skipped_exactly_until_the_first_resend) {
+TEST_F(SessionWrite, timer_ticks_can_be_skipped_until_the_first_resend_is_due) {
     (void)launched();
     EXPECT_TRUE(cluster.session.may_skip_ticks(cluster.now_ms + 50));
     while (cluster.session.may_skip_ticks(cluster.now_ms + 10)) {
@@ -56,7 +56,7 @@ TEST_F(SessionWrite, ticks_may_be_skipped_exactly_until_the_first_resend) {
     EXPECT_FALSE(cluster.take_envelopes().empty());
 }
 
-TEST_F(SessionWrite, no_tick_is_skipped_with_a_read_a_lost_primary_or_an_expiring_call) {
+TEST_F(SessionWrite, no_timer_tick_is_skipped_with_a_pending_read_a_lost_primary_or_a_near_deadline) {
     const std::stop_source source;
     const std::vector<std::function<void(ScriptedCluster&)>> events{
         [](ScriptedCluster& each) { (void)each.read(key_range("k")); },
@@ -192,7 +192,7 @@ TEST_F(SessionWrite, the_largest_value_is_sent_and_a_larger_one_is_refused_local
     EXPECT_EQ(cluster.writes[nameless]->certainty, Certainty::not_applied);
 }
 
-TEST_F(SessionWrite, an_operation_that_an_older_cluster_rejects_shares_no_envelope) {
+TEST_F(SessionWrite, an_operation_that_older_clusters_reject_is_not_batched_with_others) {
     cluster.write(put("before"));
     cluster.write(kvstore::LeaseGrant{60'000, kvstore::LeaseId(7)});
     cluster.write(put("after"));
@@ -218,7 +218,7 @@ TEST_F(SessionWrite, new_kinds_of_operation_share_envelopes_once_the_cluster_exe
     EXPECT_GE(cluster.take_envelopes().at(0).second.count, 4U);
 }
 
-TEST_F(SessionWrite, the_status_shows_how_long_nothing_was_ordered) {
+TEST_F(SessionWrite, the_status_reports_how_long_consensus_has_stalled) {
     const consensus::Envelope envelope = launched();
     cluster.advance(700);
     EXPECT_EQ(cluster.session.status().ordering_stalled_ms, 700U);
@@ -413,7 +413,7 @@ TEST_F(SessionWrite, reads_and_writes_do_not_share_an_envelope) {
     EXPECT_EQ(sent[1].second.count, 1U);
 }
 
-TEST_F(SessionWrite, a_range_whose_answer_did_not_fit_is_asked_again_alone) {
+TEST_F(SessionWrite, batched_range_reads_with_too_large_a_response_are_retried_individually) {
     cluster.connect_all();
     for (int i = 0; i < 3; ++i) {
         cluster.write(kvstore::Operation(key_range("b" + std::to_string(i))));
@@ -576,7 +576,7 @@ class LateWrite : public testing::Test {
     WriteGroup::Time now_{std::chrono::seconds(1)};
 };
 
-TEST_F(LateWrite, joins_the_next_writes_of_a_larger_group) {
+TEST_F(LateWrite, is_held_to_batch_with_the_next_writes_of_the_callers_in_flight) {
     arrive_behind(2);
     now_ += std::chrono::milliseconds(2);
     EXPECT_TRUE(is_held());
@@ -588,19 +588,19 @@ TEST_F(LateWrite, joins_the_next_writes_of_a_larger_group) {
     EXPECT_FALSE(is_held());
 }
 
-TEST_F(LateWrite, leaves_once_its_group_is_as_large_as_the_one_in_flight) {
+TEST_F(LateWrite, is_sent_once_as_many_writes_are_queued_as_are_in_flight) {
     arrive_behind(2);
     EXPECT_TRUE(is_held());
     group_.arrived(now_);
     EXPECT_FALSE(is_held());
 }
 
-TEST_F(LateWrite, does_not_wait_for_a_distant_cluster) {
+TEST_F(LateWrite, is_not_held_for_batching_if_the_cluster_is_distant) {
     arrive_behind(8, true);
     EXPECT_FALSE(is_held());
 }
 
-TEST_F(LateWrite, waits_only_once_for_stuck_writes) {
+TEST_F(LateWrite, is_held_for_batching_only_once_behind_stalled_writes) {
     arrive_behind(8);
     ASSERT_TRUE(is_held());
     now_ += std::chrono::milliseconds(5);
@@ -632,7 +632,7 @@ std::string message_for_limit(kvstore::Operation operation, Status status) {
     return rejecting.writes[call] ? rejecting.writes[call]->why : "";
 }
 
-TEST(LimitMessages, exhausted_names_only_the_limits_of_the_operation) {
+TEST(LimitMessages, an_exhausted_error_names_only_the_limits_that_apply_to_the_operation) {
     using testing::AllOf, testing::HasSubstr, testing::Not;
     const auto why = [](kvstore::Operation operation) {
         return message_for_limit(std::move(operation), Status::exhausted);
@@ -651,7 +651,7 @@ TEST(LimitMessages, exhausted_names_only_the_limits_of_the_operation) {
     EXPECT_THAT(kvstore::explain_status(kvstore::ClientAdd{}, Status::exhausted, {}), HasSubstr("10000 clients"));
 }
 
-TEST(LimitMessages, too_large_names_only_the_limits_of_the_operation) {
+TEST(LimitMessages, a_too_large_error_names_only_the_limits_that_apply_to_the_operation) {
     using testing::AllOf, testing::HasSubstr, testing::Not;
     const auto why = [](kvstore::Operation operation) {
         return message_for_limit(std::move(operation), Status::too_large);

@@ -74,7 +74,7 @@ TEST_F(SigningFailure, a_failure_in_the_handshake_is_reported_even_without_fail_
     EXPECT_EQ(client->write_sync(test::put("k")).certainty, Certainty::done);
 }
 
-TEST_F(SigningFailure, of_a_write_is_definite_and_leaves_the_client_usable) {
+TEST_F(SigningFailure, fails_the_write_as_not_applied_and_leaves_the_client_usable) {
     const auto client = open_client();
     ASSERT_EQ(client->write_sync(test::put("a")).certainty, Certainty::done);
     signer->fails = true;
@@ -111,7 +111,7 @@ TEST_F(SigningFailure, a_signer_that_hangs_does_not_stall_a_shared_event_loop) {
 }
 
 // Two replicas reject the envelope as expired, but another may already have put it into a block.
-TEST_F(SigningFailure, after_a_write_was_sent_is_definite_only_if_the_write_has_expired) {
+TEST_F(SigningFailure, leaves_a_sent_write_maybe_applied_unless_it_executed_as_expired) {
     for (const bool is_agreed : {false, true}) {
         signer->fails = false;
         test::ScriptedCluster scripted(4, consensus::FaultModel::byzantine, {}, 0, signer.get());

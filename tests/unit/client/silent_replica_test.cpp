@@ -46,7 +46,7 @@ class SilentReplica : public ::testing::Test, public LinkObserver {
     int ups_ = 0, downs_ = 0, frames_ = 0;
 };
 
-TEST_F(SilentReplica, the_client_reconnects_to_it) {
+TEST_F(SilentReplica, the_client_disconnects_and_reconnects) {
     cluster_.set_silent(true);
     EXPECT_TRUE(until([&] { return ups_ == 2; }));
     EXPECT_EQ(downs_, 1);
@@ -69,7 +69,7 @@ TEST_F(SilentReplica, is_disconnected_sooner_while_a_request_is_pending) {
 }
 
 // The loopback replica responds to a keepalive as release 0.3.0 does. Five of them take longer than the limit.
-TEST_F(SilentReplica, is_not_confused_with_an_idle_one) {
+TEST_F(SilentReplica, an_idle_but_responsive_replica_is_not_disconnected) {
     EXPECT_TRUE(until([&] { return frames_ > 5; }));
     EXPECT_EQ(downs_, 0);
 }
@@ -79,7 +79,7 @@ class UncheckedReplica : public SilentReplica {
     UncheckedReplica() : SilentReplica(std::chrono::hours(1)) {}
 };
 
-TEST_F(UncheckedReplica, gets_a_keepalive_with_the_handshake) {
+TEST_F(UncheckedReplica, the_client_sends_a_keepalive_right_after_the_handshake) {
     EXPECT_TRUE(until([&] { return frames_ == 2; })) << "the greeting, and the response to the keepalive";
 }
 

@@ -164,7 +164,7 @@ TEST(TreeProof, a_key_that_exists_is_proven_without_any_other_key) {
     }
 }
 
-TEST(TreeProof, a_boundary_reveals_no_value_and_only_a_key_that_the_client_may_read) {
+TEST(TreeProof, a_range_proof_hides_neighboring_values_and_keys_that_the_client_may_not_read) {
     const LoadedTree loaded({{"alice/1", "secret"}, {"bob/1", "value"}, {"carol/1", "secret"}});
     const PageRequest of_bob{bytes_of("bob/"), bytes_of("bob0")};
     const RangeProof open = prove_page(loaded.tree, of_bob, reader_of("")).value();
@@ -238,7 +238,7 @@ proof::Proof proof_with_two_gaps() {
     return {};
 }
 
-TEST(TreeProofFile, each_gap_needs_exactly_f_plus_1_signatures_of_its_own) {
+TEST(TreeProofFile, each_range_claimed_empty_needs_exactly_f_plus_1_signatures_of_its_own) {
     proof::Proof file = proof_with_two_gaps();
     EXPECT_EQ(std::get<proof::ProvenRecord>(tree_world().verifier().check(file).value().what).gap_signers.size(), 2U);
     auto& gaps = std::get<StateProof>(file.content).tree->gaps;
@@ -266,7 +266,7 @@ TEST(TreeProofFile, a_proof_of_one_format_does_not_verify_as_the_other) {
     }
 }
 
-TEST(TreeProofFile, a_proven_item_equals_the_plainly_read_one_and_no_other) {
+TEST(TreeProofFile, a_proven_item_equals_the_item_of_a_plain_read_but_no_modified_item) {
     const proof::Proven proven = tree_world().verifier().check(proof_with_two_gaps()).value();
     Item item = std::get<proof::ProvenRecord>(proven.what).range->items.at(0);
     ASSERT_NE(item.author, "");

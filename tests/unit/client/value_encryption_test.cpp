@@ -211,7 +211,7 @@ TEST(ValueEncryption, encrypts_the_value_of_a_lock) {
     EXPECT_TRUE(stranger.write(query).undecryptable);
 }
 
-TEST(ValueEncryption, compares_again_if_the_same_plaintext_was_rewritten) {
+TEST(ValueEncryption, a_conditional_write_is_retried_if_the_same_plaintext_was_written_concurrently) {
     for (const kvstore::Operation& operation : conditional_writes()) {
         EncryptingClient client;
         client.put_directly(secret_key, bytes_of("old"));
@@ -266,7 +266,7 @@ TEST(ValueEncryption, keeps_the_order_of_writes_around_a_comparison) {
     }
 }
 
-TEST(ValueEncryption, reports_plaintext_under_an_encrypted_prefix_with_a_truthful_verdict) {
+TEST(ValueEncryption, plaintext_under_an_encrypted_prefix_is_an_error_that_never_hides_an_applied_write) {
     EncryptingClient client;
     ASSERT_EQ(client.write(kvstore::Put{secret_key, {}}, {.raw_values = true}).verdict(), Verdict::success);
     const kvstore::Range get{secret_key};
@@ -372,7 +372,7 @@ TEST(ValueEncryption, a_range_fails_or_reports_each_placeholder_if_the_keyring_i
     }
 }
 
-TEST(ValueEncryption, accepts_plaintext_only_in_the_keys_of_rules_and_proposals) {
+TEST(ValueEncryption, accepts_plaintext_only_in_the_system_keys_for_rules_and_proposals) {
     EncryptingClient client("");
     const auto is_rejected = [&](const std::string& name) {
         const Bytes key = bytes_of("!loyal/" + name);

@@ -33,7 +33,7 @@ TEST(AddressOverrides, replace_the_host_and_optionally_one_port) {
     EXPECT_EQ(reached_at("2@fd00::2=[fd00::3]", advertised_at(2, "fd00::2")), "[fd00::3]:7400 [fd00::3]:7500");
 }
 
-TEST(AddressOverrides, end_when_the_move_commits_even_if_two_members_swap_addresses) {
+TEST(AddressOverrides, stop_applying_once_the_advertised_address_changes_even_if_two_members_swap) {
     const std::string swap = "2@c=d,3@d=c";
     EXPECT_EQ(reached_at(swap, advertised_at(2, "c")), "d:7400 d:7500");
     EXPECT_EQ(reached_at(swap, advertised_at(2, "d")), "d:7400 d:7500");
@@ -45,7 +45,7 @@ TEST(AddressOverrides, end_when_the_move_commits_even_if_two_members_swap_addres
     EXPECT_TRUE(overrides.all[1].applies_to(cluster));
 }
 
-TEST(AddressOverrides, a_malformed_one_is_refused_with_its_cause) {
+TEST(AddressOverrides, a_malformed_override_is_refused_with_its_cause) {
     for (const auto& [text, cause] : std::vector<std::pair<std::string, std::string>>{
              {"2=a", "expected ID@"},
              {"2", "expected ID@"},

@@ -374,7 +374,7 @@ TEST(Rights, are_parsed_from_words_or_letters) {
 }
 
 // Any single edit of a byte gives a cluster or a named error, and never another identity under the same id.
-RC_GTEST_PROP(ClusterFile, an_edited_byte_never_changes_what_the_id_covers, ()) {
+RC_GTEST_PROP(ClusterFile, a_changed_byte_is_refused_or_keeps_the_cluster_id_fault_model_and_size, ()) {
     static const std::string good = sample_text();
     std::string text = good;
     const auto place = *rc::gen::inRange<std::size_t>(0, text.size());

@@ -124,7 +124,7 @@ TEST(InitCluster, two_clusters_share_no_id_or_key) {
     EXPECT_NE(one->cluster.replicas[0].public_key, two->cluster.replicas[0].public_key);
 }
 
-TEST(InitCluster, takes_hosts_clients_ports_and_modes) {
+TEST(InitCluster, writes_the_host_client_port_and_mode_options_to_the_cluster_file) {
     const TemporaryDirectory directory;
     InitOptions options = options_for(3, FaultModel::crash);
     options.crash_mode = CrashMode::stop;
@@ -246,7 +246,7 @@ const BadOptions refusals[] = {
 INSTANTIATE_TEST_SUITE_P(Each, InitClusterRefusal, testing::ValuesIn(refusals),
                          [](const auto& refusal) { return refusal.param.name; });
 
-TEST(InitCluster, highest_base_port_fits) {
+TEST(InitCluster, accepts_a_base_port_whose_last_derived_port_is_65535) {
     const TemporaryDirectory directory;
     InitOptions options;
     options.base_port = 65332;
@@ -324,7 +324,7 @@ TEST(InitCluster, a_failed_restore_keeps_the_snapshots_of_a_volume) {
     EXPECT_TRUE(std::filesystem::exists(directory / "data/replica-0/.snapshot/hourly"));
 }
 
-TEST(InitCluster, keeps_the_keys_that_a_wipe_left) {
+TEST(InitCluster, reuses_existing_key_files_after_the_cluster_was_wiped) {
     const TemporaryDirectory directory;
     const auto before = init_cluster(directory.path(), {});
     ASSERT_TRUE(before);
@@ -378,7 +378,7 @@ TEST(InitCluster, refuses_a_file_in_place_of_its_directory) {
 // bound init fails at the first key, or at the very last file.
 class InitClusterOnFullDisk : public testing::TestWithParam<rlim_t> {};
 
-TEST_P(InitClusterOnFullDisk, leaves_nothing_behind) {
+TEST_P(InitClusterOnFullDisk, fails_without_leaving_any_files) {
     const TemporaryDirectory directory;
     rlimit before{};
     ASSERT_EQ(::getrlimit(RLIMIT_FSIZE, &before), 0);

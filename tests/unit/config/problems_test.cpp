@@ -81,7 +81,7 @@ TEST(ClusterProblems, name_the_right_table_where_replicas_are_out_of_order) {
                 ElementsAre(HasSubstr("advertise = \"::\" | [[replica]] 3 advertise")));
 }
 
-TEST(HttpListen, defaults_to_loopback_for_new_and_moved_replicas_unless_it_was_public) {
+TEST(HttpListen, defaults_to_loopback_for_new_and_moved_replicas_unless_already_public) {
     Cluster cluster = sample_cluster();
     cluster.replicas[1].advertise = cluster.replicas[1].listen = "10.0.0.1";
     const auto http_of = [&](std::uint16_t number, const std::string& name, const std::string& host) {

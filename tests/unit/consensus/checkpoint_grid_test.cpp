@@ -37,7 +37,7 @@ TEST(CheckpointGrid, the_old_interval_applies_until_the_first_checkpoint_of_the_
     EXPECT_EQ(checkpoints_of(grid_of(8, {{15, 40}})), (Heights{0, 8, 16, 56, 96}));
 }
 
-TEST(CheckpointGrid, of_two_changes_between_two_checkpoints_the_later_one_counts) {
+TEST(CheckpointGrid, the_later_of_two_interval_changes_between_two_checkpoints_takes_effect) {
     EXPECT_EQ(checkpoints_of(grid_of(32, {{40, 15}, {50, 20}})), (Heights{0, 32, 64, 84}));
     EXPECT_EQ(checkpoints_of(grid_of(32, {{40, 15}, {50, 32}})), (Heights{0, 32, 64, 96}));
     EXPECT_EQ(checkpoints_of(grid_of(32, {{40, 15}, {70, 20}})), (Heights{0, 32, 64, 79, 99}));

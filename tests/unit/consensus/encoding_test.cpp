@@ -121,19 +121,19 @@ void check_strict(const Bytes& bytes, const Decode& decode, const Encode& encode
     RC_ASSERT(same_or_refused);
 }
 
-RC_GTEST_PROP(Encoding, votes, ()) {
+RC_GTEST_PROP(Encoding, votes_round_trip_and_are_decoded_strictly, ()) {
     check_strict(encode_vote(any_vote()), decode_vote, encode_vote);
 }
-RC_GTEST_PROP(Encoding, headers, ()) {
+RC_GTEST_PROP(Encoding, headers_round_trip_and_are_decoded_strictly, ()) {
     check_strict(encode_header(any_header()), decode_header, encode_header);
 }
-RC_GTEST_PROP(Encoding, certificates, ()) {
+RC_GTEST_PROP(Encoding, certificates_round_trip_and_are_decoded_strictly, ()) {
     check_strict(encode_certificate(any_certificate()), decode_certificate, encode_certificate);
 }
-RC_GTEST_PROP(Encoding, view_changes, ()) {
+RC_GTEST_PROP(Encoding, view_changes_round_trip_and_are_decoded_strictly, ()) {
     check_strict(encode_view_change(any_view_change(true)), decode_view_change, encode_view_change);
 }
-RC_GTEST_PROP(Encoding, new_views, ()) {
+RC_GTEST_PROP(Encoding, new_views_round_trip_and_are_decoded_strictly, ()) {
     check_strict(encode_new_view(any_new_view()), decode_new_view, encode_new_view);
 }
 // What older releases read is as it was, and the headers follow it.
@@ -151,12 +151,12 @@ void check_headers(Message message, const Decode& decode, const Encode& encode) 
     empty_list.insert(empty_list.end(), {0, 0});
     RC_ASSERT(!decode(ByteView(empty_list)).has_value());
 }
-RC_GTEST_PROP(Encoding, headers_behind_view_changes_and_new_views, ()) {
+RC_GTEST_PROP(Encoding, headers_appended_to_view_changes_and_new_views_round_trip, ()) {
     check_headers(any_view_change(true), decode_view_change, encode_view_change);
     check_headers(any_new_view(), decode_new_view, encode_new_view);
 }
 
-RC_GTEST_PROP(Encoding, envelopes_and_bodies, ()) {
+RC_GTEST_PROP(Encoding, envelopes_and_block_bodies_round_trip_and_malformed_ones_are_rejected, ()) {
     EnvelopeContent content;
     content.key.bytes[3] = number_below<std::uint8_t>(256);
     content.session = SessionId(number_below<std::uint64_t>(1U << 30U));
@@ -342,7 +342,7 @@ TEST(EncodingBounds, a_header_of_a_later_release_is_decoded_but_its_block_is_rej
     EXPECT_FALSE(make_block(cluster.membership.context, header, block->signature, block->body).has_value());
 }
 
-TEST(EncodingBounds, the_last_block_of_an_epoch_is_empty_and_ends_no_tenure) {
+TEST(EncodingBounds, a_header_with_the_end_of_epoch_flag_must_have_the_empty_flag_and_no_other) {
     for (std::uint8_t flags = flag_last; flags < 16; ++flags) {
         Header header;
         header.flags = flags;

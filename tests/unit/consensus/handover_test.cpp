@@ -22,7 +22,7 @@ class HandoverCheck : public testing::Test, protected Epochs {
     const Decision good = decision(next());
 };
 
-TEST_F(HandoverCheck, needs_the_last_block_of_this_epoch_that_names_the_decision) {
+TEST_F(HandoverCheck, an_epoch_change_needs_a_final_block_of_this_epoch_that_matches_the_membership_change) {
     EXPECT_EQ(refusal(handover(good)), "");
     const std::vector<std::function<void(Header&)>> edits{[](Header& last) { last.flags = flag_empty; },  // r, say
                                                           [](Header& last) { last.body_root = {}; },
@@ -36,7 +36,7 @@ TEST_F(HandoverCheck, needs_the_last_block_of_this_epoch_that_names_the_decision
     EXPECT_THAT(refusal(other_directory), HasSubstr("does not end this epoch"));
 }
 
-TEST_F(HandoverCheck, needs_a_quorum_that_voted_to_commit_that_block) {
+TEST_F(HandoverCheck, an_epoch_change_needs_a_commit_certificate_for_the_last_block_of_the_epoch) {
     Handover made = handover(good);
     made.commit->votes.pop_back();
     EXPECT_THAT(refusal(made), HasSubstr("without a quorum"));
@@ -191,7 +191,7 @@ TEST_F(Schedule4, view_changes_from_the_previous_epoch_start_no_view) {
     EXPECT_THAT(refusal(new_view(old)), HasSubstr("bad signature"));
 }
 
-TEST_F(Schedule4, a_certificate_of_the_previous_epoch_cannot_justify_a_base_below_its_last_block) {
+TEST_F(Schedule4, a_new_view_based_on_a_certificate_from_the_previous_epoch_is_rejected) {
     const NewView message = new_view_on(certificate(before, CertKind::prepare, View(), block_at(95, View())));
     EXPECT_THAT(refusal(message), HasSubstr("from an earlier epoch"));
     EXPECT_EQ(refusal(message, 1, {"G2"}), "");

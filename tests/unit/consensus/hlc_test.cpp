@@ -160,7 +160,7 @@ TEST(BadClock, a_clock_jump_on_the_primary_does_not_move_the_block_timestamps) {
 
 // Depending on the clocks and on the lost messages, the block from the future is only proposed, or is accepted, locked
 // or committed.
-TEST(ClocksPutRight, running_replicas_commit_whatever_became_of_a_block_from_the_future) {
+TEST(ClocksPutRight, commits_resume_after_clocks_are_corrected_however_far_a_future_dated_block_progressed) {
     for (std::size_t fast = 1; fast <= 4; ++fast) {
         for (std::size_t delivered = 0; delivered <= 30; delivered += 5) {
             OffClocks world({0, 0, 0, 0});

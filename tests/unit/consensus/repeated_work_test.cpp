@@ -29,7 +29,7 @@ std::uint64_t first_fetch_ms(bool is_verifying) {
     return ticks * cluster.tick_ms;
 }
 
-TEST(RepeatedWork, proposals_in_the_verifier_postpone_a_fetch_for_a_bounded_time) {
+TEST(RepeatedWork, proposals_awaiting_verification_postpone_a_fetch_for_a_bounded_time) {
     const std::uint64_t wait_ms = Options().progress_min_ms;
     EXPECT_LT(first_fetch_ms(false), wait_ms / 2);
     EXPECT_GE(first_fetch_ms(true), wait_ms);
@@ -64,7 +64,7 @@ class ViewChangeResends : public testing::Test {
     TestCluster cluster_{seven()};
 };
 
-TEST_F(ViewChangeResends, resends_slow_down_only_for_backup_replicas_that_have_joined) {
+TEST_F(ViewChangeResends, resends_slow_down_only_to_backups_that_have_joined_the_view_change) {
     EXPECT_EQ(copies_to(3), 4);
     EXPECT_EQ(copies_to(3), 1);
     EXPECT_EQ(copies_to(1), 4) << "the new primary";
@@ -72,7 +72,7 @@ TEST_F(ViewChangeResends, resends_slow_down_only_for_backup_replicas_that_have_j
     EXPECT_EQ(copies_to(3), 1) << "they never stop, because a peer can restart";
 }
 
-TEST_F(ViewChangeResends, a_peer_that_joins_ends_the_backoff_once) {
+TEST_F(ViewChangeResends, a_peer_that_joins_the_view_change_resets_the_resend_backoff_only_once) {
     (void)copies_to(5);
     requests_view(5, View(1));
     EXPECT_EQ(copies_to(5), 4);

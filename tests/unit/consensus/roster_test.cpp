@@ -113,7 +113,7 @@ void expect_canonical(const Bytes& bytes, Decode decode, Encode encode) {
     EXPECT_FALSE(decode(longer));
 }
 
-TEST_F(Successor, sets_only_timers_with_which_the_cluster_can_change_them_again) {
+TEST_F(Successor, a_configuration_with_inconsistent_or_out_of_range_timeouts_is_rejected) {
     const auto with = [this](const Timers& timers) {
         return refusal([&](Roster& r) { r.timers = TimerChange{timers}; });
     };

@@ -111,7 +111,7 @@ TEST_F(Verifying, a_block_with_a_duplicate_envelope_is_rejected_from_feature_ver
     EXPECT_TRUE(lax.verify(Propose{with_twins(1), Height()}, ReplicaIndex(0)));
 }
 
-TEST_F(Verifying, an_envelope_needs_a_valid_signature_and_the_client_of_its_connection) {
+TEST_F(Verifying, an_envelope_must_be_validly_signed_and_belong_to_the_client_of_the_connection) {
     const Envelope good = cluster.envelope("x");
     EXPECT_TRUE(cluster.verifier->verify_envelope(good, good.client).has_value());
     ClientId other = good.client;
@@ -186,12 +186,12 @@ TEST_F(Verifying, a_certificate_with_wrong_headers_is_rejected_although_a_quorum
     EXPECT_EQ(why_not(of(edited, {})), "certificate is for a block from a later view");
 }
 
-TEST_F(Verifying, a_signature_of_an_unknown_replica_is_bad) {
+TEST_F(Verifying, a_signature_of_an_unknown_replica_is_rejected) {
     EXPECT_FALSE(cluster.verifier->signature_ok(ReplicaIndex(4), SignDomain::vote, {}, {}));
 }
 
 // Votes of view 1 for block 3, a block of view 0 that is the base of view 1, certify block 3 and nothing below.
-TEST_F(Verifying, prepare_certificates_stop_at_the_base) {
+TEST_F(Verifying, a_prepare_certificate_below_the_base_block_of_its_view_is_rejected) {
     std::vector<Vote> votes;
     for (std::size_t voter = 0; voter < 3; ++voter) {
         votes.push_back(cluster.vote(voter, View(1), chain[2]->ref(), chain[2]->ref()));
@@ -271,7 +271,7 @@ TEST_F(Verifying, the_headers_of_a_view_change_must_be_the_chain_of_its_last_vot
               "view change with too many headers");
 }
 
-TEST_F(Verifying, a_base_is_not_raised_above_a_lock_from_a_feature_version_without_fast_commits) {
+TEST_F(Verifying, a_new_view_cannot_start_above_a_lock_whose_feature_version_lacks_fast_commits) {
     cluster.shape.feature_version = feature_version_fast_commits - 1;
     chain[0] = cluster.block(0, View(0), cluster.genesis(), Hlc(), "old");
     for (const std::size_t i : {1UL, 2UL}) {
@@ -360,7 +360,7 @@ TEST_F(Verifying, a_committed_block_needs_the_signature_of_its_primary) {
     EXPECT_EQ(why_not(answer, 2), "fetched block lacks its primary's signature");
 }
 
-TEST_F(Verifying, a_committed_block_of_an_earlier_release_loses_a_bad_signature) {
+TEST_F(Verifying, a_committed_block_of_an_earlier_release_is_accepted_with_its_bad_signature_removed) {
     cluster.shape.feature_version = feature_version_members;
     auto forged = std::make_shared<Block>(*cluster.block(0, View(0), cluster.genesis(), Hlc(), "old"));
     forged->signature.bytes[0] ^= 1U;

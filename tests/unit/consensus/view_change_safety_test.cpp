@@ -37,33 +37,33 @@ class RaisingTheBase : public testing::Test {
     const Lock raised{highest.view, block_on(highest.block)};
 };
 
-TEST_F(RaisingTheBase, needs_the_reports_of_all_but_f) {
+TEST_F(RaisingTheBase, a_new_view_starts_above_the_lock_only_if_all_but_f_view_changes_report_the_vote) {
     EXPECT_EQ(base_of(reports(raised.block)), raised);
     EXPECT_EQ(base_of(reports(raised.block, 1)), highest);
 }
 
-TEST_F(RaisingTheBase, ignores_votes_of_a_view_before_the_lock) {
+TEST_F(RaisingTheBase, a_new_view_ignores_reported_votes_from_a_view_before_the_highest_lock) {
     EXPECT_EQ(base_of(reports(raised.block, 2, View(0))), highest);
 }
 
-TEST_F(RaisingTheBase, ignores_votes_more_than_two_windows_above_the_lock) {
+TEST_F(RaisingTheBase, a_new_view_ignores_reported_votes_more_than_two_windows_above_the_highest_lock) {
     const BlockRef at_the_limit = block_on(raised.block);
     EXPECT_EQ(base_of(reports(at_the_limit))->block, at_the_limit);
     EXPECT_EQ(base_of(reports(block_on(at_the_limit))), highest);
     EXPECT_FALSE(may_report_above(highest, reports(highest.block).front(), window));
 }
 
-TEST_F(RaisingTheBase, ignores_votes_on_another_chain) {
+TEST_F(RaisingTheBase, a_new_view_ignores_reported_votes_that_do_not_extend_the_highest_lock) {
     EXPECT_EQ(base_of(reports(block_on(block_on(keys.genesis(), "sibling")))), highest);
 }
 
-TEST_F(RaisingTheBase, fails_for_a_header_of_another_height_than_the_report_says) {
+TEST_F(RaisingTheBase, no_base_block_is_chosen_if_a_reported_vote_and_its_header_differ_in_height) {
     const BlockRef skips_heights = block_on({Height(7), highest.block.id});
     EXPECT_EQ(base_of(reports({raised.block.height, skips_heights.id})), std::nullopt);
 }
 
 // This much is decided by what the primary signed, so a NEWVIEW that fails it is evidence E6.
-TEST_F(RaisingTheBase, is_implausible_without_a_higher_block_of_the_same_view_and_enough_reports) {
+TEST_F(RaisingTheBase, a_base_above_the_lock_needs_the_same_view_a_greater_height_and_enough_reported_votes) {
     const auto plausible = [&](const Lock& base, std::size_t count) {
         return may_be_raised(highest, base, reports(raised.block, count), liars, window);
     };

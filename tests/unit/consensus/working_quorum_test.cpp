@@ -46,7 +46,7 @@ TEST(WorkingQuorum, excludes_a_replica_in_another_view) {
 }
 
 // Each has links to two others, which are a quorum with it; but no three hear each other.
-TEST(WorkingQuorum, replicas_that_are_connected_only_in_a_ring_do_not_form_one) {
+TEST(WorkingQuorum, replicas_connected_only_in_a_ring_do_not_form_a_quorum) {
     Participations participations = of(4);
     cut(participations, 0, 3);
     cut(participations, 1, 2);

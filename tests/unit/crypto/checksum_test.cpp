@@ -89,7 +89,7 @@ RC_GTEST_PROP(Checksum, returns_the_checksummed_content,
     RC_ASSERT(Bytes(opened->begin(), opened->end()) == content);
 }
 
-RC_GTEST_PROP(VerifyChecksum, survives_any_bytes, (const Bytes& key, const Bytes& garbage)) {
+RC_GTEST_PROP(VerifyChecksum, rejects_random_bytes_without_crashing, (const Bytes& key, const Bytes& garbage)) {
     RC_ASSERT(!verify_checksum("kv", key, garbage).has_value());
 }
 

@@ -115,7 +115,7 @@ TEST(Keyring, merging_neither_activates_an_older_key_nor_brings_back_a_retired_o
     }
 }
 
-TEST(Keyring, the_retired_ids_of_a_partner_have_no_effect_on_a_merge) {
+TEST(Keyring, merging_ignores_the_retired_key_ids_of_the_received_keyring) {
     Keyring own = keyring_for("s/");
     Keyring received = own;
     const EncryptionKeyId newer = own.add_key().value();
@@ -163,7 +163,7 @@ TEST(EncryptedValue, is_bound_to_its_key_and_cluster) {
     EXPECT_FALSE(keyring.check_cluster(restored_cluster));
 }
 
-TEST(EncryptedValue, of_a_lock_differs_from_that_of_a_key_and_has_its_own_limit) {
+TEST(EncryptedValue, lock_values_and_key_values_are_not_interchangeable_and_have_separate_size_limits) {
     const Keyring keyring = keyring_for("s/");
     const ByteView name = view_of("s/k");
     Bytes of_key = encrypted(keyring, "s/k", "v");
@@ -181,7 +181,7 @@ TEST(EncryptedValue, of_a_lock_differs_from_that_of_a_key_and_has_its_own_limit)
     EXPECT_TRUE(decrypt_value(keyring, name, value, ValueOf::lock));
 }
 
-TEST(EncryptedValue, needs_its_key_after_a_rotation) {
+TEST(EncryptedValue, stays_decryptable_after_a_key_rotation_until_the_old_key_is_removed) {
     Keyring keyring = keyring_for("s/");
     const EncryptionKeyId old_key = keyring.active();
     const Bytes stored = encrypted(keyring, "s/k", "v");
@@ -209,7 +209,7 @@ TEST(EncryptedValue, rejects_plaintext_every_truncation_and_every_flipped_bit) {
     }
 }
 
-TEST(EncryptedValue, fits_the_value_limit_and_reserves_its_marker) {
+TEST(EncryptedValue, oversized_values_and_unencrypted_values_that_look_encrypted_are_rejected) {
     const Keyring keyring = keyring_for("s/");
     Bytes value(limits::value_bytes_max - encrypted_value_overhead_bytes + 1);
     EXPECT_EQ(encrypt_value(keyring, view_of("s/k"), value).error().code, Errc::invalid_argument);

@@ -144,7 +144,7 @@ LinkCipher end_with(KeyUseLimit limit, bool aes) {
     return LinkCipher(std::move(keys));
 }
 
-TEST(LinkCipher, each_direction_replaces_its_key_at_the_limit) {
+TEST(LinkCipher, each_direction_rekeys_at_the_byte_or_frame_limit) {
     for (const bool aes : {true, false}) {
         for (const KeyUseLimit limit : {KeyUseLimit{.bytes = 25}, KeyUseLimit{.frames = 3}}) {
             LinkCipher a = end_with(limit, aes), b = end_with(limit, aes), first_key = end_with({}, aes);
@@ -214,7 +214,7 @@ TEST(LinkCipher, rekeying_never_reuses_a_key) {
 }
 
 // The end with the default limit behaves like release 0.2.0, which keeps its keys.
-TEST(LinkCipher, a_connection_with_an_older_release_fails_at_the_limit_in_both_directions) {
+TEST(LinkCipher, a_connection_to_a_release_without_rekeying_fails_at_the_key_usage_limit) {
     LinkCipher current = end_with({.frames = 1}, true), older = end_with({}, true);
     EXPECT_TRUE(older.open(current.seal(view_of("x"))));
     EXPECT_TRUE(current.open(older.seal(view_of("x"))));

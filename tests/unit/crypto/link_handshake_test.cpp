@@ -167,7 +167,7 @@ TEST_F(LinkHandshakeTest, every_connection_has_its_own_session_keys) {
     EXPECT_FALSE(two.second.open(one.first.seal(view_of("x"))));
 }
 
-TEST_F(LinkHandshakeTest, frames_fit_their_bound) {
+TEST_F(LinkHandshakeTest, frames_have_the_expected_sizes_within_the_limit) {
     auto caller = call();
     auto callee = answer();
     const Bytes first = caller.first_frame();

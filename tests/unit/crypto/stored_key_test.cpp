@@ -79,7 +79,7 @@ TEST_F(ProtectedKey, blanks_in_a_file_can_be_part_of_a_passphrase_or_pin) {
     EXPECT_EQ(read_passphrase(path).value().text(), " sesame ");
 }
 
-TEST_F(ProtectedKey, with_a_correct_checksum_is_still_checked_field_by_field) {
+TEST_F(ProtectedKey, invalid_fields_are_rejected_despite_a_valid_checksum) {
     const std::vector<std::array<std::string, 3>> edits = {
         {"argon2id", "argon2id", "argon2id: 0 1\n"},
         {"argon2id", "argon2id", "argon2id: 17 1\n"},

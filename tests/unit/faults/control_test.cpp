@@ -128,7 +128,7 @@ TEST(Control, refuses_invalid_commands_with_the_cause) {
     EXPECT_THAT(refusal(std::string(5'000, 'x')), HasSubstr("bytes"));
 }
 
-TEST(Control, a_fault_reads_back_from_its_line) {
+TEST(Control, a_fault_command_round_trips_through_its_text) {
     for (const char* line :
          {"fault none", "fault byzantine silent mute-to=1,2", "fault crash-stop --after 5000ms",
           "fault crash-recovery --every 1000ms --down 500ms", "net heal", "net to=all cut", "net to=1,2 drop=0.3",
@@ -140,7 +140,7 @@ TEST(Control, a_fault_reads_back_from_its_line) {
     }
 }
 
-TEST(Control, only_evidence_and_maintenance_are_not_experiments) {
+TEST(Control, all_commands_except_evidence_and_maintenance_count_as_fault_injection) {
     EXPECT_FALSE(faults::is_experiment(*faults::parse_control("step-clock", 4)));
     EXPECT_FALSE(faults::is_experiment(*faults::parse_control("defragment 7", 4)));
     EXPECT_FALSE(faults::is_experiment(*faults::parse_control("evidence", 4)));

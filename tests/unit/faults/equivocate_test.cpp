@@ -44,7 +44,7 @@ TEST_F(EquivocateTest, backups_get_two_different_valid_blocks_for_one_height) {
     }
 }
 
-TEST_F(EquivocateTest, each_side_sees_one_chain) {
+TEST_F(EquivocateTest, each_backup_receives_a_consistent_chain_of_proposals) {
     const auto fault = make("equivocate");
     const auto first = block(1, consensus::genesis_block(membership_.context).id, {"a"});
     const auto second = block(2, first->id, {"b"});
@@ -56,7 +56,7 @@ TEST_F(EquivocateTest, each_side_sees_one_chain) {
     }
 }
 
-TEST_F(EquivocateTest, each_side_gets_a_valid_vote_for_its_own_block) {
+TEST_F(EquivocateTest, each_backup_gets_a_valid_vote_for_the_block_that_it_received) {
     const auto fault = make("equivocate");
     const auto block = this->block(1, consensus::genesis_block(membership_.context).id, {"a"});
     for (std::uint16_t to = 1; to < n; ++to) {
@@ -71,7 +71,7 @@ TEST_F(EquivocateTest, each_side_gets_a_valid_vote_for_its_own_block) {
     }
 }
 
-TEST_F(EquivocateTest, now_and_then_a_backup_gets_both_votes) {
+TEST_F(EquivocateTest, a_backup_occasionally_receives_both_conflicting_votes) {
     const auto fault = make("equivocate");
     const auto block = this->block(1, consensus::genesis_block(membership_.context).id, {"a"});
     (void)proposed(*fault, 1, block);

@@ -84,7 +84,7 @@ class FaultLineTest : public FaultTest {
     }
 };
 
-TEST_F(FaultLineTest, every_behaviour_of_the_list_can_be_made_and_says_its_name) {
+TEST_F(FaultLineTest, every_listed_byzantine_behaviour_can_be_created_and_reports_its_name) {
     share_key_of(1);
     share_key_of(3);
     for (const faults::BehaviourInfo& info : faults::behaviours()) {

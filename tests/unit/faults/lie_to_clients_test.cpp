@@ -42,7 +42,7 @@ class LieToClientsTest : public FaultTest {
     }
 };
 
-TEST_F(LieToClientsTest, outcomes_are_wrong_and_carry_their_own_digest) {
+TEST_F(LieToClientsTest, falsified_write_results_carry_a_matching_digest) {
     const auto liar = make("lie-to-clients");
     for (const Status status : {Status::ok, Status::not_found, Status::mismatch}) {
         const auto honest = reply(status);
@@ -54,7 +54,7 @@ TEST_F(LieToClientsTest, outcomes_are_wrong_and_carry_their_own_digest) {
     }
 }
 
-TEST_F(LieToClientsTest, a_digest_without_an_outcome_is_wrong_too) {
+TEST_F(LieToClientsTest, a_digest_only_reply_is_falsified) {
     auto honest = reply(Status::ok);
     honest.outcomes.front().outcome.reset();
     EXPECT_NE(told(*make("lie-to-clients"), honest).outcomes.front().digest, honest.outcomes.front().digest);

@@ -102,7 +102,7 @@ TEST_F(MutateTest, every_field_of_every_kind_of_message_is_mutated) {
 }
 
 // The canonical encoder is an independent list of the fields.
-TEST_F(MutateTest, the_fields_reach_every_byte_of_a_certificate) {
+TEST_F(MutateTest, the_mutable_fields_cover_every_byte_of_a_certificate_except_list_lengths) {
     consensus::Blocks message;
     message.commit = {consensus::CertKind::commit, {}, first_->header, {first_->header}, {vote(0, {}, {}, 1)}};
     const auto encoding = [](const Draft& draft) {
@@ -127,7 +127,7 @@ TEST_F(MutateTest, the_fields_reach_every_byte_of_a_certificate) {
         << "only the two 16-bit list lengths stay";
 }
 
-TEST_F(MutateTest, an_edited_header_takes_its_descendants_and_their_references_along) {
+TEST_F(MutateTest, mutating_a_block_header_updates_its_descendants_so_that_the_message_verifies) {
     const consensus::BlockPtr second = block(2, first_->id, {"c"});
     consensus::ViewChange change = view_change(1, {{}, genesis()}, 0);
     change.last_prep.block = second->ref();
@@ -156,7 +156,7 @@ TEST_F(MutateTest, one_edit_can_put_a_value_into_several_fields) {
     EXPECT_TRUE(found);
 }
 
-TEST_F(MutateTest, mutants_of_signed_messages_pass_the_verifier_and_too_few_fail_for_a_ban) {
+TEST_F(MutateTest, mutated_signed_messages_fail_verification_too_rarely_to_cause_a_ban) {
     for (const consensus::PeerMessage& message :
          std::vector<consensus::PeerMessage>{consensus::Propose{first_, {}}, view_change(1, {{}, genesis()}, 0)}) {
         std::set<Bytes> valid;
@@ -225,7 +225,7 @@ TEST_F(MutateTest, clients_get_decodable_mutants_of_every_kind_of_reply) {
     EXPECT_EQ(kinds.size(), mutation::reply_kinds);
 }
 
-TEST_F(MutateTest, served_handovers_are_mutated) {
+TEST_F(MutateTest, outgoing_epoch_change_certificates_are_mutated) {
     consensus::Membership later = membership_;
     later.handovers = {std::make_shared<const consensus::Handover>(consensus::Handover{first_->header, {}, {}})};
     std::set<Bytes> pages;
@@ -237,7 +237,7 @@ TEST_F(MutateTest, served_handovers_are_mutated) {
     EXPECT_GE(pages.size(), 5U);
 }
 
-TEST_F(MutateTest, a_seed_repeats_its_run_and_a_script_replaces_the_seed) {
+TEST_F(MutateTest, mutations_are_determined_by_the_seed_or_by_a_script_that_overrides_it) {
     const consensus::Propose message{first_, {}};
     EXPECT_EQ(frames_sent(*mutator(3), message, 10), frames_sent(*mutator(3), message, 10));
     EXPECT_NE(frames_sent(*mutator(3), message, 10), frames_sent(*mutator(4), message, 10));

@@ -26,7 +26,7 @@ class PeersLiedToTest : public FaultTest {
     }
 };
 
-TEST_F(PeersLiedToTest, mute_to_is_silent_to_some_only) {
+TEST_F(PeersLiedToTest, the_mute_to_fault_drops_messages_only_to_the_listed_peers) {
     const auto mute = make("mute-to=1,3");
     EXPECT_TRUE(said(*mute, 1, Heartbeat{}).empty());
     EXPECT_TRUE(said(*mute, 3, Heartbeat{}).empty());
@@ -154,7 +154,7 @@ TEST_F(PeersLiedToTest, bits_are_flipped_at_the_configured_rate) {
     EXPECT_TRUE(empty.empty());
 }
 
-TEST_F(PeersLiedToTest, a_lying_clock_lies_to_its_core_and_to_peers_alike) {
+TEST_F(PeersLiedToTest, the_clock_lie_fault_shifts_both_local_time_and_the_time_reported_to_peers) {
     const auto ahead = make("clock-lie=+10s");
     EXPECT_EQ(ahead->wall_ms(5'000), 15'000U);
     const auto out = said(*ahead, 1, consensus::ClockAnswer{7, 1'000, 2'000});

@@ -30,7 +30,7 @@ class PrimariesTest : public FaultTest {
     }
 };
 
-TEST_F(PrimariesTest, a_slow_primary_proposes_just_before_the_time_out_and_hides_it_until_then) {
+TEST_F(PrimariesTest, a_slow_primary_withholds_its_proposal_until_just_before_the_timeout) {
     const auto fault = make("slow-primary");
     const auto block = this->block(1, genesis().id, {"a"});
     (void)fault->tick(1'000);
@@ -90,7 +90,7 @@ TEST_F(PrimariesTest, a_reorderer_orders_late_requests_before_early_ones) {
     EXPECT_EQ(keys, (std::vector<std::string>{"third", "second", "first"}));
 }
 
-TEST_F(PrimariesTest, a_reorderer_holds_no_more_than_it_may_and_nothing_as_a_backup) {
+TEST_F(PrimariesTest, the_reorder_fault_buffers_a_bounded_number_of_requests_and_none_on_a_backup) {
     const auto fault = make("reorder");
     std::size_t held = 0;
     while (fault->submit(admitted("k", ++held)).empty()) {
@@ -101,7 +101,7 @@ TEST_F(PrimariesTest, a_reorderer_holds_no_more_than_it_may_and_nothing_as_a_bac
     EXPECT_EQ(fault->submit(admitted("k", 1)).size(), 1U);
 }
 
-TEST_F(PrimariesTest, a_false_root_leaves_the_blocks_without_a_checkpoint_alone) {
+TEST_F(PrimariesTest, the_bad_checkpoint_fault_does_not_change_blocks_without_a_checkpoint) {
     const auto block = this->block(1, genesis().id, {"a"});
     const auto fault = make("bad-checkpoint=root");
     EXPECT_EQ(only<Propose>(fault->to_peer({replica(1), Propose{block, {}}})).block->id, block->id);
@@ -142,7 +142,7 @@ TEST_F(PrimariesTest, a_wrong_executor_proposes_wrong_digests_once_something_was
     EXPECT_TRUE(is_accepted(Propose{told, {}}));
 }
 
-TEST_F(PrimariesTest, a_wrong_executor_falsifies_each_outcome_once_and_as_others_of_its_kind_do) {
+TEST_F(PrimariesTest, replicas_with_the_wrong_execution_fault_all_return_the_same_wrong_result) {
     const auto one = make("wrong-execution", 1), other = make("wrong-execution", 2);
     kvstore::Outcome outcome;
     outcome.seq = consensus::Seq(3);
@@ -242,7 +242,7 @@ TEST_F(FaultTest, an_announced_block_follows_late_or_never) {
     EXPECT_FALSE(try_make("announce-blocks=soon").has_value());
 }
 
-TEST_F(FaultTest, a_replica_that_trains_estimates_delays_either_its_clock_answers_or_its_votes) {
+TEST_F(FaultTest, the_fault_that_skews_latency_estimates_delays_either_clock_responses_or_votes) {
     const auto distant = make("train-estimates=distant"), near = make("train-estimates=near");
     EXPECT_TRUE(distant->to_peer({replica(1), consensus::ClockAnswer{}}).empty());
     EXPECT_EQ(distant->to_peer({replica(1), consensus::Vote{}}).size(), 1U);
@@ -254,7 +254,7 @@ TEST_F(FaultTest, a_replica_that_trains_estimates_delays_either_its_clock_answer
     EXPECT_GT(messages_among<consensus::ClockProbe>(later).at(0).padding_bytes, 0U);
 }
 
-TEST_F(FaultTest, a_usurper_complains_and_sends_one_recover_late_in_the_turn_of_another_primary) {
+TEST_F(FaultTest, a_usurping_backup_requests_a_view_change_and_later_broadcasts_one_recovery_request) {
     EXPECT_TRUE(actions(*make("usurp"), 1'000).empty());
     self_ = replica(2);
     const auto early = actions(*make("usurp"), 900);

@@ -5,7 +5,7 @@
 namespace loyal::replica {
 namespace {
 
-TEST_F(FaultTest, every_listed_behaviour_without_argument_can_be_made_and_says_its_name) {
+TEST_F(FaultTest, every_byzantine_behaviour_without_an_argument_can_be_created_and_reports_its_name) {
     EXPECT_FALSE(faults::behaviours().empty());
     for (const faults::BehaviourInfo& info : faults::behaviours()) {
         if (info.argument.empty()) {

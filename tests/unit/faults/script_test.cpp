@@ -70,7 +70,7 @@ TEST_F(ScriptTest, an_altered_proposal_is_valid_and_follows_the_original) {
     EXPECT_EQ(twin->envelopes.at(1).digest, real->envelopes.at(0).digest);
 }
 
-TEST_F(ScriptTest, an_altered_vote_is_signed_only_with_the_traitors_own_key) {
+TEST_F(ScriptTest, an_altered_vote_is_signed_only_with_the_byzantine_replicas_own_key) {
     share_key_of(2);
     const consensus::BlockRef real = block(1, {}, {"a"})->ref();
     consensus::BlockRef other = real;
@@ -80,7 +80,7 @@ TEST_F(ScriptTest, an_altered_vote_is_signed_only_with_the_traitors_own_key) {
     EXPECT_EQ(altered("kind = 'vote'\nset.voter = 2", own).signature, own.signature);
 }
 
-TEST_F(ScriptTest, a_sum_stops_at_the_ends_of_the_fields_range_in_every_element) {
+TEST_F(ScriptTest, an_add_rule_saturates_at_the_limits_of_the_field_in_every_list_element) {
     auto change = view_change(3, {consensus::LockView(consensus::View(2)), genesis()}, 0);
     change.headers.resize(2);
     change = altered("kind = 'view-change'\nadd = { new_view = -9, lock.view = -9, headers.flags = 999 }", change);
@@ -134,7 +134,7 @@ TEST_F(ScriptTest, waiting_messages_are_bounded_in_bytes_and_in_number) {
     EXPECT_EQ(fault->tick(3'000).sends.size(), 4'096U);
 }
 
-TEST_F(ScriptTest, kinds_have_the_names_of_traces_and_the_fields_that_rules_match) {
+TEST_F(ScriptTest, message_kinds_use_their_trace_names_and_have_valid_view_and_height_fields) {
     using namespace faults::mutation;
     for (const NamedKind& kind : named_kinds()) {
         if (!kind.goes_to_clients()) {
@@ -195,7 +195,7 @@ TEST_F(ScriptTest, a_byte_order_mark_line_endings_and_comments_make_no_differenc
     }
 }
 
-TEST_F(ScriptTest, commands_carry_the_content_and_reports_show_the_name) {
+TEST_F(ScriptTest, a_fault_command_embeds_the_script_content_but_displays_only_its_file_name) {
     const faults::TraitorFile largest{"a; \x1B.toml", std::string(faults::traitor_file_bytes_max, 'x')};
     const auto fault = faults::parse_fault(faults::pack_traitor_file(largest).value() + " silent").value();
     EXPECT_EQ(to_string(fault), "byzantine script=a___.toml silent");

@@ -89,7 +89,7 @@ TEST_F(ViewChangesTest, false_view_changes_are_refused_or_have_no_effect) {
 }
 
 // Pitfall 16: real votes for the base of view 1 make no certificate of the block below it.
-TEST_F(ViewChangesTest, real_votes_for_a_base_are_passed_off_as_a_certificate_of_its_parent) {
+TEST_F(ViewChangesTest, a_certificate_forged_from_real_votes_for_a_block_below_the_views_base_is_rejected) {
     const auto fault = make("bad-view-change");
     const auto first = block(1, genesis().id, {"a"});
     const auto base = block(2, first->id, {"b"});
@@ -112,7 +112,7 @@ TEST_F(ViewChangesTest, real_votes_for_a_base_are_passed_off_as_a_certificate_of
     EXPECT_GT(tried, 0U);
 }
 
-TEST_F(ViewChangesTest, its_own_lock_is_hidden_from_half_of_its_peers) {
+TEST_F(ViewChangesTest, the_bad_view_change_fault_hides_the_replicas_lock_from_some_peers) {
     const auto fault = make("bad-view-change");
     const Lock lock{LockView(View(3)), {Height(5), crypto::digest_of("test", view_of("lock"))}};
     std::size_t hidden = 0;
@@ -123,7 +123,7 @@ TEST_F(ViewChangesTest, its_own_lock_is_hidden_from_half_of_its_peers) {
     EXPECT_EQ(hidden, 1U);
 }
 
-TEST_F(ViewChangesTest, spam_asks_for_the_next_views_again_and_again_and_each_is_valid) {
+TEST_F(ViewChangesTest, the_spam_fault_repeatedly_sends_valid_view_changes_for_the_next_views) {
     const auto fault = make("view-change-spam");
     (void)fault->to_peer({replica(1), Heartbeat{View(7), View(7), {}, {}}});
     const auto out = actions(*fault, 100);
@@ -138,7 +138,7 @@ TEST_F(ViewChangesTest, spam_asks_for_the_next_views_again_and_again_and_each_is
 
 // ---- Catching up
 
-TEST_F(ViewChangesTest, corrupt_answers_are_refused_and_withheld_ones_hold_no_block) {
+TEST_F(ViewChangesTest, the_bad_state_transfer_fault_sends_invalid_responses_or_withholds_blocks) {
     ASSERT_TRUE(is_accepted(answer()));
     const auto corrupt = make("bad-state-transfer=corrupt");
     for (int i = 0; i < 30; ++i) {
@@ -203,7 +203,7 @@ TEST_F(ViewChangesTest, stale_reads_return_the_first_result_with_the_current_hei
     EXPECT_EQ(ask(9'000, "a", "newest", 11).result, bytes_of("newest"));
 }
 
-TEST_F(FaultTest, lies_are_for_the_chosen_clients_only) {
+TEST_F(FaultTest, the_lie_to_clients_fault_affects_only_the_selected_clients) {
     consensus::ClientId somebody;
     somebody.bytes[0] = 9;
     const auto liar = make("lie-to-clients=alice");
@@ -215,7 +215,7 @@ TEST_F(FaultTest, lies_are_for_the_chosen_clients_only) {
 
 // ---- Restart
 
-TEST_F(FaultTest, an_amnesiac_forgets_votes_lock_and_promise_but_not_what_was_executed) {
+TEST_F(FaultTest, the_amnesia_fault_erases_the_voting_state_but_keeps_the_executed_height) {
     consensus::Recovered recovered;
     recovered.fresh = false;
     recovered.voting.entered = View(3);

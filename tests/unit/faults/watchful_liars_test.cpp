@@ -40,7 +40,7 @@ class WatchfulLiarsTest : public FaultTest {
     }
 };
 
-TEST_F(WatchfulLiarsTest, a_slow_feeder_gives_whoever_is_behind_one_more_block_each_time) {
+TEST_F(WatchfulLiarsTest, the_feed_slowly_fault_sends_a_lagging_peer_one_more_block_per_message) {
     const auto fault = make("feed-slowly");
     const auto chain = commit(*fault, 40);
     EXPECT_TRUE(fault->from_peer(replica(2), beat(1, 5)));
@@ -66,7 +66,7 @@ TEST_F(WatchfulLiarsTest, a_slow_feeder_gives_whoever_is_behind_one_more_block_e
     EXPECT_EQ(std::get<Blocks>(out.front().message).blocks.size(), 1U);
 }
 
-TEST_F(WatchfulLiarsTest, a_slow_feeder_stops_voting_when_the_one_it_feeds_is_needed) {
+TEST_F(WatchfulLiarsTest, the_feed_slowly_fault_withholds_votes_while_a_peer_lags_far_behind) {
     const auto fault = make("feed-slowly");
     const auto chain = commit(*fault, 2'100);
     const Vote own = vote(1, chain.back()->ref(), {}, 0);
@@ -77,7 +77,7 @@ TEST_F(WatchfulLiarsTest, a_slow_feeder_stops_voting_when_the_one_it_feeds_is_ne
     EXPECT_EQ(said(*fault, 1, own), 1U);
 }
 
-TEST_F(WatchfulLiarsTest, fetching_the_block_of_a_false_vote_returns_one_at_a_huge_height) {
+TEST_F(WatchfulLiarsTest, the_plant_blocks_fault_votes_for_fake_blocks_and_serves_them_at_a_huge_height) {
     const auto fault = make("plant-blocks");
     const BlockPtr known = block(3, genesis().id, {"a"}, 1);
     std::vector<crypto::Digest> unknown;
@@ -105,7 +105,7 @@ TEST_F(WatchfulLiarsTest, fetching_the_block_of_a_false_vote_returns_one_at_a_hu
     EXPECT_GT(answer.blocks.front()->header.height, Height(1'000'000));
 }
 
-TEST_F(WatchfulLiarsTest, a_hoarded_lock_is_shown_when_the_others_have_left_its_block) {
+TEST_F(WatchfulLiarsTest, the_hoard_lock_fault_withholds_its_prepare_certificate_until_a_later_view) {
     const auto fault = make("hoard-lock");
     const BlockPtr block = this->block(1, genesis().id, {"a", "b"});
     for (std::uint16_t to = 1; to < n; ++to) {
@@ -156,7 +156,7 @@ TEST_F(WatchfulLiarsTest, votes_and_responses_are_delayed_until_just_before_the_
     EXPECT_EQ(left, (std::map<std::string, std::uint64_t>{{"BLOCKS", 50}, {"VOTE", 330}}));
 }
 
-TEST_F(WatchfulLiarsTest, a_fair_weather_replica_goes_silent_when_a_peer_lags) {
+TEST_F(WatchfulLiarsTest, the_fair_weather_fault_withholds_votes_while_a_peer_lags) {
     const auto fault = make("fair-weather");
     const Vote own = vote(0, genesis(), {}, 0);
     for (std::uint16_t peer = 1; peer < n; ++peer) {

@@ -117,7 +117,7 @@ TEST_F(GatewayAuthenticator, a_repeated_wrong_password_is_one_guess_while_the_qu
     EXPECT_EQ(user(log_in("bob", "b")), 1);
 }
 
-TEST_F(GatewayAuthenticator, identical_attempts_share_a_check) {
+TEST_F(GatewayAuthenticator, identical_concurrent_logins_share_one_password_hash_computation) {
     for (std::size_t i = 0; i <= Authenticator::calls_per_check_max; ++i) {
         begin("alice", "a");
     }

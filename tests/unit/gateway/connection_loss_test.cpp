@@ -18,7 +18,7 @@ TEST(ConnectionLossTest, losing_a_quorum_refuses_calls_until_it_is_back) {
     EXPECT_FALSE(loss.observe(of_four(3, 1)));
 }
 
-TEST(ConnectionLossTest, a_gateway_that_never_reached_a_quorum_waits_for_its_probe) {
+TEST(ConnectionLossTest, no_quorum_loss_is_reported_if_the_gateway_never_reached_a_quorum) {
     ConnectionLoss loss;
     EXPECT_FALSE(loss.observe(of_four(0, 0)));
     EXPECT_FALSE(loss.observe(of_four(2, 2)));
@@ -39,7 +39,7 @@ TEST(ConnectionLossTest, a_removed_client_key_does_not_count_as_a_lost_quorum) {
     EXPECT_FALSE(loss.observe(removed));
 }
 
-TEST(ConnectionLossTest, only_a_probe_that_began_after_the_loss_ends_the_refusal) {
+TEST(ConnectionLossTest, quorum_loss_is_cleared_only_by_a_probe_that_began_after_the_loss) {
     ConnectionLoss loss;
     const bool before = loss.observe(of_four(4, 0));
     const bool after = loss.observe(of_four(2, 2));

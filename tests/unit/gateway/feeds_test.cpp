@@ -109,7 +109,7 @@ TEST(Feeds, watches_that_resume_from_different_revisions_share_their_catch_up) {
     }
 }
 
-TEST(Feeds, large_catch_ups_take_turns_and_small_ones_need_few_round_trips) {
+TEST(Feeds, lagging_watches_catch_up_a_few_at_a_time_only_if_their_events_are_large) {
     for (const bool is_large : {false, true}) {
         FeedWorld world;
         world.cluster.write("a", std::string(is_large ? 100'000 : 1, 'v'));
@@ -160,7 +160,7 @@ TEST(Feeds, a_current_watch_does_not_wait_for_one_that_catches_up) {
     EXPECT_EQ(current.events.size(), 1U);
 }
 
-TEST(Feeds, kept_events_do_not_reach_a_watch_whose_start_is_compacted) {
+TEST(Feeds, a_watch_from_a_compacted_revision_receives_no_cached_events) {
     FeedWorld world;
     const Subscriber& running = world.subscribe(0);
     world.write(5);

@@ -221,7 +221,7 @@ TEST_F(GatewayGrpc, requests_have_the_size_limit_of_etcd) {
               "grpc: received message after decompression larger than max (2097153 vs. 2097152)");
 }
 
-TEST_F(GatewayGrpc, nesting_is_bounded) {
+TEST_F(GatewayGrpc, a_too_deeply_nested_request_is_rejected) {
     client_.call(frame_of(txn_with(1, limits::txn_depth_max).SerializeAsString()));
     EXPECT_EQ(begun_.at(0).requests.size(), 1U);
     EXPECT_EQ(client_.call(frame_of(txn_with(1, 60).SerializeAsString()))["grpc-status"], "3");
@@ -293,7 +293,7 @@ TEST(GatewayBuffers, a_buffer_that_has_not_stalled_is_evicted_only_far_above_the
     EXPECT_EQ(std::pair(first.bytes(), second.bytes()), (std::pair<std::size_t, std::size_t>(0, 201)));
 }
 
-TEST_F(GatewayGrpc, incomplete_requests_count_against_the_budget) {
+TEST_F(GatewayGrpc, incomplete_requests_are_evicted_when_they_exceed_the_memory_budget) {
     const std::string half = frame_of(std::string(request_bytes_max, 0)).substr(0, budget_bytes / 8);
     auto& first = client_.open("/unary", half);
     for (int i = 0; i < 8; ++i) {

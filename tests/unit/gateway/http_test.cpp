@@ -63,7 +63,7 @@ TEST_F(GatewayHttp, base64_may_have_line_breaks) {
     EXPECT_EQ(begun_.at(0).requests.at(0).success(0).request_put().value(), "value");
 }
 
-TEST(GatewayAuthority, the_url_has_the_name_that_the_client_used_if_that_is_valid) {
+TEST(GatewayAuthority, the_advertised_url_uses_the_host_from_the_request_if_it_is_valid) {
     const std::string socket = "https://[::1]:2379";
     EXPECT_EQ(url_used("kv.example:443", socket, true), "https://kv.example:443");
     EXPECT_EQ(url_used("kv.example", socket, true), "https://kv.example:2379");
@@ -113,7 +113,7 @@ TEST_F(GatewayHttp, a_stream_responds_with_one_line_per_message_until_shutdown) 
     EXPECT_TRUE(server_->is_over());
 }
 
-TEST_F(GatewayHttp, a_response_keeps_its_reservations_until_it_is_encoded_or_its_client_leaves) {
+TEST_F(GatewayHttp, response_memory_stays_reserved_until_it_is_encoded_or_the_client_disconnects) {
     for (const bool leaves : {false, true}) {
         post("/unary", "{}");
         Call& call = *begun_.back().call;
@@ -178,7 +178,7 @@ class GatewayWebSocket : public GatewayHttp {
     const std::string closure = "\x88\x02\x03\xE8";
 };
 
-TEST_F(GatewayWebSocket, a_stream_takes_fragments_and_pings_byte_by_byte) {
+TEST_F(GatewayWebSocket, a_stream_handles_fragments_and_pings_that_arrive_byte_by_byte) {
     // The key and its answer are the example of RFC 6455, section 1.3.
     EXPECT_THAT(upgrade("/stream"), AllOf(StartsWith("HTTP/1.1 101"), HasSubstr("s3pPLMBiTxaQ9kYGzzhZRbK+xOo=")));
     std::string responses;
@@ -262,7 +262,7 @@ TEST_F(GatewayWebSocket, the_refusal_of_a_version_names_the_supported_one) {
     EXPECT_TRUE(begun_.empty());
 }
 
-TEST_F(GatewayWebSocket, input_is_taken_once_per_write_even_behind_a_backlog) {
+TEST_F(GatewayWebSocket, input_is_processed_after_each_socket_write_despite_an_output_backlog) {
     upgrade("/stream");
     begun_.at(0).call->send(txn_with(4 * write_bytes_target));
     server_->receive(masked(0x81, "{}"));
@@ -278,7 +278,7 @@ TEST_F(GatewayWebSocket, frames_cannot_pile_up_before_the_upgrade) {
                 StartsWith("HTTP/1.1 400"));
 }
 
-TEST_F(GatewayWebSocket, a_web_page_is_refused) {
+TEST_F(GatewayWebSocket, an_upgrade_with_a_browser_origin_is_refused_with_403) {
     EXPECT_THAT(upgrade("/stream", "Host: page.example\r\nOrigin: http://page.example\r\n"),
                 StartsWith("HTTP/1.1 403"));
 }

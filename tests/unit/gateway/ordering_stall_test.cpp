@@ -8,7 +8,7 @@ namespace {
 
 constexpr std::chrono::seconds usual_write(1);
 
-TEST(OrderingStallTest, a_throttled_write_is_no_stall_while_probes_are_ordered) {
+TEST(OrderingStallTest, a_throttled_write_is_not_a_consensus_stall_while_probes_commit) {
     OrderingStall stall;
     OrderingStall::Time now;
     for (int round = 0; round < 3; ++round) {

@@ -70,7 +70,7 @@ struct World {
     int pending = 0;
 };
 
-TEST(ReadCache, a_range_lies_under_its_prefix) {
+TEST(ReadCache, a_range_maps_to_a_key_prefix_that_covers_it) {
     EXPECT_EQ(prefix_of(span("a/", "a0")), "a/");
     EXPECT_EQ(prefix_of(span("a/next", "a0")), "a/");
     EXPECT_EQ(prefix_of(span("a/", "a00")), "a");
@@ -139,7 +139,7 @@ TEST(ReadCache, a_read_does_not_wait_for_replicas_that_send_no_progress) {
     EXPECT_EQ(world.cache.prefixes(), 0U);
 }
 
-TEST(ReadCache, a_denial_a_rollback_and_a_broken_feed_drop_the_prefix) {
+TEST(ReadCache, a_permission_denial_rollback_or_failed_watch_evicts_the_cached_prefix) {
     const std::vector<void (*)(World&)> causes{
         [](World& world) { world.cluster.denies = true; },
         [](World& world) { world.cluster.history.pop_back(); },
@@ -156,7 +156,7 @@ TEST(ReadCache, a_denial_a_rollback_and_a_broken_feed_drop_the_prefix) {
     }
 }
 
-TEST(ReadCache, a_size_of_zero_and_results_that_keep_changing_open_no_feed) {
+TEST(ReadCache, opens_no_watch_if_the_cache_is_disabled_or_results_keep_changing) {
     World off(1, 0), changing;
     for (int i = 0; i < 300; ++i) {
         changing.cluster.write("a/1", "");
@@ -165,7 +165,7 @@ TEST(ReadCache, a_size_of_zero_and_results_that_keep_changing_open_no_feed) {
     EXPECT_EQ(off.cluster.watches_begun + changing.cluster.watches_begun, 0U);
 }
 
-TEST(ReadCache, a_feed_that_does_not_pay_is_dropped_and_returns_after_a_pause) {
+TEST(ReadCache, a_prefix_with_many_writes_and_few_hits_is_evicted_and_cached_again_later) {
     World world;
     ASSERT_TRUE(world.warm(key("a/1")));
     for (int i = 0; i < 50; ++i) {
@@ -183,7 +183,7 @@ TEST(ReadCache, a_feed_that_does_not_pay_is_dropped_and_returns_after_a_pause) {
     EXPECT_TRUE(world.cluster.watches.empty());
 }
 
-TEST(ReadCache, large_hits_stop_while_too_many_are_unsent) {
+TEST(ReadCache, large_reads_bypass_the_cache_while_too_many_cached_responses_are_unsent) {
     World world(1, 8U << 20U);
     world.cluster.write("a/1", std::string(1U << 20U, 'v'));
     ASSERT_TRUE(world.warm(key("a/1")));
@@ -199,7 +199,7 @@ TEST(ReadCache, large_hits_stop_while_too_many_are_unsent) {
     EXPECT_TRUE(world.hits(key("a/1")));
 }
 
-TEST(ReadCache, clearing_it_discards_the_result_of_a_pending_probe) {
+TEST(ReadCache, a_read_in_flight_is_a_miss_if_the_cache_is_cleared) {
     World world;
     ASSERT_TRUE(world.warm(key("a/1")));
     const std::uint64_t before = world.cache.counters().hits;

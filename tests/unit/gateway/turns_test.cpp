@@ -37,7 +37,7 @@ class GatewayTurns : public ::testing::Test {
     std::shared_ptr<ListMemory> lists_ = std::make_shared<ListMemory>(buffers_, 4 * limits::range_bytes_max);
 };
 
-TEST_F(GatewayTurns, a_turn_is_bounded_and_busy_connections_alternate) {
+TEST_F(GatewayTurns, busy_connections_alternate_in_bounded_time_slices) {
     for (const char name : std::string("aaabb")) {
         (name == 'a' ? a_ : b_)->add_bulk(slow(name));
     }
@@ -47,7 +47,7 @@ TEST_F(GatewayTurns, a_turn_is_bounded_and_busy_connections_alternate) {
     EXPECT_EQ(order_, "ababa");
 }
 
-TEST_F(GatewayTurns, a_quiet_connection_overtakes_a_fan_out_without_starving_it) {
+TEST_F(GatewayTurns, a_quiet_connection_is_served_before_a_watch_fan_out_without_starving_it) {
     turns_.open(Lane::Kind::fan_out)->add([this] {
         for (int i = 0; i < 1'000; ++i) {
             turns_.open()->add(slow('w'));
@@ -78,7 +78,7 @@ TEST_F(GatewayTurns, an_established_connection_overtakes_a_crowd_of_new_ones_wit
     EXPECT_EQ(order_, "an");
 }
 
-TEST_F(GatewayTurns, a_connection_with_many_small_tasks_gives_way) {
+TEST_F(GatewayTurns, a_connection_with_many_small_tasks_yields_to_other_connections) {
     for (int i = 0; i < 1'000; ++i) {
         a_->add(slow('a'));
     }
@@ -108,7 +108,7 @@ TEST_F(GatewayTurns, a_large_job_delays_no_small_one_and_stopping_frees_the_wait
     EXPECT_EQ(owned.use_count(), 2);
 }
 
-TEST_F(GatewayTurns, a_full_window_rotates_between_connections_and_lets_a_small_request_pass) {
+TEST_F(GatewayTurns, at_the_in_flight_limit_connections_alternate_and_a_small_request_skips_the_queue) {
     for (const char name : std::string("1234xy")) {
         window_->enter(request(name < 'x' ? a_ : b_, name));
     }
@@ -123,7 +123,7 @@ TEST_F(GatewayTurns, a_full_window_rotates_between_connections_and_lets_a_small_
     EXPECT_EQ(buffers_.used(), 0U);
 }
 
-TEST_F(GatewayTurns, waiting_requests_pause_their_connection_fill_the_budget_and_expire) {
+TEST_F(GatewayTurns, queued_requests_pause_their_connection_count_against_the_memory_budget_and_expire) {
     window_->enter(request(a_, 'a'));
     a_->on_input_wanted = slow('r');
     RequestWindow::Request large = request(a_, 'b', 64U << 20U);
@@ -139,7 +139,7 @@ TEST_F(GatewayTurns, waiting_requests_pause_their_connection_fill_the_budget_and
     EXPECT_EQ(buffers_.used(), 0U);
 }
 
-TEST_F(GatewayTurns, lists_that_exceed_the_limit_all_finish_and_only_one_exceeds_it) {
+TEST_F(GatewayTurns, concurrent_range_reads_all_finish_and_only_one_at_a_time_exceeds_the_memory_limit) {
     constexpr std::size_t list_bytes = 10 * limits::range_bytes_max;
     std::size_t most = 0, finished = 0;
     std::function<void(const ListMemory::ListPtr&)> read = [&](const ListMemory::ListPtr& list) {
@@ -160,7 +160,7 @@ TEST_F(GatewayTurns, lists_that_exceed_the_limit_all_finish_and_only_one_exceeds
     EXPECT_EQ(buffers_.used(), 0U);
 }
 
-TEST_F(GatewayTurns, a_full_budget_slows_lists_to_a_page_per_tick_and_a_stopped_list_leaves) {
+TEST_F(GatewayTurns, at_the_memory_limit_range_reads_get_one_page_per_tick_and_canceled_ones_are_dequeued) {
     const HeldBytes others = buffers_.hold(65U << 20U);
     std::stop_source stop;
     for (const char name : std::string("abc")) {

@@ -89,7 +89,7 @@ TEST(ClusterHealth, different_digests_are_a_fork_only_with_enough_reporters_on_b
     EXPECT_THAT(verdict_of(rows), StartsWith("FORKED, results may be wrong: reported states disagree at height 9"));
 }
 
-TEST(ClusterHealth, an_injected_fault_counts_unless_the_replica_can_work_with_it) {
+TEST(ClusterHealth, a_severe_injected_fault_marks_the_replica_as_faulty_but_a_mild_one_does_not) {
     Json rows = answers(4);
     for (const char* fault : {"byzantine new-behaviour", "crash-stop --after 5000ms", "disk slow=1ms full",
                               "net to=0 cut; net to=1 drop=1", "clock offset=-5000ms", "disk slow=60000ms"}) {
@@ -113,7 +113,7 @@ TEST(ClusterHealth, a_replica_whose_clock_disagrees_counts_as_a_fault) {
     }
 }
 
-TEST(ClusterHealth, no_commit_is_promised_while_the_clocks_are_split) {
+TEST(ClusterHealth, the_cluster_is_unhealthy_if_f_plus_one_replicas_report_disagreeing_clocks) {
     Json rows = answers(4);
     const Json split = {{"name", "clocks"}, {"hinders", "nothing"}};
     rows[0]["reasons"].push_back(split);
@@ -173,7 +173,7 @@ TEST(ClusterHealth, participation_needs_confirmation_by_peers) {
     EXPECT_EQ(health_of(rows).taking_part.size(), 3U) << "replica 3 says that it does";
 }
 
-TEST(ClusterHealth, replicas_of_release_2c1d6a4_count_by_their_role) {
+TEST(ClusterHealth, replicas_of_an_old_release_without_health_fields_count_as_participating) {
     Json rows = answers(4);
     for (Json& row : rows) {
         row.erase("reasons");
@@ -193,7 +193,7 @@ TEST(ClusterHealth, a_malformed_role_does_not_count_as_participating) {
     EXPECT_EQ(health_of(rows).taking_part.size(), 3U);
 }
 
-TEST(ClusterHealth, no_more_faults_are_promised_than_the_model_has) {
+TEST(ClusterHealth, the_reported_fault_tolerance_never_exceeds_that_of_the_fault_model) {
     EXPECT_EQ(health_of(answers(6)).tolerates, 1U);
     const auto crash = consensus::FaultModel::crash;
     Json rows = answers(5);

@@ -44,7 +44,7 @@ TEST(EvidenceAnswer, forged_evidence_does_not_verify) {
     EXPECT_FALSE(found.verified);
 }
 
-TEST(Trace, joins_sends_and_receipts_into_messages) {
+TEST(Trace, pairs_the_send_and_receive_events_of_each_message) {
     auto entries = trace_of_answer(0, R"({"messages":[
         {"us":1000,"dir":"sent","peer":1,"kind":"VOTE","view":0,"height":5,"detail":"a"},
         {"us":1100,"dir":"sent","peer":2,"kind":"VOTE","view":0,"height":5,"detail":"a"}]})",

@@ -162,7 +162,7 @@ TEST(Judge, reports_a_gap_in_progress_with_its_time) {
     EXPECT_EQ(judge(stalling, clean()).outcome, Outcome::violated);
 }
 
-TEST(Judge, a_cluster_that_ends_in_silence_is_not_live) {
+TEST(Judge, a_run_that_stops_completing_operations_violates_liveness) {
     Record record = clean();
     std::erase_if(record.operations, [](const Operation& operation) { return operation.ret_ns > 1'100 * ms; });
     record.versions.clear();
@@ -181,7 +181,7 @@ TEST(Judge, a_cluster_that_ends_in_silence_is_not_live) {
 }
 
 // The runner waits for what was promised: the run is as long as it was, not as long as it was planned.
-TEST(Judge, a_recovery_that_was_waited_for_counts_and_one_that_never_came_does_not) {
+TEST(Judge, a_late_recovery_within_the_limit_satisfies_liveness_and_no_recovery_violates_it) {
     Record record = clean();
     std::erase_if(record.operations, [](const Operation& operation) {
         return operation.ret_ns > 1'400 * ms && operation.call_ns < 3'600 * ms;
@@ -235,7 +235,7 @@ TEST(Judge, an_accused_honest_replica_is_a_violation) {
     EXPECT_EQ(judge(plain(), record).outcome, Outcome::as_expected);
 }
 
-TEST(Judge, an_expected_violation_is_as_expected_and_its_absence_is_not) {
+TEST(Judge, a_scenario_that_expects_a_violation_passes_only_if_exactly_that_violation_occurs) {
     Scenario scenario = plain();
     scenario.expect.violated = {Property::agreement};
     Record record = clean();
@@ -246,7 +246,7 @@ TEST(Judge, an_expected_violation_is_as_expected_and_its_absence_is_not) {
     EXPECT_EQ(judge(scenario, record).outcome, Outcome::violated);
 }
 
-TEST(Judge, is_inconclusive_when_the_run_went_wrong_or_shows_nothing) {
+TEST(Judge, is_inconclusive_if_the_run_failed_or_recorded_no_state_digests) {
     Record record = clean();
     record.failures = {"replica 2 cannot be started"};
     EXPECT_EQ(judge(plain(), record).outcome, Outcome::inconclusive);
@@ -307,7 +307,7 @@ TEST(Judge, a_disagreement_is_dated_by_the_second_conflicting_state) {
     EXPECT_EQ(only_violation(judge(plain(), record)).at_s, 1.7);
 }
 
-TEST(Judge, a_write_that_was_thrown_away_as_older_is_lost_whatever_came_later) {
+TEST(Judge, discarding_a_newer_write_in_favor_of_an_older_one_violates_durability) {
     Record record = clean();
     record.facts = {{{"dropped", 1, {{"key", "k"}, {"value", "100"}, {"kept", "99"}}}, 1.001}};
     const Verdict verdict = judge(plain(), record);
@@ -340,7 +340,7 @@ TEST(Judge, unmet_expectations_of_an_interrupted_run_are_not_violations) {
     EXPECT_EQ(verdict.reasons, record.failures);
 }
 
-TEST(Judge, a_figure_outside_its_bound_is_unexpected_but_not_a_violation) {
+TEST(Judge, a_metric_outside_its_bound_is_unexpected_but_violates_no_property) {
     Scenario scenario = plain();
     scenario.expect.bounds = {{"ops_per_s", 199, 201}, {"p99_ms", {}, 2}, {"view_changes", {}, 0}};
     EXPECT_EQ(judge(scenario, clean()).outcome, Outcome::as_expected);

@@ -44,7 +44,7 @@ TEST(MatrixTest, safety_holds_in_every_cell) {
     EXPECT_TRUE(small().as_expected());
 }
 
-TEST(MatrixTest, progress_is_made_where_a_bound_holds_and_withheld_where_none_does) {
+TEST(MatrixTest, runs_complete_under_full_or_partial_synchrony_and_stall_under_asynchrony) {
     for (const MatrixCell& cell : small().cells) {
         if (cell.timing == Timing::asynchronous) {
             EXPECT_EQ(cell.completed, 0U);
@@ -79,7 +79,7 @@ TEST(MatrixTest, a_seed_gives_the_same_matrix_whatever_the_number_of_processes) 
     EXPECT_EQ(matrix_json(one), matrix_json(other));
 }
 
-TEST(MatrixTest, the_table_names_rows_columns_and_the_reason_for_the_last_row) {
+TEST(MatrixTest, the_table_labels_timing_and_failure_models_and_cites_flp) {
     const std::string table = matrix_table(small());
     for (const char* word : {"synchronous", "partial", "asynchronous", "crash-stop", "crash-recovery", "byzantine",
                              "violations", "completed", "msgs/op", "0 of 6", "100.0 %", "0.0 %",
@@ -88,7 +88,7 @@ TEST(MatrixTest, the_table_names_rows_columns_and_the_reason_for_the_last_row) {
     }
 }
 
-TEST(MatrixTest, json_has_the_same_figures) {
+TEST(MatrixTest, the_json_output_has_the_results_of_all_nine_cells) {
     const auto json = nlohmann::json::parse(matrix_json(small()));
     ASSERT_EQ(json.at("cells").size(), 9U);
     EXPECT_TRUE(json.at("as_expected").get<bool>());
@@ -100,7 +100,7 @@ TEST(MatrixTest, json_has_the_same_figures) {
     EXPECT_TRUE(cell.at("safe").get<bool>());
 }
 
-TEST(MatrixTest, a_violation_is_not_as_expected_and_can_be_replayed) {
+TEST(MatrixTest, a_safety_violation_fails_the_matrix_and_prints_a_replay_command) {
     Matrix matrix = small();
     MatrixCell& cell = matrix.cells.at(5);
     cell.violations = 2;
@@ -114,7 +114,7 @@ TEST(MatrixTest, a_violation_is_not_as_expected_and_can_be_replayed) {
         << table;
 }
 
-TEST(MatrixTest, no_progress_where_a_bound_holds_is_not_as_expected) {
+TEST(MatrixTest, a_stalled_run_under_synchrony_fails_the_matrix) {
     Matrix matrix = small();
     --matrix.cells.at(0).completed;
     EXPECT_FALSE(matrix.as_expected());

@@ -19,7 +19,7 @@ TEST(NaiveStore, keeps_the_last_write_while_clocks_agree) {
     EXPECT_EQ(store.lost(), 0U);
 }
 
-TEST(NaiveStore, loses_a_write_behind_a_clock_that_is_ahead) {
+TEST(NaiveStore, loses_a_write_that_follows_one_from_a_replica_whose_clock_is_ahead) {
     NaiveStore store(3);
     ASSERT_TRUE(store.apply(0, faults::Clock{Kind::offset, 5'000}, 0));
     store.put(0, "k", "old", 1 * second_us);

@@ -68,7 +68,7 @@ TEST(Price, an_empty_measurement_has_no_costs) {
     EXPECT_FALSE(price_sentence(Price{}).empty());
 }
 
-TEST(Price, is_summed_up_in_a_sentence) {
+TEST(Price, the_summary_compares_the_costs_of_byzantine_and_crash_fault_tolerance) {
     EXPECT_EQ(
         price_sentence(example()),
         "Tolerating 1 Byzantine replica instead of 1 crashed replica takes 4 replicas instead of 3. Each operation "
@@ -103,7 +103,7 @@ TEST(PriceCosts, are_read_from_a_status) {
     EXPECT_EQ(costs->syncs, 5U);
 }
 
-TEST(PriceCosts, a_status_without_them_is_refused) {
+TEST(PriceCosts, a_status_with_missing_or_malformed_cost_counters_is_rejected) {
     for (const char* text : {"", "[]", "{}", R"({"costs":7})", R"({"costs":{"messages":1}})",
                              R"({"costs":{"messages":-1,"bytes":2,"signatures":3,"verifications":4,"syncs":5}})",
                              R"({"costs":{"messages":"1","bytes":2,"signatures":3,"verifications":4,"syncs":5}})"}) {
@@ -111,7 +111,7 @@ TEST(PriceCosts, a_status_without_them_is_refused) {
     }
 }
 
-TEST(PriceCosts, are_differences_summed_over_the_replicas) {
+TEST(PriceCosts, counter_increases_are_summed_over_all_replicas) {
     const Result<Costs> spent =
         costs_between({{10, 100, 1, 2, 3}, {20, 200, 4, 5, 6}}, {{15, 150, 1, 4, 4}, {21, 201, 5, 6, 7}});
     ASSERT_TRUE(spent.has_value());
@@ -122,7 +122,7 @@ TEST(PriceCosts, are_differences_summed_over_the_replicas) {
     EXPECT_EQ(spent->syncs, 2U);
 }
 
-TEST(PriceCosts, a_replica_that_started_again_spoils_the_measurement) {
+TEST(PriceCosts, a_replica_restart_invalidates_the_measurement) {
     const Result<Costs> spent =
         costs_between({{10, 0, 0, 0, 0}, {10, 0, 0, 0, 0}}, {{12, 0, 0, 0, 0}, {9, 0, 0, 0, 0}});
     ASSERT_FALSE(spent.has_value());

@@ -112,7 +112,7 @@ TEST(Report, shows_each_network_cut_on_its_senders_lane_for_its_duration) {
     EXPECT_TRUE(lanes[3]["faults"].empty());
 }
 
-TEST(Report, shows_evidence_with_both_statements_its_id_and_its_mark) {
+TEST(Report, shows_evidence_with_both_conflicting_messages_its_id_and_its_verification_status) {
     lab::Run run = equivocating_primary();
     const std::string page = page_of(run);
     EXPECT_THAT(page, HasSubstr("E1 against replica 0"));
@@ -126,7 +126,7 @@ TEST(Report, shows_evidence_with_both_statements_its_id_and_its_mark) {
     EXPECT_THAT(page_of(run), HasSubstr("✗ not verified"));
 }
 
-TEST(Report, takes_the_statements_from_the_wire_when_the_evidence_has_none) {
+TEST(Report, shows_conflicting_messages_from_the_trace_if_the_evidence_includes_none) {
     lab::Run run = equivocating_primary();
     run.record.evidence[0].statements.clear();
     const std::string page = page_of(run);
@@ -134,7 +134,7 @@ TEST(Report, takes_the_statements_from_the_wire_when_the_evidence_has_none) {
     EXPECT_THAT(page, HasSubstr("to replica 3: PROPOSE in view 0, height 57, 77bc90ef"));
 }
 
-TEST(Report, a_single_statement_of_evidence_is_not_labelled) {
+TEST(Report, evidence_with_a_single_statement_gets_no_a_or_b_label) {
     lab::Run run = equivocating_primary();
     run.record.messages.clear();
     run.record.evidence[0].statements = {"a new view without votes"};
@@ -143,7 +143,7 @@ TEST(Report, a_single_statement_of_evidence_is_not_labelled) {
     EXPECT_THAT(page, Not(HasSubstr("Statement A")));
 }
 
-TEST(EvidenceWords, say_what_two_proposals_and_two_votes_differ_in) {
+TEST(EvidenceWords, the_description_shows_how_two_conflicting_proposals_or_votes_differ) {
     consensus::Block one, other;
     one.header.view = other.header.view = consensus::View(3);
     one.header.height = other.header.height = consensus::Height(57);
@@ -182,7 +182,7 @@ TEST(Report, explains_why_a_byzantine_replica_left_no_evidence) {
     EXPECT_THAT(page_of(run), HasSubstr("Silence, slowness and wrong clocks prove nothing"));
 }
 
-TEST(Report, says_where_agreement_broke) {
+TEST(Report, shows_the_height_and_replicas_of_an_agreement_violation) {
     const std::string page = page_of(lie_among_crash_tolerant());
     EXPECT_THAT(page, HasSubstr("Where: height 57, replicas 1 and 2"));
     EXPECT_THAT(page, HasSubstr("57 ◀ here"));
@@ -237,7 +237,7 @@ TEST(Report, compares_variants_side_by_side) {
     EXPECT_EQ(count_of(page, "class=\"chart timeline\""), 2U);
 }
 
-TEST(Report, the_badge_of_several_runs_is_the_worst) {
+TEST(Report, the_heading_shows_the_worst_verdict_of_all_runs) {
     lab::Run good = equivocating_primary();
     lab::Run open = good;
     open.verdict.outcome = Outcome::inconclusive;
@@ -261,7 +261,7 @@ Json chapter_in(const std::string& page) {
     return data_of(inner)["chapters"][0];
 }
 
-TEST(Report, begins_with_the_player_which_has_every_variant) {
+TEST(Report, begins_with_a_replay_viewer_that_includes_every_scenario_variant) {
     const std::string page = render_report({equivocating_primary(), lie_among_crash_tolerant()});
     EXPECT_LT(page.find("<iframe"), page.find("<p class=\"story\">"));
     const Json runs = chapter_in(page)["runs"];
@@ -270,7 +270,7 @@ TEST(Report, begins_with_the_player_which_has_every_variant) {
     EXPECT_EQ(runs[1]["breach"]["property"], "agreement") << "before one whose time is not known";
 }
 
-TEST(Play, has_lost_messages_and_clients_and_no_heartbeats) {
+TEST(Play, the_replay_includes_lost_and_client_messages_but_no_heartbeats) {
     const Json play = play_of(equivocating_primary());
     std::size_t lost = 0, of_clients = 0;
     for (const Json& message : play["messages"]) {
@@ -282,7 +282,7 @@ TEST(Play, has_lost_messages_and_clients_and_no_heartbeats) {
     EXPECT_GT(of_clients, 0U);
 }
 
-TEST(Claims, are_parsed_from_the_traces_of_every_runner_and_release) {
+TEST(Claims, the_blocks_of_a_vote_are_parsed_from_both_trace_formats) {
     for (const char* detail :
          {"prepare 12 4fd0a81c, commit 11 07ab33e0", "prepare 12 block 4fd0a81c, commit 11 block 07ab33e0"}) {
         const Claim claim = claim_of({0, 0, 0, 1, "VOTE", 0, 12, detail});
@@ -407,7 +407,7 @@ TEST(ReportEscaping, template_placeholders_in_user_text_are_not_expanded) {
     EXPECT_EQ(count_of(page, "class Timeline {"), 1U);
 }
 
-RC_GTEST_PROP(ReportEscaping, any_bytes_make_a_page_with_the_same_elements, (const std::string& bytes)) {
+RC_GTEST_PROP(ReportEscaping, arbitrary_bytes_cannot_inject_scripts_or_invalid_utf8, (const std::string& bytes)) {
     const std::string page = page_of(filled_with(bytes));
     RC_ASSERT(tags_of(page) >= 100U);
     RC_ASSERT(count_of(page, "</script>") == 2U);
@@ -511,7 +511,7 @@ TEST(Report, a_huge_run_renders_a_bounded_page_that_keeps_its_peaks) {
 
 // ---- Text
 
-TEST(ReportText, numbers_are_written_as_people_write_them) {
+TEST(ReportText, numbers_durations_and_lists_are_formatted_readably) {
     EXPECT_EQ(number_text(0), "0");
     EXPECT_EQ(number_text(1204), "1,204");
     EXPECT_EQ(number_text(12.345), "12.3");

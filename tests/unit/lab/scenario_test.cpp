@@ -82,13 +82,13 @@ recovery_max_s = 3
     EXPECT_FALSE(scenario.expect.text.empty());
 }
 
-TEST(Scenario, repeated_steps_are_written_out) {
+TEST(Scenario, a_repeated_step_expands_into_one_step_per_repetition) {
     const Scenario scenario = read("[[step]]\nat = 1.5\nnet = \"0 -> 1 cut\"\nrepeat = 3\nevery = 0.5\n");
     ASSERT_EQ(scenario.steps.size(), 3U);
     EXPECT_DOUBLE_EQ(scenario.steps[2].at_s, 2.5);
 }
 
-TEST(Scenario, a_variant_changes_only_what_it_names) {
+TEST(Scenario, a_variant_inherits_the_settings_that_it_does_not_override) {
     const Scenario scenario = read(R"(
 [cluster]
 replicas = 5
@@ -110,7 +110,7 @@ recovery_max_s = 2
     EXPECT_EQ(scenario.runs().size(), 2U);
 }
 
-TEST(Scenario, unknown_words_are_named_with_file_line_and_remedy) {
+TEST(Scenario, an_unknown_keyword_is_reported_with_file_line_and_a_suggestion) {
     EXPECT_THAT(refusal("[clutser]\n"),
                 AllOf(HasSubstr("bad.toml"), HasSubstr("line 3"), HasSubstr("clutser"), HasSubstr("cluster")));
     EXPECT_THAT(refusal("[cluster]\nreplica = 4\n"), AllOf(HasSubstr("line 4"), HasSubstr("replicas")));
@@ -122,7 +122,7 @@ TEST(Scenario, unknown_words_are_named_with_file_line_and_remedy) {
     EXPECT_THAT(refusal("[[step]]\nat = 1\nnet = \"0 -> 1 dorp=0.3\"\n"), HasSubstr("dorp"));
 }
 
-TEST(Scenario, is_refused_when_it_is_incomplete_or_no_toml) {
+TEST(Scenario, an_incomplete_file_or_invalid_toml_is_rejected) {
     EXPECT_THAT(error_of("paragraph = \"p\"\n"), HasSubstr("title"));
     EXPECT_THAT(error_of("title = \"t\"\n"), HasSubstr("paragraph"));
     EXPECT_THAT(error_of("title = \n"), HasSubstr("invalid TOML"));
@@ -140,7 +140,7 @@ TEST(Scenario, refuses_a_replica_id_outside_its_cluster) {
     EXPECT_THAT(refusal("[[step]]\nat = 1\nfault = \"0,0 byzantine silent\"\n"), HasSubstr("twice"));
 }
 
-TEST(Scenario, seven_traitors_of_four_are_refused_and_so_is_one_too_many_by_accident) {
+TEST(Scenario, more_than_f_byzantine_replicas_are_rejected_unless_explicitly_allowed) {
     EXPECT_THAT(refusal("[[step]]\nat = 1\nfault = \"0,1,2,3,4,5,6 byzantine silent\"\n"), HasSubstr("no replica"));
     EXPECT_THAT(refusal("[[step]]\nat = 1\nfault = \"all byzantine silent\"\n[expect]\nbeyond_model = true\n"),
                 HasSubstr("at least one must stay correct"));
@@ -227,7 +227,7 @@ TEST(Scenario, pausing_a_lock_holder_needs_a_workload_with_locks) {
                 HasSubstr("add up to 100"));
 }
 
-TEST(Scenario, proof_is_expected_against_traitors_only) {
+TEST(Scenario, expecting_evidence_against_a_correct_replica_is_rejected) {
     EXPECT_THAT(refusal("[expect]\nevidence = [\"E1\"]\n"), HasSubstr("no Byzantine replica"));
     EXPECT_THAT(refusal("[[step]]\nat = 1\nfault = \"0 byzantine equivocate\"\n[expect]\nagainst = [1]\n"),
                 HasSubstr("never Byzantine"));
@@ -267,7 +267,7 @@ std::string step(const std::string& line) {
     return "[[step]]\nat = 1\n" + line + "\n";
 }
 
-TEST(Scenario, behaviours_that_cannot_be_made_are_refused_before_anything_starts) {
+TEST(Scenario, byzantine_behaviours_with_invalid_arguments_are_rejected_when_parsed) {
     EXPECT_THAT(refusal(step("fault = '0 byzantine mute-to=0'")), HasSubstr("the Byzantine replica itself"));
     EXPECT_THAT(refusal(step("fault = '0 byzantine mute-to=9'")), HasSubstr("no replica 9"));
     EXPECT_THAT(refusal(step("fault = '0 byzantine lie-to-clients=alice'")),
@@ -300,7 +300,7 @@ TEST(Scenario, named_clients_run_scripted_operations) {
     EXPECT_THAT(refusal("workload.clients = 0\n"), HasSubstr("has no clients"));
 }
 
-TEST(Scenario, twins_and_splits_by_view_are_for_the_simulator) {
+TEST(Scenario, twin_replicas_require_the_simulator_and_can_be_partitioned_by_view) {
     const std::string twins = "runners = ['sim']\ncluster.twins = [0]\n";
     const Scenario scenario = read(twins + step("split = \"0,1 | 0',2,3 views=1..2 kinds=VOTE\""));
     const auto& split = std::get<sim::Split>(*scenario.steps.at(0).cue);
@@ -312,7 +312,7 @@ TEST(Scenario, twins_and_splits_by_view_are_for_the_simulator) {
     EXPECT_THAT(refusal("cluster.twins = [0]\n"), HasSubstr("runners = [\"sim\"]"));
 }
 
-TEST(Scenario, a_split_affects_only_the_clients_that_it_names) {
+TEST(Scenario, a_partition_affects_only_the_clients_that_it_lists) {
     const std::string people = "runners = ['sim']\nworkload = {clients = 1, people = ['Ada']}\n";
     const Scenario scenario = read(people + step("split = '0,ada | 1,2,3'"));
     const auto& split = std::get<sim::Split>(*scenario.steps.at(0).cue);
@@ -357,7 +357,7 @@ TEST(Edit, sets_fields_and_extends_the_run_for_added_steps) {
     EXPECT_THAT(edited(text, edit).error().message, HasSubstr("no matching step has \"jitter\""));
 }
 
-TEST(Axis, is_a_range_or_a_list) {
+TEST(Axis, a_sweep_parameter_is_parsed_from_a_range_or_a_list) {
     using testing::ElementsAre;
     EXPECT_THAT(parse_axis("step.delay=0..1s/500ms")->values, ElementsAre("0ms", "500ms", "1000ms"));
     EXPECT_THAT(parse_axis("step.drop=0..0.3/0.1")->values, ElementsAre("0", "0.1", "0.2", "0.3"));
@@ -367,7 +367,7 @@ TEST(Axis, is_a_range_or_a_list) {
     }
 }
 
-TEST(Scenario, names_a_geography) {
+TEST(Scenario, the_geography_setting_is_validated_and_sets_latency_and_bandwidth) {
     const ClusterShape cluster =
         read("cluster = {replicas = 7, geography = 'world', mbit = 10, client_site = 6}\n").cluster;
     ASSERT_TRUE(cluster.geography);
@@ -382,7 +382,7 @@ TEST(Scenario, names_a_geography) {
     EXPECT_THAT(refusal("cluster = {geography = 'far', delay = '5ms'}\n"), HasSubstr("cannot be combined"));
 }
 
-TEST(GeographyLinks, add_the_faults_of_the_steps_to_the_geography) {
+TEST(GeographyLinks, injected_network_faults_add_to_the_geographic_delays_until_healed) {
     GeographyLinks links(faults::make_geography("world", 4).value(), 1);
     const auto lines = [](const std::vector<faults::Links>& commands) {
         std::vector<std::string> all;

@@ -73,7 +73,7 @@ evidence = ["E1"]
 against = [0]
 )";
 
-TEST(SimRunnerTest, a_healthy_run_is_recorded_whole) {
+TEST(SimRunnerTest, a_fault_free_run_records_operations_samples_digests_and_costs) {
     const Record record = run(scenario_of(""));
     EXPECT_TRUE(record.simulated);
     EXPECT_EQ(record.fault_model, "byzantine");
@@ -103,7 +103,7 @@ TEST(SimRunnerTest, a_healthy_run_is_recorded_whole) {
     }
 }
 
-TEST(SimRunnerTest, a_seed_gives_the_same_record_and_another_seed_another) {
+TEST(SimRunnerTest, the_same_seed_reproduces_a_run_and_a_different_seed_changes_it) {
     const Scenario scenario = scenario_of(equivocation);
     const Record first = run(scenario, 5), second = run(scenario, 5), other = run(scenario, 6);
     ASSERT_EQ(first.operations.size(), second.operations.size());
@@ -116,7 +116,7 @@ TEST(SimRunnerTest, a_seed_gives_the_same_record_and_another_seed_another) {
     EXPECT_NE(first.digests, other.digests);
 }
 
-TEST(SimRunnerTest, a_traitor_is_seen_convicted_and_replaced) {
+TEST(SimRunnerTest, an_equivocating_primary_causes_verified_evidence_and_a_view_change) {
     const Record record = run(scenario_of(equivocation));
     EXPECT_EQ(record.traitors, std::vector<std::uint16_t>{0});
     EXPECT_EQ(events_of(record, Event::Kind::inject), 1U);
@@ -216,7 +216,7 @@ heal = true
     EXPECT_EQ(plan->step_of.size(), plan->scenario.plan.size());
 }
 
-TEST(SimRunnerTest, what_needs_real_processes_is_refused_with_a_reason) {
+TEST(SimRunnerTest, a_step_that_needs_real_processes_is_rejected_with_a_reason) {
     const auto plan = plan_for_simulator(scenario_of(R"(
 [[step]]
 at = 1.0
@@ -266,7 +266,7 @@ TEST(SimRunnerTest, healing_the_network_keeps_the_geographic_delays) {
     EXPECT_GE(judge(scenario, run(scenario)).during.p50_ms, 80);
 }
 
-TEST(SimRunnerTest, a_slow_primary_delays_by_its_configured_share) {
+TEST(SimRunnerTest, a_slow_primary_delays_by_the_configured_fraction_of_the_timeout) {
     const auto slowest_ms = [](const std::string& share) {
         const Scenario scenario = scenario_of("[[step]]\nat = 1\nfault = '0 byzantine slow-primary=" + share + "'\n");
         return judge(scenario, run(scenario)).during.p99_ms;
@@ -275,7 +275,7 @@ TEST(SimRunnerTest, a_slow_primary_delays_by_its_configured_share) {
     EXPECT_GT(slowest_ms("0.6"), 240);
 }
 
-TEST(SimRunnerTest, two_twins_among_four_make_honest_replicas_disagree_and_one_does_not) {
+TEST(SimRunnerTest, two_cloned_replicas_of_four_break_agreement_but_one_does_not) {
     const auto agreement = [](const std::string& twins, const std::string& split) {
         const std::string text =
             "title = 't'\nparagraph = 'p'\nrunners = ['sim']\nexpect.beyond_model = true\n"
@@ -288,14 +288,14 @@ TEST(SimRunnerTest, two_twins_among_four_make_honest_replicas_disagree_and_one_d
     EXPECT_EQ(agreement("[0, 1]", "0,1,2 | 0',1',3"), false);
 }
 
-TEST(SweepTest, quartiles_lie_between_the_values) {
+TEST(SweepTest, quartiles_are_interpolated_between_samples) {
     const Spread spread = spread_of({40, 10, 30, 20}).value();
     EXPECT_EQ(std::tuple(spread.min, spread.q1, spread.median, spread.q3, spread.max),
               std::tuple(10, 17.5, 25, 32.5, 40));
     EXPECT_FALSE(spread_of({}));
 }
 
-TEST(SweepTest, labels_stay_text_in_the_csv_and_the_plot) {
+TEST(SweepTest, labels_are_escaped_in_csv_html_and_svg) {
     Sweep sweep{"s", "<b>", "@path", 1, 1, false, {{"=1+1<b>", std::vector<SweepPoint>(1)}}};
     sweep.series.front().points.front().value = "-5";
     EXPECT_NE(sweep_csv(sweep).find("\n'=1+1<b>,'@path,-5,0,0,"), std::string::npos);

@@ -131,7 +131,7 @@ TEST(Depositions, a_view_change_names_the_timeout_that_the_replicas_report) {
     EXPECT_EQ(cause_of(run, 8), Deposition::Cause::progress) << "it had named that one before";
 }
 
-TEST(Depositions, slightly_later_evidence_is_the_cause_unless_a_timeout_is_reported) {
+TEST(Depositions, a_view_change_is_attributed_to_slightly_later_evidence_unless_a_timeout_is_reported) {
     lab::Run run = equivocating_primary();
     run.record.evidence[0].at_s = 2.9;
     EXPECT_EQ(cause_of(run, 8), Deposition::Cause::proof);

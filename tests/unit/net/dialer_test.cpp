@@ -138,7 +138,7 @@ TEST_F(DialerTest, local_hosts_are_looked_up_in_parallel_and_a_slow_one_is_await
     EXPECT_THAT(found.failures, ElementsAre("no such name"));
 }
 
-TEST_F(DialerTest, a_silent_local_host_is_reported_unless_another_host_decides) {
+TEST_F(DialerTest, the_local_host_check_reports_a_dns_timeout_unless_another_host_settles_the_result) {
     names_->silence("a");
     const LocalHosts found = find_local_hosts({"127.0.0.1", "a"}, LookUntil::all_are_known, resolver_, 1ms);
     EXPECT_THAT(found.local, ElementsAre("127.0.0.1"));

@@ -94,7 +94,7 @@ TEST_F(AuditEntries, keys_are_escaped_so_that_they_cannot_forge_a_field) {
                 ElementsAre(R"(-"In0KeyJldmVudCI6")", R"("\"}{\\"-)", R"("M\u00fc\u2028"-)", R"(-"/w==")"));
 }
 
-TEST_F(AuditEntries, name_a_client_that_came_and_went_within_the_block) {
+TEST_F(AuditEntries, name_a_client_that_was_added_and_removed_within_one_block) {
     execute(1, kvstore::ClientAdd{"brief", key_of(3)});
     put(3, "k");
     execute(3, kvstore::RightGrant{"alice", {}, kvstore::right_read});

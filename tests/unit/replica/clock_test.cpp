@@ -56,7 +56,7 @@ TEST(SlewedClockTest, a_step_of_an_hour_forward_does_not_jump_it) {
     EXPECT_EQ(clock.now_ms() - before, 1'020U);
 }
 
-TEST(SlewedClockTest, reaches_the_wall_clock_in_the_end) {
+TEST(SlewedClockTest, converges_to_the_wall_clock_after_a_small_step) {
     Fake fake;
     SlewedClock clock(fake.source());
     fake.wall += 100'000;
@@ -240,7 +240,7 @@ TEST(SlewedClockTest, steps_to_the_wall_clock_in_either_direction) {
     EXPECT_EQ(clock.now_us(), static_cast<std::uint64_t>(fake.wall));
 }
 
-TEST(SlewedClockTest, reads_the_machines_clocks) {
+TEST(SlewedClockTest, returns_a_plausible_monotonic_time_from_the_real_system_clocks) {
     SlewedClock clock(machine_clocks());
     const std::uint64_t first = clock.now_ms();
     EXPECT_GT(first, 1'600'000'000'000U);

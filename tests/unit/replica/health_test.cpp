@@ -32,7 +32,7 @@ Report well() {
     return report;
 }
 
-TEST(HealthOnSlowNetwork, a_quorum_of_distant_or_narrow_connections_delays_the_report_but_one_does_not) {
+TEST(HealthOnSlowNetwork, the_stall_threshold_grows_only_if_the_quorum_needs_a_slow_connection) {
     for (const bool is_narrow : {false, true}) {
         consensus::PeerSuspicion slow;
         slow.round_trip_ms = is_narrow ? 1.0 : 1'000.0;
@@ -181,7 +181,7 @@ TEST(Health, a_replica_that_works_with_the_others_is_healthy) {
     EXPECT_EQ(spare_replicas(well()), 1U);
 }
 
-TEST(Health, a_peer_with_clock_skew_does_not_count_as_a_spare_replica) {
+TEST(Health, a_peer_with_clock_skew_does_not_count_toward_the_remaining_fault_tolerance) {
     Report report = well();
     report.clock.peers.resize(4);
     report.clock.peers[0] = PeerClock{.is_apart = true};
@@ -236,7 +236,7 @@ TEST(Health, a_replica_whose_log_has_no_disk_space_does_not_participate) {
     EXPECT_THAT(reasons[0].remedy, HasSubstr("quota"));
 }
 
-TEST(Health, a_hung_disk_is_the_remedy_of_every_problem_that_it_causes) {
+TEST(Health, every_problem_caused_by_a_hung_disk_warns_that_a_restart_does_not_help) {
     Report report = well();
     report.long_disk_call = {DiskCall::Target::consensus_log, 25'000, true};
     report.executes = false;
@@ -249,7 +249,7 @@ TEST(Health, a_hung_disk_is_the_remedy_of_every_problem_that_it_causes) {
     }
 }
 
-TEST(Health, recovery_is_promised_only_while_a_quorum_of_the_others_participates) {
+TEST(Health, the_advice_promises_no_automatic_recovery_without_a_quorum_of_peers) {
     Report report = well();
     report.core.amnesiac = true;
     report.core.state_lost = "corrupt";
@@ -262,7 +262,7 @@ TEST(Health, recovery_is_promised_only_while_a_quorum_of_the_others_participates
     }
 }
 
-TEST(Health, too_many_empty_data_directories_point_to_the_volumes_or_a_restore) {
+TEST(Health, advises_mounting_the_volumes_when_too_many_replicas_have_lost_their_data) {
     Report report = well();
     report.peers.apart_ms = 7'500;
     report.peers.words[0].amnesiac = true;
@@ -321,7 +321,7 @@ TEST(Health, a_quorum_lost_to_differing_settings_names_the_cluster_file_as_remed
     EXPECT_FALSE(is_healthy(report));
 }
 
-TEST(Health, works_with_is_null_right_after_startup) {
+TEST(Health, the_status_list_of_working_peers_is_null_right_after_startup) {
     Report report = well();
     report.peers.circle = 0;
     report.peers.apart_ms = 100;

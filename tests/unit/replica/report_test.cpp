@@ -183,7 +183,7 @@ TEST(ReportTest, a_replica_whose_disk_is_full_is_not_healthy) {
     EXPECT_EQ(nlohmann::json::parse(health_json(report))["status"], "unhealthy");
 }
 
-TEST(ReportTest, a_replica_that_recovers_says_so_and_is_not_healthy) {
+TEST(ReportTest, a_recovering_replica_reports_its_role_and_progress_and_is_unhealthy) {
     Report report = healthy();
     report.core.stable_checkpoint = consensus::Height(640);
     report.core.state_lost = "a record does not match its seal";

@@ -44,7 +44,7 @@ std::vector<double> time_shares(const std::vector<std::pair<Principal, CpuTime>>
     return shares;
 }
 
-TEST(FairQueueTest, time_is_divided_by_kind_then_by_party_and_then_by_key) {
+TEST(FairQueueTest, cpu_time_is_split_between_peers_and_clients_then_by_organization_then_by_key) {
     std::vector<std::pair<Principal, CpuTime>> flows{{Principal::member(consensus::ReplicaIndex(1)), 50us},
                                                      {key_in("a", 0), 100us}};
     for (std::uint8_t key = 1; key <= 25; ++key) {
@@ -56,7 +56,7 @@ TEST(FairQueueTest, time_is_divided_by_kind_then_by_party_and_then_by_key) {
     EXPECT_NEAR(shares[2], 0.01, 0.002);
 }
 
-TEST(FairQueueTest, a_principal_keeps_its_debt_when_its_queue_runs_empty_and_saves_nothing_up) {
+TEST(FairQueueTest, an_idle_client_keeps_its_cpu_debt_and_accumulates_no_credit) {
     FairQueue<char> queue;
     const Flow heavy{key_in("d", 1)}, light{key_in("a", 2)};
     const auto serve = [&](CpuTime cost) {
@@ -82,7 +82,7 @@ TEST(FairQueueTest, a_principal_keeps_its_debt_when_its_queue_runs_empty_and_sav
 }
 
 // The verifier takes new values between pop() and charge().
-TEST(FairQueueTest, cheap_values_that_arrive_during_the_turns_of_another_principal_earn_no_lasting_credit) {
+TEST(FairQueueTest, many_cheap_tasks_earn_a_client_no_lasting_priority_over_another) {
     FairQueue<char> queue;
     const Flow busy{key_in("a", 1)}, flooder{key_in("d", 2)};
     for (int i = 0; i < 1'000; ++i) {
@@ -101,7 +101,7 @@ TEST(FairQueueTest, cheap_values_that_arrive_during_the_turns_of_another_princip
     EXPECT_LE(overtaken, 22);
 }
 
-TEST(FairQueueTest, every_value_leaves_once_in_the_order_of_its_flow_and_never_from_a_blocked_lane) {
+TEST(FairQueueTest, every_item_is_dequeued_once_in_per_flow_order_and_never_while_blocked) {
     std::mt19937 random(45);
     FairQueue<int> queue;
     std::map<std::tuple<int, int, int>, std::deque<int>> model;
@@ -137,7 +137,7 @@ TEST(FairQueueTest, every_value_leaves_once_in_the_order_of_its_flow_and_never_f
     }
 }
 
-TEST(CpuLimitsTest, a_client_is_limited_only_beside_a_rival_and_never_below_that_rival) {
+TEST(CpuLimitsTest, a_client_is_limited_only_under_competition_and_never_below_its_competitors_usage) {
     const RecentUse flood{Kind::client, 0.9, 5'000}, poll{Kind::client, 0.001, 2};
     EXPECT_EQ(cpu_limits({flood, poll, {Kind::member, 0.01, 500}})[0], std::nullopt);
     EXPECT_EQ(cpu_limits({flood, {Kind::client, 0.01, 200}})[0], cpu_limit_min);
@@ -157,7 +157,7 @@ TEST(CpuLimitsTest, faulty_members_and_clients_cannot_get_a_correct_member_limit
     EXPECT_GT(cpu_limits({flood, flood, flood, correct, correct, correct})[0], flood.cores) << "f+1 are not all faulty";
 }
 
-TEST(CpuLimitsTest, a_single_caller_whose_requests_a_flood_delays_is_still_a_rival) {
+TEST(CpuLimitsTest, a_flooding_client_is_limited_even_if_its_only_competitor_sends_few_requests) {
     EXPECT_EQ(cpu_limits({{Kind::client, 0.9, 5'000}, {Kind::client, 0.001, 20}})[0], cpu_limit_min);
     EXPECT_EQ(cpu_limits({{Kind::member, 0.9, 5'000}, {Kind::member, 0.001, 20}})[0], std::nullopt) << "an idle member";
 }
@@ -181,7 +181,7 @@ bool execute(PendingWrites& pending, std::uint64_t seq) {
     return pending.executed({}, {}, consensus::Seq(seq), envelope_number(seq).digest);
 }
 
-TEST(PendingWritesTest, the_bytes_of_a_write_count_only_beside_a_rival) {
+TEST(PendingWritesTest, the_estimated_cost_of_a_write_includes_its_size_only_while_clients_compete) {
     Account account(std::make_shared<Usage>());
     EXPECT_EQ(estimated_write(account, 256, 1'000'000), 256 * operation_cost);
     account.has_rivals = true;
@@ -189,7 +189,7 @@ TEST(PendingWritesTest, the_bytes_of_a_write_count_only_beside_a_rival) {
     EXPECT_EQ(estimated_write(account, 1, 1'000), operation_cost);
 }
 
-TEST(PendingWritesTest, an_envelope_counts_until_it_is_executed_or_a_second_has_passed) {
+TEST(PendingWritesTest, a_write_counts_as_pending_until_it_is_executed_or_a_second_has_passed) {
     const Payer payer{key_in("d", 1), std::make_shared<Account>(std::make_shared<Usage>())};
     PendingWrites pending;
     const PendingWrites::Clock::time_point start;
@@ -204,7 +204,7 @@ TEST(PendingWritesTest, an_envelope_counts_until_it_is_executed_or_a_second_has_
     EXPECT_EQ(payer.account->own.inputs, 0U);
 }
 
-TEST(PendingWritesTest, a_party_has_as_many_scans_pending_as_their_recent_cost_allows) {
+TEST(PendingWritesTest, a_clients_limit_of_pending_scans_shrinks_as_their_recent_cost_grows) {
     const Payer payer{key_in("d", 1), std::make_shared<Account>(std::make_shared<Usage>())};
     PendingWrites pending;
     std::uint64_t first = 0, next = 0;
@@ -226,7 +226,7 @@ TEST(PendingWritesTest, a_party_has_as_many_scans_pending_as_their_recent_cost_a
     EXPECT_EQ(payer.account->pending_scans, CpuTime());
 }
 
-TEST(PendingWritesTest, another_envelope_does_not_release_a_repeated_scan) {
+TEST(PendingWritesTest, a_scan_stays_charged_to_its_client_when_a_different_request_is_executed) {
     const Payer payer{key_in("d", 1), std::make_shared<Account>(std::make_shared<Usage>())};
     PendingWrites pending;
     ASSERT_TRUE(pending.add(envelope_number(1), payer, CpuTime(), true));
@@ -241,7 +241,7 @@ TEST(PendingWritesTest, another_envelope_does_not_release_a_repeated_scan) {
     EXPECT_TRUE(pending.empty());
 }
 
-TEST(PendingWritesTest, a_party_with_rivals_rests_after_long_scans) {
+TEST(PendingWritesTest, new_scans_are_refused_for_a_while_after_long_scans_if_other_clients_compete) {
     const Payer payer{key_in("d", 1), std::make_shared<Account>(std::make_shared<Usage>())};
     Account& account = *payer.account;
     const PendingWrites::Clock::time_point start = PendingWrites::Clock::now();
@@ -289,7 +289,7 @@ class SchedulerTest : public test::LoopTest {
     Scheduler scheduler_{loop_, hooks()};
 };
 
-TEST_F(SchedulerTest, a_party_above_its_share_gets_its_results_but_brings_no_input) {
+TEST_F(SchedulerTest, an_organization_over_its_queue_quota_gets_results_but_its_input_is_paused) {
     const Payer first = scheduler_.payer(key_in("d", 1)), second = scheduler_.payer(key_in("d", 2));
     auto queued = std::make_shared<Charge>(first, limits::party_input_bytes_max, CpuTime());
     std::string ran;
@@ -303,7 +303,7 @@ TEST_F(SchedulerTest, a_party_above_its_share_gets_its_results_but_brings_no_inp
     EXPECT_TRUE(until([&] { return ran.back() == 'i'; }));
 }
 
-TEST_F(SchedulerTest, later_work_ends_the_slice_and_does_not_hold_up_the_results_of_its_key) {
+TEST_F(SchedulerTest, a_task_with_deferred_cost_ends_the_time_slice_and_does_not_block_results) {
     std::string ran;
     SchedulerHooks marks_slices;
     marks_slices.after_slice = [&](bool) { ran += '|'; };
@@ -319,7 +319,7 @@ TEST_F(SchedulerTest, later_work_ends_the_slice_and_does_not_hold_up_the_results
     EXPECT_EQ(ran.find("ww"), std::string::npos);
 }
 
-TEST_F(SchedulerTest, connections_of_one_key_take_turns_even_if_each_input_uses_up_the_share) {
+TEST_F(SchedulerTest, connections_of_one_client_alternate_even_if_each_input_fills_its_queue_quota) {
     const Payer payer = scheduler_.payer(key_in("d", 1));
     ChargePtr queued;
     std::string ran;
@@ -382,7 +382,7 @@ TEST_F(SchedulerTest, a_flood_is_limited_only_while_the_host_is_short_of_cpu) {
     EXPECT_TRUE(until([&] { return turns > before; }));
 }
 
-TEST_F(SchedulerTest, a_loop_that_runs_far_longer_than_it_waits_can_still_be_short_of_cpu) {
+TEST_F(SchedulerTest, a_flood_is_limited_when_the_event_loop_waits_for_a_cpu_a_fifth_of_the_time) {
     const Payer flooder = scheduler_.payer(key_in("d", 1)), rival = scheduler_.payer(key_in("a", 2));
     const Payer peer = scheduler_.payer(Principal::member(consensus::ReplicaIndex(1)));
     std::function<void()> run = [&] {
@@ -396,7 +396,7 @@ TEST_F(SchedulerTest, a_loop_that_runs_far_longer_than_it_waits_can_still_be_sho
     EXPECT_TRUE(until([&] { return flooder.account->cpu_limit.has_value(); }));
 }
 
-TEST_F(SchedulerTest, a_limit_ends_when_the_rival_stops_however_busy_that_was) {
+TEST_F(SchedulerTest, a_cpu_limit_is_lifted_soon_after_a_very_busy_competing_client_stops) {
     const Payer loader = scheduler_.payer(key_in("d", 1)), rival = scheduler_.payer(key_in("a", 2));
     const Payer peer = scheduler_.payer(Principal::member(consensus::ReplicaIndex(1)));
     std::uint64_t requests = 1'000'000'000'000;
@@ -416,7 +416,7 @@ TEST_F(SchedulerTest, a_limit_ends_when_the_rival_stops_however_busy_that_was) {
     EXPECT_LE(limited_reviews, 8);
 }
 
-TEST_F(SchedulerTest, only_a_client_of_another_party_is_a_rival_for_long_work) {
+TEST_F(SchedulerTest, only_active_clients_of_other_organizations_count_as_competing_for_cpu) {
     const Payer loader = scheduler_.payer(key_in("d", 1)), rival = scheduler_.payer(key_in("a", 2));
     const Payer peer = scheduler_.payer(Principal::member(consensus::ReplicaIndex(1)));
     std::uint64_t requests = 0;
@@ -437,7 +437,7 @@ TEST_F(SchedulerTest, only_a_client_of_another_party_is_a_rival_for_long_work) {
     EXPECT_TRUE(until([&] { return scheduler_.contention() > 1.9; }));
 }
 
-TEST_F(SchedulerTest, the_account_of_a_party_that_disconnects_after_a_long_read_is_kept_while_its_reads_give_way) {
+TEST_F(SchedulerTest, a_disconnected_clients_cpu_account_is_kept_while_its_reads_are_deprioritized) {
     const Payer peer = scheduler_.payer(Principal::member(consensus::ReplicaIndex(1)));
     std::function<void()> run = [&] { scheduler_.post_input(peer, run); };
     run();
@@ -448,7 +448,7 @@ TEST_F(SchedulerTest, the_account_of_a_party_that_disconnects_after_a_long_read_
     EXPECT_GE(Scheduler::Clock::now() - began, 300ms);
 }
 
-TEST_F(SchedulerTest, limits_are_raised_step_by_step_after_a_shortage) {
+TEST_F(SchedulerTest, cpu_limits_are_raised_gradually_after_a_cpu_shortage) {
     const Payer flooder = scheduler_.payer(key_in("d", 1)), rival = scheduler_.payer(key_in("a", 2));
     std::set<double> limits;
     std::function<void()> compete = [&] {
@@ -468,7 +468,7 @@ TEST_F(SchedulerTest, limits_are_raised_step_by_step_after_a_shortage) {
     EXPECT_GE(limits.size(), 3U);
 }
 
-TEST_F(SchedulerTest, a_client_that_moves_from_one_backup_replica_to_the_next_gets_only_the_first_ones_relays_limited) {
+TEST_F(SchedulerTest, a_cpu_limit_on_requests_relayed_by_one_backup_does_not_spread_to_the_next) {
     const consensus::ReplicaIndex index(1);
     const Payer peer = scheduler_.payer(Principal::member(index));
     const Payer first = scheduler_.payer(relays_of(index)), second = scheduler_.payer(relays_of(index.next()));
@@ -487,7 +487,7 @@ TEST_F(SchedulerTest, a_client_that_moves_from_one_backup_replica_to_the_next_ge
     EXPECT_EQ(peer.account->cpu_limit, std::nullopt) << "relays are no rival of a member";
 }
 
-TEST_F(SchedulerTest, relays_that_are_held_back_do_not_hold_up_their_peer_and_are_bounded) {
+TEST_F(SchedulerTest, throttled_relayed_requests_are_bounded_and_do_not_block_the_peers_votes) {
     const consensus::ReplicaIndex index(1);
     const Payer peer = scheduler_.payer(Principal::member(index));
     auto queued = std::make_shared<Charge>(scheduler_.payer(relays_of(index)), limits::party_input_bytes_max, 0ns);
@@ -553,7 +553,7 @@ class AwaitedRequestsTest : public ::testing::Test {
     AwaitedRequests::Clock::time_point now_;
 };
 
-TEST_F(AwaitedRequestsTest, a_batch_waits_only_for_the_requests_that_arrived_before_its_end) {
+TEST_F(AwaitedRequestsTest, a_batch_does_not_wait_for_requests_that_arrive_after_its_wait_began) {
     EXPECT_FALSE(awaited_.wait_until(now_));
     another_party_is_served();
     ChargePtr early = arrives();
@@ -573,12 +573,12 @@ TEST_F(AwaitedRequestsTest, a_request_delays_one_batch_and_only_until_the_deadli
     EXPECT_FALSE(awaited_.wait_until(*deadline));
 }
 
-TEST_F(AwaitedRequestsTest, one_party_alone_is_not_awaited) {
+TEST_F(AwaitedRequestsTest, a_batch_does_not_wait_for_requests_if_only_one_client_is_active) {
     const ChargePtr first = arrives(), second = arrives();
     EXPECT_FALSE(awaited_.wait_until(now_));
 }
 
-TEST_F(AwaitedRequestsTest, long_requests_and_backlogs_are_not_awaited) {
+TEST_F(AwaitedRequestsTest, a_batch_does_not_wait_for_large_requests_or_backlogged_clients) {
     another_party_is_served();
     const ChargePtr long_one = arrives(AwaitedRequests::request_bytes_max + 1);
     const Charge backlog(payer_, 0, CpuTime(), AwaitedRequests::party_inputs_max);

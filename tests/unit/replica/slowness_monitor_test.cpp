@@ -83,7 +83,7 @@ TEST(LongDiskCalls, a_call_is_reported_while_it_is_pending_and_for_ten_seconds_a
     EXPECT_FALSE(run_until(milliseconds(11'500), {}));
 }
 
-TEST(LongDiskCalls, files_other_than_the_log_may_take_five_seconds) {
+TEST(LongDiskCalls, a_call_on_a_file_other_than_the_log_is_reported_only_after_five_seconds) {
     LongDiskCalls calls;
     for (milliseconds age(0); age <= seconds(5); age += milliseconds(250)) {
         calls.look({{DiskCall::Target::data, start}}, start + age);
@@ -98,7 +98,7 @@ TEST(LongDiskCalls, a_pause_of_the_process_is_not_blamed_on_the_disk) {
     EXPECT_FALSE(calls.worst());
 }
 
-TEST(DiskCall, only_the_outermost_call_of_a_thread_is_pending) {
+TEST(DiskCall, nested_disk_calls_are_tracked_as_only_the_outermost_call) {
     {
         const DiskCall outer(DiskCall::Target::consensus_log);
         const DiskCall inner;

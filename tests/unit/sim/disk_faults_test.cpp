@@ -85,14 +85,14 @@ TEST_P(DiskFaultsTest, a_replica_that_lost_its_disk_signs_nothing_until_it_has_r
     EXPECT_EQ(result.numbers.amnesias, 1U);
 }
 
-TEST_P(DiskFaultsTest, a_disk_that_is_lost_late_is_recovered_by_state_transfer) {
+TEST_P(DiskFaultsTest, a_replica_that_loses_its_disk_late_in_a_run_recovers_by_state_transfer) {
     const RunResult result = run(
         long_and_quiet(), {order(3'500 * ms, Kind::lose_disk, 2, DiskPart::all), order(3'600 * ms, Kind::start, 2)});
     EXPECT_EQ(result.numbers.amnesias, 1U);
     EXPECT_GE(result.numbers.installs, 1U);
 }
 
-TEST_P(DiskFaultsTest, the_first_primary_may_lose_its_disk_too) {
+TEST_P(DiskFaultsTest, the_first_primary_recovers_from_a_lost_disk) {
     const RunResult result =
         run(quiet(), {order(1 * second, Kind::lose_disk, 0, DiskPart::all), order(1'100 * ms, Kind::start, 0)});
     EXPECT_EQ(result.numbers.amnesias, 1U);
@@ -111,14 +111,14 @@ TEST_P(DiskFaultsTest, a_lost_state_is_rebuilt_from_the_log_without_losing_votes
     EXPECT_EQ(result.numbers.installs, 0U);
 }
 
-TEST_P(DiskFaultsTest, a_state_lost_late_is_fetched) {
+TEST_P(DiskFaultsTest, a_replica_that_loses_only_its_state_store_late_in_a_run_recovers_by_state_transfer) {
     const RunResult result = run(
         long_and_quiet(), {order(3'500 * ms, Kind::lose_disk, 1, DiskPart::state), order(3'600 * ms, Kind::start, 1)});
     EXPECT_EQ(result.numbers.amnesias, 0U);
     EXPECT_GE(result.numbers.installs, 1U);
 }
 
-TEST_P(DiskFaultsTest, two_of_seven_lose_everything_at_once) {
+TEST_P(DiskFaultsTest, two_of_seven_replicas_recover_from_simultaneous_disk_losses) {
     const RunResult result = run(quiet(7), {order(1 * second, Kind::lose_disk, 0, DiskPart::all),
                                             order(1 * second, Kind::lose_disk, 3, DiskPart::all),
                                             order(1'100 * ms, Kind::start, 0), order(1'150 * ms, Kind::start, 3)});
@@ -141,7 +141,7 @@ TEST_P(DiskFaultsTest, state_corruption_is_detected_and_repaired) {
     EXPECT_EQ(result.numbers.amnesias, 0U);
 }
 
-TEST_P(DiskFaultsTest, log_corruption_is_detected_at_the_next_start) {
+TEST_P(DiskFaultsTest, a_restart_with_a_corrupt_log_violates_no_invariant) {
     std::vector<PlannedFault> plan;
     for (std::uint64_t i = 0; i < 12; ++i) {
         plan.push_back(rot((1'000 + i) * ms, DiskPart::log, i % 2 == 1));
@@ -193,7 +193,7 @@ TEST_P(DiskFaultsTest, a_state_that_was_found_corrupt_is_not_trusted_after_a_res
     EXPECT_EQ(result.numbers.amnesias, 0U);
 }
 
-TEST_P(DiskFaultsTest, a_disk_that_fails_one_operation_in_ten_costs_nothing_but_restarts) {
+TEST_P(DiskFaultsTest, a_disk_that_fails_one_operation_in_ten_causes_restarts_but_violates_no_invariant) {
     const RunResult result = run(quiet(), {{200 * ms, SimFault{SimFault::Kind::bad_disk, 1, 0, trouble_all, 100'000}}});
     EXPECT_GE(result.numbers.crashes, 1U);
 }

@@ -26,7 +26,7 @@ TEST(ErasureSwarm, replicas_recover_from_extra_checkpoints) {
 }
 
 // A swarm is evidence only for the decisions of StateDriver, StateUpkeep and StateSupervisor that its seeds reach.
-TEST(ErasureSwarm, seeds_reach_every_decision_about_the_state) {
+TEST(ErasureSwarm, random_runs_cover_every_flush_repair_and_install_path_of_the_state_store) {
     crypto::initialize();
     std::set<std::string> missing{"flush-synced", "flush-lazy", "awaits-flush", "overlay-full", "flush-waits",
                                   "thaw",         "root",       "reclaim",      "install",      "repair-in-place",

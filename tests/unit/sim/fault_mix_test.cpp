@@ -69,7 +69,7 @@ TEST_F(FaultMixTest, every_behavior_is_generated) {
     }
 }
 
-TEST_F(FaultMixTest, a_lonely_traitor_has_nobody_to_collude_with) {
+TEST_F(FaultMixTest, no_collusion_fault_is_generated_for_a_single_byzantine_replica) {
     Random random(1);
     for (int i = 0; i < 2'000; ++i) {
         EXPECT_FALSE(has(random_fault(random, 4, 0, {0}), faults::Special::needs_keys));

@@ -75,7 +75,7 @@ TEST_F(GeographyNetworkTest, a_connection_gets_the_share_of_the_downlink_that_an
     EXPECT_NEAR(arrival_ms_.at("free"), 50 + megabyte_ms / 0.8, 5);
 }
 
-TEST_F(GeographyNetworkTest, control_waits_for_one_fragment_and_bulk_gets_a_share) {
+TEST_F(GeographyNetworkTest, control_messages_wait_for_only_one_fragment_and_bulk_traffic_is_not_starved) {
     send("first", 0, 1, {megabyte, SendClass::proposal});
     send("second", 0, 1, {100, SendClass::proposal});
     send("blocks", 0, 1, {megabyte / 10, SendClass::bulk});
@@ -86,7 +86,7 @@ TEST_F(GeographyNetworkTest, control_waits_for_one_fragment_and_bulk_gets_a_shar
     EXPECT_GT(arrival_ms_.at("second"), arrival_ms_.at("first"));
 }
 
-TEST_F(GeographyNetworkTest, a_held_proposal_frees_its_share_and_lets_other_classes_pass) {
+TEST_F(GeographyNetworkTest, a_paused_proposal_frees_its_bandwidth_and_does_not_block_other_traffic_classes) {
     send("held", 0, 1, {megabyte, SendClass::proposal});
     send("free", 0, 2, {megabyte, SendClass::proposal});
     network_.limit_proposals(0, 1, 0);
@@ -114,7 +114,7 @@ TEST_F(GeographyNetworkTest, the_receiver_can_measure_the_rate_of_a_large_messag
     EXPECT_EQ(bytes * second / elapsed, 100'000U);
 }
 
-TEST_F(GeographyNetworkTest, a_relay_is_recognized_while_it_is_leaving) {
+TEST_F(GeographyNetworkTest, a_relayed_message_is_reported_as_being_sent_only_until_its_transfer_ends) {
     const auto relay = [](std::uint8_t content) {
         return Payload{megabyte, SendClass::relay, {}, std::make_shared<const Bytes>(megabyte, content)};
     };
@@ -134,7 +134,7 @@ TEST_F(GeographyNetworkTest, a_closed_connection_frees_its_share) {
     EXPECT_NEAR(arrival_ms_.at("other"), 50 + megabyte_ms, 5);
 }
 
-TEST(PerformanceTest, finds_the_worst_window_wherever_it_begins) {
+TEST(PerformanceTest, reports_the_lowest_throughput_over_a_sliding_window_and_the_longest_gap) {
     std::vector<Completion> completions;
     for (TimeUs at = 100 * ms; at <= 20 * second; at += 100 * ms) {
         if (at <= 8 * second || at > 12 * second) {
@@ -148,7 +148,7 @@ TEST(PerformanceTest, finds_the_worst_window_wherever_it_begins) {
     EXPECT_EQ(performance.median_us, 7 * ms);
 }
 
-TEST(TrafficCheckerTest, allows_one_copy_per_replica_but_not_a_retry_to_all) {
+TEST(TrafficCheckerTest, accepts_one_copy_of_a_request_per_replica_and_reports_a_resend_to_all_replicas) {
     const Bytes content(1'000'000);
     wire::Submit submit;
     submit.envelope.count = 1;
@@ -201,7 +201,7 @@ TEST_F(GeographyTest, only_a_clearly_more_distant_primary_may_be_replaced) {
     EXPECT_THAT(replaced("far"), testing::ElementsAre(3));
 }
 
-TEST_F(GeographyTest, some_seeds_draw_a_supported_geography_and_the_others_keep_their_scenario) {
+TEST_F(GeographyTest, some_seeds_get_a_supported_wan_topology_and_all_other_scenarios_are_unchanged) {
     Mix some;
     some.geography = Mix::geography_some;
     std::size_t drawn = 0, large = 0;
@@ -221,7 +221,7 @@ TEST_F(GeographyTest, some_seeds_draw_a_supported_geography_and_the_others_keep_
     EXPECT_GT(large, drawn / 2);
 }
 
-TEST_F(GeographyTest, a_measurement_is_replayed_by_its_command_and_rejects_bad_options) {
+TEST_F(GeographyTest, a_load_run_prints_its_replay_command_and_rejects_invalid_options) {
     Reduction run = measurement("world", 120);
     run.mix.load.fault = "censor=client:c0 reorder";
     EXPECT_TRUE(check_mix(run.mix).has_value());
@@ -235,7 +235,7 @@ TEST_F(GeographyTest, a_measurement_is_replayed_by_its_command_and_rejects_bad_o
     EXPECT_THAT(check_mix(measurement("mars", 2).mix).error().message, HasSubstr("world, far, lan"));
 }
 
-TEST_F(GeographyTest, a_measurement_gives_its_fault_to_several_replicas) {
+TEST_F(GeographyTest, a_load_run_injects_its_fault_into_the_requested_number_of_replicas) {
     Reduction run = measurement("80ms", 5);
     run.mix.load.replicas = 7;
     run.mix.load.fault = "censor=client:c0";
@@ -247,7 +247,7 @@ TEST_F(GeographyTest, a_measurement_gives_its_fault_to_several_replicas) {
     EXPECT_THAT(check_mix(run.mix).error().message, HasSubstr("--faulty-count must be from 1 to 1"));
 }
 
-TEST_F(GeographyTest, a_large_value_on_a_narrow_line_breaks_an_invariant_only_if_a_rule_is_missing) {
+TEST_F(GeographyTest, a_large_write_at_low_bandwidth_passes_and_fails_if_wan_safeguards_are_disabled) {
     Reduction run = measurement("80ms", 6);
     run.mix.mbit = 20;
     run.mix.large_bytes = 1'000'000;
@@ -261,7 +261,7 @@ TEST_F(GeographyTest, a_large_value_on_a_narrow_line_breaks_an_invariant_only_if
     EXPECT_THAT(run_scenario(run.apply(1)).failure, HasSubstr("TRAFFIC"));
 }
 
-TEST_F(GeographyTest, a_replica_that_poses_as_recovering_cannot_keep_a_large_write_out) {
+TEST_F(GeographyTest, a_replica_that_fakes_recovery_cannot_starve_a_large_write) {
     Reduction run = measurement("80ms", 33);
     run.mix.mbit = 10;
     run.mix.large_bytes = 1'500'000;
@@ -280,7 +280,7 @@ TEST_F(GeographyTest, a_replica_that_poses_as_recovering_cannot_keep_a_large_wri
     EXPECT_THAT(outcome().failure, HasSubstr("LIVENESS: a request of client 1 has been pending"));
 }
 
-TEST_F(GeographyTest, serving_a_quorum_first_shortens_the_pause_and_sends_no_block_twice) {
+TEST_F(GeographyTest, sending_a_large_block_to_a_quorum_first_shortens_the_stall_without_extra_traffic) {
     for (const char* fault : {"", "silent"}) {
         Reduction run = measurement("80ms", 6);
         run.mix.mbit = 20;
@@ -298,7 +298,7 @@ TEST_F(GeographyTest, serving_a_quorum_first_shortens_the_pause_and_sends_no_blo
 
 // The primary delays each proposal by 100 ms, too little for any timeout. Backup replicas can time only the envelopes
 // that they receive, and one in 64 is too few unless they ask the client for more copies.
-TEST_F(GeographyTest, a_slow_primary_stays_unless_backup_replicas_ask_for_copies) {
+TEST_F(GeographyTest, a_slightly_slow_primary_is_replaced_only_if_backups_ask_clients_for_request_copies) {
     Reduction run = measurement("lan", 10);
     run.mix.load.pause_ms = 20;
     run.mix.load.fault = "slow-primary=0.25";
@@ -335,7 +335,7 @@ TEST_F(GeographyTest, seeds_that_once_replaced_a_correct_primary_or_sent_blocks_
     }
 }
 
-TEST_F(GeographyTest, a_write_takes_as_long_as_the_distances_require) {
+TEST_F(GeographyTest, median_write_latency_is_two_network_round_trips) {
     const RunResult result = run_scenario(measurement("80ms", 2).apply(1));
     EXPECT_TRUE(result.passed) << result.failure;
     EXPECT_NEAR(static_cast<double>(result.numbers.performance.median_us), 160'000, 5'000);

@@ -11,7 +11,7 @@
 namespace loyal::sim {
 namespace {
 
-TEST(OperationSourceTest, draws_valid_operations_of_every_kind_and_of_old_and_new_rules) {
+TEST(OperationSourceTest, generates_valid_operations_of_every_kind_for_old_and_new_feature_versions) {
     crypto::initialize();
     Random random(1);
     std::set<std::size_t> kinds;

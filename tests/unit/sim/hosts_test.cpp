@@ -27,7 +27,7 @@ void PrintTo(const HostRule& rule, std::ostream* out) {
 class HostRules : public ::testing::TestWithParam<HostRule> {};
 
 // The first seed is arbitrary: each budget is at least ten times the mean number of seeds that a search needs.
-TEST_P(HostRules, disabling_a_rule_fails_a_seed_that_otherwise_passes) {
+TEST_P(HostRules, the_simulator_finds_a_failing_seed_when_a_protocol_safeguard_is_disabled) {
     crypto::initialize();
     SwarmOptions options;
     options.first = 1'000'000;
@@ -53,7 +53,7 @@ INSTANTIATE_TEST_SUITE_P(Swarm, HostRules,
                                            HostRule{"disks", {"T8-disk"}, "VIEW CHANGE", MixKind::slow_disks, 30}),
                          [](const auto& one) { return one.param.name; });
 
-TEST(HostFaults, the_cluster_recovers_from_any_sequence_of_clock_errors_only_if_clocks_step) {
+TEST(HostFaults, the_cluster_recovers_from_wall_clock_errors_only_if_clock_stepping_is_enabled) {
     crypto::initialize();
     const auto sets_clocks = [](const PlannedFault& planned) {
         const auto* fault = std::get_if<SimFault>(&planned.what);
@@ -73,7 +73,7 @@ TEST(HostFaults, the_cluster_recovers_from_any_sequence_of_clock_errors_only_if_
     EXPECT_TRUE(needs_steps);
 }
 
-TEST(HostFaults, are_drawn_by_ordinary_seeds) {
+TEST(HostFaults, default_scenarios_include_silent_connections_and_slow_or_stalling_disks) {
     std::size_t silent = 0, slow = 0, stalling = 0;
     for (std::uint64_t seed = 1; seed <= 2'000; ++seed) {
         const Scenario scenario = make_scenario(seed);
@@ -99,7 +99,7 @@ TEST(HostFaults, are_drawn_by_ordinary_seeds) {
 class DeadProxy : public ::testing::TestWithParam<std::tuple<SimFault::Kind, Silenced>> {};
 
 // The proxy dies before the first check of its connections, and after the client has opened its watches.
-TEST_P(DeadProxy, a_silent_connection_is_replaced_in_time_only_with_rule_W4) {
+TEST_P(DeadProxy, a_silent_connection_is_replaced_in_time_only_if_keepalives_are_enabled) {
     crypto::initialize();
     Mix mix;
     mix.uniform = true;
@@ -149,7 +149,7 @@ class HealthyConnections : public ::testing::Test {
                               [this](const std::string& what) { violations_.push_back(what); }}};
 };
 
-TEST_F(HealthyConnections, outlast_a_transfer_of_a_minute_and_an_idle_minute) {
+TEST_F(HealthyConnections, stay_open_during_a_one_minute_transfer_and_an_idle_minute) {
     std::size_t delivered = 0;
     connections_.open(0, 1);
     connections_.open(0, 2);
@@ -164,7 +164,7 @@ TEST_F(HealthyConnections, outlast_a_transfer_of_a_minute_and_an_idle_minute) {
     EXPECT_EQ(closed_, 0U);
 }
 
-TEST_F(HealthyConnections, fail_the_run_if_they_are_closed) {
+TEST_F(HealthyConnections, closing_a_healthy_connection_is_reported_as_a_keepalive_violation) {
     faults::LinkFault late;
     late.delay_ms = 20'000;
     network_.set_fault(0, 1, late);

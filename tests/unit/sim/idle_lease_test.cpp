@@ -18,7 +18,7 @@ struct LockTimes final : Observer {
     std::optional<TimeUs> acquired, freed;
 };
 
-TEST_F(TraitorsTest, an_idle_lease_expires_and_does_not_count_an_outage_despite_forged_marks) {
+TEST_F(TraitorsTest, an_idle_lease_expires_after_its_ttl_plus_the_outage_despite_forged_timestamps) {
     using consensus::GapMark;
     constexpr TimeUs ttl = 150 * second, outage_at = 62 * second, outage = 8 * second;
     for (const GapMark forged : {GapMark::none, GapMark::witnessed, GapMark::skipped}) {

@@ -49,7 +49,7 @@ bool linearizable(const std::vector<RegisterOp>& history) {
     return check_register(history).verdict == Linearizable::yes;
 }
 
-TEST(Linearizability, an_empty_history_is_fine) {
+TEST(Linearizability, an_empty_history_is_linearizable) {
     EXPECT_TRUE(linearizable({}));
 }
 
@@ -85,7 +85,7 @@ TEST(Linearizability, a_lost_acknowledged_write_is_found) {
     EXPECT_FALSE(linearizable({put(1, 2, "a"), get(3, 4, "a"), get(5, 6, std::nullopt)}));
 }
 
-TEST(Linearizability, compare_and_set_says_whether_it_applied) {
+TEST(Linearizability, a_compare_and_set_result_must_match_the_current_value) {
     EXPECT_TRUE(linearizable({cas(1, 2, std::nullopt, "a", true), cas(3, 4, "a", "b", true), get(5, 6, "b")}));
     EXPECT_FALSE(linearizable({cas(1, 2, std::nullopt, "a", true), cas(3, 4, "x", "b", true)}));
     EXPECT_FALSE(linearizable({cas(1, 2, std::nullopt, "a", true), cas(3, 4, "a", "b", false)}));
@@ -95,7 +95,7 @@ TEST(Linearizability, compare_and_set_says_whether_it_applied) {
     EXPECT_TRUE(linearizable({put(1, 2, "a"), cas(3, 4, "a", std::nullopt, true), get(5, 6, std::nullopt)}));
 }
 
-TEST(Linearizability, a_delete_says_whether_there_was_something) {
+TEST(Linearizability, a_delete_result_must_match_whether_the_key_existed) {
     EXPECT_TRUE(linearizable({del(1, 2, false), put(3, 4, "a"), del(5, 6, true), get(7, 8, std::nullopt)}));
     EXPECT_FALSE(linearizable({del(1, 2, true)}));
     EXPECT_FALSE(linearizable({put(1, 2, "a"), del(3, 4, false)}));
@@ -204,7 +204,7 @@ rc::Gen<RegisterOp> an_operation() {
     });
 }
 
-RC_GTEST_PROP(LinearizabilityProperty, agrees_with_trying_every_order, ()) {
+RC_GTEST_PROP(LinearizabilityProperty, the_checker_agrees_with_a_brute_force_search_of_all_orders, ()) {
     const auto count = *rc::gen::inRange<std::size_t>(0, 7);
     const auto history = *rc::gen::container<std::vector<RegisterOp>>(count, an_operation());
     const bool expected = every_order(history);

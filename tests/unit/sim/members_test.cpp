@@ -293,7 +293,7 @@ Scenario short_run(std::uint64_t seed) {
     return scenario;
 }
 
-TEST(Schedule14, an_epoch_change_survives_crashes_before_during_and_after_each_entry) {
+TEST(Schedule14, an_epoch_change_survives_replica_crashes_before_during_and_after_entering_the_epoch) {
     for (unsigned combination = 0; combination < 81; ++combination) {
         Schedule run(short_run(combination));
         run.replace({2});
@@ -470,7 +470,7 @@ TEST(BusyPrimary, a_dead_member_is_replaced_while_clients_write_without_a_pause)
 // ---- Settings: G15
 
 // One member is away all the time, and has to find its way by checkpoints of other intervals than it knows.
-TEST(Schedule18, window_and_checkpoint_interval_grow_and_shrink_between_checkpoints) {
+TEST(Schedule18, a_replica_catches_up_after_missing_changes_of_the_window_and_checkpoint_interval) {
     for (const std::uint64_t seed : {1U, 2U}) {
         Scenario scenario = calm();
         scenario.checkpoint_interval = 32;
@@ -586,7 +586,7 @@ TEST(Schedule19, no_operation_executes_twice_while_all_members_are_replaced) {
 
 // ---- By chance
 
-TEST(Operator, repeats_a_change_that_full_disks_prevented) {
+TEST(Operator, a_membership_change_blocked_by_full_disks_is_retried_and_completes) {
     Schedule run;
     run[2].process.refuse_writes(true);
     run[3].process.refuse_writes(true);
@@ -610,13 +610,13 @@ SwarmReport changing_swarm(std::uint64_t first, std::uint64_t seeds, const std::
     return run_swarm(options);
 }
 
-TEST(ChangingSwarm, changes_members_among_faults) {
+TEST(ChangingSwarm, random_runs_with_membership_changes_and_faults_violate_no_invariant) {
     const SwarmReport report = changing_swarm(1, 40);
     EXPECT_TRUE(report.failures.empty()) << report.failures.front().seed << ": " << report.failures.front().reason;
     EXPECT_GT(report.totals.epochs, 40U);
 }
 
-TEST(ChangingSwarm, evicts_clients_from_locks_in_governed_clusters) {
+TEST(ChangingSwarm, random_runs_cover_lock_evictions_and_governance_proposals_without_violations) {
     const SwarmReport report = changing_swarm(41, 60);
     EXPECT_TRUE(report.failures.empty()) << report.failures.front().seed << ": " << report.failures.front().reason;
     EXPECT_GT(report.totals.evictions, 0U);
@@ -624,7 +624,7 @@ TEST(ChangingSwarm, evicts_clients_from_locks_in_governed_clusters) {
     EXPECT_GT(report.totals.journal_entries, 0U);
 }
 
-TEST(ChangingSwarm, notices_an_epoch_that_does_not_end) {
+TEST(ChangingSwarm, random_runs_detect_blocks_beyond_the_end_of_an_epoch_if_the_safeguard_is_disabled) {
     const SwarmReport report = changing_swarm(1, 100, {"G5"});
     ASSERT_FALSE(report.failures.empty());
     EXPECT_THAT(report.failures.front().reason, HasSubstr("BEYOND"));

@@ -10,7 +10,7 @@
 namespace loyal::sim {
 namespace {
 
-TEST(RuleTable, classifies_every_switch_once) {
+TEST(RuleTable, lists_every_protocol_rule_that_can_be_disabled_exactly_once) {
     std::vector<std::string> names;
     for (const RuleEntry& entry : rule_table()) {
         names.emplace_back(entry.name);
@@ -18,7 +18,7 @@ TEST(RuleTable, classifies_every_switch_once) {
     EXPECT_THAT(names, ::testing::UnorderedElementsAreArray(consensus::rule_switches()));
 }
 
-TEST(RuleTable, has_evidence_for_every_safety_rule) {
+TEST(RuleTable, every_safety_rule_has_an_entry_that_shows_why_it_is_needed) {
     for (const RuleEntry& entry : rule_table()) {
         EXPECT_FALSE(entry.kind == RuleClass::safety && std::holds_alternative<std::monostate>(entry.evidence))
             << entry.name;
@@ -35,17 +35,17 @@ bool finds(std::string_view rule, RuleClass kind, const RuleSearch& search, std:
     return find_removal(rule, kind, search, 1, seeds).value().has_value();
 }
 
-TEST(RuleSearches, a_stall_is_no_safety_violation) {
+TEST(RuleSearches, a_stall_counts_as_a_liveness_violation_but_not_as_a_safety_violation) {
     EXPECT_TRUE(finds("T8-disk", RuleClass::liveness, {"slow-disks"}, 3));
     EXPECT_FALSE(finds("T8-disk", RuleClass::safety, {"slow-disks"}, 3));
 }
 
-TEST(RuleSearches, a_failure_that_the_other_rule_of_a_pair_causes_does_not_count) {
+TEST(RuleSearches, a_failure_caused_by_another_disabled_rule_is_not_attributed_to_the_rule_under_test) {
     EXPECT_TRUE(finds("horizon", RuleClass::safety, {"hostile-client"}, 10));
     EXPECT_FALSE(finds("S1-lean", RuleClass::safety, {"hostile-client", RuleSearch::Faults::of_mix, "horizon"}, 10));
 }
 
-TEST(RuleSearches, an_unknown_mix_is_an_error) {
+TEST(RuleSearches, an_unknown_scenario_mix_name_is_an_error) {
     EXPECT_FALSE(find_removal("C4", RuleClass::safety, {"no-such-mix"}, 1, 1).has_value());
 }
 

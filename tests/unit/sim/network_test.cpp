@@ -73,7 +73,7 @@ TEST_F(NetworkTest, a_blocked_direction_drops_new_and_in_flight_messages) {
     EXPECT_EQ(arrived_, (std::vector<int>{3, 4}));
 }
 
-TEST_F(NetworkTest, loss_duplication_and_corruption_happen_as_often_as_asked) {
+TEST_F(NetworkTest, loss_duplication_and_corruption_occur_at_the_configured_rates) {
     LinkQuality quality;
     quality.loss_ppm = 200'000;
     quality.duplicate_ppm = 100'000;
@@ -89,7 +89,7 @@ TEST_F(NetworkTest, loss_duplication_and_corruption_happen_as_often_as_asked) {
     EXPECT_EQ(arrived_.size(), 10'000 - network_.counters().lost + network_.counters().duplicated);
 }
 
-TEST_F(NetworkTest, a_fault_of_one_direction_leaves_the_other_and_all_others_alone) {
+TEST_F(NetworkTest, a_one_way_fault_affects_neither_the_reverse_direction_nor_other_connections) {
     faults::LinkFault fault;
     fault.drop = 0.5;
     fault.duplicate = 0.2;
@@ -122,7 +122,7 @@ TEST_F(NetworkTest, send_succeeds_under_an_injected_cut_and_fails_on_a_broken_co
     EXPECT_EQ(arrived_, std::vector<int>{5});
 }
 
-TEST_F(NetworkTest, delay_and_jitter_add_up_and_a_rate_queues) {
+TEST_F(NetworkTest, delay_and_jitter_add_up_and_a_rate_limit_queues_messages) {
     LinkQuality quality;
     quality.delay_min_us = 0;
     quality.delay_spread_us = 0;
@@ -167,7 +167,7 @@ TEST_F(NetworkTest, the_reorder_fault_reorders_messages) {
     EXPECT_TRUE(std::is_sorted(usual.begin(), usual.end()));
 }
 
-TEST(SchedulerTest, events_of_one_instant_run_in_the_order_in_which_they_were_asked_for) {
+TEST(SchedulerTest, simultaneous_events_run_in_the_order_they_were_scheduled) {
     Scheduler scheduler;
     std::vector<int> order;
     scheduler.at(5, [&] { order.push_back(1); });

@@ -14,7 +14,7 @@ TEST(RandomTest, the_sequence_of_a_seed_is_fixed) {
     EXPECT_EQ(random.next(), 6990951692964543102ULL);
 }
 
-TEST(RandomTest, streams_of_a_seed_differ) {
+TEST(RandomTest, different_streams_of_one_seed_give_different_numbers) {
     Random a(42, 1), b(42, 2), again(42, 1);
     const auto first = a.next();
     EXPECT_NE(first, b.next());

@@ -45,7 +45,7 @@ TEST_F(RecoveryCheckerTest, a_recovery_needs_a_lock_from_a_view_above_the_lost_v
     EXPECT_FALSE(recovers_with_lock_of(6));
 }
 
-TEST_F(RecoveryCheckerTest, a_returned_vote_that_the_replica_has_lost_must_silence_it) {
+TEST_F(RecoveryCheckerTest, detects_a_replica_that_does_not_become_amnesiac_when_a_peer_echoes_its_lost_vote) {
     consensus::CoreState state;
     state.entered = consensus::View(2);
     state.prep.height = consensus::Height(7);
@@ -61,7 +61,7 @@ TEST_F(RecoveryCheckerTest, a_returned_vote_that_the_replica_has_lost_must_silen
     EXPECT_FALSE(step_after(own_vote(3, 1)));
 }
 
-TEST_F(RecoveryCheckerTest, an_intact_state_is_given_up_only_for_a_newer_checkpoint) {
+TEST_F(RecoveryCheckerTest, detects_an_intact_state_that_is_discarded_without_a_newer_checkpoint) {
     EXPECT_TRUE(falls_behind_for(8));
     EXPECT_FALSE(falls_behind_for(12));
 }

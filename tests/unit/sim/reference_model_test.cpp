@@ -46,7 +46,7 @@ TEST_F(ReferenceModelTest, every_version_can_be_read_at_its_revision) {
     EXPECT_EQ(at("a", 4), "(absent)");
 }
 
-TEST_F(ReferenceModelTest, only_the_last_reads_of_a_transaction_may_be_left_to_the_client) {
+TEST_F(ReferenceModelTest, a_transaction_result_may_omit_only_its_trailing_reads) {
     put("a", "1");
     const kvstore::Txn txn{{}, {Range{bytes_of("a")}, Range{bytes_of("a")}}, {}};
     const ReferenceModel::Answer expected = model_.apply(txn, consensus::ClientId());
@@ -70,7 +70,7 @@ TEST_F(ReferenceModelTest, an_operation_without_effect_creates_no_revision) {
     EXPECT_EQ(model_.revision(), Revision(1));
 }
 
-TEST_F(ReferenceModelTest, versions_count_from_the_creation) {
+TEST_F(ReferenceModelTest, the_version_of_a_key_restarts_at_one_when_the_key_is_recreated) {
     put("a", "1");
     put("a", "2");
     auto item = model_.read(Range{bytes_of("a"), {}, 0, false, false, false}, Revision(2)).items.front();
@@ -83,7 +83,7 @@ TEST_F(ReferenceModelTest, versions_count_from_the_creation) {
     EXPECT_EQ(item.created, Revision(4));
 }
 
-TEST_F(ReferenceModelTest, ranges_have_ends_limits_and_directions) {
+TEST_F(ReferenceModelTest, range_reads_honor_the_end_key_limit_reverse_and_count_only_options) {
     for (const char* key : {"a", "b", "c", "d"}) {
         put(key, key);
     }

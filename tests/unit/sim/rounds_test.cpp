@@ -19,7 +19,7 @@ class RoundsTest : public ::testing::Test {
     SwarmOptions options_;
 };
 
-TEST_F(RoundsTest, a_guided_swarm_passes_and_does_not_depend_on_the_number_of_workers) {
+TEST_F(RoundsTest, coverage_guided_runs_pass_with_identical_results_for_any_number_of_workers) {
     options_.seeds = 110;  // Three generations.
     const SwarmReport alone = run_swarm(options_);
     options_.jobs = 3;
@@ -34,7 +34,7 @@ TEST_F(RoundsTest, a_guided_swarm_passes_and_does_not_depend_on_the_number_of_wo
     EXPECT_NE(alone.totals.trace_hash, unguided.totals.trace_hash);
 }
 
-TEST_F(RoundsTest, a_prefix_leads_to_the_same_states_whatever_seed_continues_it) {
+TEST_F(RoundsTest, a_schedule_prefix_reaches_the_same_states_with_any_seed) {
     for (std::uint64_t seed = 1; seed <= 5; ++seed) {
         const Scenario first = make_scenario(seed, options_.mix);
         Mix continued = options_.mix;
@@ -46,7 +46,7 @@ TEST_F(RoundsTest, a_prefix_leads_to_the_same_states_whatever_seed_continues_it)
     }
 }
 
-TEST_F(RoundsTest, the_guide_prefers_the_shortest_way_to_a_rare_state) {
+TEST_F(RoundsTest, coverage_guidance_prefers_the_shortest_schedule_that_reaches_a_rare_state) {
     Guide guide;
     RunNumbers numbers;
     numbers.states = {1, 1, 2};
@@ -67,7 +67,7 @@ TEST_F(RoundsTest, the_guide_prefers_the_shortest_way_to_a_rare_state) {
     EXPECT_LT((chosen[{30, 31}]), 15);
 }
 
-TEST_F(RoundsTest, the_failure_of_a_guided_seed_is_replayed_with_its_prefix) {
+TEST_F(RoundsTest, a_coverage_guided_failure_is_reproduced_from_its_seed_and_schedule_prefix) {
     Reduction replay;
     replay.mix = options_.mix;
     replay.rules_off = {"V4-fast"};
@@ -81,7 +81,7 @@ TEST_F(RoundsTest, the_failure_of_a_guided_seed_is_replayed_with_its_prefix) {
     EXPECT_NE(replay.command(guided->seed).find(" --prefix " + std::to_string(guided->prefix[0])), std::string::npos);
 }
 
-TEST_F(RoundsTest, a_prefix_is_refused_if_it_is_too_long_or_for_another_mix) {
+TEST_F(RoundsTest, a_schedule_prefix_is_rejected_if_too_long_or_unsupported_by_the_scenario_type) {
     options_.mix.prefix.assign(schedule_prefix_max, 1);
     EXPECT_TRUE(check_mix(options_.mix).has_value());
     options_.mix.prefix.push_back(1);

@@ -33,7 +33,7 @@ TEST(ScenarioTest, a_seed_always_generates_the_same_scenario) {
     }
 }
 
-TEST(ScenarioTest, all_shapes_and_faults_occur) {
+TEST(ScenarioTest, generated_scenarios_cover_all_cluster_configurations_and_fault_kinds) {
     std::set<std::pair<consensus::FaultModel, std::size_t>> shapes;
     std::set<std::uint64_t> windows;
     std::set<SimFault::Kind> kinds;
@@ -88,7 +88,7 @@ TEST(ScenarioTest, every_scenario_keeps_the_assumptions_of_the_protocol) {
     }
 }
 
-TEST(ScenarioTest, timing_and_failure_models_all_occur_and_can_be_asked_for) {
+TEST(ScenarioTest, all_timing_and_failure_models_are_generated_and_can_be_selected) {
     std::set<std::pair<Timing, Failures>> drawn;
     for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
         const Scenario s = make_scenario(seed);
@@ -135,7 +135,7 @@ TEST(ScenarioTest, permanent_crashes_count_toward_the_fault_limit) {
 }
 
 // A bound that always holds: nothing is lost, nothing is late, nobody is slow and no clock is wrong.
-TEST(ScenarioTest, synchronous_scenarios_have_faults_of_processes_only) {
+TEST(ScenarioTest, synchronous_scenarios_have_no_network_or_clock_faults) {
     using Own = SimFault::Kind;
     const std::set<Own> allowed{Own::crash_midway,   Own::crash_in_sync,   Own::crash_for_good, Own::fail_sync,
                                 Own::crash_entering, Own::hostile_episode, Own::remove_hostile, Own::upgrade};
@@ -193,7 +193,7 @@ TEST(ScenarioTest, scenarios_mostly_use_the_newest_format_and_version_but_cover_
     }
 }
 
-TEST(ScenarioTest, uniform_scenarios_differ_in_their_faults_alone) {
+TEST(ScenarioTest, uniform_scenarios_use_a_fixed_cluster_size_client_count_and_heartbeat_interval) {
     Mix mix;
     mix.uniform = true;
     for (const Failures failures : {Failures::crash_stop, Failures::crash_recovery, Failures::byzantine}) {

@@ -34,7 +34,7 @@ class SimStoreTest : public ::testing::Test {
     SimStore store_{2};
 };
 
-TEST_F(SimStoreTest, a_crash_forgets_what_was_not_synced) {
+TEST_F(SimStoreTest, a_crash_can_lose_unsynced_writes_but_keeps_synced_ones) {
     write("a", "1", Durability::synced);
     write("b", "1", Durability::lazy);
     store_.crash_keeping(0);
@@ -107,7 +107,7 @@ TEST_F(SimStoreTest, a_failed_commit_applies_nothing) {
 
 // ---- A bad disk
 
-TEST_F(SimStoreTest, a_failed_sync_leaves_its_data_on_the_disk_or_not) {
+TEST_F(SimStoreTest, data_of_a_failed_sync_may_or_may_not_survive_a_crash) {
     std::size_t kept = 0;
     Random random(1);
     for (int i = 0; i < 200; ++i) {
@@ -126,7 +126,7 @@ TEST_F(SimStoreTest, a_failed_sync_leaves_its_data_on_the_disk_or_not) {
     EXPECT_LT(kept, 150U);
 }
 
-TEST_F(SimStoreTest, errors_come_about_as_often_as_was_asked_for_and_apply_nothing) {
+TEST_F(SimStoreTest, injected_errors_occur_at_the_configured_rate_and_failed_commits_write_nothing) {
     store_.set_faults({100'000, 100'000, 0, 0, 0});
     std::size_t errors = 0, full = 0, written = 0;
     for (int i = 0; i < 2'000; ++i) {
@@ -149,7 +149,7 @@ TEST_F(SimStoreTest, errors_come_about_as_often_as_was_asked_for_and_apply_nothi
     EXPECT_TRUE(store_.begin_read()) << "a mended disk works";
 }
 
-TEST_F(SimStoreTest, a_flip_changes_one_bit_of_one_record_and_no_commit_notices) {
+TEST_F(SimStoreTest, an_injected_bit_flip_corrupts_exactly_one_record) {
     fill(50);
     Random random(3);
     ASSERT_TRUE(store_.flip_bit(random));
@@ -157,7 +157,7 @@ TEST_F(SimStoreTest, a_flip_changes_one_bit_of_one_record_and_no_commit_notices)
     EXPECT_EQ(store_.table(0).size(), 50U);
 }
 
-TEST_F(SimStoreTest, a_hidden_record_is_found_by_no_lookup_and_no_walk) {
+TEST_F(SimStoreTest, hiding_a_record_removes_exactly_one_record_and_leaves_the_others_intact) {
     fill(50);
     Random random(3);
     ASSERT_TRUE(store_.hide_record(random));

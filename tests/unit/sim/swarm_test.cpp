@@ -79,7 +79,7 @@ TEST_F(SwarmTest, reports_the_seeds_that_fail_with_the_reason) {
     EXPECT_NE(report.failures.front().reason.find("at "), std::string::npos);
 }
 
-TEST_F(SwarmTest, a_run_that_aborts_is_a_failure_and_the_others_go_on) {
+TEST_F(SwarmTest, an_aborted_run_fails_its_seed_and_the_remaining_seeds_still_run) {
     SwarmOptions options;
     options.seeds = 9;
     options.jobs = 3;
@@ -112,7 +112,7 @@ TEST_F(SwarmTest, an_exception_in_a_worker_is_a_failure_of_its_seed) {
         << report.failures.front().reason;
 }
 
-TEST_F(SwarmTest, the_budget_covers_only_a_few_wasteful_seeds) {
+TEST_F(SwarmTest, efficiency_failures_are_tolerated_only_for_a_small_share_of_the_seeds) {
     EXPECT_EQ(waste_budget(500), 0U);
     EXPECT_EQ(waste_budget(50'000), 10U);
     SwarmReport report;
@@ -126,7 +126,7 @@ TEST_F(SwarmTest, the_budget_covers_only_a_few_wasteful_seeds) {
     EXPECT_EQ(report.failures.front().seed, 1U);
 }
 
-TEST_F(SwarmTest, waste_does_not_hide_a_later_violation) {
+TEST_F(SwarmTest, an_excess_traffic_finding_does_not_hide_a_later_invariant_violation) {
     SwarmOptions options;
     options.seeds = 2;
     options.mix.kind = MixKind::load;
@@ -158,7 +158,7 @@ TEST_F(SwarmTest, stops_after_enough_failures) {
     EXPECT_LT(run_swarm(options).ran, 1'000U);
 }
 
-TEST_F(SwarmTest, a_failing_seed_shrinks_to_what_is_needed) {
+TEST_F(SwarmTest, a_shrunk_failing_scenario_still_fails_and_has_no_more_faults_than_the_original) {
     // Without deduplication any retry executes twice.
     Reduction reduction;
     reduction.rules_off = {"C4"};

@@ -22,7 +22,7 @@ class TimingTest : public ::testing::Test {
     static constexpr std::array failures_{Failures::crash_stop, Failures::crash_recovery, Failures::byzantine};
 };
 
-TEST_F(TimingTest, synchronous_networks_lose_nothing_and_keep_their_bound) {
+TEST_F(TimingTest, synchronous_networks_lose_no_message_and_respect_the_delay_bound) {
     for (const Failures failures : failures_) {
         for (std::uint64_t seed = 1; seed <= 30; ++seed) {
             const RunResult result = run_scenario(uniform(seed, Timing::synchronous, failures));
@@ -60,7 +60,7 @@ TEST_F(TimingTest, partially_synchronous_runs_complete_once_the_bound_holds) {
 }
 
 // FLP: it loses nothing and delivers everything, and nothing is ever decided. Views go by.
-TEST_F(TimingTest, the_adversary_withholds_progress_for_as_long_as_it_likes) {
+TEST_F(TimingTest, an_asynchronous_adversary_prevents_all_progress_without_dropping_messages) {
     for (const Failures failures : failures_) {
         for (std::uint64_t seed = 1; seed <= 10; ++seed) {
             Scenario scenario = uniform(seed, Timing::asynchronous, failures);
@@ -77,7 +77,7 @@ TEST_F(TimingTest, the_adversary_withholds_progress_for_as_long_as_it_likes) {
 }
 
 // The same schedule, whose adversary gives up: everything that was asked completes.
-TEST_F(TimingTest, what_the_adversary_held_back_arrives_when_it_leaves) {
+TEST_F(TimingTest, operations_complete_once_the_adversary_stops_delaying_messages) {
     for (const Failures failures : failures_) {
         for (std::uint64_t seed = 1; seed <= 5; ++seed) {
             Scenario scenario = uniform(seed, Timing::asynchronous, failures);
@@ -92,7 +92,7 @@ TEST_F(TimingTest, what_the_adversary_held_back_arrives_when_it_leaves) {
     }
 }
 
-TEST_F(TimingTest, without_the_adversary_the_same_run_completes) {
+TEST_F(TimingTest, an_asynchronous_run_completes_without_an_adversarial_scheduler) {
     Scenario scenario = uniform(1, Timing::asynchronous, Failures::byzantine);
     scenario.plan.clear();
     scenario.traitors.clear();
@@ -100,7 +100,7 @@ TEST_F(TimingTest, without_the_adversary_the_same_run_completes) {
     EXPECT_EQ(run_scenario(scenario).numbers.completed, 1U);
 }
 
-TEST_F(TimingTest, an_adversary_that_shuffles_breaks_nothing_either) {
+TEST_F(TimingTest, an_adversary_that_reorders_messages_violates_no_invariant) {
     for (const Failures failures : failures_) {
         std::uint64_t operations = 0;
         for (std::uint64_t seed = 1; seed <= 10; ++seed) {
@@ -158,7 +158,7 @@ TEST_F(TimingTest, one_crash_too_many_stops_progress_but_keeps_safety) {
     EXPECT_EQ(result.numbers.completed, 0U);
 }
 
-TEST_F(TimingTest, a_disk_that_fails_ends_the_process_and_nothing_is_lost) {
+TEST_F(TimingTest, a_failed_disk_sync_crashes_the_replica_without_data_loss) {
     for (const PlannedFault& failure :
          {planned(300 * ms, "disk", "0 fail-sync"), PlannedFault{300 * ms, SimFault{SimFault::Kind::fail_sync, 0}}}) {
         for (const Failures failures : {Failures::crash_recovery, Failures::byzantine}) {
@@ -192,7 +192,7 @@ class TooManyTraitorsTest : public TimingTest {
     }
 };
 
-TEST_F(TooManyTraitorsTest, break_agreement_and_are_noticed) {
+TEST_F(TooManyTraitorsTest, more_than_f_byzantine_replicas_cause_a_detected_agreement_violation) {
     EXPECT_GT(disagreed(Failures::byzantine), 50U);
 }
 

@@ -88,19 +88,19 @@ TEST_F(ValidityCheckerTest, an_accepted_proposal_may_be_committed_in_a_later_vie
     EXPECT_EQ(vote_and_commit(block({envelope(&client_)})), "");
 }
 
-TEST_F(ValidityCheckerTest, a_vote_for_the_base_of_a_view_is_not_an_acceptance) {
+TEST_F(ValidityCheckerTest, a_vote_for_the_base_block_of_a_new_view_does_not_count_as_validating_the_block) {
     const auto planted = block({envelope(&client_)}, [](auto& header) { header.view = consensus::View(1); });
     enter(1, planted->ref());
     EXPECT_THAT(vote_and_commit(planted), testing::HasSubstr("no correct replica accepted it"));
 }
 
-TEST_F(ValidityCheckerTest, a_block_that_was_fetched_as_committed_is_not_accepted) {
+TEST_F(ValidityCheckerTest, fetching_a_committed_block_does_not_count_as_validating_it) {
     const auto fetched = block({envelope(&client_)});
     checker_.durable(0, {consensus::CommitRecord{fetched->ref(), {}}});
     EXPECT_THAT(vote_and_commit(fetched), testing::HasSubstr("no correct replica accepted it"));
 }
 
-TEST_F(ValidityCheckerTest, envelopes_are_checked_again) {
+TEST_F(ValidityCheckerTest, detects_an_unsigned_or_duplicate_envelope_in_a_committed_block) {
     EXPECT_THAT(vote_and_commit(block({envelope(nullptr)})), testing::HasSubstr("did not sign"));
     EXPECT_THAT(vote_and_commit(block({envelope(&client_), envelope(&client_)})), testing::HasSubstr("twice"));
 }
@@ -119,12 +119,12 @@ TEST_F(ValidityCheckerTest, an_accepted_block_is_checked_even_if_it_never_commit
     }
 }
 
-TEST_F(ValidityCheckerTest, an_accepted_root_is_checked_when_the_true_one_is_computed) {
+TEST_F(ValidityCheckerTest, detects_a_wrong_accepted_state_root_once_the_true_root_is_computed) {
     EXPECT_EQ(accept(block({envelope(&client_)}, [](auto& header) { header.checkpoint = consensus::Height(4); })), "");
     EXPECT_TRUE(checker_.root_computed({consensus::Height(4), crypto::digest_of("test", view_of("root"))}));
 }
 
-TEST_F(ValidityCheckerTest, headers_are_checked_again) {
+TEST_F(ValidityCheckerTest, detects_invalid_header_fields_in_a_committed_block) {
     EXPECT_EQ(vote_and_commit(block({envelope(&client_)})), "");
     const std::vector<std::pair<const char*, Edit>> defects{
         {"body", [](auto& header) { ++header.body_bytes; }},

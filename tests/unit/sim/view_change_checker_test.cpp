@@ -64,7 +64,7 @@ class ServiceChecksTest : public ::testing::Test {
     TimeUs now_ = 0;
 };
 
-TEST_F(ServiceChecksTest, a_faulty_backup_or_client_excuses_no_view_change) {
+TEST_F(ServiceChecksTest, a_view_change_is_a_violation_if_only_a_backup_or_a_client_is_faulty) {
     record_.injected({0, SimFault{SimFault::Kind::hostile_episode}}, {0});
     record_.injected(planned(0, "pause", "2 700ms"), {2});
     crash(2);
@@ -73,7 +73,7 @@ TEST_F(ServiceChecksTest, a_faulty_backup_or_client_excuses_no_view_change) {
     EXPECT_THAT(enter(1), blames(0));
 }
 
-TEST_F(ServiceChecksTest, a_byzantine_primary_excuses_only_its_own_view) {
+TEST_F(ServiceChecksTest, replacing_a_correct_primary_is_a_violation_even_right_after_a_byzantine_one) {
     members_[0].is_byzantine = true;
     pass(100 * ms);
     EXPECT_THAT(enter(2), blames(1));
@@ -87,7 +87,7 @@ TEST_F(ServiceChecksTest, a_planned_rotation_is_allowed) {
     EXPECT_THAT(enter(2), blames(1));
 }
 
-TEST_F(ServiceChecksTest, a_disturbance_excuses_only_the_views_that_overlap_it) {
+TEST_F(ServiceChecksTest, a_transient_fault_justifies_view_changes_only_for_the_views_that_overlap_it) {
     disturb(second);
     EXPECT_EQ(enter(3), "");
     pass(second);
@@ -95,13 +95,13 @@ TEST_F(ServiceChecksTest, a_disturbance_excuses_only_the_views_that_overlap_it) 
     EXPECT_THAT(enter(5), blames(4));
 }
 
-TEST_F(ServiceChecksTest, a_disturbance_excuses_no_timeout_after_its_aftermath) {
+TEST_F(ServiceChecksTest, a_view_change_long_after_a_transient_fault_is_a_violation) {
     disturb(second);
     pass(5 * second);
     EXPECT_THAT(enter(1), blames(0));
 }
 
-TEST_F(ServiceChecksTest, a_request_to_leave_a_view_keeps_its_excuse) {
+TEST_F(ServiceChecksTest, a_view_change_requested_during_a_transient_fault_may_complete_later) {
     disturb(second);
     views_.requested(consensus::View(1), now_);
     pass(5 * second);
@@ -129,7 +129,7 @@ TEST_F(ServiceChecksTest, a_replica_counts_as_faulty_until_the_view_after_its_st
     EXPECT_FALSE(record_.had_faulty_replica(now_));
 }
 
-TEST_F(ServiceChecksTest, a_recovery_excuses_no_short_view) {
+TEST_F(ServiceChecksTest, a_view_that_ends_too_early_is_a_violation_even_while_a_replica_recovers) {
     pass(10 * second);
     recover(3);
     EXPECT_EQ(enter(1), "");
@@ -138,7 +138,7 @@ TEST_F(ServiceChecksTest, a_recovery_excuses_no_short_view) {
     EXPECT_THAT(enter(2), blames(1));
 }
 
-TEST_F(ServiceChecksTest, a_recovery_excuses_only_two_rounds_of_turns) {
+TEST_F(ServiceChecksTest, a_replica_recovery_justifies_view_changes_for_only_two_full_primary_rotations) {
     pass(10 * second);
     recover(3);
     for (std::uint64_t view = 1; view <= 8; ++view) {
@@ -148,11 +148,11 @@ TEST_F(ServiceChecksTest, a_recovery_excuses_only_two_rounds_of_turns) {
     EXPECT_THAT(enter(9), blames(8));
 }
 
-TEST_F(ServiceChecksTest, an_operation_on_a_healthy_cluster_gets_one_retry) {
+TEST_F(ServiceChecksTest, the_latency_bound_on_a_healthy_cluster_allows_for_one_retry) {
     EXPECT_THAT(patience_ms(0), between(400, 600));
 }
 
-TEST_F(ServiceChecksTest, a_faulty_primary_delays_only_the_operations_that_overlap_its_turn) {
+TEST_F(ServiceChecksTest, a_faulty_primary_extends_the_latency_bound_only_for_operations_during_its_view) {
     members_[0].is_byzantine = true;
     EXPECT_THAT(patience_ms(0), between(3'500, 4'000)) << "five timeouts of 500 ms, and three retries";
     EXPECT_EQ(enter(1), "");
@@ -160,7 +160,7 @@ TEST_F(ServiceChecksTest, a_faulty_primary_delays_only_the_operations_that_overl
     EXPECT_THAT(patience_ms(now_), between(1'200, 1'400));
 }
 
-TEST_F(ServiceChecksTest, view_changes_double_the_timeout_and_commits_undo_that) {
+TEST_F(ServiceChecksTest, the_expected_timeout_doubles_with_view_changes_and_resets_after_commits) {
     record_.requested(consensus::View(1));
     EXPECT_EQ(record_.timeout_us(), second);
     record_.requested(consensus::View(3));

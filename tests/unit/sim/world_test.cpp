@@ -59,7 +59,7 @@ TEST_F(WorldTest, a_trace_is_deterministic_and_does_not_affect_the_run) {
     EXPECT_EQ(result.numbers.trace_hash, run_scenario(make_scenario(5)).numbers.trace_hash);
 }
 
-TEST_F(WorldTest, other_seeds_give_other_runs) {
+TEST_F(WorldTest, different_seeds_give_different_runs) {
     EXPECT_NE(run_scenario(make_scenario(1)).numbers.trace_hash, run_scenario(make_scenario(2)).numbers.trace_hash);
 }
 
@@ -77,7 +77,7 @@ TEST_F(WorldTest, without_faults_every_cluster_stays_in_its_first_view) {
     }
 }
 
-TEST_F(WorldTest, the_crash_of_the_primary_ends_in_another_view) {
+TEST_F(WorldTest, a_crash_of_the_primary_causes_a_view_change) {
     Scenario scenario = quiet(consensus::FaultModel::byzantine, 4);
     scenario.plan = {planned(300 * ms, "kill", "0")};
     const RunResult result = run_scenario(scenario);
@@ -96,7 +96,7 @@ TEST_F(WorldTest, a_power_cut_loses_nothing) {
     }
 }
 
-TEST_F(WorldTest, an_equivocating_primary_is_convicted_and_replaced) {
+TEST_F(WorldTest, an_equivocating_primary_is_accused_and_replaced) {
     Scenario scenario = quiet(consensus::FaultModel::byzantine, 4);
     scenario.traitors = {0};
     scenario.plan = {planned(0, "fault", "0 equivocate")};
@@ -115,7 +115,7 @@ TEST_F(WorldTest, a_client_rejects_the_false_results_of_one_byzantine_replica) {
     EXPECT_GT(result.numbers.done, 0U);
 }
 
-TEST_F(WorldTest, more_traitors_than_the_model_allows_are_noticed) {
+TEST_F(WorldTest, false_results_from_more_than_f_byzantine_replicas_fail_the_run) {
     // Two of four tell clients the same lie, which is as many as a client believes.
     Scenario scenario = quiet(consensus::FaultModel::byzantine, 4);
     scenario.traitors = {1, 2};

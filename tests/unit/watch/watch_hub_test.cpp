@@ -86,7 +86,7 @@ TEST(WatchHub, keys_only_omits_values_and_dropping_the_flag_checks_the_permissio
     EXPECT_EQ(world.hub.counters().reads, 2U);
 }
 
-TEST(WatchHub, many_runs_of_a_long_history_continue_each_other) {
+TEST(WatchHub, a_long_history_is_delivered_completely_in_many_batches) {
     const Committed log = some_writes(100);
     WatchBounds bounds;
     bounds.recent_bytes = 0;
@@ -158,7 +158,7 @@ TEST(WatchHub, a_large_change_is_not_queued_for_a_connection_that_filled_up_duri
     EXPECT_EQ(world.changes_told(link, WatchId(1)), log.all());
 }
 
-TEST(WatchHub, a_large_change_waits_for_space_in_its_party_but_not_for_a_cpu_debt) {
+TEST(WatchHub, a_large_event_waits_for_client_buffer_space_but_not_for_cpu_budget) {
     Committed log;
     log.change("a", std::string(2 * limits::watch_read_bytes_max, 'v'));
     log.block();
@@ -203,7 +203,7 @@ TEST(WatchHub, a_slow_reader_is_marked_behind_and_catches_up_when_it_reads_again
     EXPECT_TRUE(world.told_of<WatchEvents>(link).back().live);
 }
 
-TEST(WatchHub, a_party_pays_for_its_watches_and_in_debt_gets_only_progress_until_it_has_paid) {
+TEST(WatchHub, a_client_over_its_cpu_budget_gets_only_progress_notifications_and_catches_up_later) {
     constexpr std::uint64_t watches = 200;
     Committed log = some_writes(2);
     HubWorld world(log);
@@ -309,7 +309,7 @@ TEST(WatchHub, watches_that_come_and_go_leave_nothing_behind) {
     EXPECT_EQ(world.hub.counters().reads, 1U);
 }
 
-TEST(WatchHub, reports_compacted_denied_and_too_many) {
+TEST(WatchHub, a_cancelled_watch_reports_compaction_permission_denied_or_too_many_watches) {
     const Committed log = some_writes(10);
     WatchBounds bounds;
     bounds.total = 2;
@@ -374,7 +374,7 @@ TEST(WatchHub, checks_every_permission_again_after_a_new_state) {
 }
 
 // Clients of releases 0.1.0 and 0.2.0 apply the highest progress report of a connection to every live watch.
-TEST(WatchHub, no_watch_is_live_behind_an_earlier_progress_report) {
+TEST(WatchHub, a_watch_is_not_marked_synced_below_a_revision_already_reported_as_progress) {
     const Committed log = some_writes(10);
     HubWorld world(log);
     world.execute_all();
@@ -401,7 +401,7 @@ TEST(WatchHub, no_watch_is_live_behind_an_earlier_progress_report) {
     EXPECT_EQ(world.changes_told(link, WatchId(2)), test::matching(log.all(), watch_of(2, "a", {}, 0)));
 }
 
-TEST(WatchHub, all_watches_fit_with_ordinary_keys_and_longer_keys_take_no_more_memory) {
+TEST(WatchHub, long_keys_reduce_the_number_of_accepted_watches_so_that_memory_stays_bounded) {
     constexpr std::size_t ordinary = 128;
     const Committed log = some_writes(1);
     WatchBounds bounds;  // A hundredth of a replica's limits.
@@ -443,7 +443,7 @@ TEST(WatchHub, long_keys_take_bounded_memory) {
     EXPECT_EQ(world.told_of<WatchEnd>(link)[0].reason, WatchEndReason::too_many);
 }
 
-TEST(WatchHub, a_party_that_holds_all_memory_for_long_keys_makes_room) {
+TEST(WatchHub, a_client_using_all_long_key_memory_loses_a_watch_to_admit_another_client) {
     const Committed log = some_writes(1);
     WatchBounds bounds;
     bounds.long_key_bytes = 9'000;
@@ -513,7 +513,7 @@ TEST(WatchHub, parties_take_turns_for_history_reads) {
     EXPECT_EQ(world.told_of<WatchEvents>(other_party).size(), 9U);
 }
 
-TEST(WatchHub, a_party_with_many_matches_in_a_block_makes_no_other_fall_back) {
+TEST(WatchHub, a_client_with_many_events_in_one_block_does_not_delay_other_clients_watches) {
     Committed log = some_writes(1);
     HubWorld world(log);
     world.execute_all();
@@ -601,7 +601,7 @@ class CrowdedKey : public ::testing::Test {
     std::optional<HubWorld> world_;
 };
 
-TEST_F(CrowdedKey, a_block_costs_bounded_work_and_the_other_party_does_not_wait) {
+TEST_F(CrowdedKey, a_write_to_a_heavily_watched_key_does_bounded_work_and_delays_no_other_client) {
     start();
     for (std::size_t block = 1; block <= 5; ++block) {
         const std::size_t before = world_->told.size();
@@ -700,7 +700,7 @@ TEST(WatchHub, ten_thousand_watches_cost_a_write_little) {
     EXPECT_EQ(world.told.size(), 10'000U);  // each write told one watch
 }
 
-TEST(WatchHub, reads_from_the_history_what_blocks_did_not_list) {
+TEST(WatchHub, events_of_blocks_executed_without_a_change_list_are_read_from_the_history) {
     const Committed log = some_writes(30);
     HubWorld world(log);
     EXPECT_EQ(world.hub.wanted(), kvstore::Changes::left_out);

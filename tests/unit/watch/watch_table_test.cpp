@@ -113,7 +113,7 @@ class WatchTableTest : public testing::Test {
     std::vector<Change> told;
 };
 
-TEST_F(WatchTableTest, a_prompt_watch_reports_progress_as_soon_as_two_replicas_have) {
+TEST_F(WatchTableTest, immediate_progress_mode_notifies_as_soon_as_two_replicas_report_progress) {
     begin(Revision(3), {}, true);
     say(0, events(0, 2, 2));
     say(1, events(1, 2, 2));
@@ -127,7 +127,7 @@ TEST_F(WatchTableTest, a_prompt_watch_reports_progress_as_soon_as_two_replicas_h
     EXPECT_EQ(all_news.size(), 2U);
 }
 
-TEST_F(WatchTableTest, awaited_progress_needs_two_replicas_and_no_timer) {
+TEST_F(WatchTableTest, requested_progress_is_delivered_as_soon_as_two_replicas_report_it) {
     progress_ms = 100;
     begin(Revision(3));
     book->await_progress(the_watch, Revision(3));
@@ -145,7 +145,7 @@ TEST_F(WatchTableTest, awaited_progress_needs_two_replicas_and_no_timer) {
     EXPECT_EQ(all_news.back().revision, Revision(30));
 }
 
-TEST_F(WatchTableTest, a_prompt_watch_is_behind_once_two_replicas_have_reconnected) {
+TEST_F(WatchTableTest, immediate_progress_mode_reports_the_watch_as_behind_after_two_replicas_reconnect) {
     begin(Revision(3), {}, true);
     for (const ReplicaIndex replica : {ReplicaIndex(0), ReplicaIndex(0), ReplicaIndex(1)}) {
         EXPECT_EQ(all_news.back().kind, WatchNews::Kind::started);
@@ -215,7 +215,7 @@ TEST_F(WatchTableTest, duplicate_and_reordered_messages_change_nothing) {
     EXPECT_EQ(revisions(), list({1, 2, 4, 5}));
 }
 
-TEST_F(WatchTableTest, progress_counts_only_when_everything_before_it_has_come) {
+TEST_F(WatchTableTest, a_progress_notification_counts_only_after_all_earlier_events_have_arrived) {
     begin(Revision(4));
     say(0, events(0, 3, 3));
     say(1, events(1, 3, 3));
@@ -277,7 +277,7 @@ TEST_F(WatchTableTest, compaction_needs_f_plus_one_reports_and_names_the_restart
     EXPECT_EQ(book->size(), 0U);
 }
 
-TEST_F(WatchTableTest, ends_if_the_revision_that_it_is_in_was_compacted) {
+TEST_F(WatchTableTest, a_watch_is_cancelled_if_its_partly_received_revision_is_compacted) {
     begin(Revision(1));
     for (std::uint16_t replica = 0; replica < 3; ++replica) {
         wire::WatchEvents part = events(replica, 0, 1);
@@ -294,7 +294,7 @@ TEST_F(WatchTableTest, ends_if_the_revision_that_it_is_in_was_compacted) {
     EXPECT_EQ(all_news.back().revision, Revision(2));
 }
 
-TEST_F(WatchTableTest, a_replica_that_was_compacted_does_not_end_a_watch_that_others_feed) {
+TEST_F(WatchTableTest, compaction_on_one_replica_does_not_cancel_a_watch_that_other_replicas_serve) {
     begin(Revision(1));
     say(0, wire::WatchEnd{the_watch, asking[0].nonce, ++numbers[0], wire::WatchEndReason::compacted, Revision(3)});
     say(1, events(1, 0, 5));
@@ -308,7 +308,7 @@ TEST_F(WatchTableTest, a_replica_that_was_compacted_does_not_end_a_watch_that_ot
 }
 
 // C6: from what each has executed so far. Whoever owns the book finds out.
-TEST_F(WatchTableTest, f_plus_one_denials_request_a_check_without_ending_the_watch) {
+TEST_F(WatchTableTest, f_plus_one_denials_trigger_a_permission_check_without_cancelling_the_watch) {
     begin(Revision(1));
     const auto denied = [this](std::uint16_t replica) {
         return wire::WatchEnd{the_watch, asking[replica].nonce, ++numbers[replica], wire::WatchEndReason::denied, {}};
@@ -327,7 +327,7 @@ TEST_F(WatchTableTest, f_plus_one_denials_request_a_check_without_ending_the_wat
     EXPECT_EQ(revisions(), list({1, 2, 4, 5}));
 }
 
-TEST_F(WatchTableTest, too_many_ends_a_watch_only_when_a_quorum_reports_it) {
+TEST_F(WatchTableTest, a_watch_is_cancelled_for_too_many_watches_only_if_a_quorum_reports_that_error) {
     begin(Revision(1));
     const auto full = [this](std::uint16_t replica) {
         return wire::WatchEnd{the_watch, asking[replica].nonce, ++numbers[replica], wire::WatchEndReason::too_many, {}};
@@ -381,7 +381,7 @@ TEST_F(WatchTableTest, a_replica_that_ran_too_far_ahead_is_asked_again_when_the_
 }
 
 // f replicas are silent, and each of the others starts with another watch, whose changes fill its buffer.
-TEST_F(WatchTableTest, full_buffers_do_not_block_each_other) {
+TEST_F(WatchTableTest, watches_do_not_deadlock_when_the_per_replica_event_buffers_are_full) {
     for (const std::size_t n : {4U, 7U, 10U}) {
         const auto quorum = consensus::Quorum::of(consensus::FaultModel::byzantine, n);
         const std::size_t count = n - quorum.f;

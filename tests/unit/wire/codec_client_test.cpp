@@ -72,7 +72,7 @@ RC_GTEST_PROP(CodecClient, only_a_submit_is_recognized_as_one_by_its_first_bytes
     RC_ASSERT(begins_as_submit(encode(message)) == std::holds_alternative<Submit>(message));
 }
 
-RC_GTEST_PROP(CodecClient, a_submit_cannot_hide_its_operations_from_the_estimate, ()) {
+RC_GTEST_PROP(CodecClient, a_truncated_or_concatenated_submit_is_estimated_at_the_maximum_operation_count, ()) {
     const Submit first{any_envelope()}, second{any_envelope()};
     Bytes frame = encode(ClientMessage(first));
     RC_ASSERT(submitted_operations(frame) == first.envelope.count);

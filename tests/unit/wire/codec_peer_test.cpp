@@ -81,7 +81,7 @@ TEST(CodecPeer, unknown_fields_are_ignored) {
     EXPECT_EQ(std::get<Heartbeat>(*decoded).committed, Height(7));
 }
 
-RC_GTEST_PROP(CodecPeer, the_offer_of_fragments_is_a_field_that_changes_no_message, ()) {
+RC_GTEST_PROP(CodecPeer, appending_the_fragment_support_field_does_not_change_the_decoded_message, ()) {
     const PeerMessage message = any_peer_message();
     const std::string bytes = string_of(encode(message)) + string_of(fragments_offer());
     v1::PeerFrame frame;
@@ -92,7 +92,7 @@ RC_GTEST_PROP(CodecPeer, the_offer_of_fragments_is_a_field_that_changes_no_messa
 }
 
 // Release 0.3.0 removes only the offer, and then classifies and decodes the rest.
-RC_GTEST_PROP(CodecPeer, the_process_id_is_a_field_that_changes_no_message, ()) {
+RC_GTEST_PROP(CodecPeer, appending_the_process_id_field_does_not_change_the_decoded_message, ()) {
     const PeerMessage message = any_peer_message();
     const std::string bytes = string_of(encode(message)) + string_of(process_field(0x3132333435363738));
     v1::PeerFrame frame;
@@ -107,7 +107,7 @@ TEST(CodecPeer, an_unpadded_clock_probe_with_a_process_id_is_still_a_control_fra
     EXPECT_EQ(send_class_of(PeerFrameKind::clock_probe, bytes), SendClass::control);
 }
 
-TEST(CodecPeer, a_message_cannot_hide_behind_the_tag_of_another_class) {
+TEST(CodecPeer, a_frame_with_two_messages_of_different_priority_classes_is_refused) {
     const std::string bytes = string_of(encode(Heartbeat{})) + string_of(encode(ClockProbe{1, 1'000}));
     EXPECT_FALSE(decode_peer(context(), view_of(bytes)));
 }

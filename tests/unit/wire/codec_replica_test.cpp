@@ -18,7 +18,7 @@ Result<ReplicaMessage> decode(const v1::ReplicaFrame& frame) {
     return decode_replica(view_of(bytes));
 }
 
-TEST(CodecReplica, a_reply_encodes_wants_copy_only_if_it_is_set) {
+TEST(CodecReplica, the_wants_copy_flag_of_a_reply_is_encoded_only_if_set) {
     Reply reply;
     reply.view = consensus::View(3);
     EXPECT_EQ(to_hex(encode(ReplicaMessage(reply))), "32021803");

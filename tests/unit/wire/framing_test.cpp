@@ -51,7 +51,7 @@ TEST(Framing, length_zero_ends_the_stream) {
     EXPECT_FALSE(reader.next()) << "what follows a broken frame is not trusted";
 }
 
-TEST(Framing, a_length_over_the_bound_is_refused_before_a_byte_of_it_came) {
+TEST(Framing, an_oversized_length_prefix_is_refused_before_the_payload_arrives) {
     FrameReader reader(100);
     reader.feed(Bytes{101, 0, 0, 0});
     const auto frame = reader.next();
@@ -72,7 +72,7 @@ TEST(Framing, the_largest_frame_passes) {
     EXPECT_EQ((*frame)->size(), 100U);
 }
 
-TEST(Framing, the_bound_can_change_between_two_frames_that_came_together) {
+TEST(Framing, the_frame_size_limit_can_change_between_two_buffered_frames) {
     FrameReader reader(10);
     Bytes stream = with_prefix(Bytes(10, 1));
     append_frame(stream, Bytes(50, 2));

@@ -41,7 +41,7 @@ long resident_peak_kib() {
     return usage.ru_maxrss;
 }
 
-TEST(HostileFrames, a_million_empty_blocks_are_counted_not_built) {
+TEST(HostileFrames, a_frame_with_two_million_empty_blocks_is_refused_in_bounded_memory) {
     const Bytes frame = field(11, empty_fields(3, 1'900'000));
     ASSERT_LE(frame.size(), limits::frame_bytes_max);
     const long before = resident_peak_kib();
@@ -49,14 +49,14 @@ TEST(HostileFrames, a_million_empty_blocks_are_counted_not_built) {
     EXPECT_LT(resident_peak_kib() - before, 32 * 1024) << "grew by more than a small multiple of the frame";
 }
 
-TEST(HostileFrames, a_million_empty_outcomes_are_counted_not_built) {
+TEST(HostileFrames, a_frame_with_two_million_empty_results_is_refused_in_bounded_memory) {
     const Bytes frame = field(6, empty_fields(5, 1'900'000));
     const long before = resident_peak_kib();
     EXPECT_FALSE(decode_replica(frame));
     EXPECT_LT(resident_peak_kib() - before, 32 * 1024);
 }
 
-TEST(HostileFrames, two_million_empty_view_changes_are_counted_not_built) {
+TEST(HostileFrames, a_frame_with_two_million_empty_view_changes_is_refused_in_bounded_memory) {
     const Bytes frame = field(18, empty_fields(4, 1'900'000));
     const long before = resident_peak_kib();
     EXPECT_FALSE(decode_peer(context(), frame));
@@ -87,7 +87,7 @@ TEST(HostileFrames, elements_spread_over_repeated_parents_are_counted_together) 
     EXPECT_NE(decoded.error().message.find("too many"), std::string::npos);
 }
 
-TEST(HostileFrames, a_length_that_promises_more_than_there_is_is_refused) {
+TEST(HostileFrames, a_field_length_beyond_the_end_of_the_frame_is_refused) {
     for (const unsigned number : {1U, 2U, 5U, 6U, 11U}) {
         Bytes frame;
         put_varint(frame, number << 3U | 2U);

@@ -20,7 +20,7 @@ std::uint64_t expiring_check(SilenceDetector& detector, std::size_t bytes = 0) {
     return 0;
 }
 
-TEST(Keepalive, is_an_ordinary_message) {
+TEST(Keepalive, keepalive_frames_decode_as_regular_protocol_messages) {
     EXPECT_TRUE(decode_peer({}, peer_keepalive()));
     const auto request = decode_client(client_keepalive());
     ASSERT_TRUE(request);
@@ -30,7 +30,7 @@ TEST(Keepalive, is_an_ordinary_message) {
     EXPECT_EQ(std::get<Refusal>(*response).nonce, UINT64_MAX);
 }
 
-TEST(SilenceDetector, waits_for_a_large_frame_only_while_it_arrives_at_the_lowest_rate) {
+TEST(SilenceDetector, times_out_during_a_large_frame_only_if_it_arrives_below_the_minimum_rate) {
     SilenceDetector slow, trickling, stopped;
     EXPECT_EQ(expiring_check(slow, SilenceDetector::bytes_per_check), 0U);
     EXPECT_EQ(expiring_check(trickling, 1), 11U);
@@ -38,7 +38,7 @@ TEST(SilenceDetector, waits_for_a_large_frame_only_while_it_arrives_at_the_lowes
     EXPECT_EQ(expiring_check(stopped), 11U);
 }
 
-TEST(SilenceDetector, gives_no_credit_for_a_fast_start_of_a_frame) {
+TEST(SilenceDetector, a_trickling_frame_times_out_even_if_it_started_fast) {
     SilenceDetector detector;
     std::size_t checks = 0;
     do {
@@ -61,7 +61,7 @@ TEST(SilenceDetector, waits_half_as_long_after_a_request) {
     EXPECT_EQ(expiring_check(answered), 11U);
 }
 
-TEST(SilenceDetector, doubles_its_limit_until_a_connection_is_steady) {
+TEST(SilenceDetector, the_timeout_doubles_after_expiring_and_resets_once_a_connection_is_stable) {
     SilenceDetector detector;
     for (const std::uint64_t limit : {10U, 20U, 40U, 40U}) {
         detector = detector.successor().successor();  // A connection that breaks otherwise changes nothing.

@@ -70,7 +70,7 @@ TEST_F(SecureChannelTest, both_ends_authenticate_and_exchange_frames) {
     EXPECT_EQ(text_of(back->frames.at(0)), "welcome");
 }
 
-TEST_F(SecureChannelTest, a_greeting_arrives_with_the_second_handshake_frame_and_later_frames_follow_it) {
+TEST_F(SecureChannelTest, early_server_data_arrives_with_the_handshake_response_before_later_frames) {
     SecureChannel client = caller();
     SecureChannel replica = answerer();
     replica.greet_early([] { return std::vector<Bytes>{bytes_of("welcome"), bytes_of("full")}; });
@@ -106,7 +106,7 @@ TEST_F(SecureChannelTest, a_greeting_does_not_authenticate_the_caller) {
     }
 }
 
-TEST_F(SecureChannelTest, keys_are_replaced_without_a_gap_unless_the_other_side_keeps_its_own) {
+TEST_F(SecureChannelTest, traffic_continues_across_rekeying_only_if_both_ends_rekey) {
     for (const bool both : {true, false}) {
         crypto::LinkOptions of_client = options(client_, crypto::LinkRole::client);
         crypto::LinkOptions of_replica = options(replica_, crypto::LinkRole::replica);
@@ -125,7 +125,7 @@ TEST_F(SecureChannelTest, keys_are_replaced_without_a_gap_unless_the_other_side_
     }
 }
 
-TEST_F(SecureChannelTest, the_stream_may_be_split_anywhere_and_the_first_frames_may_come_with_the_proof) {
+TEST_F(SecureChannelTest, frames_pipelined_behind_the_handshake_arrive_however_the_stream_is_split) {
     EXPECT_TRUE(rc::check([this] {
         SecureChannel client = caller();
         SecureChannel replica = answerer();
@@ -231,7 +231,7 @@ TEST_F(SecureChannelTest, the_largest_frame_passes_and_a_larger_one_does_not) {
     EXPECT_FALSE(replica.receive(ByteView(prefix).first(4)));
 }
 
-TEST_F(SecureChannelTest, a_refusal_says_nothing_but_printable_text) {
+TEST_F(SecureChannelTest, the_reason_of_a_handshake_refusal_is_sanitized_to_short_printable_text) {
     SecureChannel client = caller();
     (void)client.start();
     Bytes refusal{2, 0};

@@ -132,7 +132,7 @@ class JournalReading : public testing::Test {
     }();
 };
 
-TEST_F(JournalReading, the_comparison_finds_every_edit_of_the_state) {
+TEST_F(JournalReading, comparing_journal_and_state_detects_each_kind_of_tampering) {
     using S = JournalState;
     const auto forge = [](const std::string& key) {
         return [key](S& s) { s.keys[key] = honest_journal("forged").keys[key]; };
@@ -168,7 +168,7 @@ TEST_F(JournalReading, the_comparison_finds_every_edit_of_the_state) {
     }
 }
 
-TEST_F(JournalReading, concurrent_writes_neither_raise_an_alarm_nor_hide_an_edit) {
+TEST_F(JournalReading, concurrent_writes_neither_look_like_tampering_nor_hide_it) {
     for (unsigned seed = 0; seed < 40; ++seed) {
         Edit write = [random = std::mt19937(seed), left = 40](JournalState& state) mutable {
             const std::string key = "p/" + std::string(1, static_cast<char>('d' + random() % 9));
@@ -203,7 +203,7 @@ TEST_F(JournalReading, rewriting_a_key_does_not_hide_that_an_old_value_was_remov
               "in the history of p/a, entry 2 has lost its value without an erasure");
 }
 
-TEST_F(JournalReading, a_lost_or_rewritten_position_diverges) {
+TEST_F(JournalReading, resuming_from_a_lost_or_rewritten_entry_fails_as_diverged) {
     JournalState longer = honest_journal();
     longer.append(Kind::put, "p/d");
     for (JournalPosition position : {longer.head, honest_journal("forged").head, JournalPosition{UINT64_MAX}}) {
@@ -213,7 +213,7 @@ TEST_F(JournalReading, a_lost_or_rewritten_position_diverges) {
     }
 }
 
-TEST_F(JournalReading, a_value_that_the_chain_does_not_cover_is_not_delivered) {
+TEST_F(JournalReading, a_value_that_does_not_match_the_hash_chain_is_not_delivered) {
     JournalState state = honest_journal();
     state.keys[JournalState::copy("p/a", 2)] = honest_journal("forged").keys[JournalState::copy("p/a", 2)];
     JournalPosition position;

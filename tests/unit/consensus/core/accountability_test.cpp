@@ -35,7 +35,7 @@ class Accusing : public ::testing::Test {
     TestCluster cluster{shape_of({})};
 };
 
-TEST_F(Accusing, two_votes_at_one_height_are_evidence) {
+TEST_F(Accusing, votes_of_one_replica_for_two_blocks_at_one_height_are_evidence) {
     const BlockRef b = propose_to(cluster, 0, {0, 1, 2}, "b");
     const BlockPtr other = cluster.block(0, View(0), cluster.genesis(), Hlc(), "other");
     ASSERT_TRUE(cluster.inject(3, 1, cluster.vote(3, View(0), b)));
@@ -183,7 +183,7 @@ TEST_F(Accusing, evidence_against_one_byzantine_replica_cannot_fill_the_disk) {
 }
 
 // V1: proof against the leader of the current view asks for the next one, whenever it turns up.
-TEST(Accountability, a_second_proposal_for_a_committed_height_replaces_the_primary) {
+TEST(Accountability, a_conflicting_proposal_for_a_committed_height_makes_a_backup_request_a_view_change) {
     TestCluster cluster{Shape{}};
     cluster.submit(0, "a");
     cluster.run(20);
@@ -197,7 +197,7 @@ TEST(Accountability, a_second_proposal_for_a_committed_height_replaces_the_prima
 
 // A replica that voted for the losing side of an equivocation, and cannot tell any more what won at that height, must
 // not vote in this view again.
-TEST(Accountability, a_replica_that_voted_for_the_losing_block_never_votes_for_the_winning_one) {
+TEST(Accountability, a_replica_never_votes_for_both_chains_of_an_equivocating_primary_in_one_view) {
     Shape shape = shape_of({}, {0});
     shape.window = 2;
     TestCluster cluster(shape);
@@ -298,7 +298,7 @@ TEST(Accountability, no_evidence_can_be_built_against_a_correct_replica_with_a_w
 }
 
 // Whatever is put together of what correct replicas signed, in whatever form, proves nothing.
-RC_GTEST_PROP(Accountability, statements_of_correct_replicas_prove_nothing, ()) {
+RC_GTEST_PROP(Accountability, no_combination_of_messages_signed_by_correct_replicas_is_valid_evidence, ()) {
     static const auto material = [] {
         std::tuple<std::vector<Bytes>, std::vector<Bytes>, std::shared_ptr<TestCluster>> all;
         auto cluster = std::make_shared<TestCluster>(Shape{});

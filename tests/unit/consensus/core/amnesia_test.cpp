@@ -183,7 +183,7 @@ TEST(Amnesia, the_cluster_stops_safely_if_more_than_f_disks_are_lost) {
 }
 
 // A1 comes before anything that is sent: the loss of the votes is on the new disk first.
-TEST(Amnesia, the_log_marks_a_replica_as_amnesiac_until_it_moves_past_the_view_of_its_new_lock) {
+TEST(Amnesia, the_amnesiac_flag_is_durable_and_is_cleared_only_in_a_view_above_the_new_lock) {
     TestCluster cluster(losing_shape(4, FaultModel::byzantine));
     ASSERT_TRUE(works(cluster, up_to(4), "a", 1));
     cluster.replicas[1].auto_persist = false;
@@ -325,7 +325,7 @@ TEST(RandomLosses, the_checker_finds_a_violation_if_amnesiacs_may_vote) {
     EXPECT_NE(unsafe, 0U);
 }
 
-TEST(PostponedRecover, gets_no_response_from_a_replica_that_has_become_amnesiac) {
+TEST(PostponedRecover, a_deferred_recovery_request_gets_no_response_if_the_responder_has_become_amnesiac) {
     const auto responses = [](bool becomes_amnesiac) {
         Shape shape;
         shape.traitors = {3};

@@ -199,7 +199,7 @@ TEST(DistantCatchUp, live_proposals_are_not_fetched_again) {
         {"N10-gap"});
 }
 
-TEST(DistantCatchUp, peers_that_ignore_the_limits_are_usable) {
+TEST(DistantCatchUp, catch_up_stays_efficient_if_peers_ignore_the_size_limits_of_fetch_requests) {
     DistantReplica world(160);
     world.tamper = [](Packet& packet) {
         if (auto* fetch = std::get_if<Fetch>(&packet.message)) {
@@ -251,7 +251,7 @@ TEST(DistantCatchUp, a_backup_replica_does_not_fetch_proposals_that_are_in_trans
         {"N10-transit"});
 }
 
-TEST(DistantCatchUp, a_backup_replica_that_the_primary_starves_fetches) {
+TEST(DistantCatchUp, a_backup_fetches_blocks_promptly_if_the_primary_withholds_or_trickles_proposals) {
     for (const auto& [round_trip_ms, allowed_ms] : {std::pair(0U, 100U), std::pair(160U, 1'000U)}) {
         for (const bool trickles : {false, true}) {
             DistantReplica world(round_trip_ms);
@@ -289,7 +289,7 @@ TEST(ProposalFlow, tcp_slow_start_is_allowed_one_round_trip_per_doubling) {
     }
 }
 
-TEST(BlockSource, a_late_response_does_not_mark_a_peer_as_an_old_release_and_the_mark_expires) {
+TEST(BlockSource, a_peer_is_flagged_as_ignoring_fetch_limits_only_temporarily_and_not_for_a_late_response) {
     const ConnectionEstimate connection;
     BlockSource source(ReplicaIndex(1), connection, {10, 50, 4});
     auto block = std::make_shared<Block>();
@@ -404,7 +404,7 @@ TEST(FetchFlood, each_peer_can_fetch_the_whole_log_once_without_waiting) {
     EXPECT_TRUE(budget.has_credit(ReplicaIndex(3), 0)) << "requests for truncated blocks get only a proof";
 }
 
-TEST(FetchFlood, the_budget_cost_of_blocks_below_the_stable_checkpoint_depends_on_the_start_of_the_log) {
+TEST(FetchFlood, fetches_below_the_stable_checkpoint_drain_the_budget_only_if_the_log_still_has_the_blocks) {
     const TestCluster keys(shape_of({}));
     const consensus::Setup setup(Options{}, *keys.verifier, *keys.signers[0]);
     const Distances distances(setup);
@@ -427,7 +427,7 @@ TEST(FetchFlood, the_budget_cost_of_blocks_below_the_stable_checkpoint_depends_o
 }
 
 // More than f Byzantine replicas can certify any block. They can then corrupt the state, but must not abort a process.
-TEST(CertifiedBlocks, with_a_decreasing_timestamp_trigger_no_assertion) {
+TEST(CertifiedBlocks, a_certified_block_with_a_decreasing_timestamp_does_not_abort_the_replica) {
     Shape shape;
     shape.traitors = {0, 1, 2};
     TestCluster cluster(shape);

@@ -19,7 +19,7 @@ std::size_t stable_effects(const TestCluster& cluster, std::size_t replica, Heig
 
 // ---- S4
 
-TEST(Checkpoint, a_header_carries_the_root_of_the_state_one_interval_below) {
+TEST(Checkpoint, a_checkpoint_header_carries_the_state_root_of_the_previous_checkpoint) {
     TestCluster cluster(checkpoint_shape());
     ASSERT_TRUE(write_until(cluster, Height(4 * step + 1), everybody));
     for (const auto& [height, block] : cluster.replicas[2].executed_ever) {
@@ -157,7 +157,7 @@ StateRoot wrong_root() {
     return {Height(step), crypto::digest_of("wrong", {})};
 }
 
-TEST(Checkpoint, a_root_that_cannot_be_compared_yet_is_not_voted_for) {
+TEST(Checkpoint, a_backup_does_not_vote_for_a_state_root_before_it_has_computed_its_own) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(checkpoint_shape(off, {0}));
@@ -275,7 +275,7 @@ TEST(Divergence, is_repaired_from_the_newest_stable_checkpoint) {
 }
 
 // Leaked keys of an earlier epoch can certify any header. In the crash fault model the test needs no such keys.
-TEST(Divergence, only_the_missing_header_of_a_response_can_change_the_checkpoint_to_fetch) {
+TEST(Divergence, an_unrequested_header_in_a_response_cannot_change_which_checkpoint_is_fetched) {
     TestCluster cluster(checkpoint_shape({}, {}, FaultModel::crash));
     TestCluster::Replica& replica = cluster.replicas[2];
     ASSERT_TRUE(write_until(cluster, Height(3 * step + 1), {0, 1, 2}));

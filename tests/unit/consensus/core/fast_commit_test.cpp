@@ -103,7 +103,7 @@ TEST(FastCommit, votes_that_are_always_late_are_not_waited_for) {
 
 // R3 votes for R0 only, which commits at once, and would leave the others without its commit vote until they have
 // theirs.
-TEST(FastCommit, the_only_replica_that_receives_all_votes_still_locks_for_the_others) {
+TEST(FastCommit, a_replica_that_commits_fast_alone_still_locks_so_that_its_peers_can_commit) {
     Settled cluster({});
     const auto is_heard = [](const Packet& packet) {
         return !is<Vote>(packet) || packet.from.value != 3 || packet.to.value == 0;
@@ -168,7 +168,7 @@ TEST(FastCommit, a_new_view_keeps_a_block_whose_reported_votes_are_from_differen
 
 // R1 alone locks "a" in view 0. Everybody votes for "b" in view 2, and only R0 sees the votes. No quorum has a lock of
 // view 2, so view 3 begins from R1's older one.
-TEST(FastCommit, requires_a_quorum_with_locks_from_the_same_view) {
+TEST(FastCommit, is_not_allowed_until_a_quorum_holds_locks_from_the_same_view) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off));
@@ -294,7 +294,7 @@ TEST(FastCommit, a_primary_that_mixes_feature_versions_cannot_stall_the_cluster)
 }
 
 // No heartbeat says what anybody can read. R3 finds out by the certificates of the others.
-TEST(FastCommit, a_repeated_view_change_has_the_headers_that_the_first_one_lacked) {
+TEST(FastCommit, a_resent_view_change_adds_missing_headers_so_that_the_new_view_can_start) {
     TestCluster cluster(upgraded_shape({}));
     mix_feature_versions(cluster);
     for (int i = 0; i < 500; ++i) {

@@ -59,7 +59,7 @@ struct GapCluster : TimedCluster {
     }
 };
 
-TEST(GapMarks, idle_time_counts_for_leases_without_blocks_even_if_the_primary_fails) {
+TEST(GapMarks, lease_time_advances_in_an_idle_cluster_even_if_the_primary_fails) {
     for (const FaultModel model : {FaultModel::byzantine, FaultModel::crash}) {
         GapCluster timed(true, {}, model);
         timed.run(15'000);
@@ -85,7 +85,7 @@ TEST(GapMarks, an_outage_between_two_scheduled_blocks_costs_leases_at_most_two_s
 }
 
 // The primary gets false reports, so it claims the gap as a Byzantine one would.
-TEST(GapMarks, a_primary_cannot_count_an_outage_that_the_others_saw) {
+TEST(GapMarks, a_primary_cannot_count_an_outage_as_lease_time_if_backups_observed_the_outage) {
     for (const bool checks : {true, false}) {
         GapCluster timed(true, checks ? std::vector<std::string>{} : std::vector<std::string>{"H7"});
         timed.network = [](const Packet& each) {
@@ -105,7 +105,7 @@ TEST(GapMarks, a_primary_cannot_count_an_outage_that_the_others_saw) {
 }
 
 // A new view can adopt a block that only this replica has accepted (V4). Replica 0 is Byzantine, and 3 saw an outage.
-TEST(GapMarks, a_replica_that_missed_an_outage_needs_the_reports_of_a_quorum) {
+TEST(GapMarks, an_idle_period_counts_as_lease_time_only_if_a_quorum_reports_no_outage) {
     const auto accepts = [](std::uint64_t since_ms, std::uint64_t until_ms) {
         GapWitness witness(4, 3, ReplicaIndex(1));
         for (std::uint64_t now_ms = 10'000; now_ms <= 80'000; now_ms += 1'000) {
@@ -126,7 +126,7 @@ TEST(GapMarks, a_replica_that_missed_an_outage_needs_the_reports_of_a_quorum) {
     EXPECT_FALSE(accepts(0, 80'000));
 }
 
-TEST(GapMarks, the_time_that_slewing_clocks_gain_does_not_count) {
+TEST(GapMarks, time_gained_by_clock_slewing_does_not_count_as_lease_time) {
     for (const bool defers : {false, true}) {
         GapCluster timed(defers);
         for (int round = 0; round < 800; ++round) {
@@ -169,7 +169,7 @@ TEST(GapMarks, a_primary_cannot_hide_a_clock_step) {
     }
 }
 
-TEST(GapMarks, a_primary_that_skips_every_gap_is_replaced) {
+TEST(GapMarks, a_primary_that_never_advances_lease_time_is_replaced) {
     GapCluster timed(false);
     ASSERT_TRUE(timed.run_until(
         [&] {
@@ -180,7 +180,7 @@ TEST(GapMarks, a_primary_that_skips_every_gap_is_replaced) {
     EXPECT_EQ(timed.cluster.status(2).last_time_out, "the primary withholds lease time");
 }
 
-TEST(GapMarks, most_of_the_time_between_recurring_outages_counts) {
+TEST(GapMarks, most_of_the_time_between_recurring_outages_counts_as_lease_time) {
     for (const Members& observers : {Members{0, 1, 2, 3}, Members{2, 3}}) {
         GapCluster timed(true);
         for (int round = 0; round < 5; ++round) {

@@ -13,7 +13,7 @@ namespace loyal::consensus::test {
 namespace {
 
 // R3 was away while the others changed the view and committed there. It hears of the blocks before the NEWVIEW.
-TEST(Rejoin, a_new_view_whose_base_is_long_committed_is_entered) {
+TEST(Rejoin, a_lagging_replica_enters_a_new_view_whose_base_block_it_has_already_committed) {
     for (const std::uint64_t blocks : {3UL, 60UL}) {  // the base is still known, and long forgotten
         Shape shape = shape_of({}, {});
         shape.window = 2;
@@ -115,7 +115,7 @@ TEST(Rejoin, f_plus_one_complaints_make_all_replicas_change_views) {
 }
 
 // R1 voted for one of the leader's two blocks, the others committed the other one.
-TEST(Rejoin, the_losing_side_of_an_equivocation_executes_what_the_others_committed) {
+TEST(Rejoin, a_replica_that_voted_for_the_losing_block_of_an_equivocation_executes_the_committed_one) {
     TestCluster cluster(shape_of({}, {0}));
     const BlockPtr a = cluster.block(0, View(0), cluster.genesis(), Hlc(), "a");
     const BlockPtr c = cluster.block(0, View(0), cluster.genesis(), Hlc(), "c");
@@ -343,7 +343,7 @@ TEST(Traitor, a_view_change_completes_when_its_base_block_exists_only_in_logs) {
 }
 
 // In each view R3 votes for a block that nobody knows, R0 asks for it, and gets one whose height nobody will reach.
-TEST(Traitor, blocks_planted_in_each_view_do_not_pile_up) {
+TEST(Traitor, bogus_blocks_from_a_byzantine_peer_do_not_accumulate_in_memory_across_views) {
     const auto pile_up = [](const std::vector<std::string>& rules_off) {
         TestCluster cluster(shape_of(rules_off));
         propose_to(cluster, 0, {1, 2}, "first");

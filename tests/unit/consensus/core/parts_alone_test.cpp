@@ -58,7 +58,7 @@ std::size_t blocks_until_it_stops(const consensus::Setup& setup) {
     return blocks;
 }
 
-TEST_F(PartAlone, a_replica_that_resumes_fast_commits_first_gives_the_others_time_to_follow) {
+TEST_F(PartAlone, a_replica_that_resumes_fast_commits_waits_a_bounded_number_of_blocks_for_its_peers) {
     constexpr std::size_t needed = 8;  // by those who begin now; twice as many by those who were disturbed once
     EXPECT_GT(blocks_until_it_stops(setup), 4 * needed);
     EXPECT_LT(blocks_until_it_stops(setup), 16 * needed) << "they lack votes";
@@ -67,7 +67,7 @@ TEST_F(PartAlone, a_replica_that_resumes_fast_commits_first_gives_the_others_tim
     EXPECT_LE(blocks_until_it_stops(consensus::Setup(without, *keys.verifier, *keys.signers[0])), 2 * needed);
 }
 
-TEST_F(PartAlone, a_long_stall_of_the_disk_is_not_repeated_as_a_wait_for_the_last_vote) {
+TEST_F(PartAlone, the_wait_for_the_last_fast_commit_vote_stays_bounded_after_a_long_disk_stall) {
     Unanimity unanimity(setup);
     while (!unanimity.expected()) {
         unanimity.committed();
@@ -82,7 +82,7 @@ TEST_F(PartAlone, a_long_stall_of_the_disk_is_not_repeated_as_a_wait_for_the_las
 
 // ---- Voting times
 
-TEST(VotingTimesAlone, a_slow_primary_cannot_keep_an_outlier_of_a_correct_primary_in_the_estimate) {
+TEST(VotingTimesAlone, one_slow_primary_cannot_keep_the_vote_latency_estimate_high) {
     VotingTimes times(4, 1);
     times.add(ReplicaIndex(1), 2'000, 0);
     times.add(ReplicaIndex(0), 2'000, 0);
@@ -97,7 +97,7 @@ TEST(VotingTimesAlone, a_slow_primary_cannot_keep_an_outlier_of_a_correct_primar
 // ---- Time
 
 // A cluster that was restored begins where the time of its backup ended (H1).
-TEST_F(PartAlone, genesis_has_the_time_of_the_state_that_the_cluster_began_with) {
+TEST_F(PartAlone, the_genesis_block_of_a_restored_cluster_has_the_timestamp_of_the_restored_state) {
     const Hlc then(1'700'000'000'000, 7);
     Recovered restored;
     restored.executed_hlc = then;
@@ -108,7 +108,7 @@ TEST_F(PartAlone, genesis_has_the_time_of_the_state_that_the_cluster_began_with)
 }
 
 // H3 heals a setting that is too small, but leases count with no more than this.
-TEST_F(PartAlone, the_message_delay_never_outgrows_the_margin_of_leases) {
+TEST_F(PartAlone, the_adaptive_message_delay_bound_never_exceeds_the_lease_safety_margin) {
     Pacemaker pacemaker(setup, distances);
     pacemaker.start(View(0), 0);
     for (std::uint64_t view = 0; view < 40; ++view) {
@@ -137,7 +137,7 @@ TEST_F(JournalAlone, a_lazy_record_is_written_with_the_next_urgent_one) {
     EXPECT_EQ(std::get<Send>(effects[1]).after, id);
 }
 
-TEST_F(JournalAlone, a_voting_state_is_durable_when_its_write_or_a_later_one_is) {
+TEST_F(JournalAlone, a_voting_state_becomes_durable_when_its_own_write_or_a_later_write_completes) {
     VotingState first, second;
     first.promised = View(1);
     second.promised = View(2);
@@ -210,7 +210,7 @@ TEST_F(CheckpointsAlone, a_state_transfer_can_target_a_checkpoint_whose_block_wa
     EXPECT_EQ(all_of<FetchState>(effects).back().checkpoint.height, Height(10));
 }
 
-TEST_F(CheckpointsAlone, a_checkpoint_offered_by_one_peer_is_accepted_only_after_a_second) {
+TEST_F(CheckpointsAlone, a_checkpoint_offered_by_only_one_peer_is_accepted_after_a_one_second_wait) {
     EXPECT_FALSE(checkpoints.offered(ReplicaIndex(1), proof(50), {Height(5), Height(5), 100}));
     EXPECT_FALSE(checkpoints.offered(ReplicaIndex(1), proof(50), {Height(5), Height(5), 199}));
     EXPECT_TRUE(checkpoints.offered(ReplicaIndex(1), proof(50), {Height(5), Height(5), 200}));
@@ -365,13 +365,13 @@ class TurnDeadline : public ::testing::Test {
     std::uint64_t tick = 1;
 };
 
-TEST_F(TurnDeadline, is_not_extended_by_f_primaries_that_order_nothing) {
+TEST_F(TurnDeadline, is_not_extended_by_f_consecutive_primaries_that_commit_nothing) {
     for (int turn = 0; turn < 90; ++turn) {
         EXPECT_EQ(turn % 30 < 10 ? turn_ms() : turn_ms(30'000), turn % 30 < 10 ? 33'000U : 30'000U);
     }
 }
 
-TEST_F(TurnDeadline, doubles_after_fruitless_turns_of_f_plus_one_primaries_and_stays_only_while_it_is_needed) {
+TEST_F(TurnDeadline, doubles_after_f_plus_one_primaries_commit_nothing_and_shrinks_when_commits_are_faster) {
     for (int turn = 0; turn < 11; ++turn) {
         (void)turn_ms(100);  // A Byzantine primary in between must not restart the count.
         EXPECT_EQ(turn_ms(), 33'000U);
@@ -428,7 +428,7 @@ class CatchUpAlone : public PartAlone {
     CatchUp catch_up{setup, distances};
 };
 
-TEST_F(CatchUpAlone, peers_at_an_unknown_distance_are_first_asked_for_headers) {
+TEST_F(CatchUpAlone, peers_with_an_unknown_round_trip_time_are_first_asked_only_for_headers) {
     hear(1, 9);
     hear(2, 5);
     hear(3, 9);
@@ -458,7 +458,7 @@ TEST_F(CatchUpAlone, a_new_view_and_blocks_by_id_are_requested_once_per_round_tr
     EXPECT_EQ(asked[Fetch::What::by_id], 4U);
 }
 
-TEST_F(CatchUpAlone, a_near_peer_with_empty_responses_does_not_displace_a_distant_one) {
+TEST_F(CatchUpAlone, a_distant_peer_is_asked_for_blocks_after_a_near_peer_sends_an_empty_response) {
     for (std::uint16_t peer = 1; peer <= 3; ++peer) {
         distances.add_round_trip(ReplicaIndex(peer), peer == 1 ? 1'000 : 300'000, 100);
         hear(peer, peer == 3 ? 5 : 9);
@@ -481,7 +481,7 @@ TEST_F(CatchUpAlone, a_near_peer_with_empty_responses_does_not_displace_a_distan
     FAIL() << "the distant peer was not asked";
 }
 
-TEST_F(CatchUpAlone, the_only_peer_that_is_not_avoided_cannot_hold_a_range_by_trickling) {
+TEST_F(CatchUpAlone, a_fetch_moves_away_from_a_trickling_peer_even_if_all_other_peers_are_in_backoff) {
     for (std::uint16_t peer = 1; peer <= 3; ++peer) {
         distances.add_round_trip(ReplicaIndex(peer), 1'000, 100);
         hear(peer, peer == 1 ? 5 : 9);
@@ -507,7 +507,7 @@ TEST_F(CatchUpAlone, the_only_peer_that_is_not_avoided_cannot_hold_a_range_by_tr
     EXPECT_LE(setup.ms_of(*taken_away - *given), 5'000U);
 }
 
-TEST_F(CatchUpAlone, a_silent_peer_loses_the_newest_range_in_time_even_if_pauses_inflated_all_round_trips) {
+TEST_F(CatchUpAlone, an_unanswered_fetch_is_retried_promptly_even_if_pauses_inflated_all_round_trip_times) {
     for (std::uint16_t peer = 1; peer <= 3; ++peer) {
         distances.add_round_trip(ReplicaIndex(peer), 1'000, 100);
         distances.add_round_trip(ReplicaIndex(peer), 2'000'000, 100);
@@ -523,7 +523,7 @@ TEST_F(CatchUpAlone, a_silent_peer_loses_the_newest_range_in_time_even_if_pauses
     EXPECT_LT(asked_ms[1] - asked_ms[0], 400U);
 }
 
-TEST_F(CatchUpAlone, padding_does_not_outlast_the_timeout_of_the_view) {
+TEST_F(CatchUpAlone, a_missing_block_is_requested_again_although_one_peer_keeps_sending_data) {
     std::size_t asked = 0;
     for (std::uint64_t tick = 100; tick < 140; ++tick) {
         CatchUp::Position position = at(5, 5, tick);
@@ -534,7 +534,7 @@ TEST_F(CatchUpAlone, padding_does_not_outlast_the_timeout_of_the_view) {
     EXPECT_GT(asked, 1U);
 }
 
-TEST_F(CatchUpAlone, a_block_is_not_requested_by_id_again_while_w_peers_are_sending_blocks) {
+TEST_F(CatchUpAlone, a_missing_block_is_not_requested_again_while_f_plus_one_peers_are_sending_blocks) {
     std::uint64_t tick = 100;
     const auto requests = [&](View view, const std::vector<std::uint16_t>& senders, bool are_relays = false) {
         std::size_t count = 0;
@@ -558,7 +558,7 @@ TEST_F(CatchUpAlone, a_block_is_not_requested_by_id_again_while_w_peers_are_send
 }
 
 // Replica 1 led view 1, and keeps sending chunks in view 2. The other peers never respond.
-TEST_F(CatchUpAlone, the_previous_primary_gets_one_turn_to_finish_its_proposal) {
+TEST_F(CatchUpAlone, a_fetch_waits_only_briefly_for_a_proposal_still_arriving_from_the_previous_primary) {
     const ReplicaIndex previous(1);
     (void)catch_up.questions(at(5, 5, 100));
     for (std::uint16_t peer = 1; peer <= 3; ++peer) {
@@ -589,7 +589,7 @@ TEST_F(CatchUpAlone, the_previous_primary_gets_one_turn_to_finish_its_proposal) 
 }
 
 // The messages may be padding and proposals, and the peers may have evicted the missing block.
-TEST_F(CatchUpAlone, endless_messages_from_all_peers_do_not_postpone_a_range_for_long) {
+TEST_F(CatchUpAlone, endless_messages_from_all_peers_delay_a_block_range_fetch_only_for_a_bounded_time) {
     std::optional<std::uint64_t> range_ms;
     for (std::uint64_t tick = 100; tick < 500 && !range_ms; ++tick) {
         CatchUp::Position position = at(5, 5, tick);
@@ -609,7 +609,7 @@ TEST_F(CatchUpAlone, endless_messages_from_all_peers_do_not_postpone_a_range_for
     EXPECT_GT(*range_ms, 1'000U);
 }
 
-TEST_F(CatchUpAlone, a_late_proposal_is_kept_only_from_a_peer_that_was_asked_and_only_up_to_the_base) {
+TEST_F(CatchUpAlone, a_late_proposal_is_kept_only_from_a_queried_peer_and_only_up_to_the_missing_height) {
     CatchUp::Position position = at(5, 5, 100);
     position.missing = {{Height(7), crypto::digest_of("test", view_of("base"))}};
     const std::vector<FetchRequest> requests = catch_up.questions(position);
@@ -624,7 +624,7 @@ TEST_F(CatchUpAlone, a_late_proposal_is_kept_only_from_a_peer_that_was_asked_and
     EXPECT_TRUE(is_kept(requests[0].to, 6));
 }
 
-TEST_F(CatchUpAlone, endless_proposals_do_not_postpone_committed_blocks_for_long) {
+TEST_F(CatchUpAlone, endless_proposal_data_delays_the_fetch_of_committed_blocks_only_for_a_bounded_time) {
     (void)catch_up.questions(at(5, 5, 99));
     hear(1, 9);
     hear(2, 9);
@@ -645,7 +645,7 @@ TEST_F(CatchUpAlone, endless_proposals_do_not_postpone_committed_blocks_for_long
     EXPECT_TRUE(fetches);
 }
 
-TEST_F(CatchUpAlone, responses_by_id_are_bounded_per_peer) {
+TEST_F(CatchUpAlone, blocks_served_by_id_are_deduplicated_and_limited_per_peer) {
     const auto may_send = [&](std::uint16_t peer, const std::string& name) {
         return catch_up.may_send_by_id(ReplicaIndex(peer), crypto::digest_of("test", view_of(name)), 3'000'000);
     };
@@ -685,7 +685,7 @@ class FruitlessFetches : public CatchUpAlone {
     const BlockRef block{Height(6), crypto::digest_of("test", view_of("block"))};
 };
 
-TEST_F(FruitlessFetches, of_bodies_back_off_until_the_peer_reports_more) {
+TEST_F(FruitlessFetches, block_body_requests_back_off_until_the_peer_reports_a_greater_height) {
     gets_empty_responses = true;
     hear(2, 9);
     expect_one_per_second();
@@ -693,7 +693,7 @@ TEST_F(FruitlessFetches, of_bodies_back_off_until_the_peer_reports_more) {
     EXPECT_EQ(requests_in(50), 1U);
 }
 
-TEST_F(FruitlessFetches, of_headers_back_off_until_a_block_is_committed) {
+TEST_F(FruitlessFetches, header_requests_back_off_until_a_block_is_committed) {
     gets_empty_responses = true;
     position.prepared = Height(9);
     hear(2, 9);
@@ -702,21 +702,21 @@ TEST_F(FruitlessFetches, of_headers_back_off_until_a_block_is_committed) {
     EXPECT_EQ(requests_in(50), 1U);
 }
 
-TEST_F(FruitlessFetches, from_a_silent_peer_back_off_whether_or_not_its_distance_is_known) {
+TEST_F(FruitlessFetches, requests_to_a_silent_peer_back_off_whether_or_not_its_round_trip_time_is_known) {
     hear(2, 9);
     expect_one_per_second();
     distances.add_round_trip(ReplicaIndex(2), 1'000, position.now.tick);
     expect_one_per_second();
 }
 
-TEST_F(FruitlessFetches, by_id_back_off_until_the_view_changes) {
+TEST_F(FruitlessFetches, requests_for_a_block_by_id_back_off_until_the_view_changes) {
     position.missing = {block};
     expect_one_per_second();
     position.entered = View(1);
     EXPECT_EQ(requests_in(150), 1U);
 }
 
-TEST_F(FruitlessFetches, of_a_corrupt_block_back_off_and_are_forgotten_after_two_seconds) {
+TEST_F(FruitlessFetches, repair_requests_back_off_and_the_backoff_resets_after_two_idle_seconds) {
     catch_up.log_damaged({block});
     expect_one_per_second();
     catch_up.log_damaged({});
@@ -725,7 +725,7 @@ TEST_F(FruitlessFetches, of_a_corrupt_block_back_off_and_are_forgotten_after_two
     EXPECT_EQ(requests_in(1'800), 3U);
 }
 
-TEST_F(FruitlessFetches, of_a_new_view_from_one_peer_do_not_delay_the_request_to_another) {
+TEST_F(FruitlessFetches, backoff_for_one_peer_does_not_delay_a_new_view_request_to_another_peer) {
     const Heartbeat later{View(1), View(1), Height(5), Height(5)};
     catch_up.heard(ReplicaIndex(1), later);
     EXPECT_EQ(requests_in(10'000), 0U);

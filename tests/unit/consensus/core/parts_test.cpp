@@ -126,7 +126,7 @@ TEST(Votes, only_the_newest_vote_of_a_voter_in_a_view_is_kept) {
     EXPECT_EQ(votes.of(View(0)).front()->com, one);
 }
 
-TEST(Votes, are_found_by_view_and_voter) {
+TEST(Votes, a_stored_vote_can_be_looked_up_by_view_and_voter) {
     VoteSet votes(four_members);
     const BlockRef one{Height(1), crypto::digest_of("test", view_of("1"))};
     const BlockRef other{Height(1), crypto::digest_of("test", view_of("other"))};
@@ -163,7 +163,7 @@ Principal key_of(const std::string& organization, std::uint8_t key) {
 }
 
 // Parties with up to 200 keys take and release holdings at random, and one modest key then asks for its part.
-TEST(Shares, a_key_gets_its_fair_share_whatever_other_keys_hold) {
+TEST(Shares, a_client_gets_its_fair_share_of_capacity_however_much_other_clients_hold) {
     constexpr std::size_t capacity = 400, amount_max = 4;
     for (std::uint64_t seed = 1; seed <= 40; ++seed) {
         SCOPED_TRACE(seed);
@@ -220,7 +220,7 @@ TEST(Shares, a_key_gets_its_fair_share_whatever_other_keys_hold) {
     }
 }
 
-TEST(Turns, parties_get_equal_service_whatever_their_keys_and_costs) {
+TEST(Turns, client_groups_get_equal_service_regardless_of_their_key_count_and_request_cost) {
     constexpr std::uint64_t cost_max = 1'000;
     std::mt19937_64 random(1);
     Turns<std::size_t> turns;
@@ -291,7 +291,7 @@ std::vector<Envelope> order_block(EnvelopePool& pool) {
     return block.envelopes;
 }
 
-TEST(Pool, one_party_may_fill_the_pool_and_is_evicted_for_another) {
+TEST(Pool, a_client_group_may_fill_the_pool_but_its_envelopes_are_evicted_for_other_clients) {
     EnvelopePool pool;
     std::uint64_t seq = 0;
     const auto flood = [&] {
@@ -379,7 +379,7 @@ TEST(Pool, a_relayed_envelope_is_never_evicted) {
     }
 }
 
-TEST(Pool, a_relay_waits_until_the_send_queue_has_drained_or_should_have) {
+TEST(Pool, relaying_waits_until_the_send_queue_drains_or_its_expected_drain_time_passes) {
     for (const bool primary_reads : {true, false}) {
         EnvelopePool pool;
         const Envelope large = of_client(1, 1, 1'000'000);
@@ -400,7 +400,7 @@ TEST(Pool, a_relay_waits_until_the_send_queue_has_drained_or_should_have) {
     }
 }
 
-TEST(Pool, a_byzantine_backup_gets_twice_its_quota_and_cannot_pin_the_pool) {
+TEST(Pool, relays_from_a_byzantine_backup_are_capped_at_twice_its_quota_and_cannot_block_clients) {
     EnvelopePool pool(100'000);
     for (std::uint64_t seq = 1; pool.add(of_client(1, seq), 0, true, member_at(3)); ++seq) {
     }
@@ -412,7 +412,7 @@ TEST(Pool, a_byzantine_backup_gets_twice_its_quota_and_cannot_pin_the_pool) {
     EXPECT_TRUE(pool.add(of_client(2, 1), 0, true));
 }
 
-TEST(Pool, parties_get_equal_parts_of_the_blocks_in_bytes_or_operations) {
+TEST(Pool, client_groups_get_equal_shares_of_block_space_measured_in_bytes_or_operations) {
     EnvelopePool pool;
     for (std::uint8_t key = 10; key < 50; ++key) {
         add_for(pool, "bytes", of_client(key, 1, 262'000));  // A quarter of a block.
@@ -445,7 +445,7 @@ TEST(Pool, a_trickle_of_small_envelopes_does_not_starve_one_that_needs_a_whole_b
 }
 
 // The backup replicas' timers allow for the relays of all of them, but not for any number of keys or parties.
-TEST(Pool, a_relayed_envelope_does_not_wait_for_many_keys_or_parties) {
+TEST(Pool, a_relayed_envelope_enters_the_next_block_however_many_clients_are_waiting) {
     for (const bool is_one_party : {true, false}) {
         EnvelopePool pool;
         const auto full = [](std::uint8_t key, std::uint64_t seq) {
@@ -461,7 +461,7 @@ TEST(Pool, a_relayed_envelope_does_not_wait_for_many_keys_or_parties) {
     }
 }
 
-TEST(Pool, more_keys_gain_a_party_no_relay_turns) {
+TEST(Pool, a_client_group_gets_no_larger_share_of_relays_by_using_more_keys) {
     EnvelopePool pool;
     for (std::uint8_t key = 10; key < 210; ++key) {
         add_for(pool, "many", of_client(key, 1), false);
@@ -475,7 +475,7 @@ TEST(Pool, more_keys_gain_a_party_no_relay_turns) {
     EXPECT_GT(of_one, 0);
 }
 
-TEST(Pool, priority_is_limited_for_each_peer_and_no_peer_can_take_it_away) {
+TEST(Pool, relay_priority_has_a_per_peer_quota_that_other_peers_cannot_use_up) {
     EnvelopePool pool(limits::envelope_pool_bytes_max, 256);
     const auto full = [](std::uint64_t session) { return envelope_of(1, 256, 8, session); };
     const auto first_sessions = [&] {
@@ -585,7 +585,7 @@ TEST(Pool, a_client_whose_envelopes_expire_during_readmission_loses_its_relay_tu
     EXPECT_TRUE(pool.find(other.digest)->at_primary_tick);
 }
 
-TEST(Pool, relays_cannot_keep_another_party_out_of_a_block) {
+TEST(Pool, a_flood_of_relayed_envelopes_cannot_keep_another_client_out_of_a_block) {
     EnvelopePool pool;
     for (std::uint64_t session = 1; session <= 20; ++session) {
         pool.add(envelope_of(1, 256, 8, session), 0, true, member_at(3));
@@ -637,7 +637,7 @@ TEST(Pool, batches_take_envelopes_from_the_clients_in_rotation) {
     EXPECT_EQ(batch[3].seq0, Seq(2)) << "each client's in their order";
 }
 
-TEST(Pool, a_shorter_batch_keeps_its_first_envelope_and_small_ones_unless_one_was_relayed) {
+TEST(Pool, a_reduced_batch_size_defers_extra_large_envelopes_unless_one_of_them_was_relayed) {
     constexpr std::size_t large = 50'000;
     EnvelopePool pool;
     for (std::uint8_t client = 1; client <= 4; ++client) {

@@ -100,7 +100,7 @@ TEST(Pitfall23, a_client_that_sends_late_to_the_primary_causes_no_view_change) {
 }
 
 // ... or each time just before they hand it over, so that the leader looks slow by L0. Busy, for a minute.
-TEST(Pitfall23, a_client_cannot_make_a_leader_look_slow) {
+TEST(Pitfall23, a_client_cannot_make_a_correct_primary_look_slow_by_sending_to_backups_first) {
     TimedCluster timed(shape_of({}, {}));
     for (std::uint64_t seq = 1; seq <= 600; ++seq) {
         timed.cluster.submit(1, "late", seq);
@@ -246,7 +246,7 @@ TEST(Pitfall23, a_relay_that_waits_behind_slow_blocks_causes_no_view_change) {
     expect_rule_matters([](const auto& off) { return deposed_behind_slow_blocks(off, 8); }, {"T1-executing"});
 }
 
-TEST(Pitfall23, slow_blocks_do_not_excuse_a_primary_that_censors) {
+TEST(Pitfall23, a_censoring_primary_is_replaced_even_while_blocks_execute_slowly) {
     EXPECT_TRUE(deposed_behind_slow_blocks({}, 30));
 }
 
@@ -284,7 +284,7 @@ TEST(Relay, a_lost_relay_is_sent_again) {
     EXPECT_FALSE(deposed(timed));
 }
 
-TEST(Heartbeats, a_busy_primary_sends_them_as_often_as_a_backup) {
+TEST(Heartbeats, a_busy_primary_sends_heartbeats_as_often_as_a_backup) {
     TimedCluster timed(shape_of({}, {}));
     timed.load = {10, 0, {0}};
     std::map<std::size_t, int> heartbeats;  // by sender

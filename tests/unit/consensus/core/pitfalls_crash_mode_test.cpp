@@ -40,7 +40,7 @@ void change_view(TestCluster& cluster, const Members& members, View view) {
 
 // 17. R0 alone has b of view 0. View 1: R1's x reaches R2, and R1 dies before its own write. View 2 of {R0, R2} starts
 // from x and commits it at R2. View 3 of {R0, R1} must start from x as well.
-TEST(Pitfall17, accepting_the_base_of_a_new_view_locks_it_in_crash_mode) {
+TEST(Pitfall17, a_replica_locks_the_base_block_of_a_new_view_on_accepting_it_in_crash_mode) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(crash_shape(3, off));
@@ -139,7 +139,7 @@ TEST(Pitfall18, an_old_primary_that_caught_up_does_not_make_backups_commit_its_a
 
 // R0 and R2 accept a in view 0, and R1 alone accepts b in view 1. View 3 commits a, which R2 fetches. A late
 // VIEW-CHANGE then lets R2 start view 2 on b, while its prepare head is still a.
-TEST(Pitfall18, a_primary_whose_base_conflicts_with_its_commits_announces_no_height) {
+TEST(Pitfall18, a_primary_announces_no_commit_height_if_its_view_starts_from_a_conflicting_block) {
     TestCluster cluster(crash_shape(5, {}));
     const auto request_view = [&](View view) {  // R4 times out, and R3 joins it.
         cut(cluster);
@@ -260,7 +260,7 @@ TEST(CrashMode, a_new_primary_does_not_wait_for_a_block_that_a_quorum_lacks) {
 }
 
 // R2 needs long to fetch the base of view 1. The primary cannot commit its next block without R2.
-TEST(CrashMode, a_proposal_does_not_become_too_old_while_the_base_is_fetched) {
+TEST(CrashMode, a_proposal_does_not_expire_while_a_backup_fetches_the_base_block_of_the_new_view) {
     TestCluster cluster(crash_shape(3, {}));
     propose_to(cluster, 0, {1}, "base");
     cut(cluster);

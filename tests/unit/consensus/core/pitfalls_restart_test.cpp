@@ -92,7 +92,7 @@ TEST(Pitfall7, a_leader_that_restarts_never_proposes_in_the_same_view) {
 }
 
 // The PROPOSE waits for the record that the replica leads, and so must a response to a FETCH.
-TEST(Pitfall7, a_primary_serves_no_block_before_it_has_recorded_that_it_leads) {
+TEST(Pitfall7, a_new_primary_serves_its_proposed_block_only_after_its_primary_role_is_durable) {
     TestCluster cluster(shape_of({}));
     time_out(cluster, 1);
     time_out(cluster, 2);
@@ -144,7 +144,7 @@ TEST(Pitfall9, a_read_waits_until_the_locked_block_is_executed) {
         {"R2"});
 }
 
-TEST(Pitfall9, the_base_of_the_view_survives_a_restart) {
+TEST(Pitfall9, reads_are_not_stale_after_replicas_restart_in_a_newly_entered_view) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off));

@@ -45,7 +45,7 @@ TEST(Pitfall19, a_block_with_a_timestamp_that_is_too_old_is_rejected) {
 }
 
 // 29. R2 gets a block 1.4 s late, together with the votes of the others, and is back in its view.
-TEST(Pitfall29, a_replica_that_was_late_rejoins_its_view) {
+TEST(Pitfall29, a_replica_that_receives_a_block_late_still_votes_in_the_same_view) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off, {}));

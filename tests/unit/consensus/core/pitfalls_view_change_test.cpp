@@ -66,7 +66,7 @@ TEST(Pitfall6, a_view_change_for_another_view_does_not_count) {
 }
 
 // A lock of the new view itself: R3 starts view 3 with R0 and R1, has them prepare y, and offers y to R2 as a base.
-TEST(Pitfall6, a_lock_from_the_view_that_is_starting_cannot_be_its_base) {
+TEST(Pitfall6, a_new_view_message_based_on_a_lock_from_that_same_view_is_rejected) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off));
@@ -112,7 +112,7 @@ TEST(Pitfall6, a_view_change_of_another_epoch_does_not_count) {
 
 // The certificate proves a block, and the lock names the block's height: a lie about the height would outrank true
 // locks of the same view.
-TEST(Pitfall6, a_base_with_a_false_height_is_refused) {
+TEST(Pitfall6, a_new_view_message_with_a_false_height_for_its_base_block_is_rejected) {
     TestCluster cluster(shape_of({}));
     const BlockRef a = propose_to(cluster, 0, {1, 2}, "a", 1);
     exchange_prepare_votes(cluster, {0, 1, 2});
@@ -137,7 +137,7 @@ TEST(Pitfall6, a_base_with_a_false_height_is_refused) {
 }
 
 // 11. W blocks are prepared and locked, none is committed, the leader dies.
-TEST(Pitfall11, a_full_window_of_uncommitted_blocks_survives_its_leader) {
+TEST(Pitfall11, a_full_window_of_prepared_blocks_commits_after_the_primary_crashes) {
     for (const std::uint64_t window : {1UL, 2UL, 8UL}) {
         expect_rule_matters(
             [&](const std::vector<std::string>& off) {
@@ -168,7 +168,7 @@ TEST(Pitfall11, a_full_window_of_uncommitted_blocks_survives_its_leader) {
 
 // 12, consensus side. An envelope of the base's chain is not proposed again; one that fell out is; a traitor may order
 // it twice, which is the state machine's to ignore, and it leaves no timer behind.
-TEST(Pitfall12, an_envelope_of_the_base_is_not_proposed_again) {
+TEST(Pitfall12, an_envelope_carried_over_by_a_view_change_is_not_proposed_again) {
     TestCluster cluster(shape_of({}, {}));
     propose_to(cluster, 0, {1, 2, 3}, "e");
     exchange_prepare_votes(cluster, {1, 2, 3});
@@ -183,7 +183,7 @@ TEST(Pitfall12, an_envelope_of_the_base_is_not_proposed_again) {
     EXPECT_EQ(cluster.status(2).pending_envelopes, 0U);
 }
 
-TEST(Pitfall12, an_envelope_that_fell_out_of_the_chain_is_proposed_again) {
+TEST(Pitfall12, an_envelope_whose_block_was_dropped_by_a_view_change_is_proposed_again) {
     TestCluster cluster(shape_of({}, {}));
     propose_to(cluster, 0, {1}, "e");
     cluster.crash(0);
@@ -213,7 +213,7 @@ TEST(Pitfall12, a_byzantine_primary_that_orders_an_envelope_twice_cannot_stall_t
 }
 
 // 14. R0 alone is locked on b; view 1 starts without knowing it, and R3 falls silent.
-TEST(Pitfall14, a_locked_replica_moves_to_a_lower_base) {
+TEST(Pitfall14, a_locked_replica_accepts_a_valid_new_view_that_starts_below_its_lock) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off));
@@ -234,7 +234,7 @@ TEST(Pitfall14, a_locked_replica_moves_to_a_lower_base) {
 }
 
 // The four honest nodes of dBFT: one voted to commit in view 0, one in view 1, two want view 2.
-TEST(Pitfall14, a_commit_vote_never_forbids_a_view_change) {
+TEST(Pitfall14, a_replica_that_sent_a_commit_vote_can_still_join_a_view_change) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off, {}));
@@ -367,7 +367,7 @@ BlockPtr end_block(const TestCluster& cluster, std::size_t primary, View view) {
         plain->body);
 }
 
-TEST(Pitfall28, an_end_block_of_one_view_does_not_end_the_next_view) {
+TEST(Pitfall28, a_primary_rotation_block_from_one_view_does_not_end_the_next_view) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off, {0}));
@@ -386,7 +386,7 @@ TEST(Pitfall28, an_end_block_of_one_view_does_not_end_the_next_view) {
         {"V1-end"});
 }
 
-TEST(Pitfall28, committing_an_end_block_ends_its_view) {
+TEST(Pitfall28, committing_a_primary_rotation_block_moves_the_replicas_to_the_next_view) {
     TestCluster cluster(shape_of({}, {0}));
     const BlockPtr end = end_block(cluster, 0, View(0));
     for (std::size_t i = 1; i < 4; ++i) {

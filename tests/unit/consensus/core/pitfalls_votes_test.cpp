@@ -135,7 +135,7 @@ TEST(Pitfall8, a_vote_counts_only_for_ancestors_of_its_block) {
 }
 
 // 16. Votes of view 1 for its base b make no certificate of view 1 for a, which is below the base.
-TEST(Pitfall16, a_prepare_certificate_below_the_base_of_its_view_is_invalid) {
+TEST(Pitfall16, a_prepare_certificate_for_a_block_below_the_starting_block_of_its_view_is_invalid) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off));

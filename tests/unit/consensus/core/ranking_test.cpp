@@ -99,7 +99,7 @@ void submit_to_backups(TimedCluster& timed, const std::string& text, std::uint64
 }
 
 // The sample is taken only if the rivals leave one of the 16 places for open samples.
-TEST(Turnaround, relays_that_a_client_makes_obsolete_are_not_blamed_on_the_primary) {
+TEST(Turnaround, delay_caused_by_conflicting_envelopes_of_a_client_is_not_blamed_on_the_primary) {
     const auto is_replaced = [](std::uint64_t rivals, std::uint64_t delay_ms, std::uint64_t slowdown_percent) {
         TimedCluster timed(shape_of({}, {}));
         for (const auto& replica : timed.cluster.replicas) {
@@ -157,7 +157,7 @@ TEST(Turnaround, a_slow_network_is_not_blamed_on_the_primary) {
 
 // Replica 3 sends its proposals late to one replica and withholds its own votes. The other two see a quick turnaround
 // and a long voting time, as on a slow network. Only the comparison with the other primaries exposes it.
-TEST(Turnaround, a_primary_that_delays_the_votes_is_compared_with_the_others) {
+TEST(Turnaround, a_primary_that_makes_voting_slower_than_other_primaries_do_is_replaced) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TimedCluster timed(with_turns_of(10'000, off));
@@ -175,7 +175,7 @@ TEST(Turnaround, a_primary_that_delays_the_votes_is_compared_with_the_others) {
         {"T7"});
 }
 
-TEST(Ranking, a_slow_primary_gets_ever_rarer_trials_and_leads_again_once_it_is_fast) {
+TEST(Ranking, a_slow_primary_is_retried_with_exponential_backoff_and_leads_again_once_it_is_fast) {
     TimedCluster timed(with_turns_of(2'000));
     timed.load = {50, 0, everybody};
     delay_proposals(timed, 0, 100);
@@ -246,7 +246,7 @@ std::uint64_t percent_led_with_recover(const std::vector<std::string>& off, cons
     return led[0] * 100 / run_ms;
 }
 
-TEST(Ranking, a_replica_gains_no_share_of_the_lead_by_sending_recover) {
+TEST(Ranking, a_replica_gains_no_time_as_primary_by_sending_false_recovery_requests) {
     EXPECT_GE(percent_led_with_recover({"L4"}, {1, 2, 3}), 40U);
     EXPECT_LE(percent_led_with_recover({}, {1, 2, 3}), 1U);
     EXPECT_LE(percent_led_with_recover({}, {2, 3}), 30U);
@@ -255,7 +255,7 @@ TEST(Ranking, a_replica_gains_no_share_of_the_lead_by_sending_recover) {
 }
 
 // Replica 0 leads well, but never ends its turn, so that the others replace it while its view is working.
-TEST(Ranking, a_primary_gains_no_share_of_the_lead_by_overstaying) {
+TEST(Ranking, a_primary_gains_no_larger_share_of_time_by_ignoring_its_rotation_deadline) {
     Shape shape = shape_of({}, {});
     shape.tune = [](Options& options) {
         options.tenure_ms = options.self.value == 0 ? 600'000 : 9'000;
@@ -267,7 +267,7 @@ TEST(Ranking, a_primary_gains_no_share_of_the_lead_by_overstaying) {
 }
 
 // Two replicas restart in a short round, and so would begin their own rounds at another view than the others did.
-TEST(Ranking, short_turns_end_although_the_replicas_disagree_on_the_round) {
+TEST(Ranking, fast_primary_rotation_for_a_recovery_ends_even_if_replicas_restart_during_it) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             Shape shape = shape_of(off, {});
@@ -317,7 +317,7 @@ bool run_with_recover(TimedCluster& timed, const std::function<bool()>& done, st
         ms);
 }
 
-TEST(RecoveryRotation, waits_longer_for_a_slow_block_and_changes_no_timeout) {
+TEST(RecoveryRotation, the_rotation_interval_grows_for_a_slow_block_but_the_progress_timeout_does_not) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TimedCluster timed = with_blocks_that_take(1'500, off);
@@ -332,7 +332,7 @@ TEST(RecoveryRotation, waits_longer_for_a_slow_block_and_changes_no_timeout) {
         {"A4-longer"});
 }
 
-TEST(RecoveryRotation, keeps_its_pace_while_blocks_commit) {
+TEST(RecoveryRotation, the_rotation_interval_stays_short_while_blocks_commit) {
     TimedCluster timed = with_blocks_that_take(100, {});
     timed.load = {50, 0, everybody};
     EXPECT_TRUE(run_with_recover(
@@ -347,7 +347,7 @@ TEST(RecoveryRotation, lets_an_amnesiac_recover_although_every_block_is_slow) {
     EXPECT_TRUE(timed.run_until([&] { return !timed.cluster.replicas[3].core->state().amnesiac; }, 30'000));
 }
 
-TEST(Ranking, complaints_of_one_replica_skip_no_view) {
+TEST(Ranking, pre_votes_from_a_single_replica_cannot_cause_a_primary_to_be_skipped) {
     TimedCluster timed(with_turns_of(1'000));
     timed.load = {100, 0, everybody};
     const auto led = time_led_ms(timed, 9'000, [&] {
@@ -373,7 +373,7 @@ class RankingAlone : public ::testing::Test {
     Ranking ranking{setup, distances};
 };
 
-TEST_F(RankingAlone, interruptions_lengthen_the_turns_of_all_replicas_equally_and_within_a_limit) {
+TEST_F(RankingAlone, interrupted_views_lengthen_the_rotation_interval_equally_for_all_replicas_up_to_a_cap) {
     ranking.interrupted(View(0), 4'999);
     EXPECT_EQ(ranking.least_view_ms(View(1)), 10'000U);
     std::array<std::uint64_t, 7> led_ms{};

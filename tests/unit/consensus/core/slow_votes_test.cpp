@@ -68,7 +68,7 @@ TEST(SlowVotes, disks_that_all_become_slow_cause_no_timeout) {
 }
 
 // Every quorum needs a slow disk, but the two replicas with fast ones are enough to replace a primary.
-TEST(SlowVotes, replicas_with_fast_disks_learn_what_a_quorum_needs) {
+TEST(SlowVotes, replicas_with_fast_disks_stop_timing_out_when_every_quorum_needs_a_slow_disk) {
     const auto keeps_timing_out = [](std::vector<std::string> off) {
         off.emplace_back("T6-keep");  // It covers slow votes too, but only for 30 s of a turn.
         TimedCluster timed(with_turns_of(15'000, off));
@@ -82,7 +82,7 @@ TEST(SlowVotes, replicas_with_fast_disks_learn_what_a_quorum_needs) {
 }
 
 // The delay is not in any disk, and no other primary confirms it.
-TEST(SlowVotes, a_commit_keeps_the_doubled_timeout_that_it_needed) {
+TEST(SlowVotes, a_doubled_timeout_is_kept_while_commits_need_the_extra_time) {
     const auto keeps_timing_out = [](std::vector<std::string> off) {
         off.insert(off.end(), {"T8-votes", "T7"});
         TimedCluster timed(with_turns_of(0, off));
@@ -96,7 +96,7 @@ TEST(SlowVotes, a_commit_keeps_the_doubled_timeout_that_it_needed) {
     expect_rule_matters(keeps_timing_out, {"T6-keep"});
 }
 
-TEST(SlowVotes, a_primary_that_delays_the_votes_cannot_keep_the_doublings_for_ever) {
+TEST(SlowVotes, a_primary_that_delays_votes_cannot_keep_the_timeout_doubled_forever) {
     TimedCluster timed(with_turns_of(0, {"T8-votes", "T7"}));
     timed.load = {0, 1, everybody};
     timed.network = [](const Packet& packet) { return std::optional<std::uint64_t>(is<Vote>(packet) ? 700 : 0); };

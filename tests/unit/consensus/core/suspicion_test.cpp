@@ -14,7 +14,7 @@ constexpr std::uint64_t beat_ms = 50;
 
 // ---- Samples
 
-RC_GTEST_PROP(Samples, percentile_and_moments_are_those_of_the_last_values,
+RC_GTEST_PROP(Samples, percentile_mean_and_deviation_cover_only_the_most_recent_samples,
               (const std::vector<std::uint16_t>& values, std::uint8_t percent)) {
     constexpr std::size_t capacity = 20;
     Samples samples(capacity);
@@ -49,7 +49,7 @@ RC_GTEST_PROP(Samples, percentile_and_moments_are_those_of_the_last_values,
 
 // ---- Phi
 
-TEST(Phi, is_minus_the_logarithm_of_the_odds) {
+TEST(Phi, equals_the_negative_log10_of_the_probability_of_a_later_heartbeat) {
     EXPECT_NEAR(phi_of(100, 100, 10), 0.30103, 1e-4);  // one half
     EXPECT_NEAR(phi_of(123.263, 100, 10), 2.0, 1e-3);  // one in a hundred
     EXPECT_NEAR(phi_of(156.120, 100, 10), 8.0, 1e-2);  // one in a hundred million
@@ -104,7 +104,7 @@ TEST(HeartbeatWindow, slowly_growing_pauses_raise_the_estimate_to_at_most_four_i
     EXPECT_GT(window.interval_ms(), 1'000) << "what is shown is what was measured";
 }
 
-TEST(HeartbeatWindow, a_burst_counts_as_one_interval_and_a_gap_in_it_is_seen) {
+TEST(HeartbeatWindow, message_bursts_do_not_shorten_the_failure_timeout_but_gaps_between_them_lengthen_it) {
     std::uint64_t now_ms = 1'000;
     HeartbeatWindow window = regular(beat_ms, 50, now_ms);
     const std::uint64_t before = patience_ms(window, now_ms);

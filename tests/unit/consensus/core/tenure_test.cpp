@@ -69,7 +69,7 @@ TEST(Tenure, a_planned_view_change_is_quick) {
     EXPECT_LE(timed.now_ms() - ended_ms, 80U) << "and three more delays to the first commit";
 }
 
-TEST(Tenure, a_turn_can_end_after_a_number_of_blocks) {
+TEST(Tenure, the_primary_rotates_after_the_configured_number_of_blocks) {
     TimedCluster timed(tuned([](Options& options) { options.tenure_blocks = 10; }));
     timed.load = {20, 0, everybody};
     timed.run(2'000);
@@ -134,7 +134,7 @@ TEST(Tenure, a_primary_that_overstays_its_turn_is_replaced) {
 
 // The END block that ended view 0 is only prepared there: it becomes the base of view 1 and commits there. Its own view
 // counts, so view 1 does not end with it.
-TEST(Pitfall28, an_end_block_that_commits_as_a_base_does_not_end_the_new_view) {
+TEST(Pitfall28, a_primary_rotation_block_that_commits_after_a_view_change_does_not_end_the_new_view) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TimedCluster timed(tuned([](Options& options) { options.tenure_ms = 1'000; }, off));
@@ -158,7 +158,7 @@ TEST(Pitfall28, an_end_block_that_commits_as_a_base_does_not_end_the_new_view) {
         {"V1-end"});
 }
 
-TEST(Tenure, no_block_follows_the_end_block_in_its_view) {
+TEST(Tenure, a_backup_accepts_no_further_block_in_a_view_after_the_primary_rotation_block) {
     TimedCluster timed(shape_of({}, {0}));
     const BlockPtr plain = timed.cluster.block(0, View(0), timed.cluster.genesis(), Hlc(), "last");
     Header header = plain->header;
@@ -212,7 +212,7 @@ std::uint64_t silence_until_deposed(bool adaptive, FaultModel model, double phi_
     return silence_ms;
 }
 
-TEST(Silence, is_noticed_sooner_by_the_adaptive_detector) {
+TEST(Silence, the_adaptive_failure_detector_replaces_a_silent_primary_sooner_than_the_fixed_timeout) {
     for (const FaultModel model : {FaultModel::byzantine, FaultModel::crash}) {
         const std::uint64_t adaptive = silence_until_deposed(true, model, 8);
         const std::uint64_t fixed = silence_until_deposed(false, model, 8);

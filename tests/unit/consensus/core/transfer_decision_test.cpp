@@ -37,7 +37,7 @@ bool asks(const TestCluster& cluster, std::size_t replica) {
     return !cluster.replicas[replica].fetches.empty();
 }
 
-TEST(Transfer, a_replica_behind_the_logs_asks_for_the_state_and_votes_again) {
+TEST(Transfer, a_replica_behind_the_truncated_logs_of_its_peers_fetches_the_state_and_votes_again) {
     for (const FaultModel model : {FaultModel::byzantine, FaultModel::crash}) {
         TestCluster cluster(checkpoint_shape({}, {}, model));
         const std::size_t late = leave_one_behind(cluster, Height(5 * step + 3));
@@ -107,7 +107,7 @@ TEST(Transfer, a_replica_that_missed_several_views_fetches_the_state_and_votes_a
     cluster.check_agreement();
 }
 
-TEST(Transfer, a_replica_that_lost_everything_but_its_votes_comes_back) {
+TEST(Transfer, a_replica_that_lost_its_state_but_kept_its_votes_recovers_by_state_transfer) {
     TestCluster cluster(checkpoint_shape());
     ASSERT_TRUE(write_until(cluster, Height(4 * step + 3), everybody));
     cluster.lose_state(1, "the disk is unreadable");
@@ -159,7 +159,7 @@ TEST(Transfer, one_byzantine_peer_cannot_make_a_replica_fetch_the_state) {
 }
 
 // But if nobody else answers, it is believed.
-TEST(Transfer, the_offer_of_a_single_peer_is_accepted_if_no_other_peer_helps) {
+TEST(Transfer, a_checkpoint_offered_by_a_single_peer_is_fetched_if_no_other_peer_responds) {
     TestCluster cluster(checkpoint_shape());
     const std::size_t late = leave_one_behind(cluster, Height(3 * step + 1));
     for (int i = 0; i < 300 && !asks(cluster, late); ++i) {
@@ -207,7 +207,7 @@ TEST(Transfer, a_state_transfer_switches_to_newer_checkpoints_but_never_to_older
 }
 
 // The proof binds the root, not the header of the checkpoint's own block: what most peers name comes in its place.
-TEST(Transfer, a_false_header_of_the_checkpoint_is_outvoted) {
+TEST(Transfer, a_false_checkpoint_header_is_replaced_by_the_header_that_most_peers_report) {
     TestCluster cluster(checkpoint_shape());
     const std::size_t late = leave_one_behind(cluster, Height(3 * step + 1));
     Blocks lie;
@@ -385,7 +385,7 @@ TEST_P(LostBlocks, peers_are_asked_in_rotation_and_at_intervals_until_one_respon
     ASSERT_TRUE(run_until(cluster_, all_, [&] { return stored(lost_[0].id) > before; }));
 }
 
-TEST_P(LostBlocks, another_block_of_that_height_is_not_stored) {
+TEST_P(LostBlocks, a_fetched_block_that_differs_from_the_lost_block_at_its_height_is_not_stored) {
     cluster_.log_damaged(self_, {lost_[0]});
     const BlockPtr real = cluster_.replicas[0].executed_ever.at(lost_[0].height);
     Blocks lie;

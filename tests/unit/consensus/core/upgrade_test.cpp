@@ -155,7 +155,7 @@ TEST(Upgrade, a_faulty_first_primary_cannot_hold_a_new_cluster_at_an_old_feature
         {"N3-birth"});
 }
 
-TEST(Upgrade, a_missing_header_does_not_pass_for_the_newest_version) {
+TEST(Upgrade, the_committed_feature_version_is_reported_when_the_latest_header_is_missing) {
     const TestCluster keys(shape_of({}));
     const consensus::Setup setup(Options{}, *keys.verifier, *keys.signers[0]);
     FeatureVersions versions(setup);
@@ -271,7 +271,7 @@ TEST(Upgrade, a_new_cluster_starts_at_the_newest_feature_version) {
 
 // Below feature version 6, a committed block is accepted without its primary's signature. A Byzantine peer strips the
 // signatures and omits the later bodies, so R3 commits a block for which it holds no certificate.
-TEST(UnsignedBlocks, do_not_invalidate_a_response_to_a_fetch) {
+TEST(UnsignedBlocks, a_replica_that_stores_an_unsigned_block_still_sends_valid_fetch_responses) {
     Shape shape;
     shape.feature_version = feature_version_block_budget - 1;
     TestCluster cluster(shape);

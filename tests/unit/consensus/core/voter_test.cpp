@@ -64,13 +64,13 @@ class VoterAlone : public testing::Test {
 
 // ---- The head. A VIEW-CHANGE reports it, so it must not move after a promise.
 
-TEST_F(VoterAlone, accepts_no_base_after_it_has_left_the_view) {
+TEST_F(VoterAlone, does_not_accept_the_base_block_of_a_view_after_leaving_that_view) {
     enter(View(1), known(genesis));
     voter->promise(View(2));
     EXPECT_FALSE(voter->accept_base());
 }
 
-TEST_F(VoterAlone, follows_a_commit_of_its_view_unless_it_has_left) {
+TEST_F(VoterAlone, advances_to_a_block_committed_in_its_view_only_until_it_leaves_the_view) {
     const BlockRef first = known(genesis);
     commit(first);
     ASSERT_TRUE(voter->follow_commit());
@@ -79,13 +79,13 @@ TEST_F(VoterAlone, follows_a_commit_of_its_view_unless_it_has_left) {
     EXPECT_FALSE(voter->follow_commit());
 }
 
-TEST_F(VoterAlone, does_not_follow_a_commit_of_another_view) {
+TEST_F(VoterAlone, does_not_advance_to_a_block_committed_in_another_view) {
     commit(known(genesis, View(1)));
     EXPECT_FALSE(voter->follow_commit());
 }
 
 // A faulty primary began view 1 twice, and the others went on from a lower base.
-TEST_F(VoterAlone, does_not_follow_a_commit_below_its_base) {
+TEST_F(VoterAlone, does_not_advance_to_a_committed_block_below_the_base_block_of_its_view) {
     enter(View(1), known(known(genesis)));
     commit(known(genesis, View(1)));
     EXPECT_FALSE(voter->follow_commit());
@@ -142,7 +142,7 @@ TEST_F(VoterAlone, takes_no_lock_on_blocks_that_its_log_has_lost) {
     EXPECT_FALSE(voter->learn_lock({})) << "the head is the base, and its header is unknown";
 }
 
-TEST(VoterInALaterEpoch, takes_no_lock_on_the_last_block_of_the_previous_one) {
+TEST(VoterInALaterEpoch, does_not_lock_the_last_block_of_the_previous_epoch) {
     Epochs epochs;
     epochs.enter(epochs.next());
     const MessageVerifier verifier(epochs.membership, epochs.signatures);
@@ -200,7 +200,7 @@ TEST_F(VoterAlone, does_not_commit_the_last_block_of_an_epoch_fast) {
 
 // ---- Commit certificates
 
-TEST_F(VoterAlone, certifies_a_block_once) {
+TEST_F(VoterAlone, builds_no_second_commit_certificate_for_a_certified_block) {
     const BlockRef block = accept_next();
     votes(others, block, block);
     ASSERT_TRUE(voter->learn_commit(View(0), {}));
@@ -208,7 +208,7 @@ TEST_F(VoterAlone, certifies_a_block_once) {
     EXPECT_FALSE(voter->learn_commit(View(0), {}));
 }
 
-TEST_F(VoterAlone, commits_its_head_by_votes_for_held_proposals) {
+TEST_F(VoterAlone, commit_votes_for_buffered_descendant_blocks_count_toward_committing_their_ancestor) {
     const BlockRef head = accept_next();
     const BlockPtr first = keys.block(0, View(0), head, Hlc(), "first");
     const BlockPtr second = keys.block(0, View(0), first->ref(), Hlc(), "second");
@@ -227,7 +227,7 @@ TEST_F(VoterAlone, commits_its_head_by_votes_for_held_proposals) {
     EXPECT_FALSE(voter->learn_commit(View(0), {first, second}));
 }
 
-TEST_F(VoterAlone, prefers_a_lower_certificate_to_a_commit_by_a_vote_far_ahead) {
+TEST_F(VoterAlone, certifies_a_lower_block_rather_than_count_a_vote_beyond_the_window) {
     const BlockRef parent = accept_next(), head = accept_next();
     std::vector<BlockPtr> held{keys.block(0, View(0), head, Hlc(), "held")};
     while (held.size() <= setup.window) {
@@ -250,7 +250,7 @@ TEST_F(VoterAlone, puts_no_bad_signature_into_a_commit_certificate) {
     EXPECT_TRUE(voter->is_exposed(member(3)));
 }
 
-TEST_F(VoterAlone, commits_without_a_certificate_when_the_votes_have_no_common_path) {
+TEST_F(VoterAlone, commits_a_common_ancestor_without_a_certificate_if_the_votes_are_for_different_forks) {
     const BlockRef block = accept_next();
     const BlockRef one = known(block, View(0), "one"), other = known(block, View(0), "other");
     votes({1}, block, block);
@@ -289,7 +289,7 @@ TEST_F(VoterWithADurableBlock, does_not_vote_when_it_has_halted) {
     EXPECT_FALSE(voter->next_vote(0));
 }
 
-TEST_F(VoterWithADurableBlock, is_silent_from_the_moment_of_amnesia_until_its_end_is_durable) {
+TEST_F(VoterWithADurableBlock, sends_no_vote_from_becoming_amnesiac_until_its_recovery_is_durable) {
     voter->become_amnesiac();
     EXPECT_FALSE(voter->next_vote(0));
     sync();

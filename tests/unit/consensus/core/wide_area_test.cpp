@@ -41,7 +41,7 @@ TEST_F(SevenDistances, timeouts_allow_for_a_quorum_without_near_replicas) {
     EXPECT_EQ(distances.reach_ms(ReplicaIndex(1)), 200U);
 }
 
-TEST_F(SevenDistances, a_peer_that_stops_responding_leaves_the_quorum) {
+TEST_F(SevenDistances, an_unresponsive_peer_is_excluded_from_the_quorum_round_trip_estimate) {
     measure({200, 10, 10, 10, 10, 300});
     measure({200, 10, 10, 10}, 400);
     distances.expire(401);
@@ -51,7 +51,7 @@ TEST_F(SevenDistances, a_peer_that_stops_responding_leaves_the_quorum) {
     EXPECT_EQ(distances.quorum_ms(), 200U) << "the only peer that still responds may be Byzantine";
 }
 
-TEST_F(SevenDistances, the_expected_rate_comes_from_f_plus_one_other_connections) {
+TEST_F(SevenDistances, the_expected_bandwidth_of_a_peer_is_derived_from_f_plus_one_other_connections) {
     const auto rate = [&](std::uint16_t peer, std::uint64_t bytes_per_ms) {
         distances.add_transfer(ReplicaIndex(peer), bytes_per_ms * 1'000, 1'000'000);
     };
@@ -64,7 +64,7 @@ TEST_F(SevenDistances, the_expected_rate_comes_from_f_plus_one_other_connections
     EXPECT_EQ(distances.expected_bytes_per_ms(ReplicaIndex(1)), 12'500U / 12);
 }
 
-TEST(WideArea, no_primary_times_out_at_300_ms) {
+TEST(WideArea, no_primary_times_out_with_a_round_trip_time_of_300_ms) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TimedCluster timed(shape_of(off, {}));
@@ -77,7 +77,7 @@ TEST(WideArea, no_primary_times_out_at_300_ms) {
         {"W1"});
 }
 
-TEST(WideArea, a_running_progress_timer_follows_the_first_round_trips) {
+TEST(WideArea, a_running_progress_timer_is_extended_by_the_first_round_trip_measurements) {
     TimedCluster timed(Shape{});
     timed.network = [](const Packet&) { return std::optional(150UL); };
     for (const std::size_t backup : {1UL, 2UL, 3UL}) {
@@ -210,7 +210,7 @@ class LoadedUplink {
 
 class PrimaryUplink : public ::testing::Test, public LoadedUplink {};
 
-TEST_F(PrimaryUplink, stays_busy_with_a_short_queue_and_follows_a_faster_line) {
+TEST_F(PrimaryUplink, stays_saturated_with_a_short_send_queue_and_adapts_to_higher_bandwidth) {
     const Measured slow = run(2'000, {0, 0});
     EXPECT_GE(slow.bytes_per_ms, 1'900U);
     EXPECT_LE(slow.longest_queue_ms, 200U);
@@ -236,7 +236,7 @@ TEST_F(PrimaryUplink, a_peer_cannot_shrink_the_window_by_delaying_its_votes) {
     EXPECT_GE(run(2'000, {0, 300}).bytes_per_ms, 1'800U);
 }
 
-TEST_F(PrimaryUplink, small_requests_can_follow_a_large_value) {
+TEST_F(PrimaryUplink, a_large_block_in_flight_does_not_hold_back_the_next_proposal) {
     (void)run(2'000, {0, 0});
     propose(1, 1'000'000);
     EXPECT_TRUE(pipeline.may_run_ahead(pool, now()));
@@ -263,12 +263,12 @@ bool accepts_late_block(const std::vector<std::string>& off, const std::function
     return cluster.status(1).prep.height == Height(1);
 }
 
-TEST(WideArea, a_timestamp_is_judged_by_when_the_block_was_announced) {
+TEST(WideArea, a_slowly_arriving_block_is_accepted_if_a_heartbeat_announced_it_in_time) {
     expect_rule_matters([](const auto& off) { return !accepts_late_block(off, [](Heartbeat&) {}); }, {"H2-announced"});
 }
 
 // Otherwise a Byzantine primary could put requests that arrived later under an old timestamp, and shorten their leases.
-TEST(WideArea, an_announcement_covers_only_the_block_that_it_names) {
+TEST(WideArea, a_late_block_is_rejected_if_the_heartbeat_announced_a_different_block) {
     EXPECT_FALSE(accepts_late_block({}, [](Heartbeat& beat) { beat.proposed.bytes[0] ^= 1U; }));
 }
 
@@ -302,7 +302,7 @@ Height accepted_after(std::uint64_t delay_ms, std::uint64_t bytes_per_ms_of_othe
     return cluster.status(1).prep.height;
 }
 
-TEST(WideArea, an_announcement_lasts_longer_only_by_the_expected_transfer_time) {
+TEST(WideArea, a_block_announcement_expires_after_the_maximum_timeout_plus_the_expected_transfer_time) {
     const std::uint64_t longest_ms = Options().progress_max_ms;
     EXPECT_EQ(accepted_after(longest_ms + 25'000, 1'250), Height(2));
     EXPECT_EQ(accepted_after(longest_ms + 35'000, 1'250), Height(0));
@@ -399,7 +399,7 @@ TEST(WideArea, useless_relays_on_slow_uplinks_do_not_replace_the_primary) {
 }
 
 // The other connections are slow, so the expected rate is far below the true one.
-TEST(WideArea, obsolete_relays_hold_up_nothing_once_they_are_sent) {
+TEST(WideArea, obsolete_relayed_requests_delay_no_other_request_once_they_have_left_the_send_queue) {
     SendQueues queues(4, 1'000'000, 1'250);
     for (std::uint64_t round = 1; round <= 6; ++round) {
         queues.run_round(true);

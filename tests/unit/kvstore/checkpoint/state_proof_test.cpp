@@ -25,7 +25,7 @@ StateProof with_word(StateProof proof, const StateRoot& root) {
 
 // Against the records of a state that was computed without proofs, at the older of two checkpoints while the store has
 // gone on.
-RC_GTEST_PROP(StateProof, says_of_every_key_what_the_state_held, ()) {
+RC_GTEST_PROP(StateProof, proves_the_value_or_absence_of_every_key_at_a_checkpoint, ()) {
     Chain chain;
     CheckpointedReplica replica(chain);
     replica.execute_to(test::test_interval);
@@ -169,7 +169,7 @@ Receipt receipt_of(const Operation& operation, Status status, Bytes result = {})
     return receipt;
 }
 
-TEST(Receipt, is_read_back_and_has_one_encoding) {
+TEST(Receipt, round_trips_and_rejects_truncated_or_trailing_bytes) {
     const Receipt receipt = receipt_of(Put{bytes_of("k"), bytes_of("v")}, Status::ok);
     const Bytes good = encode_receipt(receipt);
     EXPECT_EQ(must(decode_receipt(good)), receipt);

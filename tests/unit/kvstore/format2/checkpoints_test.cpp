@@ -33,7 +33,7 @@ void live(CheckpointedReplica& replica, std::uint64_t height) {
     }
 }
 
-RC_GTEST_PROP(CheckpointRoots, are_those_of_the_whole_state, ()) {
+RC_GTEST_PROP(CheckpointRoots, equal_the_roots_computed_from_the_full_state, ()) {
     Chain chain;
     CheckpointedReplica replica(chain);
     const std::uint64_t checkpoints = test::pick<std::uint64_t>(1, 5);
@@ -50,7 +50,7 @@ RC_GTEST_PROP(CheckpointRoots, are_those_of_the_whole_state, ()) {
 }
 
 // Between any two steps: what is kept stays readable, and a crash costs nothing but work.
-RC_GTEST_PROP(CheckpointRoots, stay_readable_while_the_next_one_is_taken, ()) {
+RC_GTEST_PROP(CheckpointRoots, a_checkpoint_stays_readable_while_the_next_is_computed, ()) {
     Chain chain;
     CheckpointedReplica replica(chain);
     const std::uint64_t first = test::pick<std::uint64_t>(1, 4) * test_interval;
@@ -92,7 +92,7 @@ struct FixedReplica {
     CheckpointedReplica replica;
 };
 
-RC_GTEST_PROP(Checkpoints, are_forgotten_when_a_newer_one_is_stable, ()) {
+RC_GTEST_PROP(Checkpoints, are_deleted_once_a_newer_checkpoint_is_stable, ()) {
     FixedReplica fixed;
     fixed.to(2 * test_interval + 1);
     auto& checkpoints = fixed.replica.checkpoints();
@@ -123,7 +123,7 @@ RC_GTEST_PROP(Checkpoints, are_forgotten_when_a_newer_one_is_stable, ()) {
 
 // On a full disk nothing but digests is kept of what was: the next checkpoints are right, and what is missing of this
 // one is said to be missing.
-RC_GTEST_PROP(Checkpoints, go_on_where_there_is_no_room_for_what_records_were, ()) {
+RC_GTEST_PROP(Checkpoints, roots_stay_correct_without_disk_space_for_copy_on_write_records, ()) {
     FixedReplica fixed;
     auto& replica = fixed.replica;
     const auto to = [&](std::uint64_t height, bool sparing) {
@@ -156,7 +156,7 @@ RC_GTEST_PROP(Checkpoints, go_on_where_there_is_no_room_for_what_records_were, (
 }
 
 // Under load one comes every moment, and a replica that fetches one could otherwise never end.
-RC_GTEST_PROP(Checkpoints, stay_readable_beyond_their_time_while_somebody_fetches_them, ()) {
+RC_GTEST_PROP(Checkpoints, a_superseded_checkpoint_stays_readable_while_a_peer_fetches_it, ()) {
     FixedReplica fixed;
     fixed.to(2 * test_interval + 1);
     const auto& checkpoints = fixed.replica.checkpoints();
@@ -178,7 +178,7 @@ RC_GTEST_PROP(Checkpoints, stay_readable_beyond_their_time_while_somebody_fetche
     RC_ASSERT(must(parse_pre_key(rows.begin()->first)).first == checkpoints.roots().front().height);
 }
 
-TEST(Checkpoints, one_that_is_being_fetched_stays_readable_for_a_bounded_number_of_intervals) {
+TEST(Checkpoints, a_fetching_peer_pins_a_checkpoint_for_a_bounded_number_of_intervals) {
     bool checked = false;
     EXPECT_TRUE(rc::check([&] {
         if (std::exchange(checked, true)) {

@@ -215,8 +215,7 @@ TEST(LinkedTables, every_valid_key_sorts_below_the_end_marker) {
 }
 
 // Also when whoever appends begins anew in the middle.
-RC_GTEST_PROP(LinkedTables, are_the_same_whether_records_are_put_or_appended_in_order,
-              (std::set<std::uint16_t> numbers)) {
+RC_GTEST_PROP(LinkedTables, puts_and_sorted_appends_store_identical_bytes, (std::set<std::uint16_t> numbers)) {
     LinkedStore put;
     MemoryStore appended;
     std::optional<LinkedAppender> appender;

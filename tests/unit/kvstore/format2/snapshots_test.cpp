@@ -13,7 +13,7 @@ using consensus::Height;
 using test::must;
 using test::test_interval;
 
-RC_GTEST_PROP(Snapshots, are_the_state_after_their_block_whatever_happens_meanwhile, ()) {
+RC_GTEST_PROP(Snapshots, match_the_state_at_their_height_despite_later_writes_and_crashes, ()) {
     test::Chain chain(true);
     test::CheckpointedReplica replica(chain);
     for (int steps = test::pick(20, 80); steps > 0; --steps) {
@@ -138,7 +138,7 @@ TEST(Snapshot, is_kept_while_its_root_is_requested) {
     EXPECT_FALSE(replica.checkpoints->snapshot()) << "nobody has asked for long";
 }
 
-TEST(Snapshot, an_unread_one_is_dropped_when_disk_space_is_low) {
+TEST(Snapshot, is_dropped_on_low_disk_space_unless_it_was_read_recently) {
     for (const bool is_read : {true, false}) {
         Replica replica(limits::checkpoint_interval_default, is_read ? std::chrono::hours(1) : std::chrono::hours(0));
         (void)replica.execute('a', test::put("k", "old"));

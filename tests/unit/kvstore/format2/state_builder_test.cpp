@@ -91,7 +91,7 @@ void check_same_future(Chain& chain, CheckpointedReplica& a, CheckpointedReplica
     }
 }
 
-RC_GTEST_PROP(StateBuilders, build_what_the_checkpoint_was_through_interruptions_and_newer_targets, ()) {
+RC_GTEST_PROP(StateBuilders, rebuild_the_checkpoint_state_despite_interruptions_and_newer_targets, ()) {
     Chain chain;
     CheckpointedReplica server(chain);
     const std::uint64_t height = test::pick<std::uint64_t>(1, 4) * test_interval;
@@ -150,7 +150,7 @@ RC_GTEST_PROP(StateBuilders, build_what_the_checkpoint_was_through_interruptions
     check_same_future(chain, server, built);
 }
 
-RC_GTEST_PROP(StateBuilders, give_the_empty_state_of_genesis, ()) {
+RC_GTEST_PROP(StateBuilders, can_build_the_empty_genesis_state, ()) {
     Chain chain;
     auto store = std::make_unique<MemoryStore>();
     must(must(StateBuilder::begin(*store, checkpoint_options(), StateRoot{}))->finish());
@@ -261,7 +261,7 @@ TEST(StateBuilders, reject_leaves_and_records_that_do_not_match) {
     EXPECT_TRUE(builder->put(bucket, {leaf}, {record}));
 }
 
-TEST(StateBuilders, do_not_finish_with_another_root_or_height) {
+TEST(StateBuilders, finishing_fails_if_the_root_or_height_differs_from_the_target) {
     const auto records = restored_genesis();
     MemoryStore store;
     auto builder = must(StateBuilder::begin(store, checkpoint_options(), root_of_records(records)));
@@ -277,7 +277,7 @@ TEST(StateBuilders, do_not_finish_with_another_root_or_height) {
     EXPECT_EQ(builder->finish().error().code, Errc::corrupted);
 }
 
-TEST(StateBuilders, read_back_what_they_wrote_before_they_finish) {
+TEST(StateBuilders, finishing_detects_corrupt_missing_or_extra_records) {
     const auto records = restored_genesis();
     const auto damage_of = [&](const auto& damage) {
         MemoryStore store;

@@ -94,7 +94,7 @@ TEST(StateDigest, an_additional_child_changes_the_digest) {
     EXPECT_NE(bucket_digest({leaf_in(5, 1)}), bucket_digest({leaf_in(5, 2)}));
 }
 
-RC_GTEST_PROP(StateDigest, the_sparse_tree_is_the_full_tree, ()) {
+RC_GTEST_PROP(StateDigest, the_sparse_merkle_tree_has_the_same_digests_as_a_full_tree, ()) {
     DigestTree tree;
     std::map<Bucket, Digest> model;
     const auto rounds = *rc::gen::inRange(1, 4);
@@ -120,7 +120,7 @@ RC_GTEST_PROP(StateDigest, the_sparse_tree_is_the_full_tree, ()) {
     }
 }
 
-TEST(StateDigest, subtrees_prove_buckets_up_to_the_root) {
+TEST(StateDigest, each_subtree_hashes_to_its_digest_in_the_parent) {
     DigestTree tree;
     for (std::uint32_t i = 0; i < 3000; ++i) {
         tree.set_bucket(i * 21 % buckets, numbered_digest(i));

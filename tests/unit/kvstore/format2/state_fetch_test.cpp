@@ -140,7 +140,7 @@ TEST(StateFetchTest, an_empty_state_needs_no_peer) {
     EXPECT_TRUE(world.asked.empty());
 }
 
-TEST(StateFetchTest, records_of_a_mebibyte_arrive_in_pieces) {
+TEST(StateFetchTest, the_transfer_completes_with_records_of_one_mebibyte) {
     MemoryState state = sample_state(24, "", limits::value_bytes_max - 100);
     FetchWorld world(state);
     kvstore::NoLocalState local;

@@ -95,7 +95,7 @@ class JournaledCluster : public test::SharedRecords {
 
 // ---- Entries
 
-TEST(JournalWriter, every_kind_of_write_is_kept_through_compaction_a_restart_and_the_removal_of_the_rule) {
+TEST(JournalWriter, entries_survive_compaction_a_restart_and_the_removal_of_the_prefix_rule) {
     JournaledCluster cluster;
     cluster.start();
     for (const Operation& write : std::vector<Operation>{
@@ -149,7 +149,7 @@ TEST(JournalWriter, only_the_changes_of_a_proposal_name_its_proposer_and_approve
     EXPECT_TRUE(plain.proposer.empty() && plain.approvers.empty());
 }
 
-TEST(JournalWriter, leases_and_keys_or_values_that_do_not_fit_a_copy_are_refused) {
+TEST(JournalWriter, a_journaled_prefix_rejects_leases_nul_bytes_in_keys_and_oversized_writes) {
     JournaledCluster cluster(false);
     cluster.start();
     const std::string longest = "s/" + std::string(journaled_key_bytes_max - 2, 'k');
@@ -171,7 +171,7 @@ TEST(JournalWriter, leases_and_keys_or_values_that_do_not_fit_a_copy_are_refused
     EXPECT_THAT(cluster.history(longest), ElementsAre("stripped", "erasure"));
 }
 
-TEST(JournalWriter, an_operator_can_neither_change_a_journal_nor_take_its_keys_in_advance) {
+TEST(JournalWriter, an_operator_can_neither_modify_a_journal_nor_block_it_by_creating_its_keys_first) {
     JournaledCluster cluster(false);
     const Bytes entry = journal_entry_key(view_of("s/"), 2), copy = journal_copy_key(view_of("s/k"), 2);
     for (const Bytes& key : {entry, copy, bytes_of(journals_key)}) {
@@ -225,7 +225,7 @@ TEST(JournalWriter, salts_differ_between_siblings_and_depend_on_the_signature_an
     EXPECT_EQ(salts.size(), 6U);
 }
 
-TEST(JournalWriter, a_put_replaces_the_secret_that_its_salt_came_from) {
+TEST(JournalWriter, each_put_derives_its_salt_from_a_secret_and_then_rotates_the_secret) {
     JournaledCluster cluster;
     cluster.start();
     Bytes input = cluster.secret();
@@ -235,7 +235,7 @@ TEST(JournalWriter, a_put_replaces_the_secret_that_its_salt_came_from) {
     EXPECT_EQ(to_hex(cluster.secret()), crypto::digest_of("journal-next", input).hex());
 }
 
-TEST(JournalWriter, a_journal_that_is_restored_into_a_crash_fault_model_takes_deletes_but_no_puts) {
+TEST(JournalWriter, a_journaled_prefix_accepts_deletes_but_no_puts_after_a_restore_into_crash_fault_mode) {
     JournaledCluster cluster(false);
     cluster.start();
     cluster.by('x', test::put("s/k", "1"));
@@ -253,7 +253,7 @@ TEST(JournalWriter, a_journal_that_is_restored_into_a_crash_fault_model_takes_de
 
 // ---- Erasure
 
-TEST(JournalWriter, an_erasure_strips_only_its_key_and_leaves_the_entries_as_they_were) {
+TEST(JournalWriter, an_erasure_removes_the_values_of_one_key_and_keeps_all_journal_entries) {
     JournaledCluster cluster;
     cluster.start();
     cluster.by('x', test::put("s/k", "1"));
@@ -316,7 +316,7 @@ TEST(JournalWriter, a_resumed_erasure_does_not_reach_a_value_that_was_written_af
 
 // ---- Permissions
 
-TEST(JournalKeys, entries_need_the_whole_prefix_or_the_auditor_role_and_copies_need_their_key) {
+TEST(JournalKeys, entries_need_prefix_read_permission_or_the_auditor_role_and_values_key_read_permission) {
     const auto readable = [](const std::string& prefix, std::uint8_t rights,
                              std::uint8_t version = feature_version_journal) {
         const ClientRecord client{"c", {}, {{bytes_of(prefix), rights}}};
@@ -352,7 +352,7 @@ TEST(JournalWriter, a_delete_that_can_reach_a_journal_needs_disk_space) {
     EXPECT_FALSE(needs_space(Txn{{}, {test::del("s"), between("a", "s/"), between("s0", "")}, {}}));
 }
 
-TEST(JournalWriter, a_guest_pays_for_its_copies_until_they_are_erased_and_can_always_delete) {
+TEST(JournalWriter, journaled_values_count_toward_the_quota_of_a_guest_organization_until_erased) {
     JournaledCluster cluster;
     cluster.start(test::rule_on("a/", seal_creator_only));
     cluster.enact({test::granting('y', "b", "a/", test::read_write)});
@@ -372,7 +372,7 @@ TEST(JournalWriter, a_guest_pays_for_its_copies_until_they_are_erased_and_can_al
     expect_charge(0);
 }
 
-TEST(JournalWriter, a_count_of_existing_data_charges_each_copy_once_while_writes_continue) {
+TEST(JournalWriter, a_quota_recount_charges_each_journaled_value_once_despite_concurrent_writes) {
     JournaledCluster cluster(false, {.operation = 500});  // Five records per block.
     cluster.start(test::rule_on("a/", seal_creator_only));
     cluster.enact({test::rule_on("a/", 0)});
@@ -398,7 +398,7 @@ TEST(JournalWriter, a_count_of_existing_data_charges_each_copy_once_while_writes
 
 // ---- Records
 
-TEST(JournalRecords, a_changed_copy_is_rejected_or_has_another_entry) {
+TEST(JournalRecords, a_record_with_a_flipped_bit_is_rejected_or_decodes_to_a_different_entry) {
     const SaltedValue kept{crypto::digest_of("test", {}), view_of("value")};
     const JournalEntry entry{.number = 2,
                              .prefix = bytes_of("s/"),

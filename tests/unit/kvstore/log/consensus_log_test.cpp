@@ -122,7 +122,7 @@ TEST(ConsensusLog, the_committed_chain_is_followed_through_competing_blocks) {
     }
 }
 
-TEST(ConsensusLog, a_commit_waits_for_blocks_that_come_later) {
+TEST(ConsensusLog, the_committed_height_advances_only_once_all_ancestor_blocks_are_appended) {
     Log log(Log::In::files);
     const auto chain = chain_on(nullptr, 3);
     log.append({BlockRecord{chain[2]}, commit_of(chain[2])});
@@ -193,7 +193,7 @@ TEST(ConsensusLog, recovery_loads_competing_blocks_that_a_later_view_may_choose)
     EXPECT_EQ(heights_of(log.recover().blocks), (std::vector<std::uint64_t>{1, 2, 2, 3}));
 }
 
-TEST(ConsensusLog, bodies_that_are_missing_are_left_out_for_the_core_to_fetch) {
+TEST(ConsensusLog, recovery_succeeds_and_omits_blocks_whose_bodies_are_missing) {
     Log log(Log::In::files);
     const auto chain = chain_on(nullptr, 3);
     log.append({BlockRecord{chain[0]}, voting_for(chain[0])});
@@ -230,7 +230,7 @@ TEST(ConsensusLog, a_missing_lock_certificate_causes_amnesia_unless_no_lock_ever
 }
 
 // Commits in steps of `step` blocks; answers must end at a certificate.
-TEST(ConsensusLog, a_committed_range_ends_at_a_certificate_and_within_the_bound) {
+TEST(ConsensusLog, a_range_of_committed_blocks_ends_at_a_certificate_within_the_fetch_limit) {
     Log log(Log::In::files);
     const auto chain = chain_on(nullptr, 100);
     append_blocks(log, chain);
@@ -258,7 +258,7 @@ TEST(ConsensusLog, a_committed_range_ends_at_a_certificate_and_within_the_bound)
     EXPECT_EQ(ask(101, 200), 0U);
 }
 
-TEST(ConsensusLog, without_certificates_a_committed_range_goes_to_its_bound) {
+TEST(ConsensusLog, without_certificates_a_range_of_committed_blocks_extends_to_the_fetch_limit) {
     Log log(Log::In::files);
     const auto chain = chain_on(nullptr, 100);
     append_blocks(log, chain);
@@ -270,7 +270,7 @@ TEST(ConsensusLog, without_certificates_a_committed_range_goes_to_its_bound) {
     EXPECT_EQ(range.headers.size(), 6U);
 }
 
-TEST(ConsensusLog, a_committed_range_sends_the_bodies_that_fit_and_one_at_least) {
+TEST(ConsensusLog, a_range_of_committed_blocks_obeys_the_byte_limit_but_has_at_least_one_body) {
     Log log(Log::In::files);
     const auto chain = chain_on(nullptr, 10, 10'000);
     append_blocks(log, chain);

@@ -480,7 +480,7 @@ TEST_F(FileLogRecordsTest, a_file_truncated_between_long_frames_reports_possible
     EXPECT_NE(found().doubt, "");
 }
 
-TEST_F(FileLogRecordsTest, a_write_receipt_tolerates_a_full_disk_but_not_an_io_error) {
+TEST_F(FileLogRecordsTest, marking_an_append_as_complete_tolerates_a_full_disk_but_not_an_io_error) {
     static int refusal = 0;
     write(10);
     write_instead = [](int, const void*, std::size_t, off_t) -> ssize_t {

@@ -88,7 +88,7 @@ TEST_F(LogCheckpoint, crash_mode_proves_by_the_committed_header_alone) {
     expect_proof(10, 20, false);
 }
 
-TEST_F(LogCheckpoint, a_certificate_that_is_too_far_above_proves_nothing) {
+TEST_F(LogCheckpoint, there_is_no_proof_if_the_next_commit_certificate_is_too_many_blocks_away) {
     grow(21 + limits::fetch_blocks_max, 1'000);
     log_.append({commit_of(chain_.back())});
     EXPECT_FALSE(must(log_->checkpoint_proof(Height(10))).has_value()) << "85 is 65 above 20";
@@ -119,7 +119,7 @@ TEST_F(LogCheckpoint, truncation_keeps_the_proof_of_the_stable_checkpoint) {
     EXPECT_FALSE(must(log_->checkpoint_proof(Height(100))).has_value());
 }
 
-TEST_F(LogCheckpoint, an_extra_checkpoint_is_proved_and_truncates_only_once_its_carrier_is_committed) {
+TEST_F(LogCheckpoint, an_unscheduled_checkpoint_truncates_the_log_only_once_a_block_with_its_root_commits) {
     Log log(LogOptions{false, 1'000, {}});
     const Height extra(100);
     BlockPtr block;

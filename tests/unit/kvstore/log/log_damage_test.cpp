@@ -77,7 +77,7 @@ TEST_F(LogDamage, one_corrupt_copy_of_the_voting_state_is_tolerated_and_repaired
 
 // Pitfall 24: the newest copy rots, the other one is a promise that was rolled back. It must not be taken for the
 // truth.
-TEST_F(LogDamage, an_outdated_surviving_voting_state_causes_amnesia_pitfall_24) {
+TEST_F(LogDamage, an_outdated_surviving_copy_of_the_voting_state_causes_amnesia) {
     put_copy(log_, vote_b_table, Bytes(200, 7));
     put_copy(log_, vote_a_table, older_);
     expect_amnesia("was written with record 1");
@@ -171,7 +171,7 @@ TEST_F(LogDamage, a_missing_block_is_reported_and_the_vote_for_it_is_kept) {
     EXPECT_EQ(test::heights_of(log_.recover().blocks), (std::vector<std::uint64_t>{1, 2, 3}));
 }
 
-TEST_F(LogDamage, a_committed_block_that_is_damaged_is_listed_and_may_be_stored_again) {
+TEST_F(LogDamage, a_corrupt_committed_block_is_reported_and_can_be_stored_again) {
     for (const bool whole_record : {false, true}) {
         if (whole_record) {
             erase(2);
@@ -286,7 +286,7 @@ TEST_F(LogSupport, a_lock_whose_certificate_is_missing_cannot_be_proved) {
 }
 
 // Pitfall 9, second variant: without the base a read target would be genesis.
-TEST_F(LogSupport, a_lost_new_view_causes_amnesia_if_no_lock_replaces_its_base) {
+TEST_F(LogSupport, a_corrupt_new_view_record_causes_amnesia_unless_a_lock_supersedes_it) {
     lean(false);
     rot(6, 20);
     expect_amnesia("NEWVIEW");

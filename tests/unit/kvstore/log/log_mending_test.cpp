@@ -108,7 +108,7 @@ TEST_F(LogMending, a_scrub_of_an_intact_log_reads_all_of_it_and_finds_nothing) {
     expect_whole();
 }
 
-TEST_F(LogMending, a_damaged_body_is_found_and_stored_again_in_its_place) {
+TEST_F(LogMending, a_corrupt_block_body_is_detected_by_a_scrub_and_repaired_in_place) {
     rot(5, log_.stored(records_table, sequence_key(5)).size() - 40);
     scrub();
     EXPECT_EQ(log_->damaged_blocks(), Refs{chain_[1]->ref()});
@@ -240,7 +240,7 @@ TEST(LogOfOneCertificate, serves_no_blocks_if_the_certificate_is_corrupt) {
 }
 
 // Seed 200041 of the simulator: the chain seemed to begin below its base, and the next commit read beyond it.
-TEST(LogIndex, a_damaged_block_at_the_base_leaves_the_chain_above_it_whole) {
+TEST(LogIndex, a_corrupt_base_block_does_not_invalidate_the_committed_blocks_above_it) {
     const auto chain = chain_on(nullptr, 4);
     LogIndex index(chain[1]->ref());
     must(index.add_block(chain[1]->ref(), chain[0]->ref().id, 1));
@@ -335,18 +335,18 @@ TEST_F(LogMadeAnew, starts_above_the_executed_height_and_reports_no_older_block_
     EXPECT_EQ(must(log_->recover(executed_)).committed, chain_[4]->ref());
 }
 
-TEST_F(LogMadeAnew, reports_older_blocks_as_missing_unless_its_start_is_raised) {
+TEST_F(LogMadeAnew, reports_older_blocks_as_missing_unless_the_start_height_is_raised) {
     follow();
     EXPECT_EQ(log_->damaged_blocks().size(), 3U);
 }
 
-TEST_F(LogMadeAnew, stays_amnesiac_when_its_start_is_raised) {
+TEST_F(LogMadeAnew, a_recreated_log_stays_amnesiac_when_its_start_height_is_raised) {
     must(log_->begin_above(executed_));
     log_.reopen();
     EXPECT_TRUE(must(log_->recover(executed_)).voting.amnesiac);
 }
 
-TEST_F(LogMadeAnew, its_start_cannot_be_raised_once_blocks_are_committed) {
+TEST_F(LogMadeAnew, the_start_height_cannot_be_raised_once_blocks_are_committed) {
     must(log_->begin_above(executed_));
     follow();
     must(log_->begin_above(chain_[4]->ref()));

@@ -124,7 +124,7 @@ TEST_F(LogTruncation, deletes_old_records_in_bounded_steps_and_keeps_the_needed_
     expect_all_there(Height(280 - kept + 1));
 }
 
-TEST_F(LogTruncation, an_append_that_votes_wait_for_deletes_few_records_but_more_than_it_adds) {
+TEST_F(LogTruncation, an_append_on_the_voting_path_deletes_few_records_but_more_than_it_adds) {
     fill(300);
     log_->release_below(Height(250));
     must(log_->append({}));

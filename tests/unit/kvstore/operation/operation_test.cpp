@@ -145,7 +145,7 @@ TEST(Operations, oversized_keys_and_values_are_rejected) {
     EXPECT_FALSE(decode_operations(long_key, 1));
 }
 
-TEST(Operations, the_count_is_bounded_before_anything_is_read) {
+TEST(Operations, decoding_rejects_an_operation_count_of_zero_or_above_the_limit) {
     const Bytes bytes = encode_operations({del("k")});
     EXPECT_FALSE(decode_operations(bytes, 0));
     EXPECT_FALSE(decode_operations(bytes, limits::envelope_ops_max + 1));
@@ -172,7 +172,7 @@ TEST(Operations, only_a_query_decodes_as_a_query) {
     EXPECT_FALSE(decode_query(encode_operations({put("k", "v")})));
 }
 
-TEST(Operations, transactions_nest_and_have_their_limits) {
+TEST(Operations, nested_transactions_are_accepted_only_within_the_depth_and_size_limits) {
     Txn txn;
     txn.then.resize(limits::txn_parts_max, put("k", "v"));
     EXPECT_TRUE(decode_operations(encode_operations({txn}), 1));

@@ -89,7 +89,7 @@ TEST(RuleCodec, the_rule_list_has_one_encoding_and_prefers_an_active_rule) {
     EXPECT_EQ(book.covering(view_of("s")), nullptr);
 }
 
-TEST(RuleCodec, a_violation_fits_a_session_and_names_its_rule) {
+TEST(RuleCodec, a_rule_violation_error_names_the_rule_and_fits_the_cached_result_limit) {
     const Bytes result = encode_violation({seal_creator_only, Bytes(rule_prefix_bytes_max, 'p')});
     EXPECT_LE(result.size(), limits::result_inline_bytes_max);
     EXPECT_THAT(decode_violation(result).value().text(), testing::HasSubstr("creator-only"));
@@ -97,7 +97,7 @@ TEST(RuleCodec, a_violation_fits_a_session_and_names_its_rule) {
     EXPECT_FALSE(decode_violation(Bytes{3}));
 }
 
-TEST(SealCodec, the_largest_seals_fit_an_author_and_a_truncated_one_is_absent) {
+TEST(SealCodec, the_largest_protection_metadata_round_trips_and_is_ignored_if_truncated) {
     const std::string name(limits::client_name_bytes_max, 'n');
     for (const Seal& seal :
          {Seal{}, Seal{0, name}, Seal{seal_creator_only, "", test::client_of('p')},
@@ -135,7 +135,7 @@ TEST(SystemKeys, a_permission_on_part_of_a_prefix_reveals_no_proposed_change) {
     EXPECT_FALSE(may_read_with("s!/!" + proposal_id({}).hex().substr(0, 1)));
 }
 
-TEST(SealCodec, a_seal_with_an_unknown_flag_is_absent) {
+TEST(SealCodec, protection_metadata_with_an_unknown_flag_is_ignored) {
     Bytes author;
     append_author(author, "p", Seal{2 * seal_system | seal_write_once, "a"});
     EXPECT_EQ(seal_in(author), Seal());

@@ -133,7 +133,7 @@ TEST(BlockResults, only_older_feature_versions_include_the_result_root_in_the_ex
 
 // Without S1-lean, execution hashes every result and builds the tree, although no client has asked for a receipt. With
 // the rule, the same tree is built on request.
-TEST(BlockResults, execution_builds_the_result_tree_only_without_the_lean_rule) {
+TEST(BlockResults, execution_builds_the_result_merkle_tree_only_if_lazy_building_is_disabled) {
     Submission submission;
     submission.operations = {put("k", "v"), get("k"), del("absent")};
     const auto envelope = test::envelope_of(submission);

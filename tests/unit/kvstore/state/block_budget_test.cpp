@@ -87,7 +87,7 @@ TEST_F(WorkBudget, ranges_in_transactions_are_charged_from_feature_version_6) {
     EXPECT_FALSE(is_work_bounded(*machine.chain().back(), old.work, small));
 }
 
-TEST_F(WorkBudget, a_deferred_operation_and_those_behind_it_run_in_order_when_they_are_sent_again) {
+TEST_F(WorkBudget, operations_deferred_for_lack_of_budget_execute_when_retried) {
     fill(0, 500);
     const auto envelope = from('a', {counts(6), counts(6), test::put("after", "1")});
     EXPECT_EQ(statuses(execute({envelope}).replies.at(0)),
@@ -107,7 +107,7 @@ TEST_F(WorkBudget, one_client_cannot_take_the_allowance_of_another) {
     EXPECT_EQ(std::get<RangeResult>(parts(block.replies.at(2).outcomes.at(0)).back()).count, 500U);
 }
 
-TEST_F(WorkBudget, plain_writes_and_small_transactions_need_no_pool) {
+TEST_F(WorkBudget, plain_writes_and_small_transactions_succeed_when_the_shared_budget_is_exhausted) {
     fill(0, 500);
     const std::vector<Operation> greedy(20, count_all());
     const Txn update{{Compare{bytes_of(key(1)), CompareTarget::version, Relation::greater, 0, {}}},
@@ -122,7 +122,7 @@ TEST_F(WorkBudget, plain_writes_and_small_transactions_need_no_pool) {
     EXPECT_EQ(std::get<RangeResult>(parts(replies.outcomes.at(253)).back()).items.at(0).value, bytes_of("new"));
 }
 
-TEST_F(WorkBudget, a_client_that_fills_the_block_with_replaced_values_does_not_stop_other_writers) {
+TEST_F(WorkBudget, one_client_that_overwrites_many_large_values_does_not_block_other_writers) {
     test::Machine real;
     const std::string large(limits::value_bytes_max, 'v');
     ASSERT_EQ(real.one(test::put("large", large)).status, Status::ok);
@@ -159,7 +159,7 @@ class FullBlock : public WorkBudget {
     const std::string large = std::string(limits::value_bytes_max, 'v');
 };
 
-TEST_F(FullBlock, takes_operations_that_need_much_work_but_replace_little) {
+TEST_F(FullBlock, still_executes_expensive_operations_that_overwrite_few_bytes) {
     std::vector<Operation> operations(10, Txn{});
     for (std::size_t i = 0; i < 1'000; ++i) {
         std::get<Txn>(operations[i / 100]).then.emplace_back(test::put(key(i), "v"));
@@ -171,7 +171,7 @@ TEST_F(FullBlock, takes_operations_that_need_much_work_but_replace_little) {
     EXPECT_EQ(replies.outcomes.at(11).result, encode_count(1'000));
 }
 
-TEST_F(FullBlock, takes_one_operation_that_replaces_much_and_defers_the_next) {
+TEST_F(FullBlock, executes_one_more_large_overwrite_and_defers_the_next) {
     lease_keys(3, large);
     const Put rewrite{.key = bytes_of("large"), .value = {}, .keep_value = true};
     Txn much;
@@ -193,7 +193,7 @@ TEST_F(FullBlock, takes_one_operation_that_replaces_much_and_defers_the_next) {
     EXPECT_EQ(real.read(count_all()).count, 0U);
 }
 
-TEST_F(FullBlock, a_revoke_that_is_left_to_later_blocks_does_not_count_as_the_large_write) {
+TEST_F(FullBlock, a_lease_revoke_spread_over_later_blocks_does_not_defer_another_large_write) {
     lease_keys(17, large);
     const Put rewrite{.key = bytes_of("large"), .value = {}, .keep_value = true};
     Txn much;
@@ -207,14 +207,14 @@ TEST_F(FullBlock, a_revoke_that_is_left_to_later_blocks_does_not_count_as_the_la
     EXPECT_EQ(statuses(block.replies.at(2)), std::vector{Status::ok});
 }
 
-TEST_F(FullBlock, a_revoke_deletes_its_keys_before_the_next_operation) {
+TEST_F(FullBlock, a_lease_revoke_deletes_the_attached_keys_before_the_next_operation) {
     lease_keys(2, "v");
     const Replies replies = behind(16, {LeaseRevoke{LeaseId(1)}, count_all()});
     ASSERT_EQ(statuses(replies), std::vector(2, Status::ok));
     EXPECT_EQ(count_in(replies.outcomes.at(1)), 0U);
 }
 
-TEST_F(FullBlock, a_revoke_that_fills_the_block_deletes_all_its_keys) {
+TEST_F(FullBlock, a_lease_revoke_that_exhausts_the_block_budget_still_deletes_all_attached_keys) {
     lease_keys(3, large);
     const Replies replies = behind(15, {LeaseRevoke{LeaseId(1)}, count_all()});
     ASSERT_EQ(statuses(replies), std::vector(2, Status::ok));
@@ -243,7 +243,7 @@ TEST_F(WorkBudget, a_client_with_large_responses_leaves_capacity_for_other_clien
     EXPECT_EQ(statuses(block.replies.at(10)), std::vector{Status::ok});
 }
 
-TEST_F(WorkBudget, a_write_that_no_block_can_afford_changes_nothing) {
+TEST_F(WorkBudget, a_write_above_the_work_limit_fails_and_changes_nothing) {
     ASSERT_EQ(alone(LeaseGrant{60'000}).status, Status::ok);
     fill(0, 500, LeaseId(1));
     const Revision before = machine->revision();
@@ -258,7 +258,7 @@ TEST_F(WorkBudget, a_write_that_no_block_can_afford_changes_nothing) {
 }
 
 // The tests above use small limits.
-TEST_F(WorkBudget, the_real_limits_afford_the_largest_delete_and_the_largest_lease) {
+TEST_F(WorkBudget, the_default_limits_allow_the_largest_range_delete_and_lease_revoke) {
     for (const Operation& operation : std::vector<Operation>{
              Txn{{}, {Delete{bytes_of("k"), bytes_of("l"), {}, true}}, {}}, LeaseRevoke{LeaseId(1)}}) {
         test::Machine real;
@@ -273,7 +273,7 @@ TEST_F(WorkBudget, the_real_limits_afford_the_largest_delete_and_the_largest_lea
     }
 }
 
-TEST_F(WorkBudget, a_read_over_many_deleted_keys_ends_early_or_names_the_limit) {
+TEST_F(WorkBudget, a_read_over_many_deleted_keys_returns_a_partial_page_or_a_limit_error) {
     if (!tests_format_2()) {
         feature_version = consensus::feature_version_live_scans - 1;  // Later versions skip deleted keys.
     }
@@ -301,7 +301,7 @@ TEST_F(WorkBudget, a_read_over_many_deleted_keys_ends_early_or_names_the_limit) 
     EXPECT_EQ(test::keys_of(machine.read(rest)), std::vector{key(5'001)});
 }
 
-TEST_F(WorkBudget, reads_of_the_past_are_charged_for_each_version_that_they_pass) {
+TEST_F(WorkBudget, historical_reads_are_charged_for_each_version_scanned) {
     const Revision first = alone(test::put("hot", "first")).revision;
     for (int block = 0; block < 20; ++block) {
         (void)execute({from('a', std::vector<Operation>(250, test::put("hot", "v")))});
@@ -343,7 +343,7 @@ TEST_P(ErasedMarkers, repeated_range_reads_scan_each_deletion_marker_only_once) 
     EXPECT_EQ(test::keys_of(machine.read(test::between("k", "l"))), std::vector{key(500)});
 }
 
-TEST_F(WorkBudget, a_lease_with_many_locks_ends_over_several_blocks) {
+TEST_F(WorkBudget, the_locks_of_an_expired_lease_are_released_over_several_blocks) {
     ASSERT_EQ(alone(LeaseGrant{1'000}).status, Status::ok);
     for (std::size_t block = 0; block < 8; ++block) {
         std::vector<Operation> locks;

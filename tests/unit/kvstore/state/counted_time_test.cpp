@@ -21,7 +21,7 @@ ExecutedBlock grant_for_a_day(test::Machine& machine, std::uint8_t version) {
     return machine.execute(test::block_on(nullptr, {envelope}, test::start_ms, consensus::View(0), version));
 }
 
-TEST(CountedTime, gap_marks_apply_from_feature_version_8) {
+TEST(CountedTime, idle_time_uses_up_a_lease_ttl_but_clock_jumps_do_not_from_feature_version_8) {
     for (const std::uint8_t version : {std::uint8_t{7}, std::uint8_t{8}}) {
         test::Machine machine(test::two_clients());
         const auto used_ms = [&] {
@@ -50,7 +50,7 @@ TEST(CountedTime, a_lease_of_a_day_expires_on_time_within_300_blocks) {
     EXPECT_EQ(last.hlc.wall_ms(), test::start_ms + 86'400'000 + limits::lease_margin_ms);
 }
 
-TEST(CountedTime, the_retention_counts_witnessed_gaps_and_no_skipped_ones) {
+TEST(CountedTime, idle_time_counts_toward_history_retention_but_clock_jumps_do_not) {
     test::Consortium cluster;
     cluster.by('y', test::put("b", "1"));
     cluster.by('y', test::put("b", "2"));

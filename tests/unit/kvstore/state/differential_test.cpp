@@ -293,7 +293,7 @@ Coverage run_seeds(std::uint64_t first, std::uint64_t last) {
     return coverage;
 }
 
-TEST(DifferentialExecution, a_disturbed_state_machine_equals_a_steady_one) {
+TEST(DifferentialExecution, restarts_and_state_transfers_do_not_change_execution_results) {
     if (const char* seeds = std::getenv("LOYAL_SEEDS"); seeds != nullptr) {
         std::istringstream text(seeds);
         std::uint64_t first = 0, last = 0;

@@ -63,7 +63,7 @@ TEST_F(EtcdFeatures, assigned_lease_ids_skip_chosen_ones_also_after_a_restart) {
     EXPECT_EQ(by('a', LeaseGrant{60'000, LeaseId(4)}).status, Status::exists);
 }
 
-TEST_F(EtcdFeatures, a_client_that_reuses_an_operators_lease_id_gains_nothing) {
+TEST_F(EtcdFeatures, an_operator_cannot_attach_keys_to_its_old_lease_id_once_another_client_reuses_it) {
     const LeaseId id(grant('o'));
     ASSERT_EQ(by('o', LeaseRevoke{id}).status, Status::ok);
     ASSERT_EQ(grant('w', id.value), id.value);

@@ -36,7 +36,7 @@ class FeatureVersionFour : public testing::Test {
     std::uint64_t sessions = 0, filled = 0;
 };
 
-TEST_F(FeatureVersionFour, an_older_block_executes_nothing_of_an_envelope_that_needs_version_4) {
+TEST_F(FeatureVersionFour, a_request_that_needs_version_4_is_rejected_whole_in_a_block_of_version_3) {
     const std::vector<Operation> all{selection(),
                                      swap("v"),
                                      compare_all,
@@ -81,7 +81,7 @@ TEST_F(FeatureVersionFour, a_retried_nested_transaction_returns_the_branches_tha
               (TxnResult{true, std::nullopt, path}));
 }
 
-TEST_F(FeatureVersionFour, a_range_that_is_too_long_is_neither_sorted_nor_compared) {
+TEST_F(FeatureVersionFour, sorting_or_comparing_a_range_with_too_many_keys_is_refused) {
     fill(range_count_max / 2);
     fill(range_count_max / 2);
     EXPECT_EQ(machine.read(selection()).total, range_count_max);
@@ -108,7 +108,7 @@ TEST_F(FeatureVersionFour, the_read_limit_of_a_block_does_not_depend_on_flushes)
     EXPECT_EQ(by('a', reads, consensus::feature_version_etcd).back().status, unwritten);
 }
 
-TEST_F(FeatureVersionFour, versions_name_their_authors_when_asked) {
+TEST_F(FeatureVersionFour, a_history_read_returns_the_author_of_each_version_on_request) {
     (void)by('a', {test::put("k", "1")}, 3);
     (void)by('a', {test::put("k", "2")});
     (void)by('b', {test::del("k")});

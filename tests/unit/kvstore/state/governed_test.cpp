@@ -174,7 +174,7 @@ TEST(GovernedCluster, a_lock_can_be_released_for_a_client_only_after_it_lost_its
 
 // ---- Approved actions
 
-TEST(GovernedCluster, an_approved_grant_crosses_organizations_and_the_owner_sees_it) {
+TEST(GovernedCluster, an_approved_cross_organization_grant_takes_effect_and_is_visible_to_the_owner) {
     Consortium cluster;
     cluster.add('x', 'p', "a");
     EXPECT_EQ(cluster.status('x', cluster.proposal('x', cluster.with({granting('p', "b", "b", right_read)}))),
@@ -190,7 +190,7 @@ TEST(GovernedCluster, an_approved_grant_crosses_organizations_and_the_owner_sees
     EXPECT_EQ(cluster.clients_seen_by('x'), "x");
 }
 
-TEST(GovernedCluster, taking_a_name_while_a_change_is_pending_neither_gains_nor_blocks_anything) {
+TEST(GovernedCluster, reusing_a_client_name_neither_steals_nor_blocks_a_pending_grant) {
     Consortium cluster;
     cluster.add('x', 'p', "a");
     const consensus::Roster roster = cluster.with({granting('p', "a", "b", right_read),
@@ -230,7 +230,7 @@ consensus::Roster without_organization_c(Consortium& cluster) {
     return roster;
 }
 
-TEST(GovernedCluster, a_client_leaves_with_the_organization_that_proposed_it) {
+TEST(GovernedCluster, a_client_is_removed_with_the_organization_that_proposed_it) {
     Consortium cluster;
     cluster.change(cluster.with({{ClientAction::Kind::add, "j", "", test::key_of('j')}}));
     const consensus::Roster roster = cluster.with({{ClientAction::Kind::add, "k", "", test::key_of('k')}});
@@ -355,7 +355,7 @@ TEST(GovernedCluster, an_organization_cannot_leave_a_client_behind_in_the_change
     EXPECT_EQ(cluster.machine->clients()->find(test::client_of('k')), nullptr);
 }
 
-TEST(GovernedCluster, a_departure_spares_a_key_that_was_written_before_feature_version_7) {
+TEST(GovernedCluster, removing_an_organization_keeps_leased_keys_written_before_feature_version_7) {
     Consortium cluster(test::three_organizations(), StateFormat::tree);
     cluster.change(cluster.with({granting('z', "c", "a", read_write)}));
     EXPECT_EQ(cluster.status('z', Put{bytes_of("a1"), {}, {}, limits::lease_ttl_ms_max}), Status::ok);
@@ -383,7 +383,7 @@ TEST(GovernedCluster, names_cannot_be_taken_across_organizations) {
 
 // ---- Retention and quotas
 
-TEST(GovernedCluster, history_survives_a_flood_for_the_retention_and_no_longer) {
+TEST(GovernedCluster, history_is_kept_for_exactly_the_retention_period_despite_a_flood_of_writes) {
     Consortium cluster;
     cluster.by('y', test::put("b", "1"));
     cluster.by('y', test::put("b", "2"));
@@ -397,7 +397,7 @@ TEST(GovernedCluster, history_survives_a_flood_for_the_retention_and_no_longer) 
     EXPECT_EQ(cluster.ask('y', first).status, Status::compacted);
 }
 
-TEST(GovernedCluster, steps_of_the_clocks_use_up_no_retention) {
+TEST(GovernedCluster, clock_jumps_do_not_shorten_history_retention) {
     for (const int steps : {1, 40}) {  // The ledger merges gaps beyond a limit.
         Consortium cluster;
         cluster.by('y', test::put("b", "1"));
@@ -418,7 +418,7 @@ TEST(GovernedCluster, steps_of_the_clocks_use_up_no_retention) {
     }
 }
 
-TEST(GovernedCluster, the_retention_passes_in_the_empty_blocks_that_an_idle_cluster_requests) {
+TEST(GovernedCluster, an_idle_cluster_requests_empty_blocks_until_history_retention_expires) {
     Consortium cluster;
     cluster.by('y', test::put("b", "1"));
     cluster.by('y', test::put("b", "2"));
@@ -430,7 +430,7 @@ TEST(GovernedCluster, the_retention_passes_in_the_empty_blocks_that_an_idle_clus
     EXPECT_EQ(cluster.usage('y').history_bytes, 0U);
 }
 
-TEST(GovernedCluster, a_step_of_the_clocks_uses_up_no_lease_time) {
+TEST(GovernedCluster, clock_jumps_do_not_expire_leases) {
     Consortium cluster;
     const LeaseId lease(*decode_count(cluster.by('z', LeaseGrant{1'000}).result));
     for (int i = 0; i < 3; ++i) {
@@ -482,7 +482,7 @@ TEST(GovernedCluster, a_compaction_frees_the_quota_although_the_organization_wro
     EXPECT_LE(cluster.usage('x').history_bytes, roomy_quota / 16);
 }
 
-TEST(GovernedCluster, many_approved_changes_do_not_prolong_the_charges_for_history) {
+TEST(GovernedCluster, many_configuration_changes_do_not_delay_the_release_of_history_quota) {
     Consortium cluster;
     for (int i = 0; i < 70; ++i) {
         cluster.by('x', test::put("a", ""));
@@ -510,7 +510,7 @@ void invite_guests(Consortium& cluster) {
                                  granting('w', "c", "a", read_write)}));
 }
 
-TEST(Guests, the_keys_of_a_guest_share_one_limit_that_only_the_owner_can_change) {
+TEST(Guests, clients_of_a_guest_organization_share_one_quota_that_only_the_prefix_owner_can_change) {
     Consortium cluster;
     invite_guests(cluster);
     constexpr std::uint64_t limit = roomy_quota / 4;
@@ -550,7 +550,7 @@ TEST(Guests, the_keys_of_a_guest_share_one_limit_that_only_the_owner_can_change)
     EXPECT_EQ(cluster.status('u', test::del("a1")), Status::ok);
 }
 
-TEST(Guests, all_guests_together_leave_half_of_what_the_owner_does_not_use) {
+TEST(Guests, guest_organizations_together_can_use_at_most_half_of_the_owners_free_quota) {
     Consortium cluster;
     invite_guests(cluster);
     EXPECT_EQ(cluster.status('x', guest_put("a", roomy_quota * 3 / 4)), Status::ok);
@@ -640,7 +640,7 @@ TEST(Guests, the_owner_alone_suspends_resumes_and_revokes_a_grant_but_cannot_ext
 
 // ---- Limits per organization
 
-TEST(OrganizationLimits, more_keys_and_removed_keys_gain_nothing_and_the_admin_can_still_approve) {
+TEST(OrganizationLimits, adding_or_removing_clients_does_not_bypass_the_lease_and_session_limits) {
     Consortium cluster(three_organizations(), tested_format(), {}, {2, 3, 6, 1'000});
     cluster.add('x', 'p', "a");
     cluster.add('x', 'q', "a");
@@ -676,7 +676,7 @@ TEST(OrganizationLimits, more_keys_and_removed_keys_gain_nothing_and_the_admin_c
                 ElementsAre(Status::ok));
 }
 
-TEST(OrganizationLimits, the_record_of_a_removed_client_is_deleted_with_its_last_holding) {
+TEST(OrganizationLimits, the_record_of_a_removed_client_is_deleted_with_its_last_session) {
     Consortium cluster(three_organizations(), StateFormat::linked_tables, {}, {1, 1, 10, 1'000});
     const auto is_stored = [&](char client) {
         cluster.machine.flush();
@@ -696,7 +696,7 @@ TEST(OrganizationLimits, the_record_of_a_removed_client_is_deleted_with_its_last
     EXPECT_FALSE(is_stored('p'));
 }
 
-TEST(OrganizationLimits, the_keys_of_an_organization_share_one_part_of_a_block) {
+TEST(OrganizationLimits, all_clients_of_an_organization_share_one_work_budget_per_block) {
     Consortium cluster(three_organizations(), tested_format(), {.own = 8, .operation = 400, .client = 500});
     cluster.add('x', 'p', "a");
     cluster.add('x', 'q', "a");
@@ -712,7 +712,7 @@ TEST(OrganizationLimits, the_keys_of_an_organization_share_one_part_of_a_block) 
                 ElementsAre(Status::too_large, Status::too_large, Status::too_large, Status::ok, Status::ok));
 }
 
-TEST(OrganizationLimits, the_first_change_of_clients_in_a_block_is_charged_for_the_copy_of_all_clients) {
+TEST(OrganizationLimits, only_the_first_client_change_in_a_block_is_charged_for_copying_the_client_table) {
     Consortium cluster;
     constexpr std::uint64_t kib = 10;
     cluster.add('x', 'p', "a");
@@ -728,7 +728,7 @@ TEST(OrganizationLimits, the_first_change_of_clients_in_a_block_is_charged_for_t
     EXPECT_GT(block.replies[0].work_units, block.replies[1].work_units + 4 * kib + kib);
 }
 
-TEST(OrganizationLimits, below_feature_version_7_nothing_changes_and_earlier_holdings_stay_valid) {
+TEST(OrganizationLimits, apply_only_from_feature_version_7_and_existing_leases_stay_valid) {
     Consortium cluster(three_organizations(), tested_format(), {}, {1, 10, 10, 1'000});
     invite_guests(cluster);
     cluster.restart();  // A real cluster never returns to an older version.
@@ -754,7 +754,7 @@ TEST(OrganizationLimits, below_feature_version_7_nothing_changes_and_earlier_hol
 
 // ---- Existing clusters
 
-TEST(GovernedCluster, governing_keeps_only_permissions_within_one_organization_and_counts_existing_data) {
+TEST(GovernedCluster, enabling_governance_drops_cross_organization_permissions_and_counts_existing_data) {
     Consortium cluster(std::nullopt, StateFormat::linked_tables, {.operation = 100});  // One record per block.
     cluster.add('x', 'p', "a");
     cluster.add('x', 'q', "");

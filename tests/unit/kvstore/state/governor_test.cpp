@@ -148,7 +148,7 @@ TEST(Governor, timers_are_checked_and_need_feature_version_6) {
     EXPECT_EQ(cluster.state().decision->roster, roster);
 }
 
-TEST(Governor, a_real_approver_cannot_pose_as_a_change_of_timers) {
+TEST(Governor, an_approver_name_that_is_reserved_for_timer_settings_is_rejected) {
     Governed cluster;
     Roster roster = cluster.next();
     roster.approvers.insert(roster.approvers.begin(), {"timers.file", test::key_of('w')});
@@ -157,7 +157,7 @@ TEST(Governor, a_real_approver_cannot_pose_as_a_change_of_timers) {
     EXPECT_EQ(cluster.propose('x', roster), Status::ok);
 }
 
-TEST(Governor, each_approver_has_one_proposal_and_the_first_that_is_approved_ends_the_others) {
+TEST(Governor, each_approver_has_one_open_proposal_and_an_approved_proposal_cancels_all_others) {
     Governed cluster;
     const Roster first = cluster.next(1'000), second = cluster.next(2'000), rival = cluster.next(3'000);
     EXPECT_EQ(cluster.propose('x', first), Status::ok);
@@ -192,7 +192,7 @@ TEST(Governor, a_withdrawal_removes_one_approval_and_canceling_an_approved_chang
     EXPECT_TRUE(cluster.state().proposals.empty());
 }
 
-TEST(Governor, a_proposal_is_a_replacement_while_one_that_its_author_retracted_would_be_open) {
+TEST(Governor, a_proposal_is_flagged_as_a_replacement_until_its_authors_withdrawn_proposal_expires) {
     Governed cluster(3);
     const auto queried = [&](bool retractions) {
         return test::must(consensus::decode_governance(cluster.machine.ask(MembersQuery{retractions}).result));
@@ -221,7 +221,7 @@ TEST(Governor, a_proposal_is_a_replacement_while_one_that_its_author_retracted_w
     EXPECT_FALSE(is_replacement(0));
 }
 
-TEST(Governor, withdrawing_the_last_approval_of_the_proposal_of_another_is_a_retraction) {
+TEST(Governor, withdrawing_the_last_approval_flags_the_approvers_next_proposal_as_a_replacement) {
     Governed cluster(3);
     const Roster reviewed = cluster.next(10'000);
     cluster.agree_on(reviewed);
@@ -231,7 +231,7 @@ TEST(Governor, withdrawing_the_last_approval_of_the_proposal_of_another_is_a_ret
     EXPECT_TRUE(cluster.state().replaces_another(cluster.state().proposals.at(0), cluster.in_ms(0)));
 }
 
-TEST(Governor, a_flood_of_replaced_proposals_evicts_only_those_of_its_author) {
+TEST(Governor, an_approver_that_floods_proposals_evicts_only_its_own) {
     Governed cluster(3);
     const Roster own = cluster.next(50'000);
     EXPECT_EQ(cluster.propose('z', own), Status::ok);
@@ -242,7 +242,7 @@ TEST(Governor, a_flood_of_replaced_proposals_evicts_only_those_of_its_author) {
     EXPECT_EQ(cluster.state().proposals.front().roster, own);
 }
 
-TEST(Governor, below_feature_version_7_an_author_deletes_its_proposal_with_all_approvals) {
+TEST(Governor, below_feature_version_7_a_withdrawal_by_the_author_deletes_the_proposal_and_its_approvals) {
     Governed cluster(3);
     const Roster roster = cluster.next();
     cluster.machine.execute(test::block_on(nullptr,
@@ -301,7 +301,7 @@ TEST(Schedule13, a_learner_that_starts_after_its_change_has_expired_cannot_compl
 
 // ---- Replicas
 
-TEST(Governor, only_a_timely_ready_of_a_next_member_for_the_approved_change_counts) {
+TEST(Governor, a_ready_message_counts_only_if_unexpired_and_from_a_member_of_the_approved_configuration) {
     Governed cluster;
     const Roster roster = cluster.with_newcomers("N");
     const auto admits = [&](const test::Submission& ready) {
@@ -355,7 +355,7 @@ TEST(Schedule12, shrinking_the_cluster_waits_until_a_quorum_of_the_remaining_mem
 
 // ---- The next epoch
 
-TEST(Governor, a_decision_is_final_ends_the_epoch_one_old_window_later_and_outlives_a_restart) {
+TEST(Governor, a_decided_membership_change_is_final_survives_a_restart_and_starts_the_next_epoch) {
     Governed cluster;
     Roster roster = cluster.with_newcomers("N");
     roster.window = 2;

@@ -42,7 +42,7 @@ class LargeValues : public testing::Test {
     Machine machine;
 };
 
-TEST_F(LargeValues, replacing_them_does_not_compact_the_history_of_other_keys) {
+TEST_F(LargeValues, overwrites_and_deletes_do_not_compact_the_history_of_other_keys) {
     const Revision first = machine.one(put("bob", "1")).revision;
     machine.one(put("bob", "2"));
     put_large(6);
@@ -60,7 +60,7 @@ TEST_F(LargeValues, replacing_them_does_not_compact_the_history_of_other_keys) {
 }
 
 // What release 2c1d6a4 ordered gives what it gave there.
-TEST_F(LargeValues, replacing_them_compacts_the_whole_history_at_feature_version_0) {
+TEST_F(LargeValues, deletes_compact_the_history_of_other_keys_at_feature_version_0) {
     const Revision first = machine.one(put("bob", "1")).revision;
     machine.one(put("bob", "2"));
     put_large(6);
@@ -74,7 +74,7 @@ TEST_F(LargeValues, replacing_them_compacts_the_whole_history_at_feature_version
 }
 
 // There the values that ends of leases delete were counted with those of the block's operations.
-TEST_F(LargeValues, their_lease_expiry_compacts_the_history_at_feature_version_0) {
+TEST_F(LargeValues, a_lease_expiry_compacts_the_history_at_feature_version_0) {
     const LeaseId lease(must(decode_count(machine.one(LeaseGrant{limits::lease_ttl_ms_min}).result)));
     put_large(2, lease);
     for (std::size_t i = 0; i < 3; ++i) {
@@ -91,7 +91,7 @@ TEST_F(LargeValues, their_lease_expiry_compacts_the_history_at_feature_version_0
     EXPECT_EQ(machine->compacted(), executed.revision);
 }
 
-TEST_F(LargeValues, writes_beyond_the_replacement_limit_of_a_block_wait_for_the_next_block) {
+TEST_F(LargeValues, deletes_beyond_the_byte_limit_of_a_block_are_deferred_until_retried) {
     put_large(block_values + 4);
     Submission submission;
     for (std::size_t i = 0; i < block_values + 4; ++i) {
@@ -113,7 +113,7 @@ TEST_F(LargeValues, writes_beyond_the_replacement_limit_of_a_block_wait_for_the_
     EXPECT_EQ(left(), 0U);
 }
 
-TEST_F(LargeValues, too_many_for_one_operation_are_refused) {
+TEST_F(LargeValues, a_range_delete_of_too_many_bytes_is_rejected) {
     constexpr std::size_t most = limits::replaced_bytes_max / mib;
     put_large(most + 1);
     Txn txn;
@@ -126,7 +126,7 @@ TEST_F(LargeValues, too_many_for_one_operation_are_refused) {
     EXPECT_EQ(left(), 1U);
 }
 
-TEST_F(LargeValues, those_of_an_ended_lease_are_deleted_over_several_blocks) {
+TEST_F(LargeValues, the_keys_of_a_revoked_lease_are_deleted_over_several_blocks) {
     const LeaseId lease(must(decode_count(machine.one(LeaseGrant{60'000}).result)));
     const LeaseId next(must(decode_count(machine.one(LeaseGrant{60'000}).result)));
     machine.one(LockAcquire{bytes_of("lock"), lease});

@@ -78,7 +78,7 @@ TEST(LongKeys, a_direct_read_in_format_2_names_the_limit_and_the_remedy) {
     EXPECT_NE(error.message.find("loyal members set state_format=3"), std::string::npos) << error.message;
 }
 
-TEST(LongKeys, one_more_byte_is_rejected_by_the_check_and_the_decoder) {
+TEST(LongKeys, a_key_one_byte_over_the_limit_fails_validation_and_decoding) {
     for (const Operation& operation : operations_with(padded("k", longest_size + 1))) {
         EXPECT_FALSE(check_operation(operation)) << operation.index();
     }
@@ -89,7 +89,7 @@ TEST(LongKeys, one_more_byte_is_rejected_by_the_check_and_the_decoder) {
     EXPECT_FALSE(decode_operations(encoded, 1));
 }
 
-TEST(LongKeys, shortened_bounds_cover_the_same_short_keys) {
+TEST(LongKeys, shortening_range_bounds_does_not_change_which_short_keys_match) {
     std::vector<Bytes> strings{{}};
     for (std::size_t i = 0; strings[i].size() < 3; ++i) {
         for (const int byte : {0, 1, 0xFF}) {
@@ -160,7 +160,7 @@ TEST(LongKeys, cost_more_work_than_short_ones) {
     EXPECT_EQ(machine.run({Delete{{'s'}, Bytes{'t'}}}).at(0).status, Status::ok);
 }
 
-TEST(LongKeys, deleting_them_fills_a_block_as_values_do) {
+TEST(LongKeys, deleted_key_bytes_count_toward_the_byte_limit_of_a_block) {
     FormatMachine machine(StateFormats::always(StateFormat::tree));
     put_long_keys(machine, 4'700);  // They exceed 480 bytes by more than limits::replaced_block_bytes in total.
     const auto outcomes = machine.run({Delete{{'k'}, Bytes{'l'}}, put("a", "")});
@@ -168,7 +168,7 @@ TEST(LongKeys, deleting_them_fills_a_block_as_values_do) {
     EXPECT_EQ(outcomes.at(1).status, Status::no_session);
 }
 
-TEST(LongKeys, a_full_disk_takes_only_a_small_batch_of_their_deletes) {
+TEST(LongKeys, only_a_small_batch_of_deletes_is_admitted_on_a_full_disk) {
     const auto takes = [](StateFormat format, std::size_t count) {
         FormatMachine machine(StateFormats::always(format));
         const Submission deletes{.operations = std::vector<Operation>(count, del(padded("k")))};

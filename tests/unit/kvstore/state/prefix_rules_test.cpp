@@ -80,7 +80,7 @@ TEST(PrefixRules, a_creator_only_record_belongs_to_its_organization_until_it_is_
     expect_protected(cluster, 'x', seal_creator_only);
 }
 
-TEST(PrefixRules, without_governance_they_bind_operators_and_their_revocations_of_leases) {
+TEST(PrefixRules, apply_to_operators_and_their_lease_revokes_even_without_governance) {
     test::SharedRecords cluster(false);
     EXPECT_EQ(cluster.missing_after('x', cluster.proposing({test::rule_on("s/k", seal_creator_only)})), 0U);
     const LeaseId lease(*decode_count(cluster.by('y', Put{bytes_of("s/k"), bytes_of("1"), {}, 60'000}).result));
@@ -105,7 +105,7 @@ TEST(PrefixRules, only_approved_changes_write_below_an_approved_prefix) {
     EXPECT_EQ(cluster.violated('x', cluster.proposing({cluster.changing("s/w", "2")})), seal_write_once);
 }
 
-TEST(PrefixRules, they_need_state_format_3_and_feature_version_7) {
+TEST(PrefixRules, need_state_format_3_and_feature_version_7) {
     test::SharedRecords cluster(false);
     const ProposalStep step = cluster.proposing({test::rule_on("s/", seal_write_once)});
     EXPECT_EQ(cluster.by('x', step, consensus::feature_version_governed).status, Status::invalid);
@@ -113,7 +113,7 @@ TEST(PrefixRules, they_need_state_format_3_and_feature_version_7) {
     EXPECT_EQ(cluster.status('x', step), Status::ok);
 }
 
-TEST(PrefixRules, a_client_key_that_moves_to_another_organization_leaves_its_records_behind) {
+TEST(PrefixRules, a_client_that_changes_organization_cannot_modify_its_earlier_creator_only_records) {
     test::SharedRecords cluster;
     cluster.add_writer('x', 'p');
     cluster.enact({test::rule_on("s/k", seal_creator_only)});

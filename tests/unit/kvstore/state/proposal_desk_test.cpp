@@ -19,7 +19,7 @@ class Proposals : public testing::Test {
     test::SharedRecords cluster;
 };
 
-TEST_F(Proposals, an_organization_counts_once_and_approvals_outlive_compaction_and_a_restart) {
+TEST_F(Proposals, approvals_count_once_per_organization_and_survive_compaction_and_a_restart) {
     cluster.add_writer('x', 'p');
     const ProposalStep step = putting("1"), rival = putting("2");
     EXPECT_EQ(cluster.missing_after('x', step), 1U);
@@ -38,7 +38,7 @@ TEST_F(Proposals, an_organization_counts_once_and_approvals_outlive_compaction_a
     EXPECT_EQ(cluster.machine->governance()->epoch().value, 0U);
 }
 
-TEST_F(Proposals, a_query_reports_an_approval_as_execution_counts_it) {
+TEST_F(Proposals, a_query_reports_whether_an_approval_counts_or_has_lapsed) {
     cluster.add_writer('x', 'p');
     cluster.add('x', 'q', "a");
     const ProposalStep step = putting("1");
@@ -67,7 +67,7 @@ TEST_F(Proposals, a_query_reports_an_approval_as_execution_counts_it) {
     EXPECT_EQ(report("/c").state, ApprovalState::counted);
 }
 
-TEST_F(Proposals, an_executed_one_needs_new_approvals_to_run_again) {
+TEST_F(Proposals, an_executed_proposal_needs_new_approvals_to_run_again) {
     const ProposalStep step = cluster.proposing({test::granting('z', "c", "a", right_read)});
     EXPECT_EQ(cluster.missing_after('z', step), 1U);
     EXPECT_EQ(cluster.missing_after('y', step), 0U);
@@ -107,7 +107,7 @@ TEST_F(Proposals, a_withdrawal_is_final_and_removes_only_one_approval) {
     EXPECT_EQ(cluster.status('z', step), Status::exists);
 }
 
-TEST_F(Proposals, a_party_cannot_cancel_one_by_sending_it_first_and_withdrawing) {
+TEST_F(Proposals, a_party_cannot_block_a_proposal_by_submitting_it_first_and_withdrawing) {
     const ProposalStep change = putting("1", 7'200'000);
     const ProposalStep removal = cluster.proposing({test::rule_on("s/k", 0)}, 7'200'000);
     for (const ProposalStep& step : {change, removal}) {
@@ -123,7 +123,7 @@ TEST_F(Proposals, a_party_cannot_cancel_one_by_sending_it_first_and_withdrawing)
     EXPECT_EQ(cluster.machine.value("s/k"), "1");
 }
 
-TEST_F(Proposals, one_expires_by_the_block_time_and_its_keys_follow) {
+TEST_F(Proposals, a_proposal_expires_by_block_time_and_its_records_are_then_deleted) {
     const ProposalStep step = putting("1", 5'000);
     EXPECT_EQ(cluster.missing_after('x', step), 1U);
     cluster.jump(5'000);
@@ -135,7 +135,7 @@ TEST_F(Proposals, one_expires_by_the_block_time_and_its_keys_follow) {
     EXPECT_EQ(cluster.status('y', step), Status::invalid);
 }
 
-TEST_F(Proposals, they_bind_the_cluster_their_key_and_the_approvers) {
+TEST_F(Proposals, a_proposal_is_rejected_for_a_wrong_cluster_or_key_or_after_the_approvers_change) {
     Proposal foreign = cluster.draft({cluster.changing("s/k", "1")});
     foreign.cluster = {};
     ProposalStep misplaced = putting("1"), malformed = putting("1");
@@ -158,7 +158,7 @@ TEST_F(Proposals, they_bind_the_cluster_their_key_and_the_approvers) {
     EXPECT_EQ(cluster.status('x', test::withdrawal_of(removal)), Status::ok);
 }
 
-TEST_F(Proposals, their_actions_are_checked_at_every_approval) {
+TEST_F(Proposals, proposed_actions_are_validated_again_at_every_approval) {
     EXPECT_EQ(propose({test::rule_on("s/", seal_write_once)}), Status::exists);
     EXPECT_EQ(propose({test::rule_on("s/x", 0)}), Status::not_found);
     EXPECT_EQ(propose({test::two_of("s/x", {"a", "shared"})}), Status::no_client);
@@ -198,7 +198,7 @@ TEST_F(Proposals, an_organization_frees_its_quota_by_withdrawing_the_change_of_a
     EXPECT_EQ(cluster.usage('x').data_bytes, 0U);
 }
 
-TEST_F(Proposals, proposing_a_pending_one_needs_the_same_content) {
+TEST_F(Proposals, resubmitting_a_pending_proposal_with_different_content_is_rejected) {
     ProposalStep step = putting("1");
     EXPECT_EQ(cluster.missing_after('x', step), 1U);
     step.proposal = putting("2").proposal;
@@ -215,7 +215,7 @@ TEST_F(Proposals, one_approver_learns_nothing_about_keys_that_it_may_not_list) {
     EXPECT_EQ(cluster.status('z', erasure), Status::mismatch);
 }
 
-TEST_F(Proposals, an_approver_has_a_limited_number_including_withdrawn_ones) {
+TEST_F(Proposals, the_limit_per_approver_also_counts_withdrawn_proposals) {
     for (std::size_t i = 0; i < proposals_per_approver_max; ++i) {
         const ProposalStep step = cluster.proposing({test::rule_on("s/k", 0)});
         ASSERT_EQ(cluster.status('x', step), Status::ok);
@@ -231,7 +231,7 @@ TEST_F(Proposals, an_added_client_is_sponsored_by_the_proposer) {
     EXPECT_EQ(cluster.machine->clients()->all().at(test::client_of('k')).affiliation->sponsor, "a");
 }
 
-TEST(GovernedProposals, one_that_exceeds_the_administrative_budget_fails_instead_of_being_deferred) {
+TEST(GovernedProposals, a_proposal_over_the_work_budget_fails_instead_of_being_deferred) {
     test::SharedRecords cluster(true, WorkLimits{.operation = 10'000, .client = 12'800});
     cluster.enact({test::rule_on("s/", seal_write_once)});
     std::vector<Action> erasures;

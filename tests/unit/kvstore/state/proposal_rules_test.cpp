@@ -68,7 +68,7 @@ class RuleProposals : public testing::Test {
     test::SharedRecords cluster;
 };
 
-TEST_F(RuleProposals, a_key_is_deleted_only_if_the_proposal_says_so_and_gains_no_seal) {
+TEST_F(RuleProposals, a_new_prefix_rule_deletes_existing_keys_only_if_the_proposal_requests_it) {
     const ProposalStep plain = pending({test::rule_on("s/q", seal_write_once), deleting(KeysToDelete::none)});
     const ProposalStep newer = pending({deleting(KeysToDelete::newer)});
     write("s/r/x");
@@ -84,7 +84,7 @@ TEST_F(RuleProposals, a_key_is_deleted_only_if_the_proposal_says_so_and_gains_no
     EXPECT_EQ(cluster.violated('z', test::del("s/r/x")), seal_write_once);
 }
 
-TEST_F(RuleProposals, an_older_key_that_is_written_again_does_not_count_as_new) {
+TEST_F(RuleProposals, overwriting_an_older_key_does_not_make_it_deletable_as_newer_than_the_proposal) {
     EXPECT_EQ(cluster.status('y', test::put("b1", "")), Status::ok);
     const ProposalStep step =
         pending({PrefixRule{.prefix = bytes_of("b"), .kinds = seal_write_once, .deletes = KeysToDelete::newer}});
@@ -92,7 +92,7 @@ TEST_F(RuleProposals, an_older_key_that_is_written_again_does_not_count_as_new) 
     EXPECT_EQ(refusal(step), (Obstacle{Cause::key, 0, bytes_of("1")}));
 }
 
-TEST_F(RuleProposals, many_keys_go_in_steps_between_which_the_prefix_takes_no_puts) {
+TEST_F(RuleProposals, existing_keys_are_deleted_in_batches_while_the_prefix_rejects_puts) {
     const ProposalStep step =
         pending({with_journal(deleting(KeysToDelete::newer)), test::granting('z', "c", "a", right_read)});
     squat(2 * step_deleted_keys_max);
@@ -115,7 +115,7 @@ TEST_F(RuleProposals, many_keys_go_in_steps_between_which_the_prefix_takes_no_pu
     EXPECT_EQ(string_of(entry(2).key), "s/r/z");
 }
 
-TEST_F(RuleProposals, a_withdrawal_stops_the_deletions_and_the_prefix_opens_again) {
+TEST_F(RuleProposals, withdrawing_an_approval_stops_key_deletion_and_the_prefix_accepts_puts_again) {
     squat(step_deleted_keys_max + 1);
     const ProposalStep step = pending({deleting(KeysToDelete::all)});
     EXPECT_TRUE(is_unfinished(cluster.by('y', step)));
@@ -165,7 +165,7 @@ TEST_F(RuleProposals, a_creator_only_record_can_be_erased_once_its_organization_
     EXPECT_EQ(cluster.violated('y', test::del("s/r/c")), seal_creator_only);
 }
 
-TEST_F(RuleProposals, a_journal_records_its_rules_with_their_approvers_and_outlives_them) {
+TEST_F(RuleProposals, a_journal_records_rule_changes_with_their_approvers_and_survives_rule_removal) {
     EXPECT_EQ(cause_of({with_journal(test::two_of("s/r/")), test::rule_on("s/r/", 0), test::two_of("s/")}),
               Cause::other_journal);
     cluster.enact({test::two_of("s/r/")});
@@ -215,7 +215,7 @@ TEST_F(RuleProposals, an_erasure_is_done_only_when_no_value_of_its_keys_is_left)
     EXPECT_THAT(cluster.keys_below("s/r/"), testing::ElementsAre("s/r/4"));
 }
 
-TEST_F(RuleProposals, feature_version_7_knows_no_options_and_names_no_obstacle) {
+TEST_F(RuleProposals, feature_version_7_rejects_the_delete_and_journal_options_and_omits_error_details) {
     write("s/r/x");
     for (const Action& action :
          std::vector<Action>{deleting(KeysToDelete::all), with_journal(test::two_of("s/j")), erasing("s/r/x")}) {
@@ -226,7 +226,7 @@ TEST_F(RuleProposals, feature_version_7_knows_no_options_and_names_no_obstacle) 
     EXPECT_TRUE(refused.result.empty());
 }
 
-TEST(UngovernedRuleProposals, imitations_of_system_keys_block_nothing_from_feature_version_8_on) {
+TEST(UngovernedRuleProposals, forged_system_keys_block_neither_writes_nor_rules_from_feature_version_8) {
     test::SharedRecords cluster(false);
     const LeaseId lease(*decode_count(cluster.by('y', LeaseGrant{60'000}).result));
     for (const std::string_view key : {rules_key, closed_key, journals_key}) {

@@ -122,7 +122,7 @@ TEST(StateMachine, range_reads_merge_the_active_overlay_the_frozen_overlay_and_t
     EXPECT_TRUE(machine.read(between("e", "e")).items.empty());
 }
 
-TEST(StateMachine, a_page_ends_at_its_limit_and_says_that_there_is_more) {
+TEST(StateMachine, a_range_read_stops_at_its_limit_and_sets_the_more_flag) {
     Machine machine;
     for (int i = 0; i < 10; ++i) {
         machine.one(put("k" + std::to_string(i), "v"));
@@ -157,7 +157,7 @@ TEST(StateMachine, a_page_ends_at_its_byte_limit_but_holds_at_least_one_item) {
     EXPECT_EQ(keys_of(machine.read(keys)), (Keys{"a", "b", "c"}));
 }
 
-TEST(StateMachine, ranges_of_one_envelope_share_one_reply) {
+TEST(StateMachine, range_reads_of_one_request_share_one_response_size_limit) {
     Machine machine;
     machine.one(put("a", std::string(limits::value_bytes_max, 'v')));
     Submission submission;
@@ -291,7 +291,7 @@ TEST(StateMachine, rights_are_checked_operation_by_operation) {
     EXPECT_FALSE(machine->may_ask(client_of('?'), get("k")));
 }
 
-TEST(StateMachine, equal_blocks_give_equal_digests_and_others_do_not) {
+TEST(StateMachine, execution_digests_match_for_equal_blocks_and_differ_otherwise) {
     Machine one;
     Machine two;
     for (int i = 0; i < 5; ++i) {
@@ -304,7 +304,7 @@ TEST(StateMachine, equal_blocks_give_equal_digests_and_others_do_not) {
     EXPECT_NE(one->recent_digests().back(), two->recent_digests().back());
 }
 
-TEST(StateMachine, keeps_the_digests_that_headers_after_a_restart_need) {
+TEST(StateMachine, recent_execution_digests_survive_a_restart) {
     Machine machine;
     for (std::size_t i = 0; i < 100; ++i) {
         machine.execute(std::vector<consensus::Envelope>{});
@@ -334,7 +334,7 @@ TEST(StateMachine, a_restart_begins_at_the_durable_height_and_replays_to_the_sam
     EXPECT_EQ(machine->recent_digests(), digests);
 }
 
-TEST(StateMachine, a_lazy_batch_does_not_count_as_durable) {
+TEST(StateMachine, an_unsynced_flush_does_not_advance_the_durable_height) {
     Machine machine;
     machine.one(put("a", "1"));
     ASSERT_TRUE(machine->freeze());
@@ -408,7 +408,7 @@ TEST(StateMachine, a_count_can_be_continued_where_a_response_ends) {
     EXPECT_FALSE(page.more);
 }
 
-TEST(ExecutedBlocks, flag_the_reply_to_a_repeated_query) {
+TEST(ExecutedBlocks, the_reply_to_a_retried_read_is_marked_as_a_retry) {
     test::Machine machine;
     test::Submission query;
     query.operations = {test::get("sky")};
@@ -416,7 +416,7 @@ TEST(ExecutedBlocks, flag_the_reply_to_a_repeated_query) {
     EXPECT_TRUE(machine.execute({test::envelope_of(query)}).replies.at(0).asked_again);
 }
 
-TEST(ExecutedBlocks, leave_the_same_history_whether_their_changes_are_listed_or_not) {
+TEST(ExecutedBlocks, omitting_the_change_list_affects_neither_the_digest_nor_the_history) {
     test::Machine listing, other;
     test::Submission puts;
     for (int i = 0; i < 100; ++i) {

@@ -195,7 +195,7 @@ RC_GTEST_PROP(StateModel, behaves_as_the_reference_model_through_freezes_and_cra
     }
 }
 
-TEST(StateModel, says_how_much_was_compared) {
+TEST(StateModel, prints_the_number_of_operations_compared_with_the_reference_model) {
     RecordProperty("operations", std::to_string(operations_compared));
     std::printf("%llu operations compared\n", static_cast<unsigned long long>(operations_compared));
 }

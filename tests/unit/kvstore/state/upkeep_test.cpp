@@ -58,7 +58,7 @@ Status write_with(Consortium& cluster, const Fence& fence) {
     return cluster.status('x', write);
 }
 
-TEST(FreeLocks, a_released_lock_leaves_nothing_and_its_tokens_stay_fenced) {
+TEST(FreeLocks, a_released_lock_is_eventually_deleted_and_its_fencing_tokens_are_then_rejected) {
     Consortium cluster;
     cluster.jump(1);
     const std::size_t items = stored(cluster, StateTable::lease_items);
@@ -104,7 +104,7 @@ TEST(FreeLocks, an_earlier_release_of_the_lock_does_not_fence_a_later_holder) {
     EXPECT_EQ(write_with(cluster, paused), Status::ok);
 }
 
-TEST(FreeLocks, a_short_retention_frees_the_quotas_of_the_owner_and_the_guest) {
+TEST(FreeLocks, deleting_a_released_lock_frees_the_quota_of_the_owner_and_the_guest_organization) {
     consensus::Policy policy = test::three_organizations();
     policy.retention_ms = second_ms;
     Consortium cluster(policy);
@@ -172,7 +172,7 @@ TEST(FreeLocks, a_backlog_takes_several_blocks_and_survives_a_restart) {
     }
 }
 
-TEST(IdleSessions, are_deleted_after_the_horizon_with_their_removed_client_and_a_replay_is_rejected) {
+TEST(IdleSessions, expire_and_are_deleted_and_a_replayed_request_is_then_rejected) {
     Consortium cluster(test::three_organizations(), StateFormat::tree);
     cluster.add('x', 'p', "a");
     const consensus::Envelope write = cluster.in_new_session('x', {test::put("a", "")});
@@ -200,7 +200,7 @@ TEST(IdleSessions, a_clock_step_deletes_no_outcome_that_a_client_may_wait_for) {
     EXPECT_EQ(cluster.in_one_block({write}).at(0), Status::ok);
 }
 
-TEST(IdleSessions, stay_in_an_upgraded_cluster_until_the_approvers_opt_in) {
+TEST(IdleSessions, are_not_deleted_in_an_upgraded_cluster_until_the_approvers_opt_in) {
     SharedRecords cluster(false);
     EXPECT_EQ(cluster.by('z', test::put("a", ""), version_7).status, Status::ok);
     run_for(cluster, test::horizon_ms + 62 * second_ms);
@@ -209,7 +209,7 @@ TEST(IdleSessions, stay_in_an_upgraded_cluster_until_the_approvers_opt_in) {
     EXPECT_EQ(stored(cluster, StateTable::sessions), 2U) << "only those of the two approvers";
 }
 
-TEST(RemovedClients, keep_a_record_only_before_feature_version_8_or_if_they_are_genesis_clients) {
+TEST(RemovedClients, leave_no_record_from_feature_version_8_except_for_genesis_clients) {
     for (const bool restarts : {false, true}) {
         Consortium cluster(std::nullopt);
         const ClientAdd add_p{"p", test::key_of('p')}, add_q{"q", test::key_of('q')};

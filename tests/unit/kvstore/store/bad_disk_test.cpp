@@ -253,7 +253,7 @@ TEST(BadDisk, an_unreadable_sector_is_reported_as_corruption_not_as_an_io_error)
     EXPECT_EQ(must(check_store({directory.path() / "env", tables, {}})), std::nullopt);
 }
 
-TEST(BadDisk, a_sector_of_the_log_that_cannot_be_read_costs_no_votes) {
+TEST(BadDisk, one_unreadable_log_sector_does_not_lose_the_voting_state) {
     const TemporaryDirectory directory;
     constexpr LogSequence groups = 6;
     {

@@ -31,7 +31,7 @@ std::optional<std::string> get(Store& store, TableIndex table, std::string_view 
     return found ? std::optional(string_of(*found)) : std::nullopt;
 }
 
-TEST(LmdbStore, keeps_what_was_committed_over_a_reopen) {
+TEST(LmdbStore, committed_writes_survive_a_reopen) {
     const TemporaryDirectory directory;
     for (const bool lazy : {false, true}) {
         {
@@ -126,7 +126,7 @@ TEST(LmdbStore, a_long_transaction_reads_and_writes_as_a_map_does) {
     }
 }
 
-TEST(LmdbStore, a_read_sees_the_state_at_its_beginning) {
+TEST(LmdbStore, a_read_transaction_does_not_see_later_writes) {
     const TemporaryDirectory directory;
     const auto store = open(directory);
     put(*store, 0, "k", "old");
@@ -216,7 +216,7 @@ TEST(LmdbStore, a_data_file_cut_short_is_an_error_and_no_crash) {
     EXPECT_LT(intact, 64);
 }
 
-TEST(LmdbStore, a_synced_store_writes_zeros_ahead_and_overwrites_nothing) {
+TEST(LmdbStore, preallocating_the_file_with_zeros_overwrites_no_data) {
     const TemporaryDirectory directory;
     std::mt19937 random(1);
     std::map<std::string, std::string> expected;
@@ -255,7 +255,7 @@ class SmallDisk {
     bool mounted_ = false;
 };
 
-TEST(LmdbStore, a_full_disk_refuses_the_write_and_keeps_what_is_there) {
+TEST(LmdbStore, a_write_on_a_full_disk_fails_and_existing_data_stays_readable) {
     const TemporaryDirectory directory;
     const SmallDisk disk(directory.path() / "small");
     if (!disk.mounted()) {

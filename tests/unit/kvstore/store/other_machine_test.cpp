@@ -74,7 +74,7 @@ class OtherMachine : public ::testing::Test {
     test::TemporaryDirectory directory_;
 };
 
-TEST_F(OtherMachine, unreadable_pages_are_zeros_with_every_page_size) {
+TEST_F(OtherMachine, unreadable_mapped_pages_read_as_zeros_with_every_os_page_size) {
     for (const long created_with : {0L, 16'384L, 65'536L}) {
         for (const long opened_with : {0L, 16'384L, 65'536L}) {
             const std::string name = std::to_string(created_with) + "-" + std::to_string(opened_with);
@@ -88,7 +88,7 @@ TEST_F(OtherMachine, unreadable_pages_are_zeros_with_every_page_size) {
     }
 }
 
-TEST_F(OtherMachine, an_unreadable_list_of_tables_is_corruption) {
+TEST_F(OtherMachine, an_unreadable_lmdb_table_list_is_reported_as_corruption) {
     const auto store = test::must(open_store("state.1"));
     put_value(*store, "large", 600'000);
     std::filesystem::resize_file(directory_.path() / "state.1" / "data.mdb", 300'000);
@@ -98,7 +98,7 @@ TEST_F(OtherMachine, an_unreadable_list_of_tables_is_corruption) {
     EXPECT_EQ(written.error().code, Errc::corrupted) << written.error().message;
 }
 
-TEST_F(OtherMachine, any_number_of_stores_is_guarded) {
+TEST_F(OtherMachine, unreadable_mapped_pages_cause_no_crash_with_many_open_stores) {
     std::vector<std::unique_ptr<LmdbStore>> stores;
     for (int i = 0; i < 20; ++i) {
         stores.push_back(

@@ -134,7 +134,7 @@ TEST(StoreCheck, a_branch_key_that_hides_records_is_noticed) {
 }
 
 // Bad page pointers: whatever LMDB makes of them, the caller lives.
-TEST(StoreCheck, bytes_that_are_wrong_anywhere_in_the_pages_never_kill_the_caller) {
+TEST(StoreCheck, corrupt_branch_pages_never_crash_the_calling_process) {
     const TemporaryDirectory directory;
     fill(directory.path());
     const auto path = directory.path() / "env" / "data.mdb";

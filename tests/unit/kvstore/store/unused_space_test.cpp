@@ -54,7 +54,7 @@ class UnusedSpace : public testing::Test {
     std::mt19937_64 random_{29};
 };
 
-TEST_F(UnusedSpace, is_cleared_between_writes_and_old_contents_do_not_return) {
+TEST_F(UnusedSpace, clearing_removes_deleted_values_from_the_file_despite_interleaved_writes) {
     write("kept-value", 200);
     write("SECRET", 600);
     write("kept-value", 300);
@@ -69,7 +69,7 @@ TEST_F(UnusedSpace, is_cleared_between_writes_and_old_contents_do_not_return) {
     expect_intact();
 }
 
-TEST_F(UnusedSpace, a_record_that_shrinks_within_a_transaction_leaves_nothing) {
+TEST_F(UnusedSpace, a_value_overwritten_or_deleted_in_the_same_transaction_never_reaches_the_file) {
     const auto txn = must(store_->begin_write());
     must(txn->put(0, view_of("k"), view_of(filled_with("SECRET", 20'000))));
     must(txn->put(0, view_of("k"), view_of("small")));
@@ -79,7 +79,7 @@ TEST_F(UnusedSpace, a_record_that_shrinks_within_a_transaction_leaves_nothing) {
     EXPECT_EQ(files_with(directory_.path(), "SECRET"), "");
 }
 
-TEST_F(UnusedSpace, waits_for_a_reader_and_then_returns_the_disk_space) {
+TEST_F(UnusedSpace, clearing_waits_for_open_readers_and_then_frees_the_disk_space) {
     write("SECRET", 1'000);
     const auto [key, value] = *records_.begin();
     auto reader = must(store_->begin_read());
@@ -99,7 +99,7 @@ TEST_F(UnusedSpace, waits_for_a_reader_and_then_returns_the_disk_space) {
 }
 
 // FALLOC_FL_KEEP_SIZE stands in for the speculative preallocation of XFS.
-TEST_F(UnusedSpace, includes_the_blocks_beyond_the_end_of_the_file) {
+TEST_F(UnusedSpace, clearing_frees_space_preallocated_beyond_the_end_of_the_file) {
     constexpr std::uint64_t extra = 16U << 20U;
     const auto path = directory_.path() / "env/data.mdb";
     const FileHandle file(::open(path.c_str(), O_WRONLY | O_CLOEXEC));

@@ -54,7 +54,7 @@ TEST(Sessions, a_retry_gets_the_first_outcome_and_changes_nothing) {
     EXPECT_EQ(version_of(machine, "k"), 3U);
 }
 
-TEST(Sessions, admission_gives_the_stored_replies_without_consensus) {
+TEST(Sessions, a_retried_request_gets_the_cached_replies_without_consensus) {
     Machine machine;
     const auto envelope = envelope_of(puts(1, 3));
     EXPECT_EQ(must(machine->admit(envelope)).verdict, Admission::admit);
@@ -99,7 +99,7 @@ TEST(Sessions, two_sessions_of_one_key_do_not_collide) {
     EXPECT_EQ(version_of(machine, "k"), 3U);
 }
 
-TEST(Sessions, overlapping_envelopes_execute_each_number_once) {
+TEST(Sessions, overlapping_requests_execute_each_sequence_number_once) {
     Machine machine;
     machine.submit(puts(1, 3));                        // 1 2 3
     const auto outcomes = machine.submit(puts(2, 4));  // 2 3 4 5
@@ -130,7 +130,7 @@ TEST(Sessions, an_acknowledged_operation_is_neither_executed_nor_answered_again)
     EXPECT_EQ(version_of(machine, "k"), 5U);
 }
 
-TEST(Sessions, a_number_beyond_the_window_is_refused_and_not_recorded) {
+TEST(Sessions, a_sequence_number_beyond_the_window_is_rejected_and_can_be_retried) {
     Machine machine;
     machine.submit(puts(1, 1));  // low is 0
     const Submission far = puts(limits::session_window - 1, 2);
@@ -170,7 +170,7 @@ TEST(Sessions, an_envelope_executes_up_to_and_including_its_expiry_time) {
               Status::ok);
 }
 
-TEST(Sessions, an_envelope_too_far_ahead_is_refused_and_not_recorded) {
+TEST(Sessions, a_request_that_expires_too_far_in_the_future_is_rejected_and_can_be_retried) {
     Machine machine;
     Submission submission = puts(1, 1);
     submission.not_after = Hlc(start_ms + 1 + horizon_ms + 1, std::uint16_t{0});
@@ -191,7 +191,7 @@ void fill_sessions(Machine& machine, const crypto::PublicKey& key) {
     machine.execute_at(envelopes, start_ms + 1);
 }
 
-TEST(Sessions, a_client_with_too_many_sessions_gets_no_other_until_one_is_idle_for_long) {
+TEST(Sessions, a_client_at_its_session_limit_gets_no_new_session_until_an_idle_one_expires) {
     Machine machine;
     fill_sessions(machine, test::key_of('a'));
     Submission submission = puts(1, 1, "new");
@@ -290,11 +290,11 @@ std::uint64_t versions_after_replay(std::vector<std::string> rules_off) {
     return version_of(machine, "victim");
 }
 
-TEST(Sessions, an_envelope_of_an_evicted_session_never_executes_again_pitfall_22) {
+TEST(Sessions, a_replayed_request_of_an_evicted_session_does_not_execute_again) {
     EXPECT_EQ(versions_after_replay({}), 1U);
 }
 
-TEST(Sessions, without_the_horizon_rule_a_replay_after_eviction_executes_twice) {
+TEST(Sessions, without_the_limit_on_request_expiry_a_replay_after_eviction_executes_twice) {
     EXPECT_EQ(versions_after_replay({"horizon"}), 2U);
 }
 
@@ -312,16 +312,16 @@ std::uint64_t versions_after_two_blocks(std::vector<std::string> rules_off, bool
     return version_of(machine, "k");
 }
 
-TEST(Sessions, an_envelope_in_two_blocks_executes_once_pitfall_12) {
+TEST(Sessions, a_request_included_in_two_blocks_executes_once) {
     EXPECT_EQ(versions_after_two_blocks({}, false), 2U);
     EXPECT_EQ(versions_after_two_blocks({}, true), 2U);
 }
 
-TEST(Sessions, without_deduplication_an_envelope_in_two_blocks_executes_twice) {
+TEST(Sessions, without_deduplication_a_request_included_in_two_blocks_executes_twice) {
     EXPECT_EQ(versions_after_two_blocks({"C4"}, false), 4U);
 }
 
-TEST(Sessions, overlap_and_eviction_together_execute_each_number_once_pitfall_12) {
+TEST(Sessions, overlapping_requests_execute_each_sequence_number_once_despite_a_session_eviction) {
     Machine machine;
     fill_sessions(machine, test::key_of('a'));
     const std::uint64_t late_ms = start_ms + 1 + horizon_ms + 1;
@@ -354,7 +354,7 @@ TEST(SessionRecords, decode_to_what_was_encoded) {
     EXPECT_FALSE(decode_session(ByteView(bytes).first(bytes.size() - 1)));
 }
 
-TEST(SessionRecordsDeathTest, nothing_is_recorded_outside_the_window) {
+TEST(SessionRecordsDeathTest, recording_a_sequence_number_outside_the_window_aborts) {
     ExecutedWindow session;
     Outcome outcome;
     outcome.seq = Seq(limits::session_window);
@@ -363,7 +363,7 @@ TEST(SessionRecordsDeathTest, nothing_is_recorded_outside_the_window) {
 
 // Envelopes of random, overlapping ranges of numbers, with random acknowledgements, restarts and repeats: every number
 // executes at most once, and its outcome never changes.
-RC_GTEST_PROP(Sessions, every_number_executes_at_most_once, ()) {
+RC_GTEST_PROP(Sessions, every_sequence_number_executes_at_most_once, ()) {
     Machine machine;
     std::map<std::uint64_t, Outcome> outcomes;
     std::uint64_t acknowledged = 0;

@@ -117,7 +117,7 @@ class PeerPenaltyTest : public ::testing::Test {
     kvstore::FetchPeers peers_{ReplicaIndex(0), 4, {}};
 };
 
-TEST_F(PeerPenaltyTest, a_peer_cannot_train_the_usual_rate_while_another_responds) {
+TEST_F(PeerPenaltyTest, a_consistently_slow_peer_times_out_unless_it_is_the_only_source) {
     peers_.has_no_checkpoint(ReplicaIndex(3), 0);
     peers_.answered(peers_.asked(ReplicaIndex(2), {}, 0), 1'000'000, 100);
     peers_.answered(peers_.asked(suspect_, {}, 0), 32'000, 2'000);
@@ -136,7 +136,7 @@ TEST_F(PeerPenaltyTest, one_lost_connection_does_not_pause_a_peer) {
     EXPECT_FALSE(is_asked(10'000));
 }
 
-TEST_F(PeerPenaltyTest, a_response_to_the_newest_late_request_shortens_the_pause) {
+TEST_F(PeerPenaltyTest, a_response_to_the_newest_timed_out_request_shortens_the_backoff) {
     const auto older = lose_window();
     lose_window();
     const auto newest = lose_window();

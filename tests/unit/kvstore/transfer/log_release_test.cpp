@@ -44,7 +44,7 @@ TEST(LogReleaseTest, a_peer_that_keeps_fetching_pins_a_bounded_number_of_blocks)
     }
 }
 
-TEST(LogReleaseTest, low_disk_space_keeps_no_blocks_for_peers_and_a_release_is_final) {
+TEST(LogReleaseTest, low_disk_space_irrevocably_releases_blocks_kept_for_fetching_peers) {
     kvstore::LogRelease release;
     release.asked(ReplicaIndex(1), Height(100), 0);
     release.stable(Height(300));

@@ -225,7 +225,7 @@ TEST(WideAreaFetchTest, a_byzantine_server_causes_a_bounded_delay) {
 }
 
 // Every checkpoint changes 2 % of the records, and replaces its predecessor long before the transfer is complete.
-TEST(WideAreaFetchTest, a_transfer_outlasts_many_checkpoints) {
+TEST(WideAreaFetchTest, a_transfer_stays_efficient_while_peers_keep_replacing_their_checkpoint) {
     constexpr std::size_t keys = 1'200;
     MemoryState state = medium_records();
     WideArea net(state, 10 * mbit, {100, 200, 300});

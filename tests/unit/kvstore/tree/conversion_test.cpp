@@ -53,7 +53,7 @@ TEST(Conversion, changes_no_response_and_gives_every_replica_the_same_root) {
     EXPECT_GT(blocks_after, 8 * seed_count());
 }
 
-TEST(Conversion, notices_a_store_that_is_emptied_before_the_first_read) {
+TEST(Conversion, a_store_emptied_right_after_the_format_upgrade_is_reported_as_corrupt) {
     BlockGenerator generate(1);
     SteppedState state(generate.options(), StateFormats{Height(2)});
     const MemoryStore::Tables empty = state.store.tables;
@@ -117,7 +117,7 @@ TEST(Conversion, gives_the_same_tree_whatever_its_batches_and_interruptions) {
     EXPECT_TRUE(holds_only_what_is_needed(state.store));
 }
 
-TEST(Conversion, counts_the_history_so_that_compaction_brings_it_to_zero) {
+TEST(Conversion, a_full_compaction_after_the_format_upgrade_brings_the_history_size_to_zero) {
     WrittenState state(100, StateFormats{Height(7)});
     write_mixed_history(state);
     state.write({Compact{state->revision()}});

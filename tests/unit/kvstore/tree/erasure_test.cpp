@@ -140,7 +140,7 @@ TEST_F(Erasure, repeated_compactions_neither_delay_a_round_nor_cause_more_blocks
     EXPECT_LE(blocks, 2 * erasure_interval + 100);
 }
 
-TEST_F(Erasure, an_operator_forces_a_round_that_survives_a_restart_and_waits_for_the_log) {
+TEST_F(Erasure, a_forced_erasure_survives_a_restart_and_completes_only_once_the_log_is_erased) {
     const Compact erase{.revision = write_and_delete_secret(), .erase = true};
     EXPECT_EQ(execute({erase}, 'a'), Status::denied);
     EXPECT_EQ(execute({Compact{.revision = Revision(99), .erase = true}}), Status::future_revision);
@@ -165,7 +165,7 @@ TEST_F(Erasure, an_operator_forces_a_round_that_survives_a_restart_and_waits_for
     EXPECT_EQ(reclaimer_.passes(), 0U);
 }
 
-TEST_F(Erasure, a_snapshot_delays_it_by_an_hour_and_a_fetching_peer_not_at_all) {
+TEST_F(Erasure, is_delayed_an_hour_by_a_snapshot_but_not_by_a_fetching_peer) {
     const Revision deleted = write_and_delete_secret();
     execute({SnapshotTake{}});
     execute({Compact{.revision = deleted, .erase = true}});
@@ -230,7 +230,7 @@ TEST_F(ErasureByDefault, feature_version_6_waits_for_regular_checkpoints_and_nee
     EXPECT_TRUE(takes_no_room());
 }
 
-TEST_F(ErasureByDefault, any_reader_gets_a_snapshot_for_a_proof_but_less_often_than_a_backup) {
+TEST_F(ErasureByDefault, any_reader_can_request_a_proof_snapshot_at_a_lower_rate_than_backups) {
     const SnapshotTake for_proof{.for_proof = true};
     EXPECT_EQ(execute({SnapshotTake{}}, 'a'), Status::denied);
     EXPECT_EQ(execute({for_proof}, 'a'), Status::ok);
@@ -250,7 +250,7 @@ class ErasureNearCheckpoints : public Erasure {
 };
 
 // The rounds begin at many different distances from a regular checkpoint.
-TEST_F(ErasureNearCheckpoints, the_stable_checkpoint_stays_until_the_extra_one_is_certified) {
+TEST_F(ErasureNearCheckpoints, the_stable_checkpoint_is_kept_until_the_erasure_checkpoint_is_certified) {
     execute({test::put("k", "v")});
     Height stable, newest;
     for (std::uint64_t offset = 0; offset < 150; offset += 7) {
@@ -279,7 +279,7 @@ TEST_F(ErasureNearCheckpoints, the_stable_checkpoint_stays_until_the_extra_one_i
     EXPECT_EQ(extras_.size(), 22U);
 }
 
-TEST_F(Erasure, format_2_has_no_rounds) {
+TEST_F(Erasure, is_rejected_in_state_format_2) {
     open(StateFormat::linked_tables);
     execute({test::put("k", "v")});
     EXPECT_EQ(execute({Compact{.revision = Revision(1), .erase = true}}), Status::invalid);

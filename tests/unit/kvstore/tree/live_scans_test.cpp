@@ -111,7 +111,7 @@ Keys keys_in(ByteView range_result) {
     return test::keys_of(must(decode_range_result(range_result)));
 }
 
-TEST(LiveScans, cost_the_same_with_and_without_deleted_keys_wherever_those_are) {
+TEST(LiveScans, deleted_keys_add_no_cost_to_a_scan_whether_flushed_or_not) {
     constexpr std::uint64_t gap = units_max + 100;
     for (int flush_steps = 0; flush_steps <= 3; ++flush_steps) {  // Active, frozen, frozen and stored, stored.
         ScannedState gaps(version_7), plain(version_7);
@@ -134,7 +134,7 @@ TEST(LiveScans, cost_the_same_with_and_without_deleted_keys_wherever_those_are) 
 }
 
 // In release 0.3.0, a scan costs 2 units, each deleted key 2 more, and the last unit must be left over.
-TEST(LiveScans, version_6_reaches_its_limit_at_the_same_key_as_release_0_3_0) {
+TEST(LiveScans, feature_version_6_reaches_the_scan_limit_at_the_same_key_as_release_0_3_0) {
     ScannedState state(version_6);
     make_gaps(state, units_max);
     const auto from = [&](std::uint64_t deleted) {
@@ -181,7 +181,7 @@ TEST(LiveScans, a_read_at_a_past_revision_still_finds_keys_that_are_deleted_now)
     EXPECT_EQ(keys_in(state.one(range).result).size(), 100U);
 }
 
-TEST(LiveScans, a_queue_does_not_pass_its_consumed_items_in_the_overlay_again) {
+TEST(LiveScans, reading_the_head_of_a_queue_does_not_rescan_unflushed_deletions) {
     ScannedState state(version_7);
     state.fill(0, 3'000);
     state.flush();

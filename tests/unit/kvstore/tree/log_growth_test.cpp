@@ -119,7 +119,7 @@ TEST(LogSize, a_large_state_gets_a_checkpoint_once_the_log_is_as_large_or_the_wr
     EXPECT_EQ(state.extras.size(), 2U);
 }
 
-TEST(LogSize, a_short_interval_is_filled_up_to_its_regular_checkpoints) {
+TEST(LogSize, a_short_checkpoint_interval_is_padded_with_empty_blocks_instead_of_adding_checkpoints) {
     GrowingState state(64);
     state.write(50, 1);
     state.idle();
@@ -155,7 +155,7 @@ TEST(LogSize, requests_that_full_disks_accept_do_not_delay_the_checkpoint) {
     EXPECT_EQ(state.extras.size(), 1U);
 }
 
-TEST(LogSize, keys_from_before_the_upgrade_count_once_they_are_overwritten) {
+TEST(LogSize, keys_from_before_the_upgrade_count_toward_the_state_size_once_overwritten) {
     GrowingState state(8'192);
     --state.version;
     state.write(400, 400);

@@ -71,7 +71,7 @@ bool expect_same_result(ReadState& state, const Range& range) {
     return full.digest.has_value();
 }
 
-TEST(VersionPages, hold_the_same_items_as_a_plain_result) {
+TEST(VersionPages, a_range_response_of_stored_versions_has_the_same_items_as_a_plain_response) {
     for (std::uint64_t seed = 1; seed <= 6; ++seed) {
         SCOPED_TRACE(seed);
         std::mt19937_64 random(seed);
@@ -139,7 +139,7 @@ TEST(VersionPages, the_digest_covers_every_bit_and_the_length) {
     }
 }
 
-TEST(VersionPages, need_the_permission_the_feature_version_and_format_3) {
+TEST(VersionPages, need_read_permission_a_recent_feature_version_and_state_format_3) {
     ReadState current, earlier(feature_version_version_pages - 1),
         format_2(feature_version_version_pages, StateFormat::linked_tables);
     for (ReadState* state : {&current, &earlier, &format_2}) {

@@ -30,7 +30,7 @@ std::optional<std::string> scrub_once(WrittenState& state) {
     }
 }
 
-TEST(TreeCheckpoints, reports_every_root_in_turn_and_keeps_the_newest_two) {
+TEST(TreeCheckpoints, every_root_is_reported_and_only_the_newest_two_checkpoints_are_kept) {
     WrittenState state(2);
     for (int block = 0; block < 8; ++block) {
         state.write({put("k", std::to_string(block))});
@@ -71,7 +71,7 @@ TEST(TreeCheckpoints, the_newest_snapshot_is_offered_and_survives_a_restart) {
     EXPECT_EQ(kept_heights(state), (Heights{1, 2}));
 }
 
-TEST(TreeCheckpoints, snapshots_for_proofs_displace_each_other_but_not_that_of_a_backup) {
+TEST(TreeCheckpoints, proof_snapshots_evict_each_other_but_not_a_backup_snapshot) {
     WrittenState state(100);
     state.write({SnapshotTake{}});
     state.work();
@@ -97,7 +97,7 @@ TEST(TreeCheckpoints, low_disk_space_alone_evicts_no_checkpoint) {
     }
 }
 
-TEST(TreeCheckpoints, reading_its_tree_as_a_peer_does_cannot_keep_a_snapshot) {
+TEST(TreeCheckpoints, state_transfer_reads_do_not_keep_an_old_snapshot_from_expiring) {
     WrittenState state(4);
     state.write({put("k", "1"), SnapshotTake{}});
     state.work();
@@ -110,7 +110,7 @@ TEST(TreeCheckpoints, reading_its_tree_as_a_peer_does_cannot_keep_a_snapshot) {
     EXPECT_FALSE(state.checkpoints->tree(Height(1)));
 }
 
-TEST(TreeCheckpoints, a_backup_cannot_keep_an_old_snapshot_from_a_compaction_that_needs_its_space) {
+TEST(TreeCheckpoints, a_compaction_that_needs_space_evicts_an_old_snapshot_even_during_a_backup) {
     for (const bool is_old : {false, true}) {
         WrittenState state(100);
         state.write({put("large", std::string(100'000, 'x')), SnapshotTake{}});
@@ -127,7 +127,7 @@ TEST(TreeCheckpoints, a_backup_cannot_keep_an_old_snapshot_from_a_compaction_tha
     }
 }
 
-TEST(TreeCheckpoints, a_compaction_that_needs_their_space_evicts_the_checkpoints_but_not_their_roots) {
+TEST(TreeCheckpoints, a_compaction_that_needs_space_evicts_checkpoint_data_but_keeps_the_root_digests) {
     WrittenState state(4);
     state.write({put("large", std::string(100'000, 'x'))});
     state.write_until(4);
@@ -150,7 +150,7 @@ TEST(TreeCheckpoints, a_compaction_that_needs_their_space_evicts_the_checkpoints
     EXPECT_EQ(scrub_once(state), std::nullopt);
 }
 
-TEST(TreeCheckpoints, another_checkpoint_interval_is_a_conflict) {
+TEST(TreeCheckpoints, reopening_with_a_different_checkpoint_interval_fails) {
     WrittenState state(4);
     state.write_until(1);
     const auto opened = Checkpoints::open(state.store, {{}, 8, {}, StateFormats::always(StateFormat::tree)});

@@ -191,14 +191,14 @@ TEST_F(ChosenKeys, a_put_writes_few_nodes_and_replicas_agree_on_snapshots_and_ch
     }
 }
 
-TEST_F(ChosenKeys, the_tree_stays_canonical_while_release_0_3_0_can_open_it) {
+TEST_F(ChosenKeys, the_tree_stays_canonical_at_the_feature_version_of_release_0_3_0) {
     import(consensus::feature_version_tree);
     EXPECT_GT(put_in_front(), 150U);
     EXPECT_FALSE(test::roots_in(eager.store).current.is_provisional);
     EXPECT_EQ(eager.store.tables[tree_roots.index].size(), 1U);
 }
 
-TEST_F(ChosenKeys, a_repair_in_place_discards_the_provisional_nodes) {
+TEST_F(ChosenKeys, an_in_place_repair_discards_non_canonical_tree_nodes) {
     import(consensus::feature_version_provisional_nodes);
     execute({SnapshotTake{}});
     put_in_front();
@@ -215,7 +215,7 @@ TEST_F(ChosenKeys, a_repair_in_place_discards_the_provisional_nodes) {
     EXPECT_TRUE(test::holds_only_what_is_needed(eager.store));
 }
 
-TEST(ProofSnapshots, expensive_ones_are_skipped_for_a_while_but_those_of_backups_are_kept) {
+TEST(ProofSnapshots, expensive_proof_snapshots_are_throttled_but_backup_snapshots_are_not) {
     constexpr std::size_t rounds = 16;
     const auto keys = test::chosen_keys(StateTable::keys, rounds + 20'000, false);
     test::Machine state(test::in_format(StateFormat::tree, test::WrittenState::options_with(1'024)));
@@ -262,7 +262,7 @@ TEST(ProofSnapshots, expensive_ones_are_skipped_for_a_while_but_those_of_backups
     EXPECT_TRUE(keeps({.for_proof = true}));
 }
 
-TEST(ProofSnapshots, replicas_with_different_costs_stay_within_the_rate_and_keep_common_ones) {
+TEST(ProofSnapshots, replicas_with_different_costs_obey_the_rate_limit_and_still_keep_common_snapshots) {
     constexpr std::uint64_t duration_ms = 3'600'000;
     constexpr std::array<std::uint64_t, 3> costs{2'500, 4'000, 8'000};
     std::array<SnapshotPace, costs.size()> paces;
@@ -408,7 +408,7 @@ TEST_F(TreeStateTest, a_value_is_stored_once_and_leaves_the_store_after_its_dele
     EXPECT_EQ(test::TreeContents::stored_in(state_.store).versions.size(), 1U);
 }
 
-TEST_F(TreeStateTest, a_store_that_goes_back_in_time_is_corrupt) {
+TEST_F(TreeStateTest, a_store_rolled_back_to_older_contents_is_reported_as_corrupt) {
     const test::MemoryStore::Tables empty = state_.store.tables;
     put_keys(0, 10, "first");
     state_.flush();

@@ -204,7 +204,7 @@ std::size_t single_children(const ReadTxn& txn, const NodeRef& ref, bool is_last
     return count;
 }
 
-TEST(Tree, provisional_nodes_change_no_read_and_no_kept_root_across_crashes) {
+TEST(Tree, deferred_rebalancing_changes_no_read_result_or_checkpoint_root_despite_crashes) {
     std::size_t provisional = 0;
     for (std::uint64_t seed = 0; seed < 12 && !HasFailure(); ++seed) {
         TreeModel model(seed);
@@ -238,7 +238,7 @@ TEST(Tree, provisional_nodes_change_no_read_and_no_kept_root_across_crashes) {
     EXPECT_GT(provisional, 30U);
 }
 
-TEST(Tree, a_cursor_that_skips_arrives_where_a_new_one_starts) {
+TEST(Tree, skipping_a_cursor_to_a_key_gives_the_same_position_as_a_fresh_seek) {
     for (std::uint64_t seed = 0; seed < 4; ++seed) {
         TreeModel model(seed);
         MemoryStore store;
@@ -344,7 +344,7 @@ class ChosenRange {
     Records records;
 };
 
-TEST(Tree, a_change_among_chosen_keys_rewrites_their_range_only_in_a_kept_tree) {
+TEST(Tree, a_write_among_adversarial_keys_rewrites_few_nodes_until_the_next_checkpoint) {
     for (const auto& [table, end_nodes] : {std::pair(StateTable::locks, false), {StateTable::lease_items, true}}) {
         ChosenRange range(table, 2'500, end_nodes);
         const std::uint64_t nodes = range.root().next_node, nodes_max = shifted_nodes_max + 4 * range.levels();
@@ -366,7 +366,7 @@ TEST(Tree, a_change_among_chosen_keys_rewrites_their_range_only_in_a_kept_tree) 
 }
 
 // Each of these records is a leaf of its own, so only the inner nodes shift.
-TEST(Tree, insertions_at_one_place_shift_few_inner_nodes_and_keep_the_tree_low) {
+TEST(Tree, adjacent_insertions_rewrite_few_nodes_and_keep_the_tree_shallow) {
     ChosenRange range(StateTable::locks, 1'200, false);
     const auto large = [&](std::size_t index) { return Batch{{range.keys[index], Bytes(2'000)}}; };
     Batch all;
@@ -407,7 +407,7 @@ TEST(Tree, a_lost_or_outdated_list_of_provisional_nodes_is_corrupt) {
     EXPECT_EQ(committed.error().code, Errc::corrupted);
 }
 
-TEST(Tree, becomes_canonical_when_it_has_too_many_provisional_nodes) {
+TEST(Tree, is_rebalanced_once_it_has_too_many_non_canonical_nodes) {
     ChosenRange range(StateTable::locks, 600, false);
     range.write({{range.keys[0], std::nullopt}});
     const TreeRoot root = range.root();

@@ -326,7 +326,7 @@ TEST_F(TreeTransfer, a_record_that_the_disk_lost_meanwhile_fails_the_transfer) {
     EXPECT_EQ(fetch_->failed().value().code, Errc::corrupted);
 }
 
-TEST_F(TreeTransfer, a_request_for_any_name_is_served_or_refused_but_never_taken_for_corruption) {
+TEST_F(TreeTransfer, a_request_for_an_arbitrary_node_id_is_never_reported_as_local_corruption) {
     std::size_t served = 0;
     for (int round = 0; round < 3'000; ++round) {
         TreePartName name = dice_.one_in(2) ? name_of_node(dice_.below(5), dice_.below(3) * dice_.below(300))

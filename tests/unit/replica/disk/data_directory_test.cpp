@@ -127,7 +127,7 @@ TEST_F(DataDirectoryTest, a_missing_directory_is_recreated_and_the_replica_is_am
     EXPECT_TRUE(again->recovered.voting.amnesiac) << "and it does not forget that";
 }
 
-TEST_F(DataDirectoryTest, the_log_of_release_2c1d6a4_becomes_files_and_keeps_its_votes) {
+TEST_F(DataDirectoryTest, a_legacy_lmdb_log_is_migrated_to_log_files_and_keeps_its_votes) {
     cluster_ = config::test::sample_cluster(4, consensus::StateFormat::linked_tables);
     create();
     consensus::VotingState voting;
@@ -163,7 +163,7 @@ TEST_F(DataDirectoryTest, the_log_of_release_2c1d6a4_becomes_files_and_keeps_its
     }
 }
 
-TEST_F(DataDirectoryTest, a_new_directory_has_the_newest_formats_and_one_of_a_later_release_is_refused) {
+TEST_F(DataDirectoryTest, a_new_directory_has_the_newest_feature_version_and_a_higher_version_is_refused) {
     create();
     ASSERT_TRUE(open_data_directory(cluster_, {cluster_.cluster_id, 0}, data()));
     EXPECT_FALSE(kvstore::has_released_log(data() / "log"));
@@ -247,7 +247,7 @@ TEST_F(DataDirectoryTest, a_file_in_the_place_of_the_directory_is_refused) {
     EXPECT_EQ(tree_of(directory_.path()), std::set{data()});
 }
 
-TEST_F(DataDirectoryTest, recovery_leaves_the_directories_beside_its_own_alone) {
+TEST_F(DataDirectoryTest, recovery_does_not_modify_sibling_directories) {
     put_file(directory_ / "replica-0.damaged" / "birth");
     put_file(directory_ / "replica-0.new" / "birth");
     put_file(data() / "opened");
@@ -256,7 +256,7 @@ TEST_F(DataDirectoryTest, recovery_leaves_the_directories_beside_its_own_alone) 
     EXPECT_EQ(test::read_text(directory_ / "replica-0.new" / "birth"), "not loyald's");
 }
 
-TEST_F(DataDirectoryTest, a_new_file_system_behind_a_link_is_used_where_it_is) {
+TEST_F(DataDirectoryTest, a_symlink_to_a_freshly_formatted_disk_is_followed_and_not_replaced) {
     const fs::path disk = directory_ / "disk";
     fs::create_directory_symlink(disk, data());
     for (const bool initialized : {true, false}) {
@@ -299,7 +299,7 @@ TEST_F(DataDirectoryTest, foreign_files_in_an_initialized_directory_stay_where_t
     EXPECT_TRUE(std::ranges::includes(tree_of(data()), foreign));
 }
 
-TEST_F(DataDirectoryTest, a_corrupt_log_of_the_first_release_is_set_aside_alone) {
+TEST_F(DataDirectoryTest, a_corrupt_legacy_log_is_moved_aside_and_the_state_is_kept) {
     create();
     ASSERT_TRUE(open_data_directory(cluster_, {cluster_.cluster_id, 0}, data()));
     test::write_text(data() / "log" / "data.mdb", std::string(16'384, 'x'));
@@ -343,7 +343,7 @@ TEST_F(DataDirectoryTest, crash_stop_mode_refuses_to_start_after_a_lost_disk) {
 
 // ---- The state
 
-TEST_F(DataDirectoryTest, a_state_that_is_gone_is_fetched_and_votes_are_not_affected) {
+TEST_F(DataDirectoryTest, a_missing_state_directory_marks_the_state_as_lost_but_not_the_votes) {
     create();
     ASSERT_TRUE(open_data_directory(cluster_, {cluster_.cluster_id, 0}, data()));
     EXPECT_EQ(generation_in_force(data()).value(), first_generation);

@@ -90,7 +90,7 @@ TEST_F(DiskReserveTest, survives_a_restart_and_frees_space_to_start_on_a_full_di
 }
 
 // Another program may take all that is left at once.
-TEST_F(DiskReserveTest, the_permanent_part_suffices_for_deletes_on_a_full_disk) {
+TEST_F(DiskReserveTest, the_minimum_reserve_allows_deletes_on_a_full_disk) {
     DiskReserve reserve(disk());
     reserve.fill(Share::always);
     EXPECT_EQ(reserve.bytes(), reserve_wanted / 16 * 3);

@@ -140,7 +140,7 @@ TEST(DiskWatchTest, failing_writes_raise_disk_full_despite_free_space) {
     EXPECT_FALSE(watch.refuses_deletes());
 }
 
-TEST(DiskWatchTest, writes_are_accepted_only_when_every_limit_is_kept) {
+TEST(DiskWatchTest, writes_resume_only_when_both_log_and_state_are_below_their_quotas) {
     DiskWatch watch({8 * gib, 16 * gib});
     DiskUse use = plenty();
     use.log_bytes = 9 * gib;

@@ -30,13 +30,13 @@ class KeyErasureTest : public ::testing::Test {
     std::vector<crypto::PublicKey> old_;
 };
 
-TEST_F(KeyErasureTest, the_target_of_a_link_is_erased) {
+TEST_F(KeyErasureTest, erasing_a_symlinked_key_file_erases_the_secret_in_its_target) {
     ASSERT_TRUE(erase_key(key_, old_));
     EXPECT_TRUE(is_erased_key(key_));
     EXPECT_EQ(loyal::test::read_text(target_).find("secret"), std::string::npos);
 }
 
-TEST_F(KeyErasureTest, a_key_with_other_whitespace_is_erased) {
+TEST_F(KeyErasureTest, a_key_file_is_erased_regardless_of_its_whitespace) {
     const std::string text = loyal::test::read_text(target_);
     for (const std::string& variant : loyal::test::whitespace_variants(std::string(1'000, ' ') + text)) {
         loyal::test::write_text(target_, variant);
@@ -46,13 +46,13 @@ TEST_F(KeyErasureTest, a_key_with_other_whitespace_is_erased) {
     }
 }
 
-TEST_F(KeyErasureTest, a_link_that_was_redirected_to_another_file_erases_nothing) {
+TEST_F(KeyErasureTest, a_symlink_target_that_is_not_the_key_is_left_unchanged) {
     loyal::test::write_text(target_, "someone's notes");
     EXPECT_FALSE(erase_key(key_, old_));
     EXPECT_EQ(loyal::test::read_text(target_), "someone's notes");
 }
 
-TEST_F(KeyErasureTest, a_rotation_erases_the_old_secret_behind_a_link) {
+TEST_F(KeyErasureTest, key_rotation_erases_the_old_secret_behind_a_symlink) {
     const crypto::PublicKey next = write_key(next_key_path(key_));
     ASSERT_TRUE(replace_key_by_next(key_, old_));
     EXPECT_EQ(crypto::read_key_file(key_).value().identity.public_key(), next);
@@ -83,7 +83,7 @@ TEST_F(KeyErasureTest, the_key_of_a_successor_at_the_same_path_is_kept) {
     EXPECT_EQ(crypto::read_key_file(key_).value().identity.public_key(), successor);
 }
 
-TEST_F(KeyErasureTest, the_new_key_is_kept_if_both_names_lead_to_it) {
+TEST_F(KeyErasureTest, rotation_fails_and_keeps_the_new_key_if_both_key_paths_point_to_one_file) {
     std::filesystem::remove(target_);
     const crypto::PublicKey next = write_key(target_);
     std::filesystem::create_symlink(target_, next_key_path(key_));

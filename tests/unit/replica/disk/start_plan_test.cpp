@@ -40,7 +40,7 @@ class StartPlanTest : public ::testing::Test {
     config::DataDirIdentity birth_{cluster_.cluster_id, 0};
 };
 
-TEST_F(StartPlanTest, a_volume_is_used_without_access_to_its_parent_or_to_what_its_file_system_keeps) {
+TEST_F(StartPlanTest, startup_needs_no_read_access_to_the_parent_directory_or_lost_and_found) {
     for (const StartMode mode : {StartMode::init, StartMode::member, StartMode::learner}) {
         fs::create_directory(data_);
         fs::permissions(data_, fs::perms(02770));
@@ -90,7 +90,7 @@ TEST_F(StartPlanTest, init_refuses_any_trace_of_an_earlier_start) {
     expect_refusal(StartMode::init, FatalCode::data_foreign, "not empty");
 }
 
-TEST_F(StartPlanTest, a_link_to_a_missing_disk_is_named) {
+TEST_F(StartPlanTest, a_dangling_data_directory_symlink_is_refused_and_the_error_names_its_target) {
     fs::create_directory_symlink(directory_ / "unmounted", data_);
     for (const StartMode mode : {StartMode::init, StartMode::member, StartMode::learner}) {
         expect_refusal(mode, FatalCode::data_foreign, "unmounted, which does not exist");
@@ -139,7 +139,7 @@ TEST_F(StartPlanTest, a_start_removes_only_its_own_temporary_files) {
     EXPECT_TRUE(fs::exists(data_ / "notes.tmp-1-0"));
 }
 
-TEST_F(StartPlanTest, a_log_and_a_state_on_another_file_system_are_set_aside_there) {
+TEST_F(StartPlanTest, symlinked_log_and_state_are_moved_aside_within_their_own_file_system) {
     const fs::path disk = fs::temp_directory_path() / (directory_.path().filename().string() + "-disk");
     struct stat here {
     }, there{};

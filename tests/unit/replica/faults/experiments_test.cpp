@@ -175,7 +175,7 @@ TEST_F(DiskFaultsTest, a_failing_sync_stores_nothing_until_the_fault_is_cleared)
     EXPECT_TRUE(put("k", Bytes(10, 7)));
 }
 
-TEST_F(DiskFaultsTest, a_slow_disk_takes_its_time_to_sync) {
+TEST_F(DiskFaultsTest, a_slow_disk_fault_delays_a_write_by_the_configured_time) {
     set("disk slow=60ms");
     const auto begin = std::chrono::steady_clock::now();
     ASSERT_TRUE(put("k", Bytes(10, 7)));
@@ -203,7 +203,7 @@ TEST_F(DiskFaultsTest, a_full_disk_accepts_writes_until_its_reserve_is_used) {
     EXPECT_TRUE(put("again", Bytes(10, 3))) << "another full disk, another reserve";
 }
 
-TEST_F(DiskFaultsTest, rot_flips_the_requested_number_of_bits) {
+TEST_F(DiskFaultsTest, injected_corruption_flips_the_requested_number_of_bits) {
     for (int i = 0; i < 50; ++i) {
         ASSERT_TRUE(put("k" + std::to_string(i), Bytes(100, static_cast<std::uint8_t>(i))));
     }
@@ -260,7 +260,7 @@ TEST_F(DiskFaultsTest, disk_faults_also_apply_to_the_log) {
     EXPECT_TRUE(wrong_bits == 9 || wrong_bits == 7) << wrong_bits;
 }
 
-TEST_F(DiskFaultsTest, an_empty_store_has_nothing_to_rot) {
+TEST_F(DiskFaultsTest, injected_corruption_flips_no_bits_in_an_empty_store) {
     const auto flipped = rot_bits(*store_, 2, 9, 42);
     ASSERT_TRUE(flipped);
     EXPECT_EQ(*flipped, 0U);
@@ -307,7 +307,7 @@ TEST(ProcessFaults, a_crash_fault_kills_the_process) {
 
 // ---- The fault that outlives its process
 
-TEST(LastingFault, only_a_fault_with_amnesia_is_saved_and_clearing_it_deletes_it) {
+TEST(LastingFault, only_an_injected_fault_that_includes_amnesia_is_persisted_until_cleared) {
     const loyal::test::TemporaryDirectory directory;
     EXPECT_EQ(*kept_fault(directory.path()), "");
     ASSERT_TRUE(keep_fault(directory.path(), *faults::parse_fault("silent")));

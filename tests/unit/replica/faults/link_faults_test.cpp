@@ -192,7 +192,7 @@ TEST_F(FaultyLinksTest, a_fault_affects_only_its_own_connection) {
     EXPECT_EQ(links_.in_force(), "net to=1 cut");
 }
 
-TEST_F(FaultyLinksTest, late_frames_leave_in_order_and_are_flushed) {
+TEST_F(FaultyLinksTest, delayed_frames_are_sent_in_order_and_flushed) {
     set("net to=all delay=30ms");
     const auto begin = std::chrono::steady_clock::now();
     for (std::uint8_t i = 0; i < 20; ++i) {
@@ -207,7 +207,7 @@ TEST_F(FaultyLinksTest, late_frames_leave_in_order_and_are_flushed) {
     EXPECT_EQ(links_.held_bytes(), 0U);
 }
 
-TEST_F(FaultyLinksTest, a_rate_limit_between_replicas_is_left_to_the_connection) {
+TEST_F(FaultyLinksTest, an_injected_peer_rate_limit_is_delegated_to_the_transport) {
     set("net to=2 rate=100");
     send(2, 1);
     EXPECT_EQ(names(), std::vector<int>{1});

@@ -164,7 +164,7 @@ TEST_F(ClientLinksTest, an_approver_connects_even_if_every_other_party_has_one_c
     EXPECT_TRUE(join(31).closed) << "once";
 }
 
-TEST_F(ClientLinksTest, an_organization_receives_only_a_few_large_frames_at_a_time) {
+TEST_F(ClientLinksTest, concurrent_large_incoming_frames_are_limited_per_organization) {
     start_clients();
     govern();
     constexpr std::size_t senders = PartyBuffers::receivers_max + 3, frame_bytes = 60'000;
@@ -193,7 +193,7 @@ TEST_F(ClientLinksTest, an_organization_receives_only_a_few_large_frames_at_a_ti
     EXPECT_TRUE(until([&] { return got_.size() == senders; }));
 }
 
-TEST_F(ClientLinksTest, a_large_response_that_cannot_wait_closes_its_connection_if_the_party_reads_none) {
+TEST_F(ClientLinksTest, a_large_response_closes_its_connection_if_the_client_has_too_many_unread_bytes) {
     start_clients();
     govern();
     const auto response = std::make_shared<const Bytes>(limits::frame_bytes_max, 0x41);

@@ -7,7 +7,7 @@
 namespace loyal::replica {
 namespace {
 
-TEST(DescriptorBudget, the_shares_never_exceed_the_limit) {
+TEST(DescriptorBudget, the_budgeted_file_descriptors_never_exceed_the_process_limit) {
     constexpr std::size_t always_open = 24;
     for (const std::size_t members : {3U, 4U, 7U, 31U}) {
         for (std::size_t limit = 0; limit < 2'500; ++limit) {
@@ -20,7 +20,7 @@ TEST(DescriptorBudget, the_shares_never_exceed_the_limit) {
     }
 }
 
-TEST(DescriptorBudget, the_usual_limit_leaves_storage_its_full_reserve) {
+TEST(DescriptorBudget, a_limit_of_1024_file_descriptors_gives_storage_its_full_share) {
     const DescriptorBudget usual = descriptor_budget(4, {1024});
     EXPECT_EQ(usual.storage, descriptor_budget(4, {1'000'000}).storage);
     EXPECT_GT(usual.clients, 500U);

@@ -4,7 +4,7 @@
 namespace loyal::replica::links_test {
 namespace {
 
-TEST_F(TransportTest, a_peer_gains_no_share_by_reconnecting_and_holds_up_no_other_peer) {
+TEST_F(TransportTest, a_flooding_peer_cannot_reset_its_input_quota_by_reconnecting_or_block_other_peers) {
     start();
     callee_->handles = false;
     std::unique_ptr<Caller> flooder;
@@ -127,7 +127,7 @@ TEST_F(TransportTest, a_paused_transport_reads_nothing_until_it_is_resumed) {
     EXPECT_TRUE(until([&] { return callee_->got.size() == 50; }));
 }
 
-TEST_F(TransportTest, a_connection_is_read_no_further_than_its_frames_are_handled) {
+TEST_F(TransportTest, reading_from_a_connection_pauses_while_too_many_bytes_are_unprocessed) {
     start();
     dial();
     callee_->handles = false;

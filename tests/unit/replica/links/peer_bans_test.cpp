@@ -42,7 +42,7 @@ TEST_F(PeerBansTest, a_ban_affects_no_other_key) {
     EXPECT_FALSE(bans_.banned(other, now_));
 }
 
-TEST_F(PeerBansTest, strikes_are_forgiven_with_time) {
+TEST_F(PeerBansTest, the_bad_message_count_of_a_peer_decays_over_time) {
     EXPECT_FALSE(bans_.strike(who_, now_));
     EXPECT_FALSE(bans_.strike(who_, now_));
     EXPECT_FALSE(bans_.strike(who_, now_ + 11s)) << "one of two was forgiven";
@@ -67,7 +67,7 @@ TEST_F(PeerBansTest, each_ban_is_twice_as_long_up_to_a_minute) {
 }
 
 // A key's record exists as long as banned() is true for the time at which that key was banned.
-TEST_F(PeerBansTest, among_many_records_the_old_ones_are_erased_and_the_recent_ones_stay) {
+TEST_F(PeerBansTest, a_large_ban_table_evicts_expired_records_and_keeps_recent_ones) {
     constexpr unsigned many = 300;
     const auto key = [](unsigned number) {
         crypto::PublicKey made{};

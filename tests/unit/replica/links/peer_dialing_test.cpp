@@ -85,7 +85,7 @@ TEST_F(TransportTest, an_override_redirects_the_next_attempt) {
     EXPECT_TRUE(until([&] { return caller_->transport.link_of(ReplicaIndex(3)) != nullptr; }));
 }
 
-TEST_F(TransportTest, a_replica_that_cannot_be_reached_connects_in_reverse_until_a_regular_connection_replaces_it) {
+TEST_F(TransportTest, an_unreachable_replica_dials_out_itself_until_its_peer_can_dial_it) {
     start({.reverse_after = 1ms});
     cluster_.replicas[0].peer_port = 0;
     cluster_.replicas[3].advertise = "127.0.0.2";
@@ -112,7 +112,7 @@ TEST_F(TransportTest, a_replica_that_cannot_be_reached_connects_in_reverse_until
     EXPECT_EQ(link()->id(), regular);
 }
 
-TEST_F(TransportTest, the_member_at_the_advertised_address_displaces_a_stale_copy_that_connected_in_reverse) {
+TEST_F(TransportTest, a_connection_to_the_advertised_address_replaces_an_inbound_one_from_a_stale_clone) {
     start();
     cluster_.replicas[0].peer_port = 0;
     cluster_.replicas[3].advertise = "127.0.0.2";
@@ -222,7 +222,7 @@ TEST_F(RedundantConnection, is_closed_if_it_stays_silent) {
     EXPECT_EQ(caller_->ups.size(), 1U);
 }
 
-TEST_F(RedundantConnection, is_closed_by_the_next_one_and_by_the_start_of_a_large_frame) {
+TEST_F(RedundantConnection, is_closed_when_a_newer_one_arrives_or_it_starts_sending_a_large_frame) {
     connect({.handshake_timeout = 1h});
     const auto first = call_in_reverse(), second = call_in_reverse();
     ASSERT_TRUE(until([&] { return first->closed; }));

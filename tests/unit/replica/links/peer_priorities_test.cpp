@@ -54,7 +54,7 @@ TEST_F(PrioritiesTest, a_heartbeat_overtakes_a_proposal_that_the_kernel_cannot_s
     EXPECT_EQ(caller_->transport.stats().frames_out, 2U);
 }
 
-TEST_F(PrioritiesTest, a_held_proposal_lets_votes_pass_and_leaves_when_the_limit_is_removed) {
+TEST_F(PrioritiesTest, votes_overtake_a_throttled_proposal_which_completes_once_the_limit_is_removed) {
     connect_pair();
     caller_->transport.limit_proposals(ReplicaIndex(3), 2 * wire::fragment_bytes);
     send(sample_frame(Tag::proposal, 100'000));
@@ -69,7 +69,7 @@ TEST_F(PrioritiesTest, a_held_proposal_lets_votes_pass_and_leaves_when_the_limit
     EXPECT_EQ(sizes(), (std::vector<std::size_t>{10, 100'000}));
 }
 
-TEST_F(PrioritiesTest, a_peer_without_the_offer_gets_no_fragments) {
+TEST_F(PrioritiesTest, a_peer_that_does_not_advertise_fragment_support_gets_whole_frames) {
     start();
     const auto older = call(2);
     ASSERT_TRUE(until([&] { return older->up; }));
@@ -81,7 +81,7 @@ TEST_F(PrioritiesTest, a_peer_without_the_offer_gets_no_fragments) {
     EXPECT_TRUE(older->frames[0] == *sample_frame(Tag::proposal, 100'000));
 }
 
-TEST_F(PrioritiesTest, a_padded_probe_yields_a_rate) {
+TEST_F(PrioritiesTest, a_padded_clock_probe_yields_a_bandwidth_estimate) {
     connect_pair();
     send(std::make_shared<const Bytes>(
         wire::encode(consensus::ClockProbe{0, consensus::ClockProbe::padding_bytes_max})));
@@ -109,7 +109,7 @@ TEST_F(PrioritiesTest, an_injected_rate_limit_delivers_piece_by_piece_and_lets_a
     EXPECT_TRUE(until([&] { return callee_->got.size() == 2; }));
 }
 
-TEST_F(PrioritiesTest, incomplete_frames_are_completed_when_the_peer_is_within_its_share_again) {
+TEST_F(PrioritiesTest, partly_received_frames_complete_once_the_peer_is_below_its_input_quota_again) {
     connect_pair();
     callee_->handles = false;
     for (std::uint8_t i = 0; i < 3; ++i) {

@@ -31,7 +31,7 @@ class PeerReceiverTest : public ::testing::Test {
     std::vector<Bytes> delivered_;
 };
 
-TEST_F(PeerReceiverTest, the_offer_is_taken_from_the_first_control_frame) {
+TEST_F(PeerReceiverTest, fragment_support_is_detected_from_the_first_control_frame) {
     read({*sample_frame(Tag::proposal, 10), with_offer(Tag::heartbeat)});
     EXPECT_TRUE(receiver_.accepts_fragments());
     EXPECT_EQ(delivered_.at(1), *sample_frame(Tag::heartbeat, 10));
@@ -52,7 +52,7 @@ TEST_F(PeerReceiverTest, a_process_field_of_another_length_is_ignored) {
     EXPECT_EQ(receiver_.process_id(), 0U);
 }
 
-TEST_F(PeerReceiverTest, a_client_cannot_forge_the_offer_of_an_older_release) {
+TEST_F(PeerReceiverTest, a_relayed_client_request_cannot_fake_fragment_support_for_an_older_peer) {
     read({with_offer(Tag::relay), *sample_frame(Tag::heartbeat, 10), with_offer(Tag::vote)});
     EXPECT_FALSE(receiver_.accepts_fragments());
     EXPECT_EQ(delivered_.at(0), with_offer(Tag::relay));
@@ -120,7 +120,7 @@ RC_GTEST_PROP(ReassemblerProperty, bad_fragments_cannot_inflate_memory_or_change
     }
 }
 
-TEST_F(PeerReceiverTest, reports_the_first_fragment_and_then_times_only_the_message_itself) {
+TEST_F(PeerReceiverTest, transfer_measurements_exclude_the_first_fragment_other_frames_and_pauses) {
     const auto fragments = fragments_of(sample_frame(Tag::proposal, 40'000));
     const auto first = read({fragments[0]}, 1'000);
     ASSERT_TRUE(first);
@@ -139,7 +139,7 @@ TEST_F(PeerReceiverTest, reports_the_first_fragment_and_then_times_only_the_mess
     EXPECT_FALSE(read(fragments, 2'000'000)) << "a message that arrives in one read";
 }
 
-TEST_F(PeerReceiverTest, distinguishes_relays_from_responses) {
+TEST_F(PeerReceiverTest, transfer_measurements_distinguish_relayed_requests_from_block_responses) {
     for (const Tag tag : {Tag::relay, Tag::blocks}) {
         const auto fragments = fragments_of(sample_frame(tag, 20'000));
         for (const Bytes& fragment : fragments) {
@@ -150,7 +150,7 @@ TEST_F(PeerReceiverTest, distinguishes_relays_from_responses) {
     }
 }
 
-TEST_F(PeerReceiverTest, interleaved_messages_are_reported_separately_and_completely_before_they_are_delivered) {
+TEST_F(PeerReceiverTest, interleaved_messages_get_separate_transfer_measurements) {
     const auto proposal = fragments_of(sample_frame(Tag::proposal, 9 * wire::fragment_bytes));
     const auto probe = fragments_of(sample_frame(Tag::clock_probe, 9 * wire::fragment_bytes));
     std::array<Arrival, 2> totals;
@@ -168,7 +168,7 @@ TEST_F(PeerReceiverTest, interleaved_messages_are_reported_separately_and_comple
     }
 }
 
-TEST_F(PeerReceiverTest, an_unfragmented_frame_is_reported_as_a_possible_proposal_but_not_for_single_bytes) {
+TEST_F(PeerReceiverTest, an_unfragmented_frame_reports_proposal_progress_but_not_for_a_single_byte) {
     EXPECT_FALSE(read({}, 1'000, 1'000));
     const auto first = read({}, 3'000, 21'000);
     ASSERT_TRUE(first);

@@ -61,7 +61,7 @@ TEST_F(TransportTest, garbage_and_oversized_and_truncated_openings_are_closed_an
     still_alive();
 }
 
-TEST_F(TransportTest, a_connection_that_is_cut_within_the_handshake_is_forgotten) {
+TEST_F(TransportTest, a_connection_closed_during_the_handshake_is_counted_as_refused) {
     start();
     {
         Socket socket = connect(port_);

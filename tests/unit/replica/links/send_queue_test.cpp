@@ -17,7 +17,7 @@ namespace {
 
 using wire::SendClass;
 
-TEST(SendQueue, classifies_each_message) {
+TEST(SendQueue, each_message_type_gets_its_priority_class) {
     const auto class_of = [](Tag tag, std::size_t size) {
         return wire::send_class_of(wire::kind_of(*sample_frame(tag, size)), size);
     };
@@ -56,7 +56,7 @@ TEST(SendQueue, held_proposals_keep_their_order_and_do_not_delay_other_classes) 
     EXPECT_EQ(queue.pop(true).size, 100U);
 }
 
-TEST(SendQueue, an_older_release_gets_whole_frames_by_class) {
+TEST(SendQueue, a_peer_without_fragment_support_gets_whole_frames_in_priority_order) {
     SendQueue queue;
     enqueue(queue, sample_frame(Tag::blocks, 200'000));
     enqueue(queue, sample_frame(Tag::proposal, 100'000));
@@ -67,7 +67,7 @@ TEST(SendQueue, an_older_release_gets_whole_frames_by_class) {
     EXPECT_TRUE(queue.empty());
 }
 
-TEST(SendQueue, bulk_data_gets_a_quarter_against_proposals_however_long_it_was_idle) {
+TEST(SendQueue, bulk_data_competing_with_proposals_gets_a_quarter_of_the_bandwidth_even_after_idling) {
     SendQueue queue;
     for (int i = 0; i < 100; ++i) {
         enqueue(queue, sample_frame(Tag::proposal, 50'000));

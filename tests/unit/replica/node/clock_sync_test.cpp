@@ -348,7 +348,7 @@ TEST_F(Jumps, a_slewed_clock_is_not_reported_as_a_jump) {
 
 // ---- Properties
 
-RC_GTEST_PROP(ClockSyncProperty, agreement_is_the_hull_of_the_points_that_enough_intervals_share, ()) {
+RC_GTEST_PROP(ClockSyncProperty, the_agreed_interval_spans_all_points_covered_by_enough_clock_intervals, ()) {
     const auto ends = *rc::gen::container<std::vector<std::pair<int, int>>>(
         rc::gen::pair(rc::gen::inRange(-12, 13), rc::gen::inRange(0, 8)));
     const auto need = *rc::gen::inRange<std::size_t>(1, 6);

@@ -191,7 +191,7 @@ TEST(ClockWorldTest, clocks_step_only_when_a_quorum_of_system_clocks_has_agreed_
     }
 }
 
-TEST(ClockWorldTest, brief_errors_do_not_add_up_to_a_step) {
+TEST(ClockWorldTest, repeated_brief_system_clock_errors_do_not_step_the_replica_clocks) {
     for (const std::size_t n : {4UL, 7UL}) {
         ClockWorld world({n, 9, 400, 0});
         world.start();
@@ -204,7 +204,7 @@ TEST(ClockWorldTest, brief_errors_do_not_add_up_to_a_step) {
     }
 }
 
-TEST(ClockWorldTest, clocks_return_to_the_system_clocks_whichever_had_stepped_and_despite_a_byzantine_replica) {
+TEST(ClockWorldTest, wrongly_stepped_clocks_return_to_system_time_despite_a_byzantine_replica) {
     for (const std::int64_t by_ms : {-hour_ms, hour_ms, 100 * hour_ms}) {
         for (std::size_t stepped = 1; stepped <= 3; ++stepped) {
             ClockWorld world({4, 9, 400, 0});
@@ -232,7 +232,7 @@ TEST(ClockWorldTest, a_byzantine_replica_and_one_wrong_system_clock_cause_no_ste
     }
 }
 
-TEST(ClockWorldTest, a_step_far_forward_or_back_before_version_8_waits_until_the_command_reaches_two_replicas) {
+TEST(ClockWorldTest, a_clock_step_that_is_not_automatic_needs_an_admin_command_on_two_replicas) {
     const std::pair<std::int64_t, std::uint8_t> cases[] = {{3 * hour_ms, 8}, {-hour_ms, 7}};
     for (const auto& [by_ms, version] : cases) {
         ClockWorld world({4, 9, 400, 0, version});
@@ -251,7 +251,7 @@ TEST(ClockWorldTest, a_step_far_forward_or_back_before_version_8_waits_until_the
     }
 }
 
-TEST(ClockWorldTest, the_return_from_a_long_step_back_needs_no_command) {
+TEST(ClockWorldTest, a_large_backward_clock_step_is_undone_without_an_admin_command) {
     ClockWorld world({4, 9, 400, 0});
     world.start();
     sim::TimeUs now = 0;
@@ -262,7 +262,7 @@ TEST(ClockWorldTest, the_return_from_a_long_step_back_needs_no_command) {
     }
 }
 
-TEST(ClockWorldTest, the_return_from_a_step_back_needs_no_command_even_hours_later) {
+TEST(ClockWorldTest, undoing_a_backward_clock_step_needs_no_admin_command_even_hours_later) {
     ClockWorld world({3, 9, 400, 0}, consensus::FaultModel::crash);
     world.start();
     world.leads_ms.assign(3, -24 * hour_ms);
@@ -389,7 +389,8 @@ RC_GTEST_PROP(ClockWorldProperty, byzantine_replicas_cannot_shift_the_majority_t
 }
 
 // Correct clocks that differ, each two by less than half of PRECISION: no lie makes one of them look wrong to itself.
-RC_GTEST_PROP(ClockWorldProperty, no_lie_raises_a_correct_clocks_alarm, (std::uint64_t seed)) {
+RC_GTEST_PROP(ClockWorldProperty, byzantine_peers_cannot_trigger_a_skew_alarm_on_a_correct_clock,
+              (std::uint64_t seed)) {
     Lied lied = with_liars(seed, 45);
     start_with_lies(lied, seed);
     for (sim::TimeUs now = 2 * sim::second; now < 10 * sim::second; now += 700 * sim::ms) {

@@ -46,7 +46,7 @@ TEST(NodeTest, all_replicas_reply_to_a_write_in_the_byzantine_model) {
     }
 }
 
-TEST(NodeTest, a_long_result_comes_in_full_from_f_plus_one) {
+TEST(NodeTest, only_f_plus_one_replicas_send_a_large_result_in_full) {
     World world(4);
     world.result_bytes = 1000;
     for (std::size_t i = 0; i < 4; ++i) {
@@ -114,7 +114,7 @@ void wait_in_vain(World& world) {
     }
 }
 
-TEST(NodeTest, a_view_change_is_sent_only_after_its_promise_is_durable) {
+TEST(NodeTest, a_view_change_message_is_sent_only_after_its_log_record_is_durable) {
     World world(4);
     connect(world, 1, 11);
     world.settle();
@@ -158,7 +158,7 @@ TEST(NodeTest, clients_are_notified_of_a_new_view) {
     EXPECT_EQ(world.nodes[2]->counters().guard_refusals, 0U);
 }
 
-TEST(NodeTest, a_retry_of_something_executed_gets_the_stored_reply) {
+TEST(NodeTest, a_retry_of_an_executed_request_gets_the_cached_reply) {
     World world(4);
     connect(world, 2, 12);
     submit(world, 2, 12, 1);
@@ -211,7 +211,7 @@ TEST(NodeTest, a_rejection_at_admission_names_its_reason) {
     EXPECT_EQ(world.nodes[0]->counters().envelopes_refused, cases.size());
 }
 
-TEST(NodeTest, the_rejection_of_an_expired_envelope_comes_with_a_welcome) {
+TEST(NodeTest, an_expired_request_is_refused_and_the_welcome_message_is_resent) {
     World world(4);
     connect(world, 0, 10);
     submit(world, 0, 10, 1);
@@ -342,7 +342,7 @@ TEST(NodeTest, an_organization_that_fills_the_pool_keeps_out_neither_relays_nor_
     EXPECT_EQ(port.throttles, (std::vector{flooder, flooder})) << "one refusal and one eviction";
 }
 
-TEST(NodeTest, a_peer_cannot_request_echoes_faster_than_a_correct_one) {
+TEST(NodeTest, responses_to_recovery_requests_are_rate_limited_per_peer) {
     const std::vector<consensus::Setting> settings{{"window", 8}};
     World world(4, Model::byzantine, {}, {settings, settings, settings, settings});
     const auto ask = [&](std::size_t from) {
@@ -359,7 +359,7 @@ TEST(NodeTest, a_peer_cannot_request_echoes_faster_than_a_correct_one) {
     EXPECT_EQ(ask(1), 3U);
 }
 
-TEST(EpochEntryCheck, a_peer_that_fills_the_buffer_makes_room_for_another) {
+TEST(EpochEntryCheck, a_buffer_filled_by_one_peer_still_accepts_a_message_from_another_peer) {
     const test::Cluster cluster(4);
     EpochEntryCheck check(cluster.membership.quorum());
     for (std::size_t i = 0; i <= 100; ++i) {
@@ -390,7 +390,7 @@ TEST(NodeTest, blocks_are_accepted_once_and_only_from_the_requested_peer) {
 }
 
 // Pitfall 9 at a whole node: a lock that is not executed holds reads back; the executed state answers with its height.
-TEST(NodeTest, a_read_waits_for_the_lock_and_answers_with_its_height) {
+TEST(NodeTest, a_read_waits_until_the_locked_block_is_executed_and_returns_its_height) {
     World world(4);
     for (std::size_t i = 0; i < 4; ++i) {
         connect(world, i, 10 + i);
@@ -420,7 +420,7 @@ TEST(NodeTest, a_read_waits_for_the_lock_and_answers_with_its_height) {
     EXPECT_EQ(replies[0].result, bytes_of("the result"));
 }
 
-TEST(NodeTest, without_rule_r2_a_read_does_not_wait_for_the_lock) {
+TEST(NodeTest, a_read_does_not_wait_for_the_locked_block_if_that_safety_rule_is_disabled) {
     World world(4, Model::byzantine, {"R2"});
     connect(world, 0, 10);
     connect(world, 1, 11);

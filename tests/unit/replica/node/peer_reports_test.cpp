@@ -174,7 +174,7 @@ TEST(PeerReports, all_settings_that_differ_are_named_and_unknown_ones_are_not) {
     EXPECT_EQ(alone.of(0).unlike, "replica 0 has heartbeat_ms 500, this replica has 50");
 }
 
-TEST(PeerReports, a_cluster_created_in_format_3_refuses_a_release_without_it) {
+TEST(PeerReports, a_peer_whose_release_lacks_the_clusters_initial_state_format_is_refused) {
     const std::vector<Setting> settings = {{"window", 8}, {first_state_format_setting, 3}};
     Alone alone(settings);
     EXPECT_TRUE(alone.hear(0, consensus::Echo{std::nullopt, std::nullopt, {{"window", 8}}}));

@@ -71,7 +71,7 @@ class QuorumFirstTest : public ::testing::Test, protected ProposalQueues {
     std::uint64_t now_ms_ = 0;
 };
 
-TEST_F(QuorumFirstTest, the_last_voter_gets_a_quarter_until_one_copy_has_left) {
+TEST_F(QuorumFirstTest, a_proposal_to_the_slowest_voter_is_throttled_until_another_peer_has_its_copy) {
     propose(megabyte);
     pass(400, 700'000, 950'000, 600'000);
     EXPECT_EQ(limits_, (decltype(limits_){std::nullopt, std::nullopt, 50'000, std::nullopt}));
@@ -83,7 +83,7 @@ TEST_F(QuorumFirstTest, the_last_voter_gets_a_quarter_until_one_copy_has_left) {
     EXPECT_FALSE(policy_.is_holding());
 }
 
-TEST_F(QuorumFirstTest, a_spare_peer_gets_the_lowest_supported_rate_and_is_released_when_it_is_ahead) {
+TEST_F(QuorumFirstTest, a_throttled_peer_gets_a_minimum_rate_and_is_unthrottled_once_ahead_of_the_quorum) {
     propose(megabyte);
     pass(120, megabyte, megabyte, megabyte);
     EXPECT_EQ(limits_[spare], 20'000U);
@@ -91,7 +91,7 @@ TEST_F(QuorumFirstTest, a_spare_peer_gets_the_lowest_supported_rate_and_is_relea
     EXPECT_FALSE(is_limited());
 }
 
-TEST_F(QuorumFirstTest, a_hold_is_bounded_and_does_not_begin_again_behind_a_backlog) {
+TEST_F(QuorumFirstTest, proposal_throttling_times_out_and_does_not_restart_while_the_peer_has_a_backlog) {
     propose(3 * megabyte);
     pass(QuorumFirst::hold_ms_max - 10, 2 * megabyte, 3 * megabyte, 2 * megabyte);
     EXPECT_TRUE(is_limited());
@@ -102,7 +102,7 @@ TEST_F(QuorumFirstTest, a_hold_is_bounded_and_does_not_begin_again_behind_a_back
     EXPECT_TRUE(holds());
 }
 
-TEST_F(QuorumFirstTest, a_lost_connection_in_the_quorum_ends_the_hold) {
+TEST_F(QuorumFirstTest, proposal_throttling_stops_when_a_quorum_peer_disconnects) {
     propose(megabyte);
     pass(10, megabyte, megabyte, megabyte);
     EXPECT_TRUE(is_limited());
@@ -110,14 +110,14 @@ TEST_F(QuorumFirstTest, a_lost_connection_in_the_quorum_ends_the_hold) {
     EXPECT_FALSE(is_limited());
 }
 
-TEST_F(QuorumFirstTest, small_blocks_and_near_peers_are_not_held) {
+TEST_F(QuorumFirstTest, proposals_are_not_throttled_for_small_blocks_or_low_latency_peers) {
     EXPECT_FALSE(holds(QuorumFirst::large_bytes - 1));
     EXPECT_TRUE(holds(QuorumFirst::large_bytes));
     measure(3'000);
     EXPECT_FALSE(holds());
 }
 
-TEST_F(QuorumFirstTest, a_peer_that_stops_voting_or_votes_for_other_blocks_becomes_spare) {
+TEST_F(QuorumFirstTest, proposals_are_throttled_to_the_peer_that_did_not_vote_for_the_last_block) {
     propose(100);
     policy_.voted(consensus::ReplicaIndex(3), {block_.height.plus(5), block_.id});
     vote({1, 2, 9});
@@ -127,7 +127,7 @@ TEST_F(QuorumFirstTest, a_peer_that_stops_voting_or_votes_for_other_blocks_becom
     EXPECT_FALSE(limits_[1] || limits_[2]);
 }
 
-TEST_F(QuorumFirstTest, holds_pause_after_the_quorum_needed_the_spare_peer) {
+TEST_F(QuorumFirstTest, proposal_throttling_pauses_after_the_quorum_needed_the_throttled_peer) {
     EXPECT_TRUE(holds());
     vote({3, 1, spare});
     EXPECT_TRUE(holds());
@@ -137,14 +137,14 @@ TEST_F(QuorumFirstTest, holds_pause_after_the_quorum_needed_the_spare_peer) {
     EXPECT_TRUE(holds());
 }
 
-TEST_F(QuorumFirstTest, nothing_is_held_shortly_before_a_planned_rotation) {
+TEST_F(QuorumFirstTest, proposals_are_not_throttled_shortly_before_a_planned_primary_rotation) {
     pass(tenure_ms - 5'000, 0, 0, 0);
     EXPECT_TRUE(holds());
     pass(1'000, 0, 0, 0);
     EXPECT_FALSE(holds());
 }
 
-TEST_F(QuorumFirstTest, nothing_is_held_while_blocks_follow_each_other_quickly) {
+TEST_F(QuorumFirstTest, proposals_are_not_throttled_while_the_block_rate_is_high) {
     for (std::uint64_t block = 0; block < 2 * limits::window_default; ++block) {
         EXPECT_FALSE(holds(100));
     }
@@ -153,7 +153,7 @@ TEST_F(QuorumFirstTest, nothing_is_held_while_blocks_follow_each_other_quickly) 
     EXPECT_TRUE(holds());
 }
 
-TEST_F(QuorumFirstTest, a_new_view_ends_the_hold_and_needs_new_votes) {
+TEST_F(QuorumFirstTest, a_view_change_stops_proposal_throttling_until_new_votes_arrive) {
     propose(megabyte);
     pass(10, megabyte, megabyte, megabyte);
     EXPECT_TRUE(is_limited());

@@ -104,7 +104,7 @@ TEST_F(ReadQueueTest, a_new_view_recomputes_the_block_that_a_read_waits_for) {
     EXPECT_EQ(ready_, (Ready{{7, 2}}));
 }
 
-TEST_F(ReadQueueTest, a_new_view_may_also_raise_the_target) {
+TEST_F(ReadQueueTest, a_view_change_can_raise_the_height_that_a_read_waits_for) {
     view_.execute(block_at(1, "a"));
     view_.lock = block_at(2, "b");
     queue_.submit(1, request(7), view_);
@@ -146,7 +146,7 @@ TEST_F(ReadQueueTest, a_read_is_refused_as_busy_after_the_maximum_wait) {
     EXPECT_THAT(why_, testing::HasSubstr("timed out waiting for this replica to execute block 2"));
 }
 
-TEST_F(ReadQueueTest, a_party_that_fills_the_queue_makes_room_and_takes_turns) {
+TEST_F(ReadQueueTest, a_queue_filled_by_one_organization_admits_and_promptly_serves_another) {
     view_.lock = block_at(2, "b");
     ReadQueue queue = queue_for(900);
     for (std::uint64_t nonce = 0; nonce < 900; ++nonce) {

@@ -61,7 +61,7 @@ struct ReceiptBookTest : ::testing::Test {
     CountingSigner signer;
 };
 
-TEST_F(ReceiptBookTest, a_receipt_leads_to_the_signed_digest_of_its_block) {
+TEST_F(ReceiptBookTest, a_receipt_verifies_against_the_signed_execution_digest_of_its_block) {
     sim::SimVerifier verifier;
     verifier.learn(signer.key);
     const auto block = block_of(7, {1, 2, 3});
@@ -157,7 +157,7 @@ struct GuardedReceipts : ::testing::Test {
     consensus::Recovered recovered;
 };
 
-TEST_F(GuardedReceipts, a_gap_is_signed_only_for_the_one_root_of_its_height) {
+TEST_F(GuardedReceipts, an_empty_range_statement_is_signed_for_only_one_state_root_per_height) {
     const SigningGuard guard(key, context_of_test(), 4, ReplicaIndex(2), recovered);
     const auto signs_gap = [&](const std::string& state, std::uint16_t replica) {
         const kvstore::StateRoot root{Height(7), crypto::digest_of("state", view_of(state))};

@@ -57,7 +57,7 @@ TEST_F(RefusedFrames, a_forged_envelope_convicts_the_primary) {
     EXPECT_EQ(found->kind, EvidenceKind::bad_proposal);
 }
 
-TEST_F(RefusedFrames, a_body_that_the_primary_did_not_sign_for_convicts_nobody) {
+TEST_F(RefusedFrames, a_block_body_not_covered_by_the_primarys_signature_yields_no_evidence) {
     EXPECT_FALSE(proof(propose(Bytes(64, 9), 1, false)));
     Bytes empty_frame;
     EXPECT_FALSE(proof_in_refused(*cluster.verifier, empty_frame));

@@ -55,7 +55,7 @@ TEST(RepliesTest, full_and_digest_only_replies_carry_the_same_digest) {
     EXPECT_EQ(full, 8U) << "f+1 = 2 replicas for each of 4 outcomes";
 }
 
-TEST(RepliesTest, a_retry_gets_everything_in_full) {
+TEST(RepliesTest, the_reply_to_a_retry_carries_full_results_instead_of_digests) {
     kvstore::Replies replies;
     replies.outcomes = {outcome(1, 1000), outcome(2, 1000), outcome(3, 1000), outcome(4, 1000)};
     const wire::Reply reply =

@@ -33,7 +33,7 @@ TEST_F(ReturnRoutesTest, an_unknown_session_is_answered_over_all_connections_of_
     EXPECT_TRUE(routes_.links(client(9), SessionId(5)).empty());
 }
 
-TEST_F(ReturnRoutesTest, a_session_is_answered_where_it_was_seen_last) {
+TEST_F(ReturnRoutesTest, replies_go_to_the_connection_that_the_session_used_last) {
     connect(1, 1);
     connect(2, 1);
     routes_.used(1, client(1), SessionId(5));
@@ -43,7 +43,7 @@ TEST_F(ReturnRoutesTest, a_session_is_answered_where_it_was_seen_last) {
     EXPECT_EQ(routes_.links(client(1), SessionId(5)), (Links{2}));
 }
 
-TEST_F(ReturnRoutesTest, a_later_connection_that_sent_nothing_may_be_the_reconnected_session) {
+TEST_F(ReturnRoutesTest, replies_are_also_sent_to_a_newer_unused_connection_of_the_same_client) {
     connect(1, 1);
     routes_.used(1, client(1), SessionId(5));
     connect(2, 1);
@@ -96,7 +96,7 @@ TEST_F(ReturnRoutesTest, a_client_with_many_sessions_evicts_only_its_own) {
     EXPECT_EQ(routes_.sessions(), 1U);
 }
 
-TEST_F(ReturnRoutesTest, a_party_gets_a_bounded_number_of_copies) {
+TEST_F(ReturnRoutesTest, reply_copies_to_a_client_with_many_connections_are_bounded) {
     for (std::uint64_t link = 1; link <= 1'000; ++link) {
         connect(link, link <= 2 ? 2 : 1);
     }

@@ -47,7 +47,7 @@ TEST_F(SendGateTest, a_message_without_a_record_does_not_wait_for_others) {
     EXPECT_EQ(left_, (std::vector<std::uint64_t>{2}));
 }
 
-TEST_F(SendGateTest, one_group_commit_releases_all_before_it_in_order) {
+TEST_F(SendGateTest, a_group_commit_releases_the_messages_of_all_durable_records_in_order) {
     submit(message(1, 3));
     submit(message(2, 3));
     submit(message(3, 4));

@@ -11,7 +11,7 @@ consensus::ServeCommitted request_of(std::uint16_t peer, std::uint32_t bytes_max
     return {ReplicaIndex(peer), consensus::Height(1), consensus::Height(9), {}, 1, bytes_max};
 }
 
-TEST(AnswersUnderWay, an_old_peer_gets_one_response_at_a_time_until_it_is_sent) {
+TEST(AnswersUnderWay, a_peer_without_pipelining_has_at_most_one_catch_up_response_in_flight) {
     AnswersUnderWay answers;
     EXPECT_TRUE(answers.begin(request_of(1, 0)));
     EXPECT_FALSE(answers.begin(request_of(1, 0))) << "it is being read";

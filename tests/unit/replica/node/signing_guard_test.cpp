@@ -103,7 +103,7 @@ TEST_F(SigningGuardTest, signs_votes_that_extend_earlier_ones) {
     EXPECT_EQ(key.signatures(), 3U);
 }
 
-TEST_F(SigningGuardTest, its_signatures_verify) {
+TEST_F(SigningGuardTest, a_signed_vote_passes_signature_verification) {
     SigningGuard key = guard();
     consensus::Vote one = vote(0, block(1, "a"));
     one.signature = key.sign(to_sign(one));
@@ -119,7 +119,7 @@ TEST_F(SigningGuardTest, refuses_a_second_digest_for_one_view_and_height) {
     EXPECT_EQ(key.refusals(), 2U);
 }
 
-TEST_F(SigningGuardTest, refuses_heads_that_fall_back_within_a_view) {
+TEST_F(SigningGuardTest, refuses_a_vote_whose_prepare_or_commit_height_decreases_within_a_view) {
     SigningGuard key = guard();
     ASSERT_TRUE(key.check(vote(2, block(4, "a"), block(3, "a"))));
     EXPECT_FALSE(key.check(vote(2, block(2, "x"))));
@@ -127,21 +127,21 @@ TEST_F(SigningGuardTest, refuses_heads_that_fall_back_within_a_view) {
     EXPECT_TRUE(key.check(vote(2, block(4, "a"), block(3, "a")))) << "a re-send";
 }
 
-TEST_F(SigningGuardTest, signs_a_resent_vote_after_the_heads_have_advanced) {
+TEST_F(SigningGuardTest, signs_a_retransmitted_vote_after_voting_for_a_later_block) {
     SigningGuard key = guard();
     ASSERT_TRUE(key.check(vote(0, block(1, "a"))));
     ASSERT_TRUE(key.check(vote(0, block(2, "b"))));
     EXPECT_TRUE(key.check(vote(0, block(1, "a"))));
 }
 
-TEST_F(SigningGuardTest, refuses_a_commit_head_off_the_prepared_chain) {
+TEST_F(SigningGuardTest, refuses_a_commit_vote_for_a_block_outside_the_prepared_chain) {
     SigningGuard key = guard();
     EXPECT_FALSE(key.check(vote(0, block(1, "a"), block(2, "b"))));
     EXPECT_FALSE(key.check(vote(0, block(1, "a"), block(1, "b"))));
 }
 
 // Pitfalls 2 and 30.
-TEST_F(SigningGuardTest, refuses_a_vote_below_what_was_promised) {
+TEST_F(SigningGuardTest, refuses_a_vote_in_the_old_view_after_signing_a_view_change) {
     SigningGuard key = guard();
     ASSERT_TRUE(key.check(vote(0, block(1, "a"))));
     const auto change = view_change(1, {}, {View(0), block(1, "a")});
@@ -153,7 +153,7 @@ TEST_F(SigningGuardTest, refuses_a_vote_below_what_was_promised) {
 }
 
 // Evidence E3, E4, E7.
-TEST_F(SigningGuardTest, refuses_view_changes_that_hide_or_contradict) {
+TEST_F(SigningGuardTest, refuses_a_view_change_that_hides_the_lock_or_last_vote_or_equivocates) {
     SigningGuard key = guard();
     ASSERT_TRUE(key.check(vote(0, block(2, "b"), block(1, "a"))));
     const consensus::Lock lock{consensus::LockView(View(0)), block(1, "a")};
@@ -243,7 +243,7 @@ TEST_F(SigningGuardTest, repeats_its_newview_however_many_proposals_have_followe
     EXPECT_TRUE(key.check(one));
 }
 
-TEST_F(SigningGuardTest, a_snapshot_in_every_block_does_not_displace_the_stable_checkpoint) {
+TEST_F(SigningGuardTest, the_stable_checkpoint_can_still_be_signed_after_many_newer_snapshots) {
     SigningHistory history(cluster_.membership.context, 4, replica(1), {});
     for (std::uint64_t height = 8'193; height <= 3 * 8'192; ++height) {
         ASSERT_TRUE(history.allow(kvstore::StateRoot{Height(height), {}}));
@@ -251,7 +251,7 @@ TEST_F(SigningGuardTest, a_snapshot_in_every_block_does_not_displace_the_stable_
     EXPECT_TRUE(history.allow(kvstore::StateRoot{Height(8'192), {}}));
 }
 
-TEST_F(SigningGuardTest, refuses_bytes_that_are_no_message_of_this_cluster) {
+TEST_F(SigningGuardTest, refuses_to_sign_bytes_that_are_not_a_consensus_message_of_this_epoch) {
     SigningGuard key = guard();
     EXPECT_TRUE(key.sign(view_of("anything")).is_zero());
     consensus::ClusterContext foreign = cluster_.membership.context;

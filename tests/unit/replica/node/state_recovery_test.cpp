@@ -127,7 +127,7 @@ class StateRecoveryTest : public ::testing::Test, public StateStorage, public Re
     std::optional<StateRebuilt> rebuilt_;
 };
 
-TEST_F(StateRecoveryTest, install_writes_the_log_then_activates_then_deletes) {
+TEST_F(StateRecoveryTest, install_updates_the_log_then_activates_the_new_state_then_deletes_the_old_one) {
     recovery_->fetch(checkpoint(8), now_ms_);
     ASSERT_TRUE(run_until(TransferPhase::handed_over));
     const consensus::Recovered recovered = must(install());
@@ -136,7 +136,7 @@ TEST_F(StateRecoveryTest, install_writes_the_log_then_activates_then_deletes) {
     EXPECT_EQ(recovered.installed, chain_[7]->header);
 }
 
-TEST_F(StateRecoveryTest, the_old_state_and_its_mark_stay_if_activation_fails) {
+TEST_F(StateRecoveryTest, the_old_state_is_not_deleted_if_activating_the_new_one_fails) {
     recovery_->fetch(checkpoint(8), now_ms_);
     ASSERT_TRUE(run_until(TransferPhase::handed_over));
     activate_fails_ = true;
@@ -155,7 +155,7 @@ TEST_F(StateRecoveryTest, a_complete_generation_that_was_never_activated_is_buil
     EXPECT_EQ(rebuilt_->state.machine->executed(), Height(8));
 }
 
-TEST_F(StateRecoveryTest, a_false_header_is_not_installed_and_the_true_one_needs_no_second_transfer) {
+TEST_F(StateRecoveryTest, a_forged_checkpoint_header_is_rejected_and_the_real_one_reuses_the_transfer) {
     recovery_->fetch(with_false_header(8), now_ms_);
     EXPECT_FALSE(run_until(TransferPhase::handed_over));
     recovery_->fetch(checkpoint(8), now_ms_);
@@ -164,7 +164,7 @@ TEST_F(StateRecoveryTest, a_false_header_is_not_installed_and_the_true_one_needs
     EXPECT_EQ(recovery_->status().transfers, 1U);
 }
 
-TEST_F(StateRecoveryTest, a_header_is_replaced_only_until_it_has_been_checked) {
+TEST_F(StateRecoveryTest, a_checkpoint_header_cannot_be_replaced_once_it_is_verified) {
     recovery_->fetch(with_false_header(8), now_ms_);
     ASSERT_TRUE(run_until(TransferPhase::opening));
     recovery_->fetch(checkpoint(8), now_ms_);
@@ -182,7 +182,7 @@ TEST_F(StateRecoveryTest, a_newer_checkpoint_replaces_one_whose_header_turns_out
     EXPECT_EQ(rebuilt_->state.machine->executed(), Height(8));
 }
 
-TEST_F(StateRecoveryTest, a_retry_uses_the_last_target) {
+TEST_F(StateRecoveryTest, a_retried_state_transfer_uses_the_most_recently_requested_checkpoint) {
     recovery_->fetch(with_false_header(4), now_ms_);
     ASSERT_TRUE(run_until(TransferPhase::opening));
     recovery_->fetch(with_false_header(8), now_ms_);
@@ -192,7 +192,7 @@ TEST_F(StateRecoveryTest, a_retry_uses_the_last_target) {
     EXPECT_EQ(rebuilt_->from.block, chain_[7]->header);
 }
 
-TEST_F(StateRecoveryTest, a_full_disk_is_waited_for) {
+TEST_F(StateRecoveryTest, state_transfer_retries_after_a_disk_full_error) {
     open_error_ = Error{Errc::disk_full, "no space"};
     recovery_->lose(StateLoss::fell_behind);
     recovery_->fetch(checkpoint(8), now_ms_);
@@ -202,7 +202,7 @@ TEST_F(StateRecoveryTest, a_full_disk_is_waited_for) {
     EXPECT_THAT(retries_, ElementsAre(Errc::disk_full));
 }
 
-TEST_F(StateRecoveryTest, the_kind_of_a_loss_decides_whether_it_is_marked_and_whether_the_state_is_served) {
+TEST_F(StateRecoveryTest, corruption_and_divergence_are_recorded_and_a_diverged_state_is_not_served) {
     must(StateRecovery::record_loss(*this, first_generation, {"old", StateLoss::fell_behind}));
     EXPECT_THAT(calls_, IsEmpty());
     must(StateRecovery::record_loss(*this, first_generation, {"corrupt", StateLoss::damaged}));

@@ -305,7 +305,7 @@ class StateRepair : public ::testing::Test, public StateStorage, public Recovery
     std::optional<StateRebuilt> rebuilt_;
 };
 
-TEST_F(StateRepair, a_flipped_bit_in_a_value_costs_that_value_and_no_disk_space) {
+TEST_F(StateRepair, repairing_a_corrupt_value_fetches_one_record_and_needs_no_extra_disk_space) {
     install_disk(with_corrupt_value(), 0);
     const std::uint64_t before = used_bytes();
     start(StateLoss::damaged);
@@ -315,7 +315,7 @@ TEST_F(StateRepair, a_flipped_bit_in_a_value_costs_that_value_and_no_disk_space)
     EXPECT_LE(peak_bytes_, before);
 }
 
-TEST_F(StateRepair, a_disk_with_space_gets_a_copy_and_its_old_state_is_not_touched) {
+TEST_F(StateRepair, repair_builds_a_copy_and_leaves_the_old_state_unchanged_if_disk_space_allows) {
     install_disk(with_corrupt_value(), 2 * bytes_in(source_store_));
     start(StateLoss::damaged);
     expect_recovered();
@@ -355,7 +355,7 @@ TEST_F(StateRepair, each_inner_node_is_repaired_without_fetching_what_is_below_i
     EXPECT_GT(repaired, 2U);
 }
 
-TEST_F(StateRepair, a_state_that_diverged_or_fell_behind_needs_space_for_the_difference) {
+TEST_F(StateRepair, a_diverged_or_lagging_state_is_repaired_in_place_with_little_free_disk_space) {
     for (const StateLoss kind : {StateLoss::diverged, StateLoss::fell_behind}) {
         install_disk(kind == StateLoss::diverged ? state_after(chain_with(14), top) : state_after(chain_, 14),
                      bytes_in(source_store_) / 4);
@@ -366,7 +366,7 @@ TEST_F(StateRepair, a_state_that_diverged_or_fell_behind_needs_space_for_the_dif
     }
 }
 
-TEST_F(StateRepair, a_state_without_a_stable_checkpoint_is_emptied_for_the_replay) {
+TEST_F(StateRepair, a_corrupt_state_is_rebuilt_in_place_from_the_log_if_no_checkpoint_is_stable) {
     install_disk(with_corrupt_value(), 0);
     start(StateLoss::damaged, 0);
     expect_recovered();
@@ -394,7 +394,7 @@ TEST_F(StateRepair, a_long_replay_frees_the_nodes_that_it_replaces) {
     EXPECT_TRUE(kvstore::test::holds_only_what_is_needed(stores_.at(first_generation)));
 }
 
-TEST_F(StateRepair, a_power_failure_at_any_commit_leaves_a_marked_state_with_a_whole_checkpoint) {
+TEST_F(StateRepair, a_power_failure_during_repair_keeps_the_lost_state_marker_and_a_complete_checkpoint) {
     const MemoryStore behind = state_after(chain_, 14);
     std::size_t commits = 0;
     for (; !HasFailure(); ++commits) {
@@ -429,7 +429,7 @@ TEST_F(StateRepair, the_old_state_is_kept_while_no_peer_can_supply_the_corrupt_p
     expect_recovered();
 }
 
-TEST_F(StateRepair, the_record_of_the_last_erasure_is_dropped_so_that_the_round_clears_the_freed_pages) {
+TEST_F(StateRepair, repair_resets_the_secure_erasure_record_so_that_freed_pages_are_erased_again) {
     install_disk(with_corrupt_value(), 0);
     MemoryStore::Table& roots = stores_.at(first_generation).tables[kvstore::tree_roots.index];
     roots[bytes_of("erased")] = bytes_of("round");
@@ -438,7 +438,7 @@ TEST_F(StateRepair, the_record_of_the_last_erasure_is_dropped_so_that_the_round_
     EXPECT_FALSE(stores_.at(first_generation).tables[kvstore::tree_roots.index].contains(bytes_of("erased")));
 }
 
-TEST_F(StateRepair, a_copy_that_runs_into_a_quota_gives_way_to_a_repair_in_place) {
+TEST_F(StateRepair, a_state_copy_that_exceeds_the_disk_quota_falls_back_to_repair_in_place) {
     install_disk(with_corrupt_value(), 2 * bytes_in(source_store_));
     quota_bytes_ = used_bytes() * 3 / 2;
     start(StateLoss::damaged);
@@ -468,7 +468,7 @@ TEST_F(StateRepair, an_unavoidable_copy_waits_for_the_missing_space_without_fill
     }
 }
 
-TEST_F(StateRepair, format_2_reports_the_missing_space_and_backs_off) {
+TEST_F(StateRepair, repair_of_a_legacy_format_state_reports_missing_disk_space_and_backs_off) {
     use_format(StateFormat::linked_tables);
     install_disk(source_store_, bytes_in(source_store_) / 4);
     start(StateLoss::damaged);

@@ -179,7 +179,7 @@ TEST(ExecutorTest, a_backlog_of_scans_delays_neither_blocks_nor_other_clients) {
     EXPECT_EQ(results.size() + rig.results.take().size(), flood + 2) << "every read gets a response";
 }
 
-TEST(ExecutorTest, a_party_with_a_cpu_limit_rests_after_each_large_result) {
+TEST(ExecutorTest, a_cpu_limited_clients_next_read_is_delayed_after_a_large_result) {
     ExecutorRig rig;
     kvstore::test::Submission submission;
     submission.operations = {kvstore::test::put("key", std::string(500'000, 'v'))};
@@ -208,7 +208,7 @@ TEST(ExecutorTest, a_party_with_a_cpu_limit_rests_after_each_large_result) {
     EXPECT_FALSE(std::get<ReadDone>(rest[0]).answer) << "the resting read is refused at shutdown";
 }
 
-TEST(ExecutorTest, a_backlog_of_large_reads_that_a_cpu_limit_holds_up_is_refused) {
+TEST(ExecutorTest, backlogged_large_reads_of_a_cpu_limited_client_are_refused) {
     ExecutorRig rig;
     kvstore::test::Submission submission;
     submission.operations = {kvstore::test::put("key", std::string(100'000, 'v'))};
@@ -249,7 +249,7 @@ TEST(ExecutorTest, a_read_is_not_run_after_its_connection_has_closed) {
     EXPECT_FALSE(std::get<ReadDone>(rig.waiter.collect(rig.results, 1).at(0)).answer);
 }
 
-TEST(ExecutorTest, a_party_with_rivals_rests_after_a_long_read) {
+TEST(ExecutorTest, a_clients_next_read_is_delayed_after_a_long_read_if_other_clients_compete) {
     ExecutorRig rig;
     rig.disk.read_computes = 10 * long_work;
     const ChargePtr charge = charge_to('r');
@@ -464,7 +464,7 @@ bool runs_inline(ExecutorRig& rig, ExecutorTask task) {
     return true;
 }
 
-TEST(ExecutorTest, the_loop_runs_a_guarded_update_but_no_transaction_on_many_keys) {
+TEST(ExecutorTest, a_compare_and_swap_runs_on_the_event_loop_but_a_large_transaction_does_not) {
     using kvstore::Txn;
     ExecutorRig rig;
     const kvstore::Range one = kvstore::test::get("key"), all{{}, Bytes{}};
@@ -530,7 +530,7 @@ TEST(ExecutorTest, unconsumed_responses_are_bounded) {
     EXPECT_TRUE(std::get<ReadDone>(rig.waiter.collect(rig.results, 1).at(0)).answer);
 }
 
-TEST(ExecutorTest, pages_of_changes_count_toward_the_bound_on_answers) {
+TEST(ExecutorTest, history_pages_count_toward_the_memory_limit_for_unconsumed_responses) {
     ExecutorRig rig;
     kvstore::test::Submission submission;
     submission.operations = {kvstore::test::put("key", std::string(limits::early_value_bytes_max, 'v'))};

@@ -57,7 +57,7 @@ TEST(LogWriterTest, stop_writes_all_queued_records) {
 
 // Nothing of the transaction is there, so nothing was promised: when there is room it is written as if for the first
 // time.
-TEST(LogWriterTest, a_full_disk_is_waited_for_and_nothing_is_called_durable_meanwhile) {
+TEST(LogWriterTest, a_write_to_a_full_disk_waits_for_space_and_is_not_acknowledged_meanwhile) {
     Waiter waiter;
     Inbox<PersistId> durable(waiter.bell);
     TestLog log;
@@ -115,7 +115,7 @@ TEST(LogWriterTest, flush_waits_for_all_writes_and_an_empty_write_is_not_acknowl
 }
 
 // Whoever flushed appends to the log itself, and that takes one writing thread.
-TEST(LogWriterTest, flush_waits_for_the_preparation_of_the_next_write_but_votes_do_not) {
+TEST(LogWriterTest, preparing_the_log_for_the_next_write_delays_flush_but_not_acknowledgements) {
     Waiter waiter;
     Inbox<PersistId> durable(waiter.bell);
     TestLog log;
@@ -164,7 +164,7 @@ TEST(LogWriterTest, writes_run_inline_while_the_queue_is_empty_and_the_disk_is_f
     EXPECT_EQ(writer.persists(), 3U);
 }
 
-TEST(LogWriterTest, a_stand_in_runs_the_loop_while_an_inline_write_is_blocked) {
+TEST(LogWriterTest, another_thread_runs_the_event_loop_while_an_inline_write_is_blocked) {
     for (const bool flushes : {false, true}) {
         Waiter waiter;
         Inbox<PersistId> durable(waiter.bell);

@@ -14,7 +14,7 @@ Result<void> request_at(const wire::StateProofAsk& ask, std::optional<Height> tr
     return check_proof_request(ask, {.salt = {}, .grid = 32, .formats = {tree_from}}, height);
 }
 
-TEST(ProofAnswers, a_released_client_is_served_in_format_2_and_told_to_upgrade_in_format_3) {
+TEST(ProofAnswers, an_old_client_gets_proofs_in_state_format_2_and_an_upgrade_error_in_format_3) {
     const wire::StateProofAsk released{1, bytes_of("k")};
     EXPECT_TRUE(request_at(released, std::nullopt, Height(32)));
     EXPECT_TRUE(request_at(released, Height(40), Height(32)));
@@ -36,7 +36,7 @@ TEST(ProofAnswers, ranges_and_long_keys_need_a_checkpoint_of_format_3) {
     }
 }
 
-TEST(ProofAnswers, a_page_or_a_gap_must_name_a_checkpoint_and_a_range) {
+TEST(ProofAnswers, a_range_proof_request_must_specify_a_checkpoint_and_a_range_end) {
     const auto is_served = [](std::optional<Bytes> end, std::uint64_t checkpoint) {
         const wire::StateProofAsk ask{1, bytes_of("a"), true, std::move(end), 0, false, Height(checkpoint), true};
         return request_at(ask, Height(0), Height(checkpoint)).has_value();

@@ -46,7 +46,7 @@ TEST_F(ScrubPaceTest, a_long_step_is_followed_by_a_proportional_but_bounded_paus
     EXPECT_EQ(look(ScrubPace::share), 1) << "a busy machine does not end the scrub";
 }
 
-TEST_F(ScrubPaceTest, a_short_round_waits_before_the_next_begins) {
+TEST_F(ScrubPaceTest, short_scrub_passes_start_only_once_per_interval) {
     EXPECT_EQ(look(microseconds(10), ScrubPace::Step::round_over), 1);
     const ScrubPace::Time first = now_;
     int rounds = 0;
@@ -58,7 +58,7 @@ TEST_F(ScrubPaceTest, a_short_round_waits_before_the_next_begins) {
     EXPECT_LE(rounds, 11);
 }
 
-TEST_F(ScrubPaceTest, a_long_round_is_followed_by_the_next_after_a_period) {
+TEST_F(ScrubPaceTest, a_scrub_pass_that_outlasts_the_interval_is_followed_promptly_by_the_next) {
     EXPECT_EQ(look(microseconds(10), ScrubPace::Step::round_over), 1);
     now_ += 5 * ScrubPace::round_every;
     EXPECT_EQ(look(microseconds(10), ScrubPace::Step::round_over), 1);

@@ -60,7 +60,7 @@ TEST(BackgroundTest, the_tail_supplies_blocks_whose_certificate_is_not_in_the_lo
     EXPECT_EQ(read_committed(*log, request).value().blocks.size(), 5U);
 }
 
-TEST(BackgroundTest, a_range_with_bodies_still_to_come_has_no_tail) {
+TEST(BackgroundTest, a_partial_block_range_response_omits_the_log_tail) {
     TestLog log;
     log.commit_blocks(10);
     log.rot_block(9);
@@ -142,7 +142,7 @@ TEST(BackgroundTest, a_thread_that_waits_for_disk_space_is_woken_repeatedly) {
     room.wait([] { return true; });  // nobody is asked any more, and who is to stop does not wait
 }
 
-TEST(BackgroundTest, without_checkpoints_a_part_of_a_state_is_not_available) {
+TEST(BackgroundTest, a_state_chunk_request_returns_unavailable_if_there_is_no_checkpoint) {
     Waiter waiter;
     Inbox<ServedRange> served(waiter.bell);
     Inbox<DiskUse> disk(waiter.bell);
@@ -361,7 +361,7 @@ TEST_F(VerifyPoolTest, a_bad_signature_at_the_end_of_a_long_proposal_is_detected
     EXPECT_EQ(std::get<Error>(results[0].outcome).message, "bad signature on an envelope");
 }
 
-TEST_F(VerifyPoolTest, a_party_gains_no_turns_by_opening_connections) {
+TEST_F(VerifyPoolTest, a_peer_gets_no_larger_share_of_verification_by_opening_more_connections) {
     struct GatedVerifier final : crypto::SignatureVerifier {
         bool verify(const crypto::PublicKey& key, ByteView content, const crypto::Signature& signature) const override {
             is_open.wait(false);
@@ -396,7 +396,7 @@ TEST_F(VerifyPoolTest, a_party_gains_no_turns_by_opening_connections) {
     EXPECT_GT(account->own.spent_ns, 0);
 }
 
-TEST_F(VerifyPoolTest, a_long_message_of_a_party_with_a_cpu_limit_rests_between_its_turns) {
+TEST_F(VerifyPoolTest, verifying_a_large_message_of_a_cpu_limited_peer_yields_to_other_peers) {
     CountedVerifier counted;
     const consensus::MessageVerifier verifier(membership_, counted);
     const Bytes proposal = long_proposal(membership_.context, ReplicaIndex(3), 4 * VerifyPool::turn_work);

@@ -25,16 +25,16 @@ std::uint64_t second_of_violation(TimeUs view_us, const char* expected) {
     return 0;
 }
 
-TEST(BoundCheckerTest, a_turn_without_any_block_must_end_at_its_deadline) {
+TEST(BoundCheckerTest, detects_a_view_that_outlasts_its_deadline_without_committing_a_block) {
     EXPECT_EQ(second_of_violation(40 * second, "view 0 has had work"), 33U);
 }
 
-TEST(BoundCheckerTest, view_changes_do_not_excuse_a_waiting_request) {
+TEST(BoundCheckerTest, detects_a_request_that_waits_too_long_across_repeated_view_changes) {
     EXPECT_EQ(second_of_violation(second, "have held a request"), 53U);
 }
 
 // Without T1, T5 and T7, the replicas behave as if their allowances had no limit.
-TEST(BoundCheckerTest, the_deadline_alone_keeps_the_bound_with_f_traitors_in_a_row) {
+TEST(BoundCheckerTest, the_view_deadline_alone_bounds_latency_with_f_consecutive_byzantine_primaries) {
     crypto::initialize();
     Mix mix;
     mix.kind = MixKind::load;

@@ -47,31 +47,31 @@ class CalmTailTest : public ::testing::Test {
     consensus::Status status_;
 };
 
-TEST_F(CalmTailTest, ends_after_one_regular_round) {
+TEST_F(CalmTailTest, the_check_after_faults_end_passes_after_one_normal_rotation_of_all_primaries) {
     EXPECT_EQ(outcome(), "over in view 5");
 }
 
-TEST_F(CalmTailTest, finds_endless_short_turns) {
+TEST_F(CalmTailTest, detects_views_that_keep_ending_early_after_faults_end) {
     flags_ = 0;
     EXPECT_THAT(outcome(), testing::HasSubstr("view 19 was cut short"));
 }
 
-TEST_F(CalmTailTest, finds_an_endless_fetch) {
+TEST_F(CalmTailTest, detects_a_fetch_that_keeps_repeating_after_faults_end) {
     message_ = consensus::Fetch{};
     EXPECT_THAT(outcome(), testing::HasSubstr("replica 0 still repeats"));
 }
 
-TEST_F(CalmTailTest, finds_an_endless_penalty) {
+TEST_F(CalmTailTest, detects_a_replica_that_stays_penalized_after_faults_end) {
     status_.suspicion.emplace_back().on_trial = true;
     EXPECT_THAT(outcome(), testing::ContainsRegex("68 views .* still penalizes"));
 }
 
-TEST_F(CalmTailTest, finds_a_timeout_that_never_decays) {
+TEST_F(CalmTailTest, detects_a_timeout_that_stays_raised_after_faults_end) {
     status_.progress_timeout_ms = 800;
     EXPECT_THAT(outcome(), testing::ContainsRegex("50000 ms .* progress timeout"));
 }
 
-TEST_F(CalmTailTest, short_turns_end_after_several_disks_were_replaced) {
+TEST_F(CalmTailTest, the_primary_rotation_interval_returns_to_normal_after_several_disk_replacements) {
     using Kind = faults::Machine::Kind;
     Scenario scenario = with_tail();
     scenario.n = 4;

@@ -62,7 +62,7 @@ Scenario scenario_of(const LoadRow& row) {
 
 class SlowPrimaries : public ::testing::TestWithParam<LoadRow> {};
 
-TEST_P(SlowPrimaries, keep_the_bound_and_cost_no_more_throughput_than_before) {
+TEST_P(SlowPrimaries, latency_stays_bounded_and_throughput_reaches_97_percent_of_the_baseline) {
     const LoadRow& row = GetParam();
     if (row.value_bytes > 1'000 && std::getenv("LOYAL_LONG") == nullptr) {
         GTEST_SKIP() << "slow: runs with LOYAL_LONG=1";

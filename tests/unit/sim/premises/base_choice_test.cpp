@@ -56,7 +56,7 @@ class EveryBaseChoice : public testing::Test {
     const Event event_{fail_, "", 0, {}, {}};
 };
 
-TEST_F(EveryBaseChoice, select_base_keeps_the_premises_and_refuses_only_a_tie) {
+TEST_F(EveryBaseChoice, a_new_view_selects_the_highest_lock_and_fails_only_if_the_highest_locks_conflict) {
     options_.emplace_back();
     for (const View view : {View(0), View(1)}) {
         for (const BlockRef& block : {blocks_[1], blocks_[2], blocks_[6], blocks_[7]}) {
@@ -77,7 +77,7 @@ TEST_F(EveryBaseChoice, select_base_keeps_the_premises_and_refuses_only_a_tie) {
     }
 }
 
-TEST_F(EveryBaseChoice, raise_base_keeps_the_premises) {
+TEST_F(EveryBaseChoice, a_new_view_that_starts_above_the_highest_lock_meets_the_safety_proof_assumptions) {
     const Lock highest{LockView(View(1)), blocks_[1]};
     struct Shape {
         std::size_t reports = 0, fb = 0;

@@ -114,7 +114,7 @@ class Premises : public testing::Test {
     const BlockRef genesis_{}, a_ = block(genesis_), b_ = block(a_), c_ = block(b_), x_ = block(genesis_);
 };
 
-TEST_F(Premises, a_prepare_head_needs_a_valid_origin) {
+TEST_F(Premises, detects_a_prepared_block_with_an_invalid_origin_view_parent_version_or_height) {
     expect_breach("V5-head-origin", [&] { voting_.durable(0, {head(a_)}); });
     expect_breach("N3-view", [&] { accept(0, block(genesis_, 1)); });
     expect_breach("N3-parent", [&] { accept(0, b_); });
@@ -124,7 +124,7 @@ TEST_F(Premises, a_prepare_head_needs_a_valid_origin) {
     expect_breach("N3-window", [&] { accept(1, c_); });
 }
 
-TEST_F(Premises, a_vote_agrees_with_the_earlier_events) {
+TEST_F(Premises, detects_a_vote_that_contradicts_the_history_of_its_replica) {
     expect_breach("N4-vote-for-head", [&] { vote(3, x_); });
     const Certificate certificate = prepare(a_);
     expect_breach("N5-certificate", [&] { vote(0, a_, a_); });
@@ -137,14 +137,14 @@ TEST_F(Premises, a_vote_agrees_with_the_earlier_events) {
     expect_breach("V2-promise", [&] { vote(2, a_, a_); });
 }
 
-TEST_F(Premises, a_report_hides_and_invents_nothing) {
+TEST_F(Premises, detects_a_view_change_that_misreports_the_lock_or_the_last_vote) {
     commit(a_);
     expect_breach("V2-lock", [&] { report(0, {}, a_); });
     expect_breach("V2-last-vote", [&] { report(1, lock(a_), genesis_); });
     expect_breach("V2-reports-head", [&] { report(2, lock(a_), b_); });
 }
 
-TEST_F(Premises, a_certificate_needs_real_votes_of_a_quorum_for_its_block) {
+TEST_F(Premises, detects_a_certificate_without_authentic_votes_of_a_quorum_for_its_block) {
     Certificate certificate = prepare(a_, {0, 1});
     expect_breach("quorum-size", [&] { store(certificate); });
     certificate.votes.push_back(certificate.votes.front());
@@ -157,7 +157,7 @@ TEST_F(Premises, a_certificate_needs_real_votes_of_a_quorum_for_its_block) {
     expect_breach("cert-path", [&] { store(certificate); });
 }
 
-TEST_F(Premises, a_vote_for_the_base_does_not_certify_its_parent) {
+TEST_F(Premises, detects_a_prepare_certificate_for_the_parent_of_the_base_block_of_its_view) {
     prepare(a_);
     const NewView message = new_view(lock(b_), b_, prepare(b_));
     for (const std::uint16_t host : all_) {
@@ -168,14 +168,14 @@ TEST_F(Premises, a_vote_for_the_base_does_not_certify_its_parent) {
     expect_breach("cert-base", [&] { store(certificate); });
 }
 
-TEST_F(Premises, a_commit_certificate_needs_commit_votes_for_its_block) {
+TEST_F(Premises, detects_a_commit_certificate_without_commit_votes_for_its_block) {
     const Certificate of_a = commit(a_);
     commit(b_);
     expect_breach("N6-votes-cover", [&] { voting_.durable(0, {consensus::CommitRecord{b_, of_a}}); });
     expect_breach("N6-locked", [&] { voting_.durable(0, {consensus::CommitRecord{b_, prepare(b_)}}); });
 }
 
-TEST_F(Premises, a_commit_without_a_certificate_needs_all_votes_and_locks) {
+TEST_F(Premises, detects_a_fast_commit_without_votes_from_all_replicas_or_without_recent_locks) {
     expect_breach("N10-commit-origin", [&] { learn(x_); });
     prepare(a_, all_);
     expect_breach("N6-locked", [&] { learn(a_); });
@@ -189,14 +189,14 @@ TEST_F(Premises, a_commit_without_a_certificate_needs_all_votes_and_locks) {
     expect_breach("N6-lock-near", [&] { learn(d); });
 }
 
-TEST_F(Premises, a_fast_commit_needs_locks_of_a_fast_version) {
+TEST_F(Premises, detects_a_fast_commit_on_locks_from_a_feature_version_without_fast_commits) {
     const BlockRef old = block(genesis_, 0, 1), upgrade = block(old);
     commit(old);
     prepare(upgrade, all_);
     expect_breach("N6-version", [&] { learn(upgrade); });
 }
 
-TEST_F(Premises, a_new_view_follows_from_its_reports) {
+TEST_F(Premises, detects_a_new_view_that_its_view_change_messages_do_not_justify) {
     const Certificate certificate = prepare(a_);
     prepare(b_);
     NewView valid = new_view(lock(a_), b_, certificate);
@@ -227,7 +227,7 @@ TEST_F(Premises, a_new_view_follows_from_its_reports) {
     });
 }
 
-TEST_F(Premises, a_view_of_the_crash_model_has_one_chain) {
+TEST_F(Premises, detects_conflicting_chains_within_one_view_in_crash_mode) {
     history_.byzantine = false;
     expect_breach("crash-head-origin", [&] { accept(3, a_); });
     propose(0, a_);
@@ -240,7 +240,7 @@ TEST_F(Premises, a_view_of_the_crash_model_has_one_chain) {
     expect_breach("D3-one-base", [&] { enter(new_view({}, genesis_)); });
 }
 
-TEST_F(Premises, a_primary_announces_only_committed_blocks_of_its_durable_view) {
+TEST_F(Premises, detects_a_primary_that_announces_an_uncommitted_height_or_a_view_that_is_not_durable) {
     history_.byzantine = false;
     const auto announce = [&](std::uint16_t primary) {
         consensus::Heartbeat beat;
@@ -257,7 +257,7 @@ TEST_F(Premises, a_primary_announces_only_committed_blocks_of_its_durable_view) 
     announce(1);
 }
 
-TEST_F(Premises, a_read_target_covers_the_votes_and_the_base) {
+TEST_F(Premises, detects_a_read_index_below_the_last_vote_or_the_base_block_of_the_view) {
     commit(a_);
     const Certificate certificate = prepare(b_, all_);
     expect_breach("R2-vote", [&] { reads_.target(0, View(0), a_.height); });
@@ -267,7 +267,7 @@ TEST_F(Premises, a_read_target_covers_the_votes_and_the_base) {
     expect_breach("R2-view", [&] { reads_.target(1, View(0), b_.height); });
 }
 
-TEST_F(Premises, a_response_covers_the_lock_at_its_arrival_from_a_committed_state) {
+TEST_F(Premises, detects_a_read_response_from_a_stale_or_uncommitted_state) {
     const BlockRef old = block(genesis_, 0, 1);
     commit(old);
     reads_.requested(0, {}, 0);
@@ -279,7 +279,7 @@ TEST_F(Premises, a_response_covers_the_lock_at_its_arrival_from_a_committed_stat
     expect_breach("N7-committed-state", [&] { reads_.responded(0, View(0), 0, reply(3, 1)); });
 }
 
-TEST_F(Premises, a_client_needs_enough_fresh_responses) {
+TEST_F(Premises, detects_a_client_that_accepts_a_result_without_enough_fresh_responses) {
     const ReadPremises::Group two{ReplicaIndex(0), ReplicaIndex(1)};
     expect_breach("P2-replies", [&] { reads_.write_accepted(0, {}, a_.height, two); });
     commit(a_);

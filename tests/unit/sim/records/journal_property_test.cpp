@@ -326,7 +326,7 @@ std::string obstacle(Obstacle::Cause cause) {
     return "obstacle " + std::to_string(static_cast<int>(cause));
 }
 
-TEST(JournalProperty, replaying_each_journal_gives_the_records_through_erasures_and_two_restores) {
+TEST(JournalProperty, journal_replay_reproduces_the_records_after_erasures_and_two_restores) {
     Reached reached;
     for (std::uint64_t seed = 1; seed <= 16 && !HasFailure(); ++seed) {
         SCOPED_TRACE("seed " + std::to_string(seed));
@@ -366,7 +366,7 @@ TEST(JournalProperty, replaying_each_journal_gives_the_records_through_erasures_
     }
 }
 
-TEST(JournalProperty, an_erasure_in_several_steps_leaves_no_salt) {
+TEST(JournalProperty, a_multi_step_erasure_removes_the_salt_of_every_erased_value) {
     Reached reached;
     JournalRun run(1, reached);
     run.enact(PrefixRule{.prefix = bytes_of("d1"), .kinds = seal_creator_only, .journal = true});
@@ -384,7 +384,7 @@ TEST(JournalProperty, an_erasure_in_several_steps_leaves_no_salt) {
     EXPECT_EQ(reached["erased salt"], static_cast<int>(3 * puts.size() + 2));
 }
 
-TEST(JournalProperty, no_journal_starts_without_signed_requests) {
+TEST(JournalProperty, a_journal_cannot_be_enabled_if_client_requests_are_unsigned) {
     Reached reached;
     JournalRun run(2, reached, consensus::FaultModel::crash);
     run.run(100);
