@@ -109,8 +109,6 @@ void check_history(const Machine& machine, const std::vector<Executed>& executed
     }
 }
 
-std::uint64_t operations_compared = 0;
-
 RC_GTEST_PROP(StateModel, behaves_as_the_reference_model_through_freezes_and_crashes, ()) {
     Machine machine;
     Machine other;
@@ -141,7 +139,6 @@ RC_GTEST_PROP(StateModel, behaves_as_the_reference_model_through_freezes_and_cra
         }
         model.end_block();
         seq[who] += submission.operations.size();
-        operations_compared += submission.operations.size();
         const auto result = machine.execute_at({envelope_of(submission)}, now);
         history.push_back({machine.chain().back(), result});
         check_same(other.execute(machine.chain().back()), result);
@@ -193,11 +190,6 @@ RC_GTEST_PROP(StateModel, behaves_as_the_reference_model_through_freezes_and_cra
     if (blocks > 0) {
         check_same_state(machine, other);
     }
-}
-
-TEST(StateModel, prints_the_number_of_operations_compared_with_the_reference_model) {
-    RecordProperty("operations", std::to_string(operations_compared));
-    std::printf("%llu operations compared\n", static_cast<unsigned long long>(operations_compared));
 }
 
 }  // namespace
