@@ -260,7 +260,7 @@ class Structure:
     def check_names(self) -> Iterator[str]:
         mentioned = re.compile(rf'(?<![\w./{{}}\-"$<])(?:{"|".join(map(re.escape, sorted(self.tops)))})/[\w./\-]*')
         for name in self.files:
-            if not re.search(r"\.(h|cpp|proto|txt|cmake|bash|py)$|^(script|\.ci)/", name):
+            if not re.search(r"\.(h|cpp|proto|txt|cmake|bash|py)$|^(script|\.ci|\.github)/", name):
                 continue
             with open(name, encoding="utf-8") as file:
                 for number, line in enumerate(file, 1):
