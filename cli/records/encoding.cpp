@@ -11,8 +11,7 @@
 #include <fmt/format.h>
 
 #include "cli/terminal/terminal_text.h"
-#include "client/backup/backup_file.h"
-#include "client/backup/etcd/bolt_file.h"
+#include "client/backup/file_magic.h"
 
 namespace loyal::cli {
 

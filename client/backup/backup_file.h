@@ -78,9 +78,6 @@ class BackupWriter {
     std::unique_ptr<State> state_;
 };
 
-// Returns true if `head` is the start of a backup, which may be wrapped.
-[[nodiscard]] bool is_backup_header(ByteView head);
-
 class BackupReader {
  public:
     // Fails with Errc::permission if the file is encrypted and `decryption` has no key for it, and as

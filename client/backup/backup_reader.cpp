@@ -25,11 +25,6 @@ constexpr int window_log_max = 23;
 
 }  // namespace
 
-bool is_backup_header(ByteView head) {
-    const std::string_view magic = text_of(head).substr(0, file_magic.size());
-    return magic == file_magic || magic == encrypted_file_magic || magic == snapshot_file_magic;
-}
-
 struct BackupReader::State {
     std::filesystem::path path;
     FileHandle file;

@@ -14,12 +14,10 @@
 
 #include "base/bytes.h"
 #include "base/files.h"
+#include "client/backup/file_magic.h"
 
 namespace loyal::backup {
 
-inline constexpr std::string_view file_magic = "LKVBACK1";
-inline constexpr std::string_view encrypted_file_magic = "LKVBENC1";
-inline constexpr std::string_view snapshot_file_magic = "LKVSNAP1";
 inline constexpr std::string_view digest_tag = "backup";
 // A backup has this suffix until it is complete.
 inline constexpr std::string_view partial_suffix = ".partial";

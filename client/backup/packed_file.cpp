@@ -6,6 +6,7 @@
 
 #include "client/backup/backup_file.h"
 #include "client/backup/file_io.h"
+#include "client/backup/file_magic.h"
 
 namespace loyal::backup {
 namespace {

@@ -233,15 +233,6 @@ std::uint64_t age_ms_of(consensus::Hlc time, std::uint64_t now_ms) {
     return now_ms > time.wall_ms() ? now_ms - time.wall_ms() : 0;
 }
 
-// Skips a million per second of the backup's age, so that a second restore of the same backup starts beyond what the
-// first restored cluster has issued. The constant covers what the old cluster issues in the next eleven days at that
-// rate, or in six years at 5,000 per second. The sum stays below 2^53, JSON's exact range, for two centuries.
-std::uint64_t numbers_to_skip(std::uint64_t age_ms) {
-    constexpr std::uint64_t ahead = 1'000'000'000'000;
-    constexpr std::uint64_t per_ms = 1'000;
-    return ahead + age_ms * per_ms;
-}
-
 Result<std::optional<kvstore::StateRecord>> restored_record(const kvstore::StateRecord& record, std::uint64_t skipped,
                                                             bool keeps_clients) {
     switch (record.table) {

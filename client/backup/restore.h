@@ -85,8 +85,14 @@ struct RestoreCheck {
 // Returns the milliseconds from `time` to `now_ms`, or 0 if `time` is later. A `now_ms` of 0 means the system clock.
 [[nodiscard]] std::uint64_t age_ms_of(consensus::Hlc time, std::uint64_t now_ms = 0);
 // Returns how far revisions, fencing tokens and lease IDs must skip ahead when restoring a backup that is `age_ms` old.
-// The result is far more than the old cluster can have issued in that time.
-[[nodiscard]] std::uint64_t numbers_to_skip(std::uint64_t age_ms);
+// Skips a million per second of the backup's age, so that a second restore of the same backup starts beyond what the
+// first restored cluster has issued. The constant covers what the old cluster issues in the next eleven days at that
+// rate, or in six years at 5,000 per second. The sum stays below 2^53, JSON's exact range, for two centuries.
+[[nodiscard]] constexpr std::uint64_t numbers_to_skip(std::uint64_t age_ms) {
+    constexpr std::uint64_t ahead = 1'000'000'000'000;
+    constexpr std::uint64_t per_ms = 1'000;
+    return ahead + age_ms * per_ms;
+}
 // Converts a record from a backup of either format into the record to store in the new cluster. Revision, fencing token
 // and lease ID counters are increased by `skipped`. Returns nullopt for records that a restore drops, such as sessions.
 // Guest marks are kept only with the clients: a cluster with new clients is not governed, and would not update them.

@@ -12,13 +12,14 @@
 #include <fmt/format.h>
 
 #include "client/backup/file_io.h"
+#include "client/backup/file_magic.h"
 #include "crypto/canonical.h"
 #include "kvstore/store/store.h"
 
 namespace loyal::backup {
 namespace {
 
-constexpr std::uint32_t bolt_magic = 0xED0C'DAED, bolt_version = 2;
+constexpr std::uint32_t bolt_version = 2;
 constexpr std::uint16_t branch_page = 1, leaf_page = 2;
 constexpr std::size_t page_header_bytes = 16, element_bytes = 16, bucket_header_bytes = 16;
 constexpr std::size_t meta_hashed_bytes = 56, meta_bytes = page_header_bytes + meta_hashed_bytes + 8;
@@ -73,13 +74,6 @@ std::optional<Meta> meta_in(ByteView page) {
 }
 
 }  // namespace
-
-bool is_bolt_header(ByteView head) {
-    crypto::CanonicalReader in(head);
-    const bool is_first_page = in.number<std::uint64_t>() == 0;
-    (void)in.raw(8);
-    return is_first_page && in.number<std::uint32_t>() == bolt_magic;
-}
 
 bool is_bolt_file(const std::filesystem::path& path) {
     std::error_code error;

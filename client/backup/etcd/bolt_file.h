@@ -23,9 +23,7 @@ namespace loyal::backup {
 // Gets the fraction of the work that is done. An error stops the work.
 using CheckedProgress = std::function<Result<void>(double)>;
 
-// Returns true if a file that begins with `head` is a bbolt database.
-[[nodiscard]] bool is_bolt_header(ByteView head);
-// Returns false also if the file cannot be read.
+// Returns true if the file can be read and is a bbolt database.
 [[nodiscard]] bool is_bolt_file(const std::filesystem::path& path);
 
 class BoltFile {
