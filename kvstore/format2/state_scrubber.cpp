@@ -14,7 +14,7 @@ constexpr std::array plain_tables{pre_table, leaves_table, nodes_table, progress
 constexpr std::size_t stages = rooted_tables.size() + plain_tables.size();
 
 // The smallest key above `key`; the first of all when it is empty.
-Bytes key_after(const Bytes& key) {
+Bytes resume_key(const Bytes& key) {
     Bytes after = key;
     if (!after.empty()) {
         after.push_back(0);
@@ -72,7 +72,7 @@ Result<bool> StateScrubber::check_next(const ReadTxn& txn) {
 
 Result<bool> StateScrubber::check_linked(const ReadTxn& txn, const RootedTable& rooted) {
     LinkedCursor cursor(rooted.table, txn);
-    TRY(cursor.start(key_after(at_)));
+    TRY(cursor.start(resume_key(at_)));
     if (!cursor.entry()) {
         return false;
     }

@@ -27,13 +27,13 @@ std::vector<std::string> read_journal_names(crypto::CanonicalReader& in) {
 }
 
 bool is_valid_journal_entry(const JournalEntry& entry) {
-    using Kind = JournalEntry::Kind;
-    const bool is_rule = entry.kind == Kind::rule;
+    using EntryKind = JournalEntry::Kind;
+    const bool is_rule = entry.kind == EntryKind::rule;
     const bool has_its_key = fits_journal(entry.key) && text_of(entry.key).starts_with(text_of(entry.prefix));
     const bool is_first = entry.number == 1 && is_rule && entry.previous == crypto::Digest{};
-    return entry.kind >= Kind::put && entry.kind <= Kind::rule && (entry.number > 1 || is_first) &&
+    return entry.kind >= EntryKind::put && entry.kind <= EntryKind::rule && (entry.number > 1 || is_first) &&
            is_journal_prefix(entry.prefix) && (is_rule || has_its_key) &&
-           (entry.kind != Kind::put || entry.version != 0) && entry.rules < seal_erased &&
+           (entry.kind != EntryKind::put || entry.version != 0) && entry.rules < seal_erased &&
            entry.erased_through <= entry.number;
 }
 
