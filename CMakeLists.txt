@@ -7,12 +7,20 @@ set(CMAKE_CXX_EXTENSIONS OFF)
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
 if(PROJECT_IS_TOP_LEVEL)
     set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
+    # A large unity unit needs 1.5 to 3.5 GiB of memory, so Ninja runs at most one compiler per 2.5 GiB.
+    cmake_host_system_information(RESULT memory_mib QUERY TOTAL_PHYSICAL_MEMORY)
+    math(EXPR compilers "${memory_mib} / 2560")
+    if(compilers EQUAL 0)
+        set(compilers 1)
+    endif()
+    set_property(GLOBAL APPEND PROPERTY JOB_POOLS compilers=${compilers})
+    set(CMAKE_JOB_POOL_COMPILE compilers)
 else()
     # When LoyalKV is a subproject, build only the targets that the parent project links, ignore the parent's include
-    # directories, and compile in large unity units.
+    # directories, and compile each library as one unity unit.
     set_directory_properties(PROPERTIES EXCLUDE_FROM_ALL ON INCLUDE_DIRECTORIES "")
     set(CMAKE_UNITY_BUILD ON)
-    set(CMAKE_UNITY_BUILD_BATCH_SIZE 24)
+    set(CMAKE_UNITY_BUILD_BATCH_SIZE 0)
 endif()
 
 option(LOYAL_PROGRAMS "Build the programs, not only the client library" ${PROJECT_IS_TOP_LEVEL})
@@ -22,14 +30,22 @@ option(LOYAL_FAST_START "Link loyal statically for a faster start (OFF: use shar
 option(LOYAL_FUZZ "Build the libFuzzer targets (clang only)" OFF)
 set(LOYAL_SANITIZE "" CACHE STRING "Value for -fsanitize, such as address,undefined or thread")
 
-# ccache hashes the locale, so fixing it lets every way of starting a build share the cache.
+# ccache hashes the locale, so fixing it lets every way of starting a build share the cache. ccache needs the two kinds
+# of sloppiness for the tests' precompiled header. Huge pages make the compiler faster.
 find_program(CCACHE ccache)
 if(CCACHE)
-    set(CMAKE_CXX_COMPILER_LAUNCHER env LC_ALL=C CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} CCACHE_NOHASHDIR=1 ${CCACHE})
+    set(CMAKE_CXX_COMPILER_LAUNCHER env LC_ALL=C CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} CCACHE_NOHASHDIR=1
+        CCACHE_SLOPPINESS=pch_defines,time_macros GLIBC_TUNABLES=glibc.malloc.hugetlb=1 ${CCACHE})
 endif()
-# Keep the path of the source tree out of the binaries, so that a second checkout can reuse the first one's ccache
-# entries.
-add_compile_options(-fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=)
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+    add_compile_options(--param=ggc-min-heapsize=786432)  # in KiB; GCC collects its garbage less often
+endif()
+# Keep the paths of the source and build trees out of the binaries, so that every checkout builds identical programs and
+# can reuse another one's ccache entries. ccache passes relative paths to the compiler, so those are removed too.
+file(RELATIVE_PATH relative_source_dir ${CMAKE_BINARY_DIR} ${PROJECT_SOURCE_DIR}/)
+foreach(prefix ./ ${relative_source_dir} ${PROJECT_SOURCE_DIR}/ ${PROJECT_BINARY_DIR}/)
+    add_compile_options(-fmacro-prefix-map=${prefix}=)
+endforeach()
 find_program(LLD ld.lld)
 if(LLD)
     add_link_options(-fuse-ld=lld)  # LLD links in a third of the time
@@ -90,12 +106,19 @@ if(LOYAL_SANITIZE)
     endif()
 endif()
 
-# loyal_library(NAME SOURCES ... PUBLIC ... PRIVATE ...) defines a static library and the dependencies that it may use.
+# loyal_library(NAME [COLD] SOURCES ... PUBLIC ... PRIVATE ...) defines a static library and the dependencies that it may
+# use. COLD marks a library that serves no reads or writes; it gets less optimization and compiles a quarter faster.
+#
+# The presets compile each library as one unit. A unit spends 10 to 25 seconds on the headers and templates that it
+# shares with the others, so prefer adding a file to an existing library over adding a library.
 function(loyal_library name)
-    cmake_parse_arguments(ARG "" "" "SOURCES;PUBLIC;PRIVATE" ${ARGN})
+    cmake_parse_arguments(ARG "COLD" "" "SOURCES;PUBLIC;PRIVATE" ${ARGN})
     add_library(${name} STATIC ${ARG_SOURCES})
     target_include_directories(${name} PUBLIC ${PROJECT_SOURCE_DIR})
     target_link_libraries(${name} PUBLIC ${ARG_PUBLIC} PRIVATE ${ARG_PRIVATE} loyal_flags)
+    if(ARG_COLD AND NOT LOYAL_SANITIZE)
+        target_compile_options(${name} PRIVATE $<$<CONFIG:RelWithDebInfo>:-O1>)
+    endif()
 endfunction()
 
 # The target `loyal_generated` builds only the generated sources, for tools such as clang-tidy that read the code

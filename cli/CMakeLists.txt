@@ -1,36 +1,52 @@
 loyal_waits_more_than_it_computes()
 
-# `loyal` is the command-line client and cluster tool. The library loyal_cli holds all of it except main(), `loyal lab`,
-# `console` and `demo`, so that tests can link it. The glob picks up the source file of a new command automatically.
-file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *.cpp */*.cpp)
-set(lab_sources experiment/lab_command.cpp experiment/lab_text.cpp experiment/live_command.cpp experiment/price_command.cpp
-    experiment/sweep_command.cpp console/console_command.cpp console/console_server.cpp
-    demo/demo_command.cpp demo/disposable_run.cpp)
-list(FILTER sources EXCLUDE REGEX ^console/)
-list(REMOVE_ITEM sources main.cpp without_lab.cpp ${lab_sources})
-loyal_library(loyal_cli
-    SOURCES ${sources}
-    PUBLIC loyal_client loyal_proposals loyal_processes loyal_config loyal_control loyal_health nlohmann_json::nlohmann_json
-    PRIVATE loyal_backup_source loyal_etcd_restore loyal_faults loyal_help loyal_proof loyal_proof_collect loyal_net CLI11::CLI11 fmt::fmt tomlplusplus::tomlplusplus
-        Boost::headers protobuf::libprotobuf PkgConfig::sodium PkgConfig::lmdb PkgConfig::edit ${CSV_LIBRARY})
-set_source_files_properties(version_command.cpp experiment/sweep_command.cpp
-    PROPERTIES COMPILE_DEFINITIONS LOYAL_VERSION="${PROJECT_VERSION}")
-# This file uses a type from an anonymous namespace inside a named type, which GCC warns about in a unity build.
-set_source_files_properties(bench/engine.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+# `loyal` is the command-line client and cluster tool. Everything but main() is in libraries, so that tests can link it.
 
+# loyal_cli_core: the parser, and the commands that script/demo runs.
+file(GLOB core_sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} records/*.cpp terminal/*.cpp)
+list(APPEND core_sources command.cpp
+    cluster/cluster_command.cpp cluster/cluster_removal.cpp cluster/cluster_reset.cpp cluster/convictions.cpp
+    cluster/gateway_control.cpp cluster/init_options.cpp cluster/log_view.cpp cluster/peer_status.cpp
+    cluster/policy_settings.cpp cluster/policy_text.cpp cluster/replica_control.cpp cluster/share_status.cpp
+    cluster/status_command.cpp cluster/status_report.cpp cluster/upgrade_status.cpp
+    data/dialect_options.cpp data/export_command.cpp data/export_file.cpp data/get_command.cpp data/import_command.cpp
+    data/import_state.cpp data/item_text.cpp data/key_range.cpp data/proof_commands.cpp data/replica_responses.cpp
+    data/restore_note.cpp data/transfer_progress.cpp data/write_commands.cpp data/write_pipeline.cpp
+    experiment/fault_command.cpp experiment/fault_warning.cpp experiment/operator.cpp)
+loyal_library(loyal_cli_core
+    SOURCES ${core_sources}
+    PUBLIC loyal_client loyal_local loyal_config loyal_faults loyal_health nlohmann_json::nlohmann_json
+    PRIVATE loyal_help loyal_proof_collect loyal_net CLI11::CLI11 fmt::fmt tomlplusplus::tomlplusplus Boost::headers
+        PkgConfig::sodium ${CSV_LIBRARY})
+
+# loyal_cli_bench: the load generator of `loyal bench`, which loyal-etcd-load shares.
+file(GLOB bench_sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} bench/*.cpp)
+list(REMOVE_ITEM bench_sources bench/bench_command.cpp)
+loyal_library(loyal_cli_bench SOURCES ${bench_sources} PUBLIC loyal_cli_core PRIVATE fmt::fmt)
+
+# loyal_cli: all other commands. The glob picks up the source file of a new command automatically.
 add_subdirectory(console)
-
-# loyal_cli_lab is an object library because it and loyal_cli refer to each other's symbols.
-add_library(loyal_cli_lab OBJECT ${lab_sources})
-target_link_libraries(loyal_cli_lab PUBLIC loyal_cli loyal_console PRIVATE loyal_lab CLI11::CLI11 fmt::fmt loyal_flags)
+file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *.cpp */*.cpp)
+list(REMOVE_ITEM sources main.cpp omitted_commands.cpp ${core_sources} ${bench_sources})
+loyal_library(loyal_cli COLD
+    SOURCES ${sources}
+    PUBLIC loyal_cli_core loyal_cli_bench loyal_proposals
+    PRIVATE loyal_backup_source loyal_console_assets loyal_etcd_restore loyal_help loyal_lab loyal_proof_collect loyal_net
+        CLI11::CLI11 fmt::fmt tomlplusplus::tomlplusplus Boost::headers protobuf::libprotobuf PkgConfig::sodium
+        PkgConfig::lmdb PkgConfig::edit)
+target_compile_definitions(loyal_cli PRIVATE LOYAL_VERSION="${PROJECT_VERSION}")
+# The parser in loyal_cli_core refers back to these commands. Unlike LLD, GNU ld does not search an archive twice.
+if(NOT LLD)
+    target_sources(loyal_cli INTERFACE $<TARGET_OBJECTS:loyal_cli>)
+endif()
 
 add_executable(loyal main.cpp)
 include(fast_start.cmake)
-target_link_libraries(loyal PRIVATE loyal_cli_lab loyal_flags)
+target_link_libraries(loyal PRIVATE loyal_cli loyal_flags)
 install(TARGETS loyal RUNTIME DESTINATION bin)
 
-# The lab and the simulator take a quarter of the build time. script/demo starts with this `loyal`, which contains
-# neither, and builds the complete program afterwards.
-add_executable(loyal-without-lab EXCLUDE_FROM_ALL main.cpp without_lab.cpp)
-target_link_libraries(loyal-without-lab PRIVATE loyal_cli loyal_flags)
-set_target_properties(loyal-without-lab PROPERTIES OUTPUT_NAME loyal RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/demo)
+# script/demo starts with this `loyal`, which has only the commands of loyal_cli_core, and builds the complete program
+# afterwards. Listing the objects lets their definitions replace the weak ones of omitted_commands.cpp.
+add_executable(loyal-for-demo EXCLUDE_FROM_ALL main.cpp omitted_commands.cpp $<TARGET_OBJECTS:loyal_cli_core>)
+target_link_libraries(loyal-for-demo PRIVATE loyal_cli_core loyal_flags)
+set_target_properties(loyal-for-demo PROPERTIES OUTPUT_NAME loyal RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/demo)

@@ -2,7 +2,7 @@
 # file therefore links all libraries statically, except the C library and libcsv, which are under the LGPL. If a static
 # archive is missing or the linker is not LLD, `loyal` is linked dynamically like the other programs.
 #
-# The archives come before loyal_cli's shared libraries on the link line. LLD takes each symbol from the first library
+# The archives come before the shared libraries on the link line. LLD takes each symbol from the first library
 # that defines it, and drops the shared libraries that are then unused.
 set(archives)
 foreach(name protobuf-lite sodium lmdb xxhash zstd edit tinfo bsd md)

@@ -8,9 +8,9 @@ loyal_library(loyal_crypto
         passphrase.cpp encrypted_seed.cpp client_key.cpp secret_stream.cpp ${pkcs11_sources}
     PUBLIC loyal_base
     PRIVATE PkgConfig::sodium PkgConfig::xxhash)
-# p11-kit is loaded at run time (p11_kit.h), so the build needs only its headers. They define macros with common names.
+# p11-kit is loaded at run time (p11_kit.h), so the build needs only its headers. They define macros with common names,
+# so the files that include them come last in the unity unit.
 target_include_directories(loyal_crypto SYSTEM PRIVATE ${p11_kit_INCLUDE_DIRS})
-set_source_files_properties(${pkcs11_sources} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
 if(LOYAL_PROGRAMS)
     # loyal_openssl_cipher: faster encryption of large frames, for the programs that link OpenSSL anyway.

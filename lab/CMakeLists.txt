@@ -11,7 +11,7 @@ add_custom_command(
     COMMENT "Embedding scenarios")
 loyal_generated(lab_scenarios ${CMAKE_CURRENT_BINARY_DIR}/shipped_scenarios.cpp)
 
-loyal_library(loyal_lab_plan
+loyal_library(loyal_lab_plan COLD
     SOURCES
         plan/cues.cpp plan/edit.cpp plan/exercise_table.cpp plan/expect_table.cpp
         plan/lesson_table.cpp plan/library.cpp plan/scenario.cpp plan/scenario_file.cpp
@@ -20,18 +20,16 @@ loyal_library(loyal_lab_plan
     PUBLIC loyal_config loyal_faults loyal_consensus
     PRIVATE Boost::headers tomlplusplus::tomlplusplus fmt::fmt)
 
-loyal_library(loyal_lab
+loyal_library(loyal_lab COLD
     SOURCES
         judge/checks.cpp judge/judge.cpp judge/verdict_json.cpp
         run/answers.cpp run/cluster_service.cpp run/geography_links.cpp run/injector.cpp run/lab_cluster.cpp run/load.cpp run/lock_service.cpp
         run/matrix.cpp run/naive_store.cpp run/observer.cpp run/runner.cpp run/sim_plan.cpp run/sim_runner.cpp
         run/experiment.cpp run/janitor.cpp run/people.cpp run/step_facts.cpp
         live/live.cpp live/real_cluster.cpp live/site.cpp live/web_server.cpp sweep/grid.cpp sweep/plot.cpp sweep/sweep.cpp sweep/tables.cpp
-    PUBLIC loyal_client loyal_processes loyal_lab_report loyal_config loyal_faults loyal_consensus nlohmann_json::nlohmann_json
-    PRIVATE loyal_control loyal_health loyal_sim Boost::headers fmt::fmt)
-# Compile these files separately: the embedded scenarios and the Beast web server are both slow to compile, and they
-# change independently of the other sources.
-set_source_files_properties(${CMAKE_CURRENT_BINARY_DIR}/shipped_scenarios.cpp live/web_server.cpp
-    PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+    PUBLIC loyal_client loyal_local loyal_lab_report loyal_config loyal_faults loyal_consensus nlohmann_json::nlohmann_json
+    PRIVATE loyal_health loyal_sim Boost::headers fmt::fmt)
+# Compile the embedded scenarios separately, so that a change to a scenario rebuilds quickly.
+set_source_files_properties(${CMAKE_CURRENT_BINARY_DIR}/shipped_scenarios.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/lab/scenarios DESTINATION share/loyalkv FILES_MATCHING PATTERN "*.toml")
 add_subdirectory(report)

@@ -29,9 +29,9 @@ loyal_library(loyal_replica
         ./faults/bit_rot.cpp ./faults/faulty_clock.cpp ./faults/faulty_links.cpp ./faults/faulty_store.cpp ./faults/lasting_fault.cpp
         ./faults/link_faults.cpp ./faults/message_trace.cpp ./faults/process_faults.cpp
         activity/action_recorder.cpp activity/message_changes.cpp activity/observation_log.cpp
-    PUBLIC loyal_daemon loyal_node loyal_control loyal_config loyal_local loyal_tls loyal_net loyal_crypto Boost::headers Threads::Threads
+    PUBLIC loyal_daemon loyal_node loyal_faults loyal_config loyal_local loyal_tls loyal_net loyal_crypto Boost::headers Threads::Threads
     PRIVATE OpenSSL::SSL spdlog::spdlog nlohmann_json::nlohmann_json PkgConfig::prometheus)
-set_source_files_properties(upgrade.cpp PROPERTIES COMPILE_DEFINITIONS LOYAL_VERSION="${PROJECT_VERSION}")
+target_compile_definitions(loyal_replica PRIVATE LOYAL_VERSION="${PROJECT_VERSION}")
 
 add_executable(loyald allocator.cpp main.cpp)
 target_link_libraries(loyald PRIVATE loyal_replica loyal_openssl_cipher loyal_help CLI11::CLI11 spdlog::spdlog loyal_flags)

@@ -11,6 +11,17 @@ function(loyal_test_code target)
     endif()
 endfunction()
 
+# The test programs share one precompiled header. It lists only system headers, so no change to LoyalKV invalidates it.
+# Clang builds do without it: their flags differ from target to target, and clang-tidy needs each file's own includes.
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND NOT LOYAL_SANITIZE)
+    file(CONFIGURE OUTPUT empty.cpp CONTENT "")
+    add_library(test_headers OBJECT ${CMAKE_CURRENT_BINARY_DIR}/empty.cpp)
+    target_link_libraries(test_headers PRIVATE GTest::gmock rapidcheck loyal_flags)
+    target_precompile_headers(test_headers PRIVATE <chrono> <deque> <filesystem> <fstream> <future> <random> <span>
+        <thread> <variant> <gmock/gmock.h> <gtest/gtest.h> <nlohmann/json.hpp> <rapidcheck.h> <tl/expected.hpp>)
+    loyal_test_code(test_headers)
+endif()
+
 # Registers a GoogleTest program of a sanitizer build as the CTest tests NAME.0 to NAME.3.
 function(loyal_test_shards name program labels environment)
     foreach(shard RANGE 3)
@@ -34,6 +45,10 @@ function(loyal_test name)
     add_executable(${name} ${ARG_SOURCES})
     target_link_libraries(${name} PRIVATE ${ARG_LINK} GTest::gtest_main GTest::gmock loyal_flags)
     loyal_test_code(${name})
+    if(TARGET test_headers)
+        target_link_libraries(${name} PRIVATE rapidcheck)
+        target_precompile_headers(${name} REUSE_FROM test_headers)
+    endif()
     if(LOYAL_SANITIZE AND "memory" IN_LIST ARG_LABELS)
         # With sanitizers, unoptimized test code compiles in less than half the time.
         target_compile_options(${name} PRIVATE -O0)

@@ -26,19 +26,6 @@ constexpr std::uint64_t pause_ns = 10'000'000;  // interval at which idle caller
 constexpr std::uint64_t second_ns = 1'000'000'000;
 constexpr std::size_t loading_callers_min = 256;  // with fewer callers, preloading the keys would take minutes
 
-struct Caller {
-    client::Client* client = nullptr;
-    // Client number in the history. It changes after an unknown outcome, because that operation remains open.
-    std::uint64_t number = 0;
-    std::uint64_t count = 0;  // number of values generated so far
-    BenchOp op = BenchOp::put;
-    std::uint64_t key = 0;
-    std::string value;
-    std::string expect;
-    std::uint64_t intended_ns = 0;
-    std::uint64_t call_ns = 0;
-};
-
 // The result of one read or write.
 struct Ending {
     HistoryStatus status = HistoryStatus::ok;
@@ -87,6 +74,19 @@ const char* name_of(BenchOp op) {
 // non-constant members are guarded by `mutex`. A Caller belongs to the thread that took it from `idle` until its
 // operation completes.
 struct BenchEngine::State : std::enable_shared_from_this<BenchEngine::State> {
+    struct Caller {
+        client::Client* client = nullptr;
+        // Client number in the history. It changes after an unknown outcome, because that operation remains open.
+        std::uint64_t number = 0;
+        std::uint64_t count = 0;  // number of values generated so far
+        BenchOp op = BenchOp::put;
+        std::uint64_t key = 0;
+        std::string value;
+        std::string expect;
+        std::uint64_t intended_ns = 0;
+        std::uint64_t call_ns = 0;
+    };
+
     State(BenchPlan p, std::vector<client::Client*> clients, HistoryFile* h)
         : plan(std::move(p)), history(h), chooser(plan.shape.keys, plan.zipf), random(plan.seed) {
         callers.resize(std::max(plan.callers, loading_callers_min));

@@ -1,5 +1,4 @@
-# loyal_console is all of `loyal console` except its options. It uses the lab's web server, and its page is built like
-# the player's.
+# loyal_console_assets: the page of `loyal console`, which is built like the player's, and the manual that it shows.
 set(player ${PROJECT_SOURCE_DIR}/lab/player)
 set(bundle ${CMAKE_CURRENT_BINARY_DIR}/bundle)
 file(GLOB page_sources CONFIGURE_DEPENDS ${player}/console/*.ts ${player}/console/*.css ${player}/view/*.ts
@@ -24,12 +23,5 @@ add_custom_command(
     VERBATIM)
 loyal_generated(console_assets ${CMAKE_CURRENT_BINARY_DIR}/assets.cpp)
 
-loyal_library(loyal_console
-    SOURCES
-        activity.cpp alerts.cpp command_lines.cpp console.cpp evidence_view.cpp key_browser.cpp key_watches.cpp
-        members_view.cpp monitor.cpp overview.cpp proposals_view.cpp untrusted.cpp ${CMAKE_CURRENT_BINARY_DIR}/assets.cpp
-    PUBLIC loyal_cli
-    PRIVATE loyal_lab_report loyal_proof_collect fmt::fmt)
-# Compile the embedded assets separately, so that a change to the page or the manual rebuilds quickly.
-set_source_files_properties(${CMAKE_CURRENT_BINARY_DIR}/assets.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON
-    COMPILE_OPTIONS -Wno-overlength-strings)
+loyal_library(loyal_console_assets SOURCES ${CMAKE_CURRENT_BINARY_DIR}/assets.cpp)
+set_source_files_properties(${CMAKE_CURRENT_BINARY_DIR}/assets.cpp PROPERTIES COMPILE_OPTIONS -Wno-overlength-strings)

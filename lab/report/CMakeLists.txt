@@ -19,7 +19,7 @@ add_custom_command(
     COMMENT "Embedding the report's page")
 loyal_generated(lab_report_assets ${CMAKE_CURRENT_BINARY_DIR}/assets.cpp)
 
-loyal_library(loyal_lab_report
+loyal_library(loyal_lab_report COLD
     SOURCES
         deposition.cpp fault_strips.cpp history_model.cpp page.cpp play.cpp report.cpp sections.cpp story.cpp text.cpp
         timeline_model.cpp ../judge/evidence_words.cpp ../judge/moments.cpp ../judge/price.cpp ../judge/record_json.cpp

@@ -13,9 +13,9 @@ endif()
 
 # The load generator that script/bench uses for etcd. It has the same workload and report as `loyal bench`.
 add_executable(loyal-etcd-load etcd/main.cpp etcd/load.cpp etcd/grpc_connection.cpp etcd/guarded_updates.cpp
-    ${PROJECT_SOURCE_DIR}/cli/without_lab.cpp)
+    ${PROJECT_SOURCE_DIR}/cli/omitted_commands.cpp)
 # Link the full Protobuf library first, as loyal-gateway does.
-target_link_libraries(loyal-etcd-load PRIVATE protobuf::libprotobuf loyal_etcd_proto loyal_cli CLI11::CLI11 fmt::fmt
+target_link_libraries(loyal-etcd-load PRIVATE protobuf::libprotobuf loyal_etcd_proto loyal_cli_bench CLI11::CLI11 fmt::fmt
     loyal_flags)
 
 # The load generator with etcd's official client. It is built only on request, because it needs Go.
