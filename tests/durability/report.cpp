@@ -43,10 +43,7 @@ void Report::skip(std::string_view why) {
 }
 
 int Report::finish() const {
-    if (skipped_ > 0) {
-        say(fmt::format("{} skipped, reasons above\n", skipped_));
-    }
-    say(fmt::format("{} passed, {} failed\n", passed_, failed_));
+    say(fmt::format("{} passed, {} failed, {} skipped\n", passed_, failed_, skipped_));
     return failed_ == 0 ? 0 : 1;
 }
 

@@ -20,7 +20,7 @@ class Report {
     void skip(std::string_view why);
 
     [[nodiscard]] std::uint64_t failed() const { return failed_; }
-    // The last line is "N passed, M failed". The exit code.
+    // Prints the last line, "N passed, M failed, K skipped", and returns the exit code.
     int finish() const;
 
  private:

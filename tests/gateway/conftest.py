@@ -53,10 +53,3 @@ def etcd(tmp_path, at_end):
     from versus.etcd_cluster import etcd_cluster
     from versus.systems import Place
     return Endpoint(f"http://127.0.0.1:{at_end.enter_context(etcd_cluster(Place(ROOT, tmp_path))).leader_port()}")
-
-
-def pytest_unconfigure(config):
-    """The last line, as script/test reads it."""
-    stats = config.pluginmanager.get_plugin("terminalreporter").stats
-    passed, failed, errors = (len(stats.get(kind, [])) for kind in ("passed", "failed", "error"))
-    print(f"{passed} passed, {failed + errors} failed")

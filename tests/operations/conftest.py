@@ -2,7 +2,6 @@ import contextlib
 import shutil
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
 
 import pytest
 from rig import Cluster
@@ -21,10 +20,3 @@ def at_end(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[contextli
 @pytest.fixture
 def cluster(tmp_path: Path, at_end: contextlib.ExitStack) -> Cluster:
     return Cluster(tmp_path / "cluster", at_end)
-
-
-def pytest_unconfigure(config: Any) -> None:
-    """The last line, as script/test reads it."""
-    stats = config.pluginmanager.get_plugin("terminalreporter").stats
-    passed, failed, errors = (len(stats.get(kind, [])) for kind in ("passed", "failed", "error"))
-    print(f"{passed} passed, {failed + errors} failed")

@@ -1,7 +1,15 @@
 # Sourced by the tests of this folder.
 # shellcheck shell=bash
 
-passed=0 failed=0
+passed=0 failed=0 skipped=0
+
+# long_test WHAT: succeeds with LOYAL_LONG=1, and otherwise counts WHAT as skipped.
+long_test() {
+    [[ "${LOYAL_LONG:-}" != 1 ]] || return 0
+    skipped=$((skipped + 1))
+    printf '  skipped %s (runs with LOYAL_LONG=1)\n' "$1"
+    return 1
+}
 
 # says WHAT PATTERN COMMAND...: it succeeds, and what it prints matches.
 says() {
@@ -28,6 +36,6 @@ install_both() {
 }
 
 summary() {
-    printf '%d passed, %d failed\n' "$passed" "$failed"
+    printf '%d passed, %d failed, %d skipped\n' "$passed" "$failed" "$skipped"
     ((failed == 0))
 }

@@ -197,9 +197,3 @@ def page(browser):
     errors = browser.errors()
     browser.driver.get("about:blank")
     assert errors == []
-
-
-def pytest_unconfigure(config):
-    """The line that script/test counts."""
-    stats = config.pluginmanager.get_plugin("terminalreporter").stats
-    print(f"{len(stats.get('passed', []))} passed, {len(stats.get('failed', [])) + len(stats.get('error', []))} failed")

@@ -54,9 +54,3 @@ def cpp(verify: Verifier, loyal: Path) -> Verifier:
 @pytest.fixture
 def typescript(verify: Verifier, dist: Path) -> Verifier:
     return lambda proof, **expected: verify(["node", dist / "command.js"], proof, **expected)
-
-
-def pytest_unconfigure(config: pytest.Config) -> None:
-    """The line that script/test counts."""
-    stats = getattr(config.pluginmanager.get_plugin("terminalreporter"), "stats", {})
-    print(f"{len(stats.get('passed', []))} passed, {len(stats.get('failed', [])) + len(stats.get('error', []))} failed")
