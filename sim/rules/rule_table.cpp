@@ -32,7 +32,8 @@ void add_safety_rules(std::vector<RuleEntry>& table) {
         add(name, RuleSearch{"bad-primary"});
     }
     // This needs an idle cluster, a long lease, an outage and a lying primary together.
-    add("H7", DirectedTest{"GapMarks.a_primary_cannot_count_an_outage_as_lease_time_if_backups_observed_the_outage"});
+    add("H7",
+        DirectedTest{"GapMarks.a_primary_cannot_count_an_outage_against_lease_ttls_if_backups_observed_the_outage"});
     add("V1", RuleSearch{"rounds"});
     add("N9", RuleSearch{"ordinary", Faults::byzantine});
 
@@ -56,7 +57,8 @@ void add_safety_rules(std::vector<RuleEntry>& table) {
     add("G5", RuleSearch{"ordinary", Faults::members});
     add("G2", DirectedTest{"Schedule4.a_new_view_based_on_a_certificate_from_the_previous_epoch_is_rejected"});
     add("G8-echo", DirectedTest{"Schedule6.a_replica_restored_from_two_epochs_ago_never_votes_twice"});
-    add("G8-end", DirectedTest{"Schedule21.a_replica_that_recovers_in_the_previous_epoch_stays_amnesiac_in_the_next"});
+    add("G8-end", DirectedTest{"Schedule21.a_replica_that_lost_its_disk_cannot_regain_its_right_to_vote_by_recovering_"
+                               "in_an_outdated_epoch"});
     add("G8-folder", DirectedTest{"Schedule5.a_new_member_that_loses_its_disk_and_rejoins_never_votes_twice"});
     add("G12", DirectedTest{"Schedule9.a_client_rejects_a_stale_read_from_a_quorum_in_the_old_epoch"});
 }

@@ -76,7 +76,7 @@ def sample(name):
     return figures
 
 
-def test_a_workload_has_its_caller_and_client_counts_in_its_label_and_options():
+def test_a_benchmark_workload_puts_its_concurrency_and_client_count_in_its_label_and_command_line():
     load = Load(callers=64, clients=16)
     options = dict(zip(load.options()[::2], load.options()[1::2]))
     assert (options["--clients"], options["--identities"]) == ("64", "16")
@@ -85,13 +85,13 @@ def test_a_workload_has_its_caller_and_client_counts_in_its_label_and_options():
 
 
 @pytest.mark.parametrize("callers, clients", [(1, 2), (2_000, 1_001), (1, 0)])
-def test_a_load_that_the_systems_would_run_differently_is_rejected(callers, clients):
+def test_a_benchmark_workload_with_an_unsupported_number_of_clients_is_rejected(callers, clients):
     with pytest.raises(ValueError):
         Load(callers, clients)
 
 
 @pytest.mark.parametrize("points", [NATIVE, GATEWAY])
-def test_both_systems_get_the_same_loads_and_each_load_has_its_own_row(points, monkeypatch):
+def test_the_benchmark_gives_etcd_and_loyalkv_the_same_workloads_and_reports_one_row_per_workload(points, monkeypatch):
     monkeypatch.setattr("os.sync", lambda: None)
 
     class Recorder:
@@ -109,12 +109,12 @@ def test_both_systems_get_the_same_loads_and_each_load_has_its_own_row(points, m
     assert [rate.point for _, rate in published.rates(figures)] == [point.load.who() for point in points]
 
 
-def test_the_load_generator_counts_toward_the_total_but_is_not_the_busiest_server():
+def test_load_generator_cpu_time_is_included_in_the_benchmark_total_but_not_in_the_busiest_server_figure():
     result = measured_of(REPORT, [0.1, 0.4, 0.2], generator_cpu_s=0.5)
     assert (result.busiest_cpu_us, result.total_cpu_us) == pytest.approx((400, 1_200))
 
 
-def test_only_the_cpu_time_during_the_run_counts(monkeypatch):
+def test_benchmark_cpu_time_excludes_cpu_time_used_before_the_run(monkeypatch):
     clocks = {1: iter([100.0, 100.1]), 2: iter([5.0, 5.3])}
     monkeypatch.setattr("versus.load.cpu_seconds", lambda pids: next(clocks[pids[0]]))
     monkeypatch.setattr("versus.load.children_cpu_seconds", iter([7.0, 7.2]).__next__)
@@ -123,7 +123,7 @@ def test_only_the_cpu_time_during_the_run_counts(monkeypatch):
     assert (result.busiest_cpu_us, result.total_cpu_us) == pytest.approx((300, 600))
 
 
-def test_the_cpu_time_of_the_warm_up_does_not_count(monkeypatch):
+def test_benchmark_cpu_time_excludes_the_warm_up(monkeypatch):
     # The server uses one core from second 0 to second 100, of which the generator reports two as measured.
     clock = SimpleNamespace(now=0, monotonic=lambda: clock.now)
 
@@ -142,7 +142,7 @@ def test_the_cpu_time_of_the_warm_up_does_not_count(monkeypatch):
 @pytest.mark.parametrize(
     "rates, share", [((50, 95, 100, 10), 1), ((50, 100, 70, 60), 0.7), ((20, 80, 100, 40), 0.4), ((1, 2, 3, 4), None)]
 )
-def test_overload_is_measured_one_step_beyond_saturation(rates, share):
+def test_the_benchmark_measures_overload_throughput_at_the_first_request_rate_above_saturation(rates, share):
     assert independent.overload_share(dict(zip(independent.LADDER, rates))) == share
 
 
@@ -151,7 +151,7 @@ def test_every_published_throughput_is_measured_for_ten_seconds():
 
 
 @pytest.mark.parametrize("row", ["read-cold", "list-cold", "read-4k-cold", "read-16k-cold"])
-def test_a_cold_pass_reads_only_keys_that_its_gateway_has_not_seen(row, monkeypatch):
+def test_the_cold_cache_benchmark_reads_only_keys_that_the_gateway_has_not_read_since_its_restart(row, monkeypatch):
     load = gateway_points(1)[row].load
     gateways = []  # for each process, the prefixes of its runs
 
@@ -186,7 +186,7 @@ def test_the_cached_read_benchmark_warms_the_cache_or_notes_that_it_could_not(mo
     assert len(figures.notes) == notes
 
 
-def test_the_cold_figures_come_first_and_the_cached_ones_last():
+def test_the_gateway_benchmark_table_lists_cold_cache_results_first_and_warm_cache_results_last():
     kinds = [line.split()[1] for line in BLOCKS["gateway"](sample("gateway")).splitlines()[2:]]
     assert kinds[:4] == ["Cold"] * 4 and kinds[-4:] == ["Cached"] * 4
 
@@ -196,7 +196,7 @@ def test_combined_benchmark_passes_are_weighted_by_duration_and_operation_count(
     assert (result.per_second, result.total_cpu_us, result.errors) == (225, 220, 3)
 
 
-def test_the_longest_pause_excludes_the_queueing_delay_of_a_backlog():
+def test_the_longest_pause_in_a_benchmark_is_the_gap_between_responses_and_excludes_queueing_delay():
     # Writes are due every 50 ms, but take 200 ms, so the last of them ends 15 s after it was due.
     probes = [Answered((1_000 + 200 * i) * MS, (1_200 + 200 * i) * MS) for i in range(100)]
     assert size.longest_pause_s(probes, probes[-1].ended_ns) == 0.2
@@ -218,14 +218,14 @@ def test_the_key_count_benchmark_runs_first_and_starts_with_the_smaller_state(tm
     assert command_line.parts_to_run(command_line.arguments(["state", "values", "keys"]))[0] == "keys"
 
 
-def test_a_comparison_shows_medians_and_the_ratios_of_each_round():
+def test_the_etcd_comparison_table_shows_medians_and_the_range_of_throughput_ratios_across_rounds():
     figures = compared([Point("writes", Load(64, 16))], loyal=(100, 400, 900), etcd=(200, 100, 300))
     assert published.comparison(figures).splitlines()[2] == (
         "| Writes, 64 callers in 16 clients | 400 / 200 | 3.00 (0.50 to 4.00) | 2.00 / 2.00 | 30.0 / 30.0 | 120 / 120 |"
     )
 
 
-def test_the_readme_has_one_unbroken_table_of_the_published_rows():
+def test_the_readme_performance_section_lists_all_published_benchmark_rows_in_a_single_table():
     section = (TREE / README).read_text().split("## Performance\n")[1].split("\n## ")[0]
     (lines,) = [paragraph.splitlines() for paragraph in section.split("\n\n") if "|" in paragraph]
     assert all(line.count("|") == 5 for line in lines)
@@ -242,7 +242,7 @@ def test_readme_rows_have_units_and_only_throughputs_have_a_ratio(name, cells):
 
 
 @pytest.mark.parametrize("result, note", [(measured(5, errors=3), "3 operations"), (measured(0), "no operation")])
-def test_failures_are_published_with_the_figures(result, note):
+def test_a_published_benchmark_table_reports_failures_next_to_the_results(result, note):
     figures = Figures()
     add_measured(figures, Point("writes", Load()), LOYAL, result)
     text = published.block(Report("", "", ""), PartReport("clients", "", Effort(1, 1), 1, figures))
@@ -250,7 +250,7 @@ def test_failures_are_published_with_the_figures(result, note):
 
 
 @pytest.mark.parametrize("name, goals", [("clients", 8), ("independent", 5), ("gateway", 17), ("state", 1)])
-def test_each_goal_matches_a_measured_figure(name, goals):
+def test_each_performance_goal_has_a_matching_measurement_in_the_benchmark_results(name, goals):
     assert len(rows([PartReport(name, "", Effort(1, 1), 1, sample(name))])) == goals
 
 
@@ -263,7 +263,7 @@ def test_the_watch_benchmark_goals_compare_cpu_time_with_etcd():
 
 
 @pytest.mark.parametrize("slow, kept_lease, is_met", [(1, True, True), (2, True, False), (2, False, False)])
-def test_the_worst_gateway_flood_sets_the_result_and_lease_loss_fails_it(monkeypatch, slow, kept_lease, is_met):
+def test_the_flood_benchmark_reports_the_worst_case_and_fails_if_a_lease_is_lost(monkeypatch, slow, kept_lease, is_met):
     def measure(name, *_):
         return Outcome(1, kept_lease, [900] * slow + [9] * (100 - slow) if name == "json.lists" else [5], 1)
 
@@ -313,7 +313,7 @@ def test_publishing_a_benchmark_changes_only_its_own_section_and_readme_rows(nam
     assert other_text(tree, [name]) == other_text(TREE, [name])
 
 
-def test_measuring_the_gateway_on_another_machine_updates_both_pages_and_relabels_no_other_part(tree, monkeypatch):
+def test_publishing_gateway_benchmarks_from_another_machine_leaves_other_results_unchanged(tree, monkeypatch):
     figures = sample("gateway")
     for rate, row in enumerate(("read-4k-cold", "list-cold", "write-1-in-1", "write-64-in-64"), 2):
         figures.all.update(compared([gateway_points(1)[row]], loyal=(100 * rate,)).all)
@@ -336,14 +336,14 @@ def test_measuring_the_gateway_on_another_machine_updates_both_pages_and_relabel
     assert other_text(tree, ["gateway", "gateway-floods"]) == other_text(TREE, ["gateway", "gateway-floods"])
 
 
-def test_a_missing_readme_row_fails_before_a_page_is_changed(tree):
+def test_publishing_benchmark_results_fails_without_editing_the_docs_if_the_readme_lacks_their_table_row(tree):
     (tree / README).write_text("no table\n")
     with pytest.raises(ValueError, match="Three continents"):
         published.publish(Report("", "", ""), PartReport("wan", "", Effort(1, 1), 1, sample("wan")), tree, tree)
     assert (tree / PERFORMANCE).read_text() == (TREE / PERFORMANCE).read_text()
 
 
-def test_a_failed_part_keeps_the_results_of_the_other_parts(tmp_path, monkeypatch):
+def test_a_failing_benchmark_does_not_discard_the_results_of_the_other_benchmarks(tmp_path, monkeypatch):
     monkeypatch.setitem(PARTS, "clients", replace(PARTS["clients"], run=lambda *_: 1 / 0))
     monkeypatch.setitem(PARTS, "gateway", replace(PARTS["gateway"], run=lambda *_: sample("gateway")))
     chosen = command_line.arguments(["published", "--out", str(tmp_path)])
@@ -355,13 +355,13 @@ def test_a_failed_part_keeps_the_results_of_the_other_parts(tmp_path, monkeypatc
 @pytest.mark.parametrize(
     "words", ["published --state-format 2", "published --no-etcd", "published --only 1m", "clients --write-docs"]
 )
-def test_published_figures_have_the_default_settings_and_cases(words):
+def test_the_benchmark_script_refuses_to_publish_results_with_custom_settings_or_a_subset_of_cases(words):
     with pytest.raises(SystemExit):
         command_line.arguments(words.split())
 
 
 @pytest.mark.parametrize("mib, failed", [(512, []), (513, ["upkeep"])])
-def test_an_exceeded_limit_fails_the_part_and_keeps_its_figures(tmp_path, monkeypatch, mib, failed):
+def test_a_benchmark_over_its_memory_limit_fails_but_still_saves_its_results(tmp_path, monkeypatch, mib, failed):
     figures = Figures()
     upkeep.add_limited(figures, "memory", "backup", "MiB", mib, upkeep.MEMORY_MAX_MIB)
     monkeypatch.setitem(PARTS, "upkeep", replace(PARTS["upkeep"], run=lambda *_: figures))

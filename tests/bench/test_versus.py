@@ -29,19 +29,19 @@ def test_the_history_parser_returns_only_successful_operations(tmp_path):
     assert answered(tmp_path / "history") == [Answered(1, 2)]
 
 
-def test_the_longest_pause_includes_one_that_lasts_until_the_run_ends():
+def test_the_longest_pause_in_a_benchmark_includes_the_gap_between_the_last_response_and_the_end_of_the_run():
     operations = [Answered(0, seconds * SECOND) for seconds in (1, 2, 5)]
     assert longest_silence_s(operations, 0) == 3
     assert longest_silence_s(operations, 0, 12 * SECOND) == 7
 
 
 @pytest.mark.parametrize("begin_ms", [0, 100, 299])
-def test_throughput_does_not_depend_on_where_a_burst_falls(begin_ms):
+def test_measured_throughput_of_bursty_responses_is_the_same_wherever_the_measurement_interval_starts(begin_ms):
     bursts = [Answered(ms * 10**6, (ms + 300) * 10**6) for ms in range(0, 3000, 300)] * 60
     assert per_second(bursts, begin_ms * 10**6, begin_ms * 10**6 + SECOND) == pytest.approx(200)
 
 
-def test_the_worst_window_is_found_at_any_offset():
+def test_the_benchmark_finds_the_time_window_with_the_lowest_throughput_wherever_it_starts():
     stalled = [(second, 100 * (second - min(4, max(0, second - 3)))) for second in range(21)]  # from 3 s to 7 s
     assert worst_window(stalled) == 20
     assert worst_window([(0, 50), (2, 250)]) == 100
@@ -73,7 +73,7 @@ def test_changing_an_unknown_setting_fails():
         (ETCD, False, {LOYAL: FAILED}, False),
     ],
 )
-def test_a_result_row_reports_whether_its_measurements_meet_its_goal(goal, more_is_better, cells, met):
+def test_a_benchmark_result_row_reports_whether_its_performance_goal_is_met(goal, more_is_better, cells, met):
     assert Row("key", "what", "s", goal, more_is_better).is_met(cells) is met
 
 
@@ -102,13 +102,13 @@ def test_light_wan_benchmarks_run_concurrently_and_a_failed_case_keeps_other_res
     ]
 
 
-def test_every_case_runs_once_and_the_longest_starts_first():
+def test_the_wan_benchmark_schedules_every_case_once_and_starts_with_the_longest():
     (light, _), (heavy, at_once) = wan.batches(list(CASES))
     assert sorted(light + heavy) == sorted(CASES)
     assert light[0] == "far" and at_once == 1
 
 
-def test_the_row_filter_selects_replica_roles_and_byzantine_behaviors():
+def test_the_benchmark_filter_selects_cases_by_replica_role_or_byzantine_behavior():
     known = ["silent", "flood"]
     assert selection(Effort(1, 1, only=("flood",)), known) == (["primary", "backup"], ["flood"])
     assert selection(Effort(1, 1, only=("backup",)), known) == (["backup"], known)
@@ -116,7 +116,7 @@ def test_the_row_filter_selects_replica_roles_and_byzantine_behaviors():
         selection(Effort(1, 1, only=("unknown",)), known)
 
 
-def test_the_row_filter_selects_the_floods_that_match_every_given_category():
+def test_the_benchmark_filter_selects_only_the_flood_cases_that_match_all_given_categories():
     def chosen(*only):
         kinds = {"vote.small": "replica", "vote.large": "replica", "read.small": "client"}
         return [" ".join(each) for each in floods.selection(Effort(1, 1, only=only), kinds)]
@@ -128,12 +128,12 @@ def test_the_row_filter_selects_the_floods_that_match_every_given_category():
         chosen("unknown")
 
 
-def test_the_row_filter_accepts_commas_spaces_and_a_trailing_benchmark_name():
+def test_the_benchmark_filter_option_accepts_comma_or_space_separated_cases_followed_by_a_benchmark_name():
     chosen = command_line.arguments(["--only", "far,put", "large", "wan"])
     assert (chosen.part, chosen.only) == (["wan"], ["far", "put", "large"])
 
 
-def test_the_row_filter_passes_each_benchmark_only_its_own_row_names():
+def test_the_benchmark_filter_passes_each_benchmark_only_the_case_names_that_it_defines():
     chosen = command_line.arguments("clients gateway --only write-4k mixed write-1-in-1".split())
     assert command_line.effort_of("clients", chosen).only == ("write-4k", "write-1-in-1")
     assert command_line.effort_of("gateway", chosen).only == ("mixed", "write-1-in-1")
@@ -141,7 +141,7 @@ def test_the_row_filter_passes_each_benchmark_only_its_own_row_names():
         command_line.parts_to_run(command_line.arguments("clients --only mixed".split()))
 
 
-def test_one_row_compares_the_gateways_of_two_builds(monkeypatch):
+def test_the_gateway_benchmark_can_compare_two_builds_on_a_single_selected_workload(monkeypatch):
     chosen = command_line.arguments("gateway --against old --only update-4k".split())
     assert command_line.tools_of(command_line.parts_to_run(chosen), chosen) == ["loyal-etcd-load"]
     monkeypatch.setattr(gateway, "gateway_cluster", lambda place: place.programs.name)
@@ -152,7 +152,7 @@ def test_one_row_compares_the_gateways_of_two_builds(monkeypatch):
     assert [point.load.mix for point in points] == ["cas"]
 
 
-def test_a_part_that_cannot_run_is_skipped_unless_it_is_named(monkeypatch, capsys):
+def test_a_benchmark_with_a_missing_prerequisite_is_skipped_by_default_but_fails_if_requested(monkeypatch, capsys):
     monkeypatch.setitem(PARTS, "wan", replace(PARTS["wan"], missing=lambda: "root"))
     assert command_line.parts_to_run(command_line.arguments([])) == [name for name in PARTS if name != "wan"]
     assert "skipping the part wan, which needs root" in capsys.readouterr().err
@@ -160,7 +160,7 @@ def test_a_part_that_cannot_run_is_skipped_unless_it_is_named(monkeypatch, capsy
         command_line.parts_to_run(command_line.arguments(["wan"]))
 
 
-def test_another_build_is_not_reported_as_etcd():
+def test_a_benchmark_against_another_loyalkv_build_is_not_reported_as_a_comparison_with_etcd():
     place = Place(Path("new"), Path("scratch"), against=Path("old"), with_etcd=False)
     assert {name: each.programs.name for name, each in place.systems().items()} == {LOYAL: "new", OTHER_BUILD: "old"}
     for other, headlines in ((OTHER_BUILD, 0), (ETCD, 1)):

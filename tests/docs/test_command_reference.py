@@ -29,12 +29,12 @@ def rows(text: str, section: str) -> list[tuple[str, str]]:
 
 
 @pytest.mark.parametrize("program", NAMES)
-def test_the_page_equals_the_generated_one(program):
+def test_the_committed_command_reference_matches_the_output_of_its_generator(program):
     assert committed_page(program) == GENERATOR["page"](PROGRAMS, program), \
         f"docs/reference/{program}.md is out of date; run script/reference"
 
 
-def test_every_command_and_option_is_on_a_page():
+def test_the_command_reference_documents_every_command_and_option():
     documented = set()
     for program in NAMES:
         for command, text in documented_commands(program).items():

@@ -68,7 +68,7 @@ def test_cluster_toml_documents_exactly_the_accepted_keys(cluster):
     assert {table: set(rows) for table, rows in documented(CLUSTER_PAGE).items()} == keys
 
 
-def test_the_local_file_documents_exactly_the_accepted_keys(cluster):
+def test_the_per_host_config_reference_documents_exactly_the_keys_that_the_parser_accepts(cluster):
     keys = accepted("", lambda text: check_local_file(cluster, text, 2))
     assert {table: set(rows) for table, rows in documented(LOCAL_PAGE).items()} == keys
 
@@ -84,7 +84,7 @@ def test_the_example_cluster_toml_loads(tmp_path):
     run(f"loyal cluster check {tmp_path}")
 
 
-def test_the_example_local_file_loads_and_sets_every_key(cluster):
+def test_the_documented_example_of_a_per_host_config_file_loads_and_sets_every_key(cluster):
     settings = tomllib.loads(example(LOCAL_PAGE))
     assert {table: set(keys) for table, keys in settings.items()} == \
         {table: set(rows) for table, rows in documented(LOCAL_PAGE).items()}

@@ -175,5 +175,5 @@ def test_the_tutorial_runner_fails_on_a_page_with_an_incorrect_example(tmp_path,
         run_page(f"```\n{block}\n```\n", tmp_path)
 
 
-def test_a_process_that_a_page_leaves_running_is_reported(tmp_path):
+def test_the_tutorial_runner_reports_a_background_process_left_running_by_the_documented_commands(tmp_path):
     assert len(run_page("```\n$ sleep 600 &\n$ until grep -q sleep /proc/$!/comm; do :; done\n```\n", tmp_path)) == 1

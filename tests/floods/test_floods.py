@@ -38,7 +38,7 @@ def at_end(tmp_path):
 
 
 @pytest.mark.parametrize("name", FLOODS)
-def test_a_flood_does_not_harm_an_honest_client(clusters, name):
+def test_an_honest_client_sees_no_failed_request_during_a_message_flood(clusters, name):
     """The long tier runs every mode. The others run one, which the seed rotates."""
     rotated = MODES[(list(FLOODS).index(name) + rig.SEED) % len(MODES)]
     for mode in MODES if os.environ.get("LOYAL_LONG") else [rotated]:
@@ -58,7 +58,7 @@ def test_a_flood_does_not_harm_an_honest_client(clusters, name):
 
 
 @pytest.mark.parametrize("name", ["read.long_scan", "receipt_ask.steps", "submit.retried_steps", "watch.values"])
-def test_a_client_that_floods_only_the_primary_cannot_replace_it(clusters, name):
+def test_a_client_that_floods_only_the_primary_cannot_force_a_view_change(clusters, name):
     """The backup replicas are idle, so they have no load of their own that would explain a delay."""
     outcome = clusters.measure(name, "primary", 3)
     assert outcome.arrived and outcome.failures == 0
@@ -67,7 +67,7 @@ def test_a_client_that_floods_only_the_primary_cannot_replace_it(clusters, name)
 
 
 @pytest.mark.parametrize("name", ["submit.copies", "submit.rivals"])
-def test_a_client_without_a_cpu_limit_cannot_replace_the_primary(tmp_path, at_end, name):
+def test_a_flooding_client_cannot_force_a_view_change_even_when_its_cpu_use_is_not_throttled(tmp_path, at_end, name):
     """The flood runs alone, because a client has a CPU limit only beside another one."""
     arena = Arena(tmp_path / "cluster", at_end, "client", rig.PROGRAMS, TOOL)
     flood = Flood([TOOL, name, arena.cluster.folder, "one", 5, *arena.keys], "client", arena.ports, at_end)
@@ -76,7 +76,7 @@ def test_a_client_without_a_cpu_limit_cannot_replace_the_primary(tmp_path, at_en
 
 
 @pytest.mark.parametrize("name", ["heartbeat.small", "relay.batch"])
-def test_a_primary_that_floods_is_replaced(tmp_path, at_end, name):
+def test_a_primary_that_floods_the_other_replicas_is_replaced(tmp_path, at_end, name):
     """The primary has no CPU limit. The flood takes over its connections, and then the real one is stopped."""
     arena = Arena(tmp_path / "cluster", at_end, "client", rig.PROGRAMS, TOOL)
     del arena.pids[0], arena.ports[0]
@@ -152,7 +152,7 @@ def test_unauthenticated_floods_of_every_port_do_not_harm_an_honest_client(tmp_p
         assert metrics["loyal_links_expelled_total"] == 0
 
 
-def test_every_message_of_the_wire_format_has_a_small_and_a_large_flood():
+def test_the_flood_tool_has_a_small_and_a_large_variant_of_every_wire_message_type():
     proto = (rig.ROOT / "wire/loyal.proto").read_text()
     for frame, kind in (("PeerFrame", "replica"), ("ClientFrame", "client")):
         oneof = re.search(rf"message {frame} {{\s*oneof message {{(.*?)}}", proto, re.S)[1]
@@ -162,7 +162,7 @@ def test_every_message_of_the_wire_format_has_a_small_and_a_large_flood():
             assert sorted(flooded) == sorted(fields)
 
 
-def test_the_tool_refuses_a_cluster_that_is_not_on_loopback(tmp_path, at_end):
+def test_the_flood_tool_refuses_to_target_a_cluster_that_is_not_on_loopback(tmp_path, at_end):
     """Without its check, the tool would still dial only this cluster's reserved ports on 127.0.0.1."""
     cluster = rig.Cluster(tmp_path / "cluster", at_end, "", up=False)
     file, key = cluster.folder / "cluster.toml", cluster.folder / "keys/client-default.key"

@@ -114,7 +114,7 @@ def test_cached_responses_equal_those_of_the_cluster(cluster, gateway):
     assert reads(plain) == 0
 
 
-def test_cached_lists_show_one_revision_while_keys_come_and_go(cluster, gateway):
+def test_cached_range_reads_return_a_consistent_snapshot_during_concurrent_puts_and_deletes(cluster, gateway):
     plain = cluster.gateway("--read-cache-mib=0")
     fill(plain)
     over = threading.Event()
@@ -153,7 +153,7 @@ def test_permission_to_list_keys_does_not_allow_reading_cached_values(cluster):
     assert len(gateway.post("kv/range", **ALL, keys_only=True)["kvs"]) == len(KEYS)
 
 
-def test_writes_to_other_keys_do_not_prevent_hits(gateway):
+def test_writes_outside_a_cached_prefix_do_not_prevent_cache_hits(gateway):
     fill(gateway)
     cached(gateway, **ALL)
     before = reads(gateway)
@@ -162,7 +162,7 @@ def test_writes_to_other_keys_do_not_prevent_hits(gateway):
     assert reads(gateway) - before >= 80  # A replica may not have started the feed yet.
 
 
-def test_a_compacted_revision_is_not_served(gateway):
+def test_a_read_at_a_compacted_revision_fails_even_if_the_result_was_cached(gateway):
     fill(gateway)
     old = cached(gateway, **ALL)["header"]["revision"]
     now = gateway.put("elsewhere")
@@ -189,7 +189,7 @@ def test_the_cache_stays_within_its_limit_and_evicts_deleted_values_and_write_he
     assert gateway.metric("loyal_gateway_cache_prefixes") == 0
 
 
-def test_a_new_keyring_applies_to_cached_values(cluster, tmp_path):
+def test_cached_values_become_undecryptable_when_the_gateway_keyring_is_replaced_by_an_unrelated_one(cluster, tmp_path):
     cluster.loyal(f"keyring new app/ --keyring {tmp_path}/keyring")
     cluster.loyal(f"keyring new app/ --keyring {tmp_path}/other")
     gateway = cluster.gateway(f"--keyring={tmp_path}/keyring")
@@ -201,7 +201,7 @@ def test_a_new_keyring_applies_to_cached_values(cluster, tmp_path):
     assert "error" in gateway.post("kv/range", key=gateway.post("kv/range", **ALL)["kvs"][0]["key"])
 
 
-def test_an_undecryptable_value_that_only_the_cache_sees_is_not_reported(cluster, gateway):
+def test_an_undecryptable_value_evicts_its_cached_prefix_and_does_not_raise_the_placeholder_metric(cluster, gateway):
     fill(gateway)
     cached(gateway, **ALL)
     cluster.loyal(f"put --raw-values --hex {b'app/0'.hex()} 894c4b56454e43")
@@ -210,7 +210,7 @@ def test_an_undecryptable_value_that_only_the_cache_sees_is_not_reported(cluster
     assert gateway.metric("loyal_gateway_placeholders_total") == 0
 
 
-def test_a_cluster_rollback_invalidates_the_cache_even_if_new_writes_hide_it(cluster, at_end):
+def test_a_cluster_rollback_invalidates_the_cache_even_if_new_writes_reach_the_same_revision_again(cluster, at_end):
     cluster.take_snapshot()
     running = at_end.enter_context(
         Running(GATEWAY, "--cluster", cluster.folder, "--listen=127.0.0.1:0", "--url-file=/dev/stdout"))

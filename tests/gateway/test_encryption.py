@@ -190,7 +190,7 @@ def test_reads_fail_without_the_encryption_key_and_for_plaintext_or_moved_cipher
 
 
 @pytest.mark.parametrize("has_keyring", [False, True])
-def test_a_value_that_looks_encrypted_blocks_no_other_key(cluster, keyring, tmp_path, has_keyring):
+def test_a_malformed_ciphertext_does_not_block_reading_or_watching_other_keys(cluster, keyring, tmp_path, has_keyring):
     option = f"--keyring={keyring}" if has_keyring else ""
     gateway, placeholder = cluster.gateway(*option.split()), base64.b64encode(b"\x89LKVENC-UNDECRYPTABLE").decode()
     cluster.loyal(f"put secret/a before {option}")
@@ -309,7 +309,7 @@ def test_receipts_import_export_and_key_sharing_work_with_encrypted_values(clust
         owner("keyring reencrypt")
 
 
-def test_a_retired_key_stays_retired(cluster, keyring, owner, tmp_path):
+def test_importing_an_outdated_keyring_does_not_reactivate_a_retired_encryption_key(cluster, keyring, owner, tmp_path):
     clients = json.loads(cluster.loyal("auth list -w json"))["clients"]
     reader = next(each["public_key"] for each in clients if each["name"] == "reader")
     partner, leaked = shutil.copy(keyring, tmp_path / "partner.keyring"), active_key(owner)

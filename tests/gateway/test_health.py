@@ -9,7 +9,7 @@ def page(gateway, target):
     return response.status, response.read().decode()
 
 
-def test_an_alarm_is_listed_and_can_be_excluded(gateway):
+def test_a_nospace_alarm_fails_the_health_check_unless_the_request_excludes_that_alarm(gateway):
     gateway.post("maintenance/alarm", action="ACTIVATE", memberID=7, alarm="NOSPACE")
     assert gateway.post("maintenance/status")["errors"] == ["memberID:7 alarm:NOSPACE "]
     for query in ("", "?serializable=true", "?exclude=CORRUPT", "?exclude", "?&=&exclude=NOSPACE2"):

@@ -75,14 +75,14 @@ def is_served(link, path):
     return link.recv(4096).startswith(b"HTTP/1.1 200")
 
 
-def test_a_low_open_file_limit_is_refused_with_its_remedy(folder):
+def test_startup_fails_with_a_ulimit_hint_if_the_open_file_limit_is_too_low(folder):
     replica = ["loyald", "--config", folder, "--id", "0"]
     for words in (replica, [*replica, "--check"], gateway_words(folder)):
         assert "ulimit -n" in run(*limited(30, *words), code=71)
     assert "ulimit -n" in run(*limited(24, "loyal", "--cluster", folder, "bench"), code=2)
 
 
-def test_idle_connections_take_neither_all_descriptors_nor_the_port(folder, tmp_path, at_end):
+def test_idle_connections_neither_exhaust_file_descriptors_nor_lock_out_new_clients(folder, tmp_path, at_end):
     with open(tmp_path / "log", "a") as log:
         replica = start(at_end, limited(64, "loyald", "--config", folder, "--id", "0"), stderr=log)
         gateway, endpoint = start_gateway(at_end, limited(64, *gateway_words(folder)), tmp_path / "url", stderr=log)
@@ -96,7 +96,7 @@ def test_idle_connections_take_neither_all_descriptors_nor_the_port(folder, tmp_
     assert not any(event in (tmp_path / "log").read_text() for event in ("accept_failed", "peer_refused"))
 
 
-def test_a_stalled_reader_holds_up_neither_requests_nor_an_exit(folder, tmp_path, at_end):
+def test_a_full_stderr_pipe_blocks_neither_requests_nor_shutdown_of_a_replica_or_gateway(folder, tmp_path, at_end):
     stalled = full_pipe(at_end)
     replica = start(at_end, ["loyald", "--config", folder, "--id", "0"], stderr=stalled)
     gateway, endpoint = start_gateway(at_end, gateway_words(folder), tmp_path / "url", stderr=stalled)
@@ -151,7 +151,7 @@ def test_a_client_with_a_certificate_is_not_evicted_before_its_first_request(fol
     assert is_served(early, "/version")
 
 
-def test_unfinished_requests_do_not_hold_the_gateways_port(folder, tmp_path, at_end):
+def test_incomplete_http_requests_do_not_lock_other_clients_out_of_the_gateway(folder, tmp_path, at_end):
     _, endpoint = start_gateway(at_end, limited(64, *gateway_words(folder)), tmp_path / "url")
     early = at_end.enter_context(connect(endpoint.port))
     assert is_served(early, "/version")
@@ -178,7 +178,7 @@ def test_tcp_probes_do_not_lock_out_an_https_health_check(folder, tmp_path, at_e
     assert is_served(at_end.enter_context(client.wrap_socket(connect(port))), "/metrics")
 
 
-def test_text_from_a_file_or_an_argument_is_escaped(folder, tmp_path):
+def test_error_messages_escape_control_characters_from_config_files_and_arguments(folder, tmp_path):
     sent = tmp_path / "sent.toml"
     original = (folder / "cluster.toml").read_text()
     sent.write_text(original.replace('advertise = "127.0.0.1"', r'advertise = "\u001b[2J\u009b\nforged"', 1))

@@ -2,7 +2,7 @@
 from rig import b64, logged
 
 
-def test_an_ignored_compaction_needs_no_permission_and_keeps_the_history(cluster, gateway, capfd):
+def test_with_ignore_compact_any_client_can_call_compact_and_no_history_is_removed(cluster, gateway, capfd):
     old, new = gateway.put("k", "old"), gateway.put("k", "new")
     assert "permission denied" in cluster.gateway("--as=reader").etcdctl(f"compact {new}", code=1)
     for client in ("reader", "default"):

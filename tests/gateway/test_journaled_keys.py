@@ -19,7 +19,7 @@ def values(gateway, keys):
     return [base64.b64decode(each["value"]) for each in gateway.post("kv/range", **keys)["kvs"]]
 
 
-def test_an_etcd_client_writes_and_an_auditor_reads_and_watches_the_entries(journaled):
+def test_writes_by_an_etcd_client_create_journal_entries_that_an_auditor_can_read_and_watch(journaled):
     journaled.loyal("auth add-client audit --rights auditor")
     app, audit = journaled.gateway("--as=app"), journaled.gateway("--as=audit")
     watches = [each.http("/v3/watch", json.dumps({"create_request": ENTRIES})) for each in (app, audit)]
@@ -41,7 +41,7 @@ def test_an_etcd_client_writes_and_an_auditor_reads_and_watches_the_entries(jour
     assert audit.http("/v3/loyal/proof", json.dumps({**ENTRIES, "snapshot": True})).status == 200
 
 
-def test_a_refused_write_names_its_cause(journaled, gateway):
+def test_an_invalid_write_to_a_journaled_prefix_fails_with_an_error_that_states_the_cause(journaled, gateway):
     put, lease = {"key": b64("log/a")}, gateway.post("lease/grant", TTL=600)["ID"]
     for more, cause in (({"lease": lease}, "without a lease"), ({"key": b64("log/\0")}, "zero byte"),
                         ({"value": b64("v" * 1_570_000)}, "split the value"),
@@ -54,7 +54,7 @@ def test_a_refused_write_names_its_cause(journaled, gateway):
     assert len(values(gateway, ENTRIES)) == 1
 
 
-def test_a_write_once_violation_lists_only_the_keys_under_the_rules_prefix(journaled, gateway):
+def test_a_write_once_violation_error_lists_only_the_keys_under_the_write_once_prefix(journaled, gateway):
     journaled.loyal("rule set once/ write-once")
     gateway.put("once/1 ", "x")
 
@@ -67,7 +67,7 @@ def test_a_write_once_violation_lists_only_the_keys_under_the_rules_prefix(journ
     assert 'the key "once/1 "' in gateway.post("kv/deleterange", key=b64("once/1 "))["message"]
 
 
-def test_a_keyring_for_all_keys_leaves_the_journal_readable_and_its_values_encrypted(journaled, gateway, tmp_path):
+def test_with_full_encryption_journal_entries_stay_readable_and_their_values_encrypted(journaled, gateway, tmp_path):
     keyring = f"--keyring={tmp_path / 'app.keyring'}"
     run("loyal", "--cluster", journaled.folder, "keyring", "new", "", keyring)
     owner = journaled.gateway(keyring)

@@ -68,14 +68,14 @@ def test_a_lock_is_granted_in_order_of_arrival(server, pool):
 
 
 @pytest.mark.parametrize("path", ["lock/lock", "election/campaign"])
-def test_a_caller_that_disconnects_leaves_the_queue(server, path):
+def test_a_lock_or_election_waiter_is_removed_from_the_queue_when_it_disconnects(server, path):
     assert server.post(path, name=b64("q"))["http"] == 200  # gets a lease of its own
     with waiting_call(server, path, lease(server, 500)):
         queued(server, 2)
     queued(server, 1)
 
 
-def test_a_cancelled_call_does_not_release_the_lock_of_its_retry(cluster, gateway, pool):
+def test_cancelling_a_lock_request_does_not_release_the_lock_acquired_by_its_retry(cluster, gateway, pool):
     lease(gateway, 500)
     cluster.loyal("cluster down --only 2,3")
     with waiting_call(gateway, "lock/lock", 500):
@@ -149,7 +149,7 @@ def test_leadership_passes_to_the_next_candidate_and_the_old_leader_cannot_procl
     assert server.post("election/resign", leader=first)["http"] == 200
 
 
-def test_an_observer_waits_for_the_first_leader(gateway, pool):
+def test_an_election_observe_call_made_before_any_campaign_returns_the_first_leader(gateway, pool):
     observer = pool.submit(gateway.http, "/v3/election/observe", json.dumps({"name": b64("q")}))
     soon(lambda: gateway.metric("loyal_gateway_watches") == 1)
     gateway.post("election/campaign", name=b64("q"), value=b64("me"))
@@ -165,7 +165,7 @@ def test_a_candidate_whose_lease_was_revoked_is_not_elected(gateway, pool):
     assert second.result(PATIENCE_S)["message"] == "election: not leader"
 
 
-def test_a_waiter_shares_the_lock_with_etcdctl_and_outlasts_an_outage(cluster, pool):
+def test_a_waiter_for_a_lock_held_by_etcdctl_survives_a_quorum_loss_and_acquires_the_lock_on_release(cluster, pool):
     gateway = cluster.gateway("--timeout=1s")
     patient = cluster.gateway()
     with Running(*patient.ctl, "lock", "--ttl=600", "q") as holder:

@@ -38,7 +38,7 @@ def test_a_client_using_the_member_list_urls_survives_the_loss_of_a_gateway(clus
     assert run("etcdctl", f"--endpoints={synchronized}", "--command-timeout=60s", "put", "k", "v") == "OK\n"
 
 
-def test_a_single_gateway_lists_the_name_that_the_client_used_and_warns(cluster, capfd):
+def test_without_configured_urls_member_list_returns_the_host_from_the_request_and_logs_a_warning(cluster, capfd):
     gateway = cluster.gateway()
     assert listed_urls(gateway, Host="kv.example:1234") == ["http://kv.example:1234"]
     assert listed_urls(gateway, Host="not a host") == [gateway.url]
@@ -51,7 +51,7 @@ def test_a_single_gateway_lists_the_name_that_the_client_used_and_warns(cluster,
         assert listed_urls(cluster.gateway(option, "https://kv.example:1")) == ["https://kv.example:1"]
 
 
-def test_a_bad_list_is_refused(cluster):
+def test_the_gateway_refuses_to_start_with_an_invalid_gateway_urls_option(cluster):
     for options, said in [
         ("--gateway-urls=a.example:1", "http://HOST:PORT"), ("--gateway-urls=http://a.example", "http://HOST:PORT"),
         ("--gateway-urls=http://a.example:1,http://a.example:1", "listed twice"),

@@ -159,7 +159,7 @@ def test_migration_preserves_all_keys_and_leases_after_random_operations(old, at
         moved.loyal(f"restore {backup} {moved.folder.parent / 'again'}")
 
 
-def test_a_resumed_watch_is_told_that_its_revision_is_compacted(old, at_end):
+def test_a_watch_resumed_from_a_revision_before_the_migration_is_canceled_as_compacted(old, at_end):
     first = old.put("a", "1")
     old.put("gone")
     last = int(old.post("kv/deleterange", key=b64("gone"))["header"]["revision"])
@@ -202,7 +202,7 @@ def test_migrated_leases_expire_and_only_their_owner_can_renew_them(old, at_end)
     assert "kvs" not in gateway.post("kv/range", **EVERYTHING)
 
 
-def test_an_empty_etcd_gives_an_empty_cluster(old, at_end):
+def test_restoring_an_empty_etcd_snapshot_creates_an_empty_writable_cluster(old, at_end):
     gateway = Moved(old.snapshot(), at_end).gateway()
     assert contents(gateway) == ([], {})
     assert gateway.put("a") > 10**12
@@ -227,7 +227,7 @@ def test_the_printed_auth_commands_recreate_the_permissions_of_etcd_users(old, a
         moved.loyal(line, code=code)
 
 
-def test_data_beyond_the_limits_is_listed_and_refused(folder, at_end):
+def test_restore_rejects_an_etcd_snapshot_with_oversized_keys_values_or_leases_and_lists_each_one(folder, at_end):
     old = Etcd(folder, at_end, "--max-request-bytes=4000000")
     old.put("k" * 4097)
     old.put("k" * 4098)
@@ -315,7 +315,7 @@ def public_key_in(description):
     return base64.b64decode(tomllib.loads(description.read_text())["public_key"]).hex()
 
 
-def test_a_damaged_file_is_refused(old):
+def test_restore_rejects_a_corrupt_or_truncated_etcd_snapshot(old):
     old.fill([f"key/{i}" for i in range(300)], value=b64("v" * 100))
     file = old.snapshot()
     assert "running etcd" in refused(old.data)
@@ -349,7 +349,7 @@ def test_a_wrong_migration_command_option_or_path_gets_a_specific_error(old):
     assert "need an etcd snapshot" in refused(file, "--lease-owner app")
 
 
-def test_restore_honors_above_revision_and_warns_of_revisions_over_14_digits(old, folder, at_end):
+def test_restore_starts_above_the_requested_revision_and_warns_if_revisions_exceed_14_digits(old, folder, at_end):
     def warns(line):
         done = subprocess.run(["loyal", *line.split()], capture_output=True, text=True, env=ENVIRONMENT, cwd=folder)
         assert done.returncode == 0, done

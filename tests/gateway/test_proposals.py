@@ -76,7 +76,7 @@ def test_a_proposed_write_applies_once_despite_repeated_propose_and_approve_call
     assert bob.stored()["version"] == "1" and bob("list") == {}
 
 
-def test_a_late_retry_does_not_undo_later_changes(users):
+def test_retrying_an_already_applied_write_proposal_does_not_undo_later_writes_to_the_key(users):
     alice, bob = users(alice=ON, bob=ON)
 
     def agree(request):
@@ -99,7 +99,7 @@ def test_a_late_retry_does_not_undo_later_changes(users):
     assert agree(again) == alice("propose", **again)["revision"] == alice.stored()["mod_revision"]
 
 
-def test_a_journal_recognizes_a_retry_after_a_compaction_and_an_erasure(cluster, users):
+def test_a_retried_proposal_for_a_journaled_key_is_not_applied_again_after_compaction_or_erasure(cluster, users):
     cluster.loyal("rule set pay/ approved --approvals 1 --parties alice --journal")
     alice, = users(alice=ON)
     created = alice("propose", **PAYMENT)["revision"]
@@ -113,7 +113,7 @@ def test_a_journal_recognizes_a_retry_after_a_compaction_and_an_erasure(cluster,
 
 
 @pytest.mark.parametrize("approvals", [1, 2])
-def test_retries_do_not_repeat_a_payment_that_was_deleted_and_compacted(cluster, users, approvals):
+def test_a_retried_proposal_does_not_recreate_a_key_that_was_deleted_and_compacted(cluster, users, approvals):
     cluster.loyal(f"rule set pay/ approved --approvals {approvals} --parties alice,bob")
     alice, bob = users(alice=ON, bob=ON)
 
@@ -131,7 +131,7 @@ def test_retries_do_not_repeat_a_payment_that_was_deleted_and_compacted(cluster,
     assert agree(**PAYMENT, after_revision=alice.revision()) == bob.stored()["mod_revision"]
 
 
-def test_a_request_merged_into_a_proposal_that_expires_can_be_proposed_again(cluster, users):
+def test_a_write_can_be_proposed_again_after_the_identical_proposal_that_it_joined_has_expired(cluster, users):
     cluster.loyal("rule set pay/ approved --approvals 3 --parties alice,bob,carol")
     alice, bob = users(alice=ON, bob=ON)
     request = {**PAYMENT, "expires": int(time.time()) + 3600}
@@ -178,7 +178,7 @@ def test_propose_and_withdraw_find_the_callers_approval_among_duplicate_proposal
     assert carol("get", id=second)["approved_by"] == ["bob"]
 
 
-def test_withdrawn_and_void_approvals_are_listed_apart_from_valid_ones(cluster, users):
+def test_a_proposal_lists_valid_withdrawn_and_no_longer_authorized_approvals_separately(cluster, users):
     cluster.loyal("rule set pay/ approved --approvals 3 --parties alice,bob,carol")
     alice, bob, carol = users(alice=ON, bob=ON, carol=ON)
     change = alice("propose", **PAYMENT)["id"]
@@ -190,7 +190,7 @@ def test_withdrawn_and_void_approvals_are_listed_apart_from_valid_ones(cluster, 
     assert (shown["approved_by"], shown["withdrawn_by"], shown["void_approvals"]) == (["carol"], ["bob"], ["alice"])
 
 
-def test_simultaneous_proposals_make_one_change(users):
+def test_concurrent_identical_proposals_write_the_key_only_once(users):
     callers = users(alice=ON, bob=ON) + users(alice=ON, bob=ON)
     with ThreadPoolExecutor(len(callers)) as pool:
         for key in (f"pay/{number}" for number in range(10)):
@@ -199,7 +199,7 @@ def test_simultaneous_proposals_make_one_change(users):
     assert callers[0].pending() == []
 
 
-def test_a_call_that_times_out_in_an_outage_can_be_repeated(cluster, users):
+def test_retrying_a_propose_call_that_timed_out_during_an_outage_leaves_exactly_one_proposal(cluster, users):
     alice, = users(alice=ON)
     cluster.loyal("cluster down")
     headers = {"Authorization": alice.token, "Grpc-Timeout": "200m", **JSON}
@@ -208,7 +208,7 @@ def test_a_call_that_times_out_in_an_outage_can_be_repeated(cluster, users):
     assert [alice("propose", **PAYMENT)["id"]] == alice.pending()
 
 
-def test_only_an_enabled_user_votes_and_only_with_its_own_key(cluster, users):
+def test_a_gateway_user_can_approve_only_with_proposals_enabled_and_an_authorized_client_key_of_its_own(cluster, users):
     cluster.loyal("auth add-client audit --rights auditor")
     alice, bob, default, writer, audit = users("--as=carol", alice=ON, bob="", default=ON, writer=ON, audit=ON)
     change, without_users = alice("propose", **PAYMENT)["id"], cluster.gateway("--as=bob")
@@ -232,7 +232,7 @@ def test_rule_change_proposals_are_not_accessible_through_the_gateway(cluster, u
     assert "not under the rule" in admin("propose", 412, key=b64("once/a"), value="")
 
 
-def test_a_web_page_cannot_approve_even_with_credentials(cluster, users):
+def test_a_cross_origin_browser_request_cannot_approve_a_proposal_even_with_a_valid_token(cluster, users):
     alice, bob = users(alice=ON, bob=ON)
     body, gateway = json.dumps({"id": alice("propose", **PAYMENT)["id"]}), bob.gateway
     rebound = f"page.example:{gateway.port}"  # Only a header; every connection goes to the gateway.
@@ -304,7 +304,7 @@ def test_proposal_lists_are_paginated_and_invalid_requests_change_nothing(users)
     alice("propose", **PAYMENT, expires=int(time.time()) + 30 * 86_400)
 
 
-def test_the_example_of_the_manual_can_be_watched_and_approved_with_loyal(cluster, users):
+def test_a_proposal_made_by_the_documented_http_example_can_be_watched_and_approved_with_the_cli(cluster, users):
     cluster.loyal("auth grant alice read,write --prefix shared/payments/")
     cluster.loyal("rule set shared/payments/ approved --approvals 2 --parties alice,default")
     alice, = users(alice=ON)

@@ -31,7 +31,7 @@ def test_watches_from_different_revisions_share_events_fetched_from_the_replicas
 
 
 @pytest.mark.parametrize("one_by_one", [False, True])
-def test_watches_on_a_stream_do_not_take_a_round_trip_each(cluster, gateway, at_end, one_by_one):
+def test_creating_many_watches_on_one_stream_does_not_cost_a_round_trip_each(cluster, gateway, at_end, one_by_one):
     """With a round trip each, they would need twice the stream's deadline."""
     start, count = gateway.put("k0"), 2 * PATIENCE_S * 5
     cluster.loyal("net delay all clients 200ms")
@@ -45,7 +45,7 @@ def test_watches_on_a_stream_do_not_take_a_round_trip_each(cluster, gateway, at_
     assert (last.watch_id, last.events[0].kv.key) == (count - 1, b"k0")
 
 
-def test_responses_keep_the_order_of_the_requests_and_denied_watches_get_no_events(cluster, at_end):
+def test_watch_responses_arrive_in_request_order_and_unauthorized_watches_get_no_events(cluster, at_end):
     cluster.loyal("auth grant writer read --prefix a")
     cluster.loyal("put secret v")
     gateway = cluster.gateway("--as=writer")
@@ -72,7 +72,7 @@ def test_buffered_watch_events_are_not_served_to_new_watches_after_compaction(cl
     assert revisions(stalled, 1) == [2]
 
 
-def test_a_progress_response_covers_completed_writes_and_follows_their_events(cluster, gateway, at_end):
+def test_a_watch_progress_response_covers_all_completed_writes_and_arrives_after_their_events(cluster, gateway, at_end):
     cluster.loyal("fault set 1 byzantine lie-to-clients")
     link = websocket.create_connection(f"ws://127.0.0.1:{gateway.port}/v3/watch", PATIENCE_S, http_no_proxy=["*"])
     at_end.callback(link.close)

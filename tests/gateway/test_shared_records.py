@@ -62,7 +62,7 @@ def test_write_once_keys_survive_a_resumed_import_and_are_skipped_by_reencrypt(r
     assert report["protected"] == ["once/a", "once/b"] and report["rewritten"] == 0
 
 
-def test_export_keeps_the_keys_of_clients_below_the_system_prefix(ruled):
+def test_export_includes_keys_that_clients_wrote_under_the_system_prefix(ruled):
     keys = ["!loyal/mine", "!loyal/proposals/" + "0" * 64]
     for key in keys:
         ruled.loyal(f"put {key} v")
@@ -98,7 +98,7 @@ def test_an_auditor_can_watch_keys_and_get_proofs_but_sees_no_values(ruled, tmp_
     assert verify(ruled, tmp_path / "rules")["item"]["maintained_by_replicas"]
 
 
-def test_a_restore_keeps_rules_and_authors(ruled, tmp_path, at_end):
+def test_backup_and_restore_preserve_write_once_rules_and_record_authorship(ruled, tmp_path, at_end):
     restored = f"loyal --cluster {tmp_path / 'restored'}".split()
     ruled.loyal(f"backup {tmp_path / 'backup'}")
     run("loyal", "restore", tmp_path / "backup", tmp_path / "restored", "--base-port=0")

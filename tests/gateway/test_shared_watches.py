@@ -25,7 +25,7 @@ def feeds(gateway):
     return gateway.metric("loyal_gateway_watch_feeds")
 
 
-def test_each_watch_keeps_its_own_options(gateway):
+def test_watches_that_share_an_upstream_watch_keep_their_own_filter_prev_kv_and_progress_options(gateway):
     plain, puts, deletes, previous, notified = (
         watch(gateway, **options) for options in
         ({}, {"filters": ["NODELETE"]}, {"filters": ["NOPUT"]}, {"prev_kv": True}, {"progress_notify": True}))
@@ -94,7 +94,7 @@ def test_a_watch_from_a_compacted_revision_is_canceled_without_affecting_others(
     assert [gateway.put("k")] == revisions(running, 1)
 
 
-def test_a_revoked_permission_cancels_all_watches(cluster):
+def test_revoking_read_permission_cancels_all_watches_that_share_an_upstream_watch(cluster):
     gateway = cluster.gateway("--as=reader")
     watches = [watch(gateway) for _ in range(3)]
     assert feeds(gateway) == 1
@@ -103,7 +103,7 @@ def test_a_revoked_permission_cancels_all_watches(cluster):
     assert all("permission denied" in next(told)["cancel_reason"] for told in watches) and feeds(gateway) == 0
 
 
-def test_a_rollback_cancels_all_watches(cluster, gateway):
+def test_a_cluster_rollback_to_an_older_revision_cancels_all_watches_as_compacted(cluster, gateway):
     kept = gateway.put("k")
     cluster.take_snapshot()
     soon(lambda: gateway.post("kv/range", key=b64("k"))["http"] == 200)

@@ -104,7 +104,7 @@ def test_a_snapshot_under_load_restores_every_key(cluster, start):
     assert Restored(file, cluster).gateway().post("kv/range", **EVERYTHING)["kvs"] == expected
 
 
-def test_a_snapshot_needs_the_option_and_a_caller_that_may_take_backups(cluster, start):
+def test_snapshot_save_requires_the_allow_snapshots_flag_and_the_backup_permission(cluster, start):
     assert "--allow-snapshots" in save(cluster.gateway("--as=admin"), code=1)
     assert DENIED in save(cluster.gateway("--allow-snapshots"), code=1)
     cluster.loyal("auth add-client saver --rights backup")

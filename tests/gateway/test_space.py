@@ -32,7 +32,7 @@ def sizes(gateway: Endpoint) -> tuple[int, int]:
 
 
 @pytest.mark.parametrize("state_format", [2, 3])
-def test_deleting_frees_space(tmp_path: Path, at_end: contextlib.ExitStack, state_format: int) -> None:
+def test_delete_and_compact_free_disk_space(tmp_path: Path, at_end: contextlib.ExitStack, state_format: int) -> None:
     cluster = start(tmp_path, at_end, state_format)
     gateway = cluster.gateway("--as=admin")
     for number in range(40):
@@ -60,7 +60,7 @@ def test_deleting_frees_space(tmp_path: Path, at_end: contextlib.ExitStack, stat
     assert gateway.post("kv/range", key=b64("other"))["kvs"][0]["version"] == "101"
 
 
-def test_an_erased_value_leaves_every_file(tmp_path: Path, at_end: contextlib.ExitStack) -> None:
+def test_erasure_removes_a_deleted_value_from_all_replica_files(tmp_path: Path, at_end: contextlib.ExitStack) -> None:
     cluster = start(tmp_path, at_end, 3)
     cluster.loyal(f"put kept {'x' * 5_000}")
     cluster.loyal(f"put person/{MARKER} {MARKER * 100}")

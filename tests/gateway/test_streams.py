@@ -27,7 +27,7 @@ def stream(gateway, *requests):
     return (json.loads(line)["result"] for line in gateway.http("/v3/watch", "".join(map(json.dumps, requests))))
 
 
-def test_watches_are_numbered_filtered_and_cancelled(gateway, at_end):
+def test_a_watch_stream_assigns_sequential_watch_ids_and_honors_filters_and_cancel_requests(gateway, at_end):
     watches = Watches(gateway, at_end)
     assert watches.ask(create_request={"key": b"a", "filters": ["NOPUT"]}).watch_id == 0
     future = watches.ask(create_request={"key": b"b", "start_revision": 5})
@@ -71,7 +71,7 @@ def test_a_compacted_watch_reports_a_revision_from_which_it_can_resume(gateway):
     assert ended["canceled"] and next(told)["created"] and next(told)["events"]
 
 
-def test_a_watch_from_the_compaction_revision_sees_its_deletion(gateway):
+def test_a_watch_starting_at_the_compaction_revision_receives_a_delete_event_at_that_revision(gateway):
     gateway.put("k")
     deleted = gateway.post("kv/deleterange", key=b64("k"))["header"]["revision"]
     gateway.post("kv/compaction", revision=deleted)
@@ -79,7 +79,7 @@ def test_a_watch_from_the_compaction_revision_sees_its_deletion(gateway):
     assert next(told)["created"] and next(told)["events"][0]["type"] == "DELETE"
 
 
-def test_a_watch_gets_no_progress_before_its_start(gateway, at_end):
+def test_a_watch_on_a_future_revision_gets_no_progress_notification_before_that_revision(gateway, at_end):
     watches = Watches(gateway, at_end)
     assert watches.ask(create_request={"key": b"k", "start_revision": 2, "progress_notify": True}).created
     other = watches.ask(create_request={"key": b"other"}).watch_id

@@ -54,7 +54,7 @@ class Client:
         return round(days), metrics["tls_reload_failed"] == "1"
 
 
-def test_loopback_needs_no_client_certificate_and_a_renewal_needs_no_restart(cluster, capfd):
+def test_a_loopback_gateway_needs_no_client_certificate_and_reloads_its_own_without_a_restart(cluster, capfd):
     gateway = cluster.gateway(*SERVER)
     client = Client(gateway)
     kept = client.connect()
@@ -93,7 +93,7 @@ def test_loopback_needs_no_client_certificate_and_a_renewal_needs_no_restart(clu
     assert client.metrics(kept) and gateway.etcdctl("put k v --cacert root.pem") == "OK\n"
 
 
-def test_an_intermediate_authority_is_trusted_until_it_is_removed(cluster):
+def test_clients_of_an_intermediate_ca_are_accepted_until_it_is_removed_from_the_trusted_ca_file(cluster):
     for name in ("a", "b", "c"):
         issue(f"ca-{name}", "root")
         issue(name, f"ca-{name}")

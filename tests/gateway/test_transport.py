@@ -11,7 +11,7 @@ def channel_to(gateway, *options):
     return grpc.insecure_channel(f"127.0.0.1:{gateway.port}", [("grpc.enable_http_proxy", 0), *options])
 
 
-def test_a_client_may_compress_and_its_retry_policy_applies(gateway):
+def test_the_gateway_works_with_grpc_gzip_compression_and_client_retry_policies(gateway):
     policy = {"maxAttempts": 3, "initialBackoff": "0.01s", "maxBackoff": "0.01s", "backoffMultiplier": 1,
               "retryableStatusCodes": ["INVALID_ARGUMENT"]}
     config = json.dumps({"methodConfig": [{"name": [{"service": "etcdserverpb.KV"}], "retryPolicy": policy}]})

@@ -23,7 +23,7 @@ def share_of_the_servers_thread(gateway, work):
     return (now[0] - before[0]) / (now[1] - before[1])
 
 
-def test_large_json_and_gzip_are_converted_off_the_servers_thread(gateway):
+def test_the_gateway_encodes_and_decodes_large_json_and_gzip_messages_outside_its_event_loop_thread(gateway):
     value = random.Random(SEED).randbytes(100_000)
     gateway.fill([f"k/{n}" for n in range(8)], value=base64.b64encode(value).decode())
     padded = json.dumps({"key": b64("absent"), "padding": [{}] * 300_000})

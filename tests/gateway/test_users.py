@@ -78,7 +78,7 @@ def health(gateway):
     return gateway.http("/readyz").status, gateway.http("/health").status, gateway.metric("etcd_server_has_leader")
 
 
-def test_health_checks_fail_after_a_users_request_hits_an_outage_and_then_recover(cluster, start):
+def test_gateway_health_checks_fail_when_a_request_hits_a_network_outage_and_pass_once_it_ends(cluster, start):
     gateway = start()
     alice = Session(gateway, "alice", **{"Grpc-Timeout": "2S"})
     soon(lambda: alice.post("kv/put", key=b64("alice/k"))["http"] == 200)
@@ -105,7 +105,7 @@ def test_a_removed_client_is_denied_and_the_shared_gateway_stays_healthy(cluster
     soon(lambda: health(gateway) == (200, 200, 1))
 
 
-def test_a_valid_key_is_not_denied_after_a_crash_of_all_replicas_or_a_new_epoch(cluster, start):
+def test_an_authenticated_watch_survives_a_crash_of_all_replicas_and_a_reconfiguration(cluster, start):
     gateway = start()
     watch = Session(gateway, "alice").watch("alice/k")
 
@@ -123,7 +123,7 @@ def test_a_valid_key_is_not_denied_after_a_crash_of_all_replicas_or_a_new_epoch(
     expect_event()
 
 
-def test_replicas_without_their_volumes_do_not_deny_a_valid_key(cluster, start):
+def test_an_authenticated_watch_survives_replicas_temporarily_starting_with_empty_data_directories(cluster, start):
     gateway = start()
     alice = Session(gateway, "alice")
     watch = alice.watch("alice/k")
@@ -215,7 +215,7 @@ def test_a_broken_or_half_written_users_file_changes_nothing(cluster, start):
     assert Session(gateway, "carol").token
 
 
-def test_the_users_share_one_client_thread_per_two_cores(start):
+def test_gateway_users_share_a_pool_of_at_most_one_client_thread_per_two_cpu_cores(start):
     gateway = start()
     for name, _ in PAIRS:
         assert gateway.etcdctl(f"--user={name}:{name}-secret put {name}/k v") == "OK\n"
@@ -262,7 +262,7 @@ def test_python_users_cannot_read_watch_or_lock_each_others_keys(cluster, start,
         assert cluster.loyal(f"history {name}/k --authors").startswith(f"{name}\t")
 
 
-def test_users_share_no_cache_entry_feed_or_lease(cluster, start):
+def test_a_gateway_user_cannot_access_the_cached_values_watches_or_leases_of_another_user(cluster, start):
     gateway = start()
     alice, bob = Session(gateway, "alice"), Session(gateway, "bob")
     lease = alice.post("lease/grant", TTL=600)["ID"]
@@ -337,7 +337,7 @@ def test_api_calls_require_authentication_but_version_health_and_metrics_do_not(
     assert Session(gateway, "bob").token
 
 
-def test_connections_without_a_user_cannot_fill_the_port(cluster, start, at_end):
+def test_unauthenticated_connections_cannot_lock_a_valid_user_out_of_the_gateway(cluster, start, at_end):
     running = at_end.enter_context(Running("prlimit", "--nofile=128", GATEWAY, "--cluster", cluster.folder,
                                            "--users-file=users.toml", "--listen=127.0.0.1:0", "--url-file=/dev/stdout"))
     gateway = Endpoint(running.read()[0])
@@ -356,7 +356,7 @@ def test_connections_without_a_user_cannot_fill_the_port(cluster, start, at_end)
     soon(can_write)
 
 
-def test_a_certificate_names_a_user_with_its_own_key_and_keyring(cluster, start):
+def test_a_tls_client_certificate_selects_the_gateway_user_and_thereby_its_permissions_and_keyring(cluster, start):
     cluster.loyal("keyring new alice/ --keyring app.keyring")
     write_users(entry("bob") + '[[user]]\nname = "app"\nkey = "cluster/keys/client-alice.key"\nkeyring = "app.keyring"')
     gateway = start(*SERVER, "--trusted-ca-file=root.pem")

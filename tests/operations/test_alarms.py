@@ -94,7 +94,7 @@ def faulty(cluster):
     return cluster
 
 
-def test_differing_settings_raise_an_alert_that_the_runbook_clears(cluster):
+def test_mismatched_replica_settings_raise_an_alert_that_the_runbook_clears(cluster):
     peer = cluster.members[3]
     file = peer.folder / "cluster.toml"
     right = shutil.copy(file, peer.folder / "right")
@@ -292,7 +292,7 @@ def test_a_wrong_clock_raises_an_alert_that_the_runbook_clears(cluster):
 
 @long
 @pytest.mark.usefixtures("faulty")
-def test_clocks_that_were_all_ahead_raise_an_alert_that_clears_by_itself(cluster):
+def test_the_clock_alert_fires_and_clears_by_itself_after_all_replica_clocks_are_set_back_to_the_correct_time(cluster):
     cluster.admin.loyal("clock all offset 25s")
     cluster.app.loyal("--timeout 60s put a/early yes")
     for machine in cluster.members.values():
@@ -317,7 +317,7 @@ def test_low_and_full_disks_raise_alerts_that_the_runbook_clears(cluster):
 
 
 @long
-def test_a_full_disk_is_freed_by_deleting(cluster):
+def test_deleting_keys_as_the_runbook_describes_clears_the_disk_full_alert(cluster):
     disk = cluster.own.data.parent
     (cluster.app.folder / "value").write_bytes(random.Random(rig.SEED).randbytes(MIB // 2))
     for number in range(64):
@@ -343,7 +343,7 @@ def test_a_full_disk_is_freed_by_deleting(cluster):
     cluster.is_well()
 
 
-def test_a_large_delete_is_split(cluster):
+def test_the_disk_full_runbook_commands_split_a_large_range_delete_into_batches(cluster):
     admin = cluster.admin
     (admin.folder / "keys.tsv").write_text("".join(f"a/parts/{number:04}\tvalue\n" for number in range(1100)))
     admin.loyal("--timeout 60s import keys.tsv --exact")
@@ -390,7 +390,7 @@ def test_low_and_full_quotas_raise_alerts_that_the_runbook_clears(tmp_path, at_e
 
 
 @pytest.mark.parametrize("governed", [False, pytest.param(True, marks=long)])
-def test_a_throttled_party_raises_an_alert_that_the_runbook_clears(governed, tmp_path, at_end):
+def test_a_throttled_client_or_organization_raises_an_alert_that_the_runbook_clears(governed, tmp_path, at_end):
     """One party holds all client connections, so each `loyal status` displaces one of them."""
     cluster = Watched(tmp_path, at_end, options="--governed" if governed else "")
     cluster.becomes_whole()
@@ -428,7 +428,7 @@ def test_a_corrupt_disk_raises_an_alert_that_the_runbook_clears(cluster):
     cluster.is_well()
 
 
-def test_a_slow_disk_is_replaced_and_the_log_truncated(cluster):
+def test_the_runbook_steps_for_replacing_a_slow_disk_and_truncating_the_log_work(cluster):
     if not cluster.governed:  # A governed cluster refuses fault injection.
         cluster.admin.loyal("disk 0 slow 150ms")
         with cluster.writes():

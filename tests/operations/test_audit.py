@@ -34,7 +34,7 @@ def ordered(local):
             for each in local.entries() if "height" in each and each["event"] != "refused"}
 
 
-def test_all_replicas_audit_the_same_actions_and_authors(audited):
+def test_all_replicas_write_the_same_actions_and_client_names_to_their_audit_logs(audited):
     cluster, first = audited[0].cluster, audited[0]
     for line in ("auth add-client alice --as admin", "auth grant alice rw --prefix a/ --as admin",
                  "put a/1 secret --as alice", "put b/1 other", "put a/2 v --ttl 1s", "del a/1",
@@ -79,7 +79,7 @@ def test_a_key_rotation_is_audited_and_resets_the_key_age(audited):
     assert not first.entries("login_refused")
 
 
-def test_audited_refusals_are_escaped_and_rate_limited(audited, tmp_path):
+def test_audit_entries_for_denied_requests_are_escaped_and_rate_limited(audited, tmp_path):
     cluster, first = audited[0].cluster, audited[0]
 
     def somebody_has(event, **fields):

@@ -4,7 +4,7 @@ import json
 from rig import Cluster
 
 
-def test_the_warm_up_is_in_the_history_but_not_in_the_report(tmp_path, at_end):
+def test_bench_records_warm_up_operations_in_the_history_file_but_excludes_them_from_its_statistics(tmp_path, at_end):
     cluster = Cluster(tmp_path / "cluster", at_end, " ".join(f"--client bench{i}=read,write" for i in range(9)))
     history = tmp_path / "history"
     report = cluster.json("--timeout 60s bench --clients 10 --identities 10 --threads 2 --rate 50 --warm-up 2 "

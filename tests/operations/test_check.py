@@ -11,7 +11,7 @@ def files_of(folder):
     return {each: (each.stat().st_mtime_ns, each.stat().st_size) for each in folder.rglob("*")}
 
 
-def test_check_reports_every_error_with_its_line_and_changes_nothing(tmp_path, at_end):
+def test_the_preflight_check_reports_every_config_error_with_its_line_number_and_changes_no_file(tmp_path, at_end):
     cluster = Cluster(tmp_path / "cluster", at_end, up=False)
     folder, check = cluster.folder, f"loyald --check --config {cluster.folder} --id 0"
     assert run(check).endswith("0 errors, 3 warnings\n")
@@ -39,7 +39,7 @@ def test_check_reports_every_error_with_its_line_and_changes_nothing(tmp_path, a
     assert "there is no cluster" in run(f"loyald --check --config {tmp_path}/none", 2)
 
 
-def test_check_exits_with_the_same_code_as_a_real_start(tmp_path, at_end):
+def test_the_preflight_check_exits_with_the_same_code_as_a_real_replica_start(tmp_path, at_end):
     Cluster(tmp_path / "cluster", at_end, up=False)
     (tmp_path / "open.toml").write_text('[http]\nlisten = "0.0.0.0"\n')
     (tmp_path / "token.toml").write_text('[http]\ntoken_file = "none"\n')
@@ -56,7 +56,7 @@ def test_check_exits_with_the_same_code_as_a_real_start(tmp_path, at_end):
     assert not (tmp_path / "new").exists()
 
 
-def test_check_predicts_that_a_crashed_replica_may_not_restart(tmp_path, at_end):
+def test_the_preflight_check_and_startup_both_refuse_a_crashed_replica_in_crash_stop_mode(tmp_path, at_end):
     Cluster(tmp_path / "cluster", at_end, "--replicas 3 --fault-model crash --crash-mode stop", up=False)
     replica = Running("loyald --config cluster --id 0", tmp_path / "log", at_end)
     replica.says("event=start")
@@ -66,7 +66,7 @@ def test_check_predicts_that_a_crashed_replica_may_not_restart(tmp_path, at_end)
         run(f"loyald {check} --config cluster --id 0", 70, tmp_path)
 
 
-def test_check_predicts_the_effect_of_a_corrupt_log_of_the_first_release(tmp_path, at_end):
+def test_the_preflight_check_and_startup_both_report_a_corrupt_consensus_log_in_the_legacy_format(tmp_path, at_end):
     Cluster(tmp_path / "cluster", at_end, "--replicas 3 --fault-model crash --crash-mode stop", up=False)
     log = tmp_path / "cluster/data/replica-0/log"
     log.mkdir()
@@ -75,7 +75,7 @@ def test_check_predicts_the_effect_of_a_corrupt_log_of_the_first_release(tmp_pat
         assert "the consensus log is corrupt" in run(f"loyald {check} --config cluster --id 0", 6, tmp_path)
 
 
-def test_check_predicts_that_a_learner_without_its_log_starts_over(tmp_path, at_end):
+def test_the_preflight_check_reports_that_a_learner_that_lost_its_log_will_be_reinitialized(tmp_path, at_end):
     Cluster(tmp_path / "cluster", at_end, up=False)
     run("loyal key new heir --host 127.0.0.1 --base-port 0", cwd=tmp_path)
     options = "--config cluster --join heir.toml --key heir.key --data srv/heir/ --log-file srv/heir/loyald.log"
@@ -87,7 +87,7 @@ def test_check_predicts_that_a_learner_without_its_log_starts_over(tmp_path, at_
     assert "initialize the directory again" in run(f"loyald --check {options}", cwd=tmp_path)
 
 
-def test_recovery_starts_on_a_replaced_disk_that_holds_only_the_daemons_log_file(tmp_path, at_end):
+def test_a_replica_starts_recovery_from_peers_if_its_data_directory_holds_only_a_diagnostic_log(tmp_path, at_end):
     Cluster(tmp_path / "cluster", at_end, up=False)
     (tmp_path / "disk/lost+found").mkdir(parents=True)
     options = "--config cluster --id 0 --data disk --log-file disk/loyald.log"
@@ -97,7 +97,7 @@ def test_recovery_starts_on_a_replaced_disk_that_holds_only_the_daemons_log_file
     soon(lambda: log.exists() and "the data directory was recreated" in log.read_text(), "the recovery")
 
 
-def test_check_predicts_that_a_directory_with_foreign_content_is_refused(tmp_path, at_end):
+def test_the_preflight_check_and_startup_both_refuse_a_data_directory_that_contains_unrelated_files(tmp_path, at_end):
     Cluster(tmp_path / "cluster", at_end, up=False)
     run("loyal key new heir --host 127.0.0.1 --base-port 0", cwd=tmp_path)
     run("loyald --init --config cluster --id 3 --data srv/replica-3", cwd=tmp_path)
@@ -109,7 +109,7 @@ def test_check_predicts_that_a_directory_with_foreign_content_is_refused(tmp_pat
     assert files_of(tmp_path) == before
 
 
-def test_check_reports_the_reachable_peers_of_a_running_replica(cluster, tmp_path):
+def test_the_preflight_check_reports_which_peers_of_a_running_replica_are_reachable(cluster, tmp_path):
     said = run(f"loyald --check --config {cluster.folder} --key {cluster.folder}/keys/replica-0.key")
     assert re.findall(r"ok: replica (\d) at \S+ is reachable$", said, re.M) == ["1", "2", "3"]
     assert said.endswith("0 errors, 0 warnings\n")

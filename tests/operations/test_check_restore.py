@@ -95,7 +95,7 @@ def test_a_restored_cluster_runs_on_data_directories_created_by_check_restore(st
     new.loyal("put after 1")
 
 
-def test_data_that_was_edited_in_a_private_cluster_is_refused(stopped, at_end):
+def test_check_restore_rejects_data_that_was_tampered_with_in_an_intermediate_cluster(stopped, at_end):
     restore(DATA, "private")
     private = Cluster(stopped / "private", at_end)
     private.loyal("put payment 500000")
@@ -109,7 +109,7 @@ def test_data_that_was_edited_in_a_private_cluster_is_refused(stopped, at_end):
     assert "belongs to cluster" in check(DATA.replace("old/", "private/"), 2)
 
 
-def test_a_restore_from_outdated_copies_is_detected_only_with_the_members_own_data(stopped):
+def test_check_restore_detects_outdated_source_data_only_if_given_the_data_directory_of_the_verifier(stopped):
     outdated = DATA.replace("old/", "early/")
     restore(outdated)
     assert "completeness" in codes(check(outdated)["unproven"])
@@ -134,7 +134,7 @@ def test_a_restore_from_an_outdated_backup_is_detected(stopped):
     assert (stopped / "mine/birth").exists()
 
 
-def test_an_uncertified_state_from_other_members_requires_explicit_trust(tmp_path, monkeypatch):
+def test_check_restore_accepts_uncertified_state_from_other_members_only_with_the_trust_option(tmp_path, monkeypatch):
     """Both directories look sound, but their states are ahead of their logs, so they could hold anything."""
     monkeypatch.chdir(run_and_stop(tmp_path, 6))  # Two of six are f+1, but too few to rule out later blocks.
     for number in (0, 3):
@@ -163,7 +163,7 @@ def test_every_setting_and_client_changed_by_a_restore_is_reported(stopped):
     assert "check-restore" in run("loyal cluster check new")
 
 
-def test_an_edited_cluster_file_is_refused_despite_a_matching_id(stopped):
+def test_check_restore_rejects_a_tampered_cluster_toml_even_if_its_cluster_id_was_recomputed(stopped):
     restore(DATA)
     file = stopped / "new/cluster.toml"
     honest = file.read_text()
@@ -178,7 +178,7 @@ def test_an_edited_cluster_file_is_refused_despite_a_matching_id(stopped):
         assert error in check(code=6)
 
 
-def test_false_or_malformed_parameters_are_refused(stopped):
+def test_check_restore_rejects_a_falsified_or_malformed_restore_parameters_file(stopped):
     restore(f"{DATA} --client spy=read")
     file = stopped / "new" / PARAMETERS
     honest = json.loads(file.read_text())

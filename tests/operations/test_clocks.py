@@ -12,7 +12,7 @@ def lags_s(cluster):
     return [cluster.metrics(number)["loyal_clock_behind_wall_seconds"] for number in range(4)]
 
 
-def test_a_clock_step_needs_a_quorum_and_a_large_step_also_needs_an_admin_command(cluster):
+def test_replicas_adopt_a_wall_clock_jump_only_if_a_quorum_sees_it_and_a_large_jump_only_on_an_admin_command(cluster):
     cluster.loyal("--timeout 60s put leased kept --ttl 30m")
 
     cluster.loyal("clock 0 jump 3h")
@@ -39,7 +39,7 @@ def test_a_clock_step_needs_a_quorum_and_a_large_step_also_needs_an_admin_comman
     assert max(audited) == 1 and sum(audited) >= 2, "only a step is audited, and the others follow two replicas"
 
 
-def test_clocks_step_back_after_a_forward_jump_and_status_warns_of_late_lease_expiry(cluster):
+def test_replicas_follow_wall_clocks_back_after_a_forward_jump_and_status_warns_that_leases_will_expire_late(cluster):
     cluster.loyal("--timeout 60s put before 1")
     cluster.loyal("clock all jump 1h")
     logs = [cluster.folder / f"run/replica-{number}.log" for number in range(4)]

@@ -23,7 +23,7 @@ def test_help_after_a_command_is_parsed_as_an_ordinary_argument(tmp_path):
     assert "not expected" in run("loyal put a b help", 2, tmp_path)
 
 
-def test_commands_are_completed_after_help():
+def test_tab_completion_suggests_subcommands_as_arguments_of_the_help_command():
     assert run("loyal complete 'loyal help cluster re'") == "reset\n"
 
 
@@ -49,13 +49,13 @@ def test_help_lists_common_commands_first_and_the_reference_covers_all_commands(
     assert {name.split()[1] for name in documented if name != "loyal"} == commands
 
 
-def test_cluster_status_takes_a_directory(cluster):
+def test_cluster_status_accepts_the_cluster_directory_as_a_positional_argument(cluster):
     assert cluster.json("cluster status").keys() == cluster.json("status").keys()
     assert "primary" in run(f"env LOYAL_CLUSTER=nowhere loyal cluster status {cluster.folder}")
 
 
 @pytest.mark.parametrize("mode, other", [("stop", "recovery"), ("recovery", "stop")])
-def test_a_fault_model_name_selects_the_crash_mode(tmp_path, mode, other):
+def test_a_fault_model_such_as_crash_stop_sets_the_crash_mode_and_rejects_a_conflicting_one(tmp_path, mode, other):
     init = f"loyal cluster init {tmp_path} --base-port 0 --replicas 3 --fault-model crash-{mode}"
     assert "contradicts" in run(f"{init} --crash-mode {other}", 2)
     run(init)

@@ -90,7 +90,7 @@ def with_fake_loyald(tmp_path, source):
     return programs
 
 
-def test_a_script_runs_on_seven_replicas_whose_primary_is_the_first_traitor(tmp_path):
+def test_the_demo_assigns_byzantine_faults_starting_with_the_primary_and_runs_piped_commands(tmp_path):
     options = "--replicas 7 --traitors 1:lie-to-clients --traitors '1:stale-reads clock-lie=+10s' --timeout 60s -w json"
     *_, status, _, read = piped(tmp_path, options, "status\nput a hello\nget a -w simple\n").splitlines()
     replicas = json.loads(status)["replicas"]
@@ -124,7 +124,7 @@ def test_the_fault_model_decides_whether_a_crashed_replica_restarts(tmp_path, at
     ("--traitors silent", "COUNT:BEHAVIOR"), ("--traitors 1:", "COUNT:BEHAVIOR"), ("--traitors 1:rude", "rude"),
     ("--traitors 3:silent --traitors 2:silent", "5 traitors"), ("--replicas 2", "3 to 31"),
     ("--cluster mine", "its own cluster")])
-def test_bad_options_are_explained(tmp_path, options, cause):
+def test_the_demo_rejects_invalid_options_with_an_error_that_states_the_cause(tmp_path, options, cause):
     assert cause in piped(tmp_path, options, code=2)
 
 
@@ -138,14 +138,14 @@ def test_the_cluster_is_gone_and_the_terminal_restored_before_the_demo_exits(tmp
     assert termios.tcgetattr(demo.slave) == demo.settings
 
 
-def test_closing_the_terminal_removes_the_cluster(tmp_path, at_end):
+def test_closing_the_terminal_stops_the_demo_and_removes_its_cluster(tmp_path, at_end):
     demo = OnTerminal(tmp_path, at_end)
     demo.until()
     demo.master.close()
     demo.process.wait(PATIENCE_S)
 
 
-def test_kill_9_removes_even_a_gateway_a_paused_replica_and_one_without_a_pid_file(tmp_path, at_end):
+def test_sigkill_of_the_demo_stops_its_gateway_and_all_replicas_even_if_paused_or_without_a_pid_file(tmp_path, at_end):
     demo = OnTerminal(tmp_path, at_end)
     demo.until()
     demo.enter("cluster up --gateway --gateway-listen 127.0.0.1:0")
@@ -163,13 +163,13 @@ def test_ctrl_c_during_startup_removes_the_cluster(tmp_path, at_end):
     assert demo.end(b"\x03") == 130
 
 
-def test_a_failed_start_shows_the_log_and_removes_the_other_replicas(tmp_path):
+def test_if_a_replica_fails_to_start_the_demo_prints_its_log_and_removes_the_other_replicas(tmp_path):
     programs = with_fake_loyald(tmp_path, f'[[ $4 == 3 ]] && echo broken && exit 1; exec {PROGRAMS}/loyald "$@"')
     output = piped(tmp_path, "", code=1, variables=f"PATH={programs}")
     assert "broken" in output and "1 of 4 replicas failed to start" in output
 
 
-def test_ctrl_c_interrupts_only_the_running_command(tmp_path, at_end):
+def test_ctrl_c_in_the_demo_shell_interrupts_the_running_command_and_leaves_the_cluster_running(tmp_path, at_end):
     demo = OnTerminal(tmp_path, at_end, "--timeout 60s")
     url = re.search(r"http\S+", demo.until())[0]
     demo.enter("put a hello")
@@ -182,7 +182,7 @@ def test_ctrl_c_interrupts_only_the_running_command(tmp_path, at_end):
     demo.end(signal.SIGTERM)
 
 
-def test_the_shell_and_the_console_follow_a_reset(tmp_path, at_end):
+def test_the_demo_shell_and_web_console_switch_to_the_new_cluster_after_a_cluster_reset(tmp_path, at_end):
     demo = OnTerminal(tmp_path, at_end, "--traitors 1:lie-to-clients --timeout 60s")
     url = re.search(r"http\S+", demo.until())[0]
     demo.enter("put before 1")

@@ -109,7 +109,7 @@ def test_a_replica_that_left_erases_its_key_and_never_runs_again(tmp_path, at_en
     assert start_alone(cluster, at_end, tmp_path / "leaver", "replica-2").wait() == 72
 
 
-def test_a_new_member_with_a_second_data_directory_recovers_before_it_votes(tmp_path, at_end):
+def test_an_added_member_that_loses_its_data_directory_recovers_before_it_votes_again(tmp_path, at_end):
     cluster = Cluster(tmp_path / "cluster", at_end, "--replicas 4 --checkpoint-interval 32", up=False)
     file = cluster.folder / "cluster.toml"
     file.write_text(file.read_text().replace("recovery_rotation_ms = 10000", "recovery_rotation_ms = 500"))
@@ -175,7 +175,7 @@ def test_a_founding_member_cannot_reinitialize_itself_with_join(tmp_path):
     assert not (tmp_path / "data").exists()
 
 
-def test_a_client_with_an_old_membership_cache_requires_a_quorum(tmp_path, cluster):
+def test_a_client_whose_cached_membership_is_a_month_old_refuses_to_write_until_a_quorum_confirms_it(tmp_path, cluster):
     loyal = elsewhere(cluster, tmp_path / "client")
     cache = tmp_path / "client/cluster.epochs"
     soon(lambda: run(f"{loyal} put a 1 {WAIT}") and cache.exists(), "the cache")
@@ -189,7 +189,7 @@ def test_a_client_with_an_old_membership_cache_requires_a_quorum(tmp_path, clust
     assert cache.stat().st_mtime > long_ago + 1
 
 
-def test_a_recovery_keeps_the_epoch_change_certificates(tmp_path, at_end, cluster):
+def test_recreating_a_corrupt_data_directory_keeps_the_epoch_change_certificates(tmp_path, at_end, cluster):
     cluster.loyal(f"members set window=4 {WAIT}")
     all_vote_in(cluster, 1)
     cluster.loyal("cluster down")

@@ -133,7 +133,7 @@ def test_every_byzantine_behavior_has_a_fault_report_test_case():
 
 
 @pytest.mark.parametrize("case", CASES, ids=lambda case: f"{case[0].split('=')[0]}-{case[1]}")
-def test_the_fault_report_shows_the_action_of_each_behavior(cluster, case):
+def test_the_fault_report_shows_what_a_replica_did_for_each_injected_byzantine_behavior(cluster, case):
     fault, role, provoke, action, defense = case
 
     def inject(traitor):
@@ -148,7 +148,7 @@ def test_the_fault_report_shows_the_action_of_each_behavior(cluster, case):
     assert all(each["observers"] for each in found["stopped_by"])
 
 
-def test_an_idle_byzantine_replica_is_reported_without_the_effects_of_earlier_faults(cluster):
+def test_the_fault_report_does_not_attribute_effects_of_earlier_faults_to_a_newly_injected_fault(cluster):
     assert "No replica reports" in cluster.loyal("fault report")
     traitor = provoked(cluster, "backup", lambda n: cluster.loyal(f"traitor {n} forge"), idle,
                        lambda found: "rejected" in kinds(found["stopped_by"]))["id"]
@@ -204,7 +204,7 @@ def test_a_wrong_reply_that_the_client_accepts_is_reported_as_a_successful_attac
     assert [each["observers"] for each in found["not_stopped"]][:1] == [[1, 2]] and found["stopped_by"] == []
 
 
-def test_the_report_lists_a_stopped_replica_as_missing(cluster):
+def test_the_fault_report_lists_a_stopped_replica_as_missing(cluster):
     cluster.loyal("traitor 1 silent")
     cluster.loyal("cluster down --only 2")
     write(cluster)
@@ -212,7 +212,7 @@ def test_the_report_lists_a_stopped_replica_as_missing(cluster):
     assert report["missing"] == [2] and report["traitors"][0]["actions"] and report["traitors"][0]["stopped_by"] == []
 
 
-def test_the_report_needs_experiments_and_the_admin_permission(cluster, tmp_path, at_end):
+def test_the_fault_report_is_refused_for_non_admins_or_if_fault_injection_is_disabled(cluster, tmp_path, at_end):
     cluster.loyal("--timeout 60s auth add-client reader --rights r")
     rig.soon(lambda: "admin permission" in cluster.loyal("--as reader fault report", 5), "the refusal")
     plain = rig.Cluster(tmp_path / "plain", at_end, "--replicas 4", up=False)

@@ -94,13 +94,13 @@ def test_proofs_and_backups_verify_with_the_oldest_and_newest_cluster_file(story
     assert (story.here / f"receipt-{epoch}").read_bytes()[8] == (2 if epoch else 1)
 
 
-def test_certificates_name_replica_ids_and_not_indices(story):
+def test_a_state_proof_lists_its_signers_by_replica_id_rather_than_index_after_membership_changes(story):
     state = story.first.says(f"verify {story.here}/state-2")
     assert state["epoch"] == 2 and set(state["replicas"]) < {3, 4, 5, 6}
     assert story.first.says(f"backup verify {story.here}/checkpoint-2")["epoch"] == 2
 
 
-def test_evidence_names_its_culprit_in_its_own_epoch(story, tmp_path):
+def test_evidence_of_misbehavior_identifies_the_right_replica_and_epoch_after_membership_changes(story, tmp_path):
     for stranger in story.first, story.last:
         for epoch, culprit in (0, 1), (2, 5):
             verdict = stranger.says(f"evidence verify {story.here}/evidence-{epoch}")
@@ -113,7 +113,7 @@ def test_evidence_names_its_culprit_in_its_own_epoch(story, tmp_path):
         story.last.says(f"evidence verify {tmp_path}/changed", 6)
 
 
-def test_a_byzantine_replica_is_accused_only_until_it_is_replaced(story):
+def test_a_proven_byzantine_replica_is_no_longer_listed_as_faulty_after_it_is_replaced(story):
     assert (story.seen["grown"], story.seen["convicted"], story.seen["replaced"]) == ({1}, {5}, set())
     listed = story.seen["evidence"]
     found = {(each["culprit"], each["epoch"], each["member"]) for each in listed["evidence"]}
@@ -136,7 +136,7 @@ def test_a_restored_backup_begins_in_epoch_0_and_can_change_members(story, tmp_p
     assert new.json(f"{WAIT} members set history_revisions=5000")["epoch"] == 1
 
 
-def test_a_restore_counts_only_the_data_directories_of_the_latest_members(story, tmp_path, at_end):
+def test_data_directories_of_former_members_do_not_count_toward_the_minimum_for_a_restore(story, tmp_path, at_end):
     def line(*names):
         return f"restore {' '.join(f'--from-data {story.folder}/data/replica-{each}' for each in names)} {tmp_path}/new"
 
@@ -213,7 +213,7 @@ def test_the_gateway_follows_membership_changes(cluster, tmp_path, at_end):
     assert leader == gateway("cluster/member/list")["members"][0]["ID"]
 
 
-def test_organisations_restore_with_keys_of_their_own(story, tmp_path, at_end):
+def test_a_restored_cluster_runs_with_replica_keys_that_each_organization_generated_itself(story, tmp_path, at_end):
     names = ["org-a", "org-b", "org-c", "org-d"]
     for name in names:
         (tmp_path / name).mkdir(mode=0o700)

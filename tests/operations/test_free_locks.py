@@ -30,7 +30,7 @@ def test_a_restore_keeps_the_lock_idle_time_and_still_rejects_old_fencing_tokens
     soon(lambda: idle_times() == {0}, "no idle time after the restore")
 
 
-def test_a_restore_does_not_enable_the_deletion_of_idle_locks(tmp_path, at_end):
+def test_restoring_a_cluster_that_never_deletes_idle_locks_keeps_that_cleanup_disabled(tmp_path, at_end):
     old = Cluster(tmp_path / "old", at_end, "--state-format 2")
     old.loyal("put k v")
     old.loyal(f"backup {tmp_path}/b.lkv")

@@ -115,7 +115,7 @@ def check_restores(tmp_path, parties, backup, at_end):
     kept.loyal(f"--key {b.folder}/b-app.key put a/inbox/2 x")
 
 
-def test_assemble_checks_the_policy_and_the_cluster_id_covers_it(tmp_path, parties):
+def test_cluster_assemble_validates_the_governance_policy_and_binds_it_to_the_cluster_id(tmp_path, parties):
     def notes(folder, *options):
         return notes_of("cluster", "assemble", folder, *(each.description for each in parties), *options)
     assert "any one admin key can read or delete all data" in notes(tmp_path / "plain")
@@ -130,7 +130,7 @@ def test_assemble_checks_the_policy_and_the_cluster_id_covers_it(tmp_path, parti
     run(f"loyal cluster check {file}", 6)
 
 
-def test_one_organization_acts_alone_only_within_its_prefix(tmp_path, parties, at_end):
+def test_an_organization_needs_approval_from_others_to_access_keys_outside_its_own_prefix(tmp_path, parties, at_end):
     a, b, c, d = parties
     new_client(a, "audit")
     assemble(tmp_path / "shared", parties, f"--governed --set quota.org-d=1KiB --client {a.folder}/audit.toml=auditor")
@@ -182,7 +182,7 @@ def test_one_organization_acts_alone_only_within_its_prefix(tmp_path, parties, a
     check_restores(tmp_path, parties, c.folder / "all.lkv", at_end)
 
 
-def test_an_existing_cluster_becomes_governed_and_an_organization_leaves_with_its_approver(tmp_path, parties, at_end):
+def test_after_governance_is_enabled_replacing_an_organization_also_removes_its_approver_key(tmp_path, parties, at_end):
     a, b, c, d = parties
     assemble(tmp_path / "shared", parties)
     start(tmp_path, parties)

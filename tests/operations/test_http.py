@@ -87,7 +87,7 @@ def test_http_accepts_a_token_or_a_certificate_and_sighup_reloads_both(down, at_
     assert "loyal_http_certificate_expiry_timestamp_seconds" not in down.metrics(0)
 
 
-def test_changed_tls_files_need_no_signal_and_an_intermediate_authority_is_enough(down, at_end):
+def test_the_http_server_reloads_changed_tls_files_without_sighup_and_accepts_an_intermediate_client_ca(down, at_end):
     certificate(down.folder, "intermediate", "ca")
     certificate(down.folder, "monitor", "intermediate")
     Local(down).file.write_text(TLS + 'client_ca_file = "intermediate.pem"\n')
@@ -118,7 +118,7 @@ def test_stalled_tls_handshakes_are_closed(down, at_end):
     assert {each.recv(1) for each in stalled} == {b""}
 
 
-def test_http_beyond_loopback_needs_tls_and_a_login_except_with_an_old_cluster_file(down, tmp_path):
+def test_non_loopback_http_requires_tls_and_authentication_unless_a_legacy_cluster_toml_configures_it(down, tmp_path):
     assert "http_listen" not in (down.folder / "cluster.toml").read_text(), "release 2c1d6a4 would refuse it"
     run(f"loyal cluster init {tmp_path}/far --hosts a.example,b.example,c.example,d.example")
     assert (tmp_path / "far/cluster.toml").read_text().count('http_listen = "127.0.0.1"') == 4

@@ -72,7 +72,7 @@ def test_an_interrupted_cluster_init_can_be_repeated(tmp_path):
         shutil.rmtree(tmp_path / "c")
 
 
-def test_an_interrupted_wipe_never_makes_a_data_directory_look_unused(tmp_path):
+def test_an_interrupted_cluster_wipe_never_leaves_the_identity_file_in_a_partly_deleted_data_directory(tmp_path):
     """Without its log and the marker `opened`, a directory that kept its identity file would look unused."""
     def cluster_that_ran():
         shutil.rmtree(tmp_path / "c", ignore_errors=True)

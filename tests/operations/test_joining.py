@@ -40,7 +40,7 @@ def local_file(override):
     return f'[peers]\nconnect_to = ["{override}"]\n'
 
 
-def test_a_replica_that_cannot_reach_its_own_address_joins_and_moves(cluster, at_end):
+def test_a_replica_that_cannot_reach_its_own_advertised_address_can_still_join_and_change_its_ports(cluster, at_end):
     learner, port = Learner(cluster, at_end), base_port()
     for each in (port, port + 100, port + 200):  # Reserved until the move, as reserve_ports() does.
         holder = at_end.enter_context(socket.socket())
@@ -82,7 +82,7 @@ def test_a_newly_added_approver_sees_each_reason_why_a_learner_cannot_join(clust
     cluster.loyal(f"members add {learner.file} --as heir {WAIT}")
 
 
-def test_no_command_approves_a_replica_whose_client_port_is_blocked(cluster, at_end):
+def test_approving_a_membership_change_fails_by_default_if_the_new_client_port_is_unreachable(cluster, at_end):
     learner, port = Learner(cluster, at_end), base_port()
     learner.start()
     overrides = [blocked(each, learner.client_port, at_end) for each in (0, 4)] + [blocked(1, port + 100, at_end, True)]
@@ -107,7 +107,7 @@ def test_no_command_approves_a_replica_whose_client_port_is_blocked(cluster, at_
         soon(lambda: named in run(f"{members} {words} --no-wait", 4), "a change that is in force but not done")
 
 
-def test_the_last_approval_waits_until_the_learner_has_started(tmp_path, cluster, at_end):
+def test_members_add_delays_its_final_approval_until_the_new_replica_is_reachable(tmp_path, cluster, at_end):
     learner = Learner(cluster, at_end)
     terminal = Running(f"{cluster.command} members add {learner.file}", tmp_path / "terminal", at_end)
     terminal.says("is unreachable at")
@@ -116,7 +116,7 @@ def test_the_last_approval_waits_until_the_learner_has_started(tmp_path, cluster
     assert terminal.wait() == 0
 
 
-def test_a_script_can_approve_with_a_timeout_and_start_the_learner_afterwards(cluster, at_end):
+def test_members_add_with_a_timeout_approves_an_unreachable_learner_which_joins_once_it_starts(cluster, at_end):
     learner = Learner(cluster, at_end)
     assert "approving although" in cluster.loyal(f"members add {learner.file} --timeout 5s", 4)
     learner.start()

@@ -35,7 +35,7 @@ def restore(cluster, backup, at_end):
     return Cluster(cluster.folder.parent / backup, at_end)
 
 
-def test_a_history_verifies_after_another_erasure_and_two_restores(journaled, at_end):
+def test_the_journaled_history_of_a_key_still_verifies_after_erasing_another_key_and_restoring_twice(journaled, at_end):
     cluster = journaled
     cluster.loyal("rule set pay/ approved --approvals 2 --parties default,admin --journal")
     for line in "put pay/1 500", "put pay/1 50", "del pay/1":
@@ -71,7 +71,7 @@ def test_a_history_verifies_after_another_erasure_and_two_restores(journaled, at
     assert cluster.loyal("verify pay.proof").count("by admin; approved by admin, default; older than the restore") == 3
 
 
-def test_an_auditor_proves_completeness_and_detects_a_lost_entry(journaled, tmp_path, at_end):
+def test_an_auditor_can_prove_a_journal_complete_and_detect_an_entry_lost_in_a_restore(journaled, tmp_path, at_end):
     journaled.loyal("put j/1 secret")
     first = entries(journaled, "--as audit --full-proof all.proof")
     assert changes(first) == [("rule", None), ("put", None)] and b"secret" not in (tmp_path / "all.proof").read_bytes()
@@ -123,7 +123,7 @@ def sqlite_copy(tmp_path, options=""):
     return sqlite3.connect(tmp_path / "j.db")
 
 
-def test_the_sqlite_example_keeps_a_copy_and_erases_values(journaled, tmp_path):
+def test_the_sqlite_example_mirrors_journaled_keys_and_removes_erased_values_from_its_database(journaled, tmp_path):
     def records():
         return dict(sqlite_copy(tmp_path).execute("SELECT * FROM records"))
     for line in "put j/1 personal", "put j/2 a", "put j/2 b", "put --hex 6a2fff 00ff":
@@ -160,7 +160,7 @@ def test_journal_values_are_decrypted_with_a_keyring_and_otherwise_stay_encrypte
     assert "secret" in journaled.loyal("verify a.proof --keyring ring")
 
 
-def test_a_range_proof_has_one_summary_that_counts_erasures(cluster, tmp_path):
+def test_a_range_proof_is_printed_with_one_summary_that_counts_existing_and_erased_records(cluster, tmp_path):
     cluster.loyal("rule set r/ write-once")
     for number in range(4):
         cluster.loyal(f"put r/{number} x")

@@ -58,7 +58,7 @@ class Token:
 
 
 @needs_softhsm
-def test_a_membership_change_is_approved_with_a_key_that_never_leaves_the_token(tmp_path, cluster, monkeypatch):
+def test_a_membership_change_can_be_approved_with_a_key_held_in_a_pkcs11_token(tmp_path, cluster, monkeypatch):
     token = Token(tmp_path)
     token.run(f"loyal key new officer --client --token pkcs11:token=office?pin-value={PIN}")
     stored = (tmp_path / "officer.key").read_text()
@@ -103,7 +103,7 @@ def test_a_membership_change_is_approved_with_a_key_that_never_leaves_the_token(
 
 
 @needs_softhsm
-def test_a_token_key_is_reused_only_on_request_and_errors_do_not_show_the_pin(tmp_path):
+def test_an_existing_pkcs11_key_is_reused_only_if_named_explicitly_and_errors_never_show_the_pin(tmp_path):
     token = Token(tmp_path)
     new = f"LOYAL_PIN_FILE={token.pin_file} loyal -w json key new"
     first = json.loads(token.run(f"{new} org --host 127.0.0.1 --token pkcs11:token=office"))
@@ -126,7 +126,7 @@ def test_a_token_key_is_reused_only_on_request_and_errors_do_not_show_the_pin(tm
 
 
 @needs_softhsm
-def test_the_gateway_and_shared_keyrings_work_with_protected_keys(tmp_path, cluster):
+def test_the_gateway_works_with_a_pkcs11_key_and_keyring_sharing_with_a_passphrase_protected_key(tmp_path, cluster):
     token = Token(tmp_path)
     secrets = f"LOYAL_PIN_FILE={token.pin_file} LOYAL_PASSPHRASE_FILE={secret_file(tmp_path / 'words', 'sesame')}"
     loyal = f"loyal --cluster {cluster.folder} -w json"
@@ -214,7 +214,7 @@ def test_the_last_pkcs11_login_attempt_requires_an_interactively_typed_pin(tmp_p
     assert code == 0 and "last attempt" in shown and failures.stat().st_size == 0
 
 
-def test_a_passphrase_is_added_used_restored_and_removed(tmp_path, cluster):
+def test_a_key_file_passphrase_can_be_set_and_removed_and_is_preserved_by_a_cluster_restore(tmp_path, cluster):
     key = cluster.folder / "keys/client-admin.key"
     plain = key.read_text()
     protect = ["loyal", "key", "protect", key]

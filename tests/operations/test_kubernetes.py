@@ -44,7 +44,7 @@ def assemble(directory):
     shutil.copy(MANIFEST, directory)
 
 
-def test_the_services_reach_a_pod_that_is_not_ready():
+def test_the_kubernetes_services_route_to_a_pod_even_before_it_is_ready():
     services, stateful_set = documents()
     template = stateful_set["spec"]["template"]
     ports = {port["name"]: port["containerPort"] for each in template["spec"]["containers"] for port in each["ports"]}
@@ -55,7 +55,7 @@ def test_the_services_reach_a_pod_that_is_not_ready():
         assert service["spec"]["selector"].items() <= template["metadata"]["labels"].items()
 
 
-def test_the_image_has_the_programs_of_the_manifest():
+def test_the_docker_image_has_the_packages_and_version_that_the_kubernetes_manifest_needs():
     dockerfile = (MANIFEST.parent / "Dockerfile").read_text()
     assert all(package in dockerfile for package in ("loyalkv-server", "loyalkv-client", "loyalkv-gateway", "curl"))
     version = rig.run("loyald --version").split()[1]
@@ -173,7 +173,7 @@ def operator(tmp_path, at_end):
 
 
 @needs_root
-def test_the_documented_procedures_for_a_pod_work(operator):
+def test_the_documented_kubernetes_procedures_for_deploying_and_operating_a_replica_work(operator):
     operator.follow("Create the configuration and the Secrets")
     operator.follow("Start the replica for the first time")
     operator.follow("Connect an application")
@@ -229,7 +229,7 @@ def test_the_documented_procedures_for_a_pod_work(operator):
 
 
 @needs_root
-def test_a_pod_joins_and_a_second_pod_refuses_to_start(operator):
+def test_a_pod_can_join_as_a_new_member_but_a_second_pod_of_the_same_statefulset_refuses_to_start(operator):
     operator.run("loyal key new org-e --host e.example")
     edit(operator.directory / "kubernetes.yaml", "# - --join", "- --join")
     for line in commands("Create the configuration and the Secrets"):
@@ -302,6 +302,6 @@ def test_the_kubernetes_demo_passes_its_checks(tmp_path, option):
     assert "Kubernetes saw exactly what was acknowledged" in shown
 
 
-def test_the_demo_names_the_missing_apiserver(tmp_path):
+def test_the_kubernetes_demo_fails_with_a_clear_error_if_kube_apiserver_is_not_installed(tmp_path):
     shown = rig.run(f"env PATH={tmp_path} {sys.executable} {rig.ROOT}/script/demo_kubernetes.py", 2)
     assert "kube-apiserver is not in PATH" in shown

@@ -50,14 +50,14 @@ def test_the_linearizability_checker_finds_one_stale_read_in_a_long_history(tmp_
     assert "get -> v3997" in rig.run(f"loyal-linearizable {written(tmp_path / 'h', operations)}", 1)
 
 
-def test_the_longest_pause_is_measured_in_full_and_separately_for_reads_and_writes(tmp_path):
+def test_the_history_checker_measures_the_full_length_of_the_longest_gap_in_either_reads_or_writes(tmp_path):
     second = 10**9
     history = History([written(tmp_path / "h", [put(f"{t}", 0, t * second) for t in (1, 2, 7, 8, 9, 10, 11, 12)]
                                + [get(None, 0, t * second) for t in (1, 2, 3, 4, 5, 6, 7, 8, 9, 12)])])
     assert [history.longest_pause(*times) for times in ((1, 1.5), (3, 4), (10, 11), (13, 14))] == [1, 5, 3, math.inf]
 
 
-def test_a_real_history_passes_and_a_forged_one_does_not(tmp_path, at_end):
+def test_the_linearizability_checker_accepts_a_real_run_and_rejects_lost_or_forged_values(tmp_path, at_end):
     cluster = rig.Cluster(tmp_path / "cluster", at_end)
     load = Load(tmp_path / "load", f"loyal --cluster {cluster.folder}", at_end)
     for _ in range(4):

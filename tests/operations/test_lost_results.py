@@ -25,7 +25,7 @@ def relay_after(opened, listener, port, at_end):
                 threading.Thread(target=copy, args=ends, daemon=True).start()
 
 
-def test_txn_prints_its_results_if_it_reaches_two_replicas_only_after_the_commit(tmp_path):
+def test_cli_txn_prints_full_results_even_if_two_replicas_receive_the_request_only_after_it_committed(tmp_path):
     with contextlib.ExitStack() as at_end, ThreadPoolExecutor() as pool:
         cluster = rig.Cluster(tmp_path / "cluster", at_end)
         cluster.loyal(f"put a {'1' * 100}")

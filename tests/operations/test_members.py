@@ -97,7 +97,7 @@ def base_port():
 # ---- Keys, and a cluster file of them
 
 
-def test_keys_are_private_and_never_replaced(tmp_path):
+def test_key_new_creates_key_files_with_mode_0600_and_never_overwrites_existing_files(tmp_path):
     made = json.loads(run("loyal key new a --host a.example -w json", cwd=tmp_path))
     assert (made["key"], made["admin_key"], made["description"]) == ("a.key", "a-admin.key", "a.toml")
     assert [(tmp_path / name).stat().st_mode & 0o777 for name in ("a.key", "a-admin.key")] == [0o600, 0o600]
@@ -137,7 +137,7 @@ def test_every_organization_assembles_the_same_cluster_file_and_can_check_it(tmp
     check("org-b/org-b.toml", 6)
 
 
-def test_assembling_again_keeps_the_state_format(tmp_path: Path, parties: list[Party]) -> None:
+def test_regenerating_cluster_toml_keeps_its_state_format_version(tmp_path: Path, parties: list[Party]) -> None:
     assemble(tmp_path / "old", parties, "--state-format 2")
     assemble(tmp_path / "new", parties)
     before = (tmp_path / "old/cluster.toml").read_text()
@@ -147,7 +147,7 @@ def test_assembling_again_keeps_the_state_format(tmp_path: Path, parties: list[P
     assert (tmp_path / "old/cluster.toml").read_text() == before
 
 
-def test_assemble_refuses_corrupt_or_duplicate_descriptions(tmp_path, parties):
+def test_cluster_assemble_rejects_tampered_or_duplicate_member_description_files(tmp_path, parties):
     assert "twice" in assemble(tmp_path / "x", parties + parties[:1], code=2)
     assert "1 to 4" in assemble(tmp_path / "x", parties, "--approvals 5", 2)
     assert "describes a replica" in assemble(tmp_path / "x", parties[1:], f"--client {parties[0].description}=read", 2)
@@ -359,7 +359,7 @@ def test_members_set_rejects_invalid_input_and_changes_only_the_given_settings(t
     assert "epoch 2" in cluster.loyal("members", 3)
 
 
-def test_a_later_operator_can_change_members_once_the_founding_operators_are_removed(tmp_path, cluster):
+def test_an_admin_added_later_can_change_the_membership_only_after_the_original_admin_is_removed(tmp_path, cluster):
     cluster.loyal("auth add-client heir --rights rwa")
     cluster.loyal("members set window=16 --as heir", 5)
     cluster.loyal("auth remove-client admin --as heir")

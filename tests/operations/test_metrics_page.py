@@ -30,13 +30,13 @@ def exported(url: str) -> dict[str, str]:
 
 
 @pytest.mark.parametrize("heading", SOURCES)
-def test_the_page_lists_every_metric_in_the_source(heading: str) -> None:
+def test_the_metrics_reference_lists_exactly_the_metrics_defined_in_the_source_code(heading: str) -> None:
     """The source also has the metrics that only some replicas export, for example those with TLS."""
     file, pattern = SOURCES[heading]
     assert set(documented(heading)) == set(re.findall(pattern, (rig.ROOT / file).read_text()))
 
 
-def test_a_running_replica_exports_only_listed_metrics_of_the_listed_type(cluster: Cluster) -> None:
+def test_a_running_replica_exports_only_documented_metrics_with_their_documented_types(cluster: Cluster) -> None:
     cluster.loyal("put key value")
     found = exported(f"http://127.0.0.1:{cluster.founder(0)['http_port']}")
     assert "loyal_view" in found
@@ -44,7 +44,7 @@ def test_a_running_replica_exports_only_listed_metrics_of_the_listed_type(cluste
     assert {name: listed.get(name) for name in found} == found
 
 
-def test_a_running_gateway_exports_exactly_the_listed_metrics(cluster: Cluster) -> None:
+def test_a_running_gateway_exports_exactly_the_documented_metrics(cluster: Cluster) -> None:
     url = cluster.json("cluster up --gateway --gateway-listen 127.0.0.1:0")["gateway"]["url"]
     only_with_tls = {"loyal_gateway_certificate_expiry_timestamp_seconds": "gauge"}
     assert exported(url) | only_with_tls == documented("Gateway metrics")

@@ -48,7 +48,7 @@ def with_faulty_twin(case: dict[str, Any], forged_labels: set[str]) -> dict[str,
 
 @needs_promtool
 @pytest.mark.parametrize("rule", RULES, ids=lambda rule: rule["alert"])
-def test_labels_of_a_faulty_replica_neither_silence_a_rule_nor_reach_its_alerts(
+def test_forged_metric_labels_neither_suppress_an_alert_nor_appear_in_its_labels(
         rule: dict[str, Any], tmp_path: Path) -> None:
     cases = [case for case in load_yaml(HERE / "rules_test.yml")["tests"]
              if case["input_series"] and any(check["alertname"] == rule["alert"] and "exp_alerts" in check

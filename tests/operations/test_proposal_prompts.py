@@ -61,7 +61,7 @@ def test_invisible_characters_are_escaped_for_display_but_kept_in_piped_data_and
     assert f'begin with: "{"請" * 66}"' in pay.loyal("proposals")
 
 
-def test_unusual_prefixes_are_quoted_on_a_terminal_but_not_in_a_pipe(cluster):
+def test_key_prefixes_with_invisible_characters_are_quoted_on_a_terminal_but_not_in_a_pipe(cluster):
     prefix, shown = "r(1)/\u200b", r'"r(1)/\u{200b}"'
     cluster.loyal(f"rule set {prefix} write-once")
     cluster.loyal("auth add-client app")
@@ -69,7 +69,7 @@ def test_unusual_prefixes_are_quoted_on_a_terminal_but_not_in_a_pipe(cluster):
         assert prefix in cluster.loyal(line).split() and shown in on_terminal(cluster, line)
 
 
-def test_members_wait_neither_creates_nor_approves_a_proposal(pay, at_end, tmp_path):
+def test_the_members_wait_command_waits_for_a_proposal_without_creating_or_approving_one(pay, at_end, tmp_path):
     change = propose(pay, "put p/1 x")
     assert "approvals 1 of 2" in pay.loyal(f"members wait {change} --no-wait --as default", 4)
     waiting = rig.Running(f"{pay.command} members wait {change}", tmp_path / "waiting", at_end)
@@ -101,7 +101,7 @@ def test_a_proposal_with_the_once_option_is_not_reapplied_after_later_writes(pay
     assert "--revision" in pay.loyal("propose put p/1 other --once --no-wait", 1)
 
 
-def test_the_once_option_prevents_a_repeat_even_after_a_compaction(pay):
+def test_a_write_proposed_with_the_once_option_is_not_applied_twice_even_after_a_compaction(pay):
     pay.loyal("rule set j/ approved --approvals 2 --parties default,admin --journal")
     lines = ["put j/1 x --once", "put p/1 x --once", f"put p/2 y --once --revision {enact(pay, 'put p/2 x')}"]
     done = {line: enact(pay, line) for line in lines}
@@ -115,14 +115,14 @@ def test_the_once_option_prevents_a_repeat_even_after_a_compaction(pay):
     assert "is erased" in pay.loyal("propose put j/1 x --once --no-wait", 1)
 
 
-def test_approving_with_fewer_than_128_bits_warns(pay):
+def test_approving_a_proposal_by_an_id_prefix_shorter_than_128_bits_prints_a_warning(pay):
     change = propose(pay, "put p/1 x")
     assert f"loyal members approve {change}" in pay.loyal("proposals")
     for digits in (16, 31, 32):
         assert ("warning" in pay.loyal(f"members approve {change[:digits]} --yes --no-wait", 4)) == (digits < 32)
 
 
-def test_the_reads_per_proposal_do_not_grow_with_other_pending_proposals(pay):
+def test_proposing_and_approving_a_write_needs_no_extra_read_per_unrelated_pending_proposal(pay):
     def reads():
         return sum(count for number in range(4) for name, count in pay.metrics(number).items()
                    if name.startswith("loyal_reads_total")) / 4
@@ -138,7 +138,7 @@ def test_the_reads_per_proposal_do_not_grow_with_other_pending_proposals(pay):
     assert 0 < cost("p/second") < alone + 15
 
 
-def test_proposing_downloads_the_pending_values_only_once(pay):
+def test_the_propose_command_downloads_the_values_of_other_pending_proposals_only_once(pay):
     def sent():
         return sum(count for number in range(4) for name, count in pay.metrics(number).items()
                    if name.startswith("loyal_client_bytes_out_total"))
@@ -181,7 +181,7 @@ def test_proposal_lists_separate_valid_void_and_withdrawn_approvals(orgs):  # no
     expect(("done", ["org-a", "org-c"], ["org-b"], 0), ("done", ["org-b", "org-c"], [], 0), ("withdrawn", [], [], 1))
 
 
-def test_a_membership_change_shows_hidden_characters_and_can_be_awaited(orgs):  # noqa: F811
+def test_members_wait_escapes_invisible_characters_in_a_reconfiguration_and_reports_its_completion(orgs):  # noqa: F811
     a, b, c, _ = orgs
     change = printed_id(a.loyal("propose grant org-a-admin read --prefix b/\u200b --new-epoch --no-wait", 4))
     assert r'"b/\u{200b}"' in b.loyal(f"members wait {change} --no-wait", 4)

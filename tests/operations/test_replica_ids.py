@@ -9,7 +9,7 @@ from rig import Cluster, soon
 WAIT = "--timeout 90s"
 
 
-def test_log_lines_blame_the_right_replica_after_a_removal(tmp_path: Path, at_end: contextlib.ExitStack) -> None:
+def test_logs_use_replica_ids_not_indices_after_a_member_removal(tmp_path: Path, at_end: contextlib.ExitStack) -> None:
     cluster = Cluster(tmp_path / "cluster", at_end, "--replicas 5 --experiments --checkpoint-interval 32")
     cluster.loyal(f"{WAIT} members remove 0")  # replica 3 has index 2 from here on
 

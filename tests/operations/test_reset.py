@@ -14,7 +14,7 @@ def files_of(directory):
     return {file: file.read_bytes() for file in directory.rglob("*") if file.is_file() and file.name != "lock"}
 
 
-def test_a_reset_changes_the_id_and_all_keys_but_keeps_the_settings_and_the_users_files(tmp_path, at_end):
+def test_cluster_reset_regenerates_the_cluster_id_and_key_pairs_but_keeps_settings_and_user_files(tmp_path, at_end):
     options = "--replicas 3 --experiments --fault-model crash-stop --client app=read --state-format 2"
     cluster = Cluster(tmp_path / "cluster", at_end, options, up=False)
     file = cluster.folder / "cluster.toml"
@@ -37,7 +37,7 @@ def test_a_reset_changes_the_id_and_all_keys_but_keeps_the_settings_and_the_user
     cluster.loyal("get a --as app --timeout 60s", 1)
 
 
-def test_a_reset_removes_the_evidence_that_clearing_a_fault_keeps(cluster):
+def test_evidence_of_equivocation_survives_clearing_the_injected_fault_but_not_a_cluster_reset(cluster):
     def has_evidence():
         return re.search(r"\bE\d\b", cluster.loyal("evidence list", None))
 
@@ -75,7 +75,7 @@ def swap_in_other_data(directory):
     (lambda d: shutil.copy(d / "cluster.toml", d / "copy.toml"), "cluster/copy.toml --yes", 2, "not the cluster.toml"),
     (swap_in_other_data, "--yes", 2, "another cluster"),
 ], ids=["unconfirmed", "production", "remote", "missing key", "foreign file", "copied file", "foreign data"])
-def test_a_refused_reset_changes_nothing(tmp_path, at_end, change, options, code, cause):
+def test_a_rejected_cluster_reset_command_changes_no_file(tmp_path, at_end, change, options, code, cause):
     cluster = Cluster(tmp_path / "cluster", at_end, up=False)
     change(cluster.folder)
     before = files_of(cluster.folder)
@@ -83,7 +83,7 @@ def test_a_refused_reset_changes_nothing(tmp_path, at_end, change, options, code
     assert files_of(cluster.folder) == before
 
 
-def test_a_replica_that_was_started_by_hand_prevents_a_reset(cluster, tmp_path, at_end):
+def test_cluster_reset_is_refused_while_a_manually_started_replica_is_running(cluster, tmp_path, at_end):
     cluster.loyal("cluster down --only 3")
     Running(f"loyald --config {cluster.folder} --id 3", tmp_path / "log", at_end)
     soon(lambda: cluster.status()[3]["reachable"])

@@ -249,7 +249,7 @@ def test_a_restore_rejects_a_state_that_differs_from_the_certified_one(ended, tm
         f"restore --from-data {data(ended, 1)} --from-data {data(other, 2)} {tmp_path}/third --may-lose-writes", 6)
 
 
-def test_a_restore_from_a_state_without_a_log_needs_explicit_trust(ended, at_end):
+def test_a_restore_from_a_data_directory_without_its_consensus_log_requires_the_trust_option(ended, at_end):
     shutil.rmtree(data(ended, 0) / "log")
     assert "its log cannot be read" in restore(ended, [0], code=1)
     assert "--trust-folders" in restore(ended, [0], "--may-lose-writes", code=6)

@@ -3,7 +3,7 @@ from test_governed import as_client
 from test_shared_records import approve, orgs, propose, share  # noqa: F401
 
 
-def test_keys_written_after_a_rule_proposal_block_it_unless_it_may_delete_them(orgs):  # noqa: F811
+def test_a_write_once_rule_proposal_without_the_delete_option_fails_if_keys_appear_under_its_prefix(orgs):  # noqa: F811
     a, b, c, _ = orgs
     share(orgs)
     plain = propose(a, "rule set shared/r/ write-once")

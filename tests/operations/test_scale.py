@@ -34,7 +34,7 @@ def test_a_large_cluster_commits_after_f_replicas_including_the_primary_are_kill
     assert max(each.get("view") or 0 for each in cluster.status().values()) >= view + 2
 
 
-def test_resent_view_changes_are_not_verified_again(tmp_path, at_end):
+def test_signatures_of_retransmitted_view_change_messages_are_not_verified_again(tmp_path, at_end):
     cluster = Cluster(tmp_path / "cluster", at_end, "--replicas 7")
     cluster.loyal("put key value")
     view = max(each["view"] for each in cluster.status().values())

@@ -105,7 +105,7 @@ def test_a_governed_cluster_is_restored_with_its_policy(tmp_path, at_end):
     assert "2 clients keep" in run(f"{restore} other {successors}", cwd=tmp_path)
 
 
-def test_a_backup_of_state_format_2_keeps_its_clients_in_both_formats(tmp_path, at_end):
+def test_a_state_format_2_backup_keeps_its_registered_clients_when_restored_into_format_2_or_3(tmp_path, at_end):
     cluster = Cluster(tmp_path / "cluster", at_end, "--state-format 2")
     clients = add_clients(cluster)
     cluster.loyal("--as admin backup b.lkv")
@@ -124,6 +124,6 @@ def test_a_backup_of_state_format_2_keeps_its_clients_in_both_formats(tmp_path, 
     ("--directory d --keep 0", "--keep"),
     ("b.lkv --metrics-file cluster.toml", ".prom"),
 ])
-def test_invalid_options_are_rejected_before_anything_is_written(tmp_path, options, complaint):
+def test_backup_rejects_invalid_options_before_writing_any_file(tmp_path, options, complaint):
     assert complaint in run(f"loyal backup {options}", 2, tmp_path)
     assert not list(tmp_path.iterdir())

@@ -15,7 +15,7 @@ def moved(text, root):
     return re.sub(r"(/etc|/var/lib|/var/log)/loyalkv", lambda found: f"{root}{found[0]}", text)
 
 
-def test_the_service_runs_a_replica_by_id_by_name_and_as_a_learner(tmp_path, at_end):
+def test_the_systemd_unit_command_starts_a_replica_configured_by_id_by_name_or_as_a_learner(tmp_path, at_end):
     root, own = tmp_path / "root", tmp_path / "own"
     setup = moved((DEBIAN / "loyald-setup").read_text(), root).replace("((EUID == 0))", "true")
     (tmp_path / "setup").write_text(setup.replace("user=loyalkv", f"user={getpass.getuser()}"))
@@ -57,7 +57,7 @@ def test_the_service_runs_a_replica_by_id_by_name_and_as_a_learner(tmp_path, at_
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can change the owner of a file")
-def test_setup_gives_the_service_user_only_the_files_of_the_replica(tmp_path, at_end):
+def test_loyald_setup_makes_the_service_user_the_owner_of_replica_files_only(tmp_path, at_end):
     setup = moved((DEBIAN / "loyald-setup").read_text(), tmp_path)
     (tmp_path / "setup").write_text(setup.replace("user=loyalkv", "user=daemon"))
     Cluster(tmp_path / "cluster", at_end, up=False)

@@ -119,7 +119,7 @@ def test_organizations_approve_proposed_writes_and_an_auditor_sees_the_outcomes(
     assert a.json("members")["epoch"] == 0
 
 
-def test_a_prefix_that_no_organization_owns_gets_a_warning(orgs):
+def test_proposing_a_grant_or_rule_for_a_key_prefix_that_no_organization_owns_prints_a_warning(orgs):
     a, b, *_ = orgs
     assert "warning" not in share(orgs, "rule shared/invoices/ write-once")
     for operation in ("grant a-app rw --prefix shard/", "rule shard/ write-once"):
@@ -145,7 +145,7 @@ def test_erasure_needs_approvals_and_a_compaction(orgs):
 
 
 @pytest.mark.parametrize("path", ["", "--new-epoch"])
-def test_withdraw_removes_one_approval_and_approving_a_replaced_proposal_needs_its_full_id(orgs, path):
+def test_a_member_withdraws_only_its_own_approval_and_approving_a_replacement_proposal_needs_the_full_id(orgs, path):
     a, b, c, d = orgs
     harmless = "propose grant org-d-admin read --prefix a/public/ --organization org-d"
     change = propose(d, f"{harmless} {path}")
@@ -169,7 +169,7 @@ def test_withdraw_removes_one_approval_and_approving_a_replaced_proposal_needs_i
 
 
 @pytest.mark.parametrize("first, second", [("--new-epoch", ""), ("", "--new-epoch")])
-def test_approving_a_proposal_that_replaced_one_of_another_kind_needs_its_full_id(orgs, first, second):
+def test_approve_without_an_id_fails_if_the_proposal_was_swapped_for_one_of_another_kind(orgs, first, second):
     a, b, c, d = orgs
     propose(d, f"propose grant org-d-admin read --prefix a/public/ {first}")
     d.loyal("members withdraw")

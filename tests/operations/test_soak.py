@@ -20,7 +20,7 @@ def soak(options, tmp_path, at_end):
     return process
 
 
-def test_a_short_soak_with_each_event_passes(tmp_path, at_end):
+def test_a_short_soak_test_with_every_kind_of_fault_and_maintenance_event_passes(tmp_path, at_end):
     # Another test runs beside this one. `script/bench upkeep` enforces the limits without slack.
     process = soak("--short --rate 100 --slack 10", tmp_path, at_end)
     print(process.stdout.read())

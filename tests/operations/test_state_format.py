@@ -17,7 +17,7 @@ def formats_of(cluster):
     return {row.get("settings", {}).get("state_format") for row in cluster.status().values()}
 
 
-def test_a_conversion_keeps_revisions_history_leases_and_fencing_tokens(tmp_path, at_end):
+def test_a_state_format_upgrade_keeps_revisions_history_leases_and_fencing_tokens(tmp_path, at_end):
     cluster = Cluster(tmp_path / "cluster", at_end, "--state-format 2 --checkpoint-interval 32")
     lease = cluster.json("lease grant 1h")["lease"]
     for line in ("put a 1", "put a 2", "del a", "put a 3", f"put b 1 --lease {lease}", "lock l -- true"):
@@ -42,7 +42,7 @@ def test_a_conversion_keeps_revisions_history_leases_and_fencing_tokens(tmp_path
     soon(lambda: formats_of(cluster) == {3}, "format 3 on the new member")
 
 
-def test_a_cluster_converts_under_load_with_a_byzantine_replica_and_kills(tmp_path, at_end):
+def test_a_state_format_upgrade_under_load_loses_no_data_despite_a_byzantine_replica_and_crashes(tmp_path, at_end):
     cluster = Cluster(tmp_path / "cluster", at_end, "--state-format 2 --experiments --checkpoint-interval 256")
     keys = tmp_path / "keys.tsv"
     keys.write_text("".join(f"key/{number:08}\t{number:0256}\n" for number in range(KEYS)))

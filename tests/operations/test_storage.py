@@ -76,7 +76,7 @@ def await_quiet_log(cluster):
 
 
 @pytest.mark.parametrize("model", ["--replicas 4", "--replicas 3 --fault-model crash"])
-def test_a_new_idle_cluster_proves_the_latest_write(tmp_path, at_end, model):
+def test_a_new_idle_cluster_serves_a_state_proof_of_the_latest_write_before_any_checkpoint(tmp_path, at_end, model):
     cluster = rig.Cluster(tmp_path / "cluster", at_end, model)
     cluster.loyal("auth add-client reader --rights r --prefix k/")
     for value in ("first", "second"):
@@ -101,7 +101,7 @@ def test_a_snapshot_proof_covers_writes_after_the_checkpoint_despite_a_faulty_re
     assert cluster.json("verify current")["value"] == "new"
 
 
-def test_concurrent_readers_share_snapshots_while_others_write(tmp_path, at_end):
+def test_concurrent_state_proof_requests_share_snapshots_under_write_load(tmp_path, at_end):
     cluster = rig.Cluster(tmp_path / "cluster", at_end, "--replicas 4")
     cluster.loyal("put k v")
     rig.Running(f"{cluster.command} bench --clients 2 --rate 100 --keys 100 --seconds 600", tmp_path / "load", at_end)
@@ -134,7 +134,7 @@ def test_the_checkpoint_forced_by_an_erasure_serves_state_transfer_and_backup(tm
 
 
 @needs_mounts
-def test_low_disk_space_keeps_the_stable_checkpoint(tmp_path, at_end):
+def test_the_stable_checkpoint_still_serves_backups_and_proofs_when_disk_space_is_low(tmp_path, at_end):
     cluster, disks = on_small_disks(tmp_path, at_end, 256, "--checkpoint-interval 32")
     for disk in disks:
         fill(disk, 40)  # The reserve is 32 MiB, and replicas begin to save space below twice that.
@@ -225,7 +225,7 @@ def test_a_periodic_checkpoint_survives_log_truncation_and_a_lagging_replica_fet
     cluster.loyal("verify regular")
 
 
-def test_a_lagging_replica_fetches_a_log_that_is_much_smaller_than_the_state(tmp_path, at_end):
+def test_a_lagging_replica_skips_state_transfer_if_the_missing_log_is_much_smaller_than_the_state(tmp_path, at_end):
     cluster = rig.Cluster(tmp_path / "cluster", at_end, "--replicas 4")
     overwrite(cluster, 400, 256)
     cluster.loyal("compact 1 --erase")

@@ -27,7 +27,7 @@ def convicted_after_a_write(cluster):
 
 
 @pytest.mark.parametrize("example", sorted(EXAMPLES.iterdir()), ids=lambda path: path.stem)
-def test_a_simulated_cluster_withstands_each_example(example, tmp_path):
+def test_a_simulated_cluster_tolerates_each_example_byzantine_fault_script(example, tmp_path):
     assert len(example.read_text().splitlines()) <= 20
     shutil.copy(example, tmp_path)
     equivocates = example.stem == "two-blocks"
@@ -40,7 +40,7 @@ def test_a_simulated_cluster_withstands_each_example(example, tmp_path):
     assert "s.toml: line 3: traitor file" in rig.run("loyal lab run s.toml --sim", 2, tmp_path)
 
 
-def test_the_example_of_the_manual_yields_evidence(cluster, tmp_path):
+def test_the_byzantine_fault_script_in_the_manual_produces_evidence_against_the_replica_that_runs_it(cluster, tmp_path):
     (tmp_path / "my.toml").write_text(manual(0))
     (tmp_path / "try.toml").write_text(manual(1) + '[workload]\nrate = 40\n[expect]\nevidence = ["E2"]\n')
     rig.run("loyal lab run try.toml --sim --seed 1", cwd=tmp_path)
@@ -48,7 +48,7 @@ def test_the_example_of_the_manual_yields_evidence(cluster, tmp_path):
     assert rig.soon(lambda: convicted_after_a_write(cluster), "a conviction") == [3]
 
 
-def test_the_example_script_that_equivocates_produces_evidence(cluster):
+def test_the_example_equivocation_script_produces_evidence_against_the_primary_that_runs_it(cluster):
     def convicted():  # Repeated, because the primary may change before it proposes.
         cluster.loyal("fault clear")
         cluster.loyal(f"traitor primary script={EXAMPLES}/two-blocks.toml", None)
@@ -58,7 +58,7 @@ def test_the_example_script_that_equivocates_produces_evidence(cluster):
     assert "E1" in cluster.loyal("-w json evidence list", None)
 
 
-def test_the_example_scripts_with_bad_votes_or_replies_do_not_affect_results(cluster):
+def test_clients_get_correct_results_while_a_replica_runs_the_example_scripts_for_bad_votes_or_replies(cluster):
     for example in ("unreliable-voter", "wrong-replies"):
         cluster.loyal(f"fault set 3 byzantine script={EXAMPLES}/{example}.toml")
         for _ in range(3):
@@ -101,7 +101,7 @@ def test_a_fault_script_is_refused_unless_experiments_are_enabled(tmp_path, at_e
     assert "--experiments" in cluster.loyal(f"traitor 1 {EXAMPLES}/two-blocks.toml", 5)
 
 
-def test_the_labs_web_server_opens_no_path_that_it_receives(tmp_path, at_end):
+def test_the_lab_web_server_rejects_a_submitted_scenario_that_refers_to_a_script_by_file_path(tmp_path, at_end):
     (tmp_path / "my.toml").write_text(DROP_VOTES)
     server = rig.Running("loyal lab live --no-open", tmp_path / "log", at_end)
     server.says("The lab is running")
@@ -112,7 +112,7 @@ def test_the_labs_web_server_opens_no_path_that_it_receives(tmp_path, at_end):
     assert "a path is not accepted here" in refusal.value.read().decode()
 
 
-def test_fault_fields_lists_every_message_field_in_the_manual():
+def test_the_fault_fields_command_lists_every_message_field_documented_for_fault_scripts():
     text = (rig.ROOT / "docs/experiments/traitor-files.md").read_text().partition("## Kinds and fields")[2]
     rows = [re.findall("`(.*?)`", line) for line in text.splitlines() if line.startswith("| `")]
     assert rows
@@ -123,7 +123,7 @@ def test_fault_fields_lists_every_message_field_in_the_manual():
 
 
 @pytest.mark.parametrize("text", ["[\n", "to = [1, }\n", "a = 1979-05-27T:00\n"])
-def test_toml_that_fails_an_assertion_of_the_parser_is_an_ordinary_error(text, tmp_path, at_end):
+def test_malformed_toml_gives_a_syntax_error_instead_of_a_parser_assertion_failure(text, tmp_path, at_end):
     cluster = rig.Cluster(tmp_path / "cluster", at_end, up=False)
     (tmp_path / "bad.toml").write_text(text)
     for output in (cluster.loyal("traitor 1 bad.toml", 2), rig.run("loyal lab run bad.toml --sim", 2, tmp_path),

@@ -20,7 +20,7 @@ def write_everywhere(cluster, value):
 
 
 @pytest.mark.parametrize("clear", ["fault clear", "traitor 3 none"])
-def test_a_ban_is_shown_and_clearing_the_fault_lifts_it(cluster, clear):
+def test_status_shows_a_replica_banned_for_forged_messages_until_its_injected_fault_is_cleared(cluster, clear):
     cluster.loyal("traitor 3 forge")
     soon(lambda: cluster.loyal("put k v --timeout 60s") and max(bans_on(cluster, 3), default=0) > 6_000, "a long ban")
     assert "replica 3 is banned" in " ".join(cluster.loyal("status", None).split())
@@ -28,7 +28,7 @@ def test_a_ban_is_shown_and_clearing_the_fault_lifts_it(cluster, clear):
     assert max(bans_on(cluster, 3), default=0) <= 1_000, "messages in flight can earn only a first ban"
 
 
-def test_get_responses_shows_a_replica_serving_stale_reads_as_outvoted(cluster):
+def test_get_with_the_responses_option_marks_a_replica_that_serves_stale_reads_as_outvoted(cluster):
     write_everywhere(cluster, "old")
     cluster.loyal("traitor 2 stale-reads")
     assert value_at(cluster, 2) == "old"

@@ -257,7 +257,7 @@ def test_a_governed_cluster_stays_available_in_a_rolling_upgrade_with_one_downgr
     assert machines.start(2, old).wait() == 66
 
 
-def test_clients_fall_back_until_feature_version_7_is_activated(tmp_path, at_end):
+def test_new_clients_keep_working_without_version_7_features_until_the_cluster_activates_them(tmp_path, at_end):
     machines = GovernedMachines(tmp_path / "cluster", at_end, "0.3.0")
     new, old, folder = machines.new, machines.old, machines.folder
 
@@ -375,7 +375,7 @@ def test_timer_changes_require_upgraded_replicas_and_keep_old_clients_working(tm
     machines.await_all("epoch 2", lambda row: (row["epoch"], row["timers"]["progress_min_ms"]) == (2, 800))
 
 
-def test_an_older_replica_is_kept_out_of_a_new_cluster(tmp_path: Path, at_end: contextlib.ExitStack) -> None:
+def test_an_old_release_cannot_join_a_newer_format_cluster(tmp_path: Path, at_end: contextlib.ExitStack) -> None:
     """It would run the cluster in state format 2."""
     rig.Cluster(tmp_path / "cluster", at_end, up=False)
     machines = Machines(tmp_path / "cluster", at_end, programs_of("0.2.0"))
@@ -454,7 +454,7 @@ def test_a_cluster_from_the_first_release_can_change_members_once_upgraded(tmp_p
     assert old.loyal("get written").strip() == new.loyal("get written").strip() == "in-epoch-1"
 
 
-def test_an_old_client_is_served_periodic_checkpoints_but_not_forced_ones(tmp_path, at_end):
+def test_an_old_client_can_back_up_periodic_checkpoints_but_not_those_forced_by_an_erasure(tmp_path, at_end):
     new = rig.Cluster(tmp_path / "cluster", at_end, "--replicas 4 --checkpoint-interval 200")
     old = rig.Cluster(new.folder, at_end, up=False, programs=programs_of("0.3.0"))
     new.loyal("put k v")

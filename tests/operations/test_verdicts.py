@@ -110,7 +110,7 @@ def test_the_status_of_seven_replicas_fits_80_columns(tmp_path, at_end):
         assert words in " ".join(text.split())
 
 
-def test_the_lab_report_records_an_unsafe_or_forked_cluster_status(tmp_path):
+def test_an_experiment_with_too_many_byzantine_replicas_reports_the_cluster_as_unsafe_or_forked(tmp_path):
     rig.run(f"loyal lab run one-traitor-too-many --out {tmp_path}/run", None, tmp_path)
     report = next(tmp_path.rglob("report.html")).read_text()
     assert "status: UNSAFE" in report or "status: FORKED" in report

@@ -132,7 +132,7 @@ def test_cluster_up_prints_a_command_that_opens_the_console(cluster):
         assert server.post("about", {})["client"] == "admin"
 
 
-def test_an_open_page_follows_a_reset(page, tmp_path):
+def test_an_open_console_page_shows_the_new_cluster_after_a_cluster_reset(page, tmp_path):
     own = Cluster(tmp_path)
     try:
         own.run("cluster", "up", "--base-port", 0, "--experiments")
@@ -149,7 +149,7 @@ def test_an_open_page_follows_a_reset(page, tmp_path):
         own.run("cluster", "down")
 
 
-def test_requests_need_the_token_the_host_and_the_origin(page, cluster, console):
+def test_the_console_refuses_requests_with_a_wrong_access_token_host_or_origin(page, cluster, console):
     cluster.run("put", "guarded", "a private value")
     request = {"key": b"guarded".hex()}
     assert console.root.startswith("http://127.0.0.1:")
@@ -170,7 +170,7 @@ def test_requests_need_the_token_the_host_and_the_origin(page, cluster, console)
     assert all("403" in error for error in page.errors())
 
 
-def test_bad_input_is_rejected(cluster, console, tmp_path):
+def test_the_console_rejects_malformed_api_requests_and_unusable_options(cluster, console, tmp_path):
     for path, body in (("keys", b"{"), ("keys", b"[]"), ("keys", b"[" * 10_000), ("keys", {"prefix": "xyz"}),
                        ("keys", {"prefix": 7}), ("keys", {"prefix": "61", "from": "62"}), ("history", {}),
                        ("watch", {"prefix": "61" * 4097}), ("history", {"key": "61", "revision": -1})):
@@ -222,7 +222,7 @@ def test_the_console_serves_every_runbook_that_its_alerts_link_to(page, console)
     look(page, "manual")
 
 
-def test_the_key_browser_is_live_and_shows_authors(page, cluster, console):
+def test_the_key_browser_updates_live_and_shows_the_author_of_each_write(page, cluster, console):
     cluster.run("put", "shop/stock/apples", "12")
     visit(page, console, keys_route(b"shop/"))
     shows(page, "#listing", "stock/", "Live")
@@ -242,7 +242,7 @@ def test_the_key_browser_is_live_and_shows_authors(page, cluster, console):
     assert texts(page, "#history pre")[1] == "yes"
 
 
-def test_a_replica_that_lies_to_clients_changes_nothing(page, cluster, console):
+def test_the_console_shows_the_correct_value_while_one_replica_lies_to_clients(page, cluster, console):
     cluster.run("put", "truth", "the real value")
     cluster.run("traitor", 1, "lie-to-clients")
     try:
@@ -253,7 +253,7 @@ def test_a_replica_that_lies_to_clients_changes_nothing(page, cluster, console):
         cluster.run("fault", "clear")
 
 
-def test_long_listings_and_histories_have_pages(page, cluster, console, tmp_path):
+def test_long_key_listings_and_key_histories_are_paginated(page, cluster, console, tmp_path):
     names = [f"{number:03}" for number in range(130)]
     (tmp_path / "keys.json").write_text(json.dumps({f"many/{name}": "v" for name in names}))
     cluster.run("import", tmp_path / "keys.json")
@@ -298,7 +298,7 @@ def test_markup_and_control_characters_in_keys_and_values_are_escaped(page, clus
     assert not list(tmp_path.iterdir())
 
 
-def test_encrypted_values_are_decrypted_or_explained(page, cluster, console):
+def test_the_console_marks_encrypted_values_and_decrypts_them_only_with_the_keyring(page, cluster, console):
     keyring = cluster.directory / "app.keyring"
     cluster.run("keyring", "new", "secret/", "--keyring", keyring)
     cluster.run("put", "secret/token", "written without the keyring")
@@ -354,7 +354,7 @@ def test_the_console_reports_a_killed_primary_a_lost_quorum_and_the_recovery(pag
     shows(page, "#summary", "All 4 replicas")
 
 
-def test_the_traitors_tab_shows_what_a_traitor_did(page, tmp_path):
+def test_the_console_shows_the_actions_of_a_replica_with_an_injected_byzantine_fault(page, tmp_path):
     cluster = Cluster(tmp_path)  # Not the shared one, because the traitor is convicted if it becomes the primary.
     with contextlib.ExitStack() as stack:
         stack.callback(cluster.run, "cluster", "down")
@@ -392,7 +392,7 @@ def test_the_console_shows_a_convicted_replica_with_verifiable_evidence(page, cl
     assert "replica 3" in paste(verify, tmp_path)
 
 
-def test_the_console_follows_a_pending_change_in_a_governed_cluster(page, governed):
+def test_the_console_shows_the_approvals_of_a_configuration_proposal_until_it_is_applied(page, governed):
     with governed.console("--as", "org-b-admin") as server:
         visit(page, server, "members")
         shows(page, "#changes", "No proposal is pending")
@@ -434,7 +434,7 @@ def test_the_console_shows_a_full_quota_only_to_permitted_clients(page, governed
         assert [each["organization"] for each in row["quotas"]] == ["org-a"]
 
 
-def test_an_auditor_sees_authors_and_proposals_but_no_values(page, governed):
+def test_an_auditor_sees_write_authors_and_admin_proposals_but_no_stored_values(page, governed):
     with governed.console("--as", "audit") as server:
         governed.run("--as", "org-d-admin", "propose", "grant", "org-d-admin", "read", "--prefix", "a/" + MARKUP,
                      "--no-wait", code=4)
@@ -464,7 +464,7 @@ def test_an_auditor_sees_authors_and_proposals_but_no_values(page, governed):
         page.driver.get("about:blank")
 
 
-def test_an_ordinary_client_sees_the_health_and_its_own_keys(page, governed):
+def test_a_non_admin_client_sees_cluster_health_and_only_the_keys_it_may_read(page, governed):
     with governed.console("--as", "b-app") as server:
         visit(page, server)
         shows(page, "#summary", "Writes commit")

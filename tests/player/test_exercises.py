@@ -97,7 +97,7 @@ def test_an_exercise_is_solved_by_following_its_hints_and_not_by_doing_nothing(p
     assert page.js("return [lab.playback.show.run.without, lab.playback.show.run.breach]") == [None, None]
 
 
-def test_faults_that_also_break_the_unweakened_protocol_do_not_solve_an_exercise(page, server):
+def test_an_exercise_is_not_solved_by_faults_that_also_break_the_correct_protocol(page, server):
     begin(page, server, 2)
     act(page, 0, "Turn traitor", behaviour=page.js("return lab.behaviours.find((b) => b.name === 'collude').plain"))
     assert judgement(page)[0] == "Not a solution"
@@ -126,7 +126,7 @@ def watch_the_solution(page, number):
 
 
 @pytest.mark.parametrize("number", EXERCISES)
-def test_hints_come_one_at_a_time_and_the_solution_plays_with_the_rule_off_and_on(page, server, number):
+def test_an_exercise_reveals_its_hints_one_at_a_time_and_can_play_its_solution(page, server, number):
     begin(page, server, number, PHONE if number % 2 else DESKTOP)
     for shown in range(3):
         assert page.js("return document.querySelectorAll('.hints li').length") == shown
@@ -135,7 +135,7 @@ def test_hints_come_one_at_a_time_and_the_solution_plays_with_the_rule_off_and_o
     watch_the_solution(page, number)
 
 
-def test_lab_run_checks_the_stored_solution(tmp_path):
+def test_lab_run_fails_if_the_stored_solution_of_an_exercise_causes_no_safety_violation(tmp_path):
     loyal("lab", "run", EXERCISES[3], "--out", tmp_path / "right")
     wrong = tmp_path / "wrong.toml"
     wrong.write_text((ROOT / f"lab/scenarios/{EXERCISES[3]}.toml").read_text().replace('"0,1,2"', '"0,1"'))
@@ -157,7 +157,7 @@ EXERCISE = 'exercise = {goal = "g", solution = [{at = 1, kill = 0}]}\n'
     (SIMULATED + EXERCISE + 'cluster.without = "sync"', "needs a [lesson] table"),
     (SIMULATED + 'exercise.goal = "g"', "list the steps that cause the violation"),
 ])
-def test_an_invalid_file_is_refused(server, text, words):
+def test_the_lab_server_refuses_an_invalid_exercise_file_and_gives_the_reason(server, text, words):
     status, answer = server.ask("run", {"name": "bad.toml", "scenario": text})
     assert status == 422 and words in json.loads(answer)["error"]
 

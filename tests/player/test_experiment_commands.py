@@ -39,7 +39,7 @@ def suggested_commands(text):
     return re.findall(r"^ +((?:loyal|export) .*)$", text, re.M)
 
 
-def test_the_first_experiment_works_from_the_help_alone(shell):
+def test_the_example_in_the_help_of_loyal_traitor_runs_and_shows_a_byzantine_replica_outvoted(shell):
     recipe = loyal("traitor", "--help").stdout.partition("A first experiment")[2].partition("\n\n")[0]
     output = shell("\n".join(suggested_commands(recipe))).stdout
     rows = re.findall(r"^ *(\d) +([a-z-]+) +\d+ +(\w+)$", output, re.M)
@@ -49,7 +49,7 @@ def test_the_first_experiment_works_from_the_help_alone(shell):
     assert "accepted: goodbye" in output
 
 
-def test_both_suggested_ways_to_enable_experiments_work(shell, tmp_path):
+def test_both_remedies_in_the_error_about_disabled_fault_injection_enable_it(shell, tmp_path):
     shell("loyal cluster up --base-port 0 && loyal put kept yes")
     separate, restart = suggested_commands(shell("loyal traitor 1 silent", code=5).stderr)
     assert "byzantine silent" in shell(f"{separate}\nloyal traitor 1 silent --cluster lab-cluster").stdout
@@ -59,19 +59,19 @@ def test_both_suggested_ways_to_enable_experiments_work(shell, tmp_path):
     assert output.endswith("yesreplica 1: byzantine silent\n")
 
 
-def test_the_command_suggested_for_a_missing_cluster_enables_experiments(shell):
+def test_without_a_cluster_loyal_traitor_suggests_a_command_that_starts_one_with_fault_injection_enabled(shell):
     advice = re.search(r"`(loyal cluster up .*)`", shell("loyal traitor 1 silent", code=2).stderr)[1]
     assert "byzantine silent" in shell(f"{advice}\nloyal traitor 1 silent").stdout
 
 
-def test_traitor_accepts_the_crash_options_that_its_help_lists(cluster):
+def test_the_loyal_traitor_command_accepts_the_crash_timing_options_listed_in_its_help(cluster):
     assert set(re.findall(r"^  (--\w+)", loyal("traitor", "--help").stdout, re.M)) == {"--after", "--every", "--down"}
     assert "crash-stop --after" in cluster("traitor", 3, "crash-stop", "--after", "10m").stdout
     assert "crash-recovery --every" in cluster("traitor", 3, "crash-recovery", "--every", "10m", "--down", "1s").stdout
     cluster("traitor", 3, "none")
 
 
-def test_the_responses_option_shows_each_replicas_reply_and_keeps_the_exit_code(cluster):
+def test_get_with_the_responses_option_lists_the_reply_of_every_replica_and_exits_as_a_plain_get_does(cluster):
     cluster("put", "key", "old", "--timeout", "60s")
     cluster("traitor", 3, "stale-reads")
     soon(lambda: cluster("get", "key", "--responses").stdout.count("agrees") == 4, "all replicas to execute the put")
@@ -91,11 +91,11 @@ def test_the_responses_option_shows_each_replicas_reply_and_keeps_the_exit_code(
 
 
 @pytest.mark.parametrize("words", [["--prefix", "k"], ["k", "--count"], ["k", "--consistency", "stale"]])
-def test_the_responses_option_requires_a_linearizable_read_of_one_key(words):
+def test_the_option_to_list_all_replica_responses_requires_a_linearizable_get_of_one_key(words):
     assert "single key" in loyal("get", *words, "--responses", code=2).stderr
 
 
-def test_a_fault_can_target_the_current_primary_and_primary_only_faults_warn_on_a_backup(cluster):
+def test_fault_injection_can_target_the_current_primary_and_warns_if_a_backup_gets_a_primary_only_fault(cluster):
     def primary():
         return [row["id"] for row in json.loads(cluster("status", "-w", "json").stdout)["replicas"]
                 if row["role"] == "primary"]
@@ -118,12 +118,12 @@ def test_a_fault_can_target_the_current_primary_and_primary_only_faults_warn_on_
     cluster("fault", "clear")
 
 
-def test_primary_is_unknown_in_a_stopped_cluster(shell):
+def test_injecting_a_fault_into_the_current_primary_fails_if_the_cluster_is_stopped(shell):
     shell("loyal cluster init --base-port 0 --experiments")
     assert "cannot determine the primary" in shell("loyal traitor primary silent --timeout 200ms", code=3).stderr
 
 
-def test_lab_live_rejects_the_cluster_option_and_suggests_the_console(shell):
+def test_the_lab_live_command_refuses_an_existing_cluster_and_suggests_loyal_console_instead(shell):
     for line in "loyal --cluster 'my cluster' lab live --real", "loyal lab live --real --cluster 'my cluster'":
         done = shell(line + " --no-open", code=2)
         assert "`loyal console --cluster 'my cluster'`" in done.stderr and done.stdout == ""

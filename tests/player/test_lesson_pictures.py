@@ -52,7 +52,7 @@ def face(ms):
     return f"{60 + ms / 1000:.3f} s"
 
 
-def test_lesson_4_shows_the_write_timestamps_that_its_text_states(play):
+def test_the_clock_skew_lesson_shows_the_same_write_timestamps_in_its_text_and_its_picture(play):
     naive = play(4, 0)
     assert [(each["from"], each["to"]) for each in naive.messages("SUBMIT")] == [(ADA, 0), (BEN, 1)]
     assert "at replica 0" in naive.card(ADA) and "at replica 1" in naive.card(BEN)
@@ -70,7 +70,7 @@ def test_lesson_4_shows_the_write_timestamps_that_its_text_states(play):
 
 
 @pytest.mark.parametrize("variant, overlap", [(0, True), (1, False)])
-def test_lesson_5_draws_the_intervals_that_the_replicas_measured(play, variant, overlap):
+def test_the_clock_uncertainty_lesson_draws_the_error_bounds_that_the_replicas_measured(play, variant, overlap):
     lesson = play(5, variant)
     writes, intervals = lesson.facts("asks"), []
     for replica, write in enumerate(writes):
@@ -87,7 +87,7 @@ def test_lesson_5_draws_the_intervals_that_the_replicas_measured(play, variant, 
 
 
 @pytest.mark.parametrize("variant, balance, outcome", [(0, "120", "saved"), (1, "150", "refused")])
-def test_lesson_6_never_shows_a_lease_time_above_the_ttl_in_its_text(play, variant, balance, outcome):
+def test_the_lease_lesson_counts_down_from_at_most_the_ttl_stated_in_its_text(play, variant, balance, outcome):
     lesson = play(6, variant)
     assert lesson.shown("dd.value") == balance and lesson.facts("told", who=ADA)[-1]["outcome"] == outcome
     (lease,) = {fact["ms"] / 1000 for fact in lesson.facts("asks", verb="lock")}
@@ -113,7 +113,7 @@ def test_lesson_6_never_shows_a_lease_time_above_the_ttl_in_its_text(play, varia
     (2, "safe", {1: ["A → B"], 2: ["A → B"], 3: ["A → B"]}),
     (3, "safe", {0: ["A"], 1: ["A"], 3: ["A"]}),
 ])
-def test_lesson_10_needs_four_replicas_for_safety_and_liveness(play, variant, ending, logs):
+def test_the_quorum_lesson_needs_four_replicas_to_tolerate_one_byzantine_replica(play, variant, ending, logs):
     lesson = play(10, variant)
     assert set(re.findall(r"\d of \d", lesson.text)) == {f"{lesson.run['need']} of {lesson.run['n']}"}
     assert set(range(lesson.run["n"])) - set(logs) == set(lesson.run["traitors"])
@@ -128,13 +128,13 @@ def test_lesson_10_needs_four_replicas_for_safety_and_liveness(play, variant, en
         assert [fact["who"] for fact in lesson.facts("wrote", height=1)][-1] == 2, "replica 2 commits last"
 
 
-def test_lesson_9_commits_the_two_writes_in_opposite_orders(play):
+def test_the_lesson_with_too_many_byzantine_replicas_shows_honest_replicas_committing_in_opposite_orders(play):
     lesson = play(9, 1)
     assert [re.findall("[AB]", "".join(lesson.log(replica))) for replica in (2, 3)] == [["A", "B"], ["B", "A"]]
 
 
 @pytest.mark.parametrize("variant, ending, outcome", [(0, "stalled", "failed"), (1, "broken", "read")])
-def test_lesson_11_gives_the_minority_no_value_or_a_stale_one(play, variant, ending, outcome):
+def test_in_the_partition_lesson_a_read_on_the_minority_side_fails_or_is_stale(play, variant, ending, outcome):
     lesson = play(11, variant)
     (asked,), (told,) = lesson.facts("asks", who=ADA), lesson.facts("told", who=ADA)
     assert (lesson.ending, told["outcome"]) == (ending, outcome)
@@ -155,7 +155,7 @@ def test_lesson_11_gives_the_minority_no_value_or_a_stale_one(play, variant, end
 
 
 @pytest.mark.parametrize("variant, charges, ending", [(0, 2, "broken"), (1, 1, "safe")])
-def test_lesson_12_charges_once_per_executed_write(play, variant, charges, ending):
+def test_the_retry_lesson_shows_one_charge_for_each_execution_of_a_resent_payment(play, variant, charges, ending):
     lesson = play(12, variant)
     assert [fact["value"] for fact in lesson.facts("asks")] == ["$30"]
     assert len([each for each in lesson.messages("SUBMIT") if each["to"] == 0]) == 2
@@ -176,7 +176,7 @@ ABILITIES = {"wall": "no no yes", "lamport": "yes no no", "vector": "yes yes no"
 
 
 @pytest.mark.parametrize("variant, clock", enumerate(STAMPS))
-def test_lesson_13_stamps_the_same_events_with_each_clock(play, variant, clock):
+def test_the_logical_clocks_lesson_shows_the_expected_timestamps_for_each_clock_type(play, variant, clock):
     lesson = play(13, variant)
     stamps = dict(zip(lesson.all("#diagram .letter"), lesson.all("#diagram .stamp")))
     assert stamps == dict(zip("ABCDEFG", STAMPS[clock]))
@@ -195,7 +195,7 @@ def test_lesson_13_stamps_the_same_events_with_each_clock(play, variant, clock):
     (1, True, ["Oslo", "Rome", "Lima"], "saved"),
     (2, True, ["Oslo", "Rome"], "unknown"),
 ])
-def test_lesson_14_survives_the_second_crash_only_after_a_restart_with_the_disk(play, variant, restarts, log, outcome):
+def test_the_crash_lesson_counts_a_restarted_voter_only_if_it_kept_its_disk(play, variant, restarts, log, outcome):
     lesson = play(14, variant)
     first, second = lesson.facts("crash")
     assert (first["who"], second["who"], lesson.run["need"], lesson.run["n"]) == (2, 1, 2, 3)
@@ -217,7 +217,7 @@ def test_lesson_14_survives_the_second_crash_only_after_a_restart_with_the_disk(
         assert lesson.log(2) == ([] if lost else ["Oslo"])
 
 
-def test_lesson_15_serves_a_flipped_bit_without_checksums(play):
+def test_the_corruption_lesson_shows_a_read_returning_a_corrupt_value_when_checksums_are_off(play):
     lesson = play(15, 0)
     (written,), (read,) = lesson.facts("asks", who=ADA), lesson.facts("told", who=BEN, outcome="read")
     values = [written["value"], read["value"]]
@@ -228,7 +228,7 @@ def test_lesson_15_serves_a_flipped_bit_without_checksums(play):
     assert [each["from"] for each in lesson.messages("READ_REPLY")] == [1] and lesson.ending == "broken"
 
 
-def test_lesson_15_detects_the_flip_by_a_checksum_and_repairs_it_from_the_log(play):
+def test_the_corruption_lesson_shows_a_bit_flip_detected_by_a_checksum_and_repaired_from_the_log(play):
     lesson = play(15, 1)
     (flip,), (found,) = lesson.facts("disk", who=1, fault="rot=1"), lesson.facts("state", state="recovering")
     assert found["who"] == 1 and "does not match its checksum" in found["why"]
@@ -245,7 +245,7 @@ def test_lesson_15_detects_the_flip_by_a_checksum_and_repairs_it_from_the_log(pl
     (0, "back", 1000, ["would not fire", "fires"]),
     (1, "forward", 100, ["would fire", "does not fire"]),
 ])
-def test_lesson_16_timeouts_follow_elapsed_time_despite_a_wall_clock_jump(play, variant, direction, silence, outcomes):
+def test_the_clock_jump_lesson_shows_that_timeouts_follow_monotonic_time(play, variant, direction, silence, outcomes):
     lesson = play(16, variant)
     (step,) = lesson.facts("skew", who=1)
     assert f"set {direction} by {abs(step['ms']) / 1000:g} s" in lesson.text
@@ -266,7 +266,7 @@ def test_lesson_16_timeouts_follow_elapsed_time_despite_a_wall_clock_jump(play, 
         assert not lesson.messages("PRE-VOTE") and not lesson.facts("entered")
 
 
-def test_lesson_16_loses_a_write_on_one_machine_that_trusts_its_wall_clock(play):
+def test_the_clock_jump_lesson_shows_a_lost_write_when_one_server_orders_writes_by_wall_clock(play):
     lesson = play(16, 2)
     (dropped,) = lesson.facts("dropped", value="Rome", kept="Oslo")
     assert face(dropped["stamp"]) in lesson.text and face(dropped["kept_stamp"]) in lesson.text

@@ -75,7 +75,7 @@ def test_a_lesson_can_be_completed_with_the_keyboard(page, server):
     assert len(heard) == len(set(heard)) == 9, "each sentence reaches a screen reader once"
 
 
-def test_a_slider_begins_a_new_run(page, server):
+def test_moving_a_lesson_slider_reruns_the_simulation_with_the_new_value(page, server):
     from selenium.webdriver import Keys
     page.open(f"{server.url}/{lesson(5)}/0/1")
     page.find("input[name=slider]").send_keys(Keys.RIGHT)
@@ -110,7 +110,7 @@ def test_teach_mode_hides_the_answer_and_the_notes_until_they_are_revealed(page,
     assert page.text("main") == ""
 
 
-def test_space_pauses_after_a_click_on_the_navigation(page, server):
+def test_the_space_key_pauses_playback_even_when_a_navigation_button_has_the_focus(page, server):
     page.open(f"{server.url}/{lesson(7)}")
     page.press("next-chapter")
     page.until(f"lab.current.name === '{lesson(8)}' && lab.asking")
@@ -147,7 +147,7 @@ def test_the_start_page_lists_every_chapter_by_title(page, server, size, scheme)
             page.press("next-chapter")
 
 
-def test_the_start_page_keeps_the_lesson_and_back_returns_to_it(page, server):
+def test_opening_the_start_page_pauses_playback_and_resume_returns_to_the_same_position(page, server):
     page.open(server.url)
     page.press("playground")
     page.until("lab.playback?.at > 0 && location.hash.includes('playground')")

@@ -42,7 +42,7 @@ def test_the_playground_starts_playing_automatically(page, server):
 
 
 @pytest.mark.parametrize("key, value", STEPS)
-def test_an_added_step_does_not_change_earlier_events(server, catalogue, key, value):
+def test_adding_a_step_to_a_simulated_scenario_does_not_change_earlier_events(server, catalogue, key, value):
     def past(run):
         return ([{**message, "r": None} for message in run["messages"] if message["t"] < 1045],
                 [fact for fact in run["facts"] if fact["t"] < 1045])
@@ -69,7 +69,7 @@ def test_one_byzantine_replica_plus_random_faults_never_violates_safety(server, 
         assert (run["breach"], run["outcome"]) == (None, "as-expected"), run["text"]
 
 
-def test_an_injected_fault_branches_the_run_and_the_saved_scenario_replays_it(page, server, tmp_path):
+def test_a_playground_run_with_injected_faults_is_saved_as_a_scenario_that_replays_identically(page, server, tmp_path):
     page.open(server.url + "/playground/0/0.2")
     do(page, 1, "Crash")
     assert "Replica 1 crashes" in page.text("#say") and "dead" in card(page, 1)
@@ -92,7 +92,7 @@ def test_an_injected_fault_branches_the_run_and_the_saved_scenario_replays_it(pa
     assert page.js("return [lab.future.clicks, lab.earlier]") == [[], []] and "dead" not in page.text("#cast")
 
 
-def test_an_action_follows_the_last_visible_event(page, server):
+def test_a_user_action_in_the_playground_is_scheduled_right_after_the_last_displayed_event(page, server):
     page.open(server.url + "/playground/0/1")
     for _ in range(4):
         page.js("lab.move((p) => p.go(Infinity))")
@@ -101,7 +101,7 @@ def test_an_action_follows_the_last_visible_event(page, server):
         assert 0 < page.js("return lab.future.clicks.at(-1).at") - replied < 50
 
 
-def test_the_playground_accepts_fifty_actions(page, server):
+def test_the_playground_runs_fifty_consecutive_user_actions_without_an_error(page, server):
     page.open(server.url + "/playground/0/1")
     steps = [step for i in range(10) for step in (
         ("kill", str(i % 4)), ("ask", f"ada put k v{i}"), ("restart", str(i % 4)), ("ask", f"ben put k w{i}"),
@@ -120,21 +120,21 @@ def test_the_playground_accepts_fifty_actions(page, server):
     assert "read w9" in card(page, 1000)
 
 
-def test_the_messages_of_fifty_writes_are_all_kept(server, catalogue):
+def test_the_trace_of_a_playground_run_with_fifty_writes_contains_the_proposal_of_every_write(server, catalogue):
     clicks = [{"at": 2000 + 150 * i, "key": "ask", "value": f"ada put k v{i}"} for i in range(50)]
     run = run_of(server, catalogue["chapters"][0], clicks, set={"cluster.replicas": "7"})
     assert {message["says"] for message in run["messages"] if message["kind"] == "PROPOSE"} >= {
         f"v{i}" for i in range(50)}
 
 
-def test_a_late_action_of_a_real_run_can_be_simulated(server, catalogue):
+def test_the_playground_simulator_executes_a_write_scheduled_40_seconds_into_the_run(server, catalogue):
     """Simulate sends the actions of a real run with their original times."""
     run = run_of(server, catalogue["chapters"][0], [{"at": 40_000, "key": "ask", "value": "ben put k late"}])
     told = [fact for fact in run["facts"] if fact["what"] == "told"][-1]
     assert told["t"] > 40_000 and told["outcome"] == "saved" and run["outcome"] == "as-expected"
 
 
-def test_two_traitors_stop_the_playback_with_the_violation_that_lab_run_reports(page, server, tmp_path):
+def test_two_colluding_replicas_violate_safety_both_in_the_playground_and_in_a_cli_replay(page, server, tmp_path):
     page.open(server.url + "/playground/0/0")
     do(page, 0, "Turn traitor", behaviour="collude", whom="1")
     page.to_the_end()
@@ -157,7 +157,7 @@ def test_messages_on_a_cut_connection_are_drawn_as_lost(page, server):
     assert page.js("return document.querySelectorAll('#air .lost').length") > 0
 
 
-def test_a_lock_request_is_not_narrated_as_a_written_value(page, tmp_path):
+def test_the_narration_describes_a_lock_request_as_such_and_not_as_a_write_of_a_value(page, tmp_path):
     (tmp_path / "door.toml").write_text("title = 't'\nparagraph = 'p'\nworkload = {clients = 0, people = ['Ada']}\n"
                                         "step = [{at = 1, ask = 'ada lock door 9s'}]\n")
     with serving(tmp_path / "door.toml") as server:
@@ -166,7 +166,7 @@ def test_a_lock_request_is_not_narrated_as_a_written_value(page, tmp_path):
     assert "handles the lock request" in sentences and "commits “lock”" not in sentences
 
 
-def test_user_input_is_escaped_and_a_shared_page_needs_no_server(page, tmp_path):
+def test_a_run_exported_as_html_replays_without_a_server_and_escapes_user_input(page, tmp_path):
     value = "<i>**a**</script"
     with serving() as server:
         page.open(server.url + "/playground/0/1")
@@ -193,7 +193,7 @@ def test_the_playground_with_seven_replicas_stays_safe_with_two_traitors(page, s
     assert page.text("#say h2") == "Safe"
 
 
-def test_an_invalid_step_is_reported_and_changes_nothing(browser, server):
+def test_the_playground_rejects_a_write_without_a_value_and_shows_the_correct_syntax(browser, server):
     browser.open(server.url + "/playground/0/1")
     browser.click('.card[data-id="1000"]')
     browser.press("do")
@@ -203,7 +203,7 @@ def test_an_invalid_step_is_reported_and_changes_nothing(browser, server):
     assert browser.js("return lab.future.clicks") == []
 
 
-def test_the_server_accepts_requests_only_from_its_own_page(server, catalogue):
+def test_the_lab_server_refuses_requests_with_a_wrong_access_token_host_or_origin(server, catalogue):
     wish = {"name": "x", "scenario": catalogue["chapters"][0]["text"]}
     assert server.key not in server.ask("")[1]
     assert server.ask("run", wish)[0] == 200
@@ -224,12 +224,12 @@ def test_the_server_accepts_requests_only_from_its_own_page(server, catalogue):
     ({"clicks": 7}, 400, "malformed request"),
     ({"clicks": [{"at": 1, "key": "restart", "value": "0"}]}, 422, "no earlier step stopped it"),
     ({"deep": json.loads("[" * 50 + "]" * 50)}, 400, "too deeply")])
-def test_invalid_run_requests_get_specific_errors(server, catalogue, change, status, words):
+def test_the_lab_server_gives_the_reason_for_refusing_an_invalid_run_request(server, catalogue, change, status, words):
     answer = server.ask("run", {"name": "x", "scenario": catalogue["chapters"][0]["text"], **change})
     assert answer[0] == status and words in answer[1]
 
 
-def test_a_scenario_that_cannot_be_played_is_refused_at_startup(server):
+def test_lab_live_refuses_to_start_with_an_unknown_scenario_an_unsupported_mode_or_a_busy_port(server):
     assert "add --real" in loyal("lab", "live", "zombie-holder", code=2).stderr
     assert "omit --real" in loyal("lab", "live", "twins", "--real", code=2).stderr
     assert "equivocating-primary" in loyal("lab", "live", "equivocating-primari", code=2).stderr
@@ -240,7 +240,7 @@ def replicas_in(folder):
     return [int(file.read_text()) for file in folder.glob("loyal-lab.*/cluster/run/*.pid")]
 
 
-def test_the_playground_runs_real_processes_and_stops_them_with_the_page(page, tmp_path):
+def test_the_playground_runs_real_replica_processes_and_stops_them_on_a_switch_to_simulation(page, tmp_path):
     def shown(who, words):
         soon(lambda: page.js("lab.move((p) => p.go(Infinity))") or words in card(page, who), f"{words} at {who}")
 

@@ -39,7 +39,7 @@ def milliseconds(text):
     return float(number) * (1 if unit == "ms" else 1000)
 
 
-def test_the_logs_of_lesson_7_follow_the_playback_and_keep_both_writes(page, server):
+def test_the_equivocation_lesson_shows_log_entries_as_proposed_prepared_and_committed_in_turn(page, server):
     open_lesson(page, server, 7)
     assert page.js(LOGS) == ["A → B committed"] * 4
     assert all("Saved" in card(page, person) for person in (ADA, ADA + 1))
@@ -76,7 +76,7 @@ def test_selecting_a_node_hides_the_logs_and_messages_that_it_cannot_see(page, s
 
 
 @pytest.mark.parametrize("size", [DESKTOP, PHONE])
-def test_the_playground_draws_each_message_once_and_follows_the_cursor(page, server, size):
+def test_the_space_time_diagram_draws_each_message_once_up_to_the_playback_position(page, server, size):
     page.open(server.url + "/playground/0/1", size)
     flights = page.js("return lab.playback.show.flights.map((flight) => [flight.from, flight.to])")
     assert arrows(page) == flights
@@ -89,7 +89,7 @@ def test_the_playground_draws_each_message_once_and_follows_the_cursor(page, ser
     assert arrows(page) == flights[:1]
 
 
-def test_lesson_1_counts_votes_as_its_text_does_and_marks_lost_liveness(page, server):
+def test_the_majority_lesson_shows_the_vote_counts_of_its_text_and_marks_a_stalled_run_unavailable(page, server):
     for variant, (words, count, state) in enumerate([("2 of 3 is a", "2/3", "committed"),
                                                      ("1 of 3 is not", "1/3", "proposed")]):
         open_lesson(page, server, 1, variant)
@@ -103,7 +103,7 @@ def test_lesson_1_counts_votes_as_its_text_does_and_marks_lost_liveness(page, se
 
 @pytest.mark.parametrize("variant, timeout, needless", [(0, "100 ms", 0), (1, "2 s", 0), (2, "100 ms", 1),
                                                         (3, None, 0), (4, "1.4 s", 0)])
-def test_lesson_3_counts_down_the_timeout_that_fires_and_shows_both_costs(page, server, variant, timeout, needless):
+def test_the_timeout_lesson_shows_a_countdown_and_needless_view_changes(page, server, variant, timeout, needless):
     open_lesson(page, server, 3, variant)
     wait = page.text(".cost:last-child b")
     assert wait in page.js("return lab.lesson.result") and f"after {wait}" in card(page, ADA)
@@ -129,7 +129,7 @@ def test_lesson_3_counts_down_the_timeout_that_fires_and_shows_both_costs(page, 
     assert f"{timeout} timeout fired" in card(page, who) and timeout in page.text("#say")
 
 
-def test_lesson_8_changes_the_primary_only_when_a_quorum_times_out(page, server):
+def test_the_view_change_lesson_replaces_the_primary_only_when_a_quorum_times_out(page, server):
     open_lesson(page, server, 8, 0)
     after_sentence(page, "timeout fires")
     assert ["timeout fired" in card(page, who) for who in (1, 2, 3)] == [False, False, True]
@@ -140,7 +140,7 @@ def test_lesson_8_changes_the_primary_only_when_a_quorum_times_out(page, server)
     assert page.js(LOGS) == ["Oslo committed"] * 4
 
 
-def test_lesson_9_marks_the_logs_that_differ(page, server):
+def test_the_lesson_with_too_many_byzantine_replicas_highlights_the_diverged_logs(page, server):
     open_lesson(page, server, 9, 1)
     assert page.js(LOGS)[2:] == ["A → B committed", "B → A committed"]
     assert page.js("return ['#log .forked', '.slot.guilty'].map((s) => document.querySelectorAll(s).length)") == [2, 4]
@@ -148,13 +148,13 @@ def test_lesson_9_marks_the_logs_that_differ(page, server):
 
 @pytest.mark.parametrize("who, share, lie", [(0, 1, "proposes “. → .” to replica.*, and “. → .” to"),
                                              (0, 0.3, "Replica 0 lies to"), (2, 1, "Replica 2 lies to Ben")])
-def test_the_default_byzantine_behavior_shows_up_in_the_narration(page, server, who, share, lie):
+def test_the_playground_narrates_the_misbehavior_of_a_replica_that_is_made_byzantine(page, server, who, share, lie):
     page.open(f"{server.url}/playground/0/{share}")
     do(page, who, "Turn traitor")
     assert re.search(lie, " ".join(page.to_the_end()))
 
 
-def test_a_primary_does_not_suspect_itself_and_the_fast_path_is_explained(page, tmp_path):
+def test_the_narration_explains_fast_commits_and_never_says_that_a_primary_suspects_itself(page, tmp_path):
     (tmp_path / "s.toml").write_text(
         "title = 't'\nparagraph = 'p'\ncluster.delay = '20ms'\nworkload = {clients = 0, people = ['Ada']}\n"
         "expect.live = 'either'\nstep = [{at = 1, ask = 'ada put x A'}, {at = 2, net = '1,2,3 -> 0 cut'},"

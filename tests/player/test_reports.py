@@ -38,7 +38,7 @@ def test_the_html_report_replays_and_narrates_the_injected_fault(page, tmp_path,
     assert page.js(INSPECTION, 25, False) == []
 
 
-def test_a_report_of_real_processes_has_the_clients_and_their_lost_requests(page, tmp_path):
+def test_the_html_report_of_a_run_on_real_processes_shows_delivered_and_lost_client_messages(page, tmp_path):
     (tmp_path / "s.toml").write_text(
         QUICK + "workload.people = ['Ada']\nexpect.live = 'either'\nstep = [{at = 0.4, ask = 'ada put k v'}, "
         "{at = 0.5, net = 'clients -> all cut'}, {at = 0.8, net = 'heal'}]")
@@ -67,7 +67,7 @@ def test_killing_the_lab_leaves_no_replica_processes_or_temporary_files(tmp_path
     assert len(select.select(processes, [], [], 0)[0]) == 4
 
 
-def test_an_interrupted_run_keeps_finished_results_and_reports_no_violation(tmp_path):
+def test_an_interrupted_lab_run_keeps_finished_results_and_marks_the_rest_inconclusive(tmp_path):
     (tmp_path / "s.toml").write_text(QUICK + "expect.live = 'either'\nvariant = [{name = 'first'}, "
                                      "{name = 'long', times = {after = 300}}, {name = 'third'}]")
     with started(tmp_path, tmp_path / "s.toml") as lab:
@@ -82,7 +82,7 @@ def test_an_interrupted_run_keeps_finished_results_and_reports_no_violation(tmp_
     loyal("lab", "report", tmp_path / "out")
 
 
-def test_a_variant_that_cannot_start_does_not_stop_the_others(tmp_path):
+def test_a_scenario_variant_that_cannot_start_does_not_stop_the_other_variants(tmp_path):
     (tmp_path / "s.toml").write_text(QUICK + "expect.live = 'either'\nvariant = [{name = 'a', runners = ['sim']}, "
                                      "{name = 'b', runners = ['sim']}, {name = 'on processes'}]")
     done = loyal("-w", "json", "lab", "run", tmp_path / "s.toml", "--out", tmp_path, code=1,
@@ -92,7 +92,7 @@ def test_a_variant_that_cannot_start_does_not_stop_the_others(tmp_path):
     assert "cannot create directory" in variants[2]["reasons"][0] and (tmp_path / "report.html").exists()
 
 
-def test_a_sweep_reports_the_min_median_and_max_of_its_individual_runs(page, tmp_path):
+def test_a_parameter_sweep_reports_the_min_median_and_max_latency_across_seeds(page, tmp_path):
     def scenario(delay, model):
         (tmp_path / "s.toml").write_text(QUICK + f"expect.live = 'either'\ncluster.fault_model = '{model}'\n"
                                          f"step = [{{at = 0.4, net = 'all -> all delay={delay} jitter=4ms'}}]")
@@ -117,6 +117,6 @@ def test_a_sweep_reports_the_min_median_and_max_of_its_individual_runs(page, tmp
     (["--set", "step.delay"], "step.delay=0..200ms/25ms"), (["--set", "step.dorp=1,2"], 'no matching step has "dorp"'),
     (["--set", "timers.heartbeat_ms=50,900"], "heartbeat_ms=900"),
     (["--csv", "/nowhere/s.csv"], "check that its directory exists"), (["--models", "paxos"], "byzantine")])
-def test_an_invalid_sweep_runs_nothing(words, remedy):
+def test_a_parameter_sweep_with_invalid_options_is_refused_before_any_run_starts(words, remedy):
     done = loyal("lab", "sweep", "slow-network", "--seeds", 100_000, *words, code=2)
     assert remedy in done.stderr and done.stdout == ""

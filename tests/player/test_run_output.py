@@ -18,25 +18,25 @@ def run(directory, more):
     return done, json.loads((directory / "verdict.json").read_text())
 
 
-def test_a_cluster_that_never_recovers_has_no_recovery_time(tmp_path):
+def test_lab_run_reports_no_recovery_time_if_the_cluster_never_recovers(tmp_path):
     done, verdict = run(tmp_path, "step = [{at = 0.5, fault = '0,1 silent'}]")
     assert (verdict["live"], verdict["recovery_s"], verdict["phases"]["after"]["ok"]) == (False, None, 0)
     assert "first response" not in done.stdout and ", - ms" in done.stdout
 
 
-def test_only_a_run_with_a_fault_has_a_recovery_time(tmp_path):
+def test_lab_run_reports_a_recovery_time_only_if_a_fault_was_injected(tmp_path):
     assert run(tmp_path, "")[1]["recovery_s"] is None
     assert run(tmp_path, "step = [{at = 0.5, fault = '0 silent'}]")[1]["recovery_s"] > 0
 
 
-def test_a_cluster_that_serves_only_reads_is_not_live(tmp_path):
+def test_lab_run_reports_lost_liveness_if_the_cluster_serves_reads_but_no_writes(tmp_path):
     _, verdict = run(tmp_path, "workload.timeout = '300ms'\nrunners = ['sim']\n"
                                "step = [{at = 0.5, split = '0 | 1 | 2 | 3 kinds=PROPOSE,BLOCKS'}]")
     assert verdict["phases"]["after"]["ok"] > 0
     assert (verdict["live"], verdict["recovery_s"]) == (False, None)
 
 
-def test_a_run_with_more_than_f_byzantine_replicas_has_no_recovery_time(tmp_path):
+def test_lab_run_reports_no_recovery_time_with_more_than_f_byzantine_replicas(tmp_path):
     done = loyal("lab", "run", "one-traitor-too-many", "--sim", "--seed", 1, "--out", tmp_path, "-w", "json")
     assert json.loads(done.stdout)["recovery_s"] is None
 

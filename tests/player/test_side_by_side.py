@@ -16,7 +16,7 @@ def end_of_sentence(page, index):
 
 
 @pytest.mark.parametrize("size, scheme", [(DESKTOP, "light"), (PHONE, "dark")])
-def test_five_different_runs_are_indistinguishable_to_the_waiting_client(page, server, size, scheme):
+def test_the_missing_reply_lesson_shows_five_failures_that_look_the_same_to_the_client(page, server, size, scheme):
     page.open(f"{server.url}/{lesson(SIDE_BY_SIDE)}", size, scheme)
     assert "200 ms" in page.text("#say") and of_columns(page, ".title") == [f"Run {i}" for i in range(1, 6)]
     assert len(set(page.js("return [...document.querySelectorAll('.column')].map((e) => e.offsetTop)"))) == 1
@@ -38,7 +38,7 @@ def test_five_different_runs_are_indistinguishable_to_the_waiting_client(page, s
     assert page.text(".guess") == "As you expected." and len(page.text(".summary ul").splitlines()) == 3
 
 
-def test_each_run_can_be_watched_in_detail(page, server):
+def test_each_run_of_the_side_by_side_lesson_can_be_opened_and_played_on_its_own(page, server):
     page.open(f"{server.url}/{lesson(SIDE_BY_SIDE)}/all/1")
     for variant in range(5):
         page.press(f"run-{variant + 1}")

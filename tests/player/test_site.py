@@ -33,7 +33,7 @@ def offline(page):
     page.driver.execute_cdp_cmd("Network.disable", {})
 
 
-def test_other_files_are_kept_and_generated_pages_are_replaced(site):
+def test_the_site_generator_overwrites_its_own_pages_and_keeps_other_files(site):
     assert sorted(file.name for file in site.iterdir()) == sorted([*PAGES, "syllabus.html"])
     assert (site / "syllabus.html").read_text() == "mine"
     marker, rest = (site / "index.html").read_text().split("\n", 1)
@@ -42,7 +42,7 @@ def test_other_files_are_kept_and_generated_pages_are_replaced(site):
 
 
 @pytest.mark.parametrize("name", ["index.html", PAGES[-1]])
-def test_a_file_of_the_user_with_the_name_of_a_page_stops_the_command(tmp_path, name):
+def test_the_site_generator_refuses_to_overwrite_a_file_that_it_did_not_generate(tmp_path, name):
     (tmp_path / name).write_text("mine")
     assert f"{name} exists" in loyal("lab", "site", tmp_path, code=2).stderr
     assert [(file.name, file.read_text()) for file in tmp_path.iterdir()] == [(name, "mine")]
@@ -76,7 +76,7 @@ def test_every_lesson_plays_offline(offline, site):
 
 
 @pytest.mark.parametrize("name", EXERCISES.values())
-def test_an_offline_exercise_plays_its_solution_and_shows_the_lab_live_command(offline, site, name):
+def test_an_offline_exercise_page_plays_its_solution_and_shows_how_to_run_it_interactively(offline, site, name):
     page = offline
     page.open((site / f"{name}.html").as_uri())
     assert f"loyal lab live {name}" in page.text("#exercise")
@@ -88,7 +88,7 @@ def test_an_offline_exercise_plays_its_solution_and_shows_the_lab_live_command(o
     assert len(page.text(".summary ul").splitlines()) == 3
 
 
-def test_a_slider_plays_the_run_that_the_server_would_compute(offline, site, server):
+def test_a_slider_on_an_offline_lesson_page_plays_the_same_run_as_the_lab_server(offline, site, server):
     from selenium.webdriver import Keys
     page = offline
     chapters = [each for each in server.post("lessons", {})["chapters"] if each["variants"][0]["lesson"]["slider"]]
@@ -103,7 +103,7 @@ def test_a_slider_plays_the_run_that_the_server_would_compute(offline, site, ser
         assert page.js("return lab.playback.show.run.hash") == expected["hash"]
 
 
-def test_teach_mode_carries_over_to_the_next_page(offline, site):
+def test_teach_mode_stays_enabled_after_navigating_to_the_next_lesson_page(offline, site):
     page = offline
     page.open((site / PAGES[1]).as_uri())
     page.keys("t")
@@ -112,6 +112,6 @@ def test_teach_mode_carries_over_to_the_next_page(offline, site):
     assert page.js("return lab.teacher")
 
 
-def test_an_exercise_plays_its_solution_with_the_rule_off_and_on(site, offline):
+def test_an_offline_exercise_plays_its_solution_on_both_the_weakened_and_the_correct_protocol(site, offline):
     offline.open((site / f"{EXERCISES[1]}.html").as_uri())
     watch_the_solution(offline, 1)

@@ -19,7 +19,7 @@ def sweep(directory, *words):
     return loyal("lab", "sweep", directory / "s.toml", *words)
 
 
-def test_the_svg_describes_the_experiment_and_marks_thin_samples(page, tmp_path):
+def test_the_svg_plot_lists_the_experiment_parameters_and_marks_points_with_too_few_samples(page, tmp_path):
     figure = tmp_path / "figure.svg"
     done = sweep(tmp_path, "--set", "step.delay=0ms,0.1s", "--seeds", 2, "--seed", 7, "--models", "byzantine,crash",
                  "--plot", figure, "--csv", tmp_path / "s.csv")

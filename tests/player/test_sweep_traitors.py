@@ -49,7 +49,7 @@ def test_a_sweep_shows_failures_only_beyond_f_byzantine_replicas_and_is_reproduc
         assert [float(cell) for cell in drawn[name][3:6]] == pytest.approx(rates, abs=0.51)
 
 
-def test_f_depends_on_the_size_and_the_fault_model(page, tmp_path):
+def test_a_sweep_computes_the_fault_threshold_f_from_the_cluster_size_and_the_fault_model(page, tmp_path):
     _, rows = sweep(tmp_path, "--traitors", "f..f+1", "--behaviors", "silent", "--replicas", "4,5",
                     "--models", "byzantine,crash", "--plot", "grid.html")
     assert [(row["fault_model"], row["replicas"], row["traitors"]) for row in rows[1::2]] == [
@@ -67,13 +67,13 @@ def test_a_sweep_accepts_crash_stop_and_crash_recovery_as_fault_models(tmp_path)
         ("byzantine", "safe"), ("crash-stop", "wrong"), ("crash-recovery", "wrong")]
 
 
-def test_every_behavior_runs_without_an_argument(tmp_path):
+def test_a_sweep_can_run_every_byzantine_behavior_with_its_default_parameters(tmp_path):
     _, rows = sweep(tmp_path, "--traitors", 1, "--set", "times.during=0.2")
     assert len({row["behavior"] for row in rows}) >= 33
     assert {row["result"] for row in rows} <= {"safe", "stalled"}
 
 
-def test_a_sweep_varies_the_fault_of_a_step_in_each_variant(tmp_path):
+def test_a_sweep_runs_every_combination_of_the_given_faults_and_the_scenario_variants(tmp_path):
     _, rows = sweep(tmp_path, "--set", "step.1.fault=3 forge;2,3 silent", "--seeds", 1,
                     more="step = [{at = 0.3, fault = '0 equivocate'}]\n"
                          "variant = [{name = 'of four'}, {name = 'of seven', cluster.replicas = 7}]")
@@ -89,7 +89,7 @@ def test_a_sweep_runs_on_real_processes_and_shows_its_progress(tmp_path):
     assert "--sim" not in row["replay"] and "1 of 1 runs" in done.stderr
 
 
-def test_a_run_that_cannot_start_is_unknown_and_has_no_figures(tmp_path):
+def test_a_sweep_reports_an_unknown_result_and_no_measurements_for_a_run_that_cannot_start(tmp_path):
     done, (row,) = sweep(tmp_path, "--traitors", 0, "--real", code=1, env={**os.environ, "TMPDIR": "/proc"})
     assert (row["result"], row["ops_per_s"], row["operations"]) == ("unknown", "", "")
     assert "1 of 1 runs failed" in done.stderr and "interrupted" not in done.stderr
@@ -104,6 +104,6 @@ def test_a_run_that_cannot_start_is_unknown_and_has_no_figures(tmp_path):
     ("sweep --traitors 1 --runs-csv missing/runs.csv", "check that its directory exists"),
     ("run steady-load --set traitors.count=1", "traitors.behavior="), ("run steady-load --set x", "SETTING=VALUE"),
     ("run last-write-wins --set cluster.replicas=7", "--variant")])
-def test_bad_input_is_refused_with_a_remedy(tmp_path, words, remedy):
+def test_invalid_sweep_options_are_refused_with_advice_on_how_to_fix_them(tmp_path, words, remedy):
     done = loyal("lab", *words.split(), code=2, cwd=tmp_path)
     assert remedy in done.stderr and done.stdout == ""

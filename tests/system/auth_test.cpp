@@ -62,7 +62,7 @@ TEST(Auth, a_client_added_again_after_removal_gets_a_new_key_and_its_old_key_is_
     EXPECT_TRUE(std::filesystem::exists(keys / "client-alice.key.old-1")) << "moved aside, not lost";
 }
 
-TEST(Auth, a_refused_client_leaves_no_key_behind) {
+TEST(Auth, a_failed_add_client_command_leaves_no_key_file_behind) {
     ClusterOfProcesses cluster;
     cluster.up();
     const auto keys = cluster.directory() / "keys";

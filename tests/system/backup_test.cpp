@@ -43,7 +43,7 @@ class OtherCluster {
     std::string directory_;
 };
 
-TEST(BackupAndRestore, a_dash_streams_to_a_pipe_and_a_broken_pipe_is_an_error) {
+TEST(BackupAndRestore, backup_and_export_can_stream_to_stdout_and_fail_on_a_broken_pipe) {
     ClusterOfProcesses cluster;
     cluster.up();
     ASSERT_EQ(cluster.loyal({"put", "k", "--value-file", "-"}, "v").exit, 0);
@@ -116,7 +116,7 @@ TEST(BackupAndRestore, a_backup_under_load_restores_all_data_into_a_new_cluster)
 }
 
 // A new cluster with the default checkpoint_interval, of which nothing is certified for its first 16,384 blocks.
-TEST(BackupAndRestore, a_restore_keeps_acknowledged_writes_and_reuses_no_revision_or_token) {
+TEST(BackupAndRestore, a_restored_cluster_has_the_backed_up_writes_and_reuses_no_revision_or_fencing_token) {
     ClusterOfProcesses cluster;
     cluster.up();
     ASSERT_EQ(cluster.loyal({"put", "important", "yes"}).exit, 0);

@@ -73,7 +73,7 @@ TEST(BadInput, an_unknown_option_value_is_reported_with_the_valid_choices) {
                 ::testing::HasSubstr("--fault-model MODEL:{byzantine,crash,crash-recovery,crash-stop}"));
 }
 
-TEST(BadInput, a_replica_key_is_refused_when_others_can_read_it_or_it_is_missing_or_another_replicas) {
+TEST(BadInput, startup_fails_if_the_key_file_is_missing_is_world_readable_or_belongs_to_another_replica) {
     const ClusterOfProcesses cluster;
     const fs::path key = cluster.directory() / "keys" / "replica-0.key";
     fs::permissions(key, fs::perms::group_read | fs::perms::others_read, fs::perm_options::add);
@@ -114,7 +114,7 @@ TEST(BadInput, startup_fails_and_reports_the_port_that_is_already_in_use) {
     EXPECT_EQ(cluster.loyal({"put", "k", "v"}).exit, 0) << "the one that had the ports serves on";
 }
 
-TEST(BadInput, a_missing_data_directory_counts_as_a_lost_disk_and_not_as_a_new_replica) {
+TEST(BadInput, a_replica_restarted_without_its_data_directory_warns_that_it_may_have_lost_votes) {
     ClusterOfProcesses cluster;
     cluster.up();
     ASSERT_EQ(cluster.loyal({"put", "k", "v"}).exit, 0);

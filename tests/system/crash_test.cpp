@@ -118,7 +118,7 @@ TEST_P(Crash, an_orderly_restart_of_all_replicas_keeps_everything) {
     }
 }
 
-TEST_P(Crash, a_replica_that_was_away_catches_up) {
+TEST_P(Crash, a_restarted_replica_catches_up_on_the_writes_that_it_missed) {
     ClusterOfProcesses cluster(GetParam().init);
     cluster.up();
     const int away = GetParam().n - 1;
@@ -154,7 +154,7 @@ TEST_P(Crash, without_a_quorum_writes_are_not_acknowledged_and_status_says_so) {
     EXPECT_EQ(cluster.loyal({"status"}).exit, 1);
 }
 
-TEST(CrashStop, a_replica_that_crashed_may_not_return_but_one_that_was_stopped_may) {
+TEST(CrashStop, a_replica_can_restart_after_a_clean_shutdown_but_refuses_to_restart_after_a_crash) {
     ClusterOfProcesses cluster({"--replicas", "3", "--fault-model", "crash", "--crash-mode", "stop"});
     cluster.up();
     ASSERT_EQ(cluster.loyal({"put", "k", "v"}).exit, 0);
@@ -203,7 +203,7 @@ TEST(Signals, sighup_is_logged_and_does_not_stop_the_replica) {
     EXPECT_EQ(cluster.down().exit, 0) << "and SIGTERM still does";
 }
 
-TEST(FastPaths, replicas_with_and_without_fast_paths_interoperate_and_can_switch_at_a_restart) {
+TEST(FastPaths, replicas_with_optimizations_on_and_off_work_together_and_lose_no_write_when_switched) {
     ClusterOfProcesses cluster;
     const std::string all = "log-file,fast-commit,waiting-locks,late-signatures,quick-seals,paced-state,work-on-loop";
     const Ran up =

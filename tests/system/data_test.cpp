@@ -65,7 +65,7 @@ TEST(Data, json_output_has_the_documented_fields) {
     }
 }
 
-TEST(Data, keys_and_values_are_bytes) {
+TEST(Data, binary_keys_and_values_round_trip_and_their_size_limits_are_enforced) {
     ClusterOfProcesses cluster;
     cluster.up();
     EXPECT_EQ(cluster.loyal({"put", "--hex", "00ff0a", "ff00"}).exit, 0);
@@ -271,7 +271,7 @@ TEST(Data, bench_uses_several_client_keys_and_explains_how_to_add_missing_ones) 
     EXPECT_THAT(four.error, HasSubstr("--client bench1=read,write"));
 }
 
-TEST(Data, bench_keeps_the_rate_it_was_given) {
+TEST(Data, bench_reaches_but_never_exceeds_the_requested_operation_rate) {
     ClusterOfProcesses cluster;
     cluster.up();
     const auto bench = [&](std::vector<std::string> words) {

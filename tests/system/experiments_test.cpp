@@ -161,7 +161,7 @@ TEST(FaultFromTheStart, a_fault_from_cluster_toml_or_the_command_line_is_active_
     EXPECT_EQ(cluster.loyal({"fault", "list"}).exit, 0);
 }
 
-TEST(FaultFromTheStart, a_startup_fault_requires_experiments) {
+TEST(FaultFromTheStart, a_replica_refuses_to_start_with_the_fault_option_unless_fault_injection_is_enabled) {
     const ClusterOfProcesses cluster;
     const std::string loyald = (program_directory() / "loyald").string();
     const Ran ran =
@@ -170,7 +170,7 @@ TEST(FaultFromTheStart, a_startup_fault_requires_experiments) {
     EXPECT_THAT(ran.error, HasSubstr("experiments"));
 }
 
-TEST(Amnesia, the_fault_survives_a_crash_until_it_is_cleared) {
+TEST(Amnesia, an_injected_amnesia_fault_stays_active_across_replica_restarts_until_it_is_cleared) {
     ClusterOfProcesses cluster({"--experiments"});
     cluster.up();
     ASSERT_EQ(cluster.loyal({"traitor", "1", "amnesia"}).exit, 0);
@@ -192,7 +192,7 @@ TEST(Amnesia, the_fault_survives_a_crash_until_it_is_cleared) {
 
 // ---- Clock, pause
 
-TEST(ClockFault, a_wrong_clock_is_reported_and_does_no_harm) {
+TEST(ClockFault, a_replica_with_a_skewed_clock_raises_an_alarm_while_reads_and_writes_still_succeed) {
     ClusterOfProcesses cluster({"--experiments"});
     cluster.up();
     const int backup = (cluster.await_primary() + 1) % 4;
@@ -217,7 +217,7 @@ TEST(ClockFault, a_wrong_clock_is_reported_and_does_no_harm) {
     })) << cluster.status_of(backup).dump(1);
 }
 
-TEST(ClockFault, a_step_of_the_wall_clock_is_noticed) {
+TEST(ClockFault, a_wall_clock_jump_is_logged_and_raises_an_alarm) {
     ClusterOfProcesses cluster({"--experiments"});
     cluster.up();
     ASSERT_EQ(cluster.loyal({"clock", "1", "jump", "1h"}).exit, 0);
@@ -355,7 +355,7 @@ TEST(ExperimentsBadInput, a_client_without_the_admin_permission_cannot_inject_fa
     EXPECT_EQ(fault_of(cluster, 0), "none");
 }
 
-TEST(ExperimentsBadInput, a_replica_rejects_invalid_faults_that_the_client_did_not_check) {
+TEST(ExperimentsBadInput, a_replica_rejects_invalid_fault_injection_parameters_that_the_cli_let_through) {
     ClusterOfProcesses cluster({"--experiments"});
     cluster.up();
     for (const std::vector<std::string>& words : {std::vector<std::string>{"traitor", "0", "censor=client:nobody"},

@@ -47,7 +47,7 @@ TEST_F(FilesTest, import_accepts_the_json_and_range_output_of_get) {
     }
 }
 
-TEST_F(FilesTest, an_export_that_looks_like_a_crlf_file_suggests_the_exact_option) {
+TEST_F(FilesTest, export_suggests_the_exact_import_option_if_all_values_end_in_a_carriage_return) {
     const std::string text = "a\t1\r\nb\t2\r\n";
     ASSERT_EQ(cluster_.loyal({"import", "-", "--exact"}, text).exit, 0);
     const Ran exported = cluster_.loyal({"export"});
@@ -55,7 +55,7 @@ TEST_F(FilesTest, an_export_that_looks_like_a_crlf_file_suggests_the_exact_optio
     EXPECT_THAT(exported.error, HasSubstr("--exact"));
 }
 
-TEST_F(FilesTest, an_export_has_the_format_of_its_name_and_is_imported_unchanged) {
+TEST_F(FilesTest, csv_and_json_exports_round_trip_through_import_and_an_xlsx_file_name_is_refused) {
     const std::string text = "a\t=1+1\nb\t-5\nc\t\xFF\n";
     ASSERT_EQ(cluster_.loyal({"import", "-", "--exact"}, text).exit, 0);
     EXPECT_EQ(cluster_.loyal({"export", "--format", "csv"}).out, "key,value\na,'=1+1\nb,-5\nc,'base64:/w==\n");
@@ -98,7 +98,7 @@ TEST_F(FilesTest, values_can_be_given_as_literals_or_read_from_files) {
     EXPECT_EQ(cluster_.loyal({"export"}).out, "a\t-\nb\tbytes\nc\tbytes\nd\t@" + path + "\ne\tbytes\nf\t@x\n");
 }
 
-TEST_F(FilesTest, a_script_prints_one_line_per_response) {
+TEST_F(FilesTest, commands_piped_into_the_shell_print_one_line_per_response) {
     EXPECT_EQ(cluster_.loyal({"shell"}, "\xEF\xBB\xBFput a one\r\nput b two\r\nget a\r\nget b\r\n").out,
               "OK\nOK\none\ntwo\n");
     EXPECT_EQ(cluster_.loyal({"lease", "grant", "60"}).out, "1\n");

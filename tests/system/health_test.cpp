@@ -35,7 +35,7 @@ bool has_reason(const json& row, const std::string& name) {
                                                     [&name](const json& reason) { return reason["name"] == name; });
 }
 
-TEST(Health, one_unreachable_replica_is_not_called_healthy_but_writes_commit) {
+TEST(Health, with_one_of_four_replicas_down_status_reports_that_writes_commit_but_no_further_fault_is_tolerated) {
     ClusterOfProcesses cluster;
     cluster.up();
     EXPECT_TRUE(eventually([&] {

@@ -43,7 +43,7 @@ TEST(HistoryChecker, accepts_the_old_or_new_value_after_a_write_with_unknown_out
     EXPECT_NE(history.objection_to("x", "1", 100), "");
 }
 
-TEST(HistoryChecker, a_write_that_surely_failed_is_never_read) {
+TEST(HistoryChecker, rejects_a_read_that_returns_the_value_of_a_definitely_failed_write) {
     const History history = history_of(
         two_puts + R"({"client":1,"op":"put","key":"x","value":"3","status":"fail","call":35,"ret":50})" + "\n");
     EXPECT_NE(history.objection_to("x", "3", 100), "");

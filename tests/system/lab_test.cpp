@@ -62,7 +62,7 @@ class Lab : public testing::Test {
 };
 
 // The primary rotates every 1.5 s, so replica 0 mutates in both roles. LOYAL_MUTATE_SECONDS (up to 600) sets how long.
-TEST_F(Lab, history_is_linearizable_while_a_replica_mutates_as_primary_and_as_backup) {
+TEST_F(Lab, history_stays_linearizable_while_a_byzantine_replica_mutates_its_messages_across_view_changes) {
     const char* asked = std::getenv("LOYAL_MUTATE_SECONDS");
     const int seconds = asked != nullptr ? std::stoi(asked) : 4;
     const fs::path path = directory_ / "mutate.toml";
@@ -132,7 +132,7 @@ TEST_F(Lab, every_replica_loses_power_and_nothing_acknowledged_is_lost) {
     EXPECT_TRUE(left_nothing());
 }
 
-TEST_F(Lab, a_wrong_expectation_exits_with_1_and_says_why) {
+TEST_F(Lab, a_run_exits_with_1_and_gives_the_reason_if_an_expected_safety_violation_does_not_occur) {
     // Nothing at all is done to this cluster.
     const Ran ran = lab({"run", scenario("[expect]\nviolated = [\"agreement\"]\n"), "--out", out()});
     EXPECT_EQ(ran.exit, 1) << ran.out << ran.error;

@@ -30,7 +30,7 @@ class Library : public testing::Test {
     std::unique_ptr<Client> store;
 };
 
-TEST_F(Library, the_result_of_a_transaction_can_be_rebuilt_from_the_history) {
+TEST_F(Library, a_transaction_result_rebuilt_from_mvcc_history_equals_the_original_result) {
     kvstore::Revision now;
     const kvstore::test::OperationGenerator generate([&now] { return now; });
     std::size_t compared = 0;
@@ -96,7 +96,7 @@ TEST_F(Library, the_if_unchanged_condition_fails_after_any_write_to_the_key) {
     EXPECT_FALSE(is_unchanged(first)) << "the new key has the same value and version, but another revision";
 }
 
-TEST_F(Library, pages_show_one_revision_and_continue_after_keys_of_maximum_length) {
+TEST_F(Library, a_paginated_range_read_stays_at_one_revision_and_handles_keys_of_maximum_length) {
     std::string records;
     for (int i = 0; i < 2'100; ++i) {
         records += fmt::format("k{:04095}\tv\n", i);
@@ -129,7 +129,7 @@ TEST_F(Library, a_released_lock_goes_to_the_next_waiter_and_the_previous_holder_
     EXPECT_EQ(store->write_sync(kvstore::Put{{1}, {}, {}, 0, second.fence()}).verdict(), Verdict::success);
 }
 
-TEST_F(Library, a_waiter_does_not_mistake_another_clients_lease_with_its_id_for_its_own) {
+TEST_F(Library, a_lock_waiter_fails_if_its_lease_is_revoked_and_another_client_reuses_the_lease_id) {
     Lock first = Lock::acquire(*store, "it").value();
     Lock second = Lock::enter(*store, "it", {.ttl_ms = 600'000}).value();
     const kvstore::LeaseId id = read_lock(*store, "it").value().queue.at(1).lease;

@@ -19,7 +19,7 @@ std::string code_of(const Ran& ran) {
     return json::parse(ran.error, nullptr, false).value("/error/code"_json_pointer, "no error");
 }
 
-TEST(Model, the_past_can_be_read_until_it_is_compacted) {
+TEST(Model, an_old_revision_can_be_read_until_it_is_compacted) {
     ClusterOfProcesses cluster;
     cluster.up();
     json times = json::array();
@@ -90,7 +90,7 @@ TEST(Model, a_range_of_many_pages_shows_one_revision_while_others_write) {
     EXPECT_EQ(cluster.loyal({"get", "--prefix", "p/", "--count"}).out, "0\n");
 }
 
-TEST(Model, txn_repeats_the_reads_that_the_replicas_left_unanswered) {
+TEST(Model, the_txn_command_refetches_read_results_that_did_not_fit_into_the_reply) {
     ClusterOfProcesses cluster;
     cluster.up();
     const std::string large(1U << 20U, 'v');
@@ -173,7 +173,7 @@ TEST(Model, keys_are_deleted_when_their_lease_expires_or_is_revoked) {
     }
 }
 
-TEST(Model, a_command_runs_while_the_lock_is_held_and_older_tokens_are_fenced) {
+TEST(Model, the_lock_command_passes_a_fencing_token_to_its_child_and_writes_with_older_tokens_are_refused) {
     ClusterOfProcesses cluster;
     cluster.up();
     const std::vector<std::string> show = {"lock", "l",  "--",
@@ -244,7 +244,7 @@ TEST(Model, a_command_run_under_a_lock_is_terminated_when_the_lock_is_lost) {
 }
 
 // The holder is stopped past its lease, as by a long pause of its machine.
-TEST(Model, a_write_by_an_expired_lock_holder_is_refused_only_if_it_is_fenced) {
+TEST(Model, a_write_by_an_expired_lock_holder_is_refused_only_if_it_carries_a_fencing_token) {
     ClusterOfProcesses cluster;
     cluster.up();
     const auto zombie = cluster.start_loyal({"lock", "l", "--ttl", "1s"});

@@ -97,7 +97,7 @@ TEST_F(NetworkFaults, the_majority_keeps_committing_while_a_minority_is_partitio
     EXPECT_TRUE(eventually([&] { return cluster_.caught_up(away); })) << cluster_.status().dump(1);
 }
 
-TEST_F(NetworkFaults, a_third_of_all_messages_lost_slows_but_loses_no_write) {
+TEST_F(NetworkFaults, writes_still_commit_when_30_percent_of_messages_are_dropped) {
     net({"drop", "all", "all", "30%"});
     EXPECT_THAT(cluster_.status_of(1)["fault"].get<std::string>(), HasSubstr("net to=0,2,3 drop=0.3"));
     for (const char* value : {"2", "3", "4"}) {
@@ -129,7 +129,7 @@ TEST_F(NetworkFaults, a_put_fails_while_replies_are_dropped_and_reads_work_after
     EXPECT_EQ(cluster_.loyal({"get", "before"}).exit, 0);
 }
 
-TEST_F(NetworkFaults, doubled_and_reordered_messages_change_nothing) {
+TEST_F(NetworkFaults, writes_still_commit_when_messages_are_duplicated_and_reordered) {
     net({"duplicate", "all", "all", "50%"});
     net({"reorder", "all", "all", "50%"});
     for (const json& each : links()) {

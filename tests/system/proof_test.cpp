@@ -95,7 +95,7 @@ TEST(Proof, verify_rejects_tampered_foreign_and_non_proof_files) {
     EXPECT_EQ(cluster.loyal({"get", "--prefix", "k", "--proof", cluster.path("b")}).exit, 2);
 }
 
-TEST(Proof, checkpoint_proofs_verify_in_state_format_2) {
+TEST(Proof, with_the_older_state_format_2_single_key_proofs_verify_and_range_proofs_are_refused) {
     for (const char* model : {"byzantine", "crash"}) {
         const bool crash = std::string(model) == "crash";
         ClusterOfProcesses cluster({"--fault-model", model, "--replicas", crash ? "3" : "4", "--experiments",
@@ -182,7 +182,7 @@ void check_proofs_of_format_3(const ClusterOfProcesses& cluster, std::size_t gap
     EXPECT_EQ(cluster.loyal({"--as", "bob", "get", "--prefix", "b", "--proof-state", cluster.path("no")}).exit, 5);
 }
 
-TEST(Proof, proofs_of_keys_absences_and_ranges_verify_in_state_format_3) {
+TEST(Proof, inclusion_absence_and_range_proofs_verify_with_the_default_state_format) {
     for (const bool crash : {false, true}) {
         SCOPED_TRACE(crash ? "crash" : "byzantine");
         ClusterOfProcesses cluster({"--fault-model", crash ? "crash" : "byzantine", "--replicas", crash ? "3" : "4",

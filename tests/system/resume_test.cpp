@@ -47,7 +47,7 @@ class ResumeTest : public ::testing::Test {
     std::string state_ = cluster_.path("import.state");
 };
 
-TEST_F(ResumeTest, an_import_that_was_killed_resumes_at_its_position) {
+TEST_F(ResumeTest, a_killed_import_resumes_after_the_last_line_recorded_in_its_progress_file) {
     const std::string text = records(100'000);
     write_text(input_, text);
     const auto import = cluster_.start_loyal({"import", input_, "--resume", state_});
@@ -68,7 +68,7 @@ TEST_F(ResumeTest, an_import_that_was_killed_resumes_at_its_position) {
     expect_round_trip(text);
 }
 
-TEST_F(ResumeTest, a_converted_file_resumes_only_with_the_same_parsing_options) {
+TEST_F(ResumeTest, a_killed_csv_import_resumes_only_with_the_same_parsing_options) {
     std::string sheet = "key;value\r\n";
     std::string text;
     for (int i = 100'000; i < 200'000; ++i) {

@@ -36,7 +36,7 @@ class ShellTest : public ::testing::Test {
     ClusterOfProcesses cluster_;
 };
 
-TEST_F(ShellTest, commands_are_typed_completed_and_remembered) {
+TEST_F(ShellTest, the_interactive_shell_runs_commands_completes_keys_on_tab_and_keeps_history_across_sessions) {
     cluster_.up();
     {
         const auto shell = open_shell();

@@ -71,7 +71,7 @@ void fall_behind(ClusterWithCheckpoints& cluster, int id) {
     ASSERT_TRUE(cluster.moved_on_from(height)) << cluster.status().dump(1) << cluster.all_logs();
 }
 
-TEST(StateTransfer, a_replica_that_fell_behind_the_logs_fetches_the_state_and_serves) {
+TEST(StateTransfer, a_replica_too_far_behind_for_log_replay_fetches_a_snapshot_and_serves_again) {
     ClusterWithCheckpoints cluster;
     fall_behind(cluster, 3);
     cluster.up({"--only", "3"});
@@ -111,7 +111,7 @@ TEST_P(StateTransferLiar, a_byzantine_source_cannot_block_a_state_transfer) {
     EXPECT_EQ(cluster.get("meanwhile"), "2");
 }
 
-TEST(StateTransfer, a_replica_whose_disk_was_lost_recovers_its_state_and_its_vote) {
+TEST(StateTransfer, a_replica_that_lost_its_disk_fetches_the_state_from_peers_and_votes_again) {
     ClusterWithCheckpoints cluster;
     fall_behind(cluster, 3);
     fs::remove_all(cluster.directory() / "data" / "replica-3");
@@ -124,7 +124,7 @@ TEST(StateTransfer, a_replica_whose_disk_was_lost_recovers_its_state_and_its_vot
     EXPECT_EQ(cluster.get("meanwhile"), "2");
 }
 
-TEST(StateTransfer, a_state_that_becomes_corrupt_while_it_is_served_is_repaired) {
+TEST(StateTransfer, a_running_replica_detects_corruption_of_its_stored_state_and_repairs_it) {
     ClusterWithCheckpoints cluster({"--experiments"});
     ASSERT_EQ(cluster.loyal({"put", "k", "v"}).exit, 0);
     cluster.load("2");

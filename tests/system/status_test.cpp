@@ -27,7 +27,7 @@ void write_some(const ClusterOfProcesses& cluster, const std::string& prefix) {
     }
 }
 
-TEST(Status, replicas_of_one_machine_find_their_clocks_equal) {
+TEST(Status, replicas_on_one_host_report_clock_offsets_within_the_measurement_uncertainty) {
     ClusterOfProcesses cluster;
     cluster.up();
     ASSERT_TRUE(eventually([&] { return clocks_known(cluster.status()); }, 20s)) << cluster.status().dump(1);

@@ -57,7 +57,7 @@ TEST(Traitor, a_silent_primary_is_replaced) {
     EXPECT_TRUE(eventually([&] { return cluster.caught_up(traitor); })) << cluster.status().dump(1);
 }
 
-TEST(Traitor, lies_to_clients_are_outvoted) {
+TEST(Traitor, clients_get_correct_results_while_one_replica_sends_false_replies) {
     ClusterOfProcesses cluster({"--experiments"});
     cluster.up();
     ASSERT_EQ(cluster.loyal({"put", "k", "truth"}).exit, 0);
@@ -84,7 +84,7 @@ TEST(Traitor, lies_to_clients_are_outvoted) {
     }
 }
 
-TEST(Traitor, fault_injection_requires_experiments_admin_permission_and_a_known_behavior) {
+TEST(Traitor, fault_injection_is_refused_if_disabled_or_without_admin_permission_or_for_an_unknown_behavior) {
     ClusterOfProcesses honest;
     honest.up();
     const Ran off = honest.loyal({"traitor", "0", "silent"});

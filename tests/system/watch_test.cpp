@@ -50,7 +50,7 @@ void expect_all(const std::string& lines, int rounds, int count) {
     }
 }
 
-TEST(Watch, a_killed_primary_and_byzantine_replicas_do_not_change_the_events) {
+TEST(Watch, a_watch_delivers_every_event_in_order_despite_a_primary_crash_and_false_replies_from_a_replica) {
     constexpr int count = 100;
     ClusterOfProcesses cluster({"--experiments"});
     cluster.up();

@@ -284,19 +284,19 @@ def batches(count):
     return [min(BATCH, count - start) for start in range(0, count, BATCH)]
 
 
-def test_both_verifiers_accept_every_released_and_recorded_proof(corpus, compare):
+def test_cpp_and_typescript_verifiers_accept_every_released_and_recorded_proof(corpus, compare):
     for cluster, proofs in corpus.items():
         assert proofs and compare(cluster, proofs) == {0: len(proofs)}
 
 
-def test_both_verifiers_accept_every_kind_of_operation_and_setting(compare):
+def test_cpp_and_typescript_verifiers_accept_proofs_for_every_kind_of_operation_and_cluster_setting(compare):
     proofs = [signed.state(), *map(signed.receipt, signed.OPERATIONS)]
     proofs += [signed.state(author=author, version=version) for author in signed.AUTHORS for version in (0, 1)]
     proofs += [signed.after_change(flat, setting, governed) for setting in signed.SETTINGS for governed in (0, 1)]
     assert compare(signed.CLUSTER_TOML, proofs) == {0: len(proofs)}
 
 
-def test_both_verifiers_enforce_the_byzantine_signature_thresholds(compare):
+def test_cpp_and_typescript_verifiers_enforce_the_byzantine_signature_thresholds(compare):
     cluster, first, second, stranger = signed.BYZANTINE, signed.ADMIN, signed.SECOND_ADMIN, signed.STRANGER
     receipt = functools.partial(signed.receipt, signed.PUT, cluster=cluster)
     state = functools.partial(signed.state, cluster=cluster, bounds=(b"a", b"z"))
@@ -315,7 +315,7 @@ def test_both_verifiers_enforce_the_byzantine_signature_thresholds(compare):
     assert compare(cluster.toml, invalid) == {6: len(invalid)}
 
 
-def test_both_verifiers_reject_element_counts_that_do_not_match_the_data(compare):
+def test_cpp_and_typescript_verifiers_reject_element_counts_that_do_not_match_the_data(compare):
     head, content, _ = split(signed.state())
     proofs = []
     # The number of versions follows the key and the flags, and the number of nodes precedes a node of two entries.
@@ -325,7 +325,7 @@ def test_both_verifiers_reject_element_counts_that_do_not_match_the_data(compare
     assert compare(signed.CLUSTER_TOML, proofs) == {6: len(proofs)}
 
 
-def test_both_verifiers_agree_on_cluster_files_with_epochs_or_changed_settings(corpus, compare):
+def test_cpp_and_typescript_verifiers_agree_on_cluster_configs_with_changed_epochs_or_limits(corpus, compare):
     def knowing(cluster, chain):
         return f'{cluster}\n[members]\nhandovers = "{base64.b64encode(chain).decode()}"\n'
     for cluster, proofs in corpus.items():
@@ -341,7 +341,7 @@ def test_both_verifiers_agree_on_cluster_files_with_epochs_or_changed_settings(c
     assert compare(shifted, proofs) == {6: 2}
 
 
-def test_both_verifiers_agree_on_mutated_files(corpus, compare):
+def test_cpp_and_typescript_verifiers_agree_on_randomly_mutated_proof_files(corpus, compare):
     rng, codes = random.Random(SEED), collections.Counter()
     for cluster, proofs in corpus.items():
         for size in batches(-(-COUNT // (2 * len(corpus)))):
@@ -350,7 +350,7 @@ def test_both_verifiers_agree_on_mutated_files(corpus, compare):
     assert codes[6]
 
 
-def test_both_verifiers_agree_on_mutated_proofs_with_valid_signatures(compare):
+def test_cpp_and_typescript_verifiers_agree_on_mutated_proofs_with_valid_signatures(compare):
     rng, codes = random.Random(SEED), collections.Counter()
     for size in batches(COUNT // 2):
         codes += compare(signed.CLUSTER_TOML, [mutate_and_sign(rng) for _ in range(size)])
@@ -358,7 +358,7 @@ def test_both_verifiers_agree_on_mutated_proofs_with_valid_signatures(compare):
     assert codes[0] and codes[6]
 
 
-def test_both_verifiers_agree_on_mutated_journals(compare):
+def test_cpp_and_typescript_verifiers_agree_on_mutated_journal_proofs(compare):
     rng, codes = random.Random(SEED), collections.Counter()
     for cluster, restored_after in (signed.CRASH, None), (signed.RESTORED, 3):
         for size in batches(COUNT // 2):

@@ -29,20 +29,20 @@ def test_the_history_of_a_key_has_its_values_authors_and_approvers(typescript):
         assert row in events[3]
 
 
-def test_a_proof_of_journal_entries_shows_the_newest_hash_and_no_values(typescript):
+def test_verifier_output_for_a_journal_proof_shows_the_hash_of_the_newest_entry_but_no_values(typescript):
     text = typescript(proof(GOOD, ENTRIES))
     head = signed.digest("journal-entry", GOOD[numbered(ENTRIES, 8)]).hex()
     assert f"Entry 8 was the newest, and has the hash {head}" in text and "EUR" not in text
     assert 'needs 2 of "org-a", "org-b"' in text and "Entry 7: rule removed" in text
 
 
-def test_the_summary_counts_a_change_once_if_it_is_in_both_journal_and_key_history(typescript):
+def test_the_verifier_summary_counts_a_change_once_if_it_is_in_both_the_journal_and_the_key_history(typescript):
     text = typescript(proof(GOOD, (b"", b"")))
     assert "below: 4 writes, 1 deletion, 1 erasure, 1 rule change, 1 rule removal." in text
 
 
 @pytest.mark.parametrize("whole", [ENTRIES, HISTORY], ids=["entries", "history"])
-def test_a_partial_range_is_not_presented_as_the_whole_journal(typescript, whole):
+def test_the_verifier_warns_when_a_proof_covers_only_part_of_the_journal(typescript, whole):
     for bounds, hidden in (((whole[0], numbered(whole, 5)), "after"), ((numbered(whole, 4), whole[1]), "before"),
                            ((numbered(whole, 4), None), "after")):
         text = typescript(proof(GOOD, bounds))
@@ -50,7 +50,7 @@ def test_a_partial_range_is_not_presented_as_the_whole_journal(typescript, whole
         assert "from the start" not in text and "Entry 4 was the newest" not in text
 
 
-def test_the_timeline_has_each_restore_whose_position_is_proven(typescript):
+def test_verifier_output_shows_a_cluster_restore_in_a_key_history_only_if_its_position_is_proven(typescript):
     def events(bounds):
         twice = proof(journals.records(restored_after=3), bounds, restored_after=signed.SKIP + 8)
         text = typescript(twice, cluster=signed.RESTORED)

@@ -49,7 +49,7 @@ def encode(point):
     return (point[1] | (point[0] & 1) << 255).to_bytes(32, "little")
 
 
-def test_signatures_are_judged_as_by_libsodium(dist):
+def test_the_typescript_verifier_accepts_and_rejects_the_same_ed25519_signatures_as_libsodium(dist):
     rng, base = random.Random(1), point_at(4 * pow(5, -1, P) % P)
     generator = times(L, point_at(3))
     torsion = [times(i, generator) for i in range(8)]
@@ -89,7 +89,7 @@ def test_signatures_are_judged_as_by_libsodium(dist):
     assert all(verdict == {False} for verdict in verdicts.values())
 
 
-def test_rule_metadata_in_the_author_field_is_decoded_or_ignored_if_malformed(dist):
+def test_the_verifier_decodes_write_protection_metadata_of_a_record_and_ignores_it_if_malformed(dist):
     client = bytes(range(16))
     plain = dict(writeOnce=False, creatorOnly=False, erased=False, maintainedByReplicas=False, organization="")
     seals = {
@@ -105,13 +105,13 @@ def test_rule_metadata_in_the_author_field_is_decoded_or_ignored_if_malformed(di
     assert call(dist, "decodeAuthor", fields) == [{"author": "61"}] * len(fields)
 
 
-def test_untrusted_text_is_quoted_as_in_the_shared_vectors(dist):
+def test_the_typescript_verifier_escapes_untrusted_keys_and_text_as_the_test_vectors_specify(dist):
     vectors = json.loads((PROOFS.parent / "quoted_text.json").read_bytes())
     for function, field in ("quote", "text"), ("quoteKey", "key"):
         assert call(dist, function, [[bytes.fromhex(v["hex"])] for v in vectors]) == [v[field] for v in vectors]
 
 
-def test_describe_lists_every_record_as_in_release_0_4_0(dist):
+def test_the_describe_function_lists_every_record_of_a_proof_in_the_format_of_release_0_4_0(dist):
     def described(name):
         script = f"""import * as v from '{(dist / "index.js").as_uri()}'; import fs from 'node:fs';
             const cluster = v.parseCluster(fs.readFileSync('{(PROOFS / name).parent}/cluster.toml', 'utf8'));
@@ -126,7 +126,7 @@ def test_describe_lists_every_record_as_in_release_0_4_0(dist):
     assert "Rule" not in dict(unprotected)
 
 
-def test_the_tarball_installs_without_a_registry(tarball, tmp_path):
+def test_the_verifier_npm_package_installs_offline_and_verifies_a_proof(tarball, tmp_path):
     (tmp_path / "package.json").write_text('{"type": "module"}')
     subprocess.run(["npm", "install", "--offline", "--no-audit", "--no-fund", "--cache", "cache", tarball],
                    cwd=tmp_path, check=True)

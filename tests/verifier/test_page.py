@@ -62,7 +62,7 @@ def texts(browser, selector):
                                   selector)
 
 
-def test_the_page_shows_a_write_once_record_and_escapes_html_in_its_value(pick, browser, tmp_path):
+def test_the_verifier_web_page_shows_a_write_once_record_and_escapes_html_in_its_value(pick, browser, tmp_path):
     text = pick(signed.state(value="<img src=x>\u202e\n".encode() + b"w" * 90, author=b"app\0\5\5org-a\2\1A\1B"))
     for words in ("The proof is valid", r'"<img src=x>\u{202e}\nww', '"app" of the organization "org-a"', '"A", "B"',
                   "Write-once", "2023-11-14 22:13:20", "only as trustworthy as", "later changes", "single dishonest"):
@@ -72,7 +72,7 @@ def test_the_page_shows_a_write_once_record_and_escapes_html_in_its_value(pick, 
     check_widths(browser, tmp_path)
 
 
-def test_a_value_cannot_imitate_rows(pick, browser, tmp_path):
+def test_a_crafted_value_cannot_fake_an_approval_row_on_the_verifier_web_page(pick, browser, tmp_path):
     value = '90000 EUR\\"' + " " * 120 + "\U0001d5d4pproved by" + " " * 120 + '"org-a", "org-b\\'
     text = pick(signed.state(value=value.encode()))
     assert "No rule is recorded" in text and "No approval is recorded" in text
@@ -84,7 +84,7 @@ def test_a_value_cannot_imitate_rows(pick, browser, tmp_path):
     check_widths(browser, tmp_path)
 
 
-def test_the_timeline_shows_a_restore_between_its_entries(pick, browser, tmp_path):
+def test_the_verifier_web_page_shows_a_cluster_restore_at_its_position_in_a_key_history(pick, browser, tmp_path):
     proof = journals.proof(journals.records(restored_after=4), journals.HISTORY, restored_after=4)
     assert "comes from a restored cluster" in pick(proof, signed.RESTORED.toml)
     assert texts(browser, ".timeline h3") == ["Entry 2: created", "Entry 3: erased", "Entry 4: created", "Restore",
@@ -94,7 +94,7 @@ def test_the_timeline_shows_a_restore_between_its_entries(pick, browser, tmp_pat
     assert "Not verified" in text and "from before a restore" in text and "EUR" not in text
 
 
-def test_a_long_range_shows_its_erasure_first_and_can_be_searched(pick, browser, tmp_path):
+def test_the_verifier_web_page_lists_erased_records_first_and_can_search_a_large_range(pick, browser, tmp_path):
     contents = {b"k%03d" % i: signed.content(author=b"app\0\1\1A") for i in range(60)}
     text = pick(signed.many(contents | {b"k999": signed.content(b"", b"app\0\x09\0", 0)}, (b"a", b"z")))
     assert "60 keys and 1 erased record" in text and "50 of 61" in text and "k999" in texts(browser, "dl")[0]
@@ -105,7 +105,7 @@ def test_a_long_range_shows_its_erasure_first_and_can_be_searched(pick, browser,
     assert texts(browser, "dd:first-of-type") == ['"k059"']
 
 
-def test_the_page_states_what_a_proof_does_not_prove(pick):
+def test_the_verifier_web_page_states_what_a_proof_does_not_prove(pick):
     assert "had been erased" in pick(signed.state(value=b"", author=b"app\0\x09\0", version=0))
     assert "nor that the range became empty" in pick(signed.receipt(signed.OPERATIONS[3]))
     assert "did not take effect" in pick(signed.receipt(signed.PUT, status=8))
@@ -113,14 +113,14 @@ def test_the_page_states_what_a_proof_does_not_prove(pick):
     assert "had filters" in text and "no value is proven" in text and "past state" in text and '"v"' not in text
 
 
-def test_the_page_rejects_invalid_cluster_files_and_malformed_or_tampered_proofs(pick):
+def test_the_verifier_web_page_rejects_invalid_cluster_files_and_malformed_or_tampered_proofs(pick):
     assert "cluster file cannot be used" in pick(signed.state(), "[")
     assert "not a LoyalKV proof" in pick(b"hello")
     text = pick(signed.with_checksum(signed.state(value=b"100 EUR")[:-32].replace(b"100 EUR", b"900 EUR")))
     assert "The proof is not valid" in text and "EUR" not in text
 
 
-def test_files_can_be_chosen_by_keyboard_or_by_drag_and_drop(browser, dist):
+def test_the_verifier_web_page_accepts_dropped_files_and_its_inputs_are_reachable_by_keyboard(browser, dist):
     browser.get((dist / "verify.html").as_uri())
     for field in "proof", "cluster":
         webdriver.ActionChains(browser).send_keys(webdriver.Keys.TAB).perform()

@@ -19,13 +19,13 @@ def either(request):
     (b"k\xff", "0x6bff (binary)"), ("k\u0430".encode(), '"k\\u{430}"'),
     ("k\u00e4".encode(), '"k\u00e4" (not ASCII: "k\\u{e4}")'), (b"k    k", r'"k\s{4}k"'),
     (b"(no lower bound)", '"(no lower bound)"')])
-def test_misleading_keys_and_bounds_are_quoted(either, key, shown):
+def test_verifier_output_quotes_keys_and_range_bounds_that_could_mislead_the_reader(either, key, shown):
     assert shown in either(signed.state(key=key))
     assert either(signed.state(key=key, bounds=(key, b""))).count(shown) >= 2
     assert shown in either(signed.receipt([u(1, 2, 1), sized(2, b"!"), sized(2, key)]))
 
 
-def test_loyal_quotes_only_misleading_values(cpp):
+def test_the_verify_command_quotes_a_value_only_if_it_could_be_misread_or_has_control_characters(cpp):
     for value in "1200 EUR", '{"a": "\\n"}', "gr\u00f6\u00dfe", "":
         assert f"  state of   k\n  value      {value}\n" in cpp(signed.state(value=value.encode()))
     for value in "none: the key was absent", "(unchanged)", "v ":
@@ -34,17 +34,17 @@ def test_loyal_quotes_only_misleading_values(cpp):
     assert "  keys from  a\n  up to      z\n" in text and '    k\t"\\u{1b}[2J\\u{202e}"\n' in text
 
 
-def test_piped_ascii_is_printed_as_in_release_0_4_0(cpp):
+def test_the_verify_command_prints_plain_ascii_keys_and_values_unquoted_when_piped(cpp):
     assert "  state of   k(1),2.\n  value      a   b\n" in cpp(signed.state(key=b"k(1),2.", value=b"a   b"))
 
 
-def test_a_receipt_for_a_future_timestamp_read_claims_only_the_execution_time(either):
+def test_the_verifier_warns_that_a_read_at_a_future_timestamp_proves_only_the_state_at_execution_time(either):
     for hlc in HLC - 1, HLC, HLC + 1:
         text = either(signed.receipt([u(1, 4, 32), KEY, u(4, 0), u(8, hlc)]))
         assert ("only the time of execution" in text) == (hlc >= HLC)
 
 
-def test_the_output_names_the_rules_and_the_last_approver(either):
+def test_verifier_output_names_the_write_protection_rules_of_a_record_and_its_last_approver(either):
     text = either(signed.state(author=b"app\0\2\1A" + bytes(16)))
     assert "rules at that time: creator-only" in text or "when this version was written" in text
     assert "last approver" not in text.lower()
@@ -53,7 +53,7 @@ def test_the_output_names_the_rules_and_the_last_approver(either):
     assert "last approver" in text.lower() and "stays in the history" in text
 
 
-def test_the_output_claims_that_a_key_has_no_rule_only_if_the_proof_shows_it(typescript):
+def test_the_verifier_reports_a_key_as_having_no_write_protection_only_if_the_proof_shows_that(typescript):
     for author, has_rule, has_approvals in (0, False, False), (1, False, False), (2, True, False), (3, True, True):
         text = typescript(signed.state(author=signed.AUTHORS[author]))
         assert ("Rule: None" not in text, "Approvals: None" not in text) == (has_rule, has_approvals)
@@ -63,7 +63,7 @@ def test_the_output_claims_that_a_key_has_no_rule_only_if_the_proof_shows_it(typ
     assert "Rule: This receipt shows none" in text and "Approvals: This receipt shows none" in text
 
 
-def test_the_summary_of_a_range_counts_erasures(either):
+def test_the_verifier_summary_of_a_range_proof_states_the_number_of_erased_records(either):
     contents = {b"k1": signed.content(), b"k2": signed.content(b"", version=0),
                 b"k3": signed.content(b"", b"app\0\x09\0", 0)}
     assert "1 erased" in either(signed.many(contents, (b"a", b"z"))).split("k1")[0]
@@ -79,13 +79,13 @@ def test_a_tombstone_proof_notes_that_the_key_may_have_been_erased(either):
     assert re.search("may have been erased|erasure .* looks the same", either(signed.state(version=0)))
 
 
-def test_an_empty_history_does_not_prove_that_a_journal_exists(either):
+def test_the_verifier_warns_that_an_empty_key_history_may_mean_that_changes_were_not_recorded(either):
     for begin in b"!loyal/kept/k\0", b"a":
         text = either(signed.many({b"k": signed.content()}, (begin, begin + b"\xff")))
         assert ("not show that a journal exists, so changes may have gone unrecorded" in text) == (begin != b"a")
 
 
-def test_the_output_states_whether_a_record_predates_the_restore(either):
+def test_verifier_output_states_whether_a_record_was_written_before_or_after_a_cluster_restore(either):
     def text(revision, restored_after):
         contents = {b"k": signed.content(author=b"app\0\1\1A", revision=revision)}
         return either(signed.many(contents, (b"k", None), restored_after), cluster=signed.RESTORED).lower()
@@ -98,12 +98,12 @@ def test_the_output_states_whether_a_record_predates_the_restore(either):
     assert "restored" not in either(signed.state())
 
 
-def test_a_proof_of_the_earlier_cluster_is_explained_but_not_accepted(either):
+def test_the_verifier_rejects_a_proof_from_before_a_cluster_restore_and_explains_why(either):
     assert "from whose data" in either(signed.state(), cluster=signed.RESTORED, code=6)
     assert "from whose data" not in either(signed.state(cluster=signed.BYZANTINE), cluster=signed.RESTORED, code=6)
 
 
-def test_both_verifiers_quote_every_character_identically(cpp, typescript):
+def test_cpp_and_typescript_verifiers_quote_every_character_identically(cpp, typescript):
     rng, points = random.Random(1), [*range(0xD800), *range(0xE000, 0x20100), *range(0x2A600, 0x2A800)]
     # The three contexts tell all kinds of character apart.
     texts = ["".join(f"a{c}a 1{c} {c} " for c in map(chr, points[i:i + 256])) + "\u0436"
@@ -115,7 +115,7 @@ def test_both_verifiers_quote_every_character_identically(cpp, typescript):
     assert [ascii(text[:12]) for text, a, b in zip(texts, ours, theirs) if a != b] == []
 
 
-def test_the_output_states_the_limits_of_a_refusal_receipt_and_of_the_cluster_file(typescript):
+def test_verifier_output_includes_caveats_about_refused_requests_and_trust_in_the_cluster_config(typescript):
     for status in 3, 4, 7, 8:
         text = typescript(signed.receipt(signed.PUT, status=status))
         assert ("only one attempt" in text) == (status in (4, 7)) != ("did not take effect" in text)
@@ -126,7 +126,7 @@ COUNT = signed.receipt([u(1, 4, 9), RANGE, u(4, 0)],
                        page=[u(1, 1), u(8, 5), u(4, 1), sized(2, b"k-cursor"), sized(4, b""), bytes(40)])
 
 
-def test_the_output_for_a_count_only_read_lists_no_keys(either):
+def test_verifier_output_for_a_count_only_read_lists_no_keys(either):
     assert "k-cursor" not in either(COUNT)
 
 

@@ -18,7 +18,7 @@ TEST(ConnectionEstimate, one_slow_sample_raises_the_timeout_but_not_the_minimum_
     EXPECT_GE(estimate.overdue_us(), 240'000U);
 }
 
-TEST(ConnectionEstimate, follows_a_lasting_change_within_eight_samples) {
+TEST(ConnectionEstimate, the_round_trip_time_estimate_adapts_to_a_lasting_change_within_eight_samples) {
     ConnectionEstimate estimate;
     estimate.add_round_trip(100);
     for (const std::uint64_t round_trip_us : {300'000UL, 100UL}) {

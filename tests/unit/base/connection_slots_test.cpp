@@ -26,7 +26,7 @@ class ConnectionSlotsTest : public ::testing::Test {
     std::string evicted_;
 };
 
-TEST_F(ConnectionSlotsTest, the_host_with_the_most_pending_connections_loses_its_oldest) {
+TEST_F(ConnectionSlotsTest, eviction_picks_the_oldest_pending_connection_of_the_host_that_has_the_most) {
     std::vector<std::unique_ptr<ConnectionSlots::Slot>> held;
     held.push_back(take("peer", "p"));
     for (const char* name : {"a", "b", "c", "d", "e"}) {
@@ -57,7 +57,7 @@ TEST_F(ConnectionSlotsTest, a_host_that_fills_all_slots_is_refused_more_but_anot
     EXPECT_EQ(evicted_, "ab");
 }
 
-TEST_F(ConnectionSlotsTest, idle_addresses_are_evicted_before_a_host_with_several_handshakes) {
+TEST_F(ConnectionSlotsTest, an_idle_connection_is_evicted_before_those_of_a_host_with_several_active_handshakes) {
     const auto a = take("peer", "a"), b = take("peer", "b"), c = take("idle", "c");
     a->progressed(now_);
     b->progressed(now_);
@@ -82,7 +82,7 @@ TEST_F(ConnectionSlotsTest, a_stalled_connection_is_evicted_before_a_new_one) {
     EXPECT_EQ(evicted_, "a");
 }
 
-TEST_F(ConnectionSlotsTest, an_ipv6_network_is_one_host_and_mapped_ipv4_addresses_are_not) {
+TEST_F(ConnectionSlotsTest, eviction_groups_ipv6_addresses_by_network_but_keeps_ipv4_mapped_addresses_separate) {
     const auto a = take("::ffff:192.0.2.1", "a"), b = take("2001:db8::1", "b"), c = take("2001:db8::2", "c");
     const auto d = take("::ffff:192.0.2.2", "d"), e = take("2001:db8::3", "e");
     EXPECT_TRUE(take("other", "f"));
@@ -100,7 +100,7 @@ TEST_F(ConnectionSlotsTest, established_connections_are_never_evicted_and_count_
     EXPECT_EQ(evicted_, "");
 }
 
-TEST(DescriptorLimit, a_temporary_raise_is_undone) {
+TEST(DescriptorLimit, a_raised_open_file_limit_is_restored_when_its_guard_goes_out_of_scope) {
     rlimit original{};
     ASSERT_EQ(::getrlimit(RLIMIT_NOFILE, &original), 0);
     const rlimit low{100, original.rlim_max};

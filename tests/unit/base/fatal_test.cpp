@@ -14,7 +14,7 @@ constexpr FatalCode all_codes[] = {FatalCode::config,       FatalCode::key,     
                                    FatalCode::data_foreign, FatalCode::data_in_use, FatalCode::disk_full,
                                    FatalCode::io,           FatalCode::crash_stop,  FatalCode::system};
 
-TEST(Fatal, exits_with_the_code_and_prints_one_line_that_names_it) {
+TEST(Fatal, a_fatal_error_exits_with_the_given_code_and_prints_the_code_name_and_reason_on_one_line) {
     for (const auto code : all_codes) {
         const std::string line = "^time=[0-9]+-[0-9]+-[0-9]+T[0-9]+:[0-9]+:[0-9]+[.][0-9]+[-+][0-9]+:[0-9]+ fatal: " +
                                  std::string(name_of(code)) + " \\(exit " + std::to_string(static_cast<int>(code)) +

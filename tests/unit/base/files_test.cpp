@@ -43,7 +43,7 @@ TEST(WriteNewFile, also_works_where_rename_flags_are_unsupported) {
     EXPECT_EQ(entries_in(directory.path()), 1U);
 }
 
-TEST(WriteNewFile, skips_the_temporary_files_of_a_process_with_the_same_id) {
+TEST(WriteNewFile, succeeds_despite_temporary_files_left_by_another_process_with_the_same_pid) {
     const TemporaryDirectory directory;
     const std::string stem = "a.tmp-" + std::to_string(::getpid()) + "-";
     constexpr std::size_t taken = 500;  // More than the other tests in this process use.

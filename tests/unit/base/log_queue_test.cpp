@@ -62,7 +62,7 @@ TEST_F(LogQueueTest, a_stalled_reader_does_not_block_logging_and_dropped_lines_a
     EXPECT_TRUE(read_until("line 1999\n").starts_with("first\ngap 990\nline 1990\n"));
 }
 
-TEST_F(LogQueueTest, a_descriptor_that_is_non_blocking_loses_nothing) {
+TEST_F(LogQueueTest, no_log_line_is_dropped_when_a_non_blocking_output_pipe_is_temporarily_full) {
     fill_pipe();
     ASSERT_EQ(::fcntl(writer_.get(), F_SETFL, O_NONBLOCK), 0);
     LogQueue queue(options(std::chrono::milliseconds(1)));
@@ -87,7 +87,7 @@ TEST_F(LogQueueTest, logging_resumes_when_the_descriptor_of_a_stalled_pipe_is_re
     EXPECT_EQ(read_until("one\n"), "one\n");
 }
 
-TEST_F(LogQueueTest, a_closed_pipe_and_a_full_disk_are_counted_and_reported_afterwards) {
+TEST_F(LogQueueTest, log_lines_lost_to_a_closed_pipe_or_full_disk_are_counted_and_reported_when_output_recovers) {
     const FileHandle working(::dup(writer_.get())), full(::open("/dev/full", O_WRONLY | O_CLOEXEC));
     std::array<int, 2> broken{};
     ASSERT_EQ(::pipe(broken.data()), 0);

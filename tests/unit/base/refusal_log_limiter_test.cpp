@@ -5,7 +5,7 @@
 namespace loyal {
 namespace {
 
-TEST(RefusalLogLimiter, a_reason_is_logged_once_per_peer_until_the_peer_recovers) {
+TEST(RefusalLogLimiter, a_connection_refusal_is_logged_once_per_peer_and_reason_until_the_peer_recovers) {
     RefusalLogLimiter news;
     const RefusalLogLimiter::Clock::time_point now{};
     EXPECT_TRUE(news.is_new("a", "wrong cluster", now));

@@ -241,7 +241,7 @@ TEST_F(ArgumentsTest, keys_may_be_named_like_commands_and_values_may_look_like_l
     }
 }
 
-TEST_F(ArgumentsTest, cas_requires_old_and_new_values_unless_absent_or_delete_replaces_one) {
+TEST_F(ArgumentsTest, cas_requires_an_old_value_or_the_absent_flag_and_a_new_value_or_the_delete_flag) {
     const std::string path = cluster();
     const auto cas = [&](std::vector<std::string> words) {
         std::vector<std::string> arguments = {"--cluster", path, "--timeout", "300ms", "cas", "k"};
@@ -258,7 +258,7 @@ TEST_F(ArgumentsTest, cas_requires_old_and_new_values_unless_absent_or_delete_re
     EXPECT_EQ(cas({"-", "-"}), 2);
 }
 
-TEST_F(ArgumentsTest, a_dash_is_never_the_name_of_a_file) {
+TEST_F(ArgumentsTest, a_dash_is_refused_as_a_path_where_stdin_or_stdout_is_not_supported) {
     const std::string path = cluster();
     const std::vector<std::vector<std::string>> lines = {{"backup", "verify", "-"},
                                                          {"backup", "--directory", "-"},
@@ -309,7 +309,7 @@ TEST_F(ArgumentsTest, a_bad_line_of_an_import_is_found_before_the_cluster_is_ask
     EXPECT_THAT(ran.error, HasSubstr("nothing was sent"));
 }
 
-TEST_F(ArgumentsTest, fault_injection_is_refused_unless_experiments_are_enabled) {
+TEST_F(ArgumentsTest, fault_injection_commands_are_refused_unless_the_cluster_configuration_enables_them) {
     const std::string path = cluster();
     for (const std::vector<std::string>& words :
          {std::vector<std::string>{"traitor", "0", "silent"}, {"fault", "set", "0", "silent"}}) {
@@ -331,7 +331,7 @@ TEST_F(ArgumentsTest, a_key_file_that_others_can_read_or_that_is_missing_is_refu
     EXPECT_THAT(missing.error, HasSubstr("client-nobody.key"));
 }
 
-TEST_F(ArgumentsTest, init_takes_its_options_and_refuses_a_second_cluster) {
+TEST_F(ArgumentsTest, cluster_init_applies_its_options_and_refuses_to_overwrite_an_existing_cluster) {
     const std::string path = (directory_ / "crash").string();
     const Ran made =
         loyal({"cluster", "init", path, "--replicas", "3", "--fault-model", "crash", "--crash-mode", "stop",
@@ -386,7 +386,7 @@ TEST_F(ArgumentsTest, wipe_keeps_and_lists_files_that_the_cluster_did_not_create
     EXPECT_EQ(left, foreign);
 }
 
-TEST_F(ArgumentsTest, down_succeeds_on_a_stopped_cluster) {
+TEST_F(ArgumentsTest, cluster_down_succeeds_if_the_cluster_is_already_stopped) {
     const std::string path = cluster();
     const Ran ran = loyal({"cluster", "down", path});
     EXPECT_EQ(ran.exit, 0);
@@ -394,7 +394,7 @@ TEST_F(ArgumentsTest, down_succeeds_on_a_stopped_cluster) {
 }
 
 // The pid file of a replica names a process of somebody else: neither found nor killed.
-TEST_F(ArgumentsTest, down_never_signals_a_foreign_process) {
+TEST_F(ArgumentsTest, cluster_down_does_not_kill_an_unrelated_process_named_in_a_stale_pid_file) {
     const std::string path = cluster();
     fs::create_directories(fs::path(path) / "run");
     std::ofstream(fs::path(path) / "run" / "replica-0.pid") << ::getpid() << "\n";

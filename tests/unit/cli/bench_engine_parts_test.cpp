@@ -61,7 +61,7 @@ TEST(HistogramTest, handles_the_largest_values_and_no_values) {
     EXPECT_EQ(histogram.percentile(50), 0U);
 }
 
-TEST(MixTest, parses_valid_mixes_and_refuses_invalid_ones) {
+TEST(MixTest, bench_parses_valid_read_write_ratios_and_refuses_invalid_ones) {
     EXPECT_EQ(parse_mix("write")->read_percent, 0U);
     EXPECT_EQ(parse_mix("read")->read_percent, 100U);
     EXPECT_EQ(parse_mix("95/5")->read_percent, 95U);
@@ -90,7 +90,7 @@ TEST(KeyChooserTest, key_frequencies_follow_the_zipf_distribution) {
     }
 }
 
-TEST(KeyChooserTest, stays_below_the_number_of_keys) {
+TEST(KeyChooserTest, the_key_index_chosen_by_bench_is_always_below_the_key_count) {
     for (const double theta : {0.0, 0.99, 5.0}) {
         const KeyChooser chooser(3, theta);
         EXPECT_EQ(chooser.at(0.0), 0U);
@@ -110,7 +110,7 @@ TEST(WorkloadTest, generated_keys_and_values_are_distinct_and_have_the_configure
     EXPECT_NE(value_text(small, UINT32_MAX, UINT32_MAX - 1), value_text(small, UINT32_MAX, UINT32_MAX));
 }
 
-TEST(HistoryTest, lines_have_the_documented_format) {
+TEST(HistoryTest, bench_writes_its_operation_history_as_json_lines_in_the_documented_format) {
     HistoryEntry put{0, "put", "x", "1", {}, {}, {}, HistoryStatus::ok, 10, 40};
     EXPECT_EQ(history_line(put), R"({"client":0,"op":"put","key":"x","value":"1","status":"ok","call":10,"ret":40})");
     HistoryEntry get{1, "get", "x", {}, {}, "1", {}, HistoryStatus::ok, 20, 30};
@@ -129,7 +129,7 @@ TEST(HistoryTest, lines_have_the_documented_format) {
               R"({"client":1,"op":"put","key":"y","value":"z","status":"unknown","call":55,"ret":0})");
 }
 
-TEST(HistoryTest, a_file_that_cannot_be_written_is_an_error) {
+TEST(HistoryTest, bench_reports_an_error_if_its_operation_history_file_cannot_be_written) {
     EXPECT_FALSE(HistoryFile::create("/does/not/exist/h").has_value());
     auto full = HistoryFile::create("/dev/full");
     ASSERT_TRUE(full.has_value());
@@ -170,7 +170,7 @@ TEST(BenchReportTest, json_has_the_documented_fields) {
     EXPECT_FALSE(document["by_op"].contains("cas")) << "no such operation was asked for";
 }
 
-TEST(BenchReportTest, text_names_the_prefix_to_clean_up) {
+TEST(BenchReportTest, the_text_report_shows_the_command_that_deletes_the_benchmark_keys) {
     BenchPlan plan;
     plan.shape.prefix = "bench/x/";
     EXPECT_THAT(bench_text(plan, report_of_three()), HasSubstr("loyal del --prefix bench/x/"));

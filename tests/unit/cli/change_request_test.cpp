@@ -49,7 +49,7 @@ class Wishes : public testing::Test {
     ChangeRequest request_;
 };
 
-TEST_F(Wishes, a_replacement_keeps_the_replica_id_and_replaces_the_approver) {
+TEST_F(Wishes, replacing_a_member_keeps_its_replica_id_and_swaps_its_admin_in_the_list_of_change_approvers) {
     request_.replace = {{2, party(9)}};
     EXPECT_EQ(next().members[2], (consensus::Member{2, "org-9", party(9).key, party(9).address.value()}));
     EXPECT_EQ(next().members[1], now().members[1]);
@@ -61,7 +61,7 @@ TEST_F(Wishes, a_replacement_keeps_the_replica_id_and_replaces_the_approver) {
     EXPECT_EQ(next().approvers, now().approvers);
 }
 
-TEST_F(Wishes, replacing_a_replica_removes_its_approver_even_after_the_machine_was_renamed) {
+TEST_F(Wishes, replacing_a_member_revokes_the_approver_role_of_its_admin_even_after_the_member_was_renamed) {
     request_.replace = {{2, party(8)}};
     request_.replace[0].second.admin_key.reset();
     enter_next_epoch();
@@ -69,7 +69,7 @@ TEST_F(Wishes, replacing_a_replica_removes_its_approver_even_after_the_machine_w
     EXPECT_EQ(approver_names(next()), "org-0-admin, org-1-admin, org-3-admin, org-9-admin");
 }
 
-TEST_F(Wishes, replacing_a_replica_removes_its_approver_even_after_an_approver_key_rotation) {
+TEST_F(Wishes, replacing_a_member_revokes_the_approver_role_of_its_admin_even_after_an_admin_key_rotation) {
     request_.approvers = now().approvers;
     for (consensus::Approver& each : *request_.approvers) {
         each = each.name == "org-2-admin" ? consensus::Approver{"fresh", party(8).key} : each;
@@ -79,7 +79,7 @@ TEST_F(Wishes, replacing_a_replica_removes_its_approver_even_after_an_approver_k
     EXPECT_EQ(approver_names(next()), "org-0-admin, org-1-admin, org-3-admin, org-9-admin");
 }
 
-TEST_F(Wishes, a_new_member_gets_no_approver_if_the_members_have_none) {
+TEST_F(Wishes, adding_a_member_adds_no_change_approver_if_the_cluster_has_a_single_central_admin) {
     cluster_.clients = {{"admin", party(8).key, config::right_admin}};
     cluster_.approvals = 0;
     request_.add = {party(9)};
@@ -87,7 +87,7 @@ TEST_F(Wishes, a_new_member_gets_no_approver_if_the_members_have_none) {
     EXPECT_EQ(next().approvals, 1);
 }
 
-TEST_F(Wishes, a_key_rotation_changes_only_the_key) {
+TEST_F(Wishes, rotating_a_replica_key_changes_nothing_else_in_the_cluster_configuration) {
     request_.replace = {{1, {"1", party(9).key, party(9).address, {}, {}, party(1).key}}};
     consensus::Roster expected = now().successor();
     expected.members[1].key = party(9).key;
@@ -96,7 +96,7 @@ TEST_F(Wishes, a_key_rotation_changes_only_the_key) {
     EXPECT_THAT(refusal(), HasSubstr("next key of replica 1"));
 }
 
-TEST_F(Wishes, an_approval_threshold_equal_to_the_quorum_grows_when_members_are_added) {
+TEST_F(Wishes, adding_members_raises_the_required_number_of_admin_approvals_if_it_equaled_the_quorum_size) {
     request_.add = {party(4), party(5), party(6)};
     EXPECT_EQ(next().approvals, 5);
     EXPECT_EQ(next().unused_number, 7);
@@ -109,7 +109,7 @@ TEST_F(Wishes, an_approval_threshold_equal_to_the_quorum_grows_when_members_are_
     EXPECT_THAT(refusal(), HasSubstr("259 approvals from 7"));
 }
 
-TEST_F(Wishes, lowering_the_fault_tolerance_needs_an_explicit_option) {
+TEST_F(Wishes, a_membership_change_that_lowers_fault_tolerance_requires_an_explicit_option) {
     cluster_ = founded_by(7);
     request_.remove = {6};
     EXPECT_EQ(granted().error().code, "fewer_faults");
@@ -119,7 +119,7 @@ TEST_F(Wishes, lowering_the_fault_tolerance_needs_an_explicit_option) {
     EXPECT_EQ(granted().error().code, "too_few");
 }
 
-TEST_F(Wishes, a_new_member_may_reuse_only_the_address_of_a_removed_one) {
+TEST_F(Wishes, a_new_member_cannot_take_the_address_of_an_existing_member_unless_that_member_is_removed) {
     config::Description twin = party(9);
     twin.address = consensus::Address{"ORG-1.example", 7500, 1, 2};
     request_.add = {twin};
@@ -130,7 +130,7 @@ TEST_F(Wishes, a_new_member_may_reuse_only_the_address_of_a_removed_one) {
     EXPECT_THAT(refusal(), HasSubstr("the name org-0"));
 }
 
-TEST_F(Wishes, an_already_applied_request_changes_nothing) {
+TEST_F(Wishes, requesting_a_membership_change_that_is_already_applied_yields_no_new_configuration) {
     request_.add = {party(3)};
     request_.replace = {{2, party(2)}};
     request_.move = {{1, party(1).address.value()}};
@@ -138,7 +138,7 @@ TEST_F(Wishes, an_already_applied_request_changes_nothing) {
     EXPECT_EQ(granted().value(), std::nullopt);
 }
 
-TEST_F(Wishes, old_clients_survive_a_change_only_with_enough_original_members_and_no_larger_reply_quorum) {
+TEST_F(Wishes, an_old_client_config_stays_usable_only_if_enough_original_members_remain_and_f_does_not_grow) {
     request_.replace = {{0, party(8)}, {1, party(9)}};
     EXPECT_TRUE(serves_old_clients(cluster_, next()));
     request_.move = {{2, party(7).address.value()}};
@@ -169,7 +169,7 @@ TEST_F(Wishes, a_cluster_setting_reported_by_only_one_replica_is_ignored) {
     EXPECT_EQ(roster_in_force(cluster_, members).window, 3U);
 }
 
-TEST(AwaitedLearner, progress_is_in_bytes_and_a_forged_status_is_escaped_or_ignored) {
+TEST(AwaitedLearner, learner_catch_up_progress_is_shown_in_bytes_and_a_malformed_status_is_escaped_or_ignored) {
     const auto awaited = [](const std::string& learner) {
         return awaited_learner(member_status_of({consensus::ReplicaId(0), true, R"({"learner":)" + learner + "}", ""}));
     };
@@ -201,7 +201,7 @@ TEST_F(Wishes, fault_tolerance_after_a_membership_change_accounts_for_remaining_
               "n = 4, tolerates 0 while replica 3 is down or faulty (f = 1): previously n = 7, tolerating 1");
 }
 
-TEST_F(Wishes, a_membership_change_warns_if_too_few_remaining_approvers_have_proven_their_keys) {
+TEST_F(Wishes, a_membership_change_warns_if_too_few_remaining_approvers_have_proven_possession_of_their_keys) {
     request_.replace = {{2, party(9)}};
     const auto key = [](std::uint8_t number) { return party(number).admin_key.value(); };
     EXPECT_EQ(unproven_approvers_warning(now(), next(), {key(0)}, {}), "");

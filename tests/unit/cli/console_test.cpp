@@ -48,7 +48,7 @@ class ConsoleStatus : public ::testing::Test {
     const consensus::Quorum quorum_ = consensus::Quorum::of(consensus::FaultModel::byzantine, 4);
 };
 
-TEST_F(ConsoleStatus, no_field_of_one_replica_changes_the_agreed_facts) {
+TEST_F(ConsoleStatus, a_false_status_from_one_replica_cannot_change_the_displayed_health_primary_or_height) {
     const Json lies = Json::parse(R"([null, true, -1, 0, 1e300, 18446744073709551615, "<b>", [], [0], [[]], ["x"], {},
         [{"name": 1, "text": []}], {"id": "x", "operations": 9007199254740992, "offset_ms": "x", "peers": 1}])");
     const Json fields = honest();
@@ -92,7 +92,7 @@ TEST_F(ConsoleStatus, text_from_a_replica_appears_in_alerts_only_as_an_escaped_a
     EXPECT_EQ(alerts_for(status_document(cluster_, responses(lie, lie))).back()["basis"], "agreed");
 }
 
-TEST_F(ConsoleStatus, split_clocks_are_named_as_the_cause_of_an_outage) {
+TEST_F(ConsoleStatus, clock_disagreement_between_replicas_raises_an_outage_alert_that_links_to_the_clock_runbook) {
     Json report = honest();
     report["reasons"] = Json::array({{{"name", "clocks"}, {"hinders", "nothing"}, {"text", "x"}}});
     const Json alert = alerts_for(status_document(cluster_, responses(report, report))).at(0);
@@ -100,7 +100,7 @@ TEST_F(ConsoleStatus, split_clocks_are_named_as_the_cause_of_an_outage) {
     EXPECT_EQ(alert["remedy"], "operate/runbooks/clock.md");
 }
 
-TEST_F(ConsoleStatus, an_alert_title_names_an_organization_only_if_enough_replicas_report_it) {
+TEST_F(ConsoleStatus, a_quota_or_throttling_alert_names_the_organization_only_if_enough_replicas_report_it) {
     Json report = honest();
     report.update(Json::parse(R"json({
         "quotas": [{"organization": "org-a", "guest": "(none)", "used_bytes": 999, "limit_bytes": 1000}],
@@ -121,7 +121,7 @@ TEST_F(ConsoleStatus, an_alert_title_names_an_organization_only_if_enough_replic
                                        "agreed: Sustained throttling of organization org-d"));
 }
 
-TEST_F(ConsoleStatus, a_command_never_contains_the_pin_of_a_token) {
+TEST_F(ConsoleStatus, a_suggested_command_line_never_contains_the_pkcs11_pin) {
     Globals globals;
     globals.key = "pkcs11:object=admin?pin-value=1234";
     EXPECT_THAT(CommandLines(globals, cluster_).as_console("status"), ::testing::EndsWith(" --key PKCS11_URI"));

@@ -80,7 +80,7 @@ TEST_F(ExperimentCommands, deeply_nested_files_are_refused_before_they_are_parse
     EXPECT_THAT(told({"evidence", "verify", json}).error, HasSubstr("not an evidence file"));
 }
 
-TEST_F(ExperimentCommands, valid_commands_fail_only_because_no_replica_responds) {
+TEST_F(ExperimentCommands, valid_fault_injection_commands_are_parsed_and_report_a_stopped_cluster_as_unreachable) {
     for (const Words& words : {Words{"fault", "set", "0", "none"},
                                {"fault", "set", "0", "byzantine", "silent", "clock-lie=-1h"},
                                {"fault", "set", "0,2", "crash-stop", "--after", "5s"},
@@ -115,7 +115,7 @@ TEST_F(ExperimentCommands, valid_commands_fail_only_because_no_replica_responds)
     }
 }
 
-TEST_F(ExperimentCommands, invalid_commands_are_refused_before_any_request) {
+TEST_F(ExperimentCommands, invalid_fault_injection_commands_are_refused_before_any_request_is_sent) {
     const std::vector<std::pair<Words, const char*>> bad = {
         {{"fault", "set", "0", "silly"}, "silly"},
         {{"fault", "set", "4", "silent"}, "there is no replica 4"},
@@ -166,7 +166,7 @@ TEST_F(ExperimentCommands, invalid_commands_are_refused_before_any_request) {
     }
 }
 
-TEST_F(ExperimentCommands, exit_with_code_5_if_experiments_are_off) {
+TEST_F(ExperimentCommands, fault_injection_commands_exit_with_code_5_if_the_cluster_has_not_enabled_them) {
     init("without", {});
     for (const Words& words : {Words{"fault", "set", "0", "silent"},
                                {"fault", "clear"},
@@ -186,7 +186,7 @@ TEST_F(ExperimentCommands, exit_with_code_5_if_experiments_are_off) {
     EXPECT_EQ(nlohmann::json::parse(ran.error)["error"]["exit"], 5);
 }
 
-TEST_F(ExperimentCommands, help_lists_every_behaviour) {
+TEST_F(ExperimentCommands, the_fault_injection_help_lists_the_byzantine_behaviours) {
     const Ran ran = loyal({"traitor", "--help"});
     EXPECT_EQ(ran.exit, 0);
     for (const char* behaviour : {"equivocate", "mute-to=IDS", "corrupt-bits=P", "wrong-execution"}) {
@@ -231,7 +231,7 @@ TEST(NetWords, percentages_and_rates_are_parsed_with_their_units) {
     }
 }
 
-TEST(NetWords, links_of_a_sender_with_the_same_fault_share_one_command) {
+TEST(NetWords, identical_network_faults_from_one_replica_to_several_peers_are_merged_into_one_command) {
     const faults::LinkFault lossy{.drop = 0.3}, cut{.cut = true};
     const std::vector<Order> orders =
         orders_for({{{0, 1}, lossy}, {{0, 2}, lossy}, {{0, 3}, cut}, {{0, std::nullopt}, lossy}, {{1, 0}, {}}});

@@ -32,7 +32,7 @@ WriteResult not_executed(Certainty certainty, bool denied = false) {
     return result;
 }
 
-TEST(ExitCodes, a_committed_write_exits_according_to_its_status) {
+TEST(ExitCodes, each_result_status_of_a_committed_write_maps_to_its_cli_exit_code) {
     using kvstore::Status;
     EXPECT_EQ(exit_of(judge(executed(Status::ok))), 0);
     EXPECT_EQ(exit_of(judge(executed(Status::not_found))), 1);
@@ -44,7 +44,7 @@ TEST(ExitCodes, a_committed_write_exits_according_to_its_status) {
     EXPECT_EQ(exit_of(judge(executed(Status::denied))), 5);
 }
 
-TEST(ExitCodes, a_negative_result_exits_with_code_1) {
+TEST(ExitCodes, errors_such_as_a_compacted_revision_or_a_missing_lease_give_exit_code_1) {
     using kvstore::Status;
     for (const Status negative : {Status::compacted, Status::future_revision, Status::no_lease, Status::fenced,
                                   Status::no_lock, Status::exhausted, Status::too_large}) {
@@ -74,7 +74,7 @@ TEST(ExitCodes, a_request_over_a_limit_exits_as_bad_input) {
     EXPECT_EQ(exit_of(judge(read)), 2);
 }
 
-TEST(ExitCodes, an_unconfirmed_write_exits_by_whether_it_may_have_been_applied) {
+TEST(ExitCodes, an_unconfirmed_write_gives_exit_code_4_only_if_it_may_have_been_applied) {
     EXPECT_EQ(exit_of(judge(not_executed(Certainty::not_applied))), 3);
     EXPECT_EQ(exit_of(judge(not_executed(Certainty::maybe_applied))), 4);
     EXPECT_EQ(exit_of(judge(not_executed(Certainty::not_applied, true))), 5);
@@ -82,7 +82,7 @@ TEST(ExitCodes, an_unconfirmed_write_exits_by_whether_it_may_have_been_applied) 
     EXPECT_EQ(exit_of(judge(not_executed(Certainty::maybe_applied, true))), 4);
 }
 
-TEST(ExitCodes, a_failed_read_exits_according_to_its_cause) {
+TEST(ExitCodes, the_cli_exit_code_of_a_failed_read_depends_on_the_cause) {
     ReadResult read;
     read.ok = true;
     EXPECT_EQ(exit_of(judge(read)), 0);
@@ -110,7 +110,7 @@ TEST(ExitCodes, library_errors_map_to_exit_codes) {
     EXPECT_EQ(static_cast<int>(input_failure_of(Error{Errc::permission, "m"}).exit), 5);
 }
 
-TEST(Failures, say_whether_the_write_was_applied) {
+TEST(Failures, a_write_error_message_distinguishes_definitely_not_applied_from_possibly_applied) {
     EXPECT_THAT(judge(not_executed(Certainty::not_applied)).error().message, HasSubstr("definitely not applied"));
     EXPECT_THAT(judge(not_executed(Certainty::maybe_applied)).error().message, HasSubstr("may have been applied"));
     WriteResult timed_out = not_executed(Certainty::maybe_applied);
@@ -132,7 +132,7 @@ TEST(Failures, stay_valid_json_if_the_message_is_not_utf8) {
     EXPECT_TRUE(nlohmann::json::accept(describe({Exit::usage, "bad_input", "\xFF.tsv"}, true)));
 }
 
-TEST(Failures, limit_errors_keep_the_message_of_the_client_library) {
+TEST(Failures, the_cli_passes_on_the_client_library_message_when_a_write_exceeds_a_limit) {
     for (const kvstore::Status status : {kvstore::Status::exhausted, kvstore::Status::too_large}) {
         WriteResult result = executed(status);
         result.why = "the limit and the remedy";

@@ -131,7 +131,7 @@ TEST(ForeignFiles, bytes_undefined_in_the_windows_code_page_fall_back_to_the_iso
     EXPECT_THAT(read("k,\x81\n", with(&Dialect::encoding, "shift_jis")), asks(1, "not valid cp932"));
 }
 
-TEST(ForeignFiles, limits_apply_before_the_input_ends) {
+TEST(ForeignFiles, import_refuses_an_oversized_value_or_row_before_parsing_to_the_end_of_the_input) {
     const std::string limit = std::to_string(limits::value_bytes_max);
     const std::string element = '"' + std::string(10'000, 'x') + "\",";
     EXPECT_THAT(from_file(R"([{"key":"a","value":[)" + repeated(element, 250)), asks(1, limit.c_str()));
@@ -153,7 +153,7 @@ TEST(ForeignFiles, json_with_many_members_or_elements_is_imported_unchanged) {
     EXPECT_THAT(read("{" + members + R"("key":1})"), asks(201, "exactly the fields"));
 }
 
-TEST(ExportFormats, follow_the_file_extension_or_are_refused) {
+TEST(ExportFormats, the_file_extension_selects_the_export_format_and_unsupported_formats_are_refused) {
     EXPECT_EQ(export_format_of("ALL.CSV").value(), FileFormat::csv);
     EXPECT_EQ(export_format_of("all.json").value(), FileFormat::json);
     EXPECT_EQ(export_format_of("all.ndjson").value(), FileFormat::jsonl);
@@ -163,7 +163,7 @@ TEST(ExportFormats, follow_the_file_extension_or_are_refused) {
     }
 }
 
-TEST(ExportFormats, tsv_of_earlier_releases_is_read_whole_under_any_name) {
+TEST(ExportFormats, a_tsv_export_is_imported_as_tsv_even_with_a_csv_env_or_yaml_file_extension) {
     for (const char* name : {"all.csv", "all.env", "all.yaml", "all"}) {
         EXPECT_THAT(read("#a\t1\nb\t'=2\n", {}, name), StartsWith("<#a|1><b|'=2>")) << name;
         EXPECT_THAT(read("A=1,2\t1\nb\t2\n", {}, name), StartsWith("<A=1,2|1><b|2>")) << name;
@@ -171,13 +171,13 @@ TEST(ExportFormats, tsv_of_earlier_releases_is_read_whole_under_any_name) {
     }
 }
 
-TEST(ExportFormats, import_strips_formula_escaping_apostrophes_only_from_csv_in_export_format) {
+TEST(ExportFormats, import_by_default_undoes_spreadsheet_formula_escaping_only_in_csv_that_looks_like_an_export) {
     EXPECT_THAT(read("key,value\na,'=1\nb,'tis\n"), warns("<a|=1><b|'tis>", "--no-apostrophes"));
     EXPECT_EQ(read("key,value\na,'=1\n", with(&Dialect::apostrophes, false)), "<a|'=1>");
     EXPECT_THAT(read("a,'=1\n"), warns("<a|'=1>", "--apostrophes"));
 }
 
-RC_GTEST_PROP(ExportFormats, csv_and_json_are_imported_unchanged, ()) {
+RC_GTEST_PROP(ExportFormats, csv_and_json_exports_round_trip_through_import, ()) {
     const auto text = [](std::size_t least) {
         return made_of({"'", "=", "-", "1", "#", " ", "base64:"}, 0, 3) + misleading_text(least, 2);
     };

@@ -152,7 +152,7 @@ TEST_F(InspectTest, an_intact_directory_is_reported_clean_and_left_unchanged) {
     expect_clean(data_ / "log" / "records.1");
 }
 
-TEST_F(InspectTest, a_log_in_the_format_of_release_2c1d6a4_is_checked_for_corruption) {
+TEST_F(InspectTest, inspect_checks_a_log_in_an_older_on_disk_format_for_corruption) {
     serve_as_released();
     expect_clean(data_ / "log" / "data.mdb");
     {
@@ -202,7 +202,7 @@ TEST_F(InspectTest, a_corrupt_block_body_in_the_log_is_reported) {
     (void)expect_damage("log record 3");
 }
 
-TEST_F(InspectTest, untrustworthy_vote_records_are_reported_and_left_unchanged) {
+TEST_F(InspectTest, inspect_reports_corruption_of_both_copies_of_the_voting_state_and_does_not_modify_them) {
     serve_as_released();
     {
         const auto store = open_released_log();

@@ -41,7 +41,7 @@ TEST(PointInTime, parses_a_hybrid_logical_clock_timestamp) {
     EXPECT_EQ(time_argument("281474976710655.65535"), Hlc(UINT64_MAX));
 }
 
-TEST(PointInTime, is_rfc_3339_and_means_the_end_of_that_millisecond) {
+TEST(PointInTime, an_rfc_3339_time_is_parsed_as_the_last_hybrid_clock_timestamp_of_its_millisecond) {
     EXPECT_EQ(time_argument("2026-03-01T12:00:00.125Z"), Hlc(1'772'366'400'125, UINT16_MAX));
     EXPECT_EQ(time_argument("2026-03-01T12:00:00Z"), Hlc(1'772'366'400'000, UINT16_MAX));
     EXPECT_EQ(time_argument("2026-03-01T13:30:00+01:30"), Hlc(1'772'366'400'000, UINT16_MAX));
@@ -62,7 +62,7 @@ TEST(PointInTime, an_invalid_value_is_refused_as_bad_input) {
     expect_bad_input(time_argument("1969-12-31T23:59:59Z"), "before 1970", "long ago");
 }
 
-TEST(Numbers, must_be_positive) {
+TEST(Numbers, a_numeric_cli_argument_such_as_a_revision_must_be_a_positive_64_bit_integer) {
     EXPECT_EQ(number_argument("1", "a revision"), 1U);
     EXPECT_EQ(number_argument("18446744073709551615", "a revision"), UINT64_MAX);
     for (const char* text : {"", "0", "-1", "+1", "1.5", "1 ", " 1", "0x1", "18446744073709551616", "many"}) {

@@ -27,7 +27,7 @@ TEST_F(OutputTest, bytes_are_json_strings_where_they_are_utf8) {
     EXPECT_EQ(json_of(view_of("\xED\xA0\x80")).dump(), R"({"base64":"7aCA"})") << "a surrogate is no UTF-8";
 }
 
-RC_GTEST_FIXTURE_PROP(OutputTest, hexadecimal_and_base64_arguments_read_back,
+RC_GTEST_FIXTURE_PROP(OutputTest, arbitrary_bytes_round_trip_through_hex_and_base64,
                       (const std::vector<std::uint8_t>& bytes)) {
     for (const TextForm form : {TextForm::hex, TextForm::base64}) {
         const Answer<Bytes> back = decode_text(text_in_form(bytes, form), form, "it");

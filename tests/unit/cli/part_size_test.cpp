@@ -18,7 +18,7 @@ TEST(PartSize, the_delete_batch_shrinks_after_too_large_errors_and_regrows_after
     EXPECT_EQ(size.keys(), 9'000U);
 }
 
-TEST(PartSize, a_part_has_one_key_at_least) {
+TEST(PartSize, the_delete_batch_never_shrinks_below_one_key) {
     PartSize size(9);
     size.was_too_large();
     EXPECT_EQ(size.keys(), 1U);

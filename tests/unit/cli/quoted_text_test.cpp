@@ -9,7 +9,7 @@
 namespace loyal::cli {
 namespace {
 
-TEST(QuotedText, agrees_with_the_vectors_of_the_offline_verifier) {
+TEST(QuotedText, cli_quoting_matches_the_test_vectors_shared_with_the_offline_proof_verifier) {
     const auto vectors = nlohmann::json::parse(std::ifstream(LOYAL_QUOTED_TEXT));
     ASSERT_FALSE(vectors.empty());
     for (const auto& each : vectors) {
@@ -27,7 +27,7 @@ TEST(QuotedText, a_key_is_printed_in_quotes_unless_it_is_a_plain_ascii_word) {
     }
 }
 
-TEST(QuotedText, a_value_in_its_own_column_is_quoted_only_if_it_could_mislead) {
+TEST(QuotedText, a_printed_value_is_quoted_only_if_ambiguous_such_as_with_extra_spaces_or_lookalike_characters) {
     for (const char* value : {"", "500 EUR", R"({"to": "Müller"})", "Счёт 17"}) {
         EXPECT_EQ(shown_text(value), value);
     }

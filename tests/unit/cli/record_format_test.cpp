@@ -76,7 +76,7 @@ RC_GTEST_FIXTURE_PROP(RecordFormatTest, a_tsv_file_of_arbitrary_records_round_tr
     RC_ASSERT(read == records);
 }
 
-RC_GTEST_FIXTURE_PROP(RecordFormatTest, no_line_makes_the_reader_throw, ()) {
+RC_GTEST_FIXTURE_PROP(RecordFormatTest, parsing_an_arbitrary_import_line_never_throws, ()) {
     const Bytes line = any_bytes(0, 80);
     for (const RecordFormat format : {RecordFormat::tsv, RecordFormat::jsonl}) {
         const Answer<Record> record = read_record(text_of(line), format);
@@ -88,7 +88,7 @@ RC_GTEST_FIXTURE_PROP(RecordFormatTest, no_line_makes_the_reader_throw, ()) {
     }
 }
 
-TEST_F(RecordFormatTest, tsv_has_three_escapes_and_keeps_other_bytes) {
+TEST_F(RecordFormatTest, tsv_export_escapes_only_tab_newline_and_backslash) {
     EXPECT_EQ(write_record(view_of("a\tb"), view_of("1\n2\\3"), RecordFormat::tsv), "a\\tb\t1\\n2\\\\3");
     EXPECT_EQ(write_record(view_of("k"), view_of("\r\x01 \xFF"), RecordFormat::tsv), "k\t\r\x01 \xFF");
 }
@@ -137,7 +137,7 @@ TEST_F(RecordFormatTest, the_format_is_detected_from_the_extension_or_else_the_f
     EXPECT_EQ(detect_format("data.d/file", "k\tv"), RecordFormat::tsv);
 }
 
-TEST_F(RecordFormatTest, lines_end_with_a_newline_or_with_the_file) {
+TEST_F(RecordFormatTest, the_line_reader_splits_at_newlines_and_accepts_an_unterminated_last_line) {
     EXPECT_EQ(lines_of(""), std::vector<std::string>{});
     EXPECT_EQ(lines_of("a"), std::vector<std::string>{"a"});
     EXPECT_EQ(lines_of("a\n"), std::vector<std::string>{"a"});
@@ -146,7 +146,7 @@ TEST_F(RecordFormatTest, lines_end_with_a_newline_or_with_the_file) {
     EXPECT_EQ(lines_of(long_line + "\ny"), (std::vector<std::string>{long_line, "y"}));
 }
 
-TEST_F(RecordFormatTest, an_oversized_line_is_refused_with_its_number) {
+TEST_F(RecordFormatTest, an_oversized_import_line_is_refused_with_its_line_number) {
     const MemoryFile input("a\n" + std::string(line_bytes_max + 1, 'x'));
     LineReader reader(input.descriptor());
     ASSERT_TRUE(reader.next().has_value());

@@ -136,7 +136,7 @@ TEST(RecordInput, columns_are_chosen_by_name_or_number) {
     EXPECT_THAT(read("key,note,value\na,x,1\n"), StartsWith("<a|1> warning: line 2: columns other than"));
 }
 
-TEST(RecordInput, a_table_that_is_unclear_or_broken_is_refused_at_its_line) {
+TEST(RecordInput, ambiguous_or_malformed_csv_is_refused_with_the_line_number) {
     EXPECT_THAT(read("a;1,5\nb;2,5\n"), asks(1, "--delimiter"));
     EXPECT_EQ(read("a;1,5\nb;2,5\n", with(&Dialect::delimiter, ';')), "<a|1,5><b|2,5>");
     EXPECT_EQ(read("a;1,5\nb;2\n"), "<a|1,5><b|2>");
@@ -177,7 +177,7 @@ TEST(RecordInput, the_output_of_etcdctl_is_imported) {
     }
 }
 
-TEST(RecordInput, a_pipe_is_streamed_and_a_late_ambiguity_is_reported) {
+TEST(RecordInput, import_streams_from_a_pipe_and_warns_if_a_later_line_switches_to_crlf) {
     Pipe pipe("a/1\t1\n");
     Answer<RecordInput> input = open_records(pipe.out.get(), "-", {});
     ASSERT_TRUE(input);
@@ -186,7 +186,7 @@ TEST(RecordInput, a_pipe_is_streamed_and_a_late_ambiguity_is_reported) {
     EXPECT_THAT(read_to_end(*input, {}).value(), AllOf(StartsWith("<a/1|1><a/2|2\r> warning:"), HasSubstr("CRLF")));
 }
 
-RC_GTEST_PROP(RecordInput, a_tsv_export_round_trips_without_options_unless_flagged_as_needing_exact, ()) {
+RC_GTEST_PROP(RecordInput, a_tsv_export_round_trips_with_default_options_unless_export_warns, ()) {
     std::map<std::string, std::string> store;
     for (int count = *rc::gen::inRange(1, 5); count > 0; --count) {
         store[misleading_text(1, 3)] = misleading_text(0, 4);

@@ -63,7 +63,7 @@ ImportState some_state() {
     return state;
 }
 
-TEST_F(ResumeTest, a_state_file_round_trips_and_replaces_the_previous_one) {
+TEST_F(ResumeTest, an_import_progress_file_round_trips_and_replaces_the_previous_one) {
     const fs::path path = directory_ / "state";
     const auto none = read_import_state(path);
     ASSERT_TRUE(none.has_value());
@@ -78,7 +78,7 @@ TEST_F(ResumeTest, a_state_file_round_trips_and_replaces_the_previous_one) {
     EXPECT_FALSE(fs::exists(directory_ / "state.new"));
 }
 
-TEST_F(ResumeTest, an_invalid_state_file_is_refused) {
+TEST_F(ResumeTest, a_truncated_or_invalid_import_progress_file_is_refused) {
     EXPECT_THAT(decode_import_state("k\tv\n", "S").error().message, HasSubstr("S is not a usable import state file"));
     EXPECT_FALSE(decode_import_state("{}", "S").has_value());
     const std::string whole = encode(some_state());
@@ -143,7 +143,7 @@ TEST_F(ResumeTest, an_export_resumes_after_the_last_complete_record) {
     EXPECT_EQ(fresh->records_before(), 0U);
 }
 
-TEST_F(ResumeTest, a_file_that_is_not_a_partial_export_is_left_unchanged) {
+TEST_F(ResumeTest, export_refuses_to_resume_into_a_file_that_is_not_a_partial_export_and_leaves_it_unchanged) {
     const auto refused = [&](const std::string& text, const std::string& prefix, const std::string& why) {
         const Answer<ExportFile> opened = continued(text, prefix);
         ASSERT_FALSE(opened.has_value()) << text;
@@ -187,7 +187,7 @@ TEST_F(ResumeTest, an_export_does_not_overwrite_an_existing_file_by_default) {
     EXPECT_EQ(content(), "a\t1\n");
 }
 
-TEST(TransferProgressTest, the_bar_needs_a_total_and_the_estimate_uses_this_runs_rate) {
+TEST(TransferProgressTest, a_bar_appears_only_with_a_known_total_and_the_eta_ignores_work_done_before_a_resume) {
     TransferProgress progress;
     progress.records = 500;
     progress.bytes = 5'120;

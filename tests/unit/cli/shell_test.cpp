@@ -61,7 +61,7 @@ TEST(ShellWords, malformed_quoting_is_refused) {
     EXPECT_THAT(refusal_for(R"(put $'\x1')"), HasSubstr("two hexadecimal digits"));
 }
 
-RC_GTEST_PROP(ShellWords, a_quoted_word_reads_back, (const std::string& word)) {
+RC_GTEST_PROP(ShellWords, any_word_round_trips_through_shell_quoting_and_splitting, (const std::string& word)) {
     RC_ASSERT(words_in("x " + quote_word(word) + " y") == (Words{"x", word, "y"}));
 }
 
@@ -136,7 +136,7 @@ TEST_F(CompletionTest, options_of_the_command_and_global_ones_are_offered) {
     EXPECT_THAT(candidates("put -- --"), Not(Contains("--hex"))) << "behind -- there are no options";
 }
 
-TEST_F(CompletionTest, values_of_a_fixed_set_are_offered) {
+TEST_F(CompletionTest, the_allowed_values_of_an_enumerated_option_are_offered) {
     EXPECT_THAT(candidates("get -w "), ElementsAre("json", "simple", "table"));
     EXPECT_THAT(candidates("get --write-out=t"), ElementsAre("--write-out=table"));
     EXPECT_THAT(candidates("export --format j"), ElementsAre("json", "jsonl"));

@@ -64,7 +64,7 @@ client::ReplicaStatus with_peers(std::uint16_t id, const std::string& peers) {
     return answer_with(id, R"("detector":{"peers":)" + peers + "}");
 }
 
-TEST(StatusReport, shows_the_plausible_round_trips_between_members) {
+TEST(StatusReport, shows_round_trip_times_between_members_and_omits_implausible_values) {
     const auto document = status_document(
         cluster_of(4),
         {with_peers(0, R"({"1":{"round_trip_ms":65.2},"2":{"round_trip_ms":0.31},"3":{}})"),
@@ -96,7 +96,7 @@ client::ReplicaStatus with_quotas(std::uint16_t id, const std::string& entries) 
     return answer_with(id, R"("alarms":["own words"],"reasons":[{"name":"quota_full"}],"quotas":[)" + entries + "]");
 }
 
-TEST(StatusReport, names_a_quota_that_enough_replicas_report_and_stays_healthy) {
+TEST(StatusReport, a_full_storage_quota_reported_by_enough_replicas_is_shown_and_the_cluster_stays_healthy) {
     const std::string low = quota_entry("org-b", 800) + "," + quota_entry("org-c", 799) + ",";
     const auto document = status_document(
         cluster_of(4),
@@ -160,7 +160,7 @@ TEST(StatusReport, one_replica_cannot_accuse_another_without_proof) {
     }
 }
 
-TEST(StatusReport, a_replica_is_shown_as_byzantine_if_f_plus_1_of_the_current_epoch_report_it) {
+TEST(StatusReport, a_replica_is_shown_as_byzantine_if_f_plus_1_replicas_in_the_current_epoch_accuse_it) {
     const auto document_with = [](const std::string& epoch) {
         return status_document(
             cluster_of(4), {answer(0, "primary"), answer(1, "backup"), answer_with(2, R"("epoch":0,"convicted":[1])"),
@@ -186,7 +186,7 @@ TEST(StatusReport, an_unreachable_replica_has_a_row_with_every_field) {
     EXPECT_EQ(row["why"], "connection refused");
 }
 
-TEST(StatusReport, a_reported_id_is_ignored_and_a_malformed_status_counts_as_none) {
+TEST(StatusReport, a_replica_cannot_spoof_its_id_and_is_shown_as_unreachable_if_its_status_is_malformed) {
     client::ReplicaStatus liar = answer(0, "primary");
     liar.json = R"({"id":7,"reachable":false,"role":"backup"})";
     client::ReplicaStatus babbler = answer(1, "backup");
@@ -250,7 +250,7 @@ TEST(StatusReport, the_table_shows_state_transfer_progress) {
     EXPECT_THAT(status_table(status_document(cluster_of(4), {garbled})), HasSubstr(" 0 %"));
 }
 
-TEST(StatusReport, a_long_fault_is_printed_below_the_table_so_that_rows_fit) {
+TEST(StatusReport, a_long_description_of_an_injected_fault_is_printed_below_the_table_to_keep_rows_narrow) {
     const std::string fault = "byzantine lie-to-clients equivocate bad-view-change seed=17";
     const std::string text = row_with(
         R"("suspicion":{"0":10.2,"1":10.6,"3":11.2},"clock":{"offset_ms":-9000.4,"uncertainty_ms":0.26},"fault":")" +

@@ -39,7 +39,7 @@ TEST(TerminalText, newlines_are_kept_in_multiline_text) {
     EXPECT_EQ(cell_of("a\tb\nc"), "a\\x09b\\x0ac");
 }
 
-TEST(TerminalText, combining_marks_are_limited) {
+TEST(TerminalText, unicode_combining_marks_beyond_eight_per_character_are_escaped) {
     std::string pile = "a";
     for (int i = 0; i < 20; ++i) {
         pile += "\xCC\x81";  // U+0301

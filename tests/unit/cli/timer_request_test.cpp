@@ -20,7 +20,7 @@ std::optional<consensus::TimerChange> timers_after(std::vector<std::string> word
     return timer_change_of(request_to_set(std::move(words)).value().timers, in_force, are_agreed);
 }
 
-TEST(TimerRequests, bad_input_names_the_allowed_values) {
+TEST(TimerRequests, an_invalid_consensus_timer_setting_is_refused_with_the_allowed_values) {
     const std::pair<std::vector<std::string>, const char*> cases[] = {
         {{"heartbeat_ms=0"}, "an integer from 10 to 2000"},
         {{"heartbeat_ms=50ms"}, "an integer from 10 to 2000"},

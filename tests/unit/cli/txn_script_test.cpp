@@ -144,7 +144,7 @@ TEST(TxnScript, a_syntax_error_names_its_line) {
     EXPECT_THAT(refusal("\n\n\nput a b\n"), HasSubstr("line 4: unexpected text after the third section"));
 }
 
-TEST(TxnScript, exceeding_the_limit_of_steps_is_refused_with_the_line) {
+TEST(TxnScript, a_branch_with_more_than_128_operations_is_refused_with_the_line_number) {
     std::string most = "\n";
     for (std::size_t i = 0; i < limits::txn_parts_max; ++i) {
         most += "put key" + std::to_string(i) + " v\n";

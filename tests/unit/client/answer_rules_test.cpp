@@ -37,7 +37,7 @@ TEST(ClusterClock, advances_with_local_time_and_ignores_an_older_report) {
     EXPECT_EQ(clock.believed_ms(90), 1'040U) << "the time of an older block does not turn the clock back";
 }
 
-TEST(ClusterClock, follows_a_clock_that_steps_back_or_stops_but_not_a_byzantine_or_delayed_report) {
+TEST(ClusterClock, the_estimate_moves_back_if_most_replica_clocks_do_but_ignores_byzantine_or_delayed_reports) {
     constexpr std::uint64_t minute = 60'000;
     ClusterClock clock(4, 2);
     const auto welcome = [&](std::uint16_t replicas, std::uint64_t time_ms, std::uint64_t now_ms) {
@@ -54,7 +54,7 @@ TEST(ClusterClock, follows_a_clock_that_steps_back_or_stops_but_not_a_byzantine_
     EXPECT_EQ(welcome(3, 11 * minute, 21 * minute), 30 * minute);
 }
 
-TEST(ClusterClock, an_agreed_block_time_raises_or_resets_the_estimate) {
+TEST(ClusterClock, the_timestamp_of_a_committed_block_raises_or_resets_the_estimate_of_cluster_time) {
     ClusterClock clock(4, 2);
     clock.at_least(at(7'000), 10);
     EXPECT_EQ(clock.believed_ms(10), 7'000U);
@@ -113,7 +113,7 @@ TEST(ReadQuorum, a_byzantine_replica_cannot_block_a_read_by_inflating_its_locked
 
 // Pitfall 9, the client's side: a write that one replica has executed and another has locked. Two old answers and a lie
 // of the same content are a quorum only if nobody among them had the lock.
-TEST(ReadQuorum, stale_responses_lose_to_a_replica_with_a_higher_locked_height) {
+TEST(ReadQuorum, two_stale_responses_are_not_accepted_if_a_third_replica_has_locked_a_newer_block) {
     // R1 locked height 1 and has not executed it: its honest answer is not possible before it has (R2), so it is
     // silent.
     EXPECT_FALSE(accepted_result({vote(2, 0, 0, 0), vote(3, 0, 0, 0)}, four));
@@ -130,7 +130,7 @@ TEST(ReadQuorum, in_the_crash_model_one_response_that_reaches_the_read_index_suf
     EXPECT_EQ(accepted_result({vote(1, 1, 7, 7), vote(0, 2, 10, 10)}, three), value(2));
 }
 
-TEST(ReadQuorum, the_executed_height_is_the_highest_that_f_plus_1_replicas_report) {
+TEST(ReadQuorum, a_retried_read_requires_the_highest_block_height_that_f_plus_1_replicas_have_executed) {
     EXPECT_EQ(executed_claim({vote(0, 1, 5, 0), vote(1, 1, 9, 0), vote(2, 1, 1'000, 0)}, four), Height(9));
     EXPECT_EQ(executed_claim({vote(0, 1, 5, 0)}, four), Height(0));
 }
@@ -172,7 +172,7 @@ wire::OutcomeReply word(const kvstore::Outcome& outcome, bool full) {
     return reply;
 }
 
-TEST(Ballot, agreement_needs_f_plus_1_digests_and_one_matching_full_outcome) {
+TEST(Ballot, a_client_accepts_a_write_result_only_with_f_plus_1_equal_digests_and_one_full_copy) {
     Ballot ballot(4);
     const kvstore::Outcome outcome = ScriptedCluster::outcome(Seq(1));
     ballot.take(ReplicaIndex(0), word(outcome, false));
@@ -192,7 +192,7 @@ TEST(Ballot, repeated_replies_of_one_replica_count_as_one_vote) {
     EXPECT_FALSE(ballot.agreed(2));
 }
 
-TEST(Ballot, ignores_an_outcome_that_does_not_match_its_digest) {
+TEST(Ballot, a_client_ignores_a_reply_whose_result_does_not_match_its_digest_or_sequence_number) {
     Ballot ballot(4);
     wire::OutcomeReply forged = word(ScriptedCluster::outcome(Seq(1)), true);
     forged.outcome->revision = kvstore::Revision(666);

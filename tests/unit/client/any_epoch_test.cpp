@@ -102,7 +102,7 @@ class AnyEpoch : public testing::Test {
     const Membership first = cluster.membership(), second = next_epoch(first, 100), third = next_epoch(second, 200);
 };
 
-TEST_F(AnyEpoch, a_receipt_verifies_in_every_epoch_and_names_its_signers_by_id) {
+TEST_F(AnyEpoch, a_receipt_verifies_before_and_after_membership_changes_and_lists_its_signers_by_replica_id) {
     for (const Membership* then : {&first, &second, &third}) {
         const std::uint16_t lowest = then->id_of(ReplicaIndex(0));
         const proof::Proof proof = receipt_in(*then, 50);
@@ -116,7 +116,7 @@ TEST_F(AnyEpoch, a_receipt_verifies_in_every_epoch_and_names_its_signers_by_id) 
     }
 }
 
-TEST_F(AnyEpoch, a_receipt_needs_exactly_the_epoch_change_certificates_of_its_epoch) {
+TEST_F(AnyEpoch, a_receipt_with_missing_or_extra_epoch_change_certificates_is_rejected) {
     proof::Proof proof = receipt_in(second, 150);
     for (const Membership* other : {&first, &third}) {
         proof.handovers = other->handovers_from({});
@@ -151,7 +151,7 @@ TEST_F(AnyEpoch, rejects_a_conflicting_or_unapproved_epoch_change) {
     EXPECT_TRUE(carried(unapproved, unapproved.handovers_from({})));
 }
 
-TEST_F(AnyEpoch, equivocation_evidence_convicts_its_signer_even_if_the_view_is_of_another_epoch) {
+TEST_F(AnyEpoch, two_conflicting_votes_prove_equivocation_even_if_their_view_number_belongs_to_another_epoch) {
     for (const Epoch named : {Epoch(0), Epoch(1), Epoch(7)}) {
         const auto vote = [&](const char* block) {
             return vote_of(second, 0, consensus::first_view_of(named), {Height(150), crypto::digest_of(block, {})});
@@ -206,7 +206,7 @@ TakeOptions options_for(const config::Cluster& cluster, const std::filesystem::p
     return options;
 }
 
-TEST_F(AnyEpoch, a_backup_continues_across_a_membership_change_and_keeps_its_signatures) {
+TEST_F(AnyEpoch, a_backup_download_that_spans_a_membership_change_completes_and_verifies) {
     const loyal::test::TemporaryDirectory directory;
     ChangingSource source(cluster, second);
     const TakeOptions options = options_for(cluster, directory / "backup");
@@ -221,7 +221,7 @@ TEST_F(AnyEpoch, a_backup_continues_across_a_membership_change_and_keeps_its_sig
     EXPECT_FALSE(check_is_of(*facts, config::in_epoch(cluster, next_epoch(first, 31))));
 }
 
-TEST_F(AnyEpoch, a_backup_of_format_3_continues_across_a_membership_change) {
+TEST_F(AnyEpoch, a_backup_download_in_the_merkle_tree_state_format_completes_across_a_membership_change) {
     const loyal::test::TemporaryDirectory directory;
     const config::Cluster tree = test::sample_cluster(consensus::FaultModel::byzantine, consensus::StateFormat::tree);
     ChangingSource source(tree, next_epoch(tree.membership(), 100), 3);
@@ -248,13 +248,13 @@ class ConvertingBackup : public AnyEpoch {
     ChangingSource source{cluster, converted, 0};
 };
 
-TEST_F(ConvertingBackup, finishes_in_the_old_state_format_while_the_replicas_keep_the_old_state) {
+TEST_F(ConvertingBackup, a_backup_during_a_state_format_upgrade_uses_the_old_format_if_replicas_still_serve_it) {
     const BackupFacts facts = take();
     EXPECT_EQ(facts.format, consensus::StateFormat::linked_tables);
     EXPECT_EQ(facts.keys, 300U);
 }
 
-TEST_F(ConvertingBackup, restarts_in_the_new_state_format_if_the_replicas_discard_the_old_state) {
+TEST_F(ConvertingBackup, a_backup_restarts_in_the_upgraded_state_format_if_replicas_discard_the_old_snapshot) {
     source.inner.before_part = [this](std::size_t answered) {
         if (answered == 50) {
             const config::Cluster now = config::in_epoch(cluster, converted);
@@ -267,7 +267,7 @@ TEST_F(ConvertingBackup, restarts_in_the_new_state_format_if_the_replicas_discar
     EXPECT_EQ(facts.keys, 310U);
 }
 
-TEST_F(AnyEpoch, a_restore_drops_the_membership_record) {
+TEST_F(AnyEpoch, restoring_a_backup_does_not_copy_the_membership_of_the_old_cluster) {
     EXPECT_EQ(restored_record({kvstore::StateTable::meta, bytes_of(kvstore::governance_key), {1, 2}}, 5).value(),
               std::nullopt);
 }

@@ -148,7 +148,7 @@ TEST_P(Backup, stops_without_a_file_if_it_is_canceled_during_or_after_the_downlo
     }
 }
 
-TEST_P(Backup, is_sent_as_a_snapshot_only_after_it_has_been_verified) {
+TEST_P(Backup, a_snapshot_stream_sends_no_bytes_unless_the_backup_file_verifies) {
     everybody_has(interval, 300);
     std::string sent;
     const auto send = [&](const SnapshotChunk& chunk) {
@@ -166,7 +166,7 @@ TEST_P(Backup, is_sent_as_a_snapshot_only_after_it_has_been_verified) {
     expect_backup_of(interval, 300);
 }
 
-TEST_P(Backup, holds_the_requested_snapshot_with_f_plus_1_signatures) {
+TEST_P(Backup, contains_a_newly_taken_snapshot_that_f_plus_1_replicas_signed) {
     everybody_has(interval, 10);
     source.on_keep = [this] { everybody_has(interval + 7, 300); };
     source.kept = consensus::Height(interval + 7);
@@ -279,7 +279,7 @@ TEST_P(Backup, switches_to_the_snapshot_that_another_backup_requested) {
     expect_backup_of(interval + 9, 2'100, "new ");
 }
 
-TEST_P(Backup, the_checkpoint_option_requests_no_new_snapshot) {
+TEST_P(Backup, the_checkpoint_option_downloads_the_last_checkpoint_instead_of_taking_a_new_snapshot) {
     everybody_has(interval, 10);
     source.on_keep = [] { FAIL(); };
     TakeOptions as_it_is = options();
@@ -359,7 +359,7 @@ TEST_P(Backup, switches_to_a_newer_checkpoint_if_the_replicas_discard_the_first)
     expect_backup_of(4 * interval, 2'100, "new ");
 }
 
-TEST_P(Backup, reports_the_blocks_that_remain_until_the_first_checkpoint) {
+TEST_P(Backup, fails_before_the_first_checkpoint_and_reports_how_many_more_blocks_are_needed) {
     const auto report = take_backup(options(), source);
     ASSERT_FALSE(report);
     EXPECT_EQ(report.error().code, Errc::not_found);
@@ -465,7 +465,7 @@ TEST_P(Backup, never_overwrites_a_fifo_or_a_symlink_to_a_file_descriptor) {
     EXPECT_TRUE(take_backup(forced, source)) << "a link to a regular file is replaced";
 }
 
-TEST_P(Backup, deletes_a_partial_file_only_if_it_is_an_interrupted_backup) {
+TEST_P(Backup, replaces_an_existing_temporary_file_only_if_an_interrupted_backup_left_it) {
     everybody_has(interval, 10);
     write_text(directory / "backup.spool", "mine");
     write_text(directory / "backup.partial", "mine");
@@ -728,7 +728,7 @@ class TreeBackup : public BackupWorld {
     TreeBackup() : BackupWorld(StateFormat::tree) {}
 };
 
-TEST_F(TreeBackup, holds_the_longest_keys_and_values_in_many_sections) {
+TEST_F(TreeBackup, a_backup_with_keys_and_values_of_the_maximum_size_verifies) {
     std::map<std::string, std::string> data;
     for (const char letter : {'a', 'b', 'c', 'd'}) {
         data[std::string(limits::tree_key_bytes_max, letter)] = std::string(limits::value_bytes_max, letter);
@@ -739,7 +739,7 @@ TEST_F(TreeBackup, holds_the_longest_keys_and_values_in_many_sections) {
     EXPECT_EQ(verify_backup(path()).value().value_bytes, 4 * limits::value_bytes_max);
 }
 
-TEST_F(TreeBackup, has_no_temporary_file_that_a_kill_could_leave) {
+TEST_F(TreeBackup, no_temporary_file_is_visible_in_the_target_directory_during_the_download) {
     everybody_has(interval, 100);
     source.before_part = [this](std::size_t) { EXPECT_EQ(entries_in(directory.path()), 0U); };
     EXPECT_TRUE(take_backup(options(), source));
@@ -747,7 +747,7 @@ TEST_F(TreeBackup, has_no_temporary_file_that_a_kill_could_leave) {
 
 // ---- What comes along
 
-TEST_F(LinkedBackup, a_restore_keeps_only_the_records_with_user_data) {
+TEST_F(LinkedBackup, a_restore_keeps_the_keys_drops_the_client_sessions_and_bumps_the_revision) {
     everybody_has(interval, 5);
     std::size_t keys = 0, sessions = 0, metas = 0;
     for (const auto& [name, record] : source.current[0]->records()) {
@@ -787,7 +787,7 @@ TEST_F(LinkedBackup, a_restore_keeps_only_the_records_with_user_data) {
     EXPECT_EQ(metas, 1U);
 }
 
-TEST(RestoredRecord, a_lock_gets_a_fencing_token_that_was_never_issued) {
+TEST(RestoredRecord, restoring_a_backup_bumps_the_fencing_token_of_a_held_lock) {
     kvstore::LockReport lock{7, {{kvstore::LeaseId(3), {}, {}}}};
     const auto restored =
         restored_record({kvstore::StateTable::locks, bytes_of("lock"), kvstore::encode_lock_report(lock)}, 1'000);
@@ -795,7 +795,7 @@ TEST(RestoredRecord, a_lock_gets_a_fencing_token_that_was_never_issued) {
     EXPECT_EQ((*restored)->content, kvstore::encode_lock_report(lock));
 }
 
-TEST(RestoredRecord, quota_attribution_records_are_restored_only_if_the_clients_are_kept) {
+TEST(RestoredRecord, a_restore_keeps_per_client_quota_usage_only_if_it_also_keeps_the_client_accounts) {
     const auto item_of = [](std::uint64_t lease) {
         const Bytes key = kvstore::lease_item_key(kvstore::LeaseId(lease), kvstore::LeaseItem::key, bytes_of("a"));
         return kvstore::StateRecord{kvstore::StateTable::lease_items, key, bytes_of(lease == 0 ? "guest" : "")};
@@ -806,7 +806,7 @@ TEST(RestoredRecord, quota_attribution_records_are_restored_only_if_the_clients_
 }
 
 // Otherwise there would be two gaps between its revisions.
-TEST(RestoredRecord, a_second_restore_compacts_the_history_before_the_first) {
+TEST(RestoredRecord, restoring_an_already_restored_cluster_compacts_the_revisions_from_before_the_first_restore) {
     kvstore::StateMeta meta;
     meta.revision = kvstore::Revision(5'005);
     meta.hlc = consensus::Hlc(2'000, 0);
@@ -822,7 +822,7 @@ TEST(RestoredRecord, a_second_restore_compacts_the_history_before_the_first) {
               (kvstore::RestoredFrom{kvstore::Revision(5'005), kvstore::Revision(6'005), meta.hlc, 6'000}));
 }
 
-TEST(NumbersToSkip, the_revision_bump_from_etcd_matches_0_4_0_until_2028_and_fits_14_digits_through_2100) {
+TEST(NumbersToSkip, the_revision_bump_of_an_etcd_import_grows_with_the_date_and_fits_14_digits_until_year_2100) {
     constexpr std::uint64_t day_ms = 86'400'000, in_2026 = 20'454 * day_ms, in_2028 = 21'184 * day_ms;
     constexpr std::uint64_t in_2101 = 47'847 * day_ms, trillion = 1'000'000'000'000;
     for (std::uint64_t now_ms = in_2026; now_ms <= in_2101; now_ms += day_ms) {

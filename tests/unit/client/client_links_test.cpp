@@ -55,7 +55,7 @@ TEST(ClientLinks, can_write_as_soon_as_the_handshake_completes) {
     EXPECT_EQ(written.certainty, Certainty::done) << written.why;
 }
 
-TEST(ClientLinks, a_status_poll_adds_the_measured_round_trips_to_its_wait) {
+TEST(ClientLinks, the_timeout_of_a_status_poll_is_extended_by_the_measured_round_trip_time) {
     LoopbackCluster cluster;
     cluster.stop(3);
     cluster.set_delay(std::chrono::milliseconds(150));
@@ -70,7 +70,7 @@ TEST(ClientLinks, a_status_poll_adds_the_measured_round_trips_to_its_wait) {
     EXPECT_FALSE(client->poll_status_sync(1).at(0).reachable);
 }
 
-TEST(ClientLinks, fast_responses_correct_the_round_trip_of_a_slow_handshake) {
+TEST(ClientLinks, fast_responses_lower_the_round_trip_estimate_after_a_slow_handshake) {
     LoopbackCluster cluster;
     cluster.set_delay(std::chrono::milliseconds(150));
     const auto client = open(cluster.options());
@@ -84,7 +84,7 @@ TEST(ClientLinks, fast_responses_correct_the_round_trip_of_a_slow_handshake) {
     EXPECT_LT(client->connections().round_trip_ms, 150U);
 }
 
-TEST(ClientLinks, a_status_call_keeps_its_timeout_if_a_replica_announces_a_false_epoch) {
+TEST(ClientLinks, a_status_call_does_not_hang_if_a_replica_announces_an_epoch_that_does_not_exist) {
     LoopbackCluster cluster;
     cluster.announce_false_epoch(3);
     ClientOptions options = cluster.options();
@@ -186,7 +186,7 @@ TEST(ClientLinks, a_write_fails_fast_as_not_applied_if_no_replica_is_reachable) 
     EXPECT_FALSE(client->read_sync(key_range("k")).ok);
 }
 
-TEST(ClientLinks, an_unknown_key_is_denied) {
+TEST(ClientLinks, a_client_with_an_unregistered_public_key_is_denied_reads_and_writes) {
     LoopbackCluster cluster;
     const auto client = open(without_timeout(cluster.options(false)));
     const WriteResult result = client->write_sync(put("k"));
@@ -207,7 +207,7 @@ TEST(ClientLinks, ignores_a_replica_with_the_wrong_key_and_uses_the_others) {
     EXPECT_TRUE(status.at(1).reachable);
 }
 
-TEST(ClientLinks, overrides_reach_replicas_whose_host_and_port_have_changed) {
+TEST(ClientLinks, address_overrides_let_a_client_reach_replicas_whose_advertised_address_is_wrong) {
     LoopbackCluster cluster;
     ClientOptions options = cluster.options();
     const std::vector<config::ReplicaEntry> actual = options.cluster.replicas;
@@ -223,7 +223,7 @@ TEST(ClientLinks, overrides_reach_replicas_whose_host_and_port_have_changed) {
 }
 
 // With TCP_USER_TIMEOUT, the kernel would also close the connection to a live replica that is not reading.
-TEST(ClientLinks, a_connection_has_keepalive_and_no_deadline_for_unread_data) {
+TEST(ClientLinks, a_client_socket_enables_tcp_keepalive_but_not_tcp_user_timeout) {
     LoopbackCluster cluster;
     const ClientOptions options = cluster.options();
     const auto client = open(options);
@@ -286,7 +286,7 @@ TEST(ClientLinks, a_pending_write_succeeds_once_stopped_replicas_start) {
     EXPECT_EQ(written.get().certainty, Certainty::done);
 }
 
-TEST(ClientLinks, a_removed_client_is_denied_although_one_replica_keeps_its_connection) {
+TEST(ClientLinks, a_client_whose_key_was_revoked_is_denied_even_if_one_replica_still_accepts_it) {
     for (const bool fail_fast : {true, false}) {
         LoopbackCluster cluster;
         cluster.set_silent(true);
@@ -314,7 +314,7 @@ TEST(ClientLinks, a_removed_client_is_denied_although_one_replica_keeps_its_conn
     }
 }
 
-TEST(ClientLinks, a_lagging_replica_and_a_byzantine_one_cannot_deny_a_new_client) {
+TEST(ClientLinks, one_lagging_and_one_byzantine_replica_cannot_lock_out_a_newly_added_client) {
     LoopbackCluster cluster;
     cluster.set_knows_client(2, false);
     cluster.set_knows_client(3, false);
@@ -370,7 +370,7 @@ TEST(ClientLinks, status_lists_every_replica_including_an_unreachable_one) {
     EXPECT_NE(status[2].why.find("refused"), std::string::npos) << status[2].why;
 }
 
-TEST(ClientLinks, a_fault_command_returns_the_response_or_refusal_of_the_replica) {
+TEST(ClientLinks, a_fault_injection_request_returns_the_response_or_error_from_the_target_replica) {
     LoopbackCluster cluster;
     const auto client = open(cluster.options());
     const auto none = client->control_sync(consensus::ReplicaId(1), "none");

@@ -122,7 +122,7 @@ TEST(EncryptedFile, is_corrupt_if_it_is_modified_truncated_or_reordered) {
                            good.substr(header + chunk, chunk) + good.substr(header + 3 * chunk)));
 }
 
-TEST(EncryptedFile, needs_a_bounded_number_of_valid_recipients) {
+TEST(EncryptedFile, backup_encryption_rejects_too_many_recipients_or_an_invalid_recipient_key) {
     const crypto::PublicKey key = recipient_key(1)->public_key();
     EXPECT_TRUE(check_recipients(std::vector(recipients_max, key)));
     EXPECT_FALSE(check_recipients(std::vector(recipients_max + 1, key)));

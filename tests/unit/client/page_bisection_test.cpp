@@ -89,7 +89,7 @@ TEST_P(ScannedGaps, a_limited_range_read_returns_the_first_key_and_total_despite
     EXPECT_EQ(whole->range.total, 2U);
 }
 
-TEST_P(ScannedGaps, a_watch_starts_at_the_current_revision) {
+TEST_P(ScannedGaps, a_watch_on_a_range_with_many_deleted_keys_starts_at_the_current_revision) {
     WatchOptions watched;
     watched.begin = all.begin;
     watched.end = all.end;

@@ -72,7 +72,7 @@ TEST_F(Gaps, paging_skips_runs_of_deleted_keys_in_both_directions) {
     EXPECT_EQ(paged(all), (Keys{key(601), key(300)}));
 }
 
-TEST_F(Gaps, a_whole_range_shows_one_revision_while_keys_change) {
+TEST_F(Gaps, a_paged_range_read_returns_the_keys_of_one_revision_despite_concurrent_deletes) {
     const kvstore::Revision before = machine->revision();
     deletes_once_pinned = true;
     std::promise<Answer<WholeRange>> promise;
@@ -144,7 +144,7 @@ TEST(WholeRange, a_list_of_several_pages_reads_each_key_once_at_one_revision) {
 }
 
 // A stale read trusts one replica, which can claim that the run of deleted keys never ends.
-TEST(PageRead, fails_if_a_replica_reports_deleted_keys_without_end) {
+TEST(PageRead, fails_instead_of_looping_if_a_replica_reports_an_endless_run_of_deleted_keys) {
     PageRead read(store::between("k", "l"));
     ReadResult result;
     bool is_final = false;

@@ -108,7 +108,7 @@ TEST(Receipt, does_not_verify_in_another_cluster) {
     EXPECT_FALSE(verifies(crash(), proof));
 }
 
-TEST(Receipt, proves_absence_and_refusal_as_well_as_success) {
+TEST(Receipt, verifies_for_successful_operations_failed_comparisons_and_reads_of_missing_keys) {
     std::map<std::string, int> seen;
     for (const auto& [proof, operation] : all_of<ProvenOperation>(byzantine())) {
         ++seen[std::string(to_string(operation.outcome.status))];
@@ -121,7 +121,7 @@ TEST(Receipt, proves_absence_and_refusal_as_well_as_success) {
     }
 }
 
-TEST(StateProof, proves_present_and_absent_keys_with_and_without_neighbors) {
+TEST(StateProof, proves_that_a_key_exists_or_is_absent_from_an_empty_or_occupied_hash_bucket) {
     int values = 0;
     int absences = 0;
     int beside_others = 0;
@@ -162,7 +162,7 @@ TEST(StateProof, rejects_an_omitted_or_invented_record) {
     }
 }
 
-TEST(StateProof, a_proof_of_absence_covers_other_absent_keys_of_its_bucket) {
+TEST(StateProof, a_proof_of_absence_also_verifies_for_another_absent_key_in_the_same_hash_bucket) {
     const auto& keys = byzantine().keys();
     for (auto& [proof, record] : all_of<ProvenRecord>(byzantine())) {
         auto& state = std::get<kvstore::StateProof>(proof.content);
@@ -176,7 +176,7 @@ TEST(StateProof, a_proof_of_absence_covers_other_absent_keys_of_its_bucket) {
     }
 }
 
-TEST(StateProof, a_byzantine_cluster_rejects_a_proof_of_the_crash_model) {
+TEST(StateProof, a_bft_cluster_rejects_a_proof_in_the_weaker_form_used_by_crash_tolerant_clusters) {
     auto [proof, record] = all_of<ProvenRecord>(byzantine()).front();
     auto [other, same] = all_of<ProvenRecord>(crash()).front();
     auto& state = std::get<kvstore::StateProof>(proof.content);

@@ -158,7 +158,7 @@ TEST_P(Restore, two_restores_of_a_backup_give_different_clusters_with_equal_stat
 }
 
 // People remember what the first one gave out in that hour.
-TEST_P(Restore, a_restore_an_hour_later_starts_above_the_revisions_of_the_first) {
+TEST_P(Restore, restoring_the_same_backup_an_hour_later_starts_at_a_much_higher_revision) {
     constexpr std::uint64_t hour_ms = 3'600'000;
     RestoreOptions later = options();
     later.directory = directory / "other";
@@ -170,7 +170,7 @@ TEST_P(Restore, a_restore_an_hour_later_starts_above_the_revisions_of_the_first)
     EXPECT_GE(second.value, first.value + hour_ms * 1'000) << "a million a second";
 }
 
-TEST_P(Restore, never_converts_back_to_format_2) {
+TEST_P(Restore, refuses_to_downgrade_a_backup_to_an_older_state_format) {
     RestoreOptions given = options();
     given.init.state_format = StateFormat::tree;
     given.state_format = StateFormat::linked_tables;
@@ -243,7 +243,7 @@ TEST_F(StoredTree, a_traversal_in_small_batches_yields_all_key_versions_in_order
     EXPECT_EQ(seen, snapshot.versions());
 }
 
-TEST_F(StoredTree, with_a_false_value_is_refused) {
+TEST_F(StoredTree, loading_a_merkle_tree_fails_if_a_value_does_not_match_its_digest) {
     kvstore::test::MemoryStore copy;
     const auto loaded = load_tree(copy, snapshot.proof().root(), stream_of(with_false_value));
     ASSERT_FALSE(loaded);

@@ -68,7 +68,7 @@ class SessionWriteFull : public SessionWrite {
     bool takes_deletes = false;
 };
 
-TEST_F(SessionWriteFull, deletes_are_sent_while_full_replicas_still_accept_them) {
+TEST_F(SessionWriteFull, the_client_sends_deletes_but_no_puts_while_replica_disks_are_almost_full) {
     cluster.connect_all();
     takes_deletes = true;
     for (std::size_t i = 0; i < 4; ++i) {
@@ -93,7 +93,7 @@ TEST_F(SessionWriteFull, deletes_are_sent_while_full_replicas_still_accept_them)
     EXPECT_EQ(result()->certainty, Certainty::not_applied);
 }
 
-TEST_F(SessionWriteFull, deletes_for_full_replicas_are_sent_in_small_envelopes) {
+TEST_F(SessionWriteFull, the_client_sends_deletes_in_small_batches_while_replica_disks_are_full) {
     cluster.connect_all();
     takes_deletes = true;
     for (std::size_t i = 0; i < 4; ++i) {
@@ -138,7 +138,7 @@ TEST_F(SessionWriteFull, no_put_is_sent_unless_a_quorum_has_disk_space) {
     EXPECT_EQ(cluster.take_envelopes().size(), 1U) << "one has room again";
 }
 
-TEST_F(SessionWriteFull, f_full_replicas_do_not_block_writes) {
+TEST_F(SessionWriteFull, full_disks_on_only_f_replicas_do_not_block_writes) {
     cluster.connect_all();
     announce(3);
     announce(3);
@@ -166,7 +166,7 @@ TEST_F(SessionWriteFull, a_write_waits_for_the_disk_status_of_other_replicas_if_
     EXPECT_FALSE(cluster.take_envelopes().empty());
 }
 
-TEST_F(SessionWriteFull, an_absent_replica_is_waited_for_only_once) {
+TEST_F(SessionWriteFull, a_write_does_not_wait_a_second_time_for_the_disk_status_of_an_unreachable_replica) {
     for (std::size_t replica = 0; replica < 3; ++replica) {
         cluster.connect(replica);
     }
@@ -178,7 +178,7 @@ TEST_F(SessionWriteFull, an_absent_replica_is_waited_for_only_once) {
     EXPECT_EQ(cluster.take_envelopes().size(), 1U);
 }
 
-TEST_F(SessionWriteFull, puts_and_deletes_are_batched_apart_for_a_full_primary_but_not_a_full_backup_replica) {
+TEST_F(SessionWriteFull, puts_and_deletes_go_in_separate_batches_only_if_the_full_disk_is_on_the_primary) {
     cluster.connect_all();
     takes_deletes = true;
     const auto operations_in_first_envelope = [&] {
@@ -195,7 +195,7 @@ TEST_F(SessionWriteFull, puts_and_deletes_are_batched_apart_for_a_full_primary_b
     EXPECT_EQ(operations_in_first_envelope(), 1);
 }
 
-TEST_F(SessionWriteFull, a_keep_alive_does_not_share_an_envelope_with_deletes) {
+TEST_F(SessionWriteFull, lease_keep_alives_are_not_batched_with_deletes_while_replica_disks_are_full) {
     cluster.connect_all();
     takes_deletes = true;
     announce(0);
@@ -249,7 +249,7 @@ TEST(SessionWriteCrash, a_write_is_maybe_applied_if_one_sent_copy_was_never_reje
     EXPECT_EQ(cluster.writes[index]->certainty, Certainty::maybe_applied);
 }
 
-TEST(SessionWriteCrash, duplicate_rejections_leave_a_write_maybe_applied_if_one_copy_was_not_rejected) {
+TEST(SessionWriteCrash, duplicate_rejections_of_resends_do_not_prove_that_the_original_write_was_not_applied) {
     ScriptedCluster cluster(3, FaultModel::crash);
     cluster.connect_all();
     const std::size_t index = cluster.write(put("k"));
@@ -319,7 +319,7 @@ TEST_F(SessionWrite, a_write_that_violates_a_write_once_rule_is_refused_with_the
 }
 
 // Two backups have yet to execute the grant; the others order the write.
-TEST(SessionWriteDoor, a_write_rejected_at_admission_can_still_succeed) {
+TEST(SessionWriteDoor, a_write_that_two_replicas_reject_before_consensus_succeeds_if_the_others_execute_it) {
     for (const bool with_rule : {true, false}) {
         for (const RefusalCode code : {RefusalCode::denied, RefusalCode::invalid}) {
             ScriptedCluster cluster(4, FaultModel::byzantine,
@@ -342,7 +342,7 @@ TEST(SessionWriteDoor, a_write_rejected_at_admission_can_still_succeed) {
 }
 
 // Replicas of an earlier release say so while they recover: only what a quorum says of one copy counts.
-TEST_F(SessionWrite, stays_pending_if_replicas_reject_it_as_malformed_one_at_a_time) {
+TEST_F(SessionWrite, a_write_stays_pending_if_each_resend_is_rejected_as_malformed_by_only_one_replica) {
     const consensus::Envelope envelope = launched();
     for (const std::size_t replica : {1U, 2U, 3U}) {
         while (cluster.take_envelopes().empty()) {
@@ -425,7 +425,7 @@ TEST_F(SessionWrite, is_not_applied_if_it_executes_as_expired_just_before_the_ti
     EXPECT_EQ(result()->certainty, Certainty::not_applied) << result()->why;
 }
 
-TEST_F(SessionWrite, an_expired_write_too_old_to_sign_again_fails_early_as_not_applied) {
+TEST_F(SessionWrite, a_write_that_expired_and_is_too_old_to_retry_fails_as_not_applied_before_its_timeout) {
     cluster.connect_all();
     std::optional<WriteResult> outcome;
     cluster.session.write(put("k"), cluster.now_ms, [&](const WriteResult& written) { outcome = written; },
@@ -471,7 +471,7 @@ TEST_F(SessionWrite, an_expired_write_is_maybe_applied_after_the_machine_was_sus
     EXPECT_EQ(result()->certainty, Certainty::maybe_applied);
 }
 
-TEST_F(SessionWrite, an_envelope_is_not_signed_again_after_a_suspend) {
+TEST_F(SessionWrite, a_pending_write_gets_no_new_expiry_time_after_the_client_host_resumes_from_suspend) {
     const consensus::Envelope envelope = launched();
     for (const std::size_t from : {0U, 1U}) {
         cluster.disconnect(from);
@@ -488,7 +488,7 @@ TEST_F(SessionWrite, an_envelope_is_not_signed_again_after_a_suspend) {
     EXPECT_EQ(result()->certainty, Certainty::maybe_applied);
 }
 
-TEST_F(SessionWrite, a_session_is_not_reused_after_a_suspend) {
+TEST_F(SessionWrite, a_session_is_not_reused_after_the_client_host_resumes_from_suspend) {
     const consensus::Envelope envelope = launched();
     for (const std::size_t from : {0U, 1U}) {
         cluster.reply_all_operations(from, envelope);
@@ -501,7 +501,7 @@ TEST_F(SessionWrite, a_session_is_not_reused_after_a_suspend) {
     EXPECT_NE(cluster.take_envelopes().at(0).second.session, envelope.session);
 }
 
-TEST_F(SessionWrite, the_first_write_after_a_suspend_waits_for_new_reports_of_the_time) {
+TEST_F(SessionWrite, the_first_write_after_the_client_host_was_suspended_waits_for_fresh_replica_clock_reports) {
     for (const std::size_t from : {0U, 1U}) {
         cluster.connect(from);
     }
@@ -563,7 +563,7 @@ TEST_F(SessionWrite, is_maybe_applied_if_admission_rejects_it_as_expired_before_
     EXPECT_EQ(result()->certainty, Certainty::maybe_applied);
 }
 
-TEST_F(SessionWrite, resets_its_clock_if_f_plus_1_replicas_find_the_expiry_too_far_ahead) {
+TEST_F(SessionWrite, the_client_resets_its_cluster_time_estimate_if_f_plus_1_replicas_find_an_expiry_too_far_ahead) {
     for (std::size_t i = 0; i < 4; ++i) {
         cluster.connect(i, 0, cluster_wall_ms + 4 * limits::session_horizon_ms);
     }

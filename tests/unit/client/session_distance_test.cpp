@@ -50,7 +50,7 @@ TEST(DistanceProbes, slow_writes_lengthen_the_latency_probe_interval_up_to_a_lim
 
 // ---- Resends
 
-TEST(DistantWrites, are_sent_once_whatever_round_trip_the_handshake_measured) {
+TEST(DistantWrites, writes_to_a_distant_cluster_are_not_resent_even_if_the_initial_rtt_estimate_is_wrong) {
     for (const Handshake handshake : {Handshake::unknown, Handshake::real, Handshake::near}) {
         for (const std::uint64_t ms : {80U, 300U, 1'000U}) {
             DistantCluster cluster(all_at(ms), handshake);
@@ -73,7 +73,7 @@ TEST(DistantWrites, a_1_mb_write_is_not_resent_on_a_low_bandwidth_connection) {
     }
 }
 
-TEST(DistantWrites, adapt_to_a_growing_round_trip) {
+TEST(DistantWrites, the_resend_timeout_adapts_when_the_round_trip_time_grows) {
     DistantCluster cluster(all_at(0));
     cluster.write_loops(1, 16'384);
     cluster.run(20);
@@ -106,7 +106,7 @@ TEST(DistantWrites, one_replica_cannot_change_the_resend_timeout_much) {
     EXPECT_EQ(far.scripted.session.status().resends, 0U);
 }
 
-TEST(DistantWrites, an_ignored_large_envelope_goes_to_some_replicas_and_then_to_all) {
+TEST(DistantWrites, a_large_write_that_the_primary_ignores_is_resent_to_f_plus_1_other_replicas_and_then_to_all) {
     DistantCluster cluster(all_at(80));
     cluster.primary_delay_ms = 60'000;
     cluster.write_loops(1, 16'384);
@@ -116,7 +116,7 @@ TEST(DistantWrites, an_ignored_large_envelope_goes_to_some_replicas_and_then_to_
     EXPECT_EQ(cluster.counts.envelopes[3], 1U);
 }
 
-TEST(DistantWrites, go_to_a_new_primary_immediately_and_once) {
+TEST(DistantWrites, a_pending_write_is_sent_to_the_new_primary_immediately_and_only_once_after_a_view_change) {
     DistantCluster cluster(all_at(300));
     cluster.primary_delay_ms = 60'000;
     cluster.write_loops(1, 100'000);
@@ -159,7 +159,7 @@ TEST(DistantWrites, a_large_write_is_not_broadcast_while_round_trip_times_are_un
     EXPECT_EQ(sent[0].first, 0U);
 }
 
-TEST(DistantWrites, a_local_primary_cannot_postpone_a_resend_by_connecting_late) {
+TEST(DistantWrites, a_primary_cannot_delay_the_resend_to_other_replicas_by_accepting_its_connection_late) {
     const auto resend_time = [](std::uint64_t connects_ms) {
         ScriptedCluster cluster;
         for (const std::uint16_t id : {std::uint16_t{1}, std::uint16_t{2}, std::uint16_t{3}}) {
@@ -212,7 +212,7 @@ TEST(DistantWrites, a_primary_that_ignores_large_writes_cannot_raise_the_resend_
     }
 }
 
-TEST(DistantWrites, half_of_the_timeout_remains_after_the_first_resend) {
+TEST(DistantWrites, a_large_write_is_first_resent_no_later_than_halfway_through_its_timeout) {
     ScriptedCluster cluster(4, FaultModel::byzantine, {}, 1'000);
     for (std::uint16_t id = 0; id < 4; ++id) {
         cluster.session.measured(ReplicaIndex(id), 80'000);
@@ -238,7 +238,7 @@ TEST(DistantWrites, a_large_write_is_resent_early_if_a_nearby_primary_stalls) {
 
 // ---- Distances
 
-TEST(Distances, the_round_trip_estimate_of_the_handshake_rises_only_after_a_second_slow_probe) {
+TEST(Distances, the_round_trip_estimate_for_a_replica_rises_only_after_a_probe_confirms_a_slow_response) {
     for (const std::uint64_t second_ms : {0U, 300U}) {
         const ScriptedCluster cluster;
         const ClusterView view(cluster.membership, 0);
@@ -254,7 +254,7 @@ TEST(Distances, the_round_trip_estimate_of_the_handshake_rises_only_after_a_seco
     }
 }
 
-TEST(Distances, reads_that_wait_for_commits_do_not_delay_resends) {
+TEST(Distances, slow_read_responses_do_not_lengthen_the_resend_timeout_of_writes) {
     DistantCluster cluster(all_at(0));
     cluster.read_delay_ms = 200;
     cluster.read_loops(1);
@@ -278,7 +278,7 @@ TEST(DistantWrites, queueing_in_the_client_adds_little_latency) {
     }
 }
 
-TEST(DistantWrites, a_burst_is_split_only_if_the_replicas_are_distant) {
+TEST(DistantWrites, a_burst_of_writes_is_split_into_small_batches_only_if_the_round_trip_time_is_high) {
     for (const std::uint64_t ms : {0U, 100U}) {
         DistantCluster cluster(all_at(ms));
         cluster.run(500);
@@ -291,7 +291,7 @@ TEST(DistantWrites, a_burst_is_split_only_if_the_replicas_are_distant) {
     }
 }
 
-TEST(DistantWrites, a_burst_that_must_keep_its_order_is_not_divided) {
+TEST(DistantWrites, a_burst_of_writes_that_must_execute_in_order_is_not_split_into_several_batches) {
     DistantCluster cluster(all_at(100));
     cluster.run(500);
     for (int i = 0; i < 60; ++i) {
@@ -314,7 +314,7 @@ TEST(DistantWrites, use_the_full_bandwidth_without_a_long_queue) {
     }
 }
 
-TEST(DistantWrites, an_ordered_write_never_overtakes_one_that_timed_out) {
+TEST(DistantWrites, a_write_that_must_follow_earlier_puts_never_overtakes_a_put_that_timed_out) {
     for (const std::size_t abandoned : {1'024U, 1'025U}) {
         ScriptedCluster cluster;
         for (std::uint16_t id = 0; id < 4; ++id) {
@@ -386,7 +386,7 @@ TEST(PrimarySamples, backup_replicas_get_a_small_probe_instead_of_a_copy_of_a_sl
     EXPECT_LE(cluster.counts.envelopes[1], 1U) << "the backup replicas have had time to judge";
 }
 
-TEST(PrimarySamples, backup_replicas_learn_within_a_second_that_a_large_envelope_waits) {
+TEST(PrimarySamples, the_client_notifies_backup_replicas_within_a_second_if_the_primary_stalls_a_large_write) {
     DistantCluster cluster(all_at(80));
     cluster.primary_delay_ms = 60'000;
     cluster.run(500);
@@ -417,7 +417,7 @@ TEST(PrimarySamples, throughput_holds_if_the_primary_orders_only_writes_relayed_
 
 // ---- Reads
 
-TEST(DistantReads, take_one_round_trip_and_rotate_over_a_quorum) {
+TEST(DistantReads, reads_take_one_round_trip_and_are_spread_evenly_over_equally_distant_replicas) {
     for (const Handshake handshake : {Handshake::unknown, Handshake::real, Handshake::near}) {
         for (const std::uint64_t ms : {40U, 320U, 1'000U}) {
             DistantCluster cluster(all_at(ms), handshake);
@@ -540,7 +540,7 @@ TEST(SlowReplica, does_not_stall_reads_that_are_retried_after_responses_disagree
     }
 }
 
-TEST(SlowReplica, is_not_asked_while_it_is_silent_however_much_the_others_jitter) {
+TEST(SlowReplica, an_unresponsive_replica_gets_no_reads_even_if_the_latency_of_the_others_fluctuates) {
     DistantCluster cluster(all_at(2));
     std::minstd_rand random(static_cast<std::uint32_t>(cluster.scripted.now_ms));
     cluster.late_ms = [&](std::size_t) { return random() % 8; };
@@ -583,7 +583,7 @@ TEST(LyingReplica, gets_no_more_reads_after_sending_a_result_above_the_requested
     EXPECT_EQ(mean_latency_ms(cluster), 2U);
 }
 
-TEST(DistantReads, digests_that_disagree_do_not_end_the_wait_for_a_large_result) {
+TEST(DistantReads, a_large_result_in_transit_is_not_requested_again_when_replicas_send_conflicting_digests) {
     DistantCluster cluster(all_at(2));
     cluster.bytes_per_ms = 10'000;
     cluster.result_bytes = 1'000'000;
@@ -612,7 +612,7 @@ TEST(DistantReads, a_large_result_is_transferred_only_once_on_a_low_bandwidth_co
     EXPECT_EQ(cluster.counts.result_bytes, 5'000'000U);
 }
 
-TEST(DistantReads, results_that_wait_behind_each_other_are_not_requested_again) {
+TEST(DistantReads, large_results_queued_on_a_slow_connection_are_not_requested_again) {
     DistantCluster cluster(all_at(80));
     cluster.bytes_per_ms = ten_mbit;
     cluster.result_bytes = 1'000'000;

@@ -44,7 +44,7 @@ class LargeRead : public testing::Test {
     const Bytes other = ScriptedCluster::value_result("k", std::string(40'000, 'w'));
 };
 
-TEST_F(LargeRead, comes_from_one_replica_in_one_round_trip) {
+TEST_F(LargeRead, the_full_result_is_fetched_from_only_one_replica_in_one_round_trip) {
     cluster.read(list());
     const Requests requests = cluster.take_reads();
     EXPECT_EQ(allowed_bytes(requests), 4 * mib);
@@ -53,7 +53,7 @@ TEST_F(LargeRead, comes_from_one_replica_in_one_round_trip) {
     EXPECT_TRUE(cluster.take().empty());
 }
 
-TEST_F(LargeRead, a_burst_stays_within_the_window_and_is_never_ordered) {
+TEST_F(LargeRead, a_burst_of_reads_completes_without_consensus_and_requests_at_most_16_mib_at_a_time) {
     for (int i = 0; i < 150; ++i) {
         cluster.read(i % 2 == 0 ? list("k" + std::to_string(i)) : key_range("k" + std::to_string(i)));
     }
@@ -169,7 +169,7 @@ TEST_F(LargeRead, a_fast_false_result_does_not_shorten_the_timeout_for_slow_corr
     EXPECT_EQ(replacements, 0U);
 }
 
-TEST_F(LargeRead, an_unrequested_result_is_kept_only_if_it_is_the_agreed_one) {
+TEST_F(LargeRead, an_unrequested_full_result_is_dropped_unless_replicas_already_agree_on_its_digest) {
     cluster.read(list());
     const Requests requests = cluster.take_reads();
     auto [from, unrequested] = requests.back();
@@ -182,7 +182,7 @@ TEST_F(LargeRead, an_unrequested_result_is_kept_only_if_it_is_the_agreed_one) {
     EXPECT_EQ(succeeded(), 1U);
 }
 
-TEST_F(LargeRead, results_above_the_requested_size_are_bounded_for_each_replica) {
+TEST_F(LargeRead, the_client_limits_the_memory_per_replica_for_results_that_are_larger_than_requested) {
     const Bytes huge = ScriptedCluster::value_result("k", std::string(900'000, 'v'));
     const auto completed = [&] {
         return std::count_if(cluster.reads.begin(), cluster.reads.end(),
@@ -230,7 +230,7 @@ TEST_F(LargeRead, is_retried_at_a_revision_chosen_by_consensus_if_replicas_disag
     EXPECT_EQ(cluster.reads[index].value().revision, outcome.revision);
 }
 
-TEST(ReadSources, the_timeout_scales_with_result_size_and_f_replicas_cannot_skew_it) {
+TEST(ReadSources, the_read_timeout_scales_with_the_result_size_and_f_replicas_cannot_skew_it) {
     ReadSources sources;
     sources.delivered(ReplicaIndex(0), 100'000, 40'000);
     sources.delivered(ReplicaIndex(1), 200, 1'000'000);
@@ -261,7 +261,7 @@ class LargeReadFrom : public LargeRead, public testing::WithParamInterface<BadSo
     }
 };
 
-TEST_P(LargeReadFrom, a_byzantine_source_delays_one_read_and_is_then_avoided) {
+TEST_P(LargeReadFrom, a_byzantine_replica_chosen_to_send_the_full_result_delays_one_read_and_is_then_avoided) {
     const std::uint64_t began_ms = cluster.now_ms;
     std::size_t chosen = 0;
     for (int i = 0; i < 80; ++i) {

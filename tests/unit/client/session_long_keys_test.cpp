@@ -44,7 +44,7 @@ class SessionLongKeys : public testing::Test {
     WatchNews news;
 };
 
-TEST_F(SessionLongKeys, in_state_format_2_requests_fail_with_the_key_size_limit_and_a_remedy) {
+TEST_F(SessionLongKeys, a_key_too_long_for_the_old_state_format_fails_with_an_error_naming_the_limit_and_a_fix) {
     cluster.write(put(key));
     answer(kvstore::Status::invalid);
     EXPECT_EQ(cluster.writes[0].value().certainty, Certainty::not_applied);
@@ -62,7 +62,7 @@ TEST_F(SessionLongKeys, in_state_format_2_requests_fail_with_the_key_size_limit_
     EXPECT_THAT(news.why, names_limit_and_remedy);
 }
 
-TEST_F(SessionLongKeys, do_not_share_an_envelope_in_format_2) {
+TEST_F(SessionLongKeys, a_write_whose_key_is_too_long_for_the_old_state_format_is_not_batched_with_others) {
     ScriptedCluster unconnected;
     unconnected.membership.first_state_format = consensus::StateFormat::linked_tables;
     unconnected.write(put("a"));
@@ -72,7 +72,7 @@ TEST_F(SessionLongKeys, do_not_share_an_envelope_in_format_2) {
     EXPECT_EQ(unconnected.take_envelopes().at(0).second.count, 1U);
 }
 
-TEST_F(SessionLongKeys, a_range_delete_is_retried_with_shorter_bounds_if_state_format_2_rejects_it) {
+TEST_F(SessionLongKeys, a_range_delete_is_retried_with_shorter_boundary_keys_if_the_old_state_format_rejects_it) {
     const kvstore::Delete erase{bytes_of(key), Bytes{'z'}};
     cluster.write(erase);
     EXPECT_EQ(answer(kvstore::Status::invalid), kvstore::encode_operation(erase));

@@ -33,7 +33,7 @@ class ReadFallback : public testing::Test {
     ScriptedCluster cluster;
 };
 
-TEST_F(ReadFallback, disagreeing_responses_still_count_as_contact_with_a_quorum) {
+TEST_F(ReadFallback, read_responses_from_a_quorum_update_the_last_quorum_contact_time_even_if_they_disagree) {
     cluster.connect_all();
     const wire::Read read = start(5'000);
     vote(read, {0, 1});
@@ -43,7 +43,7 @@ TEST_F(ReadFallback, disagreeing_responses_still_count_as_contact_with_a_quorum)
     EXPECT_EQ(cluster.session.status().since_quorum_ms, 50U);
 }
 
-TEST_F(ReadFallback, a_completed_write_counts_as_quorum_contact_at_the_time_it_was_sent) {
+TEST_F(ReadFallback, a_completed_write_sets_the_last_quorum_contact_time_to_its_send_time) {
     cluster.write(put("k"));
     cluster.advance(2'000);
     cluster.connect_all();
@@ -54,7 +54,7 @@ TEST_F(ReadFallback, a_completed_write_counts_as_quorum_contact_at_the_time_it_w
     EXPECT_EQ(cluster.session.status().since_quorum_ms, 50U);
 }
 
-TEST_F(ReadFallback, a_withheld_vote_costs_at_most_half_of_the_timeout) {
+TEST_F(ReadFallback, a_read_without_a_quorum_of_responses_falls_back_to_consensus_after_half_of_its_timeout) {
     cluster.connect_all();
     for (const std::uint64_t timeout_ms : {200U, 2'000U, 4'000U}) {
         const std::size_t before = ordered();
@@ -82,7 +82,7 @@ TEST_F(ReadFallback, replies_to_unknown_or_newer_reads_do_not_delay_the_fallback
     EXPECT_EQ(ordered(), 1U);
 }
 
-TEST_F(ReadFallback, a_replica_that_works_through_older_reads_is_waited_for) {
+TEST_F(ReadFallback, a_read_does_not_fall_back_to_consensus_while_a_slow_replica_still_answers_earlier_reads) {
     cluster.connect_all();
     std::vector<wire::Read> older;
     older.reserve(30);

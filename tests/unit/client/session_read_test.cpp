@@ -78,7 +78,7 @@ TEST_F(SparingRead, queries_only_a_quorum_and_requests_the_full_result_from_f_pl
     EXPECT_EQ(asked().size(), 3U) << "and goes on so";
 }
 
-TEST_F(SparingRead, requests_a_large_result_from_only_one_replica_until_a_result_is_wrong) {
+TEST_F(SparingRead, a_large_result_is_requested_from_one_replica_and_from_f_plus_1_after_a_wrong_response) {
     const Bytes long_value = ScriptedCluster::value_result("k", std::string(4'096, 'v'));
     for (const auto& [to, read] : spared()) {
         cluster.answer_read(to, read, long_value, 10, 10);
@@ -137,7 +137,7 @@ TEST_F(SparingRead, queries_all_replicas_after_one_stays_silent) {
 }
 
 // Found by SessionLiars: its round never ended then.
-TEST_F(SparingRead, is_repeated_on_timeout_even_if_the_spare_replica_reconnected) {
+TEST_F(SparingRead, a_read_is_retried_on_timeout_even_if_a_replica_outside_the_queried_quorum_reconnects) {
     cluster.advance(10);
     const auto questions = spared();
     ASSERT_EQ(questions.size(), 3U);
@@ -289,7 +289,7 @@ TEST_F(SessionRead, late_replies_still_complete_the_read_on_the_fast_path) {
     EXPECT_EQ(result()->path, ReadPath::fast);
 }
 
-TEST_F(SessionRead, a_second_round_begins_if_the_key_changes_before_a_voter_sends_the_result) {
+TEST_F(SessionRead, a_read_is_retried_if_the_key_changes_between_receiving_digests_and_fetching_the_value) {
     bool is_first_in_full = true;  // That replica stays silent, and the other one with the full result lags.
     for (const auto& [to, read] : asked()) {
         if (!read.want_result) {
@@ -316,7 +316,7 @@ TEST_F(SessionRead, a_second_round_begins_if_the_key_changes_before_a_voter_send
     EXPECT_EQ(value(), "new");
 }
 
-TEST_F(SessionRead, a_replica_has_one_vote_over_all_rounds) {
+TEST_F(SessionRead, responses_of_one_replica_to_a_read_and_to_its_retry_count_once_toward_the_quorum) {
     const auto first = asked();
     for (std::size_t i = 0; i < 3; ++i) {
         cluster.answer_read(first[i].first, first[i].second, ScriptedCluster::value_result("k", std::to_string(i)), 10,
@@ -354,7 +354,7 @@ TEST_F(SessionRead, goes_directly_through_consensus_only_while_no_quorum_is_conn
     EXPECT_EQ(cluster.take_reads().size(), 3U);
 }
 
-TEST_F(SessionRead, waits_for_opening_connections_until_too_many_have_failed) {
+TEST_F(SessionRead, a_read_does_not_fall_back_to_consensus_while_pending_connections_could_complete_a_quorum) {
     cluster.connect(0);
     cluster.connect(1);
     (void)cluster.read(key_range("k"));
@@ -399,7 +399,7 @@ TEST_F(SessionRead, a_read_refreshes_the_last_quorum_contact_but_late_write_repl
 
 // ---- Denied (C6)
 
-TEST_F(SessionRead, a_denial_needs_the_same_agreement_as_a_result) {
+TEST_F(SessionRead, a_read_fails_as_permission_denied_only_after_a_quorum_of_replicas_has_denied_it) {
     const auto questions = asked();
     cluster.answer_query(questions[0].first, questions[0].second, denial, 10, 10);
     cluster.answer_query(questions[1].first, questions[1].second, denial, 10, 10);
@@ -423,7 +423,7 @@ TEST_F(SessionRead, stale_permission_denials_from_lagging_replicas_are_not_accep
 }
 
 // Replicas of earlier releases say nothing of heights.
-TEST_F(SessionRead, a_permission_denial_without_a_block_height_needs_a_full_quorum) {
+TEST_F(SessionRead, permission_denials_from_replicas_of_older_releases_fail_a_read_only_if_a_quorum_sends_them) {
     const auto questions = asked();
     cluster.refuse_read(questions[0].first, questions[0].second, wire::RefusalCode::denied);
     cluster.refuse_read(questions[1].first, questions[1].second, wire::RefusalCode::denied);
@@ -491,7 +491,7 @@ TEST_F(SessionRead, a_compacted_error_needs_the_same_agreement_as_a_value) {
     EXPECT_EQ(result()->replicas.size(), 2U);
 }
 
-TEST_F(SessionRead, a_lock_query_returns_a_lock_report) {
+TEST_F(SessionRead, a_query_for_a_distributed_lock_returns_its_fencing_token_and_queue) {
     cluster.connect_all();
     index = cluster.read(kvstore::LockQuery{bytes_of("lock")});
     kvstore::LockReport report;
@@ -573,7 +573,7 @@ TEST(SessionReadCrash, one_response_suffices_if_it_reaches_the_read_index_of_a_m
     EXPECT_EQ(string_of(cluster.reads[index]->range.items.at(0).value), "new");
 }
 
-TEST_F(SessionRead, a_byzantine_replica_cannot_falsify_an_exact_revision) {
+TEST_F(SessionRead, one_byzantine_replica_cannot_falsify_the_revision_that_an_exact_revision_read_returns) {
     cluster.connect_all();
     std::optional<ReadResult> answer;
     cluster.session.read(key_range("k"), cluster.now_ms, [&](const ReadResult& read) { answer = read; }, {},
@@ -590,7 +590,7 @@ TEST_F(SessionRead, a_byzantine_replica_cannot_falsify_an_exact_revision) {
     EXPECT_EQ(answer.value().revision, kvstore::Revision(7));
 }
 
-TEST_F(SessionRead, a_denied_ordered_read_reports_its_replicas_and_revision) {
+TEST_F(SessionRead, a_denied_read_through_consensus_reports_the_revision_and_the_replicas_that_denied_it) {
     cluster.connect_all();
     ReadResult answer;
     cluster.session.read_in_order(key_range("k"), cluster.now_ms, [&](const ReadResult& read) { answer = read; });

@@ -32,7 +32,7 @@ class SessionWatch : public testing::Test {
     std::vector<WatchNews> news;
 };
 
-TEST_F(SessionWatch, survives_f_plus_1_denials_if_a_read_confirms_the_permission) {
+TEST_F(SessionWatch, a_watch_denied_by_f_plus_1_replicas_stays_open_if_a_quorum_read_shows_it_has_permission) {
     const auto questions = denied_by_two();
     ASSERT_EQ(questions.size(), 4U);
     EXPECT_FALSE(ended());
@@ -43,7 +43,7 @@ TEST_F(SessionWatch, survives_f_plus_1_denials_if_a_read_confirms_the_permission
     EXPECT_FALSE(ended());
 }
 
-TEST_F(SessionWatch, fails_as_denied_if_a_read_confirms_the_denial) {
+TEST_F(SessionWatch, a_watch_denied_by_replicas_fails_as_permission_denied_if_a_quorum_read_is_denied_too) {
     for (const auto& [to, read] : denied_by_two()) {
         cluster.answer_query(to, read, {kvstore::Status::denied, {}}, 10, 10);
     }
@@ -52,7 +52,7 @@ TEST_F(SessionWatch, fails_as_denied_if_a_read_confirms_the_denial) {
 }
 
 // Each replica speaks of what it has executed so far, and the grant may be in the next block.
-TEST_F(SessionWatch, fails_as_unavailable_and_not_denied_after_rejections_at_admission) {
+TEST_F(SessionWatch, opening_a_watch_fails_as_unavailable_if_replicas_deny_the_request_without_executing_it) {
     cluster.connect_all();
     WatchOptions options;
     options.begin = bytes_of("k");
@@ -123,7 +123,7 @@ class SessionRollback : public SessionWatch {
     std::vector<bool> revealed;
 };
 
-TEST_F(SessionRollback, is_reported_once_and_ends_the_watches) {
+TEST_F(SessionRollback, the_client_reports_once_that_the_cluster_revision_went_backwards_and_cancels_its_watches) {
     watch_after(0);
     answer(read(), 10);
     const Requests first = read(), second = read();
@@ -139,7 +139,7 @@ TEST_F(SessionRollback, is_reported_once_and_ends_the_watches) {
     EXPECT_EQ(news.back().ending, WatchNews::Ending::compacted);
 }
 
-TEST_F(SessionRollback, is_detected_if_a_read_returns_a_revision_below_an_acknowledged_write) {
+TEST_F(SessionRollback, the_client_reports_a_cluster_rollback_if_a_read_is_older_than_an_acknowledged_write) {
     cluster.write(put("k"));
     const consensus::Envelope envelope = cluster.take_envelopes().at(0).second;
     kvstore::Outcome outcome = ScriptedCluster::outcome(envelope.seq0);
@@ -150,7 +150,7 @@ TEST_F(SessionRollback, is_detected_if_a_read_returns_a_revision_below_an_acknow
     EXPECT_EQ(rollbacks().count, 1U);
 }
 
-TEST_F(SessionRollback, is_found_by_a_client_that_only_watches) {
+TEST_F(SessionRollback, a_client_that_only_watches_detects_that_the_cluster_revision_went_backwards) {
     watch_after(0, {100, 100});
     EXPECT_EQ(reconnect(1, 10), 0U) << "one faulty replica causes no reads";
     EXPECT_EQ(reconnect(4, 10), 4U);
@@ -160,7 +160,7 @@ TEST_F(SessionRollback, is_found_by_a_client_that_only_watches) {
     EXPECT_TRUE(news.back().rolled_back);
 }
 
-TEST_F(SessionRollback, is_not_inferred_from_concurrent_stale_or_inexact_reads) {
+TEST_F(SessionRollback, a_lower_revision_from_a_concurrent_or_stale_read_is_not_reported_as_a_cluster_rollback) {
     const Requests overtaken = read();
     answer(read(), 10);
     answer(overtaken, 9);
@@ -172,7 +172,7 @@ TEST_F(SessionRollback, is_not_inferred_from_concurrent_stale_or_inexact_reads) 
     EXPECT_EQ(revealed, std::vector<bool>(7, false));
 }
 
-TEST_F(SessionRollback, is_not_inferred_from_a_watch_on_a_future_revision_or_one_byzantine_replica) {
+TEST_F(SessionRollback, no_cluster_rollback_is_reported_for_a_watch_on_a_future_revision_or_one_lying_replica) {
     watch_after(500, {900, 500, 500, 500});
     for (const std::uint64_t lie : {99U, 1U}) {
         const Requests requests = read();
@@ -183,7 +183,7 @@ TEST_F(SessionRollback, is_not_inferred_from_a_watch_on_a_future_revision_or_one
     EXPECT_FALSE(ended());
 }
 
-TEST_F(SessionRollback, is_not_inferred_from_a_denial_without_a_revision) {
+TEST_F(SessionRollback, a_permission_denial_that_carries_no_revision_is_not_reported_as_a_cluster_rollback) {
     answer(read(), 10);
     for (const auto& [to, request] : read()) {
         cluster.refuse_read(to, request, wire::RefusalCode::denied);

@@ -45,7 +45,7 @@ TEST_F(SessionWrite, the_envelope_is_signed_and_has_an_expiry) {
     EXPECT_EQ(envelope.ack_low, Seq(1));
 }
 
-TEST_F(SessionWrite, timer_ticks_can_be_skipped_until_the_first_resend_is_due) {
+TEST_F(SessionWrite, a_client_with_a_pending_write_needs_no_timer_wakeups_until_the_first_resend_is_due) {
     (void)launched();
     EXPECT_TRUE(cluster.session.may_skip_ticks(cluster.now_ms + 50));
     while (cluster.session.may_skip_ticks(cluster.now_ms + 10)) {
@@ -56,7 +56,7 @@ TEST_F(SessionWrite, timer_ticks_can_be_skipped_until_the_first_resend_is_due) {
     EXPECT_FALSE(cluster.take_envelopes().empty());
 }
 
-TEST_F(SessionWrite, no_timer_tick_is_skipped_with_a_pending_read_a_lost_primary_or_a_near_deadline) {
+TEST_F(SessionWrite, the_client_timer_keeps_ticking_with_a_pending_read_a_disconnected_primary_or_a_near_deadline) {
     const std::stop_source source;
     const std::vector<std::function<void(ScriptedCluster&)>> events{
         [](ScriptedCluster& each) { (void)each.read(key_range("k")); },
@@ -155,7 +155,7 @@ TEST_F(SessionWrite, sequence_numbers_are_gapless_and_replies_may_come_in_any_or
                             [](const auto& each) { return each && each->certainty == Certainty::done; }));
 }
 
-TEST_F(SessionWrite, an_envelope_holds_at_most_256_operations_and_its_byte_target) {
+TEST_F(SessionWrite, a_batch_of_writes_is_limited_to_256_operations_and_256_kib) {
     cluster.connect_all();
     for (int i = 0; i < 600; ++i) {
         cluster.write(put("k"));
@@ -204,7 +204,7 @@ TEST_F(SessionWrite, an_operation_that_older_clusters_reject_is_not_batched_with
     }
 }
 
-TEST_F(SessionWrite, new_kinds_of_operation_share_envelopes_once_the_cluster_executed_one) {
+TEST_F(SessionWrite, operations_of_a_newer_release_are_batched_once_the_cluster_has_shown_that_it_supports_them) {
     const auto grant = [this](std::uint64_t id) { cluster.write(kvstore::LeaseGrant{60'000, kvstore::LeaseId(id)}); };
     for (std::uint64_t id = 1; id <= 6; ++id) {
         grant(id);
@@ -320,7 +320,7 @@ TEST_F(SessionWrite, follows_the_primary_that_f_plus_1_replicas_name) {
 
 // ---- Sessions that cannot go on
 
-TEST_F(SessionWrite, the_next_write_acknowledges_the_sequence_number_of_a_timed_out_one) {
+TEST_F(SessionWrite, the_next_write_tells_replicas_not_to_execute_an_earlier_write_that_timed_out) {
     (void)launched();
     cluster.advance(5'000);
     ASSERT_TRUE(result());
@@ -345,7 +345,7 @@ TEST_F(SessionWrite, never_acknowledges_the_sequence_number_of_a_pending_operati
     EXPECT_EQ(sent[0].second.ack_low, first.seq0);
 }
 
-TEST_F(SessionWrite, opens_a_new_session_if_its_sequence_numbers_exceed_the_window) {
+TEST_F(SessionWrite, the_client_opens_a_new_session_if_replicas_reject_its_sequence_number_as_too_far_ahead) {
     const consensus::Envelope envelope = launched();
     cluster.reply_all_operations(0, envelope, Status::window);
     cluster.reply_all_operations(1, envelope, Status::window);
@@ -429,7 +429,7 @@ TEST_F(SessionWrite, batched_range_reads_with_too_large_a_response_are_retried_i
     EXPECT_EQ(alone[1].second.count, 1U);
 }
 
-TEST_F(SessionWrite, a_range_over_the_work_limit_is_not_asked_again) {
+TEST_F(SessionWrite, a_range_read_rejected_for_scanning_too_many_keys_is_not_retried) {
     cluster.connect_all();
     const std::size_t call = cluster.write(kvstore::Operation(key_range("b")));
     const auto sent = cluster.take_envelopes();
@@ -443,7 +443,7 @@ TEST_F(SessionWrite, a_range_over_the_work_limit_is_not_asked_again) {
     EXPECT_TRUE(cluster.take_envelopes().empty());
 }
 
-TEST_F(SessionWrite, fails_as_too_large_after_one_retry_in_an_envelope_of_its_own) {
+TEST_F(SessionWrite, a_range_delete_rejected_as_too_large_is_retried_once_unbatched_and_then_fails) {
     cluster.connect_all();
     kvstore::Delete erase;
     erase.key = bytes_of("a");
@@ -462,7 +462,7 @@ TEST_F(SessionWrite, fails_as_too_large_after_one_retry_in_an_envelope_of_its_ow
     EXPECT_TRUE(cluster.take_envelopes().empty());
 }
 
-TEST_F(SessionWrite, a_negative_outcome_completes_the_write_with_its_status) {
+TEST_F(SessionWrite, a_write_that_executes_with_an_error_status_returns_that_status_to_the_caller) {
     cluster.connect_all();
     for (const Status status : {Status::compacted, Status::future_revision, Status::no_lease, Status::fenced,
                                 Status::no_lock, Status::exhausted}) {
@@ -492,7 +492,7 @@ TEST_F(SessionWrite, an_operation_beyond_the_limits_is_refused_before_it_is_sent
     EXPECT_TRUE(cluster.take_envelopes().empty());
 }
 
-TEST_F(SessionWrite, ordered_writes_wait_for_earlier_puts_and_share_the_next_envelope) {
+TEST_F(SessionWrite, writes_that_must_follow_earlier_puts_wait_for_those_puts_and_are_then_sent_in_one_batch) {
     const consensus::Envelope first = launched();
     const OnWrite ignore = [](const WriteResult&) {};
     cluster.session.write(put("other"), cluster.now_ms, ignore);
@@ -576,7 +576,7 @@ class LateWrite : public testing::Test {
     WriteGroup::Time now_{std::chrono::seconds(1)};
 };
 
-TEST_F(LateWrite, is_held_to_batch_with_the_next_writes_of_the_callers_in_flight) {
+TEST_F(LateWrite, a_write_queued_behind_in_flight_writes_waits_to_be_batched_with_the_writes_that_follow) {
     arrive_behind(2);
     now_ += std::chrono::milliseconds(2);
     EXPECT_TRUE(is_held());
@@ -588,19 +588,19 @@ TEST_F(LateWrite, is_held_to_batch_with_the_next_writes_of_the_callers_in_flight
     EXPECT_FALSE(is_held());
 }
 
-TEST_F(LateWrite, is_sent_once_as_many_writes_are_queued_as_are_in_flight) {
+TEST_F(LateWrite, the_batching_delay_ends_when_as_many_writes_are_queued_as_are_in_flight) {
     arrive_behind(2);
     EXPECT_TRUE(is_held());
     group_.arrived(now_);
     EXPECT_FALSE(is_held());
 }
 
-TEST_F(LateWrite, is_not_held_for_batching_if_the_cluster_is_distant) {
+TEST_F(LateWrite, a_write_is_not_delayed_for_batching_if_the_round_trip_time_is_high) {
     arrive_behind(8, true);
     EXPECT_FALSE(is_held());
 }
 
-TEST_F(LateWrite, is_held_for_batching_only_once_behind_stalled_writes) {
+TEST_F(LateWrite, new_writes_are_no_longer_delayed_for_batching_once_the_in_flight_writes_have_stalled) {
     arrive_behind(8);
     ASSERT_TRUE(is_held());
     now_ += std::chrono::milliseconds(5);
@@ -609,7 +609,7 @@ TEST_F(LateWrite, is_held_for_batching_only_once_behind_stalled_writes) {
     EXPECT_FALSE(is_held());
 }
 
-TEST_F(LateWrite, waits_at_most_6_ms_while_responses_trickle_in) {
+TEST_F(LateWrite, a_write_is_delayed_for_batching_at_most_6_ms_while_earlier_writes_complete_slowly) {
     arrive_behind(100);
     for (int i = 0; i < 6; ++i) {
         EXPECT_TRUE(is_held());
@@ -632,7 +632,7 @@ std::string message_for_limit(kvstore::Operation operation, Status status) {
     return rejecting.writes[call] ? rejecting.writes[call]->why : "";
 }
 
-TEST(LimitMessages, an_exhausted_error_names_only_the_limits_that_apply_to_the_operation) {
+TEST(LimitMessages, a_resource_exhausted_error_names_only_the_limits_that_apply_to_the_operation) {
     using testing::AllOf, testing::HasSubstr, testing::Not;
     const auto why = [](kvstore::Operation operation) {
         return message_for_limit(std::move(operation), Status::exhausted);

@@ -111,7 +111,7 @@ TEST_F(SigningFailure, a_signer_that_hangs_does_not_stall_a_shared_event_loop) {
 }
 
 // Two replicas reject the envelope as expired, but another may already have put it into a block.
-TEST_F(SigningFailure, leaves_a_sent_write_maybe_applied_unless_it_executed_as_expired) {
+TEST_F(SigningFailure, a_write_whose_retry_cannot_be_signed_is_maybe_applied_unless_consensus_found_it_expired) {
     for (const bool is_agreed : {false, true}) {
         signer->fails = false;
         test::ScriptedCluster scripted(4, consensus::FaultModel::byzantine, {}, 0, signer.get());

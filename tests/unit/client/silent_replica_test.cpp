@@ -46,7 +46,7 @@ class SilentReplica : public ::testing::Test, public LinkObserver {
     int ups_ = 0, downs_ = 0, frames_ = 0;
 };
 
-TEST_F(SilentReplica, the_client_disconnects_and_reconnects) {
+TEST_F(SilentReplica, the_client_closes_and_reopens_its_connection_to_an_unresponsive_replica) {
     cluster_.set_silent(true);
     EXPECT_TRUE(until([&] { return ups_ == 2; }));
     EXPECT_EQ(downs_, 1);

@@ -122,7 +122,7 @@ std::vector<kvstore::Operation> conditional_writes() {
 }
 
 // Another client often writes between the read and the write that make up a comparison.
-TEST(ValueEncryption, gives_the_results_of_a_plaintext_store_while_another_client_writes) {
+TEST(ValueEncryption, random_operations_return_the_same_results_as_without_encryption_despite_concurrent_writes) {
     using namespace kvstore::test;
     std::size_t repeated = 0;
     EXPECT_TRUE(rc::check([&] {
@@ -177,7 +177,7 @@ TEST(ValueEncryption, gives_the_results_of_a_plaintext_store_while_another_clien
     EXPECT_GT(repeated, 0U);
 }
 
-TEST(ValueEncryption, sends_neither_new_nor_compared_plaintext) {
+TEST(ValueEncryption, requests_contain_no_plaintext_of_written_values_or_of_values_in_comparisons) {
     EncryptingClient client;
     const Bytes marker = bytes_of("plaintext marker");
     const kvstore::Put put{secret_key, marker};
@@ -226,7 +226,7 @@ TEST(ValueEncryption, a_conditional_write_is_retried_if_the_same_plaintext_was_w
     }
 }
 
-TEST(ValueEncryption, gives_up_as_not_applied_if_the_value_keeps_changing) {
+TEST(ValueEncryption, a_conditional_write_fails_as_not_applied_if_the_compared_key_keeps_being_rewritten) {
     for (const kvstore::Operation& operation : conditional_writes()) {
         EncryptingClient client;
         client.before_write = [&] { client.put_directly(secret_key, bytes_of("old")); };
@@ -249,7 +249,7 @@ TEST(ValueEncryption, never_repeats_a_write_whose_outcome_is_unknown) {
     }
 }
 
-TEST(ValueEncryption, keeps_the_order_of_writes_around_a_comparison) {
+TEST(ValueEncryption, a_conditional_write_on_an_encrypted_value_is_not_reordered_with_earlier_or_later_writes) {
     const CallOptions ordered{.order = Order::after_earlier_puts};
     for (const kvstore::Operation& operation : conditional_writes()) {
         EncryptingClient client;
@@ -266,7 +266,7 @@ TEST(ValueEncryption, keeps_the_order_of_writes_around_a_comparison) {
     }
 }
 
-TEST(ValueEncryption, plaintext_under_an_encrypted_prefix_is_an_error_that_never_hides_an_applied_write) {
+TEST(ValueEncryption, reading_plaintext_under_an_encrypted_prefix_fails_and_reports_if_the_txn_was_applied) {
     EncryptingClient client;
     ASSERT_EQ(client.write(kvstore::Put{secret_key, {}}, {.raw_values = true}).verdict(), Verdict::success);
     const kvstore::Range get{secret_key};
@@ -297,7 +297,7 @@ TEST(ValueEncryption, without_a_keyring_returns_ciphertext_only_on_request) {
     EXPECT_TRUE(crypto::has_encrypted_value_marker(view_of(stranger.get("s/k"))));
 }
 
-TEST(ValueEncryption, returns_a_placeholder_in_a_range_and_refuses_to_write_it) {
+TEST(ValueEncryption, a_range_read_returns_an_undecryptable_value_as_a_placeholder_that_cannot_be_written_back) {
     const Bytes marker(crypto::encrypted_value_marker.begin(), crypto::encrypted_value_marker.end());
     const Bytes placeholder = bytes_of(crypto::undecryptable_placeholder);
     const kvstore::Range all{bytes_of("s/"), bytes_of("s0")};
@@ -337,7 +337,7 @@ TEST(ValueEncryption, returns_a_placeholder_in_a_range_and_refuses_to_write_it) 
     check(stranger);
 }
 
-TEST(ValueEncryption, a_range_fails_or_reports_each_placeholder_if_the_keyring_is_missing_or_outdated) {
+TEST(ValueEncryption, a_range_read_without_the_decryption_key_fails_or_returns_placeholders_as_configured) {
     const kvstore::Range all{bytes_of("s/"), bytes_of("s0")};
     EncryptingClient owner;
     owner.put_directly(secret_key, bytes_of("v"));
@@ -372,7 +372,7 @@ TEST(ValueEncryption, a_range_fails_or_reports_each_placeholder_if_the_keyring_i
     }
 }
 
-TEST(ValueEncryption, accepts_plaintext_only_in_the_system_keys_for_rules_and_proposals) {
+TEST(ValueEncryption, a_client_that_encrypts_all_values_accepts_plaintext_only_in_the_governance_system_keys) {
     EncryptingClient client("");
     const auto is_rejected = [&](const std::string& name) {
         const Bytes key = bytes_of("!loyal/" + name);

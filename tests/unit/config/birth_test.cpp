@@ -23,7 +23,7 @@ TEST(DataDirIdentity, a_written_identity_file_passes_the_check) {
     EXPECT_TRUE(write_birth(directory.path() / "e", sample_birth()));
 }
 
-TEST(DataDirIdentity, the_directory_of_a_learner_is_identified_by_its_key) {
+TEST(DataDirIdentity, the_data_directory_of_a_learner_is_rejected_if_it_was_created_with_another_public_key) {
     const TemporaryDirectory directory;
     DataDirIdentity joined{sample_birth().cluster_id, 0};
     joined.joined_with.bytes.fill(7);

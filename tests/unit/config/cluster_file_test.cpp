@@ -72,7 +72,7 @@ TEST(ClusterFile, survives_a_round_trip) {
     EXPECT_EQ(read->directory, "/c");
 }
 
-TEST(ClusterFile, a_startup_fault_survives_a_round_trip_and_needs_experiments) {
+TEST(ClusterFile, a_fault_injection_setting_is_parsed_only_if_the_experiments_flag_is_enabled) {
     Cluster cluster = sample_cluster();
     cluster.experiments = true;
     cluster.replicas[2].fault = "byzantine mute-to=0,1 clock-lie=+10s";
@@ -90,7 +90,7 @@ TEST(ClusterFile, a_startup_fault_survives_a_round_trip_and_needs_experiments) {
     EXPECT_THAT(error_of(replaced(text, "\"byzantine mute-to=0,1 clock-lie=+10s\"", "7")), HasSubstr("fault"));
 }
 
-TEST(ClusterFile, crash_modes_survive_a_round_trip) {
+TEST(ClusterFile, the_crash_stop_and_crash_recovery_settings_are_written_and_parsed_back) {
     for (const auto mode : {CrashMode::recovery, CrashMode::stop}) {
         Cluster cluster = sample_cluster(3);
         cluster.fault_model = consensus::FaultModel::crash;
@@ -285,7 +285,7 @@ const Mistake mistakes[] = {
 INSTANTIATE_TEST_SUITE_P(Each, ClusterFileMistake, testing::ValuesIn(mistakes),
                          [](const auto& mistake) { return mistake.param.name; });
 
-TEST(ClusterFile, one_port_may_serve_on_different_hosts) {
+TEST(ClusterFile, replicas_may_use_the_same_port_only_if_they_are_on_different_hosts) {
     Cluster cluster = sample_cluster();
     for (auto& replica : cluster.replicas) {
         replica.advertise = "host" + std::to_string(replica.id);
@@ -342,7 +342,7 @@ TEST(LoadCluster, explains_how_to_create_a_missing_cluster) {
     EXPECT_THAT(cluster.error().message, HasSubstr(directory.path().string()));
 }
 
-TEST(Membership, matches_the_cluster_file) {
+TEST(Membership, has_the_cluster_id_epoch_quorum_size_and_public_keys_of_the_cluster_config) {
     Cluster cluster = sample_cluster(7);
     cluster.window = 5;
     cluster.epoch = 2;
@@ -360,7 +360,7 @@ TEST(Membership, matches_the_cluster_file) {
     EXPECT_TRUE(std::equal(digest.bytes.begin(), digest.bytes.begin() + 16, client_id_of(key_of(101)).bytes.begin()));
 }
 
-TEST(Rights, are_parsed_from_words_or_letters) {
+TEST(Rights, client_permissions_are_parsed_from_full_names_or_single_letters) {
     EXPECT_EQ(parse_rights("read"), right_read);
     EXPECT_EQ(parse_rights("read,write"), right_read | right_write);
     EXPECT_EQ(parse_rights("admin,read"), right_read | right_admin);
@@ -374,7 +374,7 @@ TEST(Rights, are_parsed_from_words_or_letters) {
 }
 
 // Any single edit of a byte gives a cluster or a named error, and never another identity under the same id.
-RC_GTEST_PROP(ClusterFile, a_changed_byte_is_refused_or_keeps_the_cluster_id_fault_model_and_size, ()) {
+RC_GTEST_PROP(ClusterFile, editing_one_byte_never_silently_changes_the_cluster_id_fault_model_or_size, ()) {
     static const std::string good = sample_text();
     std::string text = good;
     const auto place = *rc::gen::inRange<std::size_t>(0, text.size());

@@ -17,12 +17,12 @@ using Change = std::function<void(Cluster&, ProtocolRules&)>;
 
 // A hash is forever: signatures and data folders carry it. This one must not change between releases that claim the
 // same protocol version.
-TEST(ClusterId, is_stable) {
+TEST(ClusterId, the_id_of_a_fixed_sample_config_does_not_change_between_releases) {
     EXPECT_EQ(sample_cluster(4, consensus::StateFormat::linked_tables).cluster_id.hex(),
               "e2fcc6f1dbd60f1ef4bd700303dd34a42fac10a7cb48f55cb12a4350d0aafa99");
 }
 
-TEST(ClusterId, changes_with_each_field_it_covers) {
+TEST(ClusterId, changes_if_the_replicas_clients_fault_model_genesis_state_or_protocol_version_change) {
     const Change changes[] = {
         [](Cluster& c, ProtocolRules&) { c.instance = "another"; },
         [](Cluster&, ProtocolRules& r) { r.protocol_version = 2; },
@@ -66,7 +66,7 @@ TEST(ClusterId, does_not_depend_on_the_order_of_clients_in_the_file) {
     EXPECT_EQ(compute_cluster_id(cluster), sample_cluster().cluster_id);
 }
 
-RC_GTEST_PROP(ClusterId, does_not_depend_on_the_other_settings, ()) {
+RC_GTEST_PROP(ClusterId, does_not_depend_on_addresses_timers_or_tuning_settings, ()) {
     Cluster cluster = sample_cluster();
     const auto number = [] { return *rc::gen::arbitrary<std::uint16_t>(); };
     const auto text = [] { return *rc::gen::arbitrary<std::string>(); };

@@ -55,7 +55,7 @@ Cluster later_cluster() {
     });
 }
 
-TEST(Epochs, members_are_found_by_id_and_initial_ones_keep_their_configured_address) {
+TEST(Epochs, after_a_membership_change_replicas_are_found_by_id_and_remaining_ones_keep_their_address) {
     const Cluster now = later_cluster();
     EXPECT_EQ(now.replica(1), nullptr);
     EXPECT_EQ(now.replica(2), &now.replicas[1]);
@@ -67,7 +67,7 @@ TEST(Epochs, members_are_found_by_id_and_initial_ones_keep_their_configured_addr
     EXPECT_EQ(now.founded().window, 8U);
 }
 
-TEST(Epochs, an_exported_file_is_the_original_plus_its_epoch_change_certificates) {
+TEST(Epochs, a_cluster_file_exported_after_a_membership_change_only_appends_epoch_change_certificates) {
     const std::string first = render_cluster(founded_cluster()), text = render_cluster(later_cluster());
     EXPECT_TRUE(text.starts_with(first));
     const auto read = parse_cluster(text, "now.toml");
@@ -102,7 +102,7 @@ TEST(Epochs, any_changed_or_missing_byte_of_the_epoch_file_is_rejected) {
     }
 }
 
-TEST(Epochs, the_cache_never_returns_to_an_older_epoch) {
+TEST(Epochs, the_cached_cluster_membership_is_never_replaced_by_that_of_an_older_epoch) {
     const loyal::test::TemporaryDirectory directory;
     Cluster first = founded_cluster();
     first.directory = directory.path();

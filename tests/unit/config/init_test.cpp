@@ -83,7 +83,7 @@ TEST(InitCluster, writes_the_cluster_file_keys_and_directories_with_the_right_mo
     EXPECT_EQ(entries_in(directory), 4U) << "no temporary file may stay";
 }
 
-TEST(InitCluster, works_for_every_size_of_both_models) {
+TEST(InitCluster, succeeds_for_every_supported_replica_count_in_the_byzantine_and_crash_fault_models) {
     for (const auto model : {FaultModel::byzantine, FaultModel::crash}) {
         for (std::size_t n = limits::replicas_min; n <= limits::replicas_max; ++n) {
             const TemporaryDirectory directory;
@@ -101,7 +101,7 @@ TEST(InitCluster, works_for_every_size_of_both_models) {
     }
 }
 
-TEST(InitCluster, warns_of_a_replica_that_adds_no_tolerance_and_of_f_equal_to_0) {
+TEST(InitCluster, warns_if_the_cluster_tolerates_no_fault_or_no_more_faults_than_a_smaller_one) {
     const auto warnings = [](std::size_t n, FaultModel model) {
         const TemporaryDirectory directory;
         return init_cluster(directory.path(), options_for(n, model)).value().warnings;
@@ -291,7 +291,7 @@ InitOptions restoring() {
     return options;
 }
 
-TEST(InitCluster, repeats_an_interrupted_restore_but_keeps_data_that_may_be_in_use) {
+TEST(InitCluster, an_interrupted_restore_can_be_rerun_unless_a_replica_has_opened_the_restored_data) {
     const TemporaryDirectory directory;
     const auto marker = directory / "data/replica-0/opened";
     crypto::initialize();
@@ -315,7 +315,7 @@ TEST(InitCluster, repeats_an_interrupted_restore_but_keeps_data_that_may_be_in_u
     EXPECT_EQ(read_text(directory / "data/replica-0/state.1/data.mdb"), "restored");
 }
 
-TEST(InitCluster, a_failed_restore_keeps_the_snapshots_of_a_volume) {
+TEST(InitCluster, cleanup_after_a_failed_restore_keeps_file_system_snapshots_in_the_data_directory) {
     const TemporaryDirectory directory;
     std::filesystem::create_directories(directory / "data/replica-0/.snapshot/hourly");
     InitOptions options;

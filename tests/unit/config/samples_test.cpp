@@ -17,7 +17,7 @@ TEST(Samples, every_sample_cluster_file_loads) {
 }
 
 // Two libraries that may not see each other name the same bits.
-TEST(Rights, have_the_same_values_in_the_config_and_the_state_machine) {
+TEST(Rights, permission_bits_have_the_same_values_in_the_config_and_in_the_state_machine) {
     EXPECT_EQ(right_read, kvstore::right_read);
     EXPECT_EQ(right_write, kvstore::right_write);
     EXPECT_EQ(right_admin, kvstore::right_admin);

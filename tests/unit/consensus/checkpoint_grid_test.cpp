@@ -30,14 +30,14 @@ CheckpointGrid grid_of(std::uint64_t first, const std::vector<std::pair<std::uin
     return grid;
 }
 
-TEST(CheckpointGrid, the_old_interval_applies_until_the_first_checkpoint_of_the_new_epoch) {
+TEST(CheckpointGrid, a_changed_checkpoint_interval_applies_only_after_the_first_checkpoint_of_the_new_epoch) {
     EXPECT_EQ(checkpoints_of(grid_of(32, {})), (Heights{0, 32, 64, 96}));
     EXPECT_EQ(checkpoints_of(grid_of(32, {{40, 15}})), (Heights{0, 32, 64, 79, 94}));
     EXPECT_EQ(checkpoints_of(grid_of(32, {{32, 15}})), (Heights{0, 32, 64, 79, 94}));
     EXPECT_EQ(checkpoints_of(grid_of(8, {{15, 40}})), (Heights{0, 8, 16, 56, 96}));
 }
 
-TEST(CheckpointGrid, the_later_of_two_interval_changes_between_two_checkpoints_takes_effect) {
+TEST(CheckpointGrid, the_last_change_wins_if_the_checkpoint_interval_changes_twice_between_two_checkpoints) {
     EXPECT_EQ(checkpoints_of(grid_of(32, {{40, 15}, {50, 20}})), (Heights{0, 32, 64, 84}));
     EXPECT_EQ(checkpoints_of(grid_of(32, {{40, 15}, {50, 32}})), (Heights{0, 32, 64, 96}));
     EXPECT_EQ(checkpoints_of(grid_of(32, {{40, 15}, {70, 20}})), (Heights{0, 32, 64, 79, 99}));

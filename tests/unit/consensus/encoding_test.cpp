@@ -220,7 +220,7 @@ TEST(EncodingGolden, a_vote_has_the_expected_bytes) {
     EXPECT_EQ(encode_vote(vote).size(), 8U + 40 + 40 + 2 + 64);
 }
 
-TEST(EncodingGolden, signed_bytes_name_the_kind_the_cluster_and_the_epoch) {
+TEST(EncodingGolden, the_bytes_to_be_signed_include_the_message_type_the_cluster_id_and_the_epoch) {
     const ClusterContext context = golden_context();
     EXPECT_EQ(to_hex(signed_bytes(context, SignDomain::vote, view_of("xy"))),
               "4c4b5631"
@@ -278,7 +278,7 @@ TEST(EncodingGolden, an_envelope_has_the_expected_bytes) {
 
 // ---- Bounds
 
-TEST(EncodingBounds, an_envelope_holds_1_to_256_operations_from_sequence_number_1_on) {
+TEST(EncodingBounds, a_request_batch_parses_only_with_1_to_256_operations_and_a_nonzero_sequence_number) {
     EnvelopeContent content;
     content.seq0 = Seq(1);
     content.count = 1;
@@ -342,7 +342,7 @@ TEST(EncodingBounds, a_header_of_a_later_release_is_decoded_but_its_block_is_rej
     EXPECT_FALSE(make_block(cluster.membership.context, header, block->signature, block->body).has_value());
 }
 
-TEST(EncodingBounds, a_header_with_the_end_of_epoch_flag_must_have_the_empty_flag_and_no_other) {
+TEST(EncodingBounds, an_end_of_epoch_block_header_decodes_only_if_it_is_flagged_empty_and_has_no_other_flag) {
     for (std::uint8_t flags = flag_last; flags < 16; ++flags) {
         Header header;
         header.flags = flags;

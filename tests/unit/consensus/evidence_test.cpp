@@ -186,7 +186,7 @@ TEST_F(Proving, votes_on_one_chain_or_from_two_views_are_not_evidence) {
     EXPECT_NE(why_not(evidence_of_votes(low, cluster.vote(2, View(0), side[0]->ref()), {})), "") << "two voters";
 }
 
-TEST_F(Proving, the_headers_in_evidence_must_form_a_minimal_hash_chain) {
+TEST_F(Proving, evidence_of_conflicting_votes_is_rejected_unless_its_block_headers_form_a_minimal_hash_chain) {
     const Vote low = cluster.vote(2, View(0), side[0]->ref());
     const Vote high = cluster.vote(2, View(0), main[3]->ref(), main[2]->ref());
     EXPECT_EQ(why_not(evidence_of_votes(low, high, {main[1]->header, main[2]->header})), "") << "up to the commit head";
@@ -203,7 +203,7 @@ TEST_F(Proving, the_headers_in_evidence_must_form_a_minimal_hash_chain) {
         << "the votes alone are proof";
 }
 
-TEST_F(Proving, a_view_change_is_evidence_only_if_it_hides_a_vote_or_a_lock) {
+TEST_F(Proving, a_view_change_proves_misbehaviour_only_if_it_hides_a_vote_or_lock_that_its_sender_signed) {
     const Lock lock{LockView(View(1)), main[1]->ref()};
     const Prepared prep{View(1), main[2]->ref()};
     const ViewChange told = cluster.view_change(3, View(2), lock, prep);
@@ -234,7 +234,7 @@ TEST_F(Proving, only_an_invalid_block_body_is_evidence_against_its_primary) {
 
 // Whom the store knows is for execution to say, in every replica alike: a proposal with a stranger's envelope is a good
 // one.
-TEST_F(Proving, an_envelope_of_an_unknown_client_is_not_evidence) {
+TEST_F(Proving, proposing_a_request_from_an_unknown_client_is_not_evidence_against_the_primary) {
     Membership without = cluster.membership;
     without.clients.clear();
     const MessageVerifier verifier(without, cluster.signatures);
@@ -272,7 +272,7 @@ TEST_F(Proving, a_new_view_with_invalid_signed_content_is_evidence_against_its_p
         << "of a view that it does not lead";
 }
 
-TEST(AccusedSet, deduplicates_evidence_and_reserves_a_slot_for_each_kind) {
+TEST(AccusedSet, evidence_against_a_replica_is_deduplicated_and_capped_with_a_slot_kept_for_each_offence_type) {
     AccusedSet book;
     const ReplicaIndex culprit(1);
     for (std::uint64_t view = 0; view < 1000; ++view) {

@@ -22,7 +22,7 @@ class HandoverCheck : public testing::Test, protected Epochs {
     const Decision good = decision(next());
 };
 
-TEST_F(HandoverCheck, an_epoch_change_needs_a_final_block_of_this_epoch_that_matches_the_membership_change) {
+TEST_F(HandoverCheck, an_epoch_change_certificate_is_rejected_unless_its_block_ends_the_epoch_with_that_change) {
     EXPECT_EQ(refusal(handover(good)), "");
     const std::vector<std::function<void(Header&)>> edits{[](Header& last) { last.flags = flag_empty; },  // r, say
                                                           [](Header& last) { last.body_root = {}; },
@@ -48,7 +48,7 @@ TEST_F(HandoverCheck, an_epoch_change_needs_a_commit_certificate_for_the_last_bl
     EXPECT_THAT(refusal(made), HasSubstr("lacks a commit certificate"));
 }
 
-TEST_F(HandoverCheck, all_replica_keys_together_cannot_forge_an_epoch_change_without_approvals) {
+TEST_F(HandoverCheck, a_membership_change_signed_by_the_replicas_is_rejected_without_enough_approver_signatures) {
     const Approval first = good.approvals[0];
     const crypto::PublicKey second = good.approvals[1].key;
     for (const Approval& bad :
@@ -65,7 +65,7 @@ TEST_F(HandoverCheck, rejects_an_invalid_next_configuration) {
     EXPECT_THAT(refusal(handover(decision(three))), HasSubstr("number of replicas"));
 }
 
-TEST(Handover, an_epoch_change_without_approvals_needs_out_of_band_confirmation) {
+TEST(Handover, if_no_approvals_are_required_a_membership_change_is_trusted_only_after_out_of_band_confirmation) {
     Epochs epochs(FaultModel::byzantine, 0);
     const Handover made = epochs.handover({epochs.next(), {}, {}});
     EXPECT_FALSE(epochs.membership.check(made, epochs.signatures));
@@ -103,7 +103,7 @@ TEST(Handovers, epoch_changes_are_applied_in_order_up_to_the_first_invalid_one) 
                 HasSubstr("ended with a different block"));
 }
 
-TEST(Membership, members_are_indexed_before_removed_members_and_all_keep_their_ids) {
+TEST(Membership, removing_a_member_moves_it_to_the_last_replica_index_and_changes_no_replica_id) {
     Epochs epochs;
     const Membership first = epochs.membership;
     Roster roster = first.roster().successor();
@@ -206,7 +206,7 @@ TEST_F(NextEpoch, a_view_change_to_the_first_view_of_an_epoch_is_rejected) {
     EXPECT_THAT(refusal(change), HasSubstr("not for a view after"));
 }
 
-TEST_F(NextEpoch, a_new_view_on_the_genesis_lock_starts_from_the_last_block_of_the_previous_epoch) {
+TEST_F(NextEpoch, a_new_view_without_any_locked_block_must_start_from_the_last_block_of_the_previous_epoch) {
     const BlockRef invented{Height(101), crypto::digest_of("test", view_of("invented"))};
     NewView message = new_view_on({});
     for (ViewChange& change : message.view_changes) {

@@ -160,7 +160,7 @@ TEST(BadClock, a_clock_jump_on_the_primary_does_not_move_the_block_timestamps) {
 
 // Depending on the clocks and on the lost messages, the block from the future is only proposed, or is accepted, locked
 // or committed.
-TEST(ClocksPutRight, commits_resume_after_clocks_are_corrected_however_far_a_future_dated_block_progressed) {
+TEST(ClocksPutRight, commits_resume_after_fast_clocks_are_corrected_in_any_consensus_phase_of_a_future_dated_block) {
     for (std::size_t fast = 1; fast <= 4; ++fast) {
         for (std::size_t delivered = 0; delivered <= 30; delivered += 5) {
             OffClocks world({0, 0, 0, 0});
@@ -186,7 +186,7 @@ TEST(ClocksPutRight, commits_resume_after_clocks_are_corrected_however_far_a_fut
 }
 
 // All machines were five minutes ahead, and are right when the replicas start again.
-TEST(ClocksPutRight, writes_continue_immediately_and_timestamps_wait_for_the_corrected_clocks) {
+TEST(ClocksPutRight, after_all_clocks_are_set_back_writes_continue_and_block_timestamps_never_go_backwards) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             constexpr std::int64_t ahead_ms = 300'000;

@@ -29,7 +29,7 @@ std::uint64_t first_fetch_ms(bool is_verifying) {
     return ticks * cluster.tick_ms;
 }
 
-TEST(RepeatedWork, proposals_awaiting_verification_postpone_a_fetch_for_a_bounded_time) {
+TEST(RepeatedWork, a_replica_postpones_fetching_blocks_for_a_bounded_time_while_proposals_await_verification) {
     const std::uint64_t wait_ms = Options().progress_min_ms;
     EXPECT_LT(first_fetch_ms(false), wait_ms / 2);
     EXPECT_GE(first_fetch_ms(true), wait_ms);
@@ -64,7 +64,7 @@ class ViewChangeResends : public testing::Test {
     TestCluster cluster_{seven()};
 };
 
-TEST_F(ViewChangeResends, resends_slow_down_only_to_backups_that_have_joined_the_view_change) {
+TEST_F(ViewChangeResends, a_view_change_message_is_resent_less_often_only_to_backups_that_have_already_joined) {
     EXPECT_EQ(copies_to(3), 4);
     EXPECT_EQ(copies_to(3), 1);
     EXPECT_EQ(copies_to(1), 4) << "the new primary";

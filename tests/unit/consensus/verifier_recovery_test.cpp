@@ -99,7 +99,7 @@ TEST_F(VerifyingRecovery, a_checkpoint_proof_for_the_wrong_height_is_rejected) {
     EXPECT_EQ(why_not(CheckpointProof{at->header, {top->header}, commit_of(top)}), not_carried);
 }
 
-TEST_F(VerifyingRecoveryInCrashMode, an_extra_checkpoint_needs_the_right_header_height_and_feature_version) {
+TEST_F(VerifyingRecoveryInCrashMode, an_off_interval_checkpoint_proof_needs_a_valid_height_and_feature_version) {
     Shape shape = checkpoint_shape({}, {0, 1, 2}, FaultModel::crash);
     shape.checkpoint_interval = 200;
     const TestCluster wide(shape);
@@ -118,7 +118,7 @@ TEST_F(VerifyingRecoveryInCrashMode, an_extra_checkpoint_needs_the_right_header_
     EXPECT_FALSE(is_accepted(201, 233, feature_version_extra_checkpoints - 1));
 }
 
-TEST_F(VerifyingRecovery, a_checkpoint_proof_outside_the_bounds_is_rejected) {
+TEST_F(VerifyingRecovery, a_checkpoint_proof_with_no_block_headers_or_too_many_is_rejected) {
     CheckpointProof wrong = proof();
     wrong.headers.clear();
     EXPECT_EQ(why_not(wrong), "checkpoint proof has no headers or too many");
@@ -165,7 +165,7 @@ TEST_F(VerifyingRecovery, a_checkpoint_proof_without_its_certificate_is_rejected
     EXPECT_EQ(why_not(wrong), "certificate has a vote for a height outside its path");
 }
 
-TEST_F(VerifyingRecovery, a_response_with_both_a_checkpoint_and_blocks_is_rejected) {
+TEST_F(VerifyingRecovery, a_fetch_response_with_both_a_checkpoint_and_blocks_is_rejected) {
     Blocks answer;
     answer.checkpoint = proof();
     answer.blocks.push_back(top);
@@ -196,7 +196,7 @@ TEST_F(VerifyingRecoveryInCrashMode, fetched_blocks_carry_no_certificate) {
     EXPECT_EQ(why_not(answer), "fetched blocks with a bad prepare certificate");
 }
 
-TEST_F(VerifyingRecovery, an_echo_is_accepted_only_with_validly_signed_contents) {
+TEST_F(VerifyingRecovery, votes_and_view_changes_sent_back_for_disk_rollback_detection_need_valid_signatures) {
     EXPECT_EQ(why_not(Echo{}), "");
     const Echo good{cluster.vote(2, View(0), top->ref(), carrier->ref()), change(2, 3)};
     EXPECT_EQ(why_not(good), "");
@@ -221,7 +221,7 @@ TEST_F(VerifyingRecovery, an_echo_is_accepted_only_with_validly_signed_contents)
     EXPECT_EQ(why_not(wrong), "view change from an unknown replica");
 }
 
-TEST_F(VerifyingRecovery, a_response_to_recover_is_accepted_only_if_it_proves_its_view) {
+TEST_F(VerifyingRecovery, a_response_to_a_recovering_replica_is_rejected_unless_it_proves_the_view_that_it_claims) {
     EXPECT_EQ(why_not(RecoverAck{7, View(0), {}, {}}), "") << "view 0 needs no proof";
     EXPECT_EQ(why_not(RecoverAck{7, View(1), new_view(), {}}), "");
     EXPECT_EQ(why_not(RecoverAck{7, View(3), {}, {change(0, 3), change(2, 4)}}), "") << "fb+1 that are there or beyond";

@@ -60,7 +60,7 @@ class Verifying : public ::testing::Test {
     std::vector<BlockPtr> chain;
 };
 
-TEST_F(Verifying, a_vote_must_come_from_its_voter_and_commit_only_what_it_prepares) {
+TEST_F(Verifying, a_vote_is_rejected_if_it_names_another_sender_or_commits_a_block_that_it_does_not_prepare) {
     Vote vote = cluster.vote(1, View(0), chain[1]->ref(), chain[0]->ref());
     EXPECT_EQ(why_not(vote, 1), "");
     EXPECT_EQ(why_not(vote, 2), "vote names a different voter than its sender");
@@ -191,7 +191,7 @@ TEST_F(Verifying, a_signature_of_an_unknown_replica_is_rejected) {
 }
 
 // Votes of view 1 for block 3, a block of view 0 that is the base of view 1, certify block 3 and nothing below.
-TEST_F(Verifying, a_prepare_certificate_below_the_base_block_of_its_view_is_rejected) {
+TEST_F(Verifying, a_prepare_certificate_for_a_block_below_the_starting_block_of_its_view_is_rejected) {
     std::vector<Vote> votes;
     for (std::size_t voter = 0; voter < 3; ++voter) {
         votes.push_back(cluster.vote(voter, View(1), chain[2]->ref(), chain[2]->ref()));
@@ -257,7 +257,7 @@ TEST_F(Verifying, a_lock_from_a_later_view_than_its_certificate_is_rejected) {
               "certificate that does not prove its lock");
 }
 
-TEST_F(Verifying, the_headers_of_a_view_change_must_be_the_chain_of_its_last_vote) {
+TEST_F(Verifying, a_view_change_is_rejected_if_its_block_headers_do_not_lead_to_the_last_vote_of_its_sender) {
     const std::string elsewhere = "view change has headers that are not the chain of its last vote";
     const auto reporting = [&](const BlockRef& vote, std::vector<Header> headers) {
         ViewChange made = cluster.view_change(1, View(1), genesis_lock_of(cluster), {View(0), vote});
@@ -271,7 +271,7 @@ TEST_F(Verifying, the_headers_of_a_view_change_must_be_the_chain_of_its_last_vot
               "view change with too many headers");
 }
 
-TEST_F(Verifying, a_new_view_cannot_start_above_a_lock_whose_feature_version_lacks_fast_commits) {
+TEST_F(Verifying, a_new_view_must_start_at_the_highest_locked_block_if_that_block_predates_the_fast_commit_feature) {
     cluster.shape.feature_version = feature_version_fast_commits - 1;
     chain[0] = cluster.block(0, View(0), cluster.genesis(), Hlc(), "old");
     for (const std::size_t i : {1UL, 2UL}) {
@@ -360,7 +360,7 @@ TEST_F(Verifying, a_committed_block_needs_the_signature_of_its_primary) {
     EXPECT_EQ(why_not(answer, 2), "fetched block lacks its primary's signature");
 }
 
-TEST_F(Verifying, a_committed_block_of_an_earlier_release_is_accepted_with_its_bad_signature_removed) {
+TEST_F(Verifying, a_committed_block_of_an_old_feature_version_is_accepted_despite_a_bad_primary_signature) {
     cluster.shape.feature_version = feature_version_members;
     auto forged = std::make_shared<Block>(*cluster.block(0, View(0), cluster.genesis(), Hlc(), "old"));
     forged->signature.bytes[0] ^= 1U;
@@ -374,7 +374,7 @@ TEST_F(Verifying, a_committed_block_of_an_earlier_release_is_accepted_with_its_b
 
 // Every replica reports a vote above the genesis lock. No certificate shows where these votes belong, so the base
 // cannot be raised, neither to the reported block nor to another one.
-TEST_F(Verifying, a_new_view_on_the_genesis_lock_begins_from_the_genesis_block) {
+TEST_F(Verifying, a_new_view_must_start_from_the_genesis_block_if_no_view_change_reports_a_locked_block) {
     std::vector<ViewChange> changes;
     for (std::size_t voter = 0; voter < 3; ++voter) {
         changes.push_back(cluster.view_change(voter, View(1), genesis_lock_of(cluster), {View(0), chain[0]->ref()}));

@@ -37,7 +37,7 @@ class RaisingTheBase : public testing::Test {
     const Lock raised{highest.view, block_on(highest.block)};
 };
 
-TEST_F(RaisingTheBase, a_new_view_starts_above_the_lock_only_if_all_but_f_view_changes_report_the_vote) {
+TEST_F(RaisingTheBase, a_new_view_keeps_an_unlocked_block_only_if_all_but_f_view_changes_report_a_vote_for_it) {
     EXPECT_EQ(base_of(reports(raised.block)), raised);
     EXPECT_EQ(base_of(reports(raised.block, 1)), highest);
 }
@@ -46,7 +46,7 @@ TEST_F(RaisingTheBase, a_new_view_ignores_reported_votes_from_a_view_before_the_
     EXPECT_EQ(base_of(reports(raised.block, 2, View(0))), highest);
 }
 
-TEST_F(RaisingTheBase, a_new_view_ignores_reported_votes_more_than_two_windows_above_the_highest_lock) {
+TEST_F(RaisingTheBase, a_new_view_ignores_votes_more_than_twice_the_pipeline_depth_above_the_highest_locked_block) {
     const BlockRef at_the_limit = block_on(raised.block);
     EXPECT_EQ(base_of(reports(at_the_limit))->block, at_the_limit);
     EXPECT_EQ(base_of(reports(block_on(at_the_limit))), highest);
@@ -57,13 +57,13 @@ TEST_F(RaisingTheBase, a_new_view_ignores_reported_votes_that_do_not_extend_the_
     EXPECT_EQ(base_of(reports(block_on(block_on(keys.genesis(), "sibling")))), highest);
 }
 
-TEST_F(RaisingTheBase, no_base_block_is_chosen_if_a_reported_vote_and_its_header_differ_in_height) {
+TEST_F(RaisingTheBase, a_new_view_cannot_start_if_a_reported_vote_and_its_block_header_disagree_on_the_height) {
     const BlockRef skips_heights = block_on({Height(7), highest.block.id});
     EXPECT_EQ(base_of(reports({raised.block.height, skips_heights.id})), std::nullopt);
 }
 
 // This much is decided by what the primary signed, so a NEWVIEW that fails it is evidence E6.
-TEST_F(RaisingTheBase, a_base_above_the_lock_needs_the_same_view_a_greater_height_and_enough_reported_votes) {
+TEST_F(RaisingTheBase, a_new_view_may_start_above_the_highest_lock_only_with_enough_votes_and_the_view_of_that_lock) {
     const auto plausible = [&](const Lock& base, std::size_t count) {
         return may_be_raised(highest, base, reports(raised.block, count), liars, window);
     };

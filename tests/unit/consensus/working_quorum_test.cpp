@@ -18,7 +18,7 @@ void cut(Participations& participations, std::size_t a, std::size_t b) {
     participations[b]->hears &= ~bit_of(a);
 }
 
-TEST(WorkingQuorum, includes_all_replicas_that_vote_in_one_view) {
+TEST(WorkingQuorum, the_reported_quorum_includes_all_connected_replicas_that_vote_in_the_same_view) {
     EXPECT_EQ(working_quorum(FaultModel::byzantine, of(4)), 0b1111U);
     EXPECT_EQ(working_quorum(FaultModel::byzantine, of(4, View(6))), 0b1111U);
     Participations participations = of(4);
@@ -28,7 +28,7 @@ TEST(WorkingQuorum, includes_all_replicas_that_vote_in_one_view) {
     EXPECT_EQ(working_quorum(FaultModel::byzantine, participations), 0U);
 }
 
-TEST(WorkingQuorum, must_include_the_primary) {
+TEST(WorkingQuorum, no_quorum_is_reported_if_the_primary_is_down_or_not_voting) {
     Participations participations = of(4, View(6));
     participations[2].reset();
     EXPECT_EQ(working_quorum(FaultModel::byzantine, participations), 0U) << "replica 2 leads view 6";
@@ -37,7 +37,7 @@ TEST(WorkingQuorum, must_include_the_primary) {
     EXPECT_EQ(working_quorum(FaultModel::byzantine, participations), 0U);
 }
 
-TEST(WorkingQuorum, excludes_a_replica_in_another_view) {
+TEST(WorkingQuorum, a_replica_in_a_different_view_does_not_count_toward_the_quorum) {
     Participations participations = of(4);
     participations[1]->view = participations[2]->view = View(1);
     EXPECT_EQ(working_quorum(FaultModel::byzantine, participations), 0U);
@@ -65,7 +65,7 @@ TEST(WorkingQuorum, excludes_a_replica_that_reaches_too_few_peers) {
     EXPECT_EQ(working_quorum(FaultModel::byzantine, participations), 0b0111101U);
 }
 
-TEST(WorkingQuorum, a_connection_counts_only_if_it_works_in_both_directions) {
+TEST(WorkingQuorum, a_replica_that_can_send_but_not_receive_does_not_count_toward_the_quorum) {
     Participations participations = of(4);
     participations[3].reset();
     participations[1]->hears = 0;

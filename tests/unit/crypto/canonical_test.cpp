@@ -74,7 +74,7 @@ Bytes encode(const Sample& sample) {
     return out.take();
 }
 
-RC_GTEST_PROP(Canonical, what_was_written_is_read_back, ()) {
+RC_GTEST_PROP(Canonical, numbers_byte_strings_and_digests_round_trip_through_the_binary_encoding, ()) {
     const Sample sample = any_sample();
     const Bytes bytes = encode(sample);
     CanonicalReader in(bytes);
@@ -88,7 +88,7 @@ RC_GTEST_PROP(Canonical, what_was_written_is_read_back, ()) {
     RC_ASSERT(in.finish());
 }
 
-RC_GTEST_PROP(Canonical, every_proper_prefix_is_refused, ()) {
+RC_GTEST_PROP(Canonical, decoding_fails_if_the_input_is_truncated_at_any_byte, ()) {
     const Bytes bytes = encode(any_sample());
     const auto size = *rc::gen::inRange<std::size_t>(0, bytes.size());
     // A vector of its own, so that a sanitizer sees a read past the end.

@@ -10,7 +10,7 @@ Bytes sample() {
     return with_checksum("kv", view_of("key"), view_of("content"));
 }
 
-TEST(Checksum, has_a_fixed_format) {
+TEST(Checksum, a_stored_record_is_its_content_followed_by_the_expected_checksum_bytes) {
     const Bytes stored = sample();
     EXPECT_EQ(text_of(ByteView(stored).first(7)), "content");
     EXPECT_EQ(to_hex(ByteView(stored).last(checksum_bytes)), "86057bb98d80b65ab898689f80d04ee1");
@@ -59,13 +59,13 @@ TEST(Checksum, every_flipped_bit_is_noticed) {
     }
 }
 
-TEST(Checksum, every_cut_record_is_noticed) {
+TEST(Checksum, a_record_truncated_at_any_byte_fails_verification) {
     for (std::size_t size = 0; size < sample().size(); ++size) {
         EXPECT_FALSE(verify_checksum("kv", view_of("key"), ByteView(sample()).first(size))) << size;
     }
 }
 
-TEST(Checksum, a_record_under_another_key_or_table_is_noticed) {
+TEST(Checksum, a_record_moved_to_another_key_or_table_fails_verification) {
     EXPECT_FALSE(verify_checksum("kv", view_of("kez"), sample()));
     EXPECT_FALSE(verify_checksum("log", view_of("key"), sample()));
     // The same bytes, cut differently between table, key and content.
@@ -80,7 +80,7 @@ TEST(Checksum, the_error_names_table_and_key) {
     EXPECT_NE(content.error().message.find("0102"), std::string::npos);
 }
 
-RC_GTEST_PROP(Checksum, returns_the_checksummed_content,
+RC_GTEST_PROP(Checksum, verifying_an_intact_record_returns_its_original_content,
               (const std::string& table, const Bytes& key, const Bytes& content)) {
     const Bytes stored = with_checksum(table, key, content);
     RC_ASSERT(stored.size() == content.size() + checksum_bytes);

@@ -57,7 +57,7 @@ TEST(Identity, signs_as_rfc_8032_says) {
     }
 }
 
-TEST(Identity, generated_keys_differ_and_survive_a_move) {
+TEST(Identity, generated_key_pairs_are_distinct_and_still_sign_after_move_construction) {
     Identity first = Identity::generate();
     const Identity second = Identity::generate();
     EXPECT_NE(first.public_key(), second.public_key());
@@ -136,13 +136,13 @@ RC_GTEST_PROP(Base64, decodes_what_it_encoded, (const Bytes& bytes)) {
     RC_ASSERT(*back == bytes);
 }
 
-RC_GTEST_PROP(Base64, whatever_is_accepted_encodes_to_the_same_text, (const std::string& text)) {
+RC_GTEST_PROP(Base64, any_text_that_decodes_successfully_encodes_back_to_the_same_text, (const std::string& text)) {
     const auto bytes = from_base64(text);
     const bool same = !bytes.has_value() || to_base64(*bytes) == text;
     RC_ASSERT(same);
 }
 
-TEST(Random, does_not_repeat) {
+TEST(Random, the_random_generator_returns_different_numbers_on_consecutive_calls) {
     EXPECT_NE(random_u64(), random_u64());
     std::array<std::uint8_t, 32> bytes{};
     fill_random(bytes);

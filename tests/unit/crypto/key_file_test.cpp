@@ -110,7 +110,7 @@ TEST(KeyFile, is_written_and_read_on_a_volume_that_is_shared_with_a_group) {
 }
 
 // The disk refuses in the middle of the write, as a full one does.
-TEST(KeyFile, a_failed_write_leaves_nothing) {
+TEST(KeyFile, a_failed_write_leaves_no_file_behind) {
     const TemporaryDirectory directory;
     rlimit before{};
     ASSERT_EQ(::getrlimit(RLIMIT_FSIZE, &before), 0);
@@ -206,7 +206,7 @@ TEST(KeyFile, every_truncation_and_any_addition_is_noticed) {
 }
 
 // Somebody edits the file and mends the checksum: the two keys still do not belong together.
-TEST(KeyFile, a_public_key_of_another_secret_is_refused) {
+TEST(KeyFile, is_rejected_if_its_public_key_does_not_match_its_private_key) {
     const TemporaryDirectory directory;
     ASSERT_TRUE(write_key_file(directory / "a.key", sample_key()));
     std::string text = read_text(directory / "a.key");

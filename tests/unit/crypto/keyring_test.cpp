@@ -57,7 +57,7 @@ struct KnownKeyring {
     std::string text = with_keyring_checksum(head + cluster + prefix + key + active);
 };
 
-TEST(Keyring, knows_which_keys_and_ranges_are_encrypted) {
+TEST(Keyring, reports_whether_a_key_or_range_overlaps_an_encrypted_prefix) {
     Keyring keyring = keyring_for("s/b");
     ASSERT_TRUE(keyring.add_prefix(view_of("s/")));
     ASSERT_TRUE(keyring.add_prefix(view_of("s/c")));
@@ -71,7 +71,7 @@ TEST(Keyring, knows_which_keys_and_ranges_are_encrypted) {
     EXPECT_FALSE(keyring.overlaps(view_of("s0"), {}));
 }
 
-TEST(Keyring, merging_keeps_the_keys_prefixes_and_cluster_of_the_earlier_copy) {
+TEST(Keyring, merging_a_received_keyring_keeps_the_local_encryption_keys_prefixes_and_cluster_id) {
     Keyring own = keyring_for("s/"), received = own;
     ASSERT_TRUE(own.activate(own.add_key().value()));
     ASSERT_TRUE(own.add_prefix(view_of("t/")));
@@ -150,7 +150,7 @@ TEST(EncryptedValue, of_format_1_is_readable) {
         "hello");
 }
 
-TEST(EncryptedValue, is_bound_to_its_key_and_cluster) {
+TEST(EncryptedValue, does_not_decrypt_under_another_key_name_or_for_an_unknown_cluster) {
     const Keyring keyring = keyring_for("s/");
     EXPECT_THAT(decrypted(keyring, "s/b", encrypted(keyring, "s/a", "v")), HasSubstr("failed authentication"));
     Keyring elsewhere = keyring;
@@ -163,7 +163,7 @@ TEST(EncryptedValue, is_bound_to_its_key_and_cluster) {
     EXPECT_FALSE(keyring.check_cluster(restored_cluster));
 }
 
-TEST(EncryptedValue, lock_values_and_key_values_are_not_interchangeable_and_have_separate_size_limits) {
+TEST(EncryptedValue, a_ciphertext_stored_for_a_lock_does_not_decrypt_as_the_value_of_a_key_and_vice_versa) {
     const Keyring keyring = keyring_for("s/");
     const ByteView name = view_of("s/k");
     Bytes of_key = encrypted(keyring, "s/k", "v");
@@ -270,7 +270,7 @@ TEST(KeyringFile, rejects_malformed_fields_despite_a_valid_checksum) {
     }
 }
 
-TEST(KeyringFile, holds_a_keyring_at_all_its_limits) {
+TEST(KeyringFile, a_keyring_with_the_maximum_number_of_keys_and_prefixes_fits_the_file_size_limit) {
     Keyring keyring = Keyring::generate(Digest{});
     for (std::size_t i = 0; i < Keyring::keys_max; ++i) {
         const auto byte = static_cast<std::uint8_t>(i);
@@ -290,7 +290,7 @@ TEST(KeyringFile, holds_a_keyring_at_all_its_limits) {
     EXPECT_TRUE(open_sealed_keyring(sealed, recipient, keyring_fingerprint_with_retired(keyring)));
 }
 
-TEST(KeyringFile, keeps_the_retired_ids_out_of_the_text_that_release_0_3_0_reads) {
+TEST(KeyringFile, retired_key_ids_are_stored_in_a_separate_file_for_compatibility_with_release_0_3_0) {
     const loyal::test::TemporaryDirectory directory;
     const auto path = directory / "app.keyring", copy = directory / "copy", record = directory / "app.keyring.retired";
     Keyring keyring = keyring_for("s/");
@@ -383,7 +383,7 @@ TEST(KeyringFile, keeps_its_acl_in_an_update) {
     EXPECT_EQ(kept, acl);
 }
 
-TEST(SealedKeyring, needs_the_recipients_key_and_the_senders_fingerprint) {
+TEST(SealedKeyring, opens_only_with_the_private_key_of_the_recipient_and_the_expected_keyring_fingerprint) {
     const Keyring keyring = keyring_for("s/");
     const Identity recipient = Identity::from_seed({1});
     const std::string fingerprint = keyring_fingerprint(keyring);
@@ -400,7 +400,7 @@ TEST(SealedKeyring, needs_the_recipients_key_and_the_senders_fingerprint) {
     EXPECT_THAT(open_sealed_keyring(impostors, recipient, fingerprint).error().message, HasSubstr("impostor"));
 }
 
-TEST(SealedKeyring, has_a_fingerprint_that_covers_the_retired_ids) {
+TEST(SealedKeyring, fails_the_fingerprint_check_if_its_list_of_retired_key_ids_was_changed) {
     const Keyring plain = keyring_for("s/");
     Keyring one = plain, other = plain;
     ASSERT_TRUE(one.add_retired(EncryptionKeyId{{1}}));

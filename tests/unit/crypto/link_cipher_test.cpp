@@ -214,7 +214,7 @@ TEST(LinkCipher, rekeying_never_reuses_a_key) {
 }
 
 // The end with the default limit behaves like release 0.2.0, which keeps its keys.
-TEST(LinkCipher, a_connection_to_a_release_without_rekeying_fails_at_the_key_usage_limit) {
+TEST(LinkCipher, a_connection_fails_at_the_key_usage_limit_if_the_peer_does_not_support_rekeying) {
     LinkCipher current = end_with({.frames = 1}, true), older = end_with({}, true);
     EXPECT_TRUE(older.open(current.seal(view_of("x"))));
     EXPECT_TRUE(current.open(older.seal(view_of("x"))));
@@ -225,7 +225,7 @@ TEST(LinkCipher, a_connection_to_a_release_without_rekeying_fails_at_the_key_usa
 }
 
 // The whole counter is in the nonce, not only its low bits.
-TEST(LinkCipher, a_frame_does_not_decrypt_under_a_distant_nonce_counter) {
+TEST(LinkCipher, a_frame_does_not_decrypt_if_the_nonce_counters_differ_only_in_a_high_bit) {
     for (const unsigned shift : {8U, 16U, 32U, 40U, 56U}) {
         Ends far = make_ends(std::uint64_t{1} << shift);
         Ends near = make_ends();

@@ -246,7 +246,7 @@ TEST_F(LinkHandshakeTest, refuses_a_responder_of_another_cluster_or_epoch_and_na
     }
 }
 
-TEST_F(LinkHandshakeTest, a_reflected_hello_is_refused) {
+TEST_F(LinkHandshakeTest, a_hello_frame_sent_back_to_its_own_sender_is_refused) {
     auto caller = call();
     const Bytes first = caller.first_frame();
     EXPECT_FALSE(caller.receive(first));

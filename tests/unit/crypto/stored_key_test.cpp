@@ -46,7 +46,7 @@ TEST_F(ProtectedKey, signs_only_with_the_right_passphrase) {
     EXPECT_EQ(read_key_file(path).error().code, Errc::invalid_argument);
 }
 
-TEST_F(ProtectedKey, is_corrupt_if_truncated_or_changed_anywhere) {
+TEST_F(ProtectedKey, a_truncated_or_modified_key_file_is_reported_as_corrupt) {
     for (std::size_t at = 0; at < text.size(); ++at) {
         std::string changed = text;
         changed[at] = static_cast<char>(changed[at] ^ 1);
@@ -74,7 +74,7 @@ TEST_F(ProtectedKey, changes_of_whitespace_do_not_matter) {
     ::unsetenv(passphrase_file_variable);
 }
 
-TEST_F(ProtectedKey, blanks_in_a_file_can_be_part_of_a_passphrase_or_pin) {
+TEST_F(ProtectedKey, a_passphrase_read_from_a_file_keeps_its_leading_and_trailing_spaces) {
     loyal::test::write_text(path, " sesame \r\n");
     EXPECT_EQ(read_passphrase(path).value().text(), " sesame ");
 }
@@ -109,7 +109,7 @@ TEST_F(ProtectedKey, invalid_fields_are_rejected_despite_a_valid_checksum) {
     EXPECT_EQ(std::get<TokenReference>(read_stored_key(path).value().secret).uri, "pkcs11:object=a");
 }
 
-TEST_F(ProtectedKey, does_not_open_under_another_public_key) {
+TEST_F(ProtectedKey, decryption_fails_if_the_public_key_in_the_key_file_was_replaced) {
     const PublicKey other = Identity::from_seed(test::seed_of(8)).public_key();
     forge("public: ", "public: ", "public: " + to_base64(other.bytes) + "\n");
     EXPECT_EQ(load_client_key(path, typing("open sesame")).error().code, Errc::permission);

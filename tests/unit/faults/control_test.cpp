@@ -140,7 +140,7 @@ TEST(Control, a_fault_command_round_trips_through_its_text) {
     }
 }
 
-TEST(Control, all_commands_except_evidence_and_maintenance_count_as_fault_injection) {
+TEST(Control, admin_commands_are_classified_as_fault_injection_except_evidence_defragment_and_step_clock) {
     EXPECT_FALSE(faults::is_experiment(*faults::parse_control("step-clock", 4)));
     EXPECT_FALSE(faults::is_experiment(*faults::parse_control("defragment 7", 4)));
     EXPECT_FALSE(faults::is_experiment(*faults::parse_control("evidence", 4)));
@@ -150,7 +150,7 @@ TEST(Control, all_commands_except_evidence_and_maintenance_count_as_fault_inject
     }
 }
 
-RC_GTEST_PROP(ControlProperty, a_link_fault_reads_back_as_it_was_written, ()) {
+RC_GTEST_PROP(ControlProperty, a_network_fault_round_trips_through_its_text_form, ()) {
     faults::LinkFault fault;
     const auto share = [] { return static_cast<double>(*rc::gen::inRange(0, 1'000'001)) / 1'000'000.0; };
     fault.drop = share();

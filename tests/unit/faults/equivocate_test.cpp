@@ -71,7 +71,7 @@ TEST_F(EquivocateTest, each_backup_gets_a_valid_vote_for_the_block_that_it_recei
     }
 }
 
-TEST_F(EquivocateTest, a_backup_occasionally_receives_both_conflicting_votes) {
+TEST_F(EquivocateTest, an_equivocating_primary_occasionally_sends_both_conflicting_votes_to_one_backup) {
     const auto fault = make("equivocate");
     const auto block = this->block(1, consensus::genesis_block(membership_.context).id, {"a"});
     (void)proposed(*fault, 1, block);

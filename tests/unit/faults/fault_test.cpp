@@ -104,7 +104,7 @@ TEST_F(FaultLineTest, several_behaviours_can_be_combined) {
               faults::parse_fault("byzantine  reorder\tmute-to=1 ").value());
 }
 
-TEST_F(FaultLineTest, an_invalid_line_is_refused_with_a_remedy) {
+TEST_F(FaultLineTest, an_invalid_fault_specification_is_rejected_with_an_error_that_explains_the_mistake) {
     EXPECT_THAT(error_of(""), HasSubstr("empty"));
     EXPECT_THAT(error_of("byzantine"), HasSubstr("needs a behaviour"));
     EXPECT_THAT(error_of("byzantine lazy"), testing::AllOf(HasSubstr("\"lazy\""), HasSubstr("wrong-execution")));
@@ -118,7 +118,7 @@ TEST_F(FaultLineTest, an_invalid_line_is_refused_with_a_remedy) {
     EXPECT_THAT(error_of("crash-stop --after soon"), HasSubstr("not a valid duration"));
 }
 
-TEST_F(FaultLineTest, arguments_of_a_wrong_form_are_refused_without_a_cluster) {
+TEST_F(FaultLineTest, malformed_fault_arguments_are_rejected_by_the_parser) {
     for (const std::string bad : {"1,", ",1", "a", "1;2", "01", "-1", "70000", "1,1", "1 ,2"}) {
         EXPECT_FALSE(faults::parse_fault("mute-to=" + bad).has_value()) << bad;
         EXPECT_FALSE(faults::parse_fault("collude=" + bad).has_value()) << bad;
@@ -134,7 +134,7 @@ TEST_F(FaultLineTest, arguments_of_a_wrong_form_are_refused_without_a_cluster) {
     EXPECT_THAT(error_of("lie-to-clients=alice,"), HasSubstr("empty client"));
 }
 
-TEST_F(FaultLineTest, arguments_that_make_no_sense_in_the_cluster_are_refused) {
+TEST_F(FaultLineTest, fault_arguments_that_name_an_unknown_replica_or_client_are_rejected) {
     EXPECT_THAT(error_here("mute-to=4"), HasSubstr("no replica 4"));
     EXPECT_THAT(error_here("mute-to=0"), HasSubstr("Byzantine replica itself"));
     EXPECT_THAT(error_here("collude=1"), HasSubstr("key of replica 1"));

@@ -42,7 +42,7 @@ class LieToClientsTest : public FaultTest {
     }
 };
 
-TEST_F(LieToClientsTest, falsified_write_results_carry_a_matching_digest) {
+TEST_F(LieToClientsTest, a_falsified_write_reply_carries_the_digest_of_the_false_result) {
     const auto liar = make("lie-to-clients");
     for (const Status status : {Status::ok, Status::not_found, Status::mismatch}) {
         const auto honest = reply(status);
@@ -54,13 +54,13 @@ TEST_F(LieToClientsTest, falsified_write_results_carry_a_matching_digest) {
     }
 }
 
-TEST_F(LieToClientsTest, a_digest_only_reply_is_falsified) {
+TEST_F(LieToClientsTest, the_injected_fault_also_falsifies_replies_that_carry_only_a_result_digest) {
     auto honest = reply(Status::ok);
     honest.outcomes.front().outcome.reset();
     EXPECT_NE(told(*make("lie-to-clients"), honest).outcomes.front().digest, honest.outcomes.front().digest);
 }
 
-TEST_F(LieToClientsTest, read_results_are_always_wrong_and_match_their_digest) {
+TEST_F(LieToClientsTest, every_read_reply_is_falsified_and_carries_the_digest_of_the_false_result) {
     const auto liar = make("lie-to-clients");
     for (int i = 0; i < 50; ++i) {
         const auto honest = read_of("v" + std::to_string(i), static_cast<std::uint64_t>(i + 1));
@@ -86,7 +86,7 @@ TEST_F(LieToClientsTest, a_read_can_return_a_stale_value) {
     EXPECT_GT(stale, 0U);
 }
 
-TEST_F(LieToClientsTest, wrong_execution_falsifies_reads_too) {
+TEST_F(LieToClientsTest, the_wrong_execution_fault_falsifies_read_results) {
     const auto lie = std::get<wire::ReadReply>(make("wrong-execution")->to_client(client_, read_of("v", 9)).front());
     EXPECT_EQ(range_of(lie).value().items.at(0).value, bytes_of("wrong"));
     EXPECT_EQ(lie.digest, crypto::digest_of("read", *lie.result));

@@ -41,7 +41,7 @@ TEST(Order, a_fault_command_has_a_readable_description) {
     EXPECT_EQ(words("heal", ""), "everything healed");
 }
 
-TEST(Order, a_partition_becomes_one_command_per_group) {
+TEST(Order, a_network_partition_is_parsed_into_one_fault_command_per_group_of_replicas) {
     const auto orders = parse_orders("net", "partition 3 | 0,1,2", 4);
     ASSERT_TRUE(orders);
     ASSERT_EQ(orders->size(), 2U);

@@ -57,7 +57,7 @@ TEST_F(PeersLiedToTest, a_double_voter_signs_two_votes_for_one_height) {
     EXPECT_GT(both, 3U);
 }
 
-TEST_F(PeersLiedToTest, a_double_voter_sends_a_matching_vote_to_a_dissenting_peer) {
+TEST_F(PeersLiedToTest, the_double_vote_fault_answers_a_vote_for_another_block_by_voting_for_that_block_too) {
     const auto fault = make("double-vote");
     const BlockRef own{consensus::Height(3), crypto::digest_of("test", view_of("own"))};
     const BlockRef theirs{consensus::Height(3), crypto::digest_of("test", view_of("theirs"))};
@@ -118,7 +118,7 @@ TEST_F(PeersLiedToTest, a_replayer_resends_old_messages_of_its_own_and_of_peers)
     EXPECT_GT(*views.rbegin(), 1'800U);
 }
 
-TEST_F(PeersLiedToTest, a_flood_is_large_bounded_and_mostly_looks_valid) {
+TEST_F(PeersLiedToTest, the_flood_fault_sends_a_large_but_bounded_number_of_mostly_valid_messages) {
     const auto fault = make("flood");
     const auto out = actions(*fault, 100);
     EXPECT_EQ(out.size(), 3'200U);
@@ -134,7 +134,7 @@ TEST_F(PeersLiedToTest, a_flood_is_large_bounded_and_mostly_looks_valid) {
     EXPECT_GT(blocks.size(), 1'000U);
 }
 
-TEST_F(PeersLiedToTest, bits_are_flipped_at_the_configured_rate) {
+TEST_F(PeersLiedToTest, the_corrupt_bits_fault_flips_bits_in_outgoing_frames_at_the_configured_rate) {
     const auto fault = make("corrupt-bits=0.01");
     std::size_t flipped = 0;
     for (int i = 0; i < 1'000; ++i) {

@@ -60,7 +60,7 @@ TEST_F(PrimariesTest, a_slow_primary_delays_nothing_while_it_is_a_backup) {
     EXPECT_EQ(fault->to_peer({replica(1), Propose{block(1, genesis().id, {"a"}, 1), {}}}).size(), 1U);
 }
 
-TEST_F(PrimariesTest, a_censor_leaves_out_its_victims_requests_as_primary_and_as_backup) {
+TEST_F(PrimariesTest, the_censor_fault_neither_proposes_nor_forwards_requests_of_the_targeted_client_or_key) {
     for (const std::string line : {"censor=secret", "censor=key:secret", "censor=client:alice", "censor=client:0700"}) {
         const auto fault = make(line);
         EXPECT_TRUE(fault->submit(admitted("secret/1", 1)).empty()) << line;
@@ -107,7 +107,7 @@ TEST_F(PrimariesTest, the_bad_checkpoint_fault_does_not_change_blocks_without_a_
     EXPECT_EQ(only<Propose>(fault->to_peer({replica(1), Propose{block, {}}})).block->id, block->id);
 }
 
-TEST_F(PrimariesTest, a_repeated_envelope_is_proposed_twice) {
+TEST_F(PrimariesTest, the_wrong_execution_fault_can_propose_the_same_request_twice_in_one_block) {
     const auto block = this->block(1, genesis().id, {"a"});
     const auto fault = make("wrong-execution=twice");
     const auto told = only<Propose>(fault->to_peer({replica(1), Propose{block, {}}})).block;
@@ -115,7 +115,7 @@ TEST_F(PrimariesTest, a_repeated_envelope_is_proposed_twice) {
     EXPECT_EQ(told->envelopes.front().digest, told->envelopes.back().digest);
 }
 
-TEST_F(PrimariesTest, a_false_checkpoint_is_proposed_to_all_peers_and_voted_for) {
+TEST_F(PrimariesTest, the_bad_checkpoint_fault_proposes_one_false_checkpoint_to_all_peers_and_votes_for_it) {
     const auto fault = make("bad-checkpoint");
     const auto block = this->block(1, genesis().id, {"a"});
     const auto told = only<Propose>(fault->to_peer({replica(1), Propose{block, {}}})).block;
@@ -131,7 +131,7 @@ TEST_F(PrimariesTest, a_false_checkpoint_is_proposed_to_all_peers_and_voted_for)
     EXPECT_EQ(only<Propose>(fault->to_peer({replica(1), Propose{next, {}}})).block->header.parent, told->id);
 }
 
-TEST_F(PrimariesTest, a_wrong_executor_proposes_wrong_digests_once_something_was_executed) {
+TEST_F(PrimariesTest, the_wrong_execution_fault_falsifies_the_execution_digest_in_proposals_that_carry_one) {
     const auto fault = make("wrong-execution");
     const auto first = block(1, genesis().id, {"a"});
     EXPECT_EQ(only<Propose>(fault->to_peer({replica(1), Propose{first, {}}})).block->id, first->id);
@@ -166,7 +166,7 @@ TEST_F(PrimariesTest, replicas_with_the_wrong_execution_fault_all_return_the_sam
     }
 }
 
-TEST_F(PrimariesTest, colluders_share_two_forks_and_vote_for_each_recipients_fork) {
+TEST_F(PrimariesTest, colluding_replicas_build_the_same_two_forks_and_send_each_peer_votes_for_one_fork) {
     share_key_of(1);
     const auto primary = make("collude=1");
     const auto block = this->block(1, genesis().id, {"a"});
@@ -203,7 +203,7 @@ TEST_F(PrimariesTest, colluders_share_two_forks_and_vote_for_each_recipients_for
     EXPECT_TRUE(accomplice->to_peer({replica(2), vote(2, block->ref(), {}, 1)}).empty());
 }
 
-TEST_F(PrimariesTest, equivocation_needs_no_signature_in_the_crash_fault_model) {
+TEST_F(PrimariesTest, the_equivocate_fault_sends_an_unsigned_conflicting_proposal_in_crash_fault_mode) {
     membership_.fault_model = consensus::FaultModel::crash;
     const auto fault = make("equivocate");
     const auto block = this->block(1, genesis().id, {"a", "b"});
@@ -227,7 +227,7 @@ std::vector<Message> messages_among(const std::vector<faults::PeerSend>& sends) 
     return found;
 }
 
-TEST_F(FaultTest, an_announced_block_follows_late_or_never) {
+TEST_F(FaultTest, the_announce_blocks_fault_announces_a_proposal_but_sends_the_block_late_or_never) {
     const consensus::BlockPtr first = block(1, genesis().id, {"a"});
     for (const std::string mode : {"late", "never"}) {
         const auto fault = make("announce-blocks=" + mode);
@@ -242,7 +242,7 @@ TEST_F(FaultTest, an_announced_block_follows_late_or_never) {
     EXPECT_FALSE(try_make("announce-blocks=soon").has_value());
 }
 
-TEST_F(FaultTest, the_fault_that_skews_latency_estimates_delays_either_clock_responses_or_votes) {
+TEST_F(FaultTest, a_byzantine_replica_can_fake_its_latency_by_delaying_either_clock_responses_or_votes) {
     const auto distant = make("train-estimates=distant"), near = make("train-estimates=near");
     EXPECT_TRUE(distant->to_peer({replica(1), consensus::ClockAnswer{}}).empty());
     EXPECT_EQ(distant->to_peer({replica(1), consensus::Vote{}}).size(), 1U);
@@ -254,7 +254,7 @@ TEST_F(FaultTest, the_fault_that_skews_latency_estimates_delays_either_clock_res
     EXPECT_GT(messages_among<consensus::ClockProbe>(later).at(0).padding_bytes, 0U);
 }
 
-TEST_F(FaultTest, a_usurping_backup_requests_a_view_change_and_later_broadcasts_one_recovery_request) {
+TEST_F(FaultTest, the_usurp_fault_makes_a_backup_request_a_view_change_and_later_broadcast_a_recovery_request) {
     EXPECT_TRUE(actions(*make("usurp"), 1'000).empty());
     self_ = replica(2);
     const auto early = actions(*make("usurp"), 900);

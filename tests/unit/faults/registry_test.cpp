@@ -28,7 +28,7 @@ TEST_F(FaultTest, a_silent_replica_sends_no_messages) {
     EXPECT_TRUE(silent->to_client(client_, wire::Welcome{}).empty());
 }
 
-TEST_F(FaultTest, bad_memory_flips_one_bit_of_one_block_and_no_more) {
+TEST_F(FaultTest, the_bad_memory_fault_flips_one_bit_in_the_execution_digest_of_only_one_block) {
     const auto fault = make("bad-memory");
     kvstore::ExecutedBlock first;
     first.height = consensus::Height(7);

@@ -48,7 +48,7 @@ class ViewChangesTest : public FaultTest {
     }
 };
 
-TEST_F(ViewChangesTest, a_bad_new_view_is_valid_for_only_one_peer) {
+TEST_F(ViewChangesTest, the_bad_view_change_fault_sends_an_invalid_new_view_message_to_all_peers_but_one) {
     ASSERT_TRUE(is_accepted(new_view()));
     for (std::uint64_t seed = 0; seed < 30; ++seed) {
         const auto fault = make("bad-view-change", seed);
@@ -66,7 +66,7 @@ TEST_F(ViewChangesTest, a_bad_new_view_is_valid_for_only_one_peer) {
     }
 }
 
-TEST_F(ViewChangesTest, false_view_changes_are_refused_or_have_no_effect) {
+TEST_F(ViewChangesTest, view_change_messages_that_claim_a_lock_without_a_valid_certificate_are_rejected) {
     const auto fault = make("bad-view-change");
     (void)fault->to_peer({replica(1), Heartbeat{View(7), View(7), {}, {}}});
     std::size_t refused = 0, huge = 0, accepted_locks = 0;
@@ -89,7 +89,7 @@ TEST_F(ViewChangesTest, false_view_changes_are_refused_or_have_no_effect) {
 }
 
 // Pitfall 16: real votes for the base of view 1 make no certificate of the block below it.
-TEST_F(ViewChangesTest, a_certificate_forged_from_real_votes_for_a_block_below_the_views_base_is_rejected) {
+TEST_F(ViewChangesTest, a_forged_prepare_certificate_for_a_block_before_the_start_of_its_view_is_rejected) {
     const auto fault = make("bad-view-change");
     const auto first = block(1, genesis().id, {"a"});
     const auto base = block(2, first->id, {"b"});
@@ -112,7 +112,7 @@ TEST_F(ViewChangesTest, a_certificate_forged_from_real_votes_for_a_block_below_t
     EXPECT_GT(tried, 0U);
 }
 
-TEST_F(ViewChangesTest, the_bad_view_change_fault_hides_the_replicas_lock_from_some_peers) {
+TEST_F(ViewChangesTest, the_bad_view_change_fault_hides_the_locked_block_of_the_sender_from_one_peer) {
     const auto fault = make("bad-view-change");
     const Lock lock{LockView(View(3)), {Height(5), crypto::digest_of("test", view_of("lock"))}};
     std::size_t hidden = 0;
@@ -154,7 +154,7 @@ TEST_F(ViewChangesTest, the_bad_state_transfer_fault_sends_invalid_responses_or_
     }
 }
 
-TEST_F(ViewChangesTest, endless_sync_resends_old_blocks_after_each_request) {
+TEST_F(ViewChangesTest, the_endless_state_transfer_fault_keeps_resending_old_blocks_after_each_request) {
     const auto fault = make("bad-state-transfer=endless");
     (void)fault->to_peer({replica(2), answer()});
     const auto first = actions(*fault, 1'000);
@@ -175,7 +175,7 @@ TEST_F(ViewChangesTest, a_faulty_sync_source_overstates_its_height_to_attract_re
 
 // ---- Readers
 
-TEST_F(ViewChangesTest, stale_reads_return_the_first_result_with_the_current_height) {
+TEST_F(ViewChangesTest, the_stale_reads_fault_returns_an_old_value_labelled_with_the_current_height) {
     const auto fault = make("stale-reads");
     const auto ask = [&](std::uint64_t nonce, const char* key, const char* truth, std::uint64_t executed) {
         wire::Read read;

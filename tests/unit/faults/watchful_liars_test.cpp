@@ -40,7 +40,7 @@ class WatchfulLiarsTest : public FaultTest {
     }
 };
 
-TEST_F(WatchfulLiarsTest, the_feed_slowly_fault_sends_a_lagging_peer_one_more_block_per_message) {
+TEST_F(WatchfulLiarsTest, the_feed_slowly_fault_lets_a_lagging_peer_advance_by_only_one_block_per_message) {
     const auto fault = make("feed-slowly");
     const auto chain = commit(*fault, 40);
     EXPECT_TRUE(fault->from_peer(replica(2), beat(1, 5)));
@@ -137,7 +137,7 @@ TEST_F(WatchfulLiarsTest, the_hoard_lock_fault_withholds_its_prepare_certificate
     EXPECT_TRUE(actions(*fault, 80).empty());
 }
 
-TEST_F(WatchfulLiarsTest, votes_and_responses_are_delayed_until_just_before_the_timeout) {
+TEST_F(WatchfulLiarsTest, the_last_minute_fault_delays_votes_and_fetch_responses_until_just_before_the_timeout) {
     const auto fault = make("last-minute");
     const BlockPtr block = this->block(1, genesis().id, {"a"});
     EXPECT_TRUE(actions(*fault, 1).empty());
@@ -173,7 +173,7 @@ TEST_F(WatchfulLiarsTest, the_fair_weather_fault_withholds_votes_while_a_peer_la
     EXPECT_EQ(said(*fault, 1, own), 0U) << "nobody was heard for a second";
 }
 
-TEST_F(WatchfulLiarsTest, playing_dead_only_reports_that_the_replica_does_not_participate) {
+TEST_F(WatchfulLiarsTest, the_play_dead_fault_reports_non_participation_in_heartbeats_but_still_votes) {
     const auto fault = make("play-dead");
     Heartbeat own = beat(3, 7);
     own.hears = 0b1111;

@@ -61,7 +61,7 @@ class GatewayAuthenticator : public ::testing::Test {
     Authenticator gateway_ = gateway_with();
 };
 
-TEST_F(GatewayAuthenticator, a_wrong_password_costs_one_hash_and_a_known_password_none) {
+TEST_F(GatewayAuthenticator, a_wrong_password_is_hashed_once_and_a_verified_password_is_not_hashed_again) {
     EXPECT_EQ(user(log_in("bob", "b")), 1);
     EXPECT_EQ(user(log_in("bob", "b")), 1);
     EXPECT_NE(replies_[0], replies_[1]);
@@ -75,7 +75,7 @@ TEST_F(GatewayAuthenticator, a_wrong_password_costs_one_hash_and_a_known_passwor
     EXPECT_EQ(hashes_, 3);
 }
 
-TEST_F(GatewayAuthenticator, attempts_are_limited_for_each_host_and_name) {
+TEST_F(GatewayAuthenticator, login_attempts_are_rate_limited_per_client_host_and_user_name) {
     EXPECT_EQ(user(log_in("bob", "b")), 1);
     for (const std::string name : {"bob", "alice"}) {
         for (int i = 0; i < Authenticator::attempts_max; ++i) {
@@ -93,7 +93,7 @@ TEST_F(GatewayAuthenticator, attempts_are_limited_for_each_host_and_name) {
     EXPECT_EQ(user(log_in("bob", "b")), 1);
 }
 
-TEST_F(GatewayAuthenticator, a_repeated_wrong_password_is_one_guess) {
+TEST_F(GatewayAuthenticator, repeating_one_wrong_password_uses_only_one_attempt_of_the_login_rate_limit) {
     for (int round = 1; round <= 2; ++round, time_ += Authenticator::recheck_interval) {
         for (int i = 0; i < 100; ++i) {
             ASSERT_EQ(log_in("bob", "old" + std::to_string(i % 9)), wrong_);
@@ -103,7 +103,7 @@ TEST_F(GatewayAuthenticator, a_repeated_wrong_password_is_one_guess) {
     }
 }
 
-TEST_F(GatewayAuthenticator, a_repeated_wrong_password_is_one_guess_while_the_queue_is_full) {
+TEST_F(GatewayAuthenticator, repeating_one_wrong_password_causes_no_lockout_while_the_hashing_queue_is_full) {
     log_in("alice", "a");
     for (int host = 0; checks_.size() < Authenticator::checks_max; ++host) {
         begin("bob", "guess", "192.0." + std::to_string(host / 200) + "." + std::to_string(host % 200));
@@ -128,7 +128,7 @@ TEST_F(GatewayAuthenticator, identical_concurrent_logins_share_one_password_hash
     EXPECT_EQ(user(replies_.back()), 0);
 }
 
-TEST_F(GatewayAuthenticator, a_flood_is_bounded_and_does_not_stop_a_known_password) {
+TEST_F(GatewayAuthenticator, a_login_flood_queues_bounded_work_and_an_already_verified_password_still_works) {
     log_in("alice", "a");
     for (std::size_t host = 1; host < 50; ++host) {
         for (int guess = 0; guess < 100; ++guess) {
@@ -140,7 +140,7 @@ TEST_F(GatewayAuthenticator, a_flood_is_bounded_and_does_not_stop_a_known_passwo
     EXPECT_TRUE(user(log_in("alice", "a")) == 0 || user(log_in("alice", "a", "192.0.2.99")) == 0);
 }
 
-TEST_F(GatewayAuthenticator, unknown_names_do_not_delay_a_first_login_from_the_same_host) {
+TEST_F(GatewayAuthenticator, logins_with_unknown_user_names_do_not_block_a_valid_login_from_the_same_host) {
     for (int name = 0; name < 10'000; ++name) {
         begin(std::to_string(name), "guess");
     }
@@ -163,7 +163,7 @@ TEST_F(GatewayAuthenticator, a_token_works_at_gateways_with_the_same_key_and_pas
     EXPECT_EQ(user("-800000000000000" + token.substr(16)), -1);
 }
 
-TEST_F(GatewayAuthenticator, only_unchanged_accounts_keep_their_tokens_and_passwords) {
+TEST_F(GatewayAuthenticator, reloading_accounts_invalidates_tokens_and_cached_passwords_only_of_changed_users) {
     const std::string of_alice = log_in("alice", "a"), of_bob = log_in("bob", "b");
     EXPECT_EQ(log_in("alice", "new"), wrong_);
     time_ += ttl / 2;
@@ -178,7 +178,7 @@ TEST_F(GatewayAuthenticator, only_unchanged_accounts_keep_their_tokens_and_passw
     EXPECT_EQ(user(of_bob), 0);
 }
 
-TEST_F(GatewayAuthenticator, a_pending_login_is_decided_by_the_new_accounts) {
+TEST_F(GatewayAuthenticator, a_login_pending_during_an_account_reload_is_checked_against_the_new_accounts) {
     begin("alice", "a");
     begin("bob", "b");
     begin("bob", "new");
@@ -204,7 +204,7 @@ TEST_F(GatewayAuthenticator, a_token_expires_unless_it_is_used) {
     EXPECT_EQ(gateway_.identify({.token = used}).error().code, Code::unauthenticated);
 }
 
-TEST_F(GatewayAuthenticator, tokens_beyond_the_limit_work_but_are_not_extended) {
+TEST_F(GatewayAuthenticator, tokens_beyond_the_per_user_limit_are_valid_but_using_them_does_not_extend_their_ttl) {
     for (int round = 0; round < 2; ++round) {
         const std::string first = log_in("alice", "a");
         for (std::size_t i = 0; i < Authenticator::tokens_per_user_max; ++i) {
@@ -222,7 +222,7 @@ TEST_F(GatewayAuthenticator, tokens_beyond_the_limit_work_but_are_not_extended) 
     }
 }
 
-TEST_F(GatewayAuthenticator, a_certificate_names_the_user_unless_there_is_a_token) {
+TEST_F(GatewayAuthenticator, the_client_certificate_identifies_the_user_unless_the_request_has_a_token) {
     EXPECT_EQ(gateway_.identify({.certificate_name = "carol"}).value(), 2U);
     EXPECT_EQ(gateway_.identify({.certificate_name = "carol", .token = log_in("bob", "b")}).value(), 1U);
     EXPECT_EQ(gateway_.identify({.certificate_name = "carol", .token = "x"}).error().code, Code::unauthenticated);

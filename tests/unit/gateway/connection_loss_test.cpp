@@ -10,7 +10,7 @@ client::Connections of_four(std::size_t open, std::size_t unreachable, std::uint
     return {.epoch = epoch, .replicas = 4, .quorum = 3, .open = open, .unreachable = unreachable};
 }
 
-TEST(ConnectionLossTest, losing_a_quorum_refuses_calls_until_it_is_back) {
+TEST(ConnectionLossTest, the_gateway_reports_quorum_loss_until_it_reconnects_to_a_quorum_of_replicas) {
     ConnectionLoss loss;
     EXPECT_FALSE(loss.observe(of_four(4, 0)));
     EXPECT_FALSE(loss.observe(of_four(3, 1)));

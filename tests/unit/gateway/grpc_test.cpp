@@ -155,7 +155,7 @@ TEST_F(GatewayGrpc, a_status_before_any_response_is_trailers_only) {
     EXPECT_TRUE(begun_[0].is_released() && begun_[1].is_released());
 }
 
-TEST_F(GatewayGrpc, rapid_resets_pause_reading_and_keep_the_connection) {
+TEST_F(GatewayGrpc, a_flood_of_http2_stream_resets_pauses_reading_without_closing_the_connection) {
     while (client_.server->wants_input()) {
         ASSERT_LT(begun_.size(), 20'000U);
         client_.cancel(client_.open("/unary", empty_request_));
@@ -180,7 +180,7 @@ TEST_F(GatewayGrpc, a_gzip_request_gets_a_gzip_response) {
     EXPECT_EQ(stream.data, frame_of(gzip(plain), true));
 }
 
-TEST_F(GatewayGrpc, responses_that_await_compression_are_counted_and_precede_the_status) {
+TEST_F(GatewayGrpc, responses_awaiting_compression_count_against_the_memory_budget_and_precede_the_trailers) {
     auto& stream = client_.open("/stream", empty_request_, gzipped_);
     std::string expected;
     for (const std::size_t bytes : {1'000'000U, 1U, 20'000U}) {
@@ -262,7 +262,7 @@ TEST_F(GatewayGrpc, a_shutdown_ends_streams_and_lets_unary_calls_finish) {
     EXPECT_TRUE(client_.server->is_over());
 }
 
-TEST_F(GatewayGrpc, the_slowest_reader_of_all_connections_is_evicted) {
+TEST_F(GatewayGrpc, the_stream_of_the_slowest_reader_is_reset_when_responses_exceed_the_memory_budget) {
     GrpcClient stalled(line());
     auto& fast = client_.open("/stream", empty_request_);
     auto& slow = stalled.open("/stream", empty_request_);
@@ -282,7 +282,7 @@ TEST_F(GatewayGrpc, the_slowest_reader_of_all_connections_is_evicted) {
     EXPECT_EQ(buffers_.used(), 0U);
 }
 
-TEST(GatewayBuffers, a_buffer_that_has_not_stalled_is_evicted_only_far_above_the_limit) {
+TEST(GatewayBuffers, a_buffer_that_has_not_stalled_is_evicted_only_if_memory_use_far_exceeds_the_budget) {
     BufferBudget budget(100, std::chrono::hours(1));
     BufferBudget::Account first(budget, [] {});
     BufferBudget::Account second(budget, [] {});
@@ -303,7 +303,7 @@ TEST_F(GatewayGrpc, incomplete_requests_are_evicted_when_they_exceed_the_memory_
     EXPECT_EQ(buffers_.evictions(), 1U);
 }
 
-TEST_F(GatewayGrpc, an_unknown_caller_gets_few_streams_and_small_requests) {
+TEST_F(GatewayGrpc, an_unauthenticated_client_has_lower_limits_on_stream_count_and_request_size) {
     token_ = "secret";
     GrpcClient client(line());
     const std::string large = txn_with(anonymous_request_bytes_max).SerializeAsString();

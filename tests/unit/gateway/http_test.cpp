@@ -46,7 +46,7 @@ TEST_F(GatewayHttp, requests_have_the_size_limit_of_etcd) {
                 AllOf(StartsWith("HTTP/1.1 429"), HasSubstr("larger than max (9000000 vs.")));
 }
 
-TEST_F(GatewayHttp, a_large_body_is_read_only_from_a_known_caller) {
+TEST_F(GatewayHttp, a_large_request_body_is_refused_with_401_unless_the_client_is_authenticated) {
     token_ = "secret";
     const std::string large = json_of(txn_with(anonymous_request_bytes_max));
     EXPECT_THAT(send("POST /unary HTTP/1.1\r\nContent-Length: 100000\r\n\r\n"), StartsWith("HTTP/1.1 401"));
@@ -77,7 +77,7 @@ TEST(GatewayAuthority, the_advertised_url_uses_the_host_from_the_request_if_it_i
     EXPECT_EQ(url_used(std::string(254, 'a'), socket, true), socket);
 }
 
-TEST_F(GatewayHttp, nesting_is_bounded) {
+TEST_F(GatewayHttp, a_too_deeply_nested_json_request_is_rejected) {
     const etcd::TxnRequest deepest = txn_with(1, limits::txn_depth_max + 1);
     EXPECT_EQ(post("/unary", json_of(deepest)), "");
     EXPECT_EQ(begun_.at(0).requests.at(0).SerializeAsString(), deepest.SerializeAsString());
@@ -93,7 +93,7 @@ TEST_F(GatewayHttp, an_oversized_header_or_trailer_is_a_bad_request) {
                 StartsWith("HTTP/1.1 400"));
 }
 
-TEST_F(GatewayHttp, a_header_that_arrives_in_pieces_is_bounded_too) {
+TEST_F(GatewayHttp, the_header_size_limit_also_applies_to_a_header_that_arrives_in_pieces) {
     std::string response = send("POST /unary HTTP/1.1\r\nA");
     for (int piece = 0; piece < 100 && response.empty(); ++piece) {
         server_->receive(": " + std::string(1'000, 'a') + "\r\nA");
@@ -132,7 +132,7 @@ TEST_F(GatewayHttp, response_memory_stays_reserved_until_it_is_encoded_or_the_cl
     }
 }
 
-TEST_F(GatewayHttp, a_body_of_many_requests_is_served_in_parts_and_in_order) {
+TEST_F(GatewayHttp, many_stream_requests_in_one_http_body_are_dispatched_in_batches_and_in_order) {
     std::string body, out;
     for (std::size_t i = 0; i < 200; ++i) {
         body += json_of(txn_with(i));
@@ -193,7 +193,7 @@ TEST_F(GatewayWebSocket, a_stream_handles_fragments_and_pings_that_arrive_byte_b
     EXPECT_TRUE(server_->is_over() && begun_.at(0).is_released());
 }
 
-TEST_F(GatewayWebSocket, a_unary_call_takes_one_message_of_any_length) {
+TEST_F(GatewayWebSocket, a_unary_call_accepts_a_small_or_large_first_message_and_ignores_a_second_one) {
     for (const std::size_t bytes : {200U, 70'000U}) {
         upgrade("/unary");
         EXPECT_EQ(exchange(masked(0x81, json_of(txn_with(bytes))) + masked(0x81, "{}")), "");
@@ -204,7 +204,7 @@ TEST_F(GatewayWebSocket, a_unary_call_takes_one_message_of_any_length) {
     }
 }
 
-TEST_F(GatewayWebSocket, a_bad_frame_ends_the_call_with_its_reason) {
+TEST_F(GatewayWebSocket, an_invalid_frame_closes_the_connection_with_the_matching_close_code_and_error_text) {
     const std::string half(request_bytes_max + 1, ' ');
     for (const auto& [bytes, reason, status] : std::vector<std::tuple<std::string, std::string, int>>{
              {"\x81\x02{}", "must mask", 1002},
@@ -228,7 +228,7 @@ TEST_F(GatewayWebSocket, a_bad_frame_ends_the_call_with_its_reason) {
     }
 }
 
-TEST_F(GatewayWebSocket, a_character_may_span_two_fragments) {
+TEST_F(GatewayWebSocket, a_utf8_character_split_across_two_fragments_is_accepted) {
     upgrade("/stream");
     EXPECT_EQ(exchange(masked(0x01, "{\"a\":\"\xC3") + masked(0x80, "\xA4\"}")), "");
     EXPECT_EQ(begun_.at(0).requests.size(), 1U);
@@ -256,7 +256,7 @@ TEST_F(GatewayWebSocket, a_failed_call_or_a_shutdown_is_not_a_normal_closure) {
     EXPECT_THAT(read(), EndsWith(closure_with(1001)));
 }
 
-TEST_F(GatewayWebSocket, the_refusal_of_a_version_names_the_supported_one) {
+TEST_F(GatewayWebSocket, an_unsupported_protocol_version_gets_a_400_response_that_names_the_supported_version) {
     EXPECT_THAT(upgrade("/stream", "Sec-WebSocket-Version: 8\r\n"),
                 AllOf(StartsWith("HTTP/1.1 400"), HasSubstr("\r\nSec-WebSocket-Version: 13\r\n")));
     EXPECT_TRUE(begun_.empty());
@@ -273,7 +273,7 @@ TEST_F(GatewayWebSocket, input_is_processed_after_each_socket_write_despite_an_o
     EXPECT_NE(begun_.at(0).call->backlog(), 0U);
 }
 
-TEST_F(GatewayWebSocket, frames_cannot_pile_up_before_the_upgrade) {
+TEST_F(GatewayWebSocket, too_much_frame_data_sent_before_the_upgrade_completes_is_refused_with_400) {
     EXPECT_THAT(upgrade("/stream", "", masked(0x81, std::string(anonymous_request_bytes_max, ' '))),
                 StartsWith("HTTP/1.1 400"));
 }

@@ -8,7 +8,7 @@ namespace {
 
 constexpr std::chrono::seconds usual_write(1);
 
-TEST(OrderingStallTest, a_throttled_write_is_not_a_consensus_stall_while_probes_commit) {
+TEST(OrderingStallTest, the_gateway_reports_no_consensus_stall_for_a_slow_write_while_its_own_probes_commit) {
     OrderingStall stall;
     OrderingStall::Time now;
     for (int round = 0; round < 3; ++round) {
@@ -22,7 +22,7 @@ TEST(OrderingStallTest, a_throttled_write_is_not_a_consensus_stall_while_probes_
     EXPECT_FALSE(stall.begin_probe(now + std::chrono::minutes(1), usual_write));
 }
 
-TEST(OrderingStallTest, further_writes_and_probes_do_not_restart_a_stall) {
+TEST(OrderingStallTest, further_writes_and_probes_do_not_reset_the_measured_duration_of_a_consensus_stall) {
     OrderingStall stall;
     OrderingStall::Time now;
     for (int second = 0; second <= 30; ++second, now += usual_write) {

@@ -80,7 +80,7 @@ TEST(ReadCache, a_range_maps_to_a_key_prefix_that_covers_it) {
     EXPECT_EQ(prefix_of(span("\xff\xff", "")), "\xff");
 }
 
-TEST(ReadCache, reads_share_a_probe_only_until_it_is_sent) {
+TEST(ReadCache, a_read_does_not_share_a_freshness_check_that_was_sent_before_the_read_began) {
     World world;
     ASSERT_TRUE(world.warm(key("a/1")));
     world.cluster.probes = 0;
@@ -102,7 +102,7 @@ void probe_for_reads(World& world, int count) {
     ASSERT_TRUE(world.cluster.step() && world.cluster.step());
 }
 
-TEST(ReadCache, a_batch_waits_for_the_previous_probe_only_if_many_reads_are_in_flight) {
+TEST(ReadCache, a_freshness_check_waits_for_the_previous_check_only_if_many_reads_are_in_flight) {
     for (const int count : {15, 16}) {
         World world;
         probe_for_reads(world, count);
@@ -117,7 +117,7 @@ TEST(ReadCache, a_batch_waits_for_the_previous_probe_only_if_many_reads_are_in_f
     }
 }
 
-TEST(ReadCache, a_slow_probe_delays_the_next_batch_only_until_its_timer_expires) {
+TEST(ReadCache, a_slow_freshness_check_delays_the_next_batch_of_reads_only_until_a_timeout) {
     World world;
     probe_for_reads(world, 16);
     world.read(key("a/1"));
@@ -128,7 +128,7 @@ TEST(ReadCache, a_slow_probe_delays_the_next_batch_only_until_its_timer_expires)
     EXPECT_EQ(world.pending, 0);
 }
 
-TEST(ReadCache, a_read_does_not_wait_for_replicas_that_send_no_progress) {
+TEST(ReadCache, reads_bypass_the_cache_if_replicas_send_no_watch_progress_notifications) {
     World world;
     ASSERT_TRUE(world.warm(key("a/1")));
     world.cluster.reports_progress = false;
@@ -156,7 +156,7 @@ TEST(ReadCache, a_permission_denial_rollback_or_failed_watch_evicts_the_cached_p
     }
 }
 
-TEST(ReadCache, opens_no_watch_if_the_cache_is_disabled_or_results_keep_changing) {
+TEST(ReadCache, opens_no_invalidation_watch_if_caching_is_disabled_or_the_key_changes_between_all_reads) {
     World off(1, 0), changing;
     for (int i = 0; i < 300; ++i) {
         changing.cluster.write("a/1", "");

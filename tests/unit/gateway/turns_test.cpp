@@ -65,7 +65,7 @@ TEST_F(GatewayTurns, a_quiet_connection_is_served_before_a_watch_fan_out_without
     EXPECT_EQ(order_, "awawaw");
 }
 
-TEST_F(GatewayTurns, an_established_connection_overtakes_a_crowd_of_new_ones_without_starving_it) {
+TEST_F(GatewayTurns, an_established_connection_is_served_before_many_new_connections_without_starving_them) {
     for (int i = 0; i < 100; ++i) {
         a_->add([] {});
     }
@@ -87,7 +87,7 @@ TEST_F(GatewayTurns, a_connection_with_many_small_tasks_yields_to_other_connecti
     EXPECT_LT(order_.find('b'), 20U);
 }
 
-TEST_F(GatewayTurns, a_large_job_delays_no_small_one_and_stopping_frees_the_waiting_jobs) {
+TEST_F(GatewayTurns, large_worker_jobs_do_not_delay_a_small_one_and_shutdown_frees_the_queued_jobs) {
     std::counting_semaphore<> wakes(0);
     turns_.start([&wakes] { wakes.release(); });
     std::promise<void> unblock;

@@ -61,7 +61,7 @@ std::string verdict_of(const Json& rows) {
     return verdict(health_of(rows));
 }
 
-TEST(ClusterHealth, a_convicted_replica_counts_as_a_fault_while_writes_commit) {
+TEST(ClusterHealth, a_replica_proven_byzantine_reduces_the_reported_fault_tolerance) {
     EXPECT_EQ(verdict_of(convicting(answers(4), {2})),
               "writes commit, and no further fault is tolerated: 4 of 4 replicas take part, replica 2 is convicted, "
               "byzantine fault model, quorum 3");
@@ -74,7 +74,7 @@ TEST(ClusterHealth, a_convicted_replica_counts_as_a_fault_while_writes_commit) {
     EXPECT_EQ(health_of(convicting(rows, {3})).tolerates, 0U);
 }
 
-TEST(ClusterHealth, different_digests_are_a_fork_only_with_enough_reporters_on_both_sides) {
+TEST(ClusterHealth, a_fork_is_reported_only_if_each_of_two_conflicting_state_digests_has_enough_replicas) {
     Json rows = answers(4);
     for (Json& row : rows) {
         row.update(Json::parse(R"({"executed": 9, "state_digest": "a9", "recent_digests": {"8": "a8"}})"));
@@ -139,7 +139,7 @@ TEST(ClusterHealth, healthy_requires_all_replicas_to_participate) {
     EXPECT_FALSE(health_of(rows).is_usable());
 }
 
-TEST(ClusterHealth, a_replica_with_a_blocking_problem_does_not_count_as_participating) {
+TEST(ClusterHealth, a_replica_that_reports_a_problem_blocking_consensus_is_not_listed_as_participating) {
     for (const char* what : {"part", "all"}) {
         Json rows = answers(4);
         hinder(rows[3], what);
@@ -165,7 +165,7 @@ TEST(ClusterHealth, writes_need_a_quorum_that_accepts_them) {
     EXPECT_THAT(verdict_of(rows), HasSubstr("4 of 4 replicas take part, 2 of them refuse writes"));
 }
 
-TEST(ClusterHealth, participation_needs_confirmation_by_peers) {
+TEST(ClusterHealth, a_replica_is_listed_as_participating_in_consensus_only_if_its_peers_confirm_it) {
     Json rows = answers(4);
     for (const std::size_t honest : {0U, 1U, 2U}) {
         rows[honest]["works_with"] = {0, 1, 2};
@@ -184,7 +184,7 @@ TEST(ClusterHealth, replicas_of_an_old_release_without_health_fields_count_as_pa
     EXPECT_EQ(health_of(rows).taking_part.size(), 4U) << "one has been upgraded";
 }
 
-TEST(ClusterHealth, a_malformed_role_does_not_count_as_participating) {
+TEST(ClusterHealth, a_replica_whose_status_has_a_malformed_role_field_is_not_listed_as_participating) {
     Json rows = answers(4);
     rows[0]["reasons"] = "all";
     rows[1]["reasons"] = {1, nullptr, {{"hinders", 7}}};

@@ -60,7 +60,7 @@ TEST(StorageFormat, a_key_record_is_as_documented) {
     EXPECT_EQ(view.version, 2U);
 }
 
-TEST(StorageFormat, a_version_and_its_leaf_are_as_documented) {
+TEST(StorageFormat, a_key_version_and_its_merkle_leaf_are_encoded_as_documented) {
     const consensus::Hlc timestamp(1'700'000'000'000, std::uint16_t{1});
     const KeyView now{{{Revision(7), 0}, Revision(3), 2, timestamp, {}}, view_of("blue")};
     Bytes encoded;
@@ -72,7 +72,7 @@ TEST(StorageFormat, a_version_and_its_leaf_are_as_documented) {
     EXPECT_EQ(to_hex(leaf.take(1).stored), example("tree node"));
 }
 
-TEST(StorageFormat, the_end_of_a_table_is_as_documented) {
+TEST(StorageFormat, the_end_of_table_marker_is_encoded_as_documented) {
     test::MemoryStore store;
     const auto txn = must(store.begin_write());
     must(create_tables(*txn));

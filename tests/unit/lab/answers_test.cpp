@@ -6,7 +6,7 @@
 namespace loyal::lab {
 namespace {
 
-TEST(StatusAnswer, a_replicas_status_is_parsed_into_a_sample) {
+TEST(StatusAnswer, role_view_height_and_digests_are_parsed_from_a_replica_status_response) {
     const Sample sample = sample_of_status(
         2, 1.5,
         R"({"id":2,"role":"backup","view":3,"executed":17,"state_digest":"ab","fault":"none","suspicion":{"0":1.5},)"
@@ -20,7 +20,7 @@ TEST(StatusAnswer, a_replicas_status_is_parsed_into_a_sample) {
     EXPECT_EQ(sample.recent_digests, (std::map<std::uint64_t, std::string>{{16, "cd"}, {17, "ab"}}));
 }
 
-TEST(Answers, malformed_responses_are_ignored) {
+TEST(Answers, malformed_status_evidence_and_trace_responses_from_a_replica_are_ignored) {
     for (const char* text : {"", "{", "[]", "null", "17", "{\"evidence\":7}", "{\"evidence\":[1,{\"kind\":\"E9\"},{}]}",
                              "{\"messages\":{}}", "{\"messages\":[3]}"}) {
         EXPECT_TRUE(proofs_of_answer(text).empty()) << text;
@@ -63,7 +63,7 @@ TEST(Trace, pairs_the_send_and_receive_events_of_each_message) {
     EXPECT_FALSE(messages[1].received_s);  // lost, as far as anybody saw
 }
 
-TEST(Trace, records_client_requests_and_replies_after_injected_faults) {
+TEST(Trace, a_parsed_message_trace_shows_delayed_client_requests_and_dropped_replies) {
     const Trace trace = trace_of_answer(2, R"({"more":true,"executed":[{"us":2500,"height":7}],"clients":[
         {"us":1000,"dir":"asked","client":"aa","delay_us":500,"kind":"SUBMIT","says":"10:00"},
         {"us":1200,"dir":"asked","client":"stranger","delay_us":0,"kind":"SUBMIT"},

@@ -66,7 +66,7 @@ Violation only_violation(const Verdict& verdict) {
     return verdict.violations.empty() ? Violation{} : verdict.violations.front();
 }
 
-TEST(Judge, finds_nothing_in_a_clean_record) {
+TEST(Judge, reports_no_violation_for_a_correct_fault_free_run) {
     const Verdict verdict = judge(plain(), clean());
     EXPECT_EQ(verdict.outcome, Outcome::as_expected) << testing::PrintToString(verdict.reasons);
     EXPECT_EQ(verdict.agreement, true);
@@ -141,7 +141,7 @@ TEST(Judge, finds_a_write_that_was_executed_twice) {
     EXPECT_THAT(only_violation(verdict).text, AllOf(HasSubstr("391"), HasSubstr("390")));
 }
 
-TEST(Judge, reports_a_gap_in_progress_with_its_time) {
+TEST(Judge, reports_a_period_without_completed_operations_and_when_it_occurred) {
     Record record = clean();
     std::erase_if(record.operations, [](const Operation& operation) {
         return operation.ret_ns > 1'200 * ms && operation.call_ns < 2'500 * ms;
@@ -181,7 +181,7 @@ TEST(Judge, a_run_that_stops_completing_operations_violates_liveness) {
 }
 
 // The runner waits for what was promised: the run is as long as it was, not as long as it was planned.
-TEST(Judge, a_late_recovery_within_the_limit_satisfies_liveness_and_no_recovery_violates_it) {
+TEST(Judge, liveness_holds_if_the_cluster_recovers_before_the_recovery_deadline_and_fails_if_it_never_does) {
     Record record = clean();
     std::erase_if(record.operations, [](const Operation& operation) {
         return operation.ret_ns > 1'400 * ms && operation.call_ns < 3'600 * ms;
@@ -286,7 +286,7 @@ TEST(HistoryFile, has_one_line_per_operation_in_the_documented_format) {
         "\"ret\":5000000}\n");
 }
 
-TEST(Judge, a_linearizability_violation_starts_at_the_impossible_response) {
+TEST(Judge, a_linearizability_violation_is_reported_with_the_operation_and_time_of_the_impossible_read) {
     Record record = clean();
     record.operations[401].out = "7";
     const Verdict verdict = judge(plain(), record);
@@ -298,7 +298,7 @@ TEST(Judge, a_linearizability_violation_starts_at_the_impossible_response) {
     EXPECT_NEAR(violation_events(verdict, record.end_s).at(0).at_s, 2.005, 1e-9);
 }
 
-TEST(Judge, a_disagreement_is_dated_by_the_second_conflicting_state) {
+TEST(Judge, an_agreement_violation_is_timestamped_when_a_replica_first_writes_a_conflicting_state) {
     Record record = clean();
     record.digests[20][3] = "other";
     record.facts = {{{"wrote", 0, {}, {{"height", 20}}}, 1.2},
@@ -317,7 +317,7 @@ TEST(Judge, discarding_a_newer_write_in_favor_of_an_older_one_violates_durabilit
     EXPECT_EQ(judge(plain(), record).durable, true) << "that one really was newer";
 }
 
-TEST(Judge, responses_do_not_count_as_liveness_without_a_quorum) {
+TEST(Judge, liveness_is_violated_if_too_many_replicas_halt_for_a_quorum_even_though_clients_got_responses) {
     Record record = clean();
     record.samples = {{2.0, 1, true, "halted", 0, 0, "", "none", {}}};
     EXPECT_EQ(judge(plain(), record).live, true);
@@ -340,7 +340,7 @@ TEST(Judge, unmet_expectations_of_an_interrupted_run_are_not_violations) {
     EXPECT_EQ(verdict.reasons, record.failures);
 }
 
-TEST(Judge, a_metric_outside_its_bound_is_unexpected_but_violates_no_property) {
+TEST(Judge, a_metric_outside_its_expected_range_fails_the_scenario_without_a_safety_or_liveness_violation) {
     Scenario scenario = plain();
     scenario.expect.bounds = {{"ops_per_s", 199, 201}, {"p99_ms", {}, 2}, {"view_changes", {}, 0}};
     EXPECT_EQ(judge(scenario, clean()).outcome, Outcome::as_expected);

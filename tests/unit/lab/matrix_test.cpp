@@ -26,7 +26,7 @@ const MatrixCell& cell_of(const Matrix& matrix, Timing timing, Failures failures
                          [&](const MatrixCell& cell) { return cell.timing == timing && cell.failures == failures; });
 }
 
-TEST(MatrixTest, has_every_timing_model_by_every_failure_model) {
+TEST(MatrixTest, every_combination_of_timing_model_and_failure_model_is_simulated) {
     ASSERT_EQ(small().cells.size(), 9U);
     for (const MatrixCell& cell : small().cells) {
         EXPECT_EQ(cell.runs, 6U);
@@ -36,7 +36,7 @@ TEST(MatrixTest, has_every_timing_model_by_every_failure_model) {
     }
 }
 
-TEST(MatrixTest, safety_holds_in_every_cell) {
+TEST(MatrixTest, safety_holds_in_every_combination_of_timing_model_and_failure_model) {
     for (const MatrixCell& cell : small().cells) {
         EXPECT_EQ(cell.violations, 0U) << cell.first_violation;
         EXPECT_TRUE(cell.first_violation.empty());
@@ -62,7 +62,7 @@ TEST(MatrixTest, runs_complete_under_full_or_partial_synchrony_and_stall_under_a
         << "what lying costs";
 }
 
-TEST(MatrixTest, a_seed_gives_the_same_matrix_whatever_the_number_of_processes) {
+TEST(MatrixTest, a_seed_gives_the_same_simulation_results_with_any_number_of_worker_processes) {
     MatrixOptions options;
     options.runs = 3;
     options.seed = 77;
@@ -88,7 +88,7 @@ TEST(MatrixTest, the_table_labels_timing_and_failure_models_and_cites_flp) {
     }
 }
 
-TEST(MatrixTest, the_json_output_has_the_results_of_all_nine_cells) {
+TEST(MatrixTest, the_json_output_has_results_for_all_nine_combinations_of_timing_and_failure_model) {
     const auto json = nlohmann::json::parse(matrix_json(small()));
     ASSERT_EQ(json.at("cells").size(), 9U);
     EXPECT_TRUE(json.at("as_expected").get<bool>());

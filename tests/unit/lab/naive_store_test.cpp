@@ -30,7 +30,7 @@ TEST(NaiveStore, loses_a_write_that_follows_one_from_a_replica_whose_clock_is_ah
     EXPECT_EQ(store.get(2, "k"), "newest");
 }
 
-TEST(NaiveStore, clock_drift_and_freezes_apply_until_cleared) {
+TEST(NaiveStore, injected_clock_drift_and_clock_freezes_last_until_the_faults_are_cleared) {
     NaiveStore store(2);
     ASSERT_TRUE(store.apply(0, faults::Clock{Kind::drift, 100'000}, 0));
     EXPECT_EQ(store.wall_us(0, 10 * second_us), 11'000'000);
@@ -64,7 +64,7 @@ Scenario scenario_of(const std::string& steps) {
     return scenario.value_or(Scenario{});
 }
 
-TEST(NaiveStore, a_skewed_clock_loses_updates_that_the_judge_finds) {
+TEST(NaiveStore, a_last_writer_wins_store_fails_the_linearizability_check_under_clock_skew) {
     const Scenario scenario =
         scenario_of("[[step]]\nat = 1.5\nclock = \"0 offset=-5s\"\n[expect]\nviolated = [\"linearizable\"]\n");
     for (std::uint64_t seed = 1; seed <= 5; ++seed) {
@@ -76,7 +76,7 @@ TEST(NaiveStore, a_skewed_clock_loses_updates_that_the_judge_finds) {
     }
 }
 
-TEST(NaiveStore, without_skew_the_same_workload_is_linearizable) {
+TEST(NaiveStore, a_last_writer_wins_store_is_linearizable_without_clock_skew) {
     const Scenario scenario = scenario_of("");
     RunOptions options;
     options.seed = 7;

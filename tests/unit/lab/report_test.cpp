@@ -54,7 +54,7 @@ Json timeline_of(const Run& run) {
 
 // ---- What has to be there
 
-TEST(Report, has_a_lane_for_every_replica_with_roles_views_and_faults) {
+TEST(Report, the_run_timeline_has_one_row_per_replica_with_its_roles_views_and_faults) {
     const Json lanes = data_of(page_of(equivocating_primary()))[0]["timeline"]["lanes"];
     ASSERT_EQ(lanes.size(), 4U);
     for (std::size_t id = 0; id < 4; ++id) {
@@ -84,7 +84,7 @@ TEST(Report, shows_a_dead_replica_as_down_from_its_crash_to_its_restart) {
     EXPECT_DOUBLE_EQ((*down)["to"], 4.1);
 }
 
-TEST(Report, shows_every_event_numbered_in_the_list_and_in_the_chart) {
+TEST(Report, every_event_of_a_scenario_run_is_numbered_in_both_the_event_list_and_the_timeline_chart) {
     for (const lab::Run& run : {equivocating_primary(), lie_among_crash_tolerant(), crash_and_flapping()}) {
         const std::string page = page_of(run);
         const Json marks = data_of(page)[0]["timeline"]["marks"];
@@ -102,7 +102,7 @@ TEST(Report, shows_every_event_numbered_in_the_list_and_in_the_chart) {
     }
 }
 
-TEST(Report, shows_each_network_cut_on_its_senders_lane_for_its_duration) {
+TEST(Report, the_run_timeline_shows_each_network_cut_on_the_row_of_the_sending_replica_for_its_duration) {
     const Json lanes = timeline_of(crash_and_flapping())["lanes"];
     ASSERT_EQ(lanes[1]["faults"].size(), 6U);
     EXPECT_EQ(lanes[1]["faults"][0]["text"], "cut to 3");
@@ -134,7 +134,7 @@ TEST(Report, shows_conflicting_messages_from_the_trace_if_the_evidence_includes_
     EXPECT_THAT(page, HasSubstr("to replica 3: PROPOSE in view 0, height 57, 77bc90ef"));
 }
 
-TEST(Report, evidence_with_a_single_statement_gets_no_a_or_b_label) {
+TEST(Report, misbehavior_evidence_with_only_one_message_is_shown_without_the_labels_used_for_conflicting_pairs) {
     lab::Run run = equivocating_primary();
     run.record.messages.clear();
     run.record.evidence[0].statements = {"a new view without votes"};
@@ -204,7 +204,7 @@ TEST(Report, draws_the_operations_that_violate_linearizability) {
     EXPECT_TRUE(operations[4]["ret"].is_null()) << "never answered";
 }
 
-TEST(Report, marks_the_longest_gap_and_the_recovery_on_the_axis) {
+TEST(Report, the_run_timeline_marks_the_longest_outage_and_the_recovery_period) {
     const lab::Run run = equivocating_primary();
     const Json timeline = timeline_of(run);
     EXPECT_NEAR(timeline["gap"]["from"].get<double>(), run.verdict.gap_from_s, 1e-3);
@@ -213,7 +213,7 @@ TEST(Report, marks_the_longest_gap_and_the_recovery_on_the_axis) {
     EXPECT_NEAR(timeline["recovery"]["to"].get<double>(), 5.511, 1e-9);
 }
 
-TEST(Report, counts_every_operation_in_the_series) {
+TEST(Report, the_throughput_chart_accounts_for_every_completed_failed_or_indeterminate_operation) {
     const lab::Run run = equivocating_primary();
     const Json series = timeline_of(run)["series"];
     double answered = 0;
@@ -227,7 +227,7 @@ TEST(Report, counts_every_operation_in_the_series) {
     EXPECT_EQ(answered + static_cast<double>(missed), static_cast<double>(run.record.operations.size()));
 }
 
-TEST(Report, compares_variants_side_by_side) {
+TEST(Report, the_html_report_shows_the_variants_of_a_fault_scenario_side_by_side) {
     lab::Run byzantine = equivocating_primary();
     byzantine.scenario.variant = "byzantine";
     const std::string page = render_report({lie_among_crash_tolerant(), byzantine});
@@ -270,7 +270,7 @@ TEST(Report, begins_with_a_replay_viewer_that_includes_every_scenario_variant) {
     EXPECT_EQ(runs[1]["breach"]["property"], "agreement") << "before one whose time is not known";
 }
 
-TEST(Play, the_replay_includes_lost_and_client_messages_but_no_heartbeats) {
+TEST(Play, the_replay_viewer_shows_dropped_messages_and_client_messages_but_no_heartbeats) {
     const Json play = play_of(equivocating_primary());
     std::size_t lost = 0, of_clients = 0;
     for (const Json& message : play["messages"]) {
@@ -282,7 +282,7 @@ TEST(Play, the_replay_includes_lost_and_client_messages_but_no_heartbeats) {
     EXPECT_GT(of_clients, 0U);
 }
 
-TEST(Claims, the_blocks_of_a_vote_are_parsed_from_both_trace_formats) {
+TEST(Claims, block_hashes_are_parsed_from_a_traced_vote_with_or_without_the_block_keyword) {
     for (const char* detail :
          {"prepare 12 4fd0a81c, commit 11 07ab33e0", "prepare 12 block 4fd0a81c, commit 11 block 07ab33e0"}) {
         const Claim claim = claim_of({0, 0, 0, 1, "VOTE", 0, 12, detail});
@@ -308,7 +308,7 @@ bool has_message_at(const Record& record, double at_s) {
                                [at_s](const Message& each) { return std::abs(each.sent_s - at_s) < 1e-6; });
 }
 
-TEST(Moments, a_busy_run_keeps_only_the_messages_around_notable_events) {
+TEST(Moments, a_long_message_trace_is_trimmed_to_the_messages_around_faults_and_violations) {
     Record record = busy();
     record.events = {{0.5, Event::Kind::inject, {}, "harmless"}, {1.5, Event::Kind::inject, {}, "lossy"}};
     record.messages[2200].received_s.reset();
@@ -328,7 +328,7 @@ TEST(Moments, a_busy_run_keeps_only_the_messages_around_notable_events) {
     EXPECT_EQ(record.messages_left_out, 5000 - record.messages.size());
 }
 
-TEST(Moments, a_calm_run_keeps_all_messages_except_repetitions) {
+TEST(Moments, a_short_message_trace_keeps_all_messages_except_duplicates) {
     Record record = busy();
     record.messages.resize(30);
     record.messages.push_back(record.messages.back());
@@ -378,7 +378,7 @@ std::size_t tags_of(const std::string& page) {
     return count_of(page, "<");
 }
 
-TEST(ReportEscaping, markup_in_every_text_stays_text) {
+TEST(ReportEscaping, html_markup_in_any_text_field_is_escaped) {
     const std::string hostile = "</script><script>alert(1)</script><img src=x onerror=alert(2)>&amp;\"'--><!--";
     const std::string harmless = "plain";
     const std::string page = render_report({filled_with(hostile), filled_with(hostile)});
@@ -393,7 +393,7 @@ TEST(ReportEscaping, markup_in_every_text_stays_text) {
     EXPECT_EQ(chapter_in(page)["title"], hostile) << "so does the player's";
 }
 
-TEST(ReportEscaping, bytes_that_are_no_text_are_shown_as_hexadecimal) {
+TEST(ReportEscaping, non_printable_bytes_are_shown_as_hex_escapes) {
     const std::string bytes("\xff\xfe\x00\x01\x80key", 8);
     const std::string page = page_of(filled_with(bytes));
     EXPECT_THAT(page, HasSubstr("\\xff\\xfe\\x00\\x01\\x80key"));
@@ -419,12 +419,12 @@ RC_GTEST_PROP(ReportEscaping, arbitrary_bytes_cannot_inject_scripts_or_invalid_u
 
 // ---- The page as a whole
 
-TEST(Report, is_the_same_for_the_same_runs) {
+TEST(Report, rendering_the_same_scenario_runs_twice_gives_identical_html) {
     EXPECT_EQ(page_of(equivocating_primary()), page_of(equivocating_primary()));
     EXPECT_NE(page_of(equivocating_primary()), page_of(crash_and_flapping()));
 }
 
-TEST(Report, needs_no_network) {
+TEST(Report, the_html_report_loads_no_external_resources) {
     const std::string page = page_of(equivocating_primary());
     EXPECT_THAT(page, HasSubstr("default-src 'none'"));
     EXPECT_THAT(page, Not(HasSubstr("https://")));
@@ -444,7 +444,7 @@ TEST(Report, an_empty_run_still_renders_a_page) {
     EXPECT_GT(timeline["end"].get<double>(), 0.0);
 }
 
-TEST(Report, a_huge_run_renders_a_bounded_page_that_keeps_its_peaks) {
+TEST(Report, the_html_report_of_a_huge_run_has_a_bounded_size_and_still_shows_latency_spikes) {
     lab::Run run = equivocating_primary();
     Record& record = run.record;
     record.end_s = 3600;
@@ -526,7 +526,7 @@ TEST(ReportText, numbers_durations_and_lists_are_formatted_readably) {
     EXPECT_EQ(replicas_text({0, 2, 3}), "replicas 0, 2 and 3");
 }
 
-TEST(ReportText, long_texts_are_cut_between_characters) {
+TEST(ReportText, long_text_is_truncated_at_a_utf8_character_boundary) {
     std::string text;
     for (int i = 0; i < 100; ++i) {
         text += "ä";

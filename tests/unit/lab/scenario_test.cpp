@@ -233,7 +233,7 @@ TEST(Scenario, expecting_evidence_against_a_correct_replica_is_rejected) {
                 HasSubstr("never Byzantine"));
 }
 
-TEST(ShippedScenarios, all_parse_and_cover_every_behaviour) {
+TEST(ShippedScenarios, all_parse_and_together_cover_every_byzantine_behaviour) {
     std::set<std::string> seen;
     EXPECT_GE(shipped_scenarios().size(), 50U);
     for (const ShippedScenario& shipped : shipped_scenarios()) {
@@ -282,7 +282,7 @@ TEST(Scenario, byzantine_behaviours_with_invalid_arguments_are_rejected_when_par
                 testing::ElementsAre(0, 3));
 }
 
-TEST(Scenario, timers_are_checked_as_a_cluster_checks_them) {
+TEST(Scenario, invalid_consensus_timer_settings_are_rejected_with_an_error_that_names_the_setting) {
     EXPECT_THAT(refusal("[timers]\nheartbeat_ms = 500\n"), AllOf(HasSubstr("line 3"), HasSubstr("progress_min_ms")));
     EXPECT_THAT(refusal("[timers]\ntenure_ms = 10\n"), HasSubstr("tenure_ms"));
     EXPECT_THAT(refusal("[timers]\nphi_threshold = 80\n"), HasSubstr("phi_threshold"));
@@ -300,7 +300,7 @@ TEST(Scenario, named_clients_run_scripted_operations) {
     EXPECT_THAT(refusal("workload.clients = 0\n"), HasSubstr("has no clients"));
 }
 
-TEST(Scenario, twin_replicas_require_the_simulator_and_can_be_partitioned_by_view) {
+TEST(Scenario, two_replicas_with_the_same_identity_require_the_simulator_and_can_be_partitioned_per_view) {
     const std::string twins = "runners = ['sim']\ncluster.twins = [0]\n";
     const Scenario scenario = read(twins + step("split = \"0,1 | 0',2,3 views=1..2 kinds=VOTE\""));
     const auto& split = std::get<sim::Split>(*scenario.steps.at(0).cue);
@@ -323,7 +323,7 @@ TEST(Scenario, a_partition_affects_only_the_clients_that_it_lists) {
     EXPECT_THAT(refusal(people + step("split = '0,ada | 1,2,3 views=1'")), HasSubstr("only to messages between"));
 }
 
-TEST(Edit, an_empty_edit_preserves_every_shipped_scenario) {
+TEST(Edit, applying_no_overrides_leaves_every_built_in_fault_scenario_unchanged) {
     for (const ShippedScenario& shipped : shipped_scenarios()) {
         Edit edit;
         for (const Scenario& before : parse_scenario(shipped.text, "x").value().runs()) {
@@ -339,7 +339,7 @@ TEST(Edit, an_empty_edit_preserves_every_shipped_scenario) {
     }
 }
 
-TEST(Edit, sets_fields_and_extends_the_run_for_added_steps) {
+TEST(Edit, editing_a_fault_scenario_overrides_its_settings_and_extends_its_duration_for_added_steps) {
     Edit edit;
     edit.settings = {
         {"step.delay", "75ms"}, {"step.slow-primary", "0.5"}, {"step.2.at", "2.5"}, {"timers.heartbeat_ms", "20ms"}};

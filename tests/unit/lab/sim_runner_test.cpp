@@ -73,7 +73,7 @@ evidence = ["E1"]
 against = [0]
 )";
 
-TEST(SimRunnerTest, a_fault_free_run_records_operations_samples_digests_and_costs) {
+TEST(SimRunnerTest, a_fault_free_run_records_operations_replica_status_digests_and_message_counts) {
     const Record record = run(scenario_of(""));
     EXPECT_TRUE(record.simulated);
     EXPECT_EQ(record.fault_model, "byzantine");
@@ -182,7 +182,7 @@ restart = "dead"
     EXPECT_TRUE(answered_between(record, 3, 5));
 }
 
-TEST(SimRunnerTest, network_clock_disk_and_pause_faults_reach_the_simulator) {
+TEST(SimRunnerTest, scenario_steps_for_clock_disk_pause_and_crash_faults_become_simulator_faults) {
     const auto plan = plan_for_simulator(scenario_of(R"(
 [[step]]
 at = 1.0
@@ -216,7 +216,7 @@ heal = true
     EXPECT_EQ(plan->step_of.size(), plan->scenario.plan.size());
 }
 
-TEST(SimRunnerTest, a_step_that_needs_real_processes_is_rejected_with_a_reason) {
+TEST(SimRunnerTest, a_scenario_step_that_cannot_be_simulated_is_rejected_with_a_reason) {
     const auto plan = plan_for_simulator(scenario_of(R"(
 [[step]]
 at = 1.0
@@ -232,7 +232,7 @@ expect-restart-refused = 1
     EXPECT_NE(plan.error().message.find("needs real processes"), std::string::npos) << plan.error().message;
 }
 
-TEST(SimRunnerTest, reports_progress_and_can_be_canceled) {
+TEST(SimRunnerTest, a_simulation_reports_its_progress_and_can_be_canceled) {
     RunOptions options;
     std::vector<std::string> phases;
     options.progress = [&](const Progress& progress) {
@@ -250,7 +250,7 @@ TEST(SimRunnerTest, reports_progress_and_can_be_canceled) {
     EXPECT_TRUE(record->unfinished);
 }
 
-TEST(SimRunnerTest, requests_can_be_lost) {
+TEST(SimRunnerTest, client_requests_are_lost_during_a_partition_and_succeed_after_it_heals) {
     const Record record =
         run(scenario_of("[[step]]\nat = 1\nnet = 'clients -> all cut'\n[[step]]\nat = 3\nnet = 'heal'\n"));
     EXPECT_FALSE(answered_between(record, 1.1, 3));
@@ -266,7 +266,7 @@ TEST(SimRunnerTest, healing_the_network_keeps_the_geographic_delays) {
     EXPECT_GE(judge(scenario, run(scenario)).during.p50_ms, 80);
 }
 
-TEST(SimRunnerTest, a_slow_primary_delays_by_the_configured_fraction_of_the_timeout) {
+TEST(SimRunnerTest, the_slow_primary_fault_delays_requests_by_the_configured_fraction_of_the_timeout) {
     const auto slowest_ms = [](const std::string& share) {
         const Scenario scenario = scenario_of("[[step]]\nat = 1\nfault = '0 byzantine slow-primary=" + share + "'\n");
         return judge(scenario, run(scenario)).during.p99_ms;

@@ -124,7 +124,7 @@ TEST_F(DialerTest, destruction_does_not_wait_for_a_dns_lookup) {
     loop.poll();
 }
 
-TEST_F(DialerTest, local_hosts_are_looked_up_in_parallel_and_a_slow_one_is_awaited) {
+TEST_F(DialerTest, finding_which_hosts_are_local_runs_dns_lookups_in_parallel_and_waits_for_slow_ones) {
     names_->silence("a");
     names_->set("b", {"127.0.0.1"});
     Resolver resolver([names = names_](const std::string& host) {
@@ -138,7 +138,7 @@ TEST_F(DialerTest, local_hosts_are_looked_up_in_parallel_and_a_slow_one_is_await
     EXPECT_THAT(found.failures, ElementsAre("no such name"));
 }
 
-TEST_F(DialerTest, the_local_host_check_reports_a_dns_timeout_unless_another_host_settles_the_result) {
+TEST_F(DialerTest, checking_that_hosts_are_local_reports_a_dns_timeout_but_can_stop_at_the_first_non_local_host) {
     names_->silence("a");
     const LocalHosts found = find_local_hosts({"127.0.0.1", "a"}, LookUntil::all_are_known, resolver_, 1ms);
     EXPECT_THAT(found.local, ElementsAre("127.0.0.1"));
@@ -147,7 +147,7 @@ TEST_F(DialerTest, the_local_host_check_reports_a_dns_timeout_unless_another_hos
                 ElementsAre("no such name"));
 }
 
-TEST_F(DialerTest, callers_share_one_lookup_of_a_name) {
+TEST_F(DialerTest, concurrent_callers_share_one_dns_lookup_of_the_same_name) {
     names_->silence("b");
     for (int i = 0; i < 100; ++i) {
         EXPECT_THAT(resolver_.wait_for("b", 0ms).error().message, HasSubstr("did not respond"));
@@ -164,7 +164,7 @@ TEST_F(DialerTest, the_number_of_lookups_is_bounded) {
     EXPECT_THAT(resolver_.wait_for("more", 30s).error().message, HasSubstr("no thread"));
 }
 
-TEST_F(DialerTest, the_last_good_address_stands_in_for_a_failed_or_silent_lookup) {
+TEST_F(DialerTest, the_last_resolved_address_is_used_if_a_dns_lookup_fails_or_hangs) {
     const Tcp::acceptor server = listen("127.0.0.1");
     EXPECT_EQ(dial("a", server), "no such name");
     names_->set("a", {"127.0.0.1"});
@@ -175,7 +175,7 @@ TEST_F(DialerTest, the_last_good_address_stands_in_for_a_failed_or_silent_lookup
     EXPECT_EQ(dial("a", server), "127.0.0.1");
 }
 
-TEST_F(DialerTest, a_lookup_that_outlasts_its_caller_still_replaces_the_last_good_address) {
+TEST_F(DialerTest, a_dns_lookup_that_finishes_after_its_caller_timed_out_still_updates_the_cached_address) {
     names_->set("a", {"127.0.0.2"});
     ASSERT_TRUE(resolver_.wait_for("a", 30s));
     names_->silence("a");
@@ -206,7 +206,7 @@ TEST_F(DialerTest, a_first_address_that_refuses_does_not_block_the_second) {
     EXPECT_EQ(names_->lookups("127.0.0.2"), 0);
 }
 
-TEST_F(DialerTest, the_next_attempt_starts_with_the_next_address) {
+TEST_F(DialerTest, a_connection_retry_starts_with_the_next_resolved_address_of_the_host) {
     const auto [first, second] = listen_twice(16);
     names_->set("a", {"127.0.0.2", "127.0.0.1"});
     EXPECT_EQ(dial("a", second, 1), "127.0.0.1");

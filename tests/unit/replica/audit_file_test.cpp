@@ -6,7 +6,7 @@ namespace loyal::replica {
 namespace {
 
 // At shutdown, a writer that reports no progress is taken for stalled.
-TEST(AuditFile, reports_progress_within_a_large_batch) {
+TEST(AuditFile, appending_a_large_batch_of_entries_calls_the_progress_callback_repeatedly) {
     auto file = AuditFile::open("/dev/null");
     ASSERT_TRUE(file);
     int reports = 0;

@@ -74,7 +74,7 @@ class AuditEntries : public testing::Test {
     kvstore::Revision revision_;
 };
 
-TEST_F(AuditEntries, cover_only_writes_below_the_prefixes_and_name_each_author) {
+TEST_F(AuditEntries, only_writes_under_audited_key_prefixes_are_logged_and_each_names_its_client) {
     put(1, "a/1");
     execute(2, kvstore::Range{bytes_of("a/1")});
     put(1, "b/1");
@@ -94,7 +94,7 @@ TEST_F(AuditEntries, keys_are_escaped_so_that_they_cannot_forge_a_field) {
                 ElementsAre(R"(-"In0KeyJldmVudCI6")", R"("\"}{\\"-)", R"("M\u00fc\u2028"-)", R"(-"/w==")"));
 }
 
-TEST_F(AuditEntries, name_a_client_that_was_added_and_removed_within_one_block) {
+TEST_F(AuditEntries, a_client_that_is_added_and_removed_within_one_block_is_still_logged_by_name) {
     execute(1, kvstore::ClientAdd{"brief", key_of(3)});
     put(3, "k");
     execute(3, kvstore::RightGrant{"alice", {}, kvstore::right_read});
@@ -107,7 +107,7 @@ TEST_F(AuditEntries, name_a_client_that_was_added_and_removed_within_one_block) 
                     R"("refused""admin""admin")", R"(!"client_removed""admin""brief")"));
 }
 
-TEST_F(AuditEntries, record_an_expired_proposal) {
+TEST_F(AuditEntries, the_expiry_of_a_proposed_membership_change_is_logged) {
     consensus::Governance before;
     before.proposals.push_back({founders_.successor(), key_of(1), {}});
     rules_.governance = std::make_shared<const consensus::Governance>(before);
@@ -116,7 +116,7 @@ TEST_F(AuditEntries, record_an_expired_proposal) {
     EXPECT_THAT(told({}, {"event", "block_time"}), ElementsAre(R"(!"change_expired""1970-01-02T00:00:00.001Z")"));
 }
 
-TEST_F(AuditEntries, record_the_last_approval_and_the_actions_without_values) {
+TEST_F(AuditEntries, an_approved_governance_proposal_is_logged_with_its_operations_but_without_the_written_values) {
     kvstore::Proposal proposal;
     proposal.actions.emplace_back(kvstore::KeyChange{bytes_of("k"), {}, bytes_of("secret")});
     execute(2, kvstore::ProposalStep{kvstore::ProposalStep::Kind::approve, bytes_of("!loyal/changes/k!1")});
@@ -127,7 +127,7 @@ TEST_F(AuditEntries, record_the_last_approval_and_the_actions_without_values) {
                             R"("proposal_executed"[{"operation":"put","key":"k","revision":0,"value_bytes":6}])"));
 }
 
-TEST(EntryBudget, each_source_has_its_own_budget_and_the_excess_is_counted) {
+TEST(EntryBudget, audit_entries_are_rate_limited_per_source_and_suppressed_entries_are_counted) {
     EntryBudget budget(2, 2);
     std::string taken;
     for (const char source : std::string("aaaabcdb")) {

@@ -37,7 +37,7 @@ TEST(SlewedClockTest, starts_at_the_wall_clock_and_follows_it) {
     EXPECT_EQ(clock.now_ms(), 1'700'000'010'000U);
 }
 
-TEST(SlewedClockTest, a_step_of_an_hour_back_neither_freezes_nor_jumps_it) {
+TEST(SlewedClockTest, slows_down_by_2_percent_instead_of_jumping_when_the_wall_clock_is_set_back_an_hour) {
     Fake fake;
     SlewedClock clock(fake.source());
     const std::uint64_t before = clock.now_ms();
@@ -47,7 +47,7 @@ TEST(SlewedClockTest, a_step_of_an_hour_back_neither_freezes_nor_jumps_it) {
     EXPECT_LT(clock.behind_wall_us(), -3'590 * a_second);
 }
 
-TEST(SlewedClockTest, a_step_of_an_hour_forward_does_not_jump_it) {
+TEST(SlewedClockTest, speeds_up_by_2_percent_instead_of_jumping_when_the_wall_clock_is_set_forward_an_hour) {
     Fake fake;
     SlewedClock clock(fake.source());
     const std::uint64_t before = clock.now_ms();
@@ -116,7 +116,7 @@ TEST(SlewedClockTest, a_reboot_preserves_the_offset_from_the_wall_clock) {
     EXPECT_EQ(SlewedClock(fake.source("run 2"), record).now_us(), static_cast<std::uint64_t>(fake.wall - behind));
 }
 
-TEST(SlewedClockTest, the_saved_record_is_outdated_only_when_the_clock_is_slewed) {
+TEST(SlewedClockTest, the_saved_clock_state_becomes_outdated_by_slewing_but_not_by_elapsed_time) {
     Fake fake;
     SlewedClock clock(fake.source("run 1"));
     const ClockRecord record = clock.record();
@@ -130,7 +130,7 @@ TEST(SlewedClockTest, the_saved_record_is_outdated_only_when_the_clock_is_slewed
     EXPECT_FALSE(clock.has_left(clock.record()));
 }
 
-TEST(ClockRecordTest, a_corrupt_record_is_ignored) {
+TEST(ClockRecordTest, a_corrupt_clock_state_file_is_ignored) {
     const std::filesystem::path data =
         std::filesystem::temp_directory_path() / ("loyal-clock-" + std::to_string(::getpid()));
     std::filesystem::create_directories(data);
@@ -148,7 +148,7 @@ TEST(ClockRecordTest, a_corrupt_record_is_ignored) {
     std::filesystem::remove_all(data);
 }
 
-TEST(ClockRecordFileTest, stores_the_latest_record_and_retries_a_failed_write) {
+TEST(ClockRecordFileTest, the_latest_clock_state_is_saved_to_disk_and_a_failed_write_is_retried) {
     const std::filesystem::path data =
         std::filesystem::temp_directory_path() / ("loyal-clock-file-" + std::to_string(::getpid()));
     const ClockRecord record{"run", 1, 2, 3}, later{"run", 4, 5, 6};
@@ -169,7 +169,7 @@ TEST(ClockRecordFileTest, stores_the_latest_record_and_retries_a_failed_write) {
 
 // ---- What operators are told
 
-TEST(TimeAhead, one_wrong_local_clock_does_not_count_as_cluster_time) {
+TEST(TimeAhead, the_cluster_time_estimate_ignores_the_local_clock_if_it_disagrees_with_the_majority) {
     ClockRecord clock;
     clock.wall_us = 5 * hour;
     clock.time_us = 6 * hour;
@@ -196,7 +196,7 @@ struct StepWatch {
     }
 };
 
-TEST(ClockStepsTest, a_step_is_reported_once_with_its_size) {
+TEST(ClockStepsTest, a_wall_clock_jump_is_reported_once_with_its_size) {
     for (const std::int64_t step : {-hour, 10 * a_second, -200'000L}) {
         StepWatch watch;
         for (int i = 0; i < 100; ++i) {
@@ -214,7 +214,7 @@ TEST(ClockStepsTest, a_step_is_reported_once_with_its_size) {
     }
 }
 
-TEST(ClockStepsTest, a_long_sleep_or_a_pause_between_readings_is_not_a_step) {
+TEST(ClockStepsTest, a_long_sleep_or_process_pause_is_not_reported_as_a_wall_clock_jump) {
     StepWatch watch;
     EXPECT_FALSE(watch.pass(10'000));
     EXPECT_FALSE(watch.pass(hour));
@@ -227,7 +227,7 @@ TEST(ClockStepsTest, a_long_sleep_or_a_pause_between_readings_is_not_a_step) {
     EXPECT_EQ(watch.steps.count(), 0U);
 }
 
-TEST(SlewedClockTest, steps_to_the_wall_clock_in_either_direction) {
+TEST(SlewedClockTest, an_explicit_step_sets_the_clock_forward_or_backward_to_the_wall_clock) {
     Fake fake;
     SlewedClock clock(fake.source());
     fake.wall += hour;

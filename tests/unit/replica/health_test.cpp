@@ -32,7 +32,7 @@ Report well() {
     return report;
 }
 
-TEST(HealthOnSlowNetwork, the_stall_threshold_grows_only_if_the_quorum_needs_a_slow_connection) {
+TEST(HealthOnSlowNetwork, a_request_may_wait_longer_before_health_fails_only_if_the_quorum_needs_a_slow_peer) {
     for (const bool is_narrow : {false, true}) {
         consensus::PeerSuspicion slow;
         slow.round_trip_ms = is_narrow ? 1.0 : 1'000.0;
@@ -188,14 +188,14 @@ TEST(Health, a_peer_with_clock_skew_does_not_count_toward_the_remaining_fault_to
     EXPECT_EQ(spare_replicas(report), 0U);
 }
 
-TEST(Health, short_throttling_and_a_quota_below_80_percent_are_not_problems) {
+TEST(Health, brief_client_throttling_and_quota_usage_below_80_percent_raise_no_alarm) {
     Report report = well();
     report.throttled = {{"client", "app", consensus::Resource::queue, 29}};
     report.quotas = {{"org-a", "", 799, 1'000}, {"org-a", "org-b", 799, 0}};
     EXPECT_TRUE(reasons_of(report).empty());
 }
 
-TEST(Health, every_reason_has_a_text_a_remedy_and_an_impact) {
+TEST(Health, every_health_problem_is_reported_with_a_description_a_remedy_and_an_impact) {
     for (const Case& wanted : cases()) {
         SCOPED_TRACE(wanted.name);
         Report report = well();
@@ -223,7 +223,7 @@ TEST(Health, every_reason_has_a_text_a_remedy_and_an_impact) {
 }
 
 // The disk may say that it has room: a quota, or the metadata of the file system, has none.
-TEST(Health, a_replica_whose_log_has_no_disk_space_does_not_participate) {
+TEST(Health, a_replica_whose_log_has_no_disk_space_is_reported_as_not_participating_in_consensus) {
     Report report = well();
     report.log_waits = true;
     report.refuses_writes = true;
@@ -236,7 +236,7 @@ TEST(Health, a_replica_whose_log_has_no_disk_space_does_not_participate) {
     EXPECT_THAT(reasons[0].remedy, HasSubstr("quota"));
 }
 
-TEST(Health, every_problem_caused_by_a_hung_disk_warns_that_a_restart_does_not_help) {
+TEST(Health, every_alarm_caused_by_a_hung_disk_warns_that_a_restart_does_not_help) {
     Report report = well();
     report.long_disk_call = {DiskCall::Target::consensus_log, 25'000, true};
     report.executes = false;
@@ -249,7 +249,7 @@ TEST(Health, every_problem_caused_by_a_hung_disk_warns_that_a_restart_does_not_h
     }
 }
 
-TEST(Health, the_advice_promises_no_automatic_recovery_without_a_quorum_of_peers) {
+TEST(Health, data_loss_alarms_do_not_promise_automatic_recovery_if_too_few_peers_are_reachable) {
     Report report = well();
     report.core.amnesiac = true;
     report.core.state_lost = "corrupt";
@@ -289,7 +289,7 @@ TEST(Health, a_brief_absence_of_the_primary_is_not_a_problem) {
     EXPECT_EQ(spare_replicas(report), 0U);
 }
 
-TEST(Health, an_old_request_is_not_a_stall_while_blocks_commit) {
+TEST(Health, a_long_pending_request_does_not_make_a_replica_unhealthy_while_blocks_still_commit) {
     Report report = well();
     report.oldest_request_ms = 60'000;
     report.last_commit_ms = 10;
@@ -309,7 +309,7 @@ TEST(Health, an_isolated_replica_names_the_missing_peers) {
     EXPECT_EQ(reasons_of(report).size(), 1U) << "who takes no part itself misses no quorum";
 }
 
-TEST(Health, a_quorum_lost_to_differing_settings_names_the_cluster_file_as_remedy) {
+TEST(Health, the_alarm_for_a_quorum_lost_to_mismatched_settings_advises_fixing_cluster_toml) {
     Report report = well();
     report.peers.words[0].refused = "replica 0 has window 4, this replica has 8";
     report.peers.words[1].refused = "replica 1 has window 4, this replica has 8";
@@ -321,7 +321,7 @@ TEST(Health, a_quorum_lost_to_differing_settings_names_the_cluster_file_as_remed
     EXPECT_FALSE(is_healthy(report));
 }
 
-TEST(Health, the_status_list_of_working_peers_is_null_right_after_startup) {
+TEST(Health, status_reports_null_for_the_list_of_working_peers_right_after_startup) {
     Report report = well();
     report.peers.circle = 0;
     report.peers.apart_ms = 100;

@@ -8,7 +8,7 @@ namespace loyal::replica {
 namespace {
 
 // Each step adds a problem that takes precedence over all earlier ones.
-TEST(LearnerStatusTest, a_learner_reports_the_problem_that_must_be_solved_first) {
+TEST(LearnerStatusTest, a_learner_with_several_problems_reports_the_one_with_the_highest_priority) {
     Report report;
     report.guest = "newcomer";
     report.replicas = 4;

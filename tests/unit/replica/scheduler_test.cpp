@@ -137,7 +137,7 @@ TEST(FairQueueTest, every_item_is_dequeued_once_in_per_flow_order_and_never_whil
     }
 }
 
-TEST(CpuLimitsTest, a_client_is_limited_only_under_competition_and_never_below_its_competitors_usage) {
+TEST(CpuLimitsTest, a_client_gets_a_cpu_limit_only_if_others_compete_and_never_one_below_their_usage) {
     const RecentUse flood{Kind::client, 0.9, 5'000}, poll{Kind::client, 0.001, 2};
     EXPECT_EQ(cpu_limits({flood, poll, {Kind::member, 0.01, 500}})[0], std::nullopt);
     EXPECT_EQ(cpu_limits({flood, {Kind::client, 0.01, 200}})[0], cpu_limit_min);
@@ -149,7 +149,7 @@ TEST(CpuLimitsTest, a_client_is_limited_only_under_competition_and_never_below_i
     EXPECT_EQ(cpu_limits({{Kind::unauthenticated, 0.9, 0}, flood})[0], cpu_limit_min);
 }
 
-TEST(CpuLimitsTest, faulty_members_and_clients_cannot_get_a_correct_member_limited) {
+TEST(CpuLimitsTest, faulty_replicas_and_clients_cannot_cause_a_correct_replica_to_be_throttled) {
     const RecentUse correct{Kind::member, 0.3, 2'000}, quiet{Kind::member, 0, 100}, flood{Kind::member, 1, 100};
     EXPECT_GT(cpu_limits({correct, correct, quiet, {Kind::client, 0, 100}})[0], correct.cores);
     EXPECT_GT(cpu_limits({correct, correct, correct, correct, quiet, quiet})[0], correct.cores);
@@ -162,7 +162,7 @@ TEST(CpuLimitsTest, a_flooding_client_is_limited_even_if_its_only_competitor_sen
     EXPECT_EQ(cpu_limits({{Kind::member, 0.9, 5'000}, {Kind::member, 0.001, 20}})[0], std::nullopt) << "an idle member";
 }
 
-TEST(CpuLimitsTest, a_member_that_slows_the_blocks_down_is_limited_while_writes_wait) {
+TEST(CpuLimitsTest, a_flooding_peer_that_slows_down_consensus_is_throttled_only_while_writes_are_waiting) {
     const RecentUse flood{Kind::member, 0.9, 200}, slowed{Kind::member, 0.01, 20}, client{Kind::client, 0.01, 200};
     EXPECT_EQ(cpu_limits({flood, slowed, slowed, client}, true)[0], cpu_limit_min);
     EXPECT_GT(cpu_limits({flood, slowed, slowed, client}, true)[1], slowed.cores);
@@ -181,7 +181,7 @@ bool execute(PendingWrites& pending, std::uint64_t seq) {
     return pending.executed({}, {}, consensus::Seq(seq), envelope_number(seq).digest);
 }
 
-TEST(PendingWritesTest, the_estimated_cost_of_a_write_includes_its_size_only_while_clients_compete) {
+TEST(PendingWritesTest, the_estimated_cpu_cost_of_a_write_includes_its_size_only_while_clients_compete) {
     Account account(std::make_shared<Usage>());
     EXPECT_EQ(estimated_write(account, 256, 1'000'000), 256 * operation_cost);
     account.has_rivals = true;
@@ -204,7 +204,7 @@ TEST(PendingWritesTest, a_write_counts_as_pending_until_it_is_executed_or_a_seco
     EXPECT_EQ(payer.account->own.inputs, 0U);
 }
 
-TEST(PendingWritesTest, a_clients_limit_of_pending_scans_shrinks_as_their_recent_cost_grows) {
+TEST(PendingWritesTest, a_client_may_have_fewer_range_scans_pending_as_their_recent_cost_grows) {
     const Payer payer{key_in("d", 1), std::make_shared<Account>(std::make_shared<Usage>())};
     PendingWrites pending;
     std::uint64_t first = 0, next = 0;
@@ -226,7 +226,7 @@ TEST(PendingWritesTest, a_clients_limit_of_pending_scans_shrinks_as_their_recent
     EXPECT_EQ(payer.account->pending_scans, CpuTime());
 }
 
-TEST(PendingWritesTest, a_scan_stays_charged_to_its_client_when_a_different_request_is_executed) {
+TEST(PendingWritesTest, the_cpu_charge_for_a_pending_range_scan_is_not_released_by_executing_a_different_request) {
     const Payer payer{key_in("d", 1), std::make_shared<Account>(std::make_shared<Usage>())};
     PendingWrites pending;
     ASSERT_TRUE(pending.add(envelope_number(1), payer, CpuTime(), true));
@@ -289,7 +289,7 @@ class SchedulerTest : public test::LoopTest {
     Scheduler scheduler_{loop_, hooks()};
 };
 
-TEST_F(SchedulerTest, an_organization_over_its_queue_quota_gets_results_but_its_input_is_paused) {
+TEST_F(SchedulerTest, an_organization_over_its_queue_quota_has_new_requests_paused_while_accepted_ones_finish) {
     const Payer first = scheduler_.payer(key_in("d", 1)), second = scheduler_.payer(key_in("d", 2));
     auto queued = std::make_shared<Charge>(first, limits::party_input_bytes_max, CpuTime());
     std::string ran;
@@ -303,7 +303,7 @@ TEST_F(SchedulerTest, an_organization_over_its_queue_quota_gets_results_but_its_
     EXPECT_TRUE(until([&] { return ran.back() == 'i'; }));
 }
 
-TEST_F(SchedulerTest, a_task_with_deferred_cost_ends_the_time_slice_and_does_not_block_results) {
+TEST_F(SchedulerTest, tasks_that_cause_costly_later_work_run_one_per_time_slice_and_do_not_block_other_tasks) {
     std::string ran;
     SchedulerHooks marks_slices;
     marks_slices.after_slice = [&](bool) { ran += '|'; };
@@ -319,7 +319,7 @@ TEST_F(SchedulerTest, a_task_with_deferred_cost_ends_the_time_slice_and_does_not
     EXPECT_EQ(ran.find("ww"), std::string::npos);
 }
 
-TEST_F(SchedulerTest, connections_of_one_client_alternate_even_if_each_input_fills_its_queue_quota) {
+TEST_F(SchedulerTest, connections_of_one_client_are_served_in_turn_even_if_each_request_fills_its_queue_quota) {
     const Payer payer = scheduler_.payer(key_in("d", 1));
     ChargePtr queued;
     std::string ran;
@@ -339,7 +339,7 @@ TEST_F(SchedulerTest, connections_of_one_client_alternate_even_if_each_input_fil
     EXPECT_EQ(ran, "abab");
 }
 
-TEST_F(SchedulerTest, full_client_queues_stop_neither_a_peer_nor_a_client_that_has_nothing_queued) {
+TEST_F(SchedulerTest, reaching_the_total_client_queue_limit_blocks_neither_peers_nor_clients_with_empty_queues) {
     std::vector<ChargePtr> queued;
     for (std::uint8_t key = 0; key < 8; ++key) {
         const Payer payer = scheduler_.payer(Principal::alone(consensus::ClientId{{key}}));
@@ -437,7 +437,7 @@ TEST_F(SchedulerTest, only_active_clients_of_other_organizations_count_as_compet
     EXPECT_TRUE(until([&] { return scheduler_.contention() > 1.9; }));
 }
 
-TEST_F(SchedulerTest, a_disconnected_clients_cpu_account_is_kept_while_its_reads_are_deprioritized) {
+TEST_F(SchedulerTest, cpu_accounting_for_a_disconnected_client_is_kept_while_its_reads_are_deprioritized) {
     const Payer peer = scheduler_.payer(Principal::member(consensus::ReplicaIndex(1)));
     std::function<void()> run = [&] { scheduler_.post_input(peer, run); };
     run();
@@ -468,7 +468,7 @@ TEST_F(SchedulerTest, cpu_limits_are_raised_gradually_after_a_cpu_shortage) {
     EXPECT_GE(limits.size(), 3U);
 }
 
-TEST_F(SchedulerTest, a_cpu_limit_on_requests_relayed_by_one_backup_does_not_spread_to_the_next) {
+TEST_F(SchedulerTest, a_cpu_limit_on_requests_relayed_by_one_backup_replica_does_not_apply_to_another_replica) {
     const consensus::ReplicaIndex index(1);
     const Payer peer = scheduler_.payer(Principal::member(index));
     const Payer first = scheduler_.payer(relays_of(index)), second = scheduler_.payer(relays_of(index.next()));
@@ -487,7 +487,7 @@ TEST_F(SchedulerTest, a_cpu_limit_on_requests_relayed_by_one_backup_does_not_spr
     EXPECT_EQ(peer.account->cpu_limit, std::nullopt) << "relays are no rival of a member";
 }
 
-TEST_F(SchedulerTest, throttled_relayed_requests_are_bounded_and_do_not_block_the_peers_votes) {
+TEST_F(SchedulerTest, throttled_relayed_requests_are_bounded_and_do_not_block_votes_from_the_relaying_peer) {
     const consensus::ReplicaIndex index(1);
     const Payer peer = scheduler_.payer(Principal::member(index));
     auto queued = std::make_shared<Charge>(scheduler_.payer(relays_of(index)), limits::party_input_bytes_max, 0ns);
@@ -520,7 +520,7 @@ TEST_F(SchedulerTest, throttled_relayed_requests_are_bounded_and_do_not_block_th
     EXPECT_TRUE(post(index, RelayQueues::bytes_max));
 }
 
-TEST_F(SchedulerTest, relays_that_the_executor_finds_obsolete_are_dropped_before_they_are_verified) {
+TEST_F(SchedulerTest, obsolete_relayed_client_requests_are_dropped_before_signature_verification) {
     const consensus::ClusterContext context;
     RelayQueues relays(scheduler_, context, [](const ScreenTask& task) {
         for (const auto& each : task.envelopes) {
@@ -563,7 +563,7 @@ TEST_F(AwaitedRequestsTest, a_batch_does_not_wait_for_requests_that_arrive_after
     EXPECT_FALSE(awaited_.wait_until(now_));
 }
 
-TEST_F(AwaitedRequestsTest, a_request_delays_one_batch_and_only_until_the_deadline) {
+TEST_F(AwaitedRequestsTest, a_stuck_incoming_request_delays_only_one_batch_and_only_until_the_batching_deadline) {
     another_party_is_served();
     const ChargePtr stuck = arrives();
     const auto deadline = awaited_.wait_until(now_);

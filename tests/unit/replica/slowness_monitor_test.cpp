@@ -54,7 +54,7 @@ TEST(SlownessMonitor, one_long_sync_does_not_mark_the_disk_as_slow) {
     EXPECT_FALSE(view.slow_disk);
 }
 
-TEST(SlownessMonitor, a_disk_that_completes_only_a_few_syncs_is_slow) {
+TEST(SlownessMonitor, a_disk_with_long_syncs_is_reported_as_slow_even_if_only_a_few_syncs_complete) {
     SlownessMonitor pace(4, 1);
     Durations syncs;
     const SlownessReport view = after(12, pace, syncs, [&](unsigned i, SlownessMonitor::ThreadTimes&) {
@@ -65,7 +65,7 @@ TEST(SlownessMonitor, a_disk_that_completes_only_a_few_syncs_is_slow) {
     EXPECT_TRUE(view.slow_disk);
 }
 
-TEST(LongDiskCalls, a_call_is_reported_while_it_is_pending_and_for_ten_seconds_afterwards) {
+TEST(LongDiskCalls, a_slow_disk_call_is_reported_while_it_is_pending_and_for_ten_seconds_afterwards) {
     LongDiskCalls calls;
     SlownessMonitor::Time now = start;
     const auto run_until = [&](milliseconds end, const std::vector<DiskCall::Pending>& pending) {
@@ -110,7 +110,7 @@ TEST(DiskCall, nested_disk_calls_are_tracked_as_only_the_outermost_call) {
 
 constexpr consensus::Height highest{1'000'000};
 
-TEST(SlownessMonitor, a_peers_delay_is_measured_against_the_votes_of_the_others) {
+TEST(SlownessMonitor, a_peer_that_consistently_votes_later_than_the_other_replicas_is_reported_as_slow) {
     SlownessMonitor pace(4, 1);
     Durations syncs;
     std::uint64_t height = 0;
@@ -169,7 +169,7 @@ TEST(SlownessMonitor, votes_of_unknown_replicas_or_for_impossible_heights_are_ig
     EXPECT_FALSE(view.vote_late_ms[3]);
 }
 
-TEST(SlownessMonitor, reports_the_percentages_of_time_that_the_loop_ran_and_waited) {
+TEST(SlownessMonitor, reports_the_percentages_of_time_that_the_event_loop_ran_and_waited_for_a_cpu) {
     SlownessMonitor pace(4, 1);
     Durations syncs;
     const SlownessReport view = after(12, pace, syncs, [&](unsigned, SlownessMonitor::ThreadTimes& loop) {

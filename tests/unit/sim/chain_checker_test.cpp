@@ -138,12 +138,12 @@ TEST_F(ChainCheckerTest, detects_a_result_that_differs_from_the_reference_model)
     EXPECT_THAT(execute(one), Optional(HasSubstr("model")));
 }
 
-TEST_F(ChainCheckerTest, detects_the_execution_of_an_expired_envelope) {
+TEST_F(ChainCheckerTest, detects_the_execution_of_an_expired_client_request) {
     not_after_ = consensus::Hlc(99, 0);
     EXPECT_THAT(execute(next({"a"}, 1)), Optional(HasSubstr("the model expects expired")));
 }
 
-TEST_F(ChainCheckerTest, detects_the_execution_of_an_operation_beyond_the_session_window) {
+TEST_F(ChainCheckerTest, detects_an_executed_operation_whose_sequence_number_is_too_far_ahead_for_its_session) {
     ASSERT_EQ(execute(next({"a"}, limits::session_window - 1)), nothing);
     EXPECT_THAT(execute(next({"b"}, limits::session_window)), Optional(HasSubstr("window")));
 }

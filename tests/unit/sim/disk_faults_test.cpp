@@ -72,7 +72,7 @@ class DiskFaultsTest : public ::testing::TestWithParam<consensus::FaultModel> {
     }
 };
 
-TEST_P(DiskFaultsTest, checkpoints_are_taken_and_equal_everywhere) {
+TEST_P(DiskFaultsTest, a_fault_free_run_takes_checkpoints_and_needs_no_state_transfer_or_recovery) {
     const RunResult result = run(quiet(), {});
     EXPECT_GE(result.numbers.checkpoint, 16U);
     EXPECT_EQ(result.numbers.installs, 0U);
@@ -98,13 +98,13 @@ TEST_P(DiskFaultsTest, the_first_primary_recovers_from_a_lost_disk) {
     EXPECT_EQ(result.numbers.amnesias, 1U);
 }
 
-TEST_P(DiskFaultsTest, a_lost_log_makes_a_replica_amnesiac_even_with_an_intact_state) {
+TEST_P(DiskFaultsTest, a_replica_that_loses_its_log_enters_non_voting_recovery_even_if_its_state_store_is_intact) {
     const RunResult result =
         run(quiet(), {order(1 * second, Kind::lose_disk, 1, DiskPart::log), order(1'100 * ms, Kind::start, 1)});
     EXPECT_EQ(result.numbers.amnesias, 1U);
 }
 
-TEST_P(DiskFaultsTest, a_lost_state_is_rebuilt_from_the_log_without_losing_votes) {
+TEST_P(DiskFaultsTest, a_lost_state_store_is_rebuilt_from_the_local_log_without_state_transfer_or_lost_votes) {
     const RunResult result =
         run(quiet(), {order(1 * second, Kind::lose_disk, 1, DiskPart::state), order(1'100 * ms, Kind::start, 1)});
     EXPECT_EQ(result.numbers.amnesias, 0U);
@@ -168,7 +168,7 @@ TEST_P(DiskFaultsTest, log_corruption_is_repaired_while_the_replica_runs) {
     EXPECT_EQ(result.numbers.crashes, 0U);
 }
 
-TEST_P(DiskFaultsTest, log_corruption_remains_if_the_repair_rule_is_disabled) {
+TEST_P(DiskFaultsTest, the_simulator_reports_a_corrupt_log_if_online_log_repair_is_disabled) {
     Scenario scenario = quiet();
     scenario.core.rules_off = {"A6-repair"};
     scenario.plan = log_rots_while_it_runs();
@@ -227,7 +227,7 @@ TEST_P(DeceivedTest, a_replica_learns_from_its_peers_that_its_disk_was_rolled_ba
 }
 
 // The old log names only a checkpoint that the peers have deleted, and no new block names a later one.
-TEST_P(DeceivedTest, a_state_that_is_lost_after_a_rollback_of_the_log_is_fetched_from_an_idle_cluster) {
+TEST_P(DeceivedTest, a_replica_with_a_rolled_back_log_and_a_corrupt_state_gets_a_state_transfer_from_idle_peers) {
     Scenario scenario = long_and_quiet();
     scenario.workload.operations = 20;
     scenario.workload.think_us = 22'000;
@@ -242,7 +242,7 @@ TEST_P(DeceivedTest, a_state_that_is_lost_after_a_rollback_of_the_log_is_fetched
     EXPECT_GE(run(scenario, plan).numbers.installs, 1U);
 }
 
-TEST_P(DeceivedTest, a_state_that_diverged_is_noticed_and_replaced) {
+TEST_P(DeceivedTest, a_replica_whose_state_diverged_from_its_peers_is_repaired_by_state_transfer) {
     const RunResult result = run(quiet(), {{1 * second, SimFault{SimFault::Kind::diverge, 2}}});
     EXPECT_GE(result.numbers.installs, 1U);
     EXPECT_EQ(result.numbers.amnesias, 0U);
@@ -264,13 +264,13 @@ void expect_repair_in_format_3(std::uint64_t seed) {
     EXPECT_GE(result.numbers.installs, 1U) << "seed " << seed;
 }
 
-TEST(DiskFaultSeeds, a_store_that_loses_all_its_records_is_not_taken_for_an_empty_one) {
+TEST(DiskFaultSeeds, a_state_store_that_loses_all_records_is_repaired_by_state_transfer_and_not_treated_as_new) {
     expect_repair_in_format_3(335);
     expect_repair_in_format_3(2799);
 }
 
 // The replica restarts during a transfer, and receives a response to a request of its previous process.
-TEST(DiskFaultSeeds, a_response_to_an_earlier_transfer_does_not_make_a_peer_look_faulty) {
+TEST(DiskFaultSeeds, a_peer_is_not_blamed_for_responding_to_a_state_transfer_request_sent_before_a_restart) {
     expect_repair_in_format_3(2339);
 }
 

@@ -59,7 +59,7 @@ class EnduranceTest : public ::testing::Test {
     std::optional<Endurance> endurance_;
 };
 
-TEST_F(EnduranceTest, a_replica_that_could_vote_but_does_not_is_reported_early) {
+TEST_F(EnduranceTest, the_liveness_checker_reports_a_healthy_replica_that_does_not_vote_while_blocks_commit) {
     commit(50);
     EXPECT_FALSE(look(0));
     EXPECT_FALSE(look(2)) << "half a second is no time";
@@ -71,14 +71,14 @@ TEST_F(EnduranceTest, a_replica_that_could_vote_but_does_not_is_reported_early) 
     EXPECT_FALSE(look(2));
 }
 
-TEST_F(EnduranceTest, no_vote_is_required_while_nothing_commits) {
+TEST_F(EnduranceTest, the_liveness_checker_does_not_report_missing_votes_while_no_blocks_commit) {
     commit(50);
     now_ += 100 * second;
     commit(1);
     EXPECT_FALSE(look(2));
 }
 
-TEST_F(EnduranceTest, a_replica_that_may_not_vote_is_not_reported) {
+TEST_F(EnduranceTest, missing_votes_are_not_reported_if_the_replica_is_recovering_or_voted_for_a_conflicting_block) {
     status_.amnesiac = true;
     commit(1'000);
     EXPECT_FALSE(look(2));
@@ -92,7 +92,7 @@ TEST_F(EnduranceTest, a_replica_that_may_not_vote_is_not_reported) {
 }
 
 // A lone time-out costs nobody its vote; with the complaints of a traitor it is a promise.
-TEST_F(EnduranceTest, a_pending_view_change_excuses_missing_votes_only_with_a_byzantine_replica) {
+TEST_F(EnduranceTest, a_replica_stuck_in_a_view_change_is_reported_as_silent_unless_some_replica_is_byzantine) {
     status_.in_view_change = true;
     commit(1'000);
     EXPECT_TRUE(look(2));
@@ -158,7 +158,7 @@ TEST_F(EnduranceTest, a_replica_that_votes_only_occasionally_is_reported_as_sile
     EXPECT_TRUE(finding->starts_with("SILENT"));
 }
 
-TEST_F(EnduranceTest, a_request_that_outlasts_the_sum_of_the_timeouts_is_reported) {
+TEST_F(EnduranceTest, the_liveness_checker_reports_a_request_that_is_still_pending_long_after_all_faults_ended) {
     scenario_.core.progress_max_ms = 1'000;
     now_ = 50 * second;
     EXPECT_FALSE(endurance().waits(0, 1 * second, 55 * second)) << "before the faults ended it might wait";

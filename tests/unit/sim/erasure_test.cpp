@@ -11,7 +11,7 @@
 namespace loyal::sim {
 namespace {
 
-TEST(ErasureSwarm, replicas_recover_from_extra_checkpoints) {
+TEST(ErasureSwarm, random_runs_with_data_erasure_and_disk_faults_pass_and_cover_off_interval_checkpoints) {
     crypto::initialize();
     SwarmOptions options;
     options.seeds = 24;

@@ -54,7 +54,7 @@ TEST_F(FaultMixTest, every_generated_fault_is_a_valid_byzantine_behavior) {
     }
 }
 
-TEST_F(FaultMixTest, every_behavior_is_generated) {
+TEST_F(FaultMixTest, the_random_fault_generator_produces_every_known_byzantine_behavior) {
     Random random(1);
     std::set<std::string> seen;
     for (int i = 0; i < 5'000; ++i) {

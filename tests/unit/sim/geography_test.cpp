@@ -40,7 +40,7 @@ class GeographyNetworkTest : public ::testing::Test {
     std::map<std::string, double> arrival_ms_;
 };
 
-TEST_F(GeographyNetworkTest, a_message_does_not_overtake_its_own_fragments) {
+TEST_F(GeographyNetworkTest, a_fragmented_message_is_delivered_only_after_all_its_fragments_have_arrived) {
     network_.set_quality({.delay_min_us = 0, .delay_spread_us = 100 * ms, .ordered = false});
     std::vector<std::size_t> fragments(20);
     for (std::size_t i = 0; i < fragments.size(); ++i) {
@@ -55,7 +55,7 @@ TEST_F(GeographyNetworkTest, a_message_does_not_overtake_its_own_fragments) {
     EXPECT_THAT(fragments, testing::Each(3U));
 }
 
-TEST_F(GeographyNetworkTest, a_site_shares_its_uplink_but_does_not_use_it_locally) {
+TEST_F(GeographyNetworkTest, hosts_at_one_site_share_its_uplink_bandwidth_but_local_traffic_does_not_use_it) {
     send("replica", 0, 1, {megabyte});
     send("client", 3, 2, {megabyte});
     send("local", 3, 0, {megabyte});
@@ -67,7 +67,7 @@ TEST_F(GeographyNetworkTest, a_site_shares_its_uplink_but_does_not_use_it_locall
     EXPECT_EQ(arrival_ms_.at("local"), 0);
 }
 
-TEST_F(GeographyNetworkTest, a_connection_gets_the_share_of_the_downlink_that_another_cannot_use) {
+TEST_F(GeographyNetworkTest, downlink_bandwidth_unused_by_a_rate_limited_connection_goes_to_other_connections) {
     network_.set_fault(1, 0, {.rate_bytes_s = 200'000});
     send("limited", 1, 0, {megabyte});
     send("free", 2, 0, {megabyte});
@@ -125,7 +125,7 @@ TEST_F(GeographyNetworkTest, a_relayed_message_is_reported_as_being_sent_only_un
     EXPECT_FALSE(network_.is_leaving(0, 1, relay(1)));
 }
 
-TEST_F(GeographyNetworkTest, a_closed_connection_frees_its_share) {
+TEST_F(GeographyNetworkTest, closing_a_connection_frees_its_bandwidth_for_other_connections) {
     send("lost", 0, 1, {megabyte});
     send("other", 0, 2, {megabyte});
     network_.reset(1, 0);
@@ -134,7 +134,7 @@ TEST_F(GeographyNetworkTest, a_closed_connection_frees_its_share) {
     EXPECT_NEAR(arrival_ms_.at("other"), 50 + megabyte_ms, 5);
 }
 
-TEST(PerformanceTest, reports_the_lowest_throughput_over_a_sliding_window_and_the_longest_gap) {
+TEST(PerformanceTest, run_statistics_include_the_lowest_throughput_and_the_longest_gap_between_completions) {
     std::vector<Completion> completions;
     for (TimeUs at = 100 * ms; at <= 20 * second; at += 100 * ms) {
         if (at <= 8 * second || at > 12 * second) {
@@ -178,7 +178,7 @@ class GeographyTest : public ::testing::Test {
     }
 };
 
-TEST_F(GeographyTest, only_a_clearly_more_distant_primary_may_be_replaced) {
+TEST_F(GeographyTest, the_checker_allows_replacing_a_correct_primary_only_if_it_is_far_from_all_other_replicas) {
     const auto replaced = [](const std::string& geography) {
         std::set<std::uint64_t> excused;
         for (std::uint64_t view = 0; view < 4; ++view) {
@@ -201,7 +201,7 @@ TEST_F(GeographyTest, only_a_clearly_more_distant_primary_may_be_replaced) {
     EXPECT_THAT(replaced("far"), testing::ElementsAre(3));
 }
 
-TEST_F(GeographyTest, some_seeds_get_a_supported_wan_topology_and_all_other_scenarios_are_unchanged) {
+TEST_F(GeographyTest, enabling_random_wan_topologies_affects_only_some_seeds_and_respects_rtt_and_bandwidth_limits) {
     Mix some;
     some.geography = Mix::geography_some;
     std::size_t drawn = 0, large = 0;
@@ -221,7 +221,7 @@ TEST_F(GeographyTest, some_seeds_get_a_supported_wan_topology_and_all_other_scen
     EXPECT_GT(large, drawn / 2);
 }
 
-TEST_F(GeographyTest, a_load_run_prints_its_replay_command_and_rejects_invalid_options) {
+TEST_F(GeographyTest, a_simulated_load_test_provides_its_replay_command_and_rejects_invalid_options) {
     Reduction run = measurement("world", 120);
     run.mix.load.fault = "censor=client:c0 reorder";
     EXPECT_TRUE(check_mix(run.mix).has_value());
@@ -247,7 +247,7 @@ TEST_F(GeographyTest, a_load_run_injects_its_fault_into_the_requested_number_of_
     EXPECT_THAT(check_mix(run.mix).error().message, HasSubstr("--faulty-count must be from 1 to 1"));
 }
 
-TEST_F(GeographyTest, a_large_write_at_low_bandwidth_passes_and_fails_if_wan_safeguards_are_disabled) {
+TEST_F(GeographyTest, a_large_write_on_a_slow_wan_causes_view_changes_or_excess_traffic_only_with_safeguards_off) {
     Reduction run = measurement("80ms", 6);
     run.mix.mbit = 20;
     run.mix.large_bytes = 1'000'000;
@@ -280,7 +280,7 @@ TEST_F(GeographyTest, a_replica_that_fakes_recovery_cannot_starve_a_large_write)
     EXPECT_THAT(outcome().failure, HasSubstr("LIVENESS: a request of client 1 has been pending"));
 }
 
-TEST_F(GeographyTest, sending_a_large_block_to_a_quorum_first_shortens_the_stall_without_extra_traffic) {
+TEST_F(GeographyTest, sending_a_large_block_to_a_quorum_first_shortens_the_pause_in_writes_without_extra_traffic) {
     for (const char* fault : {"", "silent"}) {
         Reduction run = measurement("80ms", 6);
         run.mix.mbit = 20;
@@ -313,7 +313,7 @@ TEST_F(GeographyTest, a_slightly_slow_primary_is_replaced_only_if_backups_ask_cl
     EXPECT_GT(without_copies.numbers.performance.median_us, 90 * ms);
 }
 
-TEST_F(GeographyTest, seeds_that_once_replaced_a_correct_primary_or_sent_blocks_twice_pass) {
+TEST_F(GeographyTest, wan_regression_seeds_no_longer_cause_needless_view_changes_or_duplicate_block_transfers) {
     const std::map<std::uint64_t, std::string> seeds{
         {21, "a gap was requested from a peer that had just crashed"},
         {5'639, "an announced block was fetched before its first chunk"},

@@ -83,7 +83,7 @@ TEST(HostileClientTest, sends_conflicting_and_malformed_envelopes_to_different_r
 }
 
 // Each of these replaced a correct primary in release 0.2.0.
-TEST(HostileClientTest, envelopes_that_the_primary_refuses_cause_no_view_change) {
+TEST(HostileClientTest, client_requests_that_the_primary_correctly_refuses_cause_no_view_change) {
     crypto::initialize();
     Reduction acknowledged, removed;
     acknowledged.mix.kind = removed.mix.kind = MixKind::hostile_client;

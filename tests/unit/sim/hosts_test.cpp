@@ -53,7 +53,7 @@ INSTANTIATE_TEST_SUITE_P(Swarm, HostRules,
                                            HostRule{"disks", {"T8-disk"}, "VIEW CHANGE", MixKind::slow_disks, 30}),
                          [](const auto& one) { return one.param.name; });
 
-TEST(HostFaults, the_cluster_recovers_from_wall_clock_errors_only_if_clock_stepping_is_enabled) {
+TEST(HostFaults, the_cluster_recovers_from_wrong_wall_clocks_only_if_cluster_time_is_allowed_to_jump) {
     crypto::initialize();
     const auto sets_clocks = [](const PlannedFault& planned) {
         const auto* fault = std::get_if<SimFault>(&planned.what);

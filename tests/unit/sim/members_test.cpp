@@ -219,7 +219,7 @@ TEST(Schedule3, the_epoch_ends_safely_if_only_one_replica_saw_its_last_block_pre
     EXPECT_EQ(run.outcome(), "");
 }
 
-TEST(Schedule7, a_replica_without_a_valid_certificate_for_the_last_block_keeps_voting) {
+TEST(Schedule7, a_replica_resends_its_vote_for_the_last_block_of_an_epoch_while_it_lacks_a_valid_certificate) {
     Schedule run;
     run.corrupt(3);
     run.replace({});
@@ -421,7 +421,7 @@ std::string recover_in_the_epoch_before(const std::vector<std::string>& rules_of
     return run.outcome();
 }
 
-TEST(Schedule21, a_replica_that_recovers_in_the_previous_epoch_stays_amnesiac_in_the_next) {
+TEST(Schedule21, a_replica_that_lost_its_disk_cannot_regain_its_right_to_vote_by_recovering_in_an_outdated_epoch) {
     EXPECT_EQ(recover_in_the_epoch_before({}), "");
     EXPECT_THAT(recover_in_the_epoch_before({"G8-end"}), HasSubstr("has lost what it signed"));
 }
@@ -429,7 +429,7 @@ TEST(Schedule21, a_replica_that_recovers_in_the_previous_epoch_stays_amnesiac_in
 // ---- Who comes late: G2, G11
 
 // A correct replica's frame that is refused is a violation.
-TEST(Schedule16, a_replica_that_enters_an_epoch_late_accuses_no_peer) {
+TEST(Schedule16, a_replica_that_applies_a_membership_change_late_reports_no_peer_as_byzantine) {
     Schedule run;
     run.hold({1});
     run.replace({2});
@@ -470,7 +470,7 @@ TEST(BusyPrimary, a_dead_member_is_replaced_while_clients_write_without_a_pause)
 // ---- Settings: G15
 
 // One member is away all the time, and has to find its way by checkpoints of other intervals than it knows.
-TEST(Schedule18, a_replica_catches_up_after_missing_changes_of_the_window_and_checkpoint_interval) {
+TEST(Schedule18, a_replica_catches_up_after_missing_reconfigurations_of_pipeline_depth_and_checkpoint_interval) {
     for (const std::uint64_t seed : {1U, 2U}) {
         Scenario scenario = calm();
         scenario.checkpoint_interval = 32;

@@ -18,7 +18,7 @@ TEST(RuleTable, lists_every_protocol_rule_that_can_be_disabled_exactly_once) {
     EXPECT_THAT(names, ::testing::UnorderedElementsAreArray(consensus::rule_switches()));
 }
 
-TEST(RuleTable, every_safety_rule_has_an_entry_that_shows_why_it_is_needed) {
+TEST(RuleTable, every_protocol_safety_rule_lists_evidence_that_the_rule_is_necessary) {
     for (const RuleEntry& entry : rule_table()) {
         EXPECT_FALSE(entry.kind == RuleClass::safety && std::holds_alternative<std::monostate>(entry.evidence))
             << entry.name;
@@ -35,7 +35,7 @@ bool finds(std::string_view rule, RuleClass kind, const RuleSearch& search, std:
     return find_removal(rule, kind, search, 1, seeds).value().has_value();
 }
 
-TEST(RuleSearches, a_stall_counts_as_a_liveness_violation_but_not_as_a_safety_violation) {
+TEST(RuleSearches, a_stall_caused_by_disabling_a_protocol_rule_is_classified_as_liveness_and_not_safety) {
     EXPECT_TRUE(finds("T8-disk", RuleClass::liveness, {"slow-disks"}, 3));
     EXPECT_FALSE(finds("T8-disk", RuleClass::safety, {"slow-disks"}, 3));
 }

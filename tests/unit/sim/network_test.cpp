@@ -60,7 +60,7 @@ TEST_F(NetworkTest, an_ordered_link_keeps_order_and_an_unordered_one_does_not) {
     }
 }
 
-TEST_F(NetworkTest, a_blocked_direction_drops_new_and_in_flight_messages) {
+TEST_F(NetworkTest, a_one_way_partition_drops_new_and_in_flight_messages_only_in_the_blocked_direction) {
     send(0, 1, 1);
     network_.block(0, 1);
     send(0, 1, 2);
@@ -108,7 +108,7 @@ TEST_F(NetworkTest, a_one_way_fault_affects_neither_the_reverse_direction_nor_ot
     EXPECT_EQ(arrived_.size(), 200U);
 }
 
-TEST_F(NetworkTest, send_succeeds_under_an_injected_cut_and_fails_on_a_broken_connection) {
+TEST_F(NetworkTest, send_reports_success_if_a_fault_silently_drops_messages_but_fails_on_a_broken_connection) {
     faults::LinkFault cut;
     cut.cut = true;
     network_.set_fault(0, 1, cut);

@@ -21,7 +21,7 @@ TEST(RandomTest, different_streams_of_one_seed_give_different_numbers) {
     EXPECT_EQ(first, again.next());
 }
 
-TEST(RandomTest, draws_stay_in_bounds_and_cover_them) {
+TEST(RandomTest, random_numbers_are_spread_evenly_over_the_requested_range) {
     Random random(7);
     std::array<int, 6> seen{};
     for (int i = 0; i < 6'000; ++i) {

@@ -38,14 +38,14 @@ class RecoveryCheckerTest : public ::testing::Test {
     RecoveryChecker checker_;
 };
 
-TEST_F(RecoveryCheckerTest, a_recovery_needs_a_lock_from_a_view_above_the_lost_votes) {
+TEST_F(RecoveryCheckerTest, detects_a_replica_that_ends_recovery_without_a_lock_from_a_view_after_its_lost_votes) {
     checker_.sent(own_vote(5, 1), self_);
     checker_.crashed();
     EXPECT_TRUE(recovers_with_lock_of(5));
     EXPECT_FALSE(recovers_with_lock_of(6));
 }
 
-TEST_F(RecoveryCheckerTest, detects_a_replica_that_does_not_become_amnesiac_when_a_peer_echoes_its_lost_vote) {
+TEST_F(RecoveryCheckerTest, detects_a_replica_that_skips_recovery_after_a_peer_shows_it_a_vote_it_has_forgotten) {
     consensus::CoreState state;
     state.entered = consensus::View(2);
     state.prep.height = consensus::Height(7);
@@ -61,7 +61,7 @@ TEST_F(RecoveryCheckerTest, detects_a_replica_that_does_not_become_amnesiac_when
     EXPECT_FALSE(step_after(own_vote(3, 1)));
 }
 
-TEST_F(RecoveryCheckerTest, detects_an_intact_state_that_is_discarded_without_a_newer_checkpoint) {
+TEST_F(RecoveryCheckerTest, detects_a_replica_that_discards_its_intact_state_although_no_newer_checkpoint_exists) {
     EXPECT_TRUE(falls_behind_for(8));
     EXPECT_FALSE(falls_behind_for(12));
 }

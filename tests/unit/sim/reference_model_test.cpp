@@ -46,7 +46,7 @@ TEST_F(ReferenceModelTest, every_version_can_be_read_at_its_revision) {
     EXPECT_EQ(at("a", 4), "(absent)");
 }
 
-TEST_F(ReferenceModelTest, a_transaction_result_may_omit_only_its_trailing_reads) {
+TEST_F(ReferenceModelTest, a_truncated_transaction_result_is_valid_only_if_the_omitted_read_results_come_last) {
     put("a", "1");
     const kvstore::Txn txn{{}, {Range{bytes_of("a")}, Range{bytes_of("a")}}, {}};
     const ReferenceModel::Answer expected = model_.apply(txn, consensus::ClientId());

@@ -34,7 +34,7 @@ TEST_F(RoundsTest, coverage_guided_runs_pass_with_identical_results_for_any_numb
     EXPECT_NE(alone.totals.trace_hash, unguided.totals.trace_hash);
 }
 
-TEST_F(RoundsTest, a_schedule_prefix_reaches_the_same_states_with_any_seed) {
+TEST_F(RoundsTest, simulations_whose_schedules_start_alike_reach_the_same_first_states_regardless_of_the_seed) {
     for (std::uint64_t seed = 1; seed <= 5; ++seed) {
         const Scenario first = make_scenario(seed, options_.mix);
         Mix continued = options_.mix;
@@ -81,7 +81,7 @@ TEST_F(RoundsTest, a_coverage_guided_failure_is_reproduced_from_its_seed_and_sch
     EXPECT_NE(replay.command(guided->seed).find(" --prefix " + std::to_string(guided->prefix[0])), std::string::npos);
 }
 
-TEST_F(RoundsTest, a_schedule_prefix_is_rejected_if_too_long_or_unsupported_by_the_scenario_type) {
+TEST_F(RoundsTest, the_simulator_rejects_a_preset_schedule_that_is_too_long_or_unsupported_by_the_scenario_type) {
     options_.mix.prefix.assign(schedule_prefix_max, 1);
     EXPECT_TRUE(check_mix(options_.mix).has_value());
     options_.mix.prefix.push_back(1);

@@ -158,7 +158,7 @@ TEST(ScenarioTest, synchronous_scenarios_have_no_network_or_clock_faults) {
     EXPECT_GT(faults, seeds);
 }
 
-TEST(ScenarioTest, only_the_steady_mix_has_a_steady_load) {
+TEST(ScenarioTest, a_constant_load_phase_is_generated_for_the_steady_scenario_type_but_not_by_default) {
     Mix steady;
     steady.kind = MixKind::steady;
     for (std::uint64_t seed = 1; seed <= 200; ++seed) {
@@ -172,7 +172,7 @@ TEST(ScenarioTest, only_the_steady_mix_has_a_steady_load) {
     EXPECT_STREQ(conflicting_option(steady), "--disk-faults");
 }
 
-TEST(ScenarioTest, scenarios_mostly_use_the_newest_format_and_version_but_cover_all_released_ones) {
+TEST(ScenarioTest, scenarios_favor_the_newest_state_format_and_feature_version_but_cover_all_older_ones) {
     using consensus::StateFormat;
     std::map<std::pair<StateFormat, std::uint8_t>, std::uint64_t> drawn;
     std::uint64_t tree_upgrades = 0;
@@ -193,7 +193,7 @@ TEST(ScenarioTest, scenarios_mostly_use_the_newest_format_and_version_but_cover_
     }
 }
 
-TEST(ScenarioTest, uniform_scenarios_use_a_fixed_cluster_size_client_count_and_heartbeat_interval) {
+TEST(ScenarioTest, the_uniform_option_gives_every_seed_the_same_cluster_size_client_count_and_heartbeat_interval) {
     Mix mix;
     mix.uniform = true;
     for (const Failures failures : {Failures::crash_stop, Failures::crash_recovery, Failures::byzantine}) {

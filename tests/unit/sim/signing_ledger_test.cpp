@@ -105,7 +105,7 @@ TEST_F(SigningLedgerTest, detects_a_commit_vote_sent_before_its_lock_is_durable)
     EXPECT_THAT(vote(0, a, a), Optional(HasSubstr("lock")));
 }
 
-TEST_F(SigningLedgerTest, detects_a_proposal_sent_before_the_primary_role_is_durable) {
+TEST_F(SigningLedgerTest, detects_a_replica_that_proposes_before_persisting_that_it_is_the_primary) {
     const BlockRef a = block(genesis_, 0);
     EXPECT_THAT(propose(a), Optional(HasSubstr("leading")));
 }
@@ -181,7 +181,7 @@ TEST_F(SigningLedgerTest, detects_a_message_that_conflicts_with_one_signed_befor
     EXPECT_EQ(view_change(9, locked(6, b), {View(6), b}), std::nullopt);
 }
 
-TEST_F(SigningLedgerTest, a_replica_must_not_sign_while_its_disk_marks_it_amnesiac) {
+TEST_F(SigningLedgerTest, detects_a_replica_that_votes_while_marked_on_disk_as_recovering_from_data_loss) {
     const BlockRef a = block(genesis_, 0);
     ledger_.disk_rolled_back({});
     consensus::VotingState state;

@@ -52,7 +52,7 @@ TEST(SimFileSystemTest, a_power_loss_tears_and_reorders_unsynced_writes) {
                             [](const std::string& one) { return one.find("123") != std::string::npos; }));
 }
 
-TEST(SimFileSystemTest, a_second_sync_does_not_store_what_a_failed_one_lost) {
+TEST(SimFileSystemTest, data_of_a_failed_fsync_can_be_lost_in_a_crash_even_if_a_second_fsync_succeeds) {
     std::set<std::string> seen;
     for (std::uint64_t seed = 0; seed < 30; ++seed) {
         SimFileSystem system{Random(seed)};
@@ -85,7 +85,7 @@ TEST(SimFileSystemTest, a_power_loss_keeps_any_subset_of_the_unsynced_directory_
     EXPECT_EQ(seen, (std::set<Names>{{"a", "b"}, {"a", "c"}, {"b"}, {"c"}}));
 }
 
-TEST(SimFileSystemTest, the_log_and_the_state_share_the_free_space) {
+TEST(SimFileSystemTest, log_files_and_the_state_store_consume_the_same_free_disk_space) {
     FreeBytes free_bytes;
     SimFileSystem system(Random(1), [&] { return free_bytes(); });
     SimStore store(1, Random(1), [&] { return free_bytes(); });

@@ -42,7 +42,7 @@ TEST_F(SimStoreTest, a_crash_can_lose_unsynced_writes_but_keeps_synced_ones) {
     EXPECT_EQ(read("b"), "(absent)");
 }
 
-TEST_F(SimStoreTest, a_crash_loses_a_suffix_of_the_lazy_commits) {
+TEST_F(SimStoreTest, a_crash_drops_the_newest_unsynced_commits_and_can_keep_older_ones) {
     write("a", "1", Durability::lazy);
     write("a", "2", Durability::lazy);
     write("b", "3", Durability::lazy);
@@ -62,14 +62,14 @@ TEST_F(SimStoreTest, a_synced_commit_makes_all_before_it_durable) {
     EXPECT_EQ(read("b"), "2");
 }
 
-TEST_F(SimStoreTest, sync_makes_lazy_commits_durable) {
+TEST_F(SimStoreTest, commits_made_without_fsync_survive_a_crash_after_an_explicit_sync) {
     write("a", "1", Durability::lazy);
     ASSERT_TRUE(store_.sync());
     store_.crash_keeping(0);
     EXPECT_EQ(read("a"), "1");
 }
 
-TEST_F(SimStoreTest, a_lost_commit_is_lost_as_a_whole) {
+TEST_F(SimStoreTest, a_crash_that_loses_an_unsynced_transaction_undoes_all_of_its_writes) {
     write("a", "1", Durability::synced);
     auto txn = *store_.begin_write();
     ASSERT_TRUE(txn->put(0, view_of("a"), view_of("2")));
@@ -81,7 +81,7 @@ TEST_F(SimStoreTest, a_lost_commit_is_lost_as_a_whole) {
     EXPECT_TRUE(store_.table(1).empty());
 }
 
-TEST_F(SimStoreTest, a_transaction_without_commit_leaves_nothing) {
+TEST_F(SimStoreTest, an_uncommitted_transaction_leaves_the_store_unchanged) {
     write("a", "1", Durability::synced);
     const auto used = store_.used_bytes();
     {
@@ -157,7 +157,7 @@ TEST_F(SimStoreTest, an_injected_bit_flip_corrupts_exactly_one_record) {
     EXPECT_EQ(store_.table(0).size(), 50U);
 }
 
-TEST_F(SimStoreTest, hiding_a_record_removes_exactly_one_record_and_leaves_the_others_intact) {
+TEST_F(SimStoreTest, an_injected_record_loss_removes_exactly_one_record_and_leaves_the_others_intact) {
     fill(50);
     Random random(3);
     ASSERT_TRUE(store_.hide_record(random));
@@ -165,14 +165,14 @@ TEST_F(SimStoreTest, hiding_a_record_removes_exactly_one_record_and_leaves_the_o
     EXPECT_EQ(intact(), 49U);
 }
 
-TEST_F(SimStoreTest, corruption_is_injected_after_commits) {
+TEST_F(SimStoreTest, committed_records_are_corrupted_or_lost_when_random_corruption_is_enabled) {
     store_.set_faults({0, 0, 0, 500'000, 500'000});
     fill(100);
     EXPECT_LT(store_.table(0).size(), 95U);
     EXPECT_LT(intact(), store_.table(0).size());
 }
 
-TEST_F(SimStoreTest, a_lost_disk_is_empty_and_an_image_restores_the_old_state) {
+TEST_F(SimStoreTest, disk_loss_empties_the_store_and_restoring_a_saved_disk_image_brings_back_its_contents) {
     write("a", "1", Durability::synced);
     const auto used = store_.used_bytes();
     const SimStore::Image image = store_.image();
@@ -203,7 +203,7 @@ TEST_F(SimStoreTest, disks_with_the_same_seed_fail_identically) {
     EXPECT_NE(outcomes().find('c'), std::string::npos);
 }
 
-TEST_F(SimStoreTest, seeks_follow_the_order_of_bytes) {
+TEST_F(SimStoreTest, seek_finds_the_next_or_previous_key_in_lexicographic_byte_order) {
     for (const char* key : {"a", "ab", "b", "c"}) {
         write(key, key, Durability::lazy);
     }

@@ -41,7 +41,7 @@ TEST_F(SwarmTest, runs_every_seed_once_however_many_processes_there_are) {
     EXPECT_TRUE(alone.failures.empty()) << alone.failures.front().seed << ": " << alone.failures.front().reason;
 }
 
-TEST_F(SwarmTest, clients_take_large_results_from_one_replica_in_some_runs) {
+TEST_F(SwarmTest, random_runs_cover_clients_that_fetch_a_large_read_result_from_a_single_replica) {
     for (const std::uint64_t seed : {7U, 11U}) {  // One for each size of the read window.
         SwarmOptions options;
         options.first = seed;
@@ -52,7 +52,7 @@ TEST_F(SwarmTest, clients_take_large_results_from_one_replica_in_some_runs) {
     }
 }
 
-TEST_F(SwarmTest, throttled_clients_get_correct_results_and_all_their_events) {
+TEST_F(SwarmTest, throttled_clients_get_correct_results_and_all_their_watch_events_in_random_runs) {
     SwarmOptions options;
     options.seeds = 16;
     options.throttles = true;
@@ -112,7 +112,7 @@ TEST_F(SwarmTest, an_exception_in_a_worker_is_a_failure_of_its_seed) {
         << report.failures.front().reason;
 }
 
-TEST_F(SwarmTest, efficiency_failures_are_tolerated_only_for_a_small_share_of_the_seeds) {
+TEST_F(SwarmTest, needless_view_changes_or_excess_traffic_are_tolerated_only_in_a_small_share_of_simulated_runs) {
     EXPECT_EQ(waste_budget(500), 0U);
     EXPECT_EQ(waste_budget(50'000), 10U);
     SwarmReport report;
@@ -149,7 +149,7 @@ TEST_F(SwarmTest, an_excess_traffic_finding_does_not_hide_a_later_invariant_viol
     EXPECT_NE(report.failures[1].reason.find("TRAFFIC"), std::string::npos) << report.failures[1].reason;
 }
 
-TEST_F(SwarmTest, stops_after_enough_failures) {
+TEST_F(SwarmTest, a_multi_seed_simulation_stops_early_once_the_configured_number_of_seeds_has_failed) {
     SwarmOptions options;
     options.seeds = 100'000;
     options.jobs = 2;

@@ -47,7 +47,7 @@ TEST_F(TimingTest, a_synchronous_run_without_faults_has_no_view_change) {
     }
 }
 
-TEST_F(TimingTest, partially_synchronous_runs_complete_once_the_bound_holds) {
+TEST_F(TimingTest, partially_synchronous_runs_complete_once_the_network_stabilizes) {
     std::uint64_t lost = 0;
     for (const Failures failures : failures_) {
         for (std::uint64_t seed = 1; seed <= 30; ++seed) {
@@ -148,7 +148,7 @@ TEST_F(TimingTest, the_cluster_continues_without_a_permanently_crashed_replica) 
     }
 }
 
-TEST_F(TimingTest, one_crash_too_many_stops_progress_but_keeps_safety) {
+TEST_F(TimingTest, more_than_f_crashed_replicas_stop_progress_but_do_not_violate_safety) {
     Scenario scenario = uniform(1, Timing::synchronous, Failures::crash_stop);
     scenario.plan = {{200 * ms, SimFault{SimFault::Kind::crash_for_good, 1}},
                      {200 * ms, SimFault{SimFault::Kind::crash_for_good, 2}}};

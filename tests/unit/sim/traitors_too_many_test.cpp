@@ -67,7 +67,7 @@ TEST_F(TooManyTest, clients_accept_stale_reads_from_two_byzantine_replicas_of_fo
 }
 
 // The same lie that one of four traitors tells in vain in a byzantine cluster.
-TEST_F(TooManyTest, one_equivocating_leader_splits_a_crash_cluster_of_three) {
+TEST_F(TooManyTest, one_equivocating_primary_breaks_agreement_among_three_replicas_in_crash_fault_mode) {
     const Broken broken = run_all(3, {{0, "equivocate"}}, FaultModel::crash);
     EXPECT_EQ(broken.unsafe, broken.runs) << broken.failure;
     EXPECT_GT(broken.disagreed, 0U) << broken.failure;

@@ -79,7 +79,7 @@ TEST_F(ServiceChecksTest, replacing_a_correct_primary_is_a_violation_even_right_
     EXPECT_THAT(enter(2), blames(1));
 }
 
-TEST_F(ServiceChecksTest, a_planned_rotation_is_allowed) {
+TEST_F(ServiceChecksTest, a_view_change_for_a_scheduled_primary_rotation_is_not_reported_as_a_violation) {
     auto last = std::make_shared<consensus::Block>();
     last->header.flags = consensus::flag_end;
     views_.sent(consensus::ReplicaIndex(0), consensus::Propose{last, {}}, now_);
@@ -119,7 +119,7 @@ TEST_F(ServiceChecksTest, crashes_excuse_view_changes_only_until_the_replicas_ar
     EXPECT_THAT(enter(3), blames(2));
 }
 
-TEST_F(ServiceChecksTest, a_replica_counts_as_faulty_until_the_view_after_its_state_transfer) {
+TEST_F(ServiceChecksTest, the_checker_treats_a_replica_as_faulty_after_state_transfer_until_it_enters_a_new_view) {
     record_.crashed(2);
     record_.installed(2, consensus::View());
     pass(10 * second);
@@ -129,7 +129,7 @@ TEST_F(ServiceChecksTest, a_replica_counts_as_faulty_until_the_view_after_its_st
     EXPECT_FALSE(record_.had_faulty_replica(now_));
 }
 
-TEST_F(ServiceChecksTest, a_view_that_ends_too_early_is_a_violation_even_while_a_replica_recovers) {
+TEST_F(ServiceChecksTest, replacing_a_correct_primary_too_early_is_a_violation_even_while_a_replica_recovers) {
     pass(10 * second);
     recover(3);
     EXPECT_EQ(enter(1), "");
@@ -138,7 +138,7 @@ TEST_F(ServiceChecksTest, a_view_that_ends_too_early_is_a_violation_even_while_a
     EXPECT_THAT(enter(2), blames(1));
 }
 
-TEST_F(ServiceChecksTest, a_replica_recovery_justifies_view_changes_for_only_two_full_primary_rotations) {
+TEST_F(ServiceChecksTest, the_checker_tolerates_view_changes_for_a_recovering_replica_for_only_2n_views) {
     pass(10 * second);
     recover(3);
     for (std::uint64_t view = 1; view <= 8; ++view) {
@@ -160,7 +160,7 @@ TEST_F(ServiceChecksTest, a_faulty_primary_extends_the_latency_bound_only_for_op
     EXPECT_THAT(patience_ms(now_), between(1'200, 1'400));
 }
 
-TEST_F(ServiceChecksTest, the_expected_timeout_doubles_with_view_changes_and_resets_after_commits) {
+TEST_F(ServiceChecksTest, the_checker_expects_the_view_timeout_to_grow_with_view_changes_and_reset_after_commits) {
     record_.requested(consensus::View(1));
     EXPECT_EQ(record_.timeout_us(), second);
     record_.requested(consensus::View(3));
@@ -171,7 +171,7 @@ TEST_F(ServiceChecksTest, the_expected_timeout_doubles_with_view_changes_and_res
     EXPECT_EQ(record_.timeout_us(), 500 * ms);
 }
 
-TEST_F(ServiceChecksTest, the_latency_bound_starts_when_a_disturbance_ends) {
+TEST_F(ServiceChecksTest, the_checker_measures_the_allowed_request_latency_from_the_end_of_a_transient_fault) {
     disturb(50 * second);
     EXPECT_THAT(patience_ms(0), between(7'000, 8'000)) << "two timeouts of 2 s, and the client's backoff";
     EXPECT_THAT(patience_ms(now_), between(400, 600));

@@ -86,7 +86,7 @@ TEST_F(WorldTest, a_crash_of_the_primary_causes_a_view_change) {
     EXPECT_EQ(result.numbers.crashes, 1U);
 }
 
-TEST_F(WorldTest, a_power_cut_loses_nothing) {
+TEST_F(WorldTest, a_power_failure_of_all_replicas_loses_no_acknowledged_write) {
     for (const auto model : {consensus::FaultModel::byzantine, consensus::FaultModel::crash}) {
         Scenario scenario = quiet(model, 4);
         scenario.plan = {planned(400 * ms, "power-cut", ""), planned(600 * ms, "restart", "dead")};
@@ -200,7 +200,7 @@ TEST_F(WorldTest, an_observer_does_not_affect_the_run) {
     }
 }
 
-TEST_F(WorldTest, an_observer_receives_all_events_and_costs) {
+TEST_F(WorldTest, a_simulation_observer_receives_all_events_and_the_message_signature_and_fsync_counts) {
     Scenario scenario = quiet(consensus::FaultModel::byzantine, 4);
     scenario.traitors = {0};
     scenario.plan = {planned(0, "fault", "0 equivocate"), planned(600 * ms, "kill", "2"),
@@ -240,7 +240,7 @@ TEST_F(WorldTest, an_observer_can_stop_the_run) {
     EXPECT_EQ(result.numbers.virtual_us, 200 * ms);
 }
 
-TEST_F(WorldTest, a_run_may_end_by_reading_every_key_back) {
+TEST_F(WorldTest, a_simulation_with_the_read_back_option_ends_by_reading_every_key) {
     Scenario scenario = quiet(consensus::FaultModel::byzantine, 4);
     scenario.ending = Ending::read_back;
     scenario.workload.keys = 5;

@@ -66,7 +66,7 @@ TEST(WatchHub, sends_the_history_and_then_live_changes) {
     EXPECT_EQ(world.hub.counters().reads, 1U);  // the rest was at hand
 }
 
-TEST(WatchHub, keys_only_omits_values_and_dropping_the_flag_checks_the_permission_again) {
+TEST(WatchHub, a_keys_only_watch_omits_values_and_is_reauthorized_when_it_requests_values) {
     const Committed log = some_writes(4);
     HubWorld world(log);
     world.execute_all();
@@ -102,7 +102,7 @@ TEST(WatchHub, a_long_history_is_delivered_completely_in_many_batches) {
     EXPECT_TRUE(world.told_of<WatchEvents>(link).back().live);
 }
 
-TEST(WatchHub, progress_counts_the_sent_messages_and_is_also_sent_when_idle) {
+TEST(WatchHub, progress_notifications_carry_the_number_of_sent_messages_and_continue_while_idle) {
     Committed log = some_writes(3);
     HubWorld world(log);
     world.execute_all();
@@ -124,7 +124,7 @@ TEST(WatchHub, progress_counts_the_sent_messages_and_is_also_sent_when_idle) {
     EXPECT_EQ(world.told_of<WatchProgress>(link).size(), 2U);  // a sign of life
 }
 
-TEST(WatchHub, a_probe_gets_new_progress_without_waiting_for_a_tick) {
+TEST(WatchHub, a_progress_request_gets_an_immediate_notification_if_the_revision_has_advanced) {
     Committed log = some_writes(3);
     HubWorld world(log);
     start_live_watches(world, 1);
@@ -142,7 +142,7 @@ TEST(WatchHub, a_probe_gets_new_progress_without_waiting_for_a_tick) {
     EXPECT_EQ(world.told_of<WatchProgress>(link).back().upto, wire::end_of(Revision(4)));
 }
 
-TEST(WatchHub, a_large_change_is_not_queued_for_a_connection_that_filled_up_during_the_read) {
+TEST(WatchHub, a_large_event_read_from_history_is_postponed_if_the_send_buffer_has_filled_up_meanwhile) {
     Committed log;
     log.change("a", std::string(2 * limits::watch_read_bytes_max, 'v'));
     log.block();
@@ -158,7 +158,7 @@ TEST(WatchHub, a_large_change_is_not_queued_for_a_connection_that_filled_up_duri
     EXPECT_EQ(world.changes_told(link, WatchId(1)), log.all());
 }
 
-TEST(WatchHub, a_large_event_waits_for_client_buffer_space_but_not_for_cpu_budget) {
+TEST(WatchHub, a_large_event_is_withheld_if_the_client_buffer_is_full_but_not_if_the_client_is_cpu_throttled) {
     Committed log;
     log.change("a", std::string(2 * limits::watch_read_bytes_max, 'v'));
     log.block();
@@ -234,7 +234,7 @@ TEST(WatchHub, a_client_over_its_cpu_budget_gets_only_progress_notifications_and
     EXPECT_EQ(world.changes_told(link, WatchId(watches)).size(), 20U);
 }
 
-TEST(WatchHub, a_write_to_many_watches_is_sent_in_short_turns) {
+TEST(WatchHub, events_for_a_write_that_matches_many_watches_are_sent_in_small_batches) {
     constexpr std::uint64_t watches = 2'000;
     Committed log = some_writes(2);
     HubWorld world(log);
@@ -255,7 +255,7 @@ TEST(WatchHub, a_write_to_many_watches_is_sent_in_short_turns) {
     EXPECT_EQ(world.hub.counters().events, watches);
 }
 
-TEST(WatchHub, no_history_is_read_for_a_connection_that_does_not_read) {
+TEST(WatchHub, reading_past_events_is_paused_while_the_client_does_not_drain_its_connection) {
     constexpr std::uint64_t watches = 1'000;
     const Committed log = some_writes(2);
     HubWorld world(log);
@@ -274,7 +274,7 @@ TEST(WatchHub, no_history_is_read_for_a_connection_that_does_not_read) {
     EXPECT_EQ(world.told_of<WatchEvents>(link).size(), watches);
 }
 
-TEST(WatchHub, a_newer_request_replaces_a_watch_and_an_older_one_is_ignored) {
+TEST(WatchHub, a_request_with_an_existing_watch_id_replaces_that_watch_only_if_the_request_is_newer) {
     const Committed log = some_writes(6);
     HubWorld world(log);
     world.execute_all();
@@ -292,7 +292,7 @@ TEST(WatchHub, a_newer_request_replaces_a_watch_and_an_older_one_is_ignored) {
     EXPECT_EQ(world.hub.size(), 0U);
 }
 
-TEST(WatchHub, watches_that_come_and_go_leave_nothing_behind) {
+TEST(WatchHub, cancelled_watches_leave_no_entries_or_queued_history_reads_behind) {
     const Committed log = some_writes(6);
     WatchBounds bounds;
     bounds.reads = 1;
@@ -334,7 +334,7 @@ TEST(WatchHub, a_cancelled_watch_reports_compaction_permission_denied_or_too_man
     EXPECT_EQ(world.hub.size(), 1U);
 }
 
-TEST(WatchHub, reads_of_the_old_state_are_discarded_after_a_state_transfer) {
+TEST(WatchHub, history_reads_started_before_a_state_transfer_are_discarded_without_losing_events) {
     Committed log = some_writes(10);
     HubWorld world(log);
     for (int i = 0; i < 4; ++i) {
@@ -358,7 +358,7 @@ TEST(WatchHub, reads_of_the_old_state_are_discarded_after_a_state_transfer) {
     EXPECT_EQ(world.changes_told(link, WatchId(2)), test::matching(log.all(), watch_of(2, "a", {}, 0)));
 }
 
-TEST(WatchHub, checks_every_permission_again_after_a_new_state) {
+TEST(WatchHub, watch_permissions_are_checked_again_after_a_state_transfer) {
     const Committed log = some_writes(10);
     HubWorld world(log);
     world.execute();
@@ -374,7 +374,7 @@ TEST(WatchHub, checks_every_permission_again_after_a_new_state) {
 }
 
 // Clients of releases 0.1.0 and 0.2.0 apply the highest progress report of a connection to every live watch.
-TEST(WatchHub, a_watch_is_not_marked_synced_below_a_revision_already_reported_as_progress) {
+TEST(WatchHub, after_a_state_rollback_watches_stay_unsynced_until_they_reach_the_last_reported_progress_revision) {
     const Committed log = some_writes(10);
     HubWorld world(log);
     world.execute_all();
@@ -443,7 +443,7 @@ TEST(WatchHub, long_keys_take_bounded_memory) {
     EXPECT_EQ(world.told_of<WatchEnd>(link)[0].reason, WatchEndReason::too_many);
 }
 
-TEST(WatchHub, a_client_using_all_long_key_memory_loses_a_watch_to_admit_another_client) {
+TEST(WatchHub, a_client_that_exhausts_the_memory_for_long_watch_keys_has_a_watch_evicted_for_another_client) {
     const Committed log = some_writes(1);
     WatchBounds bounds;
     bounds.long_key_bytes = 9'000;
@@ -458,7 +458,7 @@ TEST(WatchHub, a_client_using_all_long_key_memory_loses_a_watch_to_admit_another
     EXPECT_TRUE(world.told_of<WatchEnd>(other_party).empty());
 }
 
-TEST(WatchHub, a_party_that_holds_all_watches_loses_some_and_is_notified) {
+TEST(WatchHub, a_client_that_fills_the_global_watch_limit_has_watches_cancelled_to_admit_another_client) {
     const Committed log = some_writes(1);
     WatchBounds bounds;
     bounds.total = 90;
@@ -483,7 +483,7 @@ TEST(WatchHub, a_party_that_holds_all_watches_loses_some_and_is_notified) {
     EXPECT_EQ(world.told_of<WatchEnd>(99).size(), 1U) << "another key and connection gain nothing";
 }
 
-TEST(WatchHub, parties_take_turns_for_history_reads) {
+TEST(WatchHub, reads_of_past_events_are_scheduled_fairly_between_clients) {
     const Committed log = some_writes(1);
     WatchBounds bounds;
     bounds.reads = 2;
@@ -615,7 +615,7 @@ TEST_F(CrowdedKey, a_write_to_a_heavily_watched_key_does_bounded_work_and_delays
     EXPECT_EQ(world_->hub.counters().fell_back, 0U);
 }
 
-TEST_F(CrowdedKey, a_party_that_lags_beyond_the_recent_changes_catches_up_from_the_history) {
+TEST_F(CrowdedKey, watches_that_fall_behind_the_in_memory_event_buffer_catch_up_from_the_stored_history) {
     start(150);
     for (int block = 0; block < 5; ++block) {
         write();
@@ -625,7 +625,7 @@ TEST_F(CrowdedKey, a_party_that_lags_beyond_the_recent_changes_catches_up_from_t
     EXPECT_GT(world_->hub.counters().fell_back, many / 2);
 }
 
-TEST_F(CrowdedKey, a_lagging_party_misses_nothing_when_the_state_is_replaced) {
+TEST_F(CrowdedKey, lagging_watches_miss_no_event_across_a_state_transfer) {
     start();
     write();
     world_->hub.restart();
@@ -633,7 +633,7 @@ TEST_F(CrowdedKey, a_lagging_party_misses_nothing_when_the_state_is_replaced) {
     finish();
 }
 
-TEST_F(CrowdedKey, permissions_are_checked_in_steps_but_before_any_event) {
+TEST_F(CrowdedKey, permissions_of_many_watches_are_rechecked_in_batches_and_no_event_reaches_a_revoked_watch) {
     start();
     std::size_t checks = 0;
     world_->hub.recheck([&](std::uint64_t of, const kvstore::ChangeQuery&) {
@@ -654,7 +654,7 @@ TEST_F(CrowdedKey, permissions_are_checked_in_steps_but_before_any_event) {
     EXPECT_EQ(world_->told_of<WatchEnd>(link).size(), many) << "also without an event";
 }
 
-TEST_F(CrowdedKey, the_watches_of_a_closed_connection_are_removed_in_steps) {
+TEST_F(CrowdedKey, the_many_watches_of_a_closed_connection_are_removed_in_small_batches) {
     start();
     write();
     world_->hub.drop_link(link);
@@ -681,7 +681,7 @@ TEST(WatchHub, a_watch_from_a_future_revision_gets_no_earlier_events) {
     EXPECT_EQ(world.changes_told(link, WatchId(1)).size(), 3U);
 }
 
-TEST(WatchHub, ten_thousand_watches_cost_a_write_little) {
+TEST(WatchHub, each_write_notifies_only_one_of_ten_thousand_watches_on_distinct_prefixes) {
     Committed log = some_writes(1);
     HubWorld world(log);
     world.execute_all();
@@ -700,7 +700,7 @@ TEST(WatchHub, ten_thousand_watches_cost_a_write_little) {
     EXPECT_EQ(world.told.size(), 10'000U);  // each write told one watch
 }
 
-TEST(WatchHub, events_of_blocks_executed_without_a_change_list_are_read_from_the_history) {
+TEST(WatchHub, events_are_read_from_the_stored_history_if_block_execution_did_not_report_its_changes) {
     const Committed log = some_writes(30);
     HubWorld world(log);
     EXPECT_EQ(world.hub.wanted(), kvstore::Changes::left_out);

@@ -21,7 +21,7 @@ bool covers(const Range& range, const Bytes& key) {
     return key >= range.begin && (range.end->empty() || key < *range.end);
 }
 
-TEST(WatchIndex, finds_exactly_the_watches_of_a_key_whatever_is_added_and_removed) {
+TEST(WatchIndex, a_lookup_returns_exactly_the_watches_that_cover_a_key_after_random_additions_and_removals) {
     for (std::uint64_t seed = 1; seed <= 20; ++seed) {
         std::mt19937_64 random(seed);
         const auto any_key = [&random] {

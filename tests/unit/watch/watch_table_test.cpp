@@ -113,7 +113,7 @@ class WatchTableTest : public testing::Test {
     std::vector<Change> told;
 };
 
-TEST_F(WatchTableTest, immediate_progress_mode_notifies_as_soon_as_two_replicas_report_progress) {
+TEST_F(WatchTableTest, a_watch_that_wants_every_progress_update_is_notified_once_f_plus_one_replicas_report_one) {
     begin(Revision(3), {}, true);
     say(0, events(0, 2, 2));
     say(1, events(1, 2, 2));
@@ -127,7 +127,7 @@ TEST_F(WatchTableTest, immediate_progress_mode_notifies_as_soon_as_two_replicas_
     EXPECT_EQ(all_news.size(), 2U);
 }
 
-TEST_F(WatchTableTest, requested_progress_is_delivered_as_soon_as_two_replicas_report_it) {
+TEST_F(WatchTableTest, a_requested_progress_notification_is_delivered_once_f_plus_one_replicas_report_progress) {
     progress_ms = 100;
     begin(Revision(3));
     book->await_progress(the_watch, Revision(3));
@@ -145,7 +145,7 @@ TEST_F(WatchTableTest, requested_progress_is_delivered_as_soon_as_two_replicas_r
     EXPECT_EQ(all_news.back().revision, Revision(30));
 }
 
-TEST_F(WatchTableTest, immediate_progress_mode_reports_the_watch_as_behind_after_two_replicas_reconnect) {
+TEST_F(WatchTableTest, a_watch_that_wants_every_progress_update_is_reported_as_lagging_after_two_replicas_reconnect) {
     begin(Revision(3), {}, true);
     for (const ReplicaIndex replica : {ReplicaIndex(0), ReplicaIndex(0), ReplicaIndex(1)}) {
         EXPECT_EQ(all_news.back().kind, WatchNews::Kind::started);
@@ -185,7 +185,7 @@ TEST_F(WatchTableTest, a_forged_change_is_never_delivered_and_delays_nothing) {
     EXPECT_EQ(told[0].now.value, bytes_of("v0"));
 }
 
-TEST_F(WatchTableTest, lost_events_are_requested_again_from_the_current_position) {
+TEST_F(WatchTableTest, the_client_requests_lost_events_again_starting_after_the_last_delivered_revision) {
     begin(Revision(1));
     say(0, events(0, 0, 2));
     say(1, events(1, 0, 2));
@@ -215,7 +215,7 @@ TEST_F(WatchTableTest, duplicate_and_reordered_messages_change_nothing) {
     EXPECT_EQ(revisions(), list({1, 2, 4, 5}));
 }
 
-TEST_F(WatchTableTest, a_progress_notification_counts_only_after_all_earlier_events_have_arrived) {
+TEST_F(WatchTableTest, a_progress_notification_that_overtakes_earlier_events_does_not_make_the_client_skip_them) {
     begin(Revision(4));
     say(0, events(0, 3, 3));
     say(1, events(1, 3, 3));
@@ -235,7 +235,7 @@ TEST_F(WatchTableTest, a_progress_notification_counts_only_after_all_earlier_eve
     EXPECT_EQ(asking[0].after, end_of(Revision(4)));
 }
 
-TEST_F(WatchTableTest, progress_from_before_a_replica_fell_back_to_an_older_state_skips_no_change) {
+TEST_F(WatchTableTest, the_client_skips_no_event_if_replicas_report_progress_and_then_revert_to_an_older_state) {
     begin(Revision(4));
     for (std::uint16_t replica = 0; replica < 2; ++replica) {
         say(replica, wire::WatchProgress{end_of(Revision(9)), numbers[replica]});  // for other watches
@@ -247,7 +247,7 @@ TEST_F(WatchTableTest, progress_from_before_a_replica_fell_back_to_an_older_stat
     EXPECT_EQ(revisions(), list({4, 5, 7, 8, 10}));
 }
 
-TEST_F(WatchTableTest, the_position_advances_with_the_progress_of_f_plus_one_replicas) {
+TEST_F(WatchTableTest, a_watch_resumes_from_the_highest_revision_that_f_plus_one_replicas_reported_as_progress) {
     begin(Revision(1));
     for (std::uint16_t replica = 0; replica < 3; ++replica) {
         say(replica, events(replica, 0, 2));
@@ -260,7 +260,7 @@ TEST_F(WatchTableTest, the_position_advances_with_the_progress_of_f_plus_one_rep
     EXPECT_EQ(asking[3].after, end_of(Revision(60)));  // what one alone says counts for nothing
 }
 
-TEST_F(WatchTableTest, compaction_needs_f_plus_one_reports_and_names_the_restart_revision) {
+TEST_F(WatchTableTest, a_watch_is_cancelled_with_a_resume_revision_only_after_enough_replicas_report_compaction) {
     begin(Revision(1));
     const auto compacted = [this](std::uint16_t replica, std::uint64_t oldest) {
         return wire::WatchEnd{the_watch, asking[replica].nonce, ++numbers[replica], wire::WatchEndReason::compacted,
@@ -308,7 +308,7 @@ TEST_F(WatchTableTest, compaction_on_one_replica_does_not_cancel_a_watch_that_ot
 }
 
 // C6: from what each has executed so far. Whoever owns the book finds out.
-TEST_F(WatchTableTest, f_plus_one_denials_trigger_a_permission_check_without_cancelling_the_watch) {
+TEST_F(WatchTableTest, permission_errors_from_f_plus_one_replicas_trigger_a_recheck_without_cancelling_the_watch) {
     begin(Revision(1));
     const auto denied = [this](std::uint16_t replica) {
         return wire::WatchEnd{the_watch, asking[replica].nonce, ++numbers[replica], wire::WatchEndReason::denied, {}};
@@ -363,7 +363,7 @@ TEST_F(WatchTableTest, forged_changes_take_bounded_memory_and_honest_ones_still_
     EXPECT_EQ(revisions(), list({1, 2, 4, 5, 7, 8, 10, 11}));
 }
 
-TEST_F(WatchTableTest, a_replica_that_ran_too_far_ahead_is_asked_again_when_the_others_catch_up) {
+TEST_F(WatchTableTest, the_client_unsubscribes_from_a_replica_far_ahead_and_resubscribes_once_the_others_catch_up) {
     WatchBounds bounds;
     bounds.ahead_bytes = 2 * sizeof(Change) + 100;  // two changes
     begin(Revision(1), bounds);
@@ -421,7 +421,7 @@ TEST_F(WatchTableTest, watches_do_not_deadlock_when_the_per_replica_event_buffer
     }
 }
 
-TEST_F(WatchTableTest, a_replica_whose_changes_never_fit_is_asked_less_and_less_often) {
+TEST_F(WatchTableTest, the_client_resubscribes_with_backoff_to_a_replica_whose_events_always_overflow_its_buffer) {
     WatchBounds bounds;
     bounds.ahead_bytes = 1;
     begin(Revision(1), bounds);
@@ -436,7 +436,7 @@ TEST_F(WatchTableTest, a_replica_whose_changes_never_fit_is_asked_less_and_less_
     EXPECT_LE(answers, 10U);
 }
 
-TEST_F(WatchTableTest, a_mute_replica_is_asked_less_and_less_often) {
+TEST_F(WatchTableTest, the_client_resends_a_watch_request_with_backoff_to_a_replica_that_never_responds) {
     begin(Revision(1));
     for (int i = 0; i < 60; ++i) {
         pass(1'000);
@@ -452,7 +452,7 @@ TEST_F(WatchTableTest, a_mute_replica_is_asked_less_and_less_often) {
     EXPECT_LT(askings, 12U);
 }
 
-TEST_F(WatchTableTest, one_report_suffices_in_the_crash_model) {
+TEST_F(WatchTableTest, an_event_reported_by_a_single_replica_is_delivered_in_crash_fault_mode) {
     book.emplace(consensus::Quorum::of(consensus::FaultModel::crash, 3), WatchBounds{});
     for (std::uint16_t i = 0; i < 3; ++i) {
         book->connected(ReplicaIndex(i), now);
@@ -469,7 +469,7 @@ TEST_F(WatchTableTest, one_report_suffices_in_the_crash_model) {
     EXPECT_EQ(revisions(), list({1, 2, 4, 5, 7, 8}));
 }
 
-TEST_F(WatchTableTest, a_callback_may_end_its_own_watch) {
+TEST_F(WatchTableTest, a_watch_can_be_cancelled_from_inside_its_own_callback) {
     begin(Revision(1));
     book->remove(the_watch);
     WatchOptions options;

@@ -277,7 +277,7 @@ void run_seeds(Traitor traitor) {
     }
 }
 
-TEST(WatchWay, nothing_is_lost_repeated_or_out_of_order_over_bad_connections) {
+TEST(WatchWay, no_watch_event_is_lost_duplicated_or_reordered_over_unreliable_connections) {
     run_seeds(Traitor::none);
 }
 TEST(WatchWay, all_changes_arrive_despite_a_silent_replica) {

@@ -25,7 +25,7 @@ RC_GTEST_PROP(CodecClient, every_message_round_trips, ()) {
     RC_ASSERT(unchanged);
 }
 
-RC_GTEST_PROP(CodecClient, cut_or_changed_frames_never_crash, ()) {
+RC_GTEST_PROP(CodecClient, truncated_or_corrupted_frames_never_crash_the_decoder, ()) {
     Bytes bytes = encode(any_client_message());
     RC_PRE(!bytes.empty());
     const auto at = *rc::gen::inRange<std::size_t>(0, bytes.size());
@@ -37,7 +37,7 @@ RC_GTEST_PROP(CodecClient, cut_or_changed_frames_never_crash, ()) {
     }
 }
 
-TEST(CodecClient, a_truncated_envelope_is_refused_with_the_message_type) {
+TEST(CodecClient, a_truncated_submit_request_is_refused_with_an_error_that_names_the_message_type) {
     EXPECT_TRUE(rc::check([] {
         const Bytes good = encode(ClientMessage(Submit{any_envelope()}));
         v1::ClientFrame frame;
@@ -67,12 +67,12 @@ TEST(CodecClient, fields_beyond_their_limits_are_refused) {
     EXPECT_FALSE(decode(frame));
 }
 
-RC_GTEST_PROP(CodecClient, only_a_submit_is_recognized_as_one_by_its_first_bytes, ()) {
+RC_GTEST_PROP(CodecClient, the_first_bytes_of_a_frame_distinguish_submit_requests_from_all_other_messages, ()) {
     const ClientMessage message = any_client_message();
     RC_ASSERT(begins_as_submit(encode(message)) == std::holds_alternative<Submit>(message));
 }
 
-RC_GTEST_PROP(CodecClient, a_truncated_or_concatenated_submit_is_estimated_at_the_maximum_operation_count, ()) {
+RC_GTEST_PROP(CodecClient, the_operation_count_of_a_malformed_submit_request_is_estimated_as_the_maximum, ()) {
     const Submit first{any_envelope()}, second{any_envelope()};
     Bytes frame = encode(ClientMessage(first));
     RC_ASSERT(submitted_operations(frame) == first.envelope.count);
@@ -83,7 +83,7 @@ RC_GTEST_PROP(CodecClient, a_truncated_or_concatenated_submit_is_estimated_at_th
     RC_ASSERT(submitted_operations(frame) == limits::envelope_ops_max);
 }
 
-TEST(CodecClient, an_envelope_that_pretends_to_be_a_read_is_refused) {
+TEST(CodecClient, a_frame_that_hides_a_submit_request_behind_a_read_request_is_refused) {
     const Bytes query = kvstore::encode_query(kvstore::Range{{'k'}, {}, 0, false, false, false});
     EXPECT_TRUE(rc::check([&query] {
         Bytes both = encode(ClientMessage(Read{1, *kvstore::decode_query(query), {}, true, false}));
@@ -103,7 +103,7 @@ TEST(CodecClient, a_frame_over_the_limit_is_refused) {
     EXPECT_FALSE(decode_peer(context(), bytes));
 }
 
-TEST(CodecClient, errors_name_the_key_and_its_limit) {
+TEST(CodecClient, the_decode_error_for_an_oversized_key_states_its_size_and_the_limit) {
     v1::ClientFrame frame;
     const auto why = [&] {
         const auto decoded = decode(frame);

@@ -57,7 +57,7 @@ RC_GTEST_PROP(CodecPeer, garbage_never_crashes, (const std::vector<std::uint8_t>
     (void)decode_peer(context(), garbage);
 }
 
-TEST(CodecPeer, a_block_body_is_copied_once_and_shared_by_its_envelopes) {
+TEST(CodecPeer, the_requests_of_a_decoded_block_point_into_the_block_body_instead_of_being_copied) {
     EXPECT_TRUE(rc::check([] {
         const BlockPtr block = any_block();
         const auto decoded = decode_peer(context(), encode(PeerMessage(Propose{block, Height(0)})));
@@ -81,7 +81,7 @@ TEST(CodecPeer, unknown_fields_are_ignored) {
     EXPECT_EQ(std::get<Heartbeat>(*decoded).committed, Height(7));
 }
 
-RC_GTEST_PROP(CodecPeer, appending_the_fragment_support_field_does_not_change_the_decoded_message, ()) {
+RC_GTEST_PROP(CodecPeer, advertising_fragmentation_support_in_a_frame_does_not_change_its_decoded_message, ()) {
     const PeerMessage message = any_peer_message();
     const std::string bytes = string_of(encode(message)) + string_of(fragments_offer());
     v1::PeerFrame frame;
@@ -102,7 +102,7 @@ RC_GTEST_PROP(CodecPeer, appending_the_process_id_field_does_not_change_the_deco
     RC_ASSERT(unchanged);
 }
 
-TEST(CodecPeer, an_unpadded_clock_probe_with_a_process_id_is_still_a_control_frame) {
+TEST(CodecPeer, a_clock_probe_with_a_process_id_is_still_small_enough_to_be_sent_with_control_priority) {
     const std::size_t bytes = encode(ClockProbe{UINT64_MAX, 0}).size() + process_field(1).size();
     EXPECT_EQ(send_class_of(PeerFrameKind::clock_probe, bytes), SendClass::control);
 }
@@ -112,7 +112,7 @@ TEST(CodecPeer, a_frame_with_two_messages_of_different_priority_classes_is_refus
     EXPECT_FALSE(decode_peer(context(), view_of(bytes)));
 }
 
-TEST(CodecPeer, a_heartbeat_announces_a_whole_block_id_or_none) {
+TEST(CodecPeer, a_heartbeat_is_refused_unless_its_proposed_block_id_is_empty_or_32_bytes_long) {
     v1::PeerFrame frame;
     for (const std::size_t size : {0U, 1U, 31U, 32U, 33U}) {
         frame.mutable_heartbeat()->set_proposed(std::string(size, 'x'));
@@ -120,7 +120,7 @@ TEST(CodecPeer, a_heartbeat_announces_a_whole_block_id_or_none) {
     }
 }
 
-TEST(CodecPeer, the_padding_of_a_probe_is_bounded) {
+TEST(CodecPeer, a_clock_probe_with_more_than_the_maximum_padding_is_refused) {
     EXPECT_TRUE(decode_peer(context(), encode(ClockProbe{1, ClockProbe::padding_bytes_max})));
     EXPECT_FALSE(decode_peer(context(), encode(ClockProbe{1, ClockProbe::padding_bytes_max + 1})));
     EXPECT_LT(encode(ClockProbe{1, UINT32_MAX}).size(), ClockProbe::padding_bytes_max + 100);
@@ -129,7 +129,7 @@ TEST(CodecPeer, the_padding_of_a_probe_is_bounded) {
 }
 
 // The expected bytes are those of the releases that lack these fields.
-TEST(CodecPeer, unused_announcements_limits_and_padding_are_not_encoded) {
+TEST(CodecPeer, messages_that_leave_newer_fields_unset_are_encoded_exactly_as_in_older_releases) {
     EXPECT_EQ(to_hex(encode(Heartbeat{View(3), View(4), Height(38), Height(40)})), "6a080803100418262028");
     EXPECT_EQ(to_hex(encode(Fetch{Fetch::What::committed, Height(12), {}})), "52040801100c");
     EXPECT_EQ(to_hex(encode(ClockProbe{7})), "b201020807");
@@ -156,7 +156,7 @@ TEST(CodecPeer, views_and_heights_out_of_range_are_refused) {
     EXPECT_FALSE(decode(vote));
 }
 
-TEST(CodecPeer, fetch_asks_for_a_bounded_number_of_whole_ids) {
+TEST(CodecPeer, a_fetch_request_with_too_many_block_ids_a_truncated_id_or_an_unknown_kind_is_refused) {
     v1::PeerFrame frame;
     v1::Fetch& fetch = *frame.mutable_fetch();
     fetch.set_what(2);
@@ -189,7 +189,7 @@ TEST(CodecPeer, a_block_whose_body_does_not_match_its_header_is_refused) {
     }));
 }
 
-TEST(CodecPeer, an_oversized_relay_is_refused_before_it_is_parsed) {
+TEST(CodecPeer, a_forwarded_client_request_over_the_size_limit_is_refused) {
     v1::PeerFrame frame;
     frame.set_relay(std::string(limits::envelope_bytes_max + 1, 'x'));
     const auto decoded = decode(frame);
@@ -197,7 +197,7 @@ TEST(CodecPeer, an_oversized_relay_is_refused_before_it_is_parsed) {
     EXPECT_NE(decoded.error().message.find("RELAY"), std::string::npos);
 }
 
-TEST(CodecPeer, canonical_parts_with_bytes_left_over_are_refused) {
+TEST(CodecPeer, a_vote_with_trailing_bytes_is_refused) {
     EXPECT_TRUE(rc::check([] {
         const Bytes good = encode(PeerMessage(any_vote()));
         v1::PeerFrame frame;

@@ -38,13 +38,13 @@ RC_GTEST_PROP(Framing, any_split_of_the_stream_gives_the_same_frames, ()) {
     RC_ASSERT(reader.buffered_bytes() == 0U);
 }
 
-TEST(Framing, the_prefix_is_little_endian) {
+TEST(Framing, the_length_prefix_of_a_frame_is_four_bytes_little_endian) {
     EXPECT_EQ(with_prefix(Bytes(258, 9)).at(0), 2);
     EXPECT_EQ(with_prefix(Bytes(258, 9)).at(1), 1);
     EXPECT_EQ(with_prefix(Bytes(258, 9)).size(), 262U);
 }
 
-TEST(Framing, length_zero_ends_the_stream) {
+TEST(Framing, a_zero_length_prefix_is_an_error_and_no_later_frame_is_delivered) {
     FrameReader reader(100);
     reader.feed(Bytes{0, 0, 0, 0, 1, 0, 0, 0, 9});
     EXPECT_FALSE(reader.next());
@@ -63,7 +63,7 @@ TEST(Framing, an_oversized_length_prefix_is_refused_before_the_payload_arrives) 
     EXPECT_FALSE(other.next());
 }
 
-TEST(Framing, the_largest_frame_passes) {
+TEST(Framing, a_frame_of_exactly_the_maximum_size_is_accepted) {
     FrameReader reader(100);
     reader.feed(with_prefix(Bytes(100, 7)));
     const auto frame = reader.next();

@@ -75,7 +75,7 @@ TEST(HostileFrames, a_frame_that_repeats_its_message_a_thousand_times_is_refused
     EXPECT_FALSE(decode_peer(context(), repeated(encode(consensus::PeerMessage(consensus::Recover{1})))));
 }
 
-TEST(HostileFrames, elements_spread_over_repeated_parents_are_counted_together) {
+TEST(HostileFrames, the_element_count_limit_cannot_be_evaded_by_splitting_a_list_over_repeated_submessages) {
     // Protobuf merges repeated occurrences of one message.
     Bytes frame;
     for (int i = 0; i < 10; ++i) {

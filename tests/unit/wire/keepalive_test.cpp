@@ -47,7 +47,7 @@ TEST(SilenceDetector, a_trickling_frame_times_out_even_if_it_started_fast) {
     EXPECT_EQ(checks, 12U);
 }
 
-TEST(SilenceDetector, waits_half_as_long_after_a_request) {
+TEST(SilenceDetector, the_idle_connection_timeout_is_halved_while_a_request_awaits_its_response) {
     SilenceDetector unanswered, answered;
     unanswered.sent_request();
     ASSERT_FALSE(unanswered.check());

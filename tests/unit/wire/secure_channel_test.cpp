@@ -87,7 +87,7 @@ TEST_F(SecureChannelTest, early_server_data_arrives_with_the_handshake_response_
     EXPECT_EQ(text_of(later->frames.at(0)), "reply");
 }
 
-TEST_F(SecureChannelTest, a_greeting_does_not_authenticate_the_caller) {
+TEST_F(SecureChannelTest, a_server_that_sent_early_data_still_refuses_requests_until_the_client_authenticates) {
     for (const bool is_known : {true, false}) {
         SecureChannel client = caller();
         SecureChannel replica = answerer(is_known);
@@ -155,7 +155,7 @@ TEST_F(SecureChannelTest, frames_pipelined_behind_the_handshake_arrive_however_t
     }));
 }
 
-TEST_F(SecureChannelTest, a_caller_with_an_unknown_key_receives_that_reason) {
+TEST_F(SecureChannelTest, a_client_with_an_unknown_key_is_refused_with_an_unknown_client_key_error) {
     SecureChannel client = caller();
     SecureChannel replica = answerer(false);
     const auto refused = replica.receive(client.start());
@@ -177,7 +177,7 @@ TEST_F(SecureChannelTest, a_wrong_cluster_is_not_reported_as_an_unknown_key) {
     EXPECT_EQ(told.error().code, Errc::conflict);
 }
 
-TEST_F(SecureChannelTest, a_server_without_the_replicas_key_is_rejected) {
+TEST_F(SecureChannelTest, the_client_rejects_a_server_that_lacks_the_private_key_of_the_expected_replica) {
     SecureChannel client = caller();
     SecureChannel impostor = SecureChannel::responder(options(stranger_, crypto::LinkRole::replica),
                                                       [](const crypto::LinkPeer&) { return true; });
@@ -216,7 +216,7 @@ TEST_F(SecureChannelTest, an_oversized_frame_is_refused_before_authentication) {
     EXPECT_FALSE(third.receive(with_prefix(garbage)));
 }
 
-TEST_F(SecureChannelTest, the_largest_frame_passes_and_a_larger_one_does_not) {
+TEST_F(SecureChannelTest, a_frame_of_the_maximum_size_is_accepted_and_a_larger_one_is_refused) {
     SecureChannel client = caller();
     SecureChannel replica = answerer();
     establish(client, replica);

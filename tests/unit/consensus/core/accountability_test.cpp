@@ -79,7 +79,7 @@ TEST_F(Accusing, a_conflicting_vote_inside_a_certificate_is_evidence) {
     EXPECT_EQ(kinds_at(1), Kinds{EvidenceKind::two_votes});
 }
 
-TEST_F(Accusing, a_view_change_that_hides_votes_is_evidence_in_either_arrival_order) {
+TEST_F(Accusing, a_view_change_message_that_omits_an_earlier_vote_of_its_sender_is_evidence_of_misbehavior) {
     const BlockRef b = propose_to(cluster, 0, {0, 1, 2}, "b");
     const ViewChange lie = cluster.view_change(3, View(1), genesis_lock_of(cluster), {});
     ASSERT_TRUE(cluster.inject(3, 1, cluster.vote(3, View(0), b)));
@@ -123,7 +123,7 @@ TEST_F(Accusing, two_new_view_messages_for_one_view_are_evidence) {
     EXPECT_EQ(kinds_at(0).size(), 1U);
 }
 
-TEST_F(Accusing, a_new_view_that_the_verifier_rejected_is_kept_as_evidence) {
+TEST_F(Accusing, a_signed_but_invalid_new_view_message_is_kept_as_evidence_of_misbehavior) {
     const std::vector<ViewChange> twice(3, cluster.view_change(3, View(3), genesis_lock_of(cluster), {}));
     ASSERT_FALSE(cluster.inject(3, 1, cluster.new_view(3, View(3), twice, genesis_lock_of(cluster))));
     EXPECT_EQ(kinds_at(1), Kinds{EvidenceKind::bad_new_view});
@@ -291,7 +291,7 @@ TEST(Accountability, no_evidence_can_be_built_against_a_correct_replica_of_seven
     chaos.n = 7;
     EXPECT_GE(try_everybody(chaos, 12).accusations, 12U);
 }
-TEST(Accountability, no_evidence_can_be_built_against_a_correct_replica_with_a_window_of_one) {
+TEST(Accountability, no_evidence_can_be_built_against_a_correct_replica_with_a_pipeline_depth_of_one_block) {
     Chaos chaos;
     chaos.window = 1;
     EXPECT_GE(try_everybody(chaos, 60).accusations, 20U);

@@ -94,7 +94,7 @@ TEST(Amnesia, a_replica_recovers_from_a_disk_lost_before_the_first_write) {
 // R1 alone locks the first block and votes to commit it. Then it loses its disk, the others restart, and no vote of
 // view 0 arrives any more but R1's late one. Later views begin from the genesis lock, which is lower than R1's
 // forgotten one.
-TEST(Amnesia, a_replica_that_lost_the_only_lock_produces_no_evidence_against_itself) {
+TEST(Amnesia, a_replica_that_alone_locked_a_block_and_then_lost_its_disk_recovers_without_equivocating) {
     TestCluster cluster(losing_shape(4, FaultModel::byzantine));
     cluster.submit(0, "first");
     cluster.deliver(is<Propose>);
@@ -183,7 +183,7 @@ TEST(Amnesia, the_cluster_stops_safely_if_more_than_f_disks_are_lost) {
 }
 
 // A1 comes before anything that is sent: the loss of the votes is on the new disk first.
-TEST(Amnesia, the_amnesiac_flag_is_durable_and_is_cleared_only_in_a_view_above_the_new_lock) {
+TEST(Amnesia, a_replica_that_lost_its_disk_stays_non_voting_across_restarts_until_it_recovers_in_a_later_view) {
     TestCluster cluster(losing_shape(4, FaultModel::byzantine));
     ASSERT_TRUE(works(cluster, up_to(4), "a", 1));
     cluster.replicas[1].auto_persist = false;
@@ -241,7 +241,7 @@ std::uint64_t rotations_of_a_flood(const std::vector<std::string>& off, bool to_
     return views;
 }
 
-TEST(RecoverFlood, causes_at_most_one_view_change_every_ten_seconds) {
+TEST(RecoverFlood, a_flood_of_disk_loss_recovery_requests_causes_at_most_one_view_change_every_ten_seconds) {
     // 40 s: views 0 to 2 last ten seconds each; view 3 is R3's own, which it loses at once.
     EXPECT_LE(rotations_of_a_flood({}, true), 5U);
     EXPECT_LE(rotations_of_a_flood({}, false), 5U);
@@ -249,7 +249,7 @@ TEST(RecoverFlood, causes_at_most_one_view_change_every_ten_seconds) {
 }
 
 // An answer is large: one a second for each peer.
-TEST(RecoverFlood, gets_one_response_per_second) {
+TEST(RecoverFlood, a_peer_that_floods_a_replica_with_recovery_requests_gets_one_response_per_second) {
     TestCluster cluster(shape_of({}));
     cluster.run(10, {0, 1, 2});
     const std::size_t since = cluster.history.size();
@@ -313,7 +313,7 @@ TEST(RandomLosses, five_replicas_in_crash_mode_stay_safe_while_disks_are_lost) {
     expect_safe_with_losses(5, FaultModel::crash, {0, 2}, 30);
 }
 
-TEST(RandomLosses, the_checker_finds_a_violation_if_amnesiacs_may_vote) {
+TEST(RandomLosses, the_safety_checker_finds_a_violation_if_replicas_may_vote_right_after_losing_their_disk) {
     Chaos chaos;
     chaos.rules_off = {"A2"};
     chaos.must_recover = false;
@@ -325,7 +325,7 @@ TEST(RandomLosses, the_checker_finds_a_violation_if_amnesiacs_may_vote) {
     EXPECT_NE(unsafe, 0U);
 }
 
-TEST(PostponedRecover, a_deferred_recovery_request_gets_no_response_if_the_responder_has_become_amnesiac) {
+TEST(PostponedRecover, a_replica_drops_a_queued_recovery_request_once_it_detects_that_it_lost_its_own_votes) {
     const auto responses = [](bool becomes_amnesiac) {
         Shape shape;
         shape.traitors = {3};

@@ -171,7 +171,7 @@ TEST(DistantCatchUp, large_blocks_are_fetched_once_and_use_the_full_bandwidth) {
     }
 }
 
-TEST(DistantCatchUp, a_response_that_is_arriving_is_not_requested_again) {
+TEST(DistantCatchUp, blocks_that_are_still_arriving_over_a_slow_connection_are_not_requested_again) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             DistantReplica world(80, off);
@@ -189,7 +189,7 @@ TEST(DistantCatchUp, small_blocks_are_requested_in_a_pipeline) {
     EXPECT_LT(world.catch_up(), 3'000U) << "one response per round trip would take 5.7 s";
 }
 
-TEST(DistantCatchUp, live_proposals_are_not_fetched_again) {
+TEST(DistantCatchUp, a_lagging_replica_does_not_fetch_blocks_that_it_already_received_as_proposals) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             DistantReplica world(160, off);
@@ -279,7 +279,7 @@ TEST(DistantCatchUp, a_proposal_that_arrives_slowly_is_not_fetched) {
     EXPECT_LT(world.overhead(), 1.1);
 }
 
-TEST(ProposalFlow, tcp_slow_start_is_allowed_one_round_trip_per_doubling) {
+TEST(ProposalFlow, a_large_proposal_slowed_by_tcp_slow_start_is_not_treated_as_stalled) {
     ProposalFlow flow;
     std::uint64_t now_ms = 0;
     for (std::uint64_t bytes = 14'000; bytes < 1'000'000; bytes *= 2) {
@@ -289,7 +289,7 @@ TEST(ProposalFlow, tcp_slow_start_is_allowed_one_round_trip_per_doubling) {
     }
 }
 
-TEST(BlockSource, a_peer_is_flagged_as_ignoring_fetch_limits_only_temporarily_and_not_for_a_late_response) {
+TEST(BlockSource, a_peer_is_marked_temporarily_for_sending_unrequested_blocks_but_not_for_a_late_response) {
     const ConnectionEstimate connection;
     BlockSource source(ReplicaIndex(1), connection, {10, 50, 4});
     auto block = std::make_shared<Block>();
@@ -307,7 +307,7 @@ TEST(BlockSource, a_peer_is_flagged_as_ignoring_fetch_limits_only_temporarily_an
     EXPECT_FALSE(source.ignores_limits());
 }
 
-TEST(DistantCatchUp, a_replica_that_caught_up_stores_certificates_for_serving_the_blocks) {
+TEST(DistantCatchUp, a_lagging_replica_stores_commit_certificates_so_that_it_can_serve_the_blocks_it_fetched) {
     DistantReplica world(0);
     world.write_while_away(200, 20'000);
     (void)world.catch_up();
@@ -365,7 +365,7 @@ std::uint64_t bytes_of_a_flood(Fetch::What what, const std::vector<std::string>&
     return bytes;
 }
 
-TEST(FetchFlood, a_flooding_peer_is_limited_to_a_burst_and_then_a_sixth_of_the_slowest_uplink) {
+TEST(FetchFlood, a_peer_that_floods_a_replica_with_block_fetches_is_rate_limited_after_an_initial_burst) {
     const std::uint64_t allowed = FetchBudget::burst_bytes + 30'000 * ConnectionEstimate::uplink_bytes_per_ms_min / 6;
     for (const Fetch::What what : {Fetch::What::committed, Fetch::What::by_id}) {
         EXPECT_NEAR(static_cast<double>(bytes_of_a_flood(what, {})), static_cast<double>(allowed), 3.0 * large);
@@ -404,7 +404,7 @@ TEST(FetchFlood, each_peer_can_fetch_the_whole_log_once_without_waiting) {
     EXPECT_TRUE(budget.has_credit(ReplicaIndex(3), 0)) << "requests for truncated blocks get only a proof";
 }
 
-TEST(FetchFlood, fetches_below_the_stable_checkpoint_drain_the_budget_only_if_the_log_still_has_the_blocks) {
+TEST(FetchFlood, fetches_of_checkpointed_blocks_count_toward_the_rate_limit_unless_the_blocks_were_truncated) {
     const TestCluster keys(shape_of({}));
     const consensus::Setup setup(Options{}, *keys.verifier, *keys.signers[0]);
     const Distances distances(setup);

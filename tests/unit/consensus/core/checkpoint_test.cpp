@@ -130,7 +130,7 @@ TEST(Checkpoint, the_primary_is_not_suspected_while_state_roots_are_being_comput
     EXPECT_EQ(cluster.status(0).entered, View(0));
 }
 
-TEST(Checkpoint, a_primary_without_its_state_root_is_replaced_by_one_that_has_it) {
+TEST(Checkpoint, a_primary_that_never_finishes_computing_its_state_root_is_replaced) {
     TestCluster cluster(checkpoint_shape());
     cluster.replicas[0].auto_root = false;
     ASSERT_TRUE(write_until(cluster, Height(2 * step + 2), everybody));
@@ -178,7 +178,7 @@ TEST(Checkpoint, a_backup_does_not_vote_for_a_state_root_before_it_has_computed_
         {"S3-wait"});
 }
 
-TEST(Checkpoint, a_proposal_with_a_different_state_root_gets_no_vote) {
+TEST(Checkpoint, backups_reject_a_proposal_whose_state_root_differs_from_their_own) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(checkpoint_shape(off, {0}));
@@ -233,7 +233,7 @@ void expect_diverged(TestCluster& cluster, std::size_t replica) {
     EXPECT_FALSE(cluster.replicas[replica].fetches.empty());
 }
 
-TEST(Divergence, is_detected_within_the_window_and_repaired_from_genesis) {
+TEST(Divergence, a_replica_with_diverged_state_stops_executing_and_rebuilds_from_genesis_if_no_checkpoint_exists) {
     TestCluster cluster(checkpoint_shape());
     ASSERT_TRUE(write_until(cluster, Height(3), everybody));
     const Height before = cluster.status(2).executed;
@@ -249,7 +249,7 @@ TEST(Divergence, is_detected_within_the_window_and_repaired_from_genesis) {
     EXPECT_TRUE(same_state(cluster, 1, 2));
 }
 
-TEST(Divergence, is_repaired_from_the_newest_stable_checkpoint) {
+TEST(Divergence, a_replica_with_diverged_state_is_repaired_from_the_newest_stable_checkpoint) {
     for (const FaultModel model : {FaultModel::byzantine, FaultModel::crash}) {
         TestCluster cluster(checkpoint_shape({}, {}, model));
         const Members members = model == FaultModel::crash ? Members{0, 1, 2} : everybody;
@@ -275,7 +275,7 @@ TEST(Divergence, is_repaired_from_the_newest_stable_checkpoint) {
 }
 
 // Leaked keys of an earlier epoch can certify any header. In the crash fault model the test needs no such keys.
-TEST(Divergence, an_unrequested_header_in_a_response_cannot_change_which_checkpoint_is_fetched) {
+TEST(Divergence, a_forged_block_header_from_a_peer_cannot_change_which_checkpoint_a_corrupt_replica_fetches) {
     TestCluster cluster(checkpoint_shape({}, {}, FaultModel::crash));
     TestCluster::Replica& replica = cluster.replicas[2];
     ASSERT_TRUE(write_until(cluster, Height(3 * step + 1), {0, 1, 2}));

@@ -28,7 +28,7 @@ std::vector<Header> executed_headers(const TimedCluster& timed, std::size_t repl
     return headers;
 }
 
-TEST(Due, an_idle_cluster_commits_each_scheduled_block_without_a_timeout) {
+TEST(Due, an_idle_cluster_commits_an_empty_block_at_each_scheduled_time_without_a_view_change) {
     for (const FaultModel model : {FaultModel::byzantine, FaultModel::crash}) {
         TimedCluster timed(with_deadlines(model));
         timed.network = [](const Packet&) { return std::optional<std::uint64_t>(10); };
@@ -49,7 +49,7 @@ TEST(Due, an_idle_cluster_commits_each_scheduled_block_without_a_timeout) {
     }
 }
 
-TEST(Due, the_next_primary_proposes_the_scheduled_block_of_a_failed_one) {
+TEST(Due, if_the_primary_crashes_before_a_scheduled_empty_block_the_next_primary_proposes_it) {
     TimedCluster timed(with_deadlines());
     timed.cluster.submit(0, "a");
     timed.run(200);
@@ -63,7 +63,7 @@ TEST(Due, the_next_primary_proposes_the_scheduled_block_of_a_failed_one) {
 }
 
 // It is heard and votes, but orders nothing that nobody asked for.
-TEST(Due, a_primary_that_omits_a_scheduled_block_is_replaced) {
+TEST(Due, a_primary_is_replaced_if_it_does_not_propose_an_empty_block_at_the_scheduled_time) {
     TimedCluster timed(with_deadlines());
     timed.network = [](const Packet& packet) {
         const auto* propose = std::get_if<Propose>(&packet.message);

@@ -103,7 +103,7 @@ TEST(FastCommit, votes_that_are_always_late_are_not_waited_for) {
 
 // R3 votes for R0 only, which commits at once, and would leave the others without its commit vote until they have
 // theirs.
-TEST(FastCommit, a_replica_that_commits_fast_alone_still_locks_so_that_its_peers_can_commit) {
+TEST(FastCommit, a_replica_still_locks_a_fast_committed_block_if_its_peers_need_its_commit_vote) {
     Settled cluster({});
     const auto is_heard = [](const Packet& packet) {
         return !is<Vote>(packet) || packet.from.value != 3 || packet.to.value == 0;
@@ -146,7 +146,7 @@ TEST(FastCommit, a_new_view_keeps_a_block_that_all_replicas_voted_for) {
 }
 
 // The same, one view later: R1 has voted for the base of view 1, R2 has not heard of that view.
-TEST(FastCommit, a_new_view_keeps_a_block_whose_reported_votes_are_from_different_views) {
+TEST(FastCommit, a_fast_committed_block_survives_two_view_changes_even_if_some_replicas_miss_the_first_new_view) {
     Settled cluster({});
     cluster.vote_on("second", settled + 1, {3});
     promise_alone(cluster, {0, 1, 2}, View(1));
@@ -168,7 +168,7 @@ TEST(FastCommit, a_new_view_keeps_a_block_whose_reported_votes_are_from_differen
 
 // R1 alone locks "a" in view 0. Everybody votes for "b" in view 2, and only R0 sees the votes. No quorum has a lock of
 // view 2, so view 3 begins from R1's older one.
-TEST(FastCommit, is_not_allowed_until_a_quorum_holds_locks_from_the_same_view) {
+TEST(FastCommit, unanimous_prepare_votes_commit_no_block_until_a_quorum_holds_locks_from_the_current_view) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off));
@@ -219,7 +219,7 @@ TEST(FastCommit, a_new_primary_cannot_omit_a_block_that_all_replicas_voted_for) 
 
 // R0 gives W blocks to R2 alone, the first two too large for one response, reports them in its view change, and falls
 // silent. Two reports raise the base of view 1 to the last of them.
-TEST(FastCommit, blocks_sent_to_only_one_backup_cause_no_further_view_change) {
+TEST(FastCommit, one_view_change_suffices_after_a_byzantine_primary_sends_large_blocks_to_only_one_backup) {
     const auto costs_a_view = [] {
         TestCluster cluster(shape_of({}, {0}));
         const Members correct{1, 2, 3};
@@ -294,7 +294,7 @@ TEST(FastCommit, a_primary_that_mixes_feature_versions_cannot_stall_the_cluster)
 }
 
 // No heartbeat says what anybody can read. R3 finds out by the certificates of the others.
-TEST(FastCommit, a_resent_view_change_adds_missing_headers_so_that_the_new_view_can_start) {
+TEST(FastCommit, a_new_view_starts_in_an_upgraded_cluster_even_if_a_view_change_at_first_lacks_block_headers) {
     TestCluster cluster(upgraded_shape({}));
     mix_feature_versions(cluster);
     for (int i = 0; i < 500; ++i) {
@@ -316,7 +316,7 @@ TEST(FastCommit, a_resent_view_change_adds_missing_headers_so_that_the_new_view_
 
 // R3 alone has seen all votes when the power fails everywhere; the old leader does not come back. Its commit vote is
 // needed for a certificate, and the others cannot do without one.
-TEST(FastCommit, after_a_power_cut_the_last_fast_commit_gets_its_certificate) {
+TEST(FastCommit, a_block_that_only_one_replica_committed_before_a_power_cut_commits_on_its_peers_after_restart) {
     Settled cluster({});
     cluster.vote_on("second", settled + 1, {3});
     cluster.tick(3, 8);  // its log knows the commit
@@ -342,7 +342,7 @@ TEST(FastCommit, a_read_waits_for_the_last_block_that_the_replica_voted_for) {
         {"R2-vote"});
 }
 
-TEST(FastCommit, a_read_waits_for_a_voted_block_that_is_corrupt_in_the_log) {
+TEST(FastCommit, after_a_restart_reads_wait_for_the_last_voted_block_even_if_the_log_has_lost_that_block) {
     Settled cluster({});
     cluster.vote_on("second", settled + 1, {3});
     const BlockRef voted = cluster.status(3).committed;

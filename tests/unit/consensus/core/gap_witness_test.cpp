@@ -59,7 +59,7 @@ struct GapCluster : TimedCluster {
     }
 };
 
-TEST(GapMarks, lease_time_advances_in_an_idle_cluster_even_if_the_primary_fails) {
+TEST(GapMarks, leases_keep_counting_down_in_an_idle_cluster_even_if_the_primary_fails) {
     for (const FaultModel model : {FaultModel::byzantine, FaultModel::crash}) {
         GapCluster timed(true, {}, model);
         timed.run(15'000);
@@ -71,7 +71,7 @@ TEST(GapMarks, lease_time_advances_in_an_idle_cluster_even_if_the_primary_fails)
     }
 }
 
-TEST(GapMarks, an_outage_between_two_scheduled_blocks_costs_leases_at_most_two_seconds) {
+TEST(GapMarks, a_network_outage_uses_up_at_most_two_seconds_of_a_lease_ttl) {
     for (const bool only_votes : {false, true}) {
         GapCluster timed(true);
         for (std::size_t replica = 0; only_votes && replica < 4; ++replica) {
@@ -85,7 +85,7 @@ TEST(GapMarks, an_outage_between_two_scheduled_blocks_costs_leases_at_most_two_s
 }
 
 // The primary gets false reports, so it claims the gap as a Byzantine one would.
-TEST(GapMarks, a_primary_cannot_count_an_outage_as_lease_time_if_backups_observed_the_outage) {
+TEST(GapMarks, a_primary_cannot_count_an_outage_against_lease_ttls_if_backups_observed_the_outage) {
     for (const bool checks : {true, false}) {
         GapCluster timed(true, checks ? std::vector<std::string>{} : std::vector<std::string>{"H7"});
         timed.network = [](const Packet& each) {
@@ -105,7 +105,7 @@ TEST(GapMarks, a_primary_cannot_count_an_outage_as_lease_time_if_backups_observe
 }
 
 // A new view can adopt a block that only this replica has accepted (V4). Replica 0 is Byzantine, and 3 saw an outage.
-TEST(GapMarks, an_idle_period_counts_as_lease_time_only_if_a_quorum_reports_no_outage) {
+TEST(GapMarks, an_idle_period_counts_against_lease_ttls_only_if_a_quorum_reports_no_outage) {
     const auto accepts = [](std::uint64_t since_ms, std::uint64_t until_ms) {
         GapWitness witness(4, 3, ReplicaIndex(1));
         for (std::uint64_t now_ms = 10'000; now_ms <= 80'000; now_ms += 1'000) {
@@ -126,7 +126,7 @@ TEST(GapMarks, an_idle_period_counts_as_lease_time_only_if_a_quorum_reports_no_o
     EXPECT_FALSE(accepts(0, 80'000));
 }
 
-TEST(GapMarks, time_gained_by_clock_slewing_does_not_count_as_lease_time) {
+TEST(GapMarks, slewing_the_wall_clocks_forward_does_not_make_leases_count_down_faster) {
     for (const bool defers : {false, true}) {
         GapCluster timed(defers);
         for (int round = 0; round < 800; ++round) {
@@ -160,7 +160,7 @@ TEST(GapMarks, clock_steps_use_up_no_lease_time_and_cause_no_view_change) {
     }
 }
 
-TEST(GapMarks, a_primary_cannot_hide_a_clock_step) {
+TEST(GapMarks, a_primary_cannot_count_a_clock_jump_against_lease_ttls_if_backups_observed_the_jump) {
     for (const bool checks : {true, false}) {
         GapCluster timed(false, checks ? std::vector<std::string>{} : std::vector<std::string>{"H7"});
         timed.step_clocks(1'200, {1, 2, 3});
@@ -193,7 +193,7 @@ TEST(GapMarks, most_of_the_time_between_recurring_outages_counts_as_lease_time) 
     }
 }
 
-TEST(GapMarks, a_replica_that_keeps_reporting_outages_causes_few_blocks) {
+TEST(GapMarks, a_replica_that_reports_an_outage_every_second_cannot_make_an_idle_cluster_commit_many_blocks) {
     GapCluster timed(true);
     for (int second = 0; second < 60; ++second) {
         timed.cluster.replicas[3].core->report_outage();

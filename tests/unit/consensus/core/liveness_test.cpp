@@ -13,7 +13,7 @@ namespace loyal::consensus::test {
 namespace {
 
 // R3 was away while the others changed the view and committed there. It hears of the blocks before the NEWVIEW.
-TEST(Rejoin, a_lagging_replica_enters_a_new_view_whose_base_block_it_has_already_committed) {
+TEST(Rejoin, a_lagging_replica_joins_a_new_view_even_if_it_gets_the_blocks_before_the_new_view_message) {
     for (const std::uint64_t blocks : {3UL, 60UL}) {  // the base is still known, and long forgotten
         Shape shape = shape_of({}, {});
         shape.window = 2;
@@ -47,7 +47,7 @@ TEST(Rejoin, a_lagging_replica_enters_a_new_view_whose_base_block_it_has_already
 }
 
 // The base's body is on its way while votes commit it: R2 knows the base by its certificate's header only.
-TEST(Rejoin, a_base_block_is_still_fetched_after_votes_have_committed_it) {
+TEST(Rejoin, a_replica_missing_the_starting_block_of_a_new_view_fetches_it_even_after_peers_commit_it) {
     TestCluster cluster(shape_of({}, {}));
     propose_to(cluster, 0, {1, 3}, "b");
     exchange_prepare_votes(cluster, {0, 1, 3});
@@ -105,7 +105,7 @@ TEST(Rejoin, a_replica_that_times_out_alone_keeps_voting) {
 }
 
 // R0 is mute towards two of three. They take R3 along, which saw nothing wrong.
-TEST(Rejoin, f_plus_one_complaints_make_all_replicas_change_views) {
+TEST(Rejoin, a_replica_joins_a_view_change_when_f_plus_one_peers_time_out_on_the_primary) {
     TimedCluster timed(shape_of({}, {}));
     timed.network = [](const Packet& packet) {
         const bool mute = packet.from == ReplicaIndex(0) && packet.to != ReplicaIndex(3);
@@ -190,7 +190,7 @@ TEST(Traitor, two_new_view_messages_for_one_view_halt_no_replica) {
 }
 
 // The same, and the misled replica does not have the body of its base when it learns what the others committed.
-TEST(Traitor, a_replica_whose_base_block_was_abandoned_catches_up_without_halting) {
+TEST(Traitor, a_replica_that_got_a_different_new_view_message_than_its_peers_catches_up_without_halting) {
     TestCluster cluster(shape_of({}));
     const BlockRef a = propose_to(cluster, 0, {1}, "a");
     cluster.deliver([](const Packet& packet) { return is_prepare_vote(packet) && packet.to == ReplicaIndex(0); });
@@ -301,7 +301,7 @@ TEST(Traitor, a_peer_that_trickles_blocks_cannot_keep_a_replica_behind) {
 
 // R0 keeps the only certificate of b to itself. R1 and R2 voted for b, went on without it, and were restarted: nothing
 // but their logs has its body when R0 shows its lock in each view change.
-TEST(Traitor, a_view_change_completes_when_its_base_block_exists_only_in_logs) {
+TEST(Traitor, a_view_change_completes_when_restarted_replicas_have_the_highest_locked_block_only_on_disk) {
     const auto never_ends = [](const std::vector<std::string>& rules_off) {
         TestCluster cluster(shape_of(rules_off, {0}));
         const Members good{1, 2, 3};
@@ -376,7 +376,7 @@ TEST(Traitor, bogus_blocks_from_a_byzantine_peer_do_not_accumulate_in_memory_acr
 }
 
 // A traitor's heartbeat of an absurd height, answers that nobody asked for, and garbage of every kind: nothing moves.
-TEST(Traitor, absurdly_high_numbers_in_messages_have_no_effect) {
+TEST(Traitor, huge_view_numbers_and_heights_from_a_byzantine_replica_cause_no_stall_or_view_change) {
     TestCluster cluster(shape_of({}));
     const std::uint64_t huge = 1ULL << 61U;
     const BlockRef nowhere{Height(huge), crypto::digest_of("test", view_of("nowhere"))};

@@ -16,7 +16,7 @@ TEST(NormalCase, a_submitted_envelope_is_executed_by_all_replicas) {
     cluster.check_agreement();
 }
 
-TEST(NormalCase, envelopes_commit_in_one_view_for_each_cluster_size_fault_model_and_window) {
+TEST(NormalCase, requests_commit_without_a_view_change_for_each_cluster_size_fault_model_and_pipeline_depth) {
     for (const auto& [model, n] : {std::pair(FaultModel::byzantine, 4UL), std::pair(FaultModel::byzantine, 7UL),
                                    std::pair(FaultModel::crash, 3UL), std::pair(FaultModel::crash, 5UL)}) {
         for (const std::uint64_t window : {1UL, 2UL, 8UL}) {
@@ -45,7 +45,7 @@ TEST(NormalCase, a_backup_relays_a_client_envelope_to_the_primary) {
     EXPECT_EQ(cluster.status(2).pending_envelopes, 0U);
 }
 
-TEST(ViewChange, a_dead_primary_is_replaced_and_comes_back) {
+TEST(ViewChange, a_crashed_primary_is_replaced_and_rejoins_in_the_new_view_after_a_restart) {
     for (const auto model : {FaultModel::byzantine, FaultModel::crash}) {
         const std::size_t n = model == FaultModel::byzantine ? 4 : 3;
         TestCluster cluster({n, model, 8, {}, {}});
@@ -70,7 +70,7 @@ TEST(ViewChange, a_dead_primary_is_replaced_and_comes_back) {
     }
 }
 
-TEST(ViewChange, an_equivocating_primary_is_replaced_and_accused) {
+TEST(ViewChange, an_equivocating_primary_is_replaced_and_its_conflicting_proposals_are_reported_as_evidence) {
     Shape shape;
     shape.traitors = {0};
     TestCluster cluster(shape);

@@ -58,7 +58,7 @@ std::size_t blocks_until_it_stops(const consensus::Setup& setup) {
     return blocks;
 }
 
-TEST_F(PartAlone, a_replica_that_resumes_fast_commits_waits_a_bounded_number_of_blocks_for_its_peers) {
+TEST_F(PartAlone, a_replica_gives_up_the_fast_commit_path_after_a_bounded_number_of_blocks_if_peers_do_not_use_it) {
     constexpr std::size_t needed = 8;  // by those who begin now; twice as many by those who were disturbed once
     EXPECT_GT(blocks_until_it_stops(setup), 4 * needed);
     EXPECT_LT(blocks_until_it_stops(setup), 16 * needed) << "they lack votes";
@@ -82,7 +82,7 @@ TEST_F(PartAlone, the_wait_for_the_last_fast_commit_vote_stays_bounded_after_a_l
 
 // ---- Voting times
 
-TEST(VotingTimesAlone, one_slow_primary_cannot_keep_the_vote_latency_estimate_high) {
+TEST(VotingTimesAlone, the_vote_latency_estimate_drops_again_when_votes_stay_slow_under_only_one_primary) {
     VotingTimes times(4, 1);
     times.add(ReplicaIndex(1), 2'000, 0);
     times.add(ReplicaIndex(0), 2'000, 0);
@@ -125,7 +125,7 @@ class JournalAlone : public PartAlone {
     Journal journal{out, VotingState{}};
 };
 
-TEST_F(JournalAlone, a_lazy_record_is_written_with_the_next_urgent_one) {
+TEST_F(JournalAlone, a_deferred_wal_record_is_flushed_only_together_with_the_next_urgent_record) {
     journal.write_lazily(CommitRecord{});
     EXPECT_FALSE(journal.flush(VotingState{}));
     EXPECT_TRUE(effects.empty());
@@ -137,7 +137,7 @@ TEST_F(JournalAlone, a_lazy_record_is_written_with_the_next_urgent_one) {
     EXPECT_EQ(std::get<Send>(effects[1]).after, id);
 }
 
-TEST_F(JournalAlone, a_voting_state_becomes_durable_when_its_own_write_or_a_later_write_completes) {
+TEST_F(JournalAlone, completing_a_wal_write_marks_it_and_all_earlier_writes_as_durable) {
     VotingState first, second;
     first.promised = View(1);
     second.promised = View(2);
@@ -151,7 +151,7 @@ TEST_F(JournalAlone, a_voting_state_becomes_durable_when_its_own_write_or_a_late
     EXPECT_EQ(journal.under_way(), 0U);
 }
 
-TEST_F(JournalAlone, evidence_can_be_written_without_the_other_pending_records) {
+TEST_F(JournalAlone, flushing_evidence_of_misbehaviour_to_the_wal_does_not_flush_other_pending_records) {
     journal.write_lazily(CommitRecord{});
     journal.write_lazily(EvidenceRecord{});
     journal.flush_evidence();
@@ -182,7 +182,7 @@ class CheckpointsAlone : public PartAlone {
     Checkpoints checkpoints{setup, out, Recovered{}, {}, Height(0)};
 };
 
-TEST_F(CheckpointsAlone, a_local_root_that_differs_from_the_certified_one_marks_the_state_as_wrong) {
+TEST_F(CheckpointsAlone, a_replica_starts_a_state_transfer_if_its_state_root_differs_from_the_committed_root) {
     EXPECT_FALSE(checkpoints.computed({Height(10), root("mine")}, {Height(15), Height(15), 1}));
     EXPECT_TRUE(checkpoints.committed(carrying(20, root("theirs")), {Height(20), Height(19), 2}));
     EXPECT_TRUE(checkpoints.state_lost());
@@ -199,7 +199,7 @@ TEST_F(CheckpointsAlone, a_matching_local_root_makes_a_certified_checkpoint_stab
 }
 
 // The cluster is idle, so the only checkpoint that peers serve is one whose block the log had lost.
-TEST_F(CheckpointsAlone, a_state_transfer_can_target_a_checkpoint_whose_block_was_repaired) {
+TEST_F(CheckpointsAlone, a_diverged_replica_fetches_a_checkpoint_once_its_log_regains_the_block_at_that_height) {
     const Now now{Height(20), Height(20), 1};
     EXPECT_FALSE(checkpoints.computed({Height(10), root("mine")}, now));
     EXPECT_TRUE(checkpoints.restored(carrying(20, root("theirs")), Height(20), now));
@@ -262,7 +262,7 @@ TEST_F(PacemakerAlone, timeouts_double_with_views_that_commit_nothing_and_shrink
     EXPECT_EQ(pacemaker.progress_ticks(View(2)), first);
 }
 
-TEST_F(PacemakerAlone, work_starts_the_progress_timer_and_a_commit_stops_it) {
+TEST_F(PacemakerAlone, pending_requests_start_the_view_change_timer_and_a_commit_resets_it) {
     Pacemaker::ViewFacts facts = in_view(1);
     facts.has_work = true;
     const std::uint64_t patience = pacemaker.progress_ticks(View(1));
@@ -279,7 +279,7 @@ TEST_F(PacemakerAlone, work_starts_the_progress_timer_and_a_commit_stops_it) {
 
 // T5: each of three backups can relay seven envelopes that need a block each. Small blocks get no such allowance, and
 // large ones only a bounded one.
-TEST_F(PacemakerAlone, executing_large_relayed_envelopes_does_not_count_against_the_primary) {
+TEST_F(PacemakerAlone, backups_wait_a_bounded_extra_time_before_suspecting_censorship_while_large_blocks_execute) {
     const auto blocks_until_unfair = [&](std::uint32_t body_bytes) {
         Pacemaker alone(setup, distances);
         alone.start(View(1), 0);
@@ -305,7 +305,7 @@ TEST_F(PacemakerAlone, executing_large_relayed_envelopes_does_not_count_against_
 }
 
 // L2: parts of a long message that never ends give a suspect no more than a multiple of its own short time.
-TEST_F(PacemakerAlone, an_endless_message_extends_the_timeout_of_a_suspected_primary_only_briefly) {
+TEST_F(PacemakerAlone, a_recently_failed_primary_can_only_briefly_delay_its_timeout_by_never_finishing_a_message) {
     const auto leads_for = [&](std::vector<std::string> rules_off) {
         Options options;
         options.rules_off = std::move(rules_off);
@@ -441,7 +441,7 @@ TEST_F(CatchUpAlone, peers_with_an_unknown_round_trip_time_are_first_asked_only_
     EXPECT_EQ(asked, (std::vector{ReplicaIndex(1), ReplicaIndex(3)}));
 }
 
-TEST_F(CatchUpAlone, a_new_view_and_blocks_by_id_are_requested_once_per_round_trip) {
+TEST_F(CatchUpAlone, requests_for_a_missing_block_or_new_view_message_are_resent_at_most_once_per_round_trip) {
     for (std::uint16_t peer = 1; peer <= 3; ++peer) {
         distances.add_round_trip(ReplicaIndex(peer), 300'000, 100);
         catch_up.heard(ReplicaIndex(peer), Heartbeat{View(1), View(1), Height(5), Height(5)});
@@ -481,7 +481,7 @@ TEST_F(CatchUpAlone, a_distant_peer_is_asked_for_blocks_after_a_near_peer_sends_
     FAIL() << "the distant peer was not asked";
 }
 
-TEST_F(CatchUpAlone, a_fetch_moves_away_from_a_trickling_peer_even_if_all_other_peers_are_in_backoff) {
+TEST_F(CatchUpAlone, a_block_fetch_switches_away_from_a_very_slow_peer_even_if_all_other_peers_are_in_backoff) {
     for (std::uint16_t peer = 1; peer <= 3; ++peer) {
         distances.add_round_trip(ReplicaIndex(peer), 1'000, 100);
         hear(peer, peer == 1 ? 5 : 9);
@@ -523,7 +523,7 @@ TEST_F(CatchUpAlone, an_unanswered_fetch_is_retried_promptly_even_if_pauses_infl
     EXPECT_LT(asked_ms[1] - asked_ms[0], 400U);
 }
 
-TEST_F(CatchUpAlone, a_missing_block_is_requested_again_although_one_peer_keeps_sending_data) {
+TEST_F(CatchUpAlone, one_peer_that_streams_an_endless_response_cannot_suppress_retries_for_a_missing_block) {
     std::size_t asked = 0;
     for (std::uint64_t tick = 100; tick < 140; ++tick) {
         CatchUp::Position position = at(5, 5, tick);
@@ -589,7 +589,7 @@ TEST_F(CatchUpAlone, a_fetch_waits_only_briefly_for_a_proposal_still_arriving_fr
 }
 
 // The messages may be padding and proposals, and the peers may have evicted the missing block.
-TEST_F(CatchUpAlone, endless_messages_from_all_peers_delay_a_block_range_fetch_only_for_a_bounded_time) {
+TEST_F(CatchUpAlone, peers_that_never_finish_their_messages_delay_a_block_fetch_only_for_a_bounded_time) {
     std::optional<std::uint64_t> range_ms;
     for (std::uint64_t tick = 100; tick < 500 && !range_ms; ++tick) {
         CatchUp::Position position = at(5, 5, tick);
@@ -609,7 +609,7 @@ TEST_F(CatchUpAlone, endless_messages_from_all_peers_delay_a_block_range_fetch_o
     EXPECT_GT(*range_ms, 1'000U);
 }
 
-TEST_F(CatchUpAlone, a_late_proposal_is_kept_only_from_a_queried_peer_and_only_up_to_the_missing_height) {
+TEST_F(CatchUpAlone, a_late_proposal_is_kept_only_if_its_sender_was_asked_for_a_block_at_or_above_its_height) {
     CatchUp::Position position = at(5, 5, 100);
     position.missing = {{Height(7), crypto::digest_of("test", view_of("base"))}};
     const std::vector<FetchRequest> requests = catch_up.questions(position);
@@ -624,7 +624,7 @@ TEST_F(CatchUpAlone, a_late_proposal_is_kept_only_from_a_queried_peer_and_only_u
     EXPECT_TRUE(is_kept(requests[0].to, 6));
 }
 
-TEST_F(CatchUpAlone, endless_proposal_data_delays_the_fetch_of_committed_blocks_only_for_a_bounded_time) {
+TEST_F(CatchUpAlone, a_primary_that_never_finishes_sending_a_proposal_delays_catch_up_only_for_a_bounded_time) {
     (void)catch_up.questions(at(5, 5, 99));
     hear(1, 9);
     hear(2, 9);
@@ -645,7 +645,7 @@ TEST_F(CatchUpAlone, endless_proposal_data_delays_the_fetch_of_committed_blocks_
     EXPECT_TRUE(fetches);
 }
 
-TEST_F(CatchUpAlone, blocks_served_by_id_are_deduplicated_and_limited_per_peer) {
+TEST_F(CatchUpAlone, a_replica_refuses_block_requests_that_are_duplicates_or_exceed_the_per_peer_limit) {
     const auto may_send = [&](std::uint16_t peer, const std::string& name) {
         return catch_up.may_send_by_id(ReplicaIndex(peer), crypto::digest_of("test", view_of(name)), 3'000'000);
     };
@@ -685,7 +685,7 @@ class FruitlessFetches : public CatchUpAlone {
     const BlockRef block{Height(6), crypto::digest_of("test", view_of("block"))};
 };
 
-TEST_F(FruitlessFetches, block_body_requests_back_off_until_the_peer_reports_a_greater_height) {
+TEST_F(FruitlessFetches, block_requests_back_off_after_empty_responses_until_the_peer_reports_a_greater_height) {
     gets_empty_responses = true;
     hear(2, 9);
     expect_one_per_second();
@@ -716,7 +716,7 @@ TEST_F(FruitlessFetches, requests_for_a_block_by_id_back_off_until_the_view_chan
     EXPECT_EQ(requests_in(150), 1U);
 }
 
-TEST_F(FruitlessFetches, repair_requests_back_off_and_the_backoff_resets_after_two_idle_seconds) {
+TEST_F(FruitlessFetches, unanswered_log_repair_requests_back_off_and_the_backoff_resets_after_two_idle_seconds) {
     catch_up.log_damaged({block});
     expect_one_per_second();
     catch_up.log_damaged({});

@@ -60,7 +60,7 @@ TEST(Pitfall10, a_replica_detects_its_disk_rollback_when_a_peer_echoes_its_lost_
 }
 
 // Nobody is there who remembers, and R1 hears of its forgotten VIEW-CHANGE from the NEWVIEW that was made of it.
-TEST(Pitfall10, a_replica_detects_its_disk_rollback_from_a_new_view_containing_its_lost_view_change) {
+TEST(Pitfall10, a_replica_detects_its_disk_rollback_when_a_new_view_contains_its_own_forgotten_view_change) {
     TestCluster cluster(with_a_traitor({}));
     const std::size_t copy = cluster.replicas[1].log.size();
     promise(cluster, {1, 2}, View(3));
@@ -136,7 +136,7 @@ TEST(Pitfall10, recovery_from_disk_loss_skips_every_view_that_the_replica_may_ha
 // R1 and R2 promised 7, R0 is still in view 3. If they answered as if they had promised nothing, the certificates of
 // view 3, which are older than the loss, would do for R1; it would help R0 to commit b in view 4, and R3 start view 7
 // with what R1 and R2 said before.
-TEST(Pitfall10, a_recovery_response_must_prove_the_highest_view_that_its_sender_requested) {
+TEST(Pitfall10, a_peer_responding_to_a_wiped_replica_must_prove_the_highest_view_that_the_peer_has_requested) {
     expect_rule_matters(
         [](const Off& off) {
             TestCluster cluster(with_a_traitor(off));

@@ -175,7 +175,7 @@ TEST(Pitfall15, a_primary_that_sends_heartbeats_but_no_proposals_is_replaced) {
 
 // Spinning's traitor delays to just under the time-out whenever it leads. After one failure it gets the time of a
 // healthy leader on its next turn, no more.
-TEST(Pitfall15, a_primary_that_failed_recently_gets_a_short_first_timeout) {
+TEST(Pitfall15, a_replica_that_recently_failed_as_primary_gets_a_shorter_timeout_when_it_is_primary_again) {
     const auto waited_for_r1 = [](const std::vector<std::string>& off, bool adaptive) {
         TimedCluster timed(shape_with(off, [&](Options& options) {
             options.tenure_ms = 2'000;

@@ -32,7 +32,7 @@ TEST(Pitfall23, a_client_that_sends_only_to_two_backups_causes_no_view_change) {
 }
 
 // It keeps the leader's pool full, and gives one more to the backups only.
-TEST(Pitfall23, a_client_that_fills_its_share_at_the_primary_causes_no_view_change) {
+TEST(Pitfall23, a_client_that_keeps_the_request_pool_of_the_primary_full_causes_no_view_change) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             Shape shape = shape_of(off, {});
@@ -158,16 +158,16 @@ bool deposed_by_inadmissible(const std::vector<std::string>& off, std::uint64_t 
     return deposed(timed);
 }
 
-TEST(Pitfall23, envelopes_that_become_inadmissible_before_their_relay_cause_no_view_change) {
+TEST(Pitfall23, requests_that_become_invalid_before_backups_forward_them_to_the_primary_cause_no_view_change) {
     expect_rule_matters([](const auto& off) { return deposed_by_inadmissible(off, 1, 0); }, {"C2-readmit"});
 }
 
-TEST(Pitfall23, envelopes_that_become_inadmissible_after_their_relay_cause_no_view_change) {
+TEST(Pitfall23, requests_that_become_invalid_after_backups_forward_them_to_the_primary_cause_no_view_change) {
     expect_rule_matters([](const auto& off) { return deposed_by_inadmissible(off, 1, 200); }, {"C2-readmit"});
 }
 
 // Dropping them takes longer than the progress timeout, so none of them may start the timer on its way out.
-TEST(Pitfall23, a_backlog_that_becomes_inadmissible_at_the_backups_causes_no_view_change) {
+TEST(Pitfall23, a_backlog_of_requests_that_become_invalid_while_queued_at_backups_causes_no_view_change) {
     EXPECT_FALSE(deposed_by_inadmissible({}, backlog, 0));
 }
 
@@ -242,7 +242,7 @@ bool deposed_behind_slow_blocks(const std::vector<std::string>& off, int blocks_
 }
 
 // The primary's admission of a relay waits behind the W blocks that it has yet to execute.
-TEST(Pitfall23, a_relay_that_waits_behind_slow_blocks_causes_no_view_change) {
+TEST(Pitfall23, a_forwarded_request_that_waits_while_the_primary_executes_slow_blocks_causes_no_view_change) {
     expect_rule_matters([](const auto& off) { return deposed_behind_slow_blocks(off, 8); }, {"T1-executing"});
 }
 

@@ -55,7 +55,7 @@ TEST(Pitfall27, a_restart_with_an_intact_disk_is_not_taken_for_a_disk_loss_in_cr
 }
 
 // What a replica signed in an earlier epoch says nothing of this one.
-TEST(Pitfall27, an_echoed_vote_or_view_change_signed_in_another_epoch_is_rejected) {
+TEST(Pitfall27, a_vote_or_view_change_from_another_epoch_cannot_convince_its_signer_of_a_disk_rollback) {
     TestCluster cluster(losing_shape(4, FaultModel::byzantine));
     const BlockRef far{Height(9), crypto::digest_of("test", view_of("far"))};
     Vote old{View(9), far, far, ReplicaIndex(1), {}};
@@ -82,7 +82,7 @@ TEST(Pitfall27, a_forged_vote_cannot_convince_a_replica_that_its_disk_was_rolled
 }
 
 // The same statements convict one whose disk is an old copy.
-TEST(Pitfall27, a_replica_becomes_amnesiac_when_a_peer_echoes_a_vote_missing_from_its_log) {
+TEST(Pitfall27, a_replica_enters_disk_loss_recovery_when_a_peer_shows_it_a_vote_that_it_cast_but_has_lost) {
     for (const FaultModel model : {FaultModel::byzantine, FaultModel::crash}) {
         TestCluster cluster(losing_shape(4, model));
         const Members all{0, 1, 2, 3};

@@ -92,7 +92,7 @@ TEST(Pitfall7, a_leader_that_restarts_never_proposes_in_the_same_view) {
 }
 
 // The PROPOSE waits for the record that the replica leads, and so must a response to a FETCH.
-TEST(Pitfall7, a_new_primary_serves_its_proposed_block_only_after_its_primary_role_is_durable) {
+TEST(Pitfall7, peers_cannot_fetch_the_proposal_of_a_new_primary_until_it_has_persisted_that_it_is_primary) {
     TestCluster cluster(shape_of({}));
     time_out(cluster, 1);
     time_out(cluster, 2);

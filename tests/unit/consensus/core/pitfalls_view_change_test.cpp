@@ -7,7 +7,7 @@ namespace loyal::consensus::test {
 namespace {
 
 // 6. NEWVIEW's set is checked in full. R3 leads view 3; R0 has committed b, R1 is locked on it.
-TEST(Pitfall6, a_new_view_needs_distinct_voters) {
+TEST(Pitfall6, a_new_view_message_that_counts_the_view_change_of_one_replica_twice_is_rejected) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off));
@@ -112,7 +112,7 @@ TEST(Pitfall6, a_view_change_of_another_epoch_does_not_count) {
 
 // The certificate proves a block, and the lock names the block's height: a lie about the height would outrank true
 // locks of the same view.
-TEST(Pitfall6, a_new_view_message_with_a_false_height_for_its_base_block_is_rejected) {
+TEST(Pitfall6, a_new_view_message_with_a_false_height_for_the_highest_locked_block_is_rejected) {
     TestCluster cluster(shape_of({}));
     const BlockRef a = propose_to(cluster, 0, {1, 2}, "a", 1);
     exchange_prepare_votes(cluster, {0, 1, 2});
@@ -137,7 +137,7 @@ TEST(Pitfall6, a_new_view_message_with_a_false_height_for_its_base_block_is_reje
 }
 
 // 11. W blocks are prepared and locked, none is committed, the leader dies.
-TEST(Pitfall11, a_full_window_of_prepared_blocks_commits_after_the_primary_crashes) {
+TEST(Pitfall11, a_full_pipeline_of_prepared_blocks_commits_in_the_next_view_after_the_primary_crashes) {
     for (const std::uint64_t window : {1UL, 2UL, 8UL}) {
         expect_rule_matters(
             [&](const std::vector<std::string>& off) {
@@ -267,7 +267,7 @@ TEST(Pitfall14, a_replica_that_sent_a_commit_vote_can_still_join_a_view_change) 
 }
 
 // The lock is frozen by the promise: what is said again after a restart is, byte for byte, what was said before.
-TEST(Pitfall14, a_view_change_is_repeated_byte_for_byte) {
+TEST(Pitfall14, a_view_change_message_resent_after_a_restart_is_identical_to_the_original) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off));
@@ -367,7 +367,7 @@ BlockPtr end_block(const TestCluster& cluster, std::size_t primary, View view) {
         plain->body);
 }
 
-TEST(Pitfall28, a_primary_rotation_block_from_one_view_does_not_end_the_next_view) {
+TEST(Pitfall28, an_end_of_view_block_carried_over_into_the_next_view_triggers_no_second_view_change) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off, {0}));
@@ -386,7 +386,7 @@ TEST(Pitfall28, a_primary_rotation_block_from_one_view_does_not_end_the_next_vie
         {"V1-end"});
 }
 
-TEST(Pitfall28, committing_a_primary_rotation_block_moves_the_replicas_to_the_next_view) {
+TEST(Pitfall28, committing_a_block_with_the_end_of_view_flag_moves_the_replicas_to_the_next_view) {
     TestCluster cluster(shape_of({}, {0}));
     const BlockPtr end = end_block(cluster, 0, View(0));
     for (std::size_t i = 1; i < 4; ++i) {

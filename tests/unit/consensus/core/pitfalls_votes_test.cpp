@@ -115,7 +115,7 @@ TEST(Pitfall5, the_highest_lock_is_chosen_by_view_before_height) {
 }
 
 // 8. The traitor leads view 3 and equivocates; a vote at the right height for the other block is no support.
-TEST(Pitfall8, a_vote_counts_only_for_ancestors_of_its_block) {
+TEST(Pitfall8, a_vote_does_not_count_toward_the_quorum_of_a_different_block_at_the_same_height) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off));

@@ -37,7 +37,7 @@ std::uint64_t first_unsafe(const std::vector<std::string>& rules_off, std::uint6
 TEST(Random, four_replicas_with_a_byzantine_one_stay_safe_and_live) {
     expect_safe_and_live({4, FaultModel::byzantine, 8, {}}, 600);
 }
-TEST(Random, four_replicas_with_a_byzantine_one_stay_safe_and_live_with_a_window_of_one) {
+TEST(Random, four_replicas_with_a_byzantine_one_stay_safe_and_live_with_a_pipeline_depth_of_one) {
     expect_safe_and_live({4, FaultModel::byzantine, 1, {}}, 200);
 }
 TEST(Random, seven_replicas_with_two_byzantine_ones_stay_safe_and_live) {
@@ -78,7 +78,7 @@ void expect_checkpoints_safe_and_live(const Chaos& chaos, std::uint64_t seeds) {
 TEST(RandomCheckpoints, four_replicas_with_a_byzantine_one_stay_safe_and_live) {
     expect_checkpoints_safe_and_live(with_checkpoints(4, FaultModel::byzantine, 1), 150);
 }
-TEST(RandomCheckpoints, four_replicas_with_a_byzantine_one_stay_safe_and_live_with_a_window_of_two) {
+TEST(RandomCheckpoints, four_replicas_with_a_byzantine_one_stay_safe_and_live_with_a_pipeline_depth_of_two) {
     expect_checkpoints_safe_and_live(with_checkpoints(4, FaultModel::byzantine, 2), 100);
 }
 TEST(RandomCheckpoints, three_replicas_in_crash_mode_stay_safe_and_live) {
@@ -97,7 +97,7 @@ TEST(RandomMutant, the_checker_catches_votes_for_unchecked_state_roots) {
     EXPECT_TRUE(found);
 }
 
-TEST(RandomMutant, the_checker_catches_locks_that_are_not_kept) {
+TEST(RandomMutant, random_simulation_finds_a_safety_violation_if_replicas_do_not_keep_their_locks) {
     EXPECT_NE(first_unsafe({"N5-lock"}, 1000), 0U);
 }
 TEST(RandomMutant, the_checker_catches_votes_sent_before_they_are_durable) {
@@ -106,7 +106,7 @@ TEST(RandomMutant, the_checker_catches_votes_sent_before_they_are_durable) {
 TEST(RandomMutant, the_checker_catches_a_new_view_that_counts_one_voter_twice) {
     EXPECT_NE(first_unsafe({"V5-distinct"}, 1000), 0U);
 }
-TEST(RandomMutant, the_checker_catches_certificates_with_an_unchecked_header_path) {
+TEST(RandomMutant, random_simulation_finds_a_safety_violation_if_votes_for_another_fork_count_in_certificates) {
     EXPECT_NE(first_unsafe({"cert-path"}, 1000), 0U);
 }
 TEST(RandomMutant, the_checker_catches_reads_that_do_not_wait_for_execution) {

@@ -59,7 +59,7 @@ TEST(Turnaround, the_first_primary_is_replaced_within_two_seconds_if_it_delays_r
     }
 }
 
-TEST(Turnaround, a_primary_with_a_small_delay_is_replaced_only_after_a_longer_time) {
+TEST(Turnaround, a_primary_that_delays_proposals_by_only_10_ms_is_replaced_after_three_to_six_seconds) {
     TimedCluster timed(shape_of({}, {}));
     timed.load = {0, 1, everybody};
     delay_proposals(timed, 0, 10);
@@ -99,7 +99,7 @@ void submit_to_backups(TimedCluster& timed, const std::string& text, std::uint64
 }
 
 // The sample is taken only if the rivals leave one of the 16 places for open samples.
-TEST(Turnaround, delay_caused_by_conflicting_envelopes_of_a_client_is_not_blamed_on_the_primary) {
+TEST(Turnaround, the_primary_is_not_replaced_for_delay_that_a_client_causes_by_sending_conflicting_requests) {
     const auto is_replaced = [](std::uint64_t rivals, std::uint64_t delay_ms, std::uint64_t slowdown_percent) {
         TimedCluster timed(shape_of({}, {}));
         for (const auto& replica : timed.cluster.replicas) {
@@ -126,7 +126,7 @@ TEST(Turnaround, delay_caused_by_conflicting_envelopes_of_a_client_is_not_blamed
     EXPECT_TRUE(is_replaced(0, 20, UINT64_MAX)) << "the host's slowness counts only up to a limit";
 }
 
-TEST(Turnaround, a_large_obsolete_relay_that_is_still_in_transit_is_not_blamed_on_the_primary) {
+TEST(Turnaround, the_primary_is_not_replaced_when_a_backup_forwards_requests_behind_a_large_obsolete_request) {
     const auto is_replaced = [](std::size_t rival_bytes) {
         TimedCluster timed(shape_of({}, {}));
         timed.cluster.probe_bytes_per_ms = 1'250;
@@ -200,7 +200,7 @@ TEST(Ranking, a_slow_primary_is_retried_with_exponential_backoff_and_leads_again
     EXPECT_FALSE(timed.cluster.status(1).suspicion[0].on_trial);
 }
 
-TEST(Ranking, a_distant_replica_does_not_lead_until_it_is_near) {
+TEST(Ranking, a_replica_with_high_network_latency_is_skipped_as_primary_until_its_latency_drops) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TimedCluster timed(with_turns_of(1'000, off));
@@ -267,7 +267,7 @@ TEST(Ranking, a_primary_gains_no_larger_share_of_time_by_ignoring_its_rotation_d
 }
 
 // Two replicas restart in a short round, and so would begin their own rounds at another view than the others did.
-TEST(Ranking, fast_primary_rotation_for_a_recovery_ends_even_if_replicas_restart_during_it) {
+TEST(Ranking, rapid_primary_rotation_triggered_by_a_recovering_replica_stops_even_if_other_replicas_restart) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             Shape shape = shape_of(off, {});
@@ -317,7 +317,7 @@ bool run_with_recover(TimedCluster& timed, const std::function<bool()>& done, st
         ms);
 }
 
-TEST(RecoveryRotation, the_rotation_interval_grows_for_a_slow_block_but_the_progress_timeout_does_not) {
+TEST(RecoveryRotation, while_a_peer_recovers_primaries_get_longer_turns_so_that_a_slow_block_can_commit) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TimedCluster timed = with_blocks_that_take(1'500, off);
@@ -332,14 +332,14 @@ TEST(RecoveryRotation, the_rotation_interval_grows_for_a_slow_block_but_the_prog
         {"A4-longer"});
 }
 
-TEST(RecoveryRotation, the_rotation_interval_stays_short_while_blocks_commit) {
+TEST(RecoveryRotation, while_a_peer_recovers_the_primary_keeps_rotating_quickly_if_blocks_commit_in_time) {
     TimedCluster timed = with_blocks_that_take(100, {});
     timed.load = {50, 0, everybody};
     EXPECT_TRUE(run_with_recover(
         timed, [&] { return timed.highest_view() >= View(7); }, 6'500));
 }
 
-TEST(RecoveryRotation, lets_an_amnesiac_recover_although_every_block_is_slow) {
+TEST(RecoveryRotation, a_replica_recovers_from_disk_loss_even_if_every_block_is_slow_to_commit) {
     TimedCluster timed = with_blocks_that_take(1'500, {});
     timed.load = {500, 0, everybody};
     timed.run(2'000);
@@ -373,7 +373,7 @@ class RankingAlone : public ::testing::Test {
     Ranking ranking{setup, distances};
 };
 
-TEST_F(RankingAlone, interrupted_views_lengthen_the_rotation_interval_equally_for_all_replicas_up_to_a_cap) {
+TEST_F(RankingAlone, views_cut_short_lengthen_the_minimum_time_as_primary_equally_for_all_replicas_up_to_a_cap) {
     ranking.interrupted(View(0), 4'999);
     EXPECT_EQ(ranking.least_view_ms(View(1)), 10'000U);
     std::array<std::uint64_t, 7> led_ms{};
@@ -391,7 +391,7 @@ TEST_F(RankingAlone, interrupted_views_lengthen_the_rotation_interval_equally_fo
     EXPECT_EQ(ranking.least_view_ms(View(70)), 10'000U);
 }
 
-TEST_F(RankingAlone, at_most_f_replicas_are_skipped_and_only_f_views_in_a_row) {
+TEST_F(RankingAlone, primary_rotation_skips_at_most_f_failing_replicas_and_at_most_f_views_between_commits) {
     for (ReplicaIndex peer(1); peer.value < 7; peer = peer.next()) {
         for (int failures = 0; failures < (peer.value < 3 ? 5 : 3); ++failures) {
             ranking.failed(peer, View(0));

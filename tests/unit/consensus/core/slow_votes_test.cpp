@@ -105,7 +105,7 @@ TEST(SlowVotes, a_primary_that_delays_votes_cannot_keep_the_timeout_doubled_fore
     EXPECT_TRUE(timed.run_until([&] { return timed.highest_view() > view; }, 40'000));
 }
 
-TEST(SlowVotes, slow_votes_under_one_primary_lengthen_no_timeout) {
+TEST(SlowVotes, the_view_change_timeout_does_not_grow_if_votes_are_slow_under_only_one_primary) {
     TimedCluster timed(with_turns_of(3'000));
     timed.load = {0, 1, everybody};
     timed.network = [](const Packet& packet) {

@@ -49,7 +49,7 @@ RC_GTEST_PROP(Samples, percentile_mean_and_deviation_cover_only_the_most_recent_
 
 // ---- Phi
 
-TEST(Phi, equals_the_negative_log10_of_the_probability_of_a_later_heartbeat) {
+TEST(Phi, the_phi_accrual_suspicion_level_is_minus_log10_of_the_probability_that_a_heartbeat_arrives_even_later) {
     EXPECT_NEAR(phi_of(100, 100, 10), 0.30103, 1e-4);  // one half
     EXPECT_NEAR(phi_of(123.263, 100, 10), 2.0, 1e-3);  // one in a hundred
     EXPECT_NEAR(phi_of(156.120, 100, 10), 8.0, 1e-2);  // one in a hundred million
@@ -91,7 +91,7 @@ TEST(HeartbeatWindow, a_regular_peer_is_suspected_sooner_than_an_irregular_one) 
     EXPECT_GT(patience_ms(noisy, now_ms), calm + beat_ms);
 }
 
-TEST(HeartbeatWindow, slowly_growing_pauses_raise_the_estimate_to_at_most_four_intervals) {
+TEST(HeartbeatWindow, the_failure_timeout_stays_bounded_when_a_peer_gradually_slows_its_heartbeats) {
     std::uint64_t now_ms = 1'000;
     HeartbeatWindow window;
     window.restart(now_ms, beat_ms);
@@ -123,7 +123,7 @@ TEST(HeartbeatWindow, message_bursts_do_not_shorten_the_failure_timeout_but_gaps
     EXPECT_GT(patience_ms(gaps, now_ms), before + beat_ms);
 }
 
-TEST(HeartbeatWindow, a_restart_discards_all_samples) {
+TEST(HeartbeatWindow, restarting_the_failure_detector_discards_its_heartbeat_interval_samples) {
     std::uint64_t now_ms = 1'000;
     HeartbeatWindow window = regular(4 * beat_ms, 100, now_ms);
     EXPECT_TRUE(window.trained());
@@ -132,7 +132,7 @@ TEST(HeartbeatWindow, a_restart_discards_all_samples) {
     EXPECT_LT(window.phi(now_ms), 1);
 }
 
-TEST(LatelyAdded, sums_the_recent_amounts_since_a_given_tick) {
+TEST(LatelyAdded, a_sliding_window_counter_returns_the_sum_added_since_a_given_tick_and_drops_old_entries) {
     LatelyAdded bytes;
     EXPECT_EQ(bytes.since(0), 0U);
     bytes.add(5, 100);

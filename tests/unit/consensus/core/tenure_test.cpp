@@ -134,7 +134,7 @@ TEST(Tenure, a_primary_that_overstays_its_turn_is_replaced) {
 
 // The END block that ended view 0 is only prepared there: it becomes the base of view 1 and commits there. Its own view
 // counts, so view 1 does not end with it.
-TEST(Pitfall28, a_primary_rotation_block_that_commits_after_a_view_change_does_not_end_the_new_view) {
+TEST(Pitfall28, an_end_of_view_block_that_commits_only_after_a_view_change_does_not_end_the_new_view) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TimedCluster timed(tuned([](Options& options) { options.tenure_ms = 1'000; }, off));
@@ -158,7 +158,7 @@ TEST(Pitfall28, a_primary_rotation_block_that_commits_after_a_view_change_does_n
         {"V1-end"});
 }
 
-TEST(Tenure, a_backup_accepts_no_further_block_in_a_view_after_the_primary_rotation_block) {
+TEST(Tenure, a_backup_accepts_no_further_proposal_in_a_view_after_a_block_with_the_end_of_view_flag) {
     TimedCluster timed(shape_of({}, {0}));
     const BlockPtr plain = timed.cluster.block(0, View(0), timed.cluster.genesis(), Hlc(), "last");
     Header header = plain->header;

@@ -207,7 +207,7 @@ TEST(Transfer, a_state_transfer_switches_to_newer_checkpoints_but_never_to_older
 }
 
 // The proof binds the root, not the header of the checkpoint's own block: what most peers name comes in its place.
-TEST(Transfer, a_false_checkpoint_header_is_replaced_by_the_header_that_most_peers_report) {
+TEST(Transfer, a_state_transfer_started_with_a_forged_checkpoint_header_completes_once_correct_peers_respond) {
     TestCluster cluster(checkpoint_shape());
     const std::size_t late = leave_one_behind(cluster, Height(3 * step + 1));
     Blocks lie;
@@ -261,7 +261,7 @@ TEST(Transfer, an_old_lock_whose_block_is_in_no_log_does_not_stall_the_cluster) 
 
 // ---- A6
 
-TEST(LostRecord, a_primary_waits_for_a_lost_parent_instead_of_lowering_the_feature_version) {
+TEST(LostRecord, a_new_primary_whose_log_lost_the_latest_block_does_not_propose_a_lower_feature_version) {
     TestCluster cluster(checkpoint_shape({}, {}, FaultModel::crash));
     ASSERT_TRUE(write_until(cluster, Height(4), all_of(cluster)));
     cluster.run(30);
@@ -283,7 +283,7 @@ TEST(LostRecord, a_primary_waits_for_a_lost_parent_instead_of_lowering_the_featu
 }
 
 // R1 has voted for a block whose record rotted: it says so again only when the block is back.
-TEST(LostRecord, a_vote_is_repeated_when_its_block_was_fetched_again) {
+TEST(LostRecord, a_replica_whose_log_lost_a_block_resends_its_vote_only_after_refetching_and_persisting_the_block) {
     TestCluster cluster(checkpoint_shape());
     ASSERT_TRUE(write_until(cluster, Height(4), everybody));
     cut(cluster);
@@ -397,7 +397,7 @@ TEST_P(LostBlocks, a_fetched_block_that_differs_from_the_lost_block_at_its_heigh
     ASSERT_TRUE(run_until(cluster_, all_, [&] { return stored(lost_[0].id) > before; }));
 }
 
-TEST_P(LostBlocks, a_replica_without_its_state_repairs_its_log_as_well) {
+TEST_P(LostBlocks, a_replica_refetches_corrupt_log_blocks_even_while_its_state_store_is_lost) {
     const std::size_t before = stored(lost_[0].id);
     cluster_.lose_state(self_, "rot");
     cluster_.log_damaged(self_, {lost_[0]});

@@ -155,7 +155,7 @@ TEST(Upgrade, a_faulty_first_primary_cannot_hold_a_new_cluster_at_an_old_feature
         {"N3-birth"});
 }
 
-TEST(Upgrade, the_committed_feature_version_is_reported_when_the_latest_header_is_missing) {
+TEST(Upgrade, status_reports_the_committed_feature_version_even_if_the_latest_block_header_is_missing) {
     const TestCluster keys(shape_of({}));
     const consensus::Setup setup(Options{}, *keys.verifier, *keys.signers[0]);
     FeatureVersions versions(setup);
@@ -168,7 +168,7 @@ TEST(Upgrade, the_committed_feature_version_is_reported_when_the_latest_header_i
 
 // An earlier release started the cluster, and it was upgraded before its first write. R3 is down and reports no
 // version. Version 0 suits a cluster of release 0.1.0, but is too old for state format 3 and for governance.
-TEST(Upgrade, a_cluster_without_blocks_begins_at_the_version_of_the_release_that_created_it) {
+TEST(Upgrade, a_cluster_upgraded_before_its_first_write_starts_at_the_feature_version_of_the_old_release) {
     for (const std::uint8_t from : {std::uint8_t{0}, feature_version_tree}) {
         Shape shape = shape_of({});
         shape.tune = [from](Options& options) { options.upgrade = {.under_way = true, .from = from}; };
@@ -184,7 +184,7 @@ TEST(Upgrade, a_cluster_without_blocks_begins_at_the_version_of_the_release_that
     }
 }
 
-TEST(Upgrade, a_member_that_is_down_delays_the_feature_version_until_a_quorum_excludes_it) {
+TEST(Upgrade, the_feature_version_does_not_rise_while_a_member_is_down_unless_a_quorum_is_set_to_ignore_it) {
     Upgrade cluster({});
     ASSERT_TRUE(cluster.write("old"));
     cluster.restart_as_new(3);
@@ -202,7 +202,7 @@ TEST(Upgrade, a_member_that_is_down_delays_the_feature_version_until_a_quorum_ex
     EXPECT_EQ(cluster.newest_feature_version(), feature_version_newest);
 }
 
-TEST(Upgrade, one_operator_can_hold_back_the_feature_version) {
+TEST(Upgrade, the_feature_version_does_not_rise_while_one_replica_is_configured_to_hold_the_upgrade) {
     for (const std::size_t holder : {0UL, 2UL}) {
         Upgrade cluster({});
         ASSERT_TRUE(cluster.write("old"));

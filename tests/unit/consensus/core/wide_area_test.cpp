@@ -35,7 +35,7 @@ TEST_F(SevenDistances, a_byzantine_primary_and_its_accomplice_cannot_lengthen_th
     EXPECT_EQ(distances.reach_ms(ReplicaIndex(1)), 40U);
 }
 
-TEST_F(SevenDistances, timeouts_allow_for_a_quorum_without_near_replicas) {
+TEST_F(SevenDistances, the_round_trip_estimate_for_timeouts_covers_distant_peers_in_case_nearby_peers_fail) {
     measure({10, 10, 10, 10, 200, 250});
     EXPECT_EQ(distances.quorum_ms(), 10U);
     EXPECT_EQ(distances.reach_ms(ReplicaIndex(1)), 200U);
@@ -135,7 +135,7 @@ std::uint64_t most_in_flight(Shape shape, std::uint64_t one_way_ms, std::uint64_
     return most;
 }
 
-TEST(WideArea, the_primary_fills_its_window_only_if_the_network_is_the_limit) {
+TEST(WideArea, the_primary_uses_its_full_pipeline_depth_only_if_network_latency_is_the_bottleneck) {
     Shape crash;
     crash.fault_model = FaultModel::crash;
     EXPECT_EQ(most_in_flight(Shape(), 100, 100), Shape().window);
@@ -210,7 +210,7 @@ class LoadedUplink {
 
 class PrimaryUplink : public ::testing::Test, public LoadedUplink {};
 
-TEST_F(PrimaryUplink, stays_saturated_with_a_short_send_queue_and_adapts_to_higher_bandwidth) {
+TEST_F(PrimaryUplink, proposal_pacing_saturates_the_uplink_with_a_short_send_queue_and_adapts_to_more_bandwidth) {
     const Measured slow = run(2'000, {0, 0});
     EXPECT_GE(slow.bytes_per_ms, 1'900U);
     EXPECT_LE(slow.longest_queue_ms, 200U);
@@ -218,7 +218,7 @@ TEST_F(PrimaryUplink, stays_saturated_with_a_short_send_queue_and_adapts_to_high
 }
 
 // A full block takes 512 ms to leave. Without the byte limit, each new block waits behind at least one other.
-TEST_F(PrimaryUplink, without_the_byte_limit_blocks_wait_in_a_long_queue) {
+TEST_F(PrimaryUplink, limiting_the_proposal_bytes_in_flight_keeps_the_send_queue_of_the_primary_short) {
     Options without;
     without.rules_off = {"B3-bytes"};
     LoadedUplink unlimited(without);
@@ -226,12 +226,12 @@ TEST_F(PrimaryUplink, without_the_byte_limit_blocks_wait_in_a_long_queue) {
     EXPECT_GE(unlimited.run(2'000, {0, 0}).longest_queue_ms, 900U);
 }
 
-TEST_F(PrimaryUplink, slow_disks_are_not_mistaken_for_a_queue) {
+TEST_F(PrimaryUplink, proposal_pacing_does_not_mistake_slow_disks_for_network_congestion) {
     (void)run(2'000, {0, 0});
     EXPECT_GE(run(2'000, {200, 200}).bytes_per_ms, 1'800U);
 }
 
-TEST_F(PrimaryUplink, a_peer_cannot_shrink_the_window_by_delaying_its_votes) {
+TEST_F(PrimaryUplink, a_peer_cannot_reduce_the_proposal_throughput_of_the_primary_by_delaying_its_votes) {
     (void)run(2'000, {0, 0});
     EXPECT_GE(run(2'000, {0, 300}).bytes_per_ms, 1'800U);
 }
@@ -263,12 +263,12 @@ bool accepts_late_block(const std::vector<std::string>& off, const std::function
     return cluster.status(1).prep.height == Height(1);
 }
 
-TEST(WideArea, a_slowly_arriving_block_is_accepted_if_a_heartbeat_announced_it_in_time) {
+TEST(WideArea, a_block_that_arrives_with_a_stale_timestamp_is_accepted_if_a_heartbeat_announced_it_in_time) {
     expect_rule_matters([](const auto& off) { return !accepts_late_block(off, [](Heartbeat&) {}); }, {"H2-announced"});
 }
 
 // Otherwise a Byzantine primary could put requests that arrived later under an old timestamp, and shorten their leases.
-TEST(WideArea, a_late_block_is_rejected_if_the_heartbeat_announced_a_different_block) {
+TEST(WideArea, a_block_that_arrives_with_a_stale_timestamp_is_rejected_if_the_primary_announced_a_different_block) {
     EXPECT_FALSE(accepts_late_block({}, [](Heartbeat& beat) { beat.proposed.bytes[0] ^= 1U; }));
 }
 
@@ -302,7 +302,7 @@ Height accepted_after(std::uint64_t delay_ms, std::uint64_t bytes_per_ms_of_othe
     return cluster.status(1).prep.height;
 }
 
-TEST(WideArea, a_block_announcement_expires_after_the_maximum_timeout_plus_the_expected_transfer_time) {
+TEST(WideArea, a_block_announced_by_heartbeat_is_rejected_if_it_arrives_after_the_max_timeout_plus_transfer_time) {
     const std::uint64_t longest_ms = Options().progress_max_ms;
     EXPECT_EQ(accepted_after(longest_ms + 25'000, 1'250), Height(2));
     EXPECT_EQ(accepted_after(longest_ms + 35'000, 1'250), Height(0));
@@ -326,7 +326,7 @@ std::uint64_t lasts_while_sending_ms(std::uint64_t bytes_per_ms_of_others) {
     return timed.now_ms();
 }
 
-TEST(WideArea, a_slow_transfer_is_tolerated_only_if_the_other_connections_are_slow_too) {
+TEST(WideArea, a_backup_tolerates_a_slowly_sending_primary_only_if_its_connections_to_other_peers_are_slow_too) {
     EXPECT_EQ(lasts_while_sending_ms(1'200), 2'500U);
     EXPECT_LT(lasts_while_sending_ms(1'000'000), 2'000U);
 }
@@ -386,7 +386,7 @@ class SendQueues {
     std::uint64_t rounds_ = 0;
 };
 
-TEST(WideArea, useless_relays_on_slow_uplinks_do_not_replace_the_primary) {
+TEST(WideArea, backups_that_forward_obsolete_requests_over_slow_uplinks_cause_no_view_change) {
     for (const bool sends_rival : {false, true}) {
         SendQueues queues(4, 1'250, 1'250);
         for (int round = 0; round < 18; ++round) {

@@ -85,12 +85,12 @@ struct StateProofForms : ::testing::Test {
     StateProof proof;
 };
 
-TEST_F(StateProofForms, a_checkpoint_that_is_not_kept_cannot_be_proven) {
+TEST_F(StateProofForms, requesting_a_proof_at_a_checkpoint_that_is_not_stored_returns_not_found) {
     const auto none = make_state_proof(*checkpoints, Height(999), test::test_salt, StateTable::keys, view_of("k1"));
     EXPECT_EQ(none.error().code, Errc::not_found);
 }
 
-TEST_F(StateProofForms, a_changed_key_content_table_or_sibling_does_not_verify) {
+TEST_F(StateProofForms, a_merkle_proof_fails_if_its_key_value_table_or_any_sibling_hash_is_changed) {
     ASSERT_TRUE(leads_to_the_root(proof.record));
     RecordProof other = proof.record;
     other.key.push_back('x');
@@ -110,7 +110,7 @@ TEST_F(StateProofForms, a_changed_key_content_table_or_sibling_does_not_verify) 
     }
 }
 
-TEST_F(StateProofForms, a_neighbor_from_another_bucket_or_with_the_proven_name_is_rejected) {
+TEST_F(StateProofForms, a_merkle_proof_that_repeats_the_proven_leaf_or_has_a_leaf_of_another_bucket_is_rejected) {
     const LeafName own = leaf_name(test::test_salt, StateTable::keys, proof.record.key);
     RecordProof other = proof.record;
     other.neighbours.push_back({own, {}});
@@ -143,7 +143,7 @@ TEST_F(StateProofForms, a_non_canonical_encoding_is_rejected) {
     EXPECT_FALSE(decode_state_proof(bytes));
 }
 
-TEST(StateProofBounds, a_claimed_number_of_neighbours_allocates_nothing) {
+TEST(StateProofBounds, decoding_rejects_a_merkle_proof_that_claims_a_huge_number_of_neighbor_leaves) {
     StateProof proof;
     proof.vouched = SignedRoot{};
     proof.record.key = bytes_of("k");

@@ -123,7 +123,7 @@ RC_GTEST_PROP(Checkpoints, are_deleted_once_a_newer_checkpoint_is_stable, ()) {
 
 // On a full disk nothing but digests is kept of what was: the next checkpoints are right, and what is missing of this
 // one is said to be missing.
-RC_GTEST_PROP(Checkpoints, roots_stay_correct_without_disk_space_for_copy_on_write_records, ()) {
+RC_GTEST_PROP(Checkpoints, merkle_roots_stay_correct_when_low_disk_space_disables_copy_on_write, ()) {
     FixedReplica fixed;
     auto& replica = fixed.replica;
     const auto to = [&](std::uint64_t height, bool sparing) {
@@ -211,7 +211,7 @@ TEST(Checkpoints, computation_starts_only_after_the_checkpoint_height_is_flushed
     }));
 }
 
-TEST(Checkpoints, the_overlay_must_be_frozen_before_the_block_after_a_checkpoint) {
+TEST(Checkpoints, executing_past_a_checkpoint_aborts_unless_the_write_buffer_was_frozen_for_flushing) {
     EXPECT_TRUE(rc::check([] {
         FixedReplica fixed;
         fixed.replica.execute_to(test_interval);
@@ -232,7 +232,7 @@ TEST(Checkpoints, the_overlay_must_be_frozen_before_the_block_after_a_checkpoint
         "must be called at each checkpoint");
 }
 
-TEST(Checkpoints, none_is_kept_without_a_checkpoint_interval) {
+TEST(Checkpoints, no_checkpoint_is_created_if_the_checkpoint_interval_is_zero) {
     test::MemoryStore store;
     const auto machine = must(StateMachine::open(store, test::in_format(StateFormat::linked_tables)));
     const auto checkpoints = must(Checkpoints::open(store, test::checkpoint_options(0)));

@@ -79,7 +79,7 @@ Bytes some_linked_key() {
     return bytes_of(key.empty() ? "a" : key.substr(0, 4));
 }
 
-RC_GTEST_PROP(LinkedTables, behave_as_a_map, ()) {
+RC_GTEST_PROP(LinkedTables, lookups_and_scans_match_a_reference_map_after_random_puts_and_deletes, ()) {
     LinkedStore linked;
     Model model;
     const auto changes = *rc::gen::inRange(1, 60);
@@ -174,7 +174,7 @@ TEST(LinkedTables, a_range_read_detects_a_missing_record_after_its_last_result) 
     EXPECT_TRUE(noticed(cursor.advance()));   // "f" does not follow it
 }
 
-TEST(LinkedTables, a_lookup_above_the_last_key_fails_without_the_end_marker) {
+TEST(LinkedTables, a_lookup_above_the_last_key_reports_corruption_if_the_end_of_table_marker_is_missing) {
     LinkedStore linked = store_of({"b"});
     linked.store.tables[keys_table].erase(Bytes(end_key().begin(), end_key().end()));
     EXPECT_TRUE(noticed(find(linked.store, "c")));
@@ -183,7 +183,7 @@ TEST(LinkedTables, a_lookup_above_the_last_key_fails_without_the_end_marker) {
     EXPECT_EQ(find(linked.store, "b").value(), "of b");
 }
 
-TEST(LinkedTables, a_lost_table_is_detected_and_an_unused_one_is_empty) {
+TEST(LinkedTables, a_table_that_lost_all_records_reports_corruption_but_a_never_used_table_reads_as_empty) {
     MemoryStore untouched;
     EXPECT_EQ(find(untouched, "a").value(), std::nullopt);
     EXPECT_TRUE(walk(untouched, "", false).value().empty());
@@ -215,7 +215,7 @@ TEST(LinkedTables, every_valid_key_sorts_below_the_end_marker) {
 }
 
 // Also when whoever appends begins anew in the middle.
-RC_GTEST_PROP(LinkedTables, puts_and_sorted_appends_store_identical_bytes, (std::set<std::uint16_t> numbers)) {
+RC_GTEST_PROP(LinkedTables, bulk_loading_stores_the_same_bytes_as_single_puts, (std::set<std::uint16_t> numbers)) {
     LinkedStore put;
     MemoryStore appended;
     std::optional<LinkedAppender> appender;

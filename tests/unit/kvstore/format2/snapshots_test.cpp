@@ -124,7 +124,7 @@ TEST(Snapshot, can_be_taken_and_read_before_the_first_checkpoint) {
 }
 
 // A replica that is ready early waits for the others.
-TEST(Snapshot, is_kept_while_its_root_is_requested) {
+TEST(Snapshot, is_retained_while_its_merkle_root_is_polled_and_expires_after_polling_stops) {
     Replica replica;
     (void)replica.execute('o', SnapshotTake{});
     for (int i = 0; i < 3; ++i) {

@@ -85,7 +85,7 @@ TEST(StateDigest, empty_input_has_the_zero_digest) {
     EXPECT_TRUE(tree.root().is_zero());
 }
 
-TEST(StateDigest, an_additional_child_changes_the_digest) {
+TEST(StateDigest, the_digest_of_a_merkle_node_changes_if_a_child_is_moved_or_replaced) {
     std::vector<Digest> children(tree_fan_out);
     children[3] = numbered_digest(3);
     const Digest one = node_digest(children);
@@ -155,7 +155,7 @@ TEST(StateDigest, a_tree_and_its_copy_do_not_change_each_other) {
     EXPECT_TRUE(copy.at(bucket_level - 1, 40'000 / 16).is_zero());
 }
 
-TEST(StateDigest, a_subtree_has_one_encoding) {
+TEST(StateDigest, a_merkle_subtree_round_trips_and_truncated_or_trailing_bytes_are_rejected) {
     std::vector<Digest> digests(subtree_digests);
     digests[9] = numbered_digest(9);
     Bytes bytes = encode_subtree(digests);
@@ -167,7 +167,7 @@ TEST(StateDigest, a_subtree_has_one_encoding) {
     EXPECT_FALSE(decode_subtree({}));
 }
 
-TEST(StateDigest, leaves_have_one_encoding) {
+TEST(StateDigest, merkle_leaves_round_trip_and_unsorted_duplicate_or_truncated_leaves_are_rejected) {
     std::vector<Leaf> leaves{leaf_in(258, 1), leaf_in(258, 2), leaf_in(258, 3)};
     std::sort(leaves.begin(), leaves.end());
     const Bytes bytes = encode_leaves(leaves);
@@ -181,7 +181,7 @@ TEST(StateDigest, leaves_have_one_encoding) {
     EXPECT_FALSE(decode_leaves(0, Bytes(limits::state_chunk_bytes_max / 48 * 48 + 48)));
 }
 
-TEST(StateDigest, records_have_one_encoding) {
+TEST(StateDigest, state_records_round_trip_and_truncated_records_or_unknown_tables_are_rejected) {
     const std::vector<StateRecord> records{{StateTable::keys, bytes_of("a"), bytes_of("content")},
                                            {StateTable::meta, bytes_of("state"), {}}};
     const Bytes bytes = encode_records(records);
@@ -198,7 +198,7 @@ TEST(StateDigest, records_have_one_encoding) {
     EXPECT_FALSE(decode_records(unknown));
 }
 
-TEST(StateDigest, records_over_a_bound_are_refused) {
+TEST(StateDigest, decoding_rejects_state_records_above_the_key_size_value_size_or_count_limit) {
     const auto refused = [](StateRecord record) { return !decode_records(encode_records({std::move(record)})); };
     EXPECT_TRUE(refused({StateTable::keys, {}, bytes_of("no key")}));
     EXPECT_FALSE(refused({StateTable::keys, Bytes(limits::table_key_bytes_max - 1), {}}));

@@ -131,7 +131,7 @@ TEST(StateFetchTest, an_empty_replica_fetches_everything_from_all_peers_at_once)
     EXPECT_EQ(world.asked[0], 0U) << "it does not ask itself";
 }
 
-TEST(StateFetchTest, an_empty_state_needs_no_peer) {
+TEST(StateFetchTest, the_transfer_of_an_empty_state_completes_without_any_request_to_a_peer) {
     MemoryState state;
     FetchWorld world(state);
     kvstore::NoLocalState local;
@@ -318,7 +318,7 @@ TEST(StateFetchTest, a_slow_peer_is_not_reported_as_byzantine) {
     EXPECT_TRUE(world.dropped.empty()) << world.reasons;
 }
 
-TEST(StateFetchTest, peers_that_dropped_the_checkpoint_are_not_blamed_and_a_newer_target_is_requested) {
+TEST(StateFetchTest, if_peers_delete_the_checkpoint_the_transfer_resumes_with_a_newer_one_and_blames_no_peer) {
     MemoryState state = sample_state(3'000);
     FetchWorld world(state);
     kvstore::NoLocalState local;
@@ -383,7 +383,7 @@ TEST(StateFetchTest, an_interrupted_transfer_resumes) {
     EXPECT_TRUE(world.dropped.empty()) << world.reasons;
 }
 
-TEST(StateFetchTest, the_old_target_is_finished_before_the_differences_to_a_newer_one_are_fetched) {
+TEST(StateFetchTest, the_transfer_finishes_its_checkpoint_before_it_fetches_the_differences_to_a_newer_one) {
     MemoryState first = sample_state(2'000);
     MemoryState second = sample_state(2'000);
     second.put("key-7", "changed");
@@ -407,7 +407,7 @@ TEST(StateFetchTest, the_old_target_is_finished_before_the_differences_to_a_newe
     EXPECT_EQ(world.fetch->progress().records_fetched, 2'001U);
 }
 
-TEST(StateFetchTest, a_newer_target_during_the_final_merge_fetches_only_the_differences) {
+TEST(StateFetchTest, only_differences_are_fetched_if_a_newer_checkpoint_appears_as_the_transfer_finishes) {
     MemoryState first = sample_state(800);
     std::deque<MemoryState> newer;
     FetchWorld world(first);
@@ -430,7 +430,7 @@ TEST(StateFetchTest, a_newer_target_during_the_final_merge_fetches_only_the_diff
 }
 
 // Peers keep two checkpoints, and a new one comes long before everything is fetched.
-TEST(StateFetchTest, the_transfer_completes_although_its_target_keeps_advancing) {
+TEST(StateFetchTest, the_transfer_completes_although_peers_keep_advancing_to_newer_checkpoints) {
     constexpr std::size_t keys = 5'000, changed_each = 60;
     constexpr int steps_each = 12;
     std::deque<MemoryState> states;
@@ -518,7 +518,7 @@ TEST(StateFetchTest, only_subtrees_that_differ_from_the_local_tree_are_requested
     EXPECT_EQ(subtrees, 2U) << "the root's part and the one that the changed bucket is in";
 }
 
-TEST(StateFetchTest, the_transfer_can_switch_to_a_newer_target_at_any_moment) {
+TEST(StateFetchTest, the_transfer_can_switch_to_a_newer_checkpoint_at_any_moment) {
     MemoryState first = sample_state(400);
     MemoryState second = sample_state(400, "new ");
     for (int moment = 0; moment < 25; ++moment) {
@@ -636,7 +636,7 @@ class RottenCheckpoints final : public kvstore::Checkpoints {
     LeafName rotten_;
 };
 
-TEST(OldStateTest, a_corrupt_record_leaves_the_other_records_usable) {
+TEST(OldStateTest, state_transfer_can_reuse_the_intact_local_records_if_one_local_record_is_corrupt) {
     MemoryState state = sample_state(40'000);
     MemoryCheckpoints intact;
     intact.keep(checkpoint, &state);
@@ -656,7 +656,7 @@ TEST(OldStateTest, a_corrupt_record_leaves_the_other_records_usable) {
     EXPECT_TRUE(nothing.subtrees(0).empty() && nothing.leaves(bucket).empty() && nothing.records(leaves).empty());
 }
 
-TEST(ServeStateTest, the_leaves_of_several_buckets_round_trip_through_their_encoding) {
+TEST(ServeStateTest, the_merkle_leaves_of_several_hash_buckets_round_trip_through_their_encoding) {
     MemoryState state = sample_state(2'000);
     std::vector<std::vector<Leaf>> groups;
     for (Bucket bucket = 100; bucket < 164; ++bucket) {
@@ -675,7 +675,7 @@ TEST(ServeStateTest, the_leaves_of_several_buckets_round_trip_through_their_enco
     }
 }
 
-TEST(ServeStateTest, a_missing_or_out_of_range_part_is_reported_as_unavailable) {
+TEST(ServeStateTest, a_request_for_a_missing_checkpoint_or_an_out_of_range_chunk_is_answered_as_unavailable) {
     MemoryState state = sample_state(10);
     MemoryCheckpoints kept;
     kept.keep(64, &state);
@@ -706,7 +706,7 @@ TEST(FetchPeersTest, a_disconnected_peer_is_neither_asked_nor_awaited) {
     EXPECT_TRUE(peers.nobody_has_it());
 }
 
-TEST(FetchPeersTest, a_silent_peer_is_skipped_while_another_responds_even_for_a_newer_checkpoint) {
+TEST(FetchPeersTest, state_transfer_still_avoids_an_unresponsive_peer_after_switching_to_a_newer_checkpoint) {
     const consensus::ReplicaIndex dead(1), alive(2);
     const kvstore::FetchPeerLimits bounds;
     kvstore::FetchPeers peers(consensus::ReplicaIndex(0), 3, bounds);

@@ -95,7 +95,7 @@ class JournaledCluster : public test::SharedRecords {
 
 // ---- Entries
 
-TEST(JournalWriter, entries_survive_compaction_a_restart_and_the_removal_of_the_prefix_rule) {
+TEST(JournalWriter, journal_entries_survive_compaction_a_restart_and_the_removal_of_the_rule_that_enabled_them) {
     JournaledCluster cluster;
     cluster.start();
     for (const Operation& write : std::vector<Operation>{
@@ -123,7 +123,7 @@ TEST(JournalWriter, entries_survive_compaction_a_restart_and_the_removal_of_the_
     EXPECT_EQ(entries[9].client, test::client_of('y'));
 }
 
-TEST(JournalWriter, a_client_is_charged_for_the_bytes_that_its_short_request_adds_to_a_journal) {
+TEST(JournalWriter, the_execution_cost_of_a_range_delete_includes_the_bytes_of_its_journal_entries) {
     JournaledCluster cluster;
     cluster.start();
     ASSERT_EQ(cluster.status('x', test::put("s/" + std::string(3'200, 'k'), "")), Status::ok);
@@ -134,7 +134,7 @@ TEST(JournalWriter, a_client_is_charged_for_the_bytes_that_its_short_request_add
     EXPECT_LT(block.replies.at(1).work_units, 100U);
 }
 
-TEST(JournalWriter, only_the_changes_of_a_proposal_name_its_proposer_and_approvers) {
+TEST(JournalWriter, a_journal_entry_lists_a_proposer_and_approvers_only_if_the_write_went_through_approval) {
     JournaledCluster cluster;
     cluster.start(test::two_of("s/"));
     cluster.start(test::rule_on("b", seal_creator_only));
@@ -194,7 +194,7 @@ TEST(JournalWriter, an_operator_can_neither_modify_a_journal_nor_block_it_by_cre
     EXPECT_EQ(cluster.entries().size(), 2U);
 }
 
-TEST(JournalWriter, a_range_delete_pays_for_its_entries_before_it_deletes_anything) {
+TEST(JournalWriter, a_range_delete_deletes_nothing_if_its_journal_entries_would_exceed_the_execution_budget) {
     JournaledCluster cluster(false, {.operation = 2'500});
     cluster.start();
     cluster.enact({test::rule_on("t/", seal_creator_only)});
@@ -209,7 +209,7 @@ TEST(JournalWriter, a_range_delete_pays_for_its_entries_before_it_deletes_anythi
 
 // ---- Salts
 
-TEST(JournalWriter, salts_differ_between_siblings_and_depend_on_the_signature_and_on_the_nonce) {
+TEST(JournalWriter, value_hash_salts_differ_between_identical_puts_and_depend_on_the_signature_and_nonce) {
     std::set<crypto::Digest> salts;
     for (const auto& [signature, has_other_nonce] : {std::pair(1, false), std::pair(2, false), std::pair(1, true)}) {
         JournaledCluster cluster;
@@ -225,7 +225,7 @@ TEST(JournalWriter, salts_differ_between_siblings_and_depend_on_the_signature_an
     EXPECT_EQ(salts.size(), 6U);
 }
 
-TEST(JournalWriter, each_put_derives_its_salt_from_a_secret_and_then_rotates_the_secret) {
+TEST(JournalWriter, each_put_derives_the_salt_of_its_value_hash_from_a_secret_and_then_rotates_the_secret) {
     JournaledCluster cluster;
     cluster.start();
     Bytes input = cluster.secret();
@@ -281,7 +281,7 @@ TEST(JournalWriter, an_erased_write_once_record_cannot_be_created_again) {
     EXPECT_THAT(cluster.history("s/k"), ElementsAre("stripped", "erasure"));
 }
 
-TEST(JournalWriter, many_or_large_versions_are_erased_in_bounded_steps) {
+TEST(JournalWriter, erasing_a_key_with_many_or_large_journaled_values_is_split_into_bounded_steps) {
     for (const auto& [versions, bytes] : {std::pair<std::size_t, std::size_t>(journal_erasure_copies_max + 1, 1),
                                           std::pair<std::size_t, std::size_t>(5, journal_erasure_bytes_max / 4)}) {
         JournaledCluster cluster(false);
@@ -297,7 +297,7 @@ TEST(JournalWriter, many_or_large_versions_are_erased_in_bounded_steps) {
     }
 }
 
-TEST(JournalWriter, a_resumed_erasure_does_not_reach_a_value_that_was_written_after_its_first_step) {
+TEST(JournalWriter, a_multi_step_erasure_of_a_key_keeps_values_written_after_its_first_step) {
     JournaledCluster cluster(false);
     cluster.start();
     for (int i = 0; i < 5; ++i) {
@@ -316,7 +316,7 @@ TEST(JournalWriter, a_resumed_erasure_does_not_reach_a_value_that_was_written_af
 
 // ---- Permissions
 
-TEST(JournalKeys, entries_need_prefix_read_permission_or_the_auditor_role_and_values_key_read_permission) {
+TEST(JournalKeys, an_auditor_can_read_journal_entries_but_journaled_values_need_read_permission_on_their_key) {
     const auto readable = [](const std::string& prefix, std::uint8_t rights,
                              std::uint8_t version = feature_version_journal) {
         const ClientRecord client{"c", {}, {{bytes_of(prefix), rights}}};
@@ -338,7 +338,7 @@ TEST(JournalKeys, entries_need_prefix_read_permission_or_the_auditor_role_and_va
 
 // ---- Quotas
 
-TEST(JournalWriter, a_delete_that_can_reach_a_journal_needs_disk_space) {
+TEST(JournalWriter, a_delete_requires_free_disk_space_if_its_range_overlaps_a_journaled_prefix) {
     JournaledCluster cluster;
     cluster.start();
     const auto needs_space = [&](const Operation& operation) {
@@ -419,7 +419,7 @@ TEST(JournalRecords, a_record_with_a_flipped_bit_is_rejected_or_decodes_to_a_dif
     }
 }
 
-TEST(JournalRecords, the_list_is_sorted_and_has_no_nested_prefixes) {
+TEST(JournalRecords, the_list_of_journaled_prefixes_is_sorted_and_has_no_nested_prefixes) {
     JournalList list;
     for (const char* prefix : {"b/x/", "\xff", "a/", "b/", "a/y/"}) {
         list.add(view_of(prefix));

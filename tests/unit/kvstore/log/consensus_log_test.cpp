@@ -36,7 +36,7 @@ void append_blocks(Log& log, const std::vector<BlockPtr>& chain) {
     }
 }
 
-TEST(ConsensusLog, an_empty_log_recovers_as_a_first_start) {
+TEST(ConsensusLog, recovery_from_an_empty_log_reports_a_new_replica_at_the_genesis_block) {
     Log log(Log::In::files);
     const auto recovered = log.recover();
     EXPECT_TRUE(recovered.fresh);
@@ -91,7 +91,7 @@ TEST(ConsensusLog, an_append_is_one_transaction_and_its_last_voting_state_wins) 
     EXPECT_EQ(log.recover().voting, voting_for(chain[1]));
 }
 
-TEST(ConsensusLog, a_log_with_blocks_but_no_voting_state_is_not_a_first_start) {
+TEST(ConsensusLog, recovery_does_not_report_a_new_replica_if_the_log_has_blocks_but_no_voting_state) {
     Log log(Log::In::files);
     log.append({BlockRecord{chain_on(nullptr, 1)[0]}});
     log.reopen();
@@ -101,7 +101,7 @@ TEST(ConsensusLog, a_log_with_blocks_but_no_voting_state_is_not_a_first_start) {
     EXPECT_TRUE(recovered.voting.lock.view.is_genesis());
 }
 
-TEST(ConsensusLog, the_committed_chain_is_followed_through_competing_blocks) {
+TEST(ConsensusLog, reading_committed_blocks_skips_uncommitted_blocks_at_the_same_heights) {
     Log log(Log::In::files);
     const auto common = chain_on(nullptr, 2);
     const auto lost = chain_on(common[1], 2, 10, View(0));
@@ -152,7 +152,7 @@ TEST(ConsensusLog, a_commit_that_conflicts_with_the_committed_chain_is_an_error)
     EXPECT_TRUE(log.damage_names("two different blocks are committed"));
 }
 
-TEST(ConsensusLog, recovery_loads_two_windows_of_blocks_below_the_executed_and_committed_heights) {
+TEST(ConsensusLog, recovery_loads_only_a_fixed_number_of_blocks_below_the_executed_and_committed_heights) {
     Log log(Log::In::files);
     const auto chain = chain_on(nullptr, 200);
     append_blocks(log, chain);
@@ -163,7 +163,7 @@ TEST(ConsensusLog, recovery_loads_two_windows_of_blocks_below_the_executed_and_c
     EXPECT_EQ(heights_of(log.recover(10).blocks), numbers(1, 200));
 }
 
-TEST(ConsensusLog, recovery_loads_each_block_of_the_voted_locked_base_and_committed_chains_once) {
+TEST(ConsensusLog, recovery_loads_the_common_ancestors_of_competing_chains_only_once) {
     Log log(Log::In::files);
     const auto common = chain_on(nullptr, 2);
     const auto own = chain_on(common[1], 2, 10, View(0));
@@ -209,7 +209,7 @@ TEST(ConsensusLog, recovery_succeeds_and_omits_blocks_whose_bodies_are_missing) 
     EXPECT_EQ(log.recover().voting, voting_for(chain[2]));
 }
 
-TEST(ConsensusLog, a_missing_lock_certificate_causes_amnesia_unless_no_lock_ever_had_one) {
+TEST(ConsensusLog, a_missing_prepare_certificate_is_reported_as_vote_loss_unless_the_log_never_stored_any) {
     const auto chain = chain_on(nullptr, 2);
     Log crash_mode;
     append_blocks(crash_mode, chain);
@@ -230,7 +230,7 @@ TEST(ConsensusLog, a_missing_lock_certificate_causes_amnesia_unless_no_lock_ever
 }
 
 // Commits in steps of `step` blocks; answers must end at a certificate.
-TEST(ConsensusLog, a_range_of_committed_blocks_ends_at_a_certificate_within_the_fetch_limit) {
+TEST(ConsensusLog, a_read_of_committed_blocks_ends_at_a_commit_certificate_within_the_block_count_limit) {
     Log log(Log::In::files);
     const auto chain = chain_on(nullptr, 100);
     append_blocks(log, chain);
@@ -258,7 +258,7 @@ TEST(ConsensusLog, a_range_of_committed_blocks_ends_at_a_certificate_within_the_
     EXPECT_EQ(ask(101, 200), 0U);
 }
 
-TEST(ConsensusLog, without_certificates_a_range_of_committed_blocks_extends_to_the_fetch_limit) {
+TEST(ConsensusLog, a_read_of_committed_blocks_extends_to_the_block_count_limit_if_the_log_has_no_certificates) {
     Log log(Log::In::files);
     const auto chain = chain_on(nullptr, 100);
     append_blocks(log, chain);

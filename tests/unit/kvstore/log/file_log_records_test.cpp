@@ -282,7 +282,7 @@ TEST_F(FileLogRecordsTest, a_missing_file_is_detected_even_if_it_was_created_aft
 }
 
 // What the first start does to the files may be just what hides the loss from the next one.
-TEST_F(FileLogRecordsTest, possible_vote_loss_is_reported_until_a_write_has_recorded_it) {
+TEST_F(FileLogRecordsTest, possible_vote_loss_from_a_missing_file_is_reported_on_each_open_until_the_next_write) {
     options_.file_bytes = 16'384;
     open();
     for (int i = 0; i < 3; ++i) {
@@ -308,7 +308,7 @@ TEST_F(FileLogRecordsTest, possible_vote_loss_is_reported_until_a_write_has_reco
     EXPECT_EQ(numbers(), "1 2 3");
 }
 
-TEST_F(FileLogRecordsTest, a_log_that_replaces_a_lost_one_reports_possible_vote_loss_from_its_creation) {
+TEST_F(FileLogRecordsTest, a_log_that_replaces_a_lost_log_is_not_reported_as_never_written_even_after_a_restart) {
     log_.reset();
     must(FileLogRecords::remove(directory()));
     options_.lost = true;
@@ -463,7 +463,7 @@ TEST_F(FileLogRecordsTest, on_a_full_disk_a_file_is_reused_as_soon_as_it_has_no_
     EXPECT_EQ(found().doubt, "");
 }
 
-TEST_F(FileLogRecordsTest, a_file_truncated_between_long_frames_reports_possible_vote_loss) {
+TEST_F(FileLogRecordsTest, a_log_file_truncated_exactly_between_two_large_appends_reports_possible_vote_loss) {
     for (int i = 0; i < 15; ++i) {
         write(100'000);
         must(log_->prepare());

@@ -65,7 +65,7 @@ class LogCheckpoint : public testing::Test {
     std::vector<BlockPtr> chain_;
 };
 
-TEST_F(LogCheckpoint, the_proof_uses_the_first_certificate_at_or_above_the_block_that_carries_the_root) {
+TEST_F(LogCheckpoint, a_checkpoint_proof_uses_the_first_commit_certificate_that_covers_the_block_with_its_root) {
     grow(19, 4);
     EXPECT_EQ(log_->newest_checkpoint(), Height(0));
     EXPECT_FALSE(must(log_->checkpoint_proof(Height(10))).has_value());
@@ -82,7 +82,7 @@ TEST_F(LogCheckpoint, the_proof_uses_the_first_certificate_at_or_above_the_block
     }
 }
 
-TEST_F(LogCheckpoint, crash_mode_proves_by_the_committed_header_alone) {
+TEST_F(LogCheckpoint, a_checkpoint_proof_needs_only_a_committed_block_header_in_crash_fault_mode) {
     grow(25, 5, false);
     EXPECT_EQ(log_->newest_checkpoint(), Height(10));
     expect_proof(10, 20, false);
@@ -144,7 +144,7 @@ TEST_F(LogCheckpoint, an_unscheduled_checkpoint_truncates_the_log_only_once_a_bl
     EXPECT_EQ(must(log->checkpoint_proof(extra)).value().headers, std::vector{block->header});
 }
 
-TEST_F(LogCheckpoint, an_installed_state_is_proved_by_the_header_that_came_with_it) {
+TEST_F(LogCheckpoint, the_log_can_prove_a_checkpoint_that_was_installed_by_state_transfer) {
     grow(50, 1);
     Log other(LogOptions{false, interval, {}});
     other.append({consensus::InstalledRecord{chain_[29]->header}});

@@ -77,25 +77,25 @@ TEST_F(LogDamage, one_corrupt_copy_of_the_voting_state_is_tolerated_and_repaired
 
 // Pitfall 24: the newest copy rots, the other one is a promise that was rolled back. It must not be taken for the
 // truth.
-TEST_F(LogDamage, an_outdated_surviving_copy_of_the_voting_state_causes_amnesia) {
+TEST_F(LogDamage, vote_loss_is_reported_if_the_only_intact_copy_of_the_voting_state_is_outdated) {
     put_copy(log_, vote_b_table, Bytes(200, 7));
     put_copy(log_, vote_a_table, older_);
     expect_amnesia("was written with record 1");
 }
 
-TEST_F(LogDamage, differing_copies_of_the_voting_state_cause_amnesia) {
+TEST_F(LogDamage, vote_loss_is_reported_if_the_two_copies_of_the_voting_state_differ) {
     put_copy(log_, vote_a_table, older_);
     expect_amnesia("differ");
 }
 
-TEST_F(LogDamage, two_outdated_copies_of_the_voting_state_cause_amnesia) {
+TEST_F(LogDamage, vote_loss_is_reported_if_both_copies_of_the_voting_state_are_outdated) {
     const auto old = must(open_log_state(vote_a_table_name, older_));
     put_copy(log_, vote_a_table, older_);
     put_copy(log_, vote_b_table, checksummed_log_state(vote_b_table_name, old));
     expect_amnesia("was written with record 1");
 }
 
-TEST_F(LogDamage, a_voting_state_copy_in_the_wrong_slot_is_ignored) {
+TEST_F(LogDamage, a_copy_of_the_voting_state_is_ignored_if_it_is_stored_at_the_location_of_the_other_copy) {
     const Bytes a = log_.stored(vote_a_table, view_of(vote_key));
     put_copy(log_, vote_b_table, a);  // sealed for table a
     expect_votes_kept();              // a alone is intact
@@ -104,7 +104,7 @@ TEST_F(LogDamage, a_voting_state_copy_in_the_wrong_slot_is_ignored) {
     expect_amnesia("no copy");
 }
 
-TEST_F(LogDamage, records_without_any_copy_of_the_voting_state_cause_amnesia) {
+TEST_F(LogDamage, vote_loss_is_reported_if_the_log_has_records_but_no_copy_of_the_voting_state) {
     log_.tamper([&](WriteTxn& txn) {
         must(txn.erase(vote_a_table, view_of(vote_key)));
         must(txn.erase(vote_b_table, view_of(vote_key)));
@@ -113,7 +113,7 @@ TEST_F(LogDamage, records_without_any_copy_of_the_voting_state_cause_amnesia) {
     EXPECT_EQ(log_->committed(), Height(2));
 }
 
-TEST_F(LogDamage, an_outdated_copy_is_detected_after_an_append_of_only_the_voting_state) {
+TEST_F(LogDamage, a_stale_copy_of_the_voting_state_is_detected_even_if_the_last_append_changed_nothing_else) {
     const Bytes before = log_.stored(vote_a_table, view_of(vote_key));
     auto promised = voting_for(chain_[2]);
     promised.promised = consensus::View(5);
@@ -141,13 +141,13 @@ TEST_F(LogDamage, a_log_that_lost_all_its_contents_is_not_mistaken_for_a_new_one
     expect_amnesia("contains no records");
 }
 
-TEST_F(LogDamage, a_malformed_last_record_key_causes_amnesia_but_does_not_stop_appends) {
+TEST_F(LogDamage, a_malformed_key_of_the_last_record_is_reported_as_vote_loss_but_appends_still_work) {
     log_.tamper([](WriteTxn& txn) { must(txn.put(records_table, bytes_of("~~~~~~~~~"), Bytes(40, 1))); });
     expect_amnesia("the end of the log cannot be read");
     log_.append({BlockRecord{chain_on(chain_[2], 1)[0]}});
 }
 
-TEST_F(LogDamage, a_recreated_log_directory_starts_amnesiac) {
+TEST_F(LogDamage, vote_loss_is_reported_if_the_log_directory_was_recreated) {
     Log anew(LogOptions{true, 0, {}});
     EXPECT_FALSE(anew.recover().fresh);
     EXPECT_TRUE(anew.recover().voting.amnesiac);
@@ -271,7 +271,7 @@ class LogSupport : public LogDamage {
     consensus::VotingState voting_;
 };
 
-TEST_F(LogSupport, a_lock_with_a_corrupt_certificate_cannot_be_proved) {
+TEST_F(LogSupport, recovery_reports_vote_loss_if_the_prepare_certificate_of_the_locked_block_is_corrupt) {
     lean(true);
     rot(5, 30);
     expect_amnesia("certificate of the replica's lock");
@@ -279,20 +279,20 @@ TEST_F(LogSupport, a_lock_with_a_corrupt_certificate_cannot_be_proved) {
     EXPECT_EQ(log_.recover().voting.promised, voting_.promised) << "what is known is kept";
 }
 
-TEST_F(LogSupport, a_lock_whose_certificate_is_missing_cannot_be_proved) {
+TEST_F(LogSupport, recovery_reports_vote_loss_if_the_prepare_certificate_of_the_locked_block_is_missing) {
     lean(false);
     erase(5);
     expect_amnesia("certificate of the replica's lock");
 }
 
 // Pitfall 9, second variant: without the base a read target would be genesis.
-TEST_F(LogSupport, a_corrupt_new_view_record_causes_amnesia_unless_a_lock_supersedes_it) {
+TEST_F(LogSupport, recovery_reports_vote_loss_if_the_new_view_record_is_corrupt_and_its_view_has_no_locked_block) {
     lean(false);
     rot(6, 20);
     expect_amnesia("NEWVIEW");
 }
 
-TEST_F(LogSupport, a_lost_new_view_is_harmless_with_a_lock_of_the_same_view) {
+TEST_F(LogSupport, a_lost_new_view_record_leaves_the_voting_state_intact_if_a_block_was_locked_in_that_view) {
     lean(true);
     erase(6);
     log_.reopen();
@@ -310,14 +310,14 @@ TEST_F(LogSupport, a_corrupt_view_change_record_leaves_the_voting_state_intact) 
     EXPECT_TRUE(log_.damage_names("log record 7"));
 }
 
-TEST_F(LogSupport, a_certificate_corrupted_after_startup_stays_in_memory_until_the_next_restart) {
+TEST_F(LogSupport, a_prepare_certificate_corrupted_on_disk_is_served_from_memory_until_the_next_restart) {
     lean(false);
     rot(5, 30);
     EXPECT_TRUE(log_.recover().lock_certificate);
     expect_amnesia("certificate of the replica's lock");
 }
 
-TEST(LogDamageInCrashMode, a_lost_record_causes_no_amnesia_because_locks_need_no_certificate) {
+TEST(LogDamageInCrashMode, a_lost_log_record_is_not_reported_as_vote_loss_because_no_certificate_is_needed) {
     Log log;
     const auto chain = chain_on(nullptr, 2);
     log.append({BlockRecord{chain[0]}, voting_for(chain[0], chain[0])});

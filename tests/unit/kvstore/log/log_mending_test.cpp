@@ -194,7 +194,7 @@ TEST_F(LogMending, a_corrupt_copy_of_the_voting_state_is_rewritten) {
     expect_whole();  // the process knew what it had voted for
 }
 
-TEST_F(LogMending, a_corrupt_uncommitted_block_is_given_up_only_once_its_height_is_decided) {
+TEST_F(LogMending, a_corrupt_uncommitted_block_is_marked_lost_only_after_another_block_commits_at_its_height) {
     rot(10, 60);
     scrub();
     mend();
@@ -211,7 +211,7 @@ TEST_F(LogMending, a_corrupt_uncommitted_block_is_given_up_only_once_its_height_
     EXPECT_EQ(log_->committed(), Height(4));
 }
 
-TEST_F(LogMending, a_corrupt_voted_block_is_requested_once_it_is_committed) {
+TEST_F(LogMending, a_corrupt_block_that_the_replica_voted_for_is_listed_for_repair_once_it_commits) {
     rot(10, 60);
     scrub();
     log_.append({commit_of(chain_[3])});
@@ -225,7 +225,7 @@ TEST_F(LogMending, a_corrupt_voted_block_is_requested_once_it_is_committed) {
 
 // What a start found and put out of the way is still known to be missing at the next one.
 // Seed 202416 of the simulator: what nobody could check was served, as if this were crash mode.
-TEST(LogOfOneCertificate, serves_no_blocks_if_the_certificate_is_corrupt) {
+TEST(LogOfOneCertificate, the_log_serves_no_committed_blocks_if_its_only_commit_certificate_is_corrupt) {
     LogOptions options;
     options.fault_model = consensus::FaultModel::byzantine;
     Log log(options);
@@ -240,7 +240,7 @@ TEST(LogOfOneCertificate, serves_no_blocks_if_the_certificate_is_corrupt) {
 }
 
 // Seed 200041 of the simulator: the chain seemed to begin below its base, and the next commit read beyond it.
-TEST(LogIndex, a_corrupt_base_block_does_not_invalidate_the_committed_blocks_above_it) {
+TEST(LogIndex, a_corrupt_block_at_the_start_of_the_log_does_not_invalidate_later_committed_blocks) {
     const auto chain = chain_on(nullptr, 4);
     LogIndex index(chain[1]->ref());
     must(index.add_block(chain[1]->ref(), chain[0]->ref().id, 1));
@@ -255,7 +255,7 @@ TEST(LogIndex, a_corrupt_base_block_does_not_invalidate_the_committed_blocks_abo
     EXPECT_EQ(index.whole(), chain[1]->ref());
 }
 
-TEST_F(LogMending, an_unrepairable_record_still_counts_as_lost_after_a_restart) {
+TEST_F(LogMending, the_loss_of_an_unrepairable_new_view_record_is_remembered_across_restarts) {
     voting_.prep.view = voting_.entered;
     voting_.lock.view = consensus::LockView(voting_.entered);
     auto certificate = test::certificate_of(consensus::CertKind::prepare, chain_[0]);
@@ -274,7 +274,7 @@ TEST_F(LogMending, an_unrepairable_record_still_counts_as_lost_after_a_restart) 
     EXPECT_NE(log_.recover().votes_lost.find("NEWVIEW"), std::string::npos) << log_.recover().votes_lost;
 }
 
-TEST_F(LogMending, truncation_clears_the_corrupt_and_missing_records_below_it) {
+TEST_F(LogMending, corrupt_or_missing_records_are_no_longer_reported_once_the_log_is_truncated_past_them) {
     const auto chain = chain_on(chain_[3], 300);
     std::vector<consensus::LogRecord> records{commit_of(chain_[3])};
     for (const auto& block : chain) {
@@ -322,7 +322,7 @@ class LogMadeAnew : public testing::Test {
     Log log_{lost()};
 };
 
-TEST_F(LogMadeAnew, starts_above_the_executed_height_and_reports_no_older_block_as_missing) {
+TEST_F(LogMadeAnew, a_recreated_log_that_starts_above_the_executed_height_reports_no_older_block_as_missing) {
     must(log_->begin_above(executed_));
     EXPECT_EQ(log_->first_height(), Height(4));
     follow();
@@ -335,25 +335,25 @@ TEST_F(LogMadeAnew, starts_above_the_executed_height_and_reports_no_older_block_
     EXPECT_EQ(must(log_->recover(executed_)).committed, chain_[4]->ref());
 }
 
-TEST_F(LogMadeAnew, reports_older_blocks_as_missing_unless_the_start_height_is_raised) {
+TEST_F(LogMadeAnew, a_recreated_log_reports_older_blocks_as_missing_if_its_start_height_was_not_raised) {
     follow();
     EXPECT_EQ(log_->damaged_blocks().size(), 3U);
 }
 
-TEST_F(LogMadeAnew, a_recreated_log_stays_amnesiac_when_its_start_height_is_raised) {
+TEST_F(LogMadeAnew, a_recreated_log_still_reports_vote_loss_after_its_start_height_is_raised) {
     must(log_->begin_above(executed_));
     log_.reopen();
     EXPECT_TRUE(must(log_->recover(executed_)).voting.amnesiac);
 }
 
-TEST_F(LogMadeAnew, the_start_height_cannot_be_raised_once_blocks_are_committed) {
+TEST_F(LogMadeAnew, the_start_height_of_a_recreated_log_cannot_be_raised_once_it_holds_committed_blocks) {
     must(log_->begin_above(executed_));
     follow();
     must(log_->begin_above(chain_[4]->ref()));
     EXPECT_EQ(log_->first_height(), Height(4));
 }
 
-TEST_F(LogMending, the_start_of_an_intact_log_cannot_be_raised) {
+TEST_F(LogMending, a_request_to_raise_the_start_height_of_an_intact_log_is_ignored) {
     must(log_->begin_above({Height(9), chain_[3]->ref().id}));
     EXPECT_EQ(log_->first_height(), Height(1));
 }

@@ -139,7 +139,7 @@ TYPED_TEST(LogRecordsTest, a_reader_sees_a_snapshot_despite_later_writes) {
     EXPECT_EQ(this->all(*this->look()), "2=B 3=c");
 }
 
-TYPED_TEST(LogRecordsTest, the_write_callback_sees_the_current_records_and_its_error_writes_nothing) {
+TYPED_TEST(LogRecordsTest, a_write_callback_sees_the_current_records_and_nothing_is_written_if_it_fails) {
     this->write({{1, "a"}});
     const auto refused = (*this->log_).write([&](const LogRecords::View& before) -> Result<LogRecords::Group> {
         EXPECT_EQ(this->all(before), "1=a");

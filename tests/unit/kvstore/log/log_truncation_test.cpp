@@ -124,7 +124,7 @@ TEST_F(LogTruncation, deletes_old_records_in_bounded_steps_and_keeps_the_needed_
     expect_all_there(Height(280 - kept + 1));
 }
 
-TEST_F(LogTruncation, an_append_on_the_voting_path_deletes_few_records_but_more_than_it_adds) {
+TEST_F(LogTruncation, appending_a_block_deletes_only_a_few_obsolete_records_but_more_than_it_adds) {
     fill(300);
     log_->release_below(Height(250));
     must(log_->append({}));
@@ -260,7 +260,7 @@ TEST_F(LogTruncation, a_step_that_fails_on_a_full_disk_is_retried) {
 }
 
 // The state may be ahead of the commit records, which are written lazily.
-TEST_F(LogTruncation, released_blocks_are_deleted_only_once_their_commit_is_logged) {
+TEST_F(LogTruncation, never_deletes_blocks_above_the_last_commit_recorded_in_the_log) {
     const auto chain = chain_on(nullptr, 300);
     Log log;
     std::vector<consensus::LogRecord> records = records_of(chain);
@@ -322,7 +322,7 @@ TEST_F(LogTruncation, constant_appends_do_not_let_the_file_grow) {
     EXPECT_EQ(log_->committed(), Height(4'000));
 }
 
-TEST_F(LogTruncation, readers_never_see_a_moved_record_as_corrupt) {
+TEST_F(LogTruncation, concurrent_readers_see_no_corruption_while_truncation_relocates_live_records) {
     fill(200);
     std::atomic<bool> done{false};
     std::thread reader([&] {
@@ -347,7 +347,7 @@ TEST_F(LogTruncation, readers_never_see_a_moved_record_as_corrupt) {
 }
 
 // It is not forgotten: the process still knows it.
-TEST_F(LogTruncation, a_corrupt_record_that_votes_depend_on_is_rewritten_from_memory) {
+TEST_F(LogTruncation, a_corrupt_new_view_record_that_is_still_needed_is_rewritten_from_memory) {
     fill(200);
     Bytes rotten = log_.stored(records_table, sequence_key(2));  // NEWVIEW
     rotten[20] ^= 1U;
@@ -361,7 +361,7 @@ TEST_F(LogTruncation, a_corrupt_record_that_votes_depend_on_is_rewritten_from_me
 }
 
 // A state that came by transfer: the log begins above its block.
-TEST_F(LogTruncation, the_chain_restarts_at_an_installed_checkpoint) {
+TEST_F(LogTruncation, the_log_continues_from_the_height_of_a_checkpoint_installed_by_state_transfer) {
     fill(20);
     consensus::Header far;
     far.height = Height(500);

@@ -162,7 +162,7 @@ TEST(Operations, unknown_kinds_and_flags_are_refused) {
     }
 }
 
-TEST(Operations, only_a_query_decodes_as_a_query) {
+TEST(Operations, the_query_decoder_accepts_a_range_read_and_rejects_a_put) {
     Range range = between("a", "z");
     range.limit = 7;
     range.reverse = true;
@@ -239,7 +239,7 @@ TEST(RangeResults, a_huge_count_of_items_is_refused_before_it_is_allocated) {
     EXPECT_FALSE(decode_range_result(bytes));
 }
 
-TEST(Outcomes, the_digest_covers_every_field) {
+TEST(Outcomes, the_digest_of_an_operation_result_changes_if_any_field_changes) {
     Outcome outcome;
     outcome.result = bytes_of("r");
     const auto digest = outcome_digest(outcome);

@@ -71,7 +71,7 @@ TEST(ResultTree, the_root_depends_on_the_number_of_leaves) {
     EXPECT_NE(ResultTree({top}).root(), ResultTree(two).root());
 }
 
-TEST(ResultTree, a_leaf_covers_every_field) {
+TEST(ResultTree, a_merkle_leaf_hash_depends_on_the_client_session_operation_and_every_result_field) {
     const consensus::ClientId client = test::client_of('a');
     const Bytes operation = encode_operation(put("k", "v"));
     const Outcome outcome{consensus::Seq(1), consensus::Height(2), consensus::View(3), consensus::Hlc(4),
@@ -148,7 +148,7 @@ TEST(BlockResults, execution_builds_the_result_merkle_tree_only_if_lazy_building
 }
 
 // The same number with another operation: the stored outcome says nothing of it, so there is no leaf for it.
-TEST(BlockResults, an_operation_that_reuses_a_sequence_number_gets_no_result_leaf) {
+TEST(BlockResults, an_operation_that_reuses_a_client_sequence_number_is_left_out_of_the_result_merkle_tree) {
     Machine machine;
     Submission submission;
     submission.operations = {put("k", "v")};
@@ -167,7 +167,7 @@ TEST(BlockResults, an_operation_that_reuses_a_sequence_number_gets_no_result_lea
     EXPECT_EQ(machine.value("k"), "v");
 }
 
-TEST(BlockResults, stored_outcomes_still_count_in_the_execution_digest) {
+TEST(BlockResults, the_cached_result_of_a_duplicate_request_is_included_in_the_execution_digest) {
     Machine one;
     Machine other;
     Submission submission;

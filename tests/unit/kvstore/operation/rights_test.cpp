@@ -53,7 +53,7 @@ bool covers(std::string_view prefix, std::string_view begin, std::optional<std::
     return may(client, {view_of(begin), until}, right_read);
 }
 
-TEST_F(Rights, a_prefix_covers_its_keys_and_the_ranges_within) {
+TEST_F(Rights, a_permission_on_a_prefix_covers_only_keys_and_ranges_entirely_within_the_prefix) {
     EXPECT_TRUE(covers("app/", "app/", {}));
     EXPECT_TRUE(covers("app/", "app/x", {}));
     EXPECT_FALSE(covers("app/", "app", {}));
@@ -148,7 +148,7 @@ TEST_F(Rights, permissions_survive_a_restart_and_are_equal_on_all_replicas) {
     EXPECT_EQ(other->recent_digests().back(), machine->recent_digests().back());
 }
 
-TEST_F(Rights, an_operation_sees_permission_changes_made_earlier_in_its_envelope) {
+TEST_F(Rights, an_operation_sees_permission_changes_made_earlier_in_the_same_request_batch) {
     test::Submission submission;
     submission.seq0 = submission.ack_low = 1;
     submission.session = 5;
@@ -172,7 +172,7 @@ TEST_F(Rights, an_executed_block_reports_that_it_changed_permissions) {
 }
 
 // Records are loaded in the order of their IDs, so the new keys must lie on both sides of the old one.
-TEST(KeyRotation, a_reused_name_survives_a_restart) {
+TEST(KeyRotation, a_client_removed_and_added_again_with_a_new_key_is_still_found_by_name_after_a_restart) {
     std::set<bool> orders;
     for (char key = 'c'; key < 'k'; ++key) {
         orders.insert(client_of(key) < client_of('b'));
@@ -197,7 +197,7 @@ void store_as_client_b(Machine& machine, char key) {
 }
 
 // Release 0.2.0 accepted a name for a second key after it had lost that name at a restart.
-TEST_F(Rights, stored_clients_with_one_name_are_all_listed_and_all_removed) {
+TEST_F(Rights, clients_that_share_a_name_are_all_listed_and_removing_the_name_removes_them_all) {
     ASSERT_EQ(status('a', ClientAdd{"z", key_of('z')}), Status::ok);
     store_as_client_b(machine, 'c');
     store_as_client_b(machine, 'd');
@@ -212,7 +212,7 @@ TEST_F(Rights, stored_clients_with_one_name_are_all_listed_and_all_removed) {
     EXPECT_EQ(status('a', ClientAdd{"b", key_of('e')}), Status::ok);
 }
 
-TEST(KeyRotation, older_feature_versions_list_and_remove_one_client_per_name) {
+TEST(KeyRotation, only_one_of_two_clients_with_the_same_name_is_listed_or_removed_at_older_feature_versions) {
     Machine machine(an_operator_and_a_guest());
     const auto by_old_feature_version = [&](const Operation& operation) {
         const std::uint64_t number = machine.chain().size() + 1;

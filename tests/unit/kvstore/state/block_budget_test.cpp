@@ -71,7 +71,7 @@ class WorkBudget : public testing::Test {
     std::uint64_t sessions = 0, now_ms = test::start_ms, step_ms = 1;
 };
 
-TEST_F(WorkBudget, ranges_in_transactions_are_charged_from_feature_version_6) {
+TEST_F(WorkBudget, range_reads_in_a_transaction_count_toward_the_work_limit_from_feature_version_6) {
     feature_version = consensus::feature_version_block_budget - 1;
     fill(0, 500);
     const ExecutedBlock old = execute({from('r', {counts(128)})});
@@ -97,7 +97,7 @@ TEST_F(WorkBudget, operations_deferred_for_lack_of_budget_execute_when_retried) 
     EXPECT_EQ(statuses(execute({envelope}).replies.at(0)), std::vector(3, Status::ok));
 }
 
-TEST_F(WorkBudget, one_client_cannot_take_the_allowance_of_another) {
+TEST_F(WorkBudget, a_client_that_exhausts_its_work_budget_does_not_reduce_the_budget_of_another_client) {
     fill(0, 500);
     const std::vector<Operation> greedy(limits::envelope_ops_max, count_all());
     const Txn most = counts(tests_format_2() ? 7 : 3);  // Format 3 charges for a key's entry and for its version.
@@ -159,7 +159,7 @@ class FullBlock : public WorkBudget {
     const std::string large = std::string(limits::value_bytes_max, 'v');
 };
 
-TEST_F(FullBlock, still_executes_expensive_operations_that_overwrite_few_bytes) {
+TEST_F(FullBlock, operations_that_overwrite_few_bytes_still_execute_after_a_block_reaches_its_byte_limit) {
     std::vector<Operation> operations(10, Txn{});
     for (std::size_t i = 0; i < 1'000; ++i) {
         std::get<Txn>(operations[i / 100]).then.emplace_back(test::put(key(i), "v"));
@@ -171,7 +171,7 @@ TEST_F(FullBlock, still_executes_expensive_operations_that_overwrite_few_bytes) 
     EXPECT_EQ(replies.outcomes.at(11).result, encode_count(1'000));
 }
 
-TEST_F(FullBlock, executes_one_more_large_overwrite_and_defers_the_next) {
+TEST_F(FullBlock, a_block_at_its_byte_limit_executes_one_large_overwrite_by_another_client_and_defers_the_next) {
     lease_keys(3, large);
     const Put rewrite{.key = bytes_of("large"), .value = {}, .keep_value = true};
     Txn much;
@@ -193,7 +193,7 @@ TEST_F(FullBlock, executes_one_more_large_overwrite_and_defers_the_next) {
     EXPECT_EQ(real.read(count_all()).count, 0U);
 }
 
-TEST_F(FullBlock, a_lease_revoke_spread_over_later_blocks_does_not_defer_another_large_write) {
+TEST_F(FullBlock, revoking_a_lease_with_many_large_values_does_not_defer_a_large_write_in_the_same_block) {
     lease_keys(17, large);
     const Put rewrite{.key = bytes_of("large"), .value = {}, .keep_value = true};
     Txn much;

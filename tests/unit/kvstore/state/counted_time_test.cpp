@@ -38,7 +38,7 @@ TEST(CountedTime, idle_time_uses_up_a_lease_ttl_but_clock_jumps_do_not_from_feat
     }
 }
 
-TEST(CountedTime, a_lease_of_a_day_expires_on_time_within_300_blocks) {
+TEST(CountedTime, an_idle_cluster_expires_a_one_day_lease_on_time_and_needs_at_most_300_blocks_for_it) {
     test::Machine machine(test::two_clients());
     ExecutedBlock last = grant_for_a_day(machine, 8);
     while (machine.ask(LeaseQuery{LeaseId(1)}).status == Status::ok) {

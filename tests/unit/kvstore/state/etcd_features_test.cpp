@@ -32,7 +32,7 @@ class EtcdFeatures : public testing::Test {
     std::uint64_t sessions = 0;
 };
 
-TEST_F(EtcdFeatures, need_feature_version_6) {
+TEST_F(EtcdFeatures, large_values_deep_transactions_and_client_chosen_lease_ids_need_feature_version_6) {
     const std::string large(limits::early_value_bytes_max + 1, 'v');
     const Compare compares_large{bytes_of("k"), CompareTarget::value, Relation::equal, 0, bytes_of(large)};
     const std::vector<Operation> all{test::put("k", large),
@@ -52,7 +52,7 @@ TEST_F(EtcdFeatures, need_feature_version_6) {
     }
 }
 
-TEST_F(EtcdFeatures, assigned_lease_ids_skip_chosen_ones_also_after_a_restart) {
+TEST_F(EtcdFeatures, generated_lease_ids_skip_the_ids_that_clients_chose_even_after_a_restart) {
     for (const std::uint64_t id : {std::uint64_t{2}, std::uint64_t{3}, UINT64_MAX}) {
         EXPECT_EQ(grant('a', id), id);
     }
@@ -76,7 +76,7 @@ TEST_F(EtcdFeatures, an_operator_cannot_attach_keys_to_its_old_lease_id_once_ano
     EXPECT_EQ(by('o', LeaseRevoke{id}).status, Status::ok);
 }
 
-TEST_F(EtcdFeatures, a_compaction_can_keep_the_changes_of_its_revision) {
+TEST_F(EtcdFeatures, a_compaction_can_keep_the_watch_events_at_the_compaction_revision_readable) {
     (void)by('a', test::put("k", "1"));
     (void)by('a', test::put("k", std::string(50'000, '2')));
     (void)by('a', test::del("k"));
@@ -95,7 +95,7 @@ TEST_F(EtcdFeatures, a_compaction_can_keep_the_changes_of_its_revision) {
     EXPECT_EQ(by('a', Compact{Revision(3)}).status, Status::compacted);
 }
 
-TEST_F(EtcdFeatures, the_deepest_transaction_checks_permissions_and_overlaps_at_every_level) {
+TEST_F(EtcdFeatures, permission_and_duplicate_key_checks_apply_at_the_maximum_transaction_nesting_depth) {
     Txn deepest{{}, {test::put("k", "v")}, {}};
     for (std::size_t depth = 0; depth < limits::txn_depth_max; ++depth) {
         deepest = Txn{{}, {std::move(deepest)}, {}};

@@ -97,7 +97,7 @@ TEST_F(FeatureVersionFour, sorting_or_comparing_a_range_with_too_many_keys_is_re
 }
 
 // A record that is dropped leaves a mark in the overlay until that is written, which each replica does when it likes.
-TEST_F(FeatureVersionFour, the_read_limit_of_a_block_does_not_depend_on_flushes) {
+TEST_F(FeatureVersionFour, flushing_to_disk_does_not_change_whether_range_reads_hit_the_per_block_scan_limit) {
     fill(2 * block_scan_max / limits::envelope_ops_max);
     machine.flush();
     (void)by('a', {Delete{{}, Bytes()}});

@@ -153,7 +153,7 @@ TEST(GovernedCluster, an_admin_manages_only_its_own_clients) {
     EXPECT_EQ(cluster.status('x', ClientRemove{"p"}), Status::ok);
 }
 
-TEST(GovernedCluster, a_lock_can_be_released_for_a_client_only_after_it_lost_its_permission) {
+TEST(GovernedCluster, an_admin_can_release_the_lock_of_a_client_only_after_that_client_loses_write_permission) {
     Consortium cluster;
     for (const char client : {'p', 'q'}) {
         cluster.add('x', client, "a");
@@ -174,7 +174,7 @@ TEST(GovernedCluster, a_lock_can_be_released_for_a_client_only_after_it_lost_its
 
 // ---- Approved actions
 
-TEST(GovernedCluster, an_approved_cross_organization_grant_takes_effect_and_is_visible_to_the_owner) {
+TEST(GovernedCluster, an_approved_cross_organization_grant_takes_effect_and_is_visible_to_the_prefix_owner) {
     Consortium cluster;
     cluster.add('x', 'p', "a");
     EXPECT_EQ(cluster.status('x', cluster.proposal('x', cluster.with({granting('p', "b", "b", right_read)}))),
@@ -190,7 +190,7 @@ TEST(GovernedCluster, an_approved_cross_organization_grant_takes_effect_and_is_v
     EXPECT_EQ(cluster.clients_seen_by('x'), "x");
 }
 
-TEST(GovernedCluster, reusing_a_client_name_neither_steals_nor_blocks_a_pending_grant) {
+TEST(GovernedCluster, registering_a_client_name_used_in_a_pending_permission_grant_does_not_steal_or_block_it) {
     Consortium cluster;
     cluster.add('x', 'p', "a");
     const consensus::Roster roster = cluster.with({granting('p', "a", "b", right_read),
@@ -230,7 +230,7 @@ consensus::Roster without_organization_c(Consortium& cluster) {
     return roster;
 }
 
-TEST(GovernedCluster, a_client_is_removed_with_the_organization_that_proposed_it) {
+TEST(GovernedCluster, removing_an_organization_also_removes_the_clients_that_it_added_by_proposal) {
     Consortium cluster;
     cluster.change(cluster.with({{ClientAction::Kind::add, "j", "", test::key_of('j')}}));
     const consensus::Roster roster = cluster.with({{ClientAction::Kind::add, "k", "", test::key_of('k')}});
@@ -249,7 +249,7 @@ TEST(GovernedCluster, a_client_is_removed_with_the_organization_that_proposed_it
     EXPECT_EQ(cluster.clients_seen_by('x'), "jx");
 }
 
-TEST(GovernedCluster, the_leases_of_an_organization_end_when_it_leaves_and_spare_the_keys_of_others) {
+TEST(GovernedCluster, removing_an_organization_revokes_its_leases_but_keeps_leased_keys_that_others_overwrote) {
     Consortium cluster;
     cluster.add('z', 'p', "c");
     cluster.change(cluster.with({granting('z', "c", "a", read_write), granting('p', "c", "a", read_write)}));
@@ -271,7 +271,7 @@ TEST(GovernedCluster, the_leases_of_an_organization_end_when_it_leaves_and_spare
     EXPECT_EQ(kept.author, "x");
 }
 
-TEST(GovernedCluster, the_leases_of_a_replaced_admin_end_when_its_organization_leaves) {
+TEST(GovernedCluster, removing_an_organization_also_revokes_the_leases_of_its_former_admin) {
     for (const bool restarts : {false, true}) {
         Consortium cluster;
         cluster.change(cluster.with({granting('z', "c", "a", read_write)}));
@@ -289,7 +289,7 @@ TEST(GovernedCluster, the_leases_of_a_replaced_admin_end_when_its_organization_l
     }
 }
 
-TEST(GovernedCluster, a_replaced_admin_that_stays_an_approver_loses_its_leases_with_its_former_organization) {
+TEST(GovernedCluster, removing_an_organization_revokes_the_leases_of_a_former_admin_that_is_still_an_approver) {
     Consortium cluster;
     cluster.change(cluster.with({granting('z', "c", "a", read_write)}));
     EXPECT_EQ(cluster.status('z', Put{bytes_of("a1"), {}, {}, limits::lease_ttl_ms_max}), Status::ok);
@@ -308,7 +308,7 @@ TEST(GovernedCluster, a_replaced_admin_that_stays_an_approver_loses_its_leases_w
     EXPECT_FALSE(cluster.machine.value("a1"));
 }
 
-TEST(GovernedCluster, the_leases_of_a_removed_client_end_when_its_sponsor_leaves) {
+TEST(GovernedCluster, removing_an_organization_revokes_the_leases_of_a_deleted_client_that_it_had_proposed) {
     for (const bool restarts : {false, true}) {
         Consortium cluster;
         const consensus::Roster roster =
@@ -327,7 +327,7 @@ TEST(GovernedCluster, the_leases_of_a_removed_client_end_when_its_sponsor_leaves
     }
 }
 
-TEST(GovernedCluster, the_clients_of_an_organization_without_an_admin_leave_with_it) {
+TEST(GovernedCluster, removing_an_organization_removes_its_clients_even_if_it_has_no_admin) {
     Consortium cluster;
     cluster.add('z', 'p', "c");
     cluster.change(cluster.with({granting('p', "c", "a", read_write)}));
@@ -344,7 +344,7 @@ TEST(GovernedCluster, the_clients_of_an_organization_without_an_admin_leave_with
     EXPECT_FALSE(cluster.machine.value("a1"));
 }
 
-TEST(GovernedCluster, an_organization_cannot_leave_a_client_behind_in_the_change_that_removes_it) {
+TEST(GovernedCluster, an_organization_cannot_add_a_client_through_the_proposal_that_removes_the_organization) {
     Consortium cluster;
     consensus::Roster roster = without_organization_c(cluster);
     roster.actions.clients = {{ClientAction::Kind::add, "k", "", test::key_of('k')}};
@@ -365,7 +365,7 @@ TEST(GovernedCluster, removing_an_organization_keeps_leased_keys_written_before_
     EXPECT_EQ(cluster.machine.value("a1"), "2");
 }
 
-TEST(GovernedCluster, names_cannot_be_taken_across_organizations) {
+TEST(GovernedCluster, an_organization_cannot_squat_on_the_client_or_admin_names_of_another_organization) {
     Consortium cluster;
     EXPECT_EQ(cluster.by('x', ClientAdd{"b-old", test::key_of('o')}, consensus::feature_version_governed).status,
               Status::ok);
@@ -439,7 +439,7 @@ TEST(GovernedCluster, clock_jumps_do_not_expire_leases) {
     EXPECT_EQ(cluster.status('z', LeaseKeepAlive{lease}), Status::ok);
 }
 
-TEST(GovernedCluster, a_quota_counts_history_until_the_retention_passes_or_a_compaction_is_approved) {
+TEST(GovernedCluster, old_key_versions_count_toward_the_storage_quota_until_they_expire_or_are_compacted) {
     Consortium cluster;
     const Put put = test::put("c", std::string(400 - 1 - record_overhead_bytes, 'v'));
     EXPECT_EQ(cluster.status('z', put), Status::ok);
@@ -469,7 +469,7 @@ TEST(GovernedCluster, a_quota_counts_history_until_the_retention_passes_or_a_com
     EXPECT_EQ(cluster.usage('z'), (StorageUsage{"c", 1'000, 0, 0}));
 }
 
-TEST(GovernedCluster, a_compaction_frees_the_quota_although_the_organization_wrote_after_its_revision) {
+TEST(GovernedCluster, a_compaction_frees_storage_quota_even_if_there_are_writes_after_the_compaction_revision) {
     Consortium cluster;
     const Put large = test::put("a", std::string(roomy_quota / 8, 'v'));
     while (cluster.status('x', large) == Status::ok) {
@@ -482,7 +482,7 @@ TEST(GovernedCluster, a_compaction_frees_the_quota_although_the_organization_wro
     EXPECT_LE(cluster.usage('x').history_bytes, roomy_quota / 16);
 }
 
-TEST(GovernedCluster, many_configuration_changes_do_not_delay_the_release_of_history_quota) {
+TEST(GovernedCluster, expired_history_frees_its_storage_quota_on_time_despite_many_configuration_changes) {
     Consortium cluster;
     for (int i = 0; i < 70; ++i) {
         cluster.by('x', test::put("a", ""));
@@ -510,7 +510,7 @@ void invite_guests(Consortium& cluster) {
                                  granting('w', "c", "a", read_write)}));
 }
 
-TEST(Guests, clients_of_a_guest_organization_share_one_quota_that_only_the_prefix_owner_can_change) {
+TEST(Guests, clients_that_write_under_the_prefix_of_another_organization_share_a_quota_set_by_the_prefix_owner) {
     Consortium cluster;
     invite_guests(cluster);
     constexpr std::uint64_t limit = roomy_quota / 4;
@@ -550,7 +550,7 @@ TEST(Guests, clients_of_a_guest_organization_share_one_quota_that_only_the_prefi
     EXPECT_EQ(cluster.status('u', test::del("a1")), Status::ok);
 }
 
-TEST(Guests, guest_organizations_together_can_use_at_most_half_of_the_owners_free_quota) {
+TEST(Guests, other_organizations_together_can_use_at_most_half_of_the_free_storage_quota_of_a_prefix_owner) {
     Consortium cluster;
     invite_guests(cluster);
     EXPECT_EQ(cluster.status('x', guest_put("a", roomy_quota * 3 / 4)), Status::ok);
@@ -565,7 +565,7 @@ TEST(Guests, guest_organizations_together_can_use_at_most_half_of_the_owners_fre
 }
 
 // Changing the owner's prefixes makes the ledger count all records again, as after a restore.
-RC_GTEST_PROP(GovernedProperty, the_usage_of_guests_equals_a_recount_and_stays_within_their_limits, ()) {
+RC_GTEST_PROP(GovernedProperty, storage_used_under_a_foreign_prefix_matches_a_recount_and_stays_within_quota, ()) {
     consensus::Policy policy = three_organizations();
     policy.organizations[0].quota_bytes = 8'000;
     Consortium cluster(policy, test::maybe() ? StateFormat::tree : StateFormat::linked_tables);
@@ -601,7 +601,7 @@ RC_GTEST_PROP(GovernedProperty, the_usage_of_guests_equals_a_recount_and_stays_w
     RC_ASSERT(charged() == before);
 }
 
-TEST(Guests, the_owner_alone_suspends_resumes_and_revokes_a_grant_but_cannot_extend_it) {
+TEST(Guests, a_prefix_owner_can_suspend_resume_or_revoke_access_by_another_organization_but_not_widen_it) {
     Consortium cluster;
     cluster.add('y', 'u', "b");
     cluster.change(cluster.with({granting('u', "b", "ai", right_write), granting('y', "b", "ai", right_write)}));
@@ -712,7 +712,7 @@ TEST(OrganizationLimits, all_clients_of_an_organization_share_one_work_budget_pe
                 ElementsAre(Status::too_large, Status::too_large, Status::too_large, Status::ok, Status::ok));
 }
 
-TEST(OrganizationLimits, only_the_first_client_change_in_a_block_is_charged_for_copying_the_client_table) {
+TEST(OrganizationLimits, copying_the_client_table_is_charged_to_the_work_budget_only_once_per_block) {
     Consortium cluster;
     constexpr std::uint64_t kib = 10;
     cluster.add('x', 'p', "a");
@@ -728,7 +728,7 @@ TEST(OrganizationLimits, only_the_first_client_change_in_a_block_is_charged_for_
     EXPECT_GT(block.replies[0].work_units, block.replies[1].work_units + 4 * kib + kib);
 }
 
-TEST(OrganizationLimits, apply_only_from_feature_version_7_and_existing_leases_stay_valid) {
+TEST(OrganizationLimits, lease_and_storage_limits_apply_from_feature_version_7_and_existing_leases_stay_valid) {
     Consortium cluster(three_organizations(), tested_format(), {}, {1, 10, 10, 1'000});
     invite_guests(cluster);
     cluster.restart();  // A real cluster never returns to an older version.
@@ -778,7 +778,7 @@ TEST(GovernedCluster, enabling_governance_drops_cross_organization_permissions_a
     EXPECT_EQ(cluster.clients_seen_by('x'), "pqx");
 }
 
-TEST(GovernedCluster, below_feature_version_6_a_policy_and_a_role_are_invalid_as_in_release_0_2_0) {
+TEST(GovernedCluster, governance_policies_and_auditor_or_backup_roles_are_rejected_below_feature_version_6) {
     Consortium cluster(std::nullopt, StateFormat::linked_tables);
     consensus::Roster roster = cluster.next();
     roster.policy = three_organizations();
@@ -790,7 +790,7 @@ TEST(GovernedCluster, below_feature_version_6_a_policy_and_a_role_are_invalid_as
     }
 }
 
-TEST(Roles, an_auditor_sees_clients_and_authors_but_no_value_and_a_backup_client_only_takes_snapshots) {
+TEST(Roles, an_auditor_can_read_metadata_but_no_values_and_a_backup_client_can_only_take_snapshots) {
     Consortium cluster(std::nullopt);
     cluster.add('x', 'p', "", right_auditor);
     cluster.add('x', 'k', "", right_backup);

@@ -99,7 +99,7 @@ class Governed {
 
 // ---- People
 
-TEST(Governor, a_change_needs_different_approvers_each_with_its_own_signature) {
+TEST(Governor, a_membership_change_needs_valid_signatures_from_distinct_approvers) {
     Governed cluster;
     const Roster roster = cluster.next();
     EXPECT_EQ(cluster.propose('a', roster), Status::denied);
@@ -130,7 +130,7 @@ TEST(Governor, an_invalid_next_configuration_cannot_be_proposed) {
     EXPECT_TRUE(cluster.state().proposals.empty());
 }
 
-TEST(Governor, timers_are_checked_and_need_feature_version_6) {
+TEST(Governor, a_proposal_to_change_consensus_timeouts_is_rejected_if_invalid_or_below_feature_version_6) {
     Governed cluster;
     Roster roster = cluster.next();
     roster.timers = consensus::TimerChange{consensus::Timers()};
@@ -157,7 +157,7 @@ TEST(Governor, an_approver_name_that_is_reserved_for_timer_settings_is_rejected)
     EXPECT_EQ(cluster.propose('x', roster), Status::ok);
 }
 
-TEST(Governor, each_approver_has_one_open_proposal_and_an_approved_proposal_cancels_all_others) {
+TEST(Governor, an_approver_has_at_most_one_open_membership_proposal_and_approving_one_fully_cancels_the_rest) {
     Governed cluster;
     const Roster first = cluster.next(1'000), second = cluster.next(2'000), rival = cluster.next(3'000);
     EXPECT_EQ(cluster.propose('x', first), Status::ok);
@@ -170,7 +170,7 @@ TEST(Governor, each_approver_has_one_open_proposal_and_an_approved_proposal_canc
     EXPECT_EQ(cluster.state().approved()->roster, second);
 }
 
-TEST(Governor, a_withdrawal_removes_one_approval_and_canceling_an_approved_change_needs_the_threshold) {
+TEST(Governor, canceling_an_approved_membership_change_needs_as_many_withdrawals_as_it_needed_approvals) {
     Governed cluster(3);
     const Roster roster = cluster.next();
     cluster.agree_on(roster);
@@ -192,7 +192,7 @@ TEST(Governor, a_withdrawal_removes_one_approval_and_canceling_an_approved_chang
     EXPECT_TRUE(cluster.state().proposals.empty());
 }
 
-TEST(Governor, a_proposal_is_flagged_as_a_replacement_until_its_authors_withdrawn_proposal_expires) {
+TEST(Governor, a_new_membership_proposal_is_marked_as_a_replacement_until_the_one_its_author_withdrew_expires) {
     Governed cluster(3);
     const auto queried = [&](bool retractions) {
         return test::must(consensus::decode_governance(cluster.machine.ask(MembersQuery{retractions}).result));
@@ -221,7 +221,7 @@ TEST(Governor, a_proposal_is_flagged_as_a_replacement_until_its_authors_withdraw
     EXPECT_FALSE(is_replacement(0));
 }
 
-TEST(Governor, withdrawing_the_last_approval_flags_the_approvers_next_proposal_as_a_replacement) {
+TEST(Governor, a_proposal_is_marked_as_a_replacement_if_its_author_withdrew_the_last_approval_of_an_earlier_one) {
     Governed cluster(3);
     const Roster reviewed = cluster.next(10'000);
     cluster.agree_on(reviewed);
@@ -242,7 +242,7 @@ TEST(Governor, an_approver_that_floods_proposals_evicts_only_its_own) {
     EXPECT_EQ(cluster.state().proposals.front().roster, own);
 }
 
-TEST(Governor, below_feature_version_7_a_withdrawal_by_the_author_deletes_the_proposal_and_its_approvals) {
+TEST(Governor, below_feature_version_7_a_membership_proposal_is_deleted_when_its_author_withdraws) {
     Governed cluster(3);
     const Roster roster = cluster.next();
     cluster.machine.execute(test::block_on(nullptr,
@@ -260,7 +260,7 @@ TEST(Governor, an_operator_cannot_remove_an_approver) {
     EXPECT_EQ(cluster.by('x', ClientRemove{"o"}), Status::ok);
 }
 
-TEST(Governor, without_configured_approvals_only_genesis_operators_approve_until_all_are_removed) {
+TEST(Governor, by_default_a_later_operator_can_change_membership_only_after_all_genesis_operators_are_removed) {
     Governed cluster(0);
     Roster roster = cluster.next();
     for (const char* name : {"x", "y", "z"}) {
@@ -289,7 +289,7 @@ TEST(Schedule13, replayed_approvals_do_not_revive_a_withdrawn_membership_change)
     EXPECT_FALSE(cluster.are_ready("0123", roster));
 }
 
-TEST(Schedule13, a_learner_that_starts_after_its_change_has_expired_cannot_complete_it) {
+TEST(Schedule13, a_learner_that_starts_late_cannot_complete_an_expired_membership_change) {
     Governed cluster;
     const Roster roster = cluster.with_newcomers("N");
     cluster.agree_on(roster);
@@ -301,7 +301,7 @@ TEST(Schedule13, a_learner_that_starts_after_its_change_has_expired_cannot_compl
 
 // ---- Replicas
 
-TEST(Governor, a_ready_message_counts_only_if_unexpired_and_from_a_member_of_the_approved_configuration) {
+TEST(Governor, a_membership_change_accepts_only_unexpired_readiness_reports_from_members_of_the_new_configuration) {
     Governed cluster;
     const Roster roster = cluster.with_newcomers("N");
     const auto admits = [&](const test::Submission& ready) {
@@ -413,7 +413,7 @@ TEST(Schedule11, membership_operations_are_rejected_in_blocks_of_an_older_featur
     EXPECT_EQ(cluster.propose('x', roster), Status::ok);
 }
 
-TEST(MembersSteps, round_trip_and_reject_unknown_kinds) {
+TEST(MembersSteps, membership_operations_round_trip_through_encoding_and_unknown_kinds_are_rejected) {
     Governed cluster;
     for (const Step kind : {Step::propose, Step::approve, Step::withdraw, Step::ready}) {
         Bytes bytes = encode_operation(cluster.step(kind, 'x', cluster.next()));

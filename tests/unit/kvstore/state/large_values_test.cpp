@@ -151,7 +151,7 @@ void compact_all(Machine& machine) {
     ASSERT_EQ(machine.submit(compaction).at(0).status, Status::ok);
 }
 
-TEST_F(LargeValues, a_delete_that_is_flushed_with_its_compaction_needs_no_space_for_the_old_values) {
+TEST_F(LargeValues, values_that_are_deleted_and_compacted_in_one_flush_are_not_written_to_disk_again) {
     put_large(4);
     machine.flush();
     const std::uint64_t written = machine.store().written_bytes();
@@ -174,7 +174,7 @@ TEST_F(LargeValues, a_delete_that_is_flushed_with_its_compaction_needs_no_space_
     EXPECT_EQ(machine.value("carol"), "1");
 }
 
-TEST(Thawing, an_overlay_that_was_frozen_for_a_checkpoint_cannot_be_reopened) {
+TEST(Thawing, a_write_buffer_frozen_for_a_checkpoint_cannot_be_made_writable_again) {
     StateMachineOptions options = test::two_clients();
     options.checkpoints = 2;
     Machine machine(options);

@@ -57,7 +57,7 @@ void put_long_keys(FormatMachine& machine, int count, LeaseId lease = {}) {
     }
 }
 
-TEST(LongKeys, are_malformed_in_format_2_and_work_from_the_first_block_of_format_3) {
+TEST(LongKeys, keys_over_480_bytes_are_rejected_until_the_first_block_in_state_format_3) {
     FormatMachine machine({consensus::Height(42)});
     machine.run({LeaseGrant{60'000}});
     expect_all(machine, limits::key_bytes_max, Status::ok);
@@ -70,7 +70,7 @@ TEST(LongKeys, are_malformed_in_format_2_and_work_from_the_first_block_of_format
     expect_all(machine, longest_size, Status::ok);
 }
 
-TEST(LongKeys, a_direct_read_in_format_2_names_the_limit_and_the_remedy) {
+TEST(LongKeys, reading_an_overlong_key_in_state_format_2_fails_with_the_size_limit_and_the_upgrade_command) {
     FormatMachine machine(StateFormats::always(StateFormat::linked_tables));
     const Error error = machine->read(between("a", padded("k"))).error();
     EXPECT_EQ(error.code, Errc::invalid_argument);
@@ -89,7 +89,7 @@ TEST(LongKeys, a_key_one_byte_over_the_limit_fails_validation_and_decoding) {
     EXPECT_FALSE(decode_operations(encoded, 1));
 }
 
-TEST(LongKeys, shortening_range_bounds_does_not_change_which_short_keys_match) {
+TEST(LongKeys, truncating_range_bounds_to_the_key_size_limit_does_not_change_which_valid_keys_match) {
     std::vector<Bytes> strings{{}};
     for (std::size_t i = 0; strings[i].size() < 3; ++i) {
         for (const int byte : {0, 1, 0xFF}) {
@@ -110,7 +110,7 @@ TEST(LongKeys, shortening_range_bounds_does_not_change_which_short_keys_match) {
     }
 }
 
-TEST(LongKeys, paging_does_not_skip_the_keys_that_extend_a_key_of_480_bytes) {
+TEST(LongKeys, pagination_does_not_skip_longer_keys_that_have_a_480_byte_key_as_their_prefix) {
     FormatMachine machine(StateFormats::always(StateFormat::tree));
     const std::vector keys{padded("k", 480), padded("k", 481), padded("k"), std::string("l")};
     for (const std::string& key : keys) {
@@ -126,7 +126,7 @@ TEST(LongKeys, paging_does_not_skip_the_keys_that_extend_a_key_of_480_bytes) {
     }
 }
 
-TEST(LongKeys, lists_of_lease_keys_and_of_clients_fit_a_response) {
+TEST(LongKeys, lease_and_client_listings_are_paginated_when_long_keys_exceed_the_response_size_limit) {
     FormatMachine machine(StateFormats::always(StateFormat::tree));
     machine.run({LeaseGrant{60'000}});
     put_long_keys(machine, 600, LeaseId(1));
@@ -148,7 +148,7 @@ TEST(LongKeys, lists_of_lease_keys_and_of_clients_fit_a_response) {
     EXPECT_TRUE(must(decode_client_report(listed.result)).more);
 }
 
-TEST(LongKeys, cost_more_work_than_short_ones) {
+TEST(LongKeys, deleting_long_keys_uses_more_of_the_work_budget_than_deleting_short_keys) {
     StateMachineOptions options = two_clients();
     options.work_limits.operation = 2'000;
     FormatMachine machine(StateFormats::always(StateFormat::tree), options);

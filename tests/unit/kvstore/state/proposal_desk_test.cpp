@@ -77,7 +77,7 @@ TEST_F(Proposals, an_executed_proposal_needs_new_approvals_to_run_again) {
     EXPECT_EQ(cluster.status('z', test::get("a")), Status::denied);
 }
 
-TEST_F(Proposals, only_parties_with_permission_approve_and_a_removed_client_no_longer_counts) {
+TEST_F(Proposals, approving_needs_permission_and_the_approval_of_a_removed_client_no_longer_counts) {
     cluster.add_writer('x', 'p');
     cluster.add('y', 'q', "b");
     const ProposalStep step = putting("1");
@@ -186,7 +186,7 @@ TEST_F(Proposals, a_pending_change_counts_toward_the_quota_of_its_proposer) {
     EXPECT_EQ(cluster.usage('x'), (StorageUsage{"a", test::roomy_quota, 0, charged}));
 }
 
-TEST_F(Proposals, an_organization_frees_its_quota_by_withdrawing_the_change_of_a_faulty_client) {
+TEST_F(Proposals, withdrawing_the_proposal_of_a_removed_client_eventually_frees_the_quota_of_its_organization) {
     cluster.add_writer('x', 'p');
     const ProposalStep step = putting("1", limits::proposal_ms_max);
     EXPECT_EQ(cluster.missing_after('p', step), 1U);
@@ -205,7 +205,7 @@ TEST_F(Proposals, resubmitting_a_pending_proposal_with_different_content_is_reje
     EXPECT_EQ(cluster.status('y', step), Status::invalid);
 }
 
-TEST_F(Proposals, one_approver_learns_nothing_about_keys_that_it_may_not_list) {
+TEST_F(Proposals, submitting_a_proposal_does_not_reveal_whether_keys_that_the_proposer_cannot_list_exist) {
     EXPECT_EQ(cluster.status('y', test::put("b1", "")), Status::ok);
     const ProposalStep rule = cluster.proposing({test::rule_on("b", seal_write_once)});
     const ProposalStep erasure = cluster.proposing({RecordErasure{bytes_of("b1"), cluster.revision_of("b1")}});
@@ -215,7 +215,7 @@ TEST_F(Proposals, one_approver_learns_nothing_about_keys_that_it_may_not_list) {
     EXPECT_EQ(cluster.status('z', erasure), Status::mismatch);
 }
 
-TEST_F(Proposals, the_limit_per_approver_also_counts_withdrawn_proposals) {
+TEST_F(Proposals, withdrawn_proposals_count_toward_the_proposal_limit_per_approver) {
     for (std::size_t i = 0; i < proposals_per_approver_max; ++i) {
         const ProposalStep step = cluster.proposing({test::rule_on("s/k", 0)});
         ASSERT_EQ(cluster.status('x', step), Status::ok);
@@ -225,7 +225,7 @@ TEST_F(Proposals, the_limit_per_approver_also_counts_withdrawn_proposals) {
     EXPECT_EQ(cluster.status('y', cluster.proposing({test::rule_on("s/k", 0)})), Status::ok);
 }
 
-TEST_F(Proposals, an_added_client_is_sponsored_by_the_proposer) {
+TEST_F(Proposals, a_client_added_by_proposal_records_the_proposing_organization_as_its_sponsor) {
     cluster.enact({consensus::ClientAction{consensus::ClientAction::Kind::add, "k", "", test::key_of('k')}});
     cluster.restart();
     EXPECT_EQ(cluster.machine->clients()->all().at(test::client_of('k')).affiliation->sponsor, "a");
@@ -248,7 +248,7 @@ TEST(GovernedProposals, a_proposal_over_the_work_budget_fails_instead_of_being_d
     EXPECT_FALSE(cluster.machine.value("s/0"));
 }
 
-TEST(UngovernedProposals, an_operator_can_neither_forge_an_approval_nor_take_over_a_party) {
+TEST(UngovernedProposals, an_operator_can_neither_forge_an_approval_nor_impersonate_an_approver_by_name_reuse) {
     test::SharedRecords cluster(false);
     cluster.add('x', 'p', "s/");
     cluster.enact({test::two_of("s/k", {"p", "x"})});
@@ -267,7 +267,7 @@ TEST(UngovernedProposals, an_operator_can_neither_forge_an_approval_nor_take_ove
     EXPECT_EQ(cluster.status('q', step), Status::denied);
 }
 
-TEST(UngovernedProposals, the_number_of_rules_is_limited) {
+TEST(UngovernedProposals, a_proposal_that_exceeds_the_maximum_number_of_prefix_protection_rules_is_rejected) {
     test::SharedRecords cluster(false);
     for (std::size_t i = 0; i < prefix_rules_max; ++i) {
         cluster.enact({test::rule_on(std::to_string(1'000 + i), seal_write_once)});

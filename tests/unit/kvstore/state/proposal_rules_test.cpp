@@ -84,7 +84,7 @@ TEST_F(RuleProposals, a_new_prefix_rule_deletes_existing_keys_only_if_the_propos
     EXPECT_EQ(cluster.violated('z', test::del("s/r/x")), seal_write_once);
 }
 
-TEST_F(RuleProposals, overwriting_an_older_key_does_not_make_it_deletable_as_newer_than_the_proposal) {
+TEST_F(RuleProposals, a_proposal_to_delete_keys_created_after_it_cannot_delete_an_older_key_overwritten_later) {
     EXPECT_EQ(cluster.status('y', test::put("b1", "")), Status::ok);
     const ProposalStep step =
         pending({PrefixRule{.prefix = bytes_of("b"), .kinds = seal_write_once, .deletes = KeysToDelete::newer}});
@@ -92,7 +92,7 @@ TEST_F(RuleProposals, overwriting_an_older_key_does_not_make_it_deletable_as_new
     EXPECT_EQ(refusal(step), (Obstacle{Cause::key, 0, bytes_of("1")}));
 }
 
-TEST_F(RuleProposals, existing_keys_are_deleted_in_batches_while_the_prefix_rejects_puts) {
+TEST_F(RuleProposals, a_new_prefix_rule_deletes_existing_keys_in_batches_and_puts_are_rejected_meanwhile) {
     const ProposalStep step =
         pending({with_journal(deleting(KeysToDelete::newer)), test::granting('z', "c", "a", right_read)});
     squat(2 * step_deleted_keys_max);
@@ -126,7 +126,7 @@ TEST_F(RuleProposals, withdrawing_an_approval_stops_key_deletion_and_the_prefix_
     write("s/r/n");
 }
 
-TEST_F(RuleProposals, long_keys_and_large_values_do_not_exhaust_the_budget_of_an_approver) {
+TEST_F(RuleProposals, a_new_prefix_rule_deletes_long_keys_and_large_values_in_batches_that_fit_the_work_budget) {
     cluster.enact({with_journal(test::rule_on("s/r/", seal_creator_only))});
     for (const auto& [keys, key_bytes, value_bytes] :
          {std::tuple(260U, 3'990U, 0U), std::tuple(260U, 1'000U, 0U), std::tuple(3U, 0U, 1'500'000U)}) {
@@ -138,7 +138,7 @@ TEST_F(RuleProposals, long_keys_and_large_values_do_not_exhaust_the_budget_of_an
     }
 }
 
-TEST_F(RuleProposals, a_rule_never_deletes_a_protected_record) {
+TEST_F(RuleProposals, a_new_prefix_rule_cannot_delete_existing_write_once_or_creator_only_keys) {
     for (const std::uint8_t kind : {seal_creator_only, seal_write_once}) {
         cluster.enact({deleting(KeysToDelete::all, kind)});
         write("s/r/x");
@@ -184,7 +184,7 @@ TEST_F(RuleProposals, a_journal_records_rule_changes_with_their_approvers_and_su
     EXPECT_EQ(entry(6).rules, seal_write_once);
 }
 
-TEST_F(RuleProposals, a_writer_cannot_veto_an_erasure_with_more_versions) {
+TEST_F(RuleProposals, overwriting_a_key_repeatedly_cannot_block_a_proposal_to_erase_all_its_versions) {
     cluster.enact({with_journal(test::rule_on("s/r/", seal_creator_only))});
     write("s/r/1");
     const ProposalStep exact = pending({erasing("s/r/1")});
@@ -200,7 +200,7 @@ TEST_F(RuleProposals, a_writer_cannot_veto_an_erasure_with_more_versions) {
     EXPECT_EQ(cause_of({erasing("s/r/1")}), Cause::no_record);
 }
 
-TEST_F(RuleProposals, an_erasure_is_done_only_when_no_value_of_its_keys_is_left) {
+TEST_F(RuleProposals, a_proposal_to_erase_keys_completes_only_after_all_their_journaled_values_are_removed) {
     cluster.enact({with_journal(test::rule_on("s/r/", seal_creator_only))});
     for (const char* key : {"s/r/1", "s/r/3", "s/r/4"}) {
         write(key);
@@ -215,7 +215,7 @@ TEST_F(RuleProposals, an_erasure_is_done_only_when_no_value_of_its_keys_is_left)
     EXPECT_THAT(cluster.keys_below("s/r/"), testing::ElementsAre("s/r/4"));
 }
 
-TEST_F(RuleProposals, feature_version_7_rejects_the_delete_and_journal_options_and_omits_error_details) {
+TEST_F(RuleProposals, prefix_rules_that_delete_existing_keys_or_keep_a_journal_are_rejected_at_feature_version_7) {
     write("s/r/x");
     for (const Action& action :
          std::vector<Action>{deleting(KeysToDelete::all), with_journal(test::two_of("s/j")), erasing("s/r/x")}) {
@@ -226,7 +226,7 @@ TEST_F(RuleProposals, feature_version_7_rejects_the_delete_and_journal_options_a
     EXPECT_TRUE(refused.result.empty());
 }
 
-TEST(UngovernedRuleProposals, forged_system_keys_block_neither_writes_nor_rules_from_feature_version_8) {
+TEST(UngovernedRuleProposals, forged_system_keys_cannot_block_puts_or_new_prefix_rules_from_feature_version_8) {
     test::SharedRecords cluster(false);
     const LeaseId lease(*decode_count(cluster.by('y', LeaseGrant{60'000}).result));
     for (const std::string_view key : {rules_key, closed_key, journals_key}) {

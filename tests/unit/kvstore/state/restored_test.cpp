@@ -47,7 +47,7 @@ class RestoredState : public testing::Test {
     }()};
 };
 
-TEST_F(RestoredState, revisions_lease_ids_and_fencing_tokens_continue_above_the_skipped_range) {
+TEST_F(RestoredState, revisions_lease_ids_and_fencing_tokens_jump_ahead_after_a_restore_to_avoid_reuse) {
     machine.one(put("k", "1"));
     machine.one(LeaseGrant{60'000});
     machine.one(LockAcquire{bytes_of("old"), LeaseId(1)});
@@ -59,7 +59,7 @@ TEST_F(RestoredState, revisions_lease_ids_and_fencing_tokens_continue_above_the_
     EXPECT_EQ(place.token, skipped + 1) << "the old cluster may have given out tokens of a lock that it made later";
 }
 
-TEST_F(RestoredState, keeps_its_history_and_cannot_be_read_at_skipped_revisions) {
+TEST_F(RestoredState, old_revisions_stay_readable_and_revisions_skipped_by_the_restore_are_reported_as_compacted) {
     machine.one(put("k", "1"));
     machine.one(put("k", "2"));
     restore();
@@ -85,7 +85,7 @@ TEST_F(RestoredState, keeps_its_history_and_cannot_be_read_at_skipped_revisions)
     EXPECT_EQ(compacted_after(first.minus(1)), std::nullopt);
 }
 
-TEST_F(RestoredState, skipped_revisions_do_not_count_toward_the_history_limit) {
+TEST_F(RestoredState, revisions_skipped_by_a_restore_do_not_count_toward_the_history_retention_limit) {
     for (const char* value : {"1", "2", "3"}) {
         machine.one(put("k", value));
     }

@@ -82,7 +82,7 @@ TEST(StateMachine, compare_and_set_writes_only_if_the_comparison_holds) {
     EXPECT_EQ(machine->revision(), Revision(3));
 }
 
-TEST(StateMachine, an_ordered_range_sees_the_writes_before_it_in_its_block) {
+TEST(StateMachine, a_range_read_sees_earlier_writes_in_the_same_block) {
     Machine machine;
     Submission submission;
     submission.operations = {put("a", "1"), get("a"), put("a", "2"), get("a")};
@@ -93,7 +93,7 @@ TEST(StateMachine, an_ordered_range_sees_the_writes_before_it_in_its_block) {
     EXPECT_EQ(outcomes[1].revision, Revision(1));
 }
 
-TEST(StateMachine, range_reads_merge_the_active_overlay_the_frozen_overlay_and_the_store) {
+TEST(StateMachine, range_reads_merge_unflushed_writes_with_the_stored_keys) {
     Machine machine;
     for (const char* key : {"a", "b", "c", "d", "e"}) {
         machine.one(put(key, "stored"));
@@ -176,7 +176,7 @@ TEST(StateMachine, range_reads_of_one_request_share_one_response_size_limit) {
     EXPECT_EQ(machine.submit(submission).at(0).status, Status::ok);
 }
 
-TEST(StateMachine, malformed_operations_are_executed_as_invalid) {
+TEST(StateMachine, malformed_operations_return_invalid_and_still_consume_their_sequence_numbers) {
     Machine machine;
     consensus::EnvelopeContent content;
     content.key = test::key_of('a');
@@ -211,7 +211,7 @@ TEST(StateMachine, admission_rejects_unknown_clients_but_leaves_permission_check
     EXPECT_EQ(must(machine->admit(envelope_of(submission))).verdict, Admission::denied) << "nobody's client";
 }
 
-TEST(StateMachine, admission_reports_whether_an_envelope_can_scan) {
+TEST(StateMachine, the_admission_check_flags_requests_that_contain_a_range_scan) {
     Machine machine;
     const auto scans = [&](Operation operation) {
         Submission submission;
@@ -228,7 +228,7 @@ TEST(StateMachine, admission_reports_whether_an_envelope_can_scan) {
     EXPECT_TRUE(scans(Txn{{}, {}, {Txn{{}, {all}, {}}}}));
 }
 
-TEST(StateMachine, very_many_transaction_steps_count_as_a_scan_and_are_charged_even_if_they_do_not_run) {
+TEST(StateMachine, a_request_with_very_many_transaction_steps_is_charged_as_a_scan_even_if_they_do_not_run) {
     Machine machine;
     Txn txn;
     txn.otherwise.assign(limits::txn_parts_max, del("k"));
@@ -245,7 +245,7 @@ TEST(StateMachine, very_many_transaction_steps_count_as_a_scan_and_are_charged_e
 }
 
 // Every log keeps what is compared, whatever becomes of the state.
-TEST(StateMachine, only_small_envelopes_of_deletes_count_as_needing_no_disk_space) {
+TEST(StateMachine, only_small_delete_requests_are_classified_as_needing_no_disk_space) {
     Machine machine;
     const auto takes_no_room = [&](std::vector<Operation> operations) {
         Submission submission;
@@ -271,7 +271,7 @@ TEST(StateMachine, only_small_envelopes_of_deletes_count_as_needing_no_disk_spac
     EXPECT_FALSE(takes_no_room({put("k", "v")}));
 }
 
-TEST(StateMachine, rights_are_checked_operation_by_operation) {
+TEST(StateMachine, permissions_are_checked_separately_for_each_operation_of_a_request) {
     Machine machine;
     Submission submission;
     submission.operations = {put("k", "v"), get("k")};
@@ -377,7 +377,7 @@ TEST(StateMachineDeathTest, executing_out_of_order_or_dropping_unwritten_changes
     EXPECT_DEATH(machine->drop_frozen(), "written to the store before it is dropped");
 }
 
-TEST(StateMachine, a_count_can_be_continued_where_a_response_ends) {
+TEST(StateMachine, a_count_only_read_of_a_huge_range_counts_every_key_in_one_response_or_by_pagination) {
     Machine machine;
     constexpr std::uint64_t keys = range_count_max + 10;
     Submission submission;
@@ -416,7 +416,7 @@ TEST(ExecutedBlocks, the_reply_to_a_retried_read_is_marked_as_a_retry) {
     EXPECT_TRUE(machine.execute({test::envelope_of(query)}).replies.at(0).asked_again);
 }
 
-TEST(ExecutedBlocks, omitting_the_change_list_affects_neither_the_digest_nor_the_history) {
+TEST(ExecutedBlocks, executing_without_collecting_watch_events_changes_neither_the_digest_nor_the_history) {
     test::Machine listing, other;
     test::Submission puts;
     for (int i = 0; i < 100; ++i) {
@@ -451,7 +451,7 @@ std::optional<consensus::Hlc> due_after_restart(test::Machine& machine) {
     return machine->due(recovered);
 }
 
-TEST(ExecutedBlocks, request_further_blocks_until_the_compacted_history_is_deleted) {
+TEST(ExecutedBlocks, the_state_machine_requests_more_blocks_until_the_compacted_history_is_deleted) {
     test::Machine machine;
     const ExecutedBlock first = compact_long_history(machine, consensus::feature_version_newest);
     EXPECT_EQ(first.due, first.hlc);
@@ -461,14 +461,14 @@ TEST(ExecutedBlocks, request_further_blocks_until_the_compacted_history_is_delet
     EXPECT_FALSE(test::is_due_before_erasure(due_after_restart(machine)));
 }
 
-TEST(ExecutedBlocks, request_no_cleanup_block_that_earlier_releases_would_reject) {
+TEST(ExecutedBlocks, no_block_is_requested_to_delete_compacted_history_at_an_older_feature_version) {
     test::Machine machine;
     EXPECT_FALSE(
         test::is_due_before_erasure(compact_long_history(machine, consensus::feature_version_fast_commits).due));
     EXPECT_FALSE(test::is_due_before_erasure(due_after_restart(machine)));
 }
 
-TEST(ExecutedBlocks, request_no_cleanup_block_for_a_partly_compacted_history_record) {
+TEST(ExecutedBlocks, no_cleanup_block_is_requested_when_a_compaction_covers_only_some_writes_of_a_block) {
     test::Machine machine;
     test::Submission puts;
     puts.operations = {test::put("a", "1"), test::put("b", "2"), test::put("c", "3"), Compact{Revision(2)}};

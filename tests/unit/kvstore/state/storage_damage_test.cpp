@@ -65,7 +65,7 @@ RC_GTEST_PROP(StorageDamage, a_flipped_bit_in_a_stored_record_is_never_served, (
     RC_ASSERT(machine.value("zz") == "2");
 }
 
-TEST(StorageDamage, a_record_under_another_key_is_refused) {
+TEST(StorageDamage, a_stored_record_copied_to_a_different_key_is_reported_as_corrupt) {
     Machine machine(test::in_format(StateFormat::linked_tables));
     machine.one(put("a", "of a"));
     machine.one(put("b", "of b"));
@@ -102,7 +102,7 @@ TEST(StorageDamage, a_damaged_record_stops_the_execution_that_needs_it) {
     EXPECT_FALSE(machine->freeze());
 }
 
-TEST(StorageDamage, damaged_sessions_and_meta_records_stop_the_start) {
+TEST(StorageDamage, the_state_machine_fails_to_open_if_a_session_or_metadata_record_is_corrupt) {
     for (const TableIndex table : {sessions_table, meta_table}) {
         Machine machine(test::in_format(StateFormat::linked_tables));
         machine.one(put("a", "1"));
@@ -122,7 +122,7 @@ TEST(StorageDamage, damaged_sessions_and_meta_records_stop_the_start) {
     }
 }
 
-TEST(StorageDamage, records_without_their_meta_record_are_refused) {
+TEST(StorageDamage, a_store_with_keys_but_no_metadata_record_is_reported_as_corrupt_on_open) {
     Machine machine(test::in_format(StateFormat::linked_tables));
     machine.one(put("a", "1"));
     machine.flush();

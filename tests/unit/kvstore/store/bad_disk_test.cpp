@@ -520,7 +520,7 @@ TEST(GiveBackRoom, the_space_of_erased_records_returns_to_the_file_system) {
 }
 
 // The sync behind it succeeds.
-TEST(BadDisk, a_failed_partial_sync_of_a_paced_write_is_an_io_error) {
+TEST(BadDisk, a_failed_intermediate_sync_during_a_large_write_is_reported_as_an_io_error) {
     const TemporaryDirectory directory;
     const auto store = open(directory.path(), true);
     std::thread([&] {

@@ -7,7 +7,7 @@
 namespace loyal::kvstore {
 namespace {
 
-TEST(DataLock, a_second_holder_gets_an_error_that_names_the_directory) {
+TEST(DataLock, locking_an_already_locked_data_directory_fails_with_an_error_that_names_it) {
     const test::TemporaryDirectory directory;
     const auto first = DataLock::acquire(directory.path());
     ASSERT_TRUE(first);
@@ -18,7 +18,7 @@ TEST(DataLock, a_second_holder_gets_an_error_that_names_the_directory) {
     EXPECT_NE(second.error().message.find("in use by another process"), std::string::npos);
 }
 
-TEST(DataLock, is_free_again_when_its_holder_is_gone) {
+TEST(DataLock, the_data_directory_can_be_locked_again_after_its_lock_is_released) {
     const test::TemporaryDirectory directory;
     { const auto first = DataLock::acquire(directory.path()); }
     auto second = DataLock::acquire(directory.path());

@@ -80,7 +80,7 @@ TEST(LmdbStore, seeks_in_both_directions) {
 }
 
 // Each table has one cursor in a transaction, which stands where the last record was read, written or missed.
-TEST(LmdbStore, a_long_transaction_reads_and_writes_as_a_map_does) {
+TEST(LmdbStore, random_reads_and_writes_in_a_long_transaction_match_std_map) {
     const TemporaryDirectory directory;
     const auto store = open(directory);
     std::mt19937_64 random(7);

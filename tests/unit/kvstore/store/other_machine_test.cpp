@@ -107,7 +107,7 @@ TEST_F(OtherMachine, unreadable_mapped_pages_cause_no_crash_with_many_open_store
     expect_guard(*stores.back(), "19");
 }
 
-TEST_F(OtherMachine, an_unknown_library_is_refused_before_a_file_is_created) {
+TEST_F(OtherMachine, an_unsupported_lmdb_version_is_rejected_before_any_file_is_created) {
     for (const std::array<int, 3> version : {std::array{0, 9, 90}, std::array{1, 0, 0}, std::array{0, 10, 0}}) {
         simulated_lmdb = version;
         const auto store = open_store("state.1");
@@ -119,7 +119,7 @@ TEST_F(OtherMachine, an_unknown_library_is_refused_before_a_file_is_created) {
     EXPECT_TRUE(std::filesystem::is_empty(directory_.path()));
 }
 
-TEST_F(OtherMachine, another_file_format_is_distinguished_from_a_flipped_bit) {
+TEST_F(OtherMachine, an_lmdb_file_counts_as_an_unsupported_format_only_if_both_meta_pages_have_another_version) {
     ASSERT_TRUE(open_store("state.1"));
     const auto file = directory_.path() / "state.1" / "data.mdb";
     std::string content = test::read_file(file);

@@ -41,7 +41,7 @@ std::optional<std::string> walked(const std::filesystem::path& directory) {
 }
 
 // The numbers of pages, records and lists that LMDB keeps are exact, whatever was done before.
-TEST(PageWalk, every_intact_store_passes) {
+TEST(PageWalk, the_lmdb_page_check_accepts_every_intact_store) {
     for (const bool lazy : {false, true}) {
         const TemporaryDirectory directory;
         std::mt19937 random(lazy ? 1 : 2);
@@ -90,7 +90,7 @@ std::optional<std::string> use_it(const std::filesystem::path& directory, std::u
 
 // Single bits, in pages' headers, nodes' headers, lists of free pages, meta pages: noticed, or of no consequence, now
 // and after many commits.
-TEST(PageWalk, an_undetected_bit_flip_causes_no_crash_and_no_later_corruption) {
+TEST(PageWalk, a_bit_flip_in_an_lmdb_file_is_either_detected_or_harmless) {
     const TemporaryDirectory directory;
     const auto path = directory.path() / "env" / "data.mdb";
     {

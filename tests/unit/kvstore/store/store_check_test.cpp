@@ -72,7 +72,7 @@ TEST(StoreCheck, a_missing_table_is_named) {
     EXPECT_EQ(must(check_store({directory.path() / "env", {"one", "three"}, {}})), "the table three is missing");
 }
 
-TEST(StoreCheck, a_truncated_file_kills_only_the_child_process) {
+TEST(StoreCheck, checking_a_truncated_lmdb_file_reports_an_error_without_crashing_the_caller) {
     const TemporaryDirectory directory;
     fill(directory.path());
     std::filesystem::resize_file(directory.path() / "env" / "data.mdb", 5 * 4096);
@@ -101,7 +101,7 @@ std::vector<std::size_t> pages_of_kind(const std::string& file, unsigned kind) {
 }
 
 // What a record's own seal cannot notice: a search that is sent the wrong way.
-TEST(StoreCheck, a_branch_key_that_hides_records_is_noticed) {
+TEST(StoreCheck, a_corrupt_btree_branch_key_that_makes_records_unreachable_is_detected) {
     const TemporaryDirectory directory;
     fill(directory.path());
     const auto path = directory.path() / "env" / "data.mdb";

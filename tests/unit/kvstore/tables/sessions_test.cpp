@@ -88,7 +88,7 @@ TEST(Sessions, a_write_that_reuses_the_sequence_number_of_a_read_is_not_executed
     EXPECT_EQ(version_of(machine, "k"), 0U);
 }
 
-TEST(Sessions, two_sessions_of_one_key_do_not_collide) {
+TEST(Sessions, two_sessions_of_one_client_can_use_the_same_sequence_number) {
     Machine machine;
     Submission submission = puts(1, 1);
     machine.submit(submission);
@@ -130,7 +130,7 @@ TEST(Sessions, an_acknowledged_operation_is_neither_executed_nor_answered_again)
     EXPECT_EQ(version_of(machine, "k"), 5U);
 }
 
-TEST(Sessions, a_sequence_number_beyond_the_window_is_rejected_and_can_be_retried) {
+TEST(Sessions, a_sequence_number_too_far_ahead_is_rejected_until_the_client_acknowledges_earlier_replies) {
     Machine machine;
     machine.submit(puts(1, 1));  // low is 0
     const Submission far = puts(limits::session_window - 1, 2);
@@ -146,7 +146,7 @@ TEST(Sessions, a_sequence_number_beyond_the_window_is_rejected_and_can_be_retrie
     EXPECT_EQ(version_of(machine, "k"), 3U);
 }
 
-TEST(Sessions, an_expired_envelope_is_rejected_but_still_gets_its_stored_outcomes) {
+TEST(Sessions, an_expired_request_is_rejected_unless_it_already_executed_and_has_a_cached_reply) {
     Machine machine;
     Submission submission = puts(1, 1);
     submission.not_after = Hlc(start_ms + 10, std::uint16_t{0});
@@ -162,7 +162,7 @@ TEST(Sessions, an_expired_envelope_is_rejected_but_still_gets_its_stored_outcome
     EXPECT_EQ(machine.submit(puts(2, 1)).at(0).status, Status::ok);
 }
 
-TEST(Sessions, an_envelope_executes_up_to_and_including_its_expiry_time) {
+TEST(Sessions, a_request_still_executes_exactly_at_its_expiry_time) {
     Machine machine;
     Submission submission = puts(1, 1);
     submission.not_after = Hlc(start_ms + 10, std::uint16_t{0});
@@ -209,7 +209,7 @@ TEST(Sessions, a_client_at_its_session_limit_gets_no_new_session_until_an_idle_o
     EXPECT_EQ(version_of(machine, "new"), 2U);  // of clients a and b
 }
 
-TEST(Sessions, stored_outcomes_per_client_are_limited_and_acknowledgments_free_capacity) {
+TEST(Sessions, cached_replies_per_client_are_limited_and_acknowledgments_free_capacity) {
     Machine machine;
     std::vector<consensus::Envelope> envelopes;
     constexpr std::size_t batch = limits::envelope_ops_max;
@@ -233,7 +233,7 @@ TEST(Sessions, stored_outcomes_per_client_are_limited_and_acknowledgments_free_c
     EXPECT_EQ(machine.submit(more).at(0).status, Status::ok);
 }
 
-TEST(Sessions, the_outcomes_of_idle_sessions_are_evicted_when_a_client_is_at_its_bound) {
+TEST(Sessions, cached_replies_of_idle_sessions_are_evicted_when_a_client_reaches_its_reply_cache_limit) {
     StateMachineOptions options = test::two_clients();
     options.session_bounds.operations_per_client_max = 2;
     Machine machine(options);

@@ -5,7 +5,7 @@
 namespace loyal::kvstore {
 namespace {
 
-TEST(ServeQueueTest, a_peer_that_does_not_read_gets_a_bounded_number_of_responses_and_delays_no_other) {
+TEST(ServeQueueTest, a_state_transfer_peer_that_stops_reading_gets_bounded_responses_and_delays_no_other_peer) {
     const consensus::ReplicaIndex greedy(1), other(2);
     ServeQueue queue;
     std::size_t unsent = 0;

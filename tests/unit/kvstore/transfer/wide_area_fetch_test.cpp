@@ -148,7 +148,7 @@ TEST(WideAreaFetchTest, saturates_the_bandwidth_by_fetching_from_all_peers) {
     }
 }
 
-TEST(WideAreaFetchTest, small_records_take_few_round_trips) {
+TEST(WideAreaFetchTest, state_transfer_of_many_small_records_takes_few_round_trips) {
     MemoryState state = sample_state(10'000);
     WideArea net(state, 1'000 * mbit, {300, 300, 300});
     net.run();
@@ -179,7 +179,7 @@ TEST(WideAreaFetchTest, a_drop_in_bandwidth_causes_few_duplicate_requests) {
     EXPECT_LT(net.bytes_per_byte(), 1.3);
 }
 
-TEST(WideAreaFetchTest, late_responses_are_used) {
+TEST(WideAreaFetchTest, state_transfer_accepts_responses_that_arrive_after_their_timeout) {
     MemoryState state = sample_state(5);
     WideArea net(state, 10 * mbit, {10'000, 10'000, 10'000});  // Longer than the longest timeout.
     net.run();
@@ -187,7 +187,7 @@ TEST(WideAreaFetchTest, late_responses_are_used) {
     EXPECT_LT(net.now_ms, 60'000U);
 }
 
-TEST(WideAreaFetchTest, a_stall_of_the_fetcher_does_not_count_against_the_peers) {
+TEST(WideAreaFetchTest, a_local_process_stall_during_state_transfer_causes_no_peer_timeouts_or_retries) {
     MemoryState state = sample_state(50);
     WideArea net(state, 10 * mbit, {100, 100, 100});
     net.run([&] {

@@ -16,7 +16,7 @@ bool has_linked_records(const MemoryStore& store) {
 }
 
 // The limits are out of reach for the same reasons as in TreeState.gives_the_same_responses_as_format_2.
-TEST(Conversion, changes_no_response_and_gives_every_replica_the_same_root) {
+TEST(Conversion, a_state_format_upgrade_changes_no_response_and_gives_every_replica_the_same_merkle_root) {
     std::uint64_t blocks_after = 0;
     for (std::uint64_t seed = 1; seed <= seed_count() && !HasFailure(); ++seed) {
         Dice dice(seed);
@@ -67,7 +67,7 @@ TEST(Conversion, a_store_emptied_right_after_the_format_upgrade_is_reported_as_c
 }
 
 // Without checkpoints, the old tables are erased as soon as the tree is in the store.
-TEST(Conversion, refuses_lookups_in_old_tables_that_may_be_erased_already) {
+TEST(Conversion, reads_return_unavailable_while_a_state_format_upgrade_switches_from_old_to_new_tables) {
     BlockGenerator generate(1);
     SteppedState state(generate.options(), StateFormats{Height(3)});
     (void)state.execute(*generate.next_block(*state));
@@ -100,7 +100,7 @@ void write_mixed_history(WrittenState& state) {
     }
 }
 
-TEST(Conversion, gives_the_same_tree_whatever_its_batches_and_interruptions) {
+TEST(Conversion, a_state_format_upgrade_gives_the_same_merkle_root_regardless_of_batch_size_or_interruption) {
     WrittenState state(100, StateFormats::always(StateFormat::linked_tables));
     write_mixed_history(state);
     const MemoryStore::Tables before = state.store.tables;
@@ -130,7 +130,7 @@ TEST(Conversion, a_full_compaction_after_the_format_upgrade_brings_the_history_s
     EXPECT_EQ(TreeContents::stored_in(state.store).versions.size(), roots_in(state.store).current.node.keys);
 }
 
-TEST(Conversion, keeps_the_old_checkpoints_until_a_new_one_is_stable) {
+TEST(Conversion, a_state_format_upgrade_keeps_old_format_checkpoints_until_a_new_checkpoint_is_stable) {
     WrittenState state(4, StateFormats{Height(10)});
     state.write_until(12);
     const auto heights = [&] {
@@ -157,7 +157,7 @@ TEST(Conversion, keeps_the_old_checkpoints_until_a_new_one_is_stable) {
     EXPECT_EQ(state->executed(), Height(12));
 }
 
-TEST(Conversion, erases_the_old_tables_at_once_if_there_are_no_checkpoints) {
+TEST(Conversion, a_state_format_upgrade_deletes_the_old_tables_immediately_if_there_are_no_checkpoints) {
     WrittenState state(0, StateFormats{Height(3)});
     state.write_until(1);
     EXPECT_TRUE(has_linked_records(state.store));
@@ -165,7 +165,7 @@ TEST(Conversion, erases_the_old_tables_at_once_if_there_are_no_checkpoints) {
     EXPECT_FALSE(has_linked_records(state.store));
 }
 
-TEST(Conversion, a_store_of_format_2_is_refused_by_a_cluster_that_never_had_it) {
+TEST(Conversion, a_store_in_state_format_2_is_rejected_by_a_cluster_created_with_format_3) {
     WrittenState state(4, StateFormats::always(StateFormat::linked_tables));
     state.write_until(1);
     EXPECT_EQ(stored_format(state.store, StateFormats::always(StateFormat::tree)).error().code, Errc::conflict);

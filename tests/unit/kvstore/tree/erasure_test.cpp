@@ -105,7 +105,7 @@ class Erasure : public testing::Test {
     Reclaimer::Clock::time_point local_time_;
 };
 
-TEST_F(Erasure, an_idle_cluster_runs_only_one_erasure_round) {
+TEST_F(Erasure, an_idle_cluster_wipes_compacted_values_from_disk_once_and_then_stops_requesting_blocks) {
     const Revision deleted = write_and_delete_secret();
     EXPECT_FALSE(due_);
     ASSERT_EQ(execute({Compact{deleted}}, 'a'), Status::ok);
@@ -129,7 +129,7 @@ TEST_F(Erasure, an_idle_cluster_runs_only_one_erasure_round) {
     EXPECT_EQ(must(decode_meta(must(meta).value())).history_bytes, 0U);
 }
 
-TEST_F(Erasure, repeated_compactions_neither_delay_a_round_nor_cause_more_blocks) {
+TEST_F(Erasure, repeated_compactions_neither_postpone_wiping_deleted_values_from_disk_nor_cause_extra_blocks) {
     const Revision deleted = write_and_delete_secret();
     std::uint64_t blocks = 0;
     for (int hour = 1; hour < 32; ++hour) {
@@ -140,7 +140,7 @@ TEST_F(Erasure, repeated_compactions_neither_delay_a_round_nor_cause_more_blocks
     EXPECT_LE(blocks, 2 * erasure_interval + 100);
 }
 
-TEST_F(Erasure, a_forced_erasure_survives_a_restart_and_completes_only_once_the_log_is_erased) {
+TEST_F(Erasure, a_requested_wipe_of_deleted_values_survives_a_restart_and_completes_only_once_the_wal_is_wiped) {
     const Compact erase{.revision = write_and_delete_secret(), .erase = true};
     EXPECT_EQ(execute({erase}, 'a'), Status::denied);
     EXPECT_EQ(execute({Compact{.revision = Revision(99), .erase = true}}), Status::future_revision);
@@ -165,7 +165,7 @@ TEST_F(Erasure, a_forced_erasure_survives_a_restart_and_completes_only_once_the_
     EXPECT_EQ(reclaimer_.passes(), 0U);
 }
 
-TEST_F(Erasure, is_delayed_an_hour_by_a_snapshot_but_not_by_a_fetching_peer) {
+TEST_F(Erasure, wiping_deleted_values_waits_an_hour_for_a_backup_snapshot_but_not_for_a_state_transfer) {
     const Revision deleted = write_and_delete_secret();
     execute({SnapshotTake{}});
     execute({Compact{.revision = deleted, .erase = true}});
@@ -196,7 +196,7 @@ class ErasureByDefault : public Erasure {
     ErasureByDefault() : Erasure(limits::checkpoint_interval_default) {}
 };
 
-TEST_F(ErasureByDefault, a_scheduled_round_takes_one_extra_checkpoint_and_few_blocks) {
+TEST_F(ErasureByDefault, a_scheduled_wipe_of_deleted_values_needs_only_one_extra_checkpoint_and_few_blocks) {
     const Revision deleted = write_and_delete_secret();
     idle(60'000);
     extras_.clear();  // The size of the log has triggered these.
@@ -213,7 +213,7 @@ TEST_F(ErasureByDefault, a_scheduled_round_takes_one_extra_checkpoint_and_few_bl
     EXPECT_FALSE(machine_->due({}));
 }
 
-TEST_F(ErasureByDefault, feature_version_6_waits_for_regular_checkpoints_and_needs_disk_space) {
+TEST_F(ErasureByDefault, wiping_deleted_values_waits_for_a_periodic_checkpoint_at_feature_version_6) {
     version_ = consensus::feature_version_extra_checkpoints - 1;
     const Compact erase{.revision = write_and_delete_secret(), .erase = true};
     const auto takes_no_room = [&] {
@@ -230,7 +230,7 @@ TEST_F(ErasureByDefault, feature_version_6_waits_for_regular_checkpoints_and_nee
     EXPECT_TRUE(takes_no_room());
 }
 
-TEST_F(ErasureByDefault, any_reader_can_request_a_proof_snapshot_at_a_lower_rate_than_backups) {
+TEST_F(ErasureByDefault, snapshots_for_merkle_proofs_need_no_backup_permission_but_have_a_stricter_rate_limit) {
     const SnapshotTake for_proof{.for_proof = true};
     EXPECT_EQ(execute({SnapshotTake{}}, 'a'), Status::denied);
     EXPECT_EQ(execute({for_proof}, 'a'), Status::ok);
@@ -250,7 +250,7 @@ class ErasureNearCheckpoints : public Erasure {
 };
 
 // The rounds begin at many different distances from a regular checkpoint.
-TEST_F(ErasureNearCheckpoints, the_stable_checkpoint_is_kept_until_the_erasure_checkpoint_is_certified) {
+TEST_F(ErasureNearCheckpoints, wiping_deleted_values_keeps_the_stable_checkpoint_until_a_newer_one_is_certified) {
     execute({test::put("k", "v")});
     Height stable, newest;
     for (std::uint64_t offset = 0; offset < 150; offset += 7) {
@@ -279,7 +279,7 @@ TEST_F(ErasureNearCheckpoints, the_stable_checkpoint_is_kept_until_the_erasure_c
     EXPECT_EQ(extras_.size(), 22U);
 }
 
-TEST_F(Erasure, is_rejected_in_state_format_2) {
+TEST_F(Erasure, a_request_to_wipe_deleted_values_from_disk_is_rejected_in_state_format_2) {
     open(StateFormat::linked_tables);
     execute({test::put("k", "v")});
     EXPECT_EQ(execute({Compact{.revision = Revision(1), .erase = true}}), Status::invalid);

@@ -150,7 +150,7 @@ TEST(LiveScans, feature_version_6_reaches_the_scan_limit_at_the_same_key_as_rele
     }
 }
 
-TEST(LiveScans, a_restarted_replica_responds_to_fast_reads_like_the_others) {
+TEST(LiveScans, a_range_read_over_many_deleted_keys_gives_the_same_response_after_a_restart) {
     for (const std::uint8_t version : {version_6, version_7}) {
         ScannedState state(version);
         make_gaps(state, units_max);
@@ -198,7 +198,7 @@ TEST(LiveScans, reading_the_head_of_a_queue_does_not_rescan_unflushed_deletions)
     EXPECT_EQ(keys_in(state.one(first).result), Keys{state.key(1'000)}) << "a new key inside the skipped span";
 }
 
-TEST(LiveScans, a_repeated_scan_takes_few_steps_per_key_whatever_lies_between_the_keys) {
+TEST(LiveScans, a_repeated_range_scan_skips_each_run_of_deleted_keys_in_few_steps) {
     constexpr std::uint64_t keys = 20;
     for (const std::uint64_t gap : {3U, 4U, 31U, 33U, 100U}) {
         ScannedState state(version_7);
@@ -335,7 +335,7 @@ TEST(LiveScans, results_and_work_do_not_depend_on_flushes_or_restarts) {
 }
 
 // The differential tests compare replicas on these chains, which must therefore make scans remember spans.
-TEST(LiveScans, the_generated_chains_scan_long_runs_of_deleted_keys) {
+TEST(LiveScans, the_random_test_workload_includes_range_scans_over_long_runs_of_deleted_keys) {
     int blocks = 0;
     for (std::uint64_t seed = 1; seed <= 16; ++seed) {
         test::BlockGenerator generate(seed);
@@ -365,7 +365,7 @@ bool is_complete(const Operation& operation, const Outcome& outcome) {
 }
 
 // Format 2 pays one unit per deleted key, so two gaps reach its limit at half of it, and one gap at the whole.
-TEST(LiveScans, format_3_completes_every_scan_of_deleted_keys_at_and_beyond_the_limit_of_format_2) {
+TEST(LiveScans, state_format_3_completes_scans_over_deleted_keys_that_exceed_the_work_limit_in_format_2) {
     for (const std::uint64_t gap : {units_max / 2 - 20, units_max / 2, units_max - 3, units_max + 100}) {
         ScannedState linked(version_7, StateFormat::linked_tables), tree(version_7);
         make_gaps(linked, gap);
@@ -381,7 +381,7 @@ TEST(LiveScans, format_3_completes_every_scan_of_deleted_keys_at_and_beyond_the_
 }
 
 // An existing key costs one unit in format 2, and two in format 3, which stores its version separately.
-TEST(LiveScans, both_formats_stop_a_scan_of_existing_keys_at_their_limit_in_the_same_way) {
+TEST(LiveScans, a_range_scan_over_too_many_live_keys_stops_at_the_work_limit_in_state_formats_2_and_3) {
     for (const auto& [format, keys_max] :
          {std::pair(StateFormat::linked_tables, units_max), std::pair(StateFormat::tree, units_max / 2)}) {
         ScannedState state(version_7, format);

@@ -85,7 +85,7 @@ struct GrowingState {
     bool is_flushing = false;
 };
 
-TEST(LogSize, overwrites_and_rejected_requests_trigger_checkpoints) {
+TEST(LogSize, log_growth_from_overwrites_or_rejected_requests_triggers_checkpoints) {
     for (const char client : {'o', '?'}) {
         GrowingState state(8'192);
         state.write(350, 1, client);
@@ -93,7 +93,7 @@ TEST(LogSize, overwrites_and_rejected_requests_trigger_checkpoints) {
     }
 }
 
-TEST(LogSize, feature_version_7_keeps_its_log_until_the_upgrade) {
+TEST(LogSize, log_growth_triggers_no_checkpoint_until_the_upgrade_from_feature_version_7_to_8) {
     GrowingState state(8'192);
     state.version = consensus::feature_version_byte_checkpoints - 1;
     state.write(200, 1);
@@ -105,7 +105,7 @@ TEST(LogSize, feature_version_7_keeps_its_log_until_the_upgrade) {
     EXPECT_EQ(state.extras, std::vector{Height(201 + 66)});
 }
 
-TEST(LogSize, a_large_state_gets_a_checkpoint_once_the_log_is_as_large_or_the_writes_stop) {
+TEST(LogSize, a_large_state_is_checkpointed_once_the_log_grows_to_the_state_size_or_writes_stop) {
     GrowingState state(8'192);
     state.write(400, 400);
     state.idle();
@@ -119,7 +119,7 @@ TEST(LogSize, a_large_state_gets_a_checkpoint_once_the_log_is_as_large_or_the_wr
     EXPECT_EQ(state.extras.size(), 2U);
 }
 
-TEST(LogSize, a_short_checkpoint_interval_is_padded_with_empty_blocks_instead_of_adding_checkpoints) {
+TEST(LogSize, with_a_short_checkpoint_interval_a_large_log_triggers_empty_blocks_instead_of_extra_checkpoints) {
     GrowingState state(64);
     state.write(50, 1);
     state.idle();
@@ -127,7 +127,7 @@ TEST(LogSize, a_short_checkpoint_interval_is_padded_with_empty_blocks_instead_of
     EXPECT_EQ(state.machine->executed(), Height(3 * 64 + 2));
 }
 
-TEST(LogSize, regular_checkpoints_stay_readable_and_pin_only_their_own_records) {
+TEST(LogSize, periodic_checkpoints_stay_readable_between_size_triggered_ones_and_retain_no_unneeded_records) {
     GrowingState state(400);
     state.write(1'150, 3);
     state.flush();
@@ -143,7 +143,7 @@ TEST(LogSize, regular_checkpoints_stay_readable_and_pin_only_their_own_records) 
     EXPECT_TRUE(state.checkpoints->retained().empty());
 }
 
-TEST(LogSize, requests_that_full_disks_accept_do_not_delay_the_checkpoint) {
+TEST(LogSize, a_stream_of_small_deletes_does_not_postpone_the_checkpoint_that_is_due_when_puts_stop) {
     GrowingState state(8'192);
     state.write(400, 400);
     state.idle();
@@ -155,7 +155,7 @@ TEST(LogSize, requests_that_full_disks_accept_do_not_delay_the_checkpoint) {
     EXPECT_EQ(state.extras.size(), 1U);
 }
 
-TEST(LogSize, keys_from_before_the_upgrade_count_toward_the_state_size_once_overwritten) {
+TEST(LogSize, keys_written_before_feature_version_8_count_toward_the_state_size_estimate_once_overwritten) {
     GrowingState state(8'192);
     --state.version;
     state.write(400, 400);
@@ -167,7 +167,7 @@ TEST(LogSize, keys_from_before_the_upgrade_count_toward_the_state_size_once_over
     EXPECT_TRUE(state.extras.empty());
 }
 
-TEST(LogSize, reads_of_newer_checkpoints_do_not_displace_one_that_is_being_fetched) {
+TEST(LogSize, reading_newer_checkpoints_does_not_evict_an_older_checkpoint_that_is_being_fetched) {
     GrowingState state(8'192);
     state.write(250, 1);
     state.flush();
@@ -182,7 +182,7 @@ TEST(LogSize, reads_of_newer_checkpoints_do_not_displace_one_that_is_being_fetch
     EXPECT_FALSE(state.checkpoints->tree(state.extras.at(2)));
 }
 
-TEST(LogSize, an_automatic_erasure_spares_the_regular_checkpoint_until_it_is_urgent) {
+TEST(LogSize, an_automatic_wipe_of_deleted_values_evicts_the_periodic_checkpoint_only_when_the_wipe_is_urgent) {
     GrowingState state(1'000);
     state.write(1'001, 1);
     Reclaimer reclaimer(true);
@@ -196,7 +196,7 @@ TEST(LogSize, an_automatic_erasure_spares_the_regular_checkpoint_until_it_is_urg
     }
 }
 
-TEST(LogSize, roots_depend_neither_on_the_time_of_a_flush_nor_on_restarts) {
+TEST(LogSize, checkpoint_heights_and_root_digests_do_not_depend_on_flush_timing_or_restarts) {
     GrowingState late(150), restarted(150);
     for (int block = 0; block < 500; ++block) {
         late.write(1, 1);
@@ -211,7 +211,7 @@ TEST(LogSize, roots_depend_neither_on_the_time_of_a_flush_nor_on_restarts) {
     EXPECT_EQ(late.checkpoints->roots().back(), restarted.checkpoints->roots().back());
 }
 
-TEST(LogSize, each_extra_checkpoint_is_certified_before_the_next_despite_erasures) {
+TEST(LogSize, a_checkpoint_triggered_by_log_size_or_data_erasure_is_scheduled_only_after_the_last_is_certified) {
     for (unsigned seed = 0; seed < 50; ++seed) {
         std::mt19937 random(seed);
         const consensus::CheckpointGrid grid(129 + random() % 300);

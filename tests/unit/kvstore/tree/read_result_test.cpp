@@ -71,7 +71,7 @@ bool expect_same_result(ReadState& state, const Range& range) {
     return full.digest.has_value();
 }
 
-TEST(VersionPages, a_range_response_of_stored_versions_has_the_same_items_as_a_plain_response) {
+TEST(VersionPages, a_range_response_in_the_storage_encoding_has_the_same_items_as_an_ordinary_range_response) {
     for (std::uint64_t seed = 1; seed <= 6; ++seed) {
         SCOPED_TRACE(seed);
         std::mt19937_64 random(seed);
@@ -99,7 +99,7 @@ TEST(VersionPages, a_range_response_of_stored_versions_has_the_same_items_as_a_p
     }
 }
 
-TEST(VersionPages, a_revision_has_the_same_digest_on_a_replica_that_is_ahead) {
+TEST(VersionPages, the_digest_of_a_range_response_at_a_fixed_revision_is_unchanged_by_later_writes) {
     ReadState state;
     state.write(test::put("k1", "one"));
     state.write(test::put("k2", "two"));
@@ -114,7 +114,7 @@ TEST(VersionPages, a_revision_has_the_same_digest_on_a_replica_that_is_ahead) {
     }
 }
 
-TEST(VersionPages, the_digest_covers_every_bit_and_the_length) {
+TEST(VersionPages, the_digest_of_a_range_response_changes_with_any_bit_flip_or_length_change) {
     ReadState state;
     for (const char* key : {"k1", "k2", "k3"}) {
         state.write(test::put(key, "value"));
@@ -139,7 +139,7 @@ TEST(VersionPages, the_digest_covers_every_bit_and_the_length) {
     }
 }
 
-TEST(VersionPages, need_read_permission_a_recent_feature_version_and_state_format_3) {
+TEST(VersionPages, range_responses_in_the_storage_encoding_need_state_format_3_and_a_recent_feature_version) {
     ReadState current, earlier(feature_version_version_pages - 1),
         format_2(feature_version_version_pages, StateFormat::linked_tables);
     for (ReadState* state : {&current, &earlier, &format_2}) {

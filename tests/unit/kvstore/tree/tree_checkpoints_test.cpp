@@ -30,7 +30,7 @@ std::optional<std::string> scrub_once(WrittenState& state) {
     }
 }
 
-TEST(TreeCheckpoints, every_root_is_reported_and_only_the_newest_two_checkpoints_are_kept) {
+TEST(TreeCheckpoints, every_checkpoint_reports_its_merkle_root_but_only_the_newest_two_are_kept) {
     WrittenState state(2);
     for (int block = 0; block < 8; ++block) {
         state.write({put("k", std::to_string(block))});
@@ -59,7 +59,7 @@ TEST(TreeCheckpoints, an_old_checkpoint_stays_while_it_is_fetched) {
     EXPECT_EQ(kept_heights(state), (Heights{20, 24}));
 }
 
-TEST(TreeCheckpoints, the_newest_snapshot_is_offered_and_survives_a_restart) {
+TEST(TreeCheckpoints, the_newest_backup_snapshot_is_still_available_after_a_restart) {
     WrittenState state(100);
     state.write({put("k", "1"), SnapshotTake{}});
     state.write({put("k", "2"), SnapshotTake{}});
@@ -71,7 +71,7 @@ TEST(TreeCheckpoints, the_newest_snapshot_is_offered_and_survives_a_restart) {
     EXPECT_EQ(kept_heights(state), (Heights{1, 2}));
 }
 
-TEST(TreeCheckpoints, proof_snapshots_evict_each_other_but_not_a_backup_snapshot) {
+TEST(TreeCheckpoints, snapshots_taken_for_merkle_proofs_evict_each_other_but_not_a_backup_snapshot) {
     WrittenState state(100);
     state.write({SnapshotTake{}});
     state.work();

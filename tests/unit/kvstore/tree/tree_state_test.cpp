@@ -172,7 +172,7 @@ class ChosenKeys : public testing::Test {
     std::uint64_t next_seq_ = 1;
 };
 
-TEST_F(ChosenKeys, a_put_writes_few_nodes_and_replicas_agree_on_snapshots_and_checkpoints) {
+TEST_F(ChosenKeys, with_adversarial_keys_a_put_writes_few_merkle_nodes_and_replicas_agree_on_checkpoint_roots) {
     import(consensus::feature_version_provisional_nodes);
     EXPECT_LT(put_in_front(), 50U);
     ASSERT_TRUE(test::roots_in(eager.store).current.is_provisional);
@@ -191,14 +191,14 @@ TEST_F(ChosenKeys, a_put_writes_few_nodes_and_replicas_agree_on_snapshots_and_ch
     }
 }
 
-TEST_F(ChosenKeys, the_tree_stays_canonical_at_the_feature_version_of_release_0_3_0) {
+TEST_F(ChosenKeys, merkle_tree_rebalancing_is_not_deferred_at_the_feature_version_of_release_0_3_0) {
     import(consensus::feature_version_tree);
     EXPECT_GT(put_in_front(), 150U);
     EXPECT_FALSE(test::roots_in(eager.store).current.is_provisional);
     EXPECT_EQ(eager.store.tables[tree_roots.index].size(), 1U);
 }
 
-TEST_F(ChosenKeys, an_in_place_repair_discards_non_canonical_tree_nodes) {
+TEST_F(ChosenKeys, an_in_place_state_repair_discards_merkle_nodes_that_still_await_rebalancing) {
     import(consensus::feature_version_provisional_nodes);
     execute({SnapshotTake{}});
     put_in_front();
@@ -215,7 +215,7 @@ TEST_F(ChosenKeys, an_in_place_repair_discards_non_canonical_tree_nodes) {
     EXPECT_TRUE(test::holds_only_what_is_needed(eager.store));
 }
 
-TEST(ProofSnapshots, expensive_proof_snapshots_are_throttled_but_backup_snapshots_are_not) {
+TEST(ProofSnapshots, expensive_snapshots_for_merkle_proofs_are_throttled_but_backup_snapshots_are_not) {
     constexpr std::size_t rounds = 16;
     const auto keys = test::chosen_keys(StateTable::keys, rounds + 20'000, false);
     test::Machine state(test::in_format(StateFormat::tree, test::WrittenState::options_with(1'024)));
@@ -262,7 +262,7 @@ TEST(ProofSnapshots, expensive_proof_snapshots_are_throttled_but_backup_snapshot
     EXPECT_TRUE(keeps({.for_proof = true}));
 }
 
-TEST(ProofSnapshots, replicas_with_different_costs_obey_the_rate_limit_and_still_keep_common_snapshots) {
+TEST(ProofSnapshots, replicas_that_throttle_snapshots_at_different_rates_still_regularly_keep_a_common_snapshot) {
     constexpr std::uint64_t duration_ms = 3'600'000;
     constexpr std::array<std::uint64_t, 3> costs{2'500, 4'000, 8'000};
     std::array<SnapshotPace, costs.size()> paces;
@@ -327,7 +327,7 @@ class TreeStateTest : public testing::Test {
     std::uint64_t next_seq_ = 1;
 };
 
-TEST_F(TreeStateTest, a_count_does_not_scan_its_range) {
+TEST_F(TreeStateTest, counting_the_keys_in_a_range_does_not_scan_them) {
     put_keys(0, 3'000, "v");
     state_.flush();
     put_keys(2'000, 4'000, "w");
@@ -343,7 +343,7 @@ TEST_F(TreeStateTest, a_count_does_not_scan_its_range) {
     EXPECT_TRUE(count(test::between("k", ""), Revision(3'000)).more) << "too far back: it scans, and can be continued";
 }
 
-TEST_F(TreeStateTest, a_page_with_the_count_of_its_range_reads_only_the_page) {
+TEST_F(TreeStateTest, a_paginated_read_returns_the_total_key_count_without_scanning_the_whole_range) {
     put_keys(0, 3'000, "v");
     state_.flush();
     const Revision before = state_->revision();
@@ -369,7 +369,7 @@ TEST_F(TreeStateTest, a_page_with_the_count_of_its_range_reads_only_the_page) {
     EXPECT_EQ(read(plain), (RangeResult{{}, true})) << "a sorted read scans, and reaches the work limit";
 }
 
-TEST(TreeState, compaction_keeps_up_with_the_largest_blocks) {
+TEST(TreeState, automatic_compaction_keeps_history_near_its_limit_even_after_a_block_with_thousands_of_writes) {
     StateMachineOptions options = test::two_clients();
     options.history_revisions = 1;
     SteppedState state(options, StateFormat::tree);

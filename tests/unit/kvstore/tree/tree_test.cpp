@@ -135,7 +135,7 @@ void expect_same_reads(Store& store, const Records& records, const Bytes& key) {
               static_cast<std::uint64_t>(std::count_if(records.begin(), at, exists)));
 }
 
-TEST(Tree, holds_the_same_records_as_a_map_and_has_the_root_of_a_bulk_load) {
+TEST(Tree, random_updates_give_the_same_records_as_std_map_and_the_same_merkle_root_as_a_bulk_load) {
     for (std::uint64_t seed = 0; seed < 24 && !HasFailure(); ++seed) {
         SCOPED_TRACE(seed);
         TreeModel model(seed);
@@ -265,7 +265,7 @@ TEST(Tree, skipping_a_cursor_to_a_key_gives_the_same_position_as_a_fresh_seek) {
     }
 }
 
-TEST(Tree, a_smaller_commit_erases_the_records_of_an_interrupted_one) {
+TEST(Tree, records_left_by_an_interrupted_commit_are_deleted_by_the_next_commit_even_if_it_is_smaller) {
     TreeModel model(2);
     while (model.records.size() < 100) {
         model.records.clear();
@@ -385,7 +385,7 @@ TEST(Tree, adjacent_insertions_rewrite_few_nodes_and_keep_the_tree_shallow) {
     EXPECT_EQ(range.root().node.digest, bulk_loaded_root(range.records));
 }
 
-TEST(Tree, a_lost_or_outdated_list_of_provisional_nodes_is_corrupt) {
+TEST(Tree, a_missing_or_stale_list_of_merkle_nodes_awaiting_rebalancing_is_reported_as_corruption) {
     ChosenRange range(StateTable::locks, 600, false);
     range.write({{range.keys[0], std::nullopt}});
     MemoryStore::Table& roots = range.store.tables[tree_roots.index];
@@ -407,7 +407,7 @@ TEST(Tree, a_lost_or_outdated_list_of_provisional_nodes_is_corrupt) {
     EXPECT_EQ(committed.error().code, Errc::corrupted);
 }
 
-TEST(Tree, is_rebalanced_once_it_has_too_many_non_canonical_nodes) {
+TEST(Tree, the_merkle_tree_is_rebalanced_once_too_many_nodes_have_deferred_rebalancing) {
     ChosenRange range(StateTable::locks, 600, false);
     range.write({{range.keys[0], std::nullopt}});
     const TreeRoot root = range.root();
@@ -425,7 +425,7 @@ TEST(Tree, is_rebalanced_once_it_has_too_many_non_canonical_nodes) {
 }
 
 // All replicas must compute this root, so it changes only with a new state format.
-TEST(Tree, has_a_fixed_root_for_fixed_records) {
+TEST(Tree, the_merkle_root_of_known_records_matches_the_golden_digest) {
     Records records;
     for (std::uint64_t i = 0; i < 5'000; ++i) {
         records[numbered_key(i, i % 50)] = Bytes(i % 70, 7);
@@ -500,7 +500,7 @@ TEST(Tree, a_commit_reports_unordered_keys_as_corruption) {
     EXPECT_EQ(committed.error().code, Errc::corrupted);
 }
 
-TEST(Tree, a_commit_reports_a_store_that_is_ahead_of_it_as_corrupt) {
+TEST(Tree, committing_a_height_that_the_store_already_contains_is_reported_as_corruption) {
     MemoryStore store;
     must(commit(store, {}));
     TreeCommit again;
@@ -510,7 +510,7 @@ TEST(Tree, a_commit_reports_a_store_that_is_ahead_of_it_as_corrupt) {
     EXPECT_EQ(committed.error().code, Errc::corrupted);
 }
 
-TEST(Tree, a_key_that_is_too_long_to_be_rewritten_is_corrupt) {
+TEST(Tree, a_merkle_node_with_a_key_over_8192_bytes_fails_to_parse) {
     const auto parses = [](std::uint16_t key_bytes) {
         crypto::CanonicalWriter body;
         body.numbers(std::uint8_t{0}, std::uint16_t{1}, std::uint16_t{0}, std::uint32_t{2} + key_bytes, key_bytes);
@@ -520,7 +520,7 @@ TEST(Tree, a_key_that_is_too_long_to_be_rewritten_is_corrupt) {
     EXPECT_FALSE(parses(8'193));
 }
 
-TEST(Tree, a_transfer_reports_two_references_to_one_version_as_corruption) {
+TEST(Tree, state_transfer_reports_corruption_if_two_keys_reference_the_same_stored_value) {
     Version version{view_of("a"), {}, {}, {}};
     version.now.id = {Revision(1), 0};
     VersionBuffer versions;

@@ -109,7 +109,7 @@ class TreeTransfer : public testing::Test {
     std::uint64_t now_ms_ = 0;
 };
 
-TEST_F(TreeTransfer, fetches_each_part_once) {
+TEST_F(TreeTransfer, state_transfer_fetches_each_record_of_a_checkpoint_exactly_once) {
     must(begin());
     EXPECT_EQ(stored_format(store_, {Height(1)}).error().code, Errc::unavailable);
     finish();
@@ -197,7 +197,7 @@ TEST_F(TreeTransfer, uses_late_responses_and_does_not_hold_them_against_the_peer
     EXPECT_EQ(fetch_->progress().records_fetched, parts());
 }
 
-TEST_F(TreeTransfer, a_silent_peer_does_not_make_the_buffer_grow) {
+TEST_F(TreeTransfer, an_unresponsive_peer_does_not_make_state_transfer_buffer_more_and_more_data) {
     limits_.window_versions = 100'000;
     limits_.version_batch = 100'000;
     const auto builder = must(TreeBuilder::begin(store_, nullptr, target_, limits_));
@@ -224,7 +224,7 @@ TEST_F(TreeTransfer, a_silent_peer_does_not_make_the_buffer_grow) {
     EXPECT_TRUE(builder->may_request(withheld.value()));
 }
 
-TEST_F(TreeTransfer, resumes_after_a_crash_at_any_commit_even_with_a_newer_target) {
+TEST_F(TreeTransfer, state_transfer_resumes_after_a_crash_at_any_commit_even_toward_a_newer_checkpoint) {
     const StateRoot first = target_;
     ASSERT_TRUE(source_.checkpoints->tree(first.height));
     next_checkpoint();
@@ -249,7 +249,7 @@ TEST_F(TreeTransfer, resumes_after_a_crash_at_any_commit_even_with_a_newer_targe
     EXPECT_GT(kept, 0U);
 }
 
-TEST_F(TreeTransfer, does_not_resume_with_an_older_target) {
+TEST_F(TreeTransfer, an_interrupted_state_transfer_refuses_to_resume_toward_an_older_checkpoint) {
     const StateRoot older = target_;
     next_checkpoint();
     must(begin());
@@ -315,7 +315,7 @@ TEST_F(TreeTransfer, repairs_a_flipped_bit_by_fetching_only_the_damaged_part) {
     }
 }
 
-TEST_F(TreeTransfer, a_record_that_the_disk_lost_meanwhile_fails_the_transfer) {
+TEST_F(TreeTransfer, state_transfer_reports_corruption_if_the_disk_loses_an_already_fetched_record) {
     must(begin());
     while (store_.tables[tree_versions.index].size() < 2) {
         ASSERT_TRUE(step());

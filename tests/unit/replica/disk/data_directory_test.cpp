@@ -163,7 +163,7 @@ TEST_F(DataDirectoryTest, a_legacy_lmdb_log_is_migrated_to_log_files_and_keeps_i
     }
 }
 
-TEST_F(DataDirectoryTest, a_new_directory_has_the_newest_feature_version_and_a_higher_version_is_refused) {
+TEST_F(DataDirectoryTest, a_new_directory_gets_the_newest_feature_version_and_one_from_a_later_release_is_refused) {
     create();
     ASSERT_TRUE(open_data_directory(cluster_, {cluster_.cluster_id, 0}, data()));
     EXPECT_FALSE(kvstore::has_released_log(data() / "log"));
@@ -274,7 +274,7 @@ TEST_F(DataDirectoryTest, a_symlink_to_a_freshly_formatted_disk_is_followed_and_
     }
 }
 
-TEST_F(DataDirectoryTest, the_files_of_a_running_replica_are_not_set_aside) {
+TEST_F(DataDirectoryTest, a_directory_in_use_is_refused_and_keeps_its_log_even_if_its_identity_file_is_missing) {
     create();
     const auto running = open_data_directory(cluster_, {cluster_.cluster_id, 0}, data());
     ASSERT_TRUE(running);
@@ -343,7 +343,7 @@ TEST_F(DataDirectoryTest, crash_stop_mode_refuses_to_start_after_a_lost_disk) {
 
 // ---- The state
 
-TEST_F(DataDirectoryTest, a_missing_state_directory_marks_the_state_as_lost_but_not_the_votes) {
+TEST_F(DataDirectoryTest, a_missing_state_directory_marks_the_kv_state_as_lost_but_keeps_the_voting_history) {
     create();
     ASSERT_TRUE(open_data_directory(cluster_, {cluster_.cluster_id, 0}, data()));
     EXPECT_EQ(generation_in_force(data()).value(), first_generation);
@@ -355,7 +355,7 @@ TEST_F(DataDirectoryTest, a_missing_state_directory_marks_the_state_as_lost_but_
     EXPECT_FALSE(opened->recovered.voting.amnesiac);
 }
 
-TEST_F(DataDirectoryTest, a_malformed_generation_file_marks_the_state_as_lost) {
+TEST_F(DataDirectoryTest, the_kv_state_is_treated_as_lost_if_the_file_naming_its_active_directory_is_malformed) {
     create();
     ASSERT_TRUE(open_data_directory(cluster_, {cluster_.cluster_id, 0}, data()));
     for (const char* text : {"", "2", "x\n", "-1\n", "0\n", "1\n\n"}) {
@@ -369,7 +369,7 @@ TEST_F(DataDirectoryTest, a_malformed_generation_file_marks_the_state_as_lost) {
 }
 
 // A process that found its state wrong and ended before it had another one.
-TEST_F(DataDirectoryTest, a_diverged_state_stays_lost_until_a_new_generation_is_activated) {
+TEST_F(DataDirectoryTest, a_diverged_kv_state_stays_unusable_across_restarts_until_a_replacement_is_activated) {
     create();
     ASSERT_TRUE(open_data_directory(cluster_, {cluster_.cluster_id, 0}, data()));
     ASSERT_TRUE(mark_lost(data(), first_generation, {"of another root", consensus::StateLoss::diverged}));
@@ -391,7 +391,7 @@ TEST_F(DataDirectoryTest, a_diverged_state_stays_lost_until_a_new_generation_is_
     EXPECT_FALSE(fs::exists(data() / "state.lost")) << "it says something of the state before";
 }
 
-TEST_F(DataDirectoryTest, the_lost_state_marker_is_read_in_the_current_and_the_0_2_0_format) {
+TEST_F(DataDirectoryTest, the_file_that_marks_the_kv_state_as_lost_is_also_parsed_in_the_format_of_release_0_2_0) {
     using consensus::StateLoss;
     create();
     ASSERT_TRUE(open_data_directory(cluster_, {cluster_.cluster_id, 0}, data()));
@@ -407,7 +407,7 @@ TEST_F(DataDirectoryTest, the_lost_state_marker_is_read_in_the_current_and_the_0
     }
 }
 
-TEST_F(DataDirectoryTest, a_malformed_lost_state_marker_still_marks_the_state_as_lost) {
+TEST_F(DataDirectoryTest, the_file_that_marks_the_kv_state_as_lost_takes_effect_even_if_malformed) {
     create();
     ASSERT_TRUE(open_data_directory(cluster_, {cluster_.cluster_id, 0}, data()));
     for (const char* text : {"", "x\n", "7 later\n", "1"}) {
@@ -419,7 +419,7 @@ TEST_F(DataDirectoryTest, a_malformed_lost_state_marker_still_marks_the_state_as
     }
 }
 
-TEST_F(DataDirectoryTest, startup_keeps_the_next_state_generation_and_deletes_stray_ones) {
+TEST_F(DataDirectoryTest, startup_keeps_an_interrupted_state_transfer_and_deletes_stray_state_directories) {
     create();
     ASSERT_TRUE(open_data_directory(cluster_, {cluster_.cluster_id, 0}, data()));
     for (const char* name : {"state.2", "state.3", "state.7"}) {
@@ -433,7 +433,7 @@ TEST_F(DataDirectoryTest, startup_keeps_the_next_state_generation_and_deletes_st
     EXPECT_FALSE(fs::exists(data() / "state.7"));
 }
 
-TEST_F(DataDirectoryTest, activating_a_generation_replaces_the_generation_file) {
+TEST_F(DataDirectoryTest, switching_the_active_state_directory_is_persisted_and_leaves_no_temporary_file) {
     create();
     ASSERT_TRUE(put_in_force(data(), 4));
     EXPECT_EQ(generation_in_force(data()).value(), 4U);
@@ -473,7 +473,7 @@ TEST_F(DataDirectoryTest, the_next_start_distinguishes_a_crash_from_a_clean_shut
     EXPECT_FALSE(after_stop->crashed_before);
 }
 
-TEST_F(DataDirectoryTest, under_crash_stop_a_replica_that_crashed_may_not_return) {
+TEST_F(DataDirectoryTest, crash_stop_mode_refuses_to_restart_a_replica_after_a_crash) {
     cluster_ = config::test::sample_cluster(3);
     cluster_.fault_model = consensus::FaultModel::crash;
     cluster_.crash_mode = config::CrashMode::stop;

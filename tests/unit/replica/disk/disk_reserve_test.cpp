@@ -46,7 +46,7 @@ class DiskReserveTest : public ::testing::Test {
     bool mounted_ = false;
 };
 
-TEST_F(DiskReserveTest, can_be_released_in_parts_after_other_files_fill_the_disk) {
+TEST_F(DiskReserveTest, reserved_disk_space_can_be_released_in_parts_after_other_files_fill_the_disk) {
     DiskReserve reserve(disk());
     EXPECT_EQ(reserve.bytes(), 0U);
     EXPECT_FALSE(reserve.give_up_a_part());
@@ -66,7 +66,7 @@ TEST_F(DiskReserveTest, can_be_released_in_parts_after_other_files_fill_the_disk
     EXPECT_EQ(room(), whole);
 }
 
-TEST_F(DiskReserveTest, preallocation_leaves_the_space_that_writes_need) {
+TEST_F(DiskReserveTest, less_space_is_reserved_on_a_nearly_full_disk_so_that_writes_still_fit) {
     DiskReserve reserve(disk());
     std::filesystem::resize_file(disk() / "reserve", 0);
     {
@@ -79,7 +79,7 @@ TEST_F(DiskReserveTest, preallocation_leaves_the_space_that_writes_need) {
     EXPECT_LT(reserve.bytes(), reserve_wanted / 2);
 }
 
-TEST_F(DiskReserveTest, survives_a_restart_and_frees_space_to_start_on_a_full_disk) {
+TEST_F(DiskReserveTest, reserved_space_survives_a_restart_and_is_partly_released_to_start_on_a_full_disk) {
     DiskReserve(disk()).fill(Share::whole);
     write_until_full();
     DiskReserve again(disk());

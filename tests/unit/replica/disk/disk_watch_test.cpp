@@ -33,7 +33,7 @@ TEST(DiskWatchTest, all_writes_are_accepted_while_there_is_disk_space) {
     EXPECT_FALSE(watch.refuses_writes());
 }
 
-TEST(DiskWatchTest, the_log_at_its_quota_refuses_writes_until_an_eighth_is_free) {
+TEST(DiskWatchTest, exceeding_the_log_quota_blocks_writes_until_an_eighth_of_the_quota_is_free) {
     DiskWatch watch({8 * gib, 16 * gib});
     DiskUse use = plenty();
     use.log_bytes = 8 * gib;
@@ -54,7 +54,7 @@ TEST(DiskWatchTest, the_log_at_its_quota_refuses_writes_until_an_eighth_is_free)
     EXPECT_FALSE(raised(watch, "log_quota"));
 }
 
-TEST(DiskWatchTest, the_state_at_its_quota_refuses_writes_until_an_eighth_is_free) {
+TEST(DiskWatchTest, exceeding_the_kv_state_quota_blocks_writes_until_an_eighth_of_the_quota_is_free) {
     DiskWatch watch({8 * gib, 16 * gib});
     DiskUse use = plenty();
     use.kv_bytes = 17 * gib;
@@ -97,7 +97,7 @@ TEST(DiskWatchTest, a_small_disk_reserves_an_eighth_of_its_size) {
     EXPECT_TRUE(watch.refuses_writes());
 }
 
-TEST(DiskWatchTest, deletes_are_refused_in_the_last_eighth_of_the_reserve) {
+TEST(DiskWatchTest, deletes_are_refused_when_less_than_an_eighth_of_the_reserved_disk_space_is_free) {
     DiskWatch watch({8 * gib, 16 * gib});
     DiskUse use = plenty();
     use.free_bytes = limits::disk_reserve_bytes / 8;
@@ -126,7 +126,7 @@ TEST(DiskWatchTest, the_preallocated_reserve_counts_as_free_space) {
     EXPECT_TRUE(watch.refuses_deletes());
 }
 
-TEST(DiskWatchTest, failing_writes_raise_disk_full_despite_free_space) {
+TEST(DiskWatchTest, failing_writes_raise_the_disk_full_alarm_even_if_the_file_system_reports_free_space) {
     DiskWatch watch({8 * gib, 16 * gib});
     DiskUse use = plenty();
     use.finds_none = true;
@@ -156,7 +156,7 @@ TEST(DiskWatchTest, writes_resume_only_when_both_log_and_state_are_below_their_q
     EXPECT_FALSE(watch.refuses_writes());
 }
 
-TEST(DiskWatchTest, deletes_are_accepted_while_only_the_state_waits_for_disk_space) {
+TEST(DiskWatchTest, deletes_are_accepted_on_a_full_disk_while_blocks_can_still_execute_in_memory) {
     DiskWatch watch({8 * gib, 16 * gib});
     DiskUse use = plenty();
     use.finds_none = use.executes_on = true;

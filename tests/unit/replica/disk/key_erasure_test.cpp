@@ -46,7 +46,7 @@ TEST_F(KeyErasureTest, a_key_file_is_erased_regardless_of_its_whitespace) {
     }
 }
 
-TEST_F(KeyErasureTest, a_symlink_target_that_is_not_the_key_is_left_unchanged) {
+TEST_F(KeyErasureTest, erasure_fails_and_changes_nothing_if_the_key_symlink_points_to_an_unrelated_file) {
     loyal::test::write_text(target_, "someone's notes");
     EXPECT_FALSE(erase_key(key_, old_));
     EXPECT_EQ(loyal::test::read_text(target_), "someone's notes");
@@ -59,7 +59,7 @@ TEST_F(KeyErasureTest, key_rotation_erases_the_old_secret_behind_a_symlink) {
     EXPECT_TRUE(is_erased_key(target_));
 }
 
-TEST_F(KeyErasureTest, a_read_only_key_is_kept_and_reported) {
+TEST_F(KeyErasureTest, erasing_a_read_only_key_file_returns_an_error_and_leaves_the_key_intact) {
     if (!user_.is_unprivileged()) {
         GTEST_SKIP() << "root cannot become another user here";
     }
@@ -74,7 +74,7 @@ TEST_F(KeyErasureTest, a_read_only_key_is_kept_and_reported) {
     EXPECT_TRUE(crypto::read_key_file(key_));
 }
 
-TEST_F(KeyErasureTest, the_key_of_a_successor_at_the_same_path_is_kept) {
+TEST_F(KeyErasureTest, a_key_file_is_not_erased_if_it_now_holds_a_different_key) {
     std::filesystem::remove(target_);
     const crypto::PublicKey successor = write_key(target_);
     (void)write_key(next_key_path(key_));

@@ -62,7 +62,7 @@ TEST_F(StartPlanTest, startup_needs_no_read_access_to_the_parent_directory_or_lo
     }
 }
 
-TEST_F(StartPlanTest, init_can_be_repeated_until_the_first_start) {
+TEST_F(StartPlanTest, initializing_a_data_directory_can_be_repeated_until_the_replica_first_starts) {
     fs::create_directory(data_);
     loyal::test::write_text(data_ / "birth.tmp-7-0", "loyal-bi");
     ASSERT_TRUE(prepare(StartMode::init));
@@ -73,7 +73,7 @@ TEST_F(StartPlanTest, init_can_be_repeated_until_the_first_start) {
     expect_refusal(StartMode::init, FatalCode::data_foreign, "start without --init");
 }
 
-TEST_F(StartPlanTest, init_refuses_any_trace_of_an_earlier_start) {
+TEST_F(StartPlanTest, init_refuses_a_data_directory_with_files_left_by_an_earlier_replica_start) {
     for (const char* trace : {"lock", "opened", "nonce"}) {
         fs::create_directory(data_);
         loyal::test::write_text(data_ / "birth.tmp-7-0", "");
@@ -139,7 +139,7 @@ TEST_F(StartPlanTest, a_start_removes_only_its_own_temporary_files) {
     EXPECT_TRUE(fs::exists(data_ / "notes.tmp-1-0"));
 }
 
-TEST_F(StartPlanTest, symlinked_log_and_state_are_moved_aside_within_their_own_file_system) {
+TEST_F(StartPlanTest, recovery_from_a_lost_identity_file_moves_symlinked_data_aside_within_its_own_file_system) {
     const fs::path disk = fs::temp_directory_path() / (directory_.path().filename().string() + "-disk");
     struct stat here {
     }, there{};

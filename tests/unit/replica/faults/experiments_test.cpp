@@ -87,7 +87,7 @@ TEST(FaultyClock, drift_accumulates_and_is_kept_when_its_rate_changes) {
     EXPECT_EQ(clock.now_us(), static_cast<std::uint64_t>(start_us + 150 * second_us + 50'000));
 }
 
-TEST(FaultyClock, a_wall_clock_jump_is_slewed_and_reported) {
+TEST(FaultyClock, an_injected_wall_clock_jump_is_applied_gradually_and_listed_as_an_active_fault) {
     FakeTime time;
     FaultyClock clock(time.source());
     (void)clock.now_us();
@@ -183,7 +183,7 @@ TEST_F(DiskFaultsTest, a_slow_disk_fault_delays_a_write_by_the_configured_time) 
     EXPECT_EQ(faults_->in_force(), "disk slow=60ms");
 }
 
-TEST_F(DiskFaultsTest, a_full_disk_accepts_writes_until_its_reserve_is_used) {
+TEST_F(DiskFaultsTest, an_injected_disk_full_fault_allows_a_few_more_writes_and_then_fails_writes_but_not_reads) {
     ASSERT_TRUE(put("before", Bytes(10, 1)));
     set("disk full");
     EXPECT_TRUE(faults_->full());
@@ -268,7 +268,7 @@ TEST_F(DiskFaultsTest, injected_corruption_flips_no_bits_in_an_empty_store) {
 
 // ---- Process
 
-TEST(ProcessFaults, a_restart_after_a_crash_keeps_the_arguments_and_waits) {
+TEST(ProcessFaults, the_restart_command_after_an_injected_crash_keeps_the_arguments_and_adds_a_start_delay) {
     const std::vector<std::string> given = {"/bin/loyald", "--config", "c.toml", "--fault",
                                             "none",        "--id",     "2",      "--start-after=1s"};
     const std::vector<std::string> expected = {
@@ -307,7 +307,7 @@ TEST(ProcessFaults, a_crash_fault_kills_the_process) {
 
 // ---- The fault that outlives its process
 
-TEST(LastingFault, only_an_injected_fault_that_includes_amnesia_is_persisted_until_cleared) {
+TEST(LastingFault, an_injected_fault_is_persisted_across_restarts_only_if_it_includes_amnesia) {
     const loyal::test::TemporaryDirectory directory;
     EXPECT_EQ(*kept_fault(directory.path()), "");
     ASSERT_TRUE(keep_fault(directory.path(), *faults::parse_fault("silent")));
@@ -352,7 +352,7 @@ TEST(MessageTrace, remembers_the_last_messages_in_order) {
     EXPECT_EQ(nlohmann::json::parse(trace.json(501))["messages"].size(), 1U);
 }
 
-TEST(MessageTrace, a_response_is_bounded_and_flags_further_messages) {
+TEST(MessageTrace, a_trace_dump_is_cut_at_the_size_limit_and_indicates_that_more_messages_remain) {
     MessageTrace trace(consensus::ReplicaIndex(0), 1'000);
     for (std::uint64_t i = 0; i < 1'000; ++i) {
         trace.sent(consensus::ReplicaIndex(1), consensus::Heartbeat{}, i);

@@ -130,7 +130,7 @@ TEST(LinkFaults, a_rate_limit_spaces_out_frames_and_bounds_the_queue) {
     EXPECT_GT(accepted, 2U);
 }
 
-TEST(LinkFaults, a_new_setting_is_not_delayed_by_the_backlog_of_the_old_one) {
+TEST(LinkFaults, frames_sent_after_a_fault_is_changed_do_not_wait_behind_frames_delayed_by_the_old_fault) {
     LinkFaults link = link_with({.delay_ms = 600'000, .rate_bytes_s = 100});
     (void)link.depart(0, 1'000'000);
     link.set({.delay_ms = 1});

@@ -67,7 +67,7 @@ TEST_F(ClientLinksTest, a_known_client_connects_and_gets_a_response) {
     clients_->flush();
 }
 
-TEST_F(ClientLinksTest, a_silent_client_is_closed_only_if_it_has_sent_a_keepalive) {
+TEST_F(ClientLinksTest, the_idle_timeout_disconnects_only_clients_that_have_previously_sent_a_keepalive) {
     start_clients({.silence_max = 120ms});
     const Caller& older = join(101);
     Caller& newer = join(101);
@@ -78,7 +78,7 @@ TEST_F(ClientLinksTest, a_silent_client_is_closed_only_if_it_has_sent_a_keepaliv
     EXPECT_TRUE(got_.empty());
 }
 
-TEST_F(ClientLinksTest, a_client_that_trickles_a_frame_is_closed_even_if_it_has_sent_no_keepalive) {
+TEST_F(ClientLinksTest, a_client_that_sends_a_frame_too_slowly_is_disconnected_even_if_it_never_used_keepalives) {
     start_clients({.silence_max = 120ms});
     Caller& one = join(101);
     const Bytes request = one.seal(std::string(10'000, 'x'));
@@ -89,7 +89,7 @@ TEST_F(ClientLinksTest, a_client_that_trickles_a_frame_is_closed_even_if_it_has_
     EXPECT_TRUE(one.closed);
 }
 
-TEST_F(ClientLinksTest, a_paused_client_gets_keepalives_and_keeps_its_connection) {
+TEST_F(ClientLinksTest, a_client_gets_keepalives_and_stays_connected_while_the_replica_pauses_reading_from_it) {
     start_clients({.silence_max = 120ms});
     Caller& one = join(101);
     one.write(one.seal(string_of(wire::client_keepalive())));
@@ -101,7 +101,7 @@ TEST_F(ClientLinksTest, a_paused_client_gets_keepalives_and_keeps_its_connection
     EXPECT_TRUE(until([&] { return got_.size() == 1; }));
 }
 
-TEST_F(ClientLinksTest, unknown_keys_and_replicas_are_refused) {
+TEST_F(ClientLinksTest, the_client_port_refuses_connections_from_unknown_keys_and_from_replicas) {
     start_clients();
     const auto stranger = client(55);
     const auto replica = call(2, crypto::LinkRole::replica);
@@ -122,7 +122,7 @@ TEST_F(ClientLinksTest, connections_are_bounded) {
     EXPECT_EQ(clients_->connections(), 2U);
 }
 
-TEST_F(ClientLinksTest, one_key_cannot_lock_out_another) {
+TEST_F(ClientLinksTest, a_client_that_holds_all_connection_slots_cannot_lock_out_another_client) {
     start_clients();
     clients_->limit_connections(3, 1);
     std::vector<std::unique_ptr<Caller>> greedy;
@@ -141,7 +141,7 @@ TEST_F(ClientLinksTest, one_key_cannot_lock_out_another) {
     EXPECT_EQ(clients_->connections(), 3U);
 }
 
-TEST_F(ClientLinksTest, an_organization_gains_no_connections_by_registering_keys) {
+TEST_F(ClientLinksTest, an_organization_cannot_raise_its_share_of_connections_by_using_more_client_keys) {
     start_clients();
     govern();
     clients_->limit_connections(4, 1);
@@ -155,7 +155,7 @@ TEST_F(ClientLinksTest, an_organization_gains_no_connections_by_registering_keys
     EXPECT_TRUE(until([&] { return down_.size() == 2 && clients_->connections() == 4; }));
 }
 
-TEST_F(ClientLinksTest, an_approver_connects_even_if_every_other_party_has_one_connection) {
+TEST_F(ClientLinksTest, a_client_with_the_approver_role_gets_one_connection_even_at_the_connection_limit) {
     start_clients();
     govern();
     clients_->limit_connections(2, 1);
@@ -211,7 +211,7 @@ TEST_F(ClientLinksTest, a_large_response_closes_its_connection_if_the_client_has
     EXPECT_EQ(down_, std::vector{up_[connections].first});
 }
 
-TEST_F(ClientLinksTest, unread_responses_count_for_the_whole_organization) {
+TEST_F(ClientLinksTest, all_clients_of_an_organization_share_one_limit_on_unread_response_bytes) {
     start_clients();
     govern();
     for (const int key : {10, 11, 12, 13, 14, 15, 16, 30}) {

@@ -20,13 +20,13 @@ TEST(DescriptorBudget, the_budgeted_file_descriptors_never_exceed_the_process_li
     }
 }
 
-TEST(DescriptorBudget, a_limit_of_1024_file_descriptors_gives_storage_its_full_share) {
+TEST(DescriptorBudget, storage_gets_as_many_file_descriptors_under_a_ulimit_of_1024_as_under_a_very_high_one) {
     const DescriptorBudget usual = descriptor_budget(4, {1024});
     EXPECT_EQ(usual.storage, descriptor_budget(4, {1'000'000}).storage);
     EXPECT_GT(usual.clients, 500U);
 }
 
-TEST(DescriptorBudget, a_limit_that_is_too_low_names_the_remedy) {
+TEST(DescriptorBudget, the_error_for_too_few_file_descriptors_names_the_required_ulimit) {
     EXPECT_TRUE(descriptor_budget(4, {48}).is_enough);
     const DescriptorBudget low = descriptor_budget(4, {47});
     EXPECT_FALSE(low.is_enough);

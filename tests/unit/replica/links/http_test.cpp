@@ -37,11 +37,11 @@ TEST_F(HttpTest, answers_get_with_status_type_and_body) {
     EXPECT_EQ(ask(get("/else")).rfind("HTTP/1.1 404", 0), 0U);
 }
 
-TEST_F(HttpTest, a_query_does_not_hide_the_path) {
+TEST_F(HttpTest, a_query_string_is_ignored_when_routing_a_request) {
     EXPECT_EQ(ask(get("/metrics?x=1")).rfind("HTTP/1.1 200", 0), 0U);
 }
 
-TEST_F(HttpTest, other_methods_are_not_allowed) {
+TEST_F(HttpTest, a_post_request_is_refused_with_status_405) {
     EXPECT_EQ(ask("POST /metrics HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: 2\r\n\r\nhi")
                   .rfind("HTTP/1.1 405", 0),
               0U);

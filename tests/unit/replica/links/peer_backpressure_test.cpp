@@ -89,7 +89,7 @@ TEST_F(TransportTest, the_queue_for_a_slow_peer_is_bounded_and_drops_the_oldest_
 }
 
 // It would have to work them off before it gets the blocks that it asks for.
-TEST_F(TransportTest, few_proposals_wait_for_a_peer_that_does_not_read) {
+TEST_F(TransportTest, proposals_queued_for_a_peer_that_stops_reading_are_bounded_and_the_excess_is_dropped) {
     start();
     const auto peer = call(2);
     ASSERT_TRUE(until([&] { return peer->up && callee_->transport.links_up() == 1; }));

@@ -23,7 +23,7 @@ TEST_F(PeerBansTest, the_third_bad_message_bans_the_peer) {
     EXPECT_FALSE(bans_.banned(who_, now_ + 2s));
 }
 
-TEST_F(PeerBansTest, a_lifted_ban_ends_and_does_not_lengthen_the_next) {
+TEST_F(PeerBansTest, lifting_a_ban_unbans_the_peer_immediately_and_resets_the_ban_duration) {
     for (int ban = 0; ban < 2; ++ban) {
         while (!bans_.strike(who_, now_)) {
         }
@@ -33,7 +33,7 @@ TEST_F(PeerBansTest, a_lifted_ban_ends_and_does_not_lengthen_the_next) {
     }
 }
 
-TEST_F(PeerBansTest, a_ban_affects_no_other_key) {
+TEST_F(PeerBansTest, banning_one_peer_does_not_ban_another) {
     crypto::PublicKey other{};
     other.bytes[0] = 1;
     for (int i = 0; i < 3; ++i) {

@@ -75,7 +75,7 @@ TEST_F(TransportTest, a_replica_that_starts_later_is_reached) {
     EXPECT_TRUE(until([&] { return caller_->transport.link_of(ReplicaIndex(3)) != nullptr; }));
 }
 
-TEST_F(TransportTest, an_override_redirects_the_next_attempt) {
+TEST_F(TransportTest, a_peer_address_override_takes_effect_on_the_next_connection_attempt) {
     start();
     cluster_.replicas[3].advertise = "127.0.0.2";
     caller_ = std::make_unique<Peer>(loop_, cluster_, 0);
@@ -85,7 +85,7 @@ TEST_F(TransportTest, an_override_redirects_the_next_attempt) {
     EXPECT_TRUE(until([&] { return caller_->transport.link_of(ReplicaIndex(3)) != nullptr; }));
 }
 
-TEST_F(TransportTest, an_unreachable_replica_dials_out_itself_until_its_peer_can_dial_it) {
+TEST_F(TransportTest, a_replica_that_cannot_be_dialed_uses_an_outbound_connection_until_its_peer_can_reach_it) {
     start({.reverse_after = 1ms});
     cluster_.replicas[0].peer_port = 0;
     cluster_.replicas[3].advertise = "127.0.0.2";
@@ -112,7 +112,7 @@ TEST_F(TransportTest, an_unreachable_replica_dials_out_itself_until_its_peer_can
     EXPECT_EQ(link()->id(), regular);
 }
 
-TEST_F(TransportTest, a_connection_to_the_advertised_address_replaces_an_inbound_one_from_a_stale_clone) {
+TEST_F(TransportTest, dialing_a_peer_successfully_replaces_an_inbound_connection_from_a_stale_process_with_its_key) {
     start();
     cluster_.replicas[0].peer_port = 0;
     cluster_.replicas[3].advertise = "127.0.0.2";
@@ -146,7 +146,7 @@ TEST_F(TransportTest, a_newer_connection_of_the_same_replica_replaces_the_older)
 
 // ---- Clones
 
-TEST(CloneDetector, restarts_reconnections_and_late_frames_are_not_clones) {
+TEST(CloneDetector, restarts_reconnections_and_late_frames_are_not_reported_as_a_replica_running_twice) {
     CloneDetector detector;
     CloneDetector::Time now;
     for (std::uint64_t process = 1; process < 50; ++process, now += 1min) {
@@ -161,7 +161,7 @@ TEST(CloneDetector, restarts_reconnections_and_late_frames_are_not_clones) {
     }
 }
 
-TEST(CloneDetector, reports_alternating_processes_until_one_stops) {
+TEST(CloneDetector, two_processes_that_alternately_send_as_the_same_replica_are_reported_until_one_stops) {
     CloneDetector detector;
     CloneDetector::Time now;
     for (int i = 0; i < 4; ++i) {
@@ -215,14 +215,14 @@ class RedundantConnection : public TransportTest {
     }
 };
 
-TEST_F(RedundantConnection, is_closed_if_it_stays_silent) {
+TEST_F(RedundantConnection, a_second_connection_from_an_already_connected_peer_is_closed_if_it_sends_nothing) {
     connect({.handshake_timeout = 1s});
     const auto reverse = call_in_reverse();
     EXPECT_TRUE(until([&] { return reverse->closed; }));
     EXPECT_EQ(caller_->ups.size(), 1U);
 }
 
-TEST_F(RedundantConnection, is_closed_when_a_newer_one_arrives_or_it_starts_sending_a_large_frame) {
+TEST_F(RedundantConnection, a_second_connection_from_a_peer_is_closed_if_a_third_arrives_or_it_sends_a_large_frame) {
     connect({.handshake_timeout = 1h});
     const auto first = call_in_reverse(), second = call_in_reverse();
     ASSERT_TRUE(until([&] { return first->closed; }));
@@ -235,7 +235,7 @@ TEST_F(RedundantConnection, is_closed_when_a_newer_one_arrives_or_it_starts_send
     EXPECT_EQ(caller_->ups.size(), 1U);
 }
 
-TEST_F(CloneTest, a_clone_that_competes_for_the_regular_connection_is_reported) {
+TEST_F(CloneTest, two_processes_that_dial_in_as_the_same_replica_are_reported_as_clones) {
     start({.process_id = 3});
     dial({.process_id = 1});
     clone_ = std::make_unique<Peer>(loop_, cluster_, 0, PeerTransportOptions{.process_id = 2});
@@ -244,7 +244,7 @@ TEST_F(CloneTest, a_clone_that_competes_for_the_regular_connection_is_reported) 
     EXPECT_FALSE(callee_->transport.clones_of(ReplicaIndex(1)).has_clone(std::chrono::steady_clock::now()));
 }
 
-TEST_F(CloneTest, a_clone_that_connects_in_reverse_is_reported_and_its_frames_are_dropped) {
+TEST_F(CloneTest, a_duplicate_process_of_an_already_dialed_peer_is_reported_and_its_frames_are_dropped) {
     start({.process_id = 1});
     cluster_.replicas[0].peer_port = 0;
     dial({.process_id = 3});

@@ -29,7 +29,7 @@ class PrioritiesTest : public TransportTest {
     }
 };
 
-TEST_F(PrioritiesTest, control_frames_overtake_queued_data_in_their_own_order) {
+TEST_F(PrioritiesTest, votes_and_new_view_messages_overtake_queued_proposals_but_not_each_other) {
     connect_pair();
     caller_->transport.send(ReplicaIndex(3), sample_frame(Tag::proposal, 100));
     caller_->transport.send(ReplicaIndex(3), sample_frame(Tag::new_view, 10));
@@ -81,7 +81,7 @@ TEST_F(PrioritiesTest, a_peer_that_does_not_advertise_fragment_support_gets_whol
     EXPECT_TRUE(older->frames[0] == *sample_frame(Tag::proposal, 100'000));
 }
 
-TEST_F(PrioritiesTest, a_padded_clock_probe_yields_a_bandwidth_estimate) {
+TEST_F(PrioritiesTest, receiving_a_clock_probe_with_padding_lets_the_replica_estimate_the_connection_bandwidth) {
     connect_pair();
     send(std::make_shared<const Bytes>(
         wire::encode(consensus::ClockProbe{0, consensus::ClockProbe::padding_bytes_max})));
@@ -95,7 +95,7 @@ TEST_F(PrioritiesTest, a_padded_clock_probe_yields_a_bandwidth_estimate) {
     EXPECT_TRUE(estimate.bytes_per_ms());
 }
 
-TEST_F(PrioritiesTest, an_injected_rate_limit_delivers_piece_by_piece_and_lets_a_vote_overtake) {
+TEST_F(PrioritiesTest, a_vote_overtakes_a_large_proposal_that_is_sent_in_fragments_under_an_injected_rate_limit) {
     connect_pair();
     caller_->transport.limit_rate(ReplicaIndex(3), 500'000);
     const auto begin = std::chrono::steady_clock::now();

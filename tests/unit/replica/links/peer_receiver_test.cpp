@@ -37,14 +37,14 @@ TEST_F(PeerReceiverTest, fragment_support_is_detected_from_the_first_control_fra
     EXPECT_EQ(delivered_.at(1), *sample_frame(Tag::heartbeat, 10));
 }
 
-TEST_F(PeerReceiverTest, only_the_first_control_frame_states_a_process_id) {
+TEST_F(PeerReceiverTest, the_process_id_of_a_peer_is_taken_only_from_its_first_control_frame) {
     read({with_offer(Tag::relay, wire::process_field(1)), with_offer(Tag::heartbeat, wire::process_field(2)),
           with_offer(Tag::heartbeat, wire::process_field(3))});
     EXPECT_EQ(receiver_.process_id(), 2U);
     EXPECT_EQ(delivered_.at(1), *sample_frame(Tag::heartbeat, 10));
 }
 
-TEST_F(PeerReceiverTest, a_process_field_of_another_length_is_ignored) {
+TEST_F(PeerReceiverTest, a_peer_process_id_of_the_wrong_length_is_ignored) {
     Bytes field = wire::process_field(1);
     field.push_back(0);
     read({with_offer(Tag::heartbeat, field)});
@@ -52,13 +52,13 @@ TEST_F(PeerReceiverTest, a_process_field_of_another_length_is_ignored) {
     EXPECT_EQ(receiver_.process_id(), 0U);
 }
 
-TEST_F(PeerReceiverTest, a_relayed_client_request_cannot_fake_fragment_support_for_an_older_peer) {
+TEST_F(PeerReceiverTest, a_relayed_client_request_cannot_make_an_older_peer_appear_to_support_frame_fragmentation) {
     read({with_offer(Tag::relay), *sample_frame(Tag::heartbeat, 10), with_offer(Tag::vote)});
     EXPECT_FALSE(receiver_.accepts_fragments());
     EXPECT_EQ(delivered_.at(0), with_offer(Tag::relay));
 }
 
-TEST_F(PeerReceiverTest, an_invalid_fragment_is_delivered_and_fails_to_decode) {
+TEST_F(PeerReceiverTest, an_invalid_fragment_bypasses_reassembly_and_is_rejected_by_the_message_decoder) {
     const auto fragment = [](wire::SendClass send_class, Tag tag, std::size_t frame_bytes, std::size_t size) {
         const wire::FragmentHeader header = wire::fragment_header(send_class, frame_bytes);
         Bytes bytes = *sample_frame(tag, size);
@@ -120,7 +120,7 @@ RC_GTEST_PROP(ReassemblerProperty, bad_fragments_cannot_inflate_memory_or_change
     }
 }
 
-TEST_F(PeerReceiverTest, transfer_measurements_exclude_the_first_fragment_other_frames_and_pauses) {
+TEST_F(PeerReceiverTest, bandwidth_samples_exclude_the_first_fragment_unrelated_frames_and_read_pauses) {
     const auto fragments = fragments_of(sample_frame(Tag::proposal, 40'000));
     const auto first = read({fragments[0]}, 1'000);
     ASSERT_TRUE(first);
@@ -139,7 +139,7 @@ TEST_F(PeerReceiverTest, transfer_measurements_exclude_the_first_fragment_other_
     EXPECT_FALSE(read(fragments, 2'000'000)) << "a message that arrives in one read";
 }
 
-TEST_F(PeerReceiverTest, transfer_measurements_distinguish_relayed_requests_from_block_responses) {
+TEST_F(PeerReceiverTest, bandwidth_samples_distinguish_relayed_client_requests_from_fetched_blocks) {
     for (const Tag tag : {Tag::relay, Tag::blocks}) {
         const auto fragments = fragments_of(sample_frame(tag, 20'000));
         for (const Bytes& fragment : fragments) {
@@ -150,7 +150,7 @@ TEST_F(PeerReceiverTest, transfer_measurements_distinguish_relayed_requests_from
     }
 }
 
-TEST_F(PeerReceiverTest, interleaved_messages_get_separate_transfer_measurements) {
+TEST_F(PeerReceiverTest, messages_with_interleaved_fragments_get_separate_bandwidth_samples) {
     const auto proposal = fragments_of(sample_frame(Tag::proposal, 9 * wire::fragment_bytes));
     const auto probe = fragments_of(sample_frame(Tag::clock_probe, 9 * wire::fragment_bytes));
     std::array<Arrival, 2> totals;
@@ -168,7 +168,7 @@ TEST_F(PeerReceiverTest, interleaved_messages_get_separate_transfer_measurements
     }
 }
 
-TEST_F(PeerReceiverTest, an_unfragmented_frame_reports_proposal_progress_but_not_for_a_single_byte) {
+TEST_F(PeerReceiverTest, a_partial_read_of_an_unfragmented_frame_yields_a_bandwidth_sample_unless_it_is_one_byte) {
     EXPECT_FALSE(read({}, 1'000, 1'000));
     const auto first = read({}, 3'000, 21'000);
     ASSERT_TRUE(first);

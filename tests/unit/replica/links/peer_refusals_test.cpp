@@ -41,7 +41,7 @@ TEST_F(TransportTest, another_cluster_is_refused) {
     still_alive();
 }
 
-TEST_F(TransportTest, garbage_and_oversized_and_truncated_openings_are_closed_and_counted) {
+TEST_F(TransportTest, connections_with_a_malformed_oversized_or_truncated_handshake_are_closed_and_counted) {
     start({.handshake_timeout = 200ms});
     const std::vector<Bytes> openings = {
         Bytes(1'000, 0xFF),                             // a length over every bound
@@ -71,7 +71,7 @@ TEST_F(TransportTest, a_connection_closed_during_the_handshake_is_counted_as_ref
     still_alive();
 }
 
-TEST_F(TransportTest, idle_connections_do_not_lock_out_a_peer_and_are_not_reported) {
+TEST_F(TransportTest, connections_that_never_start_a_handshake_are_evicted_silently_and_do_not_lock_out_a_peer) {
     start({.handshake_timeout = 1h});
     callee_->transport.limit_handshakes(3);
     std::vector<Socket> idle;
@@ -97,7 +97,7 @@ TEST_F(TransportTest, a_replayed_frame_ends_the_connection) {
     still_alive();
 }
 
-TEST_F(TransportTest, a_changed_frame_ends_the_connection) {
+TEST_F(TransportTest, a_tampered_frame_closes_the_connection) {
     start();
     const auto peer = call(2);
     ASSERT_TRUE(until([&] { return peer->up; }));

@@ -41,7 +41,7 @@ TEST(SendQueue, a_control_frame_waits_for_one_fragment_at_most) {
     EXPECT_EQ(queue.pop(true).offset, wire::fragment_bytes);
 }
 
-TEST(SendQueue, held_proposals_keep_their_order_and_do_not_delay_other_classes) {
+TEST(SendQueue, throttled_proposals_keep_their_order_and_do_not_delay_other_message_types) {
     SendQueue queue;
     enqueue(queue, sample_frame(Tag::proposal, 20'000));
     enqueue(queue, sample_frame(Tag::proposal, 100));
@@ -85,7 +85,7 @@ TEST(SendQueue, bulk_data_competing_with_proposals_gets_a_quarter_of_the_bandwid
     EXPECT_NEAR(bulk / all, 0.25, 0.02);
 }
 
-TEST(SendQueue, a_retransmission_is_skipped_until_the_original_has_left) {
+TEST(SendQueue, a_retransmission_is_skipped_while_the_original_frame_is_still_queued) {
     for (const Tag tag : {Tag::relay, Tag::view_change, Tag::new_view}) {
         SendQueue queue;
         enqueue(queue, sample_frame(tag, 40'000));
@@ -129,7 +129,7 @@ TEST(SendQueue, drops_the_oldest_data_then_control_frames_and_never_a_partly_sen
     EXPECT_FALSE(queue.drop_oldest());
 }
 
-TEST(SendQueue, a_response_counts_as_waiting_until_its_last_fragment_is_taken) {
+TEST(SendQueue, a_new_catch_up_request_is_not_served_until_the_previous_response_is_fully_dequeued) {
     const consensus::ReplicaIndex peer(1);
     SendQueue queue;
     AnswersUnderWay answers;
@@ -195,7 +195,7 @@ RC_GTEST_PROP(SendQueueProperty, frames_arrive_intact_in_class_order_and_never_b
     }
 }
 
-TEST(UnsentLimit, is_one_fragment_on_a_slow_path_and_large_on_a_fast_one) {
+TEST(UnsentLimit, the_limit_on_unsent_socket_bytes_grows_with_the_connection_bandwidth) {
     const auto limit = [](std::uint32_t window_bytes, std::uint32_t round_trip_us) {
         tcp_info info{};
         info.tcpi_snd_mss = 1'000;

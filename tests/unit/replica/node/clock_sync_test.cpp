@@ -160,7 +160,7 @@ TEST(ClockSyncTest, unsolicited_responses_are_dropped) {
     EXPECT_EQ(bench.view().answers, 1U);
 }
 
-TEST(ClockSyncTest, impossible_responses_are_counted) {
+TEST(ClockSyncTest, probe_responses_with_impossible_timestamps_are_discarded_and_counted) {
     constexpr std::uint64_t last = std::numeric_limits<std::uint64_t>::max();
     Bench bench;
     const auto say = [&](std::uint64_t received, std::uint64_t sent) {
@@ -199,7 +199,7 @@ TEST(ClockSyncTest, a_peer_that_probes_too_often_gets_no_response) {
 
 // ---- The majority
 
-TEST(ClockSyncTest, too_few_known_clocks_give_no_verdict) {
+TEST(ClockSyncTest, the_local_clock_status_is_unknown_until_a_quorum_of_clocks_has_been_measured) {
     Bench bench;
     EXPECT_EQ(bench.view().verdict, ClockVerdict::unknown);
     bench.exchange(1, 100, 100);
@@ -208,7 +208,7 @@ TEST(ClockSyncTest, too_few_known_clocks_give_no_verdict) {
     EXPECT_EQ(bench.view().verdict, ClockVerdict::inside);
 }
 
-TEST(ClockSyncTest, one_peer_cannot_put_a_correct_clock_outside_the_majority) {
+TEST(ClockSyncTest, one_peer_with_a_wrong_clock_cannot_make_a_correct_local_clock_appear_skewed) {
     Bench bench;
     bench.ahead_us = {0, 2'000, -1'000, 86'400'000'000};
     for (int i = 0; i < 3; ++i) {
@@ -238,7 +238,7 @@ TEST(ClockSyncTest, a_skewed_clock_is_reported_with_its_distance_from_the_majori
     }
 }
 
-TEST(ClockSyncTest, scattered_clocks_have_no_majority) {
+TEST(ClockSyncTest, no_clock_offset_is_estimated_if_all_replica_clocks_disagree) {
     Bench bench;
     bench.ahead_us = {0, 1'000'000, 2'000'000, 3'000'000};
     for (const std::size_t peer : {1UL, 2UL, 3UL}) {
@@ -261,7 +261,7 @@ struct Jumps : ::testing::Test {
     Bench bench;
 };
 
-TEST_F(Jumps, a_peers_clock_jump_is_detected_and_its_new_time_accepted) {
+TEST_F(Jumps, a_clock_jump_on_a_peer_is_detected_and_its_new_time_is_accepted) {
     all_answer();
     bench.ahead_us[2] = 4'000'000;
     all_answer(10);
@@ -285,7 +285,7 @@ TEST_F(Jumps, a_clock_jump_invalidates_earlier_samples) {
     EXPECT_EQ(bench.view().peer_jumps[2], 1U);
 }
 
-TEST_F(Jumps, are_logged_with_the_replica_id_after_a_member_was_removed) {
+TEST_F(Jumps, a_peer_clock_jump_is_logged_with_the_replica_id_rather_than_its_index_after_a_member_removal) {
     ClockSyncOptions options = Bench::options(4, 1);
     options.ids = {0, 2, 3, 4};
     bench.sync = ClockSync(options);
@@ -295,7 +295,7 @@ TEST_F(Jumps, are_logged_with_the_replica_id_after_a_member_was_removed) {
     EXPECT_THAT(bench.sync.take_notes(), ElementsAre(HasSubstr("replica 3 jumped")));
 }
 
-TEST_F(Jumps, a_local_forward_jump_is_not_blamed_on_the_peers) {
+TEST_F(Jumps, a_forward_jump_of_the_local_clock_is_not_blamed_on_the_peers) {
     all_answer();
     bench.ahead_us[0] = 4'000'000;
     all_answer(4);
@@ -309,7 +309,7 @@ TEST_F(Jumps, a_local_forward_jump_is_not_blamed_on_the_peers) {
     EXPECT_EQ(view.verdict, ClockVerdict::outside);
 }
 
-TEST_F(Jumps, a_local_backward_jump_is_detected_immediately) {
+TEST_F(Jumps, a_backward_jump_of_the_local_clock_is_detected_immediately) {
     all_answer();
     const ClockProbe before = bench.await_probe(1);
     bench.ahead_us[0] = -4'000'000;
@@ -348,7 +348,7 @@ TEST_F(Jumps, a_slewed_clock_is_not_reported_as_a_jump) {
 
 // ---- Properties
 
-RC_GTEST_PROP(ClockSyncProperty, the_agreed_interval_spans_all_points_covered_by_enough_clock_intervals, ()) {
+RC_GTEST_PROP(ClockSyncProperty, the_agreed_time_range_spans_all_instants_where_a_quorum_of_clock_ranges_overlap, ()) {
     const auto ends = *rc::gen::container<std::vector<std::pair<int, int>>>(
         rc::gen::pair(rc::gen::inRange(-12, 13), rc::gen::inRange(0, 8)));
     const auto need = *rc::gen::inRange<std::size_t>(1, 6);
@@ -390,7 +390,7 @@ RC_GTEST_PROP(ClockSyncProperty, hostile_responses_do_not_shift_the_agreed_time,
     RC_ASSERT(std::abs(view.peers[1]->offset_us) <= view.peers[1]->uncertainty_us);
 }
 
-TEST(ClockSyncTest, a_learner_gets_responses_and_does_not_count_its_own_clocks) {
+TEST(ClockSyncTest, a_learner_can_probe_member_clocks_and_excludes_its_own_clock_from_the_majority) {
     constexpr std::int64_t now_us = 1'000'000'000, ahead_us = 30'000'000;
     ClockSyncOptions options = Bench::options(1, 0);
     options.quorum = 1;

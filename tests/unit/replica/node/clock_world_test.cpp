@@ -171,7 +171,7 @@ TEST(ClockWorldTest, a_crash_tolerant_cluster_compares_clocks_too) {
 constexpr std::int64_t hour_ms = 3'600'000;
 using Leads = std::vector<std::int64_t>;
 
-TEST(ClockWorldTest, clocks_step_only_when_a_quorum_of_system_clocks_has_agreed_for_ten_seconds) {
+TEST(ClockWorldTest, replica_clocks_jump_to_system_time_only_after_a_quorum_of_system_clocks_agrees_for_10_s) {
     const std::pair<Leads, Leads> cases[] = {{{hour_ms, hour_ms, hour_ms, hour_ms}, {0, 0, 0, 0}},
                                              {{hour_ms, hour_ms, hour_ms, 0}, {0, 0, 0, 0}},
                                              {{hour_ms, hour_ms, hour_ms, 2 * hour_ms}, {0, 0, 0, 2 * hour_ms}},
@@ -204,7 +204,7 @@ TEST(ClockWorldTest, repeated_brief_system_clock_errors_do_not_step_the_replica_
     }
 }
 
-TEST(ClockWorldTest, wrongly_stepped_clocks_return_to_system_time_despite_a_byzantine_replica) {
+TEST(ClockWorldTest, replica_clocks_that_jumped_to_a_wrong_time_return_to_system_time_despite_a_byzantine_replica) {
     for (const std::int64_t by_ms : {-hour_ms, hour_ms, 100 * hour_ms}) {
         for (std::size_t stepped = 1; stepped <= 3; ++stepped) {
             ClockWorld world({4, 9, 400, 0});
@@ -218,7 +218,7 @@ TEST(ClockWorldTest, wrongly_stepped_clocks_return_to_system_time_despite_a_byza
     }
 }
 
-TEST(ClockWorldTest, a_byzantine_replica_and_one_wrong_system_clock_cause_no_step_even_on_command) {
+TEST(ClockWorldTest, a_replica_refuses_to_jump_to_a_wrong_system_time_that_only_a_byzantine_peer_confirms) {
     for (const std::int64_t by_ms : {-hour_ms, hour_ms}) {
         ClockWorld world({4, 9, 400, 0});
         world.start();
@@ -232,7 +232,7 @@ TEST(ClockWorldTest, a_byzantine_replica_and_one_wrong_system_clock_cause_no_ste
     }
 }
 
-TEST(ClockWorldTest, a_clock_step_that_is_not_automatic_needs_an_admin_command_on_two_replicas) {
+TEST(ClockWorldTest, all_four_replicas_jump_to_system_time_after_an_admin_steps_the_clocks_of_two) {
     const std::pair<std::int64_t, std::uint8_t> cases[] = {{3 * hour_ms, 8}, {-hour_ms, 7}};
     for (const auto& [by_ms, version] : cases) {
         ClockWorld world({4, 9, 400, 0, version});
@@ -251,7 +251,7 @@ TEST(ClockWorldTest, a_clock_step_that_is_not_automatic_needs_an_admin_command_o
     }
 }
 
-TEST(ClockWorldTest, a_large_backward_clock_step_is_undone_without_an_admin_command) {
+TEST(ClockWorldTest, replica_clocks_automatically_follow_a_large_backward_system_clock_jump_and_its_correction) {
     ClockWorld world({4, 9, 400, 0});
     world.start();
     sim::TimeUs now = 0;

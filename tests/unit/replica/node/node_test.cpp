@@ -18,7 +18,7 @@ void submit(World& world, std::size_t node, LinkId link, std::uint64_t seq) {
     world.nodes[node]->client_envelope(link, world.cluster.verified_envelope(seq));
 }
 
-TEST(NodeTest, a_client_is_welcomed_with_the_view_and_its_primary) {
+TEST(NodeTest, a_newly_connected_client_is_sent_the_current_primary_and_time) {
     World world(4);
     connect(world, 2, 11);
     const auto welcomes = world.ports[2].told_to<wire::Welcome>(11);
@@ -129,7 +129,7 @@ TEST(NodeTest, a_view_change_message_is_sent_only_after_its_log_record_is_durabl
     EXPECT_FALSE(world.ports[1].sent_of<consensus::ViewChange>().empty());
 }
 
-TEST(NodeTest, without_the_send_gate_a_view_change_is_sent_too_early) {
+TEST(NodeTest, a_view_change_is_sent_before_it_is_durable_if_the_persist_before_send_rule_is_disabled) {
     World world(4, Model::byzantine, {"D1"});
     connect(world, 1, 11);
     world.settle();
@@ -176,7 +176,7 @@ TEST(NodeTest, a_retry_of_an_executed_request_gets_the_cached_reply) {
     EXPECT_EQ(world.nodes[2]->counters().replies_cached, 1U);
 }
 
-TEST(NodeTest, a_backup_of_the_crash_model_answers_a_retry_that_it_executed) {
+TEST(NodeTest, a_backup_replica_replies_to_a_retry_of_an_executed_request_in_the_crash_fault_model) {
     World world(3, Model::crash);
     connect(world, 2, 12);
     submit(world, 2, 12, 1);
@@ -211,7 +211,7 @@ TEST(NodeTest, a_rejection_at_admission_names_its_reason) {
     EXPECT_EQ(world.nodes[0]->counters().envelopes_refused, cases.size());
 }
 
-TEST(NodeTest, an_expired_request_is_refused_and_the_welcome_message_is_resent) {
+TEST(NodeTest, an_expired_request_is_refused_and_the_client_is_sent_the_current_time_again) {
     World world(4);
     connect(world, 0, 10);
     submit(world, 0, 10, 1);
@@ -267,7 +267,7 @@ TEST(NodeTest, a_nearly_full_disk_accepts_writes_that_need_no_space) {
     EXPECT_FALSE(refusals.back().takes_deletes);
 }
 
-TEST(NodeTest, a_client_has_a_bounded_number_of_envelopes_in_admission) {
+TEST(NodeTest, a_client_with_too_many_requests_awaiting_admission_is_refused_as_busy) {
     World world(4);
     connect(world, 0, 10);
     for (std::uint64_t seq = 1; seq <= admissions_max + 1; ++seq) {
@@ -283,7 +283,7 @@ TEST(NodeTest, a_client_has_a_bounded_number_of_envelopes_in_admission) {
 }
 
 // A client may not fill memory with a few long envelopes either.
-TEST(NodeTest, a_client_has_bounded_bytes_in_admission) {
+TEST(NodeTest, a_client_with_too_many_request_bytes_awaiting_admission_is_refused) {
     World world(4);
     connect(world, 0, 10);
     const consensus::Envelope longest = world.cluster.envelope(1, 1, limits::envelope_bytes_max / 2);
@@ -306,7 +306,7 @@ void relay(World& world, std::size_t from, std::uint64_t seq) {
 }
 
 // C2: the leader is deposed for what it leaves out.
-TEST(NodeTest, relays_of_one_backup_replica_cannot_crowd_out_those_of_another) {
+TEST(NodeTest, client_requests_relayed_by_one_backup_replica_cannot_crowd_out_those_relayed_by_another) {
     World world(4);
     for (std::uint64_t seq = 1; seq <= admissions_max + 1; ++seq) {
         relay(world, 1, seq);
@@ -316,7 +316,7 @@ TEST(NodeTest, relays_of_one_backup_replica_cannot_crowd_out_those_of_another) {
     EXPECT_EQ(world.ports[0].admits.size(), admissions_max + 1);
 }
 
-TEST(NodeTest, an_organization_that_fills_the_pool_keeps_out_neither_relays_nor_other_parties) {
+TEST(NodeTest, a_request_pool_filled_by_one_organization_still_admits_relayed_requests_and_other_organizations) {
     World world(4);
     test::Port& port = world.ports[0];
     connect(world, 0, 10);
@@ -359,7 +359,7 @@ TEST(NodeTest, responses_to_recovery_requests_are_rate_limited_per_peer) {
     EXPECT_EQ(ask(1), 3U);
 }
 
-TEST(EpochEntryCheck, a_buffer_filled_by_one_peer_still_accepts_a_message_from_another_peer) {
+TEST(EpochEntryCheck, one_peer_cannot_crowd_others_out_of_the_message_buffer_used_while_entering_an_epoch) {
     const test::Cluster cluster(4);
     EpochEntryCheck check(cluster.membership.quorum());
     for (std::size_t i = 0; i <= 100; ++i) {
@@ -371,7 +371,7 @@ TEST(EpochEntryCheck, a_buffer_filled_by_one_peer_still_accepts_a_message_from_a
     EXPECT_EQ(std::get<consensus::Received>(held.back()).from, replica(2));
 }
 
-TEST(NodeTest, blocks_are_accepted_once_and_only_from_the_requested_peer) {
+TEST(NodeTest, a_block_fetch_response_is_accepted_only_once_and_only_from_the_peer_that_was_asked) {
     World world(4);
     EXPECT_FALSE(world.nodes[0]->expects_blocks(replica(1)));
     consensus::Heartbeat ahead;
@@ -451,7 +451,7 @@ TEST(NodeTest, a_read_that_waits_too_long_is_refused_as_busy) {
     EXPECT_EQ(world.nodes[1]->waiting_reads(), 0U);
 }
 
-TEST(NodeTest, a_result_beyond_the_clients_limit_is_sent_as_its_digest) {
+TEST(NodeTest, a_result_larger_than_the_client_accepts_is_sent_as_a_digest) {
     World world(4);
     connect(world, 1, 11);
     wire::Read read;
@@ -470,7 +470,7 @@ TEST(NodeTest, a_result_beyond_the_clients_limit_is_sent_as_its_digest) {
     }
 }
 
-TEST(NodeTest, a_read_returns_only_the_digest_on_request) {
+TEST(NodeTest, a_read_returns_a_digest_instead_of_the_result_if_the_client_requests_it) {
     World world(4);
     connect(world, 1, 11);
     wire::Read read;
@@ -503,7 +503,7 @@ class Mute final : public faults::FaultModel {
     }
 };
 
-TEST(NodeTest, a_fault_model_sees_every_outgoing_message) {
+TEST(NodeTest, an_injected_mute_fault_suppresses_all_messages_to_peers_and_clients_until_cleared) {
     World world(4);
     EXPECT_EQ(world.nodes[3]->fault(), "none");
     world.nodes[3]->set_fault(std::make_unique<Mute>());

@@ -45,7 +45,7 @@ TEST(PeerReports, replicas_with_equal_settings_report_a_working_quorum) {
     }
 }
 
-TEST(PeerReports, a_peer_that_reconnects_is_not_counted_until_it_reports_that_it_votes) {
+TEST(PeerReports, a_reconnected_peer_is_not_listed_as_working_until_it_reports_that_it_is_voting) {
     World world(4);
     world.link_all();
     world.tick(60);
@@ -82,7 +82,7 @@ TEST(PeerReports, settings_split_two_against_two_are_reported_as_no_quorum) {
 }
 
 // A traitor that leads and does everything right could otherwise have the whole cluster called unhealthy.
-TEST(PeerReports, a_primary_that_falsely_reports_being_inactive_causes_no_outage_report) {
+TEST(PeerReports, a_working_primary_that_claims_to_be_inactive_cannot_make_its_peers_report_quorum_loss) {
     World world(4);
     const faults::FaultContext context{world.cluster.membership, replica(0), *world.cluster.signers[0], 1, {}};
     const faults::Fault fault = faults::parse_fault("byzantine play-dead").value();
@@ -98,7 +98,7 @@ TEST(PeerReports, a_primary_that_falsely_reports_being_inactive_causes_no_outage
     }
 }
 
-TEST(PeerReports, peers_with_full_logs_are_reported_missing_without_any_write) {
+TEST(PeerReports, a_peer_whose_log_disk_is_full_is_reported_as_not_voting_even_in_an_idle_cluster) {
     World world(4);
     world.link_all();
     world.tick(60);
@@ -164,7 +164,7 @@ TEST(PeerReports, a_refused_peer_is_accepted_after_it_corrects_its_settings_or_r
     EXPECT_TRUE(alone.hear(2, Heartbeat()));
 }
 
-TEST(PeerReports, all_settings_that_differ_are_named_and_unknown_ones_are_not) {
+TEST(PeerReports, a_settings_mismatch_message_lists_every_differing_setting_and_omits_unknown_ones) {
     Alone alone({{"window", 8}, {"history_revisions", 100}, {"more", 1}}, {{"heartbeat_ms", 50}});
     EXPECT_TRUE(alone.hear(
         0, consensus::Echo{std::nullopt,
@@ -174,7 +174,7 @@ TEST(PeerReports, all_settings_that_differ_are_named_and_unknown_ones_are_not) {
     EXPECT_EQ(alone.of(0).unlike, "replica 0 has heartbeat_ms 500, this replica has 50");
 }
 
-TEST(PeerReports, a_peer_whose_release_lacks_the_clusters_initial_state_format_is_refused) {
+TEST(PeerReports, a_peer_whose_release_does_not_support_the_initial_state_format_of_the_cluster_is_refused) {
     const std::vector<Setting> settings = {{"window", 8}, {first_state_format_setting, 3}};
     Alone alone(settings);
     EXPECT_TRUE(alone.hear(0, consensus::Echo{std::nullopt, std::nullopt, {{"window", 8}}}));
@@ -186,7 +186,7 @@ TEST(PeerReports, a_peer_whose_release_lacks_the_clusters_initial_state_format_i
     EXPECT_FALSE(alone.of(0).must_upgrade);
 }
 
-TEST(PeerReports, differing_timers_do_not_exclude_a_peer) {
+TEST(PeerReports, a_peer_with_different_timer_settings_is_still_accepted) {
     Alone alone({{"window", 8}}, {{"tenure_ms", 0}});
     EXPECT_TRUE(alone.hear(0, consensus::Echo{std::nullopt, std::nullopt, {{"window", 8}, {"tenure_ms", 9}}}));
     EXPECT_TRUE(alone.hear(0, Heartbeat()));
@@ -225,7 +225,7 @@ Heartbeat beat(Part part) {
     return heartbeat;
 }
 
-TEST(PeerReports, a_peer_is_amnesiac_while_it_keeps_asking_to_recover) {
+TEST(PeerReports, a_peer_is_reported_as_having_lost_its_votes_only_while_it_sends_recovery_requests) {
     Alone alone;
     EXPECT_TRUE(alone.hear(0, consensus::Recover{1}));
     EXPECT_TRUE(alone.of(0).amnesiac);
@@ -234,7 +234,7 @@ TEST(PeerReports, a_peer_is_amnesiac_while_it_keeps_asking_to_recover) {
     EXPECT_FALSE(alone.of(0).amnesiac);
 }
 
-TEST(PeerReports, reports_an_incomplete_quorum_only_after_startup) {
+TEST(PeerReports, the_list_of_working_replicas_stays_empty_during_startup_unless_all_peers_have_reported) {
     const auto circle_at = [](std::uint64_t now_ms, std::initializer_list<std::size_t> peers) {
         Alone alone;
         alone.now_ms = now_ms;
@@ -251,7 +251,7 @@ TEST(PeerReports, reports_an_incomplete_quorum_only_after_startup) {
 }
 
 // One that halted compares clocks for ever.
-TEST(PeerReports, a_peer_without_heartbeats_does_not_count_as_working) {
+TEST(PeerReports, a_peer_that_sends_clock_probes_but_no_heartbeats_is_reported_as_silent) {
     Alone alone;
     for (const std::size_t peer : {0U, 2U, 3U}) {
         EXPECT_TRUE(alone.hear(peer, beat(Part::refuses_writes)));
@@ -272,7 +272,7 @@ TEST(PeerReports, a_peer_without_heartbeats_does_not_count_as_working) {
 }
 
 // Then its vote is needed, and it says that there is none: no status may promise that a write commits.
-TEST(PeerReports, an_inactive_primary_means_an_outage_only_if_the_quorum_needs_it) {
+TEST(PeerReports, quorum_loss_is_reported_for_a_non_voting_primary_only_if_its_vote_is_needed) {
     Alone alone;
     EXPECT_TRUE(alone.hear(0, beat(Part::none)));
     EXPECT_TRUE(alone.hear(2, beat(Part::whole)));

@@ -71,7 +71,7 @@ class QuorumFirstTest : public ::testing::Test, protected ProposalQueues {
     std::uint64_t now_ms_ = 0;
 };
 
-TEST_F(QuorumFirstTest, a_proposal_to_the_slowest_voter_is_throttled_until_another_peer_has_its_copy) {
+TEST_F(QuorumFirstTest, sending_a_large_proposal_to_the_slowest_voter_is_throttled_until_another_peer_received_it) {
     propose(megabyte);
     pass(400, 700'000, 950'000, 600'000);
     EXPECT_EQ(limits_, (decltype(limits_){std::nullopt, std::nullopt, 50'000, std::nullopt}));
@@ -83,7 +83,7 @@ TEST_F(QuorumFirstTest, a_proposal_to_the_slowest_voter_is_throttled_until_anoth
     EXPECT_FALSE(policy_.is_holding());
 }
 
-TEST_F(QuorumFirstTest, a_throttled_peer_gets_a_minimum_rate_and_is_unthrottled_once_ahead_of_the_quorum) {
+TEST_F(QuorumFirstTest, proposal_throttling_keeps_a_minimum_rate_and_stops_once_the_throttled_peer_is_ahead) {
     propose(megabyte);
     pass(120, megabyte, megabyte, megabyte);
     EXPECT_EQ(limits_[spare], 20'000U);
@@ -127,7 +127,7 @@ TEST_F(QuorumFirstTest, proposals_are_throttled_to_the_peer_that_did_not_vote_fo
     EXPECT_FALSE(limits_[1] || limits_[2]);
 }
 
-TEST_F(QuorumFirstTest, proposal_throttling_pauses_after_the_quorum_needed_the_throttled_peer) {
+TEST_F(QuorumFirstTest, proposal_throttling_is_suspended_after_a_quorum_needed_the_vote_of_the_throttled_peer) {
     EXPECT_TRUE(holds());
     vote({3, 1, spare});
     EXPECT_TRUE(holds());

@@ -83,7 +83,7 @@ TEST_F(ReadQueueTest, a_read_is_served_immediately_if_the_locked_block_is_execut
 }
 
 // Ancestry, not height, counts: another block of the lock's height is executed.
-TEST_F(ReadQueueTest, a_read_keeps_waiting_if_another_block_replaced_the_locked_one) {
+TEST_F(ReadQueueTest, a_read_waiting_for_the_locked_block_is_not_released_by_another_block_at_that_height) {
     view_.lock = block_at(2, "lost");
     view_.execute(block_at(1, "a"));
     view_.execute(block_at(2, "won"));
@@ -120,7 +120,7 @@ TEST_F(ReadQueueTest, a_view_change_can_raise_the_height_that_a_read_waits_for) 
     EXPECT_EQ(ready_, (Ready{{7, 4}}));
 }
 
-TEST_F(ReadQueueTest, waits_for_the_height_that_the_client_asks_for) {
+TEST_F(ReadQueueTest, a_read_waits_for_the_minimum_block_height_that_the_client_requested) {
     view_.execute(block_at(1, "a"));
     view_.lock = block_at(1, "a");
     EXPECT_TRUE(queue_.submit(1, request(7, 3), view_));
@@ -164,7 +164,7 @@ TEST_F(ReadQueueTest, a_queue_filled_by_one_organization_admits_and_promptly_ser
     EXPECT_EQ(ready_[1].first, 7'000U);
 }
 
-TEST_F(ReadQueueTest, large_queries_share_a_bounded_size) {
+TEST_F(ReadQueueTest, the_total_size_of_queued_read_requests_is_bounded) {
     ReadQueue queue = queue_for(limits::pending_reads_max);
     wire::Read large = request(1, 1'000'000);
     kvstore::Range range;
@@ -193,7 +193,7 @@ TEST_F(ReadQueueTest, the_number_of_waiting_reads_is_bounded) {
     EXPECT_EQ(throttled_.size(), 1U);
 }
 
-TEST_F(ReadQueueTest, a_stale_read_waits_for_nothing) {
+TEST_F(ReadQueueTest, a_read_that_allows_stale_data_is_served_immediately) {
     view_.lock = block_at(2, "b");
     wire::Read stale = request(7);
     stale.stale = true;

@@ -95,7 +95,7 @@ TEST_F(ReceiptBookTest, a_client_gets_its_own_receipts_only) {
     EXPECT_EQ(signer.asked, 0) << "nothing is signed for who asks for nothing";
 }
 
-TEST_F(ReceiptBookTest, a_future_height_is_unavailable_and_an_evicted_one_is_not_found) {
+TEST_F(ReceiptBookTest, a_receipt_request_returns_unavailable_for_a_future_block_and_not_found_for_an_evicted_one) {
     EXPECT_EQ(book.answer(client_named(1), ask_for(1), signer).error().code, Errc::unavailable);
     for (std::uint64_t height = 1; height <= 5; ++height) {
         book.add(block_of(height, {1}));
@@ -157,7 +157,7 @@ struct GuardedReceipts : ::testing::Test {
     consensus::Recovered recovered;
 };
 
-TEST_F(GuardedReceipts, an_empty_range_statement_is_signed_for_only_one_state_root_per_height) {
+TEST_F(GuardedReceipts, a_proof_that_a_key_range_is_empty_is_signed_for_only_one_state_root_per_height) {
     const SigningGuard guard(key, context_of_test(), 4, ReplicaIndex(2), recovered);
     const auto signs_gap = [&](const std::string& state, std::uint16_t replica) {
         const kvstore::StateRoot root{Height(7), crypto::digest_of("state", view_of(state))};
@@ -171,7 +171,7 @@ TEST_F(GuardedReceipts, an_empty_range_statement_is_signed_for_only_one_state_ro
     EXPECT_FALSE(signs(guard, consensus::SignDomain::state_gap, view_of("junk")));
 }
 
-TEST_F(GuardedReceipts, only_one_state_is_signed_per_height) {
+TEST_F(GuardedReceipts, a_replica_refuses_to_sign_receipts_for_two_different_states_at_one_height) {
     const SigningGuard guard(key, context_of_test(), 4, ReplicaIndex(2), recovered);
     EXPECT_TRUE(signs_receipt(guard, 7, "a"));
     EXPECT_TRUE(signs_receipt(guard, 7, "a")) << "the same again";
@@ -184,7 +184,7 @@ TEST_F(GuardedReceipts, only_one_state_is_signed_per_height) {
     EXPECT_FALSE(signs_root(guard, 7, "b"));
 }
 
-TEST_F(GuardedReceipts, evicted_heights_are_not_signed) {
+TEST_F(GuardedReceipts, a_replica_refuses_to_sign_receipts_for_heights_older_than_its_retained_signing_history) {
     const SigningGuard guard(key, context_of_test(), 4, ReplicaIndex(2), recovered);
     for (std::uint64_t height = 10; height < 10 + 2 * limits::receipt_heights_max; ++height) {
         ASSERT_TRUE(signs_receipt(guard, height, "a"));

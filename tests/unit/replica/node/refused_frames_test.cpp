@@ -41,7 +41,7 @@ class RefusedFrames : public ::testing::Test {
     Cluster cluster{4};
 };
 
-TEST_F(RefusedFrames, a_malformed_body_convicts_the_primary_that_signed_it) {
+TEST_F(RefusedFrames, a_signed_proposal_with_a_malformed_body_yields_evidence_against_the_primary) {
     const auto found = proof(propose(Bytes(64, 9), 1));
     ASSERT_TRUE(found);
     EXPECT_EQ(found->kind, EvidenceKind::bad_proposal);
@@ -49,7 +49,7 @@ TEST_F(RefusedFrames, a_malformed_body_convicts_the_primary_that_signed_it) {
     EXPECT_TRUE(proof(propose(good_body(), 3))) << "it counts three envelopes of two";
 }
 
-TEST_F(RefusedFrames, a_forged_envelope_convicts_the_primary) {
+TEST_F(RefusedFrames, a_proposal_with_a_forged_client_request_yields_evidence_against_the_primary) {
     Bytes body = good_body();
     body.back() ^= 1U;
     const auto found = proof(propose(body, 2));
@@ -57,13 +57,13 @@ TEST_F(RefusedFrames, a_forged_envelope_convicts_the_primary) {
     EXPECT_EQ(found->kind, EvidenceKind::bad_proposal);
 }
 
-TEST_F(RefusedFrames, a_block_body_not_covered_by_the_primarys_signature_yields_no_evidence) {
+TEST_F(RefusedFrames, a_block_body_that_the_primary_did_not_sign_yields_no_evidence_against_the_primary) {
     EXPECT_FALSE(proof(propose(Bytes(64, 9), 1, false)));
     Bytes empty_frame;
     EXPECT_FALSE(proof_in_refused(*cluster.verifier, empty_frame));
 }
 
-TEST_F(RefusedFrames, the_crash_model_yields_no_evidence) {
+TEST_F(RefusedFrames, a_malformed_proposal_yields_no_misbehavior_evidence_in_the_crash_fault_model) {
     const Cluster crash(3, consensus::FaultModel::crash);
     EXPECT_FALSE(proof_in_refused(*crash.verifier, propose(Bytes(64, 9), 1)));
 }

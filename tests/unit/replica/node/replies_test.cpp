@@ -19,7 +19,7 @@ kvstore::Outcome outcome(std::uint64_t seq, std::size_t bytes) {
     return result;
 }
 
-RC_GTEST_PROP(RepliesP1, long_results_come_in_full_from_exactly_f_plus_one_replicas, (std::uint64_t seq)) {
+RC_GTEST_PROP(RepliesP1, exactly_f_plus_one_replicas_send_a_large_result_in_full, (std::uint64_t seq)) {
     const auto n = *rc::gen::inRange<std::size_t>(4, 32);
     const Quorum quorum = Quorum::of(consensus::FaultModel::byzantine, n);
     consensus::ClientId client;

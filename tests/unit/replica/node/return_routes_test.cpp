@@ -25,7 +25,7 @@ class ReturnRoutesTest : public ::testing::Test {
 };
 
 // A backup sees most sessions only in blocks.
-TEST_F(ReturnRoutesTest, an_unknown_session_is_answered_over_all_connections_of_its_client) {
+TEST_F(ReturnRoutesTest, a_reply_for_an_unknown_session_is_sent_over_all_connections_of_its_client) {
     connect(1, 1);
     connect(2, 1);
     connect(3, 2);
@@ -64,7 +64,7 @@ TEST_F(ReturnRoutesTest, a_closed_connection_is_forgotten) {
     EXPECT_FALSE(routes_.client_of(2));
 }
 
-TEST_F(ReturnRoutesTest, another_clients_session_cannot_be_taken_over) {
+TEST_F(ReturnRoutesTest, a_client_cannot_redirect_the_replies_of_another_client_to_its_own_connection) {
     connect(1, 1);
     connect(2, 2);
     routes_.used(2, client(1), SessionId(5));

@@ -41,7 +41,7 @@ TEST_F(SendGateTest, no_message_is_sent_before_its_log_record_is_durable) {
     EXPECT_EQ(gate_.waiting(), 0U);
 }
 
-TEST_F(SendGateTest, a_message_without_a_record_does_not_wait_for_others) {
+TEST_F(SendGateTest, a_message_that_needs_no_log_record_is_sent_ahead_of_messages_waiting_for_a_log_sync) {
     submit(message(1, 5));
     submit(message(2, 0));
     EXPECT_EQ(left_, (std::vector<std::uint64_t>{2}));
@@ -56,14 +56,14 @@ TEST_F(SendGateTest, a_group_commit_releases_the_messages_of_all_durable_records
     EXPECT_EQ(left_, (std::vector<std::uint64_t>{1, 2, 3}));
 }
 
-TEST_F(SendGateTest, a_late_notice_of_an_older_sync_does_not_hold_back_messages) {
+TEST_F(SendGateTest, an_out_of_order_log_sync_notification_does_not_delay_messages_that_are_already_durable) {
     persisted(7);
     persisted(3);
     submit(message(1, 5));
     EXPECT_EQ(left_, (std::vector<std::uint64_t>{1}));
 }
 
-TEST(SendGate, a_stalled_log_holds_the_messages_of_only_the_last_two_views) {
+TEST(SendGate, only_messages_of_the_last_two_views_stay_queued_while_log_writes_are_stalled) {
     SendGate gate;
     std::vector<std::uint64_t> records;
     const auto leave = [&records](const Send& send) { records.push_back(send.after.value); };
@@ -78,7 +78,7 @@ TEST(SendGate, a_stalled_log_holds_the_messages_of_only_the_last_two_views) {
     EXPECT_EQ(gate.waiting(), 0U);
 }
 
-RC_GTEST_PROP(SendGateProperty, each_message_leaves_once_after_its_record_and_in_order,
+RC_GTEST_PROP(SendGateProperty, each_message_is_sent_once_in_order_and_after_its_log_record_is_durable,
               (std::vector<std::pair<bool, std::uint8_t>> steps)) {
     SendGate gate;
     std::uint64_t durable = 0;

@@ -26,7 +26,7 @@ TEST(AnswersUnderWay, a_peer_without_pipelining_has_at_most_one_catch_up_respons
     EXPECT_TRUE(answers.begin(request_of(1, 0))) << "there was no answer";
 }
 
-TEST(AnswersUnderWay, pipelined_requests_are_limited_by_number_and_by_queued_bytes) {
+TEST(AnswersUnderWay, pipelined_catch_up_requests_of_a_peer_are_limited_by_count_and_by_queued_response_bytes) {
     AnswersUnderWay answers;
     for (std::size_t i = 0; i < AnswersUnderWay::responses_max; ++i) {
         EXPECT_TRUE(answers.begin(request_of(1, 1'000)));

@@ -55,7 +55,7 @@ class SigningGuardTest : public ::testing::Test {
 };
 
 // A2, A5.
-TEST_F(SigningGuardTest, an_amnesiac_signs_no_votes_and_never_votes_in_earlier_views) {
+TEST_F(SigningGuardTest, a_replica_that_lost_its_log_signs_no_votes_until_it_recovers_and_none_for_earlier_views) {
     Recovered lost;
     lost.votes_lost = "the data folder is gone";
     SigningGuard key = guard(1, lost);
@@ -82,7 +82,7 @@ TEST_F(SigningGuardTest, an_amnesiac_signs_no_votes_and_never_votes_in_earlier_v
 }
 
 // What an echo found out in a running process.
-TEST_F(SigningGuardTest, signs_no_new_vote_once_the_voting_state_is_amnesiac) {
+TEST_F(SigningGuardTest, signs_no_new_vote_once_the_voting_history_is_marked_as_lost) {
     SigningGuard key = guard();
     const BlockRef a = block(1, "a");
     EXPECT_TRUE(key.check(vote(0, a)));
@@ -94,7 +94,7 @@ TEST_F(SigningGuardTest, signs_no_new_vote_once_the_voting_state_is_amnesiac) {
     EXPECT_EQ(key.refusals(), 1U);
 }
 
-TEST_F(SigningGuardTest, signs_votes_that_extend_earlier_ones) {
+TEST_F(SigningGuardTest, signs_votes_for_a_higher_block_or_a_later_view) {
     SigningGuard key = guard();
     EXPECT_FALSE(key.sign(to_sign(vote(0, block(1, "a")))).is_zero());
     EXPECT_FALSE(key.sign(to_sign(vote(0, block(2, "b"), block(1, "a")))).is_zero());
@@ -180,7 +180,7 @@ TEST_F(SigningGuardTest, refuses_equivocating_proposals) {
     EXPECT_FALSE(key.check(propose(2, 3, 1))) << "replica 2 leads view 2";
 }
 
-TEST_F(SigningGuardTest, refuses_a_block_under_a_false_id) {
+TEST_F(SigningGuardTest, refuses_to_sign_a_proposal_whose_block_id_does_not_match_the_block) {
     SigningGuard key = guard();
     auto forged = std::make_shared<consensus::Block>(*propose(1, 1, 1).block);
     forged->id = block(1, "another").id;
@@ -198,7 +198,7 @@ TEST_F(SigningGuardTest, earlier_votes_still_restrict_signing_after_a_restart) {
 }
 
 // Pitfalls 7 and 25.
-TEST_F(SigningGuardTest, does_not_lead_a_view_again_after_a_restart) {
+TEST_F(SigningGuardTest, a_restarted_primary_signs_no_proposals_in_a_view_that_it_led_before_the_restart) {
     Recovered state = recovered();
     state.voting.promised = state.voting.entered = View(1);
     state.voting.leading = 1;
@@ -211,7 +211,7 @@ TEST_F(SigningGuardTest, does_not_lead_a_view_again_after_a_restart) {
     EXPECT_TRUE(key.check(propose(5, 2, 1))) << "a view that it did not lead yet";
 }
 
-TEST_F(SigningGuardTest, the_stored_newview_may_be_sent_again_but_no_other) {
+TEST_F(SigningGuardTest, a_restarted_primary_may_resend_its_persisted_new_view_message_but_not_a_conflicting_one) {
     Recovered state = recovered();
     state.voting.promised = state.voting.entered = View(1);
     state.voting.leading = 1;
@@ -233,7 +233,7 @@ TEST_F(SigningGuardTest, signs_only_one_newview_per_view) {
     EXPECT_TRUE(key.check(of_another)) << "handed on, with its leader's signature";
 }
 
-TEST_F(SigningGuardTest, repeats_its_newview_however_many_proposals_have_followed) {
+TEST_F(SigningGuardTest, a_primary_may_resend_its_new_view_message_even_after_many_proposals) {
     SigningGuard key = guard();
     const consensus::NewView one{View(1), {}, {}, {}, replica(1), {}};
     ASSERT_TRUE(key.check(one));

@@ -144,7 +144,7 @@ TEST_F(StateRecoveryTest, the_old_state_is_not_deleted_if_activating_the_new_one
     EXPECT_THAT(calls_, ElementsAre("activate 2, log at 8"));
 }
 
-TEST_F(StateRecoveryTest, a_complete_generation_that_was_never_activated_is_built_again) {
+TEST_F(StateRecoveryTest, a_state_transfer_that_completed_but_was_not_activated_is_redone_after_a_restart) {
     recovery_->fetch(checkpoint(4), now_ms_);
     ASSERT_TRUE(run_until(TransferPhase::handed_over));
     rebuilt_.reset();
@@ -155,7 +155,7 @@ TEST_F(StateRecoveryTest, a_complete_generation_that_was_never_activated_is_buil
     EXPECT_EQ(rebuilt_->state.machine->executed(), Height(8));
 }
 
-TEST_F(StateRecoveryTest, a_forged_checkpoint_header_is_rejected_and_the_real_one_reuses_the_transfer) {
+TEST_F(StateRecoveryTest, state_transfer_rejects_a_forged_checkpoint_header_and_resumes_with_the_genuine_one) {
     recovery_->fetch(with_false_header(8), now_ms_);
     EXPECT_FALSE(run_until(TransferPhase::handed_over));
     recovery_->fetch(checkpoint(8), now_ms_);
@@ -174,7 +174,7 @@ TEST_F(StateRecoveryTest, a_checkpoint_header_cannot_be_replaced_once_it_is_veri
     EXPECT_EQ(rebuilt_->from.block, chain_[7]->header);
 }
 
-TEST_F(StateRecoveryTest, a_newer_checkpoint_replaces_one_whose_header_turns_out_false) {
+TEST_F(StateRecoveryTest, state_transfer_switches_to_a_newer_checkpoint_if_the_current_one_has_a_forged_header) {
     recovery_->fetch(with_false_header(4), now_ms_);
     ASSERT_TRUE(run_until(TransferPhase::opening));
     recovery_->fetch(checkpoint(8), now_ms_);
@@ -202,7 +202,7 @@ TEST_F(StateRecoveryTest, state_transfer_retries_after_a_disk_full_error) {
     EXPECT_THAT(retries_, ElementsAre(Errc::disk_full));
 }
 
-TEST_F(StateRecoveryTest, corruption_and_divergence_are_recorded_and_a_diverged_state_is_not_served) {
+TEST_F(StateRecoveryTest, corrupt_and_diverged_states_are_marked_as_lost_and_a_diverged_one_is_not_served_to_peers) {
     must(StateRecovery::record_loss(*this, first_generation, {"old", StateLoss::fell_behind}));
     EXPECT_THAT(calls_, IsEmpty());
     must(StateRecovery::record_loss(*this, first_generation, {"corrupt", StateLoss::damaged}));

@@ -340,7 +340,7 @@ TEST_F(StateRepair, corrupt_and_missing_records_of_every_table_are_repaired_in_p
     }
 }
 
-TEST_F(StateRepair, each_inner_node_is_repaired_without_fetching_what_is_below_it) {
+TEST_F(StateRepair, a_corrupt_inner_merkle_node_is_repaired_without_fetching_its_subtree) {
     std::size_t repaired = 0;
     for (const auto& [key, value] : source_store_.tables[kvstore::tree_nodes.index]) {
         if (value[sizeof(crypto::Digest)] > 0) {  // The node's level.
@@ -373,7 +373,7 @@ TEST_F(StateRepair, a_corrupt_state_is_rebuilt_in_place_from_the_log_if_no_check
     EXPECT_EQ(active_generation_, first_generation);
 }
 
-TEST_F(StateRepair, a_store_that_was_emptied_for_the_replay_can_be_repaired_again) {
+TEST_F(StateRepair, a_store_that_was_emptied_for_a_log_replay_still_supports_repair_in_place) {
     install_disk(with_corrupt_value(), 0);
     start(StateLoss::damaged, 0);
     ASSERT_TRUE(run());
@@ -381,7 +381,7 @@ TEST_F(StateRepair, a_store_that_was_emptied_for_the_replay_can_be_repaired_agai
     EXPECT_TRUE(must(kvstore::TreeBuilder::can_repair_in_place(stores_.at(first_generation))));
 }
 
-TEST_F(StateRepair, a_long_replay_frees_the_nodes_that_it_replaces) {
+TEST_F(StateRepair, rebuilding_the_state_from_a_long_log_leaves_no_obsolete_merkle_nodes) {
     install_disk(with_corrupt_value(), 0);
     options_.machine.checkpoints = options_.checkpoints.grid = consensus::CheckpointGrid(1'000);
     for (consensus::BlockPtr block; !block || block->header.height < Height(300);) {
@@ -394,7 +394,7 @@ TEST_F(StateRepair, a_long_replay_frees_the_nodes_that_it_replaces) {
     EXPECT_TRUE(kvstore::test::holds_only_what_is_needed(stores_.at(first_generation)));
 }
 
-TEST_F(StateRepair, a_power_failure_during_repair_keeps_the_lost_state_marker_and_a_complete_checkpoint) {
+TEST_F(StateRepair, a_power_failure_during_repair_leaves_the_state_marked_as_lost_and_a_checkpoint_intact) {
     const MemoryStore behind = state_after(chain_, 14);
     std::size_t commits = 0;
     for (; !HasFailure(); ++commits) {
@@ -429,7 +429,7 @@ TEST_F(StateRepair, the_old_state_is_kept_while_no_peer_can_supply_the_corrupt_p
     expect_recovered();
 }
 
-TEST_F(StateRepair, repair_resets_the_secure_erasure_record_so_that_freed_pages_are_erased_again) {
+TEST_F(StateRepair, repair_resets_the_secure_erasure_progress_so_that_freed_pages_are_erased_again) {
     install_disk(with_corrupt_value(), 0);
     MemoryStore::Table& roots = stores_.at(first_generation).tables[kvstore::tree_roots.index];
     roots[bytes_of("erased")] = bytes_of("round");
@@ -449,7 +449,7 @@ TEST_F(StateRepair, a_state_copy_that_exceeds_the_disk_quota_falls_back_to_repai
     EXPECT_EQ(retries_, std::vector{Errc::disk_full});
 }
 
-TEST_F(StateRepair, an_unavoidable_copy_waits_for_the_missing_space_without_filling_the_disk) {
+TEST_F(StateRepair, a_repair_that_needs_a_full_state_copy_waits_for_free_space_without_filling_the_disk) {
     for (const bool is_disk_new : {false, true}) {
         const std::uint64_t size = bytes_in(source_store_);
         install_disk(is_disk_new ? MemoryStore() : with_corrupt_value(), size / 2);

@@ -179,7 +179,7 @@ TEST(ExecutorTest, a_backlog_of_scans_delays_neither_blocks_nor_other_clients) {
     EXPECT_EQ(results.size() + rig.results.take().size(), flood + 2) << "every read gets a response";
 }
 
-TEST(ExecutorTest, a_cpu_limited_clients_next_read_is_delayed_after_a_large_result) {
+TEST(ExecutorTest, the_next_read_of_a_cpu_limited_client_is_delayed_after_a_large_result) {
     ExecutorRig rig;
     kvstore::test::Submission submission;
     submission.operations = {kvstore::test::put("key", std::string(500'000, 'v'))};
@@ -249,7 +249,7 @@ TEST(ExecutorTest, a_read_is_not_run_after_its_connection_has_closed) {
     EXPECT_FALSE(std::get<ReadDone>(rig.waiter.collect(rig.results, 1).at(0)).answer);
 }
 
-TEST(ExecutorTest, a_clients_next_read_is_delayed_after_a_long_read_if_other_clients_compete) {
+TEST(ExecutorTest, a_long_read_delays_the_next_read_of_the_same_client_if_other_clients_compete) {
     ExecutorRig rig;
     rig.disk.read_computes = 10 * long_work;
     const ChargePtr charge = charge_to('r');
@@ -401,7 +401,7 @@ TEST(ExecutorTest, a_block_executed_inline_is_flushed_without_further_input) {
     }
 }
 
-TEST(ExecutorTest, the_loop_runs_no_reads_for_a_second_after_a_page_fault) {
+TEST(ExecutorTest, no_read_runs_inline_on_the_event_loop_for_a_second_after_a_major_page_fault) {
     ExecutorOptions options;
     options.major_faults = [] { return 1L; };
     ExecutorRig rig(options);
@@ -480,7 +480,7 @@ TEST(ExecutorTest, a_compare_and_swap_runs_on_the_event_loop_but_a_large_transac
     EXPECT_TRUE(runs_inline(rig, ExecuteTask{block_with(nullptr, update)}));
 }
 
-TEST(ExecutorTest, the_loop_runs_nothing_for_a_second_after_it_has_read_a_large_value) {
+TEST(ExecutorTest, no_task_runs_inline_on_the_event_loop_for_a_second_after_one_has_read_a_large_value) {
     const consensus::BlockPtr first = block_with(nullptr, kvstore::test::put("key", std::string(1U << 20U, 'v')));
     ReadTask digest_only{1, kvstore::test::client_of('r'), {}, Height(0)};
     digest_only.request.query = kvstore::test::get("key");
@@ -551,7 +551,7 @@ TEST(ExecutorTest, history_pages_count_toward_the_memory_limit_for_unconsumed_re
     EXPECT_TRUE(std::get<ChangesDone>(rig.waiter.collect(rig.results, 1).at(0)).page);
 }
 
-TEST(ExecutorTest, a_large_overlay_is_written_in_the_background) {
+TEST(ExecutorTest, buffered_state_changes_are_flushed_in_the_background_when_they_reach_the_size_threshold) {
     ExecutorRig rig({.flush = {.freeze_bytes = 10'000, .freeze_ms = 1'000'000}});
     rig.execute(blocks(100));
     (void)rig.waiter.collect(rig.results, 100);
@@ -564,7 +564,7 @@ TEST(ExecutorTest, a_large_overlay_is_written_in_the_background) {
     EXPECT_EQ(rig.stored_height(), 100U);
 }
 
-TEST(ExecutorTest, a_small_overlay_is_written_after_a_while) {
+TEST(ExecutorTest, buffered_state_changes_below_the_size_threshold_are_flushed_after_the_flush_interval) {
     ExecutorRig rig({.flush = {.freeze_bytes = 1U << 30U, .freeze_ms = 20}});
     rig.execute(blocks(1));
     (void)rig.waiter.collect(rig.results, 1);
@@ -575,7 +575,7 @@ TEST(ExecutorTest, a_small_overlay_is_written_after_a_while) {
     EXPECT_EQ(rig.disk.writes, 1);
 }
 
-TEST(ExecutorTest, a_slow_disk_makes_execution_wait_so_that_the_overlay_stays_bounded) {
+TEST(ExecutorTest, execution_waits_for_a_slow_disk_so_that_unflushed_state_changes_stay_bounded) {
     ExecutorOptions options;
     options.flush.freeze_bytes = 5'000;
     options.flush.overlay_bytes_max = 20'000;
@@ -677,7 +677,7 @@ TEST(ExecutorTest, a_corrupt_state_is_reported_once_and_stops_all_work) {
     EXPECT_TRUE(rig.results.take().empty()) << "told once";
 }
 
-TEST(ExecutorTest, a_flush_that_lacks_space_is_merged_with_a_later_compaction) {
+TEST(ExecutorTest, a_state_flush_blocked_by_a_full_disk_is_merged_with_a_later_compaction_into_one_write) {
     ExecutorOptions options;
     options.flush.freeze_bytes = 1;
     ExecutorRig rig(options);
@@ -705,7 +705,7 @@ TEST(ExecutorTest, a_flush_that_lacks_space_is_merged_with_a_later_compaction) {
     EXPECT_EQ(rig.stored_height(), 2U);
 }
 
-TEST(ExecutorTest, a_long_write_is_followed_by_equal_time_for_checkpoint_work) {
+TEST(ExecutorTest, a_slow_state_flush_delays_the_next_flush_by_its_own_duration_to_let_checkpointing_run) {
     const std::atomic<bool> keeper_works{true};
     ExecutorOptions options;
     options.flush.freeze_bytes = 1;
@@ -724,7 +724,7 @@ TEST(ExecutorTest, a_long_write_is_followed_by_equal_time_for_checkpoint_work) {
 }
 
 // Blocks of 100 KB come every 10 ms, and would fill the overlay, or reach the checkpoint, in a fraction of the write.
-TEST(WritePace, execution_slows_down_but_continues_during_a_write_of_5_s) {
+TEST(WritePace, block_execution_slows_down_but_continues_during_a_five_second_state_flush) {
     for (const std::uint64_t height : {0U, 8'000U}) {
         BlocksLeft left{100'000, 0, limits::overlay_bytes_max, height, 8'192};
         EXPECT_EQ(block_spacing(400ms, left), 0ms);

@@ -42,7 +42,7 @@ TEST(LogWriterTest, queued_writes_share_a_transaction_and_are_acknowledged_in_or
     EXPECT_EQ(writer.transactions(), static_cast<std::uint64_t>(log.writes()));
 }
 
-TEST(LogWriterTest, stop_writes_all_queued_records) {
+TEST(LogWriterTest, all_queued_records_are_written_before_the_writer_stops) {
     Waiter waiter;
     Inbox<PersistId> durable(waiter.bell);
     TestLog log;
@@ -133,7 +133,7 @@ TEST(LogWriterTest, preparing_the_log_for_the_next_write_delays_flush_but_not_ac
 }
 
 // To hand over one short write and to be told takes as long as the write.
-TEST(LogWriterTest, writes_run_inline_while_the_queue_is_empty_and_the_disk_is_fast) {
+TEST(LogWriterTest, writes_run_on_the_calling_thread_only_while_the_queue_is_empty_and_the_disk_is_fast) {
     Waiter waiter;
     Inbox<PersistId> durable(waiter.bell);
     TestLog log;
@@ -222,7 +222,7 @@ TEST(LogWriterTest, a_blocked_inline_write_that_finds_the_disk_full_is_repeated_
     EXPECT_EQ(ids.back(), PersistId(2));
 }
 
-TEST(LogWriterDeathTest, an_unwritable_log_exits_with_a_named_error) {
+TEST(LogWriterDeathTest, the_process_exits_with_a_fatal_io_error_if_a_log_write_fails) {
     ::testing::FLAGS_gtest_death_test_style = "threadsafe";
     EXPECT_EXIT(
         {

@@ -26,7 +26,7 @@ TEST(ProofAnswers, an_old_client_gets_proofs_in_state_format_2_and_an_upgrade_er
     }
 }
 
-TEST(ProofAnswers, ranges_and_long_keys_need_a_checkpoint_of_format_3) {
+TEST(ProofAnswers, state_proofs_for_ranges_or_long_keys_are_refused_unless_the_checkpoint_has_state_format_3) {
     for (const wire::StateProofAsk& ask : {wire::StateProofAsk{1, bytes_of("a"), true, bytes_of("b")},
                                            wire::StateProofAsk{1, Bytes(limits::key_bytes_max + 1, 'k'), true}}) {
         EXPECT_TRUE(request_at(ask, Height(40), Height(64)));

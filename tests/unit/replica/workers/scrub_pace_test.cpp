@@ -25,7 +25,7 @@ class ScrubPaceTest : public ::testing::Test {
     ScrubPace::Time now_ = ScrubPace::Time() + std::chrono::hours(1);
 };
 
-TEST_F(ScrubPaceTest, scrubs_only_for_its_share_of_each_period) {
+TEST_F(ScrubPaceTest, the_disk_scrubber_pauses_until_the_next_period_once_its_time_budget_is_used) {
     const ScrubPace::Time begin = now_;
     EXPECT_EQ(look(microseconds(20)), ScrubPace::share / microseconds(20));
     EXPECT_EQ(look(microseconds(20)), 0);
@@ -35,7 +35,7 @@ TEST_F(ScrubPaceTest, scrubs_only_for_its_share_of_each_period) {
     EXPECT_EQ(look(microseconds(20)), ScrubPace::share / microseconds(20));
 }
 
-TEST_F(ScrubPaceTest, a_long_step_is_followed_by_a_proportional_but_bounded_pause) {
+TEST_F(ScrubPaceTest, a_scrub_step_that_exceeds_its_time_budget_is_followed_by_a_proportional_but_capped_pause) {
     const ScrubPace::Time begin = now_;
     EXPECT_EQ(look(ScrubPace::share * 10), 1);
     now_ = begin + 10 * ScrubPace::period - microseconds(1);

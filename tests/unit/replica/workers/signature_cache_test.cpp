@@ -26,7 +26,7 @@ void verify_numbers(const SignatureCache& cache, std::size_t from, std::size_t t
     }
 }
 
-TEST(SignatureCacheTest, an_entry_is_valid_only_for_its_key_message_and_signature) {
+TEST(SignatureCacheTest, a_cached_verification_is_reused_only_for_the_same_key_message_and_signature) {
     const CountedVerifier counted;
     const SignatureCache cache(counted, 1);
     const crypto::Identity signer = crypto::Identity::from_seed({}), other = crypto::Identity::from_seed({1});

@@ -42,7 +42,7 @@ consensus::ServeCommitted ask(std::uint64_t from, std::uint64_t top, std::size_t
     return request;
 }
 
-TEST(BackgroundTest, a_range_up_to_the_committed_height_includes_the_log_tail) {
+TEST(BackgroundTest, a_block_fetch_response_that_reaches_the_commit_height_also_includes_uncommitted_blocks) {
     TestLog log;
     log.commit_blocks(10);
     const auto blocks = read_committed(*log, ask(6, 10, 2));
@@ -51,7 +51,7 @@ TEST(BackgroundTest, a_range_up_to_the_committed_height_includes_the_log_tail) {
     EXPECT_EQ(blocks->blocks.size(), 7U);
 }
 
-TEST(BackgroundTest, the_tail_supplies_blocks_whose_certificate_is_not_in_the_log_yet) {
+TEST(BackgroundTest, a_block_fetch_response_continues_from_the_log_with_in_memory_blocks_unless_there_is_a_gap) {
     TestLog log;
     log.commit_blocks(10);
     consensus::ServeCommitted request = ask(9, 12, 1);
@@ -60,7 +60,7 @@ TEST(BackgroundTest, the_tail_supplies_blocks_whose_certificate_is_not_in_the_lo
     EXPECT_EQ(read_committed(*log, request).value().blocks.size(), 5U);
 }
 
-TEST(BackgroundTest, a_partial_block_range_response_omits_the_log_tail) {
+TEST(BackgroundTest, a_block_fetch_response_cut_short_by_log_corruption_omits_the_uncommitted_blocks) {
     TestLog log;
     log.commit_blocks(10);
     log.rot_block(9);
@@ -69,7 +69,7 @@ TEST(BackgroundTest, a_partial_block_range_response_omits_the_log_tail) {
     EXPECT_EQ(blocks->blocks.size(), 3U);
 }
 
-TEST(BackgroundTest, the_limits_of_a_request_apply_to_bodies_and_not_to_headers) {
+TEST(BackgroundTest, the_count_and_byte_limits_of_a_block_fetch_apply_to_block_bodies_but_not_to_headers) {
     TestLog log;
     log.commit_blocks(10);
     const auto bodies = [&](std::uint32_t blocks_max, std::uint32_t bytes_max) {
@@ -87,7 +87,7 @@ TEST(BackgroundTest, the_limits_of_a_request_apply_to_bodies_and_not_to_headers)
     EXPECT_EQ(bodies(0, 0), 8U);
 }
 
-TEST(BackgroundTest, a_request_above_the_committed_height_gets_only_the_log_tail) {
+TEST(BackgroundTest, a_block_fetch_that_starts_above_the_commit_height_returns_only_uncommitted_blocks) {
     TestLog log;
     log.commit_blocks(10);
     const auto blocks = read_committed(*log, ask(11, 10, 2));
@@ -96,7 +96,7 @@ TEST(BackgroundTest, a_request_above_the_committed_height_gets_only_the_log_tail
     EXPECT_EQ(blocks->blocks.size(), 2U);
 }
 
-TEST(BackgroundTest, serves_block_ranges_and_reports_disk_usage) {
+TEST(BackgroundTest, the_background_worker_serves_block_fetch_requests_and_reports_disk_usage) {
     Waiter waiter;
     Inbox<ServedRange> served(waiter.bell);
     Inbox<DiskUse> disk(waiter.bell);
@@ -122,7 +122,7 @@ TEST(BackgroundTest, serves_block_ranges_and_reports_disk_usage) {
     EXPECT_EQ(use[0].log_bytes, log->used_bytes());
 }
 
-TEST(BackgroundTest, a_thread_that_waits_for_disk_space_is_woken_repeatedly) {
+TEST(BackgroundTest, the_background_worker_wakes_a_thread_each_time_that_thread_waits_for_disk_space) {
     Waiter waiter;
     Inbox<ServedRange> served(waiter.bell);
     Inbox<DiskUse> disk(waiter.bell);
@@ -162,7 +162,7 @@ TEST(BackgroundTest, a_state_chunk_request_returns_unavailable_if_there_is_no_ch
     EXPECT_FALSE(answer.chunk.available);
 }
 
-TEST(BackgroundTest, a_corrupt_log_returns_an_error_without_exiting) {
+TEST(BackgroundTest, serving_blocks_from_a_corrupt_log_returns_an_error_instead_of_exiting_the_process) {
     TestLog log;
     log.commit_blocks(10);
     log.rot_block(1);
@@ -276,7 +276,7 @@ Bytes long_proposal(const consensus::ClusterContext& context, ReplicaIndex prima
 class VerifyPoolTurns : public VerifyPoolTest, public testing::WithParamInterface<std::size_t> {};
 INSTANTIATE_TEST_SUITE_P(Work, VerifyPoolTurns, testing::Values(VerifyPool::turn_work, 1'000'000));
 
-TEST_P(VerifyPoolTurns, a_message_with_thousands_of_signatures_holds_up_no_vote) {
+TEST_P(VerifyPoolTurns, votes_overtake_a_proposal_with_many_signatures_only_if_it_is_verified_in_small_steps) {
     const Bytes proposal = long_proposal(membership_.context, ReplicaIndex(3), 1'500);
     CountedVerifier counted;
     const consensus::MessageVerifier verifier(membership_, counted);
@@ -303,7 +303,7 @@ TEST_P(VerifyPoolTurns, a_message_with_thousands_of_signatures_holds_up_no_vote)
     EXPECT_EQ(last, GetParam() == VerifyPool::turn_work) << "in one go, everybody waits for it";
 }
 
-TEST_F(VerifyPoolTest, a_heartbeat_does_not_wait_for_a_block) {
+TEST_F(VerifyPoolTest, a_heartbeat_is_delivered_without_waiting_for_the_verification_of_an_earlier_proposal) {
     const Bytes proposal = long_proposal(membership_.context, ReplicaIndex(3), 100);
     // The worker stops at the block's first signature until the heartbeat is queued.
     struct GatedVerifier final : crypto::SignatureVerifier {
@@ -396,7 +396,7 @@ TEST_F(VerifyPoolTest, a_peer_gets_no_larger_share_of_verification_by_opening_mo
     EXPECT_GT(account->own.spent_ns, 0);
 }
 
-TEST_F(VerifyPoolTest, verifying_a_large_message_of_a_cpu_limited_peer_yields_to_other_peers) {
+TEST_F(VerifyPoolTest, a_large_message_from_a_cpu_throttled_peer_does_not_block_verification_for_other_peers) {
     CountedVerifier counted;
     const consensus::MessageVerifier verifier(membership_, counted);
     const Bytes proposal = long_proposal(membership_.context, ReplicaIndex(3), 4 * VerifyPool::turn_work);
@@ -415,7 +415,7 @@ TEST_F(VerifyPoolTest, verifying_a_large_message_of_a_cpu_limited_peer_yields_to
     }
 }
 
-TEST_F(VerifyPoolTest, an_envelope_is_verified_once_however_many_copies_arrive) {
+TEST_F(VerifyPoolTest, the_signature_of_a_client_request_is_verified_only_once_however_many_copies_arrive) {
     CountedVerifier counted;
     const consensus::MessageVerifier verifier(membership_, counted);
     const VerifyPool pool(verifier, results_, 0);

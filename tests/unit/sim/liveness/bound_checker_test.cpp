@@ -34,7 +34,7 @@ TEST(BoundCheckerTest, detects_a_request_that_waits_too_long_across_repeated_vie
 }
 
 // Without T1, T5 and T7, the replicas behave as if their allowances had no limit.
-TEST(BoundCheckerTest, the_view_deadline_alone_bounds_latency_with_f_consecutive_byzantine_primaries) {
+TEST(BoundCheckerTest, the_time_limit_per_view_bounds_request_latency_when_f_consecutive_primaries_censor) {
     crypto::initialize();
     Mix mix;
     mix.kind = MixKind::load;

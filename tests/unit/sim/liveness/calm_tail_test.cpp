@@ -47,7 +47,7 @@ class CalmTailTest : public ::testing::Test {
     consensus::Status status_;
 };
 
-TEST_F(CalmTailTest, the_check_after_faults_end_passes_after_one_normal_rotation_of_all_primaries) {
+TEST_F(CalmTailTest, the_post_fault_stability_check_passes_once_every_replica_has_served_normally_as_primary) {
     EXPECT_EQ(outcome(), "over in view 5");
 }
 
@@ -56,12 +56,12 @@ TEST_F(CalmTailTest, detects_views_that_keep_ending_early_after_faults_end) {
     EXPECT_THAT(outcome(), testing::HasSubstr("view 19 was cut short"));
 }
 
-TEST_F(CalmTailTest, detects_a_fetch_that_keeps_repeating_after_faults_end) {
+TEST_F(CalmTailTest, detects_a_replica_that_keeps_resending_a_block_fetch_after_all_faults_have_ended) {
     message_ = consensus::Fetch{};
     EXPECT_THAT(outcome(), testing::HasSubstr("replica 0 still repeats"));
 }
 
-TEST_F(CalmTailTest, detects_a_replica_that_stays_penalized_after_faults_end) {
+TEST_F(CalmTailTest, detects_a_replica_that_still_suspects_a_former_primary_long_after_all_faults_have_ended) {
     status_.suspicion.emplace_back().on_trial = true;
     EXPECT_THAT(outcome(), testing::ContainsRegex("68 views .* still penalizes"));
 }

@@ -62,7 +62,7 @@ Scenario scenario_of(const LoadRow& row) {
 
 class SlowPrimaries : public ::testing::TestWithParam<LoadRow> {};
 
-TEST_P(SlowPrimaries, latency_stays_bounded_and_throughput_reaches_97_percent_of_the_baseline) {
+TEST_P(SlowPrimaries, slow_byzantine_primaries_leave_latency_bounded_and_throughput_at_the_recorded_baseline) {
     const LoadRow& row = GetParam();
     if (row.value_bytes > 1'000 && std::getenv("LOYAL_LONG") == nullptr) {
         GTEST_SKIP() << "slow: runs with LOYAL_LONG=1";

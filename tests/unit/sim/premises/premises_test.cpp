@@ -114,7 +114,7 @@ class Premises : public testing::Test {
     const BlockRef genesis_{}, a_ = block(genesis_), b_ = block(a_), c_ = block(b_), x_ = block(genesis_);
 };
 
-TEST_F(Premises, detects_a_prepared_block_with_an_invalid_origin_view_parent_version_or_height) {
+TEST_F(Premises, the_checker_detects_a_replica_that_prepares_an_unproposed_or_invalid_block) {
     expect_breach("V5-head-origin", [&] { voting_.durable(0, {head(a_)}); });
     expect_breach("N3-view", [&] { accept(0, block(genesis_, 1)); });
     expect_breach("N3-parent", [&] { accept(0, b_); });
@@ -124,7 +124,7 @@ TEST_F(Premises, detects_a_prepared_block_with_an_invalid_origin_view_parent_ver
     expect_breach("N3-window", [&] { accept(1, c_); });
 }
 
-TEST_F(Premises, detects_a_vote_that_contradicts_the_history_of_its_replica) {
+TEST_F(Premises, the_checker_detects_a_vote_that_contradicts_what_the_voter_previously_accepted_or_promised) {
     expect_breach("N4-vote-for-head", [&] { vote(3, x_); });
     const Certificate certificate = prepare(a_);
     expect_breach("N5-certificate", [&] { vote(0, a_, a_); });
@@ -157,7 +157,7 @@ TEST_F(Premises, detects_a_certificate_without_authentic_votes_of_a_quorum_for_i
     expect_breach("cert-path", [&] { store(certificate); });
 }
 
-TEST_F(Premises, detects_a_prepare_certificate_for_the_parent_of_the_base_block_of_its_view) {
+TEST_F(Premises, the_checker_detects_a_prepare_certificate_for_a_block_below_the_starting_block_of_its_view) {
     prepare(a_);
     const NewView message = new_view(lock(b_), b_, prepare(b_));
     for (const std::uint16_t host : all_) {
@@ -175,7 +175,7 @@ TEST_F(Premises, detects_a_commit_certificate_without_commit_votes_for_its_block
     expect_breach("N6-locked", [&] { voting_.durable(0, {consensus::CommitRecord{b_, prepare(b_)}}); });
 }
 
-TEST_F(Premises, detects_a_fast_commit_without_votes_from_all_replicas_or_without_recent_locks) {
+TEST_F(Premises, the_checker_detects_a_fast_path_commit_unless_all_replicas_voted_and_a_recent_block_is_locked) {
     expect_breach("N10-commit-origin", [&] { learn(x_); });
     prepare(a_, all_);
     expect_breach("N6-locked", [&] { learn(a_); });
@@ -189,7 +189,7 @@ TEST_F(Premises, detects_a_fast_commit_without_votes_from_all_replicas_or_withou
     expect_breach("N6-lock-near", [&] { learn(d); });
 }
 
-TEST_F(Premises, detects_a_fast_commit_on_locks_from_a_feature_version_without_fast_commits) {
+TEST_F(Premises, the_checker_detects_a_fast_path_commit_that_relies_on_a_block_from_before_fast_path_support) {
     const BlockRef old = block(genesis_, 0, 1), upgrade = block(old);
     commit(old);
     prepare(upgrade, all_);
@@ -240,7 +240,7 @@ TEST_F(Premises, detects_conflicting_chains_within_one_view_in_crash_mode) {
     expect_breach("D3-one-base", [&] { enter(new_view({}, genesis_)); });
 }
 
-TEST_F(Premises, detects_a_primary_that_announces_an_uncommitted_height_or_a_view_that_is_not_durable) {
+TEST_F(Premises, detects_a_primary_whose_heartbeat_claims_an_uncommitted_height_or_a_view_it_has_not_persisted) {
     history_.byzantine = false;
     const auto announce = [&](std::uint16_t primary) {
         consensus::Heartbeat beat;
@@ -257,7 +257,7 @@ TEST_F(Premises, detects_a_primary_that_announces_an_uncommitted_height_or_a_vie
     announce(1);
 }
 
-TEST_F(Premises, detects_a_read_index_below_the_last_vote_or_the_base_block_of_the_view) {
+TEST_F(Premises, detects_a_read_index_below_the_last_voted_block_or_the_starting_block_of_the_view) {
     commit(a_);
     const Certificate certificate = prepare(b_, all_);
     expect_breach("R2-vote", [&] { reads_.target(0, View(0), a_.height); });
@@ -298,7 +298,7 @@ TEST_F(Premises, detects_a_client_that_accepts_a_result_without_enough_fresh_res
     expect_breach("R1-fresh-responses", [&] { reads_.read_accepted(0, {}, {}, 11, two); });
 }
 
-TEST(PremisesInARun, disabling_a_rule_violates_a_premise_of_the_proof) {
+TEST(PremisesInARun, disabling_a_protocol_rule_is_reported_as_a_violated_assumption_of_the_safety_proof) {
     crypto::initialize();
     struct Removal {
         std::string rule, premise;

@@ -326,7 +326,7 @@ std::string obstacle(Obstacle::Cause cause) {
     return "obstacle " + std::to_string(static_cast<int>(cause));
 }
 
-TEST(JournalProperty, journal_replay_reproduces_the_records_after_erasures_and_two_restores) {
+TEST(JournalProperty, replaying_the_change_journal_reproduces_the_stored_records_after_erasures_and_restores) {
     Reached reached;
     for (std::uint64_t seed = 1; seed <= 16 && !HasFailure(); ++seed) {
         SCOPED_TRACE("seed " + std::to_string(seed));
@@ -366,7 +366,7 @@ TEST(JournalProperty, journal_replay_reproduces_the_records_after_erasures_and_t
     }
 }
 
-TEST(JournalProperty, a_multi_step_erasure_removes_the_salt_of_every_erased_value) {
+TEST(JournalProperty, erasing_a_key_in_several_steps_removes_the_hash_salt_of_each_of_its_journaled_values) {
     Reached reached;
     JournalRun run(1, reached);
     run.enact(PrefixRule{.prefix = bytes_of("d1"), .kinds = seal_creator_only, .journal = true});
