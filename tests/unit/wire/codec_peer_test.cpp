@@ -194,7 +194,7 @@ TEST(CodecPeer, a_forwarded_client_request_over_the_size_limit_is_refused) {
     frame.set_relay(std::string(limits::envelope_bytes_max + 1, 'x'));
     const auto decoded = decode(frame);
     ASSERT_FALSE(decoded);
-    EXPECT_NE(decoded.error().message.find("RELAY"), std::string::npos);
+    EXPECT_NE(decoded.error().message.find("too large"), std::string::npos);
 }
 
 TEST(CodecPeer, a_vote_with_trailing_bytes_is_refused) {
