@@ -32,8 +32,8 @@ void add_safety_rules(std::vector<RuleEntry>& table) {
         add(name, RuleSearch{"bad-primary"});
     }
     // This needs an idle cluster, a long lease, an outage and a lying primary together.
-    add("H7",
-        DirectedTest{"GapMarks.a_primary_cannot_count_an_outage_against_lease_ttls_if_backups_observed_the_outage"});
+    add("H7", DirectedTest{"ConsensusLeaseTimeAccounting.a_primary_cannot_count_an_outage_against_lease_ttls_if_"
+                           "backups_observed_the_outage"});
     add("V1", RuleSearch{"rounds"});
     add("N9", RuleSearch{"ordinary", Faults::byzantine});
 
@@ -50,17 +50,22 @@ void add_safety_rules(std::vector<RuleEntry>& table) {
     add("A3-proof", RuleSearch{"ordinary", Faults::disks});
     // This needs a Byzantine replica, a partition and a lost disk together.
     add("A5-M2",
-        DirectedTest{"Pitfall10.recovery_from_disk_loss_skips_every_view_that_the_replica_may_have_requested_before"});
+        DirectedTest{
+            "LostVotesPitfall10.recovery_from_disk_loss_skips_every_view_that_the_replica_may_have_requested_before"});
     add("S6-forward", RuleSearch{"ordinary", Faults::disks_and_crashes});
 
     // Membership changes.
     add("G5", RuleSearch{"ordinary", Faults::members});
-    add("G2", DirectedTest{"Schedule4.a_new_view_based_on_a_certificate_from_the_previous_epoch_is_rejected"});
-    add("G8-echo", DirectedTest{"Schedule6.a_replica_restored_from_two_epochs_ago_never_votes_twice"});
-    add("G8-end", DirectedTest{"Schedule21.a_replica_that_lost_its_disk_cannot_regain_its_right_to_vote_by_recovering_"
-                               "in_an_outdated_epoch"});
-    add("G8-folder", DirectedTest{"Schedule5.a_new_member_that_loses_its_disk_and_rejoins_never_votes_twice"});
-    add("G12", DirectedTest{"Schedule9.a_client_rejects_a_stale_read_from_a_quorum_in_the_old_epoch"});
+    add("G2", DirectedTest{
+                  "OldEpochViewChangeSchedule4.a_new_view_based_on_a_certificate_from_the_previous_epoch_is_rejected"});
+    add("G8-echo", DirectedTest{"OldEpochRestoreSchedule6.a_replica_restored_from_two_epochs_ago_never_votes_twice"});
+    add("G8-end",
+        DirectedTest{
+            "OldEpochRecoverySchedule21.a_replica_that_lost_its_disk_cannot_regain_its_right_to_vote_by_recovering_"
+            "in_an_outdated_epoch"});
+    add("G8-folder",
+        DirectedTest{"NewMemberDiskLossSchedule5.a_new_member_that_loses_its_disk_and_rejoins_never_votes_twice"});
+    add("G12", DirectedTest{"OldEpochStaleReadSchedule9.a_client_rejects_a_stale_read_from_a_quorum_in_the_old_epoch"});
 }
 
 // Only the rules whose removal a swarm finds within seconds have a search.

@@ -52,7 +52,7 @@ void run_a_sequence(Pair& pair, const OperationGenerator& generate) {
     pair.compare_everything(generate.revision());
 }
 
-TEST(Etcd, random_operations_get_the_same_responses_from_etcd_and_loyalkv) {
+TEST(EtcdDifferential, random_operations_get_the_same_responses_from_etcd_and_loyalkv) {
     if (!EtcdProcess::installed()) {
         GTEST_SKIP() << "etcd is not installed, so nothing is compared with it (Debian's package: etcd-server)";
     }

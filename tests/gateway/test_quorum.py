@@ -20,7 +20,7 @@ def test_calls_that_need_a_leader_fail_when_the_quorum_is_lost(cluster, gateway,
     read = kv.Range.future(etcdrpc.RangeRequest(key=b"k"), PATIENCE_S, NEEDS_LEADER)
     write = kv.Put.future(etcdrpc.PutRequest(key=b"k"), PATIENCE_S, NEEDS_LEADER)
     assert read.exception().details() == "etcdserver: no leader"
-    # The write is sent only if the gateway has not tried to reconnect yet. ConnectionLossTest covers the decision.
+    # The write is sent only if the gateway has not tried to reconnect yet. GatewayQuorumLossTest covers the decision.
     refused = write.exception().details() == "etcdserver: no leader"
     assert refused or write.exception().details() == "etcdserver: request timed out"
     cluster.loyal("cluster up")

@@ -35,7 +35,7 @@ void expect_refused(const ClusterOfProcesses& cluster, const std::string& file, 
     EXPECT_EQ(cluster.loyal({"cluster", "up"}).exit, 2);
 }
 
-TEST(BadInput, an_invalid_cluster_file_is_refused_with_its_cause) {
+TEST(StartupValidation, an_invalid_cluster_file_is_refused_with_its_cause) {
     const ClusterOfProcesses cluster;
     const std::string good = read_text(cluster.directory() / "cluster.toml");
     expect_refused(cluster, replaced(good, "\nid = 1\n", "\nid = 2\n"), "id");
@@ -56,7 +56,7 @@ TEST(BadInput, an_invalid_cluster_file_is_refused_with_its_cause) {
     EXPECT_EQ(cluster.loyal({"cluster", "up"}).exit, 0) << "the good file still is";
 }
 
-TEST(BadInput, an_unknown_option_value_is_reported_with_the_valid_choices) {
+TEST(StartupValidation, an_unknown_option_value_is_reported_with_the_valid_choices) {
     const ClusterOfProcesses cluster;
     const auto refused = [&](const std::vector<std::string>& words, const char* remedy) {
         const Ran ran = cluster.loyal(words);
@@ -73,7 +73,7 @@ TEST(BadInput, an_unknown_option_value_is_reported_with_the_valid_choices) {
                 ::testing::HasSubstr("--fault-model MODEL:{byzantine,crash,crash-recovery,crash-stop}"));
 }
 
-TEST(BadInput, startup_fails_if_the_key_file_is_missing_is_world_readable_or_belongs_to_another_replica) {
+TEST(StartupValidation, startup_fails_if_the_key_file_is_missing_is_world_readable_or_belongs_to_another_replica) {
     const ClusterOfProcesses cluster;
     const fs::path key = cluster.directory() / "keys" / "replica-0.key";
     fs::permissions(key, fs::perms::group_read | fs::perms::others_read, fs::perm_options::add);
@@ -93,7 +93,7 @@ TEST(BadInput, startup_fails_if_the_key_file_is_missing_is_world_readable_or_bel
     EXPECT_EQ(cluster.start_loyald(0)->finish().exit, 5);
 }
 
-TEST(BadInput, startup_fails_and_reports_the_port_that_is_already_in_use) {
+TEST(StartupValidation, startup_fails_and_reports_the_port_that_is_already_in_use) {
     ClusterOfProcesses cluster;
     cluster.up();
     // A second cluster file with the first one's ports.
@@ -114,7 +114,7 @@ TEST(BadInput, startup_fails_and_reports_the_port_that_is_already_in_use) {
     EXPECT_EQ(cluster.loyal({"put", "k", "v"}).exit, 0) << "the one that had the ports serves on";
 }
 
-TEST(BadInput, a_replica_restarted_without_its_data_directory_warns_that_it_may_have_lost_votes) {
+TEST(StartupValidation, a_replica_restarted_without_its_data_directory_warns_that_it_may_have_lost_votes) {
     ClusterOfProcesses cluster;
     cluster.up();
     ASSERT_EQ(cluster.loyal({"put", "k", "v"}).exit, 0);
@@ -125,7 +125,7 @@ TEST(BadInput, a_replica_restarted_without_its_data_directory_warns_that_it_may_
     EXPECT_EQ(cluster.get("k"), "v") << "three of four serve on";
 }
 
-TEST(BadInput, a_data_directory_of_another_cluster_or_replica_is_refused) {
+TEST(StartupValidation, a_data_directory_of_another_cluster_or_replica_is_refused) {
     const ClusterOfProcesses cluster;
     const ClusterOfProcesses other;
     const fs::path data = cluster.directory() / "data";
@@ -139,7 +139,7 @@ TEST(BadInput, a_data_directory_of_another_cluster_or_replica_is_refused) {
     EXPECT_EQ(cluster.start_loyald(0)->finish().exit, 66);
 }
 
-TEST(BadInput, a_second_process_on_one_data_directory_is_refused) {
+TEST(StartupValidation, a_second_process_on_one_data_directory_is_refused) {
     ClusterOfProcesses cluster;
     cluster.up();
     const Ran second = cluster.start_loyald(1)->finish();
@@ -147,7 +147,7 @@ TEST(BadInput, a_second_process_on_one_data_directory_is_refused) {
     EXPECT_EQ(cluster.loyal({"status"}).exit, 0);
 }
 
-TEST(BadInput, loyald_requires_a_valid_replica_id) {
+TEST(StartupValidation, loyald_requires_a_valid_replica_id) {
     const ClusterOfProcesses cluster;
     EXPECT_EQ(cluster.start_loyald(4)->finish().exit, 2);
     const std::string loyald = (program_directory() / "loyald").string();

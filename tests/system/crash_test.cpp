@@ -23,9 +23,9 @@ void PrintTo(const Model& model, std::ostream* out) {
     *out << model.name;
 }
 
-class Crash : public ::testing::TestWithParam<Model> {};
+class ClusterCrashRecovery : public ::testing::TestWithParam<Model> {};
 
-INSTANTIATE_TEST_SUITE_P(Models, Crash,
+INSTANTIATE_TEST_SUITE_P(Models, ClusterCrashRecovery,
                          ::testing::Values(Model{"byzantine4", {"--replicas", "4"}, 4, 1},
                                            Model{"byzantine7", {"--replicas", "7"}, 7, 2},
                                            Model{"crash3", {"--replicas", "3", "--fault-model", "crash"}, 3, 1},
@@ -63,7 +63,7 @@ void await_load(const std::string& history) {
     })) << "the load did not begin";
 }
 
-TEST_P(Crash, writes_continue_when_the_primary_is_killed_under_load) {
+TEST_P(ClusterCrashRecovery, writes_continue_when_the_primary_is_killed_under_load) {
     ClusterOfProcesses cluster(GetParam().init);
     cluster.up();
     const std::string file = cluster.path("history");
@@ -85,7 +85,7 @@ TEST_P(Crash, writes_continue_when_the_primary_is_killed_under_load) {
     EXPECT_TRUE(eventually([&] { return cluster.caught_up(victim); })) << cluster.status().dump(1);
 }
 
-TEST_P(Crash, nothing_acknowledged_is_lost_when_every_replica_is_killed) {
+TEST_P(ClusterCrashRecovery, nothing_acknowledged_is_lost_when_every_replica_is_killed) {
     ClusterOfProcesses cluster(GetParam().init);
     cluster.up();
     const std::string file = cluster.path("history");
@@ -102,7 +102,7 @@ TEST_P(Crash, nothing_acknowledged_is_lost_when_every_replica_is_killed) {
     EXPECT_EQ(cluster.get("afterwards"), "yes");
 }
 
-TEST_P(Crash, an_orderly_restart_of_all_replicas_keeps_everything) {
+TEST_P(ClusterCrashRecovery, an_orderly_restart_of_all_replicas_keeps_everything) {
     ClusterOfProcesses cluster(GetParam().init);
     cluster.up();
     const std::string file = cluster.path("history");
@@ -118,7 +118,7 @@ TEST_P(Crash, an_orderly_restart_of_all_replicas_keeps_everything) {
     }
 }
 
-TEST_P(Crash, a_restarted_replica_catches_up_on_the_writes_that_it_missed) {
+TEST_P(ClusterCrashRecovery, a_restarted_replica_catches_up_on_the_writes_that_it_missed) {
     ClusterOfProcesses cluster(GetParam().init);
     cluster.up();
     const int away = GetParam().n - 1;
@@ -140,7 +140,7 @@ TEST_P(Crash, a_restarted_replica_catches_up_on_the_writes_that_it_missed) {
     EXPECT_EQ(cluster.get("with"), "it");
 }
 
-TEST_P(Crash, without_a_quorum_writes_are_not_acknowledged_and_status_says_so) {
+TEST_P(ClusterCrashRecovery, without_a_quorum_writes_are_not_acknowledged_and_status_says_so) {
     ClusterOfProcesses cluster(GetParam().init);
     cluster.up();
     ASSERT_EQ(cluster.loyal({"put", "k", "v"}).exit, 0);
@@ -154,7 +154,7 @@ TEST_P(Crash, without_a_quorum_writes_are_not_acknowledged_and_status_says_so) {
     EXPECT_EQ(cluster.loyal({"status"}).exit, 1);
 }
 
-TEST(CrashStop, a_replica_can_restart_after_a_clean_shutdown_but_refuses_to_restart_after_a_crash) {
+TEST(CrashStopModeRestart, a_replica_can_restart_after_a_clean_shutdown_but_refuses_to_restart_after_a_crash) {
     ClusterOfProcesses cluster({"--replicas", "3", "--fault-model", "crash", "--crash-mode", "stop"});
     cluster.up();
     ASSERT_EQ(cluster.loyal({"put", "k", "v"}).exit, 0);
@@ -170,7 +170,7 @@ TEST(CrashStop, a_replica_can_restart_after_a_clean_shutdown_but_refuses_to_rest
 }
 
 // A hung replica is not a dead one: SIGSTOP the primary, then let it go on.
-TEST(Pause, a_paused_primary_is_replaced_and_catches_up_when_resumed) {
+TEST(PausedReplicaProcess, a_paused_primary_is_replaced_and_catches_up_when_resumed) {
     ClusterOfProcesses cluster;
     cluster.up();
     ASSERT_EQ(cluster.loyal({"put", "k", "v"}).exit, 0);
@@ -186,7 +186,7 @@ TEST(Pause, a_paused_primary_is_replaced_and_catches_up_when_resumed) {
     EXPECT_EQ(cluster.get("k"), "x");
 }
 
-TEST(Signals, sighup_is_logged_and_does_not_stop_the_replica) {
+TEST(ReplicaSignalHandling, sighup_is_logged_and_does_not_stop_the_replica) {
     ClusterOfProcesses cluster;
     cluster.up();
     const pid_t replica = cluster.pid_of(1);
@@ -203,7 +203,7 @@ TEST(Signals, sighup_is_logged_and_does_not_stop_the_replica) {
     EXPECT_EQ(cluster.down().exit, 0) << "and SIGTERM still does";
 }
 
-TEST(FastPaths, replicas_with_optimizations_on_and_off_work_together_and_lose_no_write_when_switched) {
+TEST(ClusterOptimizationFlags, replicas_with_optimizations_on_and_off_work_together_and_lose_no_write_when_switched) {
     ClusterOfProcesses cluster;
     const std::string all = "log-file,fast-commit,waiting-locks,late-signatures,quick-seals,paced-state,work-on-loop";
     const Ran up =

@@ -13,7 +13,7 @@ namespace {
 using nlohmann::json;
 using ::testing::HasSubstr;
 
-TEST(Data, put_get_cas_and_del_exit_with_0_on_success_and_1_on_a_mismatch_or_missing_key) {
+TEST(CliEndToEnd, put_get_cas_and_del_exit_with_0_on_success_and_1_on_a_mismatch_or_missing_key) {
     ClusterOfProcesses cluster;
     cluster.up();
     EXPECT_EQ(cluster.loyal({"put", "k", "one"}).exit, 0);
@@ -33,7 +33,7 @@ TEST(Data, put_get_cas_and_del_exit_with_0_on_success_and_1_on_a_mismatch_or_mis
     EXPECT_EQ(json::parse(absent.error)["error"]["code"], "not_found");
 }
 
-TEST(Data, json_output_has_the_documented_fields) {
+TEST(CliEndToEnd, json_output_has_the_documented_fields) {
     ClusterOfProcesses cluster;
     cluster.up();
     const json put = json::parse(cluster.loyal({"put", "k", "v", "-w", "json"}).out);
@@ -65,7 +65,7 @@ TEST(Data, json_output_has_the_documented_fields) {
     }
 }
 
-TEST(Data, binary_keys_and_values_round_trip_and_their_size_limits_are_enforced) {
+TEST(CliEndToEnd, binary_keys_and_values_round_trip_and_their_size_limits_are_enforced) {
     ClusterOfProcesses cluster;
     cluster.up();
     EXPECT_EQ(cluster.loyal({"put", "--hex", "00ff0a", "ff00"}).exit, 0);
@@ -88,7 +88,7 @@ TEST(Data, binary_keys_and_values_round_trip_and_their_size_limits_are_enforced)
     EXPECT_EQ(cluster.loyal({"put", std::string(4097, 'k'), "v"}).exit, 2);
 }
 
-TEST(Data, ranges_are_ordered_and_paginated) {
+TEST(CliEndToEnd, ranges_are_ordered_and_paginated) {
     ClusterOfProcesses cluster;
     cluster.up();
     std::string records;
@@ -129,7 +129,7 @@ std::string many_records(std::size_t count) {
     return text;
 }
 
-TEST(Data, export_reproduces_imported_data_byte_for_byte) {
+TEST(CliEndToEnd, export_reproduces_imported_data_byte_for_byte) {
     ClusterOfProcesses cluster;
     cluster.up();
     const std::string tsv = many_records(3'000);
@@ -146,7 +146,7 @@ TEST(Data, export_reproduces_imported_data_byte_for_byte) {
     EXPECT_EQ(cluster.loyal({"export", "--prefix", "key-00000"}).out, many_records(10));
 }
 
-TEST(Data, an_import_reports_what_it_stored_before_an_invalid_line) {
+TEST(CliEndToEnd, an_import_reports_what_it_stored_before_an_invalid_line) {
     ClusterOfProcesses cluster;
     cluster.up();
     write_text(cluster.path("bad.tsv"), "a\t1\nb\t2\nno tab\nc\t3\n");
@@ -160,7 +160,7 @@ TEST(Data, an_import_reports_what_it_stored_before_an_invalid_line) {
     EXPECT_EQ(cluster.get("a"), "3");
 }
 
-TEST(Data, a_command_fails_if_its_output_cannot_be_written) {
+TEST(CliEndToEnd, a_command_fails_if_its_output_cannot_be_written) {
     ClusterOfProcesses cluster;
     cluster.up();
     ASSERT_EQ(cluster.loyal({"put", "k", "v"}).exit, 0);
@@ -171,7 +171,7 @@ TEST(Data, a_command_fails_if_its_output_cannot_be_written) {
     EXPECT_THAT(full.error, HasSubstr("standard output"));
 }
 
-TEST(Data, permissions_are_enforced_by_the_replicas) {
+TEST(CliEndToEnd, permissions_are_enforced_by_the_replicas) {
     ClusterOfProcesses cluster({"--client", "viewer=read", "--client", "logger=write"});
     cluster.up();
     ASSERT_EQ(cluster.loyal({"put", "k", "v"}).exit, 0);
@@ -188,7 +188,7 @@ TEST(Data, permissions_are_enforced_by_the_replicas) {
     EXPECT_EQ(cluster.loyal({"--key", foreign, "status"}).exit, 5);
 }
 
-TEST(Data, cluster_up_and_down_are_idempotent_and_wipe_requires_a_stopped_cluster) {
+TEST(CliEndToEnd, cluster_up_and_down_are_idempotent_and_wipe_requires_a_stopped_cluster) {
     ClusterOfProcesses cluster;
     cluster.up();
     std::vector<pid_t> pids;
@@ -217,7 +217,7 @@ TEST(Data, cluster_up_and_down_are_idempotent_and_wipe_requires_a_stopped_cluste
 }
 
 // A script that reads everything `up` prints, through any descriptor, must not wait for the replicas to end.
-TEST(Data, replicas_do_not_inherit_the_file_descriptors_of_cluster_up) {
+TEST(CliEndToEnd, replicas_do_not_inherit_the_file_descriptors_of_cluster_up) {
     ClusterOfProcesses cluster;
     const std::string loyal = (program_directory() / "loyal").string();
     const std::string up = loyal + " --cluster " + cluster.directory().string() + " cluster up";
@@ -226,7 +226,7 @@ TEST(Data, replicas_do_not_inherit_the_file_descriptors_of_cluster_up) {
     EXPECT_EQ(std::atoi(ran.out.c_str()), 5) << "one line for each replica, and one about the console";
 }
 
-TEST(Data, cluster_up_creates_a_missing_cluster) {
+TEST(CliEndToEnd, cluster_up_creates_a_missing_cluster) {
     ClusterOfProcesses cluster;
     const std::string other = cluster.path("other");
     const Ran up =
@@ -239,7 +239,7 @@ TEST(Data, cluster_up_creates_a_missing_cluster) {
 }
 
 // Two processes with one key: their sessions are their own (rule C1).
-TEST(Data, two_processes_may_share_a_client_key) {
+TEST(CliEndToEnd, two_processes_may_share_a_client_key) {
     ClusterOfProcesses cluster;
     cluster.up();
     const auto bench = [&](const char* history) {
@@ -259,7 +259,7 @@ TEST(Data, two_processes_may_share_a_client_key) {
     }
 }
 
-TEST(Data, bench_uses_several_client_keys_and_explains_how_to_add_missing_ones) {
+TEST(CliEndToEnd, bench_uses_several_client_keys_and_explains_how_to_add_missing_ones) {
     ClusterOfProcesses cluster({"--client", "bench1=read,write", "--client", "bench2=read,write"});
     cluster.up();
     const Ran three = cluster.loyal(
@@ -271,7 +271,7 @@ TEST(Data, bench_uses_several_client_keys_and_explains_how_to_add_missing_ones) 
     EXPECT_THAT(four.error, HasSubstr("--client bench1=read,write"));
 }
 
-TEST(Data, bench_reaches_but_never_exceeds_the_requested_operation_rate) {
+TEST(CliEndToEnd, bench_reaches_but_never_exceeds_the_requested_operation_rate) {
     ClusterOfProcesses cluster;
     cluster.up();
     const auto bench = [&](std::vector<std::string> words) {

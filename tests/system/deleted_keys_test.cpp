@@ -8,7 +8,7 @@
 namespace loyal::system_test {
 namespace {
 
-TEST(DeletedKeys, many_tombstones_do_not_block_current_or_historical_range_reads) {
+TEST(CliTombstoneRanges, many_tombstones_do_not_block_current_or_historical_range_reads) {
     ClusterOfProcesses cluster;
     cluster.up();
     std::string records;

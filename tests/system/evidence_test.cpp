@@ -30,9 +30,9 @@ std::string proof_against(const ClusterOfProcesses& cluster, int culprit) {
     return "";
 }
 
-class Convicted : public ::testing::Test {
+class EquivocationEvidenceEndToEnd : public ::testing::Test {
  protected:
-    Convicted() : cluster({"--experiments"}) {
+    EquivocationEvidenceEndToEnd() : cluster({"--experiments"}) {
         cluster.up();
         EXPECT_EQ(cluster.loyal({"put", "before", "1"}).exit, 0);
         EXPECT_EQ(evidence_of(cluster), json::array()) << "nobody lied yet";
@@ -61,7 +61,7 @@ class Convicted : public ::testing::Test {
     std::string id;
 };
 
-TEST_F(Convicted, evidence_of_an_equivocating_primary_is_durable_and_verifies_offline) {
+TEST_F(EquivocationEvidenceEndToEnd, evidence_of_an_equivocating_primary_is_durable_and_verifies_offline) {
     for (const json& each : evidence_of(cluster)) {
         EXPECT_EQ(each["culprit"], traitor) << each.dump();
     }
@@ -93,7 +93,7 @@ TEST_F(Convicted, evidence_of_an_equivocating_primary_is_durable_and_verifies_of
     EXPECT_EQ(json::parse(verdict.out)["id"], id);
 }
 
-TEST_F(Convicted, altered_evidence_or_that_of_another_cluster_is_rejected) {
+TEST_F(EquivocationEvidenceEndToEnd, altered_evidence_or_that_of_another_cluster_is_rejected) {
     const std::string file = cluster.path("proof.json");
     ASSERT_EQ(cluster.loyal({"evidence", "save", id, file}).exit, 0);
     const json good = json::parse(read_text(file));

@@ -38,7 +38,7 @@ bool alive(pid_t pid) {
 
 // ---- Crashes
 
-TEST(CrashFault, an_injected_crash_skips_clean_shutdown_and_the_replica_can_restart) {
+TEST(CrashFaultInjection, an_injected_crash_skips_clean_shutdown_and_the_replica_can_restart) {
     ClusterOfProcesses cluster({"--experiments"});
     cluster.up();
     ASSERT_EQ(cluster.loyal({"put", "before", "1"}).exit, 0);
@@ -55,7 +55,7 @@ TEST(CrashFault, an_injected_crash_skips_clean_shutdown_and_the_replica_can_rest
     EXPECT_EQ(fault_of(cluster, 3), "none") << "it did what it was told";
 }
 
-TEST(CrashFault, crash_stop_mode_rejects_crash_recovery_faults_and_restarts_after_a_crash) {
+TEST(CrashFaultInjection, crash_stop_mode_rejects_crash_recovery_faults_and_restarts_after_a_crash) {
     ClusterOfProcesses cluster({"--experiments", "--replicas", "3", "--fault-model", "crash", "--crash-mode", "stop"});
     cluster.up();
     const Ran refused = cluster.loyal({"fault", "set", "2", "crash-recovery"});
@@ -71,7 +71,7 @@ TEST(CrashFault, crash_stop_mode_rejects_crash_recovery_faults_and_restarts_afte
     EXPECT_EQ(cluster.loyal({"put", "k", "v"}).exit, 0) << "the other two serve on";
 }
 
-TEST(CrashFault, a_crash_recovery_fault_restarts_the_replica_repeatedly_until_cleared) {
+TEST(CrashFaultInjection, a_crash_recovery_fault_restarts_the_replica_repeatedly_until_cleared) {
     ClusterOfProcesses cluster({"--experiments"});
     cluster.up();
     ASSERT_EQ(cluster.loyal({"put", "before", "1"}).exit, 0);
@@ -103,7 +103,7 @@ TEST(CrashFault, a_crash_recovery_fault_restarts_the_replica_repeatedly_until_cl
     EXPECT_TRUE(eventually([&] { return !alive(pid); }));
 }
 
-TEST(CrashFault, a_crashed_replica_releases_its_resources_and_cluster_down_stops_it) {
+TEST(CrashFaultInjection, a_crashed_replica_releases_its_resources_and_cluster_down_stops_it) {
     ClusterOfProcesses cluster({"--experiments"});
     cluster.up();
     const pid_t pid = cluster.pid_of(1);
@@ -124,7 +124,7 @@ TEST(CrashFault, a_crashed_replica_releases_its_resources_and_cluster_down_stops
 
 // ---- Faults from the start, and faults that last
 
-TEST(FaultFromTheStart, a_fault_from_cluster_toml_or_the_command_line_is_active_at_startup) {
+TEST(FaultInjectionAtStartup, a_fault_from_cluster_toml_or_the_command_line_is_active_at_startup) {
     ClusterOfProcesses cluster({"--experiments"});
     const auto file = cluster.directory() / "cluster.toml";
     const std::string good = read_text(file);
@@ -161,7 +161,7 @@ TEST(FaultFromTheStart, a_fault_from_cluster_toml_or_the_command_line_is_active_
     EXPECT_EQ(cluster.loyal({"fault", "list"}).exit, 0);
 }
 
-TEST(FaultFromTheStart, a_replica_refuses_to_start_with_the_fault_option_unless_fault_injection_is_enabled) {
+TEST(FaultInjectionAtStartup, a_replica_refuses_to_start_with_the_fault_option_unless_fault_injection_is_enabled) {
     const ClusterOfProcesses cluster;
     const std::string loyald = (program_directory() / "loyald").string();
     const Ran ran =
@@ -170,7 +170,7 @@ TEST(FaultFromTheStart, a_replica_refuses_to_start_with_the_fault_option_unless_
     EXPECT_THAT(ran.error, HasSubstr("experiments"));
 }
 
-TEST(Amnesia, an_injected_amnesia_fault_stays_active_across_replica_restarts_until_it_is_cleared) {
+TEST(AmnesiaFaultInjection, an_injected_amnesia_fault_stays_active_across_replica_restarts_until_it_is_cleared) {
     ClusterOfProcesses cluster({"--experiments"});
     cluster.up();
     ASSERT_EQ(cluster.loyal({"traitor", "1", "amnesia"}).exit, 0);
@@ -192,7 +192,7 @@ TEST(Amnesia, an_injected_amnesia_fault_stays_active_across_replica_restarts_unt
 
 // ---- Clock, pause
 
-TEST(ClockFault, a_replica_with_a_skewed_clock_raises_an_alarm_while_reads_and_writes_still_succeed) {
+TEST(ClockFaultInjection, a_replica_with_a_skewed_clock_raises_an_alarm_while_reads_and_writes_still_succeed) {
     ClusterOfProcesses cluster({"--experiments"});
     cluster.up();
     const int backup = (cluster.await_primary() + 1) % 4;
@@ -217,7 +217,7 @@ TEST(ClockFault, a_replica_with_a_skewed_clock_raises_an_alarm_while_reads_and_w
     })) << cluster.status_of(backup).dump(1);
 }
 
-TEST(ClockFault, a_wall_clock_jump_is_logged_and_raises_an_alarm) {
+TEST(ClockFaultInjection, a_wall_clock_jump_is_logged_and_raises_an_alarm) {
     ClusterOfProcesses cluster({"--experiments"});
     cluster.up();
     ASSERT_EQ(cluster.loyal({"clock", "1", "jump", "1h"}).exit, 0);
@@ -226,7 +226,7 @@ TEST(ClockFault, a_wall_clock_jump_is_logged_and_raises_an_alarm) {
     EXPECT_EQ(cluster.loyal({"put", "k", "v"}).exit, 0);
 }
 
-TEST(Pause, a_paused_replica_stops_and_resumes_automatically) {
+TEST(PausedReplicaProcess, a_paused_replica_stops_and_resumes_automatically) {
     ClusterOfProcesses cluster({"--experiments"});
     cluster.up();
     const int primary = cluster.await_primary();
@@ -240,7 +240,7 @@ TEST(Pause, a_paused_replica_stops_and_resumes_automatically) {
     EXPECT_EQ(cluster.get("during"), "1");
 }
 
-TEST(Pause, a_paused_replica_can_be_killed_and_restarted) {
+TEST(PausedReplicaProcess, a_paused_replica_can_be_killed_and_restarted) {
     ClusterOfProcesses cluster({"--experiments"});
     cluster.up();
     const pid_t pid = cluster.pid_of(2);
@@ -253,7 +253,7 @@ TEST(Pause, a_paused_replica_can_be_killed_and_restarted) {
 
 // ---- Disk
 
-TEST(DiskFault, a_full_disk_refuses_writes_serves_reads_and_recovers_when_cleared) {
+TEST(DiskFaultInjection, a_full_disk_refuses_writes_serves_reads_and_recovers_when_cleared) {
     ClusterOfProcesses cluster({"--experiments"});
     cluster.up();
     ASSERT_EQ(cluster.loyal({"put", "k", "before"}).exit, 0);
@@ -284,7 +284,7 @@ TEST(DiskFault, a_full_disk_refuses_writes_serves_reads_and_recovers_when_cleare
     EXPECT_TRUE(eventually([&] { return cluster.status_of(0)["alarms"].dump().find("disk") == std::string::npos; }));
 }
 
-TEST(DiskFault, a_slow_disk_makes_writes_slow) {
+TEST(DiskFaultInjection, a_slow_disk_makes_writes_slow) {
     ClusterOfProcesses cluster({"--experiments"});
     cluster.up();
     ASSERT_EQ(cluster.loyal({"put", "k", "1"}).exit, 0);
@@ -296,7 +296,7 @@ TEST(DiskFault, a_slow_disk_makes_writes_slow) {
     EXPECT_EQ(cluster.get("k"), "2");
 }
 
-TEST(DiskFault, status_reports_a_hung_disk_even_while_the_replica_applies_backpressure) {
+TEST(DiskFaultInjection, status_reports_a_hung_disk_even_while_the_replica_applies_backpressure) {
     ClusterOfProcesses cluster({"--experiments"});
     cluster.up({"--only", "0,1,2"});
     const auto victim = cluster.start_loyald(3);
@@ -308,7 +308,7 @@ TEST(DiskFault, status_reports_a_hung_disk_even_while_the_replica_applies_backpr
     EXPECT_TRUE(eventually([&] { return cluster.loyal({"status"}).out.find("the disk hangs") != std::string::npos; }));
 }
 
-TEST(DiskFault, a_failed_fsync_makes_the_replica_exit_with_the_io_error_code) {
+TEST(DiskFaultInjection, a_failed_fsync_makes_the_replica_exit_with_the_io_error_code) {
     ClusterOfProcesses cluster({"--experiments"});
     cluster.up({"--only", "0,1,2"});
     const auto victim = cluster.start_loyald(3);
@@ -321,7 +321,7 @@ TEST(DiskFault, a_failed_fsync_makes_the_replica_exit_with_the_io_error_code) {
     EXPECT_EQ(cluster.get("k"), "v");
 }
 
-TEST(DiskFault, corrupt_records_never_cause_wrong_responses) {
+TEST(DiskFaultInjection, corrupt_records_never_cause_wrong_responses) {
     ClusterOfProcesses cluster({"--experiments"});
     cluster.up();
     for (int i = 0; i < 5; ++i) {
@@ -339,7 +339,7 @@ TEST(DiskFault, corrupt_records_never_cause_wrong_responses) {
 
 // ---- Bad input
 
-TEST(ExperimentsBadInput, a_client_without_the_admin_permission_cannot_inject_faults) {
+TEST(FaultInjectionBadInput, a_client_without_the_admin_permission_cannot_inject_faults) {
     ClusterOfProcesses cluster({"--experiments"});
     cluster.up();
     for (const std::vector<std::string>& words : {std::vector<std::string>{"--as", "default", "traitor", "0", "silent"},
@@ -355,7 +355,7 @@ TEST(ExperimentsBadInput, a_client_without_the_admin_permission_cannot_inject_fa
     EXPECT_EQ(fault_of(cluster, 0), "none");
 }
 
-TEST(ExperimentsBadInput, a_replica_rejects_invalid_fault_injection_parameters_that_the_cli_let_through) {
+TEST(FaultInjectionBadInput, a_replica_rejects_invalid_fault_injection_parameters_that_the_cli_let_through) {
     ClusterOfProcesses cluster({"--experiments"});
     cluster.up();
     for (const std::vector<std::string>& words : {std::vector<std::string>{"traitor", "0", "censor=client:nobody"},
@@ -374,7 +374,7 @@ TEST(ExperimentsBadInput, a_replica_rejects_invalid_fault_injection_parameters_t
     EXPECT_EQ(fault_of(cluster, 0), "byzantine collude=2");
 }
 
-TEST(ExperimentsBadInput, fault_injection_changes_no_replica_if_one_target_is_unreachable) {
+TEST(FaultInjectionBadInput, fault_injection_changes_no_replica_if_one_target_is_unreachable) {
     ClusterOfProcesses cluster({"--experiments"});
     cluster.up();
     cluster.kill(2);

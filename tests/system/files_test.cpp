@@ -10,9 +10,9 @@ namespace {
 using nlohmann::json;
 using ::testing::HasSubstr;
 
-class FilesTest : public ::testing::Test {
+class CliImportExportTest : public ::testing::Test {
  protected:
-    FilesTest() { cluster_.up(); }
+    CliImportExportTest() { cluster_.up(); }
     [[nodiscard]] std::string file(const std::string& name, const std::string& text) const {
         write_text(cluster_.path(name), text);
         return cluster_.path(name);
@@ -20,7 +20,7 @@ class FilesTest : public ::testing::Test {
     ClusterOfProcesses cluster_;
 };
 
-TEST_F(FilesTest, an_ambiguous_csv_file_is_imported_only_with_explicit_options) {
+TEST_F(CliImportExportTest, an_ambiguous_csv_file_is_imported_only_with_explicit_options) {
     const std::string sheet = file("cities.csv", "Stadt;Land;Leute\r\nM\xFCnchen;BY;1,5\r\n");
     EXPECT_EQ(cluster_.loyal({"import", sheet}).exit, 2);
     std::vector<std::string> words = {"import",      "--encoding", "windows-1252", "--columns",
@@ -35,7 +35,7 @@ TEST_F(FilesTest, an_ambiguous_csv_file_is_imported_only_with_explicit_options) 
     EXPECT_EQ(cluster_.get("key"), "value");
 }
 
-TEST_F(FilesTest, import_accepts_the_json_and_range_output_of_get) {
+TEST_F(CliImportExportTest, import_accepts_the_json_and_range_output_of_get) {
     const std::string value = "two\nlines \xFF";
     ASSERT_EQ(cluster_.loyal({"put", "k", value}).exit, 0);
     for (const Ran& got :
@@ -47,7 +47,7 @@ TEST_F(FilesTest, import_accepts_the_json_and_range_output_of_get) {
     }
 }
 
-TEST_F(FilesTest, export_suggests_the_exact_import_option_if_all_values_end_in_a_carriage_return) {
+TEST_F(CliImportExportTest, export_suggests_the_exact_import_option_if_all_values_end_in_a_carriage_return) {
     const std::string text = "a\t1\r\nb\t2\r\n";
     ASSERT_EQ(cluster_.loyal({"import", "-", "--exact"}, text).exit, 0);
     const Ran exported = cluster_.loyal({"export"});
@@ -55,7 +55,7 @@ TEST_F(FilesTest, export_suggests_the_exact_import_option_if_all_values_end_in_a
     EXPECT_THAT(exported.error, HasSubstr("--exact"));
 }
 
-TEST_F(FilesTest, csv_and_json_exports_round_trip_through_import_and_an_xlsx_file_name_is_refused) {
+TEST_F(CliImportExportTest, csv_and_json_exports_round_trip_through_import_and_an_xlsx_file_name_is_refused) {
     const std::string text = "a\t=1+1\nb\t-5\nc\t\xFF\n";
     ASSERT_EQ(cluster_.loyal({"import", "-", "--exact"}, text).exit, 0);
     EXPECT_EQ(cluster_.loyal({"export", "--format", "csv"}).out, "key,value\na,'=1+1\nb,-5\nc,'base64:/w==\n");
@@ -69,7 +69,7 @@ TEST_F(FilesTest, csv_and_json_exports_round_trip_through_import_and_an_xlsx_fil
     }
 }
 
-TEST_F(FilesTest, import_batches_repeated_writes_to_one_key_and_preserves_their_order) {
+TEST_F(CliImportExportTest, import_batches_repeated_writes_to_one_key_and_preserves_their_order) {
     constexpr std::size_t count = 3'000;
     std::string text;
     for (std::size_t i = 1; i <= count; ++i) {
@@ -84,7 +84,7 @@ TEST_F(FilesTest, import_batches_repeated_writes_to_one_key_and_preserves_their_
     }
 }
 
-TEST_F(FilesTest, values_can_be_given_as_literals_or_read_from_files) {
+TEST_F(CliImportExportTest, values_can_be_given_as_literals_or_read_from_files) {
     const std::string path = file("value", "bytes");
     EXPECT_THAT(cluster_.loyal({"put", "a", "@anna"}).error, HasSubstr("--literal"));
     ASSERT_EQ(cluster_.loyal({"put", "a", "--literal", "@anna"}).exit, 0);
@@ -98,7 +98,7 @@ TEST_F(FilesTest, values_can_be_given_as_literals_or_read_from_files) {
     EXPECT_EQ(cluster_.loyal({"export"}).out, "a\t-\nb\tbytes\nc\tbytes\nd\t@" + path + "\ne\tbytes\nf\t@x\n");
 }
 
-TEST_F(FilesTest, commands_piped_into_the_shell_print_one_line_per_response) {
+TEST_F(CliImportExportTest, commands_piped_into_the_shell_print_one_line_per_response) {
     EXPECT_EQ(cluster_.loyal({"shell"}, "\xEF\xBB\xBFput a one\r\nput b two\r\nget a\r\nget b\r\n").out,
               "OK\nOK\none\ntwo\n");
     EXPECT_EQ(cluster_.loyal({"lease", "grant", "60"}).out, "1\n");

@@ -88,7 +88,7 @@ std::vector<std::string> garbage() {
             noise(70'000)};
 }
 
-TEST(Garbage, no_replica_dies_of_unauthenticated_garbage) {
+TEST(ReplicaPortHardening, no_replica_dies_of_unauthenticated_garbage) {
     ClusterOfProcesses cluster;
     cluster.up();
     ASSERT_EQ(cluster.loyal({"put", "k", "v"}).exit, 0);
@@ -116,7 +116,7 @@ TEST(Garbage, no_replica_dies_of_unauthenticated_garbage) {
 }
 
 // A frame that announces more than any frame has ends the connection; it does not wait for 4 GiB.
-TEST(Garbage, an_oversized_frame_length_closes_the_connection) {
+TEST(ReplicaPortHardening, an_oversized_frame_length_closes_the_connection) {
     ClusterOfProcesses cluster;
     cluster.up();
     const std::vector<std::uint16_t> ports = ports_of(cluster);
@@ -131,7 +131,7 @@ TEST(Garbage, an_oversized_frame_length_closes_the_connection) {
 }
 
 // Connections that say nothing must not keep others out.
-TEST(Garbage, many_idle_connections_do_not_lock_out_clients) {
+TEST(ReplicaPortHardening, many_idle_connections_do_not_lock_out_clients) {
     ClusterOfProcesses cluster;
     cluster.up();
     std::vector<std::unique_ptr<Connection>> mute;

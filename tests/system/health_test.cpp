@@ -35,7 +35,8 @@ bool has_reason(const json& row, const std::string& name) {
                                                     [&name](const json& reason) { return reason["name"] == name; });
 }
 
-TEST(Health, with_one_of_four_replicas_down_status_reports_that_writes_commit_but_no_further_fault_is_tolerated) {
+TEST(ClusterHealthReport,
+     with_one_of_four_replicas_down_status_reports_that_writes_commit_but_no_further_fault_is_tolerated) {
     ClusterOfProcesses cluster;
     cluster.up();
     EXPECT_TRUE(eventually([&] {
@@ -54,7 +55,7 @@ TEST(Health, with_one_of_four_replicas_down_status_reports_that_writes_commit_bu
     EXPECT_EQ(status["tolerates"], 0);
 }
 
-TEST(Health, without_a_quorum_status_is_unhealthy_and_reports_missing_peer_connections) {
+TEST(ClusterHealthReport, without_a_quorum_status_is_unhealthy_and_reports_missing_peer_connections) {
     ClusterOfProcesses cluster;
     cluster.up();
     cluster.kill(0);
@@ -68,7 +69,7 @@ TEST(Health, without_a_quorum_status_is_unhealthy_and_reports_missing_peer_conne
 }
 
 // It does everything right, and its heartbeats say that it takes no part.
-TEST(Health, a_primary_that_falsely_claims_to_be_inactive_leaves_the_cluster_healthy) {
+TEST(ClusterHealthReport, a_primary_that_falsely_claims_to_be_inactive_leaves_the_cluster_healthy) {
     ClusterOfProcesses cluster({"--experiments"});
     cluster.up();
     const int primary = cluster.await_primary();
@@ -84,7 +85,7 @@ TEST(Health, a_primary_that_falsely_claims_to_be_inactive_leaves_the_cluster_hea
 }
 
 // Two of four with another history_revisions would compute another state: nobody could commit for long.
-TEST(Health, status_reports_mismatched_settings_during_a_rolling_restart) {
+TEST(ClusterHealthReport, status_reports_mismatched_settings_during_a_rolling_restart) {
     ClusterOfProcesses cluster;
     cluster.up();
     ASSERT_EQ(cluster.loyal({"put", "k", "v"}).exit, 0);

@@ -21,14 +21,14 @@ using testing::HasSubstr;
 using Json = nlohmann::json;
 
 // A folder for the run's files and for the clusters' temporary ones.
-class Lab : public testing::Test {
+class FaultLabEndToEnd : public testing::Test {
  protected:
-    Lab() {
+    FaultLabEndToEnd() {
         std::string pattern = (scratch_directory() / "lab-XXXXXX").string();
         directory_ = ::mkdtemp(pattern.data());
         fs::create_directory(directory_ / "tmp");
     }
-    ~Lab() override {
+    ~FaultLabEndToEnd() override {
         std::error_code ignored;
         fs::remove_all(directory_, ignored);
     }
@@ -62,7 +62,8 @@ class Lab : public testing::Test {
 };
 
 // The primary rotates every 1.5 s, so replica 0 mutates in both roles. LOYAL_MUTATE_SECONDS (up to 600) sets how long.
-TEST_F(Lab, history_stays_linearizable_while_a_byzantine_replica_mutates_its_messages_across_view_changes) {
+TEST_F(FaultLabEndToEnd,
+       history_stays_linearizable_while_a_byzantine_replica_mutates_its_messages_across_view_changes) {
     const char* asked = std::getenv("LOYAL_MUTATE_SECONDS");
     const int seconds = asked != nullptr ? std::stoi(asked) : 4;
     const fs::path path = directory_ / "mutate.toml";
@@ -88,7 +89,7 @@ expect = {{view_changes = {{min = {}}}}}
     }
 }
 
-TEST_F(Lab, equivocating_primary_is_convicted_and_safety_holds) {
+TEST_F(FaultLabEndToEnd, equivocating_primary_is_convicted_and_safety_holds) {
     const Ran ran = lab({"run", "equivocating-primary", "--out", out()});
     EXPECT_EQ(ran.exit, 0) << ran.out << ran.error;
     const Json result = verdict();
@@ -115,7 +116,7 @@ TEST_F(Lab, equivocating_primary_is_convicted_and_safety_holds) {
     EXPECT_FALSE(read_text(directory_ / "out" / "report.html").empty());
 }
 
-TEST_F(Lab, more_than_f_byzantine_replicas_violate_safety_and_the_report_locates_the_violation) {
+TEST_F(FaultLabEndToEnd, more_than_f_byzantine_replicas_violate_safety_and_the_report_locates_the_violation) {
     const Ran ran = lab({"run", "one-traitor-too-many", "--out", out(), "-w", "json"});
     EXPECT_EQ(ran.exit, 0) << ran.out << ran.error;
     const Json result = verdict();
@@ -125,14 +126,14 @@ TEST_F(Lab, more_than_f_byzantine_replicas_violate_safety_and_the_report_locates
     EXPECT_EQ(Json::parse(ran.out), result);
 }
 
-TEST_F(Lab, every_replica_loses_power_and_nothing_acknowledged_is_lost) {
+TEST_F(FaultLabEndToEnd, every_replica_loses_power_and_nothing_acknowledged_is_lost) {
     const Ran ran = lab({"run", "power-cut", "--out", out()});
     EXPECT_EQ(ran.exit, 0) << ran.out << ran.error;
     EXPECT_EQ(verdict()["durable"], true);
     EXPECT_TRUE(left_nothing());
 }
 
-TEST_F(Lab, a_run_exits_with_1_and_gives_the_reason_if_an_expected_safety_violation_does_not_occur) {
+TEST_F(FaultLabEndToEnd, a_run_exits_with_1_and_gives_the_reason_if_an_expected_safety_violation_does_not_occur) {
     // Nothing at all is done to this cluster.
     const Ran ran = lab({"run", scenario("[expect]\nviolated = [\"agreement\"]\n"), "--out", out()});
     EXPECT_EQ(ran.exit, 1) << ran.out << ran.error;
@@ -140,7 +141,7 @@ TEST_F(Lab, a_run_exits_with_1_and_gives_the_reason_if_an_expected_safety_violat
     EXPECT_THAT(verdict()["reasons"].dump(), HasSubstr("a violation of agreement was expected"));
 }
 
-TEST_F(Lab, an_interrupted_run_fails_and_cleans_up_its_replicas) {
+TEST_F(FaultLabEndToEnd, an_interrupted_run_fails_and_cleans_up_its_replicas) {
     Process process(command({"run", scenario("[workload]\nclients = 2\n"), "--out", out()}), options());
     ASSERT_TRUE(eventually([&] { return !left_nothing(); }));
     process.signal(SIGINT);
@@ -148,7 +149,7 @@ TEST_F(Lab, an_interrupted_run_fails_and_cleans_up_its_replicas) {
     EXPECT_TRUE(left_nothing());
 }
 
-TEST_F(Lab, bad_input_is_refused_before_anything_starts) {
+TEST_F(FaultLabEndToEnd, bad_input_is_refused_before_anything_starts) {
     EXPECT_EQ(lab({"run", "equivocating-primari"}).exit, 2);
     EXPECT_THAT(lab({"run", "equivocating-primari"}).error, HasSubstr("equivocating-primary"));
     const Ran typo = lab({"run", scenario("[[step]]\nat = 1\nfault = \"0 byzantine slient\"\n")});
@@ -160,7 +161,7 @@ TEST_F(Lab, bad_input_is_refused_before_anything_starts) {
     EXPECT_TRUE(left_nothing());
 }
 
-TEST_F(Lab, list_shows_every_scenario) {
+TEST_F(FaultLabEndToEnd, list_shows_every_scenario) {
     const Ran ran = lab({"list", "-w", "json"});
     EXPECT_EQ(ran.exit, 0);
     EXPECT_GE(Json::parse(ran.out).size(), 50U);

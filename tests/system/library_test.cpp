@@ -12,9 +12,9 @@ namespace {
 
 using kvstore::Status;
 
-class Library : public testing::Test {
+class ClientLibraryEndToEnd : public testing::Test {
  protected:
-    Library() {
+    ClientLibraryEndToEnd() {
         cluster.up();
         EXPECT_EQ(cluster.loyal({"fault", "set", "1", "byzantine", "lie-to-clients"}).exit, 0);
         store = Client::open(cluster.directory(), "default").value();
@@ -30,7 +30,7 @@ class Library : public testing::Test {
     std::unique_ptr<Client> store;
 };
 
-TEST_F(Library, a_transaction_result_rebuilt_from_mvcc_history_equals_the_original_result) {
+TEST_F(ClientLibraryEndToEnd, a_transaction_result_rebuilt_from_mvcc_history_equals_the_original_result) {
     kvstore::Revision now;
     const kvstore::test::OperationGenerator generate([&now] { return now; });
     std::size_t compared = 0;
@@ -56,7 +56,7 @@ TEST_F(Library, a_transaction_result_rebuilt_from_mvcc_history_equals_the_origin
     EXPECT_GT(compared, 100U);
 }
 
-TEST_F(Library, a_value_comparison_succeeds_only_for_an_existing_key_with_that_value) {
+TEST_F(ClientLibraryEndToEnd, a_value_comparison_succeeds_only_for_an_existing_key_with_that_value) {
     const auto replace = [&](std::string_view key, std::string_view expected, std::string_view value) {
         Transaction txn;
         txn.if_value(key, expected).then.put(key, value);
@@ -73,7 +73,7 @@ TEST_F(Library, a_value_comparison_succeeds_only_for_an_existing_key_with_that_v
     EXPECT_FALSE(get_key(*store, "absent").value().has_value());
 }
 
-TEST_F(Library, the_if_unchanged_condition_fails_after_any_write_to_the_key) {
+TEST_F(ClientLibraryEndToEnd, the_if_unchanged_condition_fails_after_any_write_to_the_key) {
     const auto current = [&] { return get_key(*store, "k").value().value(); };
     const auto is_unchanged = [&](const kvstore::Item& item) {
         Transaction txn;
@@ -96,7 +96,7 @@ TEST_F(Library, the_if_unchanged_condition_fails_after_any_write_to_the_key) {
     EXPECT_FALSE(is_unchanged(first)) << "the new key has the same value and version, but another revision";
 }
 
-TEST_F(Library, a_paginated_range_read_stays_at_one_revision_and_handles_keys_of_maximum_length) {
+TEST_F(ClientLibraryEndToEnd, a_paginated_range_read_stays_at_one_revision_and_handles_keys_of_maximum_length) {
     std::string records;
     for (int i = 0; i < 2'100; ++i) {
         records += fmt::format("k{:04095}\tv\n", i);
@@ -111,7 +111,7 @@ TEST_F(Library, a_paginated_range_read_stays_at_one_revision_and_handles_keys_of
     EXPECT_EQ(keys, 2'100U);
 }
 
-TEST_F(Library, a_released_lock_goes_to_the_next_waiter_and_the_previous_holder_is_fenced) {
+TEST_F(ClientLibraryEndToEnd, a_released_lock_goes_to_the_next_waiter_and_the_previous_holder_is_fenced) {
     Lock first = Lock::acquire(*store, "it").value();
     Lock second = Lock::enter(*store, "it", {.value = "me"}).value();
     EXPECT_EQ(second.wait_for_turn({50}).error().status, Status::no_lock);
@@ -129,7 +129,7 @@ TEST_F(Library, a_released_lock_goes_to_the_next_waiter_and_the_previous_holder_
     EXPECT_EQ(store->write_sync(kvstore::Put{{1}, {}, {}, 0, second.fence()}).verdict(), Verdict::success);
 }
 
-TEST_F(Library, a_lock_waiter_fails_if_its_lease_is_revoked_and_another_client_reuses_the_lease_id) {
+TEST_F(ClientLibraryEndToEnd, a_lock_waiter_fails_if_its_lease_is_revoked_and_another_client_reuses_the_lease_id) {
     Lock first = Lock::acquire(*store, "it").value();
     Lock second = Lock::enter(*store, "it", {.ttl_ms = 600'000}).value();
     const kvstore::LeaseId id = read_lock(*store, "it").value().queue.at(1).lease;
@@ -144,7 +144,7 @@ TEST_F(Library, a_lock_waiter_fails_if_its_lease_is_revoked_and_another_client_r
     EXPECT_EQ(turn.error().status, Status::no_lease);
 }
 
-TEST_F(Library, a_watcher_that_is_polled_late_misses_no_event) {
+TEST_F(ClientLibraryEndToEnd, a_watcher_that_is_polled_late_misses_no_event) {
     WatchOptions watched;
     watched.begin = bytes_of("k");
     watched.want_authors = true;

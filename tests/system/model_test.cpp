@@ -19,7 +19,7 @@ std::string code_of(const Ran& ran) {
     return json::parse(ran.error, nullptr, false).value("/error/code"_json_pointer, "no error");
 }
 
-TEST(Model, an_old_revision_can_be_read_until_it_is_compacted) {
+TEST(KvDataModelEndToEnd, an_old_revision_can_be_read_until_it_is_compacted) {
     ClusterOfProcesses cluster;
     cluster.up();
     json times = json::array();
@@ -66,7 +66,7 @@ TEST(Model, an_old_revision_can_be_read_until_it_is_compacted) {
     EXPECT_EQ(cluster.loyal({"compact", "0"}).exit, 2);
 }
 
-TEST(Model, a_range_of_many_pages_shows_one_revision_while_others_write) {
+TEST(KvDataModelEndToEnd, a_range_of_many_pages_shows_one_revision_while_others_write) {
     ClusterOfProcesses cluster;
     cluster.up();
     std::string records;
@@ -90,7 +90,7 @@ TEST(Model, a_range_of_many_pages_shows_one_revision_while_others_write) {
     EXPECT_EQ(cluster.loyal({"get", "--prefix", "p/", "--count"}).out, "0\n");
 }
 
-TEST(Model, the_txn_command_refetches_read_results_that_did_not_fit_into_the_reply) {
+TEST(KvDataModelEndToEnd, the_txn_command_refetches_read_results_that_did_not_fit_into_the_reply) {
     ClusterOfProcesses cluster;
     cluster.up();
     const std::string large(1U << 20U, 'v');
@@ -103,7 +103,7 @@ TEST(Model, the_txn_command_refetches_read_results_that_did_not_fit_into_the_rep
     EXPECT_TRUE(third["items"][0]["value"] == large) << "as it was before the put";
 }
 
-TEST(Model, a_transaction_executes_exactly_one_branch_atomically) {
+TEST(KvDataModelEndToEnd, a_transaction_executes_exactly_one_branch_atomically) {
     ClusterOfProcesses cluster;
     cluster.up();
     const std::string script =
@@ -139,7 +139,7 @@ TEST(Model, a_transaction_executes_exactly_one_branch_atomically) {
     EXPECT_EQ(cluster.loyal({"get", "k0"}).exit, 1);
 }
 
-TEST(Model, keys_are_deleted_when_their_lease_expires_or_is_revoked) {
+TEST(KvDataModelEndToEnd, keys_are_deleted_when_their_lease_expires_or_is_revoked) {
     ClusterOfProcesses cluster;
     cluster.up();
     const json put = json::parse(cluster.loyal({"put", "short", "v", "--ttl", "1s", "-w", "json"}).out);
@@ -173,7 +173,8 @@ TEST(Model, keys_are_deleted_when_their_lease_expires_or_is_revoked) {
     }
 }
 
-TEST(Model, the_lock_command_passes_a_fencing_token_to_its_child_and_writes_with_older_tokens_are_refused) {
+TEST(KvDataModelEndToEnd,
+     the_lock_command_passes_a_fencing_token_to_its_child_and_writes_with_older_tokens_are_refused) {
     ClusterOfProcesses cluster;
     cluster.up();
     const std::vector<std::string> show = {"lock", "l",  "--",
@@ -197,7 +198,7 @@ TEST(Model, the_lock_command_passes_a_fencing_token_to_its_child_and_writes_with
     EXPECT_EQ(cluster.loyal({"lease", "list"}).out, "found 0 leases\n") << "all were given up";
 }
 
-TEST(Model, a_lock_is_exclusive_and_granted_to_waiters_in_fifo_order) {
+TEST(KvDataModelEndToEnd, a_lock_is_exclusive_and_granted_to_waiters_in_fifo_order) {
     ClusterOfProcesses cluster;
     cluster.up();
     const auto holder = cluster.start_loyal({"lock", "l"});
@@ -226,7 +227,7 @@ TEST(Model, a_lock_is_exclusive_and_granted_to_waiters_in_fifo_order) {
     EXPECT_EQ(third->finish().out, "3\n");
 }
 
-TEST(Model, a_command_run_under_a_lock_is_terminated_when_the_lock_is_lost) {
+TEST(KvDataModelEndToEnd, a_command_run_under_a_lock_is_terminated_when_the_lock_is_lost) {
     ClusterOfProcesses cluster;
     cluster.up();
     const auto holder = cluster.start_loyal({"lock", "l", "--", "sh", "-c", "sleep 300; echo survived"});
@@ -244,7 +245,7 @@ TEST(Model, a_command_run_under_a_lock_is_terminated_when_the_lock_is_lost) {
 }
 
 // The holder is stopped past its lease, as by a long pause of its machine.
-TEST(Model, a_write_by_an_expired_lock_holder_is_refused_only_if_it_carries_a_fencing_token) {
+TEST(KvDataModelEndToEnd, a_write_by_an_expired_lock_holder_is_refused_only_if_it_carries_a_fencing_token) {
     ClusterOfProcesses cluster;
     cluster.up();
     const auto zombie = cluster.start_loyal({"lock", "l", "--ttl", "1s"});
@@ -261,7 +262,7 @@ TEST(Model, a_write_by_an_expired_lock_holder_is_refused_only_if_it_carries_a_fe
     EXPECT_THAT(woken.error, HasSubstr("the lock was lost"));
 }
 
-TEST(Model, an_election_has_one_leader_that_observers_see) {
+TEST(KvDataModelEndToEnd, an_election_has_one_leader_that_observers_see) {
     ClusterOfProcesses cluster;
     cluster.up();
     EXPECT_EQ(cluster.loyal({"elect", "e", "--query"}).exit, 1);

@@ -11,7 +11,7 @@ using nlohmann::json;
 using ::testing::HasSubstr;
 using namespace std::chrono_literals;
 
-class NetworkFaults : public ::testing::Test {
+class NetworkFaultInjection : public ::testing::Test {
  protected:
     void SetUp() override {
         cluster_.up();
@@ -47,7 +47,7 @@ class NetworkFaults : public ::testing::Test {
     ClusterOfProcesses cluster_{{"--experiments"}};
 };
 
-TEST_F(NetworkFaults, an_isolated_primary_is_replaced_and_catches_up_when_healed) {
+TEST_F(NetworkFaultInjection, an_isolated_primary_is_replaced_and_catches_up_when_healed) {
     const int primary = cluster_.await_primary();
     net({"isolate", std::to_string(primary)});
     expect_writes("2");
@@ -58,7 +58,7 @@ TEST_F(NetworkFaults, an_isolated_primary_is_replaced_and_catches_up_when_healed
     EXPECT_EQ(cluster_.status_of(primary)["fault"], "none");
 }
 
-TEST_F(NetworkFaults, a_primary_that_can_receive_but_not_send_is_replaced) {
+TEST_F(NetworkFaultInjection, a_primary_that_can_receive_but_not_send_is_replaced) {
     const int primary = cluster_.await_primary();
     net({"isolate", std::to_string(primary), "--one-way"});
     for (const json& each : links()) {
@@ -75,7 +75,7 @@ TEST_F(NetworkFaults, a_primary_that_can_receive_but_not_send_is_replaced) {
     })) << cluster_.status().dump(1);
 }
 
-TEST_F(NetworkFaults, an_even_partition_stops_commits_until_it_is_healed) {
+TEST_F(NetworkFaultInjection, an_even_partition_stops_commits_until_it_is_healed) {
     net({"partition", "0,1", "/", "2,3"});
     const Ran put = cluster_.loyal({"put", "k", "lost?", "--timeout", "2s"});
     EXPECT_TRUE(put.exit == 3 || put.exit == 4) << put.exit << put.error;
@@ -83,7 +83,7 @@ TEST_F(NetworkFaults, an_even_partition_stops_commits_until_it_is_healed) {
     expect_writes("2");
 }
 
-TEST_F(NetworkFaults, the_majority_keeps_committing_while_a_minority_is_partitioned) {
+TEST_F(NetworkFaultInjection, the_majority_keeps_committing_while_a_minority_is_partitioned) {
     const int away = (cluster_.await_primary() + 1) % 4;
     std::string rest;
     for (int id = 0; id < 4; ++id) {
@@ -97,7 +97,7 @@ TEST_F(NetworkFaults, the_majority_keeps_committing_while_a_minority_is_partitio
     EXPECT_TRUE(eventually([&] { return cluster_.caught_up(away); })) << cluster_.status().dump(1);
 }
 
-TEST_F(NetworkFaults, writes_still_commit_when_30_percent_of_messages_are_dropped) {
+TEST_F(NetworkFaultInjection, writes_still_commit_when_30_percent_of_messages_are_dropped) {
     net({"drop", "all", "all", "30%"});
     EXPECT_THAT(cluster_.status_of(1)["fault"].get<std::string>(), HasSubstr("net to=0,2,3 drop=0.3"));
     for (const char* value : {"2", "3", "4"}) {
@@ -109,7 +109,7 @@ TEST_F(NetworkFaults, writes_still_commit_when_30_percent_of_messages_are_droppe
     expect_writes("5");
 }
 
-TEST_F(NetworkFaults, slow_connections_make_writes_slow) {
+TEST_F(NetworkFaultInjection, slow_connections_make_writes_slow) {
     // Proposal and prepare votes: two hops between replicas, since everybody votes.
     net({"delay", "all", "all", "60ms"});
     EXPECT_GE(write_time(), 115ms);
@@ -121,7 +121,7 @@ TEST_F(NetworkFaults, slow_connections_make_writes_slow) {
     net({"heal"});
 }
 
-TEST_F(NetworkFaults, a_put_fails_while_replies_are_dropped_and_reads_work_after_healing) {
+TEST_F(NetworkFaultInjection, a_put_fails_while_replies_are_dropped_and_reads_work_after_healing) {
     net({"drop", "all", "clients", "100%"});
     const Ran put = cluster_.loyal({"put", "k", "unheard", "--timeout", "2s"});
     EXPECT_TRUE(put.exit == 3 || put.exit == 4) << put.exit << put.error;
@@ -129,7 +129,7 @@ TEST_F(NetworkFaults, a_put_fails_while_replies_are_dropped_and_reads_work_after
     EXPECT_EQ(cluster_.loyal({"get", "before"}).exit, 0);
 }
 
-TEST_F(NetworkFaults, writes_still_commit_when_messages_are_duplicated_and_reordered) {
+TEST_F(NetworkFaultInjection, writes_still_commit_when_messages_are_duplicated_and_reordered) {
     net({"duplicate", "all", "all", "50%"});
     net({"reorder", "all", "all", "50%"});
     for (const json& each : links()) {
@@ -144,7 +144,7 @@ TEST_F(NetworkFaults, writes_still_commit_when_messages_are_duplicated_and_reord
     EXPECT_GT(sum_of("delayed"), 10U);
 }
 
-TEST_F(NetworkFaults, a_bandwidth_limit_delays_transfers) {
+TEST_F(NetworkFaultInjection, a_bandwidth_limit_delays_transfers) {
     const std::string big(60'000, 'x');
     net({"rate", "all", "all", "300kB/s"});
     const auto begin = std::chrono::steady_clock::now();
@@ -156,7 +156,7 @@ TEST_F(NetworkFaults, a_bandwidth_limit_delays_transfers) {
     EXPECT_EQ(cluster_.get("big"), big);
 }
 
-TEST_F(NetworkFaults, connections_can_be_healed_individually) {
+TEST_F(NetworkFaultInjection, connections_can_be_healed_individually) {
     net({"drop", "0", "1,2", "20%", "--one-way"});
     net({"heal", "0", "1"});
     EXPECT_EQ(cluster_.status_of(0)["fault"], "net to=2 drop=0.2");

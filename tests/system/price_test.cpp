@@ -16,7 +16,8 @@ Ran price(const std::vector<std::string>& options) {
     return run(command, {"", {{"TMPDIR", scratch_directory().string()}}}, std::chrono::seconds(100));
 }
 
-TEST(Price, the_bft_overhead_benchmark_reports_throughput_latency_and_traffic_for_crash_and_byzantine_modes) {
+TEST(LabBftOverheadBenchmark,
+     the_bft_overhead_benchmark_reports_throughput_latency_and_traffic_for_crash_and_byzantine_modes) {
     const Ran ran = price({"--seconds", "0.6", "--idle", "0.4", "--clients", "4", "-w", "json"});
     ASSERT_EQ(ran.exit, 0) << ran.error;
     const Json document = Json::parse(ran.out, nullptr, false);
@@ -46,7 +47,7 @@ TEST(Price, the_bft_overhead_benchmark_reports_throughput_latency_and_traffic_fo
     EXPECT_GT(document["ratio"]["messages"], 1.0);
 }
 
-TEST(Price, the_bft_overhead_benchmark_prints_a_comparison_table_and_a_summary) {
+TEST(LabBftOverheadBenchmark, the_bft_overhead_benchmark_prints_a_comparison_table_and_a_summary) {
     const Ran ran = price({"--seconds", "0.3", "--idle", "0.2", "--clients", "2"});
     ASSERT_EQ(ran.exit, 0) << ran.error;
     for (const char* part :
@@ -56,7 +57,7 @@ TEST(Price, the_bft_overhead_benchmark_prints_a_comparison_table_and_a_summary) 
     }
 }
 
-TEST(Price, the_bft_overhead_benchmark_refuses_invalid_options_before_it_runs) {
+TEST(LabBftOverheadBenchmark, the_bft_overhead_benchmark_refuses_invalid_options_before_it_runs) {
     for (const std::vector<std::string>& options : {std::vector<std::string>{"--seconds", "0"},
                                                     {"--clients", "0"},
                                                     {"--value-bytes", "9999999"},

@@ -24,7 +24,7 @@ json proof_document(const ClusterOfProcesses& cluster, const std::string& file) 
     return ran.exit == 0 ? json::parse(ran.out) : json();
 }
 
-TEST(Proof, receipts_of_writes_and_reads_verify_despite_a_byzantine_replica) {
+TEST(CliProofEndToEnd, receipts_of_writes_and_reads_verify_despite_a_byzantine_replica) {
     ClusterOfProcesses cluster({"--experiments"});
     cluster.up();
     for (int liar = 0; liar < 4; ++liar) {  // the primary among them
@@ -66,7 +66,7 @@ TEST(Proof, receipts_of_writes_and_reads_verify_despite_a_byzantine_replica) {
     }
 }
 
-TEST(Proof, verify_rejects_tampered_foreign_and_non_proof_files) {
+TEST(CliProofEndToEnd, verify_rejects_tampered_foreign_and_non_proof_files) {
     ClusterOfProcesses cluster;
     cluster.up();
     const std::string file = cluster.path("a.proof");
@@ -95,7 +95,7 @@ TEST(Proof, verify_rejects_tampered_foreign_and_non_proof_files) {
     EXPECT_EQ(cluster.loyal({"get", "--prefix", "k", "--proof", cluster.path("b")}).exit, 2);
 }
 
-TEST(Proof, with_the_older_state_format_2_single_key_proofs_verify_and_range_proofs_are_refused) {
+TEST(CliProofEndToEnd, with_the_older_state_format_2_single_key_proofs_verify_and_range_proofs_are_refused) {
     for (const char* model : {"byzantine", "crash"}) {
         const bool crash = std::string(model) == "crash";
         ClusterOfProcesses cluster({"--fault-model", model, "--replicas", crash ? "3" : "4", "--experiments",
@@ -182,7 +182,7 @@ void check_proofs_of_format_3(const ClusterOfProcesses& cluster, std::size_t gap
     EXPECT_EQ(cluster.loyal({"--as", "bob", "get", "--prefix", "b", "--proof-state", cluster.path("no")}).exit, 5);
 }
 
-TEST(Proof, inclusion_absence_and_range_proofs_verify_with_the_default_state_format) {
+TEST(CliProofEndToEnd, inclusion_absence_and_range_proofs_verify_with_the_default_state_format) {
     for (const bool crash : {false, true}) {
         SCOPED_TRACE(crash ? "crash" : "byzantine");
         ClusterOfProcesses cluster({"--fault-model", crash ? "crash" : "byzantine", "--replicas", crash ? "3" : "4",
@@ -208,7 +208,7 @@ TEST(Proof, inclusion_absence_and_range_proofs_verify_with_the_default_state_for
     }
 }
 
-TEST(Proof, a_receipt_has_one_signature_in_the_crash_fault_model) {
+TEST(CliProofEndToEnd, a_receipt_has_one_signature_in_the_crash_fault_model) {
     ClusterOfProcesses cluster({"--fault-model", "crash", "--replicas", "3"});
     cluster.up();
     const std::string file = cluster.path("a.proof");

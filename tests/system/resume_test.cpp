@@ -25,9 +25,9 @@ std::string records(std::size_t count) {
     return text;
 }
 
-class ResumeTest : public ::testing::Test {
+class CliImportExportResumeTest : public ::testing::Test {
  protected:
-    ResumeTest() { cluster_.up(); }
+    CliImportExportResumeTest() { cluster_.up(); }
 
     // Waits until the state says that some, but not all, is stored.
     [[nodiscard]] bool under_way() const {
@@ -47,7 +47,7 @@ class ResumeTest : public ::testing::Test {
     std::string state_ = cluster_.path("import.state");
 };
 
-TEST_F(ResumeTest, a_killed_import_resumes_after_the_last_line_recorded_in_its_progress_file) {
+TEST_F(CliImportExportResumeTest, a_killed_import_resumes_after_the_last_line_recorded_in_its_progress_file) {
     const std::string text = records(100'000);
     write_text(input_, text);
     const auto import = cluster_.start_loyal({"import", input_, "--resume", state_});
@@ -68,7 +68,7 @@ TEST_F(ResumeTest, a_killed_import_resumes_after_the_last_line_recorded_in_its_p
     expect_round_trip(text);
 }
 
-TEST_F(ResumeTest, a_killed_csv_import_resumes_only_with_the_same_parsing_options) {
+TEST_F(CliImportExportResumeTest, a_killed_csv_import_resumes_only_with_the_same_parsing_options) {
     std::string sheet = "key;value\r\n";
     std::string text;
     for (int i = 100'000; i < 200'000; ++i) {
@@ -86,7 +86,7 @@ TEST_F(ResumeTest, a_killed_csv_import_resumes_only_with_the_same_parsing_option
     expect_round_trip(text);
 }
 
-TEST_F(ResumeTest, an_import_resumes_after_an_interrupt_or_a_lost_quorum) {
+TEST_F(CliImportExportResumeTest, an_import_resumes_after_an_interrupt_or_a_lost_quorum) {
     const std::string text = records(60'000);
     write_text(input_, text);
     const auto interrupted = cluster_.start_loyal({"import", input_, "--resume", state_});
@@ -119,7 +119,7 @@ TEST_F(ResumeTest, an_import_resumes_after_an_interrupt_or_a_lost_quorum) {
     expect_round_trip(text);
 }
 
-TEST_F(ResumeTest, an_import_resumes_with_a_corrected_file_but_not_with_a_different_one) {
+TEST_F(CliImportExportResumeTest, an_import_resumes_with_a_corrected_file_but_not_with_a_different_one) {
     // What an interrupted import leaves.
     write_text(input_, records(60'000));
     const auto import = cluster_.start_loyal({"import", input_, "--resume", state_});
@@ -158,7 +158,7 @@ TEST_F(ResumeTest, an_import_resumes_with_a_corrected_file_but_not_with_a_differ
     EXPECT_EQ(cluster_.get("z"), "corrected");
 }
 
-TEST_F(ResumeTest, import_reports_a_truncated_line_and_stores_nothing_after_it) {
+TEST_F(CliImportExportResumeTest, import_reports_a_truncated_line_and_stores_nothing_after_it) {
     write_text(input_, "a\t1\nb\t2\nc\tcut sho");
     const Ran file = cluster_.loyal({"import", input_});
     EXPECT_EQ(file.exit, 2);
@@ -177,7 +177,7 @@ TEST_F(ResumeTest, import_reports_a_truncated_line_and_stores_nothing_after_it) 
     EXPECT_THAT(cluster_.loyal({"import", cluster_.path("cut.jsonl")}).error, HasSubstr("line 2: not a JSON object"));
 }
 
-TEST_F(ResumeTest, an_export_resumes_after_its_last_complete_record) {
+TEST_F(CliImportExportResumeTest, an_export_resumes_after_its_last_complete_record) {
     const std::string text = records(20'000);
     write_text(input_, text);
     ASSERT_EQ(cluster_.loyal({"import", input_}).exit, 0);
@@ -206,7 +206,7 @@ TEST_F(ResumeTest, an_export_resumes_after_its_last_complete_record) {
     EXPECT_EQ(read_text(out), "zebra\t1\nkey-0000001\tx\n");
 }
 
-TEST_F(ResumeTest, progress_is_shown_only_on_a_terminal) {
+TEST_F(CliImportExportResumeTest, progress_is_shown_only_on_a_terminal) {
     write_text(input_, records(30'000));
     const Ran quiet = cluster_.loyal({"import", input_});
     EXPECT_EQ(quiet.exit, 0);

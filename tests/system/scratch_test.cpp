@@ -16,7 +16,7 @@ namespace {
 namespace fs = std::filesystem;
 
 // Run by the test below only, in a process of its own.
-TEST(Scratch, DISABLED_is_killed_while_replicas_run) {
+TEST(SystemTestHarnessCleanup, DISABLED_is_killed_while_replicas_run) {
     ClusterOfProcesses cluster;
     cluster.up();
     const std::unique_ptr<Process> child = cluster.start_loyal({"watch", "", "--prefix"});
@@ -35,9 +35,9 @@ std::string line_after(const std::string& text, const std::string& word) {
     return text.substr(begin, text.find('\n', begin) - begin);
 }
 
-TEST(Scratch, a_killed_test_leaves_neither_replicas_nor_files) {
+TEST(SystemTestHarnessCleanup, a_killed_test_leaves_neither_replicas_nor_files) {
     const Ran ran = run({fs::read_symlink("/proc/self/exe").string(), "--gtest_also_run_disabled_tests",
-                         "--gtest_filter=Scratch.DISABLED_is_killed_while_replicas_run"});
+                         "--gtest_filter=SystemTestHarnessCleanup.DISABLED_is_killed_while_replicas_run"});
     ASSERT_EQ(ran.exit, 128 + SIGKILL) << ran.out << ran.error;
     const fs::path directory = line_after(ran.out, "folder");
     std::istringstream pids(line_after(ran.out, "pids"));

@@ -19,7 +19,7 @@ std::string program() {
 }
 
 // A shell on a terminal, with a history of its own.
-class ShellTest : public ::testing::Test {
+class CliShellTest : public ::testing::Test {
  protected:
     std::unique_ptr<Terminal> open_shell() {
         auto terminal = on_terminal({"shell"});
@@ -36,7 +36,7 @@ class ShellTest : public ::testing::Test {
     ClusterOfProcesses cluster_;
 };
 
-TEST_F(ShellTest, the_interactive_shell_runs_commands_completes_keys_on_tab_and_keeps_history_across_sessions) {
+TEST_F(CliShellTest, the_interactive_shell_runs_commands_completes_keys_on_tab_and_keeps_history_across_sessions) {
     cluster_.up();
     {
         const auto shell = open_shell();
@@ -65,7 +65,7 @@ TEST_F(ShellTest, the_interactive_shell_runs_commands_completes_keys_on_tab_and_
     EXPECT_TRUE(later->shows("hello there\r\n")) << later->screen();
 }
 
-TEST_F(ShellTest, an_interrupt_ends_the_command_and_not_the_shell) {
+TEST_F(CliShellTest, an_interrupt_ends_the_command_and_not_the_shell) {
     cluster_.up();
     const auto shell = open_shell();
     const std::vector<pid_t> stopped = {cluster_.pid_of(1), cluster_.pid_of(2)};
@@ -89,7 +89,7 @@ TEST_F(ShellTest, an_interrupt_ends_the_command_and_not_the_shell) {
     EXPECT_EQ(shell->finish(), 0);
 }
 
-TEST_F(ShellTest, a_script_prints_only_results_and_returns_the_exit_code_of_its_first_failure) {
+TEST_F(CliShellTest, a_script_prints_only_results_and_returns_the_exit_code_of_its_first_failure) {
     cluster_.up();
     const Ran ran = cluster_.loyal({"shell"},
                                    "# a script\n"
@@ -112,7 +112,7 @@ TEST_F(ShellTest, a_script_prints_only_results_and_returns_the_exit_code_of_its_
     EXPECT_EQ(cluster_.loyal({"shell", "--as", "nobody"}, "get a\nget a --as default\n").exit, 2);
 }
 
-TEST_F(ShellTest, stored_control_characters_are_escaped_on_a_terminal) {
+TEST_F(CliShellTest, stored_control_characters_are_escaped_on_a_terminal) {
     cluster_.up();
     const std::string hostile =
         "a\x1b[2J\x1b]0;owned\x07\xff\xe2\x80\xae"

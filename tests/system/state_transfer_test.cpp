@@ -84,12 +84,12 @@ TEST(StateTransfer, a_replica_too_far_behind_for_log_replay_fetches_a_snapshot_a
     EXPECT_EQ(cluster.get("meanwhile"), "2");
 }
 
-class StateTransferLiar : public ::testing::TestWithParam<const char*> {};
+class StateTransferByzantineSource : public ::testing::TestWithParam<const char*> {};
 
-INSTANTIATE_TEST_SUITE_P(Ways, StateTransferLiar, ::testing::Values("corrupt", "withhold", "endless"),
+INSTANTIATE_TEST_SUITE_P(Ways, StateTransferByzantineSource, ::testing::Values("corrupt", "withhold", "endless"),
                          [](const auto& parameter) { return std::string(parameter.param); });
 
-TEST_P(StateTransferLiar, a_byzantine_source_cannot_block_a_state_transfer) {
+TEST_P(StateTransferByzantineSource, a_byzantine_source_cannot_block_a_state_transfer) {
     ClusterWithCheckpoints cluster({"--experiments"});
     fall_behind(cluster, 3);
     ASSERT_EQ(cluster.loyal({"traitor", "1", std::string("bad-state-transfer=") + GetParam()}).exit, 0);

@@ -27,7 +27,7 @@ void write_some(const ClusterOfProcesses& cluster, const std::string& prefix) {
     }
 }
 
-TEST(Status, replicas_on_one_host_report_clock_offsets_within_the_measurement_uncertainty) {
+TEST(ReplicaStatusEndToEnd, replicas_on_one_host_report_clock_offsets_within_the_measurement_uncertainty) {
     ClusterOfProcesses cluster;
     cluster.up();
     ASSERT_TRUE(eventually([&] { return clocks_known(cluster.status()); }, 20s)) << cluster.status().dump(1);
@@ -55,7 +55,7 @@ TEST(Status, replicas_on_one_host_report_clock_offsets_within_the_measurement_un
     }
 }
 
-TEST(Status, the_suspicion_level_of_a_dead_peer_rises) {
+TEST(ReplicaStatusEndToEnd, the_suspicion_level_of_a_dead_peer_rises) {
     ClusterOfProcesses cluster;
     cluster.up();
     write_some(cluster, "a");
@@ -82,7 +82,7 @@ TEST(Status, the_suspicion_level_of_a_dead_peer_rises) {
     EXPECT_THAT(table.out, HasSubstr(" " + std::to_string(dead) + ":")) << "it leads the list of the suspected";
 }
 
-TEST(Status, operation_signature_and_sync_counters_grow_with_writes) {
+TEST(ReplicaStatusEndToEnd, operation_signature_and_sync_counters_grow_with_writes) {
     ClusterOfProcesses cluster;
     cluster.up();
     // One at a time everywhere: a replica that lags behind the answers puts several blocks into one sync.
@@ -117,7 +117,7 @@ TEST(Status, operation_signature_and_sync_counters_grow_with_writes) {
     EXPECT_GE(of_all["verifications"], writes * quorum * quorum) << "an envelope and votes of a quorum for each write";
 }
 
-TEST(Status, the_table_fits_a_terminal) {
+TEST(ReplicaStatusEndToEnd, the_table_fits_a_terminal) {
     ClusterOfProcesses cluster;
     cluster.up();
     ASSERT_TRUE(eventually([&] { return clocks_known(cluster.status()); }, 20s));

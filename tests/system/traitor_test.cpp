@@ -23,7 +23,7 @@ void expect_right_answers(const ClusterOfProcesses& cluster, const std::string& 
     EXPECT_EQ(history.objections(), std::vector<std::string>{});
 }
 
-TEST(Traitor, a_primary_that_equivocates_is_replaced_and_the_data_stays_correct) {
+TEST(ByzantineReplicaEndToEnd, a_primary_that_equivocates_is_replaced_and_the_data_stays_correct) {
     ClusterOfProcesses cluster({"--experiments"});
     cluster.up();
     ASSERT_EQ(cluster.loyal({"put", "before", "1"}).exit, 0);
@@ -42,7 +42,7 @@ TEST(Traitor, a_primary_that_equivocates_is_replaced_and_the_data_stays_correct)
     EXPECT_EQ(cluster.status_of(traitor)["fault"], "none");
 }
 
-TEST(Traitor, a_silent_primary_is_replaced) {
+TEST(ByzantineReplicaEndToEnd, a_silent_primary_is_replaced) {
     ClusterOfProcesses cluster({"--experiments"});
     cluster.up();
     ASSERT_EQ(cluster.loyal({"put", "before", "1"}).exit, 0);
@@ -57,7 +57,7 @@ TEST(Traitor, a_silent_primary_is_replaced) {
     EXPECT_TRUE(eventually([&] { return cluster.caught_up(traitor); })) << cluster.status().dump(1);
 }
 
-TEST(Traitor, clients_get_correct_results_while_one_replica_sends_false_replies) {
+TEST(ByzantineReplicaEndToEnd, clients_get_correct_results_while_one_replica_sends_false_replies) {
     ClusterOfProcesses cluster({"--experiments"});
     cluster.up();
     ASSERT_EQ(cluster.loyal({"put", "k", "truth"}).exit, 0);
@@ -84,7 +84,8 @@ TEST(Traitor, clients_get_correct_results_while_one_replica_sends_false_replies)
     }
 }
 
-TEST(Traitor, fault_injection_is_refused_if_disabled_or_without_admin_permission_or_for_an_unknown_behavior) {
+TEST(ByzantineReplicaEndToEnd,
+     fault_injection_is_refused_if_disabled_or_without_admin_permission_or_for_an_unknown_behavior) {
     ClusterOfProcesses honest;
     honest.up();
     const Ran off = honest.loyal({"traitor", "0", "silent"});

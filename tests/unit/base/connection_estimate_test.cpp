@@ -5,7 +5,7 @@
 namespace loyal {
 namespace {
 
-TEST(ConnectionEstimate, one_slow_sample_raises_the_timeout_but_not_the_minimum_round_trip_time) {
+TEST(RttAndBandwidthEstimator, one_slow_sample_raises_the_timeout_but_not_the_minimum_round_trip_time) {
     ConnectionEstimate estimate;
     EXPECT_FALSE(estimate.has_round_trip());
     for (int i = 0; i < 30; ++i) {
@@ -18,7 +18,7 @@ TEST(ConnectionEstimate, one_slow_sample_raises_the_timeout_but_not_the_minimum_
     EXPECT_GE(estimate.overdue_us(), 240'000U);
 }
 
-TEST(ConnectionEstimate, the_round_trip_time_estimate_adapts_to_a_lasting_change_within_eight_samples) {
+TEST(RttAndBandwidthEstimator, the_round_trip_time_estimate_adapts_to_a_lasting_change_within_eight_samples) {
     ConnectionEstimate estimate;
     estimate.add_round_trip(100);
     for (const std::uint64_t round_trip_us : {300'000UL, 100UL}) {
@@ -30,7 +30,7 @@ TEST(ConnectionEstimate, the_round_trip_time_estimate_adapts_to_a_lasting_change
     }
 }
 
-TEST(ConnectionEstimate, extreme_samples_are_clamped) {
+TEST(RttAndBandwidthEstimator, extreme_samples_are_clamped) {
     ConnectionEstimate slow, fast;
     slow.add_round_trip(UINT64_MAX);
     slow.add_transfer(1, UINT64_MAX);
@@ -40,7 +40,7 @@ TEST(ConnectionEstimate, extreme_samples_are_clamped) {
     EXPECT_EQ(fast.bytes_per_ms(), ConnectionEstimate::bytes_per_ms_most);
 }
 
-TEST(ConnectionEstimate, one_short_burst_yields_no_bandwidth_estimate) {
+TEST(RttAndBandwidthEstimator, one_short_burst_yields_no_bandwidth_estimate) {
     ConnectionEstimate estimate;
     estimate.add_transfer(20'000, 1);
     EXPECT_EQ(estimate.bytes_per_ms(), std::nullopt);
@@ -48,7 +48,7 @@ TEST(ConnectionEstimate, one_short_burst_yields_no_bandwidth_estimate) {
     EXPECT_EQ(estimate.bytes_per_ms(), 1'250U);
 }
 
-TEST(ConnectionEstimate, nth_smallest_returns_the_largest_value_if_n_exceeds_the_count) {
+TEST(RttAndBandwidthEstimator, nth_smallest_returns_the_largest_value_if_n_exceeds_the_count) {
     EXPECT_EQ(nth_smallest({30, 10, 20}, 2), 20U);
     EXPECT_EQ(nth_smallest({30, 10, 20}, 5), 30U);
     EXPECT_EQ(nth_smallest({30}, 0), 0U);

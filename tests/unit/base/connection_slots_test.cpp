@@ -10,7 +10,7 @@
 namespace loyal {
 namespace {
 
-class ConnectionSlotsTest : public ::testing::Test {
+class InboundConnectionLimitTest : public ::testing::Test {
  protected:
     // Returns the slot of a connection that adds its name to `evicted_` when it is evicted.
     std::unique_ptr<ConnectionSlots::Slot> take(const std::string& host, const std::string& name) {
@@ -26,7 +26,7 @@ class ConnectionSlotsTest : public ::testing::Test {
     std::string evicted_;
 };
 
-TEST_F(ConnectionSlotsTest, eviction_picks_the_oldest_pending_connection_of_the_host_that_has_the_most) {
+TEST_F(InboundConnectionLimitTest, eviction_picks_the_oldest_pending_connection_of_the_host_that_has_the_most) {
     std::vector<std::unique_ptr<ConnectionSlots::Slot>> held;
     held.push_back(take("peer", "p"));
     for (const char* name : {"a", "b", "c", "d", "e"}) {
@@ -36,14 +36,14 @@ TEST_F(ConnectionSlotsTest, eviction_picks_the_oldest_pending_connection_of_the_
     EXPECT_EQ(evicted_, "abc");
 }
 
-TEST_F(ConnectionSlotsTest, a_silent_connection_is_evicted_before_an_older_one_that_made_progress) {
+TEST_F(InboundConnectionLimitTest, a_silent_connection_is_evicted_before_an_older_one_that_made_progress) {
     const auto a = take("host", "a"), b = take("host", "b"), c = take("host", "c");
     a->progressed(now_);
     EXPECT_TRUE(take("host", "d"));
     EXPECT_EQ(evicted_, "b");
 }
 
-TEST_F(ConnectionSlotsTest, a_host_that_fills_all_slots_is_refused_more_but_another_host_is_admitted) {
+TEST_F(InboundConnectionLimitTest, a_host_that_fills_all_slots_is_refused_more_but_another_host_is_admitted) {
     const auto a = take("host", "a"), b = take("host", "b"), c = take("host", "c");
     for (ConnectionSlots::Slot* each : {a.get(), b.get(), c.get()}) {
         each->progressed(now_);
@@ -57,7 +57,8 @@ TEST_F(ConnectionSlotsTest, a_host_that_fills_all_slots_is_refused_more_but_anot
     EXPECT_EQ(evicted_, "ab");
 }
 
-TEST_F(ConnectionSlotsTest, an_idle_connection_is_evicted_before_those_of_a_host_with_several_active_handshakes) {
+TEST_F(InboundConnectionLimitTest,
+       an_idle_connection_is_evicted_before_those_of_a_host_with_several_active_handshakes) {
     const auto a = take("peer", "a"), b = take("peer", "b"), c = take("idle", "c");
     a->progressed(now_);
     b->progressed(now_);
@@ -65,7 +66,7 @@ TEST_F(ConnectionSlotsTest, an_idle_connection_is_evicted_before_those_of_a_host
     EXPECT_EQ(evicted_, "c");
 }
 
-TEST_F(ConnectionSlotsTest, a_long_silent_connection_is_evicted_first) {
+TEST_F(InboundConnectionLimitTest, a_long_silent_connection_is_evicted_first) {
     const auto a = take("idle", "a");
     now_ += ConnectionSlots::grace;
     const auto b = take("peer", "b"), c = take("peer", "c");
@@ -73,7 +74,7 @@ TEST_F(ConnectionSlotsTest, a_long_silent_connection_is_evicted_first) {
     EXPECT_EQ(evicted_, "a");
 }
 
-TEST_F(ConnectionSlotsTest, a_stalled_connection_is_evicted_before_a_new_one) {
+TEST_F(InboundConnectionLimitTest, a_stalled_connection_is_evicted_before_a_new_one) {
     const auto a = take("host", "a");
     a->progressed(now_);
     now_ += ConnectionSlots::grace;
@@ -82,14 +83,14 @@ TEST_F(ConnectionSlotsTest, a_stalled_connection_is_evicted_before_a_new_one) {
     EXPECT_EQ(evicted_, "a");
 }
 
-TEST_F(ConnectionSlotsTest, eviction_groups_ipv6_addresses_by_network_but_keeps_ipv4_mapped_addresses_separate) {
+TEST_F(InboundConnectionLimitTest, eviction_groups_ipv6_addresses_by_network_but_keeps_ipv4_mapped_addresses_separate) {
     const auto a = take("::ffff:192.0.2.1", "a"), b = take("2001:db8::1", "b"), c = take("2001:db8::2", "c");
     const auto d = take("::ffff:192.0.2.2", "d"), e = take("2001:db8::3", "e");
     EXPECT_TRUE(take("other", "f"));
     EXPECT_EQ(evicted_, "bac");
 }
 
-TEST_F(ConnectionSlotsTest, established_connections_are_never_evicted_and_count_toward_the_limit) {
+TEST_F(InboundConnectionLimitTest, established_connections_are_never_evicted_and_count_toward_the_limit) {
     std::vector<std::unique_ptr<ConnectionSlots::Slot>> held;
     for (int i = 0; i < 4; ++i) {
         held.emplace_back(take("host", "x"))->establish();

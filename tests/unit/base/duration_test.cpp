@@ -11,7 +11,7 @@ using ::testing::HasSubstr;
 
 constexpr std::uint64_t day_ms = 86'400'000;
 
-TEST(Duration, parses_a_number_with_a_unit) {
+TEST(DurationParsing, parses_a_number_with_a_unit) {
     EXPECT_EQ(parse_duration_ms("250ms", day_ms), 250U);
     EXPECT_EQ(parse_duration_ms("5s", day_ms), 5'000U);
     EXPECT_EQ(parse_duration_ms("1m", day_ms), 60'000U);
@@ -23,7 +23,7 @@ TEST(Duration, parses_a_number_with_a_unit) {
     EXPECT_EQ(parse_duration_ms("0.25m", day_ms), 15'000U);
 }
 
-TEST(Duration, rejects_malformed_text) {
+TEST(DurationParsing, rejects_malformed_text) {
     for (const char* text :
          {"",     "s",    "5",     "-5s", "+5s",  " 5s",   "5s ", "5 s", "nan",  "nans",          "NaN",  "inf",
           "infs", "1e3s", "0x10s", "5S",  "5sec", "1h30m", ".5s", "5.s", "1.s5", "1.0000000001s", "5..5s"}) {
@@ -36,7 +36,7 @@ TEST(Duration, rejects_malformed_text) {
     EXPECT_THAT(parse_duration_ms("0.0005s", day_ms).error().message, HasSubstr("whole number of milliseconds"));
 }
 
-TEST(Duration, rejects_a_value_above_the_maximum) {
+TEST(DurationParsing, rejects_a_value_above_the_maximum) {
     EXPECT_TRUE(parse_duration_ms("24h", day_ms));
     for (const char* text : {"25h", "86400001ms", "86400.001s", "18446744073709551615s", "18446744073709551616ms",
                              "99999999999999999999999d"}) {
@@ -45,7 +45,7 @@ TEST(Duration, rejects_a_value_above_the_maximum) {
     EXPECT_EQ(parse_duration_ms("18446744073709551615ms", UINT64_MAX), UINT64_MAX);
 }
 
-RC_GTEST_PROP(Duration, any_number_of_milliseconds_round_trips, (std::uint64_t ms)) {
+RC_GTEST_PROP(DurationParsing, any_number_of_milliseconds_round_trips, (std::uint64_t ms)) {
     RC_ASSERT(parse_duration_ms(std::to_string(ms) + "ms", UINT64_MAX) == ms);
 }
 

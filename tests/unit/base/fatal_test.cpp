@@ -14,7 +14,7 @@ constexpr FatalCode all_codes[] = {FatalCode::config,       FatalCode::key,     
                                    FatalCode::data_foreign, FatalCode::data_in_use, FatalCode::disk_full,
                                    FatalCode::io,           FatalCode::crash_stop,  FatalCode::system};
 
-TEST(Fatal, a_fatal_error_exits_with_the_given_code_and_prints_the_code_name_and_reason_on_one_line) {
+TEST(FatalErrorExit, a_fatal_error_exits_with_the_given_code_and_prints_the_code_name_and_reason_on_one_line) {
     for (const auto code : all_codes) {
         const std::string line = "^time=[0-9]+-[0-9]+-[0-9]+T[0-9]+:[0-9]+:[0-9]+[.][0-9]+[-+][0-9]+:[0-9]+ fatal: " +
                                  std::string(name_of(code)) + " \\(exit " + std::to_string(static_cast<int>(code)) +
@@ -23,15 +23,15 @@ TEST(Fatal, a_fatal_error_exits_with_the_given_code_and_prints_the_code_name_and
     }
 }
 
-TEST(Fatal, a_multiline_message_is_printed_as_one_line) {
+TEST(FatalErrorExit, a_multiline_message_is_printed_as_one_line) {
     EXPECT_EXIT(fatal(FatalCode::io, "one\ntwo"), testing::ExitedWithCode(69), "one two");
 }
 
-TEST(Fatal, control_characters_are_escaped) {
+TEST(FatalErrorExit, control_characters_are_escaped) {
     EXPECT_EXIT(fatal(FatalCode::io, "a\x1b[2J\xc2\x9b"), testing::ExitedWithCode(69), "a.x1b.2J.xc2.x9b\n");
 }
 
-TEST(Fatal, exit_codes_are_nonzero_and_codes_and_names_are_distinct) {
+TEST(FatalErrorExit, exit_codes_are_nonzero_and_codes_and_names_are_distinct) {
     std::set<int> numbers;
     std::set<std::string_view> names;
     for (const auto code : all_codes) {
@@ -42,7 +42,7 @@ TEST(Fatal, exit_codes_are_nonzero_and_codes_and_names_are_distinct) {
     }
 }
 
-TEST(Assert, a_broken_invariant_aborts_and_says_why) {
+TEST(InvariantAssertion, a_broken_invariant_aborts_and_says_why) {
     EXPECT_EXIT(LOYAL_ASSERT(1 == 2, "one is not two"), testing::KilledBySignal(SIGABRT), "one is not two");
     LOYAL_ASSERT(true, "no harm");
 }

@@ -14,7 +14,7 @@
 namespace loyal {
 namespace {
 
-class LogQueueTest : public ::testing::Test {
+class LoggerQueueTest : public ::testing::Test {
  protected:
     void SetUp() override {
         std::array<int, 2> ends{};
@@ -47,7 +47,7 @@ class LogQueueTest : public ::testing::Test {
     FileHandle reader_, writer_;
 };
 
-TEST_F(LogQueueTest, a_stalled_reader_does_not_block_logging_and_dropped_lines_are_reported) {
+TEST_F(LoggerQueueTest, a_stalled_reader_does_not_block_logging_and_dropped_lines_are_reported) {
     fill_pipe();
     LogQueue queue(options(std::chrono::milliseconds(1)));
     queue.push("first\n");
@@ -62,7 +62,7 @@ TEST_F(LogQueueTest, a_stalled_reader_does_not_block_logging_and_dropped_lines_a
     EXPECT_TRUE(read_until("line 1999\n").starts_with("first\ngap 990\nline 1990\n"));
 }
 
-TEST_F(LogQueueTest, no_log_line_is_dropped_when_a_non_blocking_output_pipe_is_temporarily_full) {
+TEST_F(LoggerQueueTest, no_log_line_is_dropped_when_a_non_blocking_output_pipe_is_temporarily_full) {
     fill_pipe();
     ASSERT_EQ(::fcntl(writer_.get(), F_SETFL, O_NONBLOCK), 0);
     LogQueue queue(options(std::chrono::milliseconds(1)));
@@ -74,7 +74,7 @@ TEST_F(LogQueueTest, no_log_line_is_dropped_when_a_non_blocking_output_pipe_is_t
     EXPECT_EQ(read_until("one\n"), "one\n");
 }
 
-TEST_F(LogQueueTest, logging_resumes_when_the_descriptor_of_a_stalled_pipe_is_redirected) {
+TEST_F(LoggerQueueTest, logging_resumes_when_the_descriptor_of_a_stalled_pipe_is_redirected) {
     fill_pipe();
     LogQueue queue(options(std::chrono::milliseconds(20)));
     queue.push("one\n");
@@ -87,7 +87,7 @@ TEST_F(LogQueueTest, logging_resumes_when_the_descriptor_of_a_stalled_pipe_is_re
     EXPECT_EQ(read_until("one\n"), "one\n");
 }
 
-TEST_F(LogQueueTest, log_lines_lost_to_a_closed_pipe_or_full_disk_are_counted_and_reported_when_output_recovers) {
+TEST_F(LoggerQueueTest, log_lines_lost_to_a_closed_pipe_or_full_disk_are_counted_and_reported_when_output_recovers) {
     const FileHandle working(::dup(writer_.get())), full(::open("/dev/full", O_WRONLY | O_CLOEXEC));
     std::array<int, 2> broken{};
     ASSERT_EQ(::pipe(broken.data()), 0);
@@ -107,7 +107,7 @@ TEST_F(LogQueueTest, log_lines_lost_to_a_closed_pipe_or_full_disk_are_counted_an
     EXPECT_EQ(read_until("last\n"), "gap 2\nlast\n");
 }
 
-TEST(LogRateLimit, each_event_type_is_allowed_a_burst_and_then_a_steady_rate) {
+TEST(LoggerRateLimit, each_event_type_is_allowed_a_burst_and_then_a_steady_rate) {
     LogRateLimit limit(std::chrono::seconds(1));
     const LogRateLimit::Clock::time_point now;
     int admitted = 0;

@@ -8,7 +8,7 @@
 namespace loyal {
 namespace {
 
-TEST(Nesting, json_is_bounded_in_depth_width_and_size) {
+TEST(JsonTomlNestingLimits, json_is_bounded_in_depth_width_and_size) {
     const JsonBounds bounds{.depth = 2, .members = 2, .values = 6};
     for (const std::string_view text : {R"({"a":[1,2],"b":{"c":1}})", R"(["[[[,,,,,,\"[[[:::"])", "]]]"}) {
         EXPECT_EQ(bounded_json(text, bounds), text);
@@ -36,7 +36,7 @@ TEST(UntrustedJson, malformed_or_too_deep_text_has_no_fields) {
     }
 }
 
-TEST(Nesting, toml_depth_counts_only_the_dots_within_one_key) {
+TEST(JsonTomlNestingLimits, toml_depth_counts_only_the_dots_within_one_key) {
     const std::string deep = "a.b.c.d.e.f.g.h.i";
     for (const std::string& line : {"x = \"\\\"" + deep + "\"", "x = '\\' # " + deep + " '", "x = '''" + deep + "''''",
                                     "x = \"\"\"" + deep + "\"\"\"\"", std::string("x = \"\""),
@@ -47,7 +47,7 @@ TEST(Nesting, toml_depth_counts_only_the_dots_within_one_key) {
     EXPECT_EQ(line_of_deep_toml_key(R"(x = {"".'' . a.a.a.a.a.a.a = 1})"), 1U);
 }
 
-TEST(CsvCell, labels_cannot_become_spreadsheet_formulas_and_numbers_stay_numbers) {
+TEST(CsvFormulaEscaping, labels_cannot_become_spreadsheet_formulas_and_numbers_stay_numbers) {
     for (const std::string formula : {"=1+1", "+A1", "-1+1", "@SUM(A1)", " =1", "-", "-1e", "-5ms", "＝1"}) {
         EXPECT_EQ(csv_label(formula), "'" + formula);
     }

@@ -9,4 +9,4 @@ target_compile_definitions(cli_test PRIVATE LOYAL_QUOTED_TEXT="${PROJECT_SOURCE_
 
 # These tests of code that both state formats share also run on format 2.
 include(../both_formats.cmake)
-loyal_test_on_format_2(cli_test unit InspectTest.*)
+loyal_test_on_format_2(cli_test unit CliInspectDataDirTest.*)

@@ -41,15 +41,15 @@ Ran loyal(const std::vector<std::string>& arguments) {
     return ran;
 }
 
-class ArgumentsTest : public ::testing::Test {
+class CliArgumentsTest : public ::testing::Test {
  protected:
-    ArgumentsTest() {
+    CliArgumentsTest() {
         std::string pattern = (fs::temp_directory_path() / "loyal-cli-XXXXXX").string();
         directory_ = ::mkdtemp(pattern.data());
         ::unsetenv("LOYAL_CLUSTER");
         ::unsetenv("LOYAL_KEY");
     }
-    ~ArgumentsTest() override {
+    ~CliArgumentsTest() override {
         std::error_code ignored;
         fs::remove_all(directory_, ignored);
     }
@@ -62,7 +62,7 @@ class ArgumentsTest : public ::testing::Test {
     fs::path directory_;
 };
 
-TEST_F(ArgumentsTest, every_command_has_help_with_an_example) {
+TEST_F(CliArgumentsTest, every_command_has_help_with_an_example) {
     for (const char* words : {"",
                               "cluster",
                               "cluster init",
@@ -124,7 +124,7 @@ TEST_F(ArgumentsTest, every_command_has_help_with_an_example) {
     }
 }
 
-TEST_F(ArgumentsTest, bad_usage_exits_2_and_says_why_on_standard_error) {
+TEST_F(CliArgumentsTest, bad_usage_exits_2_and_says_why_on_standard_error) {
     const std::vector<std::vector<std::string>> bad = {{},
                                                        {"frobnicate"},
                                                        {"watch", "k"},  // of a later version: not there yet
@@ -182,7 +182,7 @@ TEST_F(ArgumentsTest, bad_usage_exits_2_and_says_why_on_standard_error) {
     EXPECT_FALSE(fs::exists("x"));
 }
 
-TEST_F(ArgumentsTest, errors_are_json_where_json_was_asked_for) {
+TEST_F(CliArgumentsTest, errors_are_json_where_json_was_asked_for) {
     for (const std::vector<std::string>& arguments : {std::vector<std::string>{"-w", "json", "frobnicate"},
                                                       {"put", "k", "-w", "json"},
                                                       {"get", "k", "--cluster", "/does/not/exist", "-wjson"}}) {
@@ -195,14 +195,14 @@ TEST_F(ArgumentsTest, errors_are_json_where_json_was_asked_for) {
     }
 }
 
-TEST_F(ArgumentsTest, a_missing_cluster_directory_exits_2_and_names_the_path_and_the_option) {
+TEST_F(CliArgumentsTest, a_missing_cluster_directory_exits_2_and_names_the_path_and_the_option) {
     const Ran ran = loyal({"get", "k", "--cluster", (directory_ / "nowhere").string()});
     EXPECT_EQ(ran.exit, 2);
     EXPECT_THAT(ran.error, HasSubstr((directory_ / "nowhere").string()));
     EXPECT_THAT(ran.error, HasSubstr("--cluster"));
 }
 
-TEST_F(ArgumentsTest, global_options_work_before_and_after_the_command) {
+TEST_F(CliArgumentsTest, global_options_work_before_and_after_the_command) {
     const std::string path = cluster();
     for (const std::vector<std::string>& arguments :
          {std::vector<std::string>{"--cluster", path, "--timeout", "300ms", "put", "k", "v"},
@@ -212,7 +212,7 @@ TEST_F(ArgumentsTest, global_options_work_before_and_after_the_command) {
     }
 }
 
-TEST_F(ArgumentsTest, an_unreachable_cluster_is_exit_3_for_reads_and_writes_and_1_for_status) {
+TEST_F(CliArgumentsTest, an_unreachable_cluster_is_exit_3_for_reads_and_writes_and_1_for_status) {
     const std::string path = cluster();
     const Ran put = loyal({"--cluster", path, "--timeout", "500ms", "put", "k", "v"});
     EXPECT_EQ(put.exit, 3);
@@ -225,7 +225,7 @@ TEST_F(ArgumentsTest, an_unreachable_cluster_is_exit_3_for_reads_and_writes_and_
     EXPECT_EQ(document["replicas"].size(), 4U);
 }
 
-TEST_F(ArgumentsTest, keys_may_be_named_like_commands_and_values_may_look_like_lists_or_options) {
+TEST_F(CliArgumentsTest, keys_may_be_named_like_commands_and_values_may_look_like_lists_or_options) {
     const std::string path = cluster();
     for (const std::vector<std::string>& words : {std::vector<std::string>{"put", "status", "version"},
                                                   {"put", "get", "[1,2]"},
@@ -241,7 +241,7 @@ TEST_F(ArgumentsTest, keys_may_be_named_like_commands_and_values_may_look_like_l
     }
 }
 
-TEST_F(ArgumentsTest, cas_requires_an_old_value_or_the_absent_flag_and_a_new_value_or_the_delete_flag) {
+TEST_F(CliArgumentsTest, cas_requires_an_old_value_or_the_absent_flag_and_a_new_value_or_the_delete_flag) {
     const std::string path = cluster();
     const auto cas = [&](std::vector<std::string> words) {
         std::vector<std::string> arguments = {"--cluster", path, "--timeout", "300ms", "cas", "k"};
@@ -258,7 +258,7 @@ TEST_F(ArgumentsTest, cas_requires_an_old_value_or_the_absent_flag_and_a_new_val
     EXPECT_EQ(cas({"-", "-"}), 2);
 }
 
-TEST_F(ArgumentsTest, a_dash_is_refused_as_a_path_where_stdin_or_stdout_is_not_supported) {
+TEST_F(CliArgumentsTest, a_dash_is_refused_as_a_path_where_stdin_or_stdout_is_not_supported) {
     const std::string path = cluster();
     const std::vector<std::vector<std::string>> lines = {{"backup", "verify", "-"},
                                                          {"backup", "--directory", "-"},
@@ -287,7 +287,7 @@ TEST_F(ArgumentsTest, a_dash_is_refused_as_a_path_where_stdin_or_stdout_is_not_s
     EXPECT_EQ(loyal({"--cluster", path, "--timeout", "1ms", "get", "-"}).exit, 3) << "a key of the store is not a path";
 }
 
-TEST_F(ArgumentsTest, values_over_the_limits_are_refused_before_anything_is_sent) {
+TEST_F(CliArgumentsTest, values_over_the_limits_are_refused_before_anything_is_sent) {
     const std::string path = cluster();
     const fs::path big = directory_ / "big";
     std::ofstream(big) << std::string((3U << 19U) + 1, 'x');
@@ -300,7 +300,7 @@ TEST_F(ArgumentsTest, values_over_the_limits_are_refused_before_anything_is_sent
     EXPECT_EQ(loyal({"--cluster", path, "get", ""}).exit, 2);
 }
 
-TEST_F(ArgumentsTest, a_bad_line_of_an_import_is_found_before_the_cluster_is_asked) {
+TEST_F(CliArgumentsTest, a_bad_line_of_an_import_is_found_before_the_cluster_is_asked) {
     const fs::path file = directory_ / "bad.tsv";
     std::ofstream(file) << "good\tline\nbad line\n";
     const Ran ran = loyal({"--cluster", cluster(), "import", file.string()});
@@ -309,7 +309,7 @@ TEST_F(ArgumentsTest, a_bad_line_of_an_import_is_found_before_the_cluster_is_ask
     EXPECT_THAT(ran.error, HasSubstr("nothing was sent"));
 }
 
-TEST_F(ArgumentsTest, fault_injection_commands_are_refused_unless_the_cluster_configuration_enables_them) {
+TEST_F(CliArgumentsTest, fault_injection_commands_are_refused_unless_the_cluster_configuration_enables_them) {
     const std::string path = cluster();
     for (const std::vector<std::string>& words :
          {std::vector<std::string>{"traitor", "0", "silent"}, {"fault", "set", "0", "silent"}}) {
@@ -321,7 +321,7 @@ TEST_F(ArgumentsTest, fault_injection_commands_are_refused_unless_the_cluster_co
     }
 }
 
-TEST_F(ArgumentsTest, a_key_file_that_others_can_read_or_that_is_missing_is_refused) {
+TEST_F(CliArgumentsTest, a_key_file_that_others_can_read_or_that_is_missing_is_refused) {
     const std::string path = cluster();
     const fs::path key = fs::path(path) / "keys" / "client-default.key";
     fs::permissions(key, fs::perms::group_read | fs::perms::others_read, fs::perm_options::add);
@@ -331,7 +331,7 @@ TEST_F(ArgumentsTest, a_key_file_that_others_can_read_or_that_is_missing_is_refu
     EXPECT_THAT(missing.error, HasSubstr("client-nobody.key"));
 }
 
-TEST_F(ArgumentsTest, cluster_init_applies_its_options_and_refuses_to_overwrite_an_existing_cluster) {
+TEST_F(CliArgumentsTest, cluster_init_applies_its_options_and_refuses_to_overwrite_an_existing_cluster) {
     const std::string path = (directory_ / "crash").string();
     const Ran made =
         loyal({"cluster", "init", path, "--replicas", "3", "--fault-model", "crash", "--crash-mode", "stop",
@@ -347,7 +347,7 @@ TEST_F(ArgumentsTest, cluster_init_applies_its_options_and_refuses_to_overwrite_
     EXPECT_EQ(loyal({"cluster", "init", path}).exit, 2);
 }
 
-TEST_F(ArgumentsTest, init_warns_of_a_replica_that_adds_no_fault_tolerance_and_rejects_invalid_counts) {
+TEST_F(CliArgumentsTest, init_warns_of_a_replica_that_adds_no_fault_tolerance_and_rejects_invalid_counts) {
     const Ran wasted =
         loyal({"cluster", "init", (directory_ / "five").string(), "--replicas", "5", "--base-port", "0"});
     EXPECT_EQ(wasted.exit, 0);
@@ -359,7 +359,7 @@ TEST_F(ArgumentsTest, init_warns_of_a_replica_that_adds_no_fault_tolerance_and_r
     EXPECT_FALSE(fs::exists(directory_ / "n"));
 }
 
-TEST_F(ArgumentsTest, wipe_requires_confirmation_and_deletes_the_cluster_file_and_data) {
+TEST_F(CliArgumentsTest, wipe_requires_confirmation_and_deletes_the_cluster_file_and_data) {
     const std::string path = cluster();
     EXPECT_EQ(loyal({"cluster", "wipe", path}).exit, 2) << "standard input is no terminal here";
     EXPECT_TRUE(fs::exists(fs::path(path) / "cluster.toml"));
@@ -369,7 +369,7 @@ TEST_F(ArgumentsTest, wipe_requires_confirmation_and_deletes_the_cluster_file_an
     EXPECT_TRUE(fs::exists(fs::path(path) / "keys" / "client-default.key"));
 }
 
-TEST_F(ArgumentsTest, wipe_keeps_and_lists_files_that_the_cluster_did_not_create) {
+TEST_F(CliArgumentsTest, wipe_keeps_and_lists_files_that_the_cluster_did_not_create) {
     const fs::path path = cluster();
     const std::set<fs::path> foreign{path / "data/photos/1.jpg",         path / "data/replica-0/notes",
                                      path / "data/replica-1.copy/birth", path / "keys/client-www.key",
@@ -386,7 +386,7 @@ TEST_F(ArgumentsTest, wipe_keeps_and_lists_files_that_the_cluster_did_not_create
     EXPECT_EQ(left, foreign);
 }
 
-TEST_F(ArgumentsTest, cluster_down_succeeds_if_the_cluster_is_already_stopped) {
+TEST_F(CliArgumentsTest, cluster_down_succeeds_if_the_cluster_is_already_stopped) {
     const std::string path = cluster();
     const Ran ran = loyal({"cluster", "down", path});
     EXPECT_EQ(ran.exit, 0);
@@ -394,7 +394,7 @@ TEST_F(ArgumentsTest, cluster_down_succeeds_if_the_cluster_is_already_stopped) {
 }
 
 // The pid file of a replica names a process of somebody else: neither found nor killed.
-TEST_F(ArgumentsTest, cluster_down_does_not_kill_an_unrelated_process_named_in_a_stale_pid_file) {
+TEST_F(CliArgumentsTest, cluster_down_does_not_kill_an_unrelated_process_named_in_a_stale_pid_file) {
     const std::string path = cluster();
     fs::create_directories(fs::path(path) / "run");
     std::ofstream(fs::path(path) / "run" / "replica-0.pid") << ::getpid() << "\n";
@@ -403,13 +403,13 @@ TEST_F(ArgumentsTest, cluster_down_does_not_kill_an_unrelated_process_named_in_a
     EXPECT_THAT(ran.out, HasSubstr("was not running"));
 }
 
-TEST_F(ArgumentsTest, version_names_program_and_libraries) {
+TEST_F(CliArgumentsTest, version_names_program_and_libraries) {
     const auto document = nlohmann::json::parse(loyal({"version", "-w", "json"}).out);
     EXPECT_EQ(document["version"], "0.5.0");
     EXPECT_TRUE(document["libraries"].contains("libsodium"));
 }
 
-TEST_F(ArgumentsTest, a_misspelled_argument_gets_a_suggestion) {
+TEST_F(CliArgumentsTest, a_misspelled_argument_gets_a_suggestion) {
     EXPECT_THAT(loyal({"gte", "a"}).error, HasSubstr("unknown command `loyal gte` (did you mean `loyal get`?)"));
     EXPECT_THAT(loyal({"set", "a", "1"}).error, HasSubstr("did you mean `loyal put`"));
     EXPECT_THAT(loyal({"--as", "x", "delete", "a"}).error, HasSubstr("did you mean `loyal del`"));
@@ -419,13 +419,13 @@ TEST_F(ArgumentsTest, a_misspelled_argument_gets_a_suggestion) {
     EXPECT_THAT(loyal({"get", "--prefx=a"}).error, HasSubstr("no option --prefx (did you mean --prefix?)"));
 }
 
-TEST_F(ArgumentsTest, the_version_option_prints_the_version) {
+TEST_F(CliArgumentsTest, the_version_option_prints_the_version) {
     const Ran ran = loyal({"--version"});
     EXPECT_EQ(ran.exit, 0);
     EXPECT_THAT(ran.out, ::testing::MatchesRegex("loyal [0-9.]+\n"));
 }
 
-TEST_F(ArgumentsTest, the_complete_command_prints_shell_completions) {
+TEST_F(CliArgumentsTest, the_complete_command_prints_shell_completions) {
     EXPECT_EQ(loyal({"complete", "loyal cluster u"}).out, "up\n");
     EXPECT_EQ(loyal({"complete", "loyal import x --format j"}).out, "json\njsonl\n");
 }

@@ -17,7 +17,7 @@ namespace {
 
 using ::testing::HasSubstr;
 
-RC_GTEST_PROP(HistogramTest, percentiles_are_within_one_percent_of_the_exact_ones, ()) {
+RC_GTEST_PROP(BenchHistogramTest, percentiles_are_within_one_percent_of_the_exact_ones, ()) {
     const auto scale = *rc::gen::inRange(1, 60);
     const auto raw = *rc::gen::nonEmpty(rc::gen::arbitrary<std::vector<std::uint64_t>>());
     std::vector<std::uint64_t> values;
@@ -37,7 +37,7 @@ RC_GTEST_PROP(HistogramTest, percentiles_are_within_one_percent_of_the_exact_one
     RC_ASSERT(histogram.count() == values.size());
 }
 
-TEST(HistogramTest, merging_equals_recording_both_sets_of_values) {
+TEST(BenchHistogramTest, merging_equals_recording_both_sets_of_values) {
     Histogram a;
     Histogram b;
     Histogram both;
@@ -51,7 +51,7 @@ TEST(HistogramTest, merging_equals_recording_both_sets_of_values) {
     EXPECT_EQ(a.percentile(99), both.percentile(99));
 }
 
-TEST(HistogramTest, handles_the_largest_values_and_no_values) {
+TEST(BenchHistogramTest, handles_the_largest_values_and_no_values) {
     Histogram histogram;
     EXPECT_EQ(histogram.percentile(50), 0U);
     histogram.record(UINT64_MAX);
@@ -61,7 +61,7 @@ TEST(HistogramTest, handles_the_largest_values_and_no_values) {
     EXPECT_EQ(histogram.percentile(50), 0U);
 }
 
-TEST(MixTest, bench_parses_valid_read_write_ratios_and_refuses_invalid_ones) {
+TEST(BenchReadWriteRatioTest, bench_parses_valid_read_write_ratios_and_refuses_invalid_ones) {
     EXPECT_EQ(parse_mix("write")->read_percent, 0U);
     EXPECT_EQ(parse_mix("read")->read_percent, 100U);
     EXPECT_EQ(parse_mix("95/5")->read_percent, 95U);
@@ -72,7 +72,7 @@ TEST(MixTest, bench_parses_valid_read_write_ratios_and_refuses_invalid_ones) {
     }
 }
 
-TEST(KeyChooserTest, key_frequencies_follow_the_zipf_distribution) {
+TEST(BenchKeyDistributionTest, key_frequencies_follow_the_zipf_distribution) {
     const KeyChooser chooser(1'000, 1.0);
     std::mt19937_64 random(7);
     std::map<std::uint64_t, double> seen;
@@ -90,7 +90,7 @@ TEST(KeyChooserTest, key_frequencies_follow_the_zipf_distribution) {
     }
 }
 
-TEST(KeyChooserTest, the_key_index_chosen_by_bench_is_always_below_the_key_count) {
+TEST(BenchKeyDistributionTest, the_key_index_chosen_by_bench_is_always_below_the_key_count) {
     for (const double theta : {0.0, 0.99, 5.0}) {
         const KeyChooser chooser(3, theta);
         EXPECT_EQ(chooser.at(0.0), 0U);
@@ -99,7 +99,7 @@ TEST(KeyChooserTest, the_key_index_chosen_by_bench_is_always_below_the_key_count
     EXPECT_EQ(KeyChooser(4, 0.0).at(0.5), 2U);
 }
 
-TEST(WorkloadTest, generated_keys_and_values_are_distinct_and_have_the_configured_sizes) {
+TEST(BenchWorkloadTest, generated_keys_and_values_are_distinct_and_have_the_configured_sizes) {
     const WorkloadShape shape{"bench/0badcafe/", 1'000, 64, 256};
     EXPECT_EQ(key_text(shape, 42).size(), 64U);
     EXPECT_EQ(key_text(shape, 42).substr(0, 15), "bench/0badcafe/");
@@ -110,7 +110,7 @@ TEST(WorkloadTest, generated_keys_and_values_are_distinct_and_have_the_configure
     EXPECT_NE(value_text(small, UINT32_MAX, UINT32_MAX - 1), value_text(small, UINT32_MAX, UINT32_MAX));
 }
 
-TEST(HistoryTest, bench_writes_its_operation_history_as_json_lines_in_the_documented_format) {
+TEST(BenchHistoryFileTest, bench_writes_its_operation_history_as_json_lines_in_the_documented_format) {
     HistoryEntry put{0, "put", "x", "1", {}, {}, {}, HistoryStatus::ok, 10, 40};
     EXPECT_EQ(history_line(put), R"({"client":0,"op":"put","key":"x","value":"1","status":"ok","call":10,"ret":40})");
     HistoryEntry get{1, "get", "x", {}, {}, "1", {}, HistoryStatus::ok, 20, 30};
@@ -129,7 +129,7 @@ TEST(HistoryTest, bench_writes_its_operation_history_as_json_lines_in_the_docume
               R"({"client":1,"op":"put","key":"y","value":"z","status":"unknown","call":55,"ret":0})");
 }
 
-TEST(HistoryTest, bench_reports_an_error_if_its_operation_history_file_cannot_be_written) {
+TEST(BenchHistoryFileTest, bench_reports_an_error_if_its_operation_history_file_cannot_be_written) {
     EXPECT_FALSE(HistoryFile::create("/does/not/exist/h").has_value());
     auto full = HistoryFile::create("/dev/full");
     ASSERT_TRUE(full.has_value());

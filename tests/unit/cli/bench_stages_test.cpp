@@ -17,7 +17,7 @@ client::ReplicaStatus said(std::uint16_t id, const std::string& json) {
     return status;
 }
 
-TEST(BenchStages, the_mean_latency_of_a_commit_stage_covers_only_the_interval_between_two_status_samples) {
+TEST(BenchCommitStageLatency, the_mean_latency_of_a_commit_stage_covers_only_the_interval_between_two_status_samples) {
     const auto stages =
         stages_between({said(0, R"({"role":"primary","stages":{"ordered":{"count":10,"microseconds":90000}}})")},
                        {said(0, R"({"role":"primary","stages":{"ordered":{"count":14,"microseconds":100000}}})")});
@@ -29,7 +29,7 @@ TEST(BenchStages, the_mean_latency_of_a_commit_stage_covers_only_the_interval_be
     EXPECT_THAT(stages_text(stages), ::testing::HasSubstr("2.500"));
 }
 
-TEST(BenchStages, implausible_latency_counters_reported_by_a_replica_are_ignored) {
+TEST(BenchCommitStageLatency, implausible_latency_counters_reported_by_a_replica_are_ignored) {
     client::ReplicaStatus away;
     away.replica = consensus::ReplicaId(3);
     const std::vector<client::ReplicaStatus> before = {

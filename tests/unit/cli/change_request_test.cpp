@@ -16,7 +16,7 @@ namespace {
 
 using testing::HasSubstr;
 
-class Wishes : public testing::Test {
+class CliMembershipChangeRequest : public testing::Test {
  protected:
     [[nodiscard]] static config::Description party(std::uint8_t number) {
         crypto::initialize();
@@ -49,7 +49,8 @@ class Wishes : public testing::Test {
     ChangeRequest request_;
 };
 
-TEST_F(Wishes, replacing_a_member_keeps_its_replica_id_and_swaps_its_admin_in_the_list_of_change_approvers) {
+TEST_F(CliMembershipChangeRequest,
+       replacing_a_member_keeps_its_replica_id_and_swaps_its_admin_in_the_list_of_change_approvers) {
     request_.replace = {{2, party(9)}};
     EXPECT_EQ(next().members[2], (consensus::Member{2, "org-9", party(9).key, party(9).address.value()}));
     EXPECT_EQ(next().members[1], now().members[1]);
@@ -61,7 +62,8 @@ TEST_F(Wishes, replacing_a_member_keeps_its_replica_id_and_swaps_its_admin_in_th
     EXPECT_EQ(next().approvers, now().approvers);
 }
 
-TEST_F(Wishes, replacing_a_member_revokes_the_approver_role_of_its_admin_even_after_the_member_was_renamed) {
+TEST_F(CliMembershipChangeRequest,
+       replacing_a_member_revokes_the_approver_role_of_its_admin_even_after_the_member_was_renamed) {
     request_.replace = {{2, party(8)}};
     request_.replace[0].second.admin_key.reset();
     enter_next_epoch();
@@ -69,7 +71,8 @@ TEST_F(Wishes, replacing_a_member_revokes_the_approver_role_of_its_admin_even_af
     EXPECT_EQ(approver_names(next()), "org-0-admin, org-1-admin, org-3-admin, org-9-admin");
 }
 
-TEST_F(Wishes, replacing_a_member_revokes_the_approver_role_of_its_admin_even_after_an_admin_key_rotation) {
+TEST_F(CliMembershipChangeRequest,
+       replacing_a_member_revokes_the_approver_role_of_its_admin_even_after_an_admin_key_rotation) {
     request_.approvers = now().approvers;
     for (consensus::Approver& each : *request_.approvers) {
         each = each.name == "org-2-admin" ? consensus::Approver{"fresh", party(8).key} : each;
@@ -79,7 +82,7 @@ TEST_F(Wishes, replacing_a_member_revokes_the_approver_role_of_its_admin_even_af
     EXPECT_EQ(approver_names(next()), "org-0-admin, org-1-admin, org-3-admin, org-9-admin");
 }
 
-TEST_F(Wishes, adding_a_member_adds_no_change_approver_if_the_cluster_has_a_single_central_admin) {
+TEST_F(CliMembershipChangeRequest, adding_a_member_adds_no_change_approver_if_the_cluster_has_a_single_central_admin) {
     cluster_.clients = {{"admin", party(8).key, config::right_admin}};
     cluster_.approvals = 0;
     request_.add = {party(9)};
@@ -87,7 +90,7 @@ TEST_F(Wishes, adding_a_member_adds_no_change_approver_if_the_cluster_has_a_sing
     EXPECT_EQ(next().approvals, 1);
 }
 
-TEST_F(Wishes, rotating_a_replica_key_changes_nothing_else_in_the_cluster_configuration) {
+TEST_F(CliMembershipChangeRequest, rotating_a_replica_key_changes_nothing_else_in_the_cluster_configuration) {
     request_.replace = {{1, {"1", party(9).key, party(9).address, {}, {}, party(1).key}}};
     consensus::Roster expected = now().successor();
     expected.members[1].key = party(9).key;
@@ -96,7 +99,8 @@ TEST_F(Wishes, rotating_a_replica_key_changes_nothing_else_in_the_cluster_config
     EXPECT_THAT(refusal(), HasSubstr("next key of replica 1"));
 }
 
-TEST_F(Wishes, adding_members_raises_the_required_number_of_admin_approvals_if_it_equaled_the_quorum_size) {
+TEST_F(CliMembershipChangeRequest,
+       adding_members_raises_the_required_number_of_admin_approvals_if_it_equaled_the_quorum_size) {
     request_.add = {party(4), party(5), party(6)};
     EXPECT_EQ(next().approvals, 5);
     EXPECT_EQ(next().unused_number, 7);
@@ -109,7 +113,7 @@ TEST_F(Wishes, adding_members_raises_the_required_number_of_admin_approvals_if_i
     EXPECT_THAT(refusal(), HasSubstr("259 approvals from 7"));
 }
 
-TEST_F(Wishes, a_membership_change_that_lowers_fault_tolerance_requires_an_explicit_option) {
+TEST_F(CliMembershipChangeRequest, a_membership_change_that_lowers_fault_tolerance_requires_an_explicit_option) {
     cluster_ = founded_by(7);
     request_.remove = {6};
     EXPECT_EQ(granted().error().code, "fewer_faults");
@@ -119,7 +123,8 @@ TEST_F(Wishes, a_membership_change_that_lowers_fault_tolerance_requires_an_expli
     EXPECT_EQ(granted().error().code, "too_few");
 }
 
-TEST_F(Wishes, a_new_member_cannot_take_the_address_of_an_existing_member_unless_that_member_is_removed) {
+TEST_F(CliMembershipChangeRequest,
+       a_new_member_cannot_take_the_address_of_an_existing_member_unless_that_member_is_removed) {
     config::Description twin = party(9);
     twin.address = consensus::Address{"ORG-1.example", 7500, 1, 2};
     request_.add = {twin};
@@ -130,7 +135,7 @@ TEST_F(Wishes, a_new_member_cannot_take_the_address_of_an_existing_member_unless
     EXPECT_THAT(refusal(), HasSubstr("the name org-0"));
 }
 
-TEST_F(Wishes, requesting_a_membership_change_that_is_already_applied_yields_no_new_configuration) {
+TEST_F(CliMembershipChangeRequest, requesting_a_membership_change_that_is_already_applied_yields_no_new_configuration) {
     request_.add = {party(3)};
     request_.replace = {{2, party(2)}};
     request_.move = {{1, party(1).address.value()}};
@@ -138,7 +143,8 @@ TEST_F(Wishes, requesting_a_membership_change_that_is_already_applied_yields_no_
     EXPECT_EQ(granted().value(), std::nullopt);
 }
 
-TEST_F(Wishes, an_old_client_config_stays_usable_only_if_enough_original_members_remain_and_f_does_not_grow) {
+TEST_F(CliMembershipChangeRequest,
+       an_old_client_config_stays_usable_only_if_enough_original_members_remain_and_f_does_not_grow) {
     request_.replace = {{0, party(8)}, {1, party(9)}};
     EXPECT_TRUE(serves_old_clients(cluster_, next()));
     request_.move = {{2, party(7).address.value()}};
@@ -148,7 +154,7 @@ TEST_F(Wishes, an_old_client_config_stays_usable_only_if_enough_original_members
     EXPECT_FALSE(serves_old_clients(cluster_, next()));
 }
 
-TEST_F(Wishes, missing_approvals_of_a_membership_change_are_not_reported_as_a_replica_problem) {
+TEST_F(CliMembershipChangeRequest, missing_approvals_of_a_membership_change_are_not_reported_as_a_replica_problem) {
     const auto problem_in = [](const char* json) {
         return member_status_of({consensus::ReplicaId(0), true, json, ""}).problem;
     };
@@ -156,7 +162,7 @@ TEST_F(Wishes, missing_approvals_of_a_membership_change_are_not_reported_as_a_re
     EXPECT_EQ(problem_in(R"({"change":{"waits_for":[0],"problem":"the disk is full"}})"), "the disk is full");
 }
 
-TEST_F(Wishes, a_cluster_setting_reported_by_only_one_replica_is_ignored) {
+TEST_F(CliMembershipChangeRequest, a_cluster_setting_reported_by_only_one_replica_is_ignored) {
     const auto said = [](std::uint16_t number, const char* json) {
         return member_status_of({consensus::ReplicaId(number), true, json, ""});
     };
@@ -169,7 +175,7 @@ TEST_F(Wishes, a_cluster_setting_reported_by_only_one_replica_is_ignored) {
     EXPECT_EQ(roster_in_force(cluster_, members).window, 3U);
 }
 
-TEST(AwaitedLearner, learner_catch_up_progress_is_shown_in_bytes_and_a_malformed_status_is_escaped_or_ignored) {
+TEST(CliLearnerProgress, learner_catch_up_progress_is_shown_in_bytes_and_a_malformed_status_is_escaped_or_ignored) {
     const auto awaited = [](const std::string& learner) {
         return awaited_learner(member_status_of({consensus::ReplicaId(0), true, R"({"learner":)" + learner + "}", ""}));
     };
@@ -184,7 +190,7 @@ TEST(AwaitedLearner, learner_catch_up_progress_is_shown_in_bytes_and_a_malformed
     }
 }
 
-TEST_F(Wishes, fault_tolerance_after_a_membership_change_accounts_for_remaining_faulty_replicas) {
+TEST_F(CliMembershipChangeRequest, fault_tolerance_after_a_membership_change_accounts_for_remaining_faulty_replicas) {
     using health::FaultKind;
     cluster_ = founded_by(7);
     request_.remove = {4, 5, 6};
@@ -201,7 +207,8 @@ TEST_F(Wishes, fault_tolerance_after_a_membership_change_accounts_for_remaining_
               "n = 4, tolerates 0 while replica 3 is down or faulty (f = 1): previously n = 7, tolerating 1");
 }
 
-TEST_F(Wishes, a_membership_change_warns_if_too_few_remaining_approvers_have_proven_possession_of_their_keys) {
+TEST_F(CliMembershipChangeRequest,
+       a_membership_change_warns_if_too_few_remaining_approvers_have_proven_possession_of_their_keys) {
     request_.replace = {{2, party(9)}};
     const auto key = [](std::uint8_t number) { return party(number).admin_key.value(); };
     EXPECT_EQ(unproven_approvers_warning(now(), next(), {key(0)}, {}), "");

@@ -11,9 +11,9 @@
 namespace loyal::cli {
 namespace {
 
-class ConsoleStatus : public ::testing::Test {
+class WebConsoleStatus : public ::testing::Test {
  protected:
-    ConsoleStatus() {
+    WebConsoleStatus() {
         for (std::uint16_t id = 0; id < 4; ++id) {
             cluster_.replicas.emplace_back().id = id;
         }
@@ -48,7 +48,7 @@ class ConsoleStatus : public ::testing::Test {
     const consensus::Quorum quorum_ = consensus::Quorum::of(consensus::FaultModel::byzantine, 4);
 };
 
-TEST_F(ConsoleStatus, a_false_status_from_one_replica_cannot_change_the_displayed_health_primary_or_height) {
+TEST_F(WebConsoleStatus, a_false_status_from_one_replica_cannot_change_the_displayed_health_primary_or_height) {
     const Json lies = Json::parse(R"([null, true, -1, 0, 1e300, 18446744073709551615, "<b>", [], [0], [[]], ["x"], {},
         [{"name": 1, "text": []}], {"id": "x", "operations": 9007199254740992, "offset_ms": "x", "peers": 1}])");
     const Json fields = honest();
@@ -74,7 +74,7 @@ TEST_F(ConsoleStatus, a_false_status_from_one_replica_cannot_change_the_displaye
     }
 }
 
-TEST_F(ConsoleStatus, text_from_a_replica_appears_in_alerts_only_as_an_escaped_and_truncated_quote) {
+TEST_F(WebConsoleStatus, text_from_a_replica_appears_in_alerts_only_as_an_escaped_and_truncated_quote) {
     const std::string text = "\x1b[2J run wipe " + std::string(5'000, 'x');
     Json lie = honest();
     lie["reasons"] = Json::array({{{"name", "clock"}, {"hinders", "nothing"}, {"text", text}, {"remedy", text}}});
@@ -92,7 +92,7 @@ TEST_F(ConsoleStatus, text_from_a_replica_appears_in_alerts_only_as_an_escaped_a
     EXPECT_EQ(alerts_for(status_document(cluster_, responses(lie, lie))).back()["basis"], "agreed");
 }
 
-TEST_F(ConsoleStatus, clock_disagreement_between_replicas_raises_an_outage_alert_that_links_to_the_clock_runbook) {
+TEST_F(WebConsoleStatus, clock_disagreement_between_replicas_raises_an_outage_alert_that_links_to_the_clock_runbook) {
     Json report = honest();
     report["reasons"] = Json::array({{{"name", "clocks"}, {"hinders", "nothing"}, {"text", "x"}}});
     const Json alert = alerts_for(status_document(cluster_, responses(report, report))).at(0);
@@ -100,7 +100,7 @@ TEST_F(ConsoleStatus, clock_disagreement_between_replicas_raises_an_outage_alert
     EXPECT_EQ(alert["remedy"], "operate/runbooks/clock.md");
 }
 
-TEST_F(ConsoleStatus, a_quota_or_throttling_alert_names_the_organization_only_if_enough_replicas_report_it) {
+TEST_F(WebConsoleStatus, a_quota_or_throttling_alert_names_the_organization_only_if_enough_replicas_report_it) {
     Json report = honest();
     report.update(Json::parse(R"json({
         "quotas": [{"organization": "org-a", "guest": "(none)", "used_bytes": 999, "limit_bytes": 1000}],
@@ -121,7 +121,7 @@ TEST_F(ConsoleStatus, a_quota_or_throttling_alert_names_the_organization_only_if
                                        "agreed: Sustained throttling of organization org-d"));
 }
 
-TEST_F(ConsoleStatus, a_suggested_command_line_never_contains_the_pkcs11_pin) {
+TEST_F(WebConsoleStatus, a_suggested_command_line_never_contains_the_pkcs11_pin) {
     Globals globals;
     globals.key = "pkcs11:object=admin?pin-value=1234";
     EXPECT_THAT(CommandLines(globals, cluster_).as_console("status"), ::testing::EndsWith(" --key PKCS11_URI"));

@@ -15,7 +15,7 @@ MemberStatus member_with_disk(std::uint16_t number, std::uint64_t state_mib, std
     return status;
 }
 
-TEST(ConversionRequests, a_state_format_upgrade_requires_disk_space_on_every_remaining_member) {
+TEST(CliStateFormatUpgrade, a_state_format_upgrade_requires_disk_space_on_every_remaining_member) {
     consensus::Roster next;
     next.members = {{0, "", {}, {}}, {1, "", {}, {}}};
     EXPECT_TRUE(check_conversion_space({member_with_disk(0, 1'000, 1'600), member_with_disk(2, 1'000, 0)}, next));
@@ -24,7 +24,7 @@ TEST(ConversionRequests, a_state_format_upgrade_requires_disk_space_on_every_rem
     EXPECT_THAT(refused.error().message, testing::HasSubstr("replica 1 reports 1400 MiB"));
 }
 
-TEST(ConversionRequests, one_replica_cannot_inflate_the_estimated_downtime_of_a_state_format_upgrade) {
+TEST(CliStateFormatUpgrade, one_replica_cannot_inflate_the_estimated_downtime_of_a_state_format_upgrade) {
     const auto warnings = conversion_warnings(
         {}, {member_with_disk(0, 10, 0), member_with_disk(1, 1U << 30U, 0), member_with_disk(2, 10, 0)});
     EXPECT_THAT(warnings.front(), testing::HasSubstr("about 1 s"));

@@ -40,16 +40,16 @@ Ran loyal(const Words& arguments) {
     return ran;
 }
 
-class ExperimentCommands : public ::testing::Test {
+class CliFaultInjectionCommands : public ::testing::Test {
  protected:
-    ExperimentCommands() {
+    CliFaultInjectionCommands() {
         std::string pattern = (fs::temp_directory_path() / "loyal-cli-XXXXXX").string();
         directory_ = ::mkdtemp(pattern.data());
         ::unsetenv("LOYAL_CLUSTER");
         ::unsetenv("LOYAL_KEY");
         init("with", {"--experiments"});
     }
-    ~ExperimentCommands() override {
+    ~CliFaultInjectionCommands() override {
         std::error_code ignored;
         fs::remove_all(directory_, ignored);
     }
@@ -66,7 +66,7 @@ class ExperimentCommands : public ::testing::Test {
     fs::path directory_;
 };
 
-TEST_F(ExperimentCommands, deeply_nested_files_are_refused_before_they_are_parsed) {
+TEST_F(CliFaultInjectionCommands, deeply_nested_files_are_refused_before_they_are_parsed) {
     std::string key;
     for (int part = 0; part < 100'000; ++part) {
         key += "a.";
@@ -80,7 +80,8 @@ TEST_F(ExperimentCommands, deeply_nested_files_are_refused_before_they_are_parse
     EXPECT_THAT(told({"evidence", "verify", json}).error, HasSubstr("not an evidence file"));
 }
 
-TEST_F(ExperimentCommands, valid_fault_injection_commands_are_parsed_and_report_a_stopped_cluster_as_unreachable) {
+TEST_F(CliFaultInjectionCommands,
+       valid_fault_injection_commands_are_parsed_and_report_a_stopped_cluster_as_unreachable) {
     for (const Words& words : {Words{"fault", "set", "0", "none"},
                                {"fault", "set", "0", "byzantine", "silent", "clock-lie=-1h"},
                                {"fault", "set", "0,2", "crash-stop", "--after", "5s"},
@@ -115,7 +116,7 @@ TEST_F(ExperimentCommands, valid_fault_injection_commands_are_parsed_and_report_
     }
 }
 
-TEST_F(ExperimentCommands, invalid_fault_injection_commands_are_refused_before_any_request_is_sent) {
+TEST_F(CliFaultInjectionCommands, invalid_fault_injection_commands_are_refused_before_any_request_is_sent) {
     const std::vector<std::pair<Words, const char*>> bad = {
         {{"fault", "set", "0", "silly"}, "silly"},
         {{"fault", "set", "4", "silent"}, "there is no replica 4"},
@@ -166,7 +167,7 @@ TEST_F(ExperimentCommands, invalid_fault_injection_commands_are_refused_before_a
     }
 }
 
-TEST_F(ExperimentCommands, fault_injection_commands_exit_with_code_5_if_the_cluster_has_not_enabled_them) {
+TEST_F(CliFaultInjectionCommands, fault_injection_commands_exit_with_code_5_if_the_cluster_has_not_enabled_them) {
     init("without", {});
     for (const Words& words : {Words{"fault", "set", "0", "silent"},
                                {"fault", "clear"},
@@ -186,7 +187,7 @@ TEST_F(ExperimentCommands, fault_injection_commands_exit_with_code_5_if_the_clus
     EXPECT_EQ(nlohmann::json::parse(ran.error)["error"]["exit"], 5);
 }
 
-TEST_F(ExperimentCommands, the_fault_injection_help_lists_the_byzantine_behaviours) {
+TEST_F(CliFaultInjectionCommands, the_fault_injection_help_lists_the_byzantine_behaviours) {
     const Ran ran = loyal({"traitor", "--help"});
     EXPECT_EQ(ran.exit, 0);
     for (const char* behaviour : {"equivocate", "mute-to=IDS", "corrupt-bits=P", "wrong-execution"}) {
@@ -196,7 +197,7 @@ TEST_F(ExperimentCommands, the_fault_injection_help_lists_the_byzantine_behaviou
 
 // ---- net's words
 
-TEST(NetWords, network_faults_apply_in_both_directions_by_default) {
+TEST(CliNetworkFaultArguments, network_faults_apply_in_both_directions_by_default) {
     EXPECT_THAT(*links_between("0", "1", false, {0, 1, 2, 3}), ElementsAre(NetLink{0, 1}, NetLink{1, 0}));
     EXPECT_THAT(*links_between("0", "1", true, {0, 1, 2, 3}), ElementsAre(NetLink{0, 1}));
     EXPECT_THAT(*links_between("0", "1,2", true, {0, 1, 2, 3}), ElementsAre(NetLink{0, 1}, NetLink{0, 2}));
@@ -206,7 +207,7 @@ TEST(NetWords, network_faults_apply_in_both_directions_by_default) {
                 ElementsAre(NetLink{0, std::nullopt}, NetLink{3, std::nullopt}));
 }
 
-TEST(NetWords, a_partition_cuts_between_groups_and_nowhere_else) {
+TEST(CliNetworkFaultArguments, a_partition_cuts_between_groups_and_nowhere_else) {
     EXPECT_EQ(links_of_partition({"0,1", "/", "2,3"}, false, {0, 1, 2, 3})->size(), 8U);
     EXPECT_THAT(*links_of_partition({"0/1"}, false, {0, 1, 2, 3}), ElementsAre(NetLink{0, 1}, NetLink{1, 0}))
         << "2 and 3 hear all: a partial partition";
@@ -214,7 +215,7 @@ TEST(NetWords, a_partition_cuts_between_groups_and_nowhere_else) {
                 ElementsAre(NetLink{0, 2}, NetLink{1, 0}, NetLink{1, 2}));
 }
 
-TEST(NetWords, percentages_and_rates_are_parsed_with_their_units) {
+TEST(CliNetworkFaultArguments, percentages_and_rates_are_parsed_with_their_units) {
     EXPECT_DOUBLE_EQ(*faults::parse_link_share("30%"), 0.3);
     EXPECT_DOUBLE_EQ(*faults::parse_link_share("0.25"), 0.25);
     EXPECT_DOUBLE_EQ(*faults::parse_link_share("0"), 0);
@@ -231,7 +232,7 @@ TEST(NetWords, percentages_and_rates_are_parsed_with_their_units) {
     }
 }
 
-TEST(NetWords, identical_network_faults_from_one_replica_to_several_peers_are_merged_into_one_command) {
+TEST(CliNetworkFaultArguments, identical_network_faults_from_one_replica_to_several_peers_are_merged_into_one_command) {
     const faults::LinkFault lossy{.drop = 0.3}, cut{.cut = true};
     const std::vector<Order> orders =
         orders_for({{{0, 1}, lossy}, {{0, 2}, lossy}, {{0, 3}, cut}, {{0, std::nullopt}, lossy}, {{1, 0}, {}}});
@@ -244,7 +245,7 @@ TEST(NetWords, identical_network_faults_from_one_replica_to_several_peers_are_me
                 ElementsAre("0: net to=clients drop=0.3", "0: net to=1,2 drop=0.3", "0: net to=3 cut", "1: net to=0"));
 }
 
-TEST(NetWords, network_faults_in_a_response_are_parsed_and_malformed_ones_are_rejected) {
+TEST(CliNetworkFaultArguments, network_faults_in_a_response_are_parsed_and_malformed_ones_are_rejected) {
     const auto faults = faults_of_answer(
         2, R"({"from":2,"links":[{"to":0,"fault":"drop=0.5"},{"to":"clients","fault":""}],"held_bytes":0})");
     ASSERT_TRUE(faults);

@@ -32,7 +32,7 @@ WriteResult not_executed(Certainty certainty, bool denied = false) {
     return result;
 }
 
-TEST(ExitCodes, each_result_status_of_a_committed_write_maps_to_its_cli_exit_code) {
+TEST(CliExitCodes, each_result_status_of_a_committed_write_maps_to_its_cli_exit_code) {
     using kvstore::Status;
     EXPECT_EQ(exit_of(judge(executed(Status::ok))), 0);
     EXPECT_EQ(exit_of(judge(executed(Status::not_found))), 1);
@@ -44,7 +44,7 @@ TEST(ExitCodes, each_result_status_of_a_committed_write_maps_to_its_cli_exit_cod
     EXPECT_EQ(exit_of(judge(executed(Status::denied))), 5);
 }
 
-TEST(ExitCodes, errors_such_as_a_compacted_revision_or_a_missing_lease_give_exit_code_1) {
+TEST(CliExitCodes, errors_such_as_a_compacted_revision_or_a_missing_lease_give_exit_code_1) {
     using kvstore::Status;
     for (const Status negative : {Status::compacted, Status::future_revision, Status::no_lease, Status::fenced,
                                   Status::no_lock, Status::exhausted, Status::too_large}) {
@@ -62,7 +62,7 @@ TEST(ExitCodes, errors_such_as_a_compacted_revision_or_a_missing_lease_give_exit
     EXPECT_THAT(judge(read).error().message, HasSubstr("at revision 9"));
 }
 
-TEST(ExitCodes, a_request_over_a_limit_exits_as_bad_input) {
+TEST(CliExitCodes, a_request_over_a_limit_exits_as_bad_input) {
     WriteResult write = not_executed(Certainty::not_applied);
     write.outcome.status = kvstore::Status::invalid;
     write.why = "not applied: invalid: the key is empty";
@@ -74,7 +74,7 @@ TEST(ExitCodes, a_request_over_a_limit_exits_as_bad_input) {
     EXPECT_EQ(exit_of(judge(read)), 2);
 }
 
-TEST(ExitCodes, an_unconfirmed_write_gives_exit_code_4_only_if_it_may_have_been_applied) {
+TEST(CliExitCodes, an_unconfirmed_write_gives_exit_code_4_only_if_it_may_have_been_applied) {
     EXPECT_EQ(exit_of(judge(not_executed(Certainty::not_applied))), 3);
     EXPECT_EQ(exit_of(judge(not_executed(Certainty::maybe_applied))), 4);
     EXPECT_EQ(exit_of(judge(not_executed(Certainty::not_applied, true))), 5);
@@ -82,7 +82,7 @@ TEST(ExitCodes, an_unconfirmed_write_gives_exit_code_4_only_if_it_may_have_been_
     EXPECT_EQ(exit_of(judge(not_executed(Certainty::maybe_applied, true))), 4);
 }
 
-TEST(ExitCodes, the_cli_exit_code_of_a_failed_read_depends_on_the_cause) {
+TEST(CliExitCodes, the_cli_exit_code_of_a_failed_read_depends_on_the_cause) {
     ReadResult read;
     read.ok = true;
     EXPECT_EQ(exit_of(judge(read)), 0);
@@ -94,7 +94,7 @@ TEST(ExitCodes, the_cli_exit_code_of_a_failed_read_depends_on_the_cause) {
     EXPECT_EQ(exit_of(judge(read)), 5);
 }
 
-TEST(ExitCodes, library_errors_map_to_exit_codes) {
+TEST(CliExitCodes, library_errors_map_to_exit_codes) {
     const auto exit_for = [](Errc code) { return static_cast<int>(failure_of(Error{code, "m"}).exit); };
     EXPECT_EQ(exit_for(Errc::invalid_argument), 2);
     EXPECT_EQ(exit_for(Errc::conflict), 2);
@@ -110,7 +110,7 @@ TEST(ExitCodes, library_errors_map_to_exit_codes) {
     EXPECT_EQ(static_cast<int>(input_failure_of(Error{Errc::permission, "m"}).exit), 5);
 }
 
-TEST(Failures, a_write_error_message_distinguishes_definitely_not_applied_from_possibly_applied) {
+TEST(CliErrorMessages, a_write_error_message_distinguishes_definitely_not_applied_from_possibly_applied) {
     EXPECT_THAT(judge(not_executed(Certainty::not_applied)).error().message, HasSubstr("definitely not applied"));
     EXPECT_THAT(judge(not_executed(Certainty::maybe_applied)).error().message, HasSubstr("may have been applied"));
     WriteResult timed_out = not_executed(Certainty::maybe_applied);
@@ -118,7 +118,7 @@ TEST(Failures, a_write_error_message_distinguishes_definitely_not_applied_from_p
     EXPECT_EQ(judge(timed_out).error().message, timed_out.why) << "the library's advice is not repeated";
 }
 
-TEST(Failures, are_formatted_as_text_or_as_json_with_the_exit_code) {
+TEST(CliErrorMessages, are_formatted_as_text_or_as_json_with_the_exit_code) {
     const Failure failure{Exit::maybe_applied, "timed_out", "the \"primary\" is silent"};
     EXPECT_EQ(describe(failure, false), "loyal: the \"primary\" is silent\n");
     const auto document = nlohmann::json::parse(describe(failure, true));
@@ -128,11 +128,11 @@ TEST(Failures, are_formatted_as_text_or_as_json_with_the_exit_code) {
     EXPECT_EQ(document["error"]["applied"], "unknown");
 }
 
-TEST(Failures, stay_valid_json_if_the_message_is_not_utf8) {
+TEST(CliErrorMessages, stay_valid_json_if_the_message_is_not_utf8) {
     EXPECT_TRUE(nlohmann::json::accept(describe({Exit::usage, "bad_input", "\xFF.tsv"}, true)));
 }
 
-TEST(Failures, the_cli_passes_on_the_client_library_message_when_a_write_exceeds_a_limit) {
+TEST(CliErrorMessages, the_cli_passes_on_the_client_library_message_when_a_write_exceeds_a_limit) {
     for (const kvstore::Status status : {kvstore::Status::exhausted, kvstore::Status::too_large}) {
         WriteResult result = executed(status);
         result.why = "the limit and the remedy";

@@ -20,7 +20,7 @@ std::string repeated(std::string_view piece, std::size_t count) {
     return text;
 }
 
-TEST(ForeignFiles, a_header_row_is_never_imported_silently) {
+TEST(CliImportThirdPartyFiles, a_header_row_is_never_imported_silently) {
     EXPECT_THAT(read("Setting,Description\ncolour,red\nport,8080\n"), asks(1, "--header"));
     EXPECT_THAT(read("Stadt;Land\nBonn;NRW\n"), warns("<Stadt|Land><Bonn|NRW>", "--header"));
     EXPECT_THAT(read("Stadt\tLand\nBonn\tNRW\n"), warns("<Stadt|Land><Bonn|NRW>", "--header"));
@@ -28,7 +28,7 @@ TEST(ForeignFiles, a_header_row_is_never_imported_silently) {
     EXPECT_EQ(read("Stadt;Land\nBonn;NRW\n", with(&Dialect::header, false)), "<Stadt|Land><Bonn|NRW>");
 }
 
-TEST(ForeignFiles, import_skips_comments_and_requires_an_option_for_ambiguous_ones) {
+TEST(CliImportThirdPartyFiles, import_skips_comments_and_requires_an_option_for_ambiguous_ones) {
     for (const char* text : {"key,value\n# database, \"production\na,1\n", "# one; two; three, four\r\n#\r\na;1\r\n",
                              "#title\na\t1\n", "key\tvalue\n# b\t2\t3\na\t1\n", "a,1\n  ## end"}) {
         EXPECT_THAT(read(text), warns("<a|1>", "--no-comments")) << text;
@@ -43,7 +43,7 @@ TEST(ForeignFiles, import_skips_comments_and_requires_an_option_for_ambiguous_on
     EXPECT_THAT(read("# a\t1\nb\t2\n"), warns("<# a|1><b|2>", "--comments")) << "it may be an export";
 }
 
-TEST(ForeignFiles, import_requires_an_option_if_a_comment_could_be_a_data_row) {
+TEST(CliImportThirdPartyFiles, import_requires_an_option_if_a_comment_could_be_a_data_row) {
     const auto asks_in = [](int line) { return AllOf(asks(line, "--comments"), HasSubstr("--no-comments")); };
     EXPECT_THAT(read("a,1\n# of users,5\n"), asks_in(2));
     EXPECT_THAT(read("# title\r\n# of users;5\r\na;1\r\n"), asks_in(2));
@@ -55,7 +55,7 @@ TEST(ForeignFiles, import_requires_an_option_if_a_comment_could_be_a_data_row) {
     EXPECT_THAT(read("# one, two, three\na,1\n# four, five, six\n"), warns("<a|1>", "--no-comments"));
 }
 
-TEST(ForeignFiles, env_files_are_imported_as_keys_and_values) {
+TEST(CliImportThirdPartyFiles, env_files_are_imported_as_keys_and_values) {
     const Dialect env = with(&Dialect::format, FileFormat::env);
     EXPECT_THAT(read("HOSTS=a,b\nPORT=1\n"), warns("<HOSTS|a,b><PORT|1>", "--format env"));
     EXPECT_THAT(read("# c\nhosts=a,b\n", {}, "app/.env.local"), warns("<hosts|a,b>", "--format env"));
@@ -71,7 +71,7 @@ TEST(ForeignFiles, env_files_are_imported_as_keys_and_values) {
     EXPECT_THAT(read("A=\"1\"2\n", env), asks(1, "--no-quotes"));
 }
 
-TEST(ForeignFiles, input_valid_as_both_env_and_csv_needs_a_file_extension_or_an_option) {
+TEST(CliImportThirdPartyFiles, input_valid_as_both_env_and_csv_needs_a_file_extension_or_an_option) {
     for (const char* text : {"CN=alice,admin\nCN=bob,user\n", "CN=alice;admin\n#a;b\nCN=bob;user\n"}) {
         EXPECT_THAT(read(text, {}, "users.txt"), asks(1, "--format env or --format csv")) << text;
     }
@@ -84,7 +84,7 @@ TEST(ForeignFiles, input_valid_as_both_env_and_csv_needs_a_file_extension_or_an_
     EXPECT_EQ(read("A=1,2\nB=3,4\n", with(&Dialect::format, FileFormat::env)), "<A|1,2><B|3,4>");
 }
 
-TEST(ForeignFiles, keys_only_etcdctl_output_is_imported_only_if_empty_values_are_allowed) {
+TEST(CliImportThirdPartyFiles, keys_only_etcdctl_output_is_imported_only_if_empty_values_are_allowed) {
     const char* keys = R"({"header":{"cluster_id":1},"kvs":[{"key":"YQ==","mod_revision":2}],"count":1})";
     EXPECT_THAT(read(keys), asks(1, "--keys-only"));
     EXPECT_THAT(read(keys, with(&Dialect::empty_values, true)), warns("<a|>", "revisions are not imported"));
@@ -92,7 +92,7 @@ TEST(ForeignFiles, keys_only_etcdctl_output_is_imported_only_if_empty_values_are
     EXPECT_THAT(read(R"({"header":{"cluster_id":1},"count":5})"), warns("", "--count-only"));
 }
 
-TEST(ForeignFiles, consul_exports_are_imported_with_decoded_values) {
+TEST(CliImportThirdPartyFiles, consul_exports_are_imported_with_decoded_values) {
     EXPECT_EQ(read(R"([{"key":"a","flags":0,"value":"b25l"},{"key":"d/","flags":0,"value":null}])"), "<a|one><d/|>");
     EXPECT_THAT(read(R"([{"LockIndex":0,"Key":"a","Flags":42,"Value":"b25l","CreateIndex":1,"ModifyIndex":1}])"),
                 warns("<a|one>", "flags are not imported"));
@@ -103,7 +103,7 @@ TEST(ForeignFiles, consul_exports_are_imported_with_decoded_values) {
                 asks(1, "namespaces"));
 }
 
-TEST(ForeignFiles, encodings_such_as_latin1_are_decoded_as_their_windows_code_page) {
+TEST(CliImportThirdPartyFiles, encodings_such_as_latin1_are_decoded_as_their_windows_code_page) {
     const auto as = [](const char* encoding, const std::string& value) {
         return read("k," + value + "\n", with(&Dialect::encoding, encoding));
     };
@@ -120,7 +120,7 @@ TEST(ForeignFiles, encodings_such_as_latin1_are_decoded_as_their_windows_code_pa
     EXPECT_THAT(as("windows-1252", "ü"), HasSubstr("looks like UTF-8"));
 }
 
-TEST(ForeignFiles, bytes_undefined_in_the_windows_code_page_fall_back_to_the_iso_encoding) {
+TEST(CliImportThirdPartyFiles, bytes_undefined_in_the_windows_code_page_fall_back_to_the_iso_encoding) {
     const Dialect latin1 = with(&Dialect::encoding, "latin1");
     for (const char byte : std::string("\x81\x8D\x8F\x90\x9D")) {
         EXPECT_THAT(read(std::string("k,\xFC") + byte + "\n", latin1),
@@ -131,7 +131,7 @@ TEST(ForeignFiles, bytes_undefined_in_the_windows_code_page_fall_back_to_the_iso
     EXPECT_THAT(read("k,\x81\n", with(&Dialect::encoding, "shift_jis")), asks(1, "not valid cp932"));
 }
 
-TEST(ForeignFiles, import_refuses_an_oversized_value_or_row_before_parsing_to_the_end_of_the_input) {
+TEST(CliImportThirdPartyFiles, import_refuses_an_oversized_value_or_row_before_parsing_to_the_end_of_the_input) {
     const std::string limit = std::to_string(limits::value_bytes_max);
     const std::string element = '"' + std::string(10'000, 'x') + "\",";
     EXPECT_THAT(from_file(R"([{"key":"a","value":[)" + repeated(element, 250)), asks(1, limit.c_str()));
@@ -139,7 +139,7 @@ TEST(ForeignFiles, import_refuses_an_oversized_value_or_row_before_parsing_to_th
     EXPECT_THAT(from_file("A='" + repeated(element + "\n", 200)), asks(1, limit.c_str()));
 }
 
-TEST(ForeignFiles, json_with_many_members_or_elements_is_imported_unchanged) {
+TEST(CliImportThirdPartyFiles, json_with_many_members_or_elements_is_imported_unchanged) {
     const std::string value = "[" + repeated(R"({"a":[[1.0,{"b":" \n "}],[]]},)", 100) + "{}]";
     EXPECT_EQ(read(R"([{"key":"k","value":)" + value + "}]"), "<k|" + value + ">");
     std::string members;
@@ -153,7 +153,7 @@ TEST(ForeignFiles, json_with_many_members_or_elements_is_imported_unchanged) {
     EXPECT_THAT(read("{" + members + R"("key":1})"), asks(201, "exactly the fields"));
 }
 
-TEST(ExportFormats, the_file_extension_selects_the_export_format_and_unsupported_formats_are_refused) {
+TEST(CliExportFormats, the_file_extension_selects_the_export_format_and_unsupported_formats_are_refused) {
     EXPECT_EQ(export_format_of("ALL.CSV").value(), FileFormat::csv);
     EXPECT_EQ(export_format_of("all.json").value(), FileFormat::json);
     EXPECT_EQ(export_format_of("all.ndjson").value(), FileFormat::jsonl);
@@ -163,7 +163,7 @@ TEST(ExportFormats, the_file_extension_selects_the_export_format_and_unsupported
     }
 }
 
-TEST(ExportFormats, a_tsv_export_is_imported_as_tsv_even_with_a_csv_env_or_yaml_file_extension) {
+TEST(CliExportFormats, a_tsv_export_is_imported_as_tsv_even_with_a_csv_env_or_yaml_file_extension) {
     for (const char* name : {"all.csv", "all.env", "all.yaml", "all"}) {
         EXPECT_THAT(read("#a\t1\nb\t'=2\n", {}, name), StartsWith("<#a|1><b|'=2>")) << name;
         EXPECT_THAT(read("A=1,2\t1\nb\t2\n", {}, name), StartsWith("<A=1,2|1><b|2>")) << name;
@@ -171,13 +171,13 @@ TEST(ExportFormats, a_tsv_export_is_imported_as_tsv_even_with_a_csv_env_or_yaml_
     }
 }
 
-TEST(ExportFormats, import_by_default_undoes_spreadsheet_formula_escaping_only_in_csv_that_looks_like_an_export) {
+TEST(CliExportFormats, import_by_default_undoes_spreadsheet_formula_escaping_only_in_csv_that_looks_like_an_export) {
     EXPECT_THAT(read("key,value\na,'=1\nb,'tis\n"), warns("<a|=1><b|'tis>", "--no-apostrophes"));
     EXPECT_EQ(read("key,value\na,'=1\n", with(&Dialect::apostrophes, false)), "<a|'=1>");
     EXPECT_THAT(read("a,'=1\n"), warns("<a|'=1>", "--apostrophes"));
 }
 
-RC_GTEST_PROP(ExportFormats, csv_and_json_exports_round_trip_through_import, ()) {
+RC_GTEST_PROP(CliExportFormats, csv_and_json_exports_round_trip_through_import, ()) {
     const auto text = [](std::size_t least) {
         return made_of({"'", "=", "-", "1", "#", " ", "base64:"}, 0, 3) + misleading_text(least, 2);
     };

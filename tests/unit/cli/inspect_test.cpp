@@ -34,9 +34,9 @@ struct Inspected {
     [[nodiscard]] nlohmann::json document() const { return nlohmann::json::parse(out); }
 };
 
-class InspectTest : public ::testing::Test {
+class CliInspectDataDirTest : public ::testing::Test {
  protected:
-    InspectTest() {
+    CliInspectDataDirTest() {
         std::string pattern = (fs::temp_directory_path() / "loyal-inspect-XXXXXX").string();
         directory_ = ::mkdtemp(pattern.data());
         ::unsetenv("LOYAL_CLUSTER");
@@ -147,12 +147,12 @@ class InspectTest : public ::testing::Test {
     config::Cluster cluster_;
 };
 
-TEST_F(InspectTest, an_intact_directory_is_reported_clean_and_left_unchanged) {
+TEST_F(CliInspectDataDirTest, an_intact_directory_is_reported_clean_and_left_unchanged) {
     serve();
     expect_clean(data_ / "log" / "records.1");
 }
 
-TEST_F(InspectTest, inspect_checks_a_log_in_an_older_on_disk_format_for_corruption) {
+TEST_F(CliInspectDataDirTest, inspect_checks_a_log_in_an_older_on_disk_format_for_corruption) {
     serve_as_released();
     expect_clean(data_ / "log" / "data.mdb");
     {
@@ -162,7 +162,7 @@ TEST_F(InspectTest, inspect_checks_a_log_in_an_older_on_disk_format_for_corrupti
     (void)expect_damage("log record 3");
 }
 
-void InspectTest::expect_clean(const fs::path& log_file) const {
+void CliInspectDataDirTest::expect_clean(const fs::path& log_file) const {
     const auto size = fs::file_size(log_file);
     const Inspected answer = inspect();
     EXPECT_EQ(answer.exit, 0) << answer.out << answer.error;
@@ -181,11 +181,11 @@ void InspectTest::expect_clean(const fs::path& log_file) const {
     EXPECT_EQ(fs::file_size(log_file), size);
 }
 
-TEST_F(InspectTest, the_directory_of_a_replica_that_never_ran_is_clean) {
+TEST_F(CliInspectDataDirTest, the_directory_of_a_replica_that_never_ran_is_clean) {
     EXPECT_EQ(inspect().exit, 0);
 }
 
-TEST_F(InspectTest, a_directory_that_is_in_use_or_has_no_replica_is_refused) {
+TEST_F(CliInspectDataDirTest, a_directory_that_is_in_use_or_has_no_replica_is_refused) {
     EXPECT_EQ(said({"--cluster", (directory_ / "c").string(), "inspect", directory_.string()}).exit, 2);
     EXPECT_EQ(said({"--cluster", (directory_ / "c").string(), "inspect", (directory_ / "none").string()}).exit, 2);
     serve();
@@ -196,13 +196,13 @@ TEST_F(InspectTest, a_directory_that_is_in_use_or_has_no_replica_is_refused) {
     EXPECT_THAT(answer.error, HasSubstr("stop the replica"));
 }
 
-TEST_F(InspectTest, a_corrupt_block_body_in_the_log_is_reported) {
+TEST_F(CliInspectDataDirTest, a_corrupt_block_body_in_the_log_is_reported) {
     serve();
     rot_log(3, 200);
     (void)expect_damage("log record 3");
 }
 
-TEST_F(InspectTest, inspect_reports_corruption_of_both_copies_of_the_voting_state_and_does_not_modify_them) {
+TEST_F(CliInspectDataDirTest, inspect_reports_corruption_of_both_copies_of_the_voting_state_and_does_not_modify_them) {
     serve_as_released();
     {
         const auto store = open_released_log();
@@ -216,7 +216,7 @@ TEST_F(InspectTest, inspect_reports_corruption_of_both_copies_of_the_voting_stat
     }
 }
 
-TEST_F(InspectTest, a_corrupt_state_record_is_reported) {
+TEST_F(CliInspectDataDirTest, a_corrupt_state_record_is_reported) {
     serve();
     {
         const auto store =
@@ -232,14 +232,14 @@ TEST_F(InspectTest, a_corrupt_state_record_is_reported) {
     EXPECT_THAT(inspect("simple").out, HasSubstr("damage: state: "));
 }
 
-TEST_F(InspectTest, a_truncated_log_is_reported) {
+TEST_F(CliInspectDataDirTest, a_truncated_log_is_reported) {
     serve();
     fs::resize_file(data_ / "log" / "records.1", 2 * 4096);
     const auto document = expect_damage("after its last intact record").document();
     EXPECT_FALSE(document["log"]["votes_lost"].get<std::string>().empty());
 }
 
-TEST_F(InspectTest, corrupt_database_pages_are_reported_without_a_crash) {
+TEST_F(CliInspectDataDirTest, corrupt_database_pages_are_reported_without_a_crash) {
     serve_as_released();
     fs::resize_file(data_ / "log" / "data.mdb", 2 * 4096);
     const Inspected answer = expect_damage("\"log\"");
@@ -247,7 +247,7 @@ TEST_F(InspectTest, corrupt_database_pages_are_reported_without_a_crash) {
     EXPECT_TRUE(answer.document()["state"]["damage"].empty()) << answer.out;
 }
 
-TEST_F(InspectTest, missing_files_are_reported) {
+TEST_F(CliInspectDataDirTest, missing_files_are_reported) {
     serve();
     fs::remove_all(data_ / "state.1");
     fs::remove_all(data_ / "log");

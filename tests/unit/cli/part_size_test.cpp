@@ -5,7 +5,7 @@
 namespace loyal::cli {
 namespace {
 
-TEST(PartSize, the_delete_batch_shrinks_after_too_large_errors_and_regrows_after_successes) {
+TEST(CliDeleteBatchSize, the_delete_batch_shrinks_after_too_large_errors_and_regrows_after_successes) {
     PartSize size(9'000);
     EXPECT_EQ(size.keys(), 9'000U);
     for (int i = 0; i < 3; ++i) {
@@ -18,7 +18,7 @@ TEST(PartSize, the_delete_batch_shrinks_after_too_large_errors_and_regrows_after
     EXPECT_EQ(size.keys(), 9'000U);
 }
 
-TEST(PartSize, the_delete_batch_never_shrinks_below_one_key) {
+TEST(CliDeleteBatchSize, the_delete_batch_never_shrinks_below_one_key) {
     PartSize size(9);
     size.was_too_large();
     EXPECT_EQ(size.keys(), 1U);

@@ -9,7 +9,7 @@
 namespace loyal::cli {
 namespace {
 
-TEST(QuotedText, cli_quoting_matches_the_test_vectors_shared_with_the_offline_proof_verifier) {
+TEST(CliOutputQuoting, cli_quoting_matches_the_test_vectors_shared_with_the_offline_proof_verifier) {
     const auto vectors = nlohmann::json::parse(std::ifstream(LOYAL_QUOTED_TEXT));
     ASSERT_FALSE(vectors.empty());
     for (const auto& each : vectors) {
@@ -20,14 +20,14 @@ TEST(QuotedText, cli_quoting_matches_the_test_vectors_shared_with_the_offline_pr
     }
 }
 
-TEST(QuotedText, a_key_is_printed_in_quotes_unless_it_is_a_plain_ascii_word) {
+TEST(CliOutputQuoting, a_key_is_printed_in_quotes_unless_it_is_a_plain_ascii_word) {
     EXPECT_EQ(shown_key("shared/invoices/17.pdf"), "shared/invoices/17.pdf");
     for (const char* key : {"", "a/ ", "a/,", "a/.", "a/;", "(none)", "\"a\"", "a\\n", "a/\u200b", "\u00e4"}) {
         EXPECT_EQ(shown_key(key), quoted_key(key));
     }
 }
 
-TEST(QuotedText, a_printed_value_is_quoted_only_if_ambiguous_such_as_with_extra_spaces_or_lookalike_characters) {
+TEST(CliOutputQuoting, a_printed_value_is_quoted_only_if_ambiguous_such_as_with_extra_spaces_or_lookalike_characters) {
     for (const char* value : {"", "500 EUR", R"({"to": "Müller"})", "Счёт 17"}) {
         EXPECT_EQ(shown_text(value), value);
     }
@@ -36,7 +36,7 @@ TEST(QuotedText, a_printed_value_is_quoted_only_if_ambiguous_such_as_with_extra_
     }
 }
 
-TEST(QuotedText, multiline_text_keeps_newlines_and_tabs_and_escapes_invisible_characters) {
+TEST(CliOutputQuoting, multiline_text_keeps_newlines_and_tabs_and_escapes_invisible_characters) {
     EXPECT_EQ(shown_block("{\n    \"a\u200b\":\t\"\\n\\u{200b}\xff"), "{\n    \"a\\u{200b}\":\t\"\\n\\\\u{200b}\\xff");
 }
 

@@ -15,7 +15,7 @@
 namespace loyal::cli {
 namespace {
 
-class RecordFormatTest : public ::testing::Test {
+class CliImportExportFormatTest : public ::testing::Test {
  protected:
     static void SetUpTestSuite() { crypto::initialize(); }
 };
@@ -48,7 +48,7 @@ Bytes any_bytes(std::size_t least, std::size_t most) {
              {2, rc::gen::elementOf(Bytes{'\t', '\n', '\\', 't', 'n', '"', '{', '\0', '\r', 0xC3, 0xA9, 0xFF})}}));
 }
 
-RC_GTEST_FIXTURE_PROP(RecordFormatTest, any_record_round_trips, ()) {
+RC_GTEST_FIXTURE_PROP(CliImportExportFormatTest, any_record_round_trips, ()) {
     const Record record{any_bytes(1, 40), any_bytes(0, 200)};
     for (const RecordFormat format : {RecordFormat::tsv, RecordFormat::jsonl}) {
         const std::string line = write_record(record.key, record.value, format);
@@ -59,7 +59,7 @@ RC_GTEST_FIXTURE_PROP(RecordFormatTest, any_record_round_trips, ()) {
     }
 }
 
-RC_GTEST_FIXTURE_PROP(RecordFormatTest, a_tsv_file_of_arbitrary_records_round_trips, ()) {
+RC_GTEST_FIXTURE_PROP(CliImportExportFormatTest, a_tsv_file_of_arbitrary_records_round_trips, ()) {
     const auto count = *rc::gen::inRange<std::size_t>(0, 20);
     std::vector<Record> records;
     std::string text;
@@ -76,7 +76,7 @@ RC_GTEST_FIXTURE_PROP(RecordFormatTest, a_tsv_file_of_arbitrary_records_round_tr
     RC_ASSERT(read == records);
 }
 
-RC_GTEST_FIXTURE_PROP(RecordFormatTest, parsing_an_arbitrary_import_line_never_throws, ()) {
+RC_GTEST_FIXTURE_PROP(CliImportExportFormatTest, parsing_an_arbitrary_import_line_never_throws, ()) {
     const Bytes line = any_bytes(0, 80);
     for (const RecordFormat format : {RecordFormat::tsv, RecordFormat::jsonl}) {
         const Answer<Record> record = read_record(text_of(line), format);
@@ -88,18 +88,18 @@ RC_GTEST_FIXTURE_PROP(RecordFormatTest, parsing_an_arbitrary_import_line_never_t
     }
 }
 
-TEST_F(RecordFormatTest, tsv_export_escapes_only_tab_newline_and_backslash) {
+TEST_F(CliImportExportFormatTest, tsv_export_escapes_only_tab_newline_and_backslash) {
     EXPECT_EQ(write_record(view_of("a\tb"), view_of("1\n2\\3"), RecordFormat::tsv), "a\\tb\t1\\n2\\\\3");
     EXPECT_EQ(write_record(view_of("k"), view_of("\r\x01 \xFF"), RecordFormat::tsv), "k\t\r\x01 \xFF");
 }
 
-TEST_F(RecordFormatTest, jsonl_writes_utf8_as_strings_and_other_bytes_as_base64) {
+TEST_F(CliImportExportFormatTest, jsonl_writes_utf8_as_strings_and_other_bytes_as_base64) {
     EXPECT_EQ(write_record(view_of("ä"), view_of("1"), RecordFormat::jsonl), R"({"key":"ä","value":"1"})");
     EXPECT_EQ(write_record(view_of("k"), view_of("\xFF"), RecordFormat::jsonl),
               R"({"key":"k","value":{"base64":"/w=="}})");
 }
 
-TEST_F(RecordFormatTest, invalid_lines_are_refused_with_the_cause) {
+TEST_F(CliImportExportFormatTest, invalid_lines_are_refused_with_the_cause) {
     EXPECT_THAT(why_not("no tab here", RecordFormat::tsv), ::testing::HasSubstr("no tab"));
     EXPECT_THAT(why_not("", RecordFormat::tsv), ::testing::HasSubstr("no tab"));
     EXPECT_THAT(why_not("a\tb\tc", RecordFormat::tsv), ::testing::HasSubstr("more than one tab"));
@@ -116,7 +116,7 @@ TEST_F(RecordFormatTest, invalid_lines_are_refused_with_the_cause) {
                 ::testing::HasSubstr("not a JSON object"));
 }
 
-TEST_F(RecordFormatTest, keys_and_values_at_their_limits_pass_and_beyond_them_do_not) {
+TEST_F(CliImportExportFormatTest, keys_and_values_at_their_limits_pass_and_beyond_them_do_not) {
     const std::string key(limits::tree_key_bytes_max, 'k');
     const std::string value(limits::value_bytes_max, 'v');
     EXPECT_EQ(why_not(key + "\t" + value, RecordFormat::tsv), "");
@@ -128,7 +128,7 @@ TEST_F(RecordFormatTest, keys_and_values_at_their_limits_pass_and_beyond_them_do
     EXPECT_LT(write_record(view_of(key), view_of(worst), RecordFormat::jsonl).size(), line_bytes_max);
 }
 
-TEST_F(RecordFormatTest, the_format_is_detected_from_the_extension_or_else_the_first_line) {
+TEST_F(CliImportExportFormatTest, the_format_is_detected_from_the_extension_or_else_the_first_line) {
     EXPECT_EQ(detect_format("a.jsonl", "k\tv"), RecordFormat::jsonl);
     EXPECT_EQ(detect_format("a.tsv", "{}"), RecordFormat::tsv);
     EXPECT_EQ(detect_format("-", R"({"key":"a","value":"b"})"), RecordFormat::jsonl);
@@ -137,7 +137,7 @@ TEST_F(RecordFormatTest, the_format_is_detected_from_the_extension_or_else_the_f
     EXPECT_EQ(detect_format("data.d/file", "k\tv"), RecordFormat::tsv);
 }
 
-TEST_F(RecordFormatTest, the_line_reader_splits_at_newlines_and_accepts_an_unterminated_last_line) {
+TEST_F(CliImportExportFormatTest, the_line_reader_splits_at_newlines_and_accepts_an_unterminated_last_line) {
     EXPECT_EQ(lines_of(""), std::vector<std::string>{});
     EXPECT_EQ(lines_of("a"), std::vector<std::string>{"a"});
     EXPECT_EQ(lines_of("a\n"), std::vector<std::string>{"a"});
@@ -146,7 +146,7 @@ TEST_F(RecordFormatTest, the_line_reader_splits_at_newlines_and_accepts_an_unter
     EXPECT_EQ(lines_of(long_line + "\ny"), (std::vector<std::string>{long_line, "y"}));
 }
 
-TEST_F(RecordFormatTest, an_oversized_import_line_is_refused_with_its_line_number) {
+TEST_F(CliImportExportFormatTest, an_oversized_import_line_is_refused_with_its_line_number) {
     const MemoryFile input("a\n" + std::string(line_bytes_max + 1, 'x'));
     LineReader reader(input.descriptor());
     ASSERT_TRUE(reader.next().has_value());
@@ -156,7 +156,7 @@ TEST_F(RecordFormatTest, an_oversized_import_line_is_refused_with_its_line_numbe
     EXPECT_EQ(reader.number(), 2U);
 }
 
-TEST_F(RecordFormatTest, a_line_from_a_pipe_is_returned_without_waiting_for_more_input) {
+TEST_F(CliImportExportFormatTest, a_line_from_a_pipe_is_returned_without_waiting_for_more_input) {
     int ends[2];
     ASSERT_EQ(::pipe(ends), 0);
     ASSERT_EQ(::write(ends[1], "first\nsec", 9), 9);

@@ -20,7 +20,7 @@ std::string utf16(std::u16string_view text, bool big_endian = false) {
     return bytes;
 }
 
-TEST(RecordInput, every_format_and_encoding_yields_the_same_records) {
+TEST(CliImportParser, every_format_and_encoding_yields_the_same_records) {
     for (const std::string& text : std::vector<std::string>{
              "u/1\tJürgen\nu/2\t007\n",
              "\nu/1\tJürgen\n \n\t\nu/2\t007\n\n",
@@ -50,13 +50,13 @@ TEST(RecordInput, every_format_and_encoding_yields_the_same_records) {
     }
 }
 
-TEST(RecordInput, empty_input_is_not_an_error) {
+TEST(CliImportParser, empty_input_is_not_an_error) {
     for (const char* text : {"", "\n", "\xEF\xBB\xBF", "[]", "{}", "key,value\n", R"({"header":{"cluster_id":1}})"}) {
         EXPECT_EQ(read(text), "") << text;
     }
 }
 
-TEST(RecordInput, a_legacy_encoding_requires_the_encoding_option) {
+TEST(CliImportParser, a_legacy_encoding_requires_the_encoding_option) {
     for (const char* text : {"a/1\t1\nM\xFCnchen\t2\n", "a/1\t1\r\nM\xFCnchen\t2\r\n", "a/1;1\nM\xFCnchen;2\n",
                              "{\"a/1\":1,\n\"M\xFCnchen\":2}"}) {
         EXPECT_THAT(read(text), asks(2, "--encoding")) << text;
@@ -69,7 +69,7 @@ TEST(RecordInput, a_legacy_encoding_requires_the_encoding_option) {
     EXPECT_THAT(read("PK\x03\x04..."), HasSubstr("save the sheet as CSV"));
 }
 
-TEST(RecordInput, characters_and_rows_that_span_read_buffers_are_parsed_intact) {
+TEST(CliImportParser, characters_and_rows_that_span_read_buffers_are_parsed_intact) {
     std::u16string text = u"\uFEFF";
     std::string expected;
     for (int row = 0; row < 40'000; ++row) {
@@ -80,7 +80,7 @@ TEST(RecordInput, characters_and_rows_that_span_read_buffers_are_parsed_intact) 
     EXPECT_THAT(from_file(utf16(text + u"no comma")), asks(80'001, "no comma"));
 }
 
-TEST(RecordInput, spreadsheet_quoting_in_tsv_is_distinguished_from_literal_quotes) {
+TEST(CliImportParser, spreadsheet_quoting_in_tsv_is_distinguished_from_literal_quotes) {
     EXPECT_EQ(read("a/1\t\"x \"\"y\"\"\"\r\na/2\t\"1\n2\t3\"\r\n"), "<a/1|x \"y\"><a/2|1\n2\t3>");
     EXPECT_EQ(read("a/1\t{\"n\":1}\r\n"), "<a/1|{\"n\":1}>");
     EXPECT_EQ(read("a/1\t{\"n\":1}\na/2\t\"text\"\n"), "<a/1|{\"n\":1}><a/2|\"text\">");
@@ -92,7 +92,7 @@ TEST(RecordInput, spreadsheet_quoting_in_tsv_is_distinguished_from_literal_quote
     EXPECT_EQ(read(either, with(&Dialect::quotes, false)), "<a/1|1><a/2|\"x \"\"y\"\"\">");
 }
 
-TEST(RecordInput, backslashes_in_paths_are_distinguished_from_escapes) {
+TEST(CliImportParser, backslashes_in_paths_are_distinguished_from_escapes) {
     EXPECT_EQ(read("p/1\tC:\\Users\\anna\np/2\tC:\\temp\n"), "<p/1|C:\\Users\\anna><p/2|C:\\temp>");
     EXPECT_EQ(read("p,C:\\temp\\new\n"), "<p|C:\\temp\\new>");
     EXPECT_EQ(read("p\tC:\\temp\\new\r\n"), "<p|C:\\temp\\new>");
@@ -104,12 +104,12 @@ TEST(RecordInput, backslashes_in_paths_are_distinguished_from_escapes) {
     EXPECT_EQ(read("p\t1\\n2\r\n", with(&Dialect::escapes, true)), "<p|1\n2>");
 }
 
-TEST(RecordInput, mixed_line_endings_are_never_silently_accepted) {
+TEST(CliImportParser, mixed_line_endings_are_never_silently_accepted) {
     EXPECT_THAT(read("a/1\t1\na/2\t2\r\n"), asks(2, "CRLF"));
     EXPECT_THAT(read("a/1\t1\na/2\t2\r\na/3\t3\n"), HasSubstr("<a/2|2\r><a/3|3> warning: line 2"));
 }
 
-TEST(RecordInput, a_first_csv_row_that_may_be_a_header_requires_an_explicit_option) {
+TEST(CliImportParser, a_first_csv_row_that_may_be_a_header_requires_an_explicit_option) {
     const char* cities = "city,population\nBerlin,3755251\n";
     EXPECT_THAT(read(cities), asks(1, "--no-header"));
     EXPECT_EQ(read(cities, with(&Dialect::header, true)), "<Berlin|3755251>");
@@ -124,7 +124,7 @@ TEST(RecordInput, a_first_csv_row_that_may_be_a_header_requires_an_explicit_opti
     EXPECT_THAT(read("key,value\na,1\nkey,value\n"), asks(3, "the header row is repeated"));
 }
 
-TEST(RecordInput, columns_are_chosen_by_name_or_number) {
+TEST(CliImportParser, columns_are_chosen_by_name_or_number) {
     const auto columns = [](const char* key, const char* value) {
         return with(&Dialect::columns, std::vector<std::string>{key, value});
     };
@@ -136,7 +136,7 @@ TEST(RecordInput, columns_are_chosen_by_name_or_number) {
     EXPECT_THAT(read("key,note,value\na,x,1\n"), StartsWith("<a|1> warning: line 2: columns other than"));
 }
 
-TEST(RecordInput, ambiguous_or_malformed_csv_is_refused_with_the_line_number) {
+TEST(CliImportParser, ambiguous_or_malformed_csv_is_refused_with_the_line_number) {
     EXPECT_THAT(read("a;1,5\nb;2,5\n"), asks(1, "--delimiter"));
     EXPECT_EQ(read("a;1,5\nb;2,5\n", with(&Dialect::delimiter, ';')), "<a|1,5><b|2,5>");
     EXPECT_EQ(read("a;1,5\nb;2\n"), "<a|1,5><b|2>");
@@ -151,7 +151,7 @@ TEST(RecordInput, ambiguous_or_malformed_csv_is_refused_with_the_line_number) {
     EXPECT_THAT(read("a,\"b\t1\"\n", {}, "SAVED.CSV"), StartsWith("<a|b\t1> warning: the file is read as CSV"));
 }
 
-TEST(RecordInput, json_numbers_keep_their_digits_and_duplicate_or_null_fields_are_rejected) {
+TEST(CliImportParser, json_numbers_keep_their_digits_and_duplicate_or_null_fields_are_rejected) {
     EXPECT_EQ(read(R"({"a":1.50,"b":123456789012345678901234,"c":-0,"d":true})"),
               "<a|1.50><b|123456789012345678901234><c|-0><d|true>");
     EXPECT_EQ(read(R"([{"key":7,"value":{"z": [1.0, null], "a": "\n"}}])"), R"(<7|{"z":[1.0,null],"a":"\n"}>)");
@@ -164,7 +164,7 @@ TEST(RecordInput, json_numbers_keep_their_digits_and_duplicate_or_null_fields_ar
     EXPECT_THAT(read(std::string(10'000, '[')), asks(1, "nested more than"));
 }
 
-TEST(RecordInput, the_output_of_etcdctl_is_imported) {
+TEST(CliImportParser, the_output_of_etcdctl_is_imported) {
     EXPECT_THAT(read(R"({"header":{"cluster_id":1},"kvs":[{"key":"YQ==","mod_revision":2,"value":"MQoy","lease":7},)"
                      R"({"key":"Yg==","mod_revision":3}],"count":2})"),
                 testing::MatchesRegex("<a\\|1\n2><b\\|> warning: revisions are not imported.* watch .*"
@@ -177,7 +177,7 @@ TEST(RecordInput, the_output_of_etcdctl_is_imported) {
     }
 }
 
-TEST(RecordInput, import_streams_from_a_pipe_and_warns_if_a_later_line_switches_to_crlf) {
+TEST(CliImportParser, import_streams_from_a_pipe_and_warns_if_a_later_line_switches_to_crlf) {
     Pipe pipe("a/1\t1\n");
     Answer<RecordInput> input = open_records(pipe.out.get(), "-", {});
     ASSERT_TRUE(input);
@@ -186,7 +186,7 @@ TEST(RecordInput, import_streams_from_a_pipe_and_warns_if_a_later_line_switches_
     EXPECT_THAT(read_to_end(*input, {}).value(), AllOf(StartsWith("<a/1|1><a/2|2\r> warning:"), HasSubstr("CRLF")));
 }
 
-RC_GTEST_PROP(RecordInput, a_tsv_export_round_trips_with_default_options_unless_export_warns, ()) {
+RC_GTEST_PROP(CliImportParser, a_tsv_export_round_trips_with_default_options_unless_export_warns, ()) {
     std::map<std::string, std::string> store;
     for (int count = *rc::gen::inRange(1, 5); count > 0; --count) {
         store[misleading_text(1, 3)] = misleading_text(0, 4);
@@ -208,7 +208,7 @@ RC_GTEST_PROP(RecordInput, a_tsv_export_round_trips_with_default_options_unless_
     }
 }
 
-RC_GTEST_PROP(RecordInput, a_saved_spreadsheet_yields_the_content_of_its_cells, ()) {
+RC_GTEST_PROP(CliImportParser, a_saved_spreadsheet_yields_the_content_of_its_cells, ()) {
     const std::string delimiter = *rc::gen::element<std::string>(",", ";", "\t");
     const std::string end = *rc::gen::element<std::string>("\n", "\r\n");
     const auto saved = [&](const std::string& cell) {
@@ -231,7 +231,7 @@ RC_GTEST_PROP(RecordInput, a_saved_spreadsheet_yields_the_content_of_its_cells, 
     RC_ASSERT(from_file(file) == expected);
 }
 
-RC_GTEST_PROP(RecordInput, any_input_is_read_or_refused_with_a_line_number, ()) {
+RC_GTEST_PROP(CliImportParser, any_input_is_read_or_refused_with_a_line_number, ()) {
     const std::string outcome =
         from_file(misleading_text(0, 30), {}, *rc::gen::element<std::string>("f", "f.csv", "f.json"));
     const bool as_promised = outcome.empty() || outcome.starts_with("<") || outcome.starts_with("line ");

@@ -22,14 +22,14 @@ namespace {
 namespace fs = std::filesystem;
 using ::testing::HasSubstr;
 
-class ResumeTest : public ::testing::Test {
+class CliImportExportResumePointTest : public ::testing::Test {
  protected:
-    ResumeTest() {
+    CliImportExportResumePointTest() {
         crypto::initialize();
         std::string pattern = (fs::temp_directory_path() / "loyal-resume-XXXXXX").string();
         directory_ = ::mkdtemp(pattern.data());
     }
-    ~ResumeTest() override {
+    ~CliImportExportResumePointTest() override {
         std::error_code ignored;
         fs::remove_all(directory_, ignored);
     }
@@ -63,7 +63,7 @@ ImportState some_state() {
     return state;
 }
 
-TEST_F(ResumeTest, an_import_progress_file_round_trips_and_replaces_the_previous_one) {
+TEST_F(CliImportExportResumePointTest, an_import_progress_file_round_trips_and_replaces_the_previous_one) {
     const fs::path path = directory_ / "state";
     const auto none = read_import_state(path);
     ASSERT_TRUE(none.has_value());
@@ -78,7 +78,7 @@ TEST_F(ResumeTest, an_import_progress_file_round_trips_and_replaces_the_previous
     EXPECT_FALSE(fs::exists(directory_ / "state.new"));
 }
 
-TEST_F(ResumeTest, a_truncated_or_invalid_import_progress_file_is_refused) {
+TEST_F(CliImportExportResumePointTest, a_truncated_or_invalid_import_progress_file_is_refused) {
     EXPECT_THAT(decode_import_state("k\tv\n", "S").error().message, HasSubstr("S is not a usable import state file"));
     EXPECT_FALSE(decode_import_state("{}", "S").has_value());
     const std::string whole = encode(some_state());
@@ -97,7 +97,7 @@ TEST_F(ResumeTest, a_truncated_or_invalid_import_progress_file_is_refused) {
     EXPECT_FALSE(changed("prefix_digest\":\"", "prefix_digest\":\"0").has_value());
 }
 
-TEST_F(ResumeTest, the_digest_of_a_file_prefix_does_not_depend_on_read_sizes) {
+TEST_F(CliImportExportResumePointTest, the_digest_of_a_file_prefix_does_not_depend_on_read_sizes) {
     const fs::path path = file(std::string(200'000, 'x') + "end");
     const FileHandle handle(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
     InputDigest once(handle.get());
@@ -113,7 +113,7 @@ TEST_F(ResumeTest, the_digest_of_a_file_prefix_does_not_depend_on_read_sizes) {
     EXPECT_THAT(once.advance_to(300'000).error().message, HasSubstr("unexpected end of file"));
 }
 
-TEST_F(ResumeTest, the_line_reader_reports_offsets_and_an_unterminated_line) {
+TEST_F(CliImportExportResumePointTest, the_line_reader_reports_offsets_and_an_unterminated_line) {
     const fs::path path = file("a\tb\nc\td");
     const FileHandle handle(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
     LineReader lines(handle.get());
@@ -130,7 +130,7 @@ TEST_F(ResumeTest, the_line_reader_reports_offsets_and_an_unterminated_line) {
     EXPECT_EQ(rest.offset(), 7U);
 }
 
-TEST_F(ResumeTest, an_export_resumes_after_the_last_complete_record) {
+TEST_F(CliImportExportResumePointTest, an_export_resumes_after_the_last_complete_record) {
     Answer<ExportFile> opened = continued("a\t1\nb\t2\nc\t3 and this was cu");
     ASSERT_TRUE(opened.has_value());
     EXPECT_EQ(opened->records_before(), 2U);
@@ -143,7 +143,8 @@ TEST_F(ResumeTest, an_export_resumes_after_the_last_complete_record) {
     EXPECT_EQ(fresh->records_before(), 0U);
 }
 
-TEST_F(ResumeTest, export_refuses_to_resume_into_a_file_that_is_not_a_partial_export_and_leaves_it_unchanged) {
+TEST_F(CliImportExportResumePointTest,
+       export_refuses_to_resume_into_a_file_that_is_not_a_partial_export_and_leaves_it_unchanged) {
     const auto refused = [&](const std::string& text, const std::string& prefix, const std::string& why) {
         const Answer<ExportFile> opened = continued(text, prefix);
         ASSERT_FALSE(opened.has_value()) << text;
@@ -158,7 +159,7 @@ TEST_F(ResumeTest, export_refuses_to_resume_into_a_file_that_is_not_a_partial_ex
     refused("Dear diary", "", "no complete record");
 }
 
-TEST_F(ResumeTest, csv_and_json_exports_resume_from_any_byte_after_their_first_line) {
+TEST_F(CliImportExportResumePointTest, csv_and_json_exports_resume_from_any_byte_after_their_first_line) {
     const std::vector<Record> records = {
         {bytes_of("a"), bytes_of("1\n\"2\",\r\n")}, {bytes_of("b"), bytes_of("=1")}, {bytes_of("c"), bytes_of("\xFF")}};
     for (const FileFormat format : {FileFormat::csv, FileFormat::json}) {
@@ -180,14 +181,14 @@ TEST_F(ResumeTest, csv_and_json_exports_resume_from_any_byte_after_their_first_l
     EXPECT_THAT(ExportFile::resume(file("a\t1\n"), FileFormat::csv, {}).error().message, HasSubstr("--format tsv"));
 }
 
-TEST_F(ResumeTest, an_export_does_not_overwrite_an_existing_file_by_default) {
+TEST_F(CliImportExportResumePointTest, an_export_does_not_overwrite_an_existing_file_by_default) {
     const Answer<ExportFile> opened = ExportFile::create(file("a\t1\n"));
     ASSERT_FALSE(opened.has_value());
     EXPECT_THAT(opened.error().message, HasSubstr("--resume"));
     EXPECT_EQ(content(), "a\t1\n");
 }
 
-TEST(TransferProgressTest, a_bar_appears_only_with_a_known_total_and_the_eta_ignores_work_done_before_a_resume) {
+TEST(CliProgressBarTest, a_bar_appears_only_with_a_known_total_and_the_eta_ignores_work_done_before_a_resume) {
     TransferProgress progress;
     progress.records = 500;
     progress.bytes = 5'120;
@@ -204,7 +205,7 @@ TEST(TransferProgressTest, a_bar_appears_only_with_a_known_total_and_the_eta_ign
     EXPECT_THAT(transfer_text(progress), HasSubstr("500 records, 0/s"));
 }
 
-TEST(TransferProgressTest, durations_and_sizes_are_formatted_compactly) {
+TEST(CliProgressBarTest, durations_and_sizes_are_formatted_compactly) {
     EXPECT_EQ(duration_text(0.4), "0:00");
     EXPECT_EQ(duration_text(59.6), "1:00");
     EXPECT_EQ(duration_text(3'723), "1:02:03");

@@ -35,7 +35,7 @@ std::string refusal_for(std::string_view line) {
     return words ? "" : words.error().message;
 }
 
-TEST(ShellWords, a_line_is_divided_as_a_unix_shell_would) {
+TEST(CliShellTokenizer, a_line_is_divided_as_a_unix_shell_would) {
     EXPECT_THAT(words_in("put  greeting\thello\r\n"), ElementsAre("put", "greeting", "hello"));
     EXPECT_THAT(words_in(R"(put 'a "b" \c' "d 'e' \"f\" \\ \g")"),
                 ElementsAre("put", R"(a "b" \c)", R"(d 'e' "f" \ \g)"));
@@ -47,12 +47,12 @@ TEST(ShellWords, a_line_is_divided_as_a_unix_shell_would) {
     EXPECT_THAT(words_in("# put a b"), IsEmpty());
 }
 
-TEST(ShellWords, dollar_quoting_decodes_hex_and_backslash_escapes) {
+TEST(CliShellTokenizer, dollar_quoting_decodes_hex_and_backslash_escapes) {
     EXPECT_THAT(words_in(R"(put $'\x00\xfF\n\t\r\\\'\"' x)"),
                 ElementsAre("put", std::string("\0\xFF\n\t\r\\'\"", 8), "x"));
 }
 
-TEST(ShellWords, malformed_quoting_is_refused) {
+TEST(CliShellTokenizer, malformed_quoting_is_refused) {
     EXPECT_THAT(refusal_for("put 'open"), HasSubstr("quote at character 5 is not closed"));
     EXPECT_THAT(refusal_for("put \"open"), HasSubstr("not closed"));
     EXPECT_THAT(refusal_for("put $'open"), HasSubstr("not closed"));
@@ -61,11 +61,11 @@ TEST(ShellWords, malformed_quoting_is_refused) {
     EXPECT_THAT(refusal_for(R"(put $'\x1')"), HasSubstr("two hexadecimal digits"));
 }
 
-RC_GTEST_PROP(ShellWords, any_word_round_trips_through_shell_quoting_and_splitting, (const std::string& word)) {
+RC_GTEST_PROP(CliShellTokenizer, any_word_round_trips_through_shell_quoting_and_splitting, (const std::string& word)) {
     RC_ASSERT(words_in("x " + quote_word(word) + " y") == (Words{"x", word, "y"}));
 }
 
-RC_GTEST_PROP(ShellWords, no_line_makes_the_splitter_fail, ()) {
+RC_GTEST_PROP(CliShellTokenizer, no_line_makes_the_splitter_fail, ()) {
     const auto line = *rc::gen::container<std::string>(rc::gen::elementOf(std::string("a '\"\\$#x0\n\xFF")));
     const Answer<Words> words = split_words(line);
     if (!words) {
@@ -74,7 +74,7 @@ RC_GTEST_PROP(ShellWords, no_line_makes_the_splitter_fail, ()) {
     RC_ASSERT(typed_words(line).begin <= line.size());
 }
 
-TEST(ShellWords, splitting_for_completion_accepts_an_unfinished_last_word) {
+TEST(CliShellTokenizer, splitting_for_completion_accepts_an_unfinished_last_word) {
     const TypedWords open = typed_words("put 'a b' \"c d");
     EXPECT_THAT(open.before, ElementsAre("put", "a b"));
     EXPECT_EQ(open.last, "c d");
@@ -86,9 +86,9 @@ TEST(ShellWords, splitting_for_completion_accepts_an_unfinished_last_word) {
     EXPECT_TRUE(typed_words("get a # b").comment);
 }
 
-class CompletionTest : public ::testing::Test {
+class CliTabCompletionTest : public ::testing::Test {
  protected:
-    CompletionTest() : parser_(make_parser(context_)) {}
+    CliTabCompletionTest() : parser_(make_parser(context_)) {}
 
     Words candidates(std::string_view line) {
         asked_.clear();
@@ -105,7 +105,7 @@ class CompletionTest : public ::testing::Test {
     Words asked_;
 };
 
-TEST_F(CompletionTest, every_registered_command_is_offered) {
+TEST_F(CliTabCompletionTest, every_registered_command_is_offered) {
     EXPECT_THAT(candidates("sta"), ElementsAre("status"));
     EXPECT_THAT(candidates("he"), ElementsAre("help"));
     const Words all = candidates("");
@@ -118,7 +118,7 @@ TEST_F(CompletionTest, every_registered_command_is_offered) {
     EXPECT_THAT(candidates("loyal sta"), ElementsAre("status"));
 }
 
-TEST_F(CompletionTest, a_newly_registered_command_gets_completion_automatically) {
+TEST_F(CliTabCompletionTest, a_newly_registered_command_gets_completion_automatically) {
     std::string key;
     bool loudly = false;
     CLI::App* command = parser_->add_subcommand("xylophone", "");
@@ -129,20 +129,20 @@ TEST_F(CompletionTest, a_newly_registered_command_gets_completion_automatically)
     EXPECT_THAT(candidates("xylophone --loudly k"), ElementsAre("k1", "k2"));
 }
 
-TEST_F(CompletionTest, options_of_the_command_and_global_ones_are_offered) {
+TEST_F(CliTabCompletionTest, options_of_the_command_and_global_ones_are_offered) {
     EXPECT_THAT(candidates("get --cou"), ElementsAre("--count"));
     EXPECT_THAT(candidates("get --clu"), ElementsAre("--cluster"));
     EXPECT_THAT(candidates("put --cou"), IsEmpty());
     EXPECT_THAT(candidates("put -- --"), Not(Contains("--hex"))) << "behind -- there are no options";
 }
 
-TEST_F(CompletionTest, the_allowed_values_of_an_enumerated_option_are_offered) {
+TEST_F(CliTabCompletionTest, the_allowed_values_of_an_enumerated_option_are_offered) {
     EXPECT_THAT(candidates("get -w "), ElementsAre("json", "simple", "table"));
     EXPECT_THAT(candidates("get --write-out=t"), ElementsAre("--write-out=table"));
     EXPECT_THAT(candidates("export --format j"), ElementsAre("json", "jsonl"));
 }
 
-TEST_F(CompletionTest, keys_are_fetched_for_a_key_argument) {
+TEST_F(CliTabCompletionTest, keys_are_fetched_for_a_key_argument) {
     EXPECT_THAT(candidates("get us"), ElementsAre("us1", "us2"));
     EXPECT_THAT(candidates("get -w json us"), ElementsAre("us1", "us2"));
     EXPECT_THAT(candidates("get --prefix us"), ElementsAre("us1", "us2"));
@@ -155,7 +155,7 @@ TEST_F(CompletionTest, keys_are_fetched_for_a_key_argument) {
     EXPECT_THAT(asked_, IsEmpty());
 }
 
-TEST_F(CompletionTest, files_are_offered_for_a_file_argument) {
+TEST_F(CliTabCompletionTest, files_are_offered_for_a_file_argument) {
     std::string pattern = (std::filesystem::temp_directory_path() / "loyal-complete-XXXXXX").string();
     const std::filesystem::path directory = ::mkdtemp(pattern.data());
     std::filesystem::create_directory(directory / "beta");
@@ -167,14 +167,14 @@ TEST_F(CompletionTest, files_are_offered_for_a_file_argument) {
     std::filesystem::remove_all(directory);
 }
 
-TEST_F(CompletionTest, the_common_prefix_never_splits_a_utf8_character) {
+TEST_F(CliTabCompletionTest, the_common_prefix_never_splits_a_utf8_character) {
     EXPECT_EQ(common_beginning({}), "");
     EXPECT_EQ(common_beginning({"users/1", "users/2"}), "users/");
     EXPECT_EQ(common_beginning({"\xC3\xA4", "\xC3\xB6"}), "") << "the first byte alone is no character";
     EXPECT_EQ(common_beginning({"\xFF\x01", "\xFF\x02"}), "\xFF") << "a byte that is none is whole";
 }
 
-TEST(ShellHistory, is_stored_in_the_users_state_directory) {
+TEST(CliShellHistory, is_stored_in_the_users_state_directory) {
     ::setenv("XDG_STATE_HOME", "/tmp/state", 1);
     EXPECT_EQ(history_path(), "/tmp/state/loyal/history");
     ::unsetenv("XDG_STATE_HOME");

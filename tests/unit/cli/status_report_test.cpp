@@ -35,7 +35,7 @@ client::ReplicaStatus silence(std::uint16_t id) {
     return status;
 }
 
-TEST(StatusReport, a_quorum_of_primary_and_backups_is_healthy) {
+TEST(CliStatusReport, a_quorum_of_primary_and_backups_is_healthy) {
     const auto document =
         status_document(cluster_of(4), {answer(0, "primary"), answer(1, "backup"), answer(2, "backup"), silence(3)});
     EXPECT_EQ(document["healthy"], true);
@@ -45,7 +45,7 @@ TEST(StatusReport, a_quorum_of_primary_and_backups_is_healthy) {
     EXPECT_EQ(document["fault_model"], "byzantine");
 }
 
-TEST(StatusReport, recovering_unreachable_or_halted_replicas_do_not_count_towards_a_healthy_quorum) {
+TEST(CliStatusReport, recovering_unreachable_or_halted_replicas_do_not_count_towards_a_healthy_quorum) {
     EXPECT_EQ(status_document(cluster_of(4), {answer(0, "primary"), answer(1, "backup"), answer(2, "recovering"),
                                               silence(3)})["healthy"],
               false);
@@ -64,7 +64,7 @@ client::ReplicaStatus with_peers(std::uint16_t id, const std::string& peers) {
     return answer_with(id, R"("detector":{"peers":)" + peers + "}");
 }
 
-TEST(StatusReport, shows_round_trip_times_between_members_and_omits_implausible_values) {
+TEST(CliStatusReport, shows_round_trip_times_between_members_and_omits_implausible_values) {
     const auto document = status_document(
         cluster_of(4),
         {with_peers(0, R"({"1":{"round_trip_ms":65.2},"2":{"round_trip_ms":0.31},"3":{}})"),
@@ -76,7 +76,7 @@ TEST(StatusReport, shows_round_trip_times_between_members_and_omits_implausible_
                                                   "from 0                -      65     0.3       -\n"));
 }
 
-TEST(StatusReport, a_member_is_shown_as_a_failed_or_skipped_primary_only_if_enough_replicas_report_it) {
+TEST(CliStatusReport, a_member_is_shown_as_a_failed_or_skipped_primary_only_if_enough_replicas_report_it) {
     const auto document = status_document(
         cluster_of(4), {with_peers(0, R"({"2":{"on_trial":true},"3":{"on_trial":true,"passed_over":true}})"),
                         with_peers(1, R"({"0":{"on_trial":true},"2":{"on_trial":true,"passed_over":true},)"
@@ -96,7 +96,7 @@ client::ReplicaStatus with_quotas(std::uint16_t id, const std::string& entries) 
     return answer_with(id, R"("alarms":["own words"],"reasons":[{"name":"quota_full"}],"quotas":[)" + entries + "]");
 }
 
-TEST(StatusReport, a_full_storage_quota_reported_by_enough_replicas_is_shown_and_the_cluster_stays_healthy) {
+TEST(CliStatusReport, a_full_storage_quota_reported_by_enough_replicas_is_shown_and_the_cluster_stays_healthy) {
     const std::string low = quota_entry("org-b", 800) + "," + quota_entry("org-c", 799) + ",";
     const auto document = status_document(
         cluster_of(4),
@@ -113,7 +113,7 @@ TEST(StatusReport, a_full_storage_quota_reported_by_enough_replicas_is_shown_and
     EXPECT_THAT(status_table(document), ::testing::Not(HasSubstr("own words")));
 }
 
-TEST(StatusReport, one_replica_cannot_inflate_quota_usage_or_invent_a_quota) {
+TEST(CliStatusReport, one_replica_cannot_inflate_quota_usage_or_invent_a_quota) {
     const std::string twice = quota_entry("org-a", 1'000) + "," + quota_entry("org-a", 1'000) + "," +
                               quota_entry("org-x", 1'000) + "," + quota_entry("org-x", 1'000);
     const auto document = status_document(
@@ -128,7 +128,7 @@ std::string throttle_entry(const std::string& name, const std::string& resource,
     return Json{{"kind", "client"}, {"name", name}, {"resource", resource}, {"sustained", sustained}}.dump();
 }
 
-TEST(StatusReport, throttling_is_shown_per_replica_and_cluster_wide_only_if_sustained_on_enough_replicas) {
+TEST(CliStatusReport, throttling_is_shown_per_replica_and_cluster_wide_only_if_sustained_on_enough_replicas) {
     const std::string honest =
         R"("throttled":[)" + throttle_entry("flood", "queue", true) + "," + throttle_entry("busy", "cpu", false) + "]";
     std::string lies = throttle_entry("\x1b[2J", "queue", true) + "," + throttle_entry("x", "wipe", true) + ",7";
@@ -147,7 +147,7 @@ TEST(StatusReport, throttling_is_shown_per_replica_and_cluster_wide_only_if_sust
                     "\nsustained throttling of client flood, reported by replicas 0, 1\n"));
 }
 
-TEST(StatusReport, one_replica_cannot_accuse_another_without_proof) {
+TEST(CliStatusReport, one_replica_cannot_accuse_another_without_proof) {
     const std::string claim = R"("epoch":0,"convicted":[1,1],"reasons":[{"name":"convicted"}],)"
                               R"("alarms":["replica 1 is convicted"],"conviction_proofs":)";
     for (const char* proofs : {"[]", R"(["", "0100", "zz", 1, null, {}])", "7"}) {
@@ -160,7 +160,7 @@ TEST(StatusReport, one_replica_cannot_accuse_another_without_proof) {
     }
 }
 
-TEST(StatusReport, a_replica_is_shown_as_byzantine_if_f_plus_1_replicas_in_the_current_epoch_accuse_it) {
+TEST(CliStatusReport, a_replica_is_shown_as_byzantine_if_f_plus_1_replicas_in_the_current_epoch_accuse_it) {
     const auto document_with = [](const std::string& epoch) {
         return status_document(
             cluster_of(4), {answer(0, "primary"), answer(1, "backup"), answer_with(2, R"("epoch":0,"convicted":[1])"),
@@ -173,7 +173,7 @@ TEST(StatusReport, a_replica_is_shown_as_byzantine_if_f_plus_1_replicas_in_the_c
     EXPECT_THAT(status_table(document), HasSubstr("`loyal members replace 1`"));
 }
 
-TEST(StatusReport, an_unreachable_replica_has_a_row_with_every_field) {
+TEST(CliStatusReport, an_unreachable_replica_has_a_row_with_every_field) {
     const auto row = status_document(cluster_of(4), {silence(2)})["replicas"][0];
     EXPECT_EQ(row["id"], 2);
     EXPECT_EQ(row["reachable"], false);
@@ -186,7 +186,7 @@ TEST(StatusReport, an_unreachable_replica_has_a_row_with_every_field) {
     EXPECT_EQ(row["why"], "connection refused");
 }
 
-TEST(StatusReport, a_replica_cannot_spoof_its_id_and_is_shown_as_unreachable_if_its_status_is_malformed) {
+TEST(CliStatusReport, a_replica_cannot_spoof_its_id_and_is_shown_as_unreachable_if_its_status_is_malformed) {
     client::ReplicaStatus liar = answer(0, "primary");
     liar.json = R"({"id":7,"reachable":false,"role":"backup"})";
     client::ReplicaStatus babbler = answer(1, "backup");
@@ -197,7 +197,7 @@ TEST(StatusReport, a_replica_cannot_spoof_its_id_and_is_shown_as_unreachable_if_
     EXPECT_EQ(document["replicas"][1]["reachable"], false);
 }
 
-TEST(StatusReport, the_table_has_one_row_per_replica_even_with_odd_values) {
+TEST(CliStatusReport, the_table_has_one_row_per_replica_even_with_odd_values) {
     client::ReplicaStatus odd = answer(1, "backup");
     odd.json = R"({"role":["x"],"view":"many","clock":7,"suspicion":[],"alarms":[{"a":1}],"db_bytes":"big"})";
     const std::string text = status_table(status_document(cluster_of(4), {answer(0, "primary"), odd, silence(2)}));
@@ -218,7 +218,7 @@ std::string row_with(const std::string& members) {
     return status_table(status_document(cluster_of(4), {one}));
 }
 
-TEST(StatusReport, the_table_shows_each_clock_offset_from_the_majority) {
+TEST(CliStatusReport, the_table_shows_each_clock_offset_from_the_majority) {
     EXPECT_THAT(row_with(R"("clock":{"offset_ms":-0.04,"uncertainty_ms":0.26})"), HasSubstr(" +0.0±0.3 ms "));
     EXPECT_THAT(row_with(R"("clock":{"offset_ms":-9000.4,"uncertainty_ms":0.26})"), HasSubstr(" -9000±0.3 ms "));
     EXPECT_THAT(row_with(R"("clock":{"offset_ms":null,"uncertainty_ms":null,"verdict":"scattered"})"),
@@ -226,19 +226,19 @@ TEST(StatusReport, the_table_shows_each_clock_offset_from_the_majority) {
     EXPECT_THAT(row_with(R"("clock":{"offset_ms":"x","uncertainty_ms":[],"verdict":{}})"), HasSubstr(" - "));
 }
 
-TEST(StatusReport, suggests_defragmenting_a_database_that_is_mostly_free_space) {
+TEST(CliStatusReport, suggests_defragmenting_a_database_that_is_mostly_free_space) {
     EXPECT_THAT(row_with(R"("db_used_bytes":2097152)"),
                 HasSubstr("\nreplica 0: the state uses 2.0 MiB of its 117.7 MiB"));
     EXPECT_EQ(row_with(R"("db_used_bytes":100000000)").find("defragment"), std::string::npos);
 }
 
-TEST(StatusReport, the_table_lists_peers_by_descending_failure_detector_suspicion) {
+TEST(CliStatusReport, the_table_lists_peers_by_descending_failure_detector_suspicion) {
     EXPECT_THAT(row_with(R"("suspicion":{"0":0.04,"1":12.61,"3":0.2})"), HasSubstr(" 1:13 3:0.2 0:0.0 "));
     EXPECT_THAT(row_with(R"("suspicion":{"0":0,"1":1,"2":2,"3":3,"4":4})"), HasSubstr(" 4:4.0 3:3.0 2:2.0 … "));
     EXPECT_THAT(row_with(R"("suspicion":{"0":null,"1":0.5})"), HasSubstr(" 1:0.5 0:0.0 "));
 }
 
-TEST(StatusReport, the_table_shows_state_transfer_progress) {
+TEST(CliStatusReport, the_table_shows_state_transfer_progress) {
     client::ReplicaStatus recovering = answer(1, "recovering");
     recovering.json.insert(
         1, R"("transfer":{"checkpoint":640,"buckets":20316,"of":65536,"records_fetched":12,"records_local":5},)");
@@ -250,7 +250,7 @@ TEST(StatusReport, the_table_shows_state_transfer_progress) {
     EXPECT_THAT(status_table(status_document(cluster_of(4), {garbled})), HasSubstr(" 0 %"));
 }
 
-TEST(StatusReport, a_long_description_of_an_injected_fault_is_printed_below_the_table_to_keep_rows_narrow) {
+TEST(CliStatusReport, a_long_description_of_an_injected_fault_is_printed_below_the_table_to_keep_rows_narrow) {
     const std::string fault = "byzantine lie-to-clients equivocate bad-view-change seed=17";
     const std::string text = row_with(
         R"("suspicion":{"0":10.2,"1":10.6,"3":11.2},"clock":{"offset_ms":-9000.4,"uncertainty_ms":0.26},"fault":")" +
@@ -263,7 +263,7 @@ TEST(StatusReport, a_long_description_of_an_injected_fault_is_printed_below_the_
     }
 }
 
-TEST(StatusReport, shows_versions_and_the_replicas_that_block_an_upgrade) {
+TEST(CliStatusReport, shows_versions_and_the_replicas_that_block_an_upgrade) {
     const auto upgraded = [](std::uint16_t id, const std::string& upgrade) {
         client::ReplicaStatus status = answer(id, "backup");
         status.json.insert(1, R"("version":"0.2.0","execution_rules":5,"upgrade":)" + upgrade + ",");
@@ -281,7 +281,7 @@ TEST(StatusReport, shows_versions_and_the_replicas_that_block_an_upgrade) {
     EXPECT_TRUE(status_document(cluster_of(4), {answer(0, "primary"), silence(1)})["upgrade"].is_null());
 }
 
-TEST(StatusReport, one_replica_cannot_fill_the_terminal) {
+TEST(CliStatusReport, one_replica_cannot_fill_the_terminal) {
     std::string alarms;
     for (int i = 0; i < 5'000; ++i) {
         alarms += (i == 0 ? "\"" : ",\"") + std::string(1'000, 'x') + "\"";

@@ -12,7 +12,7 @@ std::string cell_of(std::string_view text) {
     return terminal_safe(text, Lines::escaped);
 }
 
-TEST(TerminalText, control_characters_are_escaped_byte_by_byte) {
+TEST(CliTerminalText, control_characters_are_escaped_byte_by_byte) {
     EXPECT_EQ(cell_of("a\x1B[2J"), "a\\x1b[2J");
     EXPECT_EQ(cell_of("\x1B]0;title\x07"), "\\x1b]0;title\\x07");
     EXPECT_EQ(cell_of("back\bspace\rreturn\x7F"), "back\\x08space\\x0dreturn\\x7f");
@@ -24,7 +24,7 @@ TEST(TerminalText, control_characters_are_escaped_byte_by_byte) {
     EXPECT_EQ(cell_of(std::string_view("\0", 1)), "\\x00");
 }
 
-TEST(TerminalText, invalid_utf8_is_escaped_and_what_is_around_it_is_not) {
+TEST(CliTerminalText, invalid_utf8_is_escaped_and_what_is_around_it_is_not) {
     EXPECT_EQ(cell_of("\xFFk"), "\\xffk");
     EXPECT_EQ(cell_of("\xC3\xA4\xC3"), "\xC3\xA4\\xc3") << "cut within a character";
     EXPECT_EQ(cell_of("\xC0\xAF"), "\\xc0\\xaf") << "an overlong form";
@@ -34,12 +34,12 @@ TEST(TerminalText, invalid_utf8_is_escaped_and_what_is_around_it_is_not) {
               "gr\xC3\xBC\xC3\x9F \xE4\xBD\xA0 \xF0\x9F\x98\x80");
 }
 
-TEST(TerminalText, newlines_are_kept_in_multiline_text) {
+TEST(CliTerminalText, newlines_are_kept_in_multiline_text) {
     EXPECT_EQ(terminal_safe("a\tb\nc\r\n", Lines::kept), "a\tb\nc\\x0d\n");
     EXPECT_EQ(cell_of("a\tb\nc"), "a\\x09b\\x0ac");
 }
 
-TEST(TerminalText, unicode_combining_marks_beyond_eight_per_character_are_escaped) {
+TEST(CliTerminalText, unicode_combining_marks_beyond_eight_per_character_are_escaped) {
     std::string pile = "a";
     for (int i = 0; i < 20; ++i) {
         pile += "\xCC\x81";  // U+0301
@@ -54,7 +54,7 @@ TEST(TerminalText, unicode_combining_marks_beyond_eight_per_character_are_escape
     EXPECT_EQ(cell_of(pile), expected);
 }
 
-TEST(TerminalText, width_is_counted_in_terminal_columns) {
+TEST(CliTerminalText, width_is_counted_in_terminal_columns) {
     EXPECT_EQ(columns_of("abc"), 3U);
     EXPECT_EQ(columns_of("\xC3\xA4"), 1U);
     EXPECT_EQ(columns_of("a\xCC\x88"), 1U) << "a letter and its mark";
@@ -62,7 +62,7 @@ TEST(TerminalText, width_is_counted_in_terminal_columns) {
     EXPECT_EQ(table({{"A", "B"}, {"\xE4\xBD\xA0", "x"}, {"abc", "y"}}), "A    B\n\xE4\xBD\xA0   x\nabc  y\n");
 }
 
-TEST(TerminalText, long_text_is_truncated_to_the_column_limit_with_an_ellipsis) {
+TEST(CliTerminalText, long_text_is_truncated_to_the_column_limit_with_an_ellipsis) {
     EXPECT_EQ(shortened_to_columns("abcdef", 6), "abcdef");
     EXPECT_EQ(shortened_to_columns("abcdefg", 6), "abcde…");
     EXPECT_EQ(shortened_to_columns("\xE4\xBD\xA0\xE5\xA5\xBD\xE4\xBD\xA0", 4), "\xE4\xBD\xA0…")
@@ -72,7 +72,7 @@ TEST(TerminalText, long_text_is_truncated_to_the_column_limit_with_an_ellipsis) 
     EXPECT_EQ(table({{"K"}, {"abcdefg"}}, 4), "K\nabc…\n");
 }
 
-RC_GTEST_PROP(TerminalText, no_input_yields_a_control_sequence, (const std::string& text)) {
+RC_GTEST_PROP(CliTerminalText, no_input_yields_a_control_sequence, (const std::string& text)) {
     const std::string safe = cell_of(text);
     for (std::size_t at = 0; at < safe.size();) {
         const std::size_t length = utf8_length(std::string_view(safe).substr(at));

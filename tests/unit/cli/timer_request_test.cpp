@@ -20,7 +20,7 @@ std::optional<consensus::TimerChange> timers_after(std::vector<std::string> word
     return timer_change_of(request_to_set(std::move(words)).value().timers, in_force, are_agreed);
 }
 
-TEST(TimerRequests, an_invalid_consensus_timer_setting_is_refused_with_the_allowed_values) {
+TEST(CliConsensusTimerChange, an_invalid_consensus_timer_setting_is_refused_with_the_allowed_values) {
     const std::pair<std::vector<std::string>, const char*> cases[] = {
         {{"heartbeat_ms=0"}, "an integer from 10 to 2000"},
         {{"heartbeat_ms=50ms"}, "an integer from 10 to 2000"},
@@ -41,7 +41,7 @@ TEST(TimerRequests, an_invalid_consensus_timer_setting_is_refused_with_the_allow
     }
 }
 
-TEST(TimerRequests, changing_some_timers_leaves_the_others_unchanged) {
+TEST(CliConsensusTimerChange, changing_some_timers_leaves_the_others_unchanged) {
     consensus::Timers in_force;
     in_force.heartbeat_ms = 100;
     in_force.tenure_ms = 0;
@@ -60,7 +60,7 @@ TEST(TimerRequests, changing_some_timers_leaves_the_others_unchanged) {
     EXPECT_FALSE(timers_after({"window=4"}, in_force, false));
 }
 
-TEST(TimerRequests, current_timer_values_are_accepted_only_if_enough_replicas_report_them) {
+TEST(CliConsensusTimerChange, current_timer_values_are_accepted_only_if_enough_replicas_report_them) {
     config::Cluster cluster;
     cluster.replicas.resize(4);
     const auto reporting = [](const char* json) {

@@ -27,7 +27,8 @@ constexpr const char* equivocating_replica = R"("heights": [{"height": 5, "voted
     "traitor": {"actions": [{}], "false_proposals": [{"height": 5, "original": "a",
                 "versions": [{"id": "a", "to": [1]}, {"id": "b", "to": [2, 3]}]}]})";
 
-TEST(TraitorReport, an_equivocation_is_reported_as_defeated_only_if_all_committing_replicas_chose_the_same_block) {
+TEST(CliByzantineFaultReport,
+     an_equivocation_is_reported_as_defeated_only_if_all_committing_replicas_chose_the_same_block) {
     const auto with_commits = [](const std::string& first, const std::string& rest) {
         return first_traitor_of(
             {equivocating_replica, block_record("a", first), block_record("b", rest), block_record("b", rest)});
@@ -40,7 +41,7 @@ TEST(TraitorReport, an_equivocation_is_reported_as_defeated_only_if_all_committi
     EXPECT_EQ(with_commits("a", "b")["not_stopped"][0]["kind"], "disagreement");
 }
 
-TEST(TraitorReport, a_byzantine_replica_is_not_blamed_for_a_divergence_that_preceded_its_first_misbehavior) {
+TEST(CliByzantineFaultReport, a_byzantine_replica_is_not_blamed_for_a_divergence_that_preceded_its_first_misbehavior) {
     const auto harm_since = [](const std::string& ms) {
         return first_traitor_of({R"("traitor": {"actions": [{}], "first_action_ms": )" + ms + "}",
                                  block_record("a", "a"), block_record("b", "b")})["not_stopped"]
@@ -50,20 +51,22 @@ TEST(TraitorReport, a_byzantine_replica_is_not_blamed_for_a_divergence_that_prec
     EXPECT_EQ(harm_since("5"), 0U);
 }
 
-TEST(TraitorReport, a_vote_tally_is_reported_as_incomplete_if_a_replica_has_evicted_its_record_of_that_height) {
+TEST(CliByzantineFaultReport,
+     a_vote_tally_is_reported_as_incomplete_if_a_replica_has_evicted_its_record_of_that_height) {
     const auto traitor = first_traitor_of(
         {equivocating_replica, R"("heights": [{"height": 900}])", block_record("b", "b"), block_record("b", "b")});
     EXPECT_THAT(traitor.dump(), ::testing::AllOf(HasSubstr("incomplete"), ::testing::Not(HasSubstr("votes needed"))));
 }
 
-TEST(TraitorReport, an_injected_equivocation_is_shown_as_waiting_for_the_primary_role_only_on_a_backup_replica) {
+TEST(CliByzantineFaultReport,
+     an_injected_equivocation_is_shown_as_waiting_for_the_primary_role_only_on_a_backup_replica) {
     const std::string traitor = R"("traitor": {"behaviours": ["equivocate"]}, "primary": )";
     EXPECT_EQ(first_traitor_of({traitor + "0"})["waiting_for"][0], "a write");
     EXPECT_EQ(first_traitor_of({traitor + "2"})["waiting_for"][0],
               "its turn as primary (now replica 2), and then a write");
 }
 
-TEST(TraitorReport, oversized_fields_and_control_characters_in_a_replica_response_are_truncated_and_escaped) {
+TEST(CliByzantineFaultReport, oversized_fields_and_control_characters_in_a_replica_response_are_truncated_and_escaped) {
     for (const std::string& text : {std::string(), std::string("[1]"), std::string(100'000, '[')}) {
         EXPECT_FALSE(parse_activity(text, {0}).has_value());
     }

@@ -49,7 +49,7 @@ T request_of(const std::string& line) {
     return request && std::holds_alternative<T>(*request) ? std::get<T>(*request) : T{};
 }
 
-TEST(TxnScript, parses_the_example_of_etcds_manual) {
+TEST(CliTxnParser, parses_the_example_of_etcds_manual) {
     TxnScript script(TextForm::plain);
     ASSERT_TRUE(feed(script,
                      "mod(\"key1\") > \"0\"\n"
@@ -72,7 +72,7 @@ TEST(TxnScript, parses_the_example_of_etcds_manual) {
     EXPECT_EQ(std::get<kvstore::Put>(script.txn().otherwise.back()).value, bytes_of("some extra key"));
 }
 
-TEST(TxnScript, the_compare_success_and_failure_sections_are_optional) {
+TEST(CliTxnParser, the_compare_success_and_failure_sections_are_optional) {
     TxnScript script(TextForm::plain);
     ASSERT_TRUE(feed(script, "\nget a\n"));
     EXPECT_TRUE(script.txn().compares.empty());
@@ -83,7 +83,7 @@ TEST(TxnScript, the_compare_success_and_failure_sections_are_optional) {
     EXPECT_EQ(only_otherwise.txn().otherwise.size(), 1U);
 }
 
-TEST(TxnScript, parses_every_comparison_target_and_operator) {
+TEST(CliTxnParser, parses_every_comparison_target_and_operator) {
     EXPECT_EQ(compare_of(R"(value("k") = "v")").value, bytes_of("v"));
     EXPECT_EQ(compare_of(R"(val("k") = "")").value, Bytes());
     EXPECT_EQ(compare_of(R"(version("k") = "3")").target, CompareTarget::version);
@@ -96,7 +96,7 @@ TEST(TxnScript, parses_every_comparison_target_and_operator) {
     EXPECT_EQ(compare_of(R"(value("a)b \"c\"") = 'x"y')").value, bytes_of("x\"y"));
 }
 
-TEST(TxnScript, words_may_be_quoted) {
+TEST(CliTxnParser, words_may_be_quoted) {
     const auto words = words_of_request(R"(put "a key" 'a "value"' --lease 7 "\x00\n\t\\" "")");
     ASSERT_TRUE(words);
     EXPECT_THAT(words->all, ElementsAre("put", "a key", "a \"value\"", "--lease", "7", std::string("\0\n\t\\", 4), ""));
@@ -105,7 +105,7 @@ TEST(TxnScript, words_may_be_quoted) {
     }
 }
 
-TEST(TxnScript, put_get_and_del_accept_their_command_line_options) {
+TEST(CliTxnParser, put_get_and_del_accept_their_command_line_options) {
     const auto put = request_of<kvstore::Put>("put k v --lease 7 --fence lock=3");
     EXPECT_EQ(put.lease, kvstore::LeaseId(7));
     EXPECT_EQ(put.fence->token, 3U);
@@ -124,7 +124,7 @@ TEST(TxnScript, put_get_and_del_accept_their_command_line_options) {
     EXPECT_EQ(request_of<kvstore::Delete>("del a --prefix").end, bytes_of("b"));
 }
 
-TEST(TxnScript, a_syntax_error_names_its_line) {
+TEST(CliTxnParser, a_syntax_error_names_its_line) {
     EXPECT_THAT(refusal("mod(\"a\") > \"0\"\nnonsense\n"), HasSubstr("line 2: expected a comparison"));
     EXPECT_THAT(refusal("size(\"a\") > \"0\"\n"), HasSubstr("line 1: unknown comparison target \"size\""));
     EXPECT_THAT(refusal("mod(\"a\") ~ \"0\"\n"), HasSubstr("operator"));
@@ -144,7 +144,7 @@ TEST(TxnScript, a_syntax_error_names_its_line) {
     EXPECT_THAT(refusal("\n\n\nput a b\n"), HasSubstr("line 4: unexpected text after the third section"));
 }
 
-TEST(TxnScript, a_branch_with_more_than_128_operations_is_refused_with_the_line_number) {
+TEST(CliTxnParser, a_branch_with_more_than_128_operations_is_refused_with_the_line_number) {
     std::string most = "\n";
     for (std::size_t i = 0; i < limits::txn_parts_max; ++i) {
         most += "put key" + std::to_string(i) + " v\n";
@@ -154,14 +154,14 @@ TEST(TxnScript, a_branch_with_more_than_128_operations_is_refused_with_the_line_
                 HasSubstr("line 130: too many requests in one branch; the maximum is 128"));
 }
 
-TEST(TxnScript, keys_and_values_may_be_hexadecimal) {
+TEST(CliTxnParser, keys_and_values_may_be_hexadecimal) {
     TxnScript script(TextForm::hex);
     ASSERT_TRUE(feed(script, "value(6b) = 00ff\n\nput 6b 0aff\n"));
     EXPECT_EQ(script.txn().compares.front().value, (Bytes{0x00, 0xff}));
     EXPECT_EQ(std::get<kvstore::Put>(script.txn().then.front()).key, bytes_of("k"));
 }
 
-TEST(TxnScriptLimits, a_request_with_too_many_words_is_refused_before_it_is_parsed) {
+TEST(CliTxnParserLimits, a_request_with_too_many_words_is_refused_before_it_is_parsed) {
     std::string request = "put key";
     for (int word = 0; word < 100; ++word) {
         request += " word";

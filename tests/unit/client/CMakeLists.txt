@@ -16,7 +16,7 @@ loyal_test(client_test
             signing_failure_test.cpp silent_replica_test.cpp loop/event_loop_test.cpp
     LINK client_test_support released_application loyal_client loyal_wire Boost::headers Threads::Threads rapidcheck rapidcheck_gtest
     LABELS unit memory
-    LONG SessionLiars.up_to_f_byzantine_replicas_cannot_change_a_result)
+    LONG ClientByzantineReplies.up_to_f_byzantine_replicas_cannot_change_a_result)
 
 loyal_test(page_read_test SOURCES page_read_test.cpp page_bisection_test.cpp
     LINK client_test_support loyal_client loyal_kvstore
@@ -44,4 +44,4 @@ loyal_test(value_encryption_test SOURCES value_encryption_test.cpp ../kvstore/st
 # These tests of code that both state formats share also run on format 2.
 include(../both_formats.cmake)
 loyal_test_on_format_2(page_read_test unit)
-loyal_test_on_format_2(backup_test unit AnyEpoch.*)
+loyal_test_on_format_2(backup_test unit VerifyAcrossMembershipChanges.*)

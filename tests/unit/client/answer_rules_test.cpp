@@ -21,7 +21,7 @@ Hlc at(std::uint64_t wall_ms) {
     return Hlc(wall_ms, 0);
 }
 
-TEST(ClusterClock, has_no_estimate_until_f_plus_1_replicas_report_their_time) {
+TEST(ClientClusterTimeEstimate, has_no_estimate_until_f_plus_1_replicas_report_their_time) {
     ClusterClock clock(4, 2);
     clock.report(ReplicaIndex(0), at(1'000), 0);
     EXPECT_FALSE(clock.believed_ms(0));
@@ -29,7 +29,7 @@ TEST(ClusterClock, has_no_estimate_until_f_plus_1_replicas_report_their_time) {
     EXPECT_EQ(clock.believed_ms(0), 1'000U);
 }
 
-TEST(ClusterClock, advances_with_local_time_and_ignores_an_older_report) {
+TEST(ClientClusterTimeEstimate, advances_with_local_time_and_ignores_an_older_report) {
     ClusterClock clock(3, 1);
     clock.report(ReplicaIndex(2), at(1'000), 50);
     EXPECT_EQ(clock.believed_ms(80), 1'030U);
@@ -37,7 +37,8 @@ TEST(ClusterClock, advances_with_local_time_and_ignores_an_older_report) {
     EXPECT_EQ(clock.believed_ms(90), 1'040U) << "the time of an older block does not turn the clock back";
 }
 
-TEST(ClusterClock, the_estimate_moves_back_if_most_replica_clocks_do_but_ignores_byzantine_or_delayed_reports) {
+TEST(ClientClusterTimeEstimate,
+     the_estimate_moves_back_if_most_replica_clocks_do_but_ignores_byzantine_or_delayed_reports) {
     constexpr std::uint64_t minute = 60'000;
     ClusterClock clock(4, 2);
     const auto welcome = [&](std::uint16_t replicas, std::uint64_t time_ms, std::uint64_t now_ms) {
@@ -54,7 +55,7 @@ TEST(ClusterClock, the_estimate_moves_back_if_most_replica_clocks_do_but_ignores
     EXPECT_EQ(welcome(3, 11 * minute, 21 * minute), 30 * minute);
 }
 
-TEST(ClusterClock, the_timestamp_of_a_committed_block_raises_or_resets_the_estimate_of_cluster_time) {
+TEST(ClientClusterTimeEstimate, the_timestamp_of_a_committed_block_raises_or_resets_the_estimate_of_cluster_time) {
     ClusterClock clock(4, 2);
     clock.at_least(at(7'000), 10);
     EXPECT_EQ(clock.believed_ms(10), 7'000U);
@@ -65,7 +66,7 @@ TEST(ClusterClock, the_timestamp_of_a_committed_block_raises_or_resets_the_estim
     EXPECT_EQ(clock.believed_ms(25), 8'005U);
 }
 
-RC_GTEST_PROP(ClusterClock, the_estimate_lies_within_the_honest_reports, ()) {
+RC_GTEST_PROP(ClientClusterTimeEstimate, the_estimate_lies_within_the_honest_reports, ()) {
     const auto n = *rc::gen::element<std::size_t>(4, 5, 7, 10);
     const Quorum quorum = Quorum::of(FaultModel::byzantine, n);
     ClusterClock clock(n, quorum.w);
@@ -94,26 +95,26 @@ ReadVote vote(std::uint16_t replica, std::uint8_t result, std::uint64_t executed
 }
 const Quorum four = Quorum::of(FaultModel::byzantine, 4);
 
-TEST(ReadQuorum, accepts_a_quorum_of_equal_responses) {
+TEST(ClientReadQuorum, accepts_a_quorum_of_equal_responses) {
     EXPECT_EQ(accepted_result({vote(0, 1, 5, 9), vote(1, 1, 5, 9), vote(2, 1, 5, 9)}, four), value(1));
 }
 
-TEST(ReadQuorum, rejects_fewer_than_a_quorum_of_responses_even_if_they_are_equal) {
+TEST(ClientReadQuorum, rejects_fewer_than_a_quorum_of_responses_even_if_they_are_equal) {
     EXPECT_FALSE(accepted_result({vote(0, 1, 9, 9), vote(1, 1, 9, 9)}, four));
 }
 
-TEST(ReadQuorum, accepts_f_plus_1_equal_responses_that_reach_the_read_index) {
+TEST(ClientReadQuorum, accepts_f_plus_1_equal_responses_that_reach_the_read_index) {
     EXPECT_EQ(accepted_result({vote(0, 2, 10, 10), vote(1, 2, 10, 10), vote(2, 1, 8, 8)}, four), value(2));
 }
 
-TEST(ReadQuorum, a_byzantine_replica_cannot_block_a_read_by_inflating_its_locked_height) {
+TEST(ClientReadQuorum, a_byzantine_replica_cannot_block_a_read_by_inflating_its_locked_height) {
     const std::vector<ReadVote> votes = {vote(0, 2, 10, 10), vote(1, 2, 11, 9), vote(2, 1, 8, 8), vote(3, 9, 1, 1'000)};
     EXPECT_EQ(accepted_result(votes, four), value(2));
 }
 
 // Pitfall 9, the client's side: a write that one replica has executed and another has locked. Two old answers and a lie
 // of the same content are a quorum only if nobody among them had the lock.
-TEST(ReadQuorum, two_stale_responses_are_not_accepted_if_a_third_replica_has_locked_a_newer_block) {
+TEST(ClientReadQuorum, two_stale_responses_are_not_accepted_if_a_third_replica_has_locked_a_newer_block) {
     // R1 locked height 1 and has not executed it: its honest answer is not possible before it has (R2), so it is
     // silent.
     EXPECT_FALSE(accepted_result({vote(2, 0, 0, 0), vote(3, 0, 0, 0)}, four));
@@ -124,13 +125,13 @@ TEST(ReadQuorum, two_stale_responses_are_not_accepted_if_a_third_replica_has_loc
               value(1));
 }
 
-TEST(ReadQuorum, in_the_crash_model_one_response_that_reaches_the_read_index_suffices) {
+TEST(ClientReadQuorum, in_the_crash_model_one_response_that_reaches_the_read_index_suffices) {
     const Quorum three = Quorum::of(FaultModel::crash, 3);
     EXPECT_FALSE(accepted_result({vote(0, 1, 10, 10)}, three));
     EXPECT_EQ(accepted_result({vote(1, 1, 7, 7), vote(0, 2, 10, 10)}, three), value(2));
 }
 
-TEST(ReadQuorum, a_retried_read_requires_the_highest_block_height_that_f_plus_1_replicas_have_executed) {
+TEST(ClientReadQuorum, a_retried_read_requires_the_highest_block_height_that_f_plus_1_replicas_have_executed) {
     EXPECT_EQ(executed_claim({vote(0, 1, 5, 0), vote(1, 1, 9, 0), vote(2, 1, 1'000, 0)}, four), Height(9));
     EXPECT_EQ(executed_claim({vote(0, 1, 5, 0)}, four), Height(0));
 }
@@ -138,7 +139,7 @@ TEST(ReadQuorum, a_retried_read_requires_the_highest_block_height_that_f_plus_1_
 // A model of the replicas: a write at height h is finished, so at least q-fb honest replicas have a lock at or above h,
 // and whoever answers honestly has executed at least its own lock. Liars say anything. No accepted answer may be from
 // before h: results are named after the height class they come from.
-RC_GTEST_PROP(ReadQuorum, a_read_never_misses_an_acknowledged_write, ()) {
+RC_GTEST_PROP(ClientReadQuorum, a_read_never_misses_an_acknowledged_write, ()) {
     const auto n = *rc::gen::element<std::size_t>(4, 5, 6, 7);
     const Quorum quorum = Quorum::of(FaultModel::byzantine, n);
     constexpr std::uint64_t finished = 10;
@@ -172,7 +173,7 @@ wire::OutcomeReply word(const kvstore::Outcome& outcome, bool full) {
     return reply;
 }
 
-TEST(Ballot, a_client_accepts_a_write_result_only_with_f_plus_1_equal_digests_and_one_full_copy) {
+TEST(ClientWriteReplyQuorum, a_client_accepts_a_write_result_only_with_f_plus_1_equal_digests_and_one_full_copy) {
     Ballot ballot(4);
     const kvstore::Outcome outcome = ScriptedCluster::outcome(Seq(1));
     ballot.take(ReplicaIndex(0), word(outcome, false));
@@ -184,7 +185,7 @@ TEST(Ballot, a_client_accepts_a_write_result_only_with_f_plus_1_equal_digests_an
     EXPECT_EQ(members_of(ballot.agreed(2)->replicas).size(), 3U);
 }
 
-TEST(Ballot, repeated_replies_of_one_replica_count_as_one_vote) {
+TEST(ClientWriteReplyQuorum, repeated_replies_of_one_replica_count_as_one_vote) {
     Ballot ballot(4);
     for (int i = 0; i < 5; ++i) {
         ballot.take(ReplicaIndex(3), word(ScriptedCluster::outcome(Seq(1)), true));
@@ -192,7 +193,7 @@ TEST(Ballot, repeated_replies_of_one_replica_count_as_one_vote) {
     EXPECT_FALSE(ballot.agreed(2));
 }
 
-TEST(Ballot, a_client_ignores_a_reply_whose_result_does_not_match_its_digest_or_sequence_number) {
+TEST(ClientWriteReplyQuorum, a_client_ignores_a_reply_whose_result_does_not_match_its_digest_or_sequence_number) {
     Ballot ballot(4);
     wire::OutcomeReply forged = word(ScriptedCluster::outcome(Seq(1)), true);
     forged.outcome->revision = kvstore::Revision(666);
@@ -204,7 +205,7 @@ TEST(Ballot, a_client_ignores_a_reply_whose_result_does_not_match_its_digest_or_
     EXPECT_EQ(ballot.voters(), 0U);
 }
 
-TEST(Ballot, a_later_reply_of_a_replica_replaces_its_earlier_one) {
+TEST(ClientWriteReplyQuorum, a_later_reply_of_a_replica_replaces_its_earlier_one) {
     Ballot ballot(4);
     const kvstore::Outcome refused = ScriptedCluster::outcome(Seq(1), kvstore::Status::window);
     const kvstore::Outcome done = ScriptedCluster::outcome(Seq(1));

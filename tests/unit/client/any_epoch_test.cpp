@@ -70,9 +70,9 @@ Membership next_epoch(Membership members, std::uint64_t last_height, bool approv
     return members;
 }
 
-class AnyEpoch : public testing::Test {
+class VerifyAcrossMembershipChanges : public testing::Test {
  protected:
-    explicit AnyEpoch(consensus::StateFormat format = tested_format())
+    explicit VerifyAcrossMembershipChanges(consensus::StateFormat format = tested_format())
         : cluster(test::sample_cluster(consensus::FaultModel::byzantine, format)) {}
 
     [[nodiscard]] Result<Membership> carried(const Membership& known, ByteView handovers) const {
@@ -102,7 +102,8 @@ class AnyEpoch : public testing::Test {
     const Membership first = cluster.membership(), second = next_epoch(first, 100), third = next_epoch(second, 200);
 };
 
-TEST_F(AnyEpoch, a_receipt_verifies_before_and_after_membership_changes_and_lists_its_signers_by_replica_id) {
+TEST_F(VerifyAcrossMembershipChanges,
+       a_receipt_verifies_before_and_after_membership_changes_and_lists_its_signers_by_replica_id) {
     for (const Membership* then : {&first, &second, &third}) {
         const std::uint16_t lowest = then->id_of(ReplicaIndex(0));
         const proof::Proof proof = receipt_in(*then, 50);
@@ -116,7 +117,7 @@ TEST_F(AnyEpoch, a_receipt_verifies_before_and_after_membership_changes_and_list
     }
 }
 
-TEST_F(AnyEpoch, a_receipt_with_missing_or_extra_epoch_change_certificates_is_rejected) {
+TEST_F(VerifyAcrossMembershipChanges, a_receipt_with_missing_or_extra_epoch_change_certificates_is_rejected) {
     proof::Proof proof = receipt_in(second, 150);
     for (const Membership* other : {&first, &third}) {
         proof.handovers = other->handovers_from({});
@@ -124,12 +125,12 @@ TEST_F(AnyEpoch, a_receipt_with_missing_or_extra_epoch_change_certificates_is_re
     }
 }
 
-TEST_F(AnyEpoch, rejects_a_receipt_for_a_block_after_the_end_of_its_epoch) {
+TEST_F(VerifyAcrossMembershipChanges, rejects_a_receipt_for_a_block_after_the_end_of_its_epoch) {
     EXPECT_TRUE(check(second, receipt_in(first, 100)));
     EXPECT_THAT(check(second, receipt_in(first, 101)).error().message, testing::HasSubstr("had ended before"));
 }
 
-TEST_F(AnyEpoch, rejects_any_changed_byte_in_epoch_change_certificates_even_known_ones) {
+TEST_F(VerifyAcrossMembershipChanges, rejects_any_changed_byte_in_epoch_change_certificates_even_known_ones) {
     const Bytes good = second.handovers_from({});
     for (std::size_t at = 0; at < good.size(); at += 3) {
         Bytes changed = good;
@@ -142,7 +143,7 @@ TEST_F(AnyEpoch, rejects_any_changed_byte_in_epoch_change_certificates_even_know
     EXPECT_FALSE(carried(third, third.handovers_from(Epoch(1))));
 }
 
-TEST_F(AnyEpoch, rejects_a_conflicting_or_unapproved_epoch_change) {
+TEST_F(VerifyAcrossMembershipChanges, rejects_a_conflicting_or_unapproved_epoch_change) {
     const Bytes other = next_epoch(first, 101).handovers_from({});
     EXPECT_TRUE(carried(first, other));
     EXPECT_FALSE(carried(second, other));
@@ -151,7 +152,8 @@ TEST_F(AnyEpoch, rejects_a_conflicting_or_unapproved_epoch_change) {
     EXPECT_TRUE(carried(unapproved, unapproved.handovers_from({})));
 }
 
-TEST_F(AnyEpoch, two_conflicting_votes_prove_equivocation_even_if_their_view_number_belongs_to_another_epoch) {
+TEST_F(VerifyAcrossMembershipChanges,
+       two_conflicting_votes_prove_equivocation_even_if_their_view_number_belongs_to_another_epoch) {
     for (const Epoch named : {Epoch(0), Epoch(1), Epoch(7)}) {
         const auto vote = [&](const char* block) {
             return vote_of(second, 0, consensus::first_view_of(named), {Height(150), crypto::digest_of(block, {})});
@@ -206,7 +208,7 @@ TakeOptions options_for(const config::Cluster& cluster, const std::filesystem::p
     return options;
 }
 
-TEST_F(AnyEpoch, a_backup_download_that_spans_a_membership_change_completes_and_verifies) {
+TEST_F(VerifyAcrossMembershipChanges, a_backup_download_that_spans_a_membership_change_completes_and_verifies) {
     const loyal::test::TemporaryDirectory directory;
     ChangingSource source(cluster, second);
     const TakeOptions options = options_for(cluster, directory / "backup");
@@ -221,7 +223,8 @@ TEST_F(AnyEpoch, a_backup_download_that_spans_a_membership_change_completes_and_
     EXPECT_FALSE(check_is_of(*facts, config::in_epoch(cluster, next_epoch(first, 31))));
 }
 
-TEST_F(AnyEpoch, a_backup_download_in_the_merkle_tree_state_format_completes_across_a_membership_change) {
+TEST_F(VerifyAcrossMembershipChanges,
+       a_backup_download_in_the_merkle_tree_state_format_completes_across_a_membership_change) {
     const loyal::test::TemporaryDirectory directory;
     const config::Cluster tree = test::sample_cluster(consensus::FaultModel::byzantine, consensus::StateFormat::tree);
     ChangingSource source(tree, next_epoch(tree.membership(), 100), 3);
@@ -232,9 +235,9 @@ TEST_F(AnyEpoch, a_backup_download_in_the_merkle_tree_state_format_completes_acr
 }
 
 // The client learns of the conversion during the fetch.
-class ConvertingBackup : public AnyEpoch {
+class BackupDuringFormatUpgrade : public VerifyAcrossMembershipChanges {
  protected:
-    ConvertingBackup() : AnyEpoch(consensus::StateFormat::linked_tables) {}
+    BackupDuringFormatUpgrade() : VerifyAcrossMembershipChanges(consensus::StateFormat::linked_tables) {}
 
     BackupFacts take() {
         const auto taken = take_backup(options_for(cluster, directory / "backup"), source);
@@ -248,13 +251,14 @@ class ConvertingBackup : public AnyEpoch {
     ChangingSource source{cluster, converted, 0};
 };
 
-TEST_F(ConvertingBackup, a_backup_during_a_state_format_upgrade_uses_the_old_format_if_replicas_still_serve_it) {
+TEST_F(BackupDuringFormatUpgrade,
+       a_backup_during_a_state_format_upgrade_uses_the_old_format_if_replicas_still_serve_it) {
     const BackupFacts facts = take();
     EXPECT_EQ(facts.format, consensus::StateFormat::linked_tables);
     EXPECT_EQ(facts.keys, 300U);
 }
 
-TEST_F(ConvertingBackup, a_backup_restarts_in_the_upgraded_state_format_if_replicas_discard_the_old_snapshot) {
+TEST_F(BackupDuringFormatUpgrade, a_backup_restarts_in_the_upgraded_state_format_if_replicas_discard_the_old_snapshot) {
     source.inner.before_part = [this](std::size_t answered) {
         if (answered == 50) {
             const config::Cluster now = config::in_epoch(cluster, converted);
@@ -267,7 +271,7 @@ TEST_F(ConvertingBackup, a_backup_restarts_in_the_upgraded_state_format_if_repli
     EXPECT_EQ(facts.keys, 310U);
 }
 
-TEST_F(AnyEpoch, restoring_a_backup_does_not_copy_the_membership_of_the_old_cluster) {
+TEST_F(VerifyAcrossMembershipChanges, restoring_a_backup_does_not_copy_the_membership_of_the_old_cluster) {
     EXPECT_EQ(restored_record({kvstore::StateTable::meta, bytes_of(kvstore::governance_key), {1, 2}}, 5).value(),
               std::nullopt);
 }

@@ -103,19 +103,19 @@ class BackupWorld : public testing::Test {
     bool was_midway = false;
 };
 
-class Backup : public testing::WithParamInterface<StateFormat>, public BackupWorld {
+class SnapshotBackup : public testing::WithParamInterface<StateFormat>, public BackupWorld {
  protected:
-    Backup() : BackupWorld(GetParam()) {}
+    SnapshotBackup() : BackupWorld(GetParam()) {}
 };
-INSTANTIATE_TEST_SUITE_P(Format, Backup, testing::Values(StateFormat::linked_tables, StateFormat::tree),
+INSTANTIATE_TEST_SUITE_P(Format, SnapshotBackup, testing::Values(StateFormat::linked_tables, StateFormat::tree),
                          [](const auto& each) { return std::to_string(static_cast<unsigned>(each.param)); });
 
-class LinkedBackup : public BackupWorld {
+class BackupRestoreContents : public BackupWorld {
  protected:
-    LinkedBackup() : BackupWorld(StateFormat::linked_tables) {}
+    BackupRestoreContents() : BackupWorld(StateFormat::linked_tables) {}
 };
 
-TEST_P(Backup, holds_every_record_and_verifies) {
+TEST_P(SnapshotBackup, holds_every_record_and_verifies) {
     everybody_has(interval, 500);
     const auto report = take_backup(options(), source);
     ASSERT_TRUE(report) << report.error().message;
@@ -132,7 +132,7 @@ TEST_P(Backup, holds_every_record_and_verifies) {
 }
 
 // What was acknowledged before is in the state that is asked for, whatever the newest checkpoint is.
-TEST_P(Backup, stops_without_a_file_if_it_is_canceled_during_or_after_the_download) {
+TEST_P(SnapshotBackup, stops_without_a_file_if_it_is_canceled_during_or_after_the_download) {
     everybody_has(interval, 300);
     for (const double fraction : {0.0, 1.0}) {
         std::stop_source stop;
@@ -148,7 +148,7 @@ TEST_P(Backup, stops_without_a_file_if_it_is_canceled_during_or_after_the_downlo
     }
 }
 
-TEST_P(Backup, a_snapshot_stream_sends_no_bytes_unless_the_backup_file_verifies) {
+TEST_P(SnapshotBackup, a_snapshot_stream_sends_no_bytes_unless_the_backup_file_verifies) {
     everybody_has(interval, 300);
     std::string sent;
     const auto send = [&](const SnapshotChunk& chunk) {
@@ -166,7 +166,7 @@ TEST_P(Backup, a_snapshot_stream_sends_no_bytes_unless_the_backup_file_verifies)
     expect_backup_of(interval, 300);
 }
 
-TEST_P(Backup, contains_a_newly_taken_snapshot_that_f_plus_1_replicas_signed) {
+TEST_P(SnapshotBackup, contains_a_newly_taken_snapshot_that_f_plus_1_replicas_signed) {
     everybody_has(interval, 10);
     source.on_keep = [this] { everybody_has(interval + 7, 300); };
     source.kept = consensus::Height(interval + 7);
@@ -187,7 +187,7 @@ TEST_P(Backup, contains_a_newly_taken_snapshot_that_f_plus_1_replicas_signed) {
     EXPECT_EQ(facts->root(), report->root);
 }
 
-TEST_P(Backup, fails_if_only_one_replica_signs_the_snapshot) {
+TEST_P(SnapshotBackup, fails_if_only_one_replica_signs_the_snapshot) {
     source.kept = consensus::Height(interval + 7);
     source.current[2] = std::make_shared<const Snapshot>(cluster, interval + 7, sample_data(10));
     TakeOptions impatient = options();
@@ -199,7 +199,7 @@ TEST_P(Backup, fails_if_only_one_replica_signs_the_snapshot) {
 }
 
 // Each takes longer than the patience; the first one is ready at once, or lies.
-TEST_P(Backup, does_not_time_out_while_f_plus_1_replicas_make_progress) {
+TEST_P(SnapshotBackup, does_not_time_out_while_f_plus_1_replicas_make_progress) {
     source.kept = consensus::Height(interval + 7);
     std::uint32_t asked = 0;
     source.looked_at = [&](consensus::ReplicaIndex replica) {
@@ -215,7 +215,7 @@ TEST_P(Backup, does_not_time_out_while_f_plus_1_replicas_make_progress) {
     expect_backup_of(interval + 7, 10);
 }
 
-TEST_P(Backup, times_out_if_only_one_replica_reports_progress) {
+TEST_P(SnapshotBackup, times_out_if_only_one_replica_reports_progress) {
     source.kept = consensus::Height(interval + 7);
     std::uint32_t asked = 0;
     source.looked_at = [&](consensus::ReplicaIndex replica) {
@@ -229,7 +229,7 @@ TEST_P(Backup, times_out_if_only_one_replica_reports_progress) {
     EXPECT_LT(asked, 50U);
 }
 
-TEST_P(Backup, restarts_its_timeout_when_it_switches_to_a_newer_snapshot) {
+TEST_P(SnapshotBackup, restarts_its_timeout_when_it_switches_to_a_newer_snapshot) {
     everybody_has(interval + 7, 2'000, "old ");
     source.kept = consensus::Height(interval + 7);
     TakeOptions impatient = options();
@@ -253,7 +253,7 @@ TEST_P(Backup, restarts_its_timeout_when_it_switches_to_a_newer_snapshot) {
     expect_backup_of(interval + 9, 2'100, "new ");
 }
 
-TEST_P(Backup, fails_immediately_if_the_cluster_takes_no_checkpoints) {
+TEST_P(SnapshotBackup, fails_immediately_if_the_cluster_takes_no_checkpoints) {
     cluster.checkpoint_interval = 0;
     source.kept = consensus::Height(interval + 7);
     source.on_keep = [] { FAIL(); };
@@ -263,7 +263,7 @@ TEST_P(Backup, fails_immediately_if_the_cluster_takes_no_checkpoints) {
     EXPECT_THAT(report.error().message, HasSubstr("checkpoint_interval = 0"));
 }
 
-TEST_P(Backup, switches_to_the_snapshot_that_another_backup_requested) {
+TEST_P(SnapshotBackup, switches_to_the_snapshot_that_another_backup_requested) {
     everybody_has(interval + 7, 2'000, "old ");
     source.kept = consensus::Height(interval + 7);
     std::size_t asked = 0;
@@ -279,7 +279,7 @@ TEST_P(Backup, switches_to_the_snapshot_that_another_backup_requested) {
     expect_backup_of(interval + 9, 2'100, "new ");
 }
 
-TEST_P(Backup, the_checkpoint_option_downloads_the_last_checkpoint_instead_of_taking_a_new_snapshot) {
+TEST_P(SnapshotBackup, the_checkpoint_option_downloads_the_last_checkpoint_instead_of_taking_a_new_snapshot) {
     everybody_has(interval, 10);
     source.on_keep = [] { FAIL(); };
     TakeOptions as_it_is = options();
@@ -290,7 +290,7 @@ TEST_P(Backup, the_checkpoint_option_downloads_the_last_checkpoint_instead_of_ta
     expect_backup_of(interval, 10);
 }
 
-TEST_P(Backup, works_on_a_file_system_without_rename_flags) {
+TEST_P(SnapshotBackup, works_on_a_file_system_without_rename_flags) {
     everybody_has(interval, 20);
     const loyal::test::NoRenameFlags as_on_nfs;
     const auto report = take_backup(options(), source);
@@ -299,7 +299,7 @@ TEST_P(Backup, works_on_a_file_system_without_rename_flags) {
     EXPECT_EQ(entries_in(directory.path()), 1U) << "the temporary files are gone";
 }
 
-TEST_P(Backup, succeeds_despite_byzantine_replicas_and_names_them) {
+TEST_P(SnapshotBackup, succeeds_despite_byzantine_replicas_and_names_them) {
     everybody_has(interval, 500);
     source.spoil = [](consensus::ReplicaIndex replica, const consensus::StateRequest&, consensus::StateChunk& chunk) {
         if (replica.value == 2 && chunk.content && !chunk.content->empty()) {
@@ -314,7 +314,7 @@ TEST_P(Backup, succeeds_despite_byzantine_replicas_and_names_them) {
     expect_backup_of(interval, 500);
 }
 
-TEST_P(Backup, succeeds_despite_unreachable_replicas) {
+TEST_P(SnapshotBackup, succeeds_despite_unreachable_replicas) {
     everybody_has(interval, 200);
     source.unreachable[consensus::ReplicaIndex(1)] = Error{Errc::unavailable, "connection refused"};
     source.unreachable[consensus::ReplicaIndex(3)] = Error{Errc::unavailable, "connection refused"};
@@ -323,7 +323,7 @@ TEST_P(Backup, succeeds_despite_unreachable_replicas) {
     expect_backup_of(interval, 200);
 }
 
-TEST_P(Backup, takes_the_newest_certificate_that_verifies) {
+TEST_P(SnapshotBackup, takes_the_newest_certificate_that_verifies) {
     everybody_has(interval, 10);
     source.current[1] = std::make_shared<const Snapshot>(cluster, 2 * interval, sample_data(20));
     source.current[2] = std::make_shared<const Snapshot>(cluster, 3 * interval, sample_data(30));
@@ -338,7 +338,7 @@ TEST_P(Backup, takes_the_newest_certificate_that_verifies) {
     expect_backup_of(2 * interval, 20);
 }
 
-TEST_P(Backup, waits_for_the_certificate_of_a_checkpoint_that_is_due) {
+TEST_P(SnapshotBackup, waits_for_the_certificate_of_a_checkpoint_that_is_due) {
     everybody_has(interval, 10);
     source.withheld_proofs = 2 * source.current.size();
     const auto report = take_backup(options(), source);
@@ -346,7 +346,7 @@ TEST_P(Backup, waits_for_the_certificate_of_a_checkpoint_that_is_due) {
     expect_backup_of(interval, 10);
 }
 
-TEST_P(Backup, switches_to_a_newer_checkpoint_if_the_replicas_discard_the_first) {
+TEST_P(SnapshotBackup, switches_to_a_newer_checkpoint_if_the_replicas_discard_the_first) {
     everybody_has(interval, 2'000, "old ");
     source.before_part = [this](std::size_t answered) {
         if (is_midway(answered, 400)) {
@@ -359,7 +359,7 @@ TEST_P(Backup, switches_to_a_newer_checkpoint_if_the_replicas_discard_the_first)
     expect_backup_of(4 * interval, 2'100, "new ");
 }
 
-TEST_P(Backup, fails_before_the_first_checkpoint_and_reports_how_many_more_blocks_are_needed) {
+TEST_P(SnapshotBackup, fails_before_the_first_checkpoint_and_reports_how_many_more_blocks_are_needed) {
     const auto report = take_backup(options(), source);
     ASSERT_FALSE(report);
     EXPECT_EQ(report.error().code, Errc::not_found);
@@ -367,7 +367,7 @@ TEST_P(Backup, fails_before_the_first_checkpoint_and_reports_how_many_more_block
     EXPECT_EQ(entries_in(directory.path()), 0U);
 }
 
-TEST_P(Backup, reports_a_permission_error_if_all_replicas_deny_it) {
+TEST_P(SnapshotBackup, reports_a_permission_error_if_all_replicas_deny_it) {
     for (std::uint16_t id = 0; id < 4; ++id) {
         source.unreachable[consensus::ReplicaIndex(id)] = Error{Errc::permission, "only a client with the admin right"};
     }
@@ -407,7 +407,7 @@ class RepeatedDenials final : public Source {
     int polls_ = 0;
 };
 
-TEST_P(Backup, repeated_denials_from_one_replica_do_not_fail_the_backup) {
+TEST_P(SnapshotBackup, repeated_denials_from_one_replica_do_not_fail_the_backup) {
     everybody_has(interval + 7, 10);
     source.kept = consensus::Height(interval + 7);
     RepeatedDenials denials(source);
@@ -416,7 +416,7 @@ TEST_P(Backup, repeated_denials_from_one_replica_do_not_fail_the_backup) {
     expect_backup_of(interval + 7, 10);
 }
 
-TEST_P(Backup, times_out_without_a_file_if_the_replicas_stop_responding) {
+TEST_P(SnapshotBackup, times_out_without_a_file_if_the_replicas_stop_responding) {
     everybody_has(interval, 100);
     source.before_part = [this](std::size_t answered) {
         if (is_midway(answered, 50)) {
@@ -433,7 +433,7 @@ TEST_P(Backup, times_out_without_a_file_if_the_replicas_stop_responding) {
     EXPECT_EQ(entries_in(directory.path()), 0U);
 }
 
-TEST_P(Backup, overwrites_a_file_only_with_force) {
+TEST_P(SnapshotBackup, overwrites_a_file_only_with_force) {
     everybody_has(interval, 10);
     write_text(path(), "mine");
     const auto refused = take_backup(options(), source);
@@ -446,7 +446,7 @@ TEST_P(Backup, overwrites_a_file_only_with_force) {
     expect_backup_of(interval, 10);
 }
 
-TEST_P(Backup, never_overwrites_a_fifo_or_a_symlink_to_a_file_descriptor) {
+TEST_P(SnapshotBackup, never_overwrites_a_fifo_or_a_symlink_to_a_file_descriptor) {
     namespace fs = std::filesystem;
     everybody_has(interval, 10);
     write_text(directory / "file", "mine");
@@ -465,7 +465,7 @@ TEST_P(Backup, never_overwrites_a_fifo_or_a_symlink_to_a_file_descriptor) {
     EXPECT_TRUE(take_backup(forced, source)) << "a link to a regular file is replaced";
 }
 
-TEST_P(Backup, replaces_an_existing_temporary_file_only_if_an_interrupted_backup_left_it) {
+TEST_P(SnapshotBackup, replaces_an_existing_temporary_file_only_if_an_interrupted_backup_left_it) {
     everybody_has(interval, 10);
     write_text(directory / "backup.spool", "mine");
     write_text(directory / "backup.partial", "mine");
@@ -479,7 +479,7 @@ TEST_P(Backup, replaces_an_existing_temporary_file_only_if_an_interrupted_backup
     EXPECT_EQ(entries_in(directory.path()), 2U);
 }
 
-TEST_P(Backup, of_the_crash_model_verifies_as_intact_but_unsigned) {
+TEST_P(SnapshotBackup, of_the_crash_model_verifies_as_intact_but_unsigned) {
     cluster = sample_cluster(consensus::FaultModel::crash, GetParam());
     everybody_has(interval, 10);
     ASSERT_TRUE(take_backup(options(), source));
@@ -488,7 +488,7 @@ TEST_P(Backup, of_the_crash_model_verifies_as_intact_but_unsigned) {
     EXPECT_FALSE(facts->proved_by_signatures());
 }
 
-TEST_P(Backup, with_any_flipped_byte_is_refused) {
+TEST_P(SnapshotBackup, with_any_flipped_byte_is_refused) {
     everybody_has(interval, 60);
     ASSERT_TRUE(take_backup(options(), source));
     const std::string good = read_text(path());
@@ -501,7 +501,7 @@ TEST_P(Backup, with_any_flipped_byte_is_refused) {
     }
 }
 
-TEST_P(Backup, truncated_or_extended_is_refused) {
+TEST_P(SnapshotBackup, truncated_or_extended_is_refused) {
     everybody_has(interval, 60);
     ASSERT_TRUE(take_backup(options(), source));
     const std::string good = read_text(path());
@@ -525,7 +525,7 @@ struct Forged {
     std::optional<kvstore::SnapshotProof> snapshot{};  // instead of the certificate
 };
 
-class ForgedBackup : public LinkedBackup {
+class ForgedBackupFile : public BackupRestoreContents {
  protected:
     // Why it is refused; empty: it is not.
     std::string refusal_of(const Forged& forged) {
@@ -558,11 +558,11 @@ class ForgedBackup : public LinkedBackup {
     }
 };
 
-TEST_F(ForgedBackup, an_unmodified_backup_is_accepted) {
+TEST_F(ForgedBackupFile, an_unmodified_backup_is_accepted) {
     EXPECT_EQ(refusal_of({}), "");
 }
 
-TEST_F(ForgedBackup, missing_modified_or_reordered_records_are_rejected) {
+TEST_F(ForgedBackupFile, missing_modified_or_reordered_records_are_rejected) {
     EXPECT_THAT(refusal_of({{}, {}, [](auto& records) { records.pop_back(); }}), HasSubstr("do not match"));
     EXPECT_THAT(refusal_of({{}, {}, [](auto& records) { records[3].content.back() ^= 1U; }}),
                 HasSubstr("do not match"));
@@ -572,7 +572,7 @@ TEST_F(ForgedBackup, missing_modified_or_reordered_records_are_rejected) {
                 HasSubstr("out of order"));
 }
 
-TEST_F(ForgedBackup, a_mismatched_or_incomplete_checkpoint_certificate_is_rejected) {
+TEST_F(ForgedBackupFile, a_mismatched_or_incomplete_checkpoint_certificate_is_rejected) {
     const Snapshot other(cluster, interval, sample_data(21));
     EXPECT_THAT(refusal_of({{}, other.proof(), {}}), HasSubstr("do not match"));
     consensus::CheckpointProof unsigned_proof = other.proof();
@@ -583,7 +583,7 @@ TEST_F(ForgedBackup, a_mismatched_or_incomplete_checkpoint_certificate_is_reject
     EXPECT_THAT(refusal_of({{}, block, {}}), HasSubstr("different blocks"));
 }
 
-TEST_F(ForgedBackup, with_invalid_snapshot_signatures_is_refused) {
+TEST_F(ForgedBackupFile, with_invalid_snapshot_signatures_is_refused) {
     const auto said = [](const Snapshot& state, std::vector<std::uint16_t> replicas) {
         kvstore::SnapshotProof proof = state.word_of(consensus::ReplicaIndex(replicas.front()));
         for (std::size_t i = 1; i < replicas.size(); ++i) {
@@ -602,7 +602,7 @@ TEST_F(ForgedBackup, with_invalid_snapshot_signatures_is_refused) {
     EXPECT_THAT(refusal_of({{}, {}, {}, mixed}), HasSubstr("replica 3"));
 }
 
-TEST_F(ForgedBackup, of_a_cluster_with_other_keys_is_refused) {
+TEST_F(ForgedBackupFile, of_a_cluster_with_other_keys_is_refused) {
     config::Cluster other = cluster;
     std::swap(other.replicas[0].public_key, other.replicas[3].public_key);
     other.cluster_id = config::compute_cluster_id(other);
@@ -610,12 +610,12 @@ TEST_F(ForgedBackup, of_a_cluster_with_other_keys_is_refused) {
     EXPECT_THAT(refusal_of({"[cluster]\n", {}, {}}), HasSubstr("cluster file"));
 }
 
-class ForgedTreeBackup : public BackupWorld {
+class ForgedMerkleTreeBackup : public BackupWorld {
  protected:
     using Records = std::vector<kvstore::StateRecord>;
     using Versions = std::vector<Bytes>;
     using Sections = std::vector<Section>;
-    ForgedTreeBackup() : BackupWorld(StateFormat::tree) {}
+    ForgedMerkleTreeBackup() : BackupWorld(StateFormat::tree) {}
 
     // Returns the sections of a backup whose state has been altered by `forge`.
     Sections sections_of(const std::function<void(Records&, Versions&)>& forge) {
@@ -658,11 +658,11 @@ class ForgedTreeBackup : public BackupWorld {
     const Snapshot snapshot{cluster, interval, sample_data(20)};
 };
 
-TEST_F(ForgedTreeBackup, an_unmodified_backup_is_accepted) {
+TEST_F(ForgedMerkleTreeBackup, an_unmodified_backup_is_accepted) {
     EXPECT_EQ(refusal_of(untouched()), "");
 }
 
-TEST_F(ForgedTreeBackup, missing_modified_or_reordered_records_are_rejected) {
+TEST_F(ForgedMerkleTreeBackup, missing_modified_or_reordered_records_are_rejected) {
     EXPECT_THAT(refusal_after([](Records& all, Versions&) { std::swap(all[3], all[4]); }), HasSubstr("out of order"));
     EXPECT_THAT(refusal_after([](Records& all, Versions&) { all[3].content.front() = 0; }),
                 HasSubstr("certified root"));
@@ -680,7 +680,7 @@ TEST_F(ForgedTreeBackup, missing_modified_or_reordered_records_are_rejected) {
     EXPECT_THAT(refusal_after(change_value), HasSubstr("certified root"));
 }
 
-TEST_F(ForgedTreeBackup, missing_modified_or_reordered_key_versions_are_rejected) {
+TEST_F(ForgedMerkleTreeBackup, missing_modified_or_reordered_key_versions_are_rejected) {
     const auto mismatch = HasSubstr("versions of the state do not match");
     for (std::size_t i = 0; i < snapshot.versions().size(); ++i) {
         const auto at = static_cast<std::ptrdiff_t>(i);
@@ -694,7 +694,7 @@ TEST_F(ForgedTreeBackup, missing_modified_or_reordered_key_versions_are_rejected
     EXPECT_THAT(refusal_after([](Records&, Versions& all) { all[3].resize(10); }), HasSubstr("malformed version"));
 }
 
-TEST_F(ForgedTreeBackup, missing_extra_or_reordered_file_sections_are_rejected) {
+TEST_F(ForgedMerkleTreeBackup, missing_extra_or_reordered_file_sections_are_rejected) {
     Sections swapped = untouched(), mixed = untouched(), late = untouched(), without_versions = untouched();
     std::swap(swapped[2], swapped[3]);
     EXPECT_THAT(refusal_of(swapped), HasSubstr("not in order"));
@@ -707,7 +707,7 @@ TEST_F(ForgedTreeBackup, missing_extra_or_reordered_file_sections_are_rejected) 
 }
 
 // The checksum is correct, so that the mutations reach the decoders.
-TEST_F(ForgedTreeBackup, with_any_mutation_of_its_state_is_refused) {
+TEST_F(ForgedMerkleTreeBackup, with_any_mutation_of_its_state_is_refused) {
     std::mt19937 random(29);
     const Sections good = untouched();
     for (int round = 0; round < 600; ++round) {
@@ -723,12 +723,12 @@ TEST_F(ForgedTreeBackup, with_any_mutation_of_its_state_is_refused) {
     }
 }
 
-class TreeBackup : public BackupWorld {
+class MerkleTreeBackup : public BackupWorld {
  protected:
-    TreeBackup() : BackupWorld(StateFormat::tree) {}
+    MerkleTreeBackup() : BackupWorld(StateFormat::tree) {}
 };
 
-TEST_F(TreeBackup, a_backup_with_keys_and_values_of_the_maximum_size_verifies) {
+TEST_F(MerkleTreeBackup, a_backup_with_keys_and_values_of_the_maximum_size_verifies) {
     std::map<std::string, std::string> data;
     for (const char letter : {'a', 'b', 'c', 'd'}) {
         data[std::string(limits::tree_key_bytes_max, letter)] = std::string(limits::value_bytes_max, letter);
@@ -739,7 +739,7 @@ TEST_F(TreeBackup, a_backup_with_keys_and_values_of_the_maximum_size_verifies) {
     EXPECT_EQ(verify_backup(path()).value().value_bytes, 4 * limits::value_bytes_max);
 }
 
-TEST_F(TreeBackup, no_temporary_file_is_visible_in_the_target_directory_during_the_download) {
+TEST_F(MerkleTreeBackup, no_temporary_file_is_visible_in_the_target_directory_during_the_download) {
     everybody_has(interval, 100);
     source.before_part = [this](std::size_t) { EXPECT_EQ(entries_in(directory.path()), 0U); };
     EXPECT_TRUE(take_backup(options(), source));
@@ -747,7 +747,7 @@ TEST_F(TreeBackup, no_temporary_file_is_visible_in_the_target_directory_during_t
 
 // ---- What comes along
 
-TEST_F(LinkedBackup, a_restore_keeps_the_keys_drops_the_client_sessions_and_bumps_the_revision) {
+TEST_F(BackupRestoreContents, a_restore_keeps_the_keys_drops_the_client_sessions_and_bumps_the_revision) {
     everybody_has(interval, 5);
     std::size_t keys = 0, sessions = 0, metas = 0;
     for (const auto& [name, record] : source.current[0]->records()) {
@@ -787,7 +787,7 @@ TEST_F(LinkedBackup, a_restore_keeps_the_keys_drops_the_client_sessions_and_bump
     EXPECT_EQ(metas, 1U);
 }
 
-TEST(RestoredRecord, restoring_a_backup_bumps_the_fencing_token_of_a_held_lock) {
+TEST(RestoreRecordRewriting, restoring_a_backup_bumps_the_fencing_token_of_a_held_lock) {
     kvstore::LockReport lock{7, {{kvstore::LeaseId(3), {}, {}}}};
     const auto restored =
         restored_record({kvstore::StateTable::locks, bytes_of("lock"), kvstore::encode_lock_report(lock)}, 1'000);
@@ -795,7 +795,7 @@ TEST(RestoredRecord, restoring_a_backup_bumps_the_fencing_token_of_a_held_lock) 
     EXPECT_EQ((*restored)->content, kvstore::encode_lock_report(lock));
 }
 
-TEST(RestoredRecord, a_restore_keeps_per_client_quota_usage_only_if_it_also_keeps_the_client_accounts) {
+TEST(RestoreRecordRewriting, a_restore_keeps_per_client_quota_usage_only_if_it_also_keeps_the_client_accounts) {
     const auto item_of = [](std::uint64_t lease) {
         const Bytes key = kvstore::lease_item_key(kvstore::LeaseId(lease), kvstore::LeaseItem::key, bytes_of("a"));
         return kvstore::StateRecord{kvstore::StateTable::lease_items, key, bytes_of(lease == 0 ? "guest" : "")};
@@ -806,7 +806,8 @@ TEST(RestoredRecord, a_restore_keeps_per_client_quota_usage_only_if_it_also_keep
 }
 
 // Otherwise there would be two gaps between its revisions.
-TEST(RestoredRecord, restoring_an_already_restored_cluster_compacts_the_revisions_from_before_the_first_restore) {
+TEST(RestoreRecordRewriting,
+     restoring_an_already_restored_cluster_compacts_the_revisions_from_before_the_first_restore) {
     kvstore::StateMeta meta;
     meta.revision = kvstore::Revision(5'005);
     meta.hlc = consensus::Hlc(2'000, 0);
@@ -822,7 +823,7 @@ TEST(RestoredRecord, restoring_an_already_restored_cluster_compacts_the_revision
               (kvstore::RestoredFrom{kvstore::Revision(5'005), kvstore::Revision(6'005), meta.hlc, 6'000}));
 }
 
-TEST(NumbersToSkip, the_revision_bump_of_an_etcd_import_grows_with_the_date_and_fits_14_digits_until_year_2100) {
+TEST(RestoreRevisionBump, the_revision_bump_of_an_etcd_import_grows_with_the_date_and_fits_14_digits_until_year_2100) {
     constexpr std::uint64_t day_ms = 86'400'000, in_2026 = 20'454 * day_ms, in_2028 = 21'184 * day_ms;
     constexpr std::uint64_t in_2101 = 47'847 * day_ms, trillion = 1'000'000'000'000;
     for (std::uint64_t now_ms = in_2026; now_ms <= in_2101; now_ms += day_ms) {
@@ -837,7 +838,7 @@ TEST(NumbersToSkip, the_revision_bump_of_an_etcd_import_grows_with_the_date_and_
     EXPECT_EQ(numbers_to_skip_from_etcd(1, 0), trillion);
 }
 
-TEST(NumbersToSkip, a_restore_skips_a_million_revisions_per_second_of_backup_age) {
+TEST(RestoreRevisionBump, a_restore_skips_a_million_revisions_per_second_of_backup_age) {
     for (const std::uint64_t seconds : {0U, 1U, 86'400U, 31'536'000U, 315'360'000U}) {
         EXPECT_GT(numbers_to_skip(seconds * 1'000), seconds * 1'000'000 + 100'000'000) << seconds;
         EXPECT_LT(numbers_to_skip(seconds * 1'000), std::uint64_t{1} << 50U) << "JSON's numbers end at 2^53";

@@ -32,7 +32,7 @@ ClientOptions without_timeout(ClientOptions options) {
     return options;
 }
 
-TEST(ClientLinks, writes_and_reads_back) {
+TEST(ClientOverSockets, writes_and_reads_back) {
     LoopbackCluster cluster;
     const auto client = open(cluster.options());
     const WriteResult written = client->write_sync(put("k", "value"));
@@ -48,14 +48,14 @@ TEST(ClientLinks, writes_and_reads_back) {
     EXPECT_TRUE(client->read_sync(key_range("absent")).range.items.empty());
 }
 
-TEST(ClientLinks, can_write_as_soon_as_the_handshake_completes) {
+TEST(ClientOverSockets, can_write_as_soon_as_the_handshake_completes) {
     LoopbackCluster cluster;
     cluster.greet_early();
     const WriteResult written = open(cluster.options())->write_sync(put("k"));
     EXPECT_EQ(written.certainty, Certainty::done) << written.why;
 }
 
-TEST(ClientLinks, the_timeout_of_a_status_poll_is_extended_by_the_measured_round_trip_time) {
+TEST(ClientOverSockets, the_timeout_of_a_status_poll_is_extended_by_the_measured_round_trip_time) {
     LoopbackCluster cluster;
     cluster.stop(3);
     cluster.set_delay(std::chrono::milliseconds(150));
@@ -70,7 +70,7 @@ TEST(ClientLinks, the_timeout_of_a_status_poll_is_extended_by_the_measured_round
     EXPECT_FALSE(client->poll_status_sync(1).at(0).reachable);
 }
 
-TEST(ClientLinks, fast_responses_lower_the_round_trip_estimate_after_a_slow_handshake) {
+TEST(ClientOverSockets, fast_responses_lower_the_round_trip_estimate_after_a_slow_handshake) {
     LoopbackCluster cluster;
     cluster.set_delay(std::chrono::milliseconds(150));
     const auto client = open(cluster.options());
@@ -84,7 +84,7 @@ TEST(ClientLinks, fast_responses_lower_the_round_trip_estimate_after_a_slow_hand
     EXPECT_LT(client->connections().round_trip_ms, 150U);
 }
 
-TEST(ClientLinks, a_status_call_does_not_hang_if_a_replica_announces_an_epoch_that_does_not_exist) {
+TEST(ClientOverSockets, a_status_call_does_not_hang_if_a_replica_announces_an_epoch_that_does_not_exist) {
     LoopbackCluster cluster;
     cluster.announce_false_epoch(3);
     ClientOptions options = cluster.options();
@@ -96,7 +96,7 @@ TEST(ClientLinks, a_status_call_does_not_hang_if_a_replica_announces_an_epoch_th
     EXPECT_EQ(client->poll_status_sync(50).size(), 4U);
 }
 
-TEST(ClientLinks, a_lease_is_renewed_a_third_of_its_ttl_after_the_grant_was_sent) {
+TEST(ClientOverSockets, a_lease_is_renewed_a_third_of_its_ttl_after_the_grant_was_sent) {
     LoopbackCluster cluster;
     const auto client = open(cluster.options());
     const LeaseKeeper keeper(*client, kvstore::LeaseId(1), hour_ms, Clock::now() - std::chrono::minutes(20));
@@ -107,7 +107,7 @@ TEST(ClientLinks, a_lease_is_renewed_a_third_of_its_ttl_after_the_grant_was_sent
     EXPECT_EQ(cluster.executed(), 1U);
 }
 
-TEST(ClientLinks, a_lease_is_renewed_again_while_a_response_is_overdue) {
+TEST(ClientOverSockets, a_lease_is_renewed_again_while_a_response_is_overdue) {
     LoopbackCluster cluster;
     const auto client = open(without_timeout(cluster.options()));
     ASSERT_EQ(client->write_sync(put("k")).certainty, Certainty::done);
@@ -120,7 +120,7 @@ TEST(ClientLinks, a_lease_is_renewed_again_while_a_response_is_overdue) {
     EXPECT_GE(cluster.executed(), 3U) << "the put and two renewals";
 }
 
-TEST(ClientLinks, a_stale_read_uses_any_reachable_replica_unless_one_is_named) {
+TEST(ClientOverSockets, a_stale_read_uses_any_reachable_replica_unless_one_is_named) {
     LoopbackCluster cluster;
     cluster.stop(0);
     cluster.stop(1);
@@ -134,7 +134,7 @@ TEST(ClientLinks, a_stale_read_uses_any_reachable_replica_unless_one_is_named) {
     EXPECT_TRUE(client->read_stale_sync(key_range("k"), consensus::ReplicaId(3)).ok);
 }
 
-TEST(ClientLinks, a_1_mib_value_is_written_and_read_back) {
+TEST(ClientOverSockets, a_1_mib_value_is_written_and_read_back) {
 #if defined(LOYAL_THREAD_SANITIZER)
     GTEST_SKIP() << "copying mebibytes byte by byte takes the thread sanitizer longer than a read's retries last";
 #endif
@@ -147,7 +147,7 @@ TEST(ClientLinks, a_1_mib_value_is_written_and_read_back) {
     EXPECT_EQ(read.range.items.at(0).value.size(), large.size());
 }
 
-TEST(ClientLinks, many_threads_share_one_client) {
+TEST(ClientOverSockets, many_threads_share_one_client) {
     LoopbackCluster cluster;
     const auto client = open(cluster.options());
     constexpr int threads = 64;
@@ -172,7 +172,7 @@ TEST(ClientLinks, many_threads_share_one_client) {
     EXPECT_EQ(cluster.executed(), static_cast<std::size_t>(threads * each)) << "each exactly once";
 }
 
-TEST(ClientLinks, a_write_fails_fast_as_not_applied_if_no_replica_is_reachable) {
+TEST(ClientOverSockets, a_write_fails_fast_as_not_applied_if_no_replica_is_reachable) {
     LoopbackCluster cluster;
     const ClientOptions options = cluster.options();
     for (std::size_t i = 0; i < 4; ++i) {
@@ -186,7 +186,7 @@ TEST(ClientLinks, a_write_fails_fast_as_not_applied_if_no_replica_is_reachable) 
     EXPECT_FALSE(client->read_sync(key_range("k")).ok);
 }
 
-TEST(ClientLinks, a_client_with_an_unregistered_public_key_is_denied_reads_and_writes) {
+TEST(ClientOverSockets, a_client_with_an_unregistered_public_key_is_denied_reads_and_writes) {
     LoopbackCluster cluster;
     const auto client = open(without_timeout(cluster.options(false)));
     const WriteResult result = client->write_sync(put("k"));
@@ -196,7 +196,7 @@ TEST(ClientLinks, a_client_with_an_unregistered_public_key_is_denied_reads_and_w
     EXPECT_EQ(cluster.executed(), 0U);
 }
 
-TEST(ClientLinks, ignores_a_replica_with_the_wrong_key_and_uses_the_others) {
+TEST(ClientOverSockets, ignores_a_replica_with_the_wrong_key_and_uses_the_others) {
     LoopbackCluster cluster;
     ClientOptions options = cluster.options();
     options.cluster.replicas[0].public_key = options.cluster.replicas[1].public_key;
@@ -207,7 +207,7 @@ TEST(ClientLinks, ignores_a_replica_with_the_wrong_key_and_uses_the_others) {
     EXPECT_TRUE(status.at(1).reachable);
 }
 
-TEST(ClientLinks, address_overrides_let_a_client_reach_replicas_whose_advertised_address_is_wrong) {
+TEST(ClientOverSockets, address_overrides_let_a_client_reach_replicas_whose_advertised_address_is_wrong) {
     LoopbackCluster cluster;
     ClientOptions options = cluster.options();
     const std::vector<config::ReplicaEntry> actual = options.cluster.replicas;
@@ -223,7 +223,7 @@ TEST(ClientLinks, address_overrides_let_a_client_reach_replicas_whose_advertised
 }
 
 // With TCP_USER_TIMEOUT, the kernel would also close the connection to a live replica that is not reading.
-TEST(ClientLinks, a_client_socket_enables_tcp_keepalive_but_not_tcp_user_timeout) {
+TEST(ClientOverSockets, a_client_socket_enables_tcp_keepalive_but_not_tcp_user_timeout) {
     LoopbackCluster cluster;
     const ClientOptions options = cluster.options();
     const auto client = open(options);
@@ -251,7 +251,7 @@ TEST(ClientLinks, a_client_socket_enables_tcp_keepalive_but_not_tcp_user_timeout
     EXPECT_EQ(connections, 1);
 }
 
-TEST(ClientLinks, reconnects_without_losing_or_duplicating_writes) {
+TEST(ClientOverSockets, reconnects_without_losing_or_duplicating_writes) {
     LoopbackCluster cluster;
     const auto client = open(cluster.options());
     std::size_t asked = 0;
@@ -270,7 +270,7 @@ TEST(ClientLinks, reconnects_without_losing_or_duplicating_writes) {
     EXPECT_EQ(cluster.executed(), asked);
 }
 
-TEST(ClientLinks, a_pending_write_succeeds_once_stopped_replicas_start) {
+TEST(ClientOverSockets, a_pending_write_succeeds_once_stopped_replicas_start) {
     LoopbackCluster cluster;
     const ClientOptions options = cluster.options();
     for (const std::size_t i : {0U, 1U, 2U}) {
@@ -286,7 +286,7 @@ TEST(ClientLinks, a_pending_write_succeeds_once_stopped_replicas_start) {
     EXPECT_EQ(written.get().certainty, Certainty::done);
 }
 
-TEST(ClientLinks, a_client_whose_key_was_revoked_is_denied_even_if_one_replica_still_accepts_it) {
+TEST(ClientOverSockets, a_client_whose_key_was_revoked_is_denied_even_if_one_replica_still_accepts_it) {
     for (const bool fail_fast : {true, false}) {
         LoopbackCluster cluster;
         cluster.set_silent(true);
@@ -314,7 +314,7 @@ TEST(ClientLinks, a_client_whose_key_was_revoked_is_denied_even_if_one_replica_s
     }
 }
 
-TEST(ClientLinks, one_lagging_and_one_byzantine_replica_cannot_lock_out_a_newly_added_client) {
+TEST(ClientOverSockets, one_lagging_and_one_byzantine_replica_cannot_lock_out_a_newly_added_client) {
     LoopbackCluster cluster;
     cluster.set_knows_client(2, false);
     cluster.set_knows_client(3, false);
@@ -329,7 +329,7 @@ TEST(ClientLinks, one_lagging_and_one_byzantine_replica_cannot_lock_out_a_newly_
     EXPECT_EQ(client->read_sync(key_range("k")).verdict(), Verdict::not_applied);
 }
 
-TEST(ClientLinks, without_fail_fast_a_write_waits_until_the_client_key_is_authorized) {
+TEST(ClientOverSockets, without_fail_fast_a_write_waits_until_the_client_key_is_authorized) {
     LoopbackCluster cluster;
     for (const std::size_t i : {0U, 1U, 2U}) {
         cluster.set_knows_client(i, false);
@@ -346,7 +346,7 @@ TEST(ClientLinks, without_fail_fast_a_write_waits_until_the_client_key_is_author
     EXPECT_EQ(written.get().verdict(), Verdict::success);
 }
 
-TEST(ClientLinks, a_write_without_a_response_is_maybe_applied) {
+TEST(ClientOverSockets, a_write_without_a_response_is_maybe_applied) {
     LoopbackCluster cluster;
     cluster.set_silent(true);
     ClientOptions options = cluster.options();
@@ -358,7 +358,7 @@ TEST(ClientLinks, a_write_without_a_response_is_maybe_applied) {
     EXPECT_FALSE(client->read_sync(key_range("k")).ok);
 }
 
-TEST(ClientLinks, status_lists_every_replica_including_an_unreachable_one) {
+TEST(ClientOverSockets, status_lists_every_replica_including_an_unreachable_one) {
     LoopbackCluster cluster;
     cluster.stop(2);
     const auto client = open(cluster.options());
@@ -370,7 +370,7 @@ TEST(ClientLinks, status_lists_every_replica_including_an_unreachable_one) {
     EXPECT_NE(status[2].why.find("refused"), std::string::npos) << status[2].why;
 }
 
-TEST(ClientLinks, a_fault_injection_request_returns_the_response_or_error_from_the_target_replica) {
+TEST(ClientOverSockets, a_fault_injection_request_returns_the_response_or_error_from_the_target_replica) {
     LoopbackCluster cluster;
     const auto client = open(cluster.options());
     const auto none = client->control_sync(consensus::ReplicaId(1), "none");
@@ -382,7 +382,7 @@ TEST(ClientLinks, a_fault_injection_request_returns_the_response_or_error_from_t
     EXPECT_EQ(client->control_sync(consensus::ReplicaId(9), "none").error().code, Errc::invalid_argument);
 }
 
-TEST(ClientLinks, close_fails_all_pending_and_later_operations) {
+TEST(ClientOverSockets, close_fails_all_pending_and_later_operations) {
     LoopbackCluster cluster;
     cluster.set_silent(true);
     const auto client = open(cluster.options());
@@ -399,7 +399,7 @@ TEST(ClientLinks, close_fails_all_pending_and_later_operations) {
     client->close();
 }
 
-TEST(ClientLinks, operations_above_the_pending_limit_fail_immediately) {
+TEST(ClientOverSockets, operations_above_the_pending_limit_fail_immediately) {
     LoopbackCluster cluster;
     cluster.set_silent(true);
     ClientOptions options = cluster.options();
@@ -411,7 +411,7 @@ TEST(ClientLinks, operations_above_the_pending_limit_fail_immediately) {
     EXPECT_NE(first.get().certainty, Certainty::done);
 }
 
-TEST(ClientLinks, invalid_options_are_refused) {
+TEST(ClientOverSockets, invalid_options_are_refused) {
     LoopbackCluster cluster;
     ClientOptions options = cluster.options();
     options.identity = nullptr;

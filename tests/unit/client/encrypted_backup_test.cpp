@@ -81,7 +81,7 @@ TEST_P(EncryptedBackup, writes_no_plaintext_to_its_temporary_files) {
     EXPECT_FALSE(found);
 }
 
-TEST(EncryptedFile, is_corrupt_if_it_is_modified_truncated_or_reordered) {
+TEST(EncryptedBackupFile, is_corrupt_if_it_is_modified_truncated_or_reordered) {
     const loyal::test::TemporaryDirectory directory;
     const auto key = recipient_key(1);
     const Encryption encryption{{key->public_key(), recipient_key(2)->public_key()}};
@@ -122,14 +122,14 @@ TEST(EncryptedFile, is_corrupt_if_it_is_modified_truncated_or_reordered) {
                            good.substr(header + chunk, chunk) + good.substr(header + 3 * chunk)));
 }
 
-TEST(EncryptedFile, backup_encryption_rejects_too_many_recipients_or_an_invalid_recipient_key) {
+TEST(EncryptedBackupFile, backup_encryption_rejects_too_many_recipients_or_an_invalid_recipient_key) {
     const crypto::PublicKey key = recipient_key(1)->public_key();
     EXPECT_TRUE(check_recipients(std::vector(recipients_max, key)));
     EXPECT_FALSE(check_recipients(std::vector(recipients_max + 1, key)));
     EXPECT_FALSE(check_recipients({key, crypto::PublicKey()}));
 }
 
-TEST(BackupDirectory, deletes_only_the_old_backups_of_its_cluster) {
+TEST(BackupFileRetention, deletes_only_the_old_backups_of_its_cluster) {
     const loyal::test::TemporaryDirectory temporary;
     const std::set<std::string> foreign = {"notes.lkv", "loyalkv-ffffffff-19700101T000000.000Z.lkv",
                                            "loyalkv-00000000-19700101T000000.000Z.lkv.keep", "other.lkv.partial"};

@@ -14,7 +14,7 @@ using consensus::BlockRef;
 using consensus::View;
 
 // A block is named by the way to it: "ab" is a child of "a", and "" is genesis.
-class LastBlockOf : public testing::Test {
+class DisasterRecoveryLastBlock : public testing::Test {
  protected:
     BlockRef block(const std::string& way) {
         const BlockRef ref{consensus::Height(way.size()), crypto::digest_of("way", view_of(way))};
@@ -39,44 +39,50 @@ class LastBlockOf : public testing::Test {
     std::map<BlockRef, BlockRef> parents_;
 };
 
-TEST_F(LastBlockOf, disaster_recovery_restores_up_to_a_locked_block_that_extends_the_last_committed_block) {
+TEST_F(DisasterRecoveryLastBlock,
+       disaster_recovery_restores_up_to_a_locked_block_that_extends_the_last_committed_block) {
     EXPECT_EQ(last({{lock(0, "a"), lock(0, "aa")}, {lock(0, "aa"), lock(0, "aaaa")}, {}, 2}).voted, block("aaaa"));
 }
 
-TEST_F(LastBlockOf, disaster_recovery_prefers_the_block_locked_in_the_latest_view_even_at_a_lower_height) {
+TEST_F(DisasterRecoveryLastBlock,
+       disaster_recovery_prefers_the_block_locked_in_the_latest_view_even_at_a_lower_height) {
     EXPECT_EQ(last({{lock(0, "a")}, {lock(1, "aaaa"), lock(2, "ab")}, {}, 2}).voted, block("ab"));
     EXPECT_EQ(last({{lock(2, "a")}, {lock(1, "aaaa")}, {}, 2}).voted, block("a"));
 }
 
 // In the crash fault model only the view in which a committed block was proposed is known.
-TEST_F(LastBlockOf, disaster_recovery_prefers_a_committed_block_to_a_conflicting_or_lower_locked_block) {
+TEST_F(DisasterRecoveryLastBlock, disaster_recovery_prefers_a_committed_block_to_a_conflicting_or_lower_locked_block) {
     EXPECT_EQ(last({{lock(1, "ab")}, {lock(2, "aaaa"), lock(3, "a")}, {}, 2}).voted, block("ab"));
 }
 
-TEST_F(LastBlockOf, disaster_recovery_restores_up_to_the_common_ancestor_of_the_blocks_that_survivors_voted_for) {
+TEST_F(DisasterRecoveryLastBlock,
+       disaster_recovery_restores_up_to_the_common_ancestor_of_the_blocks_that_survivors_voted_for) {
     const LastBlock found = last({{lock(1, "a")}, {lock(1, "aa")}, {vote(1, "aaaaa"), vote(2, "aaaab")}, 2});
     EXPECT_EQ(found.certified, block("aa"));
     EXPECT_EQ(found.voted, block("aaaa"));
     EXPECT_TRUE(found.is_sure);
 }
 
-TEST_F(LastBlockOf, disaster_recovery_ignores_votes_that_predate_or_conflict_with_the_latest_locked_block) {
+TEST_F(DisasterRecoveryLastBlock,
+       disaster_recovery_ignores_votes_that_predate_or_conflict_with_the_latest_locked_block) {
     EXPECT_EQ(last({{lock(2, "aa")}, {}, {vote(1, "aaa"), vote(1, "aaa")}, 2}).voted, block("aa"));
     EXPECT_EQ(last({{lock(2, "aa")}, {}, {vote(2, "aba"), vote(2, "aba")}, 2}).voted, block("aa"));
 }
 
-TEST_F(LastBlockOf, disaster_recovery_picks_the_block_that_two_correct_replicas_voted_for_despite_a_false_vote) {
+TEST_F(DisasterRecoveryLastBlock,
+       disaster_recovery_picks_the_block_that_two_correct_replicas_voted_for_despite_a_false_vote) {
     for (const char* lie : {"a", "abbbb", "aab"}) {
         EXPECT_EQ(last({{lock(0, "a")}, {}, {vote(0, lie), vote(0, "aaa"), vote(0, "aaa")}, 2}).voted, block("aaa"));
     }
 }
 
-TEST_F(LastBlockOf, disaster_recovery_flags_its_result_as_uncertain_if_a_voted_block_has_a_missing_ancestor) {
+TEST_F(DisasterRecoveryLastBlock,
+       disaster_recovery_flags_its_result_as_uncertain_if_a_voted_block_has_a_missing_ancestor) {
     missing = "aa";
     EXPECT_FALSE(last({{lock(0, "a")}, {}, {vote(0, "aaa"), vote(0, "aaa")}, 2}).is_sure);
 }
 
-class KeptClients : public testing::Test {
+class RestoreClientAccounts : public testing::Test {
  protected:
     static kvstore::ClientRecord named(const std::string& name, std::uint8_t rights) {
         crypto::PublicKey key;
@@ -98,7 +104,7 @@ class KeptClients : public testing::Test {
     const kvstore::ClientRecord a = named("a", 7), b = named("b", 7), c = named("c", 7);
 };
 
-TEST_F(KeptClients, a_restore_does_not_let_an_admin_approve_membership_changes_if_it_could_not_before) {
+TEST_F(RestoreClientAccounts, a_restore_does_not_let_an_admin_approve_membership_changes_if_it_could_not_before) {
     for (const auto& each : {a, b, c}) {
         add(each);
     }
@@ -109,7 +115,7 @@ TEST_F(KeptClients, a_restore_does_not_let_an_admin_approve_membership_changes_i
     EXPECT_EQ(founders.approvals, 2);
 }
 
-TEST_F(KeptClients, a_restore_with_new_admin_keys_replaces_the_admins_of_the_old_cluster) {
+TEST_F(RestoreClientAccounts, a_restore_with_new_admin_keys_replaces_the_admins_of_the_old_cluster) {
     add(a);
     add(b);
     founders.clients = {{"x-admin", a.key, 7}};
@@ -123,7 +129,7 @@ TEST_F(KeptClients, a_restore_with_new_admin_keys_replaces_the_admins_of_the_old
     EXPECT_EQ(keep_clients(clients, roster, {{"a", 1}}, founders).error().code, Errc::invalid_argument);
 }
 
-TEST_F(KeptClients, a_restore_keeps_clients_that_do_not_fit_in_the_cluster_file_in_the_replicated_state) {
+TEST_F(RestoreClientAccounts, a_restore_keeps_clients_that_do_not_fit_in_the_cluster_file_in_the_replicated_state) {
     for (std::size_t i = 0; i < limits::clients_max + 5; ++i) {
         add(named("app" + std::to_string(i), 1));
     }
@@ -133,7 +139,7 @@ TEST_F(KeptClients, a_restore_keeps_clients_that_do_not_fit_in_the_cluster_file_
     EXPECT_EQ(in_file()["zed"], 7);
 }
 
-TEST(UncertifiedBlock, a_restore_rejects_a_block_whose_time_or_feature_version_decreases_or_is_too_far_ahead) {
+TEST(RestoreUncertifiedBlock, a_restore_rejects_a_block_whose_time_or_feature_version_decreases_or_is_too_far_ahead) {
     const auto header = [](std::uint64_t wall_ms, unsigned version) {
         consensus::Header made;
         made.hlc = consensus::Hlc(wall_ms, 0);

@@ -16,7 +16,7 @@ namespace {
 
 // The keys 300 and 601 are live. Before, between and behind them are 300 deleted keys each. The parameter is the
 // cluster feature version.
-class ScannedGaps : public testing::TestWithParam<std::uint8_t> {
+class ClientTombstoneBisection : public testing::TestWithParam<std::uint8_t> {
  protected:
     static kvstore::StateMachineOptions options() {
         kvstore::StateMachineOptions made = kvstore::test::two_clients();
@@ -67,7 +67,7 @@ class ScannedGaps : public testing::TestWithParam<std::uint8_t> {
     kvstore::Range all = kvstore::test::between("k", "l");
 };
 
-TEST_P(ScannedGaps, paging_skips_runs_of_deleted_keys_in_both_directions) {
+TEST_P(ClientTombstoneBisection, paging_skips_runs_of_deleted_keys_in_both_directions) {
     ASSERT_EQ(client->read_sync(all).status, kvstore::Status::too_large);
     EXPECT_EQ(paged(), (std::vector{key(300), key(601)}));
     EXPECT_EQ(paged(StaleSource{}), (std::vector{key(300), key(601)}));
@@ -76,7 +76,7 @@ TEST_P(ScannedGaps, paging_skips_runs_of_deleted_keys_in_both_directions) {
     EXPECT_EQ(paged(), (std::vector{key(601), key(300)}));
 }
 
-TEST_P(ScannedGaps, a_limited_range_read_returns_the_first_key_and_total_despite_concurrent_deletes) {
+TEST_P(ClientTombstoneBisection, a_limited_range_read_returns_the_first_key_and_total_despite_concurrent_deletes) {
     deletes_once_pinned = true;
     all.limit = 1;
     std::promise<Answer<WholeRange>> promise;
@@ -89,7 +89,7 @@ TEST_P(ScannedGaps, a_limited_range_read_returns_the_first_key_and_total_despite
     EXPECT_EQ(whole->range.total, 2U);
 }
 
-TEST_P(ScannedGaps, a_watch_on_a_range_with_many_deleted_keys_starts_at_the_current_revision) {
+TEST_P(ClientTombstoneBisection, a_watch_on_a_range_with_many_deleted_keys_starts_at_the_current_revision) {
     WatchOptions watched;
     watched.begin = all.begin;
     watched.end = all.end;
@@ -98,7 +98,7 @@ TEST_P(ScannedGaps, a_watch_on_a_range_with_many_deleted_keys_starts_at_the_curr
     EXPECT_EQ(watcher->revision(), machine->revision());
 }
 
-INSTANTIATE_TEST_SUITE_P(Versions, ScannedGaps,
+INSTANTIATE_TEST_SUITE_P(Versions, ClientTombstoneBisection,
                          testing::Values(consensus::feature_version_tree, consensus::feature_version_live_scans));
 
 // Returns the number of pages that PageRead tries until it finds the only key of a store, or 0 if it gives up. In that
@@ -125,7 +125,7 @@ int pages_to_find(const Bytes& key, bool reverse) {
     }
 }
 
-TEST(PageBisection, finds_any_key_within_a_bounded_number_of_page_reads) {
+TEST(ClientPageBisection, finds_any_key_within_a_bounded_number_of_page_reads) {
     std::vector<Bytes> keys{{0}, {0, 0}, {0xFF}, {0xFF, 0xFF, 0}, Bytes(limits::tree_key_bytes_max, 'k')};
     std::mt19937 random(1);
     while (keys.size() < 200) {
@@ -144,7 +144,7 @@ TEST(PageBisection, finds_any_key_within_a_bounded_number_of_page_reads) {
 }
 
 // A stale read trusts one replica, whose counts can be anything.
-TEST(PageBisection, terminates_whatever_counts_a_replica_returns) {
+TEST(ClientPageBisection, terminates_whatever_counts_a_replica_returns) {
     std::mt19937 random(1);
     for (unsigned keys_one_in : {1U, 2U, 1'000'000U}) {
         PageRead read(kvstore::test::between("k", "l"));

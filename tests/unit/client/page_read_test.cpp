@@ -19,7 +19,7 @@ namespace store = kvstore::test;
 using Keys = std::vector<std::string>;
 
 // The keys 300 and 601 are live. Before, between and behind them are 300 deleted keys each.
-class Gaps : public testing::Test {
+class ClientPagingOverTombstones : public testing::Test {
  protected:
     static kvstore::StateMachineOptions options() {
         kvstore::StateMachineOptions made = store::two_clients();
@@ -62,7 +62,7 @@ class Gaps : public testing::Test {
     kvstore::Range all = store::between("k", "l");
 };
 
-TEST_F(Gaps, paging_skips_runs_of_deleted_keys_in_both_directions) {
+TEST_F(ClientPagingOverTombstones, paging_skips_runs_of_deleted_keys_in_both_directions) {
     // Format 3 skips deleted keys.
     ASSERT_EQ(client->read_sync(all).status, tests_format_2() ? kvstore::Status::too_large : kvstore::Status::ok);
     EXPECT_EQ(paged(all), (Keys{key(300), key(601)}));
@@ -72,7 +72,7 @@ TEST_F(Gaps, paging_skips_runs_of_deleted_keys_in_both_directions) {
     EXPECT_EQ(paged(all), (Keys{key(601), key(300)}));
 }
 
-TEST_F(Gaps, a_paged_range_read_returns_the_keys_of_one_revision_despite_concurrent_deletes) {
+TEST_F(ClientPagingOverTombstones, a_paged_range_read_returns_the_keys_of_one_revision_despite_concurrent_deletes) {
     const kvstore::Revision before = machine->revision();
     deletes_once_pinned = true;
     std::promise<Answer<WholeRange>> promise;
@@ -85,7 +85,7 @@ TEST_F(Gaps, a_paged_range_read_returns_the_keys_of_one_revision_despite_concurr
     EXPECT_EQ(whole->revision, before);
 }
 
-TEST_F(Gaps, a_page_read_fails_if_even_one_key_is_too_large) {
+TEST_F(ClientPagingOverTombstones, a_page_read_fails_if_even_one_key_is_too_large) {
     cluster.serve_ranges([](const kvstore::Range& range) {
         kvstore::RangeResult one;
         one.count = 1;
@@ -96,7 +96,7 @@ TEST_F(Gaps, a_page_read_fails_if_even_one_key_is_too_large) {
     EXPECT_EQ(read_page_sync(*client, all).status, kvstore::Status::too_large);
 }
 
-TEST(WholeRange, a_list_of_several_pages_reads_each_key_once_at_one_revision) {
+TEST(ClientFullRangeRead, a_list_of_several_pages_reads_each_key_once_at_one_revision) {
     store::Machine machine{store::two_clients()};
     const std::string value(limits::range_bytes_max / 4, 'v');  // Three fit into a page.
     for (const char* key : {"k0", "k1", "k2", "k3", "k4", "k5", "k6", "k7"}) {
@@ -144,7 +144,7 @@ TEST(WholeRange, a_list_of_several_pages_reads_each_key_once_at_one_revision) {
 }
 
 // A stale read trusts one replica, which can claim that the run of deleted keys never ends.
-TEST(PageRead, fails_instead_of_looping_if_a_replica_reports_an_endless_run_of_deleted_keys) {
+TEST(ClientPagedRead, fails_instead_of_looping_if_a_replica_reports_an_endless_run_of_deleted_keys) {
     PageRead read(store::between("k", "l"));
     ReadResult result;
     bool is_final = false;

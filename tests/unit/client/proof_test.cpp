@@ -82,7 +82,7 @@ TEST(ProofFile, is_never_overwritten) {
     std::filesystem::remove_all(directory);
 }
 
-TEST(Receipt, needs_signatures_of_exactly_f_plus_1_different_replicas) {
+TEST(ReceiptVerification, needs_signatures_of_exactly_f_plus_1_different_replicas) {
     auto [proof, operation] = all_of<ProvenOperation>(byzantine()).front();
     auto& signatures = std::get<SignedReceipt>(proof.content).signatures;
     ASSERT_EQ(signatures.size(), 2U);
@@ -101,14 +101,14 @@ TEST(Receipt, needs_signatures_of_exactly_f_plus_1_different_replicas) {
     EXPECT_TRUE(verifies(crash(), alone));
 }
 
-TEST(Receipt, does_not_verify_in_another_cluster) {
+TEST(ReceiptVerification, does_not_verify_in_another_cluster) {
     auto [proof, operation] = all_of<ProvenOperation>(byzantine()).front();
     proof.cluster_id.bytes[0] ^= 1U;
     EXPECT_FALSE(verifies(byzantine(), proof));
     EXPECT_FALSE(verifies(crash(), proof));
 }
 
-TEST(Receipt, verifies_for_successful_operations_failed_comparisons_and_reads_of_missing_keys) {
+TEST(ReceiptVerification, verifies_for_successful_operations_failed_comparisons_and_reads_of_missing_keys) {
     std::map<std::string, int> seen;
     for (const auto& [proof, operation] : all_of<ProvenOperation>(byzantine())) {
         ++seen[std::string(to_string(operation.outcome.status))];
@@ -187,7 +187,7 @@ TEST(StateProof, a_bft_cluster_rejects_a_proof_in_the_weaker_form_used_by_crash_
 }
 
 // The check itself is checked: an objection is raised against what is false.
-TEST(Mutations, the_test_oracle_accepts_true_proofs_and_rejects_false_ones) {
+TEST(ProofVerifierFuzzing, the_test_oracle_accepts_true_proofs_and_rejects_false_ones) {
     auto [proof, operation] = all_of<ProvenOperation>(byzantine()).front();
     const Bytes file = encode_proof(proof);
     Proven proven{operation, {}};
@@ -202,7 +202,7 @@ TEST(Mutations, the_test_oracle_accepts_true_proofs_and_rejects_false_ones) {
     EXPECT_NE(byzantine().objection(file, state, Proven{record, {}}), "") << "other bytes than the proof's";
 }
 
-TEST(Mutations, no_mutated_proof_verifies_with_a_false_claim) {
+TEST(ProofVerifierFuzzing, no_mutated_proof_verifies_with_a_false_claim) {
     mutations::ProofMutator mutator(byzantine().proofs(), byzantine().keys(), 7);
     std::map<bool, int> decoded;
     for (int i = 0; i < 3'000; ++i) {

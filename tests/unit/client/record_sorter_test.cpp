@@ -11,7 +11,7 @@ namespace loyal::backup {
 namespace {
 
 // The limits give one run, several runs, and so many runs that they are merged early. Some records exceed a buffer.
-TEST(RecordSorter, sorts_like_a_stable_sort_and_leaves_no_file) {
+TEST(EtcdImportRecordSorter, sorts_like_a_stable_sort_and_leaves_no_file) {
     const loyal::test::TemporaryDirectory directory;
     for (const RecordSorter::Limits limits : {RecordSorter::Limits{}, {100'000, 256}, {20'000, 3}}) {
         std::mt19937 random(1);
@@ -36,7 +36,7 @@ TEST(RecordSorter, sorts_like_a_stable_sort_and_leaves_no_file) {
     }
 }
 
-TEST(RecordSorter, reports_a_directory_that_it_cannot_write_to) {
+TEST(EtcdImportRecordSorter, reports_a_directory_that_it_cannot_write_to) {
     const loyal::test::TemporaryDirectory directory;
     RecordSorter sorter(directory / "missing", {1, 2});
     const Result<void> added = sorter.add(view_of("key"), {});

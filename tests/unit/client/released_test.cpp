@@ -9,7 +9,7 @@ loyal::Result<std::string> put_and_get(loyal::client::ClientOptions options, con
 namespace loyal::client {
 namespace {
 
-TEST(Released, code_written_for_the_client_api_of_an_earlier_release_can_still_put_and_get) {
+TEST(ClientApiCompatibility, code_written_for_the_client_api_of_an_earlier_release_can_still_put_and_get) {
     const test::LoopbackCluster cluster;
     const Result<std::string> got = put_and_get(cluster.options(), "k", "value");
     ASSERT_TRUE(got) << got.error().message;

@@ -31,7 +31,7 @@ struct RestoredFormats {
     StateFormat from, to;
 };
 
-class Restore : public testing::TestWithParam<RestoredFormats> {
+class RestoreFromBackupFile : public testing::TestWithParam<RestoredFormats> {
  protected:
     void SetUp() override {
         MemorySource source(4);
@@ -111,7 +111,7 @@ class Restore : public testing::TestWithParam<RestoredFormats> {
     const TemporaryDirectory directory;
     const config::Cluster cluster = sample_cluster(consensus::FaultModel::byzantine, GetParam().from);
 };
-INSTANTIATE_TEST_SUITE_P(Format, Restore,
+INSTANTIATE_TEST_SUITE_P(Format, RestoreFromBackupFile,
                          testing::Values(RestoredFormats{StateFormat::linked_tables, StateFormat::linked_tables},
                                          RestoredFormats{StateFormat::linked_tables, StateFormat::tree},
                                          RestoredFormats{StateFormat::tree, StateFormat::tree}),
@@ -120,7 +120,7 @@ INSTANTIATE_TEST_SUITE_P(Format, Restore,
                                     std::to_string(static_cast<unsigned>(each.param.to));
                          });
 
-TEST_P(Restore, creates_a_cluster_that_starts_with_the_data_of_the_backup) {
+TEST_P(RestoreFromBackupFile, creates_a_cluster_that_starts_with_the_data_of_the_backup) {
     const auto report = restore_backup(options());
     ASSERT_TRUE(report) << report.error().message;
     const auto made = config::load_cluster(directory / "new");
@@ -147,7 +147,7 @@ TEST_P(Restore, creates_a_cluster_that_starts_with_the_data_of_the_backup) {
     }
 }
 
-TEST_P(Restore, two_restores_of_a_backup_give_different_clusters_with_equal_state) {
+TEST_P(RestoreFromBackupFile, two_restores_of_a_backup_give_different_clusters_with_equal_state) {
     RestoreOptions second = options();
     second.directory = directory / "other";
     const auto one = restore_backup(options());
@@ -158,7 +158,7 @@ TEST_P(Restore, two_restores_of_a_backup_give_different_clusters_with_equal_stat
 }
 
 // People remember what the first one gave out in that hour.
-TEST_P(Restore, restoring_the_same_backup_an_hour_later_starts_at_a_much_higher_revision) {
+TEST_P(RestoreFromBackupFile, restoring_the_same_backup_an_hour_later_starts_at_a_much_higher_revision) {
     constexpr std::uint64_t hour_ms = 3'600'000;
     RestoreOptions later = options();
     later.directory = directory / "other";
@@ -170,7 +170,7 @@ TEST_P(Restore, restoring_the_same_backup_an_hour_later_starts_at_a_much_higher_
     EXPECT_GE(second.value, first.value + hour_ms * 1'000) << "a million a second";
 }
 
-TEST_P(Restore, refuses_to_downgrade_a_backup_to_an_older_state_format) {
+TEST_P(RestoreFromBackupFile, refuses_to_downgrade_a_backup_to_an_older_state_format) {
     RestoreOptions given = options();
     given.init.state_format = StateFormat::tree;
     given.state_format = StateFormat::linked_tables;
@@ -187,7 +187,7 @@ TEST_P(Restore, refuses_to_downgrade_a_backup_to_an_older_state_format) {
     EXPECT_EQ(restore_backup(given).value().made.cluster.first_state_format(), StateFormat::tree);
 }
 
-TEST_P(Restore, of_a_corrupt_file_leaves_nothing_behind) {
+TEST_P(RestoreFromBackupFile, of_a_corrupt_file_leaves_nothing_behind) {
     std::string text = read_text(directory / "backup");
     text[text.size() / 2] = static_cast<char>(text[text.size() / 2] ^ 1);
     write_text(directory / "backup", text);
@@ -197,7 +197,7 @@ TEST_P(Restore, of_a_corrupt_file_leaves_nothing_behind) {
     EXPECT_EQ(entries_in(directory.path()), 1U);
 }
 
-TEST_P(Restore, fails_and_adds_no_files_if_the_target_directory_has_a_cluster_file) {
+TEST_P(RestoreFromBackupFile, fails_and_adds_no_files_if_the_target_directory_has_a_cluster_file) {
     std::filesystem::create_directories(directory / "new");
     write_text(directory / "new/cluster.toml", "somebody's");
     const auto report = restore_backup(options());
@@ -207,9 +207,9 @@ TEST_P(Restore, fails_and_adds_no_files_if_the_target_directory_has_a_cluster_fi
 }
 
 // The stream that a restore reads from the store of a stopped replica, whose checksums prove nothing.
-class StoredTree : public testing::Test {
+class RestoreFromStoredMerkleTree : public testing::Test {
  protected:
-    StoredTree() {
+    RestoreFromStoredMerkleTree() {
         const auto stream = [this](const TreeVisitor& visitor) {
             for (const kvstore::StateRecord& record : snapshot.tree_records()) {
                 EXPECT_TRUE(visitor.record(record));
@@ -232,7 +232,7 @@ class StoredTree : public testing::Test {
     kvstore::NodeRef root;
 };
 
-TEST_F(StoredTree, a_traversal_in_small_batches_yields_all_key_versions_in_order) {
+TEST_F(RestoreFromStoredMerkleTree, a_traversal_in_small_batches_yields_all_key_versions_in_order) {
     std::vector<Bytes> seen;
     const TreeVisitor visitor{[](const kvstore::StateRecord&) { return Result<void>(); },
                               [&](ByteView encoded) {
@@ -243,19 +243,19 @@ TEST_F(StoredTree, a_traversal_in_small_batches_yields_all_key_versions_in_order
     EXPECT_EQ(seen, snapshot.versions());
 }
 
-TEST_F(StoredTree, loading_a_merkle_tree_fails_if_a_value_does_not_match_its_digest) {
+TEST_F(RestoreFromStoredMerkleTree, loading_a_merkle_tree_fails_if_a_value_does_not_match_its_digest) {
     kvstore::test::MemoryStore copy;
     const auto loaded = load_tree(copy, snapshot.proof().root(), stream_of(with_false_value));
     ASSERT_FALSE(loaded);
     EXPECT_THAT(loaded.error().message, HasSubstr("does not match its digest"));
 }
 
-TEST_F(StoredTree, loading_fails_if_the_root_hash_does_not_match) {
+TEST_F(RestoreFromStoredMerkleTree, loading_fails_if_the_root_hash_does_not_match) {
     kvstore::test::MemoryStore copy;
     EXPECT_FALSE(load_tree(copy, {consensus::Height(interval), crypto::digest_of("false", {})}, stream_of(store)));
 }
 
-TEST_F(StoredTree, with_a_cycle_is_refused) {
+TEST_F(RestoreFromStoredMerkleTree, with_a_cycle_is_refused) {
     const auto txn = store.begin_write().value();
     ASSERT_TRUE(check_tree_shape(*txn, root));
     const kvstore::NodeView top = kvstore::read_tree_node(*txn, root).value();

@@ -11,14 +11,14 @@ using namespace test;
 using kvstore::Status;
 using wire::RefusalCode;
 
-TEST_F(SessionWrite, a_write_that_was_never_sent_is_not_applied) {
+TEST_F(ClientSessionWrite, a_write_that_was_never_sent_is_not_applied) {
     index = cluster.write(put("k"));
     cluster.advance(5'000);
     ASSERT_TRUE(result());
     EXPECT_EQ(result()->certainty, Certainty::not_applied);
 }
 
-TEST_F(SessionWrite, fails_immediately_if_the_replicas_are_unreachable) {
+TEST_F(ClientSessionWrite, fails_immediately_if_the_replicas_are_unreachable) {
     index = cluster.write(put("k"));
     const std::size_t read = cluster.read(key_range("k"));
     cluster.session.unreachable(cluster.now_ms, "connection refused", false, cluster.now_ms);
@@ -35,14 +35,14 @@ TEST_F(SessionWrite, fails_immediately_if_the_replicas_are_unreachable) {
     EXPECT_TRUE(result()->denied);
 }
 
-TEST_F(SessionWrite, a_sent_write_without_a_response_is_maybe_applied) {
+TEST_F(ClientSessionWrite, a_sent_write_without_a_response_is_maybe_applied) {
     (void)launched();
     cluster.advance(5'000);
     ASSERT_TRUE(result());
     EXPECT_EQ(result()->certainty, Certainty::maybe_applied);
 }
 
-TEST_F(SessionWrite, a_write_that_all_replicas_refuse_is_maybe_applied_in_the_byzantine_model) {
+TEST_F(ClientSessionWrite, a_write_that_all_replicas_refuse_is_maybe_applied_in_the_byzantine_model) {
     const consensus::Envelope envelope = launched();
     cluster.advance(100);
     (void)cluster.take_envelopes();
@@ -59,7 +59,7 @@ TEST_F(SessionWrite, a_write_that_all_replicas_refuse_is_maybe_applied_in_the_by
 }
 
 // Replicas that are full say so unasked. What was handed to nobody is surely not applied, and that is said at once.
-class SessionWriteFull : public SessionWrite {
+class ClientWriteDiskFull : public ClientSessionWrite {
  protected:
     void announce(std::size_t replica) {
         const ReplicaIndex id(static_cast<std::uint16_t>(replica));
@@ -68,7 +68,7 @@ class SessionWriteFull : public SessionWrite {
     bool takes_deletes = false;
 };
 
-TEST_F(SessionWriteFull, the_client_sends_deletes_but_no_puts_while_replica_disks_are_almost_full) {
+TEST_F(ClientWriteDiskFull, the_client_sends_deletes_but_no_puts_while_replica_disks_are_almost_full) {
     cluster.connect_all();
     takes_deletes = true;
     for (std::size_t i = 0; i < 4; ++i) {
@@ -93,7 +93,7 @@ TEST_F(SessionWriteFull, the_client_sends_deletes_but_no_puts_while_replica_disk
     EXPECT_EQ(result()->certainty, Certainty::not_applied);
 }
 
-TEST_F(SessionWriteFull, the_client_sends_deletes_in_small_batches_while_replica_disks_are_full) {
+TEST_F(ClientWriteDiskFull, the_client_sends_deletes_in_small_batches_while_replica_disks_are_full) {
     cluster.connect_all();
     takes_deletes = true;
     for (std::size_t i = 0; i < 4; ++i) {
@@ -123,7 +123,7 @@ TEST_F(SessionWriteFull, the_client_sends_deletes_in_small_batches_while_replica
     EXPECT_EQ(count, 20U);
 }
 
-TEST_F(SessionWriteFull, no_put_is_sent_unless_a_quorum_has_disk_space) {
+TEST_F(ClientWriteDiskFull, no_put_is_sent_unless_a_quorum_has_disk_space) {
     cluster.connect_all();
     announce(0);
     announce(1);
@@ -138,7 +138,7 @@ TEST_F(SessionWriteFull, no_put_is_sent_unless_a_quorum_has_disk_space) {
     EXPECT_EQ(cluster.take_envelopes().size(), 1U) << "one has room again";
 }
 
-TEST_F(SessionWriteFull, full_disks_on_only_f_replicas_do_not_block_writes) {
+TEST_F(ClientWriteDiskFull, full_disks_on_only_f_replicas_do_not_block_writes) {
     cluster.connect_all();
     announce(3);
     announce(3);
@@ -146,7 +146,7 @@ TEST_F(SessionWriteFull, full_disks_on_only_f_replicas_do_not_block_writes) {
     EXPECT_EQ(cluster.take_envelopes().size(), 1U);
 }
 
-TEST_F(SessionWriteFull, a_write_waits_for_the_disk_status_of_other_replicas_if_one_disk_is_full) {
+TEST_F(ClientWriteDiskFull, a_write_waits_for_the_disk_status_of_other_replicas_if_one_disk_is_full) {
     cluster.connect(0);
     announce(0);
     cluster.connect(1);
@@ -166,7 +166,7 @@ TEST_F(SessionWriteFull, a_write_waits_for_the_disk_status_of_other_replicas_if_
     EXPECT_FALSE(cluster.take_envelopes().empty());
 }
 
-TEST_F(SessionWriteFull, a_write_does_not_wait_a_second_time_for_the_disk_status_of_an_unreachable_replica) {
+TEST_F(ClientWriteDiskFull, a_write_does_not_wait_a_second_time_for_the_disk_status_of_an_unreachable_replica) {
     for (std::size_t replica = 0; replica < 3; ++replica) {
         cluster.connect(replica);
     }
@@ -178,7 +178,7 @@ TEST_F(SessionWriteFull, a_write_does_not_wait_a_second_time_for_the_disk_status
     EXPECT_EQ(cluster.take_envelopes().size(), 1U);
 }
 
-TEST_F(SessionWriteFull, puts_and_deletes_go_in_separate_batches_only_if_the_full_disk_is_on_the_primary) {
+TEST_F(ClientWriteDiskFull, puts_and_deletes_go_in_separate_batches_only_if_the_full_disk_is_on_the_primary) {
     cluster.connect_all();
     takes_deletes = true;
     const auto operations_in_first_envelope = [&] {
@@ -195,7 +195,7 @@ TEST_F(SessionWriteFull, puts_and_deletes_go_in_separate_batches_only_if_the_ful
     EXPECT_EQ(operations_in_first_envelope(), 1);
 }
 
-TEST_F(SessionWriteFull, lease_keep_alives_are_not_batched_with_deletes_while_replica_disks_are_full) {
+TEST_F(ClientWriteDiskFull, lease_keep_alives_are_not_batched_with_deletes_while_replica_disks_are_full) {
     cluster.connect_all();
     takes_deletes = true;
     announce(0);
@@ -207,7 +207,7 @@ TEST_F(SessionWriteFull, lease_keep_alives_are_not_batched_with_deletes_while_re
     EXPECT_EQ(cluster.take_envelopes().at(0).second.count, 2);
 }
 
-TEST_F(SessionWriteFull, a_write_sent_before_the_disks_filled_is_maybe_applied) {
+TEST_F(ClientWriteDiskFull, a_write_sent_before_the_disks_filled_is_maybe_applied) {
     const consensus::Envelope envelope = launched();
     for (std::size_t i = 0; i < 4; ++i) {
         cluster.refuse(i, envelope, RefusalCode::disk_full);
@@ -217,7 +217,7 @@ TEST_F(SessionWriteFull, a_write_sent_before_the_disks_filled_is_maybe_applied) 
     EXPECT_EQ(result()->certainty, Certainty::maybe_applied);
 }
 
-TEST(SessionWriteCrash, a_write_that_every_recipient_refused_is_not_applied) {
+TEST(ClientWriteCrashMode, a_write_that_every_recipient_refused_is_not_applied) {
     ScriptedCluster cluster(3, FaultModel::crash);
     cluster.connect_all();
     const std::size_t index = cluster.write(put("k"));
@@ -230,7 +230,7 @@ TEST(SessionWriteCrash, a_write_that_every_recipient_refused_is_not_applied) {
     EXPECT_EQ(cluster.writes[index]->certainty, Certainty::not_applied);
 }
 
-TEST(SessionWriteCrash, a_write_is_maybe_applied_if_one_sent_copy_was_never_rejected) {
+TEST(ClientWriteCrashMode, a_write_is_maybe_applied_if_one_sent_copy_was_never_rejected) {
     ScriptedCluster cluster(3, FaultModel::crash);
     cluster.connect_all();
     const std::size_t index = cluster.write(put("k"));
@@ -249,7 +249,7 @@ TEST(SessionWriteCrash, a_write_is_maybe_applied_if_one_sent_copy_was_never_reje
     EXPECT_EQ(cluster.writes[index]->certainty, Certainty::maybe_applied);
 }
 
-TEST(SessionWriteCrash, duplicate_rejections_of_resends_do_not_prove_that_the_original_write_was_not_applied) {
+TEST(ClientWriteCrashMode, duplicate_rejections_of_resends_do_not_prove_that_the_original_write_was_not_applied) {
     ScriptedCluster cluster(3, FaultModel::crash);
     cluster.connect_all();
     const std::size_t index = cluster.write(put("k"));
@@ -264,7 +264,7 @@ TEST(SessionWriteCrash, duplicate_rejections_of_resends_do_not_prove_that_the_or
     EXPECT_EQ(cluster.writes[index]->certainty, Certainty::maybe_applied);
 }
 
-TEST(SessionWriteCrash, a_rejected_write_is_maybe_applied_if_its_batch_is_still_being_resent) {
+TEST(ClientWriteCrashMode, a_rejected_write_is_maybe_applied_if_its_batch_is_still_being_resent) {
     ScriptedCluster cluster(3, FaultModel::crash);
     const std::size_t first = cluster.write(put("first"));
     cluster.advance(1'000);
@@ -281,7 +281,7 @@ TEST(SessionWriteCrash, a_rejected_write_is_maybe_applied_if_its_batch_is_still_
     EXPECT_EQ(cluster.writes[second]->certainty, Certainty::not_applied);
 }
 
-TEST(SessionWriteCrash, the_reply_of_the_primary_suffices_and_nothing_is_signed) {
+TEST(ClientWriteCrashMode, the_reply_of_the_primary_suffices_and_nothing_is_signed) {
     ScriptedCluster cluster(3, FaultModel::crash);
     cluster.connect_all(1);
     const std::size_t index = cluster.write(put("k"));
@@ -296,7 +296,7 @@ TEST(SessionWriteCrash, the_reply_of_the_primary_suffices_and_nothing_is_signed)
 
 // ---- Refusals at the door (C6)
 
-TEST_F(SessionWrite, is_denied_once_f_plus_1_replicas_have_executed_it_as_denied) {
+TEST_F(ClientSessionWrite, is_denied_once_f_plus_1_replicas_have_executed_it_as_denied) {
     const consensus::Envelope envelope = launched();
     cluster.reply_all_operations(3, envelope, Status::denied);
     EXPECT_FALSE(result());
@@ -306,7 +306,7 @@ TEST_F(SessionWrite, is_denied_once_f_plus_1_replicas_have_executed_it_as_denied
     EXPECT_EQ(result()->certainty, Certainty::not_applied);
 }
 
-TEST_F(SessionWrite, a_write_that_violates_a_write_once_rule_is_refused_with_the_rule_name) {
+TEST_F(ClientSessionWrite, a_write_that_violates_a_write_once_rule_is_refused_with_the_rule_name) {
     const consensus::Envelope envelope = launched();
     kvstore::Outcome outcome = ScriptedCluster::outcome(envelope.seq0, Status::denied);
     outcome.result = {kvstore::seal_write_once, 'k'};
@@ -319,7 +319,8 @@ TEST_F(SessionWrite, a_write_that_violates_a_write_once_rule_is_refused_with_the
 }
 
 // Two backups have yet to execute the grant; the others order the write.
-TEST(SessionWriteDoor, a_write_that_two_replicas_reject_before_consensus_succeeds_if_the_others_execute_it) {
+TEST(ClientWriteAdmissionRejection,
+     a_write_that_two_replicas_reject_before_consensus_succeeds_if_the_others_execute_it) {
     for (const bool with_rule : {true, false}) {
         for (const RefusalCode code : {RefusalCode::denied, RefusalCode::invalid}) {
             ScriptedCluster cluster(4, FaultModel::byzantine,
@@ -342,7 +343,7 @@ TEST(SessionWriteDoor, a_write_that_two_replicas_reject_before_consensus_succeed
 }
 
 // Replicas of an earlier release say so while they recover: only what a quorum says of one copy counts.
-TEST_F(SessionWrite, a_write_stays_pending_if_each_resend_is_rejected_as_malformed_by_only_one_replica) {
+TEST_F(ClientSessionWrite, a_write_stays_pending_if_each_resend_is_rejected_as_malformed_by_only_one_replica) {
     const consensus::Envelope envelope = launched();
     for (const std::size_t replica : {1U, 2U, 3U}) {
         while (cluster.take_envelopes().empty()) {
@@ -358,7 +359,7 @@ TEST_F(SessionWrite, a_write_stays_pending_if_each_resend_is_rejected_as_malform
 }
 
 // Of an earlier release: nobody orders it, so that no execution says so.
-TEST_F(SessionWrite, a_write_denied_at_admission_times_out_as_maybe_applied_with_the_denied_flag) {
+TEST_F(ClientSessionWrite, a_write_denied_at_admission_times_out_as_maybe_applied_with_the_denied_flag) {
     (void)launched();
     while (!result()) {
         cluster.advance(10);
@@ -370,7 +371,7 @@ TEST_F(SessionWrite, a_write_denied_at_admission_times_out_as_maybe_applied_with
     EXPECT_TRUE(result()->denied);
 }
 
-TEST_F(SessionWrite, ignores_refusals_from_replicas_that_did_not_get_the_write) {
+TEST_F(ClientSessionWrite, ignores_refusals_from_replicas_that_did_not_get_the_write) {
     const consensus::Envelope envelope = launched();  // only replica 0 has it
     for (std::size_t i = 1; i < 4; ++i) {
         cluster.refuse(i, envelope, RefusalCode::denied);
@@ -380,7 +381,7 @@ TEST_F(SessionWrite, ignores_refusals_from_replicas_that_did_not_get_the_write) 
 
 // ---- Expiry (C4)
 
-TEST_F(SessionWrite, an_expired_operation_is_signed_again_with_the_same_sequence_number) {
+TEST_F(ClientSessionWrite, an_expired_operation_is_signed_again_with_the_same_sequence_number) {
     const consensus::Envelope envelope = launched();
     const std::uint64_t later_ms = envelope.not_after.wall_ms() + 5'000;
     for (const std::size_t from : {0U, 1U}) {
@@ -405,7 +406,7 @@ TEST_F(SessionWrite, an_expired_operation_is_signed_again_with_the_same_sequence
     EXPECT_EQ(result()->certainty, Certainty::done);
 }
 
-TEST_F(SessionWrite, is_not_signed_again_if_only_one_replica_reports_expiry) {
+TEST_F(ClientSessionWrite, is_not_signed_again_if_only_one_replica_reports_expiry) {
     const consensus::Envelope envelope = launched();
     cluster.reply_all_operations(3, envelope, Status::expired, 50, envelope.not_after.wall_ms() + 5'000);
     cluster.advance(100);
@@ -414,7 +415,7 @@ TEST_F(SessionWrite, is_not_signed_again_if_only_one_replica_reports_expiry) {
     }
 }
 
-TEST_F(SessionWrite, is_not_applied_if_it_executes_as_expired_just_before_the_timeout) {
+TEST_F(ClientSessionWrite, is_not_applied_if_it_executes_as_expired_just_before_the_timeout) {
     const consensus::Envelope envelope = launched();
     cluster.advance(4'990);
     for (const std::size_t from : {0U, 1U}) {
@@ -425,7 +426,7 @@ TEST_F(SessionWrite, is_not_applied_if_it_executes_as_expired_just_before_the_ti
     EXPECT_EQ(result()->certainty, Certainty::not_applied) << result()->why;
 }
 
-TEST_F(SessionWrite, a_write_that_expired_and_is_too_old_to_retry_fails_as_not_applied_before_its_timeout) {
+TEST_F(ClientSessionWrite, a_write_that_expired_and_is_too_old_to_retry_fails_as_not_applied_before_its_timeout) {
     cluster.connect_all();
     std::optional<WriteResult> outcome;
     cluster.session.write(put("k"), cluster.now_ms, [&](const WriteResult& written) { outcome = written; },
@@ -442,7 +443,7 @@ TEST_F(SessionWrite, a_write_that_expired_and_is_too_old_to_retry_fails_as_not_a
     EXPECT_FALSE(cluster.session.busy());
 }
 
-TEST_F(SessionWrite, an_expired_write_is_maybe_applied_if_its_session_may_have_been_evicted) {
+TEST_F(ClientSessionWrite, an_expired_write_is_maybe_applied_if_its_session_may_have_been_evicted) {
     cluster.connect_all();
     std::optional<WriteResult> outcome;
     cluster.session.write(put("k"), cluster.now_ms, [&](const WriteResult& written) { outcome = written; },
@@ -461,7 +462,7 @@ TEST_F(SessionWrite, an_expired_write_is_maybe_applied_if_its_session_may_have_b
 // In these tests the client is suspended: the cluster's time advances, but the monotonic clock does not.
 constexpr std::uint64_t resumed_wall_ms = cluster_wall_ms + 2 * limits::session_horizon_ms;
 
-TEST_F(SessionWrite, an_expired_write_is_maybe_applied_after_the_machine_was_suspended) {
+TEST_F(ClientSessionWrite, an_expired_write_is_maybe_applied_after_the_machine_was_suspended) {
     const consensus::Envelope envelope = launched();
     for (const std::size_t from : {0U, 1U}) {
         cluster.reply_all_operations(from, envelope, Status::expired, 50, resumed_wall_ms);
@@ -471,7 +472,7 @@ TEST_F(SessionWrite, an_expired_write_is_maybe_applied_after_the_machine_was_sus
     EXPECT_EQ(result()->certainty, Certainty::maybe_applied);
 }
 
-TEST_F(SessionWrite, a_pending_write_gets_no_new_expiry_time_after_the_client_host_resumes_from_suspend) {
+TEST_F(ClientSessionWrite, a_pending_write_gets_no_new_expiry_time_after_the_client_host_resumes_from_suspend) {
     const consensus::Envelope envelope = launched();
     for (const std::size_t from : {0U, 1U}) {
         cluster.disconnect(from);
@@ -488,7 +489,7 @@ TEST_F(SessionWrite, a_pending_write_gets_no_new_expiry_time_after_the_client_ho
     EXPECT_EQ(result()->certainty, Certainty::maybe_applied);
 }
 
-TEST_F(SessionWrite, a_session_is_not_reused_after_the_client_host_resumes_from_suspend) {
+TEST_F(ClientSessionWrite, a_session_is_not_reused_after_the_client_host_resumes_from_suspend) {
     const consensus::Envelope envelope = launched();
     for (const std::size_t from : {0U, 1U}) {
         cluster.reply_all_operations(from, envelope);
@@ -501,7 +502,7 @@ TEST_F(SessionWrite, a_session_is_not_reused_after_the_client_host_resumes_from_
     EXPECT_NE(cluster.take_envelopes().at(0).second.session, envelope.session);
 }
 
-TEST_F(SessionWrite, the_first_write_after_the_client_host_was_suspended_waits_for_fresh_replica_clock_reports) {
+TEST_F(ClientSessionWrite, the_first_write_after_the_client_host_was_suspended_waits_for_fresh_replica_clock_reports) {
     for (const std::size_t from : {0U, 1U}) {
         cluster.connect(from);
     }
@@ -518,7 +519,7 @@ TEST_F(SessionWrite, the_first_write_after_the_client_host_was_suspended_waits_f
     EXPECT_GT(cluster.take_envelopes().at(0).second.not_after.wall_ms(), resumed_wall_ms);
 }
 
-TEST_F(SessionWrite, a_write_ignores_clock_reports_from_before_a_suspend_if_replica_clocks_disagree) {
+TEST_F(ClientSessionWrite, a_write_ignores_clock_reports_from_before_a_suspend_if_replica_clocks_disagree) {
     cluster.connect_all();
     for (std::size_t from = 0; from < 4; ++from) {
         cluster.disconnect(from);
@@ -529,7 +530,7 @@ TEST_F(SessionWrite, a_write_ignores_clock_reports_from_before_a_suspend_if_repl
     EXPECT_TRUE(cluster.take_envelopes().empty());
 }
 
-TEST_F(SessionWrite, the_first_write_waits_for_a_third_clock_report_if_two_replica_clocks_disagree) {
+TEST_F(ClientSessionWrite, the_first_write_waits_for_a_third_clock_report_if_two_replica_clocks_disagree) {
     cluster.connect(0);
     cluster.connect(1, 0, 1);
     cluster.write(put("k"));
@@ -539,7 +540,7 @@ TEST_F(SessionWrite, the_first_write_waits_for_a_third_clock_report_if_two_repli
     EXPECT_GT(cluster.take_envelopes().at(0).second.not_after.wall_ms(), cluster_wall_ms);
 }
 
-TEST_F(SessionWrite, is_signed_with_a_later_expiry_after_f_plus_1_reject_it_as_expired) {
+TEST_F(ClientSessionWrite, is_signed_with_a_later_expiry_after_f_plus_1_reject_it_as_expired) {
     const consensus::Envelope envelope = launched();
     cluster.advance(100);
     (void)cluster.take_envelopes();
@@ -552,7 +553,7 @@ TEST_F(SessionWrite, is_signed_with_a_later_expiry_after_f_plus_1_reject_it_as_e
 }
 
 // A refusal does not name the version that it is about: it may be an earlier one than the last that was signed.
-TEST_F(SessionWrite, is_maybe_applied_if_admission_rejects_it_as_expired_before_the_timeout) {
+TEST_F(ClientSessionWrite, is_maybe_applied_if_admission_rejects_it_as_expired_before_the_timeout) {
     const consensus::Envelope envelope = launched();
     cluster.advance(4'990);
     (void)cluster.take_envelopes();
@@ -563,7 +564,8 @@ TEST_F(SessionWrite, is_maybe_applied_if_admission_rejects_it_as_expired_before_
     EXPECT_EQ(result()->certainty, Certainty::maybe_applied);
 }
 
-TEST_F(SessionWrite, the_client_resets_its_cluster_time_estimate_if_f_plus_1_replicas_find_an_expiry_too_far_ahead) {
+TEST_F(ClientSessionWrite,
+       the_client_resets_its_cluster_time_estimate_if_f_plus_1_replicas_find_an_expiry_too_far_ahead) {
     for (std::size_t i = 0; i < 4; ++i) {
         cluster.connect(i, 0, cluster_wall_ms + 4 * limits::session_horizon_ms);
     }

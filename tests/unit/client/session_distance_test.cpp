@@ -30,7 +30,7 @@ void measure_after(DistantCluster& cluster, std::uint64_t warm_up_ms, std::uint6
     cluster.run(ms);
 }
 
-TEST(DistanceProbes, slow_writes_lengthen_the_latency_probe_interval_up_to_a_limit) {
+TEST(ClientLatencyProbes, slow_writes_lengthen_the_latency_probe_interval_up_to_a_limit) {
     const auto quorum = consensus::Quorum::of(consensus::FaultModel::byzantine, 4);
     const auto rounds_in_16_seconds = [&](std::uint64_t latency_ms) {
         ReplicaDistances distances(quorum, 1'000);
@@ -50,7 +50,7 @@ TEST(DistanceProbes, slow_writes_lengthen_the_latency_probe_interval_up_to_a_lim
 
 // ---- Resends
 
-TEST(DistantWrites, writes_to_a_distant_cluster_are_not_resent_even_if_the_initial_rtt_estimate_is_wrong) {
+TEST(ClientWanWrites, writes_to_a_distant_cluster_are_not_resent_even_if_the_initial_rtt_estimate_is_wrong) {
     for (const Handshake handshake : {Handshake::unknown, Handshake::real, Handshake::near}) {
         for (const std::uint64_t ms : {80U, 300U, 1'000U}) {
             DistantCluster cluster(all_at(ms), handshake);
@@ -62,7 +62,7 @@ TEST(DistantWrites, writes_to_a_distant_cluster_are_not_resent_even_if_the_initi
     }
 }
 
-TEST(DistantWrites, a_1_mb_write_is_not_resent_on_a_low_bandwidth_connection) {
+TEST(ClientWanWrites, a_1_mb_write_is_not_resent_on_a_low_bandwidth_connection) {
     for (const std::uint64_t ms : {0U, 20U, 1'000U}) {
         DistantCluster cluster(all_at(ms));
         cluster.bytes_per_ms = ten_mbit;
@@ -73,7 +73,7 @@ TEST(DistantWrites, a_1_mb_write_is_not_resent_on_a_low_bandwidth_connection) {
     }
 }
 
-TEST(DistantWrites, the_resend_timeout_adapts_when_the_round_trip_time_grows) {
+TEST(ClientWanWrites, the_resend_timeout_adapts_when_the_round_trip_time_grows) {
     DistantCluster cluster(all_at(0));
     cluster.write_loops(1, 16'384);
     cluster.run(20);
@@ -82,7 +82,7 @@ TEST(DistantWrites, the_resend_timeout_adapts_when_the_round_trip_time_grows) {
     EXPECT_LT(sent_per_value(cluster), 1.3);
 }
 
-TEST(DistantWrites, resends_stop_once_the_client_adapts_to_slow_commits_of_a_nearby_cluster) {
+TEST(ClientWanWrites, resends_stop_once_the_client_adapts_to_slow_commits_of_a_nearby_cluster) {
     DistantCluster cluster(all_at(0));
     cluster.commit_ms = 900;
     cluster.write_loops(1, 100);
@@ -92,7 +92,7 @@ TEST(DistantWrites, resends_stop_once_the_client_adapts_to_slow_commits_of_a_nea
     EXPECT_EQ(cluster.scripted.session.status().resends, resends);
 }
 
-TEST(DistantWrites, one_replica_cannot_change_the_resend_timeout_much) {
+TEST(ClientWanWrites, one_replica_cannot_change_the_resend_timeout_much) {
     for (const DistantCluster::RoundTrips& trips : {DistantCluster::RoundTrips{0, 0, 0, 2'000}, {2'000, 0, 0, 0}}) {
         DistantCluster cluster(trips);
         cluster.primary_delay_ms = 60'000;
@@ -106,7 +106,7 @@ TEST(DistantWrites, one_replica_cannot_change_the_resend_timeout_much) {
     EXPECT_EQ(far.scripted.session.status().resends, 0U);
 }
 
-TEST(DistantWrites, a_large_write_that_the_primary_ignores_is_resent_to_f_plus_1_other_replicas_and_then_to_all) {
+TEST(ClientWanWrites, a_large_write_that_the_primary_ignores_is_resent_to_f_plus_1_other_replicas_and_then_to_all) {
     DistantCluster cluster(all_at(80));
     cluster.primary_delay_ms = 60'000;
     cluster.write_loops(1, 16'384);
@@ -116,7 +116,7 @@ TEST(DistantWrites, a_large_write_that_the_primary_ignores_is_resent_to_f_plus_1
     EXPECT_EQ(cluster.counts.envelopes[3], 1U);
 }
 
-TEST(DistantWrites, a_pending_write_is_sent_to_the_new_primary_immediately_and_only_once_after_a_view_change) {
+TEST(ClientWanWrites, a_pending_write_is_sent_to_the_new_primary_immediately_and_only_once_after_a_view_change) {
     DistantCluster cluster(all_at(300));
     cluster.primary_delay_ms = 60'000;
     cluster.write_loops(1, 100'000);
@@ -127,7 +127,7 @@ TEST(DistantWrites, a_pending_write_is_sent_to_the_new_primary_immediately_and_o
     }
 }
 
-TEST(DistantWrites, a_large_write_waits_for_the_first_connection_to_the_primary) {
+TEST(ClientWanWrites, a_large_write_waits_for_the_first_connection_to_the_primary) {
     ScriptedCluster cluster;
     for (const std::uint16_t id : {std::uint16_t{1}, std::uint16_t{2}}) {
         cluster.session.measured(ReplicaIndex(id), 60'000);
@@ -143,7 +143,7 @@ TEST(DistantWrites, a_large_write_waits_for_the_first_connection_to_the_primary)
 }
 
 // Seed 779005160: the nearest replicas connect first, so the cluster looks local until the others have connected.
-TEST(DistantWrites, a_large_write_is_not_broadcast_while_round_trip_times_are_unknown) {
+TEST(ClientWanWrites, a_large_write_is_not_broadcast_while_round_trip_times_are_unknown) {
     ScriptedCluster cluster;
     for (const std::uint16_t id : {std::uint16_t{1}, std::uint16_t{2}}) {
         cluster.session.measured(ReplicaIndex(id), 500);
@@ -159,7 +159,7 @@ TEST(DistantWrites, a_large_write_is_not_broadcast_while_round_trip_times_are_un
     EXPECT_EQ(sent[0].first, 0U);
 }
 
-TEST(DistantWrites, a_primary_cannot_delay_the_resend_to_other_replicas_by_accepting_its_connection_late) {
+TEST(ClientWanWrites, a_primary_cannot_delay_the_resend_to_other_replicas_by_accepting_its_connection_late) {
     const auto resend_time = [](std::uint64_t connects_ms) {
         ScriptedCluster cluster;
         for (const std::uint16_t id : {std::uint16_t{1}, std::uint16_t{2}, std::uint16_t{3}}) {
@@ -184,7 +184,7 @@ TEST(DistantWrites, a_primary_cannot_delay_the_resend_to_other_replicas_by_accep
     EXPECT_LE(resend_time(early_ms - 20), early_ms);
 }
 
-TEST(DistantWrites, a_write_abandoned_while_it_waits_for_the_primary_is_never_sent) {
+TEST(ClientWanWrites, a_write_abandoned_while_it_waits_for_the_primary_is_never_sent) {
     ScriptedCluster cluster;
     for (const std::uint16_t id : {std::uint16_t{1}, std::uint16_t{2}}) {
         cluster.session.measured(ReplicaIndex(id), 60'000);
@@ -201,7 +201,7 @@ TEST(DistantWrites, a_write_abandoned_while_it_waits_for_the_primary_is_never_se
     EXPECT_EQ(cluster.take_envelopes().at(0).second.count, 1U);
 }
 
-TEST(DistantWrites, a_primary_that_ignores_large_writes_cannot_raise_the_resend_timeout) {
+TEST(ClientWanWrites, a_primary_that_ignores_large_writes_cannot_raise_the_resend_timeout) {
     for (const std::uint64_t ms : {0U, 20U}) {
         DistantCluster cluster(all_at(ms));
         cluster.primary_delay_ms = 60'000;
@@ -212,7 +212,7 @@ TEST(DistantWrites, a_primary_that_ignores_large_writes_cannot_raise_the_resend_
     }
 }
 
-TEST(DistantWrites, a_large_write_is_first_resent_no_later_than_halfway_through_its_timeout) {
+TEST(ClientWanWrites, a_large_write_is_first_resent_no_later_than_halfway_through_its_timeout) {
     ScriptedCluster cluster(4, FaultModel::byzantine, {}, 1'000);
     for (std::uint16_t id = 0; id < 4; ++id) {
         cluster.session.measured(ReplicaIndex(id), 80'000);
@@ -228,7 +228,7 @@ TEST(DistantWrites, a_large_write_is_first_resent_no_later_than_halfway_through_
     EXPECT_EQ(cluster.take_envelopes().size(), 2U);
 }
 
-TEST(DistantWrites, a_large_write_is_resent_early_if_a_nearby_primary_stalls) {
+TEST(ClientWanWrites, a_large_write_is_resent_early_if_a_nearby_primary_stalls) {
     DistantCluster cluster(all_at(0));
     cluster.primary_delay_ms = 60'000;
     cluster.write_loops(1, 1'000'000);
@@ -238,7 +238,7 @@ TEST(DistantWrites, a_large_write_is_resent_early_if_a_nearby_primary_stalls) {
 
 // ---- Distances
 
-TEST(Distances, the_round_trip_estimate_for_a_replica_rises_only_after_a_probe_confirms_a_slow_response) {
+TEST(ClientRttEstimates, the_round_trip_estimate_for_a_replica_rises_only_after_a_probe_confirms_a_slow_response) {
     for (const std::uint64_t second_ms : {0U, 300U}) {
         const ScriptedCluster cluster;
         const ClusterView view(cluster.membership, 0);
@@ -254,7 +254,7 @@ TEST(Distances, the_round_trip_estimate_for_a_replica_rises_only_after_a_probe_c
     }
 }
 
-TEST(Distances, slow_read_responses_do_not_lengthen_the_resend_timeout_of_writes) {
+TEST(ClientRttEstimates, slow_read_responses_do_not_lengthen_the_resend_timeout_of_writes) {
     DistantCluster cluster(all_at(0));
     cluster.read_delay_ms = 200;
     cluster.read_loops(1);
@@ -267,7 +267,7 @@ TEST(Distances, slow_read_responses_do_not_lengthen_the_resend_timeout_of_writes
 
 // ---- Windows
 
-TEST(DistantWrites, queueing_in_the_client_adds_little_latency) {
+TEST(ClientWanWrites, queueing_in_the_client_adds_little_latency) {
     for (const std::size_t callers : {64U, 2'048U}) {
         DistantCluster cluster(all_at(124));
         cluster.write_loops(callers, 100);
@@ -278,7 +278,7 @@ TEST(DistantWrites, queueing_in_the_client_adds_little_latency) {
     }
 }
 
-TEST(DistantWrites, a_burst_of_writes_is_split_into_small_batches_only_if_the_round_trip_time_is_high) {
+TEST(ClientWanWrites, a_burst_of_writes_is_split_into_small_batches_only_if_the_round_trip_time_is_high) {
     for (const std::uint64_t ms : {0U, 100U}) {
         DistantCluster cluster(all_at(ms));
         cluster.run(500);
@@ -291,7 +291,7 @@ TEST(DistantWrites, a_burst_of_writes_is_split_into_small_batches_only_if_the_ro
     }
 }
 
-TEST(DistantWrites, a_burst_of_writes_that_must_execute_in_order_is_not_split_into_several_batches) {
+TEST(ClientWanWrites, a_burst_of_writes_that_must_execute_in_order_is_not_split_into_several_batches) {
     DistantCluster cluster(all_at(100));
     cluster.run(500);
     for (int i = 0; i < 60; ++i) {
@@ -301,7 +301,7 @@ TEST(DistantWrites, a_burst_of_writes_that_must_execute_in_order_is_not_split_in
     EXPECT_EQ(cluster.scripted.take_envelopes().at(0).second.count, 60);
 }
 
-TEST(DistantWrites, use_the_full_bandwidth_without_a_long_queue) {
+TEST(ClientWanWrites, use_the_full_bandwidth_without_a_long_queue) {
     for (const std::uint64_t rate : {ten_mbit, fifty_mbit}) {
         DistantCluster cluster(continents);
         cluster.bytes_per_ms = rate;
@@ -314,7 +314,7 @@ TEST(DistantWrites, use_the_full_bandwidth_without_a_long_queue) {
     }
 }
 
-TEST(DistantWrites, a_write_that_must_follow_earlier_puts_never_overtakes_a_put_that_timed_out) {
+TEST(ClientWanWrites, a_write_that_must_follow_earlier_puts_never_overtakes_a_put_that_timed_out) {
     for (const std::size_t abandoned : {1'024U, 1'025U}) {
         ScriptedCluster cluster;
         for (std::uint16_t id = 0; id < 4; ++id) {
@@ -342,7 +342,7 @@ TEST(DistantWrites, a_write_that_must_follow_earlier_puts_never_overtakes_a_put_
 
 // ---- Samples
 
-TEST(PrimarySamples, writes_are_copied_to_each_backup_replica_when_the_primary_becomes_slow) {
+TEST(ClientSlowPrimaryHandling, writes_are_copied_to_each_backup_replica_when_the_primary_becomes_slow) {
     for (const std::uint64_t delay_ms : {20U, 60U, 400U}) {
         DistantCluster cluster(all_at(0));
         cluster.primary_delay_ms = delay_ms;
@@ -357,7 +357,7 @@ TEST(PrimarySamples, writes_are_copied_to_each_backup_replica_when_the_primary_b
     }
 }
 
-TEST(PrimarySamples, writes_are_copied_to_backup_replicas_even_if_a_slow_primary_sends_rejections) {
+TEST(ClientSlowPrimaryHandling, writes_are_copied_to_backup_replicas_even_if_a_slow_primary_sends_rejections) {
     DistantCluster cluster(all_at(0));
     cluster.primary_delay_ms = 60;
     cluster.primary_rejects = true;
@@ -366,7 +366,7 @@ TEST(PrimarySamples, writes_are_copied_to_backup_replicas_even_if_a_slow_primary
     EXPECT_GE(cluster.counts.envelopes[1], 10U);
 }
 
-TEST(PrimarySamples, copying_large_writes_to_backup_replicas_adds_at_most_11_percent_traffic) {
+TEST(ClientSlowPrimaryHandling, copying_large_writes_to_backup_replicas_adds_at_most_11_percent_traffic) {
     DistantCluster cluster(all_at(0));
     cluster.primary_delay_ms = 30;
     cluster.write_loops(1, 40'000);
@@ -375,7 +375,7 @@ TEST(PrimarySamples, copying_large_writes_to_backup_replicas_adds_at_most_11_per
     EXPECT_LT(sent_per_value(cluster), 1.11);
 }
 
-TEST(PrimarySamples, backup_replicas_get_a_small_probe_instead_of_a_copy_of_a_slow_large_write) {
+TEST(ClientSlowPrimaryHandling, backup_replicas_get_a_small_probe_instead_of_a_copy_of_a_slow_large_write) {
     DistantCluster cluster(all_at(0));
     cluster.primary_delay_ms = 300;
     cluster.write_loops(1, 64'000);
@@ -386,7 +386,8 @@ TEST(PrimarySamples, backup_replicas_get_a_small_probe_instead_of_a_copy_of_a_sl
     EXPECT_LE(cluster.counts.envelopes[1], 1U) << "the backup replicas have had time to judge";
 }
 
-TEST(PrimarySamples, the_client_notifies_backup_replicas_within_a_second_if_the_primary_stalls_a_large_write) {
+TEST(ClientSlowPrimaryHandling,
+     the_client_notifies_backup_replicas_within_a_second_if_the_primary_stalls_a_large_write) {
     DistantCluster cluster(all_at(80));
     cluster.primary_delay_ms = 60'000;
     cluster.run(500);
@@ -398,14 +399,14 @@ TEST(PrimarySamples, the_client_notifies_backup_replicas_within_a_second_if_the_
     }
 }
 
-TEST(PrimarySamples, only_one_write_in_64_is_broadcast_while_the_primary_is_healthy) {
+TEST(ClientSlowPrimaryHandling, only_one_write_in_64_is_broadcast_while_the_primary_is_healthy) {
     DistantCluster cluster(all_at(0));
     cluster.write_loops(1, 100);
     cluster.run(130);
     EXPECT_EQ(cluster.counts.envelopes[1], 2U);
 }
 
-TEST(PrimarySamples, throughput_holds_if_the_primary_orders_only_writes_relayed_by_backup_replicas) {
+TEST(ClientSlowPrimaryHandling, throughput_holds_if_the_primary_orders_only_writes_relayed_by_backup_replicas) {
     DistantCluster cluster(all_at(0));
     cluster.commit_ms = 4;
     cluster.primary_delay_ms = 60'000;
@@ -417,7 +418,7 @@ TEST(PrimarySamples, throughput_holds_if_the_primary_orders_only_writes_relayed_
 
 // ---- Reads
 
-TEST(DistantReads, reads_take_one_round_trip_and_are_spread_evenly_over_equally_distant_replicas) {
+TEST(ClientWanReads, reads_take_one_round_trip_and_are_spread_evenly_over_equally_distant_replicas) {
     for (const Handshake handshake : {Handshake::unknown, Handshake::real, Handshake::near}) {
         for (const std::uint64_t ms : {40U, 320U, 1'000U}) {
             DistantCluster cluster(all_at(ms), handshake);
@@ -430,7 +431,7 @@ TEST(DistantReads, reads_take_one_round_trip_and_are_spread_evenly_over_equally_
     }
 }
 
-TEST(DistantReads, go_to_the_nearest_quorum) {
+TEST(ClientWanReads, go_to_the_nearest_quorum) {
     for (const Handshake handshake : {Handshake::unknown, Handshake::real}) {
         DistantCluster cluster(continents, handshake);
         cluster.read_loops(8);
@@ -440,7 +441,7 @@ TEST(DistantReads, go_to_the_nearest_quorum) {
     }
 }
 
-TEST(DistantReads, avoid_a_near_replica_that_ignores_reads) {
+TEST(ClientWanReads, avoid_a_near_replica_that_ignores_reads) {
     DistantCluster cluster(continents);
     cluster.ignores_reads = 0;
     cluster.read_loops(8);
@@ -462,7 +463,7 @@ std::size_t percent_of_reads(const DistantCluster::RoundTrips& round_trips_ms, s
     return 10 * cluster.counts.completed / healthy;
 }
 
-TEST(SlowReplica, costs_at_most_5_percent_of_the_read_throughput) {
+TEST(ClientReadSlowReplica, costs_at_most_5_percent_of_the_read_throughput) {
     for (const std::size_t callers : {1U, 4U}) {
         for (const std::uint64_t ms : {1U, 12U, 19U, 1'000U}) {
             EXPECT_GE(percent_of_reads(all_at(2), callers, [ms](const auto&) { return ms; }), 95U) << ms;
@@ -480,7 +481,7 @@ TEST(SlowReplica, costs_at_most_5_percent_of_the_read_throughput) {
     }
 }
 
-TEST(SlowReplica, reads_move_to_a_more_distant_replica_only_if_it_responds_sooner) {
+TEST(ClientReadSlowReplica, reads_move_to_a_more_distant_replica_only_if_it_responds_sooner) {
     DistantCluster cluster({2, 2, 2, 80});
     cluster.late_ms = [](std::size_t replica) { return replica == 0 ? 12 : 0; };
     cluster.read_loops(16);
@@ -494,7 +495,7 @@ TEST(SlowReplica, reads_move_to_a_more_distant_replica_only_if_it_responds_soone
     EXPECT_LT(mean_latency_ms(near), 10U);
 }
 
-TEST(SlowReplica, gets_an_equal_share_of_reads_after_it_recovers_despite_jitter) {
+TEST(ClientReadSlowReplica, gets_an_equal_share_of_reads_after_it_recovers_despite_jitter) {
     DistantCluster cluster(all_at(2));
     cluster.read_loops(8);
     cluster.late_ms = [](std::size_t replica) { return replica == 0 ? 12 : 0; };
@@ -523,7 +524,7 @@ std::size_t percent_of_absence(std::size_t callers, const std::function<void(Dis
     return 100 * completed(fault) / completed([](DistantCluster& cluster) { cluster.scripted.disconnect(0); });
 }
 
-TEST(SlowReplica, does_not_stall_reads_that_are_retried_after_responses_disagree) {
+TEST(ClientReadSlowReplica, does_not_stall_reads_that_are_retried_after_responses_disagree) {
     // A write overtakes every seventh read, so that only replica 3 has executed it in the first round.
     const auto writes = [](DistantCluster& cluster) {
         cluster.alter = [](std::size_t replica, const wire::Read& request, DistantCluster::Response& response) {
@@ -540,7 +541,7 @@ TEST(SlowReplica, does_not_stall_reads_that_are_retried_after_responses_disagree
     }
 }
 
-TEST(SlowReplica, an_unresponsive_replica_gets_no_reads_even_if_the_latency_of_the_others_fluctuates) {
+TEST(ClientReadSlowReplica, an_unresponsive_replica_gets_no_reads_even_if_the_latency_of_the_others_fluctuates) {
     DistantCluster cluster(all_at(2));
     std::minstd_rand random(static_cast<std::uint32_t>(cluster.scripted.now_ms));
     cluster.late_ms = [&](std::size_t) { return random() % 8; };
@@ -551,7 +552,7 @@ TEST(SlowReplica, an_unresponsive_replica_gets_no_reads_even_if_the_latency_of_t
     EXPECT_GT(cluster.counts.completed, 1'000U);
 }
 
-TEST(SlowReplica, cannot_cut_read_throughput_much_by_alternating_false_and_slow_responses) {
+TEST(ClientReadSlowReplica, cannot_cut_read_throughput_much_by_alternating_false_and_slow_responses) {
     const auto large = [](DistantCluster& cluster) { cluster.result_bytes = 40'000; };
     // It lies promptly in one read of 65, after which the next 64 go to all replicas. In those, it is a slow source.
     const auto lies_or_delays = [](DistantCluster& cluster) {
@@ -569,7 +570,7 @@ TEST(SlowReplica, cannot_cut_read_throughput_much_by_alternating_false_and_slow_
     EXPECT_GE(percent_of_absence(1, large, lies_or_delays), 70U);
 }
 
-TEST(LyingReplica, gets_no_more_reads_after_sending_a_result_above_the_requested_size) {
+TEST(ClientReadByzantineReplica, gets_no_more_reads_after_sending_a_result_above_the_requested_size) {
     DistantCluster cluster(all_at(2));
     cluster.result_bytes = 4'096;
     cluster.alter = [](std::size_t replica, const wire::Read& request, DistantCluster::Response& response) {
@@ -583,7 +584,7 @@ TEST(LyingReplica, gets_no_more_reads_after_sending_a_result_above_the_requested
     EXPECT_EQ(mean_latency_ms(cluster), 2U);
 }
 
-TEST(DistantReads, a_large_result_in_transit_is_not_requested_again_when_replicas_send_conflicting_digests) {
+TEST(ClientWanReads, a_large_result_in_transit_is_not_requested_again_when_replicas_send_conflicting_digests) {
     DistantCluster cluster(all_at(2));
     cluster.bytes_per_ms = 10'000;
     cluster.result_bytes = 1'000'000;
@@ -595,14 +596,14 @@ TEST(DistantReads, a_large_result_in_transit_is_not_requested_again_when_replica
     EXPECT_EQ(cluster.counts.result_bytes, 1'000'000U) << "the result is requested once";
 }
 
-TEST(DistantReads, the_limit_on_reads_in_flight_grows_with_the_round_trip_time) {
+TEST(ClientWanReads, the_limit_on_reads_in_flight_grows_with_the_round_trip_time) {
     DistantCluster cluster(all_at(300));
     cluster.read_loops(1'000);
     cluster.run(320);
     EXPECT_EQ(cluster.counts.completed, 1'000U);
 }
 
-TEST(DistantReads, a_large_result_is_transferred_only_once_on_a_low_bandwidth_connection) {
+TEST(ClientWanReads, a_large_result_is_transferred_only_once_on_a_low_bandwidth_connection) {
     DistantCluster cluster(all_at(80));
     cluster.bytes_per_ms = ten_mbit;
     cluster.result_bytes = 1'000'000;
@@ -612,7 +613,7 @@ TEST(DistantReads, a_large_result_is_transferred_only_once_on_a_low_bandwidth_co
     EXPECT_EQ(cluster.counts.result_bytes, 5'000'000U);
 }
 
-TEST(DistantReads, large_results_queued_on_a_slow_connection_are_not_requested_again) {
+TEST(ClientWanReads, large_results_queued_on_a_slow_connection_are_not_requested_again) {
     DistantCluster cluster(all_at(80));
     cluster.bytes_per_ms = ten_mbit;
     cluster.result_bytes = 1'000'000;
@@ -621,7 +622,7 @@ TEST(DistantReads, large_results_queued_on_a_slow_connection_are_not_requested_a
     EXPECT_LE(cluster.counts.result_bytes, (cluster.counts.completed + 4) * 1'000'000);
 }
 
-TEST(DistantReads, a_false_small_result_does_not_cause_a_second_download_of_a_large_one) {
+TEST(ClientWanReads, a_false_small_result_does_not_cause_a_second_download_of_a_large_one) {
     std::size_t lies = 0;
     for (const std::size_t liar : {0U, 2U, 3U}) {  // Replica 1 is the source.
         DistantCluster cluster(all_at(80));
@@ -640,7 +641,7 @@ TEST(DistantReads, a_false_small_result_does_not_cause_a_second_download_of_a_la
     EXPECT_GT(lies, 0U);
 }
 
-TEST(DistantReads, the_timeout_for_a_silent_replica_depends_on_the_actual_result_size) {
+TEST(ClientWanReads, the_timeout_for_a_silent_replica_depends_on_the_actual_result_size) {
     for (const std::size_t bytes : {40'000U, 200'000U}) {
         for (const bool is_written : {false, true}) {
             DistantCluster cluster(all_at(80));
@@ -662,7 +663,7 @@ TEST(DistantReads, the_timeout_for_a_silent_replica_depends_on_the_actual_result
     }
 }
 
-TEST(DistantReads, the_retry_delay_after_busy_responses_excludes_the_result_transfer_time) {
+TEST(ClientWanReads, the_retry_delay_after_busy_responses_excludes_the_result_transfer_time) {
     DistantCluster distant(all_at(80));
     ScriptedCluster& cluster = distant.scripted;
     cluster.read(key_range("k"));

@@ -8,12 +8,12 @@ namespace {
 
 using namespace test;
 
-class LargeRead : public testing::Test {
+class ClientLargeRead : public testing::Test {
  protected:
     using Requests = std::vector<std::pair<std::size_t, wire::Read>>;
     static constexpr std::size_t mib = 1U << 20U;
 
-    LargeRead() { cluster.connect_all(); }
+    ClientLargeRead() { cluster.connect_all(); }
     static kvstore::Range list(const std::string& begin = "k") {
         return {.begin = bytes_of(begin), .end = bytes_of("z")};
     }
@@ -44,7 +44,7 @@ class LargeRead : public testing::Test {
     const Bytes other = ScriptedCluster::value_result("k", std::string(40'000, 'w'));
 };
 
-TEST_F(LargeRead, the_full_result_is_fetched_from_only_one_replica_in_one_round_trip) {
+TEST_F(ClientLargeRead, the_full_result_is_fetched_from_only_one_replica_in_one_round_trip) {
     cluster.read(list());
     const Requests requests = cluster.take_reads();
     EXPECT_EQ(allowed_bytes(requests), 4 * mib);
@@ -53,7 +53,7 @@ TEST_F(LargeRead, the_full_result_is_fetched_from_only_one_replica_in_one_round_
     EXPECT_TRUE(cluster.take().empty());
 }
 
-TEST_F(LargeRead, a_burst_of_reads_completes_without_consensus_and_requests_at_most_16_mib_at_a_time) {
+TEST_F(ClientLargeRead, a_burst_of_reads_completes_without_consensus_and_requests_at_most_16_mib_at_a_time) {
     for (int i = 0; i < 150; ++i) {
         cluster.read(i % 2 == 0 ? list("k" + std::to_string(i)) : key_range("k" + std::to_string(i)));
     }
@@ -65,7 +65,7 @@ TEST_F(LargeRead, a_burst_of_reads_completes_without_consensus_and_requests_at_m
     EXPECT_EQ(succeeded(), 150U);
 }
 
-TEST_F(LargeRead, small_reads_do_not_wait_for_large_ones) {
+TEST_F(ClientLargeRead, small_reads_do_not_wait_for_large_ones) {
     cluster.read(list());
     respond(cluster.take_reads());
     for (int i = 0; i < 1'000; ++i) {
@@ -79,7 +79,7 @@ TEST_F(LargeRead, small_reads_do_not_wait_for_large_ones) {
     EXPECT_TRUE(cluster.reads[key] && cluster.reads[scan]);
 }
 
-TEST_F(LargeRead, canceled_reads_are_not_resent_and_count_against_the_byte_limit_while_in_flight) {
+TEST_F(ClientLargeRead, canceled_reads_are_not_resent_and_count_against_the_byte_limit_while_in_flight) {
     std::stop_source stop;
     for (int i = 0; i < 100; ++i) {
         cluster.session.read(list(), cluster.now_ms, [](const ReadResult&) {}, {}, {.stop = stop.get_token()});
@@ -98,7 +98,7 @@ TEST_F(LargeRead, canceled_reads_are_not_resent_and_count_against_the_byte_limit
     EXPECT_EQ(succeeded(), 1U);
 }
 
-TEST_F(LargeRead, accepts_a_late_result_without_falling_back_to_consensus) {
+TEST_F(ClientLargeRead, accepts_a_late_result_without_falling_back_to_consensus) {
     cluster.read(list());
     const Requests requests = cluster.take_reads();
     respond({requests.begin() + 1, requests.end()});
@@ -108,7 +108,7 @@ TEST_F(LargeRead, accepts_a_late_result_without_falling_back_to_consensus) {
     EXPECT_EQ(succeeded(), 1U);
 }
 
-TEST_F(LargeRead, falls_back_to_consensus_promptly_if_every_replica_refuses_to_send_the_result) {
+TEST_F(ClientLargeRead, falls_back_to_consensus_promptly_if_every_replica_refuses_to_send_the_result) {
     cluster.read(list());
     Requests requests = cluster.take_reads();
     respond({requests.begin() + 1, requests.end()});
@@ -119,7 +119,7 @@ TEST_F(LargeRead, falls_back_to_consensus_promptly_if_every_replica_refuses_to_s
     EXPECT_FALSE(cluster.take_envelopes().empty()) << "consensus chooses a revision for the next round";
 }
 
-TEST_F(LargeRead, waits_only_briefly_for_a_silent_replica_after_the_others_disagree) {
+TEST_F(ClientLargeRead, waits_only_briefly_for_a_silent_replica_after_the_others_disagree) {
     for (int i = 0; i < 4; ++i) {  // All replicas take equally long, so a delivery gets a second and none is slow.
         cluster.read(list());
         const Requests requests = cluster.take_reads();
@@ -140,7 +140,7 @@ TEST_F(LargeRead, waits_only_briefly_for_a_silent_replica_after_the_others_disag
     EXPECT_FALSE(cluster.take_envelopes().empty());
 }
 
-TEST_F(LargeRead, succeeds_with_replicas_that_ignore_the_requested_size_limit) {
+TEST_F(ClientLargeRead, succeeds_with_replicas_that_ignore_the_requested_size_limit) {
     for (int i = 0; i < 10; ++i) {
         cluster.read(list());
     }
@@ -151,7 +151,7 @@ TEST_F(LargeRead, succeeds_with_replicas_that_ignore_the_requested_size_limit) {
     EXPECT_EQ(succeeded(), 10U);
 }
 
-TEST_F(LargeRead, a_fast_false_result_does_not_shorten_the_timeout_for_slow_correct_replicas) {
+TEST_F(ClientLargeRead, a_fast_false_result_does_not_shorten_the_timeout_for_slow_correct_replicas) {
     std::size_t replacements = 0;
     for (int i = 0; i < 5; ++i) {
         cluster.read(list());
@@ -169,7 +169,7 @@ TEST_F(LargeRead, a_fast_false_result_does_not_shorten_the_timeout_for_slow_corr
     EXPECT_EQ(replacements, 0U);
 }
 
-TEST_F(LargeRead, an_unrequested_full_result_is_dropped_unless_replicas_already_agree_on_its_digest) {
+TEST_F(ClientLargeRead, an_unrequested_full_result_is_dropped_unless_replicas_already_agree_on_its_digest) {
     cluster.read(list());
     const Requests requests = cluster.take_reads();
     auto [from, unrequested] = requests.back();
@@ -182,7 +182,7 @@ TEST_F(LargeRead, an_unrequested_full_result_is_dropped_unless_replicas_already_
     EXPECT_EQ(succeeded(), 1U);
 }
 
-TEST_F(LargeRead, the_client_limits_the_memory_per_replica_for_results_that_are_larger_than_requested) {
+TEST_F(ClientLargeRead, the_client_limits_the_memory_per_replica_for_results_that_are_larger_than_requested) {
     const Bytes huge = ScriptedCluster::value_result("k", std::string(900'000, 'v'));
     const auto completed = [&] {
         return std::count_if(cluster.reads.begin(), cluster.reads.end(),
@@ -206,7 +206,7 @@ TEST_F(LargeRead, the_client_limits_the_memory_per_replica_for_results_that_are_
     EXPECT_EQ(completed(), 48);
 }
 
-TEST_F(LargeRead, is_retried_at_a_revision_chosen_by_consensus_if_replicas_disagree) {
+TEST_F(ClientLargeRead, is_retried_at_a_revision_chosen_by_consensus_if_replicas_disagree) {
     const std::size_t index = cluster.read(list());
     const Requests first = cluster.take_reads();
     for (const auto& [to, read] : first) {
@@ -230,7 +230,7 @@ TEST_F(LargeRead, is_retried_at_a_revision_chosen_by_consensus_if_replicas_disag
     EXPECT_EQ(cluster.reads[index].value().revision, outcome.revision);
 }
 
-TEST(ReadSources, the_read_timeout_scales_with_the_result_size_and_f_replicas_cannot_skew_it) {
+TEST(ClientLargeReadTimeout, the_read_timeout_scales_with_the_result_size_and_f_replicas_cannot_skew_it) {
     ReadSources sources;
     sources.delivered(ReplicaIndex(0), 100'000, 40'000);
     sources.delivered(ReplicaIndex(1), 200, 1'000'000);
@@ -243,7 +243,7 @@ TEST(ReadSources, the_read_timeout_scales_with_the_result_size_and_f_replicas_ca
 
 enum class BadSource : std::uint8_t { silent, digest_only, lies, forges, refuses, slow };
 
-class LargeReadFrom : public LargeRead, public testing::WithParamInterface<BadSource> {
+class ClientLargeReadByzantineSource : public ClientLargeRead, public testing::WithParamInterface<BadSource> {
  protected:
     void misbehave(std::size_t from, const wire::Read& read) {
         wire::ReadReply forged;
@@ -261,7 +261,8 @@ class LargeReadFrom : public LargeRead, public testing::WithParamInterface<BadSo
     }
 };
 
-TEST_P(LargeReadFrom, a_byzantine_replica_chosen_to_send_the_full_result_delays_one_read_and_is_then_avoided) {
+TEST_P(ClientLargeReadByzantineSource,
+       a_byzantine_replica_chosen_to_send_the_full_result_delays_one_read_and_is_then_avoided) {
     const std::uint64_t began_ms = cluster.now_ms;
     std::size_t chosen = 0;
     for (int i = 0; i < 80; ++i) {
@@ -284,7 +285,7 @@ TEST_P(LargeReadFrom, a_byzantine_replica_chosen_to_send_the_full_result_delays_
     EXPECT_LE(cluster.now_ms - began_ms, 300U);
 }
 
-INSTANTIATE_TEST_SUITE_P(Each, LargeReadFrom,
+INSTANTIATE_TEST_SUITE_P(Each, ClientLargeReadByzantineSource,
                          testing::Values(BadSource::silent, BadSource::digest_only, BadSource::lies, BadSource::forges,
                                          BadSource::refuses, BadSource::slow));
 

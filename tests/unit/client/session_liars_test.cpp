@@ -197,7 +197,7 @@ class LyingWorld {
     std::vector<wire::Read> reads_, older_reads_;
 };
 
-RC_GTEST_PROP(SessionLiars, up_to_f_byzantine_replicas_cannot_change_a_result, ()) {
+RC_GTEST_PROP(ClientByzantineReplies, up_to_f_byzantine_replicas_cannot_change_a_result, ()) {
     const auto n = *rc::gen::element<std::size_t>(4, 5, 7);
     LyingWorld world(n, *rc::gen::noShrink(rc::gen::arbitrary<std::uint64_t>()));
     world.run();

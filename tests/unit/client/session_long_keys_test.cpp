@@ -10,9 +10,9 @@ namespace {
 
 using namespace test;
 
-class SessionLongKeys : public testing::Test {
+class ClientLongKeys : public testing::Test {
  protected:
-    SessionLongKeys() {
+    ClientLongKeys() {
         cluster.membership.first_state_format = consensus::StateFormat::linked_tables;
         cluster.connect_all();
     }
@@ -44,7 +44,7 @@ class SessionLongKeys : public testing::Test {
     WatchNews news;
 };
 
-TEST_F(SessionLongKeys, a_key_too_long_for_the_old_state_format_fails_with_an_error_naming_the_limit_and_a_fix) {
+TEST_F(ClientLongKeys, a_key_too_long_for_the_old_state_format_fails_with_an_error_naming_the_limit_and_a_fix) {
     cluster.write(put(key));
     answer(kvstore::Status::invalid);
     EXPECT_EQ(cluster.writes[0].value().certainty, Certainty::not_applied);
@@ -62,7 +62,7 @@ TEST_F(SessionLongKeys, a_key_too_long_for_the_old_state_format_fails_with_an_er
     EXPECT_THAT(news.why, names_limit_and_remedy);
 }
 
-TEST_F(SessionLongKeys, a_write_whose_key_is_too_long_for_the_old_state_format_is_not_batched_with_others) {
+TEST_F(ClientLongKeys, a_write_whose_key_is_too_long_for_the_old_state_format_is_not_batched_with_others) {
     ScriptedCluster unconnected;
     unconnected.membership.first_state_format = consensus::StateFormat::linked_tables;
     unconnected.write(put("a"));
@@ -72,7 +72,7 @@ TEST_F(SessionLongKeys, a_write_whose_key_is_too_long_for_the_old_state_format_i
     EXPECT_EQ(unconnected.take_envelopes().at(0).second.count, 1U);
 }
 
-TEST_F(SessionLongKeys, a_range_delete_is_retried_with_shorter_boundary_keys_if_the_old_state_format_rejects_it) {
+TEST_F(ClientLongKeys, a_range_delete_is_retried_with_shorter_boundary_keys_if_the_old_state_format_rejects_it) {
     const kvstore::Delete erase{bytes_of(key), Bytes{'z'}};
     cluster.write(erase);
     EXPECT_EQ(answer(kvstore::Status::invalid), kvstore::encode_operation(erase));
@@ -80,7 +80,7 @@ TEST_F(SessionLongKeys, a_range_delete_is_retried_with_shorter_boundary_keys_if_
     EXPECT_EQ(cluster.writes[0].value().certainty, Certainty::done);
 }
 
-TEST_F(SessionLongKeys, reads_and_watches_stop_shortening_range_bounds_after_a_state_format_upgrade) {
+TEST_F(ClientLongKeys, reads_and_watches_stop_shortening_range_bounds_after_a_state_format_upgrade) {
     cluster.read(kvstore::Range{bytes_of(key), Bytes{'z'}});
     EXPECT_EQ(std::get<kvstore::Range>(cluster.take_reads().at(0).second.query).begin, next_short_key);
     watch(Bytes{'z'});
@@ -95,7 +95,7 @@ TEST_F(SessionLongKeys, reads_and_watches_stop_shortening_range_bounds_after_a_s
     EXPECT_EQ(std::get<wire::Watch>(sent[1].message).begin, bytes_of(key));
 }
 
-TEST_F(SessionLongKeys, a_pending_watch_on_a_long_key_starts_after_a_state_format_upgrade) {
+TEST_F(ClientLongKeys, a_pending_watch_on_a_long_key_starts_after_a_state_format_upgrade) {
     watch({});
     convert();
     answer(kvstore::Status::ok);

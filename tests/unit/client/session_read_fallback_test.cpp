@@ -8,7 +8,7 @@ namespace {
 
 using namespace test;
 
-class ReadFallback : public testing::Test {
+class ClientReadConsensusFallback : public testing::Test {
  protected:
     // Starts a read, and returns its request.
     wire::Read start(std::uint64_t timeout_ms) {
@@ -33,7 +33,8 @@ class ReadFallback : public testing::Test {
     ScriptedCluster cluster;
 };
 
-TEST_F(ReadFallback, read_responses_from_a_quorum_update_the_last_quorum_contact_time_even_if_they_disagree) {
+TEST_F(ClientReadConsensusFallback,
+       read_responses_from_a_quorum_update_the_last_quorum_contact_time_even_if_they_disagree) {
     cluster.connect_all();
     const wire::Read read = start(5'000);
     vote(read, {0, 1});
@@ -43,7 +44,7 @@ TEST_F(ReadFallback, read_responses_from_a_quorum_update_the_last_quorum_contact
     EXPECT_EQ(cluster.session.status().since_quorum_ms, 50U);
 }
 
-TEST_F(ReadFallback, a_completed_write_sets_the_last_quorum_contact_time_to_its_send_time) {
+TEST_F(ClientReadConsensusFallback, a_completed_write_sets_the_last_quorum_contact_time_to_its_send_time) {
     cluster.write(put("k"));
     cluster.advance(2'000);
     cluster.connect_all();
@@ -54,7 +55,8 @@ TEST_F(ReadFallback, a_completed_write_sets_the_last_quorum_contact_time_to_its_
     EXPECT_EQ(cluster.session.status().since_quorum_ms, 50U);
 }
 
-TEST_F(ReadFallback, a_read_without_a_quorum_of_responses_falls_back_to_consensus_after_half_of_its_timeout) {
+TEST_F(ClientReadConsensusFallback,
+       a_read_without_a_quorum_of_responses_falls_back_to_consensus_after_half_of_its_timeout) {
     cluster.connect_all();
     for (const std::uint64_t timeout_ms : {200U, 2'000U, 4'000U}) {
         const std::size_t before = ordered();
@@ -67,7 +69,7 @@ TEST_F(ReadFallback, a_read_without_a_quorum_of_responses_falls_back_to_consensu
     }
 }
 
-TEST_F(ReadFallback, replies_to_unknown_or_newer_reads_do_not_delay_the_fallback_to_consensus) {
+TEST_F(ClientReadConsensusFallback, replies_to_unknown_or_newer_reads_do_not_delay_the_fallback_to_consensus) {
     cluster.connect_all();
     vote(start(60'000), {0, 1});
     wire::Read unknown;
@@ -82,7 +84,8 @@ TEST_F(ReadFallback, replies_to_unknown_or_newer_reads_do_not_delay_the_fallback
     EXPECT_EQ(ordered(), 1U);
 }
 
-TEST_F(ReadFallback, a_read_does_not_fall_back_to_consensus_while_a_slow_replica_still_answers_earlier_reads) {
+TEST_F(ClientReadConsensusFallback,
+       a_read_does_not_fall_back_to_consensus_while_a_slow_replica_still_answers_earlier_reads) {
     cluster.connect_all();
     std::vector<wire::Read> older;
     older.reserve(30);
@@ -97,7 +100,7 @@ TEST_F(ReadFallback, a_read_does_not_fall_back_to_consensus_while_a_slow_replica
     EXPECT_EQ(ordered(), 0U);
 }
 
-TEST_F(ReadFallback, busy_responses_to_a_retry_cause_another_retry_instead_of_a_consensus_read) {
+TEST_F(ClientReadConsensusFallback, busy_responses_to_a_retry_cause_another_retry_instead_of_a_consensus_read) {
     cluster.connect_all();
     disagree(start(5'000));
     for (const auto& [to, read] : cluster.take_reads()) {

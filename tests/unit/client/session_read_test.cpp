@@ -8,7 +8,7 @@ namespace {
 
 using namespace test;
 
-class SessionRead : public testing::Test {
+class ClientSessionRead : public testing::Test {
  protected:
     std::vector<std::pair<std::size_t, wire::Read>> asked() {
         cluster.connect_all();
@@ -25,7 +25,7 @@ class SessionRead : public testing::Test {
     const kvstore::QueryAnswer denial{kvstore::Status::denied, {}};
 };
 
-TEST_F(SessionRead, queries_all_replicas_and_accepts_a_quorum_of_equal_responses) {
+TEST_F(ClientSessionRead, queries_all_replicas_and_accepts_a_quorum_of_equal_responses) {
     const auto questions = asked();
     ASSERT_EQ(questions.size(), 4U);
     std::size_t in_full = 0;
@@ -48,7 +48,7 @@ TEST_F(SessionRead, queries_all_replicas_and_accepts_a_quorum_of_equal_responses
 
 // ---- A quorum is asked first while that goes well
 
-class SparingRead : public SessionRead {
+class ClientMinimalQuorumRead : public ClientSessionRead {
  protected:
     // Reads that go well, asked of everybody, until only a quorum is asked; the questions of that one.
     std::vector<std::pair<std::size_t, wire::Read>> spared() {
@@ -65,7 +65,7 @@ class SparingRead : public SessionRead {
     }
 };
 
-TEST_F(SparingRead, queries_only_a_quorum_and_requests_the_full_result_from_f_plus_1) {
+TEST_F(ClientMinimalQuorumRead, queries_only_a_quorum_and_requests_the_full_result_from_f_plus_1) {
     const auto questions = spared();
     ASSERT_EQ(questions.size(), 3U);
     EXPECT_EQ(questions[0].second.want_result + questions[1].second.want_result + questions[2].second.want_result, 2);
@@ -78,7 +78,7 @@ TEST_F(SparingRead, queries_only_a_quorum_and_requests_the_full_result_from_f_pl
     EXPECT_EQ(asked().size(), 3U) << "and goes on so";
 }
 
-TEST_F(SparingRead, a_large_result_is_requested_from_one_replica_and_from_f_plus_1_after_a_wrong_response) {
+TEST_F(ClientMinimalQuorumRead, a_large_result_is_requested_from_one_replica_and_from_f_plus_1_after_a_wrong_response) {
     const Bytes long_value = ScriptedCluster::value_result("k", std::string(4'096, 'v'));
     for (const auto& [to, read] : spared()) {
         cluster.answer_read(to, read, long_value, 10, 10);
@@ -104,7 +104,7 @@ TEST_F(SparingRead, a_large_result_is_requested_from_one_replica_and_from_f_plus
     EXPECT_EQ(copies(asked()), 2);
 }
 
-TEST_F(SparingRead, queries_the_remaining_replica_if_the_quorum_disagrees) {
+TEST_F(ClientMinimalQuorumRead, queries_the_remaining_replica_if_the_quorum_disagrees) {
     const auto questions = spared();
     ASSERT_EQ(questions.size(), 3U);
     cluster.answer_read(questions[0].first, questions[0].second, new_value, 10, 10);
@@ -120,7 +120,7 @@ TEST_F(SparingRead, queries_the_remaining_replica_if_the_quorum_disagrees) {
     EXPECT_EQ(value(), "new");
 }
 
-TEST_F(SparingRead, queries_all_replicas_after_one_stays_silent) {
+TEST_F(ClientMinimalQuorumRead, queries_all_replicas_after_one_stays_silent) {
     const auto questions = spared();
     ASSERT_EQ(questions.size(), 3U);
     cluster.answer_read(questions[0].first, questions[0].second, new_value, 10, 10);
@@ -137,7 +137,7 @@ TEST_F(SparingRead, queries_all_replicas_after_one_stays_silent) {
 }
 
 // Found by SessionLiars: its round never ended then.
-TEST_F(SparingRead, a_read_is_retried_on_timeout_even_if_a_replica_outside_the_queried_quorum_reconnects) {
+TEST_F(ClientMinimalQuorumRead, a_read_is_retried_on_timeout_even_if_a_replica_outside_the_queried_quorum_reconnects) {
     cluster.advance(10);
     const auto questions = spared();
     ASSERT_EQ(questions.size(), 3U);
@@ -151,7 +151,7 @@ TEST_F(SparingRead, a_read_is_retried_on_timeout_even_if_a_replica_outside_the_q
     EXPECT_EQ(cluster.take_reads().size(), 4U) << "the request is repeated";
 }
 
-TEST_F(SparingRead, queries_another_replica_immediately_after_a_disconnection) {
+TEST_F(ClientMinimalQuorumRead, queries_another_replica_immediately_after_a_disconnection) {
     const auto questions = spared();
     ASSERT_EQ(questions.size(), 3U);
     cluster.answer_read(questions[0].first, questions[0].second, new_value, 10, 10);
@@ -163,7 +163,7 @@ TEST_F(SparingRead, queries_another_replica_immediately_after_a_disconnection) {
     EXPECT_TRUE(result());
 }
 
-TEST_F(SessionRead, accepts_f_plus_1_responses_that_reach_the_read_index) {
+TEST_F(ClientSessionRead, accepts_f_plus_1_responses_that_reach_the_read_index) {
     const auto questions = asked();
     cluster.answer_read(questions[2].first, questions[2].second, old_value, 8, 8);
     cluster.answer_read(questions[0].first, questions[0].second, new_value, 10, 10);
@@ -175,7 +175,7 @@ TEST_F(SessionRead, accepts_f_plus_1_responses_that_reach_the_read_index) {
 
 // Pitfall 9, the client's side: R2 knows nothing of the write, R3 lies the same old value; without a third answer
 // nothing is believed, and the third has waited for its lock.
-TEST_F(SessionRead, a_stale_response_and_a_matching_byzantine_one_are_not_accepted) {
+TEST_F(ClientSessionRead, a_stale_response_and_a_matching_byzantine_one_are_not_accepted) {
     const auto questions = asked();
     std::map<std::size_t, wire::Read> to;
     for (const auto& [replica, read] : questions) {
@@ -198,7 +198,7 @@ TEST_F(SessionRead, a_stale_response_and_a_matching_byzantine_one_are_not_accept
     EXPECT_EQ(value(), "new");
 }
 
-TEST_F(SessionRead, ignores_a_result_that_does_not_match_its_digest) {
+TEST_F(ClientSessionRead, ignores_a_result_that_does_not_match_its_digest) {
     const auto questions = asked();
     wire::ReadReply forged;
     forged.nonce = questions[0].second.nonce;
@@ -214,7 +214,7 @@ TEST_F(SessionRead, ignores_a_result_that_does_not_match_its_digest) {
     EXPECT_EQ(value(), "old");
 }
 
-TEST_F(SessionRead, counts_each_replica_once) {
+TEST_F(ClientSessionRead, counts_each_replica_once) {
     const auto questions = asked();
     for (int i = 0; i < 4; ++i) {
         cluster.answer_read(questions[0].first, questions[0].second, old_value, 10, 10);
@@ -222,7 +222,7 @@ TEST_F(SessionRead, counts_each_replica_once) {
     EXPECT_FALSE(result());
 }
 
-TEST_F(SessionRead, retries_after_a_disagreement_and_then_reads_through_consensus) {
+TEST_F(ClientSessionRead, retries_after_a_disagreement_and_then_reads_through_consensus) {
     auto questions = asked();
     const auto disagree = [&] {
         std::uint64_t executed = 10;
@@ -254,7 +254,7 @@ TEST_F(SessionRead, retries_after_a_disagreement_and_then_reads_through_consensu
     EXPECT_EQ(value(), "new");
 }
 
-TEST_F(SessionRead, a_timeout_repeats_the_read_without_using_consensus) {
+TEST_F(ClientSessionRead, a_timeout_repeats_the_read_without_using_consensus) {
     (void)asked();
     cluster.advance(300);
     EXPECT_EQ(cluster.take_reads().size(), 4U);
@@ -266,7 +266,7 @@ TEST_F(SessionRead, a_timeout_repeats_the_read_without_using_consensus) {
     EXPECT_FALSE(result()->integrity) << "silence is no contradiction";
 }
 
-TEST_F(SessionRead, answers_of_a_quorum_that_never_agree_are_an_integrity_failure) {
+TEST_F(ClientSessionRead, answers_of_a_quorum_that_never_agree_are_an_integrity_failure) {
     auto questions = asked();
     while (!result()) {
         for (const auto& [to, read] : questions) {
@@ -279,7 +279,7 @@ TEST_F(SessionRead, answers_of_a_quorum_that_never_agree_are_an_integrity_failur
     EXPECT_TRUE(result()->integrity);
 }
 
-TEST_F(SessionRead, late_replies_still_complete_the_read_on_the_fast_path) {
+TEST_F(ClientSessionRead, late_replies_still_complete_the_read_on_the_fast_path) {
     const auto first = asked();
     cluster.advance(3'000);
     for (const auto& [to, read] : first) {
@@ -289,7 +289,7 @@ TEST_F(SessionRead, late_replies_still_complete_the_read_on_the_fast_path) {
     EXPECT_EQ(result()->path, ReadPath::fast);
 }
 
-TEST_F(SessionRead, a_read_is_retried_if_the_key_changes_between_receiving_digests_and_fetching_the_value) {
+TEST_F(ClientSessionRead, a_read_is_retried_if_the_key_changes_between_receiving_digests_and_fetching_the_value) {
     bool is_first_in_full = true;  // That replica stays silent, and the other one with the full result lags.
     for (const auto& [to, read] : asked()) {
         if (!read.want_result) {
@@ -316,7 +316,7 @@ TEST_F(SessionRead, a_read_is_retried_if_the_key_changes_between_receiving_diges
     EXPECT_EQ(value(), "new");
 }
 
-TEST_F(SessionRead, responses_of_one_replica_to_a_read_and_to_its_retry_count_once_toward_the_quorum) {
+TEST_F(ClientSessionRead, responses_of_one_replica_to_a_read_and_to_its_retry_count_once_toward_the_quorum) {
     const auto first = asked();
     for (std::size_t i = 0; i < 3; ++i) {
         cluster.answer_read(first[i].first, first[i].second, ScriptedCluster::value_result("k", std::to_string(i)), 10,
@@ -330,7 +330,7 @@ TEST_F(SessionRead, responses_of_one_replica_to_a_read_and_to_its_retry_count_on
     EXPECT_FALSE(result());
 }
 
-TEST_F(SessionRead, falls_back_to_consensus_if_only_f_plus_1_replicas_respond) {
+TEST_F(ClientSessionRead, falls_back_to_consensus_if_only_f_plus_1_replicas_respond) {
     const auto questions = asked();
     cluster.answer_read(questions[0].first, questions[0].second, new_value, 10, 10);
     cluster.answer_read(questions[1].first, questions[1].second, new_value, 10, 10);
@@ -340,7 +340,7 @@ TEST_F(SessionRead, falls_back_to_consensus_if_only_f_plus_1_replicas_respond) {
     EXPECT_FALSE(cluster.take_envelopes().empty());
 }
 
-TEST_F(SessionRead, goes_directly_through_consensus_only_while_no_quorum_is_connected) {
+TEST_F(ClientSessionRead, goes_directly_through_consensus_only_while_no_quorum_is_connected) {
     cluster.connect(0);
     cluster.connect(1);
     cluster.advance(300);
@@ -354,7 +354,7 @@ TEST_F(SessionRead, goes_directly_through_consensus_only_while_no_quorum_is_conn
     EXPECT_EQ(cluster.take_reads().size(), 3U);
 }
 
-TEST_F(SessionRead, a_read_does_not_fall_back_to_consensus_while_pending_connections_could_complete_a_quorum) {
+TEST_F(ClientSessionRead, a_read_does_not_fall_back_to_consensus_while_pending_connections_could_complete_a_quorum) {
     cluster.connect(0);
     cluster.connect(1);
     (void)cluster.read(key_range("k"));
@@ -369,7 +369,7 @@ TEST_F(SessionRead, a_read_does_not_fall_back_to_consensus_while_pending_connect
     EXPECT_FALSE(cluster.take_envelopes().empty());
 }
 
-TEST_F(SessionRead, busy_replicas_are_asked_again_after_a_pause) {
+TEST_F(ClientSessionRead, busy_replicas_are_asked_again_after_a_pause) {
     for (const auto& [to, read] : asked()) {
         cluster.refuse_read(to, read, wire::RefusalCode::busy);
     }
@@ -382,7 +382,7 @@ TEST_F(SessionRead, busy_replicas_are_asked_again_after_a_pause) {
     EXPECT_EQ(result()->path, ReadPath::fast);
 }
 
-TEST_F(SessionRead, a_read_refreshes_the_last_quorum_contact_but_late_write_replies_do_not) {
+TEST_F(ClientSessionRead, a_read_refreshes_the_last_quorum_contact_but_late_write_replies_do_not) {
     cluster.connect_all();
     cluster.write(put("k"));
     const consensus::Envelope envelope = cluster.take_envelopes().at(0).second;
@@ -399,7 +399,7 @@ TEST_F(SessionRead, a_read_refreshes_the_last_quorum_contact_but_late_write_repl
 
 // ---- Denied (C6)
 
-TEST_F(SessionRead, a_read_fails_as_permission_denied_only_after_a_quorum_of_replicas_has_denied_it) {
+TEST_F(ClientSessionRead, a_read_fails_as_permission_denied_only_after_a_quorum_of_replicas_has_denied_it) {
     const auto questions = asked();
     cluster.answer_query(questions[0].first, questions[0].second, denial, 10, 10);
     cluster.answer_query(questions[1].first, questions[1].second, denial, 10, 10);
@@ -411,7 +411,7 @@ TEST_F(SessionRead, a_read_fails_as_permission_denied_only_after_a_quorum_of_rep
 }
 
 // Two have yet to execute the grant, which is in the block that the others have locked and executed.
-TEST_F(SessionRead, stale_permission_denials_from_lagging_replicas_are_not_accepted) {
+TEST_F(ClientSessionRead, stale_permission_denials_from_lagging_replicas_are_not_accepted) {
     const auto questions = asked();
     cluster.answer_query(questions[2].first, questions[2].second, denial, 9, 9);
     cluster.answer_query(questions[3].first, questions[3].second, denial, 9, 9);
@@ -423,7 +423,7 @@ TEST_F(SessionRead, stale_permission_denials_from_lagging_replicas_are_not_accep
 }
 
 // Replicas of earlier releases say nothing of heights.
-TEST_F(SessionRead, permission_denials_from_replicas_of_older_releases_fail_a_read_only_if_a_quorum_sends_them) {
+TEST_F(ClientSessionRead, permission_denials_from_replicas_of_older_releases_fail_a_read_only_if_a_quorum_sends_them) {
     const auto questions = asked();
     cluster.refuse_read(questions[0].first, questions[0].second, wire::RefusalCode::denied);
     cluster.refuse_read(questions[1].first, questions[1].second, wire::RefusalCode::denied);
@@ -433,7 +433,7 @@ TEST_F(SessionRead, permission_denials_from_replicas_of_older_releases_fail_a_re
     EXPECT_TRUE(result()->denied);
 }
 
-TEST_F(SessionRead, is_sent_to_a_replica_that_reconnects) {
+TEST_F(ClientSessionRead, is_sent_to_a_replica_that_reconnects) {
     cluster.connect(0);
     cluster.connect(1);
     index = cluster.read(key_range("k"));
@@ -450,7 +450,7 @@ TEST_F(SessionRead, is_sent_to_a_replica_that_reconnects) {
     EXPECT_EQ(value(), "new");
 }
 
-TEST_F(SessionRead, a_stale_read_returns_the_response_of_the_chosen_replica) {
+TEST_F(ClientSessionRead, a_stale_read_returns_the_response_of_the_chosen_replica) {
     cluster.connect_all();
     index = cluster.read(key_range("k"), ReplicaIndex(2));
     const auto questions = cluster.take_reads();
@@ -466,7 +466,7 @@ TEST_F(SessionRead, a_stale_read_returns_the_response_of_the_chosen_replica) {
     EXPECT_EQ(value(), "old");
 }
 
-TEST_F(SessionRead, a_malformed_query_is_refused_by_the_client) {
+TEST_F(ClientSessionRead, a_malformed_query_is_refused_by_the_client) {
     cluster.connect_all();
     index = cluster.read(key_range(std::string(limits::tree_key_bytes_max + 1, 'k')));
     cluster.advance(10);
@@ -476,7 +476,7 @@ TEST_F(SessionRead, a_malformed_query_is_refused_by_the_client) {
     EXPECT_TRUE(cluster.take_reads().empty());
 }
 
-TEST_F(SessionRead, a_compacted_error_needs_the_same_agreement_as_a_value) {
+TEST_F(ClientSessionRead, a_compacted_error_needs_the_same_agreement_as_a_value) {
     const auto questions = asked();
     const kvstore::QueryAnswer compacted{kvstore::Status::compacted, kvstore::encode_count(17)};
     cluster.answer_query(questions[0].first, questions[0].second, compacted, 10, 10);
@@ -491,7 +491,7 @@ TEST_F(SessionRead, a_compacted_error_needs_the_same_agreement_as_a_value) {
     EXPECT_EQ(result()->replicas.size(), 2U);
 }
 
-TEST_F(SessionRead, a_query_for_a_distributed_lock_returns_its_fencing_token_and_queue) {
+TEST_F(ClientSessionRead, a_query_for_a_distributed_lock_returns_its_fencing_token_and_queue) {
     cluster.connect_all();
     index = cluster.read(kvstore::LockQuery{bytes_of("lock")});
     kvstore::LockReport report;
@@ -505,7 +505,7 @@ TEST_F(SessionRead, a_query_for_a_distributed_lock_returns_its_fencing_token_and
     EXPECT_EQ(kvstore::decode_lock_report(result()->result), report);
 }
 
-TEST_F(SessionRead, ignores_a_response_of_the_wrong_kind) {
+TEST_F(ClientSessionRead, ignores_a_response_of_the_wrong_kind) {
     cluster.connect_all();
     index = cluster.read(kvstore::LockQuery{bytes_of("lock")});
     for (const auto& [to, read] : cluster.take_reads()) {
@@ -516,7 +516,7 @@ TEST_F(SessionRead, ignores_a_response_of_the_wrong_kind) {
     EXPECT_TRUE(result()->integrity);
 }
 
-TEST_F(SessionRead, an_ordered_read_goes_directly_through_consensus) {
+TEST_F(ClientSessionRead, an_ordered_read_goes_directly_through_consensus) {
     cluster.connect_all();
     std::optional<ReadResult> read;
     cluster.session.read_in_order(key_range("k"), cluster.now_ms, [&](const ReadResult& answer) { read = answer; });
@@ -537,7 +537,7 @@ TEST_F(SessionRead, an_ordered_read_goes_directly_through_consensus) {
     EXPECT_EQ(string_of(read->range.items.at(0).value), "new");
 }
 
-TEST_F(SessionRead, queues_any_number_of_reads_and_bounds_those_in_flight) {
+TEST_F(ClientSessionRead, queues_any_number_of_reads_and_bounds_those_in_flight) {
     cluster.connect_all();
     for (int i = 0; i < 2'000; ++i) {
         cluster.read(key_range("k"));
@@ -559,7 +559,7 @@ TEST_F(SessionRead, queues_any_number_of_reads_and_bounds_those_in_flight) {
     EXPECT_EQ(answered, 2'000U);
 }
 
-TEST(SessionReadCrash, one_response_suffices_if_it_reaches_the_read_index_of_a_majority) {
+TEST(ClientReadCrashMode, one_response_suffices_if_it_reaches_the_read_index_of_a_majority) {
     ScriptedCluster cluster(3, FaultModel::crash);
     cluster.connect_all();
     const std::size_t index = cluster.read(key_range("k"));
@@ -573,7 +573,7 @@ TEST(SessionReadCrash, one_response_suffices_if_it_reaches_the_read_index_of_a_m
     EXPECT_EQ(string_of(cluster.reads[index]->range.items.at(0).value), "new");
 }
 
-TEST_F(SessionRead, one_byzantine_replica_cannot_falsify_the_revision_that_an_exact_revision_read_returns) {
+TEST_F(ClientSessionRead, one_byzantine_replica_cannot_falsify_the_revision_that_an_exact_revision_read_returns) {
     cluster.connect_all();
     std::optional<ReadResult> answer;
     cluster.session.read(key_range("k"), cluster.now_ms, [&](const ReadResult& read) { answer = read; }, {},
@@ -590,7 +590,7 @@ TEST_F(SessionRead, one_byzantine_replica_cannot_falsify_the_revision_that_an_ex
     EXPECT_EQ(answer.value().revision, kvstore::Revision(7));
 }
 
-TEST_F(SessionRead, a_denied_read_through_consensus_reports_the_revision_and_the_replicas_that_denied_it) {
+TEST_F(ClientSessionRead, a_denied_read_through_consensus_reports_the_revision_and_the_replicas_that_denied_it) {
     cluster.connect_all();
     ReadResult answer;
     cluster.session.read_in_order(key_range("k"), cluster.now_ms, [&](const ReadResult& read) { answer = read; });

@@ -8,7 +8,7 @@ namespace {
 
 using namespace test;
 
-class SessionWatch : public testing::Test {
+class ClientWatchPermissions : public testing::Test {
  protected:
     // Two replicas say that the client may not; the questions that follow.
     std::vector<std::pair<std::size_t, wire::Read>> denied_by_two() {
@@ -32,7 +32,8 @@ class SessionWatch : public testing::Test {
     std::vector<WatchNews> news;
 };
 
-TEST_F(SessionWatch, a_watch_denied_by_f_plus_1_replicas_stays_open_if_a_quorum_read_shows_it_has_permission) {
+TEST_F(ClientWatchPermissions,
+       a_watch_denied_by_f_plus_1_replicas_stays_open_if_a_quorum_read_shows_it_has_permission) {
     const auto questions = denied_by_two();
     ASSERT_EQ(questions.size(), 4U);
     EXPECT_FALSE(ended());
@@ -43,7 +44,7 @@ TEST_F(SessionWatch, a_watch_denied_by_f_plus_1_replicas_stays_open_if_a_quorum_
     EXPECT_FALSE(ended());
 }
 
-TEST_F(SessionWatch, a_watch_denied_by_replicas_fails_as_permission_denied_if_a_quorum_read_is_denied_too) {
+TEST_F(ClientWatchPermissions, a_watch_denied_by_replicas_fails_as_permission_denied_if_a_quorum_read_is_denied_too) {
     for (const auto& [to, read] : denied_by_two()) {
         cluster.answer_query(to, read, {kvstore::Status::denied, {}}, 10, 10);
     }
@@ -52,7 +53,7 @@ TEST_F(SessionWatch, a_watch_denied_by_replicas_fails_as_permission_denied_if_a_
 }
 
 // Each replica speaks of what it has executed so far, and the grant may be in the next block.
-TEST_F(SessionWatch, opening_a_watch_fails_as_unavailable_if_replicas_deny_the_request_without_executing_it) {
+TEST_F(ClientWatchPermissions, opening_a_watch_fails_as_unavailable_if_replicas_deny_the_request_without_executing_it) {
     cluster.connect_all();
     WatchOptions options;
     options.begin = bytes_of("k");
@@ -69,7 +70,7 @@ TEST_F(SessionWatch, opening_a_watch_fails_as_unavailable_if_replicas_deny_the_r
 
 // ---- Rollbacks of the whole cluster. The scripted replicas report ten times their height as the revision.
 
-class SessionRollback : public SessionWatch {
+class ClientRollbackDetection : public ClientWatchPermissions {
  protected:
     using Requests = std::vector<std::pair<std::size_t, wire::Read>>;
 
@@ -123,7 +124,8 @@ class SessionRollback : public SessionWatch {
     std::vector<bool> revealed;
 };
 
-TEST_F(SessionRollback, the_client_reports_once_that_the_cluster_revision_went_backwards_and_cancels_its_watches) {
+TEST_F(ClientRollbackDetection,
+       the_client_reports_once_that_the_cluster_revision_went_backwards_and_cancels_its_watches) {
     watch_after(0);
     answer(read(), 10);
     const Requests first = read(), second = read();
@@ -139,7 +141,7 @@ TEST_F(SessionRollback, the_client_reports_once_that_the_cluster_revision_went_b
     EXPECT_EQ(news.back().ending, WatchNews::Ending::compacted);
 }
 
-TEST_F(SessionRollback, the_client_reports_a_cluster_rollback_if_a_read_is_older_than_an_acknowledged_write) {
+TEST_F(ClientRollbackDetection, the_client_reports_a_cluster_rollback_if_a_read_is_older_than_an_acknowledged_write) {
     cluster.write(put("k"));
     const consensus::Envelope envelope = cluster.take_envelopes().at(0).second;
     kvstore::Outcome outcome = ScriptedCluster::outcome(envelope.seq0);
@@ -150,7 +152,7 @@ TEST_F(SessionRollback, the_client_reports_a_cluster_rollback_if_a_read_is_older
     EXPECT_EQ(rollbacks().count, 1U);
 }
 
-TEST_F(SessionRollback, a_client_that_only_watches_detects_that_the_cluster_revision_went_backwards) {
+TEST_F(ClientRollbackDetection, a_client_that_only_watches_detects_that_the_cluster_revision_went_backwards) {
     watch_after(0, {100, 100});
     EXPECT_EQ(reconnect(1, 10), 0U) << "one faulty replica causes no reads";
     EXPECT_EQ(reconnect(4, 10), 4U);
@@ -160,7 +162,8 @@ TEST_F(SessionRollback, a_client_that_only_watches_detects_that_the_cluster_revi
     EXPECT_TRUE(news.back().rolled_back);
 }
 
-TEST_F(SessionRollback, a_lower_revision_from_a_concurrent_or_stale_read_is_not_reported_as_a_cluster_rollback) {
+TEST_F(ClientRollbackDetection,
+       a_lower_revision_from_a_concurrent_or_stale_read_is_not_reported_as_a_cluster_rollback) {
     const Requests overtaken = read();
     answer(read(), 10);
     answer(overtaken, 9);
@@ -172,7 +175,7 @@ TEST_F(SessionRollback, a_lower_revision_from_a_concurrent_or_stale_read_is_not_
     EXPECT_EQ(revealed, std::vector<bool>(7, false));
 }
 
-TEST_F(SessionRollback, no_cluster_rollback_is_reported_for_a_watch_on_a_future_revision_or_one_lying_replica) {
+TEST_F(ClientRollbackDetection, no_cluster_rollback_is_reported_for_a_watch_on_a_future_revision_or_one_lying_replica) {
     watch_after(500, {900, 500, 500, 500});
     for (const std::uint64_t lie : {99U, 1U}) {
         const Requests requests = read();
@@ -183,7 +186,7 @@ TEST_F(SessionRollback, no_cluster_rollback_is_reported_for_a_watch_on_a_future_
     EXPECT_FALSE(ended());
 }
 
-TEST_F(SessionRollback, a_permission_denial_that_carries_no_revision_is_not_reported_as_a_cluster_rollback) {
+TEST_F(ClientRollbackDetection, a_permission_denial_that_carries_no_revision_is_not_reported_as_a_cluster_rollback) {
     answer(read(), 10);
     for (const auto& [to, request] : read()) {
         cluster.refuse_read(to, request, wire::RefusalCode::denied);

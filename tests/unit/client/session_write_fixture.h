@@ -9,7 +9,7 @@
 
 namespace loyal::client::test {
 
-class SessionWrite : public testing::Test {
+class ClientSessionWrite : public testing::Test {
  protected:
     // Connects everybody, writes one key, and gives the envelope that went to the primary.
     consensus::Envelope launched(std::uint64_t view = 0) {

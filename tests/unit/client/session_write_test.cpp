@@ -17,7 +17,7 @@ using namespace test;
 using kvstore::Status;
 using wire::RefusalCode;
 
-TEST_F(SessionWrite, goes_to_the_primary_and_completes_when_f_plus_1_replicas_agree) {
+TEST_F(ClientSessionWrite, goes_to_the_primary_and_completes_when_f_plus_1_replicas_agree) {
     cluster.connect_all(6);
     index = cluster.write(put("k"));
     const auto sent = cluster.take_envelopes();
@@ -34,7 +34,7 @@ TEST_F(SessionWrite, goes_to_the_primary_and_completes_when_f_plus_1_replicas_ag
     EXPECT_FALSE(cluster.session.busy());
 }
 
-TEST_F(SessionWrite, the_envelope_is_signed_and_has_an_expiry) {
+TEST_F(ClientSessionWrite, the_envelope_is_signed_and_has_an_expiry) {
     const consensus::Envelope envelope = launched();
     const Bytes signed_form =
         consensus::signed_bytes(cluster.membership.context, consensus::SignDomain::submit, envelope.digest.view());
@@ -45,7 +45,7 @@ TEST_F(SessionWrite, the_envelope_is_signed_and_has_an_expiry) {
     EXPECT_EQ(envelope.ack_low, Seq(1));
 }
 
-TEST_F(SessionWrite, a_client_with_a_pending_write_needs_no_timer_wakeups_until_the_first_resend_is_due) {
+TEST_F(ClientSessionWrite, a_client_with_a_pending_write_needs_no_timer_wakeups_until_the_first_resend_is_due) {
     (void)launched();
     EXPECT_TRUE(cluster.session.may_skip_ticks(cluster.now_ms + 50));
     while (cluster.session.may_skip_ticks(cluster.now_ms + 10)) {
@@ -56,7 +56,8 @@ TEST_F(SessionWrite, a_client_with_a_pending_write_needs_no_timer_wakeups_until_
     EXPECT_FALSE(cluster.take_envelopes().empty());
 }
 
-TEST_F(SessionWrite, the_client_timer_keeps_ticking_with_a_pending_read_a_disconnected_primary_or_a_near_deadline) {
+TEST_F(ClientSessionWrite,
+       the_client_timer_keeps_ticking_with_a_pending_read_a_disconnected_primary_or_a_near_deadline) {
     const std::stop_source source;
     const std::vector<std::function<void(ScriptedCluster&)>> events{
         [](ScriptedCluster& each) { (void)each.read(key_range("k")); },
@@ -79,7 +80,7 @@ TEST_F(SessionWrite, the_client_timer_keeps_ticking_with_a_pending_read_a_discon
     }
 }
 
-TEST_F(SessionWrite, one_byzantine_replica_cannot_forge_a_result) {
+TEST_F(ClientSessionWrite, one_byzantine_replica_cannot_forge_a_result) {
     const consensus::Envelope envelope = launched();
     kvstore::Outcome lie = ScriptedCluster::outcome(Seq(1), Status::mismatch);
     for (int i = 0; i < 10; ++i) {
@@ -94,7 +95,7 @@ TEST_F(SessionWrite, one_byzantine_replica_cannot_forge_a_result) {
     EXPECT_EQ(result()->outcome.status, Status::ok);
 }
 
-TEST_F(SessionWrite, attributes_a_reply_to_its_connection_and_not_to_its_claimed_sender) {
+TEST_F(ClientSessionWrite, attributes_a_reply_to_its_connection_and_not_to_its_claimed_sender) {
     const consensus::Envelope envelope = launched();
     const kvstore::Outcome lie = ScriptedCluster::outcome(Seq(1), Status::mismatch);
     for (std::uint16_t claimed = 0; claimed < 4; ++claimed) {
@@ -107,7 +108,7 @@ TEST_F(SessionWrite, attributes_a_reply_to_its_connection_and_not_to_its_claimed
     EXPECT_FALSE(result());
 }
 
-TEST_F(SessionWrite, writes_queue_while_two_envelopes_are_in_flight) {
+TEST_F(ClientSessionWrite, writes_queue_while_two_envelopes_are_in_flight) {
     cluster.connect_all();
     cluster.write(put("a"));
     ASSERT_EQ(cluster.take_envelopes().size(), 1U);
@@ -121,7 +122,7 @@ TEST_F(SessionWrite, writes_queue_while_two_envelopes_are_in_flight) {
     EXPECT_EQ(cluster.session.status().in_flight, 2U);
 }
 
-TEST_F(SessionWrite, sequence_numbers_are_gapless_and_replies_may_come_in_any_order) {
+TEST_F(ClientSessionWrite, sequence_numbers_are_gapless_and_replies_may_come_in_any_order) {
     cluster.connect_all();
     std::vector<consensus::Envelope> flying;
     std::uint64_t next = 1;
@@ -155,7 +156,7 @@ TEST_F(SessionWrite, sequence_numbers_are_gapless_and_replies_may_come_in_any_or
                             [](const auto& each) { return each && each->certainty == Certainty::done; }));
 }
 
-TEST_F(SessionWrite, a_batch_of_writes_is_limited_to_256_operations_and_256_kib) {
+TEST_F(ClientSessionWrite, a_batch_of_writes_is_limited_to_256_operations_and_256_kib) {
     cluster.connect_all();
     for (int i = 0; i < 600; ++i) {
         cluster.write(put("k"));
@@ -174,7 +175,7 @@ TEST_F(SessionWrite, a_batch_of_writes_is_limited_to_256_operations_and_256_kib)
     EXPECT_EQ(big[0].second.count, 2U) << "256 KiB hold two of 100 kB";
 }
 
-TEST_F(SessionWrite, the_largest_value_is_sent_and_a_larger_one_is_refused_locally) {
+TEST_F(ClientSessionWrite, the_largest_value_is_sent_and_a_larger_one_is_refused_locally) {
     cluster.connect_all();
     const std::string largest(limits::value_bytes_max, 'x');
     kvstore::CompareAndSet cas{Bytes(limits::key_bytes_max, 'k'), bytes_of(largest),
@@ -192,7 +193,7 @@ TEST_F(SessionWrite, the_largest_value_is_sent_and_a_larger_one_is_refused_local
     EXPECT_EQ(cluster.writes[nameless]->certainty, Certainty::not_applied);
 }
 
-TEST_F(SessionWrite, an_operation_that_older_clusters_reject_is_not_batched_with_others) {
+TEST_F(ClientSessionWrite, an_operation_that_older_clusters_reject_is_not_batched_with_others) {
     cluster.write(put("before"));
     cluster.write(kvstore::LeaseGrant{60'000, kvstore::LeaseId(7)});
     cluster.write(put("after"));
@@ -204,7 +205,7 @@ TEST_F(SessionWrite, an_operation_that_older_clusters_reject_is_not_batched_with
     }
 }
 
-TEST_F(SessionWrite, operations_of_a_newer_release_are_batched_once_the_cluster_has_shown_that_it_supports_them) {
+TEST_F(ClientSessionWrite, operations_of_a_newer_release_are_batched_once_the_cluster_has_shown_that_it_supports_them) {
     const auto grant = [this](std::uint64_t id) { cluster.write(kvstore::LeaseGrant{60'000, kvstore::LeaseId(id)}); };
     for (std::uint64_t id = 1; id <= 6; ++id) {
         grant(id);
@@ -218,7 +219,7 @@ TEST_F(SessionWrite, operations_of_a_newer_release_are_batched_once_the_cluster_
     EXPECT_GE(cluster.take_envelopes().at(0).second.count, 4U);
 }
 
-TEST_F(SessionWrite, the_status_reports_how_long_consensus_has_stalled) {
+TEST_F(ClientSessionWrite, the_status_reports_how_long_consensus_has_stalled) {
     const consensus::Envelope envelope = launched();
     cluster.advance(700);
     EXPECT_EQ(cluster.session.status().ordering_stalled_ms, 700U);
@@ -228,7 +229,7 @@ TEST_F(SessionWrite, the_status_reports_how_long_consensus_has_stalled) {
     EXPECT_EQ(cluster.session.status().ordering_stalled_ms, 0U);
 }
 
-TEST_F(SessionWrite, sends_nothing_until_f_plus_1_replicas_have_reported_their_time) {
+TEST_F(ClientSessionWrite, sends_nothing_until_f_plus_1_replicas_have_reported_their_time) {
     index = cluster.write(put("k"));
     EXPECT_TRUE(cluster.take_envelopes().empty());
     cluster.connect(0);
@@ -237,7 +238,7 @@ TEST_F(SessionWrite, sends_nothing_until_f_plus_1_replicas_have_reported_their_t
     EXPECT_EQ(cluster.take_envelopes().size(), 1U);
 }
 
-TEST_F(SessionWrite, a_byzantine_clock_does_not_affect_the_expiry_of_an_envelope) {
+TEST_F(ClientSessionWrite, a_byzantine_clock_does_not_affect_the_expiry_of_an_envelope) {
     cluster.connect(0, 0, cluster_wall_ms * 2);
     cluster.connect(1);
     cluster.connect(2);
@@ -247,7 +248,7 @@ TEST_F(SessionWrite, a_byzantine_clock_does_not_affect_the_expiry_of_an_envelope
     EXPECT_LT(sent[0].second.not_after.wall_ms(), cluster_wall_ms + limits::session_horizon_ms);
 }
 
-TEST_F(SessionWrite, is_resent_to_all_replicas_with_a_growing_backoff) {
+TEST_F(ClientSessionWrite, is_resent_to_all_replicas_with_a_growing_backoff) {
     const consensus::Envelope envelope = launched();
     cluster.advance(90);
     EXPECT_TRUE(cluster.take_envelopes().empty());
@@ -272,7 +273,7 @@ TEST_F(SessionWrite, is_resent_to_all_replicas_with_a_growing_backoff) {
     EXPECT_GE(cluster.session.status().resends, 4U);
 }
 
-TEST_F(SessionWrite, a_large_write_waits_for_its_transfer_time_before_a_resend) {
+TEST_F(ClientSessionWrite, a_large_write_waits_for_its_transfer_time_before_a_resend) {
     cluster.connect_all();
     cluster.write(put("k", std::string(limits::early_value_bytes_max, 'v')));
     ASSERT_EQ(cluster.take_envelopes().size(), 1U);
@@ -282,7 +283,7 @@ TEST_F(SessionWrite, a_large_write_waits_for_its_transfer_time_before_a_resend) 
     EXPECT_EQ(cluster.take_envelopes().size(), 4U);
 }
 
-TEST_F(SessionWrite, one_of_64_envelopes_is_broadcast_immediately) {
+TEST_F(ClientSessionWrite, one_of_64_envelopes_is_broadcast_immediately) {
     cluster.connect_all();
     std::size_t probes = 0;
     for (int i = 0; i < 128; ++i) {
@@ -295,14 +296,14 @@ TEST_F(SessionWrite, one_of_64_envelopes_is_broadcast_immediately) {
     EXPECT_EQ(probes, 2U);
 }
 
-TEST_F(SessionWrite, is_sent_to_the_other_replicas_when_the_primary_disconnects) {
+TEST_F(ClientSessionWrite, is_sent_to_the_other_replicas_when_the_primary_disconnects) {
     (void)launched();
     cluster.disconnect(0);
     cluster.advance(10);
     EXPECT_EQ(cluster.take_envelopes().size(), 3U);
 }
 
-TEST_F(SessionWrite, follows_the_primary_that_f_plus_1_replicas_name) {
+TEST_F(ClientSessionWrite, follows_the_primary_that_f_plus_1_replicas_name) {
     cluster.connect_all(0);
     cluster.deliver(3, wire::Welcome{ReplicaIndex(3), View(7), ReplicaIndex(3), Hlc(cluster_wall_ms, 0)});
     cluster.write(put("a"));
@@ -320,7 +321,7 @@ TEST_F(SessionWrite, follows_the_primary_that_f_plus_1_replicas_name) {
 
 // ---- Sessions that cannot go on
 
-TEST_F(SessionWrite, the_next_write_tells_replicas_not_to_execute_an_earlier_write_that_timed_out) {
+TEST_F(ClientSessionWrite, the_next_write_tells_replicas_not_to_execute_an_earlier_write_that_timed_out) {
     (void)launched();
     cluster.advance(5'000);
     ASSERT_TRUE(result());
@@ -332,7 +333,7 @@ TEST_F(SessionWrite, the_next_write_tells_replicas_not_to_execute_an_earlier_wri
     EXPECT_EQ(sent[0].second.ack_low, Seq(2)) << "no copy of number 1 executes after this one";
 }
 
-TEST_F(SessionWrite, never_acknowledges_the_sequence_number_of_a_pending_operation) {
+TEST_F(ClientSessionWrite, never_acknowledges_the_sequence_number_of_a_pending_operation) {
     const consensus::Envelope first = launched();
     cluster.write(put("second"));
     auto sent = cluster.take_envelopes();
@@ -345,7 +346,7 @@ TEST_F(SessionWrite, never_acknowledges_the_sequence_number_of_a_pending_operati
     EXPECT_EQ(sent[0].second.ack_low, first.seq0);
 }
 
-TEST_F(SessionWrite, the_client_opens_a_new_session_if_replicas_reject_its_sequence_number_as_too_far_ahead) {
+TEST_F(ClientSessionWrite, the_client_opens_a_new_session_if_replicas_reject_its_sequence_number_as_too_far_ahead) {
     const consensus::Envelope envelope = launched();
     cluster.reply_all_operations(0, envelope, Status::window);
     cluster.reply_all_operations(1, envelope, Status::window);
@@ -363,7 +364,7 @@ TEST_F(SessionWrite, the_client_opens_a_new_session_if_replicas_reject_its_seque
     EXPECT_EQ(result()->certainty, Certainty::done);
 }
 
-TEST_F(SessionWrite, a_session_that_was_idle_for_long_is_not_used_again) {
+TEST_F(ClientSessionWrite, a_session_that_was_idle_for_long_is_not_used_again) {
     const consensus::Envelope envelope = launched();
     cluster.reply_all_operations(0, envelope);
     cluster.reply_all_operations(1, envelope);
@@ -374,7 +375,7 @@ TEST_F(SessionWrite, a_session_that_was_idle_for_long_is_not_used_again) {
     EXPECT_NE(sent[0].second.session, envelope.session);
 }
 
-TEST_F(SessionWrite, close_reports_sent_writes_as_maybe_applied_and_others_as_not_applied) {
+TEST_F(ClientSessionWrite, close_reports_sent_writes_as_maybe_applied_and_others_as_not_applied) {
     (void)launched();
     ScriptedCluster alone;
     const std::size_t unsent = alone.write(put("k"));
@@ -385,7 +386,7 @@ TEST_F(SessionWrite, close_reports_sent_writes_as_maybe_applied_and_others_as_no
     EXPECT_EQ(alone.writes[unsent]->certainty, Certainty::not_applied);
 }
 
-TEST_F(SessionWrite, a_callback_can_submit_another_write) {
+TEST_F(ClientSessionWrite, a_callback_can_submit_another_write) {
     cluster.connect_all();
     int done = 0;
     std::function<void(const WriteResult&)> again = [&](const WriteResult&) {
@@ -403,7 +404,7 @@ TEST_F(SessionWrite, a_callback_can_submit_another_write) {
     EXPECT_EQ(done, 3);
 }
 
-TEST_F(SessionWrite, reads_and_writes_do_not_share_an_envelope) {
+TEST_F(ClientSessionWrite, reads_and_writes_do_not_share_an_envelope) {
     cluster.connect_all();
     cluster.write(put("a"));
     cluster.write(kvstore::Operation(key_range("b")));
@@ -413,7 +414,7 @@ TEST_F(SessionWrite, reads_and_writes_do_not_share_an_envelope) {
     EXPECT_EQ(sent[1].second.count, 1U);
 }
 
-TEST_F(SessionWrite, batched_range_reads_with_too_large_a_response_are_retried_individually) {
+TEST_F(ClientSessionWrite, batched_range_reads_with_too_large_a_response_are_retried_individually) {
     cluster.connect_all();
     for (int i = 0; i < 3; ++i) {
         cluster.write(kvstore::Operation(key_range("b" + std::to_string(i))));
@@ -429,7 +430,7 @@ TEST_F(SessionWrite, batched_range_reads_with_too_large_a_response_are_retried_i
     EXPECT_EQ(alone[1].second.count, 1U);
 }
 
-TEST_F(SessionWrite, a_range_read_rejected_for_scanning_too_many_keys_is_not_retried) {
+TEST_F(ClientSessionWrite, a_range_read_rejected_for_scanning_too_many_keys_is_not_retried) {
     cluster.connect_all();
     const std::size_t call = cluster.write(kvstore::Operation(key_range("b")));
     const auto sent = cluster.take_envelopes();
@@ -443,7 +444,7 @@ TEST_F(SessionWrite, a_range_read_rejected_for_scanning_too_many_keys_is_not_ret
     EXPECT_TRUE(cluster.take_envelopes().empty());
 }
 
-TEST_F(SessionWrite, a_range_delete_rejected_as_too_large_is_retried_once_unbatched_and_then_fails) {
+TEST_F(ClientSessionWrite, a_range_delete_rejected_as_too_large_is_retried_once_unbatched_and_then_fails) {
     cluster.connect_all();
     kvstore::Delete erase;
     erase.key = bytes_of("a");
@@ -462,7 +463,7 @@ TEST_F(SessionWrite, a_range_delete_rejected_as_too_large_is_retried_once_unbatc
     EXPECT_TRUE(cluster.take_envelopes().empty());
 }
 
-TEST_F(SessionWrite, a_write_that_executes_with_an_error_status_returns_that_status_to_the_caller) {
+TEST_F(ClientSessionWrite, a_write_that_executes_with_an_error_status_returns_that_status_to_the_caller) {
     cluster.connect_all();
     for (const Status status : {Status::compacted, Status::future_revision, Status::no_lease, Status::fenced,
                                 Status::no_lock, Status::exhausted}) {
@@ -477,7 +478,7 @@ TEST_F(SessionWrite, a_write_that_executes_with_an_error_status_returns_that_sta
     }
 }
 
-TEST_F(SessionWrite, an_operation_beyond_the_limits_is_refused_before_it_is_sent) {
+TEST_F(ClientSessionWrite, an_operation_beyond_the_limits_is_refused_before_it_is_sent) {
     cluster.connect_all();
     kvstore::Txn large;
     for (int i = 0; i < 4; ++i) {
@@ -492,7 +493,7 @@ TEST_F(SessionWrite, an_operation_beyond_the_limits_is_refused_before_it_is_sent
     EXPECT_TRUE(cluster.take_envelopes().empty());
 }
 
-TEST_F(SessionWrite, writes_that_must_follow_earlier_puts_wait_for_those_puts_and_are_then_sent_in_one_batch) {
+TEST_F(ClientSessionWrite, writes_that_must_follow_earlier_puts_wait_for_those_puts_and_are_then_sent_in_one_batch) {
     const consensus::Envelope first = launched();
     const OnWrite ignore = [](const WriteResult&) {};
     cluster.session.write(put("other"), cluster.now_ms, ignore);
@@ -512,7 +513,7 @@ TEST_F(SessionWrite, writes_that_must_follow_earlier_puts_wait_for_those_puts_an
     EXPECT_EQ(after[0].second.count, 3U);
 }
 
-TEST(SessionCalls, each_call_has_its_own_timeout_and_can_be_canceled) {
+TEST(ClientCallTimeoutAndCancel, each_call_has_its_own_timeout_and_can_be_canceled) {
     for (const Verdict verdict : {Verdict::not_applied, Verdict::maybe_applied}) {
         ScriptedCluster cluster;
         if (verdict == Verdict::maybe_applied) {
@@ -540,7 +541,7 @@ TEST(SessionCalls, each_call_has_its_own_timeout_and_can_be_canceled) {
     }
 }
 
-TEST(WriteGroup, waits_briefly_to_batch_concurrent_callers_but_never_delays_a_single_one) {
+TEST(ClientWriteBatching, waits_briefly_to_batch_concurrent_callers_but_never_delays_a_single_one) {
     WriteGroup group;
     WriteGroup::Time now(std::chrono::seconds(1));
     for (const int callers : {1, 3, 10'000}) {
@@ -560,7 +561,7 @@ TEST(WriteGroup, waits_briefly_to_batch_concurrent_callers_but_never_delays_a_si
     }
 }
 
-class LateWrite : public testing::Test {
+class ClientWriteBatchingDelay : public testing::Test {
  protected:
     // Sends a group of `writes`, after which one more write arrives.
     void arrive_behind(int writes, bool is_wide_area = false) {
@@ -576,7 +577,8 @@ class LateWrite : public testing::Test {
     WriteGroup::Time now_{std::chrono::seconds(1)};
 };
 
-TEST_F(LateWrite, a_write_queued_behind_in_flight_writes_waits_to_be_batched_with_the_writes_that_follow) {
+TEST_F(ClientWriteBatchingDelay,
+       a_write_queued_behind_in_flight_writes_waits_to_be_batched_with_the_writes_that_follow) {
     arrive_behind(2);
     now_ += std::chrono::milliseconds(2);
     EXPECT_TRUE(is_held());
@@ -588,19 +590,19 @@ TEST_F(LateWrite, a_write_queued_behind_in_flight_writes_waits_to_be_batched_wit
     EXPECT_FALSE(is_held());
 }
 
-TEST_F(LateWrite, the_batching_delay_ends_when_as_many_writes_are_queued_as_are_in_flight) {
+TEST_F(ClientWriteBatchingDelay, the_batching_delay_ends_when_as_many_writes_are_queued_as_are_in_flight) {
     arrive_behind(2);
     EXPECT_TRUE(is_held());
     group_.arrived(now_);
     EXPECT_FALSE(is_held());
 }
 
-TEST_F(LateWrite, a_write_is_not_delayed_for_batching_if_the_round_trip_time_is_high) {
+TEST_F(ClientWriteBatchingDelay, a_write_is_not_delayed_for_batching_if_the_round_trip_time_is_high) {
     arrive_behind(8, true);
     EXPECT_FALSE(is_held());
 }
 
-TEST_F(LateWrite, new_writes_are_no_longer_delayed_for_batching_once_the_in_flight_writes_have_stalled) {
+TEST_F(ClientWriteBatchingDelay, new_writes_are_no_longer_delayed_for_batching_once_the_in_flight_writes_have_stalled) {
     arrive_behind(8);
     ASSERT_TRUE(is_held());
     now_ += std::chrono::milliseconds(5);
@@ -609,7 +611,7 @@ TEST_F(LateWrite, new_writes_are_no_longer_delayed_for_batching_once_the_in_flig
     EXPECT_FALSE(is_held());
 }
 
-TEST_F(LateWrite, a_write_is_delayed_for_batching_at_most_6_ms_while_earlier_writes_complete_slowly) {
+TEST_F(ClientWriteBatchingDelay, a_write_is_delayed_for_batching_at_most_6_ms_while_earlier_writes_complete_slowly) {
     arrive_behind(100);
     for (int i = 0; i < 6; ++i) {
         EXPECT_TRUE(is_held());
@@ -632,7 +634,7 @@ std::string message_for_limit(kvstore::Operation operation, Status status) {
     return rejecting.writes[call] ? rejecting.writes[call]->why : "";
 }
 
-TEST(LimitMessages, a_resource_exhausted_error_names_only_the_limits_that_apply_to_the_operation) {
+TEST(ClientLimitErrorMessages, a_resource_exhausted_error_names_only_the_limits_that_apply_to_the_operation) {
     using testing::AllOf, testing::HasSubstr, testing::Not;
     const auto why = [](kvstore::Operation operation) {
         return message_for_limit(std::move(operation), Status::exhausted);
@@ -651,7 +653,7 @@ TEST(LimitMessages, a_resource_exhausted_error_names_only_the_limits_that_apply_
     EXPECT_THAT(kvstore::explain_status(kvstore::ClientAdd{}, Status::exhausted, {}), HasSubstr("10000 clients"));
 }
 
-TEST(LimitMessages, a_too_large_error_names_only_the_limits_that_apply_to_the_operation) {
+TEST(ClientLimitErrorMessages, a_too_large_error_names_only_the_limits_that_apply_to_the_operation) {
     using testing::AllOf, testing::HasSubstr, testing::Not;
     const auto why = [](kvstore::Operation operation) {
         return message_for_limit(std::move(operation), Status::too_large);

@@ -44,7 +44,7 @@ class UnreliableSigner final : public ReleasedSigner {
     std::shared_future<void> released = release.get_future();
 };
 
-class SigningFailure : public testing::Test {
+class ClientSigningFailure : public testing::Test {
  protected:
     std::unique_ptr<Client> open_client(std::uint64_t timeout_ms = 3'600'000) {
         options.identity = signer;
@@ -57,12 +57,12 @@ class SigningFailure : public testing::Test {
     std::shared_ptr<UnreliableSigner> signer = std::make_shared<UnreliableSigner>(options.identity);
 };
 
-TEST_F(SigningFailure, a_signer_written_for_an_earlier_release_works) {
+TEST_F(ClientSigningFailure, a_signer_written_for_an_earlier_release_works) {
     options.identity = std::make_shared<ReleasedSigner>(options.identity);
     EXPECT_EQ(Client::open(options).value()->write_sync(test::put("k")).certainty, Certainty::done);
 }
 
-TEST_F(SigningFailure, a_failure_in_the_handshake_is_reported_even_without_fail_fast) {
+TEST_F(ClientSigningFailure, a_failure_in_the_handshake_is_reported_even_without_fail_fast) {
     signer->fails = true;
     options.fail_fast = false;
     const auto client = open_client();
@@ -74,7 +74,7 @@ TEST_F(SigningFailure, a_failure_in_the_handshake_is_reported_even_without_fail_
     EXPECT_EQ(client->write_sync(test::put("k")).certainty, Certainty::done);
 }
 
-TEST_F(SigningFailure, fails_the_write_as_not_applied_and_leaves_the_client_usable) {
+TEST_F(ClientSigningFailure, fails_the_write_as_not_applied_and_leaves_the_client_usable) {
     const auto client = open_client();
     ASSERT_EQ(client->write_sync(test::put("a")).certainty, Certainty::done);
     signer->fails = true;
@@ -86,7 +86,7 @@ TEST_F(SigningFailure, fails_the_write_as_not_applied_and_leaves_the_client_usab
     EXPECT_EQ(cluster.executed(), 2U);
 }
 
-TEST_F(SigningFailure, a_signer_that_hangs_is_called_once_and_does_not_hang_the_client) {
+TEST_F(ClientSigningFailure, a_signer_that_hangs_is_called_once_and_does_not_hang_the_client) {
     signer->hangs = true;
     const auto client = open_client(100);
     const WriteResult written = client->write_sync(test::put("k"), {.timeout_ms = 3'600'000});
@@ -97,7 +97,7 @@ TEST_F(SigningFailure, a_signer_that_hangs_is_called_once_and_does_not_hang_the_
     signer->release.set_value();
 }
 
-TEST_F(SigningFailure, a_signer_that_hangs_does_not_stall_a_shared_event_loop) {
+TEST_F(ClientSigningFailure, a_signer_that_hangs_does_not_stall_a_shared_event_loop) {
     options.event_loop = EventLoop::start().value();
     const auto other = Client::open(options).value();
     signer->hangs = true;
@@ -111,7 +111,7 @@ TEST_F(SigningFailure, a_signer_that_hangs_does_not_stall_a_shared_event_loop) {
 }
 
 // Two replicas reject the envelope as expired, but another may already have put it into a block.
-TEST_F(SigningFailure, a_write_whose_retry_cannot_be_signed_is_maybe_applied_unless_consensus_found_it_expired) {
+TEST_F(ClientSigningFailure, a_write_whose_retry_cannot_be_signed_is_maybe_applied_unless_consensus_found_it_expired) {
     for (const bool is_agreed : {false, true}) {
         signer->fails = false;
         test::ScriptedCluster scripted(4, consensus::FaultModel::byzantine, {}, 0, signer.get());

@@ -9,11 +9,11 @@
 namespace loyal::client {
 namespace {
 
-class SilentReplica : public ::testing::Test, public LinkObserver {
+class ClientUnresponsiveReplica : public ::testing::Test, public LinkObserver {
  protected:
     static constexpr std::chrono::milliseconds check_interval{40};
 
-    explicit SilentReplica(std::chrono::milliseconds interval = check_interval) {
+    explicit ClientUnresponsiveReplica(std::chrono::milliseconds interval = check_interval) {
         const config::Cluster& cluster = client_.cluster;
         ReplicaLinkOptions options;
         options.key = cluster.replicas[0].public_key;
@@ -46,14 +46,14 @@ class SilentReplica : public ::testing::Test, public LinkObserver {
     int ups_ = 0, downs_ = 0, frames_ = 0;
 };
 
-TEST_F(SilentReplica, the_client_closes_and_reopens_its_connection_to_an_unresponsive_replica) {
+TEST_F(ClientUnresponsiveReplica, the_client_closes_and_reopens_its_connection_to_an_unresponsive_replica) {
     cluster_.set_silent(true);
     EXPECT_TRUE(until([&] { return ups_ == 2; }));
     EXPECT_EQ(downs_, 1);
 }
 
 // The test's timer runs on the link's thread and at the same interval, so it counts the link's checks.
-TEST_F(SilentReplica, is_disconnected_sooner_while_a_request_is_pending) {
+TEST_F(ClientUnresponsiveReplica, is_disconnected_sooner_while_a_request_is_pending) {
     cluster_.set_silent(true);
     ASSERT_TRUE(until([&] { return frames_ == 1; })) << "the greeting";
     link_->send(wire::client_keepalive());
@@ -69,17 +69,17 @@ TEST_F(SilentReplica, is_disconnected_sooner_while_a_request_is_pending) {
 }
 
 // The loopback replica responds to a keepalive as release 0.3.0 does. Five of them take longer than the limit.
-TEST_F(SilentReplica, an_idle_but_responsive_replica_is_not_disconnected) {
+TEST_F(ClientUnresponsiveReplica, an_idle_but_responsive_replica_is_not_disconnected) {
     EXPECT_TRUE(until([&] { return frames_ > 5; }));
     EXPECT_EQ(downs_, 0);
 }
 
-class UncheckedReplica : public SilentReplica {
+class ClientInitialKeepalive : public ClientUnresponsiveReplica {
  protected:
-    UncheckedReplica() : SilentReplica(std::chrono::hours(1)) {}
+    ClientInitialKeepalive() : ClientUnresponsiveReplica(std::chrono::hours(1)) {}
 };
 
-TEST_F(UncheckedReplica, the_client_sends_a_keepalive_right_after_the_handshake) {
+TEST_F(ClientInitialKeepalive, the_client_sends_a_keepalive_right_after_the_handshake) {
     EXPECT_TRUE(until([&] { return frames_ == 2; })) << "the greeting, and the response to the keepalive";
 }
 

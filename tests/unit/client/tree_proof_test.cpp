@@ -96,7 +96,7 @@ KeyValues proven_keys(const LoadedTree& loaded, const RangeProof& proof) {
     return keys;
 }
 
-TEST(TreeProof, a_snapshot_needs_the_signatures_of_exactly_f_plus_1_different_replicas) {
+TEST(MerkleTreeProof, a_snapshot_needs_the_signatures_of_exactly_f_plus_1_different_replicas) {
     crypto::initialize();
     const mutations::ProofWorld world;
     const auto is_of_snapshot = [](const Bytes& file) {
@@ -119,7 +119,7 @@ TEST(TreeProof, a_snapshot_needs_the_signatures_of_exactly_f_plus_1_different_re
     EXPECT_FALSE(verifies([](StateProof& state) { state.cosigned[0].replica = consensus::ReplicaIndex(9); }));
 }
 
-TEST(TreeProof, the_proofs_of_all_pages_of_a_range_merge_into_the_proof_of_the_whole_range) {
+TEST(MerkleTreeProof, the_proofs_of_all_pages_of_a_range_merge_into_the_proof_of_the_whole_range) {
     for (std::uint64_t seed = 0; seed < 12; ++seed) {
         SCOPED_TRACE(seed);
         std::mt19937_64 random(seed);
@@ -154,7 +154,7 @@ TEST(TreeProof, the_proofs_of_all_pages_of_a_range_merge_into_the_proof_of_the_w
     }
 }
 
-TEST(TreeProof, the_proof_of_an_existing_key_reveals_no_other_key_or_value) {
+TEST(MerkleTreeProof, the_proof_of_an_existing_key_reveals_no_other_key_or_value) {
     const LoadedTree loaded({{"before", "secret"}, {"key", "value"}, {"later", "secret"}});
     const RangeProof proof = prove_page(loaded.tree, {bytes_of("key")}, admin).value();
     EXPECT_EQ(proven_keys(loaded, proof), (KeyValues{{"key", "value"}}));
@@ -164,7 +164,7 @@ TEST(TreeProof, the_proof_of_an_existing_key_reveals_no_other_key_or_value) {
     }
 }
 
-TEST(TreeProof, a_range_proof_hides_neighboring_values_and_keys_that_the_client_may_not_read) {
+TEST(MerkleTreeProof, a_range_proof_hides_neighboring_values_and_keys_that_the_client_may_not_read) {
     const LoadedTree loaded({{"alice/1", "secret"}, {"bob/1", "value"}, {"carol/1", "secret"}});
     const PageRequest of_bob{bytes_of("bob/"), bytes_of("bob0")};
     const RangeProof open = prove_page(loaded.tree, of_bob, reader_of("")).value();
@@ -183,7 +183,7 @@ TEST(TreeProof, a_range_proof_hides_neighboring_values_and_keys_that_the_client_
     EXPECT_TRUE(reveals(prove_page(loaded.tree, {bytes_of("zed")}, admin).value(), session_key));
 }
 
-TEST(TreeProof, proofs_for_keys_and_values_of_the_maximum_size_fit_in_network_frames) {
+TEST(MerkleTreeProof, proofs_for_keys_and_values_of_the_maximum_size_fit_in_network_frames) {
     KeyValues keys;
     for (int i = 0; i < 700; ++i) {
         std::string key = std::to_string(1000 + i);
@@ -197,7 +197,7 @@ TEST(TreeProof, proofs_for_keys_and_values_of_the_maximum_size_fit_in_network_fr
     EXPECT_TRUE(joined_pages(loaded, {{}, Bytes(), 0, true}, admin) == proof);
 }
 
-TEST(TreeProof, tombstones_count_towards_the_size_of_a_page) {
+TEST(MerkleTreeProof, tombstones_count_towards_the_size_of_a_page) {
     KeyValues keys;
     for (std::size_t i = 0; i <= PageFill::versions_max; ++i) {
         keys[std::to_string(i)] = std::nullopt;
@@ -206,7 +206,7 @@ TEST(TreeProof, tombstones_count_towards_the_size_of_a_page) {
     EXPECT_EQ(prove_page(loaded.tree, {{}, Bytes(), 1}, admin)->versions.size(), PageFill::versions_max);
 }
 
-TEST(TreeProof, a_valid_range_proof_is_rejected_if_its_bounds_limit_or_direction_differ_from_the_request) {
+TEST(MerkleTreeProof, a_valid_range_proof_is_rejected_if_its_bounds_limit_or_direction_differ_from_the_request) {
     const LoadedTree loaded({{"a", "1"}, {"b", "2"}, {"c", "3"}, {"d", "4"}});
     const PageRequest request{bytes_of("a"), bytes_of("z"), 2};
     const auto accepts = [&](const PageRequest& served) {
@@ -238,7 +238,7 @@ proof::Proof proof_with_two_gaps() {
     return {};
 }
 
-TEST(TreeProofFile, each_range_claimed_empty_needs_exactly_f_plus_1_signatures_of_its_own) {
+TEST(MerkleTreeProofFile, each_range_claimed_empty_needs_exactly_f_plus_1_signatures_of_its_own) {
     proof::Proof file = proof_with_two_gaps();
     EXPECT_EQ(std::get<proof::ProvenRecord>(tree_world().verifier().check(file).value().what).gap_signers.size(), 2U);
     auto& gaps = std::get<StateProof>(file.content).tree->gaps;
@@ -251,7 +251,7 @@ TEST(TreeProofFile, each_range_claimed_empty_needs_exactly_f_plus_1_signatures_o
     }
 }
 
-TEST(TreeProofFile, a_proof_for_one_state_format_is_rejected_if_it_is_relabeled_as_another_state_format) {
+TEST(MerkleTreeProofFile, a_proof_for_one_state_format_is_rejected_if_it_is_relabeled_as_another_state_format) {
     const mutations::ProofWorld linked_world(consensus::FaultModel::byzantine, StateFormat::linked_tables);
     const proof::Proof linked = proof::decode_proof(linked_world.proofs().back()).value();
     const proof::Proof tree = proof_with_two_gaps();
@@ -266,7 +266,7 @@ TEST(TreeProofFile, a_proof_for_one_state_format_is_rejected_if_it_is_relabeled_
     }
 }
 
-TEST(TreeProofFile, a_key_value_from_a_proof_compares_equal_to_one_from_a_plain_read_unless_a_field_differs) {
+TEST(MerkleTreeProofFile, a_key_value_from_a_proof_compares_equal_to_one_from_a_plain_read_unless_a_field_differs) {
     const proof::Proven proven = tree_world().verifier().check(proof_with_two_gaps()).value();
     Item item = std::get<proof::ProvenRecord>(proven.what).range->items.at(0);
     ASSERT_NE(item.author, "");
@@ -286,7 +286,7 @@ TEST(TreeProofFile, a_key_value_from_a_proof_compares_equal_to_one_from_a_plain_
     EXPECT_EQ(std::ranges::count(others, item), 0);
 }
 
-TEST(TreeProofFile, an_undecryptable_value_in_a_range_proof_gives_an_error_or_a_placeholder_as_configured) {
+TEST(MerkleTreeProofFile, an_undecryptable_value_in_a_range_proof_gives_an_error_or_a_placeholder_as_configured) {
     proof::Proven proven = tree_world().verifier().check(proof_with_two_gaps()).value();
     Bytes& value = std::get<proof::ProvenRecord>(proven.what).range->items.at(0).value;
     value.assign(crypto::encrypted_value_marker.begin(), crypto::encrypted_value_marker.end());
@@ -295,7 +295,7 @@ TEST(TreeProofFile, an_undecryptable_value_in_a_range_proof_gives_an_error_or_a_
     EXPECT_TRUE(crypto::is_undecryptable_placeholder(value));
 }
 
-TEST(TreeProofFile, the_oracle_of_the_proof_mutation_tests_detects_a_key_missing_from_a_proven_range) {
+TEST(MerkleTreeProofFile, the_oracle_of_the_proof_mutation_tests_detects_a_key_missing_from_a_proven_range) {
     const proof::Proof file = proof_with_two_gaps();
     proof::Proven proven = tree_world().verifier().check(file).value();
     EXPECT_EQ(tree_world().objection(proof::encode_proof(file), file, proven), "");

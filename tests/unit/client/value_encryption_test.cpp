@@ -122,7 +122,7 @@ std::vector<kvstore::Operation> conditional_writes() {
 }
 
 // Another client often writes between the read and the write that make up a comparison.
-TEST(ValueEncryption, random_operations_return_the_same_results_as_without_encryption_despite_concurrent_writes) {
+TEST(ClientValueEncryption, random_operations_return_the_same_results_as_without_encryption_despite_concurrent_writes) {
     using namespace kvstore::test;
     std::size_t repeated = 0;
     EXPECT_TRUE(rc::check([&] {
@@ -177,7 +177,7 @@ TEST(ValueEncryption, random_operations_return_the_same_results_as_without_encry
     EXPECT_GT(repeated, 0U);
 }
 
-TEST(ValueEncryption, requests_contain_no_plaintext_of_written_values_or_of_values_in_comparisons) {
+TEST(ClientValueEncryption, requests_contain_no_plaintext_of_written_values_or_of_values_in_comparisons) {
     EncryptingClient client;
     const Bytes marker = bytes_of("plaintext marker");
     const kvstore::Put put{secret_key, marker};
@@ -195,7 +195,7 @@ TEST(ValueEncryption, requests_contain_no_plaintext_of_written_values_or_of_valu
     EXPECT_EQ(client.sent.size(), operations.size());
 }
 
-TEST(ValueEncryption, encrypts_the_value_of_a_lock) {
+TEST(ClientValueEncryption, encrypts_the_value_of_a_lock) {
     EncryptingClient client, stranger(std::nullopt);
     const Bytes value = bytes_of("leader");
     const kvstore::LeaseId lease(
@@ -211,7 +211,7 @@ TEST(ValueEncryption, encrypts_the_value_of_a_lock) {
     EXPECT_TRUE(stranger.write(query).undecryptable);
 }
 
-TEST(ValueEncryption, a_conditional_write_is_retried_if_the_same_plaintext_was_written_concurrently) {
+TEST(ClientValueEncryption, a_conditional_write_is_retried_if_the_same_plaintext_was_written_concurrently) {
     for (const kvstore::Operation& operation : conditional_writes()) {
         EncryptingClient client;
         client.put_directly(secret_key, bytes_of("old"));
@@ -226,7 +226,7 @@ TEST(ValueEncryption, a_conditional_write_is_retried_if_the_same_plaintext_was_w
     }
 }
 
-TEST(ValueEncryption, a_conditional_write_fails_as_not_applied_if_the_compared_key_keeps_being_rewritten) {
+TEST(ClientValueEncryption, a_conditional_write_fails_as_not_applied_if_the_compared_key_keeps_being_rewritten) {
     for (const kvstore::Operation& operation : conditional_writes()) {
         EncryptingClient client;
         client.before_write = [&] { client.put_directly(secret_key, bytes_of("old")); };
@@ -239,7 +239,7 @@ TEST(ValueEncryption, a_conditional_write_fails_as_not_applied_if_the_compared_k
     }
 }
 
-TEST(ValueEncryption, never_repeats_a_write_whose_outcome_is_unknown) {
+TEST(ClientValueEncryption, never_repeats_a_write_whose_outcome_is_unknown) {
     for (const kvstore::Operation& operation : conditional_writes()) {
         EncryptingClient client;
         client.put_directly(secret_key, bytes_of("old"));
@@ -249,7 +249,7 @@ TEST(ValueEncryption, never_repeats_a_write_whose_outcome_is_unknown) {
     }
 }
 
-TEST(ValueEncryption, a_conditional_write_on_an_encrypted_value_is_not_reordered_with_earlier_or_later_writes) {
+TEST(ClientValueEncryption, a_conditional_write_on_an_encrypted_value_is_not_reordered_with_earlier_or_later_writes) {
     const CallOptions ordered{.order = Order::after_earlier_puts};
     for (const kvstore::Operation& operation : conditional_writes()) {
         EncryptingClient client;
@@ -266,7 +266,7 @@ TEST(ValueEncryption, a_conditional_write_on_an_encrypted_value_is_not_reordered
     }
 }
 
-TEST(ValueEncryption, reading_plaintext_under_an_encrypted_prefix_fails_and_reports_if_the_txn_was_applied) {
+TEST(ClientValueEncryption, reading_plaintext_under_an_encrypted_prefix_fails_and_reports_if_the_txn_was_applied) {
     EncryptingClient client;
     ASSERT_EQ(client.write(kvstore::Put{secret_key, {}}, {.raw_values = true}).verdict(), Verdict::success);
     const kvstore::Range get{secret_key};
@@ -286,7 +286,7 @@ TEST(ValueEncryption, reading_plaintext_under_an_encrypted_prefix_fails_and_repo
     EXPECT_EQ(client.get("s/k"), "v");
 }
 
-TEST(ValueEncryption, without_a_keyring_returns_ciphertext_only_on_request) {
+TEST(ClientValueEncryption, without_a_keyring_returns_ciphertext_only_on_request) {
     EncryptingClient owner, stranger(std::nullopt);
     owner.put_directly(secret_key, bytes_of("v"));
     stranger.store = owner.store;
@@ -297,7 +297,7 @@ TEST(ValueEncryption, without_a_keyring_returns_ciphertext_only_on_request) {
     EXPECT_TRUE(crypto::has_encrypted_value_marker(view_of(stranger.get("s/k"))));
 }
 
-TEST(ValueEncryption, a_range_read_returns_an_undecryptable_value_as_a_placeholder_that_cannot_be_written_back) {
+TEST(ClientValueEncryption, a_range_read_returns_an_undecryptable_value_as_a_placeholder_that_cannot_be_written_back) {
     const Bytes marker(crypto::encrypted_value_marker.begin(), crypto::encrypted_value_marker.end());
     const Bytes placeholder = bytes_of(crypto::undecryptable_placeholder);
     const kvstore::Range all{bytes_of("s/"), bytes_of("s0")};
@@ -337,7 +337,7 @@ TEST(ValueEncryption, a_range_read_returns_an_undecryptable_value_as_a_placehold
     check(stranger);
 }
 
-TEST(ValueEncryption, a_range_read_without_the_decryption_key_fails_or_returns_placeholders_as_configured) {
+TEST(ClientValueEncryption, a_range_read_without_the_decryption_key_fails_or_returns_placeholders_as_configured) {
     const kvstore::Range all{bytes_of("s/"), bytes_of("s0")};
     EncryptingClient owner;
     owner.put_directly(secret_key, bytes_of("v"));
@@ -372,7 +372,7 @@ TEST(ValueEncryption, a_range_read_without_the_decryption_key_fails_or_returns_p
     }
 }
 
-TEST(ValueEncryption, a_client_that_encrypts_all_values_accepts_plaintext_only_in_the_governance_system_keys) {
+TEST(ClientValueEncryption, a_client_that_encrypts_all_values_accepts_plaintext_only_in_the_governance_system_keys) {
     EncryptingClient client("");
     const auto is_rejected = [&](const std::string& name) {
         const Bytes key = bytes_of("!loyal/" + name);
@@ -390,13 +390,13 @@ TEST(ValueEncryption, a_client_that_encrypts_all_values_accepts_plaintext_only_i
     }
 }
 
-TEST(ValueEncryption, refuses_a_keyring_that_stops_encrypting_a_prefix) {
+TEST(ClientValueEncryption, refuses_a_keyring_that_stops_encrypting_a_prefix) {
     EncryptingClient client;
     EXPECT_FALSE(client.layer.use_keyring(EncryptingClient("s/longer").keyring));
     EXPECT_TRUE(client.layer.use_keyring(EncryptingClient("s").keyring));
 }
 
-TEST(ValueEncryption, refuses_a_keyring_that_brings_back_a_retired_key) {
+TEST(ClientValueEncryption, refuses_a_keyring_that_brings_back_a_retired_key) {
     EncryptingClient client;
     crypto::Keyring rotated = client.keyring;
     ASSERT_TRUE(rotated.activate(rotated.add_key().value()));
@@ -405,7 +405,7 @@ TEST(ValueEncryption, refuses_a_keyring_that_brings_back_a_retired_key) {
     EXPECT_FALSE(client.layer.use_keyring(client.keyring));
 }
 
-TEST(ValueEncryption, finds_a_rotated_key_in_the_keyring_file_and_uses_it_only_to_decrypt) {
+TEST(ClientValueEncryption, finds_a_rotated_key_in_the_keyring_file_and_uses_it_only_to_decrypt) {
     const loyal::test::TemporaryDirectory directory;
     const auto path = directory / "app.keyring";
     EncryptingClient client;
@@ -434,7 +434,7 @@ TEST(ValueEncryption, finds_a_rotated_key_in_the_keyring_file_and_uses_it_only_t
     EXPECT_THAT(client.read(get).why, HasSubstr("not in the keyring"));
 }
 
-TEST(ValueEncryption, ends_a_watch_before_the_revision_that_it_cannot_decrypt) {
+TEST(ClientValueEncryption, ends_a_watch_before_the_revision_that_it_cannot_decrypt) {
     EncryptingClient client;
     const auto change = [&](std::uint64_t revision, bool is_encrypted) {
         kvstore::Change made;

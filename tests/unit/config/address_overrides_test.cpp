@@ -24,7 +24,7 @@ std::string reached_at(const std::string& list, const ReplicaEntry& replica) {
                      : overrides.error().message;
 }
 
-TEST(AddressOverrides, an_override_replaces_the_advertised_host_of_a_replica_and_optionally_one_port) {
+TEST(ReplicaAddressOverrides, an_override_replaces_the_advertised_host_of_a_replica_and_optionally_one_port) {
     const ReplicaEntry replica = advertised_at(2, "c.example");
     EXPECT_EQ(reached_at("", replica), "c.example:7400 c.example:7500");
     EXPECT_EQ(reached_at("2@C.Example=10.0.1.3", replica), "10.0.1.3:7400 10.0.1.3:7500");
@@ -33,7 +33,7 @@ TEST(AddressOverrides, an_override_replaces_the_advertised_host_of_a_replica_and
     EXPECT_EQ(reached_at("2@fd00::2=[fd00::3]", advertised_at(2, "fd00::2")), "[fd00::3]:7400 [fd00::3]:7500");
 }
 
-TEST(AddressOverrides, an_override_stops_applying_once_its_replica_advertises_a_different_address) {
+TEST(ReplicaAddressOverrides, an_override_stops_applying_once_its_replica_advertises_a_different_address) {
     const std::string swap = "2@c=d,3@d=c";
     EXPECT_EQ(reached_at(swap, advertised_at(2, "c")), "d:7400 d:7500");
     EXPECT_EQ(reached_at(swap, advertised_at(2, "d")), "d:7400 d:7500");
@@ -45,7 +45,7 @@ TEST(AddressOverrides, an_override_stops_applying_once_its_replica_advertises_a_
     EXPECT_TRUE(overrides.all[1].applies_to(cluster));
 }
 
-TEST(AddressOverrides, a_malformed_override_is_refused_with_its_cause) {
+TEST(ReplicaAddressOverrides, a_malformed_override_is_refused_with_its_cause) {
     for (const auto& [text, cause] : std::vector<std::pair<std::string, std::string>>{
              {"2=a", "expected ID@"},
              {"2", "expected ID@"},
@@ -66,7 +66,7 @@ TEST(AddressOverrides, a_malformed_override_is_refused_with_its_cause) {
     }
 }
 
-TEST(AddressOverrides, are_parsed_from_the_connect_to_setting_of_the_per_host_config_file) {
+TEST(ReplicaAddressOverrides, are_parsed_from_the_connect_to_setting_of_the_per_host_config_file) {
     EXPECT_EQ(examine_local("[peers]\nconnect_to = ['2@a=b', '3@c=d']", "x").settings.connect_to.all.size(), 2U);
     const auto problems = examine_local("[peers]\nconnect_to = ['2=b']", "x").problems;
     ASSERT_EQ(problems.size(), 1U);

@@ -30,7 +30,7 @@ std::string error_of(const std::string& text) {
     return cluster ? "accepted" : cluster.error().message;
 }
 
-TEST(ClusterFile, survives_a_round_trip) {
+TEST(ClusterConfigFile, survives_a_round_trip) {
     Cluster cluster = sample_cluster();
     cluster.experiments = true;
     cluster.window = 3;
@@ -72,7 +72,7 @@ TEST(ClusterFile, survives_a_round_trip) {
     EXPECT_EQ(read->directory, "/c");
 }
 
-TEST(ClusterFile, a_fault_injection_setting_is_parsed_only_if_the_experiments_flag_is_enabled) {
+TEST(ClusterConfigFile, a_fault_injection_setting_is_parsed_only_if_the_experiments_flag_is_enabled) {
     Cluster cluster = sample_cluster();
     cluster.experiments = true;
     cluster.replicas[2].fault = "byzantine mute-to=0,1 clock-lie=+10s";
@@ -90,7 +90,7 @@ TEST(ClusterFile, a_fault_injection_setting_is_parsed_only_if_the_experiments_fl
     EXPECT_THAT(error_of(replaced(text, "\"byzantine mute-to=0,1 clock-lie=+10s\"", "7")), HasSubstr("fault"));
 }
 
-TEST(ClusterFile, the_crash_stop_and_crash_recovery_settings_are_written_and_parsed_back) {
+TEST(ClusterConfigFile, the_crash_stop_and_crash_recovery_settings_are_written_and_parsed_back) {
     for (const auto mode : {CrashMode::recovery, CrashMode::stop}) {
         Cluster cluster = sample_cluster(3);
         cluster.fault_model = consensus::FaultModel::crash;
@@ -103,7 +103,7 @@ TEST(ClusterFile, the_crash_stop_and_crash_recovery_settings_are_written_and_par
     }
 }
 
-TEST(ClusterFile, optional_fields_have_the_documented_defaults) {
+TEST(ClusterConfigFile, optional_fields_have_the_documented_defaults) {
     std::string text = sample_text();
     const auto begin = text.find("[limits]");
     text.erase(begin, text.find("# The replicas.") - begin);
@@ -124,7 +124,7 @@ TEST(ClusterFile, optional_fields_have_the_documented_defaults) {
     EXPECT_EQ(read->replicas[0].listen, "127.0.0.1");
 }
 
-TEST(ClusterFile, replicas_may_be_listed_in_any_order) {
+TEST(ClusterConfigFile, replicas_may_be_listed_in_any_order) {
     Cluster cluster = sample_cluster();
     std::swap(cluster.replicas[0], cluster.replicas[3]);
     const auto read = parse_cluster(render_cluster(cluster), "c");
@@ -147,9 +147,9 @@ void PrintTo(const Mistake& mistake, std::ostream* out) {
     *out << mistake.name;
 }
 
-class ClusterFileMistake : public testing::TestWithParam<Mistake> {};
+class ClusterConfigErrorMessage : public testing::TestWithParam<Mistake> {};
 
-TEST_P(ClusterFileMistake, the_error_names_the_file_the_mistake_and_the_remedy) {
+TEST_P(ClusterConfigErrorMessage, the_error_names_the_file_the_mistake_and_the_remedy) {
     const auto& mistake = GetParam();
     const std::string error = error_of(replaced(sample_text(), mistake.from, mistake.to));
     EXPECT_THAT(error, HasSubstr("/c/cluster.toml")) << "the file is named";
@@ -282,10 +282,10 @@ const Mistake mistakes[] = {
     {"edited_client_name", "\"admin\"", "\"root\"", {"[cluster] id"}},
 };
 
-INSTANTIATE_TEST_SUITE_P(Each, ClusterFileMistake, testing::ValuesIn(mistakes),
+INSTANTIATE_TEST_SUITE_P(Each, ClusterConfigErrorMessage, testing::ValuesIn(mistakes),
                          [](const auto& mistake) { return mistake.param.name; });
 
-TEST(ClusterFile, replicas_may_use_the_same_port_only_if_they_are_on_different_hosts) {
+TEST(ClusterConfigFile, replicas_may_use_the_same_port_only_if_they_are_on_different_hosts) {
     Cluster cluster = sample_cluster();
     for (auto& replica : cluster.replicas) {
         replica.advertise = "host" + std::to_string(replica.id);
@@ -299,7 +299,7 @@ TEST(ClusterFile, replicas_may_use_the_same_port_only_if_they_are_on_different_h
     EXPECT_THAT(error_of(render_cluster(cluster)), HasSubstr("7400"));
 }
 
-TEST(ClusterFile, garbage_is_refused_with_its_cause) {
+TEST(ClusterConfigFile, garbage_is_refused_with_its_cause) {
     EXPECT_THAT(error_of(""), HasSubstr("[cluster]"));
     EXPECT_THAT(error_of("\xFF\xFE binary"), HasSubstr("not TOML"));
     EXPECT_THAT(error_of(std::string(2U << 20, '#')), HasSubstr("larger than"));
@@ -310,7 +310,7 @@ TEST(ClusterFile, garbage_is_refused_with_its_cause) {
     EXPECT_THAT(error_of("a = " + std::string(5000, '[')), HasSubstr("not TOML"));
 }
 
-TEST(ClusterFile, too_many_clients_are_refused) {
+TEST(ClusterConfigFile, too_many_clients_are_refused) {
     std::string text = sample_text();
     for (std::size_t i = 0; i <= limits::clients_max; ++i) {
         text += "\n[[client]]\nname = \"c" + std::to_string(i) + "\"\n";
@@ -318,7 +318,7 @@ TEST(ClusterFile, too_many_clients_are_refused) {
     EXPECT_THAT(error_of(text), HasSubstr("too many"));
 }
 
-TEST(LoadCluster, accepts_the_file_or_its_directory) {
+TEST(ClusterConfigLoading, accepts_the_file_or_its_directory) {
     const TemporaryDirectory directory;
     write_text(directory / "cluster.toml", sample_text());
     for (const auto& path : {directory.path(), directory / "cluster.toml", directory.path() / ""}) {
@@ -333,7 +333,7 @@ TEST(LoadCluster, accepts_the_file_or_its_directory) {
     }
 }
 
-TEST(LoadCluster, explains_how_to_create_a_missing_cluster) {
+TEST(ClusterConfigLoading, explains_how_to_create_a_missing_cluster) {
     const TemporaryDirectory directory;
     const auto cluster = load_cluster(directory.path());
     ASSERT_FALSE(cluster);
@@ -342,7 +342,7 @@ TEST(LoadCluster, explains_how_to_create_a_missing_cluster) {
     EXPECT_THAT(cluster.error().message, HasSubstr(directory.path().string()));
 }
 
-TEST(Membership, has_the_cluster_id_epoch_quorum_size_and_public_keys_of_the_cluster_config) {
+TEST(MembershipFromConfig, has_the_cluster_id_epoch_quorum_size_and_public_keys_of_the_cluster_config) {
     Cluster cluster = sample_cluster(7);
     cluster.window = 5;
     cluster.epoch = 2;
@@ -360,7 +360,7 @@ TEST(Membership, has_the_cluster_id_epoch_quorum_size_and_public_keys_of_the_clu
     EXPECT_TRUE(std::equal(digest.bytes.begin(), digest.bytes.begin() + 16, client_id_of(key_of(101)).bytes.begin()));
 }
 
-TEST(Rights, client_permissions_are_parsed_from_full_names_or_single_letters) {
+TEST(ClientPermissionConfig, client_permissions_are_parsed_from_full_names_or_single_letters) {
     EXPECT_EQ(parse_rights("read"), right_read);
     EXPECT_EQ(parse_rights("read,write"), right_read | right_write);
     EXPECT_EQ(parse_rights("admin,read"), right_read | right_admin);
@@ -374,7 +374,7 @@ TEST(Rights, client_permissions_are_parsed_from_full_names_or_single_letters) {
 }
 
 // Any single edit of a byte gives a cluster or a named error, and never another identity under the same id.
-RC_GTEST_PROP(ClusterFile, editing_one_byte_never_silently_changes_the_cluster_id_fault_model_or_size, ()) {
+RC_GTEST_PROP(ClusterConfigFile, editing_one_byte_never_silently_changes_the_cluster_id_fault_model_or_size, ()) {
     static const std::string good = sample_text();
     std::string text = good;
     const auto place = *rc::gen::inRange<std::size_t>(0, text.size());

@@ -9,7 +9,7 @@
 namespace loyal::config {
 namespace {
 
-class Descriptions : public testing::Test {
+class MemberDescriptionFile : public testing::Test {
  protected:
     [[nodiscard]] static crypto::Identity key_of(std::uint8_t seed) {
         crypto::initialize();
@@ -30,7 +30,7 @@ class Descriptions : public testing::Test {
     const crypto::Identity own_ = key_of(1), admin_ = key_of(101);
 };
 
-TEST_F(Descriptions, a_signed_member_description_file_is_parsed_back_unchanged) {
+TEST_F(MemberDescriptionFile, a_signed_member_description_file_is_parsed_back_unchanged) {
     const Description written = party(1), read = parse_description(sign(written).value()).value();
     EXPECT_EQ(std::tie(read.name, read.key, read.address, read.admin_key, read.nonce),
               std::tie(written.name, written.key, written.address, written.admin_key, written.nonce));
@@ -40,7 +40,7 @@ TEST_F(Descriptions, a_signed_member_description_file_is_parsed_back_unchanged) 
     EXPECT_FALSE(next->is_client());
 }
 
-TEST_F(Descriptions, a_signed_member_description_file_with_a_missing_line_or_flipped_bit_is_rejected) {
+TEST_F(MemberDescriptionFile, a_signed_member_description_file_with_a_missing_line_or_flipped_bit_is_rejected) {
     const std::string text = sign(party(1)).value();
     for (std::size_t at = text.find('\n') + 1; at < text.size(); ++at) {
         std::string changed = text;
@@ -54,7 +54,7 @@ TEST_F(Descriptions, a_signed_member_description_file_with_a_missing_line_or_fli
     EXPECT_FALSE(parse_description(text + std::string(description_bytes_max, '\n')));
 }
 
-TEST_F(Descriptions, a_member_description_file_cannot_be_created_with_a_mismatched_key_or_an_invalid_address) {
+TEST_F(MemberDescriptionFile, a_member_description_file_cannot_be_created_with_a_mismatched_key_or_an_invalid_address) {
     EXPECT_FALSE(sign(party(2)));
     EXPECT_FALSE(sign({"a\"b", own_.public_key(), {}, {}}));
     EXPECT_FALSE(sign({"a", own_.public_key(), consensus::Address{"h", 1, 1, 2}, {}}));
@@ -66,7 +66,7 @@ TEST_F(Descriptions, a_member_description_file_cannot_be_created_with_a_mismatch
     EXPECT_FALSE(address_at("::1", 65336));
 }
 
-TEST_F(Descriptions, the_id_of_a_cluster_built_from_member_description_files_depends_on_their_nonces) {
+TEST_F(MemberDescriptionFile, the_id_of_a_cluster_built_from_member_description_files_depends_on_their_nonces) {
     Parties parties{{party(1), party(2), party(3), party(4)}, {}, {}};
     const Cluster cluster = assemble_cluster(parties, {}).value();
     EXPECT_EQ(cluster.approvals, 3);

@@ -55,7 +55,7 @@ Cluster later_cluster() {
     });
 }
 
-TEST(Epochs, after_a_membership_change_replicas_are_found_by_id_and_remaining_ones_keep_their_address) {
+TEST(MembershipEpochConfig, after_a_membership_change_replicas_are_found_by_id_and_remaining_ones_keep_their_address) {
     const Cluster now = later_cluster();
     EXPECT_EQ(now.replica(1), nullptr);
     EXPECT_EQ(now.replica(2), &now.replicas[1]);
@@ -67,7 +67,7 @@ TEST(Epochs, after_a_membership_change_replicas_are_found_by_id_and_remaining_on
     EXPECT_EQ(now.founded().window, 8U);
 }
 
-TEST(Epochs, a_cluster_file_exported_after_a_membership_change_only_appends_epoch_change_certificates) {
+TEST(MembershipEpochConfig, a_cluster_file_exported_after_a_membership_change_only_appends_epoch_change_certificates) {
     const std::string first = render_cluster(founded_cluster()), text = render_cluster(later_cluster());
     EXPECT_TRUE(text.starts_with(first));
     const auto read = parse_cluster(text, "now.toml");
@@ -83,7 +83,7 @@ TEST(Epochs, a_cluster_file_exported_after_a_membership_change_only_appends_epoc
     EXPECT_THAT(refused.error().message, testing::HasSubstr("[members] handovers"));
 }
 
-TEST(Epochs, any_changed_or_missing_byte_of_the_epoch_file_is_rejected) {
+TEST(MembershipEpochConfig, any_changed_or_missing_byte_of_the_epoch_file_is_rejected) {
     const loyal::test::TemporaryDirectory directory;
     const Cluster first = founded_cluster();
     EXPECT_EQ(with_epochs_of(first, directory / "epochs").error().code, Errc::not_found);
@@ -102,7 +102,7 @@ TEST(Epochs, any_changed_or_missing_byte_of_the_epoch_file_is_rejected) {
     }
 }
 
-TEST(Epochs, the_cached_cluster_membership_is_never_replaced_by_that_of_an_older_epoch) {
+TEST(MembershipEpochConfig, the_cached_cluster_membership_is_never_replaced_by_that_of_an_older_epoch) {
     const loyal::test::TemporaryDirectory directory;
     Cluster first = founded_cluster();
     first.directory = directory.path();

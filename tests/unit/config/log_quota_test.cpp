@@ -11,7 +11,7 @@ namespace {
 
 constexpr std::uint64_t gib = std::uint64_t{1} << 30;
 
-TEST(LogQuota, the_minimum_wal_quota_fits_two_checkpoint_intervals_of_maximum_size_blocks_with_headroom) {
+TEST(WalQuotaConfig, the_minimum_wal_quota_fits_two_checkpoint_intervals_of_maximum_size_blocks_with_headroom) {
     for (const std::uint64_t interval : {32U, 64U, 1000U, 8192U, 100'000U}) {
         SCOPED_TRACE(interval);
         const std::uint64_t least = log_quota_bytes_min(interval);
@@ -21,7 +21,7 @@ TEST(LogQuota, the_minimum_wal_quota_fits_two_checkpoint_intervals_of_maximum_si
     }
 }
 
-TEST(LogQuota, the_maximum_checkpoint_interval_is_the_largest_whose_blocks_fit_in_the_wal_quota) {
+TEST(WalQuotaConfig, the_maximum_checkpoint_interval_is_the_largest_whose_blocks_fit_in_the_wal_quota) {
     for (const std::uint64_t quota : {2 * gib, 16 * gib, 64 * gib, 1024 * gib}) {
         SCOPED_TRACE(quota);
         const std::uint64_t allowed = checkpoint_interval_allowed(quota);
@@ -33,7 +33,7 @@ TEST(LogQuota, the_maximum_checkpoint_interval_is_the_largest_whose_blocks_fit_i
     EXPECT_EQ(checkpoint_interval_allowed(0), 0U);
 }
 
-TEST(LogQuota, the_default_wal_quota_grows_to_fit_a_large_checkpoint_interval) {
+TEST(WalQuotaConfig, the_default_wal_quota_grows_to_fit_a_large_checkpoint_interval) {
     Cluster cluster = test::sample_cluster();
     cluster.checkpoint_interval = limits::checkpoint_interval_default;
     EXPECT_EQ(log_quota_of(cluster), limits::log_quota_bytes) << "enough for the default interval";

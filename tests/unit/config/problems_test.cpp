@@ -42,7 +42,7 @@ std::vector<std::string> local_problems(const std::string& text) {
     return with_lines(text, examine_local(text, "a.local.toml").problems);
 }
 
-TEST(ClusterProblems, all_errors_in_a_cluster_config_file_are_reported_in_line_order) {
+TEST(ClusterConfigErrorList, all_errors_in_a_cluster_config_file_are_reported_in_line_order) {
     EXPECT_THAT(problems_after({}), IsEmpty());
     EXPECT_THAT(problems_after({{"window = 8", "windw = 8"},
                                 {"heartbeat_ms = 50", "heartbeat_ms = 500"},
@@ -56,7 +56,7 @@ TEST(ClusterProblems, all_errors_in_a_cluster_config_file_are_reported_in_line_o
                             HasSubstr("http_listen = \"a b\" | [[replica]] 3 http_listen")));
 }
 
-TEST(ClusterProblems, one_mistake_in_a_cluster_config_file_produces_only_one_error) {
+TEST(ClusterConfigErrorList, one_mistake_in_a_cluster_config_file_produces_only_one_error) {
     for (const auto& [from, to] :
          std::vector<std::pair<std::string, std::string>>{{"replicas = 4", "replicas = 2"},
                                                           {"id = 3\n", "id = 9\n"},
@@ -72,7 +72,7 @@ TEST(ClusterProblems, one_mistake_in_a_cluster_config_file_produces_only_one_err
     }
 }
 
-TEST(ClusterProblems, a_config_error_names_the_right_replica_and_line_if_replicas_are_listed_out_of_order) {
+TEST(ClusterConfigErrorList, a_config_error_names_the_right_replica_and_line_if_replicas_are_listed_out_of_order) {
     Cluster cluster = sample_cluster();
     cluster.replicas[3].advertise = "::";
     std::reverse(cluster.replicas.begin(), cluster.replicas.end());
@@ -81,7 +81,7 @@ TEST(ClusterProblems, a_config_error_names_the_right_replica_and_line_if_replica
                 ElementsAre(HasSubstr("advertise = \"::\" | [[replica]] 3 advertise")));
 }
 
-TEST(HttpListen, a_new_or_moved_replica_serves_http_on_loopback_unless_it_already_served_http_publicly) {
+TEST(HttpListenAddressConfig, a_new_or_moved_replica_serves_http_on_loopback_unless_it_already_served_http_publicly) {
     Cluster cluster = sample_cluster();
     cluster.replicas[1].advertise = cluster.replicas[1].listen = "10.0.0.1";
     const auto http_of = [&](std::uint16_t number, const std::string& name, const std::string& host) {
@@ -94,7 +94,7 @@ TEST(HttpListen, a_new_or_moved_replica_serves_http_on_loopback_unless_it_alread
     EXPECT_EQ(http_of(1, "", "10.0.0.9"), "");
 }
 
-TEST(LocalFile, paths_in_the_per_host_config_file_are_resolved_relative_to_its_directory) {
+TEST(PerHostConfigFile, paths_in_the_per_host_config_file_are_resolved_relative_to_its_directory) {
     const ExaminedLocal read = examine_local(R"([log]
 level = "debug"
 file = "/var/log/a.log"
@@ -119,7 +119,7 @@ max_age = "2d"
     EXPECT_EQ(read.settings.key_max_age_ms, 2 * 86'400'000U);
 }
 
-TEST(LocalFile, every_invalid_setting_in_the_per_host_config_file_is_reported) {
+TEST(PerHostConfigFile, every_invalid_setting_in_the_per_host_config_file_is_reported) {
     EXPECT_THAT(local_problems(""), IsEmpty());
     EXPECT_THAT(local_problems("[log]\nlevel = \"loud\"\nfile = \"\"\n[audit]\nprefixes = \"a/\"\n[http]\n"
                                "listen = \"[::1]\"\nkey_file = \"k\"\ntoken = \"x\"\n[key]\nmax_age = 365\n[tls]\n"),

@@ -45,8 +45,8 @@ loyal_test(consensus_test
         working_quorum_test.cpp
     LINK consensus_test_support rapidcheck rapidcheck_gtest
     LABELS unit
-    LONG Random.* RandomCheckpoints.* RandomMutant.* Pitfall15.* Pitfall16.a_prepare*
-         Accountability.no_evidence_can_be_built_*)
+    LONG RandomConsensusSchedules.* RandomConsensusCheckpoints.* RandomConsensusMutantCheck.* SlowPrimaryPitfall15.*
+         PrepareCertificatePitfall16.a_prepare* ConsensusAccountability.no_evidence_can_be_built_*)
 if(LOYAL_SANITIZE)
     # The part of consensus_test that decodes and verifies what peers send. The rest is too slow to compile for CI.
     loyal_test(verifier_test

@@ -30,21 +30,23 @@ CheckpointGrid grid_of(std::uint64_t first, const std::vector<std::pair<std::uin
     return grid;
 }
 
-TEST(CheckpointGrid, a_changed_checkpoint_interval_applies_only_after_the_first_checkpoint_of_the_new_epoch) {
+TEST(CheckpointIntervalSchedule,
+     a_changed_checkpoint_interval_applies_only_after_the_first_checkpoint_of_the_new_epoch) {
     EXPECT_EQ(checkpoints_of(grid_of(32, {})), (Heights{0, 32, 64, 96}));
     EXPECT_EQ(checkpoints_of(grid_of(32, {{40, 15}})), (Heights{0, 32, 64, 79, 94}));
     EXPECT_EQ(checkpoints_of(grid_of(32, {{32, 15}})), (Heights{0, 32, 64, 79, 94}));
     EXPECT_EQ(checkpoints_of(grid_of(8, {{15, 40}})), (Heights{0, 8, 16, 56, 96}));
 }
 
-TEST(CheckpointGrid, the_last_change_wins_if_the_checkpoint_interval_changes_twice_between_two_checkpoints) {
+TEST(CheckpointIntervalSchedule,
+     the_last_change_wins_if_the_checkpoint_interval_changes_twice_between_two_checkpoints) {
     EXPECT_EQ(checkpoints_of(grid_of(32, {{40, 15}, {50, 20}})), (Heights{0, 32, 64, 84}));
     EXPECT_EQ(checkpoints_of(grid_of(32, {{40, 15}, {50, 32}})), (Heights{0, 32, 64, 96}));
     EXPECT_EQ(checkpoints_of(grid_of(32, {{40, 15}, {70, 20}})), (Heights{0, 32, 64, 79, 99}));
 }
 
 // Who is still in the epoch before computes with the old grid.
-TEST(CheckpointGrid, a_new_interval_moves_no_checkpoint_of_the_old_epoch) {
+TEST(CheckpointIntervalSchedule, a_new_interval_moves_no_checkpoint_of_the_old_epoch) {
     for (Height end(1); end.value < 70; end = end.next()) {
         const CheckpointGrid before = grid_of(8, {{1, 12}}), since = grid_of(8, {{1, 12}, {end.value, 5}});
         for (Height height; height <= end; height = height.next()) {
@@ -54,7 +56,7 @@ TEST(CheckpointGrid, a_new_interval_moves_no_checkpoint_of_the_old_epoch) {
     }
 }
 
-TEST(CheckpointGrid, an_interval_of_zero_disables_checkpoints_permanently) {
+TEST(CheckpointIntervalSchedule, an_interval_of_zero_disables_checkpoints_permanently) {
     const CheckpointGrid grid = grid_of(0, {{10, 8}});
     EXPECT_FALSE(grid.any());
     EXPECT_EQ(checkpoints_of(grid), Heights{0});

@@ -121,19 +121,19 @@ void check_strict(const Bytes& bytes, const Decode& decode, const Encode& encode
     RC_ASSERT(same_or_refused);
 }
 
-RC_GTEST_PROP(Encoding, votes_round_trip_and_are_decoded_strictly, ()) {
+RC_GTEST_PROP(ConsensusEncoding, votes_round_trip_and_are_decoded_strictly, ()) {
     check_strict(encode_vote(any_vote()), decode_vote, encode_vote);
 }
-RC_GTEST_PROP(Encoding, headers_round_trip_and_are_decoded_strictly, ()) {
+RC_GTEST_PROP(ConsensusEncoding, headers_round_trip_and_are_decoded_strictly, ()) {
     check_strict(encode_header(any_header()), decode_header, encode_header);
 }
-RC_GTEST_PROP(Encoding, certificates_round_trip_and_are_decoded_strictly, ()) {
+RC_GTEST_PROP(ConsensusEncoding, certificates_round_trip_and_are_decoded_strictly, ()) {
     check_strict(encode_certificate(any_certificate()), decode_certificate, encode_certificate);
 }
-RC_GTEST_PROP(Encoding, view_changes_round_trip_and_are_decoded_strictly, ()) {
+RC_GTEST_PROP(ConsensusEncoding, view_changes_round_trip_and_are_decoded_strictly, ()) {
     check_strict(encode_view_change(any_view_change(true)), decode_view_change, encode_view_change);
 }
-RC_GTEST_PROP(Encoding, new_views_round_trip_and_are_decoded_strictly, ()) {
+RC_GTEST_PROP(ConsensusEncoding, new_views_round_trip_and_are_decoded_strictly, ()) {
     check_strict(encode_new_view(any_new_view()), decode_new_view, encode_new_view);
 }
 // What older releases read is as it was, and the headers follow it.
@@ -151,12 +151,12 @@ void check_headers(Message message, const Decode& decode, const Encode& encode) 
     empty_list.insert(empty_list.end(), {0, 0});
     RC_ASSERT(!decode(ByteView(empty_list)).has_value());
 }
-RC_GTEST_PROP(Encoding, headers_appended_to_view_changes_and_new_views_round_trip, ()) {
+RC_GTEST_PROP(ConsensusEncoding, headers_appended_to_view_changes_and_new_views_round_trip, ()) {
     check_headers(any_view_change(true), decode_view_change, encode_view_change);
     check_headers(any_new_view(), decode_new_view, encode_new_view);
 }
 
-RC_GTEST_PROP(Encoding, envelopes_and_block_bodies_round_trip_and_malformed_ones_are_rejected, ()) {
+RC_GTEST_PROP(ConsensusEncoding, envelopes_and_block_bodies_round_trip_and_malformed_ones_are_rejected, ()) {
     EnvelopeContent content;
     content.key.bytes[3] = number_below<std::uint8_t>(256);
     content.session = SessionId(number_below<std::uint64_t>(1U << 30U));
@@ -203,7 +203,7 @@ ClusterContext golden_context() {
     return {crypto::digest_of("golden", view_of("cluster")), Epoch(3)};
 }
 
-TEST(EncodingGolden, a_vote_has_the_expected_bytes) {
+TEST(ConsensusEncodingGolden, a_vote_has_the_expected_bytes) {
     Vote vote;
     vote.view = View(0x0102030405060708);
     vote.prep = {Height(9), {}};
@@ -220,7 +220,7 @@ TEST(EncodingGolden, a_vote_has_the_expected_bytes) {
     EXPECT_EQ(encode_vote(vote).size(), 8U + 40 + 40 + 2 + 64);
 }
 
-TEST(EncodingGolden, the_bytes_to_be_signed_include_the_message_type_the_cluster_id_and_the_epoch) {
+TEST(ConsensusEncodingGolden, the_bytes_to_be_signed_include_the_message_type_the_cluster_id_and_the_epoch) {
     const ClusterContext context = golden_context();
     EXPECT_EQ(to_hex(signed_bytes(context, SignDomain::vote, view_of("xy"))),
               "4c4b5631"
@@ -230,7 +230,7 @@ TEST(EncodingGolden, the_bytes_to_be_signed_include_the_message_type_the_cluster
                   "7879");
 }
 
-TEST(EncodingGolden, a_header_has_the_expected_id) {
+TEST(ConsensusEncodingGolden, a_header_has_the_expected_id) {
     Header header;
     header.view = View(1);
     header.height = Height(2);
@@ -253,7 +253,7 @@ TEST(EncodingGolden, a_header_has_the_expected_id) {
     EXPECT_NE(genesis_block(golden_context()).id, genesis_block(other).id);
 }
 
-TEST(EncodingGolden, an_envelope_has_the_expected_bytes) {
+TEST(ConsensusEncodingGolden, an_envelope_has_the_expected_bytes) {
     EnvelopeContent content;
     content.key.bytes.fill(0x11);
     content.session = SessionId(0x22);
@@ -278,7 +278,7 @@ TEST(EncodingGolden, an_envelope_has_the_expected_bytes) {
 
 // ---- Bounds
 
-TEST(EncodingBounds, a_request_batch_parses_only_with_1_to_256_operations_and_a_nonzero_sequence_number) {
+TEST(ConsensusEncodingBounds, a_request_batch_parses_only_with_1_to_256_operations_and_a_nonzero_sequence_number) {
     EnvelopeContent content;
     content.seq0 = Seq(1);
     content.count = 1;
@@ -302,14 +302,14 @@ TEST(EncodingBounds, a_request_batch_parses_only_with_1_to_256_operations_and_a_
     EXPECT_FALSE(parses());
 }
 
-TEST(EncodingBounds, a_length_over_the_limit_is_refused_before_anything_is_read) {
+TEST(ConsensusEncodingBounds, a_length_over_the_limit_is_refused_before_anything_is_read) {
     crypto::CanonicalWriter writer;
     writer.number(std::uint32_t{0xFFFFFFFF}).raw(view_of("short"));
     EXPECT_FALSE(parse_body(std::make_shared<const Bytes>(writer.take())).has_value());
     EXPECT_FALSE(parse_body(std::make_shared<const Bytes>(limits::body_bytes_max + 1)).has_value());
 }
 
-TEST(EncodingBounds, a_block_must_match_its_header_exactly) {
+TEST(ConsensusEncodingBounds, a_block_must_match_its_header_exactly) {
     const TestCluster cluster({});
     const BlockPtr block = cluster.block(0, View(0), cluster.genesis(), Hlc(), "x");
     const ClusterContext& context = cluster.membership.context;
@@ -333,7 +333,7 @@ TEST(EncodingBounds, a_block_must_match_its_header_exactly) {
 }
 
 // Clients have to follow a cluster that is newer than they are, by the headers in its handovers.
-TEST(EncodingBounds, a_header_of_a_later_release_is_decoded_but_its_block_is_rejected) {
+TEST(ConsensusEncodingBounds, a_header_of_a_later_release_is_decoded_but_its_block_is_rejected) {
     const TestCluster cluster({});
     const BlockPtr block = cluster.block(0, View(0), cluster.genesis(), Hlc(), "x");
     Header header = block->header;
@@ -342,7 +342,7 @@ TEST(EncodingBounds, a_header_of_a_later_release_is_decoded_but_its_block_is_rej
     EXPECT_FALSE(make_block(cluster.membership.context, header, block->signature, block->body).has_value());
 }
 
-TEST(EncodingBounds, an_end_of_epoch_block_header_decodes_only_if_it_is_flagged_empty_and_has_no_other_flag) {
+TEST(ConsensusEncodingBounds, an_end_of_epoch_block_header_decodes_only_if_it_is_flagged_empty_and_has_no_other_flag) {
     for (std::uint8_t flags = flag_last; flags < 16; ++flags) {
         Header header;
         header.flags = flags;

@@ -11,9 +11,9 @@
 namespace loyal::consensus::test {
 namespace {
 
-class Proving : public ::testing::Test {
+class ByzantineEvidence : public ::testing::Test {
  protected:
-    Proving() {
+    ByzantineEvidence() {
         for (const std::string text : {"1", "2", "3", "4"}) {
             main.push_back(next_of(main, text));
         }
@@ -78,7 +78,7 @@ class Proving : public ::testing::Test {
     std::vector<BlockPtr> main, side;  // two chains of view 0
 };
 
-TEST_F(Proving, valid_evidence_of_every_kind_is_accepted) {
+TEST_F(ByzantineEvidence, valid_evidence_of_every_kind_is_accepted) {
     std::set<EvidenceKind> kinds;
     for (const Evidence& evidence : one_of_each()) {
         EXPECT_EQ(why_not(evidence), "") << name_of(evidence.kind);
@@ -88,7 +88,7 @@ TEST_F(Proving, valid_evidence_of_every_kind_is_accepted) {
     EXPECT_EQ(kinds.size(), 7U);
 }
 
-TEST_F(Proving, evidence_with_any_changed_byte_is_rejected) {
+TEST_F(ByzantineEvidence, evidence_with_any_changed_byte_is_rejected) {
     for (const Evidence& evidence : one_of_each()) {
         const Bytes bytes = encode_evidence(evidence);
         for (std::size_t at = 0; at < bytes.size(); ++at) {
@@ -109,7 +109,7 @@ TEST_F(Proving, evidence_with_any_changed_byte_is_rejected) {
     }
 }
 
-TEST_F(Proving, evidence_is_valid_only_in_its_cluster_and_epoch_and_against_its_signer) {
+TEST_F(ByzantineEvidence, evidence_is_valid_only_in_its_cluster_and_epoch_and_against_its_signer) {
     Membership renamed = cluster.membership;
     renamed.context.cluster_id = crypto::digest_of("test", view_of("another"));
     Membership later = cluster.membership;
@@ -139,7 +139,7 @@ TEST_F(Proving, evidence_is_valid_only_in_its_cluster_and_epoch_and_against_its_
     }
 }
 
-TEST_F(Proving, evidence_with_extra_data_is_rejected) {
+TEST_F(ByzantineEvidence, evidence_with_extra_data_is_rejected) {
     for (Evidence evidence : one_of_each()) {
         const Bytes header = encode_header(main[0]->header);
         evidence.path.insert(evidence.path.end(), header.begin(), header.end());
@@ -165,7 +165,7 @@ TEST_F(Proving, evidence_with_extra_data_is_rejected) {
     EXPECT_FALSE(check_evidence(*cluster.verifier, evidence));
 }
 
-TEST_F(Proving, identical_proposals_and_those_of_different_heights_or_views_are_not_evidence) {
+TEST_F(ByzantineEvidence, identical_proposals_and_those_of_different_heights_or_views_are_not_evidence) {
     EXPECT_NE(why_not(evidence_of_proposals(ReplicaIndex(0), *main[0], *side[1])), "");
     EXPECT_NE(why_not(evidence_of_proposals(ReplicaIndex(0), *main[0], *main[0])), "");
     const BlockPtr later = cluster.block(0, View(4), cluster.genesis(), Hlc(), "x");
@@ -175,7 +175,7 @@ TEST_F(Proving, identical_proposals_and_those_of_different_heights_or_views_are_
     EXPECT_NE(why_not(evidence_of_proposals(ReplicaIndex(1), *neither, *not_leading)), "");
 }
 
-TEST_F(Proving, votes_on_one_chain_or_from_two_views_are_not_evidence) {
+TEST_F(ByzantineEvidence, votes_on_one_chain_or_from_two_views_are_not_evidence) {
     const Vote low = cluster.vote(1, View(0), main[0]->ref());
     const Vote high = cluster.vote(1, View(0), main[3]->ref(), main[2]->ref());
     EXPECT_NE(why_not(evidence_of_votes(low, high, {})), "");
@@ -186,7 +186,8 @@ TEST_F(Proving, votes_on_one_chain_or_from_two_views_are_not_evidence) {
     EXPECT_NE(why_not(evidence_of_votes(low, cluster.vote(2, View(0), side[0]->ref()), {})), "") << "two voters";
 }
 
-TEST_F(Proving, evidence_of_conflicting_votes_is_rejected_unless_its_block_headers_form_a_minimal_hash_chain) {
+TEST_F(ByzantineEvidence,
+       evidence_of_conflicting_votes_is_rejected_unless_its_block_headers_form_a_minimal_hash_chain) {
     const Vote low = cluster.vote(2, View(0), side[0]->ref());
     const Vote high = cluster.vote(2, View(0), main[3]->ref(), main[2]->ref());
     EXPECT_EQ(why_not(evidence_of_votes(low, high, {main[1]->header, main[2]->header})), "") << "up to the commit head";
@@ -203,7 +204,7 @@ TEST_F(Proving, evidence_of_conflicting_votes_is_rejected_unless_its_block_heade
         << "the votes alone are proof";
 }
 
-TEST_F(Proving, a_view_change_proves_misbehaviour_only_if_it_hides_a_vote_or_lock_that_its_sender_signed) {
+TEST_F(ByzantineEvidence, a_view_change_proves_misbehaviour_only_if_it_hides_a_vote_or_lock_that_its_sender_signed) {
     const Lock lock{LockView(View(1)), main[1]->ref()};
     const Prepared prep{View(1), main[2]->ref()};
     const ViewChange told = cluster.view_change(3, View(2), lock, prep);
@@ -219,7 +220,7 @@ TEST_F(Proving, a_view_change_proves_misbehaviour_only_if_it_hides_a_vote_or_loc
               EvidenceKind::hidden_lock);
 }
 
-TEST_F(Proving, only_an_invalid_block_body_is_evidence_against_its_primary) {
+TEST_F(ByzantineEvidence, only_an_invalid_block_body_is_evidence_against_its_primary) {
     EXPECT_FALSE(of_body(*main[0]));
     const Bytes junk(100, 7);
     EXPECT_TRUE(of_body(*with_body(junk, 1)));
@@ -234,7 +235,7 @@ TEST_F(Proving, only_an_invalid_block_body_is_evidence_against_its_primary) {
 
 // Whom the store knows is for execution to say, in every replica alike: a proposal with a stranger's envelope is a good
 // one.
-TEST_F(Proving, proposing_a_request_from_an_unknown_client_is_not_evidence_against_the_primary) {
+TEST_F(ByzantineEvidence, proposing_a_request_from_an_unknown_client_is_not_evidence_against_the_primary) {
     Membership without = cluster.membership;
     without.clients.clear();
     const MessageVerifier verifier(without, cluster.signatures);
@@ -243,7 +244,7 @@ TEST_F(Proving, proposing_a_request_from_an_unknown_client_is_not_evidence_again
 }
 
 // Anybody who hands a NEW-VIEW on can spoil what its leader did not sign.
-TEST_F(Proving, a_new_view_that_was_corrupted_in_transit_is_not_evidence) {
+TEST_F(ByzantineEvidence, a_new_view_that_was_corrupted_in_transit_is_not_evidence) {
     NewView message = new_view({change(0, 1), change(1, 1), change(2, 1)});
     ASSERT_TRUE(cluster.verifier->verify(message, ReplicaIndex(1)));
     message.view_changes[0].signature = {};
@@ -257,7 +258,7 @@ TEST_F(Proving, a_new_view_that_was_corrupted_in_transit_is_not_evidence) {
     EXPECT_FALSE(evidence_in_refused(*cluster.verifier, message)) << "not what was signed";
 }
 
-TEST_F(Proving, a_new_view_with_invalid_signed_content_is_evidence_against_its_primary) {
+TEST_F(ByzantineEvidence, a_new_view_with_invalid_signed_content_is_evidence_against_its_primary) {
     const auto convicts = [&](const NewView& message) {
         return evidence_in_refused(*cluster.verifier, message).has_value();
     };
@@ -272,7 +273,8 @@ TEST_F(Proving, a_new_view_with_invalid_signed_content_is_evidence_against_its_p
         << "of a view that it does not lead";
 }
 
-TEST(AccusedSet, evidence_against_a_replica_is_deduplicated_and_capped_with_a_slot_kept_for_each_offence_type) {
+TEST(ByzantineEvidenceSet,
+     evidence_against_a_replica_is_deduplicated_and_capped_with_a_slot_kept_for_each_offence_type) {
     AccusedSet book;
     const ReplicaIndex culprit(1);
     for (std::uint64_t view = 0; view < 1000; ++view) {

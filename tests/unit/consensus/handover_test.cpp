@@ -13,7 +13,7 @@ std::string why_not(const Result<void>& checked) {
     return checked ? "" : checked.error().message;
 }
 
-class HandoverCheck : public testing::Test, protected Epochs {
+class EpochChangeCertificateCheck : public testing::Test, protected Epochs {
  protected:
     [[nodiscard]] std::string refusal(const Handover& made) const {
         return why_not(membership.check(made, signatures));
@@ -22,7 +22,8 @@ class HandoverCheck : public testing::Test, protected Epochs {
     const Decision good = decision(next());
 };
 
-TEST_F(HandoverCheck, an_epoch_change_certificate_is_rejected_unless_its_block_ends_the_epoch_with_that_change) {
+TEST_F(EpochChangeCertificateCheck,
+       an_epoch_change_certificate_is_rejected_unless_its_block_ends_the_epoch_with_that_change) {
     EXPECT_EQ(refusal(handover(good)), "");
     const std::vector<std::function<void(Header&)>> edits{[](Header& last) { last.flags = flag_empty; },  // r, say
                                                           [](Header& last) { last.body_root = {}; },
@@ -36,7 +37,7 @@ TEST_F(HandoverCheck, an_epoch_change_certificate_is_rejected_unless_its_block_e
     EXPECT_THAT(refusal(other_directory), HasSubstr("does not end this epoch"));
 }
 
-TEST_F(HandoverCheck, an_epoch_change_needs_a_commit_certificate_for_the_last_block_of_the_epoch) {
+TEST_F(EpochChangeCertificateCheck, an_epoch_change_needs_a_commit_certificate_for_the_last_block_of_the_epoch) {
     Handover made = handover(good);
     made.commit->votes.pop_back();
     EXPECT_THAT(refusal(made), HasSubstr("without a quorum"));
@@ -48,7 +49,8 @@ TEST_F(HandoverCheck, an_epoch_change_needs_a_commit_certificate_for_the_last_bl
     EXPECT_THAT(refusal(made), HasSubstr("lacks a commit certificate"));
 }
 
-TEST_F(HandoverCheck, a_membership_change_signed_by_the_replicas_is_rejected_without_enough_approver_signatures) {
+TEST_F(EpochChangeCertificateCheck,
+       a_membership_change_signed_by_the_replicas_is_rejected_without_enough_approver_signatures) {
     const Approval first = good.approvals[0];
     const crypto::PublicKey second = good.approvals[1].key;
     for (const Approval& bad :
@@ -59,13 +61,14 @@ TEST_F(HandoverCheck, a_membership_change_signed_by_the_replicas_is_rejected_wit
     EXPECT_FALSE(membership.check(unapproved, signatures, {.all = true})) << "where the file asks for approvals";
 }
 
-TEST_F(HandoverCheck, rejects_an_invalid_next_configuration) {
+TEST_F(EpochChangeCertificateCheck, rejects_an_invalid_next_configuration) {
     Roster three = next();
     three.members.pop_back();
     EXPECT_THAT(refusal(handover(decision(three))), HasSubstr("number of replicas"));
 }
 
-TEST(Handover, if_no_approvals_are_required_a_membership_change_is_trusted_only_after_out_of_band_confirmation) {
+TEST(EpochChangeApprovals,
+     if_no_approvals_are_required_a_membership_change_is_trusted_only_after_out_of_band_confirmation) {
     Epochs epochs(FaultModel::byzantine, 0);
     const Handover made = epochs.handover({epochs.next(), {}, {}});
     EXPECT_FALSE(epochs.membership.check(made, epochs.signatures));
@@ -74,13 +77,13 @@ TEST(Handover, if_no_approvals_are_required_a_membership_change_is_trusted_only_
     EXPECT_TRUE(epochs.membership.check(made, epochs.signatures, {.all = true}));
 }
 
-TEST(Handover, an_epoch_change_in_crash_mode_needs_approvals_but_no_commit_certificate) {
+TEST(EpochChangeApprovals, an_epoch_change_in_crash_mode_needs_approvals_but_no_commit_certificate) {
     Epochs epochs(FaultModel::crash);
     EXPECT_TRUE(epochs.membership.check(epochs.handover(epochs.decision(epochs.next())), epochs.signatures));
     EXPECT_FALSE(epochs.membership.check(epochs.handover({epochs.next(), {}, {}}), epochs.signatures));
 }
 
-TEST(Handovers, epoch_changes_are_applied_in_order_up_to_the_first_invalid_one) {
+TEST(EpochChangeCertificateChain, epoch_changes_are_applied_in_order_up_to_the_first_invalid_one) {
     Epochs epochs, fork;
     Membership known = epochs.membership;
     for (int i = 0; i < 3; ++i) {
@@ -103,7 +106,7 @@ TEST(Handovers, epoch_changes_are_applied_in_order_up_to_the_first_invalid_one) 
                 HasSubstr("ended with a different block"));
 }
 
-TEST(Membership, removing_a_member_moves_it_to_the_last_replica_index_and_changes_no_replica_id) {
+TEST(MembershipReplicaIndexes, removing_a_member_moves_it_to_the_last_replica_index_and_changes_no_replica_id) {
     Epochs epochs;
     const Membership first = epochs.membership;
     Roster roster = first.roster().successor();
@@ -129,9 +132,9 @@ TEST(Membership, removing_a_member_moves_it_to_the_last_replica_index_and_change
 
 // ---- Epoch 1, which began on block 100. Replica 1 leads its second view.
 
-class NextEpoch : public testing::Test, protected Epochs {
+class MessageVerifierInNewEpoch : public testing::Test, protected Epochs {
  protected:
-    NextEpoch() { enter(next()); }
+    MessageVerifierInNewEpoch() { enter(next()); }
 
     [[nodiscard]] static Header block_at(std::uint64_t height, View view) {
         Header header;
@@ -177,9 +180,9 @@ class NextEpoch : public testing::Test, protected Epochs {
     const View first = first_view_of(Epoch(1));
 };
 
-using Schedule4 = NextEpoch;
+using OldEpochViewChangeSchedule4 = MessageVerifierInNewEpoch;
 
-TEST_F(Schedule4, view_changes_from_the_previous_epoch_start_no_view) {
+TEST_F(OldEpochViewChangeSchedule4, view_changes_from_the_previous_epoch_start_no_view) {
     EXPECT_EQ(refusal(new_view_on({})), "");
     std::vector<ViewChange> old{view_change(before, 0), view_change(before, 3), view_change(membership, 1)};
     EXPECT_THAT(refusal(new_view(old)), HasSubstr("for another view"));
@@ -191,14 +194,14 @@ TEST_F(Schedule4, view_changes_from_the_previous_epoch_start_no_view) {
     EXPECT_THAT(refusal(new_view(old)), HasSubstr("bad signature"));
 }
 
-TEST_F(Schedule4, a_new_view_based_on_a_certificate_from_the_previous_epoch_is_rejected) {
+TEST_F(OldEpochViewChangeSchedule4, a_new_view_based_on_a_certificate_from_the_previous_epoch_is_rejected) {
     const NewView message = new_view_on(certificate(before, CertKind::prepare, View(), block_at(95, View())));
     EXPECT_THAT(refusal(message), HasSubstr("from an earlier epoch"));
     EXPECT_EQ(refusal(message, 1, {"G2"}), "");
     EXPECT_LT(message.base.block.height, membership.first_block().height);
 }
 
-TEST_F(NextEpoch, a_view_change_to_the_first_view_of_an_epoch_is_rejected) {
+TEST_F(MessageVerifierInNewEpoch, a_view_change_to_the_first_view_of_an_epoch_is_rejected) {
     ViewChange change = view_change(membership, 1);
     change.new_view = first;
     change.last_prep.view = View();
@@ -206,7 +209,8 @@ TEST_F(NextEpoch, a_view_change_to_the_first_view_of_an_epoch_is_rejected) {
     EXPECT_THAT(refusal(change), HasSubstr("not for a view after"));
 }
 
-TEST_F(NextEpoch, a_new_view_without_any_locked_block_must_start_from_the_last_block_of_the_previous_epoch) {
+TEST_F(MessageVerifierInNewEpoch,
+       a_new_view_without_any_locked_block_must_start_from_the_last_block_of_the_previous_epoch) {
     const BlockRef invented{Height(101), crypto::digest_of("test", view_of("invented"))};
     NewView message = new_view_on({});
     for (ViewChange& change : message.view_changes) {
@@ -218,9 +222,9 @@ TEST_F(NextEpoch, a_new_view_without_any_locked_block_must_start_from_the_last_b
     EXPECT_THAT(refusal(message), HasSubstr("unique highest lock"));
 }
 
-using Schedule15 = NextEpoch;
+using CrossEpochLockSchedule15 = MessageVerifierInNewEpoch;
 
-TEST_F(Schedule15, votes_of_a_new_epoch_cannot_lock_the_last_block_of_the_previous_one) {
+TEST_F(CrossEpochLockSchedule15, votes_of_a_new_epoch_cannot_lock_the_last_block_of_the_previous_one) {
     const auto proof = [&](const Header& target) { return certificate(membership, CertKind::prepare, first, target); };
     EXPECT_EQ(refusal(view_change(membership, 1, proof(block_at(101, first)))), "");
     for (const Header& target : {membership.handovers.at(0)->last, block_at(100, first), block_at(99, View())}) {
@@ -232,7 +236,7 @@ TEST_F(Schedule15, votes_of_a_new_epoch_cannot_lock_the_last_block_of_the_previo
     EXPECT_THAT(refusal(from_the_origin), HasSubstr("genesis lock on the wrong block"));
 }
 
-TEST_F(NextEpoch, previous_members_can_certify_only_blocks_of_their_own_epoch) {
+TEST_F(MessageVerifierInNewEpoch, previous_members_can_certify_only_blocks_of_their_own_epoch) {
     EXPECT_EQ(refusal(committed(before, block_at(99, View()))), "");
     EXPECT_EQ(refusal(committed(before, membership.handovers.at(0)->last)), "");
     EXPECT_THAT(refusal(committed(before, block_at(100, View()))), HasSubstr("from an earlier epoch"));
@@ -241,7 +245,7 @@ TEST_F(NextEpoch, previous_members_can_certify_only_blocks_of_their_own_epoch) {
     EXPECT_NE(refusal(committed(membership, block_at(99, View()))), "");
 }
 
-TEST_F(NextEpoch, removed_members_may_serve_blocks_learners_may_fetch_them_and_neither_may_vote) {
+TEST_F(MessageVerifierInNewEpoch, removed_members_may_serve_blocks_learners_may_fetch_them_and_neither_may_vote) {
     constexpr std::uint16_t leaver = 4, newcomer = 5;
     EXPECT_EQ(refusal(committed(before, block_at(99, View())), leaver), "");
     EXPECT_NE(refusal(committed(before, block_at(99, View())), newcomer), "");

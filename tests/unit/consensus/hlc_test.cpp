@@ -76,7 +76,7 @@ struct OffClocks {
 };
 
 // Any two clocks are within PRECISION; primaries come and go.
-RC_GTEST_PROP(HlcProperty, timestamps_rise_with_the_sequence_and_stay_near_real_time, ()) {
+RC_GTEST_PROP(HybridLogicalClockProperty, timestamps_rise_with_the_sequence_and_stay_near_real_time, ()) {
     const auto offsets = *rc::gen::container<std::vector<std::int64_t>>(
         4, rc::gen::inRange<std::int64_t>(-precision_ms / 2, precision_ms / 2 + 1));
     const auto cut_off = *rc::gen::container<std::vector<std::size_t>>(6, rc::gen::inRange<std::size_t>(0, 5));
@@ -101,7 +101,7 @@ RC_GTEST_PROP(HlcProperty, timestamps_rise_with_the_sequence_and_stay_near_real_
     world.cluster.check_agreement();
 }
 
-TEST(BadClock, a_wrong_clock_on_a_backup_does_not_affect_the_cluster) {
+TEST(ConsensusWithWrongClock, a_wrong_clock_on_a_backup_does_not_affect_the_cluster) {
     for (const std::int64_t off : {-hour_ms, -2'000L, 2'000L, hour_ms}) {
         OffClocks world({0, 0, off, 0});
         for (std::uint64_t seq = 1; seq <= 10; ++seq) {
@@ -119,7 +119,7 @@ TEST(BadClock, a_wrong_clock_on_a_backup_does_not_affect_the_cluster) {
     }
 }
 
-TEST(BadClock, a_wrong_clock_on_the_primary_only_gets_it_replaced) {
+TEST(ConsensusWithWrongClock, a_wrong_clock_on_the_primary_only_gets_it_replaced) {
     for (const std::int64_t off : {-hour_ms, -2'000L, 2'000L, hour_ms}) {
         OffClocks world({off, 0, 0, 0});
         world.submit_to_all("first", 1);
@@ -137,7 +137,7 @@ TEST(BadClock, a_wrong_clock_on_the_primary_only_gets_it_replaced) {
     }
 }
 
-TEST(BadClock, a_clock_jump_on_the_primary_does_not_move_the_block_timestamps) {
+TEST(ConsensusWithWrongClock, a_clock_jump_on_the_primary_does_not_move_the_block_timestamps) {
     for (const std::int64_t jump : {-hour_ms, hour_ms}) {
         OffClocks world({0, 0, 0, 0});
         world.submit_to_all("before", 1);
@@ -160,7 +160,8 @@ TEST(BadClock, a_clock_jump_on_the_primary_does_not_move_the_block_timestamps) {
 
 // Depending on the clocks and on the lost messages, the block from the future is only proposed, or is accepted, locked
 // or committed.
-TEST(ClocksPutRight, commits_resume_after_fast_clocks_are_corrected_in_any_consensus_phase_of_a_future_dated_block) {
+TEST(ConsensusClockCorrection,
+     commits_resume_after_fast_clocks_are_corrected_in_any_consensus_phase_of_a_future_dated_block) {
     for (std::size_t fast = 1; fast <= 4; ++fast) {
         for (std::size_t delivered = 0; delivered <= 30; delivered += 5) {
             OffClocks world({0, 0, 0, 0});
@@ -186,7 +187,7 @@ TEST(ClocksPutRight, commits_resume_after_fast_clocks_are_corrected_in_any_conse
 }
 
 // All machines were five minutes ahead, and are right when the replicas start again.
-TEST(ClocksPutRight, after_all_clocks_are_set_back_writes_continue_and_block_timestamps_never_go_backwards) {
+TEST(ConsensusClockCorrection, after_all_clocks_are_set_back_writes_continue_and_block_timestamps_never_go_backwards) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             constexpr std::int64_t ahead_ms = 300'000;

@@ -29,7 +29,7 @@ std::uint64_t first_fetch_ms(bool is_verifying) {
     return ticks * cluster.tick_ms;
 }
 
-TEST(RepeatedWork, a_replica_postpones_fetching_blocks_for_a_bounded_time_while_proposals_await_verification) {
+TEST(RedundantBlockFetch, a_replica_postpones_fetching_blocks_for_a_bounded_time_while_proposals_await_verification) {
     const std::uint64_t wait_ms = Options().progress_min_ms;
     EXPECT_LT(first_fetch_ms(false), wait_ms / 2);
     EXPECT_GE(first_fetch_ms(true), wait_ms);

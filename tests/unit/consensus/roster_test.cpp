@@ -9,7 +9,7 @@ namespace {
 
 using testing::HasSubstr;
 
-class Successor : public testing::Test, protected Epochs {
+class NextClusterConfiguration : public testing::Test, protected Epochs {
  protected:
     // Empty: it may follow.
     std::string refusal(const std::function<void(Roster&)>& edit, FaultModel model = FaultModel::byzantine) {
@@ -21,13 +21,13 @@ class Successor : public testing::Test, protected Epochs {
     void add(Roster& roster) { roster.members.push_back({roster.unused_number++, "new", new_key(), {"e", 1, 2, 3}}); }
 };
 
-TEST_F(Successor, a_new_cluster_configuration_must_name_the_current_one_as_its_predecessor) {
+TEST_F(NextClusterConfiguration, a_new_cluster_configuration_must_name_the_current_one_as_its_predecessor) {
     EXPECT_EQ(refusal([](Roster&) {}), "");
     EXPECT_THAT(refusal([](Roster& r) { r.epoch = Epoch(2); }), HasSubstr("not a successor of epoch 0"));
     EXPECT_THAT(refusal([](Roster& r) { r.previous = {}; }), HasSubstr("not a successor of epoch 0"));
 }
 
-TEST_F(Successor, a_new_cluster_configuration_with_too_few_or_too_many_members_is_rejected) {
+TEST_F(NextClusterConfiguration, a_new_cluster_configuration_with_too_few_or_too_many_members_is_rejected) {
     EXPECT_THAT(refusal([](Roster& r) { r.members.pop_back(); }), HasSubstr("number of replicas would be 3"));
     EXPECT_EQ(refusal([](Roster& r) { r.members.pop_back(); }, FaultModel::crash), "");
     for (const std::size_t n : {limits::replicas_max, limits::replicas_max + 1}) {
@@ -40,7 +40,7 @@ TEST_F(Successor, a_new_cluster_configuration_with_too_few_or_too_many_members_i
     }
 }
 
-TEST_F(Successor, a_new_cluster_configuration_that_reuses_a_public_key_or_a_replica_id_is_rejected) {
+TEST_F(NextClusterConfiguration, a_new_cluster_configuration_that_reuses_a_public_key_or_a_replica_id_is_rejected) {
     EXPECT_THAT(refusal([](Roster& r) { std::swap(r.members[0].key, r.members[1].key); }),
                 HasSubstr("same key as another"));
     EXPECT_THAT(refusal([&](Roster& r) { r.members[0].key = r.members[1].key = new_key(); }),
@@ -56,7 +56,7 @@ TEST_F(Successor, a_new_cluster_configuration_that_reuses_a_public_key_or_a_repl
     EXPECT_THAT(refusal(revive), HasSubstr("used before"));
 }
 
-TEST_F(Successor, a_new_cluster_configuration_with_an_invalid_member_name_or_address_is_rejected) {
+TEST_F(NextClusterConfiguration, a_new_cluster_configuration_with_an_invalid_member_name_or_address_is_rejected) {
     for (const char* name : {"../x", ".hidden", "-rf", "a b", "a\n"}) {
         EXPECT_THAT(refusal([&](Roster& r) { r.members[0].name = name; }), HasSubstr("the name of replica 0")) << name;
     }
@@ -79,7 +79,8 @@ TEST_F(Successor, a_new_cluster_configuration_with_an_invalid_member_name_or_add
     EXPECT_THAT(refusal(nowhere), HasSubstr("has no host")) << "cluster.toml knows the founders only";
 }
 
-TEST_F(Successor, a_new_cluster_configuration_with_an_invalid_approver_list_or_approval_threshold_is_rejected) {
+TEST_F(NextClusterConfiguration,
+       a_new_cluster_configuration_with_an_invalid_approver_list_or_approval_threshold_is_rejected) {
     EXPECT_THAT(refusal([](Roster& r) { r.approvals = 0; }), HasSubstr("approvals would be 0"));
     EXPECT_THAT(refusal([](Roster& r) { r.approvals = 4; }), HasSubstr("approvals would be 4"));
     EXPECT_THAT(refusal([](Roster& r) { r.approvers.clear(); }), HasSubstr("number of approvers"));
@@ -88,7 +89,7 @@ TEST_F(Successor, a_new_cluster_configuration_with_an_invalid_approver_list_or_a
     EXPECT_THAT(refusal([](Roster& r) { std::swap(r.approvers[0], r.approvers[1]); }), HasSubstr("out of order"));
 }
 
-TEST_F(Successor, a_new_cluster_configuration_with_out_of_range_settings_is_rejected) {
+TEST_F(NextClusterConfiguration, a_new_cluster_configuration_with_out_of_range_settings_is_rejected) {
     EXPECT_THAT(refusal([](Roster& r) { r.window = 0; }), HasSubstr("window"));
     EXPECT_THAT(refusal([](Roster& r) { r.window = 9; }), HasSubstr("at least 4 windows"));
     EXPECT_THAT(refusal([](Roster& r) { r.checkpoint_interval = 0; }), HasSubstr("checkpoint_interval"));
@@ -113,7 +114,7 @@ void expect_canonical(const Bytes& bytes, Decode decode, Encode encode) {
     EXPECT_FALSE(decode(longer));
 }
 
-TEST_F(Successor, a_configuration_with_inconsistent_or_out_of_range_timeouts_is_rejected) {
+TEST_F(NextClusterConfiguration, a_configuration_with_inconsistent_or_out_of_range_timeouts_is_rejected) {
     const auto with = [this](const Timers& timers) {
         return refusal([&](Roster& r) { r.timers = TimerChange{timers}; });
     };
@@ -132,7 +133,7 @@ TEST_F(Successor, a_configuration_with_inconsistent_or_out_of_range_timeouts_is_
     }
 }
 
-TEST_F(Successor, a_new_cluster_configuration_that_sets_timeouts_may_list_at_most_31_approvers) {
+TEST_F(NextClusterConfiguration, a_new_cluster_configuration_that_sets_timeouts_may_list_at_most_31_approvers) {
     const auto with_approvers = [this](std::uint8_t first, std::uint8_t last) {
         return refusal([&](Roster& r) {
             r.timers = TimerChange{};
@@ -148,7 +149,7 @@ TEST_F(Successor, a_new_cluster_configuration_that_sets_timeouts_may_list_at_mos
     EXPECT_THAT(with_approvers(0, 3), HasSubstr("key is zero"));
 }
 
-TEST_F(Successor, cluster_wide_timeouts_persist_across_reconfigurations_that_do_not_set_them) {
+TEST_F(NextClusterConfiguration, cluster_wide_timeouts_persist_across_reconfigurations_that_do_not_set_them) {
     const Timers slow{.heartbeat_ms = 100};
     for (const std::optional<TimerChange>& change :
          {std::optional(TimerChange{slow}), std::optional<TimerChange>(), std::optional(TimerChange{})}) {
@@ -166,7 +167,8 @@ TEST_F(Successor, cluster_wide_timeouts_persist_across_reconfigurations_that_do_
 }
 
 // `plain` is the configuration as release 0.2.0 decodes it.
-TEST_F(Successor, a_cluster_configuration_with_timeout_settings_is_encoded_so_that_older_clients_accept_it) {
+TEST_F(NextClusterConfiguration,
+       a_cluster_configuration_with_timeout_settings_is_encoded_so_that_older_clients_accept_it) {
     Roster roster = membership.roster().successor(), plain = roster;
     roster.timers = TimerChange{Timers{10, 11, 100, 2'000, 101, 500, false, 1.5, 0, 64, 1'000}};
     plain.expires.packed |= std::uint64_t{1} << 63U;
@@ -181,7 +183,7 @@ TEST_F(Successor, a_cluster_configuration_with_timeout_settings_is_encoded_so_th
     EXPECT_EQ(decode_roster(encode_roster(plain)).value(), plain) << "release 0.2.0 may have accepted this approver";
 }
 
-TEST(EpochBytes, cluster_configurations_and_membership_change_records_have_exactly_one_valid_encoding) {
+TEST(MembershipEncoding, cluster_configurations_and_membership_change_records_have_exactly_one_valid_encoding) {
     Epochs epochs;
     Roster roster = epochs.next();
     roster.members[2].address = {"e.example", 1, 2, 3};
@@ -203,7 +205,7 @@ TEST(EpochBytes, cluster_configurations_and_membership_change_records_have_exact
     EXPECT_FALSE(decode_governance(with_empty_list));
 }
 
-TEST(EpochBytes, a_configuration_is_encoded_as_documented) {
+TEST(MembershipEncoding, a_configuration_is_encoded_as_documented) {
     const Roster roster{Epoch(1), {}, Hlc(2), 3, 4, 5, 6, 7, {{"a", {}}}, {{8, "b", {}, {"c", 9, 10, 11}}}};
     const std::string zeros(64, '0');
     EXPECT_EQ(to_hex(encode_roster(roster)), "010001000000" + zeros +
@@ -213,7 +215,7 @@ TEST(EpochBytes, a_configuration_is_encoded_as_documented) {
                                                  zeros + "010008000100000062" + zeros + "010000006309000a000b00");
 }
 
-TEST(EpochBytes, the_largest_valid_configurations_fit_their_bounds_and_longer_lists_are_rejected) {
+TEST(MembershipEncoding, the_largest_valid_configurations_fit_their_bounds_and_longer_lists_are_rejected) {
     Epochs epochs;
     Decision decision{epochs.next(), {limits::approvers_max, Approval()}, {limits::replicas_max, Newcomer()}};
     Roster& roster = decision.roster;

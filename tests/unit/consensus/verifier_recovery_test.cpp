@@ -9,10 +9,10 @@ namespace {
 
 constexpr std::uint64_t step = checkpoint_step;
 
-class VerifyingRecovery : public ::testing::Test {
+class RecoveryMessageVerifier : public ::testing::Test {
  protected:
-    VerifyingRecovery() : VerifyingRecovery(FaultModel::byzantine) {}
-    explicit VerifyingRecovery(FaultModel model) : cluster(checkpoint_shape({}, {0, 1, 2, 3}, model)) {
+    RecoveryMessageVerifier() : RecoveryMessageVerifier(FaultModel::byzantine) {}
+    explicit RecoveryMessageVerifier(FaultModel model) : cluster(checkpoint_shape({}, {0, 1, 2, 3}, model)) {
         const auto below = [](const char* text, std::uint64_t height) {
             return BlockRef{Height(height), crypto::digest_of("test", view_of(text))};
         };
@@ -52,16 +52,16 @@ class VerifyingRecovery : public ::testing::Test {
     BlockPtr top;
 };
 
-class VerifyingRecoveryInCrashMode : public VerifyingRecovery {
+class CrashModeRecoveryVerifier : public RecoveryMessageVerifier {
  protected:
-    VerifyingRecoveryInCrashMode() : VerifyingRecovery(FaultModel::crash) {}
+    CrashModeRecoveryVerifier() : RecoveryMessageVerifier(FaultModel::crash) {}
 };
 
 constexpr const char* not_carried = "checkpoint height is invalid or does not match the proof's first header";
 constexpr const char* not_linked = "checkpoint proof's headers are not hash-linked";
 constexpr const char* not_certified = "checkpoint without its commit certificate";
 
-TEST_F(VerifyingRecovery, a_valid_checkpoint_proof_is_accepted) {
+TEST_F(RecoveryMessageVerifier, a_valid_checkpoint_proof_is_accepted) {
     EXPECT_EQ(why_not(proof()), "");
     EXPECT_EQ(proof().root(), (StateRoot{Height(step), crypto::digest_of("root", {})}));
     CheckpointProof alone = proof();
@@ -70,7 +70,7 @@ TEST_F(VerifyingRecovery, a_valid_checkpoint_proof_is_accepted) {
     EXPECT_EQ(why_not(alone), "");
 }
 
-TEST_F(VerifyingRecovery, a_checkpoint_proof_for_the_wrong_height_is_rejected) {
+TEST_F(RecoveryMessageVerifier, a_checkpoint_proof_for_the_wrong_height_is_rejected) {
     CheckpointProof wrong = proof();
     wrong.block.height = Height(step + 1);
     EXPECT_EQ(why_not(wrong), not_carried);
@@ -99,7 +99,7 @@ TEST_F(VerifyingRecovery, a_checkpoint_proof_for_the_wrong_height_is_rejected) {
     EXPECT_EQ(why_not(CheckpointProof{at->header, {top->header}, commit_of(top)}), not_carried);
 }
 
-TEST_F(VerifyingRecoveryInCrashMode, an_off_interval_checkpoint_proof_needs_a_valid_height_and_feature_version) {
+TEST_F(CrashModeRecoveryVerifier, an_off_interval_checkpoint_proof_needs_a_valid_height_and_feature_version) {
     Shape shape = checkpoint_shape({}, {0, 1, 2}, FaultModel::crash);
     shape.checkpoint_interval = 200;
     const TestCluster wide(shape);
@@ -118,7 +118,7 @@ TEST_F(VerifyingRecoveryInCrashMode, an_off_interval_checkpoint_proof_needs_a_va
     EXPECT_FALSE(is_accepted(201, 233, feature_version_extra_checkpoints - 1));
 }
 
-TEST_F(VerifyingRecovery, a_checkpoint_proof_with_no_block_headers_or_too_many_is_rejected) {
+TEST_F(RecoveryMessageVerifier, a_checkpoint_proof_with_no_block_headers_or_too_many_is_rejected) {
     CheckpointProof wrong = proof();
     wrong.headers.clear();
     EXPECT_EQ(why_not(wrong), "checkpoint proof has no headers or too many");
@@ -133,7 +133,7 @@ TEST_F(VerifyingRecovery, a_checkpoint_proof_with_no_block_headers_or_too_many_i
     EXPECT_FALSE(other.verifier->verify(answer, ReplicaIndex(1)).has_value());
 }
 
-TEST_F(VerifyingRecovery, a_checkpoint_proof_with_unchained_headers_is_rejected) {
+TEST_F(RecoveryMessageVerifier, a_checkpoint_proof_with_unchained_headers_is_rejected) {
     CheckpointProof wrong = proof();
     wrong.headers[0].checkpoint_root.bytes[0] ^= 1U;  // a root that nobody certified
     EXPECT_EQ(why_not(wrong), not_linked);
@@ -144,7 +144,7 @@ TEST_F(VerifyingRecovery, a_checkpoint_proof_with_unchained_headers_is_rejected)
     EXPECT_EQ(why_not(CheckpointProof{at->header, {carrier->header, higher->header}, commit_of(higher)}), not_linked);
 }
 
-TEST_F(VerifyingRecovery, a_checkpoint_proof_without_its_certificate_is_rejected) {
+TEST_F(RecoveryMessageVerifier, a_checkpoint_proof_without_its_certificate_is_rejected) {
     CheckpointProof wrong = proof();
     wrong.commit.reset();
     EXPECT_EQ(why_not(wrong), not_certified);
@@ -165,7 +165,7 @@ TEST_F(VerifyingRecovery, a_checkpoint_proof_without_its_certificate_is_rejected
     EXPECT_EQ(why_not(wrong), "certificate has a vote for a height outside its path");
 }
 
-TEST_F(VerifyingRecovery, a_fetch_response_with_both_a_checkpoint_and_blocks_is_rejected) {
+TEST_F(RecoveryMessageVerifier, a_fetch_response_with_both_a_checkpoint_and_blocks_is_rejected) {
     Blocks answer;
     answer.checkpoint = proof();
     answer.blocks.push_back(top);
@@ -176,7 +176,7 @@ TEST_F(VerifyingRecovery, a_fetch_response_with_both_a_checkpoint_and_blocks_is_
     EXPECT_EQ(why_not(answer), "fetch response has both a checkpoint and blocks");
 }
 
-TEST_F(VerifyingRecoveryInCrashMode, checkpoints_carry_no_certificate) {
+TEST_F(CrashModeRecoveryVerifier, checkpoints_carry_no_certificate) {
     CheckpointProof word = proof();
     EXPECT_EQ(why_not(word), "checkpoint with a certificate in the crash fault model");
     word.commit.reset();
@@ -186,7 +186,7 @@ TEST_F(VerifyingRecoveryInCrashMode, checkpoints_carry_no_certificate) {
 }
 
 // Nothing verifies signatures in this fault model, so a certificate would reach the core and the log unchecked.
-TEST_F(VerifyingRecoveryInCrashMode, fetched_blocks_carry_no_certificate) {
+TEST_F(CrashModeRecoveryVerifier, fetched_blocks_carry_no_certificate) {
     Blocks answer{{top->header}, {}, {top}, {}, {}};
     EXPECT_EQ(why_not(answer), "");
     answer.commit = commit_of(top);
@@ -196,7 +196,7 @@ TEST_F(VerifyingRecoveryInCrashMode, fetched_blocks_carry_no_certificate) {
     EXPECT_EQ(why_not(answer), "fetched blocks with a bad prepare certificate");
 }
 
-TEST_F(VerifyingRecovery, votes_and_view_changes_sent_back_for_disk_rollback_detection_need_valid_signatures) {
+TEST_F(RecoveryMessageVerifier, votes_and_view_changes_sent_back_for_disk_rollback_detection_need_valid_signatures) {
     EXPECT_EQ(why_not(Echo{}), "");
     const Echo good{cluster.vote(2, View(0), top->ref(), carrier->ref()), change(2, 3)};
     EXPECT_EQ(why_not(good), "");
@@ -221,7 +221,8 @@ TEST_F(VerifyingRecovery, votes_and_view_changes_sent_back_for_disk_rollback_det
     EXPECT_EQ(why_not(wrong), "view change from an unknown replica");
 }
 
-TEST_F(VerifyingRecovery, a_response_to_a_recovering_replica_is_rejected_unless_it_proves_the_view_that_it_claims) {
+TEST_F(RecoveryMessageVerifier,
+       a_response_to_a_recovering_replica_is_rejected_unless_it_proves_the_view_that_it_claims) {
     EXPECT_EQ(why_not(RecoverAck{7, View(0), {}, {}}), "") << "view 0 needs no proof";
     EXPECT_EQ(why_not(RecoverAck{7, View(1), new_view(), {}}), "");
     EXPECT_EQ(why_not(RecoverAck{7, View(3), {}, {change(0, 3), change(2, 4)}}), "") << "fb+1 that are there or beyond";

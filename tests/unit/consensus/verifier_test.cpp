@@ -7,9 +7,9 @@
 namespace loyal::consensus::test {
 namespace {
 
-class Verifying : public ::testing::Test {
+class ConsensusMessageVerifier : public ::testing::Test {
  protected:
-    Verifying() {
+    ConsensusMessageVerifier() {
         for (const std::string text : {"1", "2", "3"}) {
             const BlockRef parent = chain.empty() ? cluster.genesis() : chain.back()->ref();
             chain.push_back(cluster.block(0, View(0), parent, chain.empty() ? Hlc() : chain.back()->header.hlc, text));
@@ -60,7 +60,8 @@ class Verifying : public ::testing::Test {
     std::vector<BlockPtr> chain;
 };
 
-TEST_F(Verifying, a_vote_is_rejected_if_it_names_another_sender_or_commits_a_block_that_it_does_not_prepare) {
+TEST_F(ConsensusMessageVerifier,
+       a_vote_is_rejected_if_it_names_another_sender_or_commits_a_block_that_it_does_not_prepare) {
     Vote vote = cluster.vote(1, View(0), chain[1]->ref(), chain[0]->ref());
     EXPECT_EQ(why_not(vote, 1), "");
     EXPECT_EQ(why_not(vote, 2), "vote names a different voter than its sender");
@@ -75,7 +76,7 @@ TEST_F(Verifying, a_vote_is_rejected_if_it_names_another_sender_or_commits_a_blo
               "vote commits a block that it does not prepare");
 }
 
-TEST_F(Verifying, a_signature_for_one_message_type_is_invalid_for_another) {
+TEST_F(ConsensusMessageVerifier, a_signature_for_one_message_type_is_invalid_for_another) {
     Vote vote = cluster.vote(1, View(0), chain[1]->ref());
     for (const SignDomain domain : {SignDomain::propose, SignDomain::view_change, SignDomain::new_view,
                                     SignDomain::submit, SignDomain::receipt, SignDomain::hello}) {
@@ -84,7 +85,7 @@ TEST_F(Verifying, a_signature_for_one_message_type_is_invalid_for_another) {
     }
 }
 
-TEST_F(Verifying, a_proposal_must_come_from_the_primary_and_have_valid_signatures) {
+TEST_F(ConsensusMessageVerifier, a_proposal_must_come_from_the_primary_and_have_valid_signatures) {
     EXPECT_EQ(why_not(Propose{chain[0], Height()}, 0), "");
     EXPECT_EQ(why_not(Propose{chain[0], Height()}, 1), "proposal from a replica that is not the primary of its view");
     auto forged = std::make_shared<Block>(*chain[0]);
@@ -95,7 +96,7 @@ TEST_F(Verifying, a_proposal_must_come_from_the_primary_and_have_valid_signature
     EXPECT_EQ(why_not(Propose{unsigned_envelope, Height()}, 0), "bad signature on an envelope");
 }
 
-TEST_F(Verifying, a_block_with_a_duplicate_envelope_is_rejected_from_feature_version_1) {
+TEST_F(ConsensusMessageVerifier, a_block_with_a_duplicate_envelope_is_rejected_from_feature_version_1) {
     const auto with_twins = [&](std::uint8_t feature_version) {
         auto block = std::make_shared<Block>(*chain[0]);
         block->envelopes.push_back(block->envelopes[0]);
@@ -111,7 +112,7 @@ TEST_F(Verifying, a_block_with_a_duplicate_envelope_is_rejected_from_feature_ver
     EXPECT_TRUE(lax.verify(Propose{with_twins(1), Height()}, ReplicaIndex(0)));
 }
 
-TEST_F(Verifying, an_envelope_must_be_validly_signed_and_belong_to_the_client_of_the_connection) {
+TEST_F(ConsensusMessageVerifier, an_envelope_must_be_validly_signed_and_belong_to_the_client_of_the_connection) {
     const Envelope good = cluster.envelope("x");
     EXPECT_TRUE(cluster.verifier->verify_envelope(good, good.client).has_value());
     ClientId other = good.client;
@@ -124,7 +125,7 @@ TEST_F(Verifying, an_envelope_must_be_validly_signed_and_belong_to_the_client_of
     EXPECT_EQ(why_not(Relay{forged}, 2), "bad signature on an envelope");
 }
 
-TEST_F(Verifying, malformed_certificates_and_those_without_a_quorum_are_rejected) {
+TEST_F(ConsensusMessageVerifier, malformed_certificates_and_those_without_a_quorum_are_rejected) {
     EXPECT_EQ(why_not(certificate()), "");
     EXPECT_EQ(why_not(certificate(CertKind::commit)), "");
     Certificate broken = certificate();
@@ -169,7 +170,7 @@ TEST_F(Verifying, malformed_certificates_and_those_without_a_quorum_are_rejected
     EXPECT_EQ(why_not(broken), "certificate has more votes than the cluster has replicas");
 }
 
-TEST_F(Verifying, a_certificate_with_wrong_headers_is_rejected_although_a_quorum_signed_it) {
+TEST_F(ConsensusMessageVerifier, a_certificate_with_wrong_headers_is_rejected_although_a_quorum_signed_it) {
     const auto of = [&](const Header& target, std::vector<Header> path) {
         Certificate made{CertKind::prepare, View(0), target, std::move(path), {}};
         for (std::size_t voter = 0; voter < 3; ++voter) {
@@ -186,12 +187,12 @@ TEST_F(Verifying, a_certificate_with_wrong_headers_is_rejected_although_a_quorum
     EXPECT_EQ(why_not(of(edited, {})), "certificate is for a block from a later view");
 }
 
-TEST_F(Verifying, a_signature_of_an_unknown_replica_is_rejected) {
+TEST_F(ConsensusMessageVerifier, a_signature_of_an_unknown_replica_is_rejected) {
     EXPECT_FALSE(cluster.verifier->signature_ok(ReplicaIndex(4), SignDomain::vote, {}, {}));
 }
 
 // Votes of view 1 for block 3, a block of view 0 that is the base of view 1, certify block 3 and nothing below.
-TEST_F(Verifying, a_prepare_certificate_for_a_block_below_the_starting_block_of_its_view_is_rejected) {
+TEST_F(ConsensusMessageVerifier, a_prepare_certificate_for_a_block_below_the_starting_block_of_its_view_is_rejected) {
     std::vector<Vote> votes;
     for (std::size_t voter = 0; voter < 3; ++voter) {
         votes.push_back(cluster.vote(voter, View(1), chain[2]->ref(), chain[2]->ref()));
@@ -213,7 +214,7 @@ TEST_F(Verifying, a_prepare_certificate_for_a_block_below_the_starting_block_of_
         "prepare certificate is for a block below its view's base block");
 }
 
-TEST_F(Verifying, a_view_change_needs_the_signature_of_its_sender_and_a_proven_lock) {
+TEST_F(ConsensusMessageVerifier, a_view_change_needs_the_signature_of_its_sender_and_a_proven_lock) {
     EXPECT_EQ(why_not(change(1, 1), 1), "");
     EXPECT_EQ(why_not(change(1, 1), 2), "view change names a different voter than its sender");
     ViewChange broken = change(1, 1);
@@ -251,13 +252,14 @@ TEST_F(Verifying, a_view_change_needs_the_signature_of_its_sender_and_a_proven_l
         "certificate for a lock that needs none");
 }
 
-TEST_F(Verifying, a_lock_from_a_later_view_than_its_certificate_is_rejected) {
+TEST_F(ConsensusMessageVerifier, a_lock_from_a_later_view_than_its_certificate_is_rejected) {
     const Lock inflated{LockView(View(1)), chain[0]->ref()};
     EXPECT_EQ(why_not(cluster.view_change(1, View(2), inflated, {View(1), chain[2]->ref()}, certificate()), 1),
               "certificate that does not prove its lock");
 }
 
-TEST_F(Verifying, a_view_change_is_rejected_if_its_block_headers_do_not_lead_to_the_last_vote_of_its_sender) {
+TEST_F(ConsensusMessageVerifier,
+       a_view_change_is_rejected_if_its_block_headers_do_not_lead_to_the_last_vote_of_its_sender) {
     const std::string elsewhere = "view change has headers that are not the chain of its last vote";
     const auto reporting = [&](const BlockRef& vote, std::vector<Header> headers) {
         ViewChange made = cluster.view_change(1, View(1), genesis_lock_of(cluster), {View(0), vote});
@@ -271,7 +273,8 @@ TEST_F(Verifying, a_view_change_is_rejected_if_its_block_headers_do_not_lead_to_
               "view change with too many headers");
 }
 
-TEST_F(Verifying, a_new_view_must_start_at_the_highest_locked_block_if_that_block_predates_the_fast_commit_feature) {
+TEST_F(ConsensusMessageVerifier,
+       a_new_view_must_start_at_the_highest_locked_block_if_that_block_predates_the_fast_commit_feature) {
     cluster.shape.feature_version = feature_version_fast_commits - 1;
     chain[0] = cluster.block(0, View(0), cluster.genesis(), Hlc(), "old");
     for (const std::size_t i : {1UL, 2UL}) {
@@ -283,7 +286,7 @@ TEST_F(Verifying, a_new_view_must_start_at_the_highest_locked_block_if_that_bloc
     EXPECT_EQ(why_not(signed_again(message), 1), "");
 }
 
-TEST_F(Verifying, any_peer_may_forward_a_valid_new_view_and_invalid_ones_are_rejected) {
+TEST_F(ConsensusMessageVerifier, any_peer_may_forward_a_valid_new_view_and_invalid_ones_are_rejected) {
     EXPECT_EQ(why_not(new_view(), 1), "");
     EXPECT_EQ(why_not(new_view(), 3), "") << "anybody may hand it on";
     NewView broken = new_view();
@@ -339,7 +342,7 @@ TEST_F(Verifying, any_peer_may_forward_a_valid_new_view_and_invalid_ones_are_rej
     EXPECT_TRUE(verified(signed_again(from_genesis), 1).headers.empty()) << "nothing needs them";
 }
 
-TEST_F(Verifying, a_verified_message_has_no_field_that_was_not_checked) {
+TEST_F(ConsensusMessageVerifier, a_verified_message_has_no_field_that_was_not_checked) {
     NewView padded = new_view();
     padded.headers.push_back(cluster.block(0, View(0), cluster.genesis(), Hlc(), "unrelated")->header);
     padded.view_changes[0].certificate = Certificate();
@@ -353,14 +356,15 @@ TEST_F(Verifying, a_verified_message_has_no_field_that_was_not_checked) {
 }
 
 // A replica stores a fetched block and later sends it on by itself, where only the signature vouches for it.
-TEST_F(Verifying, a_committed_block_needs_the_signature_of_its_primary) {
+TEST_F(ConsensusMessageVerifier, a_committed_block_needs_the_signature_of_its_primary) {
     auto forged = std::make_shared<Block>(*chain[0]);
     forged->signature.bytes[0] ^= 1U;
     const Blocks answer{{chain[0]->header}, certificate(CertKind::commit), {forged}, {}, {}};
     EXPECT_EQ(why_not(answer, 2), "fetched block lacks its primary's signature");
 }
 
-TEST_F(Verifying, a_committed_block_of_an_old_feature_version_is_accepted_despite_a_bad_primary_signature) {
+TEST_F(ConsensusMessageVerifier,
+       a_committed_block_of_an_old_feature_version_is_accepted_despite_a_bad_primary_signature) {
     cluster.shape.feature_version = feature_version_members;
     auto forged = std::make_shared<Block>(*cluster.block(0, View(0), cluster.genesis(), Hlc(), "old"));
     forged->signature.bytes[0] ^= 1U;
@@ -374,7 +378,8 @@ TEST_F(Verifying, a_committed_block_of_an_old_feature_version_is_accepted_despit
 
 // Every replica reports a vote above the genesis lock. No certificate shows where these votes belong, so the base
 // cannot be raised, neither to the reported block nor to another one.
-TEST_F(Verifying, a_new_view_must_start_from_the_genesis_block_if_no_view_change_reports_a_locked_block) {
+TEST_F(ConsensusMessageVerifier,
+       a_new_view_must_start_from_the_genesis_block_if_no_view_change_reports_a_locked_block) {
     std::vector<ViewChange> changes;
     for (std::size_t voter = 0; voter < 3; ++voter) {
         changes.push_back(cluster.view_change(voter, View(1), genesis_lock_of(cluster), {View(0), chain[0]->ref()}));
@@ -390,14 +395,14 @@ TEST_F(Verifying, a_new_view_must_start_from_the_genesis_block_if_no_view_change
     }
 }
 
-TEST_F(Verifying, a_commit_certificate_needs_the_headers_that_it_certifies) {
+TEST_F(ConsensusMessageVerifier, a_commit_certificate_needs_the_headers_that_it_certifies) {
     Blocks answer;
     answer.commit = certificate(CertKind::commit);
     answer.commit->votes[0].voter = ReplicaIndex(4);
     EXPECT_EQ(why_not(answer, 2), "fetch response has an unneeded commit certificate");
 }
 
-TEST_F(Verifying, malformed_or_oversized_fetch_requests_and_responses_are_rejected) {
+TEST_F(ConsensusMessageVerifier, malformed_or_oversized_fetch_requests_and_responses_are_rejected) {
     const auto answer = [&] {
         Blocks blocks;
         blocks.headers = {chain[0]->header};

@@ -8,7 +8,7 @@
 namespace loyal::consensus::test::base_selection {
 namespace {
 
-class RaisingTheBase : public testing::Test {
+class NewViewStartAboveLock : public testing::Test {
  protected:
     static constexpr std::uint64_t window = 1;
     static constexpr std::size_t liars = 1;
@@ -37,33 +37,35 @@ class RaisingTheBase : public testing::Test {
     const Lock raised{highest.view, block_on(highest.block)};
 };
 
-TEST_F(RaisingTheBase, a_new_view_keeps_an_unlocked_block_only_if_all_but_f_view_changes_report_a_vote_for_it) {
+TEST_F(NewViewStartAboveLock, a_new_view_keeps_an_unlocked_block_only_if_all_but_f_view_changes_report_a_vote_for_it) {
     EXPECT_EQ(base_of(reports(raised.block)), raised);
     EXPECT_EQ(base_of(reports(raised.block, 1)), highest);
 }
 
-TEST_F(RaisingTheBase, a_new_view_ignores_reported_votes_from_a_view_before_the_highest_lock) {
+TEST_F(NewViewStartAboveLock, a_new_view_ignores_reported_votes_from_a_view_before_the_highest_lock) {
     EXPECT_EQ(base_of(reports(raised.block, 2, View(0))), highest);
 }
 
-TEST_F(RaisingTheBase, a_new_view_ignores_votes_more_than_twice_the_pipeline_depth_above_the_highest_locked_block) {
+TEST_F(NewViewStartAboveLock,
+       a_new_view_ignores_votes_more_than_twice_the_pipeline_depth_above_the_highest_locked_block) {
     const BlockRef at_the_limit = block_on(raised.block);
     EXPECT_EQ(base_of(reports(at_the_limit))->block, at_the_limit);
     EXPECT_EQ(base_of(reports(block_on(at_the_limit))), highest);
     EXPECT_FALSE(may_report_above(highest, reports(highest.block).front(), window));
 }
 
-TEST_F(RaisingTheBase, a_new_view_ignores_reported_votes_that_do_not_extend_the_highest_lock) {
+TEST_F(NewViewStartAboveLock, a_new_view_ignores_reported_votes_that_do_not_extend_the_highest_lock) {
     EXPECT_EQ(base_of(reports(block_on(block_on(keys.genesis(), "sibling")))), highest);
 }
 
-TEST_F(RaisingTheBase, a_new_view_cannot_start_if_a_reported_vote_and_its_block_header_disagree_on_the_height) {
+TEST_F(NewViewStartAboveLock, a_new_view_cannot_start_if_a_reported_vote_and_its_block_header_disagree_on_the_height) {
     const BlockRef skips_heights = block_on({Height(7), highest.block.id});
     EXPECT_EQ(base_of(reports({raised.block.height, skips_heights.id})), std::nullopt);
 }
 
 // This much is decided by what the primary signed, so a NEWVIEW that fails it is evidence E6.
-TEST_F(RaisingTheBase, a_new_view_may_start_above_the_highest_lock_only_with_enough_votes_and_the_view_of_that_lock) {
+TEST_F(NewViewStartAboveLock,
+       a_new_view_may_start_above_the_highest_lock_only_with_enough_votes_and_the_view_of_that_lock) {
     const auto plausible = [&](const Lock& base, std::size_t count) {
         return may_be_raised(highest, base, reports(raised.block, count), liars, window);
     };

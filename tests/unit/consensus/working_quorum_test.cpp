@@ -18,7 +18,7 @@ void cut(Participations& participations, std::size_t a, std::size_t b) {
     participations[b]->hears &= ~bit_of(a);
 }
 
-TEST(WorkingQuorum, the_reported_quorum_includes_all_connected_replicas_that_vote_in_the_same_view) {
+TEST(QuorumAvailabilityReport, the_reported_quorum_includes_all_connected_replicas_that_vote_in_the_same_view) {
     EXPECT_EQ(working_quorum(FaultModel::byzantine, of(4)), 0b1111U);
     EXPECT_EQ(working_quorum(FaultModel::byzantine, of(4, View(6))), 0b1111U);
     Participations participations = of(4);
@@ -28,7 +28,7 @@ TEST(WorkingQuorum, the_reported_quorum_includes_all_connected_replicas_that_vot
     EXPECT_EQ(working_quorum(FaultModel::byzantine, participations), 0U);
 }
 
-TEST(WorkingQuorum, no_quorum_is_reported_if_the_primary_is_down_or_not_voting) {
+TEST(QuorumAvailabilityReport, no_quorum_is_reported_if_the_primary_is_down_or_not_voting) {
     Participations participations = of(4, View(6));
     participations[2].reset();
     EXPECT_EQ(working_quorum(FaultModel::byzantine, participations), 0U) << "replica 2 leads view 6";
@@ -37,7 +37,7 @@ TEST(WorkingQuorum, no_quorum_is_reported_if_the_primary_is_down_or_not_voting) 
     EXPECT_EQ(working_quorum(FaultModel::byzantine, participations), 0U);
 }
 
-TEST(WorkingQuorum, a_replica_in_a_different_view_does_not_count_toward_the_quorum) {
+TEST(QuorumAvailabilityReport, a_replica_in_a_different_view_does_not_count_toward_the_quorum) {
     Participations participations = of(4);
     participations[1]->view = participations[2]->view = View(1);
     EXPECT_EQ(working_quorum(FaultModel::byzantine, participations), 0U);
@@ -46,14 +46,14 @@ TEST(WorkingQuorum, a_replica_in_a_different_view_does_not_count_toward_the_quor
 }
 
 // Each has links to two others, which are a quorum with it; but no three hear each other.
-TEST(WorkingQuorum, replicas_connected_only_in_a_ring_do_not_form_a_quorum) {
+TEST(QuorumAvailabilityReport, replicas_connected_only_in_a_ring_do_not_form_a_quorum) {
     Participations participations = of(4);
     cut(participations, 0, 3);
     cut(participations, 1, 2);
     EXPECT_EQ(working_quorum(FaultModel::byzantine, participations), 0U);
 }
 
-TEST(WorkingQuorum, excludes_a_replica_that_reaches_too_few_peers) {
+TEST(QuorumAvailabilityReport, excludes_a_replica_that_reaches_too_few_peers) {
     Participations participations = of(7);
     for (const std::size_t other : {1U, 2U, 3U}) {
         cut(participations, 6, other);
@@ -65,14 +65,14 @@ TEST(WorkingQuorum, excludes_a_replica_that_reaches_too_few_peers) {
     EXPECT_EQ(working_quorum(FaultModel::byzantine, participations), 0b0111101U);
 }
 
-TEST(WorkingQuorum, a_replica_that_can_send_but_not_receive_does_not_count_toward_the_quorum) {
+TEST(QuorumAvailabilityReport, a_replica_that_can_send_but_not_receive_does_not_count_toward_the_quorum) {
     Participations participations = of(4);
     participations[3].reset();
     participations[1]->hears = 0;
     EXPECT_EQ(working_quorum(FaultModel::byzantine, participations), 0U);
 }
 
-TEST(WorkingQuorum, connections_to_the_primary_suffice_in_crash_mode) {
+TEST(QuorumAvailabilityReport, connections_to_the_primary_suffice_in_crash_mode) {
     Participations participations = of(5);
     for (std::size_t i = 1; i < 5; ++i) {
         participations[i]->hears = bit_of(0);

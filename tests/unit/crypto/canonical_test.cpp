@@ -6,7 +6,7 @@
 namespace loyal::crypto {
 namespace {
 
-TEST(CanonicalWriter, writes_numbers_little_endian_and_lengths_before_bytes) {
+TEST(CanonicalEncodingWriter, writes_numbers_little_endian_and_lengths_before_bytes) {
     CanonicalWriter out;
     out.number(std::uint8_t{0xAB}).number(std::uint16_t{0x0102}).number(std::uint32_t{1}).sized(view_of("hi"));
     out.number(std::uint64_t{0x0102030405060708});
@@ -19,7 +19,7 @@ TEST(CanonicalWriter, writes_numbers_little_endian_and_lengths_before_bytes) {
               "0807060504030201");
 }
 
-TEST(CanonicalReader, a_short_read_fails_and_stays_failed) {
+TEST(CanonicalEncodingReader, a_short_read_fails_and_stays_failed) {
     const Bytes data = {1, 2, 3};
     CanonicalReader in(data);
     EXPECT_EQ(in.number<std::uint32_t>(), 0U);
@@ -28,7 +28,7 @@ TEST(CanonicalReader, a_short_read_fails_and_stays_failed) {
     EXPECT_FALSE(in.finish());
 }
 
-TEST(CanonicalReader, refuses_trailing_bytes) {
+TEST(CanonicalEncodingReader, refuses_trailing_bytes) {
     const Bytes data = {1, 2};
     CanonicalReader in(data);
     EXPECT_EQ(in.number<std::uint8_t>(), 1U);
@@ -36,7 +36,7 @@ TEST(CanonicalReader, refuses_trailing_bytes) {
     EXPECT_FALSE(in.finish());
 }
 
-TEST(CanonicalReader, refuses_a_length_over_its_bound_even_if_the_bytes_are_there) {
+TEST(CanonicalEncodingReader, refuses_a_length_over_its_bound_even_if_the_bytes_are_there) {
     CanonicalWriter out;
     out.sized(view_of("abcdef"));
     CanonicalReader exact(out.view());
@@ -47,7 +47,7 @@ TEST(CanonicalReader, refuses_a_length_over_its_bound_even_if_the_bytes_are_ther
     EXPECT_FALSE(tight.ok());
 }
 
-TEST(CanonicalReader, a_length_of_four_gigabytes_is_just_an_error) {
+TEST(CanonicalEncodingReader, a_length_of_four_gigabytes_is_just_an_error) {
     const Bytes data = {0xFF, 0xFF, 0xFF, 0xFF, 1};
     CanonicalReader in(data);
     EXPECT_TRUE(in.sized(SIZE_MAX).empty());
@@ -74,7 +74,7 @@ Bytes encode(const Sample& sample) {
     return out.take();
 }
 
-RC_GTEST_PROP(Canonical, numbers_byte_strings_and_digests_round_trip_through_the_binary_encoding, ()) {
+RC_GTEST_PROP(CanonicalEncoding, numbers_byte_strings_and_digests_round_trip_through_the_binary_encoding, ()) {
     const Sample sample = any_sample();
     const Bytes bytes = encode(sample);
     CanonicalReader in(bytes);
@@ -88,7 +88,7 @@ RC_GTEST_PROP(Canonical, numbers_byte_strings_and_digests_round_trip_through_the
     RC_ASSERT(in.finish());
 }
 
-RC_GTEST_PROP(Canonical, decoding_fails_if_the_input_is_truncated_at_any_byte, ()) {
+RC_GTEST_PROP(CanonicalEncoding, decoding_fails_if_the_input_is_truncated_at_any_byte, ()) {
     const Bytes bytes = encode(any_sample());
     const auto size = *rc::gen::inRange<std::size_t>(0, bytes.size());
     // A vector of its own, so that a sanitizer sees a read past the end.
@@ -104,7 +104,7 @@ RC_GTEST_PROP(Canonical, decoding_fails_if_the_input_is_truncated_at_any_byte, (
 }
 
 // Any sequence of reads over any bytes: never more than there are, views only of the data, failure is for good.
-RC_GTEST_PROP(CanonicalReader, never_reads_past_the_end, (const Bytes& data)) {
+RC_GTEST_PROP(CanonicalEncodingReader, never_reads_past_the_end, (const Bytes& data)) {
     CanonicalReader in(data);
     std::size_t consumed = 0;
     const auto steps = *rc::gen::container<std::vector<int>>(rc::gen::inRange(0, 6));

@@ -10,14 +10,14 @@ Bytes sample() {
     return with_checksum("kv", view_of("key"), view_of("content"));
 }
 
-TEST(Checksum, a_stored_record_is_its_content_followed_by_the_expected_checksum_bytes) {
+TEST(StoredRecordChecksum, a_stored_record_is_its_content_followed_by_the_expected_checksum_bytes) {
     const Bytes stored = sample();
     EXPECT_EQ(text_of(ByteView(stored).first(7)), "content");
     EXPECT_EQ(to_hex(ByteView(stored).last(checksum_bytes)), "86057bb98d80b65ab898689f80d04ee1");
 }
 
 // Computed with another implementation: Python's hashlib.blake2b over u64-length-framed table, key and content.
-TEST(Checksum, verifies_checksums_of_release_0_1_0) {
+TEST(StoredRecordChecksum, verifies_checksums_of_release_0_1_0) {
     const Bytes checksum{0x61, 0xf4, 0xc4, 0x65, 0xff, 0x1e, 0xc2, 0x69,
                          0x1c, 0xd9, 0x92, 0xcc, 0xa6, 0x85, 0x50, 0x21};
     Bytes stored = bytes_of("content");
@@ -29,7 +29,7 @@ TEST(Checksum, verifies_checksums_of_release_0_1_0) {
     EXPECT_FALSE(verify_checksum("kv", view_of("key"), stored));
 }
 
-TEST(Checksum, of_two_parts_equals_that_of_their_concatenation) {
+TEST(StoredRecordChecksum, of_two_parts_equals_that_of_their_concatenation) {
     Bytes content(5'000);
     for (std::size_t i = 0; i < content.size(); ++i) {
         content[i] = static_cast<std::uint8_t>(i * i >> 3U);
@@ -43,13 +43,13 @@ TEST(Checksum, of_two_parts_equals_that_of_their_concatenation) {
 }
 
 // What a disk gives in the place of a sector that it cannot read.
-TEST(Checksum, a_record_of_zeros_never_verifies) {
+TEST(StoredRecordChecksum, a_record_of_zeros_never_verifies) {
     for (std::size_t size = 0; size < 5'000; ++size) {
         EXPECT_FALSE(verify_checksum("kv", view_of("key"), Bytes(size))) << size;
     }
 }
 
-TEST(Checksum, every_flipped_bit_is_noticed) {
+TEST(StoredRecordChecksum, every_flipped_bit_is_noticed) {
     for (std::size_t bit = 0; bit < sample().size() * 8; ++bit) {
         Bytes stored = sample();
         stored[bit / 8] = static_cast<std::uint8_t>(stored[bit / 8] ^ (1U << (bit % 8)));
@@ -59,13 +59,13 @@ TEST(Checksum, every_flipped_bit_is_noticed) {
     }
 }
 
-TEST(Checksum, a_record_truncated_at_any_byte_fails_verification) {
+TEST(StoredRecordChecksum, a_record_truncated_at_any_byte_fails_verification) {
     for (std::size_t size = 0; size < sample().size(); ++size) {
         EXPECT_FALSE(verify_checksum("kv", view_of("key"), ByteView(sample()).first(size))) << size;
     }
 }
 
-TEST(Checksum, a_record_moved_to_another_key_or_table_fails_verification) {
+TEST(StoredRecordChecksum, a_record_moved_to_another_key_or_table_fails_verification) {
     EXPECT_FALSE(verify_checksum("kv", view_of("kez"), sample()));
     EXPECT_FALSE(verify_checksum("log", view_of("key"), sample()));
     // The same bytes, cut differently between table, key and content.
@@ -73,14 +73,14 @@ TEST(Checksum, a_record_moved_to_another_key_or_table_fails_verification) {
     EXPECT_FALSE(verify_checksum("kv", view_of("ke"), with_checksum("kv", view_of("k"), view_of("econtent"))));
 }
 
-TEST(Checksum, the_error_names_table_and_key) {
+TEST(StoredRecordChecksum, the_error_names_table_and_key) {
     const auto content = verify_checksum("blocks", view_of("\x01\x02"), view_of("short"));
     ASSERT_FALSE(content);
     EXPECT_NE(content.error().message.find("blocks"), std::string::npos);
     EXPECT_NE(content.error().message.find("0102"), std::string::npos);
 }
 
-RC_GTEST_PROP(Checksum, verifying_an_intact_record_returns_its_original_content,
+RC_GTEST_PROP(StoredRecordChecksum, verifying_an_intact_record_returns_its_original_content,
               (const std::string& table, const Bytes& key, const Bytes& content)) {
     const Bytes stored = with_checksum(table, key, content);
     RC_ASSERT(stored.size() == content.size() + checksum_bytes);

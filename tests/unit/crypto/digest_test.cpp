@@ -11,7 +11,7 @@ namespace loyal::crypto {
 namespace {
 
 // Computed with another implementation: Python's hashlib.blake2b(data, digest_size=32, person=tag).
-TEST(Digest, equals_personalised_blake2b_256) {
+TEST(CryptoDigest, equals_personalised_blake2b_256) {
     EXPECT_EQ(digest_of("hdr", {}).hex(), "b66be98c3d3a13df411305801f3c9298d767160eaef99a82e80307527cee1c23");
     EXPECT_EQ(digest_of("body", view_of("abc")).hex(),
               "908bbc40a68ae304e85c76b416eac7996dd75719690f7a98d0c0d7eae33c93b1");
@@ -24,18 +24,18 @@ TEST(Digest, equals_personalised_blake2b_256) {
 }
 
 // RFC 7693's function without personalisation, at 32 bytes of output.
-TEST(Digest, without_a_tag_is_plain_blake2b_256) {
+TEST(CryptoDigest, without_a_tag_is_plain_blake2b_256) {
     EXPECT_EQ(digest_of("", view_of("abc")).hex(), "bddd813c634239723171ef3fee98579b94964e3bb1cb3e427262c8c068d52319");
 }
 
-TEST(Digest, differs_between_tags) {
+TEST(CryptoDigest, differs_between_tags) {
     std::set<Digest> digests;
     for (const auto* tag : {"", "h", "hd", "hdr", "hdr2", "body", "client", "cluster", "keyfile"}) {
         EXPECT_TRUE(digests.insert(digest_of(tag, view_of("the same bytes"))).second) << tag;
     }
 }
 
-TEST(Digest, prints_as_hexadecimal) {
+TEST(CryptoDigest, prints_as_hexadecimal) {
     const Digest digest = digest_of("body", view_of("abc"));
     EXPECT_EQ(digest.hex().size(), 64U);
     EXPECT_EQ(digest.short_hex(), digest.hex().substr(0, 8));
@@ -43,7 +43,7 @@ TEST(Digest, prints_as_hexadecimal) {
     EXPECT_FALSE(digest.is_zero());
 }
 
-RC_GTEST_PROP(Hasher, equals_the_digest_of_the_concatenation, (const std::vector<Bytes>& pieces)) {
+RC_GTEST_PROP(IncrementalCryptoHasher, equals_the_digest_of_the_concatenation, (const std::vector<Bytes>& pieces)) {
     Hasher hasher("body");
     Bytes all;
     for (const auto& piece : pieces) {
@@ -53,7 +53,7 @@ RC_GTEST_PROP(Hasher, equals_the_digest_of_the_concatenation, (const std::vector
     RC_ASSERT(hasher.finish() == digest_of("body", all));
 }
 
-RC_GTEST_PROP(Digest, differs_when_a_bit_differs, (Bytes data)) {
+RC_GTEST_PROP(CryptoDigest, differs_when_a_bit_differs, (Bytes data)) {
     RC_PRE(!data.empty());
     const Digest before = digest_of("body", data);
     const auto bit = *rc::gen::inRange<std::size_t>(0, data.size() * 8);

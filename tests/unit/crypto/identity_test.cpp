@@ -47,7 +47,7 @@ const Vector rfc8032[] = {
      "bef1177331a704"},
 };
 
-TEST(Identity, signs_as_rfc_8032_says) {
+TEST(Ed25519KeyPair, signs_as_rfc_8032_says) {
     for (const auto& vector : rfc8032) {
         const Identity identity = Identity::from_seed(array_from_hex<32>(vector.seed));
         EXPECT_EQ(to_hex(identity.public_key().bytes), vector.public_key);
@@ -57,7 +57,7 @@ TEST(Identity, signs_as_rfc_8032_says) {
     }
 }
 
-TEST(Identity, generated_key_pairs_are_distinct_and_still_sign_after_move_construction) {
+TEST(Ed25519KeyPair, generated_key_pairs_are_distinct_and_still_sign_after_move_construction) {
     Identity first = Identity::generate();
     const Identity second = Identity::generate();
     EXPECT_NE(first.public_key(), second.public_key());
@@ -142,7 +142,7 @@ RC_GTEST_PROP(Base64, any_text_that_decodes_successfully_encodes_back_to_the_sam
     RC_ASSERT(same);
 }
 
-TEST(Random, the_random_generator_returns_different_numbers_on_consecutive_calls) {
+TEST(RandomNumberGenerator, the_random_generator_returns_different_numbers_on_consecutive_calls) {
     EXPECT_NE(random_u64(), random_u64());
     std::array<std::uint8_t, 32> bytes{};
     fill_random(bytes);

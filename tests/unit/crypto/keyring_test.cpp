@@ -57,7 +57,7 @@ struct KnownKeyring {
     std::string text = with_keyring_checksum(head + cluster + prefix + key + active);
 };
 
-TEST(Keyring, reports_whether_a_key_or_range_overlaps_an_encrypted_prefix) {
+TEST(ValueEncryptionKeyring, reports_whether_a_key_or_range_overlaps_an_encrypted_prefix) {
     Keyring keyring = keyring_for("s/b");
     ASSERT_TRUE(keyring.add_prefix(view_of("s/")));
     ASSERT_TRUE(keyring.add_prefix(view_of("s/c")));
@@ -71,7 +71,7 @@ TEST(Keyring, reports_whether_a_key_or_range_overlaps_an_encrypted_prefix) {
     EXPECT_FALSE(keyring.overlaps(view_of("s0"), {}));
 }
 
-TEST(Keyring, merging_a_received_keyring_keeps_the_local_encryption_keys_prefixes_and_cluster_id) {
+TEST(ValueEncryptionKeyring, merging_a_received_keyring_keeps_the_local_encryption_keys_prefixes_and_cluster_id) {
     Keyring own = keyring_for("s/"), received = own;
     ASSERT_TRUE(own.activate(own.add_key().value()));
     ASSERT_TRUE(own.add_prefix(view_of("t/")));
@@ -86,7 +86,7 @@ TEST(Keyring, merging_a_received_keyring_keeps_the_local_encryption_keys_prefixe
     EXPECT_THAT(received.merge(keyring_for("s/")).error().message, HasSubstr("--with-retired"));
 }
 
-TEST(Keyring, merging_neither_activates_an_older_key_nor_brings_back_a_retired_one) {
+TEST(ValueEncryptionKeyring, merging_neither_activates_an_older_key_nor_brings_back_a_retired_one) {
     Keyring own = keyring_for("s/");
     const Keyring oldest = own;
     const EncryptionKeyId leaked = own.active(), next = own.add_key().value();
@@ -115,7 +115,7 @@ TEST(Keyring, merging_neither_activates_an_older_key_nor_brings_back_a_retired_o
     }
 }
 
-TEST(Keyring, merging_ignores_the_retired_key_ids_of_the_received_keyring) {
+TEST(ValueEncryptionKeyring, merging_ignores_the_retired_key_ids_of_the_received_keyring) {
     Keyring own = keyring_for("s/");
     Keyring received = own;
     const EncryptionKeyId newer = own.add_key().value();
@@ -383,7 +383,8 @@ TEST(KeyringFile, keeps_its_acl_in_an_update) {
     EXPECT_EQ(kept, acl);
 }
 
-TEST(SealedKeyring, opens_only_with_the_private_key_of_the_recipient_and_the_expected_keyring_fingerprint) {
+TEST(KeyringEncryptedForRecipient,
+     opens_only_with_the_private_key_of_the_recipient_and_the_expected_keyring_fingerprint) {
     const Keyring keyring = keyring_for("s/");
     const Identity recipient = Identity::from_seed({1});
     const std::string fingerprint = keyring_fingerprint(keyring);
@@ -400,7 +401,7 @@ TEST(SealedKeyring, opens_only_with_the_private_key_of_the_recipient_and_the_exp
     EXPECT_THAT(open_sealed_keyring(impostors, recipient, fingerprint).error().message, HasSubstr("impostor"));
 }
 
-TEST(SealedKeyring, fails_the_fingerprint_check_if_its_list_of_retired_key_ids_was_changed) {
+TEST(KeyringEncryptedForRecipient, fails_the_fingerprint_check_if_its_list_of_retired_key_ids_was_changed) {
     const Keyring plain = keyring_for("s/");
     Keyring one = plain, other = plain;
     ASSERT_TRUE(one.add_retired(EncryptionKeyId{{1}}));

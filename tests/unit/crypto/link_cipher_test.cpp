@@ -27,7 +27,7 @@ Ends make_ends(std::uint64_t frames = 0) {
     return {LinkCipher(std::move(a)), LinkCipher(std::move(b))};
 }
 
-TEST(LinkCipher, frames_arrive_in_both_directions) {
+TEST(ConnectionCipher, frames_arrive_in_both_directions) {
     Ends ends = make_ends();
     for (const auto* text : {"one", "two", "", "three"}) {
         EXPECT_EQ(ends.b.open(ends.a.seal(view_of(text))), bytes_of(text));
@@ -35,7 +35,7 @@ TEST(LinkCipher, frames_arrive_in_both_directions) {
     }
 }
 
-TEST(LinkCipher, a_frame_decrypts_only_if_both_ends_use_the_same_cipher) {
+TEST(ConnectionCipher, a_frame_decrypts_only_if_both_ends_use_the_same_cipher) {
     initialize();
     if (!has_fast_aes()) {
         GTEST_SKIP() << "this machine has no instructions for AES";
@@ -63,12 +63,12 @@ TEST(LinkCipher, a_frame_decrypts_only_if_both_ends_use_the_same_cipher) {
     }
 }
 
-TEST(LinkCipher, equal_frames_have_different_ciphertexts) {
+TEST(ConnectionCipher, equal_frames_have_different_ciphertexts) {
     Ends ends = make_ends();
     EXPECT_NE(ends.a.seal(view_of("same")), ends.a.seal(view_of("same")));
 }
 
-TEST(LinkCipher, every_flipped_bit_is_noticed) {
+TEST(ConnectionCipher, every_flipped_bit_is_noticed) {
     for (std::size_t bit = 0; bit < (5 + LinkCipher::overhead_bytes) * 8; ++bit) {
         Ends ends = make_ends();
         Bytes frame = ends.a.seal(view_of("hello"));
@@ -79,14 +79,14 @@ TEST(LinkCipher, every_flipped_bit_is_noticed) {
     }
 }
 
-TEST(LinkCipher, a_replayed_frame_is_noticed) {
+TEST(ConnectionCipher, a_replayed_frame_is_noticed) {
     Ends ends = make_ends();
     const Bytes frame = ends.a.seal(view_of("pay"));
     ASSERT_TRUE(ends.b.open(frame));
     EXPECT_FALSE(ends.b.open(frame));
 }
 
-TEST(LinkCipher, reordered_and_missing_frames_are_noticed) {
+TEST(ConnectionCipher, reordered_and_missing_frames_are_noticed) {
     Ends ends = make_ends();
     const Bytes first = ends.a.seal(view_of("first"));
     const Bytes second = ends.a.seal(view_of("second"));
@@ -95,7 +95,7 @@ TEST(LinkCipher, reordered_and_missing_frames_are_noticed) {
     EXPECT_FALSE(ends.b.open(second));
 }
 
-TEST(LinkCipher, a_cut_or_lengthened_frame_is_noticed) {
+TEST(ConnectionCipher, a_cut_or_lengthened_frame_is_noticed) {
     for (std::size_t size = 0; size < 5 + LinkCipher::overhead_bytes; ++size) {
         Ends ends = make_ends();
         const Bytes frame = ends.a.seal(view_of("hello"));
@@ -107,12 +107,12 @@ TEST(LinkCipher, a_cut_or_lengthened_frame_is_noticed) {
     EXPECT_FALSE(ends.b.open(frame));
 }
 
-TEST(LinkCipher, a_frame_reflected_to_its_sender_is_refused) {
+TEST(ConnectionCipher, a_frame_reflected_to_its_sender_is_refused) {
     Ends ends = make_ends();
     EXPECT_FALSE(ends.a.open(ends.a.seal(view_of("echo"))));
 }
 
-TEST(LinkCipher, the_largest_frame_passes_and_a_larger_one_is_refused) {
+TEST(ConnectionCipher, the_largest_frame_passes_and_a_larger_one_is_refused) {
     Ends ends = make_ends();
     const Bytes largest(limits::frame_bytes_max, 7);
     EXPECT_EQ(ends.b.open(ends.a.seal(largest)), largest);
@@ -122,7 +122,7 @@ TEST(LinkCipher, the_largest_frame_passes_and_a_larger_one_is_refused) {
     EXPECT_NE(plain.error().message.find("too short or too long"), std::string::npos);
 }
 
-TEST(LinkCipher, fails_once_its_nonce_counter_is_exhausted) {
+TEST(ConnectionCipher, fails_once_its_nonce_counter_is_exhausted) {
     Ends ends = make_ends(link_frames_max - 1);
     const Bytes last = ends.a.seal(view_of("last"));
     EXPECT_TRUE(ends.b.open(last));
@@ -144,7 +144,7 @@ LinkCipher end_with(KeyUseLimit limit, bool aes) {
     return LinkCipher(std::move(keys));
 }
 
-TEST(LinkCipher, each_direction_rekeys_at_the_byte_or_frame_limit) {
+TEST(ConnectionCipher, each_direction_rekeys_at_the_byte_or_frame_limit) {
     for (const bool aes : {true, false}) {
         for (const KeyUseLimit limit : {KeyUseLimit{.bytes = 25}, KeyUseLimit{.frames = 3}}) {
             LinkCipher a = end_with(limit, aes), b = end_with(limit, aes), first_key = end_with({}, aes);
@@ -159,7 +159,7 @@ TEST(LinkCipher, each_direction_rekeys_at_the_byte_or_frame_limit) {
     }
 }
 
-class BulkFrames : public testing::Test {
+class ConnectionCipherLargeFrames : public testing::Test {
  protected:
     void SetUp() override {
         initialize();
@@ -178,7 +178,7 @@ class BulkFrames : public testing::Test {
     static inline int keys_made = 0;
 };
 
-TEST_F(BulkFrames, openssl_and_libsodium_produce_the_same_bytes_across_key_changes) {
+TEST_F(ConnectionCipherLargeFrames, openssl_and_libsodium_produce_the_same_bytes_across_key_changes) {
     const KeyUseLimit limit{.frames = 5};
     LinkCipher sodium = end_with(limit, true), sender = end_with(limit, true), receiver = end_with(limit, true);
     for (std::size_t i = 0; i < 40; ++i) {
@@ -192,7 +192,7 @@ TEST_F(BulkFrames, openssl_and_libsodium_produce_the_same_bytes_across_key_chang
     EXPECT_EQ(keys_made, 2 * 8);
 }
 
-TEST_F(BulkFrames, every_changed_byte_and_a_replay_are_noticed) {
+TEST_F(ConnectionCipherLargeFrames, every_changed_byte_and_a_replay_are_noticed) {
     use_bulk_cipher(counted);
     const Bytes frame = end_with({}, true).seal(Bytes(bulk_bytes_min, 7));
     for (std::size_t at = 0; at < frame.size(); ++at) {
@@ -206,7 +206,7 @@ TEST_F(BulkFrames, every_changed_byte_and_a_replay_are_noticed) {
     EXPECT_EQ(keys_made, std::ssize(frame) + 2);
 }
 
-TEST(LinkCipher, rekeying_never_reuses_a_key) {
+TEST(ConnectionCipher, rekeying_never_reuses_a_key) {
     LinkCipher every_frame = end_with({.frames = 1}, true), every_other = end_with({.frames = 2}, true);
     for (int i = 0; i < 20; ++i) {
         EXPECT_EQ(every_frame.seal(view_of("x")) == every_other.seal(view_of("x")), i == 0) << i;
@@ -214,7 +214,7 @@ TEST(LinkCipher, rekeying_never_reuses_a_key) {
 }
 
 // The end with the default limit behaves like release 0.2.0, which keeps its keys.
-TEST(LinkCipher, a_connection_fails_at_the_key_usage_limit_if_the_peer_does_not_support_rekeying) {
+TEST(ConnectionCipher, a_connection_fails_at_the_key_usage_limit_if_the_peer_does_not_support_rekeying) {
     LinkCipher current = end_with({.frames = 1}, true), older = end_with({}, true);
     EXPECT_TRUE(older.open(current.seal(view_of("x"))));
     EXPECT_TRUE(current.open(older.seal(view_of("x"))));
@@ -225,7 +225,7 @@ TEST(LinkCipher, a_connection_fails_at_the_key_usage_limit_if_the_peer_does_not_
 }
 
 // The whole counter is in the nonce, not only its low bits.
-TEST(LinkCipher, a_frame_does_not_decrypt_if_the_nonce_counters_differ_only_in_a_high_bit) {
+TEST(ConnectionCipher, a_frame_does_not_decrypt_if_the_nonce_counters_differ_only_in_a_high_bit) {
     for (const unsigned shift : {8U, 16U, 32U, 40U, 56U}) {
         Ends far = make_ends(std::uint64_t{1} << shift);
         Ends near = make_ends();
@@ -233,7 +233,7 @@ TEST(LinkCipher, a_frame_does_not_decrypt_if_the_nonce_counters_differ_only_in_a
     }
 }
 
-RC_GTEST_PROP(LinkCipher, any_sequence_of_frames_decrypts_unchanged, (const std::vector<Bytes>& stream)) {
+RC_GTEST_PROP(ConnectionCipher, any_sequence_of_frames_decrypts_unchanged, (const std::vector<Bytes>& stream)) {
     Ends ends = make_ends();
     for (const auto& plain : stream) {
         const auto opened = ends.b.open(ends.a.seal(plain));
@@ -242,7 +242,7 @@ RC_GTEST_PROP(LinkCipher, any_sequence_of_frames_decrypts_unchanged, (const std:
     }
 }
 
-RC_GTEST_PROP(LinkCipher, garbage_never_decrypts, (const Bytes& garbage)) {
+RC_GTEST_PROP(ConnectionCipher, garbage_never_decrypts, (const Bytes& garbage)) {
     RC_ASSERT(!make_ends().b.open(garbage).has_value());
 }
 

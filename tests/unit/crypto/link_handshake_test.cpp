@@ -40,9 +40,9 @@ class CountingVerifier final : public SignatureVerifier {
 };
 
 // Replica 1 calls replica 2.
-class LinkHandshakeTest : public testing::Test {
+class ConnectionHandshakeTest : public testing::Test {
  protected:
-    LinkHandshakeTest() { initialize(); }
+    ConnectionHandshakeTest() { initialize(); }
 
     [[nodiscard]] LinkOptions options_of(const Signer& signer, LinkRole role = LinkRole::replica) const {
         return {digest_of("cluster", view_of("ours")), 4, role, &signer, &verifier_};
@@ -92,7 +92,7 @@ bool completes(LinkHandshake caller, LinkHandshake callee, int at, Change change
 }
 
 // Release 2c1d6a4 knows one cipher, as a machine without instructions for AES does.
-TEST_F(LinkHandshakeTest, both_ends_choose_the_same_cipher) {
+TEST_F(ConnectionHandshakeTest, both_ends_choose_the_same_cipher) {
     for (const bool caller_has : {true, false}) {
         for (const bool callee_has : {true, false}) {
             LinkOptions calls = options_of(initiator_);
@@ -117,7 +117,7 @@ TEST_F(LinkHandshakeTest, both_ends_choose_the_same_cipher) {
     }
 }
 
-TEST_F(LinkHandshakeTest, succeeds_between_two_replicas) {
+TEST_F(ConnectionHandshakeTest, succeeds_between_two_replicas) {
     auto caller = call();
     auto callee = answer();
     const auto second = callee.receive(caller.first_frame());
@@ -140,7 +140,7 @@ TEST_F(LinkHandshakeTest, succeeds_between_two_replicas) {
     EXPECT_EQ(near.open(far.seal(view_of("pong"))), bytes_of("pong"));
 }
 
-TEST_F(LinkHandshakeTest, succeeds_for_a_client_and_identifies_its_role) {
+TEST_F(ConnectionHandshakeTest, succeeds_for_a_client_and_identifies_its_role) {
     auto caller = LinkHandshake::initiator(options_of(stranger_, LinkRole::client), callee());
     auto callee = LinkHandshake::responder(options_of(responder_),
                                            [](const LinkPeer& peer) { return peer.role == LinkRole::client; });
@@ -153,7 +153,7 @@ TEST_F(LinkHandshakeTest, succeeds_for_a_client_and_identifies_its_role) {
     EXPECT_EQ(callee.peer().key, stranger_.public_key());
 }
 
-TEST_F(LinkHandshakeTest, every_connection_has_its_own_session_keys) {
+TEST_F(ConnectionHandshakeTest, every_connection_has_its_own_session_keys) {
     const auto link = [this] {
         auto caller = call();
         auto callee = answer();
@@ -167,7 +167,7 @@ TEST_F(LinkHandshakeTest, every_connection_has_its_own_session_keys) {
     EXPECT_FALSE(two.second.open(one.first.seal(view_of("x"))));
 }
 
-TEST_F(LinkHandshakeTest, frames_have_the_expected_sizes_within_the_limit) {
+TEST_F(ConnectionHandshakeTest, frames_have_the_expected_sizes_within_the_limit) {
     auto caller = call();
     auto callee = answer();
     const Bytes first = caller.first_frame();
@@ -181,7 +181,7 @@ TEST_F(LinkHandshakeTest, frames_have_the_expected_sizes_within_the_limit) {
 
 // ---- Refusals by name, before any public-key work
 
-TEST_F(LinkHandshakeTest, refuses_another_cluster_and_names_the_cause) {
+TEST_F(ConnectionHandshakeTest, refuses_another_cluster_and_names_the_cause) {
     auto options = options_of(initiator_);
     options.cluster_id = digest_of("cluster", view_of("theirs"));
     auto callee = answer();
@@ -191,7 +191,7 @@ TEST_F(LinkHandshakeTest, refuses_another_cluster_and_names_the_cause) {
     EXPECT_EQ(public_key_work(), 0);
 }
 
-TEST_F(LinkHandshakeTest, refuses_another_epoch_and_names_the_cause) {
+TEST_F(ConnectionHandshakeTest, refuses_another_epoch_and_names_the_cause) {
     auto options = options_of(initiator_);
     options.epoch = 5;
     auto callee = answer();
@@ -202,7 +202,7 @@ TEST_F(LinkHandshakeTest, refuses_another_epoch_and_names_the_cause) {
     EXPECT_EQ(public_key_work(), 0);
 }
 
-TEST_F(LinkHandshakeTest, refuses_an_unknown_key_and_names_the_cause) {
+TEST_F(ConnectionHandshakeTest, refuses_an_unknown_key_and_names_the_cause) {
     auto callee = answer();
     const auto result = callee.receive(LinkHandshake::initiator(options_of(stranger_), this->callee()).first_frame());
     ASSERT_FALSE(result);
@@ -211,7 +211,7 @@ TEST_F(LinkHandshakeTest, refuses_an_unknown_key_and_names_the_cause) {
     EXPECT_EQ(public_key_work(), 0);
 }
 
-TEST_F(LinkHandshakeTest, a_known_key_in_another_role_is_refused) {
+TEST_F(ConnectionHandshakeTest, a_known_key_in_another_role_is_refused) {
     auto callee = answer();
     const auto result = callee.receive(
         LinkHandshake::initiator(options_of(initiator_, LinkRole::client), this->callee()).first_frame());
@@ -219,7 +219,7 @@ TEST_F(LinkHandshakeTest, a_known_key_in_another_role_is_refused) {
     EXPECT_NE(error_of(result).find("unknown client key"), std::string::npos) << error_of(result);
 }
 
-TEST_F(LinkHandshakeTest, refuses_a_responder_with_an_unexpected_key) {
+TEST_F(ConnectionHandshakeTest, refuses_a_responder_with_an_unexpected_key) {
     auto caller = call();
     auto other = LinkHandshake::responder(options_of(stranger_), [](const LinkPeer&) { return true; });
     const auto second = other.receive(caller.first_frame());
@@ -231,7 +231,7 @@ TEST_F(LinkHandshakeTest, refuses_a_responder_with_an_unexpected_key) {
     EXPECT_EQ(verifier_.checks, 0);
 }
 
-TEST_F(LinkHandshakeTest, refuses_a_responder_of_another_cluster_or_epoch_and_names_the_cause) {
+TEST_F(ConnectionHandshakeTest, refuses_a_responder_of_another_cluster_or_epoch_and_names_the_cause) {
     for (const bool cluster : {true, false}) {
         auto caller = call();
         const Bytes first = caller.first_frame();
@@ -246,7 +246,7 @@ TEST_F(LinkHandshakeTest, refuses_a_responder_of_another_cluster_or_epoch_and_na
     }
 }
 
-TEST_F(LinkHandshakeTest, a_hello_frame_sent_back_to_its_own_sender_is_refused) {
+TEST_F(ConnectionHandshakeTest, a_hello_frame_sent_back_to_its_own_sender_is_refused) {
     auto caller = call();
     const Bytes first = caller.first_frame();
     EXPECT_FALSE(caller.receive(first));
@@ -259,11 +259,11 @@ TEST_F(LinkHandshakeTest, a_hello_frame_sent_back_to_its_own_sender_is_refused) 
 
 // ---- Attacks on the frames
 
-TEST_F(LinkHandshakeTest, completes_if_no_frame_is_modified) {
+TEST_F(ConnectionHandshakeTest, completes_if_no_frame_is_modified) {
     EXPECT_TRUE(completes(call(), answer(), -1, [](Bytes&) {}));
 }
 
-TEST_F(LinkHandshakeTest, fails_if_any_bit_of_any_frame_is_flipped) {
+TEST_F(ConnectionHandshakeTest, fails_if_any_bit_of_any_frame_is_flipped) {
     const std::size_t sizes[] = {hello_bytes, hello_bytes + 64, 65};
     for (int at = 0; at < 3; ++at) {
         for (std::size_t bit = 0; bit < sizes[at] * 8; ++bit) {
@@ -275,7 +275,7 @@ TEST_F(LinkHandshakeTest, fails_if_any_bit_of_any_frame_is_flipped) {
     }
 }
 
-TEST_F(LinkHandshakeTest, every_cut_frame_and_every_longer_one_is_refused) {
+TEST_F(ConnectionHandshakeTest, every_cut_frame_and_every_longer_one_is_refused) {
     const std::size_t sizes[] = {hello_bytes, hello_bytes + 64, 65};
     for (int at = 0; at < 3; ++at) {
         for (std::size_t size = 0; size < sizes[at]; ++size) {
@@ -286,7 +286,7 @@ TEST_F(LinkHandshakeTest, every_cut_frame_and_every_longer_one_is_refused) {
     }
 }
 
-TEST_F(LinkHandshakeTest, frames_of_an_earlier_handshake_are_refused) {
+TEST_F(ConnectionHandshakeTest, frames_of_an_earlier_handshake_are_refused) {
     auto caller = call();
     auto callee = answer();
     const Bytes first = caller.first_frame();
@@ -307,7 +307,7 @@ TEST_F(LinkHandshakeTest, frames_of_an_earlier_handshake_are_refused) {
     EXPECT_EQ(answered.error().code, Errc::unauthentic);
 }
 
-TEST_F(LinkHandshakeTest, the_signature_of_the_responder_cannot_authenticate_the_initiator) {
+TEST_F(ConnectionHandshakeTest, the_signature_of_the_responder_cannot_authenticate_the_initiator) {
     auto callee = answer();
     auto caller = call();
     const Bytes second = *callee.receive(caller.first_frame()).value();
@@ -316,7 +316,7 @@ TEST_F(LinkHandshakeTest, the_signature_of_the_responder_cannot_authenticate_the
     EXPECT_FALSE(callee.receive(proof));
 }
 
-TEST_F(LinkHandshakeTest, frames_out_of_order_are_refused) {
+TEST_F(ConnectionHandshakeTest, frames_out_of_order_are_refused) {
     auto caller = call();
     auto callee = answer();
     const Bytes first = caller.first_frame();
@@ -330,7 +330,7 @@ TEST_F(LinkHandshakeTest, frames_out_of_order_are_refused) {
 
 // ---- Low-order ephemeral keys: their shared secret is zero, known to anybody on the wire
 
-TEST_F(LinkHandshakeTest, a_low_order_ephemeral_key_of_the_caller_is_refused) {
+TEST_F(ConnectionHandshakeTest, a_low_order_ephemeral_key_of_the_caller_is_refused) {
     for (const auto* point : {"0000000000000000000000000000000000000000000000000000000000000000",
                               "0100000000000000000000000000000000000000000000000000000000000000",
                               "e0eb7a7c3b41b8ae1656e3faf19fc46ada098deb9c32b1fd866205165f49b800",
@@ -354,7 +354,7 @@ Bytes signed_form(const LinkOptions& options, std::uint8_t kind, ByteView first,
     return out.take();
 }
 
-TEST_F(LinkHandshakeTest, a_low_order_ephemeral_key_of_a_responder_is_refused_although_it_is_signed) {
+TEST_F(ConnectionHandshakeTest, a_low_order_ephemeral_key_of_a_responder_is_refused_although_it_is_signed) {
     auto caller = call();
     auto callee = answer();
     const Bytes first = caller.first_frame();
@@ -368,7 +368,7 @@ TEST_F(LinkHandshakeTest, a_low_order_ephemeral_key_of_a_responder_is_refused_al
     EXPECT_NE(error_of(result).find("low order"), std::string::npos) << error_of(result);
 }
 
-TEST_F(LinkHandshakeTest, signatures_cover_the_documented_bytes) {
+TEST_F(ConnectionHandshakeTest, signatures_cover_the_documented_bytes) {
     auto caller = call();
     auto callee = answer();
     const Bytes first = caller.first_frame();
@@ -386,7 +386,7 @@ TEST_F(LinkHandshakeTest, signatures_cover_the_documented_bytes) {
     EXPECT_TRUE(Ed25519Verifier().verify(initiator_.public_key(), proof, signature_at_end(third)));
 }
 
-RC_GTEST_FIXTURE_PROP(LinkHandshakeTest, garbage_is_refused_in_every_state, (const Bytes& garbage)) {
+RC_GTEST_FIXTURE_PROP(ConnectionHandshakeTest, garbage_is_refused_in_every_state, (const Bytes& garbage)) {
     auto callee = answer();
     RC_ASSERT(!callee.receive(garbage).has_value());
     auto caller = call();

@@ -13,7 +13,7 @@
 namespace loyal::crypto {
 namespace {
 
-class ProtectedKey : public testing::Test {
+class ProtectedPrivateKeyFile : public testing::Test {
  protected:
     void SetUp() override {
         const EncryptedSeed seed = encrypt_seed(identity, Passphrase("open sesame"), {1, 1}).value();
@@ -37,7 +37,7 @@ class ProtectedKey : public testing::Test {
     std::string text;
 };
 
-TEST_F(ProtectedKey, signs_only_with_the_right_passphrase) {
+TEST_F(ProtectedPrivateKeyFile, signs_only_with_the_right_passphrase) {
     EXPECT_EQ(text.find(to_base64(test::seed_of(7))), std::string::npos);
     EXPECT_EQ(read_stored_key(path).value().public_key, identity.public_key());
     EXPECT_EQ(load_client_key(path, typing("open sesame")).value()->sign(view_of("m")), identity.sign(view_of("m")));
@@ -46,7 +46,7 @@ TEST_F(ProtectedKey, signs_only_with_the_right_passphrase) {
     EXPECT_EQ(read_key_file(path).error().code, Errc::invalid_argument);
 }
 
-TEST_F(ProtectedKey, a_truncated_or_modified_key_file_is_reported_as_corrupt) {
+TEST_F(ProtectedPrivateKeyFile, a_truncated_or_modified_key_file_is_reported_as_corrupt) {
     for (std::size_t at = 0; at < text.size(); ++at) {
         std::string changed = text;
         changed[at] = static_cast<char>(changed[at] ^ 1);
@@ -59,7 +59,7 @@ TEST_F(ProtectedKey, a_truncated_or_modified_key_file_is_reported_as_corrupt) {
     }
 }
 
-TEST_F(ProtectedKey, changes_of_whitespace_do_not_matter) {
+TEST_F(ProtectedPrivateKeyFile, changes_of_whitespace_do_not_matter) {
     for (const std::string& variant : loyal::test::whitespace_variants(text)) {
         loyal::test::write_text(path, variant);
         EXPECT_TRUE(read_stored_key(path)) << variant;
@@ -74,12 +74,12 @@ TEST_F(ProtectedKey, changes_of_whitespace_do_not_matter) {
     ::unsetenv(passphrase_file_variable);
 }
 
-TEST_F(ProtectedKey, a_passphrase_read_from_a_file_keeps_its_leading_and_trailing_spaces) {
+TEST_F(ProtectedPrivateKeyFile, a_passphrase_read_from_a_file_keeps_its_leading_and_trailing_spaces) {
     loyal::test::write_text(path, " sesame \r\n");
     EXPECT_EQ(read_passphrase(path).value().text(), " sesame ");
 }
 
-TEST_F(ProtectedKey, invalid_fields_are_rejected_despite_a_valid_checksum) {
+TEST_F(ProtectedPrivateKeyFile, invalid_fields_are_rejected_despite_a_valid_checksum) {
     const std::vector<std::array<std::string, 3>> edits = {
         {"argon2id", "argon2id", "argon2id: 0 1\n"},
         {"argon2id", "argon2id", "argon2id: 17 1\n"},
@@ -109,7 +109,7 @@ TEST_F(ProtectedKey, invalid_fields_are_rejected_despite_a_valid_checksum) {
     EXPECT_EQ(std::get<TokenReference>(read_stored_key(path).value().secret).uri, "pkcs11:object=a");
 }
 
-TEST_F(ProtectedKey, decryption_fails_if_the_public_key_in_the_key_file_was_replaced) {
+TEST_F(ProtectedPrivateKeyFile, decryption_fails_if_the_public_key_in_the_key_file_was_replaced) {
     const PublicKey other = Identity::from_seed(test::seed_of(8)).public_key();
     forge("public: ", "public: ", "public: " + to_base64(other.bytes) + "\n");
     EXPECT_EQ(load_client_key(path, typing("open sesame")).error().code, Errc::permission);

@@ -5,4 +5,4 @@ loyal_test(faults_test
             mutate_test.cpp registry_test.cpp view_changes_and_catch_up_test.cpp watchful_liars_test.cpp script_test.cpp
     LINK loyal_faults loyal_wire loyal_kvstore loyal_consensus loyal_crypto rapidcheck rapidcheck_gtest
     LABELS unit
-    LONG MutateTest.every_field_of_every_kind_of_message_is_mutated)
+    LONG MessageFuzzerTest.every_field_of_every_kind_of_message_is_mutated)

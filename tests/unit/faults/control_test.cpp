@@ -34,7 +34,7 @@ std::string refusal(std::string_view line, std::size_t replicas = 4) {
     return command ? std::string() : command.error().message;
 }
 
-TEST(Control, parses_fault_commands) {
+TEST(FaultCommandParser, parses_fault_commands) {
     EXPECT_EQ(parsed<faults::Mend>("fault none").part, faults::Mend::Part::behaviour);
     EXPECT_EQ(parsed<faults::Crash>("fault crash-stop --after 5s").after_ms, 5'000U);
     EXPECT_EQ(to_string(parsed<faults::Lies>("fault silent")), "byzantine silent");
@@ -42,7 +42,7 @@ TEST(Control, parses_fault_commands) {
     EXPECT_THAT(refusal("fault"), HasSubstr("empty"));
 }
 
-TEST(Control, parses_network_faults) {
+TEST(FaultCommandParser, parses_network_faults) {
     const auto all =
         parsed<faults::Links>("net to=all drop=0.3 delay=20ms jitter=5ms duplicate=0.1 reorder=1 rate=65536 cut");
     EXPECT_TRUE(all.to.empty());
@@ -55,7 +55,7 @@ TEST(Control, parses_network_faults) {
     EXPECT_EQ(parsed<faults::Mend>("  net \t heal ").part, faults::Mend::Part::links);
 }
 
-TEST(Control, refuses_invalid_network_faults_with_the_cause) {
+TEST(FaultCommandParser, refuses_invalid_network_faults_with_the_cause) {
     EXPECT_THAT(refusal("net"), HasSubstr("net show"));
     EXPECT_THAT(refusal("net heal now"), HasSubstr("now"));
     EXPECT_THAT(refusal("net drop=0.3"), HasSubstr("drop=0.3"));
@@ -77,7 +77,7 @@ TEST(Control, refuses_invalid_network_faults_with_the_cause) {
     EXPECT_THAT(refusal("net to=1 drop=0.3 drop=0.4"), HasSubstr("twice"));
 }
 
-TEST(Control, parses_clock_pause_and_disk_faults) {
+TEST(FaultCommandParser, parses_clock_pause_and_disk_faults) {
     const auto offset = parsed<faults::Clock>("clock offset=-5s");
     EXPECT_EQ(offset.kind, faults::Clock::Kind::offset);
     EXPECT_EQ(offset.value, -5'000);
@@ -98,7 +98,7 @@ TEST(Control, parses_clock_pause_and_disk_faults) {
     (void)parsed<faults::ActivityQuery>("activity");
 }
 
-TEST(Control, refuses_invalid_commands_with_the_cause) {
+TEST(FaultCommandParser, refuses_invalid_commands_with_the_cause) {
     EXPECT_THAT(refusal(""), HasSubstr("empty"));
     EXPECT_THAT(refusal("clocks mend"), HasSubstr("clocks"));
     EXPECT_THAT(refusal("clock offset=5"), HasSubstr("unit"));
@@ -128,7 +128,7 @@ TEST(Control, refuses_invalid_commands_with_the_cause) {
     EXPECT_THAT(refusal(std::string(5'000, 'x')), HasSubstr("bytes"));
 }
 
-TEST(Control, a_fault_command_round_trips_through_its_text) {
+TEST(FaultCommandParser, a_fault_command_round_trips_through_its_text) {
     for (const char* line :
          {"fault none", "fault byzantine silent mute-to=1,2", "fault crash-stop --after 5000ms",
           "fault crash-recovery --every 1000ms --down 500ms", "net heal", "net to=all cut", "net to=1,2 drop=0.3",
@@ -140,7 +140,7 @@ TEST(Control, a_fault_command_round_trips_through_its_text) {
     }
 }
 
-TEST(Control, admin_commands_are_classified_as_fault_injection_except_evidence_defragment_and_step_clock) {
+TEST(FaultCommandParser, admin_commands_are_classified_as_fault_injection_except_evidence_defragment_and_step_clock) {
     EXPECT_FALSE(faults::is_experiment(*faults::parse_control("step-clock", 4)));
     EXPECT_FALSE(faults::is_experiment(*faults::parse_control("defragment 7", 4)));
     EXPECT_FALSE(faults::is_experiment(*faults::parse_control("evidence", 4)));
@@ -150,7 +150,7 @@ TEST(Control, admin_commands_are_classified_as_fault_injection_except_evidence_d
     }
 }
 
-RC_GTEST_PROP(ControlProperty, a_network_fault_round_trips_through_its_text_form, ()) {
+RC_GTEST_PROP(FaultCommandParserProperty, a_network_fault_round_trips_through_its_text_form, ()) {
     faults::LinkFault fault;
     const auto share = [] { return static_cast<double>(*rc::gen::inRange(0, 1'000'001)) / 1'000'000.0; };
     fault.drop = share();
@@ -166,7 +166,7 @@ RC_GTEST_PROP(ControlProperty, a_network_fault_round_trips_through_its_text_form
     RC_ASSERT(fault.none() == to_string(fault).empty());
 }
 
-RC_GTEST_PROP(ControlProperty, no_input_crashes_the_parser, ()) {
+RC_GTEST_PROP(FaultCommandParserProperty, no_input_crashes_the_parser, ()) {
     const auto words = *rc::gen::container<std::vector<std::string>>(rc::gen::element<std::string>(
         "net", "clock", "disk", "pause", "fault", "to=", "to=1", "drop=", "drop=1e400", "=", "offset=-", "rot=", "cut",
         "since=99999999999999999999", "--after", "5s", ",", "\t", "18446744073709551615ms"));

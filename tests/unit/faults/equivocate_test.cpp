@@ -9,7 +9,7 @@ namespace {
 using consensus::Propose;
 using consensus::Vote;
 
-class EquivocateTest : public FaultTest {
+class EquivocationInjectorTest : public ByzantineFaultInjectorTest {
  protected:
     [[nodiscard]] static consensus::BlockPtr proposed(faults::FaultModel& fault, std::uint16_t to,
                                                       const consensus::BlockPtr& block) {
@@ -27,7 +27,7 @@ class EquivocateTest : public FaultTest {
     }
 };
 
-TEST_F(EquivocateTest, backups_get_two_different_valid_blocks_for_one_height) {
+TEST_F(EquivocationInjectorTest, backups_get_two_different_valid_blocks_for_one_height) {
     for (std::uint64_t seed = 0; seed < 20; ++seed) {
         const auto fault = make("equivocate", seed);
         const auto block = this->block(1, consensus::genesis_block(membership_.context).id, {"a", "b"});
@@ -44,7 +44,7 @@ TEST_F(EquivocateTest, backups_get_two_different_valid_blocks_for_one_height) {
     }
 }
 
-TEST_F(EquivocateTest, each_backup_receives_a_consistent_chain_of_proposals) {
+TEST_F(EquivocationInjectorTest, each_backup_receives_a_consistent_chain_of_proposals) {
     const auto fault = make("equivocate");
     const auto first = block(1, consensus::genesis_block(membership_.context).id, {"a"});
     const auto second = block(2, first->id, {"b"});
@@ -56,7 +56,7 @@ TEST_F(EquivocateTest, each_backup_receives_a_consistent_chain_of_proposals) {
     }
 }
 
-TEST_F(EquivocateTest, each_backup_gets_a_valid_vote_for_the_block_that_it_received) {
+TEST_F(EquivocationInjectorTest, each_backup_gets_a_valid_vote_for_the_block_that_it_received) {
     const auto fault = make("equivocate");
     const auto block = this->block(1, consensus::genesis_block(membership_.context).id, {"a"});
     for (std::uint16_t to = 1; to < n; ++to) {
@@ -71,7 +71,7 @@ TEST_F(EquivocateTest, each_backup_gets_a_valid_vote_for_the_block_that_it_recei
     }
 }
 
-TEST_F(EquivocateTest, an_equivocating_primary_occasionally_sends_both_conflicting_votes_to_one_backup) {
+TEST_F(EquivocationInjectorTest, an_equivocating_primary_occasionally_sends_both_conflicting_votes_to_one_backup) {
     const auto fault = make("equivocate");
     const auto block = this->block(1, consensus::genesis_block(membership_.context).id, {"a"});
     (void)proposed(*fault, 1, block);
@@ -83,7 +83,7 @@ TEST_F(EquivocateTest, an_equivocating_primary_occasionally_sends_both_conflicti
     EXPECT_LT(both, 60U);
 }
 
-TEST_F(EquivocateTest, a_backup_replica_does_not_equivocate) {
+TEST_F(EquivocationInjectorTest, a_backup_replica_does_not_equivocate) {
     const auto fault = make("equivocate");
     const auto block = this->block(1, consensus::genesis_block(membership_.context).id, {"a"}, 1);
     EXPECT_EQ(proposed(*fault, 2, block)->id, block->id);
@@ -92,7 +92,7 @@ TEST_F(EquivocateTest, a_backup_replica_does_not_equivocate) {
     EXPECT_EQ(std::get<Vote>(out.front().message), vote_for(block));
 }
 
-TEST_F(EquivocateTest, the_same_seed_gives_the_same_equivocations) {
+TEST_F(EquivocationInjectorTest, the_same_seed_gives_the_same_equivocations) {
     const auto block = this->block(1, consensus::genesis_block(membership_.context).id, {"a", "b"});
     for (std::uint16_t to = 1; to < n; ++to) {
         EXPECT_EQ(proposed(*make("equivocate", 3), to, block)->id, proposed(*make("equivocate", 3), to, block)->id);

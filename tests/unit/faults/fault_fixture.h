@@ -9,11 +9,11 @@
 
 namespace loyal::replica {
 
-class FaultTest : public ::testing::Test {
+class ByzantineFaultInjectorTest : public ::testing::Test {
  protected:
     static constexpr std::size_t n = 4;
 
-    FaultTest() {
+    ByzantineFaultInjectorTest() {
         crypto::initialize();
         for (std::uint8_t i = 0; i < n; ++i) {
             std::array<std::uint8_t, 32> seed{};

@@ -61,14 +61,14 @@ faults::Fault arbitrary_behaviour() {
     }
 }
 
-RC_GTEST_PROP(FaultProperty, a_fault_round_trips_through_its_text, ()) {
+RC_GTEST_PROP(FaultSpecParserProperty, a_fault_round_trips_through_its_text, ()) {
     const faults::Fault fault = arbitrary_behaviour();
     const auto back = faults::parse_fault(to_string(fault));
     RC_ASSERT(back.has_value());
     RC_ASSERT(*back == fault);
 }
 
-class FaultLineTest : public FaultTest {
+class FaultSpecParserTest : public ByzantineFaultInjectorTest {
  protected:
     static std::string error_of(std::string_view line) {
         const auto fault = faults::parse_fault(line);
@@ -84,7 +84,7 @@ class FaultLineTest : public FaultTest {
     }
 };
 
-TEST_F(FaultLineTest, every_listed_byzantine_behaviour_can_be_created_and_reports_its_name) {
+TEST_F(FaultSpecParserTest, every_listed_byzantine_behaviour_can_be_created_and_reports_its_name) {
     share_key_of(1);
     share_key_of(3);
     for (const faults::BehaviourInfo& info : faults::behaviours()) {
@@ -98,13 +98,13 @@ TEST_F(FaultLineTest, every_listed_byzantine_behaviour_can_be_created_and_report
     }
 }
 
-TEST_F(FaultLineTest, several_behaviours_can_be_combined) {
+TEST_F(FaultSpecParserTest, several_behaviours_can_be_combined) {
     EXPECT_EQ(make("byzantine reorder mute-to=1")->name(), "byzantine reorder mute-to=1");
     EXPECT_EQ(faults::parse_fault("reorder mute-to=1").value(),
               faults::parse_fault("byzantine  reorder\tmute-to=1 ").value());
 }
 
-TEST_F(FaultLineTest, an_invalid_fault_specification_is_rejected_with_an_error_that_explains_the_mistake) {
+TEST_F(FaultSpecParserTest, an_invalid_fault_specification_is_rejected_with_an_error_that_explains_the_mistake) {
     EXPECT_THAT(error_of(""), HasSubstr("empty"));
     EXPECT_THAT(error_of("byzantine"), HasSubstr("needs a behaviour"));
     EXPECT_THAT(error_of("byzantine lazy"), testing::AllOf(HasSubstr("\"lazy\""), HasSubstr("wrong-execution")));
@@ -118,7 +118,7 @@ TEST_F(FaultLineTest, an_invalid_fault_specification_is_rejected_with_an_error_t
     EXPECT_THAT(error_of("crash-stop --after soon"), HasSubstr("not a valid duration"));
 }
 
-TEST_F(FaultLineTest, malformed_fault_arguments_are_rejected_by_the_parser) {
+TEST_F(FaultSpecParserTest, malformed_fault_arguments_are_rejected_by_the_parser) {
     for (const std::string bad : {"1,", ",1", "a", "1;2", "01", "-1", "70000", "1,1", "1 ,2"}) {
         EXPECT_FALSE(faults::parse_fault("mute-to=" + bad).has_value()) << bad;
         EXPECT_FALSE(faults::parse_fault("collude=" + bad).has_value()) << bad;
@@ -134,7 +134,7 @@ TEST_F(FaultLineTest, malformed_fault_arguments_are_rejected_by_the_parser) {
     EXPECT_THAT(error_of("lie-to-clients=alice,"), HasSubstr("empty client"));
 }
 
-TEST_F(FaultLineTest, fault_arguments_that_name_an_unknown_replica_or_client_are_rejected) {
+TEST_F(FaultSpecParserTest, fault_arguments_that_name_an_unknown_replica_or_client_are_rejected) {
     EXPECT_THAT(error_here("mute-to=4"), HasSubstr("no replica 4"));
     EXPECT_THAT(error_here("mute-to=0"), HasSubstr("Byzantine replica itself"));
     EXPECT_THAT(error_here("collude=1"), HasSubstr("key of replica 1"));

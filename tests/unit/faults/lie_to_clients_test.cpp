@@ -7,7 +7,7 @@ using kvstore::Outcome;
 using kvstore::RangeResult;
 using kvstore::Status;
 
-class LieToClientsTest : public FaultTest {
+class ClientReplyFaultInjectorTest : public ByzantineFaultInjectorTest {
  protected:
     template <class T>
     [[nodiscard]] T told(faults::FaultModel& fault, T message) const {
@@ -42,7 +42,7 @@ class LieToClientsTest : public FaultTest {
     }
 };
 
-TEST_F(LieToClientsTest, a_falsified_write_reply_carries_the_digest_of_the_false_result) {
+TEST_F(ClientReplyFaultInjectorTest, a_falsified_write_reply_carries_the_digest_of_the_false_result) {
     const auto liar = make("lie-to-clients");
     for (const Status status : {Status::ok, Status::not_found, Status::mismatch}) {
         const auto honest = reply(status);
@@ -54,13 +54,13 @@ TEST_F(LieToClientsTest, a_falsified_write_reply_carries_the_digest_of_the_false
     }
 }
 
-TEST_F(LieToClientsTest, the_injected_fault_also_falsifies_replies_that_carry_only_a_result_digest) {
+TEST_F(ClientReplyFaultInjectorTest, the_injected_fault_also_falsifies_replies_that_carry_only_a_result_digest) {
     auto honest = reply(Status::ok);
     honest.outcomes.front().outcome.reset();
     EXPECT_NE(told(*make("lie-to-clients"), honest).outcomes.front().digest, honest.outcomes.front().digest);
 }
 
-TEST_F(LieToClientsTest, every_read_reply_is_falsified_and_carries_the_digest_of_the_false_result) {
+TEST_F(ClientReplyFaultInjectorTest, every_read_reply_is_falsified_and_carries_the_digest_of_the_false_result) {
     const auto liar = make("lie-to-clients");
     for (int i = 0; i < 50; ++i) {
         const auto honest = read_of("v" + std::to_string(i), static_cast<std::uint64_t>(i + 1));
@@ -74,7 +74,7 @@ TEST_F(LieToClientsTest, every_read_reply_is_falsified_and_carries_the_digest_of
     }
 }
 
-TEST_F(LieToClientsTest, a_read_can_return_a_stale_value) {
+TEST_F(ClientReplyFaultInjectorTest, a_read_can_return_a_stale_value) {
     const auto liar = make("lie-to-clients");
     (void)told(*liar, read_of("old", 1));
     std::size_t stale = 0;
@@ -86,19 +86,19 @@ TEST_F(LieToClientsTest, a_read_can_return_a_stale_value) {
     EXPECT_GT(stale, 0U);
 }
 
-TEST_F(LieToClientsTest, the_wrong_execution_fault_falsifies_read_results) {
+TEST_F(ClientReplyFaultInjectorTest, the_wrong_execution_fault_falsifies_read_results) {
     const auto lie = std::get<wire::ReadReply>(make("wrong-execution")->to_client(client_, read_of("v", 9)).front());
     EXPECT_EQ(range_of(lie).value().items.at(0).value, bytes_of("wrong"));
     EXPECT_EQ(lie.digest, crypto::digest_of("read", *lie.result));
 }
 
-TEST_F(LieToClientsTest, two_byzantine_replicas_return_the_same_wrong_result) {
+TEST_F(ClientReplyFaultInjectorTest, two_byzantine_replicas_return_the_same_wrong_result) {
     const auto honest = reply(Status::ok);
     EXPECT_EQ(told(*make("lie-to-clients", 1), honest).outcomes.front().digest,
               told(*make("lie-to-clients", 2), honest).outcomes.front().digest);
 }
 
-TEST_F(LieToClientsTest, messages_to_peers_are_unchanged) {
+TEST_F(ClientReplyFaultInjectorTest, messages_to_peers_are_unchanged) {
     consensus::Heartbeat beat;
     beat.committed = consensus::Height(3);
     const auto out = make("lie-to-clients")->to_peer({replica(2), beat});

@@ -42,7 +42,7 @@ void cross_off(const Draft& original, const Draft& mutant, std::set<std::size_t>
     }
 }
 
-class MutateTest : public FaultTest {
+class MessageFuzzerTest : public ByzantineFaultInjectorTest {
  protected:
     [[nodiscard]] std::unique_ptr<faults::FaultModel> mutator(std::uint64_t seed,
                                                               std::optional<ByteView> script = {}) const {
@@ -78,7 +78,7 @@ class MutateTest : public FaultTest {
     mutation::Choices choices_{1};
 };
 
-TEST_F(MutateTest, every_field_of_every_kind_of_message_is_mutated) {
+TEST_F(MessageFuzzerTest, every_field_of_every_kind_of_message_is_mutated) {
     self_ = replica(3);  // signs nothing in these messages, so a signature changes only if it is edited
     const faults::FaultContext given = context();
     mutation::Editor editor(given, recording_, choices_);
@@ -102,7 +102,7 @@ TEST_F(MutateTest, every_field_of_every_kind_of_message_is_mutated) {
 }
 
 // The canonical encoder is an independent list of the fields.
-TEST_F(MutateTest, the_message_fuzzer_can_change_every_byte_of_a_certificate_except_list_lengths) {
+TEST_F(MessageFuzzerTest, the_message_fuzzer_can_change_every_byte_of_a_certificate_except_list_lengths) {
     consensus::Blocks message;
     message.commit = {consensus::CertKind::commit, {}, first_->header, {first_->header}, {vote(0, {}, {}, 1)}};
     const auto encoding = [](const Draft& draft) {
@@ -127,7 +127,7 @@ TEST_F(MutateTest, the_message_fuzzer_can_change_every_byte_of_a_certificate_exc
         << "only the two 16-bit list lengths stay";
 }
 
-TEST_F(MutateTest, the_message_fuzzer_updates_the_descendants_of_a_mutated_header_so_that_the_message_verifies) {
+TEST_F(MessageFuzzerTest, the_message_fuzzer_updates_the_descendants_of_a_mutated_header_so_that_the_message_verifies) {
     const consensus::BlockPtr second = block(2, first_->id, {"c"});
     consensus::ViewChange change = view_change(1, {{}, genesis()}, 0);
     change.last_prep.block = second->ref();
@@ -144,7 +144,7 @@ TEST_F(MutateTest, the_message_fuzzer_updates_the_descendants_of_a_mutated_heade
     EXPECT_TRUE(is_accepted(mutant));
 }
 
-TEST_F(MutateTest, the_message_fuzzer_can_write_the_same_value_into_several_fields_in_one_mutation) {
+TEST_F(MessageFuzzerTest, the_message_fuzzer_can_write_the_same_value_into_several_fields_in_one_mutation) {
     const faults::FaultContext given = context();
     mutation::Editor editor(given, recording_, choices_);
     const Draft original{consensus::PeerMessage(vote(0, first_->ref(), first_->ref(), 0))};
@@ -156,7 +156,7 @@ TEST_F(MutateTest, the_message_fuzzer_can_write_the_same_value_into_several_fiel
     EXPECT_TRUE(found);
 }
 
-TEST_F(MutateTest, the_message_fuzzer_sends_too_few_invalid_messages_to_be_banned_by_a_peer) {
+TEST_F(MessageFuzzerTest, the_message_fuzzer_sends_too_few_invalid_messages_to_be_banned_by_a_peer) {
     for (const consensus::PeerMessage& message :
          std::vector<consensus::PeerMessage>{consensus::Propose{first_, {}}, view_change(1, {{}, genesis()}, 0)}) {
         std::set<Bytes> valid;
@@ -175,7 +175,7 @@ TEST_F(MutateTest, the_message_fuzzer_sends_too_few_invalid_messages_to_be_banne
     }
 }
 
-TEST_F(MutateTest, the_message_fuzzer_serves_a_fake_block_that_it_voted_for_when_a_peer_requests_the_block) {
+TEST_F(MessageFuzzerTest, the_message_fuzzer_serves_a_fake_block_that_it_voted_for_when_a_peer_requests_the_block) {
     std::size_t served = 0;
     for (std::uint64_t seed = 1; seed <= 40 && served == 0; ++seed) {
         const auto fault = mutator(seed);
@@ -200,7 +200,7 @@ TEST_F(MutateTest, the_message_fuzzer_serves_a_fake_block_that_it_voted_for_when
     EXPECT_GT(served, 0U);
 }
 
-TEST_F(MutateTest, clients_get_decodable_mutants_of_every_kind_of_reply) {
+TEST_F(MessageFuzzerTest, clients_get_decodable_mutants_of_every_kind_of_reply) {
     std::set<std::size_t> kinds;
     for (std::uint64_t seed = 1; seed <= 100; ++seed) {
         const auto fault = mutator(seed);
@@ -225,7 +225,7 @@ TEST_F(MutateTest, clients_get_decodable_mutants_of_every_kind_of_reply) {
     EXPECT_EQ(kinds.size(), mutation::reply_kinds);
 }
 
-TEST_F(MutateTest, outgoing_epoch_change_certificates_are_mutated) {
+TEST_F(MessageFuzzerTest, outgoing_epoch_change_certificates_are_mutated) {
     consensus::Membership later = membership_;
     later.handovers = {std::make_shared<const consensus::Handover>(consensus::Handover{first_->header, {}, {}})};
     std::set<Bytes> pages;
@@ -237,7 +237,7 @@ TEST_F(MutateTest, outgoing_epoch_change_certificates_are_mutated) {
     EXPECT_GE(pages.size(), 5U);
 }
 
-TEST_F(MutateTest, the_message_fuzzer_is_deterministic_for_a_given_seed_or_input_script) {
+TEST_F(MessageFuzzerTest, the_message_fuzzer_is_deterministic_for_a_given_seed_or_input_script) {
     const consensus::Propose message{first_, {}};
     EXPECT_EQ(frames_sent(*mutator(3), message, 10), frames_sent(*mutator(3), message, 10));
     EXPECT_NE(frames_sent(*mutator(3), message, 10), frames_sent(*mutator(4), message, 10));
@@ -251,7 +251,7 @@ TEST_F(MutateTest, the_message_fuzzer_is_deterministic_for_a_given_seed_or_input
 }
 
 // These fields are absent from the wire unless they are set.
-TEST_F(MutateTest, optional_fields_set_by_the_message_fuzzer_reach_the_receiver) {
+TEST_F(MessageFuzzerTest, optional_fields_set_by_the_message_fuzzer_reach_the_receiver) {
     std::set<std::string> seen;
     const auto note = [&seen](const char* field, bool is_set) { seen.insert(is_set ? field : ""); };
     for (std::uint64_t seed = 1; seed <= 200 && seen.size() < 6; ++seed) {

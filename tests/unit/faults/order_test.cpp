@@ -21,7 +21,7 @@ std::string refusal(std::string_view word, std::string_view value) {
     return orders ? "" : orders.error().message;
 }
 
-TEST(Order, a_fault_command_has_a_readable_description) {
+TEST(LabFaultCommand, a_fault_command_has_a_readable_description) {
     EXPECT_EQ(words("fault", "0 equivocate"), "replica 0: byzantine equivocate");
     EXPECT_EQ(words("fault", "2,1 none"), "replicas 1, 2: none");
     EXPECT_EQ(words("clock", "0 offset=-5s"), "replica 0: clock offset=-5s");
@@ -41,7 +41,7 @@ TEST(Order, a_fault_command_has_a_readable_description) {
     EXPECT_EQ(words("heal", ""), "everything healed");
 }
 
-TEST(Order, a_network_partition_is_parsed_into_one_fault_command_per_group_of_replicas) {
+TEST(LabFaultCommand, a_network_partition_is_parsed_into_one_fault_command_per_group_of_replicas) {
     const auto orders = parse_orders("net", "partition 3 | 0,1,2", 4);
     ASSERT_TRUE(orders);
     ASSERT_EQ(orders->size(), 2U);
@@ -51,7 +51,7 @@ TEST(Order, a_network_partition_is_parsed_into_one_fault_command_per_group_of_re
     EXPECT_TRUE(links.fault.cut);
 }
 
-TEST(Order, an_invalid_fault_is_refused_with_the_cause) {
+TEST(LabFaultCommand, an_invalid_fault_is_refused_with_the_cause) {
     EXPECT_THAT(refusal("fault", "0"), HasSubstr("replica IDs followed by a fault"));
     EXPECT_THAT(refusal("fault", "4 silent"), HasSubstr("there is no replica 4: this cluster has 4 replicas, 0 to 3"));
     EXPECT_THAT(refusal("fault", "primary silent"), HasSubstr("must be given by ID"));

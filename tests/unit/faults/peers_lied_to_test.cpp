@@ -10,7 +10,7 @@ using consensus::BlockRef;
 using consensus::Heartbeat;
 using consensus::Vote;
 
-class PeersLiedToTest : public FaultTest {
+class PeerMessageFaultInjectorTest : public ByzantineFaultInjectorTest {
  protected:
     [[nodiscard]] static std::vector<faults::PeerSend> said(faults::FaultModel& fault, std::uint16_t to,
                                                             const consensus::PeerMessage& message) {
@@ -26,7 +26,7 @@ class PeersLiedToTest : public FaultTest {
     }
 };
 
-TEST_F(PeersLiedToTest, the_mute_to_fault_drops_messages_only_to_the_listed_peers) {
+TEST_F(PeerMessageFaultInjectorTest, the_mute_to_fault_drops_messages_only_to_the_listed_peers) {
     const auto mute = make("mute-to=1,3");
     EXPECT_TRUE(said(*mute, 1, Heartbeat{}).empty());
     EXPECT_TRUE(said(*mute, 3, Heartbeat{}).empty());
@@ -34,7 +34,7 @@ TEST_F(PeersLiedToTest, the_mute_to_fault_drops_messages_only_to_the_listed_peer
     EXPECT_EQ(mute->to_client(client_, wire::Welcome{}).size(), 1U);
 }
 
-TEST_F(PeersLiedToTest, a_double_voter_signs_two_votes_for_one_height) {
+TEST_F(PeerMessageFaultInjectorTest, a_double_voter_signs_two_votes_for_one_height) {
     const auto fault = make("double-vote");
     const BlockRef block{consensus::Height(3), crypto::digest_of("test", view_of("block"))};
     std::set<crypto::Digest> ids;
@@ -57,7 +57,8 @@ TEST_F(PeersLiedToTest, a_double_voter_signs_two_votes_for_one_height) {
     EXPECT_GT(both, 3U);
 }
 
-TEST_F(PeersLiedToTest, the_double_vote_fault_answers_a_vote_for_another_block_by_voting_for_that_block_too) {
+TEST_F(PeerMessageFaultInjectorTest,
+       the_double_vote_fault_answers_a_vote_for_another_block_by_voting_for_that_block_too) {
     const auto fault = make("double-vote");
     const BlockRef own{consensus::Height(3), crypto::digest_of("test", view_of("own"))};
     const BlockRef theirs{consensus::Height(3), crypto::digest_of("test", view_of("theirs"))};
@@ -74,7 +75,7 @@ TEST_F(PeersLiedToTest, the_double_vote_fault_answers_a_vote_for_another_block_b
     }));
 }
 
-TEST_F(PeersLiedToTest, messages_with_forged_senders_all_fail_verification) {
+TEST_F(PeerMessageFaultInjectorTest, messages_with_forged_senders_all_fail_verification) {
     const auto fault = make("forge");
     const auto block = this->block(1, genesis().id, {"a"});
     EXPECT_TRUE(fault->from_peer(replica(1), consensus::Propose{block, {}}));
@@ -96,7 +97,7 @@ TEST_F(PeersLiedToTest, messages_with_forged_senders_all_fail_verification) {
     EXPECT_GT(all * 3, out.size() * 2);
 }
 
-TEST_F(PeersLiedToTest, a_replayer_resends_old_messages_of_its_own_and_of_peers) {
+TEST_F(PeerMessageFaultInjectorTest, a_replayer_resends_old_messages_of_its_own_and_of_peers) {
     const auto fault = make("replay");
     const BlockRef block{consensus::Height(3), crypto::digest_of("test", view_of("old"))};
     EXPECT_TRUE(actions(*fault, 3).empty());
@@ -118,7 +119,7 @@ TEST_F(PeersLiedToTest, a_replayer_resends_old_messages_of_its_own_and_of_peers)
     EXPECT_GT(*views.rbegin(), 1'800U);
 }
 
-TEST_F(PeersLiedToTest, the_flood_fault_sends_a_large_but_bounded_number_of_mostly_valid_messages) {
+TEST_F(PeerMessageFaultInjectorTest, the_flood_fault_sends_a_large_but_bounded_number_of_mostly_valid_messages) {
     const auto fault = make("flood");
     const auto out = actions(*fault, 100);
     EXPECT_EQ(out.size(), 3'200U);
@@ -134,7 +135,7 @@ TEST_F(PeersLiedToTest, the_flood_fault_sends_a_large_but_bounded_number_of_most
     EXPECT_GT(blocks.size(), 1'000U);
 }
 
-TEST_F(PeersLiedToTest, the_corrupt_bits_fault_flips_bits_in_outgoing_frames_at_the_configured_rate) {
+TEST_F(PeerMessageFaultInjectorTest, the_corrupt_bits_fault_flips_bits_in_outgoing_frames_at_the_configured_rate) {
     const auto fault = make("corrupt-bits=0.01");
     std::size_t flipped = 0;
     for (int i = 0; i < 1'000; ++i) {
@@ -154,7 +155,7 @@ TEST_F(PeersLiedToTest, the_corrupt_bits_fault_flips_bits_in_outgoing_frames_at_
     EXPECT_TRUE(empty.empty());
 }
 
-TEST_F(PeersLiedToTest, the_clock_lie_fault_shifts_both_local_time_and_the_time_reported_to_peers) {
+TEST_F(PeerMessageFaultInjectorTest, the_clock_lie_fault_shifts_both_local_time_and_the_time_reported_to_peers) {
     const auto ahead = make("clock-lie=+10s");
     EXPECT_EQ(ahead->wall_ms(5'000), 15'000U);
     const auto out = said(*ahead, 1, consensus::ClockAnswer{7, 1'000, 2'000});

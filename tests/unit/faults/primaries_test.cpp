@@ -12,7 +12,7 @@ using consensus::Height;
 using consensus::Propose;
 using consensus::Vote;
 
-class PrimariesTest : public FaultTest {
+class PrimaryFaultInjectorTest : public ByzantineFaultInjectorTest {
  protected:
     [[nodiscard]] static std::vector<std::string> keys_of(
         const std::vector<crypto::Verified<consensus::Envelope>>& all) {
@@ -30,7 +30,7 @@ class PrimariesTest : public FaultTest {
     }
 };
 
-TEST_F(PrimariesTest, a_slow_primary_withholds_its_proposal_until_just_before_the_timeout) {
+TEST_F(PrimaryFaultInjectorTest, a_slow_primary_withholds_its_proposal_until_just_before_the_timeout) {
     const auto fault = make("slow-primary");
     const auto block = this->block(1, genesis().id, {"a"});
     (void)fault->tick(1'000);
@@ -54,13 +54,14 @@ TEST_F(PrimariesTest, a_slow_primary_withholds_its_proposal_until_just_before_th
     EXPECT_EQ(only<Heartbeat>(fault->to_peer({replica(1), Heartbeat{{}, {}, {}, Height(1)}})).prepared, Height(1));
 }
 
-TEST_F(PrimariesTest, a_slow_primary_delays_nothing_while_it_is_a_backup) {
+TEST_F(PrimaryFaultInjectorTest, a_slow_primary_delays_nothing_while_it_is_a_backup) {
     const auto fault = make("slow-primary");
     EXPECT_EQ(fault->to_peer({replica(1), vote(1, {Height(1), genesis().id}, {}, 0)}).size(), 1U);
     EXPECT_EQ(fault->to_peer({replica(1), Propose{block(1, genesis().id, {"a"}, 1), {}}}).size(), 1U);
 }
 
-TEST_F(PrimariesTest, the_censor_fault_neither_proposes_nor_forwards_requests_of_the_targeted_client_or_key) {
+TEST_F(PrimaryFaultInjectorTest,
+       the_censor_fault_neither_proposes_nor_forwards_requests_of_the_targeted_client_or_key) {
     for (const std::string line : {"censor=secret", "censor=key:secret", "censor=client:alice", "censor=client:0700"}) {
         const auto fault = make(line);
         EXPECT_TRUE(fault->submit(admitted("secret/1", 1)).empty()) << line;
@@ -77,7 +78,7 @@ TEST_F(PrimariesTest, the_censor_fault_neither_proposes_nor_forwards_requests_of
     EXPECT_TRUE(make("censor=key:secret")->from_client(client_, wire::Read{}));
 }
 
-TEST_F(PrimariesTest, a_reorderer_orders_late_requests_before_early_ones) {
+TEST_F(PrimaryFaultInjectorTest, a_reorderer_orders_late_requests_before_early_ones) {
     const auto fault = make("reorder");
     EXPECT_TRUE(fault->tick(10).submissions.empty());
     for (const char* key : {"first", "second", "third"}) {
@@ -90,7 +91,7 @@ TEST_F(PrimariesTest, a_reorderer_orders_late_requests_before_early_ones) {
     EXPECT_EQ(keys, (std::vector<std::string>{"third", "second", "first"}));
 }
 
-TEST_F(PrimariesTest, the_reorder_fault_buffers_a_bounded_number_of_requests_and_none_on_a_backup) {
+TEST_F(PrimaryFaultInjectorTest, the_reorder_fault_buffers_a_bounded_number_of_requests_and_none_on_a_backup) {
     const auto fault = make("reorder");
     std::size_t held = 0;
     while (fault->submit(admitted("k", ++held)).empty()) {
@@ -101,13 +102,13 @@ TEST_F(PrimariesTest, the_reorder_fault_buffers_a_bounded_number_of_requests_and
     EXPECT_EQ(fault->submit(admitted("k", 1)).size(), 1U);
 }
 
-TEST_F(PrimariesTest, the_bad_checkpoint_fault_does_not_change_blocks_without_a_checkpoint) {
+TEST_F(PrimaryFaultInjectorTest, the_bad_checkpoint_fault_does_not_change_blocks_without_a_checkpoint) {
     const auto block = this->block(1, genesis().id, {"a"});
     const auto fault = make("bad-checkpoint=root");
     EXPECT_EQ(only<Propose>(fault->to_peer({replica(1), Propose{block, {}}})).block->id, block->id);
 }
 
-TEST_F(PrimariesTest, the_wrong_execution_fault_can_propose_the_same_request_twice_in_one_block) {
+TEST_F(PrimaryFaultInjectorTest, the_wrong_execution_fault_can_propose_the_same_request_twice_in_one_block) {
     const auto block = this->block(1, genesis().id, {"a"});
     const auto fault = make("wrong-execution=twice");
     const auto told = only<Propose>(fault->to_peer({replica(1), Propose{block, {}}})).block;
@@ -115,7 +116,7 @@ TEST_F(PrimariesTest, the_wrong_execution_fault_can_propose_the_same_request_twi
     EXPECT_EQ(told->envelopes.front().digest, told->envelopes.back().digest);
 }
 
-TEST_F(PrimariesTest, the_bad_checkpoint_fault_proposes_one_false_checkpoint_to_all_peers_and_votes_for_it) {
+TEST_F(PrimaryFaultInjectorTest, the_bad_checkpoint_fault_proposes_one_false_checkpoint_to_all_peers_and_votes_for_it) {
     const auto fault = make("bad-checkpoint");
     const auto block = this->block(1, genesis().id, {"a"});
     const auto told = only<Propose>(fault->to_peer({replica(1), Propose{block, {}}})).block;
@@ -131,7 +132,7 @@ TEST_F(PrimariesTest, the_bad_checkpoint_fault_proposes_one_false_checkpoint_to_
     EXPECT_EQ(only<Propose>(fault->to_peer({replica(1), Propose{next, {}}})).block->header.parent, told->id);
 }
 
-TEST_F(PrimariesTest, the_wrong_execution_fault_falsifies_the_execution_digest_in_proposals_that_carry_one) {
+TEST_F(PrimaryFaultInjectorTest, the_wrong_execution_fault_falsifies_the_execution_digest_in_proposals_that_carry_one) {
     const auto fault = make("wrong-execution");
     const auto first = block(1, genesis().id, {"a"});
     EXPECT_EQ(only<Propose>(fault->to_peer({replica(1), Propose{first, {}}})).block->id, first->id);
@@ -142,7 +143,7 @@ TEST_F(PrimariesTest, the_wrong_execution_fault_falsifies_the_execution_digest_i
     EXPECT_TRUE(is_accepted(Propose{told, {}}));
 }
 
-TEST_F(PrimariesTest, replicas_with_the_wrong_execution_fault_all_return_the_same_wrong_result) {
+TEST_F(PrimaryFaultInjectorTest, replicas_with_the_wrong_execution_fault_all_return_the_same_wrong_result) {
     const auto one = make("wrong-execution", 1), other = make("wrong-execution", 2);
     kvstore::Outcome outcome;
     outcome.seq = consensus::Seq(3);
@@ -166,7 +167,7 @@ TEST_F(PrimariesTest, replicas_with_the_wrong_execution_fault_all_return_the_sam
     }
 }
 
-TEST_F(PrimariesTest, colluding_replicas_build_the_same_two_forks_and_send_each_peer_votes_for_one_fork) {
+TEST_F(PrimaryFaultInjectorTest, colluding_replicas_build_the_same_two_forks_and_send_each_peer_votes_for_one_fork) {
     share_key_of(1);
     const auto primary = make("collude=1");
     const auto block = this->block(1, genesis().id, {"a"});
@@ -203,7 +204,7 @@ TEST_F(PrimariesTest, colluding_replicas_build_the_same_two_forks_and_send_each_
     EXPECT_TRUE(accomplice->to_peer({replica(2), vote(2, block->ref(), {}, 1)}).empty());
 }
 
-TEST_F(PrimariesTest, the_equivocate_fault_sends_an_unsigned_conflicting_proposal_in_crash_fault_mode) {
+TEST_F(PrimaryFaultInjectorTest, the_equivocate_fault_sends_an_unsigned_conflicting_proposal_in_crash_fault_mode) {
     membership_.fault_model = consensus::FaultModel::crash;
     const auto fault = make("equivocate");
     const auto block = this->block(1, genesis().id, {"a", "b"});
@@ -227,7 +228,7 @@ std::vector<Message> messages_among(const std::vector<faults::PeerSend>& sends) 
     return found;
 }
 
-TEST_F(FaultTest, the_announce_blocks_fault_announces_a_proposal_but_sends_the_block_late_or_never) {
+TEST_F(ByzantineFaultInjectorTest, the_announce_blocks_fault_announces_a_proposal_but_sends_the_block_late_or_never) {
     const consensus::BlockPtr first = block(1, genesis().id, {"a"});
     for (const std::string mode : {"late", "never"}) {
         const auto fault = make("announce-blocks=" + mode);
@@ -242,7 +243,8 @@ TEST_F(FaultTest, the_announce_blocks_fault_announces_a_proposal_but_sends_the_b
     EXPECT_FALSE(try_make("announce-blocks=soon").has_value());
 }
 
-TEST_F(FaultTest, a_byzantine_replica_can_fake_its_latency_by_delaying_either_clock_responses_or_votes) {
+TEST_F(ByzantineFaultInjectorTest,
+       a_byzantine_replica_can_fake_its_latency_by_delaying_either_clock_responses_or_votes) {
     const auto distant = make("train-estimates=distant"), near = make("train-estimates=near");
     EXPECT_TRUE(distant->to_peer({replica(1), consensus::ClockAnswer{}}).empty());
     EXPECT_EQ(distant->to_peer({replica(1), consensus::Vote{}}).size(), 1U);
@@ -254,7 +256,8 @@ TEST_F(FaultTest, a_byzantine_replica_can_fake_its_latency_by_delaying_either_cl
     EXPECT_GT(messages_among<consensus::ClockProbe>(later).at(0).padding_bytes, 0U);
 }
 
-TEST_F(FaultTest, the_usurp_fault_makes_a_backup_request_a_view_change_and_later_broadcast_a_recovery_request) {
+TEST_F(ByzantineFaultInjectorTest,
+       the_usurp_fault_makes_a_backup_request_a_view_change_and_later_broadcast_a_recovery_request) {
     EXPECT_TRUE(actions(*make("usurp"), 1'000).empty());
     self_ = replica(2);
     const auto early = actions(*make("usurp"), 900);

@@ -8,7 +8,7 @@
 namespace loyal::replica {
 namespace {
 
-class ScriptTest : public FaultTest {
+class FaultInjectorScriptTest : public ByzantineFaultInjectorTest {
  protected:
     // Does not strip the text, like a sender that is not `loyal`.
     static std::string word(const std::string& text) {
@@ -27,7 +27,7 @@ class ScriptTest : public FaultTest {
     }
 };
 
-TEST_F(ScriptTest, a_fault_rule_applies_only_to_messages_that_match_all_its_conditions) {
+TEST_F(FaultInjectorScriptTest, a_fault_rule_applies_only_to_messages_that_match_all_its_conditions) {
     const auto fault = rule("kind = 'VOTE'\nto = [1, 2]\nview = 4\nheight = '5..6'\ndrop = true");
     EXPECT_TRUE(fault->to_peer(vote_to(1, 4, 5)).empty());
     EXPECT_TRUE(fault->to_peer(vote_to(2, 4, 6)).empty());
@@ -38,7 +38,8 @@ TEST_F(ScriptTest, a_fault_rule_applies_only_to_messages_that_match_all_its_cond
     }
 }
 
-TEST_F(ScriptTest, a_fault_rule_without_a_message_type_affects_messages_to_peers_or_to_clients_but_not_both) {
+TEST_F(FaultInjectorScriptTest,
+       a_fault_rule_without_a_message_type_affects_messages_to_peers_or_to_clients_but_not_both) {
     const auto peers = rule("drop = true"), clients = rule("to = 'clients'\ndrop = true");
     EXPECT_EQ(peers->to_peer(vote_to(1)).size(), 0U);
     EXPECT_EQ(peers->to_client(client_, wire::Reply{}).size(), 1U);
@@ -46,7 +47,7 @@ TEST_F(ScriptTest, a_fault_rule_without_a_message_type_affects_messages_to_peers
     EXPECT_EQ(clients->to_client(client_, wire::Reply{}).size(), 0U);
 }
 
-TEST_F(ScriptTest, a_fault_rule_drops_messages_with_the_configured_probability) {
+TEST_F(FaultInjectorScriptTest, a_fault_rule_drops_messages_with_the_configured_probability) {
     const auto fault = rule("probability = 0.25\ndrop = true");
     double sent = 0;
     for (int i = 0; i < 1'000; ++i) {
@@ -55,7 +56,7 @@ TEST_F(ScriptTest, a_fault_rule_drops_messages_with_the_configured_probability) 
     EXPECT_NEAR(sent, 750, 50);
 }
 
-TEST_F(ScriptTest, a_fault_rule_can_send_a_valid_altered_proposal_after_the_original_one) {
+TEST_F(FaultInjectorScriptTest, a_fault_rule_can_send_a_valid_altered_proposal_after_the_original_one) {
     const auto real = block(1, genesis().id, {"a", "b"});
     const auto sent =
         rule("kind = 'propose'\nadd.block.header.hlc = '2s'\nreverse = 'block.envelopes'\nkeep_original = true")
@@ -70,7 +71,7 @@ TEST_F(ScriptTest, a_fault_rule_can_send_a_valid_altered_proposal_after_the_orig
     EXPECT_EQ(twin->envelopes.at(1).digest, real->envelopes.at(0).digest);
 }
 
-TEST_F(ScriptTest, a_fault_rule_signs_an_altered_vote_only_with_the_key_of_the_faulty_replica) {
+TEST_F(FaultInjectorScriptTest, a_fault_rule_signs_an_altered_vote_only_with_the_key_of_the_faulty_replica) {
     share_key_of(2);
     const consensus::BlockRef real = block(1, {}, {"a"})->ref();
     consensus::BlockRef other = real;
@@ -80,7 +81,7 @@ TEST_F(ScriptTest, a_fault_rule_signs_an_altered_vote_only_with_the_key_of_the_f
     EXPECT_EQ(altered("kind = 'vote'\nset.voter = 2", own).signature, own.signature);
 }
 
-TEST_F(ScriptTest, a_fault_rule_that_adds_to_a_numeric_message_field_saturates_instead_of_overflowing) {
+TEST_F(FaultInjectorScriptTest, a_fault_rule_that_adds_to_a_numeric_message_field_saturates_instead_of_overflowing) {
     auto change = view_change(3, {consensus::LockView(consensus::View(2)), genesis()}, 0);
     change.headers.resize(2);
     change = altered("kind = 'view-change'\nadd = { new_view = -9, lock.view = -9, headers.flags = 999 }", change);
@@ -91,14 +92,15 @@ TEST_F(ScriptTest, a_fault_rule_that_adds_to_a_numeric_message_field_saturates_i
     EXPECT_EQ(altered("kind = 'view-change'\nadd.lock.view = 2", change).lock.view.value, 1);
 }
 
-TEST_F(ScriptTest, a_fault_rule_that_replaces_text_in_a_request_invalidates_the_client_signature) {
+TEST_F(FaultInjectorScriptTest, a_fault_rule_that_replaces_text_in_a_request_invalidates_the_client_signature) {
     const auto relay =
         altered("kind = 'relay'\nreplace.envelope.operations = ['ab', 'ba']", consensus::Relay{envelope("abb-ab", 1)});
     EXPECT_EQ(string_of(relay.envelope.operations), string_of(envelope("bab-ba", 1).operations));
     EXPECT_FALSE(verifier_->verify_envelope(relay.envelope, client_));
 }
 
-TEST_F(ScriptTest, the_delays_of_two_fault_rules_add_up_even_for_a_message_sent_before_the_first_timer_tick) {
+TEST_F(FaultInjectorScriptTest,
+       the_delays_of_two_fault_rules_add_up_even_for_a_message_sent_before_the_first_timer_tick) {
     const auto fault = rule("delay = '100ms'\nduplicate = 2\n[[rule]]\ndelay = '50ms'");
     EXPECT_TRUE(fault->to_peer(vote_to(1)).empty());
     EXPECT_TRUE(fault->tick(9'000).sends.empty());
@@ -107,7 +109,7 @@ TEST_F(ScriptTest, the_delays_of_two_fault_rules_add_up_even_for_a_message_sent_
     EXPECT_TRUE(fault->tick(99'000).sends.empty());
 }
 
-TEST_F(ScriptTest, chained_fault_rules_make_at_most_16_copies_of_a_message_and_delay_it_at_most_a_minute) {
+TEST_F(FaultInjectorScriptTest, chained_fault_rules_make_at_most_16_copies_of_a_message_and_delay_it_at_most_a_minute) {
     const auto fault = make(word(repeated("[[rule]]\nduplicate = 15\ndelay = '1m'\n", 16)));
     (void)fault->tick(0);
     (void)fault->to_peer(vote_to(1));
@@ -117,7 +119,7 @@ TEST_F(ScriptTest, chained_fault_rules_make_at_most_16_copies_of_a_message_and_d
         16U);
 }
 
-TEST_F(ScriptTest, the_queue_of_messages_delayed_by_fault_rules_is_bounded_in_bytes_and_in_length) {
+TEST_F(FaultInjectorScriptTest, the_queue_of_messages_delayed_by_fault_rules_is_bounded_in_bytes_and_in_length) {
     const auto fault = rule("delay = '1s'");
     (void)fault->tick(0);
     consensus::StateChunk large;
@@ -134,7 +136,8 @@ TEST_F(ScriptTest, the_queue_of_messages_delayed_by_fault_rules_is_bounded_in_by
     EXPECT_EQ(fault->tick(3'000).sends.size(), 4'096U);
 }
 
-TEST_F(ScriptTest, message_types_in_fault_scripts_are_named_as_in_traces_and_have_valid_view_and_height_fields) {
+TEST_F(FaultInjectorScriptTest,
+       message_types_in_fault_scripts_are_named_as_in_traces_and_have_valid_view_and_height_fields) {
     using namespace faults::mutation;
     for (const NamedKind& kind : named_kinds()) {
         if (!kind.goes_to_clients()) {
@@ -147,7 +150,7 @@ TEST_F(ScriptTest, message_types_in_fault_scripts_are_named_as_in_traces_and_hav
     }
 }
 
-TEST_F(ScriptTest, an_error_in_a_fault_script_is_reported_with_its_line_and_cause) {
+TEST_F(FaultInjectorScriptTest, an_error_in_a_fault_script_is_reported_with_its_line_and_cause) {
     const std::vector<std::pair<std::string, std::string>> cases{
         {"", "2: the rule has no action"},
         {"drop = true\nduplicate = 1", "2: a rule that drops"},
@@ -187,7 +190,7 @@ TEST_F(ScriptTest, an_error_in_a_fault_script_is_reported_with_its_line_and_caus
     EXPECT_FALSE(try_make(word("")));
 }
 
-TEST_F(ScriptTest, the_fault_script_parser_ignores_a_byte_order_mark_line_ending_style_and_comments) {
+TEST_F(FaultInjectorScriptTest, the_fault_script_parser_ignores_a_byte_order_mark_line_ending_style_and_comments) {
     const std::string long_comment = "[[rule]] #" + std::string(9'000, '[') + "\ndrop = true\n";
     for (const char* text : {"\xEF\xBB\xBF[[rule]]\r\ndrop = true\r\n", "[[rule]] \t\rdrop = true\r",
                              "[[rule]] # Andr\xE9's\ndrop = true\n", long_comment.c_str()}) {
@@ -195,7 +198,7 @@ TEST_F(ScriptTest, the_fault_script_parser_ignores_a_byte_order_mark_line_ending
     }
 }
 
-TEST_F(ScriptTest, a_fault_command_embeds_the_script_content_but_displays_only_its_file_name) {
+TEST_F(FaultInjectorScriptTest, a_fault_command_embeds_the_script_content_but_displays_only_its_file_name) {
     const faults::TraitorFile largest{"a; \x1B.toml", std::string(faults::traitor_file_bytes_max, 'x')};
     const auto fault = faults::parse_fault(faults::pack_traitor_file(largest).value() + " silent").value();
     EXPECT_EQ(to_string(fault), "byzantine script=a___.toml silent");

@@ -16,7 +16,7 @@ using consensus::NewView;
 using consensus::View;
 using consensus::ViewChange;
 
-class ViewChangesTest : public FaultTest {
+class ViewAndSyncFaultInjectorTest : public ByzantineFaultInjectorTest {
  protected:
     // Of replica 0 for view 4, whose highest lock is genesis.
     [[nodiscard]] NewView new_view() const {
@@ -48,7 +48,7 @@ class ViewChangesTest : public FaultTest {
     }
 };
 
-TEST_F(ViewChangesTest, the_bad_view_change_fault_sends_an_invalid_new_view_message_to_all_peers_but_one) {
+TEST_F(ViewAndSyncFaultInjectorTest, the_bad_view_change_fault_sends_an_invalid_new_view_message_to_all_peers_but_one) {
     ASSERT_TRUE(is_accepted(new_view()));
     for (std::uint64_t seed = 0; seed < 30; ++seed) {
         const auto fault = make("bad-view-change", seed);
@@ -66,7 +66,7 @@ TEST_F(ViewChangesTest, the_bad_view_change_fault_sends_an_invalid_new_view_mess
     }
 }
 
-TEST_F(ViewChangesTest, view_change_messages_that_claim_a_lock_without_a_valid_certificate_are_rejected) {
+TEST_F(ViewAndSyncFaultInjectorTest, view_change_messages_that_claim_a_lock_without_a_valid_certificate_are_rejected) {
     const auto fault = make("bad-view-change");
     (void)fault->to_peer({replica(1), Heartbeat{View(7), View(7), {}, {}}});
     std::size_t refused = 0, huge = 0, accepted_locks = 0;
@@ -89,7 +89,8 @@ TEST_F(ViewChangesTest, view_change_messages_that_claim_a_lock_without_a_valid_c
 }
 
 // Pitfall 16: real votes for the base of view 1 make no certificate of the block below it.
-TEST_F(ViewChangesTest, a_forged_prepare_certificate_for_a_block_before_the_start_of_its_view_is_rejected) {
+TEST_F(ViewAndSyncFaultInjectorTest,
+       a_forged_prepare_certificate_for_a_block_before_the_start_of_its_view_is_rejected) {
     const auto fault = make("bad-view-change");
     const auto first = block(1, genesis().id, {"a"});
     const auto base = block(2, first->id, {"b"});
@@ -112,7 +113,7 @@ TEST_F(ViewChangesTest, a_forged_prepare_certificate_for_a_block_before_the_star
     EXPECT_GT(tried, 0U);
 }
 
-TEST_F(ViewChangesTest, the_bad_view_change_fault_hides_the_locked_block_of_the_sender_from_one_peer) {
+TEST_F(ViewAndSyncFaultInjectorTest, the_bad_view_change_fault_hides_the_locked_block_of_the_sender_from_one_peer) {
     const auto fault = make("bad-view-change");
     const Lock lock{LockView(View(3)), {Height(5), crypto::digest_of("test", view_of("lock"))}};
     std::size_t hidden = 0;
@@ -123,7 +124,7 @@ TEST_F(ViewChangesTest, the_bad_view_change_fault_hides_the_locked_block_of_the_
     EXPECT_EQ(hidden, 1U);
 }
 
-TEST_F(ViewChangesTest, the_spam_fault_repeatedly_sends_valid_view_changes_for_the_next_views) {
+TEST_F(ViewAndSyncFaultInjectorTest, the_spam_fault_repeatedly_sends_valid_view_changes_for_the_next_views) {
     const auto fault = make("view-change-spam");
     (void)fault->to_peer({replica(1), Heartbeat{View(7), View(7), {}, {}}});
     const auto out = actions(*fault, 100);
@@ -138,7 +139,7 @@ TEST_F(ViewChangesTest, the_spam_fault_repeatedly_sends_valid_view_changes_for_t
 
 // ---- Catching up
 
-TEST_F(ViewChangesTest, the_bad_state_transfer_fault_sends_invalid_responses_or_withholds_blocks) {
+TEST_F(ViewAndSyncFaultInjectorTest, the_bad_state_transfer_fault_sends_invalid_responses_or_withholds_blocks) {
     ASSERT_TRUE(is_accepted(answer()));
     const auto corrupt = make("bad-state-transfer=corrupt");
     for (int i = 0; i < 30; ++i) {
@@ -154,7 +155,7 @@ TEST_F(ViewChangesTest, the_bad_state_transfer_fault_sends_invalid_responses_or_
     }
 }
 
-TEST_F(ViewChangesTest, the_endless_state_transfer_fault_keeps_resending_old_blocks_after_each_request) {
+TEST_F(ViewAndSyncFaultInjectorTest, the_endless_state_transfer_fault_keeps_resending_old_blocks_after_each_request) {
     const auto fault = make("bad-state-transfer=endless");
     (void)fault->to_peer({replica(2), answer()});
     const auto first = actions(*fault, 1'000);
@@ -167,7 +168,7 @@ TEST_F(ViewChangesTest, the_endless_state_transfer_fault_keeps_resending_old_blo
     EXPECT_FALSE(actions(*fault, 3).empty());
 }
 
-TEST_F(ViewChangesTest, a_faulty_sync_source_overstates_its_height_to_attract_requests) {
+TEST_F(ViewAndSyncFaultInjectorTest, a_faulty_sync_source_overstates_its_height_to_attract_requests) {
     const auto fault = make("bad-state-transfer");
     const auto out = fault->to_peer({replica(2), Heartbeat{{}, {}, Height(5), Height(6)}});
     EXPECT_GT(std::get<Heartbeat>(out.front().message).committed, Height(100'000));
@@ -175,7 +176,7 @@ TEST_F(ViewChangesTest, a_faulty_sync_source_overstates_its_height_to_attract_re
 
 // ---- Readers
 
-TEST_F(ViewChangesTest, the_stale_reads_fault_returns_an_old_value_labelled_with_the_current_height) {
+TEST_F(ViewAndSyncFaultInjectorTest, the_stale_reads_fault_returns_an_old_value_labelled_with_the_current_height) {
     const auto fault = make("stale-reads");
     const auto ask = [&](std::uint64_t nonce, const char* key, const char* truth, std::uint64_t executed) {
         wire::Read read;
@@ -203,7 +204,7 @@ TEST_F(ViewChangesTest, the_stale_reads_fault_returns_an_old_value_labelled_with
     EXPECT_EQ(ask(9'000, "a", "newest", 11).result, bytes_of("newest"));
 }
 
-TEST_F(FaultTest, the_lie_to_clients_fault_affects_only_the_selected_clients) {
+TEST_F(ByzantineFaultInjectorTest, the_lie_to_clients_fault_affects_only_the_selected_clients) {
     consensus::ClientId somebody;
     somebody.bytes[0] = 9;
     const auto liar = make("lie-to-clients=alice");
@@ -215,7 +216,7 @@ TEST_F(FaultTest, the_lie_to_clients_fault_affects_only_the_selected_clients) {
 
 // ---- Restart
 
-TEST_F(FaultTest, the_amnesia_fault_erases_the_voting_state_but_keeps_the_executed_height) {
+TEST_F(ByzantineFaultInjectorTest, the_amnesia_fault_erases_the_voting_state_but_keeps_the_executed_height) {
     consensus::Recovered recovered;
     recovered.fresh = false;
     recovered.voting.entered = View(3);

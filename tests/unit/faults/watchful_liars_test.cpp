@@ -14,7 +14,7 @@ using consensus::Height;
 using consensus::View;
 using consensus::Vote;
 
-class WatchfulLiarsTest : public FaultTest {
+class AdaptiveFaultInjectorTest : public ByzantineFaultInjectorTest {
  protected:
     [[nodiscard]] static std::size_t said(faults::FaultModel& fault, std::uint16_t to,
                                           const consensus::PeerMessage& message) {
@@ -40,7 +40,7 @@ class WatchfulLiarsTest : public FaultTest {
     }
 };
 
-TEST_F(WatchfulLiarsTest, the_feed_slowly_fault_lets_a_lagging_peer_advance_by_only_one_block_per_message) {
+TEST_F(AdaptiveFaultInjectorTest, the_feed_slowly_fault_lets_a_lagging_peer_advance_by_only_one_block_per_message) {
     const auto fault = make("feed-slowly");
     const auto chain = commit(*fault, 40);
     EXPECT_TRUE(fault->from_peer(replica(2), beat(1, 5)));
@@ -66,7 +66,7 @@ TEST_F(WatchfulLiarsTest, the_feed_slowly_fault_lets_a_lagging_peer_advance_by_o
     EXPECT_EQ(std::get<Blocks>(out.front().message).blocks.size(), 1U);
 }
 
-TEST_F(WatchfulLiarsTest, the_feed_slowly_fault_withholds_votes_while_a_peer_lags_far_behind) {
+TEST_F(AdaptiveFaultInjectorTest, the_feed_slowly_fault_withholds_votes_while_a_peer_lags_far_behind) {
     const auto fault = make("feed-slowly");
     const auto chain = commit(*fault, 2'100);
     const Vote own = vote(1, chain.back()->ref(), {}, 0);
@@ -77,7 +77,7 @@ TEST_F(WatchfulLiarsTest, the_feed_slowly_fault_withholds_votes_while_a_peer_lag
     EXPECT_EQ(said(*fault, 1, own), 1U);
 }
 
-TEST_F(WatchfulLiarsTest, the_plant_blocks_fault_votes_for_fake_blocks_and_serves_them_at_a_huge_height) {
+TEST_F(AdaptiveFaultInjectorTest, the_plant_blocks_fault_votes_for_fake_blocks_and_serves_them_at_a_huge_height) {
     const auto fault = make("plant-blocks");
     const BlockPtr known = block(3, genesis().id, {"a"}, 1);
     std::vector<crypto::Digest> unknown;
@@ -105,7 +105,7 @@ TEST_F(WatchfulLiarsTest, the_plant_blocks_fault_votes_for_fake_blocks_and_serve
     EXPECT_GT(answer.blocks.front()->header.height, Height(1'000'000));
 }
 
-TEST_F(WatchfulLiarsTest, the_hoard_lock_fault_withholds_its_prepare_certificate_until_a_later_view) {
+TEST_F(AdaptiveFaultInjectorTest, the_hoard_lock_fault_withholds_its_prepare_certificate_until_a_later_view) {
     const auto fault = make("hoard-lock");
     const BlockPtr block = this->block(1, genesis().id, {"a", "b"});
     for (std::uint16_t to = 1; to < n; ++to) {
@@ -137,7 +137,8 @@ TEST_F(WatchfulLiarsTest, the_hoard_lock_fault_withholds_its_prepare_certificate
     EXPECT_TRUE(actions(*fault, 80).empty());
 }
 
-TEST_F(WatchfulLiarsTest, the_last_minute_fault_delays_votes_and_fetch_responses_until_just_before_the_timeout) {
+TEST_F(AdaptiveFaultInjectorTest,
+       the_last_minute_fault_delays_votes_and_fetch_responses_until_just_before_the_timeout) {
     const auto fault = make("last-minute");
     const BlockPtr block = this->block(1, genesis().id, {"a"});
     EXPECT_TRUE(actions(*fault, 1).empty());
@@ -156,7 +157,7 @@ TEST_F(WatchfulLiarsTest, the_last_minute_fault_delays_votes_and_fetch_responses
     EXPECT_EQ(left, (std::map<std::string, std::uint64_t>{{"BLOCKS", 50}, {"VOTE", 330}}));
 }
 
-TEST_F(WatchfulLiarsTest, the_fair_weather_fault_withholds_votes_while_a_peer_lags) {
+TEST_F(AdaptiveFaultInjectorTest, the_fair_weather_fault_withholds_votes_while_a_peer_lags) {
     const auto fault = make("fair-weather");
     const Vote own = vote(0, genesis(), {}, 0);
     for (std::uint16_t peer = 1; peer < n; ++peer) {
@@ -173,7 +174,7 @@ TEST_F(WatchfulLiarsTest, the_fair_weather_fault_withholds_votes_while_a_peer_la
     EXPECT_EQ(said(*fault, 1, own), 0U) << "nobody was heard for a second";
 }
 
-TEST_F(WatchfulLiarsTest, the_play_dead_fault_reports_non_participation_in_heartbeats_but_still_votes) {
+TEST_F(AdaptiveFaultInjectorTest, the_play_dead_fault_reports_non_participation_in_heartbeats_but_still_votes) {
     const auto fault = make("play-dead");
     Heartbeat own = beat(3, 7);
     own.hears = 0b1111;

@@ -10,7 +10,7 @@ client::Connections of_four(std::size_t open, std::size_t unreachable, std::uint
     return {.epoch = epoch, .replicas = 4, .quorum = 3, .open = open, .unreachable = unreachable};
 }
 
-TEST(ConnectionLossTest, the_gateway_reports_quorum_loss_until_it_reconnects_to_a_quorum_of_replicas) {
+TEST(GatewayQuorumLossTest, the_gateway_reports_quorum_loss_until_it_reconnects_to_a_quorum_of_replicas) {
     ConnectionLoss loss;
     EXPECT_FALSE(loss.observe(of_four(4, 0)));
     EXPECT_FALSE(loss.observe(of_four(3, 1)));
@@ -18,20 +18,20 @@ TEST(ConnectionLossTest, the_gateway_reports_quorum_loss_until_it_reconnects_to_
     EXPECT_FALSE(loss.observe(of_four(3, 1)));
 }
 
-TEST(ConnectionLossTest, no_quorum_loss_is_reported_if_the_gateway_never_reached_a_quorum) {
+TEST(GatewayQuorumLossTest, no_quorum_loss_is_reported_if_the_gateway_never_reached_a_quorum) {
     ConnectionLoss loss;
     EXPECT_FALSE(loss.observe(of_four(0, 0)));
     EXPECT_FALSE(loss.observe(of_four(2, 2)));
 }
 
-TEST(ConnectionLossTest, a_membership_change_does_not_count_as_a_lost_quorum) {
+TEST(GatewayQuorumLossTest, a_membership_change_does_not_count_as_a_lost_quorum) {
     ConnectionLoss loss;
     EXPECT_FALSE(loss.observe(of_four(4, 0)));
     EXPECT_FALSE(loss.observe(of_four(0, 0))) << "the connections close before the client learns of the new epoch";
     EXPECT_FALSE(loss.observe(of_four(2, 2, 1)));
 }
 
-TEST(ConnectionLossTest, a_removed_client_key_does_not_count_as_a_lost_quorum) {
+TEST(GatewayQuorumLossTest, a_removed_client_key_does_not_count_as_a_lost_quorum) {
     ConnectionLoss loss;
     EXPECT_FALSE(loss.observe(of_four(4, 0)));
     client::Connections removed = of_four(0, 4);
@@ -39,7 +39,7 @@ TEST(ConnectionLossTest, a_removed_client_key_does_not_count_as_a_lost_quorum) {
     EXPECT_FALSE(loss.observe(removed));
 }
 
-TEST(ConnectionLossTest, quorum_loss_is_cleared_only_by_a_probe_that_began_after_the_loss) {
+TEST(GatewayQuorumLossTest, quorum_loss_is_cleared_only_by_a_probe_that_began_after_the_loss) {
     ConnectionLoss loss;
     const bool before = loss.observe(of_four(4, 0));
     const bool after = loss.observe(of_four(2, 2));

@@ -80,7 +80,7 @@ struct FeedWorld {
     std::list<Subscriber> subscribers;
 };
 
-TEST(Feeds, only_identical_watches_share_an_upstream_watch_and_its_encoded_events) {
+TEST(GatewayWatchCoalescing, only_identical_watches_share_an_upstream_watch_and_its_encoded_events) {
     FeedWorld world;
     const Subscriber &first = world.subscribe(0), &second = world.subscribe(0);
     world.subscribe(0, {"a", ""});
@@ -93,7 +93,7 @@ TEST(Feeds, only_identical_watches_share_an_upstream_watch_and_its_encoded_event
     EXPECT_EQ(first.events.at(0).field, second.events.at(0).field);
 }
 
-TEST(Feeds, watches_that_resume_from_different_revisions_share_upstream_watches_to_catch_up) {
+TEST(GatewayWatchCoalescing, watches_that_resume_from_different_revisions_share_upstream_watches_to_catch_up) {
     for (const std::uint64_t stride : {1U, 499U, 137U}) {  // Ascending, descending and scattered.
         FeedWorld world;
         world.write(500);
@@ -109,7 +109,7 @@ TEST(Feeds, watches_that_resume_from_different_revisions_share_upstream_watches_
     }
 }
 
-TEST(Feeds, the_number_of_watches_that_catch_up_concurrently_is_throttled_only_if_events_are_large) {
+TEST(GatewayWatchCoalescing, the_number_of_watches_that_catch_up_concurrently_is_throttled_only_if_events_are_large) {
     for (const bool is_large : {false, true}) {
         FeedWorld world;
         world.cluster.write("a", std::string(is_large ? 100'000 : 1, 'v'));
@@ -125,7 +125,7 @@ TEST(Feeds, the_number_of_watches_that_catch_up_concurrently_is_throttled_only_i
     }
 }
 
-TEST(Feeds, many_lagging_watches_on_one_connection_do_not_starve_a_watch_on_another_connection) {
+TEST(GatewayWatchCoalescing, many_lagging_watches_on_one_connection_do_not_starve_a_watch_on_another_connection) {
     Turns turns;
     const LanePtr first = turns.open(), second = turns.open();
     for (const auto& [busy, other] : {std::pair(first.get(), second.get()), std::pair(second.get(), first.get())}) {
@@ -149,7 +149,7 @@ TEST(Feeds, many_lagging_watches_on_one_connection_do_not_starve_a_watch_on_anot
     }
 }
 
-TEST(Feeds, an_up_to_date_watch_receives_new_events_while_another_watch_is_still_catching_up) {
+TEST(GatewayWatchCoalescing, an_up_to_date_watch_receives_new_events_while_another_watch_is_still_catching_up) {
     FeedWorld world;
     world.write(10);
     world.subscribe(0);
@@ -160,7 +160,7 @@ TEST(Feeds, an_up_to_date_watch_receives_new_events_while_another_watch_is_still
     EXPECT_EQ(current.events.size(), 1U);
 }
 
-TEST(Feeds, a_watch_from_a_compacted_revision_receives_no_cached_events) {
+TEST(GatewayWatchCoalescing, a_watch_from_a_compacted_revision_receives_no_cached_events) {
     FeedWorld world;
     const Subscriber& running = world.subscribe(0);
     world.write(5);
@@ -172,7 +172,7 @@ TEST(Feeds, a_watch_from_a_compacted_revision_receives_no_cached_events) {
     EXPECT_FALSE(running.subscription.ending());
 }
 
-TEST(Feeds, an_undecryptable_value_does_not_end_the_watches_that_start_after_it) {
+TEST(GatewayWatchCoalescing, an_undecryptable_value_does_not_end_the_watches_that_start_after_it) {
     FeedWorld world;
     world.write(10);
     const Subscriber &before = world.subscribe(0), &beyond = world.subscribe(1);
@@ -183,7 +183,8 @@ TEST(Feeds, an_undecryptable_value_does_not_end_the_watches_that_start_after_it)
     EXPECT_EQ(beyond.events.size(), 9U);
 }
 
-TEST(Feeds, a_permission_denial_cancels_all_subscribers_of_a_shared_watch_and_frees_its_buffered_events) {
+TEST(GatewayWatchCoalescing,
+     a_permission_denial_cancels_all_subscribers_of_a_shared_watch_and_frees_its_buffered_events) {
     FeedWorld world;
     const Subscriber &first = world.subscribe(0), &second = world.subscribe(0);
     world.write(3);
@@ -193,7 +194,7 @@ TEST(Feeds, a_permission_denial_cancels_all_subscribers_of_a_shared_watch_and_fr
     EXPECT_EQ(world.bytes + world.feeds.size(), 0U);
 }
 
-TEST(Feeds, a_watch_progress_notification_wakes_only_the_subscribers_that_wait_for_its_revision) {
+TEST(GatewayWatchCoalescing, a_watch_progress_notification_wakes_only_the_subscribers_that_wait_for_its_revision) {
     FeedWorld world;
     Subscriber &idle = world.subscribe(0), &waiting = world.subscribe(0);
     world.run();
@@ -205,7 +206,7 @@ TEST(Feeds, a_watch_progress_notification_wakes_only_the_subscribers_that_wait_f
     EXPECT_TRUE(waiting.is_ready && !idle.is_ready && world.all_caught_up());
 }
 
-TEST(Feeds, a_stalled_watcher_uses_bounded_memory_and_does_not_delay_other_watchers) {
+TEST(GatewayWatchCoalescing, a_stalled_watcher_uses_bounded_memory_and_does_not_delay_other_watchers) {
     for (const bool is_alone : {true, false}) {
         FeedWorld world({.feed_bytes = 1'000});
         Subscriber& slow = world.subscribe(0);
@@ -223,7 +224,7 @@ TEST(Feeds, a_stalled_watcher_uses_bounded_memory_and_does_not_delay_other_watch
     }
 }
 
-TEST(Feeds, watchers_of_one_key_get_each_event_exactly_once_and_eventually_share_one_upstream_watch) {
+TEST(GatewayWatchCoalescing, watchers_of_one_key_get_each_event_exactly_once_and_eventually_share_one_upstream_watch) {
     for (std::uint64_t seed = 1; seed <= 300; ++seed) {
         SCOPED_TRACE(seed);
         FeedWorld world(seed % 3 == 0 ? FeedLimits() : FeedLimits{500, seed % 3 == 1 ? 2'000U : 200U, 5}, seed);

@@ -63,7 +63,7 @@ TEST_F(GatewayHttp, base64_may_have_line_breaks) {
     EXPECT_EQ(begun_.at(0).requests.at(0).success(0).request_put().value(), "value");
 }
 
-TEST(GatewayAuthority, the_advertised_url_uses_the_host_from_the_request_if_it_is_valid) {
+TEST(GatewayAdvertisedUrl, the_advertised_url_uses_the_host_from_the_request_if_it_is_valid) {
     const std::string socket = "https://[::1]:2379";
     EXPECT_EQ(url_used("kv.example:443", socket, true), "https://kv.example:443");
     EXPECT_EQ(url_used("kv.example", socket, true), "https://kv.example:2379");

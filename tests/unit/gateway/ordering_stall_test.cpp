@@ -8,7 +8,7 @@ namespace {
 
 constexpr std::chrono::seconds usual_write(1);
 
-TEST(OrderingStallTest, the_gateway_reports_no_consensus_stall_for_a_slow_write_while_its_own_probes_commit) {
+TEST(GatewayConsensusStallTest, the_gateway_reports_no_consensus_stall_for_a_slow_write_while_its_own_probes_commit) {
     OrderingStall stall;
     OrderingStall::Time now;
     for (int round = 0; round < 3; ++round) {
@@ -22,7 +22,7 @@ TEST(OrderingStallTest, the_gateway_reports_no_consensus_stall_for_a_slow_write_
     EXPECT_FALSE(stall.begin_probe(now + std::chrono::minutes(1), usual_write));
 }
 
-TEST(OrderingStallTest, further_writes_and_probes_do_not_reset_the_measured_duration_of_a_consensus_stall) {
+TEST(GatewayConsensusStallTest, further_writes_and_probes_do_not_reset_the_measured_duration_of_a_consensus_stall) {
     OrderingStall stall;
     OrderingStall::Time now;
     for (int second = 0; second <= 30; ++second, now += usual_write) {

@@ -70,7 +70,7 @@ struct World {
     int pending = 0;
 };
 
-TEST(ReadCache, a_range_maps_to_a_key_prefix_that_covers_it) {
+TEST(GatewayReadCache, a_range_maps_to_a_key_prefix_that_covers_it) {
     EXPECT_EQ(prefix_of(span("a/", "a0")), "a/");
     EXPECT_EQ(prefix_of(span("a/next", "a0")), "a/");
     EXPECT_EQ(prefix_of(span("a/", "a00")), "a");
@@ -80,7 +80,7 @@ TEST(ReadCache, a_range_maps_to_a_key_prefix_that_covers_it) {
     EXPECT_EQ(prefix_of(span("\xff\xff", "")), "\xff");
 }
 
-TEST(ReadCache, a_read_does_not_share_a_freshness_check_that_was_sent_before_the_read_began) {
+TEST(GatewayReadCache, a_read_does_not_share_a_freshness_check_that_was_sent_before_the_read_began) {
     World world;
     ASSERT_TRUE(world.warm(key("a/1")));
     world.cluster.probes = 0;
@@ -102,7 +102,7 @@ void probe_for_reads(World& world, int count) {
     ASSERT_TRUE(world.cluster.step() && world.cluster.step());
 }
 
-TEST(ReadCache, a_freshness_check_waits_for_the_previous_check_only_if_many_reads_are_in_flight) {
+TEST(GatewayReadCache, a_freshness_check_waits_for_the_previous_check_only_if_many_reads_are_in_flight) {
     for (const int count : {15, 16}) {
         World world;
         probe_for_reads(world, count);
@@ -117,7 +117,7 @@ TEST(ReadCache, a_freshness_check_waits_for_the_previous_check_only_if_many_read
     }
 }
 
-TEST(ReadCache, a_slow_freshness_check_delays_the_next_batch_of_reads_only_until_a_timeout) {
+TEST(GatewayReadCache, a_slow_freshness_check_delays_the_next_batch_of_reads_only_until_a_timeout) {
     World world;
     probe_for_reads(world, 16);
     world.read(key("a/1"));
@@ -128,7 +128,7 @@ TEST(ReadCache, a_slow_freshness_check_delays_the_next_batch_of_reads_only_until
     EXPECT_EQ(world.pending, 0);
 }
 
-TEST(ReadCache, reads_bypass_the_cache_if_replicas_send_no_watch_progress_notifications) {
+TEST(GatewayReadCache, reads_bypass_the_cache_if_replicas_send_no_watch_progress_notifications) {
     World world;
     ASSERT_TRUE(world.warm(key("a/1")));
     world.cluster.reports_progress = false;
@@ -139,7 +139,7 @@ TEST(ReadCache, reads_bypass_the_cache_if_replicas_send_no_watch_progress_notifi
     EXPECT_EQ(world.cache.prefixes(), 0U);
 }
 
-TEST(ReadCache, a_permission_denial_rollback_or_failed_watch_evicts_the_cached_prefix) {
+TEST(GatewayReadCache, a_permission_denial_rollback_or_failed_watch_evicts_the_cached_prefix) {
     const std::vector<void (*)(World&)> causes{
         [](World& world) { world.cluster.denies = true; },
         [](World& world) { world.cluster.history.pop_back(); },
@@ -156,7 +156,7 @@ TEST(ReadCache, a_permission_denial_rollback_or_failed_watch_evicts_the_cached_p
     }
 }
 
-TEST(ReadCache, opens_no_invalidation_watch_if_caching_is_disabled_or_the_key_changes_between_all_reads) {
+TEST(GatewayReadCache, opens_no_invalidation_watch_if_caching_is_disabled_or_the_key_changes_between_all_reads) {
     World off(1, 0), changing;
     for (int i = 0; i < 300; ++i) {
         changing.cluster.write("a/1", "");
@@ -165,7 +165,7 @@ TEST(ReadCache, opens_no_invalidation_watch_if_caching_is_disabled_or_the_key_ch
     EXPECT_EQ(off.cluster.watches_begun + changing.cluster.watches_begun, 0U);
 }
 
-TEST(ReadCache, a_prefix_with_many_writes_and_few_hits_is_evicted_and_cached_again_later) {
+TEST(GatewayReadCache, a_prefix_with_many_writes_and_few_hits_is_evicted_and_cached_again_later) {
     World world;
     ASSERT_TRUE(world.warm(key("a/1")));
     for (int i = 0; i < 50; ++i) {
@@ -183,7 +183,7 @@ TEST(ReadCache, a_prefix_with_many_writes_and_few_hits_is_evicted_and_cached_aga
     EXPECT_TRUE(world.cluster.watches.empty());
 }
 
-TEST(ReadCache, large_reads_bypass_the_cache_while_too_many_cached_responses_are_unsent) {
+TEST(GatewayReadCache, large_reads_bypass_the_cache_while_too_many_cached_responses_are_unsent) {
     World world(1, 8U << 20U);
     world.cluster.write("a/1", std::string(1U << 20U, 'v'));
     ASSERT_TRUE(world.warm(key("a/1")));
@@ -199,7 +199,7 @@ TEST(ReadCache, large_reads_bypass_the_cache_while_too_many_cached_responses_are
     EXPECT_TRUE(world.hits(key("a/1")));
 }
 
-TEST(ReadCache, a_read_in_flight_is_a_miss_if_the_cache_is_cleared) {
+TEST(GatewayReadCache, a_read_in_flight_is_a_miss_if_the_cache_is_cleared) {
     World world;
     ASSERT_TRUE(world.warm(key("a/1")));
     const std::uint64_t before = world.cache.counters().hits;
@@ -242,7 +242,7 @@ void act_randomly(World& world) {
     }
 }
 
-TEST(ReadCache, is_linearizable_and_bounded_in_any_order_of_responses_and_events) {
+TEST(GatewayReadCache, is_linearizable_and_bounded_in_any_order_of_responses_and_events) {
     std::uint64_t hits = 0;
     for (std::uint64_t seed = 1; seed <= 300 && !HasFailure(); ++seed) {
         SCOPED_TRACE(seed);

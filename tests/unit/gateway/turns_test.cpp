@@ -10,7 +10,7 @@
 namespace loyal::gateway {
 namespace {
 
-class GatewayTurns : public ::testing::Test {
+class GatewayFairScheduling : public ::testing::Test {
  protected:
     // Returns a task that takes a whole slice.
     Task slow(char name) {
@@ -37,7 +37,7 @@ class GatewayTurns : public ::testing::Test {
     std::shared_ptr<ListMemory> lists_ = std::make_shared<ListMemory>(buffers_, 4 * limits::range_bytes_max);
 };
 
-TEST_F(GatewayTurns, busy_connections_alternate_in_bounded_time_slices) {
+TEST_F(GatewayFairScheduling, busy_connections_alternate_in_bounded_time_slices) {
     for (const char name : std::string("aaabb")) {
         (name == 'a' ? a_ : b_)->add_bulk(slow(name));
     }
@@ -47,7 +47,7 @@ TEST_F(GatewayTurns, busy_connections_alternate_in_bounded_time_slices) {
     EXPECT_EQ(order_, "ababa");
 }
 
-TEST_F(GatewayTurns, a_quiet_connection_is_served_before_a_watch_fan_out_without_starving_it) {
+TEST_F(GatewayFairScheduling, a_quiet_connection_is_served_before_a_watch_fan_out_without_starving_it) {
     turns_.open(Lane::Kind::fan_out)->add([this] {
         for (int i = 0; i < 1'000; ++i) {
             turns_.open()->add(slow('w'));
@@ -65,7 +65,7 @@ TEST_F(GatewayTurns, a_quiet_connection_is_served_before_a_watch_fan_out_without
     EXPECT_EQ(order_, "awawaw");
 }
 
-TEST_F(GatewayTurns, an_established_connection_is_served_before_many_new_connections_without_starving_them) {
+TEST_F(GatewayFairScheduling, an_established_connection_is_served_before_many_new_connections_without_starving_them) {
     for (int i = 0; i < 100; ++i) {
         a_->add([] {});
     }
@@ -78,7 +78,7 @@ TEST_F(GatewayTurns, an_established_connection_is_served_before_many_new_connect
     EXPECT_EQ(order_, "an");
 }
 
-TEST_F(GatewayTurns, a_connection_with_many_small_tasks_yields_to_other_connections) {
+TEST_F(GatewayFairScheduling, a_connection_with_many_small_tasks_yields_to_other_connections) {
     for (int i = 0; i < 1'000; ++i) {
         a_->add(slow('a'));
     }
@@ -87,7 +87,7 @@ TEST_F(GatewayTurns, a_connection_with_many_small_tasks_yields_to_other_connecti
     EXPECT_LT(order_.find('b'), 20U);
 }
 
-TEST_F(GatewayTurns, large_worker_jobs_do_not_delay_a_small_one_and_shutdown_frees_the_queued_jobs) {
+TEST_F(GatewayFairScheduling, large_worker_jobs_do_not_delay_a_small_one_and_shutdown_frees_the_queued_jobs) {
     std::counting_semaphore<> wakes(0);
     turns_.start([&wakes] { wakes.release(); });
     std::promise<void> unblock;
@@ -108,7 +108,7 @@ TEST_F(GatewayTurns, large_worker_jobs_do_not_delay_a_small_one_and_shutdown_fre
     EXPECT_EQ(owned.use_count(), 2);
 }
 
-TEST_F(GatewayTurns, at_the_in_flight_limit_connections_alternate_and_a_small_request_skips_the_queue) {
+TEST_F(GatewayFairScheduling, at_the_in_flight_limit_connections_alternate_and_a_small_request_skips_the_queue) {
     for (const char name : std::string("1234xy")) {
         window_->enter(request(name < 'x' ? a_ : b_, name));
     }
@@ -123,7 +123,7 @@ TEST_F(GatewayTurns, at_the_in_flight_limit_connections_alternate_and_a_small_re
     EXPECT_EQ(buffers_.used(), 0U);
 }
 
-TEST_F(GatewayTurns, queued_requests_pause_their_connection_count_against_the_memory_budget_and_expire) {
+TEST_F(GatewayFairScheduling, queued_requests_pause_their_connection_count_against_the_memory_budget_and_expire) {
     window_->enter(request(a_, 'a'));
     a_->on_input_wanted = slow('r');
     RequestWindow::Request large = request(a_, 'b', 64U << 20U);
@@ -139,7 +139,7 @@ TEST_F(GatewayTurns, queued_requests_pause_their_connection_count_against_the_me
     EXPECT_EQ(buffers_.used(), 0U);
 }
 
-TEST_F(GatewayTurns, concurrent_range_reads_all_finish_and_only_one_at_a_time_exceeds_the_memory_limit) {
+TEST_F(GatewayFairScheduling, concurrent_range_reads_all_finish_and_only_one_at_a_time_exceeds_the_memory_limit) {
     constexpr std::size_t list_bytes = 10 * limits::range_bytes_max;
     std::size_t most = 0, finished = 0;
     std::function<void(const ListMemory::ListPtr&)> read = [&](const ListMemory::ListPtr& list) {
@@ -160,7 +160,7 @@ TEST_F(GatewayTurns, concurrent_range_reads_all_finish_and_only_one_at_a_time_ex
     EXPECT_EQ(buffers_.used(), 0U);
 }
 
-TEST_F(GatewayTurns, at_the_memory_limit_range_reads_get_one_page_per_tick_and_canceled_ones_are_dequeued) {
+TEST_F(GatewayFairScheduling, at_the_memory_limit_range_reads_get_one_page_per_tick_and_canceled_ones_are_dequeued) {
     const HeldBytes others = buffers_.hold(65U << 20U);
     std::stop_source stop;
     for (const char name : std::string("abc")) {

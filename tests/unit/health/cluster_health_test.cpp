@@ -61,7 +61,7 @@ std::string verdict_of(const Json& rows) {
     return verdict(health_of(rows));
 }
 
-TEST(ClusterHealth, a_replica_proven_byzantine_reduces_the_reported_fault_tolerance) {
+TEST(ClusterHealthAssessment, a_replica_proven_byzantine_reduces_the_reported_fault_tolerance) {
     EXPECT_EQ(verdict_of(convicting(answers(4), {2})),
               "writes commit, and no further fault is tolerated: 4 of 4 replicas take part, replica 2 is convicted, "
               "byzantine fault model, quorum 3");
@@ -74,7 +74,7 @@ TEST(ClusterHealth, a_replica_proven_byzantine_reduces_the_reported_fault_tolera
     EXPECT_EQ(health_of(convicting(rows, {3})).tolerates, 0U);
 }
 
-TEST(ClusterHealth, a_fork_is_reported_only_if_each_of_two_conflicting_state_digests_has_enough_replicas) {
+TEST(ClusterHealthAssessment, a_fork_is_reported_only_if_each_of_two_conflicting_state_digests_has_enough_replicas) {
     Json rows = answers(4);
     for (Json& row : rows) {
         row.update(Json::parse(R"({"executed": 9, "state_digest": "a9", "recent_digests": {"8": "a8"}})"));
@@ -89,7 +89,7 @@ TEST(ClusterHealth, a_fork_is_reported_only_if_each_of_two_conflicting_state_dig
     EXPECT_THAT(verdict_of(rows), StartsWith("FORKED, results may be wrong: reported states disagree at height 9"));
 }
 
-TEST(ClusterHealth, a_severe_injected_fault_marks_the_replica_as_faulty_but_a_mild_one_does_not) {
+TEST(ClusterHealthAssessment, a_severe_injected_fault_marks_the_replica_as_faulty_but_a_mild_one_does_not) {
     Json rows = answers(4);
     for (const char* fault : {"byzantine new-behaviour", "crash-stop --after 5000ms", "disk slow=1ms full",
                               "net to=0 cut; net to=1 drop=1", "clock offset=-5000ms", "disk slow=60000ms"}) {
@@ -103,7 +103,7 @@ TEST(ClusterHealth, a_severe_injected_fault_marks_the_replica_as_faulty_but_a_mi
     }
 }
 
-TEST(ClusterHealth, a_replica_whose_clock_disagrees_counts_as_a_fault) {
+TEST(ClusterHealthAssessment, a_replica_whose_clock_disagrees_counts_as_a_fault) {
     for (const char* name : {"clock", "clocks", "clock_step"}) {
         Json rows = answers(4);
         rows[3]["reasons"].push_back({{"name", name}, {"hinders", "nothing"}});
@@ -113,7 +113,7 @@ TEST(ClusterHealth, a_replica_whose_clock_disagrees_counts_as_a_fault) {
     }
 }
 
-TEST(ClusterHealth, the_cluster_is_unhealthy_if_f_plus_one_replicas_report_disagreeing_clocks) {
+TEST(ClusterHealthAssessment, the_cluster_is_unhealthy_if_f_plus_one_replicas_report_disagreeing_clocks) {
     Json rows = answers(4);
     const Json split = {{"name", "clocks"}, {"hinders", "nothing"}};
     rows[0]["reasons"].push_back(split);
@@ -124,7 +124,7 @@ TEST(ClusterHealth, the_cluster_is_unhealthy_if_f_plus_one_replicas_report_disag
     EXPECT_THAT(verdict_of(rows), StartsWith("NOT HEALTHY, writes may not commit: 4 of 4"));
 }
 
-TEST(ClusterHealth, healthy_requires_all_replicas_to_participate) {
+TEST(ClusterHealthAssessment, healthy_requires_all_replicas_to_participate) {
     Json rows = answers(4);
     EXPECT_EQ(verdict_of(rows), "healthy: 4 replicas, byzantine fault model, tolerates 1 faulty, quorum 3");
     take_down(rows, 2);
@@ -139,7 +139,7 @@ TEST(ClusterHealth, healthy_requires_all_replicas_to_participate) {
     EXPECT_FALSE(health_of(rows).is_usable());
 }
 
-TEST(ClusterHealth, a_replica_that_reports_a_problem_blocking_consensus_is_not_listed_as_participating) {
+TEST(ClusterHealthAssessment, a_replica_that_reports_a_problem_blocking_consensus_is_not_listed_as_participating) {
     for (const char* what : {"part", "all"}) {
         Json rows = answers(4);
         hinder(rows[3], what);
@@ -151,7 +151,7 @@ TEST(ClusterHealth, a_replica_that_reports_a_problem_blocking_consensus_is_not_l
     EXPECT_EQ(health_of(rows).tolerates, 1U);
 }
 
-TEST(ClusterHealth, writes_need_a_quorum_that_accepts_them) {
+TEST(ClusterHealthAssessment, writes_need_a_quorum_that_accepts_them) {
     Json rows = answers(4);
     refuse_writes(rows[0]);
     EXPECT_TRUE(health_of(rows).is_usable());
@@ -165,7 +165,7 @@ TEST(ClusterHealth, writes_need_a_quorum_that_accepts_them) {
     EXPECT_THAT(verdict_of(rows), HasSubstr("4 of 4 replicas take part, 2 of them refuse writes"));
 }
 
-TEST(ClusterHealth, a_replica_is_listed_as_participating_in_consensus_only_if_its_peers_confirm_it) {
+TEST(ClusterHealthAssessment, a_replica_is_listed_as_participating_in_consensus_only_if_its_peers_confirm_it) {
     Json rows = answers(4);
     for (const std::size_t honest : {0U, 1U, 2U}) {
         rows[honest]["works_with"] = {0, 1, 2};
@@ -173,7 +173,7 @@ TEST(ClusterHealth, a_replica_is_listed_as_participating_in_consensus_only_if_it
     EXPECT_EQ(health_of(rows).taking_part.size(), 3U) << "replica 3 says that it does";
 }
 
-TEST(ClusterHealth, replicas_of_an_old_release_without_health_fields_count_as_participating) {
+TEST(ClusterHealthAssessment, replicas_of_an_old_release_without_health_fields_count_as_participating) {
     Json rows = answers(4);
     for (Json& row : rows) {
         row.erase("reasons");
@@ -184,7 +184,7 @@ TEST(ClusterHealth, replicas_of_an_old_release_without_health_fields_count_as_pa
     EXPECT_EQ(health_of(rows).taking_part.size(), 4U) << "one has been upgraded";
 }
 
-TEST(ClusterHealth, a_replica_whose_status_has_a_malformed_role_field_is_not_listed_as_participating) {
+TEST(ClusterHealthAssessment, a_replica_whose_status_has_a_malformed_role_field_is_not_listed_as_participating) {
     Json rows = answers(4);
     rows[0]["reasons"] = "all";
     rows[1]["reasons"] = {1, nullptr, {{"hinders", 7}}};
@@ -193,7 +193,7 @@ TEST(ClusterHealth, a_replica_whose_status_has_a_malformed_role_field_is_not_lis
     EXPECT_EQ(health_of(rows).taking_part.size(), 3U);
 }
 
-TEST(ClusterHealth, the_reported_fault_tolerance_never_exceeds_that_of_the_fault_model) {
+TEST(ClusterHealthAssessment, the_reported_fault_tolerance_never_exceeds_that_of_the_fault_model) {
     EXPECT_EQ(health_of(answers(6)).tolerates, 1U);
     const auto crash = consensus::FaultModel::crash;
     Json rows = answers(5);

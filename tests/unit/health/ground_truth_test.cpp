@@ -235,7 +235,7 @@ void check_run(std::uint64_t seed, std::set<std::string>& seen) {
     }
 }
 
-TEST(GroundTruth, the_reported_cluster_health_matches_the_actual_state_of_each_simulated_cluster) {
+TEST(HealthReportAccuracy, the_reported_cluster_health_matches_the_actual_state_of_each_simulated_cluster) {
     std::set<std::string> seen;
     for (std::uint64_t seed = 0; seed < run_count; ++seed) {
         check_run(seed, seen);

@@ -19,8 +19,8 @@ loyal_test(kvstore_log_test
             store/page_walk_test.cpp store/store_check_test.cpp
     LINK loyal_kvstore loyal_consensus loyal_crypto loyal_base
     LABELS unit memory
-    LONG PageWalk.a_bit_flip_in_an_lmdb_file_* PageWalk.a_commit_interrupted_* FileLogRecordsTest.random_crashes_*
-         FileLogRecordsTest.files_are_reused_*)
+    LONG LmdbPageIntegrityCheck.a_bit_flip_in_an_lmdb_file_* LmdbPageIntegrityCheck.a_commit_interrupted_*
+         ConsensusLogFilesTest.random_crashes_* ConsensusLogFilesTest.files_are_reused_*)
 loyal_test(kvstore_disk_test
     SOURCES store/bad_disk_test.cpp store/other_machine_test.cpp
     LINK loyal_kvstore loyal_consensus loyal_crypto loyal_base
@@ -35,7 +35,7 @@ loyal_test(state_transfer_test
         transfer/fetch_timeouts_test.cpp transfer/wide_area_fetch_test.cpp
     LINK loyal_state_transfer
     LABELS unit
-    LONG StateFetchTest.the_transfer_can_switch_to_a_newer_checkpoint_at_any_moment)
+    LONG StateTransferFetchTest.the_transfer_can_switch_to_a_newer_checkpoint_at_any_moment)
 
 # Executes the same random blocks on two state machines, one of which is restarted and rebuilt by state transfer.
 loyal_test(differential_test

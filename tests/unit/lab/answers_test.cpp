@@ -6,7 +6,7 @@
 namespace loyal::lab {
 namespace {
 
-TEST(StatusAnswer, role_view_height_and_digests_are_parsed_from_a_replica_status_response) {
+TEST(LabStatusParser, role_view_height_and_digests_are_parsed_from_a_replica_status_response) {
     const Sample sample = sample_of_status(
         2, 1.5,
         R"({"id":2,"role":"backup","view":3,"executed":17,"state_digest":"ab","fault":"none","suspicion":{"0":1.5},)"
@@ -20,7 +20,7 @@ TEST(StatusAnswer, role_view_height_and_digests_are_parsed_from_a_replica_status
     EXPECT_EQ(sample.recent_digests, (std::map<std::uint64_t, std::string>{{16, "cd"}, {17, "ab"}}));
 }
 
-TEST(Answers, malformed_status_evidence_and_trace_responses_from_a_replica_are_ignored) {
+TEST(LabResponseParser, malformed_status_evidence_and_trace_responses_from_a_replica_are_ignored) {
     for (const char* text : {"", "{", "[]", "null", "17", "{\"evidence\":7}", "{\"evidence\":[1,{\"kind\":\"E9\"},{}]}",
                              "{\"messages\":{}}", "{\"messages\":[3]}"}) {
         EXPECT_TRUE(proofs_of_answer(text).empty()) << text;
@@ -32,7 +32,7 @@ TEST(Answers, malformed_status_evidence_and_trace_responses_from_a_replica_are_i
     EXPECT_TRUE(odd.suspicion.empty());
 }
 
-TEST(EvidenceAnswer, forged_evidence_does_not_verify) {
+TEST(LabEvidenceParser, forged_evidence_does_not_verify) {
     const auto proofs = proofs_of_answer(
         R"({"evidence":[{"id":"aa","kind":"E1","culprit":3,"first":"00ff","second":"zz","path":""}]})");
     ASSERT_EQ(proofs.size(), 1U);
@@ -44,7 +44,7 @@ TEST(EvidenceAnswer, forged_evidence_does_not_verify) {
     EXPECT_FALSE(found.verified);
 }
 
-TEST(Trace, pairs_the_send_and_receive_events_of_each_message) {
+TEST(LabMessageTraceParser, pairs_the_send_and_receive_events_of_each_message) {
     auto entries = trace_of_answer(0, R"({"messages":[
         {"us":1000,"dir":"sent","peer":1,"kind":"VOTE","view":0,"height":5,"detail":"a"},
         {"us":1100,"dir":"sent","peer":2,"kind":"VOTE","view":0,"height":5,"detail":"a"}]})",
@@ -63,7 +63,7 @@ TEST(Trace, pairs_the_send_and_receive_events_of_each_message) {
     EXPECT_FALSE(messages[1].received_s);  // lost, as far as anybody saw
 }
 
-TEST(Trace, a_parsed_message_trace_shows_delayed_client_requests_and_dropped_replies) {
+TEST(LabMessageTraceParser, a_parsed_message_trace_shows_delayed_client_requests_and_dropped_replies) {
     const Trace trace = trace_of_answer(2, R"({"more":true,"executed":[{"us":2500,"height":7}],"clients":[
         {"us":1000,"dir":"asked","client":"aa","delay_us":500,"kind":"SUBMIT","says":"10:00"},
         {"us":1200,"dir":"asked","client":"stranger","delay_us":0,"kind":"SUBMIT"},

@@ -66,7 +66,7 @@ Violation only_violation(const Verdict& verdict) {
     return verdict.violations.empty() ? Violation{} : verdict.violations.front();
 }
 
-TEST(Judge, reports_no_violation_for_a_correct_fault_free_run) {
+TEST(LabRunChecker, reports_no_violation_for_a_correct_fault_free_run) {
     const Verdict verdict = judge(plain(), clean());
     EXPECT_EQ(verdict.outcome, Outcome::as_expected) << testing::PrintToString(verdict.reasons);
     EXPECT_EQ(verdict.agreement, true);
@@ -80,7 +80,7 @@ TEST(Judge, reports_no_violation_for_a_correct_fault_free_run) {
     EXPECT_NEAR(verdict.before.p50_ms, 2, 0.01);
 }
 
-TEST(Judge, names_the_first_height_at_which_correct_replicas_differ) {
+TEST(LabRunChecker, names_the_first_height_at_which_correct_replicas_differ) {
     Record record = clean();
     for (std::uint64_t height = 31; height <= 50; ++height) {
         record.digests[height][2] = "other";
@@ -92,14 +92,14 @@ TEST(Judge, names_the_first_height_at_which_correct_replicas_differ) {
     EXPECT_THAT(only_violation(verdict).text, HasSubstr("replica 2"));
 }
 
-TEST(Judge, ignores_the_state_of_byzantine_replicas) {
+TEST(LabRunChecker, ignores_the_state_of_byzantine_replicas) {
     Record record = clean();
     record.digests[31][2] = "other";
     record.traitors = {2};
     EXPECT_EQ(judge(plain(), record).outcome, Outcome::as_expected);
 }
 
-TEST(Judge, finds_a_read_that_misses_an_acknowledged_write) {
+TEST(LabRunChecker, finds_a_read_that_misses_an_acknowledged_write) {
     Record record = clean();
     record.operations[101].out = "3";
     const Verdict verdict = judge(plain(), record);
@@ -108,7 +108,7 @@ TEST(Judge, finds_a_read_that_misses_an_acknowledged_write) {
     EXPECT_EQ(only_violation(verdict).key, "k");
 }
 
-TEST(Judge, finds_an_acknowledged_write_that_is_gone_at_the_end) {
+TEST(LabRunChecker, finds_an_acknowledged_write_that_is_gone_at_the_end) {
     Record record = clean();
     record.read_back["k"] = "200";
     const Verdict verdict = judge(plain(), record);
@@ -119,7 +119,7 @@ TEST(Judge, finds_an_acknowledged_write_that_is_gone_at_the_end) {
     EXPECT_EQ(judge(plain(), record).durable, false);
 }
 
-TEST(Judge, accepts_a_final_value_from_an_unacknowledged_write) {
+TEST(LabRunChecker, accepts_a_final_value_from_an_unacknowledged_write) {
     Record record = clean();
     Operation late = record.operations[100];  // a put
     late.client = 9;
@@ -132,7 +132,7 @@ TEST(Judge, accepts_a_final_value_from_an_unacknowledged_write) {
     EXPECT_EQ(judge(plain(), record).outcome, Outcome::as_expected);
 }
 
-TEST(Judge, finds_a_write_that_was_executed_twice) {
+TEST(LabRunChecker, finds_a_write_that_was_executed_twice) {
     Record record = clean();
     record.versions["k"] = 391;
     const Verdict verdict = judge(plain(), record);
@@ -141,7 +141,7 @@ TEST(Judge, finds_a_write_that_was_executed_twice) {
     EXPECT_THAT(only_violation(verdict).text, AllOf(HasSubstr("391"), HasSubstr("390")));
 }
 
-TEST(Judge, reports_a_period_without_completed_operations_and_when_it_occurred) {
+TEST(LabRunChecker, reports_a_period_without_completed_operations_and_when_it_occurred) {
     Record record = clean();
     std::erase_if(record.operations, [](const Operation& operation) {
         return operation.ret_ns > 1'200 * ms && operation.call_ns < 2'500 * ms;
@@ -162,7 +162,7 @@ TEST(Judge, reports_a_period_without_completed_operations_and_when_it_occurred) 
     EXPECT_EQ(judge(stalling, clean()).outcome, Outcome::violated);
 }
 
-TEST(Judge, a_run_that_stops_completing_operations_violates_liveness) {
+TEST(LabRunChecker, a_run_that_stops_completing_operations_violates_liveness) {
     Record record = clean();
     std::erase_if(record.operations, [](const Operation& operation) { return operation.ret_ns > 1'100 * ms; });
     record.versions.clear();
@@ -181,7 +181,7 @@ TEST(Judge, a_run_that_stops_completing_operations_violates_liveness) {
 }
 
 // The runner waits for what was promised: the run is as long as it was, not as long as it was planned.
-TEST(Judge, liveness_holds_if_the_cluster_recovers_before_the_recovery_deadline_and_fails_if_it_never_does) {
+TEST(LabRunChecker, liveness_holds_if_the_cluster_recovers_before_the_recovery_deadline_and_fails_if_it_never_does) {
     Record record = clean();
     std::erase_if(record.operations, [](const Operation& operation) {
         return operation.ret_ns > 1'400 * ms && operation.call_ns < 3'600 * ms;
@@ -202,7 +202,7 @@ TEST(Judge, liveness_holds_if_the_cluster_recovers_before_the_recovery_deadline_
     EXPECT_EQ(judge(scenario, record).live, false);
 }
 
-TEST(Judge, expected_evidence_must_verify_and_accuse_the_byzantine_replica) {
+TEST(LabRunChecker, expected_evidence_must_verify_and_accuse_the_byzantine_replica) {
     Scenario scenario = plain();
     scenario.expect.evidence = {"E1"};
     Record record = clean();
@@ -222,7 +222,7 @@ TEST(Judge, expected_evidence_must_verify_and_accuse_the_byzantine_replica) {
     EXPECT_EQ(judge(scenario, record).outcome, Outcome::violated);
 }
 
-TEST(Judge, an_accused_honest_replica_is_a_violation) {
+TEST(LabRunChecker, an_accused_honest_replica_is_a_violation) {
     Record record = clean();
     record.traitors = {0};
     EvidenceFound found;
@@ -235,7 +235,7 @@ TEST(Judge, an_accused_honest_replica_is_a_violation) {
     EXPECT_EQ(judge(plain(), record).outcome, Outcome::as_expected);
 }
 
-TEST(Judge, a_scenario_that_expects_a_violation_passes_only_if_exactly_that_violation_occurs) {
+TEST(LabRunChecker, a_scenario_that_expects_a_violation_passes_only_if_exactly_that_violation_occurs) {
     Scenario scenario = plain();
     scenario.expect.violated = {Property::agreement};
     Record record = clean();
@@ -246,7 +246,7 @@ TEST(Judge, a_scenario_that_expects_a_violation_passes_only_if_exactly_that_viol
     EXPECT_EQ(judge(scenario, record).outcome, Outcome::violated);
 }
 
-TEST(Judge, is_inconclusive_if_the_run_failed_or_recorded_no_state_digests) {
+TEST(LabRunChecker, is_inconclusive_if_the_run_failed_or_recorded_no_state_digests) {
     Record record = clean();
     record.failures = {"replica 2 cannot be started"};
     EXPECT_EQ(judge(plain(), record).outcome, Outcome::inconclusive);
@@ -256,7 +256,7 @@ TEST(Judge, is_inconclusive_if_the_run_failed_or_recorded_no_state_digests) {
     EXPECT_EQ(judge(plain(), Record{}).outcome, Outcome::inconclusive);
 }
 
-TEST(VerdictJson, has_the_documented_fields) {
+TEST(LabVerdictJson, has_the_documented_fields) {
     lab::Run run{plain(), clean(), {}};
     run.verdict = judge(run.scenario, run.record);
     const auto json = nlohmann::json::parse(verdict_json({run}));
@@ -274,7 +274,7 @@ TEST(VerdictJson, has_the_documented_fields) {
     EXPECT_EQ(both["variants"].size(), 2U);
 }
 
-TEST(HistoryFile, has_one_line_per_operation_in_the_documented_format) {
+TEST(LabHistoryFile, has_one_line_per_operation_in_the_documented_format) {
     Record record = clean();
     record.operations.resize(2);
     record.operations[0].status = Operation::Status::unknown;
@@ -286,7 +286,7 @@ TEST(HistoryFile, has_one_line_per_operation_in_the_documented_format) {
         "\"ret\":5000000}\n");
 }
 
-TEST(Judge, a_linearizability_violation_is_reported_with_the_operation_and_time_of_the_impossible_read) {
+TEST(LabRunChecker, a_linearizability_violation_is_reported_with_the_operation_and_time_of_the_impossible_read) {
     Record record = clean();
     record.operations[401].out = "7";
     const Verdict verdict = judge(plain(), record);
@@ -298,7 +298,7 @@ TEST(Judge, a_linearizability_violation_is_reported_with_the_operation_and_time_
     EXPECT_NEAR(violation_events(verdict, record.end_s).at(0).at_s, 2.005, 1e-9);
 }
 
-TEST(Judge, an_agreement_violation_is_timestamped_when_a_replica_first_writes_a_conflicting_state) {
+TEST(LabRunChecker, an_agreement_violation_is_timestamped_when_a_replica_first_writes_a_conflicting_state) {
     Record record = clean();
     record.digests[20][3] = "other";
     record.facts = {{{"wrote", 0, {}, {{"height", 20}}}, 1.2},
@@ -307,7 +307,7 @@ TEST(Judge, an_agreement_violation_is_timestamped_when_a_replica_first_writes_a_
     EXPECT_EQ(only_violation(judge(plain(), record)).at_s, 1.7);
 }
 
-TEST(Judge, discarding_a_newer_write_in_favor_of_an_older_one_violates_durability) {
+TEST(LabRunChecker, discarding_a_newer_write_in_favor_of_an_older_one_violates_durability) {
     Record record = clean();
     record.facts = {{{"dropped", 1, {{"key", "k"}, {"value", "100"}, {"kept", "99"}}}, 1.001}};
     const Verdict verdict = judge(plain(), record);
@@ -317,7 +317,7 @@ TEST(Judge, discarding_a_newer_write_in_favor_of_an_older_one_violates_durabilit
     EXPECT_EQ(judge(plain(), record).durable, true) << "that one really was newer";
 }
 
-TEST(Judge, liveness_is_violated_if_too_many_replicas_halt_for_a_quorum_even_though_clients_got_responses) {
+TEST(LabRunChecker, liveness_is_violated_if_too_many_replicas_halt_for_a_quorum_even_though_clients_got_responses) {
     Record record = clean();
     record.samples = {{2.0, 1, true, "halted", 0, 0, "", "none", {}}};
     EXPECT_EQ(judge(plain(), record).live, true);
@@ -327,7 +327,7 @@ TEST(Judge, liveness_is_violated_if_too_many_replicas_halt_for_a_quorum_even_tho
     EXPECT_THAT(only_violation(verdict).text, HasSubstr("2 of 4 replicas have halted"));
 }
 
-TEST(Judge, unmet_expectations_of_an_interrupted_run_are_not_violations) {
+TEST(LabRunChecker, unmet_expectations_of_an_interrupted_run_are_not_violations) {
     Record record = clean();
     record.operations.resize(100);
     record.read_back.clear();
@@ -340,7 +340,7 @@ TEST(Judge, unmet_expectations_of_an_interrupted_run_are_not_violations) {
     EXPECT_EQ(verdict.reasons, record.failures);
 }
 
-TEST(Judge, a_metric_outside_its_expected_range_fails_the_scenario_without_a_safety_or_liveness_violation) {
+TEST(LabRunChecker, a_metric_outside_its_expected_range_fails_the_scenario_without_a_safety_or_liveness_violation) {
     Scenario scenario = plain();
     scenario.expect.bounds = {{"ops_per_s", 199, 201}, {"p99_ms", {}, 2}, {"view_changes", {}, 0}};
     EXPECT_EQ(judge(scenario, clean()).outcome, Outcome::as_expected);

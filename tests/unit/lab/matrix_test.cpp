@@ -26,7 +26,7 @@ const MatrixCell& cell_of(const Matrix& matrix, Timing timing, Failures failures
                          [&](const MatrixCell& cell) { return cell.timing == timing && cell.failures == failures; });
 }
 
-TEST(MatrixTest, every_combination_of_timing_model_and_failure_model_is_simulated) {
+TEST(LabFaultModelMatrixTest, every_combination_of_timing_model_and_failure_model_is_simulated) {
     ASSERT_EQ(small().cells.size(), 9U);
     for (const MatrixCell& cell : small().cells) {
         EXPECT_EQ(cell.runs, 6U);
@@ -36,7 +36,7 @@ TEST(MatrixTest, every_combination_of_timing_model_and_failure_model_is_simulate
     }
 }
 
-TEST(MatrixTest, safety_holds_in_every_combination_of_timing_model_and_failure_model) {
+TEST(LabFaultModelMatrixTest, safety_holds_in_every_combination_of_timing_model_and_failure_model) {
     for (const MatrixCell& cell : small().cells) {
         EXPECT_EQ(cell.violations, 0U) << cell.first_violation;
         EXPECT_TRUE(cell.first_violation.empty());
@@ -44,7 +44,7 @@ TEST(MatrixTest, safety_holds_in_every_combination_of_timing_model_and_failure_m
     EXPECT_TRUE(small().as_expected());
 }
 
-TEST(MatrixTest, runs_complete_under_full_or_partial_synchrony_and_stall_under_asynchrony) {
+TEST(LabFaultModelMatrixTest, runs_complete_under_full_or_partial_synchrony_and_stall_under_asynchrony) {
     for (const MatrixCell& cell : small().cells) {
         if (cell.timing == Timing::asynchronous) {
             EXPECT_EQ(cell.completed, 0U);
@@ -62,7 +62,7 @@ TEST(MatrixTest, runs_complete_under_full_or_partial_synchrony_and_stall_under_a
         << "what lying costs";
 }
 
-TEST(MatrixTest, a_seed_gives_the_same_simulation_results_with_any_number_of_worker_processes) {
+TEST(LabFaultModelMatrixTest, a_seed_gives_the_same_simulation_results_with_any_number_of_worker_processes) {
     MatrixOptions options;
     options.runs = 3;
     options.seed = 77;
@@ -79,7 +79,7 @@ TEST(MatrixTest, a_seed_gives_the_same_simulation_results_with_any_number_of_wor
     EXPECT_EQ(matrix_json(one), matrix_json(other));
 }
 
-TEST(MatrixTest, the_table_labels_timing_and_failure_models_and_cites_flp) {
+TEST(LabFaultModelMatrixTest, the_table_labels_timing_and_failure_models_and_cites_flp) {
     const std::string table = matrix_table(small());
     for (const char* word : {"synchronous", "partial", "asynchronous", "crash-stop", "crash-recovery", "byzantine",
                              "violations", "completed", "msgs/op", "0 of 6", "100.0 %", "0.0 %",
@@ -88,7 +88,7 @@ TEST(MatrixTest, the_table_labels_timing_and_failure_models_and_cites_flp) {
     }
 }
 
-TEST(MatrixTest, the_json_output_has_results_for_all_nine_combinations_of_timing_and_failure_model) {
+TEST(LabFaultModelMatrixTest, the_json_output_has_results_for_all_nine_combinations_of_timing_and_failure_model) {
     const auto json = nlohmann::json::parse(matrix_json(small()));
     ASSERT_EQ(json.at("cells").size(), 9U);
     EXPECT_TRUE(json.at("as_expected").get<bool>());
@@ -100,7 +100,7 @@ TEST(MatrixTest, the_json_output_has_results_for_all_nine_combinations_of_timing
     EXPECT_TRUE(cell.at("safe").get<bool>());
 }
 
-TEST(MatrixTest, a_safety_violation_fails_the_matrix_and_prints_a_replay_command) {
+TEST(LabFaultModelMatrixTest, a_safety_violation_fails_the_matrix_and_prints_a_replay_command) {
     Matrix matrix = small();
     MatrixCell& cell = matrix.cells.at(5);
     cell.violations = 2;
@@ -114,7 +114,7 @@ TEST(MatrixTest, a_safety_violation_fails_the_matrix_and_prints_a_replay_command
         << table;
 }
 
-TEST(MatrixTest, a_stalled_run_under_synchrony_fails_the_matrix) {
+TEST(LabFaultModelMatrixTest, a_stalled_run_under_synchrony_fails_the_matrix) {
     Matrix matrix = small();
     --matrix.cells.at(0).completed;
     EXPECT_FALSE(matrix.as_expected());

@@ -11,7 +11,7 @@ namespace {
 constexpr std::uint64_t second_us = 1'000'000;
 using Kind = faults::Clock::Kind;
 
-TEST(NaiveStore, keeps_the_last_write_while_clocks_agree) {
+TEST(LabLastWriterWinsStore, keeps_the_last_write_while_clocks_agree) {
     NaiveStore store(3);
     store.put(0, "k", "old", 1 * second_us);
     store.put(1, "k", "new", 2 * second_us);
@@ -19,7 +19,7 @@ TEST(NaiveStore, keeps_the_last_write_while_clocks_agree) {
     EXPECT_EQ(store.lost(), 0U);
 }
 
-TEST(NaiveStore, loses_a_write_that_follows_one_from_a_replica_whose_clock_is_ahead) {
+TEST(LabLastWriterWinsStore, loses_a_write_that_follows_one_from_a_replica_whose_clock_is_ahead) {
     NaiveStore store(3);
     ASSERT_TRUE(store.apply(0, faults::Clock{Kind::offset, 5'000}, 0));
     store.put(0, "k", "old", 1 * second_us);
@@ -30,7 +30,7 @@ TEST(NaiveStore, loses_a_write_that_follows_one_from_a_replica_whose_clock_is_ah
     EXPECT_EQ(store.get(2, "k"), "newest");
 }
 
-TEST(NaiveStore, injected_clock_drift_and_clock_freezes_last_until_the_faults_are_cleared) {
+TEST(LabLastWriterWinsStore, injected_clock_drift_and_clock_freezes_last_until_the_faults_are_cleared) {
     NaiveStore store(2);
     ASSERT_TRUE(store.apply(0, faults::Clock{Kind::drift, 100'000}, 0));
     EXPECT_EQ(store.wall_us(0, 10 * second_us), 11'000'000);
@@ -42,7 +42,7 @@ TEST(NaiveStore, injected_clock_drift_and_clock_freezes_last_until_the_faults_ar
     EXPECT_FALSE(store.apply(0, faults::Pause{1}, 0));
 }
 
-TEST(NaiveStore, sides_of_a_partition_diverge_and_then_converge_on_the_latest_write) {
+TEST(LabLastWriterWinsStore, sides_of_a_partition_diverge_and_then_converge_on_the_latest_write) {
     NaiveStore store(3);
     store.partition({{{0}, {1, 2}}, 0, UINT64_MAX, {}});
     store.put(0, "k", "minority", 1 * second_us);
@@ -64,7 +64,7 @@ Scenario scenario_of(const std::string& steps) {
     return scenario.value_or(Scenario{});
 }
 
-TEST(NaiveStore, a_last_writer_wins_store_fails_the_linearizability_check_under_clock_skew) {
+TEST(LabLastWriterWinsStore, a_last_writer_wins_store_fails_the_linearizability_check_under_clock_skew) {
     const Scenario scenario =
         scenario_of("[[step]]\nat = 1.5\nclock = \"0 offset=-5s\"\n[expect]\nviolated = [\"linearizable\"]\n");
     for (std::uint64_t seed = 1; seed <= 5; ++seed) {
@@ -76,7 +76,7 @@ TEST(NaiveStore, a_last_writer_wins_store_fails_the_linearizability_check_under_
     }
 }
 
-TEST(NaiveStore, a_last_writer_wins_store_is_linearizable_without_clock_skew) {
+TEST(LabLastWriterWinsStore, a_last_writer_wins_store_is_linearizable_without_clock_skew) {
     const Scenario scenario = scenario_of("");
     RunOptions options;
     options.seed = 7;

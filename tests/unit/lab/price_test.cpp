@@ -31,7 +31,7 @@ const PriceRow& row_of(const std::vector<PriceRow>& rows, const std::string& nam
     throw std::out_of_range(name);
 }
 
-TEST(Price, the_bft_versus_crash_tolerance_benchmark_reports_messages_bytes_and_syncs_per_operation) {
+TEST(LabBftOverheadReport, the_bft_versus_crash_tolerance_benchmark_reports_messages_bytes_and_syncs_per_operation) {
     const std::vector<PriceRow> rows = price_rows(example());
     EXPECT_DOUBLE_EQ(row_of(rows, "messages").crash, 2.0);
     EXPECT_DOUBLE_EQ(row_of(rows, "messages").byzantine, 6.0);
@@ -44,7 +44,7 @@ TEST(Price, the_bft_versus_crash_tolerance_benchmark_reports_messages_bytes_and_
     EXPECT_DOUBLE_EQ(row_of(rows, "ops_per_s").ratio.value(), 0.5);
 }
 
-TEST(Price, the_bft_overhead_report_omits_the_ratio_for_a_metric_that_is_zero_in_crash_tolerant_mode) {
+TEST(LabBftOverheadReport, the_bft_overhead_report_omits_the_ratio_for_a_metric_that_is_zero_in_crash_tolerant_mode) {
     const std::vector<PriceRow> rows = price_rows(example());
     EXPECT_EQ(row_of(rows, "signatures").crash, 0.0);
     EXPECT_DOUBLE_EQ(row_of(rows, "signatures").byzantine, 2.0);
@@ -52,14 +52,14 @@ TEST(Price, the_bft_overhead_report_omits_the_ratio_for_a_metric_that_is_zero_in
     EXPECT_TRUE(price_document(example())["ratio"]["signatures"].is_null());
 }
 
-TEST(Price, the_bft_overhead_report_shows_the_messages_of_an_idle_cluster_per_second) {
+TEST(LabBftOverheadReport, the_bft_overhead_report_shows_the_messages_of_an_idle_cluster_per_second) {
     const std::vector<PriceRow> rows = price_rows(example());
     EXPECT_DOUBLE_EQ(row_of(rows, "messages", true).crash, 60.0);
     EXPECT_DOUBLE_EQ(row_of(rows, "messages", true).byzantine, 240.0);
     EXPECT_DOUBLE_EQ(row_of(rows, "messages", true).ratio.value(), 4.0);
 }
 
-TEST(Price, the_bft_overhead_report_shows_zeros_and_no_ratios_for_an_empty_measurement) {
+TEST(LabBftOverheadReport, the_bft_overhead_report_shows_zeros_and_no_ratios_for_an_empty_measurement) {
     for (const PriceRow& row : price_rows(Price{})) {
         EXPECT_EQ(row.crash, 0.0);
         EXPECT_EQ(row.byzantine, 0.0);
@@ -68,7 +68,7 @@ TEST(Price, the_bft_overhead_report_shows_zeros_and_no_ratios_for_an_empty_measu
     EXPECT_FALSE(price_sentence(Price{}).empty());
 }
 
-TEST(Price, the_summary_compares_the_costs_of_byzantine_and_crash_fault_tolerance) {
+TEST(LabBftOverheadReport, the_summary_compares_the_costs_of_byzantine_and_crash_fault_tolerance) {
     EXPECT_EQ(
         price_sentence(example()),
         "Tolerating 1 Byzantine replica instead of 1 crashed replica takes 4 replicas instead of 3. Each operation "
@@ -77,7 +77,7 @@ TEST(Price, the_summary_compares_the_costs_of_byzantine_and_crash_fault_toleranc
         "cluster's.");
 }
 
-TEST(Price, the_json_overhead_report_has_the_costs_of_bft_and_crash_tolerant_mode_and_their_ratios) {
+TEST(LabBftOverheadReport, the_json_overhead_report_has_the_costs_of_bft_and_crash_tolerant_mode_and_their_ratios) {
     const Json document = price_document(example());
     EXPECT_EQ(document["crash"]["n"], 3);
     EXPECT_EQ(document["crash"]["ops"], 8'000);
@@ -92,7 +92,7 @@ TEST(Price, the_json_overhead_report_has_the_costs_of_bft_and_crash_tolerant_mod
 
 // ---- What replicas say
 
-TEST(PriceCosts, message_signature_and_sync_counters_are_parsed_from_a_replica_status_response) {
+TEST(LabBftOverheadCounters, message_signature_and_sync_counters_are_parsed_from_a_replica_status_response) {
     const Result<Costs> costs = costs_of_status(
         R"({"id":0,"costs":{"messages":1,"bytes":2,"signatures":3,"verifications":4,"syncs":5,"operations":6}})");
     ASSERT_TRUE(costs.has_value());
@@ -103,7 +103,7 @@ TEST(PriceCosts, message_signature_and_sync_counters_are_parsed_from_a_replica_s
     EXPECT_EQ(costs->syncs, 5U);
 }
 
-TEST(PriceCosts, a_status_with_missing_or_malformed_cost_counters_is_rejected) {
+TEST(LabBftOverheadCounters, a_status_with_missing_or_malformed_cost_counters_is_rejected) {
     for (const char* text : {"", "[]", "{}", R"({"costs":7})", R"({"costs":{"messages":1}})",
                              R"({"costs":{"messages":-1,"bytes":2,"signatures":3,"verifications":4,"syncs":5}})",
                              R"({"costs":{"messages":"1","bytes":2,"signatures":3,"verifications":4,"syncs":5}})"}) {
@@ -111,7 +111,7 @@ TEST(PriceCosts, a_status_with_missing_or_malformed_cost_counters_is_rejected) {
     }
 }
 
-TEST(PriceCosts, increases_of_the_cost_counters_during_a_benchmark_are_summed_over_all_replicas) {
+TEST(LabBftOverheadCounters, increases_of_the_cost_counters_during_a_benchmark_are_summed_over_all_replicas) {
     const Result<Costs> spent =
         costs_between({{10, 100, 1, 2, 3}, {20, 200, 4, 5, 6}}, {{15, 150, 1, 4, 4}, {21, 201, 5, 6, 7}});
     ASSERT_TRUE(spent.has_value());
@@ -122,7 +122,7 @@ TEST(PriceCosts, increases_of_the_cost_counters_during_a_benchmark_are_summed_ov
     EXPECT_EQ(spent->syncs, 2U);
 }
 
-TEST(PriceCosts, a_replica_restart_during_the_bft_overhead_benchmark_invalidates_the_measurement) {
+TEST(LabBftOverheadCounters, a_replica_restart_during_the_bft_overhead_benchmark_invalidates_the_measurement) {
     const Result<Costs> spent =
         costs_between({{10, 0, 0, 0, 0}, {10, 0, 0, 0, 0}}, {{12, 0, 0, 0, 0}, {9, 0, 0, 0, 0}});
     ASSERT_FALSE(spent.has_value());

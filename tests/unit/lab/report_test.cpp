@@ -54,7 +54,7 @@ Json timeline_of(const Run& run) {
 
 // ---- What has to be there
 
-TEST(Report, the_run_timeline_has_one_row_per_replica_with_its_roles_views_and_faults) {
+TEST(LabHtmlReport, the_run_timeline_has_one_row_per_replica_with_its_roles_views_and_faults) {
     const Json lanes = data_of(page_of(equivocating_primary()))[0]["timeline"]["lanes"];
     ASSERT_EQ(lanes.size(), 4U);
     for (std::size_t id = 0; id < 4; ++id) {
@@ -75,7 +75,7 @@ TEST(Report, the_run_timeline_has_one_row_per_replica_with_its_roles_views_and_f
     EXPECT_TRUE(lanes[1]["faults"].empty());
 }
 
-TEST(Report, shows_a_dead_replica_as_down_from_its_crash_to_its_restart) {
+TEST(LabHtmlReport, shows_a_dead_replica_as_down_from_its_crash_to_its_restart) {
     const Json segments = timeline_of(crash_and_flapping())["lanes"][0]["segments"];
     const auto down =
         std::find_if(segments.begin(), segments.end(), [](const Json& s) { return s["state"] == "down"; });
@@ -84,7 +84,7 @@ TEST(Report, shows_a_dead_replica_as_down_from_its_crash_to_its_restart) {
     EXPECT_DOUBLE_EQ((*down)["to"], 4.1);
 }
 
-TEST(Report, every_event_of_a_scenario_run_is_numbered_in_both_the_event_list_and_the_timeline_chart) {
+TEST(LabHtmlReport, every_event_of_a_scenario_run_is_numbered_in_both_the_event_list_and_the_timeline_chart) {
     for (const lab::Run& run : {equivocating_primary(), lie_among_crash_tolerant(), crash_and_flapping()}) {
         const std::string page = page_of(run);
         const Json marks = data_of(page)[0]["timeline"]["marks"];
@@ -102,7 +102,7 @@ TEST(Report, every_event_of_a_scenario_run_is_numbered_in_both_the_event_list_an
     }
 }
 
-TEST(Report, the_run_timeline_shows_each_network_cut_on_the_row_of_the_sending_replica_for_its_duration) {
+TEST(LabHtmlReport, the_run_timeline_shows_each_network_cut_on_the_row_of_the_sending_replica_for_its_duration) {
     const Json lanes = timeline_of(crash_and_flapping())["lanes"];
     ASSERT_EQ(lanes[1]["faults"].size(), 6U);
     EXPECT_EQ(lanes[1]["faults"][0]["text"], "cut to 3");
@@ -112,7 +112,7 @@ TEST(Report, the_run_timeline_shows_each_network_cut_on_the_row_of_the_sending_r
     EXPECT_TRUE(lanes[3]["faults"].empty());
 }
 
-TEST(Report, shows_evidence_with_both_conflicting_messages_its_id_and_its_verification_status) {
+TEST(LabHtmlReport, shows_evidence_with_both_conflicting_messages_its_id_and_its_verification_status) {
     lab::Run run = equivocating_primary();
     const std::string page = page_of(run);
     EXPECT_THAT(page, HasSubstr("E1 against replica 0"));
@@ -126,7 +126,7 @@ TEST(Report, shows_evidence_with_both_conflicting_messages_its_id_and_its_verifi
     EXPECT_THAT(page_of(run), HasSubstr("✗ not verified"));
 }
 
-TEST(Report, shows_conflicting_messages_from_the_trace_if_the_evidence_includes_none) {
+TEST(LabHtmlReport, shows_conflicting_messages_from_the_trace_if_the_evidence_includes_none) {
     lab::Run run = equivocating_primary();
     run.record.evidence[0].statements.clear();
     const std::string page = page_of(run);
@@ -134,7 +134,7 @@ TEST(Report, shows_conflicting_messages_from_the_trace_if_the_evidence_includes_
     EXPECT_THAT(page, HasSubstr("to replica 3: PROPOSE in view 0, height 57, 77bc90ef"));
 }
 
-TEST(Report, misbehavior_evidence_with_only_one_message_is_shown_without_the_labels_used_for_conflicting_pairs) {
+TEST(LabHtmlReport, misbehavior_evidence_with_only_one_message_is_shown_without_the_labels_used_for_conflicting_pairs) {
     lab::Run run = equivocating_primary();
     run.record.messages.clear();
     run.record.evidence[0].statements = {"a new view without votes"};
@@ -143,7 +143,7 @@ TEST(Report, misbehavior_evidence_with_only_one_message_is_shown_without_the_lab
     EXPECT_THAT(page, Not(HasSubstr("Statement A")));
 }
 
-TEST(EvidenceWords, the_description_shows_how_two_conflicting_proposals_or_votes_differ) {
+TEST(LabEvidenceDescription, the_description_shows_how_two_conflicting_proposals_or_votes_differ) {
     consensus::Block one, other;
     one.header.view = other.header.view = consensus::View(3);
     one.header.height = other.header.height = consensus::Height(57);
@@ -167,7 +167,7 @@ TEST(EvidenceWords, the_description_shows_how_two_conflicting_proposals_or_votes
     EXPECT_THAT(votes[0] + votes[1], HasSubstr("vote in view 3: prepare height 58"));
 }
 
-TEST(EvidenceWords, undecodable_evidence_has_no_description) {
+TEST(LabEvidenceDescription, undecodable_evidence_has_no_description) {
     consensus::Evidence evidence;
     EXPECT_TRUE(words_of(evidence).empty());
     evidence.kind = consensus::EvidenceKind::two_votes;
@@ -175,14 +175,14 @@ TEST(EvidenceWords, undecodable_evidence_has_no_description) {
     EXPECT_TRUE(words_of(evidence).empty());
 }
 
-TEST(Report, explains_why_a_byzantine_replica_left_no_evidence) {
+TEST(LabHtmlReport, explains_why_a_byzantine_replica_left_no_evidence) {
     lab::Run run = equivocating_primary();
     run.record.evidence.clear();
     run.verdict.evidence.clear();
     EXPECT_THAT(page_of(run), HasSubstr("Silence, slowness and wrong clocks prove nothing"));
 }
 
-TEST(Report, shows_the_height_and_replicas_of_an_agreement_violation) {
+TEST(LabHtmlReport, shows_the_height_and_replicas_of_an_agreement_violation) {
     const std::string page = page_of(lie_among_crash_tolerant());
     EXPECT_THAT(page, HasSubstr("Where: height 57, replicas 1 and 2"));
     EXPECT_THAT(page, HasSubstr("57 ◀ here"));
@@ -192,7 +192,7 @@ TEST(Report, shows_the_height_and_replicas_of_an_agreement_violation) {
     EXPECT_EQ(count_of(between(page, ">56</th>", "</tr>"), "<b>A</b>"), 3U) << "equal one height before";
 }
 
-TEST(Report, draws_the_operations_that_violate_linearizability) {
+TEST(LabHtmlReport, draws_the_operations_that_violate_linearizability) {
     const Json histories = data_of(page_of(lie_among_crash_tolerant()))[0]["histories"];
     ASSERT_EQ(histories.size(), 2U);
     EXPECT_TRUE(histories[0].is_null()) << "the first violation names no operations";
@@ -204,7 +204,7 @@ TEST(Report, draws_the_operations_that_violate_linearizability) {
     EXPECT_TRUE(operations[4]["ret"].is_null()) << "never answered";
 }
 
-TEST(Report, the_run_timeline_marks_the_longest_outage_and_the_recovery_period) {
+TEST(LabHtmlReport, the_run_timeline_marks_the_longest_outage_and_the_recovery_period) {
     const lab::Run run = equivocating_primary();
     const Json timeline = timeline_of(run);
     EXPECT_NEAR(timeline["gap"]["from"].get<double>(), run.verdict.gap_from_s, 1e-3);
@@ -213,7 +213,7 @@ TEST(Report, the_run_timeline_marks_the_longest_outage_and_the_recovery_period) 
     EXPECT_NEAR(timeline["recovery"]["to"].get<double>(), 5.511, 1e-9);
 }
 
-TEST(Report, the_throughput_chart_accounts_for_every_completed_failed_or_indeterminate_operation) {
+TEST(LabHtmlReport, the_throughput_chart_accounts_for_every_completed_failed_or_indeterminate_operation) {
     const lab::Run run = equivocating_primary();
     const Json series = timeline_of(run)["series"];
     double answered = 0;
@@ -227,7 +227,7 @@ TEST(Report, the_throughput_chart_accounts_for_every_completed_failed_or_indeter
     EXPECT_EQ(answered + static_cast<double>(missed), static_cast<double>(run.record.operations.size()));
 }
 
-TEST(Report, the_html_report_shows_the_variants_of_a_fault_scenario_side_by_side) {
+TEST(LabHtmlReport, the_html_report_shows_the_variants_of_a_fault_scenario_side_by_side) {
     lab::Run byzantine = equivocating_primary();
     byzantine.scenario.variant = "byzantine";
     const std::string page = render_report({lie_among_crash_tolerant(), byzantine});
@@ -237,7 +237,7 @@ TEST(Report, the_html_report_shows_the_variants_of_a_fault_scenario_side_by_side
     EXPECT_EQ(count_of(page, "class=\"chart timeline\""), 2U);
 }
 
-TEST(Report, the_heading_shows_the_worst_verdict_of_all_runs) {
+TEST(LabHtmlReport, the_heading_shows_the_worst_verdict_of_all_runs) {
     lab::Run good = equivocating_primary();
     lab::Run open = good;
     open.verdict.outcome = Outcome::inconclusive;
@@ -261,7 +261,7 @@ Json chapter_in(const std::string& page) {
     return data_of(inner)["chapters"][0];
 }
 
-TEST(Report, begins_with_a_replay_viewer_that_includes_every_scenario_variant) {
+TEST(LabHtmlReport, begins_with_a_replay_viewer_that_includes_every_scenario_variant) {
     const std::string page = render_report({equivocating_primary(), lie_among_crash_tolerant()});
     EXPECT_LT(page.find("<iframe"), page.find("<p class=\"story\">"));
     const Json runs = chapter_in(page)["runs"];
@@ -270,7 +270,7 @@ TEST(Report, begins_with_a_replay_viewer_that_includes_every_scenario_variant) {
     EXPECT_EQ(runs[1]["breach"]["property"], "agreement") << "before one whose time is not known";
 }
 
-TEST(Play, the_replay_viewer_shows_dropped_messages_and_client_messages_but_no_heartbeats) {
+TEST(LabReplayViewer, the_replay_viewer_shows_dropped_messages_and_client_messages_but_no_heartbeats) {
     const Json play = play_of(equivocating_primary());
     std::size_t lost = 0, of_clients = 0;
     for (const Json& message : play["messages"]) {
@@ -282,7 +282,7 @@ TEST(Play, the_replay_viewer_shows_dropped_messages_and_client_messages_but_no_h
     EXPECT_GT(of_clients, 0U);
 }
 
-TEST(Claims, block_hashes_are_parsed_from_a_traced_vote_with_or_without_the_block_keyword) {
+TEST(LabTracedVoteParser, block_hashes_are_parsed_from_a_traced_vote_with_or_without_the_block_keyword) {
     for (const char* detail :
          {"prepare 12 4fd0a81c, commit 11 07ab33e0", "prepare 12 block 4fd0a81c, commit 11 block 07ab33e0"}) {
         const Claim claim = claim_of({0, 0, 0, 1, "VOTE", 0, 12, detail});
@@ -308,7 +308,7 @@ bool has_message_at(const Record& record, double at_s) {
                                [at_s](const Message& each) { return std::abs(each.sent_s - at_s) < 1e-6; });
 }
 
-TEST(Moments, a_long_message_trace_is_trimmed_to_the_messages_around_faults_and_violations) {
+TEST(LabTraceTrimming, a_long_message_trace_is_trimmed_to_the_messages_around_faults_and_violations) {
     Record record = busy();
     record.events = {{0.5, Event::Kind::inject, {}, "harmless"}, {1.5, Event::Kind::inject, {}, "lossy"}};
     record.messages[2200].received_s.reset();
@@ -328,7 +328,7 @@ TEST(Moments, a_long_message_trace_is_trimmed_to_the_messages_around_faults_and_
     EXPECT_EQ(record.messages_left_out, 5000 - record.messages.size());
 }
 
-TEST(Moments, a_short_message_trace_keeps_all_messages_except_duplicates) {
+TEST(LabTraceTrimming, a_short_message_trace_keeps_all_messages_except_duplicates) {
     Record record = busy();
     record.messages.resize(30);
     record.messages.push_back(record.messages.back());
@@ -378,7 +378,7 @@ std::size_t tags_of(const std::string& page) {
     return count_of(page, "<");
 }
 
-TEST(ReportEscaping, html_markup_in_any_text_field_is_escaped) {
+TEST(LabHtmlReportEscaping, html_markup_in_any_text_field_is_escaped) {
     const std::string hostile = "</script><script>alert(1)</script><img src=x onerror=alert(2)>&amp;\"'--><!--";
     const std::string harmless = "plain";
     const std::string page = render_report({filled_with(hostile), filled_with(hostile)});
@@ -393,7 +393,7 @@ TEST(ReportEscaping, html_markup_in_any_text_field_is_escaped) {
     EXPECT_EQ(chapter_in(page)["title"], hostile) << "so does the player's";
 }
 
-TEST(ReportEscaping, non_printable_bytes_are_shown_as_hex_escapes) {
+TEST(LabHtmlReportEscaping, non_printable_bytes_are_shown_as_hex_escapes) {
     const std::string bytes("\xff\xfe\x00\x01\x80key", 8);
     const std::string page = page_of(filled_with(bytes));
     EXPECT_THAT(page, HasSubstr("\\xff\\xfe\\x00\\x01\\x80key"));
@@ -401,13 +401,14 @@ TEST(ReportEscaping, non_printable_bytes_are_shown_as_hex_escapes) {
     EXPECT_FALSE(data_of(page).is_discarded());
 }
 
-TEST(ReportEscaping, template_placeholders_in_user_text_are_not_expanded) {
+TEST(LabHtmlReportEscaping, template_placeholders_in_user_text_are_not_expanded) {
     const std::string page = page_of(filled_with("@SCRIPT@ @DATA@ @BODY@"));
     EXPECT_THAT(page, HasSubstr("<code>@SCRIPT@ @DATA@ @BODY@</code>"));
     EXPECT_EQ(count_of(page, "class Timeline {"), 1U);
 }
 
-RC_GTEST_PROP(ReportEscaping, arbitrary_bytes_cannot_inject_scripts_or_invalid_utf8, (const std::string& bytes)) {
+RC_GTEST_PROP(LabHtmlReportEscaping, arbitrary_bytes_cannot_inject_scripts_or_invalid_utf8,
+              (const std::string& bytes)) {
     const std::string page = page_of(filled_with(bytes));
     RC_ASSERT(tags_of(page) >= 100U);
     RC_ASSERT(count_of(page, "</script>") == 2U);
@@ -419,12 +420,12 @@ RC_GTEST_PROP(ReportEscaping, arbitrary_bytes_cannot_inject_scripts_or_invalid_u
 
 // ---- The page as a whole
 
-TEST(Report, rendering_the_same_scenario_runs_twice_gives_identical_html) {
+TEST(LabHtmlReport, rendering_the_same_scenario_runs_twice_gives_identical_html) {
     EXPECT_EQ(page_of(equivocating_primary()), page_of(equivocating_primary()));
     EXPECT_NE(page_of(equivocating_primary()), page_of(crash_and_flapping()));
 }
 
-TEST(Report, the_html_report_loads_no_external_resources) {
+TEST(LabHtmlReport, the_html_report_loads_no_external_resources) {
     const std::string page = page_of(equivocating_primary());
     EXPECT_THAT(page, HasSubstr("default-src 'none'"));
     EXPECT_THAT(page, Not(HasSubstr("https://")));
@@ -434,7 +435,7 @@ TEST(Report, the_html_report_loads_no_external_resources) {
     }
 }
 
-TEST(Report, an_empty_run_still_renders_a_page) {
+TEST(LabHtmlReport, an_empty_run_still_renders_a_page) {
     const std::string page = page_of(empty_run());
     EXPECT_THAT(page, HasSubstr("</html>"));
     EXPECT_THAT(page, HasSubstr("No operation completed"));
@@ -444,7 +445,7 @@ TEST(Report, an_empty_run_still_renders_a_page) {
     EXPECT_GT(timeline["end"].get<double>(), 0.0);
 }
 
-TEST(Report, the_html_report_of_a_huge_run_has_a_bounded_size_and_still_shows_latency_spikes) {
+TEST(LabHtmlReport, the_html_report_of_a_huge_run_has_a_bounded_size_and_still_shows_latency_spikes) {
     lab::Run run = equivocating_primary();
     Record& record = run.record;
     record.end_s = 3600;
@@ -511,7 +512,7 @@ TEST(Report, the_html_report_of_a_huge_run_has_a_bounded_size_and_still_shows_la
 
 // ---- Text
 
-TEST(ReportText, numbers_durations_and_lists_are_formatted_readably) {
+TEST(LabReportFormatting, numbers_durations_and_lists_are_formatted_readably) {
     EXPECT_EQ(number_text(0), "0");
     EXPECT_EQ(number_text(1204), "1,204");
     EXPECT_EQ(number_text(12.345), "12.3");
@@ -526,7 +527,7 @@ TEST(ReportText, numbers_durations_and_lists_are_formatted_readably) {
     EXPECT_EQ(replicas_text({0, 2, 3}), "replicas 0, 2 and 3");
 }
 
-TEST(ReportText, long_text_is_truncated_at_a_utf8_character_boundary) {
+TEST(LabReportFormatting, long_text_is_truncated_at_a_utf8_character_boundary) {
     std::string text;
     for (int i = 0; i < 100; ++i) {
         text += "ä";

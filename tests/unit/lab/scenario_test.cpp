@@ -34,7 +34,7 @@ std::string refusal(const std::string& rest) {
     return error_of(with(rest));
 }
 
-TEST(Scenario, is_parsed_with_the_values_of_its_file) {
+TEST(LabScenarioParser, is_parsed_with_the_values_of_its_file) {
     const Scenario scenario = read(R"(
 [cluster]
 replicas = 7
@@ -82,13 +82,13 @@ recovery_max_s = 3
     EXPECT_FALSE(scenario.expect.text.empty());
 }
 
-TEST(Scenario, a_repeated_step_expands_into_one_step_per_repetition) {
+TEST(LabScenarioParser, a_repeated_step_expands_into_one_step_per_repetition) {
     const Scenario scenario = read("[[step]]\nat = 1.5\nnet = \"0 -> 1 cut\"\nrepeat = 3\nevery = 0.5\n");
     ASSERT_EQ(scenario.steps.size(), 3U);
     EXPECT_DOUBLE_EQ(scenario.steps[2].at_s, 2.5);
 }
 
-TEST(Scenario, a_variant_inherits_the_settings_that_it_does_not_override) {
+TEST(LabScenarioParser, a_variant_inherits_the_settings_that_it_does_not_override) {
     const Scenario scenario = read(R"(
 [cluster]
 replicas = 5
@@ -110,7 +110,7 @@ recovery_max_s = 2
     EXPECT_EQ(scenario.runs().size(), 2U);
 }
 
-TEST(Scenario, an_unknown_keyword_is_reported_with_file_line_and_a_suggestion) {
+TEST(LabScenarioParser, an_unknown_keyword_is_reported_with_file_line_and_a_suggestion) {
     EXPECT_THAT(refusal("[clutser]\n"),
                 AllOf(HasSubstr("bad.toml"), HasSubstr("line 3"), HasSubstr("clutser"), HasSubstr("cluster")));
     EXPECT_THAT(refusal("[cluster]\nreplica = 4\n"), AllOf(HasSubstr("line 4"), HasSubstr("replicas")));
@@ -122,7 +122,7 @@ TEST(Scenario, an_unknown_keyword_is_reported_with_file_line_and_a_suggestion) {
     EXPECT_THAT(refusal("[[step]]\nat = 1\nnet = \"0 -> 1 dorp=0.3\"\n"), HasSubstr("dorp"));
 }
 
-TEST(Scenario, an_incomplete_file_or_invalid_toml_is_rejected) {
+TEST(LabScenarioParser, an_incomplete_file_or_invalid_toml_is_rejected) {
     EXPECT_THAT(error_of("paragraph = \"p\"\n"), HasSubstr("title"));
     EXPECT_THAT(error_of("title = \"t\"\n"), HasSubstr("paragraph"));
     EXPECT_THAT(error_of("title = \n"), HasSubstr("invalid TOML"));
@@ -132,7 +132,7 @@ TEST(Scenario, an_incomplete_file_or_invalid_toml_is_rejected) {
     EXPECT_THAT(refusal("[[variant]]\nname = \"alone\"\n"), HasSubstr("define at least two"));
 }
 
-TEST(Scenario, refuses_a_replica_id_outside_its_cluster) {
+TEST(LabScenarioParser, refuses_a_replica_id_outside_its_cluster) {
     EXPECT_THAT(refusal("[[step]]\nat = 1\nfault = \"4 byzantine silent\"\n"),
                 AllOf(HasSubstr("no replica 4"), HasSubstr("0 to 3")));
     EXPECT_THAT(refusal("[[step]]\nat = 1\nnet = \"partition 0 | 1,2\"\n"), HasSubstr("must contain all 4"));
@@ -140,7 +140,7 @@ TEST(Scenario, refuses_a_replica_id_outside_its_cluster) {
     EXPECT_THAT(refusal("[[step]]\nat = 1\nfault = \"0,0 byzantine silent\"\n"), HasSubstr("twice"));
 }
 
-TEST(Scenario, more_than_f_byzantine_replicas_are_rejected_unless_explicitly_allowed) {
+TEST(LabScenarioParser, more_than_f_byzantine_replicas_are_rejected_unless_explicitly_allowed) {
     EXPECT_THAT(refusal("[[step]]\nat = 1\nfault = \"0,1,2,3,4,5,6 byzantine silent\"\n"), HasSubstr("no replica"));
     EXPECT_THAT(refusal("[[step]]\nat = 1\nfault = \"all byzantine silent\"\n[expect]\nbeyond_model = true\n"),
                 HasSubstr("at least one must stay correct"));
@@ -152,12 +152,12 @@ TEST(Scenario, more_than_f_byzantine_replicas_are_rejected_unless_explicitly_all
                 HasSubstr("exceeds the 0"));
 }
 
-TEST(Scenario, a_byzantine_replica_must_be_named_by_its_id) {
+TEST(LabScenarioParser, a_byzantine_replica_must_be_named_by_its_id) {
     EXPECT_THAT(refusal("[[step]]\nat = 1\nfault = \"primary byzantine silent\"\n"), HasSubstr("must be given by ID"));
     EXPECT_EQ(read("[[step]]\nat = 1\nkill = \"primary\"\n[[step]]\nat = 2\nrestart = \"dead\"\n").steps.size(), 2U);
 }
 
-TEST(Scenario, steps_must_fall_within_the_run_and_target_running_replicas) {
+TEST(LabScenarioParser, steps_must_fall_within_the_run_and_target_running_replicas) {
     EXPECT_THAT(refusal("[[step]]\nat = 80\nkill = 0\n"), HasSubstr("out of range"));
     EXPECT_THAT(refusal("[[step]]\nat = 1\nkill = 0\nrepeat = 9\nevery = 5\n"), HasSubstr("after the run"));
     EXPECT_THAT(refusal("[[step]]\nat = 7\npause = \"0 5s\"\n"), HasSubstr("after the run"));
@@ -169,7 +169,7 @@ TEST(Scenario, steps_must_fall_within_the_run_and_target_running_replicas) {
                 HasSubstr("expect-restart-refused"));
 }
 
-TEST(Scenario, parses_steps_that_lose_and_roll_back_disks) {
+TEST(LabScenarioParser, parses_steps_that_lose_and_roll_back_disks) {
     const Scenario scenario = read(R"(
 [cluster]
 checkpoint_interval = 32
@@ -211,7 +211,7 @@ restart = "0,3"
     EXPECT_THAT(refusal("[cluster]\ncheckpoint_interval = 0\n"), HasSubstr("checkpoint_interval"));
 }
 
-TEST(Scenario, pausing_a_lock_holder_needs_a_workload_with_locks) {
+TEST(LabScenarioParser, pausing_a_lock_holder_needs_a_workload_with_locks) {
     const std::string locked = "runners = [\"real\"]\n[workload]\nreads = 40\ncas = 60\ncas_by = \"fenced-lock\"\n";
     const Scenario scenario = read(locked + "lock_ttl = \"2s\"\n[[step]]\nat = 1\npause-holder = \"3s\"\n");
     EXPECT_EQ(scenario.workload.cas_by, CasBy::fenced_lock);
@@ -227,13 +227,13 @@ TEST(Scenario, pausing_a_lock_holder_needs_a_workload_with_locks) {
                 HasSubstr("add up to 100"));
 }
 
-TEST(Scenario, expecting_evidence_against_a_correct_replica_is_rejected) {
+TEST(LabScenarioParser, expecting_evidence_against_a_correct_replica_is_rejected) {
     EXPECT_THAT(refusal("[expect]\nevidence = [\"E1\"]\n"), HasSubstr("no Byzantine replica"));
     EXPECT_THAT(refusal("[[step]]\nat = 1\nfault = \"0 byzantine equivocate\"\n[expect]\nagainst = [1]\n"),
                 HasSubstr("never Byzantine"));
 }
 
-TEST(ShippedScenarios, all_parse_and_together_cover_every_byzantine_behaviour) {
+TEST(LabBuiltInScenarios, all_parse_and_together_cover_every_byzantine_behaviour) {
     std::set<std::string> seen;
     EXPECT_GE(shipped_scenarios().size(), 50U);
     for (const ShippedScenario& shipped : shipped_scenarios()) {
@@ -256,7 +256,7 @@ TEST(ShippedScenarios, all_parse_and_together_cover_every_byzantine_behaviour) {
     }
 }
 
-TEST(ShippedScenarios, a_misspelt_name_gets_a_hint) {
+TEST(LabBuiltInScenarios, a_misspelt_name_gets_a_hint) {
     const Result<std::string> text = scenario_text("equivocating-primari");
     ASSERT_FALSE(text);
     EXPECT_THAT(text.error().message, HasSubstr("equivocating-primary"));
@@ -267,7 +267,7 @@ std::string step(const std::string& line) {
     return "[[step]]\nat = 1\n" + line + "\n";
 }
 
-TEST(Scenario, byzantine_behaviours_with_invalid_arguments_are_rejected_when_parsed) {
+TEST(LabScenarioParser, byzantine_behaviours_with_invalid_arguments_are_rejected_when_parsed) {
     EXPECT_THAT(refusal(step("fault = '0 byzantine mute-to=0'")), HasSubstr("the Byzantine replica itself"));
     EXPECT_THAT(refusal(step("fault = '0 byzantine mute-to=9'")), HasSubstr("no replica 9"));
     EXPECT_THAT(refusal(step("fault = '0 byzantine lie-to-clients=alice'")),
@@ -282,13 +282,13 @@ TEST(Scenario, byzantine_behaviours_with_invalid_arguments_are_rejected_when_par
                 testing::ElementsAre(0, 3));
 }
 
-TEST(Scenario, invalid_consensus_timer_settings_are_rejected_with_an_error_that_names_the_setting) {
+TEST(LabScenarioParser, invalid_consensus_timer_settings_are_rejected_with_an_error_that_names_the_setting) {
     EXPECT_THAT(refusal("[timers]\nheartbeat_ms = 500\n"), AllOf(HasSubstr("line 3"), HasSubstr("progress_min_ms")));
     EXPECT_THAT(refusal("[timers]\ntenure_ms = 10\n"), HasSubstr("tenure_ms"));
     EXPECT_THAT(refusal("[timers]\nphi_threshold = 80\n"), HasSubstr("phi_threshold"));
 }
 
-TEST(Scenario, named_clients_run_scripted_operations) {
+TEST(LabScenarioParser, named_clients_run_scripted_operations) {
     const std::string people = "workload.people = ['Ada', 'Ben']\n";
     const Scenario scenario = read(people + step("ask = 'ben put meeting half past ten'") + step("pause = 'Ada 2s'"));
     const sim::ScriptedOperation* put = scripted_operation_of(scenario.steps.at(0));
@@ -300,7 +300,7 @@ TEST(Scenario, named_clients_run_scripted_operations) {
     EXPECT_THAT(refusal("workload.clients = 0\n"), HasSubstr("has no clients"));
 }
 
-TEST(Scenario, two_replicas_with_the_same_identity_require_the_simulator_and_can_be_partitioned_per_view) {
+TEST(LabScenarioParser, two_replicas_with_the_same_identity_require_the_simulator_and_can_be_partitioned_per_view) {
     const std::string twins = "runners = ['sim']\ncluster.twins = [0]\n";
     const Scenario scenario = read(twins + step("split = \"0,1 | 0',2,3 views=1..2 kinds=VOTE\""));
     const auto& split = std::get<sim::Split>(*scenario.steps.at(0).cue);
@@ -312,7 +312,7 @@ TEST(Scenario, two_replicas_with_the_same_identity_require_the_simulator_and_can
     EXPECT_THAT(refusal("cluster.twins = [0]\n"), HasSubstr("runners = [\"sim\"]"));
 }
 
-TEST(Scenario, a_partition_affects_only_the_clients_that_it_lists) {
+TEST(LabScenarioParser, a_partition_affects_only_the_clients_that_it_lists) {
     const std::string people = "runners = ['sim']\nworkload = {clients = 1, people = ['Ada']}\n";
     const Scenario scenario = read(people + step("split = '0,ada | 1,2,3'"));
     const auto& split = std::get<sim::Split>(*scenario.steps.at(0).cue);
@@ -323,7 +323,7 @@ TEST(Scenario, a_partition_affects_only_the_clients_that_it_lists) {
     EXPECT_THAT(refusal(people + step("split = '0,ada | 1,2,3 views=1'")), HasSubstr("only to messages between"));
 }
 
-TEST(Edit, applying_no_overrides_leaves_every_built_in_fault_scenario_unchanged) {
+TEST(LabScenarioOverrides, applying_no_overrides_leaves_every_built_in_fault_scenario_unchanged) {
     for (const ShippedScenario& shipped : shipped_scenarios()) {
         Edit edit;
         for (const Scenario& before : parse_scenario(shipped.text, "x").value().runs()) {
@@ -339,7 +339,7 @@ TEST(Edit, applying_no_overrides_leaves_every_built_in_fault_scenario_unchanged)
     }
 }
 
-TEST(Edit, editing_a_fault_scenario_overrides_its_settings_and_extends_its_duration_for_added_steps) {
+TEST(LabScenarioOverrides, editing_a_fault_scenario_overrides_its_settings_and_extends_its_duration_for_added_steps) {
     Edit edit;
     edit.settings = {
         {"step.delay", "75ms"}, {"step.slow-primary", "0.5"}, {"step.2.at", "2.5"}, {"timers.heartbeat_ms", "20ms"}};
@@ -357,7 +357,7 @@ TEST(Edit, editing_a_fault_scenario_overrides_its_settings_and_extends_its_durat
     EXPECT_THAT(edited(text, edit).error().message, HasSubstr("no matching step has \"jitter\""));
 }
 
-TEST(Axis, a_sweep_parameter_is_parsed_from_a_range_or_a_list) {
+TEST(LabSweepParameter, a_sweep_parameter_is_parsed_from_a_range_or_a_list) {
     using testing::ElementsAre;
     EXPECT_THAT(parse_axis("step.delay=0..1s/500ms")->values, ElementsAre("0ms", "500ms", "1000ms"));
     EXPECT_THAT(parse_axis("step.drop=0..0.3/0.1")->values, ElementsAre("0", "0.1", "0.2", "0.3"));
@@ -367,7 +367,7 @@ TEST(Axis, a_sweep_parameter_is_parsed_from_a_range_or_a_list) {
     }
 }
 
-TEST(Scenario, the_geography_setting_is_validated_and_sets_latency_and_bandwidth) {
+TEST(LabScenarioParser, the_geography_setting_is_validated_and_sets_latency_and_bandwidth) {
     const ClusterShape cluster =
         read("cluster = {replicas = 7, geography = 'world', mbit = 10, client_site = 6}\n").cluster;
     ASSERT_TRUE(cluster.geography);
@@ -382,7 +382,7 @@ TEST(Scenario, the_geography_setting_is_validated_and_sets_latency_and_bandwidth
     EXPECT_THAT(refusal("cluster = {geography = 'far', delay = '5ms'}\n"), HasSubstr("cannot be combined"));
 }
 
-TEST(GeographyLinks, injected_network_faults_add_to_the_geographic_delays_until_healed) {
+TEST(LabWanNetworkFaults, injected_network_faults_add_to_the_geographic_delays_until_healed) {
     GeographyLinks links(faults::make_geography("world", 4).value(), 1);
     const auto lines = [](const std::vector<faults::Links>& commands) {
         std::vector<std::string> all;

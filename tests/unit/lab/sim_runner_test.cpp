@@ -73,7 +73,7 @@ evidence = ["E1"]
 against = [0]
 )";
 
-TEST(SimRunnerTest, a_fault_free_run_records_operations_replica_status_digests_and_message_counts) {
+TEST(LabSimRunnerTest, a_fault_free_run_records_operations_replica_status_digests_and_message_counts) {
     const Record record = run(scenario_of(""));
     EXPECT_TRUE(record.simulated);
     EXPECT_EQ(record.fault_model, "byzantine");
@@ -103,7 +103,7 @@ TEST(SimRunnerTest, a_fault_free_run_records_operations_replica_status_digests_a
     }
 }
 
-TEST(SimRunnerTest, the_same_seed_reproduces_a_run_and_a_different_seed_changes_it) {
+TEST(LabSimRunnerTest, the_same_seed_reproduces_a_run_and_a_different_seed_changes_it) {
     const Scenario scenario = scenario_of(equivocation);
     const Record first = run(scenario, 5), second = run(scenario, 5), other = run(scenario, 6);
     ASSERT_EQ(first.operations.size(), second.operations.size());
@@ -116,7 +116,7 @@ TEST(SimRunnerTest, the_same_seed_reproduces_a_run_and_a_different_seed_changes_
     EXPECT_NE(first.digests, other.digests);
 }
 
-TEST(SimRunnerTest, an_equivocating_primary_causes_verified_evidence_and_a_view_change) {
+TEST(LabSimRunnerTest, an_equivocating_primary_causes_verified_evidence_and_a_view_change) {
     const Record record = run(scenario_of(equivocation));
     EXPECT_EQ(record.traitors, std::vector<std::uint16_t>{0});
     EXPECT_EQ(events_of(record, Event::Kind::inject), 1U);
@@ -137,7 +137,7 @@ TEST(SimRunnerTest, an_equivocating_primary_causes_verified_evidence_and_a_view_
     }
 }
 
-TEST(SimRunnerTest, a_byzantine_replica_breaks_agreement_in_the_crash_fault_model) {
+TEST(LabSimRunnerTest, a_byzantine_replica_breaks_agreement_in_the_crash_fault_model) {
     const Record record = run(scenario_of(R"(
 [[step]]
 at = 1.0
@@ -151,7 +151,7 @@ beyond_model = true
     EXPECT_GT(events_of(record, Event::Kind::violation), 0U);
 }
 
-TEST(SimRunnerTest, the_cluster_survives_a_crash_and_restart_of_the_primary) {
+TEST(LabSimRunnerTest, the_cluster_survives_a_crash_and_restart_of_the_primary) {
     const Record record = run(scenario_of(R"(
 [[step]]
 at = 1.0
@@ -169,7 +169,7 @@ restart = "dead"
     EXPECT_TRUE(agrees(record));
 }
 
-TEST(SimRunnerTest, more_than_f_crashes_stall_the_cluster_until_the_restart) {
+TEST(LabSimRunnerTest, more_than_f_crashes_stall_the_cluster_until_the_restart) {
     const Record record = run(scenario_of(R"(
 [[step]]
 at = 1.0
@@ -182,7 +182,7 @@ restart = "dead"
     EXPECT_TRUE(answered_between(record, 3, 5));
 }
 
-TEST(SimRunnerTest, scenario_steps_for_clock_disk_pause_and_crash_faults_become_simulator_faults) {
+TEST(LabSimRunnerTest, scenario_steps_for_clock_disk_pause_and_crash_faults_become_simulator_faults) {
     const auto plan = plan_for_simulator(scenario_of(R"(
 [[step]]
 at = 1.0
@@ -216,7 +216,7 @@ heal = true
     EXPECT_EQ(plan->step_of.size(), plan->scenario.plan.size());
 }
 
-TEST(SimRunnerTest, a_scenario_step_that_cannot_be_simulated_is_rejected_with_a_reason) {
+TEST(LabSimRunnerTest, a_scenario_step_that_cannot_be_simulated_is_rejected_with_a_reason) {
     const auto plan = plan_for_simulator(scenario_of(R"(
 [[step]]
 at = 1.0
@@ -232,7 +232,7 @@ expect-restart-refused = 1
     EXPECT_NE(plan.error().message.find("needs real processes"), std::string::npos) << plan.error().message;
 }
 
-TEST(SimRunnerTest, a_simulation_reports_its_progress_and_can_be_canceled) {
+TEST(LabSimRunnerTest, a_simulation_reports_its_progress_and_can_be_canceled) {
     RunOptions options;
     std::vector<std::string> phases;
     options.progress = [&](const Progress& progress) {
@@ -250,7 +250,7 @@ TEST(SimRunnerTest, a_simulation_reports_its_progress_and_can_be_canceled) {
     EXPECT_TRUE(record->unfinished);
 }
 
-TEST(SimRunnerTest, client_requests_are_lost_during_a_partition_and_succeed_after_it_heals) {
+TEST(LabSimRunnerTest, client_requests_are_lost_during_a_partition_and_succeed_after_it_heals) {
     const Record record =
         run(scenario_of("[[step]]\nat = 1\nnet = 'clients -> all cut'\n[[step]]\nat = 3\nnet = 'heal'\n"));
     EXPECT_FALSE(answered_between(record, 1.1, 3));
@@ -261,12 +261,12 @@ TEST(SimRunnerTest, client_requests_are_lost_during_a_partition_and_succeed_afte
     }
 }
 
-TEST(SimRunnerTest, healing_the_network_keeps_the_geographic_delays) {
+TEST(LabSimRunnerTest, healing_the_network_keeps_the_geographic_delays) {
     const Scenario scenario = scenario_of("[[step]]\nat = 1\nheal = true\n", "[cluster]\ngeography = '80ms'\n");
     EXPECT_GE(judge(scenario, run(scenario)).during.p50_ms, 80);
 }
 
-TEST(SimRunnerTest, the_slow_primary_fault_delays_requests_by_the_configured_fraction_of_the_timeout) {
+TEST(LabSimRunnerTest, the_slow_primary_fault_delays_requests_by_the_configured_fraction_of_the_timeout) {
     const auto slowest_ms = [](const std::string& share) {
         const Scenario scenario = scenario_of("[[step]]\nat = 1\nfault = '0 byzantine slow-primary=" + share + "'\n");
         return judge(scenario, run(scenario)).during.p99_ms;
@@ -275,7 +275,7 @@ TEST(SimRunnerTest, the_slow_primary_fault_delays_requests_by_the_configured_fra
     EXPECT_GT(slowest_ms("0.6"), 240);
 }
 
-TEST(SimRunnerTest, two_cloned_replicas_of_four_break_agreement_but_one_does_not) {
+TEST(LabSimRunnerTest, two_cloned_replicas_of_four_break_agreement_but_one_does_not) {
     const auto agreement = [](const std::string& twins, const std::string& split) {
         const std::string text =
             "title = 't'\nparagraph = 'p'\nrunners = ['sim']\nexpect.beyond_model = true\n"
@@ -288,14 +288,14 @@ TEST(SimRunnerTest, two_cloned_replicas_of_four_break_agreement_but_one_does_not
     EXPECT_EQ(agreement("[0, 1]", "0,1,2 | 0',1',3"), false);
 }
 
-TEST(SweepTest, quartiles_are_interpolated_between_samples) {
+TEST(LabParameterSweepTest, quartiles_are_interpolated_between_samples) {
     const Spread spread = spread_of({40, 10, 30, 20}).value();
     EXPECT_EQ(std::tuple(spread.min, spread.q1, spread.median, spread.q3, spread.max),
               std::tuple(10, 17.5, 25, 32.5, 40));
     EXPECT_FALSE(spread_of({}));
 }
 
-TEST(SweepTest, labels_are_escaped_in_csv_html_and_svg) {
+TEST(LabParameterSweepTest, labels_are_escaped_in_csv_html_and_svg) {
     Sweep sweep{"s", "<b>", "@path", 1, 1, false, {{"=1+1<b>", std::vector<SweepPoint>(1)}}};
     sweep.series.front().points.front().value = "-5";
     EXPECT_NE(sweep_csv(sweep).find("\n'=1+1<b>,'@path,-5,0,0,"), std::string::npos);

@@ -19,7 +19,7 @@ Story story_of(const Run& run) {
     return story_of(run.record, run.scenario, run.verdict);
 }
 
-TEST(Story, the_run_summary_reports_the_outage_view_change_and_evidence_after_an_equivocation) {
+TEST(LabRunSummary, the_run_summary_reports_the_outage_view_change_and_evidence_after_an_equivocation) {
     const lab::Run run = equivocating_primary();
     const Story story = story_of(run);
     EXPECT_THAT(story.seen, HasSubstr("Four replicas in the byzantine fault model (tolerating 1 Byzantine replica"));
@@ -40,7 +40,7 @@ TEST(Story, the_run_summary_reports_the_outage_view_change_and_evidence_after_an
     EXPECT_THAT(story.because, Not(HasSubstr("VIOLATION")));
 }
 
-TEST(Story, the_run_summary_reports_an_agreement_violation_and_explains_its_cause) {
+TEST(LabRunSummary, the_run_summary_reports_an_agreement_violation_and_explains_its_cause) {
     const Story story = story_of(lie_among_crash_tolerant());
     EXPECT_THAT(story.seen, HasSubstr("this fault model tolerates no Byzantine replicas"));
     EXPECT_THAT(story.seen, HasSubstr("The primary did not change."));
@@ -50,7 +50,7 @@ TEST(Story, the_run_summary_reports_an_agreement_violation_and_explains_its_caus
     EXPECT_THAT(story.because, Not(HasSubstr("had the same state")));
 }
 
-TEST(Story, the_run_summary_shows_one_violation_per_checked_property_and_counts_the_rest) {
+TEST(LabRunSummary, the_run_summary_shows_one_violation_per_checked_property_and_counts_the_rest) {
     lab::Run run = lie_among_crash_tolerant();
     run.verdict.agreement = true;
     run.verdict.violations.erase(run.verdict.violations.begin());
@@ -65,7 +65,7 @@ TEST(Story, the_run_summary_shows_one_violation_per_checked_property_and_counts_
     EXPECT_THAT(story.because, Not(HasSubstr("quorums of")));
 }
 
-TEST(Story, the_run_summary_reports_a_crash_a_restart_and_a_failed_scenario_expectation) {
+TEST(LabRunSummary, the_run_summary_reports_a_crash_a_restart_and_a_failed_scenario_expectation) {
     const Story story = story_of(crash_and_flapping());
     EXPECT_THAT(story.seen, HasSubstr("Replica 0 went down once and was restarted."));
     EXPECT_THAT(story.seen, HasSubstr("the old primary was down"));
@@ -74,14 +74,14 @@ TEST(Story, the_run_summary_reports_a_crash_a_restart_and_a_failed_scenario_expe
                                      HasSubstr("The evidence E1 that was expected against replica 0 was not found.")));
 }
 
-TEST(Story, the_run_summary_highlights_misbehavior_evidence_that_accuses_a_correct_replica) {
+TEST(LabRunSummary, the_run_summary_highlights_misbehavior_evidence_that_accuses_a_correct_replica) {
     lab::Run run = equivocating_primary();
     run.record.evidence[0].culprit = 3;
     run.verdict.evidence = run.record.evidence;
     EXPECT_THAT(story_of(run).because, HasSubstr("ALTHOUGH IT WAS A CORRECT REPLICA"));
 }
 
-TEST(Story, the_summary_of_a_run_without_operations_does_not_claim_that_replicas_agreed) {
+TEST(LabRunSummary, the_summary_of_a_run_without_operations_does_not_claim_that_replicas_agreed) {
     const Story story = story_of(empty_run());
     EXPECT_THAT(story.seen, HasSubstr("No operation completed."));
     EXPECT_THAT(story.because, Not(HasSubstr("same state")));
@@ -99,7 +99,7 @@ Deposition::Cause cause_of(const Run& run, double phi_threshold) {
     return first_deposition(run.record, 1.5, phi_threshold).value().cause;
 }
 
-TEST(Depositions, run_analysis_infers_the_cause_of_a_view_change_from_earlier_events) {
+TEST(LabViewChangeAnalysis, run_analysis_infers_the_cause_of_a_view_change_from_earlier_events) {
     EXPECT_EQ(cause_of(equivocating_primary(), 8), Deposition::Cause::proof);
     EXPECT_EQ(cause_of(crash_and_flapping(), 8), Deposition::Cause::death);
     EXPECT_EQ(cause_of(without_proof(), 8), Deposition::Cause::progress) << "phi rose to 4 only";
@@ -118,7 +118,7 @@ TEST(Depositions, run_analysis_infers_the_cause_of_a_view_change_from_earlier_ev
     EXPECT_EQ(cause_of(quick, 8), Deposition::Cause::planned) << "answers never stopped";
 }
 
-TEST(Depositions, run_analysis_attributes_a_view_change_to_a_timeout_that_a_replica_newly_reported) {
+TEST(LabViewChangeAnalysis, run_analysis_attributes_a_view_change_to_a_timeout_that_a_replica_newly_reported) {
     lab::Run run = without_proof();
     for (Sample& sample : run.record.samples) {
         sample.time_out = sample.replica == 2 && sample.at_s > 2.2 ? "no progress" : "";
@@ -131,7 +131,8 @@ TEST(Depositions, run_analysis_attributes_a_view_change_to_a_timeout_that_a_repl
     EXPECT_EQ(cause_of(run, 8), Deposition::Cause::progress) << "it had named that one before";
 }
 
-TEST(Depositions, run_analysis_blames_a_view_change_on_equivocation_proven_just_after_it_if_no_timeout_is_reported) {
+TEST(LabViewChangeAnalysis,
+     run_analysis_blames_a_view_change_on_equivocation_proven_just_after_it_if_no_timeout_is_reported) {
     lab::Run run = equivocating_primary();
     run.record.evidence[0].at_s = 2.9;
     EXPECT_EQ(cause_of(run, 8), Deposition::Cause::proof);
@@ -146,7 +147,7 @@ TEST(Depositions, run_analysis_blames_a_view_change_on_equivocation_proven_just_
     EXPECT_EQ(cause_of(run, 8), Deposition::Cause::progress) << "that proof is of something later";
 }
 
-TEST(Depositions, run_analysis_ignores_view_changes_reported_only_by_a_byzantine_replica) {
+TEST(LabViewChangeAnalysis, run_analysis_ignores_view_changes_reported_only_by_a_byzantine_replica) {
     lab::Run run = without_proof();
     for (Sample& sample : run.record.samples) {
         sample.view = sample.replica == 0 ? 99 : 0;
@@ -157,7 +158,7 @@ TEST(Depositions, run_analysis_ignores_view_changes_reported_only_by_a_byzantine
 
 // ---- record.json
 
-TEST(RecordJson, the_recording_of_a_lab_run_survives_a_json_round_trip) {
+TEST(LabRunRecordingJson, the_recording_of_a_lab_run_survives_a_json_round_trip) {
     for (const lab::Run& run :
          {equivocating_primary(), lie_among_crash_tolerant(), crash_and_flapping(), empty_run()}) {
         Record record = run.record;
@@ -183,7 +184,7 @@ TEST(RecordJson, the_recording_of_a_lab_run_survives_a_json_round_trip) {
     }
 }
 
-RC_GTEST_PROP(RecordJson, arbitrary_bytes_in_recorded_keys_and_values_survive_a_json_round_trip,
+RC_GTEST_PROP(LabRunRecordingJson, arbitrary_bytes_in_recorded_keys_and_values_survive_a_json_round_trip,
               (const std::string& key, const std::string& value)) {
     Record record;
     record.operations = {{1, "cas", key, value, value, key, true, Operation::Status::fail, 2, 3}};
@@ -202,7 +203,7 @@ RC_GTEST_PROP(RecordJson, arbitrary_bytes_in_recorded_keys_and_values_survive_a_
     RC_ASSERT(read->evidence[0].statements == (std::vector<std::string>{key, value}));
 }
 
-TEST(RecordJson, parsing_a_malformed_lab_run_recording_fails_with_an_error_that_names_the_cause) {
+TEST(LabRunRecordingJson, parsing_a_malformed_lab_run_recording_fails_with_an_error_that_names_the_cause) {
     const std::string good = record_to_json(equivocating_primary().record);
     for (const std::string& text :
          {std::string(), std::string("{"), std::string("[]"), std::string("{}"), good.substr(0, good.size() / 2)}) {

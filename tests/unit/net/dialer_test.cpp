@@ -213,7 +213,7 @@ TEST_F(DialerTest, a_connection_retry_starts_with_the_next_resolved_address_of_t
 }
 
 // loyald blocks SIGTERM between two epochs, and the signal would end the process if another thread accepted it.
-TEST(Resolver, its_threads_block_signals) {
+TEST(DnsResolver, its_threads_block_signals) {
     Resolver resolver([](const std::string&) -> Result<Resolver::Addresses> {
         sigset_t blocked;
         ::pthread_sigmask(SIG_BLOCK, nullptr, &blocked);

@@ -44,7 +44,7 @@ TEST(FindFreePorts, reports_an_address_that_is_not_local) {
     EXPECT_FALSE(find_free_ports({"no-address"}));
 }
 
-TEST(IsAddress, distinguishes_ip_addresses_from_host_names) {
+TEST(IpAddressDetection, distinguishes_ip_addresses_from_host_names) {
     for (const auto* address : {"127.0.0.1", "::1", "fd00::9", "0.0.0.0"}) {
         EXPECT_TRUE(is_address(address)) << address;
     }

@@ -31,4 +31,4 @@ loyal_test(audit_test SOURCES audit_test.cpp LINK loyal_replica nlohmann_json::n
 # These tests of code that both state formats share also run on format 2.
 include(../both_formats.cmake)
 loyal_test_on_format_2(state_recovery_test unit)
-loyal_test_on_format_2(replica_test unit ExecutorTest.* DataDirectoryTest.* StartPlanTest.*)
+loyal_test_on_format_2(replica_test unit BlockExecutorTest.* DataDirectoryTest.* DataDirectoryStartupTest.*)

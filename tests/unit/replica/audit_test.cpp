@@ -127,7 +127,7 @@ TEST_F(AuditEntries, an_approved_governance_proposal_is_logged_with_its_operatio
                             R"("proposal_executed"[{"operation":"put","key":"k","revision":0,"value_bytes":6}])"));
 }
 
-TEST(EntryBudget, audit_entries_are_rate_limited_per_source_and_suppressed_entries_are_counted) {
+TEST(AuditLogRateLimit, audit_entries_are_rate_limited_per_source_and_suppressed_entries_are_counted) {
     EntryBudget budget(2, 2);
     std::string taken;
     for (const char source : std::string("aaaabcdb")) {

@@ -130,7 +130,7 @@ TEST(SlewedClockTest, the_saved_clock_state_becomes_outdated_by_slewing_but_not_
     EXPECT_FALSE(clock.has_left(clock.record()));
 }
 
-TEST(ClockRecordTest, a_corrupt_clock_state_file_is_ignored) {
+TEST(ClockStateDecodingTest, a_corrupt_clock_state_file_is_ignored) {
     const std::filesystem::path data =
         std::filesystem::temp_directory_path() / ("loyal-clock-" + std::to_string(::getpid()));
     std::filesystem::create_directories(data);
@@ -148,7 +148,7 @@ TEST(ClockRecordTest, a_corrupt_clock_state_file_is_ignored) {
     std::filesystem::remove_all(data);
 }
 
-TEST(ClockRecordFileTest, the_latest_clock_state_is_saved_to_disk_and_a_failed_write_is_retried) {
+TEST(ClockStateFileTest, the_latest_clock_state_is_saved_to_disk_and_a_failed_write_is_retried) {
     const std::filesystem::path data =
         std::filesystem::temp_directory_path() / ("loyal-clock-file-" + std::to_string(::getpid()));
     const ClockRecord record{"run", 1, 2, 3}, later{"run", 4, 5, 6};
@@ -169,7 +169,7 @@ TEST(ClockRecordFileTest, the_latest_clock_state_is_saved_to_disk_and_a_failed_w
 
 // ---- What operators are told
 
-TEST(TimeAhead, the_cluster_time_estimate_ignores_the_local_clock_if_it_disagrees_with_the_majority) {
+TEST(ClusterTimeEstimate, the_cluster_time_estimate_ignores_the_local_clock_if_it_disagrees_with_the_majority) {
     ClockRecord clock;
     clock.wall_us = 5 * hour;
     clock.time_us = 6 * hour;
@@ -196,7 +196,7 @@ struct StepWatch {
     }
 };
 
-TEST(ClockStepsTest, a_wall_clock_jump_is_reported_once_with_its_size) {
+TEST(WallClockJumpDetectorTest, a_wall_clock_jump_is_reported_once_with_its_size) {
     for (const std::int64_t step : {-hour, 10 * a_second, -200'000L}) {
         StepWatch watch;
         for (int i = 0; i < 100; ++i) {
@@ -214,7 +214,7 @@ TEST(ClockStepsTest, a_wall_clock_jump_is_reported_once_with_its_size) {
     }
 }
 
-TEST(ClockStepsTest, a_long_sleep_or_process_pause_is_not_reported_as_a_wall_clock_jump) {
+TEST(WallClockJumpDetectorTest, a_long_sleep_or_process_pause_is_not_reported_as_a_wall_clock_jump) {
     StepWatch watch;
     EXPECT_FALSE(watch.pass(10'000));
     EXPECT_FALSE(watch.pass(hour));

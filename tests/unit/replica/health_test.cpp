@@ -32,7 +32,7 @@ Report well() {
     return report;
 }
 
-TEST(HealthOnSlowNetwork, a_request_may_wait_longer_before_health_fails_only_if_the_quorum_needs_a_slow_peer) {
+TEST(HealthReportOnSlowNetwork, a_request_may_wait_longer_before_health_fails_only_if_the_quorum_needs_a_slow_peer) {
     for (const bool is_narrow : {false, true}) {
         consensus::PeerSuspicion slow;
         slow.round_trip_ms = is_narrow ? 1.0 : 1'000.0;
@@ -174,28 +174,28 @@ const std::vector<Case>& cases() {
     return all;
 }
 
-TEST(Health, a_replica_that_works_with_the_others_is_healthy) {
+TEST(ReplicaHealthReport, a_replica_that_works_with_the_others_is_healthy) {
     EXPECT_TRUE(reasons_of(well()).empty());
     EXPECT_TRUE(is_healthy(well()));
     EXPECT_EQ(works_with(well()), (std::vector<std::size_t>{0, 1, 2, 3}));
     EXPECT_EQ(spare_replicas(well()), 1U);
 }
 
-TEST(Health, a_peer_with_clock_skew_does_not_count_toward_the_remaining_fault_tolerance) {
+TEST(ReplicaHealthReport, a_peer_with_clock_skew_does_not_count_toward_the_remaining_fault_tolerance) {
     Report report = well();
     report.clock.peers.resize(4);
     report.clock.peers[0] = PeerClock{.is_apart = true};
     EXPECT_EQ(spare_replicas(report), 0U);
 }
 
-TEST(Health, brief_client_throttling_and_quota_usage_below_80_percent_raise_no_alarm) {
+TEST(ReplicaHealthReport, brief_client_throttling_and_quota_usage_below_80_percent_raise_no_alarm) {
     Report report = well();
     report.throttled = {{"client", "app", consensus::Resource::queue, 29}};
     report.quotas = {{"org-a", "", 799, 1'000}, {"org-a", "org-b", 799, 0}};
     EXPECT_TRUE(reasons_of(report).empty());
 }
 
-TEST(Health, every_health_problem_is_reported_with_a_description_a_remedy_and_an_impact) {
+TEST(ReplicaHealthReport, every_health_problem_is_reported_with_a_description_a_remedy_and_an_impact) {
     for (const Case& wanted : cases()) {
         SCOPED_TRACE(wanted.name);
         Report report = well();
@@ -223,7 +223,7 @@ TEST(Health, every_health_problem_is_reported_with_a_description_a_remedy_and_an
 }
 
 // The disk may say that it has room: a quota, or the metadata of the file system, has none.
-TEST(Health, a_replica_whose_log_has_no_disk_space_is_reported_as_not_participating_in_consensus) {
+TEST(ReplicaHealthReport, a_replica_whose_log_has_no_disk_space_is_reported_as_not_participating_in_consensus) {
     Report report = well();
     report.log_waits = true;
     report.refuses_writes = true;
@@ -236,7 +236,7 @@ TEST(Health, a_replica_whose_log_has_no_disk_space_is_reported_as_not_participat
     EXPECT_THAT(reasons[0].remedy, HasSubstr("quota"));
 }
 
-TEST(Health, every_alarm_caused_by_a_hung_disk_warns_that_a_restart_does_not_help) {
+TEST(ReplicaHealthReport, every_alarm_caused_by_a_hung_disk_warns_that_a_restart_does_not_help) {
     Report report = well();
     report.long_disk_call = {DiskCall::Target::consensus_log, 25'000, true};
     report.executes = false;
@@ -249,7 +249,7 @@ TEST(Health, every_alarm_caused_by_a_hung_disk_warns_that_a_restart_does_not_hel
     }
 }
 
-TEST(Health, data_loss_alarms_do_not_promise_automatic_recovery_if_too_few_peers_are_reachable) {
+TEST(ReplicaHealthReport, data_loss_alarms_do_not_promise_automatic_recovery_if_too_few_peers_are_reachable) {
     Report report = well();
     report.core.amnesiac = true;
     report.core.state_lost = "corrupt";
@@ -262,7 +262,7 @@ TEST(Health, data_loss_alarms_do_not_promise_automatic_recovery_if_too_few_peers
     }
 }
 
-TEST(Health, advises_mounting_the_volumes_when_too_many_replicas_have_lost_their_data) {
+TEST(ReplicaHealthReport, advises_mounting_the_volumes_when_too_many_replicas_have_lost_their_data) {
     Report report = well();
     report.peers.apart_ms = 7'500;
     report.peers.words[0].amnesiac = true;
@@ -277,7 +277,7 @@ TEST(Health, advises_mounting_the_volumes_when_too_many_replicas_have_lost_their
     }
 }
 
-TEST(Health, a_brief_absence_of_the_primary_is_not_a_problem) {
+TEST(ReplicaHealthReport, a_brief_absence_of_the_primary_is_not_a_problem) {
     Report report = well();
     report.peers.apart_ms = 900;
     report.oldest_request_ms = 900;
@@ -289,7 +289,7 @@ TEST(Health, a_brief_absence_of_the_primary_is_not_a_problem) {
     EXPECT_EQ(spare_replicas(report), 0U);
 }
 
-TEST(Health, a_long_pending_request_does_not_make_a_replica_unhealthy_while_blocks_still_commit) {
+TEST(ReplicaHealthReport, a_long_pending_request_does_not_make_a_replica_unhealthy_while_blocks_still_commit) {
     Report report = well();
     report.oldest_request_ms = 60'000;
     report.last_commit_ms = 10;
@@ -298,7 +298,7 @@ TEST(Health, a_long_pending_request_does_not_make_a_replica_unhealthy_while_bloc
     EXPECT_FALSE(is_healthy(report)) << "nothing was committed since start";
 }
 
-TEST(Health, an_isolated_replica_names_the_missing_peers) {
+TEST(ReplicaHealthReport, an_isolated_replica_names_the_missing_peers) {
     Report report = well();
     report.peers.apart_ms = 7'500;
     report.peers.words[0].silent = true;
@@ -309,7 +309,7 @@ TEST(Health, an_isolated_replica_names_the_missing_peers) {
     EXPECT_EQ(reasons_of(report).size(), 1U) << "who takes no part itself misses no quorum";
 }
 
-TEST(Health, the_alarm_for_a_quorum_lost_to_mismatched_settings_advises_fixing_cluster_toml) {
+TEST(ReplicaHealthReport, the_alarm_for_a_quorum_lost_to_mismatched_settings_advises_fixing_cluster_toml) {
     Report report = well();
     report.peers.words[0].refused = "replica 0 has window 4, this replica has 8";
     report.peers.words[1].refused = "replica 1 has window 4, this replica has 8";
@@ -321,7 +321,7 @@ TEST(Health, the_alarm_for_a_quorum_lost_to_mismatched_settings_advises_fixing_c
     EXPECT_FALSE(is_healthy(report));
 }
 
-TEST(Health, status_reports_null_for_the_list_of_working_peers_right_after_startup) {
+TEST(ReplicaHealthReport, status_reports_null_for_the_list_of_working_peers_right_after_startup) {
     Report report = well();
     report.peers.circle = 0;
     report.peers.apart_ms = 100;

@@ -24,7 +24,7 @@ Report healthy() {
 }
 
 // The contract's `status -w json` element.
-TEST(ReportTest, the_status_json_contains_every_required_field) {
+TEST(ReplicaStatusAndMetricsTest, the_status_json_contains_every_required_field) {
     const auto json = nlohmann::json::parse(status_json(healthy()));
     for (const char* field : {"id", "reachable", "role", "view", "executed", "stable_checkpoint", "lag", "clock",
                               "suspicion", "fault", "uptime_s", "db_bytes", "state_digest", "alarms"}) {
@@ -77,7 +77,7 @@ Report with_numbers() {
     return report;
 }
 
-TEST(ReportTest, status_reports_clock_offsets_failure_detector_state_and_message_counts) {
+TEST(ReplicaStatusAndMetricsTest, status_reports_clock_offsets_failure_detector_state_and_message_counts) {
     const auto json = nlohmann::json::parse(status_json(with_numbers()));
     EXPECT_EQ(json["clock"]["offset_ms"], -1500.25);
     EXPECT_EQ(json["clock"]["uncertainty_ms"], 0.125);
@@ -114,7 +114,7 @@ TEST(ReportTest, status_reports_clock_offsets_failure_detector_state_and_message
     EXPECT_EQ(json["fault"], "byzantine silent");
 }
 
-TEST(ReportTest, status_reports_a_null_clock_offset_if_no_majority_of_clocks_agrees) {
+TEST(ReplicaStatusAndMetricsTest, status_reports_a_null_clock_offset_if_no_majority_of_clocks_agrees) {
     for (const ClockVerdict verdict : {ClockVerdict::unknown, ClockVerdict::scattered}) {
         Report report = with_numbers();
         report.clock.verdict = verdict;
@@ -125,7 +125,7 @@ TEST(ReportTest, status_reports_a_null_clock_offset_if_no_majority_of_clocks_agr
     }
 }
 
-TEST(ReportTest, metrics_report_clock_offsets_failure_detector_state_and_signature_counts) {
+TEST(ReplicaStatusAndMetricsTest, metrics_report_clock_offsets_failure_detector_state_and_signature_counts) {
     const std::string text = metrics_text(with_numbers());
     for (const char* line : {"loyal_suspicion_phi{peer=\"0\"} 8.25",
                              "loyal_suspicion_phi{peer=\"1\"} +Inf",
@@ -162,7 +162,7 @@ TEST(ReportTest, metrics_report_clock_offsets_failure_detector_state_and_signatu
     }
 }
 
-TEST(ReportTest, a_halted_or_recovering_primary_reports_its_role_as_halted_or_recovering) {
+TEST(ReplicaStatusAndMetricsTest, a_halted_or_recovering_primary_reports_its_role_as_halted_or_recovering) {
     Report report = healthy();
     report.core.is_primary = true;
     EXPECT_EQ(role_of(report), "primary");
@@ -173,7 +173,7 @@ TEST(ReportTest, a_halted_or_recovering_primary_reports_its_role_as_halted_or_re
     EXPECT_EQ(role_of(report), "halted");
 }
 
-TEST(ReportTest, a_replica_whose_disk_is_full_is_not_healthy) {
+TEST(ReplicaStatusAndMetricsTest, a_replica_whose_disk_is_full_is_not_healthy) {
     Report report = healthy();
     EXPECT_EQ(nlohmann::json::parse(status_json(report))["takes_writes"], true);
     report.refuses_writes = true;
@@ -183,7 +183,7 @@ TEST(ReportTest, a_replica_whose_disk_is_full_is_not_healthy) {
     EXPECT_EQ(nlohmann::json::parse(health_json(report))["status"], "unhealthy");
 }
 
-TEST(ReportTest, a_recovering_replica_reports_its_role_and_progress_and_is_unhealthy) {
+TEST(ReplicaStatusAndMetricsTest, a_recovering_replica_reports_its_role_and_progress_and_is_unhealthy) {
     Report report = healthy();
     report.core.stable_checkpoint = consensus::Height(640);
     report.core.state_lost = "a record does not match its seal";
@@ -207,7 +207,7 @@ TEST(ReportTest, a_recovering_replica_reports_its_role_and_progress_and_is_unhea
     EXPECT_FALSE(is_healthy(report));
 }
 
-TEST(ReportTest, a_replica_is_healthy_only_if_it_is_connected_to_a_quorum_and_executes_blocks) {
+TEST(ReplicaStatusAndMetricsTest, a_replica_is_healthy_only_if_it_is_connected_to_a_quorum_and_executes_blocks) {
     EXPECT_TRUE(is_healthy(healthy()));
     Report report = healthy();
     report.peer_links = 2;
@@ -239,7 +239,7 @@ Report with_shares() {
     return report;
 }
 
-TEST(ReportTest, metrics_report_quota_usage_and_which_replicas_and_organizations_are_throttled) {
+TEST(ReplicaStatusAndMetricsTest, metrics_report_quota_usage_and_which_replicas_and_organizations_are_throttled) {
     Report report = with_shares();
     report.throttled.push_back(report.throttled.front());
     report.throttle_counts.at(static_cast<std::size_t>(consensus::Resource::watches)) = 7;
@@ -261,7 +261,7 @@ TEST(ReportTest, metrics_report_quota_usage_and_which_replicas_and_organizations
     EXPECT_EQ(text.find(R"(loyal_quota_limit_bytes{organization="org-a",guest="org-c"})"), std::string::npos);
 }
 
-TEST(ReportTest, status_and_metrics_list_only_the_128_fullest_storage_quotas) {
+TEST(ReplicaStatusAndMetricsTest, status_and_metrics_list_only_the_128_fullest_storage_quotas) {
     Report report = healthy();
     for (std::uint64_t used = 0; used < 1'024; ++used) {
         report.quotas.push_back({std::string(64, 'o'), std::string(60, 'g') + std::to_string(used), used, 1'000});
@@ -275,7 +275,8 @@ TEST(ReportTest, status_and_metrics_list_only_the_128_fullest_storage_quotas) {
     EXPECT_EQ(metrics_text(report).find("g895\""), std::string::npos);
 }
 
-TEST(ReportTest, status_filters_quota_and_throttling_entries_by_the_permissions_of_the_requesting_client) {
+TEST(ReplicaStatusAndMetricsTest,
+     status_filters_quota_and_throttling_entries_by_the_permissions_of_the_requesting_client) {
     consensus::Policy policy;
     policy.organizations = {{"org-a", "org-a-admin", {"a/"}}, {"org-b", "org-b-admin", {"b/"}}};
     const auto seen_by = [&policy](const kvstore::ClientRecord* reader) {
@@ -321,7 +322,7 @@ TEST(ReportTest, status_filters_quota_and_throttling_entries_by_the_permissions_
     EXPECT_EQ(visible_to(with_shares(), &throttled, std::nullopt).throttled.at(1).name, "org-c-admin");
 }
 
-TEST(ReportTest, metrics_are_prometheus_text) {
+TEST(ReplicaStatusAndMetricsTest, metrics_are_prometheus_text) {
     Report report = healthy();
     report.core.entered = consensus::View(7);
     report.rejected["peer: not authentic"] = 3;

@@ -44,7 +44,7 @@ std::vector<double> time_shares(const std::vector<std::pair<Principal, CpuTime>>
     return shares;
 }
 
-TEST(FairQueueTest, cpu_time_is_split_between_peers_and_clients_then_by_organization_then_by_key) {
+TEST(SchedulerFairQueueTest, cpu_time_is_split_between_peers_and_clients_then_by_organization_then_by_key) {
     std::vector<std::pair<Principal, CpuTime>> flows{{Principal::member(consensus::ReplicaIndex(1)), 50us},
                                                      {key_in("a", 0), 100us}};
     for (std::uint8_t key = 1; key <= 25; ++key) {
@@ -56,7 +56,7 @@ TEST(FairQueueTest, cpu_time_is_split_between_peers_and_clients_then_by_organiza
     EXPECT_NEAR(shares[2], 0.01, 0.002);
 }
 
-TEST(FairQueueTest, an_idle_client_keeps_its_cpu_debt_and_accumulates_no_credit) {
+TEST(SchedulerFairQueueTest, an_idle_client_keeps_its_cpu_debt_and_accumulates_no_credit) {
     FairQueue<char> queue;
     const Flow heavy{key_in("d", 1)}, light{key_in("a", 2)};
     const auto serve = [&](CpuTime cost) {
@@ -82,7 +82,7 @@ TEST(FairQueueTest, an_idle_client_keeps_its_cpu_debt_and_accumulates_no_credit)
 }
 
 // The verifier takes new values between pop() and charge().
-TEST(FairQueueTest, many_cheap_tasks_earn_a_client_no_lasting_priority_over_another) {
+TEST(SchedulerFairQueueTest, many_cheap_tasks_earn_a_client_no_lasting_priority_over_another) {
     FairQueue<char> queue;
     const Flow busy{key_in("a", 1)}, flooder{key_in("d", 2)};
     for (int i = 0; i < 1'000; ++i) {
@@ -101,7 +101,7 @@ TEST(FairQueueTest, many_cheap_tasks_earn_a_client_no_lasting_priority_over_anot
     EXPECT_LE(overtaken, 22);
 }
 
-TEST(FairQueueTest, every_item_is_dequeued_once_in_per_flow_order_and_never_while_blocked) {
+TEST(SchedulerFairQueueTest, every_item_is_dequeued_once_in_per_flow_order_and_never_while_blocked) {
     std::mt19937 random(45);
     FairQueue<int> queue;
     std::map<std::tuple<int, int, int>, std::deque<int>> model;
@@ -137,7 +137,7 @@ TEST(FairQueueTest, every_item_is_dequeued_once_in_per_flow_order_and_never_whil
     }
 }
 
-TEST(CpuLimitsTest, a_client_gets_a_cpu_limit_only_if_others_compete_and_never_one_below_their_usage) {
+TEST(SchedulerCpuLimitsTest, a_client_gets_a_cpu_limit_only_if_others_compete_and_never_one_below_their_usage) {
     const RecentUse flood{Kind::client, 0.9, 5'000}, poll{Kind::client, 0.001, 2};
     EXPECT_EQ(cpu_limits({flood, poll, {Kind::member, 0.01, 500}})[0], std::nullopt);
     EXPECT_EQ(cpu_limits({flood, {Kind::client, 0.01, 200}})[0], cpu_limit_min);
@@ -149,7 +149,7 @@ TEST(CpuLimitsTest, a_client_gets_a_cpu_limit_only_if_others_compete_and_never_o
     EXPECT_EQ(cpu_limits({{Kind::unauthenticated, 0.9, 0}, flood})[0], cpu_limit_min);
 }
 
-TEST(CpuLimitsTest, faulty_replicas_and_clients_cannot_cause_a_correct_replica_to_be_throttled) {
+TEST(SchedulerCpuLimitsTest, faulty_replicas_and_clients_cannot_cause_a_correct_replica_to_be_throttled) {
     const RecentUse correct{Kind::member, 0.3, 2'000}, quiet{Kind::member, 0, 100}, flood{Kind::member, 1, 100};
     EXPECT_GT(cpu_limits({correct, correct, quiet, {Kind::client, 0, 100}})[0], correct.cores);
     EXPECT_GT(cpu_limits({correct, correct, correct, correct, quiet, quiet})[0], correct.cores);
@@ -157,12 +157,12 @@ TEST(CpuLimitsTest, faulty_replicas_and_clients_cannot_cause_a_correct_replica_t
     EXPECT_GT(cpu_limits({flood, flood, flood, correct, correct, correct})[0], flood.cores) << "f+1 are not all faulty";
 }
 
-TEST(CpuLimitsTest, a_flooding_client_is_limited_even_if_its_only_competitor_sends_few_requests) {
+TEST(SchedulerCpuLimitsTest, a_flooding_client_is_limited_even_if_its_only_competitor_sends_few_requests) {
     EXPECT_EQ(cpu_limits({{Kind::client, 0.9, 5'000}, {Kind::client, 0.001, 20}})[0], cpu_limit_min);
     EXPECT_EQ(cpu_limits({{Kind::member, 0.9, 5'000}, {Kind::member, 0.001, 20}})[0], std::nullopt) << "an idle member";
 }
 
-TEST(CpuLimitsTest, a_flooding_peer_that_slows_down_consensus_is_throttled_only_while_writes_are_waiting) {
+TEST(SchedulerCpuLimitsTest, a_flooding_peer_that_slows_down_consensus_is_throttled_only_while_writes_are_waiting) {
     const RecentUse flood{Kind::member, 0.9, 200}, slowed{Kind::member, 0.01, 20}, client{Kind::client, 0.01, 200};
     EXPECT_EQ(cpu_limits({flood, slowed, slowed, client}, true)[0], cpu_limit_min);
     EXPECT_GT(cpu_limits({flood, slowed, slowed, client}, true)[1], slowed.cores);
@@ -181,7 +181,7 @@ bool execute(PendingWrites& pending, std::uint64_t seq) {
     return pending.executed({}, {}, consensus::Seq(seq), envelope_number(seq).digest);
 }
 
-TEST(PendingWritesTest, the_estimated_cpu_cost_of_a_write_includes_its_size_only_while_clients_compete) {
+TEST(SchedulerPendingWriteCostTest, the_estimated_cpu_cost_of_a_write_includes_its_size_only_while_clients_compete) {
     Account account(std::make_shared<Usage>());
     EXPECT_EQ(estimated_write(account, 256, 1'000'000), 256 * operation_cost);
     account.has_rivals = true;
@@ -189,7 +189,7 @@ TEST(PendingWritesTest, the_estimated_cpu_cost_of_a_write_includes_its_size_only
     EXPECT_EQ(estimated_write(account, 1, 1'000), operation_cost);
 }
 
-TEST(PendingWritesTest, a_write_counts_as_pending_until_it_is_executed_or_a_second_has_passed) {
+TEST(SchedulerPendingWriteCostTest, a_write_counts_as_pending_until_it_is_executed_or_a_second_has_passed) {
     const Payer payer{key_in("d", 1), std::make_shared<Account>(std::make_shared<Usage>())};
     PendingWrites pending;
     const PendingWrites::Clock::time_point start;
@@ -204,7 +204,7 @@ TEST(PendingWritesTest, a_write_counts_as_pending_until_it_is_executed_or_a_seco
     EXPECT_EQ(payer.account->own.inputs, 0U);
 }
 
-TEST(PendingWritesTest, a_client_may_have_fewer_range_scans_pending_as_their_recent_cost_grows) {
+TEST(SchedulerPendingWriteCostTest, a_client_may_have_fewer_range_scans_pending_as_their_recent_cost_grows) {
     const Payer payer{key_in("d", 1), std::make_shared<Account>(std::make_shared<Usage>())};
     PendingWrites pending;
     std::uint64_t first = 0, next = 0;
@@ -226,7 +226,8 @@ TEST(PendingWritesTest, a_client_may_have_fewer_range_scans_pending_as_their_rec
     EXPECT_EQ(payer.account->pending_scans, CpuTime());
 }
 
-TEST(PendingWritesTest, the_cpu_charge_for_a_pending_range_scan_is_not_released_by_executing_a_different_request) {
+TEST(SchedulerPendingWriteCostTest,
+     the_cpu_charge_for_a_pending_range_scan_is_not_released_by_executing_a_different_request) {
     const Payer payer{key_in("d", 1), std::make_shared<Account>(std::make_shared<Usage>())};
     PendingWrites pending;
     ASSERT_TRUE(pending.add(envelope_number(1), payer, CpuTime(), true));
@@ -241,7 +242,7 @@ TEST(PendingWritesTest, the_cpu_charge_for_a_pending_range_scan_is_not_released_
     EXPECT_TRUE(pending.empty());
 }
 
-TEST(PendingWritesTest, new_scans_are_refused_for_a_while_after_long_scans_if_other_clients_compete) {
+TEST(SchedulerPendingWriteCostTest, new_scans_are_refused_for_a_while_after_long_scans_if_other_clients_compete) {
     const Payer payer{key_in("d", 1), std::make_shared<Account>(std::make_shared<Usage>())};
     Account& account = *payer.account;
     const PendingWrites::Clock::time_point start = PendingWrites::Clock::now();
@@ -269,7 +270,7 @@ TEST(PendingWritesTest, new_scans_are_refused_for_a_while_after_long_scans_if_ot
     EXPECT_TRUE(takes(true, 0ms));
 }
 
-class SchedulerTest : public test::LoopTest {
+class ReplicaRequestSchedulerTest : public test::LoopTest {
  protected:
     SchedulerHooks hooks() {
         SchedulerHooks result;
@@ -289,7 +290,8 @@ class SchedulerTest : public test::LoopTest {
     Scheduler scheduler_{loop_, hooks()};
 };
 
-TEST_F(SchedulerTest, an_organization_over_its_queue_quota_has_new_requests_paused_while_accepted_ones_finish) {
+TEST_F(ReplicaRequestSchedulerTest,
+       an_organization_over_its_queue_quota_has_new_requests_paused_while_accepted_ones_finish) {
     const Payer first = scheduler_.payer(key_in("d", 1)), second = scheduler_.payer(key_in("d", 2));
     auto queued = std::make_shared<Charge>(first, limits::party_input_bytes_max, CpuTime());
     std::string ran;
@@ -303,7 +305,8 @@ TEST_F(SchedulerTest, an_organization_over_its_queue_quota_has_new_requests_paus
     EXPECT_TRUE(until([&] { return ran.back() == 'i'; }));
 }
 
-TEST_F(SchedulerTest, tasks_that_cause_costly_later_work_run_one_per_time_slice_and_do_not_block_other_tasks) {
+TEST_F(ReplicaRequestSchedulerTest,
+       tasks_that_cause_costly_later_work_run_one_per_time_slice_and_do_not_block_other_tasks) {
     std::string ran;
     SchedulerHooks marks_slices;
     marks_slices.after_slice = [&](bool) { ran += '|'; };
@@ -319,7 +322,8 @@ TEST_F(SchedulerTest, tasks_that_cause_costly_later_work_run_one_per_time_slice_
     EXPECT_EQ(ran.find("ww"), std::string::npos);
 }
 
-TEST_F(SchedulerTest, connections_of_one_client_are_served_in_turn_even_if_each_request_fills_its_queue_quota) {
+TEST_F(ReplicaRequestSchedulerTest,
+       connections_of_one_client_are_served_in_turn_even_if_each_request_fills_its_queue_quota) {
     const Payer payer = scheduler_.payer(key_in("d", 1));
     ChargePtr queued;
     std::string ran;
@@ -339,7 +343,8 @@ TEST_F(SchedulerTest, connections_of_one_client_are_served_in_turn_even_if_each_
     EXPECT_EQ(ran, "abab");
 }
 
-TEST_F(SchedulerTest, reaching_the_total_client_queue_limit_blocks_neither_peers_nor_clients_with_empty_queues) {
+TEST_F(ReplicaRequestSchedulerTest,
+       reaching_the_total_client_queue_limit_blocks_neither_peers_nor_clients_with_empty_queues) {
     std::vector<ChargePtr> queued;
     for (std::uint8_t key = 0; key < 8; ++key) {
         const Payer payer = scheduler_.payer(Principal::alone(consensus::ClientId{{key}}));
@@ -355,7 +360,7 @@ TEST_F(SchedulerTest, reaching_the_total_client_queue_limit_blocks_neither_peers
     EXPECT_EQ(ran.find('f'), std::string::npos);
 }
 
-TEST_F(SchedulerTest, a_flood_is_limited_only_while_the_host_is_short_of_cpu) {
+TEST_F(ReplicaRequestSchedulerTest, a_flood_is_limited_only_while_the_host_is_short_of_cpu) {
     const Payer flooder = scheduler_.payer(key_in("d", 1)), rival = scheduler_.payer(key_in("a", 2));
     int turns = 0;
     std::function<void()> flood = [&] {
@@ -382,7 +387,7 @@ TEST_F(SchedulerTest, a_flood_is_limited_only_while_the_host_is_short_of_cpu) {
     EXPECT_TRUE(until([&] { return turns > before; }));
 }
 
-TEST_F(SchedulerTest, a_flood_is_limited_when_the_event_loop_waits_for_a_cpu_a_fifth_of_the_time) {
+TEST_F(ReplicaRequestSchedulerTest, a_flood_is_limited_when_the_event_loop_waits_for_a_cpu_a_fifth_of_the_time) {
     const Payer flooder = scheduler_.payer(key_in("d", 1)), rival = scheduler_.payer(key_in("a", 2));
     const Payer peer = scheduler_.payer(Principal::member(consensus::ReplicaIndex(1)));
     std::function<void()> run = [&] {
@@ -396,7 +401,7 @@ TEST_F(SchedulerTest, a_flood_is_limited_when_the_event_loop_waits_for_a_cpu_a_f
     EXPECT_TRUE(until([&] { return flooder.account->cpu_limit.has_value(); }));
 }
 
-TEST_F(SchedulerTest, a_cpu_limit_is_lifted_soon_after_a_very_busy_competing_client_stops) {
+TEST_F(ReplicaRequestSchedulerTest, a_cpu_limit_is_lifted_soon_after_a_very_busy_competing_client_stops) {
     const Payer loader = scheduler_.payer(key_in("d", 1)), rival = scheduler_.payer(key_in("a", 2));
     const Payer peer = scheduler_.payer(Principal::member(consensus::ReplicaIndex(1)));
     std::uint64_t requests = 1'000'000'000'000;
@@ -416,7 +421,7 @@ TEST_F(SchedulerTest, a_cpu_limit_is_lifted_soon_after_a_very_busy_competing_cli
     EXPECT_LE(limited_reviews, 8);
 }
 
-TEST_F(SchedulerTest, only_active_clients_of_other_organizations_count_as_competing_for_cpu) {
+TEST_F(ReplicaRequestSchedulerTest, only_active_clients_of_other_organizations_count_as_competing_for_cpu) {
     const Payer loader = scheduler_.payer(key_in("d", 1)), rival = scheduler_.payer(key_in("a", 2));
     const Payer peer = scheduler_.payer(Principal::member(consensus::ReplicaIndex(1)));
     std::uint64_t requests = 0;
@@ -437,7 +442,8 @@ TEST_F(SchedulerTest, only_active_clients_of_other_organizations_count_as_compet
     EXPECT_TRUE(until([&] { return scheduler_.contention() > 1.9; }));
 }
 
-TEST_F(SchedulerTest, cpu_accounting_for_a_disconnected_client_is_kept_while_its_reads_are_deprioritized) {
+TEST_F(ReplicaRequestSchedulerTest,
+       cpu_accounting_for_a_disconnected_client_is_kept_while_its_reads_are_deprioritized) {
     const Payer peer = scheduler_.payer(Principal::member(consensus::ReplicaIndex(1)));
     std::function<void()> run = [&] { scheduler_.post_input(peer, run); };
     run();
@@ -448,7 +454,7 @@ TEST_F(SchedulerTest, cpu_accounting_for_a_disconnected_client_is_kept_while_its
     EXPECT_GE(Scheduler::Clock::now() - began, 300ms);
 }
 
-TEST_F(SchedulerTest, cpu_limits_are_raised_gradually_after_a_cpu_shortage) {
+TEST_F(ReplicaRequestSchedulerTest, cpu_limits_are_raised_gradually_after_a_cpu_shortage) {
     const Payer flooder = scheduler_.payer(key_in("d", 1)), rival = scheduler_.payer(key_in("a", 2));
     std::set<double> limits;
     std::function<void()> compete = [&] {
@@ -468,7 +474,8 @@ TEST_F(SchedulerTest, cpu_limits_are_raised_gradually_after_a_cpu_shortage) {
     EXPECT_GE(limits.size(), 3U);
 }
 
-TEST_F(SchedulerTest, a_cpu_limit_on_requests_relayed_by_one_backup_replica_does_not_apply_to_another_replica) {
+TEST_F(ReplicaRequestSchedulerTest,
+       a_cpu_limit_on_requests_relayed_by_one_backup_replica_does_not_apply_to_another_replica) {
     const consensus::ReplicaIndex index(1);
     const Payer peer = scheduler_.payer(Principal::member(index));
     const Payer first = scheduler_.payer(relays_of(index)), second = scheduler_.payer(relays_of(index.next()));
@@ -487,7 +494,8 @@ TEST_F(SchedulerTest, a_cpu_limit_on_requests_relayed_by_one_backup_replica_does
     EXPECT_EQ(peer.account->cpu_limit, std::nullopt) << "relays are no rival of a member";
 }
 
-TEST_F(SchedulerTest, throttled_relayed_requests_are_bounded_and_do_not_block_votes_from_the_relaying_peer) {
+TEST_F(ReplicaRequestSchedulerTest,
+       throttled_relayed_requests_are_bounded_and_do_not_block_votes_from_the_relaying_peer) {
     const consensus::ReplicaIndex index(1);
     const Payer peer = scheduler_.payer(Principal::member(index));
     auto queued = std::make_shared<Charge>(scheduler_.payer(relays_of(index)), limits::party_input_bytes_max, 0ns);
@@ -520,7 +528,7 @@ TEST_F(SchedulerTest, throttled_relayed_requests_are_bounded_and_do_not_block_vo
     EXPECT_TRUE(post(index, RelayQueues::bytes_max));
 }
 
-TEST_F(SchedulerTest, obsolete_relayed_client_requests_are_dropped_before_signature_verification) {
+TEST_F(ReplicaRequestSchedulerTest, obsolete_relayed_client_requests_are_dropped_before_signature_verification) {
     const consensus::ClusterContext context;
     RelayQueues relays(scheduler_, context, [](const ScreenTask& task) {
         for (const auto& each : task.envelopes) {
@@ -538,7 +546,7 @@ TEST_F(SchedulerTest, obsolete_relayed_client_requests_are_dropped_before_signat
     EXPECT_EQ(handled, (std::vector<std::uint64_t>{1, 10, 20, 30, 40}));
 }
 
-class AwaitedRequestsTest : public ::testing::Test {
+class RequestBatchingWaitTest : public ::testing::Test {
  protected:
     ChargePtr arrives(std::size_t bytes = 100) {
         auto charge = std::make_shared<const Charge>(payer_, bytes, CpuTime());
@@ -553,7 +561,7 @@ class AwaitedRequestsTest : public ::testing::Test {
     AwaitedRequests::Clock::time_point now_;
 };
 
-TEST_F(AwaitedRequestsTest, a_batch_does_not_wait_for_requests_that_arrive_after_its_wait_began) {
+TEST_F(RequestBatchingWaitTest, a_batch_does_not_wait_for_requests_that_arrive_after_its_wait_began) {
     EXPECT_FALSE(awaited_.wait_until(now_));
     another_party_is_served();
     ChargePtr early = arrives();
@@ -563,7 +571,7 @@ TEST_F(AwaitedRequestsTest, a_batch_does_not_wait_for_requests_that_arrive_after
     EXPECT_FALSE(awaited_.wait_until(now_));
 }
 
-TEST_F(AwaitedRequestsTest, a_stuck_incoming_request_delays_only_one_batch_and_only_until_the_batching_deadline) {
+TEST_F(RequestBatchingWaitTest, a_stuck_incoming_request_delays_only_one_batch_and_only_until_the_batching_deadline) {
     another_party_is_served();
     const ChargePtr stuck = arrives();
     const auto deadline = awaited_.wait_until(now_);
@@ -573,12 +581,12 @@ TEST_F(AwaitedRequestsTest, a_stuck_incoming_request_delays_only_one_batch_and_o
     EXPECT_FALSE(awaited_.wait_until(*deadline));
 }
 
-TEST_F(AwaitedRequestsTest, a_batch_does_not_wait_for_requests_if_only_one_client_is_active) {
+TEST_F(RequestBatchingWaitTest, a_batch_does_not_wait_for_requests_if_only_one_client_is_active) {
     const ChargePtr first = arrives(), second = arrives();
     EXPECT_FALSE(awaited_.wait_until(now_));
 }
 
-TEST_F(AwaitedRequestsTest, a_batch_does_not_wait_for_large_requests_or_backlogged_clients) {
+TEST_F(RequestBatchingWaitTest, a_batch_does_not_wait_for_large_requests_or_backlogged_clients) {
     another_party_is_served();
     const ChargePtr long_one = arrives(AwaitedRequests::request_bytes_max + 1);
     const Charge backlog(payer_, 0, CpuTime(), AwaitedRequests::party_inputs_max);

@@ -65,7 +65,7 @@ TEST(SlownessMonitor, a_disk_with_long_syncs_is_reported_as_slow_even_if_only_a_
     EXPECT_TRUE(view.slow_disk);
 }
 
-TEST(LongDiskCalls, a_slow_disk_call_is_reported_while_it_is_pending_and_for_ten_seconds_afterwards) {
+TEST(SlowDiskCallMonitor, a_slow_disk_call_is_reported_while_it_is_pending_and_for_ten_seconds_afterwards) {
     LongDiskCalls calls;
     SlownessMonitor::Time now = start;
     const auto run_until = [&](milliseconds end, const std::vector<DiskCall::Pending>& pending) {
@@ -83,7 +83,7 @@ TEST(LongDiskCalls, a_slow_disk_call_is_reported_while_it_is_pending_and_for_ten
     EXPECT_FALSE(run_until(milliseconds(11'500), {}));
 }
 
-TEST(LongDiskCalls, a_call_on_a_file_other_than_the_log_is_reported_only_after_five_seconds) {
+TEST(SlowDiskCallMonitor, a_call_on_a_file_other_than_the_log_is_reported_only_after_five_seconds) {
     LongDiskCalls calls;
     for (milliseconds age(0); age <= seconds(5); age += milliseconds(250)) {
         calls.look({{DiskCall::Target::data, start}}, start + age);
@@ -91,14 +91,14 @@ TEST(LongDiskCalls, a_call_on_a_file_other_than_the_log_is_reported_only_after_f
     }
 }
 
-TEST(LongDiskCalls, a_pause_of_the_process_is_not_blamed_on_the_disk) {
+TEST(SlowDiskCallMonitor, a_pause_of_the_process_is_not_blamed_on_the_disk) {
     LongDiskCalls calls;
     calls.look({{DiskCall::Target::data, start}}, start);
     calls.look({{DiskCall::Target::data, start}}, start + seconds(30));
     EXPECT_FALSE(calls.worst());
 }
 
-TEST(DiskCall, nested_disk_calls_are_tracked_as_only_the_outermost_call) {
+TEST(DiskCallTracking, nested_disk_calls_are_tracked_as_only_the_outermost_call) {
     {
         const DiskCall outer(DiskCall::Target::consensus_log);
         const DiskCall inner;

@@ -24,7 +24,7 @@ std::uint64_t count(const StageTimes& times, Stage stage) {
     return times.of(stage).total();
 }
 
-TEST(StageTimes, request_latency_is_sampled_once_per_request_and_only_for_directly_connected_clients) {
+TEST(WriteStageLatencyMetrics, request_latency_is_sampled_once_per_request_and_only_for_directly_connected_clients) {
     StageTimes times;
     crypto::Digest envelope;
     envelope.bytes.fill(7);
@@ -39,7 +39,7 @@ TEST(StageTimes, request_latency_is_sampled_once_per_request_and_only_for_direct
     EXPECT_EQ(count(times, Stage::ordered), 1U);
 }
 
-TEST(StageTimes, a_group_commit_records_one_sync_latency_sample_for_each_log_write) {
+TEST(WriteStageLatencyMetrics, a_group_commit_records_one_sync_latency_sample_for_each_log_write) {
     StageTimes times;
     times.persisting(PersistId(1));
     times.persisting(PersistId(2));
@@ -50,7 +50,7 @@ TEST(StageTimes, a_group_commit_records_one_sync_latency_sample_for_each_log_wri
     EXPECT_EQ(count(times, Stage::synced), 3U);
 }
 
-TEST(StageTimes, one_reply_latency_sample_is_recorded_for_each_executed_block) {
+TEST(WriteStageLatencyMetrics, one_reply_latency_sample_is_recorded_for_each_executed_block) {
     StageTimes times;
     times.answered();
     EXPECT_EQ(count(times, Stage::answered), 0U);
@@ -64,7 +64,7 @@ TEST(StageTimes, one_reply_latency_sample_is_recorded_for_each_executed_block) {
     EXPECT_EQ(count(times, Stage::answered), 2U);
 }
 
-TEST(StageTimes, execution_latency_is_still_sampled_when_execution_restarts_from_a_lower_block_height) {
+TEST(WriteStageLatencyMetrics, execution_latency_is_still_sampled_when_execution_restarts_from_a_lower_block_height) {
     StageTimes times;
     times.ordered(block_with(8, {}));
     times.ordered(block_with(9, {}));

@@ -4,7 +4,7 @@ loyal_test(sim_test
             recovery_checker_test.cpp sim_file_system_test.cpp view_change_checker_test.cpp world_test.cpp
     LINK loyal_sim rapidcheck rapidcheck_gtest
     LABELS unit
-    LONG WorldTest.a_seed_gives_the_same_run_to_the_last_event WorldTest.an_observer_does_not_affect_the_run)
+    LONG SimulatorRunTest.a_seed_gives_the_same_run_to_the_last_event SimulatorRunTest.an_observer_does_not_affect_the_run)
 # Tests the search for removed protocol rules, and runs the seeds that once found a bug.
 loyal_test(sim_mutants_test SOURCES mutants_test.cpp LINK loyal_sim LABELS sim)
 # Tests of silent connections, and searches for the defects that silence, corrected clocks and slow disks once caused.
@@ -36,4 +36,4 @@ set_tests_properties(sim_refuses_an_unknown_rule PROPERTIES LABELS sim)
 # These tests of code that both state formats share also run on format 2.
 include(../both_formats.cmake)
 loyal_test_on_format_2(sim_disk_faults_test sim Models/*)
-loyal_test_on_format_2(sim_members_test sim -ChangingSwarm.*)
+loyal_test_on_format_2(sim_members_test sim -SimMembershipChangeRandomRuns.*)

@@ -17,13 +17,13 @@ using testing::Optional;
 
 constexpr auto nothing = std::nullopt;
 
-class ChainCheckerTest : public ::testing::Test {
+class SimSafetyCheckerTest : public ::testing::Test {
  protected:
     struct Executed {
         consensus::Block block;
         kvstore::ExecutedBlock result;
     };
-    ChainCheckerTest() { checker_.add_genesis_client(kvstore::client_with("c", {}, kvstore::right_write)); }
+    SimSafetyCheckerTest() { checker_.add_genesis_client(kvstore::client_with("c", {}, kvstore::right_write)); }
     // A block with one put of each value to key "k", sequence numbers from `seq`; outcomes as they should be.
     Executed next(std::vector<std::string> values, std::uint64_t seq) {
         Executed made;
@@ -82,7 +82,7 @@ class ChainCheckerTest : public ::testing::Test {
     ChainChecker checker_{head_};
 };
 
-TEST_F(ChainCheckerTest, accepts_replicas_that_execute_the_same_block_with_the_same_result) {
+TEST_F(SimSafetyCheckerTest, accepts_replicas_that_execute_the_same_block_with_the_same_result) {
     const auto one = next({"a", "b"}, 1);
     EXPECT_EQ(execute(one, 0), nothing);
     EXPECT_EQ(execute(one, 1), nothing);
@@ -90,40 +90,40 @@ TEST_F(ChainCheckerTest, accepts_replicas_that_execute_the_same_block_with_the_s
     EXPECT_EQ(checker_.operations(), 2U);
 }
 
-TEST_F(ChainCheckerTest, detects_two_different_blocks_at_one_height) {
+TEST_F(SimSafetyCheckerTest, detects_two_different_blocks_at_one_height) {
     auto one = next({"a"}, 1);
     ASSERT_EQ(execute(one), nothing);
     one.block.id.bytes[0] ^= 1U;
     EXPECT_THAT(execute(one, 1), Optional(HasSubstr("AGREEMENT")));
 }
 
-TEST_F(ChainCheckerTest, detects_a_block_with_the_wrong_parent_hash) {
+TEST_F(SimSafetyCheckerTest, detects_a_block_with_the_wrong_parent_hash) {
     ASSERT_EQ(execute(next({"a"}, 1)), nothing);
     auto two = next({"b"}, 2);
     two.block.header.parent.bytes[0] ^= 1U;
     EXPECT_THAT(execute(two), Optional(HasSubstr("AGREEMENT")));
 }
 
-TEST_F(ChainCheckerTest, detects_different_state_digests_after_the_same_block) {
+TEST_F(SimSafetyCheckerTest, detects_different_state_digests_after_the_same_block) {
     auto one = next({"a"}, 1);
     ASSERT_EQ(execute(one), nothing);
     one.result.digest.bytes[5] ^= 1U;
     EXPECT_THAT(execute(one, 2), Optional(HasSubstr("DIVERGENCE")));
 }
 
-TEST_F(ChainCheckerTest, detects_a_block_timestamp_that_does_not_increase) {
+TEST_F(SimSafetyCheckerTest, detects_a_block_timestamp_that_does_not_increase) {
     ASSERT_EQ(execute(next({"a"}, 1)), nothing);
     auto two = next({"b"}, 2);
     two.block.header.hlc = consensus::Hlc(100, 0);
     EXPECT_THAT(execute(two), Optional(HasSubstr("I11")));
 }
 
-TEST_F(ChainCheckerTest, detects_an_operation_that_executes_twice) {
+TEST_F(SimSafetyCheckerTest, detects_an_operation_that_executes_twice) {
     ASSERT_EQ(execute(next({"a"}, 1)), nothing);
     EXPECT_THAT(execute(next({"a"}, 1)), Optional(HasSubstr("DUPLICATE")));
 }
 
-TEST_F(ChainCheckerTest, accepts_a_retry_that_returns_the_stored_result) {
+TEST_F(SimSafetyCheckerTest, accepts_a_retry_that_returns_the_stored_result) {
     const auto one = next({"a"}, 1);
     ASSERT_EQ(execute(one), nothing);
     auto two = next({"a"}, 1);
@@ -132,35 +132,35 @@ TEST_F(ChainCheckerTest, accepts_a_retry_that_returns_the_stored_result) {
     EXPECT_EQ(execute(two), nothing);
 }
 
-TEST_F(ChainCheckerTest, detects_a_result_that_differs_from_the_reference_model) {
+TEST_F(SimSafetyCheckerTest, detects_a_result_that_differs_from_the_reference_model) {
     auto one = next({"a"}, 1);
     one.result.replies.front().outcomes.front().revision = Revision(9);
     EXPECT_THAT(execute(one), Optional(HasSubstr("model")));
 }
 
-TEST_F(ChainCheckerTest, detects_the_execution_of_an_expired_client_request) {
+TEST_F(SimSafetyCheckerTest, detects_the_execution_of_an_expired_client_request) {
     not_after_ = consensus::Hlc(99, 0);
     EXPECT_THAT(execute(next({"a"}, 1)), Optional(HasSubstr("the model expects expired")));
 }
 
-TEST_F(ChainCheckerTest, detects_an_executed_operation_whose_sequence_number_is_too_far_ahead_for_its_session) {
+TEST_F(SimSafetyCheckerTest, detects_an_executed_operation_whose_sequence_number_is_too_far_ahead_for_its_session) {
     ASSERT_EQ(execute(next({"a"}, limits::session_window - 1)), nothing);
     EXPECT_THAT(execute(next({"b"}, limits::session_window)), Optional(HasSubstr("window")));
 }
 
-TEST_F(ChainCheckerTest, detects_the_execution_of_a_sequence_number_that_the_client_already_acknowledged) {
+TEST_F(SimSafetyCheckerTest, detects_the_execution_of_a_sequence_number_that_the_client_already_acknowledged) {
     ack_low_ = Seq(5);
     ASSERT_EQ(execute(next({"a"}, 5)), nothing);
     ack_low_ = Seq(0);
     EXPECT_THAT(execute(next({"b"}, 4)), Optional(HasSubstr("belong to no envelope")));
 }
 
-TEST_F(ChainCheckerTest, detects_the_execution_of_a_write_without_permission) {
+TEST_F(SimSafetyCheckerTest, detects_the_execution_of_a_write_without_permission) {
     checker_.add_genesis_client(kvstore::client_with("c", {}, kvstore::right_read));
     EXPECT_THAT(execute(next({"a"}, 1)), Optional(HasSubstr("the model expects denied")));
 }
 
-TEST_F(ChainCheckerTest, accepts_a_query_result_only_if_it_was_current_at_some_point_during_the_query) {
+TEST_F(SimSafetyCheckerTest, accepts_a_query_result_only_if_it_was_current_at_some_point_during_the_query) {
     kvstore::Range history{bytes_of("k")};
     history.history = true;
     ASSERT_EQ(execute(next({"a"}, 1)), nothing);
@@ -174,12 +174,12 @@ TEST_F(ChainCheckerTest, accepts_a_query_result_only_if_it_was_current_at_some_p
     EXPECT_THAT(checker_.query_returned(early, history, {Status::compacted, {}}), Optional(HasSubstr("FALSE READ")));
 }
 
-TEST_F(ChainCheckerTest, detects_an_acknowledged_operation_that_was_never_executed) {
+TEST_F(SimSafetyCheckerTest, detects_an_acknowledged_operation_that_was_never_executed) {
     const auto one = next({"a"}, 1);
     EXPECT_THAT(acknowledge(one.result.replies.front().outcomes.front()), Optional(HasSubstr("LOST")));
 }
 
-TEST_F(ChainCheckerTest, detects_an_acknowledged_result_that_differs_from_the_executed_result) {
+TEST_F(SimSafetyCheckerTest, detects_an_acknowledged_result_that_differs_from_the_executed_result) {
     const auto one = next({"a"}, 1);
     ASSERT_EQ(execute(one), nothing);
     Outcome outcome = one.result.replies.front().outcomes.front();
@@ -188,7 +188,7 @@ TEST_F(ChainCheckerTest, detects_an_acknowledged_result_that_differs_from_the_ex
     EXPECT_THAT(acknowledge(outcome), Optional(HasSubstr("FALSE ANSWER")));
 }
 
-TEST_F(ChainCheckerTest, detects_operations_that_take_effect_out_of_real_time_order) {
+TEST_F(SimSafetyCheckerTest, detects_operations_that_take_effect_out_of_real_time_order) {
     const auto both = next({"a", "b"}, 1);
     ASSERT_EQ(execute(both), nothing);
     const auto& outcomes = both.result.replies.front().outcomes;
@@ -196,7 +196,7 @@ TEST_F(ChainCheckerTest, detects_operations_that_take_effect_out_of_real_time_or
     EXPECT_THAT(acknowledge(outcomes[0], checker_.begin()), Optional(HasSubstr("ORDER")));
 }
 
-TEST_F(ChainCheckerTest, detects_a_stale_read_after_an_acknowledged_write) {
+TEST_F(SimSafetyCheckerTest, detects_a_stale_read_after_an_acknowledged_write) {
     const auto both = next({"a", "b"}, 1);
     ASSERT_EQ(execute(both), nothing);
     const auto before = checker_.begin();
@@ -207,12 +207,12 @@ TEST_F(ChainCheckerTest, detects_a_stale_read_after_an_acknowledged_write) {
     EXPECT_EQ(read("a", 1, before), nothing) << "a read that began before the acknowledgement";
 }
 
-TEST_F(ChainCheckerTest, detects_a_read_of_a_value_that_was_never_written) {
+TEST_F(SimSafetyCheckerTest, detects_a_read_of_a_value_that_was_never_written) {
     ASSERT_EQ(execute(next({"a"}, 1)), nothing);
     EXPECT_THAT(read("invented", 1, checker_.begin()), Optional(HasSubstr("FALSE READ")));
 }
 
-TEST_F(ChainCheckerTest, detects_a_read_that_returns_an_older_value_than_an_earlier_read) {
+TEST_F(SimSafetyCheckerTest, detects_a_read_that_returns_an_older_value_than_an_earlier_read) {
     ASSERT_EQ(execute(next({"a", "b"}, 1)), nothing);
     EXPECT_EQ(read("b", 2, checker_.begin()), nothing);
     EXPECT_THAT(read("a", 1, checker_.begin()), Optional(HasSubstr("STALE")));

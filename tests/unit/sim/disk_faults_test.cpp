@@ -16,9 +16,9 @@ namespace {
 
 using Kind = faults::Machine::Kind;
 
-class DiskFaultsTest : public ::testing::TestWithParam<consensus::FaultModel> {
+class SimDiskFaultRecoveryTest : public ::testing::TestWithParam<consensus::FaultModel> {
  protected:
-    DiskFaultsTest() { crypto::initialize(); }
+    SimDiskFaultRecoveryTest() { crypto::initialize(); }
     // Nothing goes wrong in it. A checkpoint every four blocks, which the work makes many of.
     [[nodiscard]] static Scenario quiet(std::size_t n = 4) {
         Mix mix;
@@ -72,66 +72,68 @@ class DiskFaultsTest : public ::testing::TestWithParam<consensus::FaultModel> {
     }
 };
 
-TEST_P(DiskFaultsTest, a_fault_free_run_takes_checkpoints_and_needs_no_state_transfer_or_recovery) {
+TEST_P(SimDiskFaultRecoveryTest, a_fault_free_run_takes_checkpoints_and_needs_no_state_transfer_or_recovery) {
     const RunResult result = run(quiet(), {});
     EXPECT_GE(result.numbers.checkpoint, 16U);
     EXPECT_EQ(result.numbers.installs, 0U);
     EXPECT_EQ(result.numbers.amnesias, 0U);
 }
 
-TEST_P(DiskFaultsTest, a_replica_that_lost_its_disk_signs_nothing_until_it_has_recovered) {
+TEST_P(SimDiskFaultRecoveryTest, a_replica_that_lost_its_disk_signs_nothing_until_it_has_recovered) {
     const RunResult result =
         run(quiet(), {order(1 * second, Kind::lose_disk, 2, DiskPart::all), order(1'100 * ms, Kind::start, 2)});
     EXPECT_EQ(result.numbers.amnesias, 1U);
 }
 
-TEST_P(DiskFaultsTest, a_replica_that_loses_its_disk_late_in_a_run_recovers_by_state_transfer) {
+TEST_P(SimDiskFaultRecoveryTest, a_replica_that_loses_its_disk_late_in_a_run_recovers_by_state_transfer) {
     const RunResult result = run(
         long_and_quiet(), {order(3'500 * ms, Kind::lose_disk, 2, DiskPart::all), order(3'600 * ms, Kind::start, 2)});
     EXPECT_EQ(result.numbers.amnesias, 1U);
     EXPECT_GE(result.numbers.installs, 1U);
 }
 
-TEST_P(DiskFaultsTest, the_first_primary_recovers_from_a_lost_disk) {
+TEST_P(SimDiskFaultRecoveryTest, the_first_primary_recovers_from_a_lost_disk) {
     const RunResult result =
         run(quiet(), {order(1 * second, Kind::lose_disk, 0, DiskPart::all), order(1'100 * ms, Kind::start, 0)});
     EXPECT_EQ(result.numbers.amnesias, 1U);
 }
 
-TEST_P(DiskFaultsTest, a_replica_that_loses_its_log_enters_non_voting_recovery_even_if_its_state_store_is_intact) {
+TEST_P(SimDiskFaultRecoveryTest,
+       a_replica_that_loses_its_log_enters_non_voting_recovery_even_if_its_state_store_is_intact) {
     const RunResult result =
         run(quiet(), {order(1 * second, Kind::lose_disk, 1, DiskPart::log), order(1'100 * ms, Kind::start, 1)});
     EXPECT_EQ(result.numbers.amnesias, 1U);
 }
 
-TEST_P(DiskFaultsTest, a_lost_state_store_is_rebuilt_from_the_local_log_without_state_transfer_or_lost_votes) {
+TEST_P(SimDiskFaultRecoveryTest,
+       a_lost_state_store_is_rebuilt_from_the_local_log_without_state_transfer_or_lost_votes) {
     const RunResult result =
         run(quiet(), {order(1 * second, Kind::lose_disk, 1, DiskPart::state), order(1'100 * ms, Kind::start, 1)});
     EXPECT_EQ(result.numbers.amnesias, 0U);
     EXPECT_EQ(result.numbers.installs, 0U);
 }
 
-TEST_P(DiskFaultsTest, a_replica_that_loses_only_its_state_store_late_in_a_run_recovers_by_state_transfer) {
+TEST_P(SimDiskFaultRecoveryTest, a_replica_that_loses_only_its_state_store_late_in_a_run_recovers_by_state_transfer) {
     const RunResult result = run(
         long_and_quiet(), {order(3'500 * ms, Kind::lose_disk, 1, DiskPart::state), order(3'600 * ms, Kind::start, 1)});
     EXPECT_EQ(result.numbers.amnesias, 0U);
     EXPECT_GE(result.numbers.installs, 1U);
 }
 
-TEST_P(DiskFaultsTest, two_of_seven_replicas_recover_from_simultaneous_disk_losses) {
+TEST_P(SimDiskFaultRecoveryTest, two_of_seven_replicas_recover_from_simultaneous_disk_losses) {
     const RunResult result = run(quiet(7), {order(1 * second, Kind::lose_disk, 0, DiskPart::all),
                                             order(1 * second, Kind::lose_disk, 3, DiskPart::all),
                                             order(1'100 * ms, Kind::start, 0), order(1'150 * ms, Kind::start, 3)});
     EXPECT_EQ(result.numbers.amnesias, 2U);
 }
 
-TEST_P(DiskFaultsTest, a_replica_behind_the_truncated_logs_fetches_the_state) {
+TEST_P(SimDiskFaultRecoveryTest, a_replica_behind_the_truncated_logs_fetches_the_state) {
     const RunResult result = run(long_and_quiet(), {order(300 * ms, Kind::kill, 3), order(3'800 * ms, Kind::start, 3)});
     EXPECT_GE(result.numbers.installs, 1U);
     EXPECT_EQ(result.numbers.amnesias, 0U);
 }
 
-TEST_P(DiskFaultsTest, state_corruption_is_detected_and_repaired) {
+TEST_P(SimDiskFaultRecoveryTest, state_corruption_is_detected_and_repaired) {
     std::vector<PlannedFault> plan;
     for (std::uint64_t i = 0; i < 12; ++i) {
         plan.push_back(rot((1'000 + 20 * i) * ms, DiskPart::state, i % 2 == 1));
@@ -141,7 +143,7 @@ TEST_P(DiskFaultsTest, state_corruption_is_detected_and_repaired) {
     EXPECT_EQ(result.numbers.amnesias, 0U);
 }
 
-TEST_P(DiskFaultsTest, a_restart_with_a_corrupt_log_violates_no_invariant) {
+TEST_P(SimDiskFaultRecoveryTest, a_restart_with_a_corrupt_log_violates_no_invariant) {
     std::vector<PlannedFault> plan;
     for (std::uint64_t i = 0; i < 12; ++i) {
         plan.push_back(rot((1'000 + i) * ms, DiskPart::log, i % 2 == 1));
@@ -162,13 +164,13 @@ std::vector<PlannedFault> log_rots_while_it_runs() {
     return plan;
 }
 
-TEST_P(DiskFaultsTest, log_corruption_is_repaired_while_the_replica_runs) {
+TEST_P(SimDiskFaultRecoveryTest, log_corruption_is_repaired_while_the_replica_runs) {
     const RunResult result = run(quiet(), log_rots_while_it_runs());
     EXPECT_EQ(result.numbers.amnesias, 0U) << "what it voted for it still knows";
     EXPECT_EQ(result.numbers.crashes, 0U);
 }
 
-TEST_P(DiskFaultsTest, the_simulator_reports_a_corrupt_log_if_online_log_repair_is_disabled) {
+TEST_P(SimDiskFaultRecoveryTest, the_simulator_reports_a_corrupt_log_if_online_log_repair_is_disabled) {
     Scenario scenario = quiet();
     scenario.core.rules_off = {"A6-repair"};
     scenario.plan = log_rots_while_it_runs();
@@ -179,7 +181,7 @@ TEST_P(DiskFaultsTest, the_simulator_reports_a_corrupt_log_if_online_log_repair_
 }
 
 // A replica that knows that its state is wrong knows it after a crash, too.
-TEST_P(DiskFaultsTest, a_state_that_was_found_corrupt_is_not_trusted_after_a_restart) {
+TEST_P(SimDiskFaultRecoveryTest, a_state_that_was_found_corrupt_is_not_trusted_after_a_restart) {
     std::vector<PlannedFault> plan;
     for (std::uint64_t i = 0; i < 12; ++i) {
         plan.push_back(rot((1'000 + 20 * i) * ms, DiskPart::state, i % 2 == 1));
@@ -193,23 +195,23 @@ TEST_P(DiskFaultsTest, a_state_that_was_found_corrupt_is_not_trusted_after_a_res
     EXPECT_EQ(result.numbers.amnesias, 0U);
 }
 
-TEST_P(DiskFaultsTest, a_disk_that_fails_one_operation_in_ten_causes_restarts_but_violates_no_invariant) {
+TEST_P(SimDiskFaultRecoveryTest, a_disk_that_fails_one_operation_in_ten_causes_restarts_but_violates_no_invariant) {
     const RunResult result = run(quiet(), {{200 * ms, SimFault{SimFault::Kind::bad_disk, 1, 0, trouble_all, 100'000}}});
     EXPECT_GE(result.numbers.crashes, 1U);
 }
 
-TEST_P(DiskFaultsTest, the_cluster_survives_a_power_failure_of_several_replicas) {
+TEST_P(SimDiskFaultRecoveryTest, the_cluster_survives_a_power_failure_of_several_replicas) {
     (void)run(quiet(), {planned(1 * second, "power-cut", "0,1,2"), planned(1'200 * ms, "restart", "dead")});
 }
 
-TEST_P(DiskFaultsTest, a_rolled_back_state_is_brought_up_to_date_from_the_log) {
+TEST_P(SimDiskFaultRecoveryTest, a_rolled_back_state_is_brought_up_to_date_from_the_log) {
     const RunResult result =
         run(quiet(), {order(600 * ms, Kind::save_disk, 1), order(800 * ms, Kind::roll_back_disk, 1, DiskPart::state),
                       order(850 * ms, Kind::start, 1)});
     EXPECT_EQ(result.numbers.amnesias, 0U);
 }
 
-INSTANTIATE_TEST_SUITE_P(Models, DiskFaultsTest,
+INSTANTIATE_TEST_SUITE_P(Models, SimDiskFaultRecoveryTest,
                          ::testing::Values(consensus::FaultModel::byzantine, consensus::FaultModel::crash),
                          [](const auto& one) {
                              return one.param == consensus::FaultModel::byzantine ? "byzantine" : "crash";
@@ -217,9 +219,9 @@ INSTANTIATE_TEST_SUITE_P(Models, DiskFaultsTest,
 
 // ---- What only the byzantine fault model bears: who does not know yet that it is wrong
 
-class DeceivedTest : public DiskFaultsTest {};
+class SimRollbackAndDivergenceTest : public SimDiskFaultRecoveryTest {};
 
-TEST_P(DeceivedTest, a_replica_learns_from_its_peers_that_its_disk_was_rolled_back) {
+TEST_P(SimRollbackAndDivergenceTest, a_replica_learns_from_its_peers_that_its_disk_was_rolled_back) {
     const RunResult result =
         run(quiet(), {order(500 * ms, Kind::save_disk, 1), order(1'500 * ms, Kind::roll_back_disk, 1, DiskPart::all),
                       order(1'550 * ms, Kind::start, 1)});
@@ -227,7 +229,8 @@ TEST_P(DeceivedTest, a_replica_learns_from_its_peers_that_its_disk_was_rolled_ba
 }
 
 // The old log names only a checkpoint that the peers have deleted, and no new block names a later one.
-TEST_P(DeceivedTest, a_replica_with_a_rolled_back_log_and_a_corrupt_state_gets_a_state_transfer_from_idle_peers) {
+TEST_P(SimRollbackAndDivergenceTest,
+       a_replica_with_a_rolled_back_log_and_a_corrupt_state_gets_a_state_transfer_from_idle_peers) {
     Scenario scenario = long_and_quiet();
     scenario.workload.operations = 20;
     scenario.workload.think_us = 22'000;
@@ -242,13 +245,13 @@ TEST_P(DeceivedTest, a_replica_with_a_rolled_back_log_and_a_corrupt_state_gets_a
     EXPECT_GE(run(scenario, plan).numbers.installs, 1U);
 }
 
-TEST_P(DeceivedTest, a_replica_whose_state_diverged_from_its_peers_is_repaired_by_state_transfer) {
+TEST_P(SimRollbackAndDivergenceTest, a_replica_whose_state_diverged_from_its_peers_is_repaired_by_state_transfer) {
     const RunResult result = run(quiet(), {{1 * second, SimFault{SimFault::Kind::diverge, 2}}});
     EXPECT_GE(result.numbers.installs, 1U);
     EXPECT_EQ(result.numbers.amnesias, 0U);
 }
 
-INSTANTIATE_TEST_SUITE_P(Models, DeceivedTest, ::testing::Values(consensus::FaultModel::byzantine),
+INSTANTIATE_TEST_SUITE_P(Models, SimRollbackAndDivergenceTest, ::testing::Values(consensus::FaultModel::byzantine),
                          [](const auto&) { return "byzantine"; });
 
 // ---- Regression seeds of `loyal-sim run --disk-faults --state-format 3`
@@ -264,13 +267,15 @@ void expect_repair_in_format_3(std::uint64_t seed) {
     EXPECT_GE(result.numbers.installs, 1U) << "seed " << seed;
 }
 
-TEST(DiskFaultSeeds, a_state_store_that_loses_all_records_is_repaired_by_state_transfer_and_not_treated_as_new) {
+TEST(SimDiskFaultRegressionSeeds,
+     a_state_store_that_loses_all_records_is_repaired_by_state_transfer_and_not_treated_as_new) {
     expect_repair_in_format_3(335);
     expect_repair_in_format_3(2799);
 }
 
 // The replica restarts during a transfer, and receives a response to a request of its previous process.
-TEST(DiskFaultSeeds, a_peer_is_not_blamed_for_responding_to_a_state_transfer_request_sent_before_a_restart) {
+TEST(SimDiskFaultRegressionSeeds,
+     a_peer_is_not_blamed_for_responding_to_a_state_transfer_request_sent_before_a_restart) {
     expect_repair_in_format_3(2339);
 }
 

@@ -9,9 +9,9 @@ using consensus::Height;
 using consensus::ReplicaIndex;
 using consensus::View;
 
-class EnduranceTest : public ::testing::Test {
+class SimLivenessCheckerTest : public ::testing::Test {
  protected:
-    EnduranceTest() {
+    SimLivenessCheckerTest() {
         status_.entered = status_.promised = View(1);
         status_.primary = ReplicaIndex(1);
     }
@@ -59,7 +59,7 @@ class EnduranceTest : public ::testing::Test {
     std::optional<Endurance> endurance_;
 };
 
-TEST_F(EnduranceTest, the_liveness_checker_reports_a_healthy_replica_that_does_not_vote_while_blocks_commit) {
+TEST_F(SimLivenessCheckerTest, the_liveness_checker_reports_a_healthy_replica_that_does_not_vote_while_blocks_commit) {
     commit(50);
     EXPECT_FALSE(look(0));
     EXPECT_FALSE(look(2)) << "half a second is no time";
@@ -71,14 +71,15 @@ TEST_F(EnduranceTest, the_liveness_checker_reports_a_healthy_replica_that_does_n
     EXPECT_FALSE(look(2));
 }
 
-TEST_F(EnduranceTest, the_liveness_checker_does_not_report_missing_votes_while_no_blocks_commit) {
+TEST_F(SimLivenessCheckerTest, the_liveness_checker_does_not_report_missing_votes_while_no_blocks_commit) {
     commit(50);
     now_ += 100 * second;
     commit(1);
     EXPECT_FALSE(look(2));
 }
 
-TEST_F(EnduranceTest, missing_votes_are_not_reported_if_the_replica_is_recovering_or_voted_for_a_conflicting_block) {
+TEST_F(SimLivenessCheckerTest,
+       missing_votes_are_not_reported_if_the_replica_is_recovering_or_voted_for_a_conflicting_block) {
     status_.amnesiac = true;
     commit(1'000);
     EXPECT_FALSE(look(2));
@@ -92,7 +93,8 @@ TEST_F(EnduranceTest, missing_votes_are_not_reported_if_the_replica_is_recoverin
 }
 
 // A lone time-out costs nobody its vote; with the complaints of a traitor it is a promise.
-TEST_F(EnduranceTest, a_replica_stuck_in_a_view_change_is_reported_as_silent_unless_some_replica_is_byzantine) {
+TEST_F(SimLivenessCheckerTest,
+       a_replica_stuck_in_a_view_change_is_reported_as_silent_unless_some_replica_is_byzantine) {
     status_.in_view_change = true;
     commit(1'000);
     EXPECT_TRUE(look(2));
@@ -108,7 +110,7 @@ TEST_F(EnduranceTest, a_replica_stuck_in_a_view_change_is_reported_as_silent_unl
     EXPECT_FALSE(other.step(ReplicaIndex(2), status_, chain_));
 }
 
-TEST_F(EnduranceTest, repeated_replacement_of_correct_primaries_is_reported) {
+TEST_F(SimLivenessCheckerTest, repeated_replacement_of_correct_primaries_is_reported) {
     scenario_.traitors = {3};
     endurance().entered(View(1), now_);
     now_ += 100 * second;
@@ -131,7 +133,7 @@ TEST_F(EnduranceTest, repeated_replacement_of_correct_primaries_is_reported) {
     EXPECT_TRUE(finding->starts_with("DEPOSED"));
 }
 
-TEST_F(EnduranceTest, a_replica_that_votes_only_occasionally_is_reported_as_silent) {
+TEST_F(SimLivenessCheckerTest, a_replica_that_votes_only_occasionally_is_reported_as_silent) {
     for (int i = 0; i < 20; ++i) {
         commit(10);
         vote(2);
@@ -158,7 +160,8 @@ TEST_F(EnduranceTest, a_replica_that_votes_only_occasionally_is_reported_as_sile
     EXPECT_TRUE(finding->starts_with("SILENT"));
 }
 
-TEST_F(EnduranceTest, the_liveness_checker_reports_a_request_that_is_still_pending_long_after_all_faults_ended) {
+TEST_F(SimLivenessCheckerTest,
+       the_liveness_checker_reports_a_request_that_is_still_pending_long_after_all_faults_ended) {
     scenario_.core.progress_max_ms = 1'000;
     now_ = 50 * second;
     EXPECT_FALSE(endurance().waits(0, 1 * second, 55 * second)) << "before the faults ended it might wait";

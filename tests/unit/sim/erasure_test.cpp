@@ -11,7 +11,7 @@
 namespace loyal::sim {
 namespace {
 
-TEST(ErasureSwarm, random_runs_with_data_erasure_and_disk_faults_pass_and_cover_off_interval_checkpoints) {
+TEST(SimDataWipeRandomRuns, random_runs_with_data_erasure_and_disk_faults_pass_and_cover_off_interval_checkpoints) {
     crypto::initialize();
     SwarmOptions options;
     options.seeds = 24;
@@ -26,7 +26,7 @@ TEST(ErasureSwarm, random_runs_with_data_erasure_and_disk_faults_pass_and_cover_
 }
 
 // A swarm is evidence only for the decisions of StateDriver, StateUpkeep and StateSupervisor that its seeds reach.
-TEST(ErasureSwarm, random_runs_cover_every_flush_repair_and_install_path_of_the_state_store) {
+TEST(SimDataWipeRandomRuns, random_runs_cover_every_flush_repair_and_install_path_of_the_state_store) {
     crypto::initialize();
     std::set<std::string> missing{"flush-synced", "flush-lazy", "awaits-flush", "overlay-full", "flush-waits",
                                   "thaw",         "root",       "reclaim",      "install",      "repair-in-place",

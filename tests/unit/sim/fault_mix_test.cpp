@@ -11,9 +11,9 @@
 namespace loyal::sim {
 namespace {
 
-class FaultMixTest : public ::testing::Test {
+class SimByzantineFaultGeneratorTest : public ::testing::Test {
  protected:
-    FaultMixTest() {
+    SimByzantineFaultGeneratorTest() {
         for (std::uint64_t i = 0; i < 7; ++i) {
             keys_.emplace_back(i);
             membership_.replicas.push_back(keys_.back().public_key());
@@ -45,7 +45,7 @@ class FaultMixTest : public ::testing::Test {
     consensus::ClientId client_;
 };
 
-TEST_F(FaultMixTest, every_generated_fault_is_a_valid_byzantine_behavior) {
+TEST_F(SimByzantineFaultGeneratorTest, every_generated_fault_is_a_valid_byzantine_behavior) {
     Random random(1);
     for (int i = 0; i < 2'000; ++i) {
         const std::vector<std::uint16_t> traitors =
@@ -54,7 +54,7 @@ TEST_F(FaultMixTest, every_generated_fault_is_a_valid_byzantine_behavior) {
     }
 }
 
-TEST_F(FaultMixTest, the_random_fault_generator_produces_every_known_byzantine_behavior) {
+TEST_F(SimByzantineFaultGeneratorTest, the_random_fault_generator_produces_every_known_byzantine_behavior) {
     Random random(1);
     std::set<std::string> seen;
     for (int i = 0; i < 5'000; ++i) {
@@ -69,14 +69,14 @@ TEST_F(FaultMixTest, the_random_fault_generator_produces_every_known_byzantine_b
     }
 }
 
-TEST_F(FaultMixTest, no_collusion_fault_is_generated_for_a_single_byzantine_replica) {
+TEST_F(SimByzantineFaultGeneratorTest, no_collusion_fault_is_generated_for_a_single_byzantine_replica) {
     Random random(1);
     for (int i = 0; i < 2'000; ++i) {
         EXPECT_FALSE(has(random_fault(random, 4, 0, {0}), faults::Special::needs_keys));
     }
 }
 
-TEST_F(FaultMixTest, behaviors_are_generated_with_and_without_their_optional_arguments) {
+TEST_F(SimByzantineFaultGeneratorTest, behaviors_are_generated_with_and_without_their_optional_arguments) {
     Random random(1);
     std::set<std::string> drawn;
     for (int i = 0; i < 200; ++i) {

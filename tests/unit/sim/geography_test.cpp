@@ -13,12 +13,12 @@ namespace {
 using testing::HasSubstr;
 
 // Three sites, 100 ms apart, with 8 Mbit/s each. Process 3 shares site 0.
-class GeographyNetworkTest : public ::testing::Test {
+class SimWanNetworkModelTest : public ::testing::Test {
  protected:
     static constexpr std::size_t megabyte = 1'000'000;
     static constexpr double megabyte_ms = 1'053;  // At the full rate, including packet headers.
 
-    GeographyNetworkTest() {
+    SimWanNetworkModelTest() {
         faults::Geography geography = faults::make_geography("100ms", 3).value();
         geography.mbits.assign(3, 8);
         network_.set_quality({.delay_min_us = 0, .delay_spread_us = 0});
@@ -40,7 +40,7 @@ class GeographyNetworkTest : public ::testing::Test {
     std::map<std::string, double> arrival_ms_;
 };
 
-TEST_F(GeographyNetworkTest, a_fragmented_message_is_delivered_only_after_all_its_fragments_have_arrived) {
+TEST_F(SimWanNetworkModelTest, a_fragmented_message_is_delivered_only_after_all_its_fragments_have_arrived) {
     network_.set_quality({.delay_min_us = 0, .delay_spread_us = 100 * ms, .ordered = false});
     std::vector<std::size_t> fragments(20);
     for (std::size_t i = 0; i < fragments.size(); ++i) {
@@ -55,7 +55,7 @@ TEST_F(GeographyNetworkTest, a_fragmented_message_is_delivered_only_after_all_it
     EXPECT_THAT(fragments, testing::Each(3U));
 }
 
-TEST_F(GeographyNetworkTest, hosts_at_one_site_share_its_uplink_bandwidth_but_local_traffic_does_not_use_it) {
+TEST_F(SimWanNetworkModelTest, hosts_at_one_site_share_its_uplink_bandwidth_but_local_traffic_does_not_use_it) {
     send("replica", 0, 1, {megabyte});
     send("client", 3, 2, {megabyte});
     send("local", 3, 0, {megabyte});
@@ -67,7 +67,7 @@ TEST_F(GeographyNetworkTest, hosts_at_one_site_share_its_uplink_bandwidth_but_lo
     EXPECT_EQ(arrival_ms_.at("local"), 0);
 }
 
-TEST_F(GeographyNetworkTest, downlink_bandwidth_unused_by_a_rate_limited_connection_goes_to_other_connections) {
+TEST_F(SimWanNetworkModelTest, downlink_bandwidth_unused_by_a_rate_limited_connection_goes_to_other_connections) {
     network_.set_fault(1, 0, {.rate_bytes_s = 200'000});
     send("limited", 1, 0, {megabyte});
     send("free", 2, 0, {megabyte});
@@ -75,7 +75,7 @@ TEST_F(GeographyNetworkTest, downlink_bandwidth_unused_by_a_rate_limited_connect
     EXPECT_NEAR(arrival_ms_.at("free"), 50 + megabyte_ms / 0.8, 5);
 }
 
-TEST_F(GeographyNetworkTest, control_messages_wait_for_only_one_fragment_and_bulk_traffic_is_not_starved) {
+TEST_F(SimWanNetworkModelTest, control_messages_wait_for_only_one_fragment_and_bulk_traffic_is_not_starved) {
     send("first", 0, 1, {megabyte, SendClass::proposal});
     send("second", 0, 1, {100, SendClass::proposal});
     send("blocks", 0, 1, {megabyte / 10, SendClass::bulk});
@@ -86,7 +86,7 @@ TEST_F(GeographyNetworkTest, control_messages_wait_for_only_one_fragment_and_bul
     EXPECT_GT(arrival_ms_.at("second"), arrival_ms_.at("first"));
 }
 
-TEST_F(GeographyNetworkTest, a_paused_proposal_frees_its_bandwidth_and_does_not_block_other_traffic_classes) {
+TEST_F(SimWanNetworkModelTest, a_paused_proposal_frees_its_bandwidth_and_does_not_block_other_traffic_classes) {
     send("held", 0, 1, {megabyte, SendClass::proposal});
     send("free", 0, 2, {megabyte, SendClass::proposal});
     network_.limit_proposals(0, 1, 0);
@@ -100,7 +100,7 @@ TEST_F(GeographyNetworkTest, a_paused_proposal_frees_its_bandwidth_and_does_not_
     EXPECT_TRUE(arrival_ms_.contains("held"));
 }
 
-TEST_F(GeographyNetworkTest, the_receiver_can_measure_the_rate_of_a_large_message) {
+TEST_F(SimWanNetworkModelTest, the_receiver_can_measure_the_rate_of_a_large_message) {
     std::size_t bytes = 0;
     TimeUs elapsed = 0;
     network_.set_fault(3, 0, {.rate_bytes_s = 100'000});
@@ -114,7 +114,7 @@ TEST_F(GeographyNetworkTest, the_receiver_can_measure_the_rate_of_a_large_messag
     EXPECT_EQ(bytes * second / elapsed, 100'000U);
 }
 
-TEST_F(GeographyNetworkTest, a_relayed_message_is_reported_as_being_sent_only_until_its_transfer_ends) {
+TEST_F(SimWanNetworkModelTest, a_relayed_message_is_reported_as_being_sent_only_until_its_transfer_ends) {
     const auto relay = [](std::uint8_t content) {
         return Payload{megabyte, SendClass::relay, {}, std::make_shared<const Bytes>(megabyte, content)};
     };
@@ -125,7 +125,7 @@ TEST_F(GeographyNetworkTest, a_relayed_message_is_reported_as_being_sent_only_un
     EXPECT_FALSE(network_.is_leaving(0, 1, relay(1)));
 }
 
-TEST_F(GeographyNetworkTest, closing_a_connection_frees_its_bandwidth_for_other_connections) {
+TEST_F(SimWanNetworkModelTest, closing_a_connection_frees_its_bandwidth_for_other_connections) {
     send("lost", 0, 1, {megabyte});
     send("other", 0, 2, {megabyte});
     network_.reset(1, 0);
@@ -134,7 +134,7 @@ TEST_F(GeographyNetworkTest, closing_a_connection_frees_its_bandwidth_for_other_
     EXPECT_NEAR(arrival_ms_.at("other"), 50 + megabyte_ms, 5);
 }
 
-TEST(PerformanceTest, run_statistics_include_the_lowest_throughput_and_the_longest_gap_between_completions) {
+TEST(SimRunStatisticsTest, run_statistics_include_the_lowest_throughput_and_the_longest_gap_between_completions) {
     std::vector<Completion> completions;
     for (TimeUs at = 100 * ms; at <= 20 * second; at += 100 * ms) {
         if (at <= 8 * second || at > 12 * second) {
@@ -148,7 +148,7 @@ TEST(PerformanceTest, run_statistics_include_the_lowest_throughput_and_the_longe
     EXPECT_EQ(performance.median_us, 7 * ms);
 }
 
-TEST(TrafficCheckerTest, accepts_one_copy_of_a_request_per_replica_and_reports_a_resend_to_all_replicas) {
+TEST(SimTrafficCheckerTest, accepts_one_copy_of_a_request_per_replica_and_reports_a_resend_to_all_replicas) {
     const Bytes content(1'000'000);
     wire::Submit submit;
     submit.envelope.count = 1;
@@ -165,9 +165,9 @@ TEST(TrafficCheckerTest, accepts_one_copy_of_a_request_per_replica_and_reports_a
     EXPECT_THAT(checker.check(1'000).value_or(""), HasSubstr("TRAFFIC: 7000000 bytes were sent for 1000000"));
 }
 
-class GeographyTest : public ::testing::Test {
+class SimWanClusterTest : public ::testing::Test {
  protected:
-    GeographyTest() { crypto::initialize(); }
+    SimWanClusterTest() { crypto::initialize(); }
     [[nodiscard]] static Reduction measurement(const std::string& geography, std::uint64_t seconds) {
         Reduction run;
         run.mix.kind = MixKind::load;
@@ -178,7 +178,7 @@ class GeographyTest : public ::testing::Test {
     }
 };
 
-TEST_F(GeographyTest, the_checker_allows_replacing_a_correct_primary_only_if_it_is_far_from_all_other_replicas) {
+TEST_F(SimWanClusterTest, the_checker_allows_replacing_a_correct_primary_only_if_it_is_far_from_all_other_replicas) {
     const auto replaced = [](const std::string& geography) {
         std::set<std::uint64_t> excused;
         for (std::uint64_t view = 0; view < 4; ++view) {
@@ -201,7 +201,8 @@ TEST_F(GeographyTest, the_checker_allows_replacing_a_correct_primary_only_if_it_
     EXPECT_THAT(replaced("far"), testing::ElementsAre(3));
 }
 
-TEST_F(GeographyTest, enabling_random_wan_topologies_affects_only_some_seeds_and_respects_rtt_and_bandwidth_limits) {
+TEST_F(SimWanClusterTest,
+       enabling_random_wan_topologies_affects_only_some_seeds_and_respects_rtt_and_bandwidth_limits) {
     Mix some;
     some.geography = Mix::geography_some;
     std::size_t drawn = 0, large = 0;
@@ -221,7 +222,7 @@ TEST_F(GeographyTest, enabling_random_wan_topologies_affects_only_some_seeds_and
     EXPECT_GT(large, drawn / 2);
 }
 
-TEST_F(GeographyTest, a_simulated_load_test_provides_its_replay_command_and_rejects_invalid_options) {
+TEST_F(SimWanClusterTest, a_simulated_load_test_provides_its_replay_command_and_rejects_invalid_options) {
     Reduction run = measurement("world", 120);
     run.mix.load.fault = "censor=client:c0 reorder";
     EXPECT_TRUE(check_mix(run.mix).has_value());
@@ -235,7 +236,7 @@ TEST_F(GeographyTest, a_simulated_load_test_provides_its_replay_command_and_reje
     EXPECT_THAT(check_mix(measurement("mars", 2).mix).error().message, HasSubstr("world, far, lan"));
 }
 
-TEST_F(GeographyTest, a_load_run_injects_its_fault_into_the_requested_number_of_replicas) {
+TEST_F(SimWanClusterTest, a_load_run_injects_its_fault_into_the_requested_number_of_replicas) {
     Reduction run = measurement("80ms", 5);
     run.mix.load.replicas = 7;
     run.mix.load.fault = "censor=client:c0";
@@ -247,7 +248,7 @@ TEST_F(GeographyTest, a_load_run_injects_its_fault_into_the_requested_number_of_
     EXPECT_THAT(check_mix(run.mix).error().message, HasSubstr("--faulty-count must be from 1 to 1"));
 }
 
-TEST_F(GeographyTest, a_large_write_on_a_slow_wan_causes_view_changes_or_excess_traffic_only_with_safeguards_off) {
+TEST_F(SimWanClusterTest, a_large_write_on_a_slow_wan_causes_view_changes_or_excess_traffic_only_with_safeguards_off) {
     Reduction run = measurement("80ms", 6);
     run.mix.mbit = 20;
     run.mix.large_bytes = 1'000'000;
@@ -261,7 +262,7 @@ TEST_F(GeographyTest, a_large_write_on_a_slow_wan_causes_view_changes_or_excess_
     EXPECT_THAT(run_scenario(run.apply(1)).failure, HasSubstr("TRAFFIC"));
 }
 
-TEST_F(GeographyTest, a_replica_that_fakes_recovery_cannot_starve_a_large_write) {
+TEST_F(SimWanClusterTest, a_replica_that_fakes_recovery_cannot_starve_a_large_write) {
     Reduction run = measurement("80ms", 33);
     run.mix.mbit = 10;
     run.mix.large_bytes = 1'500'000;
@@ -280,7 +281,7 @@ TEST_F(GeographyTest, a_replica_that_fakes_recovery_cannot_starve_a_large_write)
     EXPECT_THAT(outcome().failure, HasSubstr("LIVENESS: a request of client 1 has been pending"));
 }
 
-TEST_F(GeographyTest, sending_a_large_block_to_a_quorum_first_shortens_the_pause_in_writes_without_extra_traffic) {
+TEST_F(SimWanClusterTest, sending_a_large_block_to_a_quorum_first_shortens_the_pause_in_writes_without_extra_traffic) {
     for (const char* fault : {"", "silent"}) {
         Reduction run = measurement("80ms", 6);
         run.mix.mbit = 20;
@@ -298,7 +299,7 @@ TEST_F(GeographyTest, sending_a_large_block_to_a_quorum_first_shortens_the_pause
 
 // The primary delays each proposal by 100 ms, too little for any timeout. Backup replicas can time only the envelopes
 // that they receive, and one in 64 is too few unless they ask the client for more copies.
-TEST_F(GeographyTest, a_slightly_slow_primary_is_replaced_only_if_backups_ask_clients_for_request_copies) {
+TEST_F(SimWanClusterTest, a_slightly_slow_primary_is_replaced_only_if_backups_ask_clients_for_request_copies) {
     Reduction run = measurement("lan", 10);
     run.mix.load.pause_ms = 20;
     run.mix.load.fault = "slow-primary=0.25";
@@ -313,7 +314,7 @@ TEST_F(GeographyTest, a_slightly_slow_primary_is_replaced_only_if_backups_ask_cl
     EXPECT_GT(without_copies.numbers.performance.median_us, 90 * ms);
 }
 
-TEST_F(GeographyTest, wan_regression_seeds_no_longer_cause_needless_view_changes_or_duplicate_block_transfers) {
+TEST_F(SimWanClusterTest, wan_regression_seeds_no_longer_cause_needless_view_changes_or_duplicate_block_transfers) {
     const std::map<std::uint64_t, std::string> seeds{
         {21, "a gap was requested from a peer that had just crashed"},
         {5'639, "an announced block was fetched before its first chunk"},
@@ -335,7 +336,7 @@ TEST_F(GeographyTest, wan_regression_seeds_no_longer_cause_needless_view_changes
     }
 }
 
-TEST_F(GeographyTest, median_write_latency_is_two_network_round_trips) {
+TEST_F(SimWanClusterTest, median_write_latency_is_two_network_round_trips) {
     const RunResult result = run_scenario(measurement("80ms", 2).apply(1));
     EXPECT_TRUE(result.passed) << result.failure;
     EXPECT_NEAR(static_cast<double>(result.numbers.performance.median_us), 160'000, 5'000);

@@ -11,7 +11,7 @@
 namespace loyal::sim {
 namespace {
 
-TEST(OperationSourceTest, generates_valid_operations_of_every_kind_for_old_and_new_feature_versions) {
+TEST(SimOperationGeneratorTest, generates_valid_operations_of_every_kind_for_old_and_new_feature_versions) {
     crypto::initialize();
     Random random(1);
     std::set<std::size_t> kinds;
@@ -38,7 +38,7 @@ TEST(OperationSourceTest, generates_valid_operations_of_every_kind_for_old_and_n
     EXPECT_TRUE(kvstore::check_operation(OperationSource(random, "h", {}, true).largest_txn()));
 }
 
-TEST(HostileClientTest, sends_conflicting_and_malformed_envelopes_to_different_replicas) {
+TEST(SimByzantineClientTest, sends_conflicting_and_malformed_envelopes_to_different_replicas) {
     crypto::initialize();
     const Scenario scenario;
     consensus::Membership membership;
@@ -83,7 +83,7 @@ TEST(HostileClientTest, sends_conflicting_and_malformed_envelopes_to_different_r
 }
 
 // Each of these replaced a correct primary in release 0.2.0.
-TEST(HostileClientTest, client_requests_that_the_primary_correctly_refuses_cause_no_view_change) {
+TEST(SimByzantineClientTest, client_requests_that_the_primary_correctly_refuses_cause_no_view_change) {
     crypto::initialize();
     Reduction acknowledged, removed;
     acknowledged.mix.kind = removed.mix.kind = MixKind::hostile_client;

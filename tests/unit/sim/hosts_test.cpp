@@ -24,10 +24,10 @@ void PrintTo(const HostRule& rule, std::ostream* out) {
     *out << rule.name;
 }
 
-class HostRules : public ::testing::TestWithParam<HostRule> {};
+class SimHostSafeguardMutation : public ::testing::TestWithParam<HostRule> {};
 
 // The first seed is arbitrary: each budget is at least ten times the mean number of seeds that a search needs.
-TEST_P(HostRules, the_simulator_finds_a_failing_seed_when_a_protocol_safeguard_is_disabled) {
+TEST_P(SimHostSafeguardMutation, the_simulator_finds_a_failing_seed_when_a_protocol_safeguard_is_disabled) {
     crypto::initialize();
     SwarmOptions options;
     options.first = 1'000'000;
@@ -47,13 +47,13 @@ TEST_P(HostRules, the_simulator_finds_a_failing_seed_when_a_protocol_safeguard_i
     }
 }
 
-INSTANTIATE_TEST_SUITE_P(Swarm, HostRules,
+INSTANTIATE_TEST_SUITE_P(Swarm, SimHostSafeguardMutation,
                          ::testing::Values(HostRule{"silence", {"W4"}, "LIVENESS", MixKind::ordinary, 2'000},
                                            HostRule{"clocks", {"H6"}, "has not stepped", MixKind::ordinary, 2'000},
                                            HostRule{"disks", {"T8-disk"}, "VIEW CHANGE", MixKind::slow_disks, 30}),
                          [](const auto& one) { return one.param.name; });
 
-TEST(HostFaults, the_cluster_recovers_from_wrong_wall_clocks_only_if_cluster_time_is_allowed_to_jump) {
+TEST(SimHostFaults, the_cluster_recovers_from_wrong_wall_clocks_only_if_cluster_time_is_allowed_to_jump) {
     crypto::initialize();
     const auto sets_clocks = [](const PlannedFault& planned) {
         const auto* fault = std::get_if<SimFault>(&planned.what);
@@ -73,7 +73,7 @@ TEST(HostFaults, the_cluster_recovers_from_wrong_wall_clocks_only_if_cluster_tim
     EXPECT_TRUE(needs_steps);
 }
 
-TEST(HostFaults, default_scenarios_include_silent_connections_and_slow_or_stalling_disks) {
+TEST(SimHostFaults, default_scenarios_include_silent_connections_and_slow_or_stalling_disks) {
     std::size_t silent = 0, slow = 0, stalling = 0;
     for (std::uint64_t seed = 1; seed <= 2'000; ++seed) {
         const Scenario scenario = make_scenario(seed);
@@ -96,10 +96,10 @@ TEST(HostFaults, default_scenarios_include_silent_connections_and_slow_or_stalli
     EXPECT_GT(stalling, 20U);
 }
 
-class DeadProxy : public ::testing::TestWithParam<std::tuple<SimFault::Kind, Silenced>> {};
+class SimSilentConnection : public ::testing::TestWithParam<std::tuple<SimFault::Kind, Silenced>> {};
 
 // The proxy dies before the first check of its connections, and after the client has opened its watches.
-TEST_P(DeadProxy, a_silent_connection_is_replaced_in_time_only_if_keepalives_are_enabled) {
+TEST_P(SimSilentConnection, a_silent_connection_is_replaced_in_time_only_if_keepalives_are_enabled) {
     crypto::initialize();
     Mix mix;
     mix.uniform = true;
@@ -120,13 +120,13 @@ TEST_P(DeadProxy, a_silent_connection_is_replaced_in_time_only_if_keepalives_are
     }
 }
 
-INSTANTIATE_TEST_SUITE_P(Connections, DeadProxy,
+INSTANTIATE_TEST_SUITE_P(Connections, SimSilentConnection,
                          ::testing::Combine(::testing::Values(SimFault::Kind::silence_peers,
                                                               SimFault::Kind::silence_client),
                                             ::testing::Values(Silenced::both, Silenced::outgoing, Silenced::incoming)));
 
 // Replicas 0 and 1, and a client with the address 2.
-class HealthyConnections : public ::testing::Test {
+class SimKeepaliveHealthyConnections : public ::testing::Test {
  protected:
     static Scenario with_keepalives() {
         Scenario scenario;
@@ -149,7 +149,7 @@ class HealthyConnections : public ::testing::Test {
                               [this](const std::string& what) { violations_.push_back(what); }}};
 };
 
-TEST_F(HealthyConnections, stay_open_during_a_one_minute_transfer_and_an_idle_minute) {
+TEST_F(SimKeepaliveHealthyConnections, stay_open_during_a_one_minute_transfer_and_an_idle_minute) {
     std::size_t delivered = 0;
     connections_.open(0, 1);
     connections_.open(0, 2);
@@ -164,7 +164,7 @@ TEST_F(HealthyConnections, stay_open_during_a_one_minute_transfer_and_an_idle_mi
     EXPECT_EQ(closed_, 0U);
 }
 
-TEST_F(HealthyConnections, closing_a_healthy_connection_is_reported_as_a_keepalive_violation) {
+TEST_F(SimKeepaliveHealthyConnections, closing_a_healthy_connection_is_reported_as_a_keepalive_violation) {
     faults::LinkFault late;
     late.delay_ms = 20'000;
     network_.set_fault(0, 1, late);

@@ -18,7 +18,8 @@ struct LockTimes final : Observer {
     std::optional<TimeUs> acquired, freed;
 };
 
-TEST_F(TraitorsTest, lease_expiry_is_postponed_by_the_length_of_a_quorum_loss_even_if_the_primary_forges_timestamps) {
+TEST_F(SimByzantineReplicaTest,
+       lease_expiry_is_postponed_by_the_length_of_a_quorum_loss_even_if_the_primary_forges_timestamps) {
     using consensus::GapMark;
     constexpr TimeUs ttl = 150 * second, outage_at = 62 * second, outage = 8 * second;
     for (const GapMark forged : {GapMark::none, GapMark::witnessed, GapMark::skipped}) {

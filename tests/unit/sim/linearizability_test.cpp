@@ -49,43 +49,43 @@ bool linearizable(const std::vector<RegisterOp>& history) {
     return check_register(history).verdict == Linearizable::yes;
 }
 
-TEST(Linearizability, an_empty_history_is_linearizable) {
+TEST(LinearizabilityCheckerTest, an_empty_history_is_linearizable) {
     EXPECT_TRUE(linearizable({}));
 }
 
-TEST(Linearizability, a_read_returns_the_last_finished_write) {
+TEST(LinearizabilityCheckerTest, a_read_returns_the_last_finished_write) {
     EXPECT_TRUE(linearizable({put(1, 2, "a"), put(3, 4, "b"), get(5, 6, "b")}));
     EXPECT_FALSE(linearizable({put(1, 2, "a"), put(3, 4, "b"), get(5, 6, "a")}));
 }
 
-TEST(Linearizability, a_key_is_absent_before_its_first_write) {
+TEST(LinearizabilityCheckerTest, a_key_is_absent_before_its_first_write) {
     EXPECT_TRUE(linearizable({get(1, 2, std::nullopt), put(3, 4, "a")}));
     EXPECT_FALSE(linearizable({get(1, 2, "a"), put(3, 4, "a")}));
     EXPECT_FALSE(linearizable({put(1, 2, "a"), get(3, 4, std::nullopt)}));
 }
 
-TEST(Linearizability, concurrent_writes_may_take_either_order) {
+TEST(LinearizabilityCheckerTest, concurrent_writes_may_take_either_order) {
     EXPECT_TRUE(linearizable({put(1, 10, "a"), put(2, 9, "b"), get(11, 12, "a")}));
     EXPECT_TRUE(linearizable({put(1, 10, "a"), put(2, 9, "b"), get(11, 12, "b")}));
 }
 
-TEST(Linearizability, reads_do_not_go_back_in_time) {
+TEST(LinearizabilityCheckerTest, reads_do_not_go_back_in_time) {
     EXPECT_FALSE(linearizable({put(1, 2, "a"), put(3, 20, "b"), get(4, 5, "b"), get(6, 7, "a")}));
     EXPECT_TRUE(linearizable({put(1, 2, "a"), put(3, 20, "b"), get(4, 5, "a"), get(6, 7, "b")}));
 }
 
-TEST(Linearizability, an_unanswered_write_may_take_effect_late_or_never) {
+TEST(LinearizabilityCheckerTest, an_unanswered_write_may_take_effect_late_or_never) {
     EXPECT_TRUE(linearizable({put(1, never, "a"), get(2, 3, std::nullopt), get(4, 5, "a")}));
     EXPECT_TRUE(linearizable({put(1, never, "a"), get(2, 3, std::nullopt)}));
     EXPECT_FALSE(linearizable({put(1, never, "a"), get(2, 3, "a"), get(4, 5, std::nullopt)}));
     EXPECT_FALSE(linearizable({get(1, 2, "a"), put(3, never, "a")}));
 }
 
-TEST(Linearizability, a_lost_acknowledged_write_is_found) {
+TEST(LinearizabilityCheckerTest, a_lost_acknowledged_write_is_found) {
     EXPECT_FALSE(linearizable({put(1, 2, "a"), get(3, 4, "a"), get(5, 6, std::nullopt)}));
 }
 
-TEST(Linearizability, a_compare_and_set_result_must_match_the_current_value) {
+TEST(LinearizabilityCheckerTest, a_compare_and_set_result_must_match_the_current_value) {
     EXPECT_TRUE(linearizable({cas(1, 2, std::nullopt, "a", true), cas(3, 4, "a", "b", true), get(5, 6, "b")}));
     EXPECT_FALSE(linearizable({cas(1, 2, std::nullopt, "a", true), cas(3, 4, "x", "b", true)}));
     EXPECT_FALSE(linearizable({cas(1, 2, std::nullopt, "a", true), cas(3, 4, "a", "b", false)}));
@@ -95,17 +95,17 @@ TEST(Linearizability, a_compare_and_set_result_must_match_the_current_value) {
     EXPECT_TRUE(linearizable({put(1, 2, "a"), cas(3, 4, "a", std::nullopt, true), get(5, 6, std::nullopt)}));
 }
 
-TEST(Linearizability, a_delete_result_must_match_whether_the_key_existed) {
+TEST(LinearizabilityCheckerTest, a_delete_result_must_match_whether_the_key_existed) {
     EXPECT_TRUE(linearizable({del(1, 2, false), put(3, 4, "a"), del(5, 6, true), get(7, 8, std::nullopt)}));
     EXPECT_FALSE(linearizable({del(1, 2, true)}));
     EXPECT_FALSE(linearizable({put(1, 2, "a"), del(3, 4, false)}));
 }
 
-TEST(Linearizability, a_write_executed_twice_is_found) {
+TEST(LinearizabilityCheckerTest, a_write_executed_twice_is_found) {
     EXPECT_FALSE(linearizable({put(1, 2, "a"), put(3, 4, "b"), get(5, 6, "b"), get(7, 8, "a")}));
 }
 
-TEST(Linearizability, a_failure_names_the_operation_that_cannot_be_linearized) {
+TEST(LinearizabilityCheckerTest, a_failure_names_the_operation_that_cannot_be_linearized) {
     auto lost = get(5, 6, std::nullopt);
     lost.who = "client 3";
     const auto result = check_register({put(1, 2, "a"), lost});
@@ -113,7 +113,7 @@ TEST(Linearizability, a_failure_names_the_operation_that_cannot_be_linearized) {
     EXPECT_NE(result.why.find("client 3"), std::string::npos);
 }
 
-TEST(Linearizability, exceeding_the_search_limit_gives_no_verdict) {
+TEST(LinearizabilityCheckerTest, exceeding_the_search_limit_gives_no_verdict) {
     std::vector<RegisterOp> history;
     for (std::uint64_t i = 0; i < 24; ++i) {
         history.push_back(put(i, 1'000, "v" + std::to_string(i)));
@@ -204,7 +204,7 @@ rc::Gen<RegisterOp> an_operation() {
     });
 }
 
-RC_GTEST_PROP(LinearizabilityProperty, the_checker_agrees_with_a_brute_force_search_of_all_orders, ()) {
+RC_GTEST_PROP(LinearizabilityCheckerProperty, the_checker_agrees_with_a_brute_force_search_of_all_orders, ()) {
     const auto count = *rc::gen::inRange<std::size_t>(0, 7);
     const auto history = *rc::gen::container<std::vector<RegisterOp>>(count, an_operation());
     const bool expected = every_order(history);

@@ -169,12 +169,12 @@ std::string propose_beyond_the_end(const std::vector<std::string>& rules_off, bo
     return run.outcome();
 }
 
-TEST(Schedule1, a_proposal_beyond_the_last_block_of_the_epoch_is_rejected) {
+TEST(EpochEndBoundSchedule1, a_proposal_beyond_the_last_block_of_the_epoch_is_rejected) {
     EXPECT_EQ(propose_beyond_the_end({}, true), "");
     EXPECT_THAT(propose_beyond_the_end({"G5"}, true), HasSubstr("BEYOND"));
 }
 
-TEST(Schedule1, a_replica_unaware_of_the_epoch_end_does_not_vote_beyond_it) {
+TEST(EpochEndBoundSchedule1, a_replica_unaware_of_the_epoch_end_does_not_vote_beyond_it) {
     EXPECT_EQ(propose_beyond_the_end({}, false), "");
     EXPECT_THAT(propose_beyond_the_end({"G5-wait"}, false),
                 HasSubstr("no correct replica has computed its execution digest"));
@@ -182,7 +182,7 @@ TEST(Schedule1, a_replica_unaware_of_the_epoch_end_does_not_vote_beyond_it) {
 
 // ---- The next epoch begins on a certified last block: G6, G7
 
-TEST(Schedule2, a_decided_change_takes_effect_only_after_the_last_block_of_the_epoch) {
+TEST(ReconfigActivationSchedule2, a_decided_change_takes_effect_only_after_the_last_block_of_the_epoch) {
     Schedule run;
     run.replace({2});
     const Height last = run.until_decided();
@@ -199,7 +199,7 @@ TEST(Schedule2, a_decided_change_takes_effect_only_after_the_last_block_of_the_e
     EXPECT_EQ(run.world.membership().first_block().height, last);
 }
 
-TEST(Schedule3, the_epoch_ends_safely_if_only_one_replica_saw_its_last_block_prepared) {
+TEST(EpochLastBlockSchedule3, the_epoch_ends_safely_if_only_one_replica_saw_its_last_block_prepared) {
     Schedule run;
     run.replace({2});
     const Height last = run.until_decided();
@@ -219,7 +219,8 @@ TEST(Schedule3, the_epoch_ends_safely_if_only_one_replica_saw_its_last_block_pre
     EXPECT_EQ(run.outcome(), "");
 }
 
-TEST(Schedule7, a_replica_resends_its_vote_for_the_last_block_of_an_epoch_while_it_lacks_a_valid_certificate) {
+TEST(EpochEndVoteResendSchedule7,
+     a_replica_resends_its_vote_for_the_last_block_of_an_epoch_while_it_lacks_a_valid_certificate) {
     Schedule run;
     run.corrupt(3);
     run.replace({});
@@ -246,7 +247,7 @@ TEST(Schedule7, a_replica_resends_its_vote_for_the_last_block_of_an_epoch_while_
     EXPECT_EQ(run.outcome(), "");
 }
 
-TEST(Schedule8, a_removed_member_stays_until_a_quorum_has_the_epoch_change_certificate) {
+TEST(MemberRemovalSchedule8, a_removed_member_stays_until_a_quorum_has_the_epoch_change_certificate) {
     Schedule run;
     run.replace({0});
     const Height last = run.until_decided();
@@ -293,7 +294,7 @@ Scenario short_run(std::uint64_t seed) {
     return scenario;
 }
 
-TEST(Schedule14, an_epoch_change_survives_replica_crashes_before_during_and_after_entering_the_epoch) {
+TEST(EpochChangeCrashSchedule14, an_epoch_change_survives_replica_crashes_before_during_and_after_entering_the_epoch) {
     for (unsigned combination = 0; combination < 81; ++combination) {
         Schedule run(short_run(combination));
         run.replace({2});
@@ -318,7 +319,7 @@ TEST(Schedule14, an_epoch_change_survives_replica_crashes_before_during_and_afte
     }
 }
 
-TEST(Schedule14, an_epoch_change_survives_a_power_failure_of_all_replicas) {
+TEST(EpochChangeCrashSchedule14, an_epoch_change_survives_a_power_failure_of_all_replicas) {
     for (const Moment moment : {Moment::before, Moment::entering, Moment::after}) {
         for (const std::size_t member : next_members) {
             Schedule run(short_run(member));
@@ -333,7 +334,7 @@ TEST(Schedule14, an_epoch_change_survives_a_power_failure_of_all_replicas) {
     }
 }
 
-TEST(Schedule20, a_new_member_that_crashes_as_the_first_primary_is_replaced) {
+TEST(NewEpochPrimarySchedule20, a_new_member_that_crashes_as_the_first_primary_is_replaced) {
     Schedule run;
     run.replace({0});
     run.until("it entered", [&] { return run[4].epoch() == 1; });
@@ -343,7 +344,7 @@ TEST(Schedule20, a_new_member_that_crashes_as_the_first_primary_is_replaced) {
     EXPECT_GT(run.core_state(1).entered, consensus::first_view_of(consensus::Epoch(1)));
 }
 
-TEST(Schedule20, an_epoch_progresses_if_its_primary_proposes_before_the_others_have_entered) {
+TEST(NewEpochPrimarySchedule20, an_epoch_progresses_if_its_primary_proposes_before_the_others_have_entered) {
     Schedule run(calm({"G8-echo"}));  // a correct one would wait for their echoes
     run.hold({1, 2, 3});
     run.replace({});
@@ -378,7 +379,7 @@ std::string join_twice(const std::vector<std::string>& rules_off) {
     return run.outcome();
 }
 
-TEST(Schedule5, a_new_member_that_loses_its_disk_and_rejoins_never_votes_twice) {
+TEST(NewMemberDiskLossSchedule5, a_new_member_that_loses_its_disk_and_rejoins_never_votes_twice) {
     EXPECT_EQ(join_twice({}), "");
     EXPECT_THAT(join_twice({"G8-folder"}), HasSubstr("TWICE"));
 }
@@ -398,7 +399,7 @@ std::string put_an_old_image_back(const std::vector<std::string>& rules_off) {
     return run.outcome();
 }
 
-TEST(Schedule6, a_replica_restored_from_two_epochs_ago_never_votes_twice) {
+TEST(OldEpochRestoreSchedule6, a_replica_restored_from_two_epochs_ago_never_votes_twice) {
     EXPECT_EQ(put_an_old_image_back({}), "");
     EXPECT_THAT(put_an_old_image_back({"G8-echo"}), HasSubstr("TWICE"));
 }
@@ -421,7 +422,8 @@ std::string recover_in_the_epoch_before(const std::vector<std::string>& rules_of
     return run.outcome();
 }
 
-TEST(Schedule21, a_replica_that_lost_its_disk_cannot_regain_its_right_to_vote_by_recovering_in_an_outdated_epoch) {
+TEST(OldEpochRecoverySchedule21,
+     a_replica_that_lost_its_disk_cannot_regain_its_right_to_vote_by_recovering_in_an_outdated_epoch) {
     EXPECT_EQ(recover_in_the_epoch_before({}), "");
     EXPECT_THAT(recover_in_the_epoch_before({"G8-end"}), HasSubstr("has lost what it signed"));
 }
@@ -429,7 +431,7 @@ TEST(Schedule21, a_replica_that_lost_its_disk_cannot_regain_its_right_to_vote_by
 // ---- Who comes late: G2, G11
 
 // A correct replica's frame that is refused is a violation.
-TEST(Schedule16, a_replica_that_applies_a_membership_change_late_reports_no_peer_as_byzantine) {
+TEST(LateEpochChangeSchedule16, a_replica_that_applies_a_membership_change_late_reports_no_peer_as_byzantine) {
     Schedule run;
     run.hold({1});
     run.replace({2});
@@ -440,7 +442,7 @@ TEST(Schedule16, a_replica_that_applies_a_membership_change_late_reports_no_peer
     EXPECT_EQ(run.numbers.accusations, 0U);
 }
 
-TEST(Schedule17, a_replica_catches_up_after_all_others_were_replaced_while_it_was_down) {
+TEST(MembershipCatchUpSchedule17, a_replica_catches_up_after_all_others_were_replaced_while_it_was_down) {
     Schedule run;
     run[1].process.crash();
     for (const std::size_t place : {0U, 2U, 3U}) {
@@ -453,7 +455,7 @@ TEST(Schedule17, a_replica_catches_up_after_all_others_were_replaced_while_it_wa
 }
 
 // The primary's proposals stand in for its heartbeats, and without it the two backup replicas hear no quorum (G4).
-TEST(BusyPrimary, a_dead_member_is_replaced_while_clients_write_without_a_pause) {
+TEST(SimMemberReplacementUnderLoad, a_dead_member_is_replaced_while_clients_write_without_a_pause) {
     Scenario scenario = calm();
     scenario.workload.clients = scenario.workload.outstanding = 1;
     scenario.workload.operations = 10'000;
@@ -470,7 +472,8 @@ TEST(BusyPrimary, a_dead_member_is_replaced_while_clients_write_without_a_pause)
 // ---- Settings: G15
 
 // One member is away all the time, and has to find its way by checkpoints of other intervals than it knows.
-TEST(Schedule18, a_replica_catches_up_after_missing_reconfigurations_of_pipeline_depth_and_checkpoint_interval) {
+TEST(ReconfigCatchUpSchedule18,
+     a_replica_catches_up_after_missing_reconfigurations_of_pipeline_depth_and_checkpoint_interval) {
     for (const std::uint64_t seed : {1U, 2U}) {
         Scenario scenario = calm();
         scenario.checkpoint_interval = 32;
@@ -512,12 +515,12 @@ std::string read_from_those_behind(const std::vector<std::string>& rules_off) {
     return run.outcome();
 }
 
-TEST(Schedule9, a_client_rejects_a_stale_read_from_a_quorum_in_the_old_epoch) {
+TEST(OldEpochStaleReadSchedule9, a_client_rejects_a_stale_read_from_a_quorum_in_the_old_epoch) {
     EXPECT_EQ(read_from_those_behind({}), "");
     EXPECT_THAT(read_from_those_behind({"G12"}), HasSubstr("STALE"));
 }
 
-TEST(Schedule10, matching_false_responses_from_different_epochs_do_not_form_a_quorum) {
+TEST(CrossEpochQuorumSchedule10, matching_false_responses_from_different_epochs_do_not_form_a_quorum) {
     Schedule run;
     run.replace({2});
     run.until_it_votes(4, 1);
@@ -579,14 +582,14 @@ std::string retry_across_the_change(const std::vector<std::string>& rules_off) {
     return outcome;
 }
 
-TEST(Schedule19, no_operation_executes_twice_while_all_members_are_replaced) {
+TEST(ReconfigAtMostOnceSchedule19, no_operation_executes_twice_while_all_members_are_replaced) {
     EXPECT_EQ(retry_across_the_change({}), "");
     EXPECT_THAT(retry_across_the_change({"C4"}), HasSubstr("DUPLICATE"));
 }
 
 // ---- By chance
 
-TEST(Operator, a_membership_change_blocked_by_full_disks_is_retried_and_completes) {
+TEST(SimMembershipChangeRetry, a_membership_change_blocked_by_full_disks_is_retried_and_completes) {
     Schedule run;
     run[2].process.refuse_writes(true);
     run[3].process.refuse_writes(true);
@@ -610,13 +613,13 @@ SwarmReport changing_swarm(std::uint64_t first, std::uint64_t seeds, const std::
     return run_swarm(options);
 }
 
-TEST(ChangingSwarm, random_runs_with_membership_changes_and_faults_violate_no_invariant) {
+TEST(SimMembershipChangeRandomRuns, random_runs_with_membership_changes_and_faults_violate_no_invariant) {
     const SwarmReport report = changing_swarm(1, 40);
     EXPECT_TRUE(report.failures.empty()) << report.failures.front().seed << ": " << report.failures.front().reason;
     EXPECT_GT(report.totals.epochs, 40U);
 }
 
-TEST(ChangingSwarm, random_runs_cover_lock_evictions_and_governance_proposals_without_violations) {
+TEST(SimMembershipChangeRandomRuns, random_runs_cover_lock_evictions_and_governance_proposals_without_violations) {
     const SwarmReport report = changing_swarm(41, 60);
     EXPECT_TRUE(report.failures.empty()) << report.failures.front().seed << ": " << report.failures.front().reason;
     EXPECT_GT(report.totals.evictions, 0U);
@@ -624,7 +627,7 @@ TEST(ChangingSwarm, random_runs_cover_lock_evictions_and_governance_proposals_wi
     EXPECT_GT(report.totals.journal_entries, 0U);
 }
 
-TEST(ChangingSwarm, random_runs_detect_blocks_beyond_the_end_of_an_epoch_if_the_safeguard_is_disabled) {
+TEST(SimMembershipChangeRandomRuns, random_runs_detect_blocks_beyond_the_end_of_an_epoch_if_the_safeguard_is_disabled) {
     const SwarmReport report = changing_swarm(1, 100, {"G5"});
     ASSERT_FALSE(report.failures.empty());
     EXPECT_THAT(report.failures.front().reason, HasSubstr("BEYOND"));

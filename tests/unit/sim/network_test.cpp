@@ -9,7 +9,7 @@
 namespace loyal::sim {
 namespace {
 
-class NetworkTest : public ::testing::Test {
+class SimNetworkTest : public ::testing::Test {
  protected:
     void send(ProcessIndex from, ProcessIndex to, int what) {
         network_.send(from, to, [this, what](const Arrival& arrival) {
@@ -29,7 +29,7 @@ class NetworkTest : public ::testing::Test {
     int corrupted_ = 0;
 };
 
-TEST_F(NetworkTest, messages_arrive_after_their_delay) {
+TEST_F(SimNetworkTest, messages_arrive_after_their_delay) {
     LinkQuality quality;
     quality.delay_min_us = 100;
     quality.delay_spread_us = 50;
@@ -45,7 +45,7 @@ TEST_F(NetworkTest, messages_arrive_after_their_delay) {
     }
 }
 
-TEST_F(NetworkTest, an_ordered_link_keeps_order_and_an_unordered_one_does_not) {
+TEST_F(SimNetworkTest, an_ordered_link_keeps_order_and_an_unordered_one_does_not) {
     LinkQuality quality;
     quality.delay_spread_us = 10'000;
     for (const bool ordered : {true, false}) {
@@ -60,7 +60,7 @@ TEST_F(NetworkTest, an_ordered_link_keeps_order_and_an_unordered_one_does_not) {
     }
 }
 
-TEST_F(NetworkTest, a_one_way_partition_drops_new_and_in_flight_messages_only_in_the_blocked_direction) {
+TEST_F(SimNetworkTest, a_one_way_partition_drops_new_and_in_flight_messages_only_in_the_blocked_direction) {
     send(0, 1, 1);
     network_.block(0, 1);
     send(0, 1, 2);
@@ -73,7 +73,7 @@ TEST_F(NetworkTest, a_one_way_partition_drops_new_and_in_flight_messages_only_in
     EXPECT_EQ(arrived_, (std::vector<int>{3, 4}));
 }
 
-TEST_F(NetworkTest, loss_duplication_and_corruption_occur_at_the_configured_rates) {
+TEST_F(SimNetworkTest, loss_duplication_and_corruption_occur_at_the_configured_rates) {
     LinkQuality quality;
     quality.loss_ppm = 200'000;
     quality.duplicate_ppm = 100'000;
@@ -89,7 +89,7 @@ TEST_F(NetworkTest, loss_duplication_and_corruption_occur_at_the_configured_rate
     EXPECT_EQ(arrived_.size(), 10'000 - network_.counters().lost + network_.counters().duplicated);
 }
 
-TEST_F(NetworkTest, a_one_way_fault_affects_neither_the_reverse_direction_nor_other_connections) {
+TEST_F(SimNetworkTest, a_one_way_fault_affects_neither_the_reverse_direction_nor_other_connections) {
     faults::LinkFault fault;
     fault.drop = 0.5;
     fault.duplicate = 0.2;
@@ -108,7 +108,7 @@ TEST_F(NetworkTest, a_one_way_fault_affects_neither_the_reverse_direction_nor_ot
     EXPECT_EQ(arrived_.size(), 200U);
 }
 
-TEST_F(NetworkTest, send_reports_success_if_a_fault_silently_drops_messages_but_fails_on_a_broken_connection) {
+TEST_F(SimNetworkTest, send_reports_success_if_a_fault_silently_drops_messages_but_fails_on_a_broken_connection) {
     faults::LinkFault cut;
     cut.cut = true;
     network_.set_fault(0, 1, cut);
@@ -122,7 +122,7 @@ TEST_F(NetworkTest, send_reports_success_if_a_fault_silently_drops_messages_but_
     EXPECT_EQ(arrived_, std::vector<int>{5});
 }
 
-TEST_F(NetworkTest, delay_and_jitter_add_up_and_a_rate_limit_queues_messages) {
+TEST_F(SimNetworkTest, delay_and_jitter_add_up_and_a_rate_limit_queues_messages) {
     LinkQuality quality;
     quality.delay_min_us = 0;
     quality.delay_spread_us = 0;
@@ -151,7 +151,7 @@ TEST_F(NetworkTest, delay_and_jitter_add_up_and_a_rate_limit_queues_messages) {
     EXPECT_EQ(times_, (std::vector<TimeUs>{begin + second / 2, begin + second, begin + 3 * second / 2}));
 }
 
-TEST_F(NetworkTest, the_reorder_fault_reorders_messages) {
+TEST_F(SimNetworkTest, the_reorder_fault_reorders_messages) {
     faults::LinkFault fault;
     fault.reorder = 0.5;
     network_.set_fault(0, 1, fault);
@@ -167,7 +167,7 @@ TEST_F(NetworkTest, the_reorder_fault_reorders_messages) {
     EXPECT_TRUE(std::is_sorted(usual.begin(), usual.end()));
 }
 
-TEST(SchedulerTest, simultaneous_events_run_in_the_order_they_were_scheduled) {
+TEST(SimEventSchedulerTest, simultaneous_events_run_in_the_order_they_were_scheduled) {
     Scheduler scheduler;
     std::vector<int> order;
     scheduler.at(5, [&] { order.push_back(1); });

@@ -8,20 +8,20 @@ namespace loyal::sim {
 namespace {
 
 // Fixed for ever: a change here would change what every recorded seed means.
-TEST(RandomTest, the_sequence_of_a_seed_is_fixed) {
+TEST(RandomSimNumberGeneratorTest, the_sequence_of_a_seed_is_fixed) {
     Random random(42);
     EXPECT_EQ(random.next(), 1546998764402558742ULL);
     EXPECT_EQ(random.next(), 6990951692964543102ULL);
 }
 
-TEST(RandomTest, different_streams_of_one_seed_give_different_numbers) {
+TEST(RandomSimNumberGeneratorTest, different_streams_of_one_seed_give_different_numbers) {
     Random a(42, 1), b(42, 2), again(42, 1);
     const auto first = a.next();
     EXPECT_NE(first, b.next());
     EXPECT_EQ(first, again.next());
 }
 
-TEST(RandomTest, random_numbers_are_spread_evenly_over_the_requested_range) {
+TEST(RandomSimNumberGeneratorTest, random_numbers_are_spread_evenly_over_the_requested_range) {
     Random random(7);
     std::array<int, 6> seen{};
     for (int i = 0; i < 6'000; ++i) {

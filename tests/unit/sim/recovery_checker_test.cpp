@@ -5,7 +5,7 @@
 namespace loyal::sim {
 namespace {
 
-class RecoveryCheckerTest : public ::testing::Test {
+class SimRecoveryCheckerTest : public ::testing::Test {
  protected:
     [[nodiscard]] consensus::Vote own_vote(std::uint64_t view, std::uint64_t height) const {
         consensus::Vote vote;
@@ -38,14 +38,14 @@ class RecoveryCheckerTest : public ::testing::Test {
     RecoveryChecker checker_;
 };
 
-TEST_F(RecoveryCheckerTest, detects_a_replica_that_ends_recovery_without_a_lock_from_a_view_after_its_lost_votes) {
+TEST_F(SimRecoveryCheckerTest, detects_a_replica_that_ends_recovery_without_a_lock_from_a_view_after_its_lost_votes) {
     checker_.sent(own_vote(5, 1), self_);
     checker_.crashed();
     EXPECT_TRUE(recovers_with_lock_of(5));
     EXPECT_FALSE(recovers_with_lock_of(6));
 }
 
-TEST_F(RecoveryCheckerTest, detects_a_replica_that_skips_recovery_after_a_peer_shows_it_a_vote_it_has_forgotten) {
+TEST_F(SimRecoveryCheckerTest, detects_a_replica_that_skips_recovery_after_a_peer_shows_it_a_vote_it_has_forgotten) {
     consensus::CoreState state;
     state.entered = consensus::View(2);
     state.prep.height = consensus::Height(7);
@@ -61,7 +61,7 @@ TEST_F(RecoveryCheckerTest, detects_a_replica_that_skips_recovery_after_a_peer_s
     EXPECT_FALSE(step_after(own_vote(3, 1)));
 }
 
-TEST_F(RecoveryCheckerTest, detects_a_replica_that_discards_its_intact_state_although_no_newer_checkpoint_exists) {
+TEST_F(SimRecoveryCheckerTest, detects_a_replica_that_discards_its_intact_state_although_no_newer_checkpoint_exists) {
     EXPECT_TRUE(falls_behind_for(8));
     EXPECT_FALSE(falls_behind_for(12));
 }

@@ -9,7 +9,7 @@ using kvstore::Range;
 using kvstore::Revision;
 using kvstore::Status;
 
-class ReferenceModelTest : public ::testing::Test {
+class SimKvReferenceModelTest : public ::testing::Test {
  protected:
     // In a block of its own.
     Status apply(const kvstore::Operation& operation) {
@@ -34,7 +34,7 @@ class ReferenceModelTest : public ::testing::Test {
     std::uint64_t time_ = 0;
 };
 
-TEST_F(ReferenceModelTest, every_version_can_be_read_at_its_revision) {
+TEST_F(SimKvReferenceModelTest, every_version_can_be_read_at_its_revision) {
     EXPECT_EQ(put("a", "1"), Revision(1));
     EXPECT_EQ(put("b", "x"), Revision(2));
     EXPECT_EQ(put("a", "2"), Revision(3));
@@ -46,7 +46,7 @@ TEST_F(ReferenceModelTest, every_version_can_be_read_at_its_revision) {
     EXPECT_EQ(at("a", 4), "(absent)");
 }
 
-TEST_F(ReferenceModelTest, a_truncated_transaction_result_is_valid_only_if_the_omitted_read_results_come_last) {
+TEST_F(SimKvReferenceModelTest, a_truncated_transaction_result_is_valid_only_if_the_omitted_read_results_come_last) {
     put("a", "1");
     const kvstore::Txn txn{{}, {Range{bytes_of("a")}, Range{bytes_of("a")}}, {}};
     const ReferenceModel::Answer expected = model_.apply(txn, consensus::ClientId());
@@ -60,7 +60,7 @@ TEST_F(ReferenceModelTest, a_truncated_transaction_result_is_valid_only_if_the_o
     EXPECT_FALSE(is_valid_with(1, {{}, false}));
 }
 
-TEST_F(ReferenceModelTest, an_operation_without_effect_creates_no_revision) {
+TEST_F(SimKvReferenceModelTest, an_operation_without_effect_creates_no_revision) {
     EXPECT_EQ(apply(kvstore::Delete{bytes_of("a")}), Status::not_found);
     kvstore::CompareAndSet cas{bytes_of("a"), bytes_of("1"), bytes_of("2")};
     EXPECT_EQ(apply(cas), Status::mismatch);
@@ -70,7 +70,7 @@ TEST_F(ReferenceModelTest, an_operation_without_effect_creates_no_revision) {
     EXPECT_EQ(model_.revision(), Revision(1));
 }
 
-TEST_F(ReferenceModelTest, the_version_of_a_key_restarts_at_one_when_the_key_is_recreated) {
+TEST_F(SimKvReferenceModelTest, the_version_of_a_key_restarts_at_one_when_the_key_is_recreated) {
     put("a", "1");
     put("a", "2");
     auto item = model_.read(Range{bytes_of("a"), {}, 0, false, false, false}, Revision(2)).items.front();
@@ -83,7 +83,7 @@ TEST_F(ReferenceModelTest, the_version_of_a_key_restarts_at_one_when_the_key_is_
     EXPECT_EQ(item.created, Revision(4));
 }
 
-TEST_F(ReferenceModelTest, range_reads_honor_the_end_key_limit_reverse_and_count_only_options) {
+TEST_F(SimKvReferenceModelTest, range_reads_honor_the_end_key_limit_reverse_and_count_only_options) {
     for (const char* key : {"a", "b", "c", "d"}) {
         put(key, key);
     }

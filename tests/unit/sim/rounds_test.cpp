@@ -10,16 +10,16 @@
 namespace loyal::sim {
 namespace {
 
-class RoundsTest : public ::testing::Test {
+class SimCoverageGuidedSearchTest : public ::testing::Test {
  protected:
-    RoundsTest() {
+    SimCoverageGuidedSearchTest() {
         crypto::initialize();
         options_.mix.kind = MixKind::rounds;
     }
     SwarmOptions options_;
 };
 
-TEST_F(RoundsTest, coverage_guided_runs_pass_with_identical_results_for_any_number_of_workers) {
+TEST_F(SimCoverageGuidedSearchTest, coverage_guided_runs_pass_with_identical_results_for_any_number_of_workers) {
     options_.seeds = 110;  // Three generations.
     const SwarmReport alone = run_swarm(options_);
     options_.jobs = 3;
@@ -34,7 +34,8 @@ TEST_F(RoundsTest, coverage_guided_runs_pass_with_identical_results_for_any_numb
     EXPECT_NE(alone.totals.trace_hash, unguided.totals.trace_hash);
 }
 
-TEST_F(RoundsTest, simulations_whose_schedules_start_alike_reach_the_same_first_states_regardless_of_the_seed) {
+TEST_F(SimCoverageGuidedSearchTest,
+       simulations_whose_schedules_start_alike_reach_the_same_first_states_regardless_of_the_seed) {
     for (std::uint64_t seed = 1; seed <= 5; ++seed) {
         const Scenario first = make_scenario(seed, options_.mix);
         Mix continued = options_.mix;
@@ -46,7 +47,7 @@ TEST_F(RoundsTest, simulations_whose_schedules_start_alike_reach_the_same_first_
     }
 }
 
-TEST_F(RoundsTest, coverage_guidance_prefers_the_shortest_schedule_that_reaches_a_rare_state) {
+TEST_F(SimCoverageGuidedSearchTest, coverage_guidance_prefers_the_shortest_schedule_that_reaches_a_rare_state) {
     Guide guide;
     RunNumbers numbers;
     numbers.states = {1, 1, 2};
@@ -67,7 +68,7 @@ TEST_F(RoundsTest, coverage_guidance_prefers_the_shortest_schedule_that_reaches_
     EXPECT_LT((chosen[{30, 31}]), 15);
 }
 
-TEST_F(RoundsTest, a_coverage_guided_failure_is_reproduced_from_its_seed_and_schedule_prefix) {
+TEST_F(SimCoverageGuidedSearchTest, a_coverage_guided_failure_is_reproduced_from_its_seed_and_schedule_prefix) {
     Reduction replay;
     replay.mix = options_.mix;
     replay.rules_off = {"V4-fast"};
@@ -81,7 +82,8 @@ TEST_F(RoundsTest, a_coverage_guided_failure_is_reproduced_from_its_seed_and_sch
     EXPECT_NE(replay.command(guided->seed).find(" --prefix " + std::to_string(guided->prefix[0])), std::string::npos);
 }
 
-TEST_F(RoundsTest, the_simulator_rejects_a_preset_schedule_that_is_too_long_or_unsupported_by_the_scenario_type) {
+TEST_F(SimCoverageGuidedSearchTest,
+       the_simulator_rejects_a_preset_schedule_that_is_too_long_or_unsupported_by_the_scenario_type) {
     options_.mix.prefix.assign(schedule_prefix_max, 1);
     EXPECT_TRUE(check_mix(options_.mix).has_value());
     options_.mix.prefix.push_back(1);

@@ -27,13 +27,13 @@ std::string name_of(const faults::Order& order) {
     return names.at(std::get<faults::Machine>(order.what).kind);
 }
 
-TEST(ScenarioTest, a_seed_always_generates_the_same_scenario) {
+TEST(SimScenarioGeneratorTest, a_seed_always_generates_the_same_scenario) {
     for (std::uint64_t seed = 1; seed <= 50; ++seed) {
         EXPECT_EQ(describe(make_scenario(seed)), describe(make_scenario(seed)));
     }
 }
 
-TEST(ScenarioTest, generated_scenarios_cover_all_cluster_configurations_and_fault_kinds) {
+TEST(SimScenarioGeneratorTest, generated_scenarios_cover_all_cluster_configurations_and_fault_kinds) {
     std::set<std::pair<consensus::FaultModel, std::size_t>> shapes;
     std::set<std::uint64_t> windows;
     std::set<SimFault::Kind> kinds;
@@ -68,7 +68,7 @@ TEST(ScenarioTest, generated_scenarios_cover_all_cluster_configurations_and_faul
     EXPECT_GT(calm, 50U);
 }
 
-TEST(ScenarioTest, every_scenario_keeps_the_assumptions_of_the_protocol) {
+TEST(SimScenarioGeneratorTest, every_scenario_keeps_the_assumptions_of_the_protocol) {
     for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
         const Scenario s = make_scenario(seed);
         EXPECT_TRUE(s.quorum().is_sound());
@@ -88,7 +88,7 @@ TEST(ScenarioTest, every_scenario_keeps_the_assumptions_of_the_protocol) {
     }
 }
 
-TEST(ScenarioTest, all_timing_and_failure_models_are_generated_and_can_be_selected) {
+TEST(SimScenarioGeneratorTest, all_timing_and_failure_models_are_generated_and_can_be_selected) {
     std::set<std::pair<Timing, Failures>> drawn;
     for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
         const Scenario s = make_scenario(seed);
@@ -108,7 +108,7 @@ TEST(ScenarioTest, all_timing_and_failure_models_are_generated_and_can_be_select
 }
 
 // Those who end for good and those who lie are at most f together, in every model: nobody makes up for them.
-TEST(ScenarioTest, permanent_crashes_count_toward_the_fault_limit) {
+TEST(SimScenarioGeneratorTest, permanent_crashes_count_toward_the_fault_limit) {
     std::size_t stopped_in_all = 0, with_f_stopped = 0;
     for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
         const Scenario s = make_scenario(seed);
@@ -135,7 +135,7 @@ TEST(ScenarioTest, permanent_crashes_count_toward_the_fault_limit) {
 }
 
 // A bound that always holds: nothing is lost, nothing is late, nobody is slow and no clock is wrong.
-TEST(ScenarioTest, synchronous_scenarios_have_no_network_or_clock_faults) {
+TEST(SimScenarioGeneratorTest, synchronous_scenarios_have_no_network_or_clock_faults) {
     using Own = SimFault::Kind;
     const std::set<Own> allowed{Own::crash_midway,   Own::crash_in_sync,   Own::crash_for_good, Own::fail_sync,
                                 Own::crash_entering, Own::hostile_episode, Own::remove_hostile, Own::upgrade};
@@ -158,7 +158,7 @@ TEST(ScenarioTest, synchronous_scenarios_have_no_network_or_clock_faults) {
     EXPECT_GT(faults, seeds);
 }
 
-TEST(ScenarioTest, a_constant_load_phase_is_generated_for_the_steady_scenario_type_but_not_by_default) {
+TEST(SimScenarioGeneratorTest, a_constant_load_phase_is_generated_for_the_steady_scenario_type_but_not_by_default) {
     Mix steady;
     steady.kind = MixKind::steady;
     for (std::uint64_t seed = 1; seed <= 200; ++seed) {
@@ -172,7 +172,7 @@ TEST(ScenarioTest, a_constant_load_phase_is_generated_for_the_steady_scenario_ty
     EXPECT_STREQ(conflicting_option(steady), "--disk-faults");
 }
 
-TEST(ScenarioTest, scenarios_favor_the_newest_state_format_and_feature_version_but_cover_all_older_ones) {
+TEST(SimScenarioGeneratorTest, scenarios_favor_the_newest_state_format_and_feature_version_but_cover_all_older_ones) {
     using consensus::StateFormat;
     std::map<std::pair<StateFormat, std::uint8_t>, std::uint64_t> drawn;
     std::uint64_t tree_upgrades = 0;
@@ -193,7 +193,8 @@ TEST(ScenarioTest, scenarios_favor_the_newest_state_format_and_feature_version_b
     }
 }
 
-TEST(ScenarioTest, the_uniform_option_gives_every_seed_the_same_cluster_size_client_count_and_heartbeat_interval) {
+TEST(SimScenarioGeneratorTest,
+     the_uniform_option_gives_every_seed_the_same_cluster_size_client_count_and_heartbeat_interval) {
     Mix mix;
     mix.uniform = true;
     for (const Failures failures : {Failures::crash_stop, Failures::crash_recovery, Failures::byzantine}) {

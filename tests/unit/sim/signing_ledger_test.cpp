@@ -14,9 +14,9 @@ using consensus::Vote;
 using testing::HasSubstr;
 using testing::Optional;
 
-class SigningLedgerTest : public ::testing::Test {
+class SimSignedMessageCheckerTest : public ::testing::Test {
  protected:
-    SigningLedgerTest() { membership_.replicas.resize(4); }
+    SimSignedMessageCheckerTest() { membership_.replicas.resize(4); }
 
     BlockRef block(const BlockRef& parent, std::uint64_t view, std::uint8_t salt = 0) {
         auto block = std::make_shared<consensus::Block>();
@@ -76,7 +76,7 @@ class SigningLedgerTest : public ::testing::Test {
     std::map<crypto::Digest, consensus::BlockPtr> blocks_;
 };
 
-TEST_F(SigningLedgerTest, a_correct_sequence_of_messages_has_no_findings) {
+TEST_F(SimSignedMessageCheckerTest, a_correct_sequence_of_messages_has_no_findings) {
     const BlockRef a = block(genesis_, 0), b = block(a, 0);
     persist(0, genesis_, {}, 0);
     EXPECT_EQ(propose(a), std::nullopt);
@@ -90,7 +90,7 @@ TEST_F(SigningLedgerTest, a_correct_sequence_of_messages_has_no_findings) {
     EXPECT_EQ(vote(1, a), std::nullopt) << "the base, voted for again";
 }
 
-TEST_F(SigningLedgerTest, detects_a_vote_sent_before_it_is_durable) {
+TEST_F(SimSignedMessageCheckerTest, detects_a_vote_sent_before_it_is_durable) {
     const BlockRef a = block(genesis_, 0), b = block(a, 0);
     EXPECT_THAT(vote(0, a), Optional(HasSubstr("durable")));
     persist(0, a);
@@ -99,34 +99,34 @@ TEST_F(SigningLedgerTest, detects_a_vote_sent_before_it_is_durable) {
     EXPECT_THAT(vote(1, a), Optional(HasSubstr("view 1")));
 }
 
-TEST_F(SigningLedgerTest, detects_a_commit_vote_sent_before_its_lock_is_durable) {
+TEST_F(SimSignedMessageCheckerTest, detects_a_commit_vote_sent_before_its_lock_is_durable) {
     const BlockRef a = block(genesis_, 0);
     persist(0, a);
     EXPECT_THAT(vote(0, a, a), Optional(HasSubstr("lock")));
 }
 
-TEST_F(SigningLedgerTest, detects_a_replica_that_proposes_before_persisting_that_it_is_the_primary) {
+TEST_F(SimSignedMessageCheckerTest, detects_a_replica_that_proposes_before_persisting_that_it_is_the_primary) {
     const BlockRef a = block(genesis_, 0);
     EXPECT_THAT(propose(a), Optional(HasSubstr("leading")));
 }
 
-TEST_F(SigningLedgerTest, detects_two_different_proposals_for_one_view_and_height) {
+TEST_F(SimSignedMessageCheckerTest, detects_two_different_proposals_for_one_view_and_height) {
     persist(0, genesis_, {}, 0);
     EXPECT_EQ(propose(block(genesis_, 0, 1)), std::nullopt);
     EXPECT_THAT(propose(block(genesis_, 0, 2)), Optional(HasSubstr("E1")));
 }
 
-TEST_F(SigningLedgerTest, detects_two_different_view_changes_for_one_view) {
+TEST_F(SimSignedMessageCheckerTest, detects_two_different_view_changes_for_one_view) {
     const BlockRef a = block(genesis_, 0);
     EXPECT_EQ(view_change(1, {}, {View(0), a}), std::nullopt);
     EXPECT_THAT(view_change(1, locked(0, a), {View(0), a}), Optional(HasSubstr("E7")));
 }
 
-TEST_F(SigningLedgerTest, detects_a_view_change_sent_before_it_is_durable) {
+TEST_F(SimSignedMessageCheckerTest, detects_a_view_change_sent_before_it_is_durable) {
     EXPECT_THAT(view_change(1, {}, {}, false), Optional(HasSubstr("durable")));
 }
 
-TEST_F(SigningLedgerTest, detects_a_new_view_sent_before_it_is_durable) {
+TEST_F(SimSignedMessageCheckerTest, detects_a_new_view_sent_before_it_is_durable) {
     consensus::NewView message;
     message.view = View(4);
     message.leader = self_;
@@ -141,7 +141,7 @@ TEST_F(SigningLedgerTest, detects_a_new_view_sent_before_it_is_durable) {
     EXPECT_THAT(again.sent(message), Optional(HasSubstr("E7")));
 }
 
-TEST_F(SigningLedgerTest, detects_a_restart_that_does_not_restore_the_durable_voting_state) {
+TEST_F(SimSignedMessageCheckerTest, detects_a_restart_that_does_not_restore_the_durable_voting_state) {
     consensus::Recovered recovered;
     EXPECT_EQ(ledger_.recovered(recovered), std::nullopt) << "nothing was ever written";
     persist(3, genesis_);
@@ -155,7 +155,7 @@ TEST_F(SigningLedgerTest, detects_a_restart_that_does_not_restore_the_durable_vo
 
 // ---- Lost disks (A1 to A5)
 
-TEST_F(SigningLedgerTest, detects_a_replica_that_ignores_its_disk_loss_or_casts_new_votes_before_recovering) {
+TEST_F(SimSignedMessageCheckerTest, detects_a_replica_that_ignores_its_disk_loss_or_casts_new_votes_before_recovering) {
     const BlockRef a = block(genesis_, 0);
     persist(0, a);
     EXPECT_EQ(vote(0, a), std::nullopt);
@@ -170,7 +170,7 @@ TEST_F(SigningLedgerTest, detects_a_replica_that_ignores_its_disk_loss_or_casts_
     EXPECT_EQ(ledger_.sent(consensus::Recover{1}), std::nullopt);
 }
 
-TEST_F(SigningLedgerTest, detects_a_message_that_conflicts_with_one_signed_before_a_disk_loss) {
+TEST_F(SimSignedMessageCheckerTest, detects_a_message_that_conflicts_with_one_signed_before_a_disk_loss) {
     const BlockRef a = block(genesis_, 0);
     persist(0, a);
     EXPECT_EQ(view_change(7, {}, {View(0), a}), std::nullopt);
@@ -181,7 +181,7 @@ TEST_F(SigningLedgerTest, detects_a_message_that_conflicts_with_one_signed_befor
     EXPECT_EQ(view_change(9, locked(6, b), {View(6), b}), std::nullopt);
 }
 
-TEST_F(SigningLedgerTest, detects_a_replica_that_votes_while_marked_on_disk_as_recovering_from_data_loss) {
+TEST_F(SimSignedMessageCheckerTest, detects_a_replica_that_votes_while_marked_on_disk_as_recovering_from_data_loss) {
     const BlockRef a = block(genesis_, 0);
     ledger_.disk_rolled_back({});
     consensus::VotingState state;

@@ -11,9 +11,9 @@
 namespace loyal::sim {
 namespace {
 
-class SwarmTest : public ::testing::Test {
+class SimSeedRunnerTest : public ::testing::Test {
  protected:
-    SwarmTest() { crypto::initialize(); }
+    SimSeedRunnerTest() { crypto::initialize(); }
     // Two traitors of four lie alike: some runs fail.
     static void too_many_liars(Scenario& scenario) {
         scenario.timing = Timing::partial;
@@ -27,7 +27,7 @@ class SwarmTest : public ::testing::Test {
     }
 };
 
-TEST_F(SwarmTest, runs_every_seed_once_however_many_processes_there_are) {
+TEST_F(SimSeedRunnerTest, runs_every_seed_once_however_many_processes_there_are) {
     SwarmOptions options;
     options.first = 100;
     options.seeds = 30;
@@ -41,7 +41,7 @@ TEST_F(SwarmTest, runs_every_seed_once_however_many_processes_there_are) {
     EXPECT_TRUE(alone.failures.empty()) << alone.failures.front().seed << ": " << alone.failures.front().reason;
 }
 
-TEST_F(SwarmTest, random_runs_cover_clients_that_fetch_a_large_read_result_from_a_single_replica) {
+TEST_F(SimSeedRunnerTest, random_runs_cover_clients_that_fetch_a_large_read_result_from_a_single_replica) {
     for (const std::uint64_t seed : {7U, 11U}) {  // One for each size of the read window.
         SwarmOptions options;
         options.first = seed;
@@ -52,7 +52,7 @@ TEST_F(SwarmTest, random_runs_cover_clients_that_fetch_a_large_read_result_from_
     }
 }
 
-TEST_F(SwarmTest, throttled_clients_get_correct_results_and_all_their_watch_events_in_random_runs) {
+TEST_F(SimSeedRunnerTest, throttled_clients_get_correct_results_and_all_their_watch_events_in_random_runs) {
     SwarmOptions options;
     options.seeds = 16;
     options.throttles = true;
@@ -68,7 +68,7 @@ TEST_F(SwarmTest, throttled_clients_get_correct_results_and_all_their_watch_even
     EXPECT_GT(report.totals.changes_told, 0U);
 }
 
-TEST_F(SwarmTest, reports_the_seeds_that_fail_with_the_reason) {
+TEST_F(SimSeedRunnerTest, reports_the_seeds_that_fail_with_the_reason) {
     SwarmOptions options;
     options.seeds = 10;
     options.jobs = 2;
@@ -79,7 +79,7 @@ TEST_F(SwarmTest, reports_the_seeds_that_fail_with_the_reason) {
     EXPECT_NE(report.failures.front().reason.find("at "), std::string::npos);
 }
 
-TEST_F(SwarmTest, an_aborted_run_fails_its_seed_and_the_remaining_seeds_still_run) {
+TEST_F(SimSeedRunnerTest, an_aborted_run_fails_its_seed_and_the_remaining_seeds_still_run) {
     SwarmOptions options;
     options.seeds = 9;
     options.jobs = 3;
@@ -95,7 +95,7 @@ TEST_F(SwarmTest, an_aborted_run_fails_its_seed_and_the_remaining_seeds_still_ru
         << report.failures.front().reason;
 }
 
-TEST_F(SwarmTest, an_exception_in_a_worker_is_a_failure_of_its_seed) {
+TEST_F(SimSeedRunnerTest, an_exception_in_a_worker_is_a_failure_of_its_seed) {
     SwarmOptions options;
     options.seeds = 3;
     options.edit = [](Scenario& scenario) {
@@ -112,7 +112,8 @@ TEST_F(SwarmTest, an_exception_in_a_worker_is_a_failure_of_its_seed) {
         << report.failures.front().reason;
 }
 
-TEST_F(SwarmTest, needless_view_changes_or_excess_traffic_are_tolerated_only_in_a_small_share_of_simulated_runs) {
+TEST_F(SimSeedRunnerTest,
+       needless_view_changes_or_excess_traffic_are_tolerated_only_in_a_small_share_of_simulated_runs) {
     EXPECT_EQ(waste_budget(500), 0U);
     EXPECT_EQ(waste_budget(50'000), 10U);
     SwarmReport report;
@@ -126,7 +127,7 @@ TEST_F(SwarmTest, needless_view_changes_or_excess_traffic_are_tolerated_only_in_
     EXPECT_EQ(report.failures.front().seed, 1U);
 }
 
-TEST_F(SwarmTest, an_excess_traffic_finding_does_not_hide_a_later_invariant_violation) {
+TEST_F(SimSeedRunnerTest, an_excess_traffic_finding_does_not_hide_a_later_invariant_violation) {
     SwarmOptions options;
     options.seeds = 2;
     options.mix.kind = MixKind::load;
@@ -149,7 +150,7 @@ TEST_F(SwarmTest, an_excess_traffic_finding_does_not_hide_a_later_invariant_viol
     EXPECT_NE(report.failures[1].reason.find("TRAFFIC"), std::string::npos) << report.failures[1].reason;
 }
 
-TEST_F(SwarmTest, a_multi_seed_simulation_stops_early_once_the_configured_number_of_seeds_has_failed) {
+TEST_F(SimSeedRunnerTest, a_multi_seed_simulation_stops_early_once_the_configured_number_of_seeds_has_failed) {
     SwarmOptions options;
     options.seeds = 100'000;
     options.jobs = 2;
@@ -158,7 +159,7 @@ TEST_F(SwarmTest, a_multi_seed_simulation_stops_early_once_the_configured_number
     EXPECT_LT(run_swarm(options).ran, 1'000U);
 }
 
-TEST_F(SwarmTest, a_shrunk_failing_scenario_still_fails_and_has_no_more_faults_than_the_original) {
+TEST_F(SimSeedRunnerTest, a_shrunk_failing_scenario_still_fails_and_has_no_more_faults_than_the_original) {
     // Without deduplication any retry executes twice.
     Reduction reduction;
     reduction.rules_off = {"C4"};

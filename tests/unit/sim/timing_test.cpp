@@ -9,9 +9,9 @@
 namespace loyal::sim {
 namespace {
 
-class TimingTest : public ::testing::Test {
+class SimTimingAndFailureModelTest : public ::testing::Test {
  protected:
-    TimingTest() { crypto::initialize(); }
+    SimTimingAndFailureModelTest() { crypto::initialize(); }
     [[nodiscard]] static Scenario uniform(std::uint64_t seed, Timing timing, Failures failures) {
         Mix mix;
         mix.timing = timing;
@@ -22,7 +22,7 @@ class TimingTest : public ::testing::Test {
     static constexpr std::array failures_{Failures::crash_stop, Failures::crash_recovery, Failures::byzantine};
 };
 
-TEST_F(TimingTest, synchronous_networks_lose_no_message_and_respect_the_delay_bound) {
+TEST_F(SimTimingAndFailureModelTest, synchronous_networks_lose_no_message_and_respect_the_delay_bound) {
     for (const Failures failures : failures_) {
         for (std::uint64_t seed = 1; seed <= 30; ++seed) {
             const RunResult result = run_scenario(uniform(seed, Timing::synchronous, failures));
@@ -34,7 +34,7 @@ TEST_F(TimingTest, synchronous_networks_lose_no_message_and_respect_the_delay_bo
     }
 }
 
-TEST_F(TimingTest, a_synchronous_run_without_faults_has_no_view_change) {
+TEST_F(SimTimingAndFailureModelTest, a_synchronous_run_without_faults_has_no_view_change) {
     for (const Failures failures : failures_) {
         for (std::uint64_t seed = 1; seed <= 30; ++seed) {
             Scenario scenario = uniform(seed, Timing::synchronous, failures);
@@ -47,7 +47,7 @@ TEST_F(TimingTest, a_synchronous_run_without_faults_has_no_view_change) {
     }
 }
 
-TEST_F(TimingTest, partially_synchronous_runs_complete_once_the_network_stabilizes) {
+TEST_F(SimTimingAndFailureModelTest, partially_synchronous_runs_complete_once_the_network_stabilizes) {
     std::uint64_t lost = 0;
     for (const Failures failures : failures_) {
         for (std::uint64_t seed = 1; seed <= 30; ++seed) {
@@ -60,7 +60,7 @@ TEST_F(TimingTest, partially_synchronous_runs_complete_once_the_network_stabiliz
 }
 
 // FLP: it loses nothing and delivers everything, and nothing is ever decided. Views go by.
-TEST_F(TimingTest, an_asynchronous_adversary_prevents_all_progress_without_dropping_messages) {
+TEST_F(SimTimingAndFailureModelTest, an_asynchronous_adversary_prevents_all_progress_without_dropping_messages) {
     for (const Failures failures : failures_) {
         for (std::uint64_t seed = 1; seed <= 10; ++seed) {
             Scenario scenario = uniform(seed, Timing::asynchronous, failures);
@@ -77,7 +77,7 @@ TEST_F(TimingTest, an_asynchronous_adversary_prevents_all_progress_without_dropp
 }
 
 // The same schedule, whose adversary gives up: everything that was asked completes.
-TEST_F(TimingTest, operations_complete_once_the_adversary_stops_delaying_messages) {
+TEST_F(SimTimingAndFailureModelTest, operations_complete_once_the_adversary_stops_delaying_messages) {
     for (const Failures failures : failures_) {
         for (std::uint64_t seed = 1; seed <= 5; ++seed) {
             Scenario scenario = uniform(seed, Timing::asynchronous, failures);
@@ -92,7 +92,7 @@ TEST_F(TimingTest, operations_complete_once_the_adversary_stops_delaying_message
     }
 }
 
-TEST_F(TimingTest, an_asynchronous_run_completes_without_an_adversarial_scheduler) {
+TEST_F(SimTimingAndFailureModelTest, an_asynchronous_run_completes_without_an_adversarial_scheduler) {
     Scenario scenario = uniform(1, Timing::asynchronous, Failures::byzantine);
     scenario.plan.clear();
     scenario.traitors.clear();
@@ -100,7 +100,7 @@ TEST_F(TimingTest, an_asynchronous_run_completes_without_an_adversarial_schedule
     EXPECT_EQ(run_scenario(scenario).numbers.completed, 1U);
 }
 
-TEST_F(TimingTest, an_adversary_that_reorders_messages_violates_no_invariant) {
+TEST_F(SimTimingAndFailureModelTest, an_adversary_that_reorders_messages_violates_no_invariant) {
     for (const Failures failures : failures_) {
         std::uint64_t operations = 0;
         for (std::uint64_t seed = 1; seed <= 10; ++seed) {
@@ -114,7 +114,7 @@ TEST_F(TimingTest, an_adversary_that_reorders_messages_violates_no_invariant) {
     }
 }
 
-TEST_F(TimingTest, the_cluster_continues_without_a_permanently_crashed_replica) {
+TEST_F(SimTimingAndFailureModelTest, the_cluster_continues_without_a_permanently_crashed_replica) {
     for (const auto& [model, failures, n] : std::vector<std::tuple<consensus::FaultModel, Failures, std::size_t>>{
              {consensus::FaultModel::crash, Failures::crash_stop, 5},
              {consensus::FaultModel::byzantine, Failures::byzantine, 7}}) {
@@ -148,7 +148,7 @@ TEST_F(TimingTest, the_cluster_continues_without_a_permanently_crashed_replica) 
     }
 }
 
-TEST_F(TimingTest, more_than_f_crashed_replicas_stop_progress_but_do_not_violate_safety) {
+TEST_F(SimTimingAndFailureModelTest, more_than_f_crashed_replicas_stop_progress_but_do_not_violate_safety) {
     Scenario scenario = uniform(1, Timing::synchronous, Failures::crash_stop);
     scenario.plan = {{200 * ms, SimFault{SimFault::Kind::crash_for_good, 1}},
                      {200 * ms, SimFault{SimFault::Kind::crash_for_good, 2}}};
@@ -158,7 +158,7 @@ TEST_F(TimingTest, more_than_f_crashed_replicas_stop_progress_but_do_not_violate
     EXPECT_EQ(result.numbers.completed, 0U);
 }
 
-TEST_F(TimingTest, a_failed_disk_sync_crashes_the_replica_without_data_loss) {
+TEST_F(SimTimingAndFailureModelTest, a_failed_disk_sync_crashes_the_replica_without_data_loss) {
     for (const PlannedFault& failure :
          {planned(300 * ms, "disk", "0 fail-sync"), PlannedFault{300 * ms, SimFault{SimFault::Kind::fail_sync, 0}}}) {
         for (const Failures failures : {Failures::crash_recovery, Failures::byzantine}) {
@@ -174,7 +174,7 @@ TEST_F(TimingTest, a_failed_disk_sync_crashes_the_replica_without_data_loss) {
 
 // ---- Beyond the model
 
-class TooManyTraitorsTest : public TimingTest {
+class SimFaultModelLimitsTest : public SimTimingAndFailureModelTest {
  protected:
     // In how many of a hundred seeds correct replicas disagree; each of them is a failure.
     [[nodiscard]] static std::uint64_t disagreed(Failures failures) {
@@ -192,16 +192,16 @@ class TooManyTraitorsTest : public TimingTest {
     }
 };
 
-TEST_F(TooManyTraitorsTest, more_than_f_byzantine_replicas_cause_a_detected_agreement_violation) {
+TEST_F(SimFaultModelLimitsTest, more_than_f_byzantine_replicas_cause_a_detected_agreement_violation) {
     EXPECT_GT(disagreed(Failures::byzantine), 50U);
 }
 
-TEST_F(TooManyTraitorsTest, one_byzantine_replica_breaks_the_crash_fault_model) {
+TEST_F(SimFaultModelLimitsTest, one_byzantine_replica_breaks_the_crash_fault_model) {
     EXPECT_GT(disagreed(Failures::crash_recovery), 50U);
     EXPECT_GT(disagreed(Failures::crash_stop), 50U);
 }
 
-TEST_F(TooManyTraitorsTest, one_byzantine_replica_is_harmless_in_the_byzantine_fault_model) {
+TEST_F(SimFaultModelLimitsTest, one_byzantine_replica_is_harmless_in_the_byzantine_fault_model) {
     for (std::uint64_t seed = 1; seed <= 30; ++seed) {
         Scenario crash = uniform(seed, Timing::synchronous, Failures::crash_recovery);
         Scenario byzantine = uniform(seed, Timing::synchronous, Failures::byzantine);

@@ -39,7 +39,7 @@ std::string generated_rule(std::size_t n, faults::mutation::Choices& choices) {
     return rule + generated_edit(kind, choices) + "\n";
 }
 
-TEST_F(TraitorsTest, up_to_f_replicas_with_random_byzantine_scripts_violate_no_invariant) {
+TEST_F(SimByzantineReplicaTest, up_to_f_replicas_with_random_byzantine_scripts_violate_no_invariant) {
     std::uint64_t accusations = 0;
     for (std::uint64_t seed = 1; seed <= 24; ++seed) {
         faults::mutation::Choices choices(seed);

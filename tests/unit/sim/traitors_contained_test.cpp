@@ -4,7 +4,7 @@
 namespace loyal::sim {
 namespace {
 
-class ContainedTest : public TraitorsTest, public ::testing::WithParamInterface<std::string> {
+class SimAtMostFByzantineTest : public SimByzantineReplicaTest, public ::testing::WithParamInterface<std::string> {
  protected:
     static Scenario stage(std::uint64_t seed, std::size_t n, const std::vector<Traitor>& traitors) {
         Scenario scenario = betrayed(seed, n, traitors);
@@ -24,7 +24,7 @@ class ContainedTest : public TraitorsTest, public ::testing::WithParamInterface<
 };
 
 // Replica 0 leads the first view; elsewhere the traitor is a backup until it is its turn.
-TEST_P(ContainedTest, one_byzantine_replica_of_four_does_no_harm) {
+TEST_P(SimAtMostFByzantineTest, one_byzantine_replica_of_four_does_no_harm) {
     for (std::uint64_t seed = 1; seed <= 6; ++seed) {
         (void)contained(stage(seed, 4, {{0, GetParam()}}));
         // A backup, under a first primary who is soon gone.
@@ -35,7 +35,7 @@ TEST_P(ContainedTest, one_byzantine_replica_of_four_does_no_harm) {
 }
 
 INSTANTIATE_TEST_SUITE_P(
-    Behaviours, ContainedTest,
+    Behaviours, SimAtMostFByzantineTest,
     ::testing::Values("silent", "mute-to=1,2", "mute-to=3", "equivocate", "double-vote", "lie-to-clients",
                       "lie-to-clients=c0", "stale-reads", "forge", "replay", "slow-primary", "censor=client:c0",
                       "censor=key:k1", "censor=k", "reorder", "bad-view-change", "view-change-spam", "bad-checkpoint",
@@ -53,7 +53,7 @@ INSTANTIATE_TEST_SUITE_P(
         return std::to_string(given.index) + "_" + name;
     });
 
-TEST_F(ContainedTest, two_byzantine_replicas_of_seven_do_no_harm) {
+TEST_F(SimAtMostFByzantineTest, two_byzantine_replicas_of_seven_do_no_harm) {
     const std::vector<std::vector<Traitor>> pairs{
         {{0, "equivocate"}, {1, "equivocate"}},
         {{0, "equivocate"}, {1, "double-vote"}},

@@ -9,9 +9,9 @@
 
 namespace loyal::sim {
 
-class TraitorsTest : public ::testing::Test {
+class SimByzantineReplicaTest : public ::testing::Test {
  protected:
-    TraitorsTest() { crypto::initialize(); }
+    SimByzantineReplicaTest() { crypto::initialize(); }
 
     struct Traitor {
         std::uint16_t replica;

@@ -8,11 +8,11 @@
 namespace loyal::sim {
 namespace {
 
-class ValidityCheckerTest : public ::testing::Test {
+class SimBlockValidityCheckerTest : public ::testing::Test {
  protected:
     using Edit = std::function<void(consensus::Header&)>;
 
-    ValidityCheckerTest() {
+    SimBlockValidityCheckerTest() {
         crypto::initialize();
         signatures_.learn(client_);
         signatures_.learn(primary_);
@@ -80,7 +80,7 @@ class ValidityCheckerTest : public ::testing::Test {
     consensus::BlockRef head_;
 };
 
-TEST_F(ValidityCheckerTest, committing_a_block_that_was_validated_in_an_earlier_view_is_not_a_violation) {
+TEST_F(SimBlockValidityCheckerTest, committing_a_block_that_was_validated_in_an_earlier_view_is_not_a_violation) {
     const auto first = block({envelope(&client_)});
     vote_for(first);
     enter(1, first->ref());
@@ -88,24 +88,25 @@ TEST_F(ValidityCheckerTest, committing_a_block_that_was_validated_in_an_earlier_
     EXPECT_EQ(vote_and_commit(block({envelope(&client_)})), "");
 }
 
-TEST_F(ValidityCheckerTest, detects_a_committed_block_that_a_new_view_introduced_but_no_correct_replica_validated) {
+TEST_F(SimBlockValidityCheckerTest,
+       detects_a_committed_block_that_a_new_view_introduced_but_no_correct_replica_validated) {
     const auto planted = block({envelope(&client_)}, [](auto& header) { header.view = consensus::View(1); });
     enter(1, planted->ref());
     EXPECT_THAT(vote_and_commit(planted), testing::HasSubstr("no correct replica accepted it"));
 }
 
-TEST_F(ValidityCheckerTest, detects_a_committed_block_that_correct_replicas_only_fetched_and_never_validated) {
+TEST_F(SimBlockValidityCheckerTest, detects_a_committed_block_that_correct_replicas_only_fetched_and_never_validated) {
     const auto fetched = block({envelope(&client_)});
     checker_.durable(0, {consensus::CommitRecord{fetched->ref(), {}}});
     EXPECT_THAT(vote_and_commit(fetched), testing::HasSubstr("no correct replica accepted it"));
 }
 
-TEST_F(ValidityCheckerTest, detects_an_unsigned_or_duplicate_envelope_in_a_committed_block) {
+TEST_F(SimBlockValidityCheckerTest, detects_an_unsigned_or_duplicate_envelope_in_a_committed_block) {
     EXPECT_THAT(vote_and_commit(block({envelope(nullptr)})), testing::HasSubstr("did not sign"));
     EXPECT_THAT(vote_and_commit(block({envelope(&client_), envelope(&client_)})), testing::HasSubstr("twice"));
 }
 
-TEST_F(ValidityCheckerTest, detects_a_replica_that_accepts_an_invalid_block_even_if_the_block_never_commits) {
+TEST_F(SimBlockValidityCheckerTest, detects_a_replica_that_accepts_an_invalid_block_even_if_the_block_never_commits) {
     EXPECT_EQ(vote_and_commit(block({envelope(&client_)})), "");
     EXPECT_EQ(accept(block({envelope(&client_)})), "");
     EXPECT_THAT(accept(block({envelope(&client_), envelope(&client_)})), testing::HasSubstr("twice"));
@@ -119,12 +120,12 @@ TEST_F(ValidityCheckerTest, detects_a_replica_that_accepts_an_invalid_block_even
     }
 }
 
-TEST_F(ValidityCheckerTest, detects_an_accepted_block_with_a_wrong_state_root_once_the_true_root_is_computed) {
+TEST_F(SimBlockValidityCheckerTest, detects_an_accepted_block_with_a_wrong_state_root_once_the_true_root_is_computed) {
     EXPECT_EQ(accept(block({envelope(&client_)}, [](auto& header) { header.checkpoint = consensus::Height(4); })), "");
     EXPECT_TRUE(checker_.root_computed({consensus::Height(4), crypto::digest_of("test", view_of("root"))}));
 }
 
-TEST_F(ValidityCheckerTest, detects_invalid_header_fields_in_a_committed_block) {
+TEST_F(SimBlockValidityCheckerTest, detects_invalid_header_fields_in_a_committed_block) {
     EXPECT_EQ(vote_and_commit(block({envelope(&client_)})), "");
     const std::vector<std::pair<const char*, Edit>> defects{
         {"body", [](auto& header) { ++header.body_bytes; }},

@@ -10,7 +10,7 @@ namespace loyal::sim {
 namespace {
 
 // Four replicas with the default timers, except that no timeout exceeds 2 s.
-class ServiceChecksTest : public ::testing::Test {
+class SimViewChangeAndLatencyChecker : public ::testing::Test {
  protected:
     static Scenario judged_scenario() {
         Scenario scenario;
@@ -64,7 +64,7 @@ class ServiceChecksTest : public ::testing::Test {
     TimeUs now_ = 0;
 };
 
-TEST_F(ServiceChecksTest, a_view_change_is_a_violation_if_only_a_backup_or_a_client_is_faulty) {
+TEST_F(SimViewChangeAndLatencyChecker, a_view_change_is_a_violation_if_only_a_backup_or_a_client_is_faulty) {
     record_.injected({0, SimFault{SimFault::Kind::hostile_episode}}, {0});
     record_.injected(planned(0, "pause", "2 700ms"), {2});
     crash(2);
@@ -73,13 +73,13 @@ TEST_F(ServiceChecksTest, a_view_change_is_a_violation_if_only_a_backup_or_a_cli
     EXPECT_THAT(enter(1), blames(0));
 }
 
-TEST_F(ServiceChecksTest, replacing_a_correct_primary_is_a_violation_even_right_after_a_byzantine_one) {
+TEST_F(SimViewChangeAndLatencyChecker, replacing_a_correct_primary_is_a_violation_even_right_after_a_byzantine_one) {
     members_[0].is_byzantine = true;
     pass(100 * ms);
     EXPECT_THAT(enter(2), blames(1));
 }
 
-TEST_F(ServiceChecksTest, a_view_change_for_a_scheduled_primary_rotation_is_not_reported_as_a_violation) {
+TEST_F(SimViewChangeAndLatencyChecker, a_view_change_for_a_scheduled_primary_rotation_is_not_reported_as_a_violation) {
     auto last = std::make_shared<consensus::Block>();
     last->header.flags = consensus::flag_end;
     views_.sent(consensus::ReplicaIndex(0), consensus::Propose{last, {}}, now_);
@@ -87,7 +87,7 @@ TEST_F(ServiceChecksTest, a_view_change_for_a_scheduled_primary_rotation_is_not_
     EXPECT_THAT(enter(2), blames(1));
 }
 
-TEST_F(ServiceChecksTest, a_transient_fault_justifies_view_changes_only_for_the_views_that_overlap_it) {
+TEST_F(SimViewChangeAndLatencyChecker, a_transient_fault_justifies_view_changes_only_for_the_views_that_overlap_it) {
     disturb(second);
     EXPECT_EQ(enter(3), "");
     pass(second);
@@ -95,20 +95,20 @@ TEST_F(ServiceChecksTest, a_transient_fault_justifies_view_changes_only_for_the_
     EXPECT_THAT(enter(5), blames(4));
 }
 
-TEST_F(ServiceChecksTest, a_view_change_long_after_a_transient_fault_is_a_violation) {
+TEST_F(SimViewChangeAndLatencyChecker, a_view_change_long_after_a_transient_fault_is_a_violation) {
     disturb(second);
     pass(5 * second);
     EXPECT_THAT(enter(1), blames(0));
 }
 
-TEST_F(ServiceChecksTest, a_view_change_requested_during_a_transient_fault_may_complete_later) {
+TEST_F(SimViewChangeAndLatencyChecker, a_view_change_requested_during_a_transient_fault_may_complete_later) {
     disturb(second);
     views_.requested(consensus::View(1), now_);
     pass(5 * second);
     EXPECT_EQ(enter(1), "");
 }
 
-TEST_F(ServiceChecksTest, crashes_excuse_view_changes_only_until_the_replicas_are_back) {
+TEST_F(SimViewChangeAndLatencyChecker, crashes_excuse_view_changes_only_until_the_replicas_are_back) {
     crash(2);
     crash(3);
     pass(second);
@@ -119,7 +119,8 @@ TEST_F(ServiceChecksTest, crashes_excuse_view_changes_only_until_the_replicas_ar
     EXPECT_THAT(enter(3), blames(2));
 }
 
-TEST_F(ServiceChecksTest, the_checker_treats_a_replica_as_faulty_after_state_transfer_until_it_enters_a_new_view) {
+TEST_F(SimViewChangeAndLatencyChecker,
+       the_checker_treats_a_replica_as_faulty_after_state_transfer_until_it_enters_a_new_view) {
     record_.crashed(2);
     record_.installed(2, consensus::View());
     pass(10 * second);
@@ -129,7 +130,8 @@ TEST_F(ServiceChecksTest, the_checker_treats_a_replica_as_faulty_after_state_tra
     EXPECT_FALSE(record_.had_faulty_replica(now_));
 }
 
-TEST_F(ServiceChecksTest, replacing_a_correct_primary_too_early_is_a_violation_even_while_a_replica_recovers) {
+TEST_F(SimViewChangeAndLatencyChecker,
+       replacing_a_correct_primary_too_early_is_a_violation_even_while_a_replica_recovers) {
     pass(10 * second);
     recover(3);
     EXPECT_EQ(enter(1), "");
@@ -138,7 +140,7 @@ TEST_F(ServiceChecksTest, replacing_a_correct_primary_too_early_is_a_violation_e
     EXPECT_THAT(enter(2), blames(1));
 }
 
-TEST_F(ServiceChecksTest, the_checker_tolerates_view_changes_for_a_recovering_replica_for_only_2n_views) {
+TEST_F(SimViewChangeAndLatencyChecker, the_checker_tolerates_view_changes_for_a_recovering_replica_for_only_2n_views) {
     pass(10 * second);
     recover(3);
     for (std::uint64_t view = 1; view <= 8; ++view) {
@@ -148,11 +150,11 @@ TEST_F(ServiceChecksTest, the_checker_tolerates_view_changes_for_a_recovering_re
     EXPECT_THAT(enter(9), blames(8));
 }
 
-TEST_F(ServiceChecksTest, the_latency_bound_on_a_healthy_cluster_allows_for_one_retry) {
+TEST_F(SimViewChangeAndLatencyChecker, the_latency_bound_on_a_healthy_cluster_allows_for_one_retry) {
     EXPECT_THAT(patience_ms(0), between(400, 600));
 }
 
-TEST_F(ServiceChecksTest, a_faulty_primary_extends_the_latency_bound_only_for_operations_during_its_view) {
+TEST_F(SimViewChangeAndLatencyChecker, a_faulty_primary_extends_the_latency_bound_only_for_operations_during_its_view) {
     members_[0].is_byzantine = true;
     EXPECT_THAT(patience_ms(0), between(3'500, 4'000)) << "five timeouts of 500 ms, and three retries";
     EXPECT_EQ(enter(1), "");
@@ -160,7 +162,8 @@ TEST_F(ServiceChecksTest, a_faulty_primary_extends_the_latency_bound_only_for_op
     EXPECT_THAT(patience_ms(now_), between(1'200, 1'400));
 }
 
-TEST_F(ServiceChecksTest, the_checker_expects_the_view_timeout_to_grow_with_view_changes_and_reset_after_commits) {
+TEST_F(SimViewChangeAndLatencyChecker,
+       the_checker_expects_the_view_timeout_to_grow_with_view_changes_and_reset_after_commits) {
     record_.requested(consensus::View(1));
     EXPECT_EQ(record_.timeout_us(), second);
     record_.requested(consensus::View(3));
@@ -171,7 +174,8 @@ TEST_F(ServiceChecksTest, the_checker_expects_the_view_timeout_to_grow_with_view
     EXPECT_EQ(record_.timeout_us(), 500 * ms);
 }
 
-TEST_F(ServiceChecksTest, the_checker_measures_the_allowed_request_latency_from_the_end_of_a_transient_fault) {
+TEST_F(SimViewChangeAndLatencyChecker,
+       the_checker_measures_the_allowed_request_latency_from_the_end_of_a_transient_fault) {
     disturb(50 * second);
     EXPECT_THAT(patience_ms(0), between(7'000, 8'000)) << "two timeouts of 2 s, and the client's backoff";
     EXPECT_THAT(patience_ms(now_), between(400, 600));

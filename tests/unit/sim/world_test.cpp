@@ -13,9 +13,9 @@
 namespace loyal::sim {
 namespace {
 
-class WorldTest : public ::testing::Test {
+class SimulatorRunTest : public ::testing::Test {
  protected:
-    WorldTest() { crypto::initialize(); }
+    SimulatorRunTest() { crypto::initialize(); }
     // Nothing goes wrong in it.
     [[nodiscard]] static Scenario quiet(consensus::FaultModel model, std::size_t n) {
         Mix mix;
@@ -36,7 +36,7 @@ class WorldTest : public ::testing::Test {
     }
 };
 
-TEST_F(WorldTest, a_seed_gives_the_same_run_to_the_last_event) {
+TEST_F(SimulatorRunTest, a_seed_gives_the_same_run_to_the_last_event) {
     for (std::uint64_t seed = 1; seed <= 40; ++seed) {
         const RunResult first = run_scenario(make_scenario(seed));
         const RunResult second = run_scenario(make_scenario(seed));
@@ -45,7 +45,7 @@ TEST_F(WorldTest, a_seed_gives_the_same_run_to_the_last_event) {
     }
 }
 
-TEST_F(WorldTest, a_trace_is_deterministic_and_does_not_affect_the_run) {
+TEST_F(SimulatorRunTest, a_trace_is_deterministic_and_does_not_affect_the_run) {
     const auto traced = [](std::uint64_t seed, std::string& text) {
         RunOptions options;
         options.trace = [&text](const std::string& line) { text += line + "\n"; };
@@ -59,11 +59,11 @@ TEST_F(WorldTest, a_trace_is_deterministic_and_does_not_affect_the_run) {
     EXPECT_EQ(result.numbers.trace_hash, run_scenario(make_scenario(5)).numbers.trace_hash);
 }
 
-TEST_F(WorldTest, different_seeds_give_different_runs) {
+TEST_F(SimulatorRunTest, different_seeds_give_different_runs) {
     EXPECT_NE(run_scenario(make_scenario(1)).numbers.trace_hash, run_scenario(make_scenario(2)).numbers.trace_hash);
 }
 
-TEST_F(WorldTest, without_faults_every_cluster_stays_in_its_first_view) {
+TEST_F(SimulatorRunTest, without_faults_every_cluster_stays_in_its_first_view) {
     for (const auto& [model, n] :
          std::vector<std::pair<consensus::FaultModel, std::size_t>>{{consensus::FaultModel::byzantine, 4},
                                                                     {consensus::FaultModel::byzantine, 7},
@@ -77,7 +77,7 @@ TEST_F(WorldTest, without_faults_every_cluster_stays_in_its_first_view) {
     }
 }
 
-TEST_F(WorldTest, a_crash_of_the_primary_causes_a_view_change) {
+TEST_F(SimulatorRunTest, a_crash_of_the_primary_causes_a_view_change) {
     Scenario scenario = quiet(consensus::FaultModel::byzantine, 4);
     scenario.plan = {planned(300 * ms, "kill", "0")};
     const RunResult result = run_scenario(scenario);
@@ -86,7 +86,7 @@ TEST_F(WorldTest, a_crash_of_the_primary_causes_a_view_change) {
     EXPECT_EQ(result.numbers.crashes, 1U);
 }
 
-TEST_F(WorldTest, a_power_failure_of_all_replicas_loses_no_acknowledged_write) {
+TEST_F(SimulatorRunTest, a_power_failure_of_all_replicas_loses_no_acknowledged_write) {
     for (const auto model : {consensus::FaultModel::byzantine, consensus::FaultModel::crash}) {
         Scenario scenario = quiet(model, 4);
         scenario.plan = {planned(400 * ms, "power-cut", ""), planned(600 * ms, "restart", "dead")};
@@ -96,7 +96,7 @@ TEST_F(WorldTest, a_power_failure_of_all_replicas_loses_no_acknowledged_write) {
     }
 }
 
-TEST_F(WorldTest, an_equivocating_primary_is_accused_and_replaced) {
+TEST_F(SimulatorRunTest, an_equivocating_primary_is_accused_and_replaced) {
     Scenario scenario = quiet(consensus::FaultModel::byzantine, 4);
     scenario.traitors = {0};
     scenario.plan = {planned(0, "fault", "0 equivocate")};
@@ -106,7 +106,7 @@ TEST_F(WorldTest, an_equivocating_primary_is_accused_and_replaced) {
     EXPECT_GT(result.numbers.view, 0U);
 }
 
-TEST_F(WorldTest, a_client_rejects_the_false_results_of_one_byzantine_replica) {
+TEST_F(SimulatorRunTest, a_client_rejects_the_false_results_of_one_byzantine_replica) {
     Scenario scenario = quiet(consensus::FaultModel::byzantine, 4);
     scenario.traitors = {2};
     scenario.plan = {planned(0, "fault", "2 lie-to-clients")};
@@ -115,7 +115,7 @@ TEST_F(WorldTest, a_client_rejects_the_false_results_of_one_byzantine_replica) {
     EXPECT_GT(result.numbers.done, 0U);
 }
 
-TEST_F(WorldTest, false_results_from_more_than_f_byzantine_replicas_fail_the_run) {
+TEST_F(SimulatorRunTest, false_results_from_more_than_f_byzantine_replicas_fail_the_run) {
     // Two of four tell clients the same lie, which is as many as a client believes.
     Scenario scenario = quiet(consensus::FaultModel::byzantine, 4);
     scenario.traitors = {1, 2};
@@ -127,7 +127,7 @@ TEST_F(WorldTest, false_results_from_more_than_f_byzantine_replicas_fail_the_run
     EXPECT_TRUE(is_a_lie) << result.failure;
 }
 
-TEST_F(WorldTest, a_cluster_that_cannot_recover_is_reported) {
+TEST_F(SimulatorRunTest, a_cluster_that_cannot_recover_is_reported) {
     Scenario scenario = quiet(consensus::FaultModel::byzantine, 4);
     scenario.traitors = {1, 2};
     scenario.plan = {planned(0, "fault", "1 silent"), planned(0, "fault", "2 silent")};
@@ -137,7 +137,7 @@ TEST_F(WorldTest, a_cluster_that_cannot_recover_is_reported) {
     EXPECT_NE(result.failure.find("LIVENESS"), std::string::npos) << result.failure;
 }
 
-TEST_F(WorldTest, an_exception_within_a_step_fails_the_run) {
+TEST_F(SimulatorRunTest, an_exception_within_a_step_fails_the_run) {
     struct Thrower final : Observer {
         void executed(consensus::ReplicaIndex, consensus::Height, const crypto::Digest&) override {
             throw std::out_of_range("no such voter");
@@ -189,7 +189,7 @@ class Spectator final : public Observer {
     CostsSeen costs;
 };
 
-TEST_F(WorldTest, an_observer_does_not_affect_the_run) {
+TEST_F(SimulatorRunTest, an_observer_does_not_affect_the_run) {
     for (std::uint64_t seed = 1; seed <= 40; ++seed) {
         Spectator spectator;
         RunOptions options;
@@ -200,7 +200,7 @@ TEST_F(WorldTest, an_observer_does_not_affect_the_run) {
     }
 }
 
-TEST_F(WorldTest, a_simulation_observer_receives_all_events_and_the_message_signature_and_fsync_counts) {
+TEST_F(SimulatorRunTest, a_simulation_observer_receives_all_events_and_the_message_signature_and_fsync_counts) {
     Scenario scenario = quiet(consensus::FaultModel::byzantine, 4);
     scenario.traitors = {0};
     scenario.plan = {planned(0, "fault", "0 equivocate"), planned(600 * ms, "kill", "2"),
@@ -230,7 +230,7 @@ TEST_F(WorldTest, a_simulation_observer_receives_all_events_and_the_message_sign
     EXPECT_LT(spectator.costs.messages, result.numbers.messages) << "a traitor's are not counted, nor clients'";
 }
 
-TEST_F(WorldTest, an_observer_can_stop_the_run) {
+TEST_F(SimulatorRunTest, an_observer_can_stop_the_run) {
     Spectator spectator;
     spectator.stop_at = 3;
     RunOptions options;
@@ -240,7 +240,7 @@ TEST_F(WorldTest, an_observer_can_stop_the_run) {
     EXPECT_EQ(result.numbers.virtual_us, 200 * ms);
 }
 
-TEST_F(WorldTest, a_simulation_with_the_read_back_option_ends_by_reading_every_key) {
+TEST_F(SimulatorRunTest, a_simulation_with_the_read_back_option_ends_by_reading_every_key) {
     Scenario scenario = quiet(consensus::FaultModel::byzantine, 4);
     scenario.ending = Ending::read_back;
     scenario.workload.keys = 5;
@@ -254,7 +254,7 @@ TEST_F(WorldTest, a_simulation_with_the_read_back_option_ends_by_reading_every_k
     EXPECT_EQ(spectator.keys, (std::set<std::string>{"key-000", "key-001", "key-002", "key-003", "key-004"}));
 }
 
-TEST_F(WorldTest, a_run_can_continue_after_a_violation) {
+TEST_F(SimulatorRunTest, a_run_can_continue_after_a_violation) {
     Scenario scenario = quiet(consensus::FaultModel::crash, 3);
     scenario.traitors = {0};
     scenario.plan = {planned(0, "fault", "0 equivocate")};

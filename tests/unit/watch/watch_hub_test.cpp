@@ -49,7 +49,7 @@ void start_live_watches(HubWorld& world, std::uint64_t count) {
     world.answer_reads();
 }
 
-TEST(WatchHub, sends_the_history_and_then_live_changes) {
+TEST(ReplicaWatchServer, sends_the_history_and_then_live_changes) {
     Committed log = some_writes(20);
     HubWorld world(log);
     world.execute_all();
@@ -66,7 +66,7 @@ TEST(WatchHub, sends_the_history_and_then_live_changes) {
     EXPECT_EQ(world.hub.counters().reads, 1U);  // the rest was at hand
 }
 
-TEST(WatchHub, a_keys_only_watch_omits_values_and_is_reauthorized_when_it_requests_values) {
+TEST(ReplicaWatchServer, a_keys_only_watch_omits_values_and_is_reauthorized_when_it_requests_values) {
     const Committed log = some_writes(4);
     HubWorld world(log);
     world.execute_all();
@@ -86,7 +86,7 @@ TEST(WatchHub, a_keys_only_watch_omits_values_and_is_reauthorized_when_it_reques
     EXPECT_EQ(world.hub.counters().reads, 2U);
 }
 
-TEST(WatchHub, a_long_history_is_delivered_completely_in_many_batches) {
+TEST(ReplicaWatchServer, a_long_history_is_delivered_completely_in_many_batches) {
     const Committed log = some_writes(100);
     WatchBounds bounds;
     bounds.recent_bytes = 0;
@@ -102,7 +102,7 @@ TEST(WatchHub, a_long_history_is_delivered_completely_in_many_batches) {
     EXPECT_TRUE(world.told_of<WatchEvents>(link).back().live);
 }
 
-TEST(WatchHub, progress_notifications_carry_the_number_of_sent_messages_and_continue_while_idle) {
+TEST(ReplicaWatchServer, progress_notifications_carry_the_number_of_sent_messages_and_continue_while_idle) {
     Committed log = some_writes(3);
     HubWorld world(log);
     world.execute_all();
@@ -124,7 +124,7 @@ TEST(WatchHub, progress_notifications_carry_the_number_of_sent_messages_and_cont
     EXPECT_EQ(world.told_of<WatchProgress>(link).size(), 2U);  // a sign of life
 }
 
-TEST(WatchHub, a_progress_request_gets_an_immediate_notification_if_the_revision_has_advanced) {
+TEST(ReplicaWatchServer, a_progress_request_gets_an_immediate_notification_if_the_revision_has_advanced) {
     Committed log = some_writes(3);
     HubWorld world(log);
     start_live_watches(world, 1);
@@ -142,7 +142,7 @@ TEST(WatchHub, a_progress_request_gets_an_immediate_notification_if_the_revision
     EXPECT_EQ(world.told_of<WatchProgress>(link).back().upto, wire::end_of(Revision(4)));
 }
 
-TEST(WatchHub, a_large_event_read_from_history_is_postponed_if_the_send_buffer_has_filled_up_meanwhile) {
+TEST(ReplicaWatchServer, a_large_event_read_from_history_is_postponed_if_the_send_buffer_has_filled_up_meanwhile) {
     Committed log;
     log.change("a", std::string(2 * limits::watch_read_bytes_max, 'v'));
     log.block();
@@ -158,7 +158,8 @@ TEST(WatchHub, a_large_event_read_from_history_is_postponed_if_the_send_buffer_h
     EXPECT_EQ(world.changes_told(link, WatchId(1)), log.all());
 }
 
-TEST(WatchHub, a_large_event_is_withheld_if_the_client_buffer_is_full_but_not_if_the_client_is_cpu_throttled) {
+TEST(ReplicaWatchServer,
+     a_large_event_is_withheld_if_the_client_buffer_is_full_but_not_if_the_client_is_cpu_throttled) {
     Committed log;
     log.change("a", std::string(2 * limits::watch_read_bytes_max, 'v'));
     log.block();
@@ -173,7 +174,7 @@ TEST(WatchHub, a_large_event_is_withheld_if_the_client_buffer_is_full_but_not_if
     }
 }
 
-TEST(WatchHub, a_slow_reader_is_marked_behind_and_catches_up_when_it_reads_again) {
+TEST(ReplicaWatchServer, a_slow_reader_is_marked_behind_and_catches_up_when_it_reads_again) {
     Committed log = some_writes(2);
     WatchBounds bounds;
     bounds.recent_bytes = 1'000;
@@ -203,7 +204,7 @@ TEST(WatchHub, a_slow_reader_is_marked_behind_and_catches_up_when_it_reads_again
     EXPECT_TRUE(world.told_of<WatchEvents>(link).back().live);
 }
 
-TEST(WatchHub, a_client_over_its_cpu_budget_gets_only_progress_notifications_and_catches_up_later) {
+TEST(ReplicaWatchServer, a_client_over_its_cpu_budget_gets_only_progress_notifications_and_catches_up_later) {
     constexpr std::uint64_t watches = 200;
     Committed log = some_writes(2);
     HubWorld world(log);
@@ -234,7 +235,7 @@ TEST(WatchHub, a_client_over_its_cpu_budget_gets_only_progress_notifications_and
     EXPECT_EQ(world.changes_told(link, WatchId(watches)).size(), 20U);
 }
 
-TEST(WatchHub, events_for_a_write_that_matches_many_watches_are_sent_in_small_batches) {
+TEST(ReplicaWatchServer, events_for_a_write_that_matches_many_watches_are_sent_in_small_batches) {
     constexpr std::uint64_t watches = 2'000;
     Committed log = some_writes(2);
     HubWorld world(log);
@@ -255,7 +256,7 @@ TEST(WatchHub, events_for_a_write_that_matches_many_watches_are_sent_in_small_ba
     EXPECT_EQ(world.hub.counters().events, watches);
 }
 
-TEST(WatchHub, reading_past_events_is_paused_while_the_client_does_not_drain_its_connection) {
+TEST(ReplicaWatchServer, reading_past_events_is_paused_while_the_client_does_not_drain_its_connection) {
     constexpr std::uint64_t watches = 1'000;
     const Committed log = some_writes(2);
     HubWorld world(log);
@@ -274,7 +275,7 @@ TEST(WatchHub, reading_past_events_is_paused_while_the_client_does_not_drain_its
     EXPECT_EQ(world.told_of<WatchEvents>(link).size(), watches);
 }
 
-TEST(WatchHub, a_request_with_an_existing_watch_id_replaces_that_watch_only_if_the_request_is_newer) {
+TEST(ReplicaWatchServer, a_request_with_an_existing_watch_id_replaces_that_watch_only_if_the_request_is_newer) {
     const Committed log = some_writes(6);
     HubWorld world(log);
     world.execute_all();
@@ -292,7 +293,7 @@ TEST(WatchHub, a_request_with_an_existing_watch_id_replaces_that_watch_only_if_t
     EXPECT_EQ(world.hub.size(), 0U);
 }
 
-TEST(WatchHub, cancelled_watches_leave_no_entries_or_queued_history_reads_behind) {
+TEST(ReplicaWatchServer, cancelled_watches_leave_no_entries_or_queued_history_reads_behind) {
     const Committed log = some_writes(6);
     WatchBounds bounds;
     bounds.reads = 1;
@@ -309,7 +310,7 @@ TEST(WatchHub, cancelled_watches_leave_no_entries_or_queued_history_reads_behind
     EXPECT_EQ(world.hub.counters().reads, 1U);
 }
 
-TEST(WatchHub, a_cancelled_watch_reports_compaction_permission_denied_or_too_many_watches) {
+TEST(ReplicaWatchServer, a_cancelled_watch_reports_compaction_permission_denied_or_too_many_watches) {
     const Committed log = some_writes(10);
     WatchBounds bounds;
     bounds.total = 2;
@@ -334,7 +335,7 @@ TEST(WatchHub, a_cancelled_watch_reports_compaction_permission_denied_or_too_man
     EXPECT_EQ(world.hub.size(), 1U);
 }
 
-TEST(WatchHub, history_reads_started_before_a_state_transfer_are_discarded_without_losing_events) {
+TEST(ReplicaWatchServer, history_reads_started_before_a_state_transfer_are_discarded_without_losing_events) {
     Committed log = some_writes(10);
     HubWorld world(log);
     for (int i = 0; i < 4; ++i) {
@@ -358,7 +359,7 @@ TEST(WatchHub, history_reads_started_before_a_state_transfer_are_discarded_witho
     EXPECT_EQ(world.changes_told(link, WatchId(2)), test::matching(log.all(), watch_of(2, "a", {}, 0)));
 }
 
-TEST(WatchHub, watch_permissions_are_checked_again_after_a_state_transfer) {
+TEST(ReplicaWatchServer, watch_permissions_are_checked_again_after_a_state_transfer) {
     const Committed log = some_writes(10);
     HubWorld world(log);
     world.execute();
@@ -374,7 +375,8 @@ TEST(WatchHub, watch_permissions_are_checked_again_after_a_state_transfer) {
 }
 
 // Clients of releases 0.1.0 and 0.2.0 apply the highest progress report of a connection to every live watch.
-TEST(WatchHub, after_a_state_rollback_watches_stay_unsynced_until_they_reach_the_last_reported_progress_revision) {
+TEST(ReplicaWatchServer,
+     after_a_state_rollback_watches_stay_unsynced_until_they_reach_the_last_reported_progress_revision) {
     const Committed log = some_writes(10);
     HubWorld world(log);
     world.execute_all();
@@ -401,7 +403,7 @@ TEST(WatchHub, after_a_state_rollback_watches_stay_unsynced_until_they_reach_the
     EXPECT_EQ(world.changes_told(link, WatchId(2)), test::matching(log.all(), watch_of(2, "a", {}, 0)));
 }
 
-TEST(WatchHub, long_keys_reduce_the_number_of_accepted_watches_so_that_memory_stays_bounded) {
+TEST(ReplicaWatchServer, long_keys_reduce_the_number_of_accepted_watches_so_that_memory_stays_bounded) {
     constexpr std::size_t ordinary = 128;
     const Committed log = some_writes(1);
     WatchBounds bounds;  // A hundredth of a replica's limits.
@@ -427,7 +429,7 @@ TEST(WatchHub, long_keys_reduce_the_number_of_accepted_watches_so_that_memory_st
     }
 }
 
-TEST(WatchHub, long_keys_take_bounded_memory) {
+TEST(ReplicaWatchServer, long_keys_take_bounded_memory) {
     const Committed log = some_writes(1);
     WatchBounds bounds;
     bounds.long_key_bytes = 9'000;
@@ -443,7 +445,7 @@ TEST(WatchHub, long_keys_take_bounded_memory) {
     EXPECT_EQ(world.told_of<WatchEnd>(link)[0].reason, WatchEndReason::too_many);
 }
 
-TEST(WatchHub, a_client_that_exhausts_the_memory_for_long_watch_keys_has_a_watch_evicted_for_another_client) {
+TEST(ReplicaWatchServer, a_client_that_exhausts_the_memory_for_long_watch_keys_has_a_watch_evicted_for_another_client) {
     const Committed log = some_writes(1);
     WatchBounds bounds;
     bounds.long_key_bytes = 9'000;
@@ -458,7 +460,7 @@ TEST(WatchHub, a_client_that_exhausts_the_memory_for_long_watch_keys_has_a_watch
     EXPECT_TRUE(world.told_of<WatchEnd>(other_party).empty());
 }
 
-TEST(WatchHub, a_client_that_fills_the_global_watch_limit_has_watches_cancelled_to_admit_another_client) {
+TEST(ReplicaWatchServer, a_client_that_fills_the_global_watch_limit_has_watches_cancelled_to_admit_another_client) {
     const Committed log = some_writes(1);
     WatchBounds bounds;
     bounds.total = 90;
@@ -483,7 +485,7 @@ TEST(WatchHub, a_client_that_fills_the_global_watch_limit_has_watches_cancelled_
     EXPECT_EQ(world.told_of<WatchEnd>(99).size(), 1U) << "another key and connection gain nothing";
 }
 
-TEST(WatchHub, reads_of_past_events_are_scheduled_fairly_between_clients) {
+TEST(ReplicaWatchServer, reads_of_past_events_are_scheduled_fairly_between_clients) {
     const Committed log = some_writes(1);
     WatchBounds bounds;
     bounds.reads = 2;
@@ -513,7 +515,7 @@ TEST(WatchHub, reads_of_past_events_are_scheduled_fairly_between_clients) {
     EXPECT_EQ(world.told_of<WatchEvents>(other_party).size(), 9U);
 }
 
-TEST(WatchHub, a_client_with_many_events_in_one_block_does_not_delay_other_clients_watches) {
+TEST(ReplicaWatchServer, a_client_with_many_events_in_one_block_does_not_delay_other_clients_watches) {
     Committed log = some_writes(1);
     HubWorld world(log);
     world.execute_all();
@@ -539,7 +541,7 @@ TEST(WatchHub, a_client_with_many_events_in_one_block_does_not_delay_other_clien
 }
 
 // One party has many watches on a key, and another party has enough to get a lane too.
-class CrowdedKey : public ::testing::Test {
+class WatchServerHotKey : public ::testing::Test {
  protected:
     static constexpr std::uint64_t many = 2'000, few = 40;
     void start(std::size_t recent_bytes = limits::watch_recent_bytes_max) {
@@ -601,7 +603,7 @@ class CrowdedKey : public ::testing::Test {
     std::optional<HubWorld> world_;
 };
 
-TEST_F(CrowdedKey, a_write_to_a_heavily_watched_key_does_bounded_work_and_delays_no_other_client) {
+TEST_F(WatchServerHotKey, a_write_to_a_heavily_watched_key_does_bounded_work_and_delays_no_other_client) {
     start();
     for (std::size_t block = 1; block <= 5; ++block) {
         const std::size_t before = world_->told.size();
@@ -615,7 +617,7 @@ TEST_F(CrowdedKey, a_write_to_a_heavily_watched_key_does_bounded_work_and_delays
     EXPECT_EQ(world_->hub.counters().fell_back, 0U);
 }
 
-TEST_F(CrowdedKey, watches_that_fall_behind_the_in_memory_event_buffer_catch_up_from_the_stored_history) {
+TEST_F(WatchServerHotKey, watches_that_fall_behind_the_in_memory_event_buffer_catch_up_from_the_stored_history) {
     start(150);
     for (int block = 0; block < 5; ++block) {
         write();
@@ -625,7 +627,7 @@ TEST_F(CrowdedKey, watches_that_fall_behind_the_in_memory_event_buffer_catch_up_
     EXPECT_GT(world_->hub.counters().fell_back, many / 2);
 }
 
-TEST_F(CrowdedKey, lagging_watches_miss_no_event_across_a_state_transfer) {
+TEST_F(WatchServerHotKey, lagging_watches_miss_no_event_across_a_state_transfer) {
     start();
     write();
     world_->hub.restart();
@@ -633,7 +635,7 @@ TEST_F(CrowdedKey, lagging_watches_miss_no_event_across_a_state_transfer) {
     finish();
 }
 
-TEST_F(CrowdedKey, permissions_of_many_watches_are_rechecked_in_batches_and_no_event_reaches_a_revoked_watch) {
+TEST_F(WatchServerHotKey, permissions_of_many_watches_are_rechecked_in_batches_and_no_event_reaches_a_revoked_watch) {
     start();
     std::size_t checks = 0;
     world_->hub.recheck([&](std::uint64_t of, const kvstore::ChangeQuery&) {
@@ -654,7 +656,7 @@ TEST_F(CrowdedKey, permissions_of_many_watches_are_rechecked_in_batches_and_no_e
     EXPECT_EQ(world_->told_of<WatchEnd>(link).size(), many) << "also without an event";
 }
 
-TEST_F(CrowdedKey, the_many_watches_of_a_closed_connection_are_removed_in_small_batches) {
+TEST_F(WatchServerHotKey, the_many_watches_of_a_closed_connection_are_removed_in_small_batches) {
     start();
     write();
     world_->hub.drop_link(link);
@@ -666,7 +668,7 @@ TEST_F(CrowdedKey, the_many_watches_of_a_closed_connection_are_removed_in_small_
     EXPECT_EQ(world_->hub.size(), few);
 }
 
-TEST(WatchHub, a_watch_from_a_future_revision_gets_no_earlier_events) {
+TEST(ReplicaWatchServer, a_watch_from_a_future_revision_gets_no_earlier_events) {
     Committed log = some_writes(3);
     HubWorld world(log);
     world.execute_all();
@@ -681,7 +683,7 @@ TEST(WatchHub, a_watch_from_a_future_revision_gets_no_earlier_events) {
     EXPECT_EQ(world.changes_told(link, WatchId(1)).size(), 3U);
 }
 
-TEST(WatchHub, each_write_notifies_only_one_of_ten_thousand_watches_on_distinct_prefixes) {
+TEST(ReplicaWatchServer, each_write_notifies_only_one_of_ten_thousand_watches_on_distinct_prefixes) {
     Committed log = some_writes(1);
     HubWorld world(log);
     world.execute_all();
@@ -700,7 +702,7 @@ TEST(WatchHub, each_write_notifies_only_one_of_ten_thousand_watches_on_distinct_
     EXPECT_EQ(world.told.size(), 10'000U);  // each write told one watch
 }
 
-TEST(WatchHub, events_are_read_from_the_stored_history_if_block_execution_did_not_report_its_changes) {
+TEST(ReplicaWatchServer, events_are_read_from_the_stored_history_if_block_execution_did_not_report_its_changes) {
     const Committed log = some_writes(30);
     HubWorld world(log);
     EXPECT_EQ(world.hub.wanted(), kvstore::Changes::left_out);

@@ -16,9 +16,9 @@ using wire::end_of;
 
 constexpr WatchId the_watch{1};
 
-class WatchTableTest : public testing::Test {
+class ClientWatchTableTest : public testing::Test {
  protected:
-    WatchTableTest() {
+    ClientWatchTableTest() {
         for (int i = 0; i < 12; ++i) {
             log.change(i % 3 == 2 ? "other" : "key", "v" + std::to_string(i));
             log.block();
@@ -113,7 +113,7 @@ class WatchTableTest : public testing::Test {
     std::vector<Change> told;
 };
 
-TEST_F(WatchTableTest, a_watch_that_wants_every_progress_update_is_notified_once_f_plus_one_replicas_report_one) {
+TEST_F(ClientWatchTableTest, a_watch_that_wants_every_progress_update_is_notified_once_f_plus_one_replicas_report_one) {
     begin(Revision(3), {}, true);
     say(0, events(0, 2, 2));
     say(1, events(1, 2, 2));
@@ -127,7 +127,7 @@ TEST_F(WatchTableTest, a_watch_that_wants_every_progress_update_is_notified_once
     EXPECT_EQ(all_news.size(), 2U);
 }
 
-TEST_F(WatchTableTest, a_requested_progress_notification_is_delivered_once_f_plus_one_replicas_report_progress) {
+TEST_F(ClientWatchTableTest, a_requested_progress_notification_is_delivered_once_f_plus_one_replicas_report_progress) {
     progress_ms = 100;
     begin(Revision(3));
     book->await_progress(the_watch, Revision(3));
@@ -145,7 +145,8 @@ TEST_F(WatchTableTest, a_requested_progress_notification_is_delivered_once_f_plu
     EXPECT_EQ(all_news.back().revision, Revision(30));
 }
 
-TEST_F(WatchTableTest, a_watch_that_wants_every_progress_update_is_reported_as_lagging_after_two_replicas_reconnect) {
+TEST_F(ClientWatchTableTest,
+       a_watch_that_wants_every_progress_update_is_reported_as_lagging_after_two_replicas_reconnect) {
     begin(Revision(3), {}, true);
     for (const ReplicaIndex replica : {ReplicaIndex(0), ReplicaIndex(0), ReplicaIndex(1)}) {
         EXPECT_EQ(all_news.back().kind, WatchNews::Kind::started);
@@ -156,7 +157,7 @@ TEST_F(WatchTableTest, a_watch_that_wants_every_progress_update_is_reported_as_l
     EXPECT_EQ(all_news.back().kind, WatchNews::Kind::behind);
 }
 
-TEST_F(WatchTableTest, a_change_is_delivered_only_after_f_plus_one_replicas_report_it) {
+TEST_F(ClientWatchTableTest, a_change_is_delivered_only_after_f_plus_one_replicas_report_it) {
     begin(Revision(1));
     ASSERT_EQ(askings, 4U);
     EXPECT_EQ(asking[2].after, end_of(Revision(0)));
@@ -170,7 +171,7 @@ TEST_F(WatchTableTest, a_change_is_delivered_only_after_f_plus_one_replicas_repo
     EXPECT_EQ(revisions(), list({1, 2, 4, 5, 7, 8}));
 }
 
-TEST_F(WatchTableTest, a_forged_change_is_never_delivered_and_delays_nothing) {
+TEST_F(ClientWatchTableTest, a_forged_change_is_never_delivered_and_delays_nothing) {
     begin(Revision(1));
     wire::WatchEvents lie = events(0, 0, 8);
     lie.changes[0].now.value = bytes_of("forged");
@@ -185,7 +186,7 @@ TEST_F(WatchTableTest, a_forged_change_is_never_delivered_and_delays_nothing) {
     EXPECT_EQ(told[0].now.value, bytes_of("v0"));
 }
 
-TEST_F(WatchTableTest, the_client_requests_lost_events_again_starting_after_the_last_delivered_revision) {
+TEST_F(ClientWatchTableTest, the_client_requests_lost_events_again_starting_after_the_last_delivered_revision) {
     begin(Revision(1));
     say(0, events(0, 0, 2));
     say(1, events(1, 0, 2));
@@ -201,7 +202,7 @@ TEST_F(WatchTableTest, the_client_requests_lost_events_again_starting_after_the_
     EXPECT_EQ(revisions(), list({1, 2, 4, 5, 7, 8}));
 }
 
-TEST_F(WatchTableTest, duplicate_and_reordered_messages_change_nothing) {
+TEST_F(ClientWatchTableTest, duplicate_and_reordered_messages_change_nothing) {
     begin(Revision(1));
     const auto first = events(0, 0, 2);
     const auto second = events(0, 2, 5);
@@ -215,7 +216,7 @@ TEST_F(WatchTableTest, duplicate_and_reordered_messages_change_nothing) {
     EXPECT_EQ(revisions(), list({1, 2, 4, 5}));
 }
 
-TEST_F(WatchTableTest, a_progress_notification_that_overtakes_earlier_events_does_not_make_the_client_skip_them) {
+TEST_F(ClientWatchTableTest, a_progress_notification_that_overtakes_earlier_events_does_not_make_the_client_skip_them) {
     begin(Revision(4));
     say(0, events(0, 3, 3));
     say(1, events(1, 3, 3));
@@ -235,7 +236,7 @@ TEST_F(WatchTableTest, a_progress_notification_that_overtakes_earlier_events_doe
     EXPECT_EQ(asking[0].after, end_of(Revision(4)));
 }
 
-TEST_F(WatchTableTest, the_client_skips_no_event_if_replicas_report_progress_and_then_revert_to_an_older_state) {
+TEST_F(ClientWatchTableTest, the_client_skips_no_event_if_replicas_report_progress_and_then_revert_to_an_older_state) {
     begin(Revision(4));
     for (std::uint16_t replica = 0; replica < 2; ++replica) {
         say(replica, wire::WatchProgress{end_of(Revision(9)), numbers[replica]});  // for other watches
@@ -247,7 +248,7 @@ TEST_F(WatchTableTest, the_client_skips_no_event_if_replicas_report_progress_and
     EXPECT_EQ(revisions(), list({4, 5, 7, 8, 10}));
 }
 
-TEST_F(WatchTableTest, a_watch_resumes_from_the_highest_revision_that_f_plus_one_replicas_reported_as_progress) {
+TEST_F(ClientWatchTableTest, a_watch_resumes_from_the_highest_revision_that_f_plus_one_replicas_reported_as_progress) {
     begin(Revision(1));
     for (std::uint16_t replica = 0; replica < 3; ++replica) {
         say(replica, events(replica, 0, 2));
@@ -260,7 +261,7 @@ TEST_F(WatchTableTest, a_watch_resumes_from_the_highest_revision_that_f_plus_one
     EXPECT_EQ(asking[3].after, end_of(Revision(60)));  // what one alone says counts for nothing
 }
 
-TEST_F(WatchTableTest, a_watch_is_cancelled_with_a_resume_revision_only_after_enough_replicas_report_compaction) {
+TEST_F(ClientWatchTableTest, a_watch_is_cancelled_with_a_resume_revision_only_after_enough_replicas_report_compaction) {
     begin(Revision(1));
     const auto compacted = [this](std::uint16_t replica, std::uint64_t oldest) {
         return wire::WatchEnd{the_watch, asking[replica].nonce, ++numbers[replica], wire::WatchEndReason::compacted,
@@ -277,7 +278,7 @@ TEST_F(WatchTableTest, a_watch_is_cancelled_with_a_resume_revision_only_after_en
     EXPECT_EQ(book->size(), 0U);
 }
 
-TEST_F(WatchTableTest, a_watch_is_cancelled_if_its_partly_received_revision_is_compacted) {
+TEST_F(ClientWatchTableTest, a_watch_is_cancelled_if_its_partly_received_revision_is_compacted) {
     begin(Revision(1));
     for (std::uint16_t replica = 0; replica < 3; ++replica) {
         wire::WatchEvents part = events(replica, 0, 1);
@@ -294,7 +295,7 @@ TEST_F(WatchTableTest, a_watch_is_cancelled_if_its_partly_received_revision_is_c
     EXPECT_EQ(all_news.back().revision, Revision(2));
 }
 
-TEST_F(WatchTableTest, compaction_on_one_replica_does_not_cancel_a_watch_that_other_replicas_serve) {
+TEST_F(ClientWatchTableTest, compaction_on_one_replica_does_not_cancel_a_watch_that_other_replicas_serve) {
     begin(Revision(1));
     say(0, wire::WatchEnd{the_watch, asking[0].nonce, ++numbers[0], wire::WatchEndReason::compacted, Revision(3)});
     say(1, events(1, 0, 5));
@@ -308,7 +309,8 @@ TEST_F(WatchTableTest, compaction_on_one_replica_does_not_cancel_a_watch_that_ot
 }
 
 // C6: from what each has executed so far. Whoever owns the book finds out.
-TEST_F(WatchTableTest, permission_errors_from_f_plus_one_replicas_trigger_a_recheck_without_cancelling_the_watch) {
+TEST_F(ClientWatchTableTest,
+       permission_errors_from_f_plus_one_replicas_trigger_a_recheck_without_cancelling_the_watch) {
     begin(Revision(1));
     const auto denied = [this](std::uint16_t replica) {
         return wire::WatchEnd{the_watch, asking[replica].nonce, ++numbers[replica], wire::WatchEndReason::denied, {}};
@@ -327,7 +329,7 @@ TEST_F(WatchTableTest, permission_errors_from_f_plus_one_replicas_trigger_a_rech
     EXPECT_EQ(revisions(), list({1, 2, 4, 5}));
 }
 
-TEST_F(WatchTableTest, a_watch_is_cancelled_for_too_many_watches_only_if_a_quorum_reports_that_error) {
+TEST_F(ClientWatchTableTest, a_watch_is_cancelled_for_too_many_watches_only_if_a_quorum_reports_that_error) {
     begin(Revision(1));
     const auto full = [this](std::uint16_t replica) {
         return wire::WatchEnd{the_watch, asking[replica].nonce, ++numbers[replica], wire::WatchEndReason::too_many, {}};
@@ -339,7 +341,7 @@ TEST_F(WatchTableTest, a_watch_is_cancelled_for_too_many_watches_only_if_a_quoru
     EXPECT_EQ(all_news.back().ending, WatchNews::Ending::too_many);
 }
 
-TEST_F(WatchTableTest, forged_changes_take_bounded_memory_and_honest_ones_still_arrive) {
+TEST_F(ClientWatchTableTest, forged_changes_take_bounded_memory_and_honest_ones_still_arrive) {
     WatchBounds bounds;
     bounds.ahead_bytes = 10'000;
     begin(Revision(1), bounds);
@@ -363,7 +365,8 @@ TEST_F(WatchTableTest, forged_changes_take_bounded_memory_and_honest_ones_still_
     EXPECT_EQ(revisions(), list({1, 2, 4, 5, 7, 8, 10, 11}));
 }
 
-TEST_F(WatchTableTest, the_client_unsubscribes_from_a_replica_far_ahead_and_resubscribes_once_the_others_catch_up) {
+TEST_F(ClientWatchTableTest,
+       the_client_unsubscribes_from_a_replica_far_ahead_and_resubscribes_once_the_others_catch_up) {
     WatchBounds bounds;
     bounds.ahead_bytes = 2 * sizeof(Change) + 100;  // two changes
     begin(Revision(1), bounds);
@@ -381,7 +384,7 @@ TEST_F(WatchTableTest, the_client_unsubscribes_from_a_replica_far_ahead_and_resu
 }
 
 // f replicas are silent, and each of the others starts with another watch, whose changes fill its buffer.
-TEST_F(WatchTableTest, watches_do_not_deadlock_when_the_per_replica_event_buffers_are_full) {
+TEST_F(ClientWatchTableTest, watches_do_not_deadlock_when_the_per_replica_event_buffers_are_full) {
     for (const std::size_t n : {4U, 7U, 10U}) {
         const auto quorum = consensus::Quorum::of(consensus::FaultModel::byzantine, n);
         const std::size_t count = n - quorum.f;
@@ -421,7 +424,8 @@ TEST_F(WatchTableTest, watches_do_not_deadlock_when_the_per_replica_event_buffer
     }
 }
 
-TEST_F(WatchTableTest, the_client_resubscribes_with_backoff_to_a_replica_whose_events_always_overflow_its_buffer) {
+TEST_F(ClientWatchTableTest,
+       the_client_resubscribes_with_backoff_to_a_replica_whose_events_always_overflow_its_buffer) {
     WatchBounds bounds;
     bounds.ahead_bytes = 1;
     begin(Revision(1), bounds);
@@ -436,7 +440,7 @@ TEST_F(WatchTableTest, the_client_resubscribes_with_backoff_to_a_replica_whose_e
     EXPECT_LE(answers, 10U);
 }
 
-TEST_F(WatchTableTest, the_client_resends_a_watch_request_with_backoff_to_a_replica_that_never_responds) {
+TEST_F(ClientWatchTableTest, the_client_resends_a_watch_request_with_backoff_to_a_replica_that_never_responds) {
     begin(Revision(1));
     for (int i = 0; i < 60; ++i) {
         pass(1'000);
@@ -452,7 +456,7 @@ TEST_F(WatchTableTest, the_client_resends_a_watch_request_with_backoff_to_a_repl
     EXPECT_LT(askings, 12U);
 }
 
-TEST_F(WatchTableTest, an_event_reported_by_a_single_replica_is_delivered_in_crash_fault_mode) {
+TEST_F(ClientWatchTableTest, an_event_reported_by_a_single_replica_is_delivered_in_crash_fault_mode) {
     book.emplace(consensus::Quorum::of(consensus::FaultModel::crash, 3), WatchBounds{});
     for (std::uint16_t i = 0; i < 3; ++i) {
         book->connected(ReplicaIndex(i), now);
@@ -469,7 +473,7 @@ TEST_F(WatchTableTest, an_event_reported_by_a_single_replica_is_delivered_in_cra
     EXPECT_EQ(revisions(), list({1, 2, 4, 5, 7, 8}));
 }
 
-TEST_F(WatchTableTest, a_watch_can_be_cancelled_from_inside_its_own_callback) {
+TEST_F(ClientWatchTableTest, a_watch_can_be_cancelled_from_inside_its_own_callback) {
     begin(Revision(1));
     book->remove(the_watch);
     WatchOptions options;

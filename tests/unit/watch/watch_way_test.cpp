@@ -277,13 +277,13 @@ void run_seeds(Traitor traitor) {
     }
 }
 
-TEST(WatchWay, no_watch_event_is_lost_duplicated_or_reordered_over_unreliable_connections) {
+TEST(WatchEndToEndDelivery, no_watch_event_is_lost_duplicated_or_reordered_over_unreliable_connections) {
     run_seeds(Traitor::none);
 }
-TEST(WatchWay, all_changes_arrive_despite_a_silent_replica) {
+TEST(WatchEndToEndDelivery, all_changes_arrive_despite_a_silent_replica) {
     run_seeds(Traitor::mute);
 }
-TEST(WatchWay, all_changes_arrive_despite_a_lying_replica) {
+TEST(WatchEndToEndDelivery, all_changes_arrive_despite_a_lying_replica) {
     run_seeds(Traitor::liar);
 }
 

@@ -17,7 +17,7 @@ Result<ClientMessage> decode(const v1::ClientFrame& frame) {
     return decode_client(view_of(bytes));
 }
 
-RC_GTEST_PROP(CodecClient, every_message_round_trips, ()) {
+RC_GTEST_PROP(ClientMessageCodec, every_message_round_trips, ()) {
     const ClientMessage message = any_client_message();
     const auto decoded = decode_client(encode(message));
     RC_ASSERT(decoded.has_value());
@@ -25,7 +25,7 @@ RC_GTEST_PROP(CodecClient, every_message_round_trips, ()) {
     RC_ASSERT(unchanged);
 }
 
-RC_GTEST_PROP(CodecClient, truncated_or_corrupted_frames_never_crash_the_decoder, ()) {
+RC_GTEST_PROP(ClientMessageCodec, truncated_or_corrupted_frames_never_crash_the_decoder, ()) {
     Bytes bytes = encode(any_client_message());
     RC_PRE(!bytes.empty());
     const auto at = *rc::gen::inRange<std::size_t>(0, bytes.size());
@@ -37,7 +37,7 @@ RC_GTEST_PROP(CodecClient, truncated_or_corrupted_frames_never_crash_the_decoder
     }
 }
 
-TEST(CodecClient, a_truncated_submit_request_is_refused_with_an_error_that_names_the_message_type) {
+TEST(ClientMessageCodec, a_truncated_submit_request_is_refused_with_an_error_that_names_the_message_type) {
     EXPECT_TRUE(rc::check([] {
         const Bytes good = encode(ClientMessage(Submit{any_envelope()}));
         v1::ClientFrame frame;
@@ -49,7 +49,7 @@ TEST(CodecClient, a_truncated_submit_request_is_refused_with_an_error_that_names
     }));
 }
 
-TEST(CodecClient, fields_beyond_their_limits_are_refused) {
+TEST(ClientMessageCodec, fields_beyond_their_limits_are_refused) {
     v1::ClientFrame frame;
     frame.set_submit(std::string(limits::envelope_bytes_max + 1, 'x'));
     EXPECT_FALSE(decode(frame));
@@ -67,12 +67,12 @@ TEST(CodecClient, fields_beyond_their_limits_are_refused) {
     EXPECT_FALSE(decode(frame));
 }
 
-RC_GTEST_PROP(CodecClient, the_first_bytes_of_a_frame_distinguish_submit_requests_from_all_other_messages, ()) {
+RC_GTEST_PROP(ClientMessageCodec, the_first_bytes_of_a_frame_distinguish_submit_requests_from_all_other_messages, ()) {
     const ClientMessage message = any_client_message();
     RC_ASSERT(begins_as_submit(encode(message)) == std::holds_alternative<Submit>(message));
 }
 
-RC_GTEST_PROP(CodecClient, the_operation_count_of_a_malformed_submit_request_is_estimated_as_the_maximum, ()) {
+RC_GTEST_PROP(ClientMessageCodec, the_operation_count_of_a_malformed_submit_request_is_estimated_as_the_maximum, ()) {
     const Submit first{any_envelope()}, second{any_envelope()};
     Bytes frame = encode(ClientMessage(first));
     RC_ASSERT(submitted_operations(frame) == first.envelope.count);
@@ -83,7 +83,7 @@ RC_GTEST_PROP(CodecClient, the_operation_count_of_a_malformed_submit_request_is_
     RC_ASSERT(submitted_operations(frame) == limits::envelope_ops_max);
 }
 
-TEST(CodecClient, a_frame_that_hides_a_submit_request_behind_a_read_request_is_refused) {
+TEST(ClientMessageCodec, a_frame_that_hides_a_submit_request_behind_a_read_request_is_refused) {
     const Bytes query = kvstore::encode_query(kvstore::Range{{'k'}, {}, 0, false, false, false});
     EXPECT_TRUE(rc::check([&query] {
         Bytes both = encode(ClientMessage(Read{1, *kvstore::decode_query(query), {}, true, false}));
@@ -96,14 +96,14 @@ TEST(CodecClient, a_frame_that_hides_a_submit_request_behind_a_read_request_is_r
     }));
 }
 
-TEST(CodecClient, a_frame_over_the_limit_is_refused) {
+TEST(ClientMessageCodec, a_frame_over_the_limit_is_refused) {
     const Bytes bytes(limits::frame_bytes_max + 1, 0);
     EXPECT_FALSE(decode_client(bytes));
     EXPECT_FALSE(decode_replica(bytes));
     EXPECT_FALSE(decode_peer(context(), bytes));
 }
 
-TEST(CodecClient, the_decode_error_for_an_oversized_key_states_its_size_and_the_limit) {
+TEST(ClientMessageCodec, the_decode_error_for_an_oversized_key_states_its_size_and_the_limit) {
     v1::ClientFrame frame;
     const auto why = [&] {
         const auto decoded = decode(frame);

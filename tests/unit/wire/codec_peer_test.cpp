@@ -21,7 +21,7 @@ Result<PeerMessage> decode(const v1::PeerFrame& frame) {
     return decode_peer(context(), view_of(bytes));
 }
 
-RC_GTEST_PROP(CodecPeer, every_message_round_trips, ()) {
+RC_GTEST_PROP(PeerMessageCodec, every_message_round_trips, ()) {
     const PeerMessage message = any_peer_message();
     RC_TAG(std::string(name_of(message)));
     const auto decoded = decode_peer(context(), encode(message));
@@ -30,7 +30,7 @@ RC_GTEST_PROP(CodecPeer, every_message_round_trips, ()) {
     RC_ASSERT(unchanged);
 }
 
-RC_GTEST_PROP(CodecPeer, a_truncated_frame_never_crashes_the_decoder, ()) {
+RC_GTEST_PROP(PeerMessageCodec, a_truncated_frame_never_crashes_the_decoder, ()) {
     const Bytes whole = encode(any_peer_message());
     const auto size = *rc::gen::inRange<std::size_t>(0, whole.size());
     const auto decoded = decode_peer(context(), ByteView(whole).first(size));
@@ -41,7 +41,7 @@ RC_GTEST_PROP(CodecPeer, a_truncated_frame_never_crashes_the_decoder, ()) {
     }
 }
 
-RC_GTEST_PROP(CodecPeer, a_changed_byte_never_crashes_the_decoder, ()) {
+RC_GTEST_PROP(PeerMessageCodec, a_changed_byte_never_crashes_the_decoder, ()) {
     Bytes bytes = encode(any_peer_message());
     RC_PRE(!bytes.empty());
     const auto at = *rc::gen::inRange<std::size_t>(0, bytes.size());
@@ -53,11 +53,11 @@ RC_GTEST_PROP(CodecPeer, a_changed_byte_never_crashes_the_decoder, ()) {
     }
 }
 
-RC_GTEST_PROP(CodecPeer, garbage_never_crashes, (const std::vector<std::uint8_t>& garbage)) {
+RC_GTEST_PROP(PeerMessageCodec, garbage_never_crashes, (const std::vector<std::uint8_t>& garbage)) {
     (void)decode_peer(context(), garbage);
 }
 
-TEST(CodecPeer, the_requests_of_a_decoded_block_point_into_the_block_body_instead_of_being_copied) {
+TEST(PeerMessageCodec, the_requests_of_a_decoded_block_point_into_the_block_body_instead_of_being_copied) {
     EXPECT_TRUE(rc::check([] {
         const BlockPtr block = any_block();
         const auto decoded = decode_peer(context(), encode(PeerMessage(Propose{block, Height(0)})));
@@ -71,7 +71,7 @@ TEST(CodecPeer, the_requests_of_a_decoded_block_point_into_the_block_body_instea
     }));
 }
 
-TEST(CodecPeer, unknown_fields_are_ignored) {
+TEST(PeerMessageCodec, unknown_fields_are_ignored) {
     v1::PeerFrame frame;
     frame.mutable_heartbeat()->set_committed(7);
     std::string bytes = serialized(frame);
@@ -81,7 +81,7 @@ TEST(CodecPeer, unknown_fields_are_ignored) {
     EXPECT_EQ(std::get<Heartbeat>(*decoded).committed, Height(7));
 }
 
-RC_GTEST_PROP(CodecPeer, advertising_fragmentation_support_in_a_frame_does_not_change_its_decoded_message, ()) {
+RC_GTEST_PROP(PeerMessageCodec, advertising_fragmentation_support_in_a_frame_does_not_change_its_decoded_message, ()) {
     const PeerMessage message = any_peer_message();
     const std::string bytes = string_of(encode(message)) + string_of(fragments_offer());
     v1::PeerFrame frame;
@@ -92,7 +92,7 @@ RC_GTEST_PROP(CodecPeer, advertising_fragmentation_support_in_a_frame_does_not_c
 }
 
 // Release 0.3.0 removes only the offer, and then classifies and decodes the rest.
-RC_GTEST_PROP(CodecPeer, appending_the_process_id_field_does_not_change_the_decoded_message, ()) {
+RC_GTEST_PROP(PeerMessageCodec, appending_the_process_id_field_does_not_change_the_decoded_message, ()) {
     const PeerMessage message = any_peer_message();
     const std::string bytes = string_of(encode(message)) + string_of(process_field(0x3132333435363738));
     v1::PeerFrame frame;
@@ -102,17 +102,17 @@ RC_GTEST_PROP(CodecPeer, appending_the_process_id_field_does_not_change_the_deco
     RC_ASSERT(unchanged);
 }
 
-TEST(CodecPeer, a_clock_probe_with_a_process_id_is_still_small_enough_to_be_sent_with_control_priority) {
+TEST(PeerMessageCodec, a_clock_probe_with_a_process_id_is_still_small_enough_to_be_sent_with_control_priority) {
     const std::size_t bytes = encode(ClockProbe{UINT64_MAX, 0}).size() + process_field(1).size();
     EXPECT_EQ(send_class_of(PeerFrameKind::clock_probe, bytes), SendClass::control);
 }
 
-TEST(CodecPeer, a_frame_with_two_messages_of_different_priority_classes_is_refused) {
+TEST(PeerMessageCodec, a_frame_with_two_messages_of_different_priority_classes_is_refused) {
     const std::string bytes = string_of(encode(Heartbeat{})) + string_of(encode(ClockProbe{1, 1'000}));
     EXPECT_FALSE(decode_peer(context(), view_of(bytes)));
 }
 
-TEST(CodecPeer, a_heartbeat_is_refused_unless_its_proposed_block_id_is_empty_or_32_bytes_long) {
+TEST(PeerMessageCodec, a_heartbeat_is_refused_unless_its_proposed_block_id_is_empty_or_32_bytes_long) {
     v1::PeerFrame frame;
     for (const std::size_t size : {0U, 1U, 31U, 32U, 33U}) {
         frame.mutable_heartbeat()->set_proposed(std::string(size, 'x'));
@@ -120,7 +120,7 @@ TEST(CodecPeer, a_heartbeat_is_refused_unless_its_proposed_block_id_is_empty_or_
     }
 }
 
-TEST(CodecPeer, a_clock_probe_with_more_than_the_maximum_padding_is_refused) {
+TEST(PeerMessageCodec, a_clock_probe_with_more_than_the_maximum_padding_is_refused) {
     EXPECT_TRUE(decode_peer(context(), encode(ClockProbe{1, ClockProbe::padding_bytes_max})));
     EXPECT_FALSE(decode_peer(context(), encode(ClockProbe{1, ClockProbe::padding_bytes_max + 1})));
     EXPECT_LT(encode(ClockProbe{1, UINT32_MAX}).size(), ClockProbe::padding_bytes_max + 100);
@@ -129,13 +129,13 @@ TEST(CodecPeer, a_clock_probe_with_more_than_the_maximum_padding_is_refused) {
 }
 
 // The expected bytes are those of the releases that lack these fields.
-TEST(CodecPeer, messages_that_leave_newer_fields_unset_are_encoded_exactly_as_in_older_releases) {
+TEST(PeerMessageCodec, messages_that_leave_newer_fields_unset_are_encoded_exactly_as_in_older_releases) {
     EXPECT_EQ(to_hex(encode(Heartbeat{View(3), View(4), Height(38), Height(40)})), "6a080803100418262028");
     EXPECT_EQ(to_hex(encode(Fetch{Fetch::What::committed, Height(12), {}})), "52040801100c");
     EXPECT_EQ(to_hex(encode(ClockProbe{7})), "b201020807");
 }
 
-TEST(CodecPeer, a_frame_without_a_message_is_refused) {
+TEST(PeerMessageCodec, a_frame_without_a_message_is_refused) {
     const auto empty = decode_peer(context(), {});
     ASSERT_FALSE(empty);
     EXPECT_EQ(empty.error().code, Errc::invalid_argument);
@@ -143,7 +143,7 @@ TEST(CodecPeer, a_frame_without_a_message_is_refused) {
     EXPECT_FALSE(decode_peer(context(), view_of(unknown)));
 }
 
-TEST(CodecPeer, views_and_heights_out_of_range_are_refused) {
+TEST(PeerMessageCodec, views_and_heights_out_of_range_are_refused) {
     v1::PeerFrame frame;
     frame.mutable_heartbeat()->set_entered(limits::view_max + 1);
     EXPECT_FALSE(decode(frame));
@@ -156,7 +156,7 @@ TEST(CodecPeer, views_and_heights_out_of_range_are_refused) {
     EXPECT_FALSE(decode(vote));
 }
 
-TEST(CodecPeer, a_fetch_request_with_too_many_block_ids_a_truncated_id_or_an_unknown_kind_is_refused) {
+TEST(PeerMessageCodec, a_fetch_request_with_too_many_block_ids_a_truncated_id_or_an_unknown_kind_is_refused) {
     v1::PeerFrame frame;
     v1::Fetch& fetch = *frame.mutable_fetch();
     fetch.set_what(2);
@@ -173,7 +173,7 @@ TEST(CodecPeer, a_fetch_request_with_too_many_block_ids_a_truncated_id_or_an_unk
     EXPECT_FALSE(decode(frame));
 }
 
-TEST(CodecPeer, a_block_whose_body_does_not_match_its_header_is_refused) {
+TEST(PeerMessageCodec, a_block_whose_body_does_not_match_its_header_is_refused) {
     EXPECT_TRUE(rc::check([] {
         const Bytes good = encode(PeerMessage(Propose{any_block(), Height(0)}));
         v1::PeerFrame frame;
@@ -189,7 +189,7 @@ TEST(CodecPeer, a_block_whose_body_does_not_match_its_header_is_refused) {
     }));
 }
 
-TEST(CodecPeer, a_forwarded_client_request_over_the_size_limit_is_refused) {
+TEST(PeerMessageCodec, a_forwarded_client_request_over_the_size_limit_is_refused) {
     v1::PeerFrame frame;
     frame.set_relay(std::string(limits::envelope_bytes_max + 1, 'x'));
     const auto decoded = decode(frame);
@@ -197,7 +197,7 @@ TEST(CodecPeer, a_forwarded_client_request_over_the_size_limit_is_refused) {
     EXPECT_NE(decoded.error().message.find("too large"), std::string::npos);
 }
 
-TEST(CodecPeer, a_vote_with_trailing_bytes_is_refused) {
+TEST(PeerMessageCodec, a_vote_with_trailing_bytes_is_refused) {
     EXPECT_TRUE(rc::check([] {
         const Bytes good = encode(PeerMessage(any_vote()));
         v1::PeerFrame frame;
@@ -207,7 +207,7 @@ TEST(CodecPeer, a_vote_with_trailing_bytes_is_refused) {
     }));
 }
 
-TEST(CodecPeer, errors_name_the_field_and_its_limit) {
+TEST(PeerMessageCodec, errors_name_the_field_and_its_limit) {
     v1::PeerFrame frame;
     const auto why = [&] {
         const auto decoded = decode(frame);

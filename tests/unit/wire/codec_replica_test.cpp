@@ -18,7 +18,7 @@ Result<ReplicaMessage> decode(const v1::ReplicaFrame& frame) {
     return decode_replica(view_of(bytes));
 }
 
-TEST(CodecReplica, the_reply_flag_that_asks_the_client_for_a_copy_of_its_next_request_is_encoded_only_if_set) {
+TEST(ReplicaResponseCodec, the_reply_flag_that_asks_the_client_for_a_copy_of_its_next_request_is_encoded_only_if_set) {
     Reply reply;
     reply.view = consensus::View(3);
     EXPECT_EQ(to_hex(encode(ReplicaMessage(reply))), "32021803");
@@ -30,7 +30,7 @@ TEST(CodecReplica, the_reply_flag_that_asks_the_client_for_a_copy_of_its_next_re
     EXPECT_TRUE(std::get<Reply>(decode_replica(frames[0]).value()).wants_copy) << "a split reply keeps the field";
 }
 
-RC_GTEST_PROP(CodecReplica, every_message_round_trips, ()) {
+RC_GTEST_PROP(ReplicaResponseCodec, every_message_round_trips, ()) {
     const ReplicaMessage message = any_replica_message();
     const auto decoded = decode_replica(encode(message));
     RC_ASSERT(decoded.has_value());
@@ -38,7 +38,7 @@ RC_GTEST_PROP(CodecReplica, every_message_round_trips, ()) {
     RC_ASSERT(unchanged);
 }
 
-RC_GTEST_PROP(CodecReplica, truncated_or_corrupted_frames_never_crash_the_decoder, ()) {
+RC_GTEST_PROP(ReplicaResponseCodec, truncated_or_corrupted_frames_never_crash_the_decoder, ()) {
     Bytes bytes = encode(any_replica_message());
     RC_PRE(!bytes.empty());
     const auto at = *rc::gen::inRange<std::size_t>(0, bytes.size());
@@ -51,7 +51,7 @@ RC_GTEST_PROP(CodecReplica, truncated_or_corrupted_frames_never_crash_the_decode
 }
 
 // What a client may ask for at once is more than a frame holds; nothing of it gets lost but the bulk.
-RC_GTEST_PROP(CodecReplica, a_large_reply_is_split_into_frames_that_each_fit_the_size_limit, ()) {
+RC_GTEST_PROP(ReplicaResponseCodec, a_large_reply_is_split_into_frames_that_each_fit_the_size_limit, ()) {
     Reply reply{any_replica(), consensus::SessionId(5), any_view(), consensus::Hlc(9), {}};
     const auto count = *rc::gen::inRange<std::uint64_t>(0, 20);
     for (std::uint64_t seq = 1; seq <= count; ++seq) {
@@ -80,7 +80,7 @@ RC_GTEST_PROP(CodecReplica, a_large_reply_is_split_into_frames_that_each_fit_the
     RC_ASSERT(seen.size() == reply.outcomes.size());
 }
 
-TEST(CodecReplica, a_large_read_result_is_encoded_as_protobuf_expects) {
+TEST(ReplicaResponseCodec, a_large_read_result_is_encoded_as_protobuf_expects) {
     for (const std::size_t size : {2'047U, 2'048U, 16'383U, 16'384U, 2'097'152U}) {
         ReadReply reply;
         reply.nonce = size;
@@ -95,7 +95,7 @@ TEST(CodecReplica, a_large_read_result_is_encoded_as_protobuf_expects) {
     }
 }
 
-TEST(CodecReplica, a_read_result_too_large_for_a_frame_is_replaced_by_its_digest) {
+TEST(ReplicaResponseCodec, a_read_result_too_large_for_a_frame_is_replaced_by_its_digest) {
     ReadReply reply;
     reply.digest = crypto::digest_of("read", view_of("x"));
     reply.result = Bytes(limits::frame_bytes_max, 7);
@@ -107,7 +107,7 @@ TEST(CodecReplica, a_read_result_too_large_for_a_frame_is_replaced_by_its_digest
     EXPECT_EQ(std::get<ReadReply>(*decoded).digest, reply.digest);
 }
 
-TEST(CodecReplica, a_reply_with_more_results_than_the_maximum_number_of_operations_per_request_is_refused) {
+TEST(ReplicaResponseCodec, a_reply_with_more_results_than_the_maximum_number_of_operations_per_request_is_refused) {
     v1::ReplicaFrame frame;
     for (std::size_t i = 0; i < limits::envelope_ops_max; ++i) {
         frame.mutable_reply()->add_outcomes()->set_digest(std::string(32, 'd'));
@@ -117,7 +117,7 @@ TEST(CodecReplica, a_reply_with_more_results_than_the_maximum_number_of_operatio
     EXPECT_FALSE(decode(frame));
 }
 
-TEST(CodecReplica, fields_beyond_their_limits_are_refused) {
+TEST(ReplicaResponseCodec, fields_beyond_their_limits_are_refused) {
     v1::ReplicaFrame frame;
     frame.mutable_welcome()->set_replica(limits::replicas_max);
     EXPECT_FALSE(decode(frame));
@@ -147,7 +147,7 @@ TEST(CodecReplica, fields_beyond_their_limits_are_refused) {
     EXPECT_FALSE(decode(frame));
 }
 
-TEST(CodecReplica, an_overlong_error_message_is_truncated_when_encoded) {
+TEST(ReplicaResponseCodec, an_overlong_error_message_is_truncated_when_encoded) {
     const Refusal refusal{consensus::ReplicaIndex(1), RefusalCode::busy, false, {}, 1, std::string(5'000, 'w')};
     const auto decoded = decode_replica(encode(ReplicaMessage(refusal)));
     ASSERT_TRUE(decoded) << decoded.error().message;

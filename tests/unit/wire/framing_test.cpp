@@ -17,7 +17,7 @@ std::vector<Bytes> all_frames(FrameReader& reader) {
     }
 }
 
-RC_GTEST_PROP(Framing, any_split_of_the_stream_gives_the_same_frames, ()) {
+RC_GTEST_PROP(WireFraming, any_split_of_the_stream_gives_the_same_frames, ()) {
     const auto frames = *rc::gen::container<std::vector<Bytes>>(rc::gen::nonEmpty(rc::gen::arbitrary<Bytes>()));
     Bytes stream;
     for (const Bytes& frame : frames) {
@@ -38,20 +38,20 @@ RC_GTEST_PROP(Framing, any_split_of_the_stream_gives_the_same_frames, ()) {
     RC_ASSERT(reader.buffered_bytes() == 0U);
 }
 
-TEST(Framing, the_length_prefix_of_a_frame_is_four_bytes_little_endian) {
+TEST(WireFraming, the_length_prefix_of_a_frame_is_four_bytes_little_endian) {
     EXPECT_EQ(with_prefix(Bytes(258, 9)).at(0), 2);
     EXPECT_EQ(with_prefix(Bytes(258, 9)).at(1), 1);
     EXPECT_EQ(with_prefix(Bytes(258, 9)).size(), 262U);
 }
 
-TEST(Framing, a_zero_length_prefix_is_an_error_and_no_later_frame_is_delivered) {
+TEST(WireFraming, a_zero_length_prefix_is_an_error_and_no_later_frame_is_delivered) {
     FrameReader reader(100);
     reader.feed(Bytes{0, 0, 0, 0, 1, 0, 0, 0, 9});
     EXPECT_FALSE(reader.next());
     EXPECT_FALSE(reader.next()) << "what follows a broken frame is not trusted";
 }
 
-TEST(Framing, an_oversized_length_prefix_is_refused_before_the_payload_arrives) {
+TEST(WireFraming, an_oversized_length_prefix_is_refused_before_the_payload_arrives) {
     FrameReader reader(100);
     reader.feed(Bytes{101, 0, 0, 0});
     const auto frame = reader.next();
@@ -63,7 +63,7 @@ TEST(Framing, an_oversized_length_prefix_is_refused_before_the_payload_arrives) 
     EXPECT_FALSE(other.next());
 }
 
-TEST(Framing, a_frame_of_exactly_the_maximum_size_is_accepted) {
+TEST(WireFraming, a_frame_of_exactly_the_maximum_size_is_accepted) {
     FrameReader reader(100);
     reader.feed(with_prefix(Bytes(100, 7)));
     const auto frame = reader.next();
@@ -72,7 +72,7 @@ TEST(Framing, a_frame_of_exactly_the_maximum_size_is_accepted) {
     EXPECT_EQ((*frame)->size(), 100U);
 }
 
-TEST(Framing, the_frame_size_limit_can_change_between_two_buffered_frames) {
+TEST(WireFraming, the_frame_size_limit_can_change_between_two_buffered_frames) {
     FrameReader reader(10);
     Bytes stream = with_prefix(Bytes(10, 1));
     append_frame(stream, Bytes(50, 2));
@@ -84,7 +84,7 @@ TEST(Framing, the_frame_size_limit_can_change_between_two_buffered_frames) {
     EXPECT_EQ((*second)->size(), 50U);
 }
 
-TEST(Framing, a_long_stream_of_unaligned_reads_yields_every_frame) {
+TEST(WireFraming, a_long_stream_of_unaligned_reads_yields_every_frame) {
     FrameReader reader(1'000);
     Bytes stream;
     for (int i = 0; i < 10; ++i) {

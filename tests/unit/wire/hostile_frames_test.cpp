@@ -41,7 +41,7 @@ long resident_peak_kib() {
     return usage.ru_maxrss;
 }
 
-TEST(HostileFrames, a_frame_with_two_million_empty_blocks_is_refused_in_bounded_memory) {
+TEST(WireDecoderMaliciousFrames, a_frame_with_two_million_empty_blocks_is_refused_in_bounded_memory) {
     const Bytes frame = field(11, empty_fields(3, 1'900'000));
     ASSERT_LE(frame.size(), limits::frame_bytes_max);
     const long before = resident_peak_kib();
@@ -49,21 +49,21 @@ TEST(HostileFrames, a_frame_with_two_million_empty_blocks_is_refused_in_bounded_
     EXPECT_LT(resident_peak_kib() - before, 32 * 1024) << "grew by more than a small multiple of the frame";
 }
 
-TEST(HostileFrames, a_frame_with_two_million_empty_results_is_refused_in_bounded_memory) {
+TEST(WireDecoderMaliciousFrames, a_frame_with_two_million_empty_results_is_refused_in_bounded_memory) {
     const Bytes frame = field(6, empty_fields(5, 1'900'000));
     const long before = resident_peak_kib();
     EXPECT_FALSE(decode_replica(frame));
     EXPECT_LT(resident_peak_kib() - before, 32 * 1024);
 }
 
-TEST(HostileFrames, a_frame_with_two_million_empty_view_changes_is_refused_in_bounded_memory) {
+TEST(WireDecoderMaliciousFrames, a_frame_with_two_million_empty_view_changes_is_refused_in_bounded_memory) {
     const Bytes frame = field(18, empty_fields(4, 1'900'000));
     const long before = resident_peak_kib();
     EXPECT_FALSE(decode_peer(context(), frame));
     EXPECT_LT(resident_peak_kib() - before, 32 * 1024);
 }
 
-TEST(HostileFrames, a_frame_that_repeats_its_message_a_thousand_times_is_refused) {
+TEST(WireDecoderMaliciousFrames, a_frame_that_repeats_its_message_a_thousand_times_is_refused) {
     const auto repeated = [](const Bytes& message) {
         Bytes frame;
         for (int i = 0; i < 1'000; ++i) {
@@ -75,7 +75,8 @@ TEST(HostileFrames, a_frame_that_repeats_its_message_a_thousand_times_is_refused
     EXPECT_FALSE(decode_peer(context(), repeated(encode(consensus::PeerMessage(consensus::Recover{1})))));
 }
 
-TEST(HostileFrames, the_element_count_limit_cannot_be_evaded_by_splitting_a_list_over_repeated_submessages) {
+TEST(WireDecoderMaliciousFrames,
+     the_element_count_limit_cannot_be_evaded_by_splitting_a_list_over_repeated_submessages) {
     // Protobuf merges repeated occurrences of one message.
     Bytes frame;
     for (int i = 0; i < 10; ++i) {
@@ -87,7 +88,7 @@ TEST(HostileFrames, the_element_count_limit_cannot_be_evaded_by_splitting_a_list
     EXPECT_NE(decoded.error().message.find("too many"), std::string::npos);
 }
 
-TEST(HostileFrames, a_field_length_beyond_the_end_of_the_frame_is_refused) {
+TEST(WireDecoderMaliciousFrames, a_field_length_beyond_the_end_of_the_frame_is_refused) {
     for (const unsigned number : {1U, 2U, 5U, 6U, 11U}) {
         Bytes frame;
         put_varint(frame, number << 3U | 2U);
@@ -99,7 +100,7 @@ TEST(HostileFrames, a_field_length_beyond_the_end_of_the_frame_is_refused) {
     }
 }
 
-TEST(HostileFrames, a_million_unknown_fields_are_refused_in_bounded_memory) {
+TEST(WireDecoderMaliciousFrames, a_million_unknown_fields_are_refused_in_bounded_memory) {
     const Bytes frame = empty_fields(15, 2'000'000);
     const long before = resident_peak_kib();
     EXPECT_FALSE(decode_client(frame));
@@ -107,7 +108,7 @@ TEST(HostileFrames, a_million_unknown_fields_are_refused_in_bounded_memory) {
     EXPECT_LT(resident_peak_kib() - before, 48 * 1024);
 }
 
-TEST(HostileFrames, protobuf_groups_are_refused) {
+TEST(WireDecoderMaliciousFrames, protobuf_groups_are_refused) {
     Bytes frame;
     for (int i = 0; i < 100'000; ++i) {
         put_varint(frame, 9U << 3U | 3U);  // start group, never ended

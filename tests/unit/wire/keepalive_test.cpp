@@ -30,7 +30,7 @@ TEST(Keepalive, keepalive_frames_decode_as_regular_protocol_messages) {
     EXPECT_EQ(std::get<Refusal>(*response).nonce, UINT64_MAX);
 }
 
-TEST(SilenceDetector, times_out_during_a_large_frame_only_if_it_arrives_below_the_minimum_rate) {
+TEST(KeepaliveTimeoutDetector, times_out_during_a_large_frame_only_if_it_arrives_below_the_minimum_rate) {
     SilenceDetector slow, trickling, stopped;
     EXPECT_EQ(expiring_check(slow, SilenceDetector::bytes_per_check), 0U);
     EXPECT_EQ(expiring_check(trickling, 1), 11U);
@@ -38,7 +38,7 @@ TEST(SilenceDetector, times_out_during_a_large_frame_only_if_it_arrives_below_th
     EXPECT_EQ(expiring_check(stopped), 11U);
 }
 
-TEST(SilenceDetector, a_trickling_frame_times_out_even_if_it_started_fast) {
+TEST(KeepaliveTimeoutDetector, a_trickling_frame_times_out_even_if_it_started_fast) {
     SilenceDetector detector;
     std::size_t checks = 0;
     do {
@@ -47,7 +47,7 @@ TEST(SilenceDetector, a_trickling_frame_times_out_even_if_it_started_fast) {
     EXPECT_EQ(checks, 12U);
 }
 
-TEST(SilenceDetector, the_idle_connection_timeout_is_halved_while_a_request_awaits_its_response) {
+TEST(KeepaliveTimeoutDetector, the_idle_connection_timeout_is_halved_while_a_request_awaits_its_response) {
     SilenceDetector unanswered, answered;
     unanswered.sent_request();
     ASSERT_FALSE(unanswered.check());
@@ -61,7 +61,7 @@ TEST(SilenceDetector, the_idle_connection_timeout_is_halved_while_a_request_awai
     EXPECT_EQ(expiring_check(answered), 11U);
 }
 
-TEST(SilenceDetector, the_timeout_doubles_after_expiring_and_resets_once_a_connection_is_stable) {
+TEST(KeepaliveTimeoutDetector, the_timeout_doubles_after_expiring_and_resets_once_a_connection_is_stable) {
     SilenceDetector detector;
     for (const std::uint64_t limit : {10U, 20U, 40U, 40U}) {
         detector = detector.successor().successor();  // A connection that breaks otherwise changes nothing.

@@ -290,13 +290,13 @@ void check(const std::string& kind, const std::map<std::string, Message>& exampl
     EXPECT_EQ(lines.size(), examples.size()) << path << " has lines that nothing is compared with";
 }
 
-TEST(Vectors, peer_messages_keep_their_recorded_encoding) {
+TEST(WireFormatGoldenVectors, peer_messages_keep_their_recorded_encoding) {
     check("peer", peer_examples(), [](ByteView bytes) { return decode_peer(vector_context(), bytes); });
 }
-TEST(Vectors, client_requests_keep_their_recorded_encoding) {
+TEST(WireFormatGoldenVectors, client_requests_keep_their_recorded_encoding) {
     check("client", client_examples(), [](ByteView bytes) { return decode_client(bytes); });
 }
-TEST(Vectors, replica_responses_keep_their_recorded_encoding) {
+TEST(WireFormatGoldenVectors, replica_responses_keep_their_recorded_encoding) {
     check("replica", replica_examples(), [](ByteView bytes) { return decode_replica(bytes); });
 }
 

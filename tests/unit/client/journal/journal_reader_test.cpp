@@ -86,11 +86,11 @@ JournalState honest_journal(const std::string& first_value = "1") {
     return state;
 }
 
-class JournalReading : public testing::Test {
+class AuditJournalReader : public testing::Test {
  protected:
     using Edit = std::function<void(JournalState&)>;
 
-    JournalReading() {
+    AuditJournalReader() {
         cluster_.serve_ranges([this](const kvstore::Range& range) {
             const std::lock_guard lock(mutex_);
             // All replicas must give the same response, so the state changes only before a range's first read.
@@ -132,7 +132,7 @@ class JournalReading : public testing::Test {
     }();
 };
 
-TEST_F(JournalReading, comparing_the_change_journal_with_the_stored_keys_detects_tampering) {
+TEST_F(AuditJournalReader, comparing_the_change_journal_with_the_stored_keys_detects_tampering) {
     using S = JournalState;
     const auto forge = [](const std::string& key) {
         return [key](S& s) { s.keys[key] = honest_journal("forged").keys[key]; };
@@ -168,7 +168,7 @@ TEST_F(JournalReading, comparing_the_change_journal_with_the_stored_keys_detects
     }
 }
 
-TEST_F(JournalReading, journal_verification_during_concurrent_writes_detects_tampering_without_false_alarms) {
+TEST_F(AuditJournalReader, journal_verification_during_concurrent_writes_detects_tampering_without_false_alarms) {
     for (unsigned seed = 0; seed < 40; ++seed) {
         Edit write = [random = std::mt19937(seed), left = 40](JournalState& state) mutable {
             const std::string key = "p/" + std::string(1, static_cast<char>('d' + random() % 9));
@@ -190,7 +190,7 @@ TEST_F(JournalReading, journal_verification_during_concurrent_writes_detects_tam
     }
 }
 
-TEST_F(JournalReading, verification_detects_a_value_removed_from_the_history_of_a_key_that_is_being_updated) {
+TEST_F(AuditJournalReader, verification_detects_a_value_removed_from_the_history_of_a_key_that_is_being_updated) {
     JournalState state = honest_journal();
     state.store(JournalState::copy("p/a", 2),
                 kvstore::encode_journal_copy(state.keys[JournalState::entry(2)].value, std::nullopt));
@@ -203,7 +203,7 @@ TEST_F(JournalReading, verification_detects_a_value_removed_from_the_history_of_
               "in the history of p/a, entry 2 has lost its value without an erasure");
 }
 
-TEST_F(JournalReading, resuming_from_a_lost_or_rewritten_entry_fails_as_diverged) {
+TEST_F(AuditJournalReader, resuming_from_a_lost_or_rewritten_entry_fails_as_diverged) {
     JournalState longer = honest_journal();
     longer.append(Kind::put, "p/d");
     for (JournalPosition position : {longer.head, honest_journal("forged").head, JournalPosition{UINT64_MAX}}) {
@@ -213,7 +213,7 @@ TEST_F(JournalReading, resuming_from_a_lost_or_rewritten_entry_fails_as_diverged
     }
 }
 
-TEST_F(JournalReading, a_value_that_does_not_match_the_hash_chain_is_not_delivered) {
+TEST_F(AuditJournalReader, a_value_that_does_not_match_the_hash_chain_is_not_delivered) {
     JournalState state = honest_journal();
     state.keys[JournalState::copy("p/a", 2)] = honest_journal("forged").keys[JournalState::copy("p/a", 2)];
     JournalPosition position;
@@ -221,7 +221,7 @@ TEST_F(JournalReading, a_value_that_does_not_match_the_hash_chain_is_not_deliver
     EXPECT_EQ(position.number, 1U);
 }
 
-TEST_F(JournalReading, reading_a_new_journal_entry_does_not_reread_the_older_entries) {
+TEST_F(AuditJournalReader, reading_a_new_journal_entry_does_not_reread_the_older_entries) {
     JournalState state = honest_journal();
     for (int i = 0; i < 300; ++i) {
         state.append(Kind::put, "p/old");
@@ -235,7 +235,7 @@ TEST_F(JournalReading, reading_a_new_journal_entry_does_not_reread_the_older_ent
     EXPECT_EQ(reads(), 4U);
 }
 
-TEST_F(JournalReading, journal_values_fetched_in_batches_are_still_checked_for_forged_or_missing_ones) {
+TEST_F(AuditJournalReader, journal_values_fetched_in_batches_are_still_checked_for_forged_or_missing_ones) {
     const auto numbered = [](const std::string& value) {
         JournalState state;
         state.append(Kind::rule);
@@ -260,7 +260,7 @@ TEST_F(JournalReading, journal_values_fetched_in_batches_are_still_checked_for_f
     EXPECT_EQ(read_all(), "the copy of entry 12 is missing");
 }
 
-TEST_F(JournalReading, ignores_keys_that_look_like_journal_entries_but_were_written_before_the_journal_began) {
+TEST_F(AuditJournalReader, ignores_keys_that_look_like_journal_entries_but_were_written_before_the_journal_began) {
     JournalState state = honest_journal();
     for (const std::uint64_t number : {3U, 7U, 8U, 9U, 10U}) {
         state.imitate(JournalState::copy("p/a", number));

@@ -11,9 +11,9 @@
 namespace loyal::client {
 namespace {
 
-class SharedLoop : public testing::Test {
+class ClientSharedEventLoop : public testing::Test {
  protected:
-    SharedLoop() {
+    ClientSharedEventLoop() {
         options.event_loop = EventLoop::start().value();
         options.timeout_ms = options.connect_timeout_ms = 3'600'000;
     }
@@ -33,7 +33,7 @@ class SharedLoop : public testing::Test {
     ClientOptions options = cluster.options();
 };
 
-TEST_F(SharedLoop, runs_the_callbacks_of_its_clients_and_lives_as_long_as_they_do) {
+TEST_F(ClientSharedEventLoop, runs_the_callbacks_of_its_clients_and_lives_as_long_as_they_do) {
     auto first = open_client(), second = open_client();
     const std::weak_ptr<EventLoop> loop = std::exchange(options.event_loop, nullptr);
     EXPECT_EQ(thread_of(*first), thread_of(*second));
@@ -44,7 +44,7 @@ TEST_F(SharedLoop, runs_the_callbacks_of_its_clients_and_lives_as_long_as_they_d
     EXPECT_TRUE(loop.expired());
 }
 
-TEST_F(SharedLoop, closing_a_client_fails_only_its_own_operations) {
+TEST_F(ClientSharedEventLoop, closing_a_client_fails_only_its_own_operations) {
     cluster.set_silent(true);
     const auto closed = open_client(), other = open_client();
     auto failed = closed->write(test::put("a")), pending = other->write(test::put("b"));
@@ -56,7 +56,7 @@ TEST_F(SharedLoop, closing_a_client_fails_only_its_own_operations) {
     EXPECT_EQ(pending.get().certainty, Certainty::done);
 }
 
-TEST_F(SharedLoop, clients_can_be_destroyed_while_they_connect_back_off_or_wait) {
+TEST_F(ClientSharedEventLoop, clients_can_be_destroyed_while_they_connect_back_off_or_wait) {
     cluster.stop(3);
     const auto stays = open_client();
     const auto come_and_go = [this] {
@@ -82,7 +82,7 @@ TEST_F(SharedLoop, clients_can_be_destroyed_while_they_connect_back_off_or_wait)
     EXPECT_TRUE(can_write(*stays));
 }
 
-TEST_F(SharedLoop, a_client_can_be_destroyed_while_it_fetches_an_epoch) {
+TEST_F(ClientSharedEventLoop, a_client_can_be_destroyed_while_it_fetches_an_epoch) {
     cluster.announce_false_epoch(3);
     auto client = open_client();
     ASSERT_TRUE(client->control_sync(consensus::ReplicaId(3), "none"));
@@ -97,7 +97,7 @@ TEST_F(SharedLoop, a_client_can_be_destroyed_while_it_fetches_an_epoch) {
     EXPECT_TRUE(can_write(*open_client()));
 }
 
-TEST_F(SharedLoop, a_client_that_always_has_work_does_not_starve_another) {
+TEST_F(ClientSharedEventLoop, a_client_that_always_has_work_does_not_starve_another) {
     const auto busy = open_client();
     std::atomic<bool> over{false};
     const Client::OnSessionStatus again = [&](const SessionStatus&) {
@@ -111,14 +111,14 @@ TEST_F(SharedLoop, a_client_that_always_has_work_does_not_starve_another) {
     busy->close();
 }
 
-TEST_F(SharedLoop, a_callback_can_open_a_client_and_destroy_a_closed_one) {
+TEST_F(ClientSharedEventLoop, a_callback_can_open_a_client_and_destroy_a_closed_one) {
     auto client = open_client(), other = open_client();
     other->close();
     in_callback(*client, [&] { other = open_client(); });
     EXPECT_TRUE(can_write(*other));
 }
 
-TEST_F(SharedLoop, blocking_on_another_client_in_a_callback_aborts_instead_of_hanging) {
+TEST_F(ClientSharedEventLoop, blocking_on_another_client_in_a_callback_aborts_instead_of_hanging) {
     GTEST_FLAG_SET(death_test_style, "threadsafe");
     auto client = open_client(), other = open_client();
     EXPECT_DEATH(in_callback(*client, [&] { (void)can_write(*other); }), "would deadlock");

@@ -10,7 +10,7 @@ namespace loyal::consensus::test {
 namespace {
 
 // R3 is the traitor; R0 leads view 0.
-class Accusing : public ::testing::Test {
+class ConsensusMisbehaviorEvidence : public ::testing::Test {
  protected:
     [[nodiscard]] std::vector<EvidenceKind> kinds_at(std::size_t replica) const {
         std::vector<EvidenceKind> kinds;
@@ -35,7 +35,7 @@ class Accusing : public ::testing::Test {
     TestCluster cluster{shape_of({})};
 };
 
-TEST_F(Accusing, votes_of_one_replica_for_two_blocks_at_one_height_are_evidence) {
+TEST_F(ConsensusMisbehaviorEvidence, votes_of_one_replica_for_two_blocks_at_one_height_are_evidence) {
     const BlockRef b = propose_to(cluster, 0, {0, 1, 2}, "b");
     const BlockPtr other = cluster.block(0, View(0), cluster.genesis(), Hlc(), "other");
     ASSERT_TRUE(cluster.inject(3, 1, cluster.vote(3, View(0), b)));
@@ -43,7 +43,7 @@ TEST_F(Accusing, votes_of_one_replica_for_two_blocks_at_one_height_are_evidence)
     EXPECT_EQ(kinds_at(1), Kinds{EvidenceKind::two_votes});
 }
 
-TEST_F(Accusing, votes_for_two_chains_at_different_heights_are_evidence) {
+TEST_F(ConsensusMisbehaviorEvidence, votes_for_two_chains_at_different_heights_are_evidence) {
     propose_to(cluster, 0, {0, 1, 2}, "b");
     settle(cluster, {0, 1, 2});
     const BlockRef c = propose_to(cluster, 0, {0, 1, 2}, "c", 2);
@@ -64,7 +64,7 @@ TEST_F(Accusing, votes_for_two_chains_at_different_heights_are_evidence) {
     EXPECT_TRUE(check_evidence(*fresh.verifier, found));
 }
 
-TEST_F(Accusing, a_conflicting_vote_inside_a_certificate_is_evidence) {
+TEST_F(ConsensusMisbehaviorEvidence, a_conflicting_vote_inside_a_certificate_is_evidence) {
     const BlockRef b = propose_to(cluster, 0, {0, 1, 2}, "b");
     const BlockPtr other = cluster.block(0, View(0), cluster.genesis(), Hlc(), "other");
     ASSERT_TRUE(cluster.inject(3, 1, cluster.vote(3, View(0), other->ref())));
@@ -79,7 +79,8 @@ TEST_F(Accusing, a_conflicting_vote_inside_a_certificate_is_evidence) {
     EXPECT_EQ(kinds_at(1), Kinds{EvidenceKind::two_votes});
 }
 
-TEST_F(Accusing, a_view_change_message_that_omits_an_earlier_vote_of_its_sender_is_evidence_of_misbehavior) {
+TEST_F(ConsensusMisbehaviorEvidence,
+       a_view_change_message_that_omits_an_earlier_vote_of_its_sender_is_evidence_of_misbehavior) {
     const BlockRef b = propose_to(cluster, 0, {0, 1, 2}, "b");
     const ViewChange lie = cluster.view_change(3, View(1), genesis_lock_of(cluster), {});
     ASSERT_TRUE(cluster.inject(3, 1, cluster.vote(3, View(0), b)));
@@ -90,7 +91,7 @@ TEST_F(Accusing, a_view_change_message_that_omits_an_earlier_vote_of_its_sender_
     EXPECT_EQ(kinds_at(2), Kinds{EvidenceKind::hidden_lock});
 }
 
-TEST_F(Accusing, two_view_changes_for_one_view_are_evidence_even_inside_a_new_view) {
+TEST_F(ConsensusMisbehaviorEvidence, two_view_changes_for_one_view_are_evidence_even_inside_a_new_view) {
     const BlockRef b = propose_to(cluster, 0, {0, 1, 2}, "b");
     const ViewChange one = cluster.view_change(3, View(1), genesis_lock_of(cluster), {});
     const ViewChange other = cluster.view_change(3, View(1), genesis_lock_of(cluster), {View(0), b});
@@ -107,7 +108,7 @@ TEST_F(Accusing, two_view_changes_for_one_view_are_evidence_even_inside_a_new_vi
     EXPECT_EQ(kinds_at(0), Kinds{EvidenceKind::two_view_changes});
 }
 
-TEST_F(Accusing, two_new_view_messages_for_one_view_are_evidence) {
+TEST_F(ConsensusMisbehaviorEvidence, two_new_view_messages_for_one_view_are_evidence) {
     promise(cluster, {0, 1, 2}, View(3));
     std::vector<ViewChange> changes;
     for (const std::size_t replica : {0U, 1U, 2U}) {
@@ -123,13 +124,13 @@ TEST_F(Accusing, two_new_view_messages_for_one_view_are_evidence) {
     EXPECT_EQ(kinds_at(0).size(), 1U);
 }
 
-TEST_F(Accusing, a_signed_but_invalid_new_view_message_is_kept_as_evidence_of_misbehavior) {
+TEST_F(ConsensusMisbehaviorEvidence, a_signed_but_invalid_new_view_message_is_kept_as_evidence_of_misbehavior) {
     const std::vector<ViewChange> twice(3, cluster.view_change(3, View(3), genesis_lock_of(cluster), {}));
     ASSERT_FALSE(cluster.inject(3, 1, cluster.new_view(3, View(3), twice, genesis_lock_of(cluster))));
     EXPECT_EQ(kinds_at(1), Kinds{EvidenceKind::bad_new_view});
 }
 
-TEST_F(Accusing, two_proposals_of_a_past_view_are_evidence_but_cause_no_view_change) {
+TEST_F(ConsensusMisbehaviorEvidence, two_proposals_of_a_past_view_are_evidence_but_cause_no_view_change) {
     promise(cluster, {0, 1, 2}, View(3));
     lead(cluster, {0, 1, 2}, View(3));
     const BlockPtr one = cluster.block(3, View(3), cluster.genesis(), Hlc(), "one");
@@ -143,7 +144,7 @@ TEST_F(Accusing, two_proposals_of_a_past_view_are_evidence_but_cause_no_view_cha
     EXPECT_EQ(cluster.status(0).promised, promised) << "pitfall 28: it moves nobody";
 }
 
-TEST_F(Accusing, evidence_is_written_promptly_and_survives_a_restart) {
+TEST_F(ConsensusMisbehaviorEvidence, evidence_is_written_promptly_and_survives_a_restart) {
     const BlockRef b = propose_to(cluster, 0, {0, 1, 2}, "b");
     const BlockPtr other = cluster.block(0, View(0), cluster.genesis(), Hlc(), "other");
     ASSERT_TRUE(cluster.inject(3, 1, cluster.vote(3, View(0), b)));
@@ -162,7 +163,7 @@ TEST_F(Accusing, evidence_is_written_promptly_and_survives_a_restart) {
 }
 
 // Blocks below a commit certificate come without a checked signature, for instance.
-TEST_F(Accusing, evidence_with_an_invalid_signature_is_discarded) {
+TEST_F(ConsensusMisbehaviorEvidence, evidence_with_an_invalid_signature_is_discarded) {
     const BlockPtr one = cluster.block(3, View(3), cluster.genesis(), Hlc(), "one");
     auto forged = std::make_shared<Block>(*cluster.block(3, View(3), cluster.genesis(), Hlc(), "other"));
     forged->signature = {};
@@ -171,7 +172,7 @@ TEST_F(Accusing, evidence_with_an_invalid_signature_is_discarded) {
     EXPECT_TRUE(effects.empty());
 }
 
-TEST_F(Accusing, evidence_against_one_byzantine_replica_cannot_fill_the_disk) {
+TEST_F(ConsensusMisbehaviorEvidence, evidence_against_one_byzantine_replica_cannot_fill_the_disk) {
     for (std::uint64_t view = 1; view < 200; ++view) {
         const BlockRef b{Height(1), crypto::digest_of("test", view_of("b"))};
         const BlockRef c{Height(1), crypto::digest_of("test", view_of("c"))};
@@ -183,7 +184,7 @@ TEST_F(Accusing, evidence_against_one_byzantine_replica_cannot_fill_the_disk) {
 }
 
 // V1: proof against the leader of the current view asks for the next one, whenever it turns up.
-TEST(Accountability, a_conflicting_proposal_for_a_committed_height_makes_a_backup_request_a_view_change) {
+TEST(ConsensusAccountability, a_conflicting_proposal_for_a_committed_height_makes_a_backup_request_a_view_change) {
     TestCluster cluster{Shape{}};
     cluster.submit(0, "a");
     cluster.run(20);
@@ -197,7 +198,7 @@ TEST(Accountability, a_conflicting_proposal_for_a_committed_height_makes_a_backu
 
 // A replica that voted for the losing side of an equivocation, and cannot tell any more what won at that height, must
 // not vote in this view again.
-TEST(Accountability, a_replica_never_votes_for_both_chains_of_an_equivocating_primary_in_one_view) {
+TEST(ConsensusAccountability, a_replica_never_votes_for_both_chains_of_an_equivocating_primary_in_one_view) {
     Shape shape = shape_of({}, {0});
     shape.window = 2;
     TestCluster cluster(shape);
@@ -281,24 +282,24 @@ Trials try_everybody(const Chaos& given, std::uint64_t seeds) {
     return trials;
 }
 
-TEST(Accountability, no_evidence_can_be_built_against_a_correct_replica_of_four) {
+TEST(ConsensusAccountability, no_evidence_can_be_built_against_a_correct_replica_of_four) {
     const Trials trials = try_everybody({}, 150);
     EXPECT_GE(trials.accusations, 100U) << "traitors are found out";
     EXPECT_GE(trials.convictions, trials.accusations);
 }
-TEST(Accountability, no_evidence_can_be_built_against_a_correct_replica_of_seven) {
+TEST(ConsensusAccountability, no_evidence_can_be_built_against_a_correct_replica_of_seven) {
     Chaos chaos;
     chaos.n = 7;
     EXPECT_GE(try_everybody(chaos, 12).accusations, 12U);
 }
-TEST(Accountability, no_evidence_can_be_built_against_a_correct_replica_with_a_pipeline_depth_of_one_block) {
+TEST(ConsensusAccountability, no_evidence_can_be_built_against_a_correct_replica_with_a_pipeline_depth_of_one_block) {
     Chaos chaos;
     chaos.window = 1;
     EXPECT_GE(try_everybody(chaos, 60).accusations, 20U);
 }
 
 // Whatever is put together of what correct replicas signed, in whatever form, proves nothing.
-RC_GTEST_PROP(Accountability, no_combination_of_messages_signed_by_correct_replicas_is_valid_evidence, ()) {
+RC_GTEST_PROP(ConsensusAccountability, no_combination_of_messages_signed_by_correct_replicas_is_valid_evidence, ()) {
     static const auto material = [] {
         std::tuple<std::vector<Bytes>, std::vector<Bytes>, std::shared_ptr<TestCluster>> all;
         auto cluster = std::make_shared<TestCluster>(Shape{});

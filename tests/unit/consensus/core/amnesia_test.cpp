@@ -61,27 +61,27 @@ void expect_recovery(std::size_t n, FaultModel model, const Members& lost) {
     }
 }
 
-TEST(Amnesia, one_of_four_replicas_recovers_from_a_lost_disk) {
+TEST(ConsensusDiskLossRecovery, one_of_four_replicas_recovers_from_a_lost_disk) {
     expect_recovery(4, FaultModel::byzantine, {2});
 }
-TEST(Amnesia, the_primary_of_four_replicas_recovers_from_a_lost_disk) {
+TEST(ConsensusDiskLossRecovery, the_primary_of_four_replicas_recovers_from_a_lost_disk) {
     expect_recovery(4, FaultModel::byzantine, {0});
 }
-TEST(Amnesia, two_of_seven_replicas_recover_from_simultaneous_disk_losses) {
+TEST(ConsensusDiskLossRecovery, two_of_seven_replicas_recover_from_simultaneous_disk_losses) {
     expect_recovery(7, FaultModel::byzantine, {1, 5});
 }
-TEST(Amnesia, one_of_three_replicas_recovers_from_a_lost_disk_in_crash_mode) {
+TEST(ConsensusDiskLossRecovery, one_of_three_replicas_recovers_from_a_lost_disk_in_crash_mode) {
     expect_recovery(3, FaultModel::crash, {1});
 }
-TEST(Amnesia, the_primary_of_three_replicas_recovers_from_a_lost_disk_in_crash_mode) {
+TEST(ConsensusDiskLossRecovery, the_primary_of_three_replicas_recovers_from_a_lost_disk_in_crash_mode) {
     expect_recovery(3, FaultModel::crash, {0});
 }
-TEST(Amnesia, two_of_five_replicas_recover_from_lost_disks_in_crash_mode) {
+TEST(ConsensusDiskLossRecovery, two_of_five_replicas_recover_from_lost_disks_in_crash_mode) {
     expect_recovery(5, FaultModel::crash, {0, 3});
 }
 
 // Nothing was ever written, so the primary proposes an empty block for the amnesiac to lock.
-TEST(Amnesia, a_replica_recovers_from_a_disk_lost_before_the_first_write) {
+TEST(ConsensusDiskLossRecovery, a_replica_recovers_from_a_disk_lost_before_the_first_write) {
     for (const FaultModel model : {FaultModel::byzantine, FaultModel::crash}) {
         TestCluster cluster(losing_shape(4, model));
         cluster.run(10);
@@ -94,7 +94,8 @@ TEST(Amnesia, a_replica_recovers_from_a_disk_lost_before_the_first_write) {
 // R1 alone locks the first block and votes to commit it. Then it loses its disk, the others restart, and no vote of
 // view 0 arrives any more but R1's late one. Later views begin from the genesis lock, which is lower than R1's
 // forgotten one.
-TEST(Amnesia, a_replica_that_alone_locked_a_block_and_then_lost_its_disk_recovers_without_equivocating) {
+TEST(ConsensusDiskLossRecovery,
+     a_replica_that_alone_locked_a_block_and_then_lost_its_disk_recovers_without_equivocating) {
     TestCluster cluster(losing_shape(4, FaultModel::byzantine));
     cluster.submit(0, "first");
     cluster.deliver(is<Propose>);
@@ -118,7 +119,7 @@ TEST(Amnesia, a_replica_that_alone_locked_a_block_and_then_lost_its_disk_recover
     EXPECT_EQ(contradiction_of(cluster, 1), std::nullopt);
 }
 
-TEST(Amnesia, a_replica_that_restarts_during_recovery_signs_nothing_until_it_has_recovered) {
+TEST(ConsensusDiskLossRecovery, a_replica_that_restarts_during_recovery_signs_nothing_until_it_has_recovered) {
     for (const FaultModel model : {FaultModel::byzantine, FaultModel::crash}) {
         TestCluster cluster(losing_shape(4, model));
         ASSERT_TRUE(works(cluster, up_to(4), "a", 1));
@@ -136,7 +137,7 @@ TEST(Amnesia, a_replica_that_restarts_during_recovery_signs_nothing_until_it_has
     }
 }
 
-TEST(Amnesia, a_replica_recovers_from_losing_its_disk_twice) {
+TEST(ConsensusDiskLossRecovery, a_replica_recovers_from_losing_its_disk_twice) {
     TestCluster cluster(losing_shape(4, FaultModel::byzantine));
     ASSERT_TRUE(works(cluster, up_to(4), "a", 1));
     for (std::uint64_t round = 0; round < 2; ++round) {
@@ -148,7 +149,7 @@ TEST(Amnesia, a_replica_recovers_from_losing_its_disk_twice) {
 }
 
 // One loss after the other: at every moment q of n know what they promised.
-TEST(Amnesia, the_cluster_survives_losing_every_disk_in_turn) {
+TEST(ConsensusDiskLossRecovery, the_cluster_survives_losing_every_disk_in_turn) {
     for (const FaultModel model : {FaultModel::byzantine, FaultModel::crash}) {
         TestCluster cluster(losing_shape(4, model));
         ASSERT_TRUE(works(cluster, up_to(4), "kept", 1));
@@ -164,7 +165,7 @@ TEST(Amnesia, the_cluster_survives_losing_every_disk_in_turn) {
 }
 
 // More than f: nobody makes anything up. The cluster waits for those who know.
-TEST(Amnesia, the_cluster_stops_safely_if_more_than_f_disks_are_lost) {
+TEST(ConsensusDiskLossRecovery, the_cluster_stops_safely_if_more_than_f_disks_are_lost) {
     for (const std::size_t n : {3UL, 4UL}) {
         TestCluster cluster(losing_shape(n, n == 3 ? FaultModel::crash : FaultModel::byzantine));
         const Members all = up_to(n);
@@ -183,7 +184,8 @@ TEST(Amnesia, the_cluster_stops_safely_if_more_than_f_disks_are_lost) {
 }
 
 // A1 comes before anything that is sent: the loss of the votes is on the new disk first.
-TEST(Amnesia, a_replica_that_lost_its_disk_stays_non_voting_across_restarts_until_it_recovers_in_a_later_view) {
+TEST(ConsensusDiskLossRecovery,
+     a_replica_that_lost_its_disk_stays_non_voting_across_restarts_until_it_recovers_in_a_later_view) {
     TestCluster cluster(losing_shape(4, FaultModel::byzantine));
     ASSERT_TRUE(works(cluster, up_to(4), "a", 1));
     cluster.replicas[1].auto_persist = false;
@@ -241,7 +243,8 @@ std::uint64_t rotations_of_a_flood(const std::vector<std::string>& off, bool to_
     return views;
 }
 
-TEST(RecoverFlood, a_flood_of_disk_loss_recovery_requests_causes_at_most_one_view_change_every_ten_seconds) {
+TEST(RecoveryRequestRateLimit,
+     a_flood_of_disk_loss_recovery_requests_causes_at_most_one_view_change_every_ten_seconds) {
     // 40 s: views 0 to 2 last ten seconds each; view 3 is R3's own, which it loses at once.
     EXPECT_LE(rotations_of_a_flood({}, true), 5U);
     EXPECT_LE(rotations_of_a_flood({}, false), 5U);
@@ -249,7 +252,7 @@ TEST(RecoverFlood, a_flood_of_disk_loss_recovery_requests_causes_at_most_one_vie
 }
 
 // An answer is large: one a second for each peer.
-TEST(RecoverFlood, a_peer_that_floods_a_replica_with_recovery_requests_gets_one_response_per_second) {
+TEST(RecoveryRequestRateLimit, a_peer_that_floods_a_replica_with_recovery_requests_gets_one_response_per_second) {
     TestCluster cluster(shape_of({}));
     cluster.run(10, {0, 1, 2});
     const std::size_t since = cluster.history.size();
@@ -297,23 +300,23 @@ void expect_safe_with_losses(std::size_t n, FaultModel model, Losses losses, std
     ::testing::Test::RecordProperty("recovered", std::to_string(recovered));
 }
 
-TEST(RandomLosses, four_replicas_stay_safe_while_disks_are_lost) {
+TEST(RandomConsensusDiskLoss, four_replicas_stay_safe_while_disks_are_lost) {
     expect_safe_with_losses(4, FaultModel::byzantine, {0, 1}, 60);
 }
-TEST(RandomLosses, four_replicas_with_a_byzantine_one_stay_safe_while_disks_are_lost) {
+TEST(RandomConsensusDiskLoss, four_replicas_with_a_byzantine_one_stay_safe_while_disks_are_lost) {
     expect_safe_with_losses(4, FaultModel::byzantine, {1, 1}, 20);
 }
-TEST(RandomLosses, seven_replicas_with_a_byzantine_one_stay_safe_while_disks_are_lost) {
+TEST(RandomConsensusDiskLoss, seven_replicas_with_a_byzantine_one_stay_safe_while_disks_are_lost) {
     expect_safe_with_losses(7, FaultModel::byzantine, {1, 1}, 4);
 }
-TEST(RandomLosses, three_replicas_in_crash_mode_stay_safe_while_disks_are_lost) {
+TEST(RandomConsensusDiskLoss, three_replicas_in_crash_mode_stay_safe_while_disks_are_lost) {
     expect_safe_with_losses(3, FaultModel::crash, {0, 1}, 60);
 }
-TEST(RandomLosses, five_replicas_in_crash_mode_stay_safe_while_disks_are_lost) {
+TEST(RandomConsensusDiskLoss, five_replicas_in_crash_mode_stay_safe_while_disks_are_lost) {
     expect_safe_with_losses(5, FaultModel::crash, {0, 2}, 30);
 }
 
-TEST(RandomLosses, the_safety_checker_finds_a_violation_if_replicas_may_vote_right_after_losing_their_disk) {
+TEST(RandomConsensusDiskLoss, the_safety_checker_finds_a_violation_if_replicas_may_vote_right_after_losing_their_disk) {
     Chaos chaos;
     chaos.rules_off = {"A2"};
     chaos.must_recover = false;
@@ -325,7 +328,8 @@ TEST(RandomLosses, the_safety_checker_finds_a_violation_if_replicas_may_vote_rig
     EXPECT_NE(unsafe, 0U);
 }
 
-TEST(PostponedRecover, a_replica_drops_a_queued_recovery_request_once_it_detects_that_it_lost_its_own_votes) {
+TEST(QueuedDiskLossRecoveryRequest,
+     a_replica_drops_a_queued_recovery_request_once_it_detects_that_it_lost_its_own_votes) {
     const auto responses = [](bool becomes_amnesiac) {
         Shape shape;
         shape.traitors = {3};

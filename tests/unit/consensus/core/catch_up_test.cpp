@@ -159,7 +159,7 @@ class DistantReplica {
 constexpr std::size_t large = 600'000, large_blocks = 16;
 constexpr std::uint64_t line_ms = large * large_blocks / line_bytes_per_ms;
 
-TEST(DistantCatchUp, large_blocks_are_fetched_once_and_use_the_full_bandwidth) {
+TEST(BlockCatchUpOverWan, large_blocks_are_fetched_once_and_use_the_full_bandwidth) {
     for (const bool has_probes : {true, false}) {  // A learner has no clock probes.
         DistantReplica world(300);
         world.has_probes = has_probes;
@@ -171,7 +171,7 @@ TEST(DistantCatchUp, large_blocks_are_fetched_once_and_use_the_full_bandwidth) {
     }
 }
 
-TEST(DistantCatchUp, blocks_that_are_still_arriving_over_a_slow_connection_are_not_requested_again) {
+TEST(BlockCatchUpOverWan, blocks_that_are_still_arriving_over_a_slow_connection_are_not_requested_again) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             DistantReplica world(80, off);
@@ -183,13 +183,13 @@ TEST(DistantCatchUp, blocks_that_are_still_arriving_over_a_slow_connection_are_n
         {"N10-arrives"});
 }
 
-TEST(DistantCatchUp, small_blocks_are_requested_in_a_pipeline) {
+TEST(BlockCatchUpOverWan, small_blocks_are_requested_in_a_pipeline) {
     DistantReplica world(300);
     world.write_while_away(1'200, 10);
     EXPECT_LT(world.catch_up(), 3'000U) << "one response per round trip would take 5.7 s";
 }
 
-TEST(DistantCatchUp, a_lagging_replica_does_not_fetch_blocks_that_it_already_received_as_proposals) {
+TEST(BlockCatchUpOverWan, a_lagging_replica_does_not_fetch_blocks_that_it_already_received_as_proposals) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             DistantReplica world(160, off);
@@ -199,7 +199,7 @@ TEST(DistantCatchUp, a_lagging_replica_does_not_fetch_blocks_that_it_already_rec
         {"N10-gap"});
 }
 
-TEST(DistantCatchUp, catch_up_stays_efficient_if_peers_ignore_the_size_limits_of_fetch_requests) {
+TEST(BlockCatchUpOverWan, catch_up_stays_efficient_if_peers_ignore_the_size_limits_of_fetch_requests) {
     DistantReplica world(160);
     world.tamper = [](Packet& packet) {
         if (auto* fetch = std::get_if<Fetch>(&packet.message)) {
@@ -212,7 +212,7 @@ TEST(DistantCatchUp, catch_up_stays_efficient_if_peers_ignore_the_size_limits_of
     EXPECT_LT(world.overhead(), 1.6);
 }
 
-TEST(DistantCatchUp, a_byzantine_source_causes_a_bounded_delay) {
+TEST(BlockCatchUpOverWan, a_byzantine_source_causes_a_bounded_delay) {
     enum class Way { silent, trickles, tiny_responses, false_height };
     for (const Way way : {Way::silent, Way::trickles, Way::tiny_responses, Way::false_height}) {
         DistantReplica world(160);
@@ -234,7 +234,7 @@ TEST(DistantCatchUp, a_byzantine_source_causes_a_bounded_delay) {
     }
 }
 
-TEST(DistantCatchUp, a_backup_replica_does_not_fetch_proposals_that_are_in_transit) {
+TEST(BlockCatchUpOverWan, a_backup_replica_does_not_fetch_proposals_that_are_in_transit) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             DistantReplica world(160, off);
@@ -251,7 +251,7 @@ TEST(DistantCatchUp, a_backup_replica_does_not_fetch_proposals_that_are_in_trans
         {"N10-transit"});
 }
 
-TEST(DistantCatchUp, a_backup_fetches_blocks_promptly_if_the_primary_withholds_or_trickles_proposals) {
+TEST(BlockCatchUpOverWan, a_backup_fetches_blocks_promptly_if_the_primary_withholds_or_trickles_proposals) {
     for (const auto& [round_trip_ms, allowed_ms] : {std::pair(0U, 100U), std::pair(160U, 1'000U)}) {
         for (const bool trickles : {false, true}) {
             DistantReplica world(round_trip_ms);
@@ -267,7 +267,7 @@ TEST(DistantCatchUp, a_backup_fetches_blocks_promptly_if_the_primary_withholds_o
     }
 }
 
-TEST(DistantCatchUp, a_proposal_that_arrives_slowly_is_not_fetched) {
+TEST(BlockCatchUpOverWan, a_proposal_that_arrives_slowly_is_not_fetched) {
     DistantReplica world(300);
     world.bytes_per_ms[0] = 100;
     for (int i = 0; i < 60; ++i) {
@@ -279,7 +279,7 @@ TEST(DistantCatchUp, a_proposal_that_arrives_slowly_is_not_fetched) {
     EXPECT_LT(world.overhead(), 1.1);
 }
 
-TEST(ProposalFlow, a_large_proposal_slowed_by_tcp_slow_start_is_not_treated_as_stalled) {
+TEST(ProposalStallDetection, a_large_proposal_slowed_by_tcp_slow_start_is_not_treated_as_stalled) {
     ProposalFlow flow;
     std::uint64_t now_ms = 0;
     for (std::uint64_t bytes = 14'000; bytes < 1'000'000; bytes *= 2) {
@@ -289,7 +289,7 @@ TEST(ProposalFlow, a_large_proposal_slowed_by_tcp_slow_start_is_not_treated_as_s
     }
 }
 
-TEST(BlockSource, a_peer_is_marked_temporarily_for_sending_unrequested_blocks_but_not_for_a_late_response) {
+TEST(CatchUpPeerTracking, a_peer_is_marked_temporarily_for_sending_unrequested_blocks_but_not_for_a_late_response) {
     const ConnectionEstimate connection;
     BlockSource source(ReplicaIndex(1), connection, {10, 50, 4});
     auto block = std::make_shared<Block>();
@@ -307,7 +307,7 @@ TEST(BlockSource, a_peer_is_marked_temporarily_for_sending_unrequested_blocks_bu
     EXPECT_FALSE(source.ignores_limits());
 }
 
-TEST(DistantCatchUp, a_lagging_replica_stores_commit_certificates_so_that_it_can_serve_the_blocks_it_fetched) {
+TEST(BlockCatchUpOverWan, a_lagging_replica_stores_commit_certificates_so_that_it_can_serve_the_blocks_it_fetched) {
     DistantReplica world(0);
     world.write_while_away(200, 20'000);
     (void)world.catch_up();
@@ -324,7 +324,7 @@ TEST(DistantCatchUp, a_lagging_replica_stores_commit_certificates_so_that_it_can
     EXPECT_EQ(certified, world.height(0));
 }
 
-TEST(FetchedBlocks, the_highest_blocks_are_dropped_at_the_memory_limit) {
+TEST(CatchUpBlockBuffer, the_highest_blocks_are_dropped_at_the_memory_limit) {
     const auto body = std::make_shared<const Bytes>(FetchedBlocks::bytes_max / 4);
     const auto block_at = [&](std::uint64_t height) {
         auto block = std::make_shared<Block>();
@@ -365,7 +365,7 @@ std::uint64_t bytes_of_a_flood(Fetch::What what, const std::vector<std::string>&
     return bytes;
 }
 
-TEST(FetchFlood, a_peer_that_floods_a_replica_with_block_fetches_is_rate_limited_after_an_initial_burst) {
+TEST(BlockFetchRateLimit, a_peer_that_floods_a_replica_with_block_fetches_is_rate_limited_after_an_initial_burst) {
     const std::uint64_t allowed = FetchBudget::burst_bytes + 30'000 * ConnectionEstimate::uplink_bytes_per_ms_min / 6;
     for (const Fetch::What what : {Fetch::What::committed, Fetch::What::by_id}) {
         EXPECT_NEAR(static_cast<double>(bytes_of_a_flood(what, {})), static_cast<double>(allowed), 3.0 * large);
@@ -373,7 +373,7 @@ TEST(FetchFlood, a_peer_that_floods_a_replica_with_block_fetches_is_rate_limited
     }
 }
 
-TEST(FetchFlood, each_peer_can_fetch_the_whole_log_once_without_waiting) {
+TEST(BlockFetchRateLimit, each_peer_can_fetch_the_whole_log_once_without_waiting) {
     const TestCluster keys(shape_of({}));
     const consensus::Setup setup(Options{}, *keys.verifier, *keys.signers[0]);
     const Distances distances(setup);
@@ -404,7 +404,7 @@ TEST(FetchFlood, each_peer_can_fetch_the_whole_log_once_without_waiting) {
     EXPECT_TRUE(budget.has_credit(ReplicaIndex(3), 0)) << "requests for truncated blocks get only a proof";
 }
 
-TEST(FetchFlood, fetches_of_checkpointed_blocks_count_toward_the_rate_limit_unless_the_blocks_were_truncated) {
+TEST(BlockFetchRateLimit, fetches_of_checkpointed_blocks_count_toward_the_rate_limit_unless_the_blocks_were_truncated) {
     const TestCluster keys(shape_of({}));
     const consensus::Setup setup(Options{}, *keys.verifier, *keys.signers[0]);
     const Distances distances(setup);
@@ -427,7 +427,7 @@ TEST(FetchFlood, fetches_of_checkpointed_blocks_count_toward_the_rate_limit_unle
 }
 
 // More than f Byzantine replicas can certify any block. They can then corrupt the state, but must not abort a process.
-TEST(CertifiedBlocks, a_certified_block_with_a_decreasing_timestamp_does_not_abort_the_replica) {
+TEST(CatchUpCertifiedBlocks, a_certified_block_with_a_decreasing_timestamp_does_not_abort_the_replica) {
     Shape shape;
     shape.traitors = {0, 1, 2};
     TestCluster cluster(shape);

@@ -19,7 +19,7 @@ std::size_t stable_effects(const TestCluster& cluster, std::size_t replica, Heig
 
 // ---- S4
 
-TEST(Checkpoint, a_checkpoint_header_carries_the_state_root_of_the_previous_checkpoint) {
+TEST(ConsensusCheckpoint, a_checkpoint_header_carries_the_state_root_of_the_previous_checkpoint) {
     TestCluster cluster(checkpoint_shape());
     ASSERT_TRUE(write_until(cluster, Height(4 * step + 1), everybody));
     for (const auto& [height, block] : cluster.replicas[2].executed_ever) {
@@ -41,7 +41,7 @@ TEST(Checkpoint, a_checkpoint_header_carries_the_state_root_of_the_previous_chec
     }
 }
 
-TEST(Checkpoint, headers_carry_no_state_root_if_the_interval_is_zero) {
+TEST(ConsensusCheckpoint, headers_carry_no_state_root_if_the_interval_is_zero) {
     Shape shape = checkpoint_shape();
     shape.checkpoint_interval = 0;
     TestCluster cluster(shape);
@@ -52,7 +52,7 @@ TEST(Checkpoint, headers_carry_no_state_root_if_the_interval_is_zero) {
     EXPECT_EQ(cluster.status(0).stable_checkpoint, Height(0));
 }
 
-TEST(Checkpoint, a_restart_restores_the_stable_checkpoint_with_or_without_its_log_record) {
+TEST(ConsensusCheckpoint, a_restart_restores_the_stable_checkpoint_with_or_without_its_log_record) {
     for (const bool hands_in : {true, false}) {
         TestCluster cluster(checkpoint_shape());
         for (TestCluster::Replica& replica : cluster.replicas) {
@@ -69,7 +69,7 @@ TEST(Checkpoint, a_restart_restores_the_stable_checkpoint_with_or_without_its_lo
 
 // Seed 214792 of the simulator: with an older log put back, and nothing more to order, it asked for ever for blocks
 // that nobody had.
-TEST(Checkpoint, a_proof_from_a_peer_makes_the_matching_local_checkpoint_stable) {
+TEST(ConsensusCheckpoint, a_proof_from_a_peer_makes_the_matching_local_checkpoint_stable) {
     TestCluster cluster(checkpoint_shape());
     ASSERT_TRUE(write_until(cluster, Height(2 * step - 1), everybody));
     ASSERT_TRUE(write_until(cluster, Height(2 * step + 1), {0, 1, 2}));
@@ -84,7 +84,7 @@ TEST(Checkpoint, a_proof_from_a_peer_makes_the_matching_local_checkpoint_stable)
     EXPECT_TRUE(cluster.status(3).state_lost.empty());
 }
 
-TEST(Checkpoint, the_cluster_continues_after_all_replicas_restart_with_truncated_logs) {
+TEST(ConsensusCheckpoint, the_cluster_continues_after_all_replicas_restart_with_truncated_logs) {
     for (const FaultModel model : {FaultModel::byzantine, FaultModel::crash}) {
         TestCluster cluster(checkpoint_shape({}, {}, model));
         Members members;
@@ -109,7 +109,7 @@ TEST(Checkpoint, the_cluster_continues_after_all_replicas_restart_with_truncated
 
 // ---- S3
 
-TEST(Checkpoint, the_primary_is_not_suspected_while_state_roots_are_being_computed) {
+TEST(ConsensusCheckpoint, the_primary_is_not_suspected_while_state_roots_are_being_computed) {
     TestCluster cluster(checkpoint_shape());
     for (TestCluster::Replica& replica : cluster.replicas) {
         replica.auto_root = false;
@@ -130,14 +130,14 @@ TEST(Checkpoint, the_primary_is_not_suspected_while_state_roots_are_being_comput
     EXPECT_EQ(cluster.status(0).entered, View(0));
 }
 
-TEST(Checkpoint, a_primary_that_never_finishes_computing_its_state_root_is_replaced) {
+TEST(ConsensusCheckpoint, a_primary_that_never_finishes_computing_its_state_root_is_replaced) {
     TestCluster cluster(checkpoint_shape());
     cluster.replicas[0].auto_root = false;
     ASSERT_TRUE(write_until(cluster, Height(2 * step + 2), everybody));
     EXPECT_GE(cluster.status(1).entered, View(1));
 }
 
-TEST(Checkpoint, a_backup_holds_a_proposal_until_it_has_computed_its_own_state_root) {
+TEST(ConsensusCheckpoint, a_backup_holds_a_proposal_until_it_has_computed_its_own_state_root) {
     TestCluster cluster(checkpoint_shape());
     cluster.replicas[1].auto_root = false;
     ASSERT_TRUE(write_until(cluster, Height(2 * step - 1), everybody));
@@ -157,7 +157,7 @@ StateRoot wrong_root() {
     return {Height(step), crypto::digest_of("wrong", {})};
 }
 
-TEST(Checkpoint, a_backup_does_not_vote_for_a_state_root_before_it_has_computed_its_own) {
+TEST(ConsensusCheckpoint, a_backup_does_not_vote_for_a_state_root_before_it_has_computed_its_own) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(checkpoint_shape(off, {0}));
@@ -178,7 +178,7 @@ TEST(Checkpoint, a_backup_does_not_vote_for_a_state_root_before_it_has_computed_
         {"S3-wait"});
 }
 
-TEST(Checkpoint, backups_reject_a_proposal_whose_state_root_differs_from_their_own) {
+TEST(ConsensusCheckpoint, backups_reject_a_proposal_whose_state_root_differs_from_their_own) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(checkpoint_shape(off, {0}));
@@ -191,7 +191,7 @@ TEST(Checkpoint, backups_reject_a_proposal_whose_state_root_differs_from_their_o
         {"S4-root"});
 }
 
-TEST(Checkpoint, a_primary_with_a_different_state_root_is_replaced) {
+TEST(ConsensusCheckpoint, a_primary_with_a_different_state_root_is_replaced) {
     TestCluster cluster(checkpoint_shape({}, {0}));
     for (std::uint64_t height = 1; height < 2 * step; ++height) {
         traitor_proposes(cluster, {});
@@ -204,7 +204,7 @@ TEST(Checkpoint, a_primary_with_a_different_state_root_is_replaced) {
               TestCluster::root_of(cluster.replicas[1].digests[step]));
 }
 
-TEST(Checkpoint, a_proposal_that_names_a_checkpoint_at_the_wrong_height_gets_no_vote) {
+TEST(ConsensusCheckpoint, a_proposal_that_names_a_checkpoint_at_the_wrong_height_gets_no_vote) {
     for (const std::uint64_t height : {3UL, step, 2 * step}) {
         TestCluster cluster(checkpoint_shape({}, {0}));
         for (std::uint64_t below = 1; below < height; ++below) {
@@ -233,7 +233,8 @@ void expect_diverged(TestCluster& cluster, std::size_t replica) {
     EXPECT_FALSE(cluster.replicas[replica].fetches.empty());
 }
 
-TEST(Divergence, a_replica_with_diverged_state_stops_executing_and_rebuilds_from_genesis_if_no_checkpoint_exists) {
+TEST(StateDivergenceRepair,
+     a_replica_with_diverged_state_stops_executing_and_rebuilds_from_genesis_if_no_checkpoint_exists) {
     TestCluster cluster(checkpoint_shape());
     ASSERT_TRUE(write_until(cluster, Height(3), everybody));
     const Height before = cluster.status(2).executed;
@@ -249,7 +250,7 @@ TEST(Divergence, a_replica_with_diverged_state_stops_executing_and_rebuilds_from
     EXPECT_TRUE(same_state(cluster, 1, 2));
 }
 
-TEST(Divergence, a_replica_with_diverged_state_is_repaired_from_the_newest_stable_checkpoint) {
+TEST(StateDivergenceRepair, a_replica_with_diverged_state_is_repaired_from_the_newest_stable_checkpoint) {
     for (const FaultModel model : {FaultModel::byzantine, FaultModel::crash}) {
         TestCluster cluster(checkpoint_shape({}, {}, model));
         const Members members = model == FaultModel::crash ? Members{0, 1, 2} : everybody;
@@ -275,7 +276,8 @@ TEST(Divergence, a_replica_with_diverged_state_is_repaired_from_the_newest_stabl
 }
 
 // Leaked keys of an earlier epoch can certify any header. In the crash fault model the test needs no such keys.
-TEST(Divergence, a_forged_block_header_from_a_peer_cannot_change_which_checkpoint_a_corrupt_replica_fetches) {
+TEST(StateDivergenceRepair,
+     a_forged_block_header_from_a_peer_cannot_change_which_checkpoint_a_corrupt_replica_fetches) {
     TestCluster cluster(checkpoint_shape({}, {}, FaultModel::crash));
     TestCluster::Replica& replica = cluster.replicas[2];
     ASSERT_TRUE(write_until(cluster, Height(3 * step + 1), {0, 1, 2}));
@@ -303,7 +305,7 @@ TEST(Divergence, a_forged_block_header_from_a_peer_cannot_change_which_checkpoin
     EXPECT_EQ(replica.fetches.back().checkpoint.height, Height(2 * step));
 }
 
-TEST(Divergence, a_wrong_state_root_is_detected_before_and_after_its_header_commits) {
+TEST(StateDivergenceRepair, a_wrong_state_root_is_detected_before_and_after_its_header_commits) {
     for (const bool late : {false, true}) {
         TestCluster cluster(checkpoint_shape());
         cluster.replicas[3].wrong_roots = true;
@@ -326,7 +328,7 @@ TEST(Divergence, a_wrong_state_root_is_detected_before_and_after_its_header_comm
     }
 }
 
-TEST(Divergence, a_primary_that_lost_its_state_gives_up_its_view_immediately) {
+TEST(StateDivergenceRepair, a_primary_that_lost_its_state_gives_up_its_view_immediately) {
     for (const FaultModel model : {FaultModel::byzantine, FaultModel::crash}) {
         TestCluster cluster(checkpoint_shape({}, {}, model));
         const Members members = model == FaultModel::crash ? Members{0, 1, 2} : everybody;

@@ -28,7 +28,8 @@ std::vector<Header> executed_headers(const TimedCluster& timed, std::size_t repl
     return headers;
 }
 
-TEST(Due, an_idle_cluster_commits_an_empty_block_at_each_scheduled_time_without_a_view_change) {
+TEST(ConsensusScheduledEmptyBlock,
+     an_idle_cluster_commits_an_empty_block_at_each_scheduled_time_without_a_view_change) {
     for (const FaultModel model : {FaultModel::byzantine, FaultModel::crash}) {
         TimedCluster timed(with_deadlines(model));
         timed.network = [](const Packet&) { return std::optional<std::uint64_t>(10); };
@@ -49,7 +50,7 @@ TEST(Due, an_idle_cluster_commits_an_empty_block_at_each_scheduled_time_without_
     }
 }
 
-TEST(Due, if_the_primary_crashes_before_a_scheduled_empty_block_the_next_primary_proposes_it) {
+TEST(ConsensusScheduledEmptyBlock, if_the_primary_crashes_before_a_scheduled_empty_block_the_next_primary_proposes_it) {
     TimedCluster timed(with_deadlines());
     timed.cluster.submit(0, "a");
     timed.run(200);
@@ -63,7 +64,7 @@ TEST(Due, if_the_primary_crashes_before_a_scheduled_empty_block_the_next_primary
 }
 
 // It is heard and votes, but orders nothing that nobody asked for.
-TEST(Due, a_primary_is_replaced_if_it_does_not_propose_an_empty_block_at_the_scheduled_time) {
+TEST(ConsensusScheduledEmptyBlock, a_primary_is_replaced_if_it_does_not_propose_an_empty_block_at_the_scheduled_time) {
     TimedCluster timed(with_deadlines());
     timed.network = [](const Packet& packet) {
         const auto* propose = std::get_if<Propose>(&packet.message);
@@ -96,7 +97,7 @@ BlockPtr empty_block(const TestCluster& cluster) {
                        body);
 }
 
-TEST(Due, an_empty_block_is_rejected_before_its_scheduled_time) {
+TEST(ConsensusScheduledEmptyBlock, an_empty_block_is_rejected_before_its_scheduled_time) {
     for (const bool empty : {false, true}) {
         Shape shape = with_deadlines();
         shape.traitors = {0};
@@ -117,7 +118,7 @@ TEST(Due, an_empty_block_is_rejected_before_its_scheduled_time) {
 }
 
 // Otherwise a leader could choose what an operation does.
-TEST(FeatureVersion, a_block_cannot_lower_the_feature_version) {
+TEST(ConsensusFeatureVersion, a_block_cannot_lower_the_feature_version) {
     for (const std::uint8_t feature_version : {std::uint8_t(0), feature_version_newest}) {
         TestCluster cluster(shape_of({}, {0}));
         const BlockPtr first = cluster.block(0, View(0), cluster.genesis(), Hlc(), "a");

@@ -45,7 +45,7 @@ struct Settled : TestCluster {
     }
 };
 
-TEST(FastCommit, prepare_votes_from_all_replicas_commit_a_block_without_writing_a_lock) {
+TEST(ConsensusFastCommit, prepare_votes_from_all_replicas_commit_a_block_without_writing_a_lock) {
     Settled cluster({});
     const std::size_t sent = cluster.history.size();
     cluster.submit(0, "second", settled + 1);
@@ -70,7 +70,7 @@ TEST(FastCommit, prepare_votes_from_all_replicas_commit_a_block_without_writing_
         }));
 }
 
-TEST(FastCommit, a_silent_replica_delays_only_one_commit) {
+TEST(ConsensusFastCommit, a_silent_replica_delays_only_one_commit) {
     Settled cluster({});
     const Members others{0, 1, 2};
     cluster.submit(0, "second", settled + 1);
@@ -84,7 +84,7 @@ TEST(FastCommit, a_silent_replica_delays_only_one_commit) {
 }
 
 // R3 takes its time for each vote, but never so long that it seems to be missing.
-TEST(FastCommit, votes_that_are_always_late_are_not_waited_for) {
+TEST(ConsensusFastCommit, votes_that_are_always_late_are_not_waited_for) {
     Shape shape = shape_of({}, {});
     shape.tune = [](Options& options) { options.tenure_ms = 0; };
     TimedCluster timed(shape);
@@ -103,7 +103,7 @@ TEST(FastCommit, votes_that_are_always_late_are_not_waited_for) {
 
 // R3 votes for R0 only, which commits at once, and would leave the others without its commit vote until they have
 // theirs.
-TEST(FastCommit, a_replica_still_locks_a_fast_committed_block_if_its_peers_need_its_commit_vote) {
+TEST(ConsensusFastCommit, a_replica_still_locks_a_fast_committed_block_if_its_peers_need_its_commit_vote) {
     Settled cluster({});
     const auto is_heard = [](const Packet& packet) {
         return !is<Vote>(packet) || packet.from.value != 3 || packet.to.value == 0;
@@ -128,7 +128,7 @@ TEST(FastCommit, a_replica_still_locks_a_fast_committed_block_if_its_peers_need_
 }
 
 // R3 alone has seen all votes and has executed the block; the others change the view without it.
-TEST(FastCommit, a_new_view_keeps_a_block_that_all_replicas_voted_for) {
+TEST(ConsensusFastCommit, a_new_view_keeps_a_block_that_all_replicas_voted_for) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             Settled cluster(off);
@@ -146,7 +146,8 @@ TEST(FastCommit, a_new_view_keeps_a_block_that_all_replicas_voted_for) {
 }
 
 // The same, one view later: R1 has voted for the base of view 1, R2 has not heard of that view.
-TEST(FastCommit, a_fast_committed_block_survives_two_view_changes_even_if_some_replicas_miss_the_first_new_view) {
+TEST(ConsensusFastCommit,
+     a_fast_committed_block_survives_two_view_changes_even_if_some_replicas_miss_the_first_new_view) {
     Settled cluster({});
     cluster.vote_on("second", settled + 1, {3});
     promise_alone(cluster, {0, 1, 2}, View(1));
@@ -168,7 +169,7 @@ TEST(FastCommit, a_fast_committed_block_survives_two_view_changes_even_if_some_r
 
 // R1 alone locks "a" in view 0. Everybody votes for "b" in view 2, and only R0 sees the votes. No quorum has a lock of
 // view 2, so view 3 begins from R1's older one.
-TEST(FastCommit, unanimous_prepare_votes_commit_no_block_until_a_quorum_holds_locks_from_the_current_view) {
+TEST(ConsensusFastCommit, unanimous_prepare_votes_commit_no_block_until_a_quorum_holds_locks_from_the_current_view) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off));
@@ -190,7 +191,7 @@ TEST(FastCommit, unanimous_prepare_votes_commit_no_block_until_a_quorum_holds_lo
 }
 
 // A leader that begins from the highest certificate, as if nothing could be above it.
-TEST(FastCommit, a_new_primary_cannot_omit_a_block_that_all_replicas_voted_for) {
+TEST(ConsensusFastCommit, a_new_primary_cannot_omit_a_block_that_all_replicas_voted_for) {
     Settled cluster({});
     cluster.vote_on("second", settled + 1, {3});
     promise_alone(cluster, {0, 1, 2}, View(1));
@@ -219,7 +220,7 @@ TEST(FastCommit, a_new_primary_cannot_omit_a_block_that_all_replicas_voted_for) 
 
 // R0 gives W blocks to R2 alone, the first two too large for one response, reports them in its view change, and falls
 // silent. Two reports raise the base of view 1 to the last of them.
-TEST(FastCommit, one_view_change_suffices_after_a_byzantine_primary_sends_large_blocks_to_only_one_backup) {
+TEST(ConsensusFastCommit, one_view_change_suffices_after_a_byzantine_primary_sends_large_blocks_to_only_one_backup) {
     const auto costs_a_view = [] {
         TestCluster cluster(shape_of({}, {0}));
         const Members correct{1, 2, 3};
@@ -281,7 +282,7 @@ void mix_feature_versions(TestCluster& cluster) {
     }
 }
 
-TEST(FastCommit, a_primary_that_mixes_feature_versions_cannot_stall_the_cluster) {
+TEST(ConsensusFastCommit, a_primary_that_mixes_feature_versions_cannot_stall_the_cluster) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(upgraded_shape(off));
@@ -294,7 +295,7 @@ TEST(FastCommit, a_primary_that_mixes_feature_versions_cannot_stall_the_cluster)
 }
 
 // No heartbeat says what anybody can read. R3 finds out by the certificates of the others.
-TEST(FastCommit, a_new_view_starts_in_an_upgraded_cluster_even_if_a_view_change_at_first_lacks_block_headers) {
+TEST(ConsensusFastCommit, a_new_view_starts_in_an_upgraded_cluster_even_if_a_view_change_at_first_lacks_block_headers) {
     TestCluster cluster(upgraded_shape({}));
     mix_feature_versions(cluster);
     for (int i = 0; i < 500; ++i) {
@@ -316,7 +317,8 @@ TEST(FastCommit, a_new_view_starts_in_an_upgraded_cluster_even_if_a_view_change_
 
 // R3 alone has seen all votes when the power fails everywhere; the old leader does not come back. Its commit vote is
 // needed for a certificate, and the others cannot do without one.
-TEST(FastCommit, a_block_that_only_one_replica_committed_before_a_power_cut_commits_on_its_peers_after_restart) {
+TEST(ConsensusFastCommit,
+     a_block_that_only_one_replica_committed_before_a_power_cut_commits_on_its_peers_after_restart) {
     Settled cluster({});
     cluster.vote_on("second", settled + 1, {3});
     cluster.tick(3, 8);  // its log knows the commit
@@ -331,7 +333,7 @@ TEST(FastCommit, a_block_that_only_one_replica_committed_before_a_power_cut_comm
 }
 
 // A finished write has been seen by R3 only; any other replica has voted for it.
-TEST(FastCommit, a_read_waits_for_the_last_block_that_the_replica_voted_for) {
+TEST(ConsensusFastCommit, a_read_waits_for_the_last_block_that_the_replica_voted_for) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             Settled cluster(off);
@@ -342,7 +344,7 @@ TEST(FastCommit, a_read_waits_for_the_last_block_that_the_replica_voted_for) {
         {"R2-vote"});
 }
 
-TEST(FastCommit, after_a_restart_reads_wait_for_the_last_voted_block_even_if_the_log_has_lost_that_block) {
+TEST(ConsensusFastCommit, after_a_restart_reads_wait_for_the_last_voted_block_even_if_the_log_has_lost_that_block) {
     Settled cluster({});
     cluster.vote_on("second", settled + 1, {3});
     const BlockRef voted = cluster.status(3).committed;
@@ -358,7 +360,7 @@ TEST(FastCommit, after_a_restart_reads_wait_for_the_last_voted_block_even_if_the
     EXPECT_TRUE(core.is_executed(core.read_target().block));
 }
 
-TEST(FastCommit, is_disabled_at_feature_version_1) {
+TEST(ConsensusFastCommit, is_disabled_at_feature_version_1) {
     Settled cluster({}, [](Options& options) { options.feature_version = 1; });
     cluster.vote_on("second", settled + 1, {3});
     EXPECT_FALSE(cluster.executed_text(3, "second"));
@@ -370,7 +372,7 @@ TEST(FastCommit, is_disabled_at_feature_version_1) {
 
 // R3's votes are its own, but nobody else could tell: its link's word is enough to commit, and no certificate needs
 // them.
-TEST(FastCommit, a_vote_with_a_bad_signature_is_detected_when_a_certificate_is_built) {
+TEST(ConsensusFastCommit, a_vote_with_a_bad_signature_is_detected_when_a_certificate_is_built) {
     TestCluster cluster(shape_of({}));
     const Members others{0, 1, 2};
     std::uint64_t seq = 0;
@@ -405,7 +407,7 @@ TEST(FastCommit, a_vote_with_a_bad_signature_is_detected_when_a_certificate_is_b
     }
 }
 
-TEST(FastCommit, a_voter_with_bad_signatures_causes_only_a_few_signature_checks_per_tick) {
+TEST(ConsensusFastCommit, a_voter_with_bad_signatures_causes_only_a_few_signature_checks_per_tick) {
     TestCluster cluster(shape_of({}));
     const auto checks_of_a_flood = [&] {
         const std::uint64_t before = cluster.signatures.verifications();

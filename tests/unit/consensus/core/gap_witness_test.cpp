@@ -59,7 +59,7 @@ struct GapCluster : TimedCluster {
     }
 };
 
-TEST(GapMarks, leases_keep_counting_down_in_an_idle_cluster_even_if_the_primary_fails) {
+TEST(ConsensusLeaseTimeAccounting, leases_keep_counting_down_in_an_idle_cluster_even_if_the_primary_fails) {
     for (const FaultModel model : {FaultModel::byzantine, FaultModel::crash}) {
         GapCluster timed(true, {}, model);
         timed.run(15'000);
@@ -71,7 +71,7 @@ TEST(GapMarks, leases_keep_counting_down_in_an_idle_cluster_even_if_the_primary_
     }
 }
 
-TEST(GapMarks, a_network_outage_uses_up_at_most_two_seconds_of_a_lease_ttl) {
+TEST(ConsensusLeaseTimeAccounting, a_network_outage_uses_up_at_most_two_seconds_of_a_lease_ttl) {
     for (const bool only_votes : {false, true}) {
         GapCluster timed(true);
         for (std::size_t replica = 0; only_votes && replica < 4; ++replica) {
@@ -85,7 +85,7 @@ TEST(GapMarks, a_network_outage_uses_up_at_most_two_seconds_of_a_lease_ttl) {
 }
 
 // The primary gets false reports, so it claims the gap as a Byzantine one would.
-TEST(GapMarks, a_primary_cannot_count_an_outage_against_lease_ttls_if_backups_observed_the_outage) {
+TEST(ConsensusLeaseTimeAccounting, a_primary_cannot_count_an_outage_against_lease_ttls_if_backups_observed_the_outage) {
     for (const bool checks : {true, false}) {
         GapCluster timed(true, checks ? std::vector<std::string>{} : std::vector<std::string>{"H7"});
         timed.network = [](const Packet& each) {
@@ -105,7 +105,7 @@ TEST(GapMarks, a_primary_cannot_count_an_outage_against_lease_ttls_if_backups_ob
 }
 
 // A new view can adopt a block that only this replica has accepted (V4). Replica 0 is Byzantine, and 3 saw an outage.
-TEST(GapMarks, an_idle_period_counts_against_lease_ttls_only_if_a_quorum_reports_no_outage) {
+TEST(ConsensusLeaseTimeAccounting, an_idle_period_counts_against_lease_ttls_only_if_a_quorum_reports_no_outage) {
     const auto accepts = [](std::uint64_t since_ms, std::uint64_t until_ms) {
         GapWitness witness(4, 3, ReplicaIndex(1));
         for (std::uint64_t now_ms = 10'000; now_ms <= 80'000; now_ms += 1'000) {
@@ -126,7 +126,7 @@ TEST(GapMarks, an_idle_period_counts_against_lease_ttls_only_if_a_quorum_reports
     EXPECT_FALSE(accepts(0, 80'000));
 }
 
-TEST(GapMarks, slewing_the_wall_clocks_forward_does_not_make_leases_count_down_faster) {
+TEST(ConsensusLeaseTimeAccounting, slewing_the_wall_clocks_forward_does_not_make_leases_count_down_faster) {
     for (const bool defers : {false, true}) {
         GapCluster timed(defers);
         for (int round = 0; round < 800; ++round) {
@@ -143,7 +143,7 @@ TEST(GapMarks, slewing_the_wall_clocks_forward_does_not_make_leases_count_down_f
     }
 }
 
-TEST(GapMarks, clock_steps_use_up_no_lease_time_and_cause_no_view_change) {
+TEST(ConsensusLeaseTimeAccounting, clock_steps_use_up_no_lease_time_and_cause_no_view_change) {
     for (const bool defers : {false, true}) {
         GapCluster timed(defers);
         for (const std::uint64_t by_ms : {300U, 1'100U, 3'000U, 9'000U, 50'000U}) {
@@ -160,7 +160,8 @@ TEST(GapMarks, clock_steps_use_up_no_lease_time_and_cause_no_view_change) {
     }
 }
 
-TEST(GapMarks, a_primary_cannot_count_a_clock_jump_against_lease_ttls_if_backups_observed_the_jump) {
+TEST(ConsensusLeaseTimeAccounting,
+     a_primary_cannot_count_a_clock_jump_against_lease_ttls_if_backups_observed_the_jump) {
     for (const bool checks : {true, false}) {
         GapCluster timed(false, checks ? std::vector<std::string>{} : std::vector<std::string>{"H7"});
         timed.step_clocks(1'200, {1, 2, 3});
@@ -169,7 +170,7 @@ TEST(GapMarks, a_primary_cannot_count_a_clock_jump_against_lease_ttls_if_backups
     }
 }
 
-TEST(GapMarks, a_primary_that_never_advances_lease_time_is_replaced) {
+TEST(ConsensusLeaseTimeAccounting, a_primary_that_never_advances_lease_time_is_replaced) {
     GapCluster timed(false);
     ASSERT_TRUE(timed.run_until(
         [&] {
@@ -180,7 +181,7 @@ TEST(GapMarks, a_primary_that_never_advances_lease_time_is_replaced) {
     EXPECT_EQ(timed.cluster.status(2).last_time_out, "the primary withholds lease time");
 }
 
-TEST(GapMarks, most_of_the_time_between_recurring_outages_counts_as_lease_time) {
+TEST(ConsensusLeaseTimeAccounting, most_of_the_time_between_recurring_outages_counts_as_lease_time) {
     for (const Members& observers : {Members{0, 1, 2, 3}, Members{2, 3}}) {
         GapCluster timed(true);
         for (int round = 0; round < 5; ++round) {
@@ -193,7 +194,8 @@ TEST(GapMarks, most_of_the_time_between_recurring_outages_counts_as_lease_time) 
     }
 }
 
-TEST(GapMarks, a_replica_that_reports_an_outage_every_second_cannot_make_an_idle_cluster_commit_many_blocks) {
+TEST(ConsensusLeaseTimeAccounting,
+     a_replica_that_reports_an_outage_every_second_cannot_make_an_idle_cluster_commit_many_blocks) {
     GapCluster timed(true);
     for (int second = 0; second < 60; ++second) {
         timed.cluster.replicas[3].core->report_outage();
@@ -203,7 +205,7 @@ TEST(GapMarks, a_replica_that_reports_an_outage_every_second_cannot_make_an_idle
     EXPECT_GE(timed.counted_ms(), 48'000U);
 }
 
-TEST(GapMarks, backups_that_pause_in_turn_cause_no_view_change) {
+TEST(ConsensusLeaseTimeAccounting, backups_that_pause_in_turn_cause_no_view_change) {
     GapCluster timed(true);
     for (const std::size_t replica : {2U, 3U}) {
         timed.down = {replica};
@@ -216,7 +218,7 @@ TEST(GapMarks, backups_that_pause_in_turn_cause_no_view_change) {
     EXPECT_TRUE(timed.all_in(View(0)));
 }
 
-TEST(GapMarks, lease_time_keeps_running_during_a_rolling_restart) {
+TEST(ConsensusLeaseTimeAccounting, lease_time_keeps_running_during_a_rolling_restart) {
     GapCluster timed(true);
     timed.run(8'000);
     for (const std::size_t replica : {2U, 3U}) {

@@ -13,7 +13,7 @@ namespace loyal::consensus::test {
 namespace {
 
 // R3 was away while the others changed the view and committed there. It hears of the blocks before the NEWVIEW.
-TEST(Rejoin, a_lagging_replica_joins_a_new_view_even_if_it_gets_the_blocks_before_the_new_view_message) {
+TEST(ConsensusViewRejoin, a_lagging_replica_joins_a_new_view_even_if_it_gets_the_blocks_before_the_new_view_message) {
     for (const std::uint64_t blocks : {3UL, 60UL}) {  // the base is still known, and long forgotten
         Shape shape = shape_of({}, {});
         shape.window = 2;
@@ -47,7 +47,7 @@ TEST(Rejoin, a_lagging_replica_joins_a_new_view_even_if_it_gets_the_blocks_befor
 }
 
 // The base's body is on its way while votes commit it: R2 knows the base by its certificate's header only.
-TEST(Rejoin, a_replica_missing_the_starting_block_of_a_new_view_fetches_it_even_after_peers_commit_it) {
+TEST(ConsensusViewRejoin, a_replica_missing_the_starting_block_of_a_new_view_fetches_it_even_after_peers_commit_it) {
     TestCluster cluster(shape_of({}, {}));
     propose_to(cluster, 0, {1, 3}, "b");
     exchange_prepare_votes(cluster, {0, 1, 3});
@@ -95,17 +95,17 @@ bool silent_after(std::uint64_t away_ms, const std::vector<std::string>& rules_o
     return 2 * voted.size() < timed.cluster.status(0).committed.height.value - before.value;
 }
 
-TEST(Rejoin, a_replica_that_was_partitioned_under_load_votes_again_in_the_same_view) {
+TEST(ConsensusViewRejoin, a_replica_that_was_partitioned_under_load_votes_again_in_the_same_view) {
     expect_rule_matters([](const std::vector<std::string>& off) { return silent_after(300, off); }, {"N10-gap"});
 }
 
 // Long enough for its time-outs.
-TEST(Rejoin, a_replica_that_times_out_alone_keeps_voting) {
+TEST(ConsensusViewRejoin, a_replica_that_times_out_alone_keeps_voting) {
     expect_rule_matters([](const std::vector<std::string>& off) { return silent_after(800, off); }, {"V1-complaint"});
 }
 
 // R0 is mute towards two of three. They take R3 along, which saw nothing wrong.
-TEST(Rejoin, a_replica_joins_a_view_change_when_f_plus_one_peers_time_out_on_the_primary) {
+TEST(ConsensusViewRejoin, a_replica_joins_a_view_change_when_f_plus_one_peers_time_out_on_the_primary) {
     TimedCluster timed(shape_of({}, {}));
     timed.network = [](const Packet& packet) {
         const bool mute = packet.from == ReplicaIndex(0) && packet.to != ReplicaIndex(3);
@@ -115,7 +115,7 @@ TEST(Rejoin, a_replica_joins_a_view_change_when_f_plus_one_peers_time_out_on_the
 }
 
 // R1 voted for one of the leader's two blocks, the others committed the other one.
-TEST(Rejoin, a_replica_that_voted_for_the_losing_block_of_an_equivocation_executes_the_committed_one) {
+TEST(ConsensusViewRejoin, a_replica_that_voted_for_the_losing_block_of_an_equivocation_executes_the_committed_one) {
     TestCluster cluster(shape_of({}, {0}));
     const BlockPtr a = cluster.block(0, View(0), cluster.genesis(), Hlc(), "a");
     const BlockPtr c = cluster.block(0, View(0), cluster.genesis(), Hlc(), "c");
@@ -155,7 +155,7 @@ TEST(Rejoin, a_replica_that_voted_for_the_losing_block_of_an_equivocation_execut
 }
 
 // R3 leads view 3 and starts it twice: base a for R0, genesis for R1 and R2, who commit x. R0 was misled, not wrong.
-TEST(Traitor, two_new_view_messages_for_one_view_halt_no_replica) {
+TEST(ConsensusByzantineLiveness, two_new_view_messages_for_one_view_halt_no_replica) {
     TestCluster cluster(shape_of({}));
     const BlockRef a = propose_to(cluster, 0, {1, 2}, "a");
     cluster.deliver([](const Packet& packet) { return is_prepare_vote(packet) && packet.to == ReplicaIndex(0); });
@@ -190,7 +190,8 @@ TEST(Traitor, two_new_view_messages_for_one_view_halt_no_replica) {
 }
 
 // The same, and the misled replica does not have the body of its base when it learns what the others committed.
-TEST(Traitor, a_replica_that_got_a_different_new_view_message_than_its_peers_catches_up_without_halting) {
+TEST(ConsensusByzantineLiveness,
+     a_replica_that_got_a_different_new_view_message_than_its_peers_catches_up_without_halting) {
     TestCluster cluster(shape_of({}));
     const BlockRef a = propose_to(cluster, 0, {1}, "a");
     cluster.deliver([](const Packet& packet) { return is_prepare_vote(packet) && packet.to == ReplicaIndex(0); });
@@ -230,7 +231,7 @@ TEST(Traitor, a_replica_that_got_a_different_new_view_message_than_its_peers_cat
 }
 
 // n = 7: R6 claims a view that does not exist, R0 is dead and was ahead. R3 lags; it must still ask the living.
-TEST(Traitor, a_byzantine_and_a_dead_peer_do_not_starve_catch_up) {
+TEST(ConsensusByzantineLiveness, a_byzantine_and_a_dead_peer_do_not_starve_catch_up) {
     Shape shape;
     shape.n = 7;
     shape.traitors = {6};
@@ -277,7 +278,7 @@ std::optional<Blocks> one_block(const TestCluster& cluster, std::size_t donor, H
 }
 
 // R2 was away. R3 gives it one block every 40 ms, unasked, and empty answers in between.
-TEST(Traitor, a_peer_that_trickles_blocks_cannot_keep_a_replica_behind) {
+TEST(ConsensusByzantineLiveness, a_peer_that_trickles_blocks_cannot_keep_a_replica_behind) {
     const auto stays_behind = [](const std::vector<std::string>& rules_off) {
         TestCluster cluster(shape_of(rules_off, {}));
         for (std::uint64_t seq = 1; seq <= 200; ++seq) {
@@ -301,7 +302,8 @@ TEST(Traitor, a_peer_that_trickles_blocks_cannot_keep_a_replica_behind) {
 
 // R0 keeps the only certificate of b to itself. R1 and R2 voted for b, went on without it, and were restarted: nothing
 // but their logs has its body when R0 shows its lock in each view change.
-TEST(Traitor, a_view_change_completes_when_restarted_replicas_have_the_highest_locked_block_only_on_disk) {
+TEST(ConsensusByzantineLiveness,
+     a_view_change_completes_when_restarted_replicas_have_the_highest_locked_block_only_on_disk) {
     const auto never_ends = [](const std::vector<std::string>& rules_off) {
         TestCluster cluster(shape_of(rules_off, {0}));
         const Members good{1, 2, 3};
@@ -343,7 +345,7 @@ TEST(Traitor, a_view_change_completes_when_restarted_replicas_have_the_highest_l
 }
 
 // In each view R3 votes for a block that nobody knows, R0 asks for it, and gets one whose height nobody will reach.
-TEST(Traitor, bogus_blocks_from_a_byzantine_peer_do_not_accumulate_in_memory_across_views) {
+TEST(ConsensusByzantineLiveness, bogus_blocks_from_a_byzantine_peer_do_not_accumulate_in_memory_across_views) {
     const auto pile_up = [](const std::vector<std::string>& rules_off) {
         TestCluster cluster(shape_of(rules_off));
         propose_to(cluster, 0, {1, 2}, "first");
@@ -376,7 +378,7 @@ TEST(Traitor, bogus_blocks_from_a_byzantine_peer_do_not_accumulate_in_memory_acr
 }
 
 // A traitor's heartbeat of an absurd height, answers that nobody asked for, and garbage of every kind: nothing moves.
-TEST(Traitor, huge_view_numbers_and_heights_from_a_byzantine_replica_cause_no_stall_or_view_change) {
+TEST(ConsensusByzantineLiveness, huge_view_numbers_and_heights_from_a_byzantine_replica_cause_no_stall_or_view_change) {
     TestCluster cluster(shape_of({}));
     const std::uint64_t huge = 1ULL << 61U;
     const BlockRef nowhere{Height(huge), crypto::digest_of("test", view_of("nowhere"))};
@@ -402,7 +404,7 @@ TEST(Traitor, huge_view_numbers_and_heights_from_a_byzantine_replica_cause_no_st
 }
 
 // Crash mode: R0 leads a view that the others left, its word is old, and R1 is dead. R2 needs R0's agreement.
-TEST(CrashMode, the_stuck_primary_of_an_old_view_does_not_block_a_view_change) {
+TEST(ConsensusCrashMode, the_stuck_primary_of_an_old_view_does_not_block_a_view_change) {
     Shape shape = shape_of({}, {});
     shape.n = 3;
     shape.fault_model = FaultModel::crash;
@@ -454,13 +456,13 @@ View highest_view_while(std::uint64_t transfer_ms, std::uint64_t block_ms, const
     return timed.highest_view();
 }
 
-TEST(Transfer, a_large_block_in_transit_counts_as_a_heartbeat) {
+TEST(ConsensusBlockAndStateTransfer, a_large_block_in_transit_counts_as_a_heartbeat) {
     expect_rule_matters([](const std::vector<std::string>& off) { return highest_view_while(700, 700, off) > View(0); },
                         {"T1-transfer"});
 }
 
 // Four callers write a mebibyte each, again and again, and each block takes a quarter of a second to get through.
-TEST(Transfer, a_primary_is_not_replaced_for_the_transfer_time_of_large_blocks) {
+TEST(ConsensusBlockAndStateTransfer, a_primary_is_not_replaced_for_the_transfer_time_of_large_blocks) {
     Shape shape = shape_of({}, {});
     shape.tune = [](Options& options) { options.tenure_ms = 0; };
     TimedCluster timed(shape);
@@ -475,7 +477,7 @@ TEST(Transfer, a_primary_is_not_replaced_for_the_transfer_time_of_large_blocks) 
 }
 
 // As many bytes are committed as a slow link would carry, but R0 only holds them back, and its messages come at once.
-TEST(Transfer, a_primary_that_holds_back_large_blocks_is_replaced) {
+TEST(ConsensusBlockAndStateTransfer, a_primary_that_holds_back_large_blocks_is_replaced) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             Shape shape = shape_of(off, {});
@@ -492,7 +494,7 @@ TEST(Transfer, a_primary_that_holds_back_large_blocks_is_replaced) {
 }
 
 // R0's block leaves for longer than a time-out, parts of it arrive everywhere, and R3 wants another view all the time.
-TEST(Transfer, a_primary_does_not_time_out_while_it_is_sending_its_block) {
+TEST(ConsensusBlockAndStateTransfer, a_primary_does_not_time_out_while_it_is_sending_its_block) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TimedCluster timed(shape_of(off));
@@ -516,7 +518,7 @@ TEST(Transfer, a_primary_does_not_time_out_while_it_is_sending_its_block) {
         {"T1-leader"});
 }
 
-TEST(Transfer, a_primary_whose_message_never_finishes_is_replaced) {
+TEST(ConsensusBlockAndStateTransfer, a_primary_whose_message_never_finishes_is_replaced) {
     EXPECT_GT(highest_view_while(3'000, 1'000'000, {}), View(0));
 }
 

@@ -5,7 +5,7 @@
 namespace loyal::consensus::test {
 namespace {
 
-TEST(NormalCase, a_submitted_envelope_is_executed_by_all_replicas) {
+TEST(ConsensusNormalCase, a_submitted_envelope_is_executed_by_all_replicas) {
     TestCluster cluster({});
     cluster.submit(0, "a");
     cluster.run(5);
@@ -16,7 +16,7 @@ TEST(NormalCase, a_submitted_envelope_is_executed_by_all_replicas) {
     cluster.check_agreement();
 }
 
-TEST(NormalCase, requests_commit_without_a_view_change_for_each_cluster_size_fault_model_and_pipeline_depth) {
+TEST(ConsensusNormalCase, requests_commit_without_a_view_change_for_each_cluster_size_fault_model_and_pipeline_depth) {
     for (const auto& [model, n] : {std::pair(FaultModel::byzantine, 4UL), std::pair(FaultModel::byzantine, 7UL),
                                    std::pair(FaultModel::crash, 3UL), std::pair(FaultModel::crash, 5UL)}) {
         for (const std::uint64_t window : {1UL, 2UL, 8UL}) {
@@ -37,7 +37,7 @@ TEST(NormalCase, requests_commit_without_a_view_change_for_each_cluster_size_fau
     }
 }
 
-TEST(NormalCase, a_backup_relays_a_client_envelope_to_the_primary) {
+TEST(ConsensusNormalCase, a_backup_relays_a_client_envelope_to_the_primary) {
     TestCluster cluster({});
     cluster.submit(2, "a");
     cluster.run(20);
@@ -93,7 +93,7 @@ TEST(ViewChange, an_equivocating_primary_is_replaced_and_its_conflicting_proposa
     cluster.check_agreement();
 }
 
-TEST(Restart, restarting_all_replicas_together_loses_nothing_and_commits_continue) {
+TEST(ConsensusClusterRestart, restarting_all_replicas_together_loses_nothing_and_commits_continue) {
     for (const auto model : {FaultModel::byzantine, FaultModel::crash}) {
         const std::size_t n = model == FaultModel::byzantine ? 4 : 3;
         TestCluster cluster({n, model, 8, {}, {}});
@@ -118,7 +118,7 @@ TEST(Restart, restarting_all_replicas_together_loses_nothing_and_commits_continu
     }
 }
 
-TEST(CatchUp, a_replica_that_was_cut_off_comes_back_into_the_same_view) {
+TEST(ConsensusCatchUp, a_replica_that_was_cut_off_comes_back_into_the_same_view) {
     for (const auto model : {FaultModel::byzantine, FaultModel::crash}) {
         const std::size_t n = model == FaultModel::byzantine ? 4 : 3;
         TestCluster cluster({n, model, 4, {}, {}});

@@ -25,14 +25,14 @@ std::vector<Wanted> all_of(const Effects& effects) {
 }
 
 // Replica 0 of four, with a tick of 10 ms and a heartbeat every 5 ticks.
-class PartAlone : public ::testing::Test {
+class ConsensusComponentUnit : public ::testing::Test {
  protected:
     static Shape shape() {
         Shape shape;
         shape.checkpoint_interval = 10;
         return shape;
     }
-    PartAlone() { out.open(effects); }
+    ConsensusComponentUnit() { out.open(effects); }
 
     TestCluster keys{shape()};
     consensus::Setup setup{Options{}, *keys.verifier, *keys.signers[0]};
@@ -58,7 +58,8 @@ std::size_t blocks_until_it_stops(const consensus::Setup& setup) {
     return blocks;
 }
 
-TEST_F(PartAlone, a_replica_gives_up_the_fast_commit_path_after_a_bounded_number_of_blocks_if_peers_do_not_use_it) {
+TEST_F(ConsensusComponentUnit,
+       a_replica_gives_up_the_fast_commit_path_after_a_bounded_number_of_blocks_if_peers_do_not_use_it) {
     constexpr std::size_t needed = 8;  // by those who begin now; twice as many by those who were disturbed once
     EXPECT_GT(blocks_until_it_stops(setup), 4 * needed);
     EXPECT_LT(blocks_until_it_stops(setup), 16 * needed) << "they lack votes";
@@ -67,7 +68,7 @@ TEST_F(PartAlone, a_replica_gives_up_the_fast_commit_path_after_a_bounded_number
     EXPECT_LE(blocks_until_it_stops(consensus::Setup(without, *keys.verifier, *keys.signers[0])), 2 * needed);
 }
 
-TEST_F(PartAlone, the_wait_for_the_last_fast_commit_vote_stays_bounded_after_a_long_disk_stall) {
+TEST_F(ConsensusComponentUnit, the_wait_for_the_last_fast_commit_vote_stays_bounded_after_a_long_disk_stall) {
     Unanimity unanimity(setup);
     while (!unanimity.expected()) {
         unanimity.committed();
@@ -82,7 +83,7 @@ TEST_F(PartAlone, the_wait_for_the_last_fast_commit_vote_stays_bounded_after_a_l
 
 // ---- Voting times
 
-TEST(VotingTimesAlone, the_vote_latency_estimate_drops_again_when_votes_stay_slow_under_only_one_primary) {
+TEST(VoteLatencyEstimator, the_vote_latency_estimate_drops_again_when_votes_stay_slow_under_only_one_primary) {
     VotingTimes times(4, 1);
     times.add(ReplicaIndex(1), 2'000, 0);
     times.add(ReplicaIndex(0), 2'000, 0);
@@ -97,7 +98,7 @@ TEST(VotingTimesAlone, the_vote_latency_estimate_drops_again_when_votes_stay_slo
 // ---- Time
 
 // A cluster that was restored begins where the time of its backup ended (H1).
-TEST_F(PartAlone, the_genesis_block_of_a_restored_cluster_has_the_timestamp_of_the_restored_state) {
+TEST_F(ConsensusComponentUnit, the_genesis_block_of_a_restored_cluster_has_the_timestamp_of_the_restored_state) {
     const Hlc then(1'700'000'000'000, 7);
     Recovered restored;
     restored.executed_hlc = then;
@@ -108,7 +109,7 @@ TEST_F(PartAlone, the_genesis_block_of_a_restored_cluster_has_the_timestamp_of_t
 }
 
 // H3 heals a setting that is too small, but leases count with no more than this.
-TEST_F(PartAlone, the_adaptive_message_delay_bound_never_exceeds_the_lease_safety_margin) {
+TEST_F(ConsensusComponentUnit, the_adaptive_message_delay_bound_never_exceeds_the_lease_safety_margin) {
     Pacemaker pacemaker(setup, distances);
     pacemaker.start(View(0), 0);
     for (std::uint64_t view = 0; view < 40; ++view) {
@@ -120,12 +121,12 @@ TEST_F(PartAlone, the_adaptive_message_delay_bound_never_exceeds_the_lease_safet
 
 // ---- Journal
 
-class JournalAlone : public PartAlone {
+class ConsensusWalWriter : public ConsensusComponentUnit {
  protected:
     Journal journal{out, VotingState{}};
 };
 
-TEST_F(JournalAlone, a_deferred_wal_record_is_flushed_only_together_with_the_next_urgent_record) {
+TEST_F(ConsensusWalWriter, a_deferred_wal_record_is_flushed_only_together_with_the_next_urgent_record) {
     journal.write_lazily(CommitRecord{});
     EXPECT_FALSE(journal.flush(VotingState{}));
     EXPECT_TRUE(effects.empty());
@@ -137,7 +138,7 @@ TEST_F(JournalAlone, a_deferred_wal_record_is_flushed_only_together_with_the_nex
     EXPECT_EQ(std::get<Send>(effects[1]).after, id);
 }
 
-TEST_F(JournalAlone, completing_a_wal_write_marks_it_and_all_earlier_writes_as_durable) {
+TEST_F(ConsensusWalWriter, completing_a_wal_write_marks_it_and_all_earlier_writes_as_durable) {
     VotingState first, second;
     first.promised = View(1);
     second.promised = View(2);
@@ -151,7 +152,7 @@ TEST_F(JournalAlone, completing_a_wal_write_marks_it_and_all_earlier_writes_as_d
     EXPECT_EQ(journal.under_way(), 0U);
 }
 
-TEST_F(JournalAlone, flushing_evidence_of_misbehaviour_to_the_wal_does_not_flush_other_pending_records) {
+TEST_F(ConsensusWalWriter, flushing_evidence_of_misbehaviour_to_the_wal_does_not_flush_other_pending_records) {
     journal.write_lazily(CommitRecord{});
     journal.write_lazily(EvidenceRecord{});
     journal.flush_evidence();
@@ -164,7 +165,7 @@ TEST_F(JournalAlone, flushing_evidence_of_misbehaviour_to_the_wal_does_not_flush
 
 // ---- Checkpoints
 
-class CheckpointsAlone : public PartAlone {
+class ConsensusCheckpointTracker : public ConsensusComponentUnit {
  protected:
     static crypto::Digest root(const char* text) { return crypto::digest_of("test", view_of(text)); }
     // Of the committed block at `height`, which says that the state C below it has this root.
@@ -182,7 +183,8 @@ class CheckpointsAlone : public PartAlone {
     Checkpoints checkpoints{setup, out, Recovered{}, {}, Height(0)};
 };
 
-TEST_F(CheckpointsAlone, a_replica_starts_a_state_transfer_if_its_state_root_differs_from_the_committed_root) {
+TEST_F(ConsensusCheckpointTracker,
+       a_replica_starts_a_state_transfer_if_its_state_root_differs_from_the_committed_root) {
     EXPECT_FALSE(checkpoints.computed({Height(10), root("mine")}, {Height(15), Height(15), 1}));
     EXPECT_TRUE(checkpoints.committed(carrying(20, root("theirs")), {Height(20), Height(19), 2}));
     EXPECT_TRUE(checkpoints.state_lost());
@@ -190,7 +192,7 @@ TEST_F(CheckpointsAlone, a_replica_starts_a_state_transfer_if_its_state_root_dif
     EXPECT_TRUE(all_of<Stable>(effects).empty());
 }
 
-TEST_F(CheckpointsAlone, a_matching_local_root_makes_a_certified_checkpoint_stable) {
+TEST_F(ConsensusCheckpointTracker, a_matching_local_root_makes_a_certified_checkpoint_stable) {
     EXPECT_FALSE(checkpoints.committed(carrying(20, root("same")), {Height(20), Height(19), 1}));
     checkpoints.certified(Height(20), {Height(20), Height(19), 1});
     EXPECT_TRUE(all_of<Stable>(effects).empty());
@@ -199,7 +201,8 @@ TEST_F(CheckpointsAlone, a_matching_local_root_makes_a_certified_checkpoint_stab
 }
 
 // The cluster is idle, so the only checkpoint that peers serve is one whose block the log had lost.
-TEST_F(CheckpointsAlone, a_diverged_replica_fetches_a_checkpoint_once_its_log_regains_the_block_at_that_height) {
+TEST_F(ConsensusCheckpointTracker,
+       a_diverged_replica_fetches_a_checkpoint_once_its_log_regains_the_block_at_that_height) {
     const Now now{Height(20), Height(20), 1};
     EXPECT_FALSE(checkpoints.computed({Height(10), root("mine")}, now));
     EXPECT_TRUE(checkpoints.restored(carrying(20, root("theirs")), Height(20), now));
@@ -210,13 +213,13 @@ TEST_F(CheckpointsAlone, a_diverged_replica_fetches_a_checkpoint_once_its_log_re
     EXPECT_EQ(all_of<FetchState>(effects).back().checkpoint.height, Height(10));
 }
 
-TEST_F(CheckpointsAlone, a_checkpoint_offered_by_only_one_peer_is_accepted_after_a_one_second_wait) {
+TEST_F(ConsensusCheckpointTracker, a_checkpoint_offered_by_only_one_peer_is_accepted_after_a_one_second_wait) {
     EXPECT_FALSE(checkpoints.offered(ReplicaIndex(1), proof(50), {Height(5), Height(5), 100}));
     EXPECT_FALSE(checkpoints.offered(ReplicaIndex(1), proof(50), {Height(5), Height(5), 199}));
     EXPECT_TRUE(checkpoints.offered(ReplicaIndex(1), proof(50), {Height(5), Height(5), 200}));
 }
 
-TEST_F(CheckpointsAlone, a_checkpoint_offered_by_two_peers_is_accepted_immediately) {
+TEST_F(ConsensusCheckpointTracker, a_checkpoint_offered_by_two_peers_is_accepted_immediately) {
     EXPECT_FALSE(checkpoints.offered(ReplicaIndex(1), proof(50), {Height(5), Height(5), 100}));
     EXPECT_TRUE(checkpoints.offered(ReplicaIndex(2), proof(60), {Height(5), Height(5), 100}));
     const auto wanted = all_of<FetchState>(effects);
@@ -226,9 +229,9 @@ TEST_F(CheckpointsAlone, a_checkpoint_offered_by_two_peers_is_accepted_immediate
 
 // ---- Pacemaker
 
-class PacemakerAlone : public PartAlone {
+class PacemakerViewChangeTimer : public ConsensusComponentUnit {
  protected:
-    PacemakerAlone() { pacemaker.start(View(1), 0); }
+    PacemakerViewChangeTimer() { pacemaker.start(View(1), 0); }
     static NewView start_of(std::uint64_t view) {
         NewView message;
         message.view = View(view);
@@ -242,14 +245,14 @@ class PacemakerAlone : public PartAlone {
     Pacemaker pacemaker{setup, distances};
 };
 
-TEST_F(PacemakerAlone, a_replica_times_out_on_a_silent_primary_but_never_on_itself) {
+TEST_F(PacemakerViewChangeTimer, a_replica_times_out_on_a_silent_primary_but_never_on_itself) {
     pacemaker.heard_from_primary(ReplicaIndex(1), 100);
     EXPECT_EQ(pacemaker.why_leave(in_view(1), 120), nullptr);
     EXPECT_STREQ(pacemaker.why_leave(in_view(1), 150), "the primary is silent");
     EXPECT_EQ(pacemaker.why_leave(in_view(0), 150), nullptr);
 }
 
-TEST_F(PacemakerAlone, timeouts_double_with_views_that_commit_nothing_and_shrink_with_commits) {
+TEST_F(PacemakerViewChangeTimer, timeouts_double_with_views_that_commit_nothing_and_shrink_with_commits) {
     const std::uint64_t first = pacemaker.progress_ticks(View(2));
     pacemaker.entered(start_of(2), View(1), 10);
     pacemaker.left_view(ViewChangeReason::timed_out, View(2), View(2), false);
@@ -262,7 +265,7 @@ TEST_F(PacemakerAlone, timeouts_double_with_views_that_commit_nothing_and_shrink
     EXPECT_EQ(pacemaker.progress_ticks(View(2)), first);
 }
 
-TEST_F(PacemakerAlone, pending_requests_start_the_view_change_timer_and_a_commit_resets_it) {
+TEST_F(PacemakerViewChangeTimer, pending_requests_start_the_view_change_timer_and_a_commit_resets_it) {
     Pacemaker::ViewFacts facts = in_view(1);
     facts.has_work = true;
     const std::uint64_t patience = pacemaker.progress_ticks(View(1));
@@ -279,7 +282,8 @@ TEST_F(PacemakerAlone, pending_requests_start_the_view_change_timer_and_a_commit
 
 // T5: each of three backups can relay seven envelopes that need a block each. Small blocks get no such allowance, and
 // large ones only a bounded one.
-TEST_F(PacemakerAlone, backups_wait_a_bounded_extra_time_before_suspecting_censorship_while_large_blocks_execute) {
+TEST_F(PacemakerViewChangeTimer,
+       backups_wait_a_bounded_extra_time_before_suspecting_censorship_while_large_blocks_execute) {
     const auto blocks_until_unfair = [&](std::uint32_t body_bytes) {
         Pacemaker alone(setup, distances);
         alone.start(View(1), 0);
@@ -305,7 +309,8 @@ TEST_F(PacemakerAlone, backups_wait_a_bounded_extra_time_before_suspecting_censo
 }
 
 // L2: parts of a long message that never ends give a suspect no more than a multiple of its own short time.
-TEST_F(PacemakerAlone, a_recently_failed_primary_can_only_briefly_delay_its_timeout_by_never_finishing_a_message) {
+TEST_F(PacemakerViewChangeTimer,
+       a_recently_failed_primary_can_only_briefly_delay_its_timeout_by_never_finishing_a_message) {
     const auto leads_for = [&](std::vector<std::string> rules_off) {
         Options options;
         options.rules_off = std::move(rules_off);
@@ -331,7 +336,7 @@ TEST_F(PacemakerAlone, a_recently_failed_primary_can_only_briefly_delay_its_time
 }
 
 // L5: a backup replica of 31 has relayed a large request, which earns each primary minutes of transfer time.
-class TurnDeadline : public ::testing::Test {
+class PrimaryCommitDeadline : public ::testing::Test {
  protected:
     static Shape largest() {
         Shape shape;
@@ -365,13 +370,13 @@ class TurnDeadline : public ::testing::Test {
     std::uint64_t tick = 1;
 };
 
-TEST_F(TurnDeadline, is_not_extended_by_f_consecutive_primaries_that_commit_nothing) {
+TEST_F(PrimaryCommitDeadline, is_not_extended_by_f_consecutive_primaries_that_commit_nothing) {
     for (int turn = 0; turn < 90; ++turn) {
         EXPECT_EQ(turn % 30 < 10 ? turn_ms() : turn_ms(30'000), turn % 30 < 10 ? 33'000U : 30'000U);
     }
 }
 
-TEST_F(TurnDeadline, doubles_after_f_plus_one_primaries_commit_nothing_and_shrinks_when_commits_are_faster) {
+TEST_F(PrimaryCommitDeadline, doubles_after_f_plus_one_primaries_commit_nothing_and_shrinks_when_commits_are_faster) {
     for (int turn = 0; turn < 11; ++turn) {
         (void)turn_ms(100);  // A Byzantine primary in between must not restart the count.
         EXPECT_EQ(turn_ms(), 33'000U);
@@ -387,7 +392,7 @@ TEST_F(TurnDeadline, doubles_after_f_plus_one_primaries_commit_nothing_and_shrin
 
 // T4: the primary sends a heartbeat every 50 ms, and then crashes. Phi reaches 8 at 5.6 deviations of 50 ms above the
 // mean interval. Without the detector, the cluster waits for ten missed heartbeats.
-TEST_F(PacemakerAlone, phi_accrual_detects_a_crashed_primary_sooner_than_the_fixed_limit) {
+TEST_F(PacemakerViewChangeTimer, phi_accrual_detects_a_crashed_primary_sooner_than_the_fixed_limit) {
     const auto detected_after_ms = [&](std::vector<std::string> rules_off) {
         Options options;
         options.rules_off = std::move(rules_off);
@@ -410,7 +415,7 @@ TEST_F(PacemakerAlone, phi_accrual_detects_a_crashed_primary_sooner_than_the_fix
 
 // ---- CatchUp
 
-class CatchUpAlone : public PartAlone {
+class CatchUpBlockFetcher : public ConsensusComponentUnit {
  protected:
     // Nothing moved for long.
     static CatchUp::Position at(std::uint64_t committed, std::uint64_t executed, std::uint64_t tick) {
@@ -428,7 +433,7 @@ class CatchUpAlone : public PartAlone {
     CatchUp catch_up{setup, distances};
 };
 
-TEST_F(CatchUpAlone, peers_with_an_unknown_round_trip_time_are_first_asked_only_for_headers) {
+TEST_F(CatchUpBlockFetcher, peers_with_an_unknown_round_trip_time_are_first_asked_only_for_headers) {
     hear(1, 9);
     hear(2, 5);
     hear(3, 9);
@@ -441,7 +446,7 @@ TEST_F(CatchUpAlone, peers_with_an_unknown_round_trip_time_are_first_asked_only_
     EXPECT_EQ(asked, (std::vector{ReplicaIndex(1), ReplicaIndex(3)}));
 }
 
-TEST_F(CatchUpAlone, requests_for_a_missing_block_or_new_view_message_are_resent_at_most_once_per_round_trip) {
+TEST_F(CatchUpBlockFetcher, requests_for_a_missing_block_or_new_view_message_are_resent_at_most_once_per_round_trip) {
     for (std::uint16_t peer = 1; peer <= 3; ++peer) {
         distances.add_round_trip(ReplicaIndex(peer), 300'000, 100);
         catch_up.heard(ReplicaIndex(peer), Heartbeat{View(1), View(1), Height(5), Height(5)});
@@ -458,7 +463,7 @@ TEST_F(CatchUpAlone, requests_for_a_missing_block_or_new_view_message_are_resent
     EXPECT_EQ(asked[Fetch::What::by_id], 4U);
 }
 
-TEST_F(CatchUpAlone, a_distant_peer_is_asked_for_blocks_after_a_near_peer_sends_an_empty_response) {
+TEST_F(CatchUpBlockFetcher, a_distant_peer_is_asked_for_blocks_after_a_near_peer_sends_an_empty_response) {
     for (std::uint16_t peer = 1; peer <= 3; ++peer) {
         distances.add_round_trip(ReplicaIndex(peer), peer == 1 ? 1'000 : 300'000, 100);
         hear(peer, peer == 3 ? 5 : 9);
@@ -481,7 +486,7 @@ TEST_F(CatchUpAlone, a_distant_peer_is_asked_for_blocks_after_a_near_peer_sends_
     FAIL() << "the distant peer was not asked";
 }
 
-TEST_F(CatchUpAlone, a_block_fetch_switches_away_from_a_very_slow_peer_even_if_all_other_peers_are_in_backoff) {
+TEST_F(CatchUpBlockFetcher, a_block_fetch_switches_away_from_a_very_slow_peer_even_if_all_other_peers_are_in_backoff) {
     for (std::uint16_t peer = 1; peer <= 3; ++peer) {
         distances.add_round_trip(ReplicaIndex(peer), 1'000, 100);
         hear(peer, peer == 1 ? 5 : 9);
@@ -507,7 +512,7 @@ TEST_F(CatchUpAlone, a_block_fetch_switches_away_from_a_very_slow_peer_even_if_a
     EXPECT_LE(setup.ms_of(*taken_away - *given), 5'000U);
 }
 
-TEST_F(CatchUpAlone, an_unanswered_fetch_is_retried_promptly_even_if_pauses_inflated_all_round_trip_times) {
+TEST_F(CatchUpBlockFetcher, an_unanswered_fetch_is_retried_promptly_even_if_pauses_inflated_all_round_trip_times) {
     for (std::uint16_t peer = 1; peer <= 3; ++peer) {
         distances.add_round_trip(ReplicaIndex(peer), 1'000, 100);
         distances.add_round_trip(ReplicaIndex(peer), 2'000'000, 100);
@@ -523,7 +528,7 @@ TEST_F(CatchUpAlone, an_unanswered_fetch_is_retried_promptly_even_if_pauses_infl
     EXPECT_LT(asked_ms[1] - asked_ms[0], 400U);
 }
 
-TEST_F(CatchUpAlone, one_peer_that_streams_an_endless_response_cannot_suppress_retries_for_a_missing_block) {
+TEST_F(CatchUpBlockFetcher, one_peer_that_streams_an_endless_response_cannot_suppress_retries_for_a_missing_block) {
     std::size_t asked = 0;
     for (std::uint64_t tick = 100; tick < 140; ++tick) {
         CatchUp::Position position = at(5, 5, tick);
@@ -534,7 +539,7 @@ TEST_F(CatchUpAlone, one_peer_that_streams_an_endless_response_cannot_suppress_r
     EXPECT_GT(asked, 1U);
 }
 
-TEST_F(CatchUpAlone, a_missing_block_is_not_requested_again_while_f_plus_one_peers_are_sending_blocks) {
+TEST_F(CatchUpBlockFetcher, a_missing_block_is_not_requested_again_while_f_plus_one_peers_are_sending_blocks) {
     std::uint64_t tick = 100;
     const auto requests = [&](View view, const std::vector<std::uint16_t>& senders, bool are_relays = false) {
         std::size_t count = 0;
@@ -558,7 +563,7 @@ TEST_F(CatchUpAlone, a_missing_block_is_not_requested_again_while_f_plus_one_pee
 }
 
 // Replica 1 led view 1, and keeps sending chunks in view 2. The other peers never respond.
-TEST_F(CatchUpAlone, a_fetch_waits_only_briefly_for_a_proposal_still_arriving_from_the_previous_primary) {
+TEST_F(CatchUpBlockFetcher, a_fetch_waits_only_briefly_for_a_proposal_still_arriving_from_the_previous_primary) {
     const ReplicaIndex previous(1);
     (void)catch_up.questions(at(5, 5, 100));
     for (std::uint16_t peer = 1; peer <= 3; ++peer) {
@@ -589,7 +594,7 @@ TEST_F(CatchUpAlone, a_fetch_waits_only_briefly_for_a_proposal_still_arriving_fr
 }
 
 // The messages may be padding and proposals, and the peers may have evicted the missing block.
-TEST_F(CatchUpAlone, peers_that_never_finish_their_messages_delay_a_block_fetch_only_for_a_bounded_time) {
+TEST_F(CatchUpBlockFetcher, peers_that_never_finish_their_messages_delay_a_block_fetch_only_for_a_bounded_time) {
     std::optional<std::uint64_t> range_ms;
     for (std::uint64_t tick = 100; tick < 500 && !range_ms; ++tick) {
         CatchUp::Position position = at(5, 5, tick);
@@ -609,7 +614,7 @@ TEST_F(CatchUpAlone, peers_that_never_finish_their_messages_delay_a_block_fetch_
     EXPECT_GT(*range_ms, 1'000U);
 }
 
-TEST_F(CatchUpAlone, a_late_proposal_is_kept_only_if_its_sender_was_asked_for_a_block_at_or_above_its_height) {
+TEST_F(CatchUpBlockFetcher, a_late_proposal_is_kept_only_if_its_sender_was_asked_for_a_block_at_or_above_its_height) {
     CatchUp::Position position = at(5, 5, 100);
     position.missing = {{Height(7), crypto::digest_of("test", view_of("base"))}};
     const std::vector<FetchRequest> requests = catch_up.questions(position);
@@ -624,7 +629,7 @@ TEST_F(CatchUpAlone, a_late_proposal_is_kept_only_if_its_sender_was_asked_for_a_
     EXPECT_TRUE(is_kept(requests[0].to, 6));
 }
 
-TEST_F(CatchUpAlone, a_primary_that_never_finishes_sending_a_proposal_delays_catch_up_only_for_a_bounded_time) {
+TEST_F(CatchUpBlockFetcher, a_primary_that_never_finishes_sending_a_proposal_delays_catch_up_only_for_a_bounded_time) {
     (void)catch_up.questions(at(5, 5, 99));
     hear(1, 9);
     hear(2, 9);
@@ -645,7 +650,7 @@ TEST_F(CatchUpAlone, a_primary_that_never_finishes_sending_a_proposal_delays_cat
     EXPECT_TRUE(fetches);
 }
 
-TEST_F(CatchUpAlone, a_replica_refuses_block_requests_that_are_duplicates_or_exceed_the_per_peer_limit) {
+TEST_F(CatchUpBlockFetcher, a_replica_refuses_block_requests_that_are_duplicates_or_exceed_the_per_peer_limit) {
     const auto may_send = [&](std::uint16_t peer, const std::string& name) {
         return catch_up.may_send_by_id(ReplicaIndex(peer), crypto::digest_of("test", view_of(name)), 3'000'000);
     };
@@ -656,7 +661,7 @@ TEST_F(CatchUpAlone, a_replica_refuses_block_requests_that_are_duplicates_or_exc
     EXPECT_TRUE(may_send(2, "e"));
 }
 
-class FruitlessFetches : public CatchUpAlone {
+class BlockFetchBackoff : public CatchUpBlockFetcher {
  protected:
     // Returns the number of requests that peer 2 gets in the next `ms`.
     std::size_t requests_in(std::uint64_t ms) {
@@ -685,7 +690,7 @@ class FruitlessFetches : public CatchUpAlone {
     const BlockRef block{Height(6), crypto::digest_of("test", view_of("block"))};
 };
 
-TEST_F(FruitlessFetches, block_requests_back_off_after_empty_responses_until_the_peer_reports_a_greater_height) {
+TEST_F(BlockFetchBackoff, block_requests_back_off_after_empty_responses_until_the_peer_reports_a_greater_height) {
     gets_empty_responses = true;
     hear(2, 9);
     expect_one_per_second();
@@ -693,7 +698,7 @@ TEST_F(FruitlessFetches, block_requests_back_off_after_empty_responses_until_the
     EXPECT_EQ(requests_in(50), 1U);
 }
 
-TEST_F(FruitlessFetches, header_requests_back_off_until_a_block_is_committed) {
+TEST_F(BlockFetchBackoff, header_requests_back_off_until_a_block_is_committed) {
     gets_empty_responses = true;
     position.prepared = Height(9);
     hear(2, 9);
@@ -702,21 +707,21 @@ TEST_F(FruitlessFetches, header_requests_back_off_until_a_block_is_committed) {
     EXPECT_EQ(requests_in(50), 1U);
 }
 
-TEST_F(FruitlessFetches, requests_to_a_silent_peer_back_off_whether_or_not_its_round_trip_time_is_known) {
+TEST_F(BlockFetchBackoff, requests_to_a_silent_peer_back_off_whether_or_not_its_round_trip_time_is_known) {
     hear(2, 9);
     expect_one_per_second();
     distances.add_round_trip(ReplicaIndex(2), 1'000, position.now.tick);
     expect_one_per_second();
 }
 
-TEST_F(FruitlessFetches, requests_for_a_block_by_id_back_off_until_the_view_changes) {
+TEST_F(BlockFetchBackoff, requests_for_a_block_by_id_back_off_until_the_view_changes) {
     position.missing = {block};
     expect_one_per_second();
     position.entered = View(1);
     EXPECT_EQ(requests_in(150), 1U);
 }
 
-TEST_F(FruitlessFetches, unanswered_log_repair_requests_back_off_and_the_backoff_resets_after_two_idle_seconds) {
+TEST_F(BlockFetchBackoff, unanswered_log_repair_requests_back_off_and_the_backoff_resets_after_two_idle_seconds) {
     catch_up.log_damaged({block});
     expect_one_per_second();
     catch_up.log_damaged({});
@@ -725,7 +730,7 @@ TEST_F(FruitlessFetches, unanswered_log_repair_requests_back_off_and_the_backoff
     EXPECT_EQ(requests_in(1'800), 3U);
 }
 
-TEST_F(FruitlessFetches, backoff_for_one_peer_does_not_delay_a_new_view_request_to_another_peer) {
+TEST_F(BlockFetchBackoff, backoff_for_one_peer_does_not_delay_a_new_view_request_to_another_peer) {
     const Heartbeat later{View(1), View(1), Height(5), Height(5)};
     catch_up.heard(ReplicaIndex(1), later);
     EXPECT_EQ(requests_in(10'000), 0U);
@@ -734,7 +739,7 @@ TEST_F(FruitlessFetches, backoff_for_one_peer_does_not_delay_a_new_view_request_
     expect_one_per_second();
 }
 
-TEST_F(CatchUpAlone, a_replica_that_is_up_to_date_sends_no_fetch) {
+TEST_F(CatchUpBlockFetcher, a_replica_that_is_up_to_date_sends_no_fetch) {
     for (std::uint64_t tick = 100; tick < 200; ++tick) {
         for (std::uint16_t peer = 1; peer <= 3; ++peer) {
             hear(peer, tick + 1);
@@ -745,7 +750,7 @@ TEST_F(CatchUpAlone, a_replica_that_is_up_to_date_sends_no_fetch) {
     }
 }
 
-TEST_F(CatchUpAlone, a_block_that_the_log_lost_is_requested_until_it_arrives) {
+TEST_F(CatchUpBlockFetcher, a_block_that_the_log_lost_is_requested_until_it_arrives) {
     const BlockRef lost{Height(3), crypto::digest_of("test", view_of("lost"))};
     catch_up.log_damaged({lost});
     const auto questions = catch_up.questions(at(5, 5, 100));

@@ -14,7 +14,7 @@ namespace {
 
 // ---- Quorums (docs/internals/protocol/model.md)
 
-TEST(Quorums, sizes_match_the_documented_table) {
+TEST(ConsensusQuorumSizes, sizes_match_the_documented_table) {
     struct Row {
         FaultModel model;
         std::size_t n, f, q, w;
@@ -31,7 +31,7 @@ TEST(Quorums, sizes_match_the_documented_table) {
     }
 }
 
-TEST(Quorums, any_two_share_a_correct_replica_and_the_correct_replicas_form_a_quorum) {
+TEST(ConsensusQuorumSizes, any_two_share_a_correct_replica_and_the_correct_replicas_form_a_quorum) {
     for (const FaultModel model : {FaultModel::byzantine, FaultModel::crash}) {
         for (std::size_t n = 3; n <= limits::replicas_max; ++n) {
             const Quorum quorum = Quorum::of(model, n);
@@ -44,7 +44,7 @@ TEST(Quorums, any_two_share_a_correct_replica_and_the_correct_replicas_form_a_qu
 
 // ---- Block tree
 
-class Tree : public ::testing::Test {
+class ConsensusBlockTree : public ::testing::Test {
  protected:
     BlockPtr child(const BlockRef& parent, const std::string& text) {
         const BlockPtr made = cluster.block(0, View(0), parent, Hlc(), text);
@@ -55,7 +55,7 @@ class Tree : public ::testing::Test {
     BlockTree tree{cluster.genesis()};
 };
 
-TEST_F(Tree, the_block_tree_reports_whether_one_block_is_an_ancestor_of_another) {
+TEST_F(ConsensusBlockTree, the_block_tree_reports_whether_one_block_is_an_ancestor_of_another) {
     const BlockPtr a = child(cluster.genesis(), "a");
     const BlockPtr b = child(a->ref(), "b");
     const BlockPtr other = child(cluster.genesis(), "other");
@@ -74,7 +74,7 @@ TEST_F(Tree, the_block_tree_reports_whether_one_block_is_an_ancestor_of_another)
     EXPECT_EQ(tree.contains({Height(7), b->id}, a->ref()), Relation::unknown);
 }
 
-TEST_F(Tree, the_block_tree_reports_a_block_as_missing_while_it_has_only_the_header) {
+TEST_F(ConsensusBlockTree, the_block_tree_reports_a_block_as_missing_while_it_has_only_the_header) {
     const BlockPtr a = child(cluster.genesis(), "a");
     const BlockPtr b = cluster.block(0, View(0), a->ref(), Hlc(), "b");
     tree.add_header(b->id, b->header);
@@ -86,7 +86,7 @@ TEST_F(Tree, the_block_tree_reports_a_block_as_missing_while_it_has_only_the_hea
     EXPECT_TRUE(tree.has_body(cluster.genesis().id));
 }
 
-TEST_F(Tree, drops_the_blocks_below_a_given_height) {
+TEST_F(ConsensusBlockTree, drops_the_blocks_below_a_given_height) {
     BlockRef at = cluster.genesis();
     for (int i = 0; i < 10; ++i) {
         at = child(at, std::to_string(i))->ref();
@@ -107,14 +107,14 @@ void add_vote(VoteSet& votes, const Vote& vote) {
     votes.add(member_at(vote.voter.value), vote);
 }
 
-TEST(MemberSet, looking_up_a_replica_index_outside_the_membership_finds_no_member) {
+TEST(ConsensusMemberSet, looking_up_a_replica_index_outside_the_membership_finds_no_member) {
     EXPECT_EQ(ReplicaIndex(member_at(3)), ReplicaIndex(3));
     EXPECT_FALSE(four_members.find(ReplicaIndex(4)));
     static_assert(!std::is_constructible_v<MemberIndex, ReplicaIndex> &&
                   !std::is_constructible_v<MemberIndex, std::size_t>);
 }
 
-TEST(Votes, only_the_newest_vote_of_a_voter_in_a_view_is_kept) {
+TEST(ConsensusVoteSet, only_the_newest_vote_of_a_voter_in_a_view_is_kept) {
     VoteSet votes(four_members);
     const BlockRef one{Height(1), crypto::digest_of("test", view_of("1"))};
     const BlockRef two{Height(2), crypto::digest_of("test", view_of("2"))};
@@ -126,7 +126,7 @@ TEST(Votes, only_the_newest_vote_of_a_voter_in_a_view_is_kept) {
     EXPECT_EQ(votes.of(View(0)).front()->com, one);
 }
 
-TEST(Votes, a_stored_vote_can_be_looked_up_by_view_and_voter) {
+TEST(ConsensusVoteSet, a_stored_vote_can_be_looked_up_by_view_and_voter) {
     VoteSet votes(four_members);
     const BlockRef one{Height(1), crypto::digest_of("test", view_of("1"))};
     const BlockRef other{Height(1), crypto::digest_of("test", view_of("other"))};
@@ -139,7 +139,7 @@ TEST(Votes, a_stored_vote_can_be_looked_up_by_view_and_voter) {
     EXPECT_EQ(votes.of(member_at(1)).size(), 2U);
 }
 
-TEST(Votes, only_the_two_highest_views_of_a_voter_are_kept) {
+TEST(ConsensusVoteSet, only_the_two_highest_views_of_a_voter_are_kept) {
     VoteSet votes(four_members);
     for (std::uint64_t view = 0; view < 100; ++view) {
         add_vote(votes, {View(view), {Height(1), {}}, {}, ReplicaIndex(3), {}});
@@ -163,7 +163,7 @@ Principal key_of(const std::string& organization, std::uint8_t key) {
 }
 
 // Parties with up to 200 keys take and release holdings at random, and one modest key then asks for its part.
-TEST(Shares, a_client_gets_its_fair_share_of_a_full_shared_resource_by_evicting_heavier_users) {
+TEST(PerClientFairShare, a_client_gets_its_fair_share_of_a_full_shared_resource_by_evicting_heavier_users) {
     constexpr std::size_t capacity = 400, amount_max = 4;
     for (std::uint64_t seed = 1; seed <= 40; ++seed) {
         SCOPED_TRACE(seed);
@@ -220,7 +220,7 @@ TEST(Shares, a_client_gets_its_fair_share_of_a_full_shared_resource_by_evicting_
     }
 }
 
-TEST(Turns, the_fair_queue_serves_client_groups_equally_regardless_of_group_size_and_request_cost) {
+TEST(RequestFairQueue, the_fair_queue_serves_client_groups_equally_regardless_of_group_size_and_request_cost) {
     constexpr std::uint64_t cost_max = 1'000;
     std::mt19937_64 random(1);
     Turns<std::size_t> turns;
@@ -257,7 +257,7 @@ Block block_with(std::vector<Envelope> envelopes) {
     return block;
 }
 
-TEST(Pool, a_request_batch_stays_in_the_pending_pool_until_all_its_operations_are_executed) {
+TEST(RequestPool, a_request_batch_stays_in_the_pending_pool_until_all_its_operations_are_executed) {
     EnvelopePool pool;
     EXPECT_TRUE(pool.add(envelope_of(10, 5), 0, false));
     EXPECT_FALSE(pool.add(envelope_of(10, 5), 0, false)) << "twice";
@@ -291,7 +291,7 @@ std::vector<Envelope> order_block(EnvelopePool& pool) {
     return block.envelopes;
 }
 
-TEST(Pool, when_one_client_group_fills_the_request_pool_its_requests_are_evicted_to_admit_other_clients) {
+TEST(RequestPool, when_one_client_group_fills_the_request_pool_its_requests_are_evicted_to_admit_other_clients) {
     EnvelopePool pool;
     std::uint64_t seq = 0;
     const auto flood = [&] {
@@ -315,7 +315,7 @@ TEST(Pool, when_one_client_group_fills_the_request_pool_its_requests_are_evicted
     EXPECT_EQ(pool.size(), limits::envelope_pool_max);
 }
 
-TEST(Pool, the_request_pool_limits_the_number_of_pending_requests_per_client_session) {
+TEST(RequestPool, the_request_pool_limits_the_number_of_pending_requests_per_client_session) {
     EnvelopePool pool;
     for (std::uint64_t variant = 1; pool.add(envelope_of(1, 1, 8, 1, Hlc(variant, 0)), 0, true); ++variant) {
     }
@@ -323,7 +323,7 @@ TEST(Pool, the_request_pool_limits_the_number_of_pending_requests_per_client_ses
     EXPECT_TRUE(pool.add(envelope_of(2, 1), 0, true, member_at(2)));
 }
 
-TEST(Pool, a_request_pool_at_its_byte_limit_evicts_requests_of_one_client_to_admit_a_second_client) {
+TEST(RequestPool, a_request_pool_at_its_byte_limit_evicts_requests_of_one_client_to_admit_a_second_client) {
     EnvelopePool pool(64'000);
     std::vector<std::size_t> taken(2);
     for (std::uint8_t client = 0; client < 2; ++client) {
@@ -335,7 +335,7 @@ TEST(Pool, a_request_pool_at_its_byte_limit_evicts_requests_of_one_client_to_adm
     EXPECT_EQ(pool.size(), 12U);
 }
 
-TEST(Pool, requests_forwarded_by_backups_are_admitted_to_a_full_request_pool_and_proposed_first) {
+TEST(RequestPool, requests_forwarded_by_backups_are_admitted_to_a_full_request_pool_and_proposed_first) {
     constexpr std::size_t quota = EnvelopePool::relayed_envelopes_max;
     EnvelopePool pool(10'000);
     std::uint64_t seq = 0;
@@ -362,7 +362,7 @@ TEST(Pool, requests_forwarded_by_backups_are_admitted_to_a_full_request_pool_and
 
 // The primary would be blamed for a relayed envelope that it evicts. A backup replica that evicts one would relay more
 // than the primary has reserved.
-TEST(Pool, a_request_that_a_backup_forwarded_to_the_primary_is_never_evicted_from_the_request_pool) {
+TEST(RequestPool, a_request_that_a_backup_forwarded_to_the_primary_is_never_evicted_from_the_request_pool) {
     for (const bool at_primary : {true, false}) {
         EnvelopePool pool(10'000);
         const Envelope relayed = of_client(1, 1, 9'000);
@@ -379,7 +379,7 @@ TEST(Pool, a_request_that_a_backup_forwarded_to_the_primary_is_never_evicted_fro
     }
 }
 
-TEST(Pool, a_backup_forwards_no_more_requests_until_its_send_queue_has_drained_or_should_have_drained) {
+TEST(RequestPool, a_backup_forwards_no_more_requests_until_its_send_queue_has_drained_or_should_have_drained) {
     for (const bool primary_reads : {true, false}) {
         EnvelopePool pool;
         const Envelope large = of_client(1, 1, 1'000'000);
@@ -400,7 +400,7 @@ TEST(Pool, a_backup_forwards_no_more_requests_until_its_send_queue_has_drained_o
     }
 }
 
-TEST(Pool, a_byzantine_backup_cannot_crowd_clients_out_of_the_request_pool_by_forwarding_many_requests) {
+TEST(RequestPool, a_byzantine_backup_cannot_crowd_clients_out_of_the_request_pool_by_forwarding_many_requests) {
     EnvelopePool pool(100'000);
     for (std::uint64_t seq = 1; pool.add(of_client(1, seq), 0, true, member_at(3)); ++seq) {
     }
@@ -412,7 +412,7 @@ TEST(Pool, a_byzantine_backup_cannot_crowd_clients_out_of_the_request_pool_by_fo
     EXPECT_TRUE(pool.add(of_client(2, 1), 0, true));
 }
 
-TEST(Pool, client_groups_get_equal_shares_of_block_space_measured_in_bytes_or_operations) {
+TEST(RequestPool, client_groups_get_equal_shares_of_block_space_measured_in_bytes_or_operations) {
     EnvelopePool pool;
     for (std::uint8_t key = 10; key < 50; ++key) {
         add_for(pool, "bytes", of_client(key, 1, 262'000));  // A quarter of a block.
@@ -433,7 +433,7 @@ TEST(Pool, client_groups_get_equal_shares_of_block_space_measured_in_bytes_or_op
     EXPECT_NEAR(static_cast<double>(operations), static_cast<double>(small), 250);
 }
 
-TEST(Pool, a_stream_of_small_requests_does_not_starve_a_request_that_needs_a_whole_block) {
+TEST(RequestPool, a_stream_of_small_requests_does_not_starve_a_request_that_needs_a_whole_block) {
     EnvelopePool pool;
     const Envelope large = of_client(1, 1, 1'500'000);
     pool.add(large, 0, true);
@@ -445,7 +445,7 @@ TEST(Pool, a_stream_of_small_requests_does_not_starve_a_request_that_needs_a_who
 }
 
 // The backup replicas' timers allow for the relays of all of them, but not for any number of keys or parties.
-TEST(Pool, a_request_forwarded_by_a_backup_enters_the_next_block_however_many_clients_are_waiting) {
+TEST(RequestPool, a_request_forwarded_by_a_backup_enters_the_next_block_however_many_clients_are_waiting) {
     for (const bool is_one_party : {true, false}) {
         EnvelopePool pool;
         const auto full = [](std::uint8_t key, std::uint64_t seq) {
@@ -461,7 +461,7 @@ TEST(Pool, a_request_forwarded_by_a_backup_enters_the_next_block_however_many_cl
     }
 }
 
-TEST(Pool, a_backup_forwards_equally_many_requests_for_each_client_group_regardless_of_group_size) {
+TEST(RequestPool, a_backup_forwards_equally_many_requests_for_each_client_group_regardless_of_group_size) {
     EnvelopePool pool;
     for (std::uint8_t key = 10; key < 210; ++key) {
         add_for(pool, "many", of_client(key, 1), false);
@@ -475,7 +475,7 @@ TEST(Pool, a_backup_forwards_equally_many_requests_for_each_client_group_regardl
     EXPECT_GT(of_one, 0);
 }
 
-TEST(Pool, a_backup_that_forwards_too_many_requests_cannot_take_priority_from_those_of_other_backups) {
+TEST(RequestPool, a_backup_that_forwards_too_many_requests_cannot_take_priority_from_those_of_other_backups) {
     EnvelopePool pool(limits::envelope_pool_bytes_max, 256);
     const auto full = [](std::uint64_t session) { return envelope_of(1, 256, 8, session); };
     const auto first_sessions = [&] {
@@ -501,7 +501,7 @@ TEST(Pool, a_backup_that_forwards_too_many_requests_cannot_take_priority_from_th
     EXPECT_EQ(first_sessions(), Sessions(50, 4));
 }
 
-TEST(Pool, a_backup_limits_how_many_forwarded_requests_it_has_outstanding_at_the_primary) {
+TEST(RequestPool, a_backup_limits_how_many_forwarded_requests_it_has_outstanding_at_the_primary) {
     EnvelopePool pool;
     for (std::uint64_t seq = 1; seq <= 2 * EnvelopePool::relayed_envelopes_max; ++seq) {
         pool.add(of_client(1, seq), 0, false);
@@ -519,7 +519,7 @@ TEST(Pool, a_backup_limits_how_many_forwarded_requests_it_has_outstanding_at_the
     EXPECT_EQ(pool.to_relay(20, {5, 1'000}).relay.size(), 1U);
 }
 
-TEST(Pool, a_backup_forwards_requests_to_the_primary_fairly_across_clients_up_to_an_operation_limit) {
+TEST(RequestPool, a_backup_forwards_requests_to_the_primary_fairly_across_clients_up_to_an_operation_limit) {
     EnvelopePool pool;
     for (std::uint64_t session = 1; session <= 10; ++session) {
         pool.add(envelope_of(1, 200, 8, session), 0, false);
@@ -533,7 +533,7 @@ TEST(Pool, a_backup_forwards_requests_to_the_primary_fairly_across_clients_up_to
     EXPECT_EQ(relayed[0].digest, other.digest);
 }
 
-TEST(Pool, a_client_with_large_requests_cannot_keep_a_backup_from_forwarding_those_of_another_client) {
+TEST(RequestPool, a_client_with_large_requests_cannot_keep_a_backup_from_forwarding_those_of_another_client) {
     EnvelopePool pool;
     for (std::uint64_t session = 1; session <= 10; ++session) {
         pool.add(envelope_of(1, 256, 8, session), 0, false);
@@ -546,7 +546,7 @@ TEST(Pool, a_client_with_large_requests_cannot_keep_a_backup_from_forwarding_tho
     EXPECT_EQ(pool.to_relay(11, policy).relay.at(0).digest, other.digest);
 }
 
-TEST(Pool, requests_that_fail_revalidation_cannot_keep_a_backup_from_forwarding_those_of_another_client) {
+TEST(RequestPool, requests_that_fail_revalidation_cannot_keep_a_backup_from_forwarding_those_of_another_client) {
     EnvelopePool pool;
     for (std::uint64_t session = 1; session <= 10; ++session) {
         pool.add(envelope_of(1, 256, 8, session), 0, false);
@@ -565,7 +565,8 @@ TEST(Pool, requests_that_fail_revalidation_cannot_keep_a_backup_from_forwarding_
     EXPECT_TRUE(pool.find(other.digest)->at_primary_tick);
 }
 
-TEST(Pool, requests_that_expire_during_revalidation_cannot_keep_a_backup_from_forwarding_those_of_another_client) {
+TEST(RequestPool,
+     requests_that_expire_during_revalidation_cannot_keep_a_backup_from_forwarding_those_of_another_client) {
     EnvelopePool pool;
     for (std::uint64_t session = 1; session <= 10; ++session) {
         pool.add(envelope_of(1, 256, 8, session, Hlc(session, 0)), 0, false);
@@ -585,7 +586,7 @@ TEST(Pool, requests_that_expire_during_revalidation_cannot_keep_a_backup_from_fo
     EXPECT_TRUE(pool.find(other.digest)->at_primary_tick);
 }
 
-TEST(Pool, a_flood_of_requests_forwarded_by_a_backup_cannot_keep_another_client_out_of_the_next_block) {
+TEST(RequestPool, a_flood_of_requests_forwarded_by_a_backup_cannot_keep_another_client_out_of_the_next_block) {
     EnvelopePool pool;
     for (std::uint64_t session = 1; session <= 20; ++session) {
         pool.add(envelope_of(1, 256, 8, session), 0, true, member_at(3));
@@ -595,7 +596,7 @@ TEST(Pool, a_flood_of_requests_forwarded_by_a_backup_cannot_keep_another_client_
 }
 
 // The leader orders one of the other client's each time, and never so many that the long one fits.
-TEST(Pool, a_stream_of_smaller_requests_cannot_keep_a_backup_from_forwarding_a_large_request) {
+TEST(RequestPool, a_stream_of_smaller_requests_cannot_keep_a_backup_from_forwarding_a_large_request) {
     EnvelopePool pool;
     std::uint64_t seq = 0;
     const auto short_one = [&] { return pool.add(of_client(1, ++seq, 300'000), 0, false); };
@@ -621,7 +622,7 @@ TEST(Pool, a_stream_of_smaller_requests_cannot_keep_a_backup_from_forwarding_a_l
     EXPECT_TRUE(handed_over);
 }
 
-TEST(Pool, the_primary_fills_a_block_with_pending_requests_round_robin_across_clients) {
+TEST(RequestPool, the_primary_fills_a_block_with_pending_requests_round_robin_across_clients) {
     EnvelopePool pool;
     for (std::uint64_t seq = 1; seq <= 3'000; ++seq) {
         pool.add(of_client(1, seq), 0, true);
@@ -637,7 +638,7 @@ TEST(Pool, the_primary_fills_a_block_with_pending_requests_round_robin_across_cl
     EXPECT_EQ(batch[3].seq0, Seq(2)) << "each client's in their order";
 }
 
-TEST(Pool, a_lowered_block_size_target_defers_large_requests_unless_a_backup_forwarded_one_of_them) {
+TEST(RequestPool, a_lowered_block_size_target_defers_large_requests_unless_a_backup_forwarded_one_of_them) {
     constexpr std::size_t large = 50'000;
     EnvelopePool pool;
     for (std::uint8_t client = 1; client <= 4; ++client) {
@@ -654,7 +655,7 @@ TEST(Pool, a_lowered_block_size_target_defers_large_requests_unless_a_backup_for
     EXPECT_EQ(pool.next_batch(0).size(), 6U);
 }
 
-TEST(Pool, a_batch_taken_from_the_request_pool_stays_within_the_byte_and_operation_limits_of_a_block) {
+TEST(RequestPool, a_batch_taken_from_the_request_pool_stays_within_the_byte_and_operation_limits_of_a_block) {
     EnvelopePool pool;
     pool.add(envelope_of(1, 1, 2U << 20U), 0, true);  // larger than the target, alone
     pool.add(envelope_of(2, 1, 600'000), 0, true);
@@ -681,7 +682,7 @@ TEST(Pool, a_batch_taken_from_the_request_pool_stays_within_the_byte_and_operati
     EXPECT_LE(operations, limits::block_ops_max);
 }
 
-TEST(Pool, expired_requests_are_removed_from_the_pending_request_pool) {
+TEST(RequestPool, expired_requests_are_removed_from_the_pending_request_pool) {
     EnvelopePool pool;
     pool.add(envelope_of(1, 1, 8, 1, Hlc(1000, 0)), 0, true);
     pool.add(envelope_of(2, 1, 8, 1, Hlc(2000, 0)), 0, true);
@@ -693,7 +694,7 @@ TEST(Pool, expired_requests_are_removed_from_the_pending_request_pool) {
 
 // ---- Hlc
 
-TEST(HlcValue, orders_by_time_and_then_counter) {
+TEST(HybridLogicalClockValue, orders_by_time_and_then_counter) {
     EXPECT_LT(Hlc(5, 0xFFFF), Hlc(6, 0));
     EXPECT_EQ(Hlc(Hlc(5, 0xFFFF).packed + 1), Hlc(6, 0));
     EXPECT_EQ(Hlc(1'700'000'000'000, 7).wall_ms(), 1'700'000'000'000U);
@@ -709,14 +710,15 @@ ViewChange with_lock(std::int64_t view, std::uint64_t height, const std::string&
     return change;
 }
 
-TEST(SelectBase, a_new_view_starts_from_the_highest_lock_ordered_by_view_and_then_by_height) {
+TEST(NewViewStartingBlock, a_new_view_starts_from_the_highest_lock_ordered_by_view_and_then_by_height) {
     EXPECT_FALSE(select_base({}));
     const auto base = select_base({with_lock(0, 9, "tall"), with_lock(1, 2, "new"), with_lock(1, 1, "low")});
     ASSERT_TRUE(base);
     EXPECT_EQ(base->block, with_lock(1, 2, "new").lock.block);
 }
 
-TEST(SelectBase, choosing_the_starting_block_of_a_new_view_fails_on_conflicting_locks_only_if_they_are_the_highest) {
+TEST(NewViewStartingBlock,
+     choosing_the_starting_block_of_a_new_view_fails_on_conflicting_locks_only_if_they_are_the_highest) {
     EXPECT_TRUE(select_base({with_lock(1, 2, "a"), with_lock(1, 2, "a")}));
     EXPECT_FALSE(select_base({with_lock(1, 2, "a"), with_lock(1, 2, "b")}));
     EXPECT_TRUE(select_base({with_lock(1, 2, "a"), with_lock(1, 2, "b"), with_lock(2, 1, "c")}))

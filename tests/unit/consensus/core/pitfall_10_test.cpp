@@ -13,7 +13,7 @@ Shape with_a_traitor(const Off& off) {
 }
 
 // b was committed and answered at R0 with R1's help; then R0 is cut off. Without R1's lock the others start anew.
-TEST(Pitfall10, a_wiped_replica_cannot_help_to_overturn_a_committed_block) {
+TEST(LostVotesPitfall10, a_wiped_replica_cannot_help_to_overturn_a_committed_block) {
     expect_rule_matters(
         [](const Off& off) {
             TestCluster cluster(with_a_traitor(off));
@@ -26,7 +26,7 @@ TEST(Pitfall10, a_wiped_replica_cannot_help_to_overturn_a_committed_block) {
         {"A2"});
 }
 
-TEST(Pitfall10, a_wiped_replica_answers_no_reads) {
+TEST(LostVotesPitfall10, a_wiped_replica_answers_no_reads) {
     const auto stale_read = [](const Off& off) {
         TestCluster cluster(with_a_traitor(off));
         commit_at_r0_only(cluster);
@@ -44,7 +44,7 @@ TEST(Pitfall10, a_wiped_replica_answers_no_reads) {
 }
 
 // The same with an old copy of the disk, which nobody notices but who remembers R1's votes.
-TEST(Pitfall10, a_replica_detects_its_disk_rollback_when_a_peer_echoes_its_lost_votes) {
+TEST(LostVotesPitfall10, a_replica_detects_its_disk_rollback_when_a_peer_echoes_its_lost_votes) {
     expect_rule_matters(
         [](const Off& off) {
             TestCluster cluster(with_a_traitor(off));
@@ -60,7 +60,7 @@ TEST(Pitfall10, a_replica_detects_its_disk_rollback_when_a_peer_echoes_its_lost_
 }
 
 // Nobody is there who remembers, and R1 hears of its forgotten VIEW-CHANGE from the NEWVIEW that was made of it.
-TEST(Pitfall10, a_replica_detects_its_disk_rollback_when_a_new_view_contains_its_own_forgotten_view_change) {
+TEST(LostVotesPitfall10, a_replica_detects_its_disk_rollback_when_a_new_view_contains_its_own_forgotten_view_change) {
     TestCluster cluster(with_a_traitor({}));
     const std::size_t copy = cluster.replicas[1].log.size();
     promise(cluster, {1, 2}, View(3));
@@ -73,7 +73,7 @@ TEST(Pitfall10, a_replica_detects_its_disk_rollback_when_a_new_view_contains_its
 
 // R3 = leader(7) keeps R1's VIEW-CHANGE to 7 from before the loss. The answers prove view 5 and no more, so R1 may
 // have promised up to 7, and did. If it went on after view 6, it would promise 7 once more, with another lock.
-TEST(Pitfall10, recovery_from_disk_loss_skips_every_view_that_the_replica_may_have_requested_before) {
+TEST(LostVotesPitfall10, recovery_from_disk_loss_skips_every_view_that_the_replica_may_have_requested_before) {
     expect_rule_matters(
         [](const Off& off) {
             TestCluster cluster(with_a_traitor(off));
@@ -136,7 +136,7 @@ TEST(Pitfall10, recovery_from_disk_loss_skips_every_view_that_the_replica_may_ha
 // R1 and R2 promised 7, R0 is still in view 3. If they answered as if they had promised nothing, the certificates of
 // view 3, which are older than the loss, would do for R1; it would help R0 to commit b in view 4, and R3 start view 7
 // with what R1 and R2 said before.
-TEST(Pitfall10, a_peer_responding_to_a_wiped_replica_must_prove_the_highest_view_that_the_peer_has_requested) {
+TEST(LostVotesPitfall10, a_peer_responding_to_a_wiped_replica_must_prove_the_highest_view_that_the_peer_has_requested) {
     expect_rule_matters(
         [](const Off& off) {
             TestCluster cluster(with_a_traitor(off));

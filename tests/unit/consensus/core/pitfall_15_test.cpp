@@ -67,11 +67,11 @@ bool creeping_delay(const std::vector<std::string>& off) {
     return !deposed;
 }
 
-TEST(Pitfall15, a_primary_that_slows_down_gradually_is_replaced) {
+TEST(SlowPrimaryPitfall15, a_primary_that_slows_down_gradually_is_replaced) {
     expect_rule_matters(creeping_delay, {"T7"});
 }
 
-TEST(Pitfall15, a_primary_cannot_inflate_its_own_timeout) {
+TEST(SlowPrimaryPitfall15, a_primary_cannot_inflate_its_own_timeout) {
     TimedCluster timed(shape_with({}, [](Options& options) { options.tenure_ms = 35'000; }));
     timed.load = {20, 0, everybody};
     let_r3_lead(timed);
@@ -86,7 +86,7 @@ TEST(Pitfall15, a_primary_cannot_inflate_its_own_timeout) {
 
 // (b) For a minute nothing of what honest leaders send to order arrives. Then R3 leads, the attack stops, and R3 orders
 // as late as it may. True: the doubled time-outs outlive the attack by more than log2(Tmax / Tmin) of its batches.
-TEST(Pitfall15, timeouts_return_to_normal_after_an_attack_on_the_network) {
+TEST(SlowPrimaryPitfall15, timeouts_return_to_normal_after_an_attack_on_the_network) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TimedCluster timed(shape_with(off, [](Options& options) { options.tenure_ms = 0; }));
@@ -118,7 +118,7 @@ TEST(Pitfall15, timeouts_return_to_normal_after_an_attack_on_the_network) {
 }
 
 // The cap: without it doubled time-outs grow beyond every bound.
-TEST(Pitfall15, no_timeout_exceeds_its_cap) {
+TEST(SlowPrimaryPitfall15, no_timeout_exceeds_its_cap) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TimedCluster timed(shape_with(off, [](Options& options) { options.progress_max_ms = 2'000; }));
@@ -131,7 +131,7 @@ TEST(Pitfall15, no_timeout_exceeds_its_cap) {
 }
 
 // (c) R3 serves everybody but one client.
-TEST(Pitfall15, a_primary_that_censors_one_client_is_replaced) {
+TEST(SlowPrimaryPitfall15, a_primary_that_censors_one_client_is_replaced) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TimedCluster timed(shape_with(off, [](Options& options) { options.tenure_ms = 5'000; }));
@@ -158,7 +158,7 @@ TEST(Pitfall15, a_primary_that_censors_one_client_is_replaced) {
 }
 
 // (d) Heartbeats in time, no proposals.
-TEST(Pitfall15, a_primary_that_sends_heartbeats_but_no_proposals_is_replaced) {
+TEST(SlowPrimaryPitfall15, a_primary_that_sends_heartbeats_but_no_proposals_is_replaced) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TimedCluster timed(shape_with(off, {}));
@@ -175,7 +175,7 @@ TEST(Pitfall15, a_primary_that_sends_heartbeats_but_no_proposals_is_replaced) {
 
 // Spinning's traitor delays to just under the time-out whenever it leads. After one failure it gets the time of a
 // healthy leader on its next turn, no more.
-TEST(Pitfall15, a_replica_that_recently_failed_as_primary_gets_a_shorter_timeout_when_it_is_primary_again) {
+TEST(SlowPrimaryPitfall15, a_replica_that_recently_failed_as_primary_gets_a_shorter_timeout_when_it_is_primary_again) {
     const auto waited_for_r1 = [](const std::vector<std::string>& off, bool adaptive) {
         TimedCluster timed(shape_with(off, [&](Options& options) {
             options.tenure_ms = 2'000;

@@ -11,7 +11,7 @@ namespace {
 constexpr std::uint64_t step = checkpoint_step;
 const Members everybody{0, 1, 2, 3};
 
-TEST(Pitfall20, checkpoints_continue_after_f_plus_one_replicas_restart_while_computing_a_state_root) {
+TEST(CheckpointRestartPitfall20, checkpoints_continue_after_f_plus_one_replicas_restart_while_computing_a_state_root) {
     // By the newer rules the next view begins from what the two have voted for: one of them is correct, and compared
     // it.
     Shape shape = checkpoint_shape();
@@ -49,7 +49,8 @@ TEST(Pitfall20, checkpoints_continue_after_f_plus_one_replicas_restart_while_com
 }
 
 // R3 is dead, R2 is behind the logs of R0 and R1, and these two restart: without R2 there is no quorum.
-TEST(Pitfall20, a_lagging_replica_can_fetch_the_stable_checkpoint_from_peers_that_have_just_restarted) {
+TEST(CheckpointRestartPitfall20,
+     a_lagging_replica_can_fetch_the_stable_checkpoint_from_peers_that_have_just_restarted) {
     for (const bool hands_in : {true, false}) {
         TestCluster cluster(checkpoint_shape());
         ASSERT_TRUE(write_until(cluster, Height(3), everybody));

@@ -15,7 +15,7 @@ bool deposed(const TimedCluster& timed) {
     return timed.highest_view() > View(0);
 }
 
-TEST(Pitfall23, a_client_that_sends_only_to_two_backups_causes_no_view_change) {
+TEST(RequestTimeoutPitfall23, a_client_that_sends_only_to_two_backups_causes_no_view_change) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TimedCluster timed(shape_of(off, {}));
@@ -32,7 +32,7 @@ TEST(Pitfall23, a_client_that_sends_only_to_two_backups_causes_no_view_change) {
 }
 
 // It keeps the leader's pool full, and gives one more to the backups only.
-TEST(Pitfall23, a_client_that_keeps_the_request_pool_of_the_primary_full_causes_no_view_change) {
+TEST(RequestTimeoutPitfall23, a_client_that_keeps_the_request_pool_of_the_primary_full_causes_no_view_change) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             Shape shape = shape_of(off, {});
@@ -67,7 +67,7 @@ TEST(Pitfall23, a_client_that_keeps_the_request_pool_of_the_primary_full_causes_
 }
 
 // Byzantine R3 relays a full quota of the client's envelopes, and the client gives one more to the correct backups.
-TEST(Pitfall23, a_byzantine_backup_that_relays_a_backlog_causes_no_view_change) {
+TEST(RequestTimeoutPitfall23, a_byzantine_backup_that_relays_a_backlog_causes_no_view_change) {
     TimedCluster timed(shape_of({}, {}));
     timed.network = [](const Packet&) { return std::optional<std::uint64_t>(10); };
     timed.run(500);
@@ -83,7 +83,7 @@ TEST(Pitfall23, a_byzantine_backup_that_relays_a_backlog_causes_no_view_change) 
 }
 
 // The leader gets it after every time-out that the backups could have started when they got it.
-TEST(Pitfall23, a_client_that_sends_late_to_the_primary_causes_no_view_change) {
+TEST(RequestTimeoutPitfall23, a_client_that_sends_late_to_the_primary_causes_no_view_change) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TimedCluster timed(shape_of(off, {}));
@@ -100,7 +100,7 @@ TEST(Pitfall23, a_client_that_sends_late_to_the_primary_causes_no_view_change) {
 }
 
 // ... or each time just before they hand it over, so that the leader looks slow by L0. Busy, for a minute.
-TEST(Pitfall23, a_client_cannot_make_a_correct_primary_look_slow_by_sending_to_backups_first) {
+TEST(RequestTimeoutPitfall23, a_client_cannot_make_a_correct_primary_look_slow_by_sending_to_backups_first) {
     TimedCluster timed(shape_of({}, {}));
     for (std::uint64_t seq = 1; seq <= 600; ++seq) {
         timed.cluster.submit(1, "late", seq);
@@ -116,7 +116,7 @@ TEST(Pitfall23, a_client_cannot_make_a_correct_primary_look_slow_by_sending_to_b
 
 // The leader orders A. B, which has A's sequence number, is handed to it by the backups; it refuses B, as every replica
 // that executed A does (the node's admission: here the network loses it).
-TEST(Pitfall23, a_client_that_sends_conflicting_envelopes_to_the_backups_causes_no_view_change) {
+TEST(RequestTimeoutPitfall23, a_client_that_sends_conflicting_envelopes_to_the_backups_causes_no_view_change) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TimedCluster timed(shape_of(off, {}));
@@ -158,21 +158,23 @@ bool deposed_by_inadmissible(const std::vector<std::string>& off, std::uint64_t 
     return deposed(timed);
 }
 
-TEST(Pitfall23, requests_that_become_invalid_before_backups_forward_them_to_the_primary_cause_no_view_change) {
+TEST(RequestTimeoutPitfall23,
+     requests_that_become_invalid_before_backups_forward_them_to_the_primary_cause_no_view_change) {
     expect_rule_matters([](const auto& off) { return deposed_by_inadmissible(off, 1, 0); }, {"C2-readmit"});
 }
 
-TEST(Pitfall23, requests_that_become_invalid_after_backups_forward_them_to_the_primary_cause_no_view_change) {
+TEST(RequestTimeoutPitfall23,
+     requests_that_become_invalid_after_backups_forward_them_to_the_primary_cause_no_view_change) {
     expect_rule_matters([](const auto& off) { return deposed_by_inadmissible(off, 1, 200); }, {"C2-readmit"});
 }
 
 // Dropping them takes longer than the progress timeout, so none of them may start the timer on its way out.
-TEST(Pitfall23, a_backlog_of_requests_that_become_invalid_while_queued_at_backups_causes_no_view_change) {
+TEST(RequestTimeoutPitfall23, a_backlog_of_requests_that_become_invalid_while_queued_at_backups_causes_no_view_change) {
     EXPECT_FALSE(deposed_by_inadmissible({}, backlog, 0));
 }
 
 // After three fast tenures, one envelope per tick goes to the backups only. Some relay is always on its way.
-TEST(Pitfall23, a_client_that_trickles_envelopes_to_the_backups_causes_no_view_change) {
+TEST(RequestTimeoutPitfall23, a_client_that_trickles_envelopes_to_the_backups_causes_no_view_change) {
     Shape shape = shape_of({}, {});
     shape.tune = [](Options& options) { options.tenure_ms = 0; };
     TimedCluster timed(shape);
@@ -195,7 +197,7 @@ TEST(Pitfall23, a_client_that_trickles_envelopes_to_the_backups_causes_no_view_c
 }
 
 // Each block takes longer to execute than the progress timeout, and the primary may be only W blocks ahead.
-TEST(Pitfall23, operations_that_execute_slowly_cause_no_view_change) {
+TEST(RequestTimeoutPitfall23, operations_that_execute_slowly_cause_no_view_change) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             Shape shape = shape_of(off, {});
@@ -242,16 +244,17 @@ bool deposed_behind_slow_blocks(const std::vector<std::string>& off, int blocks_
 }
 
 // The primary's admission of a relay waits behind the W blocks that it has yet to execute.
-TEST(Pitfall23, a_forwarded_request_that_waits_while_the_primary_executes_slow_blocks_causes_no_view_change) {
+TEST(RequestTimeoutPitfall23,
+     a_forwarded_request_that_waits_while_the_primary_executes_slow_blocks_causes_no_view_change) {
     expect_rule_matters([](const auto& off) { return deposed_behind_slow_blocks(off, 8); }, {"T1-executing"});
 }
 
-TEST(Pitfall23, a_censoring_primary_is_replaced_even_while_blocks_execute_slowly) {
+TEST(RequestTimeoutPitfall23, a_censoring_primary_is_replaced_even_while_blocks_execute_slowly) {
     EXPECT_TRUE(deposed_behind_slow_blocks({}, 30));
 }
 
 // Learners and removed members have indexes above those of the voting members, and may send RELAY for their READY.
-TEST(Relay, only_voting_members_can_relay_a_request) {
+TEST(RequestRelay, only_voting_members_can_relay_a_request) {
     TimedCluster timed(shape_of({}, {}));
     timed.run(500);
     std::uint64_t session = 0;
@@ -266,7 +269,7 @@ TEST(Relay, only_voting_members_can_relay_a_request) {
 }
 
 // What was handed over and lost with a connection is handed over again, before anybody blames the leader.
-TEST(Relay, a_lost_relay_is_sent_again) {
+TEST(RequestRelay, a_lost_relay_is_sent_again) {
     TimedCluster timed(shape_of({}, {}));
     std::uint64_t lost = 0;
     timed.network = [&](const Packet& packet) -> std::optional<std::uint64_t> {
@@ -284,7 +287,7 @@ TEST(Relay, a_lost_relay_is_sent_again) {
     EXPECT_FALSE(deposed(timed));
 }
 
-TEST(Heartbeats, a_busy_primary_sends_heartbeats_as_often_as_a_backup) {
+TEST(ConsensusHeartbeats, a_busy_primary_sends_heartbeats_as_often_as_a_backup) {
     TimedCluster timed(shape_of({}, {}));
     timed.load = {10, 0, {0}};
     std::map<std::size_t, int> heartbeats;  // by sender
@@ -298,7 +301,7 @@ TEST(Heartbeats, a_busy_primary_sends_heartbeats_as_often_as_a_backup) {
 }
 
 // A replica that is far behind what the others committed blames nobody; it catches up.
-TEST(CatchUp, a_replica_that_lags_behind_suspects_no_leader) {
+TEST(ConsensusCatchUp, a_replica_that_lags_behind_suspects_no_leader) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             Shape shape = shape_of(off, {});

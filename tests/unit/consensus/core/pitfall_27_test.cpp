@@ -47,15 +47,16 @@ void run_with_crashes(FaultModel model, std::size_t n) {
     expect_nobody_amnesiac(cluster);
 }
 
-TEST(Pitfall27, a_restart_with_an_intact_disk_is_not_taken_for_a_disk_loss) {
+TEST(DiskLossDetectionPitfall27, a_restart_with_an_intact_disk_is_not_taken_for_a_disk_loss) {
     run_with_crashes(FaultModel::byzantine, 4);
 }
-TEST(Pitfall27, a_restart_with_an_intact_disk_is_not_taken_for_a_disk_loss_in_crash_mode) {
+TEST(DiskLossDetectionPitfall27, a_restart_with_an_intact_disk_is_not_taken_for_a_disk_loss_in_crash_mode) {
     run_with_crashes(FaultModel::crash, 3);
 }
 
 // What a replica signed in an earlier epoch says nothing of this one.
-TEST(Pitfall27, a_vote_or_view_change_from_another_epoch_cannot_convince_its_signer_of_a_disk_rollback) {
+TEST(DiskLossDetectionPitfall27,
+     a_vote_or_view_change_from_another_epoch_cannot_convince_its_signer_of_a_disk_rollback) {
     TestCluster cluster(losing_shape(4, FaultModel::byzantine));
     const BlockRef far{Height(9), crypto::digest_of("test", view_of("far"))};
     Vote old{View(9), far, far, ReplicaIndex(1), {}};
@@ -71,7 +72,7 @@ TEST(Pitfall27, a_vote_or_view_change_from_another_epoch_cannot_convince_its_sig
 }
 
 // A traitor cannot make up what another one signed, and what it signed itself concerns nobody else.
-TEST(Pitfall27, a_forged_vote_cannot_convince_a_replica_that_its_disk_was_rolled_back) {
+TEST(DiskLossDetectionPitfall27, a_forged_vote_cannot_convince_a_replica_that_its_disk_was_rolled_back) {
     TestCluster cluster(losing_shape(4, FaultModel::byzantine, {}, {3}));
     const BlockRef far{Height(9), crypto::digest_of("test", view_of("far"))};
     Vote forged = cluster.vote(3, View(9), far, far);
@@ -82,7 +83,8 @@ TEST(Pitfall27, a_forged_vote_cannot_convince_a_replica_that_its_disk_was_rolled
 }
 
 // The same statements convict one whose disk is an old copy.
-TEST(Pitfall27, a_replica_enters_disk_loss_recovery_when_a_peer_shows_it_a_vote_that_it_cast_but_has_lost) {
+TEST(DiskLossDetectionPitfall27,
+     a_replica_enters_disk_loss_recovery_when_a_peer_shows_it_a_vote_that_it_cast_but_has_lost) {
     for (const FaultModel model : {FaultModel::byzantine, FaultModel::crash}) {
         TestCluster cluster(losing_shape(4, model));
         const Members all{0, 1, 2, 3};

@@ -40,7 +40,8 @@ void change_view(TestCluster& cluster, const Members& members, View view) {
 
 // 17. R0 alone has b of view 0. View 1: R1's x reaches R2, and R1 dies before its own write. View 2 of {R0, R2} starts
 // from x and commits it at R2. View 3 of {R0, R1} must start from x as well.
-TEST(Pitfall17, in_crash_mode_a_replica_locks_the_starting_block_of_a_new_view_so_that_later_views_keep_it) {
+TEST(CrashModeLockPitfall17,
+     in_crash_mode_a_replica_locks_the_starting_block_of_a_new_view_so_that_later_views_keep_it) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(crash_shape(3, off));
@@ -87,7 +88,8 @@ TEST(Pitfall17, in_crash_mode_a_replica_locks_the_starting_block_of_a_new_view_s
 }
 
 // 18. R4 alone holds b of view 0; the others commit x in view 1. The leader's word about view 1 says nothing of b.
-TEST(Pitfall18, a_backup_does_not_apply_the_commit_height_of_a_new_primary_to_its_own_blocks_from_an_old_view) {
+TEST(CrashModeCommitPitfall18,
+     a_backup_does_not_apply_the_commit_height_of_a_new_primary_to_its_own_blocks_from_an_old_view) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(crash_shape(5, off));
@@ -107,7 +109,7 @@ TEST(Pitfall18, a_backup_does_not_apply_the_commit_height_of_a_new_primary_to_it
 
 // The other side of 18. R0 leads view 0 and is cut off with R3, who has its b; the others commit x in view 1. R0 comes
 // back and learns of x, but not yet of view 1: what it says as the leader of view 0 must not commit b at R3.
-TEST(Pitfall18, an_old_primary_that_caught_up_does_not_make_backups_commit_its_abandoned_blocks) {
+TEST(CrashModeCommitPitfall18, an_old_primary_that_caught_up_does_not_make_backups_commit_its_abandoned_blocks) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(crash_shape(5, off));
@@ -139,7 +141,8 @@ TEST(Pitfall18, an_old_primary_that_caught_up_does_not_make_backups_commit_its_a
 
 // R0 and R2 accept a in view 0, and R1 alone accepts b in view 1. View 3 commits a, which R2 fetches. A late
 // VIEW-CHANGE then lets R2 start view 2 on b, while its prepare head is still a.
-TEST(Pitfall18, a_primary_announces_no_commit_height_if_its_view_starts_on_a_fork_of_its_committed_chain) {
+TEST(CrashModeCommitPitfall18,
+     a_primary_announces_no_commit_height_if_its_view_starts_on_a_fork_of_its_committed_chain) {
     TestCluster cluster(crash_shape(5, {}));
     const auto request_view = [&](View view) {  // R4 times out, and R3 joins it.
         cut(cluster);
@@ -174,7 +177,7 @@ TEST(Pitfall18, a_primary_announces_no_commit_height_if_its_view_starts_on_a_for
     cluster.check_agreement();
 }
 
-TEST(Pitfall18, a_new_primary_announces_no_commit_height_until_it_has_persisted_its_new_view) {
+TEST(CrashModeCommitPitfall18, a_new_primary_announces_no_commit_height_until_it_has_persisted_its_new_view) {
     TestCluster cluster(crash_shape(3, {}));
     cluster.submit(0, "a");
     cluster.run(30);
@@ -201,7 +204,8 @@ TEST(Pitfall18, a_new_primary_announces_no_commit_height_until_it_has_persisted_
 // 24. R0 and R1 commit b. R1's newest copy of its voting state rots, and the one that is left is of before b. If it
 // were used, R1 and R2 would start view 1 without b. R1 cannot tell what the newer one said: it is amnesiac (A6), and
 // waits for somebody who remembers.
-TEST(Pitfall24, a_replica_whose_newest_voting_state_is_corrupt_enters_recovery_instead_of_using_an_older_copy) {
+TEST(CorruptVotingStatePitfall24,
+     a_replica_whose_newest_voting_state_is_corrupt_enters_recovery_instead_of_using_an_older_copy) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(crash_shape(3, off));
@@ -232,7 +236,7 @@ TEST(Pitfall24, a_replica_whose_newest_voting_state_is_corrupt_enters_recovery_i
 }
 
 // The promise of 17's leader: what it did not write, it did not lock.
-TEST(CrashMode, pre_vote_keeps_a_disconnected_backup_from_forcing_a_view_change) {
+TEST(ConsensusCrashMode, pre_vote_keeps_a_disconnected_backup_from_forcing_a_view_change) {
     TestCluster cluster(crash_shape(3, {}));
     cluster.submit(0, "a");
     cluster.run(5);
@@ -245,7 +249,7 @@ TEST(CrashMode, pre_vote_keeps_a_disconnected_backup_from_forcing_a_view_change)
 }
 
 // R0 alone has b. It reports b in its VIEW-CHANGE, and then fails for good.
-TEST(CrashMode, a_new_primary_does_not_wait_for_a_block_that_a_quorum_lacks) {
+TEST(ConsensusCrashMode, a_new_primary_does_not_wait_for_a_block_that_a_quorum_lacks) {
     TestCluster cluster(crash_shape(3, {}));
     const BlockRef b = propose_to(cluster, 0, {}, "b");
     cut(cluster);
@@ -260,7 +264,8 @@ TEST(CrashMode, a_new_primary_does_not_wait_for_a_block_that_a_quorum_lacks) {
 }
 
 // R2 needs long to fetch the base of view 1. The primary cannot commit its next block without R2.
-TEST(CrashMode, a_proposal_does_not_expire_while_a_backup_is_still_fetching_the_starting_block_of_the_new_view) {
+TEST(ConsensusCrashMode,
+     a_proposal_does_not_expire_while_a_backup_is_still_fetching_the_starting_block_of_the_new_view) {
     TestCluster cluster(crash_shape(3, {}));
     propose_to(cluster, 0, {1}, "base");
     cut(cluster);
@@ -279,7 +284,7 @@ TEST(CrashMode, a_proposal_does_not_expire_while_a_backup_is_still_fetching_the_
 
 // R0's clock is 10 s ahead, and nobody else accepts what it proposes. R1, which leads next, has the others' word that
 // it was not committed, and moves nobody's time.
-TEST(CrashMode, a_view_change_drops_a_block_with_a_future_timestamp_that_only_its_proposer_accepted) {
+TEST(ConsensusCrashMode, a_view_change_drops_a_block_with_a_future_timestamp_that_only_its_proposer_accepted) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(crash_shape(3, off));

@@ -10,7 +10,7 @@ namespace {
 
 // 2. R1 promises view 3 and dies; if the promise is gone and its VIEW-CHANGE is not, it helps to commit b in view 0 and
 // to start view 3 without b.
-TEST(Pitfall2, a_view_change_is_durable_before_it_is_sent) {
+TEST(DurableViewChangePitfall2, a_view_change_is_durable_before_it_is_sent) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off));
@@ -56,7 +56,7 @@ TEST(Pitfall2, a_view_change_is_durable_before_it_is_sent) {
         {"V2", "A1-echo"});  // R1 would see its own VIEW-CHANGE in the NEWVIEW, and know what it lost
 }
 
-TEST(Pitfall2, a_replica_that_left_a_view_does_not_vote_in_it_after_a_restart) {
+TEST(DurableViewChangePitfall2, a_replica_that_left_a_view_does_not_vote_in_it_after_a_restart) {
     TestCluster cluster(shape_of({}));
     time_out(cluster, 1);
     const ViewChange said = *cluster.last_view_change(1);
@@ -70,7 +70,7 @@ TEST(Pitfall2, a_replica_that_left_a_view_does_not_vote_in_it_after_a_restart) {
 }
 
 // 7. R0 proposes, dies before its own write, and comes back.
-TEST(Pitfall7, a_leader_that_restarts_never_proposes_in_the_same_view) {
+TEST(PrimaryRestartPitfall7, a_leader_that_restarts_never_proposes_in_the_same_view) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off));
@@ -92,7 +92,8 @@ TEST(Pitfall7, a_leader_that_restarts_never_proposes_in_the_same_view) {
 }
 
 // The PROPOSE waits for the record that the replica leads, and so must a response to a FETCH.
-TEST(Pitfall7, peers_cannot_fetch_the_proposal_of_a_new_primary_until_it_has_persisted_that_it_is_primary) {
+TEST(PrimaryRestartPitfall7,
+     peers_cannot_fetch_the_proposal_of_a_new_primary_until_it_has_persisted_that_it_is_primary) {
     TestCluster cluster(shape_of({}));
     time_out(cluster, 1);
     time_out(cluster, 2);
@@ -134,7 +135,7 @@ bool stale_read(const TestCluster& cluster) {
     return old_answers >= cluster.membership.quorum().q;
 }
 
-TEST(Pitfall9, a_read_waits_until_the_locked_block_is_executed) {
+TEST(StaleReadPitfall9, a_read_waits_until_the_locked_block_is_executed) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off));
@@ -144,7 +145,7 @@ TEST(Pitfall9, a_read_waits_until_the_locked_block_is_executed) {
         {"R2"});
 }
 
-TEST(Pitfall9, reads_are_not_stale_after_replicas_restart_in_a_newly_entered_view) {
+TEST(StaleReadPitfall9, reads_are_not_stale_after_replicas_restart_in_a_newly_entered_view) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off));
@@ -163,7 +164,7 @@ TEST(Pitfall9, reads_are_not_stale_after_replicas_restart_in_a_newly_entered_vie
 }
 
 // 25. R1 leads view 1 and dies after its NEWVIEW left; the next one would name another set.
-TEST(Pitfall25, a_primary_never_sends_two_new_view_messages_for_one_view) {
+TEST(DuplicateNewViewPitfall25, a_primary_never_sends_two_new_view_messages_for_one_view) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off));
@@ -195,7 +196,7 @@ TEST(Pitfall25, a_primary_never_sends_two_new_view_messages_for_one_view) {
 
 // The same, with the first NEWVIEW on the disk: it may be handed on, never replaced, and the leader asks for the next
 // view.
-TEST(Pitfall25, a_primary_that_restarts_in_its_view_requests_the_next_view) {
+TEST(DuplicateNewViewPitfall25, a_primary_that_restarts_in_its_view_requests_the_next_view) {
     TestCluster cluster(shape_of({}));
     promise(cluster, {0, 1, 2}, View(1));
     cluster.deliver();

@@ -9,7 +9,7 @@ namespace {
 constexpr std::uint64_t ten_years_ms = 10ULL * 365 * 24 * 3600 * 1000;
 
 // 19. Blocks are as timely by the back door (BLOCKS) as by the front door (PROPOSE).
-TEST(Pitfall19, the_timestamp_of_a_fetched_block_is_checked_too) {
+TEST(BlockTimestampPitfall19, the_timestamp_of_a_fetched_block_is_checked_too) {
     for (const bool by_propose : {false, true}) {
         expect_rule_matters(
             [&](const std::vector<std::string>& off) {
@@ -33,7 +33,7 @@ TEST(Pitfall19, the_timestamp_of_a_fetched_block_is_checked_too) {
     }
 }
 
-TEST(Pitfall19, a_block_with_a_timestamp_that_is_too_old_is_rejected) {
+TEST(BlockTimestampPitfall19, a_block_with_a_timestamp_that_is_too_old_is_rejected) {
     TestCluster cluster(shape_of({}, {0}));
     const BlockPtr b = cluster.block(0, View(0), cluster.genesis(), Hlc(), "b");
     for (std::size_t i = 1; i < 4; ++i) {
@@ -45,7 +45,7 @@ TEST(Pitfall19, a_block_with_a_timestamp_that_is_too_old_is_rejected) {
 }
 
 // 29. R2 gets a block 1.4 s late, together with the votes of the others, and is back in its view.
-TEST(Pitfall29, a_replica_that_receives_a_block_late_still_votes_in_the_same_view) {
+TEST(BlockArrivalTimePitfall29, a_replica_that_receives_a_block_late_still_votes_in_the_same_view) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off, {}));
@@ -61,7 +61,7 @@ TEST(Pitfall29, a_replica_that_receives_a_block_late_still_votes_in_the_same_vie
 }
 
 // Fast and slow clocks, each within PRECISION of true time: the block is held until it is timely, not refused.
-TEST(Pitfall29, an_early_block_is_held_until_its_time) {
+TEST(BlockArrivalTimePitfall29, an_early_block_is_held_until_its_time) {
     TestCluster cluster(shape_of({}, {3}));
     const std::uint64_t true_ms = cluster.wall_ms;
     cluster.set_clock(0, true_ms + 240);
@@ -85,7 +85,7 @@ TEST(Pitfall29, an_early_block_is_held_until_its_time) {
 }
 
 // H1. R1 leads next, and its clock is 100 ms behind the one before.
-TEST(Hlc, a_primary_whose_clock_is_behind_increments_the_timestamp_of_the_parent_block) {
+TEST(HybridLogicalClock, a_primary_whose_clock_is_behind_increments_the_timestamp_of_the_parent_block) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster late(shape_of(off, {}));
@@ -109,7 +109,7 @@ TEST(Hlc, a_primary_whose_clock_is_behind_increments_the_timestamp_of_the_parent
         {"H1-parent"});
 }
 
-TEST(Hlc, the_counter_carries_into_the_milliseconds) {
+TEST(HybridLogicalClock, the_counter_carries_into_the_milliseconds) {
     TestCluster cluster(shape_of({}, {0}));
     const Hlc full(cluster.wall_ms, 0xFFFF);
     const BlockPtr b = cluster.block(0, View(0), cluster.genesis(), Hlc(full.packed - 1), "b");
@@ -128,7 +128,7 @@ TEST(Hlc, the_counter_carries_into_the_milliseconds) {
 }
 
 // R0 is a traitor, and the chain's time is two hours ahead of clocks that were put right.
-TEST(Hlc, a_primary_cannot_push_the_cluster_time_further_ahead) {
+TEST(HybridLogicalClock, a_primary_cannot_push_the_cluster_time_further_ahead) {
     constexpr std::uint64_t ahead_ms = 7'200'000;
     const auto takes = [&](const std::function<Hlc(Hlc)>& time_after) {
         TestCluster cluster(shape_of({}, {0}));

@@ -7,7 +7,7 @@ namespace loyal::consensus::test {
 namespace {
 
 // 6. NEWVIEW's set is checked in full. R3 leads view 3; R0 has committed b, R1 is locked on it.
-TEST(Pitfall6, a_new_view_message_that_counts_the_view_change_of_one_replica_twice_is_rejected) {
+TEST(NewViewValidationPitfall6, a_new_view_message_that_counts_the_view_change_of_one_replica_twice_is_rejected) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off));
@@ -30,7 +30,7 @@ TEST(Pitfall6, a_new_view_message_that_counts_the_view_change_of_one_replica_twi
         {"V5-distinct"});
 }
 
-TEST(Pitfall6, a_view_change_for_another_view_does_not_count) {
+TEST(NewViewValidationPitfall6, a_view_change_for_another_view_does_not_count) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off));
@@ -66,7 +66,7 @@ TEST(Pitfall6, a_view_change_for_another_view_does_not_count) {
 }
 
 // A lock of the new view itself: R3 starts view 3 with R0 and R1, has them prepare y, and offers y to R2 as a base.
-TEST(Pitfall6, a_new_view_message_based_on_a_lock_from_that_same_view_is_rejected) {
+TEST(NewViewValidationPitfall6, a_new_view_message_based_on_a_lock_from_that_same_view_is_rejected) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off));
@@ -93,7 +93,7 @@ TEST(Pitfall6, a_new_view_message_based_on_a_lock_from_that_same_view_is_rejecte
         {"V5-lock-view"});
 }
 
-TEST(Pitfall6, a_view_change_of_another_epoch_does_not_count) {
+TEST(NewViewValidationPitfall6, a_view_change_of_another_epoch_does_not_count) {
     TestCluster cluster(shape_of({}));
     promise(cluster, {1, 2}, View(3));
     ViewChange other = cluster.view_change(3, View(3), genesis_lock_of(cluster), {View(0), cluster.genesis()});
@@ -112,7 +112,7 @@ TEST(Pitfall6, a_view_change_of_another_epoch_does_not_count) {
 
 // The certificate proves a block, and the lock names the block's height: a lie about the height would outrank true
 // locks of the same view.
-TEST(Pitfall6, a_new_view_message_with_a_false_height_for_the_highest_locked_block_is_rejected) {
+TEST(NewViewValidationPitfall6, a_new_view_message_with_a_false_height_for_the_highest_locked_block_is_rejected) {
     TestCluster cluster(shape_of({}));
     const BlockRef a = propose_to(cluster, 0, {1, 2}, "a", 1);
     exchange_prepare_votes(cluster, {0, 1, 2});
@@ -137,7 +137,8 @@ TEST(Pitfall6, a_new_view_message_with_a_false_height_for_the_highest_locked_blo
 }
 
 // 11. W blocks are prepared and locked, none is committed, the leader dies.
-TEST(Pitfall11, a_full_pipeline_of_prepared_blocks_commits_in_the_next_view_after_the_primary_crashes) {
+TEST(PipelineViewChangePitfall11,
+     a_full_pipeline_of_prepared_blocks_commits_in_the_next_view_after_the_primary_crashes) {
     for (const std::uint64_t window : {1UL, 2UL, 8UL}) {
         expect_rule_matters(
             [&](const std::vector<std::string>& off) {
@@ -168,7 +169,7 @@ TEST(Pitfall11, a_full_pipeline_of_prepared_blocks_commits_in_the_next_view_afte
 
 // 12, consensus side. An envelope of the base's chain is not proposed again; one that fell out is; a traitor may order
 // it twice, which is the state machine's to ignore, and it leaves no timer behind.
-TEST(Pitfall12, an_envelope_carried_over_by_a_view_change_is_not_proposed_again) {
+TEST(DuplicateRequestPitfall12, an_envelope_carried_over_by_a_view_change_is_not_proposed_again) {
     TestCluster cluster(shape_of({}, {}));
     propose_to(cluster, 0, {1, 2, 3}, "e");
     exchange_prepare_votes(cluster, {1, 2, 3});
@@ -183,7 +184,7 @@ TEST(Pitfall12, an_envelope_carried_over_by_a_view_change_is_not_proposed_again)
     EXPECT_EQ(cluster.status(2).pending_envelopes, 0U);
 }
 
-TEST(Pitfall12, an_envelope_whose_block_was_dropped_by_a_view_change_is_proposed_again) {
+TEST(DuplicateRequestPitfall12, an_envelope_whose_block_was_dropped_by_a_view_change_is_proposed_again) {
     TestCluster cluster(shape_of({}, {}));
     propose_to(cluster, 0, {1}, "e");
     cluster.crash(0);
@@ -195,7 +196,7 @@ TEST(Pitfall12, an_envelope_whose_block_was_dropped_by_a_view_change_is_proposed
     EXPECT_EQ(cluster.status(1).pending_envelopes, 0U);
 }
 
-TEST(Pitfall12, a_byzantine_primary_that_orders_an_envelope_twice_cannot_stall_the_cluster) {
+TEST(DuplicateRequestPitfall12, a_byzantine_primary_that_orders_an_envelope_twice_cannot_stall_the_cluster) {
     TestCluster cluster(shape_of({}, {0}));
     const BlockPtr first = cluster.block(0, View(0), cluster.genesis(), Hlc(), "e");
     const BlockPtr second = cluster.block(0, View(0), first->ref(), first->header.hlc, "e");
@@ -213,7 +214,7 @@ TEST(Pitfall12, a_byzantine_primary_that_orders_an_envelope_twice_cannot_stall_t
 }
 
 // 14. R0 alone is locked on b; view 1 starts without knowing it, and R3 falls silent.
-TEST(Pitfall14, a_locked_replica_accepts_a_valid_new_view_that_starts_below_its_lock) {
+TEST(ViewChangeLockPitfall14, a_locked_replica_accepts_a_valid_new_view_that_starts_below_its_lock) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off));
@@ -234,7 +235,7 @@ TEST(Pitfall14, a_locked_replica_accepts_a_valid_new_view_that_starts_below_its_
 }
 
 // The four honest nodes of dBFT: one voted to commit in view 0, one in view 1, two want view 2.
-TEST(Pitfall14, a_replica_that_sent_a_commit_vote_can_still_join_a_view_change) {
+TEST(ViewChangeLockPitfall14, a_replica_that_sent_a_commit_vote_can_still_join_a_view_change) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off, {}));
@@ -267,7 +268,7 @@ TEST(Pitfall14, a_replica_that_sent_a_commit_vote_can_still_join_a_view_change) 
 }
 
 // The lock is frozen by the promise: what is said again after a restart is, byte for byte, what was said before.
-TEST(Pitfall14, a_view_change_message_resent_after_a_restart_is_identical_to_the_original) {
+TEST(ViewChangeLockPitfall14, a_view_change_message_resent_after_a_restart_is_identical_to_the_original) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off));
@@ -286,7 +287,7 @@ TEST(Pitfall14, a_view_change_message_resent_after_a_restart_is_identical_to_the
 }
 
 // 21. R2's lock is of a block that the others have long forgotten; R3 is silent. A new leader needs no body of it.
-TEST(Pitfall21, a_lock_on_a_truncated_block_does_not_stall_a_view_change) {
+TEST(TruncatedLockedBlockPitfall21, a_lock_on_a_truncated_block_does_not_stall_a_view_change) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             Shape shape = shape_of(off, {});
@@ -311,7 +312,7 @@ TEST(Pitfall21, a_lock_on_a_truncated_block_does_not_stall_a_view_change) {
 }
 
 // 26. R3 puts a lock of the maximal rank, on another block, into its NEWVIEW: dropped, and nobody dies.
-TEST(Pitfall26, a_new_view_with_conflicting_highest_locks_is_rejected_without_halting) {
+TEST(ConflictingLocksPitfall26, a_new_view_with_conflicting_highest_locks_is_rejected_without_halting) {
     TestCluster cluster(shape_of({}));
     const BlockRef b = propose_to(cluster, 0, {1, 2}, "b");
     exchange_prepare_votes(cluster, {0, 1, 2});
@@ -338,7 +339,7 @@ TEST(Pitfall26, a_new_view_with_conflicting_highest_locks_is_rejected_without_ha
 }
 
 // 28. Two headers of a view that nobody is in move nobody.
-TEST(Pitfall28, an_equivocation_in_a_far_future_view_causes_no_view_change) {
+TEST(SpuriousViewChangePitfall28, an_equivocation_in_a_far_future_view_causes_no_view_change) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off));
@@ -367,7 +368,7 @@ BlockPtr end_block(const TestCluster& cluster, std::size_t primary, View view) {
         plain->body);
 }
 
-TEST(Pitfall28, an_end_of_view_block_carried_over_into_the_next_view_triggers_no_second_view_change) {
+TEST(SpuriousViewChangePitfall28, an_end_of_view_block_carried_over_into_the_next_view_triggers_no_second_view_change) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off, {0}));
@@ -386,7 +387,7 @@ TEST(Pitfall28, an_end_of_view_block_carried_over_into_the_next_view_triggers_no
         {"V1-end"});
 }
 
-TEST(Pitfall28, committing_a_block_with_the_end_of_view_flag_moves_the_replicas_to_the_next_view) {
+TEST(SpuriousViewChangePitfall28, committing_a_block_with_the_end_of_view_flag_moves_the_replicas_to_the_next_view) {
     TestCluster cluster(shape_of({}, {0}));
     const BlockPtr end = end_block(cluster, 0, View(0));
     for (std::size_t i = 1; i < 4; ++i) {

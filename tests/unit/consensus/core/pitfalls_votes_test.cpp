@@ -8,7 +8,7 @@ namespace {
 
 // 1. Votes believed for their channel and not their signature make a lock that nobody else believes: the view changes
 // that report it are refused, and no view change ever ends again.
-TEST(Pitfall1, a_vote_with_a_bad_signature_never_counts) {
+TEST(VoteSignaturePitfall1, a_vote_with_a_bad_signature_never_counts) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off));
@@ -28,7 +28,7 @@ TEST(Pitfall1, a_vote_with_a_bad_signature_never_counts) {
 }
 
 // 3. R1's commit vote leaves before its lock is on the disk, and R1 dies.
-TEST(Pitfall3, a_commit_vote_is_sent_only_after_its_lock_is_durable) {
+TEST(DurableLockPitfall3, a_commit_vote_is_sent_only_after_its_lock_is_durable) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off));
@@ -48,7 +48,7 @@ TEST(Pitfall3, a_commit_vote_is_sent_only_after_its_lock_is_durable) {
 }
 
 // 4. Commit votes of view 0 and view 2 added up commit b, which view 3 then loses to x of view 1.
-TEST(Pitfall4, commit_votes_of_different_views_never_form_a_quorum) {
+TEST(CrossViewQuorumPitfall4, commit_votes_of_different_views_never_form_a_quorum) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off));
@@ -87,7 +87,7 @@ TEST(Pitfall4, commit_votes_of_different_views_never_form_a_quorum) {
 }
 
 // 5. A tall old lock against a short newer one that was committed.
-TEST(Pitfall5, the_highest_lock_is_chosen_by_view_before_height) {
+TEST(HighestLockPitfall5, the_highest_lock_is_chosen_by_view_before_height) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off));
@@ -115,7 +115,7 @@ TEST(Pitfall5, the_highest_lock_is_chosen_by_view_before_height) {
 }
 
 // 8. The traitor leads view 3 and equivocates; a vote at the right height for the other block is no support.
-TEST(Pitfall8, a_vote_does_not_count_toward_the_quorum_of_a_different_block_at_the_same_height) {
+TEST(VoteCountingPitfall8, a_vote_does_not_count_toward_the_quorum_of_a_different_block_at_the_same_height) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off));
@@ -135,7 +135,7 @@ TEST(Pitfall8, a_vote_does_not_count_toward_the_quorum_of_a_different_block_at_t
 }
 
 // 16. Votes of view 1 for its base b make no certificate of view 1 for a, which is below the base.
-TEST(Pitfall16, a_prepare_certificate_for_a_block_below_the_starting_block_of_its_view_is_invalid) {
+TEST(PrepareCertificatePitfall16, a_prepare_certificate_for_a_block_below_the_starting_block_of_its_view_is_invalid) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off));
@@ -173,7 +173,7 @@ TEST(Pitfall16, a_prepare_certificate_for_a_block_below_the_starting_block_of_it
 }
 
 // 30. The lock moves, and before its record is durable the time-out fires.
-TEST(Pitfall30, a_replica_sends_no_vote_in_a_view_that_it_has_left) {
+TEST(VoteInOldViewPitfall30, a_replica_sends_no_vote_in_a_view_that_it_has_left) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off));

@@ -34,19 +34,19 @@ std::uint64_t first_unsafe(const std::vector<std::string>& rules_off, std::uint6
     return 0;
 }
 
-TEST(Random, four_replicas_with_a_byzantine_one_stay_safe_and_live) {
+TEST(RandomConsensusSchedules, four_replicas_with_a_byzantine_one_stay_safe_and_live) {
     expect_safe_and_live({4, FaultModel::byzantine, 8, {}}, 600);
 }
-TEST(Random, four_replicas_with_a_byzantine_one_stay_safe_and_live_with_a_pipeline_depth_of_one) {
+TEST(RandomConsensusSchedules, four_replicas_with_a_byzantine_one_stay_safe_and_live_with_a_pipeline_depth_of_one) {
     expect_safe_and_live({4, FaultModel::byzantine, 1, {}}, 200);
 }
-TEST(Random, seven_replicas_with_two_byzantine_ones_stay_safe_and_live) {
+TEST(RandomConsensusSchedules, seven_replicas_with_two_byzantine_ones_stay_safe_and_live) {
     expect_safe_and_live({7, FaultModel::byzantine, 8, {}}, 60);
 }
-TEST(Random, three_replicas_in_crash_mode_stay_safe_and_live) {
+TEST(RandomConsensusSchedules, three_replicas_in_crash_mode_stay_safe_and_live) {
     expect_safe_and_live({3, FaultModel::crash, 8, {}}, 400);
 }
-TEST(Random, five_replicas_in_crash_mode_stay_safe_and_live) {
+TEST(RandomConsensusSchedules, five_replicas_in_crash_mode_stay_safe_and_live) {
     expect_safe_and_live({5, FaultModel::crash, 4, {}}, 200);
 }
 
@@ -75,18 +75,18 @@ void expect_checkpoints_safe_and_live(const Chaos& chaos, std::uint64_t seeds) {
     EXPECT_GE(transfers, seeds / 2);
 }
 
-TEST(RandomCheckpoints, four_replicas_with_a_byzantine_one_stay_safe_and_live) {
+TEST(RandomConsensusCheckpoints, four_replicas_with_a_byzantine_one_stay_safe_and_live) {
     expect_checkpoints_safe_and_live(with_checkpoints(4, FaultModel::byzantine, 1), 150);
 }
-TEST(RandomCheckpoints, four_replicas_with_a_byzantine_one_stay_safe_and_live_with_a_pipeline_depth_of_two) {
+TEST(RandomConsensusCheckpoints, four_replicas_with_a_byzantine_one_stay_safe_and_live_with_a_pipeline_depth_of_two) {
     expect_checkpoints_safe_and_live(with_checkpoints(4, FaultModel::byzantine, 2), 100);
 }
-TEST(RandomCheckpoints, three_replicas_in_crash_mode_stay_safe_and_live) {
+TEST(RandomConsensusCheckpoints, three_replicas_in_crash_mode_stay_safe_and_live) {
     expect_checkpoints_safe_and_live(with_checkpoints(3, FaultModel::crash, 2), 100);
 }
 
 // Without S3-wait they find nothing: two roots have to be late when a traitor leads (checkpoint_test.cpp directs it).
-TEST(RandomMutant, the_checker_catches_votes_for_unchecked_state_roots) {
+TEST(RandomConsensusMutantCheck, the_checker_catches_votes_for_unchecked_state_roots) {
     Chaos chaos = with_checkpoints(4, FaultModel::byzantine, 1);
     chaos.rules_off = {"S4-root"};
     chaos.must_recover = false;
@@ -97,19 +97,20 @@ TEST(RandomMutant, the_checker_catches_votes_for_unchecked_state_roots) {
     EXPECT_TRUE(found);
 }
 
-TEST(RandomMutant, random_simulation_finds_a_safety_violation_if_replicas_do_not_keep_their_locks) {
+TEST(RandomConsensusMutantCheck, random_simulation_finds_a_safety_violation_if_replicas_do_not_keep_their_locks) {
     EXPECT_NE(first_unsafe({"N5-lock"}, 1000), 0U);
 }
-TEST(RandomMutant, the_checker_catches_votes_sent_before_they_are_durable) {
+TEST(RandomConsensusMutantCheck, the_checker_catches_votes_sent_before_they_are_durable) {
     EXPECT_NE(first_unsafe({"D1"}, 1000), 0U);
 }
-TEST(RandomMutant, the_checker_catches_a_new_view_that_counts_one_voter_twice) {
+TEST(RandomConsensusMutantCheck, the_checker_catches_a_new_view_that_counts_one_voter_twice) {
     EXPECT_NE(first_unsafe({"V5-distinct"}, 1000), 0U);
 }
-TEST(RandomMutant, random_simulation_finds_a_safety_violation_if_votes_for_another_fork_count_in_certificates) {
+TEST(RandomConsensusMutantCheck,
+     random_simulation_finds_a_safety_violation_if_votes_for_another_fork_count_in_certificates) {
     EXPECT_NE(first_unsafe({"cert-path"}, 1000), 0U);
 }
-TEST(RandomMutant, the_checker_catches_reads_that_do_not_wait_for_execution) {
+TEST(RandomConsensusMutantCheck, the_checker_catches_reads_that_do_not_wait_for_execution) {
     EXPECT_NE(first_unsafe({"R2"}, 1000), 0U);
 }
 

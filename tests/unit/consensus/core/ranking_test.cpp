@@ -44,7 +44,7 @@ std::array<std::uint64_t, 4> time_led_ms(TimedCluster& timed, std::uint64_t ms,
     return led;
 }
 
-TEST(Turnaround, the_first_primary_is_replaced_within_two_seconds_if_it_delays_requests) {
+TEST(SlowPrimaryDetection, the_first_primary_is_replaced_within_two_seconds_if_it_delays_requests) {
     for (const std::uint64_t delay_ms : {20UL, 150UL, 360UL}) {
         expect_rule_matters(
             [&](const std::vector<std::string>& off) {
@@ -59,7 +59,7 @@ TEST(Turnaround, the_first_primary_is_replaced_within_two_seconds_if_it_delays_r
     }
 }
 
-TEST(Turnaround, a_primary_that_delays_proposals_by_only_10_ms_is_replaced_after_three_to_six_seconds) {
+TEST(SlowPrimaryDetection, a_primary_that_delays_proposals_by_only_10_ms_is_replaced_after_three_to_six_seconds) {
     TimedCluster timed(shape_of({}, {}));
     timed.load = {0, 1, everybody};
     delay_proposals(timed, 0, 10);
@@ -67,7 +67,7 @@ TEST(Turnaround, a_primary_that_delays_proposals_by_only_10_ms_is_replaced_after
     EXPECT_TRUE(timed.run_until([&] { return timed.highest_view() > View(0); }, 3'000));
 }
 
-TEST(Turnaround, occasional_pauses_do_not_replace_a_primary) {
+TEST(SlowPrimaryDetection, occasional_pauses_do_not_replace_a_primary) {
     TimedCluster timed(shape_of({}, {}));
     timed.load = {0, 1, everybody};
     for (int pause = 0; pause < 8; ++pause) {
@@ -99,7 +99,7 @@ void submit_to_backups(TimedCluster& timed, const std::string& text, std::uint64
 }
 
 // The sample is taken only if the rivals leave one of the 16 places for open samples.
-TEST(Turnaround, the_primary_is_not_replaced_for_delay_that_a_client_causes_by_sending_conflicting_requests) {
+TEST(SlowPrimaryDetection, the_primary_is_not_replaced_for_delay_that_a_client_causes_by_sending_conflicting_requests) {
     const auto is_replaced = [](std::uint64_t rivals, std::uint64_t delay_ms, std::uint64_t slowdown_percent) {
         TimedCluster timed(shape_of({}, {}));
         for (const auto& replica : timed.cluster.replicas) {
@@ -126,7 +126,8 @@ TEST(Turnaround, the_primary_is_not_replaced_for_delay_that_a_client_causes_by_s
     EXPECT_TRUE(is_replaced(0, 20, UINT64_MAX)) << "the host's slowness counts only up to a limit";
 }
 
-TEST(Turnaround, the_primary_is_not_replaced_when_a_backup_forwards_requests_behind_a_large_obsolete_request) {
+TEST(SlowPrimaryDetection,
+     the_primary_is_not_replaced_when_a_backup_forwards_requests_behind_a_large_obsolete_request) {
     const auto is_replaced = [](std::size_t rival_bytes) {
         TimedCluster timed(shape_of({}, {}));
         timed.cluster.probe_bytes_per_ms = 1'250;
@@ -147,7 +148,7 @@ TEST(Turnaround, the_primary_is_not_replaced_when_a_backup_forwards_requests_beh
 }
 
 // No round trip has been measured here, so only the voting time shows that the whole network is slow.
-TEST(Turnaround, a_slow_network_is_not_blamed_on_the_primary) {
+TEST(SlowPrimaryDetection, a_slow_network_is_not_blamed_on_the_primary) {
     TimedCluster timed(shape_of({}, {}));
     timed.load = {0, 4, everybody};
     timed.network = [](const Packet&) { return std::optional<std::uint64_t>(30); };
@@ -157,7 +158,7 @@ TEST(Turnaround, a_slow_network_is_not_blamed_on_the_primary) {
 
 // Replica 3 sends its proposals late to one replica and withholds its own votes. The other two see a quick turnaround
 // and a long voting time, as on a slow network. Only the comparison with the other primaries exposes it.
-TEST(Turnaround, a_primary_that_makes_voting_slower_than_other_primaries_do_is_replaced) {
+TEST(SlowPrimaryDetection, a_primary_that_makes_voting_slower_than_other_primaries_do_is_replaced) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TimedCluster timed(with_turns_of(10'000, off));
@@ -175,7 +176,7 @@ TEST(Turnaround, a_primary_that_makes_voting_slower_than_other_primaries_do_is_r
         {"T7"});
 }
 
-TEST(Ranking, a_slow_primary_is_retried_with_exponential_backoff_and_leads_again_once_it_is_fast) {
+TEST(PrimaryRanking, a_slow_primary_is_retried_with_exponential_backoff_and_leads_again_once_it_is_fast) {
     TimedCluster timed(with_turns_of(2'000));
     timed.load = {50, 0, everybody};
     delay_proposals(timed, 0, 100);
@@ -200,7 +201,7 @@ TEST(Ranking, a_slow_primary_is_retried_with_exponential_backoff_and_leads_again
     EXPECT_FALSE(timed.cluster.status(1).suspicion[0].on_trial);
 }
 
-TEST(Ranking, a_replica_with_high_network_latency_is_skipped_as_primary_until_its_latency_drops) {
+TEST(PrimaryRanking, a_replica_with_high_network_latency_is_skipped_as_primary_until_its_latency_drops) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TimedCluster timed(with_turns_of(1'000, off));
@@ -246,7 +247,7 @@ std::uint64_t percent_led_with_recover(const std::vector<std::string>& off, cons
     return led[0] * 100 / run_ms;
 }
 
-TEST(Ranking, a_replica_gains_no_time_as_primary_by_sending_false_recovery_requests) {
+TEST(PrimaryRanking, a_replica_gains_no_time_as_primary_by_sending_false_recovery_requests) {
     EXPECT_GE(percent_led_with_recover({"L4"}, {1, 2, 3}), 40U);
     EXPECT_LE(percent_led_with_recover({}, {1, 2, 3}), 1U);
     EXPECT_LE(percent_led_with_recover({}, {2, 3}), 30U);
@@ -255,7 +256,7 @@ TEST(Ranking, a_replica_gains_no_time_as_primary_by_sending_false_recovery_reque
 }
 
 // Replica 0 leads well, but never ends its turn, so that the others replace it while its view is working.
-TEST(Ranking, a_primary_gains_no_larger_share_of_time_by_ignoring_its_rotation_deadline) {
+TEST(PrimaryRanking, a_primary_gains_no_larger_share_of_time_by_ignoring_its_rotation_deadline) {
     Shape shape = shape_of({}, {});
     shape.tune = [](Options& options) {
         options.tenure_ms = options.self.value == 0 ? 600'000 : 9'000;
@@ -267,7 +268,7 @@ TEST(Ranking, a_primary_gains_no_larger_share_of_time_by_ignoring_its_rotation_d
 }
 
 // Two replicas restart in a short round, and so would begin their own rounds at another view than the others did.
-TEST(Ranking, rapid_primary_rotation_triggered_by_a_recovering_replica_stops_even_if_other_replicas_restart) {
+TEST(PrimaryRanking, rapid_primary_rotation_triggered_by_a_recovering_replica_stops_even_if_other_replicas_restart) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             Shape shape = shape_of(off, {});
@@ -317,7 +318,7 @@ bool run_with_recover(TimedCluster& timed, const std::function<bool()>& done, st
         ms);
 }
 
-TEST(RecoveryRotation, while_a_peer_recovers_primaries_get_longer_turns_so_that_a_slow_block_can_commit) {
+TEST(PrimaryRotationInRecovery, while_a_peer_recovers_primaries_get_longer_turns_so_that_a_slow_block_can_commit) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TimedCluster timed = with_blocks_that_take(1'500, off);
@@ -332,14 +333,14 @@ TEST(RecoveryRotation, while_a_peer_recovers_primaries_get_longer_turns_so_that_
         {"A4-longer"});
 }
 
-TEST(RecoveryRotation, while_a_peer_recovers_the_primary_keeps_rotating_quickly_if_blocks_commit_in_time) {
+TEST(PrimaryRotationInRecovery, while_a_peer_recovers_the_primary_keeps_rotating_quickly_if_blocks_commit_in_time) {
     TimedCluster timed = with_blocks_that_take(100, {});
     timed.load = {50, 0, everybody};
     EXPECT_TRUE(run_with_recover(
         timed, [&] { return timed.highest_view() >= View(7); }, 6'500));
 }
 
-TEST(RecoveryRotation, a_replica_recovers_from_disk_loss_even_if_every_block_is_slow_to_commit) {
+TEST(PrimaryRotationInRecovery, a_replica_recovers_from_disk_loss_even_if_every_block_is_slow_to_commit) {
     TimedCluster timed = with_blocks_that_take(1'500, {});
     timed.load = {500, 0, everybody};
     timed.run(2'000);
@@ -347,7 +348,7 @@ TEST(RecoveryRotation, a_replica_recovers_from_disk_loss_even_if_every_block_is_
     EXPECT_TRUE(timed.run_until([&] { return !timed.cluster.replicas[3].core->state().amnesiac; }, 30'000));
 }
 
-TEST(Ranking, pre_votes_from_a_single_replica_cannot_cause_a_primary_to_be_skipped) {
+TEST(PrimaryRanking, pre_votes_from_a_single_replica_cannot_cause_a_primary_to_be_skipped) {
     TimedCluster timed(with_turns_of(1'000));
     timed.load = {100, 0, everybody};
     const auto led = time_led_ms(timed, 9'000, [&] {
@@ -360,7 +361,7 @@ TEST(Ranking, pre_votes_from_a_single_replica_cannot_cause_a_primary_to_be_skipp
     }
 }
 
-class RankingAlone : public ::testing::Test {
+class PrimaryRankingUnit : public ::testing::Test {
  protected:
     static Shape seven() {
         Shape shape;
@@ -373,7 +374,7 @@ class RankingAlone : public ::testing::Test {
     Ranking ranking{setup, distances};
 };
 
-TEST_F(RankingAlone, views_cut_short_lengthen_the_minimum_time_as_primary_equally_for_all_replicas_up_to_a_cap) {
+TEST_F(PrimaryRankingUnit, views_cut_short_lengthen_the_minimum_time_as_primary_equally_for_all_replicas_up_to_a_cap) {
     ranking.interrupted(View(0), 4'999);
     EXPECT_EQ(ranking.least_view_ms(View(1)), 10'000U);
     std::array<std::uint64_t, 7> led_ms{};
@@ -391,7 +392,7 @@ TEST_F(RankingAlone, views_cut_short_lengthen_the_minimum_time_as_primary_equall
     EXPECT_EQ(ranking.least_view_ms(View(70)), 10'000U);
 }
 
-TEST_F(RankingAlone, primary_rotation_skips_at_most_f_failing_replicas_and_at_most_f_views_between_commits) {
+TEST_F(PrimaryRankingUnit, primary_rotation_skips_at_most_f_failing_replicas_and_at_most_f_views_between_commits) {
     for (ReplicaIndex peer(1); peer.value < 7; peer = peer.next()) {
         for (int failures = 0; failures < (peer.value < 3 ? 5 : 3); ++failures) {
             ranking.failed(peer, View(0));

@@ -53,7 +53,7 @@ std::uint64_t primaries_deposed(const TimedCluster& timed) {
     return count;
 }
 
-TEST(SlowVotes, disks_that_all_become_slow_cause_no_timeout) {
+TEST(SlowVoteViewTimeouts, disks_that_all_become_slow_cause_no_timeout) {
     for (const std::uint64_t sync_ms : {300UL, 1'000UL}) {
         const auto times_out = [&](const std::vector<std::string>& off) {
             TimedCluster timed(with_turns_of(8'000, off));
@@ -68,7 +68,7 @@ TEST(SlowVotes, disks_that_all_become_slow_cause_no_timeout) {
 }
 
 // Every quorum needs a slow disk, but the two replicas with fast ones are enough to replace a primary.
-TEST(SlowVotes, replicas_with_fast_disks_stop_timing_out_when_every_quorum_needs_a_slow_disk) {
+TEST(SlowVoteViewTimeouts, replicas_with_fast_disks_stop_timing_out_when_every_quorum_needs_a_slow_disk) {
     const auto keeps_timing_out = [](std::vector<std::string> off) {
         off.emplace_back("T6-keep");  // It covers slow votes too, but only for 30 s of a turn.
         TimedCluster timed(with_turns_of(15'000, off));
@@ -82,7 +82,7 @@ TEST(SlowVotes, replicas_with_fast_disks_stop_timing_out_when_every_quorum_needs
 }
 
 // The delay is not in any disk, and no other primary confirms it.
-TEST(SlowVotes, a_doubled_timeout_is_kept_while_commits_need_the_extra_time) {
+TEST(SlowVoteViewTimeouts, a_doubled_timeout_is_kept_while_commits_need_the_extra_time) {
     const auto keeps_timing_out = [](std::vector<std::string> off) {
         off.insert(off.end(), {"T8-votes", "T7"});
         TimedCluster timed(with_turns_of(0, off));
@@ -96,7 +96,7 @@ TEST(SlowVotes, a_doubled_timeout_is_kept_while_commits_need_the_extra_time) {
     expect_rule_matters(keeps_timing_out, {"T6-keep"});
 }
 
-TEST(SlowVotes, a_primary_that_delays_votes_cannot_keep_the_timeout_doubled_forever) {
+TEST(SlowVoteViewTimeouts, a_primary_that_delays_votes_cannot_keep_the_timeout_doubled_forever) {
     TimedCluster timed(with_turns_of(0, {"T8-votes", "T7"}));
     timed.load = {0, 1, everybody};
     timed.network = [](const Packet& packet) { return std::optional<std::uint64_t>(is<Vote>(packet) ? 700 : 0); };
@@ -105,7 +105,7 @@ TEST(SlowVotes, a_primary_that_delays_votes_cannot_keep_the_timeout_doubled_fore
     EXPECT_TRUE(timed.run_until([&] { return timed.highest_view() > view; }, 40'000));
 }
 
-TEST(SlowVotes, the_view_change_timeout_does_not_grow_if_votes_are_slow_under_only_one_primary) {
+TEST(SlowVoteViewTimeouts, the_view_change_timeout_does_not_grow_if_votes_are_slow_under_only_one_primary) {
     TimedCluster timed(with_turns_of(3'000));
     timed.load = {0, 1, everybody};
     timed.network = [](const Packet& packet) {
@@ -117,7 +117,7 @@ TEST(SlowVotes, the_view_change_timeout_does_not_grow_if_votes_are_slow_under_on
     EXPECT_GE(timed.highest_view(), View(4));
 }
 
-TEST(SlowVotes, the_timeouts_shrink_when_the_disks_are_fast_again) {
+TEST(SlowVoteViewTimeouts, the_timeouts_shrink_when_the_disks_are_fast_again) {
     TimedCluster timed(with_turns_of(8'000));
     timed.load = {100, 0, everybody};
     run_with_disks(timed, everybody, 300, 20'000);

@@ -14,7 +14,7 @@ constexpr std::uint64_t beat_ms = 50;
 
 // ---- Samples
 
-RC_GTEST_PROP(Samples, percentile_mean_and_deviation_cover_only_the_most_recent_samples,
+RC_GTEST_PROP(FailureDetectorSamples, percentile_mean_and_deviation_cover_only_the_most_recent_samples,
               (const std::vector<std::uint16_t>& values, std::uint8_t percent)) {
     constexpr std::size_t capacity = 20;
     Samples samples(capacity);
@@ -49,7 +49,8 @@ RC_GTEST_PROP(Samples, percentile_mean_and_deviation_cover_only_the_most_recent_
 
 // ---- Phi
 
-TEST(Phi, the_phi_accrual_suspicion_level_is_minus_log10_of_the_probability_that_a_heartbeat_arrives_even_later) {
+TEST(PhiAccrualFailureDetector,
+     the_phi_accrual_suspicion_level_is_minus_log10_of_the_probability_that_a_heartbeat_arrives_even_later) {
     EXPECT_NEAR(phi_of(100, 100, 10), 0.30103, 1e-4);  // one half
     EXPECT_NEAR(phi_of(123.263, 100, 10), 2.0, 1e-3);  // one in a hundred
     EXPECT_NEAR(phi_of(156.120, 100, 10), 8.0, 1e-2);  // one in a hundred million
@@ -76,7 +77,7 @@ std::uint64_t patience_ms(const HeartbeatWindow& window, std::uint64_t now_ms) {
     return silence;
 }
 
-TEST(HeartbeatWindow, a_regular_peer_is_suspected_sooner_than_an_irregular_one) {
+TEST(HeartbeatFailureDetector, a_regular_peer_is_suspected_sooner_than_an_irregular_one) {
     std::uint64_t now_ms = 1'000;
     const HeartbeatWindow steady = regular(beat_ms, 100, now_ms);
     const std::uint64_t calm = patience_ms(steady, now_ms);
@@ -91,7 +92,7 @@ TEST(HeartbeatWindow, a_regular_peer_is_suspected_sooner_than_an_irregular_one) 
     EXPECT_GT(patience_ms(noisy, now_ms), calm + beat_ms);
 }
 
-TEST(HeartbeatWindow, the_failure_timeout_stays_bounded_when_a_peer_gradually_slows_its_heartbeats) {
+TEST(HeartbeatFailureDetector, the_failure_timeout_stays_bounded_when_a_peer_gradually_slows_its_heartbeats) {
     std::uint64_t now_ms = 1'000;
     HeartbeatWindow window;
     window.restart(now_ms, beat_ms);
@@ -104,7 +105,7 @@ TEST(HeartbeatWindow, the_failure_timeout_stays_bounded_when_a_peer_gradually_sl
     EXPECT_GT(window.interval_ms(), 1'000) << "what is shown is what was measured";
 }
 
-TEST(HeartbeatWindow, message_bursts_do_not_shorten_the_failure_timeout_but_gaps_between_them_lengthen_it) {
+TEST(HeartbeatFailureDetector, message_bursts_do_not_shorten_the_failure_timeout_but_gaps_between_them_lengthen_it) {
     std::uint64_t now_ms = 1'000;
     HeartbeatWindow window = regular(beat_ms, 50, now_ms);
     const std::uint64_t before = patience_ms(window, now_ms);
@@ -123,7 +124,7 @@ TEST(HeartbeatWindow, message_bursts_do_not_shorten_the_failure_timeout_but_gaps
     EXPECT_GT(patience_ms(gaps, now_ms), before + beat_ms);
 }
 
-TEST(HeartbeatWindow, restarting_the_failure_detector_discards_its_heartbeat_interval_samples) {
+TEST(HeartbeatFailureDetector, restarting_the_failure_detector_discards_its_heartbeat_interval_samples) {
     std::uint64_t now_ms = 1'000;
     HeartbeatWindow window = regular(4 * beat_ms, 100, now_ms);
     EXPECT_TRUE(window.trained());
@@ -132,7 +133,8 @@ TEST(HeartbeatWindow, restarting_the_failure_detector_discards_its_heartbeat_int
     EXPECT_LT(window.phi(now_ms), 1);
 }
 
-TEST(LatelyAdded, a_sliding_window_counter_returns_the_sum_added_since_a_given_tick_and_drops_old_entries) {
+TEST(FailureDetectorWindowSum,
+     a_sliding_window_counter_returns_the_sum_added_since_a_given_tick_and_drops_old_entries) {
     LatelyAdded bytes;
     EXPECT_EQ(bytes.since(0), 0U);
     bytes.add(5, 100);

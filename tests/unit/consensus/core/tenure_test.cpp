@@ -36,7 +36,7 @@ void expect_no_suspicion(const TimedCluster& timed) {
     }
 }
 
-TEST(Tenure, a_busy_primary_is_rotated_on_schedule_without_becoming_a_suspect) {
+TEST(PrimaryRotation, a_busy_primary_is_rotated_on_schedule_without_becoming_a_suspect) {
     TimedCluster timed(with_tenure(1'000));
     timed.load = {20, 0, everybody};
     timed.network = [](const Packet&) { return std::optional<std::uint64_t>(10); };
@@ -56,7 +56,7 @@ TEST(Tenure, a_busy_primary_is_rotated_on_schedule_without_becoming_a_suspect) {
 }
 
 // About two delays and two syncs: with 10 ms a message the next view orders within 60 ms of the END block's commit.
-TEST(Tenure, a_planned_view_change_is_quick) {
+TEST(PrimaryRotation, a_planned_view_change_is_quick) {
     TimedCluster timed(with_tenure(2'000));
     timed.load = {0, 4, everybody};
     timed.network = [](const Packet&) { return std::optional<std::uint64_t>(10); };
@@ -69,7 +69,7 @@ TEST(Tenure, a_planned_view_change_is_quick) {
     EXPECT_LE(timed.now_ms() - ended_ms, 80U) << "and three more delays to the first commit";
 }
 
-TEST(Tenure, the_primary_rotates_after_the_configured_number_of_blocks) {
+TEST(PrimaryRotation, the_primary_rotates_after_the_configured_number_of_blocks) {
     TimedCluster timed(tuned([](Options& options) { options.tenure_blocks = 10; }));
     timed.load = {20, 0, everybody};
     timed.run(2'000);
@@ -78,7 +78,7 @@ TEST(Tenure, the_primary_rotates_after_the_configured_number_of_blocks) {
     expect_no_suspicion(timed);
 }
 
-TEST(Tenure, an_idle_primary_stays_and_writes_nothing) {
+TEST(PrimaryRotation, an_idle_primary_stays_and_writes_nothing) {
     TimedCluster timed(with_tenure(1'000));
     timed.run(60'000);
     EXPECT_TRUE(timed.all_in(View(0)));
@@ -89,7 +89,7 @@ TEST(Tenure, an_idle_primary_stays_and_writes_nothing) {
 }
 
 // One write, then silence: the END block is an empty one.
-TEST(Tenure, a_primary_without_further_work_ends_its_view_with_an_empty_block) {
+TEST(PrimaryRotation, a_primary_without_further_work_ends_its_view_with_an_empty_block) {
     TimedCluster timed(with_tenure(1'000));
     timed.cluster.submit(0, "a");
     timed.run(3'000);
@@ -99,7 +99,7 @@ TEST(Tenure, a_primary_without_further_work_ends_its_view_with_an_empty_block) {
     expect_no_suspicion(timed);
 }
 
-TEST(Tenure, rotation_is_off_in_crash_mode_and_when_the_interval_is_zero) {
+TEST(PrimaryRotation, rotation_is_off_in_crash_mode_and_when_the_interval_is_zero) {
     for (const bool crash : {false, true}) {
         Shape shape = with_tenure(crash ? 1'000 : 0);
         shape.fault_model = crash ? FaultModel::crash : FaultModel::byzantine;
@@ -113,7 +113,7 @@ TEST(Tenure, rotation_is_off_in_crash_mode_and_when_the_interval_is_zero) {
 }
 
 // R0 does not end its view. The others do, a tenth later.
-TEST(Tenure, a_primary_that_overstays_its_turn_is_replaced) {
+TEST(PrimaryRotation, a_primary_that_overstays_its_turn_is_replaced) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TimedCluster timed(
@@ -134,7 +134,8 @@ TEST(Tenure, a_primary_that_overstays_its_turn_is_replaced) {
 
 // The END block that ended view 0 is only prepared there: it becomes the base of view 1 and commits there. Its own view
 // counts, so view 1 does not end with it.
-TEST(Pitfall28, an_end_of_view_block_that_commits_only_after_a_view_change_does_not_end_the_new_view) {
+TEST(SpuriousViewChangePitfall28,
+     an_end_of_view_block_that_commits_only_after_a_view_change_does_not_end_the_new_view) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TimedCluster timed(tuned([](Options& options) { options.tenure_ms = 1'000; }, off));
@@ -158,7 +159,7 @@ TEST(Pitfall28, an_end_of_view_block_that_commits_only_after_a_view_change_does_
         {"V1-end"});
 }
 
-TEST(Tenure, a_backup_accepts_no_further_proposal_in_a_view_after_a_block_with_the_end_of_view_flag) {
+TEST(PrimaryRotation, a_backup_accepts_no_further_proposal_in_a_view_after_a_block_with_the_end_of_view_flag) {
     TimedCluster timed(shape_of({}, {0}));
     const BlockPtr plain = timed.cluster.block(0, View(0), timed.cluster.genesis(), Hlc(), "last");
     Header header = plain->header;
@@ -212,7 +213,7 @@ std::uint64_t silence_until_deposed(bool adaptive, FaultModel model, double phi_
     return silence_ms;
 }
 
-TEST(Silence, the_adaptive_failure_detector_replaces_a_silent_primary_sooner_than_the_fixed_timeout) {
+TEST(SilentPrimaryDetection, the_adaptive_failure_detector_replaces_a_silent_primary_sooner_than_the_fixed_timeout) {
     for (const FaultModel model : {FaultModel::byzantine, FaultModel::crash}) {
         const std::uint64_t adaptive = silence_until_deposed(true, model, 8);
         const std::uint64_t fixed = silence_until_deposed(false, model, 8);
@@ -226,7 +227,7 @@ TEST(Silence, the_adaptive_failure_detector_replaces_a_silent_primary_sooner_tha
 }
 
 // Heartbeats that come irregularly, at most 200 ms late, depose nobody.
-TEST(Silence, a_primary_with_irregular_heartbeats_is_not_replaced) {
+TEST(SilentPrimaryDetection, a_primary_with_irregular_heartbeats_is_not_replaced) {
     TimedCluster timed(shape_of({}, {}));
     std::uint64_t state = 1;
     timed.network = [&](const Packet& packet) {
@@ -240,7 +241,7 @@ TEST(Silence, a_primary_with_irregular_heartbeats_is_not_replaced) {
 // On a narrow link a leader's heartbeats queue behind its blocks, for longer than ten of them. Each silence that ends a
 // view without a commit doubles the next one, until a leader gets through; and its blocks, older than MSGDELAY allows,
 // are taken once that has grown as well (H3). True: nobody ever gets through.
-TEST(Silence, the_timeout_grows_until_a_primary_on_a_slow_connection_gets_through) {
+TEST(SilentPrimaryDetection, the_timeout_grows_until_a_primary_on_a_slow_connection_gets_through) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TimedCluster timed(tuned([](Options& options) { options.tenure_ms = 0; }, off));

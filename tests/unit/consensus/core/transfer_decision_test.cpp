@@ -37,7 +37,8 @@ bool asks(const TestCluster& cluster, std::size_t replica) {
     return !cluster.replicas[replica].fetches.empty();
 }
 
-TEST(Transfer, a_replica_behind_the_truncated_logs_of_its_peers_fetches_the_state_and_votes_again) {
+TEST(ConsensusBlockAndStateTransfer,
+     a_replica_behind_the_truncated_logs_of_its_peers_fetches_the_state_and_votes_again) {
     for (const FaultModel model : {FaultModel::byzantine, FaultModel::crash}) {
         TestCluster cluster(checkpoint_shape({}, {}, model));
         const std::size_t late = leave_one_behind(cluster, Height(5 * step + 3));
@@ -72,7 +73,7 @@ TEST(Transfer, a_replica_behind_the_truncated_logs_of_its_peers_fetches_the_stat
 }
 
 // Not even stale reads: they may be old, but nobody is taken back behind what this replica has served before.
-TEST(Transfer, no_read_is_served_from_a_state_behind_the_committed_log) {
+TEST(ConsensusBlockAndStateTransfer, no_read_is_served_from_a_state_behind_the_committed_log) {
     TestCluster cluster(checkpoint_shape());
     ASSERT_TRUE(write_until(cluster, Height(3), everybody));
     TestCluster::Replica& replica = cluster.replicas[3];
@@ -86,7 +87,7 @@ TEST(Transfer, no_read_is_served_from_a_state_behind_the_committed_log) {
     EXPECT_TRUE(replica.core->serving());
 }
 
-TEST(Transfer, a_replica_that_missed_several_views_fetches_the_state_and_votes_again) {
+TEST(ConsensusBlockAndStateTransfer, a_replica_that_missed_several_views_fetches_the_state_and_votes_again) {
     TestCluster cluster(checkpoint_shape());
     const Members awake{0, 1, 2};
     ASSERT_TRUE(write_until(cluster, Height(3), everybody));
@@ -107,7 +108,7 @@ TEST(Transfer, a_replica_that_missed_several_views_fetches_the_state_and_votes_a
     cluster.check_agreement();
 }
 
-TEST(Transfer, a_replica_that_lost_its_state_but_kept_its_votes_recovers_by_state_transfer) {
+TEST(ConsensusBlockAndStateTransfer, a_replica_that_lost_its_state_but_kept_its_votes_recovers_by_state_transfer) {
     TestCluster cluster(checkpoint_shape());
     ASSERT_TRUE(write_until(cluster, Height(4 * step + 3), everybody));
     cluster.lose_state(1, "the disk is unreadable");
@@ -124,7 +125,7 @@ TEST(Transfer, a_replica_that_lost_its_state_but_kept_its_votes_recovers_by_stat
     EXPECT_TRUE(same_state(cluster, 0, 1));
 }
 
-TEST(Transfer, a_stalled_state_transfer_is_requested_again) {
+TEST(ConsensusBlockAndStateTransfer, a_stalled_state_transfer_is_requested_again) {
     TestCluster cluster(checkpoint_shape());
     ASSERT_TRUE(write_until(cluster, Height(3), everybody));
     cluster.lose_state(2, "a record is damaged");
@@ -136,7 +137,7 @@ TEST(Transfer, a_stalled_state_transfer_is_requested_again) {
 }
 
 // S6: the others have the blocks; one that says that they are gone is not enough to fetch the whole state.
-TEST(Transfer, one_byzantine_peer_cannot_make_a_replica_fetch_the_state) {
+TEST(ConsensusBlockAndStateTransfer, one_byzantine_peer_cannot_make_a_replica_fetch_the_state) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(checkpoint_shape(off));
@@ -159,7 +160,7 @@ TEST(Transfer, one_byzantine_peer_cannot_make_a_replica_fetch_the_state) {
 }
 
 // But if nobody else answers, it is believed.
-TEST(Transfer, a_checkpoint_offered_by_a_single_peer_is_fetched_if_no_other_peer_responds) {
+TEST(ConsensusBlockAndStateTransfer, a_checkpoint_offered_by_a_single_peer_is_fetched_if_no_other_peer_responds) {
     TestCluster cluster(checkpoint_shape());
     const std::size_t late = leave_one_behind(cluster, Height(3 * step + 1));
     for (int i = 0; i < 300 && !asks(cluster, late); ++i) {
@@ -168,7 +169,7 @@ TEST(Transfer, a_checkpoint_offered_by_a_single_peer_is_fetched_if_no_other_peer
     EXPECT_TRUE(asks(cluster, late));
 }
 
-TEST(Transfer, an_offer_of_an_older_checkpoint_starts_no_state_transfer) {
+TEST(ConsensusBlockAndStateTransfer, an_offer_of_an_older_checkpoint_starts_no_state_transfer) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(checkpoint_shape(off));
@@ -186,7 +187,7 @@ TEST(Transfer, an_offer_of_an_older_checkpoint_starts_no_state_transfer) {
         {"S6-forward"});
 }
 
-TEST(Transfer, a_state_transfer_switches_to_newer_checkpoints_but_never_to_older_ones) {
+TEST(ConsensusBlockAndStateTransfer, a_state_transfer_switches_to_newer_checkpoints_but_never_to_older_ones) {
     TestCluster cluster(checkpoint_shape());
     const std::size_t late = leave_one_behind(cluster, Height(3 * step + 1));
     Blocks old;
@@ -207,7 +208,8 @@ TEST(Transfer, a_state_transfer_switches_to_newer_checkpoints_but_never_to_older
 }
 
 // The proof binds the root, not the header of the checkpoint's own block: what most peers name comes in its place.
-TEST(Transfer, a_state_transfer_started_with_a_forged_checkpoint_header_completes_once_correct_peers_respond) {
+TEST(ConsensusBlockAndStateTransfer,
+     a_state_transfer_started_with_a_forged_checkpoint_header_completes_once_correct_peers_respond) {
     TestCluster cluster(checkpoint_shape());
     const std::size_t late = leave_one_behind(cluster, Height(3 * step + 1));
     Blocks lie;
@@ -224,7 +226,7 @@ TEST(Transfer, a_state_transfer_started_with_a_forged_checkpoint_header_complete
 }
 
 // The others are no further, and so have nothing to offer: nobody would outvote the liar.
-TEST(Transfer, a_peer_cannot_replace_the_header_of_a_locally_committed_checkpoint) {
+TEST(ConsensusBlockAndStateTransfer, a_peer_cannot_replace_the_header_of_a_locally_committed_checkpoint) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(checkpoint_shape(off));
@@ -241,7 +243,7 @@ TEST(Transfer, a_peer_cannot_replace_the_header_of_a_locally_committed_checkpoin
 }
 
 // V4, pitfall 21 with truncated logs: nobody has the block of an old lock any more.
-TEST(Transfer, an_old_lock_whose_block_is_in_no_log_does_not_stall_the_cluster) {
+TEST(ConsensusBlockAndStateTransfer, an_old_lock_whose_block_is_in_no_log_does_not_stall_the_cluster) {
     TestCluster cluster(checkpoint_shape());
     const std::size_t late = leave_one_behind(cluster, Height(5 * step + 3));
     EXPECT_FALSE(cluster.status(late).lock.view.is_genesis());
@@ -261,7 +263,8 @@ TEST(Transfer, an_old_lock_whose_block_is_in_no_log_does_not_stall_the_cluster) 
 
 // ---- A6
 
-TEST(LostRecord, a_new_primary_whose_log_lost_the_latest_block_does_not_propose_a_lower_feature_version) {
+TEST(ConsensusAfterLogRecordLoss,
+     a_new_primary_whose_log_lost_the_latest_block_does_not_propose_a_lower_feature_version) {
     TestCluster cluster(checkpoint_shape({}, {}, FaultModel::crash));
     ASSERT_TRUE(write_until(cluster, Height(4), all_of(cluster)));
     cluster.run(30);
@@ -283,7 +286,8 @@ TEST(LostRecord, a_new_primary_whose_log_lost_the_latest_block_does_not_propose_
 }
 
 // R1 has voted for a block whose record rotted: it says so again only when the block is back.
-TEST(LostRecord, a_replica_whose_log_lost_a_block_resends_its_vote_only_after_refetching_and_persisting_the_block) {
+TEST(ConsensusAfterLogRecordLoss,
+     a_replica_whose_log_lost_a_block_resends_its_vote_only_after_refetching_and_persisting_the_block) {
     TestCluster cluster(checkpoint_shape());
     ASSERT_TRUE(write_until(cluster, Height(4), everybody));
     cut(cluster);
@@ -322,9 +326,9 @@ TEST(LostRecord, a_replica_whose_log_lost_a_block_resends_its_vote_only_after_re
 }
 
 // Committed blocks that rotted in a log whose state is in order.
-class LostBlocks : public ::testing::TestWithParam<FaultModel> {
+class CorruptLogBlocks : public ::testing::TestWithParam<FaultModel> {
  protected:
-    explicit LostBlocks(const std::vector<std::string>& rules_off = {})
+    explicit CorruptLogBlocks(const std::vector<std::string>& rules_off = {})
         : cluster_(checkpoint_shape(rules_off, {}, GetParam())) {
         EXPECT_TRUE(write_until(cluster_, Height(3 * step), all_));
         cut(cluster_);
@@ -351,7 +355,7 @@ class LostBlocks : public ::testing::TestWithParam<FaultModel> {
     std::vector<BlockRef> lost_;  // lowest first; the last one is still in memory
 };
 
-TEST_P(LostBlocks, are_fetched_and_stored_again) {
+TEST_P(CorruptLogBlocks, are_fetched_and_stored_again) {
     const std::size_t before = stored(lost_[0].id), recent = stored(lost_[2].id);
     cluster_.log_damaged(self_, {{lost_[0].height.minus(1), {}}, lost_[0], lost_[1], lost_[2]});
     EXPECT_EQ(stored(lost_[2].id), recent + 1) << "without asking anybody";
@@ -366,7 +370,7 @@ TEST_P(LostBlocks, are_fetched_and_stored_again) {
     cluster_.check_agreement();
 }
 
-TEST_P(LostBlocks, peers_are_asked_in_rotation_and_at_intervals_until_one_responds) {
+TEST_P(CorruptLogBlocks, peers_are_asked_in_rotation_and_at_intervals_until_one_responds) {
     const std::size_t before = stored(lost_[0].id);
     cluster_.log_damaged(self_, {lost_[0]});
     const auto asked_before = questions().size();
@@ -385,7 +389,7 @@ TEST_P(LostBlocks, peers_are_asked_in_rotation_and_at_intervals_until_one_respon
     ASSERT_TRUE(run_until(cluster_, all_, [&] { return stored(lost_[0].id) > before; }));
 }
 
-TEST_P(LostBlocks, a_fetched_block_that_differs_from_the_lost_block_at_its_height_is_not_stored) {
+TEST_P(CorruptLogBlocks, a_fetched_block_that_differs_from_the_lost_block_at_its_height_is_not_stored) {
     cluster_.log_damaged(self_, {lost_[0]});
     const BlockPtr real = cluster_.replicas[0].executed_ever.at(lost_[0].height);
     Blocks lie;
@@ -397,27 +401,27 @@ TEST_P(LostBlocks, a_fetched_block_that_differs_from_the_lost_block_at_its_heigh
     ASSERT_TRUE(run_until(cluster_, all_, [&] { return stored(lost_[0].id) > before; }));
 }
 
-TEST_P(LostBlocks, a_replica_refetches_corrupt_log_blocks_even_while_its_state_store_is_lost) {
+TEST_P(CorruptLogBlocks, a_replica_refetches_corrupt_log_blocks_even_while_its_state_store_is_lost) {
     const std::size_t before = stored(lost_[0].id);
     cluster_.lose_state(self_, "rot");
     cluster_.log_damaged(self_, {lost_[0]});
     ASSERT_TRUE(run_until(cluster_, all_, [&] { return stored(lost_[0].id) > before; }));
 }
 
-class LostBlocksForEver : public LostBlocks {
+class LogBlockRepairDisabled : public CorruptLogBlocks {
  protected:
-    LostBlocksForEver() : LostBlocks({"A6-repair"}) {}
+    LogBlockRepairDisabled() : CorruptLogBlocks({"A6-repair"}) {}
 };
 
-TEST_P(LostBlocksForEver, corrupt_blocks_are_not_fetched_again_if_the_repair_rule_is_disabled) {
+TEST_P(LogBlockRepairDisabled, corrupt_blocks_are_not_fetched_again_if_the_repair_rule_is_disabled) {
     const std::size_t before = stored(lost_[0].id);
     cluster_.log_damaged(self_, lost_);
     cluster_.run(500);
     EXPECT_EQ(stored(lost_[0].id), before);
 }
 
-INSTANTIATE_TEST_SUITE_P(Models, LostBlocks, ::testing::Values(FaultModel::byzantine, FaultModel::crash));
-INSTANTIATE_TEST_SUITE_P(Models, LostBlocksForEver, ::testing::Values(FaultModel::byzantine));
+INSTANTIATE_TEST_SUITE_P(Models, CorruptLogBlocks, ::testing::Values(FaultModel::byzantine, FaultModel::crash));
+INSTANTIATE_TEST_SUITE_P(Models, LogBlockRepairDisabled, ::testing::Values(FaultModel::byzantine));
 
 }  // namespace
 }  // namespace loyal::consensus::test::transfer_decision

@@ -86,7 +86,7 @@ class Upgrade {
 };
 
 // R1 is new and leads. Were it to name its newest rules, nobody would take its blocks.
-TEST(Upgrade, an_upgraded_primary_keeps_the_old_feature_version_in_a_mixed_cluster) {
+TEST(ConsensusRollingUpgrade, an_upgraded_primary_keeps_the_old_feature_version_in_a_mixed_cluster) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             Upgrade cluster(off);
@@ -101,7 +101,7 @@ TEST(Upgrade, an_upgraded_primary_keeps_the_old_feature_version_in_a_mixed_clust
         {"N2-rules"});
 }
 
-TEST(Upgrade, the_feature_version_rises_when_the_last_replica_is_upgraded) {
+TEST(ConsensusRollingUpgrade, the_feature_version_rises_when_the_last_replica_is_upgraded) {
     Upgrade cluster({});
     ASSERT_TRUE(cluster.write("old"));
     for (const std::size_t replica : {3UL, 2UL, 1UL}) {
@@ -118,7 +118,7 @@ TEST(Upgrade, the_feature_version_rises_when_the_last_replica_is_upgraded) {
 
 // Nothing is written yet, so R0 and R1 begin with blocks that R2 and R3 refuse. R2 leads the third view and has to read
 // their view changes.
-TEST(Upgrade, a_new_cluster_of_two_releases_starts_at_the_older_feature_version) {
+TEST(ConsensusRollingUpgrade, a_new_cluster_of_two_releases_starts_at_the_older_feature_version) {
     Upgrade cluster({}, {2, 3});
     cluster.write("first");
     ASSERT_TRUE(cluster.timed.run_until([&] { return cluster.timed.cluster.executed_text(1, "first"); }, 20'000));
@@ -127,7 +127,7 @@ TEST(Upgrade, a_new_cluster_of_two_releases_starts_at_the_older_feature_version)
 }
 
 // R0 alone says that it is old, which could be a lie, but there is no quorum without it.
-TEST(Upgrade, a_new_cluster_of_two_releases_begins_although_a_member_is_down) {
+TEST(ConsensusRollingUpgrade, a_new_cluster_of_two_releases_begins_although_a_member_is_down) {
     Upgrade cluster({}, {0, 3});
     cluster.timed.down = {3};
     cluster.write("first");
@@ -136,7 +136,7 @@ TEST(Upgrade, a_new_cluster_of_two_releases_begins_although_a_member_is_down) {
 }
 
 // R0 proposes a first block by the oldest rules, and from then on claims that it knows no others.
-TEST(Upgrade, a_faulty_first_primary_cannot_hold_a_new_cluster_at_an_old_feature_version) {
+TEST(ConsensusRollingUpgrade, a_faulty_first_primary_cannot_hold_a_new_cluster_at_an_old_feature_version) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off, {0}));
@@ -155,7 +155,7 @@ TEST(Upgrade, a_faulty_first_primary_cannot_hold_a_new_cluster_at_an_old_feature
         {"N3-birth"});
 }
 
-TEST(Upgrade, status_reports_the_committed_feature_version_even_if_the_latest_block_header_is_missing) {
+TEST(ConsensusRollingUpgrade, status_reports_the_committed_feature_version_even_if_the_latest_block_header_is_missing) {
     const TestCluster keys(shape_of({}));
     const consensus::Setup setup(Options{}, *keys.verifier, *keys.signers[0]);
     FeatureVersions versions(setup);
@@ -168,7 +168,8 @@ TEST(Upgrade, status_reports_the_committed_feature_version_even_if_the_latest_bl
 
 // An earlier release started the cluster, and it was upgraded before its first write. R3 is down and reports no
 // version. Version 0 suits a cluster of release 0.1.0, but is too old for state format 3 and for governance.
-TEST(Upgrade, a_cluster_upgraded_before_its_first_write_starts_at_the_feature_version_of_the_old_release) {
+TEST(ConsensusRollingUpgrade,
+     a_cluster_upgraded_before_its_first_write_starts_at_the_feature_version_of_the_old_release) {
     for (const std::uint8_t from : {std::uint8_t{0}, feature_version_tree}) {
         Shape shape = shape_of({});
         shape.tune = [from](Options& options) { options.upgrade = {.under_way = true, .from = from}; };
@@ -184,7 +185,8 @@ TEST(Upgrade, a_cluster_upgraded_before_its_first_write_starts_at_the_feature_ve
     }
 }
 
-TEST(Upgrade, the_feature_version_does_not_rise_while_a_member_is_down_unless_a_quorum_is_set_to_ignore_it) {
+TEST(ConsensusRollingUpgrade,
+     the_feature_version_does_not_rise_while_a_member_is_down_unless_a_quorum_is_set_to_ignore_it) {
     Upgrade cluster({});
     ASSERT_TRUE(cluster.write("old"));
     cluster.restart_as_new(3);
@@ -202,7 +204,7 @@ TEST(Upgrade, the_feature_version_does_not_rise_while_a_member_is_down_unless_a_
     EXPECT_EQ(cluster.newest_feature_version(), feature_version_newest);
 }
 
-TEST(Upgrade, the_feature_version_does_not_rise_while_one_replica_is_configured_to_hold_the_upgrade) {
+TEST(ConsensusRollingUpgrade, the_feature_version_does_not_rise_while_one_replica_is_configured_to_hold_the_upgrade) {
     for (const std::size_t holder : {0UL, 2UL}) {
         Upgrade cluster({});
         ASSERT_TRUE(cluster.write("old"));
@@ -220,7 +222,7 @@ TEST(Upgrade, the_feature_version_does_not_rise_while_one_replica_is_configured_
 }
 
 // R1 comes to lead, and names the newest rules at once. With the votes of R0 and R2 it would shut R3 out.
-TEST(Upgrade, a_primary_cannot_raise_the_feature_version_alone) {
+TEST(ConsensusRollingUpgrade, a_primary_cannot_raise_the_feature_version_alone) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             Upgrade cluster(off);
@@ -237,7 +239,7 @@ TEST(Upgrade, a_primary_cannot_raise_the_feature_version_alone) {
 }
 
 // R3 tells the leader alone that it is new. A leader that believed it would be deposed by the others.
-TEST(Upgrade, a_replica_that_announces_inconsistent_feature_versions_causes_no_view_change) {
+TEST(ConsensusRollingUpgrade, a_replica_that_announces_inconsistent_feature_versions_causes_no_view_change) {
     Upgrade cluster({});
     ASSERT_TRUE(cluster.write("old"));
     for (const std::size_t replica : {2UL, 1UL, 0UL}) {
@@ -258,7 +260,7 @@ TEST(Upgrade, a_replica_that_announces_inconsistent_feature_versions_causes_no_v
 }
 
 // R3 says of itself that it is old, for ever.
-TEST(Upgrade, a_new_cluster_starts_at_the_newest_feature_version) {
+TEST(ConsensusRollingUpgrade, a_new_cluster_starts_at_the_newest_feature_version) {
     TestCluster cluster(shape_of({}));
     for (std::size_t i = 0; i < 3; ++i) {
         cluster.inject(3, i, Heartbeat{});
@@ -271,7 +273,7 @@ TEST(Upgrade, a_new_cluster_starts_at_the_newest_feature_version) {
 
 // Below feature version 6, a committed block is accepted without its primary's signature. A Byzantine peer strips the
 // signatures and omits the later bodies, so R3 commits a block for which it holds no certificate.
-TEST(UnsignedBlocks, a_replica_that_stores_an_unsigned_block_still_sends_valid_fetch_responses) {
+TEST(UnsignedBlockFetch, a_replica_that_stores_an_unsigned_block_still_sends_valid_fetch_responses) {
     Shape shape;
     shape.feature_version = feature_version_block_budget - 1;
     TestCluster cluster(shape);

@@ -11,9 +11,9 @@ namespace loyal::consensus::test::voter_alone {
 namespace {
 
 // Replica 0 of four with a window of 2. Replicas 1 to 3 are a quorum without it.
-class VoterAlone : public testing::Test {
+class ConsensusVoter : public testing::Test {
  protected:
-    VoterAlone() {
+    ConsensusVoter() {
         out.open(effects);
         start_from(voting_start(setup, Recovered()));
     }
@@ -64,13 +64,13 @@ class VoterAlone : public testing::Test {
 
 // ---- The head. A VIEW-CHANGE reports it, so it must not move after a promise.
 
-TEST_F(VoterAlone, a_replica_does_not_accept_the_starting_block_of_a_view_after_leaving_that_view) {
+TEST_F(ConsensusVoter, a_replica_does_not_accept_the_starting_block_of_a_view_after_leaving_that_view) {
     enter(View(1), known(genesis));
     voter->promise(View(2));
     EXPECT_FALSE(voter->accept_base());
 }
 
-TEST_F(VoterAlone, a_replica_moves_its_vote_up_to_a_block_committed_in_its_view_unless_it_has_left_that_view) {
+TEST_F(ConsensusVoter, a_replica_moves_its_vote_up_to_a_block_committed_in_its_view_unless_it_has_left_that_view) {
     const BlockRef first = known(genesis);
     commit(first);
     ASSERT_TRUE(voter->follow_commit());
@@ -79,13 +79,13 @@ TEST_F(VoterAlone, a_replica_moves_its_vote_up_to_a_block_committed_in_its_view_
     EXPECT_FALSE(voter->follow_commit());
 }
 
-TEST_F(VoterAlone, a_replica_does_not_move_its_vote_up_to_a_block_committed_in_another_view) {
+TEST_F(ConsensusVoter, a_replica_does_not_move_its_vote_up_to_a_block_committed_in_another_view) {
     commit(known(genesis, View(1)));
     EXPECT_FALSE(voter->follow_commit());
 }
 
 // A faulty primary began view 1 twice, and the others went on from a lower base.
-TEST_F(VoterAlone, a_replica_does_not_move_its_vote_to_a_committed_block_below_the_starting_block_of_its_view) {
+TEST_F(ConsensusVoter, a_replica_does_not_move_its_vote_to_a_committed_block_below_the_starting_block_of_its_view) {
     enter(View(1), known(known(genesis)));
     commit(known(genesis, View(1)));
     EXPECT_FALSE(voter->follow_commit());
@@ -93,7 +93,7 @@ TEST_F(VoterAlone, a_replica_does_not_move_its_vote_to_a_committed_block_below_t
 
 // ---- Prepared blocks and locks
 
-TEST_F(VoterAlone, ignores_prepare_quorums_after_it_has_left_the_view) {
+TEST_F(ConsensusVoter, ignores_prepare_quorums_after_it_has_left_the_view) {
     votes(others, accept_next());
     ASSERT_TRUE(voter->learn_prepared({}));
     votes(others, accept_next());
@@ -102,7 +102,8 @@ TEST_F(VoterAlone, ignores_prepare_quorums_after_it_has_left_the_view) {
 }
 
 // Its head is still that of the previous view, and may be on another chain than the base.
-TEST_F(VoterAlone, a_replica_ignores_prepare_quorums_in_a_new_view_until_it_accepts_the_starting_block_of_the_view) {
+TEST_F(ConsensusVoter,
+       a_replica_ignores_prepare_quorums_in_a_new_view_until_it_accepts_the_starting_block_of_the_view) {
     const BlockRef old_head = accept_next();
     enter(View(1), genesis);
     votes(others, old_head);
@@ -110,7 +111,7 @@ TEST_F(VoterAlone, a_replica_ignores_prepare_quorums_in_a_new_view_until_it_acce
     EXPECT_FALSE(voter->learn_lock({}));
 }
 
-TEST_F(VoterAlone, further_prepare_votes_do_not_make_a_replica_lock_an_already_locked_block_again) {
+TEST_F(ConsensusVoter, further_prepare_votes_do_not_make_a_replica_lock_an_already_locked_block_again) {
     const BlockRef head = accept_next();
     votes(others, head);
     ASSERT_TRUE(voter->learn_lock({}));
@@ -120,7 +121,7 @@ TEST_F(VoterAlone, further_prepare_votes_do_not_make_a_replica_lock_an_already_l
 }
 
 // The others would reject such a certificate, and with it every VIEW-CHANGE of this replica.
-TEST_F(VoterAlone, a_replica_does_not_lock_a_block_whose_certificate_would_span_more_than_the_pipeline_depth) {
+TEST_F(ConsensusVoter, a_replica_does_not_lock_a_block_whose_certificate_would_span_more_than_the_pipeline_depth) {
     std::vector<BlockPtr> held{keys.block(0, View(0), accept_next(), Hlc(), "held")};
     while (held.size() <= setup.window) {
         held.push_back(keys.block(0, View(0), held.back()->ref(), Hlc(), "held"));
@@ -129,7 +130,7 @@ TEST_F(VoterAlone, a_replica_does_not_lock_a_block_whose_certificate_would_span_
     EXPECT_FALSE(voter->learn_lock(held));
 }
 
-TEST_F(VoterAlone, a_replica_does_not_lock_a_block_missing_from_its_log_despite_a_prepare_quorum) {
+TEST_F(ConsensusVoter, a_replica_does_not_lock_a_block_missing_from_its_log_despite_a_prepare_quorum) {
     const BlockRef lost = keys.block(0, View(0), genesis, Hlc(), "lost")->ref();
     VotingStart start = voting_start(setup, Recovered());
     start.decided.prep.block = lost;
@@ -142,7 +143,7 @@ TEST_F(VoterAlone, a_replica_does_not_lock_a_block_missing_from_its_log_despite_
     EXPECT_FALSE(voter->learn_lock({})) << "the head is the base, and its header is unknown";
 }
 
-TEST(VoterInALaterEpoch, does_not_lock_the_last_block_of_the_previous_epoch) {
+TEST(ConsensusVoterInLaterEpoch, does_not_lock_the_last_block_of_the_previous_epoch) {
     Epochs epochs;
     epochs.enter(epochs.next());
     const MessageVerifier verifier(epochs.membership, epochs.signatures);
@@ -161,7 +162,7 @@ TEST(VoterInALaterEpoch, does_not_lock_the_last_block_of_the_previous_epoch) {
 
 // ---- Fast commits
 
-TEST_F(VoterAlone, a_fast_path_commit_needs_a_quorum_of_locks_at_most_the_pipeline_depth_below_the_block) {
+TEST_F(ConsensusVoter, a_fast_path_commit_needs_a_quorum_of_locks_at_most_the_pipeline_depth_below_the_block) {
     const BlockRef locked = accept_next();
     const BlockRef second = accept_next();
     votes(everybody, second);
@@ -176,7 +177,7 @@ TEST_F(VoterAlone, a_fast_path_commit_needs_a_quorum_of_locks_at_most_the_pipeli
 }
 
 // A new view raises its base only above a lock whose rules allow fast commits.
-TEST_F(VoterAlone, a_fast_path_commit_is_refused_if_the_locked_block_has_a_feature_version_without_fast_commits) {
+TEST_F(ConsensusVoter, a_fast_path_commit_is_refused_if_the_locked_block_has_a_feature_version_without_fast_commits) {
     keys.shape.feature_version = feature_version_fast_commits - 1;
     const BlockRef locked = accept_next();
     keys.shape.feature_version = feature_version_fast_commits;
@@ -184,7 +185,7 @@ TEST_F(VoterAlone, a_fast_path_commit_is_refused_if_the_locked_block_has_a_featu
     EXPECT_FALSE(voter->learn_unanimous_commit());
 }
 
-TEST_F(VoterAlone, a_fast_path_commit_is_refused_if_one_replica_voted_for_a_different_fork) {
+TEST_F(ConsensusVoter, a_fast_path_commit_is_refused_if_one_replica_voted_for_a_different_fork) {
     const BlockRef locked = accept_next();
     const BlockRef block = accept_next();
     votes({0, 1, 2}, block, locked);
@@ -192,7 +193,7 @@ TEST_F(VoterAlone, a_fast_path_commit_is_refused_if_one_replica_voted_for_a_diff
     EXPECT_FALSE(voter->learn_unanimous_commit());
 }
 
-TEST_F(VoterAlone, the_last_block_of_an_epoch_never_commits_on_the_fast_path) {
+TEST_F(ConsensusVoter, the_last_block_of_an_epoch_never_commits_on_the_fast_path) {
     const BlockRef locked = accept_next();
     votes(everybody, accept(known(locked, View(0), "last", flag_last)), locked);
     EXPECT_FALSE(voter->learn_unanimous_commit());
@@ -200,7 +201,7 @@ TEST_F(VoterAlone, the_last_block_of_an_epoch_never_commits_on_the_fast_path) {
 
 // ---- Commit certificates
 
-TEST_F(VoterAlone, builds_no_second_commit_certificate_for_a_certified_block) {
+TEST_F(ConsensusVoter, builds_no_second_commit_certificate_for_a_certified_block) {
     const BlockRef block = accept_next();
     votes(others, block, block);
     ASSERT_TRUE(voter->learn_commit(View(0), {}));
@@ -208,7 +209,7 @@ TEST_F(VoterAlone, builds_no_second_commit_certificate_for_a_certified_block) {
     EXPECT_FALSE(voter->learn_commit(View(0), {}));
 }
 
-TEST_F(VoterAlone, commit_votes_for_buffered_descendant_blocks_count_toward_committing_their_ancestor) {
+TEST_F(ConsensusVoter, commit_votes_for_buffered_descendant_blocks_count_toward_committing_their_ancestor) {
     const BlockRef head = accept_next();
     const BlockPtr first = keys.block(0, View(0), head, Hlc(), "first");
     const BlockPtr second = keys.block(0, View(0), first->ref(), Hlc(), "second");
@@ -227,7 +228,7 @@ TEST_F(VoterAlone, commit_votes_for_buffered_descendant_blocks_count_toward_comm
     EXPECT_FALSE(voter->learn_commit(View(0), {first, second}));
 }
 
-TEST_F(VoterAlone, a_commit_vote_does_not_count_for_an_ancestor_block_more_than_the_pipeline_depth_below_it) {
+TEST_F(ConsensusVoter, a_commit_vote_does_not_count_for_an_ancestor_block_more_than_the_pipeline_depth_below_it) {
     const BlockRef parent = accept_next(), head = accept_next();
     std::vector<BlockPtr> held{keys.block(0, View(0), head, Hlc(), "held")};
     while (held.size() <= setup.window) {
@@ -242,7 +243,7 @@ TEST_F(VoterAlone, a_commit_vote_does_not_count_for_an_ancestor_block_more_than_
     EXPECT_EQ(committed->block, parent);
 }
 
-TEST_F(VoterAlone, puts_no_bad_signature_into_a_commit_certificate) {
+TEST_F(ConsensusVoter, puts_no_bad_signature_into_a_commit_certificate) {
     const BlockRef block = accept_next();
     votes({1, 2}, block, block);
     vote_with_a_bad_signature(3, block, block);
@@ -250,7 +251,7 @@ TEST_F(VoterAlone, puts_no_bad_signature_into_a_commit_certificate) {
     EXPECT_TRUE(voter->is_exposed(member(3)));
 }
 
-TEST_F(VoterAlone, commit_votes_split_across_forks_commit_the_common_ancestor_block_but_yield_no_certificate) {
+TEST_F(ConsensusVoter, commit_votes_split_across_forks_commit_the_common_ancestor_block_but_yield_no_certificate) {
     const BlockRef block = accept_next();
     const BlockRef one = known(block, View(0), "one"), other = known(block, View(0), "other");
     votes({1}, block, block);
@@ -262,34 +263,35 @@ TEST_F(VoterAlone, commit_votes_split_across_forks_commit_the_common_ancestor_bl
     EXPECT_FALSE(committed->certificate);
 }
 
-TEST_F(VoterAlone, unverified_votes_are_dropped_if_their_sender_has_sent_a_bad_signature_before) {
+TEST_F(ConsensusVoter, unverified_votes_are_dropped_if_their_sender_has_sent_a_bad_signature_before) {
     voter->expose(member(3));
     vote_with_a_bad_signature(3, accept_next());
     EXPECT_TRUE(voter->votes().all().empty());
 }
 
 // Its voter would reject the echo and count that against this replica.
-TEST_F(VoterAlone, a_vote_with_a_bad_signature_is_not_sent_back_to_its_voter_for_disk_rollback_detection) {
+TEST_F(ConsensusVoter, a_vote_with_a_bad_signature_is_not_sent_back_to_its_voter_for_disk_rollback_detection) {
     vote_with_a_bad_signature(3, accept_next());
     EXPECT_FALSE(voter->echo(member(3)));
 }
 
 // ---- Its own votes
 
-class VoterWithADurableBlock : public VoterAlone {
+class ConsensusVoterWithDurableBlock : public ConsensusVoter {
  protected:
-    VoterWithADurableBlock() {
+    ConsensusVoterWithDurableBlock() {
         accept_next();
         sync();
     }
 };
 
-TEST_F(VoterWithADurableBlock, does_not_vote_when_it_has_halted) {
+TEST_F(ConsensusVoterWithDurableBlock, does_not_vote_when_it_has_halted) {
     chain.halt("test");
     EXPECT_FALSE(voter->next_vote(0));
 }
 
-TEST_F(VoterWithADurableBlock, a_replica_that_lost_its_voting_state_sends_no_vote_until_its_recovery_is_persisted) {
+TEST_F(ConsensusVoterWithDurableBlock,
+       a_replica_that_lost_its_voting_state_sends_no_vote_until_its_recovery_is_persisted) {
     voter->become_amnesiac();
     EXPECT_FALSE(voter->next_vote(0));
     sync();
@@ -299,12 +301,12 @@ TEST_F(VoterWithADurableBlock, a_replica_that_lost_its_voting_state_sends_no_vot
     EXPECT_TRUE(voter->next_vote(0));
 }
 
-TEST_F(VoterWithADurableBlock, a_replica_sends_no_vote_in_the_old_view_while_it_is_persisting_the_new_view) {
+TEST_F(ConsensusVoterWithDurableBlock, a_replica_sends_no_vote_in_the_old_view_while_it_is_persisting_the_new_view) {
     enter(View(1), genesis);
     EXPECT_FALSE(voter->next_vote(0));
 }
 
-TEST_F(VoterWithADurableBlock, a_replica_resends_its_vote_periodically_until_it_leaves_the_view) {
+TEST_F(ConsensusVoterWithDurableBlock, a_replica_resends_its_vote_periodically_until_it_leaves_the_view) {
     const std::uint64_t interval = setup.resend_ticks();
     ASSERT_TRUE(voter->next_vote(0));
     EXPECT_EQ(voter->resend(interval - 1, interval), nullptr);
@@ -313,7 +315,7 @@ TEST_F(VoterWithADurableBlock, a_replica_resends_its_vote_periodically_until_it_
     EXPECT_EQ(voter->resend(2 * interval, interval), nullptr);
 }
 
-TEST_F(VoterWithADurableBlock, a_replica_stops_resending_its_vote_once_the_block_has_a_commit_certificate) {
+TEST_F(ConsensusVoterWithDurableBlock, a_replica_stops_resending_its_vote_once_the_block_has_a_commit_certificate) {
     ASSERT_TRUE(voter->next_vote(0));
     commit(voter->head());
     chain.certify(voter->head());

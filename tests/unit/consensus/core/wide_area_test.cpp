@@ -12,7 +12,7 @@
 namespace loyal::consensus::test::wide_area {
 namespace {
 
-class SevenDistances : public ::testing::Test {
+class WanPeerEstimates : public ::testing::Test {
  protected:
     static Shape seven() {
         Shape shape;
@@ -29,19 +29,19 @@ class SevenDistances : public ::testing::Test {
     Distances distances{setup};
 };
 
-TEST_F(SevenDistances, a_byzantine_primary_and_its_accomplice_cannot_lengthen_the_timeouts) {
+TEST_F(WanPeerEstimates, a_byzantine_primary_and_its_accomplice_cannot_lengthen_the_timeouts) {
     measure({1'000'000, 1'000'000, 10, 20, 30, 40});
     EXPECT_EQ(distances.quorum_ms(), 40U);
     EXPECT_EQ(distances.reach_ms(ReplicaIndex(1)), 40U);
 }
 
-TEST_F(SevenDistances, the_round_trip_estimate_for_timeouts_covers_distant_peers_in_case_nearby_peers_fail) {
+TEST_F(WanPeerEstimates, the_round_trip_estimate_for_timeouts_covers_distant_peers_in_case_nearby_peers_fail) {
     measure({10, 10, 10, 10, 200, 250});
     EXPECT_EQ(distances.quorum_ms(), 10U);
     EXPECT_EQ(distances.reach_ms(ReplicaIndex(1)), 200U);
 }
 
-TEST_F(SevenDistances, an_unresponsive_peer_is_excluded_from_the_quorum_round_trip_estimate) {
+TEST_F(WanPeerEstimates, an_unresponsive_peer_is_excluded_from_the_quorum_round_trip_estimate) {
     measure({200, 10, 10, 10, 10, 300});
     measure({200, 10, 10, 10}, 400);
     distances.expire(401);
@@ -51,7 +51,7 @@ TEST_F(SevenDistances, an_unresponsive_peer_is_excluded_from_the_quorum_round_tr
     EXPECT_EQ(distances.quorum_ms(), 200U) << "the only peer that still responds may be Byzantine";
 }
 
-TEST_F(SevenDistances, the_expected_bandwidth_of_a_peer_is_derived_from_f_plus_one_other_connections) {
+TEST_F(WanPeerEstimates, the_expected_bandwidth_of_a_peer_is_derived_from_f_plus_one_other_connections) {
     const auto rate = [&](std::uint16_t peer, std::uint64_t bytes_per_ms) {
         distances.add_transfer(ReplicaIndex(peer), bytes_per_ms * 1'000, 1'000'000);
     };
@@ -64,7 +64,7 @@ TEST_F(SevenDistances, the_expected_bandwidth_of_a_peer_is_derived_from_f_plus_o
     EXPECT_EQ(distances.expected_bytes_per_ms(ReplicaIndex(1)), 12'500U / 12);
 }
 
-TEST(WideArea, no_primary_times_out_with_a_round_trip_time_of_300_ms) {
+TEST(WanConsensus, no_primary_times_out_with_a_round_trip_time_of_300_ms) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TimedCluster timed(shape_of(off, {}));
@@ -77,7 +77,7 @@ TEST(WideArea, no_primary_times_out_with_a_round_trip_time_of_300_ms) {
         {"W1"});
 }
 
-TEST(WideArea, a_running_progress_timer_is_extended_by_the_first_round_trip_measurements) {
+TEST(WanConsensus, a_running_progress_timer_is_extended_by_the_first_round_trip_measurements) {
     TimedCluster timed(Shape{});
     timed.network = [](const Packet&) { return std::optional(150UL); };
     for (const std::size_t backup : {1UL, 2UL, 3UL}) {
@@ -92,7 +92,7 @@ TEST(WideArea, a_running_progress_timer_is_extended_by_the_first_round_trip_meas
 
 // The round trip jumps beyond the progress timeout before any estimate shows it. The grants for a replica's first
 // pre-vote then arrive just after it has timed out on the next block.
-TEST(WideArea, crash_mode_keeps_a_working_primary_when_the_delay_jumps) {
+TEST(WanConsensus, crash_mode_keeps_a_working_primary_when_the_delay_jumps) {
     for (const std::uint64_t one_way_ms : {210U, 250U, 300U}) {
         Shape shape;
         shape.n = 3;
@@ -135,7 +135,7 @@ std::uint64_t most_in_flight(Shape shape, std::uint64_t one_way_ms, std::uint64_
     return most;
 }
 
-TEST(WideArea, the_primary_uses_its_full_pipeline_depth_only_if_network_latency_is_the_bottleneck) {
+TEST(WanConsensus, the_primary_uses_its_full_pipeline_depth_only_if_network_latency_is_the_bottleneck) {
     Shape crash;
     crash.fault_model = FaultModel::crash;
     EXPECT_EQ(most_in_flight(Shape(), 100, 100), Shape().window);
@@ -208,9 +208,10 @@ class LoadedUplink {
     std::uint64_t now_ms = 0;
 };
 
-class PrimaryUplink : public ::testing::Test, public LoadedUplink {};
+class PrimaryProposalPacing : public ::testing::Test, public LoadedUplink {};
 
-TEST_F(PrimaryUplink, proposal_pacing_saturates_the_uplink_with_a_short_send_queue_and_adapts_to_more_bandwidth) {
+TEST_F(PrimaryProposalPacing,
+       proposal_pacing_saturates_the_uplink_with_a_short_send_queue_and_adapts_to_more_bandwidth) {
     const Measured slow = run(2'000, {0, 0});
     EXPECT_GE(slow.bytes_per_ms, 1'900U);
     EXPECT_LE(slow.longest_queue_ms, 200U);
@@ -218,7 +219,7 @@ TEST_F(PrimaryUplink, proposal_pacing_saturates_the_uplink_with_a_short_send_que
 }
 
 // A full block takes 512 ms to leave. Without the byte limit, each new block waits behind at least one other.
-TEST_F(PrimaryUplink, limiting_the_proposal_bytes_in_flight_keeps_the_send_queue_of_the_primary_short) {
+TEST_F(PrimaryProposalPacing, limiting_the_proposal_bytes_in_flight_keeps_the_send_queue_of_the_primary_short) {
     Options without;
     without.rules_off = {"B3-bytes"};
     LoadedUplink unlimited(without);
@@ -226,17 +227,17 @@ TEST_F(PrimaryUplink, limiting_the_proposal_bytes_in_flight_keeps_the_send_queue
     EXPECT_GE(unlimited.run(2'000, {0, 0}).longest_queue_ms, 900U);
 }
 
-TEST_F(PrimaryUplink, proposal_pacing_does_not_mistake_slow_disks_for_network_congestion) {
+TEST_F(PrimaryProposalPacing, proposal_pacing_does_not_mistake_slow_disks_for_network_congestion) {
     (void)run(2'000, {0, 0});
     EXPECT_GE(run(2'000, {200, 200}).bytes_per_ms, 1'800U);
 }
 
-TEST_F(PrimaryUplink, a_peer_cannot_reduce_the_proposal_throughput_of_the_primary_by_delaying_its_votes) {
+TEST_F(PrimaryProposalPacing, a_peer_cannot_reduce_the_proposal_throughput_of_the_primary_by_delaying_its_votes) {
     (void)run(2'000, {0, 0});
     EXPECT_GE(run(2'000, {0, 300}).bytes_per_ms, 1'800U);
 }
 
-TEST_F(PrimaryUplink, a_large_block_in_flight_does_not_hold_back_the_next_proposal) {
+TEST_F(PrimaryProposalPacing, a_large_block_in_flight_does_not_hold_back_the_next_proposal) {
     (void)run(2'000, {0, 0});
     propose(1, 1'000'000);
     EXPECT_TRUE(pipeline.may_run_ahead(pool, now()));
@@ -263,12 +264,12 @@ bool accepts_late_block(const std::vector<std::string>& off, const std::function
     return cluster.status(1).prep.height == Height(1);
 }
 
-TEST(WideArea, a_block_that_arrives_with_a_stale_timestamp_is_accepted_if_a_heartbeat_announced_it_in_time) {
+TEST(WanConsensus, a_block_that_arrives_with_a_stale_timestamp_is_accepted_if_a_heartbeat_announced_it_in_time) {
     expect_rule_matters([](const auto& off) { return !accepts_late_block(off, [](Heartbeat&) {}); }, {"H2-announced"});
 }
 
 // Otherwise a Byzantine primary could put requests that arrived later under an old timestamp, and shorten their leases.
-TEST(WideArea, a_block_that_arrives_with_a_stale_timestamp_is_rejected_if_the_primary_announced_a_different_block) {
+TEST(WanConsensus, a_block_that_arrives_with_a_stale_timestamp_is_rejected_if_the_primary_announced_a_different_block) {
     EXPECT_FALSE(accepts_late_block({}, [](Heartbeat& beat) { beat.proposed.bytes[0] ^= 1U; }));
 }
 
@@ -302,7 +303,7 @@ Height accepted_after(std::uint64_t delay_ms, std::uint64_t bytes_per_ms_of_othe
     return cluster.status(1).prep.height;
 }
 
-TEST(WideArea, a_block_announced_by_heartbeat_is_rejected_if_it_arrives_after_the_max_timeout_plus_transfer_time) {
+TEST(WanConsensus, a_block_announced_by_heartbeat_is_rejected_if_it_arrives_after_the_max_timeout_plus_transfer_time) {
     const std::uint64_t longest_ms = Options().progress_max_ms;
     EXPECT_EQ(accepted_after(longest_ms + 25'000, 1'250), Height(2));
     EXPECT_EQ(accepted_after(longest_ms + 35'000, 1'250), Height(0));
@@ -326,7 +327,7 @@ std::uint64_t lasts_while_sending_ms(std::uint64_t bytes_per_ms_of_others) {
     return timed.now_ms();
 }
 
-TEST(WideArea, a_backup_tolerates_a_slowly_sending_primary_only_if_its_connections_to_other_peers_are_slow_too) {
+TEST(WanConsensus, a_backup_tolerates_a_slowly_sending_primary_only_if_its_connections_to_other_peers_are_slow_too) {
     EXPECT_EQ(lasts_while_sending_ms(1'200), 2'500U);
     EXPECT_LT(lasts_while_sending_ms(1'000'000), 2'000U);
 }
@@ -386,7 +387,7 @@ class SendQueues {
     std::uint64_t rounds_ = 0;
 };
 
-TEST(WideArea, backups_that_forward_obsolete_requests_over_slow_uplinks_cause_no_view_change) {
+TEST(WanConsensus, backups_that_forward_obsolete_requests_over_slow_uplinks_cause_no_view_change) {
     for (const bool sends_rival : {false, true}) {
         SendQueues queues(4, 1'250, 1'250);
         for (int round = 0; round < 18; ++round) {
@@ -399,7 +400,7 @@ TEST(WideArea, backups_that_forward_obsolete_requests_over_slow_uplinks_cause_no
 }
 
 // The other connections are slow, so the expected rate is far below the true one.
-TEST(WideArea, obsolete_relayed_requests_delay_no_other_request_once_they_have_left_the_send_queue) {
+TEST(WanConsensus, obsolete_relayed_requests_delay_no_other_request_once_they_have_left_the_send_queue) {
     SendQueues queues(4, 1'000'000, 1'250);
     for (std::uint64_t round = 1; round <= 6; ++round) {
         queues.run_round(true);
@@ -409,7 +410,7 @@ TEST(WideArea, obsolete_relayed_requests_delay_no_other_request_once_they_have_l
 }
 
 // The requests of the correct client arrive while the queues are full, and must still start the timers.
-TEST(WideArea, a_primary_that_stops_reading_relays_is_replaced) {
+TEST(WanConsensus, a_primary_that_stops_reading_relays_is_replaced) {
     SendQueues queues(4, 1, 1'000'000);
     for (int round = 0; round < 10 && queues.timed.highest_view() == View(0); ++round) {
         queues.run_round(true);

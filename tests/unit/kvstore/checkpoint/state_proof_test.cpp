@@ -25,7 +25,7 @@ StateProof with_word(StateProof proof, const StateRoot& root) {
 
 // Against the records of a state that was computed without proofs, at the older of two checkpoints while the store has
 // gone on.
-RC_GTEST_PROP(StateProof, proves_the_value_or_absence_of_every_key_at_a_checkpoint, ()) {
+RC_GTEST_PROP(StateMerkleProof, proves_the_value_or_absence_of_every_key_at_a_checkpoint, ()) {
     Chain chain;
     CheckpointedReplica replica(chain);
     replica.execute_to(test::test_interval);
@@ -55,8 +55,8 @@ RC_GTEST_PROP(StateProof, proves_the_value_or_absence_of_every_key_at_a_checkpoi
     }
 }
 
-struct StateProofForms : ::testing::Test {
-    StateProofForms() {
+struct StateMerkleProofEdgeCases : ::testing::Test {
+    StateMerkleProofEdgeCases() {
         consensus::BlockPtr last;
         for (std::uint64_t height = 1; height <= test::test_interval; ++height) {
             test::Submission submission;
@@ -85,12 +85,12 @@ struct StateProofForms : ::testing::Test {
     StateProof proof;
 };
 
-TEST_F(StateProofForms, requesting_a_proof_at_a_checkpoint_that_is_not_stored_returns_not_found) {
+TEST_F(StateMerkleProofEdgeCases, requesting_a_proof_at_a_checkpoint_that_is_not_stored_returns_not_found) {
     const auto none = make_state_proof(*checkpoints, Height(999), test::test_salt, StateTable::keys, view_of("k1"));
     EXPECT_EQ(none.error().code, Errc::not_found);
 }
 
-TEST_F(StateProofForms, a_merkle_proof_fails_if_its_key_value_table_or_any_sibling_hash_is_changed) {
+TEST_F(StateMerkleProofEdgeCases, a_merkle_proof_fails_if_its_key_value_table_or_any_sibling_hash_is_changed) {
     ASSERT_TRUE(leads_to_the_root(proof.record));
     RecordProof other = proof.record;
     other.key.push_back('x');
@@ -110,7 +110,8 @@ TEST_F(StateProofForms, a_merkle_proof_fails_if_its_key_value_table_or_any_sibli
     }
 }
 
-TEST_F(StateProofForms, a_merkle_proof_that_repeats_the_proven_leaf_or_has_a_leaf_of_another_bucket_is_rejected) {
+TEST_F(StateMerkleProofEdgeCases,
+       a_merkle_proof_that_repeats_the_proven_leaf_or_has_a_leaf_of_another_bucket_is_rejected) {
     const LeafName own = leaf_name(test::test_salt, StateTable::keys, proof.record.key);
     RecordProof other = proof.record;
     other.neighbours.push_back({own, {}});
@@ -122,7 +123,7 @@ TEST_F(StateProofForms, a_merkle_proof_that_repeats_the_proven_leaf_or_has_a_lea
     EXPECT_EQ(root_over(test::test_salt, other).error().code, Errc::unauthentic);
 }
 
-TEST_F(StateProofForms, a_non_canonical_encoding_is_rejected) {
+TEST_F(StateMerkleProofEdgeCases, a_non_canonical_encoding_is_rejected) {
     const Bytes good = encode_state_proof(proof);
     ASSERT_TRUE(decode_state_proof(good));
     for (std::size_t size = 0; size < good.size(); ++size) {
@@ -143,7 +144,7 @@ TEST_F(StateProofForms, a_non_canonical_encoding_is_rejected) {
     EXPECT_FALSE(decode_state_proof(bytes));
 }
 
-TEST(StateProofBounds, decoding_rejects_a_merkle_proof_that_claims_a_huge_number_of_neighbor_leaves) {
+TEST(StateMerkleProofBounds, decoding_rejects_a_merkle_proof_that_claims_a_huge_number_of_neighbor_leaves) {
     StateProof proof;
     proof.vouched = SignedRoot{};
     proof.record.key = bytes_of("k");
@@ -169,7 +170,7 @@ Receipt receipt_of(const Operation& operation, Status status, Bytes result = {})
     return receipt;
 }
 
-TEST(Receipt, round_trips_and_rejects_truncated_or_trailing_bytes) {
+TEST(ReceiptEncoding, round_trips_and_rejects_truncated_or_trailing_bytes) {
     const Receipt receipt = receipt_of(Put{bytes_of("k"), bytes_of("v")}, Status::ok);
     const Bytes good = encode_receipt(receipt);
     EXPECT_EQ(must(decode_receipt(good)), receipt);
@@ -181,7 +182,7 @@ TEST(Receipt, round_trips_and_rejects_truncated_or_trailing_bytes) {
     EXPECT_FALSE(decode_receipt(longer));
 }
 
-TEST(Receipt, a_merkle_path_that_does_not_fit_the_leaf_index_is_rejected) {
+TEST(ReceiptEncoding, a_merkle_path_that_does_not_fit_the_leaf_index_is_rejected) {
     Receipt receipt = receipt_of(Put{bytes_of("k"), bytes_of("v")}, Status::ok);
     receipt.path.emplace_back();
     EXPECT_FALSE(decode_receipt(encode_receipt(receipt)));
@@ -192,7 +193,7 @@ TEST(Receipt, a_merkle_path_that_does_not_fit_the_leaf_index_is_rejected) {
     EXPECT_FALSE(decode_receipt(encode_receipt(receipt))) << "the first of three has two neighbours";
 }
 
-TEST(Receipt, undecodable_content_is_rejected) {
+TEST(ReceiptEncoding, undecodable_content_is_rejected) {
     Receipt receipt = receipt_of(Put{bytes_of("k"), bytes_of("v")}, Status::ok);
     receipt.operation.push_back(0);
     EXPECT_FALSE(decode_receipt(encode_receipt(receipt)));

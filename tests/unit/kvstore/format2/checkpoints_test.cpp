@@ -33,7 +33,7 @@ void live(CheckpointedReplica& replica, std::uint64_t height) {
     }
 }
 
-RC_GTEST_PROP(CheckpointRoots, equal_the_roots_computed_from_the_full_state, ()) {
+RC_GTEST_PROP(CheckpointMerkleRoots, equal_the_roots_computed_from_the_full_state, ()) {
     Chain chain;
     CheckpointedReplica replica(chain);
     const std::uint64_t checkpoints = test::pick<std::uint64_t>(1, 5);
@@ -50,7 +50,7 @@ RC_GTEST_PROP(CheckpointRoots, equal_the_roots_computed_from_the_full_state, ())
 }
 
 // Between any two steps: what is kept stays readable, and a crash costs nothing but work.
-RC_GTEST_PROP(CheckpointRoots, a_checkpoint_stays_readable_while_the_next_is_computed, ()) {
+RC_GTEST_PROP(CheckpointMerkleRoots, a_checkpoint_stays_readable_while_the_next_is_computed, ()) {
     Chain chain;
     CheckpointedReplica replica(chain);
     const std::uint64_t first = test::pick<std::uint64_t>(1, 4) * test_interval;
@@ -92,7 +92,7 @@ struct FixedReplica {
     CheckpointedReplica replica;
 };
 
-RC_GTEST_PROP(Checkpoints, are_deleted_once_a_newer_checkpoint_is_stable, ()) {
+RC_GTEST_PROP(StateStoreCheckpoints, are_deleted_once_a_newer_checkpoint_is_stable, ()) {
     FixedReplica fixed;
     fixed.to(2 * test_interval + 1);
     auto& checkpoints = fixed.replica.checkpoints();
@@ -123,7 +123,7 @@ RC_GTEST_PROP(Checkpoints, are_deleted_once_a_newer_checkpoint_is_stable, ()) {
 
 // On a full disk nothing but digests is kept of what was: the next checkpoints are right, and what is missing of this
 // one is said to be missing.
-RC_GTEST_PROP(Checkpoints, merkle_roots_stay_correct_when_low_disk_space_disables_copy_on_write, ()) {
+RC_GTEST_PROP(StateStoreCheckpoints, merkle_roots_stay_correct_when_low_disk_space_disables_copy_on_write, ()) {
     FixedReplica fixed;
     auto& replica = fixed.replica;
     const auto to = [&](std::uint64_t height, bool sparing) {
@@ -156,7 +156,7 @@ RC_GTEST_PROP(Checkpoints, merkle_roots_stay_correct_when_low_disk_space_disable
 }
 
 // Under load one comes every moment, and a replica that fetches one could otherwise never end.
-RC_GTEST_PROP(Checkpoints, a_superseded_checkpoint_stays_readable_while_a_peer_fetches_it, ()) {
+RC_GTEST_PROP(StateStoreCheckpoints, a_superseded_checkpoint_stays_readable_while_a_peer_fetches_it, ()) {
     FixedReplica fixed;
     fixed.to(2 * test_interval + 1);
     const auto& checkpoints = fixed.replica.checkpoints();
@@ -178,7 +178,7 @@ RC_GTEST_PROP(Checkpoints, a_superseded_checkpoint_stays_readable_while_a_peer_f
     RC_ASSERT(must(parse_pre_key(rows.begin()->first)).first == checkpoints.roots().front().height);
 }
 
-TEST(Checkpoints, a_fetching_peer_pins_a_checkpoint_for_a_bounded_number_of_intervals) {
+TEST(StateStoreCheckpoints, a_fetching_peer_pins_a_checkpoint_for_a_bounded_number_of_intervals) {
     bool checked = false;
     EXPECT_TRUE(rc::check([&] {
         if (std::exchange(checked, true)) {
@@ -197,7 +197,7 @@ TEST(Checkpoints, a_fetching_peer_pins_a_checkpoint_for_a_bounded_number_of_inte
     }));
 }
 
-TEST(Checkpoints, computation_starts_only_after_the_checkpoint_height_is_flushed) {
+TEST(StateStoreCheckpoints, computation_starts_only_after_the_checkpoint_height_is_flushed) {
     EXPECT_TRUE(rc::check([] {
         FixedReplica fixed;
         fixed.replica.execute_to(test_interval - 1);
@@ -211,7 +211,7 @@ TEST(Checkpoints, computation_starts_only_after_the_checkpoint_height_is_flushed
     }));
 }
 
-TEST(Checkpoints, executing_past_a_checkpoint_aborts_unless_the_write_buffer_was_frozen_for_flushing) {
+TEST(StateStoreCheckpoints, executing_past_a_checkpoint_aborts_unless_the_write_buffer_was_frozen_for_flushing) {
     EXPECT_TRUE(rc::check([] {
         FixedReplica fixed;
         fixed.replica.execute_to(test_interval);
@@ -232,7 +232,7 @@ TEST(Checkpoints, executing_past_a_checkpoint_aborts_unless_the_write_buffer_was
         "must be called at each checkpoint");
 }
 
-TEST(Checkpoints, no_checkpoint_is_created_if_the_checkpoint_interval_is_zero) {
+TEST(StateStoreCheckpoints, no_checkpoint_is_created_if_the_checkpoint_interval_is_zero) {
     test::MemoryStore store;
     const auto machine = must(StateMachine::open(store, test::in_format(StateFormat::linked_tables)));
     const auto checkpoints = must(Checkpoints::open(store, test::checkpoint_options(0)));
@@ -251,7 +251,7 @@ TEST(Checkpoints, no_checkpoint_is_created_if_the_checkpoint_interval_is_zero) {
 
 // ---- Damage
 
-TEST(CheckpointDamage, corrupt_data_is_never_served) {
+TEST(CheckpointCorruption, corrupt_data_is_never_served) {
     EXPECT_TRUE(rc::check([] {
         FixedReplica fixed;
         fixed.to(2 * test_interval + 2);
@@ -275,7 +275,7 @@ TEST(CheckpointDamage, corrupt_data_is_never_served) {
     }));
 }
 
-TEST(CheckpointDamage, reading_a_bucket_that_does_not_match_its_digest_fails) {
+TEST(CheckpointCorruption, reading_a_bucket_that_does_not_match_its_digest_fails) {
     EXPECT_TRUE(rc::check([] {
         FixedReplica fixed;
         fixed.to(test_interval);
@@ -294,7 +294,7 @@ TEST(CheckpointDamage, reading_a_bucket_that_does_not_match_its_digest_fails) {
 
 // Seed 208819 of the simulator: the root was that of what the key held later, and a leader in crash mode told it to
 // all.
-TEST(CheckpointDamage, a_lost_copy_on_write_record_fails_the_next_checkpoint) {
+TEST(CheckpointCorruption, a_lost_copy_on_write_record_fails_the_next_checkpoint) {
     EXPECT_TRUE(rc::check([] {
         FixedReplica fixed;
         fixed.to(test_interval);
@@ -329,7 +329,7 @@ std::vector<std::string> scrub_once(Checkpoints& checkpoints) {
     return found;
 }
 
-TEST(Scrub, reports_no_corruption_in_an_intact_state) {
+TEST(StateStoreScrub, reports_no_corruption_in_an_intact_state) {
     EXPECT_TRUE(rc::check([] {
         FixedReplica fixed;
         live(fixed.replica, test::pick<std::uint64_t>(1, 3 * test_interval));
@@ -338,7 +338,7 @@ TEST(Scrub, reports_no_corruption_in_an_intact_state) {
     }));
 }
 
-TEST(Scrub, finds_every_flipped_bit) {
+TEST(StateStoreScrub, finds_every_flipped_bit) {
     EXPECT_TRUE(rc::check([] {
         FixedReplica fixed;
         fixed.to(2 * test_interval + 2);
@@ -359,7 +359,7 @@ TEST(Scrub, finds_every_flipped_bit) {
     }));
 }
 
-TEST(Scrub, detects_missing_state_records) {
+TEST(StateStoreScrub, detects_missing_state_records) {
     EXPECT_TRUE(rc::check([] {
         FixedReplica fixed;
         fixed.to(test_interval + 1);
@@ -376,7 +376,7 @@ TEST(Scrub, detects_missing_state_records) {
 }
 
 // Bad memory: sealed and linked as it should be, but not what was executed.
-TEST(Scrub, detects_a_record_that_does_not_match_its_stored_digest) {
+TEST(StateStoreScrub, detects_a_record_that_does_not_match_its_stored_digest) {
     EXPECT_TRUE(rc::check([] {
         FixedReplica fixed;
         fixed.to(test_interval);

@@ -79,7 +79,7 @@ Bytes some_linked_key() {
     return bytes_of(key.empty() ? "a" : key.substr(0, 4));
 }
 
-RC_GTEST_PROP(LinkedTables, lookups_and_scans_match_a_reference_map_after_random_puts_and_deletes, ()) {
+RC_GTEST_PROP(StateStoreHashLinkedTables, lookups_and_scans_match_a_reference_map_after_random_puts_and_deletes, ()) {
     LinkedStore linked;
     Model model;
     const auto changes = *rc::gen::inRange(1, 60);
@@ -124,7 +124,7 @@ RC_GTEST_PROP(LinkedTables, lookups_and_scans_match_a_reference_map_after_random
     }
 }
 
-TEST(LinkedTables, every_lookup_detects_a_missing_record) {
+TEST(StateStoreHashLinkedTables, every_lookup_detects_a_missing_record) {
     const std::vector<std::string> names{"b", "d", "f", "h"};
     for (std::size_t hidden = 0; hidden < names.size(); ++hidden) {
         LinkedStore linked = store_of(names);
@@ -151,7 +151,7 @@ TEST(LinkedTables, every_lookup_detects_a_missing_record) {
     }
 }
 
-TEST(LinkedTables, missing_records_are_detected_at_both_ends_of_the_table) {
+TEST(StateStoreHashLinkedTables, missing_records_are_detected_at_both_ends_of_the_table) {
     for (const auto& hidden : {std::vector<std::string>{"b", "d"}, {"f", "h"}, {"b", "d", "f", "h"}}) {
         LinkedStore linked = store_of({"b", "d", "f", "h"});
         for (const std::string& name : hidden) {
@@ -165,7 +165,7 @@ TEST(LinkedTables, missing_records_are_detected_at_both_ends_of_the_table) {
     }
 }
 
-TEST(LinkedTables, a_range_read_detects_a_missing_record_after_its_last_result) {
+TEST(StateStoreHashLinkedTables, a_range_read_detects_a_missing_record_after_its_last_result) {
     LinkedStore linked = store_of({"b", "d", "f"});
     linked.store.tables[keys_table].erase(bytes_of("d"));
     const auto txn = must(linked.store.begin_read());
@@ -174,7 +174,7 @@ TEST(LinkedTables, a_range_read_detects_a_missing_record_after_its_last_result) 
     EXPECT_TRUE(noticed(cursor.advance()));   // "f" does not follow it
 }
 
-TEST(LinkedTables, a_lookup_above_the_last_key_reports_corruption_if_the_end_of_table_marker_is_missing) {
+TEST(StateStoreHashLinkedTables, a_lookup_above_the_last_key_reports_corruption_if_the_end_of_table_marker_is_missing) {
     LinkedStore linked = store_of({"b"});
     linked.store.tables[keys_table].erase(Bytes(end_key().begin(), end_key().end()));
     EXPECT_TRUE(noticed(find(linked.store, "c")));
@@ -183,7 +183,8 @@ TEST(LinkedTables, a_lookup_above_the_last_key_reports_corruption_if_the_end_of_
     EXPECT_EQ(find(linked.store, "b").value(), "of b");
 }
 
-TEST(LinkedTables, a_table_that_lost_all_records_reports_corruption_but_a_never_used_table_reads_as_empty) {
+TEST(StateStoreHashLinkedTables,
+     a_table_that_lost_all_records_reports_corruption_but_a_never_used_table_reads_as_empty) {
     MemoryStore untouched;
     EXPECT_EQ(find(untouched, "a").value(), std::nullopt);
     EXPECT_TRUE(walk(untouched, "", false).value().empty());
@@ -195,14 +196,14 @@ TEST(LinkedTables, a_table_that_lost_all_records_reports_corruption_but_a_never_
     EXPECT_TRUE(noticed(walk(linked.store, "", true)));
 }
 
-TEST(LinkedTables, a_record_stored_under_the_wrong_key_is_rejected) {
+TEST(StateStoreHashLinkedTables, a_record_stored_under_the_wrong_key_is_rejected) {
     LinkedStore linked = store_of({"b", "d"});
     auto& table = linked.store.tables[keys_table];
     table[bytes_of("d")] = table[bytes_of("b")];
     EXPECT_TRUE(noticed(find(linked.store, "d")));
 }
 
-TEST(LinkedTables, every_valid_key_sorts_below_the_end_marker) {
+TEST(StateStoreHashLinkedTables, every_valid_key_sorts_below_the_end_marker) {
     LinkedStore linked;
     const Bytes highest(limits::key_bytes_max, 0xFF);
     linked.put(highest, bytes_of("top"));
@@ -215,7 +216,8 @@ TEST(LinkedTables, every_valid_key_sorts_below_the_end_marker) {
 }
 
 // Also when whoever appends begins anew in the middle.
-RC_GTEST_PROP(LinkedTables, bulk_loading_stores_the_same_bytes_as_single_puts, (std::set<std::uint16_t> numbers)) {
+RC_GTEST_PROP(StateStoreHashLinkedTables, bulk_loading_stores_the_same_bytes_as_single_puts,
+              (std::set<std::uint16_t> numbers)) {
     LinkedStore put;
     MemoryStore appended;
     std::optional<LinkedAppender> appender;
@@ -239,7 +241,7 @@ RC_GTEST_PROP(LinkedTables, bulk_loading_stores_the_same_bytes_as_single_puts, (
     RC_ASSERT(appended.tables[keys_table] == put.store.tables[keys_table]);
 }
 
-TEST(LinkedTables, an_overwrite_changes_one_record_only) {
+TEST(StateStoreHashLinkedTables, an_overwrite_changes_one_record_only) {
     LinkedStore linked = store_of({"b", "d", "f"});
     const auto before = linked.store.tables[keys_table];
     linked.put(bytes_of("d"), bytes_of("new"));

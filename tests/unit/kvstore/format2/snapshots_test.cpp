@@ -13,7 +13,7 @@ using consensus::Height;
 using test::must;
 using test::test_interval;
 
-RC_GTEST_PROP(Snapshots, match_the_state_at_their_height_despite_later_writes_and_crashes, ()) {
+RC_GTEST_PROP(StateSnapshotsProperty, match_the_state_at_their_height_despite_later_writes_and_crashes, ()) {
     test::Chain chain(true);
     test::CheckpointedReplica replica(chain);
     for (int steps = test::pick(20, 80); steps > 0; --steps) {
@@ -103,7 +103,7 @@ class Replica {
 };
 
 // A cluster with the default interval, just begun.
-TEST(Snapshot, can_be_taken_and_read_before_the_first_checkpoint) {
+TEST(StateStoreSnapshot, can_be_taken_and_read_before_the_first_checkpoint) {
     Replica replica;
     EXPECT_EQ(replica.execute('a', test::put("k", "old")).status, Status::ok);
     EXPECT_EQ(replica.execute('a', SnapshotTake{}).status, Status::denied);
@@ -124,7 +124,7 @@ TEST(Snapshot, can_be_taken_and_read_before_the_first_checkpoint) {
 }
 
 // A replica that is ready early waits for the others.
-TEST(Snapshot, is_retained_while_its_merkle_root_is_polled_and_expires_after_polling_stops) {
+TEST(StateStoreSnapshot, is_retained_while_its_merkle_root_is_polled_and_expires_after_polling_stops) {
     Replica replica;
     (void)replica.execute('o', SnapshotTake{});
     for (int i = 0; i < 3; ++i) {
@@ -138,7 +138,7 @@ TEST(Snapshot, is_retained_while_its_merkle_root_is_polled_and_expires_after_pol
     EXPECT_FALSE(replica.checkpoints->snapshot()) << "nobody has asked for long";
 }
 
-TEST(Snapshot, is_dropped_on_low_disk_space_unless_it_was_read_recently) {
+TEST(StateStoreSnapshot, is_dropped_on_low_disk_space_unless_it_was_read_recently) {
     for (const bool is_read : {true, false}) {
         Replica replica(limits::checkpoint_interval_default, is_read ? std::chrono::hours(1) : std::chrono::hours(0));
         (void)replica.execute('a', test::put("k", "old"));
@@ -155,7 +155,7 @@ TEST(Snapshot, is_dropped_on_low_disk_space_unless_it_was_read_recently) {
 }
 
 // Each is overtaken by the next one before its digests are whole.
-TEST(Snapshot, frequent_snapshots_do_not_starve_checkpoints) {
+TEST(StateStoreSnapshot, frequent_snapshots_do_not_starve_checkpoints) {
     Replica replica(test_interval);
     test::Submission submission;
     for (int i = 0; i < 200; ++i) {
@@ -176,7 +176,7 @@ TEST(Snapshot, frequent_snapshots_do_not_starve_checkpoints) {
 }
 
 // Release 2c1d6a4 found it malformed, with everything else in its envelope.
-TEST(Snapshot, is_an_invalid_operation_at_feature_version_0) {
+TEST(StateStoreSnapshot, is_an_invalid_operation_at_feature_version_0) {
     test::Machine machine(test::in_format(StateFormat::linked_tables));
     test::Submission submission;
     submission.key = test::key_of('o');

@@ -91,7 +91,7 @@ void check_same_future(Chain& chain, CheckpointedReplica& a, CheckpointedReplica
     }
 }
 
-RC_GTEST_PROP(StateBuilders, state_transfer_rebuilds_the_state_despite_crashes_and_newer_checkpoints, ()) {
+RC_GTEST_PROP(StateTransferBuilder, state_transfer_rebuilds_the_state_despite_crashes_and_newer_checkpoints, ()) {
     Chain chain;
     CheckpointedReplica server(chain);
     const std::uint64_t height = test::pick<std::uint64_t>(1, 4) * test_interval;
@@ -150,7 +150,7 @@ RC_GTEST_PROP(StateBuilders, state_transfer_rebuilds_the_state_despite_crashes_a
     check_same_future(chain, server, built);
 }
 
-RC_GTEST_PROP(StateBuilders, can_build_the_empty_genesis_state, ()) {
+RC_GTEST_PROP(StateTransferBuilder, can_build_the_empty_genesis_state, ()) {
     Chain chain;
     auto store = std::make_unique<MemoryStore>();
     must(must(StateBuilder::begin(*store, checkpoint_options(), StateRoot{}))->finish());
@@ -194,7 +194,7 @@ Result<void> put_each(StateBuilder& builder, const std::vector<StateRecord>& rec
     return {};
 }
 
-TEST(StateBuilders, can_build_a_genesis_state_that_holds_keys) {
+TEST(StateTransferBuilder, can_build_a_genesis_state_that_holds_keys) {
     const auto records = restored_genesis();
     MemoryStore store;
     const auto builder = must(StateBuilder::begin(store, checkpoint_options(), root_of_records(records)));
@@ -211,7 +211,7 @@ TEST(StateBuilders, can_build_a_genesis_state_that_holds_keys) {
     EXPECT_EQ(node_digest(must(checkpoints->subtree(Height(0), 0))), root_of_records(records).root);
 }
 
-TEST(StateBuilders, the_first_root_of_a_restored_cluster_covers_its_genesis_state) {
+TEST(StateTransferBuilder, the_first_root_of_a_restored_cluster_covers_its_genesis_state) {
     EXPECT_TRUE(rc::check([] {
         const auto records = restored_genesis();
         MemoryStore store;
@@ -236,7 +236,7 @@ TEST(StateBuilders, the_first_root_of_a_restored_cluster_covers_its_genesis_stat
 
 // ---- What must not get through
 
-TEST(StateBuilders, state_transfer_refuses_to_write_into_a_store_that_already_holds_a_complete_state) {
+TEST(StateTransferBuilder, state_transfer_refuses_to_write_into_a_store_that_already_holds_a_complete_state) {
     MemoryStore store;
     must(must(StateBuilder::begin(store, checkpoint_options(), StateRoot{}))->finish());
     EXPECT_EQ(StateBuilder::begin(store, checkpoint_options(), StateRoot{}).error().code, Errc::conflict);
@@ -244,7 +244,7 @@ TEST(StateBuilders, state_transfer_refuses_to_write_into_a_store_that_already_ho
     EXPECT_EQ(StateBuilder::begin(other, checkpoint_options(), {Height(3), {}}).error().code, Errc::invalid_argument);
 }
 
-TEST(StateBuilders, state_transfer_rejects_records_that_do_not_match_their_merkle_leaves) {
+TEST(StateTransferBuilder, state_transfer_rejects_records_that_do_not_match_their_merkle_leaves) {
     const auto records = restored_genesis();
     MemoryStore store;
     const auto builder = must(StateBuilder::begin(store, checkpoint_options(), root_of_records(records)));
@@ -261,7 +261,7 @@ TEST(StateBuilders, state_transfer_rejects_records_that_do_not_match_their_merkl
     EXPECT_TRUE(builder->put(bucket, {leaf}, {record}));
 }
 
-TEST(StateBuilders, state_transfer_fails_if_the_rebuilt_root_or_height_differs_from_the_target_checkpoint) {
+TEST(StateTransferBuilder, state_transfer_fails_if_the_rebuilt_root_or_height_differs_from_the_target_checkpoint) {
     const auto records = restored_genesis();
     MemoryStore store;
     auto builder = must(StateBuilder::begin(store, checkpoint_options(), root_of_records(records)));
@@ -277,7 +277,7 @@ TEST(StateBuilders, state_transfer_fails_if_the_rebuilt_root_or_height_differs_f
     EXPECT_EQ(builder->finish().error().code, Errc::corrupted);
 }
 
-TEST(StateBuilders, the_final_check_of_a_state_transfer_detects_corrupt_missing_or_extra_records) {
+TEST(StateTransferBuilder, the_final_check_of_a_state_transfer_detects_corrupt_missing_or_extra_records) {
     const auto records = restored_genesis();
     const auto damage_of = [&](const auto& damage) {
         MemoryStore store;

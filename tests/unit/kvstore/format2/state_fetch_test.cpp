@@ -115,7 +115,7 @@ class FetchWorld {
     std::deque<std::pair<ReplicaIndex, StateChunk>> on_the_way_;
 };
 
-TEST(StateFetchTest, an_empty_replica_fetches_everything_from_all_peers_at_once) {
+TEST(StateTransferFetchTest, an_empty_replica_fetches_everything_from_all_peers_at_once) {
     MemoryState state = sample_state(3'000);
     FetchWorld world(state);
     kvstore::NoLocalState local;
@@ -131,7 +131,7 @@ TEST(StateFetchTest, an_empty_replica_fetches_everything_from_all_peers_at_once)
     EXPECT_EQ(world.asked[0], 0U) << "it does not ask itself";
 }
 
-TEST(StateFetchTest, the_transfer_of_an_empty_state_completes_without_any_request_to_a_peer) {
+TEST(StateTransferFetchTest, the_transfer_of_an_empty_state_completes_without_any_request_to_a_peer) {
     MemoryState state;
     FetchWorld world(state);
     kvstore::NoLocalState local;
@@ -140,7 +140,7 @@ TEST(StateFetchTest, the_transfer_of_an_empty_state_completes_without_any_reques
     EXPECT_TRUE(world.asked.empty());
 }
 
-TEST(StateFetchTest, the_transfer_completes_with_records_of_one_mebibyte) {
+TEST(StateTransferFetchTest, the_transfer_completes_with_records_of_one_mebibyte) {
     MemoryState state = sample_state(24, "", limits::value_bytes_max - 100);
     FetchWorld world(state);
     kvstore::NoLocalState local;
@@ -150,7 +150,7 @@ TEST(StateFetchTest, the_transfer_completes_with_records_of_one_mebibyte) {
     EXPECT_TRUE(world.dropped.empty()) << world.reasons;
 }
 
-TEST(StateFetchTest, only_records_that_differ_are_requested) {
+TEST(StateTransferFetchTest, only_records_that_differ_are_requested) {
     MemoryState state = sample_state(3'000);
     MemoryState old = sample_state(3'000);
     for (int i = 0; i < 40; ++i) {
@@ -166,7 +166,7 @@ TEST(StateFetchTest, only_records_that_differ_are_requested) {
     EXPECT_EQ(world.fetch->progress().records_local, 2'960U);
 }
 
-TEST(StateFetchTest, corrupt_local_records_are_not_reused) {
+TEST(StateTransferFetchTest, corrupt_local_records_are_not_reused) {
     MemoryState state = sample_state(500);
     MemoryState old = sample_state(500);
     MemoryLocal local(&old);
@@ -202,7 +202,7 @@ void PrintTo(const Lie& lie, std::ostream* out) {
     *out << lie.name;
 }
 
-class StateFetchLies : public ::testing::TestWithParam<Lie> {};
+class StateTransferByzantinePeer : public ::testing::TestWithParam<Lie> {};
 
 StateChunk with_content(StateChunk chunk, Bytes content) {
     chunk.content = std::make_shared<const Bytes>(std::move(content));
@@ -217,7 +217,7 @@ Manner spoils(StatePart part) {
 }
 
 INSTANTIATE_TEST_SUITE_P(
-    Kinds, StateFetchLies,
+    Kinds, StateTransferByzantinePeer,
     ::testing::Values(
         Lie{"digests", spoils(StatePart::subtree)}, Lie{"leaves", spoils(StatePart::leaves)},
         Lie{"records", spoils(StatePart::records)},
@@ -261,7 +261,7 @@ INSTANTIATE_TEST_SUITE_P(
             [](const StateRequest&, const StateChunk& chunk) { return std::vector<StateChunk>(30, chunk); }}),
     [](const auto& parameter) { return std::string(parameter.param.name); });
 
-TEST_P(StateFetchLies, a_byzantine_peer_is_dropped_and_reported_and_the_fetched_state_is_correct) {
+TEST_P(StateTransferByzantinePeer, a_byzantine_peer_is_dropped_and_reported_and_the_fetched_state_is_correct) {
     MemoryState state = sample_state(6'000);
     FetchWorld world(state);
     world.behave(2, GetParam().manner);
@@ -273,7 +273,7 @@ TEST_P(StateFetchLies, a_byzantine_peer_is_dropped_and_reported_and_the_fetched_
     EXPECT_EQ(world.fetch->progress().peers_dropped, 1U);
 }
 
-TEST(StateFetchTest, the_transfer_completes_with_f_byzantine_peers_of_seven) {
+TEST(StateTransferFetchTest, the_transfer_completes_with_f_byzantine_peers_of_seven) {
     MemoryState state = sample_state(2'000);
     FetchWorld world(state, 7);
     world.behave(1, spoils(StatePart::records));
@@ -285,7 +285,7 @@ TEST(StateFetchTest, the_transfer_completes_with_f_byzantine_peers_of_seven) {
     EXPECT_EQ(world.dropped, std::set<std::uint16_t>{1});
 }
 
-TEST(StateFetchTest, a_peer_that_withholds_responses_gets_fewer_requests_and_is_not_awaited) {
+TEST(StateTransferFetchTest, a_peer_that_withholds_responses_gets_fewer_requests_and_is_not_awaited) {
     MemoryState state = sample_state(6'000);
     FetchWorld world(state);
     world.behave(3, [](const StateRequest&, const StateChunk&) { return std::vector<StateChunk>(); });
@@ -298,7 +298,7 @@ TEST(StateFetchTest, a_peer_that_withholds_responses_gets_fewer_requests_and_is_
     EXPECT_TRUE(world.dropped.empty()) << "slow is not false";
 }
 
-TEST(StateFetchTest, a_slow_peer_is_not_reported_as_byzantine) {
+TEST(StateTransferFetchTest, a_slow_peer_is_not_reported_as_byzantine) {
     MemoryState state = sample_state(3'000);
     FetchWorld world(state);
     auto held = std::make_shared<std::deque<StateChunk>>();
@@ -318,7 +318,7 @@ TEST(StateFetchTest, a_slow_peer_is_not_reported_as_byzantine) {
     EXPECT_TRUE(world.dropped.empty()) << world.reasons;
 }
 
-TEST(StateFetchTest, if_peers_delete_the_checkpoint_the_transfer_resumes_with_a_newer_one_and_blames_no_peer) {
+TEST(StateTransferFetchTest, if_peers_delete_the_checkpoint_the_transfer_resumes_with_a_newer_one_and_blames_no_peer) {
     MemoryState state = sample_state(3'000);
     FetchWorld world(state);
     kvstore::NoLocalState local;
@@ -348,7 +348,7 @@ TEST(StateFetchTest, if_peers_delete_the_checkpoint_the_transfer_resumes_with_a_
     EXPECT_TRUE(world.dropped.empty()) << world.reasons;
 }
 
-TEST(StateFetchTest, the_transfer_completes_if_one_peer_lacks_the_checkpoint) {
+TEST(StateTransferFetchTest, the_transfer_completes_if_one_peer_lacks_the_checkpoint) {
     MemoryState state = sample_state(1'000);
     FetchWorld world(state);
     world.behave(1, [](const StateRequest& request, const StateChunk&) {
@@ -361,7 +361,7 @@ TEST(StateFetchTest, the_transfer_completes_if_one_peer_lacks_the_checkpoint) {
     EXPECT_TRUE(world.dropped.empty());
 }
 
-TEST(StateFetchTest, an_interrupted_transfer_resumes) {
+TEST(StateTransferFetchTest, an_interrupted_transfer_resumes) {
     MemoryState state = sample_state(1'500);
     FetchWorld world(state);
     std::uint64_t fetched = 0;
@@ -383,7 +383,7 @@ TEST(StateFetchTest, an_interrupted_transfer_resumes) {
     EXPECT_TRUE(world.dropped.empty()) << world.reasons;
 }
 
-TEST(StateFetchTest, the_transfer_finishes_its_checkpoint_before_it_fetches_the_differences_to_a_newer_one) {
+TEST(StateTransferFetchTest, the_transfer_finishes_its_checkpoint_before_it_fetches_the_differences_to_a_newer_one) {
     MemoryState first = sample_state(2'000);
     MemoryState second = sample_state(2'000);
     second.put("key-7", "changed");
@@ -407,7 +407,7 @@ TEST(StateFetchTest, the_transfer_finishes_its_checkpoint_before_it_fetches_the_
     EXPECT_EQ(world.fetch->progress().records_fetched, 2'001U);
 }
 
-TEST(StateFetchTest, only_differences_are_fetched_if_a_newer_checkpoint_appears_as_the_transfer_finishes) {
+TEST(StateTransferFetchTest, only_differences_are_fetched_if_a_newer_checkpoint_appears_as_the_transfer_finishes) {
     MemoryState first = sample_state(800);
     std::deque<MemoryState> newer;
     FetchWorld world(first);
@@ -430,7 +430,7 @@ TEST(StateFetchTest, only_differences_are_fetched_if_a_newer_checkpoint_appears_
 }
 
 // Peers keep two checkpoints, and a new one comes long before everything is fetched.
-TEST(StateFetchTest, the_transfer_completes_although_peers_keep_advancing_to_newer_checkpoints) {
+TEST(StateTransferFetchTest, the_transfer_completes_although_peers_keep_advancing_to_newer_checkpoints) {
     constexpr std::size_t keys = 5'000, changed_each = 60;
     constexpr int steps_each = 12;
     std::deque<MemoryState> states;
@@ -468,7 +468,7 @@ TEST(StateFetchTest, the_transfer_completes_although_peers_keep_advancing_to_new
 }
 
 // One of three peers may be faulty: that it alone still answers, however slowly, keeps nobody from the newer state.
-TEST(StateFetchTest, the_last_peer_that_serves_an_old_checkpoint_cannot_stall_the_transfer) {
+TEST(StateTransferFetchTest, the_last_peer_that_serves_an_old_checkpoint_cannot_stall_the_transfer) {
     MemoryState first = sample_state(2'000);
     MemoryState second = sample_state(2'000);
     second.put("key-7", "changed");
@@ -499,7 +499,7 @@ TEST(StateFetchTest, the_last_peer_that_serves_an_old_checkpoint_cannot_stall_th
     EXPECT_TRUE(world.dropped.empty()) << world.reasons;
 }
 
-TEST(StateFetchTest, only_subtrees_that_differ_from_the_local_tree_are_requested) {
+TEST(StateTransferFetchTest, only_subtrees_that_differ_from_the_local_tree_are_requested) {
     MemoryState old = sample_state(3'000);
     MemoryState state = sample_state(3'000);
     state.put("key-1", "changed");
@@ -518,7 +518,7 @@ TEST(StateFetchTest, only_subtrees_that_differ_from_the_local_tree_are_requested
     EXPECT_EQ(subtrees, 2U) << "the root's part and the one that the changed bucket is in";
 }
 
-TEST(StateFetchTest, the_transfer_can_switch_to_a_newer_checkpoint_at_any_moment) {
+TEST(StateTransferFetchTest, the_transfer_can_switch_to_a_newer_checkpoint_at_any_moment) {
     MemoryState first = sample_state(400);
     MemoryState second = sample_state(400, "new ");
     for (int moment = 0; moment < 25; ++moment) {
@@ -537,7 +537,7 @@ TEST(StateFetchTest, the_transfer_can_switch_to_a_newer_checkpoint_at_any_moment
     }
 }
 
-TEST(StateFetchTest, the_transfer_completes_despite_message_loss_and_a_byzantine_peer) {
+TEST(StateTransferFetchTest, the_transfer_completes_despite_message_loss_and_a_byzantine_peer) {
     MemoryState state = sample_state(600);
     for (std::uint32_t seed = 1; seed <= 12; ++seed) {
         std::mt19937 random(seed);
@@ -556,7 +556,7 @@ TEST(StateFetchTest, the_transfer_completes_despite_message_loss_and_a_byzantine
     }
 }
 
-TEST(StateFetchTest, all_peers_are_retried_once_all_have_been_dropped) {
+TEST(StateTransferFetchTest, all_peers_are_retried_once_all_have_been_dropped) {
     MemoryState state = sample_state(300);
     FetchWorld world(state);
     auto lies = std::make_shared<int>(3);
@@ -575,7 +575,7 @@ TEST(StateFetchTest, all_peers_are_retried_once_all_have_been_dropped) {
     EXPECT_EQ(world.dropped.size(), 3U);
 }
 
-TEST(StateFetchTest, an_error_of_the_state_builder_fails_the_transfer) {
+TEST(StateTransferFetchTest, an_error_of_the_state_builder_fails_the_transfer) {
     MemoryState state = sample_state(300);
     FetchWorld world(state);
     kvstore::NoLocalState local;
@@ -587,7 +587,7 @@ TEST(StateFetchTest, an_error_of_the_state_builder_fails_the_transfer) {
     EXPECT_TRUE(world.fetch->take_requests().empty());
 }
 
-TEST(StateFetchTest, outstanding_requests_are_bounded) {
+TEST(StateTransferFetchTest, outstanding_requests_are_bounded) {
     MemoryState state = sample_state(6'000);
     FetchWorld world(state);
     kvstore::NoLocalState local;
@@ -636,7 +636,7 @@ class RottenCheckpoints final : public kvstore::Checkpoints {
     LeafName rotten_;
 };
 
-TEST(OldStateTest, state_transfer_can_reuse_the_intact_local_records_if_one_local_record_is_corrupt) {
+TEST(StateTransferLocalReuseTest, state_transfer_can_reuse_the_intact_local_records_if_one_local_record_is_corrupt) {
     MemoryState state = sample_state(40'000);
     MemoryCheckpoints intact;
     intact.keep(checkpoint, &state);
@@ -656,7 +656,7 @@ TEST(OldStateTest, state_transfer_can_reuse_the_intact_local_records_if_one_loca
     EXPECT_TRUE(nothing.subtrees(0).empty() && nothing.leaves(bucket).empty() && nothing.records(leaves).empty());
 }
 
-TEST(ServeStateTest, the_merkle_leaves_of_several_hash_buckets_round_trip_through_their_encoding) {
+TEST(StateTransferServerTest, the_merkle_leaves_of_several_hash_buckets_round_trip_through_their_encoding) {
     MemoryState state = sample_state(2'000);
     std::vector<std::vector<Leaf>> groups;
     for (Bucket bucket = 100; bucket < 164; ++bucket) {
@@ -675,7 +675,7 @@ TEST(ServeStateTest, the_merkle_leaves_of_several_hash_buckets_round_trip_throug
     }
 }
 
-TEST(ServeStateTest, a_request_for_a_missing_checkpoint_or_an_out_of_range_chunk_is_answered_as_unavailable) {
+TEST(StateTransferServerTest, a_request_for_a_missing_checkpoint_or_an_out_of_range_chunk_is_answered_as_unavailable) {
     MemoryState state = sample_state(10);
     MemoryCheckpoints kept;
     kept.keep(64, &state);
@@ -690,7 +690,7 @@ TEST(ServeStateTest, a_request_for_a_missing_checkpoint_or_an_out_of_range_chunk
     EXPECT_FALSE(served.error);
 }
 
-TEST(FetchPeersTest, a_disconnected_peer_is_neither_asked_nor_awaited) {
+TEST(StateTransferPeerChoiceTest, a_disconnected_peer_is_neither_asked_nor_awaited) {
     using consensus::ReplicaIndex;
     ReplicaIndex linked(1);
     kvstore::FetchPeers peers(ReplicaIndex(0), 4, {}, [&linked](ReplicaIndex peer) { return peer == linked; });
@@ -706,7 +706,8 @@ TEST(FetchPeersTest, a_disconnected_peer_is_neither_asked_nor_awaited) {
     EXPECT_TRUE(peers.nobody_has_it());
 }
 
-TEST(FetchPeersTest, state_transfer_still_avoids_an_unresponsive_peer_after_switching_to_a_newer_checkpoint) {
+TEST(StateTransferPeerChoiceTest,
+     state_transfer_still_avoids_an_unresponsive_peer_after_switching_to_a_newer_checkpoint) {
     const consensus::ReplicaIndex dead(1), alive(2);
     const kvstore::FetchPeerLimits bounds;
     kvstore::FetchPeers peers(consensus::ReplicaIndex(0), 3, bounds);

@@ -95,7 +95,7 @@ class JournaledCluster : public test::SharedRecords {
 
 // ---- Entries
 
-TEST(JournalWriter, journal_entries_survive_compaction_a_restart_and_the_removal_of_the_rule_that_enabled_them) {
+TEST(AuditJournalWriter, journal_entries_survive_compaction_a_restart_and_the_removal_of_the_rule_that_enabled_them) {
     JournaledCluster cluster;
     cluster.start();
     for (const Operation& write : std::vector<Operation>{
@@ -123,7 +123,7 @@ TEST(JournalWriter, journal_entries_survive_compaction_a_restart_and_the_removal
     EXPECT_EQ(entries[9].client, test::client_of('y'));
 }
 
-TEST(JournalWriter, the_execution_cost_of_a_range_delete_includes_the_bytes_of_its_journal_entries) {
+TEST(AuditJournalWriter, the_execution_cost_of_a_range_delete_includes_the_bytes_of_its_journal_entries) {
     JournaledCluster cluster;
     cluster.start();
     ASSERT_EQ(cluster.status('x', test::put("s/" + std::string(3'200, 'k'), "")), Status::ok);
@@ -134,7 +134,7 @@ TEST(JournalWriter, the_execution_cost_of_a_range_delete_includes_the_bytes_of_i
     EXPECT_LT(block.replies.at(1).work_units, 100U);
 }
 
-TEST(JournalWriter, a_journal_entry_lists_a_proposer_and_approvers_only_if_the_write_went_through_approval) {
+TEST(AuditJournalWriter, a_journal_entry_lists_a_proposer_and_approvers_only_if_the_write_went_through_approval) {
     JournaledCluster cluster;
     cluster.start(test::two_of("s/"));
     cluster.start(test::rule_on("b", seal_creator_only));
@@ -149,7 +149,7 @@ TEST(JournalWriter, a_journal_entry_lists_a_proposer_and_approvers_only_if_the_w
     EXPECT_TRUE(plain.proposer.empty() && plain.approvers.empty());
 }
 
-TEST(JournalWriter, a_journaled_prefix_rejects_leases_nul_bytes_in_keys_and_oversized_writes) {
+TEST(AuditJournalWriter, a_journaled_prefix_rejects_leases_nul_bytes_in_keys_and_oversized_writes) {
     JournaledCluster cluster(false);
     cluster.start();
     const std::string longest = "s/" + std::string(journaled_key_bytes_max - 2, 'k');
@@ -171,7 +171,7 @@ TEST(JournalWriter, a_journaled_prefix_rejects_leases_nul_bytes_in_keys_and_over
     EXPECT_THAT(cluster.history(longest), ElementsAre("stripped", "erasure"));
 }
 
-TEST(JournalWriter, an_operator_can_neither_modify_a_journal_nor_block_it_by_creating_its_keys_first) {
+TEST(AuditJournalWriter, an_operator_can_neither_modify_a_journal_nor_block_it_by_creating_its_keys_first) {
     JournaledCluster cluster(false);
     const Bytes entry = journal_entry_key(view_of("s/"), 2), copy = journal_copy_key(view_of("s/k"), 2);
     for (const Bytes& key : {entry, copy, bytes_of(journals_key)}) {
@@ -194,7 +194,7 @@ TEST(JournalWriter, an_operator_can_neither_modify_a_journal_nor_block_it_by_cre
     EXPECT_EQ(cluster.entries().size(), 2U);
 }
 
-TEST(JournalWriter, a_range_delete_deletes_nothing_if_its_journal_entries_would_exceed_the_execution_budget) {
+TEST(AuditJournalWriter, a_range_delete_deletes_nothing_if_its_journal_entries_would_exceed_the_execution_budget) {
     JournaledCluster cluster(false, {.operation = 2'500});
     cluster.start();
     cluster.enact({test::rule_on("t/", seal_creator_only)});
@@ -209,7 +209,7 @@ TEST(JournalWriter, a_range_delete_deletes_nothing_if_its_journal_entries_would_
 
 // ---- Salts
 
-TEST(JournalWriter, value_hash_salts_differ_between_identical_puts_and_depend_on_the_signature_and_nonce) {
+TEST(AuditJournalWriter, value_hash_salts_differ_between_identical_puts_and_depend_on_the_signature_and_nonce) {
     std::set<crypto::Digest> salts;
     for (const auto& [signature, has_other_nonce] : {std::pair(1, false), std::pair(2, false), std::pair(1, true)}) {
         JournaledCluster cluster;
@@ -225,7 +225,7 @@ TEST(JournalWriter, value_hash_salts_differ_between_identical_puts_and_depend_on
     EXPECT_EQ(salts.size(), 6U);
 }
 
-TEST(JournalWriter, each_put_derives_the_salt_of_its_value_hash_from_a_secret_and_then_rotates_the_secret) {
+TEST(AuditJournalWriter, each_put_derives_the_salt_of_its_value_hash_from_a_secret_and_then_rotates_the_secret) {
     JournaledCluster cluster;
     cluster.start();
     Bytes input = cluster.secret();
@@ -235,7 +235,7 @@ TEST(JournalWriter, each_put_derives_the_salt_of_its_value_hash_from_a_secret_an
     EXPECT_EQ(to_hex(cluster.secret()), crypto::digest_of("journal-next", input).hex());
 }
 
-TEST(JournalWriter, a_journaled_prefix_accepts_deletes_but_no_puts_after_a_restore_into_crash_fault_mode) {
+TEST(AuditJournalWriter, a_journaled_prefix_accepts_deletes_but_no_puts_after_a_restore_into_crash_fault_mode) {
     JournaledCluster cluster(false);
     cluster.start();
     cluster.by('x', test::put("s/k", "1"));
@@ -253,7 +253,7 @@ TEST(JournalWriter, a_journaled_prefix_accepts_deletes_but_no_puts_after_a_resto
 
 // ---- Erasure
 
-TEST(JournalWriter, an_erasure_removes_the_values_of_one_key_and_keeps_all_journal_entries) {
+TEST(AuditJournalWriter, an_erasure_removes_the_values_of_one_key_and_keeps_all_journal_entries) {
     JournaledCluster cluster;
     cluster.start();
     cluster.by('x', test::put("s/k", "1"));
@@ -271,7 +271,7 @@ TEST(JournalWriter, an_erasure_removes_the_values_of_one_key_and_keeps_all_journ
     EXPECT_THAT(cluster.history("s/k1"), ElementsAre("other"));
 }
 
-TEST(JournalWriter, an_erased_write_once_record_cannot_be_created_again) {
+TEST(AuditJournalWriter, an_erased_write_once_record_cannot_be_created_again) {
     JournaledCluster cluster;
     cluster.start(test::rule_on("s/", seal_write_once));
     cluster.by('x', test::put("s/k", "1"));
@@ -281,7 +281,7 @@ TEST(JournalWriter, an_erased_write_once_record_cannot_be_created_again) {
     EXPECT_THAT(cluster.history("s/k"), ElementsAre("stripped", "erasure"));
 }
 
-TEST(JournalWriter, erasing_a_key_with_many_or_large_journaled_values_is_split_into_bounded_steps) {
+TEST(AuditJournalWriter, erasing_a_key_with_many_or_large_journaled_values_is_split_into_bounded_steps) {
     for (const auto& [versions, bytes] : {std::pair<std::size_t, std::size_t>(journal_erasure_copies_max + 1, 1),
                                           std::pair<std::size_t, std::size_t>(5, journal_erasure_bytes_max / 4)}) {
         JournaledCluster cluster(false);
@@ -297,7 +297,7 @@ TEST(JournalWriter, erasing_a_key_with_many_or_large_journaled_values_is_split_i
     }
 }
 
-TEST(JournalWriter, a_multi_step_erasure_of_a_key_keeps_values_written_after_its_first_step) {
+TEST(AuditJournalWriter, a_multi_step_erasure_of_a_key_keeps_values_written_after_its_first_step) {
     JournaledCluster cluster(false);
     cluster.start();
     for (int i = 0; i < 5; ++i) {
@@ -316,7 +316,8 @@ TEST(JournalWriter, a_multi_step_erasure_of_a_key_keeps_values_written_after_its
 
 // ---- Permissions
 
-TEST(JournalKeys, an_auditor_can_read_journal_entries_but_journaled_values_need_read_permission_on_their_key) {
+TEST(AuditJournalPermissions,
+     an_auditor_can_read_journal_entries_but_journaled_values_need_read_permission_on_their_key) {
     const auto readable = [](const std::string& prefix, std::uint8_t rights,
                              std::uint8_t version = feature_version_journal) {
         const ClientRecord client{"c", {}, {{bytes_of(prefix), rights}}};
@@ -338,7 +339,7 @@ TEST(JournalKeys, an_auditor_can_read_journal_entries_but_journaled_values_need_
 
 // ---- Quotas
 
-TEST(JournalWriter, a_delete_requires_free_disk_space_if_its_range_overlaps_a_journaled_prefix) {
+TEST(AuditJournalWriter, a_delete_requires_free_disk_space_if_its_range_overlaps_a_journaled_prefix) {
     JournaledCluster cluster;
     cluster.start();
     const auto needs_space = [&](const Operation& operation) {
@@ -352,7 +353,7 @@ TEST(JournalWriter, a_delete_requires_free_disk_space_if_its_range_overlaps_a_jo
     EXPECT_FALSE(needs_space(Txn{{}, {test::del("s"), between("a", "s/"), between("s0", "")}, {}}));
 }
 
-TEST(JournalWriter, journaled_values_count_toward_the_quota_of_a_guest_organization_until_erased) {
+TEST(AuditJournalWriter, journaled_values_count_toward_the_quota_of_a_guest_organization_until_erased) {
     JournaledCluster cluster;
     cluster.start(test::rule_on("a/", seal_creator_only));
     cluster.enact({test::granting('y', "b", "a/", test::read_write)});
@@ -372,7 +373,7 @@ TEST(JournalWriter, journaled_values_count_toward_the_quota_of_a_guest_organizat
     expect_charge(0);
 }
 
-TEST(JournalWriter, a_quota_recount_charges_each_journaled_value_once_despite_concurrent_writes) {
+TEST(AuditJournalWriter, a_quota_recount_charges_each_journaled_value_once_despite_concurrent_writes) {
     JournaledCluster cluster(false, {.operation = 500});  // Five records per block.
     cluster.start(test::rule_on("a/", seal_creator_only));
     cluster.enact({test::rule_on("a/", 0)});
@@ -398,7 +399,7 @@ TEST(JournalWriter, a_quota_recount_charges_each_journaled_value_once_despite_co
 
 // ---- Records
 
-TEST(JournalRecords, a_record_with_a_flipped_bit_is_rejected_or_decodes_to_a_different_entry) {
+TEST(AuditJournalRecords, a_record_with_a_flipped_bit_is_rejected_or_decodes_to_a_different_entry) {
     const SaltedValue kept{crypto::digest_of("test", {}), view_of("value")};
     const JournalEntry entry{.number = 2,
                              .prefix = bytes_of("s/"),
@@ -419,7 +420,7 @@ TEST(JournalRecords, a_record_with_a_flipped_bit_is_rejected_or_decodes_to_a_dif
     }
 }
 
-TEST(JournalRecords, the_list_of_journaled_prefixes_is_sorted_and_has_no_nested_prefixes) {
+TEST(AuditJournalRecords, the_list_of_journaled_prefixes_is_sorted_and_has_no_nested_prefixes) {
     JournalList list;
     for (const char* prefix : {"b/x/", "\xff", "a/", "b/", "a/y/"}) {
         list.add(view_of(prefix));

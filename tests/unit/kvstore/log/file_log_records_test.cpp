@@ -27,9 +27,9 @@ void write_file(const fs::path& path, const Bytes& content) {
     std::ofstream(path, std::ios::binary).write(text_of(content).data(), static_cast<std::streamsize>(content.size()));
 }
 
-class FileLogRecordsTest : public ::testing::Test {
+class ConsensusLogFilesTest : public ::testing::Test {
  protected:
-    FileLogRecordsTest() { open(); }
+    ConsensusLogFilesTest() { open(); }
     void open() {
         log_.reset();
         log_ = must(FileLogRecords::open(directory(), options_));
@@ -103,7 +103,7 @@ class FileLogRecordsTest : public ::testing::Test {
     LogSequence last_ = 0;
 };
 
-TEST_F(FileLogRecordsTest, an_append_with_an_unwritten_sector_is_discarded) {
+TEST_F(ConsensusLogFilesTest, an_append_with_an_unwritten_sector_is_discarded) {
     write(10);
     write(5'000);
     const Written written = watch(5'000);
@@ -119,7 +119,7 @@ TEST_F(FileLogRecordsTest, an_append_with_an_unwritten_sector_is_discarded) {
     }
 }
 
-TEST_F(FileLogRecordsTest, leftovers_of_a_torn_append_never_become_part_of_a_later_one) {
+TEST_F(ConsensusLogFilesTest, leftovers_of_a_torn_append_never_become_part_of_a_later_one) {
     write(10);
     Written written = watch(20'000);
     Bytes torn = written.after;
@@ -143,7 +143,7 @@ TEST_F(FileLogRecordsTest, leftovers_of_a_torn_append_never_become_part_of_a_lat
     EXPECT_EQ(found().doubt, "");
 }
 
-TEST_F(FileLogRecordsTest, the_newest_voting_state_survives_any_one_corrupt_page) {
+TEST_F(ConsensusLogFilesTest, the_newest_voting_state_survives_any_one_corrupt_page) {
     write(10);
     const Written written = watch(20'000);
     constexpr std::size_t page_bytes = page_sectors * sector_bytes;
@@ -166,7 +166,7 @@ TEST_F(FileLogRecordsTest, the_newest_voting_state_survives_any_one_corrupt_page
     EXPECT_TRUE(found().complete && found().damage.empty());
 }
 
-TEST_F(FileLogRecordsTest, two_corrupt_copies_of_the_voting_state_report_possible_vote_loss) {
+TEST_F(ConsensusLogFilesTest, two_corrupt_copies_of_the_voting_state_report_possible_vote_loss) {
     write(10);
     const Written written = watch(5'000);
     Bytes damaged = written.after;
@@ -182,7 +182,7 @@ TEST_F(FileLogRecordsTest, two_corrupt_copies_of_the_voting_state_report_possibl
     EXPECT_EQ(found().doubt, "") << "the next group settles it";
 }
 
-TEST_F(FileLogRecordsTest, a_completely_corrupt_last_append_reports_possible_vote_loss) {
+TEST_F(ConsensusLogFilesTest, a_completely_corrupt_last_append_reports_possible_vote_loss) {
     write(10);
     const Written written = watch(10);
     Bytes damaged = written.after;
@@ -196,7 +196,7 @@ TEST_F(FileLogRecordsTest, a_completely_corrupt_last_append_reports_possible_vot
 }
 
 // Zeros, or what was there before, are no crash when the group was on disk once.
-TEST_F(FileLogRecordsTest, a_completed_append_that_vanished_reports_possible_vote_loss) {
+TEST_F(ConsensusLogFilesTest, a_completed_append_that_vanished_reports_possible_vote_loss) {
     write(10);
     const Bytes before = bytes_of_file(newest_file());
     write(10);
@@ -220,7 +220,7 @@ TEST_F(FileLogRecordsTest, a_completed_append_that_vanished_reports_possible_vot
     EXPECT_NE(found().doubt, "");
 }
 
-TEST_F(FileLogRecordsTest, corruption_in_the_middle_loses_only_the_affected_records) {
+TEST_F(ConsensusLogFilesTest, corruption_in_the_middle_loses_only_the_affected_records) {
     write(10);
     const Written written = watch(10);
     open();
@@ -238,7 +238,7 @@ TEST_F(FileLogRecordsTest, corruption_in_the_middle_loses_only_the_affected_reco
     EXPECT_EQ(found().doubt, "");
 }
 
-TEST_F(FileLogRecordsTest, a_truncated_or_missing_file_reports_possible_vote_loss) {
+TEST_F(ConsensusLogFilesTest, a_truncated_or_missing_file_reports_possible_vote_loss) {
     write(10);
     must(log_->prepare());
     log_.reset();
@@ -263,7 +263,7 @@ TEST_F(FileLogRecordsTest, a_truncated_or_missing_file_reports_possible_vote_los
 }
 
 // A group that fills its file at once cannot name the file that is made after it.
-TEST_F(FileLogRecordsTest, a_missing_file_is_detected_even_if_it_was_created_after_the_last_append) {
+TEST_F(ConsensusLogFilesTest, a_missing_file_is_detected_even_if_it_was_created_after_the_last_append) {
     write(10);
     must(log_->prepare());
     write(5 << 20);
@@ -282,7 +282,7 @@ TEST_F(FileLogRecordsTest, a_missing_file_is_detected_even_if_it_was_created_aft
 }
 
 // What the first start does to the files may be just what hides the loss from the next one.
-TEST_F(FileLogRecordsTest, possible_vote_loss_from_a_missing_file_is_reported_on_each_open_until_the_next_write) {
+TEST_F(ConsensusLogFilesTest, possible_vote_loss_from_a_missing_file_is_reported_on_each_open_until_the_next_write) {
     options_.file_bytes = 16'384;
     open();
     for (int i = 0; i < 3; ++i) {
@@ -308,7 +308,7 @@ TEST_F(FileLogRecordsTest, possible_vote_loss_from_a_missing_file_is_reported_on
     EXPECT_EQ(numbers(), "1 2 3");
 }
 
-TEST_F(FileLogRecordsTest, a_log_that_replaces_a_lost_log_is_not_reported_as_never_written_even_after_a_restart) {
+TEST_F(ConsensusLogFilesTest, a_log_that_replaces_a_lost_log_is_not_reported_as_never_written_even_after_a_restart) {
     log_.reset();
     must(FileLogRecords::remove(directory()));
     options_.lost = true;
@@ -323,7 +323,7 @@ TEST_F(FileLogRecordsTest, a_log_that_replaces_a_lost_log_is_not_reported_as_nev
     EXPECT_TRUE(found().never_written()) << "another log";
 }
 
-TEST_F(FileLogRecordsTest, files_are_reused_and_the_log_survives_a_crash_in_a_reused_file) {
+TEST_F(ConsensusLogFilesTest, files_are_reused_and_the_log_survives_a_crash_in_a_reused_file) {
     options_.file_bytes = 32'768;
     open();
     std::uint32_t highest = 0;
@@ -356,7 +356,7 @@ TEST_F(FileLogRecordsTest, files_are_reused_and_the_log_survives_a_crash_in_a_re
 }
 
 // Any sectors of a write may be there after a crash; nothing else may come of it than the log before or after it.
-TEST_F(FileLogRecordsTest, random_crashes_leave_each_append_complete_or_absent) {
+TEST_F(ConsensusLogFilesTest, random_crashes_leave_each_append_complete_or_absent) {
     std::mt19937 random(7);
     options_.file_bytes = 65'536;
     open();
@@ -403,7 +403,7 @@ ssize_t write_while_there_is_room(int file, const void* bytes, std::size_t size,
     return -1;
 }
 
-TEST_F(FileLogRecordsTest, an_append_on_a_full_disk_writes_nothing_and_can_be_retried) {
+TEST_F(ConsensusLogFilesTest, an_append_on_a_full_disk_writes_nothing_and_can_be_retried) {
     write(10);
     for (const int left : {0, 1, 2}) {
         writes_left = left;
@@ -436,7 +436,7 @@ ssize_t write_without_room_for_files(int file, const void* bytes, std::size_t si
     return ::pwrite64(file, bytes, size, at);
 }
 
-TEST_F(FileLogRecordsTest, on_a_full_disk_a_file_is_reused_as_soon_as_it_has_no_reader) {
+TEST_F(ConsensusLogFilesTest, on_a_full_disk_a_file_is_reused_as_soon_as_it_has_no_reader) {
     options_.file_bytes = LogFile::growth_bytes / 2;  // two groups
     open();
     for (int i = 0; i < 4; ++i) {
@@ -463,7 +463,7 @@ TEST_F(FileLogRecordsTest, on_a_full_disk_a_file_is_reused_as_soon_as_it_has_no_
     EXPECT_EQ(found().doubt, "");
 }
 
-TEST_F(FileLogRecordsTest, a_log_file_truncated_exactly_between_two_large_appends_reports_possible_vote_loss) {
+TEST_F(ConsensusLogFilesTest, a_log_file_truncated_exactly_between_two_large_appends_reports_possible_vote_loss) {
     for (int i = 0; i < 15; ++i) {
         write(100'000);
         must(log_->prepare());
@@ -480,7 +480,7 @@ TEST_F(FileLogRecordsTest, a_log_file_truncated_exactly_between_two_large_append
     EXPECT_NE(found().doubt, "");
 }
 
-TEST_F(FileLogRecordsTest, marking_an_append_as_complete_tolerates_a_full_disk_but_not_an_io_error) {
+TEST_F(ConsensusLogFilesTest, marking_an_append_as_complete_tolerates_a_full_disk_but_not_an_io_error) {
     static int refusal = 0;
     write(10);
     write_instead = [](int, const void*, std::size_t, off_t) -> ssize_t {

@@ -33,7 +33,7 @@ BlockPtr checkpoint_block(const BlockPtr& parent, std::optional<Height> extra = 
     return must(consensus::make_block(test::test_context(), header, {}, body));
 }
 
-class LogCheckpoint : public testing::Test {
+class ConsensusLogCheckpointProof : public testing::Test {
  protected:
     // Up to `height`; commits as often as `commit_every` says.
     void grow(std::uint64_t height, std::uint64_t commit_every, bool certified = true) {
@@ -65,7 +65,8 @@ class LogCheckpoint : public testing::Test {
     std::vector<BlockPtr> chain_;
 };
 
-TEST_F(LogCheckpoint, a_checkpoint_proof_uses_the_first_commit_certificate_that_covers_the_block_with_its_root) {
+TEST_F(ConsensusLogCheckpointProof,
+       a_checkpoint_proof_uses_the_first_commit_certificate_that_covers_the_block_with_its_root) {
     grow(19, 4);
     EXPECT_EQ(log_->newest_checkpoint(), Height(0));
     EXPECT_FALSE(must(log_->checkpoint_proof(Height(10))).has_value());
@@ -82,13 +83,13 @@ TEST_F(LogCheckpoint, a_checkpoint_proof_uses_the_first_commit_certificate_that_
     }
 }
 
-TEST_F(LogCheckpoint, a_checkpoint_proof_needs_only_a_committed_block_header_in_crash_fault_mode) {
+TEST_F(ConsensusLogCheckpointProof, a_checkpoint_proof_needs_only_a_committed_block_header_in_crash_fault_mode) {
     grow(25, 5, false);
     EXPECT_EQ(log_->newest_checkpoint(), Height(10));
     expect_proof(10, 20, false);
 }
 
-TEST_F(LogCheckpoint, there_is_no_proof_if_the_next_commit_certificate_is_too_many_blocks_away) {
+TEST_F(ConsensusLogCheckpointProof, there_is_no_proof_if_the_next_commit_certificate_is_too_many_blocks_away) {
     grow(21 + limits::fetch_blocks_max, 1'000);
     log_.append({commit_of(chain_.back())});
     EXPECT_FALSE(must(log_->checkpoint_proof(Height(10))).has_value()) << "85 is 65 above 20";
@@ -96,7 +97,7 @@ TEST_F(LogCheckpoint, there_is_no_proof_if_the_next_commit_certificate_is_too_ma
     EXPECT_TRUE(must(log_->checkpoint_proof(Height(20))).has_value()) << "85 is 55 above 30";
 }
 
-TEST_F(LogCheckpoint, the_proof_skips_a_corrupt_certificate_and_uses_the_next) {
+TEST_F(ConsensusLogCheckpointProof, the_proof_skips_a_corrupt_certificate_and_uses_the_next) {
     grow(30, 1);
     // Record 2h-1 is block h, record 2h its commit.
     Bytes rotten = log_.stored(records_table, sequence_key(40));
@@ -106,7 +107,7 @@ TEST_F(LogCheckpoint, the_proof_skips_a_corrupt_certificate_and_uses_the_next) {
     EXPECT_TRUE(log_.damage_names("log record 40"));
 }
 
-TEST_F(LogCheckpoint, truncation_keeps_the_proof_of_the_stable_checkpoint) {
+TEST_F(ConsensusLogCheckpointProof, truncation_keeps_the_proof_of_the_stable_checkpoint) {
     grow(200, 3);
     log_->release_below(Height(180));
     while (log_->wants_append()) {
@@ -119,7 +120,8 @@ TEST_F(LogCheckpoint, truncation_keeps_the_proof_of_the_stable_checkpoint) {
     EXPECT_FALSE(must(log_->checkpoint_proof(Height(100))).has_value());
 }
 
-TEST_F(LogCheckpoint, an_unscheduled_checkpoint_truncates_the_log_only_once_a_block_with_its_root_commits) {
+TEST_F(ConsensusLogCheckpointProof,
+       an_unscheduled_checkpoint_truncates_the_log_only_once_a_block_with_its_root_commits) {
     Log log(LogOptions{false, 1'000, {}});
     const Height extra(100);
     BlockPtr block;
@@ -144,7 +146,7 @@ TEST_F(LogCheckpoint, an_unscheduled_checkpoint_truncates_the_log_only_once_a_bl
     EXPECT_EQ(must(log->checkpoint_proof(extra)).value().headers, std::vector{block->header});
 }
 
-TEST_F(LogCheckpoint, the_log_can_prove_a_checkpoint_that_was_installed_by_state_transfer) {
+TEST_F(ConsensusLogCheckpointProof, the_log_can_prove_a_checkpoint_that_was_installed_by_state_transfer) {
     grow(50, 1);
     Log other(LogOptions{false, interval, {}});
     other.append({consensus::InstalledRecord{chain_[29]->header}});

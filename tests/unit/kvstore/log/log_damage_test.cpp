@@ -22,9 +22,9 @@ void put_copy(Log& log, TableIndex table, const Bytes& checksummed) {
     log.tamper([&](WriteTxn& txn) { must(txn.put(table, view_of(vote_key), checksummed)); });
 }
 
-class LogDamage : public testing::Test {
+class ConsensusLogCorruption : public testing::Test {
  protected:
-    LogDamage() {
+    ConsensusLogCorruption() {
         chain_ = chain_on(nullptr, 3);
         log_.append({BlockRecord{chain_[0]}, voting_for(chain_[0])});
         older_ = log_.stored(vote_a_table, view_of(vote_key));
@@ -62,7 +62,7 @@ class LogDamage : public testing::Test {
     Bytes older_;  // copy a, before the last transaction
 };
 
-TEST_F(LogDamage, one_corrupt_copy_of_the_voting_state_is_tolerated_and_repaired_by_the_next_append) {
+TEST_F(ConsensusLogCorruption, one_corrupt_copy_of_the_voting_state_is_tolerated_and_repaired_by_the_next_append) {
     for (const TableIndex table : {vote_a_table, vote_b_table}) {
         Bytes copy = log_.stored(table, view_of(vote_key));
         flip(copy, 20);
@@ -77,25 +77,26 @@ TEST_F(LogDamage, one_corrupt_copy_of_the_voting_state_is_tolerated_and_repaired
 
 // Pitfall 24: the newest copy rots, the other one is a promise that was rolled back. It must not be taken for the
 // truth.
-TEST_F(LogDamage, vote_loss_is_reported_if_the_only_intact_copy_of_the_voting_state_is_outdated) {
+TEST_F(ConsensusLogCorruption, vote_loss_is_reported_if_the_only_intact_copy_of_the_voting_state_is_outdated) {
     put_copy(log_, vote_b_table, Bytes(200, 7));
     put_copy(log_, vote_a_table, older_);
     expect_amnesia("was written with record 1");
 }
 
-TEST_F(LogDamage, vote_loss_is_reported_if_the_two_copies_of_the_voting_state_differ) {
+TEST_F(ConsensusLogCorruption, vote_loss_is_reported_if_the_two_copies_of_the_voting_state_differ) {
     put_copy(log_, vote_a_table, older_);
     expect_amnesia("differ");
 }
 
-TEST_F(LogDamage, vote_loss_is_reported_if_both_copies_of_the_voting_state_are_outdated) {
+TEST_F(ConsensusLogCorruption, vote_loss_is_reported_if_both_copies_of_the_voting_state_are_outdated) {
     const auto old = must(open_log_state(vote_a_table_name, older_));
     put_copy(log_, vote_a_table, older_);
     put_copy(log_, vote_b_table, checksummed_log_state(vote_b_table_name, old));
     expect_amnesia("was written with record 1");
 }
 
-TEST_F(LogDamage, a_copy_of_the_voting_state_is_ignored_if_it_is_stored_at_the_location_of_the_other_copy) {
+TEST_F(ConsensusLogCorruption,
+       a_copy_of_the_voting_state_is_ignored_if_it_is_stored_at_the_location_of_the_other_copy) {
     const Bytes a = log_.stored(vote_a_table, view_of(vote_key));
     put_copy(log_, vote_b_table, a);  // sealed for table a
     expect_votes_kept();              // a alone is intact
@@ -104,7 +105,7 @@ TEST_F(LogDamage, a_copy_of_the_voting_state_is_ignored_if_it_is_stored_at_the_l
     expect_amnesia("no copy");
 }
 
-TEST_F(LogDamage, vote_loss_is_reported_if_the_log_has_records_but_no_copy_of_the_voting_state) {
+TEST_F(ConsensusLogCorruption, vote_loss_is_reported_if_the_log_has_records_but_no_copy_of_the_voting_state) {
     log_.tamper([&](WriteTxn& txn) {
         must(txn.erase(vote_a_table, view_of(vote_key)));
         must(txn.erase(vote_b_table, view_of(vote_key)));
@@ -113,7 +114,8 @@ TEST_F(LogDamage, vote_loss_is_reported_if_the_log_has_records_but_no_copy_of_th
     EXPECT_EQ(log_->committed(), Height(2));
 }
 
-TEST_F(LogDamage, a_stale_copy_of_the_voting_state_is_detected_even_if_the_last_append_changed_nothing_else) {
+TEST_F(ConsensusLogCorruption,
+       a_stale_copy_of_the_voting_state_is_detected_even_if_the_last_append_changed_nothing_else) {
     const Bytes before = log_.stored(vote_a_table, view_of(vote_key));
     auto promised = voting_for(chain_[2]);
     promised.promised = consensus::View(5);
@@ -123,13 +125,13 @@ TEST_F(LogDamage, a_stale_copy_of_the_voting_state_is_detected_even_if_the_last_
     expect_amnesia("was written with record 4");
 }
 
-TEST_F(LogDamage, a_missing_last_record_is_noticed) {
+TEST_F(ConsensusLogCorruption, a_missing_last_record_is_noticed) {
     erase(4);
     expect_amnesia("the last record of the log is 3");
     EXPECT_EQ(log_->committed(), Height(0)) << "record 4 was the commit";
 }
 
-TEST_F(LogDamage, a_log_that_lost_all_its_contents_is_not_mistaken_for_a_new_one) {
+TEST_F(ConsensusLogCorruption, a_log_that_lost_all_its_contents_is_not_mistaken_for_a_new_one) {
     log_.append({BlockRecord{chain_on(chain_[2], 1, 100'000)[0]}});
     log_.tamper([](WriteTxn& txn) {
         for (LogSequence sequence = 1; sequence <= 5; ++sequence) {
@@ -141,13 +143,13 @@ TEST_F(LogDamage, a_log_that_lost_all_its_contents_is_not_mistaken_for_a_new_one
     expect_amnesia("contains no records");
 }
 
-TEST_F(LogDamage, a_malformed_key_of_the_last_record_is_reported_as_vote_loss_but_appends_still_work) {
+TEST_F(ConsensusLogCorruption, a_malformed_key_of_the_last_record_is_reported_as_vote_loss_but_appends_still_work) {
     log_.tamper([](WriteTxn& txn) { must(txn.put(records_table, bytes_of("~~~~~~~~~"), Bytes(40, 1))); });
     expect_amnesia("the end of the log cannot be read");
     log_.append({BlockRecord{chain_on(chain_[2], 1)[0]}});
 }
 
-TEST_F(LogDamage, vote_loss_is_reported_if_the_log_directory_was_recreated) {
+TEST_F(ConsensusLogCorruption, vote_loss_is_reported_if_the_log_directory_was_recreated) {
     Log anew(LogOptions{true, 0, {}});
     EXPECT_FALSE(anew.recover().fresh);
     EXPECT_TRUE(anew.recover().voting.amnesiac);
@@ -161,7 +163,7 @@ TEST_F(LogDamage, vote_loss_is_reported_if_the_log_directory_was_recreated) {
 }
 
 // A6: "bad block above the committed ones: fetch it again by its id, keep the vote".
-TEST_F(LogDamage, a_missing_block_is_reported_and_the_vote_for_it_is_kept) {
+TEST_F(ConsensusLogCorruption, a_missing_block_is_reported_and_the_vote_for_it_is_kept) {
     erase(3);
     expect_votes_kept();
     EXPECT_TRUE(log_.damage_names("log record 3 is missing"));
@@ -171,7 +173,7 @@ TEST_F(LogDamage, a_missing_block_is_reported_and_the_vote_for_it_is_kept) {
     EXPECT_EQ(test::heights_of(log_.recover().blocks), (std::vector<std::uint64_t>{1, 2, 3}));
 }
 
-TEST_F(LogDamage, a_corrupt_committed_block_is_reported_and_can_be_stored_again) {
+TEST_F(ConsensusLogCorruption, a_corrupt_committed_block_is_reported_and_can_be_stored_again) {
     for (const bool whole_record : {false, true}) {
         if (whole_record) {
             erase(2);
@@ -194,7 +196,7 @@ TEST_F(LogDamage, a_corrupt_committed_block_is_reported_and_can_be_stored_again)
 }
 
 // Bits all over every record, one at a time: what is given back is what was appended, or named as damaged.
-TEST_F(LogDamage, a_flipped_bit_anywhere_in_a_record_is_never_served) {
+TEST_F(ConsensusLogCorruption, a_flipped_bit_anywhere_in_a_record_is_never_served) {
     for (LogSequence sequence = 1; sequence <= 4; ++sequence) {
         const Bytes key = sequence_key(sequence);
         const Bytes intact = log_.stored(records_table, key);
@@ -218,7 +220,7 @@ TEST_F(LogDamage, a_flipped_bit_anywhere_in_a_record_is_never_served) {
     EXPECT_TRUE(log_->damage().empty());
 }
 
-TEST_F(LogDamage, a_corrupt_block_body_is_reported_and_can_be_stored_again) {
+TEST_F(ConsensusLogCorruption, a_corrupt_block_body_is_reported_and_can_be_stored_again) {
     const std::size_t bytes = log_.stored(records_table, sequence_key(2)).size();
     rot(2, bytes - 40);
     log_.reopen();
@@ -245,7 +247,7 @@ TEST_F(LogDamage, a_corrupt_block_body_is_reported_and_can_be_stored_again) {
 }
 
 // What the voting state leans on: records 5 (lock), 6 (NEWVIEW), 7 (own VIEW-CHANGE) and the state that needs them.
-class LogSupport : public LogDamage {
+class ConsensusLogVoteLoss : public ConsensusLogCorruption {
  protected:
     void lean(bool at_home) {
         consensus::NewView new_view;
@@ -271,7 +273,7 @@ class LogSupport : public LogDamage {
     consensus::VotingState voting_;
 };
 
-TEST_F(LogSupport, recovery_reports_vote_loss_if_the_prepare_certificate_of_the_locked_block_is_corrupt) {
+TEST_F(ConsensusLogVoteLoss, recovery_reports_vote_loss_if_the_prepare_certificate_of_the_locked_block_is_corrupt) {
     lean(true);
     rot(5, 30);
     expect_amnesia("certificate of the replica's lock");
@@ -279,20 +281,21 @@ TEST_F(LogSupport, recovery_reports_vote_loss_if_the_prepare_certificate_of_the_
     EXPECT_EQ(log_.recover().voting.promised, voting_.promised) << "what is known is kept";
 }
 
-TEST_F(LogSupport, recovery_reports_vote_loss_if_the_prepare_certificate_of_the_locked_block_is_missing) {
+TEST_F(ConsensusLogVoteLoss, recovery_reports_vote_loss_if_the_prepare_certificate_of_the_locked_block_is_missing) {
     lean(false);
     erase(5);
     expect_amnesia("certificate of the replica's lock");
 }
 
 // Pitfall 9, second variant: without the base a read target would be genesis.
-TEST_F(LogSupport, recovery_reports_vote_loss_if_the_new_view_record_is_corrupt_and_its_view_has_no_locked_block) {
+TEST_F(ConsensusLogVoteLoss,
+       recovery_reports_vote_loss_if_the_new_view_record_is_corrupt_and_its_view_has_no_locked_block) {
     lean(false);
     rot(6, 20);
     expect_amnesia("NEWVIEW");
 }
 
-TEST_F(LogSupport, a_lost_new_view_record_leaves_the_voting_state_intact_if_a_block_was_locked_in_that_view) {
+TEST_F(ConsensusLogVoteLoss, a_lost_new_view_record_leaves_the_voting_state_intact_if_a_block_was_locked_in_that_view) {
     lean(true);
     erase(6);
     log_.reopen();
@@ -301,7 +304,7 @@ TEST_F(LogSupport, a_lost_new_view_record_leaves_the_voting_state_intact_if_a_bl
 }
 
 // It is silent until a higher view; nothing that it may sign then contradicts what it forgot.
-TEST_F(LogSupport, a_corrupt_view_change_record_leaves_the_voting_state_intact) {
+TEST_F(ConsensusLogVoteLoss, a_corrupt_view_change_record_leaves_the_voting_state_intact) {
     lean(false);
     rot(7, 20);
     log_.reopen();
@@ -310,14 +313,14 @@ TEST_F(LogSupport, a_corrupt_view_change_record_leaves_the_voting_state_intact) 
     EXPECT_TRUE(log_.damage_names("log record 7"));
 }
 
-TEST_F(LogSupport, a_prepare_certificate_corrupted_on_disk_is_served_from_memory_until_the_next_restart) {
+TEST_F(ConsensusLogVoteLoss, a_prepare_certificate_corrupted_on_disk_is_served_from_memory_until_the_next_restart) {
     lean(false);
     rot(5, 30);
     EXPECT_TRUE(log_.recover().lock_certificate);
     expect_amnesia("certificate of the replica's lock");
 }
 
-TEST(LogDamageInCrashMode, a_lost_log_record_is_not_reported_as_vote_loss_because_no_certificate_is_needed) {
+TEST(CrashModeLogCorruption, a_lost_log_record_is_not_reported_as_vote_loss_because_no_certificate_is_needed) {
     Log log;
     const auto chain = chain_on(nullptr, 2);
     log.append({BlockRecord{chain[0]}, voting_for(chain[0], chain[0])});

@@ -12,9 +12,9 @@ using test::files_with;
 using test::filled_with;
 using test::must;
 
-class LogErasure : public testing::Test {
+class ConsensusLogErasure : public testing::Test {
  protected:
-    LogErasure() { open(); }
+    ConsensusLogErasure() { open(); }
     void open() {
         log_.reset();
         log_ = must(FileLogRecords::open(directory_.path() / "log", {.file_bytes = LogFile::growth_bytes / 2}));
@@ -68,7 +68,7 @@ class LogErasure : public testing::Test {
     LogSequence first_ = 1, last_ = 0;
 };
 
-TEST_F(LogErasure, deleted_records_are_wiped_from_all_log_files_while_appends_continue) {
+TEST_F(ConsensusLogErasure, deleted_records_are_wiped_from_all_log_files_while_appends_continue) {
     write_and_delete_secrets();
     for (bool is_first = true; must(log_->clear_deleted(is_first)); is_first = false) {
         write({"kept"});
@@ -81,7 +81,7 @@ TEST_F(LogErasure, deleted_records_are_wiped_from_all_log_files_while_appends_co
     expect_intact();
 }
 
-TEST_F(LogErasure, wiping_deleted_records_completes_and_keeps_live_records_despite_a_restart_at_any_step) {
+TEST_F(ConsensusLogErasure, wiping_deleted_records_completes_and_keeps_live_records_despite_a_restart_at_any_step) {
     bool has_more = true;
     for (int steps = 1; has_more && !HasFailure(); ++steps) {
         SCOPED_TRACE(steps);
@@ -99,7 +99,7 @@ TEST_F(LogErasure, wiping_deleted_records_completes_and_keeps_live_records_despi
     }
 }
 
-TEST_F(LogErasure, a_deleted_record_is_wiped_from_disk_only_after_its_last_reader_finishes) {
+TEST_F(ConsensusLogErasure, a_deleted_record_is_wiped_from_disk_only_after_its_last_reader_finishes) {
     write({"SECRET"});
     auto view = must(log_->look());
     first_ = 2;

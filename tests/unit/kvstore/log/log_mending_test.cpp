@@ -23,9 +23,9 @@ using Refs = std::vector<consensus::BlockRef>;
 
 // Records 1 to 3: lock, NEWVIEW and own VIEW-CHANGE, on which the votes lean; 4 to 6 and 7 to 9: blocks 1 to 3 and the
 // commits of them; 10: block 4, which nobody committed.
-class LogMending : public testing::Test {
+class ConsensusLogRepair : public testing::Test {
  protected:
-    LogMending() {
+    ConsensusLogRepair() {
         chain_ = chain_on(nullptr, 4);
         consensus::NewView new_view;
         new_view.view = View(1);
@@ -102,13 +102,13 @@ class LogMending : public testing::Test {
     consensus::VotingState voting_;
 };
 
-TEST_F(LogMending, a_scrub_of_an_intact_log_reads_all_of_it_and_finds_nothing) {
+TEST_F(ConsensusLogRepair, a_scrub_of_an_intact_log_reads_all_of_it_and_finds_nothing) {
     EXPECT_EQ(scrub(), 10U);
     EXPECT_TRUE(log_->damage().empty());
     expect_whole();
 }
 
-TEST_F(LogMending, a_corrupt_block_body_is_detected_by_a_scrub_and_repaired_in_place) {
+TEST_F(ConsensusLogRepair, a_corrupt_block_body_is_detected_by_a_scrub_and_repaired_in_place) {
     rot(5, log_.stored(records_table, sequence_key(5)).size() - 40);
     scrub();
     EXPECT_EQ(log_->damaged_blocks(), Refs{chain_[1]->ref()});
@@ -121,7 +121,7 @@ TEST_F(LogMending, a_corrupt_block_body_is_detected_by_a_scrub_and_repaired_in_p
 }
 
 // Bits all over every record, one at a time, while the log is in use.
-TEST_F(LogMending, any_flipped_bit_in_a_record_is_detected_and_repaired_without_a_restart) {
+TEST_F(ConsensusLogRepair, any_flipped_bit_in_a_record_is_detected_and_repaired_without_a_restart) {
     const auto flip_all = [&](const std::function<LogSequence()>& where) {
         const std::size_t size = log_.stored(records_table, sequence_key(where())).size();
         for (std::size_t at = 0; at < size; at += 61) {
@@ -149,7 +149,7 @@ TEST_F(LogMending, any_flipped_bit_in_a_record_is_detected_and_repaired_without_
     flip_all([&] { return newest(RecordKind::lost); });
 }
 
-TEST_F(LogMending, missing_records_are_found_at_the_beginning_in_between_and_at_the_end) {
+TEST_F(ConsensusLogRepair, missing_records_are_found_at_the_beginning_in_between_and_at_the_end) {
     for (const auto& missing : std::vector<std::vector<LogSequence>>{{1}, {2, 3, 4, 5}, {4, 6}}) {
         for (const LogSequence sequence : missing) {
             erase(sequence);
@@ -176,7 +176,7 @@ TEST_F(LogMending, missing_records_are_found_at_the_beginning_in_between_and_at_
     EXPECT_TRUE(log_->damage().empty());
 }
 
-TEST_F(LogMending, a_corrupt_copy_of_the_voting_state_is_rewritten) {
+TEST_F(ConsensusLogRepair, a_corrupt_copy_of_the_voting_state_is_rewritten) {
     for (const TableIndex table : {vote_a_table, vote_b_table}) {
         EXPECT_FALSE(log_->wants_append());
         rot(table, Bytes(view_of(vote_key).begin(), view_of(vote_key).end()), 30);
@@ -194,7 +194,7 @@ TEST_F(LogMending, a_corrupt_copy_of_the_voting_state_is_rewritten) {
     expect_whole();  // the process knew what it had voted for
 }
 
-TEST_F(LogMending, a_corrupt_uncommitted_block_is_marked_lost_only_after_another_block_commits_at_its_height) {
+TEST_F(ConsensusLogRepair, a_corrupt_uncommitted_block_is_marked_lost_only_after_another_block_commits_at_its_height) {
     rot(10, 60);
     scrub();
     mend();
@@ -211,7 +211,7 @@ TEST_F(LogMending, a_corrupt_uncommitted_block_is_marked_lost_only_after_another
     EXPECT_EQ(log_->committed(), Height(4));
 }
 
-TEST_F(LogMending, a_corrupt_block_that_the_replica_voted_for_is_listed_for_repair_once_it_commits) {
+TEST_F(ConsensusLogRepair, a_corrupt_block_that_the_replica_voted_for_is_listed_for_repair_once_it_commits) {
     rot(10, 60);
     scrub();
     log_.append({commit_of(chain_[3])});
@@ -225,7 +225,7 @@ TEST_F(LogMending, a_corrupt_block_that_the_replica_voted_for_is_listed_for_repa
 
 // What a start found and put out of the way is still known to be missing at the next one.
 // Seed 202416 of the simulator: what nobody could check was served, as if this were crash mode.
-TEST(LogOfOneCertificate, the_log_serves_no_committed_blocks_if_its_only_commit_certificate_is_corrupt) {
+TEST(ConsensusLogWithOneCertificate, the_log_serves_no_committed_blocks_if_its_only_commit_certificate_is_corrupt) {
     LogOptions options;
     options.fault_model = consensus::FaultModel::byzantine;
     Log log(options);
@@ -240,7 +240,7 @@ TEST(LogOfOneCertificate, the_log_serves_no_committed_blocks_if_its_only_commit_
 }
 
 // Seed 200041 of the simulator: the chain seemed to begin below its base, and the next commit read beyond it.
-TEST(LogIndex, a_corrupt_block_at_the_start_of_the_log_does_not_invalidate_later_committed_blocks) {
+TEST(ConsensusLogIndex, a_corrupt_block_at_the_start_of_the_log_does_not_invalidate_later_committed_blocks) {
     const auto chain = chain_on(nullptr, 4);
     LogIndex index(chain[1]->ref());
     must(index.add_block(chain[1]->ref(), chain[0]->ref().id, 1));
@@ -255,7 +255,7 @@ TEST(LogIndex, a_corrupt_block_at_the_start_of_the_log_does_not_invalidate_later
     EXPECT_EQ(index.whole(), chain[1]->ref());
 }
 
-TEST_F(LogMending, the_loss_of_an_unrepairable_new_view_record_is_remembered_across_restarts) {
+TEST_F(ConsensusLogRepair, the_loss_of_an_unrepairable_new_view_record_is_remembered_across_restarts) {
     voting_.prep.view = voting_.entered;
     voting_.lock.view = consensus::LockView(voting_.entered);
     auto certificate = test::certificate_of(consensus::CertKind::prepare, chain_[0]);
@@ -274,7 +274,7 @@ TEST_F(LogMending, the_loss_of_an_unrepairable_new_view_record_is_remembered_acr
     EXPECT_NE(log_.recover().votes_lost.find("NEWVIEW"), std::string::npos) << log_.recover().votes_lost;
 }
 
-TEST_F(LogMending, corrupt_or_missing_records_are_no_longer_reported_once_the_log_is_truncated_past_them) {
+TEST_F(ConsensusLogRepair, corrupt_or_missing_records_are_no_longer_reported_once_the_log_is_truncated_past_them) {
     const auto chain = chain_on(chain_[3], 300);
     std::vector<consensus::LogRecord> records{commit_of(chain_[3])};
     for (const auto& block : chain) {
@@ -297,7 +297,7 @@ TEST_F(LogMending, corrupt_or_missing_records_are_no_longer_reported_once_the_lo
     EXPECT_GT(log_->first_height(), Height(200));
 }
 
-TEST_F(LogMending, recovery_reports_the_committed_height_above_a_corrupt_block) {
+TEST_F(ConsensusLogRepair, recovery_reports_the_committed_height_above_a_corrupt_block) {
     rot(4, 60);  // block 1
     log_.reopen();
     const consensus::Recovered recovered = log_.recover();
@@ -307,7 +307,7 @@ TEST_F(LogMending, recovery_reports_the_committed_height_above_a_corrupt_block) 
 
 // ---- A log made anew beside a state that was not lost
 
-class LogMadeAnew : public testing::Test {
+class RecreatedConsensusLog : public testing::Test {
  protected:
     static LogOptions lost() {
         LogOptions options;
@@ -322,7 +322,7 @@ class LogMadeAnew : public testing::Test {
     Log log_{lost()};
 };
 
-TEST_F(LogMadeAnew, a_recreated_log_that_starts_above_the_executed_height_reports_no_older_block_as_missing) {
+TEST_F(RecreatedConsensusLog, a_recreated_log_that_starts_above_the_executed_height_reports_no_older_block_as_missing) {
     must(log_->begin_above(executed_));
     EXPECT_EQ(log_->first_height(), Height(4));
     follow();
@@ -335,25 +335,25 @@ TEST_F(LogMadeAnew, a_recreated_log_that_starts_above_the_executed_height_report
     EXPECT_EQ(must(log_->recover(executed_)).committed, chain_[4]->ref());
 }
 
-TEST_F(LogMadeAnew, a_recreated_log_reports_older_blocks_as_missing_if_its_start_height_was_not_raised) {
+TEST_F(RecreatedConsensusLog, a_recreated_log_reports_older_blocks_as_missing_if_its_start_height_was_not_raised) {
     follow();
     EXPECT_EQ(log_->damaged_blocks().size(), 3U);
 }
 
-TEST_F(LogMadeAnew, a_recreated_log_still_reports_vote_loss_after_its_start_height_is_raised) {
+TEST_F(RecreatedConsensusLog, a_recreated_log_still_reports_vote_loss_after_its_start_height_is_raised) {
     must(log_->begin_above(executed_));
     log_.reopen();
     EXPECT_TRUE(must(log_->recover(executed_)).voting.amnesiac);
 }
 
-TEST_F(LogMadeAnew, the_start_height_of_a_recreated_log_cannot_be_raised_once_it_holds_committed_blocks) {
+TEST_F(RecreatedConsensusLog, the_start_height_of_a_recreated_log_cannot_be_raised_once_it_holds_committed_blocks) {
     must(log_->begin_above(executed_));
     follow();
     must(log_->begin_above(chain_[4]->ref()));
     EXPECT_EQ(log_->first_height(), Height(4));
 }
 
-TEST_F(LogMending, a_request_to_raise_the_start_height_of_an_intact_log_is_ignored) {
+TEST_F(ConsensusLogRepair, a_request_to_raise_the_start_height_of_an_intact_log_is_ignored) {
     must(log_->begin_above({Height(9), chain_[3]->ref().id}));
     EXPECT_EQ(log_->first_height(), Height(1));
 }

@@ -57,7 +57,7 @@ class InMemory {
 };
 
 template <class Implementation>
-class LogRecordsTest : public ::testing::Test {
+class ConsensusLogBackendTest : public ::testing::Test {
  protected:
     // Records of the given numbers, their text, and `first`.
     void write(const std::map<LogSequence, std::string>& records, LogSequence first = 1) {
@@ -91,9 +91,9 @@ class LogRecordsTest : public ::testing::Test {
 };
 
 using Implementations = ::testing::Types<InFiles, InLmdb, InMemory>;
-TYPED_TEST_SUITE(LogRecordsTest, Implementations);
+TYPED_TEST_SUITE(ConsensusLogBackendTest, Implementations);
 
-TYPED_TEST(LogRecordsTest, a_new_log_is_empty_and_reports_that_it_was_never_written) {
+TYPED_TEST(ConsensusLogBackendTest, a_new_log_is_empty_and_reports_that_it_was_never_written) {
     const auto view = this->look();
     EXPECT_EQ(must(view->last()), 0U);
     EXPECT_FALSE(must(view->next(0)));
@@ -101,7 +101,7 @@ TYPED_TEST(LogRecordsTest, a_new_log_is_empty_and_reports_that_it_was_never_writ
     EXPECT_TRUE(must(view->voting_state()).never_written());
 }
 
-TYPED_TEST(LogRecordsTest, an_append_is_readable_at_once_and_after_a_restart) {
+TYPED_TEST(ConsensusLogBackendTest, an_append_is_readable_at_once_and_after_a_restart) {
     this->write({{1, "a"}, {2, "b"}});
     this->write({{3, "c"}});
     const auto expect_all_there = [this] {
@@ -119,7 +119,7 @@ TYPED_TEST(LogRecordsTest, an_append_is_readable_at_once_and_after_a_restart) {
     EXPECT_GT((*this->log_).used_bytes(), 0U);
 }
 
-TYPED_TEST(LogRecordsTest, an_append_can_replace_records_and_truncate_older_ones) {
+TYPED_TEST(ConsensusLogBackendTest, an_append_can_replace_records_and_truncate_older_ones) {
     this->write({{1, "a"}, {2, "b"}, {3, "c"}, {5, "e"}});
     this->write({{3, "C"}, {4, "d"}, {6, "f"}}, 3);
     const auto view = this->look();
@@ -128,7 +128,7 @@ TYPED_TEST(LogRecordsTest, an_append_can_replace_records_and_truncate_older_ones
     EXPECT_EQ(must(view->next(1))->number, 3U);
 }
 
-TYPED_TEST(LogRecordsTest, a_reader_sees_a_snapshot_despite_later_writes) {
+TYPED_TEST(ConsensusLogBackendTest, a_reader_sees_a_snapshot_despite_later_writes) {
     this->write({{1, "a"}, {2, "b"}});
     const auto before = this->look();
     const ByteView bytes = must(before->read(1)).value();
@@ -139,7 +139,7 @@ TYPED_TEST(LogRecordsTest, a_reader_sees_a_snapshot_despite_later_writes) {
     EXPECT_EQ(this->all(*this->look()), "2=B 3=c");
 }
 
-TYPED_TEST(LogRecordsTest, a_write_callback_sees_the_current_records_and_nothing_is_written_if_it_fails) {
+TYPED_TEST(ConsensusLogBackendTest, a_write_callback_sees_the_current_records_and_nothing_is_written_if_it_fails) {
     this->write({{1, "a"}});
     const auto refused = (*this->log_).write([&](const LogRecords::View& before) -> Result<LogRecords::Group> {
         EXPECT_EQ(this->all(before), "1=a");

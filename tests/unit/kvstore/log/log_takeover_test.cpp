@@ -14,9 +14,9 @@ namespace {
 namespace fs = std::filesystem;
 using test::must;
 
-class LogTakeover : public ::testing::Test {
+class ConsensusLogMigration : public ::testing::Test {
  protected:
-    LogTakeover() {
+    ConsensusLogMigration() {
         for (const auto& block : chain_) {
             released_.append({consensus::BlockRecord{block}, test::commit_of(block), test::voting_for(block)});
         }
@@ -42,14 +42,14 @@ class LogTakeover : public ::testing::Test {
     test::Log released_;
 };
 
-TEST_F(LogTakeover, migrating_the_log_from_lmdb_to_log_files_preserves_its_contents) {
+TEST_F(ConsensusLogMigration, migrating_the_log_from_lmdb_to_log_files_preserves_its_contents) {
     released_.close();
     take_over();
     expect_all_there();
 }
 
 // As long as data.mdb is there, it counts: here the process was killed right before it went.
-TEST_F(LogTakeover, an_interrupted_log_migration_from_lmdb_to_log_files_is_redone_without_data_loss) {
+TEST_F(ConsensusLogMigration, an_interrupted_log_migration_from_lmdb_to_log_files_is_redone_without_data_loss) {
     released_.close();
     const fs::path kept = released_.directory() / "kept";
     fs::copy(directory() / "data.mdb", kept);
@@ -60,7 +60,7 @@ TEST_F(LogTakeover, an_interrupted_log_migration_from_lmdb_to_log_files_is_redon
     expect_all_there();
 }
 
-TEST_F(LogTakeover, vote_loss_is_still_reported_after_the_log_is_migrated_from_lmdb_to_log_files) {
+TEST_F(ConsensusLogMigration, vote_loss_is_still_reported_after_the_log_is_migrated_from_lmdb_to_log_files) {
     released_.tamper([](WriteTxn& txn) {
         must(txn.erase(vote_a_table, view_of(vote_key)));
         must(txn.erase(vote_b_table, view_of(vote_key)));
@@ -73,7 +73,7 @@ TEST_F(LogTakeover, vote_loss_is_still_reported_after_the_log_is_migrated_from_l
     EXPECT_TRUE(must(log->recover({})).voting.amnesiac);
 }
 
-TEST_F(LogTakeover, the_old_lmdb_log_stays_usable_if_there_is_no_disk_space_to_migrate_it_to_log_files) {
+TEST_F(ConsensusLogMigration, the_old_lmdb_log_stays_usable_if_there_is_no_disk_space_to_migrate_it_to_log_files) {
     released_.close();
     const std::uint64_t needed = take_over(1U << 20U).bytes_needed;
     EXPECT_GT(needed, 9 * 900'000U);
@@ -91,7 +91,7 @@ TEST_F(LogTakeover, the_old_lmdb_log_stays_usable_if_there_is_no_disk_space_to_m
     expect_all_there();
 }
 
-TEST_F(LogTakeover, an_empty_log_is_still_reported_as_never_used_after_migration_from_lmdb_to_log_files) {
+TEST_F(ConsensusLogMigration, an_empty_log_is_still_reported_as_never_used_after_migration_from_lmdb_to_log_files) {
     test::Log empty;
     empty.close();
     must(take_over_released_log(empty.directory() / "log", test::test_context(), {},

@@ -52,7 +52,7 @@ int settle(Log& log) {
     return appends;
 }
 
-class LogTruncation : public testing::Test {
+class ConsensusLogTruncation : public testing::Test {
  protected:
     // All of a chain of `count`, with a commit at each, behind what the votes lean on.
     void fill(std::size_t count) {
@@ -99,7 +99,7 @@ class LogTruncation : public testing::Test {
     consensus::VotingState voting_;
 };
 
-TEST_F(LogTruncation, deletes_old_records_in_bounded_steps_and_keeps_the_needed_ones) {
+TEST_F(ConsensusLogTruncation, deletes_old_records_in_bounded_steps_and_keeps_the_needed_ones) {
     fill(300);
     EXPECT_FALSE(log_->wants_append());
     log_->release_below(Height(250));
@@ -124,7 +124,7 @@ TEST_F(LogTruncation, deletes_old_records_in_bounded_steps_and_keeps_the_needed_
     expect_all_there(Height(280 - kept + 1));
 }
 
-TEST_F(LogTruncation, appending_a_block_deletes_only_a_few_obsolete_records_but_more_than_it_adds) {
+TEST_F(ConsensusLogTruncation, appending_a_block_deletes_only_a_few_obsolete_records_but_more_than_it_adds) {
     fill(300);
     log_->release_below(Height(250));
     must(log_->append({}));
@@ -134,7 +134,7 @@ TEST_F(LogTruncation, appending_a_block_deletes_only_a_few_obsolete_records_but_
     EXPECT_EQ(newest(log_).first, before + 6);
 }
 
-TEST_F(LogTruncation, deletes_obsolete_lock_and_view_change_records) {
+TEST_F(ConsensusLogTruncation, deletes_obsolete_lock_and_view_change_records) {
     fill(200);
     log_->release_below(Height(150));
     auto later = voting_for(chain_.back());
@@ -211,7 +211,7 @@ class FailingStore final : public Store {
     Store& store_;
 };
 
-TEST_F(LogTruncation, each_step_is_atomic_under_a_crash_at_any_write) {
+TEST_F(ConsensusLogTruncation, each_step_is_atomic_under_a_crash_at_any_write) {
     fill(200);
     FailingStore failing(log_.store());
     bool done = false;
@@ -240,7 +240,7 @@ TEST_F(LogTruncation, each_step_is_atomic_under_a_crash_at_any_write) {
 }
 
 // Taken for done, it would let records go while the chain still began below them.
-TEST_F(LogTruncation, a_step_that_fails_on_a_full_disk_is_retried) {
+TEST_F(ConsensusLogTruncation, a_step_that_fails_on_a_full_disk_is_retried) {
     fill(200);
     FailingStore failing(log_.store());
     for (int writes = 0; writes < 8; ++writes) {
@@ -260,7 +260,7 @@ TEST_F(LogTruncation, a_step_that_fails_on_a_full_disk_is_retried) {
 }
 
 // The state may be ahead of the commit records, which are written lazily.
-TEST_F(LogTruncation, never_deletes_blocks_above_the_last_commit_recorded_in_the_log) {
+TEST_F(ConsensusLogTruncation, never_deletes_blocks_above_the_last_commit_recorded_in_the_log) {
     const auto chain = chain_on(nullptr, 300);
     Log log;
     std::vector<consensus::LogRecord> records = records_of(chain);
@@ -276,7 +276,7 @@ TEST_F(LogTruncation, never_deletes_blocks_above_the_last_commit_recorded_in_the
 }
 
 // Everybody's votes committed the last blocks, which proves it to this replica alone.
-TEST_F(LogTruncation, keeps_the_records_that_prove_a_checkpoint_to_peers) {
+TEST_F(ConsensusLogTruncation, keeps_the_records_that_prove_a_checkpoint_to_peers) {
     const auto chain = chain_on(nullptr, 300);
     Log log;
     std::vector<consensus::LogRecord> records = records_of(chain);
@@ -295,7 +295,7 @@ TEST_F(LogTruncation, keeps_the_records_that_prove_a_checkpoint_to_peers) {
     EXPECT_EQ(log.recover(300).certified, Height(300));
 }
 
-TEST_F(LogTruncation, constant_appends_do_not_let_the_file_grow) {
+TEST_F(ConsensusLogTruncation, constant_appends_do_not_let_the_file_grow) {
     BlockPtr last;
     const auto grow = [&](std::uint64_t to) {
         while (!last || last->header.height.value < to) {
@@ -322,7 +322,7 @@ TEST_F(LogTruncation, constant_appends_do_not_let_the_file_grow) {
     EXPECT_EQ(log_->committed(), Height(4'000));
 }
 
-TEST_F(LogTruncation, concurrent_readers_see_no_corruption_while_truncation_relocates_live_records) {
+TEST_F(ConsensusLogTruncation, concurrent_readers_see_no_corruption_while_truncation_relocates_live_records) {
     fill(200);
     std::atomic<bool> done{false};
     std::thread reader([&] {
@@ -347,7 +347,7 @@ TEST_F(LogTruncation, concurrent_readers_see_no_corruption_while_truncation_relo
 }
 
 // It is not forgotten: the process still knows it.
-TEST_F(LogTruncation, a_corrupt_new_view_record_that_is_still_needed_is_rewritten_from_memory) {
+TEST_F(ConsensusLogTruncation, a_corrupt_new_view_record_that_is_still_needed_is_rewritten_from_memory) {
     fill(200);
     Bytes rotten = log_.stored(records_table, sequence_key(2));  // NEWVIEW
     rotten[20] ^= 1U;
@@ -361,7 +361,7 @@ TEST_F(LogTruncation, a_corrupt_new_view_record_that_is_still_needed_is_rewritte
 }
 
 // A state that came by transfer: the log begins above its block.
-TEST_F(LogTruncation, the_log_continues_from_the_height_of_a_checkpoint_installed_by_state_transfer) {
+TEST_F(ConsensusLogTruncation, the_log_continues_from_the_height_of_a_checkpoint_installed_by_state_transfer) {
     fill(20);
     consensus::Header far;
     far.height = Height(500);

@@ -102,7 +102,7 @@ Bytes encode_again(const std::vector<EncodedOperation>& decoded) {
     return all;
 }
 
-RC_GTEST_PROP(Operations, decode_to_what_was_encoded, ()) {
+RC_GTEST_PROP(KvOperations, decode_to_what_was_encoded, ()) {
     std::vector<Operation> operations(*rc::gen::inRange<std::size_t>(1, 10));
     for (Operation& operation : operations) {
         operation = some_operation();
@@ -116,7 +116,7 @@ RC_GTEST_PROP(Operations, decode_to_what_was_encoded, ()) {
 }
 
 // Whatever is accepted re-encodes to itself: there is one encoding of each value.
-RC_GTEST_PROP(Operations, accept_one_encoding_only, ()) {
+RC_GTEST_PROP(KvOperations, accept_one_encoding_only, ()) {
     Bytes bytes = encode_operations({some_operation()});
     const auto at = *rc::gen::inRange<std::size_t>(0, bytes.size());
     bytes[at] = *rc::gen::arbitrary<std::uint8_t>();
@@ -125,14 +125,14 @@ RC_GTEST_PROP(Operations, accept_one_encoding_only, ()) {
     }
 }
 
-TEST(Operations, an_empty_key_is_refused) {
+TEST(KvOperations, an_empty_key_is_refused) {
     for (const Operation& operation : std::vector<Operation>{put("", "v"), del(""), cas("", "a", "b"), get("")}) {
         EXPECT_FALSE(decode_operations(encode_operations({operation}), 1));
     }
     EXPECT_TRUE(decode_operations(encode_operations({between("", "")}), 1));
 }
 
-TEST(Operations, oversized_keys_and_values_are_rejected) {
+TEST(KvOperations, oversized_keys_and_values_are_rejected) {
     const std::string key(limits::tree_key_bytes_max, 'k');
     const std::string value(limits::value_bytes_max, 'v');
     EXPECT_TRUE(decode_operations(encode_operations({put(key, value)}), 1));
@@ -145,13 +145,13 @@ TEST(Operations, oversized_keys_and_values_are_rejected) {
     EXPECT_FALSE(decode_operations(long_key, 1));
 }
 
-TEST(Operations, decoding_rejects_an_operation_count_of_zero_or_above_the_limit) {
+TEST(KvOperations, decoding_rejects_an_operation_count_of_zero_or_above_the_limit) {
     const Bytes bytes = encode_operations({del("k")});
     EXPECT_FALSE(decode_operations(bytes, 0));
     EXPECT_FALSE(decode_operations(bytes, limits::envelope_ops_max + 1));
 }
 
-TEST(Operations, unknown_kinds_and_flags_are_refused) {
+TEST(KvOperations, unknown_kinds_and_flags_are_refused) {
     for (const Operation& operation : std::vector<Operation>{put("k", "v"), del("k"), cas("k", {}, "v"), get("k")}) {
         Bytes bytes = encode_operations({operation});
         bytes[1] = static_cast<std::uint8_t>(bytes[1] | 0x80U);
@@ -162,7 +162,7 @@ TEST(Operations, unknown_kinds_and_flags_are_refused) {
     }
 }
 
-TEST(Operations, the_query_decoder_accepts_a_range_read_and_rejects_a_put) {
+TEST(KvOperations, the_query_decoder_accepts_a_range_read_and_rejects_a_put) {
     Range range = between("a", "z");
     range.limit = 7;
     range.reverse = true;
@@ -172,7 +172,7 @@ TEST(Operations, the_query_decoder_accepts_a_range_read_and_rejects_a_put) {
     EXPECT_FALSE(decode_query(encode_operations({put("k", "v")})));
 }
 
-TEST(Operations, nested_transactions_are_accepted_only_within_the_depth_and_size_limits) {
+TEST(KvOperations, nested_transactions_are_accepted_only_within_the_depth_and_size_limits) {
     Txn txn;
     txn.then.resize(limits::txn_parts_max, put("k", "v"));
     EXPECT_TRUE(decode_operations(encode_operations({txn}), 1));
@@ -222,7 +222,7 @@ RangeResult some_result() {
     return result;
 }
 
-TEST(RangeResults, round_trip_and_reject_truncated_input) {
+TEST(RangeResultEncoding, round_trip_and_reject_truncated_input) {
     const RangeResult result = some_result();
     const Bytes bytes = encode_range_result(result);
     const auto decoded = decode_range_result(bytes);
@@ -233,13 +233,13 @@ TEST(RangeResults, round_trip_and_reject_truncated_input) {
     }
 }
 
-TEST(RangeResults, a_huge_count_of_items_is_refused_before_it_is_allocated) {
+TEST(RangeResultEncoding, a_huge_count_of_items_is_refused_before_it_is_allocated) {
     Bytes bytes = encode_range_result(RangeResult{});
     bytes[9] = bytes[10] = bytes[11] = bytes[12] = 0xFF;
     EXPECT_FALSE(decode_range_result(bytes));
 }
 
-TEST(Outcomes, the_digest_of_an_operation_result_changes_if_any_field_changes) {
+TEST(OperationResultDigest, the_digest_of_an_operation_result_changes_if_any_field_changes) {
     Outcome outcome;
     outcome.result = bytes_of("r");
     const auto digest = outcome_digest(outcome);

@@ -29,7 +29,7 @@ Proposal proposal_with(std::vector<Action> actions) {
     return {test::test_context().cluster_id, {1, 2}, 3, proposal_id({}), std::move(actions)};
 }
 
-TEST(ProposalCodec, governance_proposals_approvals_and_withdrawals_have_one_canonical_encoding) {
+TEST(GovernanceProposalCodec, governance_proposals_approvals_and_withdrawals_have_one_canonical_encoding) {
     const Bytes key = bytes_of("k");
     for (const Proposal& proposal :
          {proposal_with({test::granting('p', "a", "b", right_read), test::two_of("s/"), test::rule_on("t", 0),
@@ -48,7 +48,7 @@ TEST(ProposalCodec, governance_proposals_approvals_and_withdrawals_have_one_cano
     }
 }
 
-TEST(ProposalCodec, a_governance_proposal_with_invalid_actions_or_an_invalid_action_count_is_rejected) {
+TEST(GovernanceProposalCodec, a_governance_proposal_with_invalid_actions_or_an_invalid_action_count_is_rejected) {
     const KeyChange change{bytes_of("k"), Revision(1)};
     const Action compact = Compact{Revision(1)};
     const std::vector<std::vector<Action>> rejected{
@@ -80,7 +80,8 @@ TEST(ProposalCodec, a_governance_proposal_with_invalid_actions_or_an_invalid_act
     }
 }
 
-TEST(RuleCodec, key_prefix_rules_encode_canonically_and_a_lookup_prefers_an_active_rule_to_a_removed_one) {
+TEST(PrefixProtectionRuleCodec,
+     key_prefix_rules_encode_canonically_and_a_lookup_prefers_an_active_rule_to_a_removed_one) {
     RuleBook book{{test::rule_on("s/", 0), test::two_of("s/a", {"x", "y"})}};
     book.rules.back().clients = {test::client_of('x'), test::client_of('y')};
     expect_one_encoding(encode_rule_book(book), decode_rule_book, encode_rule_book);
@@ -89,7 +90,8 @@ TEST(RuleCodec, key_prefix_rules_encode_canonically_and_a_lookup_prefers_an_acti
     EXPECT_EQ(book.covering(view_of("s")), nullptr);
 }
 
-TEST(RuleCodec, the_error_for_a_violated_key_prefix_rule_names_the_rule_and_fits_the_cached_result_size_limit) {
+TEST(PrefixProtectionRuleCodec,
+     the_error_for_a_violated_key_prefix_rule_names_the_rule_and_fits_the_cached_result_size_limit) {
     const Bytes result = encode_violation({seal_creator_only, Bytes(rule_prefix_bytes_max, 'p')});
     EXPECT_LE(result.size(), limits::result_inline_bytes_max);
     EXPECT_THAT(decode_violation(result).value().text(), testing::HasSubstr("creator-only"));
@@ -97,7 +99,8 @@ TEST(RuleCodec, the_error_for_a_violated_key_prefix_rule_names_the_rule_and_fits
     EXPECT_FALSE(decode_violation(Bytes{3}));
 }
 
-TEST(SealCodec, the_write_protection_metadata_of_a_key_round_trips_at_maximum_size_and_is_ignored_if_truncated) {
+TEST(WriteProtectionCodec,
+     the_write_protection_metadata_of_a_key_round_trips_at_maximum_size_and_is_ignored_if_truncated) {
     const std::string name(limits::client_name_bytes_max, 'n');
     for (const Seal& seal :
          {Seal{}, Seal{0, name}, Seal{seal_creator_only, "", test::client_of('p')},
@@ -113,7 +116,8 @@ TEST(SealCodec, the_write_protection_metadata_of_a_key_round_trips_at_maximum_si
     }
 }
 
-TEST(SystemKeys, a_client_can_read_write_protection_rules_and_the_proposed_writes_to_prefixes_that_it_may_read) {
+TEST(SystemKeyPermissions,
+     a_client_can_read_write_protection_rules_and_the_proposed_writes_to_prefixes_that_it_may_read) {
     const ClientRecord client{"p", test::key_of('p'), {{bytes_of("s/"), right_read}}};
     EXPECT_TRUE(allows(client, Query(test::get(rules_key))));
     EXPECT_FALSE(allows(client, Operation(test::get(rules_key)), consensus::feature_version_governed));
@@ -124,7 +128,7 @@ TEST(SystemKeys, a_client_can_read_write_protection_rules_and_the_proposed_write
     EXPECT_TRUE(allows(client_with("r", test::key_of('r'), right_auditor), Query(test::get("!loyal/proposals/0"))));
 }
 
-TEST(SystemKeys, read_permission_on_part_of_a_prefix_does_not_reveal_the_writes_that_await_approval_there) {
+TEST(SystemKeyPermissions, read_permission_on_part_of_a_prefix_does_not_reveal_the_writes_that_await_approval_there) {
     const PrefixRule rule = test::two_of("s!/");
     const Bytes key = proposal_key(proposal_id({}), &rule);
     const auto may_read_with = [&](const std::string& prefix) {
@@ -135,7 +139,7 @@ TEST(SystemKeys, read_permission_on_part_of_a_prefix_does_not_reveal_the_writes_
     EXPECT_FALSE(may_read_with("s!/!" + proposal_id({}).hex().substr(0, 1)));
 }
 
-TEST(SealCodec, the_write_protection_metadata_of_a_key_is_ignored_if_it_has_an_unknown_flag) {
+TEST(WriteProtectionCodec, the_write_protection_metadata_of_a_key_is_ignored_if_it_has_an_unknown_flag) {
     Bytes author;
     append_author(author, "p", Seal{2 * seal_system | seal_write_once, "a"});
     EXPECT_EQ(seal_in(author), Seal());

@@ -27,7 +27,7 @@ std::vector<Digest> leaves_of(std::uint32_t count) {
     return leaves;
 }
 
-TEST(ResultTree, every_leaf_has_a_path_to_the_root) {
+TEST(ResultMerkleTree, every_leaf_has_a_path_to_the_root) {
     for (const std::uint32_t count : {1U, 2U, 3U, 4U, 5U, 7U, 8U, 9U, 31U, 32U, 33U, 100U}) {
         const std::vector<Digest> leaves = leaves_of(count);
         const ResultTree tree(leaves);
@@ -37,7 +37,7 @@ TEST(ResultTree, every_leaf_has_a_path_to_the_root) {
     }
 }
 
-TEST(ResultTree, a_path_is_valid_only_for_its_leaf_index_and_leaf_count) {
+TEST(ResultMerkleTree, a_path_is_valid_only_for_its_leaf_index_and_leaf_count) {
     const std::vector<Digest> leaves = leaves_of(7);
     const ResultTree tree(leaves);
     for (std::uint32_t i = 0; i < 7; ++i) {
@@ -60,7 +60,7 @@ TEST(ResultTree, a_path_is_valid_only_for_its_leaf_index_and_leaf_count) {
     EXPECT_EQ(root_over(leaves[0], 0, limits::block_ops_max + 1, {}), std::nullopt);
 }
 
-TEST(ResultTree, the_root_depends_on_the_number_of_leaves) {
+TEST(ResultMerkleTree, the_root_depends_on_the_number_of_leaves) {
     std::set<Digest> roots{ResultTree().root()};
     for (std::uint32_t count = 1; count <= 40; ++count) {
         EXPECT_TRUE(roots.insert(ResultTree(leaves_of(count)).root()).second) << count;
@@ -71,7 +71,7 @@ TEST(ResultTree, the_root_depends_on_the_number_of_leaves) {
     EXPECT_NE(ResultTree({top}).root(), ResultTree(two).root());
 }
 
-TEST(ResultTree, a_merkle_leaf_hash_depends_on_the_client_session_operation_and_every_result_field) {
+TEST(ResultMerkleTree, a_merkle_leaf_hash_depends_on_the_client_session_operation_and_every_result_field) {
     const consensus::ClientId client = test::client_of('a');
     const Bytes operation = encode_operation(put("k", "v"));
     const Outcome outcome{consensus::Seq(1), consensus::Height(2), consensus::View(3), consensus::Hlc(4),
@@ -96,7 +96,7 @@ TEST(ResultTree, a_merkle_leaf_hash_depends_on_the_client_session_operation_and_
     EXPECT_TRUE(changed([](Outcome& o) { o.result.push_back(0); }));
 }
 
-TEST(BlockResults, the_receipt_digest_covers_the_results_of_the_block) {
+TEST(BlockExecutionResults, the_receipt_digest_covers_the_results_of_the_block) {
     Machine machine;
     Submission one;
     one.operations = {put("k", "v"), get("k"), del("absent")};
@@ -117,7 +117,7 @@ TEST(BlockResults, the_receipt_digest_covers_the_results_of_the_block) {
 }
 
 // Replicas of older releases hash the results of every block.
-TEST(BlockResults, only_older_feature_versions_include_the_result_root_in_the_execution_digest) {
+TEST(BlockExecutionResults, only_older_feature_versions_include_the_result_root_in_the_execution_digest) {
     Submission submission;
     submission.operations = {put("k", "v")};
     const auto envelope = test::envelope_of(submission);
@@ -133,7 +133,7 @@ TEST(BlockResults, only_older_feature_versions_include_the_result_root_in_the_ex
 
 // Without S1-lean, execution hashes every result and builds the tree, although no client has asked for a receipt. With
 // the rule, the same tree is built on request.
-TEST(BlockResults, execution_builds_the_result_merkle_tree_only_if_lazy_building_is_disabled) {
+TEST(BlockExecutionResults, execution_builds_the_result_merkle_tree_only_if_lazy_building_is_disabled) {
     Submission submission;
     submission.operations = {put("k", "v"), get("k"), del("absent")};
     const auto envelope = test::envelope_of(submission);
@@ -148,7 +148,7 @@ TEST(BlockResults, execution_builds_the_result_merkle_tree_only_if_lazy_building
 }
 
 // The same number with another operation: the stored outcome says nothing of it, so there is no leaf for it.
-TEST(BlockResults, an_operation_that_reuses_a_client_sequence_number_is_left_out_of_the_result_merkle_tree) {
+TEST(BlockExecutionResults, an_operation_that_reuses_a_client_sequence_number_is_left_out_of_the_result_merkle_tree) {
     Machine machine;
     Submission submission;
     submission.operations = {put("k", "v")};
@@ -167,7 +167,7 @@ TEST(BlockResults, an_operation_that_reuses_a_client_sequence_number_is_left_out
     EXPECT_EQ(machine.value("k"), "v");
 }
 
-TEST(BlockResults, the_cached_result_of_a_duplicate_request_is_included_in_the_execution_digest) {
+TEST(BlockExecutionResults, the_cached_result_of_a_duplicate_request_is_included_in_the_execution_digest) {
     Machine one;
     Machine other;
     Submission submission;

@@ -23,7 +23,7 @@ StateMachineOptions an_operator_and_a_guest() {
     return options;
 }
 
-struct Rights : ::testing::Test {
+struct ClientPermissions : ::testing::Test {
     Machine machine{an_operator_and_a_guest()};
     std::uint64_t next = 1;
 
@@ -53,7 +53,7 @@ bool covers(std::string_view prefix, std::string_view begin, std::optional<std::
     return may(client, {view_of(begin), until}, right_read);
 }
 
-TEST_F(Rights, a_permission_on_a_prefix_covers_only_keys_and_ranges_entirely_within_the_prefix) {
+TEST_F(ClientPermissions, a_permission_on_a_prefix_covers_only_keys_and_ranges_entirely_within_the_prefix) {
     EXPECT_TRUE(covers("app/", "app/", {}));
     EXPECT_TRUE(covers("app/", "app/x", {}));
     EXPECT_FALSE(covers("app/", "app", {}));
@@ -67,7 +67,7 @@ TEST_F(Rights, a_permission_on_a_prefix_covers_only_keys_and_ranges_entirely_wit
     EXPECT_TRUE(covers("\xff", "\xff", "")) << "nothing is behind it";
 }
 
-TEST_F(Rights, only_granted_operations_are_allowed) {
+TEST_F(ClientPermissions, only_granted_operations_are_allowed) {
     EXPECT_EQ(status('b', test::put("b/x", "1")), Status::denied);
     EXPECT_EQ(status('a', grant("b", "b/", right_write)), Status::ok);
     EXPECT_EQ(status('b', test::put("b/x", "1")), Status::ok);
@@ -83,7 +83,7 @@ TEST_F(Rights, only_granted_operations_are_allowed) {
     EXPECT_EQ(status('b', test::put("b/x", "1")), Status::denied);
 }
 
-TEST_F(Rights, a_transaction_needs_the_rights_of_both_branches_and_of_its_comparisons) {
+TEST_F(ClientPermissions, a_transaction_needs_the_rights_of_both_branches_and_of_its_comparisons) {
     EXPECT_EQ(status('a', grant("b", "b/", right_write)), Status::ok);
     Txn txn;
     txn.then.emplace_back(test::put("b/x", "1"));
@@ -97,7 +97,7 @@ TEST_F(Rights, a_transaction_needs_the_rights_of_both_branches_and_of_its_compar
     EXPECT_EQ(status('b', txn), Status::ok);
 }
 
-TEST_F(Rights, an_admin_of_a_prefix_can_grant_permissions_below_it) {
+TEST_F(ClientPermissions, an_admin_of_a_prefix_can_grant_permissions_below_it) {
     EXPECT_EQ(status('a', grant("b", "b/", right_admin)), Status::ok);
     EXPECT_EQ(status('b', grant("b", "b/", right_write)), Status::ok);
     EXPECT_EQ(status('b', grant("b", "b/c/", right_read)), Status::ok);
@@ -106,7 +106,7 @@ TEST_F(Rights, an_admin_of_a_prefix_can_grant_permissions_below_it) {
     EXPECT_EQ(status('b', ClientAdd{"c", key_of('c')}), Status::denied);
 }
 
-TEST_F(Rights, clients_can_be_added_and_removed) {
+TEST_F(ClientPermissions, clients_can_be_added_and_removed) {
     EXPECT_EQ(status('c', test::put("x", "1")), Status::denied);
     EXPECT_EQ(status('a', ClientAdd{"c", key_of('c')}), Status::ok);
     EXPECT_EQ(status('a', ClientAdd{"c", key_of('d')}), Status::exists);
@@ -123,7 +123,7 @@ TEST_F(Rights, clients_can_be_added_and_removed) {
     EXPECT_EQ(list().clients.size(), 1U);
 }
 
-TEST_F(Rights, the_last_client_that_can_change_permissions_must_remain) {
+TEST_F(ClientPermissions, the_last_client_that_can_change_permissions_must_remain) {
     EXPECT_EQ(status('a', ClientRemove{"a"}), Status::last_operator);
     EXPECT_EQ(status('a', revoke("a", "", right_admin)), Status::last_operator);
     EXPECT_EQ(status('a', grant("b", "", right_admin)), Status::ok);
@@ -131,7 +131,7 @@ TEST_F(Rights, the_last_client_that_can_change_permissions_must_remain) {
     EXPECT_EQ(status('a', grant("a", "", right_admin)), Status::denied);
 }
 
-TEST_F(Rights, permissions_survive_a_restart_and_are_equal_on_all_replicas) {
+TEST_F(ClientPermissions, permissions_survive_a_restart_and_are_equal_on_all_replicas) {
     Machine other(an_operator_and_a_guest());
     EXPECT_EQ(status('a', ClientAdd{"c", key_of('c')}), Status::ok);
     EXPECT_EQ(status('a', grant("c", "c/", right_write)), Status::ok);
@@ -148,7 +148,7 @@ TEST_F(Rights, permissions_survive_a_restart_and_are_equal_on_all_replicas) {
     EXPECT_EQ(other->recent_digests().back(), machine->recent_digests().back());
 }
 
-TEST_F(Rights, an_operation_sees_permission_changes_made_earlier_in_the_same_request_batch) {
+TEST_F(ClientPermissions, an_operation_sees_permission_changes_made_earlier_in_the_same_request_batch) {
     test::Submission submission;
     submission.seq0 = submission.ack_low = 1;
     submission.session = 5;
@@ -159,7 +159,7 @@ TEST_F(Rights, an_operation_sees_permission_changes_made_earlier_in_the_same_req
     EXPECT_EQ(outcomes.at(2).status, Status::denied);
 }
 
-TEST_F(Rights, an_executed_block_reports_that_it_changed_permissions) {
+TEST_F(ClientPermissions, an_executed_block_reports_that_it_changed_permissions) {
     EXPECT_EQ(machine.execute(std::vector<consensus::Envelope>{}).clients, nullptr);
     test::Submission submission;
     submission.seq0 = submission.ack_low = 1;
@@ -172,7 +172,7 @@ TEST_F(Rights, an_executed_block_reports_that_it_changed_permissions) {
 }
 
 // Records are loaded in the order of their IDs, so the new keys must lie on both sides of the old one.
-TEST(KeyRotation, a_client_removed_and_added_again_with_a_new_key_is_still_found_by_name_after_a_restart) {
+TEST(ClientKeyRotation, a_client_removed_and_added_again_with_a_new_key_is_still_found_by_name_after_a_restart) {
     std::set<bool> orders;
     for (char key = 'c'; key < 'k'; ++key) {
         orders.insert(client_of(key) < client_of('b'));
@@ -197,7 +197,7 @@ void store_as_client_b(Machine& machine, char key) {
 }
 
 // Release 0.2.0 accepted a name for a second key after it had lost that name at a restart.
-TEST_F(Rights, clients_that_share_a_name_are_all_listed_and_removing_the_name_removes_them_all) {
+TEST_F(ClientPermissions, clients_that_share_a_name_are_all_listed_and_removing_the_name_removes_them_all) {
     ASSERT_EQ(status('a', ClientAdd{"z", key_of('z')}), Status::ok);
     store_as_client_b(machine, 'c');
     store_as_client_b(machine, 'd');
@@ -212,7 +212,7 @@ TEST_F(Rights, clients_that_share_a_name_are_all_listed_and_removing_the_name_re
     EXPECT_EQ(status('a', ClientAdd{"b", key_of('e')}), Status::ok);
 }
 
-TEST(KeyRotation, only_one_of_two_clients_with_the_same_name_is_listed_or_removed_at_older_feature_versions) {
+TEST(ClientKeyRotation, only_one_of_two_clients_with_the_same_name_is_listed_or_removed_at_older_feature_versions) {
     Machine machine(an_operator_and_a_guest());
     const auto by_old_feature_version = [&](const Operation& operation) {
         const std::uint64_t number = machine.chain().size() + 1;

@@ -8,7 +8,7 @@
 namespace loyal::kvstore {
 namespace {
 
-class WorkBudget : public testing::Test {
+class BlockExecutionBudget : public testing::Test {
  protected:
     static constexpr WorkLimits small{64, 4'000, 5'000};
 
@@ -71,7 +71,7 @@ class WorkBudget : public testing::Test {
     std::uint64_t sessions = 0, now_ms = test::start_ms, step_ms = 1;
 };
 
-TEST_F(WorkBudget, range_reads_in_a_transaction_count_toward_the_work_limit_from_feature_version_6) {
+TEST_F(BlockExecutionBudget, range_reads_in_a_transaction_count_toward_the_work_limit_from_feature_version_6) {
     feature_version = consensus::feature_version_block_budget - 1;
     fill(0, 500);
     const ExecutedBlock old = execute({from('r', {counts(128)})});
@@ -87,7 +87,7 @@ TEST_F(WorkBudget, range_reads_in_a_transaction_count_toward_the_work_limit_from
     EXPECT_FALSE(is_work_bounded(*machine.chain().back(), old.work, small));
 }
 
-TEST_F(WorkBudget, operations_deferred_for_lack_of_budget_execute_when_retried) {
+TEST_F(BlockExecutionBudget, operations_deferred_for_lack_of_budget_execute_when_retried) {
     fill(0, 500);
     const auto envelope = from('a', {counts(6), counts(6), test::put("after", "1")});
     EXPECT_EQ(statuses(execute({envelope}).replies.at(0)),
@@ -97,7 +97,7 @@ TEST_F(WorkBudget, operations_deferred_for_lack_of_budget_execute_when_retried) 
     EXPECT_EQ(statuses(execute({envelope}).replies.at(0)), std::vector(3, Status::ok));
 }
 
-TEST_F(WorkBudget, a_client_that_exhausts_its_work_budget_does_not_reduce_the_budget_of_another_client) {
+TEST_F(BlockExecutionBudget, a_client_that_exhausts_its_work_budget_does_not_reduce_the_budget_of_another_client) {
     fill(0, 500);
     const std::vector<Operation> greedy(limits::envelope_ops_max, count_all());
     const Txn most = counts(tests_format_2() ? 7 : 3);  // Format 3 charges for a key's entry and for its version.
@@ -107,7 +107,7 @@ TEST_F(WorkBudget, a_client_that_exhausts_its_work_budget_does_not_reduce_the_bu
     EXPECT_EQ(std::get<RangeResult>(parts(block.replies.at(2).outcomes.at(0)).back()).count, 500U);
 }
 
-TEST_F(WorkBudget, plain_writes_and_small_transactions_succeed_when_the_shared_budget_is_exhausted) {
+TEST_F(BlockExecutionBudget, plain_writes_and_small_transactions_succeed_when_the_shared_budget_is_exhausted) {
     fill(0, 500);
     const std::vector<Operation> greedy(20, count_all());
     const Txn update{{Compare{bytes_of(key(1)), CompareTarget::version, Relation::greater, 0, {}}},
@@ -122,7 +122,7 @@ TEST_F(WorkBudget, plain_writes_and_small_transactions_succeed_when_the_shared_b
     EXPECT_EQ(std::get<RangeResult>(parts(replies.outcomes.at(253)).back()).items.at(0).value, bytes_of("new"));
 }
 
-TEST_F(WorkBudget, one_client_that_overwrites_many_large_values_does_not_block_other_writers) {
+TEST_F(BlockExecutionBudget, one_client_that_overwrites_many_large_values_does_not_block_other_writers) {
     test::Machine real;
     const std::string large(limits::value_bytes_max, 'v');
     ASSERT_EQ(real.one(test::put("large", large)).status, Status::ok);
@@ -135,7 +135,7 @@ TEST_F(WorkBudget, one_client_that_overwrites_many_large_values_does_not_block_o
 }
 
 // With the real limits. Client 'a' replaces `mebibytes` of values before each block's other operations.
-class FullBlock : public WorkBudget {
+class ExhaustedBlockBudget : public BlockExecutionBudget {
  protected:
     void SetUp() override { ASSERT_EQ(real.one(test::put("large", large)).status, Status::ok); }
     Replies behind(std::size_t mebibytes, std::vector<Operation> operations) {
@@ -159,7 +159,7 @@ class FullBlock : public WorkBudget {
     const std::string large = std::string(limits::value_bytes_max, 'v');
 };
 
-TEST_F(FullBlock, operations_that_overwrite_few_bytes_still_execute_after_a_block_reaches_its_byte_limit) {
+TEST_F(ExhaustedBlockBudget, operations_that_overwrite_few_bytes_still_execute_after_a_block_reaches_its_byte_limit) {
     std::vector<Operation> operations(10, Txn{});
     for (std::size_t i = 0; i < 1'000; ++i) {
         std::get<Txn>(operations[i / 100]).then.emplace_back(test::put(key(i), "v"));
@@ -171,7 +171,8 @@ TEST_F(FullBlock, operations_that_overwrite_few_bytes_still_execute_after_a_bloc
     EXPECT_EQ(replies.outcomes.at(11).result, encode_count(1'000));
 }
 
-TEST_F(FullBlock, a_block_at_its_byte_limit_executes_one_large_overwrite_by_another_client_and_defers_the_next) {
+TEST_F(ExhaustedBlockBudget,
+       a_block_at_its_byte_limit_executes_one_large_overwrite_by_another_client_and_defers_the_next) {
     lease_keys(3, large);
     const Put rewrite{.key = bytes_of("large"), .value = {}, .keep_value = true};
     Txn much;
@@ -193,7 +194,7 @@ TEST_F(FullBlock, a_block_at_its_byte_limit_executes_one_large_overwrite_by_anot
     EXPECT_EQ(real.read(count_all()).count, 0U);
 }
 
-TEST_F(FullBlock, revoking_a_lease_with_many_large_values_does_not_defer_a_large_write_in_the_same_block) {
+TEST_F(ExhaustedBlockBudget, revoking_a_lease_with_many_large_values_does_not_defer_a_large_write_in_the_same_block) {
     lease_keys(17, large);
     const Put rewrite{.key = bytes_of("large"), .value = {}, .keep_value = true};
     Txn much;
@@ -207,21 +208,21 @@ TEST_F(FullBlock, revoking_a_lease_with_many_large_values_does_not_defer_a_large
     EXPECT_EQ(statuses(block.replies.at(2)), std::vector{Status::ok});
 }
 
-TEST_F(FullBlock, a_lease_revoke_deletes_the_attached_keys_before_the_next_operation) {
+TEST_F(ExhaustedBlockBudget, a_lease_revoke_deletes_the_attached_keys_before_the_next_operation) {
     lease_keys(2, "v");
     const Replies replies = behind(16, {LeaseRevoke{LeaseId(1)}, count_all()});
     ASSERT_EQ(statuses(replies), std::vector(2, Status::ok));
     EXPECT_EQ(count_in(replies.outcomes.at(1)), 0U);
 }
 
-TEST_F(FullBlock, a_lease_revoke_that_exhausts_the_block_budget_still_deletes_all_attached_keys) {
+TEST_F(ExhaustedBlockBudget, a_lease_revoke_that_exhausts_the_block_budget_still_deletes_all_attached_keys) {
     lease_keys(3, large);
     const Replies replies = behind(15, {LeaseRevoke{LeaseId(1)}, count_all()});
     ASSERT_EQ(statuses(replies), std::vector(2, Status::ok));
     EXPECT_EQ(count_in(replies.outcomes.at(1)), 0U);
 }
 
-TEST_F(WorkBudget, listing_leases_after_the_highest_id_returns_none_from_feature_version_6) {
+TEST_F(BlockExecutionBudget, listing_leases_after_the_highest_id_returns_none_from_feature_version_6) {
     const LeaseQuery behind_all{{}, LeaseId(UINT64_MAX)};
     feature_version = consensus::feature_version_block_budget - 1;
     ASSERT_EQ(alone(LeaseGrant{60'000}).status, Status::ok);
@@ -231,7 +232,7 @@ TEST_F(WorkBudget, listing_leases_after_the_highest_id_returns_none_from_feature
     EXPECT_EQ(machine.ask(behind_all).result, encode_lease_report({}));
 }
 
-TEST_F(WorkBudget, a_client_with_large_responses_leaves_capacity_for_other_clients) {
+TEST_F(BlockExecutionBudget, a_client_with_large_responses_leaves_capacity_for_other_clients) {
     test::Machine real;
     ASSERT_EQ(real.one(test::put("large", std::string(limits::value_bytes_max, 'v'))).status, Status::ok);
     std::vector<consensus::Envelope> envelopes;
@@ -243,7 +244,7 @@ TEST_F(WorkBudget, a_client_with_large_responses_leaves_capacity_for_other_clien
     EXPECT_EQ(statuses(block.replies.at(10)), std::vector{Status::ok});
 }
 
-TEST_F(WorkBudget, a_write_above_the_work_limit_fails_and_changes_nothing) {
+TEST_F(BlockExecutionBudget, a_write_above_the_work_limit_fails_and_changes_nothing) {
     ASSERT_EQ(alone(LeaseGrant{60'000}).status, Status::ok);
     fill(0, 500, LeaseId(1));
     const Revision before = machine->revision();
@@ -258,7 +259,7 @@ TEST_F(WorkBudget, a_write_above_the_work_limit_fails_and_changes_nothing) {
 }
 
 // The tests above use small limits.
-TEST_F(WorkBudget, the_default_limits_allow_the_largest_range_delete_and_lease_revoke) {
+TEST_F(BlockExecutionBudget, the_default_limits_allow_the_largest_range_delete_and_lease_revoke) {
     for (const Operation& operation : std::vector<Operation>{
              Txn{{}, {Delete{bytes_of("k"), bytes_of("l"), {}, true}}, {}}, LeaseRevoke{LeaseId(1)}}) {
         test::Machine real;
@@ -273,7 +274,7 @@ TEST_F(WorkBudget, the_default_limits_allow_the_largest_range_delete_and_lease_r
     }
 }
 
-TEST_F(WorkBudget, a_read_over_many_deleted_keys_returns_a_partial_page_or_a_limit_error) {
+TEST_F(BlockExecutionBudget, a_read_over_many_deleted_keys_returns_a_partial_page_or_a_limit_error) {
     if (!tests_format_2()) {
         feature_version = consensus::feature_version_live_scans - 1;  // Later versions skip deleted keys.
     }
@@ -301,7 +302,7 @@ TEST_F(WorkBudget, a_read_over_many_deleted_keys_returns_a_partial_page_or_a_lim
     EXPECT_EQ(test::keys_of(machine.read(rest)), std::vector{key(5'001)});
 }
 
-TEST_F(WorkBudget, historical_reads_are_charged_for_each_version_scanned) {
+TEST_F(BlockExecutionBudget, historical_reads_are_charged_for_each_version_scanned) {
     const Revision first = alone(test::put("hot", "first")).revision;
     for (int block = 0; block < 20; ++block) {
         (void)execute({from('a', std::vector<Operation>(250, test::put("hot", "v")))});
@@ -314,7 +315,7 @@ TEST_F(WorkBudget, historical_reads_are_charged_for_each_version_scanned) {
     }
 }
 
-TEST_F(WorkBudget, large_values_are_charged_by_their_size) {
+TEST_F(BlockExecutionBudget, large_values_are_charged_by_their_size) {
     ASSERT_EQ(alone(test::put("k", std::string(limits::value_bytes_max, 'v'))).status, Status::ok);
     const ExecutedBlock block = execute({from('a', std::vector<Operation>(200, test::cas("k", "other", "v")))});
     EXPECT_EQ(block.replies.at(0).outcomes.back().status, Status::no_session);
@@ -322,11 +323,11 @@ TEST_F(WorkBudget, large_values_are_charged_by_their_size) {
 }
 
 // The budget cannot charge for these markers, because each replica flushes them at another time.
-class ErasedMarkers : public WorkBudget, public testing::WithParamInterface<std::uint8_t> {};
-INSTANTIATE_TEST_SUITE_P(Version, ErasedMarkers,
+class RangeReadTombstones : public BlockExecutionBudget, public testing::WithParamInterface<std::uint8_t> {};
+INSTANTIATE_TEST_SUITE_P(Version, RangeReadTombstones,
                          testing::Values(consensus::feature_version_block_budget, consensus::feature_version_newest));
 
-TEST_P(ErasedMarkers, repeated_range_reads_scan_each_deletion_marker_only_once) {
+TEST_P(RangeReadTombstones, repeated_range_reads_scan_each_deletion_marker_only_once) {
     feature_version = GetParam();
     fill(0, 1'000);
     machine.flush();
@@ -343,7 +344,7 @@ TEST_P(ErasedMarkers, repeated_range_reads_scan_each_deletion_marker_only_once) 
     EXPECT_EQ(test::keys_of(machine.read(test::between("k", "l"))), std::vector{key(500)});
 }
 
-TEST_F(WorkBudget, the_locks_of_an_expired_lease_are_released_over_several_blocks) {
+TEST_F(BlockExecutionBudget, the_locks_of_an_expired_lease_are_released_over_several_blocks) {
     ASSERT_EQ(alone(LeaseGrant{1'000}).status, Status::ok);
     for (std::size_t block = 0; block < 8; ++block) {
         std::vector<Operation> locks;

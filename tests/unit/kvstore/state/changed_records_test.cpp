@@ -10,7 +10,7 @@ namespace loyal::kvstore {
 namespace {
 
 // Asked for their order after one change, after a few and after many.
-TEST(ChangedRecords, the_buffer_of_changed_records_matches_std_map_in_lookups_and_key_order) {
+TEST(StateWriteBufferRecords, the_buffer_of_changed_records_matches_std_map_in_lookups_and_key_order) {
     std::mt19937_64 random(3);
     ChangedRecords records;
     std::map<std::string, std::optional<std::string>> model;

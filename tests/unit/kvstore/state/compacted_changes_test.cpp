@@ -6,7 +6,7 @@
 namespace loyal::kvstore::test {
 namespace {
 
-TEST(CompactedChanges, resuming_inside_a_compacted_revision_reports_compaction_instead_of_skipping_changes) {
+TEST(WatchHistoryCompaction, resuming_inside_a_compacted_revision_reports_compaction_instead_of_skipping_changes) {
     for (const StateFormat format : {StateFormat::linked_tables, StateFormat::tree}) {
         FormatMachine machine(StateFormats::always(format));
         const auto after = [&](ChangeId position) {

@@ -21,7 +21,7 @@ ExecutedBlock grant_for_a_day(test::Machine& machine, std::uint8_t version) {
     return machine.execute(test::block_on(nullptr, {envelope}, test::start_ms, consensus::View(0), version));
 }
 
-TEST(CountedTime, idle_time_uses_up_a_lease_ttl_but_clock_jumps_do_not_from_feature_version_8) {
+TEST(StateMachineElapsedTime, idle_time_uses_up_a_lease_ttl_but_clock_jumps_do_not_from_feature_version_8) {
     for (const std::uint8_t version : {std::uint8_t{7}, std::uint8_t{8}}) {
         test::Machine machine(test::two_clients());
         const auto used_ms = [&] {
@@ -38,7 +38,7 @@ TEST(CountedTime, idle_time_uses_up_a_lease_ttl_but_clock_jumps_do_not_from_feat
     }
 }
 
-TEST(CountedTime, an_idle_cluster_expires_a_one_day_lease_on_time_and_needs_at_most_300_blocks_for_it) {
+TEST(StateMachineElapsedTime, an_idle_cluster_expires_a_one_day_lease_on_time_and_needs_at_most_300_blocks_for_it) {
     test::Machine machine(test::two_clients());
     ExecutedBlock last = grant_for_a_day(machine, 8);
     while (machine.ask(LeaseQuery{LeaseId(1)}).status == Status::ok) {
@@ -50,7 +50,7 @@ TEST(CountedTime, an_idle_cluster_expires_a_one_day_lease_on_time_and_needs_at_m
     EXPECT_EQ(last.hlc.wall_ms(), test::start_ms + 86'400'000 + limits::lease_margin_ms);
 }
 
-TEST(CountedTime, idle_time_counts_toward_history_retention_but_clock_jumps_do_not) {
+TEST(StateMachineElapsedTime, idle_time_counts_toward_history_retention_but_clock_jumps_do_not) {
     test::Consortium cluster;
     cluster.by('y', test::put("b", "1"));
     cluster.by('y', test::put("b", "2"));

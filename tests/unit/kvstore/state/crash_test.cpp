@@ -48,7 +48,7 @@ int killed_after(int steps, Work work) {
     return finished;
 }
 
-TEST(Crash, appended_blocks_and_the_voting_state_in_the_consensus_log_survive_a_process_kill) {
+TEST(StorageCrashRecovery, appended_blocks_and_the_voting_state_in_the_consensus_log_survive_a_process_kill) {
     for (const int steps : {1, 7, 30}) {
         const TemporaryDirectory directory;
         const int finished = killed_after(steps, [&](auto report) {
@@ -74,7 +74,7 @@ TEST(Crash, appended_blocks_and_the_voting_state_in_the_consensus_log_survive_a_
     }
 }
 
-TEST(Crash, log_truncation_loses_no_record_that_is_still_needed) {
+TEST(StorageCrashRecovery, log_truncation_loses_no_record_that_is_still_needed) {
     for (const int steps : {90, 130, 170}) {
         const TemporaryDirectory directory;
         const int finished = killed_after(steps, [&](auto report) {
@@ -112,7 +112,7 @@ TEST(Crash, log_truncation_loses_no_record_that_is_still_needed) {
     }
 }
 
-TEST(Crash, a_state_machine_killed_while_flushing_recovers_without_a_partly_applied_block) {
+TEST(StorageCrashRecovery, a_state_machine_killed_while_flushing_recovers_without_a_partly_applied_block) {
     for (const int steps : {1, 5, 20}) {
         const TemporaryDirectory directory;
         const int finished = killed_after(steps, [&](auto report) {

@@ -8,7 +8,7 @@
 namespace loyal::kvstore {
 namespace {
 
-class EtcdFeatures : public testing::Test {
+class StateMachineEtcdFeatures : public testing::Test {
  protected:
     Outcome by(char client, Operation operation, std::uint8_t feature_version = consensus::feature_version_newest) {
         const test::Submission submission{test::key_of(client), ++sessions, 1, {std::move(operation)}};
@@ -32,7 +32,7 @@ class EtcdFeatures : public testing::Test {
     std::uint64_t sessions = 0;
 };
 
-TEST_F(EtcdFeatures, large_values_deep_transactions_and_client_chosen_lease_ids_need_feature_version_6) {
+TEST_F(StateMachineEtcdFeatures, large_values_deep_transactions_and_client_chosen_lease_ids_need_feature_version_6) {
     const std::string large(limits::early_value_bytes_max + 1, 'v');
     const Compare compares_large{bytes_of("k"), CompareTarget::value, Relation::equal, 0, bytes_of(large)};
     const std::vector<Operation> all{test::put("k", large),
@@ -52,7 +52,7 @@ TEST_F(EtcdFeatures, large_values_deep_transactions_and_client_chosen_lease_ids_
     }
 }
 
-TEST_F(EtcdFeatures, generated_lease_ids_skip_the_ids_that_clients_chose_even_after_a_restart) {
+TEST_F(StateMachineEtcdFeatures, generated_lease_ids_skip_the_ids_that_clients_chose_even_after_a_restart) {
     for (const std::uint64_t id : {std::uint64_t{2}, std::uint64_t{3}, UINT64_MAX}) {
         EXPECT_EQ(grant('a', id), id);
     }
@@ -63,7 +63,7 @@ TEST_F(EtcdFeatures, generated_lease_ids_skip_the_ids_that_clients_chose_even_af
     EXPECT_EQ(by('a', LeaseGrant{60'000, LeaseId(4)}).status, Status::exists);
 }
 
-TEST_F(EtcdFeatures, an_operator_cannot_attach_keys_to_its_old_lease_id_once_another_client_reuses_it) {
+TEST_F(StateMachineEtcdFeatures, an_operator_cannot_attach_keys_to_its_old_lease_id_once_another_client_reuses_it) {
     const LeaseId id(grant('o'));
     ASSERT_EQ(by('o', LeaseRevoke{id}).status, Status::ok);
     ASSERT_EQ(grant('w', id.value), id.value);
@@ -76,7 +76,7 @@ TEST_F(EtcdFeatures, an_operator_cannot_attach_keys_to_its_old_lease_id_once_ano
     EXPECT_EQ(by('o', LeaseRevoke{id}).status, Status::ok);
 }
 
-TEST_F(EtcdFeatures, a_compaction_can_keep_the_watch_events_at_the_compaction_revision_readable) {
+TEST_F(StateMachineEtcdFeatures, a_compaction_can_keep_the_watch_events_at_the_compaction_revision_readable) {
     (void)by('a', test::put("k", "1"));
     (void)by('a', test::put("k", std::string(50'000, '2')));
     (void)by('a', test::del("k"));
@@ -95,7 +95,7 @@ TEST_F(EtcdFeatures, a_compaction_can_keep_the_watch_events_at_the_compaction_re
     EXPECT_EQ(by('a', Compact{Revision(3)}).status, Status::compacted);
 }
 
-TEST_F(EtcdFeatures, permission_and_duplicate_key_checks_apply_at_the_maximum_transaction_nesting_depth) {
+TEST_F(StateMachineEtcdFeatures, permission_and_duplicate_key_checks_apply_at_the_maximum_transaction_nesting_depth) {
     Txn deepest{{}, {test::put("k", "v")}, {}};
     for (std::size_t depth = 0; depth < limits::txn_depth_max; ++depth) {
         deepest = Txn{{}, {std::move(deepest)}, {}};

@@ -7,7 +7,7 @@
 namespace loyal::kvstore {
 namespace {
 
-class FeatureVersionFour : public testing::Test {
+class StateMachineFeatureVersion4 : public testing::Test {
  protected:
     std::vector<Outcome> by(char client, std::vector<Operation> operations,
                             std::uint8_t feature_version = consensus::feature_version_newest) {
@@ -36,7 +36,7 @@ class FeatureVersionFour : public testing::Test {
     std::uint64_t sessions = 0, filled = 0;
 };
 
-TEST_F(FeatureVersionFour, a_request_that_needs_version_4_is_rejected_whole_in_a_block_of_version_3) {
+TEST_F(StateMachineFeatureVersion4, a_request_that_needs_version_4_is_rejected_whole_in_a_block_of_version_3) {
     const std::vector<Operation> all{selection(),
                                      swap("v"),
                                      compare_all,
@@ -55,7 +55,7 @@ TEST_F(FeatureVersionFour, a_request_that_needs_version_4_is_rejected_whole_in_a
     }
 }
 
-TEST_F(FeatureVersionFour, operations_that_reveal_keys_need_read_permission) {
+TEST_F(StateMachineFeatureVersion4, operations_that_reveal_keys_need_read_permission) {
     const Txn erase{{}, {Delete{.key = bytes_of("k"), .want_previous = true}}, {}};
     (void)by('o', {RightGrant{"w", bytes_of("a"), right_read}});
     Txn compare = compare_all;
@@ -66,7 +66,7 @@ TEST_F(FeatureVersionFour, operations_that_reveal_keys_need_read_permission) {
     }
 }
 
-TEST_F(FeatureVersionFour, a_retried_nested_transaction_returns_the_branches_that_it_took) {
+TEST_F(StateMachineFeatureVersion4, a_retried_nested_transaction_returns_the_branches_that_it_took) {
     Txn txn{{}, {test::put("k", std::string(100, 'v')), test::get("k")}, {}};
     TxnPath path{true, {}};
     for (std::uint64_t i = 2; i < limits::txn_parts_max; ++i) {
@@ -81,7 +81,7 @@ TEST_F(FeatureVersionFour, a_retried_nested_transaction_returns_the_branches_tha
               (TxnResult{true, std::nullopt, path}));
 }
 
-TEST_F(FeatureVersionFour, sorting_or_comparing_a_range_with_too_many_keys_is_refused) {
+TEST_F(StateMachineFeatureVersion4, sorting_or_comparing_a_range_with_too_many_keys_is_refused) {
     fill(range_count_max / 2);
     fill(range_count_max / 2);
     EXPECT_EQ(machine.read(selection()).total, range_count_max);
@@ -97,7 +97,7 @@ TEST_F(FeatureVersionFour, sorting_or_comparing_a_range_with_too_many_keys_is_re
 }
 
 // A record that is dropped leaves a mark in the overlay until that is written, which each replica does when it likes.
-TEST_F(FeatureVersionFour, flushing_to_disk_does_not_change_whether_range_reads_hit_the_per_block_scan_limit) {
+TEST_F(StateMachineFeatureVersion4, flushing_to_disk_does_not_change_whether_range_reads_hit_the_per_block_scan_limit) {
     fill(2 * block_scan_max / limits::envelope_ops_max);
     machine.flush();
     (void)by('a', {Delete{{}, Bytes()}});
@@ -108,7 +108,7 @@ TEST_F(FeatureVersionFour, flushing_to_disk_does_not_change_whether_range_reads_
     EXPECT_EQ(by('a', reads, consensus::feature_version_etcd).back().status, unwritten);
 }
 
-TEST_F(FeatureVersionFour, a_history_read_returns_the_author_of_each_version_on_request) {
+TEST_F(StateMachineFeatureVersion4, a_history_read_returns_the_author_of_each_version_on_request) {
     (void)by('a', {test::put("k", "1")}, 3);
     (void)by('a', {test::put("k", "2")});
     (void)by('b', {test::del("k")});

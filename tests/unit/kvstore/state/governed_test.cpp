@@ -91,7 +91,7 @@ Operation attempt_on_data(const test::OperationGenerator& generate) {
 
 // Organization a runs the same operations against two clusters that differ only in what organization b holds. If it
 // could read any of that, some response would differ.
-RC_GTEST_PROP(GovernedProperty, one_organization_neither_changes_nor_reads_what_belongs_to_another, ()) {
+RC_GTEST_PROP(OrganizationIsolationProperty, one_organization_neither_changes_nor_reads_what_belongs_to_another, ()) {
     const StateFormat format = test::maybe() ? StateFormat::tree : StateFormat::linked_tables;
     Consortium cluster(three_organizations(), format), twin(three_organizations(), format);
     populate_victim(cluster, true);
@@ -139,7 +139,7 @@ RC_GTEST_PROP(GovernedProperty, one_organization_neither_changes_nor_reads_what_
     }
 }
 
-TEST(GovernedCluster, an_admin_manages_only_its_own_clients) {
+TEST(MultiOrganizationGovernance, an_admin_manages_only_its_own_clients) {
     Consortium cluster;
     cluster.add('x', 'p', "a");
     cluster.add('y', 'u', "b");
@@ -153,7 +153,8 @@ TEST(GovernedCluster, an_admin_manages_only_its_own_clients) {
     EXPECT_EQ(cluster.status('x', ClientRemove{"p"}), Status::ok);
 }
 
-TEST(GovernedCluster, an_admin_can_release_the_lock_of_a_client_only_after_that_client_loses_write_permission) {
+TEST(MultiOrganizationGovernance,
+     an_admin_can_release_the_lock_of_a_client_only_after_that_client_loses_write_permission) {
     Consortium cluster;
     for (const char client : {'p', 'q'}) {
         cluster.add('x', client, "a");
@@ -174,7 +175,8 @@ TEST(GovernedCluster, an_admin_can_release_the_lock_of_a_client_only_after_that_
 
 // ---- Approved actions
 
-TEST(GovernedCluster, an_approved_cross_organization_grant_takes_effect_and_is_visible_to_the_prefix_owner) {
+TEST(MultiOrganizationGovernance,
+     an_approved_cross_organization_grant_takes_effect_and_is_visible_to_the_prefix_owner) {
     Consortium cluster;
     cluster.add('x', 'p', "a");
     EXPECT_EQ(cluster.status('x', cluster.proposal('x', cluster.with({granting('p', "b", "b", right_read)}))),
@@ -190,7 +192,8 @@ TEST(GovernedCluster, an_approved_cross_organization_grant_takes_effect_and_is_v
     EXPECT_EQ(cluster.clients_seen_by('x'), "x");
 }
 
-TEST(GovernedCluster, registering_a_client_name_used_in_a_pending_permission_grant_does_not_steal_or_block_it) {
+TEST(MultiOrganizationGovernance,
+     registering_a_client_name_used_in_a_pending_permission_grant_does_not_steal_or_block_it) {
     Consortium cluster;
     cluster.add('x', 'p', "a");
     const consensus::Roster roster = cluster.with({granting('p', "a", "b", right_read),
@@ -206,7 +209,7 @@ TEST(GovernedCluster, registering_a_client_name_used_in_a_pending_permission_gra
     EXPECT_EQ(cluster.status('k', SnapshotTake{}), Status::ok);
 }
 
-TEST(GovernedCluster, an_organization_that_leaves_loses_its_clients_and_its_prefix_can_be_reassigned) {
+TEST(MultiOrganizationGovernance, an_organization_that_leaves_loses_its_clients_and_its_prefix_can_be_reassigned) {
     Consortium cluster;
     cluster.add('z', 'p', "c");
     EXPECT_EQ(cluster.status('p', test::put("c", "1")), Status::ok);
@@ -230,7 +233,7 @@ consensus::Roster without_organization_c(Consortium& cluster) {
     return roster;
 }
 
-TEST(GovernedCluster, removing_an_organization_also_removes_the_clients_that_it_added_by_proposal) {
+TEST(MultiOrganizationGovernance, removing_an_organization_also_removes_the_clients_that_it_added_by_proposal) {
     Consortium cluster;
     cluster.change(cluster.with({{ClientAction::Kind::add, "j", "", test::key_of('j')}}));
     const consensus::Roster roster = cluster.with({{ClientAction::Kind::add, "k", "", test::key_of('k')}});
@@ -249,7 +252,8 @@ TEST(GovernedCluster, removing_an_organization_also_removes_the_clients_that_it_
     EXPECT_EQ(cluster.clients_seen_by('x'), "jx");
 }
 
-TEST(GovernedCluster, removing_an_organization_revokes_its_leases_but_keeps_leased_keys_that_others_overwrote) {
+TEST(MultiOrganizationGovernance,
+     removing_an_organization_revokes_its_leases_but_keeps_leased_keys_that_others_overwrote) {
     Consortium cluster;
     cluster.add('z', 'p', "c");
     cluster.change(cluster.with({granting('z', "c", "a", read_write), granting('p', "c", "a", read_write)}));
@@ -271,7 +275,7 @@ TEST(GovernedCluster, removing_an_organization_revokes_its_leases_but_keeps_leas
     EXPECT_EQ(kept.author, "x");
 }
 
-TEST(GovernedCluster, removing_an_organization_also_revokes_the_leases_of_its_former_admin) {
+TEST(MultiOrganizationGovernance, removing_an_organization_also_revokes_the_leases_of_its_former_admin) {
     for (const bool restarts : {false, true}) {
         Consortium cluster;
         cluster.change(cluster.with({granting('z', "c", "a", read_write)}));
@@ -289,7 +293,8 @@ TEST(GovernedCluster, removing_an_organization_also_revokes_the_leases_of_its_fo
     }
 }
 
-TEST(GovernedCluster, removing_an_organization_revokes_the_leases_of_a_former_admin_that_is_still_an_approver) {
+TEST(MultiOrganizationGovernance,
+     removing_an_organization_revokes_the_leases_of_a_former_admin_that_is_still_an_approver) {
     Consortium cluster;
     cluster.change(cluster.with({granting('z', "c", "a", read_write)}));
     EXPECT_EQ(cluster.status('z', Put{bytes_of("a1"), {}, {}, limits::lease_ttl_ms_max}), Status::ok);
@@ -308,7 +313,8 @@ TEST(GovernedCluster, removing_an_organization_revokes_the_leases_of_a_former_ad
     EXPECT_FALSE(cluster.machine.value("a1"));
 }
 
-TEST(GovernedCluster, removing_an_organization_revokes_the_leases_of_a_deleted_client_that_it_had_proposed) {
+TEST(MultiOrganizationGovernance,
+     removing_an_organization_revokes_the_leases_of_a_deleted_client_that_it_had_proposed) {
     for (const bool restarts : {false, true}) {
         Consortium cluster;
         const consensus::Roster roster =
@@ -327,7 +333,7 @@ TEST(GovernedCluster, removing_an_organization_revokes_the_leases_of_a_deleted_c
     }
 }
 
-TEST(GovernedCluster, removing_an_organization_removes_its_clients_even_if_it_has_no_admin) {
+TEST(MultiOrganizationGovernance, removing_an_organization_removes_its_clients_even_if_it_has_no_admin) {
     Consortium cluster;
     cluster.add('z', 'p', "c");
     cluster.change(cluster.with({granting('p', "c", "a", read_write)}));
@@ -344,7 +350,8 @@ TEST(GovernedCluster, removing_an_organization_removes_its_clients_even_if_it_ha
     EXPECT_FALSE(cluster.machine.value("a1"));
 }
 
-TEST(GovernedCluster, an_organization_cannot_add_a_client_through_the_proposal_that_removes_the_organization) {
+TEST(MultiOrganizationGovernance,
+     an_organization_cannot_add_a_client_through_the_proposal_that_removes_the_organization) {
     Consortium cluster;
     consensus::Roster roster = without_organization_c(cluster);
     roster.actions.clients = {{ClientAction::Kind::add, "k", "", test::key_of('k')}};
@@ -355,7 +362,7 @@ TEST(GovernedCluster, an_organization_cannot_add_a_client_through_the_proposal_t
     EXPECT_EQ(cluster.machine->clients()->find(test::client_of('k')), nullptr);
 }
 
-TEST(GovernedCluster, removing_an_organization_keeps_leased_keys_written_before_feature_version_7) {
+TEST(MultiOrganizationGovernance, removing_an_organization_keeps_leased_keys_written_before_feature_version_7) {
     Consortium cluster(test::three_organizations(), StateFormat::tree);
     cluster.change(cluster.with({granting('z', "c", "a", read_write)}));
     EXPECT_EQ(cluster.status('z', Put{bytes_of("a1"), {}, {}, limits::lease_ttl_ms_max}), Status::ok);
@@ -365,7 +372,7 @@ TEST(GovernedCluster, removing_an_organization_keeps_leased_keys_written_before_
     EXPECT_EQ(cluster.machine.value("a1"), "2");
 }
 
-TEST(GovernedCluster, an_organization_cannot_squat_on_the_client_or_admin_names_of_another_organization) {
+TEST(MultiOrganizationGovernance, an_organization_cannot_squat_on_the_client_or_admin_names_of_another_organization) {
     Consortium cluster;
     EXPECT_EQ(cluster.by('x', ClientAdd{"b-old", test::key_of('o')}, consensus::feature_version_governed).status,
               Status::ok);
@@ -383,7 +390,7 @@ TEST(GovernedCluster, an_organization_cannot_squat_on_the_client_or_admin_names_
 
 // ---- Retention and quotas
 
-TEST(GovernedCluster, history_is_kept_for_exactly_the_retention_period_despite_a_flood_of_writes) {
+TEST(MultiOrganizationGovernance, history_is_kept_for_exactly_the_retention_period_despite_a_flood_of_writes) {
     Consortium cluster;
     cluster.by('y', test::put("b", "1"));
     cluster.by('y', test::put("b", "2"));
@@ -397,7 +404,7 @@ TEST(GovernedCluster, history_is_kept_for_exactly_the_retention_period_despite_a
     EXPECT_EQ(cluster.ask('y', first).status, Status::compacted);
 }
 
-TEST(GovernedCluster, clock_jumps_do_not_shorten_history_retention) {
+TEST(MultiOrganizationGovernance, clock_jumps_do_not_shorten_history_retention) {
     for (const int steps : {1, 40}) {  // The ledger merges gaps beyond a limit.
         Consortium cluster;
         cluster.by('y', test::put("b", "1"));
@@ -418,7 +425,7 @@ TEST(GovernedCluster, clock_jumps_do_not_shorten_history_retention) {
     }
 }
 
-TEST(GovernedCluster, an_idle_cluster_requests_empty_blocks_until_history_retention_expires) {
+TEST(MultiOrganizationGovernance, an_idle_cluster_requests_empty_blocks_until_history_retention_expires) {
     Consortium cluster;
     cluster.by('y', test::put("b", "1"));
     cluster.by('y', test::put("b", "2"));
@@ -430,7 +437,7 @@ TEST(GovernedCluster, an_idle_cluster_requests_empty_blocks_until_history_retent
     EXPECT_EQ(cluster.usage('y').history_bytes, 0U);
 }
 
-TEST(GovernedCluster, clock_jumps_do_not_expire_leases) {
+TEST(MultiOrganizationGovernance, clock_jumps_do_not_expire_leases) {
     Consortium cluster;
     const LeaseId lease(*decode_count(cluster.by('z', LeaseGrant{1'000}).result));
     for (int i = 0; i < 3; ++i) {
@@ -439,7 +446,7 @@ TEST(GovernedCluster, clock_jumps_do_not_expire_leases) {
     EXPECT_EQ(cluster.status('z', LeaseKeepAlive{lease}), Status::ok);
 }
 
-TEST(GovernedCluster, old_key_versions_count_toward_the_storage_quota_until_they_expire_or_are_compacted) {
+TEST(MultiOrganizationGovernance, old_key_versions_count_toward_the_storage_quota_until_they_expire_or_are_compacted) {
     Consortium cluster;
     const Put put = test::put("c", std::string(400 - 1 - record_overhead_bytes, 'v'));
     EXPECT_EQ(cluster.status('z', put), Status::ok);
@@ -469,7 +476,8 @@ TEST(GovernedCluster, old_key_versions_count_toward_the_storage_quota_until_they
     EXPECT_EQ(cluster.usage('z'), (StorageUsage{"c", 1'000, 0, 0}));
 }
 
-TEST(GovernedCluster, a_compaction_frees_storage_quota_even_if_there_are_writes_after_the_compaction_revision) {
+TEST(MultiOrganizationGovernance,
+     a_compaction_frees_storage_quota_even_if_there_are_writes_after_the_compaction_revision) {
     Consortium cluster;
     const Put large = test::put("a", std::string(roomy_quota / 8, 'v'));
     while (cluster.status('x', large) == Status::ok) {
@@ -482,7 +490,7 @@ TEST(GovernedCluster, a_compaction_frees_storage_quota_even_if_there_are_writes_
     EXPECT_LE(cluster.usage('x').history_bytes, roomy_quota / 16);
 }
 
-TEST(GovernedCluster, expired_history_frees_its_storage_quota_on_time_despite_many_configuration_changes) {
+TEST(MultiOrganizationGovernance, expired_history_frees_its_storage_quota_on_time_despite_many_configuration_changes) {
     Consortium cluster;
     for (int i = 0; i < 70; ++i) {
         cluster.by('x', test::put("a", ""));
@@ -510,7 +518,8 @@ void invite_guests(Consortium& cluster) {
                                  granting('w', "c", "a", read_write)}));
 }
 
-TEST(Guests, clients_that_write_under_the_prefix_of_another_organization_share_a_quota_set_by_the_prefix_owner) {
+TEST(CrossOrganizationAccess,
+     clients_that_write_under_the_prefix_of_another_organization_share_a_quota_set_by_the_prefix_owner) {
     Consortium cluster;
     invite_guests(cluster);
     constexpr std::uint64_t limit = roomy_quota / 4;
@@ -550,7 +559,8 @@ TEST(Guests, clients_that_write_under_the_prefix_of_another_organization_share_a
     EXPECT_EQ(cluster.status('u', test::del("a1")), Status::ok);
 }
 
-TEST(Guests, other_organizations_together_can_use_at_most_half_of_the_free_storage_quota_of_a_prefix_owner) {
+TEST(CrossOrganizationAccess,
+     other_organizations_together_can_use_at_most_half_of_the_free_storage_quota_of_a_prefix_owner) {
     Consortium cluster;
     invite_guests(cluster);
     EXPECT_EQ(cluster.status('x', guest_put("a", roomy_quota * 3 / 4)), Status::ok);
@@ -565,7 +575,8 @@ TEST(Guests, other_organizations_together_can_use_at_most_half_of_the_free_stora
 }
 
 // Changing the owner's prefixes makes the ledger count all records again, as after a restore.
-RC_GTEST_PROP(GovernedProperty, storage_used_under_a_foreign_prefix_matches_a_recount_and_stays_within_quota, ()) {
+RC_GTEST_PROP(OrganizationIsolationProperty,
+              storage_used_under_a_foreign_prefix_matches_a_recount_and_stays_within_quota, ()) {
     consensus::Policy policy = three_organizations();
     policy.organizations[0].quota_bytes = 8'000;
     Consortium cluster(policy, test::maybe() ? StateFormat::tree : StateFormat::linked_tables);
@@ -601,7 +612,8 @@ RC_GTEST_PROP(GovernedProperty, storage_used_under_a_foreign_prefix_matches_a_re
     RC_ASSERT(charged() == before);
 }
 
-TEST(Guests, a_prefix_owner_can_suspend_resume_or_revoke_access_by_another_organization_but_not_widen_it) {
+TEST(CrossOrganizationAccess,
+     a_prefix_owner_can_suspend_resume_or_revoke_access_by_another_organization_but_not_widen_it) {
     Consortium cluster;
     cluster.add('y', 'u', "b");
     cluster.change(cluster.with({granting('u', "b", "ai", right_write), granting('y', "b", "ai", right_write)}));
@@ -754,7 +766,7 @@ TEST(OrganizationLimits, lease_and_storage_limits_apply_from_feature_version_7_a
 
 // ---- Existing clusters
 
-TEST(GovernedCluster, enabling_governance_drops_cross_organization_permissions_and_counts_existing_data) {
+TEST(MultiOrganizationGovernance, enabling_governance_drops_cross_organization_permissions_and_counts_existing_data) {
     Consortium cluster(std::nullopt, StateFormat::linked_tables, {.operation = 100});  // One record per block.
     cluster.add('x', 'p', "a");
     cluster.add('x', 'q', "");
@@ -778,7 +790,8 @@ TEST(GovernedCluster, enabling_governance_drops_cross_organization_permissions_a
     EXPECT_EQ(cluster.clients_seen_by('x'), "pqx");
 }
 
-TEST(GovernedCluster, governance_policies_and_auditor_or_backup_roles_are_rejected_below_feature_version_6) {
+TEST(MultiOrganizationGovernance,
+     governance_policies_and_auditor_or_backup_roles_are_rejected_below_feature_version_6) {
     Consortium cluster(std::nullopt, StateFormat::linked_tables);
     consensus::Roster roster = cluster.next();
     roster.policy = three_organizations();
@@ -790,7 +803,8 @@ TEST(GovernedCluster, governance_policies_and_auditor_or_backup_roles_are_reject
     }
 }
 
-TEST(Roles, an_auditor_can_read_metadata_but_no_values_and_a_backup_client_can_only_take_snapshots) {
+TEST(AuditorAndBackupClientRoles,
+     an_auditor_can_read_metadata_but_no_values_and_a_backup_client_can_only_take_snapshots) {
     Consortium cluster(std::nullopt);
     cluster.add('x', 'p', "", right_auditor);
     cluster.add('x', 'k', "", right_backup);

@@ -99,7 +99,7 @@ class Governed {
 
 // ---- People
 
-TEST(Governor, a_membership_change_needs_valid_signatures_from_distinct_approvers) {
+TEST(MembershipChangeExecution, a_membership_change_needs_valid_signatures_from_distinct_approvers) {
     Governed cluster;
     const Roster roster = cluster.next();
     EXPECT_EQ(cluster.propose('a', roster), Status::denied);
@@ -115,7 +115,7 @@ TEST(Governor, a_membership_change_needs_valid_signatures_from_distinct_approver
     EXPECT_NE(cluster.state().approved(), nullptr);
 }
 
-TEST(Governor, an_invalid_next_configuration_cannot_be_proposed) {
+TEST(MembershipChangeExecution, an_invalid_next_configuration_cannot_be_proposed) {
     Governed cluster;
     Roster three = cluster.next(), of_another_epoch = cluster.next();
     three.members.pop_back();
@@ -130,7 +130,8 @@ TEST(Governor, an_invalid_next_configuration_cannot_be_proposed) {
     EXPECT_TRUE(cluster.state().proposals.empty());
 }
 
-TEST(Governor, a_proposal_to_change_consensus_timeouts_is_rejected_if_invalid_or_below_feature_version_6) {
+TEST(MembershipChangeExecution,
+     a_proposal_to_change_consensus_timeouts_is_rejected_if_invalid_or_below_feature_version_6) {
     Governed cluster;
     Roster roster = cluster.next();
     roster.timers = consensus::TimerChange{consensus::Timers()};
@@ -148,7 +149,7 @@ TEST(Governor, a_proposal_to_change_consensus_timeouts_is_rejected_if_invalid_or
     EXPECT_EQ(cluster.state().decision->roster, roster);
 }
 
-TEST(Governor, an_approver_name_that_is_reserved_for_timer_settings_is_rejected) {
+TEST(MembershipChangeExecution, an_approver_name_that_is_reserved_for_timer_settings_is_rejected) {
     Governed cluster;
     Roster roster = cluster.next();
     roster.approvers.insert(roster.approvers.begin(), {"timers.file", test::key_of('w')});
@@ -157,7 +158,8 @@ TEST(Governor, an_approver_name_that_is_reserved_for_timer_settings_is_rejected)
     EXPECT_EQ(cluster.propose('x', roster), Status::ok);
 }
 
-TEST(Governor, an_approver_has_at_most_one_open_membership_proposal_and_approving_one_fully_cancels_the_rest) {
+TEST(MembershipChangeExecution,
+     an_approver_has_at_most_one_open_membership_proposal_and_approving_one_fully_cancels_the_rest) {
     Governed cluster;
     const Roster first = cluster.next(1'000), second = cluster.next(2'000), rival = cluster.next(3'000);
     EXPECT_EQ(cluster.propose('x', first), Status::ok);
@@ -170,7 +172,8 @@ TEST(Governor, an_approver_has_at_most_one_open_membership_proposal_and_approvin
     EXPECT_EQ(cluster.state().approved()->roster, second);
 }
 
-TEST(Governor, canceling_an_approved_membership_change_needs_as_many_withdrawals_as_it_needed_approvals) {
+TEST(MembershipChangeExecution,
+     canceling_an_approved_membership_change_needs_as_many_withdrawals_as_it_needed_approvals) {
     Governed cluster(3);
     const Roster roster = cluster.next();
     cluster.agree_on(roster);
@@ -192,7 +195,8 @@ TEST(Governor, canceling_an_approved_membership_change_needs_as_many_withdrawals
     EXPECT_TRUE(cluster.state().proposals.empty());
 }
 
-TEST(Governor, a_new_membership_proposal_is_marked_as_a_replacement_until_the_one_its_author_withdrew_expires) {
+TEST(MembershipChangeExecution,
+     a_new_membership_proposal_is_marked_as_a_replacement_until_the_one_its_author_withdrew_expires) {
     Governed cluster(3);
     const auto queried = [&](bool retractions) {
         return test::must(consensus::decode_governance(cluster.machine.ask(MembersQuery{retractions}).result));
@@ -221,7 +225,8 @@ TEST(Governor, a_new_membership_proposal_is_marked_as_a_replacement_until_the_on
     EXPECT_FALSE(is_replacement(0));
 }
 
-TEST(Governor, a_proposal_is_marked_as_a_replacement_if_its_author_withdrew_the_last_approval_of_an_earlier_one) {
+TEST(MembershipChangeExecution,
+     a_proposal_is_marked_as_a_replacement_if_its_author_withdrew_the_last_approval_of_an_earlier_one) {
     Governed cluster(3);
     const Roster reviewed = cluster.next(10'000);
     cluster.agree_on(reviewed);
@@ -231,7 +236,7 @@ TEST(Governor, a_proposal_is_marked_as_a_replacement_if_its_author_withdrew_the_
     EXPECT_TRUE(cluster.state().replaces_another(cluster.state().proposals.at(0), cluster.in_ms(0)));
 }
 
-TEST(Governor, an_approver_that_floods_proposals_evicts_only_its_own) {
+TEST(MembershipChangeExecution, an_approver_that_floods_proposals_evicts_only_its_own) {
     Governed cluster(3);
     const Roster own = cluster.next(50'000);
     EXPECT_EQ(cluster.propose('z', own), Status::ok);
@@ -242,7 +247,7 @@ TEST(Governor, an_approver_that_floods_proposals_evicts_only_its_own) {
     EXPECT_EQ(cluster.state().proposals.front().roster, own);
 }
 
-TEST(Governor, below_feature_version_7_a_membership_proposal_is_deleted_when_its_author_withdraws) {
+TEST(MembershipChangeExecution, below_feature_version_7_a_membership_proposal_is_deleted_when_its_author_withdraws) {
     Governed cluster(3);
     const Roster roster = cluster.next();
     cluster.machine.execute(test::block_on(nullptr,
@@ -253,14 +258,15 @@ TEST(Governor, below_feature_version_7_a_membership_proposal_is_deleted_when_its
     EXPECT_EQ(encode_governance(cluster.state()), consensus::encode_governance({}));
 }
 
-TEST(Governor, an_operator_cannot_remove_an_approver) {
+TEST(MembershipChangeExecution, an_operator_cannot_remove_an_approver) {
     Governed cluster;
     EXPECT_EQ(cluster.by('x', ClientRemove{"y"}), Status::last_operator);
     EXPECT_EQ(cluster.by('o', RightRevoke{"y", {}, right_admin}), Status::last_operator);
     EXPECT_EQ(cluster.by('x', ClientRemove{"o"}), Status::ok);
 }
 
-TEST(Governor, by_default_a_later_operator_can_change_membership_only_after_all_genesis_operators_are_removed) {
+TEST(MembershipChangeExecution,
+     by_default_a_later_operator_can_change_membership_only_after_all_genesis_operators_are_removed) {
     Governed cluster(0);
     Roster roster = cluster.next();
     for (const char* name : {"x", "y", "z"}) {
@@ -273,7 +279,7 @@ TEST(Governor, by_default_a_later_operator_can_change_membership_only_after_all_
     EXPECT_NE(cluster.state().approved(), nullptr);
 }
 
-TEST(Schedule13, replayed_approvals_do_not_revive_a_withdrawn_membership_change) {
+TEST(StaleMemberChangeSchedule13, replayed_approvals_do_not_revive_a_withdrawn_membership_change) {
     Governed cluster;
     const Roster roster = cluster.next();
     const std::vector<consensus::Envelope> old{cluster.envelope('x', cluster.step(Step::propose, 'x', roster)),
@@ -289,7 +295,7 @@ TEST(Schedule13, replayed_approvals_do_not_revive_a_withdrawn_membership_change)
     EXPECT_FALSE(cluster.are_ready("0123", roster));
 }
 
-TEST(Schedule13, a_learner_that_starts_late_cannot_complete_an_expired_membership_change) {
+TEST(StaleMemberChangeSchedule13, a_learner_that_starts_late_cannot_complete_an_expired_membership_change) {
     Governed cluster;
     const Roster roster = cluster.with_newcomers("N");
     cluster.agree_on(roster);
@@ -301,7 +307,8 @@ TEST(Schedule13, a_learner_that_starts_late_cannot_complete_an_expired_membershi
 
 // ---- Replicas
 
-TEST(Governor, a_membership_change_accepts_only_unexpired_readiness_reports_from_members_of_the_new_configuration) {
+TEST(MembershipChangeExecution,
+     a_membership_change_accepts_only_unexpired_readiness_reports_from_members_of_the_new_configuration) {
     Governed cluster;
     const Roster roster = cluster.with_newcomers("N");
     const auto admits = [&](const test::Submission& ready) {
@@ -332,7 +339,7 @@ TEST(Governor, a_membership_change_accepts_only_unexpired_readiness_reports_from
     EXPECT_EQ(cluster.by('N', test::put("k", "v")), Status::denied) << "it is its only right";
 }
 
-TEST(Schedule12, an_expired_ready_of_a_learner_does_not_count_toward_a_membership_change) {
+TEST(MemberReadinessSchedule12, an_expired_ready_of_a_learner_does_not_count_toward_a_membership_change) {
     Governed cluster;
     const Roster roster = cluster.with_newcomers("MW");
     cluster.agree_on(roster);
@@ -344,7 +351,7 @@ TEST(Schedule12, an_expired_ready_of_a_learner_does_not_count_toward_a_membershi
     EXPECT_TRUE(cluster.are_ready("M", roster));
 }
 
-TEST(Schedule12, shrinking_the_cluster_waits_until_a_quorum_of_the_remaining_members_is_ready) {
+TEST(MemberReadinessSchedule12, shrinking_the_cluster_waits_until_a_quorum_of_the_remaining_members_is_ready) {
     Governed cluster(2, 7);
     Roster roster = cluster.next();
     roster.members.resize(4);
@@ -355,7 +362,7 @@ TEST(Schedule12, shrinking_the_cluster_waits_until_a_quorum_of_the_remaining_mem
 
 // ---- The next epoch
 
-TEST(Governor, a_decided_membership_change_is_final_survives_a_restart_and_starts_the_next_epoch) {
+TEST(MembershipChangeExecution, a_decided_membership_change_is_final_survives_a_restart_and_starts_the_next_epoch) {
     Governed cluster;
     Roster roster = cluster.with_newcomers("N");
     roster.window = 2;
@@ -379,7 +386,7 @@ TEST(Governor, a_decided_membership_change_is_final_survives_a_restart_and_start
     EXPECT_EQ(cluster.propose('x', roster), Status::mismatch);
 }
 
-TEST(Governor, new_approvers_are_operators_from_the_first_block_of_their_epoch_on) {
+TEST(MembershipChangeExecution, new_approvers_are_operators_from_the_first_block_of_their_epoch_on) {
     Governed cluster;
     Roster roster = cluster.next();
     roster.approvers = {{"r", test::key_of('n')}, {"w", test::key_of('w')}};  // the first name is taken
@@ -395,7 +402,7 @@ TEST(Governor, new_approvers_are_operators_from_the_first_block_of_their_epoch_o
 }
 
 // Its block has rules that all know (N2), by which it is what it is to an old release: bytes that do not parse.
-TEST(Schedule11, membership_operations_are_rejected_in_blocks_of_an_older_feature_version) {
+TEST(MembershipVersionSchedule11, membership_operations_are_rejected_in_blocks_of_an_older_feature_version) {
     Governed cluster(1);
     const Roster roster = cluster.next();
     const auto in_old_block = [&](const consensus::Envelope& envelope) {
@@ -413,7 +420,7 @@ TEST(Schedule11, membership_operations_are_rejected_in_blocks_of_an_older_featur
     EXPECT_EQ(cluster.propose('x', roster), Status::ok);
 }
 
-TEST(MembersSteps, membership_operations_round_trip_through_encoding_and_unknown_kinds_are_rejected) {
+TEST(MembershipOperationCodec, membership_operations_round_trip_through_encoding_and_unknown_kinds_are_rejected) {
     Governed cluster;
     for (const Step kind : {Step::propose, Step::approve, Step::withdraw, Step::ready}) {
         Bytes bytes = encode_operation(cluster.step(kind, 'x', cluster.next()));

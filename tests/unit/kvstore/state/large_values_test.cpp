@@ -18,7 +18,7 @@ using test::Submission;
 constexpr std::size_t mib = std::size_t{1} << 20;
 constexpr std::size_t block_values = limits::replaced_block_bytes / mib;
 
-class LargeValues : public testing::Test {
+class StateMachineLargeValues : public testing::Test {
  protected:
     static std::string name(std::size_t i) { return "alice/" + std::to_string(1000 + i); }
     void put_large(std::size_t count, LeaseId lease = {}) {
@@ -42,7 +42,7 @@ class LargeValues : public testing::Test {
     Machine machine;
 };
 
-TEST_F(LargeValues, overwrites_and_deletes_do_not_compact_the_history_of_other_keys) {
+TEST_F(StateMachineLargeValues, overwrites_and_deletes_do_not_compact_the_history_of_other_keys) {
     const Revision first = machine.one(put("bob", "1")).revision;
     machine.one(put("bob", "2"));
     put_large(6);
@@ -60,7 +60,7 @@ TEST_F(LargeValues, overwrites_and_deletes_do_not_compact_the_history_of_other_k
 }
 
 // What release 2c1d6a4 ordered gives what it gave there.
-TEST_F(LargeValues, deletes_compact_the_history_of_other_keys_at_feature_version_0) {
+TEST_F(StateMachineLargeValues, deletes_compact_the_history_of_other_keys_at_feature_version_0) {
     const Revision first = machine.one(put("bob", "1")).revision;
     machine.one(put("bob", "2"));
     put_large(6);
@@ -74,7 +74,7 @@ TEST_F(LargeValues, deletes_compact_the_history_of_other_keys_at_feature_version
 }
 
 // There the values that ends of leases delete were counted with those of the block's operations.
-TEST_F(LargeValues, a_lease_expiry_compacts_the_history_at_feature_version_0) {
+TEST_F(StateMachineLargeValues, a_lease_expiry_compacts_the_history_at_feature_version_0) {
     const LeaseId lease(must(decode_count(machine.one(LeaseGrant{limits::lease_ttl_ms_min}).result)));
     put_large(2, lease);
     for (std::size_t i = 0; i < 3; ++i) {
@@ -91,7 +91,7 @@ TEST_F(LargeValues, a_lease_expiry_compacts_the_history_at_feature_version_0) {
     EXPECT_EQ(machine->compacted(), executed.revision);
 }
 
-TEST_F(LargeValues, deletes_beyond_the_byte_limit_of_a_block_are_deferred_until_retried) {
+TEST_F(StateMachineLargeValues, deletes_beyond_the_byte_limit_of_a_block_are_deferred_until_retried) {
     put_large(block_values + 4);
     Submission submission;
     for (std::size_t i = 0; i < block_values + 4; ++i) {
@@ -113,7 +113,7 @@ TEST_F(LargeValues, deletes_beyond_the_byte_limit_of_a_block_are_deferred_until_
     EXPECT_EQ(left(), 0U);
 }
 
-TEST_F(LargeValues, a_range_delete_of_too_many_bytes_is_rejected) {
+TEST_F(StateMachineLargeValues, a_range_delete_of_too_many_bytes_is_rejected) {
     constexpr std::size_t most = limits::replaced_bytes_max / mib;
     put_large(most + 1);
     Txn txn;
@@ -126,7 +126,7 @@ TEST_F(LargeValues, a_range_delete_of_too_many_bytes_is_rejected) {
     EXPECT_EQ(left(), 1U);
 }
 
-TEST_F(LargeValues, the_keys_of_a_revoked_lease_are_deleted_over_several_blocks) {
+TEST_F(StateMachineLargeValues, the_keys_of_a_revoked_lease_are_deleted_over_several_blocks) {
     const LeaseId lease(must(decode_count(machine.one(LeaseGrant{60'000}).result)));
     const LeaseId next(must(decode_count(machine.one(LeaseGrant{60'000}).result)));
     machine.one(LockAcquire{bytes_of("lock"), lease});
@@ -151,7 +151,7 @@ void compact_all(Machine& machine) {
     ASSERT_EQ(machine.submit(compaction).at(0).status, Status::ok);
 }
 
-TEST_F(LargeValues, values_that_are_deleted_and_compacted_in_one_flush_are_not_written_to_disk_again) {
+TEST_F(StateMachineLargeValues, values_that_are_deleted_and_compacted_in_one_flush_are_not_written_to_disk_again) {
     put_large(4);
     machine.flush();
     const std::uint64_t written = machine.store().written_bytes();
@@ -174,7 +174,7 @@ TEST_F(LargeValues, values_that_are_deleted_and_compacted_in_one_flush_are_not_w
     EXPECT_EQ(machine.value("carol"), "1");
 }
 
-TEST(Thawing, a_write_buffer_frozen_for_a_checkpoint_cannot_be_made_writable_again) {
+TEST(FrozenStateWriteBuffer, a_write_buffer_frozen_for_a_checkpoint_cannot_be_made_writable_again) {
     StateMachineOptions options = test::two_clients();
     options.checkpoints = 2;
     Machine machine(options);

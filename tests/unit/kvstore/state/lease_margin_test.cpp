@@ -45,7 +45,7 @@ struct Lock {
     test::Machine machine;
 };
 
-TEST(LeaseMargin, a_primary_with_false_timestamps_cannot_pass_a_held_lock_to_another_client) {
+TEST(LeaseExpiryGracePeriod, a_primary_with_false_timestamps_cannot_pass_a_held_lock_to_another_client) {
     Lock lock(1);
     lock.execute({}, earliest_ms);
     EXPECT_EQ(lock.holder(), LeaseId(1));
@@ -54,14 +54,14 @@ TEST(LeaseMargin, a_primary_with_false_timestamps_cannot_pass_a_held_lock_to_ano
     EXPECT_EQ(without.holder(), LeaseId(2)) << "two holders";
 }
 
-TEST(LeaseMargin, a_lease_expires_without_a_grace_period_at_feature_version_0) {
+TEST(LeaseExpiryGracePeriod, a_lease_expires_without_a_grace_period_at_feature_version_0) {
     Lock lock(0);
     lock.execute({}, earliest_ms);
     EXPECT_EQ(lock.holder(), LeaseId(2));
 }
 
 // The holder is told what it may rely on; a keep-alive in the margin is in time.
-TEST(LeaseMargin, the_reported_lease_ttl_excludes_the_grace_period_in_which_a_keep_alive_still_succeeds) {
+TEST(LeaseExpiryGracePeriod, the_reported_lease_ttl_excludes_the_grace_period_in_which_a_keep_alive_still_succeeds) {
     Lock lock(1);
     EXPECT_EQ(lock.remaining_ms(LeaseId(1)), 999U);
     std::uint64_t at_ms = latest_ms;

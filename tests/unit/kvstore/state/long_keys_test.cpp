@@ -57,7 +57,7 @@ void put_long_keys(FormatMachine& machine, int count, LeaseId lease = {}) {
     }
 }
 
-TEST(LongKeys, keys_over_480_bytes_are_rejected_until_the_first_block_in_state_format_3) {
+TEST(StateMachineLongKeys, keys_over_480_bytes_are_rejected_until_the_first_block_in_state_format_3) {
     FormatMachine machine({consensus::Height(42)});
     machine.run({LeaseGrant{60'000}});
     expect_all(machine, limits::key_bytes_max, Status::ok);
@@ -70,7 +70,8 @@ TEST(LongKeys, keys_over_480_bytes_are_rejected_until_the_first_block_in_state_f
     expect_all(machine, longest_size, Status::ok);
 }
 
-TEST(LongKeys, reading_an_overlong_key_in_state_format_2_fails_with_the_size_limit_and_the_upgrade_command) {
+TEST(StateMachineLongKeys,
+     reading_an_overlong_key_in_state_format_2_fails_with_the_size_limit_and_the_upgrade_command) {
     FormatMachine machine(StateFormats::always(StateFormat::linked_tables));
     const Error error = machine->read(between("a", padded("k"))).error();
     EXPECT_EQ(error.code, Errc::invalid_argument);
@@ -78,7 +79,7 @@ TEST(LongKeys, reading_an_overlong_key_in_state_format_2_fails_with_the_size_lim
     EXPECT_NE(error.message.find("loyal members set state_format=3"), std::string::npos) << error.message;
 }
 
-TEST(LongKeys, a_key_one_byte_over_the_limit_fails_validation_and_decoding) {
+TEST(StateMachineLongKeys, a_key_one_byte_over_the_limit_fails_validation_and_decoding) {
     for (const Operation& operation : operations_with(padded("k", longest_size + 1))) {
         EXPECT_FALSE(check_operation(operation)) << operation.index();
     }
@@ -89,7 +90,7 @@ TEST(LongKeys, a_key_one_byte_over_the_limit_fails_validation_and_decoding) {
     EXPECT_FALSE(decode_operations(encoded, 1));
 }
 
-TEST(LongKeys, truncating_range_bounds_to_the_key_size_limit_does_not_change_which_valid_keys_match) {
+TEST(StateMachineLongKeys, truncating_range_bounds_to_the_key_size_limit_does_not_change_which_valid_keys_match) {
     std::vector<Bytes> strings{{}};
     for (std::size_t i = 0; strings[i].size() < 3; ++i) {
         for (const int byte : {0, 1, 0xFF}) {
@@ -110,7 +111,7 @@ TEST(LongKeys, truncating_range_bounds_to_the_key_size_limit_does_not_change_whi
     }
 }
 
-TEST(LongKeys, pagination_does_not_skip_longer_keys_that_have_a_480_byte_key_as_their_prefix) {
+TEST(StateMachineLongKeys, pagination_does_not_skip_longer_keys_that_have_a_480_byte_key_as_their_prefix) {
     FormatMachine machine(StateFormats::always(StateFormat::tree));
     const std::vector keys{padded("k", 480), padded("k", 481), padded("k"), std::string("l")};
     for (const std::string& key : keys) {
@@ -126,7 +127,7 @@ TEST(LongKeys, pagination_does_not_skip_longer_keys_that_have_a_480_byte_key_as_
     }
 }
 
-TEST(LongKeys, lease_and_client_listings_are_paginated_when_long_keys_exceed_the_response_size_limit) {
+TEST(StateMachineLongKeys, lease_and_client_listings_are_paginated_when_long_keys_exceed_the_response_size_limit) {
     FormatMachine machine(StateFormats::always(StateFormat::tree));
     machine.run({LeaseGrant{60'000}});
     put_long_keys(machine, 600, LeaseId(1));
@@ -148,7 +149,7 @@ TEST(LongKeys, lease_and_client_listings_are_paginated_when_long_keys_exceed_the
     EXPECT_TRUE(must(decode_client_report(listed.result)).more);
 }
 
-TEST(LongKeys, deleting_long_keys_uses_more_of_the_work_budget_than_deleting_short_keys) {
+TEST(StateMachineLongKeys, deleting_long_keys_uses_more_of_the_work_budget_than_deleting_short_keys) {
     StateMachineOptions options = two_clients();
     options.work_limits.operation = 2'000;
     FormatMachine machine(StateFormats::always(StateFormat::tree), options);
@@ -160,7 +161,7 @@ TEST(LongKeys, deleting_long_keys_uses_more_of_the_work_budget_than_deleting_sho
     EXPECT_EQ(machine.run({Delete{{'s'}, Bytes{'t'}}}).at(0).status, Status::ok);
 }
 
-TEST(LongKeys, deleted_key_bytes_count_toward_the_byte_limit_of_a_block) {
+TEST(StateMachineLongKeys, deleted_key_bytes_count_toward_the_byte_limit_of_a_block) {
     FormatMachine machine(StateFormats::always(StateFormat::tree));
     put_long_keys(machine, 4'700);  // They exceed 480 bytes by more than limits::replaced_block_bytes in total.
     const auto outcomes = machine.run({Delete{{'k'}, Bytes{'l'}}, put("a", "")});
@@ -168,7 +169,7 @@ TEST(LongKeys, deleted_key_bytes_count_toward_the_byte_limit_of_a_block) {
     EXPECT_EQ(outcomes.at(1).status, Status::no_session);
 }
 
-TEST(LongKeys, only_a_small_batch_of_deletes_is_admitted_on_a_full_disk) {
+TEST(StateMachineLongKeys, only_a_small_batch_of_deletes_is_admitted_on_a_full_disk) {
     const auto takes = [](StateFormat format, std::size_t count) {
         FormatMachine machine(StateFormats::always(format));
         const Submission deletes{.operations = std::vector<Operation>(count, del(padded("k")))};

@@ -33,7 +33,7 @@ void expect_protected(test::SharedRecords& cluster, char client, std::uint8_t fl
     EXPECT_FALSE(cluster.machine.value("s/other"));
 }
 
-TEST(PrefixRules, a_write_once_key_stays_immutable_after_rule_removal_compaction_and_a_restart) {
+TEST(PrefixProtectionRules, a_write_once_key_stays_immutable_after_rule_removal_compaction_and_a_restart) {
     test::SharedRecords cluster;
     cluster.enact({test::rule_on("s/k", seal_write_once)});
     const LeaseId lease(*decode_count(cluster.by('x', LeaseGrant{60'000}).result));
@@ -49,7 +49,7 @@ TEST(PrefixRules, a_write_once_key_stays_immutable_after_rule_removal_compaction
     EXPECT_EQ(cluster.status('y', test::del("s/k2")), Status::ok);
 }
 
-TEST(PrefixRules, an_erased_write_once_key_cannot_be_recreated_even_after_compaction) {
+TEST(PrefixProtectionRules, an_erased_write_once_key_cannot_be_recreated_even_after_compaction) {
     test::SharedRecords cluster;
     cluster.enact({test::rule_on("s/k", seal_write_once)});
     const Revision created = cluster.by('x', test::put("s/k", "1")).revision;
@@ -66,7 +66,7 @@ TEST(PrefixRules, an_erased_write_once_key_cannot_be_recreated_even_after_compac
     EXPECT_TRUE(cluster.seal_of("s/k").has(seal_erased));
 }
 
-TEST(PrefixRules, only_the_creating_organization_can_modify_a_creator_only_key_until_the_key_is_deleted) {
+TEST(PrefixProtectionRules, only_the_creating_organization_can_modify_a_creator_only_key_until_the_key_is_deleted) {
     test::SharedRecords cluster;
     cluster.add_writer('x', 'p');
     cluster.enact({test::rule_on("s/k", seal_creator_only)});
@@ -80,7 +80,8 @@ TEST(PrefixRules, only_the_creating_organization_can_modify_a_creator_only_key_u
     expect_protected(cluster, 'x', seal_creator_only);
 }
 
-TEST(PrefixRules, an_operator_cannot_modify_a_protected_key_or_revoke_its_lease_even_with_governance_disabled) {
+TEST(PrefixProtectionRules,
+     an_operator_cannot_modify_a_protected_key_or_revoke_its_lease_even_with_governance_disabled) {
     test::SharedRecords cluster(false);
     EXPECT_EQ(cluster.missing_after('x', cluster.proposing({test::rule_on("s/k", seal_creator_only)})), 0U);
     const LeaseId lease(*decode_count(cluster.by('y', Put{bytes_of("s/k"), bytes_of("1"), {}, 60'000}).result));
@@ -91,7 +92,7 @@ TEST(PrefixRules, an_operator_cannot_modify_a_protected_key_or_revoke_its_lease_
     EXPECT_EQ(cluster.violated('x', Delete{{}, Bytes()}), seal_system);
 }
 
-TEST(PrefixRules, keys_under_a_prefix_that_requires_approval_change_only_through_approved_proposals) {
+TEST(PrefixProtectionRules, keys_under_a_prefix_that_requires_approval_change_only_through_approved_proposals) {
     test::SharedRecords cluster;
     cluster.enact({test::two_of("s/k"), test::two_of("s/w", {"a", "b"}, seal_write_once | seal_approved)});
     EXPECT_EQ(cluster.violated('x', test::put("s/k", "1")), seal_approved);
@@ -105,7 +106,7 @@ TEST(PrefixRules, keys_under_a_prefix_that_requires_approval_change_only_through
     EXPECT_EQ(cluster.violated('x', cluster.proposing({cluster.changing("s/w", "2")})), seal_write_once);
 }
 
-TEST(PrefixRules, write_protection_of_key_prefixes_needs_state_format_3_and_feature_version_7) {
+TEST(PrefixProtectionRules, write_protection_of_key_prefixes_needs_state_format_3_and_feature_version_7) {
     test::SharedRecords cluster(false);
     const ProposalStep step = cluster.proposing({test::rule_on("s/", seal_write_once)});
     EXPECT_EQ(cluster.by('x', step, consensus::feature_version_governed).status, Status::invalid);
@@ -113,7 +114,7 @@ TEST(PrefixRules, write_protection_of_key_prefixes_needs_state_format_3_and_feat
     EXPECT_EQ(cluster.status('x', step), Status::ok);
 }
 
-TEST(PrefixRules, a_client_that_changes_organization_cannot_modify_its_earlier_creator_only_records) {
+TEST(PrefixProtectionRules, a_client_that_changes_organization_cannot_modify_its_earlier_creator_only_records) {
     test::SharedRecords cluster;
     cluster.add_writer('x', 'p');
     cluster.enact({test::rule_on("s/k", seal_creator_only)});
@@ -123,7 +124,7 @@ TEST(PrefixRules, a_client_that_changes_organization_cannot_modify_its_earlier_c
     expect_protected(cluster, 'p', seal_creator_only);
 }
 
-TEST(PrefixRules, a_lease_revoke_fails_if_checking_its_keys_for_write_protection_exceeds_the_work_limit) {
+TEST(PrefixProtectionRules, a_lease_revoke_fails_if_checking_its_keys_for_write_protection_exceeds_the_work_limit) {
     test::SharedRecords cluster(false, {.own = 8, .operation = 1'000, .client = 1'250});
     cluster.enact({test::rule_on("s/", seal_creator_only)});
     const LeaseId lease(*decode_count(cluster.by('y', Put{bytes_of("s/z"), {}, {}, 60'000}).result));
@@ -133,7 +134,7 @@ TEST(PrefixRules, a_lease_revoke_fails_if_checking_its_keys_for_write_protection
     EXPECT_EQ(cluster.status('x', LeaseRevoke{lease}), Status::too_large);
 }
 
-TEST(PrefixRules, a_write_once_key_cannot_be_deleted_even_in_a_block_of_an_older_feature_version) {
+TEST(PrefixProtectionRules, a_write_once_key_cannot_be_deleted_even_in_a_block_of_an_older_feature_version) {
     test::SharedRecords cluster(false);
     cluster.enact({test::rule_on("s/k", seal_write_once)});
     EXPECT_EQ(cluster.status('x', test::put("s/k", "1")), Status::ok);

@@ -8,9 +8,9 @@
 namespace loyal::kvstore {
 namespace {
 
-class Proposals : public testing::Test {
+class GovernanceProposals : public testing::Test {
  protected:
-    Proposals() { cluster.enact({test::two_of("s/k")}); }
+    GovernanceProposals() { cluster.enact({test::two_of("s/k")}); }
     ProposalStep putting(const std::string& value, std::uint64_t within_ms = 60'000) {
         return cluster.proposing({cluster.changing("s/k", value)}, within_ms);
     }
@@ -19,7 +19,7 @@ class Proposals : public testing::Test {
     test::SharedRecords cluster;
 };
 
-TEST_F(Proposals, approvals_count_once_per_organization_and_survive_compaction_and_a_restart) {
+TEST_F(GovernanceProposals, approvals_count_once_per_organization_and_survive_compaction_and_a_restart) {
     cluster.add_writer('x', 'p');
     const ProposalStep step = putting("1"), rival = putting("2");
     EXPECT_EQ(cluster.missing_after('x', step), 1U);
@@ -38,7 +38,7 @@ TEST_F(Proposals, approvals_count_once_per_organization_and_survive_compaction_a
     EXPECT_EQ(cluster.machine->governance()->epoch().value, 0U);
 }
 
-TEST_F(Proposals, a_query_reports_whether_an_approval_counts_or_has_lapsed) {
+TEST_F(GovernanceProposals, a_query_reports_whether_an_approval_counts_or_has_lapsed) {
     cluster.add_writer('x', 'p');
     cluster.add('x', 'q', "a");
     const ProposalStep step = putting("1");
@@ -67,7 +67,7 @@ TEST_F(Proposals, a_query_reports_whether_an_approval_counts_or_has_lapsed) {
     EXPECT_EQ(report("/c").state, ApprovalState::counted);
 }
 
-TEST_F(Proposals, an_executed_proposal_needs_new_approvals_to_run_again) {
+TEST_F(GovernanceProposals, an_executed_proposal_needs_new_approvals_to_run_again) {
     const ProposalStep step = cluster.proposing({test::granting('z', "c", "a", right_read)});
     EXPECT_EQ(cluster.missing_after('z', step), 1U);
     EXPECT_EQ(cluster.missing_after('y', step), 0U);
@@ -77,7 +77,7 @@ TEST_F(Proposals, an_executed_proposal_needs_new_approvals_to_run_again) {
     EXPECT_EQ(cluster.status('z', test::get("a")), Status::denied);
 }
 
-TEST_F(Proposals, approving_needs_permission_and_the_approval_of_a_removed_client_no_longer_counts) {
+TEST_F(GovernanceProposals, approving_needs_permission_and_the_approval_of_a_removed_client_no_longer_counts) {
     cluster.add_writer('x', 'p');
     cluster.add('y', 'q', "b");
     const ProposalStep step = putting("1");
@@ -90,7 +90,7 @@ TEST_F(Proposals, approving_needs_permission_and_the_approval_of_a_removed_clien
     EXPECT_EQ(cluster.missing_after('x', step), 0U);
 }
 
-TEST_F(Proposals, a_withdrawal_is_final_and_removes_only_one_approval) {
+TEST_F(GovernanceProposals, a_withdrawal_is_final_and_removes_only_one_approval) {
     cluster.enact({PrefixRule{bytes_of("s/k"), seal_approved, 3, {"a", "b", "c"}}});
     const ProposalStep step = putting("1");
     EXPECT_EQ(cluster.missing_after('x', step), 2U);
@@ -107,7 +107,7 @@ TEST_F(Proposals, a_withdrawal_is_final_and_removes_only_one_approval) {
     EXPECT_EQ(cluster.status('z', step), Status::exists);
 }
 
-TEST_F(Proposals, a_party_cannot_block_a_proposal_by_submitting_it_first_and_withdrawing) {
+TEST_F(GovernanceProposals, a_party_cannot_block_a_proposal_by_submitting_it_first_and_withdrawing) {
     const ProposalStep change = putting("1", 7'200'000);
     const ProposalStep removal = cluster.proposing({test::rule_on("s/k", 0)}, 7'200'000);
     for (const ProposalStep& step : {change, removal}) {
@@ -123,7 +123,7 @@ TEST_F(Proposals, a_party_cannot_block_a_proposal_by_submitting_it_first_and_wit
     EXPECT_EQ(cluster.machine.value("s/k"), "1");
 }
 
-TEST_F(Proposals, a_proposal_expires_by_block_time_and_its_records_are_then_deleted) {
+TEST_F(GovernanceProposals, a_proposal_expires_by_block_time_and_its_records_are_then_deleted) {
     const ProposalStep step = putting("1", 5'000);
     EXPECT_EQ(cluster.missing_after('x', step), 1U);
     cluster.jump(5'000);
@@ -135,7 +135,7 @@ TEST_F(Proposals, a_proposal_expires_by_block_time_and_its_records_are_then_dele
     EXPECT_EQ(cluster.status('y', step), Status::invalid);
 }
 
-TEST_F(Proposals, a_proposal_is_rejected_for_a_wrong_cluster_or_key_or_after_the_approvers_change) {
+TEST_F(GovernanceProposals, a_proposal_is_rejected_for_a_wrong_cluster_or_key_or_after_the_approvers_change) {
     Proposal foreign = cluster.draft({cluster.changing("s/k", "1")});
     foreign.cluster = {};
     ProposalStep misplaced = putting("1"), malformed = putting("1");
@@ -158,7 +158,7 @@ TEST_F(Proposals, a_proposal_is_rejected_for_a_wrong_cluster_or_key_or_after_the
     EXPECT_EQ(cluster.status('x', test::withdrawal_of(removal)), Status::ok);
 }
 
-TEST_F(Proposals, proposed_actions_are_validated_again_at_every_approval) {
+TEST_F(GovernanceProposals, proposed_actions_are_validated_again_at_every_approval) {
     EXPECT_EQ(propose({test::rule_on("s/", seal_write_once)}), Status::exists);
     EXPECT_EQ(propose({test::rule_on("s/x", 0)}), Status::not_found);
     EXPECT_EQ(propose({test::two_of("s/x", {"a", "shared"})}), Status::no_client);
@@ -171,7 +171,7 @@ TEST_F(Proposals, proposed_actions_are_validated_again_at_every_approval) {
     EXPECT_EQ(cluster.status('y', step), Status::exists);
 }
 
-TEST_F(Proposals, a_pending_change_counts_toward_the_quota_of_its_proposer) {
+TEST_F(GovernanceProposals, a_pending_change_counts_toward_the_quota_of_its_proposer) {
     const std::string large(test::roomy_quota * 3 / 5, 'v');
     const ProposalStep step = putting(large);
     EXPECT_EQ(cluster.missing_after('x', step), 1U);
@@ -186,7 +186,8 @@ TEST_F(Proposals, a_pending_change_counts_toward_the_quota_of_its_proposer) {
     EXPECT_EQ(cluster.usage('x'), (StorageUsage{"a", test::roomy_quota, 0, charged}));
 }
 
-TEST_F(Proposals, withdrawing_the_proposal_of_a_removed_client_eventually_frees_the_quota_of_its_organization) {
+TEST_F(GovernanceProposals,
+       withdrawing_the_proposal_of_a_removed_client_eventually_frees_the_quota_of_its_organization) {
     cluster.add_writer('x', 'p');
     const ProposalStep step = putting("1", limits::proposal_ms_max);
     EXPECT_EQ(cluster.missing_after('p', step), 1U);
@@ -198,14 +199,14 @@ TEST_F(Proposals, withdrawing_the_proposal_of_a_removed_client_eventually_frees_
     EXPECT_EQ(cluster.usage('x').data_bytes, 0U);
 }
 
-TEST_F(Proposals, resubmitting_a_pending_proposal_with_different_content_is_rejected) {
+TEST_F(GovernanceProposals, resubmitting_a_pending_proposal_with_different_content_is_rejected) {
     ProposalStep step = putting("1");
     EXPECT_EQ(cluster.missing_after('x', step), 1U);
     step.proposal = putting("2").proposal;
     EXPECT_EQ(cluster.status('y', step), Status::invalid);
 }
 
-TEST_F(Proposals, submitting_a_proposal_does_not_reveal_whether_keys_that_the_proposer_cannot_list_exist) {
+TEST_F(GovernanceProposals, submitting_a_proposal_does_not_reveal_whether_keys_that_the_proposer_cannot_list_exist) {
     EXPECT_EQ(cluster.status('y', test::put("b1", "")), Status::ok);
     const ProposalStep rule = cluster.proposing({test::rule_on("b", seal_write_once)});
     const ProposalStep erasure = cluster.proposing({RecordErasure{bytes_of("b1"), cluster.revision_of("b1")}});
@@ -215,7 +216,7 @@ TEST_F(Proposals, submitting_a_proposal_does_not_reveal_whether_keys_that_the_pr
     EXPECT_EQ(cluster.status('z', erasure), Status::mismatch);
 }
 
-TEST_F(Proposals, withdrawn_proposals_count_toward_the_proposal_limit_per_approver) {
+TEST_F(GovernanceProposals, withdrawn_proposals_count_toward_the_proposal_limit_per_approver) {
     for (std::size_t i = 0; i < proposals_per_approver_max; ++i) {
         const ProposalStep step = cluster.proposing({test::rule_on("s/k", 0)});
         ASSERT_EQ(cluster.status('x', step), Status::ok);
@@ -225,13 +226,13 @@ TEST_F(Proposals, withdrawn_proposals_count_toward_the_proposal_limit_per_approv
     EXPECT_EQ(cluster.status('y', cluster.proposing({test::rule_on("s/k", 0)})), Status::ok);
 }
 
-TEST_F(Proposals, a_client_added_by_proposal_records_the_proposing_organization_as_its_sponsor) {
+TEST_F(GovernanceProposals, a_client_added_by_proposal_records_the_proposing_organization_as_its_sponsor) {
     cluster.enact({consensus::ClientAction{consensus::ClientAction::Kind::add, "k", "", test::key_of('k')}});
     cluster.restart();
     EXPECT_EQ(cluster.machine->clients()->all().at(test::client_of('k')).affiliation->sponsor, "a");
 }
 
-TEST(GovernedProposals, a_proposal_over_the_work_budget_fails_instead_of_being_deferred) {
+TEST(GovernanceProposalWorkBudget, a_proposal_over_the_work_budget_fails_instead_of_being_deferred) {
     test::SharedRecords cluster(true, WorkLimits{.operation = 10'000, .client = 12'800});
     cluster.enact({test::rule_on("s/", seal_write_once)});
     std::vector<Action> erasures;
@@ -248,7 +249,8 @@ TEST(GovernedProposals, a_proposal_over_the_work_budget_fails_instead_of_being_d
     EXPECT_FALSE(cluster.machine.value("s/0"));
 }
 
-TEST(UngovernedProposals, an_operator_can_neither_forge_an_approval_nor_impersonate_an_approver_by_name_reuse) {
+TEST(ApprovalsInUngovernedCluster,
+     an_operator_can_neither_forge_an_approval_nor_impersonate_an_approver_by_name_reuse) {
     test::SharedRecords cluster(false);
     cluster.add('x', 'p', "s/");
     cluster.enact({test::two_of("s/k", {"p", "x"})});
@@ -267,7 +269,7 @@ TEST(UngovernedProposals, an_operator_can_neither_forge_an_approval_nor_imperson
     EXPECT_EQ(cluster.status('q', step), Status::denied);
 }
 
-TEST(UngovernedProposals, a_proposal_that_exceeds_the_maximum_number_of_prefix_protection_rules_is_rejected) {
+TEST(ApprovalsInUngovernedCluster, a_proposal_that_exceeds_the_maximum_number_of_prefix_protection_rules_is_rejected) {
     test::SharedRecords cluster(false);
     for (std::size_t i = 0; i < prefix_rules_max; ++i) {
         cluster.enact({test::rule_on(std::to_string(1'000 + i), seal_write_once)});

@@ -8,11 +8,11 @@
 namespace loyal::kvstore {
 namespace {
 
-class RuleProposals : public testing::Test {
+class PrefixRuleGovernance : public testing::Test {
  protected:
     using Cause = Obstacle::Cause;
 
-    RuleProposals() {
+    PrefixRuleGovernance() {
         consensus::Roster roster = cluster.next();
         roster.policy->organizations.back().quota_bytes = 1U << 30U;
         cluster.change(roster);
@@ -68,7 +68,7 @@ class RuleProposals : public testing::Test {
     test::SharedRecords cluster;
 };
 
-TEST_F(RuleProposals, a_new_prefix_rule_deletes_existing_keys_only_if_the_proposal_requests_it) {
+TEST_F(PrefixRuleGovernance, a_new_prefix_rule_deletes_existing_keys_only_if_the_proposal_requests_it) {
     const ProposalStep plain = pending({test::rule_on("s/q", seal_write_once), deleting(KeysToDelete::none)});
     const ProposalStep newer = pending({deleting(KeysToDelete::newer)});
     write("s/r/x");
@@ -84,7 +84,7 @@ TEST_F(RuleProposals, a_new_prefix_rule_deletes_existing_keys_only_if_the_propos
     EXPECT_EQ(cluster.violated('z', test::del("s/r/x")), seal_write_once);
 }
 
-TEST_F(RuleProposals, a_proposal_to_delete_keys_created_after_it_cannot_delete_an_older_key_overwritten_later) {
+TEST_F(PrefixRuleGovernance, a_proposal_to_delete_keys_created_after_it_cannot_delete_an_older_key_overwritten_later) {
     EXPECT_EQ(cluster.status('y', test::put("b1", "")), Status::ok);
     const ProposalStep step =
         pending({PrefixRule{.prefix = bytes_of("b"), .kinds = seal_write_once, .deletes = KeysToDelete::newer}});
@@ -92,7 +92,7 @@ TEST_F(RuleProposals, a_proposal_to_delete_keys_created_after_it_cannot_delete_a
     EXPECT_EQ(refusal(step), (Obstacle{Cause::key, 0, bytes_of("1")}));
 }
 
-TEST_F(RuleProposals, a_new_prefix_rule_deletes_existing_keys_in_batches_and_puts_are_rejected_meanwhile) {
+TEST_F(PrefixRuleGovernance, a_new_prefix_rule_deletes_existing_keys_in_batches_and_puts_are_rejected_meanwhile) {
     const ProposalStep step =
         pending({with_journal(deleting(KeysToDelete::newer)), test::granting('z', "c", "a", right_read)});
     squat(2 * step_deleted_keys_max);
@@ -115,7 +115,7 @@ TEST_F(RuleProposals, a_new_prefix_rule_deletes_existing_keys_in_batches_and_put
     EXPECT_EQ(string_of(entry(2).key), "s/r/z");
 }
 
-TEST_F(RuleProposals, withdrawing_an_approval_stops_key_deletion_and_the_prefix_accepts_puts_again) {
+TEST_F(PrefixRuleGovernance, withdrawing_an_approval_stops_key_deletion_and_the_prefix_accepts_puts_again) {
     squat(step_deleted_keys_max + 1);
     const ProposalStep step = pending({deleting(KeysToDelete::all)});
     EXPECT_TRUE(is_unfinished(cluster.by('y', step)));
@@ -126,7 +126,7 @@ TEST_F(RuleProposals, withdrawing_an_approval_stops_key_deletion_and_the_prefix_
     write("s/r/n");
 }
 
-TEST_F(RuleProposals, a_new_prefix_rule_deletes_long_keys_and_large_values_in_batches_that_fit_the_work_budget) {
+TEST_F(PrefixRuleGovernance, a_new_prefix_rule_deletes_long_keys_and_large_values_in_batches_that_fit_the_work_budget) {
     cluster.enact({with_journal(test::rule_on("s/r/", seal_creator_only))});
     for (const auto& [keys, key_bytes, value_bytes] :
          {std::tuple(260U, 3'990U, 0U), std::tuple(260U, 1'000U, 0U), std::tuple(3U, 0U, 1'500'000U)}) {
@@ -138,7 +138,7 @@ TEST_F(RuleProposals, a_new_prefix_rule_deletes_long_keys_and_large_values_in_ba
     }
 }
 
-TEST_F(RuleProposals, a_new_prefix_rule_cannot_delete_existing_write_once_or_creator_only_keys) {
+TEST_F(PrefixRuleGovernance, a_new_prefix_rule_cannot_delete_existing_write_once_or_creator_only_keys) {
     for (const std::uint8_t kind : {seal_creator_only, seal_write_once}) {
         cluster.enact({deleting(KeysToDelete::all, kind)});
         write("s/r/x");
@@ -149,7 +149,7 @@ TEST_F(RuleProposals, a_new_prefix_rule_cannot_delete_existing_write_once_or_cre
     EXPECT_EQ(cause_of({deleting(KeysToDelete::all)}), Cause::protected_key);
 }
 
-TEST_F(RuleProposals, a_creator_only_record_can_be_erased_once_its_organization_has_left) {
+TEST_F(PrefixRuleGovernance, a_creator_only_record_can_be_erased_once_its_organization_has_left) {
     cluster.enact({test::rule_on("s/r/", seal_creator_only)});
     write("s/r/c");
     write("s/plain");
@@ -165,7 +165,7 @@ TEST_F(RuleProposals, a_creator_only_record_can_be_erased_once_its_organization_
     EXPECT_EQ(cluster.violated('y', test::del("s/r/c")), seal_creator_only);
 }
 
-TEST_F(RuleProposals, a_journal_records_rule_changes_with_their_approvers_and_survives_rule_removal) {
+TEST_F(PrefixRuleGovernance, a_journal_records_rule_changes_with_their_approvers_and_survives_rule_removal) {
     EXPECT_EQ(cause_of({with_journal(test::two_of("s/r/")), test::rule_on("s/r/", 0), test::two_of("s/")}),
               Cause::other_journal);
     cluster.enact({test::two_of("s/r/")});
@@ -184,7 +184,7 @@ TEST_F(RuleProposals, a_journal_records_rule_changes_with_their_approvers_and_su
     EXPECT_EQ(entry(6).rules, seal_write_once);
 }
 
-TEST_F(RuleProposals, overwriting_a_key_repeatedly_cannot_block_a_proposal_to_erase_all_its_versions) {
+TEST_F(PrefixRuleGovernance, overwriting_a_key_repeatedly_cannot_block_a_proposal_to_erase_all_its_versions) {
     cluster.enact({with_journal(test::rule_on("s/r/", seal_creator_only))});
     write("s/r/1");
     const ProposalStep exact = pending({erasing("s/r/1")});
@@ -200,7 +200,7 @@ TEST_F(RuleProposals, overwriting_a_key_repeatedly_cannot_block_a_proposal_to_er
     EXPECT_EQ(cause_of({erasing("s/r/1")}), Cause::no_record);
 }
 
-TEST_F(RuleProposals, a_proposal_to_erase_keys_completes_only_after_all_their_journaled_values_are_removed) {
+TEST_F(PrefixRuleGovernance, a_proposal_to_erase_keys_completes_only_after_all_their_journaled_values_are_removed) {
     cluster.enact({with_journal(test::rule_on("s/r/", seal_creator_only))});
     for (const char* key : {"s/r/1", "s/r/3", "s/r/4"}) {
         write(key);
@@ -215,7 +215,8 @@ TEST_F(RuleProposals, a_proposal_to_erase_keys_completes_only_after_all_their_jo
     EXPECT_THAT(cluster.keys_below("s/r/"), testing::ElementsAre("s/r/4"));
 }
 
-TEST_F(RuleProposals, prefix_rules_that_delete_existing_keys_or_keep_a_journal_are_rejected_at_feature_version_7) {
+TEST_F(PrefixRuleGovernance,
+       prefix_rules_that_delete_existing_keys_or_keep_a_journal_are_rejected_at_feature_version_7) {
     write("s/r/x");
     for (const Action& action :
          std::vector<Action>{deleting(KeysToDelete::all), with_journal(test::two_of("s/j")), erasing("s/r/x")}) {
@@ -226,7 +227,7 @@ TEST_F(RuleProposals, prefix_rules_that_delete_existing_keys_or_keep_a_journal_a
     EXPECT_TRUE(refused.result.empty());
 }
 
-TEST(UngovernedRuleProposals, forged_system_keys_cannot_block_puts_or_new_prefix_rules_from_feature_version_8) {
+TEST(PrefixRulesInUngovernedCluster, forged_system_keys_cannot_block_puts_or_new_prefix_rules_from_feature_version_8) {
     test::SharedRecords cluster(false);
     const LeaseId lease(*decode_count(cluster.by('y', LeaseGrant{60'000}).result));
     for (const std::string_view key : {rules_key, closed_key, journals_key}) {

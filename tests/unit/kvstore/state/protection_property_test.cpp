@@ -165,7 +165,7 @@ class ProtectionRun {
     std::set<std::string> erased_;
 };
 
-TEST(ProtectionProperty, fewer_parties_than_a_rule_requires_never_change_a_protected_record) {
+TEST(KeyWriteProtectionProperty, fewer_parties_than_a_rule_requires_never_change_a_protected_record) {
     std::map<std::string, int> reached;
     for (std::uint64_t seed = 1; seed <= 12 && !HasFailure(); ++seed) {
         ProtectionRun run(seed, reached);

@@ -14,7 +14,7 @@ using test::put;
 
 constexpr std::uint64_t skipped = 1'000'000;
 
-class RestoredState : public testing::Test {
+class StateRestoredFromBackup : public testing::Test {
  protected:
     // As restore_backup() changes it.
     void restore() {
@@ -47,7 +47,7 @@ class RestoredState : public testing::Test {
     }()};
 };
 
-TEST_F(RestoredState, revisions_lease_ids_and_fencing_tokens_jump_ahead_after_a_restore_to_avoid_reuse) {
+TEST_F(StateRestoredFromBackup, revisions_lease_ids_and_fencing_tokens_jump_ahead_after_a_restore_to_avoid_reuse) {
     machine.one(put("k", "1"));
     machine.one(LeaseGrant{60'000});
     machine.one(LockAcquire{bytes_of("old"), LeaseId(1)});
@@ -59,7 +59,8 @@ TEST_F(RestoredState, revisions_lease_ids_and_fencing_tokens_jump_ahead_after_a_
     EXPECT_EQ(place.token, skipped + 1) << "the old cluster may have given out tokens of a lock that it made later";
 }
 
-TEST_F(RestoredState, old_revisions_stay_readable_and_revisions_skipped_by_the_restore_are_reported_as_compacted) {
+TEST_F(StateRestoredFromBackup,
+       old_revisions_stay_readable_and_revisions_skipped_by_the_restore_are_reported_as_compacted) {
     machine.one(put("k", "1"));
     machine.one(put("k", "2"));
     restore();
@@ -85,7 +86,7 @@ TEST_F(RestoredState, old_revisions_stay_readable_and_revisions_skipped_by_the_r
     EXPECT_EQ(compacted_after(first.minus(1)), std::nullopt);
 }
 
-TEST_F(RestoredState, revisions_skipped_by_a_restore_do_not_count_toward_the_history_retention_limit) {
+TEST_F(StateRestoredFromBackup, revisions_skipped_by_a_restore_do_not_count_toward_the_history_retention_limit) {
     for (const char* value : {"1", "2", "3"}) {
         machine.one(put("k", value));
     }
@@ -99,7 +100,7 @@ TEST_F(RestoredState, revisions_skipped_by_a_restore_do_not_count_toward_the_his
 }
 
 // Otherwise whoever begins anew where it is told to is sent away again.
-TEST_F(RestoredState, a_compacted_error_names_a_readable_revision) {
+TEST_F(StateRestoredFromBackup, a_compacted_error_names_a_readable_revision) {
     machine.one(put("k", "1"));
     machine.one(put("k", "2"));
     restore();
@@ -115,7 +116,7 @@ TEST_F(RestoredState, a_compacted_error_names_a_readable_revision) {
     EXPECT_EQ(value_at(oldest), "4");
 }
 
-TEST_F(RestoredState, a_state_without_history_can_be_read_by_time_and_compacted) {
+TEST_F(StateRestoredFromBackup, a_state_without_history_can_be_read_by_time_and_compacted) {
     machine.one(put("k", "1"));
     machine.one(Compact{Revision(1)});
     restore();

@@ -408,7 +408,7 @@ TEST(StateMachine, a_count_only_read_of_a_huge_range_counts_every_key_in_one_res
     EXPECT_FALSE(page.more);
 }
 
-TEST(ExecutedBlocks, the_reply_to_a_retried_read_is_marked_as_a_retry) {
+TEST(StateMachineBlockExecution, the_reply_to_a_retried_read_is_marked_as_a_retry) {
     test::Machine machine;
     test::Submission query;
     query.operations = {test::get("sky")};
@@ -416,7 +416,7 @@ TEST(ExecutedBlocks, the_reply_to_a_retried_read_is_marked_as_a_retry) {
     EXPECT_TRUE(machine.execute({test::envelope_of(query)}).replies.at(0).asked_again);
 }
 
-TEST(ExecutedBlocks, executing_without_collecting_watch_events_changes_neither_the_digest_nor_the_history) {
+TEST(StateMachineBlockExecution, executing_without_collecting_watch_events_changes_neither_the_digest_nor_the_history) {
     test::Machine listing, other;
     test::Submission puts;
     for (int i = 0; i < 100; ++i) {
@@ -451,7 +451,7 @@ std::optional<consensus::Hlc> due_after_restart(test::Machine& machine) {
     return machine->due(recovered);
 }
 
-TEST(ExecutedBlocks, the_state_machine_requests_more_blocks_until_the_compacted_history_is_deleted) {
+TEST(StateMachineBlockExecution, the_state_machine_requests_more_blocks_until_the_compacted_history_is_deleted) {
     test::Machine machine;
     const ExecutedBlock first = compact_long_history(machine, consensus::feature_version_newest);
     EXPECT_EQ(first.due, first.hlc);
@@ -461,14 +461,14 @@ TEST(ExecutedBlocks, the_state_machine_requests_more_blocks_until_the_compacted_
     EXPECT_FALSE(test::is_due_before_erasure(due_after_restart(machine)));
 }
 
-TEST(ExecutedBlocks, no_block_is_requested_to_delete_compacted_history_at_an_older_feature_version) {
+TEST(StateMachineBlockExecution, no_block_is_requested_to_delete_compacted_history_at_an_older_feature_version) {
     test::Machine machine;
     EXPECT_FALSE(
         test::is_due_before_erasure(compact_long_history(machine, consensus::feature_version_fast_commits).due));
     EXPECT_FALSE(test::is_due_before_erasure(due_after_restart(machine)));
 }
 
-TEST(ExecutedBlocks, no_cleanup_block_is_requested_when_a_compaction_covers_only_some_writes_of_a_block) {
+TEST(StateMachineBlockExecution, no_cleanup_block_is_requested_when_a_compaction_covers_only_some_writes_of_a_block) {
     test::Machine machine;
     test::Submission puts;
     puts.operations = {test::put("a", "1"), test::put("b", "2"), test::put("c", "3"), Compact{Revision(2)}};

@@ -109,7 +109,7 @@ void check_history(const Machine& machine, const std::vector<Executed>& executed
     }
 }
 
-RC_GTEST_PROP(StateModel, the_state_machine_matches_a_reference_model_across_flushes_and_crashes, ()) {
+RC_GTEST_PROP(StateMachineAgainstModel, the_state_machine_matches_a_reference_model_across_flushes_and_crashes, ()) {
     Machine machine;
     Machine other;
     ReferenceModel model;

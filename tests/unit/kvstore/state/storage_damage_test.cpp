@@ -35,7 +35,7 @@ void flip_bit(const std::filesystem::path& path, std::size_t at, unsigned bit) {
 constexpr std::size_t head_bytes = link_bytes + 44;
 constexpr std::size_t checksum_bytes = 16;
 
-RC_GTEST_PROP(StorageDamage, a_flipped_bit_in_a_stored_record_is_never_served, ()) {
+RC_GTEST_PROP(StateStoreCorruption, a_flipped_bit_in_a_stored_record_is_never_served, ()) {
     const auto value_bytes = *rc::gen::elementOf(std::vector<std::size_t>{1, 100, 3000, 20'000});
     const std::string value = "the value with a name " + std::string(value_bytes, 'v');
     Machine machine(test::in_format(StateFormat::linked_tables));
@@ -65,7 +65,7 @@ RC_GTEST_PROP(StorageDamage, a_flipped_bit_in_a_stored_record_is_never_served, (
     RC_ASSERT(machine.value("zz") == "2");
 }
 
-TEST(StorageDamage, a_stored_record_copied_to_a_different_key_is_reported_as_corrupt) {
+TEST(StateStoreCorruption, a_stored_record_copied_to_a_different_key_is_reported_as_corrupt) {
     Machine machine(test::in_format(StateFormat::linked_tables));
     machine.one(put("a", "of a"));
     machine.one(put("b", "of b"));
@@ -84,7 +84,7 @@ TEST(StorageDamage, a_stored_record_copied_to_a_different_key_is_reported_as_cor
     EXPECT_EQ(answer.error().code, Errc::corrupted);
 }
 
-TEST(StorageDamage, a_damaged_record_stops_the_execution_that_needs_it) {
+TEST(StateStoreCorruption, a_damaged_record_stops_the_execution_that_needs_it) {
     Machine machine(test::in_format(StateFormat::linked_tables));
     machine.one(put("a", "1"));
     machine.flush();
@@ -102,7 +102,7 @@ TEST(StorageDamage, a_damaged_record_stops_the_execution_that_needs_it) {
     EXPECT_FALSE(machine->freeze());
 }
 
-TEST(StorageDamage, the_state_machine_fails_to_open_if_a_session_or_metadata_record_is_corrupt) {
+TEST(StateStoreCorruption, the_state_machine_fails_to_open_if_a_session_or_metadata_record_is_corrupt) {
     for (const TableIndex table : {sessions_table, meta_table}) {
         Machine machine(test::in_format(StateFormat::linked_tables));
         machine.one(put("a", "1"));
@@ -122,7 +122,7 @@ TEST(StorageDamage, the_state_machine_fails_to_open_if_a_session_or_metadata_rec
     }
 }
 
-TEST(StorageDamage, a_store_with_keys_but_no_metadata_record_is_reported_as_corrupt_on_open) {
+TEST(StateStoreCorruption, a_store_with_keys_but_no_metadata_record_is_reported_as_corrupt_on_open) {
     Machine machine(test::in_format(StateFormat::linked_tables));
     machine.one(put("a", "1"));
     machine.flush();

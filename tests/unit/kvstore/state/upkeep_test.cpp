@@ -58,7 +58,7 @@ Status write_with(Consortium& cluster, const Fence& fence) {
     return cluster.status('x', write);
 }
 
-TEST(FreeLocks, a_released_lock_is_eventually_deleted_and_its_fencing_tokens_are_then_rejected) {
+TEST(ReleasedLockCleanup, a_released_lock_is_eventually_deleted_and_its_fencing_tokens_are_then_rejected) {
     Consortium cluster;
     cluster.jump(1);
     const std::size_t items = stored(cluster, StateTable::lease_items);
@@ -80,7 +80,7 @@ TEST(FreeLocks, a_released_lock_is_eventually_deleted_and_its_fencing_tokens_are
     EXPECT_EQ(write_with(cluster, old), Status::fenced);
 }
 
-TEST(FreeLocks, an_idle_cluster_needs_only_one_block_to_garbage_collect_a_released_lock) {
+TEST(ReleasedLockCleanup, an_idle_cluster_needs_only_one_block_to_garbage_collect_a_released_lock) {
     Consortium cluster;
     released(cluster, "a");
     const auto due = cluster.machine.execute_at({}, test::start_ms + second_ms).due;
@@ -91,7 +91,7 @@ TEST(FreeLocks, an_idle_cluster_needs_only_one_block_to_garbage_collect_a_releas
     EXPECT_EQ(stored(cluster, StateTable::locks), 0U);
 }
 
-TEST(FreeLocks, garbage_collection_of_released_locks_keeps_the_fencing_token_of_a_reacquired_lock_valid) {
+TEST(ReleasedLockCleanup, garbage_collection_of_released_locks_keeps_the_fencing_token_of_a_reacquired_lock_valid) {
     Consortium cluster;
     released(cluster, "a/held");
     released(cluster, "a/expired");
@@ -104,7 +104,7 @@ TEST(FreeLocks, garbage_collection_of_released_locks_keeps_the_fencing_token_of_
     EXPECT_EQ(write_with(cluster, paused), Status::ok);
 }
 
-TEST(FreeLocks, deleting_a_released_lock_frees_the_storage_quota_of_both_its_holder_and_the_prefix_owner) {
+TEST(ReleasedLockCleanup, deleting_a_released_lock_frees_the_storage_quota_of_both_its_holder_and_the_prefix_owner) {
     consensus::Policy policy = test::three_organizations();
     policy.retention_ms = second_ms;
     Consortium cluster(policy);
@@ -118,7 +118,7 @@ TEST(FreeLocks, deleting_a_released_lock_frees_the_storage_quota_of_both_its_hol
     EXPECT_EQ(stored(cluster, StateTable::lease_items), items);
 }
 
-TEST(FreeLocks, a_new_cluster_deletes_an_expired_lock_after_a_day_unless_that_is_turned_off) {
+TEST(ReleasedLockCleanup, a_new_cluster_deletes_an_expired_lock_after_a_day_unless_that_is_turned_off) {
     SharedRecords cluster;
     const Fence first = expired(cluster, "a/first");
     cluster.jump(23 * hour_ms);
@@ -133,7 +133,7 @@ TEST(FreeLocks, a_new_cluster_deletes_an_expired_lock_after_a_day_unless_that_is
     EXPECT_EQ(write_with(cluster, second), Status::ok);
 }
 
-TEST(FreeLocks, an_upgraded_cluster_keeps_old_and_expired_locks_until_the_approvers_opt_in) {
+TEST(ReleasedLockCleanup, an_upgraded_cluster_keeps_old_and_expired_locks_until_the_approvers_opt_in) {
     SharedRecords cluster(false);
     const Fence old = released(cluster, "old", version_7);
     EXPECT_EQ(cluster.by('x', cluster.proposing({LockIdleTime{hour_ms}}), version_7).status, Status::invalid);
@@ -155,7 +155,7 @@ TEST(FreeLocks, an_upgraded_cluster_keeps_old_and_expired_locks_until_the_approv
     EXPECT_EQ(write_with(cluster, held), Status::ok);
 }
 
-TEST(FreeLocks, garbage_collection_of_thousands_of_released_locks_is_spread_over_several_blocks) {
+TEST(ReleasedLockCleanup, garbage_collection_of_thousands_of_released_locks_is_spread_over_several_blocks) {
     for (const std::uint8_t version : {version_7, version_8}) {
         SharedRecords cluster(false);
         const LeaseId lease = hold(cluster, "a", hour_ms, version).lease;
@@ -172,7 +172,7 @@ TEST(FreeLocks, garbage_collection_of_thousands_of_released_locks_is_spread_over
     }
 }
 
-TEST(IdleSessions, expire_and_are_deleted_and_a_replayed_request_is_then_rejected) {
+TEST(IdleClientSessions, expire_and_are_deleted_and_a_replayed_request_is_then_rejected) {
     Consortium cluster(test::three_organizations(), StateFormat::tree);
     cluster.add('x', 'p', "a");
     const consensus::Envelope write = cluster.in_new_session('x', {test::put("a", "")});
@@ -188,7 +188,7 @@ TEST(IdleSessions, expire_and_are_deleted_and_a_replayed_request_is_then_rejecte
     EXPECT_EQ(cluster.in_one_block({write}).at(0), Status::expired);
 }
 
-TEST(IdleSessions, a_forward_clock_jump_does_not_delete_the_cached_reply_to_a_recent_request) {
+TEST(IdleClientSessions, a_forward_clock_jump_does_not_delete_the_cached_reply_to_a_recent_request) {
     Consortium cluster(test::three_organizations(), StateFormat::tree);
     EXPECT_EQ(cluster.status('x', test::put("a", "")), Status::ok);
     run_for(cluster, test::horizon_ms + 62 * second_ms);
@@ -200,7 +200,7 @@ TEST(IdleSessions, a_forward_clock_jump_does_not_delete_the_cached_reply_to_a_re
     EXPECT_EQ(cluster.in_one_block({write}).at(0), Status::ok);
 }
 
-TEST(IdleSessions, are_not_deleted_in_an_upgraded_cluster_until_the_approvers_opt_in) {
+TEST(IdleClientSessions, are_not_deleted_in_an_upgraded_cluster_until_the_approvers_opt_in) {
     SharedRecords cluster(false);
     EXPECT_EQ(cluster.by('z', test::put("a", ""), version_7).status, Status::ok);
     run_for(cluster, test::horizon_ms + 62 * second_ms);
@@ -209,7 +209,7 @@ TEST(IdleSessions, are_not_deleted_in_an_upgraded_cluster_until_the_approvers_op
     EXPECT_EQ(stored(cluster, StateTable::sessions), 2U) << "only those of the two approvers";
 }
 
-TEST(RemovedClients, their_stored_records_are_deleted_from_feature_version_8_and_genesis_clients_stay_removed) {
+TEST(RemovedClientsCleanup, their_stored_records_are_deleted_from_feature_version_8_and_genesis_clients_stay_removed) {
     for (const bool restarts : {false, true}) {
         Consortium cluster(std::nullopt);
         const ClientAdd add_p{"p", test::key_of('p')}, add_q{"q", test::key_of('q')};

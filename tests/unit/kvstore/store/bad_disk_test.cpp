@@ -141,7 +141,7 @@ int fail_with_enospc(int) {
 }
 
 // Whoever hears "disk full" waits for room and tries again: after a failed sync that would call a lost write written.
-TEST(BadDisk, a_failed_sync_is_never_reported_as_a_full_disk) {
+TEST(StoreDiskFailure, a_failed_sync_is_never_reported_as_a_full_disk) {
     const SmallDisk disk;
     if (!disk.mounted()) {
         GTEST_SKIP() << "needs root and the right to mount a tmpfs";
@@ -167,7 +167,7 @@ TEST(BadDisk, a_failed_sync_is_never_reported_as_a_full_disk) {
     EXPECT_EQ(written.error().code, Errc::io) << written.error().message;
 }
 
-TEST(BadDisk, no_sync_or_commit_succeeds_after_a_sync_has_failed) {
+TEST(StoreDiskFailure, no_sync_or_commit_succeeds_after_a_sync_has_failed) {
     for (const bool fails_in_commit : {false, true}) {
         const TemporaryDirectory directory;
         const auto store = open(directory.path(), true);
@@ -181,7 +181,7 @@ TEST(BadDisk, no_sync_or_commit_succeeds_after_a_sync_has_failed) {
 }
 
 // LMDB calls it an input/output error, and by then others may have freed some room.
-TEST(BadDisk, a_short_write_is_reported_as_a_full_disk) {
+TEST(StoreDiskFailure, a_short_write_is_reported_as_a_full_disk) {
     const TemporaryDirectory directory;
     const auto store = open(directory.path(), true);
     must(put(*store, "k", 100));
@@ -202,7 +202,7 @@ TEST(BadDisk, a_short_write_is_reported_as_a_full_disk) {
 }
 
 // LMDB takes the commit back and begins nothing any more; the next start finds the commit whole.
-TEST(BadDisk, a_failed_meta_page_write_stops_the_store_without_corrupting_it) {
+TEST(StoreDiskFailure, a_failed_meta_page_write_stops_the_store_without_corrupting_it) {
     for (const int error : {EIO, ENOSPC}) {
         for (const bool grows : {false, true}) {
             const TemporaryDirectory directory;
@@ -234,7 +234,7 @@ TEST(BadDisk, a_failed_meta_page_write_stops_the_store_without_corrupting_it) {
     }
 }
 
-TEST(BadDisk, an_unreadable_sector_is_reported_as_corruption_not_as_an_io_error) {
+TEST(StoreDiskFailure, an_unreadable_sector_is_reported_as_corruption_not_as_an_io_error) {
     const TemporaryDirectory directory;
     {
         const auto store = open(directory.path());
@@ -253,7 +253,7 @@ TEST(BadDisk, an_unreadable_sector_is_reported_as_corruption_not_as_an_io_error)
     EXPECT_EQ(must(check_store({directory.path() / "env", tables, {}})), std::nullopt);
 }
 
-TEST(BadDisk, one_unreadable_log_sector_does_not_lose_the_voting_state) {
+TEST(StoreDiskFailure, one_unreadable_log_sector_does_not_lose_the_voting_state) {
     const TemporaryDirectory directory;
     constexpr LogSequence groups = 6;
     {
@@ -284,10 +284,10 @@ TEST(BadDisk, one_unreadable_log_sector_does_not_lose_the_voting_state) {
 }
 
 // As for a page that the disk cannot read: what is beyond the end of a mapped file is a SIGBUS.
-class Unreadable : public testing::TestWithParam<std::size_t> {};
-INSTANTIATE_TEST_SUITE_P(BadDisk, Unreadable, testing::Values(100'000, 1'000'000));
+class StoreUnreadableMmapPages : public testing::TestWithParam<std::size_t> {};
+INSTANTIATE_TEST_SUITE_P(BadDisk, StoreUnreadableMmapPages, testing::Values(100'000, 1'000'000));
 
-TEST_P(Unreadable, unreadable_mapped_pages_read_as_zeros) {
+TEST_P(StoreUnreadableMmapPages, unreadable_mapped_pages_read_as_zeros) {
     const std::size_t value_bytes = GetParam();
     const TemporaryDirectory directory;
     const auto store = open(directory.path());
@@ -336,7 +336,7 @@ std::vector<std::size_t> continued_lists(const std::string& file) {
 }
 
 // They have no seal. Zeros would say that page 0 is free, where LMDB has one of its two roots.
-TEST(BadDisk, zeroed_free_lists_are_reported_as_corruption) {
+TEST(StoreDiskFailure, zeroed_free_lists_are_reported_as_corruption) {
     const TemporaryDirectory directory;
     const auto store = open(directory.path(), true);
     for (const bool there : {true, false}) {
@@ -381,7 +381,7 @@ TEST(BadDisk, zeroed_free_lists_are_reported_as_corruption) {
 }
 
 // What is there is nobody's to remove.
-TEST(BadDisk, an_inaccessible_data_file_is_left_unchanged) {
+TEST(StoreDiskFailure, an_inaccessible_data_file_is_left_unchanged) {
     const TemporaryDirectory directory;
     const auto data = directory.path() / "env" / "data.mdb";
     std::filesystem::create_directory(directory.path() / "env");
@@ -390,7 +390,7 @@ TEST(BadDisk, an_inaccessible_data_file_is_left_unchanged) {
     EXPECT_TRUE(std::filesystem::is_symlink(data));
 }
 
-TEST(BadDisk, a_store_opens_where_there_are_no_symbolic_links) {
+TEST(StoreDiskFailure, a_store_opens_where_there_are_no_symbolic_links) {
     const TemporaryDirectory directory;
     has_links = false;
     const auto store = LmdbStore::open({directory.path() / "env", tables, false});
@@ -400,7 +400,7 @@ TEST(BadDisk, a_store_opens_where_there_are_no_symbolic_links) {
     EXPECT_EQ(size_of(**store, "k"), 900U);
 }
 
-TEST(BadDiskDeathTest, an_unrelated_bus_error_still_kills_the_process) {
+TEST(StoreDiskFailureDeathTest, an_unrelated_bus_error_still_kills_the_process) {
     if (sanitized) {
         GTEST_SKIP();
     }
@@ -410,7 +410,7 @@ TEST(BadDiskDeathTest, an_unrelated_bus_error_still_kills_the_process) {
 }
 
 // LMDB would write its lock file through a map, and there is no block for it.
-TEST(BadDisk, a_store_opens_on_a_full_disk) {
+TEST(StoreDiskFailure, a_store_opens_on_a_full_disk) {
     const SmallDisk disk;
     if (!disk.mounted()) {
         GTEST_SKIP() << "needs root and the right to mount a tmpfs";
@@ -433,7 +433,7 @@ TEST(BadDisk, a_store_opens_on_a_full_disk) {
     EXPECT_FALSE(std::filesystem::exists(disk.path() / "new" / "data.mdb")) << "half of it would be damage";
 }
 
-TEST(BadDisk, the_directory_of_a_new_store_is_synced) {
+TEST(StoreDiskFailure, the_directory_of_a_new_store_is_synced) {
     const TemporaryDirectory directory;
     std::set<std::pair<dev_t, ino_t>> synced;
     synced_directories = &synced;
@@ -446,7 +446,7 @@ TEST(BadDisk, the_directory_of_a_new_store_is_synced) {
     }
 }
 
-TEST(BadDisk, an_address_space_limit_is_reported_with_its_remedy) {
+TEST(StoreDiskFailure, an_address_space_limit_is_reported_with_its_remedy) {
     if (sanitized) {
         GTEST_SKIP();
     }
@@ -468,7 +468,7 @@ TEST(BadDisk, an_address_space_limit_is_reported_with_its_remedy) {
 
 // ---- Room
 
-TEST(GiveBackRoom, the_space_of_erased_records_returns_to_the_file_system) {
+TEST(StoreDiskSpaceReclaim, the_space_of_erased_records_returns_to_the_file_system) {
     for (const bool lazy : {false, true}) {
         const TemporaryDirectory directory;
         const auto data = directory.path() / "env" / "data.mdb";
@@ -520,7 +520,7 @@ TEST(GiveBackRoom, the_space_of_erased_records_returns_to_the_file_system) {
 }
 
 // The sync behind it succeeds.
-TEST(BadDisk, a_failed_intermediate_sync_during_a_large_write_is_reported_as_an_io_error) {
+TEST(StoreDiskFailure, a_failed_intermediate_sync_during_a_large_write_is_reported_as_an_io_error) {
     const TemporaryDirectory directory;
     const auto store = open(directory.path(), true);
     std::thread([&] {

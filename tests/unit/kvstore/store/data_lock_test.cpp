@@ -7,7 +7,7 @@
 namespace loyal::kvstore {
 namespace {
 
-TEST(DataLock, locking_an_already_locked_data_directory_fails_with_an_error_that_names_it) {
+TEST(DataDirectoryLock, locking_an_already_locked_data_directory_fails_with_an_error_that_names_it) {
     const test::TemporaryDirectory directory;
     const auto first = DataLock::acquire(directory.path());
     ASSERT_TRUE(first);
@@ -18,7 +18,7 @@ TEST(DataLock, locking_an_already_locked_data_directory_fails_with_an_error_that
     EXPECT_NE(second.error().message.find("in use by another process"), std::string::npos);
 }
 
-TEST(DataLock, the_data_directory_can_be_locked_again_after_its_lock_is_released) {
+TEST(DataDirectoryLock, the_data_directory_can_be_locked_again_after_its_lock_is_released) {
     const test::TemporaryDirectory directory;
     { const auto first = DataLock::acquire(directory.path()); }
     auto second = DataLock::acquire(directory.path());
@@ -27,7 +27,7 @@ TEST(DataLock, the_data_directory_can_be_locked_again_after_its_lock_is_released
     EXPECT_FALSE(DataLock::acquire(directory.path()));
 }
 
-TEST(DataLock, a_missing_directory_is_reported_as_not_found) {
+TEST(DataDirectoryLock, a_missing_directory_is_reported_as_not_found) {
     const test::TemporaryDirectory directory;
     const auto lock = DataLock::acquire(directory.path() / "absent");
     ASSERT_FALSE(lock);

@@ -34,9 +34,9 @@ extern "C" char* mdb_version(int* major, int* minor, int* patch) {
 namespace loyal::kvstore {
 namespace {
 
-class OtherMachine : public ::testing::Test {
+class LmdbStorePortability : public ::testing::Test {
  protected:
-    ~OtherMachine() override {
+    ~LmdbStorePortability() override {
         simulated_page_bytes = 0;
         simulated_lmdb = {0, 9, 24};
     }
@@ -74,7 +74,7 @@ class OtherMachine : public ::testing::Test {
     test::TemporaryDirectory directory_;
 };
 
-TEST_F(OtherMachine, unreadable_mapped_pages_read_as_zeros_with_every_os_page_size) {
+TEST_F(LmdbStorePortability, unreadable_mapped_pages_read_as_zeros_with_every_os_page_size) {
     for (const long created_with : {0L, 16'384L, 65'536L}) {
         for (const long opened_with : {0L, 16'384L, 65'536L}) {
             const std::string name = std::to_string(created_with) + "-" + std::to_string(opened_with);
@@ -88,7 +88,7 @@ TEST_F(OtherMachine, unreadable_mapped_pages_read_as_zeros_with_every_os_page_si
     }
 }
 
-TEST_F(OtherMachine, an_unreadable_lmdb_table_list_is_reported_as_corruption) {
+TEST_F(LmdbStorePortability, an_unreadable_lmdb_table_list_is_reported_as_corruption) {
     const auto store = test::must(open_store("state.1"));
     put_value(*store, "large", 600'000);
     std::filesystem::resize_file(directory_.path() / "state.1" / "data.mdb", 300'000);
@@ -98,7 +98,7 @@ TEST_F(OtherMachine, an_unreadable_lmdb_table_list_is_reported_as_corruption) {
     EXPECT_EQ(written.error().code, Errc::corrupted) << written.error().message;
 }
 
-TEST_F(OtherMachine, unreadable_mapped_pages_cause_no_crash_with_many_open_stores) {
+TEST_F(LmdbStorePortability, unreadable_mapped_pages_cause_no_crash_with_many_open_stores) {
     std::vector<std::unique_ptr<LmdbStore>> stores;
     for (int i = 0; i < 20; ++i) {
         stores.push_back(
@@ -107,7 +107,7 @@ TEST_F(OtherMachine, unreadable_mapped_pages_cause_no_crash_with_many_open_store
     expect_guard(*stores.back(), "19");
 }
 
-TEST_F(OtherMachine, an_unsupported_lmdb_version_is_rejected_before_any_file_is_created) {
+TEST_F(LmdbStorePortability, an_unsupported_lmdb_version_is_rejected_before_any_file_is_created) {
     for (const std::array<int, 3> version : {std::array{0, 9, 90}, std::array{1, 0, 0}, std::array{0, 10, 0}}) {
         simulated_lmdb = version;
         const auto store = open_store("state.1");
@@ -119,7 +119,8 @@ TEST_F(OtherMachine, an_unsupported_lmdb_version_is_rejected_before_any_file_is_
     EXPECT_TRUE(std::filesystem::is_empty(directory_.path()));
 }
 
-TEST_F(OtherMachine, an_lmdb_file_counts_as_an_unsupported_format_only_if_both_meta_pages_have_another_version) {
+TEST_F(LmdbStorePortability,
+       an_lmdb_file_counts_as_an_unsupported_format_only_if_both_meta_pages_have_another_version) {
     ASSERT_TRUE(open_store("state.1"));
     const auto file = directory_.path() / "state.1" / "data.mdb";
     std::string content = test::read_file(file);

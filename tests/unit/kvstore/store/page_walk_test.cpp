@@ -41,7 +41,7 @@ std::optional<std::string> walked(const std::filesystem::path& directory) {
 }
 
 // The numbers of pages, records and lists that LMDB keeps are exact, whatever was done before.
-TEST(PageWalk, the_lmdb_page_check_accepts_every_intact_store) {
+TEST(LmdbPageIntegrityCheck, the_lmdb_page_check_accepts_every_intact_store) {
     for (const bool lazy : {false, true}) {
         const TemporaryDirectory directory;
         std::mt19937 random(lazy ? 1 : 2);
@@ -90,7 +90,7 @@ std::optional<std::string> use_it(const std::filesystem::path& directory, std::u
 
 // Single bits, in pages' headers, nodes' headers, lists of free pages, meta pages: noticed, or of no consequence, now
 // and after many commits.
-TEST(PageWalk, a_bit_flip_in_an_lmdb_file_is_either_detected_or_harmless) {
+TEST(LmdbPageIntegrityCheck, a_bit_flip_in_an_lmdb_file_is_either_detected_or_harmless) {
     const TemporaryDirectory directory;
     const auto path = directory.path() / "env" / "data.mdb";
     {
@@ -130,7 +130,7 @@ struct Damage {
     const char* finding;  // part of it
 };
 
-TEST(PageWalk, corrupt_meta_pages_are_reported_with_their_cause) {
+TEST(LmdbPageIntegrityCheck, corrupt_meta_pages_are_reported_with_their_cause) {
     const TemporaryDirectory directory;
     const auto path = directory.path() / "env" / "data.mdb";
     {
@@ -184,7 +184,7 @@ TEST(PageWalk, corrupt_meta_pages_are_reported_with_their_cause) {
 // A commit ends with one write into the older meta page, its number last. A process that dies in it loses the commit,
 // which nobody was told of, and nothing else: no damage is found, whatever part was written before the root of the main
 // tree. From there on nothing but its number is missing, and it is finished.
-TEST(PageWalk, a_commit_interrupted_in_its_last_write_is_not_corruption) {
+TEST(LmdbPageIntegrityCheck, a_commit_interrupted_in_its_last_write_is_not_corruption) {
     constexpr std::size_t written_at = 16 + 16, main_root_at = 16 + 24 + 48 + 40, meta_end = 16 + 136;
     const TemporaryDirectory directory;
     const auto path = directory.path() / "env" / "data.mdb";

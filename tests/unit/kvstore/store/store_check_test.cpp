@@ -46,7 +46,7 @@ void change(const std::filesystem::path& file, std::size_t at, const std::string
     out.write(bytes.data(), static_cast<std::streamsize>(bytes.size()));
 }
 
-TEST(StoreCheck, an_intact_store_passes_and_is_not_modified) {
+TEST(LmdbStoreIntegrityCheck, an_intact_store_passes_and_is_not_modified) {
     const TemporaryDirectory directory;
     fill(directory.path());
     const std::string before = test::read_file(directory.path() / "env" / "data.mdb");
@@ -57,7 +57,7 @@ TEST(StoreCheck, an_intact_store_passes_and_is_not_modified) {
     EXPECT_EQ(checked(directory.path()), std::nullopt);
 }
 
-TEST(StoreCheck, an_empty_store_passes_and_a_missing_one_is_an_error) {
+TEST(LmdbStoreIntegrityCheck, an_empty_store_passes_and_a_missing_one_is_an_error) {
     const TemporaryDirectory directory;
     EXPECT_EQ(check_store({directory.path() / "env", two_tables, {}}).error().code, Errc::not_found);
     { const auto store = must(LmdbStore::open({directory.path() / "env", two_tables, false})); }
@@ -66,13 +66,13 @@ TEST(StoreCheck, an_empty_store_passes_and_a_missing_one_is_an_error) {
     EXPECT_EQ(checked(directory.path()), std::nullopt);
 }
 
-TEST(StoreCheck, a_missing_table_is_named) {
+TEST(LmdbStoreIntegrityCheck, a_missing_table_is_named) {
     const TemporaryDirectory directory;
     fill(directory.path());
     EXPECT_EQ(must(check_store({directory.path() / "env", {"one", "three"}, {}})), "the table three is missing");
 }
 
-TEST(StoreCheck, checking_a_truncated_lmdb_file_reports_an_error_without_crashing_the_caller) {
+TEST(LmdbStoreIntegrityCheck, checking_a_truncated_lmdb_file_reports_an_error_without_crashing_the_caller) {
     const TemporaryDirectory directory;
     fill(directory.path());
     std::filesystem::resize_file(directory.path() / "env" / "data.mdb", 5 * 4096);
@@ -80,7 +80,7 @@ TEST(StoreCheck, checking_a_truncated_lmdb_file_reports_an_error_without_crashin
     ASSERT_TRUE(found);
 }
 
-TEST(StoreCheck, invalid_meta_pages_are_reported_as_corruption) {
+TEST(LmdbStoreIntegrityCheck, invalid_meta_pages_are_reported_as_corruption) {
     const TemporaryDirectory directory;
     fill(directory.path());
     change(directory.path() / "env" / "data.mdb", 0, std::string(8192, '\x5a'));
@@ -101,7 +101,7 @@ std::vector<std::size_t> pages_of_kind(const std::string& file, unsigned kind) {
 }
 
 // What a record's own seal cannot notice: a search that is sent the wrong way.
-TEST(StoreCheck, a_corrupt_btree_branch_key_that_makes_records_unreachable_is_detected) {
+TEST(LmdbStoreIntegrityCheck, a_corrupt_btree_branch_key_that_makes_records_unreachable_is_detected) {
     const TemporaryDirectory directory;
     fill(directory.path());
     const auto path = directory.path() / "env" / "data.mdb";
@@ -134,7 +134,7 @@ TEST(StoreCheck, a_corrupt_btree_branch_key_that_makes_records_unreachable_is_de
 }
 
 // Bad page pointers: whatever LMDB makes of them, the caller lives.
-TEST(StoreCheck, corrupt_branch_pages_never_crash_the_calling_process) {
+TEST(LmdbStoreIntegrityCheck, corrupt_branch_pages_never_crash_the_calling_process) {
     const TemporaryDirectory directory;
     fill(directory.path());
     const auto path = directory.path() / "env" / "data.mdb";
@@ -158,7 +158,7 @@ TEST(StoreCheck, corrupt_branch_pages_never_crash_the_calling_process) {
     EXPECT_EQ(checked(directory.path()), std::nullopt);
 }
 
-TEST(StoreCheck, an_inconsistent_free_list_is_detected) {
+TEST(LmdbStoreIntegrityCheck, an_inconsistent_free_list_is_detected) {
     const TemporaryDirectory directory;
     fill(directory.path());
     const auto path = directory.path() / "env" / "data.mdb";
@@ -180,7 +180,7 @@ TEST(StoreCheck, an_inconsistent_free_list_is_detected) {
     EXPECT_GE(noticed, 1);
 }
 
-TEST(StoreCheck, a_read_only_store_serves_reads_and_rejects_writes) {
+TEST(LmdbStoreIntegrityCheck, a_read_only_store_serves_reads_and_rejects_writes) {
     const TemporaryDirectory directory;
     fill(directory.path());
     const auto looked = must(open_read_only(directory.path() / "env", two_tables));
@@ -206,7 +206,7 @@ TEST(StoreCheck, a_read_only_store_serves_reads_and_rejects_writes) {
     }
 }
 
-TEST(RunInChild, returns_the_output_of_the_child_and_how_it_exited) {
+TEST(StoreCheckChildProcess, returns_the_output_of_the_child_and_how_it_exited) {
     std::vector<std::string> lines;
     const auto heard = [&](std::string_view line) { lines.emplace_back(line); };
     auto end = must(run_in_child(

@@ -17,7 +17,7 @@ using test::files_with;
 using test::filled_with;
 using test::must;
 
-class UnusedSpace : public testing::Test {
+class LmdbUnusedSpace : public testing::Test {
  protected:
     // Overwrites random records with values of all sizes, from inside a leaf page to several overflow pages.
     void write(std::string_view marker, std::size_t count) {
@@ -54,7 +54,7 @@ class UnusedSpace : public testing::Test {
     std::mt19937_64 random_{29};
 };
 
-TEST_F(UnusedSpace, wiping_free_pages_removes_deleted_values_from_the_lmdb_file_despite_interleaved_writes) {
+TEST_F(LmdbUnusedSpace, wiping_free_pages_removes_deleted_values_from_the_lmdb_file_despite_interleaved_writes) {
     write("kept-value", 200);
     write("SECRET", 600);
     write("kept-value", 300);
@@ -69,7 +69,7 @@ TEST_F(UnusedSpace, wiping_free_pages_removes_deleted_values_from_the_lmdb_file_
     expect_intact();
 }
 
-TEST_F(UnusedSpace, a_value_overwritten_or_deleted_in_the_same_transaction_never_reaches_the_file) {
+TEST_F(LmdbUnusedSpace, a_value_overwritten_or_deleted_in_the_same_transaction_never_reaches_the_file) {
     const auto txn = must(store_->begin_write());
     must(txn->put(0, view_of("k"), view_of(filled_with("SECRET", 20'000))));
     must(txn->put(0, view_of("k"), view_of("small")));
@@ -79,7 +79,7 @@ TEST_F(UnusedSpace, a_value_overwritten_or_deleted_in_the_same_transaction_never
     EXPECT_EQ(files_with(directory_.path(), "SECRET"), "");
 }
 
-TEST_F(UnusedSpace, wiping_free_lmdb_pages_waits_for_open_readers_and_then_frees_the_disk_space) {
+TEST_F(LmdbUnusedSpace, wiping_free_lmdb_pages_waits_for_open_readers_and_then_frees_the_disk_space) {
     write("SECRET", 1'000);
     const auto [key, value] = *records_.begin();
     auto reader = must(store_->begin_read());
@@ -99,7 +99,7 @@ TEST_F(UnusedSpace, wiping_free_lmdb_pages_waits_for_open_readers_and_then_frees
 }
 
 // FALLOC_FL_KEEP_SIZE stands in for the speculative preallocation of XFS.
-TEST_F(UnusedSpace, disk_space_preallocated_beyond_the_end_of_the_lmdb_file_is_reclaimed) {
+TEST_F(LmdbUnusedSpace, disk_space_preallocated_beyond_the_end_of_the_lmdb_file_is_reclaimed) {
     constexpr std::uint64_t extra = 16U << 20U;
     const auto path = directory_.path() / "env/data.mdb";
     const FileHandle file(::open(path.c_str(), O_WRONLY | O_CLOEXEC));

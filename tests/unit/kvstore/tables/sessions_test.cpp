@@ -41,7 +41,7 @@ Submission puts(std::uint64_t seq0, std::size_t count, std::string_view key = "k
     return submission;
 }
 
-TEST(Sessions, a_retry_gets_the_first_outcome_and_changes_nothing) {
+TEST(ClientSessionTable, a_retry_gets_the_first_outcome_and_changes_nothing) {
     Machine machine;
     const auto first = machine.submit(puts(1, 3));
     machine.one(put("other", "x"));
@@ -54,7 +54,7 @@ TEST(Sessions, a_retry_gets_the_first_outcome_and_changes_nothing) {
     EXPECT_EQ(version_of(machine, "k"), 3U);
 }
 
-TEST(Sessions, a_retried_request_gets_the_cached_replies_without_consensus) {
+TEST(ClientSessionTable, a_retried_request_gets_the_cached_replies_without_consensus) {
     Machine machine;
     const auto envelope = envelope_of(puts(1, 3));
     EXPECT_EQ(must(machine->admit(envelope)).verdict, Admission::admit);
@@ -65,7 +65,7 @@ TEST(Sessions, a_retried_request_gets_the_cached_replies_without_consensus) {
     EXPECT_EQ(must(machine->admit(envelope_of(puts(3, 2)))).verdict, Admission::admit);  // 4 is new
 }
 
-TEST(Sessions, a_retried_range_read_is_ordered_and_executed_again) {
+TEST(ClientSessionTable, a_retried_range_read_is_ordered_and_executed_again) {
     Machine machine;
     machine.one(put("k", "1"));
     Submission submission;
@@ -79,7 +79,7 @@ TEST(Sessions, a_retried_range_read_is_ordered_and_executed_again) {
 }
 
 // Otherwise a write under a range's number would execute once for each copy of its envelope.
-TEST(Sessions, a_write_that_reuses_the_sequence_number_of_a_read_is_not_executed) {
+TEST(ClientSessionTable, a_write_that_reuses_the_sequence_number_of_a_read_is_not_executed) {
     Machine machine;
     Submission submission;
     submission.operations = {get("k")};
@@ -88,7 +88,7 @@ TEST(Sessions, a_write_that_reuses_the_sequence_number_of_a_read_is_not_executed
     EXPECT_EQ(version_of(machine, "k"), 0U);
 }
 
-TEST(Sessions, two_sessions_of_one_client_can_use_the_same_sequence_number) {
+TEST(ClientSessionTable, two_sessions_of_one_client_can_use_the_same_sequence_number) {
     Machine machine;
     Submission submission = puts(1, 1);
     machine.submit(submission);
@@ -99,7 +99,7 @@ TEST(Sessions, two_sessions_of_one_client_can_use_the_same_sequence_number) {
     EXPECT_EQ(version_of(machine, "k"), 3U);
 }
 
-TEST(Sessions, overlapping_requests_execute_each_sequence_number_once) {
+TEST(ClientSessionTable, overlapping_requests_execute_each_sequence_number_once) {
     Machine machine;
     machine.submit(puts(1, 3));                        // 1 2 3
     const auto outcomes = machine.submit(puts(2, 4));  // 2 3 4 5
@@ -111,7 +111,7 @@ TEST(Sessions, overlapping_requests_execute_each_sequence_number_once) {
     EXPECT_EQ(version_of(machine, "k"), 8U);
 }
 
-TEST(Sessions, an_acknowledged_operation_is_neither_executed_nor_answered_again) {
+TEST(ClientSessionTable, an_acknowledged_operation_is_neither_executed_nor_answered_again) {
     Machine machine;
     Submission submission = puts(1, 3);
     machine.submit(submission);
@@ -130,7 +130,7 @@ TEST(Sessions, an_acknowledged_operation_is_neither_executed_nor_answered_again)
     EXPECT_EQ(version_of(machine, "k"), 5U);
 }
 
-TEST(Sessions, a_sequence_number_too_far_ahead_is_rejected_until_the_client_acknowledges_earlier_replies) {
+TEST(ClientSessionTable, a_sequence_number_too_far_ahead_is_rejected_until_the_client_acknowledges_earlier_replies) {
     Machine machine;
     machine.submit(puts(1, 1));  // low is 0
     const Submission far = puts(limits::session_window - 1, 2);
@@ -146,7 +146,7 @@ TEST(Sessions, a_sequence_number_too_far_ahead_is_rejected_until_the_client_ackn
     EXPECT_EQ(version_of(machine, "k"), 3U);
 }
 
-TEST(Sessions, an_expired_request_is_rejected_unless_it_already_executed_and_has_a_cached_reply) {
+TEST(ClientSessionTable, an_expired_request_is_rejected_unless_it_already_executed_and_has_a_cached_reply) {
     Machine machine;
     Submission submission = puts(1, 1);
     submission.not_after = Hlc(start_ms + 10, std::uint16_t{0});
@@ -162,7 +162,7 @@ TEST(Sessions, an_expired_request_is_rejected_unless_it_already_executed_and_has
     EXPECT_EQ(machine.submit(puts(2, 1)).at(0).status, Status::ok);
 }
 
-TEST(Sessions, a_request_still_executes_exactly_at_its_expiry_time) {
+TEST(ClientSessionTable, a_request_still_executes_exactly_at_its_expiry_time) {
     Machine machine;
     Submission submission = puts(1, 1);
     submission.not_after = Hlc(start_ms + 10, std::uint16_t{0});
@@ -170,7 +170,7 @@ TEST(Sessions, a_request_still_executes_exactly_at_its_expiry_time) {
               Status::ok);
 }
 
-TEST(Sessions, a_request_that_expires_too_far_in_the_future_is_rejected_and_can_be_retried) {
+TEST(ClientSessionTable, a_request_that_expires_too_far_in_the_future_is_rejected_and_can_be_retried) {
     Machine machine;
     Submission submission = puts(1, 1);
     submission.not_after = Hlc(start_ms + 1 + horizon_ms + 1, std::uint16_t{0});
@@ -191,7 +191,7 @@ void fill_sessions(Machine& machine, const crypto::PublicKey& key) {
     machine.execute_at(envelopes, start_ms + 1);
 }
 
-TEST(Sessions, a_client_at_its_session_limit_gets_no_new_session_until_an_idle_one_expires) {
+TEST(ClientSessionTable, a_client_at_its_session_limit_gets_no_new_session_until_an_idle_one_expires) {
     Machine machine;
     fill_sessions(machine, test::key_of('a'));
     Submission submission = puts(1, 1, "new");
@@ -209,7 +209,7 @@ TEST(Sessions, a_client_at_its_session_limit_gets_no_new_session_until_an_idle_o
     EXPECT_EQ(version_of(machine, "new"), 2U);  // of clients a and b
 }
 
-TEST(Sessions, cached_replies_per_client_are_limited_and_acknowledgments_free_capacity) {
+TEST(ClientSessionTable, cached_replies_per_client_are_limited_and_acknowledgments_free_capacity) {
     Machine machine;
     std::vector<consensus::Envelope> envelopes;
     constexpr std::size_t batch = limits::envelope_ops_max;
@@ -233,7 +233,7 @@ TEST(Sessions, cached_replies_per_client_are_limited_and_acknowledgments_free_ca
     EXPECT_EQ(machine.submit(more).at(0).status, Status::ok);
 }
 
-TEST(Sessions, cached_replies_of_idle_sessions_are_evicted_when_a_client_reaches_its_reply_cache_limit) {
+TEST(ClientSessionTable, cached_replies_of_idle_sessions_are_evicted_when_a_client_reaches_its_reply_cache_limit) {
     StateMachineOptions options = test::two_clients();
     options.session_bounds.operations_per_client_max = 2;
     Machine machine(options);
@@ -246,7 +246,7 @@ TEST(Sessions, cached_replies_of_idle_sessions_are_evicted_when_a_client_reaches
     EXPECT_EQ(machine.submit(later).at(0).status, Status::ok);
 }
 
-TEST(Sessions, replicas_that_restart_evict_the_same_session) {
+TEST(ClientSessionTable, replicas_that_restart_evict_the_same_session) {
     Machine steady;
     Machine restarted;
     for (Machine* machine : {&steady, &restarted}) {
@@ -290,11 +290,11 @@ std::uint64_t versions_after_replay(std::vector<std::string> rules_off) {
     return version_of(machine, "victim");
 }
 
-TEST(Sessions, a_replayed_request_of_an_evicted_session_does_not_execute_again) {
+TEST(ClientSessionTable, a_replayed_request_of_an_evicted_session_does_not_execute_again) {
     EXPECT_EQ(versions_after_replay({}), 1U);
 }
 
-TEST(Sessions, without_the_limit_on_request_expiry_a_replay_after_eviction_executes_twice) {
+TEST(ClientSessionTable, without_the_limit_on_request_expiry_a_replay_after_eviction_executes_twice) {
     EXPECT_EQ(versions_after_replay({"horizon"}), 2U);
 }
 
@@ -312,16 +312,16 @@ std::uint64_t versions_after_two_blocks(std::vector<std::string> rules_off, bool
     return version_of(machine, "k");
 }
 
-TEST(Sessions, a_request_included_in_two_blocks_executes_once) {
+TEST(ClientSessionTable, a_request_included_in_two_blocks_executes_once) {
     EXPECT_EQ(versions_after_two_blocks({}, false), 2U);
     EXPECT_EQ(versions_after_two_blocks({}, true), 2U);
 }
 
-TEST(Sessions, without_deduplication_a_request_included_in_two_blocks_executes_twice) {
+TEST(ClientSessionTable, without_deduplication_a_request_included_in_two_blocks_executes_twice) {
     EXPECT_EQ(versions_after_two_blocks({"C4"}, false), 4U);
 }
 
-TEST(Sessions, overlapping_requests_execute_each_sequence_number_once_despite_a_session_eviction) {
+TEST(ClientSessionTable, overlapping_requests_execute_each_sequence_number_once_despite_a_session_eviction) {
     Machine machine;
     fill_sessions(machine, test::key_of('a'));
     const std::uint64_t late_ms = start_ms + 1 + horizon_ms + 1;
@@ -363,7 +363,7 @@ TEST(SessionRecordsDeathTest, recording_a_sequence_number_outside_the_window_abo
 
 // Envelopes of random, overlapping ranges of numbers, with random acknowledgements, restarts and repeats: every number
 // executes at most once, and its outcome never changes.
-RC_GTEST_PROP(Sessions, every_sequence_number_executes_at_most_once, ()) {
+RC_GTEST_PROP(ClientSessionTable, every_sequence_number_executes_at_most_once, ()) {
     Machine machine;
     std::map<std::uint64_t, Outcome> outcomes;
     std::uint64_t acknowledged = 0;

@@ -8,9 +8,9 @@ namespace loyal::replica::state_test {
 namespace {
 
 // A transfer from a single server, which has been asked for the top of the Merkle tree.
-class SingleServerFetchTest : public ::testing::Test {
+class StateTransferTimeoutTest : public ::testing::Test {
  protected:
-    SingleServerFetchTest() {
+    StateTransferTimeoutTest() {
         kept_.keep(1, &state_);
         kvstore::FetchOptions options;
         options.self = ReplicaIndex(1);
@@ -62,13 +62,13 @@ class SingleServerFetchTest : public ::testing::Test {
     std::uint64_t now_ms_ = 0;
 };
 
-TEST_F(SingleServerFetchTest, a_peer_that_promptly_refuses_one_checkpoint_is_asked_for_the_next_without_backoff) {
+TEST_F(StateTransferTimeoutTest, a_peer_that_promptly_refuses_one_checkpoint_is_asked_for_the_next_without_backoff) {
     wait(100);
     refuse_and_switch();
     EXPECT_EQ(requests_.size(), 2U);
 }
 
-TEST_F(SingleServerFetchTest, a_peer_that_is_slow_to_refuse_one_checkpoint_is_asked_for_the_next_after_a_backoff) {
+TEST_F(StateTransferTimeoutTest, a_peer_that_is_slow_to_refuse_one_checkpoint_is_asked_for_the_next_after_a_backoff) {
     wait(kvstore::FetchPeerLimits().timeout_first_ms + 10, true);
     ASSERT_EQ(fetch_->progress().late, 0U);
     refuse_and_switch();
@@ -77,26 +77,26 @@ TEST_F(SingleServerFetchTest, a_peer_that_is_slow_to_refuse_one_checkpoint_is_as
     EXPECT_EQ(requests_.size(), 2U);
 }
 
-TEST_F(SingleServerFetchTest, a_timely_state_transfer_response_updates_the_rtt_estimate) {
+TEST_F(StateTransferTimeoutTest, a_timely_state_transfer_response_updates_the_rtt_estimate) {
     wait(100);
     respond();
     EXPECT_TRUE(has_short_round_trip());
 }
 
-TEST_F(SingleServerFetchTest, a_response_received_after_a_local_process_stall_does_not_update_the_rtt_estimate) {
+TEST_F(StateTransferTimeoutTest, a_response_received_after_a_local_process_stall_does_not_update_the_rtt_estimate) {
     step(5'000);
     respond();
     EXPECT_FALSE(has_short_round_trip());
 }
 
-TEST_F(SingleServerFetchTest, a_response_to_a_retransmitted_request_does_not_update_the_rtt_estimate) {
+TEST_F(StateTransferTimeoutTest, a_response_to_a_retransmitted_request_does_not_update_the_rtt_estimate) {
     wait(kvstore::FetchPeerLimits().timeout_first_ms + 10);
     ASSERT_EQ(requests_.size(), 2U);
     respond();
     EXPECT_FALSE(has_short_round_trip());
 }
 
-class PeerPenaltyTest : public ::testing::Test {
+class StateTransferPeerPenaltyTest : public ::testing::Test {
  protected:
     // Sends a window of requests to the suspect, and lets all of them time out. Returns the last one.
     kvstore::FetchPeers::Ticket lose_window() {
@@ -117,7 +117,7 @@ class PeerPenaltyTest : public ::testing::Test {
     kvstore::FetchPeers peers_{ReplicaIndex(0), 4, {}};
 };
 
-TEST_F(PeerPenaltyTest, state_transfer_times_out_a_consistently_slow_peer_unless_it_is_the_only_source) {
+TEST_F(StateTransferPeerPenaltyTest, state_transfer_times_out_a_consistently_slow_peer_unless_it_is_the_only_source) {
     peers_.has_no_checkpoint(ReplicaIndex(3), 0);
     peers_.answered(peers_.asked(ReplicaIndex(2), {}, 0), 1'000'000, 100);
     peers_.answered(peers_.asked(suspect_, {}, 0), 32'000, 2'000);
@@ -128,7 +128,8 @@ TEST_F(PeerPenaltyTest, state_transfer_times_out_a_consistently_slow_peer_unless
     EXPECT_FALSE(peers_.is_overdue(ticket, 5'000)) << "the only source may be slow";
 }
 
-TEST_F(PeerPenaltyTest, state_transfer_backs_off_from_a_peer_after_repeated_connection_losses_but_not_after_one) {
+TEST_F(StateTransferPeerPenaltyTest,
+       state_transfer_backs_off_from_a_peer_after_repeated_connection_losses_but_not_after_one) {
     lose_window();
     EXPECT_TRUE(is_asked(0));
     lose_window();
@@ -136,7 +137,7 @@ TEST_F(PeerPenaltyTest, state_transfer_backs_off_from_a_peer_after_repeated_conn
     EXPECT_FALSE(is_asked(10'000));
 }
 
-TEST_F(PeerPenaltyTest, a_response_to_the_newest_timed_out_request_shortens_the_backoff) {
+TEST_F(StateTransferPeerPenaltyTest, a_response_to_the_newest_timed_out_request_shortens_the_backoff) {
     const auto older = lose_window();
     lose_window();
     const auto newest = lose_window();

@@ -10,7 +10,7 @@ using consensus::ReplicaIndex;
 
 constexpr Height all(1'000'000);  // the own state is durable
 
-TEST(LogReleaseTest, the_log_below_a_stable_checkpoint_is_released_once_the_local_state_is_durable) {
+TEST(LogTruncationTest, the_log_below_a_stable_checkpoint_is_released_once_the_local_state_is_durable) {
     kvstore::LogRelease release;
     EXPECT_EQ(release.below(all, true, 0), Height(0));
     release.stable(Height(100));
@@ -20,7 +20,7 @@ TEST(LogReleaseTest, the_log_below_a_stable_checkpoint_is_released_once_the_loca
     EXPECT_EQ(release.below(Height(150), true, 0), Height(100));
 }
 
-TEST(LogReleaseTest, blocks_after_a_checkpoint_that_a_peer_fetches_are_kept_for_a_while) {
+TEST(LogTruncationTest, blocks_after_a_checkpoint_that_a_peer_fetches_are_kept_for_a_while) {
     kvstore::LogRelease release;
     release.stable(Height(100));
     ASSERT_EQ(release.below(all, true, 0), Height(100));
@@ -34,7 +34,7 @@ TEST(LogReleaseTest, blocks_after_a_checkpoint_that_a_peer_fetches_are_kept_for_
     EXPECT_EQ(release.below(all, true, 1'001 + kvstore::LogRelease::kept_ms), Height(300));
 }
 
-TEST(LogReleaseTest, a_peer_that_keeps_fetching_pins_a_bounded_number_of_blocks) {
+TEST(LogTruncationTest, a_peer_that_keeps_fetching_pins_a_bounded_number_of_blocks) {
     kvstore::LogRelease release;
     for (std::uint64_t i = 1; i < 100; ++i) {
         release.asked(ReplicaIndex(1), Height(100), i);
@@ -44,7 +44,7 @@ TEST(LogReleaseTest, a_peer_that_keeps_fetching_pins_a_bounded_number_of_blocks)
     }
 }
 
-TEST(LogReleaseTest, low_disk_space_irrevocably_releases_blocks_kept_for_fetching_peers) {
+TEST(LogTruncationTest, low_disk_space_irrevocably_releases_blocks_kept_for_fetching_peers) {
     kvstore::LogRelease release;
     release.asked(ReplicaIndex(1), Height(100), 0);
     release.stable(Height(300));

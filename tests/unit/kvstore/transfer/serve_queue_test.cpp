@@ -5,7 +5,8 @@
 namespace loyal::kvstore {
 namespace {
 
-TEST(ServeQueueTest, a_state_transfer_peer_that_stops_reading_gets_bounded_responses_and_delays_no_other_peer) {
+TEST(StateTransferServeQueueTest,
+     a_state_transfer_peer_that_stops_reading_gets_bounded_responses_and_delays_no_other_peer) {
     const consensus::ReplicaIndex greedy(1), other(2);
     ServeQueue queue;
     std::size_t unsent = 0;

@@ -134,7 +134,7 @@ MemoryState medium_records() {
     return sample_state(1'200, "", 16U << 10U);
 }
 
-TEST(WideAreaFetchTest, saturates_the_bandwidth_by_fetching_from_all_peers) {
+TEST(WanStateTransferTest, saturates_the_bandwidth_by_fetching_from_all_peers) {
     MemoryState state = medium_records();
     for (const std::size_t rate : {10 * mbit, 50 * mbit}) {
         WideArea net(state, rate, {70, 160, 300});
@@ -148,14 +148,14 @@ TEST(WideAreaFetchTest, saturates_the_bandwidth_by_fetching_from_all_peers) {
     }
 }
 
-TEST(WideAreaFetchTest, state_transfer_of_many_small_records_takes_few_round_trips) {
+TEST(WanStateTransferTest, state_transfer_of_many_small_records_takes_few_round_trips) {
     MemoryState state = sample_state(10'000);
     WideArea net(state, 1'000 * mbit, {300, 300, 300});
     net.run();
     EXPECT_LT(net.now_ms, 18U * 300);
 }
 
-TEST(WideAreaFetchTest, large_records_on_a_slow_network_are_requested_once) {
+TEST(WanStateTransferTest, large_records_on_a_slow_network_are_requested_once) {
     MemoryState state = sample_state(300);
     for (int i = 0; i < 12; ++i) {
         state.put("large-" + std::to_string(i), std::string(limits::value_bytes_max - 100, 'v'));
@@ -168,7 +168,7 @@ TEST(WideAreaFetchTest, large_records_on_a_slow_network_are_requested_once) {
     }
 }
 
-TEST(WideAreaFetchTest, a_drop_in_bandwidth_causes_few_duplicate_requests) {
+TEST(WanStateTransferTest, a_drop_in_bandwidth_causes_few_duplicate_requests) {
     MemoryState state = medium_records();
     WideArea net(state, 100 * mbit, {100, 100, 100});
     net.run([&] {
@@ -179,7 +179,7 @@ TEST(WideAreaFetchTest, a_drop_in_bandwidth_causes_few_duplicate_requests) {
     EXPECT_LT(net.bytes_per_byte(), 1.3);
 }
 
-TEST(WideAreaFetchTest, state_transfer_accepts_responses_that_arrive_after_their_timeout) {
+TEST(WanStateTransferTest, state_transfer_accepts_responses_that_arrive_after_their_timeout) {
     MemoryState state = sample_state(5);
     WideArea net(state, 10 * mbit, {10'000, 10'000, 10'000});  // Longer than the longest timeout.
     net.run();
@@ -187,7 +187,7 @@ TEST(WideAreaFetchTest, state_transfer_accepts_responses_that_arrive_after_their
     EXPECT_LT(net.now_ms, 60'000U);
 }
 
-TEST(WideAreaFetchTest, a_local_process_stall_during_state_transfer_causes_no_peer_timeouts_or_retries) {
+TEST(WanStateTransferTest, a_local_process_stall_during_state_transfer_causes_no_peer_timeouts_or_retries) {
     MemoryState state = sample_state(50);
     WideArea net(state, 10 * mbit, {100, 100, 100});
     net.run([&] {
@@ -207,7 +207,7 @@ struct Sabotage {
     std::uint64_t pause_ms;
 };
 
-TEST(WideAreaFetchTest, a_byzantine_server_causes_a_bounded_delay) {
+TEST(WanStateTransferTest, a_byzantine_server_causes_a_bounded_delay) {
     MemoryState state = medium_records();
     for (const Sabotage& sabotage :
          {Sabotage{"silent", 0, 0, 0}, Sabotage{"trickles", 0, 1, 0}, Sabotage{"falls silent", 3'000'000, 0, 0},
@@ -225,7 +225,7 @@ TEST(WideAreaFetchTest, a_byzantine_server_causes_a_bounded_delay) {
 }
 
 // Every checkpoint changes 2 % of the records, and replaces its predecessor long before the transfer is complete.
-TEST(WideAreaFetchTest, a_transfer_stays_efficient_while_peers_keep_replacing_their_checkpoint) {
+TEST(WanStateTransferTest, a_transfer_stays_efficient_while_peers_keep_replacing_their_checkpoint) {
     constexpr std::size_t keys = 1'200;
     MemoryState state = medium_records();
     WideArea net(state, 10 * mbit, {100, 200, 300});

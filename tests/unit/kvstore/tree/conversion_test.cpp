@@ -15,8 +15,9 @@ bool has_linked_records(const MemoryStore& store) {
                        [](const MemoryStore::Table& table) { return !table.empty(); });
 }
 
-// The limits are out of reach for the same reasons as in TreeState.gives_the_same_responses_as_format_2.
-TEST(Conversion, a_state_format_upgrade_changes_no_response_and_gives_every_replica_the_same_merkle_root) {
+// The limits are out of reach for the same reasons as in
+// MerkleStateMachineProperty.gives_the_same_responses_as_format_2.
+TEST(StateFormatUpgrade, a_state_format_upgrade_changes_no_response_and_gives_every_replica_the_same_merkle_root) {
     std::uint64_t blocks_after = 0;
     for (std::uint64_t seed = 1; seed <= seed_count() && !HasFailure(); ++seed) {
         Dice dice(seed);
@@ -53,7 +54,7 @@ TEST(Conversion, a_state_format_upgrade_changes_no_response_and_gives_every_repl
     EXPECT_GT(blocks_after, 8 * seed_count());
 }
 
-TEST(Conversion, a_store_emptied_right_after_the_format_upgrade_is_reported_as_corrupt) {
+TEST(StateFormatUpgrade, a_store_emptied_right_after_the_format_upgrade_is_reported_as_corrupt) {
     BlockGenerator generate(1);
     SteppedState state(generate.options(), StateFormats{Height(2)});
     const MemoryStore::Tables empty = state.store.tables;
@@ -67,7 +68,7 @@ TEST(Conversion, a_store_emptied_right_after_the_format_upgrade_is_reported_as_c
 }
 
 // Without checkpoints, the old tables are erased as soon as the tree is in the store.
-TEST(Conversion, reads_return_unavailable_while_a_state_format_upgrade_switches_from_old_to_new_tables) {
+TEST(StateFormatUpgrade, reads_return_unavailable_while_a_state_format_upgrade_switches_from_old_to_new_tables) {
     BlockGenerator generate(1);
     SteppedState state(generate.options(), StateFormats{Height(3)});
     (void)state.execute(*generate.next_block(*state));
@@ -100,7 +101,7 @@ void write_mixed_history(WrittenState& state) {
     }
 }
 
-TEST(Conversion, a_state_format_upgrade_gives_the_same_merkle_root_regardless_of_batch_size_or_interruption) {
+TEST(StateFormatUpgrade, a_state_format_upgrade_gives_the_same_merkle_root_regardless_of_batch_size_or_interruption) {
     WrittenState state(100, StateFormats::always(StateFormat::linked_tables));
     write_mixed_history(state);
     const MemoryStore::Tables before = state.store.tables;
@@ -117,7 +118,7 @@ TEST(Conversion, a_state_format_upgrade_gives_the_same_merkle_root_regardless_of
     EXPECT_TRUE(holds_only_what_is_needed(state.store));
 }
 
-TEST(Conversion, a_full_compaction_after_the_format_upgrade_brings_the_history_size_to_zero) {
+TEST(StateFormatUpgrade, a_full_compaction_after_the_format_upgrade_brings_the_history_size_to_zero) {
     WrittenState state(100, StateFormats{Height(7)});
     write_mixed_history(state);
     state.write({Compact{state->revision()}});
@@ -130,7 +131,7 @@ TEST(Conversion, a_full_compaction_after_the_format_upgrade_brings_the_history_s
     EXPECT_EQ(TreeContents::stored_in(state.store).versions.size(), roots_in(state.store).current.node.keys);
 }
 
-TEST(Conversion, a_state_format_upgrade_keeps_old_format_checkpoints_until_a_new_checkpoint_is_stable) {
+TEST(StateFormatUpgrade, a_state_format_upgrade_keeps_old_format_checkpoints_until_a_new_checkpoint_is_stable) {
     WrittenState state(4, StateFormats{Height(10)});
     state.write_until(12);
     const auto heights = [&] {
@@ -157,7 +158,7 @@ TEST(Conversion, a_state_format_upgrade_keeps_old_format_checkpoints_until_a_new
     EXPECT_EQ(state->executed(), Height(12));
 }
 
-TEST(Conversion, a_state_format_upgrade_deletes_the_old_tables_immediately_if_there_are_no_checkpoints) {
+TEST(StateFormatUpgrade, a_state_format_upgrade_deletes_the_old_tables_immediately_if_there_are_no_checkpoints) {
     WrittenState state(0, StateFormats{Height(3)});
     state.write_until(1);
     EXPECT_TRUE(has_linked_records(state.store));
@@ -165,7 +166,7 @@ TEST(Conversion, a_state_format_upgrade_deletes_the_old_tables_immediately_if_th
     EXPECT_FALSE(has_linked_records(state.store));
 }
 
-TEST(Conversion, a_store_in_state_format_2_is_rejected_by_a_cluster_created_with_format_3) {
+TEST(StateFormatUpgrade, a_store_in_state_format_2_is_rejected_by_a_cluster_created_with_format_3) {
     WrittenState state(4, StateFormats::always(StateFormat::linked_tables));
     state.write_until(1);
     EXPECT_EQ(stored_format(state.store, StateFormats::always(StateFormat::tree)).error().code, Errc::conflict);

@@ -20,9 +20,9 @@ using test::must;
 constexpr std::uint64_t erasure_interval = 40;
 
 // One replica's state, whose checkpoints become stable as in a cluster.
-class Erasure : public testing::Test {
+class DeletedDataWipe : public testing::Test {
  protected:
-    explicit Erasure(std::uint64_t interval = erasure_interval) : grid_(interval) { open(StateFormat::tree); }
+    explicit DeletedDataWipe(std::uint64_t interval = erasure_interval) : grid_(interval) { open(StateFormat::tree); }
 
     void open(StateFormat format) {
         StateMachineOptions options = test::two_clients();
@@ -105,7 +105,7 @@ class Erasure : public testing::Test {
     Reclaimer::Clock::time_point local_time_;
 };
 
-TEST_F(Erasure, an_idle_cluster_wipes_compacted_values_from_disk_once_and_then_stops_requesting_blocks) {
+TEST_F(DeletedDataWipe, an_idle_cluster_wipes_compacted_values_from_disk_once_and_then_stops_requesting_blocks) {
     const Revision deleted = write_and_delete_secret();
     EXPECT_FALSE(due_);
     ASSERT_EQ(execute({Compact{deleted}}, 'a'), Status::ok);
@@ -129,7 +129,7 @@ TEST_F(Erasure, an_idle_cluster_wipes_compacted_values_from_disk_once_and_then_s
     EXPECT_EQ(must(decode_meta(must(meta).value())).history_bytes, 0U);
 }
 
-TEST_F(Erasure, repeated_compactions_neither_postpone_wiping_deleted_values_from_disk_nor_cause_extra_blocks) {
+TEST_F(DeletedDataWipe, repeated_compactions_neither_postpone_wiping_deleted_values_from_disk_nor_cause_extra_blocks) {
     const Revision deleted = write_and_delete_secret();
     std::uint64_t blocks = 0;
     for (int hour = 1; hour < 32; ++hour) {
@@ -140,7 +140,8 @@ TEST_F(Erasure, repeated_compactions_neither_postpone_wiping_deleted_values_from
     EXPECT_LE(blocks, 2 * erasure_interval + 100);
 }
 
-TEST_F(Erasure, a_requested_wipe_of_deleted_values_survives_a_restart_and_completes_only_once_the_wal_is_wiped) {
+TEST_F(DeletedDataWipe,
+       a_requested_wipe_of_deleted_values_survives_a_restart_and_completes_only_once_the_wal_is_wiped) {
     const Compact erase{.revision = write_and_delete_secret(), .erase = true};
     EXPECT_EQ(execute({erase}, 'a'), Status::denied);
     EXPECT_EQ(execute({Compact{.revision = Revision(99), .erase = true}}), Status::future_revision);
@@ -165,7 +166,7 @@ TEST_F(Erasure, a_requested_wipe_of_deleted_values_survives_a_restart_and_comple
     EXPECT_EQ(reclaimer_.passes(), 0U);
 }
 
-TEST_F(Erasure, wiping_deleted_values_waits_an_hour_for_a_backup_snapshot_but_not_for_a_state_transfer) {
+TEST_F(DeletedDataWipe, wiping_deleted_values_waits_an_hour_for_a_backup_snapshot_but_not_for_a_state_transfer) {
     const Revision deleted = write_and_delete_secret();
     execute({SnapshotTake{}});
     execute({Compact{.revision = deleted, .erase = true}});
@@ -182,7 +183,7 @@ TEST_F(Erasure, wiping_deleted_values_waits_an_hour_for_a_backup_snapshot_but_no
     EXPECT_FALSE(checkpoints_->snapshot() || holds_secret());
 }
 
-TEST_F(Erasure, a_defragmentation_keeps_the_checkpoints) {
+TEST_F(DeletedDataWipe, a_defragmentation_keeps_the_checkpoints) {
     execute({Compact{write_and_delete_secret().next()}});
     const std::uint64_t pass = reclaimer_.defragment();
     flush();
@@ -191,12 +192,12 @@ TEST_F(Erasure, a_defragmentation_keeps_the_checkpoints) {
     (void)test::TreeContents::needed_in(*store_);
 }
 
-class ErasureByDefault : public Erasure {
+class DeletedDataWipeDefaults : public DeletedDataWipe {
  protected:
-    ErasureByDefault() : Erasure(limits::checkpoint_interval_default) {}
+    DeletedDataWipeDefaults() : DeletedDataWipe(limits::checkpoint_interval_default) {}
 };
 
-TEST_F(ErasureByDefault, a_scheduled_wipe_of_deleted_values_needs_only_one_extra_checkpoint_and_few_blocks) {
+TEST_F(DeletedDataWipeDefaults, a_scheduled_wipe_of_deleted_values_needs_only_one_extra_checkpoint_and_few_blocks) {
     const Revision deleted = write_and_delete_secret();
     idle(60'000);
     extras_.clear();  // The size of the log has triggered these.
@@ -213,7 +214,7 @@ TEST_F(ErasureByDefault, a_scheduled_wipe_of_deleted_values_needs_only_one_extra
     EXPECT_FALSE(machine_->due({}));
 }
 
-TEST_F(ErasureByDefault, wiping_deleted_values_waits_for_a_periodic_checkpoint_at_feature_version_6) {
+TEST_F(DeletedDataWipeDefaults, wiping_deleted_values_waits_for_a_periodic_checkpoint_at_feature_version_6) {
     version_ = consensus::feature_version_extra_checkpoints - 1;
     const Compact erase{.revision = write_and_delete_secret(), .erase = true};
     const auto takes_no_room = [&] {
@@ -230,7 +231,7 @@ TEST_F(ErasureByDefault, wiping_deleted_values_waits_for_a_periodic_checkpoint_a
     EXPECT_TRUE(takes_no_room());
 }
 
-TEST_F(ErasureByDefault, snapshots_for_merkle_proofs_need_no_backup_permission_but_have_a_stricter_rate_limit) {
+TEST_F(DeletedDataWipeDefaults, snapshots_for_merkle_proofs_need_no_backup_permission_but_have_a_stricter_rate_limit) {
     const SnapshotTake for_proof{.for_proof = true};
     EXPECT_EQ(execute({SnapshotTake{}}, 'a'), Status::denied);
     EXPECT_EQ(execute({for_proof}, 'a'), Status::ok);
@@ -242,15 +243,15 @@ TEST_F(ErasureByDefault, snapshots_for_merkle_proofs_need_no_backup_permission_b
     EXPECT_EQ(execute({for_proof}, 'a'), Status::invalid);
 }
 
-class ErasureNearCheckpoints : public Erasure {
+class DataWipeNearCheckpoints : public DeletedDataWipe {
  protected:
-    ErasureNearCheckpoints() : Erasure(150) {
+    DataWipeNearCheckpoints() : DeletedDataWipe(150) {
         version_ = consensus::feature_version_byte_checkpoints - 1;  // The size of the log must add no checkpoints.
     }
 };
 
 // The rounds begin at many different distances from a regular checkpoint.
-TEST_F(ErasureNearCheckpoints, wiping_deleted_values_keeps_the_stable_checkpoint_until_a_newer_one_is_certified) {
+TEST_F(DataWipeNearCheckpoints, wiping_deleted_values_keeps_the_stable_checkpoint_until_a_newer_one_is_certified) {
     execute({test::put("k", "v")});
     Height stable, newest;
     for (std::uint64_t offset = 0; offset < 150; offset += 7) {
@@ -279,7 +280,7 @@ TEST_F(ErasureNearCheckpoints, wiping_deleted_values_keeps_the_stable_checkpoint
     EXPECT_EQ(extras_.size(), 22U);
 }
 
-TEST_F(Erasure, a_request_to_wipe_deleted_values_from_disk_is_rejected_in_state_format_2) {
+TEST_F(DeletedDataWipe, a_request_to_wipe_deleted_values_from_disk_is_rejected_in_state_format_2) {
     open(StateFormat::linked_tables);
     execute({test::put("k", "v")});
     EXPECT_EQ(execute({Compact{.revision = Revision(1), .erase = true}}), Status::invalid);

@@ -111,7 +111,7 @@ Keys keys_in(ByteView range_result) {
     return test::keys_of(must(decode_range_result(range_result)));
 }
 
-TEST(LiveScans, deleted_keys_add_no_cost_to_a_scan_whether_flushed_or_not) {
+TEST(RangeScanOverDeletedKeys, deleted_keys_add_no_cost_to_a_scan_whether_flushed_or_not) {
     constexpr std::uint64_t gap = units_max + 100;
     for (int flush_steps = 0; flush_steps <= 3; ++flush_steps) {  // Active, frozen, frozen and stored, stored.
         ScannedState gaps(version_7), plain(version_7);
@@ -134,7 +134,7 @@ TEST(LiveScans, deleted_keys_add_no_cost_to_a_scan_whether_flushed_or_not) {
 }
 
 // In release 0.3.0, a scan costs 2 units, each deleted key 2 more, and the last unit must be left over.
-TEST(LiveScans, feature_version_6_reaches_the_scan_limit_at_the_same_key_as_release_0_3_0) {
+TEST(RangeScanOverDeletedKeys, feature_version_6_reaches_the_scan_limit_at_the_same_key_as_release_0_3_0) {
     ScannedState state(version_6);
     make_gaps(state, units_max);
     const auto from = [&](std::uint64_t deleted) {
@@ -150,7 +150,7 @@ TEST(LiveScans, feature_version_6_reaches_the_scan_limit_at_the_same_key_as_rele
     }
 }
 
-TEST(LiveScans, a_range_read_over_many_deleted_keys_gives_the_same_response_after_a_restart) {
+TEST(RangeScanOverDeletedKeys, a_range_read_over_many_deleted_keys_gives_the_same_response_after_a_restart) {
     for (const std::uint8_t version : {version_6, version_7}) {
         ScannedState state(version);
         make_gaps(state, units_max);
@@ -170,7 +170,7 @@ TEST(LiveScans, a_range_read_over_many_deleted_keys_gives_the_same_response_afte
     }
 }
 
-TEST(LiveScans, a_read_at_a_past_revision_still_finds_keys_that_are_deleted_now) {
+TEST(RangeScanOverDeletedKeys, a_read_at_a_past_revision_still_finds_keys_that_are_deleted_now) {
     ScannedState state(version_7);
     state.fill(0, 100);
     Range range = test::between("k", "l");
@@ -181,7 +181,7 @@ TEST(LiveScans, a_read_at_a_past_revision_still_finds_keys_that_are_deleted_now)
     EXPECT_EQ(keys_in(state.one(range).result).size(), 100U);
 }
 
-TEST(LiveScans, reading_the_head_of_a_queue_does_not_rescan_unflushed_deletions) {
+TEST(RangeScanOverDeletedKeys, reading_the_head_of_a_queue_does_not_rescan_unflushed_deletions) {
     ScannedState state(version_7);
     state.fill(0, 3'000);
     state.flush();
@@ -198,7 +198,7 @@ TEST(LiveScans, reading_the_head_of_a_queue_does_not_rescan_unflushed_deletions)
     EXPECT_EQ(keys_in(state.one(first).result), Keys{state.key(1'000)}) << "a new key inside the skipped span";
 }
 
-TEST(LiveScans, a_repeated_range_scan_skips_each_run_of_deleted_keys_in_few_steps) {
+TEST(RangeScanOverDeletedKeys, a_repeated_range_scan_skips_each_run_of_deleted_keys_in_few_steps) {
     constexpr std::uint64_t keys = 20;
     for (const std::uint64_t gap : {3U, 4U, 31U, 33U, 100U}) {
         ScannedState state(version_7);
@@ -242,7 +242,7 @@ class CountingTxn final : public ReadTxn {
     const ReadTxn& inner_;
 };
 
-TEST(LiveScans, a_cursor_reads_one_node_per_level_to_pass_any_run_of_deleted_keys) {
+TEST(RangeScanOverDeletedKeys, a_cursor_reads_one_node_per_level_to_pass_any_run_of_deleted_keys) {
     for (const auto& [key_bytes, gap] : {std::pair(0UL, 5'000U), std::pair(limits::tree_key_bytes_max, 200U)}) {
         ScannedState state(version_7, StateFormat::tree, key_bytes);
         make_gaps(state, gap);
@@ -321,7 +321,7 @@ class RandomRuns {
     std::set<std::string> model_;
 };
 
-TEST(LiveScans, results_and_work_do_not_depend_on_flushes_or_restarts) {
+TEST(RangeScanOverDeletedKeys, results_and_work_do_not_depend_on_flushes_or_restarts) {
     for (std::uint64_t seed = 1; seed <= 6; ++seed) {
         RandomRuns runs(seed, seed == 1 ? 1'600 : 0);
         for (int step = 0; step < 120 && !HasFailure(); ++step) {
@@ -335,7 +335,7 @@ TEST(LiveScans, results_and_work_do_not_depend_on_flushes_or_restarts) {
 }
 
 // The differential tests compare replicas on these chains, which must therefore make scans remember spans.
-TEST(LiveScans, the_random_test_workload_includes_range_scans_over_long_runs_of_deleted_keys) {
+TEST(RangeScanOverDeletedKeys, the_random_test_workload_includes_range_scans_over_long_runs_of_deleted_keys) {
     int blocks = 0;
     for (std::uint64_t seed = 1; seed <= 16; ++seed) {
         test::BlockGenerator generate(seed);
@@ -365,7 +365,8 @@ bool is_complete(const Operation& operation, const Outcome& outcome) {
 }
 
 // Format 2 pays one unit per deleted key, so two gaps reach its limit at half of it, and one gap at the whole.
-TEST(LiveScans, state_format_3_completes_scans_over_deleted_keys_that_exceed_the_work_limit_in_format_2) {
+TEST(RangeScanOverDeletedKeys,
+     state_format_3_completes_scans_over_deleted_keys_that_exceed_the_work_limit_in_format_2) {
     for (const std::uint64_t gap : {units_max / 2 - 20, units_max / 2, units_max - 3, units_max + 100}) {
         ScannedState linked(version_7, StateFormat::linked_tables), tree(version_7);
         make_gaps(linked, gap);
@@ -381,7 +382,7 @@ TEST(LiveScans, state_format_3_completes_scans_over_deleted_keys_that_exceed_the
 }
 
 // An existing key costs one unit in format 2, and two in format 3, which stores its version separately.
-TEST(LiveScans, a_range_scan_over_too_many_live_keys_stops_at_the_work_limit_in_state_formats_2_and_3) {
+TEST(RangeScanOverDeletedKeys, a_range_scan_over_too_many_live_keys_stops_at_the_work_limit_in_state_formats_2_and_3) {
     for (const auto& [format, keys_max] :
          {std::pair(StateFormat::linked_tables, units_max), std::pair(StateFormat::tree, units_max / 2)}) {
         ScannedState state(version_7, format);

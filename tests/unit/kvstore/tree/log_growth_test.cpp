@@ -85,7 +85,7 @@ struct GrowingState {
     bool is_flushing = false;
 };
 
-TEST(LogSize, log_growth_from_overwrites_or_rejected_requests_triggers_checkpoints) {
+TEST(LogSizeCheckpointTrigger, log_growth_from_overwrites_or_rejected_requests_triggers_checkpoints) {
     for (const char client : {'o', '?'}) {
         GrowingState state(8'192);
         state.write(350, 1, client);
@@ -93,7 +93,7 @@ TEST(LogSize, log_growth_from_overwrites_or_rejected_requests_triggers_checkpoin
     }
 }
 
-TEST(LogSize, log_growth_triggers_no_checkpoint_until_the_upgrade_from_feature_version_7_to_8) {
+TEST(LogSizeCheckpointTrigger, log_growth_triggers_no_checkpoint_until_the_upgrade_from_feature_version_7_to_8) {
     GrowingState state(8'192);
     state.version = consensus::feature_version_byte_checkpoints - 1;
     state.write(200, 1);
@@ -105,7 +105,7 @@ TEST(LogSize, log_growth_triggers_no_checkpoint_until_the_upgrade_from_feature_v
     EXPECT_EQ(state.extras, std::vector{Height(201 + 66)});
 }
 
-TEST(LogSize, a_large_state_is_checkpointed_once_the_log_grows_to_the_state_size_or_writes_stop) {
+TEST(LogSizeCheckpointTrigger, a_large_state_is_checkpointed_once_the_log_grows_to_the_state_size_or_writes_stop) {
     GrowingState state(8'192);
     state.write(400, 400);
     state.idle();
@@ -119,7 +119,8 @@ TEST(LogSize, a_large_state_is_checkpointed_once_the_log_grows_to_the_state_size
     EXPECT_EQ(state.extras.size(), 2U);
 }
 
-TEST(LogSize, with_a_short_checkpoint_interval_a_large_log_triggers_empty_blocks_instead_of_extra_checkpoints) {
+TEST(LogSizeCheckpointTrigger,
+     with_a_short_checkpoint_interval_a_large_log_triggers_empty_blocks_instead_of_extra_checkpoints) {
     GrowingState state(64);
     state.write(50, 1);
     state.idle();
@@ -127,7 +128,8 @@ TEST(LogSize, with_a_short_checkpoint_interval_a_large_log_triggers_empty_blocks
     EXPECT_EQ(state.machine->executed(), Height(3 * 64 + 2));
 }
 
-TEST(LogSize, periodic_checkpoints_stay_readable_between_size_triggered_ones_and_retain_no_unneeded_records) {
+TEST(LogSizeCheckpointTrigger,
+     periodic_checkpoints_stay_readable_between_size_triggered_ones_and_retain_no_unneeded_records) {
     GrowingState state(400);
     state.write(1'150, 3);
     state.flush();
@@ -143,7 +145,7 @@ TEST(LogSize, periodic_checkpoints_stay_readable_between_size_triggered_ones_and
     EXPECT_TRUE(state.checkpoints->retained().empty());
 }
 
-TEST(LogSize, a_stream_of_small_deletes_does_not_postpone_the_checkpoint_that_is_due_when_puts_stop) {
+TEST(LogSizeCheckpointTrigger, a_stream_of_small_deletes_does_not_postpone_the_checkpoint_that_is_due_when_puts_stop) {
     GrowingState state(8'192);
     state.write(400, 400);
     state.idle();
@@ -155,7 +157,8 @@ TEST(LogSize, a_stream_of_small_deletes_does_not_postpone_the_checkpoint_that_is
     EXPECT_EQ(state.extras.size(), 1U);
 }
 
-TEST(LogSize, keys_written_before_feature_version_8_count_toward_the_state_size_estimate_once_overwritten) {
+TEST(LogSizeCheckpointTrigger,
+     keys_written_before_feature_version_8_count_toward_the_state_size_estimate_once_overwritten) {
     GrowingState state(8'192);
     --state.version;
     state.write(400, 400);
@@ -167,7 +170,7 @@ TEST(LogSize, keys_written_before_feature_version_8_count_toward_the_state_size_
     EXPECT_TRUE(state.extras.empty());
 }
 
-TEST(LogSize, reading_newer_checkpoints_does_not_evict_an_older_checkpoint_that_is_being_fetched) {
+TEST(LogSizeCheckpointTrigger, reading_newer_checkpoints_does_not_evict_an_older_checkpoint_that_is_being_fetched) {
     GrowingState state(8'192);
     state.write(250, 1);
     state.flush();
@@ -182,7 +185,8 @@ TEST(LogSize, reading_newer_checkpoints_does_not_evict_an_older_checkpoint_that_
     EXPECT_FALSE(state.checkpoints->tree(state.extras.at(2)));
 }
 
-TEST(LogSize, an_automatic_wipe_of_deleted_values_evicts_the_periodic_checkpoint_only_when_the_wipe_is_urgent) {
+TEST(LogSizeCheckpointTrigger,
+     an_automatic_wipe_of_deleted_values_evicts_the_periodic_checkpoint_only_when_the_wipe_is_urgent) {
     GrowingState state(1'000);
     state.write(1'001, 1);
     Reclaimer reclaimer(true);
@@ -196,7 +200,7 @@ TEST(LogSize, an_automatic_wipe_of_deleted_values_evicts_the_periodic_checkpoint
     }
 }
 
-TEST(LogSize, checkpoint_heights_and_root_digests_do_not_depend_on_flush_timing_or_restarts) {
+TEST(LogSizeCheckpointTrigger, checkpoint_heights_and_root_digests_do_not_depend_on_flush_timing_or_restarts) {
     GrowingState late(150), restarted(150);
     for (int block = 0; block < 500; ++block) {
         late.write(1, 1);
@@ -211,7 +215,8 @@ TEST(LogSize, checkpoint_heights_and_root_digests_do_not_depend_on_flush_timing_
     EXPECT_EQ(late.checkpoints->roots().back(), restarted.checkpoints->roots().back());
 }
 
-TEST(LogSize, a_checkpoint_triggered_by_log_size_or_data_erasure_is_scheduled_only_after_the_last_is_certified) {
+TEST(LogSizeCheckpointTrigger,
+     a_checkpoint_triggered_by_log_size_or_data_erasure_is_scheduled_only_after_the_last_is_certified) {
     for (unsigned seed = 0; seed < 50; ++seed) {
         std::mt19937 random(seed);
         const consensus::CheckpointGrid grid(129 + random() % 300);

@@ -71,7 +71,8 @@ bool expect_same_result(ReadState& state, const Range& range) {
     return full.digest.has_value();
 }
 
-TEST(VersionPages, a_range_response_in_the_storage_encoding_has_the_same_items_as_an_ordinary_range_response) {
+TEST(StorageEncodedRangeResponse,
+     a_range_response_in_the_storage_encoding_has_the_same_items_as_an_ordinary_range_response) {
     for (std::uint64_t seed = 1; seed <= 6; ++seed) {
         SCOPED_TRACE(seed);
         std::mt19937_64 random(seed);
@@ -99,7 +100,7 @@ TEST(VersionPages, a_range_response_in_the_storage_encoding_has_the_same_items_a
     }
 }
 
-TEST(VersionPages, the_digest_of_a_range_response_at_a_fixed_revision_is_unchanged_by_later_writes) {
+TEST(StorageEncodedRangeResponse, the_digest_of_a_range_response_at_a_fixed_revision_is_unchanged_by_later_writes) {
     ReadState state;
     state.write(test::put("k1", "one"));
     state.write(test::put("k2", "two"));
@@ -114,7 +115,7 @@ TEST(VersionPages, the_digest_of_a_range_response_at_a_fixed_revision_is_unchang
     }
 }
 
-TEST(VersionPages, the_digest_of_a_range_response_changes_with_any_bit_flip_or_length_change) {
+TEST(StorageEncodedRangeResponse, the_digest_of_a_range_response_changes_with_any_bit_flip_or_length_change) {
     ReadState state;
     for (const char* key : {"k1", "k2", "k3"}) {
         state.write(test::put(key, "value"));
@@ -139,7 +140,8 @@ TEST(VersionPages, the_digest_of_a_range_response_changes_with_any_bit_flip_or_l
     }
 }
 
-TEST(VersionPages, range_responses_in_the_storage_encoding_need_state_format_3_and_a_recent_feature_version) {
+TEST(StorageEncodedRangeResponse,
+     range_responses_in_the_storage_encoding_need_state_format_3_and_a_recent_feature_version) {
     ReadState current, earlier(feature_version_version_pages - 1),
         format_2(feature_version_version_pages, StateFormat::linked_tables);
     for (ReadState* state : {&current, &earlier, &format_2}) {

@@ -30,7 +30,7 @@ std::optional<std::string> scrub_once(WrittenState& state) {
     }
 }
 
-TEST(TreeCheckpoints, every_checkpoint_reports_its_merkle_root_but_only_the_newest_two_are_kept) {
+TEST(MerkleTreeCheckpoints, every_checkpoint_reports_its_merkle_root_but_only_the_newest_two_are_kept) {
     WrittenState state(2);
     for (int block = 0; block < 8; ++block) {
         state.write({put("k", std::to_string(block))});
@@ -48,7 +48,7 @@ TEST(TreeCheckpoints, every_checkpoint_reports_its_merkle_root_but_only_the_newe
     EXPECT_TRUE(holds_only_what_is_needed(state.store));
 }
 
-TEST(TreeCheckpoints, an_old_checkpoint_stays_while_it_is_fetched) {
+TEST(MerkleTreeCheckpoints, an_old_checkpoint_stays_while_it_is_fetched) {
     WrittenState state(4);
     for (std::uint64_t height = 4; height <= 20; height += 4) {
         state.write_until(height);
@@ -59,7 +59,7 @@ TEST(TreeCheckpoints, an_old_checkpoint_stays_while_it_is_fetched) {
     EXPECT_EQ(kept_heights(state), (Heights{20, 24}));
 }
 
-TEST(TreeCheckpoints, the_newest_backup_snapshot_is_still_available_after_a_restart) {
+TEST(MerkleTreeCheckpoints, the_newest_backup_snapshot_is_still_available_after_a_restart) {
     WrittenState state(100);
     state.write({put("k", "1"), SnapshotTake{}});
     state.write({put("k", "2"), SnapshotTake{}});
@@ -71,7 +71,7 @@ TEST(TreeCheckpoints, the_newest_backup_snapshot_is_still_available_after_a_rest
     EXPECT_EQ(kept_heights(state), (Heights{1, 2}));
 }
 
-TEST(TreeCheckpoints, snapshots_taken_for_merkle_proofs_evict_each_other_but_not_a_backup_snapshot) {
+TEST(MerkleTreeCheckpoints, snapshots_taken_for_merkle_proofs_evict_each_other_but_not_a_backup_snapshot) {
     WrittenState state(100);
     state.write({SnapshotTake{}});
     state.work();
@@ -85,7 +85,7 @@ TEST(TreeCheckpoints, snapshots_taken_for_merkle_proofs_evict_each_other_but_not
     EXPECT_EQ(kept_heights(state), (Heights{1, 3, 31, 33, 35, 37, 39, 41}));
 }
 
-TEST(TreeCheckpoints, low_disk_space_alone_evicts_no_checkpoint) {
+TEST(MerkleTreeCheckpoints, low_disk_space_alone_evicts_no_checkpoint) {
     WrittenState state(4);
     state.write_until(11);
     (void)must(state.checkpoints->give_back_room());
@@ -97,7 +97,7 @@ TEST(TreeCheckpoints, low_disk_space_alone_evicts_no_checkpoint) {
     }
 }
 
-TEST(TreeCheckpoints, state_transfer_reads_do_not_keep_an_old_snapshot_from_expiring) {
+TEST(MerkleTreeCheckpoints, state_transfer_reads_do_not_keep_an_old_snapshot_from_expiring) {
     WrittenState state(4);
     state.write({put("k", "1"), SnapshotTake{}});
     state.work();
@@ -110,7 +110,7 @@ TEST(TreeCheckpoints, state_transfer_reads_do_not_keep_an_old_snapshot_from_expi
     EXPECT_FALSE(state.checkpoints->tree(Height(1)));
 }
 
-TEST(TreeCheckpoints, a_compaction_that_needs_space_evicts_an_old_snapshot_even_during_a_backup) {
+TEST(MerkleTreeCheckpoints, a_compaction_that_needs_space_evicts_an_old_snapshot_even_during_a_backup) {
     for (const bool is_old : {false, true}) {
         WrittenState state(100);
         state.write({put("large", std::string(100'000, 'x')), SnapshotTake{}});
@@ -127,7 +127,7 @@ TEST(TreeCheckpoints, a_compaction_that_needs_space_evicts_an_old_snapshot_even_
     }
 }
 
-TEST(TreeCheckpoints, a_compaction_that_needs_space_evicts_checkpoint_data_but_keeps_the_root_digests) {
+TEST(MerkleTreeCheckpoints, a_compaction_that_needs_space_evicts_checkpoint_data_but_keeps_the_root_digests) {
     WrittenState state(4);
     state.write({put("large", std::string(100'000, 'x'))});
     state.write_until(4);
@@ -150,14 +150,14 @@ TEST(TreeCheckpoints, a_compaction_that_needs_space_evicts_checkpoint_data_but_k
     EXPECT_EQ(scrub_once(state), std::nullopt);
 }
 
-TEST(TreeCheckpoints, reopening_with_a_different_checkpoint_interval_fails) {
+TEST(MerkleTreeCheckpoints, reopening_with_a_different_checkpoint_interval_fails) {
     WrittenState state(4);
     state.write_until(1);
     const auto opened = Checkpoints::open(state.store, {{}, 8, {}, StateFormats::always(StateFormat::tree)});
     EXPECT_EQ(opened.error().code, Errc::conflict);
 }
 
-TEST(TreeCheckpoints, the_scrub_finds_every_flipped_bit_and_every_lost_record_of_the_current_state) {
+TEST(MerkleTreeCheckpoints, the_scrub_finds_every_flipped_bit_and_every_lost_record_of_the_current_state) {
     WrittenState state(4);
     for (int block = 0; block < 7; ++block) {
         std::vector<Operation> operations;

@@ -23,7 +23,7 @@ using test::SteppedState;
 
 // The formats charge different amounts of work, and trim the history in records of different sizes. The comparison
 // therefore uses limits that the blocks do not reach, and ends if a membership change shortens the history.
-TEST(TreeState, gives_the_same_responses_as_format_2) {
+TEST(MerkleStateMachineProperty, gives_the_same_responses_as_format_2) {
     std::uint64_t blocks = 0;
     for (std::uint64_t seed = 1; seed <= seed_count() && !HasFailure(); ++seed) {
         test::BlockGenerator generate(seed);
@@ -116,7 +116,7 @@ class DisturbedRun {
     std::map<Height, crypto::Digest> roots_;
 };
 
-TEST(TreeState, flushes_restarts_and_garbage_collection_change_no_response_and_no_root) {
+TEST(MerkleStateMachineProperty, flushes_restarts_and_garbage_collection_change_no_response_and_no_root) {
     std::map<std::string, int> events;
     // A thaw needs a compaction right after a freeze, which few seeds have.
     for (std::uint64_t seed = 1; seed <= seed_count() * (events["thaw"] > 0 ? 1 : 10) && !HasFailure(); ++seed) {
@@ -133,7 +133,7 @@ TEST(TreeState, flushes_restarts_and_garbage_collection_change_no_response_and_n
 }
 
 // Stores chosen keys in two state machines. Only `eager` is flushed after every block.
-class ChosenKeys : public testing::Test {
+class MerkleTreeAdversarialKeys : public testing::Test {
  protected:
     static constexpr std::uint64_t interval = 16;
 
@@ -172,7 +172,8 @@ class ChosenKeys : public testing::Test {
     std::uint64_t next_seq_ = 1;
 };
 
-TEST_F(ChosenKeys, with_adversarial_keys_a_put_writes_few_merkle_nodes_and_replicas_agree_on_checkpoint_roots) {
+TEST_F(MerkleTreeAdversarialKeys,
+       with_adversarial_keys_a_put_writes_few_merkle_nodes_and_replicas_agree_on_checkpoint_roots) {
     import(consensus::feature_version_provisional_nodes);
     EXPECT_LT(put_in_front(), 50U);
     ASSERT_TRUE(test::roots_in(eager.store).current.is_provisional);
@@ -191,14 +192,14 @@ TEST_F(ChosenKeys, with_adversarial_keys_a_put_writes_few_merkle_nodes_and_repli
     }
 }
 
-TEST_F(ChosenKeys, merkle_tree_rebalancing_is_not_deferred_at_the_feature_version_of_release_0_3_0) {
+TEST_F(MerkleTreeAdversarialKeys, merkle_tree_rebalancing_is_not_deferred_at_the_feature_version_of_release_0_3_0) {
     import(consensus::feature_version_tree);
     EXPECT_GT(put_in_front(), 150U);
     EXPECT_FALSE(test::roots_in(eager.store).current.is_provisional);
     EXPECT_EQ(eager.store.tables[tree_roots.index].size(), 1U);
 }
 
-TEST_F(ChosenKeys, an_in_place_state_repair_discards_merkle_nodes_that_still_await_rebalancing) {
+TEST_F(MerkleTreeAdversarialKeys, an_in_place_state_repair_discards_merkle_nodes_that_still_await_rebalancing) {
     import(consensus::feature_version_provisional_nodes);
     execute({SnapshotTake{}});
     put_in_front();
@@ -215,7 +216,7 @@ TEST_F(ChosenKeys, an_in_place_state_repair_discards_merkle_nodes_that_still_awa
     EXPECT_TRUE(test::holds_only_what_is_needed(eager.store));
 }
 
-TEST(ProofSnapshots, expensive_snapshots_for_merkle_proofs_are_throttled_but_backup_snapshots_are_not) {
+TEST(MerkleProofSnapshots, expensive_snapshots_for_merkle_proofs_are_throttled_but_backup_snapshots_are_not) {
     constexpr std::size_t rounds = 16;
     const auto keys = test::chosen_keys(StateTable::keys, rounds + 20'000, false);
     test::Machine state(test::in_format(StateFormat::tree, test::WrittenState::options_with(1'024)));
@@ -262,7 +263,7 @@ TEST(ProofSnapshots, expensive_snapshots_for_merkle_proofs_are_throttled_but_bac
     EXPECT_TRUE(keeps({.for_proof = true}));
 }
 
-TEST(ProofSnapshots, replicas_that_throttle_snapshots_at_different_rates_still_regularly_keep_a_common_snapshot) {
+TEST(MerkleProofSnapshots, replicas_that_throttle_snapshots_at_different_rates_still_regularly_keep_a_common_snapshot) {
     constexpr std::uint64_t duration_ms = 3'600'000;
     constexpr std::array<std::uint64_t, 3> costs{2'500, 4'000, 8'000};
     std::array<SnapshotPace, costs.size()> paces;
@@ -287,7 +288,7 @@ TEST(ProofSnapshots, replicas_that_throttle_snapshots_at_different_rates_still_r
 }
 
 // A state in format 3 that a test fills with operations.
-class TreeStateTest : public testing::Test {
+class MerkleStateMachineTest : public testing::Test {
  protected:
     void execute(std::vector<Operation> operations) {
         test::Submission submission{test::key_of('o'), 1, next_seq_, std::move(operations)};
@@ -327,7 +328,7 @@ class TreeStateTest : public testing::Test {
     std::uint64_t next_seq_ = 1;
 };
 
-TEST_F(TreeStateTest, counting_the_keys_in_a_range_does_not_scan_them) {
+TEST_F(MerkleStateMachineTest, counting_the_keys_in_a_range_does_not_scan_them) {
     put_keys(0, 3'000, "v");
     state_.flush();
     put_keys(2'000, 4'000, "w");
@@ -343,7 +344,7 @@ TEST_F(TreeStateTest, counting_the_keys_in_a_range_does_not_scan_them) {
     EXPECT_TRUE(count(test::between("k", ""), Revision(3'000)).more) << "too far back: it scans, and can be continued";
 }
 
-TEST_F(TreeStateTest, a_paginated_read_returns_the_total_key_count_without_scanning_the_whole_range) {
+TEST_F(MerkleStateMachineTest, a_paginated_read_returns_the_total_key_count_without_scanning_the_whole_range) {
     put_keys(0, 3'000, "v");
     state_.flush();
     const Revision before = state_->revision();
@@ -369,7 +370,8 @@ TEST_F(TreeStateTest, a_paginated_read_returns_the_total_key_count_without_scann
     EXPECT_EQ(read(plain), (RangeResult{{}, true})) << "a sorted read scans, and reaches the work limit";
 }
 
-TEST(TreeState, automatic_compaction_keeps_history_near_its_limit_even_after_a_block_with_thousands_of_writes) {
+TEST(MerkleStateMachineProperty,
+     automatic_compaction_keeps_history_near_its_limit_even_after_a_block_with_thousands_of_writes) {
     StateMachineOptions options = test::two_clients();
     options.history_revisions = 1;
     SteppedState state(options, StateFormat::tree);
@@ -383,7 +385,7 @@ TEST(TreeState, automatic_compaction_keeps_history_near_its_limit_even_after_a_b
     EXPECT_GE(state->compacted(), Revision(178));
 }
 
-TEST_F(TreeStateTest, a_value_is_stored_once_and_leaves_the_store_after_its_deletion_is_compacted) {
+TEST_F(MerkleStateMachineTest, a_value_is_stored_once_and_leaves_the_store_after_its_deletion_is_compacted) {
     const std::string secret = "to-be-forgotten-4711";
     const auto copies = [&] {
         state_.flush();
@@ -408,7 +410,7 @@ TEST_F(TreeStateTest, a_value_is_stored_once_and_leaves_the_store_after_its_dele
     EXPECT_EQ(test::TreeContents::stored_in(state_.store).versions.size(), 1U);
 }
 
-TEST_F(TreeStateTest, a_store_rolled_back_to_older_contents_is_reported_as_corrupt) {
+TEST_F(MerkleStateMachineTest, a_store_rolled_back_to_older_contents_is_reported_as_corrupt) {
     const test::MemoryStore::Tables empty = state_.store.tables;
     put_keys(0, 10, "first");
     state_.flush();
@@ -437,7 +439,7 @@ TEST_F(TreeStateTest, a_store_rolled_back_to_older_contents_is_reported_as_corru
     EXPECT_EQ(written.error().code, Errc::corrupted);
 }
 
-TEST_F(TreeStateTest, a_flipped_bit_or_a_lost_record_never_changes_a_response) {
+TEST_F(MerkleStateMachineTest, a_flipped_bit_or_a_lost_record_never_changes_a_response) {
     put_keys(0, 100, "first");
     state_.flush();
     put_keys(50, 150, "second");

@@ -135,7 +135,7 @@ void expect_same_reads(Store& store, const Records& records, const Bytes& key) {
               static_cast<std::uint64_t>(std::count_if(records.begin(), at, exists)));
 }
 
-TEST(Tree, random_updates_give_the_same_records_as_std_map_and_the_same_merkle_root_as_a_bulk_load) {
+TEST(MerkleStateTree, random_updates_give_the_same_records_as_std_map_and_the_same_merkle_root_as_a_bulk_load) {
     for (std::uint64_t seed = 0; seed < 24 && !HasFailure(); ++seed) {
         SCOPED_TRACE(seed);
         TreeModel model(seed);
@@ -164,7 +164,7 @@ TEST(Tree, random_updates_give_the_same_records_as_std_map_and_the_same_merkle_r
     }
 }
 
-TEST(Tree, a_crash_after_any_transaction_loses_and_leaks_nothing) {
+TEST(MerkleStateTree, a_crash_after_any_transaction_loses_and_leaks_nothing) {
     std::size_t crashes = 0;
     for (std::uint64_t seed = 0; seed < 4; ++seed) {
         SCOPED_TRACE(seed);
@@ -204,7 +204,7 @@ std::size_t single_children(const ReadTxn& txn, const NodeRef& ref, bool is_last
     return count;
 }
 
-TEST(Tree, deferred_rebalancing_changes_no_read_result_or_checkpoint_root_despite_crashes) {
+TEST(MerkleStateTree, deferred_rebalancing_changes_no_read_result_or_checkpoint_root_despite_crashes) {
     std::size_t provisional = 0;
     for (std::uint64_t seed = 0; seed < 12 && !HasFailure(); ++seed) {
         TreeModel model(seed);
@@ -238,7 +238,7 @@ TEST(Tree, deferred_rebalancing_changes_no_read_result_or_checkpoint_root_despit
     EXPECT_GT(provisional, 30U);
 }
 
-TEST(Tree, skipping_a_cursor_to_a_key_gives_the_same_position_as_a_fresh_seek) {
+TEST(MerkleStateTree, skipping_a_cursor_to_a_key_gives_the_same_position_as_a_fresh_seek) {
     for (std::uint64_t seed = 0; seed < 4; ++seed) {
         TreeModel model(seed);
         MemoryStore store;
@@ -265,7 +265,7 @@ TEST(Tree, skipping_a_cursor_to_a_key_gives_the_same_position_as_a_fresh_seek) {
     }
 }
 
-TEST(Tree, records_left_by_an_interrupted_commit_are_deleted_by_the_next_commit_even_if_it_is_smaller) {
+TEST(MerkleStateTree, records_left_by_an_interrupted_commit_are_deleted_by_the_next_commit_even_if_it_is_smaller) {
     TreeModel model(2);
     while (model.records.size() < 100) {
         model.records.clear();
@@ -290,7 +290,7 @@ Bytes numbered_key(std::uint64_t number, std::size_t padding) {
 }
 
 // Entries of one size would shift through all following nodes if nodes ended only when they are full.
-TEST(Tree, an_insertion_rewrites_few_nodes_whatever_the_length_of_the_keys) {
+TEST(MerkleStateTree, an_insertion_rewrites_few_nodes_whatever_the_length_of_the_keys) {
     for (const std::size_t padding : {0U, 100U, 900U, 1'500U, 4'000U}) {
         const std::uint64_t keys = padding < 900 ? 6'000 : 600;
         Batch all;
@@ -344,7 +344,7 @@ class ChosenRange {
     Records records;
 };
 
-TEST(Tree, a_write_among_adversarial_keys_rewrites_few_nodes_until_the_next_checkpoint) {
+TEST(MerkleStateTree, a_write_among_adversarial_keys_rewrites_few_nodes_until_the_next_checkpoint) {
     for (const auto& [table, end_nodes] : {std::pair(StateTable::locks, false), {StateTable::lease_items, true}}) {
         ChosenRange range(table, 2'500, end_nodes);
         const std::uint64_t nodes = range.root().next_node, nodes_max = shifted_nodes_max + 4 * range.levels();
@@ -366,7 +366,7 @@ TEST(Tree, a_write_among_adversarial_keys_rewrites_few_nodes_until_the_next_chec
 }
 
 // Each of these records is a leaf of its own, so only the inner nodes shift.
-TEST(Tree, adjacent_insertions_rewrite_few_nodes_and_keep_the_tree_shallow) {
+TEST(MerkleStateTree, adjacent_insertions_rewrite_few_nodes_and_keep_the_tree_shallow) {
     ChosenRange range(StateTable::locks, 1'200, false);
     const auto large = [&](std::size_t index) { return Batch{{range.keys[index], Bytes(2'000)}}; };
     Batch all;
@@ -385,7 +385,7 @@ TEST(Tree, adjacent_insertions_rewrite_few_nodes_and_keep_the_tree_shallow) {
     EXPECT_EQ(range.root().node.digest, bulk_loaded_root(range.records));
 }
 
-TEST(Tree, a_missing_or_stale_list_of_merkle_nodes_awaiting_rebalancing_is_reported_as_corruption) {
+TEST(MerkleStateTree, a_missing_or_stale_list_of_merkle_nodes_awaiting_rebalancing_is_reported_as_corruption) {
     ChosenRange range(StateTable::locks, 600, false);
     range.write({{range.keys[0], std::nullopt}});
     MemoryStore::Table& roots = range.store.tables[tree_roots.index];
@@ -407,7 +407,7 @@ TEST(Tree, a_missing_or_stale_list_of_merkle_nodes_awaiting_rebalancing_is_repor
     EXPECT_EQ(committed.error().code, Errc::corrupted);
 }
 
-TEST(Tree, the_merkle_tree_is_rebalanced_once_too_many_nodes_have_deferred_rebalancing) {
+TEST(MerkleStateTree, the_merkle_tree_is_rebalanced_once_too_many_nodes_have_deferred_rebalancing) {
     ChosenRange range(StateTable::locks, 600, false);
     range.write({{range.keys[0], std::nullopt}});
     const TreeRoot root = range.root();
@@ -425,7 +425,7 @@ TEST(Tree, the_merkle_tree_is_rebalanced_once_too_many_nodes_have_deferred_rebal
 }
 
 // All replicas must compute this root, so it changes only with a new state format.
-TEST(Tree, the_merkle_root_of_known_records_matches_the_golden_digest) {
+TEST(MerkleStateTree, the_merkle_root_of_known_records_matches_the_golden_digest) {
     Records records;
     for (std::uint64_t i = 0; i < 5'000; ++i) {
         records[numbered_key(i, i % 50)] = Bytes(i % 70, 7);
@@ -434,7 +434,7 @@ TEST(Tree, the_merkle_root_of_known_records_matches_the_golden_digest) {
     EXPECT_TRUE(bulk_loaded_root({}).is_zero());
 }
 
-TEST(Tree, a_mutated_node_is_rejected_or_has_another_digest) {
+TEST(MerkleStateTree, a_mutated_node_is_rejected_or_has_another_digest) {
     test::Dice dice(1);
     for (const std::size_t level : {0U, 1U}) {
         NodeBuilder builder(level);
@@ -459,7 +459,7 @@ TEST(Tree, a_mutated_node_is_rejected_or_has_another_digest) {
     }
 }
 
-TEST(Tree, a_node_that_names_itself_as_its_child_is_corrupt) {
+TEST(MerkleStateTree, a_node_that_names_itself_as_its_child_is_corrupt) {
     const NodeRef root{1, {}};
     NodeBuilder builder(1);
     (void)builder.add_child(numbered_key(1, 1), root);
@@ -490,7 +490,7 @@ void store_leaf(Store& store, const Records& records, const std::function<void(B
     must(txn->commit(Durability::lazy));
 }
 
-TEST(Tree, a_commit_reports_unordered_keys_as_corruption) {
+TEST(MerkleStateTree, a_commit_reports_unordered_keys_as_corruption) {
     MemoryStore store;
     const Records records{{tree_key(StateTable::locks, view_of("b")), {}},
                           {tree_key(StateTable::locks, view_of("c")), {}}};
@@ -500,7 +500,7 @@ TEST(Tree, a_commit_reports_unordered_keys_as_corruption) {
     EXPECT_EQ(committed.error().code, Errc::corrupted);
 }
 
-TEST(Tree, committing_a_height_that_the_store_already_contains_is_reported_as_corruption) {
+TEST(MerkleStateTree, committing_a_height_that_the_store_already_contains_is_reported_as_corruption) {
     MemoryStore store;
     must(commit(store, {}));
     TreeCommit again;
@@ -510,7 +510,7 @@ TEST(Tree, committing_a_height_that_the_store_already_contains_is_reported_as_co
     EXPECT_EQ(committed.error().code, Errc::corrupted);
 }
 
-TEST(Tree, a_merkle_node_with_a_key_over_8192_bytes_fails_to_parse) {
+TEST(MerkleStateTree, a_merkle_node_with_a_key_over_8192_bytes_fails_to_parse) {
     const auto parses = [](std::uint16_t key_bytes) {
         crypto::CanonicalWriter body;
         body.numbers(std::uint8_t{0}, std::uint16_t{1}, std::uint16_t{0}, std::uint32_t{2} + key_bytes, key_bytes);
@@ -520,7 +520,7 @@ TEST(Tree, a_merkle_node_with_a_key_over_8192_bytes_fails_to_parse) {
     EXPECT_FALSE(parses(8'193));
 }
 
-TEST(Tree, state_transfer_reports_corruption_if_two_keys_reference_the_same_stored_value) {
+TEST(MerkleStateTree, state_transfer_reports_corruption_if_two_keys_reference_the_same_stored_value) {
     Version version{view_of("a"), {}, {}, {}};
     version.now.id = {Revision(1), 0};
     VersionBuffer versions;
@@ -538,7 +538,7 @@ TEST(Tree, state_transfer_reports_corruption_if_two_keys_reference_the_same_stor
     EXPECT_EQ(more.error().code, Errc::corrupted);
 }
 
-TEST(KeyTally, counts_like_a_multiset) {
+TEST(MerkleTreeKeyCounter, counts_like_a_multiset) {
     test::Dice dice(1);
     std::vector<std::string> names;
     for (int i = 0; i < 100; ++i) {

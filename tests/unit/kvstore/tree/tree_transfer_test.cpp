@@ -14,13 +14,13 @@ using consensus::StateChunk;
 using consensus::StatePart;
 using consensus::StateRequest;
 
-class TreeTransfer : public testing::Test {
+class MerkleStateTransfer : public testing::Test {
  protected:
     static constexpr std::uint64_t interval = 4;
     // Changes a peer's response, or returns false to withhold it.
     using Fault = std::function<bool(StateChunk&)>;
 
-    TreeTransfer() { next_checkpoint(); }
+    MerkleStateTransfer() { next_checkpoint(); }
 
     // Long keys make the tree three levels deep.
     void next_checkpoint() {
@@ -109,7 +109,7 @@ class TreeTransfer : public testing::Test {
     std::uint64_t now_ms_ = 0;
 };
 
-TEST_F(TreeTransfer, state_transfer_fetches_each_record_of_a_checkpoint_exactly_once) {
+TEST_F(MerkleStateTransfer, state_transfer_fetches_each_record_of_a_checkpoint_exactly_once) {
     must(begin());
     EXPECT_EQ(stored_format(store_, {Height(1)}).error().code, Errc::unavailable);
     finish();
@@ -118,7 +118,7 @@ TEST_F(TreeTransfer, state_transfer_fetches_each_record_of_a_checkpoint_exactly_
     EXPECT_EQ(begin().error().code, Errc::conflict) << "the store now holds a complete state";
 }
 
-TEST_F(TreeTransfer, drops_a_peer_that_changes_any_byte_or_omits_a_part) {
+TEST_F(MerkleStateTransfer, drops_a_peer_that_changes_any_byte_or_omits_a_part) {
     for (int round = 0; round < 24 && !HasFailure(); ++round) {
         int honest_responses = round / 2;
         const Fault lie = changing([&](Bytes& content) {
@@ -142,7 +142,7 @@ TEST_F(TreeTransfer, drops_a_peer_that_changes_any_byte_or_omits_a_part) {
     }
 }
 
-TEST_F(TreeTransfer, does_not_blame_a_peer_for_responses_to_an_earlier_transfer) {
+TEST_F(MerkleStateTransfer, does_not_blame_a_peer_for_responses_to_an_earlier_transfer) {
     std::vector<StateChunk> earlier;
     fault_ = [&](StateChunk& chunk) {
         earlier.push_back(chunk);
@@ -169,7 +169,7 @@ TEST_F(TreeTransfer, does_not_blame_a_peer_for_responses_to_an_earlier_transfer)
     EXPECT_TRUE(fetch_->take_dropped().empty());
 }
 
-TEST_F(TreeTransfer, completes_although_a_peer_puts_a_false_request_id_into_every_response) {
+TEST_F(MerkleStateTransfer, completes_although_a_peer_puts_a_false_request_id_into_every_response) {
     fault_ = changing([](Bytes& content) { content.front() ^= 1U; });
     must(begin());
     finish();
@@ -177,7 +177,7 @@ TEST_F(TreeTransfer, completes_although_a_peer_puts_a_false_request_id_into_ever
     EXPECT_EQ(fetch_->progress().records_fetched, parts());
 }
 
-TEST_F(TreeTransfer, uses_late_responses_and_does_not_hold_them_against_the_peer) {
+TEST_F(MerkleStateTransfer, uses_late_responses_and_does_not_hold_them_against_the_peer) {
     std::vector<StateChunk> withheld;
     fault_ = [&](StateChunk& chunk) {
         withheld.push_back(chunk);
@@ -197,7 +197,7 @@ TEST_F(TreeTransfer, uses_late_responses_and_does_not_hold_them_against_the_peer
     EXPECT_EQ(fetch_->progress().records_fetched, parts());
 }
 
-TEST_F(TreeTransfer, an_unresponsive_peer_does_not_make_state_transfer_buffer_more_and_more_data) {
+TEST_F(MerkleStateTransfer, an_unresponsive_peer_does_not_make_state_transfer_buffer_more_and_more_data) {
     limits_.window_versions = 100'000;
     limits_.version_batch = 100'000;
     const auto builder = must(TreeBuilder::begin(store_, nullptr, target_, limits_));
@@ -224,7 +224,7 @@ TEST_F(TreeTransfer, an_unresponsive_peer_does_not_make_state_transfer_buffer_mo
     EXPECT_TRUE(builder->may_request(withheld.value()));
 }
 
-TEST_F(TreeTransfer, state_transfer_resumes_after_a_crash_at_any_commit_even_toward_a_newer_checkpoint) {
+TEST_F(MerkleStateTransfer, state_transfer_resumes_after_a_crash_at_any_commit_even_toward_a_newer_checkpoint) {
     const StateRoot first = target_;
     ASSERT_TRUE(source_.checkpoints->tree(first.height));
     next_checkpoint();
@@ -249,7 +249,7 @@ TEST_F(TreeTransfer, state_transfer_resumes_after_a_crash_at_any_commit_even_tow
     EXPECT_GT(kept, 0U);
 }
 
-TEST_F(TreeTransfer, an_interrupted_state_transfer_refuses_to_resume_toward_an_older_checkpoint) {
+TEST_F(MerkleStateTransfer, an_interrupted_state_transfer_refuses_to_resume_toward_an_older_checkpoint) {
     const StateRoot older = target_;
     next_checkpoint();
     must(begin());
@@ -257,7 +257,7 @@ TEST_F(TreeTransfer, an_interrupted_state_transfer_refuses_to_resume_toward_an_o
     EXPECT_EQ(begin().error().code, Errc::conflict);
 }
 
-TEST_F(TreeTransfer, switches_to_a_newer_checkpoint_at_any_moment) {
+TEST_F(MerkleStateTransfer, switches_to_a_newer_checkpoint_at_any_moment) {
     for (int steps = 0; steps < 12 && !HasFailure(); steps += 2) {
         store_ = MemoryStore();
         must(begin());
@@ -274,7 +274,7 @@ TEST_F(TreeTransfer, switches_to_a_newer_checkpoint_at_any_moment) {
     }
 }
 
-TEST_F(TreeTransfer, the_nodes_of_abandoned_checkpoints_do_not_pile_up) {
+TEST_F(MerkleStateTransfer, the_nodes_of_abandoned_checkpoints_do_not_pile_up) {
     const auto builder = must(TreeBuilder::begin(store_, nullptr, target_, limits_));
     std::size_t nodes_max = 0;
     for (int round = 0; round < 6; ++round) {
@@ -298,7 +298,7 @@ TEST_F(TreeTransfer, the_nodes_of_abandoned_checkpoints_do_not_pile_up) {
     EXPECT_LT(store_.tables[tree_nodes.index].size(), 2 * nodes_max);
 }
 
-TEST_F(TreeTransfer, repairs_a_flipped_bit_by_fetching_only_the_damaged_part) {
+TEST_F(MerkleStateTransfer, repairs_a_flipped_bit_by_fetching_only_the_damaged_part) {
     for (int round = 0; round < 30 && !HasFailure(); ++round) {
         must(release_tree_roots(source_.store, target_.height));
         MemoryStore old = source_.store;
@@ -315,7 +315,7 @@ TEST_F(TreeTransfer, repairs_a_flipped_bit_by_fetching_only_the_damaged_part) {
     }
 }
 
-TEST_F(TreeTransfer, state_transfer_reports_corruption_if_the_disk_loses_an_already_fetched_record) {
+TEST_F(MerkleStateTransfer, state_transfer_reports_corruption_if_the_disk_loses_an_already_fetched_record) {
     must(begin());
     while (store_.tables[tree_versions.index].size() < 2) {
         ASSERT_TRUE(step());
@@ -326,7 +326,7 @@ TEST_F(TreeTransfer, state_transfer_reports_corruption_if_the_disk_loses_an_alre
     EXPECT_EQ(fetch_->failed().value().code, Errc::corrupted);
 }
 
-TEST_F(TreeTransfer, a_request_for_an_arbitrary_node_id_is_never_reported_as_local_corruption) {
+TEST_F(MerkleStateTransfer, a_request_for_an_arbitrary_node_id_is_never_reported_as_local_corruption) {
     std::size_t served = 0;
     for (int round = 0; round < 3'000; ++round) {
         TreePartName name = dice_.one_in(2) ? name_of_node(dice_.below(5), dice_.below(3) * dice_.below(300))

@@ -106,7 +106,7 @@ TEST_F(DiskReserveTest, the_minimum_reserve_allows_deletes_on_a_full_disk) {
 }
 
 // As `cp --sparse=always` and `rsync -S` leave it.
-TEST(SparseReserve, a_sparse_file_counts_as_no_reserved_space) {
+TEST(DiskReserveSparseFile, a_sparse_file_counts_as_no_reserved_space) {
     const test::TemporaryDirectory directory;
     const auto file = directory.path() / "reserve";
     std::ofstream(file).close();

@@ -27,13 +27,13 @@ bool raised(const DiskWatch& watch, std::string_view name) {
     return false;
 }
 
-TEST(DiskWatchTest, all_writes_are_accepted_while_there_is_disk_space) {
+TEST(DiskSpaceMonitorTest, all_writes_are_accepted_while_there_is_disk_space) {
     DiskWatch watch({8 * gib, 16 * gib});
     watch.look(plenty());
     EXPECT_FALSE(watch.refuses_writes());
 }
 
-TEST(DiskWatchTest, exceeding_the_log_quota_blocks_writes_until_an_eighth_of_the_quota_is_free) {
+TEST(DiskSpaceMonitorTest, exceeding_the_log_quota_blocks_writes_until_an_eighth_of_the_quota_is_free) {
     DiskWatch watch({8 * gib, 16 * gib});
     DiskUse use = plenty();
     use.log_bytes = 8 * gib;
@@ -54,7 +54,7 @@ TEST(DiskWatchTest, exceeding_the_log_quota_blocks_writes_until_an_eighth_of_the
     EXPECT_FALSE(raised(watch, "log_quota"));
 }
 
-TEST(DiskWatchTest, exceeding_the_kv_state_quota_blocks_writes_until_an_eighth_of_the_quota_is_free) {
+TEST(DiskSpaceMonitorTest, exceeding_the_kv_state_quota_blocks_writes_until_an_eighth_of_the_quota_is_free) {
     DiskWatch watch({8 * gib, 16 * gib});
     DiskUse use = plenty();
     use.kv_bytes = 17 * gib;
@@ -70,7 +70,7 @@ TEST(DiskWatchTest, exceeding_the_kv_state_quota_blocks_writes_until_an_eighth_o
     EXPECT_FALSE(watch.refuses_writes());
 }
 
-TEST(DiskWatchTest, writes_are_refused_when_free_space_falls_below_the_reserve) {
+TEST(DiskSpaceMonitorTest, writes_are_refused_when_free_space_falls_below_the_reserve) {
     DiskWatch watch({8 * gib, 16 * gib});
     DiskUse use = plenty();
     use.free_bytes = limits::disk_reserve_bytes - 1;
@@ -85,7 +85,7 @@ TEST(DiskWatchTest, writes_are_refused_when_free_space_falls_below_the_reserve) 
     EXPECT_FALSE(watch.refuses_writes());
 }
 
-TEST(DiskWatchTest, a_small_disk_reserves_an_eighth_of_its_size) {
+TEST(DiskSpaceMonitorTest, a_small_disk_reserves_an_eighth_of_its_size) {
     DiskWatch watch({8 * gib, 16 * gib});
     DiskUse use = plenty();
     use.total_bytes = 80 * mib;
@@ -97,7 +97,7 @@ TEST(DiskWatchTest, a_small_disk_reserves_an_eighth_of_its_size) {
     EXPECT_TRUE(watch.refuses_writes());
 }
 
-TEST(DiskWatchTest, deletes_are_refused_when_less_than_an_eighth_of_the_reserved_disk_space_is_free) {
+TEST(DiskSpaceMonitorTest, deletes_are_refused_when_less_than_an_eighth_of_the_reserved_disk_space_is_free) {
     DiskWatch watch({8 * gib, 16 * gib});
     DiskUse use = plenty();
     use.free_bytes = limits::disk_reserve_bytes / 8;
@@ -113,7 +113,7 @@ TEST(DiskWatchTest, deletes_are_refused_when_less_than_an_eighth_of_the_reserved
     EXPECT_FALSE(watch.refuses_deletes());
 }
 
-TEST(DiskWatchTest, the_preallocated_reserve_counts_as_free_space) {
+TEST(DiskSpaceMonitorTest, the_preallocated_reserve_counts_as_free_space) {
     DiskWatch watch({8 * gib, 16 * gib});
     DiskUse use = plenty();
     use.free_bytes = 0;
@@ -126,7 +126,7 @@ TEST(DiskWatchTest, the_preallocated_reserve_counts_as_free_space) {
     EXPECT_TRUE(watch.refuses_deletes());
 }
 
-TEST(DiskWatchTest, failing_writes_raise_the_disk_full_alarm_even_if_the_file_system_reports_free_space) {
+TEST(DiskSpaceMonitorTest, failing_writes_raise_the_disk_full_alarm_even_if_the_file_system_reports_free_space) {
     DiskWatch watch({8 * gib, 16 * gib});
     DiskUse use = plenty();
     use.finds_none = true;
@@ -140,7 +140,7 @@ TEST(DiskWatchTest, failing_writes_raise_the_disk_full_alarm_even_if_the_file_sy
     EXPECT_FALSE(watch.refuses_deletes());
 }
 
-TEST(DiskWatchTest, writes_resume_only_when_both_log_and_state_are_below_their_quotas) {
+TEST(DiskSpaceMonitorTest, writes_resume_only_when_both_log_and_state_are_below_their_quotas) {
     DiskWatch watch({8 * gib, 16 * gib});
     DiskUse use = plenty();
     use.log_bytes = 9 * gib;
@@ -156,7 +156,7 @@ TEST(DiskWatchTest, writes_resume_only_when_both_log_and_state_are_below_their_q
     EXPECT_FALSE(watch.refuses_writes());
 }
 
-TEST(DiskWatchTest, deletes_are_accepted_on_a_full_disk_while_blocks_can_still_execute_in_memory) {
+TEST(DiskSpaceMonitorTest, deletes_are_accepted_on_a_full_disk_while_blocks_can_still_execute_in_memory) {
     DiskWatch watch({8 * gib, 16 * gib});
     DiskUse use = plenty();
     use.finds_none = use.executes_on = true;

@@ -10,10 +10,10 @@
 namespace loyal::replica {
 namespace {
 
-class KeyErasureTest : public ::testing::Test {
+class PrivateKeyFileErasureTest : public ::testing::Test {
  protected:
     // Provides a key as a Kubernetes Secret does: behind a symbolic link.
-    KeyErasureTest() {
+    PrivateKeyFileErasureTest() {
         crypto::initialize();
         old_.push_back(write_key(target_));
         std::filesystem::create_symlink("..data/a.key", key_);
@@ -30,13 +30,13 @@ class KeyErasureTest : public ::testing::Test {
     std::vector<crypto::PublicKey> old_;
 };
 
-TEST_F(KeyErasureTest, erasing_a_symlinked_key_file_erases_the_secret_in_its_target) {
+TEST_F(PrivateKeyFileErasureTest, erasing_a_symlinked_key_file_erases_the_secret_in_its_target) {
     ASSERT_TRUE(erase_key(key_, old_));
     EXPECT_TRUE(is_erased_key(key_));
     EXPECT_EQ(loyal::test::read_text(target_).find("secret"), std::string::npos);
 }
 
-TEST_F(KeyErasureTest, a_key_file_is_erased_regardless_of_its_whitespace) {
+TEST_F(PrivateKeyFileErasureTest, a_key_file_is_erased_regardless_of_its_whitespace) {
     const std::string text = loyal::test::read_text(target_);
     for (const std::string& variant : loyal::test::whitespace_variants(std::string(1'000, ' ') + text)) {
         loyal::test::write_text(target_, variant);
@@ -46,20 +46,20 @@ TEST_F(KeyErasureTest, a_key_file_is_erased_regardless_of_its_whitespace) {
     }
 }
 
-TEST_F(KeyErasureTest, erasure_fails_and_changes_nothing_if_the_key_symlink_points_to_an_unrelated_file) {
+TEST_F(PrivateKeyFileErasureTest, erasure_fails_and_changes_nothing_if_the_key_symlink_points_to_an_unrelated_file) {
     loyal::test::write_text(target_, "someone's notes");
     EXPECT_FALSE(erase_key(key_, old_));
     EXPECT_EQ(loyal::test::read_text(target_), "someone's notes");
 }
 
-TEST_F(KeyErasureTest, key_rotation_erases_the_old_secret_behind_a_symlink) {
+TEST_F(PrivateKeyFileErasureTest, key_rotation_erases_the_old_secret_behind_a_symlink) {
     const crypto::PublicKey next = write_key(next_key_path(key_));
     ASSERT_TRUE(replace_key_by_next(key_, old_));
     EXPECT_EQ(crypto::read_key_file(key_).value().identity.public_key(), next);
     EXPECT_TRUE(is_erased_key(target_));
 }
 
-TEST_F(KeyErasureTest, erasing_a_read_only_key_file_returns_an_error_and_leaves_the_key_intact) {
+TEST_F(PrivateKeyFileErasureTest, erasing_a_read_only_key_file_returns_an_error_and_leaves_the_key_intact) {
     if (!user_.is_unprivileged()) {
         GTEST_SKIP() << "root cannot become another user here";
     }
@@ -74,7 +74,7 @@ TEST_F(KeyErasureTest, erasing_a_read_only_key_file_returns_an_error_and_leaves_
     EXPECT_TRUE(crypto::read_key_file(key_));
 }
 
-TEST_F(KeyErasureTest, a_key_file_is_not_erased_if_it_now_holds_a_different_key) {
+TEST_F(PrivateKeyFileErasureTest, a_key_file_is_not_erased_if_it_now_holds_a_different_key) {
     std::filesystem::remove(target_);
     const crypto::PublicKey successor = write_key(target_);
     (void)write_key(next_key_path(key_));
@@ -83,7 +83,7 @@ TEST_F(KeyErasureTest, a_key_file_is_not_erased_if_it_now_holds_a_different_key)
     EXPECT_EQ(crypto::read_key_file(key_).value().identity.public_key(), successor);
 }
 
-TEST_F(KeyErasureTest, rotation_fails_and_keeps_the_new_key_if_both_key_paths_point_to_one_file) {
+TEST_F(PrivateKeyFileErasureTest, rotation_fails_and_keeps_the_new_key_if_both_key_paths_point_to_one_file) {
     std::filesystem::remove(target_);
     const crypto::PublicKey next = write_key(target_);
     std::filesystem::create_symlink(target_, next_key_path(key_));

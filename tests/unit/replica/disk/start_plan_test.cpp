@@ -16,7 +16,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-class StartPlanTest : public ::testing::Test {
+class DataDirectoryStartupTest : public ::testing::Test {
  protected:
     [[nodiscard]] StartResult<std::vector<std::string>> prepare(StartMode mode) const {
         return prepare_data_directory(cluster_, birth_, data_, mode);
@@ -40,7 +40,7 @@ class StartPlanTest : public ::testing::Test {
     config::DataDirIdentity birth_{cluster_.cluster_id, 0};
 };
 
-TEST_F(StartPlanTest, startup_needs_no_read_access_to_the_parent_directory_or_lost_and_found) {
+TEST_F(DataDirectoryStartupTest, startup_needs_no_read_access_to_the_parent_directory_or_lost_and_found) {
     for (const StartMode mode : {StartMode::init, StartMode::member, StartMode::learner}) {
         fs::create_directory(data_);
         fs::permissions(data_, fs::perms(02770));
@@ -62,7 +62,7 @@ TEST_F(StartPlanTest, startup_needs_no_read_access_to_the_parent_directory_or_lo
     }
 }
 
-TEST_F(StartPlanTest, initializing_a_data_directory_can_be_repeated_until_the_replica_first_starts) {
+TEST_F(DataDirectoryStartupTest, initializing_a_data_directory_can_be_repeated_until_the_replica_first_starts) {
     fs::create_directory(data_);
     loyal::test::write_text(data_ / "birth.tmp-7-0", "loyal-bi");
     ASSERT_TRUE(prepare(StartMode::init));
@@ -73,7 +73,7 @@ TEST_F(StartPlanTest, initializing_a_data_directory_can_be_repeated_until_the_re
     expect_refusal(StartMode::init, FatalCode::data_foreign, "start without --init");
 }
 
-TEST_F(StartPlanTest, init_refuses_a_data_directory_with_files_left_by_an_earlier_replica_start) {
+TEST_F(DataDirectoryStartupTest, init_refuses_a_data_directory_with_files_left_by_an_earlier_replica_start) {
     for (const char* trace : {"lock", "opened", "nonce"}) {
         fs::create_directory(data_);
         loyal::test::write_text(data_ / "birth.tmp-7-0", "");
@@ -90,14 +90,14 @@ TEST_F(StartPlanTest, init_refuses_a_data_directory_with_files_left_by_an_earlie
     expect_refusal(StartMode::init, FatalCode::data_foreign, "not empty");
 }
 
-TEST_F(StartPlanTest, a_dangling_data_directory_symlink_is_refused_and_the_error_names_its_target) {
+TEST_F(DataDirectoryStartupTest, a_dangling_data_directory_symlink_is_refused_and_the_error_names_its_target) {
     fs::create_directory_symlink(directory_ / "unmounted", data_);
     for (const StartMode mode : {StartMode::init, StartMode::member, StartMode::learner}) {
         expect_refusal(mode, FatalCode::data_foreign, "unmounted, which does not exist");
     }
 }
 
-TEST_F(StartPlanTest, missing_permissions_are_found_before_anything_is_written) {
+TEST_F(DataDirectoryStartupTest, missing_permissions_are_found_before_anything_is_written) {
     if (!user_.is_unprivileged()) {
         GTEST_SKIP() << "root cannot become another user here";
     }
@@ -115,7 +115,7 @@ TEST_F(StartPlanTest, missing_permissions_are_found_before_anything_is_written) 
     }
 }
 
-TEST_F(StartPlanTest, a_state_in_another_lmdb_format_is_refused_and_kept) {
+TEST_F(DataDirectoryStartupTest, a_state_in_another_lmdb_format_is_refused_and_kept) {
     ASSERT_TRUE(prepare(StartMode::init));
     ASSERT_FALSE(opens_as_amnesiac());
     std::string next_format(8'192, '\0');
@@ -128,7 +128,7 @@ TEST_F(StartPlanTest, a_state_in_another_lmdb_format_is_refused_and_kept) {
     EXPECT_TRUE(loyal::test::read_text(data_ / "state.1/data.mdb") == next_format);
 }
 
-TEST_F(StartPlanTest, a_start_removes_only_its_own_temporary_files) {
+TEST_F(DataDirectoryStartupTest, a_start_removes_only_its_own_temporary_files) {
     ASSERT_TRUE(prepare(StartMode::init));
     for (const char* name : {"running.tmp-1-3", "state.lost.tmp-1-0", "notes.tmp-1-0"}) {
         loyal::test::write_text(data_ / name, "");
@@ -139,7 +139,8 @@ TEST_F(StartPlanTest, a_start_removes_only_its_own_temporary_files) {
     EXPECT_TRUE(fs::exists(data_ / "notes.tmp-1-0"));
 }
 
-TEST_F(StartPlanTest, recovery_from_a_lost_identity_file_moves_symlinked_data_aside_within_its_own_file_system) {
+TEST_F(DataDirectoryStartupTest,
+       recovery_from_a_lost_identity_file_moves_symlinked_data_aside_within_its_own_file_system) {
     const fs::path disk = fs::temp_directory_path() / (directory_.path().filename().string() + "-disk");
     struct stat here {
     }, there{};

@@ -55,7 +55,7 @@ void set(FaultyClock& clock, const std::string& line) {
     }
 }
 
-TEST(FaultyClock, shows_the_true_time_without_a_fault) {
+TEST(ClockFaultInjector, shows_the_true_time_without_a_fault) {
     FakeTime time;
     FaultyClock clock(time.source());
     time.pass(3 * second_us);
@@ -63,7 +63,7 @@ TEST(FaultyClock, shows_the_true_time_without_a_fault) {
     EXPECT_EQ(clock.in_force(), "");
 }
 
-TEST(FaultyClock, an_offset_applies_and_clears_immediately) {
+TEST(ClockFaultInjector, an_offset_applies_and_clears_immediately) {
     FakeTime time;
     FaultyClock clock(time.source());
     set(clock, "clock offset=-5s");
@@ -76,7 +76,7 @@ TEST(FaultyClock, an_offset_applies_and_clears_immediately) {
     EXPECT_EQ(clock.now_us(), static_cast<std::uint64_t>(start_us + second_us));
 }
 
-TEST(FaultyClock, drift_accumulates_and_is_kept_when_its_rate_changes) {
+TEST(ClockFaultInjector, drift_accumulates_and_is_kept_when_its_rate_changes) {
     FakeTime time;
     FaultyClock clock(time.source());
     set(clock, "clock drift=1000ppm");
@@ -87,7 +87,7 @@ TEST(FaultyClock, drift_accumulates_and_is_kept_when_its_rate_changes) {
     EXPECT_EQ(clock.now_us(), static_cast<std::uint64_t>(start_us + 150 * second_us + 50'000));
 }
 
-TEST(FaultyClock, an_injected_wall_clock_jump_is_applied_gradually_and_listed_as_an_active_fault) {
+TEST(ClockFaultInjector, an_injected_wall_clock_jump_is_applied_gradually_and_listed_as_an_active_fault) {
     FakeTime time;
     FaultyClock clock(time.source());
     (void)clock.now_us();
@@ -98,7 +98,7 @@ TEST(FaultyClock, an_injected_wall_clock_jump_is_applied_gradually_and_listed_as
     EXPECT_EQ(clock.in_force(), "clock jump=10000ms");
 }
 
-TEST(FaultyClock, a_frozen_clock_ignores_other_clock_faults) {
+TEST(ClockFaultInjector, a_frozen_clock_ignores_other_clock_faults) {
     FakeTime time;
     FaultyClock clock(time.source());
     const std::uint64_t then = clock.now_us();
@@ -111,7 +111,7 @@ TEST(FaultyClock, a_frozen_clock_ignores_other_clock_faults) {
     EXPECT_EQ(clock.now_us(), then + 20 * second_us);
 }
 
-TEST(FaultyClock, never_returns_a_time_before_1970) {
+TEST(ClockFaultInjector, never_returns_a_time_before_1970) {
     FakeTime time;
     time.wall_us = second_us;
     FaultyClock clock(time.source());
@@ -121,9 +121,9 @@ TEST(FaultyClock, never_returns_a_time_before_1970) {
 
 // ---- Disk
 
-class DiskFaultsTest : public ::testing::Test {
+class DiskFaultInjectorTest : public ::testing::Test {
  protected:
-    DiskFaultsTest() {
+    DiskFaultInjectorTest() {
         kvstore::LmdbOptions options;
         options.path = directory_.path() / "store";
         options.tables = {"a", "b"};
@@ -157,13 +157,13 @@ class DiskFaultsTest : public ::testing::Test {
     std::unique_ptr<FaultyStore> store_;
 };
 
-TEST_F(DiskFaultsTest, writes_succeed_without_a_fault) {
+TEST_F(DiskFaultInjectorTest, writes_succeed_without_a_fault) {
     ASSERT_TRUE(put("k", Bytes(10, 7)));
     EXPECT_EQ(get("k"), Bytes(10, 7));
     EXPECT_EQ(faults_->in_force(), "");
 }
 
-TEST_F(DiskFaultsTest, a_failing_sync_stores_nothing_until_the_fault_is_cleared) {
+TEST_F(DiskFaultInjectorTest, a_failing_sync_stores_nothing_until_the_fault_is_cleared) {
     set("disk fail-sync");
     const auto failed = put("k", Bytes(10, 7));
     ASSERT_FALSE(failed);
@@ -175,7 +175,7 @@ TEST_F(DiskFaultsTest, a_failing_sync_stores_nothing_until_the_fault_is_cleared)
     EXPECT_TRUE(put("k", Bytes(10, 7)));
 }
 
-TEST_F(DiskFaultsTest, a_slow_disk_fault_delays_a_write_by_the_configured_time) {
+TEST_F(DiskFaultInjectorTest, a_slow_disk_fault_delays_a_write_by_the_configured_time) {
     set("disk slow=60ms");
     const auto begin = std::chrono::steady_clock::now();
     ASSERT_TRUE(put("k", Bytes(10, 7)));
@@ -183,7 +183,8 @@ TEST_F(DiskFaultsTest, a_slow_disk_fault_delays_a_write_by_the_configured_time) 
     EXPECT_EQ(faults_->in_force(), "disk slow=60ms");
 }
 
-TEST_F(DiskFaultsTest, an_injected_disk_full_fault_allows_a_few_more_writes_and_then_fails_writes_but_not_reads) {
+TEST_F(DiskFaultInjectorTest,
+       an_injected_disk_full_fault_allows_a_few_more_writes_and_then_fails_writes_but_not_reads) {
     ASSERT_TRUE(put("before", Bytes(10, 1)));
     set("disk full");
     EXPECT_TRUE(faults_->full());
@@ -203,7 +204,7 @@ TEST_F(DiskFaultsTest, an_injected_disk_full_fault_allows_a_few_more_writes_and_
     EXPECT_TRUE(put("again", Bytes(10, 3))) << "another full disk, another reserve";
 }
 
-TEST_F(DiskFaultsTest, injected_corruption_flips_the_requested_number_of_bits) {
+TEST_F(DiskFaultInjectorTest, injected_corruption_flips_the_requested_number_of_bits) {
     for (int i = 0; i < 50; ++i) {
         ASSERT_TRUE(put("k" + std::to_string(i), Bytes(100, static_cast<std::uint8_t>(i))));
     }
@@ -221,7 +222,7 @@ TEST_F(DiskFaultsTest, injected_corruption_flips_the_requested_number_of_bits) {
     EXPECT_TRUE(wrong_bits == 9 || wrong_bits == 7) << wrong_bits << ": two flips of one bit undo each other";
 }
 
-TEST_F(DiskFaultsTest, disk_faults_also_apply_to_the_log) {
+TEST_F(DiskFaultInjectorTest, disk_faults_also_apply_to_the_log) {
     auto files = *kvstore::FileLogRecords::open(directory_.path() / "log");
     const kvstore::FileLogRecords& inside = *files;
     FaultyLogRecords log(std::move(files), faults_, 100'000);
@@ -260,7 +261,7 @@ TEST_F(DiskFaultsTest, disk_faults_also_apply_to_the_log) {
     EXPECT_TRUE(wrong_bits == 9 || wrong_bits == 7) << wrong_bits;
 }
 
-TEST_F(DiskFaultsTest, injected_corruption_flips_no_bits_in_an_empty_store) {
+TEST_F(DiskFaultInjectorTest, injected_corruption_flips_no_bits_in_an_empty_store) {
     const auto flipped = rot_bits(*store_, 2, 9, 42);
     ASSERT_TRUE(flipped);
     EXPECT_EQ(*flipped, 0U);
@@ -268,7 +269,7 @@ TEST_F(DiskFaultsTest, injected_corruption_flips_no_bits_in_an_empty_store) {
 
 // ---- Process
 
-TEST(ProcessFaults, the_restart_command_after_an_injected_crash_keeps_the_arguments_and_adds_a_start_delay) {
+TEST(ProcessFaultInjector, the_restart_command_after_an_injected_crash_keeps_the_arguments_and_adds_a_start_delay) {
     const std::vector<std::string> given = {"/bin/loyald", "--config", "c.toml", "--fault",
                                             "none",        "--id",     "2",      "--start-after=1s"};
     const std::vector<std::string> expected = {
@@ -281,7 +282,7 @@ TEST(ProcessFaults, the_restart_command_after_an_injected_crash_keeps_the_argume
 }
 
 // A child of the test pauses itself repeatedly, so the test sees it stop and resume however late the test is scheduled.
-TEST(ProcessFaults, a_pause_stops_and_then_resumes_the_process) {
+TEST(ProcessFaultInjector, a_pause_stops_and_then_resumes_the_process) {
     const auto begin = std::chrono::steady_clock::now();
     const pid_t child = ::fork();
     ASSERT_GE(child, 0);
@@ -301,13 +302,13 @@ TEST(ProcessFaults, a_pause_stops_and_then_resumes_the_process) {
     ::waitpid(child, &status, 0);
 }
 
-TEST(ProcessFaults, a_crash_fault_kills_the_process) {
+TEST(ProcessFaultInjector, a_crash_fault_kills_the_process) {
     EXPECT_EXIT(crash_now(), ::testing::KilledBySignal(SIGKILL), "");
 }
 
 // ---- The fault that outlives its process
 
-TEST(LastingFault, an_injected_fault_is_persisted_across_restarts_only_if_it_includes_amnesia) {
+TEST(InjectedFaultPersistence, an_injected_fault_is_persisted_across_restarts_only_if_it_includes_amnesia) {
     const loyal::test::TemporaryDirectory directory;
     EXPECT_EQ(*kept_fault(directory.path()), "");
     ASSERT_TRUE(keep_fault(directory.path(), *faults::parse_fault("silent")));

@@ -25,7 +25,7 @@ LinkFaults link_with(const faults::LinkFault& fault, std::uint64_t seed = 7) {
     return link;
 }
 
-TEST(LinkFaults, a_connection_without_a_fault_lets_everything_through_immediately) {
+TEST(NetworkFaultInjector, a_connection_without_a_fault_lets_everything_through_immediately) {
     LinkFaults link(1);
     for (std::uint64_t now = 0; now < 1'000; ++now) {
         EXPECT_EQ(link.depart(now, frame_bytes), std::vector<std::uint64_t>{now});
@@ -33,7 +33,7 @@ TEST(LinkFaults, a_connection_without_a_fault_lets_everything_through_immediatel
     EXPECT_EQ(link.counters().lost + link.counters().delayed + link.counters().duplicated, 0U);
 }
 
-TEST(LinkFaults, a_cut_connection_loses_everything) {
+TEST(NetworkFaultInjector, a_cut_connection_loses_everything) {
     LinkFaults link = link_with({.cut = true});
     for (int i = 0; i < 100; ++i) {
         EXPECT_TRUE(link.depart(5, frame_bytes).empty());
@@ -44,7 +44,7 @@ TEST(LinkFaults, a_cut_connection_loses_everything) {
 }
 
 // Of 20,000 frames at 0.3 the share is within five standard deviations.
-TEST(LinkFaults, frames_are_dropped_and_duplicated_at_the_configured_rates) {
+TEST(NetworkFaultInjector, frames_are_dropped_and_duplicated_at_the_configured_rates) {
     LinkFaults link = link_with({.drop = 0.3, .duplicate = 0.1});
     std::size_t lost = 0, twice = 0;
     for (int i = 0; i < 20'000; ++i) {
@@ -58,7 +58,7 @@ TEST(LinkFaults, frames_are_dropped_and_duplicated_at_the_configured_rates) {
     EXPECT_EQ(link.counters().duplicated, twice);
 }
 
-TEST(LinkFaults, probability_zero_never_applies_and_one_always_does) {
+TEST(NetworkFaultInjector, probability_zero_never_applies_and_one_always_does) {
     LinkFaults always = link_with({.drop = 1});
     LinkFaults never = link_with({.duplicate = 0, .reorder = 0});
     for (int i = 0; i < 5'000; ++i) {
@@ -67,7 +67,7 @@ TEST(LinkFaults, probability_zero_never_applies_and_one_always_does) {
     }
 }
 
-RC_GTEST_PROP(LinkFaultsProperty, delay_and_jitter_stay_in_their_bounds_and_keep_order, ()) {
+RC_GTEST_PROP(NetworkFaultInjectorProperty, delay_and_jitter_stay_in_their_bounds_and_keep_order, ()) {
     const auto delay_ms = *rc::gen::inRange<std::uint64_t>(0, 100);
     const auto jitter_ms = *rc::gen::inRange<std::uint64_t>(0, 100);
     LinkFaults link = link_with({.delay_ms = delay_ms, .jitter_ms = jitter_ms}, *rc::gen::arbitrary<std::uint64_t>());
@@ -83,7 +83,7 @@ RC_GTEST_PROP(LinkFaultsProperty, delay_and_jitter_stay_in_their_bounds_and_keep
     }
 }
 
-TEST(LinkFaults, jitter_uses_its_whole_range) {
+TEST(NetworkFaultInjector, jitter_uses_its_whole_range) {
     LinkFaults link = link_with({.delay_ms = 20, .jitter_ms = 10});
     std::uint64_t least = UINT64_MAX, most = 0;
     for (std::uint64_t i = 0; i < 1'000; ++i) {
@@ -96,7 +96,7 @@ TEST(LinkFaults, jitter_uses_its_whole_range) {
     EXPECT_GT(most, 29'500U);
 }
 
-TEST(LinkFaults, reordered_frames_are_overtaken) {
+TEST(NetworkFaultInjector, reordered_frames_are_overtaken) {
     LinkFaults link = link_with({.reorder = 0.2});
     std::size_t overtaken = 0;
     std::uint64_t last = 0;
@@ -115,7 +115,7 @@ TEST(LinkFaults, reordered_frames_are_overtaken) {
     }
 }
 
-TEST(LinkFaults, a_rate_limit_spaces_out_frames_and_bounds_the_queue) {
+TEST(NetworkFaultInjector, a_rate_limit_spaces_out_frames_and_bounds_the_queue) {
     LinkFaults link = link_with({.rate_bytes_s = 50'000});
     for (std::uint64_t i = 1; i <= 100; ++i) {
         EXPECT_EQ(link.depart(0, 500), std::vector<std::uint64_t>{i * 10'000});
@@ -130,14 +130,14 @@ TEST(LinkFaults, a_rate_limit_spaces_out_frames_and_bounds_the_queue) {
     EXPECT_GT(accepted, 2U);
 }
 
-TEST(LinkFaults, frames_sent_after_a_fault_is_changed_do_not_wait_behind_frames_delayed_by_the_old_fault) {
+TEST(NetworkFaultInjector, frames_sent_after_a_fault_is_changed_do_not_wait_behind_frames_delayed_by_the_old_fault) {
     LinkFaults link = link_with({.delay_ms = 600'000, .rate_bytes_s = 100});
     (void)link.depart(0, 1'000'000);
     link.set({.delay_ms = 1});
     EXPECT_EQ(link.depart(10, 1), std::vector<std::uint64_t>{1'010});
 }
 
-TEST(LinkFaults, the_same_seed_gives_the_same_faults) {
+TEST(NetworkFaultInjector, the_same_seed_gives_the_same_faults) {
     const faults::LinkFault fault{0.2, 0.2, 0.2, 10, 5, 0, false};
     LinkFaults a = link_with(fault, 3), b = link_with(fault, 3), c = link_with(fault, 4);
     bool differs = false;
@@ -151,9 +151,9 @@ TEST(LinkFaults, the_same_seed_gives_the_same_faults) {
 
 // ---- On a loop
 
-class FaultyLinksTest : public test::LoopTest {
+class NetworkFaultInjectorLoopTest : public test::LoopTest {
  protected:
-    FaultyLinksTest()
+    NetworkFaultInjectorLoopTest()
         : links_(
               loop_, {0, 1, 2, 3}, consensus::ReplicaIndex(0), 5,
               [this](const LinkEnd& to, SharedBytes frame) { left_.emplace_back(to, frame->at(0)); },
@@ -183,7 +183,7 @@ class FaultyLinksTest : public test::LoopTest {
     FaultyLinks links_;
 };
 
-TEST_F(FaultyLinksTest, a_fault_affects_only_its_own_connection) {
+TEST_F(NetworkFaultInjectorLoopTest, a_fault_affects_only_its_own_connection) {
     set("net to=1 cut");
     send(1, 1);
     send(2, 2);
@@ -192,7 +192,7 @@ TEST_F(FaultyLinksTest, a_fault_affects_only_its_own_connection) {
     EXPECT_EQ(links_.in_force(), "net to=1 cut");
 }
 
-TEST_F(FaultyLinksTest, delayed_frames_are_sent_in_order_and_flushed) {
+TEST_F(NetworkFaultInjectorLoopTest, delayed_frames_are_sent_in_order_and_flushed) {
     set("net to=all delay=30ms");
     const auto begin = std::chrono::steady_clock::now();
     for (std::uint8_t i = 0; i < 20; ++i) {
@@ -207,7 +207,7 @@ TEST_F(FaultyLinksTest, delayed_frames_are_sent_in_order_and_flushed) {
     EXPECT_EQ(links_.held_bytes(), 0U);
 }
 
-TEST_F(FaultyLinksTest, an_injected_peer_rate_limit_is_delegated_to_the_transport) {
+TEST_F(NetworkFaultInjectorLoopTest, an_injected_peer_rate_limit_is_delegated_to_the_transport) {
     set("net to=2 rate=100");
     send(2, 1);
     EXPECT_EQ(names(), std::vector<int>{1});
@@ -216,7 +216,7 @@ TEST_F(FaultyLinksTest, an_injected_peer_rate_limit_is_delegated_to_the_transpor
     EXPECT_EQ(rates_[2], 0U);
 }
 
-TEST_F(FaultyLinksTest, a_fault_for_clients_does_not_affect_peers) {
+TEST_F(NetworkFaultInjectorLoopTest, a_fault_for_clients_does_not_affect_peers) {
     set("net to=clients drop=1");
     links_.send(ClientLinkId{5}, std::make_shared<const Bytes>(Bytes(1, 1)));
     send(1, 2);
@@ -228,7 +228,7 @@ TEST_F(FaultyLinksTest, a_fault_for_clients_does_not_affect_peers) {
     links_.closed(5);
 }
 
-TEST_F(FaultyLinksTest, healing_releases_delayed_frames_immediately) {
+TEST_F(NetworkFaultInjectorLoopTest, healing_releases_delayed_frames_immediately) {
     set("net to=1,2 delay=10m");
     send(1, 1);
     send(2, 2);
@@ -240,7 +240,7 @@ TEST_F(FaultyLinksTest, healing_releases_delayed_frames_immediately) {
     EXPECT_EQ(names(), (std::vector<int>{1, 2, 3}));
 }
 
-TEST_F(FaultyLinksTest, cutting_a_connection_drops_its_delayed_frames) {
+TEST_F(NetworkFaultInjectorLoopTest, cutting_a_connection_drops_its_delayed_frames) {
     set("net to=1 delay=20ms");
     send(1, 1);
     set("net to=1 cut");
@@ -250,7 +250,7 @@ TEST_F(FaultyLinksTest, cutting_a_connection_drops_its_delayed_frames) {
     EXPECT_EQ(names(), std::vector<int>{2});
 }
 
-TEST_F(FaultyLinksTest, reports_the_faults_of_all_connections) {
+TEST_F(NetworkFaultInjectorLoopTest, reports_the_faults_of_all_connections) {
     set("net to=all drop=0.5");
     set("net to=2 delay=7ms jitter=2ms");
     const auto said = nlohmann::json::parse(links_.json());

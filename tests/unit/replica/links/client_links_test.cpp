@@ -4,7 +4,7 @@
 namespace loyal::replica::links_test {
 namespace {
 
-class ClientLinksTest : public TransportTest {
+class ReplicaClientConnectionsTest : public PeerTransportTest {
  protected:
     void start_clients(ClientLinksOptions options = {}) {
         crypto::initialize();
@@ -49,7 +49,7 @@ class ClientLinksTest : public TransportTest {
     std::vector<std::uint64_t> down_;
 };
 
-TEST_F(ClientLinksTest, a_known_client_connects_and_gets_a_response) {
+TEST_F(ReplicaClientConnectionsTest, a_known_client_connects_and_gets_a_response) {
     start_clients();
     const auto one = client(101);
     ASSERT_TRUE(until([&] { return one->up && up_.size() == 1; }));
@@ -67,7 +67,7 @@ TEST_F(ClientLinksTest, a_known_client_connects_and_gets_a_response) {
     clients_->flush();
 }
 
-TEST_F(ClientLinksTest, the_idle_timeout_disconnects_only_clients_that_have_previously_sent_a_keepalive) {
+TEST_F(ReplicaClientConnectionsTest, the_idle_timeout_disconnects_only_clients_that_have_previously_sent_a_keepalive) {
     start_clients({.silence_max = 120ms});
     const Caller& older = join(101);
     Caller& newer = join(101);
@@ -78,7 +78,8 @@ TEST_F(ClientLinksTest, the_idle_timeout_disconnects_only_clients_that_have_prev
     EXPECT_TRUE(got_.empty());
 }
 
-TEST_F(ClientLinksTest, a_client_that_sends_a_frame_too_slowly_is_disconnected_even_if_it_never_used_keepalives) {
+TEST_F(ReplicaClientConnectionsTest,
+       a_client_that_sends_a_frame_too_slowly_is_disconnected_even_if_it_never_used_keepalives) {
     start_clients({.silence_max = 120ms});
     Caller& one = join(101);
     const Bytes request = one.seal(std::string(10'000, 'x'));
@@ -89,7 +90,8 @@ TEST_F(ClientLinksTest, a_client_that_sends_a_frame_too_slowly_is_disconnected_e
     EXPECT_TRUE(one.closed);
 }
 
-TEST_F(ClientLinksTest, a_client_gets_keepalives_and_stays_connected_while_the_replica_pauses_reading_from_it) {
+TEST_F(ReplicaClientConnectionsTest,
+       a_client_gets_keepalives_and_stays_connected_while_the_replica_pauses_reading_from_it) {
     start_clients({.silence_max = 120ms});
     Caller& one = join(101);
     one.write(one.seal(string_of(wire::client_keepalive())));
@@ -101,7 +103,7 @@ TEST_F(ClientLinksTest, a_client_gets_keepalives_and_stays_connected_while_the_r
     EXPECT_TRUE(until([&] { return got_.size() == 1; }));
 }
 
-TEST_F(ClientLinksTest, the_client_port_refuses_connections_from_unknown_keys_and_from_replicas) {
+TEST_F(ReplicaClientConnectionsTest, the_client_port_refuses_connections_from_unknown_keys_and_from_replicas) {
     start_clients();
     const auto stranger = client(55);
     const auto replica = call(2, crypto::LinkRole::replica);
@@ -110,7 +112,7 @@ TEST_F(ClientLinksTest, the_client_port_refuses_connections_from_unknown_keys_an
     EXPECT_EQ(clients_->connections(), 0U);
 }
 
-TEST_F(ClientLinksTest, connections_are_bounded) {
+TEST_F(ReplicaClientConnectionsTest, connections_are_bounded) {
     start_clients({.connections_max = 2});
     const auto one = client(101);
     const auto two = client(101);
@@ -122,7 +124,7 @@ TEST_F(ClientLinksTest, connections_are_bounded) {
     EXPECT_EQ(clients_->connections(), 2U);
 }
 
-TEST_F(ClientLinksTest, a_client_that_holds_all_connection_slots_cannot_lock_out_another_client) {
+TEST_F(ReplicaClientConnectionsTest, a_client_that_holds_all_connection_slots_cannot_lock_out_another_client) {
     start_clients();
     clients_->limit_connections(3, 1);
     std::vector<std::unique_ptr<Caller>> greedy;
@@ -141,7 +143,7 @@ TEST_F(ClientLinksTest, a_client_that_holds_all_connection_slots_cannot_lock_out
     EXPECT_EQ(clients_->connections(), 3U);
 }
 
-TEST_F(ClientLinksTest, an_organization_cannot_raise_its_share_of_connections_by_using_more_client_keys) {
+TEST_F(ReplicaClientConnectionsTest, an_organization_cannot_raise_its_share_of_connections_by_using_more_client_keys) {
     start_clients();
     govern();
     clients_->limit_connections(4, 1);
@@ -155,7 +157,7 @@ TEST_F(ClientLinksTest, an_organization_cannot_raise_its_share_of_connections_by
     EXPECT_TRUE(until([&] { return down_.size() == 2 && clients_->connections() == 4; }));
 }
 
-TEST_F(ClientLinksTest, a_client_with_the_approver_role_gets_one_connection_even_at_the_connection_limit) {
+TEST_F(ReplicaClientConnectionsTest, a_client_with_the_approver_role_gets_one_connection_even_at_the_connection_limit) {
     start_clients();
     govern();
     clients_->limit_connections(2, 1);
@@ -164,7 +166,7 @@ TEST_F(ClientLinksTest, a_client_with_the_approver_role_gets_one_connection_even
     EXPECT_TRUE(join(31).closed) << "once";
 }
 
-TEST_F(ClientLinksTest, concurrent_large_incoming_frames_are_limited_per_organization) {
+TEST_F(ReplicaClientConnectionsTest, concurrent_large_incoming_frames_are_limited_per_organization) {
     start_clients();
     govern();
     constexpr std::size_t senders = PartyBuffers::receivers_max + 3, frame_bytes = 60'000;
@@ -193,7 +195,7 @@ TEST_F(ClientLinksTest, concurrent_large_incoming_frames_are_limited_per_organiz
     EXPECT_TRUE(until([&] { return got_.size() == senders; }));
 }
 
-TEST_F(ClientLinksTest, a_large_response_closes_its_connection_if_the_client_has_too_many_unread_bytes) {
+TEST_F(ReplicaClientConnectionsTest, a_large_response_closes_its_connection_if_the_client_has_too_many_unread_bytes) {
     start_clients();
     govern();
     const auto response = std::make_shared<const Bytes>(limits::frame_bytes_max, 0x41);
@@ -211,7 +213,7 @@ TEST_F(ClientLinksTest, a_large_response_closes_its_connection_if_the_client_has
     EXPECT_EQ(down_, std::vector{up_[connections].first});
 }
 
-TEST_F(ClientLinksTest, all_clients_of_an_organization_share_one_limit_on_unread_response_bytes) {
+TEST_F(ReplicaClientConnectionsTest, all_clients_of_an_organization_share_one_limit_on_unread_response_bytes) {
     start_clients();
     govern();
     for (const int key : {10, 11, 12, 13, 14, 15, 16, 30}) {
@@ -234,7 +236,7 @@ TEST_F(ClientLinksTest, all_clients_of_an_organization_share_one_limit_on_unread
     EXPECT_TRUE(has_room(6));
 }
 
-TEST_F(ClientLinksTest, a_client_that_reads_nothing_is_disconnected) {
+TEST_F(ReplicaClientConnectionsTest, a_client_that_reads_nothing_is_disconnected) {
     start_clients({.outbound_bytes_max = 1U << 20U});
     const auto one = client(101);
     ASSERT_TRUE(until([&] { return one->up && up_.size() == 1; }));
@@ -247,7 +249,7 @@ TEST_F(ClientLinksTest, a_client_that_reads_nothing_is_disconnected) {
     EXPECT_EQ(down_.size(), 1U);
 }
 
-TEST_F(ClientLinksTest, total_buffer_memory_is_bounded_by_closing_the_largest_connection) {
+TEST_F(ReplicaClientConnectionsTest, total_buffer_memory_is_bounded_by_closing_the_largest_connection) {
     start_clients({.held_bytes_max = 2U << 20U});
     const auto one = client(101);
     const auto two = client(102);
@@ -263,7 +265,7 @@ TEST_F(ClientLinksTest, total_buffer_memory_is_bounded_by_closing_the_largest_co
 }
 
 // Whoever announces a frame and keeps back its end.
-TEST_F(ClientLinksTest, incomplete_frames_count_toward_the_memory_bound) {
+TEST_F(ReplicaClientConnectionsTest, incomplete_frames_count_toward_the_memory_bound) {
     start_clients({.held_bytes_max = 100'000});
     const auto one = client(101);
     ASSERT_TRUE(until([&] { return up_.size() == 1; }));
@@ -277,7 +279,7 @@ TEST_F(ClientLinksTest, incomplete_frames_count_toward_the_memory_bound) {
     EXPECT_TRUE(got_.empty());
 }
 
-TEST_F(ClientLinksTest, three_bad_messages_disconnect_a_client) {
+TEST_F(ReplicaClientConnectionsTest, three_bad_messages_disconnect_a_client) {
     start_clients();
     const auto one = client(101);
     const auto other = client(102);

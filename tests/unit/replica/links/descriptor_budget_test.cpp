@@ -7,7 +7,7 @@
 namespace loyal::replica {
 namespace {
 
-TEST(DescriptorBudget, the_budgeted_file_descriptors_never_exceed_the_process_limit) {
+TEST(FileDescriptorBudget, the_budgeted_file_descriptors_never_exceed_the_process_limit) {
     constexpr std::size_t always_open = 24;
     for (const std::size_t members : {3U, 4U, 7U, 31U}) {
         for (std::size_t limit = 0; limit < 2'500; ++limit) {
@@ -20,13 +20,13 @@ TEST(DescriptorBudget, the_budgeted_file_descriptors_never_exceed_the_process_li
     }
 }
 
-TEST(DescriptorBudget, storage_gets_as_many_file_descriptors_under_a_ulimit_of_1024_as_under_a_very_high_one) {
+TEST(FileDescriptorBudget, storage_gets_as_many_file_descriptors_under_a_ulimit_of_1024_as_under_a_very_high_one) {
     const DescriptorBudget usual = descriptor_budget(4, {1024});
     EXPECT_EQ(usual.storage, descriptor_budget(4, {1'000'000}).storage);
     EXPECT_GT(usual.clients, 500U);
 }
 
-TEST(DescriptorBudget, the_error_for_too_few_file_descriptors_names_the_required_ulimit) {
+TEST(FileDescriptorBudget, the_error_for_too_few_file_descriptors_names_the_required_ulimit) {
     EXPECT_TRUE(descriptor_budget(4, {48}).is_enough);
     const DescriptorBudget low = descriptor_budget(4, {47});
     EXPECT_FALSE(low.is_enough);

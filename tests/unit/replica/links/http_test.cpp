@@ -5,7 +5,7 @@
 namespace loyal::replica {
 namespace {
 
-class HttpTest : public test::LoopTest {
+class ReplicaHttpServerTest : public test::LoopTest {
  protected:
     void SetUp() override { ASSERT_TRUE(server_.listen("127.0.0.1", 0)); }
     std::string ask(const std::string& request) {
@@ -28,7 +28,7 @@ class HttpTest : public test::LoopTest {
                        }};
 };
 
-TEST_F(HttpTest, answers_get_with_status_type_and_body) {
+TEST_F(ReplicaHttpServerTest, answers_get_with_status_type_and_body) {
     const std::string metrics = ask(get("/metrics"));
     EXPECT_EQ(metrics.rfind("HTTP/1.1 200", 0), 0U) << metrics;
     EXPECT_NE(metrics.find("Content-Type: text/plain"), std::string::npos);
@@ -37,29 +37,29 @@ TEST_F(HttpTest, answers_get_with_status_type_and_body) {
     EXPECT_EQ(ask(get("/else")).rfind("HTTP/1.1 404", 0), 0U);
 }
 
-TEST_F(HttpTest, a_query_string_is_ignored_when_routing_a_request) {
+TEST_F(ReplicaHttpServerTest, a_query_string_is_ignored_when_routing_a_request) {
     EXPECT_EQ(ask(get("/metrics?x=1")).rfind("HTTP/1.1 200", 0), 0U);
 }
 
-TEST_F(HttpTest, a_post_request_is_refused_with_status_405) {
+TEST_F(ReplicaHttpServerTest, a_post_request_is_refused_with_status_405) {
     EXPECT_EQ(ask("POST /metrics HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: 2\r\n\r\nhi")
                   .rfind("HTTP/1.1 405", 0),
               0U);
 }
 
-TEST_F(HttpTest, a_request_that_is_too_large_is_refused) {
+TEST_F(ReplicaHttpServerTest, a_request_that_is_too_large_is_refused) {
     const std::string header = "GET /metrics HTTP/1.1\r\nHost: x\r\nX-Long: " + std::string(20'000, 'a') + "\r\n\r\n";
     EXPECT_EQ(ask(header).rfind("HTTP/1.1 413", 0), 0U);
     const std::string body = "POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 100000\r\n\r\n";
     EXPECT_EQ(ask(body).rfind("HTTP/1.1 413", 0), 0U);
 }
 
-TEST_F(HttpTest, garbage_is_refused_and_the_next_request_is_answered) {
+TEST_F(ReplicaHttpServerTest, garbage_is_refused_and_the_next_request_is_answered) {
     EXPECT_EQ(ask("\x01\x02\x03 nonsense\r\n\r\n").rfind("HTTP/1.1 400", 0), 0U);
     EXPECT_EQ(ask(get("/metrics")).rfind("HTTP/1.1 200", 0), 0U);
 }
 
-TEST_F(HttpTest, a_connection_answers_several_requests) {
+TEST_F(ReplicaHttpServerTest, a_connection_answers_several_requests) {
     Socket socket = connect(server_.port());
     const std::string twice = "GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n" + get("/health");
     write(socket, {twice.begin(), twice.end()});
@@ -69,7 +69,7 @@ TEST_F(HttpTest, a_connection_answers_several_requests) {
     EXPECT_NE(answer.find("HTTP/1.1 503"), std::string::npos);
 }
 
-TEST_F(HttpTest, the_wildcard_address_accepts_ipv4_and_ipv6) {
+TEST_F(ReplicaHttpServerTest, the_wildcard_address_accepts_ipv4_and_ipv6) {
     HttpServer everywhere(loop_, [](const std::string&) { return HttpAnswer{200, "text/plain", "yes"}; });
     ASSERT_TRUE(everywhere.listen("::", 0));
     Socket old_family = connect(everywhere.port());  // 127.0.0.1
@@ -84,7 +84,7 @@ TEST_F(HttpTest, the_wildcard_address_accepts_ipv4_and_ipv6) {
     EXPECT_FALSE(error) << error.message();
 }
 
-TEST_F(HttpTest, a_taken_port_is_a_clear_error) {
+TEST_F(ReplicaHttpServerTest, a_taken_port_is_a_clear_error) {
     HttpServer second(loop_, [](const std::string&) { return HttpAnswer{}; });
     const auto done = second.listen("127.0.0.1", server_.port());
     ASSERT_FALSE(done);

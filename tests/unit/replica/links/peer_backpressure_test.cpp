@@ -4,7 +4,7 @@
 namespace loyal::replica::links_test {
 namespace {
 
-TEST_F(TransportTest, a_flooding_peer_cannot_reset_its_input_quota_by_reconnecting_or_block_other_peers) {
+TEST_F(PeerTransportTest, a_flooding_peer_cannot_reset_its_input_quota_by_reconnecting_or_block_other_peers) {
     start();
     callee_->handles = false;
     std::unique_ptr<Caller> flooder;
@@ -35,7 +35,7 @@ TEST_F(TransportTest, a_flooding_peer_cannot_reset_its_input_quota_by_reconnecti
 
 // Its window is closed, which a timeout of unacknowledged data would count as silence. Neither side receives a
 // message for longer than the limit of rule W4, and only the busy side's keepalives arrive.
-TEST_F(TransportTest, a_peer_that_is_too_busy_to_read_keeps_its_connection) {
+TEST_F(PeerTransportTest, a_peer_that_is_too_busy_to_read_keeps_its_connection) {
     for (const bool mutant : {false, true}) {
         PeerTransportOptions options;
         // Keepalives come every third of this. Each one restarts the kernel's probe timer of 200 ms, which must expire
@@ -59,7 +59,7 @@ TEST_F(TransportTest, a_peer_that_is_too_busy_to_read_keeps_its_connection) {
     }
 }
 
-TEST_F(TransportTest, a_frame_of_the_largest_size_arrives_whole) {
+TEST_F(PeerTransportTest, a_frame_of_the_largest_size_arrives_whole) {
     start();
     dial();
     caller_->transport.send(ReplicaIndex(3), std::make_shared<const Bytes>(limits::frame_bytes_max, 0x41));
@@ -72,7 +72,7 @@ TEST_F(TransportTest, a_frame_of_the_largest_size_arrives_whole) {
     EXPECT_EQ(caller_->transport.stats().frames_dropped, 1U) << "too large for any frame: dropped, not asserted";
 }
 
-TEST_F(TransportTest, the_queue_for_a_slow_peer_is_bounded_and_drops_the_oldest_frames) {
+TEST_F(PeerTransportTest, the_queue_for_a_slow_peer_is_bounded_and_drops_the_oldest_frames) {
     start({.outbound_bytes_max = 1U << 20U});
     const auto peer = call(2);
     ASSERT_TRUE(until([&] { return peer->up && callee_->transport.links_up() == 1; }));
@@ -89,7 +89,7 @@ TEST_F(TransportTest, the_queue_for_a_slow_peer_is_bounded_and_drops_the_oldest_
 }
 
 // It would have to work them off before it gets the blocks that it asks for.
-TEST_F(TransportTest, proposals_queued_for_a_peer_that_stops_reading_are_bounded_and_the_excess_is_dropped) {
+TEST_F(PeerTransportTest, proposals_queued_for_a_peer_that_stops_reading_are_bounded_and_the_excess_is_dropped) {
     start();
     const auto peer = call(2);
     ASSERT_TRUE(until([&] { return peer->up && callee_->transport.links_up() == 1; }));
@@ -112,7 +112,7 @@ TEST_F(TransportTest, proposals_queued_for_a_peer_that_stops_reading_are_bounded
     EXPECT_EQ(callee_->transport.outbound_bytes(), waiting + 100) << "anything else waits";
 }
 
-TEST_F(TransportTest, a_paused_transport_reads_nothing_until_it_is_resumed) {
+TEST_F(PeerTransportTest, a_paused_transport_reads_nothing_until_it_is_resumed) {
     start();
     dial();
     callee_->transport.pause_all(true);
@@ -127,7 +127,7 @@ TEST_F(TransportTest, a_paused_transport_reads_nothing_until_it_is_resumed) {
     EXPECT_TRUE(until([&] { return callee_->got.size() == 50; }));
 }
 
-TEST_F(TransportTest, reading_from_a_connection_pauses_while_too_many_bytes_are_unprocessed) {
+TEST_F(PeerTransportTest, reading_from_a_connection_pauses_while_too_many_bytes_are_unprocessed) {
     start();
     dial();
     callee_->handles = false;

@@ -5,7 +5,7 @@
 namespace loyal::replica::links_test {
 namespace {
 
-TEST_F(TransportTest, two_replicas_connect_and_send_in_both_directions) {
+TEST_F(PeerTransportTest, two_replicas_connect_and_send_in_both_directions) {
     start();
     dial();
     caller_->transport.send(ReplicaIndex(3), frame("hello"));
@@ -21,7 +21,7 @@ TEST_F(TransportTest, two_replicas_connect_and_send_in_both_directions) {
     EXPECT_EQ(callee_->transport.stats().frames_in, 2U);
 }
 
-TEST(Vanished, a_host_counts_as_gone_if_it_acknowledges_neither_data_nor_probes) {
+TEST(DeadPeerHostDetection, a_host_counts_as_gone_if_it_acknowledges_neither_data_nor_probes) {
     const auto after = [](unsigned repeats, unsigned probes, unsigned silence_ms) {
         tcp_info info{};
         info.tcpi_retransmits = static_cast<std::uint8_t>(repeats);
@@ -37,7 +37,7 @@ TEST(Vanished, a_host_counts_as_gone_if_it_acknowledges_neither_data_nor_probes)
 }
 
 // The caller's kernel acknowledges every byte, as a proxy does that delivers none.
-TEST_F(TransportTest, a_silent_connection_is_closed_and_an_idle_one_is_kept) {
+TEST_F(PeerTransportTest, a_silent_connection_is_closed_and_an_idle_one_is_kept) {
     start({.silence_max = 240ms});
     dial({.silence_max = 240ms});
     const auto silent = call(2);
@@ -49,7 +49,7 @@ TEST_F(TransportTest, a_silent_connection_is_closed_and_an_idle_one_is_kept) {
     EXPECT_TRUE(callee_->got.empty()) << "a keepalive is not delivered";
 }
 
-TEST_F(TransportTest, a_lost_connection_is_dialled_again) {
+TEST_F(PeerTransportTest, a_lost_connection_is_dialled_again) {
     start();
     dial();
     callee_->transport.link_of(ReplicaIndex(0))->close("test");
@@ -59,7 +59,7 @@ TEST_F(TransportTest, a_lost_connection_is_dialled_again) {
     EXPECT_TRUE(until([&] { return callee_->got.size() == 1; }));
 }
 
-TEST_F(TransportTest, a_replica_that_starts_later_is_reached) {
+TEST_F(PeerTransportTest, a_replica_that_starts_later_is_reached) {
     start();
     callee_->transport.stop();
     loop_.restart();
@@ -75,7 +75,7 @@ TEST_F(TransportTest, a_replica_that_starts_later_is_reached) {
     EXPECT_TRUE(until([&] { return caller_->transport.link_of(ReplicaIndex(3)) != nullptr; }));
 }
 
-TEST_F(TransportTest, a_peer_address_override_takes_effect_on_the_next_connection_attempt) {
+TEST_F(PeerTransportTest, a_peer_address_override_takes_effect_on_the_next_connection_attempt) {
     start();
     cluster_.replicas[3].advertise = "127.0.0.2";
     caller_ = std::make_unique<Peer>(loop_, cluster_, 0);
@@ -85,7 +85,7 @@ TEST_F(TransportTest, a_peer_address_override_takes_effect_on_the_next_connectio
     EXPECT_TRUE(until([&] { return caller_->transport.link_of(ReplicaIndex(3)) != nullptr; }));
 }
 
-TEST_F(TransportTest, a_replica_that_cannot_be_dialed_uses_an_outbound_connection_until_its_peer_can_reach_it) {
+TEST_F(PeerTransportTest, a_replica_that_cannot_be_dialed_uses_an_outbound_connection_until_its_peer_can_reach_it) {
     start({.reverse_after = 1ms});
     cluster_.replicas[0].peer_port = 0;
     cluster_.replicas[3].advertise = "127.0.0.2";
@@ -112,7 +112,8 @@ TEST_F(TransportTest, a_replica_that_cannot_be_dialed_uses_an_outbound_connectio
     EXPECT_EQ(link()->id(), regular);
 }
 
-TEST_F(TransportTest, dialing_a_peer_successfully_replaces_an_inbound_connection_from_a_stale_process_with_its_key) {
+TEST_F(PeerTransportTest,
+       dialing_a_peer_successfully_replaces_an_inbound_connection_from_a_stale_process_with_its_key) {
     start();
     cluster_.replicas[0].peer_port = 0;
     cluster_.replicas[3].advertise = "127.0.0.2";
@@ -133,7 +134,7 @@ TEST_F(TransportTest, dialing_a_peer_successfully_replaces_an_inbound_connection
     EXPECT_TRUE(lower.link_of(ReplicaIndex(3))->is_outgoing());
 }
 
-TEST_F(TransportTest, a_newer_connection_of_the_same_replica_replaces_the_older) {
+TEST_F(PeerTransportTest, a_newer_connection_of_the_same_replica_replaces_the_older) {
     start();
     const auto first = call(2);
     ASSERT_TRUE(until([&] { return first->up && callee_->transport.links_up() == 1; }));
@@ -146,7 +147,7 @@ TEST_F(TransportTest, a_newer_connection_of_the_same_replica_replaces_the_older)
 
 // ---- Clones
 
-TEST(CloneDetector, restarts_reconnections_and_late_frames_are_not_reported_as_a_replica_running_twice) {
+TEST(DuplicateReplicaDetector, restarts_reconnections_and_late_frames_are_not_reported_as_a_replica_running_twice) {
     CloneDetector detector;
     CloneDetector::Time now;
     for (std::uint64_t process = 1; process < 50; ++process, now += 1min) {
@@ -161,7 +162,7 @@ TEST(CloneDetector, restarts_reconnections_and_late_frames_are_not_reported_as_a
     }
 }
 
-TEST(CloneDetector, two_processes_that_alternately_send_as_the_same_replica_are_reported_until_one_stops) {
+TEST(DuplicateReplicaDetector, two_processes_that_alternately_send_as_the_same_replica_are_reported_until_one_stops) {
     CloneDetector detector;
     CloneDetector::Time now;
     for (int i = 0; i < 4; ++i) {
@@ -176,13 +177,13 @@ TEST(CloneDetector, two_processes_that_alternately_send_as_the_same_replica_are_
     EXPECT_FALSE(detector.has_clone(now));
 }
 
-class CloneTest : public TransportTest {
+class DuplicateReplicaTransportTest : public PeerTransportTest {
  protected:
     void TearDown() override {
         if (clone_) {
             clone_->transport.stop();
         }
-        TransportTest::TearDown();
+        PeerTransportTest::TearDown();
     }
     // Lets `original` and the clone send to `observer` until it reports a clone of replica `cloned`.
     bool is_reported(Peer& original, ReplicaIndex cloned, Peer& observer, ReplicaIndex observer_id) {
@@ -198,7 +199,7 @@ class CloneTest : public TransportTest {
     std::unique_ptr<Peer> clone_;
 };
 
-class RedundantConnection : public TransportTest {
+class RedundantPeerConnection : public PeerTransportTest {
  protected:
     // Connects replica 0 to replica 3, and lets replica 0 accept reverse connections.
     void connect(PeerTransportOptions options) {
@@ -215,14 +216,15 @@ class RedundantConnection : public TransportTest {
     }
 };
 
-TEST_F(RedundantConnection, a_second_connection_from_an_already_connected_peer_is_closed_if_it_sends_nothing) {
+TEST_F(RedundantPeerConnection, a_second_connection_from_an_already_connected_peer_is_closed_if_it_sends_nothing) {
     connect({.handshake_timeout = 1s});
     const auto reverse = call_in_reverse();
     EXPECT_TRUE(until([&] { return reverse->closed; }));
     EXPECT_EQ(caller_->ups.size(), 1U);
 }
 
-TEST_F(RedundantConnection, a_second_connection_from_a_peer_is_closed_if_a_third_arrives_or_it_sends_a_large_frame) {
+TEST_F(RedundantPeerConnection,
+       a_second_connection_from_a_peer_is_closed_if_a_third_arrives_or_it_sends_a_large_frame) {
     connect({.handshake_timeout = 1h});
     const auto first = call_in_reverse(), second = call_in_reverse();
     ASSERT_TRUE(until([&] { return first->closed; }));
@@ -235,7 +237,7 @@ TEST_F(RedundantConnection, a_second_connection_from_a_peer_is_closed_if_a_third
     EXPECT_EQ(caller_->ups.size(), 1U);
 }
 
-TEST_F(CloneTest, two_processes_that_dial_in_as_the_same_replica_are_reported_as_clones) {
+TEST_F(DuplicateReplicaTransportTest, two_processes_that_dial_in_as_the_same_replica_are_reported_as_clones) {
     start({.process_id = 3});
     dial({.process_id = 1});
     clone_ = std::make_unique<Peer>(loop_, cluster_, 0, PeerTransportOptions{.process_id = 2});
@@ -244,7 +246,8 @@ TEST_F(CloneTest, two_processes_that_dial_in_as_the_same_replica_are_reported_as
     EXPECT_FALSE(callee_->transport.clones_of(ReplicaIndex(1)).has_clone(std::chrono::steady_clock::now()));
 }
 
-TEST_F(CloneTest, a_duplicate_process_of_an_already_dialed_peer_is_reported_and_its_frames_are_dropped) {
+TEST_F(DuplicateReplicaTransportTest,
+       a_duplicate_process_of_an_already_dialed_peer_is_reported_and_its_frames_are_dropped) {
     start({.process_id = 1});
     cluster_.replicas[0].peer_port = 0;
     dial({.process_id = 3});

@@ -6,7 +6,7 @@
 namespace loyal::replica::links_test {
 namespace {
 
-class PrioritiesTest : public TransportTest {
+class PeerMessagePriorityTest : public PeerTransportTest {
  protected:
     // Connects two replicas, and lets the sender learn that the receiver accepts fragments.
     void connect_pair() {
@@ -29,7 +29,7 @@ class PrioritiesTest : public TransportTest {
     }
 };
 
-TEST_F(PrioritiesTest, votes_and_new_view_messages_overtake_queued_proposals_but_not_each_other) {
+TEST_F(PeerMessagePriorityTest, votes_and_new_view_messages_overtake_queued_proposals_but_not_each_other) {
     connect_pair();
     caller_->transport.send(ReplicaIndex(3), sample_frame(Tag::proposal, 100));
     caller_->transport.send(ReplicaIndex(3), sample_frame(Tag::new_view, 10));
@@ -39,7 +39,7 @@ TEST_F(PrioritiesTest, votes_and_new_view_messages_overtake_queued_proposals_but
     EXPECT_EQ(sizes(), (std::vector<std::size_t>{10, 11, 100, 101}));
 }
 
-TEST_F(PrioritiesTest, a_heartbeat_overtakes_a_proposal_that_the_kernel_cannot_send) {
+TEST_F(PeerMessagePriorityTest, a_heartbeat_overtakes_a_proposal_that_the_kernel_cannot_send) {
     connect_pair();
     callee_->transport.pause_all(true);
     const SharedBytes proposal = sample_frame(Tag::proposal, limits::frame_bytes_max);
@@ -54,7 +54,7 @@ TEST_F(PrioritiesTest, a_heartbeat_overtakes_a_proposal_that_the_kernel_cannot_s
     EXPECT_EQ(caller_->transport.stats().frames_out, 2U);
 }
 
-TEST_F(PrioritiesTest, votes_overtake_a_throttled_proposal_which_completes_once_the_limit_is_removed) {
+TEST_F(PeerMessagePriorityTest, votes_overtake_a_throttled_proposal_which_completes_once_the_limit_is_removed) {
     connect_pair();
     caller_->transport.limit_proposals(ReplicaIndex(3), 2 * wire::fragment_bytes);
     send(sample_frame(Tag::proposal, 100'000));
@@ -69,7 +69,7 @@ TEST_F(PrioritiesTest, votes_overtake_a_throttled_proposal_which_completes_once_
     EXPECT_EQ(sizes(), (std::vector<std::size_t>{10, 100'000}));
 }
 
-TEST_F(PrioritiesTest, a_peer_that_does_not_advertise_fragment_support_gets_whole_frames) {
+TEST_F(PeerMessagePriorityTest, a_peer_that_does_not_advertise_fragment_support_gets_whole_frames) {
     start();
     const auto older = call(2);
     ASSERT_TRUE(until([&] { return older->up; }));
@@ -81,7 +81,8 @@ TEST_F(PrioritiesTest, a_peer_that_does_not_advertise_fragment_support_gets_whol
     EXPECT_TRUE(older->frames[0] == *sample_frame(Tag::proposal, 100'000));
 }
 
-TEST_F(PrioritiesTest, receiving_a_clock_probe_with_padding_lets_the_replica_estimate_the_connection_bandwidth) {
+TEST_F(PeerMessagePriorityTest,
+       receiving_a_clock_probe_with_padding_lets_the_replica_estimate_the_connection_bandwidth) {
     connect_pair();
     send(std::make_shared<const Bytes>(
         wire::encode(consensus::ClockProbe{0, consensus::ClockProbe::padding_bytes_max})));
@@ -95,7 +96,8 @@ TEST_F(PrioritiesTest, receiving_a_clock_probe_with_padding_lets_the_replica_est
     EXPECT_TRUE(estimate.bytes_per_ms());
 }
 
-TEST_F(PrioritiesTest, a_vote_overtakes_a_large_proposal_that_is_sent_in_fragments_under_an_injected_rate_limit) {
+TEST_F(PeerMessagePriorityTest,
+       a_vote_overtakes_a_large_proposal_that_is_sent_in_fragments_under_an_injected_rate_limit) {
     connect_pair();
     caller_->transport.limit_rate(ReplicaIndex(3), 500'000);
     const auto begin = std::chrono::steady_clock::now();
@@ -109,7 +111,7 @@ TEST_F(PrioritiesTest, a_vote_overtakes_a_large_proposal_that_is_sent_in_fragmen
     EXPECT_TRUE(until([&] { return callee_->got.size() == 2; }));
 }
 
-TEST_F(PrioritiesTest, partly_received_frames_complete_once_the_peer_is_below_its_input_quota_again) {
+TEST_F(PeerMessagePriorityTest, partly_received_frames_complete_once_the_peer_is_below_its_input_quota_again) {
     connect_pair();
     callee_->handles = false;
     for (std::uint8_t i = 0; i < 3; ++i) {

@@ -89,7 +89,7 @@ TEST_F(PeerReceiverTest, an_invalid_fragment_bypasses_reassembly_and_is_rejected
     }
 }
 
-RC_GTEST_PROP(ReassemblerProperty, bad_fragments_cannot_inflate_memory_or_change_the_traffic_class, ()) {
+RC_GTEST_PROP(FrameReassemblyProperty, bad_fragments_cannot_inflate_memory_or_change_the_traffic_class, ()) {
     static const std::vector<Bytes> pool = [] {
         std::vector<Bytes> all;
         for (const Tag tag : {Tag::proposal, Tag::relay, Tag::blocks}) {

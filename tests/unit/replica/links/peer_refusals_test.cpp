@@ -5,7 +5,7 @@
 namespace loyal::replica::links_test {
 namespace {
 
-TEST_F(TransportTest, an_unknown_key_is_refused_and_told_why) {
+TEST_F(PeerTransportTest, an_unknown_key_is_refused_and_told_why) {
     start();
     const auto stranger = call(77);
     ASSERT_TRUE(until([&] { return stranger->closed; }));
@@ -18,7 +18,7 @@ TEST_F(TransportTest, an_unknown_key_is_refused_and_told_why) {
     still_alive();
 }
 
-TEST_F(TransportTest, a_client_key_cannot_connect_as_a_replica) {
+TEST_F(PeerTransportTest, a_client_key_cannot_connect_as_a_replica) {
     start();
     const auto client = call(101, crypto::LinkRole::client);
     ASSERT_TRUE(until([&] { return client->closed; }));
@@ -26,7 +26,7 @@ TEST_F(TransportTest, a_client_key_cannot_connect_as_a_replica) {
     still_alive();
 }
 
-TEST_F(TransportTest, another_cluster_is_refused) {
+TEST_F(PeerTransportTest, another_cluster_is_refused) {
     start();
     config::Cluster mine = cluster_;
     cluster_.cluster_id.bytes[0] ^= 1;
@@ -41,7 +41,7 @@ TEST_F(TransportTest, another_cluster_is_refused) {
     still_alive();
 }
 
-TEST_F(TransportTest, connections_with_a_malformed_oversized_or_truncated_handshake_are_closed_and_counted) {
+TEST_F(PeerTransportTest, connections_with_a_malformed_oversized_or_truncated_handshake_are_closed_and_counted) {
     start({.handshake_timeout = 200ms});
     const std::vector<Bytes> openings = {
         Bytes(1'000, 0xFF),                             // a length over every bound
@@ -61,7 +61,7 @@ TEST_F(TransportTest, connections_with_a_malformed_oversized_or_truncated_handsh
     still_alive();
 }
 
-TEST_F(TransportTest, a_connection_closed_during_the_handshake_is_counted_as_refused) {
+TEST_F(PeerTransportTest, a_connection_closed_during_the_handshake_is_counted_as_refused) {
     start();
     {
         Socket socket = connect(port_);
@@ -71,7 +71,7 @@ TEST_F(TransportTest, a_connection_closed_during_the_handshake_is_counted_as_ref
     still_alive();
 }
 
-TEST_F(TransportTest, connections_that_never_start_a_handshake_are_evicted_silently_and_do_not_lock_out_a_peer) {
+TEST_F(PeerTransportTest, connections_that_never_start_a_handshake_are_evicted_silently_and_do_not_lock_out_a_peer) {
     start({.handshake_timeout = 1h});
     callee_->transport.limit_handshakes(3);
     std::vector<Socket> idle;
@@ -83,7 +83,7 @@ TEST_F(TransportTest, connections_that_never_start_a_handshake_are_evicted_silen
     EXPECT_TRUE(callee_->refused.empty());
 }
 
-TEST_F(TransportTest, a_replayed_frame_ends_the_connection) {
+TEST_F(PeerTransportTest, a_replayed_frame_ends_the_connection) {
     start();
     const auto peer = call(2);
     ASSERT_TRUE(until([&] { return peer->up; }));
@@ -97,7 +97,7 @@ TEST_F(TransportTest, a_replayed_frame_ends_the_connection) {
     still_alive();
 }
 
-TEST_F(TransportTest, a_tampered_frame_closes_the_connection) {
+TEST_F(PeerTransportTest, a_tampered_frame_closes_the_connection) {
     start();
     const auto peer = call(2);
     ASSERT_TRUE(until([&] { return peer->up; }));
@@ -109,7 +109,7 @@ TEST_F(TransportTest, a_tampered_frame_closes_the_connection) {
     still_alive();
 }
 
-TEST_F(TransportTest, an_oversized_frame_after_the_handshake_ends_the_connection) {
+TEST_F(PeerTransportTest, an_oversized_frame_after_the_handshake_ends_the_connection) {
     start();
     const auto peer = call(2);
     ASSERT_TRUE(until([&] { return peer->up; }));
@@ -119,7 +119,7 @@ TEST_F(TransportTest, an_oversized_frame_after_the_handshake_ends_the_connection
 }
 
 // docs/internals/protocol/model.md.
-TEST_F(TransportTest, three_bad_messages_disconnect_and_temporarily_ban_a_peer) {
+TEST_F(PeerTransportTest, three_bad_messages_disconnect_and_temporarily_ban_a_peer) {
     start();
     const auto peer = call(2);
     ASSERT_TRUE(until([&] { return peer->up && callee_->transport.links_up() == 1; }));

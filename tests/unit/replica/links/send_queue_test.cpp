@@ -17,7 +17,7 @@ namespace {
 
 using wire::SendClass;
 
-TEST(SendQueue, each_message_type_gets_its_priority_class) {
+TEST(PeerSendQueue, each_message_type_gets_its_priority_class) {
     const auto class_of = [](Tag tag, std::size_t size) {
         return wire::send_class_of(wire::kind_of(*sample_frame(tag, size)), size);
     };
@@ -32,7 +32,7 @@ TEST(SendQueue, each_message_type_gets_its_priority_class) {
     EXPECT_EQ(class_of(Tag::clock_probe, 1'000), SendClass::bulk);
 }
 
-TEST(SendQueue, a_control_frame_waits_for_one_fragment_at_most) {
+TEST(PeerSendQueue, a_control_frame_waits_for_one_fragment_at_most) {
     SendQueue queue;
     enqueue(queue, sample_frame(Tag::proposal, 100'000));
     EXPECT_EQ(queue.pop(true).size, wire::fragment_bytes);
@@ -41,7 +41,7 @@ TEST(SendQueue, a_control_frame_waits_for_one_fragment_at_most) {
     EXPECT_EQ(queue.pop(true).offset, wire::fragment_bytes);
 }
 
-TEST(SendQueue, throttled_proposals_keep_their_order_and_do_not_delay_other_message_types) {
+TEST(PeerSendQueue, throttled_proposals_keep_their_order_and_do_not_delay_other_message_types) {
     SendQueue queue;
     enqueue(queue, sample_frame(Tag::proposal, 20'000));
     enqueue(queue, sample_frame(Tag::proposal, 100));
@@ -56,7 +56,7 @@ TEST(SendQueue, throttled_proposals_keep_their_order_and_do_not_delay_other_mess
     EXPECT_EQ(queue.pop(true).size, 100U);
 }
 
-TEST(SendQueue, a_peer_without_fragment_support_gets_whole_frames_in_priority_order) {
+TEST(PeerSendQueue, a_peer_without_fragment_support_gets_whole_frames_in_priority_order) {
     SendQueue queue;
     enqueue(queue, sample_frame(Tag::blocks, 200'000));
     enqueue(queue, sample_frame(Tag::proposal, 100'000));
@@ -67,7 +67,7 @@ TEST(SendQueue, a_peer_without_fragment_support_gets_whole_frames_in_priority_or
     EXPECT_TRUE(queue.empty());
 }
 
-TEST(SendQueue, bulk_data_competing_with_proposals_gets_a_quarter_of_the_bandwidth_even_after_idling) {
+TEST(PeerSendQueue, bulk_data_competing_with_proposals_gets_a_quarter_of_the_bandwidth_even_after_idling) {
     SendQueue queue;
     for (int i = 0; i < 100; ++i) {
         enqueue(queue, sample_frame(Tag::proposal, 50'000));
@@ -85,7 +85,7 @@ TEST(SendQueue, bulk_data_competing_with_proposals_gets_a_quarter_of_the_bandwid
     EXPECT_NEAR(bulk / all, 0.25, 0.02);
 }
 
-TEST(SendQueue, a_retransmission_is_skipped_while_the_original_frame_is_still_queued) {
+TEST(PeerSendQueue, a_retransmission_is_skipped_while_the_original_frame_is_still_queued) {
     for (const Tag tag : {Tag::relay, Tag::view_change, Tag::new_view}) {
         SendQueue queue;
         enqueue(queue, sample_frame(tag, 40'000));
@@ -104,7 +104,7 @@ TEST(SendQueue, a_retransmission_is_skipped_while_the_original_frame_is_still_qu
     }
 }
 
-TEST(SendQueue, an_injected_duplicate_is_sent_twice) {
+TEST(PeerSendQueue, an_injected_duplicate_is_sent_twice) {
     SendQueue queue;
     const SharedBytes relay = sample_frame(Tag::relay, 100);
     enqueue(queue, relay);
@@ -112,7 +112,7 @@ TEST(SendQueue, an_injected_duplicate_is_sent_twice) {
     EXPECT_EQ(queue.frames(SendClass::relay), 2U);
 }
 
-TEST(SendQueue, drops_the_oldest_data_then_control_frames_and_never_a_partly_sent_frame) {
+TEST(PeerSendQueue, drops_the_oldest_data_then_control_frames_and_never_a_partly_sent_frame) {
     SendQueue queue;
     enqueue(queue, sample_frame(Tag::proposal, wire::fragment_bytes + 1));
     (void)queue.pop(true);
@@ -129,7 +129,7 @@ TEST(SendQueue, drops_the_oldest_data_then_control_frames_and_never_a_partly_sen
     EXPECT_FALSE(queue.drop_oldest());
 }
 
-TEST(SendQueue, a_new_catch_up_request_is_not_served_until_the_previous_response_is_fully_dequeued) {
+TEST(PeerSendQueue, a_new_catch_up_request_is_not_served_until_the_previous_response_is_fully_dequeued) {
     const consensus::ReplicaIndex peer(1);
     SendQueue queue;
     AnswersUnderWay answers;
@@ -148,7 +148,8 @@ TEST(SendQueue, a_new_catch_up_request_is_not_served_until_the_previous_response
 }
 
 // Random pushes, pops and drops, with the peer's offer arriving at a random moment.
-RC_GTEST_PROP(SendQueueProperty, frames_arrive_intact_in_class_order_and_never_before_an_earlier_control_frame, ()) {
+RC_GTEST_PROP(PeerSendQueueProperty, frames_arrive_intact_in_class_order_and_never_before_an_earlier_control_frame,
+              ()) {
     SendQueue queue;
     PeerReceiver receiver;
     std::vector<SharedBytes> sent;
@@ -195,7 +196,7 @@ RC_GTEST_PROP(SendQueueProperty, frames_arrive_intact_in_class_order_and_never_b
     }
 }
 
-TEST(UnsentLimit, the_limit_on_unsent_socket_bytes_grows_with_the_connection_bandwidth) {
+TEST(SocketUnsentBytesLimit, the_limit_on_unsent_socket_bytes_grows_with_the_connection_bandwidth) {
     const auto limit = [](std::uint32_t window_bytes, std::uint32_t round_trip_us) {
         tcp_info info{};
         info.tcpi_snd_mss = 1'000;

@@ -129,7 +129,7 @@ struct Peer {
     PeerTransport transport;
 };
 
-class TransportTest : public test::LoopTest {
+class PeerTransportTest : public test::LoopTest {
  protected:
     // Replica 3 listens; replica 0 knows where.
     void start(PeerTransportOptions options = {}) {

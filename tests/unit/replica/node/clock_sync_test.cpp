@@ -250,7 +250,7 @@ TEST(ClockSyncTest, no_clock_offset_is_estimated_if_all_replica_clocks_disagree)
 
 // ---- Jumps
 
-struct Jumps : ::testing::Test {
+struct PeerClockJumpDetection : ::testing::Test {
     void all_answer(int rounds = 2) {
         for (int i = 0; i < rounds; ++i) {
             for (const std::size_t peer : {1UL, 2UL, 3UL}) {
@@ -261,7 +261,7 @@ struct Jumps : ::testing::Test {
     Bench bench;
 };
 
-TEST_F(Jumps, a_clock_jump_on_a_peer_is_detected_and_its_new_time_is_accepted) {
+TEST_F(PeerClockJumpDetection, a_clock_jump_on_a_peer_is_detected_and_its_new_time_is_accepted) {
     all_answer();
     bench.ahead_us[2] = 4'000'000;
     all_answer(10);
@@ -273,7 +273,7 @@ TEST_F(Jumps, a_clock_jump_on_a_peer_is_detected_and_its_new_time_is_accepted) {
     EXPECT_EQ(view.verdict, ClockVerdict::inside);
 }
 
-TEST_F(Jumps, a_clock_jump_invalidates_earlier_samples) {
+TEST_F(PeerClockJumpDetection, a_clock_jump_invalidates_earlier_samples) {
     all_answer();
     bench.ahead_us[2] = 4'000'000;
     for (int i = 0; i < 6; ++i) {
@@ -285,7 +285,8 @@ TEST_F(Jumps, a_clock_jump_invalidates_earlier_samples) {
     EXPECT_EQ(bench.view().peer_jumps[2], 1U);
 }
 
-TEST_F(Jumps, a_peer_clock_jump_is_logged_with_the_replica_id_rather_than_its_index_after_a_member_removal) {
+TEST_F(PeerClockJumpDetection,
+       a_peer_clock_jump_is_logged_with_the_replica_id_rather_than_its_index_after_a_member_removal) {
     ClockSyncOptions options = Bench::options(4, 1);
     options.ids = {0, 2, 3, 4};
     bench.sync = ClockSync(options);
@@ -295,7 +296,7 @@ TEST_F(Jumps, a_peer_clock_jump_is_logged_with_the_replica_id_rather_than_its_in
     EXPECT_THAT(bench.sync.take_notes(), ElementsAre(HasSubstr("replica 3 jumped")));
 }
 
-TEST_F(Jumps, a_forward_jump_of_the_local_clock_is_not_blamed_on_the_peers) {
+TEST_F(PeerClockJumpDetection, a_forward_jump_of_the_local_clock_is_not_blamed_on_the_peers) {
     all_answer();
     bench.ahead_us[0] = 4'000'000;
     all_answer(4);
@@ -309,7 +310,7 @@ TEST_F(Jumps, a_forward_jump_of_the_local_clock_is_not_blamed_on_the_peers) {
     EXPECT_EQ(view.verdict, ClockVerdict::outside);
 }
 
-TEST_F(Jumps, a_backward_jump_of_the_local_clock_is_detected_immediately) {
+TEST_F(PeerClockJumpDetection, a_backward_jump_of_the_local_clock_is_detected_immediately) {
     all_answer();
     const ClockProbe before = bench.await_probe(1);
     bench.ahead_us[0] = -4'000'000;
@@ -324,7 +325,7 @@ TEST_F(Jumps, a_backward_jump_of_the_local_clock_is_detected_immediately) {
     EXPECT_NEAR(static_cast<double>(view.outside_by_us), 4'000'000, 2'000);
 }
 
-TEST_F(Jumps, repeated_clock_jumps_do_not_flood_the_log) {
+TEST_F(PeerClockJumpDetection, repeated_clock_jumps_do_not_flood_the_log) {
     all_answer();
     for (int i = 1; i <= 60; ++i) {
         bench.ahead_us[3] = i * 1'000'000;
@@ -336,7 +337,7 @@ TEST_F(Jumps, repeated_clock_jumps_do_not_flood_the_log) {
     EXPECT_LE(lines, bench.now_us / 10'000'000 + 1);
 }
 
-TEST_F(Jumps, a_slewed_clock_is_not_reported_as_a_jump) {
+TEST_F(PeerClockJumpDetection, a_slewed_clock_is_not_reported_as_a_jump) {
     for (int i = 0; i < 200; ++i) {
         bench.ahead_us[3] += 10'000;  // as fast as SlewedClock moves in half a second
         all_answer(1);

@@ -140,7 +140,7 @@ std::int64_t any_offset_ms(sim::Random& random, std::int64_t bound) {
     return static_cast<std::int64_t>(random.below(static_cast<std::uint64_t>(2 * bound + 1))) - bound;
 }
 
-TEST(ClockWorldTest, nodes_find_out_how_far_apart_their_clocks_are) {
+TEST(ClusterClockSkewTest, nodes_find_out_how_far_apart_their_clocks_are) {
     ClockWorld world({4, 7, 400, 0});
     world.clocks = {{0, 0}, {12, 0}, {-30, 0}, {3, 0}};
     world.start();
@@ -157,7 +157,7 @@ TEST(ClockWorldTest, nodes_find_out_how_far_apart_their_clocks_are) {
     EXPECT_EQ(view.unasked, 0U);
 }
 
-TEST(ClockWorldTest, a_crash_tolerant_cluster_compares_clocks_too) {
+TEST(ClusterClockSkewTest, a_crash_tolerant_cluster_compares_clocks_too) {
     ClockWorld world({3, 7, 400, 0}, consensus::FaultModel::crash);
     world.clocks = {{0, 0}, {2, 0}, {2'000, 0}};
     world.start();
@@ -171,7 +171,7 @@ TEST(ClockWorldTest, a_crash_tolerant_cluster_compares_clocks_too) {
 constexpr std::int64_t hour_ms = 3'600'000;
 using Leads = std::vector<std::int64_t>;
 
-TEST(ClockWorldTest, replica_clocks_jump_to_system_time_only_after_a_quorum_of_system_clocks_agrees_for_10_s) {
+TEST(ClusterClockSkewTest, replica_clocks_jump_to_system_time_only_after_a_quorum_of_system_clocks_agrees_for_10_s) {
     const std::pair<Leads, Leads> cases[] = {{{hour_ms, hour_ms, hour_ms, hour_ms}, {0, 0, 0, 0}},
                                              {{hour_ms, hour_ms, hour_ms, 0}, {0, 0, 0, 0}},
                                              {{hour_ms, hour_ms, hour_ms, 2 * hour_ms}, {0, 0, 0, 2 * hour_ms}},
@@ -191,7 +191,7 @@ TEST(ClockWorldTest, replica_clocks_jump_to_system_time_only_after_a_quorum_of_s
     }
 }
 
-TEST(ClockWorldTest, repeated_brief_system_clock_errors_do_not_step_the_replica_clocks) {
+TEST(ClusterClockSkewTest, repeated_brief_system_clock_errors_do_not_step_the_replica_clocks) {
     for (const std::size_t n : {4UL, 7UL}) {
         ClockWorld world({n, 9, 400, 0});
         world.start();
@@ -204,7 +204,8 @@ TEST(ClockWorldTest, repeated_brief_system_clock_errors_do_not_step_the_replica_
     }
 }
 
-TEST(ClockWorldTest, replica_clocks_that_jumped_to_a_wrong_time_return_to_system_time_despite_a_byzantine_replica) {
+TEST(ClusterClockSkewTest,
+     replica_clocks_that_jumped_to_a_wrong_time_return_to_system_time_despite_a_byzantine_replica) {
     for (const std::int64_t by_ms : {-hour_ms, hour_ms, 100 * hour_ms}) {
         for (std::size_t stepped = 1; stepped <= 3; ++stepped) {
             ClockWorld world({4, 9, 400, 0});
@@ -218,7 +219,7 @@ TEST(ClockWorldTest, replica_clocks_that_jumped_to_a_wrong_time_return_to_system
     }
 }
 
-TEST(ClockWorldTest, a_replica_refuses_to_jump_to_a_wrong_system_time_that_only_a_byzantine_peer_confirms) {
+TEST(ClusterClockSkewTest, a_replica_refuses_to_jump_to_a_wrong_system_time_that_only_a_byzantine_peer_confirms) {
     for (const std::int64_t by_ms : {-hour_ms, hour_ms}) {
         ClockWorld world({4, 9, 400, 0});
         world.start();
@@ -232,7 +233,7 @@ TEST(ClockWorldTest, a_replica_refuses_to_jump_to_a_wrong_system_time_that_only_
     }
 }
 
-TEST(ClockWorldTest, all_four_replicas_jump_to_system_time_after_an_admin_steps_the_clocks_of_two) {
+TEST(ClusterClockSkewTest, all_four_replicas_jump_to_system_time_after_an_admin_steps_the_clocks_of_two) {
     const std::pair<std::int64_t, std::uint8_t> cases[] = {{3 * hour_ms, 8}, {-hour_ms, 7}};
     for (const auto& [by_ms, version] : cases) {
         ClockWorld world({4, 9, 400, 0, version});
@@ -251,7 +252,7 @@ TEST(ClockWorldTest, all_four_replicas_jump_to_system_time_after_an_admin_steps_
     }
 }
 
-TEST(ClockWorldTest, replica_clocks_automatically_follow_a_large_backward_system_clock_jump_and_its_correction) {
+TEST(ClusterClockSkewTest, replica_clocks_automatically_follow_a_large_backward_system_clock_jump_and_its_correction) {
     ClockWorld world({4, 9, 400, 0});
     world.start();
     sim::TimeUs now = 0;
@@ -262,7 +263,7 @@ TEST(ClockWorldTest, replica_clocks_automatically_follow_a_large_backward_system
     }
 }
 
-TEST(ClockWorldTest, undoing_a_backward_clock_step_needs_no_admin_command_even_hours_later) {
+TEST(ClusterClockSkewTest, undoing_a_backward_clock_step_needs_no_admin_command_even_hours_later) {
     ClockWorld world({3, 9, 400, 0}, consensus::FaultModel::crash);
     world.start();
     world.leads_ms.assign(3, -24 * hour_ms);
@@ -273,7 +274,7 @@ TEST(ClockWorldTest, undoing_a_backward_clock_step_needs_no_admin_command_even_h
     EXPECT_EQ(world.nodes[0]->clock_step(), ClockStep::automatic);
 }
 
-TEST(ClockWorldTest, all_replicas_attribute_a_clock_jump_to_the_right_replica) {
+TEST(ClusterClockSkewTest, all_replicas_attribute_a_clock_jump_to_the_right_replica) {
     for (const std::int64_t by_ms : {-5'000, 5'000}) {
         ClockWorld world({4, 9, 400, 0});
         world.start();
@@ -296,7 +297,7 @@ TEST(ClockWorldTest, all_replicas_attribute_a_clock_jump_to_the_right_replica) {
 
 // The true offset is within the claimed uncertainty at any time, for ways of any length, loss, and clocks that drift
 // apart by up to 500 ppm.
-RC_GTEST_PROP(ClockWorldProperty, the_true_offset_is_within_the_claimed_uncertainty, (std::uint64_t seed)) {
+RC_GTEST_PROP(ClusterClockSkewProperty, the_true_offset_is_within_the_claimed_uncertainty, (std::uint64_t seed)) {
     sim::Random random(seed);
     ClockWorld::Shape shape;
     shape.n = 3 + random.below(5);
@@ -362,7 +363,7 @@ void start_with_lies(Lied& lied, std::uint64_t seed) {
 }
 
 // Correct clocks that show the same time: f liars among n = 3f + 1 cannot move the majority's interval off it.
-RC_GTEST_PROP(ClockWorldProperty, byzantine_replicas_cannot_shift_the_majority_time, (std::uint64_t seed)) {
+RC_GTEST_PROP(ClusterClockSkewProperty, byzantine_replicas_cannot_shift_the_majority_time, (std::uint64_t seed)) {
     Lied lied = with_liars(seed, 0);
     start_with_lies(lied, seed);
     for (sim::TimeUs now = 2 * sim::second; now < 10 * sim::second; now += 700 * sim::ms) {
@@ -389,7 +390,7 @@ RC_GTEST_PROP(ClockWorldProperty, byzantine_replicas_cannot_shift_the_majority_t
 }
 
 // Correct clocks that differ, each two by less than half of PRECISION: no lie makes one of them look wrong to itself.
-RC_GTEST_PROP(ClockWorldProperty, byzantine_peers_cannot_trigger_a_skew_alarm_on_a_correct_clock,
+RC_GTEST_PROP(ClusterClockSkewProperty, byzantine_peers_cannot_trigger_a_skew_alarm_on_a_correct_clock,
               (std::uint64_t seed)) {
     Lied lied = with_liars(seed, 45);
     start_with_lies(lied, seed);

@@ -18,7 +18,7 @@ void submit(World& world, std::size_t node, LinkId link, std::uint64_t seq) {
     world.nodes[node]->client_envelope(link, world.cluster.verified_envelope(seq));
 }
 
-TEST(NodeTest, a_newly_connected_client_is_sent_the_current_primary_and_time) {
+TEST(ReplicaNodeTest, a_newly_connected_client_is_sent_the_current_primary_and_time) {
     World world(4);
     connect(world, 2, 11);
     const auto welcomes = world.ports[2].told_to<wire::Welcome>(11);
@@ -28,7 +28,7 @@ TEST(NodeTest, a_newly_connected_client_is_sent_the_current_primary_and_time) {
     EXPECT_EQ(welcomes[0].hlc.wall_ms(), world.wall_ms) << "nothing executed yet: the clock";
 }
 
-TEST(NodeTest, all_replicas_reply_to_a_write_in_the_byzantine_model) {
+TEST(ReplicaNodeTest, all_replicas_reply_to_a_write_in_the_byzantine_model) {
     World world(4);
     for (std::size_t i = 0; i < 4; ++i) {
         connect(world, i, 10 + i);
@@ -46,7 +46,7 @@ TEST(NodeTest, all_replicas_reply_to_a_write_in_the_byzantine_model) {
     }
 }
 
-TEST(NodeTest, only_f_plus_one_replicas_send_a_large_result_in_full) {
+TEST(ReplicaNodeTest, only_f_plus_one_replicas_send_a_large_result_in_full) {
     World world(4);
     world.result_bytes = 1000;
     for (std::size_t i = 0; i < 4; ++i) {
@@ -64,7 +64,7 @@ TEST(NodeTest, only_f_plus_one_replicas_send_a_large_result_in_full) {
 }
 
 // Rule 8e.
-TEST(NodeTest, only_the_primary_replies_in_the_crash_model) {
+TEST(ReplicaNodeTest, only_the_primary_replies_in_the_crash_model) {
     World world(3, Model::crash);
     world.result_bytes = 1000;
     for (std::size_t i = 0; i < 3; ++i) {
@@ -82,7 +82,7 @@ TEST(NodeTest, only_the_primary_replies_in_the_crash_model) {
 }
 
 // Rule D1 and pitfall 2: neither a vote nor a view change is out before the disk has it.
-TEST(NodeTest, no_message_is_sent_before_its_log_record_is_durable) {
+TEST(ReplicaNodeTest, no_message_is_sent_before_its_log_record_is_durable) {
     World world(4);
     for (std::size_t i = 0; i < 4; ++i) {
         connect(world, i, 10 + i);
@@ -114,7 +114,7 @@ void wait_in_vain(World& world) {
     }
 }
 
-TEST(NodeTest, a_view_change_message_is_sent_only_after_its_log_record_is_durable) {
+TEST(ReplicaNodeTest, a_view_change_message_is_sent_only_after_its_log_record_is_durable) {
     World world(4);
     connect(world, 1, 11);
     world.settle();
@@ -129,7 +129,7 @@ TEST(NodeTest, a_view_change_message_is_sent_only_after_its_log_record_is_durabl
     EXPECT_FALSE(world.ports[1].sent_of<consensus::ViewChange>().empty());
 }
 
-TEST(NodeTest, a_view_change_is_sent_before_it_is_durable_if_the_persist_before_send_rule_is_disabled) {
+TEST(ReplicaNodeTest, a_view_change_is_sent_before_it_is_durable_if_the_persist_before_send_rule_is_disabled) {
     World world(4, Model::byzantine, {"D1"});
     connect(world, 1, 11);
     world.settle();
@@ -139,7 +139,7 @@ TEST(NodeTest, a_view_change_is_sent_before_it_is_durable_if_the_persist_before_
     EXPECT_FALSE(world.ports[1].sent_of<consensus::ViewChange>().empty());
 }
 
-TEST(NodeTest, clients_are_notified_of_a_new_view) {
+TEST(ReplicaNodeTest, clients_are_notified_of_a_new_view) {
     World world(4);
     for (std::size_t i = 0; i < 4; ++i) {
         connect(world, i, 10 + i);
@@ -158,7 +158,7 @@ TEST(NodeTest, clients_are_notified_of_a_new_view) {
     EXPECT_EQ(world.nodes[2]->counters().guard_refusals, 0U);
 }
 
-TEST(NodeTest, a_retry_of_an_executed_request_gets_the_cached_reply) {
+TEST(ReplicaNodeTest, a_retry_of_an_executed_request_gets_the_cached_reply) {
     World world(4);
     connect(world, 2, 12);
     submit(world, 2, 12, 1);
@@ -176,7 +176,7 @@ TEST(NodeTest, a_retry_of_an_executed_request_gets_the_cached_reply) {
     EXPECT_EQ(world.nodes[2]->counters().replies_cached, 1U);
 }
 
-TEST(NodeTest, a_backup_replica_replies_to_a_retry_of_an_executed_request_in_the_crash_fault_model) {
+TEST(ReplicaNodeTest, a_backup_replica_replies_to_a_retry_of_an_executed_request_in_the_crash_fault_model) {
     World world(3, Model::crash);
     connect(world, 2, 12);
     submit(world, 2, 12, 1);
@@ -187,7 +187,7 @@ TEST(NodeTest, a_backup_replica_replies_to_a_retry_of_an_executed_request_in_the
     EXPECT_EQ(world.ports[2].told_to<wire::Reply>(12).size(), 1U);
 }
 
-TEST(NodeTest, a_rejection_at_admission_names_its_reason) {
+TEST(ReplicaNodeTest, a_rejection_at_admission_names_its_reason) {
     using kvstore::Admission;
     using wire::RefusalCode;
     const std::vector<std::pair<Admission, RefusalCode>> cases = {
@@ -211,7 +211,7 @@ TEST(NodeTest, a_rejection_at_admission_names_its_reason) {
     EXPECT_EQ(world.nodes[0]->counters().envelopes_refused, cases.size());
 }
 
-TEST(NodeTest, an_expired_request_is_refused_and_the_client_is_sent_the_current_time_again) {
+TEST(ReplicaNodeTest, an_expired_request_is_refused_and_the_client_is_sent_the_current_time_again) {
     World world(4);
     connect(world, 0, 10);
     submit(world, 0, 10, 1);
@@ -223,7 +223,7 @@ TEST(NodeTest, an_expired_request_is_refused_and_the_client_is_sent_the_current_
     EXPECT_EQ(world.ports[0].told_to<wire::Refusal>(10).at(0).code, wire::RefusalCode::expired);
 }
 
-TEST(NodeTest, a_full_disk_refuses_new_writes_until_space_is_freed) {
+TEST(ReplicaNodeTest, a_full_disk_refuses_new_writes_until_space_is_freed) {
     World world(4);
     connect(world, 0, 10);
     world.nodes[0]->refuse_writes(wire::RefusalCode::disk_full);
@@ -246,7 +246,7 @@ TEST(NodeTest, a_full_disk_refuses_new_writes_until_space_is_freed) {
     EXPECT_EQ(world.ports[0].told_to<wire::Reply>(10).size(), 1U);
 }
 
-TEST(NodeTest, a_nearly_full_disk_accepts_writes_that_need_no_space) {
+TEST(ReplicaNodeTest, a_nearly_full_disk_accepts_writes_that_need_no_space) {
     World world(4);
     connect(world, 0, 10);
     world.nodes[0]->refuse_writes(wire::RefusalCode::disk_full, true);
@@ -267,7 +267,7 @@ TEST(NodeTest, a_nearly_full_disk_accepts_writes_that_need_no_space) {
     EXPECT_FALSE(refusals.back().takes_deletes);
 }
 
-TEST(NodeTest, a_client_with_too_many_requests_awaiting_admission_is_refused_as_busy) {
+TEST(ReplicaNodeTest, a_client_with_too_many_requests_awaiting_admission_is_refused_as_busy) {
     World world(4);
     connect(world, 0, 10);
     for (std::uint64_t seq = 1; seq <= admissions_max + 1; ++seq) {
@@ -283,7 +283,7 @@ TEST(NodeTest, a_client_with_too_many_requests_awaiting_admission_is_refused_as_
 }
 
 // A client may not fill memory with a few long envelopes either.
-TEST(NodeTest, a_client_with_too_many_request_bytes_awaiting_admission_is_refused) {
+TEST(ReplicaNodeTest, a_client_with_too_many_request_bytes_awaiting_admission_is_refused) {
     World world(4);
     connect(world, 0, 10);
     const consensus::Envelope longest = world.cluster.envelope(1, 1, limits::envelope_bytes_max / 2);
@@ -306,7 +306,7 @@ void relay(World& world, std::size_t from, std::uint64_t seq) {
 }
 
 // C2: the leader is deposed for what it leaves out.
-TEST(NodeTest, client_requests_relayed_by_one_backup_replica_cannot_crowd_out_those_relayed_by_another) {
+TEST(ReplicaNodeTest, client_requests_relayed_by_one_backup_replica_cannot_crowd_out_those_relayed_by_another) {
     World world(4);
     for (std::uint64_t seq = 1; seq <= admissions_max + 1; ++seq) {
         relay(world, 1, seq);
@@ -316,7 +316,7 @@ TEST(NodeTest, client_requests_relayed_by_one_backup_replica_cannot_crowd_out_th
     EXPECT_EQ(world.ports[0].admits.size(), admissions_max + 1);
 }
 
-TEST(NodeTest, a_request_pool_filled_by_one_organization_still_admits_relayed_requests_and_other_organizations) {
+TEST(ReplicaNodeTest, a_request_pool_filled_by_one_organization_still_admits_relayed_requests_and_other_organizations) {
     World world(4);
     test::Port& port = world.ports[0];
     connect(world, 0, 10);
@@ -342,7 +342,7 @@ TEST(NodeTest, a_request_pool_filled_by_one_organization_still_admits_relayed_re
     EXPECT_EQ(port.throttles, (std::vector{flooder, flooder})) << "one refusal and one eviction";
 }
 
-TEST(NodeTest, responses_to_recovery_requests_are_rate_limited_per_peer) {
+TEST(ReplicaNodeTest, responses_to_recovery_requests_are_rate_limited_per_peer) {
     const std::vector<consensus::Setting> settings{{"window", 8}};
     World world(4, Model::byzantine, {}, {settings, settings, settings, settings});
     const auto ask = [&](std::size_t from) {
@@ -371,7 +371,7 @@ TEST(EpochEntryCheck, one_peer_cannot_crowd_others_out_of_the_message_buffer_use
     EXPECT_EQ(std::get<consensus::Received>(held.back()).from, replica(2));
 }
 
-TEST(NodeTest, a_block_fetch_response_is_accepted_only_once_and_only_from_the_peer_that_was_asked) {
+TEST(ReplicaNodeTest, a_block_fetch_response_is_accepted_only_once_and_only_from_the_peer_that_was_asked) {
     World world(4);
     EXPECT_FALSE(world.nodes[0]->expects_blocks(replica(1)));
     consensus::Heartbeat ahead;
@@ -390,7 +390,7 @@ TEST(NodeTest, a_block_fetch_response_is_accepted_only_once_and_only_from_the_pe
 }
 
 // Pitfall 9 at a whole node: a lock that is not executed holds reads back; the executed state answers with its height.
-TEST(NodeTest, a_read_waits_until_the_locked_block_is_executed_and_returns_its_height) {
+TEST(ReplicaNodeTest, a_read_waits_until_the_locked_block_is_executed_and_returns_its_height) {
     World world(4);
     for (std::size_t i = 0; i < 4; ++i) {
         connect(world, i, 10 + i);
@@ -420,7 +420,7 @@ TEST(NodeTest, a_read_waits_until_the_locked_block_is_executed_and_returns_its_h
     EXPECT_EQ(replies[0].result, bytes_of("the result"));
 }
 
-TEST(NodeTest, a_read_does_not_wait_for_the_locked_block_if_that_safety_rule_is_disabled) {
+TEST(ReplicaNodeTest, a_read_does_not_wait_for_the_locked_block_if_that_safety_rule_is_disabled) {
     World world(4, Model::byzantine, {"R2"});
     connect(world, 0, 10);
     connect(world, 1, 11);
@@ -430,7 +430,7 @@ TEST(NodeTest, a_read_does_not_wait_for_the_locked_block_if_that_safety_rule_is_
     EXPECT_EQ(world.ports[1].reads.size(), 1U);
 }
 
-TEST(NodeTest, a_read_that_waits_too_long_is_refused_as_busy) {
+TEST(ReplicaNodeTest, a_read_that_waits_too_long_is_refused_as_busy) {
     World world(4);
     for (std::size_t i = 0; i < 4; ++i) {
         connect(world, i, 10 + i);
@@ -451,7 +451,7 @@ TEST(NodeTest, a_read_that_waits_too_long_is_refused_as_busy) {
     EXPECT_EQ(world.nodes[1]->waiting_reads(), 0U);
 }
 
-TEST(NodeTest, a_result_larger_than_the_client_accepts_is_sent_as_a_digest) {
+TEST(ReplicaNodeTest, a_result_larger_than_the_client_accepts_is_sent_as_a_digest) {
     World world(4);
     connect(world, 1, 11);
     wire::Read read;
@@ -470,7 +470,7 @@ TEST(NodeTest, a_result_larger_than_the_client_accepts_is_sent_as_a_digest) {
     }
 }
 
-TEST(NodeTest, a_read_returns_a_digest_instead_of_the_result_if_the_client_requests_it) {
+TEST(ReplicaNodeTest, a_read_returns_a_digest_instead_of_the_result_if_the_client_requests_it) {
     World world(4);
     connect(world, 1, 11);
     wire::Read read;
@@ -484,7 +484,7 @@ TEST(NodeTest, a_read_returns_a_digest_instead_of_the_result_if_the_client_reque
     EXPECT_EQ(replies[0].digest, crypto::digest_of("read", view_of("long")));
 }
 
-TEST(NodeTest, a_read_without_permission_is_refused) {
+TEST(ReplicaNodeTest, a_read_without_permission_is_refused) {
     World world(4);
     connect(world, 1, 11);
     world.nodes[1]->read_done(11, wire::Read{}, consensus::Height(0), fail(Errc::permission, "no right to read"));
@@ -503,7 +503,7 @@ class Mute final : public faults::FaultModel {
     }
 };
 
-TEST(NodeTest, an_injected_mute_fault_suppresses_all_messages_to_peers_and_clients_until_cleared) {
+TEST(ReplicaNodeTest, an_injected_mute_fault_suppresses_all_messages_to_peers_and_clients_until_cleared) {
     World world(4);
     EXPECT_EQ(world.nodes[3]->fault(), "none");
     world.nodes[3]->set_fault(std::make_unique<Mute>());

@@ -32,7 +32,7 @@ bool writes(World& world, std::size_t node, std::uint64_t seq) {
     return world.nodes[node]->counters().operations_executed > before;
 }
 
-TEST(PeerReports, replicas_with_equal_settings_report_a_working_quorum) {
+TEST(PeerStatusAndSettings, replicas_with_equal_settings_report_a_working_quorum) {
     World world(4, consensus::FaultModel::byzantine, {}, revisions({100'000, 100'000, 100'000, 100'000}));
     world.link_all();
     EXPECT_TRUE(world.nodes[1]->peers_view().apart_ms) << "not before it has heard of them";
@@ -45,7 +45,7 @@ TEST(PeerReports, replicas_with_equal_settings_report_a_working_quorum) {
     }
 }
 
-TEST(PeerReports, a_reconnected_peer_is_not_listed_as_working_until_it_reports_that_it_is_voting) {
+TEST(PeerStatusAndSettings, a_reconnected_peer_is_not_listed_as_working_until_it_reports_that_it_is_voting) {
     World world(4);
     world.link_all();
     world.tick(60);
@@ -56,7 +56,7 @@ TEST(PeerReports, a_reconnected_peer_is_not_listed_as_working_until_it_reports_t
     EXPECT_EQ(world.nodes[1]->peers_view().circle, 0b1111U);
 }
 
-TEST(PeerReports, a_peer_with_different_settings_is_refused_and_the_others_continue) {
+TEST(PeerStatusAndSettings, a_peer_with_different_settings_is_refused_and_the_others_continue) {
     World world(4, consensus::FaultModel::byzantine, {}, revisions({100'000, 100'000, 1'000, 100'000}));
     world.link_all();
     EXPECT_EQ(world.nodes[0]->peers_view().words[2].refused,
@@ -71,7 +71,7 @@ TEST(PeerReports, a_peer_with_different_settings_is_refused_and_the_others_conti
     EXPECT_TRUE(world.nodes[2]->peers_view().apart_ms);
 }
 
-TEST(PeerReports, settings_split_two_against_two_are_reported_as_no_quorum) {
+TEST(PeerStatusAndSettings, settings_split_two_against_two_are_reported_as_no_quorum) {
     World world(4, consensus::FaultModel::byzantine, {}, revisions({1'000, 1'000, 2'000, 2'000}));
     world.link_all();
     EXPECT_FALSE(writes(world, 0, 1));
@@ -82,7 +82,7 @@ TEST(PeerReports, settings_split_two_against_two_are_reported_as_no_quorum) {
 }
 
 // A traitor that leads and does everything right could otherwise have the whole cluster called unhealthy.
-TEST(PeerReports, a_working_primary_that_claims_to_be_inactive_cannot_make_its_peers_report_quorum_loss) {
+TEST(PeerStatusAndSettings, a_working_primary_that_claims_to_be_inactive_cannot_make_its_peers_report_quorum_loss) {
     World world(4);
     const faults::FaultContext context{world.cluster.membership, replica(0), *world.cluster.signers[0], 1, {}};
     const faults::Fault fault = faults::parse_fault("byzantine play-dead").value();
@@ -98,7 +98,7 @@ TEST(PeerReports, a_working_primary_that_claims_to_be_inactive_cannot_make_its_p
     }
 }
 
-TEST(PeerReports, a_peer_whose_log_disk_is_full_is_reported_as_not_voting_even_in_an_idle_cluster) {
+TEST(PeerStatusAndSettings, a_peer_whose_log_disk_is_full_is_reported_as_not_voting_even_in_an_idle_cluster) {
     World world(4);
     world.link_all();
     world.tick(60);
@@ -114,7 +114,7 @@ TEST(PeerReports, a_peer_whose_log_disk_is_full_is_reported_as_not_voting_even_i
     EXPECT_FALSE(world.nodes[1]->peers_view().apart_ms);
 }
 
-TEST(PeerReports, an_old_release_that_sends_no_settings_is_accepted) {
+TEST(PeerStatusAndSettings, an_old_release_that_sends_no_settings_is_accepted) {
     auto settings = revisions({1'000, 1'000, 1'000, 1'000});
     settings[2].clear();
     World world(4, consensus::FaultModel::byzantine, {}, settings);
@@ -148,7 +148,7 @@ struct Alone {
     std::uint64_t now_ms = 10'000;
 };
 
-TEST(PeerReports, a_refused_peer_is_accepted_after_it_corrects_its_settings_or_reconnects) {
+TEST(PeerStatusAndSettings, a_refused_peer_is_accepted_after_it_corrects_its_settings_or_reconnects) {
     Alone alone;
     const consensus::Echo wrong{std::nullopt, std::nullopt, {{"window", 4}}};
     const consensus::Echo right{std::nullopt, std::nullopt, {{"window", 8}}};
@@ -164,7 +164,7 @@ TEST(PeerReports, a_refused_peer_is_accepted_after_it_corrects_its_settings_or_r
     EXPECT_TRUE(alone.hear(2, Heartbeat()));
 }
 
-TEST(PeerReports, a_settings_mismatch_message_lists_every_differing_setting_and_omits_unknown_ones) {
+TEST(PeerStatusAndSettings, a_settings_mismatch_message_lists_every_differing_setting_and_omits_unknown_ones) {
     Alone alone({{"window", 8}, {"history_revisions", 100}, {"more", 1}}, {{"heartbeat_ms", 50}});
     EXPECT_TRUE(alone.hear(
         0, consensus::Echo{std::nullopt,
@@ -174,7 +174,7 @@ TEST(PeerReports, a_settings_mismatch_message_lists_every_differing_setting_and_
     EXPECT_EQ(alone.of(0).unlike, "replica 0 has heartbeat_ms 500, this replica has 50");
 }
 
-TEST(PeerReports, a_peer_whose_release_does_not_support_the_initial_state_format_of_the_cluster_is_refused) {
+TEST(PeerStatusAndSettings, a_peer_whose_release_does_not_support_the_initial_state_format_of_the_cluster_is_refused) {
     const std::vector<Setting> settings = {{"window", 8}, {first_state_format_setting, 3}};
     Alone alone(settings);
     EXPECT_TRUE(alone.hear(0, consensus::Echo{std::nullopt, std::nullopt, {{"window", 8}}}));
@@ -186,7 +186,7 @@ TEST(PeerReports, a_peer_whose_release_does_not_support_the_initial_state_format
     EXPECT_FALSE(alone.of(0).must_upgrade);
 }
 
-TEST(PeerReports, a_peer_with_different_timer_settings_is_still_accepted) {
+TEST(PeerStatusAndSettings, a_peer_with_different_timer_settings_is_still_accepted) {
     Alone alone({{"window", 8}}, {{"tenure_ms", 0}});
     EXPECT_TRUE(alone.hear(0, consensus::Echo{std::nullopt, std::nullopt, {{"window", 8}, {"tenure_ms", 9}}}));
     EXPECT_TRUE(alone.hear(0, Heartbeat()));
@@ -194,7 +194,7 @@ TEST(PeerReports, a_peer_with_different_timer_settings_is_still_accepted) {
     EXPECT_EQ(alone.of(0).unlike, "replica 0 has tenure_ms 9, this replica has 0");
 }
 
-TEST(PeerReports, a_heartbeat_reports_reachable_peers_and_participation) {
+TEST(PeerStatusAndSettings, a_heartbeat_reports_reachable_peers_and_participation) {
     Alone alone;
     EXPECT_EQ(alone.speak().hears, 0U);
     EXPECT_TRUE(alone.hear(0, Heartbeat()));
@@ -208,7 +208,7 @@ TEST(PeerReports, a_heartbeat_reports_reachable_peers_and_participation) {
     EXPECT_EQ(alone.speak().hears, 0U);
 }
 
-TEST(PeerReports, a_replica_far_behind_f_plus_one_peers_reports_not_participating) {
+TEST(PeerStatusAndSettings, a_replica_far_behind_f_plus_one_peers_reports_not_participating) {
     Alone alone;
     Heartbeat ahead;
     ahead.committed = consensus::Height(1'000);
@@ -225,7 +225,7 @@ Heartbeat beat(Part part) {
     return heartbeat;
 }
 
-TEST(PeerReports, a_peer_is_reported_as_having_lost_its_votes_only_while_it_sends_recovery_requests) {
+TEST(PeerStatusAndSettings, a_peer_is_reported_as_having_lost_its_votes_only_while_it_sends_recovery_requests) {
     Alone alone;
     EXPECT_TRUE(alone.hear(0, consensus::Recover{1}));
     EXPECT_TRUE(alone.of(0).amnesiac);
@@ -234,7 +234,7 @@ TEST(PeerReports, a_peer_is_reported_as_having_lost_its_votes_only_while_it_send
     EXPECT_FALSE(alone.of(0).amnesiac);
 }
 
-TEST(PeerReports, the_list_of_working_replicas_stays_empty_during_startup_unless_all_peers_have_reported) {
+TEST(PeerStatusAndSettings, the_list_of_working_replicas_stays_empty_during_startup_unless_all_peers_have_reported) {
     const auto circle_at = [](std::uint64_t now_ms, std::initializer_list<std::size_t> peers) {
         Alone alone;
         alone.now_ms = now_ms;
@@ -251,7 +251,7 @@ TEST(PeerReports, the_list_of_working_replicas_stays_empty_during_startup_unless
 }
 
 // One that halted compares clocks for ever.
-TEST(PeerReports, a_peer_that_sends_clock_probes_but_no_heartbeats_is_reported_as_silent) {
+TEST(PeerStatusAndSettings, a_peer_that_sends_clock_probes_but_no_heartbeats_is_reported_as_silent) {
     Alone alone;
     for (const std::size_t peer : {0U, 2U, 3U}) {
         EXPECT_TRUE(alone.hear(peer, beat(Part::refuses_writes)));
@@ -272,7 +272,7 @@ TEST(PeerReports, a_peer_that_sends_clock_probes_but_no_heartbeats_is_reported_a
 }
 
 // Then its vote is needed, and it says that there is none: no status may promise that a write commits.
-TEST(PeerReports, quorum_loss_is_reported_for_a_non_voting_primary_only_if_its_vote_is_needed) {
+TEST(PeerStatusAndSettings, quorum_loss_is_reported_for_a_non_voting_primary_only_if_its_vote_is_needed) {
     Alone alone;
     EXPECT_TRUE(alone.hear(0, beat(Part::none)));
     EXPECT_TRUE(alone.hear(2, beat(Part::whole)));
@@ -283,7 +283,7 @@ TEST(PeerReports, quorum_loss_is_reported_for_a_non_voting_primary_only_if_its_v
     EXPECT_FALSE(alone.words->view(alone.now_ms).apart_ms);
 }
 
-TEST(PeerReports, an_outage_is_timed_from_the_loss_of_the_quorum) {
+TEST(PeerStatusAndSettings, an_outage_is_timed_from_the_loss_of_the_quorum) {
     Alone alone;
     EXPECT_TRUE(alone.hear(0, beat(Part::whole)));
     EXPECT_TRUE(alone.hear(2, beat(Part::whole)));

@@ -10,13 +10,13 @@ namespace loyal::replica {
 namespace {
 
 // Replica 0 is the primary of four. Its peers are 80 ms away, and vote in the order 3, 1, 2.
-class QuorumFirstTest : public ::testing::Test, protected ProposalQueues {
+class ProposalSendThrottlingTest : public ::testing::Test, protected ProposalQueues {
  protected:
     static constexpr std::size_t megabyte = 1'000'000;
     static constexpr std::uint64_t tenure_ms = 60'000;
     static constexpr std::uint16_t spare = 2;
 
-    QuorumFirstTest() {
+    ProposalSendThrottlingTest() {
         measure(80'000);
         propose(100);
         vote({3, 1, 2});
@@ -71,7 +71,8 @@ class QuorumFirstTest : public ::testing::Test, protected ProposalQueues {
     std::uint64_t now_ms_ = 0;
 };
 
-TEST_F(QuorumFirstTest, sending_a_large_proposal_to_the_slowest_voter_is_throttled_until_another_peer_received_it) {
+TEST_F(ProposalSendThrottlingTest,
+       sending_a_large_proposal_to_the_slowest_voter_is_throttled_until_another_peer_received_it) {
     propose(megabyte);
     pass(400, 700'000, 950'000, 600'000);
     EXPECT_EQ(limits_, (decltype(limits_){std::nullopt, std::nullopt, 50'000, std::nullopt}));
@@ -83,7 +84,8 @@ TEST_F(QuorumFirstTest, sending_a_large_proposal_to_the_slowest_voter_is_throttl
     EXPECT_FALSE(policy_.is_holding());
 }
 
-TEST_F(QuorumFirstTest, proposal_throttling_keeps_a_minimum_rate_and_stops_once_the_throttled_peer_is_ahead) {
+TEST_F(ProposalSendThrottlingTest,
+       proposal_throttling_keeps_a_minimum_rate_and_stops_once_the_throttled_peer_is_ahead) {
     propose(megabyte);
     pass(120, megabyte, megabyte, megabyte);
     EXPECT_EQ(limits_[spare], 20'000U);
@@ -91,7 +93,7 @@ TEST_F(QuorumFirstTest, proposal_throttling_keeps_a_minimum_rate_and_stops_once_
     EXPECT_FALSE(is_limited());
 }
 
-TEST_F(QuorumFirstTest, proposal_throttling_times_out_and_does_not_restart_while_the_peer_has_a_backlog) {
+TEST_F(ProposalSendThrottlingTest, proposal_throttling_times_out_and_does_not_restart_while_the_peer_has_a_backlog) {
     propose(3 * megabyte);
     pass(QuorumFirst::hold_ms_max - 10, 2 * megabyte, 3 * megabyte, 2 * megabyte);
     EXPECT_TRUE(is_limited());
@@ -102,7 +104,7 @@ TEST_F(QuorumFirstTest, proposal_throttling_times_out_and_does_not_restart_while
     EXPECT_TRUE(holds());
 }
 
-TEST_F(QuorumFirstTest, proposal_throttling_stops_when_a_quorum_peer_disconnects) {
+TEST_F(ProposalSendThrottlingTest, proposal_throttling_stops_when_a_quorum_peer_disconnects) {
     propose(megabyte);
     pass(10, megabyte, megabyte, megabyte);
     EXPECT_TRUE(is_limited());
@@ -110,14 +112,14 @@ TEST_F(QuorumFirstTest, proposal_throttling_stops_when_a_quorum_peer_disconnects
     EXPECT_FALSE(is_limited());
 }
 
-TEST_F(QuorumFirstTest, proposals_are_not_throttled_for_small_blocks_or_low_latency_peers) {
+TEST_F(ProposalSendThrottlingTest, proposals_are_not_throttled_for_small_blocks_or_low_latency_peers) {
     EXPECT_FALSE(holds(QuorumFirst::large_bytes - 1));
     EXPECT_TRUE(holds(QuorumFirst::large_bytes));
     measure(3'000);
     EXPECT_FALSE(holds());
 }
 
-TEST_F(QuorumFirstTest, proposals_are_throttled_to_the_peer_that_did_not_vote_for_the_last_block) {
+TEST_F(ProposalSendThrottlingTest, proposals_are_throttled_to_the_peer_that_did_not_vote_for_the_last_block) {
     propose(100);
     policy_.voted(consensus::ReplicaIndex(3), {block_.height.plus(5), block_.id});
     vote({1, 2, 9});
@@ -127,7 +129,8 @@ TEST_F(QuorumFirstTest, proposals_are_throttled_to_the_peer_that_did_not_vote_fo
     EXPECT_FALSE(limits_[1] || limits_[2]);
 }
 
-TEST_F(QuorumFirstTest, proposal_throttling_is_suspended_after_a_quorum_needed_the_vote_of_the_throttled_peer) {
+TEST_F(ProposalSendThrottlingTest,
+       proposal_throttling_is_suspended_after_a_quorum_needed_the_vote_of_the_throttled_peer) {
     EXPECT_TRUE(holds());
     vote({3, 1, spare});
     EXPECT_TRUE(holds());
@@ -137,14 +140,14 @@ TEST_F(QuorumFirstTest, proposal_throttling_is_suspended_after_a_quorum_needed_t
     EXPECT_TRUE(holds());
 }
 
-TEST_F(QuorumFirstTest, proposals_are_not_throttled_shortly_before_a_planned_primary_rotation) {
+TEST_F(ProposalSendThrottlingTest, proposals_are_not_throttled_shortly_before_a_planned_primary_rotation) {
     pass(tenure_ms - 5'000, 0, 0, 0);
     EXPECT_TRUE(holds());
     pass(1'000, 0, 0, 0);
     EXPECT_FALSE(holds());
 }
 
-TEST_F(QuorumFirstTest, proposals_are_not_throttled_while_the_block_rate_is_high) {
+TEST_F(ProposalSendThrottlingTest, proposals_are_not_throttled_while_the_block_rate_is_high) {
     for (std::uint64_t block = 0; block < 2 * limits::window_default; ++block) {
         EXPECT_FALSE(holds(100));
     }
@@ -153,7 +156,7 @@ TEST_F(QuorumFirstTest, proposals_are_not_throttled_while_the_block_rate_is_high
     EXPECT_TRUE(holds());
 }
 
-TEST_F(QuorumFirstTest, a_view_change_stops_proposal_throttling_until_new_votes_arrive) {
+TEST_F(ProposalSendThrottlingTest, a_view_change_stops_proposal_throttling_until_new_votes_arrive) {
     propose(megabyte);
     pass(10, megabyte, megabyte, megabyte);
     EXPECT_TRUE(is_limited());

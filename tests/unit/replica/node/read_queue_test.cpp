@@ -36,7 +36,7 @@ struct FakeView final : ReadView {
     std::map<Height, crypto::Digest> chain;
 };
 
-class ReadQueueTest : public ::testing::Test {
+class LinearizableReadQueueTest : public ::testing::Test {
  protected:
     static wire::Read request(std::uint64_t nonce, std::uint64_t min_executed = 0) {
         wire::Read read;
@@ -64,7 +64,7 @@ class ReadQueueTest : public ::testing::Test {
 using Ready = std::vector<std::pair<std::uint64_t, std::uint64_t>>;
 
 // Pitfall 9, first variant: R1 locked b and has not executed it. It must not answer from the old state.
-TEST_F(ReadQueueTest, a_read_waits_until_the_locked_block_is_executed) {
+TEST_F(LinearizableReadQueueTest, a_read_waits_until_the_locked_block_is_executed) {
     view_.execute(block_at(1, "a"));
     view_.lock = block_at(2, "b");
     EXPECT_TRUE(queue_.submit(1, request(7), view_));
@@ -75,7 +75,7 @@ TEST_F(ReadQueueTest, a_read_waits_until_the_locked_block_is_executed) {
     EXPECT_EQ(ready_, (Ready{{7, 2}}));
 }
 
-TEST_F(ReadQueueTest, a_read_is_served_immediately_if_the_locked_block_is_executed) {
+TEST_F(LinearizableReadQueueTest, a_read_is_served_immediately_if_the_locked_block_is_executed) {
     view_.execute(block_at(1, "a"));
     view_.lock = block_at(1, "a");
     EXPECT_FALSE(queue_.submit(1, request(7), view_));
@@ -83,7 +83,7 @@ TEST_F(ReadQueueTest, a_read_is_served_immediately_if_the_locked_block_is_execut
 }
 
 // Ancestry, not height, counts: another block of the lock's height is executed.
-TEST_F(ReadQueueTest, a_read_waiting_for_the_locked_block_is_not_released_by_another_block_at_that_height) {
+TEST_F(LinearizableReadQueueTest, a_read_waiting_for_the_locked_block_is_not_released_by_another_block_at_that_height) {
     view_.lock = block_at(2, "lost");
     view_.execute(block_at(1, "a"));
     view_.execute(block_at(2, "won"));
@@ -93,7 +93,7 @@ TEST_F(ReadQueueTest, a_read_waiting_for_the_locked_block_is_not_released_by_ano
     EXPECT_TRUE(ready_.empty());
 }
 
-TEST_F(ReadQueueTest, a_new_view_recomputes_the_block_that_a_read_waits_for) {
+TEST_F(LinearizableReadQueueTest, a_new_view_recomputes_the_block_that_a_read_waits_for) {
     view_.execute(block_at(1, "a"));
     view_.lock = block_at(2, "lost");
     queue_.submit(1, request(7), view_);
@@ -104,7 +104,7 @@ TEST_F(ReadQueueTest, a_new_view_recomputes_the_block_that_a_read_waits_for) {
     EXPECT_EQ(ready_, (Ready{{7, 2}}));
 }
 
-TEST_F(ReadQueueTest, a_view_change_can_raise_the_height_that_a_read_waits_for) {
+TEST_F(LinearizableReadQueueTest, a_view_change_can_raise_the_height_that_a_read_waits_for) {
     view_.execute(block_at(1, "a"));
     view_.lock = block_at(2, "b");
     queue_.submit(1, request(7), view_);
@@ -120,7 +120,7 @@ TEST_F(ReadQueueTest, a_view_change_can_raise_the_height_that_a_read_waits_for) 
     EXPECT_EQ(ready_, (Ready{{7, 4}}));
 }
 
-TEST_F(ReadQueueTest, a_read_waits_for_the_minimum_block_height_that_the_client_requested) {
+TEST_F(LinearizableReadQueueTest, a_read_waits_for_the_minimum_block_height_that_the_client_requested) {
     view_.execute(block_at(1, "a"));
     view_.lock = block_at(1, "a");
     EXPECT_TRUE(queue_.submit(1, request(7, 3), view_));
@@ -132,7 +132,7 @@ TEST_F(ReadQueueTest, a_read_waits_for_the_minimum_block_height_that_the_client_
     EXPECT_EQ(ready_, (Ready{{7, 1}})) << "lock_h stays the height of the target";
 }
 
-TEST_F(ReadQueueTest, a_read_is_refused_as_busy_after_the_maximum_wait) {
+TEST_F(LinearizableReadQueueTest, a_read_is_refused_as_busy_after_the_maximum_wait) {
     view_.lock = block_at(2, "b");
     queue_.submit(1, request(7), view_);
     for (int i = 0; i < 4; ++i) {
@@ -146,7 +146,7 @@ TEST_F(ReadQueueTest, a_read_is_refused_as_busy_after_the_maximum_wait) {
     EXPECT_THAT(why_, testing::HasSubstr("timed out waiting for this replica to execute block 2"));
 }
 
-TEST_F(ReadQueueTest, a_queue_filled_by_one_organization_admits_and_promptly_serves_another) {
+TEST_F(LinearizableReadQueueTest, a_queue_filled_by_one_organization_admits_and_promptly_serves_another) {
     view_.lock = block_at(2, "b");
     ReadQueue queue = queue_for(900);
     for (std::uint64_t nonce = 0; nonce < 900; ++nonce) {
@@ -164,7 +164,7 @@ TEST_F(ReadQueueTest, a_queue_filled_by_one_organization_admits_and_promptly_ser
     EXPECT_EQ(ready_[1].first, 7'000U);
 }
 
-TEST_F(ReadQueueTest, the_total_size_of_queued_read_requests_is_bounded) {
+TEST_F(LinearizableReadQueueTest, the_total_size_of_queued_read_requests_is_bounded) {
     ReadQueue queue = queue_for(limits::pending_reads_max);
     wire::Read large = request(1, 1'000'000);
     kvstore::Range range;
@@ -182,7 +182,7 @@ TEST_F(ReadQueueTest, the_total_size_of_queued_read_requests_is_bounded) {
     EXPECT_EQ(queue.size(), 1U);
 }
 
-TEST_F(ReadQueueTest, the_number_of_waiting_reads_is_bounded) {
+TEST_F(LinearizableReadQueueTest, the_number_of_waiting_reads_is_bounded) {
     view_.lock = block_at(2, "b");
     for (std::uint64_t nonce = 1; nonce <= 4; ++nonce) {
         queue_.submit(1, request(nonce), view_);
@@ -193,7 +193,7 @@ TEST_F(ReadQueueTest, the_number_of_waiting_reads_is_bounded) {
     EXPECT_EQ(throttled_.size(), 1U);
 }
 
-TEST_F(ReadQueueTest, a_read_that_allows_stale_data_is_served_immediately) {
+TEST_F(LinearizableReadQueueTest, a_read_that_allows_stale_data_is_served_immediately) {
     view_.lock = block_at(2, "b");
     wire::Read stale = request(7);
     stale.stale = true;
@@ -201,7 +201,7 @@ TEST_F(ReadQueueTest, a_read_that_allows_stale_data_is_served_immediately) {
     EXPECT_EQ(ready_.size(), 1U);
 }
 
-TEST_F(ReadQueueTest, closing_a_connection_drops_its_waiting_reads) {
+TEST_F(LinearizableReadQueueTest, closing_a_connection_drops_its_waiting_reads) {
     view_.lock = block_at(2, "b");
     queue_.submit(1, request(7), view_);
     queue_.submit(2, request(8), view_);

@@ -56,12 +56,12 @@ wire::ReceiptAsk ask_for(std::uint64_t height, std::uint64_t seq = 1) {
     return {9, consensus::SessionId(5), consensus::Seq(seq), Height(height)};
 }
 
-struct ReceiptBookTest : ::testing::Test {
+struct ReceiptCacheTest : ::testing::Test {
     ReceiptCache book{context_of_test(), ReplicaIndex(2), {3, 10'000}};
     CountingSigner signer;
 };
 
-TEST_F(ReceiptBookTest, a_receipt_verifies_against_the_signed_execution_digest_of_its_block) {
+TEST_F(ReceiptCacheTest, a_receipt_verifies_against_the_signed_execution_digest_of_its_block) {
     sim::SimVerifier verifier;
     verifier.learn(signer.key);
     const auto block = block_of(7, {1, 2, 3});
@@ -85,7 +85,7 @@ TEST_F(ReceiptBookTest, a_receipt_verifies_against_the_signed_execution_digest_o
     EXPECT_EQ(signer.asked, 1) << "one signature a block";
 }
 
-TEST_F(ReceiptBookTest, a_client_gets_its_own_receipts_only) {
+TEST_F(ReceiptCacheTest, a_client_gets_its_own_receipts_only) {
     book.add(block_of(7, {1}));
     EXPECT_EQ(book.answer(client_named(2), ask_for(7), signer).error().code, Errc::not_found);
     EXPECT_EQ(book.answer(client_named(1), ask_for(7, 2), signer).error().code, Errc::not_found);
@@ -95,7 +95,7 @@ TEST_F(ReceiptBookTest, a_client_gets_its_own_receipts_only) {
     EXPECT_EQ(signer.asked, 0) << "nothing is signed for who asks for nothing";
 }
 
-TEST_F(ReceiptBookTest, a_receipt_request_returns_unavailable_for_a_future_block_and_not_found_for_an_evicted_one) {
+TEST_F(ReceiptCacheTest, a_receipt_request_returns_unavailable_for_a_future_block_and_not_found_for_an_evicted_one) {
     EXPECT_EQ(book.answer(client_named(1), ask_for(1), signer).error().code, Errc::unavailable);
     for (std::uint64_t height = 1; height <= 5; ++height) {
         book.add(block_of(height, {1}));
@@ -106,7 +106,7 @@ TEST_F(ReceiptBookTest, a_receipt_request_returns_unavailable_for_a_future_block
     EXPECT_EQ(book.answer(client_named(1), ask_for(2), signer).error().code, Errc::not_found);
 }
 
-TEST_F(ReceiptBookTest, large_blocks_are_evicted_sooner_but_never_the_newest) {
+TEST_F(ReceiptCacheTest, large_blocks_are_evicted_sooner_but_never_the_newest) {
     book.add(block_of(1, {1}, 6'000));
     book.add(block_of(2, {1}, 6'000));
     EXPECT_EQ(book.heights(), 1U);
@@ -117,7 +117,7 @@ TEST_F(ReceiptBookTest, large_blocks_are_evicted_sooner_but_never_the_newest) {
     EXPECT_LE(book.bytes(), 10'000U);
 }
 
-TEST_F(ReceiptBookTest, a_gap_in_the_heights_clears_the_cache) {
+TEST_F(ReceiptCacheTest, a_gap_in_the_heights_clears_the_cache) {
     book.add(block_of(7, {1}));
     book.add(block_of(9, {1}));
     EXPECT_EQ(book.heights(), 1U);
@@ -126,7 +126,7 @@ TEST_F(ReceiptBookTest, a_gap_in_the_heights_clears_the_cache) {
     EXPECT_EQ(book.heights(), 0U);
 }
 
-TEST_F(ReceiptBookTest, a_failed_signature_is_not_cached) {
+TEST_F(ReceiptCacheTest, a_failed_signature_is_not_cached) {
     book.add(block_of(7, {1}));
     signer.refuses = true;
     EXPECT_EQ(book.answer(client_named(1), ask_for(7), signer).error().code, Errc::unavailable);
@@ -136,8 +136,8 @@ TEST_F(ReceiptBookTest, a_failed_signature_is_not_cached) {
 
 // ---- The guard
 
-struct GuardedReceipts : ::testing::Test {
-    GuardedReceipts() { recovered.fresh = true; }
+struct ReceiptSigningGuard : ::testing::Test {
+    ReceiptSigningGuard() { recovered.fresh = true; }
     [[nodiscard]] bool signs(const SigningGuard& guard, consensus::SignDomain domain, ByteView content) const {
         return !guard.sign(consensus::signed_bytes(context_of_test(), domain, content)).is_zero();
     }
@@ -157,7 +157,7 @@ struct GuardedReceipts : ::testing::Test {
     consensus::Recovered recovered;
 };
 
-TEST_F(GuardedReceipts, a_proof_that_a_key_range_is_empty_is_signed_for_only_one_state_root_per_height) {
+TEST_F(ReceiptSigningGuard, a_proof_that_a_key_range_is_empty_is_signed_for_only_one_state_root_per_height) {
     const SigningGuard guard(key, context_of_test(), 4, ReplicaIndex(2), recovered);
     const auto signs_gap = [&](const std::string& state, std::uint16_t replica) {
         const kvstore::StateRoot root{Height(7), crypto::digest_of("state", view_of(state))};
@@ -171,7 +171,7 @@ TEST_F(GuardedReceipts, a_proof_that_a_key_range_is_empty_is_signed_for_only_one
     EXPECT_FALSE(signs(guard, consensus::SignDomain::state_gap, view_of("junk")));
 }
 
-TEST_F(GuardedReceipts, a_replica_refuses_to_sign_receipts_for_two_different_states_at_one_height) {
+TEST_F(ReceiptSigningGuard, a_replica_refuses_to_sign_receipts_for_two_different_states_at_one_height) {
     const SigningGuard guard(key, context_of_test(), 4, ReplicaIndex(2), recovered);
     EXPECT_TRUE(signs_receipt(guard, 7, "a"));
     EXPECT_TRUE(signs_receipt(guard, 7, "a")) << "the same again";
@@ -184,7 +184,7 @@ TEST_F(GuardedReceipts, a_replica_refuses_to_sign_receipts_for_two_different_sta
     EXPECT_FALSE(signs_root(guard, 7, "b"));
 }
 
-TEST_F(GuardedReceipts, a_replica_refuses_to_sign_receipts_for_heights_older_than_its_retained_signing_history) {
+TEST_F(ReceiptSigningGuard, a_replica_refuses_to_sign_receipts_for_heights_older_than_its_retained_signing_history) {
     const SigningGuard guard(key, context_of_test(), 4, ReplicaIndex(2), recovered);
     for (std::uint64_t height = 10; height < 10 + 2 * limits::receipt_heights_max; ++height) {
         ASSERT_TRUE(signs_receipt(guard, height, "a"));
@@ -194,7 +194,7 @@ TEST_F(GuardedReceipts, a_replica_refuses_to_sign_receipts_for_heights_older_tha
     EXPECT_FALSE(signs_receipt(guard, 10, "b")) << "forgotten, and older than all that is remembered";
 }
 
-TEST_F(GuardedReceipts, an_amnesiac_replica_signs_no_receipts) {
+TEST_F(ReceiptSigningGuard, an_amnesiac_replica_signs_no_receipts) {
     recovered.fresh = false;
     recovered.voting.amnesiac = true;
     const SigningGuard guard(key, context_of_test(), 4, ReplicaIndex(2), recovered);

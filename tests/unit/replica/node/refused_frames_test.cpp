@@ -14,7 +14,7 @@ namespace {
 
 using consensus::EvidenceKind;
 
-class RefusedFrames : public ::testing::Test {
+class InvalidFrameEvidence : public ::testing::Test {
  protected:
     // A PROPOSE of replica 0 in view 0 with any body: a well-formed block is encoded, and its body replaced.
     [[nodiscard]] Bytes propose(const Bytes& body, std::uint32_t envelopes, bool bind_body = true) const {
@@ -41,7 +41,7 @@ class RefusedFrames : public ::testing::Test {
     Cluster cluster{4};
 };
 
-TEST_F(RefusedFrames, a_signed_proposal_with_a_malformed_body_yields_evidence_against_the_primary) {
+TEST_F(InvalidFrameEvidence, a_signed_proposal_with_a_malformed_body_yields_evidence_against_the_primary) {
     const auto found = proof(propose(Bytes(64, 9), 1));
     ASSERT_TRUE(found);
     EXPECT_EQ(found->kind, EvidenceKind::bad_proposal);
@@ -49,7 +49,7 @@ TEST_F(RefusedFrames, a_signed_proposal_with_a_malformed_body_yields_evidence_ag
     EXPECT_TRUE(proof(propose(good_body(), 3))) << "it counts three envelopes of two";
 }
 
-TEST_F(RefusedFrames, a_proposal_with_a_forged_client_request_yields_evidence_against_the_primary) {
+TEST_F(InvalidFrameEvidence, a_proposal_with_a_forged_client_request_yields_evidence_against_the_primary) {
     Bytes body = good_body();
     body.back() ^= 1U;
     const auto found = proof(propose(body, 2));
@@ -57,18 +57,18 @@ TEST_F(RefusedFrames, a_proposal_with_a_forged_client_request_yields_evidence_ag
     EXPECT_EQ(found->kind, EvidenceKind::bad_proposal);
 }
 
-TEST_F(RefusedFrames, a_block_body_that_the_primary_did_not_sign_yields_no_evidence_against_the_primary) {
+TEST_F(InvalidFrameEvidence, a_block_body_that_the_primary_did_not_sign_yields_no_evidence_against_the_primary) {
     EXPECT_FALSE(proof(propose(Bytes(64, 9), 1, false)));
     Bytes empty_frame;
     EXPECT_FALSE(proof_in_refused(*cluster.verifier, empty_frame));
 }
 
-TEST_F(RefusedFrames, a_malformed_proposal_yields_no_misbehavior_evidence_in_the_crash_fault_model) {
+TEST_F(InvalidFrameEvidence, a_malformed_proposal_yields_no_misbehavior_evidence_in_the_crash_fault_model) {
     const Cluster crash(3, consensus::FaultModel::crash);
     EXPECT_FALSE(proof_in_refused(*crash.verifier, propose(Bytes(64, 9), 1)));
 }
 
-TEST_F(RefusedFrames, a_node_reports_the_same_evidence_only_once) {
+TEST_F(InvalidFrameEvidence, a_node_reports_the_same_evidence_only_once) {
     Port port;
     consensus::Recovered fresh;
     NodeOptions options;
@@ -91,7 +91,7 @@ TEST_F(RefusedFrames, a_node_reports_the_same_evidence_only_once) {
 }
 
 // A correct leader's frame, changed anywhere on its way.
-RC_GTEST_FIXTURE_PROP(RefusedFrames, a_corrupted_frame_never_convicts_a_correct_primary, ()) {
+RC_GTEST_FIXTURE_PROP(InvalidFrameEvidence, a_corrupted_frame_never_convicts_a_correct_primary, ()) {
     Bytes frame = propose(good_body(), 2);
     for (int i = *rc::gen::inRange(1, 6); i > 0; --i) {
         const auto at = *rc::gen::inRange<std::size_t>(0, frame.size());

@@ -19,7 +19,8 @@ kvstore::Outcome outcome(std::uint64_t seq, std::size_t bytes) {
     return result;
 }
 
-RC_GTEST_PROP(RepliesP1, exactly_f_plus_one_replicas_send_a_large_result_in_full, (std::uint64_t seq)) {
+RC_GTEST_PROP(FullReplySenderSelectionP1, exactly_f_plus_one_replicas_send_a_large_result_in_full,
+              (std::uint64_t seq)) {
     const auto n = *rc::gen::inRange<std::size_t>(4, 32);
     const Quorum quorum = Quorum::of(consensus::FaultModel::byzantine, n);
     consensus::ClientId client;
@@ -35,7 +36,7 @@ RC_GTEST_PROP(RepliesP1, exactly_f_plus_one_replicas_send_a_large_result_in_full
     RC_ASSERT(full == quorum.f + 1);
 }
 
-TEST(RepliesTest, full_and_digest_only_replies_carry_the_same_digest) {
+TEST(ClientReplyDigestTest, full_and_digest_only_replies_carry_the_same_digest) {
     kvstore::Replies replies;
     for (std::uint64_t seq = 0; seq < 4; ++seq) {
         replies.outcomes.push_back(outcome(seq, 1000));
@@ -55,7 +56,7 @@ TEST(RepliesTest, full_and_digest_only_replies_carry_the_same_digest) {
     EXPECT_EQ(full, 8U) << "f+1 = 2 replicas for each of 4 outcomes";
 }
 
-TEST(RepliesTest, the_reply_to_a_retry_carries_full_results_instead_of_digests) {
+TEST(ClientReplyDigestTest, the_reply_to_a_retry_carries_full_results_instead_of_digests) {
     kvstore::Replies replies;
     replies.outcomes = {outcome(1, 1000), outcome(2, 1000), outcome(3, 1000), outcome(4, 1000)};
     const wire::Reply reply =

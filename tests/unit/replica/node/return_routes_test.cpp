@@ -15,7 +15,7 @@ ClientId client(std::uint8_t name) {
     return id;
 }
 
-class ReturnRoutesTest : public ::testing::Test {
+class ClientReplyRoutingTest : public ::testing::Test {
  protected:
     void connect(std::uint64_t link, std::uint8_t name) {
         routes_.connected(link, client(name), consensus::Principal::alone(client(name)));
@@ -25,7 +25,7 @@ class ReturnRoutesTest : public ::testing::Test {
 };
 
 // A backup sees most sessions only in blocks.
-TEST_F(ReturnRoutesTest, a_reply_for_an_unknown_session_is_sent_over_all_connections_of_its_client) {
+TEST_F(ClientReplyRoutingTest, a_reply_for_an_unknown_session_is_sent_over_all_connections_of_its_client) {
     connect(1, 1);
     connect(2, 1);
     connect(3, 2);
@@ -33,7 +33,7 @@ TEST_F(ReturnRoutesTest, a_reply_for_an_unknown_session_is_sent_over_all_connect
     EXPECT_TRUE(routes_.links(client(9), SessionId(5)).empty());
 }
 
-TEST_F(ReturnRoutesTest, replies_go_to_the_connection_that_the_session_used_last) {
+TEST_F(ClientReplyRoutingTest, replies_go_to_the_connection_that_the_session_used_last) {
     connect(1, 1);
     connect(2, 1);
     routes_.used(1, client(1), SessionId(5));
@@ -43,7 +43,7 @@ TEST_F(ReturnRoutesTest, replies_go_to_the_connection_that_the_session_used_last
     EXPECT_EQ(routes_.links(client(1), SessionId(5)), (Links{2}));
 }
 
-TEST_F(ReturnRoutesTest, replies_are_also_sent_to_a_newer_unused_connection_of_the_same_client) {
+TEST_F(ClientReplyRoutingTest, replies_are_also_sent_to_a_newer_unused_connection_of_the_same_client) {
     connect(1, 1);
     routes_.used(1, client(1), SessionId(5));
     connect(2, 1);
@@ -52,7 +52,7 @@ TEST_F(ReturnRoutesTest, replies_are_also_sent_to_a_newer_unused_connection_of_t
     EXPECT_EQ(routes_.links(client(1), SessionId(5)), (Links{1}));
 }
 
-TEST_F(ReturnRoutesTest, a_closed_connection_is_forgotten) {
+TEST_F(ClientReplyRoutingTest, a_closed_connection_is_forgotten) {
     connect(1, 1);
     connect(2, 1);
     routes_.used(1, client(1), SessionId(5));
@@ -64,14 +64,14 @@ TEST_F(ReturnRoutesTest, a_closed_connection_is_forgotten) {
     EXPECT_FALSE(routes_.client_of(2));
 }
 
-TEST_F(ReturnRoutesTest, a_client_cannot_redirect_the_replies_of_another_client_to_its_own_connection) {
+TEST_F(ClientReplyRoutingTest, a_client_cannot_redirect_the_replies_of_another_client_to_its_own_connection) {
     connect(1, 1);
     connect(2, 2);
     routes_.used(2, client(1), SessionId(5));
     EXPECT_EQ(routes_.links(client(1), SessionId(5)), (Links{1}));
 }
 
-TEST_F(ReturnRoutesTest, remembers_a_bounded_number_of_sessions) {
+TEST_F(ClientReplyRoutingTest, remembers_a_bounded_number_of_sessions) {
     connect(1, 1);
     connect(2, 1);
     routes_.used(2, client(1), SessionId(9));
@@ -83,7 +83,7 @@ TEST_F(ReturnRoutesTest, remembers_a_bounded_number_of_sessions) {
     EXPECT_EQ(routes_.links(client(1), SessionId(5)), (Links{1}));
 }
 
-TEST_F(ReturnRoutesTest, a_client_with_many_sessions_evicts_only_its_own) {
+TEST_F(ClientReplyRoutingTest, a_client_with_many_sessions_evicts_only_its_own) {
     connect(1, 1);
     connect(2, 2);
     routes_.used(2, client(2), SessionId(9));
@@ -96,7 +96,7 @@ TEST_F(ReturnRoutesTest, a_client_with_many_sessions_evicts_only_its_own) {
     EXPECT_EQ(routes_.sessions(), 1U);
 }
 
-TEST_F(ReturnRoutesTest, reply_copies_to_a_client_with_many_connections_are_bounded) {
+TEST_F(ClientReplyRoutingTest, reply_copies_to_a_client_with_many_connections_are_bounded) {
     for (std::uint64_t link = 1; link <= 1'000; ++link) {
         connect(link, link <= 2 ? 2 : 1);
     }

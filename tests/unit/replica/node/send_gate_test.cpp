@@ -17,7 +17,7 @@ std::uint64_t name_of(const Send& send) {
     return std::get<consensus::PreVote>(send.message).new_view.value;
 }
 
-class SendGateTest : public ::testing::Test {
+class SendAfterWalSyncTest : public ::testing::Test {
  protected:
     void submit(Send send) {
         gate_.submit(std::move(send), [this](Send out) { left_.push_back(name_of(out)); });
@@ -29,7 +29,7 @@ class SendGateTest : public ::testing::Test {
     std::vector<std::uint64_t> left_;
 };
 
-TEST_F(SendGateTest, no_message_is_sent_before_its_log_record_is_durable) {
+TEST_F(SendAfterWalSyncTest, no_message_is_sent_before_its_log_record_is_durable) {
     submit(message(1, 1));
     submit(message(2, 2));
     EXPECT_TRUE(left_.empty());
@@ -41,13 +41,13 @@ TEST_F(SendGateTest, no_message_is_sent_before_its_log_record_is_durable) {
     EXPECT_EQ(gate_.waiting(), 0U);
 }
 
-TEST_F(SendGateTest, a_message_that_needs_no_log_record_is_sent_ahead_of_messages_waiting_for_a_log_sync) {
+TEST_F(SendAfterWalSyncTest, a_message_that_needs_no_log_record_is_sent_ahead_of_messages_waiting_for_a_log_sync) {
     submit(message(1, 5));
     submit(message(2, 0));
     EXPECT_EQ(left_, (std::vector<std::uint64_t>{2}));
 }
 
-TEST_F(SendGateTest, a_group_commit_releases_the_messages_of_all_durable_records_in_order) {
+TEST_F(SendAfterWalSyncTest, a_group_commit_releases_the_messages_of_all_durable_records_in_order) {
     submit(message(1, 3));
     submit(message(2, 3));
     submit(message(3, 4));
@@ -56,14 +56,14 @@ TEST_F(SendGateTest, a_group_commit_releases_the_messages_of_all_durable_records
     EXPECT_EQ(left_, (std::vector<std::uint64_t>{1, 2, 3}));
 }
 
-TEST_F(SendGateTest, an_out_of_order_log_sync_notification_does_not_delay_messages_that_are_already_durable) {
+TEST_F(SendAfterWalSyncTest, an_out_of_order_log_sync_notification_does_not_delay_messages_that_are_already_durable) {
     persisted(7);
     persisted(3);
     submit(message(1, 5));
     EXPECT_EQ(left_, (std::vector<std::uint64_t>{1}));
 }
 
-TEST(SendGate, only_messages_of_the_last_two_views_stay_queued_while_log_writes_are_stalled) {
+TEST(SendAfterWalSyncBacklog, only_messages_of_the_last_two_views_stay_queued_while_log_writes_are_stalled) {
     SendGate gate;
     std::vector<std::uint64_t> records;
     const auto leave = [&records](const Send& send) { records.push_back(send.after.value); };
@@ -78,7 +78,7 @@ TEST(SendGate, only_messages_of_the_last_two_views_stay_queued_while_log_writes_
     EXPECT_EQ(gate.waiting(), 0U);
 }
 
-RC_GTEST_PROP(SendGateProperty, each_message_is_sent_once_in_order_and_after_its_log_record_is_durable,
+RC_GTEST_PROP(SendAfterWalSyncProperty, each_message_is_sent_once_in_order_and_after_its_log_record_is_durable,
               (std::vector<std::pair<bool, std::uint8_t>> steps)) {
     SendGate gate;
     std::uint64_t durable = 0;

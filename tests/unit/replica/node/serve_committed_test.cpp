@@ -11,7 +11,7 @@ consensus::ServeCommitted request_of(std::uint16_t peer, std::uint32_t bytes_max
     return {ReplicaIndex(peer), consensus::Height(1), consensus::Height(9), {}, 1, bytes_max};
 }
 
-TEST(AnswersUnderWay, a_peer_without_pipelining_has_at_most_one_catch_up_response_in_flight) {
+TEST(CatchUpResponsesInFlight, a_peer_without_pipelining_has_at_most_one_catch_up_response_in_flight) {
     AnswersUnderWay answers;
     EXPECT_TRUE(answers.begin(request_of(1, 0)));
     EXPECT_FALSE(answers.begin(request_of(1, 0))) << "it is being read";
@@ -26,7 +26,8 @@ TEST(AnswersUnderWay, a_peer_without_pipelining_has_at_most_one_catch_up_respons
     EXPECT_TRUE(answers.begin(request_of(1, 0))) << "there was no answer";
 }
 
-TEST(AnswersUnderWay, pipelined_catch_up_requests_of_a_peer_are_limited_by_count_and_by_queued_response_bytes) {
+TEST(CatchUpResponsesInFlight,
+     pipelined_catch_up_requests_of_a_peer_are_limited_by_count_and_by_queued_response_bytes) {
     AnswersUnderWay answers;
     for (std::size_t i = 0; i < AnswersUnderWay::responses_max; ++i) {
         EXPECT_TRUE(answers.begin(request_of(1, 1'000)));

@@ -134,7 +134,7 @@ struct ExecutorRig {
     Executor executor;
 };
 
-TEST(ExecutorTest, a_read_sees_every_block_that_was_submitted_before_it) {
+TEST(BlockExecutorTest, a_read_sees_every_block_that_was_submitted_before_it) {
     ExecutorRig rig;
     for (const consensus::BlockPtr& block : blocks(50)) {
         rig.execute({block});
@@ -143,7 +143,7 @@ TEST(ExecutorTest, a_read_sees_every_block_that_was_submitted_before_it) {
     expect_blocks_and_reads(rig.waiter.collect(rig.results, 100), 50);
 }
 
-TEST(ExecutorTest, a_backlog_of_scans_delays_neither_blocks_nor_other_clients) {
+TEST(BlockExecutorTest, a_backlog_of_scans_delays_neither_blocks_nor_other_clients) {
     ExecutorRig rig;
     rig.disk.read_takes = 2ms;
     const auto scan = [&](std::uint64_t link, char client) {
@@ -179,7 +179,7 @@ TEST(ExecutorTest, a_backlog_of_scans_delays_neither_blocks_nor_other_clients) {
     EXPECT_EQ(results.size() + rig.results.take().size(), flood + 2) << "every read gets a response";
 }
 
-TEST(ExecutorTest, the_next_read_of_a_cpu_limited_client_is_delayed_after_a_large_result) {
+TEST(BlockExecutorTest, the_next_read_of_a_cpu_limited_client_is_delayed_after_a_large_result) {
     ExecutorRig rig;
     kvstore::test::Submission submission;
     submission.operations = {kvstore::test::put("key", std::string(500'000, 'v'))};
@@ -208,7 +208,7 @@ TEST(ExecutorTest, the_next_read_of_a_cpu_limited_client_is_delayed_after_a_larg
     EXPECT_FALSE(std::get<ReadDone>(rest[0]).answer) << "the resting read is refused at shutdown";
 }
 
-TEST(ExecutorTest, backlogged_large_reads_of_a_cpu_limited_client_are_refused) {
+TEST(BlockExecutorTest, backlogged_large_reads_of_a_cpu_limited_client_are_refused) {
     ExecutorRig rig;
     kvstore::test::Submission submission;
     submission.operations = {kvstore::test::put("key", std::string(100'000, 'v'))};
@@ -237,7 +237,7 @@ ReadTask scan_of(char client, ChargePtr charge) {
     return task;
 }
 
-TEST(ExecutorTest, a_read_is_not_run_after_its_connection_has_closed) {
+TEST(BlockExecutorTest, a_read_is_not_run_after_its_connection_has_closed) {
     ExecutorRig rig;
     auto connection = std::make_shared<int>();
     ReadTask task = scan_of('r', charge_to('r'));
@@ -249,7 +249,7 @@ TEST(ExecutorTest, a_read_is_not_run_after_its_connection_has_closed) {
     EXPECT_FALSE(std::get<ReadDone>(rig.waiter.collect(rig.results, 1).at(0)).answer);
 }
 
-TEST(ExecutorTest, a_long_read_delays_the_next_read_of_the_same_client_if_other_clients_compete) {
+TEST(BlockExecutorTest, a_long_read_delays_the_next_read_of_the_same_client_if_other_clients_compete) {
     ExecutorRig rig;
     rig.disk.read_computes = 10 * long_work;
     const ChargePtr charge = charge_to('r');
@@ -261,7 +261,7 @@ TEST(ExecutorTest, a_long_read_delays_the_next_read_of_the_same_client_if_other_
     EXPECT_GE(std::chrono::steady_clock::now() - began, (2 + long_work_rests) * 10 * long_work);
 }
 
-TEST(ExecutorTest, a_long_read_on_the_primary_gives_way_to_a_waiting_write) {
+TEST(BlockExecutorTest, a_long_read_on_the_primary_gives_way_to_a_waiting_write) {
     ExecutorOptions options;
     options.flush.freeze_ms = 3'600'000;  // A flush would read the disk too.
     ExecutorRig rig(options);
@@ -302,7 +302,7 @@ TEST(ExecutorTest, a_long_read_on_the_primary_gives_way_to_a_waiting_write) {
     EXPECT_FALSE(is_served(true, true));
 }
 
-TEST(ExecutorTest, reads_from_a_cold_page_cache_do_not_delay_blocks) {
+TEST(BlockExecutorTest, reads_from_a_cold_page_cache_do_not_delay_blocks) {
     ExecutorRig rig;
     rig.disk.read_takes = 2ms;
     constexpr std::size_t flood = 60;
@@ -326,7 +326,7 @@ TEST(ExecutorTest, reads_from_a_cold_page_cache_do_not_delay_blocks) {
     }
 }
 
-TEST(ExecutorTest, a_backlog_of_history_reads_delays_neither_blocks_nor_other_clients) {
+TEST(BlockExecutorTest, a_backlog_of_history_reads_delays_neither_blocks_nor_other_clients) {
     ExecutorRig rig;
     const auto chain = blocks(2);
     rig.execute({chain[0]});
@@ -357,7 +357,7 @@ TEST(ExecutorTest, a_backlog_of_history_reads_delays_neither_blocks_nor_other_cl
     }
 }
 
-TEST(ExecutorTest, inline_and_queued_tasks_run_in_submission_order) {
+TEST(BlockExecutorTest, inline_and_queued_tasks_run_in_submission_order) {
     ExecutorRig rig;
     int here = 0;
     const auto give = [&](ExecutorTask task) {
@@ -384,7 +384,7 @@ TEST(ExecutorTest, inline_and_queued_tasks_run_in_submission_order) {
 }
 
 // Nobody hands a task over any more, and the thread has to wake up by itself.
-TEST(ExecutorTest, a_block_executed_inline_is_flushed_without_further_input) {
+TEST(BlockExecutorTest, a_block_executed_inline_is_flushed_without_further_input) {
     ExecutorOptions options;
     options.flush.freeze_ms = 50;
     ExecutorRig rig(options);
@@ -401,7 +401,7 @@ TEST(ExecutorTest, a_block_executed_inline_is_flushed_without_further_input) {
     }
 }
 
-TEST(ExecutorTest, no_read_runs_inline_on_the_event_loop_for_a_second_after_a_major_page_fault) {
+TEST(BlockExecutorTest, no_read_runs_inline_on_the_event_loop_for_a_second_after_a_major_page_fault) {
     ExecutorOptions options;
     options.major_faults = [] { return 1L; };
     ExecutorRig rig(options);
@@ -417,7 +417,7 @@ TEST(ExecutorTest, no_read_runs_inline_on_the_event_loop_for_a_second_after_a_ma
     EXPECT_GE(std::chrono::steady_clock::now() - begin, 1s);
 }
 
-TEST(ExecutorTest, long_tasks_never_run_on_the_event_loop) {
+TEST(BlockExecutorTest, long_tasks_never_run_on_the_event_loop) {
     ExecutorOptions options;
     options.short_tasks_here = false;
     ExecutorRig off(options);
@@ -464,7 +464,7 @@ bool runs_inline(ExecutorRig& rig, ExecutorTask task) {
     return true;
 }
 
-TEST(ExecutorTest, a_compare_and_swap_runs_on_the_event_loop_but_a_large_transaction_does_not) {
+TEST(BlockExecutorTest, a_compare_and_swap_runs_on_the_event_loop_but_a_large_transaction_does_not) {
     using kvstore::Txn;
     ExecutorRig rig;
     const kvstore::Range one = kvstore::test::get("key"), all{{}, Bytes{}};
@@ -480,7 +480,7 @@ TEST(ExecutorTest, a_compare_and_swap_runs_on_the_event_loop_but_a_large_transac
     EXPECT_TRUE(runs_inline(rig, ExecuteTask{block_with(nullptr, update)}));
 }
 
-TEST(ExecutorTest, no_task_runs_inline_on_the_event_loop_for_a_second_after_one_has_read_a_large_value) {
+TEST(BlockExecutorTest, no_task_runs_inline_on_the_event_loop_for_a_second_after_one_has_read_a_large_value) {
     const consensus::BlockPtr first = block_with(nullptr, kvstore::test::put("key", std::string(1U << 20U, 'v')));
     ReadTask digest_only{1, kvstore::test::client_of('r'), {}, Height(0)};
     digest_only.request.query = kvstore::test::get("key");
@@ -497,7 +497,7 @@ TEST(ExecutorTest, no_task_runs_inline_on_the_event_loop_for_a_second_after_one_
     }
 }
 
-TEST(ExecutorTest, a_denied_read_reports_the_executed_height) {
+TEST(BlockExecutorTest, a_denied_read_reports_the_executed_height) {
     ExecutorRig rig;
     rig.execute(blocks(3));
     rig.read(1, 'w');
@@ -509,7 +509,7 @@ TEST(ExecutorTest, a_denied_read_reports_the_executed_height) {
 }
 
 // Whoever asks faster than its answers can be sent.
-TEST(ExecutorTest, unconsumed_responses_are_bounded) {
+TEST(BlockExecutorTest, unconsumed_responses_are_bounded) {
     ExecutorRig rig;
     kvstore::test::Submission submission;
     submission.operations = {kvstore::test::put("absent", std::string(limits::early_value_bytes_max, 'v'))};
@@ -530,7 +530,7 @@ TEST(ExecutorTest, unconsumed_responses_are_bounded) {
     EXPECT_TRUE(std::get<ReadDone>(rig.waiter.collect(rig.results, 1).at(0)).answer);
 }
 
-TEST(ExecutorTest, history_pages_count_toward_the_memory_limit_for_unconsumed_responses) {
+TEST(BlockExecutorTest, history_pages_count_toward_the_memory_limit_for_unconsumed_responses) {
     ExecutorRig rig;
     kvstore::test::Submission submission;
     submission.operations = {kvstore::test::put("key", std::string(limits::early_value_bytes_max, 'v'))};
@@ -551,7 +551,7 @@ TEST(ExecutorTest, history_pages_count_toward_the_memory_limit_for_unconsumed_re
     EXPECT_TRUE(std::get<ChangesDone>(rig.waiter.collect(rig.results, 1).at(0)).page);
 }
 
-TEST(ExecutorTest, buffered_state_changes_are_flushed_in_the_background_when_they_reach_the_size_threshold) {
+TEST(BlockExecutorTest, buffered_state_changes_are_flushed_in_the_background_when_they_reach_the_size_threshold) {
     ExecutorRig rig({.flush = {.freeze_bytes = 10'000, .freeze_ms = 1'000'000}});
     rig.execute(blocks(100));
     (void)rig.waiter.collect(rig.results, 100);
@@ -564,7 +564,7 @@ TEST(ExecutorTest, buffered_state_changes_are_flushed_in_the_background_when_the
     EXPECT_EQ(rig.stored_height(), 100U);
 }
 
-TEST(ExecutorTest, buffered_state_changes_below_the_size_threshold_are_flushed_after_the_flush_interval) {
+TEST(BlockExecutorTest, buffered_state_changes_below_the_size_threshold_are_flushed_after_the_flush_interval) {
     ExecutorRig rig({.flush = {.freeze_bytes = 1U << 30U, .freeze_ms = 20}});
     rig.execute(blocks(1));
     (void)rig.waiter.collect(rig.results, 1);
@@ -575,7 +575,7 @@ TEST(ExecutorTest, buffered_state_changes_below_the_size_threshold_are_flushed_a
     EXPECT_EQ(rig.disk.writes, 1);
 }
 
-TEST(ExecutorTest, execution_waits_for_a_slow_disk_so_that_unflushed_state_changes_stay_bounded) {
+TEST(BlockExecutorTest, execution_waits_for_a_slow_disk_so_that_unflushed_state_changes_stay_bounded) {
     ExecutorOptions options;
     options.flush.freeze_bytes = 5'000;
     options.flush.overlay_bytes_max = 20'000;
@@ -592,7 +592,7 @@ TEST(ExecutorTest, execution_waits_for_a_slow_disk_so_that_unflushed_state_chang
     EXPECT_EQ(rig.stored_height(), 200U);
 }
 
-TEST(ExecutorTest, reads_continue_while_writes_wait_for_disk_space) {
+TEST(BlockExecutorTest, reads_continue_while_writes_wait_for_disk_space) {
     ExecutorRig rig({.flush = {.freeze_bytes = 100, .freeze_ms = 1'000'000}});
     const auto chain = blocks(2);
     rig.disk.full = true;
@@ -618,7 +618,7 @@ TEST(ExecutorTest, reads_continue_while_writes_wait_for_disk_space) {
     EXPECT_EQ(rig.stored_height(), 2U);
 }
 
-TEST(ExecutorTest, stop_does_not_wait_for_a_full_disk) {
+TEST(BlockExecutorTest, stop_does_not_wait_for_a_full_disk) {
     ExecutorRig rig({.flush = {.freeze_bytes = 100, .freeze_ms = 1'000'000}});
     rig.disk.full = true;
     rig.execute(blocks(1));
@@ -628,7 +628,7 @@ TEST(ExecutorTest, stop_does_not_wait_for_a_full_disk) {
     EXPECT_EQ(rig.disk.writes, 0) << "the log has the block";
 }
 
-TEST(ExecutorTest, detecting_corruption_ends_the_wait_for_disk_space) {
+TEST(BlockExecutorTest, detecting_corruption_ends_the_wait_for_disk_space) {
     ExecutorRig rig({.flush = {.freeze_bytes = 100, .freeze_ms = 1'000'000}});
     rig.disk.full = true;
     rig.execute(blocks(1));
@@ -644,7 +644,7 @@ TEST(ExecutorTest, detecting_corruption_ends_the_wait_for_disk_space) {
     EXPECT_EQ(rig.disk.writes, 0);
 }
 
-TEST(ExecutorTest, stop_executes_queued_blocks_and_syncs_the_state) {
+TEST(BlockExecutorTest, stop_executes_queued_blocks_and_syncs_the_state) {
     ExecutorRig rig;
     const int syncs = rig.disk.syncs;
     rig.execute(blocks(30));
@@ -654,7 +654,7 @@ TEST(ExecutorTest, stop_executes_queued_blocks_and_syncs_the_state) {
     EXPECT_EQ(rig.disk.syncs, syncs + 1);
 }
 
-TEST(ExecutorTest, a_corrupt_state_is_reported_once_and_stops_all_work) {
+TEST(BlockExecutorTest, a_corrupt_state_is_reported_once_and_stops_all_work) {
     ExecutorRig rig;
     const auto chain = blocks(2);
     rig.execute({chain[0]});
@@ -677,7 +677,7 @@ TEST(ExecutorTest, a_corrupt_state_is_reported_once_and_stops_all_work) {
     EXPECT_TRUE(rig.results.take().empty()) << "told once";
 }
 
-TEST(ExecutorTest, a_state_flush_blocked_by_a_full_disk_is_merged_with_a_later_compaction_into_one_write) {
+TEST(BlockExecutorTest, a_state_flush_blocked_by_a_full_disk_is_merged_with_a_later_compaction_into_one_write) {
     ExecutorOptions options;
     options.flush.freeze_bytes = 1;
     ExecutorRig rig(options);
@@ -705,7 +705,7 @@ TEST(ExecutorTest, a_state_flush_blocked_by_a_full_disk_is_merged_with_a_later_c
     EXPECT_EQ(rig.stored_height(), 2U);
 }
 
-TEST(ExecutorTest, a_slow_state_flush_delays_the_next_flush_by_its_own_duration_to_let_checkpointing_run) {
+TEST(BlockExecutorTest, a_slow_state_flush_delays_the_next_flush_by_its_own_duration_to_let_checkpointing_run) {
     const std::atomic<bool> keeper_works{true};
     ExecutorOptions options;
     options.flush.freeze_bytes = 1;
@@ -724,7 +724,7 @@ TEST(ExecutorTest, a_slow_state_flush_delays_the_next_flush_by_its_own_duration_
 }
 
 // Blocks of 100 KB come every 10 ms, and would fill the overlay, or reach the checkpoint, in a fraction of the write.
-TEST(WritePace, block_execution_slows_down_but_continues_during_a_five_second_state_flush) {
+TEST(ExecutorFlushBackpressure, block_execution_slows_down_but_continues_during_a_five_second_state_flush) {
     for (const std::uint64_t height : {0U, 8'000U}) {
         BlocksLeft left{100'000, 0, limits::overlay_bytes_max, height, 8'192};
         EXPECT_EQ(block_spacing(400ms, left), 0ms);

@@ -18,7 +18,7 @@ using test::Waiter;
 
 const Error no_space{Errc::disk_full, "no space left"};
 
-TEST(LogWriterTest, queued_writes_share_a_transaction_and_are_acknowledged_in_order) {
+TEST(WalWriterTest, queued_writes_share_a_transaction_and_are_acknowledged_in_order) {
     Waiter waiter;
     Inbox<PersistId> durable(waiter.bell);
     TestLog log;
@@ -42,7 +42,7 @@ TEST(LogWriterTest, queued_writes_share_a_transaction_and_are_acknowledged_in_or
     EXPECT_EQ(writer.transactions(), static_cast<std::uint64_t>(log.writes()));
 }
 
-TEST(LogWriterTest, all_queued_records_are_written_before_the_writer_stops) {
+TEST(WalWriterTest, all_queued_records_are_written_before_the_writer_stops) {
     Waiter waiter;
     Inbox<PersistId> durable(waiter.bell);
     TestLog log;
@@ -57,7 +57,7 @@ TEST(LogWriterTest, all_queued_records_are_written_before_the_writer_stops) {
 
 // Nothing of the transaction is there, so nothing was promised: when there is room it is written as if for the first
 // time.
-TEST(LogWriterTest, a_write_to_a_full_disk_waits_for_space_and_is_not_acknowledged_meanwhile) {
+TEST(WalWriterTest, a_write_to_a_full_disk_waits_for_space_and_is_not_acknowledged_meanwhile) {
     Waiter waiter;
     Inbox<PersistId> durable(waiter.bell);
     TestLog log;
@@ -96,7 +96,7 @@ TEST(LogWriterTest, a_write_to_a_full_disk_waits_for_space_and_is_not_acknowledg
     EXPECT_TRUE(durable.take().empty());
 }
 
-TEST(LogWriterTest, flush_waits_for_all_writes_and_an_empty_write_is_not_acknowledged) {
+TEST(WalWriterTest, flush_waits_for_all_writes_and_an_empty_write_is_not_acknowledged) {
     Waiter waiter;
     Inbox<PersistId> durable(waiter.bell);
     TestLog log;
@@ -115,7 +115,7 @@ TEST(LogWriterTest, flush_waits_for_all_writes_and_an_empty_write_is_not_acknowl
 }
 
 // Whoever flushed appends to the log itself, and that takes one writing thread.
-TEST(LogWriterTest, preparing_the_log_for_the_next_write_delays_flush_but_not_acknowledgements) {
+TEST(WalWriterTest, preparing_the_log_for_the_next_write_delays_flush_but_not_acknowledgements) {
     Waiter waiter;
     Inbox<PersistId> durable(waiter.bell);
     TestLog log;
@@ -133,7 +133,7 @@ TEST(LogWriterTest, preparing_the_log_for_the_next_write_delays_flush_but_not_ac
 }
 
 // To hand over one short write and to be told takes as long as the write.
-TEST(LogWriterTest, writes_run_on_the_calling_thread_only_while_the_queue_is_empty_and_the_disk_is_fast) {
+TEST(WalWriterTest, writes_run_on_the_calling_thread_only_while_the_queue_is_empty_and_the_disk_is_fast) {
     Waiter waiter;
     Inbox<PersistId> durable(waiter.bell);
     TestLog log;
@@ -164,7 +164,7 @@ TEST(LogWriterTest, writes_run_on_the_calling_thread_only_while_the_queue_is_emp
     EXPECT_EQ(writer.persists(), 3U);
 }
 
-TEST(LogWriterTest, another_thread_runs_the_event_loop_while_an_inline_write_is_blocked) {
+TEST(WalWriterTest, another_thread_runs_the_event_loop_while_an_inline_write_is_blocked) {
     for (const bool flushes : {false, true}) {
         Waiter waiter;
         Inbox<PersistId> durable(waiter.bell);
@@ -195,7 +195,7 @@ TEST(LogWriterTest, another_thread_runs_the_event_loop_while_an_inline_write_is_
     }
 }
 
-TEST(LogWriterTest, a_blocked_inline_write_that_finds_the_disk_full_is_repeated_before_later_writes) {
+TEST(WalWriterTest, a_blocked_inline_write_that_finds_the_disk_full_is_repeated_before_later_writes) {
     Waiter waiter;
     Inbox<PersistId> durable(waiter.bell);
     TestLog log;
@@ -222,7 +222,7 @@ TEST(LogWriterTest, a_blocked_inline_write_that_finds_the_disk_full_is_repeated_
     EXPECT_EQ(ids.back(), PersistId(2));
 }
 
-TEST(LogWriterDeathTest, the_process_exits_with_a_fatal_io_error_if_a_log_write_fails) {
+TEST(WalWriterDeathTest, the_process_exits_with_a_fatal_io_error_if_a_log_write_fails) {
     ::testing::FLAGS_gtest_death_test_style = "threadsafe";
     EXPECT_EXIT(
         {

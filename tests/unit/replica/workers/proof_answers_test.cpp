@@ -14,7 +14,7 @@ Result<void> request_at(const wire::StateProofAsk& ask, std::optional<Height> tr
     return check_proof_request(ask, {.salt = {}, .grid = 32, .formats = {tree_from}}, height);
 }
 
-TEST(ProofAnswers, an_old_client_gets_proofs_in_state_format_2_and_an_upgrade_error_in_format_3) {
+TEST(StateProofServing, an_old_client_gets_proofs_in_state_format_2_and_an_upgrade_error_in_format_3) {
     const wire::StateProofAsk released{1, bytes_of("k")};
     EXPECT_TRUE(request_at(released, std::nullopt, Height(32)));
     EXPECT_TRUE(request_at(released, Height(40), Height(32)));
@@ -26,7 +26,7 @@ TEST(ProofAnswers, an_old_client_gets_proofs_in_state_format_2_and_an_upgrade_er
     }
 }
 
-TEST(ProofAnswers, state_proofs_for_ranges_or_long_keys_are_refused_unless_the_checkpoint_has_state_format_3) {
+TEST(StateProofServing, state_proofs_for_ranges_or_long_keys_are_refused_unless_the_checkpoint_has_state_format_3) {
     for (const wire::StateProofAsk& ask : {wire::StateProofAsk{1, bytes_of("a"), true, bytes_of("b")},
                                            wire::StateProofAsk{1, Bytes(limits::key_bytes_max + 1, 'k'), true}}) {
         EXPECT_TRUE(request_at(ask, Height(40), Height(64)));
@@ -36,7 +36,7 @@ TEST(ProofAnswers, state_proofs_for_ranges_or_long_keys_are_refused_unless_the_c
     }
 }
 
-TEST(ProofAnswers, a_range_proof_request_must_specify_a_checkpoint_and_a_range_end) {
+TEST(StateProofServing, a_range_proof_request_must_specify_a_checkpoint_and_a_range_end) {
     const auto is_served = [](std::optional<Bytes> end, std::uint64_t checkpoint) {
         const wire::StateProofAsk ask{1, bytes_of("a"), true, std::move(end), 0, false, Height(checkpoint), true};
         return request_at(ask, Height(0), Height(checkpoint)).has_value();

@@ -42,7 +42,8 @@ consensus::ServeCommitted ask(std::uint64_t from, std::uint64_t top, std::size_t
     return request;
 }
 
-TEST(BackgroundTest, a_block_fetch_response_that_reaches_the_commit_height_also_includes_uncommitted_blocks) {
+TEST(ReplicaBackgroundWorkerTest,
+     a_block_fetch_response_that_reaches_the_commit_height_also_includes_uncommitted_blocks) {
     TestLog log;
     log.commit_blocks(10);
     const auto blocks = read_committed(*log, ask(6, 10, 2));
@@ -51,7 +52,8 @@ TEST(BackgroundTest, a_block_fetch_response_that_reaches_the_commit_height_also_
     EXPECT_EQ(blocks->blocks.size(), 7U);
 }
 
-TEST(BackgroundTest, a_block_fetch_response_continues_from_the_log_with_in_memory_blocks_unless_there_is_a_gap) {
+TEST(ReplicaBackgroundWorkerTest,
+     a_block_fetch_response_continues_from_the_log_with_in_memory_blocks_unless_there_is_a_gap) {
     TestLog log;
     log.commit_blocks(10);
     consensus::ServeCommitted request = ask(9, 12, 1);
@@ -60,7 +62,7 @@ TEST(BackgroundTest, a_block_fetch_response_continues_from_the_log_with_in_memor
     EXPECT_EQ(read_committed(*log, request).value().blocks.size(), 5U);
 }
 
-TEST(BackgroundTest, a_block_fetch_response_cut_short_by_log_corruption_omits_the_uncommitted_blocks) {
+TEST(ReplicaBackgroundWorkerTest, a_block_fetch_response_cut_short_by_log_corruption_omits_the_uncommitted_blocks) {
     TestLog log;
     log.commit_blocks(10);
     log.rot_block(9);
@@ -69,7 +71,7 @@ TEST(BackgroundTest, a_block_fetch_response_cut_short_by_log_corruption_omits_th
     EXPECT_EQ(blocks->blocks.size(), 3U);
 }
 
-TEST(BackgroundTest, the_count_and_byte_limits_of_a_block_fetch_apply_to_block_bodies_but_not_to_headers) {
+TEST(ReplicaBackgroundWorkerTest, the_count_and_byte_limits_of_a_block_fetch_apply_to_block_bodies_but_not_to_headers) {
     TestLog log;
     log.commit_blocks(10);
     const auto bodies = [&](std::uint32_t blocks_max, std::uint32_t bytes_max) {
@@ -87,7 +89,7 @@ TEST(BackgroundTest, the_count_and_byte_limits_of_a_block_fetch_apply_to_block_b
     EXPECT_EQ(bodies(0, 0), 8U);
 }
 
-TEST(BackgroundTest, a_block_fetch_that_starts_above_the_commit_height_returns_only_uncommitted_blocks) {
+TEST(ReplicaBackgroundWorkerTest, a_block_fetch_that_starts_above_the_commit_height_returns_only_uncommitted_blocks) {
     TestLog log;
     log.commit_blocks(10);
     const auto blocks = read_committed(*log, ask(11, 10, 2));
@@ -96,7 +98,7 @@ TEST(BackgroundTest, a_block_fetch_that_starts_above_the_commit_height_returns_o
     EXPECT_EQ(blocks->blocks.size(), 2U);
 }
 
-TEST(BackgroundTest, the_background_worker_serves_block_fetch_requests_and_reports_disk_usage) {
+TEST(ReplicaBackgroundWorkerTest, the_background_worker_serves_block_fetch_requests_and_reports_disk_usage) {
     Waiter waiter;
     Inbox<ServedRange> served(waiter.bell);
     Inbox<DiskUse> disk(waiter.bell);
@@ -122,7 +124,7 @@ TEST(BackgroundTest, the_background_worker_serves_block_fetch_requests_and_repor
     EXPECT_EQ(use[0].log_bytes, log->used_bytes());
 }
 
-TEST(BackgroundTest, the_background_worker_wakes_a_thread_each_time_that_thread_waits_for_disk_space) {
+TEST(ReplicaBackgroundWorkerTest, the_background_worker_wakes_a_thread_each_time_that_thread_waits_for_disk_space) {
     Waiter waiter;
     Inbox<ServedRange> served(waiter.bell);
     Inbox<DiskUse> disk(waiter.bell);
@@ -142,7 +144,7 @@ TEST(BackgroundTest, the_background_worker_wakes_a_thread_each_time_that_thread_
     room.wait([] { return true; });  // nobody is asked any more, and who is to stop does not wait
 }
 
-TEST(BackgroundTest, a_state_chunk_request_returns_unavailable_if_there_is_no_checkpoint) {
+TEST(ReplicaBackgroundWorkerTest, a_state_chunk_request_returns_unavailable_if_there_is_no_checkpoint) {
     Waiter waiter;
     Inbox<ServedRange> served(waiter.bell);
     Inbox<DiskUse> disk(waiter.bell);
@@ -162,7 +164,7 @@ TEST(BackgroundTest, a_state_chunk_request_returns_unavailable_if_there_is_no_ch
     EXPECT_FALSE(answer.chunk.available);
 }
 
-TEST(BackgroundTest, serving_blocks_from_a_corrupt_log_returns_an_error_instead_of_exiting_the_process) {
+TEST(ReplicaBackgroundWorkerTest, serving_blocks_from_a_corrupt_log_returns_an_error_instead_of_exiting_the_process) {
     TestLog log;
     log.commit_blocks(10);
     log.rot_block(1);
@@ -173,7 +175,7 @@ TEST(BackgroundTest, serving_blocks_from_a_corrupt_log_returns_an_error_instead_
 
 // ---- Verify pool
 
-class VerifyPoolTest : public ::testing::Test {
+class SignatureVerifierPoolTest : public ::testing::Test {
  protected:
     void SetUp() override {
         crypto::initialize();
@@ -195,7 +197,7 @@ class VerifyPoolTest : public ::testing::Test {
     Inbox<VerifyResult> results_{waiter_.bell};
 };
 
-TEST_F(VerifyPoolTest, results_of_a_connection_keep_the_order_of_its_frames) {
+TEST_F(SignatureVerifierPoolTest, results_of_a_connection_keep_the_order_of_its_frames) {
     VerifyPool pool(*verifier_, results_, 2);
     for (std::uint64_t i = 0; i < 200; ++i) {
         for (std::uint64_t link = 1; link <= 3; ++link) {
@@ -212,7 +214,7 @@ TEST_F(VerifyPoolTest, results_of_a_connection_keep_the_order_of_its_frames) {
     EXPECT_EQ(pool.waiting(), 0U);
 }
 
-TEST_F(VerifyPoolTest, an_invalid_frame_yields_an_error_in_frame_order) {
+TEST_F(SignatureVerifierPoolTest, an_invalid_frame_yields_an_error_in_frame_order) {
     VerifyPool pool(*verifier_, results_, 1);
     consensus::ViewChange forged;
     forged.new_view = consensus::View(1);
@@ -273,10 +275,12 @@ Bytes long_proposal(const consensus::ClusterContext& context, ReplicaIndex prima
 }
 
 // Not of others, and not of its own sender.
-class VerifyPoolTurns : public VerifyPoolTest, public testing::WithParamInterface<std::size_t> {};
-INSTANTIATE_TEST_SUITE_P(Work, VerifyPoolTurns, testing::Values(VerifyPool::turn_work, 1'000'000));
+class SignatureVerifierPoolFairness : public SignatureVerifierPoolTest,
+                                      public testing::WithParamInterface<std::size_t> {};
+INSTANTIATE_TEST_SUITE_P(Work, SignatureVerifierPoolFairness, testing::Values(VerifyPool::turn_work, 1'000'000));
 
-TEST_P(VerifyPoolTurns, votes_overtake_a_proposal_with_many_signatures_only_if_it_is_verified_in_small_steps) {
+TEST_P(SignatureVerifierPoolFairness,
+       votes_overtake_a_proposal_with_many_signatures_only_if_it_is_verified_in_small_steps) {
     const Bytes proposal = long_proposal(membership_.context, ReplicaIndex(3), 1'500);
     CountedVerifier counted;
     const consensus::MessageVerifier verifier(membership_, counted);
@@ -303,7 +307,8 @@ TEST_P(VerifyPoolTurns, votes_overtake_a_proposal_with_many_signatures_only_if_i
     EXPECT_EQ(last, GetParam() == VerifyPool::turn_work) << "in one go, everybody waits for it";
 }
 
-TEST_F(VerifyPoolTest, a_heartbeat_is_delivered_without_waiting_for_the_verification_of_an_earlier_proposal) {
+TEST_F(SignatureVerifierPoolTest,
+       a_heartbeat_is_delivered_without_waiting_for_the_verification_of_an_earlier_proposal) {
     const Bytes proposal = long_proposal(membership_.context, ReplicaIndex(3), 100);
     // The worker stops at the block's first signature until the heartbeat is queued.
     struct GatedVerifier final : crypto::SignatureVerifier {
@@ -324,7 +329,7 @@ TEST_F(VerifyPoolTest, a_heartbeat_is_delivered_without_waiting_for_the_verifica
     EXPECT_EQ(results.back().frame_bytes, proposal.size());
 }
 
-TEST_F(VerifyPoolTest, a_proposal_never_overtakes_the_control_frames_before_it) {
+TEST_F(SignatureVerifierPoolTest, a_proposal_never_overtakes_the_control_frames_before_it) {
     const Bytes proposal = long_proposal(membership_.context, ReplicaIndex(3), 1);
     VerifyPool pool(*verifier_, results_, 2, 1);
     constexpr std::size_t rounds = 20, heartbeats = 50;
@@ -342,7 +347,7 @@ TEST_F(VerifyPoolTest, a_proposal_never_overtakes_the_control_frames_before_it) 
     EXPECT_EQ(proposals_seen, rounds);
 }
 
-TEST_F(VerifyPoolTest, a_bad_signature_at_the_end_of_a_long_proposal_is_detected) {
+TEST_F(SignatureVerifierPoolTest, a_bad_signature_at_the_end_of_a_long_proposal_is_detected) {
     Bytes proposal = long_proposal(membership_.context, ReplicaIndex(3), 200);
     auto decoded = wire::decode_peer(membership_.context, proposal);
     auto block = std::make_shared<consensus::Block>(*std::get<consensus::Propose>(*decoded).block);
@@ -361,7 +366,7 @@ TEST_F(VerifyPoolTest, a_bad_signature_at_the_end_of_a_long_proposal_is_detected
     EXPECT_EQ(std::get<Error>(results[0].outcome).message, "bad signature on an envelope");
 }
 
-TEST_F(VerifyPoolTest, a_peer_gets_no_larger_share_of_verification_by_opening_more_connections) {
+TEST_F(SignatureVerifierPoolTest, a_peer_gets_no_larger_share_of_verification_by_opening_more_connections) {
     struct GatedVerifier final : crypto::SignatureVerifier {
         bool verify(const crypto::PublicKey& key, ByteView content, const crypto::Signature& signature) const override {
             is_open.wait(false);
@@ -396,7 +401,8 @@ TEST_F(VerifyPoolTest, a_peer_gets_no_larger_share_of_verification_by_opening_mo
     EXPECT_GT(account->own.spent_ns, 0);
 }
 
-TEST_F(VerifyPoolTest, a_large_message_from_a_cpu_throttled_peer_does_not_block_verification_for_other_peers) {
+TEST_F(SignatureVerifierPoolTest,
+       a_large_message_from_a_cpu_throttled_peer_does_not_block_verification_for_other_peers) {
     CountedVerifier counted;
     const consensus::MessageVerifier verifier(membership_, counted);
     const Bytes proposal = long_proposal(membership_.context, ReplicaIndex(3), 4 * VerifyPool::turn_work);
@@ -415,7 +421,7 @@ TEST_F(VerifyPoolTest, a_large_message_from_a_cpu_throttled_peer_does_not_block_
     }
 }
 
-TEST_F(VerifyPoolTest, the_signature_of_a_client_request_is_verified_only_once_however_many_copies_arrive) {
+TEST_F(SignatureVerifierPoolTest, the_signature_of_a_client_request_is_verified_only_once_however_many_copies_arrive) {
     CountedVerifier counted;
     const consensus::MessageVerifier verifier(membership_, counted);
     const VerifyPool pool(verifier, results_, 0);
@@ -453,7 +459,7 @@ TEST_F(VerifyPoolTest, the_signature_of_a_client_request_is_verified_only_once_h
     EXPECT_EQ(relay(forged, 2), std::nullopt) << "the oldest entry is evicted";
 }
 
-TEST_F(VerifyPoolTest, a_flood_of_client_frames_does_not_hold_up_peers) {
+TEST_F(SignatureVerifierPoolTest, a_flood_of_client_frames_does_not_hold_up_peers) {
     VerifyPool pool(*verifier_, results_, 1);
     wire::StatusRequest request;
     const Bytes ask = wire::encode(wire::ClientMessage(request));

@@ -25,16 +25,16 @@ std::uint64_t second_of_violation(TimeUs view_us, const char* expected) {
     return 0;
 }
 
-TEST(BoundCheckerTest, detects_a_view_that_outlasts_its_deadline_without_committing_a_block) {
+TEST(SimLatencyBoundCheckerTest, detects_a_view_that_outlasts_its_deadline_without_committing_a_block) {
     EXPECT_EQ(second_of_violation(40 * second, "view 0 has had work"), 33U);
 }
 
-TEST(BoundCheckerTest, detects_a_request_that_waits_too_long_across_repeated_view_changes) {
+TEST(SimLatencyBoundCheckerTest, detects_a_request_that_waits_too_long_across_repeated_view_changes) {
     EXPECT_EQ(second_of_violation(second, "have held a request"), 53U);
 }
 
 // Without T1, T5 and T7, the replicas behave as if their allowances had no limit.
-TEST(BoundCheckerTest, the_time_limit_per_view_bounds_request_latency_when_f_consecutive_primaries_censor) {
+TEST(SimLatencyBoundCheckerTest, the_time_limit_per_view_bounds_request_latency_when_f_consecutive_primaries_censor) {
     crypto::initialize();
     Mix mix;
     mix.kind = MixKind::load;

@@ -10,9 +10,9 @@
 namespace loyal::sim {
 namespace {
 
-class CalmTailTest : public ::testing::Test {
+class SimPostFaultCheckerTest : public ::testing::Test {
  protected:
-    CalmTailTest() { crypto::initialize(); }
+    SimPostFaultCheckerTest() { crypto::initialize(); }
     // Plays turns of ten seconds until the tail is over or has a finding.
     [[nodiscard]] std::string outcome() const {
         const Scenario scenario;
@@ -47,31 +47,33 @@ class CalmTailTest : public ::testing::Test {
     consensus::Status status_;
 };
 
-TEST_F(CalmTailTest, the_post_fault_stability_check_passes_once_every_replica_has_served_normally_as_primary) {
+TEST_F(SimPostFaultCheckerTest,
+       the_post_fault_stability_check_passes_once_every_replica_has_served_normally_as_primary) {
     EXPECT_EQ(outcome(), "over in view 5");
 }
 
-TEST_F(CalmTailTest, detects_views_that_keep_ending_early_after_faults_end) {
+TEST_F(SimPostFaultCheckerTest, detects_views_that_keep_ending_early_after_faults_end) {
     flags_ = 0;
     EXPECT_THAT(outcome(), testing::HasSubstr("view 19 was cut short"));
 }
 
-TEST_F(CalmTailTest, detects_a_replica_that_keeps_resending_a_block_fetch_after_all_faults_have_ended) {
+TEST_F(SimPostFaultCheckerTest, detects_a_replica_that_keeps_resending_a_block_fetch_after_all_faults_have_ended) {
     message_ = consensus::Fetch{};
     EXPECT_THAT(outcome(), testing::HasSubstr("replica 0 still repeats"));
 }
 
-TEST_F(CalmTailTest, detects_a_replica_that_still_suspects_a_former_primary_long_after_all_faults_have_ended) {
+TEST_F(SimPostFaultCheckerTest,
+       detects_a_replica_that_still_suspects_a_former_primary_long_after_all_faults_have_ended) {
     status_.suspicion.emplace_back().on_trial = true;
     EXPECT_THAT(outcome(), testing::ContainsRegex("68 views .* still penalizes"));
 }
 
-TEST_F(CalmTailTest, detects_a_timeout_that_stays_raised_after_faults_end) {
+TEST_F(SimPostFaultCheckerTest, detects_a_timeout_that_stays_raised_after_faults_end) {
     status_.progress_timeout_ms = 800;
     EXPECT_THAT(outcome(), testing::ContainsRegex("50000 ms .* progress timeout"));
 }
 
-TEST_F(CalmTailTest, the_primary_rotation_interval_returns_to_normal_after_several_disk_replacements) {
+TEST_F(SimPostFaultCheckerTest, the_primary_rotation_interval_returns_to_normal_after_several_disk_replacements) {
     using Kind = faults::Machine::Kind;
     Scenario scenario = with_tail();
     scenario.n = 4;

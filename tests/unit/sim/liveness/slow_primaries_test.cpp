@@ -60,9 +60,10 @@ Scenario scenario_of(const LoadRow& row) {
     return scenario;
 }
 
-class SlowPrimaries : public ::testing::TestWithParam<LoadRow> {};
+class SimSlowByzantinePrimaries : public ::testing::TestWithParam<LoadRow> {};
 
-TEST_P(SlowPrimaries, slow_byzantine_primaries_leave_latency_bounded_and_throughput_at_the_recorded_baseline) {
+TEST_P(SimSlowByzantinePrimaries,
+       slow_byzantine_primaries_leave_latency_bounded_and_throughput_at_the_recorded_baseline) {
     const LoadRow& row = GetParam();
     if (row.value_bytes > 1'000 && std::getenv("LOYAL_LONG") == nullptr) {
         GTEST_SKIP() << "slow: runs with LOYAL_LONG=1";
@@ -82,7 +83,8 @@ TEST_P(SlowPrimaries, slow_byzantine_primaries_leave_latency_bounded_and_through
     }
 }
 
-INSTANTIATE_TEST_SUITE_P(Table, SlowPrimaries, ::testing::ValuesIn(load_rows), ::testing::PrintToStringParamName());
+INSTANTIATE_TEST_SUITE_P(Table, SimSlowByzantinePrimaries, ::testing::ValuesIn(load_rows),
+                         ::testing::PrintToStringParamName());
 
 }  // namespace
 }  // namespace loyal::sim

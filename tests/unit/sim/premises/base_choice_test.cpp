@@ -11,9 +11,9 @@ using consensus::LockView;
 using consensus::ViewChange;
 
 // The tree has a trunk of five blocks above genesis, and a branch of two blocks from each of the heights 0 to 2.
-class EveryBaseChoice : public testing::Test {
+class NewViewBaseSelectionExhaustive : public testing::Test {
  protected:
-    EveryBaseChoice() {
+    NewViewBaseSelectionExhaustive() {
         grow(blocks_[0], 5);
         for (std::size_t height = 0; height <= 2; ++height) {
             grow(blocks_[height], 2);
@@ -56,7 +56,8 @@ class EveryBaseChoice : public testing::Test {
     const Event event_{fail_, "", 0, {}, {}};
 };
 
-TEST_F(EveryBaseChoice, a_new_view_selects_the_highest_lock_and_fails_only_if_the_highest_locks_conflict) {
+TEST_F(NewViewBaseSelectionExhaustive,
+       a_new_view_selects_the_highest_lock_and_fails_only_if_the_highest_locks_conflict) {
     options_.emplace_back();
     for (const View view : {View(0), View(1)}) {
         for (const BlockRef& block : {blocks_[1], blocks_[2], blocks_[6], blocks_[7]}) {
@@ -77,7 +78,8 @@ TEST_F(EveryBaseChoice, a_new_view_selects_the_highest_lock_and_fails_only_if_th
     }
 }
 
-TEST_F(EveryBaseChoice, a_new_view_that_starts_above_the_highest_lock_meets_the_safety_proof_assumptions) {
+TEST_F(NewViewBaseSelectionExhaustive,
+       a_new_view_that_starts_above_the_highest_lock_meets_the_safety_proof_assumptions) {
     const Lock highest{LockView(View(1)), blocks_[1]};
     struct Shape {
         std::size_t reports = 0, fb = 0;

@@ -17,11 +17,11 @@ using consensus::ViewChange;
 using consensus::Vote;
 
 // Four replicas and a window of 2. The blocks a, b and c form a chain of view 0, and x is a rival of a.
-class Premises : public testing::Test {
+class SimProofAssumptionChecker : public testing::Test {
  protected:
     using Hosts = std::vector<std::uint16_t>;
 
-    Premises() {
+    SimProofAssumptionChecker() {
         history_.epochs.push_back(
             {consensus::Quorum::of(consensus::FaultModel::byzantine, 4), 2, genesis_, {0, 1, 2, 3}});
     }
@@ -114,7 +114,7 @@ class Premises : public testing::Test {
     const BlockRef genesis_{}, a_ = block(genesis_), b_ = block(a_), c_ = block(b_), x_ = block(genesis_);
 };
 
-TEST_F(Premises, the_checker_detects_a_replica_that_prepares_an_unproposed_or_invalid_block) {
+TEST_F(SimProofAssumptionChecker, the_checker_detects_a_replica_that_prepares_an_unproposed_or_invalid_block) {
     expect_breach("V5-head-origin", [&] { voting_.durable(0, {head(a_)}); });
     expect_breach("N3-view", [&] { accept(0, block(genesis_, 1)); });
     expect_breach("N3-parent", [&] { accept(0, b_); });
@@ -124,7 +124,8 @@ TEST_F(Premises, the_checker_detects_a_replica_that_prepares_an_unproposed_or_in
     expect_breach("N3-window", [&] { accept(1, c_); });
 }
 
-TEST_F(Premises, the_checker_detects_a_vote_that_contradicts_what_the_voter_previously_accepted_or_promised) {
+TEST_F(SimProofAssumptionChecker,
+       the_checker_detects_a_vote_that_contradicts_what_the_voter_previously_accepted_or_promised) {
     expect_breach("N4-vote-for-head", [&] { vote(3, x_); });
     const Certificate certificate = prepare(a_);
     expect_breach("N5-certificate", [&] { vote(0, a_, a_); });
@@ -137,14 +138,14 @@ TEST_F(Premises, the_checker_detects_a_vote_that_contradicts_what_the_voter_prev
     expect_breach("V2-promise", [&] { vote(2, a_, a_); });
 }
 
-TEST_F(Premises, detects_a_view_change_that_misreports_the_lock_or_the_last_vote) {
+TEST_F(SimProofAssumptionChecker, detects_a_view_change_that_misreports_the_lock_or_the_last_vote) {
     commit(a_);
     expect_breach("V2-lock", [&] { report(0, {}, a_); });
     expect_breach("V2-last-vote", [&] { report(1, lock(a_), genesis_); });
     expect_breach("V2-reports-head", [&] { report(2, lock(a_), b_); });
 }
 
-TEST_F(Premises, detects_a_certificate_without_authentic_votes_of_a_quorum_for_its_block) {
+TEST_F(SimProofAssumptionChecker, detects_a_certificate_without_authentic_votes_of_a_quorum_for_its_block) {
     Certificate certificate = prepare(a_, {0, 1});
     expect_breach("quorum-size", [&] { store(certificate); });
     certificate.votes.push_back(certificate.votes.front());
@@ -157,7 +158,8 @@ TEST_F(Premises, detects_a_certificate_without_authentic_votes_of_a_quorum_for_i
     expect_breach("cert-path", [&] { store(certificate); });
 }
 
-TEST_F(Premises, the_checker_detects_a_prepare_certificate_for_a_block_below_the_starting_block_of_its_view) {
+TEST_F(SimProofAssumptionChecker,
+       the_checker_detects_a_prepare_certificate_for_a_block_below_the_starting_block_of_its_view) {
     prepare(a_);
     const NewView message = new_view(lock(b_), b_, prepare(b_));
     for (const std::uint16_t host : all_) {
@@ -168,14 +170,15 @@ TEST_F(Premises, the_checker_detects_a_prepare_certificate_for_a_block_below_the
     expect_breach("cert-base", [&] { store(certificate); });
 }
 
-TEST_F(Premises, detects_a_commit_certificate_without_commit_votes_for_its_block) {
+TEST_F(SimProofAssumptionChecker, detects_a_commit_certificate_without_commit_votes_for_its_block) {
     const Certificate of_a = commit(a_);
     commit(b_);
     expect_breach("N6-votes-cover", [&] { voting_.durable(0, {consensus::CommitRecord{b_, of_a}}); });
     expect_breach("N6-locked", [&] { voting_.durable(0, {consensus::CommitRecord{b_, prepare(b_)}}); });
 }
 
-TEST_F(Premises, the_checker_detects_a_fast_path_commit_unless_all_replicas_voted_and_a_recent_block_is_locked) {
+TEST_F(SimProofAssumptionChecker,
+       the_checker_detects_a_fast_path_commit_unless_all_replicas_voted_and_a_recent_block_is_locked) {
     expect_breach("N10-commit-origin", [&] { learn(x_); });
     prepare(a_, all_);
     expect_breach("N6-locked", [&] { learn(a_); });
@@ -189,14 +192,15 @@ TEST_F(Premises, the_checker_detects_a_fast_path_commit_unless_all_replicas_vote
     expect_breach("N6-lock-near", [&] { learn(d); });
 }
 
-TEST_F(Premises, the_checker_detects_a_fast_path_commit_that_relies_on_a_block_from_before_fast_path_support) {
+TEST_F(SimProofAssumptionChecker,
+       the_checker_detects_a_fast_path_commit_that_relies_on_a_block_from_before_fast_path_support) {
     const BlockRef old = block(genesis_, 0, 1), upgrade = block(old);
     commit(old);
     prepare(upgrade, all_);
     expect_breach("N6-version", [&] { learn(upgrade); });
 }
 
-TEST_F(Premises, detects_a_new_view_that_its_view_change_messages_do_not_justify) {
+TEST_F(SimProofAssumptionChecker, detects_a_new_view_that_its_view_change_messages_do_not_justify) {
     const Certificate certificate = prepare(a_);
     prepare(b_);
     NewView valid = new_view(lock(a_), b_, certificate);
@@ -227,7 +231,7 @@ TEST_F(Premises, detects_a_new_view_that_its_view_change_messages_do_not_justify
     });
 }
 
-TEST_F(Premises, detects_conflicting_chains_within_one_view_in_crash_mode) {
+TEST_F(SimProofAssumptionChecker, detects_conflicting_chains_within_one_view_in_crash_mode) {
     history_.byzantine = false;
     expect_breach("crash-head-origin", [&] { accept(3, a_); });
     propose(0, a_);
@@ -240,7 +244,8 @@ TEST_F(Premises, detects_conflicting_chains_within_one_view_in_crash_mode) {
     expect_breach("D3-one-base", [&] { enter(new_view({}, genesis_)); });
 }
 
-TEST_F(Premises, detects_a_primary_whose_heartbeat_claims_an_uncommitted_height_or_a_view_it_has_not_persisted) {
+TEST_F(SimProofAssumptionChecker,
+       detects_a_primary_whose_heartbeat_claims_an_uncommitted_height_or_a_view_it_has_not_persisted) {
     history_.byzantine = false;
     const auto announce = [&](std::uint16_t primary) {
         consensus::Heartbeat beat;
@@ -257,7 +262,7 @@ TEST_F(Premises, detects_a_primary_whose_heartbeat_claims_an_uncommitted_height_
     announce(1);
 }
 
-TEST_F(Premises, detects_a_read_index_below_the_last_voted_block_or_the_starting_block_of_the_view) {
+TEST_F(SimProofAssumptionChecker, detects_a_read_index_below_the_last_voted_block_or_the_starting_block_of_the_view) {
     commit(a_);
     const Certificate certificate = prepare(b_, all_);
     expect_breach("R2-vote", [&] { reads_.target(0, View(0), a_.height); });
@@ -267,7 +272,7 @@ TEST_F(Premises, detects_a_read_index_below_the_last_voted_block_or_the_starting
     expect_breach("R2-view", [&] { reads_.target(1, View(0), b_.height); });
 }
 
-TEST_F(Premises, detects_a_read_response_from_a_stale_or_uncommitted_state) {
+TEST_F(SimProofAssumptionChecker, detects_a_read_response_from_a_stale_or_uncommitted_state) {
     const BlockRef old = block(genesis_, 0, 1);
     commit(old);
     reads_.requested(0, {}, 0);
@@ -279,7 +284,7 @@ TEST_F(Premises, detects_a_read_response_from_a_stale_or_uncommitted_state) {
     expect_breach("N7-committed-state", [&] { reads_.responded(0, View(0), 0, reply(3, 1)); });
 }
 
-TEST_F(Premises, detects_a_client_that_accepts_a_result_without_enough_fresh_responses) {
+TEST_F(SimProofAssumptionChecker, detects_a_client_that_accepts_a_result_without_enough_fresh_responses) {
     const ReadPremises::Group two{ReplicaIndex(0), ReplicaIndex(1)};
     expect_breach("P2-replies", [&] { reads_.write_accepted(0, {}, a_.height, two); });
     commit(a_);
@@ -298,7 +303,7 @@ TEST_F(Premises, detects_a_client_that_accepts_a_result_without_enough_fresh_res
     expect_breach("R1-fresh-responses", [&] { reads_.read_accepted(0, {}, {}, 11, two); });
 }
 
-TEST(PremisesInARun, disabling_a_protocol_rule_is_reported_as_a_violated_assumption_of_the_safety_proof) {
+TEST(SimProofAssumptionCheckerRun, disabling_a_protocol_rule_is_reported_as_a_violated_assumption_of_the_safety_proof) {
     crypto::initialize();
     struct Removal {
         std::string rule, premise;

@@ -326,7 +326,7 @@ std::string obstacle(Obstacle::Cause cause) {
     return "obstacle " + std::to_string(static_cast<int>(cause));
 }
 
-TEST(JournalProperty, replaying_the_change_journal_reproduces_the_stored_records_after_erasures_and_restores) {
+TEST(AuditJournalProperty, replaying_the_change_journal_reproduces_the_stored_records_after_erasures_and_restores) {
     Reached reached;
     for (std::uint64_t seed = 1; seed <= 16 && !HasFailure(); ++seed) {
         SCOPED_TRACE("seed " + std::to_string(seed));
@@ -366,7 +366,7 @@ TEST(JournalProperty, replaying_the_change_journal_reproduces_the_stored_records
     }
 }
 
-TEST(JournalProperty, erasing_a_key_in_several_steps_removes_the_hash_salt_of_each_of_its_journaled_values) {
+TEST(AuditJournalProperty, erasing_a_key_in_several_steps_removes_the_hash_salt_of_each_of_its_journaled_values) {
     Reached reached;
     JournalRun run(1, reached);
     run.enact(PrefixRule{.prefix = bytes_of("d1"), .kinds = seal_creator_only, .journal = true});
@@ -384,7 +384,7 @@ TEST(JournalProperty, erasing_a_key_in_several_steps_removes_the_hash_salt_of_ea
     EXPECT_EQ(reached["erased salt"], static_cast<int>(3 * puts.size() + 2));
 }
 
-TEST(JournalProperty, a_journal_cannot_be_enabled_if_client_requests_are_unsigned) {
+TEST(AuditJournalProperty, a_journal_cannot_be_enabled_if_client_requests_are_unsigned) {
     Reached reached;
     JournalRun run(2, reached, consensus::FaultModel::crash);
     run.run(100);
