@@ -254,7 +254,7 @@ def test_each_performance_goal_has_a_matching_measurement_in_the_benchmark_resul
     assert len(rows([PartReport(name, "", Effort(1, 1), 1, sample(name))])) == goals
 
 
-def test_the_watch_benchmark_goals_compare_cpu_time_with_etcd():
+def test_the_watch_benchmark_report_marks_a_goal_as_missed_if_cpu_time_relative_to_etcd_is_too_high():
     figures, point = Figures(), gateway_points(1)["watch"]
     add_measured(figures, point, LOYAL, replace(measured(1), total_cpu_us=40, busiest_cpu_us=31))
     add_measured(figures, point, ETCD, measured(1))

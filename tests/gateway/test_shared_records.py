@@ -17,7 +17,7 @@ def verify(cluster, path):
     return json.loads(cluster.loyal(f"verify {path} -w json"))
 
 
-def test_a_write_once_violation_names_the_rule_in_cli_etcdctl_and_json_errors(ruled, gateway):
+def test_changing_a_write_once_key_fails_with_an_error_that_says_write_once_in_the_cli_and_the_etcd_api(ruled, gateway):
     for line in ("put once/a 2", "del once/a", "del --prefix once/", "put once/b 1 --ttl 60s"):
         assert "rule write-once" in ruled.loyal(line, code=5)
     assert '"rule_violation"' in ruled.loyal("put once/a 2 -w json", code=5)

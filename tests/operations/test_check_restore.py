@@ -95,7 +95,7 @@ def test_a_restored_cluster_runs_on_data_directories_created_by_check_restore(st
     new.loyal("put after 1")
 
 
-def test_check_restore_rejects_data_that_was_tampered_with_in_an_intermediate_cluster(stopped, at_end):
+def test_restore_verification_fails_for_a_cluster_restored_from_a_modified_copy_of_the_original_data(stopped, at_end):
     restore(DATA, "private")
     private = Cluster(stopped / "private", at_end)
     private.loyal("put payment 500000")
@@ -116,7 +116,7 @@ def test_check_restore_detects_outdated_source_data_only_if_given_the_data_direc
     assert "may have dropped writes" in check(f"{OWN} {outdated}", 6)
 
 
-def test_a_lagging_member_needs_other_data_directories_to_verify_a_restore(stopped):
+def test_verifying_a_restore_against_a_lagging_replica_fails_until_data_from_up_to_date_replicas_is_added(stopped):
     restore(DATA)
     assert "Add the directories" in check("--own-data early/data/replica-1", 6)
     assert check(f"--own-data early/data/replica-1 {DATA}")["changed"] == []

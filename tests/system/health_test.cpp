@@ -69,7 +69,7 @@ TEST(ClusterHealthReport, without_a_quorum_status_is_unhealthy_and_reports_missi
 }
 
 // It does everything right, and its heartbeats say that it takes no part.
-TEST(ClusterHealthReport, a_primary_that_falsely_claims_to_be_inactive_leaves_the_cluster_healthy) {
+TEST(ClusterHealthReport, status_stays_healthy_if_a_working_primary_falsely_reports_that_it_is_not_voting) {
     ClusterOfProcesses cluster({"--experiments"});
     cluster.up();
     const int primary = cluster.await_primary();

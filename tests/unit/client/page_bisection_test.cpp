@@ -76,7 +76,7 @@ TEST_P(ClientTombstoneBisection, paging_skips_runs_of_deleted_keys_in_both_direc
     EXPECT_EQ(paged(), (std::vector{key(601), key(300)}));
 }
 
-TEST_P(ClientTombstoneBisection, a_limited_range_read_returns_the_first_key_and_total_despite_concurrent_deletes) {
+TEST_P(ClientTombstoneBisection, a_range_read_with_limit_1_returns_the_right_key_and_count_during_deletes) {
     deletes_once_pinned = true;
     all.limit = 1;
     std::promise<Answer<WholeRange>> promise;

@@ -57,7 +57,7 @@ class ClientSigningFailure : public testing::Test {
     std::shared_ptr<UnreliableSigner> signer = std::make_shared<UnreliableSigner>(options.identity);
 };
 
-TEST_F(ClientSigningFailure, a_signer_written_for_an_earlier_release_works) {
+TEST_F(ClientSigningFailure, writes_succeed_with_a_custom_signer_that_implements_only_the_older_signing_api) {
     options.identity = std::make_shared<ReleasedSigner>(options.identity);
     EXPECT_EQ(Client::open(options).value()->write_sync(test::put("k")).certainty, Certainty::done);
 }

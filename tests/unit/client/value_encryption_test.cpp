@@ -211,7 +211,7 @@ TEST(ClientValueEncryption, encrypts_the_value_of_a_lock) {
     EXPECT_TRUE(stranger.write(query).undecryptable);
 }
 
-TEST(ClientValueEncryption, a_conditional_write_is_retried_if_the_same_plaintext_was_written_concurrently) {
+TEST(ClientValueEncryption, compare_and_swap_succeeds_even_if_another_writer_re_encrypts_the_expected_value) {
     for (const kvstore::Operation& operation : conditional_writes()) {
         EncryptingClient client;
         client.put_directly(secret_key, bytes_of("old"));

@@ -170,7 +170,7 @@ TEST_F(ConsensusMessageVerifier, malformed_certificates_and_those_without_a_quor
     EXPECT_EQ(why_not(broken), "certificate has more votes than the cluster has replicas");
 }
 
-TEST_F(ConsensusMessageVerifier, a_certificate_with_wrong_headers_is_rejected_although_a_quorum_signed_it) {
+TEST_F(ConsensusMessageVerifier, a_quorum_certificate_with_an_inconsistent_block_height_or_view_is_rejected) {
     const auto of = [&](const Header& target, std::vector<Header> path) {
         Certificate made{CertKind::prepare, View(0), target, std::move(path), {}};
         for (std::size_t voter = 0; voter < 3; ++voter) {

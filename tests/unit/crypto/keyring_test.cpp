@@ -163,7 +163,7 @@ TEST(EncryptedValue, does_not_decrypt_under_another_key_name_or_for_an_unknown_c
     EXPECT_FALSE(keyring.check_cluster(restored_cluster));
 }
 
-TEST(EncryptedValue, a_ciphertext_stored_for_a_lock_does_not_decrypt_as_the_value_of_a_key_and_vice_versa) {
+TEST(EncryptedValue, ciphertexts_cannot_be_swapped_between_a_key_and_a_distributed_lock_of_the_same_name) {
     const Keyring keyring = keyring_for("s/");
     const ByteView name = view_of("s/k");
     Bytes of_key = encrypted(keyring, "s/k", "v");

@@ -225,7 +225,7 @@ TEST_F(MessageFuzzerTest, clients_get_decodable_mutants_of_every_kind_of_reply) 
     EXPECT_EQ(kinds.size(), mutation::reply_kinds);
 }
 
-TEST_F(MessageFuzzerTest, outgoing_epoch_change_certificates_are_mutated) {
+TEST_F(MessageFuzzerTest, different_seeds_corrupt_an_outgoing_membership_change_certificate_in_different_ways) {
     consensus::Membership later = membership_;
     later.handovers = {std::make_shared<const consensus::Handover>(consensus::Handover{first_->header, {}, {}})};
     std::set<Bytes> pages;

@@ -66,7 +66,7 @@ TEST_F(AdaptiveFaultInjectorTest, the_feed_slowly_fault_lets_a_lagging_peer_adva
     EXPECT_EQ(std::get<Blocks>(out.front().message).blocks.size(), 1U);
 }
 
-TEST_F(AdaptiveFaultInjectorTest, the_feed_slowly_fault_withholds_votes_while_a_peer_lags_far_behind) {
+TEST_F(AdaptiveFaultInjectorTest, a_simulated_byzantine_replica_withholds_votes_until_a_lagging_peer_catches_up) {
     const auto fault = make("feed-slowly");
     const auto chain = commit(*fault, 2'100);
     const Vote own = vote(1, chain.back()->ref(), {}, 0);

@@ -586,7 +586,7 @@ TEST_F(RequestBatchingWaitTest, a_batch_does_not_wait_for_requests_if_only_one_c
     EXPECT_FALSE(awaited_.wait_until(now_));
 }
 
-TEST_F(RequestBatchingWaitTest, a_batch_does_not_wait_for_large_requests_or_backlogged_clients) {
+TEST_F(RequestBatchingWaitTest, a_batch_is_not_delayed_to_include_a_large_request_or_one_from_a_client_with_a_backlog) {
     another_party_is_served();
     const ChargePtr long_one = arrives(AwaitedRequests::request_bytes_max + 1);
     const Charge backlog(payer_, 0, CpuTime(), AwaitedRequests::party_inputs_max);

@@ -110,7 +110,7 @@ TEST_F(SimLivenessCheckerTest,
     EXPECT_FALSE(other.step(ReplicaIndex(2), status_, chain_));
 }
 
-TEST_F(SimLivenessCheckerTest, repeated_replacement_of_correct_primaries_is_reported) {
+TEST_F(SimLivenessCheckerTest, repeated_view_changes_that_replace_honest_primaries_are_a_liveness_violation) {
     scenario_.traitors = {3};
     endurance().entered(View(1), now_);
     now_ += 100 * second;

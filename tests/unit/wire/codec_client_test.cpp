@@ -72,7 +72,7 @@ RC_GTEST_PROP(ClientMessageCodec, the_first_bytes_of_a_frame_distinguish_submit_
     RC_ASSERT(begins_as_submit(encode(message)) == std::holds_alternative<Submit>(message));
 }
 
-RC_GTEST_PROP(ClientMessageCodec, the_operation_count_of_a_malformed_submit_request_is_estimated_as_the_maximum, ()) {
+RC_GTEST_PROP(ClientMessageCodec, counting_the_operations_in_a_malformed_request_returns_the_allowed_maximum, ()) {
     const Submit first{any_envelope()}, second{any_envelope()};
     Bytes frame = encode(ClientMessage(first));
     RC_ASSERT(submitted_operations(frame) == first.envelope.count);

@@ -92,7 +92,7 @@ RC_GTEST_PROP(PeerMessageCodec, advertising_fragmentation_support_in_a_frame_doe
 }
 
 // Release 0.3.0 removes only the offer, and then classifies and decodes the rest.
-RC_GTEST_PROP(PeerMessageCodec, appending_the_process_id_field_does_not_change_the_decoded_message, ()) {
+RC_GTEST_PROP(PeerMessageCodec, a_message_decodes_the_same_with_or_without_a_trailing_sender_process_id, ()) {
     const PeerMessage message = any_peer_message();
     const std::string bytes = string_of(encode(message)) + string_of(process_field(0x3132333435363738));
     v1::PeerFrame frame;

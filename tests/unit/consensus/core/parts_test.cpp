@@ -638,7 +638,7 @@ TEST(RequestPool, the_primary_fills_a_block_with_pending_requests_round_robin_ac
     EXPECT_EQ(batch[3].seq0, Seq(2)) << "each client's in their order";
 }
 
-TEST(RequestPool, a_lowered_block_size_target_defers_large_requests_unless_a_backup_forwarded_one_of_them) {
+TEST(RequestPool, a_batch_may_exceed_its_target_size_to_include_a_request_forwarded_by_another_replica) {
     constexpr std::size_t large = 50'000;
     EnvelopePool pool;
     for (std::uint8_t client = 1; client <= 4; ++client) {

@@ -301,7 +301,7 @@ TEST(ConsensusHeartbeats, a_busy_primary_sends_heartbeats_as_often_as_a_backup) 
 }
 
 // A replica that is far behind what the others committed blames nobody; it catches up.
-TEST(ConsensusCatchUp, a_replica_that_lags_behind_suspects_no_leader) {
+TEST(ConsensusCatchUp, a_replica_that_lags_behind_does_not_suspect_the_primary) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             Shape shape = shape_of(off, {});

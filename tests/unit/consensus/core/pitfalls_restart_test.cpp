@@ -70,7 +70,7 @@ TEST(DurableViewChangePitfall2, a_replica_that_left_a_view_does_not_vote_in_it_a
 }
 
 // 7. R0 proposes, dies before its own write, and comes back.
-TEST(PrimaryRestartPitfall7, a_leader_that_restarts_never_proposes_in_the_same_view) {
+TEST(PrimaryRestartPitfall7, a_primary_that_restarts_never_proposes_in_the_same_view) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off));
@@ -145,7 +145,7 @@ TEST(StaleReadPitfall9, a_read_waits_until_the_locked_block_is_executed) {
         {"R2"});
 }
 
-TEST(StaleReadPitfall9, reads_are_not_stale_after_replicas_restart_in_a_newly_entered_view) {
+TEST(StaleReadPitfall9, reads_see_committed_writes_when_replicas_restart_right_after_a_view_change) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off));

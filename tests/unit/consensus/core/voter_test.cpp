@@ -228,7 +228,7 @@ TEST_F(ConsensusVoter, commit_votes_for_buffered_descendant_blocks_count_toward_
     EXPECT_FALSE(voter->learn_commit(View(0), {first, second}));
 }
 
-TEST_F(ConsensusVoter, a_commit_vote_does_not_count_for_an_ancestor_block_more_than_the_pipeline_depth_below_it) {
+TEST_F(ConsensusVoter, the_commit_quorum_of_a_block_excludes_votes_for_descendant_blocks_that_are_too_far_ahead) {
     const BlockRef parent = accept_next(), head = accept_next();
     std::vector<BlockPtr> held{keys.block(0, View(0), head, Hlc(), "held")};
     while (held.size() <= setup.window) {

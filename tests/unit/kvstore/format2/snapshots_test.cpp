@@ -124,7 +124,7 @@ TEST(StateStoreSnapshot, can_be_taken_and_read_before_the_first_checkpoint) {
 }
 
 // A replica that is ready early waits for the others.
-TEST(StateStoreSnapshot, is_retained_while_its_merkle_root_is_polled_and_expires_after_polling_stops) {
+TEST(StateStoreSnapshot, a_snapshot_is_kept_while_it_is_being_requested_and_expires_once_requests_stop) {
     Replica replica;
     (void)replica.execute('o', SnapshotTake{});
     for (int i = 0; i < 3; ++i) {

@@ -225,7 +225,7 @@ TEST(AuditJournalWriter, value_hash_salts_differ_between_identical_puts_and_depe
     EXPECT_EQ(salts.size(), 6U);
 }
 
-TEST(AuditJournalWriter, each_put_derives_the_salt_of_its_value_hash_from_a_secret_and_then_rotates_the_secret) {
+TEST(AuditJournalWriter, a_put_is_logged_with_a_salt_derived_from_a_secret_that_changes_after_use) {
     JournaledCluster cluster;
     cluster.start();
     Bytes input = cluster.secret();

@@ -308,7 +308,7 @@ TEST_F(ConsensusLogFilesTest, possible_vote_loss_from_a_missing_file_is_reported
     EXPECT_EQ(numbers(), "1 2 3");
 }
 
-TEST_F(ConsensusLogFilesTest, a_log_that_replaces_a_lost_log_is_not_reported_as_never_written_even_after_a_restart) {
+TEST_F(ConsensusLogFilesTest, an_empty_log_recreated_after_data_loss_is_not_mistaken_for_the_log_of_a_new_replica) {
     log_.reset();
     must(FileLogRecords::remove(directory()));
     options_.lost = true;

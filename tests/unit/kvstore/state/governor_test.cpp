@@ -265,8 +265,7 @@ TEST(MembershipChangeExecution, an_operator_cannot_remove_an_approver) {
     EXPECT_EQ(cluster.by('x', ClientRemove{"o"}), Status::ok);
 }
 
-TEST(MembershipChangeExecution,
-     by_default_a_later_operator_can_change_membership_only_after_all_genesis_operators_are_removed) {
+TEST(MembershipChangeExecution, only_the_initial_approvers_may_propose_a_change_until_all_of_them_are_removed) {
     Governed cluster(0);
     Roster roster = cluster.next();
     for (const char* name : {"x", "y", "z"}) {

@@ -166,7 +166,7 @@ TEST_F(DeletedDataWipe,
     EXPECT_EQ(reclaimer_.passes(), 0U);
 }
 
-TEST_F(DeletedDataWipe, wiping_deleted_values_waits_an_hour_for_a_backup_snapshot_but_not_for_a_state_transfer) {
+TEST_F(DeletedDataWipe, an_open_backup_snapshot_delays_wiping_deleted_values_from_disk_by_at_most_an_hour) {
     const Revision deleted = write_and_delete_secret();
     execute({SnapshotTake{}});
     execute({Compact{.revision = deleted, .erase = true}});

@@ -366,7 +366,7 @@ TEST(AuditJournalProperty, replaying_the_change_journal_reproduces_the_stored_re
     }
 }
 
-TEST(AuditJournalProperty, erasing_a_key_in_several_steps_removes_the_hash_salt_of_each_of_its_journaled_values) {
+TEST(AuditJournalProperty, erasing_a_key_with_a_long_history_removes_the_salts_of_all_its_value_hashes) {
     Reached reached;
     JournalRun run(1, reached);
     run.enact(PrefixRule{.prefix = bytes_of("d1"), .kinds = seal_creator_only, .journal = true});
