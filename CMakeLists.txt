@@ -31,11 +31,11 @@ option(LOYAL_FUZZ "Build the libFuzzer targets (clang only)" OFF)
 set(LOYAL_SANITIZE "" CACHE STRING "Value for -fsanitize, such as address,undefined or thread")
 
 # ccache hashes the locale, so fixing it lets every way of starting a build share the cache. ccache needs the two kinds
-# of sloppiness for the tests' precompiled header. Huge pages make the compiler faster.
+# of sloppiness for the tests' precompiled header.
 find_program(CCACHE ccache)
 if(CCACHE)
     set(CMAKE_CXX_COMPILER_LAUNCHER env LC_ALL=C CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} CCACHE_NOHASHDIR=1
-        CCACHE_SLOPPINESS=pch_defines,time_macros GLIBC_TUNABLES=glibc.malloc.hugetlb=1 ${CCACHE})
+        CCACHE_SLOPPINESS=pch_defines,time_macros ${CCACHE})
 endif()
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
     add_compile_options(--param=ggc-min-heapsize=786432)  # in KiB; GCC collects its garbage less often
