@@ -17,10 +17,10 @@ if(PROJECT_IS_TOP_LEVEL)
     set(CMAKE_JOB_POOL_COMPILE compilers)
 else()
     # When LoyalKV is a subproject, build only the targets that the parent project links, ignore the parent's include
-    # directories, and compile each library as one unity unit.
+    # directories, and compile in unity units that are small enough for the parent's number of jobs.
     set_directory_properties(PROPERTIES EXCLUDE_FROM_ALL ON INCLUDE_DIRECTORIES "")
     set(CMAKE_UNITY_BUILD ON)
-    set(CMAKE_UNITY_BUILD_BATCH_SIZE 0)
+    set(CMAKE_UNITY_BUILD_BATCH_SIZE 24)
 endif()
 
 option(LOYAL_PROGRAMS "Build the programs, not only the client library" ${PROJECT_IS_TOP_LEVEL})
@@ -37,7 +37,7 @@ if(CCACHE)
     set(CMAKE_CXX_COMPILER_LAUNCHER env LC_ALL=C CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} CCACHE_NOHASHDIR=1
         CCACHE_SLOPPINESS=pch_defines,time_macros ${CCACHE})
 endif()
-if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+if(PROJECT_IS_TOP_LEVEL AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
     add_compile_options(--param=ggc-min-heapsize=786432)  # in KiB; GCC collects its garbage less often
 endif()
 # Keep the paths of the source and build trees out of the binaries, so that every checkout builds identical programs and
