@@ -136,7 +136,7 @@ TEST_F(ClientMinimalQuorumRead, queries_all_replicas_after_one_stays_silent) {
     EXPECT_EQ(asked().size(), 4U);
 }
 
-// Found by SessionLiars: its round never ended then.
+// Found by ClientByzantineReplies: its round never ended then.
 TEST_F(ClientMinimalQuorumRead, a_read_is_retried_on_timeout_even_if_a_replica_outside_the_queried_quorum_reconnects) {
     cluster.advance(10);
     const auto questions = spared();
