@@ -113,8 +113,10 @@ bool is_existing_key(ByteView tree_key, ByteView content) {
 
 HistoryEntry history_entry_of(const Version& version, std::size_t previous_value_bytes,
                               const crypto::Digest& previous_digest) {
-    using Kind = HistoryEntry::Kind;
-    const Kind kind = version.now.deleted() ? Kind::deleted : version.now.version == 1 ? Kind::created : Kind::updated;
+    using HistoryKind = HistoryEntry::Kind;
+    const HistoryKind kind = version.now.deleted()      ? HistoryKind::deleted
+                             : version.now.version == 1 ? HistoryKind::created
+                                                        : HistoryKind::updated;
     if (!version.previous) {
         return {kind, version.now.id, {}, 0};
     }
