@@ -41,7 +41,7 @@ class ViewChangeResends : public testing::Test {
  protected:
     ViewChangeResends() {
         cluster_.run(10);
-        for (const std::size_t peer : {1, 3, 4}) {
+        for (const std::size_t peer : {1U, 3U, 4U}) {
             requests_view(peer, View(1));
         }
     }
