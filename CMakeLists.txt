@@ -109,7 +109,7 @@ endif()
 # loyal_library(NAME [COLD] SOURCES ... PUBLIC ... PRIVATE ...) defines a static library and the dependencies that it may
 # use. COLD marks a library that serves no reads or writes; it gets less optimization and compiles a quarter faster.
 #
-# The presets compile each library as one unit. A unit spends 10 to 25 seconds on the headers and templates that it
+# Most presets compile each library as one unit. A unit spends 10 to 25 seconds on the headers and templates that it
 # shares with the others, so prefer adding a file to an existing library over adding a library.
 function(loyal_library name)
     cmake_parse_arguments(ARG "COLD" "" "SOURCES;PUBLIC;PRIVATE" ${ARGN})
