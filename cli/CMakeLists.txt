@@ -43,6 +43,7 @@ endif()
 add_executable(loyal main.cpp)
 include(fast_start.cmake)
 target_link_libraries(loyal PRIVATE loyal_cli loyal_flags)
+loyal_link_hot_code_first(loyal)
 install(TARGETS loyal RUNTIME DESTINATION bin)
 
 # script/demo starts with this `loyal`, which has only the commands of loyal_cli_core, and builds the complete program

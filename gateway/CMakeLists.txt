@@ -28,6 +28,7 @@ add_executable(loyal-gateway main.cpp key_holder.cpp keyring_reloader.cpp passwo
 # Link the full Protobuf library first. It contains all of libprotobuf-lite, which loyal_wire depends on.
 target_link_libraries(loyal-gateway PRIVATE protobuf::libprotobuf loyal_gateway loyal_gateway_users loyal_password_hash
     loyal_openssl_cipher loyal_help CLI11::CLI11 spdlog::spdlog loyal_flags)
+loyal_link_hot_code_first(loyal-gateway)
 if(mimalloc_FOUND AND NOT LOYAL_SANITIZE)
     target_link_libraries(loyal-gateway PRIVATE mimalloc)  # like loyald, it frees memory that other threads allocated
 endif()

@@ -35,6 +35,7 @@ target_compile_definitions(loyal_replica PRIVATE LOYAL_VERSION="${PROJECT_VERSIO
 
 add_executable(loyald allocator.cpp main.cpp)
 target_link_libraries(loyald PRIVATE loyal_replica loyal_openssl_cipher loyal_help CLI11::CLI11 spdlog::spdlog loyal_flags)
+loyal_link_hot_code_first(loyald)
 # Threads pass messages to each other, so memory is often freed by a thread that did not allocate it. That causes lock
 # contention in glibc's allocator, so use mimalloc instead. Sanitizer builds have their own allocator.
 if(mimalloc_FOUND AND NOT LOYAL_SANITIZE)

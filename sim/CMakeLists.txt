@@ -29,6 +29,7 @@ loyal_library(loyal_sim
 
 add_executable(loyal-sim program/main.cpp)
 target_link_libraries(loyal-sim PRIVATE loyal_sim loyal_help fmt::fmt CLI11::CLI11 loyal_flags)
+loyal_link_hot_code_first(loyal-sim)
 if(mimalloc_FOUND AND NOT LOYAL_SANITIZE)
     target_sources(loyal-sim PRIVATE program/allocation.cpp)
     target_link_options(loyal-sim PRIVATE LINKER:--no-as-needed)
