@@ -33,6 +33,11 @@ SETUP = {  # The admin commands that floods need.
     "submit.rules": "auth grant flood admin",
     "read.approvals": "rule set d/approved/ approved --approvals 2 --parties admin,flood",
 }
+INVALID_FRAMES = ["loyal_links_expelled_total"] + [  # The prefixes of the metrics that count them.
+    f'loyal_rejected_total{{reason="{sender}: {code}'
+    for sender in ("peer", "client")
+    for code in ("invalid", "not auth", "corrupt")
+]
 
 Metrics = dict[str, float]
 
@@ -86,6 +91,13 @@ class Flood:
                 return True
             time.sleep(0.05)
         return False
+
+    def await_rejection(self) -> None:
+        """Waits until a replica has rejected a frame as invalid. A sender that spends its CPU share on handshakes has
+        its frames verified slowly, so this can happen after the honest client has finished."""
+        end = time.monotonic() + ARRIVAL_S
+        while max(self.growth(*INVALID_FRAMES)) <= 0 and time.monotonic() < end:
+            time.sleep(0.05)
 
     def stop(self) -> dict[str, int]:
         assert self.process.poll() is None, "the flood ended too early"
@@ -202,6 +214,8 @@ class Arena:
             outcome.sender_cores = (cpu_seconds([flood.process.pid]) - cpu_s) / (time.monotonic() - arrived)
             if not with_times:
                 outcome.charged_share = self.charged_share(self.kind)
+            if name.endswith(".invalid"):
+                flood.await_rejection()
             outcome.sent_bytes_per_s = flood.stop()["bytes"] / (time.monotonic() - began)
         end = time.monotonic() + RETURN_S * with_times
         while True:
@@ -218,9 +232,7 @@ class Arena:
         def growth(*prefixes: str) -> list[float]:
             return [max(0, total(new, *prefixes) - total(old, *prefixes)) for new, old in zip(after, flood.before)]
 
-        errors = [f"{who}: {code}" for who in ("peer", "client") for code in ("invalid", "not auth", "corrupt")]
-        rejected = [f'loyal_rejected_total{{reason="{error}' for error in errors]
-        outcome.invalid = int(max(growth("loyal_links_expelled_total", *rejected)))
+        outcome.invalid = int(max(growth(*INVALID_FRAMES)))
         outcome.view_changes = int(max(growth("loyal_view_changes_total")))
         rotation_s = RECOVERY_ROTATION_S if name == "recover.amnesiac" else TENURE_S
         outcome.planned_view_changes = int(self.age_s() // rotation_s)
