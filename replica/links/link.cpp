@@ -22,7 +22,7 @@ constexpr std::size_t decrypted_bytes_max = std::size_t{4} << 10U;
 // The costs of a response, most of which arise outside the turns of the connection's principal.
 constexpr CpuTime sent_frame_cost{2'000}, sent_byte_cost{2};
 constexpr std::size_t write_bytes_max = std::size_t{256} << 10U;  // Limit of one batched write.
-constexpr std::size_t kept_bytes_max = std::size_t{16} << 10U;    // Largest write buffer that is kept for reuse.
+constexpr std::size_t kept_bytes_max = std::size_t{16} << 10U;    // Largest write buffer that an idle link keeps.
 // A host that disappears is detected after about 6 s: by TCP keepalive if the connection is idle, and
 // otherwise by checking for acknowledgments (net/vanished.h). Reconnecting after a partition is faster than waiting
 // for TCP's exponential retransmission timer.
@@ -516,7 +516,8 @@ void Link::await_writable() {
 
 void Link::wrote_all() {
     keepalive_.wrote();
-    if (queue_.empty() && in_write_.capacity() > kept_bytes_max) {
+    // No limit counts spare capacity, so a few small frames must not keep the buffer of a large one.
+    if (in_write_.capacity() > std::max(kept_bytes_max, 2 * queue_.bytes())) {
         Bytes().swap(in_write_);
     }
     in_write_.clear();
