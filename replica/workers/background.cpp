@@ -21,6 +21,8 @@ constexpr std::chrono::milliseconds time_to_take_room{10};
 constexpr std::size_t chunk_bytes_max = std::size_t{48} << 20;
 // The peers' and clients' requests get at least this much time between two steps of the StateKeeper.
 constexpr std::chrono::milliseconds background_slice{5};
+// How often the thread checks whether the event loop has taken its events, while requests wait for that.
+constexpr std::chrono::milliseconds waiting_events_poll{1};
 // Records of the log that are read again in one step of its scrub.
 constexpr std::size_t scrubbed_per_step = 16;
 
@@ -47,6 +49,7 @@ Background::Background(const kvstore::ConsensusLog& log, KeeperOptions options, 
     : log_(log),
       data_(options.setup.data),
       served_(served),
+      events_(events),
       disk_(disk),
       room_(room),
       reserve_(data_),
@@ -103,9 +106,16 @@ void Background::run() {
     auto next_step = next_look;
     Time next_room = Time::max();
     std::chrono::steady_clock::duration slice = background_slice;
+    // A response can have megabytes that count against no share until the event loop takes it, and the loop sends all
+    // that it takes without yielding. This thread therefore gets at most one slice of work ahead of the loop.
+    CpuTime ahead{};
+    const auto may_serve = [&] { return requests_.has_ready() && (ahead < background_slice || events_.empty()); };
     while (!queue_.stopped()) {
-        const Time wake_at =
-            requests_.has_ready() ? std::chrono::steady_clock::now() : std::min({next_look, next_step, next_room});
+        Time wake_at = std::min({next_look, next_step, next_room});
+        if (requests_.has_ready()) {
+            const Time now = std::chrono::steady_clock::now();
+            wake_at = std::min(wake_at, may_serve() ? now : now + waiting_events_poll);
+        }
         for (Charged<BackgroundTask>& work : queue_.take_until(wake_at)) {
             if (std::holds_alternative<ServeState>(work.task) || std::holds_alternative<ServeClient>(work.task)) {
                 const Flow flow{principal_of(work.charge)};
@@ -115,9 +125,11 @@ void Background::run() {
             }
         }
         const Time slice_ends = std::chrono::steady_clock::now() + slice;
-        while (requests_.has_ready() && std::chrono::steady_clock::now() < slice_ends) {
+        while (may_serve() && std::chrono::steady_clock::now() < slice_ends) {
             auto [flow, work] = requests_.pop();
-            requests_.charge(flow, run_task(work));
+            const CpuTime took = run_task(work);
+            requests_.charge(flow, took);
+            ahead = events_.size() > 1 ? ahead + took : CpuTime();
         }
         const Time step_begins = std::chrono::steady_clock::now();
         next_step = keeper_.step();

@@ -132,6 +132,7 @@ class Background {
     const kvstore::ConsensusLog& log_;
     std::filesystem::path data_;
     Inbox<ServedRange>& served_;
+    Inbox<KeeperEvent>& events_;
     Inbox<DiskUse>& disk_;
     DiskSpace& room_;
     DiskReserve reserve_;

@@ -51,10 +51,11 @@ class Inbox {
         values_.reserve(std::min(taken.size(), reserved_max));  // Growing it again would move every value once more.
         return taken;
     }
-    [[nodiscard]] bool empty() {
+    [[nodiscard]] std::size_t size() {
         const std::lock_guard lock(mutex_);
-        return values_.empty();
+        return values_.size();
     }
+    [[nodiscard]] bool empty() { return size() == 0; }
 
  private:
     static constexpr std::size_t reserved_max = 64;

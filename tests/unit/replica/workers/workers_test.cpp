@@ -164,6 +164,32 @@ TEST(ReplicaBackgroundWorkerTest, a_state_chunk_request_returns_unavailable_if_t
     EXPECT_FALSE(answer.chunk.available);
 }
 
+TEST(ReplicaBackgroundWorkerTest, requests_wait_until_the_event_loop_has_taken_the_earlier_responses) {
+    Waiter waiter;
+    Inbox<ServedRange> served(waiter.bell);
+    Inbox<DiskUse> disk(waiter.bell);
+    Inbox<KeeperEvent> events(waiter.bell);
+    TestLog log;
+    DiskSpace room;
+    KeeperOptions options;
+    options.setup.data = "/";
+    options.replicas = 4;
+    Background background(*log, options, served, events, disk, room);
+    constexpr std::size_t requests = 50'000;  // Far more work than one slice.
+    for (std::uint64_t nonce = 0; nonce < requests; ++nonce) {
+        background.submit(ServeClient{1, nonce, std::nullopt});
+    }
+    // Wait until the thread serves nothing between two of its periodic reports of disk usage.
+    std::size_t waiting = 0;
+    do {
+        (void)disk.take();
+        waiting = events.size();
+        ASSERT_FALSE(waiter.collect(disk, 1).empty());
+    } while (events.size() > waiting);
+    ASSERT_LT(events.take().size(), requests);
+    EXPECT_FALSE(waiter.collect(events, 1).empty());
+}
+
 TEST(ReplicaBackgroundWorkerTest, serving_blocks_from_a_corrupt_log_returns_an_error_instead_of_exiting_the_process) {
     TestLog log;
     log.commit_blocks(10);
