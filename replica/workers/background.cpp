@@ -109,13 +109,9 @@ void Background::run() {
     // A response can have megabytes that count against no share until the event loop takes it, and the loop sends all
     // that it takes without yielding. This thread therefore gets at most one slice of work ahead of the loop.
     CpuTime ahead{};
-    const auto may_serve = [&] { return requests_.has_ready() && (ahead < background_slice || events_.empty()); };
     while (!queue_.stopped()) {
-        Time wake_at = std::min({next_look, next_step, next_room});
-        if (requests_.has_ready()) {
-            const Time now = std::chrono::steady_clock::now();
-            wake_at = std::min(wake_at, may_serve() ? now : now + waiting_events_poll);
-        }
+        const Time wake_at =
+            requests_.has_ready() ? std::chrono::steady_clock::now() : std::min({next_look, next_step, next_room});
         for (Charged<BackgroundTask>& work : queue_.take_until(wake_at)) {
             if (std::holds_alternative<ServeState>(work.task) || std::holds_alternative<ServeClient>(work.task)) {
                 const Flow flow{principal_of(work.charge)};
@@ -125,7 +121,11 @@ void Background::run() {
             }
         }
         const Time slice_ends = std::chrono::steady_clock::now() + slice;
-        while (may_serve() && std::chrono::steady_clock::now() < slice_ends) {
+        while (requests_.has_ready() && std::chrono::steady_clock::now() < slice_ends) {
+            if (ahead >= background_slice && !events_.empty()) {
+                std::this_thread::sleep_for(waiting_events_poll);  // The requests keep the rest of their slice.
+                continue;
+            }
             auto [flow, work] = requests_.pop();
             const CpuTime took = run_task(work);
             requests_.charge(flow, took);
