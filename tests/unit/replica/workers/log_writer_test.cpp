@@ -155,6 +155,9 @@ TEST(WalWriterTest, writes_run_on_the_calling_thread_only_while_the_queue_is_emp
     EXPECT_EQ(writer.write_here({{PersistId(3), {}}}), LogWriter::Inline::refused) << "it would overtake another one";
     writer.prepare_here();
     EXPECT_EQ(log.prepared(), 1) << "the thread has the log";
+    while (DiskCall::pending().empty()) {  // The delay counts only once the thread has begun the write.
+        std::this_thread::yield();
+    }
     std::this_thread::sleep_for(std::chrono::milliseconds(5));
     log.hold(false);
     writer.flush();
