@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""clang-tidy on many files: up to 48 of the same CMake target at a time, since most of the time goes into the headers
+"""clang-tidy on many files: all files of one CMake target at a time, since most of the time goes into the headers
 that they share. A batch that complains is looked at again in halves: only what is said of a file alone is a finding.
 
     script/tidy.py --folder BUILD --tidy clang-tidy --jobs N [--analyzer PATTERN] < files
@@ -20,7 +20,6 @@ import sys
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 CLEAN = os.path.join(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"), "loyalkv", "tidy")
-BATCH = 48
 WITHOUT_ANALYZER = "-clang-analyzer-*"
 OUR_SOURCES = "/(base|crypto|consensus|net|config|kvstore|wire|faults|health|client|replica|sim|lab|gateway|cli|tests)/[^.]*\\.(h|cpp)$"
 
@@ -43,8 +42,7 @@ def batches_of(files, entries):
         target = re.search(r"CMakeFiles/(.*?)\.dir/", entries[name]["command"])[1]
         groups[(target, flags_of(entries[name]))].append(name)
     for (_, flags), names in sorted(groups.items(), key=lambda group: -len(group[1])):
-        for first in range(0, len(names), BATCH):
-            yield flags, names[first : first + BATCH]
+        yield flags, names
 
 
 class Tidy:
