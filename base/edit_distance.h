@@ -26,4 +26,18 @@ namespace loyal {
     return row.back();
 }
 
+// Returns the name that `word` most likely misspells or abbreviates, or an empty string if no name is close.
+[[nodiscard]] inline std::string_view closest_name(std::string_view word, const std::vector<std::string_view>& names) {
+    std::string_view closest;
+    std::size_t least = std::min<std::size_t>(word.size() / 3, 3) + 1;
+    for (const std::string_view name : names) {
+        const std::size_t distance = name.starts_with(word) ? 1 : edit_distance(word, name);
+        if (distance < least) {
+            least = distance;
+            closest = name;
+        }
+    }
+    return closest;
+}
+
 }  // namespace loyal

@@ -5,6 +5,7 @@
 #include <optional>
 
 #include "base/duration.h"
+#include "base/edit_distance.h"
 #include "faults/fault.h"
 #include "faults/notation.h"
 #include "faults/traitors/behaviours.h"
@@ -49,12 +50,20 @@ Result<std::uint64_t> duration_up_to(std::string_view text, std::uint64_t ms_max
 
 // ---- Byzantine behaviours and crashes
 
-std::string known_words() {
-    std::string known = "none, crash-stop, crash-recovery, byzantine";
+std::vector<std::string_view> fault_names() {
+    std::vector<std::string_view> names = {"none", "crash-stop", "crash-recovery", "byzantine"};
     for (const BehaviourInfo& each : behaviours()) {
-        known += ", " + std::string(each.name);
+        names.push_back(each.name);
     }
-    return known + ", script=FILE.toml";
+    return names;
+}
+
+std::string known_words() {
+    std::string known;
+    for (const std::string_view name : fault_names()) {
+        known += std::string(name) + ", ";
+    }
+    return known + "script=FILE.toml";
 }
 
 Result<Behaviour> parse_behaviour(std::string_view word) {
@@ -62,7 +71,10 @@ Result<Behaviour> parse_behaviour(std::string_view word) {
     const std::string_view name = word.substr(0, equals);
     const BehaviourKind* kind = find_behaviour(name);
     if (kind == nullptr) {
-        return refuse("unknown fault " + quoted(name) + "; use one of: " + known_words());
+        const std::string_view meant = closest_name(name, fault_names());
+        return refuse("unknown fault " + quoted(name) +
+                      (meant.empty() || meant == name ? "; use one of: " + known_words()
+                                                      : " (did you mean " + quoted(meant) + "?)"));
     }
     Behaviour behaviour{std::string(name), {}};
     const std::string_view form = kind->info.argument;

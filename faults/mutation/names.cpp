@@ -7,6 +7,7 @@
 #include <cctype>
 #include <limits>
 
+#include "base/edit_distance.h"
 #include "faults/mutation/fields.h"
 
 namespace loyal::faults::mutation {
@@ -199,13 +200,18 @@ Result<const NamedKind*> kind_named(std::string_view name) {
         return (given == '_' ? '-' : std::tolower(static_cast<unsigned char>(given))) == known;
     };
     std::string all;
+    std::vector<std::string_view> names;
     for (const NamedKind& each : named_kinds()) {
         if (std::ranges::equal(name, each.name, same)) {
             return &each;
         }
         all += (all.empty() ? "" : ", ") + std::string(each.name);
+        names.push_back(each.name);
     }
-    return fail(Errc::invalid_argument, "unknown kind of message \"" + std::string(name) + "\"; use one of: " + all);
+    const std::string meant(closest_name(name, names));
+    return fail(Errc::invalid_argument,
+                "unknown kind of message \"" + std::string(name) + "\"" +
+                    (meant.empty() ? "; use one of: " + all : " (did you mean \"" + meant + "\"?)"));
 }
 
 std::vector<std::size_t> values_in(const Draft& draft, std::size_t index) {
