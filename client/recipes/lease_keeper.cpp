@@ -108,7 +108,7 @@ void LeaseKeeper::run() {
     const milliseconds soon = std::clamp(ttl_ / 20, milliseconds(50), milliseconds(1'000));
     // The TTL runs from when a renewal was sent. The slower its response was, the sooner the next one is due.
     const auto until_due = [&] {
-        const Clock::duration age = Clock::now() - (Clock::time_point(Clock::duration(good_until_)) - ttl_);
+        const Clock::duration age = Clock::now() - (good_until() - ttl_);
         return std::max<Clock::duration>(ttl_ / 3 - 2 * age, ttl_ / renewals_per_ttl_max) - age;
     };
     Clock::duration next = until_due();

@@ -31,9 +31,11 @@ class LeaseKeeper {
     LeaseKeeper(const LeaseKeeper&) = delete;
     LeaseKeeper& operator=(const LeaseKeeper&) = delete;
 
-    // lease(), is_lost() and why() may be called from any thread.
+    // lease(), is_lost(), good_until() and why() may be called from any thread.
     [[nodiscard]] kvstore::LeaseId lease() const { return lease_; }
     [[nodiscard]] bool is_lost() const;
+    // Returns the time before which the lease cannot expire. It can still be revoked.
+    [[nodiscard]] Clock::time_point good_until() const { return Clock::time_point(Clock::duration(good_until_)); }
     // Returns a human-readable reason why the lease was lost. Meaningful only if is_lost() is true.
     [[nodiscard]] std::string why() const;
     // Stops renewing the lease, without revoking it.

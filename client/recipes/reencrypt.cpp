@@ -108,6 +108,9 @@ class Reencryption {
             if (result.succeeded) {
                 ++report_.rewritten;
                 ++report_.values_by_key[keyring_.active()];
+                if (options_.on_progress) {
+                    options_.on_progress(report_.rewritten);
+                }
                 continue;
             }
             const ReadResult changed = read({item->key});

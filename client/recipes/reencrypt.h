@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <string>
 #include <vector>
@@ -20,6 +21,8 @@ struct ReencryptOptions {
     // with write permission could have written them.
     bool plaintext = false;
     bool dry_run = false;  // If true, the values are only counted.
+    // Called after each rewritten value with their number so far, which a failed run does not otherwise report.
+    std::function<void(std::uint64_t)> on_progress = {};
 };
 
 struct ReencryptReport {
