@@ -73,6 +73,7 @@ cli/records         : cli/terminal
 cli/data            : cli cli/terminal cli/records
 cli/cluster         : cli cli/terminal cli/data
 cli/keyring         : cli cli/terminal
+cli/lock            : cli cli/terminal
 cli/members         : cli cli/terminal cli/data cli/cluster
 cli/bench           : cli cli/terminal
 cli/experiment      : cli cli/terminal cli/cluster cli/bench

@@ -4,6 +4,7 @@
 
 #include "cli/command.h"
 #include "cli/console/console_server.h"
+#include "cli/terminal/broken_pipe.h"
 #include "cli/terminal/interrupt.h"
 
 namespace loyal::cli {
@@ -22,12 +23,13 @@ Answer<Exit> serve_console(const Globals& globals, const ConsoleArguments& argum
     }
     const auto server = TRY(ConsoleServer::start(globals, prefix, arguments.port));
     const std::atomic<bool>& stop = catch_interrupt(SecondInterrupt::ends_program);
+    const BrokenPipeAsError broken_pipe;
     if (globals.format == OutputFormat::json) {
         print_json({{"url", server->url()}});
     } else {
         print(server->url() + "\n");
     }
-    TRY(finish_output());
+    TRY(broken_pipe.flush_optional_output());
     if (globals.format != OutputFormat::json) {
         print_error(
             "Open this URL in a browser, and keep it private: it holds the access token. Ctrl-C stops the console.\n");
@@ -44,8 +46,9 @@ void add_console_command(CLI::App& app, CommandContext& context) {
     auto arguments = std::make_shared<ConsoleArguments>();
     CLI::App* command =
         add_command(app, "console",
-                    "Serve a read-only web page on 127.0.0.1 with the cluster's health, members, "
-                    "evidence and keys. Authenticates as client \"admin\" by default",
+                    "Serve a read-only web page about the cluster\n"
+                    "The page is on 127.0.0.1, and shows the health, members, evidence and keys. It authenticates as "
+                    "client \"admin\" by default",
                     "loyal console\n  loyal console --as alice --prefix alice/ --keyring alice.keyring --port 8400");
     command->add_option("--port", arguments->port, "TCP port to listen on at 127.0.0.1 (default: any free port)");
     command->add_option("--prefix", arguments->prefix,

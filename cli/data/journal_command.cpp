@@ -16,6 +16,7 @@
 #include "cli/data/journal_position.h"
 #include "cli/data/journal_text.h"
 #include "cli/data/proof_commands.h"
+#include "cli/terminal/broken_pipe.h"
 #include "cli/terminal/bytes_argument.h"
 #include "cli/terminal/interrupt.h"
 #include "cli/terminal/keyring_option.h"
@@ -202,7 +203,7 @@ class JournalFeed {
             if (!caught_up && caught_up.error().exit != Exit::not_applied) {
                 return caught_up;
             }
-            if (is_interrupted() || at_.entry.number == last_) {
+            if (is_interrupted() || at_.entry.number == last_ || output_is_closed()) {
                 return {};
             }
             if (std::exchange(was_available, caught_up.has_value()) && !caught_up) {
@@ -251,7 +252,9 @@ Answer<Exit> print_journal(const Globals& globals, const JournalOptions& options
 void add_journal_command(CLI::App& app, CommandContext& context) {
     auto options = std::make_shared<JournalOptions>();
     CLI::App* command =
-        add_command(app, "journal", "Verify the journal of a prefix, and print its new entries as JSON lines",
+        add_command(app, "journal",
+                    "Verify a prefix's journal, and print its new entries\n"
+                    "The entries are printed as JSON lines",
                     "loyal journal shared/payments/ --position payments.position --follow\n"
                     "  loyal journal shared/payments/ --after may.proof --proof june.proof\n\n"
                     "Exit code 6 if the journal no longer contains the position, or contradicts the current keys.");

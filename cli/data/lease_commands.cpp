@@ -9,6 +9,7 @@
 
 #include "cli/command.h"
 #include "cli/data/item_text.h"
+#include "cli/terminal/broken_pipe.h"
 #include "cli/terminal/interrupt.h"
 #include "cli/terminal/model_arguments.h"
 
@@ -76,6 +77,7 @@ Answer<Exit> keep_alive(const Globals& globals, const std::string& text, bool on
     const kvstore::LeaseId lease = TRY(lease_argument(text));
     Connection connection = TRY(connect(globals));
     const std::atomic<bool>& interrupted = catch_interrupt(SecondInterrupt::ends_program);
+    const BrokenPipeAsError broken_pipe;
     using SteadyClock = std::chrono::steady_clock;
     std::optional<SteadyClock::time_point> good_until;
     while (true) {
@@ -98,7 +100,7 @@ Answer<Exit> keep_alive(const Globals& globals, const std::string& text, bool on
             } else {
                 print(fmt::format("lease {} keepalived with TTL({})\n", lease.value, seconds_text(left_ms)));
             }
-            TRY(finish_output());
+            TRY(broken_pipe.flush_optional_output());
         }
         if (once || !sleep_until_interrupted(wait, interrupted)) {
             return Exit::done;
@@ -205,39 +207,47 @@ Answer<Exit> list(const Globals& globals) {
 
 void add_lease_commands(CLI::App& app, CommandContext& context) {
     CLI::App* group =
-        add_command(app, "lease", "Manage leases, which make keys and locks expire unless they are renewed",
+        add_command(app, "lease",
+                    "Manage leases, which make keys and locks expire\n"
+                    "A lease expires unless it is renewed",
                     "loyal lease grant 60s\n  loyal put session me --lease 7\n  loyal lease keep-alive 7");
     group->require_subcommand(1);
     auto text = std::make_shared<std::string>();
     auto flag = std::make_shared<bool>(false);
 
-    CLI::App* grant_command = add_command(
-        *group, "grant", "Create a lease and print its ID; with an explicit -w simple, print an etcdctl-style sentence",
-        "loyal lease grant 60s\n  loyal put session me --lease \"$(loyal lease grant 60s)\"");
+    CLI::App* grant_command =
+        add_command(*group, "grant",
+                    "Create a lease and print its ID\n"
+                    "With an explicit -w simple, it prints an etcdctl-style sentence",
+                    "loyal lease grant 60s\n  loyal put session me --lease \"$(loyal lease grant 60s)\"");
     grant_command->add_option("ttl", *text, "Time to live, from 1s to 366d; a number without a unit means seconds")
         ->required()
         ->type_name("TTL");
     when_chosen(grant_command, context, [&context, text] { return grant(context.globals, *text); });
 
-    CLI::App* revoke_command = add_command(
-        *group, "revoke", "Revoke a lease, which deletes its keys and releases its locks", "loyal lease revoke 7");
+    CLI::App* revoke_command = add_command(*group, "revoke",
+                                           "Revoke a lease\n"
+                                           "That deletes its keys and releases its locks",
+                                           "loyal lease revoke 7");
     revoke_command->add_option("lease", *text, "Lease ID, as printed by `loyal lease grant`")
         ->required()
         ->type_name("ID");
     when_chosen(revoke_command, context, [&context, text] { return revoke(context.globals, *text); });
 
-    CLI::App* keep_command = add_command(
-        *group, "keep-alive", "Keep renewing a lease until Ctrl-C; exit code 1 if it has expired or was revoked",
-        "loyal lease keep-alive 7\n  loyal lease keep-alive 7 --once");
+    CLI::App* keep_command = add_command(*group, "keep-alive",
+                                         "Keep renewing a lease until Ctrl-C\n"
+                                         "It exits with code 1 if the lease has expired or was revoked",
+                                         "loyal lease keep-alive 7\n  loyal lease keep-alive 7 --once");
     keep_command->add_option("lease", *text, "Lease ID, as printed by `loyal lease grant`")
         ->required()
         ->type_name("ID");
     keep_command->add_flag("--once", *flag, "Renew the lease once and exit");
     when_chosen(keep_command, context, [&context, text, flag] { return keep_alive(context.globals, *text, *flag); });
 
-    CLI::App* ttl_command =
-        add_command(*group, "ttl", "Show the remaining time to live of a lease, measured by the cluster's clock",
-                    "loyal lease ttl 7\n  loyal lease ttl 7 --keys");
+    CLI::App* ttl_command = add_command(*group, "ttl",
+                                        "Show the remaining time to live of a lease\n"
+                                        "The time is measured by the cluster's clock",
+                                        "loyal lease ttl 7\n  loyal lease ttl 7 --keys");
     ttl_command->add_option("lease", *text, "Lease ID, as printed by `loyal lease grant`")->required()->type_name("ID");
     ttl_command->add_flag("--keys", *flag, "Also list the keys attached to the lease");
     when_chosen(ttl_command, context, [&context, text, flag] { return time_to_live(context.globals, *text, *flag); });

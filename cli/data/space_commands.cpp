@@ -15,6 +15,7 @@
 #include "cli/command.h"
 #include "cli/data/item_text.h"
 #include "cli/terminal/bytes_argument.h"
+#include "cli/terminal/interrupt.h"
 #include "cli/terminal/model_arguments.h"
 #include "cli/terminal/progress.h"
 #include "consensus/membership.h"
@@ -60,12 +61,18 @@ Answer<SpaceProgresses> follow_replicas(const Globals& globals, client::Client& 
         replicas.push_back({consensus::ReplicaId(replica.id)});
     }
     const auto end = std::chrono::steady_clock::now() + std::chrono::milliseconds(globals.timeout_or(space_wait_ms));
+    const std::atomic<bool>& interrupted = catch_interrupt(SecondInterrupt::ends_program);
     ProgressLine line;
     while (true) {
         TRY(poll(replicas));
         const auto running = std::ranges::find_if(replicas, &SpaceProgress::is_running);
         if (running == replicas.end() || std::chrono::steady_clock::now() >= end) {
             return replicas;
+        }
+        if (interrupted) {
+            return refuse_interrupted(fmt::format(
+                "interrupted after {} of {} replicas had finished; those that have begun continue in the background",
+                std::ranges::count_if(replicas, &SpaceProgress::is_done), replicas.size()));
         }
         if (line.due()) {
             line.show(fmt::format("replica {}: {}", running->replica.value, running->state));
@@ -234,9 +241,10 @@ Answer<Exit> command_replicas(const Globals& globals, const ReplicaCommand& comm
 
 void add_space_commands(CLI::App& app, CommandContext& context) {
     auto options = std::make_shared<CompactOptions>();
-    CLI::App* command =
-        add_command(app, "compact", "Discard the key history before a revision; reads at earlier revisions then fail",
-                    "loyal compact 1000\n  loyal compact 1000 --erase");
+    CLI::App* command = add_command(app, "compact",
+                                    "Discard the key history before a revision\n"
+                                    "Reads at earlier revisions then fail",
+                                    "loyal compact 1000\n  loyal compact 1000 --erase");
     command->add_option("revision", options->revision, "Oldest revision that remains readable")
         ->required()
         ->type_name("REV");
@@ -245,22 +253,21 @@ void add_space_commands(CLI::App& app, CommandContext& context) {
                       "(default: 3h); exits with 1 unless every replica has finished. Requires the admin permission");
     when_chosen(command, context, [&context, options] { return compact(context.globals, *options); });
 
-    command =
-        add_command(app, "defragment",
-                    "Return the free space in the replicas' state files to the file system, without pausing writes. "
-                    "Waits up to --timeout (default: 3h), and exits with 1 unless every replica has finished. "
-                    "Requires the admin permission",
-                    "loyal defragment\n  loyal defragment -w json");
+    command = add_command(app, "defragment",
+                          "Return the free space in the state files to the file system\n"
+                          "Writes continue meanwhile. It waits up to --timeout (default: 3h), and exits with 1 unless "
+                          "every replica has finished. It requires the admin permission",
+                          "loyal defragment\n  loyal defragment -w json");
     when_chosen(command, context, [&context] {
         return command_replicas(
             context.globals, {fmt::format("defragment {}", crypto::random_u64()), "defragment", note_defragmentation});
     });
 
-    command =
-        add_command(app, "step-clocks",
-                    "Set the replicas' clocks to their wall clocks, if a quorum of those agrees. Steps back, and up to "
-                    "2h forward, are automatic. Timestamps never go back. Requires the admin permission",
-                    "loyal step-clocks");
+    command = add_command(app, "step-clocks",
+                          "Set the replicas' clocks to their wall clocks\n"
+                          "A quorum of the wall clocks must agree. Steps back, and up to 2h forward, are automatic. "
+                          "Timestamps never go back. It requires the admin permission",
+                          "loyal step-clocks");
     when_chosen(command, context, [&context] {
         return command_replicas(context.globals, {"step-clock", "step the clocks", note_clock_step});
     });

@@ -15,6 +15,7 @@
 #include "cli/data/key_range.h"
 #include "cli/data/undecryptable_values.h"
 #include "cli/records/record_format.h"
+#include "cli/terminal/broken_pipe.h"
 #include "cli/terminal/interrupt.h"
 
 namespace loyal::cli {
@@ -219,7 +220,7 @@ Answer<Exit> watch(const Globals& globals, const WatchArguments& arguments) {
     const std::atomic<bool>& interrupted = catch_interrupt(SecondInterrupt::ends_program);
     WatchPrinter printer(arguments, globals);
     (void)connection.client->watch(options, [&printer](const WatchNews& news) { printer.on(news); });
-    while (!interrupted && !printer.wait(std::chrono::milliseconds(50))) {
+    while (!interrupted && !printer.wait(std::chrono::milliseconds(50)) && !output_is_closed()) {
     }
     const std::optional<Failure> failure = interrupted ? std::nullopt : printer.failure();
     connection.client->close();

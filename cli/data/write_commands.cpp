@@ -14,6 +14,7 @@
 #include "cli/data/part_size.h"
 #include "cli/data/proof_commands.h"
 #include "cli/terminal/bytes_argument.h"
+#include "cli/terminal/interrupt.h"
 #include "cli/terminal/model_arguments.h"
 #include "client/recipes/delete_check.h"
 #include "client/recipes/page_read.h"
@@ -148,6 +149,7 @@ Answer<std::uint64_t> delete_in_parts(client::Client& client, kvstore::Delete er
         failure.message = fmt::format("{} keys were deleted before this error: {}", deleted, failure.message);
         return tl::unexpected(std::move(failure));
     };
+    const std::atomic<bool>& interrupted = catch_interrupt(SecondInterrupt::ends_program);
     for (bool last = false; !last;) {
         kvstore::Range range;
         range.begin = erase.key;
@@ -158,6 +160,12 @@ Answer<std::uint64_t> delete_in_parts(client::Client& client, kvstore::Delete er
         }
         if (part->end.empty()) {
             break;
+        }
+        if (interrupted) {
+            return refuse_interrupted(
+                fmt::format("interrupted after {} keys were deleted; the keys from {} on remain. Run the command again "
+                            "to delete them",
+                            deleted, shown_key(text_of(part->begin))));
         }
         last = part->is_last;
         erase.key = std::move(part->begin);
@@ -338,9 +346,11 @@ void add_write_commands(CLI::App& app, CommandContext& context) {
 
     auto del_options = std::make_shared<DelOptions>();
     CLI::App* del_command = add_command(
-        app, "del", "Delete a key, or all keys in a prefix or range, and print the number of deleted keys",
+        app, "del",
+        "Delete a key, or all keys in a prefix or range\n"
+        "It prints the number of deleted keys",
         fmt::format("loyal del greeting\n  loyal del --prefix users/\n  loyal del a --to b\n\n"
-                    "A range of up to {} keys is deleted atomically. A range with more keys, or with too much data\n"
+                    "A range of up to {} keys is deleted atomically. A range with more keys, or with too much data "
                     "for one operation, is deleted in several batches.",
                     limits::delete_keys_max));
     del_command->add_option("key", del_options->key,
@@ -359,9 +369,11 @@ void add_write_commands(CLI::App& app, CommandContext& context) {
     });
 
     auto cas_options = std::make_shared<CasOptions>();
-    CLI::App* cas_command = add_command(
-        app, "cas", "Compare and set: store NEW if the key's current value is OLD; otherwise exit with code 1",
-        "loyal cas counter 1 2\n  loyal cas --absent leader me\n  loyal cas --delete leader me");
+    CLI::App* cas_command =
+        add_command(app, "cas",
+                    "Compare and set: store NEW if the key's value is OLD\n"
+                    "Otherwise it exits with code 1",
+                    "loyal cas counter 1 2\n  loyal cas --absent leader me\n  loyal cas --delete leader me");
     cas_command->add_option("key", cas_options->key, "Key to update")->required();
     // Use two strings rather than a list, because the parser would split a value such as [a,b].
     auto given = std::make_shared<std::array<std::string, 2>>();

@@ -9,6 +9,7 @@
 #include "base/files.h"
 #include "cli/command.h"
 #include "cli/terminal/bytes_argument.h"
+#include "cli/terminal/interrupt.h"
 #include "cli/terminal/unlocked_keys.h"
 #include "client/recipes/reencrypt.h"
 #include "crypto/keyring_file.h"
@@ -141,9 +142,21 @@ Answer<Exit> adopt_cluster(const Globals& globals, const KeyringArguments& argum
 }
 
 Answer<client::ReencryptReport> visit_encrypted_values(const Globals& globals, const crypto::Keyring& keyring,
-                                                       const client::ReencryptOptions& options) {
+                                                       client::ReencryptOptions options) {
     const Connection connection = TRY(connect(globals, {.timeout_ms = reencrypt_timeout_ms}));
-    return client::reencrypt(*connection.client, keyring, options).map_error(failure_of_write);
+    std::uint64_t rewritten = 0;
+    options.on_progress = [&rewritten](std::uint64_t count) { rewritten = count; };
+    const std::atomic<bool>& interrupted = catch_interrupt(SecondInterrupt::ends_program);
+    const Cancellation cancellation([&] { return interrupted.load(); });
+    auto report = client::reencrypt(*connection.client, keyring, options, {.stop = cancellation.token()});
+    if (interrupted && (!report || options.dry_run)) {
+        return refuse_interrupted(
+            options.dry_run ? "interrupted; nothing was changed"
+                            : fmt::format("interrupted after at least {} values were re-encrypted; run the command "
+                                          "again to continue",
+                                          rewritten));
+    }
+    return std::move(report).map_error(failure_of_write);
 }
 
 Answer<Exit> reencrypt_values(const Globals& globals, const KeyringArguments& arguments) {
@@ -333,7 +346,9 @@ void add_rotation_commands(KeyringCommands& commands) {
     KeyringArguments& arguments = *commands.arguments;
     const std::string id_help = "ID of the key, as `loyal keyring show` prints it";
     commands
-        .add("rotate", rotate_keyring, "Add a new key and encrypt new values with it. Older keys still decrypt",
+        .add("rotate", rotate_keyring,
+             "Add a new key and encrypt new values with it\n"
+             "Older keys still decrypt",
              "loyal keyring rotate --keyring app.keyring")
         ->add_flag("--stage", arguments.stage,
                    "Add the key without activating it, so that all readers can get it before a writer uses it");
@@ -345,16 +360,18 @@ void add_rotation_commands(KeyringCommands& commands) {
 
     CLI::App* command = commands.add(
         "reencrypt", reencrypt_values,
-        "Rewrite all values under the keyring's prefixes with the active key, while other clients keep writing",
+        "Rewrite all encrypted values with the active key\n"
+        "It covers all of the keyring's prefixes, and other clients can keep writing",
         "loyal keyring reencrypt --keyring app.keyring\n\n"
-        "Each rewritten key gets a new revision and keeps its lease. It is safe to interrupt the command and to\n"
+        "Each rewritten key gets a new revision and keeps its lease. It is safe to interrupt the command and to "
         "run it again.");
     command->add_flag("--plaintext", arguments.reencrypt.plaintext,
                       "Also encrypt plaintext values, such as those written before their prefix was added");
     command->add_flag("--dry-run", arguments.reencrypt.dry_run, "Only count the values that each key encrypts");
 
     command = commands.add("retire", retire_keyring_key,
-                           "Remove an old key from the keyring, after checking that no current value uses it",
+                           "Remove an old key from the keyring\n"
+                           "It first checks that no current value uses the key",
                            "loyal keyring retire KEY_ID --yes --keyring app.keyring");
     command->add_option("id", arguments.key_id, id_help)->required();
     command->add_flag("--yes", arguments.yes,
@@ -364,7 +381,8 @@ void add_rotation_commands(KeyringCommands& commands) {
 void add_sharing_commands(KeyringCommands& commands) {
     KeyringArguments& arguments = *commands.arguments;
     CLI::App* command = commands.add("share", share_keyring,
-                                     "Seal the keyring to another client's public key, and print its fingerprint",
+                                     "Seal the keyring to another client's public key\n"
+                                     "It also prints the keyring's fingerprint",
                                      "loyal keyring share for-bob.sealed --to PUBLIC_KEY --keyring app.keyring");
     command->add_option("file", arguments.file, "New file to write the sealed keyring to")->required();
     command
@@ -378,7 +396,8 @@ void add_sharing_commands(KeyringCommands& commands) {
 
     command =
         commands.add("accept", accept_keyring,
-                     "Open a sealed keyring with this client's key file, and create or update the keyring file",
+                     "Open a sealed keyring with this client's key file\n"
+                     "It creates or updates the keyring file",
                      "loyal keyring accept for-bob.sealed --fingerprint FINGERPRINT --as bob --keyring bob.keyring");
     command->add_option("file", arguments.file, "File written by `loyal keyring share`")->required();
     command
@@ -393,7 +412,9 @@ void add_sharing_commands(KeyringCommands& commands) {
 
 void add_keyring_commands(CLI::App& app, CommandContext& context) {
     CLI::App* group = add_command(
-        app, "keyring", "Create, rotate and share a keyring, which encrypts values so that replicas cannot read them",
+        app, "keyring",
+        "Manage a keyring, which encrypts values\n"
+        "Replicas cannot read those values. The subcommands create, rotate and share a keyring",
         "loyal keyring new secret/ --keyring app.keyring\n  loyal put secret/token 1234 --keyring app.keyring");
     group->require_subcommand(1);
     KeyringCommands commands{*group, context};
@@ -403,17 +424,24 @@ void add_keyring_commands(CLI::App& app, CommandContext& context) {
             ->required();
         add_text_form(command, arguments.form);
     };
-    takes_prefix(commands.add("new", new_keyring, "Create a keyring file for this cluster, with one prefix and one key",
+    takes_prefix(commands.add("new", new_keyring,
+                              "Create a keyring file for this cluster\n"
+                              "It has one prefix and one key",
                               "loyal keyring new secret/ --keyring app.keyring"));
-    add_text_form(commands.add("show", show_keyring, "Print the keyring's cluster, prefixes, key IDs and fingerprint",
+    add_text_form(commands.add("show", show_keyring,
+                               "Print the keyring's cluster, prefixes, keys and fingerprint\n"
+                               "Keys are shown by their IDs",
                                "loyal keyring show --keyring app.keyring"),
                   commands.arguments->form);
     takes_prefix(commands.add("add-prefix", add_keyring_prefix,
-                              "Encrypt another prefix. Its existing values then need `reencrypt --plaintext`",
+                              "Encrypt another prefix\n"
+                              "Its existing values then need `reencrypt --plaintext`",
                               "loyal keyring add-prefix tokens/ --keyring app.keyring"));
     add_rotation_commands(commands);
     add_sharing_commands(commands);
-    commands.add("adopt", adopt_cluster, "Move the keyring to a cluster that was restored from the keyring's cluster",
+    commands.add("adopt", adopt_cluster,
+                 "Move the keyring to a restored cluster\n"
+                 "That cluster must have been restored from the keyring's cluster",
                  "loyal keyring adopt --cluster ./restored --keyring app.keyring");
 }
 

@@ -12,6 +12,7 @@
 #include "cli/members/change_text.h"
 #include "cli/members/client_ports.h"
 #include "cli/members/local_newcomers.h"
+#include "cli/terminal/broken_pipe.h"
 #include "cli/terminal/interrupt.h"
 #include "config/epochs.h"
 
@@ -62,7 +63,7 @@ class ChangeFollower {
                 return finish();
             }
             const auto time = std::chrono::steady_clock::now();
-            const bool leaves = !hindrance_.empty() || interrupted || time >= waiting_.deadline;
+            const bool leaves = !hindrance_.empty() || interrupted || output_is_closed() || time >= waiting_.deadline;
             // A healthy learner passes through several reasons within moments, and their remedies would mislead.
             if (leaves || progress_.waits_for.empty() || time >= reasons_due) {
                 print_new(awaited_lines(progress_), told_reasons_);

@@ -11,6 +11,7 @@
 #include "cli/cluster/known_clients.h"
 #include "cli/members/change_text.h"
 #include "cli/members/rule_steps.h"
+#include "cli/terminal/broken_pipe.h"
 #include "cli/terminal/interrupt.h"
 #include "cli/terminal/keyring_option.h"
 #include "client/proposals/proposal_steps.h"
@@ -203,7 +204,7 @@ Answer<Exit> follow_proposal(ApproverClient& approver, const ProposalFormatter& 
             print(line + "\n");
             (void)std::fflush(stdout);
         }
-        if (record.state != ProposalState::proposed || interrupted ||
+        if (record.state != ProposalState::proposed || interrupted || output_is_closed() ||
             std::chrono::steady_clock::now() >= waiting.deadline) {
             break;
         }

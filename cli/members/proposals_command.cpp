@@ -7,6 +7,7 @@
 
 #include "cli/command.h"
 #include "cli/members/proposal_steps.h"
+#include "cli/terminal/broken_pipe.h"
 #include "cli/terminal/interrupt.h"
 
 namespace loyal::cli {
@@ -53,7 +54,8 @@ Answer<Exit> show_proposals(const Globals& globals, const ProposalsOptions& opti
     if (!options.watch) {
         return Exit::done;
     }
-    for (const std::atomic<bool>& interrupted = catch_interrupt(SecondInterrupt::ends_program); !interrupted;) {
+    const std::atomic<bool>& interrupted = catch_interrupt(SecondInterrupt::ends_program);
+    while (!interrupted && !output_is_closed()) {
         list = TRY(feed.poll().map_error(failure_of_read));
         if (list.records.empty()) {
             std::this_thread::sleep_for(100ms);
@@ -69,8 +71,9 @@ Answer<Exit> show_proposals(const Globals& globals, const ProposalsOptions& opti
 void add_proposals_command(CLI::App& app, CommandContext& context) {
     auto options = std::make_shared<ProposalsOptions>();
     CLI::App* command = add_command(app, "proposals",
-                                    "List the pending proposals of `loyal propose` that this client may read. Only "
-                                    "`loyal members` shows those that start an epoch",
+                                    "List the pending proposals\n"
+                                    "It lists those of `loyal propose` that this client may read. Only `loyal members` "
+                                    "shows those that start an epoch",
                                     "loyal proposals --as a-app --watch\n  loyal proposals --as audit --past");
     command->add_flag(
         "--past", options->past,

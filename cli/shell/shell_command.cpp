@@ -202,6 +202,10 @@ Answer<Exit> run_script(Shell& shell) {
         const std::string_view command = TRY(script_line(*line, lines.number()));
         const int exit = shell.run_line(command, fmt::format("line {}: ", lines.number()));
         first_failure = first_failure == 0 ? exit : first_failure;
+        if (const int signal = stop_catching_interrupts(); signal != 0) {
+            note_interrupt(signal);
+            return refuse_interrupted(fmt::format("the script was interrupted in line {}", lines.number()));
+        }
     }
     return static_cast<Exit>(first_failure);
 }
@@ -223,8 +227,8 @@ Answer<Exit> run_shell(const Globals& globals) {
 void add_shell_command(CLI::App& app, CommandContext& context) {
     CLI::App* command =
         add_command(app, "shell",
-                    "Start an interactive shell with tab completion and history. If standard input is not a terminal, "
-                    "run it as a script with one command per line",
+                    "Start an interactive shell with tab completion and history\n"
+                    "If standard input is not a terminal, the shell runs it as a script with one command per line",
                     "loyal shell\n  loyal shell --cluster ./loyal-cluster --as admin\n  loyal shell < commands.txt");
     when_chosen(command, context, [&context] { return shell_of(context); });
 }

@@ -5,9 +5,12 @@
 #include <unistd.h>
 
 #include <cerrno>
-#include <thread>
+#include <chrono>
+#include <map>
+#include <utility>
 
 #include "base/signals.h"
+#include "client/recipes/pause.h"
 
 namespace loyal::cli {
 
@@ -18,6 +21,8 @@ constexpr int interrupts_endured = 2;
 std::atomic<bool> was_interrupted = false;
 std::atomic<int> last_signal = 0;
 std::atomic<bool> endures_all = false;
+int deferred_signal = 0;
+std::map<int, struct sigaction> replaced_actions;
 
 // State shared with the signal handler that CommandInterrupts installs.
 std::atomic<bool> several_commands = false;
@@ -25,20 +30,23 @@ std::atomic<bool> asked_to_end = false;
 std::atomic<int> interrupts_seen = 0;
 std::atomic<int> wake_descriptor = -1;
 
-void set_handler(int number, void (*handler)(int)) {
+void handle_interrupts(void (*handler)(int)) {
     struct sigaction action {};
     action.sa_handler = handler;
-    ::sigemptyset(&action.sa_mask);
-    ::sigaction(number, &action, nullptr);
+    for (const int number : {SIGINT, SIGTERM, SIGHUP}) {
+        struct sigaction before {};
+        ::sigaction(number, nullptr, &before);
+        if (number != SIGHUP || before.sa_handler != SIG_IGN) {
+            replaced_actions.emplace(number, before);
+            ::sigaction(number, &action, nullptr);
+        }
+    }
 }
 
 void on_signal(int number) {
     const int before = errno;
-    last_signal = number;
-    was_interrupted = true;
-    if (number != SIGINT) {
-        asked_to_end = true;
-    } else if (++interrupts_seen > interrupts_endured && !endures_all) {
+    note_interrupt(number);
+    if (number == SIGINT && ++interrupts_seen > interrupts_endured && !endures_all) {
         exit_on_signal(SIGINT);
         (void)::raise(SIGINT);
     }
@@ -54,21 +62,58 @@ std::atomic<bool>& catch_interrupt(SecondInterrupt second) {
     if (several_commands) {
         return was_interrupted;
     }
-    for (const int number : {SIGINT, SIGTERM, SIGHUP}) {
-        set_handler(number, [](int caught) {
-            if (!endures_all) {
-                exit_on_signal(caught);
-            }
-            last_signal = caught;
-            was_interrupted = true;
-        });
-    }
+    handle_interrupts([](int caught) {
+        if (!endures_all) {
+            exit_on_signal(caught);
+        }
+        note_interrupt(caught);
+    });
     return was_interrupted;
+}
+
+int stop_catching_interrupts() {
+    for (const auto& [number, action] : std::exchange(replaced_actions, {})) {
+        ::sigaction(number, &action, nullptr);
+    }
+    was_interrupted = false;
+    deferred_signal = 0;
+    return last_signal.exchange(0);
 }
 
 int interrupt_signal() {
     return last_signal;
 }
+
+void note_interrupt(int number) {
+    last_signal = number;
+    was_interrupted = true;
+    if (number != SIGINT) {
+        asked_to_end = true;
+    }
+}
+
+void exit_by_signal_later(int number) {
+    deferred_signal = number;
+}
+
+void raise_deferred_signal() {
+    if (deferred_signal != 0) {
+        exit_on_signal(deferred_signal);
+        (void)::raise(deferred_signal);
+    }
+}
+
+tl::unexpected<Failure> refuse_interrupted(std::string message) {
+    exit_by_signal_later(last_signal);
+    return refuse(static_cast<Exit>(128 + last_signal), "interrupted", std::move(message));
+}
+
+Cancellation::Cancellation(std::function<bool()> is_canceled)
+    : polling_([this, is_canceled = std::move(is_canceled)](const std::stop_token& destroyed) {
+          while (!is_canceled() && client::pause_for(std::chrono::milliseconds(20), destroyed)) {
+          }
+          source_.request_stop();
+      }) {}
 
 struct CommandInterrupts::State {
     std::function<void()> on_interrupt;
@@ -95,6 +140,7 @@ struct CommandInterrupts::State {
 };
 
 CommandInterrupts::CommandInterrupts(std::function<void()> on_interrupt) : state_(std::make_unique<State>()) {
+    asked_to_end = false;
     state_->on_interrupt = std::move(on_interrupt);
     state_->descriptor = ::eventfd(0, EFD_CLOEXEC);
     wake_descriptor = state_->descriptor;
@@ -114,19 +160,13 @@ CommandInterrupts::~CommandInterrupts() {
 }
 
 void CommandInterrupts::begin_command() {
-    was_interrupted = false;
-    last_signal = 0;
     endures_all = false;
     interrupts_seen = 0;
-    for (const int number : {SIGINT, SIGTERM, SIGHUP}) {
-        set_handler(number, on_signal);
-    }
+    handle_interrupts(on_signal);
 }
 
 void CommandInterrupts::end_command() {
-    for (const int number : {SIGINT, SIGTERM, SIGHUP}) {
-        exit_on_signal(number);
-    }
+    stop_catching_interrupts();
 }
 
 bool CommandInterrupts::ended() const {

@@ -6,6 +6,11 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <stop_token>
+#include <string>
+#include <thread>
+
+#include "cli/terminal/failure.h"
 
 namespace loyal::cli {
 
@@ -15,11 +20,35 @@ enum class SecondInterrupt : std::uint8_t {
     is_ignored,  // A second Ctrl-C is ignored. Used by commands that must stop their child processes before exiting.
 };
 
-// Catches SIGINT, SIGTERM and SIGHUP, and returns a flag that becomes true when the first of them arrives. A command
-// should call this only once.
+// Catches SIGINT, SIGTERM and SIGHUP, and returns a flag that becomes true when the first of them arrives. An ignored
+// SIGHUP stays ignored, as nohup(1) intends. SIGINT is caught even though a shell ignores it in a background job.
 [[nodiscard]] std::atomic<bool>& catch_interrupt(SecondInterrupt second);
+// Undoes catch_interrupt() after one of several commands, and returns interrupt_signal().
+int stop_catching_interrupts();
 // Returns the number of the most recently caught signal, or 0 if none was caught.
 [[nodiscard]] int interrupt_signal();
+// Records a signal that a command has caught with a handler of its own.
+void note_interrupt(int number);
+
+// Makes the process die of the signal once the command has cleaned up and printed its error. A shell aborts a script
+// after Ctrl-C only if the signal has killed its child.
+void exit_by_signal_later(int number);
+// Carries out exit_by_signal_later(), if it was called.
+void raise_deferred_signal();
+// Returns the failure of a command that the caught signal has cut short, and calls exit_by_signal_later().
+[[nodiscard]] tl::unexpected<Failure> refuse_interrupted(std::string message);
+
+// Turns a condition, such as the flag of catch_interrupt(), into a std::stop_token. A thread polls the condition,
+// because a signal handler may not request the stop itself.
+class Cancellation {
+ public:
+    explicit Cancellation(std::function<bool()> is_canceled);
+    [[nodiscard]] std::stop_token token() const { return source_.get_token(); }
+
+ private:
+    std::stop_source source_;
+    std::jthread polling_;
+};
 
 // Signal handling for `loyal shell`, where Ctrl-C must abort the running command rather than the whole process. While a
 // command runs:

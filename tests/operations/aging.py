@@ -103,7 +103,8 @@ class Aging:
         self.loyal(f"lock {name}lock --ttl 5m -- true", client=client)
         self.loyal(f"elect {name}election me --ttl 5m -- true", client=client)
         # This holder crashes, so its lease expires.
-        self.loyal(f"lock {name}abandoned --ttl 2s -- sh -c 'kill -9 $PPID'", None, client)
+        run(f"sh -c 'exec {self.cluster.command} --as {client} --timeout {PATIENCE_S}s "
+            f"lock {name}abandoned --ttl 2s -- kill -9 $$'", None)
         self.loyal(f"auth remove-client {client}")
         (self.cluster.folder / f"keys/client-{client}.key").unlink()
         if self.jobs % 2:

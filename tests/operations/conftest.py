@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from jobs import Jobs
 from rig import Cluster
 
 
@@ -20,3 +21,17 @@ def at_end(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[contextli
 @pytest.fixture
 def cluster(tmp_path: Path, at_end: contextlib.ExitStack) -> Cluster:
     return Cluster(tmp_path / "cluster", at_end)
+
+
+@pytest.fixture(scope="module")
+def shared_cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
+    directory = tmp_path_factory.mktemp("shared")
+    with contextlib.ExitStack() as stack:
+        yield Cluster(directory / "cluster", stack)
+    shutil.rmtree(directory)
+
+
+@pytest.fixture
+def jobs(shared_cluster: Cluster, tmp_path: Path, at_end: contextlib.ExitStack) -> Jobs:
+    """The tests of one file share the cluster."""
+    return Jobs(shared_cluster, tmp_path, at_end)

@@ -1,5 +1,6 @@
 // `loyal lock` acquires a fair distributed lock with a fencing token. `loyal elect` runs a leader election that is
 // built on the same lock.
+#include <future>
 #include <memory>
 #include <thread>
 
@@ -10,12 +11,12 @@
 #include "base/duration.h"
 #include "base/limits.h"
 #include "cli/command.h"
-#include "cli/data/held_command.h"
+#include "cli/lock/held_command.h"
+#include "cli/terminal/broken_pipe.h"
 #include "cli/terminal/bytes_argument.h"
 #include "cli/terminal/interrupt.h"
 #include "cli/terminal/model_arguments.h"
 #include "client/recipes/lock.h"
-#include "client/recipes/pause.h"
 
 namespace loyal::cli {
 
@@ -23,8 +24,8 @@ namespace {
 
 using std::chrono::milliseconds;
 
-constexpr milliseconds kill_patience(2'000);  // delay between SIGTERM and SIGKILL when the lock is lost
 constexpr milliseconds look_every(20);
+constexpr milliseconds holder_check_every(1'000);
 
 struct LockOptions {
     std::string name;
@@ -34,6 +35,8 @@ struct LockOptions {
     bool observe = false;
     bool query = false;
     bool evict = false;
+    bool quiet = false;
+    int conflict_exit_code = static_cast<int>(Exit::negative);
     std::vector<std::string> command;
 };
 
@@ -42,27 +45,80 @@ struct LockRequest {
     std::uint64_t wait_ms = 0;  // 0 means wait indefinitely
 };
 
-// Turns Ctrl-C into a std::stop_token. A thread polls the interrupt flag, because a signal handler may not request the
-// stop itself.
-class Cancellation {
+// Finds out whether a lock has been taken away. Renewals alone would notice a revocation only after a third of the TTL,
+// and an eviction never, because it leaves the lease alive.
+class HeldLock {
  public:
-    explicit Cancellation(const std::atomic<bool>& interrupted)
-        : looking_([this, &interrupted](const std::stop_token& ended) {
-              while (!interrupted && client::pause_for(look_every, ended)) {
-              }
-              source_.request_stop();
-          }) {}
-    [[nodiscard]] std::stop_token token() const { return source_.get_token(); }
+    HeldLock(client::Client& client, client::Lock& lock) : client_(client), lock_(lock) {}
+
+    [[nodiscard]] const client::Lock& lock() const { return lock_; }
+
+    // Never blocks, and must be called regularly.
+    [[nodiscard]] bool is_lost() {
+        const auto now = std::chrono::steady_clock::now();
+        if (check_.valid() && check_.wait_for(milliseconds(0)) == std::future_status::ready) {
+            finish_check(check_);
+        } else if (!check_.valid() && now >= next_check_) {
+            check_ = start_check();
+            next_check_ = now + holder_check_every;
+        }
+        if (why_.empty() && lock_.keeper().is_lost()) {
+            why_ = lock_.keeper().why();
+        }
+        return !why_.empty();
+    }
+    [[nodiscard]] const std::string& why() const { return why_; }
+
+    // Releases the lock, and returns false if it was lost before.
+    [[nodiscard]] bool release() {
+        if (!is_lost()) {
+            // Only a read that starts now covers all the time for which the lock was used.
+            std::future<client::ReadResult> last = start_check();
+            if (check_.valid()) {
+                finish_check(check_);
+            }
+            finish_check(last);
+        }
+        // Do not wait a second timeout for a cluster that has just failed to respond.
+        const client::Answer<void> left = lock_.leave({.timeout_ms = is_unavailable_ ? 1'000U : 0U});
+        if (!left && why_.empty() && left.error().status == kvstore::Status::no_lease) {
+            why_ = fmt::format("lease {} has expired or was revoked", lock_.keeper().lease().value);
+        } else if (!left && why_.empty()) {
+            print_error(
+                fmt::format("loyal: could not release the lock; it will be released when its lease expires: {}\n",
+                            left.error().why));
+        }
+        return why_.empty();
+    }
 
  private:
-    std::stop_source source_;
-    std::jthread looking_;
-};
+    [[nodiscard]] std::future<client::ReadResult> start_check() {
+        return client_.read(kvstore::LockQuery{lock_.fence().lock}, {.raw_values = true});
+    }
 
-Failure failure_of_wait(const client::Failure& failure) {
-    const bool not_held = failure.status == kvstore::Status::no_lock || failure.status == kvstore::Status::no_lease;
-    return not_held ? Failure{Exit::negative, "lock_not_held", failure.why} : failure_of_read(failure);
-}
+    // A client with only the write permission cannot read the lock, and relies on its renewals.
+    void finish_check(std::future<client::ReadResult>& check) {
+        const client::ReadResult read = check.get();
+        const Result<kvstore::LockReport> report = kvstore::decode_lock_report(read.result);
+        is_unavailable_ = !read.ok && !read.denied;
+        if (read.denied && was_readable_) {
+            why_ = "this client has lost its permission on the lock";
+        } else if (client::answer_to(read) && report) {
+            was_readable_ = true;
+            if (report->queue.empty() || report->token != lock_.token()) {
+                why_ = fmt::format("lease {} has expired, was revoked, or was evicted from the lock",
+                                   lock_.keeper().lease().value);
+            }
+        }
+    }
+
+    client::Client& client_;
+    client::Lock& lock_;
+    std::future<client::ReadResult> check_;
+    std::chrono::steady_clock::time_point next_check_;
+    bool was_readable_ = false, is_unavailable_ = false;
+    std::string why_;  // Empty while the lock is held.
+};
 
 Answer<void> check_lock_name(const std::string& text) {
     if (text.empty() || text.size() > limits::tree_key_bytes_max) {
@@ -81,6 +137,9 @@ Answer<LockRequest> request_of(const LockOptions& options) {
                                         options.value.size(), limits::lock_value_bytes_max));
     }
     request.terms.value = options.value;
+    if (!options.command.empty() && options.command.front().empty()) {
+        return refuse_input("the command after -- is empty; omit -- to hold the lock without a command");
+    }
     if (!options.wait.empty()) {
         const Result<std::uint64_t> wait = parse_duration_ms(options.wait, limits::lease_ttl_ms_max);
         if (!wait) {
@@ -105,58 +164,60 @@ void print_held(const Globals& globals, const client::Lock& queue, const LockOpt
 }
 
 // Holds the lock until it is lost or a signal interrupts the process.
-Answer<Exit> hold(const client::Lock& queue, const std::atomic<bool>& interrupted) {
-    while (!interrupted) {
-        if (queue.keeper().is_lost()) {
-            return refuse(Exit::negative, "lock_lost", "the lock was lost: " + queue.keeper().why());
-        }
+Answer<Exit> hold(HeldLock& held, const std::atomic<bool>& interrupted) {
+    while (!interrupted && !held.is_lost()) {
         std::this_thread::sleep_for(look_every);
     }
-    return Exit::done;
+    return held.release() ? Answer<Exit>(Exit::done)
+                          : refuse(Exit::negative, "lock_lost", "the lock was lost: " + held.why());
 }
 
 // Runs the user's command while holding the lock, and returns the command's exit code unchanged.
-Answer<Exit> run_held(const client::Lock& queue, const LockOptions& options, const std::atomic<bool>& interrupted) {
-    HeldCommand command =
-        TRY(HeldCommand::start(options.command, {{"LOYAL_FENCING_TOKEN", std::to_string(queue.token())},
-                                                 {"LOYAL_LOCK", options.name},
-                                                 {"LOYAL_LEASE", std::to_string(queue.keeper().lease().value)}}));
-    bool told = false;
-    while (true) {
-        if (const std::optional<int> code = command.wait(look_every)) {
-            return static_cast<Exit>(*code);
-        }
-        if (queue.keeper().is_lost()) {
-            const std::string why = queue.keeper().why();
-            print_error(fmt::format("loyal: the lock was lost, terminating {}: {}\n", options.command.front(), why));
-            const int code = command.end(kill_patience);
-            return refuse(Exit::negative, "lock_lost",
-                          fmt::format("the lock was lost while {} was running (it exited with code {}); its writes "
-                                      "with --fence are rejected once the lock has a new holder: {}",
-                                      options.command.front(), code, why));
-        }
-        if (interrupted && !told) {
-            told = true;
-            command.pass_on(interrupt_signal());
-        }
+Answer<Exit> run_held(HeldLock& held, const LockOptions& options, milliseconds ttl) {
+    const client::LeaseKeeper& keeper = held.lock().keeper();
+    const HeldCommandOutcome outcome = TRY(run_held_command(
+        {.arguments = options.command,
+         .variables = {{"LOYAL_FENCING_TOKEN", std::to_string(held.lock().token())},
+                       {"LOYAL_LOCK", options.name},
+                       {"LOYAL_LEASE", std::to_string(keeper.lease().value)}},
+         .ttl = ttl,
+         .held_until = [&] { return held.is_lost() ? std::nullopt : std::optional(keeper.good_until()); }}));
+    if (held.release() && !outcome.was_terminated) {
+        return static_cast<Exit>(outcome.exit_code);
     }
+    const std::string when = outcome.was_terminated ? fmt::format("while {} was running", options.command.front())
+                                                    : fmt::format("while or after {} ran", options.command.front());
+    return refuse(Exit::negative, "lock_lost",
+                  fmt::format("the lock was lost {} (it exited with code {}); its writes with "
+                              "--fence are rejected once the lock has a new holder: {}",
+                              when, outcome.exit_code,
+                              held.why().empty() ? "the lease could not be renewed in time" : held.why()));
 }
 
 Answer<Exit> hold_lock(const Globals& globals, const LockOptions& options, const char* what) {
     LockRequest request = TRY(request_of(options));
     Connection connection = TRY(connect(globals));
+    const BrokenPipeAsError broken_pipe;
     const std::atomic<bool>& interrupted = catch_interrupt(SecondInterrupt::is_ignored);
     client::Lock queue =
         TRY(client::Lock::enter(*connection.client, options.name, request.terms).map_error(failure_of_write));
-    TRY(queue.wait_for_turn({request.wait_ms, Cancellation(interrupted).token()}).map_error(failure_of_wait));
-    print_held(globals, queue, options, what);
-    const Answer<Exit> ended = finish_output().and_then(
-        [&] { return options.command.empty() ? hold(queue, interrupted) : run_held(queue, options, interrupted); });
-    if (const auto left = queue.leave(); !left && !queue.keeper().is_lost()) {
-        print_error(fmt::format("loyal: could not release the lock; it will be released when its lease expires: {}\n",
-                                left.error().why));
+    const client::Answer<void> turn =
+        queue.wait_for_turn({request.wait_ms, Cancellation([&] { return interrupted.load(); }).token()});
+    if (!turn) {
+        const kvstore::Status status = turn.error().status;
+        if (status != kvstore::Status::no_lock && status != kvstore::Status::no_lease) {
+            return tl::unexpected(failure_of_read(turn.error()));
+        }
+        return refuse(interrupted ? Exit::negative : static_cast<Exit>(options.conflict_exit_code), "lock_not_held",
+                      turn.error().why);
     }
-    return ended;
+    if (!options.quiet) {
+        print_held(globals, queue, options, what);
+    }
+    TRY(broken_pipe.flush_optional_output());
+    HeldLock held(*connection.client, queue);
+    return options.command.empty() ? hold(held, interrupted)
+                                   : run_held(held, options, milliseconds(request.terms.ttl_ms));
 }
 
 // Tries to release the lock for every other client in its queue. The replicas accept that only for a client without
@@ -228,7 +289,8 @@ Answer<Exit> who_leads(const Globals& globals, const LockOptions& options) {
         print_leader(globals, options, report);
         return Exit::done;
     }
-    const Cancellation cancellation(catch_interrupt(SecondInterrupt::ends_program));
+    const std::atomic<bool>& interrupted = catch_interrupt(SecondInterrupt::ends_program);
+    const Cancellation cancellation([&] { return interrupted || output_is_closed(); });
     for (std::uint64_t shown = 0;;) {
         const auto report =
             client::next_leader(*connection.client, options.name, shown, {.stop = cancellation.token()});
@@ -260,10 +322,16 @@ void add_shared(CLI::App* command, const std::shared_ptr<LockOptions>& options) 
             "Time to live of the underlying lease, from 1s to 366d; the lease is renewed automatically (default: 10s)")
         ->type_name("DURATION");
     command
-        ->add_option(
-            "--wait", options->wait,
-            "Maximum time to wait in the queue, such as 30s; exit code 1 if it elapses (default: wait indefinitely)")
+        ->add_option("--wait", options->wait,
+                     "Maximum time to wait in the queue, such as 30s (default: wait indefinitely)")
         ->type_name("DURATION");
+    command
+        ->add_option("-E,--conflict-exit-code", options->conflict_exit_code,
+                     "Exit code if --wait elapses or the position in the queue is lost, from 0 to 255 (default: 1)")
+        ->type_name("CODE")
+        ->check(CLI::Range(0, 255));
+    command->add_flag("-q,--quiet", options->quiet,
+                      "Do not print the fencing token, so that standard output holds only the command's output");
 }
 
 }  // namespace
@@ -271,12 +339,15 @@ void add_shared(CLI::App* command, const std::shared_ptr<LockOptions>& options) 
 void add_lock_commands(CLI::App& app, CommandContext& context) {
     auto lock_options = std::make_shared<LockOptions>();
     CLI::App* lock = add_command(
-        app, "lock", "Acquire a lock, print its fencing token, and hold the lock until Ctrl-C or while a command runs",
-        "loyal lock backups\n  loyal lock backups --ttl 30s -- sh -c 'loyal put last $(date +%s) --fence "
-        "$LOYAL_LOCK=$LOYAL_FENCING_TOKEN'\n\n"
-        "A command given after -- runs with LOYAL_FENCING_TOKEN, LOYAL_LOCK and LOYAL_LEASE in its\n"
-        "environment, and loyal exits with the command's exit code. If the lock is lost, the command\n"
-        "receives SIGTERM, then SIGKILL after 2 seconds, and loyal exits with code 1.");
+        app, "lock",
+        "Hold a lock until Ctrl-C, or while a command runs\nIt waits for the lock, and prints its fencing token",
+        "loyal lock backups\n  loyal lock backups --quiet -- tar -cz data | ./upload.sh\n"
+        "  loyal lock backups --quiet --wait 0s -E 75 -- ./backup.sh\n\n"
+        "A command given after -- runs with LOYAL_FENCING_TOKEN, LOYAL_LOCK and LOYAL_LEASE in its environment, for "
+        "writes with --fence \"$LOYAL_LOCK=$LOYAL_FENCING_TOKEN\". It receives the signals that are sent to loyal, "
+        "and loyal exits with its exit code.\n\n"
+        "If the lock is lost, or loyal is killed or stays stopped, the command and its children receive SIGTERM, and "
+        "SIGKILL at most 2 seconds later, before the lease can expire. After a lost lock, loyal exits with code 1.");
     lock->add_option("name", lock_options->name, "Name of the lock, 1 to 4096 bytes")->required()->type_name("NAME");
     add_shared(lock, lock_options);
     lock->add_flag(
@@ -292,13 +363,14 @@ void add_lock_commands(CLI::App& app, CommandContext& context) {
     });
 
     auto elect_options = std::make_shared<LockOptions>();
-    CLI::App* elect_command = add_command(
-        app, "elect",
-        "Campaign in a leader election and stay leader until Ctrl-C or while a command runs, or show the leader",
-        "loyal elect scheduler host-7\n  loyal elect scheduler host-7 -- ./scheduler\n  loyal elect scheduler --query\n"
-        "  loyal elect scheduler --observe\n\n"
-        "A command given after -- starts once this process is the leader, and is terminated if the\n"
-        "leadership is lost. See `loyal lock --help` for its environment and the exit codes.");
+    CLI::App* elect_command =
+        add_command(app, "elect",
+                    "Campaign in a leader election, or show the leader\nA candidate stays the leader until Ctrl-C, or "
+                    "while a command runs",
+                    "loyal elect scheduler host-7\n  loyal elect scheduler host-7 --quiet -- ./scheduler\n"
+                    "  loyal elect scheduler --query\n  loyal elect scheduler --observe\n\n"
+                    "A command given after -- starts once this process is the leader, and is terminated if the "
+                    "leadership is lost. See `loyal lock --help` for its environment and the exit codes.");
     elect_command->add_option("name", elect_options->name, "Name of the election, 1 to 4096 bytes")
         ->required()
         ->type_name("NAME");
