@@ -26,6 +26,7 @@
 #include "cli/terminal/bytes_argument.h"
 #include "cli/terminal/choice.h"
 #include "cli/terminal/interrupt.h"
+#include "cli/terminal/model_arguments.h"
 #include "cli/terminal/progress.h"
 #include "client/encryption/system_values.h"
 #include "client/recipes/page_read.h"
@@ -42,6 +43,7 @@ struct ExportOptions {
     std::string path;  // empty: standard output
     bool resume = false;
     std::string prefix;
+    std::string revision;  // empty: the current state
     std::optional<FileFormat> format;
     TextForm form = TextForm::plain;  // how `prefix` is encoded on the command line
 };
@@ -107,6 +109,7 @@ class Exporter {
 
     [[nodiscard]] Answer<Exported> run(kvstore::Range range, bool with_system_keys) {
         with_system_keys_ = with_system_keys;
+        revision_ = range.revision;
         count(range);
         Exported exported;
         for (bool more = true; more;) {
@@ -158,8 +161,10 @@ class Exporter {
             return true;
         }
         // The newest version may be a deletion since the page was read.
-        const client::ReadResult versions = client_.read_sync(kvstore::Range{
-            .begin = item.key, .limit = 2, .keys_only = true, .history = true, .authors = true, .seals = true});
+        kvstore::Range history{
+            .begin = item.key, .limit = 2, .keys_only = true, .history = true, .authors = true, .seals = true};
+        history.revision = revision_;
+        const client::ReadResult versions = client_.read_sync(history);
         TRY(judge(versions));
         return std::ranges::any_of(versions.range.items, [&item](const kvstore::Item& version) {
             return version.revision >= item.revision && version.seal.has(kvstore::seal_system);
@@ -228,6 +233,7 @@ class Exporter {
     FileFormat format_;
     UndecryptableValues& undecryptable_;
     bool with_system_keys_ = false;
+    std::optional<kvstore::Revision> revision_;
     std::uint64_t lines_ = 0;
     const std::atomic<bool>* stop_ = nullptr;
     std::optional<std::uint64_t> all_;
@@ -235,12 +241,12 @@ class Exporter {
     std::chrono::steady_clock::time_point begin_ = std::chrono::steady_clock::now();
 };
 
-void note_moments(const Exported& exported, std::uint64_t records_before) {
+void note_moments(const Exported& exported, std::uint64_t records_before, bool has_revision) {
     if (records_before > 0) {
         print_error(fmt::format(
-            "note: the first {} records come from an earlier run, so the export is not a point-in-time snapshot\n",
-            records_before));
-    } else if (exported.first && *exported.first != exported.last) {
+            "note: the first {} records come from an earlier run, so the export is not a point-in-time snapshot{}\n",
+            records_before, has_revision ? " unless that run had the same --rev" : ""));
+    } else if (!has_revision && exported.first && *exported.first != exported.last) {
         print_error(
             fmt::format("note: the store changed during the export (revisions {} to {}), so the export is not a "
                         "point-in-time snapshot\n",
@@ -283,13 +289,22 @@ Answer<Exit> export_records(const Globals& globals, ExportOptions options) {
     const bool prints_json = options.path.empty() && globals.format == OutputFormat::json;
     const std::optional<FileFormat> chosen = options.format || !prints_json ? options.format : FileFormat::jsonl;
     const FileFormat format = TRY(chosen ? Answer<FileFormat>(*chosen) : export_format_of(options.path));
-    // Load the cluster file and client key first, so that an error there leaves no output file behind.
-    Connection connection =
-        TRY(connect(globals, {.fallback_key = "default", .timeout_ms = page_timeout_ms, .fail_fast = true}));
-    Sink sink = TRY(Sink::open(options, format, prefix));
     kvstore::Range range;
     range.begin = prefix;
     range.end = kvstore::end_of_prefix(prefix);
+    if (!options.revision.empty()) {
+        range.revision = kvstore::Revision(TRY(number_argument(options.revision, "--rev: a revision")));
+    }
+    // Check the cluster file, the client key and the revision first, so that an error leaves no output file behind.
+    Connection connection =
+        TRY(connect(globals, {.fallback_key = "default", .timeout_ms = page_timeout_ms, .fail_fast = true}));
+    if (range.revision) {
+        kvstore::Range first = range;
+        first.limit = 1;
+        first.keys_only = true;
+        TRY(judge(connection.client->read_sync(first)));
+    }
+    Sink sink = TRY(Sink::open(options, format, prefix));
     if (const std::optional<Bytes> last = sink.last_key()) {
         range.begin = kvstore::key_after(*last);
         if (range.begin.empty()) {
@@ -299,7 +314,7 @@ Answer<Exit> export_records(const Globals& globals, ExportOptions options) {
     UndecryptableValues undecryptable(globals);
     const Exported exported =
         TRY(Exporter(*connection.client, sink, format, undecryptable).run(range, kvstore::is_system_key(prefix)));
-    note_moments(exported, sink.records_before());
+    note_moments(exported, sink.records_before(), range.revision.has_value());
     note_reading(exported, options.path, format);
     TRY(undecryptable.check());
     if (sink.is_file() && globals.format == OutputFormat::json) {
@@ -317,10 +332,11 @@ Answer<Exit> export_records(const Globals& globals, ExportOptions options) {
 
 void add_export_command(CLI::App& app, CommandContext& context) {
     auto options = std::make_shared<ExportOptions>();
-    CLI::App* command =
-        add_command(app, "export", "Export keys and values in key order, in a format that `loyal import` reads",
-                    "loyal export > all.tsv\n  loyal export --prefix users/ --format jsonl\n"
-                    "  loyal export all.csv\n  loyal export all.jsonl --resume");
+    CLI::App* command = add_command(app, "export",
+                                    "Export keys and values to a file\n"
+                                    "The keys are in order, in a format that `loyal import` reads",
+                                    "loyal export > all.tsv\n  loyal export --prefix users/ --format jsonl\n"
+                                    "  loyal export all.csv\n  loyal export all.jsonl --resume");
     command
         ->add_option("file", options->path,
                      "Output file, which must not exist unless --resume is given (default: -, standard output)")
@@ -329,6 +345,11 @@ void add_export_command(CLI::App& app, CommandContext& context) {
                       "Continue an interrupted export after the last complete record in the file");
     command->add_option("--prefix", options->prefix,
                         "Export only the keys with this prefix (default: all keys except rules and proposals)");
+    command
+        ->add_option("--rev", options->revision,
+                     "Export the keys as they were at this revision, which must not be compacted (default: the latest "
+                     "values, read page by page)")
+        ->type_name("R");
     command
         ->add_option("--format", options->format,
                      "Output format (default: the file's extension; jsonl for standard output with -w json; "
