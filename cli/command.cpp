@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <cstdlib>
 #include <exception>
-#include <iterator>
 #include <map>
 #include <sstream>
 
@@ -11,6 +10,7 @@
 #include <CLI/CLI.hpp>
 
 #include "base/duration.h"
+#include "base/empty_arguments.h"
 #include "base/help_format.h"
 #include "cli/terminal/choice.h"
 #include "cli/terminal/unknown_word.h"
@@ -175,7 +175,7 @@ std::unique_ptr<CLI::App> parse_fast(const std::vector<std::string>& arguments, 
     }
     std::unique_ptr<CLI::App> app = begin_parser(context, scope, words.front());
     try {
-        app->parse(std::vector<std::string>(arguments.rbegin(), arguments.rend()));
+        parse_arguments(*app, arguments);
         return app;
     } catch (const CLI::Error&) {
         return nullptr;
@@ -192,7 +192,9 @@ std::unique_ptr<CLI::App> parse_with_program(const std::vector<std::string>& arg
     }
     std::unique_ptr<CLI::App> app = begin_parser(context, scope);
     try {
-        app->parse(std::vector<std::string>(std::make_reverse_iterator(dashes), arguments.rend()));
+        parse_arguments(*app, {arguments.begin(), dashes});
+    } catch (const EmptyArgument&) {
+        throw;
     } catch (const CLI::Error&) {
         return nullptr;  // the full command line may still be valid; if not, parsing it reports the error
     }
@@ -201,6 +203,9 @@ std::unique_ptr<CLI::App> parse_with_program(const std::vector<std::string>& arg
         return nullptr;
     }
     context.program.assign(dashes + 1, arguments.end());
+    if (context.program.empty()) {  // `-- $UNSET` is an empty command, which is refused.
+        context.program.emplace_back();
+    }
     return app;
 }
 
@@ -247,8 +252,8 @@ std::unique_ptr<CLI::App> make_parser(CommandContext& context, const std::string
     app->require_subcommand(1);
     app->footer(
         "Run `loyal help COMMAND` for the options of a command.\n\n"
-        "Exit codes: 0 success, 1 negative result (such as key not found), 2 invalid usage or input,\n3 unavailable "
-        "and definitely not applied, 4 timed out and may have been applied, 5 permission denied,\n6 integrity check "
+        "Exit codes: 0 success, 1 negative result (such as key not found), 2 invalid usage or input, 3 unavailable "
+        "and definitely not applied, 4 timed out and may have been applied, 5 permission denied, 6 integrity check "
         "failed, 7 internal error.\n\nExample:\n  loyal cluster up ./loyal-cluster --replicas 4\n  loyal put greeting "
         "hello\n  loyal get greeting");
     add_globals(*app, context.globals, context.in_shell);
@@ -285,12 +290,14 @@ int run(const std::vector<std::string>& arguments, const ShellScope* scope) {
             }
             if (!app) {
                 app = begin_parser(context, scope);
-                app->parse(std::vector<std::string>(arguments.rbegin(), arguments.rend()));
+                parse_arguments(*app, arguments);
             }
         } catch (const CLI::Success& asked) {
             std::ostringstream text;
             app->exit(asked, text, text);
             return print_help(text.str(), scope);
+        } catch (const EmptyArgument& error) {
+            return report(refuse_input(error.what()).value(), as_json, scope);
         } catch (const CLI::ParseError& error) {
             const Answer<std::string> help = help_or_usage_error(*app, arguments, error);
             return help ? print_help(*help, scope) : report(help.error(), as_json, scope);

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 #include <CLI/CLI.hpp>
 
+#include "base/empty_arguments.h"
 #include "base/limits.h"
 #include "cli/records/encoding.h"
 #include "cli/terminal/bytes_argument.h"
@@ -318,7 +319,7 @@ Answer<kvstore::TxnOperation> parse_request(std::string_view line, TextForm form
     }
     const auto parser = std::make_unique<RequestParser>();
     try {
-        parser->app.parse(std::vector<std::string>(words.rbegin(), words.rend()));
+        parse_arguments(parser->app, words);
     } catch (const CLI::ParseError& error) {
         return refuse_input(error.what());
     }

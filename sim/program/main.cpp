@@ -12,6 +12,7 @@
 #include <random>
 #include <thread>
 
+#include "base/empty_arguments.h"
 #include "base/help_format.h"
 #include "base/limits.h"
 #include "base/signals.h"
@@ -233,7 +234,7 @@ int search_rules(const RulesArguments& arguments) {
 
 CLI::App* add_rules_command(CLI::App& app, RulesArguments& arguments) {
     CLI::App* command = app.add_subcommand(
-        "rules", "Remove each safety rule in turn, and search for a seed that fails. Example: loyal-sim rules C4 H2");
+        "rules", "Remove each safety rule in turn, and search for a failing seed\nExample: loyal-sim rules C4 H2");
     command->add_option("rule", arguments.rules, "Rules to remove (default: all safety rules and some liveness rules)")
         ->check(CLI::IsMember(rules_with_evidence()).description(""));
     command->add_option("--first", arguments.first, "First seed of each search (default: random)")
@@ -403,7 +404,7 @@ int main_of(int argc, char** argv) {
     app.require_subcommand(1);
 
     CLI::App* run_command =
-        app.add_subcommand("run", "Run the scenario of one seed. Example: loyal-sim run --seed 42 --trace");
+        app.add_subcommand("run", "Run the scenario of one seed\nExample: loyal-sim run --seed 42 --trace");
     add_reduction(*run_command, arguments);
     add_without(*run_command, arguments);
     add_mix(*run_command, arguments);
@@ -414,7 +415,7 @@ int main_of(int argc, char** argv) {
 
     CLI::App* swarm_command = app.add_subcommand(
         "swarm",
-        "Run many seeds in parallel and report those that fail. Example: loyal-sim swarm --seeds 10000 --first 1");
+        "Run many seeds in parallel and report those that fail\nExample: loyal-sim swarm --seeds 10000 --first 1");
     swarm_command->add_option("--seeds", arguments.swarm.seeds, "Number of consecutive seeds to run (default: 1000)")
         ->check(CLI::PositiveNumber);
     swarm_command->add_option("--first", arguments.swarm.first, "First seed to run (default: 1)");
@@ -429,7 +430,7 @@ int main_of(int argc, char** argv) {
     add_mix(*swarm_command, arguments);
 
     CLI::App* shrink_command = app.add_subcommand(
-        "shrink", "Reduce a failing seed to a smaller scenario that still fails. Example: loyal-sim shrink --seed 42");
+        "shrink", "Reduce a failing seed to a smaller scenario that still fails\nExample: loyal-sim shrink --seed 42");
     add_reduction(*shrink_command, arguments);
     add_without(*shrink_command, arguments);
     add_mix(*shrink_command, arguments);
@@ -440,7 +441,7 @@ int main_of(int argc, char** argv) {
 
     crypto::initialize();
     try {
-        app.parse(argc, argv);
+        parse_arguments(app, argc, argv);
         arguments.reduction.keep = parse_keep(arguments.keep);
         const auto fault = faults::load_traitor_files(arguments.reduction.mix.load.fault);
         if (!fault) {

@@ -1,0 +1,76 @@
+#include "base/empty_arguments.h"
+
+#include <algorithm>
+#include <set>
+#include <string_view>
+
+namespace loyal {
+namespace {
+
+bool may_be_empty(const CLI::Option& option) {
+    // `line` is the text that `loyal complete` completes.
+    static const std::set<std::string_view> positionals = {"key", "end", "prefix", "value", "old", "new", "line"};
+    const std::string& name = option.get_single_name();
+    if (option.get_positional()) {
+        return positionals.contains(name);
+    }
+    // A client may belong to no organization. Other commands use --prefix for a number, and --to for a public key.
+    return name == "organization" || ((name == "prefix" || name == "to") && option.get_type_name() == "TEXT");
+}
+
+void refuse_empty_arguments(const CLI::App& app) {
+    for (const CLI::Option* option : app.get_options()) {
+        if (std::ranges::count(option->results(), "") > 0 && !may_be_empty(*option)) {
+            throw EmptyArgument(*option);
+        }
+    }
+    for (const CLI::App* command : app.get_subcommands()) {
+        refuse_empty_arguments(*command);
+    }
+}
+
+// Global options may follow a subcommand, so the parents are searched too.
+bool is_option_with_value(const CLI::App* command, const std::string& word) {
+    for (; command != nullptr && word.starts_with('-'); command = command->get_parent()) {
+        if (const CLI::Option* option = command->get_option_no_throw(word)) {
+            return option->get_items_expected_max() > 0;
+        }
+    }
+    return false;
+}
+
+}  // namespace
+
+EmptyArgument::EmptyArgument(const CLI::Option& option)
+    : CLI::ValidationError(option.get_name(),
+                           std::string("the value is empty, perhaps because a shell variable is ") +
+                               (option.get_required() ? "unset" : "unset; give a value, or omit it")) {}
+
+void parse_arguments(CLI::App& app, const std::vector<std::string>& arguments) {
+    std::vector<std::string> words;
+    const CLI::App* command = &app;
+    auto word = arguments.begin();
+    for (; word != arguments.end() && *word != "--"; ++word) {
+        words.push_back(*word);
+        const auto below = command->get_subcommands([&word](const CLI::App* each) { return each->check_name(*word); });
+        if (!below.empty()) {
+            command = below.front();
+        } else if (word->ends_with('=') && is_option_with_value(command, word->substr(0, word->size() - 1))) {
+            words.back().pop_back();
+            words.emplace_back();
+        } else if (is_option_with_value(command, *word) && word + 1 != arguments.end()) {
+            words.push_back(*++word);
+        }
+    }
+    words.insert(words.end(), word, arguments.end());
+    std::ranges::reverse(words);
+    app.parse(std::move(words));
+    refuse_empty_arguments(app);
+}
+
+void parse_arguments(CLI::App& app, int argc, const char* const* argv) {
+    app.name(argv[0]);
+    parse_arguments(app, std::vector<std::string>(argv + 1, argv + argc));
+}
+
+}  // namespace loyal
