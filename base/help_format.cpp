@@ -1,10 +1,16 @@
 #include "base/help_format.h"
 
+#include <sys/ioctl.h>
+#include <unistd.h>
+
 #include <algorithm>
+#include <charconv>
+#include <cstdlib>
 #include <memory>
 #include <set>
 #include <sstream>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include <CLI/CLI.hpp>
@@ -15,35 +21,77 @@
 namespace loyal {
 namespace {
 
-constexpr std::size_t help_columns = 110;
-constexpr std::size_t description_column = 30;
+constexpr std::size_t help_columns_min = 40, help_columns_max = 110;
+// The columns at which the descriptions of commands, options and a footer's names begin.
+constexpr std::size_t summary_column = 18, description_column = 30, footer_column = 34;
 
-// Breaks `text` between words. Every line but the first is indented by `indent`; the caller has indented the first.
-std::string wrapped(const std::string& text, std::size_t indent) {
-    const std::string line_break = "\n" + std::string(indent, ' ');
+// Standard error shows the terminal's width if the help is piped to a pager.
+std::size_t help_columns() {
+    std::size_t columns = 0;
+    if (const char* variable = std::getenv("COLUMNS")) {
+        (void)std::from_chars(variable, variable + std::string_view(variable).size(), columns);
+    }
+    for (const int stream : {STDOUT_FILENO, STDERR_FILENO}) {
+        if (winsize size{}; columns == 0 && ::ioctl(stream, TIOCGWINSZ, &size) == 0) {
+            columns = size.ws_col == 0 ? 80U : size.ws_col;
+        }
+    }
+    return columns == 0 ? help_columns_max : std::clamp(columns, help_columns_min, help_columns_max);
+}
+
+// Breaks a line between words, and indents each further line by `indent`. The first `indent` columns stay as they are.
+// A command is never broken inside quotes, and continues after a backslash.
+std::string wrapped(std::string line, std::size_t indent, bool is_command = false) {
+    const std::size_t columns = help_columns();
+    std::string result;
+    bool is_comment = false;
+    while (line.size() > columns) {
+        const std::size_t last = is_command ? columns - 2 : columns;
+        std::size_t space = 0;
+        char quote = 0;
+        for (std::size_t i = 0; i < line.size() && (i <= last || space == 0); ++i) {
+            if (is_command && (quote == 0 ? line[i] == '"' || line[i] == '\'' : line[i] == quote)) {
+                quote = quote == 0 ? line[i] : '\0';
+            } else if (line[i] == ' ' && quote == 0 && i > indent && line[i - 1] != ' ') {
+                space = i;
+                if (is_command && line.substr(i).starts_with("  #")) {
+                    break;
+                }
+            }
+        }
+        const std::size_t rest = line.find_first_not_of(' ', space);
+        if (space == 0 || rest == std::string::npos) {
+            break;
+        }
+        const bool continues_comment = std::exchange(is_comment, is_comment || (is_command && line[rest] == '#'));
+        is_command = is_command && !is_comment;
+        result += line.substr(0, space) + (is_command ? " \\\n" : "\n");
+        line = std::string(indent, ' ') + (continues_comment ? "# " : "") + line.substr(rest);
+    }
+    return result + line + "\n";
+}
+
+// `name` is indented already. On a narrow terminal, the description begins further left.
+std::string help_row(const std::string& name, const std::string& description, std::size_t column) {
+    column = std::min(column, help_columns() * 3 / 7);
+    if (description.empty() || name.size() + 2 > column) {
+        return wrapped(name, 6) + (description.empty() ? "" : wrapped(std::string(column, ' ') + description, column));
+    }
+    return wrapped(name + std::string(column - name.size(), ' ') + description, column);
+}
+
+std::string wrapped_text(const std::string& text) {
     std::string result;
     std::istringstream lines(text);
     for (std::string line; std::getline(lines, line);) {
-        result += result.empty() ? "" : line_break;
-        const std::size_t width = help_columns - indent;
-        while (line.size() > width && line.rfind(' ', width) != std::string::npos) {
-            const std::size_t space = line.rfind(' ', width);
-            result += line.substr(0, space) + line_break;
-            line.erase(0, space + 1);
+        if (const std::size_t tab = line.find('\t'); tab != std::string::npos) {
+            result += help_row(line.substr(0, tab), line.substr(tab + 1), footer_column);
+        } else {
+            const bool is_indented = line.starts_with(' ');
+            result += wrapped(line, is_indented ? 6 : 0, line.starts_with("  loyal"));
         }
-        result += line;
     }
     return result;
-}
-
-std::string help_row(const std::string& name, const std::string& description) {
-    std::string row = "  " + name;
-    if (!description.empty()) {
-        row += row.size() + 2 > description_column ? "\n" + std::string(description_column, ' ')
-                                                   : std::string(description_column - row.size(), ' ');
-        row += wrapped(description, description_column);
-    }
-    return row + "\n";
 }
 
 // CLI11 orders these sets by address, so the names are sorted to make the output reproducible.
@@ -71,7 +119,7 @@ std::string option_row(const CLI::Option& option) {
     name += option.get_required() ? " REQUIRED" : "";
     name += option.get_envname().empty() ? "" : " (Env:" + option.get_envname() + ")";
     name += related_options("Needs:", option.get_needs()) + related_options("Excludes:", option.get_excludes());
-    return help_row(name, option.get_description());
+    return help_row("  " + name, option.get_description(), description_column);
 }
 
 // A group's heading is indented by one space, so that programs that parse the help take it for neither a section nor a
@@ -88,13 +136,21 @@ std::string subcommand_rows(const CLI::App& app) {
             heading = group;
             rows += "\n " + heading + ":\n";
         }
-        rows += help_row(command->get_name(), command->get_description());
+        const std::string description = command->get_description();
+        rows += help_row("  " + command->get_name(), description.substr(0, description.find('\n')), summary_column);
     }
     return rows;
 }
 
 std::string help_section(const std::string& heading, const std::string& rows) {
     return rows.empty() ? "" : "\n" + heading + ":\n" + rows;
+}
+
+// Joins a command's summary and its details into one paragraph.
+std::string description_of(const CLI::App& app) {
+    std::string text = app.get_description();
+    const std::size_t end = app.get_parent() == nullptr ? std::string::npos : text.find('\n');
+    return end == std::string::npos ? text : text.replace(end, 1, ". ");
 }
 
 class HelpFormat final : public CLI::FormatterBase {
@@ -119,9 +175,9 @@ class HelpFormat final : public CLI::FormatterBase {
             usage += app->get_require_subcommand_min() > 0 ? " SUBCOMMAND" : " [SUBCOMMAND]";
         }
         const std::string footer = app->get_footer();
-        return wrapped(app->get_description(), 0) + "\n" + usage + "\n" + help_section("Positionals", positionals) +
+        return wrapped_text(description_of(*app)) + wrapped(usage, 7) + help_section("Positionals", positionals) +
                help_section("Options", options) + help_section("Subcommands", subcommands) +
-               (footer.empty() ? "" : "\n" + footer + "\n");
+               (footer.empty() ? "" : "\n" + wrapped_text(footer));
     }
 };
 

@@ -1,5 +1,10 @@
 // Defines the layout of the `--help` output of all LoyalKV programs. The manual pages and the command reference are
 // generated from that output, so it must not depend on the CLI11 library's default layout, which varies by version.
+//
+// The help is wrapped to the terminal, so its texts need no line breaks of their own:
+// - The first line of a command's description is its summary, which a list of commands shows in one line of 80 columns.
+// - In a footer, an indented line is a command line, which is continued with a backslash.
+// - An indented line with a tab character is a name and its description.
 #pragma once
 
 namespace CLI {  // NOLINT(readability-identifier-naming): the name is CLI11's

@@ -50,8 +50,10 @@ Answer<Exit> show_version(const Globals& globals) {
 }  // namespace
 
 void add_version_command(CLI::App& app, CommandContext& context) {
-    CLI::App* command = add_command(
-        app, "version", "Print the versions of this program, its compiler and its libraries", "loyal version");
+    CLI::App* command = add_command(app, "version",
+                                    "Print the versions of this program and its libraries\n"
+                                    "It also names the compiler",
+                                    "loyal version");
     app.set_version_flag("--version", "loyal " LOYAL_VERSION);
     when_chosen(command, context, [&context] { return show_version(context.globals); });
 }

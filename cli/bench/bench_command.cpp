@@ -251,7 +251,7 @@ Answer<Exit> bench(const Globals& globals, const BenchArguments& arguments) {
 void add_bench_command(CLI::App& app, CommandContext& context) {
     auto arguments = std::make_shared<BenchArguments>();
     CLI::App* command =
-        add_command(app, "bench", "Generate load on the cluster and measure throughput and latency",
+        add_command(app, "bench", "Generate load, and measure throughput and latency",
                     "loyal bench --clients 64 --seconds 10\n  loyal bench --mix 95/5 --zipf 0.99 --rate 5000 -w json\n"
                     "  loyal bench --mix cas --keys 10 --history h.jsonl\n"
                     "  loyal bench --watchers 10000 --rate 1000 --seconds 60");

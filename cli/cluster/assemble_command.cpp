@@ -265,8 +265,8 @@ void add_assemble_commands(CLI::App& cluster, CommandContext& context) {
     auto parts = std::make_shared<AssembleArguments>();
     CLI::App* command = add_command(
         cluster, "assemble",
-        "Create cluster.toml from the public descriptions of replicas whose owners generated their own "
-        "keys with `loyal key new`",
+        "Create cluster.toml from the replicas' public descriptions\n"
+        "Their owners generate their own keys with `loyal key new`",
         "loyal cluster assemble shared org-a.toml org-b.toml org-c.toml org-d.toml --governed\n"
         "  loyal cluster assemble shared org-?.toml --governed --set retention=7d --client audit.toml=auditor");
     command->add_option("dir", parts->directory, "Directory to write cluster.toml to; it is created if necessary")
@@ -294,12 +294,12 @@ void add_assemble_commands(CLI::App& cluster, CommandContext& context) {
     when_chosen(command, context, [&context, parts] { return assemble(context.globals, *parts); });
 
     auto checked = std::make_shared<CheckArguments>();
-    command = add_command(
-        cluster, "check",
-        "Verify a cluster.toml and show its replicas, clients and cluster ID. Exits with 5 if the key given with --key "
-        "or --as is not in the file, and with 6 if the file was altered or does not match a description",
-        "loyal cluster check cluster.toml --key org-b.key\n"
-        "  loyal cluster check cluster.toml org-b.toml --key org-b.key");
+    command = add_command(cluster, "check",
+                          "Verify a cluster.toml, and show its members and cluster ID\n"
+                          "It lists the replicas and the clients. It exits with 5 if the key given with --key or --as "
+                          "is not in the file, and with 6 if the file was altered or does not match a description",
+                          "loyal cluster check cluster.toml --key org-b.key\n"
+                          "  loyal cluster check cluster.toml org-b.toml --key org-b.key");
     command->add_option("path", checked->file,
                         "The cluster.toml to check, or its directory (default: the value of --cluster)");
     command->add_option("file", checked->descriptions,

@@ -371,26 +371,27 @@ void add_rights_command(CLI::App& auth, CommandContext& context, const std::stri
 }  // namespace
 
 void add_auth_commands(CLI::App& app, CommandContext& context) {
-    CLI::App* auth = add_command(
-        app, "auth",
-        "Manage clients and their permissions on key prefixes. Authenticates as client \"admin\" by default",
-        "loyal auth list\n  loyal auth add-client alice --rights rw --prefix alice/");
+    CLI::App* auth = add_command(app, "auth",
+                                 "Manage clients and their permissions on key prefixes\n"
+                                 "It authenticates as client \"admin\" by default",
+                                 "loyal auth list\n  loyal auth add-client alice --rights rw --prefix alice/");
     auth->require_subcommand(1);
 
     auto form = std::make_shared<TextForm>(TextForm::plain);
     CLI::App* list = add_command(*auth, "list",
-                                 "List the clients with their public keys and permissions. In a governed cluster, only "
-                                 "an auditor sees those of all organizations",
+                                 "List the clients with their public keys and permissions\n"
+                                 "In a governed cluster, only an auditor sees those of all organizations",
                                  "loyal auth list");
     add_text_form(list, *form);
     when_chosen(list, context, [&context, form] { return list_clients(context.globals, *form); });
 
     auto added = std::make_shared<AuthOptions>();
-    CLI::App* add = add_command(*auth, "add-client",
-                                "Register a client. Without --public-key, a new key is generated and saved as "
-                                "keys/client-NAME.key in the cluster directory",
-                                "loyal auth add-client alice --rights rw --prefix alice/\n"
-                                "  loyal auth add-client partner --public-key 1f0e...");
+    CLI::App* add = add_command(
+        *auth, "add-client",
+        "Register a client\n"
+        "Without --public-key, a new key is generated and saved as keys/client-NAME.key in the cluster directory",
+        "loyal auth add-client alice --rights rw --prefix alice/\n"
+        "  loyal auth add-client partner --public-key 1f0e...");
     add->add_option("client", added->client, "Name of the client")->required();
     add->add_option("--public-key", added->public_key,
                     "The client's Ed25519 public key as 64 hexadecimal digits, as printed by `loyal key new NAME "
@@ -403,7 +404,8 @@ void add_auth_commands(CLI::App& app, CommandContext& context) {
 
     auto removed = std::make_shared<AuthOptions>();
     CLI::App* remove = add_command(*auth, "remove-client",
-                                   "Remove a client, so that its key is rejected. The data that it stored is kept",
+                                   "Remove a client, so that its key is rejected\n"
+                                   "The data that it stored is kept",
                                    "loyal auth remove-client alice");
     remove->add_option("client", removed->client, "Name of the client")->required();
     when_chosen(remove, context, [&context, removed] { return remove_client(context.globals, *removed); });
@@ -413,20 +415,22 @@ void add_auth_commands(CLI::App& app, CommandContext& context) {
                            return change_right<kvstore::RightGrant>(globals, o, "granted");
                        });
     add_rights_command(*auth, context, "revoke",
-                       "Revoke permissions that a client was granted on exactly this key prefix. In a governed "
-                       "cluster, the prefix's owner can also revoke those of another organization's client",
+                       "Revoke a client's permissions on a key prefix\n"
+                       "They must have been granted on exactly this prefix. In a governed cluster, the prefix's owner "
+                       "can also revoke those of another organization's client",
                        [](const Globals& globals, const AuthOptions& o) {
                            return change_right<kvstore::RightRevoke>(globals, o, "revoked");
                        });
     add_rights_command(*auth, context, "suspend",
-                       "In a governed cluster, suspend permissions that a client of any organization was granted on "
-                       "exactly this prefix of yours, until you resume them",
+                       "Suspend a client's permissions on a prefix of yours\n"
+                       "This needs a governed cluster. The client may belong to any organization, and must have been "
+                       "granted the permissions on exactly this prefix. They stay suspended until you resume them",
                        [](const Globals& globals, const AuthOptions& o) {
                            return change_right<kvstore::RightSuspend>(globals, o, "suspended");
                        });
     add_rights_command(*auth, context, "resume",
-                       "Resume suspended permissions. This needs no approvals, and adds no permission that the client "
-                       "was not granted",
+                       "Resume suspended permissions\n"
+                       "This needs no approvals, and adds no permission that the client was not granted",
                        [](const Globals& globals, const AuthOptions& o) {
                            kvstore::RightSuspend resume;
                            resume.resume = true;
@@ -435,8 +439,8 @@ void add_auth_commands(CLI::App& app, CommandContext& context) {
 
     auto words = std::make_shared<std::pair<std::string, std::string>>();
     CLI::App* limit = add_command(*auth, "limit",
-                                  "In a governed cluster, set how much another organization may store below your "
-                                  "prefixes. `loyal usage` shows the limits",
+                                  "Limit what another organization may store in your prefixes\n"
+                                  "This needs a governed cluster. `loyal usage` shows the limits",
                                   "loyal auth limit org-b 1GiB --as org-a-admin\n  loyal auth limit org-b default");
     limit->add_option("organization", words->first, "The guest, or \"(none)\" for the clients without an organization")
         ->required();

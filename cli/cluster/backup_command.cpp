@@ -330,8 +330,8 @@ void add_backup_command(CLI::App& app, CommandContext& context) {
     auto arguments = std::make_shared<BackupArguments>();
     CLI::App* command = add_command(
         app, "backup",
-        "Save the entire state of a running cluster, with the certificate that proves it, to a backup file. "
-        "Authenticates as client \"admin\" by default",
+        "Save the entire state of a running cluster to a file\n"
+        "The backup includes the certificate that proves the state. It authenticates as client \"admin\" by default",
         "loyal backup monday.lkv\n  loyal backup verify monday.lkv\n  loyal restore monday.lkv --replicas 4 ./new\n  "
         "loyal backup --directory backups --keep 14 --encrypt-to recovery.toml");
     CLI::Option* file =
@@ -367,8 +367,9 @@ void add_backup_command(CLI::App& app, CommandContext& context) {
     auto verify_arguments = std::make_shared<BackupArguments>();
     CLI::App* verify_command = add_command(
         *command, "verify",
-        "Verify a backup file offline and show its cluster, height and revision. With --cluster, also check that it "
-        "belongs to that cluster. Exits with 0 if the backup is intact and with 6 if verification fails",
+        "Verify a backup file offline\n"
+        "It shows the cluster, height and revision of the backup. With --cluster, it also checks that the backup "
+        "belongs to that cluster. It exits with 0 if the backup is intact and with 6 if verification fails",
         "loyal backup verify monday.lkv\n  loyal backup verify monday.lkv --cluster ./loyal-cluster");
     verify_command
         ->add_option("file", verify_arguments->file, "Backup file from `loyal backup`, or a gateway's snapshot")

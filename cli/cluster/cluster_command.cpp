@@ -322,11 +322,12 @@ void add_skip_confirmation(CLI::App* command, ClusterArguments& arguments) {
 
 void add_reset(CLI::App& group, CommandContext& context) {
     auto arguments = std::make_shared<ClusterArguments>();
-    CLI::App* command = add_command(group, "reset",
-                                    "Replace a local cluster that allows experiments with an empty one, and start it. "
-                                    "The new cluster has a new ID and keys, and the settings and ports in "
-                                    "cluster.toml. All data, evidence, injected faults and membership changes are lost",
-                                    "loyal cluster reset\n  loyal cluster reset ./lab-cluster --yes");
+    CLI::App* command =
+        add_command(group, "reset",
+                    "Replace a local cluster with an empty one, and start it\n"
+                    "The cluster must allow experiments. The new cluster has a new ID and keys, and the settings and "
+                    "ports in cluster.toml. All data, evidence, injected faults and membership changes are lost",
+                    "loyal cluster reset\n  loyal cluster reset ./lab-cluster --yes");
     add_directory(command, arguments->directory);
     add_skip_confirmation(command, *arguments);
     when_chosen(command, context, [&context, arguments] { return reset_cluster(context.globals, *arguments); });
@@ -349,11 +350,12 @@ void add_cluster_commands(CLI::App& app, CommandContext& context) {
     group->require_subcommand(1);
 
     auto init_arguments = std::make_shared<ClusterArguments>();
-    CLI::App* init_command = add_command(
-        *group, "init",
-        "Create a cluster directory with cluster.toml, keys and data directories, without starting the replicas",
-        "loyal cluster init ./loyal-cluster --replicas 4\n  loyal cluster init ./c --fault-model crash "
-        "--replicas 3 --client app=read,write");
+    CLI::App* init_command =
+        add_command(*group, "init",
+                    "Create a cluster without starting it\n"
+                    "The cluster directory gets cluster.toml, the keys and the data directories",
+                    "loyal cluster init ./loyal-cluster --replicas 4\n  loyal cluster init ./c --fault-model crash "
+                    "--replicas 3 --client app=read,write");
     add_directory(init_command, init_arguments->directory);
     add_init_options(init_command, init_arguments->init);
     when_chosen(init_command, context, [&context, init_arguments] { return init(context.globals, *init_arguments); });
@@ -362,12 +364,13 @@ void add_cluster_commands(CLI::App& app, CommandContext& context) {
     add_restore_check_command(*group, context);
 
     auto up_arguments = std::make_shared<ClusterArguments>();
-    CLI::App* up_command = add_command(
-        *group, "up",
-        "Start the replicas on this machine and wait until a quorum is serving requests (--timeout, default 30s). If "
-        "the cluster does not exist and a creation option such as --replicas is given, create it first",
-        "loyal cluster up ./loyal-cluster\n  loyal cluster up ./loyal-cluster --only 0,2\n"
-        "  loyal cluster up ./new --replicas 7");
+    CLI::App* up_command =
+        add_command(*group, "up",
+                    "Start the replicas on this machine\n"
+                    "It waits until a quorum is serving requests (--timeout, default 30s). If the cluster does not "
+                    "exist and a creation option such as --replicas is given, it creates the cluster first",
+                    "loyal cluster up ./loyal-cluster\n  loyal cluster up ./loyal-cluster --only 0,2\n"
+                    "  loyal cluster up ./new --replicas 7");
     add_directory(up_command, up_arguments->directory);
     add_only(up_command, *up_arguments);
     CLI::Option* gateway =
@@ -384,11 +387,11 @@ void add_cluster_commands(CLI::App& app, CommandContext& context) {
     add_directory(group->get_subcommand("status"), context.globals.cluster);
 
     auto down_arguments = std::make_shared<ClusterArguments>();
-    CLI::App* down_command =
-        add_command(*group, "down",
-                    "Stop the replicas on this machine gracefully, and the gateway too unless --only is given. "
-                    "Replicas still running after --timeout (default 10s) are killed",
-                    "loyal cluster down ./loyal-cluster");
+    CLI::App* down_command = add_command(*group, "down",
+                                         "Stop the replicas on this machine gracefully\n"
+                                         "It stops the gateway too, unless --only is given. Replicas still running "
+                                         "after --timeout (default 10s) are killed",
+                                         "loyal cluster down ./loyal-cluster");
     add_directory(down_command, down_arguments->directory);
     add_only(down_command, *down_arguments);
     when_chosen(down_command, context, [&context, down_arguments] { return down(context.globals, *down_arguments); });
@@ -396,9 +399,10 @@ void add_cluster_commands(CLI::App& app, CommandContext& context) {
     add_reset(*group, context);
 
     auto wipe_arguments = std::make_shared<ClusterArguments>();
-    CLI::App* wipe_command =
-        add_command(*group, "wipe", "Permanently delete a stopped cluster, including its data, keys and cluster.toml",
-                    "loyal cluster wipe ./loyal-cluster --yes");
+    CLI::App* wipe_command = add_command(*group, "wipe",
+                                         "Permanently delete a stopped cluster\n"
+                                         "That includes its data, its keys and cluster.toml",
+                                         "loyal cluster wipe ./loyal-cluster --yes");
     add_directory(wipe_command, wipe_arguments->directory);
     add_skip_confirmation(wipe_command, *wipe_arguments);
     wipe_command->add_flag("--keep-keys", wipe_arguments->keep_keys,
@@ -406,9 +410,10 @@ void add_cluster_commands(CLI::App& app, CommandContext& context) {
     when_chosen(wipe_command, context, [&context, wipe_arguments] { return wipe(context.globals, *wipe_arguments); });
 
     auto log_arguments = std::make_shared<LogArguments>();
-    CLI::App* logs_command =
-        add_command(*group, "logs", "Print the last lines of the log of a replica started by `loyal cluster up`",
-                    "loyal cluster logs 0\n  loyal cluster logs ./loyal-cluster 2 -f");
+    CLI::App* logs_command = add_command(*group, "logs",
+                                         "Print the last lines of a replica's log\n"
+                                         "The replica must have been started by `loyal cluster up`",
+                                         "loyal cluster logs 0\n  loyal cluster logs ./loyal-cluster 2 -f");
     logs_command
         ->add_option("dir", log_arguments->first,
                      "Cluster directory. If this is the only argument, it is instead the replica's ID or name, and "

@@ -382,8 +382,9 @@ void add_inspect_command(CLI::App& app, CommandContext& context) {
     auto data = std::make_shared<std::string>();
     CLI::App* command =
         add_command(app, "inspect",
-                    "Check a stopped replica's data directory for corruption without modifying it. Exits with 0 if it "
-                    "is clean, 6 if it is corrupt, and 2 if it is in use or is not a data directory",
+                    "Check a stopped replica's data directory for corruption\n"
+                    "It modifies nothing. It exits with 0 if it is clean, 6 if it is corrupt, and 2 if it is in use or "
+                    "is not a data directory",
                     "loyal inspect loyal-cluster/data/replica-0\n  loyal inspect /var/lib/loyal/data --cluster "
                     "/etc/loyal -w json");
     command

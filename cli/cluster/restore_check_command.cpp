@@ -383,14 +383,14 @@ Answer<Exit> check_restore(const Globals& globals, const RestoreCheckArguments& 
 
 void add_restore_check_command(CLI::App& cluster, CommandContext& context) {
     auto arguments = std::make_shared<RestoreCheckArguments>();
-    CLI::App* command =
-        add_command(cluster, "check-restore",
-                    "Recompute the initial state of a cluster that another party restored, and show what that party "
-                    "chose and what remains unproven. Exits with 6 if your input does not lead to that cluster, and "
-                    "with 1 if it has changes that --accept does not name",
-                    "loyal cluster check-restore restored --old-cluster old/cluster.toml --own-data old/data "
-                    "--from-data copy-of-d\n"
-                    "  loyal cluster check-restore restored --old-cluster old/cluster.toml --from-file monday.lkv");
+    CLI::App* command = add_command(
+        cluster, "check-restore",
+        "Check a cluster that another party restored\n"
+        "It recomputes the initial state, and shows what that party chose and what remains unproven. It exits with 6 "
+        "if your input does not lead to that cluster, and with 1 if it has changes that --accept does not name",
+        "loyal cluster check-restore restored --old-cluster old/cluster.toml --own-data old/data "
+        "--from-data copy-of-d\n"
+        "  loyal cluster check-restore restored --old-cluster old/cluster.toml --from-file monday.lkv");
     command
         ->add_option("path", arguments->path,
                      "The new cluster.toml, or its directory. restore-parameters.json must be next to it")

@@ -463,8 +463,8 @@ void add_restore_command(CLI::App& app, CommandContext& context) {
     auto arguments = std::make_shared<RestoreArguments>();
     CLI::App* command = add_command(
         app, "restore",
-        "Create a new cluster from a backup file, an etcd snapshot, or the data directories of surviving replicas. "
-        "--replicas, "
+        "Create a new cluster from a backup or from surviving data\n"
+        "The source is a backup file, an etcd snapshot, or the data directories of surviving replicas. --replicas, "
         "--fault-model, --history-revisions and --checkpoint-interval default to the old cluster's values. A state of "
         "format 2 is converted to format 3, unless you give --state-format 2. With --cluster, a backup must belong to "
         "that cluster",

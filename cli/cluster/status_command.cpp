@@ -37,11 +37,12 @@ Answer<Exit> show_status(const Globals& globals) {
 }  // namespace
 
 void add_status_command(CLI::App& app, CommandContext& context) {
-    CLI::App* command = add_command(app, "status",
-                                    "Show the status of each replica and whether the cluster can commit writes; exits "
-                                    "with 1 if it cannot, if that is unknown, or if results may be wrong. "
-                                    "Waits up to --timeout (default: 2s plus the round trips) for responses",
-                                    "loyal status\n  loyal status -w json");
+    CLI::App* command =
+        add_command(app, "status",
+                    "Show the status of each replica and of the cluster\n"
+                    "It exits with 1 if the cluster cannot commit writes, if that is unknown, or if results may be "
+                    "wrong. It waits up to --timeout (default: 2s plus the round trips) for responses",
+                    "loyal status\n  loyal status -w json");
     when_chosen(command, context, [&context] { return show_status(context.globals); });
 }
 

@@ -67,11 +67,11 @@ Answer<Exit> show_storage_usage(const Globals& globals) {
 }  // namespace
 
 void add_usage_command(CLI::App& app, CommandContext& context) {
-    CLI::App* command =
-        add_command(app, "usage",
-                    "In a governed cluster, show the storage quota and usage of each organization on whose prefixes "
-                    "this client has a permission, and the storage limits of its guests",
-                    "loyal usage --as org-a-admin");
+    CLI::App* command = add_command(app, "usage",
+                                    "Show the organizations' storage quotas and usage\n"
+                                    "In a governed cluster, it shows each organization on whose prefixes this client "
+                                    "has a permission, and the storage limits of that organization's guests",
+                                    "loyal usage --as org-a-admin");
     when_chosen(command, context, [&context] { return show_storage_usage(context.globals); });
 }
 

@@ -249,7 +249,9 @@ Answer<Exit> get(const Globals& globals, const GetOptions& options) {
 void add_get_command(CLI::App& app, CommandContext& context) {
     auto options = std::make_shared<GetOptions>();
     CLI::App* command = add_command(
-        app, "get", "Read a key, or all keys in a prefix or range at a single revision",
+        app, "get",
+        "Read a key, or all keys in a prefix or range\n"
+        "All keys are read at a single revision",
         "loyal get greeting\n  loyal get --prefix users/ --keys-only\n  loyal get a --to b --limit 10 --reverse\n"
         "  loyal get greeting --rev 17\n  loyal get greeting --at 2026-03-01T12:00:00Z\n"
         "  loyal get greeting --consistency stale -w json\n  loyal get greeting --responses");

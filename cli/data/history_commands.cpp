@@ -343,9 +343,10 @@ Answer<Exit> history(const Globals& globals, const HistoryOptions& options) {
 
 void add_history_commands(CLI::App& app, CommandContext& context) {
     auto options = std::make_shared<HistoryOptions>();
-    CLI::App* command = add_command(
-        app, "history", "List the versions of a key, newest first, with their revision, time, type of change and value",
-        "loyal history greeting\n  loyal history greeting --limit 3 --rev 17 -w json");
+    CLI::App* command = add_command(app, "history",
+                                    "List the versions of a key, newest first\n"
+                                    "Each has its revision, time, type of change and value",
+                                    "loyal history greeting\n  loyal history greeting --limit 3 --rev 17 -w json");
     command->add_option("key", options->key, "Key whose versions to list")->required();
     command->add_option("--rev", options->revision, "Start at this revision and go backward (default: the latest)")
         ->type_name("R");

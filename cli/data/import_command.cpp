@@ -449,13 +449,15 @@ Answer<Exit> import_records(const Globals& globals, const ImportOptions& options
 void add_import_command(CLI::App& app, CommandContext& context) {
     auto options = std::make_shared<ImportOptions>();
     CLI::App* command =
-        add_command(app, "import", "Import keys and values from TSV, CSV, JSON or .env files, or from etcd or Consul",
+        add_command(app, "import",
+                    "Import keys and values from a file\n"
+                    "It reads TSV, CSV, JSON and .env files, and the exports of etcd and Consul",
                     "loyal import packages.tsv\n  dpkg-query -W | loyal import -\n"
                     "  loyal import cities.csv --columns city,population --dry-run\n"
                     "  etcdctl get --prefix app/ -w json | loyal import -\n"
                     "  consul kv export app/ | loyal import -\n"
                     "  loyal import large.jsonl --resume large.state\n\n"
-                    "Format options that are not given are detected from the input. If the input is ambiguous, the\n"
+                    "Format options that are not given are detected from the input. If the input is ambiguous, the "
                     "import fails and names the option to give.");
     command->add_option("file", options->path, "File to import, or - for standard input")
         ->required()

@@ -611,7 +611,9 @@ Answer<Exit> verify(const Globals& globals, const VerifyOptions& options) {
 void add_verify_command(CLI::App& app, CommandContext& context) {
     auto options = std::make_shared<VerifyOptions>();
     CLI::App* command = add_command(
-        app, "verify", "Verify a receipt or state proof offline, using only the cluster file",
+        app, "verify",
+        "Verify a receipt or state proof offline\n"
+        "It needs only the cluster file",
         "loyal put greeting hello --proof greeting.proof\n  loyal verify greeting.proof --cluster cluster.toml\n\n"
         "Exit codes: 0 if the proof is valid, 6 if it is invalid, 2 if the file is not a readable proof file.");
     command

@@ -13,6 +13,7 @@
 #include "cli/command.h"
 #include "cli/console/console_server.h"
 #include "cli/demo/disposable_run.h"
+#include "cli/experiment/fault_words.h"
 #include "cli/experiment/operator.h"
 #include "cli/shell/shell_command.h"
 #include "cli/shell/words.h"
@@ -186,11 +187,11 @@ Answer<Exit> run_demo(const CommandContext& context, const DemoArguments& argume
 
 void add_demo_command(CLI::App& app, CommandContext& context) {
     auto arguments = std::make_shared<DemoArguments>();
-    CLI::App* command = add_command(
-        app, "demo",
-        "Start a temporary cluster for experiments, with the console and the shell. The cluster is deleted on exit",
-        "loyal demo\n  loyal demo --replicas 7 --traitors 2:collude\n"
-        "  loyal demo --replicas 3 --fault-model crash-stop < commands.txt");
+    CLI::App* command = add_command(app, "demo",
+                                    "Start a temporary cluster for experiments\n"
+                                    "It opens the console and the shell, and deletes the cluster on exit",
+                                    "loyal demo\n  loyal demo --replicas 7 --traitors 2:collude\n"
+                                    "  loyal demo --replicas 3 --fault-model crash-stop < commands.txt");
     command->add_option("--replicas", arguments->cluster.replicas, "Number of replicas, from 3 to 31")
         ->capture_default_str();
     add_fault_model_option(command, arguments->cluster);
@@ -199,6 +200,7 @@ void add_demo_command(CLI::App& app, CommandContext& context) {
                      "Give COUNT replicas, starting with the primary, a behavior from `loyal help traitor`. Repeat the "
                      "option to give the next replicas another behavior")
         ->type_name("COUNT:BEHAVIOR")
+        ->check(completed_faults())
         ->allow_extra_args(false);
     command->add_option("--port", arguments->port, "TCP port of the console at 127.0.0.1 (default: any free port)");
     when_chosen(command, context, [&context, arguments] { return run_demo(context, *arguments); });

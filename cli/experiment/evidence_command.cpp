@@ -230,14 +230,16 @@ Answer<Exit> verify_evidence(const Globals& globals, const EvidenceOptions& opti
 }  // namespace
 
 void add_evidence_commands(CLI::App& app, CommandContext& context) {
-    CLI::App* group =
-        add_command(app, "evidence", "List, export and verify signed evidence that a replica violated the protocol",
-                    "loyal evidence list\n  loyal evidence save 3fa9 proof.json\n  loyal evidence verify "
-                    "proof.json --cluster cluster.toml");
+    CLI::App* group = add_command(app, "evidence",
+                                  "List, export and verify evidence against a replica\n"
+                                  "Evidence consists of signed messages that prove a violation of the protocol",
+                                  "loyal evidence list\n  loyal evidence save 3fa9 proof.json\n  loyal evidence verify "
+                                  "proof.json --cluster cluster.toml");
     group->require_subcommand(1);
-    CLI::App* list =
-        add_command(*group, "list", "List the evidence that the replicas hold; connects as client \"admin\" by default",
-                    "loyal evidence list -w json");
+    CLI::App* list = add_command(*group, "list",
+                                 "List the evidence that the replicas hold\n"
+                                 "It connects as client \"admin\" by default",
+                                 "loyal evidence list -w json");
     when_chosen(list, context, [&context] { return list_evidence(context.globals); });
 
     auto show_options = std::make_shared<EvidenceOptions>();
@@ -249,7 +251,9 @@ void add_evidence_commands(CLI::App& app, CommandContext& context) {
     when_chosen(show, context, [&context, show_options] { return show_evidence(context.globals, *show_options); });
 
     auto save_options = std::make_shared<EvidenceOptions>();
-    CLI::App* save = add_command(*group, "save", "Save one piece of evidence to a file that a third party can verify",
+    CLI::App* save = add_command(*group, "save",
+                                 "Save one piece of evidence to a file\n"
+                                 "A third party can verify the file",
                                  "loyal evidence save 3fa9 proof.json");
     save->add_option("id", save_options->id, "Evidence ID from `loyal evidence list`, or at least its first 4 digits")
         ->required();
@@ -257,10 +261,11 @@ void add_evidence_commands(CLI::App& app, CommandContext& context) {
     when_chosen(save, context, [&context, save_options] { return save_evidence(context.globals, *save_options); });
 
     auto verify_options = std::make_shared<EvidenceOptions>();
-    CLI::App* verify = add_command(
-        *group, "verify",
-        "Verify an evidence file offline, using only the cluster file; exit code 0 if it is valid, 6 if not",
-        "loyal evidence verify proof.json --cluster cluster.toml");
+    CLI::App* verify =
+        add_command(*group, "verify",
+                    "Verify an evidence file offline\n"
+                    "It needs only the cluster file, and exits with code 0 if the evidence is valid and 6 if not",
+                    "loyal evidence verify proof.json --cluster cluster.toml");
     verify->add_option("file", verify_options->file, "Evidence file written by `loyal evidence save`")->required();
     when_chosen(verify, context,
                 [&context, verify_options] { return verify_evidence(context.globals, *verify_options); });

@@ -12,6 +12,7 @@
 #include "cli/command.h"
 #include "cli/experiment/fault_report.h"
 #include "cli/experiment/fault_warning.h"
+#include "cli/experiment/fault_words.h"
 #include "cli/experiment/message_fields.h"
 #include "cli/experiment/operator.h"
 #include "config/processes.h"
@@ -238,13 +239,13 @@ std::string known_behaviours(std::string_view indent) {
     for (const faults::BehaviourInfo& each : faults::behaviours()) {
         const std::string name =
             each.argument.empty() ? std::string(each.name) : fmt::format("{}={}", each.name, each.argument);
-        text += fmt::format("{}{:<40} {}\n", indent, name, each.what);
+        text += fmt::format("{}{}\t{}\n", indent, name, each.what);
     }
     return text +
-           "\nIDS is a comma-separated list of replica IDs. CLIENTS is all (the default) or a comma-separated list of\n"
-           "client names or ID prefixes. SHARE is a fraction of the timeout, from 0 to 10 (default: 0.8). An\n"
+           "\nIDS is a comma-separated list of replica IDs. CLIENTS is all (the default) or a comma-separated list of "
+           "client names or ID prefixes. SHARE is a fraction of the timeout, from 0 to 10 (default: 0.8). An "
            "argument in square brackets is optional. Without IDS, collude joins the replicas that it is given to.\n"
-           "\nFor a behaviour of your own, give script=FILE.toml or just FILE.toml. `loyal fault fields --help` shows\n"
+           "\nFor a behaviour of your own, give script=FILE.toml or just FILE.toml. `loyal fault fields --help` shows "
            "how to write that file.\n";
 }
 
@@ -256,10 +257,12 @@ void add_crash_options(CLI::App* command, FaultOptions& options) {
 
 void add_fault_set(CLI::App& group, CommandContext& context) {
     auto options = std::make_shared<FaultOptions>();
-    CLI::App* command = add_command(
-        group, "set", "Make a replica crash or behave in a Byzantine way; connects as client \"admin\" by default",
-        "loyal fault set 0 byzantine silent\n  loyal fault set 2 crash-recovery --every 10s --down 3s\n"
-        "  loyal fault set 0 none");
+    CLI::App* command =
+        add_command(group, "set",
+                    "Make a replica crash or behave in a Byzantine way\n"
+                    "It connects as client \"admin\" by default",
+                    "loyal fault set 0 byzantine silent\n  loyal fault set 2 crash-recovery --every 10s --down 3s\n"
+                    "  loyal fault set 0 none");
     // tests/bench/versus/parts/traitors.py parses the indented lines after "of which there are:".
     command->footer(command->get_footer() +
                     "\n\nFaults:\n  none\n  crash-stop [--after 5s]\n  crash-recovery [--every 10s] [--down 3s]\n"
@@ -269,6 +272,7 @@ void add_fault_set(CLI::App& group, CommandContext& context) {
     command
         ->add_option("fault", options->words,
                      "Fault or Byzantine behaviours to inject, from the list below; none clears them")
+        ->check(completed_faults({"none", "crash-stop", "crash-recovery", "byzantine"}))
         ->required()
         ->expected(-1);
     add_crash_options(command, *options);
@@ -278,7 +282,9 @@ void add_fault_set(CLI::App& group, CommandContext& context) {
 void add_traitor(CLI::App& app, CommandContext& context) {
     auto options = std::make_shared<FaultOptions>();
     CLI::App* command = add_command(
-        app, "traitor", "Make a replica Byzantine (requires a cluster created with --experiments)",
+        app, "traitor",
+        "Make a replica Byzantine\n"
+        "It requires a cluster created with --experiments",
         "loyal traitor primary equivocate\n  loyal traitor 0 silent clock-lie=+10s\n  loyal traitor 1,2 collude\n"
         "  loyal traitor all none");
     command->footer(
@@ -289,7 +295,7 @@ void add_traitor(CLI::App& app, CommandContext& context) {
                     "  loyal traitor 2 stale-reads\n"
                     "  loyal get greeting --responses    # all four replicas agree\n"
                     "  loyal put greeting goodbye\n"
-                    "  loyal get greeting --responses    # replica 2 still returns hello, and is outvoted\n"
+                    "  loyal get greeting --responses    # replica 2 returns hello, and is outvoted\n"
                     "  loyal traitor 2 none\n"
                     "  loyal cluster down\n\n"
                     "Instead of a behaviour, you can give a crash:\n"
@@ -300,6 +306,7 @@ void add_traitor(CLI::App& app, CommandContext& context) {
     command
         ->add_option("behaviour", options->words,
                      "One or more behaviours from the list below, or none to make the replica correct again")
+        ->check(completed_faults({"none", "crash-stop", "crash-recovery"}))
         ->required()
         ->expected(-1);
     add_crash_options(command, *options);
@@ -309,9 +316,10 @@ void add_traitor(CLI::App& app, CommandContext& context) {
 }  // namespace
 
 void add_fault_commands(CLI::App& app, CommandContext& context) {
-    CLI::App* group = add_command(
-        app, "fault", "Inject crashes or Byzantine behaviour (requires a cluster created with --experiments)",
-        "loyal fault set 0 equivocate\n  loyal fault list\n  loyal fault clear");
+    CLI::App* group = add_command(app, "fault",
+                                  "Inject crashes or Byzantine behaviour\n"
+                                  "It requires a cluster created with --experiments",
+                                  "loyal fault set 0 equivocate\n  loyal fault list\n  loyal fault clear");
     group->require_subcommand(1);
     add_fault_set(*group, context);
     add_traitor(app, context);
@@ -322,9 +330,10 @@ void add_fault_commands(CLI::App& app, CommandContext& context) {
 
     auto options = std::make_shared<FaultOptions>();
     options->replicas = "all";
-    CLI::App* clear = add_command(
-        *group, "clear", "Clear all injected faults: crashes, Byzantine behaviour, and network, clock and disk faults",
-        "loyal fault clear\n  loyal fault clear 2");
+    CLI::App* clear = add_command(*group, "clear",
+                                  "Clear all injected faults\n"
+                                  "That includes crashes, Byzantine behaviour, and network, clock and disk faults",
+                                  "loyal fault clear\n  loyal fault clear 2");
     clear->add_option("id", options->replicas, fmt::format("{} (default: all)", replicas_help));
     when_chosen(clear, context, [&context, options] { return clear_faults(context.globals, *options); });
     add_fault_fields(*group, context);

@@ -18,6 +18,8 @@
 #include "cli/experiment/lab_commands.h"
 #include "cli/experiment/lab_text.h"
 #include "cli/experiment/price_command.h"
+#include "cli/terminal/broken_pipe.h"
+#include "cli/terminal/completed_words.h"
 #include "cli/terminal/interrupt.h"
 #include "cli/terminal/progress.h"
 #include "crypto/random.h"
@@ -289,6 +291,10 @@ Answer<Exit> report_again(const fs::path& directory) {
 Answer<Exit> run_matrix(const Globals& globals, const lab::MatrixOptions& options) {
     ProgressLine line;
     const lab::Matrix matrix = lab::measure_matrix(options, [&line](double share) {
+        if (output_is_closed()) {
+            exit_by_signal_later(SIGPIPE);
+            raise_deferred_signal();
+        }
         if (line.due()) {
             line.show(ProgressLine::bar(share));
         }
@@ -300,12 +306,12 @@ Answer<Exit> run_matrix(const Globals& globals, const lab::MatrixOptions& option
 
 void add_run(CLI::App& group, CommandContext& context) {
     auto arguments = std::make_shared<LabRunArguments>();
-    CLI::App* run = add_command(
-        group, "run",
-        "Run a scenario and check the result; exit code 0 if it matches the scenario's expectation, 1 if not",
-        "loyal lab run equivocating-primary\n  loyal lab run my-idea.toml --sim --seed 7");
-    run->add_option("scenario", arguments->scenario,
-                    "Scenario name from `loyal lab list`, or the path of a scenario file")
+    CLI::App* run = add_command(group, "run",
+                                "Run a scenario and check the result\n"
+                                "It exits with code 0 if the result matches the scenario's expectation, and 1 if not",
+                                "loyal lab run equivocating-primary\n  loyal lab run my-idea.toml --sim --seed 7");
+    complete_scenarios(run->add_option("scenario", arguments->scenario,
+                                       "Scenario name from `loyal lab list`, or the path of a scenario file"))
         ->required();
     run->add_option("--out", arguments->out,
                     "Output directory for scenario.toml, verdict.json, history.jsonl, record.json and report.html "
@@ -337,10 +343,19 @@ Answer<void> write_text(const fs::path& path, const std::string& text) {
     return {};
 }
 
+CLI::Option* complete_scenarios(CLI::Option* option) {
+    std::vector<std::string> names;
+    for (const lab::ShippedScenario& each : lab::shipped_scenarios()) {
+        names.emplace_back(each.name);
+    }
+    return option->check(completed_words(names));
+}
+
 void add_lab_commands(CLI::App& app, CommandContext& context) {
-    CLI::App* group =
-        add_command(app, "lab", "Run scripted fault-injection experiments, check their results and write reports",
-                    "loyal lab live\n  loyal lab list\n  loyal lab run equivocating-primary --out ./out");
+    CLI::App* group = add_command(app, "lab",
+                                  "Run scripted fault-injection experiments\n"
+                                  "The lab checks their results and writes reports",
+                                  "loyal lab live\n  loyal lab list\n  loyal lab run equivocating-primary --out ./out");
     group->require_subcommand(1);
     add_live_command(*group, context);
     add_site_command(*group, context);
@@ -356,10 +371,10 @@ void add_lab_commands(CLI::App& app, CommandContext& context) {
     when_chosen(report, context, [directory] { return report_again(*directory); });
 
     auto options = std::make_shared<lab::MatrixOptions>();
-    CLI::App* matrix = add_command(
-        *group, "matrix",
-        "Measure safety and liveness in the simulator for every combination of timing model and failure model",
-        "loyal lab matrix --runs 200");
+    CLI::App* matrix = add_command(*group, "matrix",
+                                   "Measure safety and liveness in each timing and failure model\n"
+                                   "It simulates every combination of the two",
+                                   "loyal lab matrix --runs 200");
     matrix->add_option("--runs", options->runs, "Number of simulated runs per combination")
         ->check(CLI::Range(1, 1'000'000))
         ->capture_default_str();

@@ -5,6 +5,10 @@
 
 #include "cli/command.h"
 
+namespace CLI {  // NOLINT(readability-identifier-naming): the name is CLI11's
+class Option;
+}
+
 namespace loyal::cli {
 
 [[nodiscard]] Answer<void> write_text(const std::filesystem::path& path, const std::string& text);
@@ -12,5 +16,8 @@ namespace loyal::cli {
 void add_live_command(CLI::App& group, CommandContext& context);
 void add_site_command(CLI::App& group, CommandContext& context);
 void add_sweep_command(CLI::App& group, CommandContext& context);
+
+// Makes Tab complete the names of the built-in scenarios for this argument.
+CLI::Option* complete_scenarios(CLI::Option* option);
 
 }  // namespace loyal::cli

@@ -11,6 +11,7 @@
 #include <nlohmann/json.hpp>
 
 #include "cli/experiment/lab_commands.h"
+#include "cli/terminal/broken_pipe.h"
 #include "cli/terminal/interrupt.h"
 #include "cli/terminal/shell_quote.h"
 #include "lab/live/live.h"
@@ -76,13 +77,14 @@ Answer<Exit> serve_live(const Globals& globals, LiveArguments arguments) {
     const lab::WebOptions web{.command = "loyal lab live", .page = lab::Live::page(), .port = arguments.port};
     const auto server = TRY(lab::WebServer::listen(web, post).map_error(as_input));
     const std::atomic<bool>& stop = catch_interrupt(SecondInterrupt::is_ignored);
+    const BrokenPipeAsError broken_pipe;
     if (globals.format == OutputFormat::json) {
         print_json({{"url", server->url()}});
     } else {
         print(server->url() + "\n");
         print_error("The lab is running at this address. Press Ctrl-C to stop it.\n");
     }
-    TRY(finish_output());
+    TRY(broken_pipe.flush_optional_output());
     if (!arguments.no_open) {
         open_in_browser(server->url());
     }
@@ -91,9 +93,6 @@ Answer<Exit> serve_live(const Globals& globals, LiveArguments arguments) {
 }
 
 Answer<Exit> export_site(const Globals& globals, const std::filesystem::path& directory) {
-    if (directory.empty()) {
-        return refuse_input("the directory name is empty; give one, as in `loyal lab site ./lessons`");
-    }
     const auto pages = TRY(lab::write_site(directory).map_error(input_failure_of));
     if (globals.format == OutputFormat::json) {
         print_json({{"directory", directory.string()}, {"pages", pages}});
@@ -108,12 +107,13 @@ Answer<Exit> export_site(const Globals& globals, const std::filesystem::path& di
 
 void add_live_command(CLI::App& group, CommandContext& context) {
     auto arguments = std::make_shared<LiveArguments>();
-    CLI::App* live =
-        add_command(group, "live",
-                    "Watch a cluster message by message in a browser and inject faults; includes lessons and exercises",
-                    "loyal lab live\n  loyal lab live equivocating-primary\n  loyal lab live --real");
-    live->add_option("scenario", arguments->live.name,
-                     "Scenario name from `loyal lab list`, or the path of a scenario file (default: the start page)");
+    CLI::App* live = add_command(group, "live",
+                                 "Watch a cluster message by message in a browser\n"
+                                 "You can inject faults there, and take lessons and exercises",
+                                 "loyal lab live\n  loyal lab live equivocating-primary\n  loyal lab live --real");
+    complete_scenarios(live->add_option(
+        "scenario", arguments->live.name,
+        "Scenario name from `loyal lab list`, or the path of a scenario file (default: the start page)"));
     live->add_flag("--real", arguments->live.real,
                    "Run a temporary cluster of real processes instead of the simulator; to view your own cluster, use "
                    "`loyal console`");
@@ -132,7 +132,9 @@ void add_live_command(CLI::App& group, CommandContext& context) {
 
 void add_site_command(CLI::App& group, CommandContext& context) {
     auto directory = std::make_shared<std::string>();
-    CLI::App* site = add_command(group, "site", "Write the lessons and exercises as static web pages that work offline",
+    CLI::App* site = add_command(group, "site",
+                                 "Write the lessons and exercises as static web pages\n"
+                                 "The pages work offline",
                                  "loyal lab site ./lessons");
     site->add_option("directory", *directory,
                      "Directory for the pages. It is created if necessary, and other files in it are kept")

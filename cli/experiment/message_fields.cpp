@@ -7,6 +7,7 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
+#include "cli/terminal/completed_words.h"
 #include "cli/terminal/output.h"
 #include "faults/mutation/names.h"
 
@@ -60,15 +61,20 @@ void add_fault_fields(CLI::App& group, CommandContext& context) {
                                     "loyal fault fields\n  loyal fault fields vote");
     command->footer(
         command->get_footer() +
-        "\n\nA traitor file has rules that change the messages that a replica sends. Run it with\n"
+        "\n\nA traitor file has rules that change the messages that a replica sends. Run it with "
         "`loyal traitor ID FILE.toml`. This one sends replica 1 a second vote, for another block:\n"
         "  [[rule]]\n  kind = \"vote\"\n  to = [1]\n  flip = \"prep.id\"\n  clear = \"com\"\n  keep_original = true\n\n"
         "Conditions: kind, to, view = 3, height = \"5..9\", probability = 0.5\n"
-        "Actions: drop = true, delay = \"200ms\", duplicate = 2, set.FIELD = 7,\n"
-        "add.FIELD = -1, flip = \"FIELD\", reverse = \"FIELD\", clear = \"FIELD\",\n"
+        "Actions: drop = true, delay = \"200ms\", duplicate = 2, set.FIELD = 7, "
+        "add.FIELD = -1, flip = \"FIELD\", reverse = \"FIELD\", clear = \"FIELD\", "
         "replace.FIELD = [\"old\", \"new\"]\n"
         "The manual is docs/experiments/traitor-files.md.");
-    command->add_option("kind", *kind, "Kind of message whose fields to list (default: list the kinds)");
+    std::vector<std::string> kinds;
+    for (const faults::mutation::NamedKind& each : faults::mutation::named_kinds()) {
+        kinds.emplace_back(each.name);
+    }
+    command->add_option("kind", *kind, "Kind of message whose fields to list (default: list the kinds)")
+        ->check(completed_words(kinds));
     when_chosen(command, context, [&context, kind] {
         return kind->empty() ? list_message_kinds(context.globals) : list_message_fields(context.globals, *kind);
     });

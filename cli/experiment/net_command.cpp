@@ -305,9 +305,10 @@ void add_cuts(CLI::App& group, CommandContext& context) {
     });
 
     auto alone = std::make_shared<NetOptions>();
-    CLI::App* isolate =
-        add_command(group, "isolate", "Block all messages between a replica and its peers; clients can still reach it",
-                    "loyal net isolate 3");
+    CLI::App* isolate = add_command(group, "isolate",
+                                    "Block all messages between a replica and its peers\n"
+                                    "Clients can still reach the replica",
+                                    "loyal net isolate 3");
     isolate->add_option("id", alone->a, "ID of the replica to isolate")->required();
     isolate->add_flag("--one-way", alone->one_way,
                       "Block only the messages that the replica sends (default: both directions)");
@@ -321,18 +322,22 @@ void add_cuts(CLI::App& group, CommandContext& context) {
 }  // namespace
 
 void add_net_commands(CLI::App& app, CommandContext& context) {
-    CLI::App* group = add_command(app, "net", "Inject network faults (requires a cluster created with --experiments)",
+    CLI::App* group = add_command(app, "net",
+                                  "Inject network faults\n"
+                                  "It requires a cluster created with --experiments",
                                   "loyal net drop 0 1 30%\n  loyal net partition 0,1 / 2,3\n  loyal net heal");
     group->require_subcommand(1);
     add_share(*group, context, "drop", "Drop messages at random", &faults::LinkFault::drop);
     add_delay(*group, context);
     add_share(*group, context, "duplicate", "Duplicate messages at random", &faults::LinkFault::duplicate);
-    add_share(*group, context, "reorder", "Hold back messages at random, so that later ones overtake them",
+    add_share(*group, context, "reorder",
+              "Hold back messages at random\n"
+              "Later messages then overtake them",
               &faults::LinkFault::reorder);
     add_rate(*group, context);
     add_cuts(*group, context);
-    CLI::App* show_command = add_command(
-        *group, "show", "Show the active faults and message counters of every connection", "loyal net show");
+    CLI::App* show_command =
+        add_command(*group, "show", "Show the faults and message counters of every connection", "loyal net show");
     when_chosen(show_command, context, [&context] { return show(context.globals); });
     auto options = std::make_shared<NetOptions>();
     CLI::App* heal_command = add_command(*group, "heal", "Clear all network faults, or only those between a and b",

@@ -282,8 +282,8 @@ Answer<Exit> price(const Globals& globals, const PriceOptions& options) {
 void add_price_command(CLI::App& lab, CommandContext& context) {
     auto options = std::make_shared<PriceOptions>();
     CLI::App* command = add_command(lab, "price",
-                                    "Measure the cost of Byzantine fault tolerance: run the same workload on 3 "
-                                    "crash-tolerant and 4 Byzantine-tolerant replicas",
+                                    "Measure the cost of Byzantine fault tolerance\n"
+                                    "It runs the same workload on 3 crash-tolerant and 4 Byzantine-tolerant replicas",
                                     "loyal lab price\n  loyal lab price --seconds 20 --clients 128 -w json");
     command->add_option("--seconds", options->seconds, "Duration of the workload on each cluster, in seconds")
         ->check(CLI::Range(0.2, 600.0))

@@ -9,7 +9,9 @@
 #include <fmt/ranges.h>
 #include <CLI/CLI.hpp>
 
+#include "cli/experiment/fault_words.h"
 #include "cli/experiment/lab_commands.h"
+#include "cli/terminal/broken_pipe.h"
 #include "cli/terminal/interrupt.h"
 #include "cli/terminal/progress.h"
 #include "cli/terminal/shell_quote.h"
@@ -126,8 +128,14 @@ Result<lab::Sweep> sweep_with_progress(const std::string& text, const SweepArgum
     auto printed = std::chrono::steady_clock::now();
     lab::SweepOptions options = arguments.options;
     // A run on real processes must finish its cleanup.
-    options.stop = &catch_interrupt(options.real ? SecondInterrupt::is_ignored : SecondInterrupt::ends_program);
+    std::atomic<bool>& stop =
+        catch_interrupt(options.real ? SecondInterrupt::is_ignored : SecondInterrupt::ends_program);
+    options.stop = &stop;
+    const bool only_prints = arguments.csv.empty() && arguments.runs_csv.empty() && arguments.plot.empty();
     options.progress = [&](std::size_t done, std::size_t runs) {
+        if (only_prints && output_is_closed()) {
+            stop = true;
+        }
         const auto now = std::chrono::steady_clock::now();
         const std::string count = fmt::format("{} of {} runs", done, runs);
         if (line.due()) {
@@ -167,19 +175,7 @@ Answer<void> write_plot(const lab::Sweep& sweep, const SweepArguments& arguments
     return {};
 }
 
-Answer<Exit> sweep_scenario(const Globals& globals, SweepArguments arguments) {
-    const auto as_input = [](const Error& error) { return input_failure_of(error); };
-    TRY(complete_sweep_arguments(arguments).map_error(as_input));
-    const std::string text = TRY(lab::scenario_text(arguments.scenario).map_error(as_input));
-    TRY(check_writable("--csv", arguments.csv));
-    TRY(check_writable("--runs-csv", arguments.runs_csv));
-    TRY(check_writable("--plot", arguments.plot));
-    const bool json = globals.format == OutputFormat::json;
-    const lab::Sweep sweep = TRY(sweep_with_progress(text, arguments, json).map_error(as_input));
-    const bool as_grid = lab::varies_traitors(sweep);
-    print(json      ? lab::sweep_json(sweep)
-          : as_grid ? traitor_grid_text(arguments.scenario, sweep)
-                    : table(lab::sweep_rows(sweep)));
+Answer<void> write_sweep_files(const lab::Sweep& sweep, const SweepArguments& arguments) {
     if (!arguments.runs_csv.empty()) {
         const auto replay = [&](const lab::SweepRun& run) { return replay_command(arguments.scenario, sweep, run); };
         TRY(write_text(arguments.runs_csv, lab::runs_csv(sweep, LOYAL_VERSION, replay)));
@@ -190,6 +186,25 @@ Answer<Exit> sweep_scenario(const Globals& globals, SweepArguments arguments) {
     if (!arguments.plot.empty()) {
         TRY(write_plot(sweep, arguments));
     }
+    return {};
+}
+
+Answer<Exit> sweep_scenario(const Globals& globals, SweepArguments arguments) {
+    const auto as_input = [](const Error& error) { return input_failure_of(error); };
+    TRY(complete_sweep_arguments(arguments).map_error(as_input));
+    const std::string text = TRY(lab::scenario_text(arguments.scenario).map_error(as_input));
+    TRY(check_writable("--csv", arguments.csv));
+    TRY(check_writable("--runs-csv", arguments.runs_csv));
+    TRY(check_writable("--plot", arguments.plot));
+    const bool json = globals.format == OutputFormat::json;
+    const lab::Sweep sweep = TRY(sweep_with_progress(text, arguments, json).map_error(as_input));
+    const bool as_grid = lab::varies_traitors(sweep);
+    // The files come first, because printing kills the process if the output has no reader.
+    const Answer<void> saved = write_sweep_files(sweep, arguments);
+    print(json      ? lab::sweep_json(sweep)
+          : as_grid ? traitor_grid_text(arguments.scenario, sweep)
+                    : table(lab::sweep_rows(sweep)));
+    TRY(saved);
     if (const std::string thin = lab::thin_samples_text(sweep); !thin.empty() && !json && !as_grid) {
         TRY(finish_output());
         print_error("* Thin sample: " + thin + "\n");
@@ -211,18 +226,22 @@ Answer<Exit> sweep_scenario(const Globals& globals, SweepArguments arguments) {
 void add_sweep_command(CLI::App& group, CommandContext& context) {
     auto arguments = std::make_shared<SweepArguments>();
     lab::SweepOptions& options = arguments->options;
-    CLI::App* sweep = add_command(
-        group, "sweep", "Run a scenario with varying traitors, clusters or settings, and compare the results",
-        "loyal lab sweep --replicas 4,7 --traitors 0..f+1 --plot traitors.svg --runs-csv runs.csv\n  "
-        "loyal lab sweep slow-network --set step.delay=0..200ms/25ms --seeds 20 "
-        "--models byzantine,crash --csv sweep.csv --plot sweep.svg");
-    sweep->add_option("scenario", arguments->scenario,
-                      "Scenario name from `loyal lab list`, or the path of a scenario file (default: steady-load)");
+    CLI::App* sweep =
+        add_command(group, "sweep",
+                    "Compare many runs of a scenario\n"
+                    "The runs vary the traitors, the cluster or other settings",
+                    "loyal lab sweep --replicas 4,7 --traitors 0..f+1 --plot traitors.svg --runs-csv runs.csv\n  "
+                    "loyal lab sweep slow-network --set step.delay=0..200ms/25ms --seeds 20 "
+                    "--models byzantine,crash --csv sweep.csv --plot sweep.svg");
+    complete_scenarios(sweep->add_option(
+        "scenario", arguments->scenario,
+        "Scenario name from `loyal lab list`, or the path of a scenario file (default: steady-load)"));
     sweep->add_option("--traitors", arguments->traitors,
                       "Numbers of traitors to add, such as 1,2 or 0..f+1 (default with --behaviors: 0..f+1)");
-    sweep->add_option(
-        "--behaviors,--behaviours", arguments->behaviors,
-        "Comma-separated behaviors of the traitors, each tried separately (default with --traitors: all)");
+    sweep
+        ->add_option("--behaviors,--behaviours", arguments->behaviors,
+                     "Comma-separated behaviors of the traitors, each tried separately (default with --traitors: all)")
+        ->check(completed_faults());
     sweep->add_option("--replicas", arguments->replicas,
                       "Comma-separated cluster sizes (default: the scenario's size)");
     sweep
@@ -235,6 +254,7 @@ void add_sweep_command(CLI::App& group, CommandContext& context) {
         ->add_option("--models", options.models,
                      "Comma-separated fault models: byzantine, crash, crash-stop or crash-recovery (default: the "
                      "scenario's model)")
+        ->check(completed_words({"byzantine", "crash", "crash-stop", "crash-recovery"}))
         ->delimiter(',')
         ->allow_extra_args(false);
     sweep->add_flag("--real", options.real,

@@ -142,11 +142,11 @@ void add_protection_options(CLI::App* command, NewKeyArguments& arguments) {
 
 void add_passphrase_commands(CLI::App& group, CommandContext& context) {
     auto arguments = std::make_shared<ProtectArguments>();
-    CLI::App* command =
-        add_command(group, "protect",
-                    "Encrypt a client key or admin key with a passphrase, or change its passphrase. Commands that use "
-                    "the key then prompt for the passphrase, or read it from the file named by LOYAL_PASSPHRASE_FILE",
-                    "loyal key protect org-a-admin.key");
+    CLI::App* command = add_command(group, "protect",
+                                    "Encrypt a client key or admin key with a passphrase\n"
+                                    "It can also change the passphrase. Commands that use the key then prompt for the "
+                                    "passphrase, or read it from the file named by LOYAL_PASSPHRASE_FILE",
+                                    "loyal key protect org-a-admin.key");
     command->add_option("file", arguments->file, "The key file")->required();
     command
         ->add_option("--passphrase-file", arguments->passphrase_file,
@@ -170,17 +170,19 @@ void add_passphrase_commands(CLI::App& group, CommandContext& context) {
 }  // namespace
 
 void add_key_commands(CLI::App& app, CommandContext& context) {
-    CLI::App* group = add_command(
-        app, "key",
-        "Generate private keys locally, with a public description file to share with the other organizations",
-        "loyal key new org-a --host a.example");
+    CLI::App* group = add_command(app, "key",
+                                  "Generate and protect private keys on this machine\n"
+                                  "Each key has a public description file to share with the other organizations",
+                                  "loyal key new org-a --host a.example");
     group->require_subcommand(1);
 
     auto made = std::make_shared<NewKeyArguments>();
     CLI::App* command = add_command(
         *group, "new",
-        "Generate a replica's private key (NAME.key), an admin key for approving membership changes (NAME-admin.key) "
-        "and their public description (NAME.toml). With --client, generate a client's NAME.key and NAME.toml",
+        "Generate the keys of a replica or client\n"
+        "It generates a replica's private key (NAME.key), an admin key for approving membership changes "
+        "(NAME-admin.key) and their public description (NAME.toml). With --client, it generates a client's NAME.key "
+        "and NAME.toml",
         "loyal key new org-a --host a.example\n  loyal key new alice --client\n  loyal key new bob --client --token "
         "'pkcs11:token=office'");
     command
@@ -208,8 +210,9 @@ void add_key_commands(CLI::App& app, CommandContext& context) {
 
     auto key = std::make_shared<std::string>();
     command = add_command(*group, "next",
-                          "Prepare to rotate a running replica's key: write a new key to FILE.next and update the "
-                          "public description next to it. Apply the rotation with `loyal members replace`",
+                          "Prepare to rotate a running replica's key\n"
+                          "It writes a new key to FILE.next and updates the public description next to it. Apply the "
+                          "rotation with `loyal members replace`",
                           "loyal key next org-b.key\n  loyal members replace 1 org-b.toml");
     command->add_option("file", *key, "The key file that the replica currently uses")->required();
     when_chosen(command, context, [&context, key] { return next_key(context.globals, *key); });

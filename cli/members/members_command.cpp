@@ -219,11 +219,13 @@ class ChangeParser {
 };
 
 void add_single_changes(CLI::App& group, CommandContext& context) {
-    const ChangeParser replace(
-        group, context, "replace", "Replace a replica with a new one that takes over its ID, or rotate a replica's key",
-        "loyal members replace 2 org-e.toml --as org-a-admin\n  loyal members replace 2", [](TypedChange& typed) {
-            typed.words.replace = {typed.number + (typed.file.empty() ? "" : "=" + typed.file)};
-        });
+    const ChangeParser replace(group, context, "replace",
+                               "Replace a replica, or rotate its key\n"
+                               "The new replica takes over the ID of the old one",
+                               "loyal members replace 2 org-e.toml --as org-a-admin\n  loyal members replace 2",
+                               [](TypedChange& typed) {
+                                   typed.words.replace = {typed.number + (typed.file.empty() ? "" : "=" + typed.file)};
+                               });
     replace.command->add_option("id", replace.typed->number, "ID of the replica, as shown by `loyal members`")
         ->required();
     replace.command->add_option(
@@ -274,7 +276,8 @@ void add_single_changes(CLI::App& group, CommandContext& context) {
 
     const ChangeParser set(
         group, context, "set",
-        "Change cluster-wide settings, timers, the approvers, or the organizations of a governed cluster",
+        "Change cluster-wide settings\n"
+        "These include the timers, the approvers, and the organizations of a governed cluster",
         "loyal members set history_revisions=500000 window=16\n"
         "  loyal members set heartbeat_ms=100 tenure_ms=default\n"
         "  loyal members set approvers=admin,alice,bob.toml approvals=2\n"
@@ -296,10 +299,10 @@ void add_single_changes(CLI::App& group, CommandContext& context) {
 }
 
 void add_joint_change(CLI::App& group, CommandContext& context) {
-    const ChangeParser change(
-        group, context, "change",
-        "Combine several replacements, additions, removals, moves and settings in a single membership change",
-        "loyal members change --replace 2=e.toml --remove 5 --set window=16");
+    const ChangeParser change(group, context, "change",
+                              "Combine several changes in a single membership change\n"
+                              "They can be replacements, additions, removals, moves and settings",
+                              "loyal members change --replace 2=e.toml --remove 5 --set window=16");
     const auto option = [&change](const char* name, std::vector<std::string>& words, const char* form,
                                   const char* what) {
         change.command
@@ -324,8 +327,9 @@ void add_joint_change(CLI::App& group, CommandContext& context) {
 
 void add_members_commands(CLI::App& app, CommandContext& context) {
     CLI::App* group = add_command(app, "members",
-                                  "Show the cluster's members and pending membership changes, or change the "
-                                  "membership. Authenticates as client \"admin\" by default",
+                                  "Show or change the cluster's members\n"
+                                  "Without a subcommand, it lists the members and the pending membership changes. It "
+                                  "authenticates as client \"admin\" by default",
                                   "loyal members\n  loyal members replace 2 org-e.toml --as org-a-admin");
     group->require_subcommand(0, 1);
     when_chosen(group, context, [&context] { return show_members(context.globals); });
@@ -336,9 +340,10 @@ void add_members_commands(CLI::App& app, CommandContext& context) {
     constexpr const char* which =
         "ID of the change, or at least its first 4 digits. Approving with fewer than 32 warns (default: the only "
         "pending change)";
-    CLI::App* command = add_command(
-        *group, "approve", "Show a membership change or another proposal, ask for confirmation, and approve it",
-        "loyal members approve 5d1f07be9c2a4410e3b86f02d97c51a8 --as org-b-admin");
+    CLI::App* command = add_command(*group, "approve",
+                                    "Approve a membership change or another proposal\n"
+                                    "It shows the change, and asks for confirmation",
+                                    "loyal members approve 5d1f07be9c2a4410e3b86f02d97c51a8 --as org-b-admin");
     command->add_option("id", choice->id, which);
     command->add_flag(
         "--yes", choice->yes,
@@ -349,8 +354,8 @@ void add_members_commands(CLI::App& app, CommandContext& context) {
     when_chosen(command, context, [&context, choice] { return approve_change(context.globals, *choice); });
 
     command = add_command(*group, "wait",
-                          "Resume waiting for a membership change or another proposal, or show its outcome. It never "
-                          "proposes or approves",
+                          "Wait for a membership change or another proposal\n"
+                          "If the change has ended, it shows the outcome. It never proposes or approves",
                           "loyal members wait 5d1f07be9c2a4410e3b86f02d97c51a8 --as a-app");
     command->add_option("id", choice->id, "ID of the change, or at least its first 4 digits")->required();
     add_skip_client_ports(command, choice->skips_client_ports);
@@ -361,17 +366,18 @@ void add_members_commands(CLI::App& app, CommandContext& context) {
         return approve_change(context.globals, awaited);
     });
 
-    command = add_command(
-        *group, "withdraw",
-        "Retract your approval of a change, which is canceled once it has no approvals left. Canceling a fully "
-        "approved membership change takes as many approvers as approving it did",
-        "loyal members withdraw 5d1f07be9c2a4410e3b86f02d97c51a8 --as org-a-admin");
+    command = add_command(*group, "withdraw",
+                          "Retract your approval of a change\n"
+                          "The change is canceled once it has no approvals left. Canceling a fully approved membership "
+                          "change takes as many approvers as approving it did",
+                          "loyal members withdraw 5d1f07be9c2a4410e3b86f02d97c51a8 --as org-a-admin");
     command->add_option("id", choice->id, which);
     when_chosen(command, context, [&context, choice] { return withdraw_change(context.globals, *choice); });
 
     auto file = std::make_shared<std::string>();
     command = add_command(*group, "export",
-                          "Write a cluster file that includes the current members, for a new client or replica",
+                          "Write a cluster file that includes the current members\n"
+                          "A new client or replica needs such a file",
                           "loyal members export now.toml");
     command->add_option("file", *file, "File to create, which must not exist, or - for standard output")
         ->required()

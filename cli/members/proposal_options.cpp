@@ -16,8 +16,8 @@ void add_no_wait(CLI::App* command, bool& no_wait) {
     command->footer(
         command->get_footer() +
         "\n\nThe command waits until the change has taken effect, and a quorum has confirmed any new epoch (exit code "
-        "0), or\nuntil the change is rejected, withdrawn or expires (exit code 1). After --timeout (default: none) or "
-        "Ctrl-C it\nexits with 4. The change then stays pending, and `loyal members wait ID` resumes waiting.");
+        "0), or until the change is rejected, withdrawn or expires (exit code 1). After --timeout (default: none) or "
+        "Ctrl-C it exits with 4. The change then stays pending, and `loyal members wait ID` resumes waiting.");
 }
 
 }  // namespace loyal::cli

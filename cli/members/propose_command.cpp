@@ -118,7 +118,8 @@ struct ActionParser {
         command->add_option("client", typed->subject, "Name of the client")->required();
         command
             ->add_option("--organization", typed->organization,
-                         "The client's organization; required if `loyal auth list` does not show the client")
+                         "The client's organization, or \"\" if it has none; required if `loyal auth list` does not "
+                         "show the client")
             ->type_name("ORG");
     }
     void offer_rights(const char* name) const {
@@ -148,8 +149,8 @@ struct ActionParser {
 // Adds the operations that a membership change can carry too.
 std::vector<ActionParser> add_epoch_operations(CLI::App& group) {
     const ActionParser add(group, "add-client",
-                           "Add a client that belongs to no organization, such as an auditor. It is removed when your "
-                           "organization leaves",
+                           "Add a client of no organization, such as an auditor\n"
+                           "It is removed when your organization leaves",
                            "loyal propose add-client audit.toml --rights auditor", read_added_client);
     add.command
         ->add_option("file", add.typed->subject, "The client's public description, from `loyal key new NAME --client`")
@@ -181,7 +182,8 @@ std::vector<ActionParser> add_epoch_operations(CLI::App& group) {
     }
 
     const ActionParser compact(group, "compact",
-                               "Discard the history of all organizations before a revision, even within the retention",
+                               "Discard the history of all organizations before a revision\n"
+                               "It does so even within the retention",
                                "loyal propose compact 1000 --erase", read_compaction);
     compact.command->add_option("revision", compact.typed->subject, "Oldest revision that remains readable")
         ->required()
@@ -199,9 +201,9 @@ std::vector<ActionParser> add_rule_operations(CLI::App& group) {
     rule.typed->rule.offer_kinds(rule.command);
 
     const ActionParser erase(group, "erase",
-                             "Erase a write-once record, a key with all its values in a journal, or a creator-only "
-                             "record whose creator has left. The values stay in the history "
-                             "until a compaction",
+                             "Erase a protected record\n"
+                             "That is a write-once record, a key with all its values in a journal, or a creator-only "
+                             "record whose creator has left. The values stay in the history until a compaction",
                              "loyal propose erase shared/invoices/17", read_erasure);
     erase.offer_key();
     erase.command
@@ -210,8 +212,8 @@ std::vector<ActionParser> add_rule_operations(CLI::App& group) {
         ->excludes("--revision");
 
     const ActionParser idle(group, "lock-idle-time",
-                            "Set how long a lock is kept after its holder has expired. Deleting the lock frees its "
-                            "storage and fences that holder's token",
+                            "Set how long a lock is kept after its holder has expired\n"
+                            "Deleting the lock frees its storage and fences that holder's token",
                             "loyal propose lock-idle-time 24h", read_lock_idle_time);
     idle.command->add_option("duration", idle.typed->subject, "From 1s to 3650d, or `off` to keep such locks forever")
         ->required();
@@ -220,7 +222,8 @@ std::vector<ActionParser> add_rule_operations(CLI::App& group) {
 
 std::vector<ActionParser> add_key_operations(CLI::App& group) {
     const ActionParser put(group, "put",
-                           "Write a key under the rule `approved`. Any client of a party may propose or approve it",
+                           "Write a key under the rule `approved`\n"
+                           "Any client of a party may propose or approve it",
                            "loyal propose put shared/payments/17 '500 EUR' --as a-app",
                            [](const TypedAction& typed, ProposedOperations& operations) {
                                return read_key_change(typed, operations, true);
@@ -284,8 +287,9 @@ void proposes_when_chosen(CLI::App* command, CommandContext& context, const Appe
 
 void add_propose_commands(CLI::App& app, CommandContext& context) {
     CLI::App* group = add_command(app, "propose",
-                                  "Propose an operation that reaches beyond your organization, or that a prefix rule "
-                                  "restricts. It takes effect once enough parties have run `loyal members approve`",
+                                  "Propose an operation that needs the approval of others\n"
+                                  "Such an operation reaches beyond your organization, or a prefix rule restricts it. "
+                                  "It takes effect once enough parties have run `loyal members approve`",
                                   "loyal propose grant a-app read --prefix b/prices/ --as org-a-admin");
     group->require_subcommand(1);
     for (const auto add_operations : {add_epoch_operations, add_rule_operations, add_key_operations}) {
@@ -296,7 +300,9 @@ void add_propose_commands(CLI::App& app, CommandContext& context) {
 
     auto lines = std::make_shared<std::vector<std::string>>();
     CLI::App* batch =
-        add_command(*group, "batch", "Propose several operations that are approved and executed together",
+        add_command(*group, "batch",
+                    "Propose several operations as one\n"
+                    "They are approved and executed together",
                     "loyal propose batch 'rule shared/invoices/ write-once' 'grant a-app rw --prefix shared/'");
     batch
         ->add_option("operation", *lines,

@@ -132,23 +132,23 @@ Answer<kvstore::PrefixRule> RuleArguments::rule() const {
 }
 
 void add_rule_commands(CLI::App& app, CommandContext& context) {
-    CLI::App* group =
-        add_command(app, "rule",
-                    "Manage the rules that protect the keys below a prefix from every client. In a "
-                    "governed cluster, a change needs approvals. Authenticates as client \"admin\" by default",
-                    "loyal rule set shared/invoices/ write-once\n  loyal rule list");
+    CLI::App* group = add_command(app, "rule",
+                                  "Manage the rules that protect the keys below a prefix\n"
+                                  "A rule binds every client. In a governed cluster, a change needs approvals. It "
+                                  "authenticates as client \"admin\" by default",
+                                  "loyal rule set shared/invoices/ write-once\n  loyal rule list");
     group->require_subcommand(1);
-    add_rule_change(
-        add_command(*group, "set", "Set a rule on an empty prefix, or change the parties of an `approved` rule",
-                    "loyal rule set shared/invoices/ write-once --journal --delete-keys new\n"
-                    "  loyal rule set shared/payments/ approved --approvals 2 --parties org-a,org-b,org-c"),
-        context, true);
-    add_rule_change(
-        add_command(
-            *group, "remove",
-            "Remove the rule of exactly this prefix. Write-once records stay protected, and a journal continues",
-            "loyal rule remove shared/payments/"),
-        context, false);
+    add_rule_change(add_command(*group, "set",
+                                "Set a rule on an empty prefix\n"
+                                "It can also change the parties of an `approved` rule",
+                                "loyal rule set shared/invoices/ write-once --journal --delete-keys new\n"
+                                "  loyal rule set shared/payments/ approved --approvals 2 --parties org-a,org-b,org-c"),
+                    context, true);
+    add_rule_change(add_command(*group, "remove",
+                                "Remove the rule of exactly this prefix\n"
+                                "Write-once records stay protected, and a journal continues",
+                                "loyal rule remove shared/payments/"),
+                    context, false);
 
     auto form = std::make_shared<TextForm>(TextForm::plain);
     CLI::App* list =

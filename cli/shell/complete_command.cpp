@@ -11,9 +11,10 @@ namespace loyal::cli {
 
 void add_complete_command(CLI::App& app, CommandContext& context) {
     auto line = std::make_shared<std::string>();
-    CLI::App* command = add_command(
-        app, "complete", "Print the tab completions for a partial command line (used by the Bash completion script)",
-        "loyal complete 'loyal cluster u'");
+    CLI::App* command = add_command(app, "complete",
+                                    "Print the tab completions for a partial command line\n"
+                                    "The Bash completion script uses it",
+                                    "loyal complete 'loyal cluster u'");
     command->add_option("line", *line, "The command line up to the cursor, as a single argument")->required();
     when_chosen(command, context, [line] {
         CommandContext unused;

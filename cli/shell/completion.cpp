@@ -87,7 +87,7 @@ void step(Place& place, const std::string& word) {
     ++place.positional;
 }
 
-// Returns the accepted values of an option by parsing its validator's description, such as "{json,simple,table}".
+// Returns the words of choice() or completed_words(), by parsing the validator's description, such as "{json,table}".
 std::vector<std::string> values_of(const CLI::Option& option) {
     std::vector<std::string> values;
     std::string text;
@@ -175,7 +175,12 @@ void keep_those_beginning(Completion& completion, const std::string& typed) {
 
 void add_values(Completion& completion, const Place& place, const CLI::Option& option, const std::string& typed,
                 const KeysByPrefix& keys) {
-    completion.candidates = values_of(option);
+    // A word may follow a count or other words, as in 2:collude and silent,forge.
+    const std::string head = typed.substr(0, typed.find_last_of(",:") + 1);
+    for (const std::string& word : values_of(option)) {
+        completion.candidates.push_back(head + word);
+    }
+    keep_those_beginning(completion, typed);
     if (completion.candidates.empty() && is_path_argument(option)) {
         completion.candidates = paths_beginning(typed);
     } else if (completion.candidates.empty() && means_a_key(option) && !place.bytes_encoded) {

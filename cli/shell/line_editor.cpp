@@ -120,7 +120,7 @@ unsigned char LineEditor::State::complete_word() {
     const std::string typed = before.substr(completion.begin);
     const std::string common = common_beginning(completion.candidates);
     std::string text = common.empty() ? typed : quote_word(common);
-    if (only && !common.ends_with('/')) {
+    if (only && !common.ends_with('/') && !common.ends_with('=')) {
         text += " ";
     }
     // Insert text only if it adds something: a longer word, or a space after a complete word. Otherwise list the

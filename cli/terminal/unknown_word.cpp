@@ -6,6 +6,7 @@
 #include <vector>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <CLI/CLI.hpp>
 
 #include "base/edit_distance.h"
@@ -26,7 +27,7 @@ bool is_synonym_of(const std::string& name, const std::string& word) {
         {"list", {"ls", "show", "status"}},
         {"show", {"ls", "list", "status"}},
         {"status", {"health", "info"}},
-        {"up", {"start"}},
+        {"up", {"start", "restart"}},
         {"down", {"stop"}},
         {"ttl", {"timetolive"}}};
     return synonyms.contains(name) && synonyms.at(name).contains(word);
@@ -99,17 +100,26 @@ std::string full_name_of(const CLI::App* command) {
 }
 
 std::string unknown_command(const CLI::App& parent, const std::string& word) {
-    std::vector<std::string> names, nested;
+    std::vector<std::string> names, nested, nested_synonyms;
     for (const CLI::App* below : parent.get_subcommands(nullptr)) {
         names.push_back(below->get_name());
-        if (subcommand_named(*below, word) != nullptr) {
-            nested.push_back(below->get_name() + " " + word);
+        for (const CLI::App* inner : below->get_subcommands(nullptr)) {
+            if (inner->check_name(word) || is_synonym_of(inner->get_name(), word)) {
+                (inner->check_name(word) ? nested : nested_synonyms)
+                    .push_back(below->get_name() + " " + inner->get_name());
+            }
         }
     }
+    // A command that has this name, or a synonym of it, is a better guess than one that only looks similar.
+    const std::string nearest = nearest_of(names, word);
+    std::vector<std::string> meant = nested.empty() ? nested_synonyms : nested;
+    if (nested.size() != 1 && !nearest.empty() && (meant.empty() || is_synonym_of(nearest, word))) {
+        meant = {nearest};
+    }
     const std::string path = full_name_of(&parent);
-    const std::string nearest = nested.size() == 1 ? nested.front() : nearest_of(names, word);
-    return fmt::format("unknown command `{} {}`{}", path, word,
-                       nearest.empty() ? "" : fmt::format(" (did you mean `{} {}`?)", path, nearest));
+    return fmt::format(
+        "unknown command `{} {}`{}", path, word,
+        meant.empty() ? "" : fmt::format(" (did you mean `{} {}`?)", path, fmt::join(meant, "` or `" + path + " ")));
 }
 
 std::optional<std::string> unknown_word(const CLI::App& app) {

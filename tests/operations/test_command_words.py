@@ -4,6 +4,7 @@ import runpy
 import tomllib
 
 import pytest
+from jobs import Terminal
 from local import edit
 from rig import PROGRAMS, ROOT, run
 
@@ -31,12 +32,59 @@ def test_tab_completion_suggests_subcommands_as_arguments_of_the_help_command():
     ("read a", "get"), ("read key", "get"), ("help read", "get"), ("cat a", "get"), ("ls", "get"), ("gte", "get"),
     ("delete a", "del"), ("dle a", "del"), ("set a 1", "put"), ("up", "cluster up"), ("stats", "status"),
     ("cluster stop", "cluster down"), ("lease grand 5", "lease grant"), ("delta", None), ("led", None),
-    ("compare", None), ("cluster restart", None), ("cluster download", None), ("cluster wide", None),
+    ("restart 0", "cluster up"), ("cluster restart", "cluster up"), ("stop", "cluster down"),
+    ("report", "fault report` or `loyal lab report"),
+    ("compare", None), ("cluster download", None), ("cluster wide", None),
     ("members remote", None), ("xylophone", None)])
 def test_a_mistyped_command_suggests_only_a_close_match_and_no_unintended_destructive_one(tmp_path, line, meant):
     error = run(f"loyal {line}", 2, tmp_path)
     assert "unknown command" in error
     assert re.findall(r"did you mean `loyal (.*)`", error) == ([meant] if meant else [])
+
+
+@pytest.mark.parametrize("line, meant", [
+    ("traitor 0 equivocat", "equivocate"), ("traitor 0 slient", "silent"), ("fault set 0 crash-stp", "crash-stop"),
+    ("traitor 0 mute-too=1", "mute-to"), ("fault fields propse", "propose"), ("traitor 0 rude", None)])
+def test_a_mistyped_behavior_or_kind_of_message_suggests_one_name(tmp_path, line, meant):
+    error = run(f"loyal {line}", 2, tmp_path)
+    assert re.findall(r'did you mean "(.*)"', error) == ([meant] if meant else [])
+    assert ("use one of" in error) == (meant is None)
+
+
+@pytest.mark.parametrize("program", ["loyal", "loyald", "loyal-gateway", "loyal-sim"])
+def test_all_help_fits_the_terminal_and_lists_each_command_in_one_line(program):
+    for command, _ in runpy.run_path(f"{ROOT}/script/reference")["help_texts"](PROGRAMS, [program]):
+        wide, narrow = (run(f"env COLUMNS={columns} {command} --help") for columns in (110, 80))
+        assert [line for line in narrow.splitlines() if len(line) > 80] == [], command
+        assert narrow.replace(" \\\n", " ").split() == wide.replace(" \\\n", " ").split()
+        assert "\n   " not in re.split(r"\n\n(?! )", narrow.partition("\nSubcommands:\n")[2])[0], command
+
+
+def test_help_takes_its_width_from_the_terminal_even_in_a_pipeline(jobs):
+    terminal = Terminal(jobs, columns=64)
+    for line in ("loyal help traitor", "loyal --help | cat"):
+        assert 55 < max(map(len, terminal.type(line + "\n").splitlines())) <= 64
+
+
+COMPLETED = [
+    ("traitor 0 equi", "vocate "), ("traitor 0 silent mute", "-to="), ("traitor 0,1 coll", "ude "),
+    ("fault set 0 crash-s", "top "), ("lab run equivocating-p", "rimary"), ("lab live zombie-h", "older "),
+    ("fault fields propos", "e "), ("clock 0 off", "set "), ("disk 0 fu", "ll "), ("lab run ./my-", "idea.toml "),
+    ("demo --traitors 2:coll", "ude "), ("lab sweep --behaviors=silent,forg", "e ")]
+
+
+@pytest.mark.parametrize("shell", ["bash", "loyal"])
+def test_tab_completes_behaviors_scenarios_kinds_of_message_and_faults(jobs, shell):
+    (jobs.directory / "my-idea.toml").touch()
+    program, prompt = {"bash": (f"bash --norc -i", "ready> "),
+                       "loyal": ("loyal shell", "cluster> ")}[shell]
+    terminal = Terminal(jobs, f"TERM=xterm {program}", prompt)
+    if shell == "bash":
+        terminal.type(f"source {ROOT}/script/debian/loyal.bash\n")
+    for typed, rest in COMPLETED:
+        shown = terminal.type(f"loyal {typed}\t%", "%")
+        assert re.sub(r"\x1b\[[0-9;?]*\w|[\a\r]", "", shown).endswith(typed + rest)
+        terminal.master.write(b"\x15")  # Ctrl-U
 
 
 def test_help_lists_common_commands_first_and_the_reference_covers_all_commands():

@@ -37,7 +37,7 @@ def behaviours(loyal: str) -> dict[str, str]:
     """Name and form of the argument ("": none), as the program itself lists them."""
     text = subprocess.run([loyal, "fault", "set", "--help"], stdout=subprocess.PIPE, text=True, check=True).stdout
     listed = text.partition("of which there are:")[2]
-    return dict(re.findall(r"^ +([a-z][a-z-]*)(?:=(\S+))?  *\S", listed, re.MULTILINE))
+    return dict(re.findall(r"^    ([a-z][a-z-]*)(?:=(\S+))?(?: |$)", listed, re.MULTILINE))
 
 
 def order(name: str, form: str) -> str | None:
