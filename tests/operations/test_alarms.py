@@ -9,7 +9,6 @@ import re
 import shlex
 import shutil
 import time
-from pathlib import Path
 
 import pytest
 
@@ -19,6 +18,7 @@ from backup_service import BackupService
 from consortium import Consortium, Desk, Machine, Site
 from monitor import MONITORING, Monitor
 from runbook import Operators, commands
+from test_upgrade import RECENT, has_older_feature_version, programs_of
 
 MIB = 2**20
 lacking = network.why_not() or (not shutil.which("prometheus") and "prometheus is not installed")
@@ -558,17 +558,17 @@ def test_the_runbook_for_leaked_admin_and_client_keys_works(cluster):
 
 @long
 @pytest.mark.parametrize("options", KINDS)
-def test_an_incomplete_upgrade_raises_an_alert_that_the_runbook_clears(options, tmp_path, at_end):
-    release = os.popen(str(rig.ROOT / "tests/released/build")).read().strip()
-    if not release:
-        pytest.skip("git does not have the last release here")
-    cluster = Watched(tmp_path, at_end, Path(release), options)
+@pytest.mark.parametrize("old_version", RECENT)
+def test_an_incomplete_upgrade_raises_an_alert_that_the_runbook_clears(options, old_version, tmp_path, at_end):
+    release = programs_of(old_version)
+    cluster = Watched(tmp_path, at_end, release, options)
     if cluster.governed:
         cluster.adds_application()
     cluster.becomes_whole()
     cluster.app.loyal("--timeout 60s put a/old release")
     cluster.follow("upgrade-waits.md", "Finish the upgrade", peer=[cluster.own])
-    cluster.raises("LoyalUpgradeWaits")
+    if has_older_feature_version(release):  # Otherwise there is no activation to wait for.
+        cluster.raises("LoyalUpgradeWaits")
     assert "upgrade" in cluster.follow("upgrade-waits.md", "Diagnose")
     for number in (1, 2, 3):
         cluster.follow("upgrade-waits.md", "Finish the upgrade", peer=[cluster.members[number]])

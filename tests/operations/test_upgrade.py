@@ -6,6 +6,7 @@ import os
 import re
 import shutil
 import subprocess
+import tempfile
 from pathlib import Path
 
 import pytest
@@ -17,6 +18,8 @@ RELEASED = rig.ROOT / "tests/released"
 COMMITS = {line.split()[1]: line.split()[0] for line in (RELEASED / "releases").read_text().splitlines()[1:]}
 *_, PREVIOUS = COMMITS
 FIRST = "0.1.0"  # its log is in LMDB, and it knows no membership changes
+# The last release may have the current feature version, and then an upgrade activates nothing. 0.4.0 has an older one.
+RECENT = ["0.4.0", PREVIOUS]
 LIES = "byzantine lie-to-clients"  # it votes: the others need it while one of them is replaced
 long = pytest.mark.skipif(not os.environ.get("LOYAL_LONG"), reason="compiles another release: runs with LOYAL_LONG=1")
 from_each_release = pytest.mark.parametrize(
@@ -26,6 +29,15 @@ from_each_release = pytest.mark.parametrize(
 def programs_of(version: str) -> Path:
     built = subprocess.run([RELEASED / "build", COMMITS[version]], stdout=subprocess.PIPE, text=True, check=True)
     return Path(built.stdout.strip())
+
+
+def has_older_feature_version(programs: Path) -> bool:
+    def feature_version(programs: Path) -> int:
+        with tempfile.TemporaryDirectory() as directory, contextlib.ExitStack() as at_end:
+            cluster = rig.Cluster(Path(directory) / "cluster", at_end, up=False, programs=programs)
+            cluster.loyal("cluster up --only 0")
+            return rig.soon(lambda: cluster.status()[0].get("execution_rules"), "a status")
+    return feature_version(programs) < feature_version(rig.PROGRAMS)
 
 
 def unpack(archive: str, into: Path) -> Path:
@@ -191,6 +203,9 @@ def test_a_rolling_upgrade_with_downgrades_and_a_byzantine_replica_loses_no_writ
         replica = machines.start(2, new)
         machines.await_health()
         assert_lost_nothing(replica)
+    if not switches:  # The old release can return even after every replica has run the new one.
+        replace(2, old)
+        replace(2, new)
     new.loyal(f"backup verify {use(old, 'old-client-new-rules')}/backup")
 
     end = load.goes_on()
@@ -228,10 +243,12 @@ def test_state_transfer_works_between_releases(tmp_path, at_end, old_version):
     assert len({row["executed"] for row in machines.await_health().values()}) == 1, "so their digests were compared"
 
 
-@pytest.mark.parametrize("old_version", ["0.3.0", PREVIOUS])
+@pytest.mark.parametrize("old_version", ["0.3.0", *RECENT])
 def test_a_governed_cluster_stays_available_in_a_rolling_upgrade_with_one_downgrade(tmp_path, at_end, old_version):
     machines = GovernedMachines(tmp_path / "cluster", at_end, old_version)
     new, old = machines.new, machines.old
+    switches = has_older_feature_version(old.programs)
+    has_journal = old_version not in ("0.3.0", "0.4.0")
 
     def write_and_read(value):
         for writer, reader in ((old, new), (new, old)):
@@ -239,22 +256,32 @@ def test_a_governed_cluster_stays_available_in_a_rolling_upgrade_with_one_downgr
             assert reader.loyal("get a/written --timeout 90s").strip() == value
             assert reader.loyal("get b/prices/7").strip() == "7", "by an approved grant"
             reader.loyal("put b/prices/7 8", 5)
+            if has_journal:  # Both clients continue from the position that the release saved.
+                writer.loyal(f"put shared/ledger/1 {value} --timeout 90s")
+                entry = reader.loyal(f"journal shared/ledger/ --position {new.folder}/ledger.position --timeout 90s")
+                assert json.loads(entry)["value"] == value
             value += "-again"
+
+    def replace(number, release, value):
+        machines.stop(number)
+        replica = machines.start(number, release)
+        machines.await_health()
+        write_and_read(value)
+        assert_lost_nothing(replica)
 
     for number in range(4):
         machines.start(number, old)
     machines.await_health()
     for step, (number, release) in enumerate([(0, new), (1, new), (2, new), (1, old), (1, new), (3, new)]):
-        assert all(row["can_go_back"] for row in new.status().values() if row["version"] != old_version)
-        machines.stop(number)
-        replica = machines.start(number, release)
-        machines.await_health()
-        write_and_read(f"step-{step}")
-        assert_lost_nothing(replica)
+        assert all(row["can_go_back"] == switches for row in new.status().values() if row["version"] != old_version)
+        replace(number, release, f"step-{step}")
     assert not any(row["can_go_back"] for row in machines.await_switch().values())
     write_and_read("upgraded")
-    machines.stop(2)
-    assert machines.start(2, old).wait() == 66
+    if switches:
+        machines.stop(2)
+        assert machines.start(2, old).wait() == 66
+    else:
+        replace(2, old, "rolled-back")
 
 
 def test_new_clients_keep_working_without_version_7_features_until_the_cluster_activates_them(tmp_path, at_end):
@@ -309,9 +336,10 @@ def test_new_clients_keep_working_without_version_7_features_until_the_cluster_a
     as_client(new, "org-a-admin", rule, 4)
 
 
-def test_a_cluster_that_is_upgraded_before_its_first_write_keeps_its_feature_version(tmp_path, at_end):
+@pytest.mark.parametrize("old_version", RECENT)
+def test_a_cluster_that_is_upgraded_before_its_first_write_keeps_its_feature_version(tmp_path, at_end, old_version):
     """Replica 3 is down and reports no version. Version 0 would be too old for state format 3."""
-    machines = Machines(tmp_path / "cluster", at_end, programs_of(PREVIOUS))
+    machines = Machines(tmp_path / "cluster", at_end, programs_of(old_version))
     new, old = machines.new, machines.old
     for number in range(4):
         machines.start(number, old)
@@ -333,16 +361,25 @@ def test_a_cluster_that_is_upgraded_before_its_first_write_keeps_its_feature_ver
     machines.await_switch()
 
 
-def test_a_release_with_an_older_feature_version_refuses_the_directories_of_a_new_cluster(tmp_path, at_end):
+@pytest.mark.parametrize("old_version", RECENT)
+def test_a_release_refuses_the_directories_of_a_new_cluster_only_if_its_feature_version_is_older(
+        tmp_path, at_end, old_version):
     rig.Cluster(tmp_path / "cluster", at_end, up=False)
-    machines = Machines(tmp_path / "cluster", at_end, programs_of(PREVIOUS))
+    machines = Machines(tmp_path / "cluster", at_end, programs_of(old_version))
     replica = machines.start(0, machines.old)
-    assert replica.wait() == 66
-    replica.says("was written by a later release")
+    if has_older_feature_version(machines.old.programs):
+        assert replica.wait() == 66
+        replica.says("was written by a later release")
+    else:
+        for number in (1, 2):  # A quorum then needs the old replica.
+            machines.start(number, machines.new)
+        machines.new.loyal("put a 1 --timeout 90s")
+        machines.await_health()
 
 
-def test_clients_of_the_previous_release_follow_and_make_membership_changes(cluster, at_end):
-    old = rig.Cluster(cluster.folder, at_end, up=False, programs=programs_of(PREVIOUS))
+@pytest.mark.parametrize("old_version", RECENT)
+def test_clients_of_a_recent_release_follow_and_make_membership_changes(cluster, at_end, old_version):
+    old = rig.Cluster(cluster.folder, at_end, up=False, programs=programs_of(old_version))
     cluster.loyal("put a 1")
     cluster.loyal("members replace 2 --timeout 90s")
     (cluster.folder / "cluster.epochs").unlink()  # so that the old client fetches the certificate itself
