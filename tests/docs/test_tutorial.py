@@ -76,7 +76,7 @@ def fixed_ports(script: list[Command]) -> list[str]:
     wrong, has_endpoints = [], False
     for text in (command.text for command in script):
         has_endpoints = has_endpoints or "export ETCDCTL_ENDPOINTS=" in text
-        if re.search(r"cluster (init|up .*--replicas)", text, re.S) and "--base-port 0" not in text:
+        if re.search(r"cluster (init|up .*--(replicas|fault-model))", text, re.S) and "--base-port 0" not in text:
             wrong.append(f"{text}: add --base-port 0")
         if "--gateway" in text and "--gateway-listen 127.0.0.1:0" not in text:
             wrong.append(f"{text}: add --gateway-listen 127.0.0.1:0")
@@ -155,7 +155,7 @@ def test_the_tutorial_works_as_written(tmp_path):
 
 
 def test_the_quick_start_in_the_readme_works_as_written(tmp_path):
-    run_page((ROOT / "README.md").read_text(), tmp_path)
+    assert run_page((ROOT / "README.md").read_text(), tmp_path) == [], "the README left processes running"
 
 
 @pytest.mark.parametrize("block, error", [
@@ -167,6 +167,7 @@ def test_the_quick_start_in_the_readme_works_as_written(tmp_path):
     ("$ false\n$ echo $?\n0", "printed"),
     ("$ exit", "made the shell exit"),
     ("$ echo loyal cluster up --replicas 4", "fixed ports"),
+    ("$ echo loyal cluster up --fault-model crash-stop", "fixed ports"),
     ("$ echo etcdctl get a", "fixed ports"),
     ("a$ true", "no fenced block"),
 ])
