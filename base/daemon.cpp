@@ -1,16 +1,24 @@
 #include "base/daemon.h"
 
+#include <dlfcn.h>
 #include <fcntl.h>
+#include <poll.h>
+#include <pthread.h>
 #include <spdlog/pattern_formatter.h>
 #include <spdlog/sinks/sink.h>
 #include <spdlog/spdlog.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <array>
 #include <atomic>
+#include <cerrno>
+#include <chrono>
 #include <csignal>
+#include <cstdio>
 #include <cstdlib>
 #include <mutex>
+#include <new>
 #include <system_error>
 
 #include "base/descriptor_limit.h"
@@ -19,6 +27,9 @@
 #include "base/log_queue.h"
 #include "base/log_rate_limit.h"
 #include "base/safe_text.h"
+
+// Provided by mimalloc if the program is linked with it; null otherwise.
+extern "C" [[gnu::weak]] void mi_register_error(void (*handler)(int error, void* argument), void* argument);
 
 namespace loyal {
 namespace {
@@ -32,6 +43,37 @@ bool stderr_is_journal() {
     struct stat stream {};
     return journal != nullptr && ::fstat(STDERR_FILENO, &stream) == 0 &&
            journal == std::to_string(stream.st_dev) + ":" + std::to_string(stream.st_ino);
+}
+
+std::atomic<bool> is_journal{false};
+std::atomic<pid_t> exits_without_memory{0};  // The process that has called exit_when_out_of_memory().
+
+// Returns only in a process that has not called exit_when_out_of_memory(). The caller may be inside the allocator and
+// hold any lock, so this function neither allocates nor locks. That rules out the log's queue and localtime_r().
+void exit_for_lack_of_memory() noexcept {
+    if (exits_without_memory != ::getpid()) {
+        return;
+    }
+    static std::atomic_flag is_exiting;
+    while (is_exiting.test_and_set()) {
+        ::pause();  // Another thread is writing the line.
+    }
+    const auto now = std::chrono::floor<std::chrono::milliseconds>(std::chrono::system_clock::now());
+    const auto day = std::chrono::floor<std::chrono::days>(now);
+    const std::chrono::year_month_day date(day);
+    const auto ms = static_cast<int>((now - day).count());
+    constexpr int code = static_cast<int>(FatalCode::out_of_memory), stalled_ms = 1'500;
+    std::array<char, 320> line{};
+    const int size = std::snprintf(
+        line.data(), line.size(),
+        "%stime=%04d-%02u-%02uT%02d:%02d:%02d.%03d+00:00 fatal: out_of_memory (exit %d): cannot allocate memory; raise "
+        "the memory limit of this process (`ulimit -d`, `ulimit -v`), or add memory to the machine\n",
+        is_journal ? "<2>" : "", static_cast<int>(date.year()), static_cast<unsigned>(date.month()),
+        static_cast<unsigned>(date.day()), ms / 3'600'000, ms / 60'000 % 60, ms / 1'000 % 60, ms % 1'000, code);
+    if (pollfd output{STDERR_FILENO, POLLOUT, 0}; ::poll(&output, 1, stalled_ms) != 0) {
+        [[maybe_unused]] const auto written = ::write(STDERR_FILENO, line.data(), static_cast<std::size_t>(size));
+    }
+    ::_exit(code);
 }
 
 class DaemonSink final : public spdlog::sinks::sink {
@@ -66,12 +108,11 @@ class DaemonSink final : public spdlog::sinks::sink {
         const std::string_view without_newline(formatted.data(), formatted.size() - 1);
         return prefix_of(severity) + terminal_safe(without_newline, Lines::escaped) + "\n";
     }
-    [[nodiscard]] const char* prefix_of(spdlog::level::level_enum severity) const {
+    [[nodiscard]] static const char* prefix_of(spdlog::level::level_enum severity) {
         constexpr const char* prefixes[] = {"<7>", "<7>", "<6>", "<4>", "<3>", "<2>", "<2>"};
         return is_journal ? prefixes[severity] : "";
     }
 
-    std::atomic<bool> is_journal{stderr_is_journal()};
     std::atomic<std::uint64_t> suppressed{0};
     LogQueue queue{LogQueue::Options{.gap_line = [this](std::uint64_t count) {
         return line_of(spdlog::level::warn, "event=log_lines_dropped lines=" + std::to_string(count));
@@ -95,7 +136,7 @@ const std::shared_ptr<DaemonSink>& daemon_sink() {
 }
 
 void queue_last_line(const std::string& text) {
-    daemon_sink()->queue.push(daemon_sink()->prefix_of(spdlog::level::critical) + text + "\n");
+    daemon_sink()->queue.push(DaemonSink::prefix_of(spdlog::level::critical) + text + "\n");
     drain_log();
 }
 
@@ -114,7 +155,25 @@ void prepare_to_serve() {
     (void)process_descriptors();
 }
 
+void exit_when_out_of_memory() {
+    exits_without_memory = ::getpid();
+    std::set_new_handler([] {
+        exit_for_lack_of_memory();
+        throw std::bad_alloc();
+    });
+    // The operator new of mimalloc may abort without calling the new handler.
+    if (mi_register_error != nullptr) {
+        const auto on_error = [](int error, void* /*argument*/) {
+            if (error == ENOMEM) {
+                exit_for_lack_of_memory();
+            }
+        };
+        mi_register_error(on_error, nullptr);
+    }
+}
+
 void start_daemon_log() {
+    log_destination_changed();
     try {
         spdlog::set_default_logger(std::make_shared<spdlog::logger>("daemon", daemon_sink()));
     } catch (const std::system_error& error) {
@@ -129,7 +188,7 @@ void set_log_identity(const std::string& field) {
 }
 
 void log_destination_changed() {
-    daemon_sink()->is_journal = stderr_is_journal();
+    is_journal = stderr_is_journal();
 }
 
 void log_always(std::string_view text) {
@@ -153,3 +212,19 @@ LogCounts log_counts() {
 }
 
 }  // namespace loyal
+
+#ifndef LOYAL_SANITIZE  // A sanitizer wraps this function itself.
+// Wraps the C library's function, which reports a stack that it cannot allocate as EAGAIN, like a limit on threads.
+// Only errno tells the two apart, and only here, before std::thread throws.
+// NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name): the header uses reserved names
+extern "C" int pthread_create(pthread_t* thread, const pthread_attr_t* attributes, void* (*run)(void*),
+                              void* argument) noexcept {
+    static const auto create = reinterpret_cast<decltype(&pthread_create)>(::dlsym(RTLD_NEXT, "pthread_create"));
+    errno = 0;
+    const int error = create(thread, attributes, run, argument);
+    if (error != 0 && errno == ENOMEM) {
+        loyal::exit_for_lack_of_memory();
+    }
+    return error;
+}
+#endif

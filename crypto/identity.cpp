@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <new>
 #include <utility>
 
 #include "base/assert.h"
@@ -98,6 +99,9 @@ Result<Bytes> from_base64(std::string_view text) {
 SecretBytes::SecretBytes(std::size_t size) : size_(size) {
     initialize();  // sodium_malloc aborts if libsodium is not initialized.
     data_ = static_cast<std::uint8_t*>(sodium_malloc(size));
+    if (const std::new_handler handler = std::get_new_handler(); data_ == nullptr && handler != nullptr) {
+        handler();  // sodium_malloc maps its own pages, so the allocator does not see the failure.
+    }
     LOYAL_ASSERT(data_ != nullptr, "out of memory for a secret");
     sodium_memzero(data_, size_);
 }

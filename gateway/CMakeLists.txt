@@ -31,6 +31,7 @@ target_link_libraries(loyal-gateway PRIVATE protobuf::libprotobuf loyal_gateway 
 loyal_link_hot_code_first(loyal-gateway)
 if(mimalloc_FOUND AND NOT LOYAL_SANITIZE)
     target_link_libraries(loyal-gateway PRIVATE mimalloc)  # like loyald, it frees memory that other threads allocated
+    target_compile_definitions(loyal-gateway PRIVATE LOYAL_MIMALLOC)
 endif()
 target_compile_definitions(loyal-gateway PRIVATE LOYAL_VERSION="${PROJECT_VERSION}")
 install(TARGETS loyal-gateway RUNTIME DESTINATION bin)

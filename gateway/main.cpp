@@ -356,8 +356,14 @@ void serve(const Arguments& arguments) {
 }  // namespace
 }  // namespace loyal::gateway
 
+#ifdef LOYAL_MIMALLOC
+// Runs before the initializers of the shared libraries, whose first allocation makes mimalloc map 32 MiB.
+[[gnu::used, gnu::section(".preinit_array")]] constexpr auto before_libraries = &loyal::exit_when_out_of_memory;
+#endif
+
 int main(int argc, char** argv) {
     loyal::exit_on_stop_signals();
+    loyal::exit_when_out_of_memory();
     loyal::gateway::Arguments arguments;
     CLI::App app("loyal-gateway: serves the etcd v3 API (gRPC and JSON) from a LoyalKV cluster");
     loyal::use_help_format(app);

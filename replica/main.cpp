@@ -282,8 +282,14 @@ int run(const Arguments& arguments) {
 
 }  // namespace
 
+#ifdef LOYAL_MIMALLOC
+// Runs before the initializers of the shared libraries, whose first allocation makes mimalloc map 32 MiB.
+[[gnu::used, gnu::section(".preinit_array")]] constexpr auto before_libraries = &loyal::exit_when_out_of_memory;
+#endif
+
 int main(int argc, char** argv) {
     loyal::exit_on_stop_signals();
+    loyal::exit_when_out_of_memory();
     Arguments arguments;
     arguments.all.assign(argv, argv + argc);
     CLI::App app("loyald: run one replica of a LoyalKV cluster");
