@@ -15,6 +15,7 @@
 #include <cstdlib>
 #include <cstring>
 #include <fstream>
+#include <functional>
 #include <iterator>
 #include <utility>
 
@@ -53,12 +54,14 @@ std::vector<std::string> command_line_of(pid_t pid) {
 
 struct Daemon {
     std::string program;
-    std::vector<std::pair<std::string, std::string>> options;  // Identify the process by its command line.
+    std::vector<std::pair<std::string, std::string>> options;  // The first one is the path of cluster.toml.
     fs::path pid_file, log;
+    fs::path data_lock = {};  // The file that a running replica keeps open. Empty for the gateway.
 };
 
 Daemon replica_daemon(const Cluster& cluster, const DirectoryReplica& replica) {
-    Daemon daemon{"loyald", {{"--config", config_path_of(cluster)}}, replica.pid_file, replica.log};
+    Daemon daemon{
+        "loyald", {{"--config", config_path_of(cluster)}}, replica.pid_file, replica.log, replica.data / "lock"};
     if (replica.description.empty()) {
         daemon.options.emplace_back("--id", std::to_string(replica.entry.id));
     } else {
@@ -80,20 +83,118 @@ Daemon gateway_daemon(const Cluster& cluster, const fs::path& keyring) {
     return daemon;
 }
 
-// A zombie still has a pid and, on some kernels, a command line, but is no running replica.
-bool is_daemon(pid_t pid, const Daemon& daemon) {
-    const std::vector<std::string> words = command_line_of(pid);
-    if (words.empty() || fs::path(words[0]).filename() != daemon.program) {
-        return false;
+using CommandLine = std::vector<std::string>;
+
+// Returns an empty string if the option is absent.
+std::string option_value(const CommandLine& words, const std::string& option) {
+    for (std::size_t i = 0; i < words.size(); ++i) {
+        if (words[i] == option && i + 1 < words.size()) {
+            return words[i + 1];
+        }
+        if (words[i].starts_with(option + "=")) {
+            return words[i].substr(option.size() + 1);
+        }
     }
-    const auto follows = [&](const std::string& option, const std::string& value) {
-        const auto found =
-            std::adjacent_find(words.begin(), words.end(),
-                               [&](const std::string& a, const std::string& b) { return a == option && b == value; });
-        return found != words.end() || std::find(words.begin(), words.end(), option + "=" + value) != words.end();
-    };
-    return std::all_of(daemon.options.begin(), daemon.options.end(),
-                       [&](const auto& each) { return follows(each.first, each.second); });
+    return "";
+}
+
+bool runs_program(const CommandLine& words, const Daemon& daemon) {
+    return !words.empty() && fs::path(words[0]).filename() == daemon.program;
+}
+
+bool has_command_line(pid_t pid, const Daemon& daemon) {
+    const CommandLine words = command_line_of(pid);
+    return runs_program(words, daemon) && std::ranges::all_of(daemon.options, [&](const auto& each) {
+               return option_value(words, each.first) == each.second;
+           });
+}
+
+std::vector<pid_t> all_pids() {
+    std::vector<pid_t> pids;
+    std::error_code error;
+    for (fs::directory_iterator at("/proc", error), end; !error && at != end; at.increment(error)) {
+        const std::string name = at->path().filename();
+        if (pid_t pid = 0; std::from_chars(name.data(), name.data() + name.size(), pid).ec == std::errc()) {
+            pids.push_back(pid);
+        }
+    }
+    return pids;
+}
+
+// Compares devices and inodes.
+bool is_same_inode(const fs::path& one, const fs::path& other) {
+    std::error_code ignored;
+    return fs::equivalent(one, other, ignored);
+}
+
+bool holds_open(const fs::path& proc, const fs::path& file) {
+    std::error_code error;
+    for (fs::directory_iterator at(proc / "fd", error), end; !error && at != end; at.increment(error)) {
+        if (is_same_inode(at->path(), file)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+// A replica forks to check its stores. The child has the same command line and open files.
+bool is_forked_child(const fs::path& proc, const CommandLine& words) {
+    std::ifstream status(proc / "status");
+    for (std::string line; std::getline(status, line);) {
+        if (pid_t parent = 0; line.starts_with("PPid:\t")) {
+            (void)std::from_chars(line.data() + line.find('\t') + 1, line.data() + line.size(), parent);
+            return command_line_of(parent) == words;
+        }
+    }
+    return false;
+}
+
+// Returns true if a command line selects the wanted replica or gateway of some cluster.
+using Selects = std::function<bool(const CommandLine&)>;
+
+// The standard output of a daemon that start_daemon() started is DIRECTORY/run/NAME.log. The kernel reports the current
+// path of that file, also after a rename or a deletion. Comparing DIRECTORY, and not the file, tells the directory from
+// a copy that is made of hard links.
+ProcessTie tie_of(pid_t pid, bool is_in_pid_file, const Cluster& cluster, const Daemon& daemon,
+                  const Selects& selects) {
+    const CommandLine words = command_line_of(pid);
+    if (!runs_program(words, daemon)) {
+        return ProcessTie::none;
+    }
+    const fs::path proc = fmt::format("/proc/{}", pid), output = proc / "fd/1";
+    std::error_code error, ignored;
+    const fs::path log = fs::read_symlink(output, error), home = log.parent_path().parent_path();
+    const bool is_hidden = error == std::errc::permission_denied;
+    if ((error && !is_hidden) || is_forked_child(proc, words)) {
+        return ProcessTie::none;
+    }
+    const bool is_deleted = log.string().ends_with(" (deleted)");
+    const bool has_log = log.parent_path().filename() == "run" &&
+                         log.filename().string().starts_with(daemon.log.filename().string()) &&
+                         // In a container, the same path may name another file.
+                         (is_deleted ? is_same_inode(proc / "root", "/") : is_same_inode(output, log));
+    const bool logs_here = has_log && is_same_inode(home, cluster.directory);
+    if (has_log && !logs_here && fs::exists(home / "cluster.toml", ignored)) {
+        return ProcessTie::none;  // It belongs to another directory, of which this one may be a copy.
+    }
+    const bool is_gateway = daemon.data_lock.empty();
+    const bool uses_data = !is_gateway && holds_open(proc, daemon.data_lock);
+    // A deleted log alone may be that of an earlier cluster at the same path.
+    if (logs_here && (!is_deleted || is_gateway || uses_data || is_in_pid_file)) {
+        return ProcessTie::started;
+    }
+    const fs::path config = proc / "cwd" / option_value(words, daemon.options.front().first);
+    const bool names_directory = selects(words) && (is_same_inode(config, cluster.directory) ||
+                                                    is_same_inode(config, cluster.directory / "cluster.toml"));
+    if (is_in_pid_file && (uses_data || names_directory)) {
+        return ProcessTie::started;  // Its log was moved away, or is hidden.
+    }
+    if (uses_data) {
+        return ProcessTie::uses_data;
+    }
+    // A move to another file system deletes the files that the process holds open.
+    const bool may_have_moved = is_in_pid_file && selects(words) && (is_hidden || (has_log && is_deleted));
+    return logs_here || names_directory || may_have_moved ? ProcessTie::unconfirmed : ProcessTie::none;
 }
 
 std::optional<pid_t> read_pid(const fs::path& path) {
@@ -114,17 +215,25 @@ tl::unexpected<Error> system_refusal(const std::string& what, int error) {
     return fail(Errc::internal, fmt::format("{}: {}", what, std::strerror(error)));
 }
 
-std::optional<ProcessHandle> find_daemon(const Daemon& daemon) {
-    const std::optional<pid_t> pid = read_pid(daemon.pid_file);
-    if (!pid) {
-        return std::nullopt;
+std::optional<ProcessHandle> find_daemon(const Cluster& cluster, const Daemon& daemon, const Selects& selects,
+                                         ProcessTie least) {
+    const std::optional<pid_t> recorded = read_pid(daemon.pid_file);
+    std::optional<ProcessHandle> found;
+    ProcessTie closest = ProcessTie::none;
+    const auto consider = [&](pid_t pid) {
+        // Open the pidfd first. The check below detects a pid recycled before that, and later reuse cannot affect it.
+        std::optional<ProcessHandle> process = open_process(pid);
+        const ProcessTie tie = process ? tie_of(pid, pid == recorded, cluster, daemon, selects) : ProcessTie::none;
+        if (tie > closest && tie >= least && !process->wait_for_end(0)) {
+            closest = tie;
+            found = std::move(process);
+        }
+        return closest == ProcessTie::started;
+    };
+    if (!recorded || !consider(*recorded)) {
+        (void)std::ranges::any_of(all_pids(), consider);
     }
-    // Open the pidfd first. The check below detects a pid recycled before that, and later reuse cannot affect it.
-    std::optional<ProcessHandle> process = open_process(*pid);
-    if (!process || process->wait_for_end(0) || !is_daemon(*pid, daemon)) {
-        return std::nullopt;
-    }
-    return process;
+    return found;
 }
 
 Result<ProcessHandle> start_daemon(const fs::path& program, const Daemon& daemon) {
@@ -174,7 +283,7 @@ Result<ProcessHandle> start_daemon(const fs::path& program, const Daemon& daemon
     fs::remove(daemon.pid_file, error);  // Left by an earlier run. The cluster lock is held.
     const Result<void> written = write_new_file(daemon.pid_file, view_of(fmt::format("{}\n", pid)), 0644);
     if (!written) {
-        (void)process->signal(SIGTERM);  // Without a pid file it could not be found again.
+        (void)process->signal(SIGTERM);
         return tl::unexpected(written.error());
     }
     return std::move(*process);
@@ -266,8 +375,16 @@ Result<fs::path> find_program(const std::string& name) {
     return fail(Errc::invalid_argument, name + " was not found in this program's directory or in PATH");
 }
 
-std::optional<ProcessHandle> find_replica(const Cluster& cluster, const DirectoryReplica& replica) {
-    return find_daemon(replica_daemon(cluster, replica));
+std::optional<ProcessHandle> find_replica(const Cluster& cluster, const DirectoryReplica& replica, ProcessTie least) {
+    const auto selects = [&replica](const CommandLine& words) {
+        for (const char* option : {"--key", "--join"}) {
+            if (const fs::path file = option_value(words, option); !file.empty()) {
+                return file.stem() == replica.entry.stem();
+            }
+        }
+        return replica.description.empty() && option_value(words, "--id") == std::to_string(replica.entry.id);
+    };
+    return find_daemon(cluster, replica_daemon(cluster, replica), selects, least);
 }
 
 Result<ProcessHandle> start_replica(const fs::path& loyald, const Cluster& cluster, const DirectoryReplica& replica) {
@@ -282,8 +399,18 @@ fs::path gateway_file(const Cluster& cluster, const std::string& kind) {
     return cluster.directory / "run" / ("gateway." + kind);
 }
 
-std::optional<ProcessHandle> find_gateway(const Cluster& cluster, const fs::path& keyring) {
-    return find_daemon(gateway_daemon(cluster, keyring));
+std::optional<ProcessHandle> find_gateway(const Cluster& cluster, const fs::path& keyring, ProcessTie least) {
+    // Any other gateway is just a client of the cluster.
+    const auto selects = [](const CommandLine& words) {
+        return option_value(words, "--url-file").ends_with("/run/gateway.url");
+    };
+    const Daemon daemon = gateway_daemon(cluster, keyring);
+    std::optional<ProcessHandle> process = find_daemon(cluster, daemon, selects, least);
+    if (process && !keyring.empty() &&
+        option_value(command_line_of(process->pid()), "--keyring") != daemon.options.back().second) {
+        return std::nullopt;
+    }
+    return process;
 }
 
 Result<ProcessHandle> start_gateway(const Cluster& cluster, const fs::path& key, const std::string& listen,
@@ -303,13 +430,9 @@ std::vector<ProcessHandle> find_cluster_processes(const fs::path& directory) {
     const Daemon replica{"loyald", {{"--config", config_path_of(cluster)}}, {}, {}};
     const Daemon gateway = gateway_daemon(cluster, {});
     std::vector<ProcessHandle> found;
-    std::error_code error;
-    for (fs::directory_iterator at("/proc", error), end; !error && at != end; at.increment(error)) {
-        const std::string name = at->path().filename();
-        pid_t pid = 0;
-        (void)std::from_chars(name.data(), name.data() + name.size(), pid);
+    for (const pid_t pid : all_pids()) {
         std::optional<ProcessHandle> process = open_process(pid);  // Before the check, as in find_daemon.
-        if (process && (is_daemon(pid, replica) || is_daemon(pid, gateway))) {
+        if (process && (has_command_line(pid, replica) || has_command_line(pid, gateway))) {
             found.push_back(std::move(*process));
         }
     }

@@ -1,5 +1,5 @@
 // Manages replica and gateway processes on this machine, for `loyal cluster` and the lab. Processes are started
-// detached, found again through their pid files, and signaled through pidfds, so a recycled pid is never hit
+// detached, found again by the files that they hold open, and signaled through pidfds, so a recycled pid is never hit
 // (pidfd_open(2), Linux 5.3). The code uses no threads.
 #pragma once
 
@@ -34,6 +34,7 @@ class ProcessHandle {
 
     [[nodiscard]] pid_t pid() const { return pid_; }
     [[nodiscard]] int fd() const { return fd_; }
+    // Returns false, and sets errno, if the signal was not sent.
     [[nodiscard]] bool signal(int number) const;
     // Waits for the process to exit. Returns true if it exited within the timeout.
     [[nodiscard]] bool wait_for_end(int timeout_ms) const;
@@ -62,9 +63,20 @@ class ClusterLock {
 // Looks for the executable `name` in the directory of the running program, and then in PATH.
 [[nodiscard]] Result<std::filesystem::path> find_program(const std::string& name);
 
-// Returns a handle to the replica's running process, found through its pid file. Returns nullopt if that process is not
-// alive, or is not loyald for this cluster and replica.
-[[nodiscard]] std::optional<ProcessHandle> find_replica(const Cluster& cluster, const DirectoryReplica& replica);
+// How closely a process is tied to a cluster directory. The ties survive a rename of the directory and the loss of the
+// pid files, and a copy of the directory has none.
+enum class ProcessTie : std::uint8_t {
+    none,
+    // A pid file or the command line points to the process, but its open files do not confirm that: they are
+    // elsewhere, deleted, or hidden from this user.
+    unconfirmed,
+    uses_data,  // The process has the replica's data directory open, but start_replica() did not start it.
+    started,    // start_replica() or start_gateway() started the process for this directory.
+};
+
+// Returns the replica's running process with the closest tie, or nullopt if no process has at least the tie `least`.
+[[nodiscard]] std::optional<ProcessHandle> find_replica(const Cluster& cluster, const DirectoryReplica& replica,
+                                                        ProcessTie least = ProcessTie::uses_data);
 // Starts loyald for the replica in a new session, appends its stdout and stderr to its log file, and writes its pid
 // file.
 [[nodiscard]] Result<ProcessHandle> start_replica(const std::filesystem::path& loyald, const Cluster& cluster,
@@ -76,7 +88,8 @@ void remove_pid_file(const DirectoryReplica& replica);
 // which there is at most one. If `keyring` is not empty, they find and start a gateway that uses this keyring file.
 [[nodiscard]] std::filesystem::path gateway_file(const Cluster& cluster, const std::string& kind);
 [[nodiscard]] std::optional<ProcessHandle> find_gateway(const Cluster& cluster,
-                                                        const std::filesystem::path& keyring = {});
+                                                        const std::filesystem::path& keyring = {},
+                                                        ProcessTie least = ProcessTie::started);
 [[nodiscard]] Result<ProcessHandle> start_gateway(const Cluster& cluster, const std::filesystem::path& key,
                                                   const std::string& listen, const std::filesystem::path& keyring);
 

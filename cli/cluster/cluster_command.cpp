@@ -222,16 +222,15 @@ Answer<Exit> up(const Globals& globals, ClusterArguments& arguments) {
 
 Answer<Exit> down(const Globals& globals, const ClusterArguments& arguments) {
     const config::Cluster cluster = TRY(load_cluster_of(cluster_directory_of(globals, arguments.directory)));
-    std::optional<GatewayLine> gateway;
-    if (arguments.only.empty()) {
-        gateway = TRY(bring_gateway_down(cluster));
-    }
+    const Answer<std::optional<GatewayLine>> gateway =
+        arguments.only.empty() ? bring_gateway_down(cluster) : std::optional<GatewayLine>();
     const std::vector<ReplicaLine> lines = TRY(bring_down(cluster, arguments.only, globals.timeout_or(down_grace_ms)));
-    print_lines(globals, lines, gateway, Json::object());
-    const bool left =
-        std::any_of(lines.begin(), lines.end(), [](const ReplicaLine& line) { return line.survived_kill; });
-    return left ? Answer<Exit>(refuse(Exit::internal, "system", "a replica is still running even after SIGKILL"))
-                : Exit::done;
+    print_lines(globals, lines, gateway.value_or(std::nullopt), Json::object());
+    std::string left = gateway ? "" : gateway.error().message;
+    for (const ReplicaLine& line : lines) {
+        left += (left.empty() || line.not_stopped.empty() ? "" : "\n") + line.not_stopped;
+    }
+    return left.empty() ? Exit::done : Answer<Exit>(refuse(Exit::internal, "system", left));
 }
 
 bool confirmed(const fs::path& directory, std::string_view word) {

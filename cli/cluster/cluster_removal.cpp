@@ -125,7 +125,8 @@ Answer<void> delete_cluster(const config::Cluster& cluster, bool keep_keys) {
     std::vector<kvstore::DataLock> data_locks;
     for (const config::DirectoryReplica& replica : config::replicas_of_directory(cluster)) {
         Result<kvstore::DataLock> data = kvstore::DataLock::acquire(replica.data);
-        if (!data && data.error().code == Errc::conflict) {
+        // A replica holds no lock while it starts, or during the downtime of an injected crash.
+        if ((!data && data.error().code == Errc::conflict) || config::find_replica(cluster, replica)) {
             return refuse(Exit::usage, "conflict",
                           fmt::format("replica {} is running; stop the cluster first: loyal cluster down {}",
                                       replica.entry.id, cluster.directory.string()));

@@ -56,7 +56,7 @@ Answer<void> check_can_be_emptied(const config::Cluster& cluster, const config::
         return refuse_reset(replica.data.string() + " has entries that are unreadable or that loyald did not create",
                             "move them elsewhere");
     }
-    if (!config::find_replica(cluster, replica)) {
+    if (!config::find_replica(cluster, replica, config::ProcessTie::started)) {
         if (const auto lock = kvstore::DataLock::acquire(replica.data); !lock && lock.error().code == Errc::conflict) {
             return refuse_reset(replica.data.string() + " is in use by a process that `loyal cluster up` did not start",
                                 "stop that process first");

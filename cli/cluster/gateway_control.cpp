@@ -1,9 +1,11 @@
 #include "cli/cluster/gateway_control.h"
 
+#include <cerrno>
 #include <csignal>
 
 #include <fmt/format.h>
 
+#include "cli/cluster/replica_control.h"
 #include "config/processes.h"
 #include "crypto/token_key.h"
 
@@ -29,6 +31,10 @@ Answer<GatewayLine> bring_gateway_up(const config::Cluster& cluster, const Globa
                       "the gateway is already running without this keyring, so it does not encrypt with it; run "
                       "`loyal cluster down` first");
     }
+    if (process && last_line_of(cluster, "url").empty()) {  // Only a new gateway can report its URL again.
+        TRY(bring_gateway_down(cluster));
+        process.reset();
+    }
     if (!process) {
         const std::string key = key_path_of(globals, cluster, "default");
         if (crypto::is_token_uri(key) && key.find("pin-value") != std::string::npos) {
@@ -53,15 +59,23 @@ Answer<GatewayLine> bring_gateway_up(const config::Cluster& cluster, const Globa
 Answer<std::optional<GatewayLine>> bring_gateway_down(const config::Cluster& cluster) {
     const std::optional<config::ProcessHandle> process = config::find_gateway(cluster);
     if (!process) {
-        return std::nullopt;
+        const auto candidate = config::find_gateway(cluster, {}, config::ProcessTie::unconfirmed);
+        if (!candidate) {
+            return std::nullopt;
+        }
+        const auto explain = candidate->signal(0) ? not_started_here : no_permission_to_stop;
+        return refuse(Exit::internal, "system", explain("the gateway", candidate->pid()));
     }
     for (const int signal : {SIGTERM, SIGKILL}) {
-        (void)process->signal(signal);
+        if (!process->signal(signal) && errno == EPERM) {
+            return refuse(Exit::internal, "system", no_permission_to_stop("the gateway", process->pid()));
+        }
         if (process->wait_for_end(gateway_patience_ms)) {
             return GatewayLine{process->pid(), last_line_of(cluster, "url")};
         }
     }
-    return refuse(Exit::internal, "system", "the gateway is still running even after SIGKILL");
+    return refuse(Exit::internal, "system",
+                  fmt::format("the gateway (pid {}) is still running even after SIGKILL", process->pid()));
 }
 
 }  // namespace loyal::cli

@@ -2,12 +2,15 @@
 
 #include <poll.h>
 #include <signal.h>
+#include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <chrono>
 #include <future>
 #include <memory>
 #include <set>
+#include <thread>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -18,6 +21,7 @@
 #include "cli/terminal/replica_numbers.h"
 #include "config/processes.h"
 #include "crypto/identity.h"
+#include "kvstore/store/data_lock.h"
 #include "net/local_hosts.h"
 
 namespace loyal::cli {
@@ -275,7 +279,59 @@ UpResult Starting::take_result() {
     return std::move(result_);
 }
 
+// Returns why a replica may be running although none of its processes is visible, or an empty string.
+std::string why_replica_may_run(const config::DirectoryReplica& replica) {
+    if (::access((replica.data / "lock").c_str(), R_OK) != 0 && errno == EACCES) {
+        return fmt::format("replica {} may be running: no permission to read {}; run the command as its owner",
+                           replica.entry.id, replica.data.string());
+    }
+    // A process that was just killed has no command line any more, but holds its locks for another moment.
+    for (const auto deadline = Clock::now() + std::chrono::seconds(1); kvstore::DataLock::is_held(replica.data);) {
+        if (Clock::now() > deadline) {
+            return fmt::format(
+                "replica {} may be running: another process has locked {}; if it belongs to another user or container, "
+                "stop it with that user's permissions",
+                replica.entry.id, replica.data.string());
+        }
+        std::this_thread::sleep_for(std::chrono::milliseconds(10));
+    }
+    return "";
+}
+
+// Sends SIGTERM to the replica and returns its process, if there is one to wait for. Describes the outcome in `line`.
+std::optional<ProcessHandle> ask_replica_to_stop(const config::Cluster& cluster,
+                                                 const config::DirectoryReplica& replica, ReplicaLine& line) {
+    line.entry = replica.entry;
+    const auto candidate = config::find_replica(cluster, replica, config::ProcessTie::unconfirmed);
+    if (!candidate) {
+        line.not_stopped = why_replica_may_run(replica);
+        line.state = line.not_stopped.empty() ? "was not running" : "not stopped";
+        return std::nullopt;
+    }
+    std::optional<ProcessHandle> process = config::find_replica(cluster, replica, config::ProcessTie::started);
+    line.pid = (process ? process : candidate)->pid();
+    const std::string name = fmt::format("replica {}", replica.entry.id);
+    if (!(process ? process->signal(SIGTERM) : candidate->signal(0)) && errno == EPERM) {
+        line.not_stopped = no_permission_to_stop(name, *line.pid);
+    } else if (!process && !candidate->wait_for_end(0)) {
+        line.not_stopped = not_started_here(name, *line.pid);
+    }
+    line.state = line.not_stopped.empty() ? "stopped" : "not stopped";
+    return line.not_stopped.empty() ? std::move(process) : std::nullopt;
+}
+
 }  // namespace
+
+std::string no_permission_to_stop(const std::string& name, std::int64_t pid) {
+    return fmt::format("no permission to stop {} (pid {}); run the command as the user who started it", name, pid);
+}
+
+std::string not_started_here(const std::string& name, std::int64_t pid) {
+    return fmt::format(
+        "{0} (pid {1}) is still running, because `loyal cluster up` did not start it, or its files were deleted or "
+        "moved to another file system; stop it through its service manager, or with `kill {1}`",
+        name, pid);
+}
 
 Answer<UpResult> bring_up(const config::Cluster& cluster, const Globals& globals,
                           const std::vector<std::uint16_t>& only) {
@@ -310,14 +366,7 @@ Answer<std::vector<ReplicaLine>> bring_down(const config::Cluster& cluster, cons
     std::vector<ReplicaLine> lines;
     std::vector<std::optional<ProcessHandle>> processes;
     for (const config::DirectoryReplica& replica : wanted) {
-        processes.push_back(config::find_replica(cluster, replica));
-        ReplicaLine& line = lines.emplace_back();
-        line.entry = replica.entry;
-        line.state = processes.back() ? "stopped" : "was not running";
-        if (processes.back()) {
-            line.pid = processes.back()->pid();
-            (void)processes.back()->signal(SIGTERM);
-        }
+        processes.push_back(ask_replica_to_stop(cluster, replica, lines.emplace_back()));
     }
     const auto deadline = Clock::now() + std::chrono::milliseconds(grace_ms);
     for (std::size_t i = 0; i < lines.size(); ++i) {
@@ -326,13 +375,16 @@ Answer<std::vector<ReplicaLine>> bring_down(const config::Cluster& cluster, cons
             if (!processes[i]->wait_for_end(static_cast<int>(std::max<std::int64_t>(left, 0)))) {
                 (void)processes[i]->signal(SIGKILL);
                 const bool ended = processes[i]->wait_for_end(5'000);
-                lines[i].survived_kill = !ended;
+                if (!ended) {
+                    lines[i].not_stopped = fmt::format("replica {} (pid {}) is still running even after SIGKILL",
+                                                       wanted[i].entry.id, processes[i]->pid());
+                }
                 lines[i].state =
                     ended ? fmt::format("killed: it did not stop within {} s", grace_ms / 1000) : "does not end";
             }
             (void)processes[i]->reap();  // In `loyal shell`, the replica may be a child of this process.
         }
-        if (!lines[i].survived_kill) {
+        if (lines[i].not_stopped.empty()) {
             config::remove_pid_file(wanted[i]);
         }
     }

@@ -16,8 +16,8 @@ namespace loyal::cli {
 struct ReplicaLine {
     config::ReplicaEntry entry;
     std::optional<std::int64_t> pid;
-    std::string state;           // Role or process state, such as "primary", "stopped" or "died: exit code 64".
-    bool survived_kill = false;  // True if the process was still running after SIGKILL.
+    std::string state;        // Role or process state, such as "primary", "stopped" or "died: exit code 64".
+    std::string not_stopped;  // The cause and the remedy, if `cluster down` has not stopped the replica.
 };
 
 struct UpResult {
@@ -41,9 +41,14 @@ struct UpResult {
                                         const std::vector<std::uint16_t>& only);
 
 // Sends SIGTERM to the replicas whose IDs are in `only` (all replicas if it is empty) and waits for them to exit. Any
-// that are still running after `grace_ms` receive SIGKILL.
+// that are still running after `grace_ms` receive SIGKILL. A replica that `cluster up` did not start is not signaled,
+// because a service manager may own it.
 [[nodiscard]] Answer<std::vector<ReplicaLine>> bring_down(const config::Cluster& cluster,
                                                           const std::vector<std::uint16_t>& only,
                                                           std::uint64_t grace_ms);
+
+// Return the messages about a process that was not stopped. `name` is "replica 2" or "the gateway".
+[[nodiscard]] std::string no_permission_to_stop(const std::string& name, std::int64_t pid);
+[[nodiscard]] std::string not_started_here(const std::string& name, std::int64_t pid);
 
 }  // namespace loyal::cli

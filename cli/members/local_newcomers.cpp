@@ -122,7 +122,7 @@ void remove_local_newcomers(const config::Cluster& cluster, const std::set<crypt
         }
         const auto lock = config::ClusterLock::take(cluster);
         const auto process = config::find_replica(cluster, newcomer);
-        if (process && process->signal(SIGKILL) && !process->wait_for_end(newcomer_end_ms)) {
+        if (process && !process->wait_for_end(process->signal(SIGKILL) ? newcomer_end_ms : 0)) {
             continue;
         }
         (void)config::remove_data_directory(newcomer.data);
