@@ -143,6 +143,9 @@ void print_lines(const Globals& globals, const std::vector<ReplicaLine>& lines,
             }
             row["pid"] = line.pid ? Json(*line.pid) : Json();
             row["state"] = line.state;
+            if (line.stopped_for_good) {
+                row["stopped_for_good"] = true;
+            }
             document["replicas"].push_back(row);
         }
         if (gateway) {
@@ -153,7 +156,7 @@ void print_lines(const Globals& globals, const std::vector<ReplicaLine>& lines,
     }
     for (const ReplicaLine& line : lines) {
         print(fmt::format("replica {}  pid {:<8} {}  {}{}\n", line.entry.id, line.pid ? std::to_string(*line.pid) : "-",
-                          addresses_of(line.entry), line.state,
+                          addresses_of(line.entry), line.stopped_for_good ? "stopped for good" : line.state,
                           line.entry.name.empty() ? "" : "  (" + line.entry.name + ")"));
     }
     if (gateway) {
@@ -179,7 +182,7 @@ Answer<config::Cluster> load_or_create(const Globals& globals, ClusterArguments&
 }
 
 // Prints why replicas failed to start, and returns the exit status of the command that started them.
-Answer<Exit> report_start(const UpResult& result) {
+Answer<Exit> report_start(const Globals& globals, const UpResult& result) {
     for (const std::string& death : result.deaths) {
         print_error(death);
     }
@@ -192,6 +195,10 @@ Answer<Exit> report_start(const UpResult& result) {
                 result.why.empty() ? "" : ": ", result.why));
     }
     if (!result.deaths.empty()) {
+        const auto refusals = std::ranges::count(result.replicas, true, &ReplicaLine::stopped_for_good);
+        if (refusals == std::ssize(result.deaths) && globals.format != OutputFormat::json) {
+            return Exit::negative;  // Their messages say it all.
+        }
         return refuse(Exit::negative, "replica_died",
                       "some replicas failed to start (see their logs above); the others are still running");
     }
@@ -217,7 +224,7 @@ Answer<Exit> up(const Globals& globals, ClusterArguments& arguments) {
         print_error(fmt::format("to view the cluster in a browser, run: loyal console{}\n",
                                 is_default ? "" : " --cluster " + shell_quoted(directory.string())));
     }
-    return report_start(result);
+    return report_start(globals, result);
 }
 
 Answer<Exit> down(const Globals& globals, const ClusterArguments& arguments) {
@@ -262,7 +269,7 @@ Answer<Exit> reset_cluster(Globals globals, const ClusterArguments& arguments) {
                 Json{{"cluster_id", cluster.cluster_id.hex()},
                      {"old_cluster_id", old.cluster_id.hex()},
                      {"serving", result.serving}});
-    return report_start(result);
+    return report_start(globals, result);
 }
 
 Answer<Exit> wipe(const Globals& globals, const ClusterArguments& arguments) {

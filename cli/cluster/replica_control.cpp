@@ -102,6 +102,7 @@ class Starting {
         std::string role;  // Empty until the replica has responded or exited.
         // The number of other members that this member last reported being connected to.
         std::optional<std::uint64_t> connections = {};
+        bool stopped_for_good = false;
     };
 
     void look_for_deaths();
@@ -144,6 +145,14 @@ void Starting::look_for_deaths() {
             continue;
         }
         replica.role = "died: " + how;
+        replica.stopped_for_good = code == static_cast<int>(FatalCode::crash_stop);
+        if (replica.stopped_for_good) {
+            result_.deaths.push_back(fmt::format(
+                "replica {0} cannot restart: it has crashed, and the crash-stop fault model forbids its return; "
+                "replace it with `loyal members replace {0}`, or set crash_mode = \"recovery\" in cluster.toml\n",
+                replica.files.entry.id));
+            continue;
+        }
         std::string text = fmt::format("replica {} died while starting ({}); last lines of {}:\n",
                                        replica.files.entry.id, how, replica.files.log.string());
         for (const std::string& line : config::last_lines(replica.files.log, last_words)) {
@@ -274,6 +283,7 @@ UpResult Starting::take_result() {
             line.pid = replica.process.pid();
         }
         line.state = replica.role.empty() ? "starting" : replica.role;
+        line.stopped_for_good = replica.stopped_for_good;
         result_.replicas.push_back(std::move(line));
     }
     return std::move(result_);

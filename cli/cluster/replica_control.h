@@ -16,8 +16,9 @@ namespace loyal::cli {
 struct ReplicaLine {
     config::ReplicaEntry entry;
     std::optional<std::int64_t> pid;
-    std::string state;        // Role or process state, such as "primary", "stopped" or "died: exit code 64".
-    std::string not_stopped;  // The cause and the remedy, if `cluster down` has not stopped the replica.
+    std::string state;              // Role or process state, such as "primary", "stopped" or "died: exit code 64".
+    std::string not_stopped;        // The cause and the remedy, if `cluster down` has not stopped the replica.
+    bool stopped_for_good = false;  // True if the crash-stop fault model forbids the replica to restart.
 };
 
 struct UpResult {
@@ -27,7 +28,7 @@ struct UpResult {
     bool quorum_possible = true;
     bool serving = false;  // True if the cluster responded to a linearizable read.
     // Error messages about the replicas that exited during startup, one per replica. Each gives the exit status and the
-    // last log lines.
+    // last log lines, or says that the replica cannot restart.
     std::vector<std::string> deaths;
     std::string why;  // The reason why the cluster is not serving requests, if known.
 };

@@ -115,7 +115,7 @@ def test_the_fault_model_decides_whether_a_crashed_replica_restarts(tmp_path, at
     at_end.callback(os.close, process)
     os.kill(pid, signal.SIGKILL)
     assert select.select([process], [], [], PATIENCE_S)[0]
-    assert ("exit code 70" not in demo.enter("cluster up")) == restarts
+    assert ("cannot restart" not in demo.enter("cluster up")) == restarts
     assert len(processes_in(tmp_path)) == 2 + restarts
     assert demo.end(b"exit\n") == 0
 

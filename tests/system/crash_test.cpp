@@ -164,8 +164,8 @@ TEST(CrashStopModeRestart, a_replica_can_restart_after_a_clean_shutdown_but_refu
     cluster.kill(2);
     const Ran again = cluster.loyal({"cluster", "up", "--only", "2"});
     EXPECT_EQ(again.exit, 1) << again.out;
-    EXPECT_THAT(again.error, HasSubstr("exit code 70"));
-    EXPECT_THAT(again.error, HasSubstr("crash_stop"));
+    EXPECT_THAT(again.error, HasSubstr("replica 2 cannot restart: "));
+    EXPECT_THAT(again.out, HasSubstr("stopped for good"));
     EXPECT_EQ(cluster.get("k"), "v") << "the other two serve on";
 }
 

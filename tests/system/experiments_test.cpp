@@ -67,7 +67,7 @@ TEST(CrashFaultInjection, crash_stop_mode_rejects_crash_recovery_faults_and_rest
     EXPECT_TRUE(eventually([&] { return !alive(pid); }));
     const Ran again = cluster.loyal({"cluster", "up", "--only", "2"});
     EXPECT_EQ(again.exit, 1);
-    EXPECT_THAT(again.error, HasSubstr("exit code 70"));
+    EXPECT_THAT(again.error, HasSubstr("replica 2 cannot restart: "));
     EXPECT_EQ(cluster.loyal({"put", "k", "v"}).exit, 0) << "the other two serve on";
 }
 
