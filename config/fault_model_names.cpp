@@ -23,4 +23,13 @@ Result<NamedFaultModel> parse_fault_model(std::string_view name, std::optional<C
     return invalid(fmt::format("\"{}\" is not one of {}", name, fmt::join(others, ", ")));
 }
 
+std::string_view fault_model_name(const Cluster& cluster) {
+    for (const NamedFaultModel& each : named_fault_models) {
+        if (each.model == cluster.fault_model && each.crash_mode == cluster.crash_mode) {
+            return each.name;
+        }
+    }
+    return name_of(cluster.fault_model);
+}
+
 }  // namespace loyal::config

@@ -28,6 +28,9 @@ inline constexpr std::array<NamedFaultModel, 4> named_fault_models{{
 [[nodiscard]] Result<NamedFaultModel> parse_fault_model(std::string_view name,
                                                         std::optional<CrashMode> crash_mode = {});
 
+// Returns "byzantine", "crash-recovery" or "crash-stop", for text that people read.
+[[nodiscard]] std::string_view fault_model_name(const Cluster& cluster);
+
 // Reads the fields `fault_model` and `crash_mode` of a TOML table into the members of `target` that have these names.
 // `absent` is the default fault model, if the field is optional.
 template <class Fields, class Target>

@@ -112,11 +112,12 @@ std::string limit_text(const ClusterHealth& health) {
 
 }  // namespace
 
-std::string verdict(const ClusterHealth& health) {
+std::string verdict(const ClusterHealth& health, std::string_view model) {
+    model = model.empty() ? model_name(health) : model;
     const consensus::Quorum& quorum = health.quorum;
     if (health.condition == Condition::healthy) {
-        return fmt::format("healthy: {} replicas, {} fault model, tolerates {} faulty, quorum {}", quorum.n,
-                           model_name(health), health.tolerates, quorum.q);
+        return fmt::format("healthy: {} replicas, {} fault model, tolerates {} faulty, quorum {}", quorum.n, model,
+                           health.tolerates, quorum.q);
     }
     std::vector<std::string> parts = {
         health.disagreement ? disagreement_text(*health.disagreement) : "",
@@ -128,8 +129,7 @@ std::string verdict(const ClusterHealth& health) {
         faults_text(health) + (health.exceeds_model() ? " (" + limit_text(health) + ")" : ""),
         reach_text(health)};
     std::erase(parts, "");
-    return fmt::format("{}: {}, {} fault model, quorum {}", headline(health), fmt::join(parts, ", "),
-                       model_name(health), quorum.q);
+    return fmt::format("{}: {}, {} fault model, quorum {}", headline(health), fmt::join(parts, ", "), model, quorum.q);
 }
 
 std::string excess_text(const ClusterHealth& health) {

@@ -2,13 +2,14 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 
 #include "health/cluster_health.h"
 
 namespace loyal::health {
 
-// Returns the last line of `loyal status`.
-[[nodiscard]] std::string verdict(const ClusterHealth& health);
+// Returns the last line of `loyal status`. It calls the fault model `model`, or by default "byzantine" or "crash".
+[[nodiscard]] std::string verdict(const ClusterHealth& health, std::string_view model = {});
 // Names the faulty replicas and the limit that they exceed. Returns an empty string if they exceed none.
 [[nodiscard]] std::string excess_text(const ClusterHealth& health);
 // Returns the fields of `loyal status -w json` that describe the cluster's health.

@@ -11,6 +11,7 @@
 #include "cli/terminal/replica_numbers.h"
 #include "cli/terminal/unlocked_keys.h"
 #include "config/assemble.h"
+#include "config/fault_model_names.h"
 #include "config/problem.h"
 #include "config/validate.h"
 #include "crypto/identity.h"
@@ -253,7 +254,7 @@ void print_charter(const Globals& globals, const config::Cluster& cluster, const
     print(table(rows));
     print(roster.policy ? policy_text(*roster.policy) : "");
     print(fmt::format("tolerates {} faulty {} ({} fault model); a membership change needs {} of {} approvals\n",
-                      quorum.f, quorum.f == 1 ? "replica" : "replicas", config::name_of(cluster.fault_model),
+                      quorum.f, quorum.f == 1 ? "replica" : "replicas", config::fault_model_name(cluster),
                       roster.approvals_needed(), roster.approvers.size()));
     print(cluster.experiments
               ? "experiments are allowed: any admin key can make any replica crash or behave maliciously\n"

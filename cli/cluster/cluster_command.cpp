@@ -21,6 +21,7 @@
 #include "cli/command.h"
 #include "cli/terminal/replica_numbers.h"
 #include "cli/terminal/shell_quote.h"
+#include "config/fault_model_names.h"
 #include "config/processes.h"
 
 namespace loyal::cli {
@@ -92,7 +93,7 @@ Answer<Exit> init(const Globals& globals, ClusterArguments& arguments) {
         return Exit::done;
     }
     print(fmt::format("{}: a cluster of {} replicas, {} fault model, tolerates {} faulty, quorum {}{}\n",
-                      directory.string(), quorum.n, config::name_of(cluster.fault_model), quorum.f, quorum.q,
+                      directory.string(), quorum.n, config::fault_model_name(cluster), quorum.f, quorum.q,
                       cluster.experiments ? ", experiments allowed" : ""));
     for (const config::ReplicaEntry& replica : cluster.replicas) {
         print(fmt::format("  replica {}  {}\n", replica.id, addresses_of(replica)));
@@ -117,7 +118,7 @@ Answer<void> check_same(const config::Cluster& cluster, const InitArguments& ini
     TRY(check("--replicas", wanted.replicas == cluster.replicas.size(),
               fmt::format("{} replicas", cluster.replicas.size())));
     TRY(check("--fault-model", wanted.fault_model == cluster.fault_model,
-              fmt::format("the {} fault model", config::name_of(cluster.fault_model))));
+              fmt::format("the {} fault model", config::fault_model_name(cluster))));
     TRY(check(init.model_selects_crash_mode() ? "--fault-model" : "--crash-mode",
               wanted.crash_mode == cluster.crash_mode,
               cluster.crash_mode == config::CrashMode::stop ? "crash mode stop" : "crash mode recovery"));

@@ -15,6 +15,7 @@
 #include "cli/cluster/upgrade_status.h"
 #include "cli/terminal/output.h"
 #include "cli/terminal/terminal_text.h"
+#include "config/fault_model_names.h"
 #include "crypto/identity.h"
 #include "health/verdict.h"
 
@@ -241,7 +242,10 @@ Json status_document(const config::Cluster& cluster, const std::vector<client::R
         row["takes_part"] = found.taking_part.contains(health::id_of(row));
     }
     Json document = health::health_fields(found);
-    document.update(Json{{"epoch", cluster.membership().epoch().value},
+    const std::string_view model = config::fault_model_name(cluster);
+    document.update(Json{{"failure_model", model},
+                         {"summary", health::verdict(found, model)},
+                         {"epoch", cluster.membership().epoch().value},
                          {"change", change_told(rows, quorum.w)},
                          {"upgrade", upgrade_of(rows)},
                          {"round_trips_ms", round_trips_of(rows)},
@@ -297,7 +301,7 @@ std::string status_table(const Json& document, std::size_t columns) {
 }
 
 std::string status_text(const Json& document, std::size_t columns) {
-    return status_table(document, columns) + folded_lines(document["verdict"].get<std::string>(), columns);
+    return status_table(document, columns) + folded_lines(document["summary"].get<std::string>(), columns);
 }
 
 }  // namespace loyal::cli

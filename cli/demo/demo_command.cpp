@@ -17,6 +17,7 @@
 #include "cli/shell/shell_command.h"
 #include "cli/shell/words.h"
 #include "config/epochs.h"
+#include "config/fault_model_names.h"
 
 namespace loyal::cli {
 namespace {
@@ -123,11 +124,10 @@ void print_demo_welcome(const Globals& globals, const config::Cluster& cluster, 
         return;
     }
     print(
-        fmt::format("Started {} replicas: {}{} fault model, tolerates {} faulty.\n"
+        fmt::format("Started {} replicas: {} fault model, tolerates {} faulty.\n"
                     "  Console:    {}\n"
                     "  Directory:  {} (deleted on exit)\n",
-                    cluster.replicas.size(), config::name_of(cluster.fault_model),
-                    cluster.crash_mode == config::CrashMode::stop ? "-stop" : "", cluster.membership().quorum().f, url,
+                    cluster.replicas.size(), config::fault_model_name(cluster), cluster.membership().quorum().f, url,
                     globals.cluster));
     if (input_is_terminal()) {
         print(

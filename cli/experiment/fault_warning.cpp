@@ -2,6 +2,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "config/fault_model_names.h"
 #include "crypto/identity.h"
 #include "health/verdict.h"
 
@@ -20,7 +21,8 @@ std::string fault_warning(const Operator& admin, const ReplicaNumbers& pausing) 
     if (found.exceeds_model()) {
         return "warning: " + health::excess_text(found) + "\n";
     }
-    return found.is_usable() ? "" : "warning: " + health::verdict(found) + "\n";
+    return found.is_usable() ? ""
+                             : "warning: " + health::verdict(found, config::fault_model_name(admin.cluster())) + "\n";
 }
 
 }  // namespace loyal::cli
