@@ -21,6 +21,7 @@
 #include "cli/command.h"
 #include "cli/terminal/replica_numbers.h"
 #include "cli/terminal/shell_quote.h"
+#include "config/fault_model_names.h"
 #include "config/processes.h"
 
 namespace loyal::cli {
@@ -92,7 +93,7 @@ Answer<Exit> init(const Globals& globals, ClusterArguments& arguments) {
         return Exit::done;
     }
     print(fmt::format("{}: a cluster of {} replicas, {} fault model, tolerates {} faulty, quorum {}{}\n",
-                      directory.string(), quorum.n, config::name_of(cluster.fault_model), quorum.f, quorum.q,
+                      directory.string(), quorum.n, config::fault_model_name(cluster), quorum.f, quorum.q,
                       cluster.experiments ? ", experiments allowed" : ""));
     for (const config::ReplicaEntry& replica : cluster.replicas) {
         print(fmt::format("  replica {}  {}\n", replica.id, addresses_of(replica)));
@@ -117,7 +118,7 @@ Answer<void> check_same(const config::Cluster& cluster, const InitArguments& ini
     TRY(check("--replicas", wanted.replicas == cluster.replicas.size(),
               fmt::format("{} replicas", cluster.replicas.size())));
     TRY(check("--fault-model", wanted.fault_model == cluster.fault_model,
-              fmt::format("the {} fault model", config::name_of(cluster.fault_model))));
+              fmt::format("the {} fault model", config::fault_model_name(cluster))));
     TRY(check(init.model_selects_crash_mode() ? "--fault-model" : "--crash-mode",
               wanted.crash_mode == cluster.crash_mode,
               cluster.crash_mode == config::CrashMode::stop ? "crash mode stop" : "crash mode recovery"));
@@ -143,6 +144,9 @@ void print_lines(const Globals& globals, const std::vector<ReplicaLine>& lines,
             }
             row["pid"] = line.pid ? Json(*line.pid) : Json();
             row["state"] = line.state;
+            if (line.stopped_for_good) {
+                row["stopped_for_good"] = true;
+            }
             document["replicas"].push_back(row);
         }
         if (gateway) {
@@ -153,7 +157,7 @@ void print_lines(const Globals& globals, const std::vector<ReplicaLine>& lines,
     }
     for (const ReplicaLine& line : lines) {
         print(fmt::format("replica {}  pid {:<8} {}  {}{}\n", line.entry.id, line.pid ? std::to_string(*line.pid) : "-",
-                          addresses_of(line.entry), line.state,
+                          addresses_of(line.entry), line.stopped_for_good ? "stopped for good" : line.state,
                           line.entry.name.empty() ? "" : "  (" + line.entry.name + ")"));
     }
     if (gateway) {
@@ -179,7 +183,7 @@ Answer<config::Cluster> load_or_create(const Globals& globals, ClusterArguments&
 }
 
 // Prints why replicas failed to start, and returns the exit status of the command that started them.
-Answer<Exit> report_start(const UpResult& result) {
+Answer<Exit> report_start(const Globals& globals, const UpResult& result) {
     for (const std::string& death : result.deaths) {
         print_error(death);
     }
@@ -192,6 +196,10 @@ Answer<Exit> report_start(const UpResult& result) {
                 result.why.empty() ? "" : ": ", result.why));
     }
     if (!result.deaths.empty()) {
+        const auto refusals = std::ranges::count(result.replicas, true, &ReplicaLine::stopped_for_good);
+        if (refusals == std::ssize(result.deaths) && globals.format != OutputFormat::json) {
+            return Exit::negative;  // Their messages say it all.
+        }
         return refuse(Exit::negative, "replica_died",
                       "some replicas failed to start (see their logs above); the others are still running");
     }
@@ -217,21 +225,20 @@ Answer<Exit> up(const Globals& globals, ClusterArguments& arguments) {
         print_error(fmt::format("to view the cluster in a browser, run: loyal console{}\n",
                                 is_default ? "" : " --cluster " + shell_quoted(directory.string())));
     }
-    return report_start(result);
+    return report_start(globals, result);
 }
 
 Answer<Exit> down(const Globals& globals, const ClusterArguments& arguments) {
     const config::Cluster cluster = TRY(load_cluster_of(cluster_directory_of(globals, arguments.directory)));
-    std::optional<GatewayLine> gateway;
-    if (arguments.only.empty()) {
-        gateway = TRY(bring_gateway_down(cluster));
-    }
+    const Answer<std::optional<GatewayLine>> gateway =
+        arguments.only.empty() ? bring_gateway_down(cluster) : std::optional<GatewayLine>();
     const std::vector<ReplicaLine> lines = TRY(bring_down(cluster, arguments.only, globals.timeout_or(down_grace_ms)));
-    print_lines(globals, lines, gateway, Json::object());
-    const bool left =
-        std::any_of(lines.begin(), lines.end(), [](const ReplicaLine& line) { return line.survived_kill; });
-    return left ? Answer<Exit>(refuse(Exit::internal, "system", "a replica is still running even after SIGKILL"))
-                : Exit::done;
+    print_lines(globals, lines, gateway.value_or(std::nullopt), Json::object());
+    std::string left = gateway ? "" : gateway.error().message;
+    for (const ReplicaLine& line : lines) {
+        left += (left.empty() || line.not_stopped.empty() ? "" : "\n") + line.not_stopped;
+    }
+    return left.empty() ? Exit::done : Answer<Exit>(refuse(Exit::internal, "system", left));
 }
 
 bool confirmed(const fs::path& directory, std::string_view word) {
@@ -263,7 +270,7 @@ Answer<Exit> reset_cluster(Globals globals, const ClusterArguments& arguments) {
                 Json{{"cluster_id", cluster.cluster_id.hex()},
                      {"old_cluster_id", old.cluster_id.hex()},
                      {"serving", result.serving}});
-    return report_start(result);
+    return report_start(globals, result);
 }
 
 Answer<Exit> wipe(const Globals& globals, const ClusterArguments& arguments) {
