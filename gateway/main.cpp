@@ -15,6 +15,7 @@
 #include "base/daemon.h"
 #include "base/descriptor_limit.h"
 #include "base/duration.h"
+#include "base/empty_arguments.h"
 #include "base/help_format.h"
 #include "base/signals.h"
 #include "config/address_overrides.h"
@@ -369,7 +370,7 @@ int main(int argc, char** argv) {
     loyal::use_help_format(app);
     loyal::gateway::define(app, arguments);
     try {
-        app.parse(argc, argv);
+        loyal::parse_arguments(app, argc, argv);
         loyal::prepare_to_serve();
         loyal::crypto::initialize();
         loyal::crypto::use_bulk_cipher(loyal::crypto::openssl_cipher);

@@ -11,6 +11,7 @@
 
 #include "base/daemon.h"
 #include "base/fast_paths.h"
+#include "base/empty_arguments.h"
 #include "base/help_format.h"
 #include "base/safe_text.h"
 #include "base/signals.h"
@@ -296,7 +297,7 @@ int main(int argc, char** argv) {
     loyal::use_help_format(app);
     define(app, arguments);
     try {
-        app.parse(argc, argv);
+        loyal::parse_arguments(app, argc, argv);
     } catch (const CLI::ParseError& error) {
         const int code = app.exit(error);
         return code == 0 ? 0 : static_cast<int>(FatalCode::config);
