@@ -81,9 +81,16 @@ class Terminal:
         self.process = jobs.start(f"setsid --ctty env PS1='ready> ' TERM=dumb HISTFILE= {line}", stdin=slave,
                                   stdout=slave, stderr=slave, start_new_session=False)
         os.close(slave)
+        jobs.at_end.callback(self.kill_session)
         self.master = jobs.at_end.enter_context(open(master, "r+b", buffering=0))
         self.unread = ""
         self.until(prompt)
+
+    def kill_session(self) -> None:
+        for pid in (int(path.name) for path in Path("/proc").glob("[0-9]*")):
+            with contextlib.suppress(ProcessLookupError):
+                if os.getsid(pid) == self.process.pid:
+                    os.kill(pid, signal.SIGKILL)
 
     def until(self, text: str) -> str:
         """Returns the output before `text`."""
