@@ -394,11 +394,13 @@ void add_cluster_commands(CLI::App& app, CommandContext& context) {
     add_directory(group->get_subcommand("status"), context.globals.cluster);
 
     auto down_arguments = std::make_shared<ClusterArguments>();
-    CLI::App* down_command = add_command(*group, "down",
-                                         "Stop the replicas on this machine gracefully\n"
-                                         "It stops the gateway too, unless --only is given. Replicas still running "
-                                         "after --timeout (default 10s) are killed",
-                                         "loyal cluster down ./loyal-cluster");
+    CLI::App* down_command =
+        add_command(*group, "down",
+                    "Stop the replicas on this machine gracefully\n"
+                    "It stops the gateway too, unless --only is given. Replicas still running "
+                    "after --timeout (default 10s) are killed. It exits with 7 and names any process that it cannot "
+                    "stop, such as one that `loyal cluster up` did not start",
+                    "loyal cluster down ./loyal-cluster");
     add_directory(down_command, down_arguments->directory);
     add_only(down_command, *down_arguments);
     when_chosen(down_command, context, [&context, down_arguments] { return down(context.globals, *down_arguments); });
