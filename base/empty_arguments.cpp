@@ -30,13 +30,13 @@ void refuse_empty_arguments(const CLI::App& app) {
 }
 
 // Global options may follow a subcommand, so the parents are searched too.
-bool is_option_with_value(const CLI::App* command, const std::string& word) {
+const CLI::Option* option_named(const CLI::App* command, const std::string& word) {
     for (; command != nullptr && word.starts_with('-'); command = command->get_parent()) {
         if (const CLI::Option* option = command->get_option_no_throw(word)) {
-            return option->get_items_expected_max() > 0;
+            return option;
         }
     }
-    return false;
+    return nullptr;
 }
 
 }  // namespace
@@ -53,12 +53,17 @@ void parse_arguments(CLI::App& app, const std::vector<std::string>& arguments) {
     for (; word != arguments.end() && *word != "--"; ++word) {
         words.push_back(*word);
         const auto below = command->get_subcommands([&word](const CLI::App* each) { return each->check_name(*word); });
+        const bool is_empty = word->ends_with('=');
+        const CLI::Option* option = option_named(command, word->substr(0, word->size() - (is_empty ? 1 : 0)));
+        const bool takes_value = option != nullptr && option->get_items_expected_max() > 0;
         if (!below.empty()) {
             command = below.front();
-        } else if (word->ends_with('=') && is_option_with_value(command, word->substr(0, word->size() - 1))) {
+        } else if (is_empty && takes_value) {
             words.back().pop_back();
             words.emplace_back();
-        } else if (is_option_with_value(command, *word) && word + 1 != arguments.end()) {
+        } else if (is_empty && option != nullptr) {  // CLI11 would read `--yes=` as true.
+            throw EmptyArgument(*option);
+        } else if (takes_value && word + 1 != arguments.end()) {
             words.push_back(*++word);
         }
     }
