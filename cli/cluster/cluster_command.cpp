@@ -19,6 +19,7 @@
 #include "cli/cluster/replica_control.h"
 #include "cli/cluster/restore_check_command.h"
 #include "cli/command.h"
+#include "cli/terminal/interrupt.h"
 #include "cli/terminal/replica_numbers.h"
 #include "cli/terminal/shell_quote.h"
 #include "config/fault_model_names.h"
@@ -211,7 +212,13 @@ Answer<Exit> report_start(const Globals& globals, const UpResult& result) {
 
 Answer<Exit> up(const Globals& globals, ClusterArguments& arguments) {
     const config::Cluster cluster = TRY(load_or_create(globals, arguments));
+    const std::atomic<bool>& interrupted = catch_interrupt(SecondInterrupt::ends_program);
     const UpResult result = TRY(bring_up(cluster, globals, arguments.only));
+    if (interrupted) {
+        print_lines(globals, result.replicas, std::nullopt, Json{{"serving", result.serving}});
+        return refuse_interrupted("interrupted; the replicas keep running until you run `loyal cluster down " +
+                                  shell_quoted(cluster.directory.string()) + "`");
+    }
     std::optional<GatewayLine> gateway;
     if (arguments.gateway) {
         gateway = TRY(bring_gateway_up(cluster, globals, arguments.gateway_listen));

@@ -17,6 +17,7 @@
 
 #include "base/fatal.h"
 #include "base/untrusted_json.h"
+#include "cli/terminal/interrupt.h"
 #include "cli/terminal/output.h"
 #include "cli/terminal/replica_numbers.h"
 #include "config/processes.h"
@@ -243,7 +244,7 @@ Answer<void> Starting::wait() {
     (*client)->read(range, [read](const client::ReadResult& result) { read->set_value(result); });
 
     auto deadline = Clock::now() + std::chrono::milliseconds(timeout_ms);
-    while (Clock::now() < deadline) {
+    while (Clock::now() < deadline && interrupt_signal() == 0) {
         look_for_deaths();
         if (!result_.serving && answer.valid() &&
             answer.wait_for(std::chrono::seconds(0)) == std::future_status::ready) {

@@ -82,7 +82,7 @@ def test_an_empty_value_is_refused_by_name_for_every_argument_and_option(tmp_pat
 
 @pytest.mark.parametrize("line, script, name", [
     ("put k v --lease= --hex", "", "--lease"), ("lock l --ttl '' -- true", "", "--ttl"),
-    ("lock l -- ''", "", "command"), ("elect e me --", "", "command"),
+    ("cluster wipe --yes=", "", "--yes"), ("lock l -- ''", "", "command"), ("elect e me --", "", "command"),
     ("txn", "\nput k v --lease ''", "--lease"), ("txn", "\nput k v --ttl=", "--ttl"),
     ("txn", "\ndel k --fence ''", "--fence"), ("txn", "\nget k --rev ''", "--rev"),
     ("shell", "put k v --fence ''", "--fence")])
@@ -140,11 +140,11 @@ NOT_TESTED = {
     r"loyal (put|get|cas|history|verify|status|usage|version|complete|inspect|traitor|clock|disk|pause)"
     r"|loyal (auth|net|fault|evidence|key) \S+|loyal lease (grant|revoke|ttl|list)|loyal lab (list|site|report)"
     r"|loyal keyring (new|show|add-prefix|rotate|activate|share|accept|adopt)|loyal rule list"
-    r"|loyal members( export| withdraw)?|loyal cluster (init|assemble|check|up|status|down|reset|wipe|logs)":
+    r"|loyal members( export| withdraw)?|loyal cluster (init|assemble|check|status|down|reset|wipe|logs)":
         "It ends within its timeout, and leaves the signals as it has inherited them.",
     r"loyal (export|backup|backup verify|restore|cluster check-restore)|loyal-sim (run|shrink|rules)":
         "It runs for as long as its data or its run is large, and never waits idly.",
-    r"loyal (del|compact|defragment|step-clocks|keyring (reencrypt|retire))":
+    r"loyal (del|compact|defragment|step-clocks|cluster up|keyring (reencrypt|retire))":
         "test_interrupted_work.py interrupts these loops, which need large data or a stalled replica.",
     r"loyal (propose \S+|rule (set|remove)|members (replace|add|remove|move|set|change|approve))":
         "It waits in the same loops as `loyal members wait`.",

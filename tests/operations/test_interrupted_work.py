@@ -46,6 +46,13 @@ def test_an_interrupted_defragmentation_says_how_many_replicas_have_finished(job
     assert re.search(r"[0-3] of 4 replicas had finished", interrupt_when(jobs, "loyal defragment", lambda: True))
 
 
+def test_an_interrupted_start_says_that_the_replicas_keep_running(jobs):
+    pid = int((jobs.cluster.folder / "run/replica-3.pid").read_text())
+    os.kill(pid, signal.SIGSTOP)
+    jobs.at_end.callback(os.kill, pid, signal.SIGCONT)
+    assert "keep running until you run `loyal cluster down" in interrupt_when(jobs, "loyal cluster up", lambda: True)
+
+
 def test_a_signal_ends_a_script_of_the_shell_and_not_just_its_current_line(jobs):
     (jobs.directory / "script").write_text("put before v\nwatch idle\nput after v\n")
     assert "interrupted in line 2" in interrupt_when(jobs, "loyal shell < script", lambda: True)
