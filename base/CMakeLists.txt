@@ -3,7 +3,8 @@ loyal_library(loyal_base SOURCES assert.cpp bytes.cpp duration.cpp fast_paths.cp
     connection_estimate.cpp signals.cpp descriptor_limit.cpp last_line.cpp safe_text.cpp quoted_text.cpp PUBLIC tl::expected)
 
 if(LOYAL_PROGRAMS)
-    loyal_library(loyal_help COLD SOURCES empty_arguments.cpp help_format.cpp path_arguments.cpp
+    loyal_library(loyal_help COLD
+        SOURCES arguments/empty_arguments.cpp arguments/help_format.cpp arguments/path_arguments.cpp
         PRIVATE loyal_base CLI11::CLI11)
     # loyal_daemon: the process setup, log and connection limits that loyald and loyal-gateway share.
     loyal_library(loyal_daemon SOURCES connection_slots.cpp daemon.cpp log_queue.cpp

@@ -9,9 +9,9 @@
 #include <fmt/format.h>
 #include <CLI/CLI.hpp>
 
+#include "base/arguments/empty_arguments.h"
+#include "base/arguments/help_format.h"
 #include "base/duration.h"
-#include "base/empty_arguments.h"
-#include "base/help_format.h"
 #include "cli/terminal/choice.h"
 #include "cli/terminal/unknown_word.h"
 #include "crypto/identity.h"

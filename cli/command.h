@@ -30,7 +30,7 @@ struct CommandContext {
 };
 
 // Adds a subcommand that also accepts the global options. `example` is printed at the end of its help text. The first
-// line of `description` is the summary for the list of commands; base/help_format.h describes the layout.
+// line of `description` is the summary for the list of commands; base/arguments/help_format.h describes the layout.
 CLI::App* add_command(CLI::App& parent, const std::string& name, const std::string& description,
                       const std::string& example);
 // Registers `action` as the code to run when the user selects `command` itself, rather than one of its subcommands.

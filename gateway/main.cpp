@@ -12,11 +12,11 @@
 #include <optional>
 #include <thread>
 
+#include "base/arguments/empty_arguments.h"
+#include "base/arguments/help_format.h"
 #include "base/daemon.h"
 #include "base/descriptor_limit.h"
 #include "base/duration.h"
-#include "base/empty_arguments.h"
-#include "base/help_format.h"
 #include "base/signals.h"
 #include "config/address_overrides.h"
 #include "config/epochs.h"

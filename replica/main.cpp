@@ -9,10 +9,10 @@
 #include <exception>
 #include <thread>
 
+#include "base/arguments/empty_arguments.h"
+#include "base/arguments/help_format.h"
 #include "base/daemon.h"
 #include "base/fast_paths.h"
-#include "base/empty_arguments.h"
-#include "base/help_format.h"
 #include "base/safe_text.h"
 #include "base/signals.h"
 #include "crypto/bulk_cipher.h"

@@ -10,8 +10,8 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
+#include "base/arguments/path_arguments.h"
 #include "base/files.h"
-#include "base/path_arguments.h"
 #include "cli/cluster/backup_keys.h"
 #include "cli/cluster/backup_metrics.h"
 #include "cli/command.h"

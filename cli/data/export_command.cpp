@@ -13,7 +13,7 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
-#include "base/path_arguments.h"
+#include "base/arguments/path_arguments.h"
 #include "cli/command.h"
 #include "cli/data/export_file.h"
 #include "cli/data/transfer_progress.h"

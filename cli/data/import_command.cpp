@@ -18,8 +18,8 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
+#include "base/arguments/path_arguments.h"
 #include "base/files.h"
-#include "base/path_arguments.h"
 #include "cli/command.h"
 #include "cli/data/dialect_options.h"
 #include "cli/data/import_state.h"

@@ -14,7 +14,7 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
-#include "base/path_arguments.h"
+#include "base/arguments/path_arguments.h"
 #include "cli/command.h"
 #include "cli/data/item_text.h"
 #include "cli/data/txn_script.h"

@@ -8,7 +8,7 @@
 #include <fmt/format.h>
 #include <CLI/CLI.hpp>
 
-#include "base/empty_arguments.h"
+#include "base/arguments/empty_arguments.h"
 #include "base/limits.h"
 #include "cli/records/encoding.h"
 #include "cli/terminal/bytes_argument.h"

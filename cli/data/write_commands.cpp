@@ -7,8 +7,8 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
+#include "base/arguments/path_arguments.h"
 #include "base/limits.h"
-#include "base/path_arguments.h"
 #include "cli/command.h"
 #include "cli/data/item_text.h"
 #include "cli/data/part_size.h"

@@ -5,8 +5,8 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
+#include "base/arguments/path_arguments.h"
 #include "base/files.h"
-#include "base/path_arguments.h"
 #include "cli/cluster/policy_settings.h"
 #include "cli/cluster/policy_text.h"
 #include "cli/command.h"

@@ -6,7 +6,7 @@
 
 #include <CLI/CLI.hpp>
 
-#include "base/path_arguments.h"
+#include "base/arguments/path_arguments.h"
 #include "cli/shell/words.h"
 #include "cli/terminal/terminal_text.h"
 #include "cli/terminal/unknown_word.h"

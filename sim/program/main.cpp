@@ -12,8 +12,8 @@
 #include <random>
 #include <thread>
 
-#include "base/empty_arguments.h"
-#include "base/help_format.h"
+#include "base/arguments/empty_arguments.h"
+#include "base/arguments/help_format.h"
 #include "base/limits.h"
 #include "base/signals.h"
 #include "consensus/rules.h"

@@ -1,4 +1,4 @@
-#include "base/help_format.h"
+#include "base/arguments/help_format.h"
 
 #include <sys/ioctl.h>
 #include <unistd.h>
@@ -15,7 +15,7 @@
 
 #include <CLI/CLI.hpp>
 
-#include "base/path_arguments.h"
+#include "base/arguments/path_arguments.h"
 #include "base/safe_text.h"
 
 namespace loyal {

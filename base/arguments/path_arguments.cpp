@@ -1,4 +1,4 @@
-#include "base/path_arguments.h"
+#include "base/arguments/path_arguments.h"
 
 #include <algorithm>
 #include <set>

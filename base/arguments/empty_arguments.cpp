@@ -1,4 +1,4 @@
-#include "base/empty_arguments.h"
+#include "base/arguments/empty_arguments.h"
 
 #include <algorithm>
 #include <set>

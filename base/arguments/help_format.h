@@ -14,7 +14,8 @@ class App;
 namespace loyal {
 
 // Makes `app`, and the subcommands that are added to it afterwards, print their `--help` in LoyalKV's layout, and
-// escape the arguments that a usage error quotes. It also makes `-` as a path a usage error (base/path_arguments.h).
+// escape the arguments that a usage error quotes. It also makes `-` as a path a usage error
+// (base/arguments/path_arguments.h).
 void use_help_format(CLI::App& app);
 
 }  // namespace loyal
