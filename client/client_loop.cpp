@@ -8,6 +8,7 @@
 #include <boost/asio/post.hpp>
 
 #include "base/assert.h"
+#include "base/boot_clock.h"
 #include "base/connection_estimate.h"
 #include "client/cluster_view.h"
 #include "client/loop/loop_thread.h"
@@ -22,9 +23,7 @@ using consensus::ReplicaId;
 using consensus::ReplicaIndex;
 
 std::uint64_t Client::State::since_boot_ms() {
-    timespec now{};
-    ::clock_gettime(CLOCK_BOOTTIME, &now);
-    return static_cast<std::uint64_t>(now.tv_sec) * 1'000 + static_cast<std::uint64_t>(now.tv_nsec) / 1'000'000;
+    return static_cast<std::uint64_t>(BootClock::now().time_since_epoch() / std::chrono::milliseconds(1));
 }
 
 namespace {

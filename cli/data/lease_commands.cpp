@@ -7,6 +7,7 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
+#include "base/boot_clock.h"
 #include "cli/command.h"
 #include "cli/data/item_text.h"
 #include "cli/terminal/broken_pipe.h"
@@ -64,10 +65,10 @@ Answer<Exit> revoke(const Globals& globals, const std::string& text) {
 
 // Sleeps for `time`. Returns false if a signal interrupted the process.
 bool sleep_until_interrupted(std::chrono::milliseconds time, const std::atomic<bool>& interrupted) {
-    const auto end = std::chrono::steady_clock::now() + time;
-    while (!interrupted && std::chrono::steady_clock::now() < end) {
+    const auto end = BootClock::now() + time;
+    while (!interrupted && BootClock::now() < end) {
         std::this_thread::sleep_for(
-            std::min<std::chrono::nanoseconds>(std::chrono::milliseconds(50), end - std::chrono::steady_clock::now()));
+            std::min<std::chrono::nanoseconds>(std::chrono::milliseconds(50), end - BootClock::now()));
     }
     return !interrupted;
 }
@@ -78,14 +79,13 @@ Answer<Exit> keep_alive(const Globals& globals, const std::string& text, bool on
     Connection connection = TRY(connect(globals));
     const std::atomic<bool>& interrupted = catch_interrupt(SecondInterrupt::ends_program);
     const BrokenPipeAsError broken_pipe;
-    using SteadyClock = std::chrono::steady_clock;
-    std::optional<SteadyClock::time_point> good_until;
+    std::optional<BootClock::time_point> good_until;
     while (true) {
-        const auto sent = SteadyClock::now();
+        const auto sent = BootClock::now();
         const client::WriteResult result = connection.client->write_sync(kvstore::LeaseKeepAlive{lease});
         const Answer<void> answer = judge(result);
         const bool may_be_saved =
-            good_until && SteadyClock::now() < *good_until && !answer && answer.error().exit != Exit::negative;
+            good_until && BootClock::now() < *good_until && !answer && answer.error().exit != Exit::negative;
         if (!answer && !may_be_saved) {
             return tl::unexpected(answer.error());
         }
@@ -94,7 +94,7 @@ Answer<Exit> keep_alive(const Globals& globals, const std::string& text, bool on
             const std::uint64_t left_ms = kvstore::decode_count(result.outcome.result).value_or(0);
             good_until = sent + std::chrono::milliseconds(left_ms);
             wait = std::chrono::milliseconds(left_ms / 3) -
-                   std::chrono::floor<std::chrono::milliseconds>(SteadyClock::now() - sent);
+                   std::chrono::floor<std::chrono::milliseconds>(BootClock::now() - sent);
             if (globals.format == OutputFormat::json) {
                 print_json(Json{{"lease", lease.value}, {"left_ms", left_ms}});
             } else {

@@ -17,6 +17,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/boot_clock.h"
 #include "base/files.h"
 #include "cli/lock/process_tree.h"
 #include "cli/terminal/descriptors.h"
@@ -24,7 +25,6 @@
 namespace loyal::cli {
 namespace {
 
-using GuardClock = std::chrono::steady_clock;
 using GuardKind = GuardMessage::Kind;
 
 constexpr std::chrono::milliseconds kill_interval(10);
@@ -65,8 +65,9 @@ class HelperChannel {
     // Waits until a message or a signal arrives, or `loyal` exits, and returns the messages. It also consumes
     // SIGCHLD, so the caller must reap its children after each call.
     [[nodiscard]] std::vector<GuardMessage> wait(std::chrono::milliseconds time) {
+        // The timeout does not count a suspend, so it must be short.
         std::array<pollfd, 2> entries = {{{socket_.get(), POLLIN, 0}, {signals_.get(), POLLIN, 0}}};
-        (void)::poll(entries.data(), entries.size(), static_cast<int>(std::clamp<long>(time.count(), 0, 60'000)));
+        (void)::poll(entries.data(), entries.size(), static_cast<int>(std::clamp<long>(time.count(), 0, 1'000)));
         report_signals();
         std::vector<GuardMessage> messages;
         while (socket_.valid()) {
@@ -148,18 +149,18 @@ class CommandGuard {
         channel_.send({GuardKind::forked});
         while (true) {
             // The pause grows while a process survives SIGKILL.
-            const auto left = std::chrono::ceil<std::chrono::milliseconds>(next_step_at() - GuardClock::now());
+            const auto left = std::chrono::ceil<std::chrono::milliseconds>(next_step_at() - BootClock::now());
             for (const GuardMessage& message : channel_.wait(std::max(std::chrono::abs(left), kill_interval))) {
                 handle(message);
             }
             const bool has_children = reap();
             if (channel_.is_closed()) {
                 terminate(termination_grace);
-            } else if (!kill_at_ && GuardClock::now() >= next_step_at()) {
+            } else if (!kill_at_ && BootClock::now() >= next_step_at()) {
                 channel_.send({GuardKind::expiring});
                 terminate(termination_grace);
             }
-            if (kill_at_ && (!has_children || (GuardClock::now() >= next_step_at() && !kill_all()))) {
+            if (kill_at_ && (!has_children || (BootClock::now() >= next_step_at() && !kill_all()))) {
                 ::_exit(0);
             }
         }
@@ -167,14 +168,14 @@ class CommandGuard {
 
  private:
     // Returns the time for SIGTERM, or for SIGKILL once SIGTERM has been sent.
-    [[nodiscard]] GuardClock::time_point next_step_at() const {
+    [[nodiscard]] BootClock::time_point next_step_at() const {
         return kill_at_ ? std::min(*kill_at_, held_until_) : held_until_ - warning_;
     }
 
     void handle(const GuardMessage& message) {
         const int number = static_cast<int>(message.value);
         switch (message.kind) {
-            case GuardKind::held_until: return extend(GuardClock::time_point(GuardClock::duration(message.value)));
+            case GuardKind::held_until: return extend(BootClock::time_point(BootClock::duration(message.value)));
             case GuardKind::signal_command: return signal_command(number);
             case GuardKind::signal_job: return signal_job(number, false);
             case GuardKind::signal_group: return signal_job(number, true);
@@ -195,8 +196,8 @@ class CommandGuard {
         }
     }
 
-    void extend(GuardClock::time_point until) {
-        if (GuardClock::now() >= until - warning_) {
+    void extend(BootClock::time_point until) {
+        if (BootClock::now() >= until - warning_) {
             return;
         }
         held_until_ = until;
@@ -257,7 +258,7 @@ class CommandGuard {
     // Sends SIGTERM to each descendant that has not had it yet, and sets the time for SIGKILL.
     void terminate(std::chrono::milliseconds grace, bool callers_group_had_sigterm = false) {
         const bool has_begun = kill_at_.has_value();
-        kill_at_ = std::min(GuardClock::now() + grace, kill_at_.value_or(GuardClock::time_point::max()));
+        kill_at_ = std::min(BootClock::now() + grace, kill_at_.value_or(BootClock::time_point::max()));
         if (has_begun) {
             return;
         }
@@ -281,9 +282,9 @@ class CommandGuard {
     pid_t command_;     // 0 once it is reaped.
     FileHandle start_;  // Open until the command starts.
     HelperChannel channel_;
-    GuardClock::time_point held_until_ = GuardClock::time_point::max();
-    std::optional<GuardClock::time_point> kill_at_;  // Set once the termination has begun.
-    std::optional<pid_t> terminated_group_;          // The process group to which SIGTERM was forwarded.
+    BootClock::time_point held_until_ = BootClock::time_point::max();
+    std::optional<BootClock::time_point> kill_at_;  // Set once the termination has begun.
+    std::optional<pid_t> terminated_group_;         // The process group to which SIGTERM was forwarded.
 };
 
 [[noreturn]] void run_guard(const GuardPlan& plan, const struct sigaction& on_child) {

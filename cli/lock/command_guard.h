@@ -24,7 +24,7 @@ namespace loyal::cli {
 struct GuardMessage {
     enum class Kind : std::uint8_t {
         // To the guard:
-        held_until,      // The value is a time of steady_clock. The first one that is late enough starts the command.
+        held_until,      // The value is a time of BootClock. The first one that is late enough starts the command.
         signal_command,  // The value is a signal for the command alone.
         signal_job,      // The value is a signal for the command and the descendants in its process group.
         signal_group,    // The same, but the process group of `loyal` has received the signal already.

@@ -24,8 +24,6 @@
 namespace loyal::cli {
 namespace {
 
-using HeldClock = std::chrono::steady_clock;
-
 // Also the delay before a signal is forwarded. timeout(1) signals its child and then its process group, and killall(1)
 // one process after the other; both count as one signal.
 constexpr std::chrono::milliseconds supervision_interval(20);
@@ -213,7 +211,7 @@ class CommandSupervisor {
         sync();
         witness_.signals.clear();
         guard_.signals.clear();
-        std::optional<HeldClock::time_point> forward_at;
+        std::optional<BootClock::time_point> forward_at;
         while (guard_.socket.valid()) {
             report_lease();
             if (status_ && !std::exchange(has_released_guard_, true)) {
@@ -221,8 +219,8 @@ class CommandSupervisor {
                 release_guard();
             }
             if (!forward_at && (CountedSignals::has_any() || !witness_.signals.empty() || !guard_.signals.empty())) {
-                forward_at = HeldClock::now() + supervision_interval;
-            } else if (forward_at && HeldClock::now() >= *forward_at) {
+                forward_at = BootClock::now() + supervision_interval;
+            } else if (forward_at && BootClock::now() >= *forward_at) {
                 forward_at.reset();
                 forward_signals();
                 CountedSignals::stop_if_requested();
@@ -232,7 +230,7 @@ class CommandSupervisor {
     }
 
     void report_lease() {
-        const std::optional<HeldClock::time_point> until = command_.held_until();
+        const std::optional<BootClock::time_point> until = command_.held_until();
         if (!until && !std::exchange(is_lock_lost_, true)) {
             guard_.send({Kind::terminate});
             note_termination("the lock was lost");
@@ -289,8 +287,8 @@ class CommandSupervisor {
             helper->send({Kind::sync});
             ++helper->unanswered_syncs;
         }
-        const HeldClock::time_point end = HeldClock::now() + sync_wait_max;
-        while (!(witness_.is_synced() && guard_.is_synced()) && HeldClock::now() < end) {
+        const BootClock::time_point end = BootClock::now() + sync_wait_max;
+        while (!(witness_.is_synced() && guard_.is_synced()) && BootClock::now() < end) {
             receive();
         }
     }
@@ -337,7 +335,7 @@ class CommandSupervisor {
     const HeldCommand& command_;
     const CountedSignals signals_;
     Helper witness_, guard_;
-    HeldClock::time_point reported_until_;
+    BootClock::time_point reported_until_;
     std::set<int> received_;     // The signals that were forwarded, or reached the command directly.
     std::optional<int> status_;  // The command's wait status.
     int error_ = 0;              // The errno that kept the command from starting.

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/boot_clock.h"
 #include "cli/terminal/failure.h"
 
 namespace loyal::cli {
@@ -18,7 +19,7 @@ struct HeldCommand {
     std::vector<std::pair<std::string, std::string>> variables;  // Added to the command's environment.
     std::chrono::milliseconds ttl{};
     // Returns the time before which the lease cannot expire, or nullopt once the lock is lost. It must not block.
-    std::function<std::optional<std::chrono::steady_clock::time_point>()> held_until;
+    std::function<std::optional<BootClock::time_point>()> held_until;
 };
 
 struct HeldCommandOutcome {

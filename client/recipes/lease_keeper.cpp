@@ -16,7 +16,7 @@ namespace {
 
 constexpr int renewals_per_ttl_max = 10;
 constexpr std::size_t pending_renewals_max = 8;
-constexpr milliseconds renewal_poll_interval{20};
+constexpr milliseconds renewal_poll_interval{20}, sleep_max{1'000};
 
 }  // namespace
 
@@ -24,7 +24,7 @@ LeaseKeeper::LeaseKeeper(Client& client, kvstore::LeaseId lease, std::uint64_t t
     : client_(client),
       lease_(lease),
       ttl_(ttl_ms),
-      good_until_((granted + milliseconds(ttl_ms)).time_since_epoch().count()),
+      good_until_(BootClock::now() - (Clock::now() - granted) + milliseconds(ttl_ms)),
       thread_([this] { run(); }) {}
 
 LeaseKeeper::~LeaseKeeper() {
@@ -39,7 +39,7 @@ void LeaseKeeper::stop() {
 }
 
 bool LeaseKeeper::is_lost() const {
-    return ended_ || Clock::now().time_since_epoch().count() >= good_until_;
+    return ended_ || BootClock::now() >= good_until();
 }
 
 std::string LeaseKeeper::why() const {
@@ -52,11 +52,12 @@ std::string LeaseKeeper::why() const {
 }
 
 Answer<std::unique_ptr<LeaseKeeper>> LeaseKeeper::grant(Client& client, std::uint64_t ttl_ms, const CallOptions& call) {
-    const Clock::time_point sent = Clock::now();
+    const BootClock::time_point sent = BootClock::now();
     const WriteResult granted = client.write_sync(kvstore::LeaseGrant{ttl_ms}, call);
     TRY(answer_to(granted));
     const std::uint64_t id = TRY(kvstore::decode_count(granted.outcome.result).map_error(undecodable));
-    return std::make_unique<LeaseKeeper>(client, kvstore::LeaseId(id), ttl_ms, sent);
+    return std::make_unique<LeaseKeeper>(client, kvstore::LeaseId(id), ttl_ms,
+                                         Clock::now() - (BootClock::now() - sent));
 }
 
 Answer<void> LeaseKeeper::revoke(const CallOptions& call) {
@@ -69,7 +70,7 @@ Answer<void> LeaseKeeper::revoke(const CallOptions& call) {
 // response extended the lease.
 bool LeaseKeeper::renew() {
     struct Pending {
-        Clock::time_point sent;
+        BootClock::time_point sent;
         std::future<WriteResult> result;
     };
     bool renewed = false;
@@ -79,7 +80,7 @@ bool LeaseKeeper::renew() {
         const bool done = result.certainty == Certainty::done;
         renewed = done && result.outcome.status == kvstore::Status::ok;
         if (renewed) {
-            good_until_ = std::max(good_until_.load(), (renewal.sent + ttl_).time_since_epoch().count());
+            good_until_ = std::max(good_until_.load(), renewal.sent + ttl_);
             return;
         }
         ended_ = ended_ || (done && result.outcome.status == kvstore::Status::no_lease);
@@ -87,9 +88,9 @@ bool LeaseKeeper::renew() {
         last_error_ = result.why;
     };
     std::vector<Pending> pending;
-    Clock::time_point next = Clock::now();
+    BootClock::time_point next = BootClock::now();
     do {
-        if (const auto now = Clock::now(); now >= next && pending.size() < pending_renewals_max) {
+        if (const auto now = BootClock::now(); now >= next && pending.size() < pending_renewals_max) {
             pending.push_back({now, client_.write(kvstore::LeaseKeepAlive{lease_}, {.stop = stopping_.get_token()})});
             next = now + ttl_ / renewals_per_ttl_max;
         }
@@ -108,12 +109,16 @@ void LeaseKeeper::run() {
     const milliseconds soon = std::clamp(ttl_ / 20, milliseconds(50), milliseconds(1'000));
     // The TTL runs from when a renewal was sent. The slower its response was, the sooner the next one is due.
     const auto until_due = [&] {
-        const Clock::duration age = Clock::now() - (good_until() - ttl_);
+        const Clock::duration age = BootClock::now() - (good_until() - ttl_);
         return std::max<Clock::duration>(ttl_ / 3 - 2 * age, ttl_ / renewals_per_ttl_max) - age;
     };
-    Clock::duration next = until_due();
-    while (pause_for(next, stopping_.get_token()) && !ended_) {
-        next = renew() ? until_due() : Clock::duration(soon);
+    // A sleep does not count a suspend, so it must be short.
+    BootClock::time_point next = BootClock::now() + until_due();
+    while (pause_for(std::min<Clock::duration>(next - BootClock::now(), sleep_max), stopping_.get_token()) && !ended_) {
+        if (BootClock::now() >= next) {
+            const Clock::duration wait = renew() ? until_due() : Clock::duration(soon);
+            next = BootClock::now() + wait;
+        }
     }
 }
 

@@ -1,9 +1,9 @@
 // LeaseKeeper renews a lease from a background thread, and reports when the lease must be considered lost. A lease is
 // lost if the cluster responds that it does not exist, or if no renewal has succeeded within its TTL.
 //
-// The keeper measures the TTL on the local monotonic clock, from when it sent the last successful renewal. The cluster
-// expires the lease later than that (docs/develop/transactions.md). Even so, only a fencing token guarantees mutual
-// exclusion.
+// The keeper measures the TTL on a monotonic clock that includes suspends, from when it sent the last successful
+// renewal. The cluster expires the lease later than that (docs/develop/transactions.md). Even so, only a fencing token
+// guarantees mutual exclusion.
 #pragma once
 
 #include <atomic>
@@ -12,6 +12,7 @@
 #include <string>
 #include <thread>
 
+#include "base/boot_clock.h"
 #include "client/recipes/answer.h"
 
 namespace loyal::client {
@@ -35,7 +36,7 @@ class LeaseKeeper {
     [[nodiscard]] kvstore::LeaseId lease() const { return lease_; }
     [[nodiscard]] bool is_lost() const;
     // Returns the time before which the lease cannot expire. It can still be revoked.
-    [[nodiscard]] Clock::time_point good_until() const { return Clock::time_point(Clock::duration(good_until_)); }
+    [[nodiscard]] BootClock::time_point good_until() const { return good_until_; }
     // Returns a human-readable reason why the lease was lost. Meaningful only if is_lost() is true.
     [[nodiscard]] std::string why() const;
     // Stops renewing the lease, without revoking it.
@@ -50,7 +51,7 @@ class LeaseKeeper {
     Client& client_;
     const kvstore::LeaseId lease_;
     const std::chrono::milliseconds ttl_;
-    std::atomic<Clock::rep> good_until_;
+    std::atomic<BootClock::time_point> good_until_;
     std::atomic<bool> ended_ = false;  // True once the cluster has responded that the lease no longer exists.
     mutable std::mutex mutex_;
     std::stop_source stopping_;

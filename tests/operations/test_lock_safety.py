@@ -7,7 +7,7 @@ import uuid
 
 import pytest
 from jobs import Jobs, Terminal, content, process_status, state_of
-from rig import PATIENCE_S, Cluster, run, soon
+from rig import PATIENCE_S, PROGRAMS, Cluster, run, soon
 
 # The command ignores SIGTERM. It has a child, and an orphaned descendant in a session of its own.
 STUBBORN = """trap '' TERM
@@ -74,6 +74,17 @@ def test_a_holder_that_cannot_reach_the_cluster_kills_its_command(cluster, tmp_p
     cluster.loyal("cluster down")
     assert holder.wait(PATIENCE_S) == 1 and "could not be renewed" in jobs.errors()
     assert {state_of(pid) for pid in pids} == {"Z"}
+
+
+@pytest.mark.parametrize("line", ["lock l --ttl 1h", "lock l --ttl 1h -- sleep 999", "lease keep-alive {lease}"])
+def test_a_holder_that_wakes_up_after_its_ttl_knows_that_its_lease_is_gone(cluster, tmp_path, at_end, line):
+    line = line.format(lease=cluster.loyal("lease grant 1h").strip())
+    holder = Jobs(cluster, tmp_path, at_end).start(f"env LD_PRELOAD={PROGRAMS}/loyal_suspended_clock.so loyal {line}",
+                                                   stdout=subprocess.PIPE)
+    assert holder.stdout.readline()
+    cluster.loyal("cluster down")  # Only its own clock can tell the holder.
+    (tmp_path / "resumed").touch()
+    assert holder.wait(PATIENCE_S) in ((1,) if "lock" in line else (3, 4))
 
 
 def test_renewals_keep_the_command_running_beyond_the_ttl(jobs, name):
