@@ -6,10 +6,45 @@
 
 namespace loyal::client {
 
+namespace {
+
+constexpr std::uint64_t far_ahead_ms = 30'000;
+constexpr std::uint64_t unconfirmed_report_ms_max = 5'000;
+
+}  // namespace
+
+// Lowers the expired reports to the estimate, which this never changes. A block's timestamp expires as soon as its
+// sender reports an earlier one. A WELCOME does not, because an idle cluster's newest block is older than its clocks.
+void ClusterClock::expire_unconfirmed(consensus::ReplicaIndex sender, consensus::Hlc hlc, std::uint64_t now_ms) {
+    std::size_t current = 0;
+    std::uint64_t lowest_ms = UINT64_MAX, highest_ms = 0;
+    for (const Report& report : reports_) {
+        current += report.is_current ? 1 : 0;
+        lowest_ms = report.given ? std::min(lowest_ms, report.carried_to(now_ms)) : lowest_ms;
+        highest_ms = report.given ? std::max(highest_ms, report.carried_to(now_ms)) : highest_ms;
+    }
+    // With fewer than 2f+1 reports, the estimate may be a Byzantine replica's low time.
+    if (current < 2 * w_ - 1 || highest_ms <= lowest_ms + far_ahead_ms) {
+        return;
+    }
+    const std::uint64_t believed = believed_ms(now_ms).value_or(highest_ms);
+    for (std::size_t i = 0; i < reports_.size(); ++i) {
+        Report& report = reports_[i];
+        const bool is_retracted =
+            i == sender.value && report.wall_ms != welcomed_ms_[i] && hlc.wall_ms() + far_ahead_ms < report.wall_ms;
+        if (report.given && report.carried_to(now_ms) > believed + far_ahead_ms &&
+            (is_retracted || now_ms > report.at_ms + unconfirmed_report_ms_max)) {
+            report.wall_ms = believed;
+            report.at_ms = now_ms;
+        }
+    }
+}
+
 void ClusterClock::report(consensus::ReplicaIndex replica, consensus::Hlc hlc, std::uint64_t now_ms) {
     if (replica.value >= reports_.size()) {
         return;
     }
+    expire_unconfirmed(replica, hlc, now_ms);
     Report& report = reports_[replica.value];
     if (!report.given || hlc.wall_ms() > report.carried_to(now_ms)) {
         report = {true, hlc.wall_ms(), now_ms};
@@ -20,7 +55,7 @@ void ClusterClock::report(consensus::ReplicaIndex replica, consensus::Hlc hlc, s
 // A WELCOME that is merely old, because this process was paused, still shows that the time advances. A busy cluster
 // whose time stands still gains a few milliseconds from the timestamps' counter.
 void ClusterClock::welcomed(consensus::ReplicaIndex replica, consensus::Hlc hlc, std::uint64_t now_ms) {
-    constexpr std::uint64_t counted_ms_max = 100, far_ahead_ms = 30'000;
+    constexpr std::uint64_t counted_ms_max = 100;
     if (replica.value >= reports_.size()) {
         return;
     }

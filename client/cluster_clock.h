@@ -9,6 +9,9 @@
 // - If they report too low a time, they have no effect once f+1 honest replicas have reported. Until then the estimate
 //   may be too low, which only makes a request expire unexecuted and be signed again.
 //
+// Replicas may be Byzantine one after another, so a report that is far above the estimate expires unless others confirm
+// it. Otherwise the false times of former liars would add up to f+1.
+//
 // Not thread-safe.
 #pragma once
 
@@ -57,6 +60,8 @@ class ClusterClock {
             return wall_ms + (now_ms > at_ms ? now_ms - at_ms : 0);
         }
     };
+    void expire_unconfirmed(consensus::ReplicaIndex sender, consensus::Hlc hlc, std::uint64_t now_ms);
+
     std::vector<Report> reports_;
     std::vector<std::uint64_t> welcomed_ms_;  // The time in each replica's last WELCOME.
     Report agreed_;

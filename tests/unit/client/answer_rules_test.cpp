@@ -66,6 +66,47 @@ TEST(ClientClusterTimeEstimate, the_timestamp_of_a_committed_block_raises_or_res
     EXPECT_EQ(clock.believed_ms(25), 8'005U);
 }
 
+constexpr std::uint64_t true_ms = 100'000'000, false_ms = true_ms + 3'600'000;
+
+ClusterClock welcomed_by(std::uint16_t replicas) {
+    ClusterClock clock(4, 2);
+    for (std::uint16_t i = 0; i < replicas; ++i) {
+        clock.welcomed(ReplicaIndex(i), at(true_ms), 0);
+    }
+    return clock;
+}
+
+TEST(ClientClusterTimeEstimate, a_false_timestamp_expires_with_the_next_report_of_its_replica) {
+    ClusterClock clock = welcomed_by(4);
+    clock.report(ReplicaIndex(1), at(false_ms), 10);
+    clock.report(ReplicaIndex(1), at(1'000), 20);  // The newest block of an idle cluster is old.
+    clock.report(ReplicaIndex(2), at(false_ms), 30);
+    EXPECT_EQ(clock.believed_ms(30), true_ms + 30);
+}
+
+TEST(ClientClusterTimeEstimate, a_time_that_no_other_replica_confirms_expires_even_if_its_replica_is_silent) {
+    ClusterClock clock = welcomed_by(3);
+    clock.welcomed(ReplicaIndex(3), at(false_ms), 0);
+    clock.report(ReplicaIndex(2), at(false_ms), 10'000);
+    EXPECT_EQ(clock.believed_ms(10'000), true_ms + 10'000);
+}
+
+TEST(ClientClusterTimeEstimate, after_a_pause_the_first_welcome_survives_an_old_timestamp_until_a_second_confirms_it) {
+    constexpr std::uint64_t resumed_ms = true_ms + 3'600'000;
+    ClusterClock clock = welcomed_by(4);
+    clock.welcomed(ReplicaIndex(0), at(resumed_ms), 10);
+    clock.report(ReplicaIndex(0), at(1'000), 20);
+    clock.welcomed(ReplicaIndex(1), at(resumed_ms + 20), 30);
+    EXPECT_EQ(clock.believed_ms(30), resumed_ms + 20);
+}
+
+TEST(ClientClusterTimeEstimate, a_byzantine_replica_with_a_low_time_cannot_make_a_true_report_expire) {
+    ClusterClock clock = welcomed_by(1);
+    clock.welcomed(ReplicaIndex(1), at(1'000), 0);
+    clock.welcomed(ReplicaIndex(2), at(true_ms + 60'000), 60'000);
+    EXPECT_EQ(clock.believed_ms(60'000), true_ms + 60'000);
+}
+
 RC_GTEST_PROP(ClientClusterTimeEstimate, the_estimate_lies_within_the_honest_reports, ()) {
     const auto n = *rc::gen::element<std::size_t>(4, 5, 7, 10);
     const Quorum quorum = Quorum::of(FaultModel::byzantine, n);
