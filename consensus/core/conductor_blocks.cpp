@@ -209,7 +209,7 @@ void Core::Conductor::accept_held() {
         gaps_.accepted(parent, next->block->header);
         if (times_primary()) {
             turnaround_.accepted(*next->block, proposals_.pool(), ranking_.on_trial(voter_.primary()),
-                                 pacemaker_.allowance_ms(), instant());
+                                 {pacemaker_.slow_disk_ms(), pacemaker_.slow_votes_ms()}, instant());
         }
     }
     proposals_.drop_held(voter_.head_in_view() ? voter_.head().height : Height(0));

@@ -19,6 +19,7 @@ void Core::Conductor::on_tick() {
     exposed_checks_ = 0;
     distances_.expire(tick_);
     pacemaker_.watch_disk(tick_);
+    turnaround_.syncing(pacemaker_.pending_sync_ms(tick_));
     if (chain_.halted()) {
         return;
     }

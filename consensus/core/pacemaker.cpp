@@ -64,11 +64,14 @@ std::uint64_t Pacemaker::slow_disk_ms() const {
     return setup_.options.adaptive && setup_.rules.has("T8-disk") ? unless_fast(2 * sync_ms_.value()) : 0;
 }
 
+std::uint64_t Pacemaker::slow_votes_ms() const {
+    return setup_.options.adaptive && setup_.rules.has("T8-votes") ? voting_times_.confirmed_ms() : 0;
+}
+
 // The local disk needs no confirmation, because others can lengthen a write only by its size. Any other cause of delay
 // must have shown under f+1 primaries.
 std::uint64_t Pacemaker::allowance_ms() const {
-    const bool confirms = setup_.options.adaptive && setup_.rules.has("T8-votes");
-    return std::max(slow_disk_ms(), confirms ? voting_times_.confirmed_ms() : 0);
+    return std::max(slow_disk_ms(), slow_votes_ms());
 }
 
 std::uint64_t Pacemaker::least_progress_ms() const {
@@ -346,9 +349,13 @@ void Pacemaker::voted(std::uint64_t appended_tick, std::uint64_t tick) {
     voting_times_.add(primary_, unless_fast(block_ms_ - std::min(block_ms_, network_ms)), setup_.ms_of(tick));
 }
 
+std::uint64_t Pacemaker::pending_sync_ms(std::uint64_t tick) const {
+    return syncing_.empty() ? 0 : setup_.ms_of(tick - syncing_.front().second);
+}
+
 void Pacemaker::watch_disk(std::uint64_t tick) {
     if (!syncing_.empty()) {
-        sync_ms_.add(setup_.ms_of(tick - syncing_.front().second), setup_.ms_of(tick));
+        sync_ms_.add(pending_sync_ms(tick), setup_.ms_of(tick));
     }
 }
 

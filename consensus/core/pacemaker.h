@@ -138,10 +138,12 @@ class Pacemaker {
     [[nodiscard]] std::uint64_t progress_ticks(View view) const;
     // Returns the same, or the shorter timeout that applies until the view's first commit (L2).
     [[nodiscard]] std::uint64_t current_progress_ticks(View view) const;
-    // Returns the time that the timeouts allow for the votes on one block, or 0 if the cluster is fast (T8).
-    [[nodiscard]] std::uint64_t allowance_ms() const;
     // Returns the time that this replica's disk needs for both voting rounds, or 0 if the disk is fast (T8).
     [[nodiscard]] std::uint64_t slow_disk_ms() const;
+    // Returns the voting time that f+1 primaries have recently needed, or 0 if the votes are fast (T8).
+    [[nodiscard]] std::uint64_t slow_votes_ms() const;
+    // Returns for how long the oldest pending log write has been running, or 0 if none is pending.
+    [[nodiscard]] std::uint64_t pending_sync_ms(std::uint64_t tick) const;
     // Returns true if no block has been committed for so long that deferred log records should be written.
     [[nodiscard]] bool is_idle(std::uint64_t tick) const;
     // Returns the currently assumed upper bound on network delay. It is used to decide whether a proposal's timestamp
@@ -169,6 +171,8 @@ class Pacemaker {
     [[nodiscard]] std::uint64_t doubled(std::uint64_t ms) const;
     [[nodiscard]] std::uint64_t progress_ms(View view) const { return progress_ms(view, backoff_); }
     [[nodiscard]] std::uint64_t progress_ms(View view, std::uint64_t backoff) const;
+    // Returns the time that the timeouts allow for the votes on one block, or 0 if the cluster is fast (T8).
+    [[nodiscard]] std::uint64_t allowance_ms() const;
     [[nodiscard]] std::uint64_t least_progress_ms() const;
     [[nodiscard]] std::uint64_t first_progress_ticks(View view) const;
     // A primary that was recently replaced after a timeout gets a shorter timeout on its next turn. Returns the lower

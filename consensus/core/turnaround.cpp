@@ -27,6 +27,12 @@ constexpr std::uint64_t slow_ms_max = 800, slow_ms_max_on_trial = 300;
 // same time.
 constexpr std::uint64_t verdict_lasts_ms = 2'000;
 
+// Returns the allowance that a log write of `sync_ms` and a voting time of `voting_ms` justify. Each of the two voting
+// rounds needs a log write.
+std::uint64_t allowance_for(Turnaround::Allowance most, std::uint64_t sync_ms, std::uint64_t voting_ms) {
+    return std::max(std::min(most.disk_ms, 2 * sync_ms), std::min(most.votes_ms, voting_rounds_allowed * voting_ms));
+}
+
 }  // namespace
 
 void Turnaround::begin_turn(ReplicaIndex primary) {
@@ -37,7 +43,7 @@ void Turnaround::begin_turn(ReplicaIndex primary) {
     best_work_.at(primary.value) = 0;
     work_ = {};
     open_.clear();
-    voting_.reset();
+    uncommitted_.clear();
     latencies_ms_.clear();
     wasted_.reset();
     slow_ms_ = slow_until_tick_ = 0;
@@ -47,6 +53,15 @@ void Turnaround::host_slowdown(std::uint64_t percent) {
     slowdown_percent_ = std::clamp<std::uint64_t>(percent, 100, slowdown_percent_max);
 }
 
+void Turnaround::syncing(std::uint64_t ms) {
+    for (Sample& sample : open_) {
+        sample.sync_ms = std::max(sample.sync_ms, ms);
+    }
+    for (Uncommitted& block : uncommitted_) {
+        block.sync_ms = std::max(block.sync_ms, ms);
+    }
+}
+
 // An envelope that is never proposed is not judged here. It may have become invalid, and T5 covers the other case.
 // Nor is one that waits behind earlier relays, because it would measure this replica's uplink.
 void Turnaround::relayed(const Envelope& envelope, const EnvelopePool& pool, Instant now) {
@@ -54,7 +69,9 @@ void Turnaround::relayed(const Envelope& envelope, const EnvelopePool& pool, Ins
     std::erase_if(open_, [&](const Sample& sample) { return pool.find(sample.envelope) == nullptr; });
     const auto is_same = [&](const Sample& sample) { return sample.envelope == envelope.digest; };
     if (!pool.is_congested() && open_.size() < open_samples_max && std::none_of(open_.begin(), open_.end(), is_same)) {
-        open_.push_back({envelope.digest, now, excused_us_, bytes_});
+        // The local write of an uncommitted block may be complete while the primary still waits for the other disks.
+        const std::uint64_t sync_ms = uncommitted_.empty() ? 0 : uncommitted_.front().sync_ms;
+        open_.push_back({envelope.digest, now, excused_us_, bytes_, sync_ms, 0});
     }
 }
 
@@ -67,12 +84,10 @@ void Turnaround::excuse_wasted_relays(const EnvelopePool& pool) {
     bytes_ += wasted.bytes - before.bytes;
 }
 
-void Turnaround::accepted(const Block& block, const EnvelopePool& pool, bool on_trial, std::uint64_t allowance_ms,
-                          Instant now) {
+void Turnaround::accepted(const Block& block, const EnvelopePool& pool, bool on_trial, Allowance most, Instant now) {
     excuse_wasted_relays(pool);
-    if (!voting_) {
-        voting_ = {block.header.height, now};
-    }
+    uncommitted_.push_back(
+        {block.header.height, now, 0, std::ranges::none_of(uncommitted_, &Uncommitted::is_measured)});
     std::size_t operations = 0;
     for (const Envelope& envelope : block.envelopes) {
         operations += envelope.count;
@@ -90,17 +105,24 @@ void Turnaround::accepted(const Block& block, const EnvelopePool& pool, bool on_
         const bool proposed = std::any_of(block.envelopes.begin(), block.envelopes.end(),
                                           [&](const Envelope& each) { return each.digest == sample.envelope; });
         if (proposed && voting_ms_.size() > 0) {
-            judge(sample, on_trial, allowance_ms, now);
+            judge(sample, on_trial, most, now);
         }
         return proposed;
     });
 }
 
 void Turnaround::committed(Height height, Instant now) {
-    if (voting_ && voting_->first <= height) {
-        last_voting_ms_ = std::min(setup_.elapsed_ms(voting_->second, now), setup_.options.progress_max_ms);
-        voting_ms_.add(last_voting_ms_);
-        voting_.reset();
+    for (; !uncommitted_.empty() && uncommitted_.front().height <= height; uncommitted_.pop_front()) {
+        const Uncommitted& block = uncommitted_.front();
+        const std::uint64_t ms = std::min(setup_.elapsed_ms(block.accepted, now), setup_.options.progress_max_ms);
+        for (Sample& sample : open_) {
+            sample.voting_ms = std::max(sample.voting_ms, ms);
+        }
+        if (block.is_measured) {
+            last_voting_ms_ = ms;
+            voting_ms_.add(ms);
+            voting_sync_ms_.add(block.sync_ms);
+        }
     }
 }
 
@@ -116,7 +138,7 @@ std::optional<std::uint64_t> Turnaround::usual_of_others_ms() const {
     return values.size() >= setup_.quorum.w ? std::optional(nth_smallest(values, setup_.quorum.w)) : std::nullopt;
 }
 
-void Turnaround::judge(const Sample& sample, bool on_trial, std::uint64_t allowance_ms, Instant now) {
+void Turnaround::judge(const Sample& sample, bool on_trial, Allowance most, Instant now) {
     LOYAL_ASSERT(sample.excused_us <= excused_us_ && sample.bytes <= bytes_,
                  "the running totals must not decrease while a sample is open");
     const auto less = [](std::uint64_t ms, std::uint64_t by_ms) { return ms - std::min(ms, by_ms); };
@@ -127,6 +149,10 @@ void Turnaround::judge(const Sample& sample, bool on_trial, std::uint64_t allowa
     const auto voting_ms = static_cast<std::uint64_t>(voting_ms_.mean());
     latencies_ms_.add(std::min(turnaround_ms + voting_ms, setup_.options.progress_max_ms));
 
+    // The primary proposes once its previous block is prepared, so the votes that it waited for may not be complete.
+    const std::uint64_t overlapping_votes_ms =
+        std::max(sample.voting_ms, setup_.elapsed_ms(uncommitted_.front().accepted, now));
+    const std::uint64_t allowance_ms = allowance_for(most, sample.sync_ms, overlapping_votes_ms);
     // When the whole network suddenly becomes slow, the mean follows too late.
     const auto rounds_ms = static_cast<std::uint64_t>(voting_rounds_allowed * voting_ms_.mean());
     const std::uint64_t limit_ms =
@@ -135,10 +161,13 @@ void Turnaround::judge(const Sample& sample, bool on_trial, std::uint64_t allowa
     // A primary can also delay the votes, by sending its proposals to some replicas late. That shows only in comparison
     // with other primaries. More load raises the latency too, but then the throughput is not low. Byzantine backup
     // replicas can make a quorum depend on distant members in this turn only, so the limit allows for that.
+    // The mean voting time includes blocks from before the sample, so it has its own allowance.
     const auto usual_ms = usual_of_others_ms();
+    const std::uint64_t with_voting_ms =
+        std::max(allowance_ms, allowance_for(most, static_cast<std::uint64_t>(voting_sync_ms_.mean()), voting_ms));
     const bool is_worse =
         usual_ms &&
-        turnaround_ms + voting_ms > 2 * (*usual_ms + distances_.reach_ms(primary_) + allowance_ms) + noise_ms &&
+        turnaround_ms + voting_ms > 2 * (*usual_ms + distances_.reach_ms(primary_) + with_voting_ms) + noise_ms &&
         (on_trial || 2 * recent_work_ < nth_smallest(best_work_, setup_.quorum.n - setup_.quorum.f));
     if (turnaround_ms > limit_ms + clearly_slow_ms) {
         charge(waited_ms, 100, on_trial, now.tick);

@@ -126,5 +126,93 @@ TEST(SlowVoteViewTimeouts, the_timeouts_shrink_when_the_disks_are_fast_again) {
     EXPECT_EQ(timed.cluster.status(1).progress_timeout_ms, 400U);
 }
 
+// ---- The turnaround check (T7) grants the allowance only to the samples that a slow sync or vote has held up.
+
+// Every replica needs `sync_ms` for one sync, and its disk is fast for a second afterwards.
+void stall_disks_once(TimedCluster& timed, std::uint64_t sync_ms) {
+    run_with_disks(timed, everybody, sync_ms, sync_ms);
+    run_with_disks(timed, everybody, 0, 1'000);
+    for (const std::size_t replica : everybody) {
+        while (!timed.cluster.replicas[replica].unsynced.empty()) {
+            timed.cluster.persist_one(replica);
+        }
+        timed.cluster.replicas[replica].auto_persist = true;
+    }
+}
+
+bool is_replaced_for_delay(TimedCluster& timed, View view, std::uint64_t within_ms) {
+    return timed.run_until([&] { return timed.highest_view() > view; }, within_ms) &&
+           timed.cluster.status(1).last_time_out == "the primary delays requests";
+}
+
+void delay_proposals(TimedCluster& timed, std::size_t primary, std::uint64_t delay_ms) {
+    timed.network = [=](const Packet& packet) {
+        const bool carries_blocks = is<Propose>(packet) || is<Blocks>(packet);
+        return std::optional<std::uint64_t>(carries_blocks && packet.from.value == primary ? delay_ms : 0);
+    };
+}
+
+TEST(SlowVoteTurnaround, an_earlier_slow_sync_does_not_hide_a_primary_that_delays_proposals) {
+    TimedCluster timed(with_turns_of(30'000));
+    timed.load = {20, 0, everybody};
+    timed.run(1'000);
+    stall_disks_once(timed, 200);
+    ASSERT_TRUE(timed.all_in(View(0)));
+    ASSERT_GT(timed.cluster.status(1).progress_timeout_ms, 1'000U) << "the timeouts must still allow for the sync";
+    timed.load = {0, 1, everybody};
+    delay_proposals(timed, 0, 280);
+    EXPECT_TRUE(is_replaced_for_delay(timed, View(0), 2'000));
+}
+
+// Replica 3 sends its proposals late to one replica and withholds its own votes.
+TEST(SlowVoteTurnaround, an_earlier_slow_sync_does_not_hide_a_primary_that_delays_votes) {
+    TimedCluster timed(with_turns_of(12'000));
+    timed.load = {20, 0, everybody};
+    ASSERT_TRUE(timed.run_until([&] { return timed.all_in(View(3)); }, 37'000));
+    stall_disks_once(timed, 200);
+    timed.load = {0, 1, everybody};
+    timed.network = [](const Packet& packet) -> std::optional<std::uint64_t> {
+        if (packet.from.value == 3 && is<Vote>(packet)) {
+            return std::nullopt;
+        }
+        return packet.to.value == 0 && (is<Propose>(packet) || is<Blocks>(packet)) ? 40 : 0;
+    };
+    EXPECT_TRUE(is_replaced_for_delay(timed, View(3), 9'000));
+}
+
+TEST(SlowVoteTurnaround, earlier_slow_votes_do_not_hide_a_primary_that_delays_proposals) {
+    TimedCluster timed(with_turns_of(6'000));
+    timed.load = {20, 0, everybody};
+    for (const View view : {View(1), View(2)}) {
+        timed.run(1'000);
+        timed.network = [](const Packet& packet) { return std::optional<std::uint64_t>(is<Vote>(packet) ? 300 : 0); };
+        timed.run(300);
+        timed.network = nullptr;
+        ASSERT_TRUE(timed.run_until([&] { return timed.all_in(view); }, 6'000));
+    }
+    ASSERT_GT(timed.cluster.status(1).progress_timeout_ms, 800U) << "f+1 primaries must have confirmed the slow votes";
+    timed.load = {0, 1, everybody};
+    delay_proposals(timed, 2, 200);
+    EXPECT_TRUE(is_replaced_for_delay(timed, View(2), 2'000));
+}
+
+// The mean voting time is short whenever a stall begins. With two slow disks, the other replicas see only slow votes.
+TEST(SlowVoteTurnaround, disks_that_stall_again_and_again_do_not_get_a_correct_primary_replaced) {
+    for (const Members& slow : {everybody, Members{2, 3}}) {
+        TimedCluster timed(with_turns_of(5'000));
+        timed.load = {20, 0, everybody};
+        const auto stall_for = [&](std::uint64_t ms) {
+            for (const std::uint64_t end_ms = timed.now_ms() + ms; timed.now_ms() < end_ms;) {
+                run_with_disks(timed, slow, 300, 300);
+                run_with_disks(timed, slow, 0, 300);
+            }
+        };
+        stall_for(12'000);
+        const std::uint64_t before = primaries_deposed(timed);
+        stall_for(20'000);
+        EXPECT_EQ(primaries_deposed(timed), before) << slow.size() << " slow disks";
+    }
+}
+
 }  // namespace
 }  // namespace loyal::consensus::test::slow_votes
